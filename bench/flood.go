@@ -119,7 +119,7 @@ func flood(ctx context.Context, t *target, o options, put sink) error {
 	}
 	if t.pid != 0 {
 		put("server CPU in the flood", "cores", spent)
-		put("anonymous memory, most", "MiB", float64(peak)/(1<<20))
+		put("resident memory, most", "MiB", float64(peak)/(1<<20))
 	}
 	if o.metrics != "" {
 		rest(ctx, 10*o.rest) // a gateway looks for what a peak has left every ten seconds
@@ -302,14 +302,14 @@ func behind() []string {
 	return nil
 }
 
-// watchMemory watches the server's anonymous memory until the returned function is called, which returns the most in bytes.
+// watchMemory watches the server's resident memory, its program included, until the returned function is called, which returns the most in bytes.
 func (t *target) watchMemory(ctx context.Context) (most func() int64) {
 	ctx, cancel := context.WithCancel(ctx)
 	peak := make(chan int64, 1)
 	go func() {
 		var high int64
 		for ctx.Err() == nil {
-			high = max(high, t.status("RssAnon:"))
+			high = max(high, t.resident())
 			rest(ctx, 50*time.Millisecond)
 		}
 		peak <- high
