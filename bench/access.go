@@ -20,8 +20,9 @@ import (
 
 // access is how a target is talked to. The zero value is in the clear, as nobody.
 type access struct {
-	tls   *tls.Config
-	login sasl.Mechanism
+	tls    *tls.Config
+	login  sasl.Mechanism
+	cipher bool // Kafka clients speak over a cipherConn
 }
 
 // newAccess reads an address: PROTOCOL://host:port, or without a protocol in the
@@ -34,6 +35,8 @@ func newAccess(addr string, flags cli.Connection) (hostPort string, a access, er
 	switch strings.ToUpper(protocol) {
 	case "PLAINTEXT":
 		flags = cli.Connection{}
+	case "CIPHER":
+		return hostPort, access{cipher: true}, nil
 	case "SSL":
 		flags = cli.Connection{TLS: true, CA: flags.CA, Certificate: flags.Certificate, Key: flags.Key}
 	case "SASL_PLAINTEXT":
@@ -41,7 +44,7 @@ func newAccess(addr string, flags cli.Connection) (hostPort string, a access, er
 	case "SASL_SSL":
 		flags.TLS = true
 	default:
-		return "", a, fmt.Errorf("%s: %q is none of plaintext, ssl, sasl_plaintext, sasl_ssl, iggy", addr, protocol)
+		return "", a, fmt.Errorf("%s: %q is none of plaintext, ssl, sasl_plaintext, sasl_ssl, cipher, iggy", addr, protocol)
 	}
 	a.tls, a.login, err = flags.Settle()
 	if err == nil && a.login == nil && strings.HasPrefix(strings.ToUpper(protocol), "SASL") {
@@ -55,6 +58,9 @@ func (t *target) client(opts ...kgo.Opt) (*kgo.Client, error) {
 	opts = append(opts, kgo.SeedBrokers(t.addr))
 	if t.access.tls != nil {
 		opts = append(opts, kgo.Dialer(t.access.dialBulk))
+	}
+	if t.access.cipher {
+		opts = append(opts, kgo.Dialer(dialCipher))
 	}
 	if t.access.login != nil {
 		opts = append(opts, kgo.SASL(t.access.login))
