@@ -238,3 +238,28 @@ func TestAnotherTopicInThePlaceOfADeletedOne(t *testing.T) {
 		require.ErrorIs(t, err, backend.ErrUnknownTopic)
 	}
 }
+
+// A truncation of which the ledger could not be told at first is told whole the next time:
+// else what was deleted or void before it hides, after the next start, what has come since.
+func TestTruncationAcceptedAtTheSecondTry(t *testing.T) {
+	t.Parallel()
+	f := newWriterFakes(t, 1, soleReader, func(f *fakes) { f.cfg.AcceptTruncation = true })
+	require.Equal(t, stored(0), f.append(0, recordtest.Values("a", "b", "c", "d")))
+	f.idle(0)
+	p := f.part(0)
+	_, err := f.DeleteRecords(t.Context(), f.id(0), 4)
+	require.NoError(t, err)
+	require.NoError(t, p.voids(t.Context(), span{3, 4}))
+	f.cutTo(2)
+	f.ledger.fail(backend.ErrUnavailable) // the journal waits for the server
+	_, err = p.askEnd(t.Context())
+	require.ErrorIs(t, err, backend.ErrUnavailable)
+	f.ledger.fail(nil)
+	_, err = p.askEnd(t.Context())
+	require.NoError(t, err)
+	require.EqualValues(t, 2, f.append(0, recordtest.Values("C", "D", "E")).BaseOffset)
+	require.Equal(t, backend.Bounds{Start: 2, End: 5}, f.bounds(0))
+	f.again()
+	require.Equal(t, backend.Bounds{Start: 2, End: 5}, f.bounds(0))
+	require.Zero(t, f.ledger.keys(keyVoid))
+}

@@ -153,9 +153,13 @@ func (p *partition) trimTo(ctx context.Context, before int64, cuts int) error {
 // untrim is for a log that is taken to end earlier than it did: what is stored from
 // there on was not deleted. It returns what else the ledger has to know of it.
 func (p *partition) untrim(end int64) []journal.Change {
-	if p.trim.before.Load() <= end {
+	before := p.trim.before.Load()
+	// The ledger has more where it could not be told at an earlier try. What cannot be read
+	// there hides nothing.
+	if kept, _ := p.store.number(partitionKey(keyStart, p.id)); max(before, kept) <= end {
 		return nil
 	}
-	p.trim.before.Store(end)
-	return []journal.Change{startChange(p, end)}
+	before = min(before, end)
+	p.trim.before.Store(before)
+	return []journal.Change{startChange(p, before)}
 }

@@ -94,15 +94,18 @@ func (s *Store) loadVoids(p *partition) {
 // unvoid is for a log that is taken to end earlier than it did. It returns what the
 // ledger has to know of it.
 func (p *partition) unvoid(end int64) []journal.Change {
+	// The ledger has more where it could not be told at an earlier try. What cannot be read
+	// there hides nothing.
+	b, _ := p.store.ledger.Get(partitionKey(keyVoid, p.id))
+	kept, _ := parseVoids(b)
 	g := &p.gaps
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	n := len(g.voids)
-	if n == 0 || g.voids[n-1].next <= end {
+	if !slices.ContainsFunc(append(kept, g.voids...), func(v span) bool { return v.next > end }) {
 		return nil
 	}
 	g.voids = slices.DeleteFunc(g.voids, func(v span) bool { return v.first >= end })
-	if n = len(g.voids); n > 0 {
+	if n := len(g.voids); n > 0 {
 		g.voids[n-1].next = min(g.voids[n-1].next, end)
 	}
 	return []journal.Change{voidChange(p, g.voids)}
