@@ -58,6 +58,11 @@ func TestFaultsAtTheStart(t *testing.T) {
 			c.Key = file("locked", "-----BEGIN ENCRYPTED PRIVATE KEY-----\nAAAA\n-----END ENCRYPTED PRIVATE KEY-----\n")
 		}, "tls.key: " + folder + "/locked holds an encrypted private key; decrypt it (openssl pkey) and guard the file by its permissions"},
 		{func(c *Config) { c.Key = file("large", string(make([]byte, maxFile+1))) }, "tls.key: " + folder + "/large is larger than 1048576 bytes; set tls.key to a PEM file"},
+		{func(c *Config) { c.Certificate = file("cut", string(good.Certificate)+string(ca.PEM[:100])) },
+			"tls.certificate: " + folder + "/cut holds 2 certificates, of which only 1 can be read; it is cut short, or its lines are damaged"},
+		{func(c *Config) {
+			c.ClientAuth, c.ClientCA = "required", file("damaged", string(ca.PEM[:100])+"?"+string(ca.PEM[100:])+string(ca.PEM))
+		}, "tls.client_ca: " + folder + "/damaged holds 2 certificates, of which only 1 can be read; it is cut short, or its lines are damaged"},
 		{func(c *Config) { c.ClientAuth = "required" }, "tls.client_auth: required needs the authorities of clients' certificates; set tls.client_ca to a PEM file with theirs"},
 		{func(c *Config) { c.ClientAuth, c.ClientCA = "requested", key }, "tls.client_ca: " + key + " holds no certificate, but a private key; set tls.client_ca to the PEM file with the certificate"},
 		{func(c *Config) { c.ClientAuth, c.Certificate, c.Key = "required", folder+"/none", "" },

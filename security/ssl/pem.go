@@ -6,6 +6,7 @@ import (
 	"crypto/x509"
 	"encoding/pem"
 	"iter"
+	"regexp"
 	"strings"
 )
 
@@ -110,6 +111,9 @@ func (f files) checkKey(content []byte) error {
 	return f.key.lacks("private key", content)
 }
 
+// certificateBegins is the first line of a certificate that is not commented out.
+var certificateBegins = regexp.MustCompile(`(?m)^-----BEGIN CERTIFICATE-----`)
+
 // certificates reads all certificates of a PEM file; there is at least one.
 func certificates(c choice, content []byte) (all []*x509.Certificate, err error) {
 	for block := range blocks(content) {
@@ -124,6 +128,10 @@ func certificates(c choice, content []byte) (all []*x509.Certificate, err error)
 	}
 	if len(all) == 0 {
 		return nil, c.lacks("certificate", content)
+	}
+	// encoding/pem passes over a block that it cannot read, as over a comment.
+	if begun := len(certificateBegins.FindAllIndex(content, -1)); begun > len(all) {
+		return nil, c.fault("holds %d certificates, of which only %d can be read; it is cut short, or its lines are damaged", begun, len(all))
 	}
 	return all, nil
 }
