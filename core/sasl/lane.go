@@ -11,6 +11,9 @@ import (
 // mostCredit bounds the right logins that an address is credited with.
 const mostCredit = 8
 
+// mostInTurn is after how many tokens the turn of an address ends although none was wrong.
+const mostInTurn = 16
+
 // looked is what came of a token that was looked at.
 type looked uint8
 
@@ -22,16 +25,17 @@ const (
 
 // standing is how an address stands in the lane, by the lane's mu.
 type standing struct {
-	guessed time.Time // its last wrong guess
-	credit  int       // right logins that no wrong guess has used up yet
+	ended  time.Time // its last turn
+	tokens int       // looked at since
+	credit int       // right logins that no wrong guess has used up yet
 }
 
-// lane lets in one after the other. First goes who is at an address with right logins that
-// wrong guesses have not used up; but after each of these guesses one turn goes to whoever
-// else waits for longest, so that nobody who has an account keeps out all others. Then goes
-// the address whose last wrong guess is the longest ago: addresses take turns at guessing, and
-// where one that many share has its turn, everybody there is looked at until one is wrong. In
-// order of arrival those who mean no harm would wait behind all guesses of all suspects.
+// lane lets in one after the other. Addresses take turns, and where one that many share has
+// its turn, everybody there is looked at until one is wrong, mostInTurn at most. First goes an
+// address with right logins that wrong guesses have not used up; but after each of its turns
+// one is given without regard to that, so that nobody who has an account keeps out all others.
+// Then goes the address whose last turn is the longest ago. In order of arrival those who mean
+// no harm would wait behind all guesses of all suspects.
 // It is safe for concurrent use.
 type lane struct {
 	line *security.Line[*standing]
@@ -55,7 +59,6 @@ func (l *lane) give() {
 				next = i
 			}
 		}
-		l.fair = false
 		return next
 	})
 }
@@ -65,21 +68,21 @@ func (l *lane) before(a, b *standing) bool {
 	if !l.fair && (a.credit > 0) != (b.credit > 0) {
 		return a.credit > 0
 	}
-	return a.guessed.Before(b.guessed)
+	return a.ended.Before(b.ended)
 }
 
 // looked notes what came of a token.
 func (l *lane) looked(of *standing, how looked) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	if of.tokens++; how == wrong || of.tokens == mostInTurn {
+		of.ended, of.tokens = time.Now(), 0
+		l.fair = of.credit > 0
+	}
 	switch how {
 	case right:
 		of.credit = min(of.credit+1, mostCredit)
 	case wrong:
-		of.guessed = time.Now()
-		if of.credit > 0 {
-			of.credit--
-			l.fair = true
-		}
+		of.credit = max(of.credit-1, 0)
 	}
 }
