@@ -1,6 +1,10 @@
 package app
 
 import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
 	"slices"
 
 	"github.com/knadh/koanf/providers/confmap"
@@ -11,6 +15,7 @@ import (
 // The tags that YAML gives to what it takes for something else than text.
 const (
 	tagText = "!!str"
+	tagNull = "!!null"
 	tagTime = "!!timestamp" // no key is one
 )
 
@@ -19,8 +24,8 @@ var tagsOfNumbers = []string{"!!int", "!!float", "!!bool"}
 // parseYAML reads a file twice: as YAML takes its values, for which 012345 is 5349 and 1e3
 // a number, and with all of them as the text that they are written as.
 func parseYAML(content []byte) (values *koanf.Koanf, texts map[string]any, err error) {
-	var document yaml.Node
-	if err = yaml.Unmarshal(content, &document); err != nil {
+	document, err := onlyDocument(content)
+	if err != nil {
 		return nil, nil, err
 	}
 	takeAsText(&document, tagTime)
@@ -33,6 +38,21 @@ func parseYAML(content []byte) (values *koanf.Koanf, texts map[string]any, err e
 		return nil, nil, err
 	}
 	return values, written.All(), nil
+}
+
+// onlyDocument returns the first document of a file, after which only empty ones may come.
+func onlyDocument(content []byte) (first yaml.Node, err error) {
+	documents := yaml.NewDecoder(bytes.NewReader(content))
+	for err = documents.Decode(&first); err == nil; {
+		var next yaml.Node
+		if err = documents.Decode(&next); err == nil && next.Content[0].ShortTag() != tagNull {
+			err = fmt.Errorf("yaml: line %d: another document begins; take the --- out", next.Line)
+		}
+	}
+	if errors.Is(err, io.EOF) {
+		err = nil
+	}
+	return first, err
 }
 
 // takeAsText makes text of all values that have one of the tags, and of the names of keys.

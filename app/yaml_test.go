@@ -56,3 +56,17 @@ node_id: 2024-01-02
 		`listeners.012.listen: "012" is no name for a listener; write lower-case letters, digits, - and _, a letter first (file ` + path + ")",
 	}, found)
 }
+
+// What follows a line of --- is not passed over: it may be what secures the gateway.
+func TestYAMLOfSeveralDocuments(t *testing.T) {
+	t.Parallel()
+	for _, content := range []string{"node_id: 3\n---\nauthorization: {authorizer: acls}\n", "---\n---\nnode_id: 3\n"} {
+		_, found := faults(t, content, nil, nil)
+		require.Len(t, found, 1)
+		require.Contains(t, found[0], "yaml: line 2: another document begins; take the --- out")
+	}
+	for _, content := range []string{"", "# nothing\n", "---\nnode_id: 3\n...\n", "node_id: 3\n---\n# nothing\n"} {
+		_, err := load(write(t, content), nil, nil)
+		require.NoError(t, err, content)
+	}
+}
