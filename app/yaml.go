@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"slices"
 
 	"github.com/knadh/koanf/providers/confmap"
@@ -73,6 +74,27 @@ func valuesOf(document *yaml.Node) (*koanf.Koanf, error) {
 	if err := document.Decode(&sections); err != nil {
 		return nil, err
 	}
+	if err := eachOnce("", sections, map[string]bool{}); err != nil {
+		return nil, err
+	}
 	values := koanf.New(".")
 	return values, values.Load(confmap.Provider(sections, ""), nil)
+}
+
+// eachOnce refuses a key that is there as a.b and as b in a, which are two to YAML.
+func eachOnce(prefix string, section map[string]any, seen map[string]bool) error {
+	for _, name := range slices.Sorted(maps.Keys(section)) {
+		key := prefix + name
+		if inner, _ := section[name].(map[string]any); len(inner) > 0 {
+			if err := eachOnce(key+".", inner, seen); err != nil {
+				return err
+			}
+			continue
+		}
+		if seen[key] {
+			return fmt.Errorf("%s is set twice, with dots and in a section; take one out", key)
+		}
+		seen[key] = true
+	}
+	return nil
 }

@@ -70,3 +70,13 @@ func TestYAMLOfSeveralDocuments(t *testing.T) {
 		require.NoError(t, err, content)
 	}
 }
+
+// Of a key that is written with dots and in its section, chance would choose the value.
+func TestYAMLWithAKeyInTwoSpellings(t *testing.T) {
+	t.Parallel()
+	_, found := faults(t, "tls.client_auth: required\ntls: {client_auth: none}\n", nil, nil)
+	require.Len(t, found, 1)
+	require.Contains(t, found[0], "tls.client_auth is set twice")
+	_, err := load(write(t, "tls.min_version: TLSv1.3\ntls: {client_auth: none}\n"), nil, nil)
+	require.NoError(t, err)
+}
