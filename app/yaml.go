@@ -22,11 +22,17 @@ const (
 
 var tagsOfNumbers = []string{"!!int", "!!float", "!!bool"}
 
+// knownTags are all that mean something to YAML.
+var knownTags = append([]string{tagText, tagNull, tagTime, "!!binary", "!!map", "!!seq", "!!merge"}, tagsOfNumbers...)
+
 // parseYAML reads a file twice: as YAML takes its values, for which 012345 is 5349 and 1e3
 // a number, and with all of them as the text that they are written as.
 func parseYAML(content []byte) (values *koanf.Koanf, texts map[string]any, err error) {
 	document, err := onlyDocument(content)
 	if err != nil {
+		return nil, nil, err
+	}
+	if err = checkTags(&document); err != nil {
 		return nil, nil, err
 	}
 	takeAsText(&document, tagTime)
@@ -54,6 +60,19 @@ func onlyDocument(content []byte) (first yaml.Node, err error) {
 		err = nil
 	}
 	return first, err
+}
+
+// checkTags refuses a tag that YAML would drop: of the password !secret nothing would be left.
+func checkTags(n *yaml.Node) error {
+	if n.Style&yaml.TaggedStyle != 0 && !slices.Contains(knownTags, n.ShortTag()) {
+		return fmt.Errorf("yaml: line %d: a value that begins with ! is not in quotes", n.Line)
+	}
+	for _, part := range n.Content {
+		if err := checkTags(part); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // takeAsText makes text of all values that have one of the tags, and of the names of keys.
