@@ -100,10 +100,24 @@ func (l *loaded) apply(src source, fields map[string]field, faults *Faults) {
 				key, firstOf(key, documentedKeys()), src.origin(key))
 		case isSection(key, fields):
 			faults.add("%s: is a section; set the keys in it, such as %s (%s)", key, firstOf(key, fields), src.origin(key))
+		case src.texts != nil && secretIn(key, fields) != "":
+			key = secretIn(key, fields)
+			faults.add("%s: takes one value; write it in quotes, after a colon and a space (%s)", key, src.origin(key))
 		default:
 			faults.add("%s: unknown key; %s (%s)", key, instead(key, fields), src.origin(key))
 		}
 	}
+}
+
+// secretIn returns the key of a secret whose value YAML has made the rest of key, as it does
+// of password: {value} and of {password:value}; "" where there is none.
+func secretIn(key string, fields map[string]field) string {
+	for known := range fields {
+		if isSecret(known) && (strings.HasPrefix(key, known+".") || strings.HasPrefix(key, known+":")) {
+			return known
+		}
+	}
+	return ""
 }
 
 // instead says what to write for a key that there is not: the one that differs from it by
@@ -181,6 +195,9 @@ func unwritten(err error) string {
 	text := oneLine(err)
 	if strings.HasPrefix(text, "yaml: unknown anchor ") { // and what follows the asterisk
 		return "yaml: a value that begins with * is not in quotes"
+	}
+	if strings.HasPrefix(text, "yaml: invalid map key") { // and all that is in the braces
+		return "yaml: a value that begins with { is not in quotes"
 	}
 	return inBackticks.ReplaceAllString(text, "a value")
 }
