@@ -263,3 +263,43 @@ func TestTruncationAcceptedAtTheSecondTry(t *testing.T) {
 	require.Equal(t, backend.Bounds{Start: 2, End: 5}, f.bounds(0))
 	require.Zero(t, f.ledger.keys(keyVoid))
 }
+
+// What is on its way to the ledger when a truncation is accepted does not undo that: an old end
+// would stop the partition at the next start, and an old void range hide what has come since.
+func TestTruncationOvertakesACommit(t *testing.T) {
+	t.Parallel()
+	for name, commit := range map[string]func(*testing.T, *partition){
+		"end": func(t *testing.T, p *partition) {
+			p.store.keepEnds(t.Context(), func(n *noted) int64 { return n.seen.Load() })
+		},
+		"void": func(t *testing.T, p *partition) { require.NoError(t, p.voids(t.Context(), span{3, 4})) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := newWriterFakes(t, 1, soleReader, func(f *fakes) { f.cfg.AcceptTruncation = true })
+			require.Equal(t, stored(0), f.append(0, recordtest.Values("a", "b", "c", "d")))
+			f.idle(0)
+			p := f.part(0)
+			var err error
+			accepted := make(chan struct{})
+			cut := func() {
+				f.cutTo(2)
+				go func() {
+					defer close(accepted)
+					_, err = p.askEnd(t.Context())
+				}()
+				select {
+				case <-accepted:
+				case <-time.After(200 * time.Millisecond): // it waits for the commit, which is as good
+				}
+			}
+			f.ledger.overtaker.Store(&cut)
+			commit(t, p)
+			<-accepted
+			require.NoError(t, err)
+			require.Zero(t, f.ledger.keys(keyVoid))
+			f.cfg.AcceptTruncation = false
+			f.again()
+			require.Equal(t, backend.Bounds{End: 2}, f.bounds(0))
+		})
+	}
+}

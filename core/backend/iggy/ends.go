@@ -85,17 +85,17 @@ func (s *Store) noteEnds(ctx context.Context) {
 			return
 		case <-clock.C:
 			s.keepEnds(ctx, func(n *noted) int64 { return n.ticked.Load() })
-			for _, t := range s.catalog.topics() {
-				for _, p := range t.partitions {
-					p.noted.ticked.Store(p.noted.seen.Load())
-				}
-			}
 		}
 	}
 }
 
-// keepEnds writes those ends that are not in the ledger yet.
+// keepEnds writes those ends that are not in the ledger yet, and notes what is seen for the next tick.
 func (s *Store) keepEnds(ctx context.Context, end func(*noted) int64) {
+	if s.noting.Acquire(ctx, 1) != nil {
+		return
+	}
+	defer s.noting.Release(1)
+	defer s.tickEnds()
 	var changes []journal.Change
 	var changed []*partition
 	for _, t := range s.catalog.topics() {
@@ -113,6 +113,15 @@ func (s *Store) keepEnds(ctx context.Context, end func(*noted) int64) {
 	}
 	for i, p := range changed {
 		p.noted.kept.Store(int64(binary.BigEndian.Uint64(changes[i].Value)))
+	}
+}
+
+// tickEnds notes what is seen now; noting is held.
+func (s *Store) tickEnds() {
+	for _, t := range s.catalog.topics() {
+		for _, p := range t.partitions {
+			p.noted.ticked.Store(p.noted.seen.Load())
+		}
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -269,6 +270,8 @@ type fakeLedger struct {
 	lost   chan struct{}
 	before func([]journal.Change) // each commit
 	turn   sync.Mutex             // of commits
+	// overtaker is called once, before the next commit has its turn.
+	overtaker atomic.Pointer[func()]
 }
 
 func newFakeLedger() *fakeLedger {
@@ -296,18 +299,25 @@ func (l *fakeLedger) Scan(prefix string) iter.Seq2[string, []byte] {
 }
 
 func (l *fakeLedger) Commit(_ context.Context, changes []journal.Change) error {
-	l.turn.Lock()
+	l.takeTurn()
 	defer l.turn.Unlock()
 	return l.commit(changes)
 }
 
 func (l *fakeLedger) Amend(_ context.Context, decide func() []journal.Change) error {
-	l.turn.Lock()
+	l.takeTurn()
 	defer l.turn.Unlock()
 	if changes := decide(); len(changes) > 0 {
 		return l.commit(changes)
 	}
 	return nil
+}
+
+func (l *fakeLedger) takeTurn() {
+	if overtake := l.overtaker.Swap(nil); overtake != nil {
+		(*overtake)()
+	}
+	l.turn.Lock()
 }
 
 func (l *fakeLedger) commit(changes []journal.Change) error {

@@ -202,6 +202,12 @@ func (p *partition) grown(end int64) {
 func (p *partition) truncated(ctx context.Context, a asking, end int64) error {
 	p.cutting.Lock()
 	defer p.cutting.Unlock()
+	if p.store.cfg.AcceptTruncation {
+		if err := p.store.noting.Acquire(ctx, 1); err != nil {
+			return errors.Join(backend.ErrUnavailable, err)
+		}
+		defer p.store.noting.Release(1)
+	}
 	if p.asks().cuts != a.cuts {
 		return errCutOff
 	}

@@ -38,11 +38,14 @@ type Store struct {
 	// committing is held shared while offsets are committed, and taken for a
 	// moment after a topic has gone and before its offsets are removed.
 	committing sync.RWMutex
-	cluster    string
-	queues     queues // append.go
-	loans      loans  // memory.go
-	ids        producerIDs
-	sizing     *semaphore.Weighted // disk.go
+	// noting is held while ends go to the ledger, and while a truncation is accepted:
+	// an end of before it must not get there after it.
+	noting  *semaphore.Weighted
+	cluster string
+	queues  queues // append.go
+	loans   loans  // memory.go
+	ids     producerIDs
+	sizing  *semaphore.Weighted // disk.go
 
 	readers // read.go
 
@@ -73,6 +76,7 @@ func New(cfg Config, configs Resolver, opts Options) *Store {
 		admin: make(chan struct{}, 1), ids: producerIDs{mu: make(chan struct{}, 1)},
 		queues: newQueues(),
 	}
+	s.noting = semaphore.NewWeighted(1)
 	s.sizing = semaphore.NewWeighted(1)
 	s.polling = semaphore.NewWeighted(int64(max(1, cfg.Connections.Poll)))
 	s.life, s.end = context.WithCancel(context.Background())

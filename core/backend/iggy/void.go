@@ -27,15 +27,19 @@ func (p *partition) voids(ctx context.Context, ranges ...span) error {
 	p.mu.Lock()
 	start := p.start
 	p.mu.Unlock()
-	change := p.gaps.void(p, start, ranges...)
+	p.gaps.void(start, ranges...)
 	return p.insist(ctx, nil, func() error {
-		return p.store.ledger.Commit(ctx, []journal.Change{change})
+		// The ranges as they are then: a truncation may have come between.
+		return p.store.ledger.Amend(ctx, func() []journal.Change {
+			p.gaps.mu.Lock()
+			defer p.gaps.mu.Unlock()
+			return []journal.Change{voidChange(p, p.gaps.voids)}
+		})
 	})
 }
 
-// void adds ranges, and returns what the ledger has to know. What is before start has
-// gone.
-func (g *gaps) void(p *partition, start int64, ranges ...span) journal.Change {
+// void adds ranges. What is before start has gone.
+func (g *gaps) void(start int64, ranges ...span) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.voids = slices.DeleteFunc(g.voids, func(v span) bool { return v.next <= start })
@@ -45,7 +49,6 @@ func (g *gaps) void(p *partition, start int64, ranges ...span) journal.Change {
 	if n := len(g.voids) - maxVoids; n > 0 {
 		g.voids = slices.Delete(g.voids, 0, n)
 	}
-	return voidChange(p, g.voids)
 }
 
 // voidChange keeps ranges, each as the distance from the last one and its length.
