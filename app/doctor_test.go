@@ -3,6 +3,7 @@ package app
 import (
 	"encoding/json"
 	"testing"
+	"time"
 
 	"github.com/apache/iggy/foreign/go/client/tcp"
 	iggcon "github.com/apache/iggy/foreign/go/contracts"
@@ -13,6 +14,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy"
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
 	"github.com/iggykafka/gateway/core/topicconfig"
+	"github.com/iggykafka/gateway/security/ssl/ssltest"
 )
 
 // ofIggy runs doctor over an Iggy server and returns what it says of that.
@@ -100,4 +102,15 @@ func TestDoctorOfAnAdminListenerForAll(t *testing.T) {
 	got := executeWith(nil, "doctor", "--listen=127.0.0.1:1", "--admin.listen=0.0.0.0:2")
 	require.Equal(t, exitFailed, got.code, "no gateway runs")
 	require.Contains(t, got.out, "the admin listener on 0.0.0.0:2 shows names")
+}
+
+// Where certificates last a few days, a fixed time would warn of every one.
+func TestDoctorWarnsFromExpiryWarningOn(t *testing.T) {
+	t.Parallel()
+	files := ssltest.NewAuthority(t).Issue(t, ssltest.Server(), ssltest.Until(time.Now().Add(48*time.Hour))).Write(t, t.TempDir())
+	for warning, want := range map[string]string{"72h": " expires at", "24h": " is good until", "0s": " is good until"} {
+		got := executeWith(nil, "doctor", "--json", "--listen=127.0.0.1:1", "--admin.listen=", "--storage.backend=memory", "--protocol=SSL",
+			"--tls.certificate="+files.Certificate, "--tls.key="+files.Key, "--tls.expiry_warning="+warning)
+		require.Contains(t, got.out, files.Certificate+want, warning)
+	}
 }

@@ -102,6 +102,7 @@ func (l loaded) setup(bootstrap []string) doctor.Setup {
 	s := doctor.Setup{
 		Local:          true,
 		Listeners:      l.listeners(),
+		ExpiryWarning:  l.TLS.ExpiryWarning,
 		Authorizer:     l.Authorization.Authorizer != authorizer.None,
 		Strangers:      l.Authorization.AllowIfNoACL || slices.Contains(l.Authorization.SuperUsers, security.Anonymous.String()),
 		Storage:        l.Storage.Backend,

@@ -33,6 +33,8 @@ type Setup struct {
 	Fault error
 
 	Listeners []Listener
+	// ExpiryWarning is how long before its end a certificate should have been replaced.
+	ExpiryWarning time.Duration
 	// Authorizer says that what clients may do is decided by somebody, and Strangers
 	// that those who do not say who they are may nevertheless do something.
 	Authorizer, Strangers bool

@@ -121,9 +121,6 @@ func (s Setup) exposure() (findings []Finding) {
 	return append(append(findings, s.certificates(now)...), s.authorities(now)...)
 }
 
-// renewal is how long before its end a certificate should have been replaced.
-const renewal = 14 * 24 * time.Hour
-
 // certificates looks at the certificates of listeners.
 func (s Setup) certificates(now time.Time) (findings []Finding) {
 	const check, remedy = "certificate", "replace the file; the gateway takes a new one without a restart"
@@ -143,7 +140,7 @@ func (s Setup) certificates(now time.Time) (findings []Finding) {
 			findings = append(findings, found(check, Fail, what, "correct the section tls, or the listener's own keys"))
 		case left <= 0:
 			findings = append(findings, found(check, Fail, fmt.Sprintf("%s has expired, at %s", l.Certificate, l.Expires.UTC().Format(time.RFC3339)), remedy))
-		case left < renewal:
+		case left < s.ExpiryWarning:
 			findings = append(findings, found(check, Warn, fmt.Sprintf("%s expires at %s", l.Certificate, l.Expires.UTC().Format(time.RFC3339)), remedy))
 		default:
 			findings = append(findings, ok(check, "%s is good until %s", l.Certificate, l.Expires.UTC().Format(time.RFC3339)))
@@ -169,7 +166,7 @@ func (s Setup) authorities(now time.Time) (findings []Finding) {
 			case left <= 0:
 				findings = append(findings, found(check, Warn, fmt.Sprintf("%s in %s has expired, at %s: clients with its certificates are refused", a.Subject, l.ClientCA, ends),
 					"add its next certificate to the file, or take this one out; the gateway takes a new file without a restart"))
-			case left < renewal:
+			case left < s.ExpiryWarning:
 				findings = append(findings, found(check, Warn, fmt.Sprintf("%s in %s expires at %s: clients with its certificates are refused then", a.Subject, l.ClientCA, ends),
 					"add its next certificate to the file; the gateway takes a new one without a restart"))
 			case first:

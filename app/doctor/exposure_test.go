@@ -46,7 +46,7 @@ func TestExposure(t *testing.T) {
 		}, true, []string{"ok: only this machine", "ok: c.pem is good until", "ok: ca.pem is good until",
 			"warn: CN=over in old.pem has expired, at", "warn: CN=soon in old.pem expires at"}},
 	} {
-		got := Setup{Listeners: test.listeners, Authorizer: test.authorizer}.exposure()
+		got := Setup{Listeners: test.listeners, Authorizer: test.authorizer, ExpiryWarning: 2 * time.Hour}.exposure()
 		require.Len(t, got, len(test.want), "%s: %v", test.name, got)
 		for i, f := range got {
 			text := string(f.Status) + ": " + f.Text
