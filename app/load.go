@@ -186,18 +186,17 @@ func fromFile(path string, faults *Faults) source {
 	return source{values, func(string) string { return "file " + path }, texts}
 }
 
-// inBackticks is what an error of YAML shows of a value.
-var inBackticks = regexp.MustCompile("`[^`]*`")
+// inBackticks is what an error of YAML shows of a value, which may have backticks of its own.
+var inBackticks = regexp.MustCompile("`.*`")
 
 // unwritten is the error of a file that is no YAML, without what it shows of values, which
 // may be secrets.
 func unwritten(err error) string {
 	text := oneLine(err)
-	if strings.HasPrefix(text, "yaml: unknown anchor ") { // and what follows the asterisk
-		return "yaml: a value that begins with * is not in quotes"
-	}
-	if strings.HasPrefix(text, "yaml: invalid map key") { // and all that is in the braces
-		return "yaml: a value that begins with { is not in quotes"
+	for begin, sign := range map[string]string{"unknown anchor ": "*", "anchor ": "&", "invalid map key": "{"} {
+		if strings.HasPrefix(text, "yaml: "+begin) { // and what follows the sign
+			return "yaml: a value that begins with " + sign + " is not in quotes"
+		}
 	}
 	return inBackticks.ReplaceAllString(text, "a value")
 }

@@ -213,12 +213,14 @@ func TestSizesAndDurations(t *testing.T) {
 func TestYAMLWithoutQuotes(t *testing.T) {
 	t.Parallel()
 	for content, why := range map[string]string{
-		"iggy: {password: *hunter2}\n":      "yaml: a value that begins with * is not in quotes",
-		"iggy:\n  password: !hunter2\n":     "line 2: a value that begins with ! is not in quotes",
-		"iggy:\n  password: !env hunter2\n": "line 2: a value that begins with ! is not in quotes",
-		"iggy: {password: {hunter2}}\n":     "iggy.password: takes one value",
-		"iggy: {password:hunter2}\n":        "iggy.password: takes one value",
-		"iggy: {password: {{hunter2}}}\n":   "yaml: a value that begins with { is not in quotes",
+		"iggy: {password: *hunter2}\n":            "yaml: a value that begins with * is not in quotes",
+		"iggy:\n  password: !hunter2\n":           "line 2: a value that begins with ! is not in quotes",
+		"iggy:\n  password: !env hunter2\n":       "line 2: a value that begins with ! is not in quotes",
+		"iggy: {password: {hunter2}}\n":           "iggy.password: takes one value",
+		"iggy: {password:hunter2}\n":              "iggy.password: takes one value",
+		"iggy: {password: {{hunter2}}}\n":         "yaml: a value that begins with { is not in quotes",
+		"iggy: {password: !!int a`hunter2}\n":     "a value",
+		"iggy: {password: &hunter2 [*hunter2]}\n": "yaml: a value that begins with & is not in quotes",
 		"hunter2\n":                         "cannot unmarshal !!str a value into",
 		"iggy: {password: !!int hunter2}\n": "a value",
 	} {

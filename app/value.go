@@ -127,6 +127,9 @@ func setValue(f field, raw any) error {
 		}
 		f.value.Set(reflect.ValueOf(items))
 	default:
+		if isSecret(f.key) { // spaces may be part of it
+			text = strings.TrimRight(fmt.Sprint(raw), "\r\n")
+		}
 		f.value.SetString(text)
 	}
 	return nil

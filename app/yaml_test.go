@@ -80,3 +80,14 @@ func TestYAMLWithAKeyInTwoSpellings(t *testing.T) {
 	_, err := load(write(t, "tls.min_version: TLSv1.3\ntls: {client_auth: none}\n"), nil, nil)
 	require.NoError(t, err)
 }
+
+// Spaces may be part of a password. The end of a line, which a file or a block leaves, is not.
+func TestSecretsKeepTheirSpaces(t *testing.T) {
+	t.Parallel()
+	l, err := load(write(t, `iggy.password: " a b "`), nil, nil)
+	require.NoError(t, err)
+	require.Equal(t, " a b ", l.Iggy.Password)
+	l, err = load("", []string{"KAFKA_GATEWAY_IGGY__PASSWORD= a b \r\n"}, nil)
+	require.NoError(t, err)
+	require.Equal(t, " a b ", l.Iggy.Password)
+}
