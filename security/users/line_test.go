@@ -18,10 +18,11 @@ func FuzzFile(f *testing.F) {
 	f.Add([]byte(good + "\r\n# comment\n\n" + strings.Replace(good, "a:", "b:", 1)))
 	f.Add([]byte("\ufeff" + good))
 	f.Add([]byte(":SCRAM-SHA-256$4096:$:"))
+	f.Add([]byte("\xff\xfe0"))
 	f.Fuzz(func(t *testing.T, raw []byte) {
 		found, names, err := parseFile(raw)
 		if err != nil {
-			require.Regexp(t, `^line \d+: the (line|user) [a-zA-Z0-9 :;,.#$"-]*$`, err.Error())
+			require.Regexp(t, `^(line \d+: the (line|user)|is in UTF-16,) [a-zA-Z0-9 :;,.#$"-]*$`, err.Error())
 			return
 		}
 		var again bytes.Buffer
