@@ -3,6 +3,8 @@ package security
 import (
 	"context"
 	"runtime"
+	"sync/atomic"
+	"time"
 )
 
 // Places bound how many are at something at once, by the room in the channel: make(Places, 2). They are safe for concurrent use.
@@ -31,6 +33,10 @@ type Turns struct {
 	Places
 	// Suspects are who has to wait in a lane of their own first.
 	Suspects *Suspects
+
+	yield     func() // the processor
+	began     time.Time
+	nextYield atomic.Int64 // in nanoseconds since began
 }
 
 // NewTurns has places for half of the goroutines that may run at once.
@@ -38,7 +44,21 @@ func NewTurns() *Turns { return TurnsOf(max(1, runtime.GOMAXPROCS(0)/2)) }
 
 // TurnsOf has that many places.
 func TurnsOf(places int) *Turns {
-	return &Turns{Places: make(Places, places), Suspects: newSuspects(places)}
+	return &Turns{Places: make(Places, places), Suspects: newSuspects(places), yield: yield, began: time.Now()}
+}
+
+// Yield lets whoever waits for this processor go first; who has a place calls it every few hundred microseconds. Else a request that
+// comes meanwhile can wait until the system takes the processor away, which is after milliseconds.
+//
+// It does nothing for as long again as the last one took: on a machine that is busy throughout, a place gives away half of its time at most.
+func (t *Turns) Yield() {
+	before := time.Since(t.began)
+	if int64(before) < t.nextYield.Load() {
+		return
+	}
+	t.yield()
+	after := time.Since(t.began)
+	t.nextYield.Store(int64(after + (after - before)))
 }
 
 // Most is how many places there are.

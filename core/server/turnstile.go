@@ -47,6 +47,7 @@ func (t *turnstile) enter() error {
 		t.own.Give(t.inLane)
 		return err
 	}
+	t.all.Yield() // in a flood one turn follows the other on the same thread
 	t.inside, t.began = true, time.Now()
 	t.turns++
 	return nil

@@ -62,7 +62,7 @@ func (p *Passwords) Check(ctx context.Context, user, password string) (bool, err
 	is := false
 	for _, m := range p.mechanisms {
 		c, known := m.credential(user)
-		if equal := m.proves(password, c); equal && known {
+		if equal := m.proves(password, c, p.turns.Yield); equal && known {
 			is = true
 			p.known.Remember(user, mark, right{m, c.StoredKey})
 		}
@@ -84,9 +84,9 @@ func (p *Passwords) remembers(user string, mark proven.Mark) bool {
 	return true
 }
 
-// proves reports whether a password is that of a credential.
-func (m *Mechanism) proves(password string, c security.ScramCredential) bool {
-	salted, err := pbkdf2.Key(m.hash, password, c.Salt, int(c.Iterations), m.hash().Size())
+// proves reports whether a password is that of a credential, and calls yield again and again meanwhile.
+func (m *Mechanism) proves(password string, c security.ScramCredential, yield func()) bool {
+	salted, err := pbkdf2.Key(yielding(m.hash, yield), password, c.Salt, int(c.Iterations), m.hash().Size())
 	if err != nil {
 		return false
 	}

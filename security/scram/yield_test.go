@@ -1,0 +1,26 @@
+package scram
+
+import (
+	"crypto/pbkdf2"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/iggykafka/gateway/core/security"
+)
+
+// A check that kept its processor from beginning to end was what requests waited for in a flood of guesses.
+func TestACheckYields(t *testing.T) {
+	t.Parallel()
+	for _, number := range security.ScramMechanisms {
+		m := &Mechanism{number: number, hash: security.ScramHash(number)}
+		salted, err := pbkdf2.Key(m.hash, "right", []byte("salt"), 4096, m.hash().Size())
+		require.NoError(t, err)
+		c := security.NewScramCredential(number, salted, []byte("salt"), 4096)
+		for _, password := range []string{"right", "wrong"} {
+			yields := 0
+			require.Equal(t, password == "right", m.proves(password, c, func() { yields++ }))
+			require.Equal(t, 16, yields)
+		}
+	}
+}
