@@ -59,12 +59,19 @@ func TestTruncatedToNothing(t *testing.T) {
 	}
 }
 
-// A log that has lost all but one record goes on behind that.
-func TestTruncatedToOne(t *testing.T) {
-	t.Parallel()
+// newLogToCut has one partition at rest, with the records a to d, whose truncation is accepted.
+func newLogToCut(t *testing.T) *writerFakes {
+	t.Helper()
 	f := newWriterFakes(t, 1, soleReader, func(f *fakes) { f.cfg.AcceptTruncation = true })
 	require.Equal(t, stored(0), f.append(0, recordtest.Values("a", "b", "c", "d")))
 	f.idle(0)
+	return f
+}
+
+// A log that has lost all but one record goes on behind that.
+func TestTruncatedToOne(t *testing.T) {
+	t.Parallel()
+	f := newLogToCut(t)
 	f.records.change(0, func(l *fakeLog) { l.last = 0 })
 	f.writes.writing.Lock()
 	f.writes.connections++
@@ -93,9 +100,7 @@ func (f *writerFakes) cutTo(end int64) {
 // What is stored after a truncation was not meant by a DeleteRecords of before it.
 func TestDeleteRecordsOfBeforeTheTruncation(t *testing.T) {
 	t.Parallel()
-	f := newWriterFakes(t, 1, soleReader, func(f *fakes) { f.cfg.AcceptTruncation = true })
-	require.Equal(t, stored(0), f.append(0, recordtest.Values("a", "b", "c", "d")))
-	f.idle(0)
+	f := newLogToCut(t)
 	p := f.part(0)
 	trimmed, err := f.DeleteRecords(t.Context(), f.id(0), 1)
 	require.NoError(t, err)
@@ -123,9 +128,7 @@ func TestDeleteRecordsOfBeforeTheTruncation(t *testing.T) {
 // Nor is one that comes when the truncation is being taken in.
 func TestDeleteRecordsWithTheTruncation(t *testing.T) {
 	t.Parallel()
-	f := newWriterFakes(t, 1, soleReader, func(f *fakes) { f.cfg.AcceptTruncation = true })
-	require.Equal(t, stored(0), f.append(0, recordtest.Values("a", "b", "c", "d")))
-	f.idle(0)
+	f := newLogToCut(t)
 	f.bounds(0)
 	p := f.part(0)
 	deleted := make(chan struct{})
@@ -155,9 +158,7 @@ func TestDeleteRecordsWithTheTruncation(t *testing.T) {
 // Ends that are noted while a truncation is being taken in do not outlast it.
 func TestEndsOfBeforeTheTruncation(t *testing.T) {
 	t.Parallel()
-	f := newWriterFakes(t, 1, soleReader, func(f *fakes) { f.cfg.AcceptTruncation = true })
-	require.Equal(t, stored(0), f.append(0, recordtest.Values("a", "b", "c", "d")))
-	f.idle(0)
+	f := newLogToCut(t)
 	p := f.part(0)
 	before := p.asks()
 	f.ledger.before = func(changes []journal.Change) {
@@ -243,9 +244,7 @@ func TestAnotherTopicInThePlaceOfADeletedOne(t *testing.T) {
 // else what was deleted or void before it hides, after the next start, what has come since.
 func TestTruncationAcceptedAtTheSecondTry(t *testing.T) {
 	t.Parallel()
-	f := newWriterFakes(t, 1, soleReader, func(f *fakes) { f.cfg.AcceptTruncation = true })
-	require.Equal(t, stored(0), f.append(0, recordtest.Values("a", "b", "c", "d")))
-	f.idle(0)
+	f := newLogToCut(t)
 	p := f.part(0)
 	_, err := f.DeleteRecords(t.Context(), f.id(0), 4)
 	require.NoError(t, err)
@@ -275,9 +274,7 @@ func TestTruncationOvertakesACommit(t *testing.T) {
 		"void": func(t *testing.T, p *partition) { require.NoError(t, p.voids(t.Context(), span{3, 4})) },
 	} {
 		t.Run(name, func(t *testing.T) {
-			f := newWriterFakes(t, 1, soleReader, func(f *fakes) { f.cfg.AcceptTruncation = true })
-			require.Equal(t, stored(0), f.append(0, recordtest.Values("a", "b", "c", "d")))
-			f.idle(0)
+			f := newLogToCut(t)
 			p := f.part(0)
 			var err error
 			accepted := make(chan struct{})
