@@ -60,9 +60,10 @@ func (b broker) create(t *testing.T, topic string) {
 	b.AwaitPartitions(t, topic, 3)
 }
 
-// options are those of kcat that say where to connect, and others.
+// options are those of kcat that say where to connect, and others. Its own 5 s for metadata are too few
+// beside logins that fail: each step of a login may wait a second for each of them (docs/logins.md).
 func (b broker) options(more ...string) []string {
-	return slices.Concat([]string{"-b", b.addr}, b.login, more)
+	return slices.Concat([]string{"-b", b.addr, "-m", "60"}, b.login, more)
 }
 
 // kcat runs it to its end, which must be a success, and returns its standard output.
@@ -240,9 +241,7 @@ func (b broker) settle(t *testing.T, group string, members int) {
 // member is a kcat that consumes in a group.
 type member struct {
 	stop func()
-
-	mu  sync.Mutex
-	out bytes.Buffer
+	output
 }
 
 func (b broker) join(t *testing.T, group string) *member {
@@ -262,18 +261,23 @@ func (b broker) join(t *testing.T, group string) *member {
 	return m
 }
 
-// Write takes kcat's standard output.
-func (m *member) Write(b []byte) (int, error) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	return m.out.Write(b)
-}
-
-func (m *member) text() string {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	return m.out.String()
-}
-
 // count returns how many records came.
 func (m *member) count() int { return strings.Count(m.text(), "\n") }
+
+// output is what a kcat that still runs has written. It is safe for concurrent use.
+type output struct {
+	mu  sync.Mutex
+	out bytes.Buffer
+}
+
+func (o *output) Write(b []byte) (int, error) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return o.out.Write(b)
+}
+
+func (o *output) text() string {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return o.out.String()
+}

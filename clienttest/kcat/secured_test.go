@@ -1,7 +1,6 @@
 package kcat
 
 import (
-	"bytes"
 	"os/exec"
 	"strings"
 	"testing"
@@ -44,9 +43,7 @@ func TestSecured(t *testing.T) {
 				skipIfLacking(t, fault.Login)
 			}
 			b := broker{addr: fault.Address, login: options(fault.Login)}
-			said := b.refused(t)
-			require.Contains(t, said, says[fault.Kind])
-			require.Contains(t, said, fault.Says)
+			b.refused(t, says[fault.Kind], fault.Says)
 		})
 	}
 }
@@ -96,11 +93,21 @@ func (b broker) tour(t *testing.T, codec string) {
 	require.EqualValues(t, recordCount, sum)
 }
 
-// refused returns what kcat says that asks for a topic. It goes on trying where it does not get in, and is stopped then.
-func (b broker) refused(t *testing.T) string {
-	var said bytes.Buffer
-	cmd := exec.CommandContext(t.Context(), "kcat", b.options("-m", "2", "-L", "-t", "secret", "-X", "allow.auto.create.topics=true")...)
+// refused has kcat ask for a topic until it has said all of the words. It goes on trying where it does not get in, and is stopped then.
+func (b broker) refused(t *testing.T, words ...string) {
+	require.NotEmpty(t, strings.Join(words, ""), "what kcat is to say")
+	var said output
+	cmd := exec.Command("kcat", b.options("-L", "-t", "secret", "-X", "allow.auto.create.topics=true")...)
 	cmd.Stdout, cmd.Stderr = &said, &said
-	_ = cmd.Run()
-	return strings.TrimSpace(said.String())
+	require.NoError(t, cmd.Start())
+	defer func() {
+		_ = cmd.Process.Kill()
+		_ = cmd.Wait()
+		if t.Failed() {
+			t.Logf("kcat wrote:\n%s", said.text())
+		}
+	}()
+	for _, w := range words {
+		clienttest.Await(t, w, func() bool { return strings.Contains(said.text(), w) })
+	}
 }
