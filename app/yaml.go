@@ -7,6 +7,7 @@ import (
 	"io"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/knadh/koanf/providers/confmap"
 	"github.com/knadh/koanf/v2"
@@ -32,7 +33,7 @@ func parseYAML(content []byte) (values *koanf.Koanf, texts map[string]any, err e
 	if err != nil {
 		return nil, nil, err
 	}
-	if err = checkTags(&document); err != nil {
+	if err = checkQuotes(&document); err != nil {
 		return nil, nil, err
 	}
 	takeAsText(&document, tagTime)
@@ -62,14 +63,35 @@ func onlyDocument(content []byte) (first yaml.Node, err error) {
 	return first, err
 }
 
-// checkTags refuses a tag that YAML would drop: of the password !secret nothing would be left.
-func checkTags(n *yaml.Node) error {
+// checkQuotes refuses values that YAML would take apart: of the password !secret, which it
+// takes for a tag, nothing would be left.
+func checkQuotes(n *yaml.Node) error {
 	if n.Style&yaml.TaggedStyle != 0 && !slices.Contains(knownTags, n.ShortTag()) {
 		return fmt.Errorf("yaml: line %d: a value that begins with ! is not in quotes", n.Line)
 	}
+	if key := secretCutAtComma(n); key != nil {
+		return fmt.Errorf("yaml: line %d: a secret with a comma is not in quotes, or the key after it has no value", key.Line)
+	}
 	for _, part := range n.Content {
-		if err := checkTags(part); err != nil {
+		if err := checkQuotes(part); err != nil {
 			return err
+		}
+	}
+	return nil
+}
+
+// secretCutAtComma returns the key of a secret between braces that has no quotes and is followed
+// by a key without a value, which is what YAML makes of {password: a,b}; nil where n has none.
+func secretCutAtComma(n *yaml.Node) *yaml.Node {
+	if n.Kind != yaml.MappingNode || n.Style&yaml.FlowStyle == 0 {
+		return nil
+	}
+	for i := 0; i+3 < len(n.Content); i += 2 {
+		key, value, nextValue := n.Content[i], n.Content[i+1], n.Content[i+3]
+		name, _, _ := strings.Cut(key.Value, ":") // without a space after it, the colon ends no key
+		quoted := value.Style&(yaml.SingleQuotedStyle|yaml.DoubleQuotedStyle) != 0
+		if isSecret("."+name) && !quoted && nextValue.ShortTag() == tagNull && nextValue.Value == "" {
+			return key
 		}
 	}
 	return nil

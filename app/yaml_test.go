@@ -91,3 +91,31 @@ func TestSecretsKeepTheirSpaces(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, " a b ", l.Iggy.Password)
 }
+
+// Between braces a comma ends a value, and what follows it would be shown as an unknown key.
+func TestSecretsWithCommas(t *testing.T) {
+	t.Parallel()
+	for _, content := range []string{
+		"iggy: {password: abc,hunter2}",
+		"iggy: {password: abc, hunter2, username: bob}",
+		"iggy: {password: ,hunter2}",
+		"iggy: {password: abc,hunter2,hunter2}",
+		"iggy: {password:abc,hunter2}",
+		"{iggy.token: abc,hunter:2}",
+	} {
+		_, found := faults(t, content, nil, nil)
+		require.Len(t, found, 1, content)
+		require.Contains(t, found[0], "line 1: a secret with a comma is not in quotes", content)
+		require.NotContains(t, found[0], "hunter")
+	}
+	for content, password := range map[string]string{
+		"iggy: {password: 'a,b'}":            "a,b",
+		"iggy.password: a,b\ntls:":           "a,b",
+		"iggy: {password: a, username: bob}": "a",
+		"{iggy.password: 'a', tls: }":        "a",
+	} {
+		l, err := load(write(t, content), nil, nil)
+		require.NoError(t, err, content)
+		require.Equal(t, password, l.Iggy.Password)
+	}
+}
