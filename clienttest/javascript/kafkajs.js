@@ -32,6 +32,7 @@ function security({ mechanism, user, password, token, ...files }) {
 
 const settings = {
   brokers: [addr], logLevel: logLevel.WARN, logCreator: () => e => console.error(JSON.stringify(e)),
+  connectionTimeout: 30_000, // 1 s by default, with the handshake, which waits behind those that fail (docs/listeners.md)
   ...(login === undefined ? {} : security(login)),
 }
 const kafka = new Kafka(settings)

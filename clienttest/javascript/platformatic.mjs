@@ -20,6 +20,7 @@ function security({ mechanism, user, password, token, ...files }) {
 
 const settings = {
   clientId: 'clienttest', bootstrapBrokers: [addr],
+  connectTimeout: 30_000, // 5 s by default, and logins wait behind those that fail (docs/logins.md)
   // Where logins are tested, who is refused tells it at once.
   ...(login === undefined ? {} : { ...security(login), retries: 0 }),
 }
