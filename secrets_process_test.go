@@ -2,7 +2,6 @@ package gateway_test
 
 import (
 	"bufio"
-	"bytes"
 	"context"
 	"crypto/ecdsa"
 	"crypto/elliptic"
@@ -13,7 +12,6 @@ import (
 	"os/exec"
 	"regexp"
 	"strings"
-	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -21,6 +19,8 @@ import (
 	"github.com/MicahParks/jwkset"
 	"github.com/golang-jwt/jwt/v5"
 	"github.com/stretchr/testify/require"
+
+	"github.com/iggykafka/gateway/internal/outputtest"
 )
 
 // process is a gateway that runs as a program.
@@ -63,22 +63,7 @@ func (p *process) stop(t *testing.T) string {
 }
 
 // sink keeps what is written to it, or posted.
-type sink struct {
-	mu  sync.Mutex
-	all bytes.Buffer
-}
-
-func (s *sink) Write(p []byte) (int, error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.all.Write(p)
-}
-
-func (s *sink) String() string {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.all.String()
-}
+type sink struct{ outputtest.Buffer }
 
 // ServeHTTP takes what is posted; a collector may be told a password in the header,
 // which is meant for it.

@@ -33,10 +33,10 @@ func TestRenewal(t *testing.T) {
 		"--acks", "-1", "--max-messages", strconv.Itoa(records), "--throughput", "20")
 
 	producer.wait()
-	require.Equal(t, records, count(t, producer.text(), func(e event) bool { return e.Name == "producer_send_success" }), producer.text())
+	require.Equal(t, records, count(t, producer.String(), func(e event) bool { return e.Name == "producer_send_success" }), producer.String())
 	consumed := func() int {
 		values := map[string]bool{}
-		for line := range strings.Lines(consumer.text()) {
+		for line := range strings.Lines(consumer.String()) {
 			var e struct{ Name, Value string }
 			if json.Unmarshal([]byte(line), &e) == nil && e.Name == "record_data" { // the last line may not be whole yet
 				values[e.Value] = true

@@ -53,20 +53,20 @@ func kill(t *testing.T, classPath, program string, storage clienttest.Storage) {
 		"--session-timeout", "6000", "--reset-policy", "earliest", "--verbose")
 	producer := startProcess(t, classPath, "kafka-verifiable-producer", "--bootstrap-server", addr, "--topic", "orders", "--acks", "-1",
 		"--max-messages", "20000", "--throughput", "4000", "--command-config", config)
-	clienttest.Await(t, "a quarter of the records to be consumed", func() bool { return strings.Count(consumer.text(), `"record_data"`) > total/4 })
+	clienttest.Await(t, "a quarter of the records to be consumed", func() bool { return strings.Count(consumer.String(), `"record_data"`) > total/4 })
 	kill()
 	_, kill = startGateway(t, program, storage, addr)
 	defer kill()
 
 	producer.wait()
-	acknowledged := count(t, producer.text(), func(e event) bool { return e.Name == "producer_send_success" })
+	acknowledged := count(t, producer.String(), func(e event) bool { return e.Name == "producer_send_success" })
 	require.Equal(t, total, acknowledged)
 	require.Equal(t, int64(total), stored(), "each acknowledged record is stored once")
 
 	type position struct{ partition, offset int }
 	clienttest.Await(t, "the consumer to get all records", func() bool {
 		seen := map[position]bool{}
-		for lines := bufio.NewScanner(strings.NewReader(consumer.text())); lines.Scan(); {
+		for lines := bufio.NewScanner(strings.NewReader(consumer.String())); lines.Scan(); {
 			var e struct {
 				Name      string
 				Partition int

@@ -16,6 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/iggykafka/gateway/clienttest"
+	"github.com/iggykafka/gateway/internal/outputtest"
 )
 
 // install fetches the tools of one version of Kafka and returns their class path.
@@ -162,8 +163,7 @@ type process struct {
 	stop func()
 	wait func() // until it ends by itself; after two minutes it is killed
 
-	mu  sync.Mutex
-	out bytes.Buffer
+	outputtest.Buffer // its standard output
 }
 
 // startProcess starts a tool. It is stopped at the end of the test at the latest.
@@ -192,18 +192,4 @@ func startJava(t *testing.T, cmd *exec.Cmd) *process {
 	}
 	t.Cleanup(p.stop)
 	return p
-}
-
-// Write takes the process's standard output.
-func (p *process) Write(b []byte) (int, error) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.out.Write(b)
-}
-
-// text is what the process has written to its standard output so far.
-func (p *process) text() string {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.out.String()
 }

@@ -19,6 +19,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/iggykafka/gateway/clienttest"
+	"github.com/iggykafka/gateway/internal/outputtest"
 )
 
 func TestMain(m *testing.M) { clienttest.Main(m) }
@@ -219,7 +220,7 @@ type position struct {
 func positions(members ...*member) map[position]bool {
 	seen := map[position]bool{}
 	for _, m := range members {
-		for line := range strings.Lines(m.text()) {
+		for line := range strings.Lines(m.String()) {
 			var p position
 			if strings.HasSuffix(line, "\n") && json.Unmarshal([]byte(line), &p) == nil {
 				seen[p] = true
@@ -240,8 +241,8 @@ func (b broker) settle(t *testing.T, group string, members int) {
 
 // member is a kcat that consumes in a group.
 type member struct {
-	stop func()
-	output
+	stop              func()
+	outputtest.Buffer // its standard output
 }
 
 func (b broker) join(t *testing.T, group string) *member {
@@ -262,22 +263,4 @@ func (b broker) join(t *testing.T, group string) *member {
 }
 
 // count returns how many records came.
-func (m *member) count() int { return strings.Count(m.text(), "\n") }
-
-// output is what a kcat that still runs has written. It is safe for concurrent use.
-type output struct {
-	mu  sync.Mutex
-	out bytes.Buffer
-}
-
-func (o *output) Write(b []byte) (int, error) {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	return o.out.Write(b)
-}
-
-func (o *output) text() string {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	return o.out.String()
-}
+func (m *member) count() int { return strings.Count(m.String(), "\n") }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/iggykafka/gateway/clienttest"
 	"github.com/iggykafka/gateway/clienttest/secured"
+	"github.com/iggykafka/gateway/internal/outputtest"
 )
 
 // TestSecured logs in in each way, and is refused in each way.
@@ -96,7 +97,7 @@ func (b broker) tour(t *testing.T, codec string) {
 // refused has kcat ask for a topic until it has said all of the words. It goes on trying where it does not get in, and is stopped then.
 func (b broker) refused(t *testing.T, words ...string) {
 	require.NotEmpty(t, strings.Join(words, ""), "what kcat is to say")
-	var said output
+	var said outputtest.Buffer
 	cmd := exec.Command("kcat", b.options("-L", "-t", "secret", "-X", "allow.auto.create.topics=true")...)
 	cmd.Stdout, cmd.Stderr = &said, &said
 	require.NoError(t, cmd.Start())
@@ -104,10 +105,10 @@ func (b broker) refused(t *testing.T, words ...string) {
 		_ = cmd.Process.Kill()
 		_ = cmd.Wait()
 		if t.Failed() {
-			t.Logf("kcat wrote:\n%s", said.text())
+			t.Logf("kcat wrote:\n%s", said.String())
 		}
 	}()
 	for _, w := range words {
-		clienttest.Await(t, w, func() bool { return strings.Contains(said.text(), w) })
+		clienttest.Await(t, w, func() bool { return strings.Contains(said.String(), w) })
 	}
 }
