@@ -32,8 +32,8 @@ function security({ mechanism, user, password, token, ...files }) {
 
 const settings = {
   brokers: [addr], logLevel: logLevel.WARN, logCreator: () => e => console.error(JSON.stringify(e)),
-  connectionTimeout: 30_000, // 1 s by default, with the handshake, which waits behind those that fail (docs/listeners.md)
-  ...(login === undefined ? {} : security(login)),
+  // A handshake waits behind those that fail (docs/listeners.md), and has 1 s by default.
+  ...(login === undefined ? {} : { ...security(login), connectionTimeout: 30_000 }),
 }
 const kafka = new Kafka(settings)
 // Where logins are tested, who is refused tells it at once.

@@ -20,9 +20,8 @@ function security({ mechanism, user, password, token, ...files }) {
 
 const settings = {
   clientId: 'clienttest', bootstrapBrokers: [addr],
-  connectTimeout: 30_000, // 5 s by default, and logins wait behind those that fail (docs/logins.md)
-  // Where logins are tested, who is refused tells it at once.
-  ...(login === undefined ? {} : { ...security(login), retries: 0 }),
+  // Where logins are tested, who is refused tells it at once. They wait behind those that fail (docs/logins.md), and have 5 s by default.
+  ...(login === undefined ? {} : { ...security(login), retries: 0, connectTimeout: 30_000 }),
 }
 const admin = new Admin(settings)
 let member

@@ -61,10 +61,9 @@ func (b broker) create(t *testing.T, topic string) {
 	b.AwaitPartitions(t, topic, 3)
 }
 
-// options are those of kcat that say where to connect, and others. Its own 5 s for metadata are too few
-// beside logins that fail: each step of a login may wait a second for each of them (docs/logins.md).
+// options are those of kcat that say where to connect, and others.
 func (b broker) options(more ...string) []string {
-	return slices.Concat([]string{"-b", b.addr, "-m", "60"}, b.login, more)
+	return slices.Concat([]string{"-b", b.addr}, b.login, more)
 }
 
 // kcat runs it to its end, which must be a success, and returns its standard output.
