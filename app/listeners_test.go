@@ -58,12 +58,12 @@ listeners:
 		"listeners.number: is a section; set the keys in it, such as listeners.number.advertise" + from,
 		"listeners.typo.lisen: unknown key; `kafka-gateway config` lists all keys" + from,
 		`listeners.typo.max_connections: "many" is not a whole number from 0 to 9223372036854775807` + from,
-		`listeners.Upper.listen: "Upper" is no name for a listener; write lower-case letters, digits, - and _, a letter first` + from,
+		`listeners.Upper.listen: "Upper" is not a valid listener name; use lower-case letters, digits, - and _, starting with a letter` + from,
 		"listeners.empty.listen: is missing; set the address to listen on, host:port (default)",
 		"listeners.number.listen: is missing; set the address to listen on, host:port (default)",
-		`listeners.same.listen: "0.0.0.0:9092" names no single address that clients could be told; set listeners.same.advertise to the host:port they reach (env KAFKA_GATEWAY_LISTENERS__SAME__LISTEN)`,
+		`listeners.same.listen: wildcard address "0.0.0.0:9092" cannot be advertised to clients; set listeners.same.advertise to the host:port they connect to (env KAFKA_GATEWAY_LISTENERS__SAME__LISTEN)`,
 		"listeners.same.max_connections: -1 is negative (flag --listeners.same.max_connections)",
-		`listeners.same.listen: "0.0.0.0:9092" is the port of listen, "127.0.0.1:9092", too; each listener needs its own (env KAFKA_GATEWAY_LISTENERS__SAME__LISTEN)`,
+		`listeners.same.listen: "0.0.0.0:9092" uses the same port as listen, "127.0.0.1:9092"; each listener needs its own port (env KAFKA_GATEWAY_LISTENERS__SAME__LISTEN)`,
 	}, found)
 
 	path, found = faults(t, "listeners: 12", nil, nil)

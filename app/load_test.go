@@ -133,7 +133,7 @@ func TestOneFault(t *testing.T) {
 		{"admin address", "admin: {listen: localhost}", nil, `admin.listen: "localhost" is not an address; write host:port, such as 127.0.0.1:9644`},
 		{"no room for one request", "memory_budget: 1MiB", nil, "memory_budget: 1048576 is below max_frame_size + request_memory"},
 		{"no room for one answer", "{memory_budget: 165MiB, fetch: {max_bytes: 90MiB}}", nil, "memory_budget: 173015040 is below twice fetch.max_bytes, 188743680"},
-		{"no single address", "listen: 0.0.0.0:9092", nil, "listen: \"0.0.0.0:9092\" names no single address"},
+		{"no single address", "listen: 0.0.0.0:9092", nil, "listen: wildcard address \"0.0.0.0:9092\" cannot be advertised"},
 		{"a size that overflows", "", map[string]string{"message.max_bytes": "4GiB"}, `message.max_bytes: "4GiB" is not a size`},
 		{"a size that overflows 64 bits", "", map[string]string{"groups.memory_budget": "99999999999GiB"}, `groups.memory_budget: "99999999999GiB" is not a size`},
 	} {

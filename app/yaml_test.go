@@ -53,7 +53,7 @@ node_id: 2024-01-02
 		"iggy.password: " + none + path + ")",
 		"iggy.username: " + none + path + ")",
 		`node_id: "2024-01-02" is not a whole number from 0 to 2147483647 (file ` + path + ")",
-		`listeners.012.listen: "012" is no name for a listener; write lower-case letters, digits, - and _, a letter first (file ` + path + ")",
+		`listeners.012.listen: "012" is not a valid listener name; use lower-case letters, digits, - and _, starting with a letter (file ` + path + ")",
 	}, found)
 }
 

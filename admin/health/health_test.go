@@ -67,7 +67,7 @@ func TestReady(t *testing.T) {
 
 	code, text := ask(Ready(s, failing, loading{}))
 	require.Equal(t, http.StatusServiceUnavailable, code)
-	require.Equal(t, "not ready\nlistener: no connections are accepted yet\nstore: backend unavailable\n"+
+	require.Equal(t, "not ready\nlistener: gateway is not accepting connections yet\nstore: backend unavailable\n"+
 		"coordinator: 3 of 5 groups are loaded\n", text)
 
 	require.NoError(t, s.Start(t.Context()))
@@ -86,7 +86,7 @@ func TestReady(t *testing.T) {
 	require.NoError(t, s.Stop(t.Context()))
 	code, text = ask(Ready(s, open{}, groups))
 	require.Equal(t, http.StatusServiceUnavailable, code)
-	require.Equal(t, "not ready\nlistener: the gateway stops: no connections are accepted any more\n", text)
+	require.Equal(t, "not ready\nlistener: gateway is shutting down and no longer accepts connections\n", text)
 }
 
 func TestLive(t *testing.T) {

@@ -136,7 +136,7 @@ func (c Config) Validate() error {
 		fault("request_memory: %d is not positive", c.RequestMemory)
 	}
 	if least := int64(c.MaxFrameSize) + c.RequestMemory; c.MemoryBudget < least {
-		fault("memory_budget: %d is below max_frame_size + request_memory, %d, so that one legal request could never be served",
+		fault("memory_budget: %d is below max_frame_size + request_memory (%d), so a request of the maximum size could never be served",
 			c.MemoryBudget, least)
 	}
 	return errors.Join(errs...)
@@ -169,7 +169,7 @@ func parseAdvertise(s string) (host string, port int, err error) {
 		host = s[1 : len(s)-1]
 	}
 	if wildcard(host) {
-		return "", 0, fmt.Errorf("%q is no address that a client can connect to", s)
+		return "", 0, fmt.Errorf("%q is not an address that clients can connect to", s)
 	}
 	address, _, _ := strings.Cut(host, "%") // without the zone of an IPv6 address
 	if strings.ContainsAny(host, "/ []") || len(host) > maxHostName || strings.Contains(host, ":") && net.ParseIP(address) == nil {

@@ -102,7 +102,7 @@ func TestDrainAbandons(t *testing.T) {
 		synctest.Wait() // the call is in work
 		require.Equal(t, stopped{after: 25 * time.Second}, <-r.stopping(context.Background()))
 		c.expectClosed()
-		require.Equal(t, 1, r.logs.FilterMessageSnippet("abandoned: shutdown_drain is over").Len())
+		require.Equal(t, 1, r.logs.FilterMessageSnippet("abandoning in-flight requests: shutdown_drain has elapsed").Len())
 		r.closed("shutdown", 1)
 	})
 	synctest.Test(t, func(t *testing.T) {
@@ -114,7 +114,7 @@ func TestDrainAbandons(t *testing.T) {
 		defer cancel()
 		require.Equal(t, time.Second, (<-r.stopping(ctx)).after)
 		c.expectClosed()
-		require.Equal(t, 1, r.logs.FilterMessageSnippet("abandoned: the shutdown was broken off").Len())
+		require.Equal(t, 1, r.logs.FilterMessageSnippet("abandoning in-flight requests: shutdown was interrupted").Len())
 		<-r.ends()
 	})
 }
@@ -129,7 +129,7 @@ func TestDrainReportsStubbornWork(t *testing.T) {
 		synctest.Wait()
 		end := <-r.stopping(context.Background())
 		require.Equal(t, 26*time.Second, end.after)
-		require.EqualError(t, end.err, "1 requests did not end with their connections")
+		require.EqualError(t, end.err, "1 requests are still running after their connections were closed")
 		c.expectClosed()
 		<-r.ends()
 	})

@@ -30,7 +30,7 @@ func listen(ctx context.Context, key, addr string) (net.Listener, error) {
 		return nil, fmt.Errorf("%s: no permission to listen on %s: set %[1]s to a port above 1023: %[3]w", key, addr, err)
 	case errors.Is(err, syscall.EADDRNOTAVAIL):
 		return nil, fmt.Errorf("%s: this machine does not have the address of %s: "+
-			"set %[1]s to one that it has, or to 0.0.0.0 for all (then advertise, too): %[3]w", key, addr, err)
+			"set %[1]s to a local address, or to 0.0.0.0 for all interfaces (then also set advertise): %[3]w", key, addr, err)
 	}
 	return nil, fmt.Errorf("%s: %w", key, err)
 }

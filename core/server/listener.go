@@ -71,14 +71,14 @@ func (s *Server) choose() error {
 		case !found:
 			errs = append(errs, fmt.Errorf("%sprotocol: %w", cfg.Section, choice.NoneOf(cfg.Protocol, namesOf(all))))
 		case p.Login && s.with.logins == nil:
-			errs = append(errs, fmt.Errorf("%sprotocol: %s needs clients to log in, and this gateway was built without SASL",
+			errs = append(errs, fmt.Errorf("%sprotocol: %s requires SASL authentication, but this gateway was built without SASL",
 				cfg.Section, cfg.Protocol))
 		case p.Login:
 			if err := s.with.logins.Check(cfg.Mechanisms); err != nil {
 				errs = append(errs, fmt.Errorf("%smechanisms: %w", cfg.Section, err))
 			}
 		case len(cfg.Mechanisms) > 0:
-			errs = append(errs, fmt.Errorf("%smechanisms: nobody logs in on a listener of protocol %s; remove them, or set %sprotocol to one with SASL",
+			errs = append(errs, fmt.Errorf("%smechanisms: a listener with protocol %s does not use SASL; remove the mechanisms, or set %sprotocol to a SASL protocol",
 				cfg.Section, cfg.Protocol, cfg.Section))
 		}
 		if found && p.Open == nil {
@@ -119,7 +119,7 @@ func (l NamedListener) notSecured() error {
 	var errs []error
 	for i, value := range []string{l.Certificate, l.Key, l.ClientCA, l.ClientAuth} {
 		if value != "" {
-			errs = append(errs, fmt.Errorf("%s%s: a listener of protocol %s is not encrypted; remove it, or set %sprotocol to one with SSL",
+			errs = append(errs, fmt.Errorf("%s%s: a listener with protocol %s is not encrypted; remove this setting, or set %sprotocol to an SSL protocol",
 				l.Section, ownKeys[i], l.Protocol, l.Section))
 		}
 	}
@@ -151,7 +151,7 @@ func (l *listener) close() {
 		return
 	}
 	if err := l.transport.Close(); err != nil {
-		l.s.log.Warn("what secures a listener did not end in order", zap.String("listener", l.cfg.Name), zap.Error(err))
+		l.s.log.Warn("cannot close the listener's security transport", zap.String("listener", l.cfg.Name), zap.Error(err))
 	}
 }
 

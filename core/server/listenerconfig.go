@@ -89,11 +89,11 @@ func (c Config) checkListeners(fault func(format string, args ...any)) {
 	for i, l := range all {
 		l.check(fault)
 		if l.Section != "" && l.Name == DefaultListener && c.Listen != "" {
-			fault(`%slisten: listen describes the listener "default" already; give this one another name, or set listen to ""`, l.Section)
+			fault(`%slisten: the top-level listen setting already defines the listener "default"; rename this listener, or set listen to ""`, l.Section)
 		}
 		for _, before := range all[:i] {
 			if OnePort(before.Listen, l.Listen) {
-				fault("%slisten: %q is the port of %slisten, %q, too; each listener needs its own", l.Section, l.Listen, before.Section, before.Listen)
+				fault("%slisten: %q uses the same port as %slisten, %q; each listener needs its own port", l.Section, l.Listen, before.Section, before.Listen)
 			}
 		}
 	}
@@ -102,7 +102,7 @@ func (c Config) checkListeners(fault func(format string, args ...any)) {
 // check finds what is wrong with one listener.
 func (l NamedListener) check(fault func(format string, args ...any)) {
 	if !listenerNames.MatchString(l.Name) {
-		fault("%slisten: %q is no name for a listener; write lower-case letters, digits, - and _, a letter first", l.Section, l.Name)
+		fault("%slisten: %q is not a valid listener name; use lower-case letters, digits, - and _, starting with a letter", l.Section, l.Name)
 	}
 	host, _, err := splitAddress(l.Listen, 0)
 	switch {
@@ -113,7 +113,7 @@ func (l NamedListener) check(fault func(format string, args ...any)) {
 	}
 	if l.Advertise == "" {
 		if err == nil && wildcard(host) {
-			fault("%slisten: %q names no single address that clients could be told; set %sadvertise to the host:port they reach",
+			fault("%slisten: wildcard address %q cannot be advertised to clients; set %sadvertise to the host:port they connect to",
 				l.Section, l.Listen, l.Section)
 		}
 	} else if _, _, err := parseAdvertise(l.Advertise); err != nil {
@@ -127,7 +127,7 @@ func (l NamedListener) check(fault func(format string, args ...any)) {
 
 func checkRate(fault func(format string, args ...any), key string, rate float64) {
 	if !(rate >= 0) || math.IsInf(rate, 0) {
-		fault("%s: %v is not a number of connections a second", key, rate)
+		fault("%s: %v is not a valid number of connections per second", key, rate)
 	}
 }
 

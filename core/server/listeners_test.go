@@ -66,15 +66,15 @@ func TestListenersAreChecked(t *testing.T) {
 		"same":     {Listen: "10.0.0.1:9093", Advertise: "0.0.0.0:1", MaxConnections: -1, ConnectionRate: -1},
 		"all":      {Listen: "0.0.0.0:9092"},
 	}
-	require.EqualError(t, cfg.Validate(), `listeners.External.listen: "External" is no name for a listener; write lower-case letters, digits, - and _, a letter first
-listeners.all.listen: "0.0.0.0:9092" names no single address that clients could be told; set listeners.all.advertise to the host:port they reach
-listeners.all.listen: "0.0.0.0:9092" is the port of listen, "127.0.0.1:9092", too; each listener needs its own
-listeners.default.listen: listen describes the listener "default" already; give this one another name, or set listen to ""
+	require.EqualError(t, cfg.Validate(), `listeners.External.listen: "External" is not a valid listener name; use lower-case letters, digits, - and _, starting with a letter
+listeners.all.listen: wildcard address "0.0.0.0:9092" cannot be advertised to clients; set listeners.all.advertise to the host:port they connect to
+listeners.all.listen: "0.0.0.0:9092" uses the same port as listen, "127.0.0.1:9092"; each listener needs its own port
+listeners.default.listen: the top-level listen setting already defines the listener "default"; rename this listener, or set listen to ""
 listeners.missing.listen: is missing; set the address to listen on, host:port
-listeners.same.advertise: "0.0.0.0:1" is no address that a client can connect to
+listeners.same.advertise: "0.0.0.0:1" is not an address that clients can connect to
 listeners.same.max_connections: -1 is negative
-listeners.same.connection_rate: -1 is not a number of connections a second
-listeners.same.listen: "10.0.0.1:9093" is the port of listeners.External.listen, "10.0.0.1:9093", too; each listener needs its own`)
+listeners.same.connection_rate: -1 is not a valid number of connections per second
+listeners.same.listen: "10.0.0.1:9093" uses the same port as listeners.External.listen, "10.0.0.1:9093"; each listener needs its own port`)
 
 	cfg = DefaultConfig()
 	cfg.Listen = ""
@@ -100,18 +100,18 @@ func TestProtocolsAreChecked(t *testing.T) {
 	_, err := New(cfg, nil, nil, nil, zap.NewNop(), nil, g.protocol(false), g.protocol(false), WithLogins(&logins{}))
 	require.EqualError(t, err, `protocol: two protocols have the name GREETING
 protocol: "sasl_ssl" is none of GREETING, PLAINTEXT, SASL_PLAINTEXT
-listeners.asks.client_auth: a listener of protocol SASL_PLAINTEXT is not encrypted; remove it, or set listeners.asks.protocol to one with SSL
-listeners.clear.certificate: a listener of protocol PLAINTEXT is not encrypted; remove it, or set listeners.clear.protocol to one with SSL
-listeners.clear.key: a listener of protocol PLAINTEXT is not encrypted; remove it, or set listeners.clear.protocol to one with SSL
-listeners.clear.client_ca: a listener of protocol PLAINTEXT is not encrypted; remove it, or set listeners.clear.protocol to one with SSL
-listeners.clear.client_auth: a listener of protocol PLAINTEXT is not encrypted; remove it, or set listeners.clear.protocol to one with SSL
+listeners.asks.client_auth: a listener with protocol SASL_PLAINTEXT is not encrypted; remove this setting, or set listeners.asks.protocol to an SSL protocol
+listeners.clear.certificate: a listener with protocol PLAINTEXT is not encrypted; remove this setting, or set listeners.clear.protocol to an SSL protocol
+listeners.clear.key: a listener with protocol PLAINTEXT is not encrypted; remove this setting, or set listeners.clear.protocol to an SSL protocol
+listeners.clear.client_ca: a listener with protocol PLAINTEXT is not encrypted; remove this setting, or set listeners.clear.protocol to an SSL protocol
+listeners.clear.client_auth: a listener with protocol PLAINTEXT is not encrypted; remove this setting, or set listeners.clear.protocol to an SSL protocol
 listeners.login.mechanisms: PLAIN is none of WORD
-listeners.plain.mechanisms: nobody logs in on a listener of protocol PLAINTEXT; remove them, or set listeners.plain.protocol to one with SASL`)
+listeners.plain.mechanisms: a listener with protocol PLAINTEXT does not use SASL; remove the mechanisms, or set listeners.plain.protocol to a SASL protocol`)
 
 	cfg = DefaultConfig()
 	cfg.Protocol = SASLPlaintext
 	_, err = New(cfg, nil, nil, nil, zap.NewNop(), nil)
-	require.EqualError(t, err, `protocol: SASL_PLAINTEXT needs clients to log in, and this gateway was built without SASL`)
+	require.EqualError(t, err, `protocol: SASL_PLAINTEXT requires SASL authentication, but this gateway was built without SASL`)
 }
 
 // What cannot be opened is told of together, and what was opened is closed.

@@ -116,7 +116,7 @@ func (s *Server) tellSuspect(c *conn) {
 	tell := onceAMinute(&s.toldSuspect)
 	s.mu.Unlock()
 	if tell {
-		s.log.Warn("connections of an address shake hands and are not used, over and over: their handshakes wait for each other",
+		s.log.Warn("throttling handshakes from an IP address that repeatedly abandons or fails its connections",
 			zap.String("listener", c.listener.cfg.Name), zap.Stringer("client", c.from))
 	}
 }

@@ -20,11 +20,11 @@ var (
 	errFirstRequestTimeout = errors.New("no complete request within first_request_timeout")
 	errIdleTimeout         = errors.New("no request within idle_timeout")
 	errReadTimeout         = errors.New("request not complete within read_timeout")
-	errWriteTimeout        = errors.New("answer not taken within write_timeout")
-	errShutdown            = errors.New("the gateway shuts down")
-	errLoginRefused        = errors.New("the login was refused")
-	errDisplaced           = errors.New("silent while max_connections were open and another client came")
-	errInsecure            = errors.New("no agreement on how to secure the connection")
+	errWriteTimeout        = errors.New("client did not read the response within write_timeout")
+	errShutdown            = errors.New("gateway is shutting down")
+	errLoginRefused        = errors.New("authentication failed")
+	errDisplaced           = errors.New("silent connection evicted for a new client: max_connections reached")
+	errInsecure            = errors.New("security handshake failed")
 )
 
 // The reasons that are not the dispatcher's.

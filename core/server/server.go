@@ -135,7 +135,7 @@ func New(
 	s.base, s.endCalls = context.WithCancel(context.Background())
 	var err error
 	if s.metrics, err = newMetrics(reg, s); err != nil {
-		return nil, fmt.Errorf("metrics of the server: %w", err)
+		return nil, fmt.Errorf("register server metrics: %w", err)
 	}
 	return s, nil
 }
@@ -229,16 +229,16 @@ func (s *Server) Stop(ctx context.Context) error {
 	if s.wait(ctx, ended, s.cfg.ShutdownDrain) {
 		return nil
 	}
-	why := "shutdown_drain is over"
+	why := "shutdown_drain has elapsed"
 	if ctx.Err() != nil {
-		why = "the shutdown was broken off"
+		why = "shutdown was interrupted"
 	}
-	s.log.Warn("requests in work are abandoned: "+why,
+	s.log.Warn("abandoning in-flight requests: "+why,
 		zap.Int("connections", s.connections()), zap.Duration("shutdown_drain", s.cfg.ShutdownDrain))
 	s.endCalls()
 	s.each(func(c *conn) { c.socket.Conn.Close() })
 	if !s.wait(ctx, ended, endGrace) {
-		return fmt.Errorf("%d requests did not end with their connections", s.connections())
+		return fmt.Errorf("%d requests are still running after their connections were closed", s.connections())
 	}
 	return nil
 }

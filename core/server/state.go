@@ -4,8 +4,8 @@ import "errors"
 
 // What Ready says.
 var (
-	errNotListening = errors.New("no connections are accepted yet")
-	errDraining     = errors.New("the gateway stops: no connections are accepted any more")
+	errNotListening = errors.New("gateway is not accepting connections yet")
+	errDraining     = errors.New("gateway is shutting down and no longer accepts connections")
 )
 
 // Ready returns nil while new connections are served, and else why they are not.

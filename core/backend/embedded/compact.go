@@ -49,7 +49,7 @@ func (c Compaction) validate() error {
 		faults = append(faults, errors.New("storage.compaction.memory: must be at least 65536"))
 	}
 	if c.Rate < 0 {
-		faults = append(faults, errors.New("storage.compaction.rate_bytes: must not be negative; 0 means without limit"))
+		faults = append(faults, errors.New("storage.compaction.rate_bytes: must not be negative; 0 means unlimited"))
 	}
 	return errors.Join(faults...)
 }
@@ -118,10 +118,10 @@ func (c *compactor) tell(p *partition, err error) {
 	case gone, errors.Is(err, context.Canceled), errors.Is(err, errGone):
 	case errors.Is(err, errDamaged), errors.Is(err, errTorn), errors.Is(err, record.ErrInvalid):
 		p.uncompactable = true
-		c.store.log.Error("a partition is not compacted any more, as it has a batch that cannot be; reading it goes on", at...)
+		c.store.log.Error("compaction disabled for partition: corrupt or invalid batch; reads continue", at...)
 	case time.Since(c.told) >= time.Minute:
 		c.told = time.Now()
-		c.store.log.Warn("compaction failed; it is tried again", at...)
+		c.store.log.Warn("compaction failed; will retry", at...)
 	}
 }
 

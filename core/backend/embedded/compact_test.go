@@ -406,7 +406,7 @@ func TestCompactDamage(t *testing.T) {
 	for range 3 {
 		b.store.Compact()
 	}
-	require.Equal(t, 1, logs.FilterMessageSnippet("is not compacted any more").Len())
+	require.Equal(t, 1, logs.FilterMessageSnippet("compaction disabled for partition").Len())
 	require.Equal(t, []string{"1 a=2", "2 a=3"}, left(t, b.store, other))
 	require.Len(t, batches(t, b.store, p), 2)
 }
@@ -425,7 +425,7 @@ func TestCompactBomb(t *testing.T) {
 	roll(at)
 	put(b, p, pairs(at.ms(), "x=1"))
 	b.store.Compact()
-	require.Equal(t, 1, logs.FilterMessageSnippet("is not compacted any more").Len())
+	require.Equal(t, 1, logs.FilterMessageSnippet("compaction disabled for partition").Len())
 	require.Len(t, left(t, b.store, p), 5)
 }
 
@@ -436,7 +436,7 @@ func TestCompactionConfig(t *testing.T) {
 	cfg.Compaction = embedded.Compaction{Interval: time.Millisecond, Memory: 1, Rate: -1}
 	require.EqualError(t, cfg.Validate(), "storage.compaction.interval: must be at least 100ms\n"+
 		"storage.compaction.memory: must be at least 65536\n"+
-		"storage.compaction.rate_bytes: must not be negative; 0 means without limit")
+		"storage.compaction.rate_bytes: must not be negative; 0 means unlimited")
 	cfg.Compaction = embedded.Compaction{Interval: math.MaxInt64, Memory: math.MaxInt64}
 	require.NoError(t, cfg.Validate())
 }

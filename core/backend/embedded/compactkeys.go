@@ -47,7 +47,7 @@ func (t *keyTable) superseded(key []byte, offset int64) bool {
 	return ok && offset < latest
 }
 
-var errTableFull = errors.New("the table of keys is full")
+var errTableFull = errors.New("compaction key table is full")
 
 // fill notes the keys of all that is not compacted, as far as they fit, and sets
 // c.end behind the last of them.

@@ -53,7 +53,7 @@ func (p *partition) remove(old ...*segment) {
 		notes[g.name] = droppedKey(p.topic.id, p.index, g.base, g.generation)
 	}
 	if err := p.store.removeDropped(notes); err != nil {
-		p.store.log.Warn("files that compaction has replaced are left; the next start tries again",
+		p.store.log.Warn("cannot delete segment files replaced by compaction; will retry at the next start",
 			zap.String("topic", p.topic.name), zap.Int32("partition", p.index), cause(err))
 	}
 }

@@ -44,7 +44,7 @@ func (p *partition) compact(ctx context.Context, d dirt) error {
 		return err
 	}
 	if all := d.segments[len(d.segments)-1].next; c.end < all {
-		p.store.log.Info("the keys of a partition do not fit into storage.compaction.memory; it is compacted in steps",
+		p.store.log.Info("partition's record keys exceed storage.compaction.memory; compacting in several passes",
 			zap.String("topic", p.topic.name), zap.Int32("partition", p.index),
 			zap.Int64("from", c.from), zap.Int64("to", c.end), zap.Int64("of", all))
 	}
@@ -193,7 +193,7 @@ func (c *compaction) roomFor(group []*segment) error {
 	}
 	usage, err := c.p.store.fs.GetDiskUsage(c.p.store.dir)
 	if err == nil && usage.AvailBytes < size+roomNeeded {
-		return fmt.Errorf("the disk has no room for a copy of %d bytes", size)
+		return fmt.Errorf("not enough disk space to copy %d bytes of segments", size)
 	}
 	return nil
 }

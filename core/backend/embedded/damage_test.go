@@ -77,7 +77,7 @@ func TestTornTail(t *testing.T) {
 		logs := watchLog(b)
 		crashWith(b, segmentPath(b, p, "0"), func(bytes []byte) []byte { return bytes[:len(bytes)-cut] })
 		require.Len(t, readLog(t, b.store, p), 18, "the batch that is not whole is cut, the others stay")
-		require.Equal(t, 1, logs.FilterMessageSnippet("no whole record batch").Len())
+		require.Equal(t, 1, logs.FilterMessageSnippet("incomplete record batch").Len())
 		// Writing goes on in another file, and all of it is found again.
 		require.EqualValues(t, 18, appendOne(b.store, p, recordtest.Values("a")).BaseOffset)
 		for _, again := range []func() backend.Backend{b.kill, b.reopen} {
@@ -199,7 +199,7 @@ func TestUnreadableFile(t *testing.T) {
 	deny.On()
 	b.fs = errorfs.Wrap(mem, deny)
 	b.open()
-	require.Equal(t, 1, logs.FilterMessageSnippet("give the user that runs the gateway the right").Len())
+	require.Equal(t, 1, logs.FilterMessageSnippet("give the gateway's user read and write permission").Len())
 	require.ErrorIs(t, appendOne(b.store, p, recordtest.Values("x")).Err, backend.ErrStorage)
 	require.Len(t, readLog(t, b.store, other), 1)
 	deny.Off()
@@ -260,7 +260,7 @@ func TestStartErrors(t *testing.T) {
 	}{
 		"the directory cannot be made": {
 			func(b *box) { b.fs = errorfs.Wrap(b.fs, deny("/data", errorfs.OpMkdirAll)) },
-			[]string{"storage.dir /data cannot be used", "permission denied", "give the user that runs the gateway the right"},
+			[]string{"storage.dir /data cannot be used", "permission denied", "give the gateway's user read and write permission"},
 		},
 		"the lock cannot be made": {
 			func(b *box) { b.fs = errorfs.Wrap(b.fs, deny("LOCK", errorfs.OpLock)) },
@@ -278,7 +278,7 @@ func TestStartErrors(t *testing.T) {
 		},
 		"the metadata is missing": {
 			func(b *box) { require.NoError(b, b.fs.RemoveAll("/data/meta")) },
-			[]string{"metadata store /data/meta cannot be read", "it is missing", "restore /data from a backup"},
+			[]string{"metadata store /data/meta cannot be read", "directory is missing", "restore /data from a backup"},
 		},
 		"the name of the manifest is missing": {
 			func(b *box) {
@@ -287,7 +287,7 @@ func TestStartErrors(t *testing.T) {
 				i := slices.IndexFunc(names, func(name string) bool { return strings.HasPrefix(name, "marker.manifest") })
 				require.NoError(b, b.fs.Remove(path.Join("/data/meta", names[i])))
 			},
-			[]string{"metadata store /data/meta cannot be read", "it is empty, while there are records of 1 topics", "restore /data from a backup"},
+			[]string{"metadata store /data/meta cannot be read", "store is empty, but segment files of 1 topics exist", "restore /data from a backup"},
 		},
 		"the manifest is damaged": {
 			damageMeta("MANIFEST"), []string{"metadata store /data/meta cannot be read", "restore /data from a backup"},

@@ -40,7 +40,7 @@ func (s *Store) deleteTopic(t *topic) error {
 		p.w.Unlock()
 	}
 	if err := s.removeFiles(t.id); err != nil {
-		s.log.Warn("files of a deleted topic are left; the next start tries again",
+		s.log.Warn("cannot delete the files of a deleted topic; will retry at the next start",
 			zap.String("topic", t.name), zap.String("dir", t.dir), cause(err))
 	}
 	return nil

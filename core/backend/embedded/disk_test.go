@@ -129,7 +129,7 @@ func TestLowDisk(t *testing.T) {
 	b.close()
 	mem.TestingSetDiskUsage(vfs.DiskUsage{AvailBytes: 7 << 20, TotalBytes: 1 << 40})
 	_, err := b.try()
-	require.EqualError(t, err, "storage.dir /data: its disk is full (7 MiB are free, and opening it takes 8): make room; nothing has been changed")
+	require.EqualError(t, err, "storage.dir /data: disk is full (7 MiB free, 8 MiB needed to open the store): free some space; nothing has been changed")
 	mem.TestingSetDiskUsage(vfs.DiskUsage{AvailBytes: 9 << 20, TotalBytes: 1 << 40})
 	b.open()
 	require.Len(t, readLog(t, b.store, p), 1)
@@ -171,7 +171,7 @@ func TestMetadataRetries(t *testing.T) {
 	require.GreaterOrEqual(t, third.Sub(first), 300*time.Millisecond)
 	bad.Off()
 	b.reopen()
-	require.Equal(t, 1, logged.FilterMessageSnippet("it is tried again").Len())
+	require.Equal(t, 1, logged.FilterMessageSnippet("will retry").Len())
 	got, err := b.store.FetchOffsets(t.Context(), "g", nil)
 	require.NoError(t, err)
 	require.EqualValues(t, 1199, got[p].Offset)
@@ -264,9 +264,9 @@ func TestDirRemoved(t *testing.T) {
 	}
 	require.ErrorIs(t, appendOne(b.store, p, recordtest.Values("b")).Err, backend.ErrStorage)
 	require.ErrorIs(t, b.store.CommitOffsets(t.Context(), "g", nil), backend.ErrStorage)
-	said := logs.FilterMessageSnippet("takes no more changes") // pebble may miss files of its own, too
+	said := logs.FilterMessageSnippet("rejects all changes") // pebble may miss files of its own, too
 	require.Equal(t, 1, said.Len())
-	require.Contains(t, said.All()[0].ContextMap()["error"], "/data has been removed under the running gateway")
+	require.Contains(t, said.All()[0].ContextMap()["error"], "/data was removed while the gateway was running")
 	require.Error(t, b.store.Close())
 	b.store = nil
 }
@@ -331,7 +331,7 @@ func TestDamageWhileRunning(t *testing.T) {
 		_, _, err = b.store.Available(t.Context(), p, 7, 1)
 		require.ErrorIs(t, err, backend.ErrStorage)
 	}
-	require.Equal(t, 1, logs.FilterMessageSnippet("a segment file cannot be read").Len())
+	require.Equal(t, 1, logs.FilterMessageSnippet("segment file cannot be read").Len())
 }
 
 // TestLeftFiles: files of a deleted topic or a dropped segment that could not be
@@ -352,7 +352,7 @@ func TestLeftFiles(t *testing.T) {
 	}
 	bad.On()
 	require.NoError(t, b.store.DeleteTopic(t.Context(), gone.Topic))
-	require.Equal(t, 1, logs.FilterMessageSnippet("files of a deleted topic are left").Len())
+	require.Equal(t, 1, logs.FilterMessageSnippet("cannot delete the files of a deleted topic").Len())
 	b.store.Retain()
 	require.Equal(t, 1, logs.FilterMessageSnippet("retention failed").Len())
 	bad.Off()
@@ -370,7 +370,7 @@ func TestLeftFiles(t *testing.T) {
 	}
 	_, err := mem.Stat(strange)
 	require.NoError(t, err)
-	require.Equal(t, 1, logs.FilterMessageSnippet("belongs to no topic and is left alone").Len())
+	require.Equal(t, 1, logs.FilterMessageSnippet("ignoring a directory that belongs to no topic").Len())
 	bounds, err := b.store.Bounds(t.Context(), old)
 	require.NoError(t, err)
 	require.Equal(t, backend.Bounds{Start: 1, End: 1}, bounds)

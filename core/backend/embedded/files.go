@@ -173,11 +173,11 @@ func (f *files) closeAll() error {
 func remedy(err error) string {
 	switch {
 	case errors.Is(err, fs.ErrPermission):
-		return "give the user that runs the gateway the right to read and write it"
+		return "give the gateway's user read and write permission on the file"
 	case errors.Is(err, fs.ErrNotExist):
-		return "restore it from a backup"
+		return "restore the file from a backup"
 	}
-	return "see to the disk, then start the gateway again"
+	return "check the disk, then restart the gateway"
 }
 
 func syncDir(fs vfs.FS, dir string) error {

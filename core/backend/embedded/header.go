@@ -16,7 +16,7 @@ type header struct {
 }
 
 // errDamaged: bytes that should be a batch are none.
-var errDamaged = errors.New("no record batch where one should be")
+var errDamaged = errors.New("corrupt segment: expected a record batch")
 
 // parseHeader reads the header of a stored batch; b is at least as long as a
 // header.

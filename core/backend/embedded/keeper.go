@@ -91,7 +91,7 @@ func (k *keeper) run() {
 		k.settleFull()
 		err := k.store.checkpoint(k.takeDirty(), false)
 		if err != nil && k.store.meta.failed.Load() == nil { // else it has been said
-			k.store.log.Warn("a checkpoint failed; the next start reads more", cause(err))
+			k.store.log.Warn("checkpoint failed; recovery at the next start will take longer", cause(err))
 		}
 	}
 }
@@ -154,7 +154,7 @@ func (k *keeper) settleFull() {
 		quiet := f.p.gone || f.p.start > f.g.base || errors.Is(err, errGone)
 		f.p.mu.Unlock()
 		if err != nil && !quiet {
-			k.store.log.Warn("a full segment could not be brought to the disk", zap.String("file", f.g.name), cause(err))
+			k.store.log.Warn("cannot sync a full segment to disk", zap.String("file", f.g.name), cause(err))
 		}
 	}
 }
@@ -174,7 +174,7 @@ func (k *keeper) room() error {
 // files that are open can be written to after they have been removed.
 func (k *keeper) look() {
 	if _, err := k.store.fs.Stat(k.store.fs.PathJoin(k.store.dir, lockFile)); errors.Is(err, fs.ErrNotExist) {
-		k.store.meta.fail(fmt.Errorf("%s has been removed under the running gateway", k.store.cfg.Dir))
+		k.store.meta.fail(fmt.Errorf("%s was removed while the gateway was running", k.store.cfg.Dir))
 	}
 	usage, err := k.store.fs.GetDiskUsage(k.store.dir)
 	// Where it is not known, the next write shows.
@@ -187,9 +187,9 @@ func (k *keeper) setFull(full bool) {
 	}
 	dir := zap.String("dir", k.store.cfg.Dir)
 	if full {
-		k.store.log.Error("the disk is full: nothing is accepted until there is room again", dir)
+		k.store.log.Error("disk is full: writes are rejected until space is freed", dir)
 	} else {
-		k.store.log.Info("there is room on the disk again", dir)
+		k.store.log.Info("disk space is available again: writes are accepted", dir)
 	}
 }
 
@@ -202,6 +202,6 @@ func (k *keeper) trouble(err error) {
 	// Every append may fail: one line a minute.
 	now, last := time.Now().Unix(), k.told.Load()
 	if now-last >= 60 && k.told.CompareAndSwap(last, now) {
-		k.store.log.Error("writing to the disk failed; what it was for has been refused", cause(err))
+		k.store.log.Error("disk write failed; the operation was rejected", cause(err))
 	}
 }

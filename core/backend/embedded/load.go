@@ -137,7 +137,7 @@ func (s *Store) listFiles(at func(*topic, int32) *found) error {
 		id, err := uuid.Parse(name)
 		t := s.byID[id]
 		if err != nil || t == nil {
-			s.log.Warn("a directory belongs to no topic and is left alone", zap.String("dir", s.fs.PathJoin(s.dir, topicsDir, name)))
+			s.log.Warn("ignoring a directory that belongs to no topic", zap.String("dir", s.fs.PathJoin(s.dir, topicsDir, name)))
 			continue
 		}
 		t.made.Store(true)
@@ -155,7 +155,7 @@ func (s *Store) listFiles(at func(*topic, int32) *found) error {
 				continue
 			}
 			if generation != f.compacted[base] {
-				s.log.Warn("a segment file is not the one that the metadata names and is left alone",
+				s.log.Warn("ignoring a segment file whose compaction generation does not match the metadata",
 					zap.String("topic", t.name), zap.String("file", s.fs.PathJoin(t.dir, name)))
 				continue
 			}

@@ -25,7 +25,7 @@ func (s *Store) DeleteRecords(_ context.Context, id backend.Partition, before in
 		return start, nil
 	}
 	if err := p.dropBelow(); err != nil {
-		s.log.Warn("files of deleted records are left; retention tries again", zap.String("topic", p.topic.name),
+		s.log.Warn("cannot delete the segment files of deleted records; retention will retry", zap.String("topic", p.topic.name),
 			zap.Int32("partition", p.index), cause(err))
 	}
 	return start, nil
@@ -49,7 +49,7 @@ func (s *Store) moveStart(id backend.Partition, before int64) (_ *partition, sta
 	case err != nil:
 		return nil, 0, false, err
 	case before > bounds.End:
-		return nil, 0, false, fmt.Errorf("%w: %d is above %d", backend.ErrOffsetOutOfRange, before, bounds.End)
+		return nil, 0, false, fmt.Errorf("%w: offset %d is beyond the log end offset %d", backend.ErrOffsetOutOfRange, before, bounds.End)
 	case before <= bounds.Start:
 		return p, bounds.Start, false, nil
 	}

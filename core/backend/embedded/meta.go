@@ -84,7 +84,7 @@ func openMeta(dir string, fs vfs.FS, how access, log *zap.Logger) (*meta, error)
 			// It is tried again for as long as it fails: a line a minute.
 			if now-m.told.Load() >= int64(time.Minute) {
 				m.told.Store(now)
-				log.Warn("background work of the metadata store failed; it is tried again", zap.String("dir", dir), cause(err))
+				log.Warn("background work of the metadata store failed; will retry", zap.String("dir", dir), cause(err))
 			}
 		},
 		// Without this, pebble would call damage fatal. Who reads it gets an error.
@@ -204,7 +204,7 @@ func (m *meta) clear(b *pebble.Batch, from, to []byte) error {
 func (m *meta) fail(err error) {
 	wrapped := fmt.Errorf("%w: metadata store: %w", backend.ErrStorage, err)
 	if m.failed.CompareAndSwap(nil, &wrapped) {
-		m.log.Error("the metadata store failed and takes no more changes; see to the disk, then start the gateway again",
+		m.log.Error("metadata store failed and rejects all changes; check the disk, then restart the gateway",
 			cause(err))
 	}
 }

@@ -139,7 +139,7 @@ func (s *Store) recountOffsets() {
 	s.keeper.wg.Go(func() {
 		err := room.recount(func() (int64, error) { return s.counter(s.keeper.quit) })
 		if err != nil && !errors.Is(err, errEnough) {
-			s.log.Warn("the committed offsets could not be counted; it is tried again", cause(err))
+			s.log.Warn("cannot measure the size of committed offsets; will retry", cause(err))
 		}
 	})
 }
@@ -168,8 +168,8 @@ func (s *Store) admit(changes []offsetChange) error {
 		s.recountOffsets()
 	}
 	if !room {
-		return fmt.Errorf("%w: the store has %d bytes of committed offsets and takes none of further groups and partitions, "+
-			"nor longer metadata; delete groups that are not used", backend.ErrTooLarge, s.offsets.limit)
+		return fmt.Errorf("%w: committed offsets have reached the limit of %d bytes, so commits for new groups or partitions "+
+			"or with longer metadata are rejected; delete unused groups", backend.ErrTooLarge, s.offsets.limit)
 	}
 	return nil
 }

@@ -52,7 +52,7 @@ func (l limited) fill(t *testing.T) (groups int) {
 		err := l.commit(t, fmt.Sprint("g", groups), 0, 1, "")
 		if err != nil {
 			require.ErrorIs(t, err, backend.ErrTooLarge)
-			require.ErrorContains(t, err, "2000 bytes of committed offsets")
+			require.ErrorContains(t, err, "committed offsets have reached the limit of 2000 bytes")
 			return groups
 		}
 		groups++

@@ -40,7 +40,7 @@ func (s *Store) open(ctx context.Context) error {
 	}
 	// On a full disk the metadata store would try to open for ever.
 	if usage, err := s.fs.GetDiskUsage(s.dir); err == nil && usage.AvailBytes < roomToOpen {
-		return fmt.Errorf("storage.dir %s: its disk is full (%d MiB are free, and opening it takes %d): make room; nothing has been changed",
+		return fmt.Errorf("storage.dir %s: disk is full (%d MiB free, %d MiB needed to open the store): free some space; nothing has been changed",
 			s.cfg.Dir, usage.AvailBytes>>20, roomToOpen>>20)
 	}
 	s.files = &files{fs: s.fs, limit: s.cfg.OpenFiles}
@@ -84,12 +84,12 @@ func (s *Store) takeDir() error {
 
 // refusal is the error of a directory that cannot be used.
 func (s *Store) refusal(err error) error {
-	what := "see to the disk, or choose another directory"
+	what := "check the disk, or choose another directory"
 	switch {
 	case errors.Is(err, fs.ErrPermission):
-		what = "give the user that runs the gateway the right to read and write it, or choose another directory"
+		what = "give the gateway's user read and write permission on the directory, or choose another directory"
 	case errors.Is(err, syscall.ENOTDIR), errors.Is(err, fs.ErrExist):
-		what = "it is not a directory; choose another"
+		what = "the path is not a directory; choose another"
 	}
 	return fmt.Errorf("storage.dir %s cannot be used: %w: %s", s.cfg.Dir, err, what)
 }
@@ -125,11 +125,11 @@ func (s *Store) openMeta() error {
 	if len(left) > 0 {
 		// An empty metadata store beside records would make them look deleted.
 		if fresh {
-			return s.unreadable(fmt.Errorf("it is missing, while there are records of %d topics", len(left)))
+			return s.unreadable(fmt.Errorf("directory is missing, but segment files of %d topics exist", len(left)))
 		}
 		if err := s.checkMeta(dir); err != nil {
 			if errors.Is(err, errEmpty) {
-				err = fmt.Errorf("%w, while there are records of %d topics", err, len(left))
+				err = fmt.Errorf("%w, but segment files of %d topics exist", err, len(left))
 			}
 			return s.unreadable(err)
 		}
@@ -160,13 +160,13 @@ func (s *Store) openMeta() error {
 		return m.set(plainKey(keyFormat), []byte(formatVersion), durable)
 	}
 	if string(v) != formatVersion && string(v) != formatCompacted {
-		return fmt.Errorf("storage.dir %s has the layout of another release (%s, not %s): run that release, or choose another directory",
+		return fmt.Errorf("storage.dir %s was written by another release (format %s, expected %s): run that release, or choose another directory",
 			s.cfg.Dir, v, formatCompacted)
 	}
 	return nil
 }
 
-var errEmpty = errors.New("it is empty")
+var errEmpty = errors.New("store is empty")
 
 // checkMeta returns an error if a store of records has lost its metadata. It
 // changes nothing: pebble begins anew where its list of files is lost, even in

@@ -95,7 +95,7 @@ func (r *recovery) run() error {
 		return nil
 	}
 	if !errors.Is(err, errDamaged) { // damage has been told of
-		r.store.log.Error("a partition cannot be read and is refused: "+remedy(err),
+		r.store.log.Error("partition cannot be read and is offline: "+remedy(err),
 			zap.String("topic", p.topic.name), zap.Int32("partition", p.index), cause(err))
 	}
 	p.fail(err)
@@ -165,7 +165,7 @@ func (r *recovery) segment(g *segment, following int64) error {
 	}
 	if length < g.size {
 		if r.clean || r.sameBoot || sealed {
-			return r.damage(g, length, fmt.Errorf("%w: the file has %d bytes of %d", errDamaged, length, g.size))
+			return r.damage(g, length, fmt.Errorf("%w: file has %d bytes, expected %d", errDamaged, length, g.size))
 		}
 		// storage.sync promised more than the disk kept: read it all.
 		g.size, g.next, g.maxTime, g.indexed, at = 0, g.base, -1, 0, 0
@@ -245,7 +245,7 @@ func (r *recovery) skip() error {
 
 func (r *recovery) missing(base int64) {
 	r.read = true
-	r.store.log.Warn("a segment file is missing: its records are gone; put it back and start again to have them",
+	r.store.log.Warn("segment file is missing and its records are unavailable; restore the file and restart the gateway to recover them",
 		zap.String("topic", r.p.topic.name), zap.Int32("partition", r.p.index),
 		zap.String("file", r.store.fs.PathJoin(r.p.topic.dir, segmentFile(r.p.index, base, r.compacted[base]))))
 }
@@ -257,7 +257,7 @@ func (r *recovery) hole(from, to int64) {
 
 // damage says what is wrong with a file, and what to do.
 func (r *recovery) damage(g *segment, at int64, err error) error {
-	r.store.log.Error("a segment file is damaged and its partition is refused: restore the file from a backup, or move it away to give its records up, and start the gateway again",
+	r.store.log.Error("segment file is damaged and its partition is offline: restore the file from a backup, or move it away to discard its records, then restart the gateway",
 		zap.String("topic", r.p.topic.name), zap.Int32("partition", r.p.index),
 		zap.String("file", g.name), zap.Int64("byte", at), cause(err))
 	return fmt.Errorf("%s at byte %d: %w", g.name, at, err)

@@ -31,7 +31,7 @@ func (r *recovery) scan(g *segment, at, length, following int64) error {
 	for pos := at; pos < length; pos = g.size {
 		b, err := in.batch(pos)
 		if err == nil && b.BaseOffset != g.next {
-			err = fmt.Errorf("%w: offset %d where %d should be", errDamaged, b.BaseOffset, g.next)
+			err = fmt.Errorf("%w: found offset %d, expected %d", errDamaged, b.BaseOffset, g.next)
 		}
 		if err == nil {
 			r.add(g, &b)
@@ -73,7 +73,7 @@ func (r *recovery) add(g *segment, b *record.Batch) {
 func (r *recovery) cut(g *segment, length int64, why error) error {
 	r.read = true
 	r.p.torn = true
-	r.store.log.Warn("a segment ends with bytes that are no whole record batch, left by an interrupted write; they are not used",
+	r.store.log.Warn("ignoring an incomplete record batch at the end of a segment, left by an interrupted write",
 		zap.String("topic", r.p.topic.name), zap.Int32("partition", r.p.index), zap.String("file", g.name),
 		zap.Int64("byte", g.size), zap.Int64("bytes", length-g.size), cause(why))
 	if g.size > 0 {
@@ -150,7 +150,7 @@ func (t *tail) batch(pos int64) (record.Batch, error) {
 		return record.Batch{}, fmt.Errorf("%w: %w", errDamaged, err)
 	}
 	if !b.ValidCRC() {
-		return record.Batch{}, fmt.Errorf("%w: the CRC does not fit", errDamaged)
+		return record.Batch{}, fmt.Errorf("%w: CRC mismatch", errDamaged)
 	}
 	return b, nil
 }

@@ -164,7 +164,7 @@ func (p *partition) readError(g *segment, pos int64, err error) error {
 		return err
 	}
 	if g.told.CompareAndSwap(false, true) {
-		p.store.log.Error("a segment file cannot be read: see to the disk, or restore the file from a backup and start the gateway again",
+		p.store.log.Error("segment file cannot be read: check the disk, or restore the file from a backup and restart the gateway",
 			zap.String("topic", p.topic.name), zap.Int32("partition", p.index), zap.String("file", g.name),
 			zap.Int64("byte", pos), cause(err))
 	}

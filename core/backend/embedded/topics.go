@@ -148,7 +148,7 @@ func (s *Store) CreateTopic(_ context.Context, n backend.NewTopic) (backend.Topi
 // mayGrow returns why there cannot be so many more partitions; admin is held.
 func (s *Store) mayGrow(more int32) error {
 	if s.partitions+int(more) > partitionsMax {
-		return fmt.Errorf("%w: all topics together may have %d partitions", backend.ErrTooManyTopics, partitionsMax)
+		return fmt.Errorf("%w: the limit is %d partitions across all topics", backend.ErrTooManyTopics, partitionsMax)
 	}
 	return s.keeper.room()
 }

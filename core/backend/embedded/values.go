@@ -11,7 +11,7 @@ import (
 
 const valueVersion = 1
 
-var errValue = errors.New("a value that this version cannot read")
+var errValue = errors.New("stored value is corrupt or has an unsupported format version")
 
 // topicValue is kept as JSON: it is small, rare, and the one thing a human may
 // want to read in a rescued store.
