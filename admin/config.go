@@ -8,14 +8,14 @@ import (
 
 // Config is the section "admin".
 type Config struct {
-	// Listen is the address of the admin listener, host:port: metrics, health
-	// and pages for people, over HTTP (default 127.0.0.1:9644; "": none). Port 0
-	// picks a free one. Nobody is asked for a password, so leave it on an address
-	// that only operators reach.
+	// Listen is the host:port of the admin HTTP listener, which serves metrics, health
+	// checks and the web console (default 127.0.0.1:9644; "": disabled). Port 0 picks
+	// a free port. The listener has no authentication, so bind it to an address that
+	// only operators can reach.
 	Listen string `koanf:"listen"`
-	// Pprof serves the profiles of the Go runtime at /debug/pprof/ of the admin
-	// listener (default false). Taking one costs time, and they show file names
-	// and command-line flags.
+	// Pprof serves Go runtime profiles at /debug/pprof/ on the admin listener (default
+	// false). Profiling costs CPU time, and profiles reveal file names and
+	// command-line flags.
 	Pprof bool `koanf:"pprof"`
 }
 

@@ -33,11 +33,11 @@ type Config struct {
 	// Server holds the keys about connections and requests; they have no
 	// section.
 	Server server.Config `koanf:",squash"`
-	// NodeID is the id of this node, the only broker that clients see
-	// (default 1).
+	// NodeID is the broker ID of the gateway, which is the only broker that clients
+	// see (default 1).
 	NodeID int32 `koanf:"node_id"`
-	// DescribePartitionsMax is the most partitions that one answer of
-	// DescribeTopicPartitions holds (default 2000).
+	// DescribePartitionsMax is the maximum number of partitions in one
+	// DescribeTopicPartitions response (default 2000).
 	DescribePartitionsMax int32 `koanf:"describe_partitions_max"`
 
 	Storage  Storage            `koanf:"storage"`
@@ -52,26 +52,26 @@ type Config struct {
 	Admin    admin.Config       `koanf:"admin"`
 	Metrics  metrics.Config     `koanf:"metrics"`
 	Tracing  tracing.Config     `koanf:"tracing"`
-	// Telemetry is about the metrics of clients, which they push (KIP-714).
+	// Telemetry configures the metrics that clients push (KIP-714).
 	Telemetry telemetry.Config `koanf:"telemetry"`
-	// TLS is about the listeners that are encrypted.
+	// TLS configures the encrypted listeners.
 	TLS ssl.Config `koanf:"tls"`
-	// SASL is about how clients log in.
+	// SASL configures client authentication.
 	SASL SASL `koanf:"sasl"`
-	// Authorization is about what clients may do.
+	// Authorization configures what clients are allowed to do.
 	Authorization authorizer.Config `koanf:"authorization"`
-	// Quotas is about how much clients may use.
+	// Quotas configures client quotas.
 	Quotas quotas.Config `koanf:"quotas"`
-	// Audit is about what the log tells of what was refused.
+	// Audit configures the audit log.
 	Audit audit.Config `koanf:"audit"`
 }
 
 // Storage is the section "storage".
 type Storage struct {
-	// Backend says where records and committed offsets are kept (default
-	// embedded: files in storage.dir; memory: nowhere, all is lost at the end;
-	// iggy: in the Apache Iggy server of the section iggy, and the other keys of
-	// this section are not looked at).
+	// Backend selects where records and committed offsets are stored (default
+	// embedded). "embedded" uses files in storage.dir. "memory" loses all data at
+	// shutdown. "iggy" uses the Apache Iggy server configured in the iggy section and
+	// ignores the other storage keys.
 	Backend         string `koanf:"backend"`
 	embedded.Config `koanf:",squash"`
 }
@@ -81,7 +81,7 @@ type SASL struct {
 	Logins sasl.Config  `koanf:",squash"`
 	Users  users.Config `koanf:",squash"`
 	Plain  plain.Config `koanf:"plain"`
-	// Iggy is about the users of an Iggy server that log in by PLAIN.
+	// Iggy configures PLAIN authentication against the users of an Iggy server.
 	Iggy        iggyusers.Config   `koanf:"iggy"`
 	OAuthBearer oauthbearer.Config `koanf:"oauthbearer"`
 }
@@ -93,24 +93,24 @@ func (s SASL) Validate() error {
 
 // Message is the section "message".
 type Message struct {
-	// MaxBytes is the largest record batch, compressed, in bytes, of topics
-	// that do not set max.message.bytes (default 1048588).
+	// MaxBytes is the maximum size of a record batch after compression, in bytes, for
+	// topics that do not set max.message.bytes (default 1048588).
 	MaxBytes int32 `koanf:"max_bytes"`
 }
 
 // Producer is the section "producer".
 type Producer struct {
-	// IDExpiration is how long the sequence numbers of an idle idempotent
-	// producer are remembered (default 24h).
+	// IDExpiration is how long the sequence numbers of an idle idempotent producer are
+	// retained (default 24h).
 	IDExpiration time.Duration `koanf:"id_expiration"`
 }
 
 // Log is the section "log".
 type Log struct {
-	// Level is the least serious level that is logged to standard error:
-	// debug, info, warn or error (default info).
+	// Level is the minimum level of messages logged to standard error: debug, info,
+	// warn or error (default info).
 	Level string `koanf:"level"`
-	// Format is how log lines are written: console or json (default console).
+	// Format is the log format: console or json (default console).
 	Format string `koanf:"format"`
 }
 

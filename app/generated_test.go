@@ -18,7 +18,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-var update = flag.Bool("update", false, "write the generated files anew")
+var update = flag.Bool("update", false, "regenerate the generated files")
 
 // The texts of the keys and the example file are made from the source; this
 // test makes them, or finds them outdated.

@@ -19,16 +19,20 @@ import (
 	"github.com/iggykafka/gateway/security/users"
 )
 
-const scramHelp = `kafka-gateway scram NAME makes the lines of sasl.users_file that let NAME log in by SCRAM.
-It reads the password from the terminal, or the first line of standard input.
+const scramHelp = `Print SCRAM credentials for the user NAME, in the format of sasl.users_file. The password
+is read from the terminal, or from the first line of standard input.
 
+Usage:
+  kafka-gateway scram NAME [flags]
+
+Example:
   kafka-gateway scram admin >> users
   kafka-gateway --sasl.users_file users ...
 
 Flags:
-  --mechanism NAME   SCRAM-SHA-256 or SCRAM-SHA-512 (default: a line for each)
-  --iterations N     how many rounds a guess of the password costs, 4096 to 16384
-                     (default 4096)
+  --mechanism NAME   SCRAM-SHA-256 or SCRAM-SHA-512 (default: one line for each)
+  --iterations N     number of hash iterations, 4096 to 16384; more iterations slow down
+                     brute-force attacks (default 4096)
 `
 
 // maxPassword is the longest password, in bytes.
@@ -165,7 +169,7 @@ func (p program) typed(terminal *os.File) (string, error) {
 		first, err := p.ask(fd, "Password: ")
 		again := first
 		if err == nil {
-			again, err = p.ask(fd, "Again: ")
+			again, err = p.ask(fd, "Repeat password: ")
 		}
 		if err == nil && again != first {
 			err = errors.New("the two are not the same")

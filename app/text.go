@@ -9,46 +9,48 @@ import (
 	"text/tabwriter"
 )
 
-const helpText = `kafka-gateway lets Kafka clients work against a log store of its own, or against an Apache
-Iggy server: producers, consumer groups, admin tools. No Kafka, no ZooKeeper, one process.
+const helpText = `kafka-gateway serves Kafka producers, consumer groups and admin tools from an embedded log
+store or an Apache Iggy server. It runs as one process, without Kafka or ZooKeeper.
 
 Usage:
-  kafka-gateway [serve]           serve until SIGTERM or SIGINT; a second one ends it
-                                  at once
-  kafka-gateway topics            list, describe, create, alter, delete and trim topics
-  kafka-gateway groups            list, describe, reset, delete and forget groups
-  kafka-gateway offsets list      list the ends of partitions, or the offsets of a time.
-                                  These three ask a running cluster, this gateway or any
-                                  Kafka broker: --bootstrap or KAFKA_GATEWAY_BOOTSTRAP
-                                  names it. Each says more with --help
-  kafka-gateway doctor            look at the setup that the configuration describes, or,
-                                  from outside, at the one that --bootstrap names; say
-                                  what is wrong and what to do. --json for programs. It
-                                  logs in by the same flags as topics: --user, --ca, …
-  kafka-gateway apis              print the API keys that are served, their versions and
-                                  what a request gets that cannot be read; with --acl,
-                                  what each key asks the authorizer
-  kafka-gateway config            print every key, its value and where that came from
-  kafka-gateway config --example  print a configuration file with all keys and defaults
+  kafka-gateway [serve]           Run the gateway. SIGTERM or SIGINT shuts it down
+                                  gracefully; a second signal stops it immediately.
+  kafka-gateway topics            List, describe, create, alter, delete and trim topics.
+  kafka-gateway groups            List, describe and delete consumer groups, and reset or
+                                  delete their committed offsets.
+  kafka-gateway offsets list      List partition offsets: earliest, latest or by time.
   kafka-gateway offsets export [FILE]
-                                  write all committed offsets as JSON lines; to standard
-                                  output without a file
+                                  Write all committed offsets as JSON lines to FILE or
+                                  standard output. The gateway must be stopped.
   kafka-gateway offsets import [FILE]
-                                  commit what a file of such lines, or standard input,
-                                  says. Both want the gateway stopped
-  kafka-gateway scram NAME        make the lines of sasl.users_file that let NAME log in;
-                                  says more with --help
-  kafka-gateway version           print how this program was built
-  kafka-gateway help [COMMAND]    print this, or what the command's --help does
+                                  Commit the exported offsets in FILE or standard input.
+                                  The gateway must be stopped.
+  kafka-gateway doctor            Check the configured setup, or the cluster at
+                                  --bootstrap, and report problems and how to fix them.
+  kafka-gateway apis              List supported APIs, their versions and how each handles
+                                  malformed requests. --acl lists required permissions.
+  kafka-gateway config            Print every configuration key, its value and its source.
+  kafka-gateway config --example  Print a configuration file with all keys and defaults.
+  kafka-gateway scram NAME        Print SCRAM credentials of NAME for sasl.users_file.
+  kafka-gateway version           Print version and build information.
+  kafka-gateway help [COMMAND]    Print this help, or the same as COMMAND --help.
+
+  The commands topics, groups and offsets list connect to a running gateway or any Kafka
+  broker, at the address in --bootstrap or KAFKA_GATEWAY_BOOTSTRAP. These commands and
+  doctor accept --json and the same TLS and authentication flags (--ca, --user, ...).
 
 Configuration:
-  --config FILE reads a YAML file. The environment overrides the file, flags override
-  both. A key has one name everywhere: storage.dir is nested in YAML, is --storage.dir as
-  a flag, and KAFKA_GATEWAY_STORAGE__DIR in the environment, where two underscores nest.
-  KAFKA_GATEWAY_CONFIG names the file where no flag can. NAME stands for a name of your
-  choice: --listeners.external.listen adds a listener named external.
-  Durations are written 500ms, 30s, 5m, 24h; sizes in bytes, or 64KiB, 512MiB, 1GiB.
-  Zero is refused, except where a key says what it means. Unknown keys stop the start.
+  --config FILE, or KAFKA_GATEWAY_CONFIG, names a YAML file. Environment variables
+  override the file, and flags override both. Every key can be set in all three ways:
+
+    YAML         storage: {dir: /data}
+    environment  KAFKA_GATEWAY_STORAGE__DIR=/data (two underscores replace each dot)
+    flag         --storage.dir /data
+
+  Write durations as 500ms, 30s, 5m or 24h, and sizes in bytes or as 64KiB, 512MiB or
+  1GiB. Zero is invalid unless the key's description gives it a meaning. An unknown key
+  prevents startup. In the keys below, NAME is a name that you choose:
+  --listeners.external.listen adds a listener named external.
 
 Keys:
 `
@@ -74,10 +76,12 @@ func flagForm(f field) string {
 
 // example writes a configuration file that says what is true anyway.
 func example(w io.Writer) {
-	fmt.Fprint(w, `# The configuration of kafka-gateway: every key, and its default.
-# Written by "kafka-gateway config --example". Durations are written 500ms, 30s,
-# 5m, 24h; sizes in bytes, or 64KiB, 512MiB, 1GiB. Zero is refused, except where
-# a key says what it means. Unknown keys stop the start.
+	fmt.Fprint(w, `# Configuration for kafka-gateway: every key with its default value.
+# Generated by "kafka-gateway config --example".
+#
+# Write durations as 500ms, 30s, 5m or 24h, and sizes in bytes or as 64KiB,
+# 512MiB or 1GiB. Zero is invalid unless the key's description gives it a
+# meaning. An unknown key prevents startup.
 `)
 	section := ""
 	for _, f := range documented() {

@@ -13,54 +13,55 @@ import (
 
 // configured ends the pages of commands that read the configuration.
 const configured = `
-It reads the configuration as the gateway does: --config FILE, the environment, and each
-key as a flag. kafka-gateway --help tells the keys.
+This command reads the same configuration as the gateway: --config FILE, environment
+variables and flags. Run kafka-gateway --help to list the configuration keys.
 `
 
 // pages are what --help prints of commands that have flags or words of their own, but no
 // help of their own, as topics, groups and scram have.
 var pages = map[string]string{
-	"doctor": `look at the setup that the configuration describes, or, from outside, at the one that
---bootstrap names; say what is wrong and what to do. Exit code 1: something fails.
+	"doctor": `Check the configured setup, or the cluster at --bootstrap as a client sees it, and report
+problems and how to fix them. The exit code is 1 if a check fails.
 
 Usage:
   kafka-gateway doctor [--config FILE] [flags]
   kafka-gateway doctor --bootstrap HOST:PORT,... [flags]
 
-Without --bootstrap the one listener is asked that the flags about logging in fit. Where
-an authorizer decides, log in as a user who may DESCRIBE the cluster, or how full the
-disks are stays unknown.
+Without --bootstrap, doctor connects to the listener that matches the TLS and
+authentication flags. If an authorizer is enabled, authenticate as a user who may
+DESCRIBE the cluster; otherwise doctor cannot check disk usage.
 
 Flags:
 `,
-	"apis": `print the API keys that are served, their versions and what a request gets that cannot be
-read. Nothing is started.
+	"apis": `List supported APIs, their versions and how each handles malformed requests. This command
+does not start the gateway.
 
 Usage:
   kafka-gateway apis [--acl]
 
 Flags:
-      --acl   print what each key asks the authorizer: operation, resource, refusal
+      --acl   list each API's authorization checks: operation, resource, result if denied
 `,
-	"config": `print every key, its value and where that came from. Secrets are not shown.
+	"config": `Print every configuration key, its value and its source. Secrets are hidden.
 
 Usage:
-  kafka-gateway config            as it is: file, environment, flags and defaults
-  kafka-gateway config --example  a configuration file with all keys and defaults
+  kafka-gateway config            Print the effective configuration, merged from the file,
+                                  environment variables, flags and defaults.
+  kafka-gateway config --example  Print a configuration file with all keys and defaults.
 `,
-	"offsets": `list, export or import offsets.
+	"offsets": `List, export or import offsets.
 
 Usage:
-  kafka-gateway offsets list           the ends of partitions, or the offsets of a time,
-                                       of a running cluster; says more with --help
-  kafka-gateway offsets export [FILE]  write all committed offsets as JSON lines; to
-                                       standard output without a file
-  kafka-gateway offsets import [FILE]  commit what a file of such lines, or standard
-                                       input, says
+  kafka-gateway offsets list           List partition offsets of a running cluster:
+                                       earliest, latest or by time. See its --help.
+  kafka-gateway offsets export [FILE]  Write all committed offsets as JSON lines to FILE
+                                       or standard output.
+  kafka-gateway offsets import [FILE]  Commit the exported offsets in FILE or standard
+                                       input.
 
-Export and import want the gateway stopped.
+Stop the gateway before you export or import offsets.
 `,
-	"version": `print how this program was built.
+	"version": `Print version and build information.
 
 Usage:
   kafka-gateway version
@@ -98,8 +99,8 @@ func usage(w io.Writer, command string) {
 // doctorFlags are the flags of doctor that are no keys.
 func doctorFlags() string {
 	set := pflag.NewFlagSet("doctor", pflag.ContinueOnError)
-	set.StringSliceP("bootstrap", "b", nil, "addresses of a cluster to look at from outside")
-	set.Bool("json", false, "print JSON for programs")
+	set.StringSliceP("bootstrap", "b", nil, "addresses of a cluster to check as a client")
+	set.Bool("json", false, "print the report as JSON")
 	(&cli.Connection{}).AddFlags(set)
 	const form = "[=true|false]"
 	return strings.ReplaceAll(set.FlagUsagesWrapped(90), form, strings.Repeat(" ", len(form)))

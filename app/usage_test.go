@@ -15,11 +15,11 @@ func TestHelpOfACommand(t *testing.T) {
 		"doctor --config gateway.yaml -h":      "--password-file",
 		"--help doctor":                        "DESCRIBE the cluster",
 		"apis --help":                          "--acl",
-		"apis --acl -h":                        "kafka-gateway --help tells the keys",
+		"apis --acl -h":                        "kafka-gateway --help to list the configuration keys",
 		"config -h":                            "--example",
 		"offsets --help":                       "offsets list",
-		"offsets export -h":                    "want the gateway stopped",
-		"version --help":                       "how this program was built",
+		"offsets export -h":                    "Stop the gateway before",
+		"version --help":                       "version and build information",
 		"offsets import --storage.sync --help": "offsets import [FILE]",
 	} {
 		got := execute(strings.Fields(line)...)

@@ -8,54 +8,61 @@ import (
 // Config is the section "groups". Every limit counts over what is stored, so a
 // zero is not "no limit" but refused at start-up, except where said.
 type Config struct {
-	// Coordinator says what becomes of consumer groups (default memory: a group
-	// goes with its last member and with the gateway; durable: a group stays for as
-	// long as it has committed offsets, is kept by the storage backend and goes on
-	// after a restart of the gateway, as in Kafka).
+	// Coordinator selects the group coordinator (default memory). With "memory", a
+	// group is deleted when its last member leaves or the gateway stops; its committed
+	// offsets are kept. With "durable", a group is saved in the storage backend,
+	// survives gateway restarts and exists for as long as it has committed offsets, as
+	// in Kafka.
 	Coordinator string `koanf:"coordinator"`
-	// MinSessionTimeout is the shortest session timeout that a member may ask
-	// for (default 6s).
+	// MinSessionTimeout is the minimum session timeout that a member may request
+	// (default 6s).
 	MinSessionTimeout time.Duration `koanf:"min_session_timeout"`
-	// MaxSessionTimeout is the longest session timeout that a member may ask
-	// for (default 30m).
+	// MaxSessionTimeout is the maximum session timeout that a member may request
+	// (default 30m).
 	MaxSessionTimeout time.Duration `koanf:"max_session_timeout"`
-	// MaxRebalanceTimeout caps the rebalance timeout that members ask for
-	// (default 0: no cap).
+	// MaxRebalanceTimeout caps the rebalance timeout that members request (default 0:
+	// no cap).
 	MaxRebalanceTimeout time.Duration `koanf:"max_rebalance_timeout"`
-	// InitialRebalanceDelay is how long a new group waits for more members
-	// before its first generation (default 3s; 0: not at all).
+	// InitialRebalanceDelay is how long a new group waits for more members before its
+	// first rebalance completes (default 3s; 0: no delay).
 	InitialRebalanceDelay time.Duration `koanf:"initial_rebalance_delay"`
-	// NewMemberJoinTimeout removes a newcomer that is still waiting for its
-	// first join to complete (default 5m).
+	// NewMemberJoinTimeout is how long a new member may wait for its first join to
+	// complete before it is removed (default 5m).
 	NewMemberJoinTimeout time.Duration `koanf:"new_member_join_timeout"`
-	// MaxGroups bounds the groups kept (default 100000).
+	// MaxGroups is the maximum number of groups (default 100000).
 	MaxGroups int `koanf:"max_groups"`
-	// MaxMembers bounds members and pending ids of one group (default 5000).
+	// MaxMembers is the maximum number of members in one group, including pending
+	// member IDs (default 5000).
 	MaxMembers int `koanf:"max_members"`
-	// MaxTotalMembers bounds the members of all groups (default 100000).
+	// MaxTotalMembers is the maximum number of members across all groups (default
+	// 100000).
 	MaxTotalMembers int `koanf:"max_total_members"`
-	// MaxProtocols bounds the protocols of one member (default 64).
+	// MaxProtocols is the maximum number of protocols that one member may list
+	// (default 64).
 	MaxProtocols int `koanf:"max_protocols"`
-	// MaxMemberBytes bounds the instance id, protocol names and metadata of one
-	// join, and one assignment, in bytes (default 1 MiB).
+	// MaxMemberBytes is the maximum combined size of the instance ID, protocol names
+	// and metadata in one JoinGroup request, and the maximum size of one assignment
+	// (default 1MiB).
 	MaxMemberBytes int `koanf:"max_member_bytes"`
-	// MaxRosterBytes bounds member ids, instance ids and each member's largest
-	// metadata in one group, in bytes (default 64 MiB). With the coordinator durable
-	// all that is kept of the members of a group has 12 MiB at the most, besides.
+	// MaxRosterBytes is the maximum combined size of one group's member IDs, instance
+	// IDs and each member's largest metadata (default 64MiB). The durable coordinator
+	// also limits the stored state of a group's members to 12 MiB.
 	MaxRosterBytes int64 `koanf:"max_roster_bytes"`
-	// MemoryBudget bounds everything that all groups keep, in bytes (default
-	// 256 MiB).
+	// MemoryBudget is the maximum size of the state of all groups together (default
+	// 256MiB).
 	MemoryBudget int64 `koanf:"memory_budget"`
-	// RetainClientIdentity keeps each member's client id and host and shows them in
-	// DescribeGroups: true, false (both are empty), or auto (default auto: true with
-	// the coordinator durable, false with memory).
+	// RetainClientIdentity controls whether each member's client ID and host are kept
+	// and returned by DescribeGroups: true, false or auto (default auto: true with the
+	// durable coordinator, false with the memory coordinator). With false, both fields
+	// are empty.
 	RetainClientIdentity Switch `koanf:"retain_client_identity"`
-	// OffsetsRetention is how long committed offsets outlive the last member of
-	// their group, or, where nobody is subscribed to their topic, their commit
-	// (KIP-211; default 168h). The coordinator memory keeps them for ever.
+	// OffsetsRetention is how long committed offsets are kept after the last member
+	// leaves their group (default 168h). For a topic that no member subscribes to, the
+	// time counts from the commit (KIP-211). The memory coordinator never expires
+	// offsets.
 	OffsetsRetention time.Duration `koanf:"offsets_retention"`
-	// OffsetsCheckInterval is the time between two looks for offsets whose
-	// retention is over (default 10m). Only the coordinator durable looks.
+	// OffsetsCheckInterval is the interval between scans for expired offsets (default
+	// 10m). It applies only to the durable coordinator.
 	OffsetsCheckInterval time.Duration `koanf:"offsets_check_interval"`
 }
 

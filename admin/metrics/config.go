@@ -5,12 +5,13 @@ import "time"
 // Config is the section "metrics": bounds for what /metrics of the admin
 // listener shows.
 type Config struct {
-	// LagSeriesMax is the most series of consumer lag, one for each partition
-	// that a group has committed offsets of (default 10000). Groups beyond it, by
-	// name, are left out and counted. Zero shows no lag.
+	// LagSeriesMax is the maximum number of consumer lag series (default 10000; 0: lag
+	// is not reported). A group has one series for each partition with a committed
+	// offset. Groups are taken in name order; those over the limit are omitted and
+	// counted.
 	LagSeriesMax int `koanf:"lag_series_max"`
-	// LagInterval is how old the lag in a scrape may be, so that frequent scrapes
-	// cost the store nothing (default 10s).
+	// LagInterval is how long consumer lag is cached, so that frequent scrapes add no
+	// load to the storage backend (default 10s).
 	LagInterval time.Duration `koanf:"lag_interval"`
 }
 

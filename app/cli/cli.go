@@ -72,9 +72,9 @@ func command(environ []string) *cobra.Command {
 	root.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return UsageError{err} })
 	root.SetHelpFunc(help)
 	flags := root.PersistentFlags()
-	flags.StringSliceVarP(&o.bootstrap, "bootstrap", "b", bootstrap(environ), "addresses of the cluster; "+BootstrapVar+" sets another default")
+	flags.StringSliceVarP(&o.bootstrap, "bootstrap", "b", bootstrap(environ), "broker addresses; "+BootstrapVar+" overrides the default")
 	flags.BoolVar(&o.json, "json", false, "print JSON instead of a table")
-	flags.DurationVar(&o.timeout, "timeout", 30*time.Second, "how long the command may take in all")
+	flags.DurationVar(&o.timeout, "timeout", 30*time.Second, "timeout for the whole command")
 	o.connection.AddFlags(flags)
 	root.AddCommand(topics(o), groups(o), offsets(o))
 	return root

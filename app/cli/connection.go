@@ -42,15 +42,15 @@ type Connection struct {
 
 // AddFlags adds the flags of a connection to a command.
 func (c *Connection) AddFlags(set *pflag.FlagSet) {
-	set.BoolVar(&c.TLS, "tls", false, "encrypt by TLS, as --ca and --cert do")
-	set.StringVar(&c.CA, "ca", "", "PEM `file` with the authorities to trust, in place of the machine's")
-	set.StringVar(&c.Certificate, "cert", "", "PEM `file` with a certificate to show")
-	set.StringVar(&c.Key, "key", "", "PEM `file` with its key, if that is another file")
-	set.StringVar(&c.User, "user", "", "`name` to log in as, with --password-file")
-	set.StringVar(&c.PasswordFile, "password-file", "", "`file` with the password alone")
-	set.StringVar(&c.TokenFile, "token-file", "", "`file` with a token, to log in by OAUTHBEARER")
-	set.StringVar(&c.Mechanism, "mechanism", "", "PLAIN, SCRAM-SHA-256 or SCRAM-SHA-512 (default)")
-	set.StringVar(&c.CommandConfig, "command-config", "", "`file` of properties as Kafka's own tools take it; the flags go before it")
+	set.BoolVar(&c.TLS, "tls", false, "connect with TLS (implied by --ca and --cert)")
+	set.StringVar(&c.CA, "ca", "", "PEM `file` with the CA certificates to trust instead of the system's")
+	set.StringVar(&c.Certificate, "cert", "", "PEM `file` with the client certificate")
+	set.StringVar(&c.Key, "key", "", "PEM `file` with the client's private key, if it is not in the --cert file")
+	set.StringVar(&c.User, "user", "", "SASL user `name`; requires --password-file")
+	set.StringVar(&c.PasswordFile, "password-file", "", "`file` that contains only the password")
+	set.StringVar(&c.TokenFile, "token-file", "", "`file` that contains an OAUTHBEARER token")
+	set.StringVar(&c.Mechanism, "mechanism", "", "SASL mechanism: PLAIN, SCRAM-SHA-256 or SCRAM-SHA-512 (default)")
+	set.StringVar(&c.CommandConfig, "command-config", "", "client properties `file`, as used by Kafka's tools; flags override it")
 }
 
 // Given tells whether anything is asked for.

@@ -13,7 +13,7 @@ import (
 )
 
 func groups(o *options) *cobra.Command {
-	return family("groups", "list, describe, reset and delete consumer groups",
+	return family("groups", "List, describe, reset and delete consumer groups",
 		groupsList(o), groupsDescribe(o), groupsReset(o), groupsDelete(o), groupsForget(o))
 }
 
@@ -36,7 +36,7 @@ func (rows groupRows) table(t *table) {
 
 func groupsList(o *options) *cobra.Command {
 	var states []string
-	c := &cobra.Command{Use: "list", Short: "list all groups", Args: none,
+	c := &cobra.Command{Use: "list", Short: "List all groups", Args: none,
 		RunE: o.does(func(ctx context.Context, admin cluster, _ []string) (result, error) {
 			found, err := admin.ListGroups(ctx, states...)
 			rows := groupRows{}
@@ -45,7 +45,7 @@ func groupsList(o *options) *cobra.Command {
 			}
 			return rows, err
 		})}
-	c.Flags().StringSliceVar(&states, "state", nil, "only groups in these states, such as Stable,Empty")
+	c.Flags().StringSliceVar(&states, "state", nil, "list only groups in these states, such as Stable,Empty")
 	return c
 }
 
@@ -107,7 +107,7 @@ func (all groupsFull) table(t *table) {
 
 func groupsDescribe(o *options) *cobra.Command {
 	all := false
-	c := &cobra.Command{Use: "describe GROUP...", Short: "show state, members, committed offsets and lag of groups"}
+	c := &cobra.Command{Use: "describe GROUP...", Short: "Show the state, members, committed offsets and lag of groups"}
 	c.Args = func(c *cobra.Command, args []string) error {
 		if all {
 			return none(c, args)
@@ -142,7 +142,7 @@ func groupsDescribe(o *options) *cobra.Command {
 		}
 		return full, failed
 	})
-	c.Flags().BoolVar(&all, "all", false, "all groups")
+	c.Flags().BoolVar(&all, "all", false, "describe all groups")
 	return c
 }
 
@@ -213,7 +213,7 @@ func describe(g kadm.DescribedGroupLag) groupFull {
 }
 
 func groupsDelete(o *options) *cobra.Command {
-	return &cobra.Command{Use: "delete GROUP...", Short: "delete groups without members, and what they committed", Args: named("group"),
+	return &cobra.Command{Use: "delete GROUP...", Short: "Delete groups that have no members, with their committed offsets", Args: named("group"),
 		RunE: o.does(func(ctx context.Context, admin cluster, args []string) (result, error) {
 			answers, err := admin.DeleteGroups(ctx, args...)
 			if err != nil {
@@ -229,7 +229,7 @@ func groupsDelete(o *options) *cobra.Command {
 
 func groupsForget(o *options) *cobra.Command {
 	var from []string
-	c := &cobra.Command{Use: "forget GROUP --topic TOPIC", Short: "delete what a group committed for topics", Args: one("group"),
+	c := &cobra.Command{Use: "forget GROUP --topic TOPIC", Short: "Delete a group's committed offsets for the given topics", Args: one("group"),
 		RunE: o.does(func(ctx context.Context, admin cluster, args []string) (result, error) {
 			if len(from) == 0 {
 				return nil, UsageError{errors.New("groups forget needs --topic")}
@@ -263,6 +263,6 @@ func groupsForget(o *options) *cobra.Command {
 			}
 			return d.outcome()
 		})}
-	c.Flags().StringArrayVarP(&from, "topic", "t", nil, "TOPIC, or TOPIC:0,1,2 for some partitions; may be repeated")
+	c.Flags().StringArrayVarP(&from, "topic", "t", nil, "topic whose offsets to delete, as TOPIC or TOPIC:0,1,2 for specific partitions; may be repeated")
 	return c
 }

@@ -12,7 +12,7 @@ import (
 )
 
 func offsets(o *options) *cobra.Command {
-	return family("offsets", "show the offsets of topics", offsetsList(o))
+	return family("offsets", "Show topic offsets", offsetsList(o))
 }
 
 // offsetRow is an offset of a partition.
@@ -57,7 +57,7 @@ func (p *position) String() string { return cmp.Or(p.word, p.moment.String()) }
 
 func offsetsList(o *options) *cobra.Command {
 	at := position{word: "latest"}
-	c := &cobra.Command{Use: "list [TOPIC...]", Short: "list an offset of each partition of topics, of all without a name", Args: cobra.ArbitraryArgs,
+	c := &cobra.Command{Use: "list [TOPIC...]", Short: "List one offset per partition for the given topics, or for all topics", Args: cobra.ArbitraryArgs,
 		RunE: o.does(func(ctx context.Context, admin cluster, args []string) (result, error) {
 			found, err := existing(ctx, admin, args...)
 			if err != nil {
@@ -83,7 +83,7 @@ func offsetsList(o *options) *cobra.Command {
 			})
 			return rows, failed
 		})}
-	c.Flags().Var(&at, "at", "earliest, latest, max-timestamp, or a time as 2026-01-31T12:00:00Z or in ms since the epoch")
+	c.Flags().Var(&at, "at", "offset to list: earliest, latest, max-timestamp, or a time (2026-01-31T12:00:00Z or milliseconds since the epoch)")
 	return c
 }
 

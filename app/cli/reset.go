@@ -52,7 +52,7 @@ func groupsReset(o *options) *cobra.Command {
 	)
 	c := &cobra.Command{
 		Use:   "reset GROUP [--topic TOPIC] --to-earliest|--to-latest|--to-offset N|--to-time T|--by-duration D|--shift-by N",
-		Short: "move what a group without members has committed; without --execute only show how",
+		Short: "Reset the committed offsets of a group with no members (a dry run without --execute)",
 		Args:  one("group"),
 	}
 	c.RunE = o.does(func(ctx context.Context, admin cluster, args []string) (result, error) {
@@ -66,14 +66,14 @@ func groupsReset(o *options) *cobra.Command {
 		return moves, commit(ctx, admin, args[0], moves)
 	})
 	f := c.Flags()
-	f.StringArrayVarP(&from, "topic", "t", nil, "TOPIC, or TOPIC:0,1,2 for some partitions; may be repeated; without it all that was committed")
-	f.BoolVar(&to.earliest, "to-earliest", false, "to the start of each partition")
-	f.BoolVar(&to.latest, "to-latest", false, "to the end of each partition")
-	f.Int64Var(&to.offset, "to-offset", 0, "to an offset, or the nearest that there is")
-	f.Var(&to.at, "to-time", "to the first record of a time, as 2026-01-31T12:00:00Z or in ms since the epoch")
-	f.DurationVar(&to.by, "by-duration", 0, "to the first record that is no older than this, such as 90m")
-	f.Int64Var(&to.shift, "shift-by", 0, "forwards, or backwards when negative, by so many offsets")
-	f.BoolVar(&execute, "execute", false, "do it")
+	f.StringArrayVarP(&from, "topic", "t", nil, "topic to reset, as TOPIC or TOPIC:0,1,2 for specific partitions; may be repeated (default: all partitions with committed offsets)")
+	f.BoolVar(&to.earliest, "to-earliest", false, "reset to the start of each partition")
+	f.BoolVar(&to.latest, "to-latest", false, "reset to the end of each partition")
+	f.Int64Var(&to.offset, "to-offset", 0, "reset to this offset, or to the nearest valid one")
+	f.Var(&to.at, "to-time", "reset to the first record at or after this time (2026-01-31T12:00:00Z or milliseconds since the epoch)")
+	f.DurationVar(&to.by, "by-duration", 0, "reset to the first record that is no older than this duration, such as 90m")
+	f.Int64Var(&to.shift, "shift-by", 0, "move forward by this many offsets, or backward if negative")
+	f.BoolVar(&execute, "execute", false, "commit the new offsets instead of only showing them")
 	goals := []string{"to-earliest", "to-latest", "to-offset", "to-time", "by-duration", "shift-by"}
 	c.MarkFlagsMutuallyExclusive(goals...)
 	c.MarkFlagsOneRequired(goals...)

@@ -19,7 +19,7 @@ import (
 )
 
 func topics(o *options) *cobra.Command {
-	return family("topics", "list, describe, create, change and delete topics",
+	return family("topics", "List, describe, create, alter, delete and trim topics",
 		topicsList(o), topicsDescribe(o), topicsCreate(o), topicsAlter(o), topicsDelete(o), topicsTrim(o))
 }
 
@@ -59,11 +59,12 @@ func size(n int64) string {
 
 // recordsMeaning explains two columns: no request tells how many records there are, and sizes
 // take a right of their own.
-const recordsMeaning = "RECORDS counts offsets, of which compaction leaves some without a record; SIZE is told to who may DESCRIBE the cluster, and is - for others"
+const recordsMeaning = "RECORDS counts offsets, so it includes records that compaction has removed.\n" +
+	"SIZE requires DESCRIBE permission on the cluster and shows \"-\" without it."
 
 func topicsList(o *options) *cobra.Command {
 	internal := false
-	c := &cobra.Command{Use: "list", Short: "list all topics", Long: "list all topics; " + recordsMeaning, Args: none,
+	c := &cobra.Command{Use: "list", Short: "List all topics", Long: "List all topics.\n\n" + recordsMeaning, Args: none,
 		RunE: o.does(func(ctx context.Context, admin cluster, _ []string) (result, error) {
 			list := admin.ListTopics
 			if internal {
@@ -78,7 +79,7 @@ func topicsList(o *options) *cobra.Command {
 			}
 			return summarize(ctx, admin, found)
 		})}
-	c.Flags().BoolVar(&internal, "internal", false, "internal topics, too")
+	c.Flags().BoolVar(&internal, "internal", false, "include internal topics")
 	return c
 }
 
@@ -199,8 +200,8 @@ func (all topicsFull) unseen() string {
 }
 
 func topicsDescribe(o *options) *cobra.Command {
-	return &cobra.Command{Use: "describe TOPIC...", Short: "show partitions, offsets, sizes and configs of topics",
-		Long: "show partitions, offsets, sizes and configs of topics; " + recordsMeaning, Args: named("topic"),
+	return &cobra.Command{Use: "describe TOPIC...", Short: "Show the partitions, offsets, sizes and configs of topics",
+		Long: "Show the partitions, offsets, sizes and configs of topics.\n\n" + recordsMeaning, Args: named("topic"),
 		RunE: o.does(func(ctx context.Context, admin cluster, args []string) (result, error) {
 			found, err := admin.ListTopicsWithInternal(ctx, args...)
 			if err != nil {
@@ -284,7 +285,7 @@ func topicsCreate(o *options) *cobra.Command {
 		set        []string
 		dryRun     bool
 	)
-	c := &cobra.Command{Use: "create TOPIC...", Short: "create topics", Args: named("topic"),
+	c := &cobra.Command{Use: "create TOPIC...", Short: "Create topics", Args: named("topic"),
 		RunE: o.does(func(ctx context.Context, admin cluster, args []string) (result, error) {
 			configs, err := settings(set)
 			if err != nil {
@@ -304,10 +305,10 @@ func topicsCreate(o *options) *cobra.Command {
 			}
 			return d.outcome()
 		})}
-	c.Flags().Int32VarP(&partitions, "partitions", "p", -1, "number of partitions; -1: the cluster's default")
-	c.Flags().Int16VarP(&replicas, "replicas", "r", -1, "replicas of each; -1: the cluster's default")
-	c.Flags().StringArrayVar(&set, "set", nil, "a config as NAME=VALUE; may be repeated")
-	c.Flags().BoolVar(&dryRun, "dry-run", false, "check only")
+	c.Flags().Int32VarP(&partitions, "partitions", "p", -1, "number of partitions; -1 uses the cluster's default")
+	c.Flags().Int16VarP(&replicas, "replicas", "r", -1, "replication factor; -1 uses the cluster's default")
+	c.Flags().StringArrayVar(&set, "set", nil, "topic config to set, as NAME=VALUE; may be repeated")
+	c.Flags().BoolVar(&dryRun, "dry-run", false, "validate the request without creating topics")
 	return c
 }
 
@@ -316,7 +317,7 @@ func topicsAlter(o *options) *cobra.Command {
 		partitions int32
 		set, unset []string
 	)
-	c := &cobra.Command{Use: "alter TOPIC...", Short: "change configs of topics, or give them more partitions", Args: named("topic")}
+	c := &cobra.Command{Use: "alter TOPIC...", Short: "Change topic configs or add partitions", Args: named("topic")}
 	c.RunE = o.does(func(ctx context.Context, admin cluster, args []string) (result, error) {
 		values, err := settings(set)
 		if err != nil {
@@ -353,14 +354,14 @@ func topicsAlter(o *options) *cobra.Command {
 		}
 		return d.outcome()
 	})
-	c.Flags().Int32VarP(&partitions, "partitions", "p", 0, "number of partitions that the topics shall have")
-	c.Flags().StringArrayVar(&set, "set", nil, "a config as NAME=VALUE; may be repeated")
-	c.Flags().StringArrayVar(&unset, "unset", nil, "a config that shall return to its default; may be repeated")
+	c.Flags().Int32VarP(&partitions, "partitions", "p", 0, "new total number of partitions")
+	c.Flags().StringArrayVar(&set, "set", nil, "topic config to set, as NAME=VALUE; may be repeated")
+	c.Flags().StringArrayVar(&unset, "unset", nil, "topic config to reset to its default; may be repeated")
 	return c
 }
 
 func topicsDelete(o *options) *cobra.Command {
-	return &cobra.Command{Use: "delete TOPIC...", Short: "delete topics with their records and committed offsets", Args: named("topic"),
+	return &cobra.Command{Use: "delete TOPIC...", Short: "Delete topics with their records and committed offsets", Args: named("topic"),
 		RunE: o.does(func(ctx context.Context, admin cluster, args []string) (result, error) {
 			answers, err := admin.DeleteTopics(ctx, args...)
 			if err != nil {
@@ -379,7 +380,7 @@ func topicsTrim(o *options) *cobra.Command {
 		partitions []int32
 		before     int64
 	)
-	c := &cobra.Command{Use: "trim TOPIC --before OFFSET", Short: "delete the records below an offset", Args: one("topic")}
+	c := &cobra.Command{Use: "trim TOPIC --before OFFSET", Short: "Delete the records before an offset", Args: one("topic")}
 	c.RunE = o.does(func(ctx context.Context, admin cluster, args []string) (result, error) {
 		if !c.Flags().Changed("before") {
 			return nil, UsageError{errors.New("topics trim needs --before")}
@@ -410,8 +411,8 @@ func topicsTrim(o *options) *cobra.Command {
 		}
 		return d.outcome()
 	})
-	c.Flags().Int32SliceVarP(&partitions, "partitions", "p", nil, "partitions; without it all of the topic")
-	c.Flags().Int64Var(&before, "before", 0, "first offset that stays; -1: none stays")
+	c.Flags().Int32SliceVarP(&partitions, "partitions", "p", nil, "partitions to trim (default: all)")
+	c.Flags().Int64Var(&before, "before", 0, "first offset to keep; -1 deletes all records")
 	return c
 }
 

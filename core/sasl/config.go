@@ -9,28 +9,31 @@ import (
 // Config is what the section "sasl" says of all logins. Each mechanism has a
 // section of its own below it.
 type Config struct {
-	// Mechanisms lists the ways to log in that listeners may offer (default "": all
-	// that this gateway has and that have what they need; OAUTHBEARER needs
-	// sasl.oauthbearer.jwks).
+	// Mechanisms lists the SASL mechanisms that listeners may offer (default "": every
+	// mechanism that is built in and has the configuration it needs). OAUTHBEARER
+	// needs sasl.oauthbearer.jwks.
 	Mechanisms []string `koanf:"mechanisms"`
-	// MaxReauth is how long a login is good for before the client has to log in
-	// again on its connection (default 0s: as long as what it logged in with).
+	// MaxReauth is the maximum lifetime of a SASL session, after which the client must
+	// re-authenticate on its connection (default 0s: until the client's credential
+	// expires).
 	MaxReauth time.Duration `koanf:"max_reauth"`
-	// MaxTokenSize is the largest token of a client, in bytes (default 65536). One
-	// that is larger closes the connection.
+	// MaxTokenSize is the maximum size of a SASL token sent by a client (default
+	// 64KiB). A larger token closes the connection.
 	MaxTokenSize int `koanf:"max_token_size"`
-	// MaxLogins is how many logins are checked at once (default 16); more wait
-	// their turn. Checking one costs time of a processor, or a call to another
-	// server.
+	// MaxLogins is the maximum number of authentication attempts verified concurrently
+	// (default 16). Further attempts are queued. Each one costs CPU time or a call to
+	// another server.
 	MaxLogins int `koanf:"max_logins"`
-	// MaxLoginsPerAddress is how many of those come from one address (default 4).
-	// Of an IPv6 address the first 64 bits count.
+	// MaxLoginsPerAddress is the maximum number of authentication attempts from one IP
+	// address verified concurrently (default 4). An IPv6 /64 network counts as one
+	// address.
 	MaxLoginsPerAddress int `koanf:"max_logins_per_address"`
-	// FailureDelay is how long a client waits for the answer to a failed login
-	// (default 100ms); zero answers at once. It doubles with each further failure
-	// from its address until there was none for a minute.
+	// FailureDelay is the delay before the response to a failed authentication
+	// (default 100ms; 0: no delay). It doubles with each further failure from the same
+	// IP address, and resets after a minute without failures.
 	FailureDelay time.Duration `koanf:"failure_delay"`
-	// MaxFailureDelay is what that delay grows to (default 5s).
+	// MaxFailureDelay is the upper limit for the delay that starts at
+	// sasl.failure_delay (default 5s).
 	MaxFailureDelay time.Duration `koanf:"max_failure_delay"`
 }
 

@@ -15,64 +15,69 @@ import (
 // against hostile clients, so those that are zero are refused, except where
 // said.
 type Config struct {
-	// Listen is the address to listen on, host:port (default 127.0.0.1:9092).
-	// Port 0 picks a free one. It and the three keys that follow are the listener
-	// named "default"; with "" there are only those of the section listeners.
+	// Listen is the address to listen on, as host:port (default 127.0.0.1:9092). Port
+	// 0 picks a free port. The keys listen, advertise, protocol and mechanisms define
+	// the listener named "default". Set listen to "" to use only the listeners in the
+	// listeners section.
 	Listen string `koanf:"listen"`
-	// Advertise is the address that clients are told to connect to, host or
-	// host:port (default "": the address that listen got). It is needed when
-	// listen names no single address, as 0.0.0.0:9092 does.
+	// Advertise is the address that clients are told to connect to, as host or
+	// host:port (default "": the address that the listener is bound to). It is
+	// required when listen is a wildcard address such as 0.0.0.0:9092.
 	Advertise string `koanf:"advertise"`
-	// Protocol says how connections are secured: PLAINTEXT, SSL, SASL_PLAINTEXT or
-	// SASL_SSL (default PLAINTEXT).
+	// Protocol is the security protocol: PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL
+	// (default PLAINTEXT).
 	Protocol string `koanf:"protocol"`
-	// Mechanisms lists the ways to log in by SASL, of those in sasl.mechanisms
-	// (default "": all of them).
+	// Mechanisms lists the SASL mechanisms that this listener offers, a subset of
+	// sasl.mechanisms (default "": all of them).
 	Mechanisms []string `koanf:"mechanisms"`
-	// MaxFrameSize is the largest request and the largest answer, in bytes
-	// (default 104857600). A client that sends more is disconnected.
+	// MaxFrameSize is the maximum size of a request or response (default 100MiB). A
+	// client that sends a larger request is disconnected.
 	MaxFrameSize int `koanf:"max_frame_size"`
-	// MaxConnections is the number of connections served at once, on all listeners
-	// (default 10000). One more takes the place of the oldest that has made no
-	// request for 5 s, or is closed as soon as it is made.
+	// MaxConnections is the maximum number of open connections across all listeners
+	// (default 10000). At the limit, a new connection replaces the oldest connection
+	// that has been open for 5s without sending a request. If there is none, the new
+	// connection is closed immediately.
 	MaxConnections int `koanf:"max_connections"`
-	// MaxConnectionsPerAddress is the number of connections that one address may
-	// have at once, an IPv6 network of 64 bits counting as one address (default 0:
-	// any). One more is closed as soon as it is made.
+	// MaxConnectionsPerAddress is the maximum number of open connections from one IP
+	// address (default 0: unlimited). An IPv6 /64 network counts as one address.
+	// Connections over the limit are closed immediately.
 	MaxConnectionsPerAddress int `koanf:"max_connections_per_address"`
-	// ConnectionRate is the number of connections a second that are taken, on all
-	// listeners, after as many at once (default 0: any). The others wait. Those of
-	// one address are bounded by quotas.connection_creation_rate.
+	// ConnectionRate is the maximum number of connections accepted per second across
+	// all listeners, with an equal burst size (default 0: unlimited). Further
+	// connections wait. To limit the rate per IP address, use
+	// quotas.connection_creation_rate.
 	ConnectionRate float64 `koanf:"connection_rate"`
-	// FirstRequestTimeout closes a connection that has not sent a complete
-	// request this long after it was made, or, where it has to, not agreed on TLS
-	// and logged in (default 30s).
+	// FirstRequestTimeout is how long a new connection has to send its first complete
+	// request, including any TLS handshake and authentication, before it is closed
+	// (default 30s).
 	FirstRequestTimeout time.Duration `koanf:"first_request_timeout"`
-	// IdleTimeout closes a connection that has no request in work and has begun
-	// none for this long (default 10m).
+	// IdleTimeout is how long a connection may be idle, with no request in flight or
+	// arriving, before it is closed (default 10m).
 	IdleTimeout time.Duration `koanf:"idle_timeout"`
-	// ReadTimeout closes a connection whose request does not arrive within this
-	// time of its first byte, plus 1s for each MiB of its length (default 15s).
+	// ReadTimeout is how long a request may take to arrive, counted from its first
+	// byte, before the connection is closed (default 15s). The timeout grows by 1s per
+	// MiB of request size.
 	ReadTimeout time.Duration `koanf:"read_timeout"`
-	// WriteTimeout closes a connection that does not take an answer within this
-	// time, plus 1s for each MiB of its length (default 10s).
+	// WriteTimeout is how long a client may take to read a response before the
+	// connection is closed (default 10s). The timeout grows by 1s per MiB of response
+	// size.
 	WriteTimeout time.Duration `koanf:"write_timeout"`
-	// ShutdownDrain is how long requests in work may go on when the gateway
-	// stops (default 25s). Zero abandons them at once.
+	// ShutdownDrain is how long in-flight requests may continue during shutdown
+	// (default 25s; 0: cancel them immediately).
 	ShutdownDrain time.Duration `koanf:"shutdown_drain"`
-	// MemoryBudget is what all requests in work hold together of large frames,
-	// decoded bodies and priced answers, in bytes (default 536870912). The first
-	// 64 KiB of a request are not counted. An eighth of it, or what the largest
-	// request and the largest answer leave, is for requests that are read while
-	// the ones before them are in work.
+	// MemoryBudget is the memory available to all in-flight requests together, for
+	// large frames, decoded request bodies and the estimated size of responses
+	// (default 512MiB). The first 64 KiB of each request are not counted. Up to one
+	// eighth of the budget is reserved for reading pipelined requests ahead, as long
+	// as the rest still fits the largest request and the largest response.
 	MemoryBudget int64 `koanf:"memory_budget"`
-	// BudgetWait is how long a request waits for its share of a spent budget
-	// before its connection is closed (default 5s). Zero does not wait.
+	// BudgetWait is how long a request waits for memory when memory_budget is
+	// exhausted, before its connection is closed (default 5s; 0: do not wait).
 	BudgetWait time.Duration `koanf:"budget_wait"`
-	// RequestMemory is what the body of one request may decode to, in bytes
-	// (default 67108864). A body that decodes to more is a bad request.
+	// RequestMemory is the maximum size of one request body after decoding (default
+	// 64MiB). A larger request is treated as malformed.
 	RequestMemory int64 `koanf:"request_memory"`
-	// Listeners are further listeners, each a section with a name of its own.
+	// Listeners holds additional listeners by name.
 	Listeners map[string]ListenerConfig `koanf:"listeners"`
 }
 

@@ -15,33 +15,36 @@ const DefaultListener = "default"
 
 // ListenerConfig is one listener, a section of "listeners" named after it.
 type ListenerConfig struct {
-	// Listen is the address to listen on, host:port. Port 0 picks a free one
-	// (default "": none, so every listener has to say it).
+	// Listen is the address to listen on, as host:port (default "": none; every
+	// listener must set it). Port 0 picks a free port.
 	Listen string `koanf:"listen"`
-	// Advertise is the address that its clients are told to connect to, host or
-	// host:port (default "": the address that listen got).
+	// Advertise is the address that this listener's clients are told to connect to, as
+	// host or host:port (default "": the address that the listener is bound to).
 	Advertise string `koanf:"advertise"`
-	// Protocol says how connections are secured: PLAINTEXT, SSL, SASL_PLAINTEXT or
-	// SASL_SSL (default PLAINTEXT).
+	// Protocol is the security protocol: PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL
+	// (default PLAINTEXT).
 	Protocol string `koanf:"protocol"`
-	// Mechanisms lists the ways to log in here, of those in sasl.mechanisms
-	// (default "": all of them).
+	// Mechanisms lists the SASL mechanisms that this listener offers, a subset of
+	// sasl.mechanisms (default "": all of them).
 	Mechanisms []string `koanf:"mechanisms"`
-	// Certificate takes the place of tls.certificate: a PEM file (default "": that
-	// one).
+	// Certificate is the PEM file with this listener's certificate chain (default "":
+	// use tls.certificate).
 	Certificate string `koanf:"certificate"`
-	// Key takes the place of tls.key: a PEM file (default "": that one).
+	// Key is the PEM file with this listener's private key (default "": use tls.key
+	// or, if the listener has its own certificate, the key in that file).
 	Key string `koanf:"key"`
-	// ClientCA takes the place of tls.client_ca: a PEM file (default "": that one).
+	// ClientCA is the PEM file with the CA certificates that this listener uses to
+	// verify client certificates (default "": use tls.client_ca).
 	ClientCA string `koanf:"client_ca"`
-	// ClientAuth takes the place of tls.client_auth: none, requested or required
-	// (default "": that one).
+	// ClientAuth controls whether this listener asks for a client certificate: none,
+	// requested or required (default "": use tls.client_auth).
 	ClientAuth string `koanf:"client_auth"`
-	// MaxConnections is the number of connections that the listener serves at once
-	// (default 0: max_connections alone holds).
+	// MaxConnections is the maximum number of open connections on this listener
+	// (default 0: only the top-level max_connections applies).
 	MaxConnections int `koanf:"max_connections"`
-	// ConnectionRate is the number of connections a second that it takes, after as
-	// many at once (default 0: any). The others wait.
+	// ConnectionRate is the maximum number of connections accepted per second on this
+	// listener, with an equal burst size (default 0: unlimited). Further connections
+	// wait.
 	ConnectionRate float64 `koanf:"connection_rate"`
 }
 

@@ -10,30 +10,32 @@ import (
 
 // Topics is the section "topics".
 type Topics struct {
-	// AutoCreate lets Metadata create a topic that a client names (default true).
+	// AutoCreate lets a Metadata request create a topic that does not exist (default
+	// true).
 	AutoCreate bool `koanf:"auto_create"`
-	// DefaultPartitions is the number of partitions of a topic whose creator
-	// names none (default 1).
+	// DefaultPartitions is the number of partitions for a topic that is created
+	// without a partition count (default 1).
 	DefaultPartitions int32 `koanf:"default_partitions"`
-	// MaxNewPartitions bounds what one CreateTopics or CreatePartitions request
-	// may add (default 10000).
+	// MaxNewPartitions is the maximum number of partitions that one CreateTopics,
+	// CreatePartitions or Metadata request may create (default 10000).
 	MaxNewPartitions int32 `koanf:"max_new_partitions"`
-	// DeleteEnable allows DeleteTopics (default true).
+	// DeleteEnable allows clients to delete topics with DeleteTopics (default true).
 	DeleteEnable bool `koanf:"delete_enable"`
 }
 
 // Fetch is the section "fetch".
 type Fetch struct {
-	// MaxBytes lowers the bytes that one Fetch asks for (default 57671680).
+	// MaxBytes caps the number of bytes that one Fetch request may ask for (default
+	// 55MiB).
 	MaxBytes int32 `koanf:"max_bytes"`
-	// MaxWait lowers the time that one Fetch waits (default 300s).
+	// MaxWait caps the time that one Fetch request may wait for records (default 5m).
 	MaxWait time.Duration `koanf:"max_wait"`
 }
 
 // Offsets is the section "offsets".
 type Offsets struct {
-	// MetadataMax is the longest metadata of a committed offset, in UTF-16
-	// units (default 4096; 0: only empty metadata).
+	// MetadataMax is the maximum length of a committed offset's metadata, in UTF-16
+	// code units (default 4096; 0: only empty metadata is allowed).
 	MetadataMax int `koanf:"metadata_max"`
 }
 

@@ -7,21 +7,22 @@ import (
 
 // Config is the section "telemetry".
 type Config struct {
-	// Metrics lists the metrics that clients are asked for, by the beginnings of
-	// their names, separated by commas, such as org.apache.kafka.consumer. (default
-	// "": none, so that clients push nothing; *: all).
+	// Metrics lists the metrics that clients are asked to push, as comma-separated
+	// name prefixes such as "org.apache.kafka.consumer." (default "": clients push no
+	// metrics; "*": all metrics).
 	Metrics string `koanf:"metrics"`
-	// PushInterval is how often a client pushes, from 100ms on (default 5m).
+	// PushInterval is the interval at which clients push metrics (default 5m; minimum
+	// 100ms).
 	PushInterval time.Duration `koanf:"push_interval"`
-	// MaxBytes is the largest push, compressed as it is, in bytes (default
-	// 1048576). Decompressed it may have eight times as many.
+	// MaxBytes is the maximum size of one push as sent, before decompression (default
+	// 1MiB). The decompressed size may be up to eight times this limit.
 	MaxBytes int32 `koanf:"max_bytes"`
-	// MaxClients is how many clients are remembered (default 1000). For one more,
-	// that which was not heard of for longest is forgotten, with its series.
+	// MaxClients is the maximum number of clients tracked (default 1000). At the
+	// limit, a new client evicts the least recently seen client and its series.
 	MaxClients int `koanf:"max_clients"`
-	// MaxClientSeries is how many series one client may have (default 200).
+	// MaxClientSeries is the maximum number of series per client (default 200).
 	MaxClientSeries int `koanf:"max_client_series"`
-	// MaxSeries is how many series all clients may have (default 10000).
+	// MaxSeries is the maximum number of series across all clients (default 10000).
 	MaxSeries int `koanf:"max_series"`
 }
 

@@ -8,11 +8,11 @@ import (
 
 // Config is the section "tracing".
 type Config struct {
-	// Endpoint is the URL of an OpenTelemetry collector that takes OTLP over
-	// HTTP, such as http://127.0.0.1:4318 (default "": nothing is traced). A URL
-	// without a path gets /v1/traces.
+	// Endpoint is the URL of an OpenTelemetry collector that accepts OTLP over HTTP,
+	// such as http://127.0.0.1:4318 (default "": tracing is disabled). If the URL has
+	// no path, /v1/traces is used.
 	Endpoint string `koanf:"endpoint"`
-	// SampleRatio is the share of requests that are traced, from 0 to 1 (default
+	// SampleRatio is the fraction of requests that are traced, from 0 to 1 (default
 	// 0.01: one in a hundred).
 	SampleRatio float64 `koanf:"sample_ratio"`
 }

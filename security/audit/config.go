@@ -7,14 +7,16 @@ import (
 
 // Config is the section "audit".
 type Config struct {
-	// Enabled has the log tell of logins, operations and connections that were
-	// refused, under the name audit (default true). They are counted in any case.
+	// Enabled logs failed authentications, denied operations and rejected connections
+	// under the logger name "audit" (default true). Metrics count these events either
+	// way.
 	Enabled bool `koanf:"enabled"`
-	// RatePerSource is how many lines a minute one address may cause, of each kind
-	// (default 10; 0 any number).
+	// RatePerSource is the maximum number of audit lines per minute for each event
+	// type from one IP address (default 10; 0: unlimited).
 	RatePerSource int `koanf:"rate_per_source"`
-	// Rate is how many lines a minute there may be of each kind (default 120; 0 any
-	// number). The next line tells how many were left out.
+	// Rate is the maximum number of audit lines per minute for each event type
+	// (default 120; 0: unlimited). The next line that is logged reports how many were
+	// suppressed.
 	Rate int `koanf:"rate"`
 }
 

@@ -14,26 +14,25 @@ const None = "none"
 
 // Config is the section "authorization".
 type Config struct {
-	// Authorizer says who decides what clients may do (default none: everybody may
-	// do everything; acls: the access control lists that kafka-acls manages; iggy: the
-	// permissions of the Iggy server's users).
+	// Authorizer selects the authorizer (default none). "none" allows every operation.
+	// "acls" uses the ACLs managed with kafka-acls. "iggy" uses the permissions of the
+	// Iggy server's users.
 	Authorizer string `koanf:"authorizer"`
-	// SuperUsers are the principals that may do everything, whatever the authorizer
-	// says, such as User:admin (default "": none). Who comes without a login is
-	// User:ANONYMOUS.
+	// SuperUsers lists the principals that are allowed every operation regardless of
+	// the authorizer, such as User:admin (default "": none). An unauthenticated client
+	// is User:ANONYMOUS.
 	SuperUsers []string `koanf:"super_users"`
-	// AllowIfNoACL allows everything on resources that no access control list is
-	// about, as allow.everyone.if.no.acl.found does in Kafka (default false).
+	// AllowIfNoACL allows every operation on resources that have no ACLs, like Kafka's
+	// allow.everyone.if.no.acl.found (default false).
 	AllowIfNoACL bool `koanf:"allow_if_no_acl"`
-	// MaxACLs is the most entries that the access control lists have together
-	// (default 10000).
+	// MaxACLs is the maximum total number of ACL entries (default 10000).
 	MaxACLs int `koanf:"max_acls"`
-	// CacheTime is how long what the Iggy server told of a user is held true (default
-	// 10s; at least 1s): so long a permission that was taken away still holds. The other
-	// authorizers do not look at it.
+	// CacheTime is how long the iggy authorizer caches a user's permissions (default
+	// 10s; minimum 1s). A revoked permission stays in effect for up to this long.
+	// Other authorizers ignore this key.
 	CacheTime time.Duration `koanf:"cache_time"`
-	// StaleTime is how long it is held true while the Iggy server does not answer
-	// (default 5m; no shorter than authorization.cache_time).
+	// StaleTime is how long the iggy authorizer keeps using cached permissions while
+	// the Iggy server is unreachable (default 5m; minimum authorization.cache_time).
 	StaleTime time.Duration `koanf:"stale_time"`
 }
 

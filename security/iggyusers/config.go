@@ -11,18 +11,20 @@ const Name = "iggy"
 
 // Config is the section "sasl.iggy".
 type Config struct {
-	// CacheTime is how long a password that the Iggy server took is good without asking
-	// again (default 30s); so long an old password, a deleted or an inactive user may
-	// still log in. Zero asks for every login.
+	// CacheTime is how long a password that the Iggy server accepted is cached
+	// (default 30s; 0: verify every authentication). An old password, or a deleted or
+	// inactive user, can still authenticate for up to this long.
 	CacheTime time.Duration `koanf:"cache_time"`
-	// MaxLogins is how many passwords the Iggy server is asked for at once (default 2).
-	// Each costs it some 30 ms in which it does nothing else.
+	// MaxLogins is the maximum number of concurrent password checks sent to the Iggy
+	// server (default 2). Each check blocks the server for about 30 ms.
 	MaxLogins int `koanf:"max_logins"`
-	// LoginRate is how many passwords the Iggy server is asked for a second (default
-	// 10). More wait, a few of them, and others are told to come again.
+	// LoginRate is the maximum number of password checks sent to the Iggy server per
+	// second (default 10). A few further checks are queued; beyond that, clients must
+	// retry.
 	LoginRate int `koanf:"login_rate"`
-	// Timeout is how long a client waits for the Iggy server to check its password
-	// (default 5s). Its connection is closed then, so that it tries again.
+	// Timeout is how long a client waits for the Iggy server to verify its password
+	// (default 5s). After the timeout, the connection is closed so that the client
+	// retries.
 	Timeout time.Duration `koanf:"timeout"`
 }
 

@@ -16,39 +16,42 @@ import (
 // Config is the section "sasl.oauthbearer". Its keys are named after Kafka's
 // sasl.oauthbearer.*.
 type Config struct {
-	// JWKS is where the keys are that tokens are signed with: a URL, which is https
-	// unless it names this machine, or a file (default "": nobody can log in by
-	// OAUTHBEARER). It holds a JSON Web Key Set (RFC 7517).
+	// JWKS is the URL or file path of the JSON Web Key Set (RFC 7517) used to verify
+	// token signatures (default "": OAUTHBEARER is disabled). A URL must use HTTPS
+	// unless it points to the local machine.
 	JWKS string `koanf:"jwks"`
-	// JWKSRefresh is how often the keys are fetched again (default 1h). A file is
-	// looked at each 10s besides, and both when a token names a key that is not
-	// known, but not more often than each 10s.
+	// JWKSRefresh is the interval at which the key set is reloaded (default 1h). A
+	// file is also checked every 10s. A token with an unknown key ID triggers a reload
+	// of the file or URL, at most once every 10s.
 	JWKSRefresh time.Duration `koanf:"jwks_refresh"`
-	// Issuer is what the claim "iss" of a token must be (default "": any, if
-	// sasl.oauthbearer.allow_unverified_issuer says so).
+	// Issuer is the required value of a token's "iss" claim (default "": any issuer,
+	// which requires sasl.oauthbearer.allow_unverified_issuer).
 	Issuer string `koanf:"expected_issuer"`
-	// Audience lists what the claim "aud" of a token must have one of (default "": any,
-	// if sasl.oauthbearer.allow_unverified_audience says so).
+	// Audience lists the accepted audiences; a token's "aud" claim must contain at
+	// least one (default "": any audience, which requires
+	// sasl.oauthbearer.allow_unverified_audience).
 	Audience []string `koanf:"expected_audience"`
-	// AllowUnverifiedIssuer lets in tokens of any issuer where none is expected
-	// (default false).
+	// AllowUnverifiedIssuer accepts tokens from any issuer when
+	// sasl.oauthbearer.expected_issuer is not set (default false).
 	AllowUnverifiedIssuer bool `koanf:"allow_unverified_issuer"`
-	// AllowUnverifiedAudience lets in tokens for any audience where none is expected
-	// (default false). One key set often serves many applications, whose tokens are
-	// good here then.
+	// AllowUnverifiedAudience accepts tokens for any audience when
+	// sasl.oauthbearer.expected_audience is not set (default false). One key set often
+	// serves many applications; the gateway then accepts their tokens too.
 	AllowUnverifiedAudience bool `koanf:"allow_unverified_audience"`
-	// Scope lists the scopes that a token must have, all of them (default "": none).
+	// Scope lists the scopes that a token must have; all are required (default "":
+	// none).
 	Scope []string `koanf:"required_scope"`
-	// Algorithms lists how tokens may be signed, of RS256, RS384, RS512, PS256, PS384,
-	// PS512, ES256, ES384, ES512 and EdDSA (default RS256, ES256).
+	// Algorithms lists the accepted signature algorithms, chosen from RS256, RS384,
+	// RS512, PS256, PS384, PS512, ES256, ES384, ES512 and EdDSA (default RS256,
+	// ES256).
 	Algorithms []string `koanf:"algorithms"`
-	// ClockSkew is how far the clocks of the issuer and of this machine may be apart
-	// (default 30s); zero for not at all.
+	// ClockSkew is the allowed difference between the issuer's clock and the gateway's
+	// clock (default 30s; 0: no difference is allowed).
 	ClockSkew time.Duration `koanf:"clock_skew"`
-	// PrincipalClaim is the claim that names the user (default sub).
+	// PrincipalClaim is the claim that contains the user name (default sub).
 	PrincipalClaim string `koanf:"principal_claim"`
-	// ScopeClaim is the claim that has the scopes, as a list or as a text with spaces
-	// between them (default scope).
+	// ScopeClaim is the claim that contains the scopes, as a list or a space-separated
+	// string (default scope).
 	ScopeClaim string `koanf:"scope_claim"`
 }
 

@@ -2,10 +2,10 @@ package plain
 
 // Config is the section "sasl.plain".
 type Config struct {
-	// Passwords says who knows the passwords of users that log in by PLAIN: scram, the
-	// users with SCRAM credentials, with the same passwords; iggy, the users of the Iggy
-	// server with theirs (default auto: iggy with storage.backend iggy, and else
-	// scram). Programs that are built with further ones may name those.
+	// Passwords selects how PLAIN passwords are verified (default auto). "scram"
+	// checks them against the users' SCRAM credentials. "iggy" checks them against the
+	// Iggy server's users. "auto" means iggy if storage.backend is iggy, and scram
+	// otherwise. A custom build can add other choices.
 	Passwords string `koanf:"passwords"`
 }
 

@@ -17,37 +17,39 @@ const (
 
 // Config is the section "quotas".
 type Config struct {
-	// Keeper says who bounds what clients use (default stored: the quotas that
-	// kafka-configs manages, and below them those of this section; none: nobody).
+	// Keeper selects the quota manager (default stored). "stored" enforces the quotas
+	// managed with kafka-configs and falls back to the values in this section. "none"
+	// disables all quotas.
 	Keeper string `koanf:"keeper"`
-	// ProducerByteRate bounds what each client produces, in bytes a second, where no
-	// quota was set for it (default 0: any). A client, here and below, is a user with
-	// a client id.
+	// ProducerByteRate is the produce limit, in bytes per second, for each client that
+	// has no stored quota (default 0: unlimited). In this section, a client is a pair
+	// of user and client ID.
 	ProducerByteRate int64 `koanf:"producer_byte_rate"`
-	// ConsumerByteRate bounds what each client fetches, in bytes a second, where no
-	// quota was set for it (default 0: any).
+	// ConsumerByteRate is the fetch limit, in bytes per second, for each client that
+	// has no stored quota (default 0: unlimited).
 	ConsumerByteRate int64 `koanf:"consumer_byte_rate"`
-	// RequestPercentage bounds the time that the requests of each client take, in
-	// percent of one processor, where no quota was set for it (default 0: any).
+	// RequestPercentage is the limit on request processing time, as a percentage of
+	// one CPU, for each client that has no stored quota (default 0: unlimited).
 	RequestPercentage float64 `koanf:"request_percentage"`
-	// ControllerMutationRate bounds the partitions that each client creates and
-	// deletes, a second, where no quota was set for it (default 0: any).
+	// ControllerMutationRate is the limit on partitions created or deleted per second
+	// for each client that has no stored quota (default 0: unlimited).
 	ControllerMutationRate float64 `koanf:"controller_mutation_rate"`
-	// ConnectionCreationRate bounds the connections of each address, a second, where
-	// no quota was set for it (default 0: any).
+	// ConnectionCreationRate is the limit on new connections per second for each IP
+	// address that has no stored quota (default 0: unlimited).
 	ConnectionCreationRate float64 `koanf:"connection_creation_rate"`
-	// Windows is how many windows the use of a client is summed up over (default 11;
-	// in Kafka quota.window.num).
+	// Windows is the number of windows over which a client's usage is measured, like
+	// Kafka's quota.window.num (default 11).
 	Windows int `koanf:"windows"`
-	// WindowSize is how long a window is (default 1s; as
-	// quota.window.size.seconds in Kafka).
+	// WindowSize is the length of each window, like Kafka's quota.window.size.seconds
+	// (default 1s).
 	WindowSize time.Duration `koanf:"window_size"`
-	// MaxAccounts is how many clients are told apart at once; above it the new
-	// ones of a user share accounts until others have been idle for all windows (default 100000). One
-	// takes about half a KiB.
+	// MaxAccounts is the maximum number of clients whose usage is tracked separately
+	// (default 100000). Each takes about 0.5 KiB of memory. At the limit, a user's new
+	// clients share their usage until other clients have been idle for all windows.
 	MaxAccounts int `koanf:"max_accounts"`
-	// MaxQuotas is the most users, client ids and addresses, with defaults and pairs,
-	// that clients may set quotas for (default 10000; 0: any number).
+	// MaxQuotas is the maximum number of entities that can have stored quotas: users,
+	// client IDs, pairs of both, IP addresses and their defaults (default 10000; 0:
+	// unlimited).
 	MaxQuotas int `koanf:"max_quotas"`
 }
 

@@ -15,30 +15,33 @@ import (
 
 // Config is the section "tls".
 type Config struct {
-	// Certificate is the PEM file with the certificate of listeners with the
-	// protocol SSL or SASL_SSL, and those that lead to an authority that clients
-	// know, the listener's own first (default "": none). It is read again when it
-	// changes, and so are the other files.
+	// Certificate is the PEM file with the certificate chain for SSL and SASL_SSL
+	// listeners (default "": none). Put the listener's certificate first, followed by
+	// any intermediate certificates up to a CA that clients trust. This file and the
+	// other TLS files are reloaded when they change.
 	Certificate string `koanf:"certificate"`
-	// Key is the PEM file with the private key of the certificate, not encrypted
-	// (default "": the key is in the certificate's file).
+	// Key is the PEM file with the certificate's unencrypted private key (default "":
+	// the key is in the certificate file).
 	Key string `koanf:"key"`
-	// ClientCA is the PEM file with the authorities that sign clients'
+	// ClientCA is the PEM file with the CA certificates used to verify client
 	// certificates (default "": none).
 	ClientCA string `koanf:"client_ca"`
-	// ClientAuth says whether clients show a certificate: none, requested or
-	// required (default none). One that is shown has to be valid in any case.
+	// ClientAuth controls whether clients are asked for a certificate: none, requested
+	// or required (default none). A certificate that a client presents must always be
+	// valid.
 	ClientAuth string `koanf:"client_auth"`
-	// MinVersion is the oldest version of TLS that is spoken: TLSv1.2 or TLSv1.3 (default
-	// TLSv1.2).
+	// MinVersion is the minimum TLS version: TLSv1.2 or TLSv1.3 (default TLSv1.2).
 	MinVersion string `koanf:"min_version"`
-	// PrincipalMappingRules makes users of the names of clients' certificates, as
-	// Kafka's ssl.principal.mapping.rules does: RULE:pattern/replacement/, with L or U
-	// after it to change the case, and DEFAULT, with commas between them (default
-	// DEFAULT: the whole name, such as CN=alice,OU=dev,O=acme).
+	// PrincipalMappingRules maps the subject of a client certificate to a user name,
+	// like Kafka's ssl.principal.mapping.rules (default DEFAULT: the full
+	// distinguished name, such as CN=alice,OU=dev,O=acme). The value is a
+	// comma-separated list of rules. Each is either DEFAULT or
+	// RULE:pattern/replacement/ with an optional L (lowercase) or U (uppercase)
+	// suffix.
 	PrincipalMappingRules string `koanf:"principal_mapping_rules"`
-	// ExpiryWarning is how long before the end of the certificate, or of an authority in
-	// tls.client_ca, the log warns of it, once a day (default 336h; 0 never).
+	// ExpiryWarning is how long before the certificate, or a CA in tls.client_ca,
+	// expires that the gateway starts logging a daily warning (default 336h; 0: never
+	// warn).
 	ExpiryWarning time.Duration `koanf:"expiry_warning"`
 }
 

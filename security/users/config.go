@@ -4,13 +4,13 @@ import "fmt"
 
 // Config is the part of the section "sasl" that is about users.
 type Config struct {
-	// UsersFile is a file with users who may log in by SCRAM, a line each, as
-	// "kafka-gateway scram NAME" prints them (default "": none). It is read again
-	// when it changes. Its users cannot be altered by clients.
+	// UsersFile is a file of SCRAM credentials, one per line, as printed by
+	// "kafka-gateway scram NAME" (default "": none). It is reloaded when it changes.
+	// Clients cannot alter the users in this file.
 	UsersFile string `koanf:"users_file"`
-	// MaxCredentials is the most credentials that clients may store, for SCRAM
-	// (default 100000; 0: any number). A user has at most one of each mechanism. One
-	// takes about half a KiB and its name.
+	// MaxCredentials is the maximum number of SCRAM credentials that clients may store
+	// (default 100000; 0: unlimited). A user has at most one per mechanism. Each takes
+	// about 0.5 KiB plus the user name.
 	MaxCredentials int `koanf:"max_credentials"`
 }
 

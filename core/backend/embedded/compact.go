@@ -17,17 +17,17 @@ import (
 // Compaction is the section "storage.compaction": what the compaction of topics
 // with "compact" in their cleanup.policy may take.
 type Compaction struct {
-	// Interval is the time between two looks for partitions of which
-	// min.cleanable.dirty.ratio or max.compaction.lag.ms says that they are to be
-	// compacted. Default 15s; at least 100ms.
+	// Interval is the interval between scans for partitions that are due for
+	// compaction under min.cleanable.dirty.ratio or max.compaction.lag.ms (default
+	// 15s; minimum 100ms).
 	Interval time.Duration `koanf:"interval"`
-	// Memory bounds, in bytes, the table of keys that one compaction fills, at 64
-	// bytes a key; what does not fit is left for the next one. A batch that has
-	// more than this in it once it is decompressed stops the compaction of its
-	// partition. Default 134217728; at least 65536.
+	// Memory is the maximum size of the table of record keys that one compaction pass
+	// builds, at 64 bytes per key (default 128MiB; minimum 64KiB). Keys that do not
+	// fit are left for the next pass. A batch that is larger than this after
+	// decompression stops compaction of its partition.
 	Memory int64 `koanf:"memory"`
-	// Rate bounds how many bytes a second compaction reads and writes, so that it
-	// leaves the disk to clients. Default 67108864; 0 means without limit.
+	// Rate is the maximum number of bytes per second that compaction reads and writes,
+	// which leaves disk bandwidth for clients (default 64MiB; 0: unlimited).
 	Rate int64 `koanf:"rate_bytes"`
 }
 

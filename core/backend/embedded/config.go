@@ -13,17 +13,19 @@ import (
 // Config is what the embedded store takes from the section "storage" of the
 // configuration file.
 type Config struct {
-	// Dir is the data directory; it is made when missing. Default ./data.
+	// Dir is the data directory, which is created if it does not exist (default
+	// ./data).
 	Dir string `koanf:"dir"`
-	// Sync waits for the disk before anything is acknowledged, so that it
-	// survives the loss of power. Default false: acknowledged data survives the
-	// end of the process, and the operating system writes it to disk in its own
-	// time, as with a Kafka broker.
+	// Sync flushes every write to disk before acknowledging it, so that it survives a
+	// power failure (default false). With false, acknowledged data survives a crash of
+	// the process and the operating system decides when to flush it, as with a Kafka
+	// broker.
 	Sync bool `koanf:"sync"`
-	// OpenFiles bounds the segment files held open. Default 1000; at least 16.
+	// OpenFiles is the maximum number of segment files kept open (default 1000;
+	// minimum 16).
 	OpenFiles int `koanf:"open_files"`
-	// RetentionInterval is the time between two checks for segments that
-	// retention.ms or retention.bytes let go. Default 5m; at least 1s.
+	// RetentionInterval is the interval between scans for segments to delete under
+	// retention.ms or retention.bytes (default 5m; minimum 1s).
 	RetentionInterval time.Duration `koanf:"retention_interval"`
 	Compaction        Compaction    `koanf:"compaction"`
 }

@@ -13,36 +13,37 @@ import (
 // Config is the section "iggy" of the configuration file.
 type Config struct {
 	client.Config `koanf:",squash"`
-	// Stream is the Iggy stream whose topics Kafka clients see; it is made when
-	// missing (default kafka).
+	// Stream is the Iggy stream whose topics are visible to Kafka clients (default
+	// kafka). It is created if it does not exist.
 	Stream string `koanf:"stream"`
-	// InternalStream is the Iggy stream in which the gateway keeps committed
-	// offsets, topic configs and ids. One gateway owns it at a time (default
-	// kafka-gateway).
+	// InternalStream is the Iggy stream in which the gateway stores committed offsets,
+	// topic configs and IDs (default kafka-gateway). Only one gateway can own it at a
+	// time.
 	InternalStream string `koanf:"internal_stream"`
-	// TopicMap points Kafka topic names at topics of any stream, as
-	// name=stream/topic, separated by commas (default "": every topic is in iggy.stream).
+	// TopicMap maps Kafka topic names to topics in any Iggy stream, as comma-separated
+	// name=stream/topic entries (default "": all topics are in iggy.stream).
 	TopicMap string `koanf:"topic_map"`
-	// SoleWriter says that nothing but this gateway writes to the topics: the
-	// check of every base offset and the look for records of native Iggy
-	// clients are left out (default false).
+	// SoleWriter declares that only this gateway writes to the topics (default false).
+	// The gateway then skips verifying each base offset and does not poll for records
+	// from native Iggy clients.
 	SoleWriter bool `koanf:"sole_writer"`
-	// SendBytes is about how much is sent to a partition in one request; what
-	// waits beyond it goes in the next (default 4MiB).
+	// SendBytes is the approximate maximum amount of data sent to a partition in one
+	// request (default 4MiB). Any remaining data is sent in the next request.
 	SendBytes int64 `koanf:"send_bytes"`
-	// CacheBytes is the memory for recently produced batches, from which
-	// consumers at the end of a log are served (default 64MiB; 0: none is kept).
+	// CacheBytes is the size of the cache of recently produced batches, which serves
+	// consumers that read at the end of a partition (default 64MiB; 0: no cache).
 	CacheBytes int64 `koanf:"cache_bytes"`
-	// FetchCompression compresses batches that are made from stored messages:
-	// none, gzip, snappy, lz4 or zstd (default none).
+	// FetchCompression is the compression codec for record batches that are built from
+	// stored Iggy messages: none, gzip, snappy, lz4 or zstd (default none).
 	FetchCompression string `koanf:"fetch_compression"`
-	// PollInterval is the longest time between two looks for records of native
-	// Iggy clients in a partition that consumers wait for (default 100ms).
+	// PollInterval is the maximum interval between polls for records from native Iggy
+	// clients in a partition that has waiting consumers (default 100ms).
 	PollInterval time.Duration `koanf:"poll_interval"`
-	// AcceptTruncation serves partitions whose log ends before what the gateway
-	// has seen of it, as after a server that lost acknowledged records, and starts
-	// over an internal stream that has lost some; otherwise such partitions refuse
-	// everything, and the start fails (default false).
+	// AcceptTruncation lets the gateway continue after the Iggy server has lost
+	// acknowledged records (default false). With true, the gateway serves partitions
+	// that now end before the last offset it saw, and starts even if the internal
+	// stream has lost records. With false, such partitions reject all requests, and a
+	// loss in the internal stream prevents startup.
 	AcceptTruncation bool `koanf:"accept_truncation"`
 }
 

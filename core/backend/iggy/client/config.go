@@ -14,57 +14,55 @@ type Config struct {
 	// Address is the host:port of the Iggy server's TCP listener (default
 	// 127.0.0.1:8090).
 	Address string `koanf:"address"`
-	// Username is the user that the gateway logs in as (default iggy, which is
-	// the root user of a new Iggy server).
+	// Username is the Iggy user that the gateway authenticates as (default iggy, the
+	// root user of a new Iggy server).
 	Username string `koanf:"username"`
-	// Password is the password of that user (default iggy). It is never logged or
-	// shown.
+	// Password is the password for iggy.username (default iggy). It is never logged or
+	// displayed.
 	Password string `koanf:"password"`
-	// Token is a personal access token; when it is set it takes the place of
-	// username and password (default "": they are used). It is never logged or
-	// shown.
+	// Token is a personal access token to use instead of the username and password
+	// (default "": none). It is never logged or displayed.
 	Token string `koanf:"token"`
 	TLS   TLS    `koanf:"tls"`
 	// Connections are the connections to the server, by what they carry.
 	Connections Connections `koanf:"connections"`
-	// RequestTimeout is how long the server may take to answer one request, and
-	// 40ms more for each partition that the request makes or deletes, or another
-	// one beside it; the connection is given up then (default 5s).
+	// RequestTimeout is how long the Iggy server may take to respond to one request
+	// before the connection is closed (default 5s). The timeout grows by 40ms for each
+	// partition that the request, or a concurrent request, creates or deletes.
 	RequestTimeout time.Duration `koanf:"request_timeout"`
-	// ConnectTimeout is how long a connection may take until the server has
-	// accepted the login (default 5s).
+	// ConnectTimeout is the timeout for connecting and authenticating to the Iggy
+	// server (default 5s).
 	ConnectTimeout time.Duration `koanf:"connect_timeout"`
-	// MaxBackoff is the longest wait between two attempts to connect (default
-	// 1s).
+	// MaxBackoff is the maximum delay between connection attempts (default 1s).
 	MaxBackoff time.Duration `koanf:"max_backoff"`
-	// MaxReplyBytes is the largest reply that is taken from the server (default
-	// 128MiB); at least a message of the largest size that Iggy stores.
+	// MaxReplyBytes is the maximum size of a response from the Iggy server (default
+	// 128MiB). It must be large enough for the largest message that Iggy can store.
 	MaxReplyBytes int64 `koanf:"max_reply_bytes"`
 }
 
 // TLS is the section "iggy.tls".
 type TLS struct {
-	// Enabled encrypts the connections to the Iggy server (default false: good
-	// for servers on the loopback interface or a private network).
+	// Enabled encrypts connections to the Iggy server with TLS (default false:
+	// plaintext, suitable for loopback or a private network).
 	Enabled bool `koanf:"enabled"`
-	// CAFile is a file of PEM certificates that the server's is checked against
-	// (default "": those of the operating system).
+	// CAFile is a PEM file with the CA certificates used to verify the Iggy server's
+	// certificate (default "": the operating system's CAs).
 	CAFile string `koanf:"ca_file"`
-	// ServerName is the name that the server's certificate must have (default
-	// "": the host of iggy.address).
+	// ServerName is the host name that the Iggy server's certificate must match
+	// (default "": the host in iggy.address).
 	ServerName string `koanf:"server_name"`
 }
 
 // Connections is the section "iggy.connections". Each connection has one
 // request in flight.
 type Connections struct {
-	// Send is the number of connections that write records; the partitions are
-	// spread over them (default 4).
+	// Send is the number of connections used to write records (default 4). Partitions
+	// are distributed across them.
 	Send int `koanf:"send"`
-	// Poll is the number of connections that read records (default 4).
+	// Poll is the number of connections used to read records (default 4).
 	Poll int `koanf:"poll"`
-	// Admin is the number of connections for topics and everything else (default
-	// 2). Commits have one of their own.
+	// Admin is the number of connections used for topic management and all other
+	// requests (default 2). Commits use a separate connection.
 	Admin int `koanf:"admin"`
 }
 
