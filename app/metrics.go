@@ -32,7 +32,7 @@ func buildInfo() prometheus.Collector {
 	}
 	info := prometheus.NewGauge(prometheus.GaugeOpts{
 		Namespace: "kafka_gateway", Name: "build_info",
-		Help:        "Always 1; the labels say which version of the gateway runs, and how it was built.",
+		Help:        "Always 1. The labels give the gateway's version, revision and Go version.",
 		ConstLabels: labels,
 	})
 	info.Set(1)

@@ -20,8 +20,8 @@ func newGroups(c coordinator.Counter) *groups {
 		counter:    c,
 		groups:     describe("groups", "Consumer groups, by state.", "state"),
 		members:    describe("group_members", "Members of all consumer groups."),
-		bytes:      describe("group_memory_bytes", "Memory that consumer groups take; groups.memory_budget is the limit."),
-		rebalances: describe("group_rebalances_total", "Rebalances that were completed, of all groups."),
+		bytes:      describe("group_memory_bytes", "Memory used by consumer groups, limited by groups.memory_budget."),
+		rebalances: describe("group_rebalances_total", "Completed rebalances across all groups."),
 	}
 }
 

@@ -186,7 +186,7 @@ func familyOf(lags []lag) *dto.MetricFamily {
 	}
 	return &dto.MetricFamily{
 		Name:   new(ns + "_consumer_lag_records"),
-		Help:   new("How far a group's committed offset is behind the end of the partition."),
+		Help:   new("Consumer lag: the partition's log end offset minus the group's committed offset."),
 		Type:   dto.MetricType_GAUGE.Enum(),
 		Metric: metrics,
 	}

@@ -200,10 +200,10 @@ func TestGroups(t *testing.T) {
 # HELP kafka_gateway_group_members Members of all consumer groups.
 # TYPE kafka_gateway_group_members gauge
 kafka_gateway_group_members 5
-# HELP kafka_gateway_group_memory_bytes Memory that consumer groups take; groups.memory_budget is the limit.
+# HELP kafka_gateway_group_memory_bytes Memory used by consumer groups, limited by groups.memory_budget.
 # TYPE kafka_gateway_group_memory_bytes gauge
 kafka_gateway_group_memory_bytes 700
-# HELP kafka_gateway_group_rebalances_total Rebalances that were completed, of all groups.
+# HELP kafka_gateway_group_rebalances_total Completed rebalances across all groups.
 # TYPE kafka_gateway_group_rebalances_total counter
 kafka_gateway_group_rebalances_total 9
 # HELP kafka_gateway_groups Consumer groups, by state.

@@ -37,12 +37,12 @@ func newStored(s store, c Config) *stored {
 		store: s, config: c,
 		topics:     describe("topics", "Topics."),
 		partitions: describe("partitions", "Partitions of all topics."),
-		total:      describe("log_dir_bytes", "Size of the volume that the logs lie on, where that is known."),
-		usable:     describe("log_dir_usable_bytes", "What is free of it."),
+		total:      describe("log_dir_bytes", "Total size of the volume that holds the logs, if known."),
+		usable:     describe("log_dir_usable_bytes", "Free space on the volume that holds the logs, if known."),
 		omitted: describe("consumer_lag_omitted_groups",
-			"Groups whose lag is not shown: above metrics.lag_series_max, not found out in time, or with a name above 256 bytes."),
-		took:   describe("store_look_duration_seconds", "What the last look at topics and committed offsets took."),
-		errors: describe("store_look_errors_total", "Looks at the store that did not come to their end."),
+			"Groups whose lag is omitted because metrics.lag_series_max was reached, the scan timed out, or the name exceeds 256 bytes."),
+		took:   describe("store_look_duration_seconds", "Duration of the last scan of topics and committed offsets for metrics."),
+		errors: describe("store_look_errors_total", "Scans of topics and committed offsets that failed or timed out."),
 	}
 }
 

@@ -44,22 +44,22 @@ func newMetrics(reg prometheus.Registerer) (*metrics, error) {
 		return prometheus.NewHistogramVec(prometheus.HistogramOpts{Namespace: ns, Name: name, Help: help, Buckets: buckets}, []string{"api"})
 	}
 	m := &metrics{
-		requests: counters("requests_total", "Requests of served versions that are done, by API and version.", "api", "version"),
+		requests: counters("requests_total", "Completed requests with a supported version, by API and version.", "api", "version"),
 		duration: histograms("request_duration_seconds",
-			"Time from a whole request to its encoded answer, waiting included, by API. A Fetch waits for records, JoinGroup and SyncGroup for other members.", waiting),
+			"Time from receiving a complete request to encoding its response, by API. Includes the time that Fetch waits for records and that JoinGroup and SyncGroup wait for other members.", waiting),
 		processing: histograms("request_processing_seconds",
-			"The same time without what the request waited for records or for other members, by API.", working),
-		received: counters("request_bytes_total", "Bytes of requests of served versions, by API.", "api"),
-		sent:     counters("response_bytes_total", "Bytes of answers, by API.", "api"),
+			"Time from receiving a complete request to encoding its response, by API. Excludes time spent waiting for records or for other group members.", working),
+		received: counters("request_bytes_total", "Bytes of requests with a supported version, by API.", "api"),
+		sent:     counters("response_bytes_total", "Bytes of responses, by API.", "api"),
 		codes: counters("response_errors_total",
-			"Error codes in answers, by API and Kafka's name of the code: one for each place in an answer that has one.", "api", "code"),
+			"Error codes in responses, by API and Kafka error name. Every error field in a response counts separately.", "api", "code"),
 		inFlight: prometheus.NewGauge(prometheus.GaugeOpts{
-			Namespace: ns, Name: "requests_in_flight", Help: "Requests in work, waiting ones included.",
+			Namespace: ns, Name: "requests_in_flight", Help: "In-flight requests, including those that are waiting.",
 		}),
-		unknownKey:  counter("unknown_key_requests_total", "Requests whose API key no handler serves; each closed its connection."),
-		unsupported: counters("unsupported_version_requests_total", "Requests of a version outside the served range, by API.", "api"),
-		badBody:     counters("bad_requests_total", "Requests whose body the guard refused before a handler saw it, by API.", "api"),
-		panics:      counter("handler_panics_total", "Panics of handlers; each closed its connection."),
+		unknownKey:  counter("unknown_key_requests_total", "Requests with an unsupported API key. Each one closes its connection."),
+		unsupported: counters("unsupported_version_requests_total", "Requests with an unsupported version, by API.", "api"),
+		badBody:     counters("bad_requests_total", "Requests rejected as malformed before they reached a handler, by API.", "api"),
+		panics:      counter("handler_panics_total", "Panics in request handlers. Each one closes its connection."),
 		throttling:  newThrottling(counters),
 	}
 	if reg == nil {

@@ -134,8 +134,8 @@ type throttling struct {
 func newThrottling(counters func(name, help string, labels ...string) *prometheus.CounterVec) throttling {
 	return throttling{
 		requests: counters("throttled_requests_total",
-			"Requests whose client was over a quota, by Kafka's name of the quota that asked for the longest wait.", "quota"),
-		seconds: counters("throttle_seconds_total", "The time for which their connections were muted, by the same.", "quota"),
+			"Requests throttled because the client exceeded a quota, by the Kafka quota that required the longest delay.", "quota"),
+		seconds: counters("throttle_seconds_total", "Time for which connections were throttled, by the Kafka quota that required the longest delay.", "quota"),
 	}
 }
 

@@ -428,7 +428,7 @@ func TestLeftIsNotUnavailable(t *testing.T) {
 		time.AfterFunc(time.Second, hangUp)
 		require.Error(t, session.Authenticate(ctx, nil).Err)
 		require.NoError(t, testutil.GatherAndCompare(reg, strings.NewReader(`
-# HELP kafka_gateway_logins_total First logins of connections, by SASL mechanism and result: success, refused, left by the client, or unavailable when nobody could tell.
+# HELP kafka_gateway_logins_total Initial SASL authentications, by mechanism and result: success, refused, left (the client disconnected) or unavailable (the credentials could not be checked).
 # TYPE kafka_gateway_logins_total counter
 kafka_gateway_logins_total{mechanism="HUNG",result="left"} 1
 `), "kafka_gateway_logins_total"))

@@ -34,17 +34,17 @@ func newMetrics(reg prometheus.Registerer) (*metrics, error) {
 	}
 	m := &metrics{
 		logins: counters("logins_total",
-			"First logins of connections, by SASL mechanism and result: success, refused, left by the client, or unavailable when nobody could tell."),
+			"Initial SASL authentications, by mechanism and result: success, refused, left (the client disconnected) or unavailable (the credentials could not be checked)."),
 		renewals: counters("reauthentications_total",
-			"Further logins of connections that were logged in already (KIP-368), by SASL mechanism and result."),
+			"SASL re-authentications (KIP-368), by mechanism and result."),
 		duration: prometheus.NewHistogramVec(prometheus.HistogramOpts{
 			Namespace: ns, Name: "login_duration_seconds",
-			Help:    "Time that the gateway took to check a login, waiting for its turn included and delays after failures not, by SASL mechanism.",
+			Help:    "Time to verify an authentication attempt, by SASL mechanism. Includes time in the queue and excludes the delay after a failure.",
 			Buckets: []float64{.0005, .001, .005, .01, .05, .1, .5, 1, 5},
 		}, []string{"mechanism"}),
 		expired: prometheus.NewCounter(prometheus.CounterOpts{
 			Namespace: ns, Name: "expired_sessions_total",
-			Help: "Connections that were closed because their login had expired (KIP-368).",
+			Help: "Connections closed because their SASL session expired (KIP-368).",
 		}),
 	}
 	if reg == nil {

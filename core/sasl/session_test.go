@@ -161,7 +161,7 @@ func TestExpiredIsCounted(t *testing.T) {
 		time.Sleep(time.Second)
 		require.Error(t, s.Admit(metadata, 13, "app"))
 		require.NoError(t, testutil.GatherAndCompare(reg, strings.NewReader(`
-# HELP kafka_gateway_expired_sessions_total Connections that were closed because their login had expired (KIP-368).
+# HELP kafka_gateway_expired_sessions_total Connections closed because their SASL session expired (KIP-368).
 # TYPE kafka_gateway_expired_sessions_total counter
 kafka_gateway_expired_sessions_total 1
 `), "kafka_gateway_expired_sessions_total"))
@@ -432,14 +432,14 @@ func TestFailuresAreTold(t *testing.T) {
 		"10.0.0.7 renews unknown : the listener does not offer the mechanism \"OTHER\"",
 	}, audit.told)
 	require.NoError(t, testutil.GatherAndCompare(reg, strings.NewReader(`
-# HELP kafka_gateway_logins_total First logins of connections, by SASL mechanism and result: success, refused, left by the client, or unavailable when nobody could tell.
+# HELP kafka_gateway_logins_total Initial SASL authentications, by mechanism and result: success, refused, left (the client disconnected) or unavailable (the credentials could not be checked).
 # TYPE kafka_gateway_logins_total counter
 kafka_gateway_logins_total{mechanism="WORDS",result="left"} 1
 kafka_gateway_logins_total{mechanism="WORDS",result="refused"} 3
 kafka_gateway_logins_total{mechanism="WORDS",result="success"} 3
 kafka_gateway_logins_total{mechanism="WORDS",result="unavailable"} 3
 kafka_gateway_logins_total{mechanism="unknown",result="refused"} 1
-# HELP kafka_gateway_reauthentications_total Further logins of connections that were logged in already (KIP-368), by SASL mechanism and result.
+# HELP kafka_gateway_reauthentications_total SASL re-authentications (KIP-368), by mechanism and result.
 # TYPE kafka_gateway_reauthentications_total counter
 kafka_gateway_reauthentications_total{mechanism="WORDS",result="refused"} 1
 kafka_gateway_reauthentications_total{mechanism="unknown",result="refused"} 1

@@ -25,17 +25,17 @@ func newMetrics(reg prometheus.Registerer, s *Server) (*metrics, error) {
 		return prometheus.NewCounter(prometheus.CounterOpts{Namespace: ns, Name: name, Help: help})
 	}
 	m := &metrics{
-		accepted: counter("connections_accepted_total", "Connections that were accepted."),
+		accepted: counter("connections_accepted_total", "Accepted connections."),
 		refused: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Namespace: ns, Name: "connections_refused_total", Help: "Connections closed at once because of a limit, by the limit.",
+			Namespace: ns, Name: "connections_refused_total", Help: "New connections rejected because of a limit, by limit.",
 		}, []string{"reason"}),
-		suspected: counter("suspect_handshakes_total", "Turns of handshakes taken in the lane of addresses whose handshakes mostly come to nothing."),
-		delayed:   counter("connections_delayed_total", "Connections that waited because of connection_rate."),
+		suspected: counter("suspect_handshakes_total", "TLS handshake permits granted to IP addresses that are throttled because most of their handshakes fail."),
+		delayed:   counter("connections_delayed_total", "Connections delayed by connection_rate."),
 		closed: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Namespace: ns, Name: "connections_closed_total", Help: "Connections that ended, by reason.",
+			Namespace: ns, Name: "connections_closed_total", Help: "Closed connections, by reason.",
 		}, []string{"reason"}),
-		received: counter("received_bytes_total", "Bytes of requests, those included that no handler saw."),
-		sent:     counter("sent_bytes_total", "Bytes of answers."),
+		received: counter("received_bytes_total", "Bytes of all requests received, including those that reached no handler."),
+		sent:     counter("sent_bytes_total", "Bytes of all responses sent."),
 	}
 	// A counter that begins with its first event has no rate for it, and alerts do not see it.
 	for _, limit := range []error{errFull, errListenerFull, errAddressFull, errAddressRate} {
@@ -68,15 +68,15 @@ func ofBudget(stats func() guard.Stats) []prometheus.Collector {
 			func() float64 { return value(stats()) })
 	}
 	return []prometheus.Collector{
-		gauge("bytes", "What requests in work may hold together: memory_budget.",
+		gauge("bytes", "Memory available to all in-flight requests, as set by memory_budget.",
 			func(s guard.Stats) float64 { return float64(s.Total) }),
-		gauge("used_bytes", "What requests in work hold of it.",
+		gauge("used_bytes", "Memory that in-flight requests have reserved from memory_budget.",
 			func(s guard.Stats) float64 { return float64(s.Used) }),
-		counter("waits_total", "Reservations that found the budget spent and waited.",
+		counter("waits_total", "Memory reservations that waited because memory_budget was exhausted.",
 			func(s guard.Stats) float64 { return float64(s.Waits) }),
-		counter("wait_seconds_total", "Time that they waited, together.",
+		counter("wait_seconds_total", "Total time that reservations waited for memory from memory_budget.",
 			func(s guard.Stats) float64 { return s.Waited.Seconds() }),
-		counter("refusals_total", "Reservations that got nothing; each closed its connection.",
+		counter("refusals_total", "Failed reservations of memory from memory_budget. Each one closes its connection.",
 			func(s guard.Stats) float64 { return float64(s.Refused) }),
 	}
 }

@@ -12,7 +12,7 @@ const (
 func newDropped() *prometheus.CounterVec {
 	dropped := prometheus.NewCounterVec(prometheus.CounterOpts{
 		Namespace: "kafka_gateway", Name: "client_telemetry_dropped_series_total",
-		Help: "Series that clients pushed and that are not shown, by reason.",
+		Help: "Series pushed by clients that were dropped, by reason.",
 	}, []string{"reason"})
 	for _, reason := range []string{reasonUnreadable, reasonLimit, reasonType} {
 		dropped.WithLabelValues(reason)
@@ -22,9 +22,9 @@ func newDropped() *prometheus.CounterVec {
 
 var (
 	clientsDesc = prometheus.NewDesc("kafka_gateway_client_telemetry_clients",
-		"Clients that have asked which metrics to push.", nil, nil)
+		"Clients that have requested a telemetry subscription (KIP-714).", nil, nil)
 	seriesDesc = prometheus.NewDesc("kafka_gateway_client_telemetry_series",
-		"Series that clients have pushed.", nil, nil)
+		"Series pushed by clients that are currently retained.", nil, nil)
 )
 
 // Describe describes nothing: which metrics there are is up to the clients.

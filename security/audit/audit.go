@@ -41,13 +41,13 @@ func New(cfg Config, log *zap.Logger, reg prometheus.Registerer) (*Audit, error)
 	counter := func(name, help, label string) *prometheus.CounterVec {
 		return prometheus.NewCounterVec(prometheus.CounterOpts{Namespace: "kafka_gateway", Name: name, Help: help}, []string{label})
 	}
-	leftOut := counter("audit_lines_left_out_total", "Lines of the audit that were left out because there were too many, by kind.", "kind")
+	leftOut := counter("audit_lines_left_out_total", "Audit log lines suppressed by rate limiting, by event type.", "kind")
 	a := &Audit{
 		log:              log.Named("audit"),
 		logins:           newKind(cfg, leftOut.WithLabelValues("login")),
 		denied:           newKind(cfg, leftOut.WithLabelValues("operation")),
 		connections:      newKind(cfg, leftOut.WithLabelValues("connection")),
-		refusedLogins:    counter("refused_logins_total", "Logins that were refused, by mechanism.", "mechanism"),
+		refusedLogins:    counter("refused_logins_total", "Failed authentications, by SASL mechanism.", "mechanism"),
 		deniedOperations: counter("denied_operations_total", "Operations that the authorizer denied, by API.", "api"),
 	}
 	if reg == nil {

@@ -58,7 +58,7 @@ func TestLines(t *testing.T) {
 # TYPE kafka_gateway_denied_operations_total counter
 kafka_gateway_denied_operations_total{api="Produce"} 1
 kafka_gateway_denied_operations_total{api="Unknown"} 1
-# HELP kafka_gateway_refused_logins_total Logins that were refused, by mechanism.
+# HELP kafka_gateway_refused_logins_total Failed authentications, by SASL mechanism.
 # TYPE kafka_gateway_refused_logins_total counter
 kafka_gateway_refused_logins_total{mechanism="PLAIN"} 1
 kafka_gateway_refused_logins_total{mechanism="X-OWN"} 1

@@ -54,7 +54,7 @@ func (p storedParams) make() (*Quotas, error) {
 	}
 	return q, p.Metrics.Register(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 		Namespace: "kafka_gateway", Name: "quota_accounts",
-		Help: "Clients, or groups of them that share a quota, whose use is remembered; see quotas.max_accounts.",
+		Help: "Clients, or sets of clients that share a quota, whose usage is tracked. See quotas.max_accounts.",
 	}, func() float64 { return float64(q.accounts.len()) }))
 }
 

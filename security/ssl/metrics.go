@@ -27,15 +27,15 @@ func newMetrics(reg prometheus.Registerer) (*metrics, error) {
 	m := &metrics{
 		broken: map[string]map[*source]bool{},
 		expires: prometheus.NewGaugeVec(prometheus.GaugeOpts{Name: name("certificate_expires_timestamp_seconds"),
-			Help: "When the certificate in use ends, or one of its chain that ends earlier, as Unix time."}, []string{file}),
+			Help: "Earliest expiry time in the certificate chain in use, as a Unix timestamp."}, []string{file}),
 		authorities: prometheus.NewGaugeVec(prometheus.GaugeOpts{Name: name("client_ca_expires_timestamp_seconds"),
-			Help: "When the next authority of clients in the file ends, as Unix time; when all have ended, the last one did."}, []string{"client_ca"}),
+			Help: "Expiry time of the next client CA in the file to expire, or of the last one if all have expired, as a Unix timestamp."}, []string{"client_ca"}),
 		reloads: prometheus.NewCounterVec(prometheus.CounterOpts{Name: name("file_reloads_total"),
-			Help: "Changes of the TLS files, by whether they could be used: ok or failed."}, []string{file, "result"}),
+			Help: "Reloads of changed TLS files, by result: ok or failed."}, []string{file, "result"}),
 		reloadFailing: prometheus.NewGaugeVec(prometheus.GaugeOpts{Name: name("file_reload_failing"),
-			Help: "1 while the TLS files cannot be used as they are, and those before stay in use."}, []string{file}),
+			Help: "1 while the changed TLS files cannot be loaded and the previous ones remain in use, 0 otherwise."}, []string{file}),
 		handshakes: prometheus.NewCounterVec(prometheus.CounterOpts{Name: name("handshakes_total"),
-			Help: "TLS handshakes, by version and result: full, resumed or failed (of no version)."}, []string{"version", "result"}),
+			Help: "TLS handshakes, by version and result: full, resumed or failed. Failed handshakes have no version."}, []string{"version", "result"}),
 	}
 	if reg == nil {
 		return m, nil

@@ -18,15 +18,15 @@ func (s *Store) measure() error {
 	all := []prometheus.Collector{
 		prometheus.NewCounterFunc(prometheus.CounterOpts{
 			Namespace: ns, Subsystem: sub, Name: "unreadable_messages_total",
-			Help: "Messages that were left out for consumers because they cannot be read.",
+			Help: "Iggy messages skipped for consumers because they could not be read.",
 		}, func() float64 { return float64(s.skipped.Load()) }),
 		prometheus.NewCounterFunc(prometheus.CounterOpts{
 			Namespace: ns, Subsystem: sub, Name: "repaired_batches_total",
-			Help: "Batches that were sent again because the Iggy server had acknowledged and could not read them.",
+			Help: "Batches sent again because the Iggy server acknowledged them but could not read them back.",
 		}, func() float64 { return float64(s.repaired.Load()) }),
 		prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 			Namespace: ns, Subsystem: sub, Name: "cache_bytes",
-			Help: "Memory of the batches that are kept for consumers at the ends of logs.",
+			Help: "Memory used by the cache of recently produced batches, limited by iggy.cache_bytes.",
 		}, func() float64 {
 			s.cache.mu.Lock()
 			defer s.cache.mu.Unlock()
@@ -34,7 +34,7 @@ func (s *Store) measure() error {
 		}),
 		prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 			Namespace: ns, Subsystem: sub, Name: "refused_partitions",
-			Help: "Partitions that are not served because they end before what the gateway has seen of them: they have lost records.",
+			Help: "Partitions that are not served because they lost records: they end before the last offset that the gateway saw.",
 		}, func() float64 { return float64(s.faulty.count()) }),
 	}
 	var errs []error

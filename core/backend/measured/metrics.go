@@ -96,21 +96,21 @@ func New(b backend.Backend, reg prometheus.Registerer, tracer *tracing.Tracer) (
 	const ns = "kafka_gateway"
 	durations := prometheus.NewHistogramVec(prometheus.HistogramOpts{
 		Namespace: ns, Name: "backend_operation_duration_seconds",
-		Help: "Time that an operation of the backend took, by operation.", Buckets: buckets,
+		Help: "Duration of storage backend operations, by operation.", Buckets: buckets,
 	}, []string{"operation"})
 	errs := prometheus.NewCounterVec(prometheus.CounterOpts{
 		Namespace: ns, Name: "backend_operation_errors_total",
-		Help: "Operations of the backend that failed, by operation and cause. Many are answers to what clients ask, such as unknown_topic; unavailable, outcome_unknown, storage and other are not.",
+		Help: "Failed storage backend operations, by operation and cause. The causes unavailable, outcome_unknown, storage and other indicate backend problems; the rest, such as unknown_topic, result from client requests.",
 	}, []string{"operation", "cause"})
 	counter := func(name, help string) prometheus.Counter {
 		return prometheus.NewCounter(prometheus.CounterOpts{Namespace: ns, Name: name, Help: help})
 	}
 	m := &Backend{Backend: b, tracer: tracer, ops: newOperations(durations, errs), traffic: traffic{
-		recordsIn:  counter("appended_records_total", "Records that were appended to logs."),
-		bytesIn:    counter("appended_bytes_total", "Bytes of record batches that were appended to logs, as compressed by their producers."),
-		recordsOut: counter("read_records_total", "Records in the batches that were read from logs."),
-		bytesOut:   counter("read_bytes_total", "Bytes of record batches that were read from logs."),
-		duplicates: counter("duplicate_batches_total", "Batches that an idempotent producer sent again and that were there already."),
+		recordsIn:  counter("appended_records_total", "Records appended to partitions."),
+		bytesIn:    counter("appended_bytes_total", "Bytes of record batches appended to partitions, as compressed by their producers."),
+		recordsOut: counter("read_records_total", "Records in the batches read from partitions."),
+		bytesOut:   counter("read_bytes_total", "Bytes of record batches read from partitions."),
+		duplicates: counter("duplicate_batches_total", "Batches that an idempotent producer retried and that were already stored."),
 	}}
 	var faults []error
 	for _, c := range []prometheus.Collector{

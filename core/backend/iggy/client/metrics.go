@@ -53,17 +53,17 @@ func newMetrics(reg prometheus.Registerer, c *Client) (*metrics, error) {
 	}
 	durations := prometheus.NewHistogramVec(prometheus.HistogramOpts{
 		Namespace: ns, Subsystem: sub, Name: "request_duration_seconds",
-		Help:    "How long the Iggy server took for a request, from when a connection had time for it; those without an answer included.",
+		Help:    "Duration of requests to the Iggy server, excluding the wait for a free connection. Includes requests that got no response.",
 		Buckets: []float64{.0001, .0005, .001, .005, .01, .05, .1, .5, 1, 5},
 	}, []string{"operation"})
 	m := &metrics{
 		redials: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Namespace: ns, Subsystem: sub, Name: "redials_total", Help: "Attempts to replace a connection to the Iggy server.",
+			Namespace: ns, Subsystem: sub, Name: "redials_total", Help: "Attempts to reconnect to the Iggy server.",
 		}, []string{"lane"}),
-		timeouts: counter("timeouts_total", "Requests that the Iggy server did not answer in time."),
-		lost:     counter("lost_requests_total", "Changes whose outcome was unknown because the reply did not come."),
+		timeouts: counter("timeouts_total", "Requests to the Iggy server that timed out."),
+		lost:     counter("lost_requests_total", "Write requests to the Iggy server whose outcome was unknown because no response arrived."),
 		inFlight: prometheus.NewGauge(prometheus.GaugeOpts{
-			Namespace: ns, Subsystem: sub, Name: "in_flight", Help: "Requests that the Iggy server has not answered yet.",
+			Namespace: ns, Subsystem: sub, Name: "in_flight", Help: "In-flight requests to the Iggy server.",
 		}),
 		durations: map[operation]prometheus.Observer{},
 	}
@@ -71,7 +71,7 @@ func newMetrics(reg prometheus.Registerer, c *Client) (*metrics, error) {
 		m.durations[op] = durations.WithLabelValues(string(op))
 	}
 	up := prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-		Namespace: ns, Subsystem: sub, Name: "up", Help: "1 while the Iggy server answers, 0 while it does not.",
+		Namespace: ns, Subsystem: sub, Name: "up", Help: "1 if the Iggy server is responding, 0 otherwise.",
 	}, func() float64 {
 		if c.Up() {
 			return 1
@@ -99,12 +99,12 @@ func (m *metrics) ofLanes(c *Client) (all []prometheus.Collector) {
 				Namespace: ns, Subsystem: sub, Name: name, Help: help, ConstLabels: prometheus.Labels{"lane": l.name},
 			}, value))
 		}
-		gauge("connections", "Connections to the Iggy server that are logged in.", func() float64 {
+		gauge("connections", "Authenticated connections to the Iggy server.", func() float64 {
 			c.mu.Lock()
 			defer c.mu.Unlock()
 			return float64(l.up)
 		})
-		gauge("connections_busy", "Connections to the Iggy server with a request on its way.", func() float64 {
+		gauge("connections_busy", "Connections to the Iggy server with a request in flight.", func() float64 {
 			return float64(l.busy.Load())
 		})
 	}
