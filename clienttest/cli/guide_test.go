@@ -40,8 +40,8 @@ func TestSecurityPages(t *testing.T) {
 		}
 		return running
 	}
-	steps := section(t, "../../docs/security.md", "## Step by step", "## Who could do what")
-	clients := section(t, "../../docs/listeners.md", "With the authority of", "On an SSL listener")
+	steps := section(t, "../../docs/security.md", "## Secure a gateway", "## Threat model")
+	clients := section(t, "../../docs/listeners.md", "### Issue a client certificate", "### Principal mapping")
 	config := block(t, steps, "yaml")
 	mutual := strings.TrimPrefix(block(t, clients, "yaml"), "listeners:\n")
 	services, mapping, found := strings.Cut(mutual, "tls:\n")
