@@ -1,0 +1,90 @@
+package compat_test
+
+import (
+	"flag"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+var (
+	recordName   = flag.String("record", "", "record a release in testdata/`NAME`")
+	recordBinary = flag.String("gateway", "", "the gateway `binary` to record (default: the working tree)")
+)
+
+// TestRecord writes a recording. It skips the parts that exist, so that it never
+// changes what a release wrote.
+func TestRecord(t *testing.T) {
+	if *recordName == "" {
+		t.Skip("runs only with -record NAME")
+	}
+	p := current()
+	if *recordBinary != "" {
+		p = program{path: *recordBinary}
+	}
+	for name, record := range map[string]func(*testing.T, program, string){
+		"embedded-clean":     recordClean,
+		"embedded-compacted": recordCompacted,
+		"embedded-killed":    recordKilled,
+	} {
+		t.Run(name, func(t *testing.T) {
+			dir := filepath.Join("testdata", *recordName, name)
+			if _, err := os.Stat(dir); err == nil {
+				t.Skipf("%s exists", dir)
+			}
+			staged := t.TempDir()
+			record(t, p, staged)
+			require.NoError(t, os.CopyFS(dir, os.DirFS(staged)))
+		})
+	}
+}
+
+// recordClean records a store that was never compacted and was closed gracefully.
+func recordClean(t *testing.T, p program, fixture string) {
+	recordRestarted(t, p, fixture, (*client).populateIndex)
+}
+
+// recordCompacted records a store in which compaction has replaced segments.
+func recordCompacted(t *testing.T, p program, fixture string) {
+	recordRestarted(t, p, fixture, (*client).populateCompacted)
+}
+
+// recordRestarted stores more after a restart, so that Pebble has some of the
+// metadata in a table and some in its write-ahead log.
+func recordRestarted(t *testing.T, p program, fixture string, more func(*client)) {
+	dir := t.TempDir()
+	startPopulated(t, p, fixture, embeddedFlags(dir)).stop(t)
+	s := p.serve(t, append(fixtureFlags(fixture, embeddedFlags(dir)), "--storage.compaction.interval=100ms")...)
+	more(connect(t, s.address()))
+	s.stop(t)
+	recordDir(t, p, fixture, dir)
+}
+
+// recordKilled records a store that the next start has to recover.
+func recordKilled(t *testing.T, p program, fixture string) {
+	dir := t.TempDir()
+	startPopulated(t, p, fixture, embeddedFlags(dir)).kill()
+	recordDir(t, p, fixture, dir)
+}
+
+func recordDir(t *testing.T, p program, fixture, dir string) {
+	zipDir(t, dir, filepath.Join(fixture, dataFile))
+	recordExpected(t, p, fixture, embeddedFlags(openEmbedded(t, fixture)))
+}
+
+// startPopulated starts a gateway over empty storage and stores the common content.
+func startPopulated(t *testing.T, p program, fixture string, storage []string) *server {
+	writeFile(t, filepath.Join(fixture, usersFile), p.withStdin(password+"\n").run(t, "scram", "carol"))
+	s := p.serve(t, fixtureFlags(fixture, storage)...)
+	connect(t, s.address()).populate()
+	return s
+}
+
+// recordExpected records what a release returns for a copy of its own fixture.
+func recordExpected(t *testing.T, p program, fixture string, storage []string) {
+	observed, export := inspect(t, p, fixture, storage)
+	writeFile(t, filepath.Join(fixture, expectedFile), observed)
+	writeFile(t, filepath.Join(fixture, exportFile), export)
+}
