@@ -1,6 +1,7 @@
 package handlertest
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"regexp"
@@ -14,59 +15,104 @@ import (
 	"github.com/iggykafka/gateway/core/handler"
 )
 
-// sections are the headings that every handler's README has, in this order.
+// The sections of a README whose text is compared with the handler's Spec.
+const (
+	versionsSection      = "Versions"
+	authorizationSection = "Authorization"
+	malformedSection     = "Malformed requests"
+)
+
+// sections are the headings of a handler's README, in order.
 var sections = []string{
-	"Versions", "Behaviour", "Errors", "Bad requests", "Differences from Kafka", "Limits", "Example",
+	versionsSection, "Behaviour", "Errors", authorizationSection, malformedSection, "Differences from Kafka", "Limits", "Example",
 }
+
+// synonyms maps other accepted headings to those in sections.
+var synonyms = map[string]string{"Bad requests": malformedSection}
 
 var heading = regexp.MustCompile(`(?m)^## (.*)$`)
 
-// Readme checks that a handler's README has the sections that readers look for
-// and says the same as its Spec: name and key in the title, the range in
-// Versions ("Serves versions 3–13, advertises 0–13."), the policy in Bad
-// requests. A handler that declares checks has a section Authorization after
-// Errors, with their table.
+// Readme checks that a handler's README has the standard sections and agrees
+// with the handler's Spec:
+//
+//   - The title has the API's name and key: "# Produce (0)".
+//   - The sections are Versions, Behaviour, Errors, Authorization, Malformed
+//     requests (or Bad requests), Differences from Kafka, Limits and Example, in
+//     this order. None is empty.
+//   - Versions states the range: "Serves versions 3–13, advertises 0–13."
+//   - Authorization contains the [ChecksTable] of the declared checks. If the
+//     handler declares none, the section is optional and has no such table.
+//   - Malformed requests names the policy: "INVALID_REQUEST" or "closes the
+//     connection".
 func Readme(t *testing.T, h handler.Handler, path string) {
 	t.Helper()
-	raw, err := os.ReadFile(path)
+	text, err := os.ReadFile(path)
 	require.NoError(t, err)
-	text, spec := string(raw), h.Spec()
+	require.NoError(t, checkReadme(h.Spec(), string(text)), path)
+}
 
+// checkReadme returns the first way in which text breaks the rules of [Readme].
+func checkReadme(spec handler.Spec, text string) error {
 	title, _, _ := strings.Cut(text, "\n")
-	require.Equal(t, fmt.Sprintf("# %s (%d)", kmsg.NameForKey(spec.Key), spec.Key), title)
-
-	bodies, order := map[string]string{}, []string(nil)
-	at := heading.FindAllStringSubmatchIndex(text, -1)
-	for i, m := range at {
-		end := len(text)
-		if i+1 < len(at) {
-			end = at[i+1][0]
-		}
-		name := text[m[2]:m[3]]
-		order, bodies[name] = append(order, name), text[m[1]:end]
-		require.NotEmptyf(t, strings.TrimSpace(bodies[name]), "section %q is empty", name)
+	if want := fmt.Sprintf("# %s (%d)", kmsg.NameForKey(spec.Key), spec.Key); title != want {
+		return fmt.Errorf("title is %q, want %q", title, want)
 	}
+
+	order, bodies := splitSections(text)
 	want := sections
-	if len(spec.Checks) > 0 {
-		want = slices.Insert(slices.Clone(sections), slices.Index(sections, "Errors")+1, "Authorization")
-		require.Contains(t, bodies["Authorization"], ChecksTable(spec.Checks), "the table of the checks that the handler declares")
+	if len(spec.Checks) == 0 && !slices.Contains(order, authorizationSection) {
+		want = slices.DeleteFunc(slices.Clone(sections), func(name string) bool { return name == authorizationSection })
 	}
-	require.Equal(t, want, order, "the sections of the README")
+	if !slices.Equal(order, want) {
+		return fmt.Errorf("sections are %q, want %q", order, want)
+	}
 
-	served := fmt.Sprintf("Serves versions %d–%d.", spec.Min, spec.Max)
+	required := map[string]string{versionsSection: servedVersions(spec), malformedSection: policyPhrase(spec)}
+	if len(spec.Checks) > 0 {
+		required[authorizationSection] = ChecksTable(spec.Checks)
+	} else if strings.Contains(bodies[authorizationSection], ChecksTable(nil)) {
+		return fmt.Errorf("section %q has a table of checks, but the handler declares none", authorizationSection)
+	}
+	for _, name := range order {
+		switch body := bodies[name]; {
+		case strings.TrimSpace(body) == "":
+			return fmt.Errorf("section %q is empty", name)
+		case !strings.Contains(body, required[name]):
+			return fmt.Errorf("section %q must contain:\n%s", name, required[name])
+		}
+	}
+	return nil
+}
+
+// splitSections returns a page's second-level headings in order, and the text
+// under each. Synonyms are replaced by the standard heading.
+func splitSections(text string) (order []string, bodies map[string]string) {
+	bodies = map[string]string{}
+	parts := heading.Split(text, -1)
+	for i, match := range heading.FindAllStringSubmatch(text, -1) {
+		name := cmp.Or(synonyms[match[1]], match[1])
+		order, bodies[name] = append(order, name), parts[i+1]
+	}
+	return order, bodies
+}
+
+// servedVersions returns the sentence that states a handler's version range.
+func servedVersions(spec handler.Spec) string {
 	switch a := spec.Advertised(); {
 	case a != spec.Range:
-		served = fmt.Sprintf("Serves versions %d–%d, advertises %d–%d.", spec.Min, spec.Max, a.Min, a.Max)
+		return fmt.Sprintf("Serves versions %d–%d, advertises %d–%d.", spec.Min, spec.Max, a.Min, a.Max)
 	case spec.Min == spec.Max:
-		served = fmt.Sprintf("Serves version %d.", spec.Min)
+		return fmt.Sprintf("Serves version %d.", spec.Min)
 	}
-	require.Contains(t, bodies["Versions"], served)
+	return fmt.Sprintf("Serves versions %d–%d.", spec.Min, spec.Max)
+}
 
-	policy := "INVALID_REQUEST"
+// policyPhrase returns the words that name a handler's policy for malformed requests.
+func policyPhrase(spec handler.Spec) string {
 	if spec.BadRequest.String() == handler.CloseConnection.String() {
-		policy = "closes the connection"
+		return "closes the connection"
 	}
-	require.Contains(t, bodies["Bad requests"], policy)
+	return "INVALID_REQUEST"
 }
 
 // ChecksTable writes declared checks as a table in Markdown.
