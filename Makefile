@@ -1,54 +1,83 @@
-# The commands of this repository; `make` or `make help` lists them.
+# `make help` lists the targets.
 
 GO          ?= go
 STATICCHECK := honnef.co/go/tools/cmd/staticcheck@v0.8.2
 GOSEC       := github.com/securego/gosec/v2/cmd/gosec@v2.30.0
-GOTESTSUM   := gotest.tools/gotestsum@v1.13.0
 FUZZTIME    ?= 10m
 EXAMPLES    := $(patsubst %/go.mod,%,$(wildcard examples/*/go.mod))
+SOURCES      = $(shell find . -name '*.go' -not -path './.*' -not -path '*/node_modules/*')
+
+# Many tests wait for timers and sockets, so more packages run at once than there are cores.
+# `make lint` runs go vet. TESTFLAGS adds flags, for example TESTFLAGS=-count=1.
+TEST = $(GO) test -vet=off -p $(shell echo $$((2 * $$(getconf _NPROCESSORS_ONLN)))) -timeout 20m $(TESTFLAGS)
+
+# packages-with lists the packages that have a test file that matches a regular expression.
+packages-with = $(sort $(dir $(shell grep -lE '$(1)' $(filter %_test.go,$(SOURCES)))))
 
 .DEFAULT_GOAL := help
-.PHONY: help build run test lint generate tidy fuzz bench clean
+.PHONY: help build run test test-race test-clients test-iggy test-stress test-compat lint generate tidy fuzz bench clean
 
-help: ## list these commands
-	@awk -F ':.*## ' '/^[a-z]+:.*## /{printf "  make %-9s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
+help: ## list the targets
+	@awk -F ':.*## ' '/^[a-z-]+:.*## /{printf "  make %-13s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
 
 build: ## build bin/kafka-gateway
 	$(GO) build -trimpath -o bin/kafka-gateway ./app/kafka-gateway
 
-run: build ## run a gateway on 127.0.0.1:9092 that keeps its data in ./data
+run: build ## run a gateway on 127.0.0.1:9092 with its data in ./data
 	./bin/kafka-gateway
 
-test: lint ## check everything: lint, all tests with -race, the examples
-	@# gotestsum lists at the end what failed, and what was skipped and why.
-	$(GO) run $(GOTESTSUM) --format pkgname -- -race -timeout 25m ./...
-	@set -e; for folder in $(EXAMPLES); do \
-		echo "$$folder"; (cd $$folder && $(GO) vet ./... && $(GO) test -race -timeout 5m ./...); \
-	done
+# A name that is no program keeps these targets from starting real Iggy servers.
+test test-race: override IGGY_SERVER := no-iggy-server
+export IGGY_SERVER
 
-# What gosec finds is mended, or answered where it stands by "#nosec RULE -- why". Answered here, for all files:
-#   G104  errors that nobody looks at: those of Close and of deadlines, on the way out, where nothing is left to do
-#   G304  names of files that are no constants: they are the operator's, from the configuration and the command line
-# and for rooms that take numbers apart which were checked, or are written back in other words of the same size:
-#   G115  conversions of integers. It holds where strangers' bytes come in: core/wire, core/guard, handlers, security
-# Programs for tests and measurements are not looked at.
+test: ## unit, property, conformance and Go client tests, and the examples; needs only Go
+	$(TEST) ./...
+	@set -e; for example in $(EXAMPLES); do (cd $$example && $(TEST) ./...); done
+
+test-race: ## the same tests with the race detector; needs a C compiler
+	$(TEST) -race ./...
+
+# With CI=true a missing runtime fails its tests instead of skipping them.
+test-clients: ## other languages' clients, Kafka's tools, a browser; see scripts/install-test-clients.sh
+	CI=true $(TEST) -tags clients $(call packages-with,^//go:build clients)
+
+test-iggy: ## tests against the real Iggy server that IGGY_SERVER names
+	@command -v "$(IGGY_SERVER)" >/dev/null || { echo "set IGGY_SERVER to the path of an iggy-server 0.8 binary" >&2; exit 1; }
+	IGGY_SERVER=$(abspath $(shell command -v "$(IGGY_SERVER)")) $(TEST) $(IGGY_PACKAGES)
+
+IGGY_PACKAGES = $(shell $(GO) list -f '{{.ImportPath}} {{.TestImports}} {{.XTestImports}}' ./... | \
+	grep -E '/iggytest[] ]|/clienttest[] ]' | cut -d ' ' -f 1)
+
+test-stress: ## kill loops, floods and soak tests; uses IGGY_SERVER if it is set
+	$(TEST) -p 1 -timeout 2h -tags stress -run '^TestStress' $(call packages-with,^//go:build .*stress)
+
+test-compat: ## compare the exported Go API with the last release
+	scripts/check-api.sh
+
+# Fix what gosec finds, or annotate the line with "#nosec RULE -- reason". These rules are off:
+#   G104  unchecked errors: those of Close and of deadlines on error paths
+#   G304  variable file names: they come from the operator's configuration and command line
+#   G115  integer conversions, only in packages that handle numbers that are already validated. It stays
+#         on where client input is parsed: core/wire, core/guard, handlers and security.
+# Test helpers, examples and bench are not scanned.
 GOSEC_FLAGS := -quiet -nosec-require-rules -nosec-require-justification -exclude=G104,G304 \
 	-exclude-rules='core/(record|backend|telemetry|topicconfig)/.*:G115;coordinator/.*:G115;(app|admin)/.*:G115' \
 	-exclude-dir=bench -exclude-dir=examples -exclude-dir='[a-z]+test'
 
-# Made anew when a source has changed since: gosec keeps no cache of its own.
-.cache/gosec: Makefile go.sum $(shell git ls-files -co --exclude-standard '*.go' | grep -v -e _test.go -e '^examples/' -e '^bench/')
+# gosec has no cache, so it runs only when a source file has changed.
+.cache/gosec: Makefile go.sum $(filter-out %_test.go ./examples/% ./bench/%,$(SOURCES))
 	@mkdir -p $(@D)
 	$(GO) run $(GOSEC) $(GOSEC_FLAGS) ./...
 	@touch $@
 
-lint: .cache/gosec ## gofmt, go vet, staticcheck, gosec
-	@unformatted=$$(gofmt -l $$(git ls-files -co --exclude-standard '*.go')); \
+lint: .cache/gosec ## gofmt, go vet, staticcheck and gosec, on the tests of all targets too
+	@unformatted=$$(gofmt -l $(SOURCES)); \
 	if [ -n "$$unformatted" ]; then echo "not formatted (run gofmt -w):"; echo "$$unformatted"; exit 1; fi
-	$(GO) vet ./...
-	$(GO) run $(STATICCHECK) ./...
+	$(GO) vet -tags clients,stress ./...
+	@set -e; for example in $(EXAMPLES); do (cd $$example && $(GO) vet ./...); done
+	$(GO) run $(STATICCHECK) -tags clients,stress ./...
 
-generate: ## write config.example.yaml and the texts of --help anew
+generate: ## regenerate config.example.yaml and the --help text
 	$(GO) generate ./...
 
 tidy: ## go mod tidy, here and in the examples
@@ -63,7 +92,7 @@ fuzz: ## run every fuzz target for FUZZTIME each (default 10m), of PKG (default 
 		done; \
 	done
 
-bench: build ## load ADDR="host:port ..." or, without it, a gateway started for it
+bench: build ## benchmark ADDR="host:port ...", or a temporary gateway
 	@set -e; \
 	if [ -n "$(ADDR)" ]; then $(GO) run ./bench $(BENCHFLAGS) $(ADDR); exit; fi; \
 	dir=$$(mktemp -d); \
@@ -73,5 +102,5 @@ bench: build ## load ADDR="host:port ..." or, without it, a gateway started for 
 	until [ -s $$dir/ready ]; do kill -0 $$pid; sleep 0.1; done; \
 	$(GO) run ./bench $(BENCHFLAGS) $$(sed 's/.* //' $$dir/ready)
 
-clean: ## remove what make and the tests made, downloads included
+clean: ## remove build output and downloaded test clients
 	rm -rf bin .cache bench/out

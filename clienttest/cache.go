@@ -22,7 +22,7 @@ const cacheVar = "KAFKA_GATEWAY_TEST_CACHE"
 func Missing(t testing.TB, what string) {
 	t.Helper()
 	if os.Getenv("CI") == "true" {
-		t.Fatalf("this machine has no %s", what)
+		t.Fatalf("this machine has no %s; scripts/install-test-clients.sh installs it", what)
 	}
 	t.Skipf("this machine has no %s", what)
 }

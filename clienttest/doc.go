@@ -6,9 +6,9 @@
 // languages are small scripts that speak one JSON object a line (see Script); the Kafka command-line tools
 // have golden files instead (see folder cli).
 //
-// What a test needs is installed by the test itself from the package registries, into .cache at the root of
-// the repository or the folder that KAFKA_GATEWAY_TEST_CACHE names. A machine without the needed runtime
-// (java, node, …) skips the test and names the runtime; with CI=true it fails instead (see NeedCommand).
+// Tests that need more than Go have the build tag "clients". They download pinned client libraries into .cache
+// at the root of the repository, or the folder that KAFKA_GATEWAY_TEST_CACHE names, and install nothing on the
+// system. Without the runtime (java, node, …) a test is skipped; with CI=true it fails (see NeedCommand).
 //
 // Tests run on each Storage: the embedded store, and a real Iggy server where there is one.
 //

@@ -1,3 +1,5 @@
+//go:build clients
+
 package console_test
 
 import (
@@ -36,31 +38,15 @@ const patience = 5 * time.Minute
 // browsers are the programs that can be driven, the best first.
 var browsers = []string{"chromium-headless-shell", "chromium", "chromium-browser", "google-chrome", "google-chrome-stable"}
 
-// findBrowser returns a browser, which it installs with apt-get where the machine
-// has none and the test may.
+// findBrowser returns the path of a browser.
 func findBrowser(t *testing.T) string {
-	var found string
-	look := func() bool {
-		for _, name := range browsers {
-			if file, err := exec.LookPath(name); err == nil {
-				found = file
-				return true
-			}
+	for _, name := range browsers {
+		if file, err := exec.LookPath(name); err == nil {
+			return file
 		}
-		return false
 	}
-	clienttest.Locked(t, "chromium", func() {
-		if look() {
-			return
-		}
-		if _, err := exec.LookPath("apt-get"); err != nil || os.Getuid() != 0 {
-			clienttest.Missing(t, "Chromium, and no apt-get with root's rights to install it")
-		}
-		clienttest.Command(t, ".", "apt-get", "update", "-qq")
-		clienttest.Command(t, ".", "env", "DEBIAN_FRONTEND=noninteractive", "apt-get", "install", "-qq", "--yes", "--no-install-recommends", browsers[0])
-		require.True(t, look(), "the package has no %s", browsers[0])
-	})
-	return found
+	clienttest.Missing(t, "Chromium")
+	return ""
 }
 
 // browser is a running browser, one for each test.

@@ -1,3 +1,5 @@
+//go:build clients
+
 // Package cli runs Kafka's own command-line tools, of several versions of Kafka. What they print is compared
 // with golden files that a real Kafka broker wrote:
 //

@@ -1,4 +1,4 @@
-//go:build cgo
+//go:build clients && cgo
 
 // Package confluent runs the scenarios with confluent-kafka-go, and so with librdkafka.
 package confluent

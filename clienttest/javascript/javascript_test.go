@@ -1,3 +1,5 @@
+//go:build clients
+
 // Package javascript runs the scenarios with kafkajs and with @platformatic/kafka.
 package javascript
 

@@ -1,3 +1,5 @@
+//go:build clients
+
 // Package kcat tests with kcat, as it comes from Debian. kcat makes no topics, describes no groups, gives all
 // records of a process the same headers, and takes no timestamps, so it has scenarios of its own.
 package kcat
@@ -47,7 +49,7 @@ type broker struct {
 // each runs a test with each storage.
 func each(t *testing.T, test func(t *testing.T, b broker)) {
 	t.Parallel()
-	needKcat(t)
+	clienttest.NeedCommand(t, "kcat")
 	clienttest.Each(t, func(t *testing.T, s clienttest.Storage, addr string) {
 		b := broker{addr: addr, topic: clienttest.Unique(t, "topic"), storage: s, Observer: clienttest.NewObserver(t, addr)}
 		b.create(t, b.topic)

@@ -1,3 +1,5 @@
+//go:build clients
+
 package kcat
 
 import (
@@ -15,7 +17,7 @@ import (
 // TestSecured logs in in each way, and is refused in each way.
 func TestSecured(t *testing.T) {
 	t.Parallel()
-	needKcat(t)
+	clienttest.NeedCommand(t, "kcat")
 	server := secured.Start(t, 0)
 	for i, login := range server.Logins(t) {
 		t.Run(login.Name, func(t *testing.T) {

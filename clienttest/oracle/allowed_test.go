@@ -1,3 +1,5 @@
+//go:build clients
+
 package oracle
 
 // allowed lists every difference from Kafka 4.4 that the gateway has on

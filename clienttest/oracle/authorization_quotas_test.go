@@ -1,3 +1,5 @@
+//go:build clients
+
 package oracle
 
 import "github.com/twmb/franz-go/pkg/kmsg"

@@ -1,3 +1,5 @@
+//go:build clients
+
 // Package python runs the scenarios with the three Kafka libraries of Python.
 package python
 

@@ -1,0 +1,34 @@
+#!/bin/sh
+# Installs the programs that `make test-clients` needs and that are not on PATH yet, with
+# apt-get (Debian 12 or later; through sudo unless run as root). On another system, install
+# the programs listed below with its package manager.
+#
+# The client libraries need no root: on their first run the tests download the pinned
+# versions with Maven, pip and npm into .cache.
+set -eu
+
+has() { command -v "$1" >/dev/null; }
+packages=
+need() { packages="$packages $*"; }
+
+has cc      || need gcc libc6-dev         # confluent-kafka-go, which links librdkafka
+has kcat    || need kcat
+has openssl || need openssl               # the commands in docs/security.md
+has javac   || need default-jdk-headless  # Kafka's broker, tools, Java client and Streams
+has mvn     || need maven
+has npm     || need nodejs npm            # kafkajs, @platformatic/kafka, axe-core
+python3 -c 'import ensurepip' 2>/dev/null || need python3-venv  # the Python clients
+has chromium-headless-shell || has chromium || has chromium-browser || has google-chrome ||
+	has google-chrome-stable || need chromium-headless-shell    # the console
+
+[ -n "$packages" ] || exit 0
+if ! has apt-get; then
+	echo "apt-get not found; install the equivalents of these Debian packages:$packages" >&2
+	exit 1
+fi
+sudo=
+[ "$(id -u)" = 0 ] || sudo=sudo
+echo "installing:$packages"
+$sudo apt-get update -qq
+# shellcheck disable=SC2086 # one argument for each package
+$sudo env DEBIAN_FRONTEND=noninteractive apt-get install -qq --yes --no-install-recommends $packages >/dev/null
