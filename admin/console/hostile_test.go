@@ -10,6 +10,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -107,11 +108,14 @@ func TestAStoreThatDoesNotAnswer(t *testing.T) {
 	t.Parallel()
 	s := demoSources(t)
 	s.Store = stuck{s.Store}
-	began := time.Now()
-	answer := get(t, s, "/console/topics")
+	var answer *httptest.ResponseRecorder
+	synctest.Test(t, func(t *testing.T) {
+		began := time.Now()
+		answer = get(t, s, "/console/topics")
+		require.Equal(t, 5*time.Second, time.Since(began))
+	})
 	require.Equal(t, http.StatusGatewayTimeout, answer.Code)
 	require.Contains(t, answer.Body.String(), "No answer in time")
-	require.Less(t, time.Since(began), 30*time.Second)
 }
 
 // counting is stuck, and counts how many ask.
@@ -135,20 +139,23 @@ func TestManyWindows(t *testing.T) {
 	s := demoSources(t)
 	store := &counting{Store: s.Store}
 	s.Store = store
-	pages, err := console.New(s)
-	require.NoError(t, err)
-	ctx, cancel := context.WithCancel(t.Context())
-	var windows sync.WaitGroup
-	for range 20 {
-		windows.Go(func() {
-			pages.ServeHTTP(httptest.NewRecorder(), httptest.NewRequestWithContext(ctx, "GET", "/console/topics", nil))
-		})
-	}
-	require.Eventually(t, func() bool { return store.asking.Load() == 4 }, 30*time.Second, time.Millisecond)
-	answer := httptest.NewRecorder()
-	pages.ServeHTTP(answer, httptest.NewRequestWithContext(t.Context(), "GET", "/console/live", nil))
-	require.Equal(t, http.StatusOK, answer.Code)
-	cancel()
-	windows.Wait()
+	synctest.Test(t, func(t *testing.T) {
+		pages, err := console.New(s)
+		require.NoError(t, err)
+		ctx, cancel := context.WithCancel(t.Context())
+		var windows sync.WaitGroup
+		for range 20 {
+			windows.Go(func() {
+				pages.ServeHTTP(httptest.NewRecorder(), httptest.NewRequestWithContext(ctx, "GET", "/console/topics", nil))
+			})
+		}
+		synctest.Wait()
+		require.EqualValues(t, 4, store.asking.Load())
+		answer := httptest.NewRecorder()
+		pages.ServeHTTP(answer, httptest.NewRequestWithContext(t.Context(), "GET", "/console/live", nil))
+		require.Equal(t, http.StatusOK, answer.Code)
+		cancel()
+		windows.Wait()
+	})
 	require.EqualValues(t, 4, store.most.Load())
 }

@@ -3,8 +3,10 @@ package console_test
 import (
 	"context"
 	"net/http"
+	"net/http/httptest"
 	"regexp"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -30,9 +32,12 @@ func TestTheStoreIsSilent(t *testing.T) {
 	s := demoSources(t)
 	topics := number.FindString(get(t, s, "/console/").Body.String())
 	s.Store = silent{s.Store}
-	began := time.Now()
-	answer := get(t, s, "/console/")
-	require.Less(t, time.Since(began), 4*time.Second)
+	var answer *httptest.ResponseRecorder
+	synctest.Test(t, func(t *testing.T) {
+		began := time.Now()
+		answer = get(t, s, "/console/")
+		require.Equal(t, time.Second, time.Since(began))
+	})
 	require.Equal(t, http.StatusOK, answer.Code)
 	require.Contains(t, answer.Body.String(), "took longer than 1s to answer")
 	require.Equal(t, topics, number.FindString(answer.Body.String()))

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/google/uuid"
@@ -154,8 +155,9 @@ func TestNamesThatAreNoText(t *testing.T) {
 
 // A store that does not answer in time costs a scrape no more than that; what was
 // found is shown, the rest counted.
-func TestStoreThatHangs(t *testing.T) {
-	t.Parallel()
+func TestStoreThatHangs(t *testing.T) { synctest.Test(t, storeThatHangs) }
+
+func storeThatHangs(t *testing.T) {
 	f := newFake()
 	f.commit("a", 1)
 	f.commit("b", 1, 1)
@@ -169,7 +171,7 @@ func TestStoreThatHangs(t *testing.T) {
 	s := opened(f, DefaultConfig())
 	began := time.Now()
 	require.Equal(t, []string{"a/0/orders 99"}, scrape(t, s, "consumer_lag_records"))
-	require.Less(t, time.Since(began), 2*patience)
+	require.Equal(t, patience, time.Since(began))
 	require.Equal(t, []string{"1"}, scrape(t, s, "consumer_lag_omitted_groups"))
 	require.Equal(t, []string{"1"}, scrape(t, s, "store_look_errors_total"))
 	require.Equal(t, []string{"1000"}, scrape(t, s, "log_dir_bytes"))

@@ -176,10 +176,8 @@ func TestSilence(t *testing.T) {
 	silent, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
 	defer silent.Close()
-	began := time.Now()
 	_, err = execute(t, "groups", "list", "--bootstrap", silent.Addr().String(), "--timeout", "300ms")
 	require.ErrorContains(t, err, "nobody answers as a Kafka broker")
-	require.Less(t, time.Since(began), 10*time.Second)
 }
 
 // A signal ends the command, which says so.

@@ -137,8 +137,8 @@ func TestServesAndEndsInOrder(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	for i, signal := range []os.Signal{syscall.SIGTERM, os.Interrupt} {
-		p := launch(t, "gateway", "--listen=127.0.0.1:0", "--storage.dir", dir)
-		c := client(t, p.address(t), kgo.ConsumeTopics("greetings"))
+		p := launch(t, "gateway", "--listen=127.0.0.1:0", "--storage.dir", dir, "--shutdown_drain=1h")
+		c := client(t, p.address(t), kgo.ConsumeTopics("greetings"), kgo.FetchMaxWait(time.Hour))
 		if i == 0 {
 			require.NoError(t, c.ProduceSync(t.Context(), &kgo.Record{Topic: "greetings", Value: []byte("hello")}).FirstErr())
 		}
@@ -146,11 +146,10 @@ func TestServesAndEndsInOrder(t *testing.T) {
 		require.NoError(t, fetched.Err())
 		require.Equal(t, "hello", string(fetched.Records()[0].Value)) // in the second run, from the first
 
-		// The client's next Fetch waits on the server: it must not hold up the end.
-		begin := time.Now()
+		// The client's next Fetch may wait for an hour, and so may the drain: the test
+		// hangs unless the shutdown completes that Fetch.
 		require.NoError(t, p.Process.Signal(signal))
 		require.Equal(t, 0, p.end(t), p.err.String())
-		require.Less(t, time.Since(begin), 20*time.Second)
 		c.Close()
 	}
 }

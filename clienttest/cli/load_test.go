@@ -1,3 +1,5 @@
+//go:build clients
+
 package cli
 
 import (
@@ -5,7 +7,6 @@ import (
 	"encoding/json"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -85,10 +86,9 @@ func TestTransactionsRefused(t *testing.T) {
 	tl := startTools(t, install(t, versions()[0]))
 	topic := clienttest.Unique(t, "topic")
 	tl.ok("", "kafka-topics", "--bootstrap-server", addr, "--create", "--topic", topic)
-	began := time.Now()
 	out := tl.run("", "kafka-producer-perf-test", "--topic", topic, "--num-records", "10", "--record-size", "10", "--throughput", "-1",
 		"--producer-props", "bootstrap.servers="+addr, "--transactional-id", "refused", "--transaction-duration-ms", "1000")
 	require.NotZero(t, out.code)
 	require.Contains(t, out.stdout+out.stderr, "TransactionalIdAuthorizationException")
-	require.Less(t, time.Since(began), 20*time.Second)
+	require.NotContains(t, out.stdout+out.stderr, "TimeoutException")
 }

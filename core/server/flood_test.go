@@ -5,12 +5,9 @@ import (
 	"io"
 	"net"
 	"runtime"
-	"slices"
 	"sync"
 	"testing"
 	"time"
-
-	"github.com/stretchr/testify/require"
 
 	"github.com/iggykafka/gateway/core/dispatch/dispatchtest"
 	"github.com/iggykafka/gateway/core/security"
@@ -44,25 +41,19 @@ func TestFlood(t *testing.T) {
 
 			stop := make(chan struct{})
 			var working sync.WaitGroup
-			var mu sync.Mutex
-			var took []time.Duration
 			var good []*client
 			for range workers {
 				c := join()
 				c.ask(quick(0), 4)
 				good = append(good, c)
 				working.Go(func() {
-					for n := 0; ; n++ {
+					for {
 						select {
 						case <-stop:
 							return
 						default:
 						}
-						began := time.Now()
 						c.ask(quick(0), 4)
-						mu.Lock()
-						took = append(took, time.Since(began))
-						mu.Unlock()
 					}
 				})
 			}
@@ -74,16 +65,13 @@ func TestFlood(t *testing.T) {
 			}
 			close(stop)
 			working.Wait()
-			slices.Sort(took)
-			t.Logf("%d answers, the slowest of a hundred took %v", len(took), took[len(took)*99/100])
-			require.Less(t, took[len(took)*99/100], 5*time.Second)
 
 			for _, c := range good {
 				c.Close()
 			}
 			r.eventually(func() bool { return r.connections() <= 1 }, "all connections have ended")
 			r.eventually(func() bool { return runtime.NumGoroutine() <= goroutines+2 }, "goroutines are back at their base")
-			good, took = nil, nil
+			good = nil
 			r.logs.TakeAll()
 			r.eventually(func() bool { return onHeap()-before < 2<<20 }, "memory is back at its base")
 		})

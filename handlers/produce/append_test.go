@@ -7,6 +7,7 @@ import (
 	"math"
 	"runtime"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/google/uuid"
@@ -103,7 +104,9 @@ func TestNothingToAppend(t *testing.T) {
 
 // A producer that goes away, or has gone, does not stop the append; only the
 // request's own deadline does.
-func TestDeadline(t *testing.T) {
+func TestDeadline(t *testing.T) { synctest.Test(t, deadline) }
+
+func deadline(t *testing.T) {
 	for ask, want := range map[int32]time.Duration{
 		1000: time.Second, 60_000: 30 * time.Second, 0: 30 * time.Second, -1: 30 * time.Second, math.MinInt32: 30 * time.Second,
 	} {
@@ -118,7 +121,7 @@ func TestDeadline(t *testing.T) {
 		require.Zero(t, resp.(*kmsg.ProduceResponse).Topics[0].Partitions[0].ErrorCode)
 		at, ok := f.ctx.Deadline()
 		require.True(t, ok)
-		require.WithinDuration(t, before.Add(want), at, 500*time.Millisecond)
+		require.Equal(t, want, at.Sub(before))
 	}
 }
 

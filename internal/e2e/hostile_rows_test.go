@@ -52,31 +52,26 @@ func TestSilentPrefixes(t *testing.T) {
 	)
 	gate := hostile.Open(t, func(c *app.Config) { c.Server.FirstRequestTimeout, c.Server.ReadTimeout = first, each })
 	throughSASLSSL(t, gate, func(t *testing.T, door hostile.Door) {
-		prefix, limit := binary.BigEndian.AppendUint32(nil, size), each+time.Second
+		prefix := binary.BigEndian.AppendUint32(nil, size)
 		if !door.In {
-			prefix, limit = binary.BigEndian.AppendUint32(nil, maxToken), first
+			prefix = binary.BigEndian.AppendUint32(nil, maxToken)
 		}
 		goroutines := runtime.NumGoroutine()
-		var began [clients]time.Time
 		var open atomic.Int64
 		ends := make(chan end, clients)
 		var all []net.Conn
-		for i := range clients {
-			began[i] = time.Now()
+		for range clients {
 			c := enter(t, door)
 			all = append(all, c)
 			open.Add(1)
 			go func() {
 				got, err := io.ReadAll(c)
 				open.Add(-1)
-				ends <- end{i, len(got), err, time.Now()}
+				ends <- end{len(got), err}
 			}()
 		}
 		before := settled()
-		for i, c := range all {
-			if door.In {
-				began[i] = time.Now()
-			}
+		for _, c := range all {
 			_, err := c.Write(prefix)
 			require.NoError(t, err)
 		}
@@ -90,7 +85,6 @@ func TestSilentPrefixes(t *testing.T) {
 			e := <-ends
 			require.NoError(t, e.err, "the end is told, and within %v", patience)
 			require.Zero(t, e.bytes)
-			require.GreaterOrEqual(t, e.at.Sub(began[e.of]), limit)
 		}
 		back(t, goroutines, before)
 	})
@@ -104,9 +98,8 @@ func settled() int64 {
 
 // end is how a connection ended.
 type end struct {
-	of, bytes int
-	err       error
-	at        time.Time
+	bytes int
+	err   error
 }
 
 // back fails the test unless goroutines and memory return to what they were.

@@ -2,6 +2,8 @@ package quotas_test
 
 import (
 	"context"
+	"os"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -13,6 +15,7 @@ import (
 
 	"github.com/iggykafka/gateway/app"
 	"github.com/iggykafka/gateway/app/gatewaytest"
+	"github.com/iggykafka/gateway/core/record/recordtest"
 	"github.com/iggykafka/gateway/internal/rawclient"
 )
 
@@ -35,8 +38,8 @@ func start(t *testing.T, change func(*app.Config)) string {
 type throttles struct{ count, millis atomic.Int64 }
 
 func (h *throttles) OnBrokerThrottle(_ kgo.BrokerMetadata, d time.Duration, _ bool) {
-	h.count.Add(1)
 	h.millis.Add(d.Milliseconds())
+	h.count.Add(1)
 }
 
 func newClient(t *testing.T, addr, id string, opts ...kgo.Opt) (*kgo.Client, *throttles) {
@@ -69,20 +72,17 @@ const (
 	quota = 8 * size
 )
 
-// send produces so many records, one request after another, and returns how
-// long it took.
-func send(t *testing.T, c *kgo.Client, topic string, records int) time.Duration {
+// send produces so many records, one request after another.
+func send(t *testing.T, c *kgo.Client, topic string, records int) {
 	t.Helper()
 	value := make([]byte, size)
-	began := time.Now()
 	for range records {
 		require.NoError(t, c.ProduceSync(t.Context(), &kgo.Record{Topic: topic, Value: value}).FirstErr())
 	}
-	return time.Since(began)
 }
 
-// A producer with a quota gets about that, is told so, and slows nobody else; without
-// it, it goes as fast as it can.
+// A producer over its quota is throttled, other clients are not, and removing the quota ends
+// the throttling. TestRate checks the resulting rate.
 func TestProducer(t *testing.T) {
 	t.Parallel()
 	addr := start(t, nil)
@@ -98,12 +98,8 @@ func TestProducer(t *testing.T) {
 		}
 	}()
 	send(t, greedy, "greedy", 8) // the burst, and more
-	took := send(t, greedy, "greedy", 16)
 	stop()
 	<-done
-	// Two seconds' worth; on a machine that is busy it can only take longer.
-	require.Greater(t, took.Seconds(), 1.5)
-	require.Less(t, took.Seconds(), 20.0)
 	require.Positive(t, told.count.Load())
 	require.Zero(t, untold.count.Load())
 
@@ -114,64 +110,68 @@ func TestProducer(t *testing.T) {
 	require.Equal(t, before, told.count.Load())
 }
 
-// A consumer with a quota gets about that, and all records.
+// A consumer over its quota is throttled, and still gets all records.
 func TestConsumer(t *testing.T) {
 	t.Parallel()
 	addr := start(t, nil)
 	producer, _ := newClient(t, addr, "producer")
-	const records = 24 // three seconds' worth
+	const records = 12
 	send(t, producer, "t", records)
 	setQuota(t, addr, "greedy", "consumer_byte_rate", quota)
 	consumer, told := newClient(t, addr, "greedy", kgo.ConsumeTopics("t"), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()),
 		kgo.FetchMaxWait(100*time.Millisecond))
-	began := time.Now()
 	for n := 0; n < records; {
 		fetched := consumer.PollFetches(t.Context())
 		require.NoError(t, fetched.Err())
 		n += fetched.NumRecords()
 	}
-	require.Greater(t, time.Since(began).Seconds(), 1.5)
 	require.Positive(t, told.count.Load())
 }
 
-// The time of requests is bounded by a window at a time, whatever they ask for.
+// requireMuted checks that the gateway does not read from a connection. The throttle must be
+// longer than the test, so that a slow machine cannot fail it.
+func requireMuted(t *testing.T, c *rawclient.Conn) {
+	t.Helper()
+	require.NoError(t, c.SetDeadline(time.Now().Add(200*time.Millisecond)))
+	_, err := c.Call(kmsg.NewPtrApiVersionsRequest())
+	require.ErrorIs(t, err, os.ErrDeadlineExceeded)
+}
+
+// The throttle for request time is at most one window, and it mutes the connection.
 func TestRequestTime(t *testing.T) {
 	t.Parallel()
-	addr := start(t, nil)
-	setQuota(t, addr, "busy", "request_percentage", 0.0001)
+	addr := start(t, func(c *app.Config) { c.Quotas.WindowSize = time.Hour })
+	setQuota(t, addr, "busy", "request_percentage", 1e-12)
 	c, err := rawclient.Dial(addr, "busy")
 	require.NoError(t, err)
 	t.Cleanup(func() { c.Close() })
-	ask := func() (int32, time.Duration) {
-		began := time.Now()
-		req := kmsg.NewPtrApiVersionsRequest()
-		req.Version = 2
-		resp, err := c.Call(req)
-		require.NoError(t, err)
-		return resp.(*kmsg.ApiVersionsResponse).ThrottleMillis, time.Since(began)
-	}
-	told, _ := ask()
-	require.EqualValues(t, window.Milliseconds(), told)
-	_, took := ask()
-	require.Greater(t, took, window/2, "the connection was muted")
+	req := kmsg.NewPtrApiVersionsRequest()
+	req.Version = 2
+	resp, err := c.Call(req)
+	require.NoError(t, err)
+	require.EqualValues(t, time.Hour.Milliseconds(), resp.(*kmsg.ApiVersionsResponse).ThrottleMillis)
+	requireMuted(t, c)
 }
 
-// A producer that wants no answers is muted, too.
+// A producer with acks=0 gets no response that could carry a throttle, and is muted all the same.
 func TestNoAcks(t *testing.T) {
 	t.Parallel()
 	addr := start(t, nil)
-	setQuota(t, addr, "greedy", "producer_byte_rate", quota)
-	c, told := newClient(t, addr, "greedy", kgo.RequiredAcks(kgo.NoAck()))
-	send(t, c, "greedy", 8) // 0.6 seconds beyond the burst
-	began := time.Now()
+	setQuota(t, addr, "greedy", "producer_byte_rate", 1)
 	reader, _ := newClient(t, addr, "reader", kgo.ConsumeTopics("greedy"), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
-	for n := 0; n < 8; {
-		fetched := reader.PollFetches(t.Context())
-		require.NoError(t, fetched.Err())
-		n += fetched.NumRecords()
-	}
-	require.Greater(t, time.Since(began).Seconds(), 0.2)
-	require.Zero(t, told.count.Load(), "there are no answers to tell it")
+	_, err := kadm.NewClient(reader).CreateTopic(t.Context(), 1, 1, nil, "greedy")
+	require.NoError(t, err)
+	c, err := rawclient.Dial(addr, "greedy")
+	require.NoError(t, err)
+	t.Cleanup(func() { c.Close() })
+	produce := kmsg.NewPtrProduceRequest()
+	produce.Version, produce.Acks = 7, 0
+	produce.Topics = []kmsg.ProduceRequestTopic{{Topic: "greedy", Partitions: []kmsg.ProduceRequestTopicPartition{{
+		Records: recordtest.Values(strings.Repeat("x", size)).Bytes(),
+	}}}}
+	require.NoError(t, c.Send(produce))
+	require.Equal(t, 1, reader.PollFetches(t.Context()).NumRecords())
+	requireMuted(t, c)
 }
 
 // Those of the configuration bound every client, whatever it calls itself.

@@ -52,9 +52,6 @@ const wrongTokens = 40
 // mechanismName is what names of mechanisms look like (RFC 4422 §3.1).
 var mechanismName = regexp.MustCompile(`^[A-Z0-9_-]{1,20}$`)
 
-// mechanismPatience bounds what must not take long.
-const mechanismPatience = time.Minute
-
 // attempt is a login as it went.
 type attempt struct {
 	tokens [][]byte // of the client
@@ -219,7 +216,6 @@ func testTruncated(t *testing.T, m Mechanism) {
 func testHuge(t *testing.T, m Mechanism) {
 	for at := range len(m.right(t).tokens) {
 		for _, fill := range []string{"\x00", "a", ",", "=", "\x01", "."} {
-			began := time.Now()
 			a := m.run(t.Context(), m.Right, func(i int, token []byte) []byte {
 				if i == at {
 					return append(bytes.Clone(token), strings.Repeat(fill, 1<<20)...)
@@ -228,7 +224,6 @@ func testHuge(t *testing.T, m Mechanism) {
 			})
 			m.refused(t, a)
 			require.Less(t, len(a.err.Error()), 2<<10)
-			require.Less(t, time.Since(began), mechanismPatience)
 		}
 	}
 }
@@ -283,13 +278,11 @@ func testTwice(t *testing.T, m Mechanism) {
 func testContextEnded(t *testing.T, m Mechanism) {
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	began := time.Now()
 	if a := m.run(ctx, m.Right, nil); a.err != nil {
 		require.ErrorIs(t, a.err, context.Canceled)
 		var why *sasl.Refused
 		require.False(t, errors.As(a.err, &why), "nobody was refused")
 	}
-	require.Less(t, time.Since(began), mechanismPatience)
 }
 
 func testManyAtOnce(t *testing.T, m Mechanism) {

@@ -38,11 +38,17 @@ type TransportClient struct {
 	Principal security.Principal
 }
 
-// patience bounds what has to happen at all; soon is for what must not take long.
-const (
-	patience = 30 * time.Second
-	soon     = 5 * time.Second
-)
+// patience bounds what has to happen at all.
+const patience = 30 * time.Second
+
+// returns runs a call that must not block on the peer. If it does, closing the
+// connection below releases it, and the test fails.
+func returns(t *testing.T, below net.Conn, name string, call func()) {
+	t.Helper()
+	release := time.AfterFunc(2*patience, func() { below.Close() })
+	call()
+	require.Truef(t, release.Stop(), "%s blocked until the connection was closed", name)
+}
 
 // Transports is the conformance suite of server.Transport. open makes a transport
 // for each test; the suite closes it. It counts goroutines: the test that calls it
@@ -145,12 +151,15 @@ func refused(t *testing.T, on Transported, within time.Duration, client func(ctx
 	below, raw := pair(t)
 	var clients sync.WaitGroup
 	clients.Go(func() { client(ctx, raw) })
-	began := time.Now()
-	secured, who, err := on.Transport.Secure(ctx, below)
+	var (
+		secured net.Conn
+		who     security.Principal
+		err     error
+	)
+	returns(t, below, "Secure", func() { secured, who, err = on.Transport.Secure(ctx, below) })
 	require.Error(t, err)
 	require.Nil(t, secured)
 	require.Equal(t, security.Anonymous, who)
-	require.Less(t, time.Since(began), within+soon)
 	below.Close()
 	raw.Close()
 	clients.Wait()
@@ -350,9 +359,7 @@ func closeWhileFull(t *testing.T, on Transported) {
 			require.ErrorIs(t, <-ended, os.ErrDeadlineExceeded)
 			require.NoError(t, s.below.SetWriteDeadline(time.Time{}))
 		}
-		began := time.Now()
-		s.server.Close()
-		require.Less(t, time.Since(began), soon)
+		returns(t, s.below, "Close", func() { s.server.Close() })
 		if writing {
 			require.Error(t, <-ended)
 		}

@@ -42,9 +42,7 @@ func TestCompactionIsInterrupted(t *testing.T) {
 		if remove {
 			require.NoError(t, b.store.DeleteTopic(t.Context(), p.Topic))
 		}
-		began := time.Now()
-		b.close()
-		require.Less(t, time.Since(began), 20*time.Second, "at a byte a second it would take minutes")
+		b.close() // hangs if it waits: at this rate the compaction takes hours
 		require.Empty(t, logs.All())
 		b.cfg.Compaction = embedded.DefaultConfig().Compaction
 		b.cfg.Compaction.Interval = time.Hour

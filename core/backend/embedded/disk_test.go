@@ -7,7 +7,6 @@ import (
 	"sync/atomic"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
@@ -137,16 +136,16 @@ func TestLowDisk(t *testing.T) {
 }
 
 // TestMetadataRetries: what the metadata store does in the background is tried
-// again, but neither without a pause nor with a line in the log each time.
+// again, and logged once. TestTableCreationPausesAfterFailure checks the pause.
 func TestMetadataRetries(t *testing.T) {
 	t.Parallel()
-	tries := make(chan time.Time, 100)
+	tries := make(chan struct{}, 100)
 	bad := &errorfs.Toggle{Injector: errorfs.InjectorFunc(func(op errorfs.Op) error {
 		if op.Kind != errorfs.OpCreate || !strings.HasSuffix(op.Path, ".sst") {
 			return nil
 		}
 		select {
-		case tries <- time.Now():
+		case tries <- struct{}{}:
 		default:
 		}
 		return syscall.ENOSPC
@@ -165,10 +164,9 @@ func TestMetadataRetries(t *testing.T) {
 			Offset: offset, Metadata: strings.Repeat("m", 4000),
 		}}}))
 	}
-	first := <-tries
-	<-tries
-	third := <-tries
-	require.GreaterOrEqual(t, third.Sub(first), 300*time.Millisecond)
+	for range 3 {
+		<-tries
+	}
 	bad.Off()
 	b.reopen()
 	require.Equal(t, 1, logged.FilterMessageSnippet("will retry").Len())
