@@ -5,7 +5,7 @@
 //
 //	KAFKA_GATEWAY_TEST_ADDR=host:port go test ./clienttest/cli -run Tools/Golden -rewrite
 //	go test ./clienttest/cli -run Tools/Differences -rewrite
-//	go test ./clienttest/cli -run Tools -update
+//	go test ./clienttest/cli -run TestToolsPage -update
 //
 // The second line writes the files that show what a gateway knowingly does otherwise. The third writes docs/tools.md.
 package cli
@@ -31,13 +31,7 @@ import (
 
 func TestMain(m *testing.M) { clienttest.Main(m) }
 
-// versions of Kafka whose tools are tested; each has a pom and golden files.
-func versions() []string { return []string{"4.4", "3.9", "2.8"} }
-
-// differs is the file of what Kafka answers otherwise than a gateway.
-const differs = "differs.txt"
-
-// TestTools runs golden files, and at last compares what it saw with the table in docs/tools.md. Their commands:
+// TestTools runs golden files. Their commands:
 //
 //	records topic=T     writes the lines "partition time-in-ms value" as records
 //	run [only=PREFIX]   runs each line as a command; --bootstrap-server is added. Lines of output that do not
@@ -48,21 +42,19 @@ const differs = "differs.txt"
 //	                    the topic
 //	stop                stops them and waits until the group has no members
 //
-// With storage=NAME a command is for gateways with that storage alone, and for Kafka; reason=(TEXT) says, for the table,
+// With storage=NAME a command is for gateways with that storage alone, and for Kafka; reason=(TEXT) says, for docs/tools.md,
 // why a gateway does otherwise. The output of a command is its standard output, normalised, what it complains of on
 // standard error, each line after "! ", and its exit code unless that is 0. Above it stands the command, as in a terminal.
 //
 // Groups are kept by the durable coordinator, which does as Kafka does.
 func TestTools(t *testing.T) {
-	seen := &table{}
-	t.Run("Golden", func(t *testing.T) { goldenFiles(t, seen) })
-	t.Run("Differences", func(t *testing.T) { differences(t, seen) })
+	t.Run("Golden", goldenFiles)
+	t.Run("Differences", differences)
 	t.Run("Memory", memoryDifferences)
-	seen.check(t)
 }
 
 // goldenFiles runs testdata/VERSION/*.txt, which Kafka wrote.
-func goldenFiles(t *testing.T, seen *table) {
+func goldenFiles(t *testing.T) {
 	_, isBroker := clienttest.Broker()
 	require.True(t, isBroker || !rewriting(), "these golden files are written by a Kafka broker only")
 	for _, version := range versions() {
@@ -73,11 +65,10 @@ func goldenFiles(t *testing.T, seen *table) {
 			}
 			clienttest.EachStorage(t, func(t *testing.T, s clienttest.Storage) {
 				g := newGolden(t, version, s.Start(t, durable))
-				g.storage, g.seen = s, seen
+				g.storage = s
 				g.run(t, version, func(file string) bool {
 					return file != differs && (s.KeepsBatches() || version == versions()[0] || narrow(file))
 				})
-				seen.done(version, s)
 			})
 		})
 	}
@@ -89,7 +80,7 @@ func narrow(file string) bool {
 }
 
 // differences runs testdata/gateway/VERSION/*.txt, and with the newest tools testdata/iggy/*.txt on Iggy.
-func differences(t *testing.T, seen *table) {
+func differences(t *testing.T) {
 	if _, isBroker := clienttest.Broker(); isBroker {
 		t.Skip("Kafka does otherwise: these golden files are written by a gateway only")
 	}
@@ -104,7 +95,7 @@ func differences(t *testing.T, seen *table) {
 					}
 				}
 				g := newGolden(t, version, s.Start(t, durable))
-				g.storage, g.seen = s, seen
+				g.storage = s
 				g.run(t, folder, func(string) bool { return true })
 			})
 		})
@@ -134,7 +125,6 @@ func rewriting() bool { return flag.Lookup("rewrite").Value.String() == "true" }
 type golden struct {
 	version, addr, classPath string
 	storage                  clienttest.Storage
-	seen                     *table // nil where nothing is noted
 	files                    string // the folder of the files that file commands write
 	tools                    *tools
 	clienttest.Observer
@@ -202,7 +192,6 @@ func (g *golden) do(t *testing.T, d *datadriven.TestData) string {
 		for _, line := range lines {
 			text := g.command(line, "", only)
 			fmt.Fprintf(&out, "$ %s\n%s", line, text)
-			g.seen.note(t, g, line, text, d)
 		}
 		return out.String()
 	case "input":
