@@ -8,20 +8,19 @@ import (
 	"path"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
 
 	"github.com/stretchr/testify/require"
-	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/iggykafka/gateway/app/cli"
 	"github.com/iggykafka/gateway/app/gatewaytest"
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
 )
 
-// The pages of the repository are promises. What can be checked of them is.
+// These tests check the documentation against the code.
 
 var (
 	code        = regexp.MustCompile("(?s)```.*?```|`[^`]*`") // f[int](x) is no link
@@ -29,7 +28,7 @@ var (
 	heading     = regexp.MustCompile("(?m)^#+ (.*)$")
 	noAnchor    = regexp.MustCompile("[^a-z0-9 _-]")
 	codeBlock   = regexp.MustCompile("(?s)```go\n(.*?)```")
-	makeCommand = regexp.MustCompile("(?m)(?:`|^    )make ([a-z]+)")
+	makeCommand = regexp.MustCompile("(?m)(?:`|^    )make ([a-z][a-z-]*)")
 )
 
 func TestLinksLeadSomewhere(t *testing.T) {
@@ -60,38 +59,55 @@ func anchors(page string) []string {
 	return all
 }
 
-// Every block of Go code in these pages is code of programs and tests that the
-// tests compile and run.
-func TestCodeOfPagesIsRealCode(t *testing.T) {
-	for page, folder := range map[string]string{
-		"README.md": "examples", "docs/operations.md": "admin", "coordinator/README.md": "coordinator",
+// Every Go block of these pages is an excerpt of code that is compiled and tested.
+func TestGoBlocksComeFromTestedCode(t *testing.T) {
+	for page, folders := range map[string][]string{
+		"README.md":             {"examples"},
+		"docs/extending.md":     {"examples", "admin"},
+		"coordinator/README.md": {"coordinator"},
 	} {
-		var real strings.Builder
+		var source strings.Builder
 		for _, file := range goFiles(t) {
-			if within(file, folder) {
-				real.WriteString(read(t, file))
+			if slices.ContainsFunc(folders, func(folder string) bool { return within(file, folder) }) {
+				source.WriteString(read(t, file))
 			}
 		}
 		blocks := codeBlock.FindAllStringSubmatch(read(t, page), -1)
 		require.NotEmpty(t, blocks, page)
 		for _, block := range blocks {
-			require.Contains(t, real.String(), block[1], page)
+			require.Truef(t, strings.Contains(source.String(), block[1]), "%s has a block that is not in %v:\n%s", page, folders, block[1])
 		}
 	}
 }
 
-// The map of the rooms shows every room.
-func TestReadmeShowsEveryRoom(t *testing.T) {
-	readme := read(t, "README.md")
-	for _, rooms := range []string{"[a-z]*", "core/*"} {
-		folders, err := filepath.Glob(rooms)
+func TestReadmeIsShort(t *testing.T) {
+	require.LessOrEqual(t, len(strings.Fields(read(t, "README.md"))), 1200, "words in README.md; move details to docs")
+}
+
+func TestReadmeListsEveryPage(t *testing.T) {
+	pages, err := filepath.Glob("docs/*.md")
+	require.NoError(t, err)
+	require.NotEmpty(t, pages)
+	table := section(t, "README.md", "Documentation")
+	for _, page := range pages {
+		if !strings.Contains(table, "]("+page+")") {
+			t.Errorf("the README's table of pages lacks %s", page)
+		}
+	}
+}
+
+// The package map covers every top-level directory and every directory of core.
+func TestArchitectureListsEveryPackage(t *testing.T) {
+	table := section(t, "docs/architecture.md", "Packages")
+	for _, pattern := range []string{"[a-z]*", "core/*"} {
+		folders, err := filepath.Glob(pattern)
 		require.NoError(t, err)
 		for _, folder := range folders {
 			info, err := os.Stat(folder)
 			require.NoError(t, err)
-			room := info.IsDir() && folder != "bin" && folder != "data" && folder != "core"
-			if room && !strings.Contains(readme, "["+folder+"]("+folder+")") {
-				t.Errorf("the README does not show %s", folder)
+			wanted := info.IsDir() && folder != "bin" && folder != "data" && folder != "core"
+			if wanted && !strings.Contains(table, "["+folder+"](../"+folder+")") {
+				t.Errorf("the package map in docs/architecture.md lacks %s", folder)
 			}
 		}
 	}
@@ -133,18 +149,29 @@ func read(t *testing.T, file string) string {
 	return string(text)
 }
 
-// The gateway that the README starts against an Iggy server stores a record there.
-func TestReadmeWithIggy(t *testing.T) {
-	_, section, found := strings.Cut(read(t, "README.md"), "## With a real Iggy server\n")
-	require.True(t, found)
-	var commands []string
-	for line := range strings.Lines(section) {
-		if command, isCommand := strings.CutPrefix(line, "    "); isCommand {
-			commands = append(commands, strings.TrimSpace(command))
-		} else if len(commands) > 0 {
-			break
+// section returns the text of a page from a second-level heading to the next one.
+func section(t *testing.T, page, title string) string {
+	t.Helper()
+	_, rest, found := strings.Cut(read(t, page), "\n## "+title+"\n")
+	require.Truef(t, found, "%s has no section %q", page, title)
+	text, _, _ := strings.Cut(rest, "\n## ")
+	return text
+}
+
+// indentedLines returns the lines of the indented code blocks of a text.
+func indentedLines(text string) []string {
+	var lines []string
+	for line := range strings.Lines(text) {
+		if command, indented := strings.CutPrefix(line, "    "); indented {
+			lines = append(lines, strings.TrimSpace(command))
 		}
 	}
+	return lines
+}
+
+// The README's commands for Iggy start a gateway that serves a kcat round trip.
+func TestReadmeWithIggy(t *testing.T) {
+	commands := indentedLines(section(t, "README.md", "Run with Iggy"))
 	require.Len(t, commands, 3)
 	iggy := iggytest.Real(t, iggytest.NoFsync())
 	const own, free = "127.0.0.1:9092", "127.0.0.1:0"
@@ -188,88 +215,79 @@ func operatorPages(t *testing.T) []string {
 	return append(pages, "README.md", "CONTRIBUTING.md", "CHANGELOG.md", "coordinator/README.md", "clienttest/README.md", "bench/README.md")
 }
 
-func TestPagesNameRealCommands(t *testing.T) {
-	makefile, program := read(t, "Makefile"), read(t, "app/text.go")
+func TestPagesNameRealMakeTargets(t *testing.T) {
+	makefile := read(t, "Makefile")
 	for _, page := range operatorPages(t) {
-		text := read(t, page)
-		for _, found := range makeCommand.FindAllStringSubmatch(text, -1) {
-			require.Containsf(t, makefile, "\n"+found[1]+":", "%s says %q", page, found[0])
-		}
-		for _, found := range commandLine.FindAllStringSubmatch(text, -1) {
-			command := found[1]
-			if strings.HasPrefix(command, "-") || found[0] == "    kafka-gateway is ready" {
-				continue // a key of the configuration; what the program says
-			}
-			require.Truef(t, strings.Contains(program, "\n  kafka-gateway "+command), "%s says %q", page, found[0])
-			if found[2] != "" && (command == "topics" || command == "groups") {
-				var out bytes.Buffer
-				require.NoError(t, cli.Run(t.Context(), []string{command, found[2], "--help"}, nil, &out, &out))
-				require.Containsf(t, out.String(), "\n  kafka-gateway "+command+" "+found[2], "%s says %q", page, found[0])
+		for _, found := range makeCommand.FindAllStringSubmatch(read(t, page), -1) {
+			if !strings.Contains(makefile, "\n"+found[1]+":") {
+				t.Errorf("%s names the unknown make target %s", page, found[1])
 			}
 		}
 	}
 }
 
-// program builds the program and returns its path.
-func program(t *testing.T) string {
-	t.Helper()
-	path := filepath.Join(t.TempDir(), "kafka-gateway")
-	out, err := exec.Command("go", "build", "-o", path, "./app/kafka-gateway").CombinedOutput()
+// TestPagesMatchBinary builds the binary once, and runs it with what the pages show.
+func TestPagesMatchBinary(t *testing.T) {
+	t.Parallel()
+	binary := filepath.Join(t.TempDir(), "kafka-gateway")
+	out, err := exec.CommandContext(t.Context(), "go", "build", "-o", binary, "./app/kafka-gateway").CombinedOutput()
 	require.NoError(t, err, "%s", out)
-	return path
+
+	t.Run("commands exist", func(t *testing.T) { checkCommandsExist(t, binary) })
+	t.Run("management examples run", func(t *testing.T) { checkManagementExamples(t, binary) })
+	t.Run("configurations are valid", func(t *testing.T) { checkConfigurations(t, binary) })
 }
 
-// The commands of the README that manage a cluster do so, one after the other.
-func TestReadmeManages(t *testing.T) {
-	t.Parallel()
-	_, section, found := strings.Cut(read(t, "README.md"), "## Manage it\n")
-	require.True(t, found)
-	addr := gatewaytest.Start(t)
-	path, commands := program(t), 0
-	for line := range strings.Lines(section) {
-		command, isCommand := strings.CutPrefix(line, "    kafka-gateway ")
-		if !isCommand {
-			if commands > 0 {
-				break
+// checkCommandsExist checks that the binary has help for every command that a page names.
+func checkCommandsExist(t *testing.T, binary string) {
+	named := map[string]string{} // a page that names it, by command
+	for _, page := range operatorPages(t) {
+		for _, found := range commandLine.FindAllStringSubmatch(read(t, page), -1) {
+			command, subcommand := found[1], found[2]
+			if strings.HasPrefix(command, "-") || command+" "+subcommand == "is ready" {
+				continue // a flag, or the ready line
 			}
-			continue
+			if subcommand != "" && slices.Contains(cli.Commands(), command) {
+				command += " " + subcommand
+			}
+			named[command] = page
 		}
-		command = strings.ReplaceAll(command, "127.0.0.1:9092", addr)
-		run := exec.CommandContext(t.Context(), path, strings.Fields(command)...)
+	}
+	require.NotEmpty(t, named)
+	for command, page := range named {
+		words := strings.Fields(command)
+		out, err := exec.CommandContext(t.Context(), binary, append(words, "--help")...).CombinedOutput()
+		require.NoError(t, err, "%s names the command %q: %s", page, command, out)
+		if len(words) > 1 { // an unknown subcommand gets the help of its parent
+			require.Contains(t, string(out), "kafka-gateway "+command, "%s names the command %q", page, command)
+		}
+	}
+}
+
+// checkManagementExamples runs the examples of docs/cli.md in order against a gateway.
+func checkManagementExamples(t *testing.T, binary string) {
+	commands := indentedLines(section(t, "docs/cli.md", "Manage a cluster"))
+	require.Len(t, commands, 9)
+	addr := gatewaytest.Start(t)
+	for _, command := range commands {
+		args := strings.Fields(strings.ReplaceAll(command, "127.0.0.1:9092", addr))[1:]
+		run := exec.CommandContext(t.Context(), binary, args...)
 		run.Env = append(os.Environ(), cli.BootstrapVar+"="+addr)
 		out, err := run.CombinedOutput()
 		require.NoError(t, err, "%s: %s", command, out)
-		if commands++; commands == 1 {
-			billed(t, addr)
-		}
 	}
-	require.Equal(t, 9, commands)
 }
 
-// billed leaves what the stopped group of the README has committed.
-func billed(t *testing.T, addr string) {
-	t.Helper()
-	client, err := kgo.NewClient(kgo.SeedBrokers(addr))
-	require.NoError(t, err)
-	defer client.Close()
-	committed := kadm.Offsets{}
-	committed.AddOffset("orders", 0, 0, -1)
-	answers, err := kadm.NewClient(client).CommitOffsets(t.Context(), "billing", committed)
-	require.NoError(t, err)
-	require.NoError(t, answers.Error())
-}
-
-// What the pages show of a configuration is one that the program takes.
-func TestPagesShowRealConfigurations(t *testing.T) {
-	t.Parallel()
-	path, shown := program(t), 0
+// checkConfigurations checks that the binary accepts every configuration that a page shows.
+func checkConfigurations(t *testing.T, binary string) {
+	shown := 0
 	for _, page := range operatorPages(t) {
 		for _, block := range configBlock.FindAllStringSubmatch(read(t, page), -1) {
 			shown++
 			file := filepath.Join(t.TempDir(), "gateway.yaml")
 			text := strings.ReplaceAll("\n"+block[0], "\n"+block[1], "\n")
 			require.NoError(t, os.WriteFile(file, []byte(text), 0o600))
-			out, err := exec.Command(path, "config", "--config", file).CombinedOutput()
+			out, err := exec.CommandContext(t.Context(), binary, "config", "--config", file).CombinedOutput()
 			require.NoError(t, err, "%s: %s: %s", page, text, out)
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"path"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -84,21 +85,21 @@ func TestListIsInKeyOrder(t *testing.T) {
 	require.Len(t, table.Specs(), strings.Count(list, "\t\tapi{"))
 }
 
-// The README's table shows the keys and versions that are served.
-func TestReadmeListsTheKeys(t *testing.T) {
+// The table in docs/compatibility.md lists exactly the supported APIs and versions.
+func TestCompatibilityListsEveryAPI(t *testing.T) {
 	table, _, err := compose(t, gateway.Plugins())
 	require.NoError(t, err)
-	readme := read(t, "README.md")
+	var want strings.Builder
 	for _, spec := range table.Specs() {
 		versions := fmt.Sprintf("%d–%d", spec.Min, spec.Max)
 		if spec.Min == spec.Max {
 			versions = fmt.Sprint(spec.Min)
 		}
 		name := kmsg.NameForKey(spec.Key)
-		row := fmt.Sprintf("| %d | [%s](handlers/%s) | %s |", spec.Key, name, strings.ToLower(name), versions)
-		require.True(t, strings.Contains(readme, "\n"+row+"\n"), "README.md lacks the row %s", row)
+		fmt.Fprintf(&want, "| %d | [%s](../handlers/%s) | %s |\n", spec.Key, name, strings.ToLower(name), versions)
 	}
-	require.Equal(t, len(table.Specs()), strings.Count(readme, "](handlers/")-strings.Count(readme, "](handlers/README.md)"))
+	rows := regexp.MustCompile(`(?m)^\| \d+ \|.*\n`).FindAllString(section(t, "docs/compatibility.md", "APIs"), -1)
+	require.Equal(t, want.String(), strings.Join(rows, ""))
 }
 
 func TestWithout(t *testing.T) {
