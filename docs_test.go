@@ -41,10 +41,11 @@ func TestLinksLeadSomewhere(t *testing.T) {
 			if target = path.Join(path.Dir(page), target); link[1] == "" {
 				target = page
 			}
-			_, err := os.Stat(target)
-			require.NoErrorf(t, err, "%s links to %s", page, target)
-			if anchor, found := strings.CutPrefix(link[2], "#"); found {
-				require.Containsf(t, anchors(read(t, target)), anchor, "%s links to %s", page, target)
+			anchor, hasAnchor := strings.CutPrefix(link[2], "#")
+			if _, err := os.Stat(target); err != nil {
+				t.Errorf("%s has a broken link: %v", page, err)
+			} else if hasAnchor && !slices.Contains(anchors(read(t, target)), anchor) {
+				t.Errorf("%s has a broken link: %s has no heading #%s", page, target, anchor)
 			}
 		}
 	}
