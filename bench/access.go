@@ -44,11 +44,11 @@ func newAccess(addr string, flags cli.Connection) (hostPort string, a access, er
 	case "SASL_SSL":
 		flags.TLS = true
 	default:
-		return "", a, fmt.Errorf("%s: %q is none of plaintext, ssl, sasl_plaintext, sasl_ssl, cipher, iggy", addr, protocol)
+		return "", a, fmt.Errorf("%s: unknown protocol %q; use plaintext, ssl, sasl_plaintext, sasl_ssl, cipher or iggy", addr, protocol)
 	}
 	a.tls, a.login, err = flags.Settle()
 	if err == nil && a.login == nil && strings.HasPrefix(strings.ToUpper(protocol), "SASL") {
-		err = fmt.Errorf("%s: needs -user and -password-file, or -token-file", addr)
+		err = fmt.Errorf("%s: SASL requires -user and -password-file, or -token-file", addr)
 	}
 	return hostPort, a, err
 }

@@ -54,9 +54,9 @@ func TestCompareListeners(t *testing.T) {
 
 func TestAddresses(t *testing.T) {
 	_, _, err := newAccess("https://h:1", cli.Connection{})
-	require.ErrorContains(t, err, `"https" is none of plaintext, ssl, sasl_plaintext, sasl_ssl, cipher, iggy`)
+	require.ErrorContains(t, err, `unknown protocol "https"; use plaintext, ssl, sasl_plaintext, sasl_ssl, cipher or iggy`)
 	_, _, err = newAccess("sasl_ssl://h:1", cli.Connection{})
-	require.EqualError(t, err, "sasl_ssl://h:1: needs -user and -password-file, or -token-file")
+	require.EqualError(t, err, "sasl_ssl://h:1: SASL requires -user and -password-file, or -token-file")
 	for _, addr := range []string{"h:1", "plaintext://h:1", "SSL://h:1", "cipher://h:1"} {
 		at, a, err := newAccess(addr, cli.Connection{User: "u", CA: ""})
 		require.NoError(t, err)

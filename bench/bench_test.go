@@ -89,9 +89,9 @@ func TestArguments(t *testing.T) {
 // The ratio is the median of the rounds' ratios, not the ratio of medians.
 func TestReport(t *testing.T) {
 	rep := newReport([]*target{{name: "A", addr: "a:1"}, {name: "B", addr: "b:1"}}, 3)
-	for i, v := range [][2]float64{{10, 5}, {30, 10}, {50, 50}} {
-		rep.sink(rep.targets[0], i)("speed", "MB/s", v[0])
-		rep.sink(rep.targets[1], i)("speed", "MB/s", v[1])
+	for _, v := range [][2]float64{{10, 5}, {30, 10}, {50, 50}} {
+		rep.sink(rep.targets[0])("speed", "MB/s", v[0])
+		rep.sink(rep.targets[1])("speed", "MB/s", v[1])
 	}
 	row := rep.rows()[0]
 	require.Equal(t, map[string]float64{"A": 30, "B": 10}, row.Median)
@@ -99,6 +99,15 @@ func TestReport(t *testing.T) {
 	var table bytes.Buffer
 	rep.print(&table)
 	require.Contains(t, table.String(), "speed  MB/s  30.00  10.00  2.00")
+}
+
+func TestTableRewordsFiguresAndJSONKeepsTheirNames(t *testing.T) {
+	rep := newReport([]*target{{name: "A"}}, 1)
+	rep.sink(rep.targets[0])("newcomers in the flood p99", "ms", 1)
+	var table bytes.Buffer
+	rep.print(&table)
+	require.Contains(t, table.String(), "new connections during flood p99")
+	require.Equal(t, "newcomers in the flood p99", rep.rows()[0].Figure)
 }
 
 func TestPercentile(t *testing.T) {

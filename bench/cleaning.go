@@ -91,7 +91,7 @@ func (c *cleaned) set(ctx context.Context, pairs ...string) error {
 	}
 	for _, d := range done {
 		if d.Err != nil {
-			return fmt.Errorf("configs of %s: %w", d.Name, d.Err)
+			return fmt.Errorf("alter configs of topic %s: %w", d.Name, d.Err)
 		}
 	}
 	return nil

@@ -67,12 +67,12 @@ func flood(ctx context.Context, t *target, o options, put sink) error {
 	base := t.figures(ctx, o.metrics)
 	alone, err := g.work(ctx, o.duration)
 	if err != nil {
-		return fmt.Errorf("alone: %w", err)
+		return fmt.Errorf("before the flood: %w", err)
 	}
 	var foreign waits
 	if o.beside != nil {
 		if foreign, err = g.beside(ctx, o); err != nil {
-			return fmt.Errorf("while another server is flooded: %w", err)
+			return fmt.Errorf("during the control flood: %w", err)
 		}
 	}
 	most := t.watchMemory(ctx)
@@ -84,18 +84,18 @@ func flood(ctx context.Context, t *target, o options, put sink) error {
 	begin := time.Now()
 	arriving, err := g.work(ctx, o.duration)
 	if err != nil {
-		return fmt.Errorf("while %d connections come: %w", o.flood, err)
+		return fmt.Errorf("at the start of a flood of %d connections: %w", o.flood, err)
 	}
 	flooded, err := g.work(ctx, o.duration)
 	spent := (t.cpu() - cpu).Seconds() / time.Since(begin).Seconds()
 	counts := stop()
 	if err != nil {
-		return fmt.Errorf("beside %d connections: %w", o.flood, err)
+		return fmt.Errorf("during a flood of %d connections: %w", o.flood, err)
 	}
 	peak := most()
 	again, err := g.work(ctx, o.duration)
 	if err != nil {
-		return fmt.Errorf("afterwards: %w", err)
+		return fmt.Errorf("after the flood: %w", err)
 	}
 	name := fmt.Sprintf("%d clients ", o.good)
 	show := func(when string, w waits) {
@@ -187,7 +187,7 @@ func (g *goodClients) work(ctx context.Context, d time.Duration) (w waits, err e
 		w.logins, err = paced(ctx, newcomers, 0, d, func(int) error { return g.comeAnew() })
 	}
 	if err == nil && (len(w.requests) == 0 || len(w.logins) == 0) {
-		err = fmt.Errorf("no requests in %v at %d a second", d, goodRate)
+		err = fmt.Errorf("-duration %v at %d requests per second sends no requests", d, goodRate)
 	}
 	return w, err
 }
@@ -223,7 +223,7 @@ func (g *goodClients) ask(c *rawclient.Conn, req kmsg.Request) error {
 func (g *goodClients) comeAnew() error {
 	c, err := g.dial()
 	if err != nil {
-		return fmt.Errorf("a newcomer: %w", err)
+		return fmt.Errorf("new connection: %w", err)
 	}
 	defer c.Close()
 	return g.ask(c, g.requests()[0])

@@ -64,7 +64,7 @@ func shared(ctx context.Context, t *target, n int, step func(c *rawclient.Conn, 
 			defer c.Close()
 			for i := first; i < n; i += connections {
 				if err := step(c, i); err != nil {
-					return fmt.Errorf("%d of %d: %w", i, n, err)
+					return fmt.Errorf("group %d of %d: %w", i, n, err)
 				}
 			}
 			return nil
@@ -105,7 +105,7 @@ func readGroups(t *target, o options, ids []string, put sink) error {
 				return err
 			}
 			if n := groupsIn(resp); n < len(ids) {
-				return fmt.Errorf("%s shows %d of %d groups", kmsg.NameForKey(req.Key()), n, len(ids))
+				return fmt.Errorf("%s returned %d of %d groups", kmsg.NameForKey(req.Key()), n, len(ids))
 			}
 		}
 		put(fmt.Sprintf("%s of %d groups", kmsg.NameForKey(req.Key()), o.groups), "ms", median(ms))
@@ -200,7 +200,7 @@ func (m *member) settleAmong(n int) error {
 			return err
 		}
 	}
-	return errors.New("not Stable after two minutes")
+	return errors.New("group did not become Stable within two minutes")
 }
 
 func (m *member) once(n int) error {

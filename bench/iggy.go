@@ -29,7 +29,7 @@ type iggyServer struct{ addr, user, password string }
 func parseIggy(address string) (*iggyServer, error) {
 	u, err := url.Parse(address)
 	if err != nil || u.Host == "" {
-		return nil, fmt.Errorf("%q is not iggy://user:password@host:port", address)
+		return nil, fmt.Errorf("invalid Iggy address %q; expected iggy://user:password@host:port", address)
 	}
 	s := &iggyServer{addr: u.Host, user: "iggy", password: "iggy"}
 	if u.User != nil {

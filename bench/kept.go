@@ -172,7 +172,7 @@ func (k *kept) listed(resp kmsg.Response) error {
 		states[g.GroupState]++
 	}
 	if live := len(k.ids) - k.empty; states["Stable"] < live || states["Empty"] > 0 && states["Empty"] < k.empty {
-		return fmt.Errorf("it shows %v of %d empty and %d live groups", states, k.empty, live)
+		return fmt.Errorf("response has group states %v, expected %d Empty and %d Stable", states, k.empty, live)
 	}
 	k.shown = states["Stable"] + states["Empty"]
 	return nil
@@ -181,7 +181,7 @@ func (k *kept) listed(resp kmsg.Response) error {
 func (k *kept) described(resp kmsg.Response) error {
 	groups := resp.(*kmsg.DescribeGroupsResponse).Groups
 	if len(groups) != len(k.ids) {
-		return fmt.Errorf("it shows %d of %d groups", len(groups), len(k.ids))
+		return fmt.Errorf("response has %d of %d groups", len(groups), len(k.ids))
 	}
 	for _, g := range groups {
 		if g.ErrorCode != 0 {
@@ -195,11 +195,11 @@ func (k *kept) described(resp kmsg.Response) error {
 func (k *kept) fetched(resp kmsg.Response) error {
 	groups := resp.(*kmsg.OffsetFetchResponse).Groups
 	if len(groups) != len(k.ids) {
-		return fmt.Errorf("it shows %d of %d groups", len(groups), len(k.ids))
+		return fmt.Errorf("response has %d of %d groups", len(groups), len(k.ids))
 	}
 	for i, g := range groups {
 		if len(g.Topics) != 1 || len(g.Topics[0].Partitions) != 1 || g.Topics[0].Partitions[0].Offset != int64(i) {
-			return fmt.Errorf("group %q: not the offset that it committed", g.Group)
+			return fmt.Errorf("group %q: fetched offset differs from the committed offset", g.Group)
 		}
 	}
 	return nil

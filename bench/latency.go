@@ -30,7 +30,7 @@ func latency(ctx context.Context, t *target, o options, put sink) error {
 
 	n := int(o.duration.Seconds() * float64(o.rate))
 	if n == 0 {
-		return fmt.Errorf("no records in %v at %d a second", o.duration, o.rate)
+		return fmt.Errorf("-duration %v at -rate %d sends no records", o.duration, o.rate)
 	}
 	ctx, cancel := context.WithTimeout(ctx, o.duration+30*time.Second)
 	defer cancel()

@@ -12,6 +12,8 @@
 // server's process runs on this machine its CPU time and resident memory are
 // measured too.
 //
+// Unreported warm-up rounds (-warmup) come before the reported rounds.
+//
 // The load is bounded: by bytes for throughput, by requests or by time
 // elsewhere. Topics are created under the name "bench-…" and deleted again.
 package main
@@ -47,6 +49,7 @@ func main() {
 // options says how much load a run makes.
 type options struct {
 	rounds    int
+	warmup    int // unreported rounds before the reported ones
 	bytes     int64
 	rate      int
 	duration  time.Duration
@@ -73,7 +76,7 @@ type options struct {
 
 func defaults() options {
 	return options{
-		rounds: 1, bytes: 256 << 20, rate: 2000, duration: 5 * time.Second, requests: 20_000,
+		rounds: 1, warmup: 1, bytes: 256 << 20, rate: 2000, duration: 5 * time.Second, requests: 20_000,
 		groups: 10_000, live: 1000, idle: 10_000, members: []int{10, 100, 1000}, sizes: []int{100, 1 << 10, 64 << 10}, partition: 3, clients: 1,
 		acks: []string{"0", "1", "all"}, batch: 1_000_012, stream: "kafka", rest: 2 * time.Second,
 		good: 20, flood: 10_000, stall: 20 * time.Second,
@@ -87,42 +90,43 @@ func run(ctx context.Context, args []string) error {
 		fmt.Fprintf(flags.Output(), "usage: bench [flags] ADDRESS [ADDRESS [ADDRESS]]\n\nmeasurements: %s\n\n", strings.Join(names(), " "))
 		flags.PrintDefaults()
 	}
-	only := flags.String("only", "", "comma-separated measurements; all but flood, native and startup when empty")
-	jsonFile := flags.String("json", "", "also write the figures to this file")
-	startA := flags.String("start-a", "", "command that starts server A, for the measurements startup, kept and flood")
+	only := flags.String("only", "", "comma-separated measurements to run (default: all except flood, native and startup)")
+	jsonFile := flags.String("json", "", "also write the results to this file as JSON")
+	startA := flags.String("start-a", "", "command that starts server A, for startup, kept and flood")
 	startB := flags.String("start-b", "", "command that starts server B")
-	flags.IntVar(&o.rounds, "rounds", o.rounds, "how often each measurement runs against each address")
-	flags.Int64Var(&o.bytes, "bytes", o.bytes, "bytes of record values a throughput measurement writes and reads")
-	flags.IntVar(&o.rate, "rate", o.rate, "records a second of the latency measurement")
-	flags.DurationVar(&o.duration, "duration", o.duration, "length of the latency measurement, and of each part of flood")
-	flags.IntVar(&o.requests, "requests", o.requests, "requests of the round-trip measurement")
-	flags.IntVar(&o.groups, "groups", o.groups, "groups of the measurements groups and kept")
-	flags.IntVar(&o.live, "live", o.live, "groups with a member of the measurement kept, beside the empty ones")
-	flags.IntVar(&o.idle, "idle", o.idle, "connections of the idle measurement")
-	flags.IntVar(&o.partition, "partitions", o.partition, "partitions of the throughput topics")
-	flags.IntVar(&o.clients, "clients", o.clients, "producers, and then consumers, of the throughput measurement, each with a connection of its own")
-	acks := flags.String("acks", strings.Join(o.acks, ","), "comma-separated acks of the throughput measurement")
-	flags.Func("sizes", "comma-separated bytes of a record of the throughput measurement (default 100,1024,65536)", o.setSizes)
-	flags.IntVar(&o.batch, "batch", o.batch, "bytes of records in a batch, and in a request of the Iggy SDK, of the throughput measurement")
-	flags.StringVar(&o.native, "native", "", "iggy://user:password@host:port behind the gateway, for the measurement native")
-	flags.StringVar(&o.stream, "stream", o.stream, "the Iggy stream that the gateway keeps its topics in")
-	scrapeURL := flags.String("scrape", "", "with one ADDRESS: measure it with (A) and without (B) its metrics at this URL being read every second")
-	flags.IntVar(&o.good, "good", o.good, "good clients of the measurement flood")
-	flags.IntVar(&o.flood, "flood", o.flood, "connections of its attackers")
-	flags.DurationVar(&o.stall, "stall", o.stall, "how long each of those stalls, at most")
-	flags.StringVar(&o.metrics, "metrics", "", "URL of the server's metrics, for flood to tell its goroutines and heap")
-	beside := flags.String("beside", "", "address of another server on this machine that the attackers of flood have first, which tells what they do to the machine alone")
-	startBeside := flags.String("start-beside", "", "command that starts it")
-	attacks := flags.String("attack", "", "be the attackers of flood against the address of this letter, or that of -beside if this is beside, until the input ends")
+	flags.IntVar(&o.rounds, "rounds", o.rounds, "number of reported rounds of each measurement on each server")
+	flags.IntVar(&o.warmup, "warmup", o.warmup, "number of unreported rounds before the reported ones; kept, idle, flood and startup have none")
+	flags.Int64Var(&o.bytes, "bytes", o.bytes, "bytes of record values to write per topic, for throughput and cleaning")
+	flags.IntVar(&o.rate, "rate", o.rate, "records per second, for latency and cleaning")
+	flags.DurationVar(&o.duration, "duration", o.duration, "duration of latency and native, and of each phase of cleaning and flood")
+	flags.IntVar(&o.requests, "requests", o.requests, "number of requests per API, for roundtrip")
+	flags.IntVar(&o.groups, "groups", o.groups, "number of groups, for groups and kept")
+	flags.IntVar(&o.live, "live", o.live, "number of additional groups with an active member, for kept")
+	flags.IntVar(&o.idle, "idle", o.idle, "number of connections, for idle")
+	flags.IntVar(&o.partition, "partitions", o.partition, "number of partitions per topic, for throughput")
+	flags.IntVar(&o.clients, "clients", o.clients, "number of concurrent producers, then consumers, for throughput")
+	acks := flags.String("acks", strings.Join(o.acks, ","), "comma-separated acks settings, for throughput")
+	flags.Func("sizes", "comma-separated record sizes in bytes, for throughput (default 100,1024,65536)", o.setSizes)
+	flags.IntVar(&o.batch, "batch", o.batch, "maximum bytes per producer batch or Iggy SDK request, for throughput")
+	flags.StringVar(&o.native, "native", "", "Iggy server behind the gateway, as iggy://user:password@host:port, for native")
+	flags.StringVar(&o.stream, "stream", o.stream, "Iggy stream that holds the gateway's topics, for native")
+	scrapeURL := flags.String("scrape", "", "metrics URL: measure one ADDRESS with (A) and without (B) a scrape every second")
+	flags.IntVar(&o.good, "good", o.good, "number of well-behaved clients, for flood")
+	flags.IntVar(&o.flood, "flood", o.flood, "number of flooding connections, for flood")
+	flags.DurationVar(&o.stall, "stall", o.stall, "maximum time that a flooding connection stalls")
+	flags.StringVar(&o.metrics, "metrics", "", "metrics URL from which flood reads goroutine and heap figures")
+	beside := flags.String("beside", "", "address of a control server on this machine, flooded first to measure the effect on the machine alone")
+	startBeside := flags.String("start-beside", "", "command that starts the -beside server")
+	attacks := flags.String("attack", "", "internal: run as the flooding process against server A, B, C or beside until standard input closes")
 	o.attackers = attackersBeside(args)
 	var login cli.Connection
-	flags.StringVar(&login.CA, "ca", "", "PEM file with the authorities to trust, of addresses as ssl://host:port")
-	flags.StringVar(&login.Certificate, "cert", "", "PEM file with a certificate to show there")
-	flags.StringVar(&login.Key, "key", "", "PEM file with its key, if that is another file")
-	flags.StringVar(&login.User, "user", "", "who to log in as, at addresses as sasl_ssl://host:port")
-	flags.StringVar(&login.PasswordFile, "password-file", "", "file with the password alone")
-	flags.StringVar(&login.Mechanism, "mechanism", "", "PLAIN, SCRAM-SHA-256 or SCRAM-SHA-512 (default SCRAM-SHA-512)")
-	flags.StringVar(&login.TokenFile, "token-file", "", "file with a token, to log in by OAUTHBEARER")
+	flags.StringVar(&login.CA, "ca", "", "PEM file with the CA certificates to trust, for ssl:// and sasl_ssl:// addresses")
+	flags.StringVar(&login.Certificate, "cert", "", "PEM file with the client certificate")
+	flags.StringVar(&login.Key, "key", "", "PEM file with the private key, if it is not in the -cert file")
+	flags.StringVar(&login.User, "user", "", "SASL user name, for sasl_plaintext:// and sasl_ssl:// addresses")
+	flags.StringVar(&login.PasswordFile, "password-file", "", "file that contains the SASL password")
+	flags.StringVar(&login.Mechanism, "mechanism", "", "SASL mechanism: PLAIN, SCRAM-SHA-256 or SCRAM-SHA-512 (default SCRAM-SHA-512)")
+	flags.StringVar(&login.TokenFile, "token-file", "", "file that contains an OAUTHBEARER token")
 	switch err := flags.Parse(args); {
 	case errors.Is(err, flag.ErrHelp): // the usage has been written
 		return nil
@@ -131,10 +135,13 @@ func run(ctx context.Context, args []string) error {
 	}
 	if n := flags.NArg(); n < 1 || n > len(letters) {
 		flags.Usage()
-		return fmt.Errorf("one to three addresses, not %d", n)
+		return fmt.Errorf("expected one to three addresses, got %d", n)
+	}
+	if o.warmup < 0 {
+		return errors.New("-warmup must not be negative")
 	}
 	if o.clients < 1 || o.clients > o.partition {
-		return fmt.Errorf("-clients: from 1 to the number of partitions, %d", o.partition)
+		return fmt.Errorf("-clients must be between 1 and the number of partitions (%d)", o.partition)
 	}
 	o.acks = strings.Split(*acks, ",")
 	chosen, err := choose(*only)
@@ -147,7 +154,7 @@ func run(ctx context.Context, args []string) error {
 			return err
 		}
 		if targets[i].iggy != nil && *only != "throughput" {
-			return errors.New("an Iggy server takes part in -only throughput alone")
+			return errors.New("an iggy:// address requires -only throughput")
 		}
 	}
 	if *beside != "" {
@@ -163,7 +170,7 @@ func run(ctx context.Context, args []string) error {
 	}
 	if *scrapeURL != "" {
 		if len(targets) != 1 {
-			return errors.New("-scrape: compares one address with itself")
+			return errors.New("-scrape requires exactly one address")
 		}
 		if err := scrape(ctx, *scrapeURL); err != nil {
 			return fmt.Errorf("-scrape: %w", err)
@@ -174,17 +181,8 @@ func run(ctx context.Context, args []string) error {
 
 	rep := newReport(targets, o.rounds)
 	for _, m := range chosen {
-		for round := range o.rounds {
-			for _, t := range targets {
-				t.find()
-				fmt.Fprintf(os.Stderr, "%s, round %d, %s (%s)\n", m.name, round+1, t.name, t.shown)
-				stop := t.scraping(ctx)
-				err := m.run(ctx, t, o, rep.sink(t, round))
-				stop()
-				if err != nil {
-					return fmt.Errorf("%s against %s: %w", m.name, t.shown, err)
-				}
-			}
+		if err := m.runRounds(ctx, o, rep, os.Stderr); err != nil {
+			return err
 		}
 	}
 	rep.print(os.Stdout)
@@ -204,59 +202,9 @@ func (o *options) setSizes(text string) error {
 	for _, word := range strings.Split(text, ",") {
 		n, err := strconv.Atoi(word)
 		if err != nil || n < 1 {
-			return fmt.Errorf("%q is not a number of bytes", word)
+			return fmt.Errorf("%q is not a positive number of bytes", word)
 		}
 		o.sizes = append(o.sizes, n)
 	}
 	return nil
-}
-
-// measurement is one thing that bench can measure.
-type measurement struct {
-	name string
-	run  func(ctx context.Context, t *target, o options, put sink) error
-}
-
-func measurements() []measurement {
-	return []measurement{
-		{"throughput", throughput},
-		{"latency", latency},
-		{"cleaning", cleaning},
-		{"roundtrip", roundTrip},
-		{"groups", manyGroups},
-		{"kept", keptGroups},
-		{"rebalance", rebalance},
-		{"idle", idleConnections},
-		{"flood", flood},
-		{"native", native},
-		{"startup", startup},
-	}
-}
-
-func names() []string {
-	var out []string
-	for _, m := range measurements() {
-		out = append(out, m.name)
-	}
-	return out
-}
-
-func choose(only string) ([]measurement, error) {
-	all := measurements()
-	if only == "" {
-		return all[:len(all)-3], nil // these need to be told of more
-	}
-	var out []measurement
-	for _, want := range strings.Split(only, ",") {
-		found := false
-		for _, m := range all {
-			if m.name == want {
-				out, found = append(out, m), true
-			}
-		}
-		if !found {
-			return nil, fmt.Errorf("no measurement %q; there are %s", want, strings.Join(names(), ", "))
-		}
-	}
-	return out, nil
 }

@@ -42,7 +42,7 @@ func idleConnections(ctx context.Context, t *target, o options, put sink) error 
 // answer and its memory at rest.
 func startup(ctx context.Context, t *target, o options, put sink) error {
 	if t.start == "" {
-		return fmt.Errorf("needs -start-%s", strings.ToLower(t.name))
+		return fmt.Errorf("-start-%s is required", strings.ToLower(t.name))
 	}
 	begin := time.Now()
 	server, err := t.launch(ctx)
@@ -83,7 +83,7 @@ func (t *target) launch(ctx context.Context) (*launched, error) {
 		}
 		if time.Since(begin) > time.Minute {
 			server.stop()
-			return nil, fmt.Errorf("no answer on %s within a minute", t.addr)
+			return nil, fmt.Errorf("no response from %s within a minute", t.addr)
 		}
 		time.Sleep(time.Millisecond)
 	}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 	"text/tabwriter"
 )
 
@@ -25,7 +26,7 @@ func newReport(targets []*target, rounds int) *report {
 	return &report{targets: targets, rounds: rounds, values: map[key]map[string][]float64{}}
 }
 
-func (r *report) sink(t *target, round int) sink {
+func (r *report) sink(t *target) sink {
 	return func(figure, unit string, value float64) {
 		k := key{figure, unit}
 		if r.values[k] == nil {
@@ -76,6 +77,35 @@ func ratio(a, b []float64) *float64 {
 	return &m
 }
 
+// tableLabels rewords figure names for the table. The names themselves must not
+// change, because scripts select rows of the JSON output by them.
+var tableLabels = strings.NewReplacer(
+	"server CPU a second", "server CPU per second",
+	"nothing else", "baseline",
+	"while a log is compacted", "during compaction",
+	"while records are deleted", "during DeleteRecords",
+	"compacted meanwhile", "removed by compaction",
+	"start to first answer", "start to first response",
+	"resident at rest", "RSS when idle",
+	"resident after the start", "RSS after restart",
+	"resident for each", "RSS per",
+	"resident with", "RSS with",
+	"resident memory, most", "peak RSS",
+	"each idle connection", "RSS per idle connection",
+	"p99 in the flood to p99 alone", "p99 ratio, flood to baseline",
+	"p99 in the flood to p99 beside one", "p99 ratio, flood to control flood",
+	"newcomers", "new connections",
+	"alone", "before flood",
+	"as the flood comes", "at flood start",
+	"in the flood", "during flood",
+	"beside a flood", "during control flood",
+	"afterwards", "after flood",
+	"half a hello", "partial ClientHello",
+	"half a request", "partial request",
+	"after the handshake", "stalled after TLS handshake",
+	"in the login", "stalled in SASL",
+)
+
 func (r *report) print(w io.Writer) {
 	for _, t := range r.targets {
 		fmt.Fprintf(w, "%s = %s\n", t.name, t.shown)
@@ -91,7 +121,7 @@ func (r *report) print(w io.Writer) {
 	}
 	fmt.Fprintln(tab)
 	for _, row := range r.rows() {
-		fmt.Fprintf(tab, "%s\t%s\t", row.Figure, row.Unit)
+		fmt.Fprintf(tab, "%s\t%s\t", tableLabels.Replace(row.Figure), row.Unit)
 		for _, t := range r.targets {
 			if v, ok := row.Median[t.name]; ok {
 				fmt.Fprintf(tab, "%s\t", short(v))

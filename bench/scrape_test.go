@@ -22,7 +22,7 @@ func TestScrape(t *testing.T) {
 	out := filepath.Join(t.TempDir(), "out.json")
 	addr := gatewaytest.Start(t)
 	require.NoError(t, run(t.Context(), []string{
-		"-only", "latency", "-rate", "100", "-duration", "2500ms", "-json", out, "-scrape", metrics.URL, addr,
+		"-only", "latency", "-warmup", "0", "-rate", "100", "-duration", "2500ms", "-json", out, "-scrape", metrics.URL, addr,
 	}))
 	require.GreaterOrEqual(t, scrapes.Load(), int64(3), "one look whether the URL works, and one a second")
 	raw, err := os.ReadFile(out)
@@ -31,7 +31,7 @@ func TestScrape(t *testing.T) {
 	require.NoError(t, json.Unmarshal(raw, &rows))
 	require.NotNil(t, rows[0].Ratio)
 
-	require.ErrorContains(t, run(t.Context(), []string{"-scrape", metrics.URL, addr, addr}), "compares one address with itself")
+	require.ErrorContains(t, run(t.Context(), []string{"-scrape", metrics.URL, addr, addr}), "requires exactly one address")
 	metrics.Config.Handler = http.NotFoundHandler()
 	require.ErrorContains(t, run(t.Context(), []string{"-scrape", metrics.URL, addr}), "404")
 }
