@@ -111,7 +111,7 @@ func New(s Sources) (*Console, error) {
 	c.mux.Handle("GET "+Root+"apis", c.page("apis", c.apis))
 	c.mux.Handle("GET "+Root+"assets/{name}", http.HandlerFunc(asset))
 	c.mux.Handle("GET "+Root, c.page("", func(context.Context, *http.Request) (any, error) {
-		return nil, &missing{"There is no such page."}
+		return nil, &missing{"This page does not exist."}
 	}))
 	return c, nil
 }
@@ -156,7 +156,7 @@ func (c *Console) page(view string, build builder) http.Handler {
 		}
 		var body bytes.Buffer
 		if err := c.views.render(&body, shown, data); err != nil {
-			http.Error(w, "the page cannot be shown: "+err.Error(), http.StatusInternalServerError)
+			http.Error(w, "cannot render page: "+err.Error(), http.StatusInternalServerError)
 			return
 		}
 		w.Header().Set("Content-Type", "text/html; charset=utf-8")
@@ -195,18 +195,18 @@ func explain(err error) (failure, int) {
 	case errors.As(err, &m):
 		return failure{Title: "Not found", Text: m.text}, http.StatusNotFound
 	case errors.Is(err, backend.ErrUnknownTopic), errors.Is(err, backend.ErrUnknownPartition):
-		return failure{Title: "Not found", Text: "There is no such topic; it may have been deleted just now."}, http.StatusNotFound
+		return failure{Title: "Not found", Text: "The topic does not exist. It may have just been deleted."}, http.StatusNotFound
 	case errors.Is(err, context.Canceled):
 		return failure{}, 0
 	case errors.Is(err, context.DeadlineExceeded):
 		return failure{
-			Title: "No answer in time", Text: "The store or the groups took longer than " + pageTimeout.String() + " to answer.", Detail: err.Error(),
+			Title: "Timed out", Text: "The storage backend or group coordinator took longer than " + pageTimeout.String() + " to respond.", Detail: err.Error(),
 		}, http.StatusGatewayTimeout
 	}
 	if errors.Is(err, backend.ErrUnavailable) {
 		return failure{
-			Title: "The store is away", Text: "The gateway runs, but the store behind it does not answer. Clients get errors meanwhile.", Detail: err.Error(),
+			Title: "Storage unavailable", Text: "The gateway is running, but its storage backend is not responding. Clients receive errors until it recovers.", Detail: err.Error(),
 		}, http.StatusServiceUnavailable
 	}
-	return failure{Title: "The page cannot be shown", Text: "What it shows could not be found out.", Detail: err.Error()}, http.StatusInternalServerError
+	return failure{Title: "Internal error", Text: "The data for this page could not be loaded.", Detail: err.Error()}, http.StatusInternalServerError
 }

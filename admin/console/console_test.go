@@ -26,7 +26,7 @@ var demoPages = []struct{ name, path, heading string }{
 	{"group", "/console/group?name=billing", "billing"},
 	{"live", "/console/live", "Requests"},
 	{"security", "/console/security", "Security"},
-	{"apis", "/console/apis", "API keys"},
+	{"apis", "/console/apis", "APIs"},
 }
 
 func TestEveryPageAnswers(t *testing.T) {
@@ -58,7 +58,7 @@ func TestPaging(t *testing.T) {
 	require.Contains(t, last, "bulk-199")
 	require.NotContains(t, last, `rel="next"`)
 	require.Contains(t, get(t, s, "/console/topics?page=-1").Body.String(), "1–50 of")
-	require.Contains(t, get(t, s, "/console/topics?name=none-such").Body.String(), "No topic has this in its name.")
+	require.Contains(t, get(t, s, "/console/topics?name=none-such").Body.String(), "No topics match the filter.")
 }
 
 func TestFilterOfGroups(t *testing.T) {
@@ -80,7 +80,7 @@ func TestAGroupThatStopped(t *testing.T) {
 	t.Parallel()
 	body := get(t, demoSources(t), "/console/group?name=nightly-export").Body.String()
 	require.Contains(t, body, "No members")
-	require.Contains(t, body, "No member at present.")
+	require.Contains(t, body, "The group has no members.")
 	require.Contains(t, body, "379,920") // the lag: twelve times 31,000, and 120 more from one partition to the next
 }
 
@@ -103,12 +103,12 @@ func TestTheStoreIsAway(t *testing.T) {
 	for _, path := range []string{"/console/topics", "/console/topic?name=orders", "/console/groups", "/console/group?name=billing"} {
 		answer := get(t, s, path)
 		require.Equal(t, http.StatusServiceUnavailable, answer.Code, path)
-		require.Contains(t, answer.Body.String(), "The store is away", path)
+		require.Contains(t, answer.Body.String(), "Storage unavailable", path)
 		require.Contains(t, answer.Body.String(), "dial tcp &lt;b&gt;", path)
 	}
 	overview := get(t, s, "/console/")
 	require.Equal(t, http.StatusOK, overview.Code)
-	require.Contains(t, overview.Body.String(), "The store does not answer.")
+	require.Contains(t, overview.Body.String(), "The storage backend is not responding.")
 	require.Contains(t, overview.Body.String(), "Fetch")
 	for _, path := range []string{"/console/live", "/console/apis"} {
 		require.Equal(t, http.StatusOK, get(t, s, path).Code, path)
@@ -123,7 +123,7 @@ func TestATopicGoesMeanwhile(t *testing.T) {
 	clear(store.bounds)
 	s.Store = store
 	require.Equal(t, http.StatusOK, get(t, s, "/console/group?name=billing").Code)
-	require.Contains(t, get(t, s, "/console/topic?name=orders").Body.String(), "deleted just now")
+	require.Contains(t, get(t, s, "/console/topic?name=orders").Body.String(), "just deleted")
 }
 
 func TestFilesAreNotSentTwice(t *testing.T) {

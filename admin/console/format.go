@@ -106,7 +106,7 @@ func visible(s string) string {
 	runes := 0
 	for i := 0; i < len(s); runes++ {
 		if runes == longestText {
-			fmt.Fprintf(&b, "… (%s in all)", plural(len(s), "byte", "bytes"))
+			fmt.Fprintf(&b, "… (%s total)", plural(len(s), "byte", "bytes"))
 			break
 		}
 		r, n := utf8.DecodeRuneInString(s[i:])

@@ -52,7 +52,7 @@ const describeLimit = 64 << 20
 
 func (c *Console) group(ctx context.Context, r *http.Request) (any, error) {
 	if !r.URL.Query().Has("name") {
-		return nil, &missing{"The address names no group."}
+		return nil, &missing{"The URL has no group name."}
 	}
 	name := r.URL.Query().Get("name")
 	commits, err := c.Store.FetchOffsets(ctx, name, nil)
@@ -74,7 +74,7 @@ func (c *Console) group(ctx context.Context, r *http.Request) (any, error) {
 	case p.State != coordinator.Dead:
 		p.Type = coordinator.TypeClassic
 	case len(commits) == 0:
-		return nil, &missing{"There is no such group, and nothing was committed in its name."}
+		return nil, &missing{"The group does not exist and has no committed offsets."}
 	default:
 		p.State = offsetsOnly
 	}

@@ -115,7 +115,7 @@ func TestAStoreThatDoesNotAnswer(t *testing.T) {
 		require.Equal(t, 5*time.Second, time.Since(began))
 	})
 	require.Equal(t, http.StatusGatewayTimeout, answer.Code)
-	require.Contains(t, answer.Body.String(), "No answer in time")
+	require.Contains(t, answer.Body.String(), "Timed out")
 }
 
 // counting is stuck, and counts how many ask.

@@ -78,7 +78,7 @@ func (c *Console) overview(ctx context.Context, _ *http.Request) (any, error) {
 		if ctx.Err() == context.Canceled {
 			return nil, ctx.Err()
 		}
-		p.Away = "The store took longer than " + overviewPatience.String() + " to answer."
+		p.Away = "The storage backend took longer than " + overviewPatience.String() + " to respond."
 		if asking.Err() == nil {
 			f, _ := explain(err)
 			p.Away = f.Title + ": " + err.Error()

@@ -20,12 +20,12 @@ func TestSecurity(t *testing.T) {
 		`<th scope="row">default</th><td>PLAINTEXT</td><td><span class="quiet">none</span></td>`,
 		`<th scope="row">external</th><td>SASL_SSL</td><td>OAUTHBEARER, SCRAM-SHA-512</td><td><code>kafka.example.com:9093</code></td><td class="number">214</td>`,
 		"/etc/kafka-gateway/tls.crt", "(1 month from now)",
-		"<strong>135</strong> <span>logins refused</span>", "<strong>20</strong> <span>operations denied</span>",
+		"<strong>135</strong> <span>failed authentications</span>", "<strong>20</strong> <span>denied operations</span>",
 		"<dt>connection_creation_rate</dt><dd>57</dd>",
 	} {
 		require.Contains(t, page, want)
 	}
-	for _, not := range []string{"max_connections<", "cannot be used", "Whoever connects", "could not be collected"} {
+	for _, not := range []string{"max_connections<", "could not be reloaded", "Authorization is disabled", "could not be collected"} {
 		require.NotContains(t, page, not)
 	}
 }
@@ -36,7 +36,7 @@ func TestNoSecurity(t *testing.T) {
 	s := demoSources(t)
 	s.Security = console.Security{}
 	page := get(t, s, "/console/security").Body.String()
-	require.Contains(t, page, "Whoever connects may do everything")
+	require.Contains(t, page, "Authorization is disabled")
 	require.Contains(t, page, `<th scope="row">external</th>`)
 
 	s.Security.Metrics = prometheus.GathererFunc(func() ([]*dto.MetricFamily, error) { return nil, errors.New("no") })

@@ -39,6 +39,6 @@ func TestTheStoreIsSilent(t *testing.T) {
 		require.Equal(t, time.Second, time.Since(began))
 	})
 	require.Equal(t, http.StatusOK, answer.Code)
-	require.Contains(t, answer.Body.String(), "took longer than 1s to answer")
+	require.Contains(t, answer.Body.String(), "took longer than 1s to respond")
 	require.Equal(t, topics, number.FindString(answer.Body.String()))
 }

@@ -69,17 +69,17 @@ func contains(name, part string) bool {
 // retention writes how long, and how much, a topic keeps.
 func retention(c topicconfig.Config) string {
 	if !c.Delete {
-		return "for ever"
+		return "unlimited"
 	}
 	var limits []string
 	if c.RetentionMs >= 0 {
 		limits = append(limits, days(time.Duration(min(c.RetentionMs, int64(1<<63-1)/int64(time.Millisecond)))*time.Millisecond))
 	}
 	if c.RetentionBytes >= 0 {
-		limits = append(limits, size(c.RetentionBytes)+" a partition")
+		limits = append(limits, size(c.RetentionBytes)+" per partition")
 	}
 	if limits == nil {
-		return "for ever"
+		return "unlimited"
 	}
 	return strings.Join(limits, ", ")
 }
@@ -220,9 +220,9 @@ func (c *Console) configs(t backend.Topic) []configRow {
 func source(s kmsg.ConfigSource) string {
 	switch s {
 	case kmsg.ConfigSourceDynamicTopicConfig:
-		return "this topic"
+		return "topic override"
 	case kmsg.ConfigSourceStaticBrokerConfig:
-		return "gateway's configuration"
+		return "gateway configuration"
 	case kmsg.ConfigSourceDefaultConfig:
 		return "default"
 	}

@@ -47,11 +47,11 @@
       if (Date.now() - said >= sayEvery || status.dataset.failed) {
         said = Date.now();
         delete status.dataset.failed;
-        say(`${document.getElementById("now").textContent} requests a second`);
+        say(`${document.getElementById("now").textContent} requests per second`);
       }
     } catch {
       status.dataset.failed = "yes";
-      say("The gateway does not answer; trying again.");
+      say("The gateway is not responding. Retrying.");
     }
   };
   const next = () => {
@@ -64,7 +64,7 @@
     paused = !paused;
     clearTimeout(timer);
     pause.setAttribute("aria-pressed", String(paused));
-    say(paused ? "Paused" : "Renewed every five seconds");
+    say(paused ? "Paused" : "Refreshing every five seconds");
     if (!paused) renew().then(next);
   });
   pause.hidden = false;
