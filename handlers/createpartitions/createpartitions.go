@@ -29,7 +29,7 @@ func New(topics backend.Topics, node *settings.Node, cfg settings.Topics) handle
 
 // check: the fault of a name that is there twice goes before it.
 var check = handler.Check{Operation: kmsg.ACLOperationAlter, Resource: kmsg.ACLResourceTypeTopic, Of: "each topic",
-	Code: kerr.TopicAuthorizationFailed.Code, When: "the name is there once"}
+	Code: kerr.TopicAuthorizationFailed.Code, When: "the topic is not a duplicate in the request"}
 
 type grower struct {
 	topics backend.Topics

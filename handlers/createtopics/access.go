@@ -18,11 +18,11 @@ var checks = []handler.Check{
 	},
 	{
 		Operation: kmsg.ACLOperationCreate, Resource: kmsg.ACLResourceTypeTopic, Of: "each topic",
-		Code: kerr.TopicAuthorizationFailed.Code, When: "or else",
+		Code: kerr.TopicAuthorizationFailed.Code, When: "the previous check is denied",
 	},
 	{
 		Operation: kmsg.ACLOperationDescribeConfigs, Resource: kmsg.ACLResourceTypeTopic, Of: "each new topic",
-		When: "its partitions and configs are to be shown; config_error_code is 29 then",
+		When: "to return the topic's partitions and configs; a denial sets config_error_code to 29",
 	},
 }
 

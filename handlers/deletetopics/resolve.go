@@ -20,11 +20,11 @@ var checks = []handler.Check{
 	},
 	{
 		Operation: kmsg.ACLOperationDescribe, Resource: kmsg.ACLResourceTypeTopic, Of: "each topic",
-		Code: kerr.TopicAuthorizationFailed.Code, When: "or else, together with the next one",
+		Code: kerr.TopicAuthorizationFailed.Code, When: "the cluster check is denied; the next check must pass too",
 	},
 	{
 		Operation: kmsg.ACLOperationDelete, Resource: kmsg.ACLResourceTypeTopic, Of: "each topic",
-		Code: kerr.TopicAuthorizationFailed.Code, When: "or else, together with the one before",
+		Code: kerr.TopicAuthorizationFailed.Code, When: "the cluster check is denied; the previous check must pass too",
 	},
 }
 

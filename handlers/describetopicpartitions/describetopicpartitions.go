@@ -35,7 +35,7 @@ func New(topics backend.Topics, node *settings.Node, cfg settings.Describe) hand
 func checks() []handler.Check {
 	named := topicadmin.TopicCheck(kmsg.ACLOperationDescribe)
 	named.When = "topics are named"
-	all := handler.Check{Operation: kmsg.ACLOperationDescribe, Resource: kmsg.ACLResourceTypeTopic, Of: "each topic", When: "all are asked for"}
+	all := handler.Check{Operation: kmsg.ACLOperationDescribe, Resource: kmsg.ACLResourceTypeTopic, Of: "each topic", When: "the request asks for all"}
 	operations := handler.AsksOperations(kmsg.ACLResourceTypeTopic, "each topic that may be described")
 	operations.When = ""
 	return []handler.Check{named, all, operations}

@@ -38,11 +38,11 @@ func New(store Store, limits settings.Fetch) handler.Handler {
 		handler.Sized(size), handler.Parts(records), handler.Uses(security.FetchedBytes), handler.WhenThrottled(empty), handler.Authorizes(
 			handler.Check{
 				Operation: kmsg.ACLOperationClusterAction, Resource: kmsg.ACLResourceTypeCluster,
-				Code: kerr.TopicAuthorizationFailed.Code, When: "the request is a broker's, with a replica id",
+				Code: kerr.TopicAuthorizationFailed.Code, When: "the request is from a broker (it has a replica id)",
 			},
 			handler.Check{
 				Operation: kmsg.ACLOperationRead, Resource: kmsg.ACLResourceTypeTopic, Of: "each topic",
-				Code: kerr.TopicAuthorizationFailed.Code, When: "it is a client's",
+				Code: kerr.TopicAuthorizationFailed.Code, When: "the request is from a client",
 			},
 		))
 }

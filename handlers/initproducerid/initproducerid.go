@@ -28,7 +28,7 @@ func New(ids backend.Producers) handler.Handler {
 	return handler.New(0, 5, shape, bad, producers{ids}.init, handler.Authorizes(
 		handler.Check{
 			Operation: kmsg.ACLOperationWrite, Resource: kmsg.ACLResourceTypeTransactionalId, Of: "the transactional id",
-			Code: kerr.TransactionalIDAuthorizationFailed.Code, When: "the request has one",
+			Code: kerr.TransactionalIDAuthorizationFailed.Code, When: "the request has a transactional id",
 		},
 		handler.Check{
 			Operation: kmsg.ACLOperationIdempotentWrite, Resource: kmsg.ACLResourceTypeCluster,
@@ -36,7 +36,7 @@ func New(ids backend.Producers) handler.Handler {
 		},
 		handler.Check{
 			Operation: kmsg.ACLOperationWrite, Resource: kmsg.ACLResourceTypeTopic, Any: true,
-			Code: kerr.ClusterAuthorizationFailed.Code, When: "or else",
+			Code: kerr.ClusterAuthorizationFailed.Code, When: "the previous check is denied",
 		},
 	))
 }

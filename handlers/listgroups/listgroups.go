@@ -30,7 +30,7 @@ var badRequest = handler.InvalidRequest(func(r *kmsg.ListGroupsResponse, code in
 func New(groups coordinator.Lister) handler.Handler {
 	return handler.New(0, 5, shape, badRequest, lister{groups}.list, handler.Sized(size), handler.Authorizes(
 		handler.Check{Operation: kmsg.ACLOperationDescribe, Resource: kmsg.ACLResourceTypeCluster},
-		handler.Check{Operation: kmsg.ACLOperationDescribe, Resource: kmsg.ACLResourceTypeGroup, Of: "each group", When: "or else"},
+		handler.Check{Operation: kmsg.ACLOperationDescribe, Resource: kmsg.ACLResourceTypeGroup, Of: "each group", When: "the previous check is denied"},
 	))
 }
 

@@ -58,11 +58,11 @@ var checks = []handler.Check{
 	},
 	{
 		Operation: kmsg.ACLOperationCreate, Resource: kmsg.ACLResourceTypeTopic, Of: "each missing topic",
-		Code: kerr.TopicAuthorizationFailed.Code, When: "or else",
+		Code: kerr.TopicAuthorizationFailed.Code, When: "the previous check is denied",
 	},
 	{
 		Operation: kmsg.ACLOperationDescribe, Resource: kmsg.ACLResourceTypeCluster,
-		When: "authorized operations of the cluster are asked for, which are 0 where this is refused",
+		When: "the cluster's authorized operations are requested; a denial returns 0",
 	},
 	handler.AsksOperations(kmsg.ACLResourceTypeCluster, ""),
 	handler.AsksOperations(kmsg.ACLResourceTypeTopic, "each topic"),

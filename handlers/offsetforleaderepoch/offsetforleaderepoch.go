@@ -40,7 +40,7 @@ const (
 func checks() []handler.Check {
 	broker := topicadmin.ClusterCheck(kmsg.ACLOperationClusterAction)
 	client := topicadmin.TopicCheck(kmsg.ACLOperationDescribe)
-	broker.Code, client.When = client.Code, "or else"
+	broker.Code, client.When = client.Code, "the previous check is denied"
 	return []handler.Check{broker, client}
 }
 
