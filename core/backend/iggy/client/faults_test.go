@@ -3,6 +3,7 @@ package client
 import (
 	"bytes"
 	"cmp"
+	"errors"
 	"math"
 	"net"
 	"runtime"
@@ -17,12 +18,31 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 )
 
-// impatient has one connection of each kind and short times.
-func impatient(address string) Config {
+// small has one connection of each kind, and reconnects quickly.
+func small(address string) Config {
 	cfg := configFor(address)
 	cfg.Connections = Connections{Send: 1, Poll: 1, Admin: 1}
-	cfg.RequestTimeout, cfg.MaxBackoff = 300*time.Millisecond, 20*time.Millisecond
+	cfg.MaxBackoff = 20 * time.Millisecond
 	return cfg
+}
+
+// impatient is small with a short request timeout. On a busy machine any request
+// can reach it, so tests make their calls through submitted.
+func impatient(address string) Config {
+	cfg := small(address)
+	cfg.RequestTimeout = 300 * time.Millisecond
+	return cfg
+}
+
+// submitted repeats a call until its request has been sent, and returns its error.
+func submitted(t *testing.T, call func() error) (err error) {
+	t.Helper()
+	require.Eventually(t, func() bool {
+		err = call()
+		var unsent *notSent
+		return !errors.Is(err, errAway) && !errors.Is(err, errOverloaded) && !errors.As(err, &unsent)
+	}, soon, tick)
+	return err
 }
 
 var anywhere = Topic{"stream", "topic"}
@@ -63,9 +83,13 @@ func TestBrokenReplies(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
+			config := small
+			if test.is == errDeadline {
+				config = impatient
+			}
 			poll := newFake(t, once(on(cmdPoll, test.raw, test.keep)))
-			c := start(t, impatient(poll.address()))
-			if err := pollOnce(t, c); test.is == errUnasked {
+			c := start(t, config(poll.address()))
+			if err := submitted(t, func() error { return pollOnce(t, c) }); test.is == errUnasked {
 				require.NoError(t, err)
 			} else {
 				require.ErrorIs(t, err, backend.ErrUnavailable)
@@ -77,8 +101,8 @@ func TestBrokenReplies(t *testing.T) {
 				return // the SDK does not look into the reply to a send
 			}
 			send := newFake(t, once(on(cmdSend, test.raw, test.keep)))
-			c = start(t, impatient(send.address()))
-			if err := c.Send(t.Context(), anywhere, 0, messages(1)); test.is == errUnasked {
+			c = start(t, config(send.address()))
+			if err := submitted(t, func() error { return c.Send(t.Context(), anywhere, 0, messages(1)) }); test.is == errUnasked {
 				require.NoError(t, err)
 			} else {
 				var lost *Lost
@@ -108,15 +132,15 @@ func once(h handler) handler {
 }
 
 // A length alone must not cost the memory that it speaks of.
+// It counts the allocations of the whole process, so it does not run in parallel.
 func TestLengthsCostNothing(t *testing.T) {
-	t.Parallel()
 	huge := make([]byte, headerBytes)
 	putHeader(huge, 0, math.MaxUint32)
-	c := start(t, impatient(newFake(t, on(cmdPoll, huge, true)).address()))
+	c := start(t, small(newFake(t, on(cmdPoll, huge, true)).address()))
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
 	for range 20 {
-		require.Error(t, pollOnce(t, c))
+		require.ErrorIs(t, submitted(t, func() error { return pollOnce(t, c) }), ErrReplyTooLarge)
 	}
 	runtime.ReadMemStats(&after)
 	require.Less(t, after.TotalAlloc-before.TotalAlloc, uint64(1<<30))
@@ -139,9 +163,7 @@ func TestDrip(t *testing.T) {
 		return true, true
 	})
 	c := start(t, impatient(f.address()))
-	began := time.Now()
-	require.ErrorIs(t, pollOnce(t, c), errDeadline)
-	require.Less(t, time.Since(began), 5*time.Second)
+	require.ErrorIs(t, submitted(t, func() error { return pollOnce(t, c) }), errDeadline)
 }
 
 // What the SDK does not read of a reply must not be taken for the next one.
@@ -160,7 +182,7 @@ func TestBodiesThatTheSDKLeaves(t *testing.T) {
 		}
 		return true, true
 	})
-	c := start(t, impatient(f.address()))
+	c := start(t, small(f.address()))
 	for range 3 {
 		require.Equal(t, ierror.TopicIdNotFoundCode, Code(c.Send(t.Context(), anywhere, 0, messages(1))))
 		require.Equal(t, ierror.TopicIdNotFoundCode, Code(c.DeleteTopic(t.Context(), anywhere)))
@@ -191,7 +213,7 @@ func TestCodes(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			f := newFake(t, once(on(cmdSend, reply(uint32(test.code), nil), true)))
-			c := start(t, impatient(f.address()))
+			c := start(t, small(f.address()))
 			err := c.Send(t.Context(), anywhere, 0, messages(1))
 			require.Error(t, err)
 			if test.is != nil {
@@ -214,7 +236,7 @@ func TestCodes(t *testing.T) {
 func TestNobodyAsksForTheLeader(t *testing.T) {
 	t.Parallel()
 	f := newFake(t, nil)
-	start(t, impatient(f.address()))
+	start(t, small(f.address()))
 	require.Zero(t, f.count(codeClusterMetadata))
 	require.Equal(t, 3, f.count(cmdLogin))
 }
@@ -227,18 +249,16 @@ func TestSilenceFailsFast(t *testing.T) {
 	f := newFake(t, func(*fake, net.Conn, uint32, []byte) (bool, bool) { return silent.Load(), true })
 	c := start(t, impatient(f.address()))
 	silent.Store(true)
-	require.ErrorIs(t, pollOnce(t, c), errDeadline)
+	require.ErrorIs(t, submitted(t, func() error { return pollOnce(t, c) }), errDeadline)
 	require.False(t, c.Up())
-	began := time.Now()
-	for range 1000 {
-		require.ErrorIs(t, c.Send(t.Context(), anywhere, 0, messages(1)), backend.ErrUnavailable)
-		require.ErrorIs(t, pollOnce(t, c), backend.ErrUnavailable)
+	for _, err := range []error{c.Send(t.Context(), anywhere, 0, messages(1)), pollOnce(t, c)} {
+		require.ErrorIs(t, err, backend.ErrUnavailable)
+		require.ErrorIs(t, err, errAway, "it is refused before it is queued")
 	}
-	require.Less(t, time.Since(began), time.Second)
+	require.Zero(t, f.count(cmdSend))
 	silent.Store(false)
 	f.cut() // what it has not answered it never will
-	require.Eventually(t, c.Up, soon, tick)
-	require.NoError(t, pollOnce(t, c))
+	require.Eventually(t, func() bool { return c.Up() && pollOnce(t, c) == nil }, soon, tick)
 }
 
 // A server that stops in order says so to everybody, also behind a last reply.

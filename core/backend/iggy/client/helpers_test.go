@@ -16,18 +16,20 @@ import (
 )
 
 const (
-	// soon is longer than anything that is waited for takes.
-	soon = 20 * time.Second
+	// soon guards against hangs. No test depends on how much of it passes.
+	soon = time.Minute
 	tick = 2 * time.Millisecond
 )
 
 // quiet keeps the SDK's lines out of the tests' output.
 func quiet() { log.SetOutput(io.Discard) }
 
-// configFor is a configuration for a test's server.
+// configFor is a configuration for a test's server. Its timeouts never expire, so
+// a call that returns has not waited for one.
 func configFor(address string) Config {
 	cfg := DefaultConfig()
 	cfg.Address, cfg.Username, cfg.Password = address, iggytest.Username, iggytest.Password
+	cfg.RequestTimeout, cfg.ConnectTimeout = time.Hour, time.Hour
 	return cfg
 }
 

@@ -19,19 +19,20 @@ import (
 	"go.uber.org/zap/zaptest/observer"
 
 	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/internal/porttest"
 )
 
 func TestStartRefused(t *testing.T) {
 	t.Parallel()
 	f := newFake(t, on(cmdLogin, reply(42, nil), true))
-	c, err := New(impatient(f.address()), Options{})
+	c, err := New(small(f.address()), Options{})
 	require.NoError(t, err)
 	err = c.Start(t.Context())
 	require.ErrorContains(t, err, "iggy.username, iggy.password: the Iggy server at "+f.address()+" refuses the login")
 	require.ErrorIs(t, c.Send(t.Context(), anywhere, 0, messages(1)), backend.ErrUnavailable)
 
 	f = newFake(t, on(44, reply(53, nil), true))
-	cfg := impatient(f.address())
+	cfg := small(f.address())
 	cfg.Token = "of last year"
 	c, err = New(cfg, Options{})
 	require.NoError(t, err)
@@ -42,26 +43,26 @@ func TestStartRefused(t *testing.T) {
 // with its context.
 func TestStartWaits(t *testing.T) {
 	t.Parallel()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	require.NoError(t, err)
-	address := l.Addr().String()
-	require.NoError(t, l.Close())
+	address := porttest.Address(t)
 
 	core, logs := observer.New(zapcore.InfoLevel)
-	c, err := New(impatient(address), Options{Log: zap.New(core)})
+	c, err := New(small(address), Options{Log: zap.New(core)})
 	require.NoError(t, err)
-	ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
+	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
-	err = c.Start(ctx)
-	require.ErrorIs(t, err, context.DeadlineExceeded)
+	started := make(chan error, 1)
+	go func() { started <- c.Start(ctx) }()
+	require.Eventually(t, func() bool { return redials(t, c) > 10 }, soon, tick)
+	cancel()
+	err = <-started
+	require.ErrorIs(t, err, context.Canceled)
 	require.ErrorContains(t, err, "iggy.address: ")
 	require.Equal(t, 1, logs.Len(), logs.All())
 
-	c, err = New(impatient(address), Options{})
+	c, err = New(small(address), Options{})
 	require.NoError(t, err)
-	started := make(chan error, 1)
 	go func() { started <- c.Start(t.Context()) }()
-	l, err = net.Listen("tcp", address)
+	l, err := net.Listen("tcp", address)
 	require.NoError(t, err)
 	newFakeOn(t, l, nil)
 	require.NoError(t, <-started)
@@ -74,7 +75,7 @@ func TestStateIsTold(t *testing.T) {
 	registry := prometheus.NewRegistry()
 	var away atomic.Bool
 	f := newFake(t, func(_ *fake, _ net.Conn, code uint32, _ []byte) (bool, bool) { return away.Load(), !away.Load() })
-	c, err := New(impatient(f.address()), Options{Log: zap.New(core), Metrics: registry})
+	c, err := New(small(f.address()), Options{Log: zap.New(core), Metrics: registry})
 	require.NoError(t, err)
 	require.NoError(t, c.Start(t.Context()))
 	defer c.Close()
@@ -115,7 +116,7 @@ func texts(logs *observer.ObservedLogs) (all []string) {
 func TestCloseIsNoAbsence(t *testing.T) {
 	t.Parallel()
 	core, logs := observer.New(zapcore.WarnLevel)
-	c, err := New(impatient(newFake(t, nil).address()), Options{Log: zap.New(core)})
+	c, err := New(small(newFake(t, nil).address()), Options{Log: zap.New(core)})
 	require.NoError(t, err)
 	require.NoError(t, c.Start(t.Context()))
 	var closed sync.WaitGroup
@@ -142,7 +143,7 @@ func TestNoStampede(t *testing.T) {
 		}
 		return false, true
 	})
-	cfg := impatient(f.address())
+	cfg := small(f.address())
 	cfg.Connections = Connections{Send: 8, Poll: 8, Admin: 8}
 	c := start(t, cfg)
 	require.Eventually(t, func() bool { return len(c.Locals()) == 24 }, soon, tick)
@@ -168,7 +169,7 @@ func TestOneWriterPerPartition(t *testing.T) {
 		}
 		return false, true
 	})
-	cfg := impatient(f.address())
+	cfg := small(f.address())
 	cfg.Connections.Send = 4
 	c := start(t, cfg)
 	all := map[string]bool{}
@@ -189,25 +190,36 @@ func TestOneWriterPerPartition(t *testing.T) {
 // and its connection is replaced.
 func TestCallThatNeverReturns(t *testing.T) {
 	t.Parallel()
-	f := newFake(t, nil)
-	c := start(t, impatient(f.address()))
-	never := make(chan struct{})
-	began := time.Now()
-	err := c.read(t.Context(), c.admin, opGetStats, func(iggcon.Client) error { <-never; return nil })
-	require.ErrorIs(t, err, backend.ErrUnavailable)
-	require.Less(t, time.Since(began), 5*time.Second)
-	_, err = c.Topics(t.Context(), "stream")
-	require.ErrorIs(t, err, backend.ErrUnavailable, "its lane has no other connection")
-	require.Eventually(t, func() bool { _, err := c.Topics(t.Context(), "stream"); return err == nil }, soon, tick)
+	c := start(t, impatient(newFake(t, nil).address()))
+	never, entered := make(chan struct{}), make(chan struct{}, 1)
+	defer close(never)
+	hang := func(iggcon.Client) error {
+		entered <- struct{}{}
+		<-never
+		return nil
+	}
 
+	before := c.Generation()
+	err := submitted(t, func() error { return c.read(t.Context(), c.admin, opGetStats, hang) })
+	require.ErrorIs(t, err, backend.ErrUnavailable)
+	require.ErrorIs(t, err, errDeadline)
+	<-entered
+	require.Eventually(t, func() bool {
+		_, err := c.Topics(t.Context(), "stream")
+		if err != nil {
+			require.ErrorIs(t, err, backend.ErrUnavailable)
+		}
+		return err == nil
+	}, soon, tick)
+	require.Greater(t, c.Generation(), before, "the only admin connection was replaced")
+
+	changed := make(chan error, 1)
 	go func() {
-		_ = c.change(context.Background(), 0, opUpdateTopic, func(iggcon.Client) error { <-never; return nil })
+		changed <- submitted(t, func() error { return c.change(context.Background(), 0, opUpdateTopic, hang) })
 	}()
-	require.Eventually(t, func() bool { return value(t, c.metrics.inFlight) > 1 }, soon, tick)
-	began = time.Now()
+	<-entered
 	c.Close()
-	require.Less(t, time.Since(began), closeGrace+closeLimit+time.Second)
-	close(never)
+	require.ErrorIs(t, <-changed, backend.ErrOutcomeUnknown)
 }
 
 // Close ends requests that wait for a silent server, and leaves nothing behind.
@@ -215,18 +227,14 @@ func TestCloseWhileSilent(t *testing.T) {
 	t.Parallel()
 	var silent atomic.Bool
 	f := newFake(t, func(*fake, net.Conn, uint32, []byte) (bool, bool) { return silent.Load(), true })
-	cfg := impatient(f.address())
-	cfg.RequestTimeout = time.Hour
-	c := start(t, cfg)
+	c := start(t, small(f.address()))
 	silent.Store(true)
 	results := make(chan error, 3)
 	go func() { results <- c.Send(context.Background(), anywhere, 0, messages(1)) }()
 	go func() { results <- c.Send(context.Background(), anywhere, 0, messages(1)) }()
 	go func() { results <- pollOnce(t, c) }()
 	require.Eventually(t, func() bool { return f.count(cmdSend) == 1 && f.count(cmdPoll) == 1 }, soon, tick)
-	began := time.Now()
 	c.Close()
-	require.Less(t, time.Since(began), closeGrace+closeLimit)
 	var lost int
 	for range 3 {
 		switch err := <-results; {
@@ -251,9 +259,7 @@ func TestContexts(t *testing.T) {
 		}
 		return false, true
 	})
-	cfg := impatient(f.address())
-	cfg.RequestTimeout = soon
-	c := start(t, cfg)
+	c := start(t, small(f.address()))
 	ctx, cancel := context.WithCancel(t.Context())
 	polled, sent, waited := make(chan error, 1), make(chan error, 1), make(chan error, 1)
 	go func() { _, err := c.Poll(ctx, anywhere, 0, iggcon.FirstPollingStrategy(), 1); polled <- err }()
@@ -268,9 +274,11 @@ func TestContexts(t *testing.T) {
 	require.Equal(t, 1, f.count(cmdSend))
 }
 
-// A thousand redials leave no goroutine and no descriptor, however the server
-// turns them away.
-func TestThousandRedials(t *testing.T) {
+// Redials leave no goroutine and no descriptor, however the server turns them away.
+func TestRedialsLeaveNothing(t *testing.T) { redialsLeaveNothing(t, 100) }
+
+// redialsLeaveNothing counts goroutines, so its callers do not run in parallel.
+func redialsLeaveNothing(t *testing.T, n int64) {
 	for name, turn := range map[string]func(net.Conn){
 		"closes at once": func(conn net.Conn) { _ = conn.Close() },
 		"is silent":      func(net.Conn) {},
@@ -295,21 +303,18 @@ func TestThousandRedials(t *testing.T) {
 					})
 				}
 			})
-			redialled(t, l.Addr().String(), func(*Client) bool { return accepted.Load() >= 1000 })
+			redialled(t, l.Addr().String(), func(*Client) bool { return accepted.Load() >= n })
 			require.NoError(t, l.Close())
 			open.Wait()
 		})
 	}
 	t.Run("is not there", func(t *testing.T) {
-		l, err := net.Listen("tcp", "127.0.0.1:0")
-		require.NoError(t, err)
-		require.NoError(t, l.Close())
-		redialled(t, l.Addr().String(), func(c *Client) bool { return redials(t, c) >= 1000 })
+		redialled(t, porttest.Address(t), func(c *Client) bool { return redials(t, c) >= float64(n) })
 	})
 }
 
 func redialled(t *testing.T, address string, enough func(*Client) bool) {
-	cfg := impatient(address)
+	cfg := small(address)
 	cfg.ConnectTimeout, cfg.MaxBackoff = 3*time.Millisecond, time.Millisecond
 	c, err := New(cfg, Options{})
 	require.NoError(t, err)
@@ -319,7 +324,7 @@ func redialled(t *testing.T, address string, enough func(*Client) bool) {
 	require.Eventually(t, func() bool { return redials(t, c) > 20 }, soon, tick)
 	before := runtime.NumGoroutine()
 	require.Eventually(t, func() bool { return enough(c) }, 3*soon, 10*time.Millisecond)
-	require.Less(t, runtime.NumGoroutine(), before+30)
+	require.Eventually(t, func() bool { return runtime.NumGoroutine() < before+30 }, soon, tick)
 	cancel()
 	require.ErrorIs(t, <-started, context.Canceled)
 }

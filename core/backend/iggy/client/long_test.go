@@ -14,16 +14,17 @@ import (
 // other requests wait as long as that one may, and no connection is given up.
 func TestOthersWaitForLongRequests(t *testing.T) {
 	t.Parallel()
-	begun, release, never := make(chan struct{}), make(chan struct{}), make(chan struct{})
+	begun, never := make(chan struct{}), make(chan struct{})
+	releasePoll, releaseDelete := make(chan struct{}), make(chan struct{})
 	defer close(never)
 	var silent atomic.Bool
 	f := newFake(t, func(_ *fake, _ net.Conn, code uint32, _ []byte) (bool, bool) {
 		switch code {
 		case cmdDeleteTopic:
 			close(begun)
-			<-release
+			<-releaseDelete
 		case cmdPoll:
-			<-release
+			<-releasePoll
 			if silent.Load() {
 				<-never
 			}
@@ -33,27 +34,30 @@ func TestOthersWaitForLongRequests(t *testing.T) {
 	cfg := impatient(f.address())
 	c := start(t, cfg)
 	deleted, polled := make(chan error, 1), make(chan error, 1)
-	const partitions = 1000
+	const partitions = uint32(time.Hour / perPartition)
 	stream, topic, err := anywhere.ids()
 	require.NoError(t, err)
 	go func() {
-		deleted <- c.change(t.Context(), partitions, opDeleteTopic, func(sdk iggcon.Client) error { return sdk.DeleteTopic(stream, topic) })
+		deleted <- submitted(t, func() error {
+			return c.change(t.Context(), partitions, opDeleteTopic, func(sdk iggcon.Client) error { return sdk.DeleteTopic(stream, topic) })
+		})
 	}()
 	<-begun
 	go func() { polled <- pollOnce(t, c) }()
 	select {
 	case err := <-polled:
 		t.Fatalf("given up: %v", err)
-	case <-time.After(3 * cfg.RequestTimeout): // it is the time that is tested
+	case <-time.After(3 * cfg.RequestTimeout): // the poll outlives its own timeout
 	}
 	require.True(t, c.Up())
-	close(release)
-	require.NoError(t, <-deleted)
+	close(releasePoll)
 	require.NoError(t, <-polled)
 	require.Zero(t, value(t, c.metrics.timeouts))
 	require.Zero(t, redials(t, c))
+	close(releaseDelete)
+	require.NoError(t, <-deleted)
 
 	// Afterwards silence counts as before.
 	silent.Store(true)
-	require.ErrorIs(t, pollOnce(t, c), errDeadline)
+	require.ErrorIs(t, submitted(t, func() error { return pollOnce(t, c) }), errDeadline)
 }

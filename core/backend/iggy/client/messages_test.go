@@ -186,7 +186,7 @@ func TestRelease(t *testing.T) {
 		answer(conn, 0, polledReply(0, 1, iggcon.IggyMessage{Payload: []byte("payload")}))
 		return true, true
 	})
-	c := start(t, impatient(f.address()))
+	c := start(t, small(f.address()))
 	poll := func(count uint32) Polled {
 		p, err := c.Poll(t.Context(), anywhere, 0, iggcon.FirstPollingStrategy(), count)
 		require.NoError(t, err)

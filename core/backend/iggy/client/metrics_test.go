@@ -2,6 +2,7 @@ package client
 
 import (
 	"testing"
+	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 	dto "github.com/prometheus/client_model/go"
@@ -45,7 +46,7 @@ func family(t *testing.T, reg prometheus.Gatherer, name, label string) map[strin
 // with the client.
 func TestMetricsOfThePool(t *testing.T) {
 	each(t, func(t *testing.T, s iggytest.Server) {
-		reg := prometheus.NewRegistry()
+		began, reg := time.Now(), prometheus.NewRegistry()
 		cfg := configFor(s.Address())
 		c, err := New(cfg, Options{Log: zaptest.NewLogger(t), Metrics: reg})
 		require.NoError(t, err)
@@ -64,7 +65,7 @@ func TestMetricsOfThePool(t *testing.T) {
 			h := family(t, reg, "request_duration_seconds", "operation")[string(op)].GetHistogram()
 			require.EqualValues(t, 1, h.GetSampleCount(), op)
 			require.Greater(t, h.GetSampleSum(), 0.0)
-			require.Less(t, h.GetSampleSum(), soon.Seconds())
+			require.LessOrEqual(t, h.GetSampleSum(), time.Since(began).Seconds(), "the unit is seconds")
 		}
 		require.Eventually(t, func() bool {
 			return family(t, reg, "connections_busy", "lane")["send"].GetGauge().GetValue() == 0

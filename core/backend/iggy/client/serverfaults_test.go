@@ -7,7 +7,9 @@ import (
 	"math"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	iggcon "github.com/apache/iggy/foreign/go/contracts"
@@ -20,27 +22,38 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/wiretest"
 )
 
-// back is how long the client may take to work again once the server does.
-const back = 2 * time.Second
+// However often a connection has failed, the next attempt comes within MaxBackoff.
+func TestBackoffIsBounded(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := conn{client: &Client{cfg: DefaultConfig()}}
+		for c.failures = 1; c.failures < 100; c.failures++ {
+			began := time.Now()
+			c.wait(t.Context(), errAway, nil)
+			require.GreaterOrEqual(t, time.Since(began), firstBackoff/2)
+			require.LessOrEqual(t, time.Since(began), c.client.cfg.MaxBackoff)
+		}
+	})
+}
 
-// It runs alone, and with the stand-in, whose logins cost nothing: what is measured
-// is the client.
+// The client works again after failed attempts to connect.
 func TestRecovery(t *testing.T) {
+	t.Parallel()
 	server := iggytest.StandIn(t)
-	cfg := configFor(server.Address())
-	cfg.RequestTimeout, cfg.ConnectTimeout = 200*time.Millisecond, 300*time.Millisecond
+	topic := topicWith(t, start(t, small(server.Address())), 1)
+	cfg := impatient(server.Address())
+	cfg.ConnectTimeout = 300 * time.Millisecond
 	c := start(t, cfg)
-	topic := topicWith(t, c, 1)
+	send := func() bool { return c.Send(t.Context(), topic, 0, messages(1)) == nil }
 	for name, test := range map[string]struct{ away, again func() }{
 		"restart": {server.Kill, server.Start}, "pause": {server.Pause, server.Resume},
 	} {
 		test.away()
-		require.Eventually(t, func() bool { return !c.Up() }, soon, tick)
-		// Until the waits between two attempts are as long as they get.
+		require.Eventually(t, func() bool { return !send() && !c.Up() }, soon, tick)
 		before := redials(t, c)
-		require.Eventually(t, func() bool { return redials(t, c) > before+10 }, soon, tick, name)
+		require.Eventually(t, func() bool { return redials(t, c) > before+3 }, soon, tick, name)
 		test.again()
-		require.Eventually(t, func() bool { return c.Send(t.Context(), topic, 0, messages(1)) == nil }, back, tick, name)
+		require.Eventually(t, send, soon, tick, name)
 	}
 }
 
@@ -55,8 +68,7 @@ func killAndRestart(t *testing.T, server iggytest.Server) {
 		require.Eventually(t, func() bool { return !c.Up() }, soon, tick)
 		// The end of a connection of another lane may have been seen first.
 		require.Eventually(t, func() bool {
-			began := time.Now()
-			return errors.Is(c.Send(t.Context(), topic, 0, messages(1)), backend.ErrUnavailable) && time.Since(began) < time.Second
+			return errors.Is(c.Send(t.Context(), topic, 0, messages(1)), errAway)
 		}, soon, tick)
 		server.Start()
 		require.Eventually(t, c.Up, soon, tick)
@@ -85,16 +97,22 @@ func servers(t *testing.T, test func(*testing.T, iggytest.Server)) {
 
 // Writers send numbers, settle what is lost and look at the tail, as the gateway
 // does. In the end every number is there once and in order, whatever happened.
-func TestNothingLostOrDoubled(t *testing.T) { servers(t, nothingLostOrDoubled) }
+func TestNothingLostOrDoubled(t *testing.T) {
+	servers(t, func(t *testing.T, server iggytest.Server) { nothingLostOrDoubled(t, server, 1) })
+}
 
-func nothingLostOrDoubled(t *testing.T, server iggytest.Server) {
+func nothingLostOrDoubled(t *testing.T, server iggytest.Server, kills int) {
 	cfg := configFor(server.Address())
 	cfg.RequestTimeout = time.Second
 	c := start(t, cfg)
-	_, finish := writers(t, c)
-	const kills = 2
+	_, acked, finish := writers(t, c)
+	// under injects a fault once the writers are at work.
+	under := func(fault func()) {
+		before := acked.Load()
+		require.Eventually(t, func() bool { return acked.Load() > before+100 }, soon, tick)
+		fault()
+	}
 	for range kills {
-		under := func(f func()) { time.Sleep(150 * time.Millisecond); f() } // the load of the writers
 		under(server.Pause)
 		require.Eventually(t, func() bool { return !c.Up() }, soon, tick)
 		server.Resume()
@@ -111,13 +129,14 @@ func nothingLostOrDoubled(t *testing.T, server iggytest.Server) {
 	}
 }
 
-// writers write to four partitions; finish stops them and reads what is there. Of each
+// writers write to four partitions, and acked counts their acknowledged batches.
+// finish stops them and reads what is there. Of each
 // partition so many messages may be unreadable, each the first of a batch: those that
 // were sent next after the server was killed between the writes of a message and of
 // its index. The first batch of each is there before anything happens: when the very
 // first message of a log is torn, a server misses all that follow under their offsets
 // (segment.go of the stand-in), which is not for a client to mend.
-func writers(t *testing.T, c *Client) (topic Topic, finish func(torn int)) {
+func writers(t *testing.T, c *Client) (topic Topic, acked *atomic.Int64, finish func(torn int)) {
 	patient := start(t, configFor(c.cfg.Address))
 	topic = topicWith(t, patient, 4)
 	logs := make([]written, 4)
@@ -126,12 +145,12 @@ func writers(t *testing.T, c *Client) (topic Topic, finish func(torn int)) {
 		logs[p].stored()
 	}
 	patient.Close()
-	stop := make(chan struct{})
+	stop, acked := make(chan struct{}), new(atomic.Int64)
 	var all sync.WaitGroup
 	for p := range logs {
-		all.Go(func() { write(t, c, topic, uint32(p), &logs[p], stop) })
+		all.Go(func() { write(t, c, topic, uint32(p), &logs[p], acked, stop) })
 	}
-	return topic, func(torn int) {
+	return topic, acked, func(torn int) {
 		close(stop)
 		all.Wait()
 		for p := range logs {
@@ -144,14 +163,16 @@ func writers(t *testing.T, c *Client) (topic Topic, finish func(torn int)) {
 
 // The same with every fault that the stand-in has, at sends and at what settles
 // them.
-func TestNothingLostOrDoubledByFaults(t *testing.T) {
+func TestNothingLostOrDoubledByFaults(t *testing.T) { nothingLostOrDoubledByFaults(t, 1) }
+
+func nothingLostOrDoubledByFaults(t *testing.T, rounds int) {
 	t.Parallel()
 	server := iggytest.StandIn(t)
 	cfg := configFor(server.Address())
-	cfg.RequestTimeout = 200 * time.Millisecond
+	cfg.RequestTimeout = 500 * time.Millisecond
 	c := start(t, cfg)
-	topic, finish := writers(t, c)
-	for round := range 3 {
+	topic, _, finish := writers(t, c)
+	for round := range rounds {
 		for _, fault := range []standintest.Fault{
 			{Kind: standintest.CutBefore}, {Kind: standintest.CutAfter}, {Kind: standintest.CutWithin, Bytes: 3},
 			{Kind: standintest.SilentBefore}, {Kind: standintest.SilentAfter}, {Kind: standintest.Drip, Pace: time.Hour},
@@ -199,7 +220,7 @@ func (w *written) batch() []iggcon.IggyMessage {
 func (w *written) stored() { w.next += batchOf }
 
 // write sends batches of numbers until stop.
-func write(t *testing.T, c *Client, topic Topic, partition uint32, w *written, stop <-chan struct{}) {
+func write(t *testing.T, c *Client, topic Topic, partition uint32, w *written, acked *atomic.Int64, stop <-chan struct{}) {
 	ctx := context.Background()
 	for {
 		select {
@@ -212,6 +233,7 @@ func write(t *testing.T, c *Client, topic Topic, partition uint32, w *written, s
 		switch {
 		case err == nil:
 			w.stored()
+			acked.Add(1)
 		case errors.As(err, &lost):
 			w.next = settled(t, c, lost, topic, partition)
 		default:
@@ -283,10 +305,14 @@ func verify(t *testing.T, c *Client, topic Topic, partition uint32, w *written) 
 func TestSettle(t *testing.T) { servers(t, settle) }
 
 func settle(t *testing.T, server iggytest.Server) {
-	c := start(t, configFor(server.Address()))
+	cfg := configFor(server.Address())
+	// A server with two shards can list a connection forever, and Settle then waits
+	// for two request timeouts.
+	cfg.RequestTimeout, cfg.MaxBackoff = soon/4, 20*time.Millisecond
+	c := start(t, cfg)
 	topic := topicWith(t, c, 4)
 	executed := 0
-	for round := range 8 {
+	for round := 0; round < 8; {
 		partition := uint32(round % 4)
 		require.Eventually(t, func() bool { return len(c.Locals()) == 10 }, soon, tick)
 		before := all(t, c, topic, partition)
@@ -296,7 +322,12 @@ func settle(t *testing.T, server iggytest.Server) {
 		require.Eventually(t, func() bool { return left(c) }, soon, tick)
 		c.Kill()
 		var lost *Lost
-		require.ErrorAs(t, <-sent, &lost)
+		if err := <-sent; !errors.As(err, &lost) { // a ping left first
+			require.ErrorIs(t, err, backend.ErrUnavailable)
+			server.Resume()
+			continue
+		}
+		round++
 		settled := make(chan error, 1)
 		go func() { settled <- c.Settle(t.Context(), lost) }()
 		server.Resume()
@@ -313,13 +344,12 @@ func settle(t *testing.T, server iggytest.Server) {
 	require.NotZero(t, executed)
 }
 
-// left tells whether a request has left for the server.
+// left reports whether a request, which may be a ping, is in flight.
 func left(c *Client) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for r := range c.relays {
-		// A ping, which the SDK makes, does not wait for a captured reply.
-		if r.capture.Load() != nil && r.left.Load() {
+		if r.inFlight.Load() && r.left.Load() {
 			return true
 		}
 	}
@@ -341,14 +371,23 @@ func all(t *testing.T, c *Client, topic Topic, partition uint32) (found []iggcon
 func TestDeletionOfManyPartitionsMayTakeLonger(t *testing.T) {
 	t.Parallel()
 	server := iggytest.StandIn(t)
-	cfg := configFor(server.Address())
-	cfg.RequestTimeout = 500 * time.Millisecond
-	c := start(t, cfg)
-	topic := topicWith(t, c, 200)
+	admin := start(t, small(server.Address()))
+	topic := topicWith(t, admin, uint32(soon/perPartition))
+	c := start(t, impatient(server.Address()))
+
 	slow := server.Inject(standintest.Fault{Code: wiretest.DeleteTopic, Kind: standintest.SilentBefore})
-	time.AfterFunc(2*cfg.RequestTimeout, slow.Release)
-	require.NoError(t, c.DeleteTopic(t.Context(), topic))
+	go func() {
+		<-slow.Struck()
+		time.Sleep(2 * c.cfg.RequestTimeout)
+		slow.Release()
+	}()
+	var err error
+	require.Eventually(t, func() bool { // the lookup before the deletion has the short timeout
+		err = c.DeleteTopic(t.Context(), topic)
+		return !backendAway(err)
+	}, 2*soon, tick)
+	require.NoError(t, err)
 	require.Equal(t, 1, slow.Hits())
-	_, err := c.Topic(t.Context(), topic)
+	_, err = admin.Topic(t.Context(), topic)
 	require.Equal(t, ierror.TopicIdNotFoundCode, Code(err))
 }

@@ -6,6 +6,7 @@ import (
 	"net"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	iggcon "github.com/apache/iggy/foreign/go/contracts"
@@ -18,41 +19,62 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 )
 
-// observed starts a client and returns its log.
-func observed(t *testing.T, cfg Config) (*Client, *observer.ObservedLogs) {
+// listing is an SDK client that only lists the server's clients.
+type listing struct {
+	iggcon.Client
+	clients []iggcon.ClientInfo
+	err     error
+}
+
+func (l listing) GetClients() ([]iggcon.ClientInfo, error) { return l.clients, l.err }
+
+// listedBy returns a client whose admin requests go to sdk, and its log. The client
+// has no sockets, so it works in a synctest bubble.
+func listedBy(t *testing.T, sdk listing) (*Client, *observer.ObservedLogs) {
 	core, logs := observer.New(zapcore.WarnLevel)
-	c, err := New(cfg, Options{Log: zap.New(core)})
+	c, err := New(DefaultConfig(), Options{Log: zap.New(core)})
 	require.NoError(t, err)
-	require.NoError(t, c.Start(t.Context()))
-	t.Cleanup(c.Close)
+	c.admin.set(true)
+	requests := c.admin.conns[0].requests
+	go func() {
+		for r := range requests {
+			r.finish(r.run(&session{sdk: sdk}))
+		}
+	}()
+	t.Cleanup(func() { close(requests) })
 	return c, logs
 }
 
 // A user who may not list clients gets a fixed wait, and is told once.
 func TestSettleBlind(t *testing.T) {
 	t.Parallel()
-	c, logs := observed(t, impatient(newFake(t, on(cmdClients, reply(41, nil), true)).address()))
-	began := time.Now()
-	for range 2 {
-		require.NoError(t, c.Settle(t.Context(), &Lost{connection: "10.0.0.1:1"}))
-	}
-	require.GreaterOrEqual(t, time.Since(began), 2*settleBlind)
-	require.Equal(t, 1, logs.Len())
-	require.Contains(t, logs.All()[0].Message, "read_servers")
+	synctest.Test(t, func(t *testing.T) {
+		c, logs := listedBy(t, listing{err: ierror.ErrUnauthorized})
+		began := time.Now()
+		for range 2 {
+			require.NoError(t, c.Settle(t.Context(), &Lost{connection: "10.0.0.1:1"}))
+		}
+		require.Equal(t, 2*settleBlind, time.Since(began))
+		require.Equal(t, 1, logs.Len())
+		require.Contains(t, logs.All()[0].Message, "read_servers")
+	})
 }
 
 // A server that lists a connection for good has lost track of it.
 func TestSettleListedForGood(t *testing.T) {
 	t.Parallel()
-	c, logs := observed(t, impatient(newFake(t, on(cmdClients, reply(0, entry("10.0.0.1:1")), true)).address()))
-	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
-	defer cancel()
-	require.ErrorIs(t, c.Settle(ctx, &Lost{connection: "10.0.0.1:1"}), context.DeadlineExceeded)
-	require.NoError(t, c.Settle(t.Context(), &Lost{connection: "10.0.0.1:1"}))
-	require.Equal(t, 1, logs.Len())
-	began := time.Now()
-	require.NoError(t, c.Settle(t.Context(), &Lost{connection: "10.0.0.1:2"}))
-	require.Less(t, time.Since(began), settleBlind)
+	synctest.Test(t, func(t *testing.T) {
+		c, logs := listedBy(t, listing{clients: []iggcon.ClientInfo{{Address: "10.0.0.1:1"}}})
+		ctx, cancel := context.WithTimeout(t.Context(), 2*c.cfg.RequestTimeout)
+		defer cancel()
+		require.ErrorIs(t, c.Settle(ctx, &Lost{connection: "10.0.0.1:1"}), context.DeadlineExceeded)
+		require.NoError(t, c.Settle(t.Context(), &Lost{connection: "10.0.0.1:1"}))
+		require.Equal(t, 1, logs.Len())
+
+		began := time.Now()
+		require.NoError(t, c.Settle(t.Context(), &Lost{connection: "10.0.0.1:2"}))
+		require.Zero(t, time.Since(began), "a connection that is not listed needs no wait")
+	})
 }
 
 // Settle waits for a server that is away.
@@ -60,7 +82,7 @@ func TestSettleWaits(t *testing.T) {
 	t.Parallel()
 	var away atomic.Bool
 	f := newFake(t, func(*fake, net.Conn, uint32, []byte) (bool, bool) { return away.Load(), !away.Load() })
-	c := start(t, impatient(f.address()))
+	c := start(t, small(f.address()))
 	away.Store(true)
 	f.cut()
 	require.Eventually(t, func() bool { return !c.Up() }, soon, tick)
@@ -113,7 +135,7 @@ func TestCreateTopicCleansUp(t *testing.T) {
 	var partitions atomic.Uint32
 	var deleted atomic.Bool
 	full := on(cmdPartitions, reply(uint32(ierror.CannotCreatePartitionCode), nil), true)
-	c := start(t, impatient(newFake(t, growing(&partitions, &deleted, full)).address()))
+	c := start(t, small(newFake(t, growing(&partitions, &deleted, full)).address()))
 	_, err := c.CreateTopic(t.Context(), anywhere, TopicSettings{Partitions: 3 * maxPartitions, Expiry: iggcon.IggyExpiryNeverExpire})
 	require.Equal(t, ierror.CannotCreatePartitionCode, Code(err))
 	require.True(t, deleted.Load())
@@ -128,7 +150,7 @@ func TestCreateTopicGoesOnAfterALoss(t *testing.T) {
 		partitions.Add(maxPartitions)
 		return true, false
 	})
-	c := start(t, impatient(newFake(t, growing(&partitions, &deleted, lose)).address()))
+	c := start(t, small(newFake(t, growing(&partitions, &deleted, lose)).address()))
 	var err error
 	require.Eventually(t, func() bool {
 		_, err = c.CreateTopic(t.Context(), anywhere, TopicSettings{Partitions: 3 * maxPartitions})
@@ -149,7 +171,7 @@ func TestCreateTopicThatDoesNotGrow(t *testing.T) {
 		answer(conn, 0, nil)
 		return true, true
 	}
-	c := start(t, impatient(newFake(t, growing(&partitions, &deleted, idle)).address()))
+	c := start(t, small(newFake(t, growing(&partitions, &deleted, idle)).address()))
 	_, err := c.CreateTopic(t.Context(), anywhere, TopicSettings{Partitions: 2 * maxPartitions})
 	require.ErrorIs(t, err, backend.ErrUnavailable)
 	require.ErrorContains(t, err, "gets no more")

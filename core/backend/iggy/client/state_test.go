@@ -4,12 +4,15 @@ import (
 	"net"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 	"go.uber.org/zap"
 	"go.uber.org/zap/zapcore"
 	"go.uber.org/zap/zaptest/observer"
+
+	"github.com/iggykafka/gateway/internal/porttest"
 )
 
 // A server that is away is told of again and again, before the first connection and
@@ -17,11 +20,8 @@ import (
 func TestAbsenceIsToldAgain(t *testing.T) {
 	t.Parallel()
 	core, logs := observer.New(zapcore.InfoLevel)
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	require.NoError(t, err)
-	address := l.Addr().String()
-	require.NoError(t, l.Close())
-	c, err := New(impatient(address), Options{Log: zap.New(core)})
+	address := porttest.Address(t)
+	c, err := New(small(address), Options{Log: zap.New(core)})
 	require.NoError(t, err)
 	require.Equal(t, tellEvery, c.away.every)
 	c.away.every = time.Millisecond
@@ -32,7 +32,7 @@ func TestAbsenceIsToldAgain(t *testing.T) {
 	require.Eventually(t, func() bool { return again() > 3 }, soon, tick)
 	require.Equal(t, 1, logs.FilterMessage("waiting for the Iggy server").Len())
 
-	l, err = net.Listen("tcp", address)
+	l, err := net.Listen("tcp", address)
 	require.NoError(t, err)
 	f := newFakeOn(t, l, nil)
 	require.NoError(t, <-started)
@@ -49,13 +49,15 @@ func TestAbsenceIsToldAgain(t *testing.T) {
 // In between it is not.
 func TestAbsence(t *testing.T) {
 	t.Parallel()
-	a := absence{every: time.Hour}
-	require.False(t, a.due(), "it has not begun")
-	a.begin()
-	require.False(t, a.due())
-	a.told = a.told.Add(-time.Hour)
-	require.True(t, a.due())
-	require.False(t, a.due())
-	a.since = a.since.Add(-90 * time.Minute)
-	require.Equal(t, 90*time.Minute, a.length())
+	synctest.Test(t, func(t *testing.T) {
+		a := absence{every: time.Hour}
+		require.False(t, a.due(), "it has not begun")
+		a.begin()
+		require.False(t, a.due())
+		a.told = a.told.Add(-time.Hour)
+		require.True(t, a.due())
+		require.False(t, a.due())
+		a.since = a.since.Add(-90 * time.Minute)
+		require.Equal(t, 90*time.Minute, a.length())
+	})
 }

@@ -19,7 +19,8 @@ import (
 )
 
 const (
-	soon = 30 * time.Second
+	// soon guards against hangs. No test depends on how much of it passes.
+	soon = time.Minute
 	tick = 5 * time.Millisecond
 	// largeCommit is more than the SDK itself puts into a message.
 	largeCommit = 12 << 20
@@ -31,6 +32,7 @@ func connect(t testing.TB, server iggytest.Server) *client.Client {
 	cfg := client.DefaultConfig()
 	cfg.Address, cfg.Username, cfg.Password = server.Address(), iggytest.Username, iggytest.Password
 	cfg.Connections = client.Connections{Send: 1, Poll: 1, Admin: 2}
+	cfg.RequestTimeout, cfg.ConnectTimeout = soon, soon
 	c, err := client.New(cfg, client.Options{})
 	require.NoError(t, err)
 	t.Cleanup(c.Close)
@@ -40,8 +42,10 @@ func connect(t testing.TB, server iggytest.Server) *client.Client {
 	return c
 }
 
-func logged(t testing.TB) func(*Options) {
-	return func(o *Options) { o.Log = zaptest.NewLogger(t, zaptest.Level(zap.WarnLevel)) }
+// onServer sets the options for tests that use sockets and the real clock: warnings
+// go to the test's log, and a slow server does not count as stalled.
+func onServer(t testing.TB) func(*Options) {
+	return func(o *Options) { o.Log, o.Patience = zaptest.NewLogger(t, zaptest.Level(zap.WarnLevel)), soon }
 }
 
 // keeps ends a journal, which has what it should, and so has the next start.
@@ -49,7 +53,7 @@ func keeps(t *testing.T, server iggytest.Server, j *Journal, want map[string]str
 	t.Helper()
 	require.Equal(t, want, all(j))
 	require.NoError(t, j.Close())
-	j = open(t, connect(t, server), logged(t))
+	j = open(t, connect(t, server), onServer(t))
 	require.Equal(t, want, all(j))
 	require.NoError(t, j.Close())
 }
@@ -60,7 +64,7 @@ func TestServerKeepsJournal(t *testing.T) {
 		t.Parallel()
 		server := start(t, iggytest.NoFsync())
 		small := func(o *Options) { o.FloorRecords = 100 }
-		j := open(t, connect(t, server), small, logged(t))
+		j := open(t, connect(t, server), small, onServer(t))
 		want, mu, work := map[string]string{}, sync.Mutex{}, sync.WaitGroup{}
 		for g := range 8 {
 			work.Go(func() {
@@ -81,7 +85,7 @@ func TestServerKeepsJournal(t *testing.T) {
 		server.Kill()
 		server.Start()
 		c := connect(t, server)
-		j = open(t, c, small, logged(t))
+		j = open(t, c, small, onServer(t))
 		require.Equal(t, want, all(j))
 		require.Eventually(t, func() bool {
 			topics, err := c.Topics(t.Context(), testStream)
@@ -103,16 +107,17 @@ func TestServerQuickRestart(t *testing.T) {
 		t.Parallel()
 		server := start(t, iggytest.NoFsync())
 		c := connect(t, server)
-		former := open(t, c, logged(t))
+		former := open(t, c, onServer(t))
 		for i := range 100 {
 			set(t, former, fmt.Sprint(i), "x")
 		}
 		c.Close() // the sockets are closed, and no lease is given back
-		next := connect(t, server)
-		began := time.Now()
-		j := open(t, next, logged(t))
-		t.Logf("taken over after %v", time.Since(began))
-		require.Less(t, time.Since(began), 2*time.Second)
+		ctx, cancel := context.WithTimeout(t.Context(), soon)
+		defer cancel()
+		o := options()
+		o.TTL = time.Hour // the takeover does not wait for the lease to expire
+		j, err := Open(ctx, connect(t, server), o)
+		require.NoError(t, err)
 		require.Len(t, all(j), 100)
 		require.NoError(t, j.Close())
 		require.NoError(t, former.Close())
@@ -124,8 +129,10 @@ func TestServerRefusesSecondOwner(t *testing.T) {
 	iggytest.Each(t, func(t *testing.T, start iggytest.Start) {
 		t.Parallel()
 		server := start(t, iggytest.NoFsync())
-		j := open(t, connect(t, server), func(o *Options) { o.Renew = 500 * time.Millisecond })
-		_, err := Open(t.Context(), connect(t, server), options())
+		j := open(t, connect(t, server), onServer(t), func(o *Options) { o.Renew = 100 * time.Millisecond })
+		o := options()
+		o.TTL = time.Hour
+		_, err := Open(t.Context(), connect(t, server), o)
 		require.True(t, isOwned(err), "%v", err)
 		set(t, j, "a", "1")
 		require.NoError(t, j.Close())
@@ -207,14 +214,16 @@ func (l *load) check(t *testing.T, got map[string]string) {
 	}
 }
 
-func TestServerKilledUnderLoad(t *testing.T) {
+func TestServerKilledUnderLoad(t *testing.T) { serverKilledUnderLoad(t, 2) }
+
+func serverKilledUnderLoad(t *testing.T, kills int) {
 	t.Parallel()
 	iggytest.Each(t, func(t *testing.T, start iggytest.Start) {
 		t.Parallel()
 		server := start(t)
-		j := open(t, connect(t, server), logged(t), func(o *Options) { o.FloorRecords = 200 })
+		j := open(t, connect(t, server), onServer(t), func(o *Options) { o.FloorRecords, o.Patience = 200, time.Second })
 		l := startLoad(t, func() (*Journal, context.Context) { return j, context.Background() })
-		for range 5 {
+		for range kills {
 			l.progress(t, 20)
 			server.Kill()
 			server.Start()
@@ -238,14 +247,16 @@ func TestServerKilledUnderLoad(t *testing.T) {
 }
 
 // Gateways are killed one after another, in the middle of their work.
-func TestGatewayKilledUnderLoad(t *testing.T) {
+func TestGatewayKilledUnderLoad(t *testing.T) { gatewayKilledUnderLoad(t, 2) }
+
+func gatewayKilledUnderLoad(t *testing.T, kills int) {
 	t.Parallel()
 	iggytest.Each(t, func(t *testing.T, start iggytest.Start) {
 		t.Parallel()
 		server := start(t, iggytest.NoFsync())
 		var mu sync.Mutex
 		c := connect(t, server)
-		j := open(t, c)
+		j := open(t, c, onServer(t))
 		lives, kill := context.WithCancel(context.Background())
 		present := func() (*Journal, context.Context) {
 			mu.Lock()
@@ -254,12 +265,12 @@ func TestGatewayKilledUnderLoad(t *testing.T) {
 		}
 		l := startLoad(t, present)
 		var former []*Journal
-		for range 5 {
+		for range kills {
 			l.progress(t, 20)
 			kill()
 			c.Close()
 			next := connect(t, server)
-			successor := open(t, next, logged(t), func(o *Options) { o.FloorRecords = 50 })
+			successor := open(t, next, onServer(t), func(o *Options) { o.FloorRecords = 50 })
 			mu.Lock()
 			former = append(former, j)
 			c, j = next, successor
@@ -285,7 +296,7 @@ func TestServerTornWrite(t *testing.T) {
 	iggytest.Each(t, func(t *testing.T, start iggytest.Start) {
 		t.Parallel()
 		server := start(t)
-		j := open(t, connect(t, server), logged(t))
+		j := open(t, connect(t, server), onServer(t))
 		set(t, j, "a", "1")
 		for i := range 3 {
 			server.Tear(testStream, "state-1", 0)
@@ -303,7 +314,7 @@ func TestServerForgets(t *testing.T) {
 	iggytest.Each(t, func(t *testing.T, start iggytest.Start) {
 		t.Parallel()
 		server := start(t, iggytest.Lossy(5))
-		j := open(t, connect(t, server), logged(t))
+		j := open(t, connect(t, server), onServer(t))
 		want := map[string]string{}
 		for round := range 3 {
 			for i := range 10 {

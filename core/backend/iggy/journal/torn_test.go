@@ -51,7 +51,7 @@ func TestServerTornFirst(t *testing.T) {
 		server.Tear(testStream, "state-1", 0)
 		want := map[string]string{}
 		for round := range 3 {
-			j := open(t, connect(t, server), logged(t))
+			j := open(t, connect(t, server), onServer(t))
 			require.Equal(t, want, all(j))
 			insist(t, j, want, fmt.Sprint("b", round))
 			insist(t, j, want, fmt.Sprint("c", round))
@@ -72,7 +72,7 @@ func TestServerTornFirstOfASegment(t *testing.T) {
 			iggytest.Each(t, func(t *testing.T, start iggytest.Start) {
 				t.Parallel()
 				server := start(t, iggytest.NoFsync(), iggytest.Retention())
-				j := open(t, connect(t, server), logged(t))
+				j := open(t, connect(t, server), onServer(t))
 				want := fillSegment(t, j)
 				if c.restarts {
 					// As a kill does: a lease that is given back is a message, too.
@@ -88,7 +88,7 @@ func TestServerTornFirstOfASegment(t *testing.T) {
 					if c.restarts {
 						j.client.(*client.Client).Close()
 						former := j
-						j = open(t, connect(t, server), logged(t))
+						j = open(t, connect(t, server), onServer(t))
 						require.Equal(t, want, all(j))
 						require.NoError(t, former.Close())
 					}
