@@ -3,6 +3,7 @@ package iggy
 import (
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	iggcon "github.com/apache/iggy/foreign/go/contracts"
@@ -24,31 +25,33 @@ func (f *readerFakes) offsetPolls() (from []uint64) {
 // Who follows a read finds the next poll made.
 func TestPollsAhead(t *testing.T) {
 	t.Parallel()
-	f := newReaderFakes(t, 1, soleReader)
-	var ms []message.Message
-	for range 100 {
-		ms = append(ms, native(strings.Repeat("x", 900), 0))
-	}
-	f.records.add(0, 1, ms...)
-	const each = 9000 // bytes: nine records
-	next := int64(0)
-	read := func() {
-		got, _ := f.read(0, next, each)
-		require.NotEmpty(t, got)
-		require.Equal(t, next, got[0].Offset)
-		next = got[len(got)-1].Offset + 1
-	}
-	read()
-	f.records.polls()
-	require.Nil(t, f.part(0).ahead.done, "one read is not a row")
-	for next < 80 {
+	synctest.Test(t, func(t *testing.T) {
+		f := newReaderFakes(t, 1, soleReader)
+		var ms []message.Message
+		for range 100 {
+			ms = append(ms, native(strings.Repeat("x", 900), 0))
+		}
+		f.records.add(0, 1, ms...)
+		const each = 9000 // bytes: nine records
+		next := int64(0)
+		read := func() {
+			got, _ := f.read(0, next, each)
+			require.NotEmpty(t, got)
+			require.Equal(t, next, got[0].Offset)
+			next = got[len(got)-1].Offset + 1
+		}
 		read()
-		at := next
-		require.Eventually(t, func() bool { return f.cache.rest(&f.part(0).tail, at) }, 30*time.Second, time.Millisecond)
-		before := f.offsetPolls()
-		require.Equal(t, uint64(at), before[len(before)-1])
-	}
-	require.Len(t, f.consume(0, next, manyBytes), int(100-next))
+		f.records.polls()
+		require.Nil(t, f.part(0).ahead.done, "one read is not a row")
+		for next < 80 {
+			read()
+			at := next
+			require.Eventually(t, func() bool { return f.cache.rest(&f.part(0).tail, at) }, soon, time.Millisecond)
+			before := f.offsetPolls()
+			require.Equal(t, uint64(at), before[len(before)-1])
+		}
+		require.Len(t, f.consume(0, next, manyBytes), int(100-next))
+	})
 }
 
 // Without a budget nothing is kept, and so nothing is polled ahead.

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	iggcon "github.com/apache/iggy/foreign/go/contracts"
@@ -177,20 +178,22 @@ func TestNativesBetween(t *testing.T) {
 // With iggy.sole_writer nobody is asked.
 func TestSoleWriter(t *testing.T) {
 	t.Parallel()
-	f := newWriterFakes(t, 1, soleReader)
-	f.records.add(0, 1, natives("before")...)
-	require.Equal(t, stored(1), f.append(0, recordtest.Values("a")))
-	f.records.polls()
-	require.Equal(t, stored(2), f.append(0, recordtest.Values("b", "c")))
-	require.Equal(t, stored(4), f.append(0, by(7, 0, "d")))
-	f.records.polls()
-	require.Equal(t, stored(5), f.append(0, by(7, 1, "e")))
-	require.Empty(t, f.records.polls())
-	for _, fault := range []fault{lostWritten, lostUnwritten, lostLate} {
-		f.writes.fails(fault)
-		end := int64(len(f.values(0)))
-		require.Equal(t, stored(end), f.append(0, recordtest.Values("x")))
-	}
+	synctest.Test(t, func(t *testing.T) {
+		f := newWriterFakes(t, 1, soleReader)
+		f.records.add(0, 1, natives("before")...)
+		require.Equal(t, stored(1), f.append(0, recordtest.Values("a")))
+		f.records.polls()
+		require.Equal(t, stored(2), f.append(0, recordtest.Values("b", "c")))
+		require.Equal(t, stored(4), f.append(0, by(7, 0, "d")))
+		f.records.polls()
+		require.Equal(t, stored(5), f.append(0, by(7, 1, "e")))
+		require.Empty(t, f.records.polls())
+		for _, fault := range []fault{lostWritten, lostUnwritten, lostLate} {
+			f.writes.fails(fault)
+			end := int64(len(f.values(0)))
+			require.Equal(t, stored(end), f.append(0, recordtest.Values("x")))
+		}
+	})
 }
 
 func TestLogAppendTime(t *testing.T) {

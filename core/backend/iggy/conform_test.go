@@ -20,30 +20,25 @@ import (
 // box is a store over a server, both of which can be ended in several ways.
 type box struct {
 	testing.TB
-	server iggytest.Server
-	cfg    Config
-	store  *Store
-	// patience is how long commits wait, where it is not what they wait otherwise.
-	patience time.Duration
-
+	server  iggytest.Server
+	cfg     Config
+	store   *Store
 	crashes int
 }
 
-func newBox(t testing.TB, server iggytest.Server, change ...func(*Config)) *box {
-	t.Helper()
-	return newPatientBox(t, server, 0, change...)
+// configFor returns a configuration for a test server, with timeouts that a busy
+// machine does not reach.
+func configFor(server iggytest.Server) Config {
+	cfg := DefaultConfig()
+	cfg.Address, cfg.Username, cfg.Password = server.Address(), iggytest.Username, iggytest.Password
+	cfg.RequestTimeout, cfg.ConnectTimeout = soon, soon
+	return cfg
 }
 
-// newPatientBox has commits wait for long, and silence of the server last for long
-// before it counts: for tests that have nothing to do with how soon a client is told
-// to try again, on machines that have much to do.
-func newPatientBox(t testing.TB, server iggytest.Server, patience time.Duration, change ...func(*Config)) *box {
+// newBox starts a store over a server.
+func newBox(t testing.TB, server iggytest.Server, change ...func(*Config)) *box {
 	t.Helper()
-	b := &box{TB: t, server: server, cfg: DefaultConfig(), patience: patience}
-	b.cfg.Address, b.cfg.Username, b.cfg.Password = server.Address(), iggytest.Username, iggytest.Password
-	if patience > 0 {
-		b.cfg.RequestTimeout = patience
-	}
+	b := &box{TB: t, server: server, cfg: configFor(server)}
 	for _, c := range change {
 		c(&b.cfg)
 	}
@@ -56,15 +51,22 @@ func (b *box) open() backend.Backend {
 	b.Helper()
 	catalog, err := topicconfig.NewCatalog(nil)
 	require.NoError(b, err)
-	s := New(b.cfg, catalog, Options{
-		Log: zaptest.NewLogger(b, zaptest.Level(zap.WarnLevel)), endsInterval: 50 * time.Millisecond,
-		commitPatience: b.patience, ledgerPatience: b.patience,
-	})
-	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
+	ctx, cancel := context.WithTimeout(context.Background(), soon)
 	defer cancel()
-	require.NoError(b, s.Start(ctx))
-	b.store = s
-	return s
+	for {
+		s := New(b.cfg, catalog, Options{
+			Log: zaptest.NewLogger(b, zaptest.Level(zap.WarnLevel)), endsInterval: 50 * time.Millisecond,
+			commitPatience: soon, ledgerPatience: soon,
+		})
+		err := s.Start(ctx)
+		// On a busy machine, a start can exceed a request timeout that the test has shortened.
+		if b.cfg.RequestTimeout < soon && isRetriable(err) && ctx.Err() == nil {
+			continue
+		}
+		require.NoError(b, err)
+		b.store = s
+		return s
+	}
 }
 
 func (b *box) close() {
@@ -142,7 +144,7 @@ func TestConform(t *testing.T) {
 	t.Parallel()
 	iggytest.Each(t, func(t *testing.T, start iggytest.Start) {
 		backendtest.Conform(t, func(t testing.TB) backendtest.Setup {
-			b := newPatientBox(t, start(t, iggytest.NoFsync()), time.Minute)
+			b := newBox(t, start(t, iggytest.NoFsync()))
 			return backendtest.Setup{Backend: b.store, Reopen: b.reopen, Crash: b.crash, KeepsProducers: true}
 		})
 	})

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -20,20 +21,22 @@ import (
 // the deletion waits, does not come to a topic that is made again.
 func TestNothingIsSentAfterTheEnd(t *testing.T) {
 	t.Parallel()
-	f := newWriterFakes(t, 1, soleReader, func(f *fakes) { f.cfg.RequestTimeout = time.Millisecond })
-	require.Equal(t, stored(0), f.append(0, recordtest.Values("first")))
-	f.idle(0)
-	// It waits for its turn to read what the log says of producers.
-	require.NoError(t, f.queues.rebuilding.Acquire(t.Context(), rebuilders))
-	old, w := f.begin(0, by(1, 0, "old")), &f.part(0).writer
-	require.Eventually(t, func() bool { return len(w.turn) == 1 }, 10*time.Second, time.Millisecond)
-	require.NoError(t, f.DeleteTopic(t.Context(), f.topic.ID))
-	f.records.change(0, func(l *fakeLog) { l.last = -1; clear(l.messages) })
-	f.topic = f.create("t", 1)
-	require.Equal(t, stored(0), f.append(0, recordtest.Values("new")))
-	f.queues.rebuilding.Release(rebuilders)
-	require.ErrorIs(t, old.wait(t).Err, backend.ErrUnknownTopic)
-	require.Equal(t, []string{"new"}, f.values(0))
+	synctest.Test(t, func(t *testing.T) {
+		f := newWriterFakes(t, 1, soleReader, func(f *fakes) { f.cfg.RequestTimeout = time.Millisecond })
+		require.Equal(t, stored(0), f.append(0, recordtest.Values("first")))
+		f.idle(0)
+		// It waits for its turn to read what the log says of producers.
+		require.NoError(t, f.queues.rebuilding.Acquire(t.Context(), rebuilders))
+		old, w := f.begin(0, by(1, 0, "old")), &f.part(0).writer
+		require.Eventually(t, func() bool { return len(w.turn) == 1 }, soon, time.Millisecond)
+		require.NoError(t, f.DeleteTopic(t.Context(), f.topic.ID))
+		f.records.change(0, func(l *fakeLog) { l.last = -1; clear(l.messages) })
+		f.topic = f.create("t", 1)
+		require.Equal(t, stored(0), f.append(0, recordtest.Values("new")))
+		f.queues.rebuilding.Release(rebuilders)
+		require.ErrorIs(t, old.wait(t).Err, backend.ErrUnknownTopic)
+		require.Equal(t, []string{"new"}, f.values(0))
+	})
 }
 
 // A log that has lost everything begins at 0 again.
@@ -142,7 +145,8 @@ func TestDeleteRecordsWithTheTruncation(t *testing.T) {
 			defer close(deleted)
 			_, _ = f.DeleteRecords(context.Background(), f.id(0), 3)
 		}()
-		time.Sleep(100 * time.Millisecond)
+		// The deletion has stored its start, and waits for the truncation.
+		require.Eventually(t, func() bool { return f.ledger.keys(keyStart) == 1 }, soon, time.Millisecond)
 		f.ledger.turn.Lock()
 	}
 	f.cutTo(2)
@@ -274,29 +278,28 @@ func TestTruncationOvertakesACommit(t *testing.T) {
 		"void": func(t *testing.T, p *partition) { require.NoError(t, p.voids(t.Context(), span{3, 4})) },
 	} {
 		t.Run(name, func(t *testing.T) {
-			f := newLogToCut(t)
-			p := f.part(0)
-			var err error
-			accepted := make(chan struct{})
-			cut := func() {
-				f.cutTo(2)
-				go func() {
-					defer close(accepted)
-					_, err = p.askEnd(t.Context())
-				}()
-				select {
-				case <-accepted:
-				case <-time.After(200 * time.Millisecond): // it waits for the commit, which is as good
+			synctest.Test(t, func(t *testing.T) {
+				f := newLogToCut(t)
+				p := f.part(0)
+				var err error
+				accepted := make(chan struct{})
+				cut := func() {
+					f.cutTo(2)
+					go func() {
+						defer close(accepted)
+						_, err = p.askEnd(t.Context())
+					}()
+					synctest.Wait() // until the truncation is accepted, or waits for the commit
 				}
-			}
-			f.ledger.overtaker.Store(&cut)
-			commit(t, p)
-			<-accepted
-			require.NoError(t, err)
-			require.Zero(t, f.ledger.keys(keyVoid))
-			f.cfg.AcceptTruncation = false
-			f.again()
-			require.Equal(t, backend.Bounds{End: 2}, f.bounds(0))
+				f.ledger.overtaker.Store(&cut)
+				commit(t, p)
+				<-accepted
+				require.NoError(t, err)
+				require.Zero(t, f.ledger.keys(keyVoid))
+				f.cfg.AcceptTruncation = false
+				f.again()
+				require.Equal(t, backend.Bounds{End: 2}, f.bounds(0))
+			})
 		})
 	}
 }

@@ -3,6 +3,7 @@ package iggy
 import (
 	"context"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -17,7 +18,7 @@ func (f *writerFakes) described(index int32) []backend.ProducerState {
 	got, err := f.DescribeProducers(f.Context(), f.id(index))
 	require.NoError(f, err)
 	for i := range got {
-		require.InDelta(f, time.Now().UnixMilli(), got[i].LastTimestamp, 60_000)
+		require.WithinRange(f, time.UnixMilli(got[i].LastTimestamp), f.created.Truncate(time.Millisecond), time.Now())
 		got[i].LastTimestamp = 0
 	}
 	return got
@@ -27,23 +28,25 @@ func (f *writerFakes) described(index int32) []backend.ProducerState {
 // comes then.
 func TestProducersAreDescribedFromTheLog(t *testing.T) {
 	t.Parallel()
-	f := newWriterFakes(t, 2)
-	require.NoError(t, f.append(0, by(7, 0, "a", "b")).Err)
-	require.NoError(t, f.append(0, recordtest.Values("nobody's")).Err)
-	want := []backend.ProducerState{{ID: 7, LastSequence: 1}}
-	require.Equal(t, want, f.described(0))
-	f.again()
-	require.Equal(t, want, f.described(0))
-	require.Empty(t, f.described(1))
-	f.records.polls()
-	require.Equal(t, want, f.described(0))
-	require.LessOrEqual(t, len(f.records.polls()), 1, "at most for the end of the log")
-	require.Equal(t, stored(3), f.append(0, by(7, 2, "c")))
-	require.True(t, f.append(0, by(7, 2, "c")).Duplicate)
-	want[0].LastSequence = 2
-	require.Equal(t, want, f.described(0))
-	f.freed(0)
-	f.freed(1)
+	synctest.Test(t, func(t *testing.T) {
+		f := newWriterFakes(t, 2)
+		require.NoError(t, f.append(0, by(7, 0, "a", "b")).Err)
+		require.NoError(t, f.append(0, recordtest.Values("nobody's")).Err)
+		want := []backend.ProducerState{{ID: 7, LastSequence: 1}}
+		require.Equal(t, want, f.described(0))
+		f.again()
+		require.Equal(t, want, f.described(0))
+		require.Empty(t, f.described(1))
+		f.records.polls()
+		require.Equal(t, want, f.described(0))
+		require.LessOrEqual(t, len(f.records.polls()), 1, "at most for the end of the log")
+		require.Equal(t, stored(3), f.append(0, by(7, 2, "c")))
+		require.True(t, f.append(0, by(7, 2, "c")).Duplicate)
+		want[0].LastSequence = 2
+		require.Equal(t, want, f.described(0))
+		f.freed(0)
+		f.freed(1)
+	})
 }
 
 // Those that were idle too long are not there.
@@ -80,13 +83,13 @@ func TestDescribeWaitsForASend(t *testing.T) {
 		_, err := f.DescribeProducers(ctx, f.id(0))
 		gone <- err
 	}()
-	require.Eventually(t, func() bool { return waiting() == 1 }, 10*time.Second, time.Millisecond)
+	require.Eventually(t, func() bool { return waiting() == 1 }, soon, time.Millisecond)
 	cancel()
 	require.ErrorIs(t, <-gone, context.Canceled)
 	require.Zero(t, waiting(), "it is taken back")
 	got := make(chan []backend.ProducerState, 1)
 	go func() { got <- f.described(0) }()
-	require.Eventually(t, func() bool { return waiting() == 1 }, 10*time.Second, time.Millisecond)
+	require.Eventually(t, func() bool { return waiting() == 1 }, soon, time.Millisecond)
 	let(1)
 	require.NoError(t, sending.wait(t).Err)
 	require.Equal(t, []backend.ProducerState{{ID: 7, LastSequence: 1}}, <-got)
@@ -112,7 +115,7 @@ func TestDescribeWhileIggyIsAway(t *testing.T) {
 		w.mu.Lock()
 		defer w.mu.Unlock()
 		return len(w.questions) == 1
-	}, 10*time.Second, time.Millisecond)
+	}, soon, time.Millisecond)
 	f.records.fail(backend.ErrUnavailable)
 	let(1)
 	require.ErrorIs(t, <-answer, backend.ErrUnavailable, "those that waited")

@@ -183,12 +183,13 @@ func (f *fakeWrites) sent() []int {
 // writerFakes is a store over fakes that take sends.
 type writerFakes struct {
 	*readerFakes
-	writes *fakeWrites
+	writes  *fakeWrites
+	created time.Time
 }
 
 func newWriterFakes(t testing.TB, partitions int32, prepare ...func(*fakes)) *writerFakes {
 	t.Helper()
-	f := &writerFakes{readerFakes: newReaderFakes(t, partitions, prepare...)}
+	f := &writerFakes{readerFakes: newReaderFakes(t, partitions, prepare...), created: time.Now()}
 	f.writes = &fakeWrites{fakeRecords: f.records, clock: f.Store.now, connections: 1}
 	f.Store.data = f.writes
 	return f
@@ -243,7 +244,7 @@ func (a *appending) wait(t testing.TB) backend.Appended {
 	select {
 	case got := <-a.done:
 		return got
-	case <-time.After(10 * time.Second):
+	case <-time.After(soon):
 		require.Fail(t, "no answer")
 		return backend.Appended{}
 	}
@@ -261,7 +262,7 @@ func (f *writerFakes) begin(index int32, b recordtest.Batch) *appending {
 	w := &f.part(index).writer
 	before := w.came()
 	go func() { a.done <- f.appendBy(ctx, index, b) }()
-	require.Eventually(f, func() bool { return !a.waits() || w.came() > before }, 10*time.Second, 100*time.Microsecond)
+	require.Eventually(f, func() bool { return !a.waits() || w.came() > before }, soon, 100*time.Microsecond)
 	return a
 }
 
@@ -280,7 +281,7 @@ func (f *writerFakes) idle(index int32) {
 		w.mu.Lock()
 		defer w.mu.Unlock()
 		return !w.running
-	}, 10*time.Second, 100*time.Microsecond)
+	}, soon, 100*time.Microsecond)
 }
 
 // values returns what the log of a partition holds; "torn" stands for what cannot be

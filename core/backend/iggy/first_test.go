@@ -70,21 +70,23 @@ func TestTornBatchIsSentAgain(t *testing.T) {
 // The server was killed while the gateway was away, or a native client was writing.
 func TestTornBeforeTheStart(t *testing.T) {
 	t.Parallel()
-	for _, size := range []int{0, 5000} {
-		f := newWriterFakes(t, 1, noCache)
-		f.writes.torn = natives("killed")
-		f.writes.write(0, natives("n"))
-		f.writes.torn = natives("killed")
-		large := fmt.Sprintf("a%*d", size, 0)
-		require.Equal(t, stored(2), f.append(0, recordtest.Values(large)))
-		require.Equal(t, map[int64]string{0: "n", 2: large}, f.consumed(0))
-		f.writes.sends = nil
-		require.Equal(t, stored(3), f.append(0, recordtest.Values("c", "d")))
-		f.records.polls()
-		require.Equal(t, stored(5), f.append(0, recordtest.Values("e")))
-		require.Equal(t, []int{2, 1}, f.writes.sent(), "only the first time")
-		require.Len(t, f.records.polls(), 1, "for the end")
-	}
+	synctest.Test(t, func(t *testing.T) {
+		for _, size := range []int{0, 5000} {
+			f := newWriterFakes(t, 1, noCache)
+			f.writes.torn = natives("killed")
+			f.writes.write(0, natives("n"))
+			f.writes.torn = natives("killed")
+			large := fmt.Sprintf("a%*d", size, 0)
+			require.Equal(t, stored(2), f.append(0, recordtest.Values(large)))
+			require.Equal(t, map[int64]string{0: "n", 2: large}, f.consumed(0))
+			f.writes.sends = nil
+			require.Equal(t, stored(3), f.append(0, recordtest.Values("c", "d")))
+			f.records.polls()
+			require.Equal(t, stored(5), f.append(0, recordtest.Values("e")))
+			require.Equal(t, []int{2, 1}, f.writes.sent(), "only the first time")
+			require.Len(t, f.records.polls(), 1, "for the end")
+		}
+	})
 }
 
 // What lies in front of a torn message is too large to be looked at: producers have
@@ -241,7 +243,7 @@ func TestFirstCannotBeReadBack(t *testing.T) {
 			if fault == killed {
 				let(1)
 			}
-			require.Eventually(t, func() bool { return f.part(0).writer.refused() != nil }, 10*time.Second, time.Millisecond)
+			require.Eventually(t, func() bool { return f.part(0).writer.refused() != nil }, soon, time.Millisecond)
 			require.ErrorIs(t, f.append(0, by(2, 0, "c")).Err, backend.ErrUnavailable)
 			f.records.fail(nil)
 			if ledger {
@@ -306,7 +308,7 @@ func TestSlowToShow(t *testing.T) {
 				return false
 			}
 			return true
-		}, time.Minute, time.Millisecond)
+		}, soon, time.Millisecond)
 		require.GreaterOrEqual(t, time.Since(began), misreadFor)
 		require.Equal(t, []string{"a", "b", "c"}, f.values(0))
 		require.Len(t, messages(f.logs, zapcore.ErrorLevel), 1)

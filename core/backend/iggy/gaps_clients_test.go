@@ -56,7 +56,7 @@ func requireNext(t *testing.T, name string, got <-chan string, want string) {
 	select {
 	case v := <-got:
 		require.Equal(t, want, v, name)
-	case <-time.After(30 * time.Second):
+	case <-time.After(time.Minute):
 		t.Fatalf("%s does not get to %s", name, want)
 	}
 }
@@ -91,7 +91,8 @@ func consumeSarama(t *testing.T, addr string) <-chan string {
 }
 
 func consumeKafkaGo(t *testing.T, addr string) <-chan string {
-	reader := kafka.NewReader(kafka.ReaderConfig{Brokers: []string{addr}, Topic: "t", MaxWait: 100 * time.Millisecond})
+	// kafka-go also uses MaxWait as the read deadline of a fetch.
+	reader := kafka.NewReader(kafka.ReaderConfig{Brokers: []string{addr}, Topic: "t", MaxWait: 2 * time.Second})
 	t.Cleanup(func() { _ = reader.Close() })
 	return values(t, func(ctx context.Context, out func(string)) {
 		if m, err := reader.ReadMessage(ctx); err == nil {

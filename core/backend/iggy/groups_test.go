@@ -123,7 +123,7 @@ func TestToolsOutliveGenerations(t *testing.T) {
 	t.Parallel()
 	iggytest.Each(t, func(t *testing.T, start iggytest.Start) {
 		t.Parallel()
-		b := newPatientBox(t, start(t, iggytest.NoFsync()), time.Minute)
+		b := newBox(t, start(t, iggytest.NoFsync()))
 		ctx := t.Context()
 		topic, err := b.store.CreateTopic(ctx, backend.NewTopic{Name: "t", Partitions: 1})
 		require.NoError(t, err)

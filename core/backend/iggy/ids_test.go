@@ -4,7 +4,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -20,7 +19,7 @@ func TestProducersOfTwoGateways(t *testing.T) {
 	t.Parallel()
 	server := iggytest.StandIn(t)
 	for i, stream := range []string{"one", "two"} {
-		s := newPatientBox(t, server, time.Minute, func(c *Config) { c.InternalStream = stream }).store
+		s := newBox(t, server, func(c *Config) { c.InternalStream = stream }).store
 		topic, err := s.Topic(t.Context(), "t")
 		if i == 0 {
 			topic, err = s.CreateTopic(t.Context(), backend.NewTopic{Name: "t", Partitions: 1})
@@ -39,10 +38,13 @@ func TestProducersOfTwoGateways(t *testing.T) {
 // Long names of groups make long keys: what a topic has left goes in several
 // commits, as one would be above the limit of the internal log, now and ever.
 func TestDeleteTopicOfLongGroups(t *testing.T) {
+	deleteTopicOfLongGroups(t, strings.Repeat("g", 1<<15-1), 1200)
+}
+
+func deleteTopicOfLongGroups(t *testing.T, group string, partitions int32) {
 	t.Parallel()
 	f := newFakes(t)
-	topic := f.create("t", 600)
-	group := strings.Repeat("\x00", 1<<15-1) // twice as long in a key
+	topic := f.create("t", partitions)
 	all := make([]backend.Commit, topic.Partitions)
 	for i := range all {
 		all[i].Partition = backend.Partition{Topic: topic.ID, Index: int32(i)}

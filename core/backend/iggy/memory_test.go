@@ -17,12 +17,13 @@ func TestLoanSizes(t *testing.T) {
 	last := -1
 	for n := leastLoan; n < 1<<17; n++ {
 		index, size := loanSize(n)
-		require.GreaterOrEqual(t, size, n)
-		require.LessOrEqual(t, size, n+n/sizesPerOctave+1)
-		require.GreaterOrEqual(t, index, last, n)
+		if size < n || size > n+n/sizesPerOctave+1 || index < last {
+			t.Fatalf("loanSize(%d) = %d, %d after index %d", n, index, size, last)
+		}
 		last = index
-		again, same := loanSize(size)
-		require.Equal(t, [2]int{index, size}, [2]int{again, same})
+		if again, same := loanSize(size); again != index || same != size {
+			t.Fatalf("loanSize(%d) = %d, %d, want %d, %d", size, again, same, index, size)
+		}
 	}
 	index, size := loanSize(1 << 31)
 	require.Less(t, index, len(new(loans).sizes))

@@ -228,7 +228,7 @@ func (m *producerModel) heal() {
 		default:
 		}
 		return m.part(0).writer.refused() == nil
-	}, 10*time.Second, time.Millisecond)
+	}, soon, time.Millisecond)
 }
 
 // checkReads compares what consumers read, of this gateway and of the next, with what

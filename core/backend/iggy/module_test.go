@@ -19,11 +19,11 @@ import (
 // graph is an app with the module.
 func graph(t *testing.T, server iggytest.Server, more ...fx.Option) *fx.App {
 	t.Helper()
-	cfg := DefaultConfig()
-	cfg.Address, cfg.Username, cfg.Password = server.Address(), iggytest.Username, iggytest.Password
+	cfg := configFor(server)
 	catalog, err := topicconfig.NewCatalog(nil)
 	require.NoError(t, err)
-	return fx.New(append(more, Module, fx.Supply(cfg, catalog, zap.NewNop()), fx.WithLogger(func() fxevent.Logger { return fxevent.NopLogger }))...)
+	return fx.New(append(more, Module, fx.Supply(cfg, catalog, zap.NewNop(), Options{ledgerPatience: soon}),
+		fx.WithLogger(func() fxevent.Logger { return fxevent.NopLogger }))...)
 }
 
 func TestModule(t *testing.T) {

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	iggcon "github.com/apache/iggy/foreign/go/contracts"
@@ -70,21 +71,23 @@ func TestStartIsNotBehindTheEnd(t *testing.T) {
 // again under its name.
 func TestSendsEndBeforeTheirTopic(t *testing.T) {
 	t.Parallel()
-	f := newWriterFakes(t, 1, soleReader)
-	require.Equal(t, stored(0), f.append(0, recordtest.Values("first")))
-	arrived, let := f.hold()
-	old := f.begin(0, recordtest.Values("old"))
-	<-arrived
-	time.AfterFunc(100*time.Millisecond, func() { let(10) }) // the others go through
-	require.NoError(t, f.DeleteTopic(t.Context(), f.topic.ID))
-	f.records.change(0, func(l *fakeLog) {
-		*l = fakeLog{last: -1, messages: map[int64]message.Message{}, torn: map[int64]bool{}}
+	synctest.Test(t, func(t *testing.T) {
+		f := newWriterFakes(t, 1, soleReader)
+		require.Equal(t, stored(0), f.append(0, recordtest.Values("first")))
+		arrived, let := f.hold()
+		old := f.begin(0, recordtest.Values("old"))
+		<-arrived
+		time.AfterFunc(100*time.Millisecond, func() { let(10) }) // the others go through
+		require.NoError(t, f.DeleteTopic(t.Context(), f.topic.ID))
+		f.records.change(0, func(l *fakeLog) {
+			*l = fakeLog{last: -1, messages: map[int64]message.Message{}, torn: map[int64]bool{}}
+		})
+		f.topic = f.create("t", 1)
+		require.Equal(t, stored(0), f.append(0, recordtest.Values("n0")))
+		old.wait(t)
+		require.Equal(t, stored(1), f.append(0, recordtest.Values("n1")))
+		require.Equal(t, []string{"n0", "n1"}, f.values(0))
 	})
-	f.topic = f.create("t", 1)
-	require.Equal(t, stored(0), f.append(0, recordtest.Values("n0")))
-	old.wait(t)
-	require.Equal(t, stored(1), f.append(0, recordtest.Values("n1")))
-	require.Equal(t, []string{"n0", "n1"}, f.values(0))
 }
 
 // An answer of before the log was cut off, which was accepted, is not taken in after it.
@@ -128,35 +131,39 @@ func TestReadOfTopicMadeAgain(t *testing.T) {
 // was on its way to it.
 func TestNoEndWhileSomethingIsOnItsWay(t *testing.T) {
 	t.Parallel()
-	f := newWriterFakes(t, 1, soleReader, func(f *fakes) { f.cfg.RequestTimeout = time.Millisecond })
-	require.Equal(t, stored(0), f.append(0, recordtest.Values("first")))
-	arrived, let := f.hold()
-	old := f.begin(0, recordtest.Values("old"))
-	<-arrived
-	require.ErrorIs(t, f.DeleteTopic(t.Context(), f.topic.ID), backend.ErrUnavailable)
-	let(10)
-	require.Equal(t, stored(1), old.wait(t))
-	require.Equal(t, stored(2), f.append(0, recordtest.Values("more")))
-	require.NoError(t, f.DeleteTopic(t.Context(), f.topic.ID))
+	synctest.Test(t, func(t *testing.T) {
+		f := newWriterFakes(t, 1, soleReader, func(f *fakes) { f.cfg.RequestTimeout = time.Millisecond })
+		require.Equal(t, stored(0), f.append(0, recordtest.Values("first")))
+		arrived, let := f.hold()
+		old := f.begin(0, recordtest.Values("old"))
+		<-arrived
+		require.ErrorIs(t, f.DeleteTopic(t.Context(), f.topic.ID), backend.ErrUnavailable)
+		let(10)
+		require.Equal(t, stored(1), old.wait(t))
+		require.Equal(t, stored(2), f.append(0, recordtest.Values("more")))
+		require.NoError(t, f.DeleteTopic(t.Context(), f.topic.ID))
+	})
 }
 
 // Who makes another topic meanwhile does not wait for that.
 func TestEndOfTopicHoldsNobodyUp(t *testing.T) {
 	t.Parallel()
-	f := newWriterFakes(t, 1, soleReader)
-	require.Equal(t, stored(0), f.append(0, recordtest.Values("first")))
-	arrived, let := f.hold()
-	f.begin(0, recordtest.Values("old"))
-	<-arrived
-	var deleted sync.WaitGroup
-	deleted.Go(func() { _ = f.DeleteTopic(t.Context(), f.topic.ID) })
-	time.Sleep(100 * time.Millisecond) // it waits by now
-	ctx, cancel := context.WithTimeout(t.Context(), time.Second)
-	defer cancel()
-	_, err := f.CreateTopic(ctx, backend.NewTopic{Name: "other", Partitions: 1})
-	let(10)
-	deleted.Wait()
-	require.NoError(t, err)
+	synctest.Test(t, func(t *testing.T) {
+		f := newWriterFakes(t, 1, soleReader)
+		require.Equal(t, stored(0), f.append(0, recordtest.Values("first")))
+		arrived, let := f.hold()
+		f.begin(0, recordtest.Values("old"))
+		<-arrived
+		var deleted sync.WaitGroup
+		deleted.Go(func() { _ = f.DeleteTopic(t.Context(), f.topic.ID) })
+		synctest.Wait() // until the deletion waits for the send
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		_, err := f.CreateTopic(ctx, backend.NewTopic{Name: "other", Partitions: 1})
+		let(10)
+		deleted.Wait()
+		require.NoError(t, err)
+	})
 }
 
 // deleteHook is a server that tells of deletions before it does them.
@@ -174,25 +181,27 @@ func (d *deleteHook) DeleteTopic(ctx context.Context, at client.Topic) error {
 // the others through while their topic is deleted.
 func TestEndOfTopicIsForAllPartitions(t *testing.T) {
 	t.Parallel()
-	const n = 64
-	f := newWriterFakes(t, n, soleReader, func(f *fakes) { f.cfg.RequestTimeout = time.Millisecond })
-	require.Equal(t, stored(0), f.append(0, recordtest.Values("first")))
-	f.records.fail(backend.ErrUnavailable)
-	f.writes.fails(lostUnwritten)
-	old := f.begin(0, recordtest.Values("old"))
-	all := slices.Clone(f.topicOf(f.part(0)).partitions)
-	require.Eventually(t, func() bool { return all[0].writer.refused() != nil }, 10*time.Second, time.Millisecond)
-	held := 0
-	f.Store.server = &deleteHook{f.server, func() {
-		for _, p := range all {
-			held += len(p.writer.turn)
-		}
-	}}
-	require.NoError(t, f.DeleteTopic(t.Context(), f.topic.ID))
-	require.Equal(t, n, held)
-	f.records.fail(nil)
-	require.ErrorIs(t, old.wait(t).Err, backend.ErrUnknownTopic)
-	require.Equal(t, []int{1, 1}, f.writes.sent())
+	synctest.Test(t, func(t *testing.T) {
+		const n = 64
+		f := newWriterFakes(t, n, soleReader, func(f *fakes) { f.cfg.RequestTimeout = time.Millisecond })
+		require.Equal(t, stored(0), f.append(0, recordtest.Values("first")))
+		f.records.fail(backend.ErrUnavailable)
+		f.writes.fails(lostUnwritten)
+		old := f.begin(0, recordtest.Values("old"))
+		all := slices.Clone(f.topicOf(f.part(0)).partitions)
+		require.Eventually(t, func() bool { return all[0].writer.refused() != nil }, soon, time.Millisecond)
+		held := 0
+		f.Store.server = &deleteHook{f.server, func() {
+			for _, p := range all {
+				held += len(p.writer.turn)
+			}
+		}}
+		require.NoError(t, f.DeleteTopic(t.Context(), f.topic.ID))
+		require.Equal(t, n, held)
+		f.records.fail(nil)
+		require.ErrorIs(t, old.wait(t).Err, backend.ErrUnknownTopic)
+		require.Equal(t, []int{1, 1}, f.writes.sent())
+	})
 }
 
 // An answer of after the log was cut off does not undo what came after that was accepted.

@@ -4,6 +4,8 @@ import (
 	"errors"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	iggcon "github.com/apache/iggy/foreign/go/contracts"
 	ierror "github.com/apache/iggy/foreign/go/errors"
@@ -61,25 +63,27 @@ func TestGrowsWhileItsStartIsAsked(t *testing.T) {
 // Own sends are exact, and what others write is seen soon.
 func TestEndsAreFresh(t *testing.T) {
 	t.Parallel()
-	f := newReaderFakes(t, 1, soleReader)
-	f.bounds(0)
-	f.produce(0, recordtest.Values("a"), 1)
-	f.records.polls()
-	require.EqualValues(t, 1, f.bounds(0).End)
-	require.Empty(t, f.records.polls())
+	synctest.Test(t, func(t *testing.T) {
+		f := newReaderFakes(t, 1, soleReader)
+		f.bounds(0)
+		f.produce(0, recordtest.Values("a"), 1)
+		f.records.polls()
+		require.EqualValues(t, 1, f.bounds(0).End)
+		require.Empty(t, f.records.polls())
 
-	g := newReaderFakes(t, 1)
-	g.produce(0, recordtest.Values("a"), 1)
-	g.records.add(0, 1, natives("n")...)
-	require.Eventually(t, func() bool { return g.bounds(0).End == 2 }, 10e9, 1e6)
-	starts := 0
-	for _, a := range g.records.polls() {
-		if a.from.Kind == iggcon.POLLING_FIRST {
-			starts++
+		g := newReaderFakes(t, 1)
+		g.produce(0, recordtest.Values("a"), 1)
+		g.records.add(0, 1, natives("n")...)
+		require.Eventually(t, func() bool { return g.bounds(0).End == 2 }, soon, time.Millisecond)
+		starts := 0
+		for _, a := range g.records.polls() {
+			if a.from.Kind == iggcon.POLLING_FIRST {
+				starts++
+			}
+			require.LessOrEqual(t, a.count, uint32(1))
 		}
-		require.LessOrEqual(t, a.count, uint32(1))
-	}
-	require.LessOrEqual(t, starts, 2, "the start costs a whole message")
+		require.LessOrEqual(t, starts, 2, "the start costs a whole message")
+	})
 }
 
 // A log that ends before what is known of it is refused, until it is whole again.

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	iggcon "github.com/apache/iggy/foreign/go/contracts"
@@ -141,32 +142,34 @@ func TestIdleProducersExpire(t *testing.T) {
 // limit whole.
 func TestRebuildIsBounded(t *testing.T) {
 	t.Parallel()
-	f := newWriterFakes(t, 1, noCache)
-	const size, each = 100_000, 40
-	value := strings.Repeat("x", size)
-	for i := range int32(14) {
-		require.NoError(t, f.append(0, by(int64(i), 0, slices.Repeat([]string{value}, each)...)).Err)
-	}
-	f.again()
-	f.records.polls()
-	require.Equal(t, twice(13*each), f.append(0, by(13, 0, slices.Repeat([]string{value}, each)...)))
-	read := int64(0)
-	for _, a := range f.records.polls() {
-		if a.from.Kind == iggcon.POLLING_OFFSET && a.from.Value < 14*each {
-			read += int64(a.count)
+	synctest.Test(t, func(t *testing.T) {
+		f := newWriterFakes(t, 1, noCache)
+		const size, each = 100_000, 40
+		value := strings.Repeat("x", size)
+		for i := range int32(14) {
+			require.NoError(t, f.append(0, by(int64(i), 0, slices.Repeat([]string{value}, each)...)).Err)
 		}
-	}
-	require.Greater(t, read, int64(rebuildBytes/size))
-	require.Less(t, read, int64(2*rebuildBytes/size))
-	p := f.part(0)
-	require.Less(t, p.writer.producers.Len(), 12)
-	require.NotNil(t, p.writer.producers.Get(13))
-	for i := range int64(14) {
-		if one := p.writer.producers.Get(i); one != nil {
-			require.EqualValues(t, each-1, one.Sent()[0].Last)
-			require.EqualValues(t, 0, one.Sent()[0].First, "whole")
+		f.again()
+		f.records.polls()
+		require.Equal(t, twice(13*each), f.append(0, by(13, 0, slices.Repeat([]string{value}, each)...)))
+		read := int64(0)
+		for _, a := range f.records.polls() {
+			if a.from.Kind == iggcon.POLLING_OFFSET && a.from.Value < 14*each {
+				read += int64(a.count)
+			}
 		}
-	}
+		require.Greater(t, read, int64(rebuildBytes/size))
+		require.Less(t, read, int64(2*rebuildBytes/size))
+		p := f.part(0)
+		require.Less(t, p.writer.producers.Len(), 12)
+		require.NotNil(t, p.writer.producers.Get(13))
+		for i := range int64(14) {
+			if one := p.writer.producers.Get(i); one != nil {
+				require.EqualValues(t, each-1, one.Sent()[0].Last)
+				require.EqualValues(t, 0, one.Sent()[0].First, "whole")
+			}
+		}
+	})
 }
 
 // An offset that cannot be read in the middle of a batch does not hide it.

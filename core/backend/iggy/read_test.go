@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	iggcon "github.com/apache/iggy/foreign/go/contracts"
 	"github.com/prometheus/client_golang/prometheus"
@@ -68,24 +69,26 @@ func offsets(rs []backendtest.Record) (all []int64) {
 // What was just produced needs no poll.
 func TestTailIsServedFromTheCache(t *testing.T) {
 	t.Parallel()
-	f := newReaderFakes(t, 1)
-	f.bounds(0)
-	first := f.produce(0, recordtest.Values("a", "b").Compressed(record.Zstd), 1)
-	second := f.produce(0, recordtest.Values("c"), 2)
-	f.records.polls()
-	want := append(bytes.Clone(first.Bytes), second.Bytes...)
-	for _, offset := range []int64{0, 1} {
-		got, bounds, err := f.Read(t.Context(), backend.Read{Partition: f.id(0), Offset: offset, MaxBytes: manyBytes})
-		require.NoError(t, err)
-		require.Equal(t, want, got, "the batch that holds the offset comes whole, as it was produced")
-		require.Equal(t, backend.Bounds{End: 3}, bounds)
-		n, _, err := f.Available(t.Context(), f.id(0), offset, manyBytes)
-		require.NoError(t, err)
-		require.EqualValues(t, len(want), n)
-	}
-	for _, a := range f.records.polls() {
-		require.NotEqual(t, iggcon.OffsetPollingStrategy(0), a.from, "no message was polled")
-	}
+	synctest.Test(t, func(t *testing.T) {
+		f := newReaderFakes(t, 1)
+		f.bounds(0)
+		first := f.produce(0, recordtest.Values("a", "b").Compressed(record.Zstd), 1)
+		second := f.produce(0, recordtest.Values("c"), 2)
+		f.records.polls()
+		want := append(bytes.Clone(first.Bytes), second.Bytes...)
+		for _, offset := range []int64{0, 1} {
+			got, bounds, err := f.Read(t.Context(), backend.Read{Partition: f.id(0), Offset: offset, MaxBytes: manyBytes})
+			require.NoError(t, err)
+			require.Equal(t, want, got, "the batch that holds the offset comes whole, as it was produced")
+			require.Equal(t, backend.Bounds{End: 3}, bounds)
+			n, _, err := f.Available(t.Context(), f.id(0), offset, manyBytes)
+			require.NoError(t, err)
+			require.EqualValues(t, len(want), n)
+		}
+		for _, a := range f.records.polls() {
+			require.NotEqual(t, iggcon.OffsetPollingStrategy(0), a.from, "no message was polled")
+		}
+	})
 }
 
 func (f *readerFakes) bounds(index int32) backend.Bounds {
@@ -99,46 +102,50 @@ func (f *readerFakes) bounds(index int32) backend.Bounds {
 // ends where the next batch of the cache begins.
 func TestGapsInTheCacheArePolled(t *testing.T) {
 	t.Parallel()
-	f := newReaderFakes(t, 1, soleReader)
-	f.produce(0, recordtest.Values("a", "b"), 1)
-	f.records.add(0, 2, natives("n1", "n2", "n3")...)
-	f.produce(0, recordtest.Values("c", "d"), 3)
-	for offset := range int64(7) {
-		got := f.consume(0, offset, manyBytes)
-		require.Len(t, got, 7-int(offset))
-		for i, r := range got {
-			require.Equal(t, offset+int64(i), r.Offset)
+	synctest.Test(t, func(t *testing.T) {
+		f := newReaderFakes(t, 1, soleReader)
+		f.produce(0, recordtest.Values("a", "b"), 1)
+		f.records.add(0, 2, natives("n1", "n2", "n3")...)
+		f.produce(0, recordtest.Values("c", "d"), 3)
+		for offset := range int64(7) {
+			got := f.consume(0, offset, manyBytes)
+			require.Len(t, got, 7-int(offset))
+			for i, r := range got {
+				require.Equal(t, offset+int64(i), r.Offset)
+			}
 		}
-	}
-	f.records.polls()
-	f.consume(0, 3, manyBytes)
-	var counts []uint32
-	for _, a := range f.records.polls() {
-		if a.from.Kind == iggcon.POLLING_OFFSET {
-			counts = append(counts, a.count)
+		f.records.polls()
+		f.consume(0, 3, manyBytes)
+		var counts []uint32
+		for _, a := range f.records.polls() {
+			if a.from.Kind == iggcon.POLLING_OFFSET {
+				counts = append(counts, a.count)
+			}
 		}
-	}
-	require.Equal(t, []uint32{2}, counts)
+		require.Equal(t, []uint32{2}, counts)
+	})
 }
 
 // The count of a poll follows the bytes that are wanted and the size of messages.
 func TestPollsAreWorthTheirBytes(t *testing.T) {
 	t.Parallel()
-	f := newReaderFakes(t, 1, soleReader, noCache)
-	var ms []string
-	for i := range 2000 {
-		ms = append(ms, fmt.Sprintf("%04d%s", i, strings.Repeat("x", 996)))
-	}
-	f.records.add(0, 1, natives(ms...)...)
-	f.records.polls()
-	got := f.consume(0, 0, 100_000)
-	require.Len(t, got, 2000)
-	polled := 0
-	for _, a := range f.records.polls() {
-		require.LessOrEqual(t, a.count, uint32(101))
-		polled += int(a.count)
-	}
-	require.Less(t, polled, 2600, "little is polled twice")
+	synctest.Test(t, func(t *testing.T) {
+		f := newReaderFakes(t, 1, soleReader, noCache)
+		var ms []string
+		for i := range 2000 {
+			ms = append(ms, fmt.Sprintf("%04d%s", i, strings.Repeat("x", 996)))
+		}
+		f.records.add(0, 1, natives(ms...)...)
+		f.records.polls()
+		got := f.consume(0, 0, 100_000)
+		require.Len(t, got, 2000)
+		polled := 0
+		for _, a := range f.records.polls() {
+			require.LessOrEqual(t, a.count, uint32(101))
+			polled += int(a.count)
+		}
+		require.Less(t, polled, 2600, "little is polled twice")
+	})
 }
 
 // Messages that are much larger than those before cost no endless memory.
@@ -163,43 +170,47 @@ func TestRepliesThatAreTooLarge(t *testing.T) {
 // The first poll for many does not trust a small message at the start of a log.
 func TestFirstPollKnowsTheSizes(t *testing.T) {
 	t.Parallel()
-	f := newReaderFakes(t, 2, soleReader)
-	f.records.add(0, 1, natives("small")...)
-	for range 100 {
-		f.records.add(0, 1, natives(strings.Repeat("l", 100_000))...)
-	}
-	f.Store.server = &detailed{fakeServer: f.server, records: f.records}
-	f.read(0, 0, manyBytes)
-	for _, a := range f.records.polls() {
-		require.LessOrEqual(t, a.count, uint32(11))
-	}
+	synctest.Test(t, func(t *testing.T) {
+		f := newReaderFakes(t, 2, soleReader)
+		f.records.add(0, 1, natives("small")...)
+		for range 100 {
+			f.records.add(0, 1, natives(strings.Repeat("l", 100_000))...)
+		}
+		f.Store.server = &detailed{fakeServer: f.server, records: f.records}
+		f.read(0, 0, manyBytes)
+		for _, a := range f.records.polls() {
+			require.LessOrEqual(t, a.count, uint32(11))
+		}
+	})
 }
 
 // What a poll brought beyond the room is not polled again.
 func TestRestOfAPollIsKept(t *testing.T) {
 	t.Parallel()
-	f := newReaderFakes(t, 1, soleReader)
-	small := make([]string, 100)
-	for i := range small {
-		small[i] = "s"
-	}
-	f.records.add(0, 1, natives(small...)...)
-	large := make([]string, 100)
-	for i := range large {
-		large[i] = strings.Repeat("l", 10_000)
-	}
-	f.records.add(0, 1, natives(large...)...)
-	f.read(0, 0, manyBytes)
-	f.records.polls()
-	require.Len(t, f.consume(0, 100, 50_000), 100)
-	polled := 0
-	for _, a := range f.records.polls() {
-		if a.from.Kind == iggcon.POLLING_OFFSET {
-			polled += int(a.count)
+	synctest.Test(t, func(t *testing.T) {
+		f := newReaderFakes(t, 1, soleReader)
+		small := make([]string, 100)
+		for i := range small {
+			small[i] = "s"
 		}
-	}
-	require.Less(t, polled, 150)
-	require.LessOrEqual(t, f.Store.cache.bytes, f.cfg.CacheBytes)
+		f.records.add(0, 1, natives(small...)...)
+		large := make([]string, 100)
+		for i := range large {
+			large[i] = strings.Repeat("l", 10_000)
+		}
+		f.records.add(0, 1, natives(large...)...)
+		f.read(0, 0, manyBytes)
+		f.records.polls()
+		require.Len(t, f.consume(0, 100, 50_000), 100)
+		polled := 0
+		for _, a := range f.records.polls() {
+			if a.from.Kind == iggcon.POLLING_OFFSET {
+				polled += int(a.count)
+			}
+		}
+		require.Less(t, polled, 150)
+		require.LessOrEqual(t, f.Store.cache.bytes, f.cfg.CacheBytes)
+	})
 }
 
 // While Iggy is away, what is in the cache is served, and everything else refused

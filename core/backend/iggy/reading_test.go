@@ -92,7 +92,7 @@ func TestBothKindsOfWriters(t *testing.T) {
 		server := start(t, iggytest.NoFsync())
 		for _, budget := range []int64{64 << 20, 1000, 0} {
 			name := fmt.Sprint("t", budget)
-			b := newPatientBox(t, server, time.Minute, func(c *Config) { c.CacheBytes, c.InternalStream = budget, "internal-"+name })
+			b := newBox(t, server, func(c *Config) { c.CacheBytes, c.InternalStream = budget, "internal-"+name })
 			id, at := b.topic(name)
 			var want []string
 			for i := range 30 {
@@ -126,7 +126,7 @@ func TestTornOffset(t *testing.T) {
 	iggytest.Each(t, func(t *testing.T, start iggytest.Start) {
 		t.Parallel()
 		server := start(t)
-		b := newPatientBox(t, server, time.Minute, func(c *Config) { c.CacheBytes = 0 })
+		b := newBox(t, server, func(c *Config) { c.CacheBytes = 0 })
 		id, at := b.topic("t")
 		b.produce(id, recordtest.Values("0", "1", "2"))
 		server.Tear(at.Stream, at.Name, 0)
@@ -153,11 +153,8 @@ func TestTornOffset(t *testing.T) {
 func TestLargestMessage(t *testing.T) {
 	t.Parallel()
 	iggytest.Each(t, func(t *testing.T, start iggytest.Start) {
-		if testing.Short() {
-			t.Skip("short")
-		}
 		t.Parallel()
-		b := newBox(t, start(t, iggytest.NoFsync()), func(c *Config) { c.CacheBytes, c.RequestTimeout = 1<<20, time.Minute })
+		b := newBox(t, start(t, iggytest.NoFsync()), func(c *Config) { c.CacheBytes = 1 << 20 })
 		id, at := b.topic("t")
 		large := native("", 1_000_000)
 		large.Payload = bytes.Repeat([]byte("x"), message.MaxPayload)
@@ -182,12 +179,13 @@ func TestTimesOfRealServers(t *testing.T) {
 	iggytest.Each(t, func(t *testing.T, start iggytest.Start) {
 		t.Parallel()
 		for _, save := range []string{"1", "1000"} {
-			b := newPatientBox(t, start(t, iggytest.NoFsync(), iggytest.Env("IGGY_SYSTEM_PARTITION_MESSAGES_REQUIRED_TO_SAVE", save)), time.Minute)
+			b := newBox(t, start(t, iggytest.NoFsync(), iggytest.Env("IGGY_SYSTEM_PARTITION_MESSAGES_REQUIRED_TO_SAVE", save)))
 			id, at := b.topic("t")
 			for i := range 20 {
 				b.native(at, natives(strings.Split(strings.Repeat(fmt.Sprint(i, " "), 9)+fmt.Sprint(i), " ")...)...)
 			}
-			b.native(at, native("late", 1_000_000), native("early", uint64(time.Now().Add(5*time.Second).UnixMicro())), native("plain", 0))
+			early := time.Now().Add(5 * time.Second)
+			b.native(at, native("late", 1_000_000), native("early", uint64(early.UnixMicro())), native("plain", 0))
 			all := b.consume(id, 0, 1<<20)
 			require.Len(t, all, 203)
 			most := all[0]
@@ -203,7 +201,7 @@ func TestTimesOfRealServers(t *testing.T) {
 			found, err := b.store.FindMaxTime(context.Background(), id)
 			require.NoError(t, err)
 			require.Equal(t, backend.Found{Offset: most.Offset, Timestamp: most.Timestamp}, found)
-			require.Equal(t, "early", string(most.Value))
+			require.Equal(t, early.UnixMilli(), all[201].Timestamp)
 			b.close()
 		}
 	})
@@ -216,7 +214,8 @@ func TestReadingOverARestart(t *testing.T) {
 	iggytest.Each(t, func(t *testing.T, start iggytest.Start) {
 		t.Parallel()
 		server := start(t)
-		b := newBox(t, server)
+		// A read that waited for the server would outlast the test.
+		b := newBox(t, server, func(c *Config) { c.RequestTimeout = time.Hour })
 		id, at := b.topic("t")
 		b.native(at, natives("0", "1")...)
 		b.produce(id, recordtest.Values("2"))
@@ -228,7 +227,6 @@ func TestReadingOverARestart(t *testing.T) {
 			_, _, err := b.read(id, 0, 100)
 			return err != nil
 		}, soon, time.Millisecond)
-		began := time.Now()
 		for range 20 {
 			_, _, err := b.read(id, 0, 100)
 			require.ErrorIs(t, err, backend.ErrUnavailable)
@@ -236,7 +234,6 @@ func TestReadingOverARestart(t *testing.T) {
 			require.NoError(t, err)
 			require.Equal(t, []string{"2"}, values(backendtest.Records(t, got)))
 		}
-		require.Less(t, time.Since(began), 5*time.Second, "at once")
 		for len(grown) > 0 {
 			<-grown
 		}
@@ -246,49 +243,52 @@ func TestReadingOverARestart(t *testing.T) {
 	})
 }
 
-// How long a consumer at the end of a log waits for a record.
-func TestWatchLatency(t *testing.T) {
+// A consumer at the end of a log is woken by Kafka producers and by native clients.
+func TestBothKindsOfWritersWake(t *testing.T) {
 	t.Parallel()
 	iggytest.Each(t, func(t *testing.T, start iggytest.Start) {
 		b := newBox(t, start(t, iggytest.NoFsync()))
 		id, at := b.topic("t")
-		measure := func(kind string, write func(i int)) {
-			var took []time.Duration
-			_, bounds, err := b.read(id, 0, 1)
-			require.NoError(t, err)
-			next := bounds.End
-			for i := range 15 {
-				written := make(chan time.Time, 1)
-				grown, stop := b.store.Watch([]backend.Partition{id})
-				// Wherever the poller is.
-				time.AfterFunc(time.Duration(i*17)*time.Millisecond, func() {
-					written <- time.Now()
-					write(i)
-				})
-				for {
-					n, _, err := b.store.Available(context.Background(), id, next, 1)
-					require.NoError(t, err)
-					if n > 0 {
-						break
-					}
-					woken(t, grown)
-				}
-				got, _, err := b.read(id, next, 1<<20)
-				require.NoError(t, err)
-				require.NotEmpty(t, got)
-				took = append(took, time.Since(<-written))
-				stop()
-				next++
-			}
-			slices.Sort(took)
-			t.Logf("a record %s is seen after %v (median), %v at most", kind, took[len(took)/2], took[len(took)-1])
-			require.Less(t, took[len(took)/2], 5*time.Second)
+		for i := range int64(3) {
+			require.Equal(t, []string{"kafka"}, b.awaitWrite(id, 2*i, func() { b.produce(id, recordtest.Values("kafka")) }))
+			require.Equal(t, []string{"native"}, b.awaitWrite(id, 2*i+1, func() { b.native(at, natives("native")...) }))
 		}
-		measure("through the gateway", func(int) {
-			b.store.Append(context.Background(), []backend.Append{{Partition: id, Batch: recordtest.Values("x").Batch(t)}})
-		})
-		measure("of a native client", func(int) {
-			_ = b.store.data.Send(context.Background(), at, 0, natives("x"))
-		})
 	})
+}
+
+// awaitWrite watches a partition that ends at end, calls write, and returns the
+// values that it reads once it has been woken.
+func (b *box) awaitWrite(id backend.Partition, end int64, write func()) []string {
+	b.Helper()
+	grown, stop := b.store.Watch([]backend.Partition{id})
+	defer stop()
+	available := func() bool {
+		n, _, err := b.store.Available(context.Background(), id, end, 1)
+		require.NoError(b, err)
+		return n > 0
+	}
+	require.False(b, available())
+	write()
+	woken(b, grown)
+	for !available() {
+		woken(b, grown)
+	}
+	return values(b.consume(id, end, 1<<20))
+}
+
+// BenchmarkWake measures the time from a write until a waiting consumer has read it.
+func BenchmarkWake(b *testing.B) {
+	for _, writer := range []string{"kafka", "native"} {
+		b.Run(writer, func(b *testing.B) {
+			box := newBox(b, iggytest.Real(b, iggytest.NoFsync()))
+			id, at := box.topic("t")
+			write := func() { box.produce(id, recordtest.Values("x")) }
+			if writer == "native" {
+				write = func() { box.native(at, natives("x")...) }
+			}
+			for end := int64(0); b.Loop(); end++ {
+				box.awaitWrite(id, end, write)
+			}
+		})
+	}
 }

@@ -40,9 +40,8 @@ func TestRefusedRecords(t *testing.T) {
 	catalog, err := topicconfig.NewCatalog(nil)
 	require.NoError(t, err)
 	core, logs := observer.New(zapcore.ErrorLevel)
-	cfg := DefaultConfig()
-	cfg.Address, cfg.Username, cfg.Password = server.Address(), iggytest.Username, iggytest.Password
-	s := New(cfg, catalog, Options{Log: zap.New(core), unchecked: true})
+	cfg := configFor(server)
+	s := New(cfg, catalog, Options{Log: zap.New(core), unchecked: true, ledgerPatience: soon})
 	require.NoError(t, s.Start(t.Context()))
 	defer func() { require.NoError(t, s.Close()) }()
 	topic, err := s.CreateTopic(t.Context(), backend.NewTopic{Name: "t", Partitions: 1})
@@ -59,12 +58,14 @@ func TestRefusedRecords(t *testing.T) {
 			}
 			return s.Append(ctx, []backend.Append{{Partition: p, Batch: recordtest.Values("a").Batch(t)}})[0].Err
 		}
-		for range 3 {
+		// The first refusal is logged before the second request is sent.
+		require.Eventually(t, func() bool {
 			require.Error(t, ask(100*time.Millisecond))
-		}
+			return fault.Hits() >= 3
+		}, soon, time.Millisecond)
 		require.Len(t, logs.TakeAll(), 1)
 		fault.Release()
-		require.Eventually(t, func() bool { return ask(10*time.Second) == nil }, 30*time.Second, 10*time.Millisecond)
+		require.Eventually(t, func() bool { return ask(soon) == nil }, soon, 10*time.Millisecond)
 		require.Empty(t, logs.TakeAll())
 	}
 }

@@ -78,7 +78,7 @@ func TestLostAndLeft(t *testing.T) {
 		<-arrived
 		f.records.fail(backend.ErrUnavailable)
 		let(1)
-		require.Eventually(t, func() bool { return f.part(0).writer.refused() != nil }, 10*time.Second, time.Millisecond)
+		require.Eventually(t, func() bool { return f.part(0).writer.refused() != nil }, soon, time.Millisecond)
 		head.cancel()
 		got := head.wait(t)
 		require.ErrorIs(t, got.Err, backend.ErrOutcomeUnknown)
@@ -109,7 +109,7 @@ func TestLostAndPartlyLeft(t *testing.T) {
 	f.writes.fails(lostUnwritten)
 	f.records.fail(backend.ErrUnavailable)
 	let(1)
-	require.Eventually(t, func() bool { return f.part(0).writer.refused() != nil }, 10*time.Second, time.Millisecond)
+	require.Eventually(t, func() bool { return f.part(0).writer.refused() != nil }, soon, time.Millisecond)
 	left.cancel()
 	require.ErrorIs(t, left.wait(t).Err, backend.ErrOutcomeUnknown)
 	f.records.fail(nil)
@@ -131,7 +131,7 @@ func TestStoredAndAway(t *testing.T) {
 	<-arrived
 	f.records.fail(backend.ErrUnavailable)
 	let(1)
-	require.Eventually(t, func() bool { return f.part(0).writer.refused() != nil }, 10*time.Second, time.Millisecond)
+	require.Eventually(t, func() bool { return f.part(0).writer.refused() != nil }, soon, time.Millisecond)
 	f.records.fail(nil)
 	require.Equal(t, stored(1), a.wait(t))
 	require.Equal(t, []string{"a", "b"}, f.values(0))
@@ -192,7 +192,7 @@ func TestCloseUnsettled(t *testing.T) {
 	<-arrived
 	f.records.fail(backend.ErrUnavailable)
 	let(1)
-	require.Eventually(t, func() bool { return f.part(0).writer.refused() != nil }, 10*time.Second, time.Millisecond)
+	require.Eventually(t, func() bool { return f.part(0).writer.refused() != nil }, soon, time.Millisecond)
 	require.NoError(t, f.Store.Close())
 	require.ErrorIs(t, a.wait(t).Err, backend.ErrOutcomeUnknown)
 	f.records.fail(nil)
@@ -212,7 +212,7 @@ func TestTopicGoesUnsettled(t *testing.T) {
 	<-arrived
 	f.records.fail(backend.ErrUnavailable)
 	let(1)
-	require.Eventually(t, func() bool { return f.part(0).writer.refused() != nil }, 10*time.Second, time.Millisecond)
+	require.Eventually(t, func() bool { return f.part(0).writer.refused() != nil }, soon, time.Millisecond)
 	require.NoError(t, f.DeleteTopic(context.Background(), f.topic.ID))
 	f.records.fail(nil)
 	require.ErrorIs(t, a.wait(t).Err, backend.ErrUnknownTopic)

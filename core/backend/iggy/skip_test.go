@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -40,23 +41,25 @@ func TestUnreadableOffsetsAreSkipped(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			f := newReaderFakes(t, 1, soleReader)
-			f.records.add(0, 1, natives(numbers(1000)...)...)
-			f.records.change(0, tear(torn...))
-			for round := range 2 {
-				f.records.polls()
-				got := f.consume(0, f.bounds(0).Start, manyBytes)
-				require.Len(t, got, 1000-len(torn))
-				for _, r := range got {
-					require.NotContains(t, torn, r.Offset)
+			synctest.Test(t, func(t *testing.T) {
+				f := newReaderFakes(t, 1, soleReader)
+				f.records.add(0, 1, natives(numbers(1000)...)...)
+				f.records.change(0, tear(torn...))
+				for round := range 2 {
+					f.records.polls()
+					got := f.consume(0, f.bounds(0).Start, manyBytes)
+					require.Len(t, got, 1000-len(torn))
+					for _, r := range got {
+						require.NotContains(t, torn, r.Offset)
+					}
+					if round == 1 {
+						require.LessOrEqual(t, len(f.records.polls()), 12, "what cannot be read is known")
+					}
 				}
-				if round == 1 {
-					require.LessOrEqual(t, len(f.records.polls()), 12, "what cannot be read is known")
-				}
-			}
-			require.EqualValues(t, len(torn), f.Store.skipped.Load())
-			lines := messages(f.logs, zapcore.ErrorLevel)
-			require.Len(t, lines, len(torn), strings.Join(lines, "\n"))
+				require.EqualValues(t, len(torn), f.Store.skipped.Load())
+				lines := messages(f.logs, zapcore.ErrorLevel)
+				require.Len(t, lines, len(torn), strings.Join(lines, "\n"))
+			})
 		})
 	}
 }
@@ -64,16 +67,18 @@ func TestUnreadableOffsetsAreSkipped(t *testing.T) {
 // The start of a log is found although its first message cannot be read.
 func TestUnreadableStart(t *testing.T) {
 	t.Parallel()
-	f := newReaderFakes(t, 1, soleReader)
-	f.records.add(0, 1, natives(numbers(1000)...)...)
-	f.records.change(0, func(l *fakeLog) { l.first = 321 })
-	f.records.change(0, tear(321, 500, 659, 660, 661))
-	require.Equal(t, backend.Bounds{Start: 321, End: 1000}, f.bounds(0))
-	require.Len(t, f.consume(0, 321, manyBytes), 1000-321-5)
-	f.records.polls()
-	f.part(0).expire()
-	require.Equal(t, backend.Bounds{Start: 321, End: 1000}, f.bounds(0))
-	require.Len(t, f.records.polls(), 3, "it is not looked for again")
+	synctest.Test(t, func(t *testing.T) {
+		f := newReaderFakes(t, 1, soleReader)
+		f.records.add(0, 1, natives(numbers(1000)...)...)
+		f.records.change(0, func(l *fakeLog) { l.first = 321 })
+		f.records.change(0, tear(321, 500, 659, 660, 661))
+		require.Equal(t, backend.Bounds{Start: 321, End: 1000}, f.bounds(0))
+		require.Len(t, f.consume(0, 321, manyBytes), 1000-321-5)
+		f.records.polls()
+		f.part(0).expire()
+		require.Equal(t, backend.Bounds{Start: 321, End: 1000}, f.bounds(0))
+		require.Len(t, f.records.polls(), 3, "it is not looked for again")
+	})
 }
 
 // A log of which nothing can be read lets consumers pass.
@@ -100,21 +105,23 @@ func TestNothingCanBeRead(t *testing.T) {
 // may be there in a moment.
 func TestMissingOffsets(t *testing.T) {
 	t.Parallel()
-	f := newReaderFakes(t, 1, soleReader)
-	f.records.add(0, 1, natives(numbers(100)...)...)
-	f.records.change(0, func(l *fakeLog) {
-		for o := int64(50); o < 60; o++ {
-			delete(l.messages, o)
-		}
-	})
-	got, _ := f.read(0, 50, manyBytes)
-	require.Empty(t, got)
-	require.Eventually(t, func() bool {
+	synctest.Test(t, func(t *testing.T) {
+		f := newReaderFakes(t, 1, soleReader)
+		f.records.add(0, 1, natives(numbers(100)...)...)
+		f.records.change(0, func(l *fakeLog) {
+			for o := int64(50); o < 60; o++ {
+				delete(l.messages, o)
+			}
+		})
 		got, _ := f.read(0, 50, manyBytes)
-		return len(got) == 40
-	}, 30*time.Second, 10*time.Millisecond)
-	require.Equal(t, []span{{50, 60}}, f.part(0).gaps.ranges)
-	require.Len(t, f.consume(0, 0, manyBytes), 90)
+		require.Empty(t, got)
+		require.Eventually(t, func() bool {
+			got, _ := f.read(0, 50, manyBytes)
+			return len(got) == 40
+		}, soon, 10*time.Millisecond)
+		require.Equal(t, []span{{50, 60}}, f.part(0).gaps.ranges)
+		require.Len(t, f.consume(0, 0, manyBytes), 90)
+	})
 }
 
 // Messages without payload, which native clients can store, are records with an

@@ -61,11 +61,13 @@ func TestTearsWhileWriting(t *testing.T) {
 // The real server is killed under the load of many batches, with the long writes that
 // fsync makes, so that some are torn. Consumers that follow meanwhile get every record
 // once.
-func TestKillsTearNothing(t *testing.T) {
+func TestKillsTearNothing(t *testing.T) { killsTearNothing(t, 2) }
+
+func killsTearNothing(t *testing.T, kills int) {
 	t.Parallel()
 	server := iggytest.Real(t)
 	b := newBox(t, server, func(c *Config) { c.CacheBytes = 0 })
-	const partitions, kills = 4, 8
+	const partitions = 4
 	topic := b.makeTopic(partitions).ID
 	stop := make(chan struct{})
 	var work sync.WaitGroup

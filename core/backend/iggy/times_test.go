@@ -2,6 +2,7 @@ package iggy
 
 import (
 	"testing"
+	"testing/synctest"
 
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
@@ -72,28 +73,30 @@ func TestTimesAgainstAScan(t *testing.T) {
 // A look-up in a long log does not go through all of it.
 func TestTimesInALongLog(t *testing.T) {
 	t.Parallel()
-	f := newReaderFakes(t, 1, soleReader)
-	const start = 1_700_000_000_000
-	for i := range int64(200) {
-		ms := make([]message.Message, 100)
-		for j := range ms {
-			ms[j] = native("v", uint64(start+1000*i)*1000)
+	synctest.Test(t, func(t *testing.T) {
+		f := newReaderFakes(t, 1, soleReader)
+		const start = 1_700_000_000_000
+		for i := range int64(200) {
+			ms := make([]message.Message, 100)
+			for j := range ms {
+				ms[j] = native("v", uint64(start+1000*i)*1000)
+			}
+			f.records.add(0, uint64(start+1000*i)*1000, ms...)
 		}
-		f.records.add(0, uint64(start+1000*i)*1000, ms...)
-	}
-	f.bounds(0)
-	f.records.polls()
-	got, err := f.FindTime(t.Context(), f.id(0), start+100_000)
-	require.NoError(t, err)
-	require.Equal(t, backend.Found{Offset: 10_000, Timestamp: start + 100_000}, got)
-	got, err = f.FindMaxTime(t.Context(), f.id(0))
-	require.NoError(t, err)
-	require.Equal(t, backend.Found{Offset: 19_900, Timestamp: start + 199_000}, got)
-	messages := 0
-	for _, a := range f.records.polls() {
-		messages += int(a.count)
-	}
-	require.Less(t, messages, 15_000)
+		f.bounds(0)
+		f.records.polls()
+		got, err := f.FindTime(t.Context(), f.id(0), start+100_000)
+		require.NoError(t, err)
+		require.Equal(t, backend.Found{Offset: 10_000, Timestamp: start + 100_000}, got)
+		got, err = f.FindMaxTime(t.Context(), f.id(0))
+		require.NoError(t, err)
+		require.Equal(t, backend.Found{Offset: 19_900, Timestamp: start + 199_000}, got)
+		messages := 0
+		for _, a := range f.records.polls() {
+			messages += int(a.count)
+		}
+		require.Less(t, messages, 15_000)
+	})
 }
 
 func TestTimesOutOfReach(t *testing.T) {

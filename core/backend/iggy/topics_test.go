@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	iggcon "github.com/apache/iggy/foreign/go/contracts"
@@ -211,33 +212,37 @@ func TestTopicsWhileIggyIsAway(t *testing.T) {
 // context.
 func TestTopicsWhileIggyIsSilent(t *testing.T) {
 	t.Parallel()
-	f := newFakes(t)
-	topic := f.create("t", 1)
-	silent := make(chan struct{})
-	f.server.set(func() { f.server.silent = silent })
-	f.age()
-	defer close(silent)
-	f.forget(&partition{id: backend.Partition{Topic: topic.ID}})
-	_, err := f.Topic(t.Context(), "t")
-	require.NoError(t, err)
-	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Millisecond)
-	defer cancel()
-	_, err = f.Topic(ctx, "other")
-	require.ErrorIs(t, err, context.DeadlineExceeded)
-	require.ErrorIs(t, f.GrowTopic(ctx, topic.ID, 2), context.DeadlineExceeded)
+	synctest.Test(t, func(t *testing.T) {
+		f := newFakes(t)
+		topic := f.create("t", 1)
+		silent := make(chan struct{})
+		f.server.set(func() { f.server.silent = silent })
+		f.age()
+		defer close(silent)
+		f.forget(&partition{id: backend.Partition{Topic: topic.ID}})
+		_, err := f.Topic(t.Context(), "t")
+		require.NoError(t, err)
+		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Millisecond)
+		defer cancel()
+		_, err = f.Topic(ctx, "other")
+		require.ErrorIs(t, err, context.DeadlineExceeded)
+		require.ErrorIs(t, f.GrowTopic(ctx, topic.ID, 2), context.DeadlineExceeded)
+	})
 }
 
 // Clients that keep asking for a topic that is not there cost the server little.
 func TestMissingTopicsAreNotAskedForEveryTime(t *testing.T) {
 	t.Parallel()
-	f := newFakes(t)
-	before := f.server.count("Topics")
-	began := time.Now()
-	for range 1000 {
-		_, err := f.Topic(t.Context(), "missing")
-		require.ErrorIs(t, err, backend.ErrUnknownTopic)
-	}
-	require.LessOrEqual(t, f.server.count("Topics")-before, 2+int(time.Since(began)/absent))
+	synctest.Test(t, func(t *testing.T) {
+		f := newFakes(t)
+		before := f.server.count("Topics")
+		began := time.Now()
+		for range 1000 {
+			_, err := f.Topic(t.Context(), "missing")
+			require.ErrorIs(t, err, backend.ErrUnknownTopic)
+		}
+		require.LessOrEqual(t, f.server.count("Topics")-before, 2+int(time.Since(began)/absent))
+	})
 }
 
 func TestStreamsAreBounded(t *testing.T) {

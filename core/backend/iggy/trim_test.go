@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -47,30 +48,32 @@ func TestDeleteRecordsWithoutLedger(t *testing.T) {
 // has it, and not before. Others wait for their turn, with their context.
 func TestDeleteRecordsGoesOn(t *testing.T) {
 	t.Parallel()
-	f := newReaderFakes(t, 1)
-	f.records.add(0, 1, natives(numbers(10)...)...)
-	f.bounds(0)
-	arrived, gate := make(chan struct{}, 1), make(chan struct{})
-	f.ledger.before = func([]journal.Change) {
-		arrived <- struct{}{}
-		<-gate
-	}
-	ctx, cancel := context.WithCancel(t.Context())
-	done := make(chan error, 1)
-	go func() {
-		_, err := f.DeleteRecords(ctx, f.id(0), 5)
-		done <- err
-	}()
-	<-arrived
-	cancel()
-	require.ErrorIs(t, <-done, backend.ErrOutcomeUnknown)
-	require.Zero(t, f.bounds(0).Start)
-	_, err := f.DeleteRecords(ctx, f.id(0), 7)
-	require.ErrorIs(t, err, context.Canceled)
-	close(gate)
-	require.Eventually(t, func() bool { return f.bounds(0).Start == 5 }, time.Minute, time.Millisecond)
-	f.trim(0, 6)
-	f.ledger.before = nil
+	synctest.Test(t, func(t *testing.T) {
+		f := newReaderFakes(t, 1)
+		f.records.add(0, 1, natives(numbers(10)...)...)
+		f.bounds(0)
+		arrived, gate := make(chan struct{}, 1), make(chan struct{})
+		f.ledger.before = func([]journal.Change) {
+			arrived <- struct{}{}
+			<-gate
+		}
+		ctx, cancel := context.WithCancel(t.Context())
+		done := make(chan error, 1)
+		go func() {
+			_, err := f.DeleteRecords(ctx, f.id(0), 5)
+			done <- err
+		}()
+		<-arrived
+		cancel()
+		require.ErrorIs(t, <-done, backend.ErrOutcomeUnknown)
+		require.Zero(t, f.bounds(0).Start)
+		_, err := f.DeleteRecords(ctx, f.id(0), 7)
+		require.ErrorIs(t, err, context.Canceled)
+		close(gate)
+		require.Eventually(t, func() bool { return f.bounds(0).Start == 5 }, time.Minute, time.Millisecond)
+		f.trim(0, 6)
+		f.ledger.before = nil
+	})
 }
 
 // The server's own start may pass it, and what was deleted stays so when the server
@@ -119,35 +122,37 @@ func TestDeletedRecordsAndProducers(t *testing.T) {
 // written from there on.
 func TestDeletedRecordsAndTruncation(t *testing.T) {
 	t.Parallel()
-	f := newReaderFakes(t, 1)
-	f.records.add(0, 1, natives(numbers(10)...)...)
-	f.trim(0, 8)
-	f.ledger.mu.Lock()
-	delete(f.ledger.pairs, partitionKey(keyEnd, f.id(0)))
-	f.ledger.mu.Unlock()
-	f.part(0).noted.kept.Store(1 << 40) // so that the end of the store does not note it
-	f.records.change(0, func(l *fakeLog) { l.last = 4 })
-	f.fakes.restart()
-	f.Store.data = f.records
-	_, err := f.Bounds(t.Context(), f.id(0))
-	require.ErrorIs(t, err, backend.ErrStorage)
-	require.Equal(t, 1, f.faulty.count())
-	_, err = f.DeleteRecords(t.Context(), f.id(0), 4)
-	require.ErrorIs(t, err, backend.ErrStorage)
+	synctest.Test(t, func(t *testing.T) {
+		f := newReaderFakes(t, 1)
+		f.records.add(0, 1, natives(numbers(10)...)...)
+		f.trim(0, 8)
+		f.ledger.mu.Lock()
+		delete(f.ledger.pairs, partitionKey(keyEnd, f.id(0)))
+		f.ledger.mu.Unlock()
+		f.part(0).noted.kept.Store(1 << 40) // so that the end of the store does not note it
+		f.records.change(0, func(l *fakeLog) { l.last = 4 })
+		f.fakes.restart()
+		f.Store.data = f.records
+		_, err := f.Bounds(t.Context(), f.id(0))
+		require.ErrorIs(t, err, backend.ErrStorage)
+		require.Equal(t, 1, f.faulty.count())
+		_, err = f.DeleteRecords(t.Context(), f.id(0), 4)
+		require.ErrorIs(t, err, backend.ErrStorage)
 
-	f.cfg.AcceptTruncation = true
-	f.fakes.restart()
-	f.Store.data = f.records
-	require.Equal(t, backend.Bounds{Start: 5, End: 5}, f.bounds(0))
-	require.Zero(t, f.faulty.count())
-	require.Len(t, messages(f.logs, zapcore.WarnLevel), 1)
-	f.records.add(0, 1, natives("new")...)
-	f.part(0).expire()
-	require.Equal(t, backend.Bounds{Start: 5, End: 6}, f.bounds(0))
-	f.fakes.restart()
-	f.Store.data = f.records
-	require.Equal(t, backend.Bounds{Start: 5, End: 6}, f.bounds(0))
-	require.Len(t, messages(f.logs, zapcore.WarnLevel), 1)
+		f.cfg.AcceptTruncation = true
+		f.fakes.restart()
+		f.Store.data = f.records
+		require.Equal(t, backend.Bounds{Start: 5, End: 5}, f.bounds(0))
+		require.Zero(t, f.faulty.count())
+		require.Len(t, messages(f.logs, zapcore.WarnLevel), 1)
+		f.records.add(0, 1, natives("new")...)
+		f.part(0).expire()
+		require.Equal(t, backend.Bounds{Start: 5, End: 6}, f.bounds(0))
+		f.fakes.restart()
+		f.Store.data = f.records
+		require.Equal(t, backend.Bounds{Start: 5, End: 6}, f.bounds(0))
+		require.Len(t, messages(f.logs, zapcore.WarnLevel), 1)
+	})
 }
 
 // The start goes with its topic, also when that goes while the start is stored.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	iggcon "github.com/apache/iggy/foreign/go/contracts"
@@ -15,7 +16,8 @@ import (
 	"github.com/iggykafka/gateway/core/record/recordtest"
 )
 
-const soon = 30 * time.Second
+// soon guards against hangs. No test depends on how much of it passes.
+const soon = time.Minute
 
 func woken(t testing.TB, ch <-chan struct{}) {
 	t.Helper()
@@ -42,23 +44,25 @@ func (s *Store) idle() bool {
 
 func TestAppendsWakeAtOnce(t *testing.T) {
 	t.Parallel()
-	f := newReaderFakes(t, 2, soleReader)
-	f.bounds(0)
-	f.records.polls()
-	grown, stop := f.Watch(f.ids(2))
-	require.True(t, f.idle(), "nobody else writes")
-	f.produce(1, recordtest.Values("a"), 1)
-	woken(t, grown)
-	f.produce(1, recordtest.Values("a"), 1)
-	f.produce(1, recordtest.Values("a"), 1)
-	woken(t, grown)
-	require.Empty(t, grown, "one value stands for all")
-	stop()
-	stop()
-	f.produce(1, recordtest.Values("a"), 1)
-	require.Empty(t, grown)
-	require.Empty(t, f.records.polls())
-	require.Zero(t, f.part(1).watchers.Len())
+	synctest.Test(t, func(t *testing.T) {
+		f := newReaderFakes(t, 2, soleReader)
+		f.bounds(0)
+		f.records.polls()
+		grown, stop := f.Watch(f.ids(2))
+		require.True(t, f.idle(), "nobody else writes")
+		f.produce(1, recordtest.Values("a"), 1)
+		woken(t, grown)
+		f.produce(1, recordtest.Values("a"), 1)
+		f.produce(1, recordtest.Values("a"), 1)
+		woken(t, grown)
+		require.Empty(t, grown, "one value stands for all")
+		stop()
+		stop()
+		f.produce(1, recordtest.Values("a"), 1)
+		require.Empty(t, grown)
+		require.Empty(t, f.records.polls())
+		require.Zero(t, f.part(1).watchers.Len())
+	})
 }
 
 // Records of native clients are seen, in one partition and in many.
@@ -122,32 +126,34 @@ func (d *detailed) Topic(_ context.Context, at client.Topic) (*iggcon.TopicDetai
 // loading are not believed.
 func TestManyPartitionsAreLookedAtTogether(t *testing.T) {
 	t.Parallel()
-	f := newReaderFakes(t, 5)
-	for i := range uint32(5) {
-		f.records.add(i, 1, natives("a", "b", "c")...)
-		f.bounds(int32(i))
-	}
-	d := &detailed{fakeServer: f.server, records: f.records}
-	f.Store.server = d
-	f.records.polls()
-	_, stop := f.Watch(f.ids(5))
-	defer stop()
-	looks := func() int {
+	synctest.Test(t, func(t *testing.T) {
+		f := newReaderFakes(t, 5)
+		for i := range uint32(5) {
+			f.records.add(i, 1, natives("a", "b", "c")...)
+			f.bounds(int32(i))
+		}
+		d := &detailed{fakeServer: f.server, records: f.records}
+		f.Store.server = d
+		f.records.polls()
+		_, stop := f.Watch(f.ids(5))
+		defer stop()
+		looks := func() int {
+			d.mu.Lock()
+			defer d.mu.Unlock()
+			return d.topics
+		}
+		require.Eventually(t, func() bool { return looks() >= 5 }, soon, time.Millisecond)
+		require.Empty(t, f.records.polls())
 		d.mu.Lock()
-		defer d.mu.Unlock()
-		return d.topics
-	}
-	require.Eventually(t, func() bool { return looks() >= 5 }, soon, time.Millisecond)
-	require.Empty(t, f.records.polls())
-	d.mu.Lock()
-	d.loading = true
-	d.mu.Unlock()
-	before := looks()
-	require.Eventually(t, func() bool { return looks() >= before+3 }, soon, time.Millisecond)
-	require.NotEmpty(t, f.records.polls())
-	for i := range int32(5) {
-		require.EqualValues(t, 3, f.bounds(i).End)
-	}
+		d.loading = true
+		d.mu.Unlock()
+		before := looks()
+		require.Eventually(t, func() bool { return looks() >= before+3 }, soon, time.Millisecond)
+		require.NotEmpty(t, f.records.polls())
+		for i := range int32(5) {
+			require.EqualValues(t, 3, f.bounds(i).End)
+		}
+	})
 }
 
 // What the server counts before it is written, and loses when it is killed, is not
@@ -177,19 +183,21 @@ func TestMessagesThatAreBeingWritten(t *testing.T) {
 // While Iggy is away it is asked now and then; when it is back, who waits is told.
 func TestWatchersAreWokenWhenIggyIsBack(t *testing.T) {
 	t.Parallel()
-	f := newReaderFakes(t, 1, func(f *fakes) { f.cfg.PollInterval = 20 * time.Millisecond })
-	f.records.add(0, 1, natives("a")...)
-	f.bounds(0)
-	grown, stop := f.Watch(f.ids(1))
-	defer stop()
-	f.records.fail(backend.ErrUnavailable)
-	f.records.polls()
-	began := time.Now()
-	seen := 0
-	require.Eventually(t, func() bool { seen += len(f.records.polls()); return seen >= 4 }, soon, time.Millisecond)
-	require.GreaterOrEqual(t, time.Since(began), 40*time.Millisecond, "no busy loop")
-	f.records.fail(nil)
-	woken(t, grown)
+	synctest.Test(t, func(t *testing.T) {
+		f := newReaderFakes(t, 1, func(f *fakes) { f.cfg.PollInterval = 20 * time.Millisecond })
+		f.records.add(0, 1, natives("a")...)
+		f.bounds(0)
+		grown, stop := f.Watch(f.ids(1))
+		defer stop()
+		f.records.fail(backend.ErrUnavailable)
+		f.records.polls()
+		began := time.Now()
+		seen := 0
+		require.Eventually(t, func() bool { seen += len(f.records.polls()); return seen >= 4 }, soon, time.Millisecond)
+		require.GreaterOrEqual(t, time.Since(began), 40*time.Millisecond, "no busy loop")
+		f.records.fail(nil)
+		woken(t, grown)
+	})
 }
 
 // Who watches a topic that goes is told.

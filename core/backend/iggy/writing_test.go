@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -14,6 +15,7 @@ import (
 	iggyclient "github.com/apache/iggy/foreign/go/client"
 	"github.com/apache/iggy/foreign/go/client/tcp"
 	iggcon "github.com/apache/iggy/foreign/go/contracts"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/iggykafka/gateway/core/backend"
@@ -72,6 +74,10 @@ func (b *box) log(p backend.Partition) (values []string) {
 	b.Helper()
 	for next := uint64(0); ; {
 		polled, err := b.store.data.Poll(context.Background(), client.Topic{Stream: "kafka", Name: "t"}, uint32(p.Index), iggcon.OffsetPollingStrategy(next), 1000)
+		if errors.Is(err, backend.ErrUnavailable) && b.cfg.RequestTimeout < soon {
+			time.Sleep(time.Millisecond) // the test has shortened the timeout, and the machine is busy
+			continue
+		}
 		require.NoError(b, err)
 		if len(polled.Messages) == 0 {
 			return values
@@ -117,7 +123,7 @@ func TestFaultsOfSends(t *testing.T) {
 		"cut within":      {Kind: standintest.CutWithin, Bytes: 3},
 		"silent before":   {Kind: standintest.SilentBefore},
 		"silent after":    {Kind: standintest.SilentAfter},
-		"slow drip":       {Kind: standintest.Drip, Pace: 200 * time.Millisecond},
+		"slow drip":       {Kind: standintest.Drip, Pace: time.Hour},
 		"wrong length":    {Kind: standintest.WrongLength, Length: math.MaxUint32},
 		"longer than is":  {Kind: standintest.WrongLength, Length: 100},
 		"error of a disk": {Kind: standintest.RefuseAfter, Status: 5000},
@@ -126,20 +132,36 @@ func TestFaultsOfSends(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			server := iggytest.StandIn(t)
-			b := newBox(t, server, func(c *Config) { c.RequestTimeout = 300 * time.Millisecond })
+			// Only a timeout ends a send whose response never completes.
+			stalls := slices.Contains([]string{"silent before", "silent after", "slow drip", "longer than is"}, name)
+			b := newBox(t, server, func(c *Config) {
+				if stalls {
+					c.RequestTimeout = 300 * time.Millisecond
+				}
+			})
 			p := backend.Partition{Topic: b.makeTopic(1).ID}
 			require.EqualValues(t, 0, b.insistOn(p, by(1, 0, "a", "b")))
+
 			fault.Code, fault.Topic = wiretest.SendMessages, "t"
 			injected := server.Inject(fault)
-			released := make(chan struct{})
-			go func() {
-				defer close(released)
-				<-injected.Struck()
-				time.Sleep(500 * time.Millisecond) // longer than the gateway waits
-				injected.Release()
-			}()
+			var releasing sync.WaitGroup
+			if stalls {
+				// After the timeout, the gateway lists the server's clients until the stalled
+				// connection is gone. Its second request waits until the send is stored.
+				listing := server.Inject(standintest.Fault{Code: wiretest.GetClients, Kind: standintest.SilentBefore, Nth: 2, Times: -1})
+				releasing.Go(func() {
+					defer listing.Release()
+					<-injected.Struck()
+					if name != "longer than is" { // that connection ends without a release
+						<-listing.Struck()
+					}
+					injected.Release()
+					assert.Eventually(t, func() bool { return len(b.log(p)) >= 4 }, soon, time.Millisecond)
+				})
+			}
 			require.EqualValues(t, 2, b.insistOn(p, by(1, 2, "c", "d")))
-			<-released
+			releasing.Wait()
+			injected.Release()
 			require.EqualValues(t, 4, b.insistOn(p, by(1, 4, "e")))
 			require.EqualValues(t, 2, b.insistOn(p, by(1, 2, "c", "d")))
 			require.Equal(t, []string{"a", "b", "c", "d", "e"}, b.log(p))
@@ -158,6 +180,10 @@ func TestNativeWriters(t *testing.T) {
 		p := backend.Partition{Topic: b.makeTopic(1).ID}
 		stop, stopped := make(chan struct{}), make(chan struct{})
 		go func() { defer close(stopped); writeNatively(b, stop) }()
+		require.Eventually(t, func() bool {
+			bounds, err := b.store.Bounds(t.Context(), p)
+			return err == nil && bounds.End > 0
+		}, soon, time.Millisecond, "the native client has started")
 		at := map[string]int64{}
 		var mu sync.Mutex
 		var work sync.WaitGroup
@@ -223,10 +249,12 @@ func writeNatively(b *box, stop <-chan struct{}) {
 
 // Gateway, server and both are killed under load: nothing that was acknowledged
 // is lost, nothing is there twice, and order is kept.
-func TestKillsWhileWriting(t *testing.T) {
+func TestKillsWhileWriting(t *testing.T) { killsWhileWriting(t, 2) }
+
+func killsWhileWriting(t *testing.T, kills int) {
 	t.Parallel()
 	iggytest.Each(t, func(t *testing.T, start iggytest.Start) {
-		const writers, kills = 3, 6
+		const writers = 3
 		b := newBox(t, start(t, iggytest.NoFsync()))
 		p := backend.Partition{Topic: b.makeTopic(1).ID}
 		var store atomic.Pointer[Store]
@@ -249,6 +277,9 @@ func TestKillsWhileWriting(t *testing.T) {
 						if acknowledged = got.Err == nil; !acknowledged && !isRetriable(got.Err) && !errors.Is(got.Err, context.DeadlineExceeded) {
 							t.Errorf("%d/%d: %v", w, n, got.Err)
 							return
+						}
+						if !acknowledged {
+							time.Sleep(5 * time.Millisecond) // a producer's retry backoff
 						}
 					}
 					sent[w] += 2

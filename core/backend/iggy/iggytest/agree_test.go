@@ -139,8 +139,11 @@ func describe(reply []byte) described {
 	return described{binary.LittleEndian.Uint32(reply), binary.LittleEndian.Uint64(reply[4:])}
 }
 
-// recent sees that a time in µs is about now.
+// testsBegan is earlier than every timestamp of a test server.
+var testsBegan = time.Now().Truncate(time.Microsecond)
+
+// recent checks that a timestamp was taken during the tests.
 func recent(t *testing.T, µs uint64) {
 	t.Helper()
-	require.WithinDuration(t, time.Now(), time.UnixMicro(int64(µs)), wait)
+	require.WithinRange(t, time.UnixMicro(int64(µs)), testsBegan, time.Now())
 }

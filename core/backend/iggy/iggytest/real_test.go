@@ -16,7 +16,7 @@ import (
 func TestMain(m *testing.M) { iggytest.Main(m) }
 
 const (
-	wait = 20 * time.Second
+	wait = time.Minute
 	poll = 5 * time.Millisecond
 )
 

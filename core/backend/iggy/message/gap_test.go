@@ -21,7 +21,7 @@ import (
 )
 
 // patience is how long a client may take for a record.
-const patience = 30 * time.Second
+const patience = time.Minute
 
 // gappy answers reads as the backend does that finds messages and gaps in a log:
 // gaps that have records behind them belong to their batches, and those between

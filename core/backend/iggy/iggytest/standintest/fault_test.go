@@ -21,7 +21,7 @@ import (
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 const (
-	wait = 20 * time.Second
+	wait = time.Minute
 	tick = time.Millisecond
 	// moment is how long silence is listened to.
 	moment = 30 * time.Millisecond
@@ -153,7 +153,7 @@ func TestSilences(t *testing.T) {
 		require.NoError(t, err)
 		<-f.Struck()
 		silent(t, c)
-		require.Equal(t, executed, stored(t, s))
+		require.Eventually(t, func() bool { return stored(t, s) == executed }, wait, tick)
 		f.Release()
 		status, _, err := c.Reply()
 		require.NoError(t, err)
