@@ -45,7 +45,7 @@ func startConsumers(t *testing.T, addr, group string, members int, topics []stri
 			kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.FetchMaxWait(fetchWait),
 			kgo.HeartbeatInterval(heartbeatInterval), kgo.SessionTimeout(sessionTimeout),
 			kgo.OnPartitionsAssigned(got), kgo.OnPartitionsRevoked(lost), kgo.OnPartitionsLost(lost),
-			kgo.RetryBackoffFn(backoff), kgo.MetadataMinAge(50*time.Millisecond))...)
+			kgo.RequestTimeoutOverhead(patience), kgo.RetryBackoffFn(backoff), kgo.MetadataMinAge(50*time.Millisecond))...)
 		require.NoError(t, err)
 		running.Go(func() {
 			defer client.CloseAllowingRebalance()
@@ -68,7 +68,7 @@ func startConsumers(t *testing.T, addr, group string, members int, topics []stri
 const (
 	fetchWait         = 500 * time.Millisecond
 	heartbeatInterval = 200 * time.Millisecond
-	sessionTimeout    = 6 * time.Second
+	sessionTimeout    = patience / 2
 	commitTimeout     = 10 * time.Second
 )
 

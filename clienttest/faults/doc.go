@@ -2,5 +2,9 @@
 // load of producers and of a consumer group, and looks for what was lost, doubled or left standing.
 //
 // KAFKA_GATEWAY_TEST_ROUNDS is the number of kills (default 3; 30 takes minutes), KAFKA_GATEWAY_TEST_PAUSE how
-// long Iggy is paused (default 5s).
+// long Iggy is paused at least (default 5s).
+//
+// The tests need the real server (IGGY_SERVER). With the build tag stress they also run against the fake server.
 package faults
+
+import ()

@@ -153,8 +153,10 @@ func (s *scene) end() {
 // victims are what is killed, one after the other.
 func victims() []string { return []string{"gateway", "iggy", "both"} }
 
-func TestKill(t *testing.T) {
-	eachCoordinator(t, func(t *testing.T, iggy iggytest.Server, coordinator string) {
+func TestKill(t *testing.T) { testKill(t, realServer) }
+
+func testKill(t *testing.T, with servers) {
+	with.eachCoordinator(t, func(t *testing.T, iggy iggytest.Server, coordinator string) {
 		s := startScene(t, iggy, coordinator)
 		s.steady()
 		members := s.group.members()

@@ -36,7 +36,8 @@ func startProducer(t *testing.T, addr, topic string, opts ...kgo.Opt) *producer 
 	client, err := kgo.NewClient(append(opts,
 		kgo.SeedBrokers(addr), kgo.DefaultProduceTopic(topic), kgo.RecordPartitioner(kgo.ManualPartitioner()),
 		kgo.UnknownTopicRetries(-1), kgo.StopProducerOnDataLossDetected(), kgo.ProducerLinger(0),
-		kgo.ProduceRequestTimeout(produceTimeout), kgo.RetryBackoffFn(backoff), kgo.MetadataMinAge(50*time.Millisecond))...)
+		kgo.ProduceRequestTimeout(produceTimeout), kgo.RequestTimeoutOverhead(patience),
+		kgo.RetryBackoffFn(backoff), kgo.MetadataMinAge(50*time.Millisecond))...)
 	require.NoError(t, err)
 	p.client = client
 	ctx, cancel := context.WithCancel(t.Context())

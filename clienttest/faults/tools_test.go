@@ -31,10 +31,12 @@ const (
 
 // TestToolsOutliveKills has tools delete records, list a group that has stopped, reset
 // and delete it, and describe producers and sizes, with a kill before each look.
-func TestToolsOutliveKills(t *testing.T) {
+func TestToolsOutliveKills(t *testing.T) { testToolsOutliveKills(t, realServer) }
+
+func testToolsOutliveKills(t *testing.T, with servers) {
 	for _, victim := range victims() {
 		t.Run(victim, func(t *testing.T) {
-			eachServer(t, func(t *testing.T, iggy iggytest.Server) {
+			with(t, func(t *testing.T, iggy iggytest.Server) {
 				s := &tools{T: t, iggy: iggy, gateway: startGateway(t, iggy.Address(), "--groups.coordinator", durable), victim: victim}
 				s.prepare()
 				s.kill()

@@ -23,10 +23,12 @@ import (
 
 // TestTrustOutlivesKills has an administrator make a user, ACLs and a quota, and change
 // them again, with a kill before each look.
-func TestTrustOutlivesKills(t *testing.T) {
+func TestTrustOutlivesKills(t *testing.T) { testTrustOutlivesKills(t, realServer) }
+
+func testTrustOutlivesKills(t *testing.T, with servers) {
 	for _, victim := range victims() {
 		t.Run(victim, func(t *testing.T) {
-			eachServer(t, func(t *testing.T, iggy iggytest.Server) {
+			with(t, func(t *testing.T, iggy iggytest.Server) {
 				s := startTrust(t, iggy, victim)
 				s.kill()
 				s.look(1 << 20)

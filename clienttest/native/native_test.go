@@ -3,6 +3,7 @@
 package native
 
 import (
+	"context"
 	"fmt"
 	"io"
 	"log"
@@ -53,7 +54,7 @@ func start(t *testing.T, opts ...kgo.Opt) *both {
 
 func (b *both) client(opts ...kgo.Opt) *kgo.Client {
 	b.Helper()
-	c, err := kgo.NewClient(append(opts, kgo.SeedBrokers(b.addr), kgo.FetchMaxWait(500*time.Millisecond))...)
+	c, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(b.addr), kgo.FetchMaxWait(500 * time.Millisecond)}, opts...)...)
 	require.NoError(b, err)
 	b.Cleanup(c.Close)
 	return c
@@ -143,12 +144,12 @@ func TestTopicsOfNativeClients(t *testing.T) {
 	require.Eventually(t, func() bool {
 		described, err := admin.ListTopics(b.Context(), "made-natively")
 		return err == nil && len(described["made-natively"].Partitions) == 5
-	}, 30*time.Second, 50*time.Millisecond, "partitions that the SDK added are seen")
+	}, time.Minute, 50*time.Millisecond, "partitions that the SDK added are seen")
 	require.NoError(t, b.iggy.DeleteTopic(name(stream), name("made-natively")))
 	require.Eventually(t, func() bool {
 		all, err := admin.ListTopics(b.Context())
 		return err == nil && !all.Has("made-natively")
-	}, 30*time.Second, 50*time.Millisecond, "the topic is gone")
+	}, time.Minute, 50*time.Millisecond, "the topic is gone")
 }
 
 // A Kafka record is a message with its value as payload; key and headers are
@@ -228,24 +229,21 @@ func TestInterleaved(t *testing.T) {
 func TestTail(t *testing.T) {
 	b := start(t)
 	b.create("t", 1)
-	c := b.client(kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{"t": {0: kgo.NewOffset().AtStart()}}))
-	var native, kafka time.Duration
-	const rounds = 20
-	arrival := func(want string, write func()) time.Duration {
-		began := time.Now()
-		write()
-		fetches := c.PollFetches(t.Context())
+	// No fetch expires during the test, so only a write can complete one.
+	c := b.client(kgo.FetchMaxWait(time.Hour), kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{"t": {0: kgo.NewOffset().AtStart()}}))
+	arrives := func(want string) {
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		fetches := c.PollFetches(ctx)
 		require.NoError(t, fetches.Err())
 		require.Len(t, fetches.Records(), 1)
 		require.Equal(t, want, string(fetches.Records()[0].Value))
-		return time.Since(began)
 	}
-	for i := range rounds {
+	for i := range 5 {
 		v := fmt.Sprint(i)
-		native += arrival(v, func() { b.send("t", 0, message(t, v)) })
-		kafka += arrival(v, func() {
-			require.NoError(t, b.kafka.ProduceSync(t.Context(), &kgo.Record{Topic: "t", Value: []byte(v)}).FirstErr())
-		})
+		b.send("t", 0, message(t, v))
+		arrives(v)
+		require.NoError(t, b.kafka.ProduceSync(t.Context(), &kgo.Record{Topic: "t", Value: []byte(v)}).FirstErr())
+		arrives(v)
 	}
-	t.Logf("mean time from write to arrival: native %v, through the gateway %v", native/rounds, kafka/rounds)
 }

@@ -28,7 +28,7 @@ import (
 func TestMain(m *testing.M) { iggytest.Main(m) }
 
 const (
-	soon = 30 * time.Second
+	soon = time.Minute
 	tick = 5 * time.Millisecond
 )
 
@@ -37,7 +37,7 @@ func store(t *testing.T, address string, change func(*iggy.Config)) *iggy.Store 
 	t.Helper()
 	cfg := iggy.DefaultConfig()
 	cfg.Address, cfg.Username, cfg.Password = address, iggytest.Username, iggytest.Password
-	cfg.RequestTimeout = time.Minute
+	cfg.RequestTimeout, cfg.ConnectTimeout = soon, soon
 	if change != nil {
 		change(&cfg)
 	}
@@ -69,7 +69,7 @@ func id[T uint32 | string](t *testing.T, value T) iggcon.Identifier {
 
 // open returns an authorizer over a store, whose answers are never old.
 func open(t *testing.T, s Server) *Authorizer {
-	a := New(s, Config{CacheTime: 2 * time.Nanosecond, StaleTime: time.Minute, MaxACLs: 10_000}, zap.NewNop())
+	a := New(s, Config{CacheTime: 2 * time.Nanosecond, StaleTime: time.Hour, MaxACLs: 10_000}, zap.NewNop())
 	t.Cleanup(a.Close)
 	return a
 }

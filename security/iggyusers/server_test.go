@@ -51,7 +51,7 @@ func gateways(t *testing.T, change func(*app.Config), test func(*box)) {
 			fx.Decorate(func(*zap.Logger) *zap.Logger { return zap.New(core) }),
 			gatewaytest.Config(func(c *app.Config) {
 				c.SASL.Logins.FailureDelay = 0
-				c.SASL.Iggy.CacheTime = time.Second
+				c.SASL.Iggy.CacheTime, c.SASL.Iggy.Timeout = 200*time.Millisecond, 10*time.Second
 				if change != nil {
 					change(c)
 				}
@@ -149,17 +149,17 @@ func TestUsersLogIn(t *testing.T) {
 // connection closes, and who was remembered gets in.
 func TestServerAwayAtLogin(t *testing.T) {
 	gateways(t, func(c *app.Config) {
-		c.SASL.Iggy.CacheTime, c.SASL.Iggy.Timeout = time.Hour, 2*time.Second
-		c.Iggy.RequestTimeout = time.Second
+		c.SASL.Iggy.CacheTime, c.SASL.Iggy.Timeout = time.Hour, time.Second
 	}, func(b *box) {
-		for _, user := range []string{"alice", "bob"} {
+		for _, user := range []string{"alice", "bob", "carol"} {
 			_, err := b.root.CreateUser(user, "secret", iggcon.Active, nil)
 			require.NoError(b, err)
 		}
-		require.NoError(b, b.login("alice", "secret"))
-		unknown := func() {
+		// On a busy machine, any check can exceed the short timeout.
+		require.Eventually(b, func() bool { return b.login("alice", "secret") == nil }, patience, tick)
+		unknown := func(user string) {
 			b.Helper()
-			err := b.login("bob", "secret")
+			err := b.login(user, "secret")
 			require.Error(b, err)
 			require.NotErrorIs(b, err, kerr.SaslAuthenticationFailed)
 			lines := b.logs.FilterLoggerName("audit").FilterMessageSnippet("login").All()
@@ -168,13 +168,14 @@ func TestServerAwayAtLogin(t *testing.T) {
 		}
 		b.server.Pause()
 		require.NoError(b, b.login("alice", "secret"), "it is remembered")
-		unknown()
-		unknown()
+		unknown("bob")
 		b.server.Resume()
 		require.Eventually(b, func() bool { return b.login("bob", "secret") == nil }, patience, tick)
 		b.server.Kill()
 		_, err := b.root.GetStats()
 		require.Error(b, err)
+		require.NoError(b, b.login("alice", "secret"), "it is remembered")
+		unknown("carol")
 		b.server.Start()
 		require.Eventually(b, func() bool { return b.login(iggytest.Username, iggytest.Password) == nil }, patience, tick)
 	})

@@ -1,0 +1,19 @@
+//go:build stress
+
+package faults
+
+import (
+	"testing"
+)
+
+// These tests also use the fake server, so they need no IGGY_SERVER.
+
+func TestStressKill(t *testing.T) { testKill(t, eachServer) }
+
+func TestStressPause(t *testing.T) { testPause(t, eachServer) }
+
+func TestStressPauseAmidRebalance(t *testing.T) { testPauseAmidRebalance(t, eachServer) }
+
+func TestStressToolsOutliveKills(t *testing.T) { testToolsOutliveKills(t, eachServer) }
+
+func TestStressTrustOutlivesKills(t *testing.T) { testTrustOutlivesKills(t, eachServer) }
