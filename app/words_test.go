@@ -77,15 +77,15 @@ func TestWordsOfFurtherModules(t *testing.T) {
 func TestOriginOfLateFaults(t *testing.T) {
 	t.Parallel()
 	path := write(t, "sasl: {mechanisms: [OAUTHBEARER]}")
-	require.Equal(t, "kafka-gateway: sasl.mechanisms: OAUTHBEARER: it has no keys; set sasl.oauthbearer.jwks (file "+path+")\n",
+	require.Equal(t, "kafka-gateway: sasl.mechanisms: OAUTHBEARER: no JWKS is configured; set sasl.oauthbearer.jwks (file "+path+")\n",
 		failing(t, []fx.Option{gateway.Plugins()}, "--config", path, "--admin.listen=", "--protocol=SASL_PLAINTEXT"))
-	require.Regexp(t, `FAIL +configuration +sasl\.mechanisms: OAUTHBEARER: it has no keys; set sasl\.oauthbearer\.jwks \(file `,
+	require.Regexp(t, `FAIL +configuration +sasl\.mechanisms: OAUTHBEARER: no JWKS is configured; set sasl\.oauthbearer\.jwks \(file `,
 		failing(t, []fx.Option{gateway.Plugins()}, "doctor", "--config", path, "--admin.listen=", "--listen=127.0.0.1:1"))
 	users := write(t, "admin:secret")
 	require.Regexp(t, `FAIL +configuration +sasl\.users_file: .*: line 1: .* \(flag --sasl\.users_file\)\n`,
 		failing(t, []fx.Option{gateway.Plugins()}, "doctor", "--admin.listen=", "--listen=127.0.0.1:1", "--sasl.users_file", users))
 	keys := write(t, "")
-	fault := "sasl.oauthbearer.jwks: " + keys + " holds no JSON Web Key Set (RFC 7517) (flag --sasl.oauthbearer.jwks)\n"
+	fault := "sasl.oauthbearer.jwks: " + keys + " does not contain a JSON Web Key Set (RFC 7517) (flag --sasl.oauthbearer.jwks)\n"
 	flags := []string{"--admin.listen=", "--listen=127.0.0.1:1", "--storage.backend=memory", "--sasl.oauthbearer.jwks", keys,
 		"--sasl.oauthbearer.allow_unverified_issuer", "--sasl.oauthbearer.allow_unverified_audience"}
 	require.Contains(t, failing(t, []fx.Option{gateway.Plugins()}, flags...), "kafka-gateway: "+fault)

@@ -145,7 +145,7 @@ func TestNotSecured(t *testing.T) {
 	c.sendRaw([]byte("mouse"))
 	c.expectClosed()
 	r.closed("handshake", 1)
-	require.Equal(t, "default 127.0.0.1: security handshake failed: no mice", <-a.told)
+	require.Equal(t, "default 127.0.0.1: cannot secure the connection: no mice", <-a.told)
 
 	gone := r.dial() // a health check, a scan: not worth a line
 	gone.Close()

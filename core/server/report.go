@@ -24,7 +24,7 @@ var (
 	errShutdown            = errors.New("gateway is shutting down")
 	errLoginRefused        = errors.New("authentication failed")
 	errDisplaced           = errors.New("silent connection evicted for a new client: max_connections reached")
-	errInsecure            = errors.New("security handshake failed")
+	errInsecure            = errors.New("cannot secure the connection")
 )
 
 // The reasons that are not the dispatcher's.

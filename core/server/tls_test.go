@@ -129,7 +129,7 @@ func TestNoTLS(t *testing.T) {
 		c.sendRaw(b)
 		io.Copy(io.Discard, c) // an alert, or nothing
 		r.closed("handshake", i+1)
-		require.Contains(t, <-a.told, "security handshake failed")
+		require.Contains(t, <-a.told, "cannot secure the connection")
 	}
 	r.dialTLS().ask(quick(0), 4)
 }

@@ -69,7 +69,7 @@ func checkTexts(acl security.ACL, invalid func(string, ...any) error) error {
 	}
 	switch {
 	case size > longest:
-		return invalid("The texts of an ACL have %d bytes together, limit %d", size, longest)
+		return invalid("The ACL's resource name, principal and host total %d bytes; the limit is %d", size, longest)
 	case !strings.Contains(acl.Principal, ":"):
 		return invalid("Could not parse principal from `%s` (no colon is present separating the principal type from the principal name)", acl.Principal)
 	case acl.Host == "":

@@ -138,9 +138,9 @@ func TestUnreadableEntries(t *testing.T) {
 	name, value := encode(acl("a", "t", kmsg.ACLOperationRead))
 	other, _ := encode(acl("a", "u", kmsg.ACLOperationRead))
 	for text, changes := range map[string]map[string][]byte{
-		"cannot be read":     {name: []byte("{")},
-		"is none":            {name: []byte("{}")},
-		"has the content of": {other: value},
+		"cannot be read":             {name: []byte("{")},
+		"is invalid":                 {name: []byte("{}")},
+		"does not match its content": {other: value},
 	} {
 		store := embeddedtest.Open(t)
 		require.NoError(t, store.ChangeEntries(t.Context(), kind, changes))
@@ -181,7 +181,7 @@ func TestMax(t *testing.T) {
 	errs := l.CreateACLs(t.Context(), []security.ACL{a, b, c})
 	require.NoError(t, errs[0])
 	for _, err := range errs[1:] {
-		require.EqualError(t, err, "There would be 3 ACLs; authorization.max_acls is 2.")
+		require.EqualError(t, err, "The request would raise the number of ACLs to 3; authorization.max_acls is 2.")
 		code, _, ok := security.Refused(err)
 		require.True(t, ok)
 		require.Equal(t, int16(44), code)

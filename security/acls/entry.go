@@ -50,10 +50,10 @@ func decode(name string, value []byte) (security.ACL, error) {
 		Principal: e.Principal, Host: e.Host, Operation: kmsg.ACLOperation(e.Operation), Permission: kmsg.ACLPermissionType(e.Permission),
 	}
 	if err := check(acl); err != nil {
-		return security.ACL{}, fmt.Errorf("the stored ACL %s is none: %w", name, err)
+		return security.ACL{}, fmt.Errorf("the stored ACL %s is invalid: %w", name, err)
 	}
 	if made, _ := encode(acl); made != name {
-		return security.ACL{}, fmt.Errorf("the stored ACL %s has the content of %s", name, made)
+		return security.ACL{}, fmt.Errorf("the stored ACL %s does not match its content, which belongs to %s", name, made)
 	}
 	return acl, nil
 }

@@ -143,7 +143,7 @@ func (l *List) CreateACLs(ctx context.Context, acls []security.ACL) []error {
 	}
 	var err error
 	if n := len(l.acls) + len(added); len(added) > 0 && n > l.config.Max {
-		err = security.Refuse(kerr.PolicyViolation, "There would be %d ACLs; authorization.max_acls is %d.", n, l.config.Max)
+		err = security.Refuse(kerr.PolicyViolation, "The request would raise the number of ACLs to %d; authorization.max_acls is %d.", n, l.config.Max)
 	} else {
 		err = l.change(ctx, added, false)
 	}

@@ -21,8 +21,8 @@ var Candidate = fx.Module("acls", fx.Provide(func(c authorizer.Config, b backend
 				return err
 			}
 			if list.Len() == 0 && len(c.SuperUsers) == 0 && !c.AllowIfNoACL {
-				log.Named("authorization").Warn("nobody may do anything: there are no ACLs, and no super user who could create some; " +
-					"name one in authorization.super_users")
+				log.Named("authorization").Warn("all operations are denied: there are no ACLs and no super user to create them; " +
+					"add one to authorization.super_users")
 			}
 			return nil
 		}, list.Close))

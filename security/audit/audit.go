@@ -54,7 +54,7 @@ func New(cfg Config, log *zap.Logger, reg prometheus.Registerer) (*Audit, error)
 		return a, nil
 	}
 	if err := errors.Join(reg.Register(leftOut), reg.Register(a.refusedLogins), reg.Register(a.deniedOperations)); err != nil {
-		return nil, fmt.Errorf("metrics of the audit: %w", err)
+		return nil, fmt.Errorf("register audit metrics: %w", err)
 	}
 	return a, nil
 }

@@ -43,7 +43,7 @@ func choose(c Config, candidates []Candidate) (security.Authorizer, error) {
 	}
 	made, err := chosen.Make()
 	if err == nil && made == nil {
-		err = errors.New("nothing was made")
+		err = errors.New("the candidate's Make returned a nil authorizer")
 	}
 	if err != nil {
 		return nil, fmt.Errorf("%s: %s: %w", key.Name, c.Authorizer, err)

@@ -129,7 +129,7 @@ func TestAFurtherCandidate(t *testing.T) {
 	_, err = start(named("acls"), candidate("acls", denial{}, nil))
 	require.ErrorContains(t, err, `authorization.authorizer: two authorizers have the name "acls"`)
 	_, err = start(named("mine"), candidate("mine", nil, nil))
-	require.ErrorContains(t, err, `authorization.authorizer: mine: nothing was made`)
+	require.ErrorContains(t, err, `authorization.authorizer: mine: the candidate's Make returned a nil authorizer`)
 	_, err = start(named("mine"), candidate("mine", nil, errors.New("no")))
 	require.ErrorContains(t, err, `authorization.authorizer: mine: no`)
 }
@@ -145,7 +145,7 @@ func TestValidate(t *testing.T) {
 			"authorization.super_users: \"User:\" is no principal: write User:name\n"+
 			"authorization.stale_time: 1s is out of range; set it to between authorization.cache_time, 1m0s, and 24h0m0s")
 	c.SuperUsers = []string{"User:a;User:b"}
-	require.EqualError(t, c.Validate(), `authorization.super_users: "User:a;User:b" are several: write a list, as ["User:a", "User:b"], or put commas between them`)
+	require.EqualError(t, c.Validate(), `authorization.super_users: "User:a;User:b" contains several principals: write a list such as ["User:a", "User:b"], or separate them with commas`)
 	require.EqualError(t, authorizer.Config{StaleTime: time.Minute}.Validate(),
 		"authorization.cache_time: 0s is out of range; set 1s to 1h0m0s")
 }

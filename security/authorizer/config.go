@@ -71,7 +71,7 @@ func (c Config) superUsers() (map[security.Principal]bool, error) {
 			faults = append(faults, fmt.Errorf("authorization.super_users: %w", err))
 		}
 		if strings.Contains(p.Name, ";"+p.Type+":") { // as Kafka's super.users is written
-			faults = append(faults, fmt.Errorf("authorization.super_users: %q are several: write a list, as [\"User:a\", \"User:b\"], or put commas between them", text))
+			faults = append(faults, fmt.Errorf("authorization.super_users: %q contains several principals: write a list such as [\"User:a\", \"User:b\"], or separate them with commas", text))
 		}
 		users[p] = true
 	}

@@ -161,7 +161,7 @@ func TestACLsOverTheGateway(t *testing.T) {
 		made, err := b.admin("operator").CreateACLs(ctx, filter())
 		require.NoError(b, err)
 		require.ErrorIs(b, made[0].Err, kerr.InvalidRequest)
-		require.Contains(b, made[0].ErrMessage, "by its own tools")
+		require.Contains(b, made[0].ErrMessage, "with Iggy's own tools")
 		deleted, err := b.admin("operator").DeleteACLs(ctx, filter())
 		require.NoError(b, err)
 		require.ErrorIs(b, deleted[0].Err, kerr.InvalidRequest)

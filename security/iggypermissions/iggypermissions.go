@@ -295,5 +295,5 @@ func (a *Authorizer) tell(err error) {
 	if last != 0 && now-last < int64(tellEvery) || !a.told.CompareAndSwap(last, now) {
 		return
 	}
-	a.log.Error("Iggy does not tell what users may do, so that they may do nothing; give the gateway's user the permission read_users", zap.Error(err))
+	a.log.Error("cannot read user permissions from Iggy, so operations are denied; give the gateway's Iggy user the read_users permission", zap.Error(err))
 }

@@ -27,7 +27,7 @@ type listing struct {
 
 // errReadOnly is the answer to who would change permissions.
 var errReadOnly = security.Refuse(kerr.InvalidRequest,
-	"What users may do is set in the Iggy server, by its own tools; here it can only be listed (authorization.authorizer is iggy).")
+	"ACLs are read-only because authorization.authorizer is iggy; change user permissions with Iggy's own tools.")
 
 // CreateACLs implements security.ACLs: it refuses all.
 func (a *Authorizer) CreateACLs(_ context.Context, list []security.ACL) []error {
@@ -104,7 +104,7 @@ func (a *Authorizer) listAll(ctx context.Context) ([]security.ACL, error) {
 		}
 		all = append(all, a.aclsOf(security.User(name), newGrants(user, at), at)...)
 		if len(all) > a.cfg.MaxACLs {
-			return nil, security.Refuse(kerr.PolicyViolation, "The permissions are more than %d ACLs; authorization.max_acls bounds them.", a.cfg.MaxACLs)
+			return nil, security.Refuse(kerr.PolicyViolation, "The Iggy permissions map to more than %d ACLs (authorization.max_acls).", a.cfg.MaxACLs)
 		}
 	}
 	slices.SortFunc(all, acls.Compare)
@@ -117,7 +117,7 @@ func (a *Authorizer) unlisted(err error) error {
 	if !answered(err) {
 		return err
 	}
-	return security.Refuse(kerr.UnknownServerError, "The Iggy server does not tell the gateway what users may do.")
+	return security.Refuse(kerr.UnknownServerError, "The Iggy server rejected the gateway's request for user permissions.")
 }
 
 // aclsOf returns ACLs that allow what a user may do.

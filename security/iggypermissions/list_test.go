@@ -158,7 +158,7 @@ func TestReadOnly(t *testing.T) {
 		code, text, ok := security.Refused(err)
 		require.True(t, ok)
 		require.Equal(t, kerr.InvalidRequest.Code, code)
-		require.Contains(t, text, "set in the Iggy server")
+		require.Contains(t, text, "ACLs are read-only")
 	}
 }
 

@@ -31,7 +31,7 @@ type params struct {
 func provide(p params) authorizer.Out {
 	return authorizer.Out{Candidate: authorizer.Candidate{Name: Name, Make: func() (security.Authorizer, error) {
 		if p.Store == nil {
-			return nil, errors.New("there is no Iggy server; set storage.backend to iggy, or choose another authorizer")
+			return nil, errors.New("this authorizer requires the Iggy backend; set storage.backend to iggy, or choose another authorizer")
 		}
 		a := New(p.Store, Config{CacheTime: p.Config.CacheTime, StaleTime: p.Config.StaleTime, MaxACLs: p.Config.MaxACLs}, p.Log.Named("authorization"))
 		p.Lifecycle.Append(fx.Hook{

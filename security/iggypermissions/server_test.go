@@ -234,7 +234,7 @@ func TestReadUsers(t *testing.T) {
 		require.ErrorContains(t, a.Check(t.Context()), "read_users")
 		require.False(t, a.may(t, iggytest.Username, kmsg.ACLOperationRead, kmsg.ACLResourceTypeTopic, "t"))
 		_, err = a.DescribeACLs(t.Context(), everyACL)
-		require.ErrorContains(t, err, "does not tell")
+		require.ErrorContains(t, err, "rejected the gateway's request for user permissions")
 
 		permissions.Global.ReadUsers = true
 		require.NoError(t, root.UpdatePermissions(id(t, "gateway"), permissions))

@@ -57,7 +57,7 @@ type Server interface {
 }
 
 // errBusy: the server would have to check more passwords than it may.
-var errBusy = errors.New("too many logins wait for the Iggy server; see sasl.iggy")
+var errBusy = errors.New("too many password checks are waiting for the Iggy server; see the sasl.iggy settings")
 
 // Passwords are those of an Iggy server: plain.Passwords. It is safe for concurrent use.
 type Passwords struct {

@@ -26,7 +26,7 @@ func provide(p params) plain.Out {
 		Name: Name, Auto: p.Store != nil,
 		Make: func() (plain.Passwords, error) {
 			if p.Store == nil {
-				return nil, errors.New("there is no Iggy server; set storage.backend to iggy, or this to scram")
+				return nil, errors.New("this password source requires the Iggy backend; set storage.backend to iggy, or change this setting to scram")
 			}
 			if p.Config == (Config{}) {
 				p.Config = DefaultConfig()

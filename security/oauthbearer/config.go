@@ -93,7 +93,7 @@ func (c Config) Validate() error {
 			fault("jwks", "%v", err)
 		}
 	} else if strings.Contains(c.JWKS, "://") { // not shown: it may have a password in it
-		fault("jwks", "is no URL that can be read; set it to one such as https://HOST/PATH, or to the path of a file")
+		fault("jwks", "is not a valid URL; set it to a URL such as https://HOST/PATH, or to a file path")
 	}
 	if c.JWKS != "" {
 		c.checkExpected(fault)
@@ -105,7 +105,7 @@ func (c Config) Validate() error {
 		fault("clock_skew", "%s is out of range; set 0s to %s", c.ClockSkew, longestSkew)
 	}
 	if len(c.Algorithms) == 0 {
-		fault("algorithms", "no token could be signed; list some of %s", strings.Join(algorithms, ", "))
+		fault("algorithms", "no signature algorithm is allowed; list one or more of %s", strings.Join(algorithms, ", "))
 	}
 	for _, name := range c.Algorithms {
 		if !slices.Contains(algorithms, name) {
@@ -113,10 +113,10 @@ func (c Config) Validate() error {
 		}
 	}
 	if c.PrincipalClaim == "" {
-		fault("principal_claim", "a token must name its user; sub is usual")
+		fault("principal_claim", "is empty; set it to the claim that holds the user name, usually sub")
 	}
 	if c.ScopeClaim == "" {
-		fault("scope_claim", "has no name; scope is usual")
+		fault("scope_claim", "is empty; set it to the claim that holds the scopes, usually scope")
 	}
 	return errors.Join(faults...)
 }
@@ -125,10 +125,10 @@ func (c Config) Validate() error {
 // made for somebody else because nobody said whose are expected.
 func (c Config) checkExpected(fault func(key, format string, args ...any)) {
 	if c.Issuer == "" && !c.AllowUnverifiedIssuer {
-		fault("expected_issuer", "is not set, so that tokens of any issuer would be good; set it, or sasl.oauthbearer.allow_unverified_issuer")
+		fault("expected_issuer", "is not set, so tokens from any issuer would be accepted; set it, or set sasl.oauthbearer.allow_unverified_issuer")
 	}
 	if len(c.Audience) == 0 && !c.AllowUnverifiedAudience {
-		fault("expected_audience", "is not set, so that tokens for other applications would be good; set it, or sasl.oauthbearer.allow_unverified_audience")
+		fault("expected_audience", "is not set, so tokens for other applications would be accepted; set it, or set sasl.oauthbearer.allow_unverified_audience")
 	}
 }
 
@@ -137,15 +137,15 @@ func (c Config) checkExpected(fault func(key, format string, args ...any)) {
 func (c Config) warn(log *zap.Logger) {
 	if c.JWKS == "" {
 		if c.Issuer != "" || len(c.Audience)+len(c.Scope) > 0 {
-			log.Warn("nobody can log in by OAUTHBEARER, though the section says whose tokens are good; set sasl.oauthbearer.jwks")
+			log.Warn("OAUTHBEARER is disabled although an expected issuer, audience or scope is configured; set sasl.oauthbearer.jwks")
 		}
 		return
 	}
 	if c.Issuer == "" {
-		log.Warn("tokens of any issuer are good that has its keys in the set; set sasl.oauthbearer.expected_issuer")
+		log.Warn("token issuer is not verified: any token signed with a key in the JWKS is accepted; set sasl.oauthbearer.expected_issuer")
 	}
 	if len(c.Audience) == 0 {
-		log.Warn("tokens for other applications are good here; set sasl.oauthbearer.expected_audience")
+		log.Warn("token audience is not verified: tokens for other applications are accepted; set sasl.oauthbearer.expected_audience")
 	}
 }
 
@@ -163,15 +163,15 @@ func (c Config) url() (*url.URL, bool) {
 func checkURL(u *url.URL) error {
 	switch {
 	case u.Host == "":
-		return errors.New("the URL has no host; set it to one such as https://HOST/PATH")
+		return errors.New("the URL has no host; set it to a URL such as https://HOST/PATH")
 	case u.User != nil:
-		return errors.New("the URL has a password in it, which would be shown in logs; take it out")
+		return errors.New("the URL contains credentials, which would appear in logs; remove them")
 	case u.Scheme == "https", u.Scheme == "http" && loopback(u.Hostname()):
 		return nil
 	case u.Scheme == "http":
-		return errors.New("keys that come by http could be anybody's; use https")
+		return errors.New("signing keys fetched over plain HTTP can be forged; use https")
 	}
-	return fmt.Errorf("%q is no scheme that keys come by; use https, or the path of a file", u.Scheme)
+	return fmt.Errorf("unsupported URL scheme %q; use https or a file path", u.Scheme)
 }
 
 func loopback(host string) bool {

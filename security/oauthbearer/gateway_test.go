@@ -75,5 +75,5 @@ func TestStartNeedsKeys(t *testing.T) {
 	cfg.Server.Listen, cfg.Admin.Listen, cfg.Storage.Backend = "127.0.0.1:0", "", "memory"
 	cfg.SASL.Logins.Mechanisms = []string{"PLAIN", "OAUTHBEARER"}
 	err := fx.New(app.Options(cfg, zap.NewNop()), gateway.Plugins()).Err()
-	require.ErrorContains(t, err, "sasl.mechanisms: OAUTHBEARER: it has no keys; set sasl.oauthbearer.jwks")
+	require.ErrorContains(t, err, "sasl.mechanisms: OAUTHBEARER: no JWKS is configured; set sasl.oauthbearer.jwks")
 }

@@ -28,7 +28,7 @@ const (
 )
 
 // errKey: a token that names a key which is not in the set.
-var errKey = fmt.Errorf("%w: the set has no such key", jwkset.ErrKeyNotFound)
+var errKey = fmt.Errorf("%w: the token's signing key is not in the JWKS", jwkset.ErrKeyNotFound)
 
 // Keys is a set of keys that is read again and again. It is safe for concurrent use,
 // and implements jwkset.Storage for readers.
@@ -73,7 +73,7 @@ func (k *Keys) Start(ctx context.Context) error {
 		if k.inFile() {
 			return unusable(err)
 		}
-		k.log.Warn("no keys yet: nobody can log in by OAUTHBEARER until they can be read, which is tried again and again",
+		k.log.Warn("cannot load the JWKS; OAUTHBEARER authentication is unavailable until a retry succeeds",
 			zap.Duration("every", leastInterval), zap.Error(err))
 	}
 	ctx, k.end = context.WithCancel(context.Background())
@@ -128,10 +128,10 @@ func (k *Keys) watch(ctx context.Context) {
 		}
 		err := k.look(ctx)
 		if err != nil && !failing && ctx.Err() == nil {
-			k.log.Warn("the keys could not be read again; those that are known stay in use", zap.Error(err))
+			k.log.Warn("cannot refresh the JWKS; the previously loaded keys stay in use", zap.Error(err))
 		}
 		if err == nil && failing {
-			k.log.Info("the keys have been read")
+			k.log.Info("JWKS loaded")
 		}
 		failing = err != nil
 	}
@@ -208,13 +208,13 @@ func parseSet(raw []byte) ([]jwkset.JWK, error) {
 		Elsewhere string `json:"jwks_uri"` // what an issuer's configuration (OpenID Connect Discovery) has instead
 	}
 	if err := json.Unmarshal(raw, &set); err != nil {
-		return nil, errors.New("holds no JSON Web Key Set (RFC 7517)")
+		return nil, errors.New("does not contain a JSON Web Key Set (RFC 7517)")
 	}
 	if set.Keys == nil && set.Elsewhere != "" {
-		return nil, errors.New("holds the configuration of an issuer; set sasl.oauthbearer.jwks to the jwks_uri in it")
+		return nil, errors.New("is an OpenID Connect discovery document; set sasl.oauthbearer.jwks to its jwks_uri")
 	}
 	if len(set.Keys) > maxKeys {
-		return nil, fmt.Errorf("holds %d keys, and %d are the most that are read", len(set.Keys), maxKeys)
+		return nil, fmt.Errorf("contains %d keys; the limit is %d", len(set.Keys), maxKeys)
 	}
 	var keys []jwkset.JWK
 	for _, one := range set.Keys {
@@ -232,7 +232,7 @@ func parseSet(raw []byte) ([]jwkset.JWK, error) {
 		keys = append(keys, key)
 	}
 	if len(keys) == 0 {
-		return nil, errors.New("holds no public key that tokens could be verified with; secrets (kty oct) are not taken")
+		return nil, errors.New("contains no public key that can verify tokens; symmetric keys (kty oct) are not supported")
 	}
 	return keys, nil
 }

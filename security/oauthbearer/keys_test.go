@@ -122,14 +122,14 @@ func TestNoKeysYet(t *testing.T) {
 		time.Sleep(3*leastInterval + time.Second)
 		told := lines.TakeAll()
 		require.Len(t, told, 1)
-		require.Equal(t, "no keys yet: nobody can log in by OAUTHBEARER until they can be read, which is tried again and again", told[0].Message)
+		require.Equal(t, "cannot load the JWKS; OAUTHBEARER authentication is unavailable until a retry succeeds", told[0].Message)
 		require.Equal(t, map[string]any{"every": leastInterval, "error": "no line"}, told[0].ContextMap())
 		s.now.Store(&answer{set: set})
 		time.Sleep(leastInterval)
 		synctest.Wait()
 		told = lines.TakeAll()
 		require.Len(t, told, 1)
-		require.Equal(t, "the keys have been read", told[0].Message)
+		require.Equal(t, "JWKS loaded", told[0].Message)
 	})
 }
 
@@ -215,19 +215,19 @@ func TestFile(t *testing.T) {
 	c := DefaultConfig()
 	c.JWKS = path
 	k := NewKeys(c, zap.NewNop())
-	const takes = "; it takes a URL that begins with https://, or a file with a JSON Web Key Set"
+	const takes = "; expected an https:// URL or a file with a JSON Web Key Set"
 	require.EqualError(t, k.Start(t.Context()), "sasl.oauthbearer.jwks: "+path+" cannot be read: no such file or directory"+takes)
 	k.Stop()
 	require.EqualError(t, c.Check(), "sasl.oauthbearer.jwks: "+path+" cannot be read: no such file or directory"+takes)
-	const none = "holds no public key that tokens could be verified with; secrets (kty oct) are not taken"
+	const none = "contains no public key that can verify tokens; symmetric keys (kty oct) are not supported"
 	for bad, want := range map[string]string{
-		"":                           "holds no JSON Web Key Set (RFC 7517)",
-		"-----BEGIN PUBLIC KEY-----": "holds no JSON Web Key Set (RFC 7517)",
-		"[]":                         "holds no JSON Web Key Set (RFC 7517)",
+		"":                           "does not contain a JSON Web Key Set (RFC 7517)",
+		"-----BEGIN PUBLIC KEY-----": "does not contain a JSON Web Key Set (RFC 7517)",
+		"[]":                         "does not contain a JSON Web Key Set (RFC 7517)",
 		"{}":                         none,
 		`{"keys":[]}`:                none,
 		`{"keys":[{"kty":"oct","k":"c2VjcmV0","kid":"one"}]}`:          none,
-		`{"issuer":"https://issuer","jwks_uri":"https://issuer/keys"}`: "holds the configuration of an issuer; set sasl.oauthbearer.jwks to the jwks_uri in it",
+		`{"issuer":"https://issuer","jwks_uri":"https://issuer/keys"}`: "is an OpenID Connect discovery document; set sasl.oauthbearer.jwks to its jwks_uri",
 		strings.Repeat(" ", maxSet+1):                                  "is larger than 1048576 bytes" + takes,
 	} {
 		require.NoError(t, os.WriteFile(path, []byte(bad), 0o600))
@@ -269,7 +269,7 @@ func TestFileStaysBroken(t *testing.T) {
 	defer k.Stop()
 	require.NoError(t, os.WriteFile(c.JWKS, set[:len(set)/2], 0o600))
 	for range 3 {
-		require.EqualError(t, k.look(t.Context()), c.JWKS+" holds no JSON Web Key Set (RFC 7517)")
+		require.EqualError(t, k.look(t.Context()), c.JWKS+" does not contain a JSON Web Key Set (RFC 7517)")
 		require.True(t, k.unsure())
 	}
 	require.NoError(t, os.WriteFile(c.JWKS, set, 0o600))
@@ -284,9 +284,9 @@ func TestWarnings(t *testing.T) {
 	t.Parallel()
 	for want, c := range map[string]Config{
 		"": {},
-		"nobody can log in by OAUTHBEARER, though the section says whose tokens are good; set sasl.oauthbearer.jwks": {Issuer: "https://issuer"},
-		"tokens of any issuer are good that has its keys in the set; set sasl.oauthbearer.expected_issuer":           {JWKS: "keys.json", Audience: []string{"kafka"}},
-		"tokens for other applications are good here; set sasl.oauthbearer.expected_audience":                        {JWKS: "keys.json", Issuer: "https://issuer"},
+		"OAUTHBEARER is disabled although an expected issuer, audience or scope is configured; set sasl.oauthbearer.jwks":         {Issuer: "https://issuer"},
+		"token issuer is not verified: any token signed with a key in the JWKS is accepted; set sasl.oauthbearer.expected_issuer": {JWKS: "keys.json", Audience: []string{"kafka"}},
+		"token audience is not verified: tokens for other applications are accepted; set sasl.oauthbearer.expected_audience":      {JWKS: "keys.json", Issuer: "https://issuer"},
 	} {
 		core, lines := observer.New(zap.WarnLevel)
 		c.warn(zap.New(core))
@@ -317,7 +317,7 @@ func TestParseSet(t *testing.T) {
 
 	ids := make([]string, maxKeys+1)
 	_, err = parseSet(setOf(t, ids...))
-	require.ErrorContains(t, err, "holds 101 keys")
+	require.ErrorContains(t, err, "contains 101 keys")
 	_, err = parseSet(setOf(t, ids[:maxKeys]...))
 	require.NoError(t, err)
 }
@@ -347,7 +347,7 @@ func TestRemote(t *testing.T) {
 		require.Equal(t, set, raw)
 	}
 	for path, want := range map[string]string{
-		"/nothing": "404", "/large": "more than", "/round": "too often", "/away": "use https",
+		"/nothing": "404", "/large": "more than", "/round": "redirected too many times", "/away": "use https",
 	} {
 		_, err := get(t.Context(), path)
 		require.ErrorContains(t, err, want)
@@ -368,7 +368,7 @@ func TestRemoteOfAStranger(t *testing.T) {
 	u, err := url.Parse(srv.URL)
 	require.NoError(t, err)
 	_, err = newRemote(u).read(t.Context())
-	require.ErrorContains(t, err, "signed by unknown authority; have this machine trust that authority")
+	require.ErrorContains(t, err, "signed by unknown authority; add the JWKS endpoint's CA certificate to this machine's trust store")
 }
 
 func TestRedirect(t *testing.T) {

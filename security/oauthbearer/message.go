@@ -9,10 +9,10 @@ import (
 // What is wrong with a message; nothing of the message itself, which may hold a
 // token that is good.
 var (
-	errMessage   = errors.New("the message is not one of OAUTHBEARER")
-	errBinding   = errors.New("the client asks for channel binding, which there is none of")
-	errScheme    = errors.New("the scheme of the token is not Bearer")
-	errExtension = errors.New("an extension is not name=value of letters and printable characters")
+	errMessage   = errors.New("malformed OAUTHBEARER client message")
+	errBinding   = errors.New("the client requested channel binding, which is not supported")
+	errScheme    = errors.New("the token's authorization scheme is not Bearer")
+	errExtension = errors.New("malformed SASL extension: expected name=value with a name of letters and a printable value")
 )
 
 // The parts of a message, as Kafka takes them.

@@ -29,7 +29,7 @@ const (
 )
 
 // errOff is why the mechanism cannot be used.
-var errOff = errors.New("it has no keys; set sasl.oauthbearer.jwks")
+var errOff = errors.New("no JWKS is configured; set sasl.oauthbearer.jwks")
 
 // Mechanism is OAUTHBEARER. It implements sasl.Mechanism.
 type Mechanism struct{ tokens *Tokens }
@@ -57,7 +57,7 @@ type exchange struct {
 	over   bool
 }
 
-var errOver = errors.New("a second message")
+var errOver = errors.New("unexpected OAUTHBEARER message after the exchange ended")
 
 // Next implements sasl.Exchange.
 func (e *exchange) Next(ctx context.Context, message []byte) ([]byte, *sasl.Login, error) {

@@ -285,7 +285,7 @@ func TestCriticalHeader(t *testing.T) {
 		signed, err := token.SignedString(mine.key)
 		require.NoError(t, err)
 		_, err = login(t, m, message(signed))
-		require.ErrorContains(t, err, "critical header", "%v", critical)
+		require.ErrorContains(t, err, "critical (crit) header", "%v", critical)
 	}
 }
 
@@ -327,5 +327,5 @@ func TestWhichKey(t *testing.T) {
 
 func TestOff(t *testing.T) {
 	t.Parallel()
-	require.EqualError(t, oauthbearer.New(nil).Ready(), "it has no keys; set sasl.oauthbearer.jwks")
+	require.EqualError(t, oauthbearer.New(nil).Ready(), "no JWKS is configured; set sasl.oauthbearer.jwks")
 }

@@ -30,7 +30,7 @@ func (f *file) read(context.Context) ([]byte, error) {
 	}
 	raw, err := smallfile.Read(f.path, maxSet)
 	if err != nil {
-		return nil, fmt.Errorf("%s %w; it takes a URL that begins with https://, or a file with a JSON Web Key Set", f.path, err)
+		return nil, fmt.Errorf("%s %w; expected an https:// URL or a file with a JSON Web Key Set", f.path, err)
 	}
 	if info != nil {
 		f.size, f.modified = info.Size(), info.ModTime()
@@ -57,9 +57,9 @@ func newRemote(u *url.URL) *remote {
 func redirect(to *http.Request, via []*http.Request) error {
 	switch {
 	case len(via) > maxRedirects:
-		return errors.New("it sends on too often")
+		return errors.New("JWKS endpoint redirected too many times")
 	case via[0].URL.Scheme == "https" && to.URL.Scheme != "https":
-		return errors.New("it sends on to a place without https")
+		return errors.New("JWKS endpoint redirected to a non-HTTPS URL")
 	}
 	return checkURL(to.URL)
 }
@@ -74,18 +74,18 @@ func (r *remote) read(ctx context.Context) ([]byte, error) {
 	ask.Header.Set("Accept", "application/jwk-set+json, application/json")
 	answer, err := r.client.Do(ask)
 	if stranger := (x509.UnknownAuthorityError{}); errors.As(err, &stranger) {
-		err = fmt.Errorf("%w; have this machine trust that authority", err)
+		err = fmt.Errorf("%w; add the JWKS endpoint's CA certificate to this machine's trust store", err)
 	}
 	if err != nil {
 		return nil, err
 	}
 	defer answer.Body.Close()
 	if answer.StatusCode != http.StatusOK {
-		return nil, fmt.Errorf("%s answers %s", r.url.Redacted(), answer.Status)
+		return nil, fmt.Errorf("%s returned %s", r.url.Redacted(), answer.Status)
 	}
 	raw, err := io.ReadAll(io.LimitReader(answer.Body, maxSet+1))
 	if err == nil && len(raw) > maxSet {
-		return nil, fmt.Errorf("%s answers with more than %d bytes", r.url.Redacted(), maxSet)
+		return nil, fmt.Errorf("%s returned more than %d bytes", r.url.Redacted(), maxSet)
 	}
 	return raw, err
 }

@@ -19,13 +19,13 @@ import (
 
 // What is wrong with a token, beside what the jwt library finds.
 var (
-	errUser   = errors.New("the token has no claim that names its user")
+	errUser   = errors.New("the token's principal claim is missing or invalid")
 	errScope  = errors.New("the token lacks a required scope")
-	errToken  = errors.New("the token is not good")
-	errUnsure = errors.New("the key set could not be read, and the token's key is not known")
+	errToken  = errors.New("invalid token")
+	errUnsure = errors.New("the JWKS could not be loaded and the token's signing key is unknown")
 	// What has to be understood and is not makes a token invalid (RFC 7515, 4.1.11).
-	errCritical = errors.New("the token has a critical header, of which none is known")
-	errIssued   = errors.New("the token does not say when it was issued") // Kafka asks for that
+	errCritical = errors.New("the token has an unsupported critical (crit) header")
+	errIssued   = errors.New("the token has no valid issued-at (iat) claim") // Kafka asks for that
 )
 
 // maxUser is the longest name of a user, in bytes.
@@ -128,7 +128,7 @@ func reason(err error) error {
 			return known
 		}
 	}
-	return errors.New("it cannot be verified")
+	return errors.New("token verification failed")
 }
 
 // scopes reads a claim of scopes: a text with spaces, or a list of texts.

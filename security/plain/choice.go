@@ -29,7 +29,7 @@ func Choose(name string, candidates []Candidate) (*Mechanism, error) {
 		name = chooseAuto(candidates)
 	}
 	if len(candidates) == 0 {
-		return &Mechanism{missing: fmt.Errorf("this gateway is built without anybody who knows passwords")}, nil
+		return &Mechanism{missing: fmt.Errorf("this gateway was built without a password source for PLAIN")}, nil
 	}
 	found, _, err := key.Of(name, candidates)
 	if err != nil {

@@ -76,7 +76,7 @@ type exchange struct {
 	over      bool
 }
 
-var errOver = errors.New("a second token")
+var errOver = errors.New("unexpected PLAIN message after the exchange ended")
 
 // Next implements sasl.Exchange.
 func (e *exchange) Next(ctx context.Context, token []byte) ([]byte, *sasl.Login, error) {

@@ -81,7 +81,7 @@ func (c Config) Validate() error {
 		{"connection_creation_rate", c.ConnectionCreationRate},
 	} {
 		if !(rate.value >= 0) || math.IsInf(rate.value, 1) {
-			fault(rate.key, "%v is no rate; set 0 for none, or more", rate.value)
+			fault(rate.key, "%v is not a valid rate; set a positive number, or 0 for unlimited", rate.value)
 		}
 	}
 	if c.Windows < 2 || c.Windows > mostWindows {
@@ -94,7 +94,7 @@ func (c Config) Validate() error {
 		fault("max_accounts", "%d is out of range; set 1 or more", c.MaxAccounts)
 	}
 	if c.MaxQuotas < 0 {
-		fault("max_quotas", "%d is out of range; set 0 for any number, or more", c.MaxQuotas)
+		fault("max_quotas", "%d is out of range; set a positive number, or 0 for unlimited", c.MaxQuotas)
 	}
 	return errors.Join(faults...)
 }

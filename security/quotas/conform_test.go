@@ -50,7 +50,7 @@ func TestMaxQuotas(t *testing.T) {
 	}, false)
 	require.NoError(t, errs[0])
 	require.ErrorIs(t, errs[1], kerr.PolicyViolation)
-	require.EqualError(t, errs[1], "There are quotas of 2 entities; quotas.max_quotas is 2.")
+	require.EqualError(t, errs[1], "Quotas are already set for 2 entities; quotas.max_quotas is 2.")
 	require.NoError(t, errs[2])
 	require.NoError(t, errs[3], "there is room again")
 	set(t, q, entity("user", "bob"), "consumer_byte_rate", 1) // it has some already
@@ -68,10 +68,10 @@ func TestConfig(t *testing.T) {
 	t.Parallel()
 	require.NoError(t, DefaultConfig().Validate())
 	err := Config{ProducerByteRate: -1, RequestPercentage: -0.5, Windows: 1, MaxAccounts: -1, MaxQuotas: -1}.Validate()
-	require.EqualError(t, err, `quotas.producer_byte_rate: -1 is no rate; set 0 for none, or more
-quotas.request_percentage: -0.5 is no rate; set 0 for none, or more
+	require.EqualError(t, err, `quotas.producer_byte_rate: -1 is not a valid rate; set a positive number, or 0 for unlimited
+quotas.request_percentage: -0.5 is not a valid rate; set a positive number, or 0 for unlimited
 quotas.windows: 1 is out of range; set 2 to 1000
 quotas.window_size: 0s is out of range; set 1ms to 1h0m0s
 quotas.max_accounts: -1 is out of range; set 1 or more
-quotas.max_quotas: -1 is out of range; set 0 for any number, or more`)
+quotas.max_quotas: -1 is out of range; set a positive number, or 0 for unlimited`)
 }

@@ -97,7 +97,7 @@ func (q *Quotas) AlterQuotas(ctx context.Context, changes []security.QuotaChange
 			delete(list, name)
 			stored[name] = nil
 		case len(before.Values) == 0 && q.config.MaxQuotas > 0 && len(list) >= q.config.MaxQuotas:
-			errs[i] = security.Refuse(kerr.PolicyViolation, "There are quotas of %d entities; quotas.max_quotas is %d.", len(list), q.config.MaxQuotas)
+			errs[i] = security.Refuse(kerr.PolicyViolation, "Quotas are already set for %d entities; quotas.max_quotas is %d.", len(list), q.config.MaxQuotas)
 		default:
 			list[name], stored[name] = after, mustJSON(after.Values)
 		}

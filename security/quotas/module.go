@@ -105,7 +105,7 @@ func choose(name string, candidates []Candidate) (security.Quotas, error) {
 	}
 	made, err := chosen.Make()
 	if err == nil && made == nil {
-		err = errors.New("nothing was made")
+		err = errors.New("the candidate's Make returned a nil quota manager")
 	}
 	if err != nil {
 		return nil, fmt.Errorf("%s: %s: %w", keepers.Name, name, err)

@@ -96,5 +96,5 @@ func TestAnotherKeeper(t *testing.T) {
 	_, err = compose("mine", prometheus.NewRegistry(), &got, candidate("mine", nil, errors.New("no luck")))
 	require.ErrorContains(t, err, "quotas.keeper: mine: no luck")
 	_, err = compose("mine", prometheus.NewRegistry(), &got, candidate("mine", nil, nil))
-	require.ErrorContains(t, err, "quotas.keeper: mine: nothing was made")
+	require.ErrorContains(t, err, "quotas.keeper: mine: the candidate's Make returned a nil quota manager")
 }

@@ -29,14 +29,14 @@ func mustJSON(v any) []byte {
 func decode(name string, value []byte) (security.QuotaEntry, error) {
 	var e security.QuotaEntry
 	if err := json.Unmarshal([]byte(name), &e.Entity); err != nil {
-		return e, fmt.Errorf("the stored quota %q has no entity: %w", name, err)
+		return e, fmt.Errorf("the stored quota %q has an invalid entity: %w", name, err)
 	}
 	if err := json.Unmarshal(value, &e.Values); err != nil {
 		return e, fmt.Errorf("the stored quota %q cannot be read: %w", name, err)
 	}
 	for key, v := range e.Values {
 		if !(v > 0) || math.IsInf(v, 1) {
-			return e, fmt.Errorf("the stored quota %q has %s=%v", name, key, v)
+			return e, fmt.Errorf("the stored quota %q has an invalid value: %s=%v", name, key, v)
 		}
 	}
 	return e, nil

@@ -29,15 +29,15 @@ const maxToken = 8 << 10
 // What the audit shows. None of it has anything of a message: a last message that
 // was cut is still good for guessing passwords.
 var (
-	errFirst     = errors.New("the client's first message is not one of SCRAM")
-	errBinding   = errors.New("the client asks for channel binding, which there is none of")
-	errToken     = errors.New("the client wants to log in by a delegation token, of which there are none")
-	errName      = errors.New("the user name is not one that SASLprep allows")
-	errFinal     = errors.New("the client's last message is not the one that was due")
-	errDoubled   = errors.New("the client's last message has its nonce twice, as those of librdkafka before 2.6.1 do: no server that keeps to RFC 5802 takes them")
-	errUnknown   = errors.New("the user has no credential of this mechanism")
+	errFirst     = errors.New("malformed SCRAM client-first message")
+	errBinding   = errors.New("the client requested channel binding, which is not supported")
+	errToken     = errors.New("the client requested delegation token authentication, which is not supported")
+	errName      = errors.New("the user name is not valid under SASLprep")
+	errFinal     = errors.New("invalid SCRAM client-final message")
+	errDoubled   = errors.New("the SCRAM client-final message repeats the client nonce, which violates RFC 5802; librdkafka before 2.6.1 does this, so upgrade the client")
+	errUnknown   = errors.New("the user has no credential for this mechanism")
 	errWrong     = errors.New("the password is wrong")
-	errCompleted = errors.New("a message after the last one")
+	errCompleted = errors.New("unexpected SCRAM message after the exchange ended")
 )
 
 // otherUser is what Kafka tells a client that wants to act for somebody else.

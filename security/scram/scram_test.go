@@ -146,11 +146,11 @@ func TestRefused(t *testing.T) {
 		user, cause, message string
 	}{
 		"wrong password":       {attempt: attempt{password: "wrong"}, user: "alice", cause: "the password is wrong"},
-		"no such user":         {attempt: attempt{user: "bob"}, user: "bob", cause: "the user has no credential of this mechanism"},
+		"no such user":         {attempt: attempt{user: "bob"}, user: "bob", cause: "the user has no credential for this mechanism"},
 		"another user's":       {attempt: attempt{authz: "bob"}, user: "alice", message: "Authentication failed: Client requested an authorization id that is different from username"},
-		"channel binding":      {attempt: attempt{first: replace("n,,", "p=tls-unique,,")}, cause: "the client asks for channel binding, which there is none of"},
-		"could bind":           {attempt: attempt{first: replace("n,,", "y,,")}, cause: "the client asks for channel binding, which there is none of"},
-		"delegation token":     {attempt: attempt{first: func(s string) string { return s + ",tokenauth=true" }}, cause: "the client wants to log in by a delegation token, of which there are none"},
+		"channel binding":      {attempt: attempt{first: replace("n,,", "p=tls-unique,,")}, cause: "the client requested channel binding, which is not supported"},
+		"could bind":           {attempt: attempt{first: replace("n,,", "y,,")}, cause: "the client requested channel binding, which is not supported"},
+		"delegation token":     {attempt: attempt{first: func(s string) string { return s + ",tokenauth=true" }}, cause: "the client requested delegation token authentication, which is not supported"},
 		"an odd extension":     {attempt: attempt{first: func(s string) string { return s + ",x" }}, cause: first},
 		"a mandatory one":      {attempt: attempt{first: replace("n,,n=", "n,,m=1,n=")}, cause: first},
 		"an added extension":   {attempt: attempt{first: func(s string) string { return s + ",x=y" }}, user: "alice", cause: "the password is wrong"},
@@ -167,7 +167,7 @@ func TestRefused(t *testing.T) {
 		"too long":             {attempt: attempt{first: constant("n,,n=alice,r=" + strings.Repeat("a", 8<<10))}, cause: first},
 		"another binding":      {attempt: attempt{last: replace("c=biws", "c=eSws")}, user: "alice", cause: last},
 		"another nonce":        {attempt: attempt{last: replace("r=", "r=x")}, user: "alice", cause: last},
-		"a doubled nonce":      {attempt: attempt{last: doubleNonce}, user: "alice", cause: "the client's last message has its nonce twice, as those of librdkafka before 2.6.1 do: no server that keeps to RFC 5802 takes them"},
+		"a doubled nonce":      {attempt: attempt{last: doubleNonce}, user: "alice", cause: "the SCRAM client-final message repeats the client nonce, which violates RFC 5802; librdkafka before 2.6.1 does this, so upgrade the client"},
 		"a short proof":        {attempt: attempt{last: cutProof(",p=AAAA")}, user: "alice", cause: last},
 		"no proof":             {attempt: attempt{last: cutProof("")}, user: "alice", cause: last},
 		"no base64":            {attempt: attempt{last: cutProof(",p=A!")}, user: "alice", cause: last},
@@ -217,10 +217,10 @@ func doubleNonce(last string) string {
 }
 
 const (
-	oddName = "the user name is not one that SASLprep allows"
+	oddName = "the user name is not valid under SASLprep"
 
-	first = "the client's first message is not one of SCRAM"
-	last  = "the client's last message is not the one that was due"
+	first = "malformed SCRAM client-first message"
+	last  = "invalid SCRAM client-final message"
 )
 
 // An exchange is good for one login.
@@ -233,7 +233,7 @@ func TestOver(t *testing.T) {
 		_, _ = a.with(t, exchange)
 		_, login, err := exchange.Next(t.Context(), []byte("n,,n=alice,r=abc"))
 		require.Nil(t, login)
-		require.EqualError(t, err, "a message after the last one")
+		require.EqualError(t, err, "unexpected SCRAM message after the exchange ended")
 	}
 }
 
@@ -275,7 +275,7 @@ func TestUnknownLooksLikeMost(t *testing.T) {
 	t.Parallel()
 	a := attempt{mechanism: 2, user: "bob", password: "x", first: same, last: same}
 	_, err := a.run(t, &shaped{})
-	require.EqualError(t, err, "the user has no credential of this mechanism")
+	require.EqualError(t, err, "the user has no credential for this mechanism")
 	require.Regexp(t, `,s=[A-Za-z0-9+/]{4},i=5000$`, a.serverFirst)
 }
 

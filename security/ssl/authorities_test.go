@@ -39,10 +39,10 @@ func TestAuthorityThatEnds(t *testing.T) {
 	src := &source{files: files{clientCA: choice{"tls.client_ca", s.cfg.ClientCA}}, served: s.cfg.Certificate, log: log, metrics: m,
 		warning: 14 * day, watch: &filewatch.Watch{}}
 	soon := func(name string, days time.Duration) string {
-		return fmt.Sprint("an authority of clients expires soon, and clients with its certificates are refused then; add its next certificate to the file CN=", name, " ", until(days))
+		return fmt.Sprint("a client CA certificate expires soon, after which client certificates that it issued are rejected; add the renewed CA certificate to the file CN=", name, " ", until(days))
 	}
 	over := func(n int) string {
-		return fmt.Sprintf("%s: %d of 3 authorities of clients have expired, the first is CN=first, at %s; clients with their certificates are refused",
+		return fmt.Sprintf("%s: %d of 3 client CA certificates have expired (first: CN=first, at %s); client certificates that they issued are rejected",
 			s.cfg.ClientCA, n, until(20).Format(time.RFC3339))
 	}
 	require.NoError(t, src.start(now))

@@ -114,7 +114,7 @@ func (c Config) of(l server.NamedListener) (f files, auth tls.ClientAuthType, er
 	case err == nil && auth == tls.NoClientCert:
 		f.clientCA = choice{} // nobody is asked
 	case f.clientCA.value == "" && err == nil:
-		err = fmt.Errorf("%s: %s needs the authorities of clients' certificates; set tls.client_ca to a PEM file with theirs", chosen.key, chosen.value)
+		err = fmt.Errorf("%s: %s needs CA certificates to verify clients; set tls.client_ca to a PEM file that contains them", chosen.key, chosen.value)
 	}
 	if f.certificate.value == "" {
 		err = errors.Join(err, errors.New("tls.certificate: is not set; a listener with TLS needs a certificate; set it to a PEM file"))

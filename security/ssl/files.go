@@ -128,13 +128,13 @@ func (m *material) readCertificate(f files, r raw, now time.Time) error {
 	case now.After(m.ends):
 		return f.certificate.expired(first, m.ends, now)
 	case now.Before(leaf.NotBefore):
-		m.warn("%s is not valid before %s; clients refuse it until then", f.certificate.value, leaf.NotBefore.UTC().Format(time.RFC3339))
+		m.warn("%s is not valid before %s; clients reject it until then", f.certificate.value, leaf.NotBefore.UTC().Format(time.RFC3339))
 	}
 	if len(leaf.DNSNames)+len(leaf.IPAddresses) == 0 {
-		m.warn("%s names no host (subjectAltName); clients that look at names refuse it", f.certificate.value)
+		m.warn("%s has no subjectAltName; clients that verify host names reject it", f.certificate.value)
 	}
 	if !serves(leaf) {
-		m.warn("%s is not for servers (extendedKeyUsage); clients refuse it", f.certificate.value)
+		m.warn("%s is not a server certificate (extendedKeyUsage); clients reject it", f.certificate.value)
 	}
 	return nil
 }
@@ -144,9 +144,9 @@ func (m *material) readCertificate(f files, r raw, now time.Time) error {
 func (c choice) expired(number int, ends, now time.Time) error {
 	which := "has expired"
 	if number > 0 {
-		which = fmt.Sprintf("holds a certificate, number %d, that has expired", number+1)
+		which = fmt.Sprintf("contains a certificate (number %d) that has expired", number+1)
 	}
-	return c.fault("%s, at %s; renew it, or correct the clock of this machine, which shows %s",
+	return c.fault("%s at %s; renew it, or correct this machine's clock, which shows %s",
 		which, ends.UTC().Format(time.RFC3339), now.UTC().Format(time.RFC3339))
 }
 
@@ -168,12 +168,12 @@ func (m *material) warn(format string, args ...any) {
 func (m *material) warnOfOthers(key, clientCA choice) {
 	switch read, change := others(key); {
 	case change:
-		m.warn("%s holds a private key that every user of this machine can change; take that away, of the file and its folder (chmod o-w)", key.value)
+		m.warn("private key file %s is world-writable; remove that permission from the file and its directory (chmod o-w)", key.value)
 	case read:
-		m.warn("%s holds a private key that every user of this machine can read; take that away (chmod o-r)", key.value)
+		m.warn("private key file %s is world-readable; remove that permission (chmod o-r)", key.value)
 	}
 	if _, change := others(clientCA); change {
-		m.warn("%s says whose certificates are good, and every user of this machine can change it; take that away, of the file and its folder (chmod o-w)", clientCA.value)
+		m.warn("client CA file %s is world-writable; remove that permission from the file and its directory (chmod o-w)", clientCA.value)
 	}
 }
 

@@ -63,7 +63,7 @@ func parseMapping(text string) (mapping, error) {
 func parseRule(text string) (r rule, empty bool, err error) {
 	found := ruleParser.FindStringSubmatch(text)
 	if rest := text[len(found[0]):]; rest != "" {
-		return r, false, fmt.Errorf("%q is no rule, from %q on; write RULE:pattern/replacement/ and L or U after it, or DEFAULT", text, rest)
+		return r, false, fmt.Errorf("%q is not a valid rule (error at %q); write RULE:pattern/replacement/ with an optional L or U suffix, or DEFAULT", text, rest)
 	}
 	switch {
 	case found[1] != "":
@@ -79,10 +79,10 @@ func parseRule(text string) (r rule, empty bool, err error) {
 		r.change = upper
 	}
 	if classesOfJava(found[2]) {
-		return r, false, fmt.Errorf("the pattern of %q has a class within a class, or &&, which mean something else in Java than here", text)
+		return r, false, fmt.Errorf("the pattern of %q uses a nested character class or &&; this Java syntax is not supported", text)
 	}
 	if r.pattern, err = regexp.Compile(found[2]); err != nil {
-		return r, false, fmt.Errorf("the pattern of %q is not understood: %s; look-around, back references, possessive quantifiers and atomic groups of Java are not",
+		return r, false, fmt.Errorf("the pattern of %q is invalid: %s; Java's look-around, back references, possessive quantifiers and atomic groups are not supported",
 			text, strings.TrimPrefix(err.Error(), "error parsing regexp: "))
 	}
 	r.whole = regexp.MustCompile(`\A(?:` + found[2] + `)\z`)
@@ -180,7 +180,7 @@ func (r rule) expand(b *strings.Builder, text string, match []int) error {
 			b.WriteByte(rest[1])
 			rest = rest[2:]
 		case rest[0] == '\\':
-			return r.wrong("a backslash ends it")
+			return r.wrong("trailing backslash")
 		case rest[0] != '$':
 			b.WriteByte(rest[0])
 			rest = rest[1:]
@@ -216,7 +216,7 @@ func (r rule) group(text string) (number, length int, err error) {
 		digits++
 	}
 	if digits == 1 {
-		return 0, 0, r.wrong("a $ stands without the number of a group")
+		return 0, 0, r.wrong("$ is not followed by a group number")
 	}
 	// As many digits as still make a group.
 	for length = 2; length <= digits; length++ {

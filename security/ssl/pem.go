@@ -44,7 +44,7 @@ func whatIsIn(content []byte) string {
 		case strings.HasSuffix(block.Type, "PUBLIC KEY"):
 			return "a public key"
 		case strings.HasSuffix(block.Type, "CERTIFICATE REQUEST"):
-			return "a request for a certificate, which an authority has to sign"
+			return "a certificate signing request (CSR)"
 		}
 	}
 	return ""
@@ -58,17 +58,17 @@ func (c choice) lacks(thing string, content []byte) error {
 	case len(bytes.TrimSpace(content)) == 0:
 		return c.fault("is empty; set %s to the PEM file with the %s", c.key, thing)
 	case what != "":
-		return c.fault("holds no %s, but %s; set %s to the PEM file with the %[1]s", thing, what, c.key)
+		return c.fault("contains %[2]s instead of a %[1]s; set %[3]s to the PEM file with the %[1]s", thing, what, c.key)
 	case bytes.HasPrefix(content, []byte{0x30}) || bytes.HasPrefix(content, []byte{0xfe, 0xed}):
-		return c.fault("holds no %s in PEM; it looks like DER, PKCS#12 or a Java key store, which have to be converted (openssl)", thing)
+		return c.fault("contains no PEM %s; the file looks like DER, PKCS#12 or a Java key store, so convert it to PEM (openssl)", thing)
 	}
-	return c.fault("holds no %s in PEM; set %s to the PEM file with the %[1]s", thing, c.key)
+	return c.fault("contains no PEM %s; set %s to the PEM file with the %[1]s", thing, c.key)
 }
 
 // chain returns the certificates of a listener, its own first.
 func (f files) chain(r raw) ([]*x509.Certificate, error) {
 	if f.key.value != "" && whatIsIn(r.certificate) == aPrivateKey && whatIsIn(r.key) == aCertificate {
-		return nil, f.certificate.fault("holds the private key, and %s the certificate; exchange %s and %s", f.key.value, f.certificate.key, f.key.key)
+		return nil, f.certificate.fault("contains the private key and %s contains the certificate; swap %s and %s", f.key.value, f.certificate.key, f.key.key)
 	}
 	return certificates(f.certificate, r.certificate)
 }
@@ -84,15 +84,15 @@ func keyPair(f files, r raw, chain []*x509.Certificate) (tls.Certificate, error)
 	}
 	reason := strings.TrimPrefix(err.Error(), "tls: ")
 	if !strings.Contains(reason, "does not match") {
-		return both, f.keyFile().fault("holds a private key that cannot be used: %s", reason)
+		return both, f.keyFile().fault("contains an unusable private key: %s", reason)
 	}
 	for i, c := range chain {
 		alone := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: c.Raw})
 		if _, err := tls.X509KeyPair(alone, r.key); err == nil {
-			return both, f.certificate.fault("has the certificate of the private key as number %d; put it first, before those of authorities", i+1)
+			return both, f.certificate.fault("has the private key's certificate at position %d; put it first, before the CA certificates", i+1)
 		}
 	}
-	return both, f.keyFile().fault("holds a private key that is not that of the first certificate of %s; set %s to the PEM file with that", f.certificate.value, f.key.key)
+	return both, f.keyFile().fault("contains a private key that does not match the first certificate in %s; set %s to the PEM file with the matching key", f.certificate.value, f.key.key)
 }
 
 // checkKey says what is wrong with the file that should hold the private key.
@@ -100,13 +100,13 @@ func (f files) checkKey(content []byte) error {
 	for block := range blocks(content) {
 		switch {
 		case block.Type == "ENCRYPTED PRIVATE KEY" || block.Headers["DEK-Info"] != "":
-			return f.keyFile().fault("holds an encrypted private key; decrypt it (openssl pkey) and guard the file by its permissions")
+			return f.keyFile().fault("contains an encrypted private key; decrypt it (openssl pkey) and protect the file with file permissions")
 		case isPrivateKey(block):
 			return nil
 		}
 	}
 	if f.key.value == "" {
-		return f.certificate.fault("holds a certificate and no private key; set %s to the PEM file with the private key", f.key.key)
+		return f.certificate.fault("contains a certificate but no private key; set %s to the PEM file with the private key", f.key.key)
 	}
 	return f.key.lacks("private key", content)
 }
@@ -122,7 +122,7 @@ func certificates(c choice, content []byte) (all []*x509.Certificate, err error)
 		}
 		parsed, err := x509.ParseCertificate(block.Bytes)
 		if err != nil {
-			return nil, c.fault("holds a certificate, number %d, that cannot be read: %w", len(all)+1, err)
+			return nil, c.fault("contains a certificate (number %d) that cannot be parsed: %w", len(all)+1, err)
 		}
 		all = append(all, parsed)
 	}
@@ -131,7 +131,7 @@ func certificates(c choice, content []byte) (all []*x509.Certificate, err error)
 	}
 	// encoding/pem passes over a block that it cannot read, as over a comment.
 	if begun := len(certificateBegins.FindAllIndex(content, -1)); begun > len(all) {
-		return nil, c.fault("holds %d certificates, of which only %d can be read; it is cut short, or its lines are damaged", begun, len(all))
+		return nil, c.fault("contains %d certificates, of which only %d can be read; the file is truncated or corrupt", begun, len(all))
 	}
 	return all, nil
 }

@@ -46,7 +46,7 @@ func TestNewFilesAreUsed(t *testing.T) {
 	next.Write(t, s.folder)
 	require.Eventually(t, func() bool { return serial(t, s, on) != before }, patience, 50*time.Millisecond)
 	require.Eventually(t, func() bool {
-		return lines.FilterMessage("new TLS files are in use").Len() == 1 && lines.FilterMessage("the TLS certificate expires soon; replace the file").Len() == 1
+		return lines.FilterMessage("TLS files reloaded").Len() == 1 && lines.FilterMessage("the TLS certificate expires soon; replace the file").Len() == 1
 	}, patience, 10*time.Millisecond)
 	ends := testutil.ToFloat64(p.metrics.expires.WithLabelValues(s.cfg.Certificate))
 	require.InDelta(t, float64(time.Now().Add(48*time.Hour).Unix()), ends, 60)
@@ -93,7 +93,7 @@ func TestBrokenFilesChangeNothing(t *testing.T) {
 		broken()
 		told++
 		require.Eventually(t, func() bool { return lines.Len() == told }, patience, 10*time.Millisecond, "%v", lines.All())
-		require.Equal(t, "changed TLS files cannot be used, those before stay in use", lines.All()[told-1].Message)
+		require.Equal(t, "cannot reload the changed TLS files; the previous ones stay in use", lines.All()[told-1].Message)
 		require.Equal(t, before, serial(t, s, on))
 		require.InDelta(t, 1, testutil.ToFloat64(p.metrics.reloadFailing.WithLabelValues(s.cfg.Certificate)), 0)
 	}
@@ -103,7 +103,7 @@ func TestBrokenFilesChangeNothing(t *testing.T) {
 	}, patience, 10*time.Millisecond)
 	require.Equal(t, before, serial(t, s, on))
 	require.Equal(t, told+1, lines.Len())
-	require.Equal(t, "the TLS files can be used again, they hold what is in use", lines.All()[told].Message)
+	require.Equal(t, "TLS files are valid again and match those in use", lines.All()[told].Message)
 }
 
 // Listeners with one certificate, of which one asks clients for theirs, are told of
@@ -140,9 +140,9 @@ func TestOneChangeOfSeveralListeners(t *testing.T) {
 	require.InDelta(t, 1, failing(), 0)
 	require.InDelta(t, 1, reloads("ok"), 0)
 	require.InDelta(t, 1, reloads("failed"), 0)
-	require.Equal(t, 1, lines.FilterMessage("new TLS files are in use").Len())
+	require.Equal(t, 1, lines.FilterMessage("TLS files reloaded").Len())
 	require.Equal(t, 1, lines.FilterMessage("the TLS certificate expires soon; replace the file").Len())
-	broken := lines.FilterMessage("changed TLS files cannot be used, those before stay in use").All()
+	broken := lines.FilterMessage("cannot reload the changed TLS files; the previous ones stay in use").All()
 	require.Len(t, broken, 1)
 	require.Equal(t, s.cfg.ClientCA, broken[0].ContextMap()["client_ca"])
 	require.Equal(t, s.cfg.Certificate, broken[0].ContextMap()["certificate"])
@@ -207,10 +207,10 @@ func TestPoll(t *testing.T) {
 		next.Write(t, s.folder)
 		time.Sleep(filewatch.PollEvery - time.Second)
 		synctest.Wait()
-		require.Zero(t, lines.FilterMessage("new TLS files are in use").Len())
+		require.Zero(t, lines.FilterMessage("TLS files reloaded").Len())
 		time.Sleep(2 * time.Second)
 		synctest.Wait()
-		require.Equal(t, 1, lines.FilterMessage("new TLS files are in use").Len())
+		require.Equal(t, 1, lines.FilterMessage("TLS files reloaded").Len())
 		soon := *src.current.Load()
 		soon.ends = time.Now().Add(src.warning + 12*time.Hour)
 		src.current.Store(&soon)
@@ -228,7 +228,7 @@ func TestPoll(t *testing.T) {
 		src.current.Store(&over)
 		time.Sleep(24 * time.Hour)
 		synctest.Wait()
-		require.NotZero(t, lines.FilterMessage("the TLS certificate has expired: clients refuse it; replace the file").Len())
+		require.NotZero(t, lines.FilterMessage("the TLS certificate has expired and clients reject it; replace the file").Len())
 	})
 }
 
@@ -252,9 +252,9 @@ func TestWarnings(t *testing.T) {
 		told = append(told, line.Message)
 	}
 	require.Equal(t, []string{
-		f.Certificate + " names no host (subjectAltName); clients that look at names refuse it",
-		f.Certificate + " is not for servers (extendedKeyUsage); clients refuse it",
-		f.Key + " holds a private key that every user of this machine can read; take that away (chmod o-r)",
+		f.Certificate + " has no subjectAltName; clients that verify host names reject it",
+		f.Certificate + " is not a server certificate (extendedKeyUsage); clients reject it",
+		"private key file " + f.Key + " is world-readable; remove that permission (chmod o-r)",
 		"the TLS certificate expires soon; replace the file",
 	}, told)
 }
@@ -275,7 +275,7 @@ func TestExpiredAuthority(t *testing.T) {
 	require.NoError(t, err)
 	require.NoError(t, on.Close())
 	require.Len(t, lines.All(), 1)
-	require.Regexp(t, "^"+cfg.ClientCA+": 1 of 1 authorities of clients have expired, the first is CN=old, at .*; clients with their certificates are refused$", lines.All()[0].Message)
+	require.Regexp(t, "^"+cfg.ClientCA+": 1 of 1 client CA certificates have expired \\(first: CN=old, at .*\\); client certificates that they issued are rejected$", lines.All()[0].Message)
 }
 
 // shared returns a folder that every user of the machine can get to.
@@ -291,9 +291,9 @@ func shared(t *testing.T) string {
 func TestFilesOfOthers(t *testing.T) {
 	t.Parallel()
 	const (
-		readKey   = "/key.pem holds a private key that every user of this machine can read; take that away (chmod o-r)"
-		changeKey = "/key.pem holds a private key that every user of this machine can change; take that away, of the file and its folder (chmod o-w)"
-		changeCA  = "/ca.pem says whose certificates are good, and every user of this machine can change it; take that away, of the file and its folder (chmod o-w)"
+		readKey   = "private key file /key.pem is world-readable; remove that permission (chmod o-r)"
+		changeKey = "private key file /key.pem is world-writable; remove that permission from the file and its directory (chmod o-w)"
+		changeCA  = "client CA file /ca.pem is world-writable; remove that permission from the file and its directory (chmod o-w)"
 	)
 	for name, test := range map[string]struct {
 		folder, key, ca os.FileMode
@@ -319,7 +319,7 @@ func TestFilesOfOthers(t *testing.T) {
 			s.open(t, log)
 			var told []string
 			for _, line := range lines.All() {
-				told = append(told, strings.TrimPrefix(line.Message, folder))
+				told = append(told, strings.Replace(line.Message, folder, "", 1))
 			}
 			require.Equal(t, test.want, told)
 		})

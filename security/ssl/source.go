@@ -100,7 +100,7 @@ func (s *source) reload(now time.Time) {
 		if s.failing {
 			s.failing = false
 			s.metrics.failed(s, false)
-			s.log.Info("the TLS files can be used again, they hold what is in use")
+			s.log.Info("TLS files are valid again and match those in use")
 		}
 		return
 	case s.refused:
@@ -119,14 +119,14 @@ func (s *source) reload(now time.Time) {
 	if !next.ends.IsZero() {
 		expires = zap.Time("expires", next.ends)
 	}
-	s.log.Info("new TLS files are in use", expires)
+	s.log.Info("TLS files reloaded", expires)
 }
 
 func (s *source) refuse(why error) {
 	s.failing = true
 	s.metrics.failed(s, true)
 	s.metrics.reloaded(s, false)
-	s.log.Warn("changed TLS files cannot be used, those before stay in use", zap.Error(why))
+	s.log.Warn("cannot reload the changed TLS files; the previous ones stay in use", zap.Error(why))
 }
 
 func (s *source) use(m *material) {
@@ -154,14 +154,14 @@ func (s *source) remindOfAuthorities(m *material, now time.Time) {
 	if over > s.over {
 		s.over = over
 		first := m.authorities[0]
-		s.log.Warn(fmt.Sprintf("%s: %d of %d authorities of clients have expired, the first is %s, at %s; clients with their certificates are refused",
+		s.log.Warn(fmt.Sprintf("%s: %d of %d client CA certificates have expired (first: %s, at %s); client certificates that they issued are rejected",
 			s.clientCA.value, over, len(m.authorities), first.Subject, first.Ends.UTC().Format(time.RFC3339)))
 	}
 	if over == len(m.authorities) || next.Ends.Sub(now) > s.warning || now.Sub(s.reminded) < remindEvery {
 		return
 	}
 	s.reminded = now
-	s.log.Warn("an authority of clients expires soon, and clients with its certificates are refused then; add its next certificate to the file",
+	s.log.Warn("a client CA certificate expires soon, after which client certificates that it issued are rejected; add the renewed CA certificate to the file",
 		zap.String("authority", next.Subject), zap.Time("expires", next.Ends))
 }
 
@@ -172,7 +172,7 @@ func (s *source) remindOfCertificate(ends, now time.Time) {
 	}
 	s.reminded = now
 	if now.After(ends) {
-		s.log.Warn("the TLS certificate has expired: clients refuse it; replace the file", zap.Time("expired", ends))
+		s.log.Warn("the TLS certificate has expired and clients reject it; replace the file", zap.Time("expired", ends))
 		return
 	}
 	s.log.Warn("the TLS certificate expires soon; replace the file", zap.Time("expires", ends))

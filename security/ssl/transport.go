@@ -38,7 +38,7 @@ func New(cfg Config, log *zap.Logger, reg prometheus.Registerer) (*Protocols, er
 	}
 	m, err := newMetrics(reg)
 	if err != nil {
-		return nil, fmt.Errorf("metrics of TLS: %w", err)
+		return nil, fmt.Errorf("register TLS metrics: %w", err)
 	}
 	return &Protocols{cfg: cfg, rules: rules, log: log.Named("tls"), metrics: m, sources: map[identity]*source{}}, nil
 }
@@ -180,7 +180,7 @@ func (p *Protocols) principal(state tls.ConnectionState) (security.Principal, er
 func (m mapping) named(distinguished string) (string, error) {
 	name, err := m.name(distinguished)
 	if err != nil {
-		return "", fmt.Errorf("the client's certificate is of %q: %w", distinguished, err)
+		return "", fmt.Errorf("client certificate subject %q: %w", distinguished, err)
 	}
 	return name, nil
 }
@@ -195,11 +195,11 @@ func explain(ctx context.Context, err error) error {
 	var noTLS tls.RecordHeaderError
 	switch {
 	case ctx.Err() != nil:
-		return fmt.Errorf("the TLS handshake was not done in time: %w", ctx.Err())
+		return fmt.Errorf("the TLS handshake timed out: %w", ctx.Err())
 	case errors.As(err, &noTLS):
 		return fmt.Errorf("the client does not speak TLS: %w", err)
 	case err.Error() == unreadable:
-		return fmt.Errorf("the TLS handshake failed: the client ended it in the clear, as those with OpenSSL do that do not trust the gateway's certificate, or its bytes were changed on the way: %w", err)
+		return fmt.Errorf("the TLS handshake failed: either the client sent a plaintext alert, as OpenSSL clients do when they do not trust the gateway's certificate, or data was corrupted in transit: %w", err)
 	}
 	return fmt.Errorf("the TLS handshake failed: %w", err)
 }

@@ -254,7 +254,7 @@ func TestListenersOwnKeys(t *testing.T) {
 	require.NoError(t, err)
 	require.NotSame(t, first.own, third.(*transport).own)
 	_, err = p.Open(server.NamedListener{Section: "listeners.x.", ListenerConfig: server.ListenerConfig{Certificate: own.Certificate}})
-	require.EqualError(t, err, "listeners.x.certificate: "+own.Certificate+" holds a certificate and no private key; set listeners.x.key to the PEM file with the private key")
+	require.EqualError(t, err, "listeners.x.certificate: "+own.Certificate+" contains a certificate but no private key; set listeners.x.key to the PEM file with the private key")
 	require.NoError(t, second.Close())
 	require.NoError(t, third.Close())
 	require.Len(t, p.sources, 1)
@@ -276,7 +276,7 @@ func TestClientThatDoesNotTrust(t *testing.T) {
 	}()
 	_, _, err := on.Secure(t.Context(), ours)
 	<-done
-	require.ErrorContains(t, err, "that do not trust the gateway's certificate")
+	require.ErrorContains(t, err, "when they do not trust the gateway's certificate")
 }
 
 // inTheClear sends an alert, unknown_ca, in place of whatever follows the hello.

@@ -20,7 +20,7 @@ func DefaultConfig() Config { return Config{MaxCredentials: 100_000} }
 // Validate names what is wrong, with its key.
 func (c Config) Validate() error {
 	if c.MaxCredentials < 0 {
-		return fmt.Errorf("sasl.max_credentials: %d is out of range; set 0 for any number, or more", c.MaxCredentials)
+		return fmt.Errorf("sasl.max_credentials: %d is out of range; set a positive number, or 0 for unlimited", c.MaxCredentials)
 	}
 	return nil
 }

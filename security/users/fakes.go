@@ -51,7 +51,7 @@ func (s *Store) keepFakes(ctx context.Context) {
 	changes := map[string][]byte{}
 	secret := s.newFakes(changes)
 	if err := s.entries.ChangeEntries(ctx, kind, changes); err != nil {
-		s.log.Warn("A secret could not be stored; who watches over a restart can tell which users exist.", zap.Error(err))
+		s.log.Warn("cannot store the secret for fake SCRAM challenges; a client that compares challenges across a restart can learn which users exist", zap.Error(err))
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()

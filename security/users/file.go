@@ -54,7 +54,7 @@ func (s *Store) look(at time.Time) {
 	if err := s.readFile(); err != nil {
 		if s.fault != err.Error() || changed && at.Sub(s.told) >= repeat {
 			s.told = at
-			s.log.Error("The users file has changed and cannot be read; what it said before stays in force.", zap.Error(err))
+			s.log.Error("cannot reload the changed users file; the previous users stay in effect", zap.Error(err))
 		}
 		s.fault = err.Error()
 		return
@@ -62,7 +62,7 @@ func (s *Store) look(at time.Time) {
 	s.fault = ""
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	s.log.Info("The users file has been read again.", zap.String("file", s.file), zap.Int("users", len(s.names)))
+	s.log.Info("users file reloaded", zap.String("file", s.file), zap.Int("users", len(s.names)))
 }
 
 func same(a, b os.FileInfo) bool {
@@ -85,7 +85,7 @@ func (c Config) Check() error {
 func read(file string) (map[id]security.ScramCredential, map[string]bool, error) {
 	raw, err := smallfile.Read(file, maxFile)
 	if errors.Is(err, fs.ErrNotExist) {
-		err = fmt.Errorf("%w; \"kafka-gateway scram NAME\" prints what belongs into it", err)
+		err = fmt.Errorf("%w; \"kafka-gateway scram NAME\" prints the lines for this file", err)
 	}
 	if err != nil {
 		return nil, nil, fmt.Errorf("sasl.users_file: %s %w", file, err)
@@ -118,9 +118,9 @@ func (s *Store) readFile() error {
 func (s *Store) warnOfOthers() {
 	switch read, change := permissions.Others(s.file); {
 	case change:
-		s.log.Warn("Every user of this machine can change the users file, and log in as anybody by that; take that away, of the file and its folder (chmod o-w).", zap.String("file", s.file))
+		s.log.Warn("users file is world-writable, so any local user can authenticate as anyone; remove that permission from the file and its directory (chmod o-w)", zap.String("file", s.file))
 	case read:
-		s.log.Warn("Every user of this machine can read the users file, and guess passwords by that; take that away (chmod o-r).", zap.String("file", s.file))
+		s.log.Warn("users file is world-readable, so any local user can brute-force its passwords; remove that permission (chmod o-r)", zap.String("file", s.file))
 	}
 }
 
@@ -129,7 +129,7 @@ func parseFile(raw []byte) (map[id]security.ScramCredential, map[string]bool, er
 	found, names := map[id]security.ScramCredential{}, map[string]bool{}
 	raw = bytes.TrimPrefix(raw, []byte("\ufeff")) // as some editors begin a file
 	if bytes.HasPrefix(raw, []byte{0xff, 0xfe}) {
-		return nil, nil, errors.New("is in UTF-16, as some shells of Windows write; convert it to UTF-8")
+		return nil, nil, errors.New("is encoded in UTF-16, as some Windows shells write it; convert it to UTF-8")
 	}
 	lines := bufio.NewScanner(bytes.NewReader(raw))
 	lines.Buffer(nil, maxFile)
@@ -142,10 +142,10 @@ func parseFile(raw []byte) (map[id]security.ScramCredential, map[string]bool, er
 		}
 		key, c, err := parseLine(line)
 		if err != nil {
-			return nil, nil, fmt.Errorf("line %d: the line %w; \"kafka-gateway scram NAME\" prints lines that are right", n, err)
+			return nil, nil, fmt.Errorf("line %d: the line %w; \"kafka-gateway scram NAME\" prints valid lines", n, err)
 		}
 		if _, twice := found[key]; twice {
-			return nil, nil, fmt.Errorf("line %d: the user has a credential of this mechanism already; remove one of the two lines", n)
+			return nil, nil, fmt.Errorf("line %d: the user already has a credential for this mechanism; remove one of the two lines", n)
 		}
 		c.Fixed = true
 		found[key], names[key.user] = c, true

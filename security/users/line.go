@@ -49,7 +49,7 @@ func parseLine(line string) (id, security.ScramCredential, error) {
 	}
 	name := line[:at]
 	if err := CheckName(name); err != nil {
-		return id{}, security.ScramCredential{}, fmt.Errorf("has a name that cannot be: %w", err)
+		return id{}, security.ScramCredential{}, fmt.Errorf("has an invalid user name: %w", err)
 	}
 	mechanism, c, err := parse(line[at+1:])
 	return id{name, mechanism}, c, err
@@ -64,7 +64,7 @@ func parse(text string) (mechanism int8, c security.ScramCredential, err error) 
 		}
 	}
 	if mechanism == 0 {
-		return 0, c, errors.New("has no mechanism that is known: SCRAM-SHA-256 or SCRAM-SHA-512")
+		return 0, c, errors.New("has an unknown mechanism; expected SCRAM-SHA-256 or SCRAM-SHA-512")
 	}
 	factors, keys, found := strings.Cut(rest, "$")
 	iterations, salt, found1 := strings.Cut(factors, ":")
@@ -74,7 +74,7 @@ func parse(text string) (mechanism int8, c security.ScramCredential, err error) 
 	}
 	n, err := strconv.ParseInt(iterations, 10, 32)
 	if err != nil || n < security.MinScramIterations || n > security.MaxScramIterations {
-		return 0, c, fmt.Errorf("has iterations that are not a number from %d to %d",
+		return 0, c, fmt.Errorf("has an iteration count that is not a number from %d to %d",
 			security.MinScramIterations, security.MaxScramIterations)
 	}
 	c.Iterations = int32(n)

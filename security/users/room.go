@@ -26,5 +26,5 @@ func (s *Store) room(changes []security.ScramChange) error {
 	if s.most == 0 || after <= max(s.most, before) {
 		return nil
 	}
-	return security.Refuse(kerr.PolicyViolation, "There would be %d credentials; sasl.max_credentials is %d.", after, s.most)
+	return security.Refuse(kerr.PolicyViolation, "The request would raise the number of credentials to %d; sasl.max_credentials is %d.", after, s.most)
 }

@@ -26,7 +26,7 @@ func TestMaxCredentials(t *testing.T) {
 	require.NoError(t, alter(set("a"), set("b")))
 	err := alter(set("c"))
 	require.ErrorIs(t, err, kerr.PolicyViolation)
-	require.EqualError(t, err, "There would be 3 credentials; sasl.max_credentials is 2.")
+	require.EqualError(t, err, "The request would raise the number of credentials to 3; sasl.max_credentials is 2.")
 	_, there := s.ScramCredential("c", security.ScramSHA256)
 	require.False(t, there)
 	require.NoError(t, alter(set("a")), "it is there already")

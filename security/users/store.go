@@ -102,7 +102,7 @@ func (s *Store) load(ctx context.Context) error {
 	for _, name := range slices.Sorted(maps.Keys(found)) {
 		key, c, err := parseEntry(name, found[name])
 		if err != nil {
-			s.log.Error("A stored credential cannot be read; its user cannot log in until it is set again.",
+			s.log.Error("cannot read a stored SCRAM credential; its user cannot authenticate until the credential is set again",
 				zap.String("entry", name), zap.Error(err))
 			continue
 		}
@@ -124,7 +124,7 @@ func parseEntry(name string, value []byte) (id, security.ScramCredential, error)
 	}
 	key := id{user, mechanism}
 	if !found || user == "" || entryName(key) != name {
-		return id{}, c, fmt.Errorf("the entry is that of another user or mechanism")
+		return id{}, c, fmt.Errorf("the entry's name does not match its user or mechanism")
 	}
 	return key, c, nil
 }
@@ -232,9 +232,9 @@ func (s *Store) check(change security.ScramChange) error {
 	s.mu.RUnlock()
 	switch {
 	case change.User == "":
-		return fmt.Errorf("users: a name is empty")
+		return fmt.Errorf("users: the user name is empty")
 	case security.ScramName(change.Mechanism) == "":
-		return fmt.Errorf("users: user %q: there is no mechanism %d", change.User, change.Mechanism)
+		return fmt.Errorf("users: user %q: unknown SCRAM mechanism %d", change.User, change.Mechanism)
 	case fixed:
 		return fmt.Errorf("users: user %q is in the users file, and cannot be altered", change.User)
 	case change.Credential == nil:

@@ -147,11 +147,11 @@ func TestRefused(t *testing.T) {
 	long.Salt = make([]byte, security.MaxScramSalt+1)
 	few.Iterations = 4095
 	for want, bad := range map[string]security.ScramChange{
-		"a name is empty":                         {Mechanism: 1, Credential: &good},
-		`user "bob": there is no mechanism 3`:     {User: "bob", Mechanism: 3, Credential: &good},
-		"a stored key of the wrong length":        {User: "bob", Mechanism: 1, Credential: &short},
-		"a salt of the wrong length":              {User: "bob", Mechanism: 1, Credential: &long},
-		"iterations that are not a number from 4": {User: "bob", Mechanism: 1, Credential: &few},
+		"the user name is empty":                         {Mechanism: 1, Credential: &good},
+		`user "bob": unknown SCRAM mechanism 3`:          {User: "bob", Mechanism: 3, Credential: &good},
+		"a stored key of the wrong length":               {User: "bob", Mechanism: 1, Credential: &short},
+		"a salt of the wrong length":                     {User: "bob", Mechanism: 1, Credential: &long},
+		"an iteration count that is not a number from 4": {User: "bob", Mechanism: 1, Credential: &few},
 	} {
 		err := s.AlterScramCredentials(t.Context(), []security.ScramChange{{User: "alice", Mechanism: 1, Credential: &good}, bad})
 		require.ErrorContains(t, err, want)
@@ -187,7 +187,7 @@ func TestUnreadableEntries(t *testing.T) {
 	require.Equal(t, []security.ScramUser{{Name: "alice", Iterations: map[int8]int32{security.ScramSHA256: 4096}}}, all)
 	var named []string
 	for _, line := range seen.All() {
-		require.Equal(t, "A stored credential cannot be read; its user cannot log in until it is set again.", line.Message)
+		require.Equal(t, "cannot read a stored SCRAM credential; its user cannot authenticate until the credential is set again", line.Message)
 		named = append(named, line.ContextMap()["entry"].(string))
 		requireNoKeys(t, fmt.Sprint(line.ContextMap()), c)
 	}
@@ -259,14 +259,14 @@ func TestWrongFile(t *testing.T) {
 	c := securitytest.Credential(security.ScramSHA256, "secret", 4096)
 	good := users.FormatLine("alice", security.ScramSHA256, c)
 	for want, line := range map[string]string{
-		"line 2: the line is not name:MECHANISM":              "alice:password",
-		"line 2: the line has a name that cannot be: the n":   users.FormatLine("", security.ScramSHA256, c),
-		"line 2: the line has no mechanism that is known":     "bob:SCRAM-SHA-1$4096:c2FsdA==$a:b",
-		"line 2: the line has iterations that are not a num":  strings.Replace(users.FormatLine("bob", 1, c), "4096", "16385", 1),
-		"line 2: the line is not name":                        "bob:SCRAM-SHA-256$4096",
-		"line 2: the line has a salt that is not base64":      strings.Replace(users.FormatLine("bob", 1, c), "$4096:", "$4096:!", 1),
-		"line 2: the line has a stored key of the wrong":      strings.Replace(users.FormatLine("bob", 1, c), "SHA-256", "SHA-512", 1),
-		"line 2: the user has a credential of this mechanism": good,
+		"line 2: the line is not name:MECHANISM":                       "alice:password",
+		"line 2: the line has an invalid user name: the n":             users.FormatLine("", security.ScramSHA256, c),
+		"line 2: the line has an unknown mechanism":                    "bob:SCRAM-SHA-1$4096:c2FsdA==$a:b",
+		"line 2: the line has an iteration count that is not a num":    strings.Replace(users.FormatLine("bob", 1, c), "4096", "16385", 1),
+		"line 2: the line is not name":                                 "bob:SCRAM-SHA-256$4096",
+		"line 2: the line has a salt that is not base64":               strings.Replace(users.FormatLine("bob", 1, c), "$4096:", "$4096:!", 1),
+		"line 2: the line has a stored key of the wrong":               strings.Replace(users.FormatLine("bob", 1, c), "SHA-256", "SHA-512", 1),
+		"line 2: the user already has a credential for this mechanism": good,
 	} {
 		path := file(t, good, line)
 		err := users.New(users.Config{UsersFile: path}, &entries{}, zap.NewNop()).Start(t.Context())
@@ -274,11 +274,11 @@ func TestWrongFile(t *testing.T) {
 		requireNoKeys(t, err.Error(), c)
 	}
 	for path, want := range map[string]string{
-		filepath.Join(t.TempDir(), "users"): ` cannot be read: no such file or directory; "kafka-gateway scram NAME" prints what belongs into it`,
-		"/nowhere/users":                    ` cannot be read: no such file or directory; "kafka-gateway scram NAME" prints what belongs into it`,
+		filepath.Join(t.TempDir(), "users"): ` cannot be read: no such file or directory; "kafka-gateway scram NAME" prints the lines for this file`,
+		"/nowhere/users":                    ` cannot be read: no such file or directory; "kafka-gateway scram NAME" prints the lines for this file`,
 		t.TempDir():                         " is a folder, not a file",
 		os.DevNull:                          " is no regular file",
-		file(t, "\xff\xfea\x00:\x00"):       ": is in UTF-16, as some shells of Windows write; convert it to UTF-8",
+		file(t, "\xff\xfea\x00:\x00"):       ": is encoded in UTF-16, as some Windows shells write it; convert it to UTF-8",
 	} {
 		err := users.New(users.Config{UsersFile: path}, &entries{}, zap.NewNop()).Start(t.Context())
 		require.EqualError(t, err, "sasl.users_file: "+path+want)
@@ -456,7 +456,7 @@ func TestTypicalShapeOfTheFile(t *testing.T) {
 // A file that others on the machine can read, or change, is told of.
 func TestFileOfOthers(t *testing.T) {
 	t.Parallel()
-	for mode, want := range map[os.FileMode]string{0o600: "", 0o640: "", 0o644: "can read", 0o666: "can change"} {
+	for mode, want := range map[os.FileMode]string{0o600: "", 0o640: "", 0o644: "world-readable", 0o666: "world-writable"} {
 		folder := t.TempDir()
 		require.NoError(t, os.Chmod(filepath.Dir(folder), 0o755))
 		require.NoError(t, os.Chmod(folder, 0o755))
