@@ -86,6 +86,14 @@ func (s *iggyServer) throughput(ctx context.Context, t *target, o options, size 
 		return err
 	}
 	defer drop()
+	// A login blocks the server for tens of milliseconds, so it is not timed.
+	conns := make([]*tcp.IggyTcpClient, o.clients)
+	for i := range conns {
+		if conns[i], err = s.dial(); err != nil {
+			return err
+		}
+		defer func() { _ = conns[i].Close() }()
+	}
 	n := min(o.bytes/int64(size), maxRecords)
 	mb := float64(n*int64(size)) / 1e6
 	for _, half := range []struct {
@@ -94,11 +102,7 @@ func (s *iggyServer) throughput(ctx context.Context, t *target, o options, size 
 	}{{"produce", sendMessages}, {"consume", pollMessages}} {
 		before, begin := t.cost(), time.Now()
 		err := each(o.clients, func(client int) error {
-			c, err := s.dial()
-			if err != nil {
-				return err
-			}
-			return errors.Join(half.run(c, shares(topic, n, o, client), size, max(1, o.batch/size)), c.Close())
+			return half.run(conns[client], shares(topic, n, o, client), size, max(1, o.batch/size))
 		})
 		if err != nil {
 			return err

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -68,10 +69,7 @@ func throughputOf(ctx context.Context, t *target, o options, size int, acks kgo.
 	putCPU(t, before, mb, "produce "+label, put)
 
 	before, begin = t.cost(), time.Now()
-	var left atomic.Int64
-	left.Store(n)
-	err = each(o.clients, func(client int) error { return read(ctx, t, topic, o, client, &left) })
-	if err != nil {
+	if err := readAll(ctx, t, topic, o, n); err != nil {
 		return err
 	}
 	put("consume "+label, "MB/s", mb/time.Since(begin).Seconds())
@@ -148,9 +146,29 @@ func write(ctx context.Context, t *target, topic string, acks kgo.Acks, size int
 	return arrived()
 }
 
-// read consumes records from the start of the partitions that are this client's,
-// until none are left.
-func read(ctx context.Context, t *target, topic string, o options, client int, left *atomic.Int64) error {
+// errAllRead stops the consumers once they have read every record between them.
+var errAllRead = errors.New("all records were read")
+
+// readAll consumes n records with o.clients consumers. The consumer that reads the
+// last record cancels the others' polls, so that their wait is not measured.
+func readAll(ctx context.Context, t *target, topic string, o options, n int64) error {
+	ctx, cancel := context.WithTimeout(ctx, 2*time.Minute)
+	defer cancel()
+	ctx, stop := context.WithCancelCause(ctx)
+	defer stop(nil)
+	var total atomic.Int64
+	count := func(records int) {
+		if total.Add(int64(records)) >= n {
+			stop(errAllRead)
+		}
+	}
+	count(0) // n may be 0
+	return each(o.clients, func(client int) error { return read(ctx, t, topic, o, client, count) })
+}
+
+// read consumes this client's partitions from their start until ctx ends, and passes
+// the number of records of each poll to count.
+func read(ctx context.Context, t *target, topic string, o options, client int, count func(records int)) error {
 	from := map[int32]kgo.Offset{}
 	for p := client; p < o.partition; p += o.clients {
 		from[int32(p)] = kgo.NewOffset().AtStart()
@@ -161,21 +179,16 @@ func read(ctx context.Context, t *target, topic string, o options, client int, l
 		return err
 	}
 	defer cl.Close()
-	ctx, cancel := context.WithTimeout(ctx, 2*time.Minute)
-	defer cancel()
-	for left.Load() > 0 {
-		// Who has read all of his does not know it.
-		patience, done := context.WithTimeout(ctx, 100*time.Millisecond)
-		fetches := cl.PollFetches(patience)
-		done()
-		if err := fetches.Err(); err != nil && !errors.Is(err, context.DeadlineExceeded) || ctx.Err() != nil {
-			return errors.Join(err, ctx.Err())
+	for {
+		fetches := cl.PollFetches(ctx)
+		count(fetches.NumRecords())
+		if errors.Is(context.Cause(ctx), errAllRead) {
+			return nil
 		}
-		if left.Add(-int64(fetches.NumRecords())) <= 0 {
-			break
+		if err := cmp.Or(fetches.Err(), ctx.Err()); err != nil {
+			return err
 		}
 	}
-	return nil
 }
 
 // each runs the clients of a measurement and waits for all of them.
