@@ -38,6 +38,9 @@ type Coordinator struct {
 	ledger coordinator.Ledger
 	log    *zap.Logger
 	clock  host.Clock
+	// shutDown asks the program to end. It covers a failure that comes after Start
+	// has returned.
+	shutDown func()
 
 	ready  atomic.Bool
 	why    atomic.Pointer[string] // the last try to load failed
@@ -55,7 +58,7 @@ var _ coordinator.Coordinator = (*Coordinator)(nil)
 // configuration must be valid.
 func New(cfg coordinator.Config, ledger coordinator.Ledger, log *zap.Logger, opts ...host.Option) *Coordinator {
 	cfg.RetainClientIdentity = cfg.RetainClientIdentity.Or(coordinator.On)
-	c := &Coordinator{cfg: cfg, ledger: ledger, log: log, loaded: make(chan struct{})}
+	c := &Coordinator{cfg: cfg, ledger: ledger, log: log, shutDown: func() {}, loaded: make(chan struct{})}
 	c.host = host.New(cfg, append([]host.Option{host.Kept(c.save)}, opts...)...)
 	c.clock = c.host.Clock()
 	c.ctx, c.cancel = context.WithCancel(context.Background())
@@ -92,22 +95,24 @@ const startPatience = 10 * time.Second
 
 // Start loads the groups, and sees to it from then on that time passes for them.
 // It returns when they are loaded, when the first try has failed, when that takes
-// long or when ctx ends; loading goes on in the background. It never fails: a
-// gateway whose ledger is away for now can serve what needs no groups.
+// long or when ctx ends; loading goes on in the background. A gateway whose
+// ledger is away for now can serve what needs no groups, so the only error is a
+// group that a newer version has saved.
 func (c *Coordinator) Start(ctx context.Context) error {
-	tried := make(chan struct{})
+	tried := make(chan error, 1)
 	c.tasks.Go(func() { c.run(tried) })
 	patience, cancel := context.WithTimeout(ctx, startPatience)
 	defer cancel()
 	select {
-	case <-tried:
+	case err := <-tried:
+		return err
 	case <-patience.Done():
+		return nil
 	}
-	return nil
 }
 
 // run loads and then looks for expired offsets, until the coordinator is stopped.
-func (c *Coordinator) run(tried chan<- struct{}) {
+func (c *Coordinator) run(tried chan<- error) {
 	if c.load(tried) {
 		c.check()
 	}

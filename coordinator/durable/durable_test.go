@@ -110,7 +110,7 @@ func TestUnreadableState(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		ledger := &coordinatortest.Ledger{}
-		ledger.SetState("bad", []byte("?"))
+		ledger.SetState("bad", []byte("\x01?"))
 		ledger.Commit("good", "t", time.Now())
 		core, logged := observer.New(zap.ErrorLevel)
 		c := durable.New(quick(), ledger, zap.New(core))

@@ -2,10 +2,13 @@ package durable
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
 	"go.uber.org/zap"
+
+	"github.com/iggykafka/gateway/internal/format"
 )
 
 // Pauses between two tries to load: each is twice the one before.
@@ -15,11 +18,19 @@ const (
 )
 
 // load takes in all groups, however often it has to try. It reports false when
-// the coordinator was stopped before. The channel is closed after the first try.
-func (c *Coordinator) load(tried chan<- struct{}) bool {
+// the coordinator was stopped before, or a group is in a newer format. After the
+// first try the channel gets the error that Start has to return, or nil.
+func (c *Coordinator) load(tried chan<- error) bool {
 	began := c.clock.Now()
 	for try := 0; ; try++ {
 		n, err := c.loadOnce()
+		if errors.Is(err, format.ErrNewer) {
+			c.giveUp(err)
+			if try == 0 {
+				tried <- err
+			}
+			return false
+		}
 		if err == nil {
 			c.host.Run()
 			c.ready.Store(true)
@@ -30,7 +41,7 @@ func (c *Coordinator) load(tried chan<- struct{}) bool {
 			if err != nil {
 				c.log.Warn("groups cannot be loaded yet; clients are told to wait", zap.Error(err))
 			}
-			close(tried)
+			tried <- nil
 		}
 		if err == nil {
 			return true
@@ -47,12 +58,23 @@ func (c *Coordinator) load(tried chan<- struct{}) bool {
 	}
 }
 
+// giveUp ends loading for good. No group is served, so none is overwritten.
+func (c *Coordinator) giveUp(err error) {
+	c.why.Store(new(err.Error()))
+	c.log.Error("groups cannot be loaded", zap.Error(err))
+	c.shutDown()
+}
+
 // loadOnce is one try.
 func (c *Coordinator) loadOnce() (n int, err error) {
 	c.host.Reset()
 	err = c.ledger.EachGroup(c.ctx, func(group string, state []byte) error {
 		n++
-		if err := c.host.Restore(group, state); err != nil {
+		err := c.host.Restore(group, state)
+		if errors.Is(err, format.ErrNewer) {
+			return fmt.Errorf("state of group %q: %w", group, err)
+		}
+		if err != nil {
 			c.log.Error("the saved state of a group cannot be read; its members have to join again, its offsets are kept",
 				zap.String("group", group), zap.Int("bytes", len(state)), zap.Error(err))
 		}

@@ -15,6 +15,8 @@ type Params struct {
 	Ledger    coordinator.Ledger
 	Log       *zap.Logger
 	Lifecycle fx.Lifecycle
+	// Shutdowner ends the program when a group turns out to be in a newer format.
+	Shutdowner fx.Shutdowner
 }
 
 // Module provides the durable coordinator, whatever groups.coordinator says. It
@@ -31,6 +33,7 @@ var Candidate = fx.Provide(func(p Params) chosen.Out {
 
 func provide(p Params) coordinator.Coordinator {
 	c := New(p.Config, p.Ledger, p.Log.Named("groups"))
+	c.shutDown = func() { _ = p.Shutdowner.Shutdown(fx.ExitCode(1)) }
 	p.Lifecycle.Append(fx.StartStopHook(c.Start, c.Stop))
 	return c
 }

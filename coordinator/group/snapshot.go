@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/iggykafka/gateway/coordinator"
+	"github.com/iggykafka/gateway/internal/format"
 )
 
 // The saved state of a group, version 1. Numbers are unsigned varints, strings
@@ -95,6 +96,9 @@ func Restore(id string, cfg *coordinator.Config, state []byte, now time.Time) (*
 	if len(state) == 0 {
 		return g, nil
 	}
+	if err := format.GroupSnapshot.Check(state); err != nil {
+		return nil, err
+	}
 	r := &reader{rest: state}
 	if v := r.byte(); v != snapshotVersion {
 		return nil, fmt.Errorf("%w: version %d", errSnapshot, v)
@@ -170,9 +174,9 @@ type reader struct {
 	err  error
 }
 
-func (r *reader) bad(format string, args ...any) {
+func (r *reader) bad(message string, args ...any) {
 	if r.err == nil {
-		r.err = fmt.Errorf("%w: "+format, append([]any{errSnapshot}, args...)...)
+		r.err = fmt.Errorf("%w: "+message, append([]any{errSnapshot}, args...)...)
 	}
 	r.rest = nil
 }

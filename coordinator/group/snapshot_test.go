@@ -11,6 +11,7 @@ import (
 	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/coordinator/group"
 	"github.com/iggykafka/gateway/coordinator/grouptest"
+	"github.com/iggykafka/gateway/internal/format"
 )
 
 // keptGroup returns a stable kept group of a dynamic leader and a static member.
@@ -99,7 +100,7 @@ func TestHostileSnapshots(t *testing.T) {
 		require.Error(t, err, "cut at %d", n)
 	}
 	for name, state := range map[string]string{
-		"another version":             "\x02" + string(good[1:]),
+		"version 0":                   "\x00" + string(good[1:]),
 		"bytes left over":             string(good) + "x",
 		"an unknown phase":            "\x01\x07" + string(good[2:]),
 		"empty with members":          "\x01\x00" + string(good[2:]),
@@ -114,6 +115,8 @@ func TestHostileSnapshots(t *testing.T) {
 		_, err := group.Restore("g", &cfg, []byte(state), epoch)
 		require.ErrorContains(t, err, "not the saved state of a group", name)
 	}
+	_, err := group.Restore("g", &cfg, append([]byte{2}, good[1:]...), epoch)
+	require.ErrorIs(t, err, format.ErrNewer)
 }
 
 // FuzzRestore: no bytes make Restore panic, or a group that does not hold together

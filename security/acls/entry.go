@@ -9,10 +9,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/iggykafka/gateway/core/security"
+	"github.com/iggykafka/gateway/internal/format"
 )
 
 // kind is the kind of the backend's entries that hold ACLs.
-const kind = "acl"
+const kind = format.KindACL
 
 // entry is an ACL as it is stored; enumerations are Kafka's numbers.
 type entry struct {
@@ -41,6 +42,9 @@ func encode(acl security.ACL) (name string, value []byte) {
 // decode reads an entry. One that does not say what its name was made from was not
 // written by a gateway, or has been damaged.
 func decode(name string, value []byte) (security.ACL, error) {
+	if err := format.CheckEntry(kind, name, value); err != nil {
+		return security.ACL{}, err
+	}
 	var e entry
 	if err := json.Unmarshal(value, &e); err != nil {
 		return security.ACL{}, fmt.Errorf("the stored ACL %s cannot be read: %w", name, err)

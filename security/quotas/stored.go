@@ -6,12 +6,13 @@ import (
 	"math"
 
 	"github.com/iggykafka/gateway/core/security"
+	"github.com/iggykafka/gateway/internal/format"
 )
 
 // kind is the kind of the backend's entries: one for each entity, whose name is the
 // entity and whose value are the quotas, both as JSON objects. JSON writes maps in
 // the order of their keys, so an entity has one name.
-const kind = "quota"
+const kind = format.KindQuota
 
 // nameOf returns the name of an entity's entry.
 func nameOf(e security.QuotaEntity) string { return string(mustJSON(e)) }
@@ -28,6 +29,9 @@ func mustJSON(v any) []byte {
 // decode reads a stored entry.
 func decode(name string, value []byte) (security.QuotaEntry, error) {
 	var e security.QuotaEntry
+	if err := format.CheckEntry(kind, name, value); err != nil {
+		return e, err
+	}
 	if err := json.Unmarshal([]byte(name), &e.Entity); err != nil {
 		return e, fmt.Errorf("the stored quota %q has an invalid entity: %w", name, err)
 	}

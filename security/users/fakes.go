@@ -6,11 +6,13 @@ import (
 	"slices"
 
 	"go.uber.org/zap"
+
+	"github.com/iggykafka/gateway/internal/format"
 )
 
 // fakesEntry is the entry of the secret that the salts of users are made from who do
 // not exist. It is no name of a credential's entry, which has a "/".
-const fakesEntry = "fakes"
+const fakesEntry = format.SCRAMSecret
 
 // fakesSize is the length of the secret, in bytes.
 const fakesSize = 64

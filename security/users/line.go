@@ -18,7 +18,7 @@ type id struct {
 
 // FormatLine returns the line of the users file for a credential.
 func FormatLine(user string, mechanism int8, c security.ScramCredential) string {
-	return user + ":" + format(mechanism, c)
+	return user + ":" + formatCredential(mechanism, c)
 }
 
 // CheckName reports why a user of this name cannot be written to a users file.
@@ -32,7 +32,7 @@ func CheckName(user string) error {
 	return nil
 }
 
-func format(mechanism int8, c security.ScramCredential) string {
+func formatCredential(mechanism int8, c security.ScramCredential) string {
 	encode := base64.StdEncoding.EncodeToString
 	return fmt.Sprintf("%s$%d:%s$%s:%s", security.ScramName(mechanism), c.Iterations,
 		encode(c.Salt), encode(c.StoredKey), encode(c.ServerKey))

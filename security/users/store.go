@@ -16,11 +16,12 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/security"
 	"github.com/iggykafka/gateway/internal/filewatch"
+	"github.com/iggykafka/gateway/internal/format"
 	"github.com/iggykafka/gateway/security/internal/outcome"
 )
 
 // kind is what the backend calls the entries.
-const kind = "scram"
+const kind = format.KindSCRAM
 
 // Store keeps credentials in memory and in a backend. It implements
 // security.ScramCredentials.
@@ -62,7 +63,7 @@ func New(c Config, entries backend.Entries, log *zap.Logger) *Store {
 // Start reads what is stored, and the file, which it watches from then on. A file
 // that cannot be read stops the start, since it may hold the only administrator. An
 // entry of the store that cannot be read is logged and left alone: its user cannot
-// log in until the credential is set again.
+// log in until the credential is set again. An entry in a newer format stops the start.
 func (s *Store) Start(ctx context.Context) error {
 	if err := s.load(ctx); err != nil {
 		return fmt.Errorf("users: reading the stored credentials: %w", err)
@@ -94,6 +95,11 @@ func (s *Store) load(ctx context.Context) error {
 	found, err := s.entries.Entries(ctx, kind)
 	if err != nil {
 		return err
+	}
+	for name, value := range found {
+		if err := format.CheckEntry(kind, name, value); err != nil {
+			return err
+		}
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -199,7 +205,7 @@ func (s *Store) AlterScramCredentials(ctx context.Context, changes []security.Sc
 		name := entryName(id{change.User, change.Mechanism})
 		values[name] = nil
 		if change.Credential != nil {
-			values[name] = []byte(format(change.Mechanism, *change.Credential))
+			values[name] = []byte(formatCredential(change.Mechanism, *change.Credential))
 		}
 	}
 	if err := s.room(changes); err != nil {
@@ -240,7 +246,7 @@ func (s *Store) check(change security.ScramChange) error {
 	case change.Credential == nil:
 		return nil
 	}
-	if _, _, err := parse(format(change.Mechanism, *change.Credential)); err != nil {
+	if _, _, err := parse(formatCredential(change.Mechanism, *change.Credential)); err != nil {
 		return fmt.Errorf("users: the credential of user %q %w", change.User, err)
 	}
 	return nil

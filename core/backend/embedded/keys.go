@@ -46,7 +46,12 @@ func numberKey(kind byte, id uuid.UUID, index int32, n int64) []byte {
 	return binary.BigEndian.AppendUint64(partitionKey(kind, id, index), uint64(n))
 }
 
-const numberKeySize = 1 + 16 + 4 + 8
+// The lengths of the keys of topicKey, partitionKey and numberKey.
+const (
+	topicKeySize     = 1 + 16
+	partitionKeySize = topicKeySize + 4
+	numberKeySize    = partitionKeySize + 8
+)
 
 // lastNumber is the number that ends a key of numberKey.
 func lastNumber(key []byte) int64 {
@@ -96,6 +101,18 @@ func offsetKey(group string, p backend.Partition) []byte {
 func entryKey(kind, name string) []byte {
 	key := binary.BigEndian.AppendUint32([]byte{keyEntry}, uint32(len(kind)))
 	return append(append(key, kind...), name...)
+}
+
+// splitEntry is the reverse of entryKey; ok is false for a malformed key.
+func splitEntry(key []byte) (kind, name string, ok bool) {
+	if len(key) < 5 {
+		return "", "", false
+	}
+	n, rest := binary.BigEndian.Uint32(key[1:]), key[5:]
+	if uint64(n) > uint64(len(rest)) {
+		return "", "", false
+	}
+	return string(rest[:n]), string(rest[n:]), true
 }
 
 // splitOffset is the reverse of offsetKey; ok is false for a key of another

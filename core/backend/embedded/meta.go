@@ -61,21 +61,23 @@ const (
 // commit that is larger: the last, and those that pebble keeps to be written over.
 const metaLogs = 4
 
+// pebbleFormat is the last version whose log does not note what has been synced: it
+// would note syncs that walFS leaves out.
+const pebbleFormat = pebble.FormatColumnarBlocks
+
 // openMeta opens the pebble store in dir, or makes it unless it is read only.
 func openMeta(dir string, fs vfs.FS, how access, log *zap.Logger) (*meta, error) {
 	m := &meta{log: log, sync: how == synced, volatile: how == volatile, cache: pebble.NewCache(memTable + blockCache)}
 	m.fs = &walFS{FS: fs, broken: m.fail}
 	opts := &pebble.Options{
-		FS:           m.fs,
-		ReadOnly:     how == readOnly,
-		DisableWAL:   m.volatile,
-		Cache:        m.cache,
-		MemTableSize: memTable,
-		MaxOpenFiles: 100,
-		Logger:       metaLogger{m},
-		// The last version whose log does not note what has been synced: it
-		// would note syncs that walFS leaves out.
-		FormatMajorVersion: pebble.FormatColumnarBlocks,
+		FS:                 m.fs,
+		ReadOnly:           how == readOnly,
+		DisableWAL:         m.volatile,
+		Cache:              m.cache,
+		MemTableSize:       memTable,
+		MaxOpenFiles:       100,
+		Logger:             metaLogger{m},
+		FormatMajorVersion: pebbleFormat,
 	}
 	opts.EventListener = &pebble.EventListener{
 		BackgroundError: func(err error) {

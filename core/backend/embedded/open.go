@@ -11,6 +11,8 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 	"go.uber.org/zap"
+
+	"github.com/iggykafka/gateway/internal/format"
 )
 
 const (
@@ -94,12 +96,15 @@ func (s *Store) refusal(err error) error {
 	return fmt.Errorf("storage.dir %s cannot be used: %w: %s", s.cfg.Dir, err, what)
 }
 
-// unreadable is the error of a metadata store that is damaged.
+// unreadable is the error of a metadata store that is damaged or in a newer format.
 func (s *Store) unreadable(err error) error {
 	if errors.Is(err, fs.ErrPermission) {
 		return s.refusal(err)
 	}
 	err = oneLine{err}
+	if errors.Is(err, format.ErrNewer) {
+		return fmt.Errorf("storage.dir %s: %w; nothing has been changed", s.cfg.Dir, err)
+	}
 	return fmt.Errorf("the metadata store %s cannot be read: %w: restore %s from a backup, or move it away to start with an empty one; nothing has been changed",
 		s.fs.PathJoin(s.dir, metaDir), err, s.cfg.Dir)
 }
@@ -122,15 +127,17 @@ func (s *Store) openMeta() error {
 	if err != nil {
 		return s.refusal(err)
 	}
-	if len(left) > 0 {
-		// An empty metadata store beside records would make them look deleted.
-		if fresh {
-			return s.unreadable(fmt.Errorf("directory is missing, but segment files of %d topics exist", len(left)))
+	// An empty metadata store beside records would make them look deleted.
+	if fresh && len(left) > 0 {
+		return s.unreadable(fmt.Errorf("directory is missing, but segment files of %d topics exist", len(left)))
+	}
+	if !fresh {
+		err := s.checkMeta(dir)
+		if errors.Is(err, errEmpty) {
+			err = fmt.Errorf("%w, but segment files of %d topics exist", err, len(left))
 		}
-		if err := s.checkMeta(dir); err != nil {
-			if errors.Is(err, errEmpty) {
-				err = fmt.Errorf("%w, but segment files of %d topics exist", err, len(left))
-			}
+		// Without records, a store whose creation was interrupted is created again.
+		if err != nil && (len(left) > 0 || errors.Is(err, format.ErrNewer)) {
 			return s.unreadable(err)
 		}
 	}
@@ -159,19 +166,21 @@ func (s *Store) openMeta() error {
 	if v == nil {
 		return m.set(plainKey(keyFormat), []byte(formatVersion), durable)
 	}
-	if string(v) != formatVersion && string(v) != formatCompacted {
-		return fmt.Errorf("storage.dir %s was written by another release (format %s, expected %s): run that release, or choose another directory",
-			s.cfg.Dir, v, formatCompacted)
+	if err := checkLayout(v); err != nil {
+		return s.unreadable(err)
 	}
 	return nil
 }
 
 var errEmpty = errors.New("store is empty")
 
-// checkMeta returns an error if a store of records has lost its metadata. It
+// checkMeta returns an error if the metadata is lost or in a newer format. It
 // changes nothing: pebble begins anew where its list of files is lost, even in
 // part, and removes the files that are not in it.
 func (s *Store) checkMeta(dir string) error {
+	if err := checkPebbleFormat(s.fs, dir); err != nil {
+		return err
+	}
 	found, err := pebble.Peek(dir, s.fs)
 	if err != nil {
 		return err
@@ -183,11 +192,7 @@ func (s *Store) checkMeta(dir string) error {
 	if err != nil {
 		return err
 	}
-	v, err := m.get(plainKey(keyFormat))
-	if err == nil && v == nil {
-		err = errEmpty
-	}
-	return errors.Join(err, m.close())
+	return errors.Join(m.checkFormats(), m.close())
 }
 
 func (s *Store) lastRun() (r run, err error) {

@@ -4,10 +4,12 @@ import (
 	"encoding/binary"
 	"encoding/json"
 	"errors"
+
+	"github.com/iggykafka/gateway/internal/format"
 )
 
 // Values are a version byte, then fixed fields, big-endian. A value of another
-// version or length is damage, or the work of a later release.
+// length is corrupt; formats.go finds those of a later version.
 
 const valueVersion = 1
 
@@ -140,6 +142,9 @@ func appendNumbers(b []byte, ns ...int64) []byte {
 }
 
 func numbers(b []byte, ns ...*int64) error {
+	if err := format.EmbeddedValue.Check(b); err != nil {
+		return err
+	}
 	if len(b) != 1+8*len(ns) || b[0] != valueVersion {
 		return errValue
 	}

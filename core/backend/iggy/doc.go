@@ -19,6 +19,7 @@
 //
 //	look.go, catalog.go                  which topics there are: asked for, and remembered
 //	entries.go, purge.go                 what is kept of each topic, and removed with it
+//	formats.go                           values that a newer version has written
 //	topics.go, settings.go, names.go     topics changed; retention; the topic map
 //
 //	append.go, writer.go                 Append: conversion, the queue of a partition, the send

@@ -129,6 +129,9 @@ func (s *Store) open(ctx context.Context) (err error) {
 	if s.ledger, err = s.opts.open(ctx, s.server, s.cfg, s.opts); err != nil {
 		return fmt.Errorf("iggy.internal_stream: %w", err)
 	}
+	if err := checkFormats(s.ledger); err != nil {
+		return fmt.Errorf("iggy.internal_stream: %s: %w", s.cfg.InternalStream, err)
+	}
 	if err := s.loadCluster(ctx); err != nil {
 		return fmt.Errorf("iggy.internal_stream: %s: %w", s.cfg.InternalStream, err)
 	}

@@ -63,7 +63,8 @@ type numbered struct {
 }
 
 // Read reads a file. Empty lines are skipped. The error is *Faults for what is
-// wrong with the lines, and otherwise that of the reader.
+// wrong with the lines. Any other error is the reader's, or says that a newer
+// version wrote the file.
 func Read(r io.Reader) (File, error) {
 	var f File
 	faults := &Faults{}
@@ -80,6 +81,9 @@ func Read(r io.Reader) (File, error) {
 		text := bytes.TrimSpace(in.Bytes())
 		if len(text) == 0 {
 			continue
+		}
+		if err := checkVersion(text); err != nil {
+			return File{}, fmt.Errorf("line %d: %w", number, err)
 		}
 		l, err := decode(text)
 		if err != nil {

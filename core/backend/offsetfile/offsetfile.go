@@ -7,6 +7,9 @@
 // that of the commit, and without it that of the import. Text that is not UTF-8 has
 // its bytes in group_base64 or metadata_base64 instead. Topics go by name, so that
 // a file fits another backend that has the same topics.
+//
+// A line may name its format version in the field version. Export leaves it out,
+// which means 1.
 package offsetfile
 
 import (
@@ -22,6 +25,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/internal/format"
 )
 
 // Store is what is needed of a backend.
@@ -32,6 +36,7 @@ type Store interface {
 
 // line is a line of a file.
 type line struct {
+	Version        int        `json:"version,omitempty"`
 	Group          *string    `json:"group,omitempty"` // may be empty, as the name of a group may
 	GroupBase64    []byte     `json:"group_base64,omitempty"`
 	Topic          string     `json:"topic"`
@@ -108,6 +113,15 @@ func linesOf(group string, committed map[backend.Partition]backend.CommittedOffs
 	return lines
 }
 
+// checkVersion refuses a line in a newer format, whatever other fields it has.
+func checkVersion(text []byte) error {
+	var marker struct {
+		Version int `json:"version"`
+	}
+	_ = json.Unmarshal(text, &marker) // decode reports malformed lines
+	return format.OffsetExport.CheckVersion(marker.Version)
+}
+
 // decode reads one line.
 func decode(text []byte) (line, error) {
 	var l line
@@ -125,6 +139,8 @@ func decode(text []byte) (line, error) {
 // check says what is wrong with a line, whatever topics there are.
 func (l *line) check() error {
 	switch {
+	case l.Version < 0:
+		return fmt.Errorf("version %d is negative", l.Version)
 	case (l.Group == nil) == (l.GroupBase64 == nil):
 		return errors.New("needs either group or group_base64")
 	case l.Metadata != "" && l.MetadataBase64 != nil:

@@ -6,9 +6,11 @@ package offsetvalue
 import (
 	"encoding/binary"
 	"errors"
+	"fmt"
 	"time"
 
 	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/internal/format"
 )
 
 const (
@@ -31,6 +33,9 @@ func Encode(c backend.CommittedOffset) []byte {
 
 // Decode returns the committed offset of a value; ErrUnreadable.
 func Decode(b []byte) (c backend.CommittedOffset, err error) {
+	if err := format.Offset.Check(b); err != nil {
+		return c, fmt.Errorf("%w: %w", ErrUnreadable, err)
+	}
 	if len(b) < fixed || b[0] != version {
 		return c, ErrUnreadable
 	}

@@ -3,11 +3,12 @@ package journal
 import (
 	"encoding/binary"
 	"errors"
-	"fmt"
 	"hash/crc32"
 	"math"
 
 	"github.com/google/uuid"
+
+	"github.com/iggykafka/gateway/internal/format"
 )
 
 // A record is the payload of one message. README.md has the layout.
@@ -60,8 +61,6 @@ const none = math.MaxUint64
 var (
 	errForeign = errors.New("not a record of a gateway")
 	errDamaged = errors.New("damaged record")
-	// errVersion: a newer gateway wrote it.
-	errVersion = errors.New("record of an unknown version")
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
@@ -125,16 +124,17 @@ func checksum(payload []byte) uint32 {
 	return crc32.Update(crc32.Checksum(payload[:crcAt], castagnoli), castagnoli, payload[crcEnd:])
 }
 
-// decode reads a payload: errForeign, errVersion, errDamaged. What it allocates
+// decode reads a payload: errForeign, format.ErrNewer, errDamaged. What it allocates
 // is bounded by the length of the payload.
 func decode(payload []byte) (record, error) {
 	if len(payload) < len(magic)+1 || string(payload[:len(magic)]) != magic {
 		return record{}, errForeign
 	}
-	if v := payload[len(magic)]; v != recordVersion {
-		return record{}, fmt.Errorf("%w (%d)", errVersion, v)
+	version := payload[len(magic)]
+	if err := format.JournalRecord.CheckVersion(int(version)); err != nil {
+		return record{}, err
 	}
-	if len(payload) < headerSize || binary.LittleEndian.Uint32(payload[crcAt:]) != checksum(payload) {
+	if version != recordVersion || len(payload) < headerSize || binary.LittleEndian.Uint32(payload[crcAt:]) != checksum(payload) {
 		return record{}, errDamaged
 	}
 	r := record{

@@ -1,0 +1,141 @@
+package embedded
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+
+	"github.com/cockroachdb/pebble/v2"
+	"github.com/cockroachdb/pebble/v2/vfs"
+	"github.com/cockroachdb/pebble/v2/vfs/atomicfs"
+	"github.com/google/uuid"
+
+	"github.com/iggykafka/gateway/internal/format"
+)
+
+// The checks in this file find metadata that a newer version has written. They
+// run on a read-only store, before recovery changes anything. They look only at
+// version markers; the decoders report corrupt values.
+
+// checkPebbleFormat refuses files in a later Pebble format than the store writes.
+func checkPebbleFormat(fs vfs.FS, dir string) error {
+	marker, err := atomicfs.ReadMarker(fs, dir, "format-version")
+	if err != nil || marker == "" {
+		return err
+	}
+	version, err := strconv.Atoi(marker)
+	if err != nil {
+		return fmt.Errorf("invalid Pebble format marker %q", marker)
+	}
+	return format.Format{Name: "Pebble", Latest: int(pebbleFormat)}.CheckVersion(version)
+}
+
+// checkLayout checks the value of keyFormat.
+func checkLayout(value []byte) error {
+	version, err := strconv.Atoi(string(value))
+	if err != nil || version < 1 {
+		return fmt.Errorf("invalid layout version %q", value)
+	}
+	return format.EmbeddedLayout.CheckVersion(version)
+}
+
+// partitionValues names the values that belong to a partition and begin with a version byte.
+var partitionValues = map[byte]string{
+	keyState: "state", keyStart: "log start offset", keySegment: "segment", keyCompacted: "compacted segment",
+	keyProducer: "producer state", keyIndex: "index entry",
+}
+
+// checkFormats checks the layout, and then the marker of every value outside the index.
+func (m *meta) checkFormats() error {
+	layout, err := m.get(plainKey(keyFormat))
+	if err != nil {
+		return err
+	}
+	if layout == nil {
+		return errEmpty
+	}
+	if err := checkLayout(layout); err != nil {
+		return err
+	}
+	return cmp.Or(m.checkRange(nil, plainKey(keyIndex)), m.checkRange(plainKey(keyIndex+1), nil), m.checkIndex())
+}
+
+// checkRange returns the first error in a range of keys.
+func (m *meta) checkRange(from, to []byte) error {
+	var newer error
+	err := m.scanRange(from, to, func(key, value []byte) error {
+		newer = m.checkValue(key, value)
+		return newer
+	})
+	if newer != nil {
+		return newer // without scanRange's report of a storage error
+	}
+	return err
+}
+
+// checkIndex checks the last index entry of each partition, which is where a newer
+// version would have appended. Reading the whole index would make the time to
+// start grow with the size of the logs.
+func (m *meta) checkIndex() error {
+	it, err := m.db.NewIter(&pebble.IterOptions{LowerBound: plainKey(keyIndex), UpperBound: plainKey(keyIndex + 1)})
+	if err != nil {
+		return err
+	}
+	for ok := it.Last(); ok && err == nil; {
+		err = m.checkValue(it.Key(), it.Value())
+		partition := slices.Clone(it.Key()[:min(len(it.Key()), partitionKeySize)])
+		ok = it.SeekLT(partition)
+	}
+	return errors.Join(err, it.Close())
+}
+
+// checkValue checks one value and names it in the error.
+func (m *meta) checkValue(key, value []byte) error {
+	if len(key) == 0 {
+		return nil
+	}
+	switch kind := key[0]; kind {
+	case keyTopic:
+		if err := format.TopicEntry.Check(value); err != nil {
+			return fmt.Errorf("%s: %w", m.describeTopic(key), err)
+		}
+	case keyOffset:
+		if err := format.Offset.Check(value); err != nil {
+			group, _, _ := splitOffset(key)
+			return fmt.Errorf("committed offset of group %q: %w", group, err)
+		}
+	case keyGroup:
+		if err := format.EmbeddedValue.Check(value); err != nil {
+			return fmt.Errorf("state of group %q: %w", key[1:], err)
+		}
+	case keyEntry:
+		if kind, name, ok := splitEntry(key); ok {
+			return format.CheckEntry(kind, name, value)
+		}
+	case keyState, keyStart, keySegment, keyCompacted, keyProducer, keyIndex:
+		if err := format.EmbeddedValue.Check(value); err != nil {
+			return fmt.Errorf("%s of %s: %w", partitionValues[kind], m.describeTopic(key), err)
+		}
+	}
+	return nil
+}
+
+// describeTopic names the topic, and the partition if any, that a key belongs to.
+func (m *meta) describeTopic(key []byte) string {
+	if len(key) < topicKeySize {
+		return fmt.Sprintf("key %x", key)
+	}
+	id := uuid.UUID(key[1:topicKeySize])
+	text := "topic " + id.String()
+	value, _ := m.get(topicKey(keyTopic, id))
+	if topic, err := decodeTopic(value); err == nil {
+		text = fmt.Sprintf("topic %q", topic.Name)
+	}
+	if len(key) >= partitionKeySize {
+		_, index := splitPartition(key)
+		text += fmt.Sprintf(", partition %d", index)
+	}
+	return text
+}

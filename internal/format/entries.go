@@ -1,0 +1,32 @@
+package format
+
+import "fmt"
+
+// The kinds of backend.Entries that the gateway itself stores.
+const (
+	KindACL   = "acl"
+	KindQuota = "quota"
+	KindSCRAM = "scram"
+)
+
+// SCRAMSecret names the one entry of KindSCRAM that is not a credential. Its
+// value is random bytes, so it cannot have a marker.
+const SCRAMSecret = "fakes"
+
+var entryFormats = map[string]Format{KindACL: ACL, KindQuota: Quota, KindSCRAM: Credential}
+
+// CheckEntry checks a value of backend.Entries and names the entry in its error.
+// Entries of other kinds belong to plugins and always pass.
+//
+// The built-in backends check all entries before they change anything, whichever
+// features are enabled. The owner of a kind checks too, for other backends.
+func CheckEntry(kind, name string, value []byte) error {
+	f, known := entryFormats[kind]
+	if !known || kind == KindSCRAM && name == SCRAMSecret {
+		return nil
+	}
+	if err := f.Check(value); err != nil {
+		return fmt.Errorf("%s %q: %w", f.Name, name, err)
+	}
+	return nil
+}

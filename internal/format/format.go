@@ -1,0 +1,78 @@
+// Package format lists the formats in which the gateway stores metadata, and
+// recognizes values that a newer version has written.
+//
+// Every decoder calls its format's check first. A value in a newer format is not
+// corrupt: the gateway must refuse to start and leave the value as it is.
+// docs/upgrading.md describes the formats and how to add a version.
+package format
+
+import (
+	"errors"
+	"fmt"
+	"regexp"
+	"strconv"
+)
+
+// ErrNewer is wrapped by every error about data in a newer format.
+var ErrNewer = errors.New("written by a newer version")
+
+// Format is one kind of stored data.
+type Format struct {
+	Name string
+	// Latest is the highest version that this gateway reads.
+	Latest int
+	// versionOf reads the marker of a value. It is nil where the version is
+	// stored apart from the data.
+	versionOf func(value []byte) int
+}
+
+// The formats.
+var (
+	EmbeddedLayout = Format{"embedded layout", 2, nil}
+	EmbeddedValue  = Format{"embedded value", 1, firstByte}
+	JournalRecord  = Format{"journal record", 1, nil}
+	Offset         = Format{"committed offset", 1, firstByte}
+	GroupSnapshot  = Format{"group snapshot", 1, firstByte}
+	TopicEntry     = Format{"topic entry", 1, textPrefix}
+	TopicConfigs   = Format{"topic configs", 1, textPrefix}
+	ACL            = Format{"ACL", 1, textPrefix}
+	Quota          = Format{"quota", 1, textPrefix}
+	Credential     = Format{"SCRAM credential", 1, textPrefix}
+	OffsetExport   = Format{"offset export", 1, nil}
+)
+
+// CheckVersion returns an error that wraps ErrNewer if version is above Latest.
+// The caller adds the name of the object.
+func (f Format) CheckVersion(version int) error {
+	if version <= f.Latest {
+		return nil
+	}
+	return fmt.Errorf("%w of the gateway (%s format %d; this version reads up to %d): upgrade the gateway", ErrNewer, f.Name, version, f.Latest)
+}
+
+// Check is CheckVersion for the marker that a value begins with. It does not
+// validate the value otherwise.
+func (f Format) Check(value []byte) error { return f.CheckVersion(f.versionOf(value)) }
+
+// firstByte is the marker of binary values.
+func firstByte(value []byte) int {
+	if len(value) == 0 {
+		return 0
+	}
+	return int(value[0])
+}
+
+var prefix = regexp.MustCompile(`^v([0-9]{1,9}):`)
+
+// textPrefix is the marker of text values, such as "v2:". Version 1 has none.
+//
+// A JSON field would not do: the first release ignores unknown fields and would
+// misread the value, whereas it cannot parse a value with the prefix.
+func textPrefix(value []byte) int {
+	match := prefix.FindSubmatch(value)
+	if match == nil {
+		return 1
+	}
+	version, _ := strconv.Atoi(string(match[1])) // nine digits always fit
+	return version
+}
