@@ -149,23 +149,25 @@ func TestTornOffset(t *testing.T) {
 	})
 }
 
-// The largest message that Iggy stores.
-func TestLargestMessage(t *testing.T) {
+// A message that is larger than both the cache and the read limit is read whole.
+func TestLargeMessage(t *testing.T) { largeMessage(t, 2<<20) }
+
+func largeMessage(t *testing.T, size int) {
 	t.Parallel()
 	iggytest.Each(t, func(t *testing.T, start iggytest.Start) {
 		t.Parallel()
 		b := newBox(t, start(t, iggytest.NoFsync()), func(c *Config) { c.CacheBytes = 1 << 20 })
 		id, at := b.topic("t")
 		large := native("", 1_000_000)
-		large.Payload = bytes.Repeat([]byte("x"), message.MaxPayload)
-		large.Header.PayloadLength = message.MaxPayload
+		large.Payload = bytes.Repeat([]byte("x"), size)
+		large.Header.PayloadLength = uint32(size)
 		b.native(at, natives("before")...)
 		b.native(at, large)
 		b.native(at, natives("after")...)
 		for range 2 {
 			got := b.consume(id, 0, 1<<20)
 			require.Len(t, got, 3)
-			require.Len(t, got[1].Value, message.MaxPayload)
+			require.Len(t, got[1].Value, size)
 			require.Equal(t, "after", string(got[2].Value))
 		}
 		require.LessOrEqual(t, b.store.cache.bytes, int64(1<<20))

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -205,16 +206,18 @@ func TestCloseUnsettled(t *testing.T) {
 // The topic goes while it is not known what became of a request.
 func TestTopicGoesUnsettled(t *testing.T) {
 	t.Parallel()
-	f := newWriterFakes(t, 1)
-	f.writes.fails(lostUnwritten)
-	arrived, let := f.hold()
-	a := f.begin(0, recordtest.Values("a"))
-	<-arrived
-	f.records.fail(backend.ErrUnavailable)
-	let(1)
-	require.Eventually(t, func() bool { return f.part(0).writer.refused() != nil }, soon, time.Millisecond)
-	require.NoError(t, f.DeleteTopic(context.Background(), f.topic.ID))
-	f.records.fail(nil)
-	require.ErrorIs(t, a.wait(t).Err, backend.ErrUnknownTopic)
-	require.Empty(t, f.values(0))
+	synctest.Test(t, func(t *testing.T) {
+		f := newWriterFakes(t, 1)
+		f.writes.fails(lostUnwritten)
+		arrived, let := f.hold()
+		a := f.begin(0, recordtest.Values("a"))
+		<-arrived
+		f.records.fail(backend.ErrUnavailable)
+		let(1)
+		require.Eventually(t, func() bool { return f.part(0).writer.refused() != nil }, soon, time.Millisecond)
+		require.NoError(t, f.DeleteTopic(context.Background(), f.topic.ID))
+		f.records.fail(nil)
+		require.ErrorIs(t, a.wait(t).Err, backend.ErrUnknownTopic)
+		require.Empty(t, f.values(0))
+	})
 }

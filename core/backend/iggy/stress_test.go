@@ -5,6 +5,8 @@ package iggy
 import (
 	"strings"
 	"testing"
+
+	"github.com/iggykafka/gateway/core/backend/iggy/message"
 )
 
 func TestStressKillsWhileWriting(t *testing.T) { killsWhileWriting(t, 6) }
@@ -15,3 +17,5 @@ func TestStressKillsTearNothing(t *testing.T) { killsTearNothing(t, 8) }
 func TestStressDeleteTopicOfLongGroups(t *testing.T) {
 	deleteTopicOfLongGroups(t, strings.Repeat("\x00", 1<<15-1), 600)
 }
+
+func TestStressLargestMessage(t *testing.T) { largeMessage(t, message.MaxPayload) }
