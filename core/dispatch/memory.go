@@ -4,37 +4,73 @@ import (
 	"context"
 
 	"github.com/iggykafka/gateway/core/guard"
+	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/wire"
 )
+
+// bufferCharge is how many bytes are charged for each byte lent; see handler.Memory.
+const bufferCharge = 2
 
 // memory is what one call holds: it implements handler.Memory. A connection
 // has one request in work at a time, so each has one of these, and uses it
 // again.
 type memory struct {
-	lease *guard.Lease
-	pool  *wire.Pool
-	lent  []*wire.Buffer
+	lease   *guard.Lease
+	pool    *wire.Pool
+	lent    loans
+	elastic loans // lent through handler.ElasticMemory
 }
+
+var _ handler.ElasticMemory = (*memory)(nil)
 
 func (m *memory) Reserve(ctx context.Context, bytes int64) error { return m.lease.Reserve(ctx, bytes) }
 
 func (m *memory) Buffer(ctx context.Context, n int) ([]byte, error) {
-	if n == 0 {
-		return nil, nil
-	}
-	if err := m.lease.Reserve(ctx, 2*int64(n)); err != nil {
+	if err := m.lease.Reserve(ctx, bufferCharge*int64(n)); err != nil {
 		return nil, err
 	}
-	b := m.pool.Get(n)
-	m.lent = append(m.lent, b)
-	return b.B[:n], nil
+	return m.lent.get(m.pool, n), nil
+}
+
+func (m *memory) BufferUpTo(_ context.Context, n int) ([]byte, error) {
+	granted := m.lease.ReserveElastic(0, bufferCharge*int64(n))
+	return m.elastic.get(m.pool, int(granted/bufferCharge)), nil
+}
+
+func (m *memory) TryReserve(_ context.Context, bytes int64) (bool, error) {
+	return m.lease.ReserveElastic(bytes, bytes) == bytes, nil
+}
+
+func (m *memory) AwaitBuffer(ctx context.Context, n int) ([]byte, error) {
+	m.elastic.putAll(m.pool)
+	if ok, err := m.lease.AwaitElastic(ctx, bufferCharge*int64(n)); !ok {
+		return nil, err
+	}
+	return m.elastic.get(m.pool, n), nil
 }
 
 // takeBack ends the loans. The lease is released by whoever writes the answer.
 func (m *memory) takeBack() {
-	for i, b := range m.lent {
-		m.pool.Put(b)
-		m.lent[i] = nil
+	m.lent.putAll(m.pool)
+	m.elastic.putAll(m.pool)
+}
+
+// loans are the pooled buffers that a handler has borrowed.
+type loans []*wire.Buffer
+
+func (l *loans) get(pool *wire.Pool, n int) []byte {
+	if n == 0 {
+		return nil
 	}
-	m.lent = m.lent[:0]
+	b := pool.Get(n)
+	*l = append(*l, b)
+	return b.B[:n]
+}
+
+func (l *loans) putAll(pool *wire.Pool) {
+	for _, b := range *l {
+		pool.Put(b)
+	}
+	clear(*l)
+	*l = (*l)[:0]
 }

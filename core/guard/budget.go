@@ -18,12 +18,14 @@ var ErrBudget = errors.New("memory budget is spent")
 // frames, decoded bodies and priced answers. Requests that find it spent queue
 // in arrival order. A part of it is set aside for requests that are read before their
 // turn: requests in work never wait for memory of those, which wait for them.
+// Elastic reservations ([Lease.ReserveElastic]) may use at most half of the rest.
 type Budget struct {
-	total  int64
-	wait   time.Duration
-	onTime int64 // all but what is set aside
-	sem    *semaphore.Weighted
-	early  *semaphore.Weighted
+	total   int64
+	wait    time.Duration
+	onTime  int64 // all but what is set aside
+	sem     *semaphore.Weighted
+	early   *semaphore.Weighted
+	elastic *elasticShare // its memory is also charged to sem
 
 	used           atomic.Int64
 	waits, refused atomic.Uint64
@@ -52,7 +54,7 @@ func NewBudget(total, early int64, wait time.Duration) *Budget {
 	onTime := total - early
 	return &Budget{
 		total: total, wait: wait, onTime: onTime,
-		sem: semaphore.NewWeighted(onTime), early: semaphore.NewWeighted(early),
+		sem: semaphore.NewWeighted(onTime), early: semaphore.NewWeighted(early), elastic: newElasticShare(onTime / 2),
 	}
 }
 
@@ -65,10 +67,11 @@ func (b *Budget) LeaseAbove(free int64) Lease { return Lease{budget: b, free: fr
 
 // Lease is what one request holds of a Budget. The zero Lease charges nothing.
 type Lease struct {
-	budget *Budget
-	free   int64 // bytes that are not charged, and how many of them are left
-	left   int64
-	held   int64
+	budget  *Budget
+	free    int64 // bytes that are not charged, and how many of them are left
+	left    int64
+	held    int64
+	elastic int64 // the part of held that is charged to the elastic share
 	// before is the request that this one is read before the end of; nil: its turn has
 	// come. early is what it holds of the part set aside.
 	before Before
@@ -175,6 +178,7 @@ func (l *Lease) Held() int64 { return l.held + l.early }
 
 // Release gives everything back. The lease can be used again.
 func (l *Lease) Release() {
+	l.releaseElastic()
 	if l.held > 0 {
 		l.budget.used.Add(-l.held)
 		l.budget.sem.Release(l.held)

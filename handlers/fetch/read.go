@@ -4,28 +4,46 @@ import (
 	"context"
 
 	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/handler"
 )
 
-// read fills the entries in request order, up to the limits of the request and
-// of each partition. The first batch of the first partition that has one is
-// returned whatever the limits (KIP-74): a consumer could not get past it
-// otherwise. The memory is charged before it is used, and all at once: requests
-// that held a part each and waited for more would wait for one another. An
-// error closes the connection.
+// read fills the entries with as many records as the memory budget can spare. It
+// waits for memory only if not even the first batch fits, and holds none while it
+// waits. If that wait times out, the response has no records and the client fetches
+// again. An error closes the connection.
 func (w *work) read(ctx context.Context) error {
-	buf, err := w.call.Buffer(ctx, w.counted())
+	memory := w.call.ElasticMemory()
+	buf, err := memory.BufferUpTo(ctx, w.counted())
 	if err != nil {
 		return err
 	}
+	for firstBatch := 0; ; {
+		if firstBatch, err = w.fill(ctx, memory, buf, firstBatch); firstBatch == 0 {
+			return err
+		}
+		if buf, err = memory.AwaitBuffer(ctx, firstBatch); buf == nil {
+			return err
+		}
+	}
+}
+
+// fill reads into buf in request order, up to the limits of the request and of each
+// partition. The first batch of the first partition that has one is returned whatever
+// the limits (KIP-74): a consumer could not get past it otherwise. firstBatch is its
+// size if known, or 0. If there is no memory for that batch, fill keeps no records and
+// returns the size that it needs.
+func (w *work) fill(ctx context.Context, memory handler.ElasticMemory, buf []byte, firstBatch int) (needed int, err error) {
 	left, first := w.maxBytes, true
 	for i := range w.entries {
 		e := &w.entries[i]
-		limit := min(e.limit(), left)
-		if e.code != 0 || e.available == 0 || limit == 0 && !first {
+		// What came after it was counted is left for the next request.
+		expected := min(int(min(e.available, int64(e.limit()))), left, len(buf))
+		if e.code != 0 || e.available == 0 || expected == 0 && !first {
 			continue
 		}
-		// What came after it was counted is left for the next request.
-		expected := min(int(min(e.available, int64(limit))), len(buf))
+		if first {
+			expected = max(expected, firstBatch)
+		}
 		records, bounds, err := w.store.Read(ctx, backend.Read{
 			Partition: e.partition, Offset: e.ask.FetchOffset, MaxBytes: expected, AtLeastOne: first, Buf: buf[:expected:expected],
 		})
@@ -35,8 +53,11 @@ func (w *work) read(ctx context.Context) error {
 		}
 		// The first batch may be above the limits.
 		if more := len(records) - expected; more > 0 {
-			if err := w.call.Reserve(ctx, 2*int64(more)); err != nil {
-				return err
+			switch reserved, err := memory.TryReserve(ctx, 2*int64(more)); {
+			case err != nil:
+				return 0, err
+			case !reserved:
+				return len(records), nil
 			}
 		}
 		e.records, e.bounds = records, bounds
@@ -44,7 +65,7 @@ func (w *work) read(ctx context.Context) error {
 		left = max(0, left-len(records))
 		first = first && len(records) == 0
 	}
-	return nil
+	return 0, nil
 }
 
 // counted returns the bytes of records that the answer may hold, as far as they
