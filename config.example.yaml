@@ -46,6 +46,8 @@ connection_rate: 0
 
 # How long a new connection has to send its first complete request, including
 # any TLS handshake and authentication, before it is closed (default 30s).
+# Without SASL, it is extended while the request keeps arriving at 8 KiB/s or
+# more.
 first_request_timeout: 30s
 
 # How long a connection may be idle, with no request in flight or arriving,
@@ -54,11 +56,12 @@ idle_timeout: 10m
 
 # How long a request may take to arrive, counted from its first byte, before the
 # connection is closed (default 15s). The timeout grows by 1s per MiB of request
-# size.
+# size, and is extended while the request keeps arriving at 8 KiB/s or more.
 read_timeout: 15s
 
 # How long a client may take to read a response before the connection is closed
-# (default 10s). The timeout grows by 1s per MiB of response size.
+# (default 10s). The timeout grows by 1s per MiB of response size, and is
+# extended while the client keeps reading at 8 KiB/s or more.
 write_timeout: 10s
 
 # How long in-flight requests may continue during shutdown (default 25s; 0:
@@ -69,11 +72,13 @@ shutdown_drain: 25s
 # decoded request bodies and the estimated size of responses (default 512MiB).
 # The first 64 KiB of each request are not counted. Up to one eighth of the
 # budget is reserved for reading pipelined requests ahead, as long as the rest
-# still fits the largest request and the largest response.
+# still fits the largest request and the largest response. Fetch responses use
+# at most half of the rest, and get smaller when memory is scarce.
 memory_budget: 512MiB
 
 # How long a request waits for memory when memory_budget is exhausted, before
-# its connection is closed (default 5s; 0: do not wait).
+# its connection is closed (default 5s; 0: do not wait). A Fetch that waits this
+# long for other Fetch responses returns no records instead.
 budget_wait: 5s
 
 # The maximum size of one request body after decoding (default 64MiB). A larger

@@ -28,6 +28,7 @@ type Budget struct {
 	elastic *elasticShare // its memory is also charged to sem
 
 	used           atomic.Int64
+	queued         atomic.Int64 // reservations that are waiting for sem
 	waits, refused atomic.Uint64
 	waited         atomic.Int64 // nanoseconds
 }
@@ -154,7 +155,9 @@ func (l *Lease) reserve(ctx context.Context, n int64) error {
 	began := time.Now()
 	waiting, cancel := context.WithTimeout(ctx, b.wait)
 	defer cancel()
+	b.queued.Add(1)
 	err := b.sem.Acquire(waiting, n)
+	b.queued.Add(-1)
 	b.waited.Add(int64(time.Since(began)))
 	if err != nil {
 		if ctx.Err() != nil {
@@ -175,6 +178,10 @@ func (l *Lease) hold(n int64) {
 
 // Held returns the bytes that the lease holds of the budget.
 func (l *Lease) Held() int64 { return l.held + l.early }
+
+// Contended reports whether the lease holds memory, apart from elastic memory, while
+// other requests are waiting for the budget.
+func (l *Lease) Contended() bool { return l.held > l.elastic && l.budget.queued.Load() > 0 }
 
 // Release gives everything back. The lease can be used again.
 func (l *Lease) Release() {

@@ -49,18 +49,20 @@ type Config struct {
 	ConnectionRate float64 `koanf:"connection_rate"`
 	// FirstRequestTimeout is how long a new connection has to send its first complete
 	// request, including any TLS handshake and authentication, before it is closed
-	// (default 30s).
+	// (default 30s). Without SASL, it is extended while the request keeps arriving at
+	// 8 KiB/s or more.
 	FirstRequestTimeout time.Duration `koanf:"first_request_timeout"`
 	// IdleTimeout is how long a connection may be idle, with no request in flight or
 	// arriving, before it is closed (default 10m).
 	IdleTimeout time.Duration `koanf:"idle_timeout"`
 	// ReadTimeout is how long a request may take to arrive, counted from its first
 	// byte, before the connection is closed (default 15s). The timeout grows by 1s per
-	// MiB of request size.
+	// MiB of request size, and is extended while the request keeps arriving at 8 KiB/s
+	// or more.
 	ReadTimeout time.Duration `koanf:"read_timeout"`
 	// WriteTimeout is how long a client may take to read a response before the
 	// connection is closed (default 10s). The timeout grows by 1s per MiB of response
-	// size.
+	// size, and is extended while the client keeps reading at 8 KiB/s or more.
 	WriteTimeout time.Duration `koanf:"write_timeout"`
 	// ShutdownDrain is how long in-flight requests may continue during shutdown
 	// (default 25s; 0: cancel them immediately).
@@ -69,10 +71,12 @@ type Config struct {
 	// large frames, decoded request bodies and the estimated size of responses
 	// (default 512MiB). The first 64 KiB of each request are not counted. Up to one
 	// eighth of the budget is reserved for reading pipelined requests ahead, as long
-	// as the rest still fits the largest request and the largest response.
+	// as the rest still fits the largest request and the largest response. Fetch
+	// responses use at most half of the rest, and get smaller when memory is scarce.
 	MemoryBudget int64 `koanf:"memory_budget"`
 	// BudgetWait is how long a request waits for memory when memory_budget is
-	// exhausted, before its connection is closed (default 5s; 0: do not wait).
+	// exhausted, before its connection is closed (default 5s; 0: do not wait). A Fetch
+	// that waits this long for other Fetch responses returns no records instead.
 	BudgetWait time.Duration `koanf:"budget_wait"`
 	// RequestMemory is the maximum size of one request body after decoding (default
 	// 64MiB). A larger request is treated as malformed.

@@ -162,7 +162,7 @@ func (c *conn) answer(t *turn) error {
 		c.comesIn()
 	}
 	if answer != nil {
-		err = c.send(answer)
+		err = c.send(answer, &t.lease)
 		answer.Release()
 	}
 	switch {
@@ -178,13 +178,14 @@ func (c *conn) answer(t *turn) error {
 }
 
 // send writes an answer.
-func (c *conn) send(answer *dispatch.Answer) error {
+func (c *conn) send(answer *dispatch.Answer, lease *guard.Lease) error {
 	if err := c.ctx.Err(); err != nil {
 		return err
 	}
 	size := answer.Size()
 	c.s.metrics.sent.Add(float64(size))
-	c.socket.finishBy(time.Now().Add(c.s.cfg.WriteTimeout + perMiB(size)))
+	allowed := c.s.cfg.WriteTimeout
+	c.socket.finishByExtended(time.Now().Add(allowed+perMiB(size)), newProgress(allowed, size, lease))
 	if c.listener.transport == nil {
 		return timeout(c.socket.writePieces(answer.Pieces()), errWriteTimeout)
 	}
@@ -270,6 +271,9 @@ func (c *conn) read(t *turn) error {
 		}
 		c.readWithin(began, size)
 	}
+	if c.begun || c.caller.Session == nil { // authentication gets no extra time
+		c.socket.reading = newProgress(c.s.cfg.ReadTimeout, size, &t.lease)
+	}
 	t.size = size
 	if t.early {
 		if err := c.early(t); err != nil {
@@ -301,6 +305,7 @@ func (c *conn) frame(t *turn, size int) (err error) {
 // await waits for the first byte of a request, without limit while another one
 // is in work.
 func (c *conn) await() error {
+	c.socket.reading = progress{}
 	for {
 		c.loggedIn()
 		if !c.begun {

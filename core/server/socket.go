@@ -23,6 +23,7 @@ type socket struct {
 
 	readBy    time.Time // when reads fail, set by their caller
 	readArmed time.Time // what the socket was told
+	reading   progress  // extends readBy
 	ahead     ahead
 	// interrupted makes reads fail, for good, and writes that are not timed.
 	interrupted atomic.Bool
@@ -30,6 +31,7 @@ type socket struct {
 	mu         sync.Mutex // held by writes
 	writeBy    time.Time
 	writeArmed time.Time
+	writing    progress // extends writeBy
 	// timed is whether writeBy has been set for what is written now. Else it is
 	// something that the transport has to say of its own, as crypto/tls answers
 	// requests for new keys, and may take this long.
@@ -74,6 +76,7 @@ func (s *socket) fromConn(p []byte) (int, error) {
 	}
 	for {
 		n, err := s.Conn.Read(p)
+		s.readBy = s.reading.extend(s.readBy, n)
 		switch {
 		case n > 0 || !errors.Is(err, os.ErrDeadlineExceeded):
 			return n, err
@@ -138,6 +141,7 @@ func (s *socket) write(p []byte) (n int, err error) {
 	for {
 		var more int
 		more, err = s.Conn.Write(p[n:])
+		s.writeBy = s.writing.extend(s.writeBy, more)
 		if n += more; err == nil {
 			return n, nil
 		}
@@ -167,7 +171,8 @@ func (s *socket) writePieces(pieces net.Buffers) error {
 		some := pieces[:min(len(pieces), atOnce)]
 		pieces = pieces[len(some):]
 		for {
-			_, err := some.WriteTo(s.Conn) // takes away what has been written
+			n, err := some.WriteTo(s.Conn) // takes away what has been written
+			s.writeBy = s.writing.extend(s.writeBy, int(n))
 			if err == nil {
 				break
 			}
@@ -200,8 +205,8 @@ func (s *socket) goesOn(err error) bool {
 }
 
 func (s *socket) armWrite() {
-	s.writeArmed = s.writeBy
-	s.Conn.SetWriteDeadline(s.writeBy)
+	s.writeArmed = s.writing.nextCheck(s.writeBy)
+	s.Conn.SetWriteDeadline(s.writeArmed)
 	if s.givenUp() {
 		s.Conn.SetWriteDeadline(past) // interrupt may have come before the line above
 	}
@@ -211,17 +216,20 @@ func (s *socket) armWrite() {
 func (s *socket) givenUp() bool { return s.interrupted.Load() && !s.timed }
 
 // finishBy sets the time that writes may take, until finished.
-func (s *socket) finishBy(t time.Time) {
+func (s *socket) finishBy(t time.Time) { s.finishByExtended(t, progress{}) }
+
+// finishByExtended is finishBy with a deadline that p extends.
+func (s *socket) finishByExtended(t time.Time, p progress) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.writeBy, s.timed = t, true
+	s.writeBy, s.writing, s.timed = t, p, true
 }
 
 // finished ends what finishBy began.
 func (s *socket) finished() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.timed = false
+	s.writing, s.timed = progress{}, false
 }
 
 // hold keeps what is written until the buffer is full.

@@ -29,10 +29,16 @@ func pipesByTLS(t *testing.T, login bool, handlers ...handler.Handler) *running 
 func (r *running) pipeTLS() *client {
 	r.t.Helper()
 	c := r.pipe()
-	secured := tls.Client(c.Conn, &tls.Config{InsecureSkipVerify: true}) // whoever it is: the test's own
-	require.NoError(r.t, secured.Handshake())
-	c.Conn = secured
+	c.handshakeTLS()
 	return c
+}
+
+// handshakeTLS secures the client's connection.
+func (c *client) handshakeTLS() {
+	c.t.Helper()
+	secured := tls.Client(c.Conn, &tls.Config{InsecureSkipVerify: true}) // whoever it is: the test's own
+	require.NoError(c.t, secured.Handshake())
+	c.Conn = secured
 }
 
 // A length that is legal, and then nothing, or too little: the times are those of a
