@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
 )
 
 // The files of a fixture, which is one directory of a recording.
@@ -38,6 +40,23 @@ func fixtureFlags(fixture string, storage []string) []string {
 }
 
 func embeddedFlags(dir string) []string { return []string{"--storage.dir=" + dir} }
+
+// The streams of a gateway with iggyFlags.
+const (
+	dataStream     = "kafka"
+	internalStream = "kafka-gateway"
+)
+
+func iggyFlags(server iggytest.Server) []string {
+	return []string{
+		"--storage.backend=iggy", "--iggy.address=" + server.Address(),
+		"--iggy.username=" + iggytest.Username, "--iggy.password=" + iggytest.Password,
+		"--iggy.stream=" + dataStream, "--iggy.internal_stream=" + internalStream,
+		"--iggy.request_timeout=1m", "--iggy.connect_timeout=1m",
+		// Each connection costs the real server a password hash.
+		"--iggy.connections.send=1", "--iggy.connections.poll=1", "--iggy.connections.admin=1",
+	}
+}
 
 // openEmbedded returns a copy of an embedded fixture's data directory.
 func openEmbedded(t *testing.T, fixture string) (dir string) {

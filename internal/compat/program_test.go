@@ -5,6 +5,7 @@ import (
 	"context"
 	"os"
 	"os/exec"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -32,6 +33,11 @@ func current() program {
 
 func (p program) withStdin(text string) program {
 	p.stdin = text
+	return p
+}
+
+func (p program) withEnv(variables ...string) program {
+	p.env = slices.Concat(p.env, variables)
 	return p
 }
 

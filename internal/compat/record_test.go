@@ -28,6 +28,7 @@ func TestRecord(t *testing.T) {
 		"embedded-clean":     recordClean,
 		"embedded-compacted": recordCompacted,
 		"embedded-killed":    recordKilled,
+		"surface":            recordSurface,
 	} {
 		t.Run(name, func(t *testing.T) {
 			dir := filepath.Join("testdata", *recordName, name)

@@ -1,0 +1,172 @@
+package compat_test
+
+import (
+	"cmp"
+	"maps"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	"go.yaml.in/yaml/v3"
+)
+
+// The files of a recording's surface directory that describe the command line.
+const (
+	// keysFile has a line KEY=VALUE for each configuration key, with a valid value.
+	keysFile = "keys.txt"
+	// flagsFile has a line "COMMAND: FLAG..." for each command, with valid values.
+	flagsFile = "flags.txt"
+)
+
+func readLines(t *testing.T, path ...string) []string {
+	t.Helper()
+	return strings.Split(strings.TrimSpace(readFile(t, path...)), "\n")
+}
+
+func writeLines(t *testing.T, path string, lines []string) {
+	t.Helper()
+	writeFile(t, path, strings.Join(lines, "\n")+"\n")
+}
+
+// configRow matches a row of "kafka-gateway config": key, value and origin.
+var configRow = regexp.MustCompile(`(?m)^([a-z]\S*) {2,}(.*?) {2,}(\S.*)$`)
+
+// recordKeys lists the keys that "config" prints, with their defaults.
+func recordKeys(t *testing.T, p program) (keys []string) {
+	for _, row := range configRow.FindAllStringSubmatch(p.run(t, "config", "--listeners.example.listen=127.0.0.1:0"), -1) {
+		value := row[2]
+		if unquoted, err := strconv.Unquote(value); err == nil {
+			value = unquoted
+		}
+		keys = append(keys, row[1]+"="+strings.NewReplacer("[]", "", "(not shown)", "secret").Replace(value))
+	}
+	return keys
+}
+
+// Every key can be set by a flag, in the environment and in a file.
+func TestConfigurationKeys(t *testing.T) {
+	t.Parallel()
+	eachRecording(t, "surface", func(t *testing.T, dir string) {
+		var keys, flags, env []string
+		file := map[string]any{}
+		for _, line := range readLines(t, dir, keysFile) {
+			key, value, _ := strings.Cut(line, "=")
+			keys, flags = append(keys, key), append(flags, "--"+line)
+			env = append(env, "KAFKA_GATEWAY_"+strings.ToUpper(strings.ReplaceAll(key, ".", "__"))+"="+value)
+			nest(file, strings.Split(key, "."), value)
+		}
+		text, err := yaml.Marshal(file)
+		require.NoError(t, err)
+		path := writeFile(t, filepath.Join(t.TempDir(), "config.yaml"), string(text))
+
+		for source, output := range map[string]string{
+			"flags":                current().run(t, append([]string{"config"}, flags...)...),
+			"environment":          current().withEnv(env...).run(t, "config"),
+			"--config":             current().run(t, "config", "--config", path),
+			"KAFKA_GATEWAY_CONFIG": current().withEnv("KAFKA_GATEWAY_CONFIG="+path).run(t, "config"),
+		} {
+			var set []string
+			for _, row := range configRow.FindAllStringSubmatch(output, -1) {
+				if row[3] != "default" {
+					set = append(set, row[1])
+				}
+			}
+			require.Empty(t, missing(keys, set), "keys that were not set by %s", source)
+		}
+	})
+}
+
+// nest sets a value in nested maps.
+func nest(section map[string]any, path []string, value string) {
+	if len(path) == 1 {
+		section[path[0]] = value
+		return
+	}
+	if section[path[0]] == nil {
+		section[path[0]] = map[string]any{}
+	}
+	nest(section[path[0]].(map[string]any), path[1:], value)
+}
+
+// missing returns the wanted lines that are not among those found.
+func missing(wanted, found []string) []string {
+	return slices.DeleteFunc(slices.Clone(wanted), func(line string) bool { return slices.Contains(found, line) })
+}
+
+var (
+	// usageLine matches "  kafka-gateway offsets export [FILE]" or "  kafka-gateway config --example".
+	usageLine = regexp.MustCompile(`(?m)^  kafka-gateway \[?([a-z]+)\]?(?: ([a-z]+)(?:  | \[|$))?(?: (--example))?`)
+	// commandList matches the subcommands in Cobra's help.
+	commandList = regexp.MustCompile(`(?s)Available Commands:\n(.*?)\n\n`)
+	// flagLine matches "  -p, --partitions int32   number of".
+	flagLine = regexp.MustCompile(`(?m)^ {2,6}(?:(-\w), )?(--[a-z-]+)(?: (\w+))?  `)
+)
+
+// sampleValues are valid values of the flag types that help shows. Others take any text.
+var sampleValues = map[string]string{
+	"int": "1", "int16": "1", "int32": "1", "int32Slice": "1", "N": "4096", "duration": "1s", "time": "1700000000000",
+}
+
+// recordFlags finds the commands and their flags in the help. Configuration keys
+// are flags too, and are in keysFile.
+func recordFlags(t *testing.T, p program) (lines []string) {
+	commands := map[string][]string{}
+	var visit func(command string)
+	visit = func(command string) {
+		if commands[command] != nil {
+			return
+		}
+		help := p.run(t, append(strings.Fields(command), "--help")...)
+		if list := commandList.FindStringSubmatch(help); list != nil {
+			for line := range strings.Lines(list[1]) {
+				visit(command + " " + strings.Fields(line)[0])
+			}
+			return
+		}
+		commands[command] = []string{}
+		if strings.Contains(help, "--config FILE") {
+			commands[command] = append(commands[command], "--config=x")
+		}
+		for _, m := range flagLine.FindAllStringSubmatch(help, -1) {
+			value := ""
+			if m[3] != "" {
+				value = "=" + cmp.Or(sampleValues[m[3]], "x")
+			}
+			for _, name := range m[1:3] {
+				if name != "" && name != "-h" && name != "--help" {
+					commands[command] = append(commands[command], name+value)
+				}
+			}
+		}
+	}
+	for _, m := range usageLine.FindAllStringSubmatch(p.run(t, "--help"), -1) {
+		command := strings.TrimSpace(m[1] + " " + m[2])
+		visit(command)
+		if m[3] != "" {
+			commands[command] = append(commands[command], m[3])
+		}
+	}
+	for _, command := range slices.Sorted(maps.Keys(commands)) {
+		lines = append(lines, strings.TrimSpace(command+": "+strings.Join(commands[command], " ")))
+	}
+	return lines
+}
+
+// Every command accepts its flags. TestSurface runs the commands.
+func TestFlags(t *testing.T) {
+	t.Parallel()
+	eachRecording(t, "surface", func(t *testing.T, dir string) {
+		for _, line := range readLines(t, dir, flagsFile) {
+			args := strings.Fields(strings.Replace(line, ":", "", 1))
+			current().run(t, append(args, "-h", "--help")...)
+			if len(args) > 1 {
+				r := current().try(t, append(args, "--no-such-flag", "--help")...)
+				require.Equal(t, 2, r.code, "%s: --help hides unknown flags, so this test proves nothing", line)
+			}
+		}
+	})
+}
