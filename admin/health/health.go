@@ -56,20 +56,11 @@ func check(ctx context.Context, s *server.Server, b backend.Backend, c coordinat
 		}
 	}
 	note("listener", s.Ready())
-	note("store", ofStore(ctx, b))
+	note("store", backend.Healthy(ctx, b))
 	if h, ok := c.(Healthier); ok {
 		note("coordinator", h.Healthy(ctx))
 	}
 	return faults
-}
-
-// ofStore asks a store for what each has ready once it is open.
-func ofStore(ctx context.Context, b backend.Backend) error {
-	if h, ok := b.(Healthier); ok {
-		return h.Healthy(ctx)
-	}
-	_, err := b.ClusterID(ctx)
-	return err
 }
 
 func answer(w http.ResponseWriter, status int, lines ...string) {

@@ -13,7 +13,13 @@
 //
 // A partition log holds Kafka record batches (magic 2) as their producers made
 // them, still compressed. Base offset and partition leader epoch are set by the
-// backend; the CRC does not cover them. The leader epoch is always 0.
+// backend; the CRC does not cover them. The leader epoch is 0 unless the backend
+// has [LeaderEpochs].
+//
+// # Optional capabilities
+//
+// A backend may implement more than [Backend], such as [Health] and
+// [LeaderEpochs]. Callers find a capability with [As], also through wrappers.
 //
 // All methods are safe for concurrent use. Every implementation passes
 // backendtest.Conform.

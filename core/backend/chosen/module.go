@@ -40,7 +40,7 @@ func provide(p params) (results, error) {
 	if err != nil {
 		return results{}, err
 	}
-	store, _ := b.(*iggy.Store)
+	store, _ := backend.As[*iggy.Store](b)
 	if p.Metrics != nil {
 		b, err = measured.New(b, p.Metrics, p.Tracer)
 	}

@@ -28,13 +28,10 @@ var _ backend.Backend = (*Backend)(nil)
 
 // Healthy returns what the backend says of its health, where it has something to
 // say beyond being open.
-func (b *Backend) Healthy(ctx context.Context) error {
-	if h, ok := b.Backend.(interface{ Healthy(context.Context) error }); ok {
-		return h.Healthy(ctx)
-	}
-	_, err := b.ClusterID(ctx)
-	return err
-}
+func (b *Backend) Healthy(ctx context.Context) error { return backend.Healthy(ctx, b.Backend) }
+
+// Unwrap implements backend.Wrapper. Optional capabilities are not measured.
+func (b *Backend) Unwrap() backend.Backend { return b.Backend }
 
 // started is what calls are timed from: the time since then takes one look at one
 // clock, where time.Now looks at two. Calls into memory take little longer.
