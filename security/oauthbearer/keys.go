@@ -6,12 +6,12 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/MicahParks/jwkset"
 	"go.uber.org/zap"
+	"golang.org/x/sync/semaphore"
 )
 
 const (
@@ -39,12 +39,12 @@ type Keys struct {
 	refresh time.Duration
 	log     *zap.Logger
 
-	mu     sync.Mutex  // held while the set is read
-	looked time.Time   // the last look
-	broken error       // why what was read last is no set
-	failed atomic.Bool // the last look did
-	end    context.CancelFunc
-	ended  chan struct{}
+	reading *semaphore.Weighted // held while the set is read; guards looked and broken
+	looked  time.Time           // when the last look ended
+	broken  error               // why what was read last is no set
+	failed  atomic.Bool         // the last look did
+	end     context.CancelFunc
+	ended   chan struct{}
 }
 
 // source is where a set of keys is.
@@ -57,7 +57,10 @@ type source interface {
 
 // NewKeys returns the keys that a configuration names; Start reads them.
 func NewKeys(c Config, log *zap.Logger) *Keys {
-	k := &Keys{Storage: jwkset.NewMemoryStorage(), refresh: c.JWKSRefresh, log: log.Named("oauthbearer")}
+	k := &Keys{
+		Storage: jwkset.NewMemoryStorage(), reading: semaphore.NewWeighted(1),
+		refresh: c.JWKSRefresh, log: log.Named("oauthbearer"),
+	}
 	if u, isURL := c.url(); isURL {
 		k.source, k.place = newRemote(u), u.Redacted()
 	} else {
@@ -147,31 +150,36 @@ func (k *Keys) KeyRead(ctx context.Context, id string) (jwkset.JWK, error) {
 	if key, err := k.Storage.KeyRead(ctx, id); err == nil {
 		return key, nil
 	}
-	if k.lookAgain(ctx) {
-		if key, err := k.Storage.KeyRead(ctx, id); err == nil {
-			return key, nil
-		}
+	k.lookAgain(ctx)
+	if key, err := k.Storage.KeyRead(ctx, id); err == nil {
+		return key, nil
 	}
 	return jwkset.JWK{}, errKey
 }
 
-// lookAgain looks at the set unless somebody does so already, or did lately. It
-// reports whether it did.
-func (k *Keys) lookAgain(ctx context.Context) bool {
-	if !k.mu.TryLock() {
-		return false
+// lookAgain refreshes the set, unless that was done within leastInterval. If a refresh
+// is in flight, lookAgain waits for it instead, or for the end of ctx.
+func (k *Keys) lookAgain(ctx context.Context) {
+	if !k.reading.TryAcquire(1) {
+		// A waiting login holds one of sasl.max_logins. Waiting for an issuer that is
+		// known to fail would lock out the clients whose keys are loaded.
+		if k.failed.Load() || k.reading.Acquire(ctx, 1) != nil {
+			return
+		}
 	}
-	defer k.mu.Unlock()
-	if time.Since(k.looked) < leastInterval {
-		return false
+	defer k.reading.Release(1)
+	if time.Since(k.looked) >= leastInterval {
+		// Other logins wait for the result, so this client's disconnect must not cancel
+		// the refresh. A failure is recorded in k.failed.
+		_ = k.lookLocked(context.WithoutCancel(ctx))
 	}
-	// Not the end of one client's connection ends the look that others profit from.
-	return k.lookLocked(context.WithoutCancel(ctx)) == nil
 }
 
 func (k *Keys) look(ctx context.Context) error {
-	k.mu.Lock()
-	defer k.mu.Unlock()
+	if err := k.reading.Acquire(ctx, 1); err != nil {
+		return err
+	}
+	defer k.reading.Release(1)
 	return k.lookLocked(ctx)
 }
 
@@ -180,8 +188,10 @@ func (k *Keys) look(ctx context.Context) error {
 func (k *Keys) unsure() bool { return k.failed.Load() || k.empty() }
 
 func (k *Keys) lookLocked(ctx context.Context) (err error) {
-	k.looked = time.Now()
-	defer func() { k.failed.Store(err != nil) }()
+	defer func() {
+		k.looked = time.Now()
+		k.failed.Store(err != nil)
+	}()
 	ctx, cancel := context.WithTimeout(ctx, fetchTimeout)
 	defer cancel()
 	raw, err := k.source.read(ctx)
@@ -204,8 +214,8 @@ func (k *Keys) lookLocked(ctx context.Context) (err error) {
 // what is wrong with the place that the set is from.
 func parseSet(raw []byte) ([]jwkset.JWK, error) {
 	var set struct {
-		jwkset.JWKSMarshal
-		Elsewhere string `json:"jwks_uri"` // what an issuer's configuration (OpenID Connect Discovery) has instead
+		Keys      []json.RawMessage `json:"keys"`
+		Elsewhere string            `json:"jwks_uri"` // what an issuer's configuration (OpenID Connect Discovery) has instead
 	}
 	if err := json.Unmarshal(raw, &set); err != nil {
 		return nil, errors.New("does not contain a JSON Web Key Set (RFC 7517)")
@@ -218,21 +228,38 @@ func parseSet(raw []byte) ([]jwkset.JWK, error) {
 	}
 	var keys []jwkset.JWK
 	for _, one := range set.Keys {
-		// Private parts are left out at once.
-		key, err := jwkset.NewJWKFromMarshal(one, jwkset.JWKMarshalOptions{}, jwkset.JWKValidateOptions{})
-		if err != nil {
-			continue
+		if key, ok := parseKey(one); ok {
+			keys = append(keys, key)
 		}
-		if _, secret := key.Key().([]byte); secret {
-			continue
-		}
-		if _, private := key.Key().(crypto.Signer); private {
-			continue
-		}
-		keys = append(keys, key)
 	}
 	if len(keys) == 0 {
 		return nil, errors.New("contains no public key that can verify tokens; symmetric keys (kty oct) are not supported")
 	}
 	return keys, nil
+}
+
+// parseKey reads one entry of a key set, and reports whether it is a public key.
+func parseKey(raw json.RawMessage) (jwkset.JWK, bool) {
+	// Verification needs the key material alone. These fields shadow the X.509
+	// parameters, which issuers often get wrong and jwkset would reject the key for.
+	var entry struct {
+		jwkset.JWKMarshal
+		URL    json.RawMessage `json:"x5u"`
+		Chain  json.RawMessage `json:"x5c"`
+		SHA1   json.RawMessage `json:"x5t"`
+		SHA256 json.RawMessage `json:"x5t#S256"`
+	}
+	if json.Unmarshal(raw, &entry) != nil {
+		return jwkset.JWK{}, false
+	}
+	// The zero options discard private key material.
+	key, err := jwkset.NewJWKFromMarshal(entry.JWKMarshal, jwkset.JWKMarshalOptions{}, jwkset.JWKValidateOptions{})
+	if err != nil {
+		return jwkset.JWK{}, false
+	}
+	switch key.Key().(type) {
+	case []byte, crypto.Signer:
+		return jwkset.JWK{}, false
+	}
+	return key, true
 }

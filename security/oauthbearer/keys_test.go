@@ -79,7 +79,9 @@ func (s *scripted) read(ctx context.Context) ([]byte, error) {
 }
 
 func keysOf(t testing.TB, s *scripted) *Keys {
-	return &Keys{Storage: jwkset.NewMemoryStorage(), source: s, refresh: time.Hour, log: zaptest.NewLogger(t)}
+	k := NewKeys(Config{JWKSRefresh: time.Hour}, zaptest.NewLogger(t))
+	k.source = s
+	return k
 }
 
 // A key that is not known is looked for, but not again and again.
@@ -130,35 +132,6 @@ func TestNoKeysYet(t *testing.T) {
 		told = lines.TakeAll()
 		require.Len(t, told, 1)
 		require.Equal(t, "JWKS loaded", told[0].Message)
-	})
-}
-
-// While somebody looks nobody else waits for it, and the look goes on when its client
-// is gone.
-func TestOneLookAtATime(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		s := script(answer{set: setOf(t, "one")})
-		k := keysOf(t, s)
-		require.NoError(t, k.Start(t.Context()))
-		defer k.Stop()
-		time.Sleep(leastInterval)
-		slow := answer{set: setOf(t, "two"), wait: make(chan struct{})}
-		s.now.Store(&slow)
-		ctx, cancel := context.WithCancel(t.Context())
-		looked := make(chan error)
-		go func() {
-			_, err := k.KeyRead(ctx, "two")
-			looked <- err
-		}()
-		synctest.Wait()
-		began := time.Now()
-		_, err := k.KeyRead(t.Context(), "three")
-		require.ErrorIs(t, err, errKey)
-		require.Zero(t, time.Since(began))
-		cancel()
-		close(slow.wait)
-		require.NoError(t, <-looked)
 	})
 }
 
