@@ -11,6 +11,9 @@ SOURCES      = $(shell find . -name '*.go' -not -path './.*' -not -path '*/node_
 # `make lint` runs go vet. TESTFLAGS adds flags, for example TESTFLAGS=-count=1.
 TEST = $(GO) test -vet=off -p $(shell echo $$((2 * $$(getconf _NPROCESSORS_ONLN)))) -timeout 20m $(TESTFLAGS)
 
+# Property tests draw the same cases in every run. RAPID_SEED=0 picks a random seed.
+export RAPID_SEED ?= 1
+
 # packages-with lists the packages that have a test file that matches a regular expression.
 packages-with = $(sort $(dir $(shell grep -lE '$(1)' $(filter %_test.go,$(SOURCES)))))
 

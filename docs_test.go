@@ -231,7 +231,7 @@ func TestPagesNameRealMakeTargets(t *testing.T) {
 func TestPagesMatchBinary(t *testing.T) {
 	t.Parallel()
 	binary := filepath.Join(t.TempDir(), "kafka-gateway")
-	out, err := exec.CommandContext(t.Context(), "go", "build", "-o", binary, "./app/kafka-gateway").CombinedOutput()
+	out, err := exec.CommandContext(t.Context(), "go", "build", "-ldflags=-s -w", "-o", binary, "./app/kafka-gateway").CombinedOutput()
 	require.NoError(t, err, "%s", out)
 
 	t.Run("commands exist", func(t *testing.T) { checkCommandsExist(t, binary) })

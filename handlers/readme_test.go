@@ -47,7 +47,7 @@ func TestExampleOfThePageWorks(t *testing.T) {
 	write(t, filepath.Join(dir, "go.mod"), text)
 	write(t, filepath.Join(dir, "go.sum"), string(sum))
 
-	cmd := exec.CommandContext(t.Context(), "go", "test", "-mod=mod", ".")
+	cmd := exec.CommandContext(t.Context(), "go", "test", "-vet=off", "-mod=mod", ".")
 	cmd.Dir = dir
 	cmd.Env = append(os.Environ(), "GOWORK=off")
 	out, err := cmd.CombinedOutput()

@@ -7,7 +7,7 @@
 //
 // What is sent is made from a seed, 1 unless it is set. Another one tries other things, and so does a longer run:
 //
-//	KAFKA_GATEWAY_HOSTILE=10m KAFKA_GATEWAY_HOSTILE_SEED=7 go test -race -timeout 20m -run TestHostileClients ./clienttest/hostile
+//	KAFKA_GATEWAY_HOSTILE=10m KAFKA_GATEWAY_HOSTILE_SEED=7 go test -race -timeout 20m -tags stress -run TestStress ./clienttest/hostile
 //
 // The heap, the goroutines, the sockets and the files that are left are measured in the middle and at the end. With
 // KAFKA_GATEWAY_HOSTILE_PROFILES=folder there are profiles of what the heap has grown by:

@@ -27,8 +27,6 @@ import (
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 const (
-	// durationVar is how long the attack lasts.
-	durationVar = "KAFKA_GATEWAY_HOSTILE"
 	// seedVar makes the same attack again.
 	seedVar = "KAFKA_GATEWAY_HOSTILE_SEED"
 
@@ -60,8 +58,9 @@ func setting[T any](t testing.TB, name string, otherwise T, parse func(string) (
 
 // Whatever hostile clients send, good ones get the right answers, no handler panics, and in the end nothing is left. Twice as many
 // requests leave no more behind than half of them: what is remembered of clients is bounded.
-func TestHostileClients(t *testing.T) {
-	duration := setting(t, durationVar, 5*time.Second, time.ParseDuration)
+func TestHostileClients(t *testing.T) { hostileClients(t, 2*time.Second) }
+
+func hostileClients(t *testing.T, duration time.Duration) {
 	seed := setting(t, seedVar, uint64(1), func(s string) (uint64, error) { return strconv.ParseUint(s, 10, 64) })
 	t.Logf("%s=%d", seedVar, seed)
 	gate := Open(t, func(c *app.Config) {
@@ -120,7 +119,7 @@ func attack(t *testing.T, gate *Gate, handlers []handler.Handler, seed uint64, d
 				return
 			}
 			defer g.Close()
-			for ctx.Err() == nil {
+			for first := true; first || ctx.Err() == nil; first = false { // at least once, however slow the machine
 				if err := g.round(); err != nil {
 					failed(err)
 					return

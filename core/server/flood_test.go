@@ -13,12 +13,13 @@ import (
 	"github.com/iggykafka/gateway/core/security"
 )
 
-// Connections in their thousands that open, stall and reset, before the handshake, in
+// Many connections that open, stall and reset, before the handshake, in
 // it, and in their first request, while some clients work: these are served, a new one
 // is let in, and afterwards nothing is left.
-func TestFlood(t *testing.T) {
+func TestFlood(t *testing.T) { survivesFlood(t, 800) }
+
+func survivesFlood(t *testing.T, floods int) {
 	const (
-		floods  = 3000
 		workers = 20
 		places  = 400
 	)

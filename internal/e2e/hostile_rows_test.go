@@ -122,9 +122,10 @@ const idleSecured = 64 << 10
 const goroutineEach = 512
 
 // The largest request on each of many connections, which stay open: its memory is given back with the answer.
-func TestLargestFramesOverTLS(t *testing.T) {
+func TestLargestFramesOverTLS(t *testing.T) { largestFramesOverTLS(t, 25) }
+
+func largestFramesOverTLS(t *testing.T, clients int) {
 	const size = 2 << 20
-	clients := 25 * soakFactor(t)
 	gate := hostile.Open(t, func(c *app.Config) {
 		c.Server.MaxConnections = 2*clients + 1000
 		c.Server.MaxFrameSize, c.Server.RequestMemory, c.Server.MemoryBudget = size, size, 8*size
@@ -221,8 +222,9 @@ func exchange(t *testing.T, c net.Conn, request []byte) []byte {
 }
 
 // Half a request and a reset, again and again.
-func TestResetsOverTLS(t *testing.T) {
-	resets := 150 * soakFactor(t)
+func TestResetsOverTLS(t *testing.T) { resetsOverTLS(t, 150) }
+
+func resetsOverTLS(t *testing.T, resets int) {
 	gate := hostile.Open(t, nil)
 	throughSASLSSL(t, gate, func(t *testing.T, door hostile.Door) {
 		request := largestProduce(300 << 10)

@@ -37,7 +37,7 @@ func compose(t *testing.T, modules ...fx.Option) (*dispatch.Table, []handler.Han
 func program(t *testing.T) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "kafka-gateway")
-	out, err := exec.Command("go", "build", "-o", path, "../../app/kafka-gateway").CombinedOutput()
+	out, err := exec.Command("go", "build", "-ldflags=-s -w", "-o", path, "../../app/kafka-gateway").CombinedOutput()
 	require.NoError(t, err, "%s", out)
 	return path
 }

@@ -4,9 +4,7 @@ import (
 	"bufio"
 	"io"
 	"net"
-	"os"
 	"runtime"
-	"strconv"
 	"testing"
 	"time"
 
@@ -18,21 +16,6 @@ import (
 	"github.com/iggykafka/gateway/core/record/recordtest"
 )
 
-// soakVar multiplies the number of requests of the soak tests: 100 makes them
-// 10 million requests on one connection and 1 million Produces with acks=0. It multiplies the connections of
-// some hostile tests, too: 400 makes them 10,000 with the largest frame each (20,000 open files), and 60,000 resets.
-const soakVar = "KAFKA_GATEWAY_SOAK"
-
-func soakFactor(t *testing.T) int {
-	text := os.Getenv(soakVar)
-	if text == "" {
-		return 1
-	}
-	n, err := strconv.Atoi(text)
-	require.NoError(t, err, soakVar)
-	return n
-}
-
 // throughSoaked runs a test in the clear and, with a third of the requests, behind all
 // that a listener can ask for. The store is on disk: records in memory would count.
 func throughSoaked(t *testing.T, times int, test func(t *testing.T, conn *soaking, times int)) {
@@ -41,7 +24,7 @@ func throughSoaked(t *testing.T, times int, test func(t *testing.T, conn *soakin
 	})
 	for _, door := range gate.Inner() {
 		if door.Secured == door.Login {
-			n := times * soakFactor(t)
+			n := times
 			if door.Secured {
 				n /= 3
 			}
@@ -52,7 +35,7 @@ func throughSoaked(t *testing.T, times int, test func(t *testing.T, conn *soakin
 
 // TestSoakRequests sends many requests over one connection, pipelined: answers
 // come in order, memory stays flat, goroutines return to their base.
-func TestSoakRequests(t *testing.T) { throughSoaked(t, 100, soakRequests) }
+func TestSoakRequests(t *testing.T) { throughSoaked(t, 10, soakRequests) }
 
 func soakRequests(t *testing.T, conn *soaking, times int) {
 	request := frame(18, 0, false, "")
@@ -76,7 +59,7 @@ func soakRequests(t *testing.T, conn *soaking, times int) {
 
 // TestSoakSilence sends many Produce requests with acks=0, which are not
 // answered; a Metadata request tells when they are done.
-func TestSoakSilence(t *testing.T) { throughSoaked(t, 10, soakSilence) }
+func TestSoakSilence(t *testing.T) { throughSoaked(t, 3, soakSilence) }
 
 func soakSilence(t *testing.T, conn *soaking, times int) {
 	create := kmsg.NewPtrCreateTopicsRequest()

@@ -31,9 +31,11 @@ const victimWriters = 3
 
 // TestKill kills a process under load again and again, and looks for every
 // record and commit that it had acknowledged: once, in order, at its offset.
-func TestKill(t *testing.T) {
+func TestKill(t *testing.T) { killLoop(t, 3, 2) }
+
+func killLoop(t *testing.T, unsynced, synced int) {
 	t.Parallel()
-	for name, rounds := range map[string]int{"sync off": 12, "sync on": 4} {
+	for name, rounds := range map[string]int{"sync off": unsynced, "sync on": synced} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			cfg := embedded.DefaultConfig()

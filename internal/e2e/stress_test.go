@@ -1,0 +1,15 @@
+//go:build stress
+
+package e2e
+
+import "testing"
+
+// Five million requests on one connection.
+func TestStressSoakRequests(t *testing.T) { throughSoaked(t, 5000, soakRequests) }
+
+// Half a million Produce requests with acks=0.
+func TestStressSoakSilence(t *testing.T) { throughSoaked(t, 500, soakSilence) }
+
+func TestStressLargestFramesOverTLS(t *testing.T) { largestFramesOverTLS(t, 400) }
+
+func TestStressResetsOverTLS(t *testing.T) { resetsOverTLS(t, 5000) }
