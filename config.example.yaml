@@ -498,12 +498,13 @@ sasl:
   max_logins_per_address: 4
 
   # The delay before the response to a failed authentication (default 100ms; 0:
-  # no delay). It doubles with each further failure from the same IP address,
-  # and resets after a minute without failures.
+  # no delay and no brute-force limit). It doubles with each further failure
+  # from the same IP address, and resets after a minute without failures.
   failure_delay: 100ms
 
   # The upper limit for the delay that starts at sasl.failure_delay (default
-  # 5s).
+  # 5s). It also sets the brute-force limit: in this time, one IP address can
+  # fail at most 32 times per user name and 128 times in total.
   max_failure_delay: 5s
 
   # A file of SCRAM credentials, one per line, as printed by "kafka-gateway

@@ -35,6 +35,15 @@ type Session interface {
 	Principal() security.Principal
 }
 
+// LimitedSession is an optional interface of a [Session] that limits the rate of failures.
+type LimitedSession interface {
+	Session
+	// FailedWithinLimit reports whether the client's credentials were rejected, and its
+	// address is well within the limit on such failures. The server does not count that
+	// connection when it decides whether to throttle the address's TLS handshakes.
+	FailedWithinLimit() bool
+}
+
 // ErrLogin marks errors of sessions: what they refuse and why. Those in
 // handler.Authenticated are marked by the session itself.
 var ErrLogin = errors.New("not logged in")

@@ -29,11 +29,14 @@ type Config struct {
 	// address.
 	MaxLoginsPerAddress int `koanf:"max_logins_per_address"`
 	// FailureDelay is the delay before the response to a failed authentication
-	// (default 100ms; 0: no delay). It doubles with each further failure from the same
-	// IP address, and resets after a minute without failures.
+	// (default 100ms; 0: no delay and no brute-force limit). It doubles with each
+	// further failure from the same IP address, and resets after a minute without
+	// failures.
 	FailureDelay time.Duration `koanf:"failure_delay"`
 	// MaxFailureDelay is the upper limit for the delay that starts at
-	// sasl.failure_delay (default 5s).
+	// sasl.failure_delay (default 5s). It also sets the brute-force limit: in this
+	// time, one IP address can fail at most 32 times per user name and 128 times in
+	// total.
 	MaxFailureDelay time.Duration `koanf:"max_failure_delay"`
 }
 

@@ -2,202 +2,174 @@ package sasl
 
 import (
 	"context"
+	"hash/maphash"
 	"net/netip"
-	"sync"
 	"time"
-
-	"github.com/hashicorp/golang-lru/v2/simplelru"
 
 	"github.com/iggykafka/gateway/core/security"
 )
 
 const (
-	// rememberedSources is of how many addresses failures are remembered. Of more
-	// the oldest are forgotten, whose next failure has the shortest delay again.
-	rememberedSources = 4096
-	// forgetFailures is how long an address is remembered after its last failure.
-	forgetFailures = time.Minute
-	// suspectAfter is after how many failures an address is a suspect.
-	suspectAfter = 3
+	// The numbers of failure slots; see limiter.
+	slotsPerAccount = 32
+	slotsPerAddress = 64
+	sharedSlots     = 256
+	// sharedAfter is after how many recent failures an address needs the shared slots.
+	sharedAfter = 3
+	// A failure holds its slots for holdFactor times as long as its check took, up to
+	// longestHold, but at least for sasl.max_failure_delay. That bounds the CPU time of
+	// expensive checks.
+	holdFactor  = 512
+	longestHold = 15 * time.Second
 )
 
-// limiter bounds how many tokens are checked at once, and says how long failures
-// are delayed. Who waits for its turn waits behind those of its own address first,
-// so that no address holds more than its share of the common queue; there who has begun
-// goes first, and then, when a suspect's wait too long, the newest ([security.Queue]).
-// Addresses that failed again and again lately, and [security.Suspects], are looked at one
-// after the other, beside that queue, in a [lane].
+// limiter bounds how many tokens are checked at once, and how often checks may fail.
+//
+// A token needs failure slots before it is checked. A failure keeps them for a while, even
+// if its client disconnects; any other outcome releases them at once. So the slots bound
+// the rate of guesses, and nobody waits for them until failures have used them up. A client
+// that waits for its delayed refusal holds only about one slot per connection.
+//
+// The slots are taken in this order:
+//
+//  1. One of the account, so that guesses at one user leave slots for the address's others.
+//  2. One of the address. Users that have authenticated from it before have a separate set,
+//     which guesses at other names cannot use up.
+//  3. For other users at an address that keeps failing, one shared by all such addresses.
 type limiter struct {
-	perSource   int
-	delay, most time.Duration
-	all         security.Places
-	lane        *lane // of suspects, which handshakes must not wait for
-	others      *security.Suspects
+	delay, maxDelay time.Duration
+	seed            maphash.Seed
+	history         *history
+	suspects        *security.Suspects // may be nil
 
-	mu       sync.Mutex
-	sources  map[netip.Addr]*source // those with a token in work or in the queue
-	failures *simplelru.LRU[netip.Addr, failures]
+	accounts  *slots[account]
+	addresses *slots[addressKey]
+	shared    *slots[struct{}]
+
+	checksPerAddress *slots[netip.Addr]
+	checks           security.Places
 }
 
-// source is the queue of one address.
-type source struct {
-	slots    *security.Queue
-	standing *standing
-	users    int // in work and waiting
+type addressKey struct {
+	source     netip.Addr
+	knownUsers bool
 }
 
-// failures is how often an address failed lately.
-type failures struct {
-	count    int
-	last     time.Time
-	standing *standing // nil: it has not been in the lane
-}
-
-func newLimiter(c Config, others *security.Suspects) *limiter {
-	remembered, err := simplelru.NewLRU[netip.Addr, failures](rememberedSources, nil)
-	if err != nil {
-		panic(err) // the size is a constant above zero
-	}
+func newLimiter(c Config, suspects *security.Suspects) *limiter {
 	return &limiter{
-		perSource: c.MaxLoginsPerAddress, delay: c.FailureDelay, most: c.MaxFailureDelay,
-		all: make(security.Places, c.MaxLogins), lane: newLane(), others: others,
-		sources: map[netip.Addr]*source{}, failures: remembered,
+		delay: c.FailureDelay, maxDelay: c.MaxFailureDelay,
+		seed: maphash.MakeSeed(), history: newHistory(), suspects: suspects,
+		accounts:         newSlots[account](slotsPerAccount),
+		addresses:        newSlots[addressKey](slotsPerAddress),
+		shared:           newSlots[struct{}](sharedSlots),
+		checksPerAddress: newSlots[netip.Addr](c.MaxLoginsPerAddress),
+		checks:           make(security.Places, c.MaxLogins),
 	}
 }
 
-// turn is what a token has while it is looked at.
-type turn struct {
+// account identifies a user name as claimed from a host.
+func (l *limiter) account(host, user string) account {
+	return account{security.Source(host), maphash.String(l.seed, user)}
+}
+
+// outcome is the result of checking a token.
+type outcome uint8
+
+const (
+	undecided outcome = iota
+	right             // the client has authenticated
+	wrong             // a failed guess
+)
+
+// check is the permission to check one token.
+type check struct {
 	limiter *limiter
-	source  netip.Addr
-	own     *source
-	suspect bool
-	began   time.Time
+	account account
+	// moderate is whether the check has failure slots, and its address is not flooding:
+	// it uses no more of them than one account has.
+	moderate              bool
+	failureSlots, running heldSlots
+	began                 time.Time
 }
 
-// enter waits for the turn of a token from host; leave ends it. One of a login that has
-// begun goes first, and so does one of a client that is in: again. The error is that of ctx.
-func (l *limiter) enter(ctx context.Context, host string, again bool) (*turn, error) {
-	from := security.Source(host)
-	own := l.join(from)
-	rank := security.Before
-	if again {
-		rank = security.Begun
-	}
-	if err := own.slots.Take(ctx, rank); err != nil {
-		l.part(from, own)
+// begin waits until a token may be checked; end must follow. A token that continues an
+// exchange or renews a session has priority. The error is that of ctx.
+func (l *limiter) begin(ctx context.Context, a account, priority bool) (*check, error) {
+	c := &check{limiter: l, account: a}
+	if err := c.acquire(ctx, priority); err != nil {
+		c.running.release()
+		c.failureSlots.release()
 		return nil, err
 	}
-	t := &turn{limiter: l, source: from, own: own, suspect: l.suspected(from)}
-	if t.suspect {
-		if err := l.lane.take(ctx, own.standing); err != nil {
-			own.slots.Give(t.suspect)
-			l.part(from, own)
-			return nil, err
+	c.began = time.Now()
+	return c, nil
+}
+
+func (c *check) acquire(ctx context.Context, priority bool) error {
+	l := c.limiter
+	known := l.history.isKnown(c.account)
+	if l.delay > 0 {
+		if err := c.takeFailureSlots(ctx, known, rank(priority)); err != nil {
+			return err
 		}
 	}
-	if err := l.all.Take(ctx); err != nil {
-		t.done(0)
-		return nil, err
+	if _, err := l.checksPerAddress.take(ctx, c.account.source, rank(priority || known), &c.running); err != nil {
+		return err
 	}
-	if t.suspect {
-		l.remember(from, own.standing)
-	}
-	t.began = time.Now()
-	return t, nil
+	return l.checks.Take(ctx)
 }
 
-// leave ends the turn. After a wrong guess of a suspect the others wait a while: so their
-// guesses take a sixteenth of a processor, or of one connection to whoever knows the
-// passwords, however many suspects there are. Who is no suspect yet, or has been forgotten,
-// is not counted in.
-func (t *turn) leave(how looked) {
-	t.limiter.all.Give()
-	rest := time.Duration(0)
-	if how == wrong {
-		rest = security.SuspectRest(time.Since(t.began))
+func (c *check) takeFailureSlots(ctx context.Context, known bool, order security.Rank) error {
+	l, source := c.limiter, c.account.source
+	ofAccount, err := l.accounts.take(ctx, c.account, order, &c.failureSlots)
+	if err != nil {
+		return err
 	}
-	if t.suspect {
-		t.limiter.lane.looked(t.own.standing, how)
+	ofAddress, err := l.addresses.take(ctx, addressKey{source, known}, order, &c.failureSlots)
+	if err != nil {
+		return err
 	}
-	t.done(rest)
+	c.moderate = max(ofAccount, ofAddress) <= slotsPerAccount
+	if !known && l.keepsFailing(source) {
+		_, err = l.shared.take(ctx, struct{}{}, rank(c.moderate), &c.failureSlots)
+	}
+	return err
 }
 
-func (t *turn) done(rest time.Duration) {
-	l := t.limiter
-	switch {
-	case t.suspect && rest > 0:
-		time.AfterFunc(rest, l.lane.give)
-	case t.suspect:
-		l.lane.give()
+func rank(priority bool) security.Rank {
+	if priority {
+		return security.Begun
 	}
-	t.own.slots.Give(t.suspect)
-	l.part(t.source, t.own)
+	return security.Before
 }
 
-func (l *limiter) join(from netip.Addr) *source {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	s := l.sources[from]
-	if s == nil {
-		f, _ := l.failures.Peek(from)
-		if f.standing == nil {
-			f.standing = &standing{}
-		}
-		s = &source{slots: security.NewQueue(l.perSource), standing: f.standing}
-		l.sources[from] = s
+// end records the outcome of the check and releases its slots.
+func (c *check) end(how outcome) {
+	l := c.limiter
+	l.checks.Give()
+	c.running.release()
+	switch how {
+	case wrong:
+		l.history.failed(c.account.source)
+		hold := max(l.maxDelay, min(holdFactor*time.Since(c.began), longestHold))
+		time.AfterFunc(hold, c.failureSlots.release)
+		return
+	case right:
+		l.history.succeeded(c.account)
 	}
-	s.users++
-	return s
+	c.failureSlots.release()
 }
 
-func (l *limiter) part(from netip.Addr, s *source) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if s.users--; s.users == 0 {
-		delete(l.sources, from)
-	}
+// keepsFailing reports whether an address has repeatedly failed to authenticate, or to
+// complete its handshakes.
+func (l *limiter) keepsFailing(source netip.Addr) bool {
+	return l.history.recentFailures(source) >= sharedAfter || l.suspects != nil && l.suspects.Has(source)
 }
 
-// remember keeps the standing of an address that is in the lane for when it comes again.
-func (l *limiter) remember(from netip.Addr, st *standing) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if f, _ := l.failures.Get(from); f.standing != st {
-		f.standing = st
-		l.failures.Add(from, f)
-	}
-}
-
-// failed remembers a failure of host and returns how long its answer is delayed.
-func (l *limiter) failed(host string) time.Duration {
-	from, now := security.Source(host), time.Now()
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	f, _ := l.failures.Get(from)
-	if now.Sub(f.last) >= forgetFailures {
-		f.count = 0
-	}
-	delay := l.most
-	if doubled := l.delay << min(f.count, 16); doubled < l.most { // 2^16 times 1 ms is above longestDelay
-		delay = doubled
-	}
-	l.failures.Add(from, failures{min(f.count+1, 16), now, f.standing})
-	return delay
-}
-
-// suspected reports whether a source failed again and again lately, or is known for
-// connections that come to nothing.
-func (l *limiter) suspected(from netip.Addr) bool {
-	if l.delay == 0 { // nobody is to be slowed down
-		return false
-	}
-	l.mu.Lock()
-	f, ok := l.failures.Peek(from)
-	l.mu.Unlock()
-	if ok && f.count >= suspectAfter && time.Since(f.last) < forgetFailures {
-		return true
-	}
-	return l.others != nil && l.others.Has(from)
+// refusalDelay returns how long the response to a failure from host is delayed.
+func (l *limiter) refusalDelay(host string) time.Duration {
+	earlier := max(0, l.history.recentFailures(security.Source(host))-1)
+	return min(l.delay<<earlier, l.maxDelay)
 }
 
 // wait waits for d, or until ctx ends.

@@ -15,7 +15,6 @@ import (
 	"github.com/prometheus/client_golang/prometheus/testutil"
 	"github.com/stretchr/testify/require"
 
-	"github.com/iggykafka/gateway/core/dispatch"
 	"github.com/iggykafka/gateway/core/sasl"
 	"github.com/iggykafka/gateway/core/security"
 )
@@ -149,92 +148,6 @@ func (guessedExchange) Next(ctx context.Context, token []byte) ([]byte, *sasl.Lo
 	return nil, &sasl.Login{Principal: security.User("alice")}, nil
 }
 
-// Those who guess share a sixteenth of the time, however many addresses they have;
-// others notice nothing of it, and neither does who stopped for a minute.
-func TestSuspectsTakeTurns(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		cfg := sasl.DefaultConfig()
-		cfg.FailureDelay, cfg.MaxFailureDelay = time.Nanosecond, time.Nanosecond
-		s, err := sasl.New(cfg, []sasl.Mechanism{guessed{}}, nil, nil)
-		require.NoError(t, err)
-		try := func(host, token string) time.Duration {
-			began := time.Now()
-			session := s.Session(security.Requester{Host: host}, nil)
-			session.Handshake(1, "GUESSED")
-			a := session.Authenticate(t.Context(), []byte(token))
-			require.NoError(t, a.Err)
-			require.Equal(t, token != "right", a.Code != 0)
-			return time.Since(began).Truncate(time.Millisecond)
-		}
-		const suspects = 5
-		all := func(f func(host string)) time.Duration {
-			began := time.Now()
-			var done sync.WaitGroup
-			for i := range suspects {
-				done.Go(func() { f(fmt.Sprintf("10.0.0.%d", i)) })
-			}
-			done.Wait()
-			return time.Since(began).Truncate(time.Millisecond)
-		}
-		for range 3 {
-			require.Equal(t, looking, all(func(host string) { try(host, "wrong") }))
-		}
-		took := make(chan time.Duration, 1)
-		go func() { took <- all(func(host string) { try(host, "wrong") }) }()
-		synctest.Wait()
-		require.Equal(t, looking, try("10.1.0.1", "right"), "an address that did not fail")
-		require.Equal(t, looking, try("10.1.0.1", "wrong"))
-		require.Equal(t, ((suspects-1)*16+1)*looking, <-took)
-
-		time.Sleep(time.Second) // the rest is over
-		require.Equal(t, suspects*looking, all(func(host string) { try(host, "right") }), "no rest after them")
-		require.Equal(t, suspects*looking, all(func(host string) {
-			session := s.Session(security.Requester{Host: host}, nil)
-			session.Handshake(1, "GUESSED")
-			require.ErrorIs(t, session.Authenticate(t.Context(), []byte("away")).Err, sasl.ErrUnavailable)
-		}), "nor after what was no guess")
-		time.Sleep(time.Minute)
-		require.Equal(t, looking, all(func(host string) { try(host, "wrong") }))
-	})
-}
-
-// Whoever opens connections and does not use them is a suspect from the first guess on,
-// unless nobody is to be slowed down. Who hangs up has guessed, too.
-func TestSuspectsByTheirConnections(t *testing.T) {
-	t.Parallel()
-	for delay, want := range map[time.Duration]time.Duration{time.Millisecond: time.Second + 100*time.Millisecond, 0: 0} {
-		synctest.Test(t, func(t *testing.T) {
-			suspects := security.TurnsOf(1).Suspects
-			cfg := sasl.DefaultConfig()
-			cfg.FailureDelay = delay
-			s, err := sasl.New(cfg, []sasl.Mechanism{hung{}}, nil, nil, sasl.WithSuspects(suspects))
-			require.NoError(t, err)
-			for range 8 {
-				suspects.Opens(security.Source("10.0.0.1")).Lost()
-			}
-			begin := func() dispatch.Session {
-				session := s.Session(security.Requester{Host: "10.0.0.1"}, nil)
-				session.Handshake(1, "HUNG")
-				return session
-			}
-			ctx, hangUp := context.WithCancel(t.Context())
-			time.AfterFunc(100*time.Millisecond, hangUp)
-			require.Error(t, begin().Authenticate(ctx, nil).Err)
-			ctx, hangUp = context.WithCancel(t.Context())
-			began := time.Now()
-			var waited time.Duration
-			ctx = context.WithValue(ctx, arrival{}, func() { waited = time.Since(began); hangUp() })
-			require.Error(t, begin().Authenticate(ctx, nil).Err)
-			require.Equal(t, max(0, want-100*time.Millisecond), waited)
-			time.Sleep(time.Minute)
-		})
-	}
-}
-
-// arrival is the key of what is called when a token is looked at.
-type arrival struct{}
-
 // hung is a mechanism that never answers.
 type hung struct{}
 
@@ -245,39 +158,8 @@ func (hung) Begin(security.Requester) sasl.Exchange { return hungExchange{} }
 type hungExchange struct{}
 
 func (hungExchange) Next(ctx context.Context, _ []byte) ([]byte, *sasl.Login, error) {
-	if f, ok := ctx.Value(arrival{}).(func()); ok {
-		f()
-	}
 	<-ctx.Done()
 	return nil, nil, fmt.Errorf("%w: %w", sasl.ErrUnavailable, ctx.Err())
-}
-
-// A suspect that gives up leaves no place taken.
-func TestSuspectsGiveUp(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		s, err := sasl.New(sasl.DefaultConfig(), []sasl.Mechanism{guessed{}}, nil, nil)
-		require.NoError(t, err)
-		login := func(ctx context.Context, token string) error {
-			session := s.Session(security.Requester{Host: "10.0.0.1"}, nil)
-			session.Handshake(1, "GUESSED")
-			return session.Authenticate(ctx, []byte(token)).Err
-		}
-		for range 3 {
-			require.NoError(t, login(t.Context(), "wrong"))
-		}
-		go func() { _ = login(t.Context(), "wrong") }()
-		synctest.Wait()
-		for range 10 {
-			ctx, cancel := context.WithTimeout(t.Context(), time.Millisecond)
-			require.ErrorIs(t, login(ctx, "right"), context.DeadlineExceeded)
-			cancel()
-		}
-		time.Sleep(time.Minute)
-		began := time.Now()
-		require.NoError(t, login(t.Context(), "right"))
-		require.Equal(t, looking, time.Since(began))
-	})
 }
 
 // Of a suspect whose guesses come faster than they are looked at, for longer than anybody
@@ -312,7 +194,7 @@ func TestNeighboursOfAGuesser(t *testing.T) {
 					}
 				})
 			}
-			time.Sleep(100 * time.Millisecond) // a guess takes 160
+			time.Sleep(100 * time.Millisecond) // faster than the failure limit
 		}
 		all.Wait()
 		require.Greater(t, soon.Load(), tried.Load()/5)
@@ -337,7 +219,7 @@ func TestNeighboursOfAFewGuessers(t *testing.T) {
 			return a.Err == nil && a.Code == 0
 		}
 		var all sync.WaitGroup
-		for range 50 { // each guess takes 160 ms, and is answered after 5 s
+		for range 50 { // more connections than a user has failure slots
 			all.Go(func() {
 				for range 20 {
 					login("wrong")
@@ -378,7 +260,7 @@ func TestNeighboursOfAWrongPassword(t *testing.T) {
 		began := time.Now()
 		over := func() bool { return time.Since(began) > 2*time.Minute }
 		var all sync.WaitGroup
-		for i := range 60 * 5 { // a guess takes 160 ms, one of each address 9.6 s
+		for i := range 60 * 5 { // more connections than there are shared slots
 			all.Go(func() {
 				for !over() {
 					login(fmt.Sprintf("10.0.1.%d", i%60), "wrong")

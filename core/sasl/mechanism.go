@@ -23,6 +23,22 @@ type Mechanism interface {
 	Begin(who security.Requester) Exchange
 }
 
+// UserNamer is an optional interface of a [Mechanism]. It lets the gateway limit failures
+// per user, so that guesses at one user's password do not delay other users at the same IP
+// address. Without it, all clients of the mechanism count as one user.
+type UserNamer interface {
+	// User returns the user name in the first token of an exchange, or "" if the token is
+	// malformed. It must be fast, and verifies nothing.
+	User(token []byte) string
+}
+
+func claimedUser(m Mechanism, token []byte) string {
+	if namer, ok := m.(UserNamer); ok {
+		return namer.User(token)
+	}
+	return ""
+}
+
 // Exchange is one login under way. It is used by one goroutine at a time, and
 // owns nothing that has to be given back.
 type Exchange interface {

@@ -25,7 +25,8 @@ type Sasl struct {
 // Option gives a Sasl something to work with.
 type Option func(*Sasl)
 
-// WithSuspects has the tokens of these looked at as those of addresses that guess.
+// WithSuspects treats the addresses whose handshakes are throttled like those that
+// repeatedly fail to authenticate.
 func WithSuspects(those *security.Suspects) Option { return func(s *Sasl) { s.suspects = those } }
 
 // New returns a Sasl over the mechanisms that there are, of which cfg.Mechanisms

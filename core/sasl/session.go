@@ -87,12 +87,15 @@ type session struct {
 	bare      bool
 	mechanism Mechanism
 	exchange  Exchange
+	account   account // as claimed in the first token
 	tokens    int
 	took      time.Duration
 	refused   *Refused // the client has to answer to Refused.Answer first
+
+	failedWithinLimit bool
 }
 
-var _ dispatch.Session = (*session)(nil)
+var _ dispatch.LimitedSession = (*session)(nil)
 
 // Bare implements dispatch.Session.
 func (s *session) Bare() bool {
@@ -101,6 +104,9 @@ func (s *session) Bare() bool {
 
 // Failed implements dispatch.Session.
 func (s *session) Failed() bool { return s.stage == over }
+
+// FailedWithinLimit implements dispatch.LimitedSession.
+func (s *session) FailedWithinLimit() bool { return s.failedWithinLimit }
 
 // LoggedIn implements dispatch.Session.
 func (s *session) LoggedIn() bool { return s.principal.Load() != nil }
@@ -261,22 +267,30 @@ func (s *session) next(ctx context.Context, token []byte) (answer []byte, done *
 	client := ctx
 	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
-	turn, err := s.sasl.limits.enter(ctx, s.who.Host, s.renewal || s.tokens > 1)
+	if s.tokens == 1 {
+		s.account = s.sasl.limits.account(s.who.Host, claimedUser(s.mechanism, token))
+	}
+	check, err := s.sasl.limits.begin(ctx, s.account, s.renewal || s.tokens > 1)
 	if err != nil {
 		return nil, nil, fmt.Errorf("%w: waiting for its turn: %w", ErrUnavailable, err)
 	}
 	defer func() {
-		// Who hangs up has had its guess. What could not be checked was none.
 		how := undecided
 		switch {
-		case err != nil && (client.Err() != nil || !errors.Is(err, ErrUnavailable)):
-			how = wrong
+		// A client that disconnects during the check has still made a guess.
+		case err != nil && (client.Err() != nil || !couldNotCheck(err)):
+			how, s.failedWithinLimit = wrong, check.moderate
 		case err == nil && done != nil:
 			how = right
 		}
-		turn.leave(how)
+		check.end(how)
 	}()
 	return s.exchange.Next(ctx, token)
+}
+
+// couldNotCheck reports whether a mechanism's error leaves open if the credentials are valid.
+func couldNotCheck(err error) bool {
+	return errors.Is(err, ErrUnavailable) || errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded)
 }
 
 // fails goes on after an error of the mechanism.
@@ -285,7 +299,7 @@ func (s *session) fails(ctx context.Context, err error) handler.Authenticated {
 	var unknown *Unavailable
 	switch {
 	case errors.As(err, &why):
-	case errors.Is(err, ErrUnavailable), errors.Is(err, context.Canceled), errors.Is(err, context.DeadlineExceeded):
+	case couldNotCheck(err):
 		user := ""
 		if errors.As(err, &unknown) {
 			user = unknown.User
@@ -304,7 +318,7 @@ func (s *session) fails(ctx context.Context, err error) handler.Authenticated {
 // refuse tells the client, after a while.
 func (s *session) refuse(ctx context.Context, why *Refused) handler.Authenticated {
 	s.end(s.mechanism.Name(), why.User, why, refused)
-	if err := wait(ctx, s.sasl.limits.failed(s.who.Host)); err != nil {
+	if err := wait(ctx, s.sasl.limits.refusalDelay(s.who.Host)); err != nil {
 		return closed(err)
 	}
 	message := why.Message

@@ -162,7 +162,7 @@ func (c *conn) judge(err error) {
 	}
 	var failed *dispatch.Error
 	switch {
-	case c.s.draining.Load(), errors.Is(err, guard.ErrBudget),
+	case c.s.draining.Load(), c.failedWithinLimit(), errors.Is(err, guard.ErrBudget),
 		errors.Is(err, security.ErrUnavailable), errors.Is(err, context.DeadlineExceeded):
 		c.opening.Void()
 	case errors.As(err, &failed):
@@ -177,6 +177,13 @@ func (c *conn) judge(err error) {
 	default:
 		c.opening.Left()
 	}
+}
+
+// failedWithinLimit reports whether the client only had wrong credentials. The session limits
+// those failures; throttling the address's handshakes would also delay its other clients.
+func (c *conn) failedWithinLimit() bool {
+	session, ok := c.caller.Session.(dispatch.LimitedSession)
+	return ok && session.FailedWithinLimit()
 }
 
 // lease is what the next request holds of the memory budget.

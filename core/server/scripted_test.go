@@ -114,8 +114,8 @@ func (*logins) Offered(mechanisms []string) []string {
 func (*logins) MaxToken() int { return 8 << 10 }
 
 type session struct {
-	who          security.Principal
-	open, failed atomic.Bool
+	who                       security.Principal
+	open, failed, withinLimit atomic.Bool
 }
 
 func (*session) Versions() {}
@@ -124,13 +124,15 @@ func (*session) Handshake(int16, string) ([]string, int16) { return nil, 0 }
 
 func (s *session) Authenticate(_ context.Context, token []byte) handler.Authenticated {
 	s.open.Store(string(token) == "open")
-	s.failed.Store(string(token) == "wrong")
+	s.withinLimit.Store(string(token) == "mistyped")
+	s.failed.Store(string(token) == "wrong" || s.withinLimit.Load())
 	return handler.Authenticated{Token: []byte{}}
 }
 
 func (*session) Admit(handler.Spec, int16, string) error { return nil }
 func (*session) Bare() bool                              { return false }
 func (s *session) Failed() bool                          { return s.failed.Load() }
+func (s *session) FailedWithinLimit() bool               { return s.withinLimit.Load() }
 func (s *session) LoggedIn() bool                        { return s.open.Load() }
 func (s *session) Principal() security.Principal         { return s.who }
 

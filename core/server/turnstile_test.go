@@ -194,7 +194,8 @@ func TestLostHandshakes(t *testing.T) {
 }
 
 // What is not the client's fault is not held against its address: errors of the gateway, and
-// how long it takes; nor is a client that has logged in and says nothing.
+// how long it takes; nor is a client that has logged in and says nothing, nor one whose
+// wrong password is within the session's limit.
 func TestNoSuspects(t *testing.T) {
 	t.Parallel()
 	broken := dispatchtest.Heartbeat(
@@ -211,12 +212,12 @@ func TestNoSuspects(t *testing.T) {
 				call.Login.Authenticate(t.Context(), []byte("open"))
 			case "stall":
 				time.Sleep(2 * lookAhead) // another goroutine reads on
-			case "wrong":
-				call.Login.Authenticate(t.Context(), []byte("wrong"))
+			case "wrong", "mistyped":
+				call.Login.Authenticate(t.Context(), []byte(req.Group))
 			}
 			return kmsg.NewPtrHeartbeatResponse(), nil
 		})
-	for how, want := range map[string]bool{"away": false, "bug": false, "slow": false, "open": false, "stall": true, "wrong": true, "": true} {
+	for how, want := range map[string]bool{"away": false, "bug": false, "slow": false, "open": false, "stall": true, "wrong": true, "mistyped": false, "": true} {
 		synctest.Test(t, func(t *testing.T) {
 			r := pipesWith(t, []Option{(&greeting{}).protocol(true), WithLogins(&logins{})}, byGreeting, broken)
 			r.computing = security.TurnsOf(1)

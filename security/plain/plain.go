@@ -69,6 +69,12 @@ func (m *Mechanism) Begin(who security.Requester) sasl.Exchange {
 	return &exchange{passwords: m.passwords, who: who}
 }
 
+// User implements sasl.UserNamer.
+func (*Mechanism) User(token []byte) string {
+	_, user, _, _ := parse(string(token)) // empty after an error
+	return user
+}
+
 // exchange is one login: one token.
 type exchange struct {
 	passwords Passwords

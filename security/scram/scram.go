@@ -17,6 +17,8 @@
 package scram
 
 import (
+	"strings"
+
 	"github.com/xdg-go/scram"
 	"github.com/xdg-go/stringprep"
 
@@ -53,6 +55,23 @@ func (m *Mechanism) Begin(security.Requester) sasl.Exchange {
 	e.conversation = server.NewConversation()
 	return e
 }
+
+// User implements sasl.UserNamer.
+func (*Mechanism) User(token []byte) string {
+	message := string(token)
+	if checkFirst(message) != nil {
+		return ""
+	}
+	name := strings.TrimPrefix(strings.Split(message, ",")[2], "n=")
+	user, err := prepare(unescapeName.Replace(name))
+	if err != nil {
+		return ""
+	}
+	return user
+}
+
+// unescapeName decodes a user name in a SCRAM message (RFC 5802, section 5.1).
+var unescapeName = strings.NewReplacer("=2C", ",", "=3D", "=")
 
 // credential returns what to check a user against. For one without a credential
 // it is a false one, which nobody can prove to have.

@@ -1,0 +1,231 @@
+package sasl_test
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/iggykafka/gateway/core/dispatch"
+	"github.com/iggykafka/gateway/core/sasl"
+	"github.com/iggykafka/gateway/core/security"
+)
+
+const sharedHost = "10.0.0.1"
+
+// passwords is a mechanism whose tokens are "USER PASSWORD". It counts wrong guesses.
+type passwords struct {
+	cost    time.Duration
+	guesses atomic.Int32
+}
+
+func (*passwords) Name() string { return "PASSWORDS" }
+
+func (m *passwords) Begin(security.Requester) sasl.Exchange { return m }
+
+func (*passwords) User(token []byte) string {
+	user, _, _ := strings.Cut(string(token), " ")
+	return user
+}
+
+func (m *passwords) Next(ctx context.Context, token []byte) ([]byte, *sasl.Login, error) {
+	time.Sleep(m.cost)
+	user, password, _ := strings.Cut(string(token), " ")
+	switch password {
+	case "right":
+		return nil, &sasl.Login{Principal: security.User(user)}, nil
+	case "unavailable":
+		return nil, nil, sasl.ErrUnavailable
+	}
+	m.guesses.Add(1)
+	if err := ctx.Err(); err != nil {
+		return nil, nil, err
+	}
+	return nil, nil, &sasl.Refused{User: user}
+}
+
+// guessing runs clients against the passwords mechanism, in a synctest bubble.
+type guessing struct {
+	*passwords
+	t       *testing.T
+	sasl    *sasl.Sasl
+	clients sync.WaitGroup
+}
+
+func newGuessing(t *testing.T, cfg sasl.Config, cost time.Duration, opts ...sasl.Option) *guessing {
+	g := &guessing{passwords: &passwords{cost: cost}, t: t}
+	var err error
+	g.sasl, err = sasl.New(cfg, []sasl.Mechanism{g.passwords}, nil, nil, opts...)
+	require.NoError(t, err)
+	t.Cleanup(g.clients.Wait)
+	return g
+}
+
+// attempt sends one token, and disconnects after the timeout.
+func (g *guessing) attempt(host, token string, timeout time.Duration) dispatch.LimitedSession {
+	ctx, cancel := context.WithTimeout(g.t.Context(), timeout)
+	defer cancel()
+	session := g.sasl.Session(security.Requester{Host: host}, nil)
+	session.Handshake(1, g.Name())
+	session.Authenticate(ctx, []byte(token))
+	return session.(dispatch.LimitedSession)
+}
+
+// guess starts connections that retry wrong passwords until the test ends.
+func (g *guessing) guess(host string, connections int, timeout time.Duration, user func() string) {
+	for range connections {
+		g.clients.Go(func() {
+			for g.t.Context().Err() == nil {
+				g.attempt(host, user()+" wrong", timeout)
+			}
+		})
+	}
+}
+
+// delay authenticates with the right password, and returns the time beyond that of the check.
+func (g *guessing) delay(host, user string) time.Duration {
+	g.t.Helper()
+	began := time.Now()
+	require.True(g.t, g.attempt(host, user+" right", time.Minute).LoggedIn())
+	return time.Since(began) - g.cost
+}
+
+func fixedUser(user string) func() string { return func() string { return user } }
+
+// rotatingUsers returns the names prefix1 to prefixN, over and over.
+func rotatingUsers(prefix string, n int32) func() string {
+	var next atomic.Int32
+	return func() string { return fmt.Sprint(prefix, next.Add(1)%n+1) }
+}
+
+func newUsers() func() string { return rotatingUsers("user", 1<<30) }
+
+func TestWrongPasswordDelaysNobody(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		connections   int
+		cost, timeout time.Duration
+	}{
+		"many connections": {20, 5 * time.Millisecond, time.Minute},
+		"slow checks":      {3, 250 * time.Millisecond, time.Minute},
+		"short timeout":    {3, 5 * time.Millisecond, time.Second},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				g := newGuessing(t, sasl.DefaultConfig(), c.cost)
+				g.guess(sharedHost, c.connections, c.timeout, fixedUser("alice"))
+				for i := range 40 {
+					time.Sleep(777 * time.Millisecond)
+					require.Zero(t, g.delay(sharedHost, "alice"))
+					require.Zero(t, g.delay(sharedHost, fmt.Sprint("new", i)))
+				}
+				require.True(t, g.attempt(sharedHost, "alice wrong", time.Minute).FailedWithinLimit())
+			})
+		})
+	}
+}
+
+// The documented bounds hold for guessers that use many connections and do not wait for
+// the response. Users whose slots they do not need are not delayed.
+func TestBruteForceIsBounded(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		guessers              []func() string
+		cost, timeout, period time.Duration
+		perPeriod             int32
+		unaffected            string
+	}{
+		"one user":           {[]func() string{fixedUser("alice")}, time.Millisecond, 500 * time.Millisecond, 5 * time.Second, 32, "newcomer"},
+		"rotating users":     {[]func() string{newUsers()}, time.Millisecond, 500 * time.Millisecond, 5 * time.Second, 64, "regular"},
+		"expensive checks":   {[]func() string{newUsers()}, 20 * time.Millisecond, time.Second, 512 * 20 * time.Millisecond, 64, "regular"},
+		"known and rotating": {[]func() string{rotatingUsers("known", 4), newUsers()}, time.Millisecond, 500 * time.Millisecond, 5 * time.Second, 128, ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				g := newGuessing(t, sasl.DefaultConfig(), c.cost)
+				for _, user := range []string{"regular", "known1", "known2", "known3", "known4"} {
+					g.delay(sharedHost, user)
+				}
+				for _, users := range c.guessers {
+					g.guess(sharedHost, 100, c.timeout, users)
+				}
+				const periods = 4
+				time.Sleep(periods*c.period - time.Second)
+				require.Equal(t, periods*c.perPeriod, g.guesses.Load())
+				require.Zero(t, g.delay("10.0.0.2", "alice"), "another address")
+				if c.unaffected != "" {
+					require.Zero(t, g.delay(sharedHost, c.unaffected))
+				}
+			})
+		})
+	}
+}
+
+func TestBruteForceFromManyAddressesIsBounded(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		g := newGuessing(t, sasl.DefaultConfig(), time.Millisecond)
+		g.delay(sharedHost, "regular")
+		g.guess(sharedHost, 1, time.Minute, fixedUser("misconfigured"))
+		for i := range 12 {
+			g.guess(fmt.Sprint("10.0.1.", i), 60, time.Minute, newUsers())
+		}
+		time.Sleep(12 * time.Second)
+		before := g.guesses.Load()
+		time.Sleep(10 * time.Second)
+		require.LessOrEqual(t, g.guesses.Load()-before, int32(2*256))
+		require.Zero(t, g.delay(sharedHost, "regular"))
+		require.Zero(t, g.delay("10.0.0.2", "newcomer"))
+		require.Less(t, g.delay(sharedHost, "newcomer"), 5*time.Second, "it goes before the guessers")
+	})
+}
+
+// Addresses whose handshakes are throttled need the shared slots from their first guess.
+func TestThrottledHandshakesShareSlots(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		suspects := security.TurnsOf(1).Suspects
+		g := newGuessing(t, sasl.DefaultConfig(), time.Millisecond, sasl.WithSuspects(suspects))
+		for i := range 300 {
+			host := fmt.Sprintf("10.1.%d.%d", i/100, i%100)
+			for range 8 {
+				suspects.Opens(security.Source(host)).Lost()
+			}
+			g.attempt(host, "alice wrong", 2*time.Millisecond)
+		}
+		require.EqualValues(t, 256, g.guesses.Load())
+	})
+}
+
+func TestWhatUsesFailureSlots(t *testing.T) {
+	t.Parallel()
+	const cost = 2 * time.Millisecond
+	synctest.Test(t, func(t *testing.T) {
+		g := newGuessing(t, sasl.DefaultConfig(), cost)
+		for range 100 {
+			require.False(t, g.attempt(sharedHost, "alice unavailable", time.Minute).FailedWithinLimit())
+			require.Zero(t, g.delay(sharedHost, "alice"))
+		}
+		for i := range 100 { // each client disconnects during its check
+			require.Equal(t, i < 32, g.attempt(sharedHost, "alice wrong", cost/2).FailedWithinLimit())
+		}
+		require.EqualValues(t, 32, g.guesses.Load())
+		require.False(t, g.attempt(sharedHost, "alice wrong", time.Minute).FailedWithinLimit(), "it had to wait")
+		require.EqualValues(t, 33, g.guesses.Load())
+		require.Zero(t, g.delay(sharedHost, "alice"), "no slot was lost")
+
+		unlimited := sasl.DefaultConfig()
+		unlimited.FailureDelay = 0
+		g = newGuessing(t, unlimited, cost)
+		for range 100 {
+			require.False(t, g.attempt(sharedHost, "alice wrong", time.Minute).FailedWithinLimit())
+		}
+		require.Zero(t, g.delay(sharedHost, "alice"))
+	})
+}

@@ -1,0 +1,79 @@
+package sasl
+
+import (
+	"net/netip"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/golang-lru/v2/simplelru"
+)
+
+const (
+	// rememberedSources and rememberedAccounts bound the history. The least recently used
+	// entries are evicted.
+	rememberedSources  = 4096
+	rememberedAccounts = 16 << 10
+	// forgetFailures is how long an address is remembered after its last failure.
+	forgetFailures = time.Minute
+	// maxFailureCount bounds the count: 2^16 times 1 ms is above longestDelay.
+	maxFailureCount = 17
+)
+
+// account is a user name as claimed from one address.
+type account struct {
+	source netip.Addr
+	user   uint64 // a hash of the name
+}
+
+// history remembers which addresses have failed recently, and which accounts have
+// authenticated. It is safe for concurrent use.
+type history struct {
+	mu       sync.Mutex
+	failures *simplelru.LRU[netip.Addr, failures]
+	known    *simplelru.LRU[account, struct{}]
+}
+
+type failures struct {
+	count int
+	last  time.Time
+}
+
+func newHistory() *history {
+	// NewLRU fails only for sizes below 1.
+	failed, _ := simplelru.NewLRU[netip.Addr, failures](rememberedSources, nil)
+	known, _ := simplelru.NewLRU[account, struct{}](rememberedAccounts, nil)
+	return &history{failures: failed, known: known}
+}
+
+func (h *history) succeeded(a account) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.known.Add(a, struct{}{})
+}
+
+// isKnown reports whether the user has authenticated from that address before.
+func (h *history) isKnown(a account) bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.known.Contains(a)
+}
+
+func (h *history) failed(source netip.Addr) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.failures.Add(source, failures{min(h.countLocked(source)+1, maxFailureCount), time.Now()})
+}
+
+// recentFailures returns how often an address has failed without a pause of forgetFailures.
+func (h *history) recentFailures(source netip.Addr) int {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.countLocked(source)
+}
+
+func (h *history) countLocked(source netip.Addr) int {
+	if f, ok := h.failures.Peek(source); ok && time.Since(f.last) < forgetFailures {
+		return f.count
+	}
+	return 0
+}

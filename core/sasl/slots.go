@@ -1,0 +1,67 @@
+package sasl
+
+import (
+	"context"
+	"sync"
+
+	"github.com/iggykafka/gateway/core/security"
+)
+
+// slots is a semaphore for each key. Only keys that are in use take memory. It is safe for
+// concurrent use.
+type slots[K comparable] struct {
+	size int
+
+	mu    sync.Mutex
+	byKey map[K]*keySlots
+}
+
+type keySlots struct {
+	queue  *security.Queue
+	demand int // slots that are held or waited for
+}
+
+func newSlots[K comparable](size int) *slots[K] {
+	return &slots[K]{size: size, byKey: map[K]*keySlots{}}
+}
+
+// take waits for one of the key's slots, and adds it to held. It returns how many were held
+// or waited for when it was called, including this one. The error is that of ctx.
+func (s *slots[K]) take(ctx context.Context, key K, rank security.Rank, held *heldSlots) (demand int, err error) {
+	s.mu.Lock()
+	k := s.byKey[key]
+	if k == nil {
+		k = &keySlots{queue: security.NewQueue(s.size)}
+		s.byKey[key] = k
+	}
+	k.demand++
+	demand = k.demand
+	s.mu.Unlock()
+
+	if err := k.queue.Take(ctx, rank); err != nil {
+		s.leave(key, k)
+		return demand, err
+	}
+	*held = append(*held, func() {
+		k.queue.Give(true) // newest first if the queue is longer than clients wait
+		s.leave(key, k)
+	})
+	return demand, nil
+}
+
+func (s *slots[K]) leave(key K, k *keySlots) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if k.demand--; k.demand == 0 {
+		delete(s.byKey, key)
+	}
+}
+
+// heldSlots are slots that are released together.
+type heldSlots []func()
+
+func (h heldSlots) release() {
+	for _, release := range h {
+		release()
+	}
+}
