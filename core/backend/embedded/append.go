@@ -85,6 +85,9 @@ func (p *partition) append(b *record.Batch) (backend.Appended, *pendingSync) {
 	b.SetBaseOffset(p.next)
 	b.SetLeaderEpoch(0)
 	size := int64(len(b.Bytes))
+	if err := s.space.take(size); err != nil {
+		return refused(err), nil
+	}
 	g, err := p.writable(size, now, cfg.SegmentBytes, segmentMs(cfg))
 	if err == nil {
 		err = p.write(g, b.Bytes)

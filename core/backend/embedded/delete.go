@@ -74,6 +74,10 @@ func (s *Store) forgetTopic(t *topic) error {
 // removeFiles removes the directory of a deleted topic, and the note that it is
 // to be removed.
 func (s *Store) removeFiles(id uuid.UUID) error {
+	if err := s.meta.failure(); err != nil {
+		return err // the deletion may not have reached the disk
+	}
+	defer s.hurryIfFull()
 	dir := s.fs.PathJoin(s.dir, topicsDir)
 	if err := s.fs.RemoveAll(s.fs.PathJoin(dir, id.String())); err != nil {
 		return err

@@ -87,7 +87,7 @@ func TestDiskFull(t *testing.T) {
 		// While it is full nothing else is accepted either.
 		_, err := b.store.CreateTopic(ctx, backend.NewTopic{Name: "new", Partitions: 1})
 		require.ErrorIs(t, err, backend.ErrStorage)
-		require.ErrorIs(t, b.store.CommitOffsets(ctx, "g", nil), backend.ErrStorage)
+		require.ErrorIs(t, b.store.CommitOffsets(ctx, "g", []backend.Commit{{Partition: p}}), backend.ErrStorage)
 		require.Len(t, readLog(t, b.store, p), i+1, "reading goes on")
 		full.Store(false)
 		require.NoError(t, b.store.Tick())
@@ -123,16 +123,6 @@ func TestLowDisk(t *testing.T) {
 	mem.TestingSetDiskUsage(vfs.DiskUsage{AvailBytes: 1 << 40, TotalBytes: 1 << 40})
 	require.NoError(t, b.store.Tick())
 	require.NoError(t, appendOne(b.store, p, recordtest.Values("x")).Err)
-
-	// What is full can be read, as long as the metadata store has room to open.
-	b.close()
-	mem.TestingSetDiskUsage(vfs.DiskUsage{AvailBytes: 7 << 20, TotalBytes: 1 << 40})
-	_, err := b.try()
-	require.EqualError(t, err, "storage.dir /data: disk is full (7 MiB free, 8 MiB needed to open the store): free some space; nothing has been changed")
-	mem.TestingSetDiskUsage(vfs.DiskUsage{AvailBytes: 9 << 20, TotalBytes: 1 << 40})
-	b.open()
-	require.Len(t, readLog(t, b.store, p), 1)
-	require.ErrorIs(t, appendOne(b.store, p, recordtest.Values("x")).Err, backend.ErrStorage)
 }
 
 // TestMetadataRetries: what the metadata store does in the background is tried

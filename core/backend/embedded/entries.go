@@ -31,15 +31,14 @@ func (s *Store) ChangeEntries(_ context.Context, kind string, changes map[string
 	if err := backend.CheckEntries(kind, changes); err != nil {
 		return err
 	}
-	if err := s.keeper.room(); err != nil {
-		return err
-	}
 	b := s.meta.db.NewBatch()
 	for name, value := range changes {
 		key := entryKey(kind, name)
-		err := error(nil)
+		var err error
 		if value == nil {
 			err = b.Delete(key, nil)
+		} else if err = s.keeper.roomForMetadata(); err != nil {
+			return err
 		} else {
 			err = b.Set(key, value, nil)
 		}

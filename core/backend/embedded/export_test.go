@@ -6,20 +6,36 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 )
 
+// whileUp runs background work of the store, unless it is closed.
+func (s *Store) whileUp(work func() error) error {
+	if err := s.enter(); err != nil {
+		return err
+	}
+	defer s.life.RUnlock()
+	return work()
+}
+
 // Compact compacts now what needs it.
-func (s *Store) Compact() { (&compactor{store: s}).round(context.Background()) }
+func (s *Store) Compact() {
+	_ = s.whileUp(func() error { (&compactor{store: s}).round(context.Background()); return nil })
+}
+
+// Reopen does now what the supervisor does after a failure.
+func (s *Store) Reopen() error { return s.reopen(context.Background()) }
 
 // LimitKeys has compactions know so many keys at a time.
 func (s *Store) LimitKeys(n int) { s.keyLimit = n }
 
 // Retain applies retention now.
-func (s *Store) Retain() { s.retain() }
+func (s *Store) Retain() { _ = s.whileUp(func() error { s.retain(); return nil }) }
 
 // Tick does now what the keeper does at its next turn.
 func (s *Store) Tick() error {
-	s.keeper.look()
-	s.keeper.settleFull()
-	return s.checkpoint(s.keeper.takeDirty(), false)
+	return s.whileUp(func() error {
+		s.keeper.look()
+		s.keeper.settleFull()
+		return s.checkpoint(s.keeper.takeDirty(), false)
+	})
 }
 
 // OpenFiles is how many segment files are open.

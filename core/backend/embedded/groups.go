@@ -39,7 +39,7 @@ func (s *Store) SaveGroup(_ context.Context, group string, state []byte) error {
 	if len(state) > backend.MaxGroupState {
 		return fmt.Errorf("%w: the state of group %q has %d bytes", backend.ErrTooLarge, group, len(state))
 	}
-	if err := s.keeper.room(); err != nil {
+	if err := s.keeper.roomForMetadata(); err != nil {
 		return err
 	}
 	value := append(make([]byte, 0, 1+len(state)), valueVersion)

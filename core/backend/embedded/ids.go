@@ -1,6 +1,7 @@
 package embedded
 
 import (
+	"cmp"
 	"context"
 	"encoding/base64"
 	"encoding/binary"
@@ -69,5 +70,5 @@ func (s *Store) loadCluster() error {
 	}
 	id := uuid.New()
 	s.cluster = base64.RawURLEncoding.EncodeToString(id[:])
-	return s.meta.set(plainKey(keyCluster), []byte(s.cluster), durable)
+	return cmp.Or(s.meta.set(plainKey(keyCluster), []byte(s.cluster), durable), s.meta.failure())
 }

@@ -1,6 +1,7 @@
 package embedded
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,8 +12,6 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"go.uber.org/zap"
-
-	"github.com/iggykafka/gateway/core/backend"
 )
 
 const (
@@ -20,10 +19,6 @@ const (
 	// has to read again.
 	checkpointInterval = 5 * time.Second
 	checkpointBytes    = 64 << 20
-	// roomNeeded is the free space below which nothing is accepted any more, so
-	// that the metadata store can always be written: it does not survive a full
-	// disk.
-	roomNeeded = 32 << 20
 )
 
 // keeper does what goes on behind the calls: checkpoints, bringing full
@@ -39,7 +34,6 @@ type keeper struct {
 	kick    chan struct{} // capacity 1: do not wait for the clock
 
 	unsaved atomic.Int64 // bytes appended since the last checkpoint
-	full    atomic.Bool  // the disk
 	told    atomic.Int64 // when an error of writing was last logged, s since the epoch
 
 	mu      sync.Mutex
@@ -87,10 +81,12 @@ func (k *keeper) run() {
 			k.store.retain()
 			continue
 		}
-		k.look()
+		if k.look(); k.store.space.full.Load() {
+			k.store.retain()
+		}
 		k.settleFull()
 		err := k.store.checkpoint(k.takeDirty(), false)
-		if err != nil && k.store.meta.failed.Load() == nil { // else it has been said
+		if err != nil && k.store.meta.failure() == nil { // else it has been said
 			k.store.log.Warn("checkpoint failed; recovery at the next start will take longer", cause(err))
 		}
 	}
@@ -159,44 +155,41 @@ func (k *keeper) settleFull() {
 	}
 }
 
-// room returns an error when nothing more can be accepted.
+// room returns an error when no records or partitions can be accepted.
 func (k *keeper) room() error {
-	if k.full.Load() {
-		return fmt.Errorf("%w: less than %d MiB free in %s", backend.ErrStorage, roomNeeded>>20, k.store.cfg.Dir)
+	if k.store.space.full.Load() {
+		return k.store.space.below(roomNeeded)
 	}
-	if failed := k.store.meta.failed.Load(); failed != nil {
-		return *failed
+	return k.store.meta.failure()
+}
+
+// roomForMetadata returns an error when no commits, groups or entries can be
+// accepted. They may use the reserve that records leave.
+func (k *keeper) roomForMetadata() error {
+	return cmp.Or(k.store.meta.failure(), k.store.space.forMetadata())
+}
+
+// hurryIfFull has retention applied and the free space measured now, if the disk is full.
+func (s *Store) hurryIfFull() {
+	if s.space.full.Load() {
+		s.keeper.hurry()
 	}
-	return nil
 }
 
 // look measures the free space, and sees whether the directory is still there:
 // files that are open can be written to after they have been removed.
 func (k *keeper) look() {
 	if _, err := k.store.fs.Stat(k.store.fs.PathJoin(k.store.dir, lockFile)); errors.Is(err, fs.ErrNotExist) {
-		k.store.meta.fail(fmt.Errorf("%s was removed while the gateway was running", k.store.cfg.Dir))
+		k.store.meta.fail(fmt.Errorf("%s %w", k.store.cfg.Dir, errRemoved))
 	}
-	usage, err := k.store.fs.GetDiskUsage(k.store.dir)
-	// Where it is not known, the next write shows.
-	k.setFull(err == nil && usage.AvailBytes < roomNeeded)
-}
-
-func (k *keeper) setFull(full bool) {
-	if k.full.Swap(full) == full {
-		return
-	}
-	dir := zap.String("dir", k.store.cfg.Dir)
-	if full {
-		k.store.log.Error("disk is full: writes are rejected until space is freed", dir)
-	} else {
-		k.store.log.Info("disk space is available again: writes are accepted", dir)
-	}
+	k.store.space.holdBallast(roomNeeded)
+	k.store.space.measure()
 }
 
 // trouble hears of an error of the disk.
 func (k *keeper) trouble(err error) {
 	if vfs.IsNoSpaceError(err) {
-		k.setFull(true)
+		k.store.space.setFull(true)
 		return
 	}
 	// Every append may fail: one line a minute.

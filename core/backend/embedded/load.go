@@ -119,16 +119,16 @@ func (s *Store) load(ctx context.Context, last run) error {
 		return err
 	}
 	if err := s.removeDropped(dropped); err != nil {
-		return err
+		s.log.Warn("cannot delete obsolete segment files; will retry at the next start", cause(err))
 	}
-	if err := s.listFiles(at); err != nil {
+	if err := s.listFiles(at, dropped); err != nil {
 		return err
 	}
 	return s.recoverAll(ctx, all, last)
 }
 
 // listFiles finds the segment files of all topics.
-func (s *Store) listFiles(at func(*topic, int32) *found) error {
+func (s *Store) listFiles(at func(*topic, int32) *found, dropped map[string][]byte) error {
 	dirs, err := s.fs.List(s.fs.PathJoin(s.dir, topicsDir))
 	if err != nil {
 		return err
@@ -147,7 +147,7 @@ func (s *Store) listFiles(at func(*topic, int32) *found) error {
 		}
 		for _, name := range names {
 			index, base, generation, ok := parseSegmentFile(name)
-			if !ok {
+			if !ok || dropped[s.fs.PathJoin(t.dir, name)] != nil {
 				continue
 			}
 			f := at(t, index)

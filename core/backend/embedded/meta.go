@@ -3,6 +3,7 @@ package embedded
 import (
 	"errors"
 	"fmt"
+	"math"
 	"sync/atomic"
 	"time"
 
@@ -17,15 +18,22 @@ import (
 type meta struct {
 	db    *pebble.DB
 	fs    *walFS
+	disk  *failStopFS
 	cache *pebble.Cache
 	log   *zap.Logger
 	sync  bool // every commit reaches the disk
 	// volatile: there is no log, and what is in the table for writes is lost unless
 	// the store is closed.
 	volatile bool
-	// failed holds the first error of a commit. Pebble cannot go on after one,
-	// so it is not asked again.
+	readOnly bool
+	// failed holds the first write error. Nothing reaches the disk after it.
 	failed atomic.Pointer[error]
+	// recovering lets commits go on in memory after a failure, so that the store
+	// can open for reading on a full disk.
+	recovering atomic.Bool
+	// blocked counts who waits for a flush. Pebble would retry one that fails for
+	// ever, so while somebody waits, its error fails the store.
+	blocked atomic.Int32
 	// stuck: pebble panicked and may hold its locks for ever.
 	stuck atomic.Bool
 	told  atomic.Int64 // when a failure of background work was last logged, ns since the epoch
@@ -66,9 +74,12 @@ const metaLogs = 4
 const pebbleFormat = pebble.FormatColumnarBlocks
 
 // openMeta opens the pebble store in dir, or makes it unless it is read only.
-func openMeta(dir string, fs vfs.FS, how access, log *zap.Logger) (*meta, error) {
-	m := &meta{log: log, sync: how == synced, volatile: how == volatile, cache: pebble.NewCache(memTable + blockCache)}
-	m.fs = &walFS{FS: fs, broken: m.fail}
+// makeRoom is called when the disk is full, and reports whether it freed space.
+func openMeta(dir string, fs vfs.FS, how access, log *zap.Logger, makeRoom func() bool) (*meta, error) {
+	m := &meta{log: log, sync: how == synced, volatile: how == volatile, readOnly: how == readOnly,
+		cache: pebble.NewCache(memTable + blockCache)}
+	m.disk = newFailStopFS(fs, m.fail, makeRoom)
+	m.fs = &walFS{FS: m.disk}
 	opts := &pebble.Options{
 		FS:                 m.fs,
 		ReadOnly:           how == readOnly,
@@ -79,8 +90,16 @@ func openMeta(dir string, fs vfs.FS, how access, log *zap.Logger) (*meta, error)
 		Logger:             metaLogger{m},
 		FormatMajorVersion: pebbleFormat,
 	}
+	// Commits must not wait for compactions that a damaged table keeps failing.
+	opts.L0StopWritesThreshold = math.MaxInt32
 	opts.EventListener = &pebble.EventListener{
+		WriteStallBegin: func(pebble.WriteStallBeginInfo) { m.blocked.Add(1) },
+		WriteStallEnd:   func() { m.blocked.Add(-1) },
 		BackgroundError: func(err error) {
+			if m.blocked.Load() > 0 {
+				m.fail(err)
+				return
+			}
 			now := time.Now().UnixNano()
 			m.fs.failed.Store(now)
 			// It is tried again for as long as it fails: a line a minute.
@@ -95,7 +114,9 @@ func openMeta(dir string, fs vfs.FS, how access, log *zap.Logger) (*meta, error)
 				zap.String("file", info.Path), cause(info.Details))
 		},
 	}
+	m.blocked.Add(1)
 	db, err := pebble.Open(dir, opts)
+	m.blocked.Add(-1)
 	if err != nil {
 		m.cache.Unref()
 		return nil, err
@@ -104,19 +125,19 @@ func openMeta(dir string, fs vfs.FS, how access, log *zap.Logger) (*meta, error)
 	return m, nil
 }
 
-// commit writes a batch and closes it. An error means that nothing of it counts.
+// commit writes a batch and closes it. After an error the store has failed, and
+// only reopening it shows whether the batch reached the disk.
 func (m *meta) commit(b *pebble.Batch, how durability) (err error) {
 	defer func() {
-		// Pebble panics when it cannot begin a new log.
 		if r := recover(); r != nil {
 			m.stuck.Store(true)
 			m.fail(fmt.Errorf("pebble: %v", r))
 		}
-		if failed := m.failed.Load(); failed != nil {
-			err = *failed
+		if m.rejects() {
+			err = m.failure()
 		}
 	}()
-	if m.failed.Load() != nil {
+	if m.rejects() {
 		return nil // the deferred function has the error
 	}
 	if b.Empty() {
@@ -202,13 +223,26 @@ func (m *meta) clear(b *pebble.Batch, from, to []byte) error {
 	return err
 }
 
-// fail notes that the store cannot be written to any more, and says so once.
+// fail stops all writes to the disk, and logs the first error.
 func (m *meta) fail(err error) {
-	wrapped := fmt.Errorf("%w: metadata store: %w", backend.ErrStorage, err)
-	if m.failed.CompareAndSwap(nil, &wrapped) {
-		m.log.Error("metadata store failed and rejects all changes; check the disk, then restart the gateway",
-			cause(err))
+	wrapped := fmt.Errorf("%w: metadata store: %w", backend.ErrStorage, oneLine{err})
+	first := m.failed.CompareAndSwap(nil, &wrapped)
+	m.disk.detached.Store(true)
+	if first {
+		m.log.Error("metadata store failed and rejects all changes; it reopens when the disk accepts writes again", cause(err))
 	}
+}
+
+// failure returns why commits no longer reach the disk, or nil.
+func (m *meta) failure() error {
+	if err := m.failed.Load(); err != nil {
+		return *err
+	}
+	return nil
+}
+
+func (m *meta) rejects() bool {
+	return m.failed.Load() != nil && (!m.recovering.Load() || m.stuck.Load())
 }
 
 // close closes pebble. After a panic it is left alone: it would not come back.
@@ -221,8 +255,13 @@ func (m *meta) close() (err error) {
 			err = fmt.Errorf("pebble: %v", r)
 		}
 	}()
-	if m.volatile {
-		err = m.db.Flush()
+	// Damage to the end of a log looks like a crash, but damage to a table is
+	// always detected. Unless the store is volatile, the flush may fail.
+	if !m.readOnly && m.failure() == nil {
+		m.blocked.Add(1)
+		if err = m.db.Flush(); err == nil && m.volatile {
+			err = m.failure()
+		}
 	}
 	err = errors.Join(err, m.db.Close())
 	m.cache.Unref()

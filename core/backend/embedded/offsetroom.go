@@ -160,6 +160,9 @@ func (s *Store) admit(changes []offsetChange) error {
 	if size == 0 {
 		return nil // who deletes needs no room
 	}
+	if err := s.keeper.roomForMetadata(); err != nil {
+		return err
+	}
 	room, err := s.offsets.take(size, func() (int64, error) { return s.growth(changes) })
 	if err != nil {
 		return err

@@ -25,9 +25,6 @@ func (s *Store) CommitOffsets(_ context.Context, group string, commits []backend
 	lock := s.groupLocks.of(group)
 	lock.RLock()
 	defer lock.RUnlock()
-	if err := s.keeper.room(); err != nil {
-		return err
-	}
 	changes := make([]offsetChange, 0, len(commits))
 	for _, c := range commits {
 		if _, err := s.partition(c.Partition); err != nil {

@@ -10,6 +10,7 @@ import (
 	"syscall"
 
 	"github.com/cockroachdb/pebble/v2"
+	"github.com/cockroachdb/pebble/v2/vfs"
 	"go.uber.org/zap"
 
 	"github.com/iggykafka/gateway/internal/format"
@@ -24,9 +25,6 @@ const (
 	// formatCompacted is that of a store that compaction has written to: releases
 	// before it would take its segments for missing.
 	formatCompacted = "2"
-	// roomToOpen is what the metadata store may write while it opens: what its
-	// log holds, twice.
-	roomToOpen = 8 << 20
 )
 
 // run is how an owner left the store, or that it has not left it yet.
@@ -40,15 +38,25 @@ func (s *Store) open(ctx context.Context) error {
 	if err := s.takeDir(); err != nil {
 		return err
 	}
-	// On a full disk the metadata store would try to open for ever.
-	if usage, err := s.fs.GetDiskUsage(s.dir); err == nil && usage.AvailBytes < roomToOpen {
-		return fmt.Errorf("storage.dir %s: disk is full (%d MiB free, %d MiB needed to open the store): free some space; nothing has been changed",
-			s.cfg.Dir, usage.AvailBytes>>20, roomToOpen>>20)
+	if err := s.recoverState(ctx); err != nil {
+		return err
 	}
+	// On a full disk the store starts for reading, and supervise reopens it.
+	if err := s.meta.failure(); err != nil && !vfs.IsNoSpaceError(err) {
+		return s.refusal(err)
+	}
+	return nil
+}
+
+// recoverState opens the metadata and brings the partitions to the state of their
+// files. If the metadata cannot be written, it does so in memory only.
+func (s *Store) recoverState(ctx context.Context) error {
 	s.files = &files{fs: s.fs, limit: s.cfg.OpenFiles}
 	if err := s.openMeta(); err != nil {
 		return err
 	}
+	s.meta.recovering.Store(true)
+	defer s.meta.recovering.Store(false)
 	last, err := s.lastRun()
 	if err != nil {
 		return s.unreadable(err)
@@ -90,6 +98,8 @@ func (s *Store) refusal(err error) error {
 	switch {
 	case errors.Is(err, fs.ErrPermission):
 		what = "give the gateway's user read and write permission on the directory, or choose another directory"
+	case vfs.IsNoSpaceError(err):
+		what = "free some space on the disk"
 	case errors.Is(err, syscall.ENOTDIR), errors.Is(err, fs.ErrExist):
 		what = "the path is not a directory; choose another"
 	}
@@ -98,7 +108,7 @@ func (s *Store) refusal(err error) error {
 
 // unreadable is the error of a metadata store that is damaged or in a newer format.
 func (s *Store) unreadable(err error) error {
-	if errors.Is(err, fs.ErrPermission) {
+	if errors.Is(err, fs.ErrPermission) || vfs.IsNoSpaceError(err) {
 		return s.refusal(err)
 	}
 	err = oneLine{err}
@@ -148,7 +158,7 @@ func (s *Store) openMeta() error {
 	case s.cfg.Sync:
 		how = synced
 	}
-	m, err := openMeta(dir, s.fs, how, s.log)
+	m, err := openMeta(dir, s.fs, how, s.log, s.space.releaseBallast)
 	if err != nil {
 		return s.unreadable(err)
 	}
@@ -157,14 +167,16 @@ func (s *Store) openMeta() error {
 	if err != nil {
 		return s.unreadable(err)
 	}
-	if fresh {
+	if v == nil {
 		// The directories themselves must outlive a loss of power.
-		if err := errors.Join(syncDir(s.fs, s.dir), syncDir(s.fs, s.fs.PathDir(s.dir))); err != nil {
+		err := errors.Join(syncDir(s.fs, s.dir), syncDir(s.fs, s.fs.PathDir(s.dir)))
+		if err == nil {
+			err = m.set(plainKey(keyFormat), []byte(formatVersion), durable)
+		}
+		if err != nil {
 			return s.refusal(err)
 		}
-	}
-	if v == nil {
-		return m.set(plainKey(keyFormat), []byte(formatVersion), durable)
+		return nil
 	}
 	if err := checkLayout(v); err != nil {
 		return s.unreadable(err)
@@ -188,7 +200,7 @@ func (s *Store) checkMeta(dir string) error {
 	if !found.Exists {
 		return errEmpty
 	}
-	m, err := openMeta(dir, s.fs, readOnly, s.log)
+	m, err := openMeta(dir, s.fs, readOnly, s.log, s.space.releaseBallast)
 	if err != nil {
 		return err
 	}

@@ -13,6 +13,9 @@ import (
 
 // retain drops what the topics' retention lets go, and forgets idle producers.
 func (s *Store) retain() {
+	if s.meta.failure() != nil {
+		return
+	}
 	s.mu.RLock()
 	topics := make([]*topic, 0, len(s.byID))
 	for _, t := range s.byID {
@@ -87,7 +90,7 @@ func (p *partition) dropSegments(old []*segment) error {
 		s.files.drop(&g.slot)
 	}
 	b := s.meta.db.NewBatch()
-	saved, err := p.saveHeld(b, false)
+	var err error
 	// The log may start inside the first segment that stays.
 	end := old[len(old)-1].next
 	for _, g := range old {
@@ -97,7 +100,13 @@ func (p *partition) dropSegments(old []*segment) error {
 		err = errors.Join(err, s.meta.clear(b,
 			numberKey(kind, id, p.index, old[0].base), numberKey(kind, id, p.index, end)))
 	}
+	var saved func()
+	if err == nil { // saveHeld forgets what it adds, so the batch must be committed
+		saved, err = p.saveHeld(b, false)
+	}
 	if err != nil {
+		// The metadata still has segments that the log has lost.
+		s.meta.fail(err)
 		return fmt.Errorf("%w: %w", backend.ErrStorage, err)
 	}
 	if err := s.meta.commit(b, durable); err != nil {
@@ -115,6 +124,14 @@ func (p *partition) dropSegments(old []*segment) error {
 // by the files' names, that they are to be removed. The files are surely gone
 // by then: one that came back after a loss of power would be taken for records.
 func (s *Store) removeDropped(notes map[string][]byte) error {
+	if len(notes) == 0 {
+		return nil
+	}
+	// After a failed commit, the metadata on disk may still need these files.
+	if err := s.meta.failure(); err != nil {
+		return err
+	}
+	defer s.hurryIfFull()
 	dirs := map[string]bool{}
 	b := s.meta.db.NewBatch()
 	for name, key := range notes {

@@ -27,12 +27,17 @@ type Store struct {
 	lock    io.Closer
 	meta    *meta
 	files   *files
+	space   *space
 	cluster string
 	ids     producerIDs
 
 	// life is held shared by every call; up is true between Start and Close.
 	life sync.RWMutex
 	up   bool
+	// reopenErr is why the store is not up after a failure; guarded by life.
+	reopenErr error
+	// stopSupervisor ends supervise and waits for it; guarded by life.
+	stopSupervisor func()
 
 	// admin serialises what changes the set of topics or their configs.
 	admin      sync.Mutex
@@ -75,6 +80,7 @@ func New(cfg Config, configs Resolver, opts Options) *Store {
 		groupLocks: newGroupLocks(),
 		offsets:    newOffsetRoom(maxOffsets),
 	}
+	s.space = &space{fs: s.fs, dir: s.dir, log: s.log}
 	s.counter = s.countOffsets
 	return s
 }
@@ -92,27 +98,41 @@ func (s *Store) Start(ctx context.Context) error {
 		return err
 	}
 	s.keeper.start(s)
-	s.life.Lock()
-	s.up = true
-	s.life.Unlock()
 	s.log.Info("store opened", zap.String("dir", s.cfg.Dir), zap.Int("topics", len(s.byID)),
 		zap.Duration("took", time.Since(began)))
+	s.life.Lock()
+	defer s.life.Unlock()
+	s.up = true
+	ctx, cancel := context.WithCancel(context.Background())
+	var supervisor sync.WaitGroup
+	supervisor.Go(func() { s.supervise(ctx) })
+	s.stopSupervisor = func() { cancel(); supervisor.Wait() }
 	return nil
 }
 
 // Close writes what is still in memory, lets go of the directory, and is the
 // end of the store. It waits for calls that have begun.
 func (s *Store) Close() error {
-	s.life.Lock()
-	defer s.life.Unlock()
-	if !s.up {
+	s.life.RLock()
+	stop := s.stopSupervisor
+	s.life.RUnlock()
+	if stop == nil {
 		return nil
 	}
-	s.up = false
-	s.keeper.stop()
-	err := s.settle()
-	err = errors.Join(err, s.files.closeAll(), s.meta.close(), s.lock.Close())
-	if err != nil {
+	stop()
+	s.life.Lock()
+	defer s.life.Unlock()
+	if s.stopSupervisor == nil {
+		return nil
+	}
+	err := s.reopenErr
+	if s.up {
+		s.keeper.stop()
+		err = errors.Join(s.settle(), s.files.closeAll(), s.meta.close())
+		s.space.holdBallast(0)
+	}
+	s.up, s.reopenErr, s.stopSupervisor = false, nil, nil
+	if err := errors.Join(err, s.lock.Close()); err != nil {
 		return fmt.Errorf("close %s: %w", s.cfg.Dir, err)
 	}
 	return nil
@@ -120,11 +140,19 @@ func (s *Store) Close() error {
 
 // abandon lets go of what a failed start has opened.
 func (s *Store) abandon() {
-	if s.meta != nil {
-		s.meta.close()
-	}
+	s.closeFiles()
 	if s.lock != nil {
 		s.lock.Close()
+	}
+}
+
+// closeFiles closes what a failed recovery has opened.
+func (s *Store) closeFiles() {
+	if s.meta != nil {
+		s.meta.disk.detached.Store(true) // change nothing more
+		s.meta.close()
+		s.files.closeAll()
+		s.meta = nil
 	}
 }
 

@@ -201,9 +201,8 @@ func (s *Store) AlterTopic(_ context.Context, id uuid.UUID, change func(map[stri
 		if maps.Equal(overrides, info.Overrides) {
 			return nil
 		}
-		if err := s.keeper.room(); err != nil {
-			return err
-		}
+		// It is accepted on a full disk, because it may lower the retention.
+		defer s.hurryIfFull()
 		v := topicValue{Name: t.name, Partitions: info.Partitions, Overrides: maps.Clone(overrides)}
 		if err := s.storeTopic(t, v); err != nil {
 			return err

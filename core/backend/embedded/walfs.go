@@ -18,8 +18,6 @@ type walFS struct {
 	// waiting counts the commits that must reach the disk. While there is one,
 	// every sync is real.
 	waiting atomic.Int32
-	// broken is called with the first error of the write-ahead log.
-	broken func(error)
 	// failed is when background work failed last, in ns since the epoch.
 	failed atomic.Int64
 }
@@ -45,31 +43,12 @@ func (fs *walFS) ReuseForWrite(old, name string, c vfs.DiskWriteCategory) (vfs.F
 // Unwrap hides nothing from vfs.Root.
 func (fs *walFS) Unwrap() vfs.FS { return fs.FS }
 
-// wrap never fails for a log: pebble ends the process when it cannot begin one,
-// in a way that cannot be recovered from. It gets a file that takes no write
-// instead, and fails the commit.
 func (fs *walFS) wrap(name string, f vfs.File, err error) (vfs.File, error) {
-	if !strings.HasSuffix(name, ".log") {
+	if err != nil || !strings.HasSuffix(name, ".log") {
 		return f, err
-	}
-	if err != nil {
-		fs.broken(err)
-		return deadFile{vfs.NewMemFile(nil), err}, nil
 	}
 	return &walFile{File: f, fs: fs}, nil
 }
-
-// deadFile stands for a log that could not be made.
-type deadFile struct {
-	vfs.File
-	err error
-}
-
-func (f deadFile) Write([]byte) (int, error)      { return 0, f.err }
-func (f deadFile) Sync() error                    { return f.err }
-func (f deadFile) SyncData() error                { return f.err }
-func (f deadFile) SyncTo(int64) (bool, error)     { return false, f.err }
-func (f deadFile) Preallocate(int64, int64) error { return f.err }
 
 type walFile struct {
 	vfs.File
@@ -79,8 +58,7 @@ type walFile struct {
 
 func (f *walFile) Write(p []byte) (int, error) {
 	f.dirty.Store(true)
-	n, err := f.File.Write(p)
-	return n, f.report(err)
+	return f.File.Write(p)
 }
 
 func (f *walFile) Sync() error     { return f.sync(f.File.Sync) }
@@ -91,24 +69,17 @@ func (f *walFile) sync(sync func() error) error {
 		return nil
 	}
 	f.dirty.Store(false)
-	return f.report(sync())
+	return sync()
 }
 
 // Close syncs: pebble takes a log that is not its last one to be complete.
 func (f *walFile) Close() error {
 	var err error
 	if f.dirty.Load() {
-		err = f.report(f.File.SyncData())
+		err = f.File.SyncData()
 	}
 	if cerr := f.File.Close(); err == nil {
 		err = cerr
-	}
-	return err
-}
-
-func (f *walFile) report(err error) error {
-	if err != nil {
-		f.fs.broken(err)
 	}
 	return err
 }

@@ -1,0 +1,181 @@
+package embedded
+
+import (
+	"errors"
+	"io"
+	"os"
+	"strings"
+	"sync/atomic"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+)
+
+// failStopFS keeps write errors away from Pebble, which panics or deadlocks on
+// most of them. The first error detaches the file system: the directory stays
+// as a crash would have left it, and later changes go to memory. Pebble can
+// then still be read, closed and opened again.
+//
+// Errors of table files are passed on, because Pebble retries those.
+type failStopFS struct {
+	vfs.FS
+	// onError is told of a write error before Pebble sees the write succeed.
+	onError func(error)
+	// makeRoom tries to free disk space and reports whether it did.
+	makeRoom func() bool
+
+	detached atomic.Bool
+	memory   *vfs.MemFS // files created since detaching, by base name
+}
+
+var errDetached = errors.New("the metadata store no longer writes to disk")
+
+func newFailStopFS(fs vfs.FS, onError func(error), makeRoom func() bool) *failStopFS {
+	return &failStopFS{FS: fs, onError: onError, makeRoom: makeRoom, memory: vfs.NewMem()}
+}
+
+// try runs an operation that changes the disk, and once more if it needs room.
+func (fs *failStopFS) try(op func() error) error {
+	if fs.detached.Load() {
+		return errDetached
+	}
+	err := op()
+	if err != nil && vfs.IsNoSpaceError(err) && fs.makeRoom() {
+		err = op()
+	}
+	return err
+}
+
+// absorb detaches the file system if there is an error, and returns nil.
+func (fs *failStopFS) absorb(err error) error {
+	if err != nil && !errors.Is(err, errDetached) {
+		fs.onError(err)
+		fs.detached.Store(true)
+	}
+	return nil
+}
+
+func (fs *failStopFS) Create(name string, c vfs.DiskWriteCategory) (vfs.File, error) {
+	return fs.create(name, c, func() (vfs.File, error) { return fs.FS.Create(name, c) })
+}
+
+func (fs *failStopFS) ReuseForWrite(old, name string, c vfs.DiskWriteCategory) (vfs.File, error) {
+	return fs.create(name, c, func() (vfs.File, error) { return fs.FS.ReuseForWrite(old, name, c) })
+}
+
+func (fs *failStopFS) create(name string, c vfs.DiskWriteCategory, onDisk func() (vfs.File, error)) (vfs.File, error) {
+	f := &failStopFile{fs: fs, report: fs.absorb}
+	if strings.HasSuffix(name, ".sst") {
+		f.report = func(err error) error { return err }
+	}
+	err := fs.try(func() (err error) {
+		f.File, err = onDisk()
+		return err
+	})
+	if err == nil {
+		return f, nil
+	}
+	if !errors.Is(err, errDetached) && f.report(err) != nil {
+		return nil, err
+	}
+	return fs.memory.Create(fs.PathBase(name), c)
+}
+
+func (fs *failStopFS) OpenDir(name string) (vfs.File, error) {
+	dir, err := fs.FS.OpenDir(name)
+	if err != nil {
+		return nil, err
+	}
+	return &failStopFile{File: dir, fs: fs, report: fs.absorb}, nil
+}
+
+func (fs *failStopFS) Open(name string, opts ...vfs.OpenOption) (vfs.File, error) {
+	if f, err := fs.memory.Open(fs.PathBase(name)); err == nil {
+		return f, nil
+	}
+	return fs.FS.Open(name, opts...)
+}
+
+func (fs *failStopFS) Stat(name string) (vfs.FileInfo, error) {
+	if info, err := fs.memory.Stat(fs.PathBase(name)); err == nil {
+		return info, nil
+	}
+	return fs.FS.Stat(name)
+}
+
+func (fs *failStopFS) Remove(name string) error {
+	if fs.detached.Load() {
+		return fs.memory.RemoveAll(fs.PathBase(name))
+	}
+	return fs.FS.Remove(name)
+}
+
+// Rename does nothing once detached: Pebble does not read what it renames.
+func (fs *failStopFS) Rename(old, name string) error {
+	return fs.absorb(fs.try(func() error { return fs.FS.Rename(old, name) }))
+}
+
+func (fs *failStopFS) MkdirAll(dir string, perm os.FileMode) error {
+	if fs.detached.Load() {
+		return nil
+	}
+	return fs.FS.MkdirAll(dir, perm)
+}
+
+func (fs *failStopFS) Lock(name string) (io.Closer, error) {
+	if fs.detached.Load() {
+		return io.NopCloser(nil), nil
+	}
+	return fs.FS.Lock(name)
+}
+
+func (fs *failStopFS) Unwrap() vfs.FS { return fs.FS }
+
+// failStopFile is a file or directory on disk that Pebble writes to.
+type failStopFile struct {
+	vfs.File
+	fs *failStopFS
+	// report turns an error of the disk into the one that Pebble sees.
+	report func(error) error
+}
+
+func (f *failStopFile) Write(p []byte) (int, error) {
+	written := 0
+	err := f.report(f.fs.try(func() error {
+		n, err := f.File.Write(p[written:])
+		written += n
+		return err
+	}))
+	if err != nil {
+		return written, err
+	}
+	return len(p), nil
+}
+
+func (f *failStopFile) Sync() error     { return f.sync(f.File.Sync) }
+func (f *failStopFile) SyncData() error { return f.sync(f.File.SyncData) }
+
+func (f *failStopFile) SyncTo(length int64) (full bool, err error) {
+	err = f.sync(func() (err error) {
+		full, err = f.File.SyncTo(length)
+		return err
+	})
+	return full, err
+}
+
+// sync never tries twice: a second fsync can succeed although the data is lost.
+func (f *failStopFile) sync(sync func() error) error {
+	if f.fs.detached.Load() {
+		return nil
+	}
+	return f.report(sync())
+}
+
+func (f *failStopFile) Stat() (vfs.FileInfo, error) {
+	info, err := f.File.Stat()
+	if err != nil && f.report(err) == nil {
+		return f.fs.memory.Stat("/") // Pebble uses the size only for statistics
+	}
+	return info, err
+}
+
+func (f *failStopFile) Close() error { return f.report(f.File.Close()) }

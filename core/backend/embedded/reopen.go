@@ -1,0 +1,117 @@
+package embedded
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+	"github.com/google/uuid"
+
+	"github.com/iggykafka/gateway/core/backend"
+)
+
+const (
+	// reopenInterval is how often a failed store tests the disk. After each
+	// reopening that fails, the interval doubles, up to reopenIntervalMax.
+	reopenInterval    = time.Second
+	reopenIntervalMax = 30 * time.Second
+
+	probeFile = "PROBE"
+	probeSize = 256 << 10
+)
+
+var errRemoved = errors.New("was removed while the gateway was running")
+
+// Healthy returns an error while the store is closed or cannot write metadata. A
+// full disk alone is no error: clients must be able to read and to free space.
+func (s *Store) Healthy(context.Context) error {
+	if !s.life.TryRLock() { // it is being closed or reopened
+		return backend.ErrUnavailable
+	}
+	defer s.life.RUnlock()
+	switch {
+	case s.up:
+		return s.meta.failure()
+	case s.reopenErr != nil:
+		return fmt.Errorf("%w: %w", backend.ErrUnavailable, s.reopenErr)
+	}
+	return backend.ErrUnavailable
+}
+
+// supervise reopens the store whenever it has failed and the disk works again.
+func (s *Store) supervise(ctx context.Context) {
+	for interval := reopenInterval; ; {
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(interval):
+		}
+		err := s.Healthy(ctx)
+		if err == nil || errors.Is(err, errRemoved) || s.probe() != nil {
+			continue
+		}
+		if s.reopen(ctx) == nil {
+			interval = reopenInterval
+		} else {
+			interval = min(2*interval, reopenIntervalMax)
+		}
+	}
+}
+
+// probe tests whether the data directory accepts a write.
+func (s *Store) probe() error {
+	if _, err := s.fs.Stat(s.fs.PathJoin(s.dir, lockFile)); err != nil {
+		return err
+	}
+	name := s.fs.PathJoin(s.dir, probeFile)
+	err := errors.Join(writeFile(s.fs, name, make([]byte, probeSize)), s.fs.Remove(name))
+	if vfs.IsNoSpaceError(err) {
+		s.space.releaseBallast() // for the next probe
+	}
+	return err
+}
+
+// reopen discards the state in memory and recovers it from the files, as a start
+// after a crash does. Calls wait meanwhile, and the directory stays locked.
+func (s *Store) reopen(ctx context.Context) error {
+	s.life.Lock()
+	defer s.life.Unlock()
+	if s.up {
+		s.up = false
+		s.keeper.stop()
+		_ = errors.Join(s.files.closeAll(), s.meta.close()) // the failure has been logged
+	}
+	for _, t := range s.byID {
+		for _, p := range *t.partitions.Load() {
+			p.watchers.Wake() // nothing is appended to these partitions any more
+		}
+	}
+	s.byName, s.byID, s.sorted, s.partitions = map[string]*topic{}, map[uuid.UUID]*topic{}, nil, 0
+	s.meta, s.keeper = nil, keeper{}
+	if s.reopenErr = s.recoverState(ctx); s.reopenErr != nil {
+		s.closeFiles()
+		s.log.Error("cannot reopen the store; will retry", cause(s.reopenErr))
+		return s.reopenErr
+	}
+	s.keeper.start(s)
+	s.up = true
+	err := s.meta.failure()
+	if err == nil {
+		s.log.Info("store reopened after a disk error: writes are accepted")
+	}
+	return err
+}
+
+// writeFile creates a file and syncs it.
+func writeFile(fs vfs.FS, name string, data []byte) error {
+	f, err := fs.Create(name, vfs.WriteCategoryUnspecified)
+	if err != nil {
+		return err
+	}
+	if _, err = f.Write(data); err == nil {
+		err = f.Sync()
+	}
+	return errors.Join(err, f.Close())
+}

@@ -1,0 +1,127 @@
+package embedded
+
+import (
+	"errors"
+	"fmt"
+	"math"
+	"sync"
+	"sync/atomic"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+	"go.uber.org/zap"
+
+	"github.com/iggykafka/gateway/core/backend"
+)
+
+const (
+	// roomNeeded is the reserve: the free space that records must leave to metadata.
+	roomNeeded = 32 << 20
+	// roomToDelete is the free space that other metadata must leave to deletions.
+	roomToDelete = 4 << 20
+	// ballastFile has no content but holds up to ballastMax of disk space, which it
+	// gives up to metadata when another program has filled the disk.
+	ballastFile = "RESERVE"
+	ballastMax  = 16 << 20
+	// diskBlock is what a write can take beyond its own size.
+	diskBlock = 4 << 10
+)
+
+// space decides which writes the free disk space allows.
+type space struct {
+	fs  vfs.FS
+	dir string
+	log *zap.Logger
+
+	// allowance is how many bytes can be appended before the next measurement.
+	allowance atomic.Int64
+	full      atomic.Bool // less than roomNeeded is free
+
+	mu      sync.Mutex
+	ballast int64 // bytes allocated to ballastFile since the start
+}
+
+// free returns the free bytes. Where they are unknown, the next write finds out.
+func (s *space) free() (bytes int64, known bool) {
+	usage, err := s.fs.GetDiskUsage(s.dir)
+	if err != nil {
+		return math.MaxInt64, false
+	}
+	return int64(min(usage.AvailBytes, math.MaxInt64)), true
+}
+
+// measure renews the allowance and returns the free bytes. The allowance is half
+// of what is spare, so measurements get closer as the disk fills.
+func (s *space) measure() int64 {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	free, _ := s.free()
+	s.allowance.Store((free - roomNeeded) / 2)
+	s.setFull(free < roomNeeded)
+	return free
+}
+
+func (s *space) setFull(full bool) {
+	if s.full.Swap(full) == full {
+		return
+	}
+	if full {
+		s.log.Error("disk is full: records and new topics are rejected until space is freed", zap.String("dir", s.dir))
+	} else {
+		s.log.Info("disk space is available again: writes are accepted", zap.String("dir", s.dir))
+	}
+}
+
+func (s *space) below(limit int64) error {
+	return fmt.Errorf("%w: less than %d MiB free in %s", backend.ErrStorage, limit>>20, s.dir)
+}
+
+// take returns an error if a batch of that size does not fit.
+func (s *space) take(size int64) error {
+	if s.allowance.Add(-size-diskBlock) >= 0 {
+		return nil
+	}
+	if free := s.measure(); free < roomNeeded || free-size < roomNeeded/2 {
+		return s.below(roomNeeded)
+	}
+	s.allowance.Add(-size - diskBlock)
+	return nil
+}
+
+// forMetadata returns an error if only deletions fit.
+func (s *space) forMetadata() error {
+	if !s.full.Load() {
+		return nil
+	}
+	free, _ := s.free()
+	if free < roomToDelete && s.releaseBallast() {
+		free, _ = s.free()
+	}
+	if free < roomToDelete {
+		return s.below(roomToDelete)
+	}
+	return nil
+}
+
+// holdBallast allocates up to half of the free space beyond keep. It is an extra
+// safeguard that not every file system supports, so errors are ignored.
+func (s *space) holdBallast(keep int64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	free, known := s.free()
+	size := min((free-keep)/2, ballastMax)
+	if !known || size <= s.ballast {
+		return
+	}
+	f, err := s.fs.OpenReadWrite(s.fs.PathJoin(s.dir, ballastFile), vfs.WriteCategoryUnspecified)
+	if err == nil && errors.Join(f.Preallocate(0, size), f.Close()) == nil {
+		s.ballast = size
+	}
+}
+
+// releaseBallast frees the space of ballastFile and reports whether there was any.
+func (s *space) releaseBallast() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.ballast = 0
+	return s.fs.Remove(s.fs.PathJoin(s.dir, ballastFile)) == nil
+}
