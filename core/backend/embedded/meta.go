@@ -12,6 +12,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/backend/embedded/internal/pebblefile"
 )
 
 // meta is the pebble store and the rules for writing to it.
@@ -34,6 +35,9 @@ type meta struct {
 	// blocked counts who waits for a flush. Pebble would retry one that fails for
 	// ever, so while somebody waits, its error fails the store.
 	blocked atomic.Int32
+	// synced is the sequence number of a batch that has reached the disk, until the
+	// next batch notes it in the log; otherwise 0.
+	synced atomic.Uint64
 	// stuck: pebble panicked and may hold its locks for ever.
 	stuck atomic.Bool
 	told  atomic.Int64 // when a failure of background work was last logged, ns since the epoch
@@ -143,16 +147,25 @@ func (m *meta) commit(b *pebble.Batch, how durability) (err error) {
 	if b.Empty() {
 		return b.Close()
 	}
-	opts := pebble.Sync
+	if sequence := m.synced.Swap(0); sequence != 0 {
+		if err := b.LogData(pebblefile.SyncNote(sequence), nil); err != nil {
+			return err
+		}
+	}
+	opts, toDisk := pebble.Sync, false
 	switch {
 	case how == behind || m.volatile:
 		opts = pebble.NoSync
 	case how == durable || m.sync:
+		toDisk = true
 		m.fs.waiting.Add(1)
 		defer m.fs.waiting.Add(-1)
 	}
 	if err := m.db.Apply(b, opts); err != nil {
 		return fmt.Errorf("%w: %w", backend.ErrStorage, err)
+	}
+	if toDisk {
+		m.synced.Store(uint64(b.SeqNum()))
 	}
 	return b.Close()
 }

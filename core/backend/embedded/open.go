@@ -9,7 +9,6 @@ import (
 	"strings"
 	"syscall"
 
-	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"go.uber.org/zap"
 
@@ -57,7 +56,7 @@ func (s *Store) recoverState(ctx context.Context) error {
 	}
 	s.meta.recovering.Store(true)
 	defer s.meta.recovering.Store(false)
-	last, err := s.lastRun()
+	last, err := s.meta.lastRun()
 	if err != nil {
 		return s.unreadable(err)
 	}
@@ -115,7 +114,7 @@ func (s *Store) unreadable(err error) error {
 	if errors.Is(err, format.ErrNewer) {
 		return fmt.Errorf("storage.dir %s: %w; nothing has been changed", s.cfg.Dir, err)
 	}
-	return fmt.Errorf("the metadata store %s cannot be read: %w: restore %s from a backup, or move it away to start with an empty one; nothing has been changed",
+	return fmt.Errorf("the metadata store %s cannot be read: %w: restore %s from a backup, or run kafka-gateway storage repair; nothing has been changed",
 		s.fs.PathJoin(s.dir, metaDir), err, s.cfg.Dir)
 }
 
@@ -131,24 +130,13 @@ func cause(err error) zap.Field { return zap.String("error", oneLine{err}.Error(
 
 func (s *Store) openMeta() error {
 	dir := s.fs.PathJoin(s.dir, metaDir)
-	_, err := s.fs.Stat(dir)
-	fresh := errors.Is(err, fs.ErrNotExist)
-	left, err := s.fs.List(s.fs.PathJoin(s.dir, topicsDir))
+	gap, err := s.checkMeta(dir)
 	if err != nil {
-		return s.refusal(err)
+		return s.unreadable(err)
 	}
-	// An empty metadata store beside records would make them look deleted.
-	if fresh && len(left) > 0 {
-		return s.unreadable(fmt.Errorf("directory is missing, but segment files of %d topics exist", len(left)))
-	}
-	if !fresh {
-		err := s.checkMeta(dir)
-		if errors.Is(err, errEmpty) {
-			err = fmt.Errorf("%w, but segment files of %d topics exist", err, len(left))
-		}
-		// Without records, a store whose creation was interrupted is created again.
-		if err != nil && (len(left) > 0 || errors.Is(err, format.ErrNewer)) {
-			return s.unreadable(err)
+	if gap != nil {
+		if err := s.keepTornLog(dir, gap); err != nil {
+			return s.refusal(err)
 		}
 	}
 	how := written
@@ -184,31 +172,8 @@ func (s *Store) openMeta() error {
 	return nil
 }
 
-var errEmpty = errors.New("store is empty")
-
-// checkMeta returns an error if the metadata is lost or in a newer format. It
-// changes nothing: pebble begins anew where its list of files is lost, even in
-// part, and removes the files that are not in it.
-func (s *Store) checkMeta(dir string) error {
-	if err := checkPebbleFormat(s.fs, dir); err != nil {
-		return err
-	}
-	found, err := pebble.Peek(dir, s.fs)
-	if err != nil {
-		return err
-	}
-	if !found.Exists {
-		return errEmpty
-	}
-	m, err := openMeta(dir, s.fs, readOnly, s.log, s.space.releaseBallast)
-	if err != nil {
-		return err
-	}
-	return errors.Join(m.checkFormats(), m.close())
-}
-
-func (s *Store) lastRun() (r run, err error) {
-	v, err := s.meta.get(plainKey(keyRun))
+func (m *meta) lastRun() (r run, err error) {
+	v, err := m.get(plainKey(keyRun))
 	if err == nil && v != nil {
 		err = json.Unmarshal(v, &r)
 	}

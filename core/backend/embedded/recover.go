@@ -15,8 +15,7 @@ import (
 
 // recoverAll brings every partition up to date and writes down what was found.
 func (s *Store) recoverAll(ctx context.Context, all map[backend.Partition]*found, last run) error {
-	boot := s.opts.BootID()
-	sameBoot := boot != "" && last.Boot == boot
+	sameBoot := s.sameBoot(last)
 	var work errgroup.Group
 	work.SetLimit(max(2, runtime.NumCPU()))
 	var changed []*partition

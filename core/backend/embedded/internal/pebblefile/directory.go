@@ -1,0 +1,112 @@
+package pebblefile
+
+import (
+	"encoding/binary"
+	"errors"
+	"io"
+	"io/fs"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+	"github.com/cockroachdb/pebble/v2/vfs/atomicfs"
+)
+
+// firstSequence is the sequence number of the first key in a database.
+const firstSequence = 10
+
+// directory is the list of a database's files.
+type directory struct {
+	fs       vfs.FS
+	path     string
+	names    []string // sorted
+	manifest string   // the current one, or "" if there is none
+}
+
+func list(files vfs.FS, path string) (directory, error) {
+	names, err := files.List(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return directory{fs: files, path: path}, nil
+	}
+	if err != nil {
+		return directory{}, err
+	}
+	slices.Sort(names)
+	manifest, err := atomicfs.ReadMarker(files, path, "manifest")
+	if !slices.Contains(names, manifest) {
+		manifest = ""
+	}
+	return directory{files, path, names, manifest}, err
+}
+
+func (d directory) read(name string) ([]byte, error) {
+	f, err := d.fs.Open(d.fs.PathJoin(d.path, name))
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	return io.ReadAll(f)
+}
+
+// numbered is a file whose name is a number and a suffix.
+type numbered struct {
+	name   string
+	number uint64
+}
+
+// withSuffix returns the numbered files from a number on, in order.
+func (d directory) withSuffix(suffix string, from uint64) (files []numbered) {
+	for _, name := range d.names {
+		stem, ok := strings.CutSuffix(name, suffix)
+		if number, err := strconv.ParseUint(stem, 10, 64); ok && err == nil && number >= from {
+			files = append(files, numbered{name, number})
+		}
+	}
+	slices.SortFunc(files, func(a, b numbered) int { return int(a.number) - int(b.number) })
+	return files
+}
+
+// version is what the manifest says about write-ahead logs.
+type version struct {
+	firstLog     uint64 // older logs are obsolete
+	lastSequence uint64 // no key in a table has a higher sequence number
+}
+
+// The tags of the fields that a manifest record begins with.
+const (
+	tagComparer     = 1
+	tagFirstLog     = 2
+	tagNextFile     = 3
+	tagLastSequence = 4
+)
+
+func readVersion(records [][]byte) version {
+	v := version{lastSequence: firstSequence - 1}
+	for _, record := range records {
+		v.apply(record)
+	}
+	return v
+}
+
+func (v *version) apply(record []byte) {
+	for len(record) > 1 {
+		tag := record[0]
+		value, n := binary.Uvarint(record[1:])
+		if n <= 0 {
+			return
+		}
+		record = record[1+n:]
+		switch tag {
+		case tagComparer:
+			record = record[min(value, uint64(len(record))):]
+		case tagFirstLog:
+			v.firstLog = max(v.firstLog, value)
+		case tagLastSequence:
+			v.lastSequence = max(v.lastSequence, value)
+		case tagNextFile:
+		default:
+			return
+		}
+	}
+}

@@ -1,0 +1,164 @@
+// Package pebblefile reads the files of a Pebble database directly. Pebble takes
+// the first invalid byte of its last write-ahead log, or of its manifest, for the
+// end that a crash left, and drops what follows. Inspect tells the two apart, and
+// Salvage recovers what is intact from a database that Pebble cannot open.
+package pebblefile
+
+import "encoding/binary"
+
+// A write-ahead log or manifest is a sequence of blocks. A record is split into
+// chunks that do not cross a block boundary. Each chunk begins with a checksum, a
+// length and a type, and in a write-ahead log with the number of the log, because
+// a reused file still holds chunks of older logs.
+const (
+	blockSize      = 32 << 10
+	manifestHeader = 4 + 2 + 1
+	walHeader      = manifestHeader + 4
+	sectorSize     = 512
+)
+
+// The position of a chunk in its record. In a write-ahead log, the type is 4 higher.
+const (
+	wholeChunk = iota + 1
+	firstChunk
+	middleChunk
+	lastChunk
+)
+
+// logFile is a write-ahead log, or with number 0 a manifest.
+type logFile struct {
+	data   []byte
+	number uint32
+}
+
+// logContent is what is intact in a logFile.
+type logContent struct {
+	records [][]byte
+	// invalid is the position of the first invalid chunk, or -1. The first
+	// `before` records precede it.
+	invalid, before int
+	closed          bool // the end-of-file marker of a write-ahead log was found
+}
+
+// resumes reports whether something valid follows the first invalid chunk.
+func (c logContent) resumes() bool {
+	return c.invalid >= 0 && (c.closed || c.before < len(c.records))
+}
+
+func (l logFile) header() int {
+	if l.number == 0 {
+		return manifestHeader
+	}
+	return walHeader
+}
+
+// span returns the bytes from a position to the end of its block.
+func (l logFile) span(pos int) []byte {
+	return l.data[pos:min(pos-pos%blockSize+blockSize, len(l.data))]
+}
+
+// chunk returns the chunk that b begins with, or nil. It may be of an older log.
+func (l logFile) chunk(b []byte) (chunk []byte, position int) {
+	if len(b) < l.header() {
+		return nil, 0
+	}
+	size := l.header() + int(binary.LittleEndian.Uint16(b[4:]))
+	if position = int(b[6]); l.number != 0 {
+		position -= lastChunk
+	}
+	if position < wholeChunk || position > lastChunk || size > len(b) || binary.LittleEndian.Uint32(b) != checksum(b[6:size]) {
+		return nil, 0
+	}
+	return b[:size], position
+}
+
+func (l logFile) owns(chunk []byte) bool {
+	return chunk != nil && (l.number == 0 || binary.LittleEndian.Uint32(chunk[manifestHeader:]) == l.number)
+}
+
+func (l logFile) endsAt(b []byte) bool {
+	return l.number != 0 && len(b) >= walHeader && zero(b[:6]) && b[6] == lastChunk+wholeChunk &&
+		binary.LittleEndian.Uint32(b[manifestHeader:]) == l.number+1
+}
+
+// read returns every complete record, including those behind invalid bytes.
+func (l logFile) read() logContent {
+	c := logContent{invalid: -1}
+	var record []byte // nil unless the chunks of a record have been valid so far
+	for pos := 0; pos < len(l.data) && !c.closed; {
+		b := l.span(pos)
+		chunk, position := l.chunk(b)
+		switch {
+		case l.owns(chunk):
+			if position == wholeChunk || position == firstChunk {
+				record = []byte{}
+			}
+			if record != nil {
+				record = append(record, chunk[l.header():]...)
+			}
+			if record != nil && (position == wholeChunk || position == lastChunk) {
+				c.records, record = append(c.records, record), nil
+			}
+			pos += len(chunk)
+		case l.endsAt(b):
+			c.closed = true
+		case len(b) < manifestHeader, len(b) < l.header() && zero(b[:manifestHeader]): // padding
+			pos += len(b)
+		default:
+			if c.invalid < 0 {
+				c.invalid, c.before = pos, len(c.records)
+			}
+			record = nil
+			pos += max(len(chunk), 1)
+		}
+	}
+	if c.invalid < 0 {
+		c.before = len(c.records)
+	}
+	return c
+}
+
+// flippedBit returns the bit of the file whose correction makes the invalid chunk
+// at pos valid, or -1.
+func (l logFile) flippedBit(pos int) int {
+	b := append([]byte{}, l.span(pos)...)
+	if len(b) < l.header() {
+		return -1
+	}
+	works := func(bit int) bool {
+		flip(b, bit)
+		chunk, _ := l.chunk(b)
+		ok := l.owns(chunk)
+		flip(b, bit)
+		return ok
+	}
+	for bit := range 8 * manifestHeader {
+		if works(bit) {
+			return 8*pos + bit
+		}
+	}
+	size := l.header() + int(binary.LittleEndian.Uint16(b[4:]))
+	if size > len(b) {
+		return -1
+	}
+	if bit := findFlip(b[6:size], binary.LittleEndian.Uint32(b)); bit >= 0 && works(8*6+bit) {
+		return 8*(pos+6) + bit
+	}
+	return -1
+}
+
+// unwritten reports whether a bit of the chunk at pos lies in a sector that was
+// never written. The end of a torn chunk can lack just one bit.
+func (l logFile) unwritten(pos, bit int) bool {
+	start := bit / 8 / sectorSize * sectorSize
+	return zero(l.data[max(start, pos):min(start+sectorSize, len(l.data))])
+}
+
+func zero(b []byte) bool {
+	for _, c := range b {
+		if c != 0 {
+			return false
+		}
+	}
+	return true
+}

@@ -1,0 +1,198 @@
+package pebblefile
+
+import (
+	"bytes"
+	"context"
+	"encoding/binary"
+	"errors"
+	"math/bits"
+
+	"github.com/cockroachdb/pebble/v2"
+	"github.com/cockroachdb/pebble/v2/sstable"
+	"github.com/cockroachdb/pebble/v2/vfs"
+)
+
+// Corrections returns the corrected content of each file in which single bits are
+// flipped, by name. It changes nothing on disk.
+func Corrections(fs vfs.FS, path string) (map[string][]byte, error) {
+	d, err := list(fs, path)
+	if err != nil {
+		return nil, err
+	}
+	corrected := map[string][]byte{}
+	return corrected, d.each(func(name string, data []byte, changed bool) {
+		if changed {
+			corrected[name] = data
+		}
+	}, func(operation) {})
+}
+
+// Salvage returns the latest intact value of every key. Where a later change or
+// deletion of a key is lost, an earlier value can come back.
+func Salvage(fs vfs.FS, path string) (map[string][]byte, error) {
+	d, err := list(fs, path)
+	if err != nil {
+		return nil, err
+	}
+	latest := map[string]operation{}
+	var ranges []operation
+	err = d.each(func(string, []byte, bool) {}, func(op operation) {
+		switch op.kind {
+		case pebble.InternalKeyKindLogData:
+		case pebble.InternalKeyKindRangeDelete:
+			ranges = append(ranges, op)
+		default:
+			// Compaction can reset sequence numbers to 0; then the later file wins.
+			if op.sequence >= latest[string(op.key)].sequence {
+				latest[string(op.key)] = op
+			}
+		}
+	})
+	values := map[string][]byte{}
+	for key, op := range latest {
+		live := op.kind == pebble.InternalKeyKindSet || op.kind == pebble.InternalKeyKindSetWithDelete
+		for _, r := range ranges {
+			live = live && (r.sequence <= op.sequence || key < string(r.key) || key >= string(r.value))
+		}
+		if live {
+			values[key] = op.value
+		}
+	}
+	return values, err
+}
+
+// each reads the manifest, the tables and the current write-ahead logs, corrects
+// flipped bits, and passes on each file and each intact operation.
+func (d directory) each(file func(name string, data []byte, changed bool), visit func(operation)) error {
+	readLog := func(f numbered) ([][]byte, error) {
+		data, err := d.read(f.name)
+		l := logFile{data, uint32(f.number)}
+		file(f.name, data, l.correct())
+		return l.read().records, err
+	}
+	var v version
+	if d.manifest != "" {
+		records, err := readLog(numbered{name: d.manifest})
+		if err != nil {
+			return err
+		}
+		v = readVersion(records)
+	}
+	for _, f := range d.withSuffix(".sst", 0) {
+		data, err := d.read(f.name)
+		if err != nil {
+			return err
+		}
+		file(f.name, data, correctTable(data))
+		readTable(data, visit)
+	}
+	for _, f := range d.withSuffix(".log", v.firstLog) {
+		records, err := readLog(f)
+		if err != nil {
+			return err
+		}
+		for _, record := range records {
+			eachOperation(record, visit)
+		}
+	}
+	return nil
+}
+
+// correct undoes flipped bits up to the first other damage, and reports whether it did.
+func (l logFile) correct() (changed bool) {
+	for {
+		pos := l.read().invalid
+		if pos < 0 {
+			return changed
+		}
+		bit := l.flippedBit(pos)
+		if bit < 0 {
+			return changed
+		}
+		flip(l.data, bit)
+		changed = true
+	}
+}
+
+func openTable(data []byte) (*sstable.Reader, error) {
+	readable, err := sstable.NewSimpleReadable(vfs.NewMemFile(data))
+	if err != nil {
+		return nil, err
+	}
+	var opts pebble.Options
+	opts.EnsureDefaults()
+	r, err := sstable.NewReader(context.Background(), readable, opts.MakeReaderOptions())
+	if err != nil {
+		return nil, errors.Join(err, readable.Close())
+	}
+	return r, nil
+}
+
+// correctTable undoes one flipped bit in each data block, and reports whether it did.
+// A block is followed by a type byte, and a checksum of both.
+func correctTable(data []byte) (changed bool) {
+	r, err := openTable(data)
+	if err != nil {
+		return false
+	}
+	defer r.Close()
+	layout, err := r.Layout()
+	if err != nil {
+		return false
+	}
+	for _, h := range layout.Data {
+		end := h.Offset + h.Length + 1
+		if end+4 > uint64(len(data)) {
+			break
+		}
+		block, stored := data[h.Offset:end], binary.LittleEndian.Uint32(data[end:])
+		switch actual := checksum(block); {
+		case actual == stored:
+		case bits.OnesCount32(actual^stored) == 1:
+			binary.LittleEndian.PutUint32(data[end:], actual)
+			changed = true
+		default:
+			if bit := findFlip(block, stored); bit >= 0 {
+				flip(block, bit)
+				changed = true
+			}
+		}
+	}
+	return changed
+}
+
+// readTable passes on the operations before the first damaged block of a table
+// and behind the last one.
+func readTable(data []byte, visit func(operation)) {
+	r, err := openTable(data)
+	if err != nil {
+		return
+	}
+	defer r.Close()
+	for _, forward := range []bool{true, false} {
+		it, err := r.NewIter(sstable.NoTransforms, nil, nil, sstable.AssertNoBlobHandles)
+		if err != nil {
+			break
+		}
+		first, next := it.First, it.Next
+		if !forward {
+			first, next = it.Last, it.Prev
+		}
+		for kv := first(); kv != nil; kv = next() {
+			if value, _, err := kv.Value(nil); err == nil {
+				visit(operation{kv.Kind(), uint64(kv.SeqNum()), bytes.Clone(kv.K.UserKey), bytes.Clone(value)})
+			}
+		}
+		if errors.Join(it.Error(), it.Close()) == nil {
+			break
+		}
+	}
+	ranges, err := r.NewRawRangeDelIter(context.Background(), sstable.NoFragmentTransforms, sstable.NoReadEnv)
+	if err != nil || ranges == nil {
+		return
+	}
+	defer ranges.Close()
+	for span, _ := ranges.First(); span != nil; span, _ = ranges.Next() {
+		visit(operation{pebble.InternalKeyKindRangeDelete, uint64(span.LargestSeqNum()), bytes.Clone(span.Start), bytes.Clone(span.End)})
+	}
+}

@@ -1,0 +1,66 @@
+package embedded
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+)
+
+// quarantineDir holds what recovery and repair set aside. The store never reads or deletes it.
+const quarantineDir = "quarantine"
+
+// quarantine is one directory in quarantineDir. Files keep their relative paths in it.
+type quarantine struct {
+	fs   vfs.FS
+	root string // the data directory
+	dir  string
+}
+
+func (s *Store) newQuarantine() quarantine {
+	name := s.opts.Now().UTC().Format("2006-01-02T15-04-05")
+	return quarantine{s.fs, s.dir, unusedName(s.fs, s.fs.PathJoin(s.dir, quarantineDir, name))}
+}
+
+// keep preserves a file that is about to be replaced or deleted, and returns the new path.
+func (q quarantine) keep(path string) (string, error) {
+	return q.put(path, func(from, to string) error { return vfs.LinkOrCopy(q.fs, from, to) })
+}
+
+// move takes a file or directory out of the store.
+func (q quarantine) move(path string) error {
+	if _, err := q.put(path, q.fs.Rename); err != nil {
+		return err
+	}
+	return syncDir(q.fs, q.fs.PathDir(path))
+}
+
+func (q quarantine) put(path string, place func(from, to string) error) (string, error) {
+	to := unusedName(q.fs, q.fs.PathJoin(q.dir, strings.TrimPrefix(path, q.root)))
+	err := q.fs.MkdirAll(q.fs.PathDir(to), dirMode)
+	if err == nil {
+		err = place(path, to)
+	}
+	for dir := to; err == nil && dir != q.root && dir != q.fs.PathDir(dir); {
+		dir = q.fs.PathDir(dir)
+		err = syncDir(q.fs, dir)
+	}
+	if err != nil {
+		return "", fmt.Errorf("set %s aside: %w", path, err)
+	}
+	return to, nil
+}
+
+// unusedName returns the path, with a number appended if it exists.
+func unusedName(files vfs.FS, path string) string {
+	name := path
+	for n := 2; exists(files, name); n++ {
+		name = fmt.Sprintf("%s.%d", path, n)
+	}
+	return name
+}
+
+func exists(files vfs.FS, path string) bool {
+	_, err := files.Stat(path)
+	return err == nil
+}
