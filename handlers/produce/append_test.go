@@ -111,7 +111,7 @@ func deadline(t *testing.T) {
 		1000: time.Second, 60_000: 30 * time.Second, 0: 30 * time.Second, -1: 30 * time.Second, math.MinInt32: 30 * time.Second,
 	} {
 		f := store()
-		req := request(9, 1, topic("plain", part(0, recordtest.Values("v").Compressed(record.Gzip).Bytes())))
+		req := request(9, 1, topic("plain", part(0, recordtest.Values("v").At(time.Now().UnixMilli()).Compressed(record.Gzip).Bytes())))
 		req.TimeoutMillis = ask
 		ctx, cancel := context.WithCancel(context.Background())
 		cancel()

@@ -68,14 +68,18 @@ func requestOf(req kmsg.Request, body []byte) []byte {
 // Every body that is not one of its version, of every key and version, closes its
 // connection or is answered with what the key's policy says; no other connection
 // notices, and nothing is left of it.
-func TestEveryKeyRefusesHostileBodies(t *testing.T) {
+// This test sends a sample; the stress test sends all bodies.
+func TestEveryKeyRefusesHostileBodies(t *testing.T) { everyKeyRefuses(t, oneOfEachKind) }
+
+// everyKeyRefuses sends the given bodies over plaintext, and a sample over SASL_SSL.
+func everyKeyRefuses(t *testing.T, plaintext bodiesOf) {
 	_, handlers, err := compose(t, gateway.Plugins())
 	require.NoError(t, err)
 	gate := hostile.Open(t, nil)
 	gate.TLS.CurvePreferences = cheapest
 	for _, door := range gate.Inner() {
 		if door.Secured == door.Login { // in the clear, and behind all that there is
-			choose := handlertest.Hostile
+			choose := plaintext
 			if door.Login {
 				choose = oneOfEachKind // a connection costs a handshake and a login each time
 			}

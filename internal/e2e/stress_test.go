@@ -2,7 +2,13 @@
 
 package e2e
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/iggykafka/gateway/core/handlertest"
+)
+
+func TestStressEveryKeyRefusesHostileBodies(t *testing.T) { everyKeyRefuses(t, handlertest.Hostile) }
 
 // Five million requests on one connection.
 func TestStressSoakRequests(t *testing.T) { throughSoaked(t, 5000, soakRequests) }
