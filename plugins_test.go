@@ -148,7 +148,7 @@ func TestStartUpFaultsAreReportedTogether(t *testing.T) {
 		add(describe(handler.CloseConnection)),
 	)
 	require.Error(t, err)
-	_, report, _ := strings.Cut(err.Error(), "the handlers do not fit together:\n")
+	_, report, _ := strings.Cut(err.Error(), "invalid set of handlers:\n")
 	const here = "github.com/iggykafka/gateway_test."
 	var lines []string
 	for line := range strings.Lines(report) {
@@ -162,7 +162,7 @@ func TestStartUpFaultsAreReportedTogether(t *testing.T) {
 		require.Contains(t, line, "key 38 (CreateDelegationToken): ")
 		require.Contains(t, line, here+"createToken")
 	}
-	require.Contains(t, report, "serves version 99, the codec knows versions to")
+	require.Contains(t, report, "serves version 99, but the codec supports only versions up to")
 	require.Contains(t, report, "no policy for bad requests")
-	require.Contains(t, report, "replaces nothing: no handler serves the key")
+	require.Contains(t, report, "replaces nothing: no handler serves this API key")
 }

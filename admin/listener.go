@@ -124,15 +124,15 @@ func (l *Listener) Start(ctx context.Context) error {
 		ErrorLog:          l.stdLog(),
 	}
 	if !addr.IP.IsLoopback() {
-		l.log.Warn("the admin listener is not on the loopback interface and asks nobody for a password: "+
-			"let a firewall or a network policy decide who reaches it", zap.Stringer("address", addr))
+		l.log.Warn("the admin listener has no authentication and is not bound to the loopback interface: "+
+			"restrict access with a firewall or a network policy", zap.Stringer("address", addr))
 	}
 	l.addr.Store(addr)
-	l.log.Info("the admin listener takes connections", zap.String("url", l.URL()))
+	l.log.Info("admin listener started", zap.String("url", l.URL()))
 	go func() {
 		defer close(l.done)
 		if err := l.server.Serve(ln); !errors.Is(err, http.ErrServerClosed) {
-			l.log.Error("the admin listener has ended", zap.Error(err))
+			l.log.Error("admin listener stopped unexpectedly", zap.Error(err))
 		}
 	}()
 	return nil

@@ -126,7 +126,7 @@ func TestNotOnLoopback(t *testing.T) {
 	require.Equal(t, http.StatusOK, r.status("GET", "gateway.internal", "/a"))
 	warnings := r.logs.FilterLevelExact(zapcore.WarnLevel).All()
 	require.Len(t, warnings, 1)
-	require.Contains(t, warnings[0].Message, "asks nobody for a password")
+	require.Contains(t, warnings[0].Message, "has no authentication")
 }
 
 // A route is served between the start and the stop of what it depends on; the

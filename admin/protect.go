@@ -16,11 +16,11 @@ func (l *Listener) protect(next http.Handler, loopback bool) http.Handler {
 		setHeaders(w.Header())
 		switch {
 		case loopback && !l.ours(r.Host):
-			http.Error(w, "this host name is not the admin listener's: use the address of admin.listen, or localhost", http.StatusMisdirectedRequest)
+			http.Error(w, "the Host header does not match the admin listener: use the address of admin.listen, or localhost", http.StatusMisdirectedRequest)
 			return
 		case r.Method != http.MethodGet && r.Method != http.MethodHead:
 			w.Header().Set("Allow", "GET, HEAD")
-			http.Error(w, "the admin listener only shows: GET and HEAD", http.StatusMethodNotAllowed)
+			http.Error(w, "the admin listener is read-only: use GET or HEAD", http.StatusMethodNotAllowed)
 			return
 		}
 		defer l.survive(w, r)
@@ -66,7 +66,7 @@ func (l *Listener) survive(w http.ResponseWriter, r *http.Request) {
 		panic(p) // which net/http takes without a word
 	}
 	l.log.Error("a page of the admin listener panicked", zap.String("path", r.URL.Path), zap.Any("panic", p), zap.ByteString("stack", debug.Stack()))
-	http.Error(w, "an error of the gateway; its log says more", http.StatusInternalServerError)
+	http.Error(w, "internal error; see the gateway's log", http.StatusInternalServerError)
 }
 
 // whileUsable serves a route between start and stop of what it depends on.
@@ -75,7 +75,7 @@ func (l *Listener) whileUsable(next http.Handler) http.Handler {
 		ctx, leave, ok := l.gate.Enter(r.Context())
 		if !ok {
 			w.Header().Set("Retry-After", "1")
-			http.Error(w, "the gateway is starting or stopping; /readyz says more", http.StatusServiceUnavailable)
+			http.Error(w, "the gateway is starting or stopping; see /readyz", http.StatusServiceUnavailable)
 			return
 		}
 		defer leave()

@@ -126,7 +126,7 @@ func TestSuperUsersNeedAnAuthorizer(t *testing.T) {
 func TestAuthorizationIsChecked(t *testing.T) {
 	t.Parallel()
 	_, err := load("", nil, map[string]string{"authorization.super_users": "admin", "authorization.max_acls": "0"})
-	require.ErrorContains(t, err, `authorization.super_users: "admin" is no principal: write User:name`)
+	require.ErrorContains(t, err, `authorization.super_users: "admin" is not a valid principal: write User:name`)
 	require.ErrorContains(t, err, "authorization.max_acls: 0 is out of range")
 }
 

@@ -6,7 +6,7 @@ import (
 )
 
 // ErrTooLarge: the answer would be larger than the caller allows.
-var ErrTooLarge = errors.New("answer above the size limit")
+var ErrTooLarge = errors.New("response exceeds the size limit")
 
 // Code is a Kafka error code, 0 when all is well. It is a value of the group
 // protocol, so it is kept here by number rather than as a Go error.

@@ -34,5 +34,5 @@ func route(pattern string, serve http.HandlerFunc) func(admin.Config) admin.Out 
 
 // off says why there are none.
 func off(w http.ResponseWriter, _ *http.Request) {
-	http.Error(w, "profiles are served where admin.pprof is true", http.StatusNotFound)
+	http.Error(w, "profiling is disabled; set admin.pprof to true", http.StatusNotFound)
 }

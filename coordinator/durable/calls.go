@@ -11,7 +11,7 @@ import (
 const loading = coordinator.CoordinatorLoadInProgress
 
 // errStopped: the answer will not come any more.
-var errStopped = errors.New("groups were not loaded before the end")
+var errStopped = errors.New("coordinator stopped before its groups were loaded")
 
 // Join admits, renews or refuses a member; see [coordinator.Joiner].
 func (c *Coordinator) Join(ctx context.Context, r coordinator.JoinRequest) coordinator.JoinResult {

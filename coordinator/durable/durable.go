@@ -70,10 +70,10 @@ func (c *Coordinator) save(ctx context.Context, group string, state []byte) erro
 	err := c.ledger.SaveGroup(ctx, group, state)
 	if failed := err != nil; c.failed.Swap(failed) != failed {
 		if failed {
-			c.log.Warn("the state of a group cannot be saved; its members are told to try again",
+			c.log.Warn("cannot save group state; members get a retriable error",
 				zap.String("group", group), zap.Int("bytes", len(state)), zap.Error(err))
 		} else {
-			c.log.Info("states of groups are saved again")
+			c.log.Info("saving group state works again")
 		}
 	}
 	return err

@@ -95,7 +95,7 @@ func TestCheckGoesOn(t *testing.T) {
 		ledger.Fail(errors.New("away"))
 		time.Sleep(10 * time.Minute)
 		synctest.Wait()
-		require.Len(t, logged.FilterMessageSnippet("offsets cannot be checked").All(), 1)
+		require.Len(t, logged.FilterMessageSnippet("cannot check committed offsets").All(), 1)
 		ledger.Fail(nil)
 		time.Sleep(10 * time.Minute)
 		synctest.Wait()
@@ -164,7 +164,7 @@ func TestFailedSavesAreLogged(t *testing.T) {
 		_, codes := c.Leave(t.Context(), "g", []coordinator.Identity{{MemberID: m.MemberID}})
 		require.Equal(t, []coordinator.Code{coordinator.None}, codes)
 		time.Sleep(10 * time.Minute) // it is tried again and again
-		require.Len(t, logged.FilterMessageSnippet("cannot be saved").All(), 1)
+		require.Len(t, logged.FilterMessageSnippet("cannot save group state").All(), 1)
 		require.Equal(t, "g", logged.All()[0].ContextMap()["group"])
 		ledger.Fail(nil)
 		time.Sleep(time.Minute)

@@ -29,7 +29,7 @@ func (c *Coordinator) checkAll() {
 	for _, id := range c.host.IDs() {
 		if err := c.checkGroup(id); err != nil {
 			if c.ctx.Err() == nil {
-				c.log.Warn("offsets cannot be checked for their retention; the next try is in "+c.cfg.OffsetsCheckInterval.String(),
+				c.log.Warn("cannot check committed offsets for expiry; will retry in "+c.cfg.OffsetsCheckInterval.String(),
 					zap.String("group", id), zap.Error(err))
 			}
 			return
@@ -54,7 +54,7 @@ func (c *Coordinator) checkGroup(id string) error {
 		return g.EmptySince().Equal(due.since) && c.clock.Now().Sub(g.LastCommit()) >= commitGrace
 	})
 	if code == coordinator.None {
-		c.log.Info("a group without members and offsets is gone", zap.String("group", id))
+		c.log.Info("deleted a group that has no members and no committed offsets", zap.String("group", id))
 	}
 	return nil
 }

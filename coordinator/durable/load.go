@@ -39,7 +39,7 @@ func (c *Coordinator) load(tried chan<- error) bool {
 		}
 		if try == 0 {
 			if err != nil {
-				c.log.Warn("groups cannot be loaded yet; clients are told to wait", zap.Error(err))
+				c.log.Warn("cannot load groups yet; clients get COORDINATOR_LOAD_IN_PROGRESS", zap.Error(err))
 			}
 			tried <- nil
 		}
@@ -75,7 +75,7 @@ func (c *Coordinator) loadOnce() (n int, err error) {
 			return fmt.Errorf("state of group %q: %w", group, err)
 		}
 		if err != nil {
-			c.log.Error("the saved state of a group cannot be read; its members have to join again, its offsets are kept",
+			c.log.Error("cannot read a group's saved state; its members must rejoin, and its committed offsets are kept",
 				zap.String("group", group), zap.Int("bytes", len(state)), zap.Error(err))
 		}
 		return c.ctx.Err()

@@ -85,7 +85,7 @@ func appendString(b []byte, s string) []byte {
 }
 
 // errSnapshot is what is wrong with a state that no group can have.
-var errSnapshot = errors.New("not the saved state of a group")
+var errSnapshot = errors.New("invalid group snapshot")
 
 // Restore returns the kept group of a saved state. Of a group that has none, only
 // offsets, the state is empty. Sessions and windows start anew: a member has its
@@ -105,7 +105,7 @@ func Restore(id string, cfg *coordinator.Config, state []byte, now time.Time) (*
 	}
 	g.restore(r, now)
 	if len(r.rest) > 0 {
-		r.bad("%d bytes are left over", len(r.rest))
+		r.bad("%d trailing bytes", len(r.rest))
 	}
 	if r.err != nil {
 		return nil, r.err
@@ -125,7 +125,7 @@ func (g *Group) restore(r *reader, now time.Time) {
 			return
 		}
 		if n := len(g.members); n > 0 && g.members[n-1].id >= m.id || g.holder(m.instance) != nil {
-			r.bad("members out of order, or of one instance id")
+			r.bad("members are out of order or share an instance id")
 			return
 		}
 		m.deadline = now.Add(m.session)
@@ -151,7 +151,7 @@ func (g *Group) resume(r *reader, phase coordinator.State, protocol, leader stri
 	// In a join window members may have come with other protocols than the selected.
 	agreed := phase == preparing || g.support[protocol] == len(g.members)
 	if g.protocolType == "" || g.generation == 0 || !agreed || !g.agrees(g.members[0].protocols, g.members[0]) {
-		r.bad("members without a protocol or a generation in common")
+		r.bad("members have no common protocol or generation")
 		return
 	}
 	g.selectProtocol(protocol)
@@ -183,7 +183,7 @@ func (r *reader) bad(message string, args ...any) {
 
 func (r *reader) byte() byte {
 	if len(r.rest) == 0 {
-		r.bad("it is cut short")
+		r.bad("unexpected end of data")
 		return 0
 	}
 	b := r.rest[0]
@@ -195,7 +195,7 @@ func (r *reader) byte() byte {
 func (r *reader) number(limit int64) uint64 {
 	v, n := binary.Uvarint(r.rest)
 	if n <= 0 || v > uint64(limit) {
-		r.bad("a number is cut short or too large")
+		r.bad("truncated or oversized number")
 		return 0
 	}
 	r.rest = r.rest[n:]
@@ -206,7 +206,7 @@ func (r *reader) number(limit int64) uint64 {
 func (r *reader) string(limit int64) string {
 	n := r.number(limit)
 	if n > uint64(len(r.rest)) {
-		r.bad("it is cut short")
+		r.bad("unexpected end of data")
 		return ""
 	}
 	s := string(r.rest[:n])

@@ -113,7 +113,7 @@ func TestHostileSnapshots(t *testing.T) {
 		"another protocol":            strings.Replace(string(good), "\x05range", "\x05rangy", 1),
 	} {
 		_, err := group.Restore("g", &cfg, []byte(state), epoch)
-		require.ErrorContains(t, err, "not the saved state of a group", name)
+		require.ErrorContains(t, err, "invalid group snapshot", name)
 	}
 	_, err := group.Restore("g", &cfg, append([]byte{2}, good[1:]...), epoch)
 	require.ErrorIs(t, err, format.ErrNewer)

@@ -297,7 +297,7 @@ func CheckEntries(kind string, changes map[string][]byte) error {
 		size += len(name) + len(value)
 	}
 	if size > MaxEntries {
-		return fmt.Errorf("%w: changes of %s have %d bytes together, limit %d", ErrTooLarge, kind, size, MaxEntries)
+		return fmt.Errorf("%w: changes to %s total %d bytes, limit %d", ErrTooLarge, kind, size, MaxEntries)
 	}
 	return nil
 }

@@ -10,7 +10,7 @@ var (
 	ErrUnknownTopic     = errors.New("unknown topic")
 	ErrUnknownPartition = errors.New("unknown partition")
 	ErrTopicExists      = errors.New("topic already exists")
-	ErrTooManyTopics    = errors.New("no room for another topic")
+	ErrTooManyTopics    = errors.New("topic or partition limit reached")
 	ErrPartitionCount   = errors.New("the number of partitions can only be raised")
 	ErrOffsetOutOfRange = errors.New("offset out of range")
 	// ErrOutOfOrderSequence: an idempotent producer's batch neither follows its

@@ -113,7 +113,7 @@ func (a *Answer) write(r *route, m *mark, head wire.Header, resp kmsg.Response) 
 	for _, part := range a.parts {
 		at := bytes.Index(b[from:], m[:])
 		if at < 0 {
-			panic("Spec.Parts names a field that this version does not have, or not in order")
+			panic("Spec.Parts names a field that this version does not have, or lists fields out of order")
 		}
 		at += from
 		end := at // of what comes before the part, its length included

@@ -160,7 +160,7 @@ func TestPartsThatAreNotEncoded(t *testing.T) {
 	for _, version := range []int16{4, 12} {
 		resp := kmsg.NewPtrFetchResponse()
 		resp.SetVersion(version)
-		require.PanicsWithValue(t, "Spec.Parts names a field that this version does not have, or not in order", func() {
+		require.PanicsWithValue(t, "Spec.Parts names a field that this version does not have, or lists fields out of order", func() {
 			from.newAnswer(&pool).write(r, &m, wire.Header{Key: 1}, resp)
 		})
 	}

@@ -60,7 +60,7 @@ func WithAuthorizer(a security.Authorizer, audit security.Audit) Option {
 func New(t *Table, l Limits, reg prometheus.Registerer, opts ...Option) (*Dispatcher, error) {
 	m, err := newMetrics(reg)
 	if err != nil {
-		return nil, fmt.Errorf("metrics of the dispatcher: %w", err)
+		return nil, fmt.Errorf("register dispatcher metrics: %w", err)
 	}
 	d := &Dispatcher{routes: make(map[int16]*route, len(t.entries)), apis: t.apis, limits: l, metrics: m, mark: newMark()}
 	for key, e := range t.entries {
@@ -160,7 +160,7 @@ func (d *Dispatcher) unsupported(
 ) (*Answer, error) {
 	r.unsupported.Inc()
 	if r.spec.Unsupported == nil {
-		return nil, from.fail(head, UnsupportedVersion, fmt.Errorf("%w, %d to %d",
+		return nil, from.fail(head, UnsupportedVersion, fmt.Errorf("%w (supported: %d to %d)",
 			ErrUnsupportedVersion, r.spec.Min, r.spec.Max))
 	}
 	return d.encode(r, from, head, r.spec.Unsupported(d.call(from, head.Key)), pool)
@@ -259,7 +259,7 @@ func (d *Dispatcher) encode(
 	r *route, from *Caller, head wire.Header, resp kmsg.Response, pool *wire.Pool,
 ) (*Answer, error) {
 	if resp.Key() != head.Key {
-		return nil, from.fail(head, HandlerFailed, fmt.Errorf("%w, %d", errWrongResponse, resp.Key()))
+		return nil, from.fail(head, HandlerFailed, fmt.Errorf("%w (%d)", errWrongResponse, resp.Key()))
 	}
 	r.codes.find(resp, &from.request.codes)
 	answer := from.newAnswer(pool)

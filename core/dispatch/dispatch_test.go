@@ -193,7 +193,7 @@ func TestUnsupportedVersions(t *testing.T) {
 		failed := b.fails(raw(12, version), UnsupportedVersion, ErrUnsupportedVersion)
 		require.Equal(t, "me", failed.ClientID)
 		require.EqualError(t, failed, fmt.Sprintf("Heartbeat (key 12) v%d: "+
-			"the version is outside the served range, 0 to 4", version))
+			"unsupported API version (supported: 0 to 4)", version))
 	}
 	require.Equal(t, float64(3*len(versions)), b.metric("unsupported_version_requests_total{ApiVersions}"))
 	require.Equal(t, float64(len(versions)), b.metric("unsupported_version_requests_total{Heartbeat}"))
@@ -353,7 +353,7 @@ func TestAnswerSize(t *testing.T) {
 	require.Len(t, got, limit)
 	records = append(records, 0)
 	failed := b.fails(request, AnswerTooLarge, ErrAnswerTooLarge)
-	require.True(t, strings.HasSuffix(failed.Error(), "answer above max_frame_size: 50001 bytes, 50000 allowed"))
+	require.True(t, strings.HasSuffix(failed.Error(), "response exceeds max_frame_size: 50001 bytes, 50000 allowed"))
 }
 
 // The registry refuses a second dispatcher: its metrics have a name.
@@ -365,7 +365,7 @@ func TestMetricsTwice(t *testing.T) {
 	_, err = New(table, defaults, reg)
 	require.NoError(t, err)
 	_, err = New(table, defaults, reg)
-	require.ErrorContains(t, err, "metrics of the dispatcher: duplicate")
+	require.ErrorContains(t, err, "register dispatcher metrics: duplicate")
 	_, err = New(table, defaults, nil)
 	require.NoError(t, err)
 }

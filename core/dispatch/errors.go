@@ -27,11 +27,11 @@ const (
 
 // The causes of an Error that have no other name.
 var (
-	ErrUnknownKey         = errors.New("no handler serves the key")
-	ErrUnsupportedVersion = errors.New("the version is outside the served range")
-	ErrAnswerTooLarge     = errors.New("answer above max_frame_size")
+	ErrUnknownKey         = errors.New("unsupported API key")
+	ErrUnsupportedVersion = errors.New("unsupported API version")
+	ErrAnswerTooLarge     = errors.New("response exceeds max_frame_size")
 	ErrPanic              = errors.New("panic")
-	errWrongResponse      = errors.New("the handler answered with the response of another key")
+	errWrongResponse      = errors.New("handler returned a response for another API key")
 )
 
 // Error is why a request gets no answer.

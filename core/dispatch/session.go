@@ -46,7 +46,7 @@ type LimitedSession interface {
 
 // ErrLogin marks errors of sessions: what they refuse and why. Those in
 // handler.Authenticated are marked by the session itself.
-var ErrLogin = errors.New("not logged in")
+var ErrLogin = errors.New("not authenticated")
 
 // requester returns who makes the request in work.
 func (c *Caller) requester() security.Requester {

@@ -49,7 +49,7 @@ func NewTable(handlers, replacements []handler.Handler, middleware ...Middleware
 	for key, h := range replaced {
 		old, ok := served[key]
 		if !ok {
-			f.add(key, "the replacement %s replaces nothing: no handler serves the key", h.spec.Origin)
+			f.add(key, "the replacement %s replaces nothing: no handler serves this API key", h.spec.Origin)
 		} else if h.spec.Origin == old.spec.Origin && typeOf(h) != typeOf(old) {
 			// It wraps what was there and shows the same Spec: tell it apart.
 			h.spec.Origin = typeOf(h) + " around " + h.spec.Origin
@@ -121,7 +121,7 @@ func (f faults) err() error {
 		return cmp.Or(cmp.Compare(a.key, b.key), cmp.Compare(a.text, b.text))
 	})
 	lines := make([]string, 0, len(f)+1)
-	lines = append(lines, "the handlers do not fit together:")
+	lines = append(lines, "invalid set of handlers:")
 	for _, x := range f {
 		if x.key == noKey {
 			lines = append(lines, x.text)
@@ -163,16 +163,16 @@ func (f *faults) check(e entry) {
 	s := e.spec
 	bad := func(format string, args ...any) { f.add(s.Key, "%s: "+format, append([]any{s.Origin}, args...)...) }
 	if s.Min < 0 || s.Min > s.Max {
-		bad("the versions %d to %d are not a range", s.Min, s.Max)
+		bad("invalid version range %d to %d", s.Min, s.Max)
 	}
 	if s.AdvertisedMin < 0 || s.AdvertisedMin > s.Min {
-		bad("advertises versions from %d, serves them from %d", s.AdvertisedMin, s.Min)
+		bad("AdvertisedMin is %d, but must be between 0 and Min (%d)", s.AdvertisedMin, s.Min)
 	}
 	if !s.BadRequest.Chosen() {
 		bad("no policy for bad requests: choose handler.CloseConnection or handler.InvalidRequest")
 	}
 	if s.Origin == handler.NilFunction {
-		bad("there is no function to answer with")
+		bad("the handler function is nil")
 	}
 	req := e.NewRequest()
 	if req == nil {
@@ -180,12 +180,12 @@ func (f *faults) check(e entry) {
 		return
 	}
 	if req.Key() != s.Key {
-		bad("its requests have the key %d", req.Key())
+		bad("NewRequest returns a request for API key %d", req.Key())
 	}
 	if s.Max > req.MaxVersion() {
-		bad("serves version %d, the codec knows versions to %d", s.Max, req.MaxVersion())
+		bad("serves version %d, but the codec supports only versions up to %d", s.Max, req.MaxVersion())
 	}
 	if s.BadRequest.Chosen() && !s.BadRequest.Fits(req) {
-		bad("its policy for bad requests answers with the response of another key")
+		bad("the BadRequest policy returns a response for another API key")
 	}
 }

@@ -119,21 +119,21 @@ func TestFaults(t *testing.T) {
 	replacements := []handler.Handler{named("y.Replace"), named("x.Replace"), nil,
 		with(dispatchtest.Produce(), func(s *handler.Spec) { s.Origin = "z.Replace" })}
 	want := strings.TrimSpace(`
-the handlers do not fit together:
+invalid set of handlers:
   a handler is nil
   a replacement is nil
-  key 0 (Produce): the replacement z.Replace replaces nothing: no handler serves the key
-  key 12 (Heartbeat): advertising: advertises versions from 1, serves them from 0
-  key 12 (Heartbeat): beyond: serves version 5, the codec knows versions to 4
-  key 12 (Heartbeat): foreign: its policy for bad requests answers with the response of another key
+  key 0 (Produce): the replacement z.Replace replaces nothing: no handler serves this API key
+  key 12 (Heartbeat): advertising: AdvertisedMin is 1, but must be between 0 and Min (0)
+  key 12 (Heartbeat): beyond: serves version 5, but the codec supports only versions up to 4
+  key 12 (Heartbeat): foreign: the BadRequest policy returns a response for another API key
   key 12 (Heartbeat): more than one handler: a.Answer and advertising and b.Answer and beyond and foreign and policyless
   key 12 (Heartbeat): more than one replacement: x.Replace and y.Replace
   key 12 (Heartbeat): policyless: no policy for bad requests: choose handler.CloseConnection or handler.InvalidRequest
   key 13 (LeaveGroup): more than one handler: mute and nil function
   key 13 (LeaveGroup): mute: NewRequest returns nil
-  key 13 (LeaveGroup): nil function: there is no function to answer with
-  key 14 (SyncGroup): turned: its requests have the key 12
-  key 14 (SyncGroup): turned: the versions 3 to 2 are not a range`)
+  key 13 (LeaveGroup): nil function: the handler function is nil
+  key 14 (SyncGroup): turned: NewRequest returns a request for API key 12
+  key 14 (SyncGroup): turned: invalid version range 3 to 2`)
 	for range 3 {
 		_, err := NewTable(handlers, replacements)
 		require.EqualError(t, err, want)

@@ -12,7 +12,7 @@ import (
 
 // ErrBudget: the process-wide memory budget stayed spent for the whole wait, or
 // one request alone asked for more than all of it.
-var ErrBudget = errors.New("memory budget is spent")
+var ErrBudget = errors.New("memory budget exhausted")
 
 // Budget is the memory that all requests in work may hold together: large
 // frames, decoded bodies and priced answers. Requests that find it spent queue
@@ -149,7 +149,7 @@ func (l *Lease) reserve(ctx context.Context, n int64) error {
 		return nil
 	case n > b.onTime-l.held: // it would wait for itself
 		b.refused.Add(1)
-		return fmt.Errorf("%w: %d bytes asked of %d", ErrBudget, l.held+n, b.onTime)
+		return fmt.Errorf("%w: request needs %d bytes, limit %d", ErrBudget, l.held+n, b.onTime)
 	}
 	b.waits.Add(1)
 	began := time.Now()
@@ -164,7 +164,7 @@ func (l *Lease) reserve(ctx context.Context, n int64) error {
 			return ctx.Err()
 		}
 		b.refused.Add(1)
-		return fmt.Errorf("%w: no %d bytes within %v", ErrBudget, n, b.wait)
+		return fmt.Errorf("%w: could not reserve %d bytes within %v", ErrBudget, n, b.wait)
 	}
 	l.hold(n)
 	return nil

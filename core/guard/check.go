@@ -69,7 +69,7 @@ func (w *walk) charge(n int64) error {
 
 func (w *walk) skip(n int64) error {
 	if n > int64(len(w.body)) {
-		return fmt.Errorf("%w: a field of %d bytes with %d left", ErrMalformed, n, len(w.body))
+		return fmt.Errorf("%w: field needs %d bytes, but only %d remain", ErrMalformed, n, len(w.body))
 	}
 	w.body = w.body[n:]
 	return nil
@@ -123,7 +123,7 @@ func (w *walk) field(f *Field) error {
 
 func (w *walk) optional(f *Field) error {
 	if len(w.body) == 0 {
-		return fmt.Errorf("%w: no presence byte", ErrMalformed)
+		return fmt.Errorf("%w: missing presence byte of a nullable struct", ErrMalformed)
 	}
 	present := int8(w.body[0]) // #nosec G115 -- the same bits, as the protocol has them
 	w.body = w.body[1:]
@@ -146,7 +146,7 @@ func (w *walk) array(f *Field) error {
 	// The count is compared before anything is reserved or multiplied. An
 	// element without a byte of its own would make any count payable.
 	if least == 0 || n > int64(len(w.body))/least {
-		return fmt.Errorf("%w: %d elements of at least %d bytes in %d", ErrMalformed, n, least, len(w.body))
+		return fmt.Errorf("%w: %d array elements of at least %d bytes each do not fit in %d bytes", ErrMalformed, n, least, len(w.body))
 	}
 	if err := w.charge(n * f.size); err != nil {
 		return err
@@ -171,7 +171,7 @@ func (w *walk) length(width int, f *Field) (int64, error) {
 		}
 		n = int64(u) - 1
 	case len(w.body) < width:
-		return 0, fmt.Errorf("%w: no room for a length", ErrMalformed)
+		return 0, fmt.Errorf("%w: truncated length field", ErrMalformed)
 	case width == 2:
 		n = int64(int16(binary.BigEndian.Uint16(w.body))) // #nosec G115 -- the same bits, as the protocol has them
 		w.body = w.body[2:]
@@ -180,7 +180,7 @@ func (w *walk) length(width int, f *Field) (int64, error) {
 		w.body = w.body[4:]
 	}
 	if n < -1 || n == -1 && f.nullable > w.version {
-		return 0, fmt.Errorf("%w: length %d", ErrMalformed, n)
+		return 0, fmt.Errorf("%w: invalid length %d", ErrMalformed, n)
 	}
 	return n, nil
 }
@@ -190,7 +190,7 @@ func (w *walk) length(width int, f *Field) (int64, error) {
 func (w *walk) uvarint() (uint32, error) {
 	u, n := binary.Uvarint(w.body)
 	if n <= 0 || n > binary.MaxVarintLen32 || u > 1<<32-1 {
-		return 0, fmt.Errorf("%w: a varint that does not end or is too long", ErrMalformed)
+		return 0, fmt.Errorf("%w: truncated or overlong varint", ErrMalformed)
 	}
 	w.body = w.body[n:]
 	return uint32(u), nil
@@ -203,7 +203,7 @@ func (w *walk) tags() error {
 		return err
 	}
 	if int64(n) > int64(len(w.body))/2 {
-		return fmt.Errorf("%w: %d tags in %d bytes", ErrMalformed, n, len(w.body))
+		return fmt.Errorf("%w: %d tagged fields do not fit in %d bytes", ErrMalformed, n, len(w.body))
 	}
 	cost := int64(tagMap)
 	if n > tagMapSlots {

@@ -64,7 +64,7 @@ func Check(ctx context.Context, b Batch, rules Rules) (maxTimestamp int64, err e
 	}
 	switch {
 	case b.Control():
-		return 0, fmt.Errorf("%w: clients write no control batches", ErrInvalid)
+		return 0, fmt.Errorf("%w: clients may not write control batches", ErrInvalid)
 	case b.BaseOffset != 0:
 		return 0, fmt.Errorf("%w: base offset %d, not 0", ErrInvalid, b.BaseOffset)
 	case b.ProducerID >= 0 && b.BaseSequence < 0:

@@ -69,7 +69,7 @@ func planOf(codec Codec, data []byte) (plan, error) {
 		p.window, err = zstdWindow(p.data)
 		p.memory = 1<<p.window + zstdMemory + readBuffer
 	default:
-		err = fmt.Errorf("compression %d has no meaning", p.codec)
+		err = fmt.Errorf("unknown compression type %d", p.codec)
 	}
 	if err != nil {
 		return plan{}, fmt.Errorf("%w: %w", ErrInvalid, err)
@@ -89,7 +89,7 @@ func zstdWindow(data []byte) (int, error) {
 	}
 	power := max(smallestWindow, bits.Len64(max(window, 1)-1))
 	if power > largestWindow {
-		return 0, fmt.Errorf("zstd window of %d bytes", window)
+		return 0, fmt.Errorf("zstd window of %d bytes is too large", window)
 	}
 	return power, nil
 }

@@ -8,7 +8,7 @@ import (
 )
 
 // ErrTooLong: data decompress to more than the caller takes.
-var ErrTooLong = errors.New("decompresses to more than the limit")
+var ErrTooLong = errors.New("decompressed size exceeds the limit")
 
 // Compressed is data under one of the codecs that are not a batch's records:
 // what a client pushes.

@@ -10,7 +10,7 @@ import (
 const smallestLength = 14
 
 // ErrShort: the bytes end before the batch does. It is an ErrInvalid.
-var ErrShort = fmt.Errorf("%w: cut short", ErrInvalid)
+var ErrShort = fmt.Errorf("%w: truncated", ErrInvalid)
 
 // Parse reads the header of the first batch in b and returns the batch and the
 // bytes after it. Lengths and the magic are checked, nothing else: the CRC is
@@ -28,7 +28,7 @@ func Parse(b []byte) (batch Batch, rest []byte, err error) {
 	length := int64(int32(binary.BigEndian.Uint32(b[atLength:])))
 	size := length + lengthOverhead
 	if length < smallestLength {
-		return Batch{Bytes: b}, nil, fmt.Errorf("%w: length %d", ErrCorrupt, length)
+		return Batch{Bytes: b}, nil, fmt.Errorf("%w: invalid length %d", ErrCorrupt, length)
 	}
 	if len(b) <= atMagic {
 		return Batch{Bytes: b}, nil, fmt.Errorf("%w: %d bytes", ErrShort, len(b))
@@ -37,13 +37,13 @@ func Parse(b []byte) (batch Batch, rest []byte, err error) {
 	rest = b[len(h):]
 	switch magic := int8(b[atMagic]); {
 	case magic < 0 || magic > 2:
-		return Batch{Bytes: h}, rest, fmt.Errorf("%w: magic %d", ErrCorrupt, magic)
+		return Batch{Bytes: h}, rest, fmt.Errorf("%w: unknown magic %d", ErrCorrupt, magic)
 	case size > int64(len(b)):
 		return Batch{Bytes: h}, rest, fmt.Errorf("%w: %d bytes of %d", ErrShort, len(b), size)
 	case magic < 2:
-		return Batch{Bytes: h}, rest, fmt.Errorf("%w: message format %d is no longer written", ErrInvalid, magic)
+		return Batch{Bytes: h}, rest, fmt.Errorf("%w: message format v%d is not supported", ErrInvalid, magic)
 	case size < HeaderSize:
-		return Batch{Bytes: h}, rest, fmt.Errorf("%w: length %d is below a header's", ErrCorrupt, length)
+		return Batch{Bytes: h}, rest, fmt.Errorf("%w: length %d is too small for a batch header", ErrCorrupt, length)
 	}
 	return Batch{
 		Bytes:           h,

@@ -34,7 +34,7 @@ const firstScratch = 4 * readBuffer
 // read.
 func (b Batch) Read(ctx context.Context, limit int32, visit func(*Record) error) error {
 	if b.Count < 0 {
-		return fmt.Errorf("%w: %d records", ErrInvalid, b.Count)
+		return fmt.Errorf("%w: invalid record count %d", ErrInvalid, b.Count)
 	}
 	plan, err := b.plan()
 	if err != nil {
@@ -108,18 +108,18 @@ func (s *source) take(n int, scratch []byte) (piece, grown []byte, err error) {
 func (r *Record) parse(body []byte) error {
 	rest, ok := r.parseDeltas(body)
 	if !ok {
-		return fmt.Errorf("%w: a record of %d bytes has broken deltas", ErrInvalid, len(body))
+		return fmt.Errorf("%w: a record of %d bytes has an invalid timestamp or offset delta", ErrInvalid, len(body))
 	}
 	if r.Key, rest, ok = cutField(rest); !ok {
-		return fmt.Errorf("%w: a key beyond its record of %d bytes", ErrInvalid, len(body))
+		return fmt.Errorf("%w: key extends beyond its record of %d bytes", ErrInvalid, len(body))
 	}
 	if r.Value, rest, ok = cutField(rest); !ok {
-		return fmt.Errorf("%w: a value beyond its record of %d bytes", ErrInvalid, len(body))
+		return fmt.Errorf("%w: value extends beyond its record of %d bytes", ErrInvalid, len(body))
 	}
 	headers, size := varint(rest)
 	// The smallest header has two length bytes.
 	if size <= 0 || headers < 0 || headers > int64(len(rest)-size)/2 {
-		return fmt.Errorf("%w: %d headers in %d bytes", ErrInvalid, headers, len(rest))
+		return fmt.Errorf("%w: %d headers do not fit in %d bytes", ErrInvalid, headers, len(rest))
 	}
 	rest = rest[size:]
 	r.Headers = Headers{left: int32(headers), raw: rest[:len(rest):len(rest)]}
@@ -149,13 +149,13 @@ func checkHeaders(n int32, raw []byte) error {
 	for range n {
 		name, rest, ok := cutField(raw)
 		if !ok {
-			return fmt.Errorf("%w: a header beyond its record", ErrInvalid)
+			return fmt.Errorf("%w: header extends beyond its record", ErrInvalid)
 		}
 		if name == nil {
 			return fmt.Errorf("%w: a header without a name", ErrInvalid)
 		}
 		if _, raw, ok = cutField(rest); !ok {
-			return fmt.Errorf("%w: a header beyond its record", ErrInvalid)
+			return fmt.Errorf("%w: header extends beyond its record", ErrInvalid)
 		}
 	}
 	if len(raw) > 0 {

@@ -140,8 +140,8 @@ func TestCheckRefuses(t *testing.T) {
 	}{
 		"CRC":                            {badCRC, record.ErrCorrupt, "CRC"},
 		"control bit":                    {edit(good, 21, 0, 0x20), record.ErrInvalid, "control"},
-		"codec 5":                        {edit(good, 21, 0, 5), record.ErrInvalid, "compression 5"},
-		"codec 7":                        {edit(good, 21, 0, 7), record.ErrInvalid, "compression 7"},
+		"codec 5":                        {edit(good, 21, 0, 5), record.ErrInvalid, "compression type 5"},
+		"codec 7":                        {edit(good, 21, 0, 7), record.ErrInvalid, "compression type 7"},
 		"base offset":                    {edit(good, 0, 0, 0, 0, 0, 0, 0, 0, 9), record.ErrInvalid, "base offset 9"},
 		"producer without sequence":      {good.From(5, 0, -1).Bytes(), record.ErrInvalid, "sequence -1"},
 		"count 0":                        {edit(good, 57, 0, 0, 0, 0), record.ErrInvalid, "0 records"},
@@ -158,8 +158,8 @@ func TestCheckRefuses(t *testing.T) {
 		"record length too large":        {good.WithPayload(lengthen(two, 1)), record.ErrInvalid, ""},
 		"varint without end":             {good.WithPayload(bytes.Repeat([]byte{0xff}, 30)), record.ErrInvalid, "over 64 bits"},
 		"length over 32 bits":            {good.WithPayload([]byte{0xff, 0xff, 0xff, 0xff, 0xff, 0x7f}), record.ErrInvalid, "over 32 bits"},
-		"key beyond the record":          {good.WithPayload([]byte{12, 0, 0, 0, 40, 1, 0}), record.ErrInvalid, "field of 20"},
-		"headers without bytes":          {good.WithPayload([]byte{20, 0, 0, 0, 1, 1, 0xfe, 0xff, 0xff, 0xff, 0x0f}), record.ErrInvalid, "headers in"},
+		"key beyond the record":          {good.WithPayload([]byte{12, 0, 0, 0, 40, 1, 0}), record.ErrInvalid, "field needs 20 bytes"},
+		"headers without bytes":          {good.WithPayload([]byte{20, 0, 0, 0, 1, 1, 0xfe, 0xff, 0xff, 0xff, 0x0f}), record.ErrInvalid, "headers do not fit"},
 		"negative headers":               {good.WithPayload([]byte{12, 0, 0, 0, 1, 1, 1}), record.ErrInvalid, "-1 headers"},
 		"header without name":            {good.WithPayload([]byte{16, 0, 0, 0, 1, 1, 2, 1, 1}), record.ErrInvalid, "without a name"},
 	} {

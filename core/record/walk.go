@@ -48,7 +48,7 @@ func (s *source) record(limit int32) (fields, error) {
 	}
 	// The smallest header has two length bytes.
 	if headers < 0 || int64(headers) > (end-s.pos())/2 {
-		return f, fmt.Errorf("%w: %d headers in %d bytes", ErrInvalid, headers, end-s.pos())
+		return f, fmt.Errorf("%w: %d headers do not fit in %d bytes", ErrInvalid, headers, end-s.pos())
 	}
 	for range headers {
 		null, err := s.skipBytes(end)
@@ -63,7 +63,7 @@ func (s *source) record(limit int32) (fields, error) {
 		}
 	}
 	if s.pos() != end {
-		return f, fmt.Errorf("%w: a record of %d bytes has %d", ErrInvalid, size, int64(size)+s.pos()-end)
+		return f, fmt.Errorf("%w: record declares %d bytes but contains %d", ErrInvalid, size, int64(size)+s.pos()-end)
 	}
 	return f, nil
 }
@@ -76,7 +76,7 @@ func (s *source) skipBytes(end int64) (null bool, err error) {
 		return true, err
 	}
 	if int64(n) > end-s.pos() {
-		return false, fmt.Errorf("%w: a field of %d bytes with %d left", ErrInvalid, n, end-s.pos())
+		return false, fmt.Errorf("%w: field needs %d bytes, but only %d remain", ErrInvalid, n, end-s.pos())
 	}
 	return false, s.skip(int64(n))
 }

@@ -84,10 +84,10 @@ func (c Config) Validate() error {
 		fault("max_token_size", "%d is out of range; set %d to %d", c.MaxTokenSize, minTokenSize, maxTokenSize)
 	}
 	if c.MaxLogins < 1 {
-		fault("max_logins", "%d logins at once would let nobody in", c.MaxLogins)
+		fault("max_logins", "%d would block all authentication; set 1 or more", c.MaxLogins)
 	}
 	if c.MaxLoginsPerAddress < 1 {
-		fault("max_logins_per_address", "%d logins at once would let nobody in", c.MaxLoginsPerAddress)
+		fault("max_logins_per_address", "%d would block all authentication; set 1 or more", c.MaxLoginsPerAddress)
 	}
 	if c.FailureDelay < 0 || c.FailureDelay > longestDelay {
 		fault("failure_delay", "%s is out of range; set 0s to %s", c.FailureDelay, longestDelay)

@@ -43,7 +43,7 @@ func New(cfg Config, all []Mechanism, audit security.Audit, reg prometheus.Regis
 	}
 	m, err := newMetrics(reg)
 	if err != nil {
-		return nil, fmt.Errorf("metrics of logins: %w", err)
+		return nil, fmt.Errorf("register SASL metrics: %w", err)
 	}
 	s := &Sasl{cfg: cfg, mechanisms: chosen, metrics: m, audit: audit}
 	for _, opt := range opts {
@@ -120,7 +120,7 @@ func (s *Sasl) MaxToken() int { return s.cfg.MaxTokenSize }
 func (s *Sasl) Check(mechanisms []string) error {
 	known := namesOf(s.mechanisms)
 	if len(known) == 0 {
-		return errors.New("this gateway has no mechanism to log in; see the section sasl")
+		return errors.New("no SASL mechanism is available; see the sasl section of the configuration")
 	}
 	for _, name := range mechanisms {
 		if !slices.Contains(known, name) {

@@ -48,7 +48,7 @@ func TestChoice(t *testing.T) {
 	all = nil
 	s, err = open()
 	require.NoError(t, err)
-	require.ErrorContains(t, s.Check(nil), "no mechanism")
+	require.ErrorContains(t, s.Check(nil), "no SASL mechanism")
 }
 
 func TestValidate(t *testing.T) {

@@ -40,17 +40,17 @@ const (
 
 // What closes a connection.
 var (
-	errBeforeLogin    = errors.New("before a login only ApiVersions and SaslHandshake are served")
-	errDuringLogin    = errors.New("during a login only SaslAuthenticate is served")
-	errManyVersions   = errors.New("too many ApiVersions before a login")
-	errNoHandshake    = errors.New("a token before SaslHandshake")
-	errExpired        = errors.New("the login has expired")
-	errOver           = errors.New("the login has failed")
-	errTokenSize      = errors.New("a token above sasl.max_token_size")
-	errManyTokens     = errors.New("too many tokens for one login")
+	errBeforeLogin    = errors.New("only ApiVersions and SaslHandshake are allowed before authentication")
+	errDuringLogin    = errors.New("only SaslAuthenticate is allowed during authentication")
+	errManyVersions   = errors.New("too many ApiVersions requests before authentication")
+	errNoHandshake    = errors.New("SASL token received before SaslHandshake")
+	errExpired        = errors.New("SASL session has expired")
+	errOver           = errors.New("authentication has already failed on this connection")
+	errTokenSize      = errors.New("SASL token exceeds sasl.max_token_size")
+	errManyTokens     = errors.New("too many SASL tokens in one authentication exchange")
 	errNoMechanism    = errors.New("the listener does not offer the mechanism")
-	errOtherMechanism = errors.New("a renewed login must keep its mechanism")
-	errIllegalState   = errors.New("SaslHandshake during a login")
+	errOtherMechanism = errors.New("re-authentication must use the same SASL mechanism")
+	errIllegalState   = errors.New("unexpected SaslHandshake during authentication")
 )
 
 // stage is where a session stands.
@@ -272,7 +272,7 @@ func (s *session) next(ctx context.Context, token []byte) (answer []byte, done *
 	}
 	check, err := s.sasl.limits.begin(ctx, s.account, s.renewal || s.tokens > 1)
 	if err != nil {
-		return nil, nil, fmt.Errorf("%w: waiting for its turn: %w", ErrUnavailable, err)
+		return nil, nil, fmt.Errorf("%w: waiting for an authentication slot: %w", ErrUnavailable, err)
 	}
 	defer func() {
 		how := undecided

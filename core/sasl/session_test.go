@@ -424,9 +424,9 @@ func TestFailuresAreTold(t *testing.T) {
 		"10.0.0.7 first unknown : the listener does not offer the mechanism \"" + strings.Repeat("é", 32) + "\"",
 		"10.0.0.7 a WORDS alice: wrong word",
 		"10.0.0.7 a WORDS alice: told you",
-		"10.0.0.7 a WORDS : the login could not be checked: no line",
-		"10.0.0.7 a WORDS alice: the login could not be checked: nobody is there",
-		"10.0.0.7 a WORDS : the login could not be checked: context deadline exceeded",
+		"10.0.0.7 a WORDS : credentials could not be verified: no line",
+		"10.0.0.7 a WORDS alice: credentials could not be verified: nobody is there",
+		"10.0.0.7 a WORDS : credentials could not be verified: context deadline exceeded",
 		"10.0.0.7 a WORDS : no word that I know",
 		"10.0.0.7 app WORDS bob: Cannot change principals during re-authentication from User.alice: User.bob",
 		"10.0.0.7 renews unknown : the listener does not offer the mechanism \"OTHER\"",
@@ -464,7 +464,7 @@ func TestRequestsBeforeLoginAreTold(t *testing.T) {
 	login(t, s, "alice right")
 	require.NoError(t, s.Admit(metadata, 13, "app"))
 	require.Equal(t, []string{
-		"10.0.0.7 plain: before a login only ApiVersions and SaslHandshake are served",
-		"10.0.0.7 : during a login only SaslAuthenticate is served",
+		"10.0.0.7 plain: only ApiVersions and SaslHandshake are allowed before authentication",
+		"10.0.0.7 : only SaslAuthenticate is allowed during authentication",
 	}, audit.told)
 }

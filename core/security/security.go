@@ -19,7 +19,7 @@ import (
 
 // ErrUnavailable marks errors of logins after which nobody knows whether the client proved
 // who it is.
-var ErrUnavailable = errors.New("the login could not be checked")
+var ErrUnavailable = errors.New("credentials could not be verified")
 
 // UserType is the type of every principal that Kafka itself knows.
 const UserType = "User"
@@ -41,7 +41,7 @@ func (p Principal) String() string { return p.Type + ":" + p.Name }
 func ParsePrincipal(s string) (Principal, error) {
 	kind, name, found := strings.Cut(s, ":")
 	if !found || kind == "" || name == "" {
-		return Principal{}, fmt.Errorf("%q is no principal: write User:name", s)
+		return Principal{}, fmt.Errorf("%q is not a valid principal: write User:name", s)
 	}
 	return Principal{kind, name}, nil
 }

@@ -111,14 +111,14 @@ func TestIllegalLengths(t *testing.T) {
 		{[]byte{0x7f, 0xff, 0xff, 0xff}, ""},
 		{[]byte{0, 0, 0, 0}, ""},
 		{[]byte{0xff, 0xff, 0xff, 0xff}, ""},
-		{[]byte{0x16, 0x03, 0x01, 0x02, 0x00, 0x01, 0x00, 0x01, 0xfc, 0x03, 0x03}, "; the client speaks TLS, where nothing is encrypted"},
+		{[]byte{0x16, 0x03, 0x01, 0x02, 0x00, 0x01, 0x00, 0x01, 0xfc, 0x03, 0x03}, "; the client speaks TLS to a plaintext listener"},
 		{[]byte("GET / HTTP/1.1\r\nHost: x\r\n\r\n"), "; the client speaks HTTP"},
 	} {
 		c := r.dial()
 		c.sendRaw(b.sent)
 		c.expectClosed()
 		r.closed("bad_frame", i+1)
-		require.Regexp(t, `^default 127\.0\.0\.1: illegal frame length: -?\d+ bytes, legal are 1 to \d+`+b.why+"$", <-a.told)
+		require.Regexp(t, `^default 127\.0\.0\.1: illegal frame length: -?\d+ bytes, expected 1 to \d+`+b.why+"$", <-a.told)
 		require.Equal(t, i+1, r.logs.FilterLevelExact(zap.DebugLevel).Len())
 	}
 	require.Equal(t, 5, r.logs.Len())

@@ -15,11 +15,11 @@ import (
 // The refusals of a Store.
 var (
 	// ErrID: the client instance id is none that was given out.
-	ErrID = errors.New("not a client instance id")
+	ErrID = errors.New("invalid client instance id")
 	// ErrTerminating: the client has said before that it ends.
 	ErrTerminating = errors.New("the client is terminating")
 	// ErrEarly: the client asks or pushes before its interval has passed.
-	ErrEarly = errors.New("too early")
+	ErrEarly = errors.New("telemetry request sent before the push interval elapsed")
 	// ErrSubscription: the push is not for the present subscription.
 	ErrSubscription = errors.New("unknown subscription")
 	// ErrCompression: no codec has the number.

@@ -39,7 +39,7 @@ func TestFailed(t *testing.T) {
 		{nil, 0, "(none)"},
 		{backend.ErrUnavailable, 41, "(none)"},
 		{errors.New("disk of /home/secret is gone"), -1, "(none)"},
-		{backend.ErrTooManyTopics, 44, "no room for another topic"},
+		{backend.ErrTooManyTopics, 44, "topic or partition limit reached"},
 		{&backend.ConfigError{Name: "cleanup.policy", Reason: "cannot compact"}, 40, "config cleanup.policy: cannot compact"},
 	} {
 		if c.err != nil {

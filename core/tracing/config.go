@@ -31,11 +31,11 @@ func (c Config) Validate() error {
 		case err != nil || u.Opaque != "": // which may hold a password
 			errs = append(errs, fmt.Errorf("tracing.endpoint: is not a URL; %s", remedy))
 		case u.Host == "" || u.Scheme != "http" && u.Scheme != "https":
-			errs = append(errs, fmt.Errorf("tracing.endpoint: %q is not a URL of HTTP; %s", u.Redacted(), remedy))
+			errs = append(errs, fmt.Errorf("tracing.endpoint: %q is not an HTTP URL; %s", u.Redacted(), remedy))
 		}
 	}
 	if !(c.SampleRatio >= 0 && c.SampleRatio <= 1) { // so that NaN is none
-		errs = append(errs, fmt.Errorf("tracing.sample_ratio: %v is not from 0 to 1", c.SampleRatio))
+		errs = append(errs, fmt.Errorf("tracing.sample_ratio: %v is not between 0 and 1", c.SampleRatio))
 	}
 	return errors.Join(errs...)
 }

@@ -105,7 +105,7 @@ func (q *quietly) note(lost int, err error) {
 	defer q.mu.Unlock()
 	q.lost += lost
 	if now := time.Now(); now.After(q.silent) {
-		q.log.Warn("the collector at tracing.endpoint does not take spans; they are dropped", zap.Int("spans", q.lost), zap.Error(err))
+		q.log.Warn("cannot export spans to the collector at tracing.endpoint; dropping them", zap.Int("spans", q.lost), zap.Error(err))
 		q.lost, q.silent = 0, now.Add(quiet)
 	}
 }

@@ -74,7 +74,7 @@ func (r *Reader) Prefix() (int, error) {
 	}
 	n := int(int32(binary.BigEndian.Uint32(r.buf[r.r:]))) // #nosec G115 -- the same bits, as the protocol has them
 	if n < 1 || n > r.max {
-		return 0, fmt.Errorf("%w: %d bytes, legal are 1 to %d%s", ErrFrameSize, n, r.max, foreign([PrefixSize]byte(r.buf[r.r:])))
+		return 0, fmt.Errorf("%w: %d bytes, expected 1 to %d%s", ErrFrameSize, n, r.max, foreign([PrefixSize]byte(r.buf[r.r:])))
 	}
 	return n, nil
 }
@@ -83,7 +83,7 @@ func (r *Reader) Prefix() (int, error) {
 func foreign(begin [PrefixSize]byte) string {
 	switch s := string(begin[:]); {
 	case s[:2] == "\x16\x03":
-		return "; the client speaks TLS, where nothing is encrypted"
+		return "; the client speaks TLS to a plaintext listener"
 	case s == "GET ", s == "HEAD", s == "POST", s == "PUT ":
 		return "; the client speaks HTTP"
 	}

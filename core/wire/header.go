@@ -33,7 +33,7 @@ const fixedSize = 8
 // ParseHeader reads the fixed start of the header of a frame's payload.
 func ParseHeader(payload []byte) (Header, error) {
 	if len(payload) < MinPayload {
-		return Header{}, fmt.Errorf("%w: a request of %d bytes", ErrHeader, len(payload))
+		return Header{}, fmt.Errorf("%w: request has only %d bytes", ErrHeader, len(payload))
 	}
 	return Header{
 		Key:           int16(binary.BigEndian.Uint16(payload)),     // #nosec G115 -- the same bits, as the protocol has them
@@ -52,7 +52,7 @@ func Split(payload []byte, flexible bool) (clientID, body []byte, err error) {
 	n := int(int16(binary.BigEndian.Uint16(rest))) // #nosec G115 -- the same bits, as the protocol has them
 	rest = rest[2:]
 	if n > len(rest) {
-		return nil, nil, fmt.Errorf("%w: a client id of %d bytes with %d left", ErrHeader, n, len(rest))
+		return nil, nil, fmt.Errorf("%w: client id needs %d bytes, but only %d remain", ErrHeader, n, len(rest))
 	}
 	if n > 0 {
 		clientID, rest = rest[:n], rest[n:]
@@ -78,7 +78,7 @@ func skipTags(b []byte) ([]byte, error) {
 			break
 		}
 		if uint64(size) > uint64(len(b)) {
-			return nil, fmt.Errorf("%w: a tag of %d bytes with %d left", ErrHeader, size, len(b))
+			return nil, fmt.Errorf("%w: tagged field needs %d bytes, but only %d remain", ErrHeader, size, len(b))
 		}
 		b = b[size:]
 	}
@@ -89,7 +89,7 @@ func skipTags(b []byte) ([]byte, error) {
 func uvarint(b []byte) (uint32, []byte, error) {
 	u, n := binary.Uvarint(b)
 	if n <= 0 || n > binary.MaxVarintLen32 || u > 1<<32-1 {
-		return 0, nil, fmt.Errorf("%w: a varint that does not end or is too long", ErrHeader)
+		return 0, nil, fmt.Errorf("%w: truncated or overlong varint", ErrHeader)
 	}
 	return uint32(u), b[n:], nil
 }

@@ -51,7 +51,7 @@ func (a alterer) alter(ctx context.Context, call handler.Call, req *request) (*r
 	if !call.AllowedCluster(ctx, kmsg.ACLOperationAlterConfigs) {
 		refusal = security.Refuse(kerr.ClusterAuthorizationFailed, "%s", kerr.ClusterAuthorizationFailed.Description)
 	} else if a.quotas == nil {
-		refusal = security.Refuse(kerr.SecurityDisabled, "This gateway keeps no quotas.")
+		refusal = security.Refuse(kerr.SecurityDisabled, "Quotas are disabled on this gateway.")
 	}
 	p := plan{at: make(map[string]int, len(req.Entries))}
 	for i := range req.Entries {

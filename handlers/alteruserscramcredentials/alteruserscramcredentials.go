@@ -63,7 +63,7 @@ func (a alterer) alter(ctx context.Context, call handler.Call, req *request) (*r
 	if !call.AllowedCluster(ctx, kmsg.ACLOperationAlter) {
 		p.refusal = fault(kerr.ClusterAuthorizationFailed, "Request needs ALTER permission.")
 	} else if a.users == nil {
-		p.refusal = fault(kerr.SecurityDisabled, "This gateway keeps no users.")
+		p.refusal = fault(kerr.SecurityDisabled, "This gateway has no SCRAM credential store.")
 	}
 	for i := range req.Deletions {
 		p.delete(&req.Deletions[i])

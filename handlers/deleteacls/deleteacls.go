@@ -99,7 +99,7 @@ func (d deleter) pay(ctx context.Context, call handler.Call, version int16, filt
 		}
 		found += len(acls)
 		if size += price(layout, acls); size > int64(call.MaxFrame) {
-			return fmt.Errorf("DeleteAcls answer of %d bytes or more is above max_frame_size %d", size, call.MaxFrame)
+			return fmt.Errorf("DeleteAcls response of at least %d bytes exceeds max_frame_size %d", size, call.MaxFrame)
 		}
 	}
 	return call.Reserve(ctx, size+int64(found)*aclMemory)

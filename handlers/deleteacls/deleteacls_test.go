@@ -65,7 +65,7 @@ func TestPriceEqualsTheEncoder(t *testing.T) {
 			l := open()
 			_, err = handle(l, size-1)
 			if n > 0 {
-				require.EqualError(t, err, fmt.Sprintf("DeleteAcls answer of %d bytes or more is above max_frame_size %d", size, size-1))
+				require.EqualError(t, err, fmt.Sprintf("DeleteAcls response of at least %d bytes exceeds max_frame_size %d", size, size-1))
 			}
 			require.Equal(t, n, l.Len())
 			_, err = handle(l, size)

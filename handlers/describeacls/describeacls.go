@@ -57,7 +57,7 @@ func (d describer) describe(ctx context.Context, call handler.Call, req *kmsg.De
 	}
 	size := price(req.Version, acls)
 	if size > int64(call.MaxFrame) {
-		return nil, fmt.Errorf("DescribeAcls answer of %d bytes is above max_frame_size %d", size, call.MaxFrame)
+		return nil, fmt.Errorf("DescribeAcls response of %d bytes exceeds max_frame_size %d", size, call.MaxFrame)
 	}
 	if err := call.Reserve(ctx, size+int64(len(acls))*aclMemory); err != nil {
 		return nil, err

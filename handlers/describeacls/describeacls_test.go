@@ -78,7 +78,7 @@ func TestPriceEqualsTheEncoder(t *testing.T) {
 				_, err = h.Handle(t.Context(), handler.Call{MaxFrame: size}, every(v))
 				require.NoError(t, err)
 				_, err = h.Handle(t.Context(), handler.Call{MaxFrame: size - 1}, every(v))
-				require.EqualError(t, err, fmt.Sprintf("DescribeAcls answer of %d bytes is above max_frame_size %d", size, size-1))
+				require.EqualError(t, err, fmt.Sprintf("DescribeAcls response of %d bytes exceeds max_frame_size %d", size, size-1))
 			}
 		}
 	}

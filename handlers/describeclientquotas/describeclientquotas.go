@@ -61,7 +61,7 @@ func (d describer) describe(ctx context.Context, call handler.Call, req *request
 	}
 	size := price(entries, encoded.At(req.Version, 1))
 	if size > int64(call.MaxFrame) {
-		return nil, fmt.Errorf("DescribeClientQuotas answer of %d bytes is above max_frame_size %d", size, call.MaxFrame)
+		return nil, fmt.Errorf("DescribeClientQuotas response of %d bytes exceeds max_frame_size %d", size, call.MaxFrame)
 	}
 	if err := call.Reserve(ctx, size+memoryOf(entries)); err != nil {
 		return nil, err

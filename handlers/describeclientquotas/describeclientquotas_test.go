@@ -105,7 +105,7 @@ func TestPriceEqualsTheEncoder(t *testing.T) {
 			_, err = all(t, New(l), version, size)
 			require.NoError(t, err)
 			_, err = all(t, New(l), version, size-1)
-			require.EqualError(t, err, fmt.Sprintf("DescribeClientQuotas answer of %d bytes is above max_frame_size %d", size, size-1))
+			require.EqualError(t, err, fmt.Sprintf("DescribeClientQuotas response of %d bytes exceeds max_frame_size %d", size, size-1))
 		}
 	}
 }

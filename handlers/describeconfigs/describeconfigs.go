@@ -80,7 +80,7 @@ func (s server) describe(ctx context.Context, call handler.Call, req *kmsg.Descr
 		}
 		size := price.resource(&answer)
 		if price.sum += size; price.sum > int64(call.MaxFrame) {
-			return nil, fmt.Errorf("configs of %d resources take more than max_frame_size %d", len(req.Resources), call.MaxFrame)
+			return nil, fmt.Errorf("DescribeConfigs response for %d resources exceeds max_frame_size %d", len(req.Resources), call.MaxFrame)
 		}
 		if err := call.Reserve(ctx, size+memory+resourceMemory); err != nil {
 			return nil, err

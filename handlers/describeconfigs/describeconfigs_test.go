@@ -104,7 +104,7 @@ func TestPrice(t *testing.T) {
 		require.NoError(t, err)
 		if len(req.Resources) > 0 {
 			_, err = h.Handle(context.Background(), handler.Call{MaxFrame: size - 1}, req)
-			require.EqualError(t, err, fmt.Sprintf("configs of %d resources take more than max_frame_size %d", len(req.Resources), size-1))
+			require.EqualError(t, err, fmt.Sprintf("DescribeConfigs response for %d resources exceeds max_frame_size %d", len(req.Resources), size-1))
 		}
 	}
 }
@@ -122,7 +122,7 @@ func TestRepeats(t *testing.T) {
 	}
 	var charged handlertest.Charges
 	_, err = h.Handle(t.Context(), handler.Call{MaxFrame: 4 << 20, Memory: &charged}, request(4, names...))
-	require.ErrorContains(t, err, "configs of 100000 resources take more than max_frame_size 4194304")
+	require.ErrorContains(t, err, "DescribeConfigs response for 100000 resources exceeds max_frame_size 4194304")
 	require.Greater(t, charged.Sum(), int64(4<<20-4096))
 	require.Less(t, charged.Sum(), int64(8<<20))
 }

@@ -53,7 +53,7 @@ func (d describer) describe(ctx context.Context, call handler.Call, req *kmsg.De
 	}
 	found, err := d.groups.Describe(ctx, ids, tab.bill())
 	if errors.Is(err, coordinator.ErrTooLarge) {
-		return nil, fmt.Errorf("DescribeGroups answer of at least %d bytes, max_frame_size is %d: %w", tab.tooLarge(), call.MaxFrame, err)
+		return nil, fmt.Errorf("DescribeGroups response of at least %d bytes exceeds max_frame_size %d: %w", tab.tooLarge(), call.MaxFrame, err)
 	}
 	if err != nil {
 		return nil, err

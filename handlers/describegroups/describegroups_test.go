@@ -138,7 +138,7 @@ func TestAnswerAtTheFrameLimit(t *testing.T) {
 		s.copied = 0
 		resp, err = h.Handle(t.Context(), handler.Call{MaxFrame: size - 1}, req)
 		require.ErrorIs(t, err, coordinator.ErrTooLarge)
-		require.ErrorContains(t, err, fmt.Sprintf("at least %d bytes, max_frame_size is %d", size, size-1))
+		require.ErrorContains(t, err, fmt.Sprintf("at least %d bytes exceeds max_frame_size %d", size, size-1))
 		require.Nil(t, resp)
 		require.Zero(t, s.copied)
 	}

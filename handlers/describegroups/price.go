@@ -42,7 +42,7 @@ func (t *tab) refuse(ids []string) error {
 		t.frame += groupPrice(t.version, &coordinator.Lengths{Group: id})
 	}
 	if limit := int64(t.call.MaxFrame); len(ids) > 0 && t.frame > limit {
-		return fmt.Errorf("DescribeGroups answer of at least %d bytes, max_frame_size is %d", t.frame, limit)
+		return fmt.Errorf("DescribeGroups response of at least %d bytes exceeds max_frame_size %d", t.frame, limit)
 	}
 	return nil
 }

@@ -76,7 +76,7 @@ func (d describer) describe(ctx context.Context, call handler.Call, req *kmsg.De
 	}
 	size := price(req.Version, dir.Path, entries)
 	if size > int64(call.MaxFrame) {
-		return nil, fmt.Errorf("log directories of %d topics take %d bytes, more than max_frame_size %d", len(entries), size, call.MaxFrame)
+		return nil, fmt.Errorf("DescribeLogDirs response for %d topics (%d bytes) exceeds max_frame_size %d", len(entries), size, call.MaxFrame)
 	}
 	if err := call.Reserve(ctx, size+memory(entries)); err != nil {
 		return nil, err

@@ -127,7 +127,7 @@ func (d describer) count(ctx context.Context, call handler.Call, topics *topicad
 			found, _ := d.store.DescribeProducers(ctx, p)
 			producers += int64(len(found))
 			if size := producers * producerSize; size > int64(call.MaxFrame) {
-				return 0, fmt.Errorf("the producers of the partitions take more than %d bytes, max_frame_size is %d", size-1, call.MaxFrame)
+				return 0, fmt.Errorf("DescribeProducers response of more than %d bytes exceeds max_frame_size %d", size-1, call.MaxFrame)
 			}
 		}
 	}

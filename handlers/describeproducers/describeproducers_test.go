@@ -76,7 +76,7 @@ func TestManyProducers(t *testing.T) {
 	require.Greater(t, size, least)
 	require.Less(t, size, least+1000)
 	_, err = h.Handle(t.Context(), handler.Call{MaxFrame: least - 1}, req)
-	require.ErrorContains(t, err, "max_frame_size is 73999")
+	require.ErrorContains(t, err, "exceeds max_frame_size 73999")
 }
 
 func TestReserve(t *testing.T) {

@@ -55,7 +55,7 @@ func (d describer) describe(ctx context.Context, call handler.Call, req *kmsg.De
 	}
 	size, partitions := price(req)
 	if size > int64(call.MaxFrame) {
-		return nil, fmt.Errorf("DescribeQuorum answer of %d bytes is above max_frame_size %d", size, call.MaxFrame)
+		return nil, fmt.Errorf("DescribeQuorum response of %d bytes exceeds max_frame_size %d", size, call.MaxFrame)
 	}
 	if err := call.Reserve(ctx, size+partitions*partitionMemory); err != nil {
 		return nil, err

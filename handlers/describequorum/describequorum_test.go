@@ -56,7 +56,7 @@ func TestPriceEqualsTheEncoder(t *testing.T) {
 			_, err = open().Handle(t.Context(), handler.Call{MaxFrame: size}, req)
 			require.NoError(t, err)
 			_, err = open().Handle(t.Context(), handler.Call{MaxFrame: size - 1}, req)
-			require.EqualError(t, err, fmt.Sprintf("DescribeQuorum answer of %d bytes is above max_frame_size %d", size, size-1))
+			require.EqualError(t, err, fmt.Sprintf("DescribeQuorum response of %d bytes exceeds max_frame_size %d", size, size-1))
 		}
 	}
 }

@@ -29,7 +29,7 @@ var check = handler.Check{Operation: kmsg.ACLOperationDescribe, Resource: kmsg.A
 func describe(ctx context.Context, call handler.Call, req *kmsg.DescribeTransactionsRequest) (*kmsg.DescribeTransactionsResponse, error) {
 	size := price(req.TransactionalIDs)
 	if size > int64(call.MaxFrame) {
-		return nil, fmt.Errorf("DescribeTransactions answer of %d bytes is above max_frame_size %d", size, call.MaxFrame)
+		return nil, fmt.Errorf("DescribeTransactions response of %d bytes exceeds max_frame_size %d", size, call.MaxFrame)
 	}
 	if err := call.Reserve(ctx, size+int64(len(req.TransactionalIDs))*stateMemory); err != nil {
 		return nil, err

@@ -60,7 +60,7 @@ func (d describer) describe(ctx context.Context, call handler.Call, req *request
 	}
 	size := price(users)
 	if size > int64(call.MaxFrame) {
-		return nil, fmt.Errorf("DescribeUserScramCredentials answer of %d bytes is above max_frame_size %d", size, call.MaxFrame)
+		return nil, fmt.Errorf("DescribeUserScramCredentials response of %d bytes exceeds max_frame_size %d", size, call.MaxFrame)
 	}
 	if err := call.Reserve(ctx, size+int64(len(users))*userMemory); err != nil {
 		return nil, err

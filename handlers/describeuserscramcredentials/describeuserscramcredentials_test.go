@@ -98,7 +98,7 @@ func TestPriceEqualsTheEncoder(t *testing.T) {
 			_, err = h.Handle(t.Context(), handler.Call{MaxFrame: size}, req)
 			require.NoError(t, err)
 			_, err = h.Handle(t.Context(), handler.Call{MaxFrame: size - 1}, req)
-			require.EqualError(t, err, fmt.Sprintf("DescribeUserScramCredentials answer of %d bytes is above max_frame_size %d", size, size-1))
+			require.EqualError(t, err, fmt.Sprintf("DescribeUserScramCredentials response of %d bytes exceeds max_frame_size %d", size, size-1))
 		}
 	}
 }

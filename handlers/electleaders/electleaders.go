@@ -107,7 +107,7 @@ func (e elector) all(ctx context.Context, call handler.Call, version int16) (*km
 	}
 	size := price(version, topics)
 	if size > int64(call.MaxFrame) {
-		return nil, fmt.Errorf("an election in %d topics takes %d bytes to tell, more than max_frame_size %d", len(topics), size, call.MaxFrame)
+		return nil, fmt.Errorf("ElectLeaders response for %d topics (%d bytes) exceeds max_frame_size %d", len(topics), size, call.MaxFrame)
 	}
 	if err := call.Reserve(ctx, size+topicMemory*int64(len(topics))); err != nil {
 		return nil, err

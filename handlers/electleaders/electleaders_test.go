@@ -80,7 +80,7 @@ func TestPrice(t *testing.T) {
 		_, err = h.Handle(t.Context(), handler.Call{MaxFrame: size}, req)
 		require.NoError(t, err, "v%d", v)
 		_, err = h.Handle(t.Context(), handler.Call{MaxFrame: size - 1}, req)
-		require.ErrorContains(t, err, fmt.Sprintf("takes %d bytes to tell, more than max_frame_size %d", size, size-1))
+		require.ErrorContains(t, err, fmt.Sprintf("(%d bytes) exceeds max_frame_size %d", size, size-1))
 	}
 }
 

@@ -92,7 +92,7 @@ func (l lister) answer(ctx context.Context, call handler.Call, resp *kmsg.ListCo
 	}
 	size := price(names)
 	if size > int64(call.MaxFrame) {
-		return nil, fmt.Errorf("ListConfigResources answer of %d bytes is above max_frame_size %d", size, call.MaxFrame)
+		return nil, fmt.Errorf("ListConfigResources response of %d bytes exceeds max_frame_size %d", size, call.MaxFrame)
 	}
 	if err := call.Reserve(ctx, size+int64(len(names))*resourceMemory); err != nil {
 		return nil, err

@@ -44,7 +44,7 @@ func (l lister) list(ctx context.Context, call handler.Call, req *kmsg.ListGroup
 	}
 	size := price(req.Version, found)
 	if size > int64(call.MaxFrame) {
-		return nil, fmt.Errorf("ListGroups answer of %d bytes is above max_frame_size %d", size, call.MaxFrame)
+		return nil, fmt.Errorf("ListGroups response of %d bytes exceeds max_frame_size %d", size, call.MaxFrame)
 	}
 	if err := call.Reserve(ctx, size+int64(len(found))*groupMemory); err != nil {
 		return nil, err

@@ -70,7 +70,7 @@ func TestAnswerAtTheFrameLimit(t *testing.T) {
 		_, err = h.Handle(t.Context(), handler.Call{MaxFrame: size}, req)
 		require.NoError(t, err, "v%d: equal is allowed", v)
 		resp, err = h.Handle(t.Context(), handler.Call{MaxFrame: size - 1}, req)
-		require.EqualError(t, err, fmt.Sprintf("ListGroups answer of %d bytes is above max_frame_size %d", size, size-1))
+		require.EqualError(t, err, fmt.Sprintf("ListGroups response of %d bytes exceeds max_frame_size %d", size, size-1))
 		require.Nil(t, resp)
 	}
 }

@@ -222,7 +222,7 @@ func TestRepeatedGroupsAreBounded(t *testing.T) {
 	}
 	req := &kmsg.OffsetFetchRequest{Version: 8, Groups: slices.Repeat([]kmsg.OffsetFetchRequestGroup{{Group: "g"}}, 100_000)}
 	_, err := offsetfetch.New(s).Handle(t.Context(), handler.Call{MaxFrame: 1 << 20}, req)
-	require.ErrorContains(t, err, "max_frame_size is 1048576")
+	require.ErrorContains(t, err, "exceeds max_frame_size 1048576")
 	require.Less(t, s.fetches, 300)
 
 	req.Groups = req.Groups[:10]

@@ -72,7 +72,7 @@ func (e *backendError) Unwrap() error { return e.cause }
 func (q *query) pay(ctx context.Context, partitions int, strings int64) error {
 	q.wire += int64(partitions)*partitionWire + strings
 	if limit := int64(q.call.MaxFrame); q.wire > limit {
-		return fmt.Errorf("OffsetFetch answer of at least %d bytes, max_frame_size is %d", q.wire, limit)
+		return fmt.Errorf("OffsetFetch response of at least %d bytes exceeds max_frame_size %d", q.wire, limit)
 	}
 	return q.call.Reserve(ctx, int64(partitions)*partitionMemory+strings)
 }

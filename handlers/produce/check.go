@@ -49,7 +49,7 @@ type checker struct {
 // closes the connection.
 func (c *checker) check(ctx context.Context, e *entry) (record.Batch, error) {
 	if c.transaction {
-		e.fail(kerr.TransactionalIDAuthorizationFailed, "Transactions are not served.")
+		e.fail(kerr.TransactionalIDAuthorizationFailed, "Transactions are not supported.")
 		return record.Batch{}, nil
 	}
 	config, ok := c.find(ctx, e)

@@ -229,12 +229,12 @@ func TestChecks(t *testing.T) {
 		"name that no topic can have":   {"a b/c", 0, good, 9, kerr.UnknownTopicOrPartition, ""},
 		"index too large":               {"plain", 2, good, 9, kerr.UnknownTopicOrPartition, ""},
 		"negative index":                {"plain", -1, good, 9, kerr.UnknownTopicOrPartition, ""},
-		"null records":                  {"plain", 0, nil, 9, kerr.InvalidRecord, "cut short"}, // Kafka 4.4 never answers
-		"empty records":                 {"plain", 0, []byte{}, 9, kerr.InvalidRecord, "cut short"},
-		"part of a header":              {"plain", 0, good[:50], 9, kerr.InvalidRecord, "cut short"},
-		"cut short":                     {"plain", 0, good[:len(good)-1], 9, kerr.InvalidRecord, "cut short"},
-		"magic 0":                       {"plain", 0, edit(16, 0), 9, kerr.InvalidRecord, "format 0"},
-		"magic 1":                       {"plain", 0, edit(16, 1), 9, kerr.InvalidRecord, "format 1"},
+		"null records":                  {"plain", 0, nil, 9, kerr.InvalidRecord, "truncated"}, // Kafka 4.4 never answers
+		"empty records":                 {"plain", 0, []byte{}, 9, kerr.InvalidRecord, "truncated"},
+		"part of a header":              {"plain", 0, good[:50], 9, kerr.InvalidRecord, "truncated"},
+		"cut short":                     {"plain", 0, good[:len(good)-1], 9, kerr.InvalidRecord, "truncated"},
+		"magic 0":                       {"plain", 0, edit(16, 0), 9, kerr.InvalidRecord, "format v0"},
+		"magic 1":                       {"plain", 0, edit(16, 1), 9, kerr.InvalidRecord, "format v1"},
 		"magic 3":                       {"plain", 0, edit(16, 3), 9, kerr.CorruptMessage, "magic 3"},
 		"length below a header":         {"plain", 0, edit(8, 0, 0, 0, 20), 9, kerr.CorruptMessage, "length 20"},
 		"length below anything":         {"plain", 0, edit(8, 0, 0, 0, 5), 9, kerr.CorruptMessage, "length 5"},
@@ -246,12 +246,12 @@ func TestChecks(t *testing.T) {
 		"zstd from v7":                  {"plain", 0, recordtest.Values("v").Compressed(record.Zstd).Bytes(), 7, nil, ""},
 		"zstd below v7":                 {"plain", 0, recordtest.Values("v").Compressed(record.Zstd).Bytes(), 6, kerr.UnsupportedCompressionType, ""},
 		"lz4 below v7":                  {"plain", 0, recordtest.Values("v").Compressed(record.LZ4).Bytes(), 3, nil, ""},
-		"transactional batch":           {"plain", 0, bit(0x10, recordtest.Values("v").From(5, 0, 0)).Bytes(), 9, kerr.TransactionalIDAuthorizationFailed, "not served"},
+		"transactional batch":           {"plain", 0, bit(0x10, recordtest.Values("v").From(5, 0, 0)).Bytes(), 9, kerr.TransactionalIDAuthorizationFailed, "not supported"},
 		"largest batch":                 {"small", 0, recordtest.Values("0123456789ab").Bytes(), 9, nil, ""},
 		"batch too large":               {"small", 0, recordtest.Values("0123456789abc").Bytes(), 9, kerr.MessageTooLarge, "81 bytes"},
 		"CRC":                           {"plain", 0, edit(17, 1, 2, 3, 4), 9, kerr.CorruptMessage, "CRC"},
 		"control batch":                 {"plain", 0, bit(0x20, recordtest.Values("v")).Bytes(), 9, kerr.InvalidRecord, "control"},
-		"codec 6":                       {"plain", 0, bit(6, recordtest.Values("v")).Bytes(), 9, kerr.InvalidRecord, "compression 6"},                           // Kafka: −1
+		"codec 6":                       {"plain", 0, bit(6, recordtest.Values("v")).Bytes(), 9, kerr.InvalidRecord, "compression type 6"},                      // Kafka: −1
 		"garbage for gzip":              {"plain", 0, recordtest.Values("v").Compressed(record.Gzip).WithPayload([]byte("garbage")), 9, kerr.InvalidRecord, ""}, // Kafka: −1
 		"base offset":                   {"plain", 0, recordtest.Seal(edit(7, 9)), 9, kerr.InvalidRecord, "base offset 9"},
 		"producer without sequence":     {"plain", 0, recordtest.Values("v").From(5, 0, -1).Bytes(), 9, kerr.InvalidRecord, "sequence"},

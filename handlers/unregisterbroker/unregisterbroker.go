@@ -33,7 +33,7 @@ func (u unregisterer) unregister(ctx context.Context, call handler.Call, req *km
 		fault = topicadmin.Refuse(kerr.BrokerIDNotRegistered, "Broker ID %d is not currently registered", req.BrokerID)
 	default:
 		fault = topicadmin.Refuse(kerr.PolicyViolation,
-			"Broker %d is the gateway that answers you, and the only one: it cannot be unregistered.", req.BrokerID)
+			"Broker %d is this gateway, the only broker in the cluster, and cannot be unregistered.", req.BrokerID)
 	}
 	resp := kmsg.NewPtrUnregisterBrokerResponse()
 	resp.ErrorCode, resp.ErrorMessage = fault.Code, fault.Message

@@ -64,7 +64,7 @@ func New(files ...string) *Watch {
 // once. Folders that cannot be watched are told of in the log.
 func (w *Watch) Start(quiet time.Duration, log *zap.Logger, look func(now time.Time)) {
 	if w.failed != nil {
-		log.Warn("changes of files are seen late: they cannot be watched",
+		log.Warn("cannot watch files for changes; falling back to polling",
 			zap.Strings("files", w.files), zap.Duration("every", PollEvery), zap.Error(w.failed))
 	}
 	ctx, cancel := context.WithCancel(context.Background())

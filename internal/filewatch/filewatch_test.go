@@ -185,7 +185,7 @@ func TestNoFolder(t *testing.T) {
 	defer w.Stop()
 	core, lines := observer.New(zapcore.InfoLevel)
 	w.Start(quiet, zap.New(core), func(time.Time) {})
-	require.Equal(t, 1, lines.FilterMessage("changes of files are seen late: they cannot be watched").Len())
+	require.Equal(t, 1, lines.FilterMessage("cannot watch files for changes; falling back to polling").Len())
 	require.Contains(t, lines.All()[0].ContextMap()["error"], filepath.Dir(path)+": no such file or directory")
 }
 

@@ -18,5 +18,5 @@ func TestPipe(t *testing.T) {
 	pipe := filepath.Join(t.TempDir(), "pipe")
 	require.NoError(t, syscall.Mkfifo(pipe, 0o600))
 	_, err := smallfile.Read(pipe, 5)
-	require.EqualError(t, err, "is no regular file")
+	require.EqualError(t, err, "is not a regular file")
 }

@@ -11,8 +11,8 @@ import (
 )
 
 var (
-	errFolder  = errors.New("is a folder, not a file")
-	errRegular = errors.New("is no regular file") // but a pipe or a device, which may never end
+	errFolder  = errors.New("is a directory, not a file")
+	errRegular = errors.New("is not a regular file") // but a pipe or a device, which may never end
 )
 
 // Read returns what a file of at most so many bytes holds. Errors say of the file what is

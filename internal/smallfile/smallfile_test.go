@@ -25,7 +25,7 @@ func TestRead(t *testing.T) {
 	_, err = smallfile.Read(path, 4)
 	require.EqualError(t, err, "is larger than 4 bytes")
 	_, err = smallfile.Read(folder, 5)
-	require.EqualError(t, err, "is a folder, not a file")
+	require.EqualError(t, err, "is a directory, not a file")
 	_, err = smallfile.Read(filepath.Join(folder, "none"), 5)
 	require.EqualError(t, err, "cannot be read: no such file or directory")
 	require.ErrorIs(t, err, fs.ErrNotExist)

@@ -73,7 +73,7 @@ func TestUncheckedLogins(t *testing.T) {
 	a, lines, reg := newAudit(t, DefaultConfig())
 	a.LoginRefused(alice, "PLAIN", "alice", fmt.Errorf("%w: the server is away", security.ErrUnavailable))
 	require.Equal(t, 1, lines.FilterMessage("a login could not be checked").Len())
-	require.Equal(t, map[string]any{"mechanism": "PLAIN", "user": "alice", "reason": "the login could not be checked: the server is away",
+	require.Equal(t, map[string]any{"mechanism": "PLAIN", "user": "alice", "reason": "credentials could not be verified: the server is away",
 		"listener": "external", "host": "10.0.0.7", "client_id": "app"}, lines.All()[0].ContextMap())
 	n, err := testutil.GatherAndCount(reg, "kafka_gateway_refused_logins_total")
 	require.NoError(t, err)

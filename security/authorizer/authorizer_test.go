@@ -141,8 +141,8 @@ func TestValidate(t *testing.T) {
 	c.SuperUsers = []string{"User:CN=admin,O=a:b"}
 	require.NoError(t, c.Validate())
 	require.EqualError(t, authorizer.Config{SuperUsers: []string{"admin", "User:a", "User:"}, CacheTime: time.Minute, StaleTime: time.Second}.Validate(),
-		"authorization.super_users: \"admin\" is no principal: write User:name\n"+
-			"authorization.super_users: \"User:\" is no principal: write User:name\n"+
+		"authorization.super_users: \"admin\" is not a valid principal: write User:name\n"+
+			"authorization.super_users: \"User:\" is not a valid principal: write User:name\n"+
 			"authorization.stale_time: 1s is out of range; set it to between authorization.cache_time, 1m0s, and 24h0m0s")
 	c.SuperUsers = []string{"User:a;User:b"}
 	require.EqualError(t, c.Validate(), `authorization.super_users: "User:a;User:b" contains several principals: write a list such as ["User:a", "User:b"], or separate them with commas`)

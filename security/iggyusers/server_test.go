@@ -164,7 +164,7 @@ func TestServerAwayAtLogin(t *testing.T) {
 			require.NotErrorIs(b, err, kerr.SaslAuthenticationFailed)
 			lines := b.logs.FilterLoggerName("audit").FilterMessageSnippet("login").All()
 			require.NotEmpty(b, lines)
-			require.Contains(b, lines[len(lines)-1].ContextMap()["reason"], "the login could not be checked")
+			require.Contains(b, lines[len(lines)-1].ContextMap()["reason"], "credentials could not be verified")
 		}
 		b.server.Pause()
 		require.NoError(b, b.login("alice", "secret"), "it is remembered")

@@ -226,7 +226,7 @@ func TestFile(t *testing.T) {
 	require.Nil(t, raw, "it has not changed")
 
 	c.JWKS = t.TempDir()
-	require.EqualError(t, NewKeys(c, zap.NewNop()).Start(t.Context()), "sasl.oauthbearer.jwks: "+c.JWKS+" is a folder, not a file"+takes)
+	require.EqualError(t, NewKeys(c, zap.NewNop()).Start(t.Context()), "sasl.oauthbearer.jwks: "+c.JWKS+" is a directory, not a file"+takes)
 }
 
 // A file that is no set any more is no better at the next look, though it has not changed:

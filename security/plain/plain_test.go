@@ -101,8 +101,8 @@ func (f failing) Verify(context.Context, security.Requester, string, string) err
 func TestNobodyKnows(t *testing.T) {
 	t.Parallel()
 	for said, why := range map[string]error{
-		"the login could not be checked: no line": errors.New("no line"),
-		"the login could not be checked":          security.ErrUnavailable,
+		"credentials could not be verified: no line": errors.New("no line"),
+		"credentials could not be verified":          security.ErrUnavailable,
 	} {
 		_, _, err := plain.New(failing{why}).Begin(security.Requester{}).Next(t.Context(), []byte("\x00alice\x00x"))
 		require.EqualError(t, err, said)

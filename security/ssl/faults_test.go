@@ -31,7 +31,7 @@ func TestFaultsAtTheStart(t *testing.T) {
 	}{
 		{func(c *Config) { c.Certificate = "" }, "tls.certificate: is not set; a listener with TLS needs a certificate; set it to a PEM file"},
 		{func(c *Config) { c.Certificate = folder + "/none" }, "tls.certificate: " + folder + "/none cannot be read: no such file or directory; set tls.certificate to a PEM file"},
-		{func(c *Config) { c.Certificate = folder }, "tls.certificate: " + folder + " is a folder, not a file; set tls.certificate to a PEM file"},
+		{func(c *Config) { c.Certificate = folder }, "tls.certificate: " + folder + " is a directory, not a file; set tls.certificate to a PEM file"},
 		{func(c *Config) { c.Certificate = file("empty", "\n") }, "tls.certificate: " + folder + "/empty is empty; set tls.certificate to the PEM file with the certificate"},
 		{func(c *Config) { c.Certificate = key }, "tls.certificate: " + key + " contains a private key instead of a certificate; set tls.certificate to the PEM file with the certificate"},
 		{func(c *Config) { c.Certificate, c.Key = key, cert }, "tls.certificate: " + key + " contains the private key and " + cert + " contains the certificate; swap tls.certificate and tls.key"},
@@ -39,7 +39,7 @@ func TestFaultsAtTheStart(t *testing.T) {
 			c.Certificate = file("csr", "-----BEGIN CERTIFICATE REQUEST-----\nAAAA\n-----END CERTIFICATE REQUEST-----\n")
 		}, "tls.certificate: " + folder + "/csr contains a certificate signing request (CSR) instead of a certificate; set tls.certificate to the PEM file with the certificate"},
 		{func(c *Config) { c.Certificate = file("text", "hello") }, "tls.certificate: " + folder + "/text contains no PEM certificate; set tls.certificate to the PEM file with the certificate"},
-		{func(c *Config) { c.Certificate = os.DevNull }, "tls.certificate: " + os.DevNull + " is no regular file; set tls.certificate to a PEM file"},
+		{func(c *Config) { c.Certificate = os.DevNull }, "tls.certificate: " + os.DevNull + " is not a regular file; set tls.certificate to a PEM file"},
 		{func(c *Config) { c.Key = "" }, "tls.certificate: " + cert + " contains a certificate but no private key; set tls.key to the PEM file with the private key"},
 		{func(c *Config) { c.Certificate = file("der", "\x30\x82") }, "tls.certificate: " + folder + "/der contains no PEM certificate; the file looks like DER, PKCS#12 or a Java key store, so convert it to PEM (openssl)"},
 		{func(c *Config) { c.Key = file("other", string(other.Key)) }, "tls.key: " + folder + "/other contains a private key that does not match the first certificate in " + cert + "; set tls.key to the PEM file with the matching key"},

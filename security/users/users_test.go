@@ -276,8 +276,8 @@ func TestWrongFile(t *testing.T) {
 	for path, want := range map[string]string{
 		filepath.Join(t.TempDir(), "users"): ` cannot be read: no such file or directory; "kafka-gateway scram NAME" prints the lines for this file`,
 		"/nowhere/users":                    ` cannot be read: no such file or directory; "kafka-gateway scram NAME" prints the lines for this file`,
-		t.TempDir():                         " is a folder, not a file",
-		os.DevNull:                          " is no regular file",
+		t.TempDir():                         " is a directory, not a file",
+		os.DevNull:                          " is not a regular file",
 		file(t, "\xff\xfea\x00:\x00"):       ": is encoded in UTF-16, as some Windows shells write it; convert it to UTF-8",
 	} {
 		err := users.New(users.Config{UsersFile: path}, &entries{}, zap.NewNop()).Start(t.Context())

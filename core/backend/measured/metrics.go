@@ -119,7 +119,7 @@ func New(b backend.Backend, reg prometheus.Registerer, tracer *tracing.Tracer) (
 		faults = append(faults, reg.Register(c))
 	}
 	if err := errors.Join(faults...); err != nil {
-		return nil, fmt.Errorf("metrics of the backend: %w", err)
+		return nil, fmt.Errorf("register backend metrics: %w", err)
 	}
 	return m, nil
 }

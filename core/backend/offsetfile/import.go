@@ -34,7 +34,7 @@ type Faults struct {
 func (f *Faults) Error() string {
 	text := strings.Join(f.lines, "\n")
 	if f.more > 0 {
-		text += fmt.Sprintf("\nand %d faults more", f.more)
+		text += fmt.Sprintf("\nand %d more errors", f.more)
 	}
 	return text
 }

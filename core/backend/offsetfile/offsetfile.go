@@ -154,7 +154,7 @@ func (l *line) check() error {
 	case *l.Offset < 0:
 		return fmt.Errorf("offset %d is negative", *l.Offset)
 	case l.LeaderEpoch != nil && *l.LeaderEpoch < 0:
-		return fmt.Errorf("leader_epoch %d is negative; leave it out where there is none", *l.LeaderEpoch)
+		return fmt.Errorf("leader_epoch %d is negative; omit it if the epoch is unknown", *l.LeaderEpoch)
 	}
 	return nil
 }

@@ -126,13 +126,13 @@ line 9 has no offset
 line 10 offset -1 is negative
 line 11 has more than one JSON object
 line 12 is not a committed offset: cannot unmarshal number 1.5 into Go struct field line.partition of type int32
-line 13 leader_epoch -1 is negative; leave it out where there is none
+line 13 leader_epoch -1 is negative; omit it if the epoch is unknown
 line 14 has both metadata and metadata_base64
 line 15 is longer than 1048576 bytes`, err.Error())
 
 	_, err = offsetfile.Read(strings.NewReader(strings.Repeat("x\n", 60)))
 	require.ErrorContains(t, err, "\nline 50 ")
-	require.ErrorContains(t, err, "\nand 10 faults more")
+	require.ErrorContains(t, err, "\nand 10 more errors")
 
 	_, err = offsetfile.Read(iotest.ErrReader(errors.New("disk")))
 	require.EqualError(t, err, "disk")

@@ -20,7 +20,7 @@ const (
 )
 
 // ErrUnreadable: a value is damaged, or a later release has written it.
-var ErrUnreadable = errors.New("a value that this version cannot read")
+var ErrUnreadable = errors.New("stored offset value is corrupt or has an unsupported format version")
 
 // Encode returns the value of a committed offset.
 func Encode(c backend.CommittedOffset) []byte {
