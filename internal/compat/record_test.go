@@ -28,6 +28,7 @@ func TestRecord(t *testing.T) {
 		"embedded-clean":     recordClean,
 		"embedded-compacted": recordCompacted,
 		"embedded-killed":    recordKilled,
+		"iggy-0.8":           recordIggy,
 		"surface":            recordSurface,
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/prometheus/common/expfmt"
 	"github.com/prometheus/common/model"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -265,7 +266,7 @@ func TestSurface(t *testing.T) {
 			}
 			time.Sleep(100 * time.Millisecond)
 		}
-		require.Empty(t, missing(recorded, o.lines()), "the release showed these, and the current gateway does not")
+		assert.Empty(t, missing(recorded, o.lines()), "the release showed these, and the current gateway does not")
 		requireRoutes(t, dir, o.admins[0])
 	})
 }

@@ -1,0 +1,56 @@
+package standintest
+
+import (
+	"bytes"
+	"encoding/binary"
+	"fmt"
+)
+
+// StoredTopic is a topic as another server has stored it.
+type StoredTopic struct {
+	Stream, Name string
+	ID           uint32
+	CreatedAt    uint64 // µs since the epoch
+	Expiry       uint64 // µs
+	MaxSize      uint64 // bytes
+	// Partitions holds the messages of each partition, from offset 0 on, in the
+	// form in which a poll returns them.
+	Partitions [][][]byte
+}
+
+// Load adds a topic, and its stream if that is missing. Unlike requests, it keeps
+// the topic's ID and creation time and the messages' timestamps. Load the topics
+// of a stream in the order of their IDs.
+func (s *Server) Load(stored StoredTopic) error {
+	made := created{now: stored.CreatedAt, logged: stored.CreatedAt}
+	const noCompression = 1
+	t := &topic{
+		id: stored.ID, name: stored.Name, created: made, compression: noCompression, replication: 1,
+		expiry: stored.Expiry, maxSize: stored.MaxSize, asked: [2]uint64{stored.Expiry, stored.MaxSize},
+	}
+	t.grow(len(stored.Partitions), made)
+	for i, messages := range stored.Partitions {
+		for offset, m := range messages {
+			if size, status := checkMessage(m); status != 0 || size != uint64(len(m)) || offsetIn(m) != uint64(offset) {
+				return fmt.Errorf("standintest: %s/%s, partition %d: invalid message at offset %d", stored.Stream, stored.Name, i, offset)
+			}
+			t.partitions[i].take([][]byte{bytes.Clone(m)}, binary.LittleEndian.Uint64(m[timestampAt:]), s.options.SegmentSize)
+		}
+	}
+
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	st := s.streamNamed(stored.Stream)
+	if st == nil {
+		st = &stream{name: stored.Stream, created: made}
+		st.id = s.streams.add(st)
+	}
+	if st.topicNamed(t.name) != nil || int(t.id) < len(st.topics.entries) {
+		return fmt.Errorf("standintest: %s/%s: the name is taken, or ID %d is out of order", stored.Stream, stored.Name, t.id)
+	}
+	for gap := len(st.topics.entries); gap < int(t.id); gap++ {
+		st.topics.entries, st.topics.free = append(st.topics.entries, nil), append(st.topics.free, uint32(gap))
+	}
+	st.topics.entries = append(st.topics.entries, t)
+	return nil
+}

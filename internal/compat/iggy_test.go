@@ -1,0 +1,165 @@
+package compat_test
+
+import (
+	"cmp"
+	"encoding/binary"
+	"encoding/json"
+	"math"
+	"os"
+	"path/filepath"
+	"slices"
+	"testing"
+	"time"
+
+	iggcon "github.com/apache/iggy/foreign/go/contracts"
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	iggyclient "github.com/iggykafka/gateway/core/backend/iggy/client"
+	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
+	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/standintest"
+	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/wiretest"
+	"github.com/iggykafka/gateway/core/record/recordtest"
+)
+
+// dumpFile holds an Iggy fixture's topics and raw messages, for the fake server.
+const dumpFile = "topics.json"
+
+// openFake starts the fake server with a fixture's dump.
+func openFake(t *testing.T, fixture string) iggytest.Server {
+	var topics []standintest.StoredTopic
+	require.NoError(t, json.Unmarshal([]byte(readFile(t, fixture, dumpFile)), &topics))
+	server := iggytest.StandIn(t)
+	for _, topic := range topics {
+		require.NoError(t, server.Load(topic))
+	}
+	return server
+}
+
+// openReal starts a real server over a copy of a fixture's data directory, or skips the test.
+func openReal(t *testing.T, fixture string) iggytest.Server {
+	server := iggytest.Real(t, iggytest.NoFsync())
+	server.Kill()
+	require.NoError(t, os.RemoveAll(server.Data()))
+	unzip(t, filepath.Join(fixture, dataFile), server.Data())
+	server.Start()
+	return server
+}
+
+// onBothServers runs a test with a fixture in the fake server and in the real one.
+func onBothServers(t *testing.T, fixture string, test func(*testing.T, iggytest.Server)) {
+	t.Run("fake", func(t *testing.T) { test(t, openFake(t, fixture)) })
+	t.Run("real", func(t *testing.T) { test(t, openReal(t, fixture)) })
+}
+
+func TestIggyFixtures(t *testing.T) {
+	t.Parallel()
+	eachRecording(t, "iggy-*", func(t *testing.T, fixture string) {
+		onBothServers(t, fixture, func(t *testing.T, server iggytest.Server) {
+			requireUnchanged(t, fixture, iggyFlags(server))
+		})
+	})
+}
+
+// recordIggy records what a gateway stores in a real server.
+func recordIggy(t *testing.T, p program, fixture string) {
+	server := iggytest.Real(t)
+	s := startPopulated(t, p, fixture, iggyFlags(server))
+	populateNative(t, server, s)
+	s.stop(t)
+	server.Stop()
+	// This directory has the server's configuration, with the paths of this run.
+	require.NoError(t, os.RemoveAll(filepath.Join(server.Data(), "runtime")))
+	zipDir(t, server.Data(), filepath.Join(fixture, dataFile))
+
+	// A restart changes the creation times of topics, so the dump follows one.
+	restored := openReal(t, fixture)
+	topics := slices.DeleteFunc(dumpStreams(t, restored, dataStream, internalStream), func(topic standintest.StoredTopic) bool {
+		return topic.Name == "check" // only large padding, with which the gateway probes the server's settings
+	})
+	dump, err := json.MarshalIndent(topics, "", " ")
+	require.NoError(t, err)
+	writeFile(t, filepath.Join(fixture, dumpFile), string(dump)+"\n")
+	recordExpected(t, p, fixture, iggyFlags(restored))
+}
+
+// populateNative creates a topic as a native Iggy client, and commits an offset for it.
+func populateNative(t *testing.T, server iggytest.Server, s *server) {
+	_, err := connectIggy(t, server).CreateTopic(t.Context(), iggyclient.Topic{Stream: dataStream, Name: "native"},
+		iggyclient.TopicSettings{Partitions: 1, Expiry: iggcon.IggyExpiryNeverExpire, MaxSize: math.MaxUint64})
+	require.NoError(t, err)
+	sendNative(t, server, dataStream, "native",
+		wiretest.Message{Payload: []byte("with a header"), Origin: uint64(recordtest.Time) * 1000, Headers: userHeader("source", []byte("sdk"))},
+		wiretest.Message{Payload: []byte("without an origin timestamp")})
+	c := connect(t, s.address())
+	for c.tryProduce("native", 0, recordtest.Values("from a Kafka client")).ErrorCode != 0 {
+		time.Sleep(50 * time.Millisecond) // until the gateway has found the topic
+	}
+	c.commit("offsets-only", kadm.Offset{Topic: "native", At: 1, LeaderEpoch: -1})
+}
+
+// userHeader encodes an Iggy user header with a string key and a raw value.
+func userHeader(key string, value []byte) []byte {
+	const raw, text = 1, 2
+	b := append(binary.LittleEndian.AppendUint32([]byte{text}, uint32(len(key))), key...)
+	return append(binary.LittleEndian.AppendUint32(append(b, raw), uint32(len(value))), value...)
+}
+
+func connectIggy(t *testing.T, server iggytest.Server) *iggyclient.Client {
+	cfg := iggyclient.DefaultConfig()
+	cfg.Address, cfg.Username, cfg.Password = server.Address(), iggytest.Username, iggytest.Password
+	cfg.RequestTimeout, cfg.ConnectTimeout = timeout, timeout
+	cfg.Connections = iggyclient.Connections{Send: 1, Poll: 1, Admin: 1}
+	c, err := iggyclient.New(cfg, iggyclient.Options{})
+	require.NoError(t, err)
+	t.Cleanup(c.Close)
+	require.NoError(t, c.Start(t.Context()))
+	return c
+}
+
+// dialIggy returns a function that sends one request to a server and returns the reply.
+func dialIggy(t *testing.T, server iggytest.Server) func(code uint32, body []byte) []byte {
+	conn, err := wiretest.Dial(server.Address(), nil, timeout)
+	require.NoError(t, err)
+	t.Cleanup(func() { conn.Close() })
+	request := func(code uint32, body []byte) []byte {
+		status, reply, err := conn.Call(code, body)
+		require.NoError(t, err)
+		require.Zero(t, status, "Iggy request %d", code)
+		return reply
+	}
+	request(wiretest.LoginUser, wiretest.LoginBody(iggytest.Username, iggytest.Password))
+	return request
+}
+
+// sendNative appends messages to partition 0 of a topic.
+func sendNative(t *testing.T, server iggytest.Server, stream, topic string, messages ...wiretest.Message) {
+	dialIggy(t, server)(wiretest.SendMessages, wiretest.SendBody(stream, topic, 0, messages...))
+}
+
+// dumpStreams reads all topics and messages of streams.
+func dumpStreams(t *testing.T, server iggytest.Server, streams ...string) (dump []standintest.StoredTopic) {
+	c, request := connectIggy(t, server), dialIggy(t, server)
+	for _, stream := range streams {
+		topics, err := c.Topics(t.Context(), stream)
+		require.NoError(t, err)
+		slices.SortFunc(topics, func(a, b iggcon.Topic) int { return cmp.Compare(a.Id, b.Id) })
+		for _, topic := range topics {
+			stored := standintest.StoredTopic{
+				Stream: stream, Name: topic.Name, ID: topic.Id, CreatedAt: topic.CreatedAt,
+				Expiry: uint64(topic.MessageExpiry), MaxSize: topic.MaxTopicSize, Partitions: make([][][]byte, topic.PartitionsCount),
+			}
+			var count uint64
+			for i := range topic.PartitionsCount {
+				reply := request(wiretest.PollMessages, wiretest.PollBody(stream, topic.Name, i, wiretest.ByOffset, 0, 10_000))
+				for _, m := range wiretest.ParsePolled(reply).Messages {
+					stored.Partitions[i] = append(stored.Partitions[i], m.Append(nil))
+					count++
+				}
+			}
+			require.Equal(t, topic.MessagesCount, count, "messages of %s/%s", stream, topic.Name)
+			dump = append(dump, stored)
+		}
+	}
+	return dump
+}
