@@ -122,5 +122,5 @@ func TestComplaintsArePlain(t *testing.T) {
 	t.Parallel()
 	var errs bytes.Buffer
 	program{err: &errs}.complain(errors.New("group \x1b[2Jg\u009b1m\u202e:\tno\n\twhy"))
-	require.Equal(t, "kafka-gateway: group �[2Jg�1m�: no\nkafka-gateway: why\n", errs.String())
+	require.Equal(t, "kafka-gateway: group \\x1b[2Jg\\u009b1m\\u202e: no\nkafka-gateway: why\n", errs.String())
 }

@@ -4,14 +4,12 @@ import (
 	"fmt"
 	"html/template"
 	"net/url"
-	"strings"
 	"time"
-	"unicode"
-	"unicode/utf8"
 
 	"github.com/dustin/go-humanize"
 
 	"github.com/iggykafka/gateway/coordinator"
+	"github.com/iggykafka/gateway/internal/escape"
 )
 
 // functions are what templates call.
@@ -102,25 +100,14 @@ func tookText(d time.Duration) string {
 // are no UTF-8 are written as Go writes them, \u202e or \xff. Above longestText
 // runes it is cut.
 func visible(s string) string {
-	var b strings.Builder
 	runes := 0
-	for i := 0; i < len(s); runes++ {
+	for i := range s {
 		if runes == longestText {
-			fmt.Fprintf(&b, "… (%s total)", plural(len(s), "byte", "bytes"))
-			break
+			return fmt.Sprintf("%s… (%s total)", escape.Text(s[:i]), plural(len(s), "byte", "bytes"))
 		}
-		r, n := utf8.DecodeRuneInString(s[i:])
-		switch {
-		case r == utf8.RuneError && n == 1:
-			fmt.Fprintf(&b, `\x%02x`, s[i])
-		case r != ' ' && !unicode.IsPrint(r):
-			b.WriteString(strings.Trim(fmt.Sprintf("%+q", r), "'"))
-		default:
-			b.WriteRune(r)
-		}
-		i += n
+		runes++
 	}
-	return b.String()
+	return escape.Text(s)
 }
 
 // longestText is how many runes of one text a page shows.

@@ -8,13 +8,13 @@ import (
 	"slices"
 	"strconv"
 	"time"
-	"unicode/utf8"
 
 	"github.com/google/uuid"
 	dto "github.com/prometheus/client_model/go"
 	"github.com/prometheus/common/expfmt"
 
 	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/internal/escape"
 )
 
 // maxName is the longest group name that is shown as a label, in bytes. Kafka
@@ -58,7 +58,7 @@ func lagsOf(ctx context.Context, s store, topics []backend.Topic, max int) (lags
 	}
 	look := look{store: s, names: make(map[uuid.UUID]string, len(topics)), ends: map[backend.Partition]int64{}}
 	for _, t := range topics {
-		look.names[t.ID] = t.Name
+		look.names[t.ID] = escape.Unique(t.Name)
 	}
 	for i, group := range groups {
 		if len(group) > maxName {
@@ -88,9 +88,7 @@ func (l *look) group(ctx context.Context, group string) ([]lag, error) {
 	if err != nil {
 		return nil, err
 	}
-	if !utf8.ValidString(group) { // labels are text
-		group = strconv.Quote(group)
-	}
+	group = escape.Unique(group)
 	out := make([]lag, 0, len(committed))
 	for p, c := range committed {
 		topic, known := l.names[p.Topic]

@@ -216,3 +216,13 @@ kafka_gateway_groups{state="PreparingRebalance"} 0
 kafka_gateway_groups{state="Stable"} 2
 `)))
 }
+
+// Control characters are escaped, and a name that looks like the result keeps its own series.
+func TestControlCharactersInNames(t *testing.T) {
+	t.Parallel()
+	f := newFake()
+	f.commit("a\x1b\r", 99)
+	f.commit(`"a\x1b\r"`, 98)
+	require.ElementsMatch(t, []string{`"a\x1b\r"/0/orders 1`, `"\"a\\x1b\\r\""/0/orders 2`},
+		scrape(t, opened(f, DefaultConfig()), "consumer_lag_records"))
+}

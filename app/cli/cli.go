@@ -20,6 +20,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/iggykafka/gateway/internal/escape"
 )
 
 // BootstrapVar is the environment variable that names the cluster where no flag
@@ -33,7 +35,7 @@ const DefaultBootstrap = "127.0.0.1:9092"
 type UsageError struct{ error }
 
 // Run runs a command line, without the program's name. It returns a UsageError,
-// or what went wrong.
+// or what went wrong. Control characters in the error's message are escaped.
 func Run(ctx context.Context, args, environ []string, out, errs io.Writer) error {
 	root := command(environ)
 	root.SetArgs(args)
@@ -41,12 +43,15 @@ func Run(ctx context.Context, args, environ []string, out, errs io.Writer) error
 	root.SetErr(errs)
 	err := root.ExecuteContext(ctx)
 	if failed := (failed{}); errors.As(err, &failed) {
-		return failed.error
+		return escape.Error(failed.error)
 	}
-	if err != nil && !errors.As(err, new(UsageError)) {
-		return UsageError{err} // of cobra's own checks
+	if err == nil {
+		return nil
 	}
-	return err
+	if usage, ok := err.(UsageError); ok { // otherwise it is from cobra's own checks
+		err = usage.error
+	}
+	return UsageError{escape.Error(err)}
 }
 
 // failed is an error of a command that was understood.

@@ -45,7 +45,7 @@ func TestHostileNames(t *testing.T) {
 	for _, command := range [][]string{{"groups", "list"}, {"groups", "describe", "--all"}, {"groups", "describe", name}} {
 		text, err := execute(t, append(command, "--bootstrap", addr)...)
 		require.NoError(t, err)
-		require.Contains(t, text, "g\ufffd[2J\ufffd31m")
+		require.Contains(t, text, `g\x1b[2J\u009b31m`)
 		requirePlain(t, text)
 
 		text, err = execute(t, append(command, "--bootstrap", addr, "--json")...)
@@ -57,9 +57,21 @@ func TestHostileNames(t *testing.T) {
 	}
 }
 
+// A line break in a name cannot forge a line of an error; those between failures stay.
+func TestHostileNamesInErrors(t *testing.T) {
+	t.Parallel()
+	addr := gatewaytest.Start(t)
+	for _, command := range [][]string{{"groups", "delete"}, {"groups", "describe"}, {"topics", "delete"}, {"topics", "create"}} {
+		_, err := execute(t, append(command, "a\nforged\x1b[2J", "b\u202e", "--bootstrap", addr)...)
+		require.ErrorContains(t, err, `a\nforged\x1b[2J`, command)
+		requirePlain(t, err.Error())
+		require.Equal(t, 1, strings.Count(err.Error(), "\n"), "%v: %v", command, err)
+	}
+}
+
 func TestPrintable(t *testing.T) {
 	t.Parallel()
-	require.Equal(t, "g�[2J�31m������", cli.Printable(hostile))
+	require.Equal(t, `g\x1b[2J\u009b31m\r\t\u202e\u200b\x7f\xff`, cli.Printable(hostile))
 	require.Equal(t, "größe 数 🙂", cli.Printable("größe 数 🙂"))
 	var out strings.Builder
 	require.NoError(t, cli.WriteJSON(&out, []string{"\u009b\U000e0001<é\t"}))

@@ -18,6 +18,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/iggykafka/gateway/internal/escape"
 )
 
 // result is what a command found: the value itself is its JSON, and it can write
@@ -56,17 +58,10 @@ func (o *options) print(w io.Writer, found result) error {
 	return columns.Flush()
 }
 
-// Printable replaces what would move a terminal's cursor, change its colours or
-// turn the direction of a line: strangers chose names, and servers the texts of
-// errors.
-func Printable(text string) string {
-	return strings.Map(func(r rune) rune {
-		if unicode.IsGraphic(r) {
-			return r
-		}
-		return unicode.ReplacementChar
-	}, text)
-}
+// Printable escapes the characters that would move a terminal's cursor, change its
+// colours or reverse the direction of a line, as in \x1b or \u202e. Clients choose names,
+// and servers choose error messages.
+func Printable(text string) string { return escape.Text(text) }
 
 func printable(cells []string) []string {
 	clean := make([]string, len(cells))
@@ -76,8 +71,8 @@ func printable(cells []string) []string {
 	return clean
 }
 
-// WriteJSON writes a value as indented JSON, with what Printable replaces as
-// escapes, which mean the same to programs.
+// WriteJSON writes a value as indented JSON, with control and invisible characters as
+// JSON escapes, which mean the same to programs.
 func WriteJSON(w io.Writer, value any) error {
 	var text bytes.Buffer
 	encoder := json.NewEncoder(&text)

@@ -9,6 +9,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/iggykafka/gateway/internal/escape"
 )
 
 // rights are what commands take, by their names: Kafka's operations, and on what.
@@ -36,11 +38,11 @@ func nameOf(c *cobra.Command) string { return strings.TrimPrefix(c.CommandPath()
 // refused adds to refusals, which name what was asked for, by which command, by whom,
 // and what it takes: what is missing is a right of that user.
 func (o *options) refused(c *cobra.Command, err error) error {
-	end := "; "
-	if strings.Contains(err.Error(), "\n") {
-		end = "\n"
+	hint := fmt.Sprintf("%s was asked for by %s; it takes %s %s", nameOf(c), o.connection.who(), rights[nameOf(c)], tableOfRights)
+	if strings.Contains(escape.Error(err).Error(), "\n") {
+		return errors.Join(err, errors.New(hint))
 	}
-	return fmt.Errorf("%w%s%s was asked for by %s; it takes %s %s", err, end, nameOf(c), o.connection.who(), rights[nameOf(c)], tableOfRights)
+	return fmt.Errorf("%w; %s", err, hint)
 }
 
 // partial is a result of which the caller may not see something beside what it asked

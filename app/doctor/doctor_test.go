@@ -129,5 +129,5 @@ func TestTextIsPlain(t *testing.T) {
 	t.Parallel()
 	var out strings.Builder
 	require.NoError(t, doctor.Report{{Check: "disk", Status: doctor.Fail, Text: "\x1b[2J\tfull\u009b1m", Remedy: "\u202enone\r"}}.Text(&out))
-	require.Equal(t, "FAIL  disk  �[2J�full�1m\n            → �none�\n", out.String())
+	require.Equal(t, "FAIL  disk  \\x1b[2J\\tfull\\u009b1m\n            → \\u202enone\\r\n", out.String())
 }

@@ -8,6 +8,7 @@ import (
 	"go.opentelemetry.io/otel/trace"
 
 	"github.com/iggykafka/gateway/core/wire"
+	"github.com/iggykafka/gateway/internal/escape"
 )
 
 // begin begins the span of a request; nil where requests are not traced.
@@ -22,7 +23,7 @@ func (d *Dispatcher) begin(ctx context.Context, r *route, from *Caller, head wir
 			attribute.Int("kafka.api_key", int(head.Key)),
 			attribute.Int("kafka.api_version", int(head.Version)),
 			attribute.Int("kafka.correlation_id", int(head.CorrelationID)),
-			attribute.String("messaging.client.id", from.clientID),
+			attribute.String("messaging.client.id", escape.Text(from.clientID)), // invalid UTF-8 would fail the whole export
 			attribute.String("client.address", from.Host),
 			attribute.Int("kafka.request.bytes", from.request.received),
 		)

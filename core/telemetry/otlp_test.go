@@ -141,6 +141,8 @@ func TestLabels(t *testing.T) {
 	_, _, ok = labelsOf([][]byte{{0xff}})
 	require.False(t, ok)
 	require.Equal(t, "a�", labelValue("aé", 2))
+	require.Equal(t, `a\x1b\r\u202e\xff`, labelValue("a\x1b\r\u202e\xff", maxLabelValue))
+	require.Equal(t, `\x00\x00`, labelValue("\x00\x00\x00", 8), "the limit applies to the escaped value")
 }
 
 func TestReadInvalid(t *testing.T) {

@@ -5,9 +5,12 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/google/uuid"
 	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/iggykafka/gateway/internal/escape"
 )
 
 const (
@@ -231,8 +234,9 @@ func labelsOf(attributes [][]byte) (labels, values []string, ok bool) {
 	return labels, values, true
 }
 
-// labelValue cuts a value to a length and makes it valid.
+// labelValue escapes a value and cuts it to a length.
 func labelValue(value string, most int) string {
+	value = escape.Text(value[:min(len(value), most+utf8.UTFMax)])
 	return strings.ToValidUTF8(value[:min(len(value), most)], "\uFFFD")
 }
 

@@ -44,15 +44,26 @@ func NewExporter(c Config, log *zap.Logger) (*Exporter, error) {
 	if err != nil {
 		return nil, err
 	}
+	log = log.Named("tracing")
 	return &Exporter{sdktrace.NewTracerProvider(
 		sdktrace.WithSampler(sdktrace.TraceIDRatioBased(c.SampleRatio)),
-		sdktrace.WithResource(resource.NewSchemaless(
-			attribute.String("service.name", "kafka-gateway"),
-			attribute.String("service.version", version()),
-		)),
-		sdktrace.WithBatcher(&quietly{SpanExporter: client, log: log.Named("tracing")},
+		sdktrace.WithResource(service(log)),
+		sdktrace.WithBatcher(&quietly{SpanExporter: client, log: log},
 			sdktrace.WithMaxQueueSize(queueLength), sdktrace.WithExportTimeout(exportTimeout)),
 	)}, nil
+}
+
+// service describes this process to the collector. OTEL_SERVICE_NAME and
+// OTEL_RESOURCE_ATTRIBUTES override the defaults.
+func service(log *zap.Logger) *resource.Resource {
+	r, err := resource.New(context.Background(),
+		resource.WithAttributes(attribute.String("service.name", "kafka-gateway"), attribute.String("service.version", version())),
+		resource.WithFromEnv(),
+	)
+	if err != nil { // r still holds the valid attributes
+		log.Warn("ignoring malformed entries of OTEL_RESOURCE_ATTRIBUTES; write key=value,key=value", zap.Error(err))
+	}
+	return r
 }
 
 // withPath adds the path of the protocol to a URL that has none.

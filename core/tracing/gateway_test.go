@@ -21,7 +21,7 @@ func TestGatewayIsTraced(t *testing.T) {
 	addr := gatewaytest.Start(t, gatewaytest.Config(func(c *app.Config) {
 		c.Tracing = tracing.Config{Endpoint: url, SampleRatio: 1}
 	}))
-	client, err := kgo.NewClient(kgo.SeedBrokers(addr), kgo.AllowAutoTopicCreation(), kgo.ClientID("tester"))
+	client, err := kgo.NewClient(kgo.SeedBrokers(addr), kgo.AllowAutoTopicCreation(), kgo.ClientID("tester\x1b\xff"))
 	require.NoError(t, err)
 	defer client.Close()
 	require.NoError(t, client.ProduceSync(t.Context(), &kgo.Record{Topic: "orders", Value: []byte("one")}).FirstErr())
@@ -45,5 +45,5 @@ func TestGatewayIsTraced(t *testing.T) {
 	for _, a := range request.Attributes {
 		attributes[a.Key] = a.Value.GetStringValue()
 	}
-	require.Equal(t, "tester", attributes["messaging.client.id"])
+	require.Equal(t, `tester\x1b\xff`, attributes["messaging.client.id"])
 }
