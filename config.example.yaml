@@ -31,7 +31,8 @@ max_frame_size: 100MiB
 # The maximum number of open connections across all listeners (default 10000).
 # At the limit, a new connection replaces the oldest connection that has been
 # open for 5s without sending a request. If there is none, the new connection is
-# closed immediately.
+# closed immediately. The maximum is lowered if the limit on open files (ulimit
+# -n) is too low.
 max_connections: 10000
 
 # The maximum number of open connections from one IP address (default 0:
@@ -70,10 +71,11 @@ shutdown_drain: 25s
 
 # The memory available to all in-flight requests together, for large frames,
 # decoded request bodies and the estimated size of responses (default 512MiB).
-# The first 64 KiB of each request are not counted. Up to one eighth of the
-# budget is reserved for reading pipelined requests ahead, as long as the rest
-# still fits the largest request and the largest response. Fetch responses use
-# at most half of the rest, and get smaller when memory is scarce.
+# The default is lowered to half of a cgroup memory limit if that is less. The
+# first 64 KiB of each request are not counted. Up to one eighth of the budget
+# is reserved for reading pipelined requests ahead, as long as the rest still
+# fits the largest request and the largest response. Fetch responses use at most
+# half of the rest, and get smaller when memory is scarce.
 memory_budget: 512MiB
 
 # How long a request waits for memory when memory_budget is exhausted, before
@@ -152,7 +154,8 @@ storage:
   # with a Kafka broker.
   sync: false
 
-  # The maximum number of segment files kept open (default 1000; minimum 16).
+  # The maximum number of segment files kept open (default 1000; minimum 16). It
+  # is lowered if the limit on open files (ulimit -n) is too low.
   open_files: 1000
 
   # The interval between scans for segments to delete under retention.ms or

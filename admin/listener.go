@@ -29,9 +29,9 @@ const (
 	idleTimeout = time.Minute
 	// maxHeader is the most bytes of a request's headers.
 	maxHeader = 16 << 10
-	// maxConnections is how many there may be; one more takes the place of another.
+	// MaxConnections is how many connections the listener keeps; one more takes the place of another.
 	// Kafka clients need the files of the process, too.
-	maxConnections = 128
+	MaxConnections = 128
 	// endGrace is how long requests may take to end when the gateway stops.
 	endGrace = 2 * time.Second
 )
@@ -119,7 +119,7 @@ func (l *Listener) Start(ctx context.Context) error {
 		WriteTimeout:      writeTimeout,
 		IdleTimeout:       idleTimeout,
 		MaxHeaderBytes:    maxHeader,
-		ConnState:         newCrowd(maxConnections).changed,
+		ConnState:         newCrowd(MaxConnections).changed,
 		BaseContext:       func(net.Listener) context.Context { return base },
 		ErrorLog:          l.stdLog(),
 	}

@@ -15,6 +15,7 @@ import (
 	"go.uber.org/fx"
 
 	"github.com/iggykafka/gateway/app/cli"
+	"github.com/iggykafka/gateway/app/internal/resources"
 	"github.com/iggykafka/gateway/app/tuning"
 )
 
@@ -41,6 +42,7 @@ func Main(modules ...fx.Option) {
 		err:     os.Stderr,
 		signals: signals,
 		modules: modules,
+		limits:  resources.Detect(),
 		tune:    tuning.Start,
 	}.run(context.Background()))
 }
@@ -54,6 +56,7 @@ type program struct {
 	err     io.Writer
 	signals <-chan os.Signal
 	modules []fx.Option
+	limits  resources.Limits
 	// tune sets up the Go runtime of the process for so many bytes of heap; nil where it
 	// is shared with others.
 	tune func(heap int64) (undo func())
@@ -94,6 +97,8 @@ func (p program) run(ctx context.Context) int {
 		p.complain(err)
 		return exitFailed
 	}
+	config.limits = p.limits
+	config.fitMemory()
 	switch line.command {
 	case "config":
 		showConfig(p.out, config)

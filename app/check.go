@@ -115,8 +115,7 @@ func (l *loaded) check(words map[string][]string, faults *Faults) {
 		fault("groups.min_session_timeout", "%s is above groups.max_session_timeout, %s; lower it or raise that",
 			formatDuration(g.MinSessionTimeout), formatDuration(g.MaxSessionTimeout))
 	}
-	// A Fetch holds its records twice: as read and as encoded.
-	if need := 2 * min(int64(l.Fetch.MaxBytes), int64(l.Server.MaxFrameSize)); !faulty["memory_budget"] && l.Server.MemoryBudget < need {
+	if need := l.fetchMemory(); !faulty["memory_budget"] && l.Server.MemoryBudget < need {
 		fault("memory_budget", "%d is below twice fetch.max_bytes, %d, so that a full answer could never be read; raise it or lower fetch.max_bytes",
 			l.Server.MemoryBudget, need)
 	}

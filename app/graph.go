@@ -9,6 +9,7 @@ import (
 	"go.uber.org/fx/fxevent"
 	"go.uber.org/zap"
 
+	"github.com/iggykafka/gateway/app/internal/resources"
 	"github.com/iggykafka/gateway/core/backend/chosen"
 	"github.com/iggykafka/gateway/core/backend/embedded"
 	"github.com/iggykafka/gateway/core/backend/iggy"
@@ -20,12 +21,14 @@ import (
 // the configuration, the log, the metrics. It serves nothing by itself:
 //
 //	fx.New(app.Options(app.DefaultConfig(), log), gateway.Plugins()).Run()
+//
+// It lowers max_connections and storage.open_files to fit the limit on open files.
 func Options(c Config, log *zap.Logger) fx.Option {
-	return loaded{Config: c}.options(log)
+	return loaded{Config: c, limits: resources.Limits{OpenFiles: resources.OpenFiles()}}.options(log)
 }
 
 func (l loaded) options(log *zap.Logger) fx.Option {
-	c := l.Config
+	c := l.withinOpenFiles()
 	if c.Storage.Backend == string(chosen.Memory) {
 		c.Storage.Dir = "memory" // only a name now, for messages
 	}

@@ -14,6 +14,7 @@ import (
 	"go.uber.org/fx"
 
 	"github.com/iggykafka/gateway/app/cli"
+	"github.com/iggykafka/gateway/app/internal/resources"
 )
 
 // envPrefix starts the environment variables that are keys; two underscores
@@ -42,6 +43,7 @@ func (f *Faults) add(format string, args ...any) { *f = append(*f, fmt.Sprintf(f
 type loaded struct {
 	Config
 	origin map[string]string // by key; keys that are not in it have their default
+	limits resources.Limits  // of the process
 }
 
 // source is one place that values come from. Later sources win.

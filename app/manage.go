@@ -99,6 +99,7 @@ func (l loaded) setup(bootstrap []string) doctor.Setup {
 	if len(bootstrap) > 0 {
 		return doctor.Setup{Bootstrap: bootstrap}
 	}
+	files := l.wantedDescriptors()
 	s := doctor.Setup{
 		Local:          true,
 		Listeners:      l.listeners(),
@@ -108,6 +109,7 @@ func (l loaded) setup(bootstrap []string) doctor.Setup {
 		Storage:        l.Storage.Backend,
 		Sync:           l.Storage.Sync && l.Storage.Backend == string(chosen.Embedded),
 		MaxConnections: l.Server.MaxConnections,
+		OtherFiles:     files.segments + files.reserved,
 		Memory:         l.Server.MemoryBudget + l.Groups.MemoryBudget,
 		Forgets:        l.Groups.Coordinator == "memory",
 		Admin:          l.Admin.Listen,

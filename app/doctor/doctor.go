@@ -49,6 +49,9 @@ type Setup struct {
 	// that all budgets allow together.
 	MaxConnections int
 	Memory         int64
+	// OtherFiles is the number of file descriptors needed besides those of client
+	// connections; 0 means 4096.
+	OtherFiles int
 	// Admin is the address of the admin listener, as configured; "" for none.
 	Admin string
 	// Files are those that others should not get at.

@@ -1,6 +1,7 @@
 package doctor
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/http"
@@ -11,6 +12,8 @@ import (
 	"time"
 
 	"github.com/dustin/go-humanize"
+
+	"github.com/iggykafka/gateway/app/internal/resources"
 )
 
 const (
@@ -48,16 +51,16 @@ func (s Setup) storage(ctx context.Context) (findings []Finding) {
 
 // machine looks at the limits of this machine.
 func (s Setup) machine() (findings []Finding) {
-	if files, known := openFiles(); known {
-		if need := uint64(s.MaxConnections) + spareFiles; files < need {
+	if files := resources.OpenFiles(); files > 0 {
+		if need := uint64(s.MaxConnections) + uint64(cmp.Or(s.OtherFiles, spareFiles)); uint64(files) < need {
 			findings = append(findings, found("open files", Warn,
-				fmt.Sprintf("a process here may open %d files, but max_connections allows %d connections", files, s.MaxConnections),
+				fmt.Sprintf("a process here may open %d files, too few for max_connections (%d) and the store: the gateway lowers its limits to fit", files, s.MaxConnections),
 				fmt.Sprintf("raise the limit to %d (ulimit -n, LimitNOFILE=), or lower max_connections", need)))
 		} else {
 			findings = append(findings, ok("open files", "%d allowed, enough for %d connections", files, s.MaxConnections))
 		}
 	}
-	if memory, known := memoryOf("/"); known && s.Memory > 0 {
+	if memory, known := memoryOf("/", resources.Memory()); known && s.Memory > 0 {
 		text := fmt.Sprintf("the budgets allow %s, and there are %s", humanize.IBytes(uint64(s.Memory)), humanize.IBytes(memory))
 		if uint64(s.Memory) > memory/4*3 {
 			findings = append(findings, found("memory", Warn, text, "lower memory_budget and groups.memory_budget, or give the gateway more memory"))
@@ -68,9 +71,9 @@ func (s Setup) machine() (findings []Finding) {
 	return findings
 }
 
-// memoryOf returns the memory that a process may use: the machine's, or what its
-// control group leaves of it. root is where the file system begins.
-func memoryOf(root string) (bytes uint64, known bool) {
+// memoryOf returns the memory that a process may use: the machine's, or the limit of
+// its cgroup (0: none). root is where the file system begins.
+func memoryOf(root string, cgroup int64) (bytes uint64, known bool) {
 	info, err := os.ReadFile(filepath.Join(root, "proc/meminfo"))
 	if err != nil {
 		return 0, false
@@ -81,11 +84,7 @@ func memoryOf(root string) (bytes uint64, known bool) {
 			bytes, known = kb<<10, err == nil
 		}
 	}
-	limit, err := os.ReadFile(filepath.Join(root, "sys/fs/cgroup/memory.max"))
-	if err != nil {
-		return bytes, known
-	}
-	if n, err := strconv.ParseUint(strings.TrimSpace(string(limit)), 10, 64); err == nil && (!known || n < bytes) {
+	if n := uint64(cgroup); n > 0 && (!known || n < bytes) { // #nosec G115 -- not negative
 		return n, true
 	}
 	return bytes, known

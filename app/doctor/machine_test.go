@@ -39,17 +39,15 @@ func TestMemoryOfAControlGroup(t *testing.T) {
 		require.NoError(t, os.MkdirAll(filepath.Dir(filepath.Join(root, name)), 0o755))
 		require.NoError(t, os.WriteFile(filepath.Join(root, name), []byte(text), 0o644))
 	}
-	_, known := memoryOf(root)
+	_, known := memoryOf(root, 0)
 	require.False(t, known)
 	write("proc/meminfo", "MemTotal:       1024 kB\nMemFree: 5 kB\n")
-	bytes, known := memoryOf(root)
+	bytes, known := memoryOf(root, 0)
 	require.True(t, known)
 	require.EqualValues(t, 1<<20, bytes)
-	write("sys/fs/cgroup/memory.max", "max\n")
-	bytes, _ = memoryOf(root)
+	bytes, _ = memoryOf(root, 1<<30)
 	require.EqualValues(t, 1<<20, bytes)
-	write("sys/fs/cgroup/memory.max", "4096\n")
-	bytes, _ = memoryOf(root)
+	bytes, _ = memoryOf(root, 4096)
 	require.EqualValues(t, 4096, bytes)
 }
 

@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// lookEvery is the time between two looks at what the number of processors depends on.
+// lookEvery is the time between two looks at the limits of the process.
 const lookEvery = 30 * time.Second
 
 // processors lets one goroutine more run than there are processors. The runtime looks

@@ -1,6 +1,6 @@
 // Package tuning sets up the Go runtime for the program: how many goroutines run at
 // once, and when the garbage collector does. What the user has set in the environment
-// (GOMAXPROCS, GOGC) is left alone.
+// (GOMAXPROCS, GOGC, GOMEMLIMIT) is left alone.
 package tuning
 
 import (
@@ -9,6 +9,8 @@ import (
 	"runtime/debug"
 	"runtime/metrics"
 	"sync"
+
+	"github.com/KimMachineGun/automemlimit/memlimit"
 )
 
 const (
@@ -23,9 +25,9 @@ const (
 
 // Start tunes the process until the returned function is called. The heap may take up to
 // limit bytes, garbage included, and more only if what is in use takes more than half
-// of that.
+// of that. The memory limit of a cgroup takes precedence.
 func Start(limit int64) (stop func()) {
-	undo := []func(){processors(), collector(limit)}
+	undo := []func(){processors(), memoryLimit(memlimit.FromCgroup), collector(limit)}
 	return func() {
 		for _, f := range undo {
 			f()

@@ -36,7 +36,8 @@ type Config struct {
 	// MaxConnections is the maximum number of open connections across all listeners
 	// (default 10000). At the limit, a new connection replaces the oldest connection
 	// that has been open for 5s without sending a request. If there is none, the new
-	// connection is closed immediately.
+	// connection is closed immediately. The maximum is lowered if the limit on open
+	// files (ulimit -n) is too low.
 	MaxConnections int `koanf:"max_connections"`
 	// MaxConnectionsPerAddress is the maximum number of open connections from one IP
 	// address (default 0: unlimited). An IPv6 /64 network counts as one address.
@@ -69,7 +70,8 @@ type Config struct {
 	ShutdownDrain time.Duration `koanf:"shutdown_drain"`
 	// MemoryBudget is the memory available to all in-flight requests together, for
 	// large frames, decoded request bodies and the estimated size of responses
-	// (default 512MiB). The first 64 KiB of each request are not counted. Up to one
+	// (default 512MiB). The default is lowered to half of a cgroup memory limit if
+	// that is less. The first 64 KiB of each request are not counted. Up to one
 	// eighth of the budget is reserved for reading pipelined requests ahead, as long
 	// as the rest still fits the largest request and the largest response. Fetch
 	// responses use at most half of the rest, and get smaller when memory is scarce.

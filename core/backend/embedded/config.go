@@ -22,7 +22,7 @@ type Config struct {
 	// broker.
 	Sync bool `koanf:"sync"`
 	// OpenFiles is the maximum number of segment files kept open (default 1000;
-	// minimum 16).
+	// minimum 16). It is lowered if the limit on open files (ulimit -n) is too low.
 	OpenFiles int `koanf:"open_files"`
 	// RetentionInterval is the interval between scans for segments to delete under
 	// retention.ms or retention.bytes (default 5m; minimum 1s).
@@ -41,7 +41,7 @@ func (c Config) Validate() error {
 	if c.Dir == "" {
 		faults = append(faults, errors.New("storage.dir: must name a directory"))
 	}
-	if c.OpenFiles < 16 {
+	if c.OpenFiles < MinOpenFiles {
 		faults = append(faults, errors.New("storage.open_files: must be at least 16"))
 	}
 	if c.RetentionInterval < time.Second {

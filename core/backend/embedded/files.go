@@ -6,8 +6,20 @@ import (
 	"io/fs"
 	"sync"
 	"sync/atomic"
+	"syscall"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+)
+
+const (
+	// MinOpenFiles is the smallest value of [Config.OpenFiles].
+	MinOpenFiles = 16
+	// ReservedFiles is the number of file descriptors that a store needs besides
+	// [Config.OpenFiles]: those of the metadata store, and those that syncs, scans and
+	// compaction hold briefly.
+	ReservedFiles = metaOpenFiles + 64
+	// metaOpenFiles is the maximum number of open files of the metadata store.
+	metaOpenFiles = 100
 )
 
 // files opens segment files when they are needed and bounds how many stay open.
@@ -176,6 +188,8 @@ func remedy(err error) string {
 		return "give the gateway's user read and write permission on the file"
 	case errors.Is(err, fs.ErrNotExist):
 		return "restore the file from a backup"
+	case errors.Is(err, syscall.EMFILE), errors.Is(err, syscall.ENFILE):
+		return "raise the limit on open files (ulimit -n, LimitNOFILE=), or lower storage.open_files"
 	}
 	return "check the disk, then restart the gateway"
 }

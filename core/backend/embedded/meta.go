@@ -90,7 +90,7 @@ func openMeta(dir string, fs vfs.FS, how access, log *zap.Logger, makeRoom func(
 		DisableWAL:         m.volatile,
 		Cache:              m.cache,
 		MemTableSize:       memTable,
-		MaxOpenFiles:       100,
+		MaxOpenFiles:       metaOpenFiles,
 		Logger:             metaLogger{m},
 		FormatMajorVersion: pebbleFormat,
 	}

@@ -1,0 +1,112 @@
+package app
+
+import (
+	"fmt"
+
+	"github.com/dustin/go-humanize"
+	"go.uber.org/zap"
+
+	"github.com/iggykafka/gateway/admin"
+	"github.com/iggykafka/gateway/core/backend/chosen"
+	"github.com/iggykafka/gateway/core/backend/embedded"
+)
+
+// processFiles is the number of descriptors reserved for the standard streams, the
+// runtime, name lookups, certificate files and the like.
+const processFiles = 32
+
+// descriptors says how many file descriptors each of their users may have.
+type descriptors struct {
+	connections int // max_connections
+	segments    int // storage.open_files; 0 with other backends
+	reserved    int // everything else
+}
+
+// wantedDescriptors returns the descriptors that the configuration allows.
+func (c Config) wantedDescriptors() descriptors {
+	d := descriptors{connections: c.Server.MaxConnections, reserved: processFiles + len(c.Server.All())}
+	if c.Admin.Listen != "" {
+		d.reserved += admin.MaxConnections
+	}
+	switch chosen.Choice(c.Storage.Backend) {
+	case chosen.Embedded:
+		d.segments = c.Storage.OpenFiles
+		d.reserved += embedded.ReservedFiles
+	case chosen.Iggy:
+		pools := c.Iggy.Connections
+		d.reserved += pools.Send + pools.Poll + pools.Admin + c.SASL.Iggy.MaxLogins
+	}
+	return d
+}
+
+// within lowers connections and segments until all descriptors fit a limit, so that
+// neither can starve the other. A value that the user changed is kept if it leaves enough
+// for the other. Otherwise segments get a quarter, or what connections do not need.
+func (d descriptors) within(limit int) descriptors {
+	// Under a very low limit, rely on the reserve not being used up all at once.
+	available := limit - min(d.reserved, limit/2)
+	if limit == 0 || d.connections <= available-d.segments {
+		return d
+	}
+	defaults := DefaultConfig()
+	least := min(d.segments, embedded.MinOpenFiles)
+	share := max(available-d.connections, available/4, least)
+	switch {
+	case d.segments != defaults.Storage.OpenFiles && d.segments <= available/4*3:
+		share = d.segments
+	case d.connections != defaults.Server.MaxConnections && d.connections <= available-least:
+		share = available - d.connections
+	}
+	d.segments = min(d.segments, share)
+	d.connections = min(d.connections, max(1, available-d.segments))
+	return d
+}
+
+// withinOpenFiles returns the configuration, fitted to the limit on open files.
+func (l loaded) withinOpenFiles() Config {
+	c := l.Config
+	d := c.wantedDescriptors().within(l.limits.OpenFiles)
+	if c.Server.MaxConnections = d.connections; d.segments > 0 {
+		c.Storage.OpenFiles = d.segments
+	}
+	return c
+}
+
+// fitMemory lowers the default memory_budget to half of a cgroup's memory limit, but not
+// below what the largest request and the largest Fetch response need.
+func (l *loaded) fitMemory() {
+	if _, set := l.origin["memory_budget"]; set || l.limits.Memory == 0 {
+		return
+	}
+	budget := max(l.limits.Memory/2, int64(l.Server.MaxFrameSize)+l.Server.RequestMemory, l.fetchMemory())
+	if budget < l.Server.MemoryBudget {
+		l.Server.MemoryBudget = budget
+		l.origin["memory_budget"] = fmt.Sprintf("default for a cgroup memory limit of %s", humanize.IBytes(uint64(l.limits.Memory))) // #nosec G115 -- positive
+	}
+}
+
+// fetchMemory is the memory that the largest Fetch response needs. It holds its records
+// twice: as read and as encoded.
+func (c Config) fetchMemory() int64 {
+	return 2 * min(int64(c.Fetch.MaxBytes), int64(c.Server.MaxFrameSize))
+}
+
+// logLimits logs how the limits of the process affect the configuration.
+func (l loaded) logLimits(log *zap.Logger) {
+	wanted := l.wantedDescriptors()
+	if got := wanted.within(l.limits.OpenFiles); got != wanted {
+		fields := []zap.Field{
+			zap.Int("limit", l.limits.OpenFiles), zap.Int("needed", wanted.connections+wanted.segments+wanted.reserved),
+			zap.Int("max_connections", got.connections),
+		}
+		if got.segments > 0 {
+			fields = append(fields, zap.Int("storage.open_files", got.segments))
+		}
+		log.Warn("settings were lowered to fit the limit on open files; raise it (ulimit -n, LimitNOFILE=)", fields...)
+	}
+	if l.limits.Memory > 0 && l.Server.MemoryBudget > l.limits.Memory/2 {
+		log.Warn("memory_budget is more than half of the cgroup memory limit, so a load peak may get the gateway killed; "+
+			"raise the limit, or lower memory_budget, max_frame_size and request_memory",
+			zap.Int64("limit", l.limits.Memory), zap.Int64("memory_budget", l.Server.MemoryBudget))
+	}
+}

@@ -1,0 +1,25 @@
+package tuning
+
+import (
+	"math"
+	"runtime/debug"
+
+	"github.com/KimMachineGun/automemlimit/memlimit"
+)
+
+// memoryLimit keeps Go's soft memory limit at 90% of the cgroup's limit, so that the
+// collector runs before the kernel kills the process. A limit that GOMEMLIMIT or the
+// program has set is left alone.
+func memoryLimit(cgroup memlimit.Provider) (undo func()) {
+	if debug.SetMemoryLimit(-1) != math.MaxInt64 {
+		return func() {}
+	}
+	// Set honours GOMEMLIMIT=off. It changes nothing if it fails, as it does without cgroups.
+	set := func() { _, _ = memlimit.Set(memlimit.WithProvider(cgroup)) }
+	set()
+	stop := every(lookEvery, set)
+	return func() {
+		stop()
+		debug.SetMemoryLimit(math.MaxInt64)
+	}
+}
