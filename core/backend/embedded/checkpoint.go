@@ -106,7 +106,7 @@ func (p *partition) state(synced bool) partitionState {
 		start: p.start, next: p.next, active: -1, maxTime: -1, durable: p.durable,
 		synced: synced || p.store.cfg.Sync,
 	}
-	if g := p.last(); g != nil {
+	if g := p.last(); g != nil && !g.sealed {
 		v.active, v.size, v.maxTime, v.created = g.base, g.size, g.maxTime, g.created
 		if p.store.cfg.Sync {
 			v.next, v.size, v.maxTime = p.end, g.visible, g.shownTime
@@ -136,8 +136,10 @@ func (s *Store) settle() error {
 	s.keeper.settleFull()
 	var ps []*partition
 	dirs := map[string]bool{}
+	offline := false
 	for _, t := range s.byID {
 		for _, p := range *t.partitions.Load() {
+			offline = offline || p.fault != nil
 			if p.unsynced || p.dirty {
 				ps = append(ps, p)
 				dirs[t.dir] = len(p.segments) > 0 || dirs[t.dir]
@@ -147,8 +149,10 @@ func (s *Store) settle() error {
 	var work errgroup.Group
 	work.SetLimit(16) // syncs that run together share the file system's work
 	for _, p := range ps {
-		if g := p.last(); g != nil && p.fault == nil && !s.cfg.Sync {
-			work.Go(func() error { return s.syncSegment(g) })
+		for _, g := range p.segments {
+			if g.next > p.durable && p.fault == nil && !s.cfg.Sync {
+				work.Go(func() error { return s.syncSegment(g) })
+			}
 		}
 	}
 	dirs[s.fs.PathJoin(s.dir, topicsDir)] = true
@@ -161,8 +165,8 @@ func (s *Store) settle() error {
 		// The next start finds out what has got lost, if anything.
 		return errors.Join(err, s.checkpoint(ps, false))
 	}
-	if err := s.checkpoint(ps, true); err != nil {
-		return err
+	if err := s.checkpoint(ps, true); err != nil || offline {
+		return err // the files of an offline partition need recovery
 	}
 	return s.noteRun(run{Boot: s.opts.BootID(), Clean: true})
 }

@@ -275,11 +275,7 @@ func (c *compaction) put(ctx context.Context, batch []byte) error {
 	if err != nil {
 		return err
 	}
-	latest := h.MaxTimestamp
-	if h.Count == 0 {
-		latest = -1 // no record has it
-	}
-	c.out.add(h.BaseOffset, int64(len(batch)), h.LastOffset()+1, latest)
+	c.out.addBatch(&h)
 	if _, err := c.to.Write(batch); err != nil {
 		return err
 	}

@@ -23,7 +23,7 @@ import (
 
 // fill makes a topic with 20 records in batches of two.
 func fill(b *box) backend.Partition {
-	p := newTopic(b, "t")
+	p := newTopic(b, "t", "retention.ms", "-1")
 	for range 10 {
 		require.NoError(b, appendOne(b.store, p, recordtest.Values("one", "two")).Err)
 	}
@@ -103,39 +103,6 @@ func TestTornFirstBatch(t *testing.T) {
 	require.EqualValues(t, 0, appendOne(b.store, p, recordtest.Values("new")).BaseOffset)
 	b.kill()
 	require.Len(t, readLog(t, b.store, p), 1)
-}
-
-// TestFlippedBit: a partition with a damaged file is refused, and told of; all
-// others are served; the remedy works.
-func TestFlippedBit(t *testing.T) {
-	t.Parallel()
-	b := newBox(t, nil, embedded.DefaultConfig())
-	p, other := fill(b), newTopic(b, "other")
-	require.NoError(t, appendOne(b.store, other, recordtest.Values("fine")).Err)
-	logs := watchLog(b)
-	name := segmentPath(b, p, "0")
-	crashWith(b, name, func(bytes []byte) []byte { bytes[len(bytes)/2] ^= 4; return bytes })
-	entries := logs.FilterMessageSnippet("damaged").All()
-	require.Len(t, entries, 1)
-	require.Equal(t, name, entries[0].ContextMap()["file"])
-	require.Contains(t, entries[0].Message, "restore the file from a backup, or move it away")
-
-	require.ErrorIs(t, appendOne(b.store, p, recordtest.Values("x")).Err, backend.ErrStorage)
-	_, err := b.store.Bounds(t.Context(), p)
-	require.ErrorIs(t, err, backend.ErrStorage)
-	_, _, err = b.store.Read(t.Context(), backend.Read{Partition: p, MaxBytes: 100})
-	require.ErrorIs(t, err, backend.ErrStorage)
-	require.ErrorContains(t, err, name)
-	require.Len(t, readLog(t, b.store, other), 1)
-	// A clean end in between changes nothing about it.
-	b.reopen()
-	require.ErrorIs(t, appendOne(b.store, p, recordtest.Values("x")).Err, backend.ErrStorage)
-
-	b.close()
-	require.NoError(t, b.fs.Rename(name, name+".aside"))
-	b.open()
-	require.Empty(t, readLog(t, b.store, p))
-	require.NoError(t, appendOne(b.store, p, recordtest.Values("x")).Err)
 }
 
 // TestMissingFile: records that are gone are told of, and come back with the
@@ -378,26 +345,22 @@ func TestConfigFaults(t *testing.T) {
 }
 
 // TestCutAfterCleanStop: a start after an orderly stop reads no records, but it
-// sees that a file is shorter than it was.
+// sees that a file is shorter than it was, and serves what is left.
 func TestCutAfterCleanStop(t *testing.T) {
 	t.Parallel()
 	b := newBox(t, nil, embedded.DefaultConfig())
-	p, other := fill(b), newTopic(b, "other")
-	require.NoError(t, appendOne(b.store, other, recordtest.Values("fine")).Err)
+	p := fill(b)
 	name := segmentPath(b, p, "0")
 	b.close()
 	logs := watchLog(b)
 	var whole []byte
 	edit(t, b.fs, name, func(bytes []byte) []byte { whole = slices.Clone(bytes); return bytes[:len(bytes)-30] })
 	b.open()
-	entries := logs.FilterMessageSnippet("damaged").All()
+	entries := logs.FilterMessageSnippet("shorter than recorded").All()
 	require.Len(t, entries, 1)
 	require.Equal(t, name, entries[0].ContextMap()["file"])
-	_, err := b.store.Bounds(t.Context(), p)
-	require.ErrorIs(t, err, backend.ErrStorage)
-	require.ErrorIs(t, appendOne(b.store, p, recordtest.Values("more")).Err, backend.ErrStorage)
-	require.Len(t, readLog(t, b.store, other), 1)
-	// The remedy works: the file is put back.
+	require.Len(t, readLog(t, b.store, p), 18)
+	// The file is put back.
 	b.close()
 	edit(t, b.fs, name, func([]byte) []byte { return whole })
 	b.open()

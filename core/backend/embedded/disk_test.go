@@ -78,7 +78,7 @@ func TestDiskFull(t *testing.T) {
 	cfg := embedded.DefaultConfig()
 	cfg.Dir = "/data"
 	b := newBox(t, shortFS{mem, &full}, cfg)
-	p := newTopic(b, "t")
+	p := newTopic(b, "t", "retention.ms", "-1")
 	ctx := t.Context()
 	for i, v := range []string{"a", "b"} {
 		require.EqualValues(t, i, appendOne(b.store, p, recordtest.Values(v)).BaseOffset)
@@ -310,7 +310,7 @@ func TestDamageWhileRunning(t *testing.T) {
 	edit(b, b.fs, segmentPath(b, p, "0"), func(bytes []byte) []byte { clear(bytes[200:]); return bytes })
 	b.open()
 	for range 3 {
-		_, _, err := b.store.Read(t.Context(), backend.Read{Partition: p, MaxBytes: 1 << 20})
+		_, _, err := b.store.Read(t.Context(), backend.Read{Partition: p, Offset: 4, MaxBytes: 1 << 20})
 		require.ErrorIs(t, err, backend.ErrStorage)
 		_, err = b.store.FindTime(t.Context(), p, recordtest.Time+1)
 		require.NoError(t, err, "no record is that late")

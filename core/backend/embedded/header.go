@@ -3,6 +3,10 @@ package embedded
 import (
 	"encoding/binary"
 	"errors"
+	"hash/crc32"
+	"math"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/iggykafka/gateway/core/record"
 )
@@ -32,4 +36,22 @@ func parseHeader(b []byte) (header, error) {
 		return h, errDamaged
 	}
 	return h, nil
+}
+
+// validCRC checks a whole batch.
+func validCRC(b []byte) bool {
+	return binary.BigEndian.Uint32(b[crcAt:]) == crc32.Checksum(b[crcAt+4:], castagnoli)
+}
+
+// emptyBatch returns a batch without records that covers the offsets from base up
+// to next, or as many as one batch can. Consumers move past it, as after compaction.
+func emptyBatch(base, next int64, epoch int32) record.Batch {
+	empty := kmsg.RecordBatch{
+		FirstOffset: base, Length: record.HeaderSize - 12, PartitionLeaderEpoch: epoch, Magic: 2,
+		LastOffsetDelta: int32(min(next-base, math.MaxInt32) - 1),
+		FirstTimestamp:  -1, ProducerID: -1, ProducerEpoch: -1, FirstSequence: -1,
+	}
+	b, _, _ := record.Parse(empty.AppendTo(nil))
+	b.SetCreateTime(-1) // and the CRC
+	return b
 }

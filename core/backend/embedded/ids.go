@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/base64"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"sync"
 
@@ -70,5 +71,9 @@ func (s *Store) loadCluster() error {
 	}
 	id := uuid.New()
 	s.cluster = base64.RawURLEncoding.EncodeToString(id[:])
-	return cmp.Or(s.meta.set(plainKey(keyCluster), []byte(s.cluster), durable), s.meta.failure())
+	err = s.meta.set(plainKey(keyCluster), []byte(s.cluster), durable)
+	if failure := s.meta.failure(); !errors.Is(failure, errDetached) { // that of a dry run
+		err = cmp.Or(err, failure)
+	}
+	return err
 }

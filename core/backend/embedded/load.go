@@ -1,7 +1,6 @@
 package embedded
 
 import (
-	"bytes"
 	"context"
 	"errors"
 
@@ -49,8 +48,14 @@ type found struct {
 	// compacted has the generations of the segments that compaction wrote, which
 	// are in sealed as well.
 	compacted map[int64]uint32
-	files     []int64 // base offsets, not sorted
-	start     int64   // log start that DeleteRecords has set
+	start     int64 // log start that DeleteRecords has set
+
+	present  []segmentID        // the files in the directory
+	obsolete map[segmentID]bool // files that are noted to be removed
+	// files has the base offsets of the log's files, in order. Those in substitute
+	// are of another generation than the metadata names.
+	files      []int64
+	substitute map[int64]bool
 }
 
 // load brings all partitions to the state of their files.
@@ -63,7 +68,8 @@ func (s *Store) load(ctx context.Context, last run) error {
 		}
 		id := backend.Partition{Topic: t.id, Index: index}
 		if all[id] == nil {
-			all[id] = &found{p: ps[index], sealed: map[int64]segmentValue{}, compacted: map[int64]uint32{}}
+			all[id] = &found{p: ps[index], sealed: map[int64]segmentValue{}, compacted: map[int64]uint32{},
+				obsolete: map[segmentID]bool{}, substitute: map[int64]bool{}}
 		}
 		return all[id]
 	}
@@ -109,26 +115,32 @@ func (s *Store) load(ctx context.Context, last run) error {
 	if err := s.loadCompacted(each); err != nil {
 		return err
 	}
-	dropped := map[string][]byte{}
 	err = each(keyDropped, numberKeySize, func(f *found, key, _ []byte) error {
 		base, generation, _ := splitDropped(key)
-		dropped[s.fs.PathJoin(f.p.topic.dir, segmentFile(f.p.index, base, generation))] = bytes.Clone(key)
+		f.obsolete[segmentID{base, generation}] = true
 		return nil
 	})
 	if err != nil {
 		return err
 	}
+	if err := s.listFiles(at); err != nil {
+		return err
+	}
+	dropped := map[string][]byte{}
+	for _, f := range all {
+		f.chooseFiles()
+		for id := range f.obsolete {
+			dropped[f.file(id)] = droppedKey(f.p.topic.id, f.p.index, id.base, id.generation)
+		}
+	}
 	if err := s.removeDropped(dropped); err != nil {
 		s.log.Warn("cannot delete obsolete segment files; will retry at the next start", cause(err))
-	}
-	if err := s.listFiles(at, dropped); err != nil {
-		return err
 	}
 	return s.recoverAll(ctx, all, last)
 }
 
 // listFiles finds the segment files of all topics.
-func (s *Store) listFiles(at func(*topic, int32) *found, dropped map[string][]byte) error {
+func (s *Store) listFiles(at func(*topic, int32) *found) error {
 	dirs, err := s.fs.List(s.fs.PathJoin(s.dir, topicsDir))
 	if err != nil {
 		return err
@@ -137,7 +149,9 @@ func (s *Store) listFiles(at func(*topic, int32) *found, dropped map[string][]by
 		id, err := uuid.Parse(name)
 		t := s.byID[id]
 		if err != nil || t == nil {
-			s.log.Warn("ignoring a directory that belongs to no topic", zap.String("dir", s.fs.PathJoin(s.dir, topicsDir, name)))
+			if doomed, _ := s.meta.get(topicKey(keyDoomed, id)); doomed == nil {
+				s.stray(s.fs.PathJoin(s.dir, topicsDir, name), "ignoring a directory that belongs to no topic")
+			}
 			continue
 		}
 		t.made.Store(true)
@@ -147,19 +161,14 @@ func (s *Store) listFiles(at func(*topic, int32) *found, dropped map[string][]by
 		}
 		for _, name := range names {
 			index, base, generation, ok := parseSegmentFile(name)
-			if !ok || dropped[s.fs.PathJoin(t.dir, name)] != nil {
+			if !ok {
 				continue
 			}
-			f := at(t, index)
-			if f == nil {
-				continue
+			if f := at(t, index); f != nil {
+				f.present = append(f.present, segmentID{base, generation})
+			} else {
+				s.stray(s.fs.PathJoin(t.dir, name), "ignoring a segment file that belongs to no partition")
 			}
-			if generation != f.compacted[base] {
-				s.log.Warn("ignoring a segment file whose compaction generation does not match the metadata",
-					zap.String("topic", t.name), zap.String("file", s.fs.PathJoin(t.dir, name)))
-				continue
-			}
-			f.files = append(f.files, base)
 		}
 	}
 	return nil

@@ -115,16 +115,23 @@ func (p *partition) cutFront(n int) (old []*segment) {
 	return old
 }
 
-// entryBefore returns the position of the last index entry of a segment at or
-// before an offset.
-func (p *partition) entryBefore(g *segment, offset int64) (int64, error) {
+// entryAt returns the last index entry of a segment at or before an offset. The
+// beginning of the segment counts as one.
+func (p *partition) entryAt(g *segment, offset int64) (entry, error) {
 	p.mu.Lock()
 	if k := sort.Search(len(g.pending), func(k int) bool { return g.pending[k].offset > offset }); k > 0 {
 		defer p.mu.Unlock()
-		return g.pending[k-1].pos, nil
+		return g.pending[k-1], nil
 	}
 	p.mu.Unlock()
 	// All entries before the pending ones are in pebble.
 	e, err := p.storedEntry(g.id(), offset)
+	e.offset = max(e.offset, g.base)
+	return e, err
+}
+
+// entryBefore returns the position of entryAt.
+func (p *partition) entryBefore(g *segment, offset int64) (int64, error) {
+	e, err := p.entryAt(g, offset)
 	return e.pos, err
 }

@@ -60,6 +60,7 @@ const (
 	written                // commits need not reach the disk
 	synced                 // every commit reaches the disk
 	volatile               // only closing keeps anything
+	dryRun                 // commits succeed while recovering, and stay in memory
 )
 
 // The sizes of the metadata store in memory, in bytes. Pebble takes the memory of a
@@ -84,6 +85,9 @@ func openMeta(dir string, fs vfs.FS, how access, log *zap.Logger, makeRoom func(
 		cache: pebble.NewCache(memTable + blockCache)}
 	m.disk = newFailStopFS(fs, m.fail, makeRoom)
 	m.fs = &walFS{FS: m.disk}
+	if how == dryRun {
+		m.fail(errDetached)
+	}
 	opts := &pebble.Options{
 		FS:                 m.fs,
 		ReadOnly:           how == readOnly,

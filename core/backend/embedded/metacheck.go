@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/cockroachdb/pebble/v2"
+	"github.com/cockroachdb/pebble/v2/vfs"
 	"go.uber.org/zap"
 
 	"github.com/iggykafka/gateway/core/backend/embedded/internal/pebblefile"
@@ -34,7 +35,7 @@ func (s *Store) checkMeta(dir string) (*pebblefile.Gap, error) {
 	case err != nil:
 		return nil, err
 	}
-	gap, err := s.inspectMeta(dir)
+	gap, err := s.inspectMeta(s.fs, dir)
 	switch {
 	case !errors.Is(err, errEmpty):
 		return gap, err
@@ -46,22 +47,22 @@ func (s *Store) checkMeta(dir string) (*pebblefile.Gap, error) {
 	return nil, nil // its creation was interrupted
 }
 
-func (s *Store) inspectMeta(dir string) (_ *pebblefile.Gap, err error) {
-	if err := checkPebbleFormat(s.fs, dir); err != nil {
+func (s *Store) inspectMeta(files vfs.FS, dir string) (_ *pebblefile.Gap, err error) {
+	if err := checkPebbleFormat(files, dir); err != nil {
 		return nil, err
 	}
-	findings, err := pebblefile.Inspect(s.fs, dir)
+	findings, err := pebblefile.Inspect(files, dir)
 	if err != nil {
 		return nil, err
 	}
-	found, err := pebble.Peek(dir, s.fs)
+	found, err := pebble.Peek(dir, files)
 	if err != nil {
 		return nil, err
 	}
 	if !found.Exists {
 		return nil, errEmpty
 	}
-	m, err := openMeta(dir, s.fs, readOnly, s.log, s.space.releaseBallast)
+	m, err := openMeta(dir, files, readOnly, s.log, s.space.releaseBallast)
 	if err != nil {
 		return nil, err
 	}
@@ -94,7 +95,7 @@ func closedCleanly(gap *pebblefile.Gap) bool {
 
 // keepTornLog keeps a write-ahead log with a gap, which Pebble is about to delete.
 func (s *Store) keepTornLog(dir string, gap *pebblefile.Gap) error {
-	kept, err := s.newQuarantine().keep(s.fs.PathJoin(dir, gap.File))
+	kept, err := s.quarantine.keep(s.fs.PathJoin(dir, gap.File))
 	if err == nil {
 		s.log.Warn("the metadata log was torn by a power failure: ignoring changes that had not been synced",
 			zap.String("copy", kept), zap.Int("byte", gap.Offset))

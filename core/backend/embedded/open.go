@@ -54,6 +54,11 @@ func (s *Store) recoverState(ctx context.Context) error {
 	if err := s.openMeta(); err != nil {
 		return err
 	}
+	return s.loadAll(ctx)
+}
+
+// loadAll is the part of recoverState that follows opening the metadata.
+func (s *Store) loadAll(ctx context.Context) error {
 	s.meta.recovering.Store(true)
 	defer s.meta.recovering.Store(false)
 	last, err := s.meta.lastRun()
@@ -65,6 +70,9 @@ func (s *Store) recoverState(ctx context.Context) error {
 	}
 	if err := s.load(ctx, last); err != nil {
 		return s.unreadable(err)
+	}
+	if s.unrecovered {
+		return s.noteRun(run{})
 	}
 	return s.noteRun(run{Boot: s.opts.BootID()})
 }
@@ -180,10 +188,9 @@ func (m *meta) lastRun() (r run, err error) {
 	return r, err
 }
 
-func (s *Store) noteRun(r run) error {
-	b, err := json.Marshal(r)
-	if err != nil {
-		return err
-	}
-	return s.meta.set(plainKey(keyRun), b, durable)
+func (r run) encode() []byte {
+	b, _ := json.Marshal(r) // a string and a bool
+	return b
 }
+
+func (s *Store) noteRun(r run) error { return s.meta.set(plainKey(keyRun), r.encode(), durable) }

@@ -3,6 +3,7 @@ package embedded
 import (
 	"fmt"
 	"strings"
+	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
@@ -17,9 +18,8 @@ type quarantine struct {
 	dir  string
 }
 
-func (s *Store) newQuarantine() quarantine {
-	name := s.opts.Now().UTC().Format("2006-01-02T15-04-05")
-	return quarantine{s.fs, s.dir, unusedName(s.fs, s.fs.PathJoin(s.dir, quarantineDir, name))}
+func newQuarantine(files vfs.FS, root string, now time.Time) quarantine {
+	return quarantine{files, root, files.PathJoin(root, quarantineDir, now.UTC().Format("2006-01-02T15-04-05"))}
 }
 
 // keep preserves a file that is about to be replaced or deleted, and returns the new path.

@@ -1,6 +1,7 @@
 package embedded
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -21,8 +22,11 @@ func (s *Store) Read(_ context.Context, r backend.Read) ([]byte, backend.Bounds,
 	}
 	for {
 		at, bounds, err := p.seek(r.Offset)
-		if err != nil || at.segment == nil || r.MaxBytes <= 0 && !r.AtLeastOne {
+		if err != nil || r.MaxBytes <= 0 && !r.AtLeastOne {
 			return nil, bounds, err
+		}
+		if at.segment == nil {
+			return readGap(r, bounds), bounds, nil
 		}
 		b, err := p.readFrom(at, r)
 		if errors.Is(err, errGone) {
@@ -32,51 +36,85 @@ func (s *Store) Read(_ context.Context, r backend.Read) ([]byte, backend.Bounds,
 	}
 }
 
-// readFrom returns whole batches from a place on, with one read if no batch is
-// larger than max.
+// readGap returns an empty batch that takes a consumer past the end of a log whose
+// last file is missing. At the end of a log it returns nothing.
+func readGap(r backend.Read, bounds backend.Bounds) []byte {
+	if r.Offset >= bounds.End || r.MaxBytes < record.HeaderSize && !r.AtLeastOne {
+		return nil
+	}
+	return emptyBatch(r.Offset, bounds.End, -1).Bytes
+}
+
+// readFrom returns whole batches from a place on, up to the first damaged one.
 func (p *partition) readFrom(at place, r backend.Read) ([]byte, error) {
+	b, err := p.readBatches(at, r, at.pos < at.segment.inherited)
+	if err == nil || errors.Is(err, errGone) {
+		return b, err
+	}
+	// A wrong header can be the fault of the batch before it, so check everything.
+	if at.pos, err = p.locate(at, r.Offset); err != nil {
+		return nil, err
+	}
+	if b, err = p.readBatches(at, r, true); err != nil && len(b) == 0 {
+		return nil, p.readError(at.segment, at.pos, err)
+	}
+	return b, nil
+}
+
+// readBatches needs one read if no batch is larger than r.MaxBytes. With an error,
+// it returns the batches that precede it.
+func (p *partition) readBatches(at place, r backend.Read, checkCRC bool) ([]byte, error) {
 	g := at.segment
 	h, err := p.store.files.acquire(&g.slot, g.name, false)
 	if err != nil {
-		return nil, p.readError(g, at.pos, err)
+		return nil, err
 	}
 	defer h.release()
 	n := min(at.limit-at.pos, max(int64(r.MaxBytes), record.HeaderSize))
 	b := slices.Grow(r.Buf[:0], int(n))[:n]
-	if _, err := h.ReadAt(b, at.pos); err != nil {
-		return nil, p.readError(g, at.pos, err)
+	got, err := h.ReadAt(b, at.pos)
+	if got < record.HeaderSize {
+		return nil, cmp.Or(err, errDamaged)
 	}
-	first, err := parseHeader(b)
-	if err != nil || first.size > at.limit-at.pos {
-		return nil, p.readError(g, at.pos, errDamaged)
+	b = b[:got]
+	first, invalid := parseHeader(b)
+	if invalid != nil || first.size > at.limit-at.pos || first.last < r.Offset ||
+		g.generation == 0 && first.base > max(r.Offset, g.base) {
+		return nil, errDamaged
 	}
-	if first.size > int64(r.MaxBytes) {
-		if !r.AtLeastOne {
-			return nil, nil
-		}
+	if first.size > int64(r.MaxBytes) && !r.AtLeastOne {
+		return nil, nil
+	}
+	if first.size > n && err == nil {
 		b = slices.Grow(b, int(first.size-n))[:first.size]
-		if n < first.size {
-			if _, err := h.ReadAt(b[n:], at.pos+n); err != nil {
-				return nil, p.readError(g, at.pos, err)
-			}
+		if _, err := h.ReadAt(b[n:], at.pos+n); err != nil {
+			return nil, err
 		}
-		p.goOn(g, first.last+1, at.pos+first.size)
-		return b, nil
 	}
-	// Cut what is not whole at the end.
-	end, next := first.size, first.last+1
-	for end+record.HeaderSize <= n {
-		one, err := parseHeader(b[end:])
-		if err != nil || one.base < next {
-			return nil, p.readError(g, at.pos+end, errDamaged)
+	end, next, invalid := at.wholeBatches(b, first.base, checkCRC)
+	if err = cmp.Or(invalid, err); err == nil {
+		p.goOn(g, next, at.pos+end)
+	}
+	return b[:end:end], err
+}
+
+// wholeBatches returns how many bytes of b are whole and valid batches, and the
+// offset behind them. The error says that an invalid one follows.
+func (at place) wholeBatches(b []byte, next int64, checkCRC bool) (end, behind int64, _ error) {
+	for end+record.HeaderSize <= int64(len(b)) {
+		h, err := parseHeader(b[end:])
+		if err != nil || !at.follows(h, next) {
+			return end, next, errDamaged
 		}
-		if end+one.size > n {
+		if end+h.size > int64(len(b)) {
 			break
 		}
-		end, next = end+one.size, one.last+1
+		if checkCRC && !validCRC(b[end:end+h.size]) {
+			return end, next, errCRC
+		}
+		end, next = end+h.size, h.last+1
 	}
-	p.goOn(g, next, at.pos+end)
-	return b[:end:end], nil
+	return end, next, nil
 }
 
 // goOn notes where the reader of a batch will read next.
@@ -97,8 +135,11 @@ func (s *Store) Available(_ context.Context, id backend.Partition, offset, most 
 		return 0, backend.Bounds{}, err
 	}
 	at, bounds, err := p.seek(offset)
-	if err != nil || at.segment == nil {
+	if err != nil {
 		return 0, bounds, err
+	}
+	if at.segment == nil && offset < bounds.End {
+		at.ahead = record.HeaderSize // see readGap
 	}
 	return min(at.limit-at.pos+at.ahead, max(most, 0)), bounds, nil
 }

@@ -4,9 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"runtime"
 	"slices"
 
+	"github.com/cockroachdb/pebble/v2"
 	"go.uber.org/zap"
 	"golang.org/x/sync/errgroup"
 
@@ -19,6 +21,7 @@ func (s *Store) recoverAll(ctx context.Context, all map[backend.Partition]*found
 	var work errgroup.Group
 	work.SetLimit(max(2, runtime.NumCPU()))
 	var changed []*partition
+	s.unrecovered = false
 	for _, f := range all {
 		r := &recovery{found: f, store: s, clean: last.Clean, sameBoot: sameBoot}
 		work.Go(func() error {
@@ -32,6 +35,8 @@ func (s *Store) recoverAll(ctx context.Context, all map[backend.Partition]*found
 		return err
 	}
 	for _, f := range all {
+		// The next start must still suspect what this one could not read.
+		s.unrecovered = s.unrecovered || f.p.fault != nil && !sameBoot
 		if f.p.dirty {
 			changed = append(changed, f.p)
 		}
@@ -52,15 +57,13 @@ type recovery struct {
 	from  int64 // segments before this base offset are good as the metadata has them
 	pos   int64 // in that segment, what comes before is good
 	known bool  // the state tells about segment from
-	fresh bool  // the metadata knows nothing of the partition
 	read  bool  // something was found out that the metadata does not know
 }
 
-// run recovers the partition. Damage makes the partition refuse to work and is
-// no error.
+// run recovers the partition. A file that cannot be read takes the partition
+// offline and is no error.
 func (r *recovery) run() error {
 	p := r.p
-	slices.Sort(r.files)
 	if r.state == nil {
 		if len(r.files) == 0 && r.start == 0 {
 			return nil
@@ -70,8 +73,7 @@ func (r *recovery) run() error {
 			first = r.files[0]
 		}
 		r.state = &partitionState{start: first, next: first, active: -1}
-		r.read, r.fresh = true, true
-		p.producers = newProducers()
+		r.read = true
 	}
 	st := r.state
 	p.next, p.durable = st.next, st.durable
@@ -90,13 +92,13 @@ func (r *recovery) run() error {
 		err = r.skip()
 	}
 	if err == nil {
-		p.unsynced = !r.clean && !st.synced
+		err = r.sync()
+	}
+	if err == nil {
 		return nil
 	}
-	if !errors.Is(err, errDamaged) { // damage has been told of
-		r.store.log.Error("partition cannot be read and is offline: "+remedy(err),
-			zap.String("topic", p.topic.name), zap.Int32("partition", p.index), cause(err))
-	}
+	r.store.log.Error("partition cannot be read and is offline: "+remedy(err),
+		zap.String("topic", p.topic.name), zap.Int32("partition", p.index), cause(err))
 	p.fail(err)
 	return nil
 }
@@ -104,81 +106,117 @@ func (r *recovery) run() error {
 // segments goes through the files in order.
 func (r *recovery) segments() error {
 	p := r.p
-	for base := range r.sealed {
-		if !slices.Contains(r.files, base) {
-			r.missing(base)
-		}
-	}
-	if a := r.state.active; a >= 0 && r.known && !slices.Contains(r.files, a) {
-		r.missing(a)
-	}
 	for i, base := range r.files {
-		name := p.store.fs.PathJoin(p.topic.dir, segmentFile(p.index, base, r.compacted[base]))
-		g := &segment{base: base, generation: r.compacted[base], name: name, next: base, maxTime: -1, shownTime: -1, created: p.store.ms()}
+		g := &segment{base: base, generation: r.compacted[base], name: r.path(base), next: base, maxTime: -1, shownTime: -1, created: p.store.ms()}
 		if prev := p.last(); prev != nil {
+			if prev.generation > 0 && base < prev.next {
+				r.store.stray(g.name, "ignoring a segment file that compaction has replaced")
+				continue
+			}
 			g.start = prev.start + prev.size
 		}
-		var next int64 = -1
+		following := int64(math.MaxInt64)
 		if i+1 < len(r.files) {
-			next = r.files[i+1]
+			following = r.files[i+1]
 		}
-		if err := r.segment(g, next); err != nil {
+		p.torn = false
+		length, err := r.segment(g, following)
+		if err != nil {
 			return err
 		}
-		if p.torn && g.size == 0 {
-			continue // cut has moved it away
+		if g.size == 0 && (p.torn || g.sealed) {
+			if err := r.discard(g, length); err != nil {
+				return err
+			}
+			continue
 		}
 		p.segments = append(p.segments, g)
+		g.inherited = g.size
 		g.show(g.size, g.maxTime)
+	}
+	for _, base := range r.named() {
+		if base == r.state.active && !r.known || slices.Contains(r.files, base) {
+			continue
+		}
+		r.read = true
+		if len(p.segments) == 0 || !p.segments[p.find(base)].holds(base) {
+			r.missing(base)
+		}
 	}
 	return nil
 }
 
-// segment finds out what is in a file; following is the base offset of the next
-// one, or −1.
-func (r *recovery) segment(g *segment, following int64) error {
+// segment finds out what is in a file, and returns its length. following is the
+// base offset of the next one, or math.MaxInt64.
+func (r *recovery) segment(g *segment, following int64) (length int64, err error) {
 	st := r.state
 	v, sealed := r.sealed[g.base]
-	// What compaction wrote had reached the disk.
-	sealed = sealed && (g.base < r.from || g.generation > 0)
-	at, told := int64(0), true
 	switch {
-	case sealed:
+	case r.substitute[g.base]:
+	case sealed && (g.base < r.from || g.generation > 0): // what compaction wrote had reached the disk
 		g.size, g.next, g.maxTime, g.created = v.size, v.next, v.maxTime, v.created
-		g.sealed, g.stored = true, true
+		g.stored = true
 	case r.known && g.base == st.active:
 		g.size, g.next, g.maxTime, g.created = st.size, st.next, st.maxTime, st.created
-		at = st.size
-	default:
-		told = false
 	}
 	g.indexed = g.size
 	info, err := r.store.fs.Stat(g.name)
 	if err != nil {
-		return err
+		return 0, err
 	}
-	length := info.Size()
-	if r.clean && told && length == g.size {
-		g.sealed = following >= 0
+	if length = info.Size(); length < g.size {
+		r.short(g, length)
+		g.size, g.next, g.maxTime, g.indexed, g.stored = 0, g.base, -1, 0, false
+	}
+	if length > g.size && (!g.stored || g.next < following) {
+		if err := r.scan(g, length, following); err != nil {
+			return 0, err
+		}
+	}
+	hasNext := following != math.MaxInt64
+	g.sealed = hasNext || g.stored || g.generation > 0
+	if hasNext && g.next < following && !(r.clean && g.stored) {
+		r.hole(g.next, following)
+	}
+	return length, nil
+}
+
+// discard takes a file without records out of the log. The next segment may get
+// its name, so bytes that it has are kept under another.
+func (r *recovery) discard(g *segment, length int64) (err error) {
+	s := r.store
+	r.read = true
+	switch {
+	case s.meta.failure() != nil: // nothing is written
+		return nil
+	case length == 0:
+		err = s.fs.Remove(g.name)
+	default:
+		err = s.fs.Rename(g.name, unusedName(s.fs, g.name+".torn"))
+	}
+	return errors.Join(err, syncDir(s.fs, r.p.topic.dir))
+}
+
+// sync takes over the segments that the last run may not have brought to the disk.
+func (r *recovery) sync() error {
+	p, s := r.p, r.store
+	p.unsynced = r.read || !r.clean && !r.state.synced
+	if !p.unsynced || len(p.segments) == 0 || s.meta.failure() != nil {
 		return nil
 	}
-	if length < g.size {
-		if r.clean || r.sameBoot || sealed {
-			return r.damage(g, length, fmt.Errorf("%w: file has %d bytes, expected %d", errDamaged, length, g.size))
+	for _, g := range p.segments {
+		switch {
+		case g.next <= p.durable && g.stored:
+		case s.cfg.Sync: // readers see only what is on the disk
+			if err := s.syncSegment(g); err != nil {
+				return err
+			}
+		case g.sealed:
+			s.keeper.sealed(p, g)
 		}
-		// storage.sync promised more than the disk kept: read it all.
-		g.size, g.next, g.maxTime, g.indexed, at = 0, g.base, -1, 0, 0
 	}
-	if !sealed && length > g.size {
-		if err := r.scan(g, at, length, following); err != nil {
-			return err
-		}
-	}
-	if following >= 0 {
-		g.sealed = true
-		if g.next != following {
-			r.hole(g.next, following)
-		}
+	if s.cfg.Sync {
+		return s.syncTopicDir(p.topic.dir)
 	}
 	return nil
 }
@@ -186,26 +224,33 @@ func (r *recovery) segment(g *segment, following int64) error {
 // finish brings pebble in line with what was read.
 func (r *recovery) finish() error {
 	p := r.p
+	p.torn = p.torn && len(p.segments) > 0
 	if g := p.last(); g != nil {
-		if gone := g.base < r.state.active && r.known; !gone {
+		// Where the file of the last records is missing, their offsets are not used again.
+		gone := r.known && (g.base < r.state.active || r.state.active < 0) && g.size > 0
+		if !gone || g.next > p.next {
 			p.next = g.next
 		}
-		if p.next != g.next || g.generation > 0 {
-			p.torn = true // the next record does not follow its last one, or must not
+		// The metadata has the size of a sealed segment, so no later start takes the
+		// bytes behind it for records.
+		g.sealed = g.sealed || p.torn || p.next != g.next
+		p.torn = g.sealed
+		if !g.sealed {
+			p.durable = min(p.durable, g.base)
 		}
 	}
+	p.durable = min(p.durable, p.next)
 	p.end, p.start = p.next, p.next
 	if len(p.segments) > 0 {
 		p.start = p.segments[0].base
 	}
 	p.start = max(p.start, min(r.start, p.next))
-	if !r.read && p.next == r.state.next && p.start == r.state.start {
+	// After a power failure, producers and index entries may be ahead of the state.
+	whole := r.clean || r.sameBoot
+	if whole && !r.read && p.next == r.state.next && p.start == r.state.start {
 		return nil
 	}
 	p.dirty = true
-	if r.fresh {
-		return nil // pebble has nothing of it
-	}
 	if err := p.loadProducers(); err != nil {
 		return err
 	}
@@ -218,15 +263,35 @@ func (r *recovery) finish() error {
 	}
 	err := p.store.meta.clear(b, numberKey(keyIndex, p.topic.id, p.index, min(from, p.next)),
 		prefixEnd(partitionKey(keyIndex, p.topic.id, p.index)))
-	for base := range r.sealed {
-		if !slices.ContainsFunc(p.segments, func(g *segment) bool { return g.base == base && g.stored }) {
-			err = errors.Join(err, b.Delete(numberKey(keySegment, p.topic.id, p.index, base), nil))
-		}
-	}
+	err = errors.Join(err, r.describeSegments(b))
 	if err != nil {
 		return err
 	}
 	return p.store.meta.commit(b, behind)
+}
+
+// describeSegments adds to a batch the changes for segments that are not as the
+// metadata has them. The next checkpoint adds their index entries.
+func (r *recovery) describeSegments(b *pebble.Batch) (err error) {
+	p := r.p
+	key := func(kind byte, offset int64) []byte { return numberKey(kind, p.topic.id, p.index, offset) }
+	for base := range r.sealed {
+		if !slices.ContainsFunc(p.segments, func(g *segment) bool { return g.base == base && g.stored }) {
+			err = errors.Join(err, b.Delete(key(keySegment, base), nil), b.Delete(key(keyCompacted, base), nil))
+		}
+	}
+	for _, g := range p.segments {
+		if r.substitute[g.base] {
+			p.clean = 0
+			err = errors.Join(err, p.setClean(b, 0), b.Delete(droppedKey(p.topic.id, p.index, g.base, g.generation), nil),
+				p.store.meta.clear(b, key(keyIndex, g.base), key(keyIndex, g.next)))
+		}
+		if g.generation > 0 && !g.stored {
+			err = errors.Join(err, b.Set(plainKey(keyFormat), []byte(formatCompacted), nil),
+				b.Set(key(keyCompacted, g.base), compactedValue{g.value(), g.generation}.encode(), nil))
+		}
+	}
+	return err
 }
 
 // skip goes on at the log start, where the records that were deleted have got lost
@@ -243,10 +308,10 @@ func (r *recovery) skip() error {
 }
 
 func (r *recovery) missing(base int64) {
-	r.read = true
+	r.store.report(r.p.problem(r.path(base), "the file is missing", "go on without its records"))
 	r.store.log.Warn("segment file is missing and its records are unavailable; restore the file and restart the gateway to recover them",
 		zap.String("topic", r.p.topic.name), zap.Int32("partition", r.p.index),
-		zap.String("file", r.store.fs.PathJoin(r.p.topic.dir, segmentFile(r.p.index, base, r.compacted[base]))))
+		zap.String("file", r.path(base)))
 }
 
 func (r *recovery) hole(from, to int64) {
@@ -254,10 +319,11 @@ func (r *recovery) hole(from, to int64) {
 		zap.Int32("partition", r.p.index), zap.Int64("from", from), zap.Int64("to", to))
 }
 
-// damage says what is wrong with a file, and what to do.
-func (r *recovery) damage(g *segment, at int64, err error) error {
-	r.store.log.Error("segment file is damaged and its partition is offline: restore the file from a backup, or move it away to discard its records, then restart the gateway",
+// short notes that a file has lost its end, as in a copy taken while it was written to.
+func (r *recovery) short(g *segment, length int64) {
+	r.read = true
+	r.store.report(r.p.problem(g.name, fmt.Sprintf("the file has %d bytes instead of %d", length, g.size), "go on with the records that it has"))
+	r.store.log.Warn("segment file is shorter than recorded: serving the records that it has",
 		zap.String("topic", r.p.topic.name), zap.Int32("partition", r.p.index),
-		zap.String("file", g.name), zap.Int64("byte", at), cause(err))
-	return fmt.Errorf("%s at byte %d: %w", g.name, at, err)
+		zap.String("file", g.name), zap.Int64("bytes", length), zap.Int64("expected_bytes", g.size))
 }

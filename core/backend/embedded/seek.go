@@ -16,6 +16,7 @@ type place struct {
 	segment *segment // nil: the end of the log
 	pos     int64
 	limit   int64
+	next    int64 // the segment's offsets are below it
 	// ahead is how many bytes readers may see behind limit, in later segments.
 	ahead int64
 }
@@ -27,11 +28,11 @@ func (p *partition) seek(offset int64) (place, backend.Bounds, error) {
 	if err != nil || at.segment == nil || exact {
 		return at, bounds, err
 	}
-	if at.pos, err = p.walk(at, from, offset); errors.Is(err, errGone) {
-		return p.seek(offset)
+	if at.pos, err = p.walk(at, from, offset); err != nil && !errors.Is(err, errGone) {
+		at.pos, err = p.locate(at, offset)
 	}
-	if err == nil && at.pos == at.limit {
-		err = p.readError(at.segment, at.pos, errDamaged)
+	if errors.Is(err, errGone) {
+		return p.seek(offset)
 	}
 	if err == nil {
 		p.mu.Lock()
@@ -44,45 +45,45 @@ func (p *partition) seek(offset int64) (place, backend.Bounds, error) {
 // floor finds a batch at or before the offset from what is known without
 // reading the segment. exact: it is the right one; otherwise the walk begins
 // at from.
-func (p *partition) floor(offset int64) (at place, from int64, exact bool, _ backend.Bounds, _ error) {
+func (p *partition) floor(offset int64) (at place, from entry, exact bool, _ backend.Bounds, _ error) {
 	p.mu.Lock()
 	if err := p.usable(); err != nil {
 		p.mu.Unlock()
-		return at, 0, false, backend.Bounds{}, err
+		return at, from, false, backend.Bounds{}, err
 	}
 	bounds := p.bounds()
 	if offset < p.start || offset > p.end {
 		p.mu.Unlock()
-		return at, 0, false, bounds, backend.ErrOffsetOutOfRange
+		return at, from, false, bounds, backend.ErrOffsetOutOfRange
 	}
 	if offset == p.end || len(p.segments) == 0 {
 		if g := p.last(); g != nil && g.next == offset {
 			p.remember(cursor{g, offset, g.size})
 		}
 		p.mu.Unlock()
-		return at, 0, false, bounds, nil
+		return at, from, false, bounds, nil
 	}
 	i := p.find(offset)
 	if offset >= p.segments[i].next {
 		i++ // there is a hole behind the segment
 	}
-	if i == len(p.segments) {
+	if i == len(p.segments) || p.segments[i].visible == 0 {
 		p.mu.Unlock()
-		return at, 0, false, bounds, nil
+		return at, from, false, bounds, nil
 	}
 	g := p.segments[i]
-	at = place{segment: g, limit: g.visible, ahead: p.readable() - (g.start + g.visible)}
+	at = place{segment: g, limit: g.visible, next: g.next, ahead: p.readable() - (g.start + g.visible)}
 	if c := p.cursor(g, offset); c != nil {
 		at.pos = c.pos
 		p.mu.Unlock()
-		return at, c.pos, true, bounds, nil
+		return at, from, true, bounds, nil
 	}
 	if offset <= g.base {
 		p.mu.Unlock()
-		return at, 0, true, bounds, nil
+		return at, from, true, bounds, nil
 	}
 	p.mu.Unlock()
-	from, err := p.entryBefore(g, offset)
+	from, err := p.entryAt(g, offset)
 	return at, from, false, bounds, err
 }
 
@@ -134,25 +135,31 @@ func (p *partition) storedEntry(of segmentID, offset int64) (entry, error) {
 
 // walk reads headers from a known batch on until the one that holds the offset,
 // or the first behind it, and returns its position.
-func (p *partition) walk(at place, from, offset int64) (int64, error) {
-	w, err := p.walker(at.segment, from, at.limit)
+func (p *partition) walk(at place, from entry, offset int64) (int64, error) {
+	w, err := p.walker(at.segment, from.pos, at.limit)
 	if err != nil {
 		return 0, err
 	}
 	defer w.close()
-	for {
+	for next := from.offset; ; {
 		pos := w.pos
 		h, err := w.next()
-		if err == io.EOF {
-			return at.limit, nil
-		}
-		if err != nil {
+		switch {
+		case err != nil && err != io.EOF:
 			return 0, err
-		}
-		if h.last >= offset {
+		case err == io.EOF, !at.follows(h, next):
+			return 0, errDamaged
+		case h.last >= offset:
 			return pos, nil
 		}
+		next = h.last + 1
 	}
+}
+
+// follows reports whether a batch can come where the offset next is due. Only
+// compaction leaves gaps.
+func (at place) follows(h header, next int64) bool {
+	return h.last < at.next && (h.base == next || h.base > next && at.segment.generation > 0)
 }
 
 func (p *partition) name() string { return fmt.Sprintf("topic %s partition %d", p.topic.name, p.index) }
@@ -164,7 +171,7 @@ func (p *partition) readError(g *segment, pos int64, err error) error {
 		return err
 	}
 	if g.told.CompareAndSwap(false, true) {
-		p.store.log.Error("segment file cannot be read: check the disk, or restore the file from a backup and restart the gateway",
+		p.store.log.Error("segment file cannot be read: check the disk, then restore the file from a backup or run kafka-gateway storage repair",
 			zap.String("topic", p.topic.name), zap.Int32("partition", p.index), zap.String("file", g.name),
 			zap.Int64("byte", pos), cause(err))
 	}

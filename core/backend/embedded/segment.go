@@ -5,6 +5,8 @@ import (
 	"strconv"
 	"strings"
 	"sync/atomic"
+
+	"github.com/iggykafka/gateway/core/record"
 )
 
 // indexInterval is how many bytes of a segment one entry of its index covers,
@@ -28,6 +30,9 @@ type segment struct {
 	shownTime int64
 	created   int64 // ms since the epoch
 
+	// inherited is how many bytes predate the start. Reads check their CRCs.
+	inherited int64
+
 	pending []entry // index entries that are not in pebble yet
 	indexed int64   // position of the last entry; the first batch needs none
 	sealed  bool    // another segment follows
@@ -48,6 +53,15 @@ func (g *segment) add(offset, size, next, maxTime int64) {
 	g.maxTime = max(g.maxTime, maxTime)
 }
 
+// addBatch is add for a batch that has been read or rewritten.
+func (g *segment) addBatch(b *record.Batch) {
+	latest := b.MaxTimestamp
+	if b.Count == 0 {
+		latest = -1 // no record has it
+	}
+	g.add(b.BaseOffset, int64(len(b.Bytes)), b.LastOffset()+1, latest)
+}
+
 // show lets readers see more of the segment.
 func (g *segment) show(size, maxTime int64) {
 	g.visible, g.shownTime = max(g.visible, size), max(g.shownTime, maxTime)
@@ -56,6 +70,8 @@ func (g *segment) show(size, maxTime int64) {
 func (g *segment) value() segmentValue {
 	return segmentValue{next: g.next, size: g.size, maxTime: g.maxTime, created: g.created}
 }
+
+func (g *segment) holds(offset int64) bool { return g.base <= offset && offset < g.next }
 
 func (g *segment) id() segmentID { return segmentID{g.base, g.generation} }
 

@@ -31,6 +31,12 @@ type Store struct {
 	cluster string
 	ids     producerIDs
 
+	quarantine quarantine
+	// unrecovered: after a power failure, recovery could not read some partition.
+	unrecovered bool
+	// problems collects what recovery finds for Verify; otherwise it is nil.
+	problems *problemList
+
 	// life is held shared by every call; up is true between Start and Close.
 	life sync.RWMutex
 	up   bool
@@ -80,6 +86,7 @@ func New(cfg Config, configs Resolver, opts Options) *Store {
 		groupLocks: newGroupLocks(),
 		offsets:    newOffsetRoom(maxOffsets),
 	}
+	s.quarantine = newQuarantine(s.fs, s.dir, opts.Now())
 	s.space = &space{fs: s.fs, dir: s.dir, log: s.log}
 	s.counter = s.countOffsets
 	return s

@@ -49,10 +49,10 @@ func (w *walker) next() (header, error) {
 	}
 	if w.pos < w.at || w.pos+record.HeaderSize > w.at+w.have {
 		n := min(walkStep, w.limit-w.pos)
-		if _, err := w.h.ReadAt(w.buf[:n], w.pos); err != nil {
+		got, err := w.h.ReadAt(w.buf[:n], w.pos)
+		if w.at, w.have = w.pos, int64(got); got < record.HeaderSize {
 			return header{}, w.p.readError(w.g, w.pos, err)
 		}
-		w.at, w.have = w.pos, n
 	}
 	h, err := parseHeader(w.buf[w.pos-w.at:])
 	if err != nil || h.size > w.limit-w.pos {

@@ -1,0 +1,59 @@
+package embedded
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+)
+
+// chooseFiles decides which of the files in the directory make up the log.
+//
+// The metadata names the generation of each segment. In a copy of a running store,
+// compaction may have replaced segments between the copying of the metadata and of
+// the files. Where the named file is missing, another generation takes its place,
+// even one that is noted to be removed. The oldest is surely complete.
+func (f *found) chooseFiles() {
+	slices.SortFunc(f.present, func(a, b segmentID) int {
+		return cmp.Or(cmp.Compare(a.base, b.base), cmp.Compare(a.generation, b.generation))
+	})
+	exists := map[int64]bool{} // the named generation, by base offset
+	for _, id := range f.present {
+		exists[id.base] = exists[id.base] || id.generation == f.compacted[id.base] && !f.obsolete[id]
+	}
+	missing := slices.DeleteFunc(f.named(), func(base int64) bool { return exists[base] })
+	needed := func(id segmentID) bool {
+		return slices.ContainsFunc(missing, func(base int64) bool {
+			return id.base == base || base < id.base && id.base < f.sealed[base].next
+		})
+	}
+	for _, id := range f.present {
+		switch {
+		case f.obsolete[id] && (exists[id.base] || !needed(id)):
+			continue
+		case !exists[id.base]:
+			exists[id.base], f.substitute[id.base], f.compacted[id.base] = true, true, id.generation
+			delete(f.obsolete, id)
+		case id.generation != f.compacted[id.base]:
+			f.p.store.stray(f.file(id), "ignoring a segment file whose compaction generation does not match the metadata")
+			continue
+		}
+		f.files = append(f.files, id.base)
+	}
+}
+
+// named returns the base offsets of the segments in the metadata, in order.
+func (f *found) named() []int64 {
+	bases := slices.Collect(maps.Keys(f.sealed))
+	if f.state != nil && f.state.active >= 0 {
+		bases = append(bases, f.state.active)
+	}
+	slices.Sort(bases)
+	return slices.Compact(bases)
+}
+
+func (f *found) file(id segmentID) string {
+	return f.p.store.fs.PathJoin(f.p.topic.dir, segmentFile(f.p.index, id.base, id.generation))
+}
+
+// path returns the file of the segment with a base offset.
+func (f *found) path(base int64) string { return f.file(segmentID{base, f.compacted[base]}) }

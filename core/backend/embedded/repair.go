@@ -1,0 +1,103 @@
+package embedded
+
+import (
+	"bufio"
+	"context"
+	"errors"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/iggykafka/gateway/core/record"
+)
+
+// Repair takes the actions that Verify reports, on a store that no gateway has open.
+// It keeps every file that it replaces in Report.Quarantine. If it is interrupted,
+// it can be run again.
+func Repair(ctx context.Context, cfg Config, opts Options) (Report, error) {
+	s, err := lockOffline(cfg, opts)
+	if err != nil {
+		return Report{}, err
+	}
+	defer s.abandon()
+	q := s.quarantine
+	repaired, err := s.planMetaRepair()
+	if repaired != nil {
+		err = s.replaceMeta(repaired)
+	}
+	if err == nil {
+		err = s.recoverState(ctx)
+	}
+	if err == nil {
+		err = s.meta.failure()
+	}
+	if err != nil {
+		return Report{}, err
+	}
+	for _, p := range s.problems.all {
+		if p.stray {
+			if err := q.move(p.Path); err != nil {
+				return Report{}, err
+			}
+		}
+	}
+	s.keeper.store = s // it does not run: nothing is to be deleted or compacted
+	report, err := s.checkSegments(ctx, func(p *partition, g *segment) error { return p.repair(ctx, g) })
+	if err != nil {
+		return Report{}, err
+	}
+	if exists(s.fs, q.dir) {
+		report.Quarantine = q.dir
+	}
+	err = errors.Join(s.settle(), s.files.closeAll(), s.meta.close())
+	s.meta = nil
+	return report, err
+}
+
+// repair replaces a segment by its intact batches, in the way of a compaction.
+func (p *partition) repair(ctx context.Context, g *segment) error {
+	s := p.store
+	if g == p.last() { // only a segment with a successor can be replaced
+		if _, err := p.roll(s.ms()); err != nil {
+			return err
+		}
+	}
+	s.keeper.note(p, 0)
+	if err := s.checkpoint([]*partition{p}, false); err != nil {
+		return err
+	}
+	if _, err := s.quarantine.keep(g.name); err != nil {
+		return err
+	}
+	out := &segment{base: g.base, generation: g.generation + 1, next: g.base, maxTime: -1, shownTime: -1, created: g.created}
+	out.name = s.fs.PathJoin(p.topic.dir, segmentFile(p.index, out.base, out.generation))
+	if err := p.announce(out); err != nil {
+		return err
+	}
+	file, err := s.fs.Create(out.name, vfs.WriteCategoryUnspecified)
+	if err != nil {
+		return err
+	}
+	err = p.copyIntact(ctx, g, out, bufio.NewWriter(file))
+	if err := errors.Join(err, file.Sync(), file.Close(), s.syncTopicDir(p.topic.dir)); err != nil {
+		return err
+	}
+	return p.replace([]*segment{g}, out)
+}
+
+// copyIntact writes the intact batches of g. If the last ones are lost, empty
+// batches take their offsets, so that the segment ends where it did.
+func (p *partition) copyIntact(ctx context.Context, g, out *segment, w *bufio.Writer) error {
+	epoch := int32(-1)
+	put := func(b *record.Batch) error {
+		out.addBatch(b)
+		epoch = b.LeaderEpoch
+		_, err := w.Write(b.Bytes)
+		return err
+	}
+	err := p.scanSegment(ctx, g, put, func(*damage) {})
+	for err == nil && out.next < g.next {
+		b := emptyBatch(out.next, g.next, epoch)
+		err = put(&b)
+	}
+	return errors.Join(err, w.Flush())
+}

@@ -1,0 +1,168 @@
+package embedded
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"math"
+	"slices"
+
+	"github.com/iggykafka/gateway/core/record"
+)
+
+// scanner reads the intact batches of a segment file and steps over damage.
+type scanner struct {
+	tail
+	pos    int64 // of the next batch
+	offset int64 // at which the next batch is due
+	end    int64 // all offsets are below it; math.MaxInt64 if unknown
+	sparse bool  // compaction may have left gaps between batches
+}
+
+// damage is a range of bytes without an intact batch.
+type damage struct {
+	from, to int64 // positions
+	// first and next bound the offsets that were there; next may be math.MaxInt64.
+	first, next int64
+	cause       error
+}
+
+func (d *damage) String() string {
+	offsets := fmt.Sprintf("offsets %d to %d", d.first, d.next-1)
+	if d.next == math.MaxInt64 {
+		offsets = fmt.Sprintf("offsets from %d", d.first)
+	}
+	return fmt.Sprintf("bytes %d to %d are damaged (%s)", d.from, d.to-1, offsets)
+}
+
+// newScanner begins at an index entry. The caller calls done.
+func newScanner(in io.ReaderAt, g *segment, length int64, from entry, end int64) *scanner {
+	return &scanner{
+		tail: tail{in: in, length: length, buf: tailBuffers.Get().(*[]byte)},
+		pos:  from.pos, offset: from.offset, end: end, sparse: g.generation > 0,
+	}
+}
+
+// next returns the next intact batch, and the damage that precedes it, if any. At
+// the end, the batch has no Bytes. It is valid until the next read.
+func (s *scanner) next() (b record.Batch, bad *damage, err error) {
+	if s.pos >= s.length || s.offset >= s.end {
+		return b, nil, nil
+	}
+	if b, err = s.candidate(s.pos, s.sparse); invalid(err) {
+		bad = &damage{from: s.pos, first: s.offset, next: s.end, cause: err}
+		if b, s.pos, err = s.resume(); b.Bytes != nil {
+			bad.next = b.BaseOffset
+		}
+		bad.to = s.pos
+	}
+	if b.Bytes != nil {
+		s.pos, s.offset = s.pos+int64(len(b.Bytes)), b.LastOffset()+1
+	}
+	return b, bad, err
+}
+
+func invalid(err error) bool { return errors.Is(err, errDamaged) || errors.Is(err, errTorn) }
+
+// maxGap bounds the offsets that damage or compaction can have taken, which rules
+// out most random bytes before their CRC is computed.
+const maxGap = 1 << 40
+
+// candidate returns the batch at a position if it is intact and its offsets fit.
+// The CRC does not cover the base offset.
+func (s *scanner) candidate(pos int64, afterGap bool) (record.Batch, error) {
+	h, err := s.header(pos)
+	if err != nil {
+		return record.Batch{}, err
+	}
+	if gap := h.base - s.offset; gap < 0 || gap > maxGap || gap > 0 && !afterGap || h.last >= s.end {
+		return record.Batch{}, errOffsets
+	}
+	return s.batch(pos)
+}
+
+var errOffsets = fmt.Errorf("%w: offsets out of order", errDamaged)
+
+// resume finds the first intact batch behind the invalid one at s.pos, and its
+// position. Without one, the position is the end of the file.
+func (s *scanner) resume() (record.Batch, int64, error) {
+	h, err := s.header(s.pos)
+	if err != nil && !invalid(err) {
+		return record.Batch{}, 0, err
+	}
+	plausible := err == nil
+	if plausible && s.pos+h.size < s.length {
+		if b, err := s.candidate(s.pos+h.size, true); !invalid(err) {
+			return b, s.pos + h.size, err
+		}
+	}
+	// A record can contain a batch. Inside what looks like a torn batch, one counts
+	// only if the CRC shows that the length was wrong and the batch ends there.
+	torn := plausible && h.base == s.offset && s.pos+h.size > s.length
+	for pos := s.pos + record.HeaderSize; pos+record.HeaderSize <= s.length; pos++ {
+		_, err := s.candidate(pos, true)
+		if err == nil && torn {
+			err = s.checkCRC(s.pos, pos)
+		}
+		if err == nil {
+			b, err := s.batch(pos)
+			return b, pos, err
+		}
+		if !invalid(err) {
+			return record.Batch{}, 0, err
+		}
+	}
+	return record.Batch{}, s.length, nil
+}
+
+// sectorSize is the smallest unit in which a disk loses writes.
+const sectorSize = 512
+
+// hasZeroSector reports whether damage includes the rest of a sector as zeros. Up to
+// five bytes do not count at its beginning, where the base offset has zeros anyway.
+func (s *scanner) hasZeroSector(bad *damage) (bool, error) {
+	for pos := bad.from; pos < bad.to; {
+		b, err := s.bytes(pos, min(sectorSize-pos%sectorSize, bad.to-pos))
+		if err != nil {
+			return false, err
+		}
+		if (pos > bad.from || len(b) > 5) && !slices.ContainsFunc(b, func(c byte) bool { return c != 0 }) {
+			return true, nil
+		}
+		pos += int64(len(b))
+	}
+	return false, nil
+}
+
+// errLost is in the error for an offset that lies in damaged bytes.
+var errLost = errors.New("its records are unreadable")
+
+// locate is the careful way to find the batch for an offset: it checks CRCs and
+// steps over damage. With errLost, it returns the position behind the damage.
+func (p *partition) locate(at place, offset int64) (int64, error) {
+	g := at.segment
+	from, err := p.entryAt(g, max(offset, g.base))
+	if err != nil {
+		return 0, err
+	}
+	h, err := p.store.files.acquire(&g.slot, g.name, false)
+	if err != nil {
+		return 0, p.readError(g, from.pos, err)
+	}
+	defer h.release()
+	in := newScanner(h, g, at.limit, from, at.next)
+	defer in.done()
+	for {
+		b, bad, err := in.next()
+		switch {
+		case err != nil:
+			return 0, p.readError(g, in.pos, err)
+		case bad != nil && offset < bad.next:
+			return bad.to, p.readError(g, bad.from, fmt.Errorf("%v: %w: %w", bad, errLost, bad.cause))
+		case b.Bytes == nil:
+			return 0, p.readError(g, in.pos, errDamaged)
+		case b.LastOffset() >= offset:
+			return in.pos - int64(len(b.Bytes)), nil
+		}
+	}
+}

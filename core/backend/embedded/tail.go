@@ -1,0 +1,124 @@
+package embedded
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"io"
+	"sync"
+
+	"github.com/iggykafka/gateway/core/record"
+)
+
+// errTorn: the file ends within a batch.
+var errTorn = errors.New("the file ends within a record batch")
+
+// tail reads whole batches of a file.
+type tail struct {
+	in     io.ReaderAt
+	length int64
+	buf    *[]byte
+	at     int64 // position of the first byte in buf
+	have   int64
+}
+
+const tailStep = 1 << 20
+
+var tailBuffers = sync.Pool{New: func() any {
+	b := make([]byte, tailStep)
+	return &b
+}}
+
+func (t *tail) done() {
+	if len(*t.buf) == tailStep {
+		tailBuffers.Put(t.buf)
+	}
+}
+
+// bytes returns n bytes at a position; they are good until the next call.
+func (t *tail) bytes(pos, n int64) ([]byte, error) {
+	if pos+n > t.length {
+		return nil, errTorn
+	}
+	if pos < t.at || pos+n > t.at+t.have {
+		if n > int64(len(*t.buf)) {
+			grown := make([]byte, n)
+			t.buf = &grown
+		}
+		// What precedes an unreadable sector is still of use.
+		got, err := t.in.ReadAt((*t.buf)[:min(int64(len(*t.buf)), t.length-pos)], pos)
+		if t.at, t.have = pos, int64(got); t.have < n {
+			return nil, err
+		}
+	}
+	return (*t.buf)[pos-t.at:][:n], nil
+}
+
+// header returns the header at a position; errTorn or errDamaged if there is none.
+func (t *tail) header(pos int64) (header, error) {
+	head, err := t.bytes(pos, record.HeaderSize)
+	if err != nil {
+		return header{}, err
+	}
+	return parseHeader(head)
+}
+
+// hugeBatch is the size above which a length is not trusted with an allocation
+// before the CRC confirms it.
+const hugeBatch = 16 << 20
+
+// batch returns the batch at a position, checked by its CRC; errTorn or
+// errDamaged if there is none.
+func (t *tail) batch(pos int64) (record.Batch, error) {
+	h, err := t.header(pos)
+	if err == nil && h.size > hugeBatch {
+		err = t.checkCRC(pos, pos+h.size)
+	}
+	if err != nil {
+		return record.Batch{}, err
+	}
+	whole, err := t.bytes(pos, h.size)
+	if err != nil {
+		return record.Batch{}, err
+	}
+	b, _, err := record.Parse(whole)
+	if err != nil {
+		return record.Batch{}, fmt.Errorf("%w: %w", errDamaged, err)
+	}
+	if !b.ValidCRC() {
+		return record.Batch{}, errCRC
+	}
+	return b, nil
+}
+
+var (
+	errCRC     = fmt.Errorf("%w: CRC mismatch", errDamaged)
+	castagnoli = crc32.MakeTable(crc32.Castagnoli)
+)
+
+// crcAt is where a batch has its CRC, which covers all that follows.
+const crcAt = 17
+
+// checkCRC returns errCRC unless the batch at pos has the right CRC for ending at end.
+func (t *tail) checkCRC(pos, end int64) error {
+	if end > t.length {
+		return errTorn
+	}
+	stored, err := t.bytes(pos+crcAt, 4)
+	if err != nil {
+		return err
+	}
+	want, sum := binary.BigEndian.Uint32(stored), uint32(0)
+	for pos += crcAt + 4; pos < end; pos += tailStep {
+		b, err := t.bytes(pos, min(tailStep, end-pos))
+		if err != nil {
+			return err
+		}
+		sum = crc32.Update(sum, castagnoli, b)
+	}
+	if sum != want {
+		return errCRC
+	}
+	return nil
+}

@@ -1,0 +1,128 @@
+package embedded
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"slices"
+
+	"go.uber.org/zap"
+
+	"github.com/iggykafka/gateway/core/record"
+	"github.com/iggykafka/gateway/core/topicconfig"
+)
+
+// Report is the result of Verify or Repair.
+type Report struct {
+	Topics, Segments int
+	// Records counts the intact records.
+	Records int64
+	// Problems is sorted by path.
+	Problems []Problem
+	// Quarantine is the directory in which Repair has set files aside, or "".
+	Quarantine string
+}
+
+// Verify reads all of a store that no gateway has open, and changes nothing. Damage
+// is no error: the report lists it, with what Repair would do.
+func Verify(ctx context.Context, cfg Config, opts Options) (Report, error) {
+	s, err := lockOffline(cfg, opts)
+	if err != nil {
+		return Report{}, err
+	}
+	defer s.abandon()
+	files, err := s.planMetaRepair()
+	if err != nil {
+		return Report{}, err
+	}
+	if files == nil {
+		files = s.fs
+	}
+	// Recovery runs in memory, on the metadata as a repair would leave it.
+	if s.meta, err = openMeta(s.fs.PathJoin(s.dir, metaDir), files, dryRun, s.log, s.space.releaseBallast); err != nil {
+		return Report{}, s.unreadable(err)
+	}
+	if err := s.loadAll(ctx); err != nil {
+		return Report{}, err
+	}
+	return s.checkSegments(ctx, func(*partition, *segment) error { return nil })
+}
+
+// noConfigs is the Resolver of a store that applies neither retention nor compaction.
+type noConfigs struct{}
+
+func (noConfigs) Resolve(map[string]string) topicconfig.Config { return topicconfig.Config{} }
+
+// lockOffline returns a store that has locked its directory and collects problems.
+func lockOffline(cfg Config, opts Options) (*Store, error) {
+	if err := cfg.Validate(); err != nil {
+		return nil, err
+	}
+	cfg.Sync, opts.Log = false, zap.NewNop()
+	s := New(cfg, noConfigs{}, opts)
+	s.problems, s.files = &problemList{}, &files{fs: s.fs, limit: cfg.OpenFiles}
+	if _, err := s.fs.Stat(s.fs.PathJoin(s.dir, topicsDir)); errors.Is(err, fs.ErrNotExist) && !exists(s.fs, s.fs.PathJoin(s.dir, metaDir)) {
+		return nil, fmt.Errorf("storage.dir %s contains no store", cfg.Dir)
+	}
+	return s, s.takeDir()
+}
+
+// checkSegments reads every batch, and calls damaged for segments with invalid ones.
+func (s *Store) checkSegments(ctx context.Context, damaged func(*partition, *segment) error) (Report, error) {
+	report := Report{Topics: len(s.byID)}
+	for _, t := range s.byID {
+		for _, p := range *t.partitions.Load() {
+			if p.fault != nil {
+				return Report{}, p.fault
+			}
+			for _, g := range slices.Clone(p.segments) {
+				report.Segments++
+				found := false
+				err := p.scanSegment(ctx, g, func(b *record.Batch) error {
+					report.Records += int64(b.Count)
+					return nil
+				}, func(bad *damage) {
+					found = true
+					s.report(p.problem(g.name, bad.String(), "rewrite the segment without these offsets; keep the original in "+quarantineDir))
+				})
+				if err == nil && found {
+					err = damaged(p, g)
+				}
+				if err != nil {
+					return Report{}, fmt.Errorf("%s: %w", g.name, err)
+				}
+			}
+		}
+	}
+	report.Problems = s.problems.all
+	slices.SortStableFunc(report.Problems, func(a, b Problem) int { return cmp.Compare(a.Path, b.Path) })
+	return report, nil
+}
+
+// scanSegment passes on the intact batches and the damage of a segment, in order.
+func (p *partition) scanSegment(ctx context.Context, g *segment, intact func(*record.Batch) error, damaged func(*damage)) error {
+	file, err := p.store.fs.Open(g.name)
+	if err != nil {
+		return err
+	}
+	defer file.Close()
+	in := newScanner(file, g, g.size, entry{offset: g.base}, g.next)
+	defer in.done()
+	for {
+		b, bad, err := in.next()
+		if err := cmp.Or(err, ctx.Err()); err != nil {
+			return err
+		}
+		if bad != nil {
+			damaged(bad)
+		}
+		if b.Bytes == nil {
+			return nil
+		}
+		if err := intact(&b); err != nil {
+			return err
+		}
+	}
+}
