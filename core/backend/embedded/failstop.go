@@ -4,6 +4,7 @@ import (
 	"errors"
 	"io"
 	"os"
+	"slices"
 	"strings"
 	"sync/atomic"
 
@@ -23,6 +24,7 @@ type failStopFS struct {
 	// makeRoom tries to free disk space and reports whether it did.
 	makeRoom func() bool
 
+	listed   atomic.Pointer[[]string]
 	detached atomic.Bool
 	memory   *vfs.MemFS // files created since detaching, by base name
 }
@@ -100,6 +102,20 @@ func (fs *failStopFS) Stat(name string) (vfs.FileInfo, error) {
 		return info, nil
 	}
 	return fs.FS.Stat(name)
+}
+
+// List repeats its last result if the directory cannot be listed again. Pebble
+// lists it a last time while it opens, to find obsolete files. An error there
+// would leave its background work running on closed state.
+func (fs *failStopFS) List(dir string) ([]string, error) {
+	names, err := fs.FS.List(dir)
+	if err == nil {
+		listed := slices.Clone(names)
+		fs.listed.Store(&listed)
+	} else if last := fs.listed.Load(); last != nil {
+		return slices.Clone(*last), nil
+	}
+	return names, err
 }
 
 func (fs *failStopFS) Remove(name string) error {

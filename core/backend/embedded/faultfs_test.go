@@ -1,6 +1,8 @@
 package embedded_test
 
 import (
+	"errors"
+	"math/rand/v2"
 	"strings"
 	"sync"
 	"syscall"
@@ -54,6 +56,86 @@ func (f writeFile) write(p []byte, write func([]byte) (int, error)) (int, error)
 		return n, err
 	}
 	return n, injected
+}
+
+// faultyDisk is a file system in memory that misbehaves at a chosen operation.
+type faultyDisk struct {
+	mem *vfs.MemFS
+
+	mu        sync.Mutex
+	rng       *rand.Rand
+	countdown int   // operations before the fault; negative: none is planned
+	left      int   // operations that the fault still affects
+	err       error // errCrashed: the process dies, and no later operation has an effect
+	crashed   bool
+}
+
+var errCrashed = errors.New("the process has crashed")
+
+func (d *faultyDisk) fs() vfs.FS {
+	inject := errorfs.InjectorFunc(func(op errorfs.Op) error {
+		if op.Kind == errorfs.OpFileWrite || op.Kind == errorfs.OpFileWriteAt {
+			return nil // see write
+		}
+		d.mu.Lock()
+		defer d.mu.Unlock()
+		return d.step(op.Kind.ReadOrWrite() == errorfs.OpIsWrite)
+	})
+	return writeFS{errorfs.Wrap(d.mem, inject), d.write}
+}
+
+// write lets none, a part or all of a failing write reach the file.
+func (d *faultyDisk) write(_ string, size int) (int, error) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.crashed {
+		return 0, errCrashed
+	}
+	if err := d.step(true); err != nil {
+		return []int{0, d.rng.IntN(size + 1), size}[d.rng.IntN(3)], err
+	}
+	return size, nil
+}
+
+func (d *faultyDisk) step(writes bool) error {
+	switch {
+	case d.crashed:
+		return errCrashed
+	case d.countdown > 0:
+		d.countdown--
+	case d.countdown == 0 && d.left > 0 && (writes || d.err != syscall.ENOSPC):
+		d.left--
+		d.crashed = d.err == errCrashed
+		return d.err
+	}
+	return nil
+}
+
+// plan has `count` operations fail after `after` good ones, and revives the disk.
+func (d *faultyDisk) plan(after, count int, err error) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.countdown, d.left, d.err, d.crashed = after, count, err, false
+}
+
+func (d *faultyDisk) crash() {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.crashed = true
+}
+
+// calm cancels the planned fault, and reports whether the process is still alive.
+func (d *faultyDisk) calm() bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.countdown = -1
+	return !d.crashed
+}
+
+func (d *faultyDisk) alive() bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return !d.crashed
 }
 
 // smallDisk is a volume with little free space. Only the removal of segments and

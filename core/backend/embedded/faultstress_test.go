@@ -1,0 +1,7 @@
+//go:build stress
+
+package embedded_test
+
+import "testing"
+
+func TestStressFaults(t *testing.T) { testFaults(t, 1000) }
