@@ -106,6 +106,17 @@ func rotatingUsers(prefix string, n int32) func() string {
 
 func newUsers() func() string { return rotatingUsers("user", 1<<30) }
 
+// However slow the checks are, a client that waits for its refusals holds one slot per connection.
+func TestSlowChecksUseNoMoreSlots(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		g := newGuessing(t, sasl.DefaultConfig(), 100*time.Millisecond)
+		g.guess(sharedHost, 20, time.Minute, fixedUser("alice"))
+		time.Sleep(30 * time.Second)
+		require.True(t, g.attempt(sharedHost, "alice wrong", time.Minute).FailedWithinLimit())
+	})
+}
+
 func TestWrongPasswordDelaysNobody(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
@@ -135,28 +146,26 @@ func TestWrongPasswordDelaysNobody(t *testing.T) {
 // the response. Users whose slots they do not need are not delayed.
 func TestBruteForceIsBounded(t *testing.T) {
 	t.Parallel()
+	const period, periods = 5 * time.Second, 4
 	for name, c := range map[string]struct {
-		guessers              []func() string
-		cost, timeout, period time.Duration
-		perPeriod             int32
-		unaffected            string
+		guessers   []func() string
+		perPeriod  int32
+		unaffected string
 	}{
-		"one user":           {[]func() string{fixedUser("alice")}, time.Millisecond, 500 * time.Millisecond, 5 * time.Second, 32, "newcomer"},
-		"rotating users":     {[]func() string{newUsers()}, time.Millisecond, 500 * time.Millisecond, 5 * time.Second, 64, "regular"},
-		"expensive checks":   {[]func() string{newUsers()}, 20 * time.Millisecond, time.Second, 512 * 20 * time.Millisecond, 64, "regular"},
-		"known and rotating": {[]func() string{rotatingUsers("known", 4), newUsers()}, time.Millisecond, 500 * time.Millisecond, 5 * time.Second, 128, ""},
+		"one user":           {[]func() string{fixedUser("alice")}, 32, "newcomer"},
+		"rotating users":     {[]func() string{newUsers()}, 64, "regular"},
+		"known and rotating": {[]func() string{rotatingUsers("known", 4), newUsers()}, 128, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				g := newGuessing(t, sasl.DefaultConfig(), c.cost)
+				g := newGuessing(t, sasl.DefaultConfig(), time.Millisecond)
 				for _, user := range []string{"regular", "known1", "known2", "known3", "known4"} {
 					g.delay(sharedHost, user)
 				}
 				for _, users := range c.guessers {
-					g.guess(sharedHost, 100, c.timeout, users)
+					g.guess(sharedHost, 100, 500*time.Millisecond, users)
 				}
-				const periods = 4
-				time.Sleep(periods*c.period - time.Second)
+				time.Sleep(periods*period - time.Second)
 				require.Equal(t, periods*c.perPeriod, g.guesses.Load())
 				require.Zero(t, g.delay("10.0.0.2", "alice"), "another address")
 				if c.unaffected != "" {

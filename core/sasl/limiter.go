@@ -16,19 +16,15 @@ const (
 	sharedSlots     = 256
 	// sharedAfter is after how many recent failures an address needs the shared slots.
 	sharedAfter = 3
-	// A failure holds its slots for holdFactor times as long as its check took, up to
-	// longestHold, but at least for sasl.max_failure_delay. That bounds the CPU time of
-	// expensive checks.
-	holdFactor  = 512
-	longestHold = 15 * time.Second
 )
 
 // limiter bounds how many tokens are checked at once, and how often checks may fail.
 //
-// A token needs failure slots before it is checked. A failure keeps them for a while, even
+// A token needs failure slots before it is checked. A failure keeps them for maxDelay, even
 // if its client disconnects; any other outcome releases them at once. So the slots bound
 // the rate of guesses, and nobody waits for them until failures have used them up. A client
-// that waits for its delayed refusal holds only about one slot per connection.
+// that waits for its delayed refusal holds only about one slot per connection. The time does
+// not depend on how long the check took, which would penalize clients of a busy gateway.
 //
 // The slots are taken in this order:
 //
@@ -89,7 +85,6 @@ type check struct {
 	// it uses no more of them than one account has.
 	moderate              bool
 	failureSlots, running heldSlots
-	began                 time.Time
 }
 
 // begin waits until a token may be checked; end must follow. A token that continues an
@@ -101,7 +96,6 @@ func (l *limiter) begin(ctx context.Context, a account, priority bool) (*check, 
 		c.failureSlots.release()
 		return nil, err
 	}
-	c.began = time.Now()
 	return c, nil
 }
 
@@ -151,8 +145,7 @@ func (c *check) end(how outcome) {
 	switch how {
 	case wrong:
 		l.history.failed(c.account.source)
-		hold := max(l.maxDelay, min(holdFactor*time.Since(c.began), longestHold))
-		time.AfterFunc(hold, c.failureSlots.release)
+		time.AfterFunc(l.maxDelay, c.failureSlots.release)
 		return
 	case right:
 		l.history.succeeded(c.account)
