@@ -255,9 +255,8 @@ func (o *tour) scrape() {
 
 func TestSurface(t *testing.T) {
 	t.Parallel()
-	o := takeTour(t, current())
 	eachRecording(t, "surface", func(t *testing.T, dir string) {
-		o := &tour{t: t, seen: maps.Clone(o.seen), admins: o.admins}
+		o := takeTour(t, current())
 		recorded := readLines(t, dir, outputFile)
 		// Some metrics appear a moment after the response that causes them.
 		for range 100 {
