@@ -116,6 +116,8 @@ func (p program) run(ctx context.Context) int {
 		} else {
 			err = p.importOffsets(ctx, config, line.target)
 		}
+	case "storage":
+		err = p.maintainStorage(ctx, config, line)
 	default:
 		err = p.serve(ctx, config)
 	}

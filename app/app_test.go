@@ -35,9 +35,11 @@ func TestWrongCommandLines(t *testing.T) {
 		args  []string
 		fault string
 	}{
-		{[]string{"start"}, `unknown command "start"; commands are serve, topics, groups, offsets, scram, doctor, apis, config, version, help`},
+		{[]string{"start"}, `unknown command "start"; commands are serve, topics, groups, offsets, storage, scram, doctor, apis, config, version, help`},
 		{[]string{"apis", "15"}, `apis takes no "15"`},
 		{[]string{"offsets"}, "offsets needs list, export or import; the latter two may be given a file"},
+		{[]string{"storage", "fix"}, "storage needs verify or repair"},
+		{[]string{"storage", "verify", "--execute"}, "--execute belongs to the commands storage repair and groups reset"},
 		{[]string{"offsets", "show"}, "offsets needs list, export or import; the latter two may be given a file"},
 		{[]string{"offsets", "import", "a", "b"}, `offsets takes no "b"`},
 		{[]string{"--node_id=7", "topics", "list"}, "topics comes first on the command line; its flags follow"},

@@ -12,15 +12,16 @@ import (
 )
 
 // commands are the words that the program understands, besides flags.
-var commands = [...]string{"serve", "topics", "groups", "offsets", "scram", "doctor", "apis", "config", "version", "help"}
+var commands = [...]string{"serve", "topics", "groups", "offsets", "storage", "scram", "doctor", "apis", "config", "version", "help"}
 
 // line is a command line that has been understood.
 type line struct {
 	command   string
-	action    string // of the command offsets: export or import
+	action    string // of the command offsets: export or import; of storage: verify or repair
 	target    string // and its file, "" for none
 	help      bool
 	example   bool
+	execute   bool              // of storage repair
 	json      bool              // of the command doctor
 	acl       bool              // of the command apis
 	bootstrap []string          // of the command doctor
@@ -39,6 +40,7 @@ func parseLine(args []string) (line, error) {
 	set.StringVar(&l.file, "config", "", "")
 	set.BoolVar(&l.example, "example", false, "")
 	set.BoolVar(&l.json, "json", false, "")
+	set.BoolVar(&l.execute, "execute", false, "")
 	set.BoolVar(&l.acl, "acl", false, "")
 	set.StringSliceVarP(&l.bootstrap, "bootstrap", "b", nil, "")
 	login := pflag.NewFlagSet("login", pflag.ContinueOnError)
@@ -78,6 +80,11 @@ func parseLine(args []string) (line, error) {
 			if words, err = l.offsets(words); err != nil {
 				return l, err
 			}
+		case "storage":
+			if len(words) == 0 || words[0] != "verify" && words[0] != "repair" {
+				return l, errors.New("storage needs verify or repair")
+			}
+			l.action, words = words[0], words[1:]
 		case "topics", "groups", "scram":
 			return l, fmt.Errorf("%s comes first on the command line; its flags follow", l.command)
 		}
@@ -88,6 +95,9 @@ func parseLine(args []string) (line, error) {
 	if l.example && l.command != "config" {
 		return l, errors.New("--example belongs to the command config")
 	}
+	if l.execute && l.action != "repair" {
+		return l, errors.New("--execute belongs to the commands storage repair and groups reset")
+	}
 	if l.acl && l.command != "apis" {
 		return l, errors.New("--acl belongs to the command apis")
 	}
@@ -96,7 +106,7 @@ func parseLine(args []string) (line, error) {
 	}
 	set.Visit(func(f *pflag.Flag) {
 		switch f.Name {
-		case "help", "config", "example", "json", "acl", "bootstrap":
+		case "help", "config", "example", "execute", "json", "acl", "bootstrap":
 			return
 		}
 		if login.Lookup(f.Name) == nil {

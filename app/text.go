@@ -25,6 +25,9 @@ Usage:
   kafka-gateway offsets import [FILE]
                                   Commit the exported offsets in FILE or standard input.
                                   The gateway must be stopped.
+  kafka-gateway storage verify    Check all files of the embedded store. The gateway must
+                                  be stopped.
+  kafka-gateway storage repair    Show a plan to repair them; --execute carries it out.
   kafka-gateway doctor            Check the configured setup, or the cluster at
                                   --bootstrap, and report problems and how to fix them.
   kafka-gateway apis              List supported APIs, their versions and how each handles

@@ -61,6 +61,17 @@ Usage:
 
 Stop the gateway before you export or import offsets.
 `,
+	"storage": `Check or repair the files of the embedded store. Stop the gateway first.
+
+Usage:
+  kafka-gateway storage verify            Read all metadata and records, and list problems.
+                                          The exit code is 1 if there are any.
+  kafka-gateway storage repair            Show what a repair would do, and change nothing.
+  kafka-gateway storage repair --execute  Repair the store. The original files are kept in
+                                          the quarantine directory of storage.dir.
+
+A repair gives up damaged records. If you have a backup, restore that instead.
+`,
 	"version": `Print version and build information.
 
 Usage:

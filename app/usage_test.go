@@ -59,7 +59,7 @@ func TestHelpInFront(t *testing.T) {
 	require.Contains(t, execute("help", "doctor").out, "kafka-gateway doctor --bootstrap")
 	for _, line := range []string{"help lists", "lists --help", "--help lists"} {
 		require.Equal(t, outcome{exitUsage, "", `kafka-gateway: unknown command "lists"; commands are ` +
-			"serve, topics, groups, offsets, scram, doctor, apis, config, version, help; see kafka-gateway --help\n"}, execute(strings.Fields(line)...), line)
+			"serve, topics, groups, offsets, storage, scram, doctor, apis, config, version, help; see kafka-gateway --help\n"}, execute(strings.Fields(line)...), line)
 	}
 	require.True(t, execute("--help") == execute("help", "--node_id", "7"), "a flag is no command")
 }

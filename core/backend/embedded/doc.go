@@ -16,6 +16,8 @@
 // # Layout
 //
 //	LOCK                              held by the owner
+//	RESERVE                           holds disk space for metadata; see space
+//	quarantine/                       files that recovery or Repair has set aside
 //	meta/                             a pebble store: all that is keyed
 //	topics/<id>/<partition>-<base>.log  a segment: record batches, one after another
 //	topics/<id>/<partition>-<base>.<n>.log  the same, written by the n-th compaction of that place
@@ -45,8 +47,9 @@
 // # Errors
 //
 // Besides the errors that the contract names, a full or failing disk gives
-// backend.ErrStorage. A partition whose files are damaged refuses everything
-// with ErrStorage, after one line in the log that says which file it is and
-// what to do; all other partitions are served. Before Start and after Close
-// every method gives backend.ErrUnavailable.
+// backend.ErrStorage. So does reading an offset in damaged bytes; all other offsets
+// are served. Damaged metadata makes Start fail. Verify and Repair work on a store
+// that is not open. After a write error in the metadata, the store serves only reads
+// until it has reopened itself. Before Start and after Close every method gives
+// backend.ErrUnavailable.
 package embedded

@@ -147,6 +147,7 @@ func (s *Store) openMeta() error {
 			return s.refusal(err)
 		}
 	}
+	s.space.reclaimLogs(dir)
 	how := written
 	switch {
 	case s.opts.Volatile:

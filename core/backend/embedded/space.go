@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"os"
+	"path/filepath"
 	"sync"
 	"sync/atomic"
 
@@ -124,4 +126,18 @@ func (s *space) releaseBallast() bool {
 	defer s.mu.Unlock()
 	s.ballast = 0
 	return s.fs.Remove(s.fs.PathJoin(s.dir, ballastFile)) == nil
+}
+
+// reclaimLogs frees the space that Pebble has allocated beyond the ends of its logs,
+// if the disk is full. That lets a store without ballastFile open. Pebble is closed.
+func (s *space) reclaimLogs(dir string) {
+	if free, _ := s.free(); free >= roomToDelete || s.fs != vfs.Default {
+		return
+	}
+	entries, _ := os.ReadDir(dir)
+	for _, entry := range entries {
+		if info, err := entry.Info(); err == nil && filepath.Ext(info.Name()) == ".log" {
+			_ = os.Truncate(filepath.Join(dir, info.Name()), info.Size())
+		}
+	}
 }
