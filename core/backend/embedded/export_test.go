@@ -85,3 +85,6 @@ const (
 	MemTable = memTable
 	MetaLogs = metaLogs
 )
+
+// DropCache makes the metadata store read its tables again.
+func (s *Store) DropCache() { s.meta.cache.Reserve(1 << 30)() }

@@ -29,6 +29,8 @@ type meta struct {
 	readOnly bool
 	// failed holds the first write error. Nothing reaches the disk after it.
 	failed atomic.Pointer[error]
+	// damaged is set once a table has failed its checksum. Reopening does not help.
+	damaged atomic.Bool
 	// recovering lets commits go on in memory after a failure, so that the store
 	// can open for reading on a full disk.
 	recovering atomic.Bool
@@ -118,7 +120,8 @@ func openMeta(dir string, fs vfs.FS, how access, log *zap.Logger, makeRoom func(
 		},
 		// Without this, pebble would call damage fatal. Who reads it gets an error.
 		DataCorruption: func(info pebble.DataCorruptionInfo) {
-			log.Error("the metadata store is damaged: restore the data directory from a backup",
+			m.damaged.Store(true)
+			log.Error("the metadata store is damaged: restore the data directory from a backup, or run kafka-gateway storage repair",
 				zap.String("file", info.Path), cause(info.Details))
 		},
 	}

@@ -2,10 +2,12 @@ package embedded_test
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"io"
 	"path"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -161,4 +163,23 @@ func TestGapInUnsyncedCommits(t *testing.T) {
 		require.Equal(t, "first", string(state))
 		return nil
 	}))
+}
+
+func TestTableDamagedWhileRunning(t *testing.T) {
+	t.Parallel()
+	b := newBox(t, nil, embedded.DefaultConfig())
+	state := make([]byte, 50_000) // so that it is in a block of its own
+	require.NoError(t, b.store.SaveGroup(t.Context(), "g", strconv.AppendQuote(state, "needle")))
+	b.reopen()
+	name := metaFile(b, ".sst")
+	pos := bytes.Index(contents(t, b.fs, "/data")[name], []byte("needle"))
+	f, err := b.fs.OpenReadWrite(name, vfs.WriteCategoryUnspecified)
+	require.NoError(t, err)
+	_, err = f.WriteAt([]byte("rot"), int64(pos))
+	require.NoError(t, errors.Join(err, f.Close()))
+	b.store.DropCache()
+
+	require.NoError(t, b.store.Healthy(t.Context()))
+	require.Error(t, b.store.EachGroup(t.Context(), func(string, []byte) error { return nil }))
+	require.ErrorContains(t, b.store.Healthy(t.Context()), "a table is damaged")
 }

@@ -22,9 +22,12 @@ const (
 	probeSize = 256 << 10
 )
 
-var errRemoved = errors.New("was removed while the gateway was running")
+var (
+	errRemoved     = errors.New("was removed while the gateway was running")
+	errMetaDamaged = fmt.Errorf("%w: metadata store: a table is damaged", backend.ErrStorage)
+)
 
-// Healthy returns an error while the store is closed or cannot write metadata. A
+// Healthy returns an error while the store is closed or its metadata has failed. A
 // full disk alone is no error: clients must be able to read and to free space.
 func (s *Store) Healthy(context.Context) error {
 	if !s.life.TryRLock() { // it is being closed or reopened
@@ -32,6 +35,8 @@ func (s *Store) Healthy(context.Context) error {
 	}
 	defer s.life.RUnlock()
 	switch {
+	case s.up && s.meta.damaged.Load():
+		return errMetaDamaged
 	case s.up:
 		return s.meta.failure()
 	case s.reopenErr != nil:
@@ -49,7 +54,7 @@ func (s *Store) supervise(ctx context.Context) {
 		case <-time.After(interval):
 		}
 		err := s.Healthy(ctx)
-		if err == nil || errors.Is(err, errRemoved) || s.probe() != nil {
+		if err == nil || errors.Is(err, errRemoved) || errors.Is(err, errMetaDamaged) || s.probe() != nil {
 			continue
 		}
 		if s.reopen(ctx) == nil {

@@ -1,6 +1,7 @@
 package embedded
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"io"
@@ -100,7 +101,10 @@ func (s *scanner) resume() (record.Batch, int64, error) {
 	// only if the CRC shows that the length was wrong and the batch ends there.
 	torn := plausible && h.base == s.offset && s.pos+h.size > s.length
 	for pos := s.pos + record.HeaderSize; pos+record.HeaderSize <= s.length; pos++ {
-		_, err := s.candidate(pos, true)
+		err := s.skipToMagic(&pos)
+		if err == nil {
+			_, err = s.candidate(pos, true)
+		}
 		if err == nil && torn {
 			err = s.checkCRC(s.pos, pos)
 		}
@@ -113,6 +117,23 @@ func (s *scanner) resume() (record.Batch, int64, error) {
 		}
 	}
 	return record.Batch{}, s.length, nil
+}
+
+// magicAt is where a batch has its magic byte, which is 2.
+const magicAt = 16
+
+// skipToMagic advances pos over some bytes at which no batch can begin.
+func (s *scanner) skipToMagic(pos *int64) error {
+	b, err := s.bytes(*pos, min(sectorSize, s.length-*pos))
+	if err != nil {
+		return err
+	}
+	if i := bytes.IndexByte(b[magicAt:], 2); i >= 0 {
+		*pos += int64(i)
+	} else {
+		*pos += int64(len(b) - magicAt)
+	}
+	return nil
 }
 
 // sectorSize is the smallest unit in which a disk loses writes.
