@@ -30,6 +30,8 @@ func startGateway(t *testing.T, iggy string, args ...string) *process {
 	p.args = append([]string{
 		"--admin.listen=", "--groups.initial_rebalance_delay=0s",
 		"--storage.backend=iggy", "--iggy.address", iggy, "--iggy.username", iggytest.Username, "--iggy.password", iggytest.Password,
+		// Long enough for a real server that hashes passwords on a busy machine. The pause tests wait for it to expire.
+		"--iggy.request_timeout", (patience / 4).String(), "--iggy.connect_timeout", patience.String(),
 	}, args...)
 	t.Cleanup(func() {
 		p.kill()

@@ -43,7 +43,7 @@ func gateways(t *testing.T, test func(*box)) {
 			gatewaytest.Listener("secure", server.ListenerConfig{Protocol: "SASL_PLAINTEXT"}, &b.addr),
 			gatewaytest.Config(func(c *app.Config) {
 				c.Authorization.Authorizer, c.Authorization.CacheTime = iggypermissions.Name, time.Second
-				c.SASL.Iggy.CacheTime, c.SASL.Iggy.LoginRate, c.SASL.Iggy.Timeout = time.Second, 100, 10*time.Second
+				c.SASL.Iggy.CacheTime, c.SASL.Iggy.LoginRate, c.SASL.Iggy.Timeout = time.Hour, 100, 10*time.Second
 				c.SASL.Logins.FailureDelay = 0
 			}))
 		test(b)
@@ -70,8 +70,9 @@ func (b *box) admin(name string) *kadm.Client {
 	return kadm.NewClient(b.as(name))
 }
 
+// ctx guards a whole test against hangs. Each of its many logins costs the real server a password hash.
 func (b *box) ctx() context.Context {
-	ctx, cancel := context.WithTimeout(b.Context(), patience)
+	ctx, cancel := context.WithTimeout(b.Context(), 5*patience)
 	b.Cleanup(cancel)
 	return ctx
 }

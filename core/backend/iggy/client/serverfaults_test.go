@@ -104,6 +104,11 @@ func TestNothingLostOrDoubled(t *testing.T) {
 func nothingLostOrDoubled(t *testing.T, server iggytest.Server, kills int) {
 	cfg := configFor(server.Address())
 	cfg.RequestTimeout = time.Second
+	if _, ok := server.(*iggytest.Process); ok {
+		// The real server handles nothing else while it hashes a password. If that outlasts
+		// the timeout, each reconnection makes another connection time out.
+		cfg.RequestTimeout = soon / 6
+	}
 	c := start(t, cfg)
 	_, acked, finish := writers(t, c)
 	// under injects a fault once the writers are at work.
@@ -150,9 +155,13 @@ func writers(t *testing.T, c *Client) (topic Topic, acked *atomic.Int64, finish 
 	for p := range logs {
 		all.Go(func() { write(t, c, topic, uint32(p), &logs[p], acked, stop) })
 	}
-	return topic, acked, func(torn int) {
+	stopAll := sync.OnceFunc(func() {
 		close(stop)
 		all.Wait()
+	})
+	t.Cleanup(stopAll)
+	return topic, acked, func(torn int) {
+		stopAll()
 		for p := range logs {
 			found := verify(t, c, topic, uint32(p), &logs[p])
 			t.Logf("partition %d: %d messages, of which %d cannot be read", p, logs[p].next, found)
