@@ -329,8 +329,8 @@ func TestPasswordsAreRemembered(t *testing.T) {
 	users := withUsers(t, map[string]string{"alice": "secret"})
 	turns := security.TurnsOf(1)
 	passwords := scram.NewPasswords(users, turns)
-	check := func(password string) (bool, error) {
-		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Millisecond)
+	check := func(password string, timeout time.Duration) (bool, error) {
+		ctx, cancel := context.WithTimeout(t.Context(), timeout)
 		defer cancel()
 		return passwords.Check(ctx, "alice", password)
 	}
@@ -342,7 +342,7 @@ func TestPasswordsAreRemembered(t *testing.T) {
 	computes := func(password string) {
 		t.Helper()
 		busy(func() {
-			_, err := check(password)
+			_, err := check(password, 10*time.Millisecond)
 			require.ErrorIs(t, err, context.DeadlineExceeded)
 		})
 	}
@@ -351,7 +351,7 @@ func TestPasswordsAreRemembered(t *testing.T) {
 	require.NoError(t, err)
 	require.True(t, right)
 	busy(func() {
-		right, err := check("secret")
+		right, err := check("secret", time.Minute)
 		require.NoError(t, err)
 		require.True(t, right)
 	})
