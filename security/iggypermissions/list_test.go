@@ -194,11 +194,11 @@ func TestTableInTheDocs(t *testing.T) {
 // table is the mapping in words.
 func table() string {
 	words := map[rights]string{
-		poll: "poll messages of it", send: "send messages to it", create: "create topics in its stream",
-		manage: "manage it", show: "read it", show | poll | send: "read it, or poll or send messages",
+		poll: "Poll the topic", send: "Send to the topic", create: "Create topics in the topic's stream",
+		manage: "Manage the topic", show: "Read the topic", show | poll | send: "Read, poll or send to the topic",
 	}
 	var b strings.Builder
-	b.WriteString("| on | operation | takes the right to |\n| --- | --- | --- |\n")
+	b.WriteString("| Resource | Kafka operation | Required Iggy permission |\n| --- | --- | --- |\n")
 	row := func(kind kmsg.ACLResourceType, op kmsg.ACLOperation, takes string) {
 		fmt.Fprintf(&b, "| %s | %s | %s |\n", strings.ToLower(strings.ReplaceAll(kind.String(), "_", " ")), op, takes)
 	}

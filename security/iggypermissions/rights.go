@@ -131,7 +131,7 @@ func rightsOf(managed, read, polls, sends bool) (r rights) {
 type otherRule struct {
 	operation kmsg.ACLOperation
 	may       func(*grants) bool
-	// takes says the same in words.
+	// takes describes the required permission, for the table in docs/iggy.md.
 	takes string
 }
 
@@ -151,23 +151,23 @@ func managesAll(g *grants) bool { return g.manageServers && g.manageUsers }
 // but super users may do what is not there, such as CLUSTER_ACTION.
 var otherRules = map[kmsg.ACLResourceType][]otherRule{
 	kmsg.ACLResourceTypeGroup: {
-		{kmsg.ACLOperationRead, pollsSomewhere, "poll messages of one topic at least"},
-		{kmsg.ACLOperationDescribe, pollsSomewhere, "poll messages of one topic at least"},
-		{kmsg.ACLOperationDescribeConfigs, pollsSomewhere, "poll messages of one topic at least"},
-		{kmsg.ACLOperationDelete, managesEverywhere, "manage all topics"},
-		{kmsg.ACLOperationAlterConfigs, managesEverywhere, "manage all topics"},
+		{kmsg.ACLOperationRead, pollsSomewhere, "Poll at least one topic"},
+		{kmsg.ACLOperationDescribe, pollsSomewhere, "Poll at least one topic"},
+		{kmsg.ACLOperationDescribeConfigs, pollsSomewhere, "Poll at least one topic"},
+		{kmsg.ACLOperationDelete, managesEverywhere, "Manage all topics"},
+		{kmsg.ACLOperationAlterConfigs, managesEverywhere, "Manage all topics"},
 	},
 	kmsg.ACLResourceTypeCluster: {
-		{kmsg.ACLOperationDescribe, readsServers, "read_servers or manage_servers"},
-		{kmsg.ACLOperationDescribeConfigs, readsServers, "read_servers or manage_servers"},
-		{kmsg.ACLOperationAlterConfigs, managesServers, "manage_servers"},
-		{kmsg.ACLOperationAlter, managesAll, "manage_servers and manage_users"},
-		{kmsg.ACLOperationCreate, createsEverywhere, "manage all topics"},
-		{kmsg.ACLOperationIdempotentWrite, sendsEverywhere, "send messages to all topics"},
+		{kmsg.ACLOperationDescribe, readsServers, "`read_servers` or `manage_servers`"},
+		{kmsg.ACLOperationDescribeConfigs, readsServers, "`read_servers` or `manage_servers`"},
+		{kmsg.ACLOperationAlterConfigs, managesServers, "`manage_servers`"},
+		{kmsg.ACLOperationAlter, managesAll, "`manage_servers` and `manage_users`"},
+		{kmsg.ACLOperationCreate, createsEverywhere, "Manage all topics"},
+		{kmsg.ACLOperationIdempotentWrite, sendsEverywhere, "Send to all topics"},
 	},
 	kmsg.ACLResourceTypeTransactionalId: {
-		{kmsg.ACLOperationDescribe, sendsSomewhere, "send messages to one topic at least"},
-		{kmsg.ACLOperationWrite, sendsSomewhere, "send messages to one topic at least"},
+		{kmsg.ACLOperationDescribe, sendsSomewhere, "Send to at least one topic"},
+		{kmsg.ACLOperationWrite, sendsSomewhere, "Send to at least one topic"},
 	},
 }
 
