@@ -534,7 +534,7 @@ sasl:
     cache_time: 30s
 
     # The maximum number of concurrent password checks sent to the Iggy server
-    # (default 2). Each check blocks the server for about 30 ms.
+    # (default 2). Each check briefly blocks the server.
     max_logins: 2
 
     # The maximum number of password checks sent to the Iggy server per second

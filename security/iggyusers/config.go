@@ -16,7 +16,7 @@ type Config struct {
 	// inactive user, can still authenticate for up to this long.
 	CacheTime time.Duration `koanf:"cache_time"`
 	// MaxLogins is the maximum number of concurrent password checks sent to the Iggy
-	// server (default 2). Each check blocks the server for about 30 ms.
+	// server (default 2). Each check briefly blocks the server.
 	MaxLogins int `koanf:"max_logins"`
 	// LoginRate is the maximum number of password checks sent to the Iggy server per
 	// second (default 10). A few further checks are queued; beyond that, clients must
