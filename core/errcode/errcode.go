@@ -45,6 +45,18 @@ func Disk(err error) int16 {
 	return code(err, kerr.KafkaStorageError, kerr.KafkaStorageError, kerr.KafkaStorageError)
 }
 
+// LeaderEpoch is the code for the leader epoch that a client believes to be
+// current (KIP-320); 0 if it is right, or −1 to skip the check.
+func LeaderEpoch(believed, current int32) int16 {
+	switch {
+	case believed == current, believed == -1:
+		return 0
+	case believed > current:
+		return kerr.UnknownLeaderEpoch.Code
+	}
+	return kerr.FencedLeaderEpoch.Code
+}
+
 // plain holds the errors that mean the same to every request.
 var plain = []struct {
 	err  error

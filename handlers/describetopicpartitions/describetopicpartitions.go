@@ -13,6 +13,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/google/uuid"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -22,11 +23,12 @@ import (
 	"github.com/iggykafka/gateway/core/settings"
 	"github.com/iggykafka/gateway/core/topicadmin"
 	"github.com/iggykafka/gateway/core/topicname"
+	"github.com/iggykafka/gateway/internal/leaderepoch"
 )
 
 // New returns the handler.
 func New(topics backend.Topics, node *settings.Node, cfg settings.Describe) handler.Handler {
-	return handler.New(0, 0, shape, handler.CloseConnection, describer{topics, node, cfg.PartitionsMax}.describe,
+	return handler.New(0, 0, shape, handler.CloseConnection, describer{topics, leaderepoch.Current(topics), node, cfg.PartitionsMax}.describe,
 		handler.Authorizes(checks()...))
 }
 
@@ -42,9 +44,10 @@ func checks() []handler.Check {
 }
 
 type describer struct {
-	topics backend.Topics
-	node   *settings.Node
-	max    int32
+	topics  backend.Topics
+	epochOf func(topic uuid.UUID) int32
+	node    *settings.Node
+	max     int32
 }
 
 // partitionCost is the memory in bytes of a partition of the answer, with what
@@ -179,10 +182,11 @@ func (p *page) fill(ctx context.Context, topic backend.Topic) bool {
 	answer.AuthorizedOperations = p.operations(ctx, topic.Name)
 	answer.Partitions = make([]kmsg.DescribeTopicPartitionsResponseTopicPartition, n)
 	replicas, none := []int32{p.node.ID}, []int32{}
+	epoch := p.epochOf(topic.ID)
 	for i := range answer.Partitions {
 		to := &answer.Partitions[i]
 		to.Default()
-		to.Partition, to.LeaderID, to.LeaderEpoch = first+int32(i), p.node.ID, 0
+		to.Partition, to.LeaderID, to.LeaderEpoch = first+int32(i), p.node.ID, epoch
 		to.Replicas, to.ISR = replicas, replicas
 		to.EligibleLeaderReplicas, to.LastKnownELR, to.OfflineReplicas = none, none, none
 	}

@@ -55,7 +55,7 @@ func (w *work) look(ctx context.Context) bool {
 	live, total := 0, int64(0)
 	for i := range w.entries {
 		e := &w.entries[i]
-		if e.code != 0 {
+		if e.code != 0 || e.diverging != nil {
 			continue
 		}
 		// A batch is returned even where the limits say 0, so one byte is

@@ -34,7 +34,7 @@ type Store interface {
 
 // New returns the handler.
 func New(store Store, limits settings.Fetch) handler.Handler {
-	return handler.New(4, 18, shape, handler.CloseConnection, fetcher{store, limits}.fetch,
+	return handler.New(4, 18, shape, handler.CloseConnection, fetcher{store, newEpochs(store), limits}.fetch,
 		handler.Sized(size), handler.Parts(records), handler.Uses(security.FetchedBytes), handler.WhenThrottled(empty), handler.Authorizes(
 			handler.Check{
 				Operation: kmsg.ACLOperationClusterAction, Resource: kmsg.ACLResourceTypeCluster,
@@ -49,6 +49,7 @@ func New(store Store, limits settings.Fetch) handler.Handler {
 
 type fetcher struct {
 	store  Store
+	epochs epochs
 	limits settings.Fetch
 }
 
@@ -65,7 +66,7 @@ func (f fetcher) fetch(ctx context.Context, call handler.Call, req *kmsg.FetchRe
 		return resp, nil
 	}
 	w := plan(req)
-	w.store, w.call = f.store, call
+	w.store, w.epochs, w.call = f.store, f.epochs, call
 	// A negative limit counts as none at all, which still lets one batch pass.
 	w.maxBytes = min(max(0, int(min(req.MaxBytes, f.limits.MaxBytes))), call.MaxBytes())
 	if call.MaxFrame > 0 {
@@ -87,6 +88,7 @@ func (f fetcher) fetch(ctx context.Context, call handler.Call, req *kmsg.FetchRe
 	if err := w.read(ctx); err != nil {
 		return nil, err
 	}
+	w.recheckEpochs()
 	resp.Topics = w.response(req)
 	return resp, nil
 }

@@ -14,9 +14,6 @@ import (
 	"github.com/iggykafka/gateway/core/handler"
 )
 
-// leaderEpoch is the leader epoch of every partition.
-const leaderEpoch = 0
-
 // entry is one partition of a request and its outcome.
 type entry struct {
 	topic     int // in work.topics
@@ -27,6 +24,9 @@ type entry struct {
 	available int64 // bytes that can be read, as far as they were counted
 	bounds    backend.Bounds
 	records   []byte
+	// diverging is set if the client's last fetched epoch shows that it has read
+	// records which the log no longer has. Nothing is read then.
+	diverging *backend.EpochEnd
 }
 
 // limit is how many bytes the client takes from the partition.
@@ -37,6 +37,7 @@ func (e *entry) limit() int { return max(0, int(e.ask.PartitionMaxBytes)) }
 // order in which they first appear.
 type work struct {
 	store    Store
+	epochs   epochs
 	call     handler.Call
 	maxBytes int
 	minBytes int64
@@ -44,7 +45,8 @@ type work struct {
 
 	entries []entry
 	topics  []*kmsg.FetchRequestTopic
-	failed  bool // a partition has an error that is not worth waiting with
+	leaders []leader // by topic
+	failed  bool     // a partition has an error that is not worth waiting with
 }
 
 func plan(req *kmsg.FetchRequest) *work {
@@ -93,8 +95,10 @@ func (w *work) resolve(ctx context.Context, req *kmsg.FetchRequest) {
 	}
 	topics := make([]backend.Topic, len(w.topics))
 	errs := make([]error, len(w.topics))
+	w.leaders = make([]leader, len(w.topics))
 	for i, t := range w.topics {
 		topics[i], errs[i] = w.lookUp(ctx, t, replica < 0)
+		w.leaders[i] = leader{topics[i].ID, w.epochs.LeaderEpoch(topics[i].ID)}
 	}
 	for i := range w.entries {
 		e := &w.entries[i]
@@ -108,10 +112,8 @@ func (w *work) resolve(ctx context.Context, req *kmsg.FetchRequest) {
 			w.fail(e, backend.ErrUnknownPartition)
 		case replica >= 0: // another broker: there is none
 			e.code, w.failed = kerr.NotLeaderForPartition.Code, true
-		case e.ask.CurrentLeaderEpoch > leaderEpoch:
-			e.code, w.failed = kerr.UnknownLeaderEpoch.Code, true
-		case e.ask.LastFetchedEpoch > leaderEpoch:
-			e.code, w.failed = kerr.OffsetOutOfRange.Code, true
+		default:
+			w.checkEpochs(ctx, e)
 		}
 	}
 }
@@ -180,6 +182,9 @@ func (w *work) response(req *kmsg.FetchRequest) []kmsg.FetchResponseTopic {
 			p.HighWatermark, p.LastStableOffset, p.LogStartOffset = e.bounds.End, e.bounds.End, e.bounds.Start
 			if e.records != nil {
 				p.RecordBatches = e.records
+			}
+			if d := e.diverging; d != nil {
+				p.DivergingEpoch.Epoch, p.DivergingEpoch.EndOffset = d.Epoch, d.Offset
 			}
 		}
 		// Kafka answers [] for partitions it does not know or show, whatever the level.

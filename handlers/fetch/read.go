@@ -60,6 +60,7 @@ func (w *work) fill(ctx context.Context, memory handler.ElasticMemory, buf []byt
 				return len(records), nil
 			}
 		}
+		w.epochs.conceal(records)
 		e.records, e.bounds = records, bounds
 		buf = buf[min(len(records), expected):]
 		left = max(0, left-len(records))

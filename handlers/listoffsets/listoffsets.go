@@ -21,6 +21,7 @@ import (
 	"github.com/iggykafka/gateway/core/errcode"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/topicadmin"
+	"github.com/iggykafka/gateway/internal/leaderepoch"
 )
 
 // Store is what the handler needs of a backend.
@@ -31,7 +32,7 @@ type Store interface {
 
 // New returns the handler.
 func New(store Store) handler.Handler {
-	return handler.New(1, 11, shape, handler.CloseConnection, lister{store}.list,
+	return handler.New(1, 11, shape, handler.CloseConnection, lister{store, leaderepoch.Of(store)}.list,
 		handler.Authorizes(topicadmin.TopicCheck(kmsg.ACLOperationDescribe)))
 }
 
@@ -45,10 +46,10 @@ const (
 	pendingUpload = -6
 )
 
-// leaderEpoch is the leader epoch of every partition.
-const leaderEpoch = 0
-
-type lister struct{ store Store }
+type lister struct {
+	store  Store
+	epochs backend.LeaderEpochs
+}
 
 type partitionKey struct {
 	topic string
@@ -76,7 +77,7 @@ func (l lister) list(ctx context.Context, call handler.Call, req *kmsg.ListOffse
 			resp.Topics = append(resp.Topics, topic)
 		}
 		out := &resp.Topics[at[t.Topic]]
-		found := topic{store: l.store, name: t.Topic}
+		found := topic{lister: l, name: t.Topic}
 		allowed := topicadmin.AllowedTopic(ctx, call, kmsg.ACLOperationDescribe, t.Topic)
 		for j := range t.Partitions {
 			p := &t.Partitions[j]
@@ -98,7 +99,7 @@ func (l lister) list(ctx context.Context, call handler.Call, req *kmsg.ListOffse
 
 // topic looks a topic up when it is first needed.
 type topic struct {
-	store Store
+	lister
 	name  string
 	known bool
 	topic backend.Topic
@@ -131,21 +132,36 @@ func answer(ctx context.Context, t *topic, req *kmsg.ListOffsetsRequest, p *kmsg
 		return refuse(p.Partition, kerr.InvalidRequest)
 	}
 	id, err := t.partition(ctx, p.Partition)
-	if err == nil && p.CurrentLeaderEpoch > leaderEpoch {
-		return refuse(p.Partition, kerr.UnknownLeaderEpoch)
-	}
 	out := none(p.Partition)
-	var found backend.Found
-	if err == nil {
-		found, err = find(ctx, t.store, id, p.Timestamp)
+	if err != nil {
+		out.ErrorCode = errcode.Log(err)
+		return out
 	}
+	epoch := t.epochs.LeaderEpoch(id.Topic)
+	if out.ErrorCode = errcode.LeaderEpoch(p.CurrentLeaderEpoch, epoch); out.ErrorCode != 0 {
+		return out
+	}
+	found, err := find(ctx, t.store, id, p.Timestamp)
 	switch {
 	case err != nil:
 		out.ErrorCode = errcode.Log(err)
 	case found.Offset >= 0:
-		out.Timestamp, out.Offset, out.LeaderEpoch = found.Timestamp, found.Offset, leaderEpoch
+		out.Timestamp, out.Offset, out.LeaderEpoch = found.Timestamp, found.Offset, epoch
+		if epoch > 0 && p.Timestamp != latest {
+			out.LeaderEpoch = t.epochAt(ctx, id, found.Offset)
+		}
 	}
 	return out
+}
+
+// epochAt returns the epoch of the record at an offset, or −1 if that cannot be
+// read. The offset is useful without it.
+func (l lister) epochAt(ctx context.Context, id backend.Partition, offset int64) int32 {
+	epoch, err := l.epochs.EpochAt(ctx, id, offset)
+	if err != nil {
+		return -1
+	}
+	return epoch
 }
 
 // none is the answer for a partition in which nothing was found.

@@ -27,6 +27,7 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/google/uuid"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -35,11 +36,12 @@ import (
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/security"
 	"github.com/iggykafka/gateway/core/settings"
+	"github.com/iggykafka/gateway/internal/leaderepoch"
 )
 
 // New returns the handler.
 func New(topics backend.Topics, c *cluster.Cluster, cfg settings.Topics) handler.Handler {
-	return handler.New(0, 13, shape, handler.CloseConnection, server{topics, c, cfg}.metadata, handler.Authorizes(checks...))
+	return handler.New(0, 13, shape, handler.CloseConnection, server{topics, leaderepoch.Current(topics), c, cfg}.metadata, handler.Authorizes(checks...))
 }
 
 // checks are what is asked of an authorizer.
@@ -70,6 +72,7 @@ var checks = []handler.Check{
 
 type server struct {
 	topics  backend.Topics
+	epochOf func(topic uuid.UUID) int32
 	cluster *cluster.Cluster
 	cfg     settings.Topics
 }
@@ -80,6 +83,7 @@ type entry struct {
 	id         [16]byte
 	code       int16
 	partitions int32
+	epoch      int32 // leader epoch of all partitions
 }
 
 // shown reports whether the entry is about a topic that the caller may describe, if
@@ -106,6 +110,10 @@ func (s server) metadata(ctx context.Context, call handler.Call, req *kmsg.Metad
 		return nil, fmt.Errorf("listing all topics: %w", err)
 	}
 
+	for i := range p.topics {
+		p.topics[i].epoch = s.epochOf(p.topics[i].id)
+	}
+
 	price := p.price()
 	if price > int64(call.MaxFrame) {
 		return nil, fmt.Errorf("Metadata response for %d topics (%d bytes) exceeds max_frame_size %d", len(p.topics), price, call.MaxFrame)
@@ -129,8 +137,8 @@ func (s server) all(ctx context.Context, call handler.Call) ([]entry, error) {
 	return entries, err
 }
 
-// build turns a plan into the response. All partitions of one number look the
-// same, so the topics of the response share one list of them.
+// build turns a plan into the response. The topics of one leader epoch share one
+// list of partitions.
 func (s server) build(ctx context.Context, call handler.Call, req *kmsg.MetadataRequest, p plan) *kmsg.MetadataResponse {
 	node := s.cluster.Node
 	resp := kmsg.NewPtrMetadataResponse()
@@ -145,13 +153,16 @@ func (s server) build(ctx context.Context, call handler.Call, req *kmsg.Metadata
 		}
 	}
 
-	partitions := partitionsOf(node.ID, p.maxPartitions())
+	partitions := map[int32][]kmsg.MetadataResponseTopicPartition{}
+	for epoch, n := range p.longest() {
+		partitions[epoch] = partitionsOf(node.ID, epoch, n)
+	}
 	resp.Topics = make([]kmsg.MetadataResponseTopic, len(p.topics))
 	for i := range p.topics {
 		e, t := &p.topics[i], &resp.Topics[i]
 		t.Default()
 		t.ErrorCode, t.Topic, t.TopicID = e.code, e.name, e.id
-		t.Partitions = partitions[:e.partitions:e.partitions]
+		t.Partitions = partitions[e.epoch][:e.partitions:e.partitions]
 		if req.IncludeTopicAuthorizedOperations && e.shown() {
 			t.AuthorizedOperations = call.Operations(ctx, kmsg.ACLResourceTypeTopic, *e.name)
 		}
@@ -159,15 +170,15 @@ func (s server) build(ctx context.Context, call handler.Call, req *kmsg.Metadata
 	return resp
 }
 
-// partitionsOf returns partitions 0 to n−1: led by the node, in epoch 0, with
+// partitionsOf returns partitions 0 to n−1: led by the node, in the epoch, with
 // the node as only replica.
-func partitionsOf(node int32, n int32) []kmsg.MetadataResponseTopicPartition {
+func partitionsOf(node, epoch, n int32) []kmsg.MetadataResponseTopicPartition {
 	replicas := []int32{node}
 	partitions := make([]kmsg.MetadataResponseTopicPartition, n)
 	for i := range partitions {
 		p := &partitions[i]
 		p.Default()
-		p.Partition, p.Leader, p.LeaderEpoch = int32(i), node, 0
+		p.Partition, p.Leader, p.LeaderEpoch = int32(i), node, epoch
 		p.Replicas, p.ISR = replicas, replicas
 	}
 	return partitions

@@ -83,14 +83,21 @@ func pricePartition(version int16, l encoded.Layout) int64 {
 // memory returns the memory in bytes that the answer takes before it is
 // encoded.
 func (p *plan) memory() int64 {
+	partitions := int64(0)
+	for _, n := range p.longest() {
+		partitions += int64(n)
+	}
 	return int64(len(p.topics))*int64(unsafe.Sizeof(entry{})+unsafe.Sizeof(kmsg.MetadataResponseTopic{})) +
-		int64(p.maxPartitions())*int64(unsafe.Sizeof(kmsg.MetadataResponseTopicPartition{}))
+		partitions*int64(unsafe.Sizeof(kmsg.MetadataResponseTopicPartition{}))
 }
 
-func (p *plan) maxPartitions() int32 {
-	n := int32(0)
+// longest returns the highest partition count among the topics of each leader epoch.
+func (p *plan) longest() map[int32]int32 {
+	longest := map[int32]int32{}
 	for i := range p.topics {
-		n = max(n, p.topics[i].partitions)
+		if e := &p.topics[i]; e.partitions >= longest[e.epoch] {
+			longest[e.epoch] = e.partitions
+		}
 	}
-	return n
+	return longest
 }

@@ -1,9 +1,6 @@
 // Package offsetforleaderepoch answers OffsetForLeaderEpoch (key 23), versions 2
 // to 4 (KIP-101, KIP-279, KIP-320): where the records of a leader epoch end.
 // Consumers ask it to find out whether a log lost records that they have seen.
-//
-// Every partition has had one leader, of epoch 0, so the records of epoch 0 end
-// where the log ends, and later epochs are unknown.
 package offsetforleaderepoch
 
 import (
@@ -16,6 +13,7 @@ import (
 	"github.com/iggykafka/gateway/core/errcode"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/topicadmin"
+	"github.com/iggykafka/gateway/internal/leaderepoch"
 )
 
 // Store is what the handler needs of a backend.
@@ -26,14 +24,11 @@ type Store interface {
 
 // New returns the handler.
 func New(store Store) handler.Handler {
-	return handler.New(2, 4, shape, handler.CloseConnection, finder{store}.find, handler.Authorizes(checks()...))
+	return handler.New(2, 4, shape, handler.CloseConnection, finder{store, leaderepoch.Of(store)}.find, handler.Authorizes(checks()...))
 }
 
-// Leader epochs: that of every partition, and the one that stands for none.
-const (
-	leaderEpoch = 0
-	none        = -1
-)
+// none stands for no leader epoch.
+const none = -1
 
 // checks are those of Kafka: brokers may ask about everything (KIP-101), clients
 // about topics that they may describe (KIP-320).
@@ -44,7 +39,10 @@ func checks() []handler.Check {
 	return []handler.Check{broker, client}
 }
 
-type finder struct{ store Store }
+type finder struct {
+	store  Store
+	epochs backend.LeaderEpochs
+}
 
 func (f finder) find(ctx context.Context, call handler.Call, req *kmsg.OffsetForLeaderEpochRequest) (*kmsg.OffsetForLeaderEpochResponse, error) {
 	if err := call.Reserve(ctx, cost(req)); err != nil {
@@ -92,27 +90,18 @@ func (f finder) one(ctx context.Context, topics *topicadmin.Finder, topic string
 	out := kmsg.NewOffsetForLeaderEpochResponseTopicPartition() // epoch and offset −1
 	out.Partition = p.Partition
 	id, _, err := topics.Partition(ctx, topic, p.Partition)
-	switch {
-	case err != nil:
+	if err != nil {
 		out.ErrorCode = errcode.Log(err)
-		return out
-	case p.CurrentLeaderEpoch > leaderEpoch:
-		out.ErrorCode = kerr.UnknownLeaderEpoch.Code
-		return out
-	case p.CurrentLeaderEpoch < leaderEpoch && p.CurrentLeaderEpoch != none:
-		out.ErrorCode = kerr.FencedLeaderEpoch.Code
-		return out
-	case p.LeaderEpoch > leaderEpoch || p.LeaderEpoch == none:
 		return out
 	}
-	bounds, err := f.store.Bounds(ctx, id)
-	switch {
-	case err != nil:
-		out.ErrorCode = errcode.Log(err)
-	case p.LeaderEpoch == leaderEpoch:
-		out.LeaderEpoch, out.EndOffset = leaderEpoch, bounds.End
-	default: // an epoch before the first one ends where the log begins, as in Kafka
-		out.LeaderEpoch, out.EndOffset = p.LeaderEpoch, bounds.Start
+	current := f.epochs.LeaderEpoch(id.Topic)
+	out.ErrorCode = errcode.LeaderEpoch(p.CurrentLeaderEpoch, current)
+	if out.ErrorCode != 0 || p.LeaderEpoch > current || p.LeaderEpoch == none {
+		return out
+	}
+	end, err := f.epochs.EpochEnd(ctx, id, p.LeaderEpoch)
+	if out.ErrorCode = errcode.Log(err); err == nil {
+		out.LeaderEpoch, out.EndOffset = end.Epoch, end.Offset
 	}
 	return out
 }

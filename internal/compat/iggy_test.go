@@ -67,6 +67,9 @@ func recordIggy(t *testing.T, p program, fixture string) {
 	s := startPopulated(t, p, fixture, iggyFlags(server))
 	populateNative(t, server, s)
 	s.stop(t)
+	s = p.serve(t, fixtureFlags(fixture, iggyFlags(server))...)
+	connect(t, s.address()).populateLaterEpoch()
+	s.stop(t)
 	server.Stop()
 	// This directory has the server's configuration, with the paths of this run.
 	require.NoError(t, os.RemoveAll(filepath.Join(server.Data(), "runtime")))

@@ -105,6 +105,9 @@ func (o *observer) partition(topic string, partition int32) {
 		}
 		o.add("    record %d time=%d time-type=%d codec=%d producer=%d/%d key=%s value=%s headers=%v", r.Offset, r.Timestamp.UnixMilli(),
 			r.Attrs.TimestampType(), r.Attrs.CompressionType(), r.ProducerID, r.ProducerEpoch, show(r.Key), show(r.Value), headers)
+		if r.LeaderEpoch != 0 {
+			o.add("      leader-epoch=%d", r.LeaderEpoch)
+		}
 		require.Len(o.t, o.fetch(topic, partition, r.Offset), len(records)-i, "fetch from %s/%d offset %d", topic, partition, r.Offset)
 	}
 	for _, timestamp := range []int64{maxTimestamp, recordtest.Time + 1500, recordtest.Time + 3500, futureMs} {

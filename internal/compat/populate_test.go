@@ -187,6 +187,11 @@ func (c *client) populateIndex() {
 	}
 }
 
+// populateLaterEpoch appends to a topic of an earlier run, so that its log has two leader epochs.
+func (c *client) populateLaterEpoch() {
+	c.produce("records", 0, recordtest.Values("after a restart"))
+}
+
 // populateCompacted writes a topic and waits until the embedded store has compacted it.
 func (c *client) populateCompacted() {
 	c.createTopic("compacted", 1, map[string]string{

@@ -35,6 +35,7 @@ var (
 	GroupSnapshot  = Format{"group snapshot", 1, firstByte}
 	TopicEntry     = Format{"topic entry", 1, textPrefix}
 	TopicConfigs   = Format{"topic configs", 1, textPrefix}
+	EpochHistory   = Format{"leader epoch history", 1, firstByte}
 	ACL            = Format{"ACL", 1, textPrefix}
 	Quota          = Format{"quota", 1, textPrefix}
 	Credential     = Format{"SCRAM credential", 1, textPrefix}

@@ -21,6 +21,10 @@ type Setup struct {
 	// Crash returns a backend over the data as kill -9 would leave it. It
 	// replaces Backend.
 	Crash func() backend.Backend
+	// Backup copies the data and returns the backend to go on with. restore ends the
+	// backend and returns one over that copy; it may be called more than once. Both
+	// results replace Backend.
+	Backup func() (running backend.Backend, restore func() backend.Backend)
 	// Retain applies retention now, instead of at the next turn of the clock.
 	Retain func()
 	// Verbatim: Read returns the batches as they were appended, byte for byte,
@@ -92,6 +96,10 @@ func Conform(t *testing.T, open func(t testing.TB) Setup) {
 		{"entries outlive restarts and crashes", entriesOutlive},
 		{"offsets expire", expireOffsets},
 		{"offsets expire among commits", expireTogether},
+		// Optional capabilities.
+		{"a fresh log has leader epoch 0", freshEpoch},
+		{"the history of leader epochs", epochHistory},
+		{"a restore raises the leader epoch", epochAfterRestore},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {

@@ -83,7 +83,7 @@ func (p *partition) append(b *record.Batch) (backend.Appended, *pendingSync) {
 		out.AppendTime = now
 	}
 	b.SetBaseOffset(p.next)
-	b.SetLeaderEpoch(0)
+	b.SetLeaderEpoch(p.topic.epoch)
 	size := int64(len(b.Bytes))
 	if err := s.space.take(size); err != nil {
 		return refused(err), nil

@@ -103,7 +103,7 @@ func TestConform(t *testing.T) {
 			cfg := embedded.DefaultConfig()
 			cfg.Dir = t.TempDir()
 			s := setup(newBox(t, vfs.Default, cfg))
-			s.Crash = nil // another test kills processes
+			s.Crash, s.Backup = nil, nil // another test kills processes
 			return s
 		})
 	})
@@ -111,7 +111,7 @@ func TestConform(t *testing.T) {
 
 func setup(b *box) backendtest.Setup {
 	return backendtest.Setup{
-		Backend: b.store, Reopen: b.reopen, Crash: b.kill,
+		Backend: b.store, Reopen: b.reopen, Crash: b.kill, Backup: b.backup,
 		Retain:   func() { b.store.Retain() },
 		Verbatim: true, KeepsProducers: true,
 	}

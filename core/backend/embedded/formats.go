@@ -110,6 +110,10 @@ func (m *meta) checkValue(key, value []byte) error {
 		if err := format.EmbeddedValue.Check(value); err != nil {
 			return fmt.Errorf("state of group %q: %w", key[1:], err)
 		}
+	case keyEpoch:
+		if err := format.EmbeddedValue.Check(value); err != nil {
+			return fmt.Errorf("leader epoch: %w", err)
+		}
 	case keyEntry:
 		if kind, name, ok := splitEntry(key); ok {
 			return format.CheckEntry(kind, name, value)

@@ -17,6 +17,7 @@ type header struct {
 	size    int64 // of the whole batch, in bytes
 	last    int64 // offset of its last record
 	maxTime int64
+	epoch   int32 // leader epoch
 }
 
 // errDamaged: bytes that should be a batch are none.
@@ -29,6 +30,7 @@ func parseHeader(b []byte) (header, error) {
 		base:    int64(binary.BigEndian.Uint64(b)),
 		size:    int64(int32(binary.BigEndian.Uint32(b[8:]))) + 12,
 		maxTime: int64(binary.BigEndian.Uint64(b[35:])),
+		epoch:   int32(binary.BigEndian.Uint32(b[12:])),
 	}
 	delta := int32(binary.BigEndian.Uint32(b[23:]))
 	h.last = h.base + int64(delta)

@@ -16,6 +16,7 @@ const (
 	keyCluster   = 'c' // → cluster id
 	keyProducers = 'n' // → first producer id that is not reserved
 	keyRun       = 'm' // → how the last owner left the store
+	keyEpoch     = 'p' // → leader epoch of the last start
 	keyTopic     = 't' // topic → topicValue
 	keyDoomed    = 'x' // topic → "": deleted, its files may be left
 	keyState     = 's' // topic, partition → partitionState

@@ -1,12 +1,15 @@
 package embedded
 
 import (
+	"context"
+
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"go.uber.org/fx"
 	"go.uber.org/zap"
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/topicconfig"
+	"github.com/iggykafka/gateway/internal/leaderepoch"
 )
 
 // Module provides the embedded store as the backend. It asks for Config,
@@ -36,6 +39,7 @@ func Provide(p Params) backend.Backend {
 		opts.Log = p.Log.Named("storage")
 	}
 	s := New(p.Config, p.Catalog, opts)
+	p.Lifecycle.Append(fx.StopHook(func(ctx context.Context) { leaderepoch.Outlast(ctx, s.epoch, s.opts.Now()) }))
 	p.Lifecycle.Append(fx.StartStopHook(s.Start, s.Close))
 	return s
 }

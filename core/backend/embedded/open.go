@@ -71,6 +71,9 @@ func (s *Store) loadAll(ctx context.Context) error {
 	if err := s.load(ctx, last); err != nil {
 		return s.unreadable(err)
 	}
+	if err := s.beginEpoch(); err != nil {
+		return s.unreadable(err)
+	}
 	if s.unrecovered {
 		return s.noteRun(run{})
 	}

@@ -17,6 +17,8 @@ type partition struct {
 	store *Store
 	topic *topic
 	index int32
+	// epochStart is the first offset of the topic's leader epoch; constant after the start.
+	epochStart int64
 
 	w         sync.Mutex
 	producers *producers // nil until they are needed
@@ -35,6 +37,7 @@ type partition struct {
 	syncing  chan struct{}
 	watchers watch.List           // has its own lock
 	cursors  *[cursorCount]cursor // where readers will go on; nil until one reads
+	epochs   *epochCache          // nil until an epoch is looked up
 	turn     int                  // the cursor that is replaced next
 	clean    int64                // before it the log is compacted; of the compactor alone
 	// uncompactable: it has a batch that compaction cannot read; of the compactor alone

@@ -30,6 +30,7 @@ type Store struct {
 	space   *space
 	cluster string
 	ids     producerIDs
+	epoch   int32 // leader epoch of the topics that existed at the start
 
 	quarantine quarantine
 	// unrecovered: after a power failure, recovery could not read some partition.

@@ -22,6 +22,7 @@ type topic struct {
 	name       string
 	id         uuid.UUID
 	dir        string // of its segments
+	epoch      int32  // leader epoch; constant after the start
 	made       atomic.Bool
 	info       atomic.Pointer[backend.Topic]
 	partitions atomic.Pointer[[]*partition]

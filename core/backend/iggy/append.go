@@ -115,7 +115,7 @@ func (s *Store) enqueue(ctx context.Context, b *waiting, a *backend.Append) erro
 	}
 	b.partition, b.batch = p, a.Batch
 	b.batch.Bytes, b.loan = s.loans.clone(a.Batch.Bytes)
-	b.batch.SetLeaderEpoch(0)
+	b.batch.SetLeaderEpoch(0) // Read sets it from the history
 	if t.info.Config.LogAppendTime {
 		b.batch.SetLogAppendTime(s.now().UnixMilli())
 	}

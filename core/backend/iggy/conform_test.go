@@ -20,9 +20,12 @@ import (
 // box is a store over a server, both of which can be ended in several ways.
 type box struct {
 	testing.TB
-	server  iggytest.Server
-	cfg     Config
-	store   *Store
+	server iggytest.Server
+	cfg    Config
+	store  *Store
+	// ahead is how far the clock of the next store is ahead.
+	ahead time.Duration
+
 	crashes int
 }
 
@@ -54,7 +57,9 @@ func (b *box) open() backend.Backend {
 	ctx, cancel := context.WithTimeout(context.Background(), soon)
 	defer cancel()
 	for {
+		ahead := b.ahead
 		s := New(b.cfg, catalog, Options{
+			Now: func() time.Time { return time.Now().Add(ahead) },
 			Log: zaptest.NewLogger(b, zaptest.Level(zap.WarnLevel)), endsInterval: 50 * time.Millisecond,
 			commitPatience: soon, ledgerPatience: soon,
 		})
@@ -145,7 +150,11 @@ func TestConform(t *testing.T) {
 	iggytest.Each(t, func(t *testing.T, start iggytest.Start) {
 		backendtest.Conform(t, func(t testing.TB) backendtest.Setup {
 			b := newBox(t, start(t, iggytest.NoFsync()))
-			return backendtest.Setup{Backend: b.store, Reopen: b.reopen, Crash: b.crash, KeepsProducers: true}
+			setup := backendtest.Setup{Backend: b.store, Reopen: b.reopen, Crash: b.crash, KeepsProducers: true}
+			if _, hasFiles := b.server.(*iggytest.Process); hasFiles {
+				setup.Backup = b.backup
+			}
+			return setup
 		})
 	})
 }

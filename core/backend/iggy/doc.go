@@ -40,6 +40,7 @@
 //	trim.go                              DeleteRecords: starts that the gateway keeps
 //	describe.go, disk.go                 producers, sizes and the place of logs, for tools
 //	ids.go, ends.go                      cluster and producer ids; known ends
+//	epochs.go, history.go                leader epochs, and where each begins in a log
 //	readmetrics.go                       metrics
 //
 // What Iggy 0.8.0 does that the code must know is written down where it is

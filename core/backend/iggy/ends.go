@@ -89,7 +89,7 @@ func (s *Store) noteEnds(ctx context.Context) {
 	}
 }
 
-// keepEnds writes those ends that are not in the ledger yet, and notes what is seen for the next tick.
+// keepEnds writes the ends and epoch histories that are not in the ledger yet, and notes what is seen for the next tick.
 func (s *Store) keepEnds(ctx context.Context, end func(*noted) int64) {
 	if s.noting.Acquire(ctx, 1) != nil {
 		return
@@ -97,11 +97,16 @@ func (s *Store) keepEnds(ctx context.Context, end func(*noted) int64) {
 	defer s.noting.Release(1)
 	defer s.tickEnds()
 	var changes []journal.Change
-	var changed []*partition
+	var saved []func()
 	for _, t := range s.catalog.topics() {
 		for _, p := range t.partitions {
 			if at := end(&p.noted); at > p.noted.kept.Load() {
-				changes, changed = append(changes, endChange(p, at)), append(changed, p)
+				changes = append(changes, endChange(p, at))
+				saved = append(saved, func() { p.noted.kept.Store(at) })
+			}
+			if h := p.unsavedHistory(); h != nil && end(&p.noted) > h.latest().offset {
+				changes = append(changes, p.historyChange(h))
+				saved = append(saved, func() { p.historySaved(h) })
 			}
 		}
 	}
@@ -111,8 +116,8 @@ func (s *Store) keepEnds(ctx context.Context, end func(*noted) int64) {
 	if err := s.commitAll(ctx, changes); err != nil {
 		return // the next tick tries again
 	}
-	for i, p := range changed {
-		p.noted.kept.Store(int64(binary.BigEndian.Uint64(changes[i].Value)))
+	for _, note := range saved {
+		note()
 	}
 }
 

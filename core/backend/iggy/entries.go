@@ -27,6 +27,8 @@ const (
 	keyStart     = "s/"        // topic, partition → first offset that was not deleted
 	keyLead      = "l/"        // topic, partition → lead of timestamps, ms
 	keyVoid      = "x/"        // topic, partition → ranges of offsets that are passed over
+	keyEpoch     = "epoch"     // → highest leader epoch, as a history of one entry
+	keyHistory   = "h/"        // topic, partition → leader epoch history
 )
 
 // place is where a topic is in Iggy by numbers: what it is called may change.

@@ -48,6 +48,10 @@ func checkFormat(key string, value []byte) error {
 			group, _, _ := splitOffset(key)
 			return fmt.Errorf("committed offset of group %q: %w", group, err)
 		}
+	case keyEpoch + "/", keyHistory:
+		if err := format.EpochHistory.Check(value); err != nil {
+			return fmt.Errorf("key %q: %w", key, err)
+		}
 	case keyValue:
 		entryKind, name, _ := strings.Cut(rest, "\x00")
 		return format.CheckEntry(entryKind, name, value)

@@ -292,6 +292,7 @@ func (s *Store) newPartition(id backend.Partition, at client.Topic) *partition {
 	}
 	s.loadTrim(p)
 	s.loadVoids(p)
+	s.loadHistory(p)
 	return p
 }
 

@@ -1,12 +1,15 @@
 package iggy
 
 import (
+	"context"
+
 	"github.com/prometheus/client_golang/prometheus"
 	"go.uber.org/fx"
 	"go.uber.org/zap"
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/topicconfig"
+	"github.com/iggykafka/gateway/internal/leaderepoch"
 )
 
 // Module provides the Iggy backend, as it is and as a backend.Backend. It asks for Config, *topicconfig.Catalog and
@@ -41,6 +44,7 @@ func Provide(p Params) *Store {
 		opts.OnLost = func(error) { _ = p.Shutdowner.Shutdown(fx.ExitCode(1)) }
 	}
 	s := New(p.Config, p.Catalog, opts)
+	p.Lifecycle.Append(fx.StopHook(func(ctx context.Context) { leaderepoch.Outlast(ctx, s.epochs.max(), s.now()) }))
 	p.Lifecycle.Append(fx.StartStopHook(s.Start, s.Close))
 	return s
 }

@@ -166,6 +166,9 @@ func (p *partition) noteEnd(a asking, end int64, sure bool) bool {
 	}
 	p.fault, p.refused = nil, false
 	grew := p.raise(end)
+	if sure {
+		p.enterEpoch()
+	}
 	if sure && end == p.end && a.began.After(p.endedAt) {
 		p.endedAt = a.began
 	}
@@ -217,6 +220,9 @@ func (p *partition) truncated(ctx context.Context, a asking, end int64) error {
 	}
 	p.store.sawEnd(p, a.floor)
 	err := p.store.checkEnd(ctx, p, end)
+	if err == nil {
+		err = p.fenceReaders(ctx, end)
+	}
 	p.mu.Lock()
 	news := err == nil || p.fault == nil
 	p.fault, p.faultAt = err, time.Now()
@@ -225,6 +231,7 @@ func (p *partition) truncated(ctx context.Context, a asking, end int64) error {
 		p.noted.seen.Store(end) // whatever somebody has noted since
 		p.noted.ticked.Store(end)
 		p.cuts++
+		p.enterEpoch()
 	}
 	p.mu.Unlock()
 	if news {

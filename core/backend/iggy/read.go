@@ -14,6 +14,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/client"
 	"github.com/iggykafka/gateway/core/backend/iggy/message"
 	"github.com/iggykafka/gateway/core/record"
+	"github.com/iggykafka/gateway/internal/leaderepoch"
 )
 
 const (
@@ -153,7 +154,7 @@ func (s *Store) Read(ctx context.Context, r backend.Read) ([]byte, backend.Bound
 	if err != nil || r.Offset == bounds.End || r.MaxBytes <= 0 && !r.AtLeastOne {
 		return nil, bounds, err
 	}
-	w := reading{p: p, r: r, bounds: bounds, out: r.Buf[:0], at: r.Offset}
+	w := reading{p: p, r: r, bounds: bounds, out: r.Buf[:0], at: r.Offset, history: p.history()}
 	if t := s.topicOf(p); t != nil {
 		w.appendTime = t.info.Config.LogAppendTime
 	}
@@ -170,6 +171,10 @@ func (s *Store) Read(ctx context.Context, r backend.Read) ([]byte, backend.Bound
 	if len(w.out) == 0 {
 		return nil, bounds, err
 	}
+	if len(w.history) > 0 {
+		// By the last offset: an epoch that is too low would make the consumer rewind.
+		leaderepoch.Stamp(w.out, func(b record.Batch) int32 { return w.history.at(b.LastOffset()) })
+	}
 	return w.out, bounds, nil // what came before an error is good
 }
 
@@ -178,6 +183,7 @@ type reading struct {
 	p          *partition
 	r          backend.Read
 	bounds     backend.Bounds
+	history    history // as it was before anything was read
 	appendTime bool
 	out        []byte
 	at         int64 // what comes next
@@ -273,24 +279,36 @@ func (w *reading) stored(ctx context.Context, until int64) (more bool, err error
 		bytes = replyCost(messages)
 	}
 	w.fromServer = true
-	want := message.Want{From: w.at, MaxBytes: w.room(), AtLeastOne: w.first()}
-	if len(w.out) == 0 {
-		// What cannot be read in front of the first message is covered.
-		want.From = w.r.Offset
-	}
-	var done message.Batched
-	w.out, done = p.batch(w.out, messages, want, w.appendTime)
-	if done.Messages > 0 {
-		w.at = done.Next
-	}
-	rest := messages[done.Messages:]
-	if len(rest) > 0 && (done.Messages == 0 || len(rest) >= len(messages)/4) {
+	rest := w.batch(messages)
+	if len(rest) > 0 && len(rest) >= len(messages)/4 {
 		reply.Messages = rest
 		p.keepRest(asked, reply, bytes)
 	} else {
 		reply.Release() // all that is wanted of it has been copied
 	}
-	return len(rest) == 0 && done.Messages > 0, nil
+	return len(rest) == 0, nil
+}
+
+// batch appends messages as batches, none of which spans two leader epochs. It
+// returns the messages that do not fit.
+func (w *reading) batch(messages []iggcon.IggyMessage) (rest []iggcon.IggyMessage) {
+	for len(messages) > 0 {
+		want := message.Want{From: w.at, MaxBytes: w.room(), AtLeastOne: w.first()}
+		if len(w.out) == 0 {
+			// What cannot be read in front of the first message is covered.
+			want.From = w.r.Offset
+		}
+		sameEpoch := between(messages, 0, w.history.limit(offsetOf(&messages[0])))
+		var done message.Batched
+		w.out, done = w.p.batch(w.out, sameEpoch, want, w.appendTime)
+		if done.Messages > 0 {
+			w.at = done.Next
+		}
+		if messages = messages[done.Messages:]; done.Messages < len(sameEpoch) {
+			break
+		}
+	}
+	return messages
 }
 
 // ahead has the next poll made when this read was one of a row that needs polls.

@@ -42,8 +42,9 @@ type Store struct {
 	// an end of before it must not get there after it.
 	noting  *semaphore.Weighted
 	cluster string
-	queues  queues // append.go
-	loans   loans  // memory.go
+	epochs  topicEpochs // epochs.go
+	queues  queues      // append.go
+	loans   loans       // memory.go
 	ids     producerIDs
 	sizing  *semaphore.Weighted // disk.go
 
@@ -132,11 +133,18 @@ func (s *Store) open(ctx context.Context) (err error) {
 	if err := checkFormats(s.ledger); err != nil {
 		return fmt.Errorf("iggy.internal_stream: %s: %w", s.cfg.InternalStream, err)
 	}
+	_, used := s.ledger.Get(keyCluster)
 	if err := s.loadCluster(ctx); err != nil {
 		return fmt.Errorf("iggy.internal_stream: %s: %w", s.cfg.InternalStream, err)
 	}
 	if err := s.firstLook(ctx); err != nil {
 		return fmt.Errorf("iggy.stream: %s: %w", s.cfg.Stream, err)
+	}
+	if !used {
+		return nil
+	}
+	if err := s.beginEpoch(ctx); err != nil {
+		return fmt.Errorf("iggy.internal_stream: %s: %w", s.cfg.InternalStream, err)
 	}
 	return nil
 }
@@ -245,12 +253,13 @@ type partition struct {
 	at    client.Topic // where it is in Iggy
 	index uint32
 	positions
-	trim    trim         // trim.go
-	noted   noted        // ends.go
-	leading atomic.Int64 // leads.go; 0: not read yet
-	writer  writer       // writer.go
-	tail    tail         // tail.go
-	reader               // probe.go
+	epochs  partitionEpochs // epochs.go
+	trim    trim            // trim.go
+	noted   noted           // ends.go
+	leading atomic.Int64    // leads.go; 0: not read yet
+	writer  writer          // writer.go
+	tail    tail            // tail.go
+	reader                  // probe.go
 }
 
 // positions are the ends of a partition's log as far as they are known, and how

@@ -340,6 +340,10 @@ func (p *partition) attempt(ctx context.Context, group []*waiting) (again [][]*w
 	if len(s.batches) == 0 {
 		return nil
 	}
+	if err := p.saveHistory(ctx); err != nil {
+		p.fail(group, unwritten(err))
+		return nil
+	}
 	if err := p.announce(ctx, s); err != nil {
 		p.fail(group, err)
 		return nil

@@ -132,7 +132,11 @@ func Import(ctx context.Context, s Store, f File, now time.Time) (Imported, erro
 			faults.add(l.number, "names partition %d of topic %q, which has %d", *l.Partition, l.Topic, t.Partitions)
 		default:
 			at := backend.Partition{Topic: t.ID, Index: *l.Partition}
-			commits[l.group()] = append(commits[l.group()], backend.Commit{Partition: at, CommittedOffset: l.committed(now)})
+			c := backend.Commit{Partition: at, CommittedOffset: l.committed(now)}
+			if foreignEpoch(ctx, s, c) {
+				c.LeaderEpoch = -1
+			}
+			commits[l.group()] = append(commits[l.group()], c)
 		}
 	}
 	if err := faults.orNil(); err != nil {

@@ -1,0 +1,244 @@
+package embedded
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/google/uuid"
+
+	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/record"
+	"github.com/iggykafka/gateway/internal/leaderepoch"
+)
+
+// Every start raises the leader epoch of all topics, because a start cannot tell
+// whether the directory was restored, repaired or lost its tail. That costs one
+// write, however many partitions there are.
+//
+// The segments are the epoch history: each batch has the epoch in which it was
+// appended, and epochs never fall along a log. So the history always agrees with
+// the records, and retention trims it. A lookup is a binary search over offsets.
+
+var _ backend.LeaderEpochs = (*Store)(nil)
+
+// beginEpoch starts a new epoch at the end of every log. It runs after each recovery,
+// also when a running store is reopened. A full disk may not have taken the last epoch.
+func (s *Store) beginEpoch() error {
+	if len(s.byID) == 0 {
+		return nil
+	}
+	var previous int64
+	v, err := s.meta.get(plainKey(keyEpoch))
+	if err == nil && v != nil {
+		err = numbers(v, &previous)
+	}
+	if err != nil {
+		return fmt.Errorf("leader epoch: %w", err)
+	}
+	s.epoch = leaderepoch.Next(max(int32(previous), s.epoch), s.opts.Now())
+	for _, t := range s.byID {
+		t.epoch = s.epoch
+		for _, p := range *t.partitions.Load() {
+			p.epochStart = p.next
+		}
+	}
+	return s.meta.set(plainKey(keyEpoch), appendNumbers(nil, int64(s.epoch)), durable)
+}
+
+// LeaderEpoch implements backend.LeaderEpochs.
+func (s *Store) LeaderEpoch(id uuid.UUID) int32 {
+	if s.enter() != nil {
+		return 0
+	}
+	defer s.life.RUnlock()
+	t, err := s.topicByID(id)
+	if err != nil {
+		return 0
+	}
+	return t.epoch
+}
+
+// EpochAt implements backend.LeaderEpochs.
+func (s *Store) EpochAt(_ context.Context, id backend.Partition, offset int64) (int32, error) {
+	if err := s.enter(); err != nil {
+		return -1, err
+	}
+	defer s.life.RUnlock()
+	p, err := s.partition(id)
+	if err != nil {
+		return -1, err
+	}
+	return p.epochAt(offset)
+}
+
+// EpochEnd implements backend.LeaderEpochs.
+func (s *Store) EpochEnd(ctx context.Context, id backend.Partition, epoch int32) (backend.EpochEnd, error) {
+	if err := s.enter(); err != nil {
+		return backend.EpochEnd{}, err
+	}
+	defer s.life.RUnlock()
+	p, err := s.partition(id)
+	if err != nil {
+		return backend.EpochEnd{}, err
+	}
+	for {
+		end, err := p.epochEnd(ctx, epoch)
+		if !errors.Is(err, backend.ErrOffsetOutOfRange) { // else retention moved the log start
+			return end, err
+		}
+	}
+}
+
+// epochCache holds the results of lookups in the part of a log that earlier epochs
+// wrote. That part only ever loses records.
+type epochCache struct {
+	boundaries []epochBoundary
+	// offset and epoch are the last result of epochAt. Monitoring tools ask for the
+	// log start again and again.
+	offset int64
+	epoch  int32
+}
+
+// epochBoundary says that the epoch of the records changes at an offset.
+type epochBoundary struct {
+	offset int64
+	before int32 // −1: there are no records before the offset
+	after  int32
+}
+
+// ends reports whether the boundary is where an epoch ends.
+func (b epochBoundary) ends(epoch int32) bool { return b.before <= epoch && epoch < b.after }
+
+// cachedEpochs returns the partition's cache; mu is held.
+func (p *partition) cachedEpochs() *epochCache {
+	if p.epochs == nil {
+		p.epochs = &epochCache{offset: -1}
+	}
+	return p.epochs
+}
+
+func (c *epochCache) boundary(epoch int32) (epochBoundary, bool) {
+	i := slices.IndexFunc(c.boundaries, func(b epochBoundary) bool { return b.ends(epoch) })
+	if i < 0 {
+		return epochBoundary{}, false
+	}
+	return c.boundaries[i], true
+}
+
+func (p *partition) epochAt(offset int64) (int32, error) {
+	p.mu.Lock()
+	bounds, err, cache := p.bounds(), p.usable(), epochCache{offset: -1}
+	if p.epochs != nil {
+		cache = *p.epochs
+	}
+	p.mu.Unlock()
+	switch {
+	case err != nil:
+		return -1, err
+	case offset < bounds.Start || offset > bounds.End:
+		return -1, backend.ErrOffsetOutOfRange
+	case offset >= p.epochStart:
+		return p.topic.epoch, nil
+	case offset == cache.offset:
+		return cache.epoch, nil
+	}
+	b, err := p.batchFrom(offset)
+	if err != nil {
+		return -1, err
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.cachedEpochs().offset, p.epochs.epoch = offset, b.epoch
+	return b.epoch, nil
+}
+
+func (p *partition) epochEnd(ctx context.Context, epoch int32) (backend.EpochEnd, error) {
+	p.mu.Lock()
+	bounds, err := p.bounds(), p.usable()
+	b, cached := p.cachedEpochs().boundary(epoch)
+	p.mu.Unlock()
+	switch {
+	case err != nil:
+		return backend.EpochEnd{}, err
+	case epoch >= p.topic.epoch:
+		return backend.EpochEnd{Epoch: p.topic.epoch, Offset: bounds.End}, nil
+	case epoch < 0:
+		return backend.EpochEnd{Epoch: epoch, Offset: bounds.Start}, nil
+	case !cached:
+		if b, err = p.searchBoundary(ctx, epoch, bounds.Start); err != nil {
+			return backend.EpochEnd{}, err
+		}
+		p.mu.Lock()
+		if _, cached := p.epochs.boundary(epoch); !cached {
+			p.epochs.boundaries = append(p.epochs.boundaries, b)
+		}
+		p.mu.Unlock()
+	}
+	if b.before < 0 || b.offset <= bounds.Start {
+		b.before = epoch
+	}
+	return backend.EpochEnd{Epoch: b.before, Offset: max(b.offset, bounds.Start)}, nil
+}
+
+// searchBoundary finds where an earlier epoch ends. It reads the last batch before
+// the current epoch first, which settles the usual question after a restart.
+//
+// Where compaction has left a gap between two epochs, the boundary is at the end of
+// the gap. A consumer may have read the missing records, and has lost nothing.
+func (p *partition) searchBoundary(ctx context.Context, epoch int32, start int64) (epochBoundary, error) {
+	found := epochBoundary{offset: p.epochStart, before: -1, after: p.topic.epoch}
+	low, high := start, p.epochStart
+	for probe := high - 1; low < high; probe = low + (high-low)/2 {
+		if err := ctx.Err(); err != nil {
+			return found, err
+		}
+		b, err := p.batchFrom(probe)
+		if err != nil {
+			return found, err
+		}
+		if b.epoch <= epoch {
+			low, found.before = max(b.last, probe)+1, b.epoch
+			continue
+		}
+		high = min(probe, b.base)
+		if b.base < found.offset {
+			found.offset, found.after = b.base, b.epoch
+		}
+	}
+	return found, nil
+}
+
+// batchFrom returns the header of the first batch that ends at or after an offset.
+// If there is none, it returns one that stands for the next batch to be appended.
+func (p *partition) batchFrom(offset int64) (header, error) {
+	for {
+		at, bounds, err := p.seek(offset)
+		if err != nil || at.segment == nil {
+			return header{base: bounds.End, last: bounds.End, epoch: p.topic.epoch}, err
+		}
+		h, err := p.headerAt(at.segment, at.pos)
+		if !errors.Is(err, errGone) {
+			return h, err
+		}
+	}
+}
+
+// headerAt reads the header of the batch at a position of a segment.
+func (p *partition) headerAt(g *segment, pos int64) (header, error) {
+	file, err := p.store.files.acquire(&g.slot, g.name, false)
+	if err != nil {
+		return header{}, p.readError(g, pos, err)
+	}
+	defer file.release()
+	b := make([]byte, record.HeaderSize)
+	if _, err := file.ReadAt(b, pos); err != nil {
+		return header{}, p.readError(g, pos, err)
+	}
+	h, err := parseHeader(b)
+	if err != nil {
+		return header{}, p.readError(g, pos, err)
+	}
+	return h, nil
+}

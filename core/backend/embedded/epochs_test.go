@@ -1,0 +1,78 @@
+package embedded_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+	"github.com/stretchr/testify/require"
+
+	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/backend/embedded"
+	"github.com/iggykafka/gateway/core/record/recordtest"
+)
+
+// backup copies the files of the running store. Each restore takes a minute.
+func (b *box) backup() (backend.Backend, func() backend.Backend) {
+	saved, later := crashed(b.fs.(*vfs.MemFS), 100, 1), time.Duration(0)
+	return b.store, func() backend.Backend {
+		b.close()
+		later += time.Minute
+		b.fs, b.opts.Now = crashed(saved, 100, 1), func() time.Time { return time.Now().Add(later) }
+		return b.open()
+	}
+}
+
+func epochEnd(b *box, p backend.Partition, epoch int32) backend.EpochEnd {
+	b.Helper()
+	end, err := b.store.EpochEnd(b.Context(), p, epoch)
+	require.NoError(b, err)
+	return end
+}
+
+// The clock stands before 2025, so the epochs count from the stored one.
+func TestEpochAfterLostTail(t *testing.T) {
+	t.Parallel()
+	b, _, p := newCompactBox(t, embedded.DefaultConfig(), "cleanup.policy", "delete")
+	put(b, p, recordtest.Values("a", "b"))
+	b.reopen()
+	put(b, p, recordtest.Values("lost", "lost"))
+	require.EqualValues(t, 1, b.store.LeaderEpoch(p.Topic))
+
+	b.opts.BootID = func() string { return "after the power failure" }
+	b.lose(0)
+	require.EqualValues(t, 2, b.store.LeaderEpoch(p.Topic))
+	put(b, p, recordtest.Values("c", "d", "e"))
+	require.Equal(t, backend.EpochEnd{Epoch: 0, Offset: 2}, epochEnd(b, p, 1))
+}
+
+// A consumer that read records which compaction then removed has lost nothing.
+func TestEpochEndsAfterCompaction(t *testing.T) {
+	t.Parallel()
+	b, at, p := newCompactBox(t, embedded.DefaultConfig())
+	for _, run := range [][]string{{"a=1", "b=1"}, {"b=2", "b=3", "c=1"}, {"d=1"}} {
+		for _, text := range run {
+			put(b, p, pairs(at.ms(), text))
+		}
+		b.reopen()
+	}
+	roll(at)
+	put(b, p, pairs(at.ms(), "e=1"))
+	b.store.Compact()
+	require.Equal(t, []string{"0 a=1", "3 b=3", "4 c=1", "5 d=1", "6 e=1"}, left(t, b.store, p))
+	for epoch, end := range []int64{3, 5, 6, 7} {
+		require.Equal(t, backend.EpochEnd{Epoch: int32(epoch), Offset: end}, epochEnd(b, p, int32(epoch)))
+	}
+}
+
+// A restore can undo the creation of partitions that clients know in a later epoch.
+func TestAddedPartitionsShareTheEpoch(t *testing.T) {
+	t.Parallel()
+	b, _, p := newCompactBox(t, embedded.DefaultConfig())
+	b.reopen()
+	require.NoError(t, b.store.GrowTopic(t.Context(), p.Topic, 2))
+	p.Index = 1
+	put(b, p, pairs(recordtest.Time, "a=1"))
+	require.EqualValues(t, 1, batches(t, b.store, p)[0].LeaderEpoch)
+	require.Equal(t, backend.EpochEnd{}, epochEnd(b, p, 0))
+}

@@ -1,0 +1,95 @@
+package fetch
+
+import (
+	"context"
+
+	"github.com/google/uuid"
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/errcode"
+	"github.com/iggykafka/gateway/core/record"
+	"github.com/iggykafka/gateway/internal/leaderepoch"
+)
+
+// epochs are the leader epochs of the store.
+type epochs struct {
+	backend.LeaderEpochs
+	constant bool // the store lacks the capability, or a wrapper hides it
+}
+
+func newEpochs(store Store) epochs {
+	_, capable := backend.As[backend.LeaderEpochs](store)
+	return epochs{leaderepoch.Of(store), !capable}
+}
+
+// conceal puts batches into epoch 0 if the store is taken to be in it. A wrapper
+// without Unwrap passes on batches of later epochs. A consumer would commit such
+// an epoch, and its successor would reset the offset because the epoch is unknown.
+func (e epochs) conceal(batches []byte) {
+	if e.constant {
+		leaderepoch.Stamp(batches, func(b record.Batch) int32 { return min(b.LeaderEpoch, 0) })
+	}
+}
+
+// leader is a topic and its leader epoch when the request arrived.
+type leader struct {
+	topic uuid.UUID
+	epoch int32
+}
+
+// checkEpochs compares the epochs that the client sent with the log's. As in Kafka,
+// a negative epoch is not checked.
+func (w *work) checkEpochs(ctx context.Context, e *entry) {
+	current, last := w.leaders[e.topic].epoch, e.ask.LastFetchedEpoch
+	e.code = errcode.LeaderEpoch(max(e.ask.CurrentLeaderEpoch, -1), current)
+	switch {
+	case e.code != 0:
+	case last > current:
+		e.code = kerr.OffsetOutOfRange.Code
+	case last >= 0 && last < current:
+		if err := w.findDivergence(ctx, e); err != nil {
+			w.fail(e, err)
+		}
+		w.failed = w.failed || e.diverging != nil
+		return
+	default:
+		return
+	}
+	w.failed = true
+}
+
+// findDivergence sets e.diverging if the client's position is not in the log's
+// history (KIP-595).
+func (w *work) findDivergence(ctx context.Context, e *entry) error {
+	end, err := w.epochs.EpochEnd(ctx, e.partition, e.ask.LastFetchedEpoch)
+	if err != nil || end.Epoch == e.ask.LastFetchedEpoch && end.Offset >= e.ask.FetchOffset {
+		return err
+	}
+	if e.bounds, err = w.store.Bounds(ctx, e.partition); err != nil {
+		return err
+	}
+	if e.ask.FetchOffset < e.bounds.Start {
+		return backend.ErrOffsetOutOfRange
+	}
+	e.diverging = &end
+	return nil
+}
+
+// recheckEpochs fences the partitions whose epoch rose while the request was being
+// served. A fetch is often what makes a backend notice a truncation, and its result
+// is then from the new log.
+func (w *work) recheckEpochs() {
+	for topic, l := range w.leaders {
+		if w.epochs.LeaderEpoch(l.topic) <= l.epoch {
+			continue
+		}
+		for i := range w.entries {
+			e := &w.entries[i]
+			fromLog := e.code == 0 || e.code == kerr.OffsetOutOfRange.Code
+			if e.topic == topic && fromLog && e.ask.CurrentLeaderEpoch >= 0 {
+				e.code = kerr.FencedLeaderEpoch.Code
+			}
+		}
+	}
+}
