@@ -45,10 +45,16 @@ func (s Setup) clients(ctx context.Context) []Finding {
 		findings = append(findings, s.advertised(ctx, *meta.ClusterID, broker))
 	}
 	admin := kadm.NewClient(client)
+	iggy := s.Local && s.Storage == "iggy"
 	if s.asksInVain() {
 		findings = append(findings, undescribed)
 	} else {
-		findings = append(findings, disks(ctx, admin)...)
+		all, err := admin.DescribeAllLogDirs(ctx, kadm.TopicsSet{})
+		findings = append(findings, disks(all, err)...)
+		all.Each(func(dir kadm.DescribedLogDir) { iggy = iggy || onIggy(dir.Dir) })
+	}
+	if iggy {
+		findings = append(findings, flushOnIggy(ctx, admin, names(meta))...)
 	}
 	return append(findings, newest(ctx, admin, names(meta))...)
 }
@@ -166,8 +172,7 @@ func cause(err error) error {
 }
 
 // disks looks at the room that is left, where the cluster tells.
-func disks(ctx context.Context, admin *kadm.Client) (findings []Finding) {
-	all, err := admin.DescribeAllLogDirs(ctx, kadm.TopicsSet{})
+func disks(all kadm.DescribedAllLogDirs, err error) (findings []Finding) {
 	if errors.As(err, new(*kadm.AuthError)) {
 		return []Finding{undescribed}
 	}
@@ -199,11 +204,14 @@ func disks(ctx context.Context, admin *kadm.Client) (findings []Finding) {
 // moved names what lies on the disk of a log directory. With Iggy that is the server's
 // data, and storage.dir is not looked at.
 func moved(dir string) string {
-	if strings.HasPrefix(dir, "iggy://") {
+	if onIggy(dir) {
 		return "the Iggy server's system.path"
 	}
 	return "storage.dir"
 }
+
+// onIggy reports whether a log directory is an Iggy stream.
+func onIggy(dir string) bool { return strings.HasPrefix(dir, "iggy://") }
 
 // newest looks for records from the future: retention by time and look-ups by
 // time go wrong with them.

@@ -47,7 +47,7 @@ func (c Codec) compress(out, plain []byte) (_ []byte, ok bool) {
 	return out, false
 }
 
-// resetter is what the encoders of gzip and LZ4 have in common.
+// resetter is what the streaming encoders have in common.
 type resetter interface {
 	io.WriteCloser
 	Reset(io.Writer)
@@ -73,19 +73,32 @@ func newLZ4() resetter {
 }
 
 func stream(pool *sync.Pool, out, plain []byte, make func() resetter) ([]byte, bool) {
+	buffer := bytes.NewBuffer(out)
+	err := encodeWith(pool, make, buffer, func(w io.Writer) error {
+		_, err := w.Write(plain)
+		return err
+	})
+	return buffer.Bytes(), err == nil
+}
+
+// encodeWith is encodeTo with an encoder from a pool.
+func encodeWith(pool *sync.Pool, create func() resetter, out io.Writer, write func(io.Writer) error) error {
 	w, ok := pool.Get().(resetter)
 	if !ok {
-		w = make()
+		w = create()
 	}
-	buffer := bytes.NewBuffer(out)
-	w.Reset(buffer)
-	_, err := w.Write(plain)
-	if err == nil {
-		err = w.Close()
+	defer pool.Put(w)
+	return encodeTo(out, w, write)
+}
+
+// encodeTo has w compress what write produces into out.
+func encodeTo(out io.Writer, w resetter, write func(io.Writer) error) error {
+	w.Reset(out)
+	defer w.Reset(io.Discard)
+	if err := write(w); err != nil {
+		return err
 	}
-	w.Reset(io.Discard)
-	pool.Put(w)
-	return buffer.Bytes(), err == nil
+	return w.Close()
 }
 
 // compressSnappy writes one block, as all clients read it whether or not they
@@ -106,16 +119,20 @@ func compressSnappy(out, plain []byte) []byte {
 }
 
 func compressZstd(out, plain []byte) ([]byte, bool) {
-	e, ok := zstdEncoders.Get().(*zstd.Encoder)
-	if !ok {
-		var err error
-		e, err = zstd.NewWriter(nil, zstd.WithEncoderConcurrency(1), zstd.WithWindowSize(zstdEncodeWindow),
-			zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderCRC(false), zstd.WithLowerEncoderMem(true))
-		if err != nil {
-			return out, false
-		}
+	e, err := zstdEncoder()
+	if err != nil {
+		return out, false
 	}
 	out = e.EncodeAll(plain, out)
 	zstdEncoders.Put(e)
 	return out, true
+}
+
+// zstdEncoder returns an encoder that the caller puts back into zstdEncoders.
+func zstdEncoder() (*zstd.Encoder, error) {
+	if e, ok := zstdEncoders.Get().(*zstd.Encoder); ok {
+		return e, nil
+	}
+	return zstd.NewWriter(nil, zstd.WithEncoderConcurrency(1), zstd.WithWindowSize(zstdEncodeWindow),
+		zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderCRC(false), zstd.WithLowerEncoderMem(true))
 }

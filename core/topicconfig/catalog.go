@@ -133,6 +133,9 @@ func (c *Catalog) resolve(overrides map[string]string) Config {
 	policy, _ := c.value(overrides, cleanupPolicy).([]string)
 	stamp, _ := c.value(overrides, "message.timestamp.type").(string)
 	ratio, _ := c.value(overrides, "min.cleanable.dirty.ratio").(float64)
+	compression, _ := c.value(overrides, "compression.type").(string)
+	codec, recompress := codecs[compression]
+	flushMessages, flushMs := c.flush(overrides)
 	return Config{
 		Delete:               slices.Contains(policy, "delete"),
 		Compact:              slices.Contains(policy, "compact"),
@@ -149,7 +152,26 @@ func (c *Catalog) resolve(overrides map[string]string) Config {
 		MinCompactionLagMs:   c.number(overrides, minCompactionLag),
 		MaxCompactionLagMs:   c.number(overrides, maxCompactionLag),
 		MinCleanableRatio:    ratio,
+		FlushMessages:        flushMessages,
+		FlushMs:              flushMs,
+		Recompress:           recompress,
+		Codec:                codec,
 	}
+}
+
+// flush returns the FlushMessages and FlushMs of a Config.
+func (c *Catalog) flush(overrides map[string]string) (messages, ms int64) {
+	messages, ms = c.number(overrides, "flush.messages"), c.number(overrides, "flush.ms")
+	if ms == 0 {
+		return 1, 0
+	}
+	if messages == math.MaxInt64 {
+		messages = 0
+	}
+	if ms == math.MaxInt64 {
+		ms = 0
+	}
+	return messages, ms
 }
 
 // value returns the parsed value of a config: the override's, or the default.

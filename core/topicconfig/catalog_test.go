@@ -3,6 +3,7 @@ package topicconfig
 import (
 	"fmt"
 	"os"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -11,6 +12,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"go.uber.org/goleak"
+
+	"github.com/iggykafka/gateway/core/record"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -138,6 +141,45 @@ func TestResolve(t *testing.T) {
 	none := c.Resolve(map[string]string{"cleanup.policy": ""})
 	require.False(t, none.Delete)
 	require.False(t, none.Compact)
+}
+
+func TestResolveFlushAndCompression(t *testing.T) {
+	t.Parallel()
+	c := catalog(t, nil)
+	for _, test := range []struct {
+		name, value string
+		change      func(*Config)
+	}{
+		{"flush.messages", "5", func(c *Config) { c.FlushMessages = 5 }},
+		{"flush.ms", "7", func(c *Config) { c.FlushMs = 7 }},
+		{"flush.ms", "0", func(c *Config) { c.FlushMessages = 1 }},
+		{"flush.ms", forever, func(*Config) {}},
+		{"compression.type", "producer", func(*Config) {}},
+		{"compression.type", "uncompressed", func(c *Config) { c.Recompress = true }},
+		{"compression.type", "zstd", func(c *Config) { c.Recompress, c.Codec = true, record.Zstd }},
+	} {
+		want := c.Resolve(nil)
+		test.change(&want)
+		require.Equal(t, want, c.Resolve(map[string]string{test.name: test.value}), "%s=%s", test.name, test.value)
+	}
+}
+
+// The table in the docs lists every config, and agrees with its definition.
+func TestDocsListEveryConfig(t *testing.T) {
+	t.Parallel()
+	page, err := os.ReadFile("../../docs/compatibility.md")
+	require.NoError(t, err)
+	_, section, _ := strings.Cut(string(page), "\n## Topic configs\n")
+	section, _, _ = strings.Cut(section, "\n## ")
+	var want, got []string
+	for _, d := range catalog(t, nil).Definitions() {
+		embeddedOnly := strings.Contains(d.Documentation, "in the embedded store")
+		want = append(want, fmt.Sprint(d.Name, " ", d.Effective, " ", d.Effective && !embeddedOnly))
+	}
+	for _, row := range regexp.MustCompile("(?m)^\\| `(.+?)` \\| (Yes|No) \\| (Yes|Partly|No) \\|").FindAllStringSubmatch(section, -1) {
+		got = append(got, fmt.Sprint(row[1], " ", row[2] != "No", " ", row[3] != "No"))
+	}
+	require.Equal(t, want, got)
 }
 
 // Blanks do not count for a number, and are kept and shown all the same.

@@ -3,6 +3,8 @@
 // on.
 package topicconfig
 
+import "github.com/iggykafka/gateway/core/record"
+
 // Config holds the effective values of the topic configs that take effect.
 type Config struct {
 	Delete               bool  // cleanup.policy holds "delete": retention applies
@@ -21,4 +23,20 @@ type Config struct {
 	MaxCompactionLagMs   int64 // max.compaction.lag.ms
 	// MinCleanableRatio is min.cleanable.dirty.ratio.
 	MinCleanableRatio float64
+	// FlushMessages is flush.messages; 0 = never. flush.ms=0 makes it 1.
+	FlushMessages int64
+	// FlushMs is flush.ms; 0 = no timer.
+	FlushMs int64
+	// Recompress says that compression.type is not "producer". Codec is then the
+	// codec that it names.
+	Recompress bool
+	Codec      record.Codec
+}
+
+// Flushes reports whether flush.messages or flush.ms asks for any flush.
+func (c Config) Flushes() bool { return c.FlushMessages > 0 || c.FlushMs > 0 }
+
+// codecs are the values of compression.type other than "producer".
+var codecs = map[string]record.Codec{
+	"uncompressed": record.None, "gzip": record.Gzip, "snappy": record.Snappy, "lz4": record.LZ4, "zstd": record.Zstd,
 }

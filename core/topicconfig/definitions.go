@@ -58,7 +58,7 @@ func kafka44() []Definition {
 		define("compression.lz4.level", int32s, "9", between(1, 17), "compression.lz4.level").
 			shown("Compression level for lz4."),
 		define("compression.type", text, "producer", oneOf("uncompressed", "zstd", "lz4", "snappy", "gzip", "producer"), "compression.type").
-			shown("Codec of the stored batches; they stay as their producers compressed them."),
+			effective("Codec of the stored batches, in the embedded store; producer keeps the codec of each batch."),
 		define("compression.zstd.level", int32s, "3", between(-131072, 22), "compression.zstd.level").
 			shown("Compression level for zstd."),
 		define("delete.retention.ms", int64s, "86400000", atLeast(0), "log.cleaner.delete.retention.ms").
@@ -68,9 +68,9 @@ func kafka44() []Definition {
 		define("file.delete.delay.ms", int64s, "60000", atLeast(0), "log.segment.delete.delay.ms").
 			shown("Time to wait before a file is deleted."),
 		define("flush.messages", int64s, forever, atLeast(1), "log.flush.interval.messages").
-			shown("Number of records after which data is forced to disk; see storage.sync."),
+			effective("Number of records after which a partition is synced to disk, in the embedded store."),
 		define("flush.ms", int64s, forever, atLeast(0), "log.flush.interval.ms").withoutBrokerDefault().
-			shown("Time after which data is forced to disk; see storage.sync."),
+			effective("Longest time that a record waits to be synced to disk, in the embedded store."),
 		define("follower.replication.throttled.replicas", list, "", throttledReplicas, "").
 			shown("Replicas whose replication is throttled on the follower."),
 		define("index.interval.bytes", int32s, "4096", atLeast(0), "log.index.interval.bytes").
@@ -122,7 +122,7 @@ func kafka44() []Definition {
 		define("segment.jitter.ms", int64s, "0", atLeast(0), "log.roll.jitter.ms").withoutBrokerDefault().
 			shown("Random time taken off segment.ms."),
 		define("segment.ms", int64s, "604800000", atLeast(1), "log.roll.ms").withoutBrokerDefault().
-			effective("Age at which a new segment file begins, in the embedded store."),
+			effective("Span of record timestamps after which a new segment file begins, in the embedded store."),
 		define("unclean.leader.election.enable", boolean, "false", nil, "unclean.leader.election.enable").
 			shown("Whether replicas behind the leader may become leader; the gateway has one."),
 	}

@@ -6,7 +6,7 @@
 // a broker without compression. v7 brings zstd (KIP-110), v8 record errors and
 // messages (KIP-467), v9 is flexible, v13 names topics by id (KIP-516).
 //
-// A batch is stored as it was sent, still compressed. Idempotent producers
+// A batch goes to the backend as it was sent, still compressed. Idempotent producers
 // (KIP-98) are served by the backend; transactions are not: a transactional id
 // or a transactional batch gets TRANSACTIONAL_ID_AUTHORIZATION_FAILED, the one
 // code at which all clients give up at once. The leader hints of v10 (KIP-951)

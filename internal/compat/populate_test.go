@@ -85,9 +85,9 @@ func (c *client) alterConfig(topic string, change kadm.AlterConfig) {
 
 // produceSegments gives each batch its own segment, in a topic with segment.ms=1.
 func (c *client) produceSegments(topic string, batches ...recordtest.Batch) {
-	for _, batch := range batches {
-		time.Sleep(5 * time.Millisecond)
-		c.produce(topic, 0, batch)
+	for i, batch := range batches {
+		time.Sleep(5 * time.Millisecond) // the first release rolls by the clock
+		c.produce(topic, 0, batch.At(recordtest.Time+5*int64(i)))
 	}
 }
 

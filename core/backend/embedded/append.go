@@ -32,12 +32,16 @@ func (s *Store) Append(ctx context.Context, batches []backend.Append) []backend.
 		if err == nil {
 			err = s.keeper.room()
 		}
+		var batch *record.Batch
+		if err == nil {
+			batch, err = s.inTopicCodec(ctx, p.topic, &a.Batch)
+		}
 		if err != nil {
 			out[i] = refused(err)
 			continue
 		}
 		var wait *pendingSync
-		if out[i], wait = p.append(&a.Batch); wait != nil {
+		if out[i], wait = p.append(batch); wait != nil {
 			wait.result = &out[i]
 			syncs = append(syncs, wait)
 		}
@@ -50,7 +54,7 @@ func refused(err error) backend.Appended {
 	return backend.Appended{Err: err, BaseOffset: -1, LogStart: -1, AppendTime: -1}
 }
 
-// append writes one batch. With storage.sync it returns what is to be waited for.
+// append writes one batch. It returns the sync to wait for, if any.
 func (p *partition) append(b *record.Batch) (backend.Appended, *pendingSync) {
 	p.w.Lock()
 	defer p.w.Unlock()
@@ -88,7 +92,7 @@ func (p *partition) append(b *record.Batch) (backend.Appended, *pendingSync) {
 	if err := s.space.take(size); err != nil {
 		return refused(err), nil
 	}
-	g, err := p.writable(size, now, cfg.SegmentBytes, segmentMs(cfg))
+	g, err := p.writable(b, now, cfg.SegmentBytes, segmentMs(cfg))
 	if err == nil {
 		err = p.write(g, b.Bytes)
 	}
@@ -97,7 +101,7 @@ func (p *partition) append(b *record.Batch) (backend.Appended, *pendingSync) {
 	}
 	p.mu.Lock()
 	if g.size == 0 {
-		g.created = now
+		g.created, g.firstTime, g.firstKnown = now, b.MaxTimestamp, true
 	}
 	g.add(p.next, size, p.next+int64(b.LastOffsetDelta)+1, b.MaxTimestamp)
 	p.next = g.next
@@ -132,17 +136,34 @@ func (p *partition) write(g *segment, b []byte) error {
 
 // writable returns the segment that takes the next batch, after beginning a new
 // one if the present is full, old or torn; w is held.
-func (p *partition) writable(size, now, maxBytes, maxMs int64) (*segment, error) {
+func (p *partition) writable(b *record.Batch, now, maxBytes, maxMs int64) (*segment, error) {
 	g := p.last()
 	switch {
 	case g == nil:
 	case p.torn:
-	case g.size > 0 && g.size+size > maxBytes:
-	case g.size > 0 && now-g.created >= maxMs:
+	case g.size > 0 && g.size+int64(len(b.Bytes)) > maxBytes:
+	case g.size > 0 && p.age(g, b.MaxTimestamp, now) > maxMs:
 	default:
 		return g, nil
 	}
 	return p.roll(now)
+}
+
+// age returns how old a segment is for segment.ms when a batch with a timestamp
+// arrives. As in Kafka, it counts from the timestamp of the segment's first batch,
+// so that backfilled records do not share a segment with current ones. Without such
+// a timestamp it counts by the clock; w is held.
+func (p *partition) age(g *segment, timestamp, now int64) int64 {
+	if !g.firstKnown {
+		g.firstTime, g.firstKnown = -1, true
+		if first, err := p.headerAt(g, 0); err == nil { // else it has been logged
+			g.firstTime = first.maxTime
+		}
+	}
+	if g.firstTime < 0 {
+		return now - g.created
+	}
+	return max(timestamp, -1) - g.firstTime
 }
 
 // roll begins a segment at the next offset; w is held.

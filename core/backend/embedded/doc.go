@@ -23,7 +23,8 @@
 //	topics/<id>/<partition>-<base>.<n>.log  the same, written by the n-th compaction of that place
 //
 // A batch is stored as it came, with its base offset and leader epoch written
-// in, so that reading is one pread. The segments are the truth about records.
+// in, so that reading is one pread. Only a topic's compression.type makes the store
+// recompress it first. The segments are the truth about records.
 // Pebble holds what can be found out from them again: a sparse index, the state
 // of producers and how far each partition was known good, all written behind
 // the appends in groups. A start reads what lies beyond that mark, checks every

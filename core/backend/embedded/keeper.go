@@ -51,6 +51,9 @@ func (k *keeper) start(s *Store) {
 	k.store = s
 	k.quit, k.done, k.kick = make(chan struct{}), make(chan struct{}), make(chan struct{}, 1)
 	k.look()
+	for _, t := range s.byID {
+		s.scheduleFlushes(t)
+	}
 	go k.run()
 	ctx, cancel := context.WithCancel(context.Background())
 	k.compact = cancel

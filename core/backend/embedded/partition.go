@@ -22,6 +22,7 @@ type partition struct {
 
 	w         sync.Mutex
 	producers *producers // nil until they are needed
+	flusher   *flusher   // nil until the topic has flush settings; never replaced
 	dirty     bool       // on the keeper's list for the next checkpoint
 	unsynced  bool       // written to since it was last known to be on the disk
 	torn      bool       // the last segment's file goes on behind its size: begin another

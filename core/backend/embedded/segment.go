@@ -33,6 +33,11 @@ type segment struct {
 	// inherited is how many bytes predate the start. Reads check their CRCs.
 	inherited int64
 
+	// firstTime is the largest timestamp of the first batch, once firstKnown is set.
+	// The partition's w guards both.
+	firstTime  int64
+	firstKnown bool
+
 	pending []entry // index entries that are not in pebble yet
 	indexed int64   // position of the last entry; the first batch needs none
 	sealed  bool    // another segment follows

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"runtime"
 	"sync"
 	"time"
 
@@ -69,6 +70,9 @@ type Store struct {
 	// also takes a partition's w takes saving first.
 	saving sync.Mutex
 
+	// Semaphores for the partitions being flushed and the batches being recompressed.
+	flushing, recompressing chan struct{}
+
 	keeper keeper
 	// keyLimit is how many keys a compaction knows at a time.
 	keyLimit int
@@ -86,6 +90,7 @@ func New(cfg Config, configs Resolver, opts Options) *Store {
 		keyLimit:   int(max(cfg.Compaction.Memory/bytesPerKey, 1)),
 		groupLocks: newGroupLocks(),
 		offsets:    newOffsetRoom(maxOffsets),
+		flushing:   make(chan struct{}, concurrentFlushes), recompressing: make(chan struct{}, runtime.GOMAXPROCS(0)),
 	}
 	s.quarantine = newQuarantine(s.fs, s.dir, opts.Now())
 	s.space = &space{fs: s.fs, dir: s.dir, log: s.log}

@@ -14,14 +14,18 @@ type pendingSync struct {
 	p      *partition
 	g      *segment
 	size   int64 // how far the segment must have reached the disk
+	offset int64 // without storage.sync: the offset below which records must be flushed
 	result *backend.Appended
 }
 
 // needsSync returns what to wait for until all that has been written is on the
 // disk, or nil; w is held.
 func (p *partition) needsSync(g *segment) *pendingSync {
-	if !p.store.cfg.Sync || g == nil {
+	switch {
+	case g == nil:
 		return nil
+	case !p.store.cfg.Sync:
+		return p.needsFlush()
 	}
 	return &pendingSync{p: p, g: g, size: g.size}
 }
@@ -29,6 +33,10 @@ func (p *partition) needsSync(g *segment) *pendingSync {
 // awaitSyncs waits for all of them. Every partition gets its sync going before
 // the first is waited for.
 func (s *Store) awaitSyncs(ctx context.Context, syncs []*pendingSync) {
+	if !s.cfg.Sync {
+		awaitFlushes(syncs)
+		return
+	}
 	for _, w := range syncs {
 		w.p.mu.Lock()
 		w.p.startSync(w.g, w.size)

@@ -209,6 +209,7 @@ func (s *Store) AlterTopic(_ context.Context, id uuid.UUID, change func(map[stri
 			return err
 		}
 		s.republish(t, v)
+		s.scheduleFlushes(t)
 		return nil
 	})
 }

@@ -41,6 +41,7 @@
 //	describe.go, disk.go                 producers, sizes and the place of logs, for tools
 //	ids.go, ends.go                      cluster and producer ids; known ends
 //	epochs.go, history.go                leader epochs, and where each begins in a log
+//	flush.go                             the warning about flush settings, which have no effect
 //	readmetrics.go                       metrics
 //
 // What Iggy 0.8.0 does that the code must know is written down where it is

@@ -88,6 +88,7 @@ func (s *Store) lookNow(ctx context.Context) error {
 		s.catalog.looked(began, counts)
 		s.catalog.mu.Unlock()
 	} else {
+		s.warnOfFlushSettings(topics)
 		for _, p := range s.catalog.publish(began, topics, counts) {
 			p.drop()
 		}

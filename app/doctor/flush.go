@@ -1,0 +1,43 @@
+package doctor
+
+import (
+	"context"
+	"fmt"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+)
+
+// flushOnIggy names the topics whose flush settings the Iggy backend cannot honor.
+func flushOnIggy(ctx context.Context, admin *kadm.Client, topics []string) []Finding {
+	const check = "flush"
+	if len(topics) == 0 {
+		return nil
+	}
+	described, err := admin.DescribeTopicConfigs(ctx, topics...)
+	if err != nil {
+		return []Finding{found(check, Note, "cannot check topics for flush settings, which have no effect with Iggy: "+err.Error(),
+			"authenticate as a user with DESCRIBE_CONFIGS on the topics")}
+	}
+	var flushing []string
+	for _, topic := range described {
+		if slices.ContainsFunc(topic.Configs, asksForFlush) {
+			flushing = append(flushing, topic.Name)
+		}
+	}
+	if flushing == nil {
+		return nil
+	}
+	slices.Sort(flushing)
+	return []Finding{found(check, Warn,
+		fmt.Sprintf("flush.messages and flush.ms have no effect with Iggy, and are set on: %s", strings.Join(flushing, ", ")),
+		"set system.partition.enforce_fsync = true and messages_required_to_save = 1 in the Iggy server, then remove these topic configs")}
+}
+
+func asksForFlush(c kadm.Config) bool {
+	n, err := strconv.ParseInt(strings.TrimSpace(c.MaybeValue()), 10, 64)
+	return (c.Key == "flush.messages" || c.Key == "flush.ms") && err == nil && n < math.MaxInt64
+}

@@ -1,0 +1,166 @@
+package embedded
+
+import (
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"sync"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/iggykafka/gateway/core/backend"
+)
+
+// A topic's flush.messages and flush.ms sync its partitions while storage.sync is
+// off. As in Kafka, the append that reaches flush.messages is acknowledged after the
+// sync. Consumers can read records before they are synced.
+
+// concurrentFlushes bounds the partitions that are synced at a time. Each sync
+// blocks a thread.
+const concurrentFlushes = 16
+
+// flusher tracks how much of a partition is on disk.
+type flusher struct {
+	// The partition's w guards these.
+	requested int64     // records below this offset are synced, or about to be
+	deadline  time.Time // of the flush.ms timer; zero if none runs
+
+	mu      sync.Mutex // held during a sync, so that waiting appends share the next one
+	flushed int64      // records below this offset are synced
+	named   *segment   // the last segment whose directory entry is synced
+}
+
+// ensureFlusher returns the partition's flusher; w is held.
+func (p *partition) ensureFlusher() *flusher {
+	if p.flusher == nil {
+		p.flusher = &flusher{}
+	}
+	return p.flusher
+}
+
+// needsFlush applies the topic's flush settings to what has been written. It
+// returns what an append has to wait for, or nil; w is held.
+func (p *partition) needsFlush() *pendingSync {
+	cfg := &p.topic.info.Load().Config
+	if !cfg.Flushes() {
+		return nil
+	}
+	f := p.ensureFlusher()
+	if cfg.FlushMessages > 0 && p.next-f.requested >= cfg.FlushMessages {
+		f.requested = p.next
+	}
+	if cfg.FlushMs > 0 && p.next > f.requested {
+		p.flushAfter(cfg.FlushMs)
+	}
+	if cfg.FlushMessages == 0 {
+		return nil
+	}
+	// Also for a retry, whose first attempt may still be waiting.
+	return &pendingSync{p: p, offset: f.requested}
+}
+
+// flushAfter starts a timer for a flush, unless an earlier one runs; w is held.
+func (p *partition) flushAfter(ms int64) {
+	f, k := p.ensureFlusher(), &p.store.keeper
+	wait := time.Duration(min(ms, math.MaxInt64/int64(time.Millisecond))) * time.Millisecond
+	deadline := time.Now().Add(wait)
+	if !f.deadline.IsZero() && !deadline.Before(f.deadline) {
+		return
+	}
+	f.deadline = deadline
+	k.wg.Go(func() {
+		select {
+		case <-k.quit:
+			return // a graceful shutdown syncs everything
+		case <-time.After(wait):
+		}
+		p.w.Lock()
+		f.deadline, f.requested = time.Time{}, p.next
+		offset := f.requested
+		p.w.Unlock()
+		_ = p.flush(offset) // an error has been logged, and the partition is offline
+	})
+}
+
+// scheduleFlushes applies flush.ms to the unsynced records that a topic has already,
+// after a recovery or a change of its configs.
+func (s *Store) scheduleFlushes(t *topic) {
+	ms := t.info.Load().Config.FlushMs
+	if ms == 0 || s.cfg.Sync {
+		return
+	}
+	for _, p := range *t.partitions.Load() {
+		p.w.Lock()
+		if p.unsynced {
+			p.flushAfter(ms)
+		}
+		p.w.Unlock()
+	}
+}
+
+// awaitFlushes syncs the partitions of one call together.
+func awaitFlushes(flushes []*pendingSync) {
+	if len(flushes) == 0 {
+		return
+	}
+	flush := func(w *pendingSync) {
+		if err := w.p.flush(w.offset); err != nil {
+			// The batch was written, and may be there after a restart.
+			*w.result = refused(fmt.Errorf("%w: %w", backend.ErrOutcomeUnknown, err))
+		}
+	}
+	var others sync.WaitGroup
+	for _, w := range flushes[1:] {
+		others.Go(func() { flush(w) })
+	}
+	flush(flushes[0])
+	others.Wait()
+}
+
+// flush returns when the records below an offset are on disk.
+func (p *partition) flush(offset int64) error {
+	f, s := p.flusher, p.store
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.flushed >= offset {
+		return nil
+	}
+	s.flushing <- struct{}{}
+	defer func() { <-s.flushing }()
+
+	p.mu.Lock()
+	next, err := p.next, p.usable()
+	segments := slices.Clone(p.segments[p.find(max(f.flushed, p.durable)):])
+	p.mu.Unlock()
+	if err != nil || len(segments) == 0 {
+		return err
+	}
+	for _, g := range segments {
+		if failed := s.syncSegment(g); !errors.Is(failed, errGone) { // else deleted or compacted
+			err = errors.Join(err, failed)
+		}
+	}
+	last := segments[len(segments)-1]
+	if err == nil && f.named != last {
+		err = s.syncTopicDir(p.topic.dir)
+	}
+	if err != nil {
+		return p.flushFailed(err)
+	}
+	f.flushed, f.named = next, last
+	return nil
+}
+
+// flushFailed takes the partition offline, because a second sync could falsely succeed.
+func (p *partition) flushFailed(err error) error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if !p.gone {
+		p.store.log.Error("cannot flush a partition to disk; the partition is offline until the gateway restarts",
+			zap.String("topic", p.topic.name), zap.Int32("partition", p.index), cause(err))
+		p.fail(err)
+	}
+	return p.usable()
+}

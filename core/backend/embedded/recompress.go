@@ -1,0 +1,31 @@
+package embedded
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/record"
+)
+
+// inTopicCodec returns a batch in the codec of the topic's compression.type: b
+// itself, or a copy. As in Kafka, max.message.bytes also applies to the copy.
+func (s *Store) inTopicCodec(ctx context.Context, t *topic, b *record.Batch) (*record.Batch, error) {
+	cfg := &t.info.Load().Config
+	if !cfg.Recompress || b.Codec() == cfg.Codec {
+		return b, nil
+	}
+	select {
+	case s.recompressing <- struct{}{}:
+		defer func() { <-s.recompressing }()
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+	converted, err := record.Recompress(ctx, *b, cfg.Codec, int(cfg.MaxMessageBytes))
+	if errors.Is(err, record.ErrTooLong) {
+		return nil, fmt.Errorf("%w: with the topic's compression.type, the batch exceeds max.message.bytes (%d)",
+			backend.ErrTooLarge, cfg.MaxMessageBytes)
+	}
+	return &converted, err
+}
