@@ -151,8 +151,8 @@ func (p *partition) writable(b *record.Batch, now, maxBytes, maxMs int64) (*segm
 
 // age returns how old a segment is for segment.ms when a batch with a timestamp
 // arrives. As in Kafka, it counts from the timestamp of the segment's first batch,
-// so that backfilled records do not share a segment with current ones. Without such
-// a timestamp it counts by the clock; w is held.
+// so that backfilled records do not share a segment with current ones. The clock
+// counts if that timestamp is missing or was in the future; w is held.
 func (p *partition) age(g *segment, timestamp, now int64) int64 {
 	if !g.firstKnown {
 		g.firstTime, g.firstKnown = -1, true
@@ -160,10 +160,14 @@ func (p *partition) age(g *segment, timestamp, now int64) int64 {
 			g.firstTime = first.maxTime
 		}
 	}
-	if g.firstTime < 0 {
-		return now - g.created
+	byClock, byRecords := now-g.created, max(timestamp, -1)-g.firstTime
+	switch {
+	case g.firstTime < 0:
+		return byClock
+	case g.firstTime > g.created:
+		return max(byClock, byRecords)
 	}
-	return max(timestamp, -1) - g.firstTime
+	return byRecords
 }
 
 // roll begins a segment at the next offset; w is held.

@@ -186,7 +186,8 @@ func (p *partition) epochEnd(ctx context.Context, epoch int32) (backend.EpochEnd
 // the current epoch first, which settles the usual question after a restart.
 //
 // Where compaction has left a gap between two epochs, the boundary is at the end of
-// the gap. A consumer may have read the missing records, and has lost nothing.
+// the gap. A consumer may have read the missing records, and has lost nothing. Damaged
+// batches count for the requested epoch, so that they hold up no consumer of others.
 func (p *partition) searchBoundary(ctx context.Context, epoch int32, start int64) (epochBoundary, error) {
 	found := epochBoundary{offset: p.epochStart, before: -1, after: p.topic.epoch}
 	low, high := start, p.epochStart
@@ -195,7 +196,9 @@ func (p *partition) searchBoundary(ctx context.Context, epoch int32, start int64
 			return found, err
 		}
 		b, err := p.batchFrom(probe)
-		if err != nil {
+		if errors.Is(err, errDamaged) || errors.Is(err, errLost) {
+			b = header{last: probe, epoch: epoch}
+		} else if err != nil {
 			return found, err
 		}
 		if b.epoch <= epoch {

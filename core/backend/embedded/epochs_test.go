@@ -65,6 +65,23 @@ func TestEpochEndsAfterCompaction(t *testing.T) {
 	}
 }
 
+// Consumers validate their position after a restart, before they read anything.
+func TestEpochEndBesideDamage(t *testing.T) {
+	t.Parallel()
+	b, _, p := newCompactBox(t, embedded.DefaultConfig(), "cleanup.policy", "delete")
+	batch := recordtest.Values("v")
+	put(b, p, batch)
+	put(b, p, batch)
+	name := b.fs.PathJoin("/data/topics", p.Topic.String(), b.store.SegmentFiles(p)[0])
+	b.close()
+	edit(t, b.fs, name, func(file []byte) []byte {
+		clear(file[len(batch.Bytes()):])
+		return file
+	})
+	b.open()
+	require.Equal(t, backend.EpochEnd{Offset: 2}, epochEnd(b, p, 0))
+}
+
 // A restore can undo the creation of partitions that clients know in a later epoch.
 func TestAddedPartitionsShareTheEpoch(t *testing.T) {
 	t.Parallel()
