@@ -52,7 +52,11 @@ func TestNewerIggyMetadata(t *testing.T) {
 				defer changeJournal(t, iggy, journal.Change{Key: key, Value: original[key]})
 
 				requireRefusal(t, c.object, c.flags(iggyFlags(server)))
-				require.Equal(t, before, changeJournal(t, iggy))
+				after := changeJournal(t, iggy)
+				if c.name == groupSnapshot {
+					after["epoch"] = before["epoch"] // every start raises it
+				}
+				require.Equal(t, before, after)
 			})
 		}
 		require.Equal(t, records, dumpStreams(t, server, dataStream))

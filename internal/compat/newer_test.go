@@ -165,8 +165,10 @@ func TestNewerEmbeddedGroupSnapshot(t *testing.T) {
 
 	requireRefusal(t, c.object, c.flags(embeddedFlags(dir)))
 	after := pebbleValues(t, dir)
-	const lastRun = "m" // the boot ID of the last start
-	after[lastRun] = values[lastRun]
+	for _, key := range []string{"m", "p"} { // the boot ID and the leader epoch of the last start
+		delete(values, key)
+		delete(after, key)
+	}
 	require.Equal(t, values, after)
 	require.Equal(t, segments, checksums(t, filepath.Join(dir, "topics")))
 }
