@@ -6,8 +6,6 @@ import (
 	"hash/crc32"
 	"math"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
-
 	"github.com/iggykafka/gateway/core/record"
 )
 
@@ -48,12 +46,9 @@ func validCRC(b []byte) bool {
 // emptyBatch returns a batch without records that covers the offsets from base up
 // to next, or as many as one batch can. Consumers move past it, as after compaction.
 func emptyBatch(base, next int64, epoch int32) record.Batch {
-	empty := kmsg.RecordBatch{
-		FirstOffset: base, Length: record.HeaderSize - 12, PartitionLeaderEpoch: epoch, Magic: 2,
-		LastOffsetDelta: int32(min(next-base, math.MaxInt32) - 1),
-		FirstTimestamp:  -1, ProducerID: -1, ProducerEpoch: -1, FirstSequence: -1,
-	}
-	b, _, _ := record.Parse(empty.AppendTo(nil))
-	b.SetCreateTime(-1) // and the CRC
+	b, _, _ := record.Parse(record.AppendEmpty(nil, record.Batch{
+		BaseOffset: base, LeaderEpoch: epoch, LastOffsetDelta: int32(min(next-base, math.MaxInt32) - 1),
+		MaxTimestamp: -1, ProducerID: -1, ProducerEpoch: -1, BaseSequence: -1,
+	}))
 	return b
 }
