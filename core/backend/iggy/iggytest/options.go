@@ -8,6 +8,7 @@ type options struct {
 	cert, key string
 	segment   uint64 // size of a segment, in bytes; 0 is Iggy's default
 	lose      int
+	smallDisk bool
 }
 
 // Env sets one more variable of the environment of a real server.

@@ -35,10 +35,16 @@ func Real(t testing.TB, opts ...Option) *Process {
 	if binary == "" {
 		t.Skip(Absent)
 	}
-	p, err := newProcess(binary, t.TempDir(), collect(opts))
+	o, logs := collect(opts), t.TempDir()
+	dir := logs
+	if o.smallDisk {
+		dir = mountSmallDisk(t)
+	}
+	p, err := newProcess(binary, dir, o)
 	if err != nil {
 		t.Fatal(err)
 	}
+	p.output = filepath.Join(logs, filepath.Base(p.output))
 	t.Cleanup(p.port.Release)
 	real := &Process{t: t, process: p}
 	t.Cleanup(real.finish)

@@ -28,11 +28,13 @@ const (
 	errInvalidMessagesCount    = 4009
 	errTooBigUserHeaders       = 4017
 	errTooBigMessagePayload    = 4022
+	errInvalidChecksum         = 4027
 	errNonZeroOffset           = 4031
 	errNonZeroTimestamp        = 4032
 	errMissingIndex            = 4033
 	errInvalidOffset           = 4100
 	errMessagesSize            = 4036
+	errCannotWriteToFile       = 10006
 	errIndexPosition           = 10011
 	errDisconnected            = 8
 )

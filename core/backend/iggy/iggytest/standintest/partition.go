@@ -33,6 +33,10 @@ type partition struct {
 	// messages: it counts from 0 again, and takes offset 0 for first, so that no
 	// message is found where it should be.
 	shifted bool
+	failed  *failedWrites // nil unless a send has failed since the start
+	// misplaceNext says that the index ends with wrong entries, which makes the next
+	// message unreadable too.
+	misplaceNext bool
 }
 
 type consumer struct {
@@ -44,8 +48,10 @@ type consumer struct {
 // returns in front of its message. Without a status it can be read, and every poll
 // returns them.
 type tear struct {
-	status uint32
-	bytes  [][]byte
+	status    uint32
+	bytes     [][]byte
+	partial   bool // bytes end within a message; the status depends on the poll
+	misplaced bool // see partition.misplace
 }
 
 func newPartition(made created) *partition {
@@ -121,6 +127,7 @@ func (p *partition) expire(first uint64) {
 // since is misread, as the index has offsets relative to first in 32 bits, which
 // are below 0.
 func (p *partition) restore() {
+	p.forgetFailedWrites()
 	switch {
 	case len(p.messages) == 0 && p.first > 0 && !p.last().behind:
 		p.shifted, p.next = true, 0

@@ -93,7 +93,19 @@ func (p *partition) poll(r pollRequest) (found [][]byte, torn map[int][][]byte, 
 	if from > p.current() {
 		return nil, nil, 0
 	}
-	return p.read(from, r.count)
+	inFlight := p.inFlight()
+	if len(inFlight) == 0 {
+		return p.read(from, r.count)
+	}
+	first := offsetIn(inFlight[0])
+	if from < first {
+		found, torn, status = p.read(from, uint32(min(uint64(r.count), first-from)))
+		from += uint64(len(found))
+	}
+	if status == 0 && from >= first {
+		found = slices.Concat(found, inFlight[from-first:])
+	}
+	return found[:min(len(found), int(r.count))], torn, status
 }
 
 // start is the offset that a poll starts at.
@@ -120,6 +132,10 @@ func (p *partition) pollTime(at uint64, count uint32) ([][]byte, map[int][][]byt
 	}
 	from := p.search(at)
 	found := p.messages[from:min(uint64(n), uint64(from)+uint64(count))]
+	if p.misplaced(found) {
+		inFlight := p.inFlight()
+		return inFlight[:min(len(inFlight), int(count))], nil
+	}
 	torn := map[int][][]byte{}
 	for i := range found {
 		if t, ok := p.torn[offsetIn(found[i])]; ok {

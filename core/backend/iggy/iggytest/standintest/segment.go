@@ -50,6 +50,9 @@ func (p *partition) untear(offset uint64) {
 	if s := p.last(); s.behind && s.entries == 0 && len(p.pending) == 1 {
 		t.status = 0 // both have offsets of their own
 	}
+	if slices.ContainsFunc(p.pending, isPartial) {
+		t.status, t.partial = 0, true
+	}
 	p.torn[offset], p.pending = t, nil
 }
 
@@ -81,6 +84,9 @@ func (p *partition) read(from uint64, count uint32) (found [][]byte, torn map[in
 		}
 		part := p.messages[place+skip : place+s.entries]
 		part = part[:min(len(part), int(count)-len(found))]
+		if p.misplaced(part) {
+			break
+		}
 		if status = p.before(torn, len(found), part); status != 0 {
 			return nil, nil, status
 		}
@@ -97,6 +103,9 @@ func (p *partition) read(from uint64, count uint32) (found [][]byte, torn map[in
 func (p *partition) before(torn map[int][][]byte, at int, messages [][]byte) uint32 {
 	for i, m := range messages {
 		t, ok := p.torn[offsetIn(m)]
+		if t.partial {
+			t.status = checkPartial(slices.Concat(t.bytes...), messages[i:])
+		}
 		if t.status != 0 {
 			return t.status
 		}

@@ -167,8 +167,7 @@ func (s *Server) append(r *send) uint32 {
 	if p == nil {
 		return errPartitionNotFound
 	}
-	p.take(r.messages, uint64(time.Now().UnixMicro()), s.options.SegmentSize)
-	return 0
+	return p.write(r.messages, uint64(time.Now().UnixMicro()), s.options.SegmentSize, s.full)
 }
 
 func randomID() (id [16]byte) {

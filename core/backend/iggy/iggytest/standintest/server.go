@@ -39,6 +39,7 @@ type Server struct {
 	starts uint32        // lives that have begun
 	life   *life         // nil while it does not run
 	gate   chan struct{} // not nil while it is paused; closed when it goes on
+	full   bool          // the disk
 	store
 }
 

@@ -1,0 +1,118 @@
+package standintest
+
+import (
+	"encoding/binary"
+	"slices"
+)
+
+// pageSize is the unit in which the disk is allocated.
+const pageSize = 4096
+
+// FillDisk makes every send fail that does not fit in the last page of its segment.
+func (s *Server) FillDisk() { s.setFull(true) }
+
+// FreeDisk undoes FillDisk.
+func (s *Server) FreeDisk() { s.setFull(false) }
+
+func (s *Server) setFull(full bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.full = full
+}
+
+// failedWrites is what failed sends leave in a partition until the next start.
+//
+// Iggy assigns offsets and file positions before it writes, and does not take them
+// back. The index entries of all later messages therefore point to the wrong bytes.
+type failedWrites struct {
+	inFlight [][]byte // the messages of the last send, if it failed; polls return them
+	unsaved  int      // messages at the end of the log whose index entries are not on disk
+	partial  []byte   // what the last failed send wrote to the segment
+	indexed  bool     // a later send succeeded, and saved the wrong index entries
+}
+
+// write executes a send on a disk that may be full, and returns its status.
+func (p *partition) write(messages [][]byte, now, segmentSize uint64, full bool) uint32 {
+	free, size := -p.last().bytes%pageSize, uint64(0)
+	for _, m := range messages {
+		size += uint64(len(m))
+	}
+	if full && size > free {
+		p.append(messages, now, randomID)
+		p.last().bytes -= size
+		if p.failed == nil {
+			p.failed = &failedWrites{}
+		}
+		p.failed.inFlight, p.failed.partial = messages, slices.Concat(messages...)[:free]
+		p.failed.unsaved += len(messages)
+		p.misplace(messages)
+		return errCannotWriteToFile
+	}
+	p.take(messages, now, segmentSize)
+	if p.failed != nil {
+		p.failed = &failedWrites{indexed: true}
+		p.misplace(messages)
+	} else if p.misplaceNext {
+		p.misplace(messages[:1])
+	}
+	p.misplaceNext = false
+	return 0
+}
+
+// misplace gives messages index entries that point beyond the end of the segment.
+func (p *partition) misplace(messages [][]byte) {
+	for _, m := range messages {
+		p.torn[offsetIn(m)] = tear{misplaced: true}
+	}
+}
+
+// misplaced reports whether any of the messages has such an entry. Iggy returns
+// nothing for the whole range in that case.
+func (p *partition) misplaced(messages [][]byte) bool {
+	return slices.ContainsFunc(messages, func(m []byte) bool { return p.torn[offsetIn(m)].misplaced })
+}
+
+// inFlight returns the messages that polls get from memory.
+func (p *partition) inFlight() [][]byte {
+	if p.failed == nil {
+		return nil
+	}
+	return p.failed.inFlight
+}
+
+// forgetFailedWrites does what a start does: unsaved messages are gone, and the bytes
+// that were written of them stay in the segment as a torn write.
+func (p *partition) forgetFailedWrites() {
+	f := p.failed
+	if f == nil {
+		return
+	}
+	p.failed, p.misplaceNext = nil, f.indexed
+	p.lose(f.unsaved)
+	if len(f.partial) > 0 {
+		p.tear(f.partial)
+	}
+}
+
+// checkPartial returns the status of a poll that finds a partly written message before
+// the given ones. Iggy checks only whole messages, and returns the rest as it is.
+func checkPartial(partial []byte, messages [][]byte) uint32 {
+	read := slices.Concat(partial, slices.Concat(messages...))
+	for len(read) >= headerSize {
+		length := headerSize + uint64(binary.LittleEndian.Uint32(read[userHeaderLenAt:])) + uint64(binary.LittleEndian.Uint32(read[payloadLengthAt:]))
+		switch {
+		case length > uint64(len(read)):
+			return 0
+		case length > uint64(len(partial)):
+			return errInvalidChecksum
+		}
+		read, partial = read[length:], partial[length:]
+	}
+	return 0
+}
+
+// isPartial reports whether torn bytes are something other than one whole message.
+func isPartial(b []byte) bool {
+	length, status := checkMessage(b)
+	return status != 0 || length != uint64(len(b))
+}
