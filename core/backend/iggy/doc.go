@@ -26,6 +26,7 @@
 //	producers.go                         which batches are stored already, read from the tail
 //	settle.go                            the end of a send, also of one whose reply was lost
 //	first.go, readback.go                the first send after a restart of the server, made sure of
+//	unsaved.go, unsavedtopics.go         writes that failed on the server's disk
 //	void.go, stale.go                    what was sent again, and is passed over
 //
 //	read.go, tail.go                     Read: from the cache of recent batches, or polled

@@ -26,6 +26,7 @@ const (
 	keyValue     = "v/"        // kind, 0, name → value of backend.Entries
 	keyStart     = "s/"        // topic, partition → first offset that was not deleted
 	keyLead      = "l/"        // topic, partition → lead of timestamps, ms
+	keyUnsaved   = "f/"        // topic, partition → the send that Iggy failed to save
 	keyVoid      = "x/"        // topic, partition → ranges of offsets that are passed over
 	keyEpoch     = "epoch"     // → highest leader epoch, as a history of one entry
 	keyHistory   = "h/"        // topic, partition → leader epoch history

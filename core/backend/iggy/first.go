@@ -68,7 +68,7 @@ func (p *partition) first(ctx context.Context, s *sending) {
 func (g *placing) run(ctx context.Context) (found, error) {
 	p, w := g.p, &g.p.writer
 	for {
-		by, err := p.sendBy(ctx, 0, g.s.messages)
+		by, err := p.sendBy(ctx, 0, g.from, g.s.messages)
 		var lost *client.Lost
 		if errors.As(err, &lost) {
 			g.s.batches[0].lost, by = true, 0

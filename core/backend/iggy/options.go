@@ -2,6 +2,7 @@ package iggy
 
 import (
 	"context"
+	"sync/atomic"
 	"time"
 
 	iggcon "github.com/apache/iggy/foreign/go/contracts"
@@ -50,8 +51,10 @@ type Options struct {
 	maxLedger int64
 	// ledgerPatience is journal.Options.Patience.
 	ledgerPatience time.Duration
-	dial           func(Config, Options) (server, error)
-	open           func(context.Context, server, Config, Options) (ledger, error)
+	// ledgerUnsaved is journal.Options.Unsaved.
+	ledgerUnsaved *atomic.Bool
+	dial          func(Config, Options) (server, error)
+	open          func(context.Context, server, Config, Options) (ledger, error)
 }
 
 func (o Options) withDefaults() Options {
@@ -76,6 +79,7 @@ func (o Options) withDefaults() Options {
 	if o.maxLedger == 0 {
 		o.maxLedger = maxLedger
 	}
+	o.ledgerUnsaved = new(atomic.Bool)
 	if o.dial == nil {
 		o.dial = dial
 	}

@@ -51,6 +51,7 @@ type reader struct {
 	// held is where the log ends for readers while holding (first.go).
 	held    int64
 	holding bool
+	frozen  bool // the end does not advance (unsaved.go)
 
 	cutting sync.Mutex // held while what was cut off is taken in
 
@@ -169,7 +170,7 @@ func (p *partition) noteEnd(a asking, end int64, sure bool) bool {
 	if sure {
 		p.enterEpoch()
 	}
-	if sure && end == p.end && a.began.After(p.endedAt) {
+	if sure && (end == p.end || p.frozen) && a.began.After(p.endedAt) {
 		p.endedAt = a.began
 	}
 	if grew {
@@ -184,6 +185,9 @@ func (p *partition) noteEnd(a asking, end int64, sure bool) bool {
 
 // raise moves the end; mu is held.
 func (p *partition) raise(end int64) (grew bool) {
+	if p.frozen {
+		return false
+	}
 	grew = end > p.end
 	p.end = max(p.end, end)
 	p.floor = max(p.floor, p.end)

@@ -50,7 +50,7 @@ func (s *Store) measure() error {
 	return errors.Join(errs...)
 }
 
-// faulty are the partitions that are not served.
+// faulty is a set of partitions that have a problem.
 type faulty struct {
 	mu  sync.Mutex
 	all map[*partition]bool
@@ -67,6 +67,12 @@ func (f *faulty) set(p *partition, is bool) {
 	default:
 		f.all[p] = true
 	}
+}
+
+func (f *faulty) has(p *partition) bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.all[p]
 }
 
 // count counts those that are still there.

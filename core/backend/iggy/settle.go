@@ -102,8 +102,8 @@ func (p *partition) stored(ctx context.Context, s *sending) {
 	}
 	var base, end int64
 	err := p.insist(ctx, nil, func() (err error) {
-		if end, err = p.askEnd(ctx); err == nil && end > expected {
-			// Somebody else has written too.
+		if end, err = p.askEnd(ctx); err == nil && (end > expected || p.writer.foreign) {
+			// Somebody else has written too. If that write failed, ours cannot be read.
 			base, err = p.find(ctx, s, end, backward)
 		} else {
 			base = s.base
@@ -170,7 +170,7 @@ func (p *partition) settle(ctx context.Context, s *sending, lost *client.Lost) (
 
 // insist calls ask until it has an answer that counts, once the server has
 // certainly finished with the request that was lost, if one was. Meanwhile the
-// partition takes nothing in. Errors: that the partition is gone, or
+// partition takes nothing in. Errors: that the partition is gone, errUnsaved, or
 // backend.ErrOutcomeUnknown when it is broken, or at the end of the store.
 func (p *partition) insist(ctx context.Context, lost *client.Lost, ask func() error) error {
 	if lost == nil {
@@ -186,8 +186,14 @@ func (p *partition) insist(ctx context.Context, lost *client.Lost, ask func() er
 		err := ctx.Err()
 		if lost != nil && err == nil {
 			if err = p.store.data.Settle(ctx, lost); err == nil {
-				lost = nil
 				p.writer.arrived()
+				err = p.checkSaved(ctx, p.writer.failed)
+			}
+			if errors.Is(err, errUnsaved) {
+				return unsavedOutcome(lost)
+			}
+			if err == nil {
+				lost = nil
 			}
 		}
 		if lost == nil && err == nil {
@@ -241,6 +247,7 @@ func (p *partition) reopen() {
 // finish answers batches that lie in the log from base on; end is behind them.
 func (p *partition) finish(ctx context.Context, s *sending, base, end int64) {
 	s.draft.Commit(base)
+	p.writer.foreign = end > base+s.count
 	p.writer.moved(end)
 	p.store.sawEnd(p, end)
 	start := p.shownStart(ctx)

@@ -308,8 +308,9 @@ func (p *partition) absent(ctx context.Context, at, until int64, behind []iggcon
 	if at < bounds.Start {
 		return nil, false, outOfRange(at, bounds)
 	}
-	if len(behind) == 0 {
-		polled, err := p.poll(ctx, iggcon.OffsetPollingStrategy(uint64(at)), 2)
+	// One message of a failed write makes the server return nothing for the whole range.
+	for count := uint32(2); count > 0 && len(behind) == 0; count-- {
+		polled, err := p.poll(ctx, iggcon.OffsetPollingStrategy(uint64(at)), count)
 		if err != nil && !client.Unreadable(err) {
 			return nil, false, err
 		}

@@ -48,7 +48,9 @@ type Store struct {
 	ids     producerIDs
 	sizing  *semaphore.Weighted // disk.go
 
-	readers // read.go
+	readers                   // read.go
+	suspended     faulty      // unsaved.go
+	topicsUnsaved atomic.Bool // unsavedtopics.go
 
 	state atomic.Int32
 	lost  atomic.Bool     // the lease
@@ -139,6 +141,9 @@ func (s *Store) open(ctx context.Context) (err error) {
 	}
 	if err := s.firstLook(ctx); err != nil {
 		return fmt.Errorf("iggy.stream: %s: %w", s.cfg.Stream, err)
+	}
+	if err := s.restoreSuspensions(ctx); err != nil {
+		return err
 	}
 	if !used {
 		return nil

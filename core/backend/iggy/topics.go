@@ -26,6 +26,9 @@ func (s *Store) change(ctx context.Context) error {
 	if err := s.up(); err != nil {
 		return err
 	}
+	if s.topicsUnsaved.Load() {
+		return errUnsaved
+	}
 	if err := s.lockAdmin(ctx); err != nil {
 		return err
 	}
@@ -76,6 +79,9 @@ func (s *Store) CreateTopic(ctx context.Context, n backend.NewTopic) (backend.To
 	defer s.unlockAdmin()
 	if t, _ := s.catalog.name(n.Name); t != nil {
 		return none, backend.ErrTopicExists
+	}
+	if s.diskFailed() { // a partly written entry in its state log keeps the server from starting
+		return none, errUnsaved
 	}
 	if err := refuseCompaction(s.configs, nil, n.Overrides); err != nil {
 		return none, err
@@ -200,6 +206,9 @@ func (s *Store) topicError(topic string, err error) error {
 			zap.String("topic", topic), zap.Error(err))
 	case missing(err):
 		return backend.ErrUnknownTopic
+	case code == ierror.CannotWriteToFileCode || code == ierror.CannotAppendToFileCode || code == ierror.CannotSyncFileCode:
+		s.stopWritesUntilRestart(topic, err)
+		return fmt.Errorf("%w: %w", backend.ErrOutcomeUnknown, errUnsaved)
 	case code != 0:
 		s.log.Error("Iggy could not change a topic; its own log says why", zap.String("topic", topic), zap.Error(err))
 	}

@@ -66,6 +66,10 @@ type writer struct {
 	proven  uint64
 	misread bool   // nothing that is written would be found (first.go)
 	missed  misses // looks that have not found the last message
+	// failed identifies the last lost request, if the server reported a failed write.
+	failed client.FailedSend
+	// foreign says that another client has written since our messages were last read back.
+	foreign bool
 }
 
 // refused returns why no batch is taken in, or nil.
@@ -286,8 +290,9 @@ func (w *writer) end(more int) (quiet bool) {
 }
 
 // sendBy is SendBy of the client, unless the topic is being deleted or has gone. When the request is
-// lost, it is on its way until arrived is called.
-func (p *partition) sendBy(ctx context.Context, connection uint64, messages []message.Message) (uint64, error) {
+// lost, it is on its way until arrived is called, and the log end is frozen until
+// checkSaved. base is the lowest offset that the messages can get.
+func (p *partition) sendBy(ctx context.Context, connection uint64, base int64, messages []message.Message) (uint64, error) {
 	w := &p.writer
 	w.mu.Lock()
 	if w.ending > 0 {
@@ -300,9 +305,13 @@ func (p *partition) sendBy(ctx context.Context, connection uint64, messages []me
 		w.arrived()
 		return 0, backend.ErrUnknownTopic
 	}
+	p.freezeEnd(true)
 	by, err := p.store.data.SendBy(ctx, connection, p.at, p.index, messages)
 	var lost *client.Lost
-	if !errors.As(err, &lost) {
+	if errors.As(err, &lost) {
+		w.failed = client.FailedSendOf(lost, messages[len(messages)-1].Header.Id, uint64(base)+uint64(len(messages)))
+	} else {
+		p.freezeEnd(false)
 		w.arrived()
 	}
 	return by, err
@@ -386,7 +395,13 @@ func (p *partition) ready(ctx context.Context, group []*waiting) error {
 	if w.misread && len(group) > 0 {
 		return errMisread
 	}
+	if p.store.suspended.has(p) || p.store.writesStopped() {
+		return errUnsaved
+	}
 	if !w.started {
+		if err := p.checkSaved(ctx, client.FailedSend{}); err != nil {
+			return unwritten(err)
+		}
 		w.started, w.learnt = true, -1
 	}
 	end, err := p.presentEnd(ctx)
@@ -397,6 +412,7 @@ func (p *partition) ready(ctx context.Context, group []*waiting) error {
 		// Records that were stored are gone: so is what they said.
 		w.producers, w.learnt = producerstate.Table{}, -1
 	}
+	w.foreign = w.foreign || end > w.next
 	if !w.sure {
 		w.sure, w.next = true, end
 	}
@@ -461,7 +477,7 @@ func (p *partition) send(ctx context.Context, s *sending) error {
 		}
 	}
 	s.messages = messages
-	_, err := p.sendBy(ctx, p.writer.proven, messages)
+	_, err := p.sendBy(ctx, p.writer.proven, s.base, messages)
 	return err
 }
 

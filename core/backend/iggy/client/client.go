@@ -46,7 +46,7 @@ type Data interface {
 	// backend.ErrUnavailable: surely nothing was, or will be, written. *Lost,
 	// which is a backend.ErrOutcomeUnknown: the connection ended before the reply,
 	// or the server answered with an error of its disk or its insides (then Code
-	// has it). An ierror.IggyError otherwise: the server refused (Code). ctx
+	// has it; see Tail before trusting a poll). An ierror.IggyError otherwise: the server refused (Code). ctx
 	// bounds the wait for a connection alone: once the request is on its way it
 	// is the request timeout that bounds it. The messages must not be changed
 	// meanwhile.
@@ -119,7 +119,9 @@ type Lost struct {
 	connection string
 	// silent: it ended because no reply came in time.
 	silent bool
-	cause  error
+	// answered: the server has finished with it, and reported a failed write.
+	answered bool
+	cause    error
 }
 
 func (l *Lost) Error() string { return fmt.Sprintf("%v: %v", backend.ErrOutcomeUnknown, l.cause) }
@@ -138,8 +140,9 @@ func Code(err error) ierror.Code {
 }
 
 // Unreadable reports whether an error says that there is a message among those asked
-// for that the server itself cannot read, which a kill can leave behind for good.
+// for that the server itself cannot read, which a kill or a full disk can leave behind
+// for good.
 func Unreadable(err error) bool {
 	code := Code(err)
-	return code == ierror.InvalidOffsetCode || code == ierror.InvalidMessageChecksumCode
+	return code == ierror.InvalidOffsetCode || code == ierror.InvalidMessageChecksumCode || errors.Is(err, errPartialMessage)
 }

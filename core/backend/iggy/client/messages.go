@@ -173,6 +173,10 @@ func pollFrame(t Topic, partition uint32, from iggcon.PollingStrategy, count uin
 	return append(b, 0)
 }
 
+// errPartialMessage is a complete response that ends within a message. The server sends
+// one when the polled range of its segment holds the beginning of a failed write.
+var errPartialMessage = fmt.Errorf("%w: partly written message", ErrBadReply)
+
 // decodePolled reads the reply to a poll, whose memory the messages keep.
 // ErrBadReply.
 func decodePolled(body []byte) (Polled, error) {
@@ -186,7 +190,7 @@ func decodePolled(body []byte) (Polled, error) {
 	p.Messages = make([]iggcon.IggyMessage, 0, min(int(count), len(rest)/messageHead))
 	for len(rest) > 0 {
 		if len(rest) < messageHead {
-			return Polled{}, fmt.Errorf("%w: %d bytes after message %d", ErrBadReply, len(rest), len(p.Messages))
+			return Polled{}, fmt.Errorf("%w: %d bytes after message %d", errPartialMessage, len(rest), len(p.Messages))
 		}
 		m := iggcon.IggyMessage{Header: iggcon.MessageHeader{
 			Checksum: le.Uint64(rest), Id: iggcon.MessageID(rest[8:24]), Offset: le.Uint64(rest[24:]), Timestamp: le.Uint64(rest[32:]),
@@ -196,7 +200,7 @@ func decodePolled(body []byte) (Polled, error) {
 		rest = rest[messageHead:]
 		payload, headers := uint64(m.Header.PayloadLength), uint64(m.Header.UserHeaderLength)
 		if payload+headers > uint64(len(rest)) {
-			return Polled{}, fmt.Errorf("%w: message %d of %d bytes in %d", ErrBadReply, len(p.Messages), payload+headers, len(rest))
+			return Polled{}, fmt.Errorf("%w: message %d of %d bytes in %d", errPartialMessage, len(p.Messages), payload+headers, len(rest))
 		}
 		m.Payload = rest[:payload:payload]
 		if headers > 0 {

@@ -120,6 +120,8 @@ func (s *session) judge(r *request, err error) error {
 	}
 	code := Code(err)
 	switch {
+	case errors.Is(err, errPartialMessage):
+		return unavailable(err) // the connection is intact
 	case errors.Is(err, ErrBadReply), code == 0:
 		s.relay.end(err)
 		return s.broken(r, err)
@@ -128,6 +130,9 @@ func (s *session) judge(r *request, err error) error {
 		return unavailable(err)
 	case outOfStep(code):
 		s.relay.end(err)
+	case r.sends && failedWrite(code):
+		s.client.failedToStore(err)
+		return &Lost{answered: true, cause: err}
 	case r.sends && !decided(code):
 		s.client.failedToStore(err)
 		s.relay.end(err)
@@ -137,7 +142,7 @@ func (s *session) judge(r *request, err error) error {
 }
 
 // failedToStore tells, at most once in tellEvery, that the server does not manage to
-// store messages. They are sent again, so that nobody else tells.
+// store messages. Callers may send them again without logging the error.
 func (c *Client) failedToStore(err error) {
 	now, last := time.Now().UnixNano(), c.toldFailure.Load()
 	if last != 0 && now-last < int64(tellEvery) || !c.toldFailure.CompareAndSwap(last, now) {

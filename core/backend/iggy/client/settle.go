@@ -31,6 +31,9 @@ const (
 // a server that was restarted lists none of before. It waits, up to ctx, for a
 // server that is away.
 func (c *Client) Settle(ctx context.Context, lost *Lost) error {
+	if lost.answered {
+		return nil
+	}
 	// A server that answers yet lists the connection to the end has lost track of
 	// it (it does when the reply to the request that moved a connection between
 	// its shards cannot be sent): the requests are long executed then.

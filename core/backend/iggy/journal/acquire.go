@@ -63,7 +63,11 @@ func (j *Journal) attempt(ctx context.Context) error {
 		return err
 	}
 	if n := l.state.lost; n > 0 && !j.opts.AcceptLoss {
-		return fmt.Errorf("%w: topic %s has lost %d records that were acknowledged", backend.ErrStorage, l.at.Name, n)
+		return fmt.Errorf("%w: topic %s has lost %d records that were acknowledged; committed offsets, groups, configs, users and ACLs may be out of date; restore Iggy's data from a backup, or start once with iggy.accept_truncation to continue without them", backend.ErrStorage, l.at.Name, n)
+	}
+	if l.skipping {
+		j.opts.Log.Warn("the gateway's journal ends with records that the Iggy server cannot return; if they were acknowledged, the last changes to committed offsets, groups, configs, users or ACLs are lost",
+			zap.String("topic", l.at.Name), zap.Uint64("from", l.hole), zap.Uint64("records", l.next-l.hole))
 	}
 	if !l.state.owns(j.id) {
 		if err := j.await(ctx, l); err != nil {
@@ -153,6 +157,9 @@ func (j *Journal) follow(ctx context.Context, l *topicLog) (*topicLog, error) {
 
 func (j *Journal) replay(ctx context.Context, number uint64) (*topicLog, error) {
 	l := newTopicLog(j.client, j.opts.Stream, number, j.opts.Log)
+	if err := j.awaitSaved(ctx, l, client.FailedSend{}); err != nil {
+		return nil, err
+	}
 	return l, l.replay(ctx, nil)
 }
 

@@ -57,6 +57,9 @@ type Options struct {
 	// AcceptLoss opens a log from which the server has lost acknowledged
 	// records, with what is left; otherwise that is an error.
 	AcceptLoss bool
+	// Unsaved, if set, is true while the journal waits for a restart of the server
+	// because the server failed to write the log to its disk. That can happen in Open.
+	Unsaved *atomic.Bool
 }
 
 const (

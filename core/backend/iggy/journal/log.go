@@ -36,6 +36,8 @@ const (
 	firstPoll = 16
 	// emptyPolls is how often an offset that should be there is asked for.
 	emptyPolls = 5
+	// longRun is how many missing offsets in a row get all of those polls.
+	longRun = 3
 )
 
 var (
@@ -232,7 +234,8 @@ func (l *topicLog) read(ctx context.Context, end uint64, seen func(iggcon.Messag
 		n := min(l.limit, end-l.next)
 		p, err := l.poll(ctx, l.next, n)
 		switch {
-		case (client.Unreadable(err) || errors.Is(err, client.ErrReplyTooLarge)) && n > 1:
+		case (client.Unreadable(err) || errors.Is(err, client.ErrReplyTooLarge) || err == nil && len(p.Messages) == 0) && n > 1:
+			// One message of a failed write makes the server return nothing for the whole range.
 			l.limit = n / 2
 			continue
 		case client.Unreadable(err):
@@ -272,11 +275,11 @@ func (l *topicLog) read(ctx context.Context, end uint64, seen func(iggcon.Messag
 }
 
 // patience is how many empty answers there are until the offset at next is left out.
-// In a log where messages are not found under their offsets, a long run of them is
-// not waited for one by one: the first of it and the last are, so that a server that
-// is slow to show them has time, too.
+// A long run of missing offsets, as a torn segment or failed writes leave, is not
+// waited for one by one. Its beginning and the end of the log are, so that a server
+// that is slow to show them has time, too.
 func (l *topicLog) patience(end uint64) int {
-	if l.misread && l.skipping && l.next+1 < end {
+	if l.skipping && (l.misread || l.next-l.hole >= longRun) && l.next+1 < end {
 		return 1
 	}
 	return emptyPolls

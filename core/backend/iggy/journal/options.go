@@ -2,6 +2,7 @@ package journal
 
 import (
 	"os"
+	"sync/atomic"
 	"time"
 
 	"go.uber.org/zap"
@@ -17,6 +18,9 @@ func (o Options) withDefaults() Options {
 	}
 	if o.Log == nil {
 		o.Log = zap.NewNop()
+	}
+	if o.Unsaved == nil {
+		o.Unsaved = new(atomic.Bool)
 	}
 	if o.Renew == 0 {
 		o.Renew = 5 * time.Second

@@ -230,7 +230,7 @@ func TestSlowToShowWhenMisread(t *testing.T) {
 				require.Equal(t, c.skipped, l.skipping)
 				if c.skipped {
 					require.Equal(t, 2*300*time.Millisecond, time.Since(before), "20+40+80+160 ms, at two offsets")
-					require.Equal(t, 36, reader.requests()-asked, "each look is one, and two beside others")
+					require.Equal(t, 37, reader.requests()-asked, "one for the whole range; then each look is one, and two beside others")
 				}
 				for _, e := range es {
 					require.Equal(t, c.skipped, !e.stored)

@@ -35,6 +35,9 @@ func (j *Journal) append(ctx context.Context, l *topicLog, es ...*entry) error {
 			if err := j.settle(ctx, lost); err != nil {
 				return err
 			}
+			if err := j.awaitSaved(ctx, l, client.FailedSendOf(lost, left[sent-1].id, l.next+uint64(sent))); err != nil {
+				return unknown(err)
+			}
 		}
 		if !errors.Is(err, backend.ErrUnavailable) || errors.Is(err, backend.ErrOutcomeUnknown) {
 			// Whatever the answer was, the log has the truth.

@@ -1,0 +1,39 @@
+package journal
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"go.uber.org/zap"
+
+	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/backend/iggy/client"
+)
+
+// awaitSaved returns once the log does not end with records that the server failed to
+// save (see client.Tail). That takes a restart of the server. Until then the log must
+// be neither read, because it shows those records, nor written.
+func (j *Journal) awaitSaved(ctx context.Context, l *topicLog, known client.FailedSend) error {
+	tail := client.Tail{Data: j.client, Topic: l.at}
+	reported := false
+	for attempt := 0; ; attempt++ {
+		from, unsaved, err := tail.Unsaved(ctx, known)
+		if unsaved && !reported {
+			reported = true
+			j.opts.Log.Error("the Iggy server failed to write the gateway's journal to its disk; commits and produce requests fail until you free disk space and restart the Iggy server",
+				zap.String("stream", l.at.Stream), zap.String("topic", l.at.Name), zap.Uint64("offset", from))
+			j.opts.Unsaved.Store(true)
+			defer j.opts.Unsaved.Store(false)
+		}
+		if !unsaved && !errors.Is(err, backend.ErrUnavailable) && ctx.Err() == nil {
+			return nil // the caller's next poll reports any other error
+		}
+		if err := pause(ctx, attempt); err != nil {
+			if reported {
+				return fmt.Errorf("the Iggy server failed to write topic %s to its disk; free disk space and restart it: %w", l.at.Name, err)
+			}
+			return err
+		}
+	}
+}
