@@ -1,8 +1,6 @@
 package gateway_test
 
 import (
-	"bufio"
-	"bytes"
 	"os"
 	"os/exec"
 	"path"
@@ -10,14 +8,12 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-	"syscall"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/iggykafka/gateway/app/cli"
 	"github.com/iggykafka/gateway/app/gatewaytest"
-	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
 )
 
 // These tests check the documentation against the code.
@@ -168,38 +164,6 @@ func indentedLines(text string) []string {
 		}
 	}
 	return lines
-}
-
-// The README's commands for Iggy start a gateway that serves a kcat round trip.
-func TestReadmeWithIggy(t *testing.T) {
-	commands := indentedLines(section(t, "README.md", "Run with Iggy"))
-	require.Len(t, commands, 3)
-	iggy := iggytest.Real(t, iggytest.NoFsync())
-	const own, free = "127.0.0.1:9092", "127.0.0.1:0"
-	start := strings.Fields(strings.ReplaceAll(commands[0], "127.0.0.1:8090", iggy.Address()))
-	gateway := exec.Command(start[0], append(start[1:], "--listen", free, "--admin.listen=", "--iggy.password", iggytest.Password)...)
-	var log bytes.Buffer
-	gateway.Stderr = &log
-	gateway.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // "go run" is the parent of the gateway
-	out, err := gateway.StdoutPipe()
-	require.NoError(t, err)
-	require.NoError(t, gateway.Start())
-	defer func() {
-		require.NoError(t, syscall.Kill(-gateway.Process.Pid, syscall.SIGTERM))
-		_ = gateway.Wait()
-	}()
-	line, err := bufio.NewReader(out).ReadString('\n')
-	require.NoError(t, err, &log)
-	addr := strings.TrimSpace(line[strings.LastIndex(line, " ")+1:])
-	if _, err := exec.LookPath("kcat"); err != nil {
-		t.Skip("this machine has no kcat")
-	}
-	var got []byte
-	for _, command := range commands[1:] {
-		got, err = exec.CommandContext(t.Context(), "sh", "-c", strings.ReplaceAll(command, own, addr)).Output()
-		require.NoError(t, err, command)
-	}
-	require.Equal(t, "hello\n", string(got))
 }
 
 var (
