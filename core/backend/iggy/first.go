@@ -181,7 +181,7 @@ func (p *partition) showsLast(ctx context.Context) (bool, error) {
 // would not be found.
 func (p *partition) misread(offset int64) error {
 	p.writer.misread = true
-	p.store.log.Error("the Iggy server was killed when it wrote the first message of a segment, and finds no message of this segment any more: nothing is written to the partition; read what it has, delete the topic and make it anew",
+	p.store.log.Error("the Iggy server was killed when it wrote the first message of a segment, or its disk was full, and finds no message of this segment that it stores now: the partition rejects writes; repair the segment as docs/iggy.md describes, or read what it has and recreate the topic",
 		append(p.named(), zap.Int64("offset", offset))...)
 	return errMisread
 }
