@@ -78,6 +78,14 @@ func TestLiveBackup(t *testing.T) {
 
 // restore opens a store on copied files.
 func restore(t *testing.T, like *box, parts ...map[string][]byte) *box {
+	b := copyOf(t, like, parts...)
+	b.open()
+	t.Cleanup(b.close)
+	return b
+}
+
+// copyOf returns a closed store with copied files.
+func copyOf(t *testing.T, like *box, parts ...map[string][]byte) *box {
 	files := vfs.NewCrashableMem()
 	for _, part := range parts {
 		for _, name := range slices.Sorted(maps.Keys(part)) {
@@ -91,8 +99,6 @@ func restore(t *testing.T, like *box, parts ...map[string][]byte) *box {
 	}
 	b := &box{TB: t, fs: files, cfg: like.cfg, opts: like.opts}
 	b.opts.Log = nil
-	b.open()
-	t.Cleanup(b.close)
 	return b
 }
 
@@ -116,4 +122,27 @@ func TestReadToEndWithoutLastFile(t *testing.T) {
 		require.Len(t, records, 1)
 		require.Empty(t, unreadable)
 	}
+}
+
+// Records can be appended and deleted between the copying of topics/ and of meta/. A
+// power failure leaves the same state: a log that ends below its start offset.
+func TestVerifyLogThatEndsBelowItsStart(t *testing.T) {
+	t.Parallel()
+	live := newBox(t, nil, embedded.DefaultConfig())
+	p := newTopic(live, "t")
+	require.NoError(t, appendOne(live.store, p, recordtest.Values("a")).Err)
+	topics := contents(t, live.fs, "/data/topics")
+	for range 3 {
+		require.NoError(t, appendOne(live.store, p, recordtest.Values("b")).Err)
+	}
+	_, err := live.store.DeleteRecords(t.Context(), p, 3)
+	require.NoError(t, err)
+
+	b := copyOf(t, live, topics, contents(t, live.fs, "/data/meta"))
+	b.opts.FS = b.fs
+	_, err = embedded.Verify(t.Context(), b.cfg, b.opts)
+	require.NoError(t, err)
+	b.open()
+	t.Cleanup(b.close)
+	require.EqualValues(t, 3, appendOne(b.store, p, recordtest.Values("c")).BaseOffset)
 }

@@ -304,7 +304,10 @@ func (r *recovery) skip() error {
 	if len(old) == 0 {
 		return nil
 	}
-	return p.dropSegments(old)
+	if err := p.dropSegments(old); r.store.meta.failure() == nil {
+		return err
+	}
+	return nil // nothing is written, and the next start drops them
 }
 
 func (r *recovery) missing(base int64) {
