@@ -116,7 +116,7 @@ func (s server) metadata(ctx context.Context, call handler.Call, req *kmsg.Metad
 
 	price := p.price()
 	if price > int64(call.MaxFrame) {
-		return nil, fmt.Errorf("Metadata response for %d topics (%d bytes) exceeds max_frame_size %d", len(p.topics), price, call.MaxFrame)
+		return nil, fmt.Errorf("the Metadata response for %d topics (%d bytes) exceeds max_frame_size %d", len(p.topics), price, call.MaxFrame)
 	}
 	if err := call.Reserve(ctx, price+p.memory()); err != nil {
 		return nil, err
