@@ -188,6 +188,8 @@ func (p *partition) roll(now int64) (*segment, error) {
 		base: p.next, next: p.next, created: now, maxTime: -1, shownTime: -1,
 		name: s.fs.PathJoin(p.topic.dir, segmentFile(p.index, p.next, 0)),
 	}
+	// A failure can leave the new file behind, so the old one must not grow past it.
+	p.torn = old != nil
 	file, err := s.fs.Create(g.name, vfs.WriteCategoryUnspecified)
 	if err != nil {
 		return nil, err

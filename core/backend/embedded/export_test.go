@@ -88,3 +88,6 @@ const (
 
 // DropCache makes the metadata store read its tables again.
 func (s *Store) DropCache() { s.meta.cache.Reserve(1 << 30)() }
+
+// StopSupervisor keeps the store from reopening itself.
+func (s *Store) StopSupervisor() { s.stopSupervisor() }

@@ -25,7 +25,7 @@ import (
 // TestFaults runs a random workload on a disk with ENOSPC, EIO, short writes,
 // crashes and power failures at any file operation, during recovery too. The store
 // must always start again. What it acknowledged must be readable, in order and
-// once, as far as storage.sync promises.
+// once, as far as storage.sync and flush.messages promise.
 //
 // The seed fixes the workload and the faults. Background work also counts as file
 // operations, so a failing seed may need several runs to fail again.
@@ -82,6 +82,7 @@ type faultTopic struct {
 	retry      *recordtest.Batch // of the idempotent producer, not acknowledged yet
 	commit     int64             // the committed offset is at least this
 	safeCommit int64             // and after a power failure this
+	epoch      int32             // the leader epoch at the last verification
 }
 
 type faultRecord struct {
@@ -121,7 +122,9 @@ func (w *faultWorld) start() {
 			FS: w.disk.fs(), BootID: func() string { return boot }, Log: zaptest.NewLogger(w, zaptest.Level(zap.WarnLevel)),
 		})
 		err := w.store.Start(w.Context())
-		w.Log("start:", err)
+		if w.Log("start:", err); err == nil {
+			w.store.StopSupervisor() // the workload decides when to reopen
+		}
 		if !faulty {
 			require.NoError(w, err)
 			return
@@ -239,9 +242,10 @@ func (w *faultWorld) operate() {
 
 func (w *faultWorld) createTopic() {
 	t := &faultTopic{name: fmt.Sprint("t", w.serial), records: map[int64]faultRecord{}}
-	t.policy = []string{"keep", "compact", "expire"}[w.rng.IntN(3)]
+	t.policy = []string{"keep", "flush", "compact", "expire"}[w.rng.IntN(4)]
 	topic, err := w.store.CreateTopic(w.Context(), backend.NewTopic{Name: t.name, Partitions: 1, Overrides: map[string]map[string]string{
 		"keep":    {"retention.ms": "-1"},
+		"flush":   {"retention.ms": "-1", "flush.messages": "1"},
 		"compact": {"cleanup.policy": "compact", "min.cleanable.dirty.ratio": "0"},
 		"expire":  {"retention.ms": "-1", "retention.bytes": "20000"},
 	}[t.policy]})
@@ -269,7 +273,7 @@ func (w *faultWorld) append(t *faultTopic) {
 	if t.retry != nil {
 		t.retry, t.sequence = nil, t.sequence+1
 	}
-	r := faultRecord{string(batch.Records[0].Key), serialOf(w, batch.Records[0].Value), w.sync}
+	r := faultRecord{string(batch.Records[0].Key), serialOf(w, batch.Records[0].Value), w.sync || t.policy == "flush"}
 	if old, taken := t.records[got.BaseOffset]; taken {
 		require.Equal(w, old.serial, r.serial, "offset %d of %s is acknowledged twice", got.BaseOffset, t.name)
 	}
@@ -298,6 +302,9 @@ func (w *faultWorld) verify() {
 		}
 		require.NoError(w, err, t.name)
 		require.GreaterOrEqual(w, commits[t.id].Offset, t.commit, t.name)
+		epoch := w.store.LeaderEpoch(t.id.Topic)
+		require.Greater(w, epoch, t.epoch, t.name)
+		t.epoch = epoch
 		w.verifyLog(t)
 	}
 }

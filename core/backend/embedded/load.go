@@ -126,6 +126,12 @@ func (s *Store) load(ctx context.Context, last run) error {
 	if err := s.listFiles(at); err != nil {
 		return err
 	}
+	if s.cfg.Sync && !last.Clean && s.meta.failure() == nil {
+		// The last run may have died between creating a topic's directory and syncing it.
+		if err := syncDir(s.fs, s.fs.PathJoin(s.dir, topicsDir)); err != nil {
+			return err
+		}
+	}
 	dropped := map[string][]byte{}
 	for _, f := range all {
 		f.chooseFiles()

@@ -106,29 +106,41 @@ func (r *recovery) run() error {
 // segments goes through the files in order.
 func (r *recovery) segments() error {
 	p := r.p
+	lengths := make([]int64, len(r.files))
 	for i, base := range r.files {
-		g := &segment{base: base, generation: r.compacted[base], name: r.path(base), next: base, maxTime: -1, shownTime: -1, created: p.store.ms()}
-		if prev := p.last(); prev != nil {
-			if prev.generation > 0 && base < prev.next {
-				r.store.stray(g.name, "ignoring a segment file that compaction has replaced")
-				continue
-			}
-			g.start = prev.start + prev.size
-		}
-		following := int64(math.MaxInt64)
-		if i+1 < len(r.files) {
-			following = r.files[i+1]
-		}
-		p.torn = false
-		length, err := r.segment(g, following)
+		info, err := r.store.fs.Stat(r.path(base))
 		if err != nil {
 			return err
 		}
-		if g.size == 0 && (p.torn || g.sealed) {
-			if err := r.discard(g, length); err != nil {
+		lengths[i] = info.Size()
+	}
+	for i, base := range r.files {
+		g := &segment{base: base, generation: r.compacted[base], name: r.path(base), next: base, maxTime: -1, shownTime: -1, created: p.store.ms()}
+		prev := p.last()
+		overlaps := prev != nil && base < prev.next
+		if overlaps && prev.generation > 0 {
+			r.store.stray(g.name, "ignoring a segment file that compaction has replaced")
+			continue
+		}
+		// An empty file does not end the segment before it: a failed roll can have left it.
+		following := int64(math.MaxInt64)
+		if k := slices.IndexFunc(lengths[i+1:], func(n int64) bool { return n > 0 }); k >= 0 {
+			following = r.files[i+1+k]
+		}
+		if err := r.segment(g, lengths[i], following); err != nil {
+			return err
+		}
+		if g.size == 0 && (g.sealed || overlaps || i+1 < len(r.files)) {
+			if err := r.discard(g, lengths[i]); err != nil {
 				return err
 			}
 			continue
+		}
+		if prev != nil {
+			g.start, prev.sealed = prev.start+prev.size, true
+			if prev.next < base && !(r.clean && prev.stored) {
+				r.hole(prev.next, base)
+			}
 		}
 		p.segments = append(p.segments, g)
 		g.inherited = g.size
@@ -146,39 +158,29 @@ func (r *recovery) segments() error {
 	return nil
 }
 
-// segment finds out what is in a file, and returns its length. following is the
-// base offset of the next one, or math.MaxInt64.
-func (r *recovery) segment(g *segment, following int64) (length int64, err error) {
+// segment finds out what is in a file. following is the base offset of the next
+// one, or math.MaxInt64.
+func (r *recovery) segment(g *segment, length, following int64) error {
 	st := r.state
 	v, sealed := r.sealed[g.base]
-	switch {
-	case r.substitute[g.base]:
-	case sealed && (g.base < r.from || g.generation > 0): // what compaction wrote had reached the disk
+	switch named := !r.substitute[g.base]; {
+	case named && sealed && (g.base < r.from || g.generation > 0): // what compaction wrote had reached the disk
 		g.size, g.next, g.maxTime, g.created = v.size, v.next, v.maxTime, v.created
 		g.stored = true
-	case r.known && g.base == st.active:
+	case named && r.known && g.base == st.active:
 		g.size, g.next, g.maxTime, g.created = st.size, st.next, st.maxTime, st.created
+	default:
+		r.read = true
 	}
-	g.indexed = g.size
-	info, err := r.store.fs.Stat(g.name)
-	if err != nil {
-		return 0, err
-	}
-	if length = info.Size(); length < g.size {
+	g.indexed, g.sealed = g.size, g.stored || g.generation > 0
+	if length < g.size {
 		r.short(g, length)
 		g.size, g.next, g.maxTime, g.indexed, g.stored = 0, g.base, -1, 0, false
 	}
 	if length > g.size && (!g.stored || g.next < following) {
-		if err := r.scan(g, length, following); err != nil {
-			return 0, err
-		}
+		return r.scan(g, length, following)
 	}
-	hasNext := following != math.MaxInt64
-	g.sealed = hasNext || g.stored || g.generation > 0
-	if hasNext && g.next < following && !(r.clean && g.stored) {
-		r.hole(g.next, following)
-	}
-	return length, nil
+	return nil
 }
 
 // discard takes a file without records out of the log. The next segment may get
@@ -224,16 +226,13 @@ func (r *recovery) sync() error {
 // finish brings pebble in line with what was read.
 func (r *recovery) finish() error {
 	p := r.p
-	p.torn = p.torn && len(p.segments) > 0
 	if g := p.last(); g != nil {
 		// Where the file of the last records is missing, their offsets are not used again.
 		gone := r.known && (g.base < r.state.active || r.state.active < 0) && g.size > 0
 		if !gone || g.next > p.next {
 			p.next = g.next
 		}
-		// The metadata has the size of a sealed segment, so no later start takes the
-		// bytes behind it for records.
-		g.sealed = g.sealed || p.torn || p.next != g.next
+		g.sealed = g.sealed || p.next != g.next
 		p.torn = g.sealed
 		if !g.sealed {
 			p.durable = min(p.durable, g.base)

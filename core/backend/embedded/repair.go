@@ -87,7 +87,7 @@ func (p *partition) repair(ctx context.Context, g *segment) error {
 // copyIntact writes the intact batches of g. If the last ones are lost, empty
 // batches take their offsets, so that the segment ends where it did.
 func (p *partition) copyIntact(ctx context.Context, g, out *segment, w *bufio.Writer) error {
-	epoch := int32(-1)
+	var epoch int32
 	put := func(b *record.Batch) error {
 		out.addBatch(b)
 		epoch = b.LeaderEpoch
@@ -95,6 +95,9 @@ func (p *partition) copyIntact(ctx context.Context, g, out *segment, w *bufio.Wr
 		return err
 	}
 	err := p.scanSegment(ctx, g, put, func(*damage) {})
+	if err == nil && out.size == 0 { // epochs must not fall along the log
+		epoch, err = p.epochAt(max(g.next, p.start))
+	}
 	for err == nil && out.next < g.next {
 		b := emptyBatch(out.next, g.next, epoch)
 		err = put(&b)

@@ -200,3 +200,46 @@ func TestRepairSetsOrphansAside(t *testing.T) {
 	require.Contains(t, contents(t, b.fs, report.Quarantine), report.Quarantine+orphan)
 	require.Len(t, readLog(t, b.store, p), 20)
 }
+
+// Consumers learn from the leader epoch where a restored or repaired log diverges.
+func TestEpochAfterLoss(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		harm func(*box, backend.Partition)
+		end  int64 // of the last epoch before the loss
+	}{
+		"lost tail": {func(b *box, p backend.Partition) {
+			edit(b, b.fs, segmentPath(b, p, "2"), func(data []byte) []byte { return data[:0] })
+			b.open()
+		}, 2},
+		"repaired segment": {func(b *box, p backend.Partition) {
+			edit(b, b.fs, segmentPath(b, p, "1"), func(data []byte) []byte { clear(data); return data })
+			repair(b)
+		}, 3},
+		"rebuilt metadata": {func(b *box, _ backend.Partition) {
+			require.NoError(b, b.fs.Remove(metaFile(b, "MANIFEST")))
+			repair(b)
+		}, 3},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			b := newBox(t, nil, embedded.DefaultConfig())
+			p, big := newTopic(b, "t", "segment.bytes", "1048576"), recordtest.Values(strings.Repeat("x", 600_000))
+			require.NoError(t, appendOne(b.store, p, big).Err)
+			b.reopen()
+			epoch := b.store.LeaderEpoch(p.Topic)
+			for range 2 {
+				require.NoError(t, appendOne(b.store, p, big).Err)
+			}
+			b.close()
+			c.harm(b, p)
+			require.Greater(t, b.store.LeaderEpoch(p.Topic), epoch)
+			require.NoError(t, appendOne(b.store, p, big).Err)
+			for asked, want := range map[int32]int64{0: 1, epoch: c.end} {
+				end, err := b.store.EpochEnd(t.Context(), p, asked)
+				require.NoError(t, err)
+				require.Equal(t, backend.EpochEnd{Epoch: asked, Offset: want}, end)
+			}
+		})
+	}
+}

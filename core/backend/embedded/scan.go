@@ -46,7 +46,8 @@ func (r *recovery) scan(g *segment, length, following int64) error {
 			}
 		}
 		if b.Bytes == nil {
-			// What is left is from a write that failed; the next segment took its place.
+			// If bytes are left, a write failed and the next segment took its place.
+			g.sealed = g.sealed || g.size < length
 			return nil
 		}
 		if err := r.add(g, &b); err != nil {
@@ -81,7 +82,9 @@ func (r *recovery) add(g *segment, b *record.Batch) error {
 // what is written next goes into another.
 func (r *recovery) cut(g *segment, length int64, bad *damage, lost bool) {
 	r.read = true
-	r.p.torn = true
+	// The metadata has the size of a sealed segment, so no later start takes the
+	// bytes behind it for records.
+	g.sealed = true
 	fields := []zap.Field{
 		zap.String("topic", r.p.topic.name), zap.Int32("partition", r.p.index), zap.String("file", g.name),
 		zap.Int64("byte", g.size), zap.Int64("bytes", length-g.size), cause(bad.cause),

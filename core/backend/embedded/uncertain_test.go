@@ -83,3 +83,46 @@ func TestCompactionWithUncertainCommit(t *testing.T) {
 		require.Len(t, readLog(t, b.store, p), 4-int(failing))
 	}
 }
+
+// The first release could leave an empty file after a failed roll, and then go on
+// appending to the segment before it.
+func TestEmptyFileInsideSegment(t *testing.T) {
+	t.Parallel()
+	b := newBox(t, nil, embedded.DefaultConfig())
+	p := fill(b)
+	f, err := b.fs.Create(segmentPath(b, p, "10"), vfs.WriteCategoryUnspecified)
+	require.NoError(t, err)
+	require.NoError(t, f.Close())
+	b.kill()
+	require.Len(t, readLog(t, b.store, p), 20)
+	require.EqualValues(t, 20, appendOne(b.store, p, recordtest.Values("x")).BaseOffset)
+}
+
+// With storage.sync, a crash can leave a segment or a topic's directory whose name
+// is not on the disk yet. Records must not be acknowledged before it is.
+func TestNamesAreSyncedAfterCrash(t *testing.T) {
+	t.Parallel()
+	for name, withFile := range map[string]bool{"directory": false, "segment": true} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			cfg := embedded.DefaultConfig()
+			cfg.Sync = true
+			b := newBox(t, nil, cfg)
+			p := newTopic(b, "t")
+			crash := crashed(b.fs.(*vfs.MemFS), 100, 1)
+			b.close()
+			b.fs = crash
+			require.NoError(t, b.fs.MkdirAll(b.fs.PathDir(segmentPath(b, p, "0")), 0o700))
+			if withFile {
+				f, err := b.fs.Create(segmentPath(b, p, "0"), vfs.WriteCategoryUnspecified)
+				require.NoError(t, err)
+				require.NoError(t, f.Close())
+			}
+			b.open()
+			require.NoError(t, appendOne(b.store, p, recordtest.Values("x")).Err)
+			b.reboot()
+			b.lose(0)
+			require.Len(t, readLog(t, b.store, p), 1)
+		})
+	}
+}
