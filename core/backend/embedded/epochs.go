@@ -201,9 +201,6 @@ func (p *partition) searchBoundary(ctx context.Context, epoch int32, start int64
 		} else if err != nil {
 			return found, err
 		}
-		if b.epoch < 0 { // a repair has put it in the place of lost records
-			b.epoch = epoch
-		}
 		if b.epoch <= epoch {
 			low, found.before = max(b.last, probe)+1, b.epoch
 			continue

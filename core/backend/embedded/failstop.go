@@ -57,6 +57,10 @@ func (fs *failStopFS) absorb(err error) error {
 }
 
 func (fs *failStopFS) Create(name string, c vfs.DiskWriteCategory) (vfs.File, error) {
+	if strings.HasPrefix(fs.PathBase(name), "marker.") {
+		// Pebble has not synced the name of the manifest that the marker points to.
+		_ = fs.absorb(fs.try(func() error { return syncDir(fs.FS, fs.PathDir(name)) }))
+	}
 	return fs.create(name, c, func() (vfs.File, error) { return fs.FS.Create(name, c) })
 }
 

@@ -165,10 +165,10 @@ func readLog(t testing.TB, s *embedded.Store, p backend.Partition) []backendtest
 	for at := bounds.Start; at < bounds.End; {
 		b, _, err := s.Read(t.Context(), backend.Read{Partition: p, Offset: at, MaxBytes: 256 << 10, AtLeastOne: true})
 		require.NoError(t, err)
-		batch := backendtest.Records(t, b)
-		require.NotEmpty(t, batch)
-		all = append(all, batch...)
-		at = batch[len(batch)-1].Offset + 1
+		batches := split(t, b)
+		require.NotEmpty(t, batches)
+		all = append(all, backendtest.Records(t, b)...)
+		at = batches[len(batches)-1].LastOffset() + 1
 	}
 	return all
 }
