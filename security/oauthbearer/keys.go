@@ -43,6 +43,7 @@ type Keys struct {
 	looked  time.Time           // when the last look ended
 	broken  error               // why what was read last is no set
 	failed  atomic.Bool         // the last look did
+	loads   atomic.Uint64       // how often the keys were replaced
 	end     context.CancelFunc
 	ended   chan struct{}
 }
@@ -206,6 +207,7 @@ func (k *Keys) lookLocked(ctx context.Context) (err error) {
 		k.broken = fmt.Errorf("%s %w", k.place, err)
 		return k.broken
 	}
+	defer k.loads.Add(1)
 	return k.KeyReplaceAll(ctx, keys)
 }
 

@@ -80,12 +80,9 @@ func NewTokens(c Config, keys *Keys) (*Tokens, error) {
 // nothing of the token but names of claims and of algorithms.
 func (t *Tokens) verify(ctx context.Context, token string) (claims, error) {
 	read := jwt.MapClaims{}
-	parsed, err := t.parser.ParseWithClaims(token, read, t.find.KeyfuncCtx(ctx))
-	switch {
-	case errors.Is(err, jwt.ErrTokenUnverifiable) && t.keys.unsure():
-		return claims{}, fmt.Errorf("%w: %w", sasl.ErrUnavailable, errUnsure)
-	case err != nil:
-		return claims{}, fmt.Errorf("%w: %w", errToken, reason(err))
+	parsed, err := t.parse(ctx, token, read)
+	if err != nil {
+		return claims{}, err
 	}
 	if _, critical := parsed.Header["crit"]; critical {
 		return claims{}, errCritical
@@ -112,6 +109,34 @@ func (t *Tokens) verify(ctx context.Context, token string) (claims, error) {
 		}
 	}
 	return c, nil
+}
+
+// parse checks a token's signature and standard claims, and stores its claims in read.
+func (t *Tokens) parse(ctx context.Context, token string, read jwt.MapClaims) (*jwt.Token, error) {
+	find, unnamed := t.find.KeyfuncCtx(ctx), false
+	keyOf := func(parsed *jwt.Token) (any, error) {
+		_, named := parsed.Header[jwkset.HeaderKID]
+		unnamed = !named
+		return find(parsed)
+	}
+	// A token that names no key is tried with all of them. If none fits, its key may be new.
+	keyUnknown := func(err error) bool {
+		return errors.Is(err, jwt.ErrTokenUnverifiable) || unnamed && errors.Is(err, jwt.ErrTokenSignatureInvalid)
+	}
+	loads := t.keys.loads.Load()
+	parsed, err := t.parser.ParseWithClaims(token, read, keyOf)
+	if unnamed && keyUnknown(err) { // Keys.KeyRead does this for a named key
+		if t.keys.lookAgain(ctx); t.keys.loads.Load() != loads {
+			parsed, err = t.parser.ParseWithClaims(token, read, keyOf)
+		}
+	}
+	switch {
+	case keyUnknown(err) && (t.keys.unsure() || ctx.Err() != nil): // ctx may have ended the wait for a refresh
+		return nil, fmt.Errorf("%w: %w", sasl.ErrUnavailable, errUnsure)
+	case err != nil:
+		return nil, fmt.Errorf("%w: %w", errToken, reason(err))
+	}
+	return parsed, nil
 }
 
 // reasons are the library's errors that may be told: they name a fault, and nothing
