@@ -34,6 +34,19 @@ type Answer struct {
 // Size returns the length in bytes.
 func (a *Answer) Size() int { return a.size }
 
+// Memory returns how many bytes the answer keeps in use until Release. Of elastic memory,
+// it counts only what is sent.
+func (a *Answer) Memory() int64 {
+	n := cap(a.text.B)
+	for _, part := range a.parts {
+		n += len(part)
+	}
+	for _, b := range a.memory.lent {
+		n += cap(b.B)
+	}
+	return int64(n)
+}
+
 // Pieces returns what is sent, in order: a single piece but for records. They are the
 // caller's until Release, and may be changed.
 func (a *Answer) Pieces() [][]byte { return a.sent }

@@ -25,7 +25,8 @@ type Budget struct {
 	onTime  int64 // all but what is set aside
 	sem     *semaphore.Weighted
 	early   *semaphore.Weighted
-	elastic *elasticShare // its memory is also charged to sem
+	elastic *elasticShare       // its memory is also charged to sem
+	unread  *semaphore.Weighted // the allowance of [Lease.Sending]; also charged to sem
 
 	used           atomic.Int64
 	queued         atomic.Int64 // reservations that are waiting for sem
@@ -56,6 +57,7 @@ func NewBudget(total, early int64, wait time.Duration) *Budget {
 	return &Budget{
 		total: total, wait: wait, onTime: onTime,
 		sem: semaphore.NewWeighted(onTime), early: semaphore.NewWeighted(early), elastic: newElasticShare(onTime / 2),
+		unread: semaphore.NewWeighted(onTime / 8),
 	}
 }
 
@@ -73,6 +75,7 @@ type Lease struct {
 	left    int64
 	held    int64
 	elastic int64 // the part of held that is charged to the elastic share
+	unread  int64 // the part of held that is charged to the allowance for unread responses
 	// before is the request that this one is read before the end of; nil: its turn has
 	// come. early is what it holds of the part set aside.
 	before Before
@@ -179,13 +182,37 @@ func (l *Lease) hold(n int64) {
 // Held returns the bytes that the lease holds of the budget.
 func (l *Lease) Held() int64 { return l.held + l.early }
 
-// Contended reports whether the lease holds memory, apart from elastic memory, while
-// other requests are waiting for the budget.
-func (l *Lease) Contended() bool { return l.held > l.elastic && l.budget.queued.Load() > 0 }
+// Sending reduces the lease to an encoded response that occupies n bytes. Only Release may
+// follow. The client decides how long a response stays in memory, so responses that are
+// not elastic have an allowance of an eighth of the budget. Sending reports whether this
+// one fits. If not, the caller must give the response up when the lease is contended.
+func (l *Lease) Sending(n int64) (fits bool) {
+	fixed := l.held - l.elastic
+	if fixed == 0 {
+		return true
+	}
+	b := l.budget
+	keep := min(fixed, max(0, n-l.free-l.elastic))
+	l.hold(keep - fixed)
+	b.sem.Release(fixed - keep)
+	if keep > 0 && !b.unread.TryAcquire(keep) {
+		return false
+	}
+	l.unread = keep
+	return true
+}
+
+// Contended reports whether the lease holds memory while other requests are waiting for the
+// budget. Elastic memory and a response that fits its allowance do not count.
+func (l *Lease) Contended() bool { return l.held > l.elastic+l.unread && l.budget.queued.Load() > 0 }
 
 // Release gives everything back. The lease can be used again.
 func (l *Lease) Release() {
 	l.releaseElastic()
+	if l.unread > 0 {
+		l.budget.unread.Release(l.unread)
+		l.unread = 0
+	}
 	if l.held > 0 {
 		l.budget.used.Add(-l.held)
 		l.budget.sem.Release(l.held)

@@ -149,9 +149,10 @@ type Call struct {
 
 // Memory is the part of the memory budget that one request holds.
 type Memory interface {
-	// Reserve charges bytes until the answer to the request is written. It
-	// waits for a while when the budget is spent, and then fails; the handler
-	// returns that error as it is, which closes the connection.
+	// Reserve charges bytes until the response is encoded; from then on, the
+	// request holds no more than that response occupies. Reserve waits for a
+	// while when the budget is spent, and then fails; the handler returns that
+	// error as it is, which closes the connection.
 	Reserve(ctx context.Context, bytes int64) error
 	// Buffer lends a slice of n bytes, with whatever contents, until the
 	// answer to the request is written. It is for large parts of a response, which

@@ -185,7 +185,7 @@ func (c *conn) send(answer *dispatch.Answer, lease *guard.Lease) error {
 	size := answer.Size()
 	c.s.metrics.sent.Add(float64(size))
 	allowed := c.s.cfg.WriteTimeout
-	c.socket.finishByExtended(time.Now().Add(allowed+perMiB(size)), newProgress(allowed, size, lease))
+	c.socket.finishByExtended(time.Now().Add(allowed+perMiB(size)), newResponseProgress(allowed, answer, lease))
 	if c.listener.transport == nil {
 		return timeout(c.socket.writePieces(answer.Pieces()), errWriteTimeout)
 	}

@@ -3,6 +3,7 @@ package server
 import (
 	"time"
 
+	"github.com/iggykafka/gateway/core/dispatch"
 	"github.com/iggykafka/gateway/core/guard"
 )
 
@@ -12,6 +13,9 @@ const (
 	minTransferRate = 8 << 10
 	// checksPerTimeout is how often a blocked write is retried within its timeout.
 	checksPerTimeout = 4
+	// yieldAfter is how long a client has to read a response that exceeds the allowance of
+	// [guard.Lease.Sending] before other requests may claim its memory.
+	yieldAfter = time.Second
 )
 
 // progress extends the deadline of one request or response while its bytes keep moving.
@@ -20,6 +24,7 @@ type progress struct {
 	timeout time.Duration
 	left    int64 // bytes that can still earn time
 	lease   *guard.Lease
+	yieldAt time.Time // from when the transfer ends if its lease is contended; zero: never
 }
 
 // newProgress tracks the transfer of size bytes, whose memory is charged to lease.
@@ -29,10 +34,25 @@ func newProgress(timeout time.Duration, size int, lease *guard.Lease) progress {
 	return progress{timeout: timeout, left: 2 * int64(size), lease: lease}
 }
 
+// newResponseProgress is newProgress for a response. It reduces lease to that response.
+func newResponseProgress(timeout time.Duration, answer *dispatch.Answer, lease *guard.Lease) progress {
+	p := newProgress(timeout, answer.Size(), lease)
+	if !lease.Sending(answer.Memory()) {
+		p.yieldAt = time.Now().Add(yieldAfter)
+	}
+	return p
+}
+
+// yields reports whether the transfer may have to end for other requests.
+func (p *progress) yields() bool { return !p.yieldAt.IsZero() }
+
 // extend returns the deadline after n more bytes have moved. They earn the time that they
 // take at minTransferRate, up to one timeout from now, so a burst does not pay for a long
 // stall. They earn nothing while other requests wait for the transfer's memory.
 func (p *progress) extend(deadline time.Time, n int) time.Time {
+	if p.yields() && p.lease.Contended() && time.Until(p.yieldAt) <= 0 {
+		return p.yieldAt
+	}
 	earning := min(int64(n), p.left)
 	if earning <= 0 || p.lease.Contended() {
 		return deadline
@@ -47,7 +67,11 @@ func (p *progress) extend(deadline time.Time, n int) time.Time {
 // client longer than the timeout. A retry writes whatever fits, and so reveals progress.
 func (p *progress) nextCheck(deadline time.Time) time.Time {
 	if p.left > 0 {
-		if check := time.Now().Add(p.timeout / checksPerTimeout); check.Before(deadline) {
+		interval := p.timeout / checksPerTimeout
+		if p.yields() {
+			interval = min(interval, yieldAfter/checksPerTimeout)
+		}
+		if check := time.Now().Add(interval); check.Before(deadline) {
 			return check
 		}
 	}

@@ -223,6 +223,9 @@ func (s *socket) finishByExtended(t time.Time, p progress) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.writeBy, s.writing, s.timed = t, p, true
+	if p.yields() {
+		s.writeArmed = time.Time{} // the deadline that was kept may be too late for its first check
+	}
 }
 
 // finished ends what finishBy began.
