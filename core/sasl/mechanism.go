@@ -56,6 +56,11 @@ type Exchange interface {
 // stock clients do when their connection closes, but not after a refusal.
 var ErrUnavailable = security.ErrUnavailable
 
+// ErrCacheMismatch marks an [ErrUnavailable] that a cached credential would have avoided. The
+// client may retry, but has learned that its guess is not the cached one, so the attempt
+// counts toward the failure limit.
+var ErrCacheMismatch = errors.New("the credential differs from the cached one")
+
 // Unavailable is ErrUnavailable of a user.
 type Unavailable struct {
 	// User is whom the client said to be: for the audit.

@@ -278,7 +278,7 @@ func (s *session) next(ctx context.Context, token []byte) (answer []byte, done *
 		how := undecided
 		switch {
 		// A client that disconnects during the check has still made a guess.
-		case err != nil && (client.Err() != nil || !couldNotCheck(err)):
+		case err != nil && (client.Err() != nil || !couldNotCheck(err) || errors.Is(err, ErrCacheMismatch)):
 			how, s.failedWithinLimit = wrong, check.moderate
 		case err == nil && done != nil:
 			how = right

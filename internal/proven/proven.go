@@ -68,6 +68,14 @@ func (p *Passwords[T]) Right(user string, m Mark) (with T, ok bool) {
 	return known.with, true
 }
 
+// Peek returns what was remembered with a user's password, whatever that password is.
+func (p *Passwords[T]) Peek(user string) (with T, ok bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	known, ok := p.known.Peek(user)
+	return known.with, ok
+}
+
 // Remember takes a password for right from now on, in place of the user's last one.
 func (p *Passwords[T]) Remember(user string, m Mark, with T) {
 	p.mu.Lock()

@@ -30,6 +30,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"github.com/iggykafka/gateway/core/backend/iggy/client"
+	"github.com/iggykafka/gateway/core/sasl"
 	"github.com/iggykafka/gateway/core/security"
 	"github.com/iggykafka/gateway/internal/proven"
 	"github.com/iggykafka/gateway/security/plain"
@@ -105,6 +106,16 @@ func (p *Passwords) Verify(ctx context.Context, _ security.Requester, user, pass
 	if p.remembers(user, mark) {
 		return nil
 	}
+	until, cached := p.known.Peek(user)
+	err := p.check(ctx, began, user, password, mark)
+	if err != nil && !errors.Is(err, plain.ErrWrong) && cached && began.Before(until) {
+		return fmt.Errorf("%w (%w)", err, sasl.ErrCacheMismatch)
+	}
+	return err
+}
+
+// check has the server check a password. Concurrent checks of one password share a call.
+func (p *Passwords) check(ctx context.Context, began time.Time, user, password string, mark proven.Mark) error {
 	select {
 	case done := <-p.flights.DoChan(string(mark[:]), func() (any, error) { return nil, p.ask(user, password, mark) }):
 		return p.refusal(ctx, began, done.Err)
