@@ -63,7 +63,7 @@ func (i inspector) note(text string, fields ...zap.Field) {
 func (s *Store) check(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
-	i := inspector{s.cfg, s.server, func(a Advice) {
+	i := inspector{s.cfg, s.internalServer(), func(a Advice) {
 		switch {
 		case s.life.Err() != nil:
 			// The store ends: nobody asks any more.

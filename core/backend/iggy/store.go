@@ -129,7 +129,7 @@ func (s *Store) open(ctx context.Context) (err error) {
 	if _, err := s.server.EnsureStream(ctx, s.cfg.Stream); err != nil {
 		return fmt.Errorf("iggy.stream: %s: %w", s.cfg.Stream, err)
 	}
-	if s.ledger, err = s.opts.open(ctx, s.server, s.cfg, s.opts); err != nil {
+	if s.ledger, err = s.opts.open(ctx, s.internalServer(), s.cfg, s.opts); err != nil {
 		return fmt.Errorf("iggy.internal_stream: %w", err)
 	}
 	if err := checkFormats(s.ledger); err != nil {

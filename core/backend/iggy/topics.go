@@ -206,7 +206,7 @@ func (s *Store) topicError(topic string, err error) error {
 			zap.String("topic", topic), zap.Error(err))
 	case missing(err):
 		return backend.ErrUnknownTopic
-	case code == ierror.CannotWriteToFileCode || code == ierror.CannotAppendToFileCode || code == ierror.CannotSyncFileCode:
+	case failedStateWrite(code):
 		s.stopWritesUntilRestart(topic, err)
 		return fmt.Errorf("%w: %w", backend.ErrOutcomeUnknown, errUnsaved)
 	case code != 0:

@@ -18,6 +18,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/standintest"
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/wiretest"
+	"github.com/iggykafka/gateway/core/backend/iggy/journal"
 	"github.com/iggykafka/gateway/core/record/recordtest"
 )
 
@@ -246,11 +247,16 @@ func TestFullDiskWriteBehindAFailedNativeWrite(t *testing.T) {
 	})
 }
 
+// failCreation has the server create a topic in memory and fail to write its state log.
+func failCreation(server *iggytest.Standin, topic string) {
+	server.Inject(standintest.Fault{Code: wiretest.CreateTopic, Topic: topic, Kind: standintest.RefuseAfter, Status: uint32(ierror.CannotWriteToFileCode)})
+}
+
 func TestFullDiskTopicChangeStopsWrites(t *testing.T) {
 	t.Parallel()
 	server := iggytest.StandIn(t)
 	b := newDiskBox(t, server)
-	server.Inject(standintest.Fault{Code: wiretest.CreateTopic, Kind: standintest.RefuseAfter, Status: uint32(ierror.CannotWriteToFileCode)})
+	failCreation(server, "unsaved")
 	for _, name := range []string{"unsaved", "later"} {
 		_, err := b.store.CreateTopic(t.Context(), backend.NewTopic{Name: name, Partitions: 1})
 		require.ErrorIs(t, err, errUnsaved)
@@ -258,4 +264,30 @@ func TestFullDiskTopicChangeStopsWrites(t *testing.T) {
 	b.rejects(recordtest.Values("a"))
 	b.restartServer()
 	b.insistOn(b.p, recordtest.Values("a"))
+}
+
+// The journal moves to a new topic when it has grown. A topic that is created after a
+// failed topic change would not survive the server's restart.
+func TestFullDiskTopicChangeKeepsTheJournalInPlace(t *testing.T) {
+	t.Parallel()
+	for _, failing := range []string{"unsaved", "state-2"} {
+		t.Run(failing, func(t *testing.T) {
+			t.Parallel()
+			server := iggytest.StandIn(t)
+			b := newDiskBox(t, server)
+			failCreation(server, failing)
+			if failing == "unsaved" {
+				_, err := b.store.CreateTopic(t.Context(), backend.NewTopic{Name: "unsaved", Partitions: 1})
+				require.ErrorIs(t, err, errUnsaved)
+			}
+			for range 16 {
+				require.NoError(t, b.store.ledger.Commit(t.Context(), []journal.Change{{Key: "filler", Value: make([]byte, 1<<20)}}))
+			}
+			_, err := b.store.server.Topic(t.Context(), client.Topic{Stream: b.cfg.InternalStream, Name: "state-1"})
+			require.NoError(t, err)
+			require.ErrorContains(t, b.store.Healthy(t.Context()), "free disk space and restart")
+			b.restartServer()
+			b.insistOn(b.p, recordtest.Values("a"))
+		})
+	}
 }

@@ -5,7 +5,11 @@ import (
 	"slices"
 	"time"
 
+	iggcon "github.com/apache/iggy/foreign/go/contracts"
+	ierror "github.com/apache/iggy/foreign/go/errors"
 	"go.uber.org/zap"
+
+	"github.com/iggykafka/gateway/core/backend/iggy/client"
 )
 
 // Iggy creates, changes or deletes a topic in memory first, and appends the change to its
@@ -13,6 +17,12 @@ import (
 // restarts, and has lost it then, together with any records in a topic that it created.
 // Later entries of the state log cannot be loaded either. So all writes stop until the
 // server has restarted.
+
+// failedStateWrite reports whether a topic change's code means that the server could
+// not write its state log.
+func failedStateWrite(code ierror.Code) bool {
+	return code == ierror.CannotWriteToFileCode || code == ierror.CannotAppendToFileCode || code == ierror.CannotSyncFileCode
+}
 
 // diskFailed reports whether the server is known to have failed a write that only its
 // restart makes good.
@@ -53,4 +63,37 @@ func (s *Store) hasRestarted(ctx context.Context, before string, connections []s
 	}
 	now, err := s.serverRun(ctx)
 	return err == nil && (now == "" || now != before)
+}
+
+// internalServer applies the same rule to the topics of the internal stream. Otherwise
+// the journal would move to a topic that the server loses, and delete the old one.
+type internalServer struct {
+	server
+	store *Store
+}
+
+func (s *Store) internalServer() server { return internalServer{s.server, s} }
+
+func (i internalServer) CreateTopic(ctx context.Context, t client.Topic, settings client.TopicSettings) (created *iggcon.TopicDetails, err error) {
+	err = i.change(t, func() (err error) {
+		created, err = i.server.CreateTopic(ctx, t, settings)
+		return err
+	})
+	return created, err
+}
+
+func (i internalServer) DeleteTopic(ctx context.Context, t client.Topic) error {
+	return i.change(t, func() error { return i.server.DeleteTopic(ctx, t) })
+}
+
+func (i internalServer) change(t client.Topic, request func() error) error {
+	if i.store.topicsUnsaved.Load() {
+		return errUnsaved
+	}
+	err := request()
+	if failedStateWrite(client.Code(err)) {
+		i.store.stopWritesUntilRestart(t.Name, err)
+		return errUnsaved
+	}
+	return err
 }
