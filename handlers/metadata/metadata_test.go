@@ -110,7 +110,7 @@ func TestLimit(t *testing.T) {
 		_, err = h.Handle(context.Background(), handler.Call{MaxFrame: size}, req)
 		require.NoError(t, err)
 		_, err = h.Handle(context.Background(), handler.Call{MaxFrame: size - 1}, req)
-		require.EqualError(t, err, fmt.Sprintf("Metadata response for 100 topics (%d bytes) exceeds max_frame_size %d", size, size-1))
+		require.EqualError(t, err, fmt.Sprintf("the Metadata response for 100 topics (%d bytes) exceeds max_frame_size %d", size, size-1))
 	}
 }
 
