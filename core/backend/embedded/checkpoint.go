@@ -112,6 +112,12 @@ func (p *partition) state(synced bool) partitionState {
 			v.next, v.size, v.maxTime = p.end, g.visible, g.shownTime
 		}
 	}
+	// Recovery, in every release, does not reread a sealed segment that begins below durable.
+	if len(p.segments) > 0 {
+		if g := p.segments[p.find(p.durable)]; g.sealed && g.holds(p.durable) {
+			v.durable = g.base
+		}
+	}
 	return v
 }
 

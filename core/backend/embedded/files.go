@@ -199,5 +199,16 @@ func syncDir(fs vfs.FS, dir string) error {
 	if err != nil {
 		return fmt.Errorf("open %s: %w", dir, err)
 	}
-	return errors.Join(d.Sync(), d.Close())
+	return errors.Join(fsyncError(d.Sync()), d.Close())
+}
+
+// errFsync marks a failed fsync, as opposed to a failure to open the file for it.
+// The kernel may have dropped the unwritten pages, so a second fsync proves nothing.
+var errFsync = errors.New("fsync failed")
+
+func fsyncError(err error) error {
+	if err == nil {
+		return nil
+	}
+	return fmt.Errorf("%w: %w", errFsync, err)
 }

@@ -21,15 +21,17 @@ import (
 // blocks a thread.
 const concurrentFlushes = 16
 
-// flusher tracks how much of a partition is on disk.
+// flushRetryMs is the pause after a flush.ms sync that could not open a file.
+const flushRetryMs = 1000
+
+// flusher schedules the syncs of a partition. They advance partition.durable.
 type flusher struct {
 	// The partition's w guards these.
 	requested int64     // records below this offset are synced, or about to be
 	deadline  time.Time // of the flush.ms timer; zero if none runs
 
-	mu      sync.Mutex // held during a sync, so that waiting appends share the next one
-	flushed int64      // records below this offset are synced
-	named   *segment   // the last segment whose directory entry is synced
+	mu    sync.Mutex // held during a sync, so that waiting appends share the next one
+	named *segment   // the last segment whose directory entry is synced
 }
 
 // ensureFlusher returns the partition's flusher; w is held.
@@ -76,12 +78,34 @@ func (p *partition) flushAfter(ms int64) {
 			return // a graceful shutdown syncs everything
 		case <-time.After(wait):
 		}
-		p.w.Lock()
-		f.deadline, f.requested = time.Time{}, p.next
-		offset := f.requested
-		p.w.Unlock()
-		_ = p.flush(offset) // an error has been logged, and the partition is offline
+		p.flushOnTimer(deadline)
 	})
+}
+
+// flushOnTimer does the flush that was due at a deadline.
+func (p *partition) flushOnTimer(deadline time.Time) {
+	f := p.flusher
+	p.w.Lock()
+	if !f.deadline.Equal(deadline) { // an earlier timer has replaced this one
+		p.w.Unlock()
+		return
+	}
+	f.deadline, f.requested = time.Time{}, p.next
+	offset := f.requested
+	p.w.Unlock()
+
+	err := p.flush(offset) // an error has been logged
+
+	p.w.Lock()
+	defer p.w.Unlock()
+	p.mu.Lock()
+	online := p.usable() == nil
+	p.mu.Unlock()
+	if err == nil {
+		p.store.keeper.note(p, 0) // the next checkpoint records how much is synced
+	} else if online {
+		p.flushAfter(flushRetryMs)
+	}
 }
 
 // scheduleFlushes applies flush.ms to the unsynced records that a topic has already,
@@ -124,7 +148,10 @@ func (p *partition) flush(offset int64) error {
 	f, s := p.flusher, p.store
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.flushed >= offset {
+	p.mu.Lock()
+	done := p.durable >= offset
+	p.mu.Unlock()
+	if done {
 		return nil
 	}
 	s.flushing <- struct{}{}
@@ -132,7 +159,7 @@ func (p *partition) flush(offset int64) error {
 
 	p.mu.Lock()
 	next, err := p.next, p.usable()
-	segments := slices.Clone(p.segments[p.find(max(f.flushed, p.durable)):])
+	segments := slices.Clone(p.segments[p.find(p.durable):])
 	p.mu.Unlock()
 	if err != nil || len(segments) == 0 {
 		return err
@@ -149,18 +176,26 @@ func (p *partition) flush(offset int64) error {
 	if err != nil {
 		return p.flushFailed(err)
 	}
-	f.flushed, f.named = next, last
+	f.named = last
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.durable = max(p.durable, next)
 	return nil
 }
 
-// flushFailed takes the partition offline, because a second sync could falsely succeed.
+// flushFailed takes the partition offline after a failed fsync. After any other
+// error, such as a file that cannot be opened, the next flush tries again.
 func (p *partition) flushFailed(err error) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if !p.gone {
-		p.store.log.Error("cannot flush a partition to disk; the partition is offline until the gateway restarts",
-			zap.String("topic", p.topic.name), zap.Int32("partition", p.index), cause(err))
-		p.fail(err)
+	if p.gone {
+		return backend.ErrUnknownTopic
 	}
+	if !errors.Is(err, errFsync) {
+		return p.store.diskError(fmt.Errorf("flush %s: %w", p.name(), err))
+	}
+	p.store.log.Error("cannot flush a partition to disk; the partition is offline until the gateway restarts",
+		zap.String("topic", p.topic.name), zap.Int32("partition", p.index), cause(err))
+	p.fail(err)
 	return p.usable()
 }

@@ -95,7 +95,7 @@ func closedCleanly(gap *pebblefile.Gap) bool {
 
 // keepTornLog keeps a write-ahead log with a gap, which Pebble is about to delete.
 func (s *Store) keepTornLog(dir string, gap *pebblefile.Gap) error {
-	kept, err := s.quarantine.keep(s.fs.PathJoin(dir, gap.File))
+	kept, err := s.keepInQuarantine(s.fs.PathJoin(dir, gap.File))
 	if err == nil {
 		s.log.Warn("the metadata log was torn by a power failure: ignoring changes that had not been synced",
 			zap.String("copy", kept), zap.Int("byte", gap.Offset))

@@ -34,7 +34,7 @@ type partition struct {
 	start    int64      // log start
 	next     int64      // offset of the next record that is written
 	end      int64      // offset behind what readers see; the high watermark
-	durable  int64      // segments whose base offset is below are on the disk
+	durable  int64      // records below this offset are on disk
 	syncing  chan struct{}
 	watchers watch.List           // has its own lock
 	cursors  *[cursorCount]cursor // where readers will go on; nil until one reads

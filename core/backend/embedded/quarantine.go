@@ -1,7 +1,9 @@
 package embedded
 
 import (
+	"errors"
 	"fmt"
+	"io/fs"
 	"strings"
 	"time"
 
@@ -24,7 +26,30 @@ func newQuarantine(files vfs.FS, root string, now time.Time) quarantine {
 
 // keep preserves a file that is about to be replaced or deleted, and returns the new path.
 func (q quarantine) keep(path string) (string, error) {
-	return q.put(path, func(from, to string) error { return vfs.LinkOrCopy(q.fs, from, to) })
+	return q.put(path, q.linkOrCopy)
+}
+
+// linkOrCopy differs from vfs.LinkOrCopy in two ways. It also copies after EPERM, which
+// file systems without hard links return, and it leaves no partial copy to fill the disk.
+func (q quarantine) linkOrCopy(from, to string) error {
+	err := q.fs.Link(from, to)
+	if err == nil || errors.Is(err, fs.ErrExist) {
+		return err
+	}
+	if err = vfs.Copy(q.fs, from, to); err != nil {
+		_ = q.fs.Remove(to) // it may not have been created
+	}
+	return err
+}
+
+// keepInQuarantine is quarantine.keep for recovery, which may use the space of ballastFile.
+func (s *Store) keepInQuarantine(path string) (string, error) {
+	kept, err := s.quarantine.keep(path)
+	if vfs.IsNoSpaceError(err) {
+		s.space.releaseBallast() // the recovery of another partition may have done so just now
+		return s.quarantine.keep(path)
+	}
+	return kept, err
 }
 
 // move takes a file or directory out of the store.

@@ -77,7 +77,13 @@ func (r *recovery) run() error {
 	}
 	st := r.state
 	p.next, p.durable = st.next, st.durable
+	if r.clean || st.synced {
+		p.durable = st.next
+	}
 	r.from = st.durable
+	if st.active >= 0 {
+		r.from = min(r.from, st.active)
+	}
 	if trusted := r.clean || r.sameBoot || st.synced; trusted {
 		r.from, r.pos, r.known = st.active, st.size, true
 		if st.active < 0 {
@@ -234,9 +240,6 @@ func (r *recovery) finish() error {
 		}
 		g.sealed = g.sealed || p.next != g.next
 		p.torn = g.sealed
-		if !g.sealed {
-			p.durable = min(p.durable, g.base)
-		}
 	}
 	p.durable = min(p.durable, p.next)
 	p.end, p.start = p.next, p.next

@@ -3,6 +3,7 @@ package embedded
 import (
 	"errors"
 
+	"github.com/cockroachdb/pebble/v2/vfs"
 	"go.uber.org/zap"
 
 	"github.com/iggykafka/gateway/core/record"
@@ -31,13 +32,12 @@ func (r *recovery) scan(g *segment, length, following int64) error {
 			return nil // it was sealed here, and no longer file has been restored
 		}
 		if bad != nil {
-			lost, err := r.lostPages(in, bad)
+			lost, err := r.lostPages(in, g, bad)
 			if err != nil {
 				return err
 			}
 			if lost || b.Bytes == nil {
-				r.cut(g, length, bad, lost)
-				return nil
+				return r.cut(g, length, bad, lost, b.Bytes != nil)
 			}
 			_ = r.p.readError(g, bad.from, bad.cause) // logs it
 			g.size = bad.to
@@ -56,9 +56,10 @@ func (r *recovery) scan(g *segment, length, following int64) error {
 	}
 }
 
-// lostPages reports whether a power failure explains invalid bytes.
-func (r *recovery) lostPages(in *scanner, bad *damage) (bool, error) {
-	if r.sameBoot {
+// lostPages reports whether a power failure explains invalid bytes. It cannot explain
+// them in records that were synced, as those that compaction writes always are.
+func (r *recovery) lostPages(in *scanner, g *segment, bad *damage) (bool, error) {
+	if r.sameBoot || bad.first < r.p.durable || g.generation > 0 {
 		return false, nil
 	}
 	return in.hasZeroSector(bad)
@@ -78,25 +79,40 @@ func (r *recovery) add(g *segment, b *record.Batch) error {
 	return nil
 }
 
-// cut ends a segment before bytes that are no records. They stay in the file:
-// what is written next goes into another.
-func (r *recovery) cut(g *segment, length int64, bad *damage, lost bool) {
+// cut ends a segment before invalid bytes. They stay in the file, and later appends
+// go into another. lost says that a power failure explains them, and intactFollows
+// that the file has intact batches behind them.
+func (r *recovery) cut(g *segment, length int64, bad *damage, lost, intactFollows bool) error {
+	s := r.store
 	r.read = true
 	// The metadata has the size of a sealed segment, so no later start takes the
 	// bytes behind it for records.
 	g.sealed = true
 	fields := []zap.Field{
 		zap.String("topic", r.p.topic.name), zap.Int32("partition", r.p.index), zap.String("file", g.name),
-		zap.Int64("byte", g.size), zap.Int64("bytes", length-g.size), cause(bad.cause),
+		zap.Int64("offset", bad.first), zap.Int64("byte", g.size), zap.Int64("bytes", length-g.size), cause(bad.cause),
 	}
-	if lost || errors.Is(bad.cause, errTorn) {
-		r.store.log.Warn("ignoring an incomplete record batch at the end of a segment, left by an interrupted write", fields...)
-		return
+	if !intactFollows && (lost || errors.Is(bad.cause, errTorn)) {
+		s.log.Warn("ignoring an incomplete record batch at the end of a segment, left by an interrupted write", fields...)
+		return nil
 	}
-	r.store.report(r.p.problem(g.name, bad.String(), "end the segment before these bytes; keep the original in "+quarantineDir))
-	if r.store.meta.failure() == nil { // else nothing is written, and the next start is here again
-		kept, err := r.store.quarantine.keep(g.name)
+	s.report(r.p.problem(g.name, bad.String(), "end the segment before these bytes; keep the original in "+quarantineDir))
+	if s.meta.failure() == nil { // else nothing is written or deleted, and the next recovery is here again
+		kept, err := s.keepInQuarantine(g.name)
 		fields = append(fields, zap.String("copy", kept), zap.NamedError("copy_error", err))
+		// Once the cut is stored, retention can delete the only copy of the intact batches.
+		if intactFollows && err != nil {
+			if !vfs.IsNoSpaceError(err) {
+				return err
+			}
+			s.meta.fail(err) // the store serves reads, and reopens when there is space
+		}
 	}
-	r.store.log.Error("the end of a segment file is damaged: serving the records before it", fields...)
+	if intactFollows {
+		s.log.Error("a segment has lost pages that were not known to be synced: the intact batches behind them are not served",
+			append(fields, zap.Int64("intact_offset", bad.next), zap.Int64("intact_byte", bad.to))...)
+	} else {
+		s.log.Error("the end of a segment file is damaged: serving the records before it", fields...)
+	}
+	return nil
 }

@@ -119,5 +119,5 @@ func (s *Store) syncSegment(g *segment) error {
 		return err
 	}
 	defer h.release()
-	return h.SyncData()
+	return fsyncError(h.SyncData())
 }

@@ -38,7 +38,7 @@ type partitionState struct {
 	size    int64 // its length in bytes up to next
 	maxTime int64 // its largest timestamp, ms; −1: none
 	created int64 // when it was begun, ms
-	durable int64 // segments whose base offset is below are on the disk
+	durable int64 // records below this offset are on disk; never inside a sealed segment
 	synced  bool  // all of the above is on the disk too
 }
 
