@@ -303,7 +303,7 @@ func (f *writerFakes) values(index int32) (all []string) {
 		switch {
 		case last[m.Header.Id] > at, slices.ContainsFunc(voids, func(v span) bool { return v.first <= at && at < v.next }):
 			value = "void"
-		case l.torn[at] && len(l.before[at]) == 0:
+		case l.torn[at] && (len(l.before[at]) == 0 || l.torn[at-1]): // salvage needs the previous message's timestamp
 			value = "torn"
 		}
 		all = append(all, value)
