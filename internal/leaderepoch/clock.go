@@ -24,7 +24,7 @@ const lastTick = math.MaxInt32 - 1<<24
 // after it was taken, and would use them again. The clock is not restored.
 func Next(previous int32, now time.Time) int32 {
 	tick := min(now.Unix()-origin, lastTick)
-	return int32(min(max(int64(previous)+1, tick), math.MaxInt32))
+	return int32(min(max(int64(previous)+1, tick), math.MaxInt32)) // #nosec G115 -- capped at MaxInt32
 }
 
 // Outlast waits, for at most a second, until the clock has passed an epoch. A
