@@ -2,6 +2,7 @@ package embedded
 
 import (
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -20,6 +21,12 @@ type walFS struct {
 	waiting atomic.Int32
 	// failed is when background work failed last, in ns since the epoch.
 	failed atomic.Int64
+
+	mu sync.Mutex
+	// hasLog is set once a write-ahead log has been created. Until then, Remove
+	// collects the old logs in obsolete.
+	hasLog   bool
+	obsolete []string
 }
 
 // retryPause is the time between two tries of background work that fails.
@@ -40,6 +47,29 @@ func (fs *walFS) ReuseForWrite(old, name string, c vfs.DiskWriteCategory) (vfs.F
 	return fs.wrap(name, f, err)
 }
 
+// Remove keeps the old write-ahead logs until a new one exists. Pebble may delete them
+// first, and a start that is interrupted in between would leave no log at all, which
+// the next start must treat as lost metadata.
+func (fs *walFS) Remove(name string) error {
+	fs.mu.Lock()
+	defer fs.mu.Unlock()
+	if !fs.hasLog && strings.HasSuffix(name, ".log") {
+		fs.obsolete = append(fs.obsolete, name)
+		return nil
+	}
+	return fs.FS.Remove(name)
+}
+
+// logCreated removes the logs that Remove has kept.
+func (fs *walFS) logCreated() {
+	fs.mu.Lock()
+	defer fs.mu.Unlock()
+	for _, name := range fs.obsolete {
+		_ = fs.FS.Remove(name) // Pebble tries again at the next start
+	}
+	fs.hasLog, fs.obsolete = true, nil
+}
+
 // Unwrap hides nothing from vfs.Root.
 func (fs *walFS) Unwrap() vfs.FS { return fs.FS }
 
@@ -47,6 +77,7 @@ func (fs *walFS) wrap(name string, f vfs.File, err error) (vfs.File, error) {
 	if err != nil || !strings.HasSuffix(name, ".log") {
 		return f, err
 	}
+	fs.logCreated()
 	return &walFile{File: f, fs: fs}, nil
 }
 

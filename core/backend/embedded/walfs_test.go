@@ -27,3 +27,27 @@ func TestTableCreationPausesAfterFailure(t *testing.T) {
 		require.Zero(t, pause("4.sst"))
 	})
 }
+
+// A start that fails before it has created its log must leave the old one.
+func TestOldLogOutlivesFailedCreation(t *testing.T) {
+	mem := vfs.NewMem()
+	old, err := mem.Create("1.log", vfs.WriteCategoryUnspecified)
+	require.NoError(t, err)
+	require.NoError(t, old.Close())
+	fs := &walFS{FS: mem}
+	requireFiles := func(want ...string) {
+		t.Helper()
+		names, err := mem.List("/")
+		require.NoError(t, err)
+		require.Equal(t, want, names)
+	}
+	require.NoError(t, fs.Remove("1.log"))
+	_, err = fs.Create("no-such-directory/2.log", vfs.WriteCategoryUnspecified)
+	require.Error(t, err)
+	requireFiles("1.log")
+
+	created, err := fs.Create("3.log", vfs.WriteCategoryUnspecified)
+	require.NoError(t, err)
+	require.NoError(t, created.Close())
+	requireFiles("3.log")
+}
