@@ -207,8 +207,10 @@ func TestUnreadKeys(t *testing.T) {
 		}
 		_, err := k.socket.Write(sent)
 		require.NoError(t, err)
-		require.EqualValues(t, 1, measured(t, gate, "connections"))
-		require.Less(t, heap()-before, int64(8<<20)) // 400 bytes for each key; what the gateway does beside takes 2 MiB now and then
+		// The bound is 400 bytes for each key. While the gateway still works on the records, its
+		// garbage counts too.
+		eventually(t, func() bool { return heap()-before < 8<<20 }, "the keys hold no memory")
+		require.EqualValues(t, 1, measured(t, gate, "connections"), "measured while the connection was open")
 		k.socket.Close()
 		eventually(t, func() bool { return measured(t, gate, "connections") == 0 }, "all connections have ended")
 	}

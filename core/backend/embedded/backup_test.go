@@ -92,7 +92,7 @@ func copyOf(t *testing.T, like *box, parts ...map[string][]byte) *box {
 			require.NoError(t, files.MkdirAll(path.Dir(name), 0o700))
 			f, err := files.Create(name, vfs.WriteCategoryUnspecified)
 			require.NoError(t, err)
-			_, err = f.Write(part[name])
+			_, err = f.Write(slices.Clone(part[name])) // under -race, MemFS overwrites the buffer
 			require.NoError(t, err)
 			require.NoError(t, f.Close())
 		}
