@@ -137,7 +137,11 @@ func (a *acknowledged) verify(t *testing.T, cfg embedded.Config) {
 			}
 		}
 		require.Equal(t, want, seen, "every acknowledged record is there")
-		require.Equal(t, bounds.End, all[len(all)-1].Offset+1)
+		end := bounds.Start // the child may be killed before this writer's first append
+		if len(all) > 0 {
+			end = all[len(all)-1].Offset + 1
+		}
+		require.Equal(t, bounds.End, end)
 		got, err := b.store.FetchOffsets(t.Context(), fmt.Sprint("g", w), nil)
 		require.NoError(t, err)
 		require.GreaterOrEqual(t, got[p].Offset, a.commits[w], "a commit that was acknowledged")
