@@ -11,6 +11,9 @@ SOURCES      = $(shell find . -name '*.go' -not -path './.*' -not -path '*/node_
 # `make lint` runs go vet. TESTFLAGS adds flags, for example TESTFLAGS=-count=1.
 TEST = $(GO) test -vet=off -p $(shell echo $$((2 * $$(getconf _NPROCESSORS_ONLN)))) -timeout 20m $(TESTFLAGS)
 
+# With -trimpath, all checkouts share one build cache.
+export GOFLAGS := $(shell $(GO) env GOFLAGS) -trimpath
+
 # Property tests draw the same cases in every run. RAPID_SEED=0 picks a random seed.
 export RAPID_SEED ?= 1
 
@@ -32,6 +35,9 @@ run: build ## run a gateway on 127.0.0.1:9092 with its data in ./data
 # A name that is no program keeps these targets from starting real Iggy servers.
 test test-race: override IGGY_SERVER := no-iggy-server
 export IGGY_SERVER
+
+# Without cgo, Go links the test binaries itself, which is much faster than the C linker.
+test test-iggy test-stress: export CGO_ENABLED := 0
 
 test: ## unit, property, conformance and Go client tests, and the examples; needs only Go
 	$(TEST) ./...

@@ -7,7 +7,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"runtime"
 	"syscall"
 	"testing"
 
@@ -81,8 +80,9 @@ func Command(t testing.TB, dir, name string, args ...string) {
 func cacheDir(t testing.TB) string {
 	dir := os.Getenv(cacheVar)
 	if dir == "" {
-		_, here, _, _ := runtime.Caller(0)
-		dir = filepath.Join(filepath.Dir(here), "..", ".cache")
+		root, err := exec.Command("go", "list", "-m", "-f", "{{.Dir}}", "github.com/iggykafka/gateway").Output()
+		require.NoError(t, err)
+		dir = filepath.Join(string(bytes.TrimSpace(root)), ".cache")
 	}
 	dir, err := filepath.Abs(dir)
 	require.NoError(t, err)
