@@ -18,8 +18,8 @@
 //
 // # Optional capabilities
 //
-// A backend may implement more than [Backend], such as [Health] and
-// [LeaderEpochs]. Callers find a capability with [As], also through wrappers.
+// A backend may implement more than [Backend], such as [Health], [LeaderEpochs]
+// and [Transactions]. Callers find a capability with [As], also through wrappers.
 //
 // All methods are safe for concurrent use. Every implementation passes
 // backendtest.Conform.
@@ -108,13 +108,15 @@ type Append struct {
 	// leader epoch into its bytes, and those of the time and CRC on a
 	// LogAppendTime topic; it does not keep them.
 	Batch record.Batch
+	// Guard is required for a transactional batch; see [Transactions].
+	Guard Guard
 }
 
 // Appended is the outcome of one Append.
 type Appended struct {
 	// Err: ErrUnknownTopic, ErrUnknownPartition, ErrOutOfOrderSequence,
 	// ErrInvalidProducerEpoch, ErrTooLarge, ErrUnavailable, ErrOutcomeUnknown,
-	// ErrStorage.
+	// ErrStorage, ErrInvalidTxnState.
 	Err error
 	// BaseOffset is the offset of the batch's first record. For a batch that an
 	// idempotent producer sent again it is the offset it got the first time.

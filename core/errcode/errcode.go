@@ -70,6 +70,8 @@ var plain = []struct {
 	{backend.ErrOffsetOutOfRange, kerr.OffsetOutOfRange},
 	{backend.ErrOutOfOrderSequence, kerr.OutOfOrderSequenceNumber},
 	{backend.ErrInvalidProducerEpoch, kerr.InvalidProducerEpoch},
+	{backend.ErrInvalidTxnState, kerr.InvalidTxnState},
+	{backend.ErrCoordinatorFenced, kerr.TransactionCoordinatorFenced},
 	{backend.ErrTooLarge, kerr.MessageTooLarge},
 }
 

@@ -39,6 +39,7 @@ var (
 	ACL            = Format{"ACL", 1, textPrefix}
 	Quota          = Format{"quota", 1, textPrefix}
 	Credential     = Format{"SCRAM credential", 1, textPrefix}
+	Transaction    = Format{"transaction state", 1, firstByte}
 	OffsetExport   = Format{"offset export", 1, nil}
 )
 

@@ -81,6 +81,8 @@ var causes = []struct {
 	{backend.ErrOffsetOutOfRange, "offset_out_of_range"},
 	{backend.ErrOutOfOrderSequence, "out_of_order_sequence"},
 	{backend.ErrInvalidProducerEpoch, "invalid_producer_epoch"},
+	{backend.ErrInvalidTxnState, "invalid_txn_state"},
+	{backend.ErrCoordinatorFenced, "coordinator_fenced"},
 	{backend.ErrTooLarge, "too_large"},
 	{backend.ErrUnavailable, "unavailable"},
 	{backend.ErrOutcomeUnknown, "outcome_unknown"},
