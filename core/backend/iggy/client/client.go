@@ -7,13 +7,13 @@ package client
 
 import (
 	"context"
-	"errors"
 	"fmt"
 
 	iggcon "github.com/apache/iggy/foreign/go/contracts"
 	ierror "github.com/apache/iggy/foreign/go/errors"
 
 	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 )
 
 // Topic names a topic of a stream.
@@ -131,18 +131,9 @@ func (l *Lost) Unwrap() []error { return []error{backend.ErrOutcomeUnknown, l.ca
 
 // Code returns the server's code of an error, or 0 when the server is not where
 // it came from.
-func Code(err error) ierror.Code {
-	var refused ierror.IggyError
-	if errors.As(err, &refused) {
-		return refused.Code()
-	}
-	return 0
-}
+func Code(err error) ierror.Code { return driver.Code(err) }
 
 // Unreadable reports whether an error says that there is a message among those asked
 // for that the server itself cannot read, which a kill or a full disk can leave behind
 // for good.
-func Unreadable(err error) bool {
-	code := Code(err)
-	return code == ierror.InvalidOffsetCode || code == ierror.InvalidMessageChecksumCode || errors.Is(err, errPartialMessage)
-}
+func Unreadable(err error) bool { return driver.Unreadable(err) }

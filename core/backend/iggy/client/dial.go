@@ -13,6 +13,8 @@ import (
 	"github.com/apache/iggy/foreign/go/client/tcp"
 	iggcon "github.com/apache/iggy/foreign/go/contracts"
 	ierror "github.com/apache/iggy/foreign/go/errors"
+
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 )
 
 // refused is a failure to connect that another attempt does not mend: it names
@@ -156,7 +158,7 @@ func (c Config) loginKey() string {
 
 // ErrBadReply: a reply of the server cannot be read. It is also a
 // backend.ErrUnavailable.
-var ErrBadReply = errors.New("unreadable reply of the Iggy server")
+var ErrBadReply = driver.ErrBadReply
 
 // safely turns a panic of the SDK, whose decoders index without looking, into an
 // error.

@@ -7,6 +7,8 @@ import (
 
 	iggcon "github.com/apache/iggy/foreign/go/contracts"
 	ierror "github.com/apache/iggy/foreign/go/errors"
+
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 )
 
 // Sending and polling go past the SDK, on the relay's socket to the server: the
@@ -175,7 +177,7 @@ func pollFrame(t Topic, partition uint32, from iggcon.PollingStrategy, count uin
 
 // errPartialMessage is a complete response that ends within a message. The server sends
 // one when the polled range of its segment holds the beginning of a failed write.
-var errPartialMessage = fmt.Errorf("%w: partly written message", ErrBadReply)
+var errPartialMessage = driver.ErrPartialMessage
 
 // decodePolled reads the reply to a poll, whose memory the messages keep.
 // ErrBadReply.

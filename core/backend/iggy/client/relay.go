@@ -10,6 +10,8 @@ import (
 	"sync/atomic"
 
 	ierror "github.com/apache/iggy/foreign/go/errors"
+
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 )
 
 // relayBuffer is what each direction of a relay reads at once. A frame that fits
@@ -18,7 +20,7 @@ const relayBuffer = 32 << 10
 
 // ErrReplyTooLarge: a reply of the server is longer than Config.MaxReplyBytes;
 // ask for less. It is also a backend.ErrUnavailable.
-var ErrReplyTooLarge = errors.New("reply of the Iggy server is larger than iggy.max_reply_bytes")
+var ErrReplyTooLarge = driver.ErrReplyTooLarge
 
 var (
 	errServerClosed = errors.New("the Iggy server closed the connection")

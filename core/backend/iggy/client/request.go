@@ -10,6 +10,7 @@ import (
 	ierror "github.com/apache/iggy/foreign/go/errors"
 
 	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 )
 
 // request is one call of the SDK, on its way to a connection that has time.
@@ -55,7 +56,7 @@ func (r *request) finishWith(err func() error) { r.answer.Do(func() { r.done <- 
 
 // ErrOtherConnection: the connection that a message was to be sent by is not there
 // any more. Nothing was sent. It is also a backend.ErrUnavailable.
-var ErrOtherConnection = errors.New("the connection to the Iggy server is another one")
+var ErrOtherConnection = driver.ErrConnectionChanged
 
 // notSent says that surely nothing has left for the server: the request may be
 // made again elsewhere.

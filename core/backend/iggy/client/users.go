@@ -3,7 +3,6 @@ package client
 import (
 	"context"
 	"encoding/binary"
-	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -12,6 +11,8 @@ import (
 
 	iggcon "github.com/apache/iggy/foreign/go/contracts"
 	ierror "github.com/apache/iggy/foreign/go/errors"
+
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 )
 
 // Users is the part of a Client that knows the users of the server. Errors as Poll;
@@ -37,11 +38,11 @@ var _ Users = (*Client)(nil)
 
 var (
 	// ErrNoUser: the server has no user of that name.
-	ErrNoUser = errors.New("no such user of the Iggy server")
+	ErrNoUser = driver.ErrNoUser
 	// ErrWrongPassword: there is no such user, or it has another password.
-	ErrWrongPassword = errors.New("the Iggy server has no user of this name and password")
+	ErrWrongPassword = driver.ErrWrongPassword
 	// ErrInactive: the user may not log in. The server says so for any password.
-	ErrInactive = errors.New("the user is inactive in the Iggy server")
+	ErrInactive = driver.ErrInactive
 )
 
 // User is Users.

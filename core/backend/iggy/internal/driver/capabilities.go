@@ -1,0 +1,86 @@
+package driver
+
+import (
+	"context"
+
+	iggcon "github.com/apache/iggy/foreign/go/contracts"
+)
+
+// Capabilities describes what only some servers can do, and the faults that only some
+// servers have. A nil interface means that the capability or the fault is absent.
+type Capabilities struct {
+	// Protocol is for messages to operators. No logic may depend on it.
+	Protocol Protocol
+	// TestedVersions are the server versions that the driver was written for.
+	TestedVersions []string
+	// MaxTopics is the number of topics that a stream can safely hold, or 0 if the
+	// server enforces its own limit (code 2021).
+	MaxTopics int
+
+	// TopicDurability is true if TopicSettings.Durability takes effect.
+	TopicDurability bool
+	// SparseOffsets is true if a log can have offset gaps of any width that never held
+	// an acknowledged message. Readers then pass a gap at once and do not report it.
+	SparseOffsets bool
+	// StaleReads is true if a poll can show less than the server has acknowledged, as
+	// a cluster node does that lags behind. A short log then is no proof of a loss.
+	StaleReads bool
+	// CreationTimeDrifts is true if a topic's CreatedAt changes when the server first
+	// restarts after creating it.
+	CreationTimeDrifts bool
+
+	Peers        Peers
+	Segments     Segments
+	TornWrites   TornWrites
+	FailedWrites FailedWrites
+}
+
+// Peers lists the connections of a server. The journal uses it to take over from a
+// dead gateway before its lease has expired.
+type Peers interface {
+	// Locals returns the addresses of the driver's own authenticated connections, as
+	// the server sees them. It sends no request.
+	Locals() []string
+	// Clients returns the addresses of all of the server's clients. It needs the
+	// permission read_servers (code 41 otherwise).
+	Clients(ctx context.Context) ([]string, error)
+}
+
+// Segments frees disk space on a server that can do so without harming the log.
+type Segments interface {
+	// DeleteSegments deletes up to count of a partition's oldest sealed segments.
+	DeleteSegments(ctx context.Context, t Topic, partition, count uint32) error
+}
+
+// TornWrites is for a server that, after being killed during a write, acknowledges a
+// message that it cannot read back. The first send on each connection must then be
+// verified. Later sends on that connection go to the same server process and are safe.
+type TornWrites interface {
+	// SendOn is Send on the connection with a number that an earlier call returned, or
+	// on any connection for 0. It returns the number of the connection that it used, or
+	// ErrConnectionChanged.
+	SendOn(ctx context.Context, connection uint64, t Topic, partition uint32, messages []iggcon.IggyMessage) (uint64, error)
+	// Salvage looks for a message that polls by offset reject. logStart is the first
+	// offset of the log. It sends at most two polls.
+	Salvage(ctx context.Context, t Topic, partition uint32, offset, logStart uint64) (m iggcon.IggyMessage, found bool, err error)
+}
+
+// FailedWrites is for a server that, after failing to write to its disk, keeps the
+// change in memory and damages later writes. Only a restart of the server ends that.
+type FailedWrites interface {
+	// Unsaved reports whether a log ends with messages that the server failed to save,
+	// and the offset of the first one. It is more reliable if the send is known.
+	Unsaved(ctx context.Context, t Topic, partition uint32, known FailedSend) (from uint64, unsaved bool, err error)
+	// TopicChangeUnsaved reports whether the error of a topic change means that the
+	// server applied the change but could not save it.
+	TopicChangeUnsaved(err error) bool
+}
+
+// FailedSend identifies a send that the server could not write to its disk. The zero
+// value means that none is known.
+type FailedSend struct {
+	// Last is the id of the send's last message.
+	Last iggcon.MessageID
+	// End is the lowest offset at which the log can end while it holds the messages.
+	End uint64
+}

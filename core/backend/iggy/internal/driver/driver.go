@@ -1,0 +1,89 @@
+// Package driver defines what the gateway needs from an Iggy server. Each wire protocol
+// has one implementation, in a subpackage.
+//
+// The code above a driver never asks for the server's version. Where servers differ, it
+// asks for Capabilities.
+//
+// # Errors
+//
+// Every method that sends a request returns one of these:
+//
+//   - backend.ErrUnavailable: the request changed nothing and never will. A read whose
+//     response is lost returns it too.
+//   - *Unanswered: the request may have changed something, or may still do so.
+//   - An error for which Code is not 0: the server rejected the request. Drivers
+//     translate codes to those that each method documents.
+//   - The error of the context. For a write, the context limits only the wait for a
+//     connection. The request timeout limits the rest.
+package driver
+
+import (
+	"context"
+
+	iggcon "github.com/apache/iggy/foreign/go/contracts"
+	"github.com/prometheus/client_golang/prometheus"
+	"go.uber.org/zap"
+)
+
+// Driver is a client of one Iggy server or cluster. It routes requests, reconnects by
+// itself and is safe for concurrent use.
+type Driver interface {
+	Storage
+	Users
+
+	// Start connects and authenticates. It waits for an unreachable server until ctx
+	// ends. It returns at once with an error that a retry cannot fix, such as wrong
+	// credentials or an *UnsupportedError. After an error the driver is closed.
+	Start(ctx context.Context) error
+	// Close returns within a few seconds, whatever the server does.
+	Close()
+	// Up reports whether the server is responding. It sends no request.
+	Up() bool
+	// Generation increases with every new connection, before its first request. The
+	// server may have restarted between two generations.
+	Generation() uint64
+	// Stats returns the server's statistics, including its version. It needs the
+	// permission read_servers (code 41 otherwise).
+	Stats(ctx context.Context) (*iggcon.Stats, error)
+}
+
+// Storage is the part of a Driver that stores data.
+type Storage interface {
+	Messages
+	Topics
+	// Capabilities returns the same value on every call after Start.
+	Capabilities() Capabilities
+}
+
+// Users reads the server's users. User and UserNames need the permission read_users
+// (code 41 otherwise).
+type Users interface {
+	// User returns a user with its permissions, or ErrNoUser.
+	User(ctx context.Context, name string) (iggcon.UserInfoDetails, error)
+	// UserNames returns the names of all users.
+	UserNames(ctx context.Context) ([]string, error)
+	// CheckPassword authenticates as a user on a separate connection. It returns
+	// ErrWrongPassword, also for an unknown user or a numeric name, or ErrInactive. Any
+	// other error means that the password could not be checked.
+	CheckPassword(ctx context.Context, name, password string) error
+}
+
+// Options are the dependencies of a driver. The zero value is valid.
+type Options struct {
+	// Log receives a line when the server becomes reachable or unreachable.
+	Log *zap.Logger
+	// Metrics receives the kafka_gateway_iggy_ connection metrics, until Close.
+	Metrics prometheus.Registerer
+	// PriorityStream is a stream whose sends and polls use a connection of their own,
+	// so that they never wait behind those of other streams.
+	PriorityStream string
+}
+
+// Protocol names a wire protocol by the server release line that speaks it.
+type Protocol string
+
+// The supported protocols.
+const (
+	Protocol08 Protocol = "0.8"
+	Protocol09 Protocol = "0.9" // Iggy's binary protocol 0.11
+)

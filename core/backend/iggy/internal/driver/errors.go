@@ -1,0 +1,149 @@
+package driver
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	iggcon "github.com/apache/iggy/foreign/go/contracts"
+	ierror "github.com/apache/iggy/foreign/go/errors"
+
+	"github.com/iggykafka/gateway/core/backend"
+)
+
+// Drivers return these errors together with backend.ErrUnavailable.
+var (
+	// ErrReplyTooLarge means that the caller has to ask for fewer messages.
+	ErrReplyTooLarge = errors.New("reply of the Iggy server is larger than iggy.max_reply_bytes")
+	// ErrBadReply means that a response is malformed.
+	ErrBadReply = errors.New("unreadable reply of the Iggy server")
+	// ErrPartialMessage means that a complete response ends within a message, because
+	// the server read the remains of a failed write.
+	ErrPartialMessage = fmt.Errorf("%w: partly written message", ErrBadReply)
+	// ErrConnectionChanged means that TornWrites.SendOn sent nothing, because the
+	// connection is closed.
+	ErrConnectionChanged = errors.New("the connection to the Iggy server is another one")
+)
+
+// The errors of Users.
+var (
+	ErrNoUser        = errors.New("no such user of the Iggy server")
+	ErrWrongPassword = errors.New("the Iggy server has no user of this name and password")
+	ErrInactive      = errors.New("the user is inactive in the Iggy server")
+)
+
+// Unanswered is the error of a write whose outcome is unknown. It matches
+// backend.ErrOutcomeUnknown.
+type Unanswered struct {
+	Cause error
+	// Settle returns nil once the server has executed the request or never will, and
+	// polls show the result. It waits for an unreachable server until ctx ends, and can
+	// be called again after an error.
+	Settle func(ctx context.Context) error
+	// Write says how the server failed to save a send (see FailedWrites).
+	Write WriteFailure
+}
+
+// WriteFailure is what remains of a send that the server could not write to its disk.
+type WriteFailure uint8
+
+const (
+	// NoWriteFailure means that the server reported none.
+	NoWriteFailure WriteFailure = iota
+	// NothingWritten means that no message survives the server's restart.
+	NothingWritten
+	// PartlyWritten means that some messages may survive it.
+	PartlyWritten
+)
+
+func (u *Unanswered) Error() string {
+	if errors.Is(u.Cause, backend.ErrOutcomeUnknown) {
+		return u.Cause.Error()
+	}
+	return fmt.Sprintf("%v: %v", backend.ErrOutcomeUnknown, u.Cause)
+}
+
+// Unwrap returns backend.ErrOutcomeUnknown and the cause.
+func (u *Unanswered) Unwrap() []error { return []error{backend.ErrOutcomeUnknown, u.Cause} }
+
+// FailedSend identifies the send by its last message and the lowest possible log end
+// offset. It returns the zero value unless the server reported a failed write.
+func (u *Unanswered) FailedSend(last iggcon.MessageID, end uint64) FailedSend {
+	if u.Write == NoWriteFailure {
+		return FailedSend{}
+	}
+	return FailedSend{Last: last, End: end}
+}
+
+// AsUnanswered returns the *Unanswered in err, or nil.
+func AsUnanswered(err error) *Unanswered {
+	if err == nil {
+		return nil
+	}
+	var u *Unanswered
+	errors.As(err, &u)
+	return u
+}
+
+// UnsupportedError means that no driver speaks the server's protocol.
+type UnsupportedError struct {
+	Address string
+	// Found describes the server, for example "protocol 0.12.2".
+	Found string
+}
+
+func (e *UnsupportedError) Error() string {
+	return fmt.Sprintf("iggy.address: the Iggy server at %s is not supported: found %s; supported are Iggy 0.8 and Iggy 0.9 (protocol 0.11)", e.Address, e.Found)
+}
+
+// ConfigError is a failure to connect that only a change of the configuration fixes.
+type ConfigError struct {
+	// Key names the configuration keys, for example "iggy.tls.enabled".
+	Key   string
+	Cause error
+}
+
+func (e *ConfigError) Error() string { return e.Key + ": " + e.Cause.Error() }
+func (e *ConfigError) Unwrap() error { return e.Cause }
+
+// CodeTooManyTopics is the code of a server that enforces its own limit on topics.
+const CodeTooManyTopics ierror.Code = 2021
+
+// Code returns the server's error code, or 0 if the error is not from the server. A
+// server's error implements ierror.IggyError.
+func Code(err error) ierror.Code {
+	if err == nil {
+		return 0
+	}
+	var rejected ierror.IggyError
+	if errors.As(err, &rejected) {
+		return rejected.Code()
+	}
+	return 0
+}
+
+// IsMissing reports whether the server does not have the stream or topic.
+func IsMissing(err error) bool {
+	switch Code(err) {
+	case ierror.StreamIdNotFoundCode, ierror.StreamNameNotFoundCode, ierror.TopicIdNotFoundCode,
+		ierror.TopicNameNotFoundCode, ierror.ResourceNotFoundCode:
+		return true
+	}
+	return false
+}
+
+// IsUnreachable reports whether a request failed in a way that a retry can fix.
+func IsUnreachable(err error) bool {
+	return errors.Is(err, backend.ErrUnavailable) && !errors.Is(err, ErrBadReply)
+}
+
+// Unreadable reports whether the server cannot read one of the polled messages. A kill
+// or a full disk can leave such a message behind permanently.
+func Unreadable(err error) bool {
+	code := Code(err)
+	return code == ierror.InvalidOffsetCode || code == ierror.InvalidMessageChecksumCode || errors.Is(err, ErrPartialMessage)
+}
+
+// Withheld reports whether a poll failed although the messages exist: the server
+// cannot read them, or the response is too large.
+func Withheld(err error) bool { return Unreadable(err) || errors.Is(err, ErrReplyTooLarge) }

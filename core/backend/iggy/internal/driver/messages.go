@@ -1,0 +1,53 @@
+package driver
+
+import (
+	"context"
+
+	iggcon "github.com/apache/iggy/foreign/go/contracts"
+)
+
+// Messages sends and polls messages. A missing stream or topic has code 2010 or 1009,
+// and a missing partition has code 3007.
+type Messages interface {
+	// Send appends messages to a partition in one request, atomically and at consecutive
+	// offsets. It does not modify them. The caller must not modify them either, until
+	// Send has returned anything but an *Unanswered.
+	Send(ctx context.Context, t Topic, partition uint32, messages []iggcon.IggyMessage) (Receipt, error)
+	// Poll reads at most count messages, in the order of their offsets. A poll by offset
+	// starts at the first stored message at or after that offset. A poll past the end
+	// returns no messages. ErrReplyTooLarge, ErrBadReply and errors for which Unreadable
+	// is true are possible in addition to the usual ones.
+	Poll(ctx context.Context, t Topic, partition uint32, from iggcon.PollingStrategy, count uint32) (Polled, error)
+}
+
+// Receipt is the server's acknowledgement of a send.
+type Receipt struct {
+	// BaseOffset is the offset of the first message, if HasOffset is true. Without it
+	// the caller has to find the messages by their ids. Iggy 0.8 never returns an
+	// offset, and Iggy 0.9.0 returns none for a send that it deduplicated.
+	BaseOffset uint64
+	HasOffset  bool
+}
+
+// Polled is the response to a poll. Its messages may share one buffer, so keeping one
+// of them keeps all of them in memory.
+type Polled struct {
+	// Current is the offset of the partition's last message. It is also 0 if the
+	// partition never had one.
+	Current uint64
+	// Messages have their absolute offset, append time and origin time in the header.
+	Messages []iggcon.IggyMessage
+	// Buffer is the pooled memory of the messages, or nil.
+	Buffer Releaser
+}
+
+// Releaser returns memory to its pool.
+type Releaser interface{ Release() }
+
+// Release lets the driver reuse the memory of the messages. Calling it is optional. It
+// must be called at most once, and no message may be used afterwards.
+func (p Polled) Release() {
+	if p.Buffer != nil {
+		p.Buffer.Release()
+	}
+}

@@ -1,0 +1,94 @@
+package driver
+
+import (
+	"context"
+	"math"
+
+	iggcon "github.com/apache/iggy/foreign/go/contracts"
+)
+
+// Topics manages streams and topics. IsMissing is true for the error of a request that
+// names a missing stream or topic.
+type Topics interface {
+	// EnsureStream creates a stream if it is missing, and returns it.
+	EnsureStream(ctx context.Context, name string) (iggcon.Stream, error)
+	// Topics lists the topics of a stream. The list of a missing stream may be empty
+	// instead of an error.
+	Topics(ctx context.Context, stream string) ([]TopicInfo, error)
+	// Topic describes a topic and its partitions, which are numbered from 0.
+	Topic(ctx context.Context, t Topic) (TopicDetails, error)
+	// CreateTopic creates a topic with any number of partitions. If it cannot create
+	// all of them, it deletes the topic again. An existing topic has code 2013.
+	CreateTopic(ctx context.Context, t Topic, s TopicSettings) error
+	// UpdateTopic changes a topic's retention and keeps its other settings.
+	UpdateTopic(ctx context.Context, t Topic, r Retention) error
+	// AddPartitions adds any number of partitions. After an error, some may exist.
+	AddPartitions(ctx context.Context, t Topic, count uint32) error
+	// DeleteTopic deletes a topic with its messages.
+	DeleteTopic(ctx context.Context, t Topic) error
+	// Stream returns a stream.
+	Stream(ctx context.Context, name string) (iggcon.Stream, error)
+}
+
+// Topic names a topic of a stream.
+type Topic struct{ Stream, Name string }
+
+// Unlimited is the MaxSize of a topic without a size limit.
+const Unlimited = math.MaxUint64
+
+// Retention says when the server deletes a topic's oldest segments.
+type Retention struct {
+	// Expiry is in microseconds. iggcon.IggyExpiryNeverExpire disables it.
+	Expiry iggcon.Duration
+	// MaxSize is the size in bytes of all partitions together, or Unlimited. It is
+	// never 0 in a request. A driver raises it to TopicInfo.MinSize.
+	MaxSize uint64
+}
+
+// KeepAll is the Retention that deletes nothing.
+var KeepAll = Retention{Expiry: iggcon.IggyExpiryNeverExpire, MaxSize: Unlimited}
+
+// TopicSettings are the settings of a new topic.
+type TopicSettings struct {
+	Partitions uint32
+	Retention
+	// Durability cannot be changed later. A driver without
+	// Capabilities.TopicDurability ignores it.
+	Durability Durability
+	// SegmentSize is the preferred size of a segment in bytes. The driver adjusts it to
+	// the server's limits, or ignores it. With 0 the driver chooses.
+	SegmentSize uint64
+}
+
+// TopicInfo describes a topic.
+type TopicInfo struct {
+	iggcon.Topic
+	Durability Durability
+	// SegmentSize is the size of a segment in bytes, or 0 if it is unknown.
+	SegmentSize uint64
+	// MinSize is the smallest Retention.MaxSize that the server accepts for this topic,
+	// or 0 if it accepts any.
+	MinSize uint64
+}
+
+// TopicDetails describes a topic and its partitions.
+type TopicDetails struct {
+	TopicInfo
+	Partitions []iggcon.PartitionContract
+}
+
+// Durability says what a message has survived once the server has acknowledged it.
+// Higher values are safer.
+type Durability uint8
+
+const (
+	// DurabilityUnknown is reported if the server's own configuration decides.
+	DurabilityUnknown Durability = iota
+	// DurabilityBuffered messages may be only in the server's memory. Killing the
+	// server loses them.
+	DurabilityBuffered
+	// DurabilityWritten messages survive kill -9 of the server, but not a power loss.
+	DurabilityWritten
+	// DurabilitySynced messages survive a power loss.
+	DurabilitySynced
+)
