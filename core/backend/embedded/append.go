@@ -8,6 +8,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/backend/internal/compaction"
 	"github.com/iggykafka/gateway/core/record"
 )
 
@@ -92,7 +93,7 @@ func (p *partition) append(b *record.Batch) (backend.Appended, *pendingSync) {
 	if err := s.space.take(size); err != nil {
 		return refused(err), nil
 	}
-	g, err := p.writable(b, now, cfg.SegmentBytes, segmentMs(cfg))
+	g, err := p.writable(b, now, cfg.SegmentBytes, compaction.SegmentMs(cfg))
 	if err == nil {
 		err = p.write(g, b.Bytes)
 	}

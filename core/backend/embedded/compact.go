@@ -10,6 +10,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/iggykafka/gateway/core/backend/internal/compaction"
 	"github.com/iggykafka/gateway/core/record"
 	"github.com/iggykafka/gateway/core/topicconfig"
 )
@@ -149,27 +150,18 @@ func (p *partition) dirt(cfg topicconfig.Config, now int64) (dirt, bool) {
 		p.clean = 0 // what it knew of has been lost
 	}
 	d := dirt{p: p, cfg: cfg, start: p.start, from: max(p.clean, p.start)}
-	var all, dirty int64
-	late := false
-	for i, g := range p.segments[:max(len(p.segments)-1, 0)] {
-		isDirty := g.next > d.from
-		young := cfg.MinCompactionLagMs > 0 && now-g.stamp() < cfg.MinCompactionLagMs
-		if isDirty && young || !g.sealed || g.visible < g.size {
-			break
+	work := compaction.Plan(cfg, now, d.from, func(yield func(compaction.Segment) bool) {
+		for _, g := range p.segments[:max(len(p.segments)-1, 0)] {
+			if !g.sealed || g.visible < g.size ||
+				!yield(compaction.Segment{Next: g.next, Size: g.size, Created: g.created, MaxTime: g.stamp()}) {
+				return
+			}
 		}
-		all += g.size
-		if isDirty {
-			dirty += g.size
-			late = late || now-g.created > cfg.MaxCompactionLagMs
-		}
-		d.segments = p.segments[:i+1]
+	})
+	if work.Due {
+		d.segments, d.ratio = slices.Clone(p.segments[:work.Segments]), work.DirtyRatio
 	}
-	if dirty == 0 {
-		return d, false
-	}
-	d.segments = slices.Clone(d.segments)
-	d.ratio = float64(dirty) / float64(all)
-	return d, late || d.ratio > cfg.MinCleanableRatio
+	return d, work.Due
 }
 
 // stamp is how old the segment's records are: the time of the latest, in ms.
@@ -178,14 +170,6 @@ func (g *segment) stamp() int64 {
 		return g.created // no record has a time
 	}
 	return g.maxTime
-}
-
-// segmentMs is how long a segment takes records (KIP-354).
-func segmentMs(cfg *topicconfig.Config) int64 {
-	if cfg.Compact {
-		return min(cfg.SegmentMs, cfg.MaxCompactionLagMs)
-	}
-	return cfg.SegmentMs
 }
 
 // rollStale begins a new segment when max.compaction.lag.ms wants the present one to

@@ -11,19 +11,19 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"go.uber.org/zap"
 
+	"github.com/iggykafka/gateway/core/backend/internal/compaction"
 	"github.com/iggykafka/gateway/core/record"
 )
 
-// compaction is one compaction of a partition. Segments are rewritten from the first
+// rewriter is one compaction of a partition. Segments are rewritten from the first
 // on, so that a tombstone never goes before what it deletes.
-type compaction struct {
+type rewriter struct {
 	dirt
 	now       int64           // ms since the epoch
-	end       int64           // behind the last record whose key is in keys
 	producers map[int64]int64 // producer id → base offset of its last batch
-	keys      *keyTable
+	pass      *compaction.Pass
 	retain    record.Retainer
-	pace      pace
+	throttle  *compaction.Throttle
 
 	// Of the segment that is being written.
 	out     *segment
@@ -35,20 +35,25 @@ type compaction struct {
 // compact rewrites what the dirt names. Where it ends early, all is as good as
 // before, and the next one begins anew.
 func (p *partition) compact(ctx context.Context, d dirt) error {
-	c := &compaction{dirt: d, now: p.store.ms(), pace: pace{rate: p.store.cfg.Compaction.Rate, began: time.Now()}}
+	began, all := time.Now(), d.segments[len(d.segments)-1].next
+	c := &rewriter{
+		dirt: d, now: p.store.ms(),
+		pass:     compaction.NewPass(d.from, all, p.store.keyLimit),
+		throttle: compaction.NewThrottle(p.store.cfg.Compaction.Rate),
+	}
 	var before, after int64
 	if err := c.prepare(); err != nil {
 		return err
 	}
-	if err := c.fill(ctx); err != nil {
+	if err := c.index(ctx); err != nil {
 		return err
 	}
-	if all := d.segments[len(d.segments)-1].next; c.end < all {
+	if c.pass.End() < all {
 		p.store.log.Info("partition's record keys exceed storage.compaction.memory; compacting in several passes",
 			zap.String("topic", p.topic.name), zap.Int32("partition", p.index),
-			zap.Int64("from", c.from), zap.Int64("to", c.end), zap.Int64("of", all))
+			zap.Int64("from", c.from), zap.Int64("to", c.pass.End()), zap.Int64("of", all))
 	}
-	for rest := c.segments; len(rest) > 0 && rest[0].base < c.end; {
+	for rest := c.segments; len(rest) > 0 && rest[0].base < c.pass.End(); {
 		group := c.group(rest)
 		rest = rest[len(group):]
 		g, err := c.rewrite(ctx, group)
@@ -61,22 +66,22 @@ func (p *partition) compact(ctx context.Context, d dirt) error {
 		after += g.size
 	}
 	b := p.store.meta.db.NewBatch()
-	if err := p.setClean(b, c.end); err != nil {
+	if err := p.setClean(b, c.pass.End()); err != nil {
 		return err
 	}
 	if err := p.store.meta.commit(b, behind); err != nil {
 		return err
 	}
-	p.clean = c.end
+	p.clean = c.pass.End()
 	p.store.log.Debug("compacted", zap.String("topic", p.topic.name), zap.Int32("partition", p.index),
-		zap.Int64("to", c.end), zap.Int("keys", len(c.keys.latest)), zap.Int64("bytes_before", before),
-		zap.Int64("bytes_after", after), zap.Duration("took", time.Since(c.pace.began)))
+		zap.Int64("to", c.pass.End()), zap.Int("keys", c.pass.Keys()), zap.Int64("bytes_before", before),
+		zap.Int64("bytes_after", after), zap.Duration("took", time.Since(began)))
 	return nil
 }
 
 // prepare brings the segments to the disk, and all that is known of them and of
 // producers into the metadata, so that a start relies on both.
-func (c *compaction) prepare() error {
+func (c *rewriter) prepare() error {
 	p, s := c.p, c.p.store
 	for _, g := range c.segments {
 		p.mu.Lock()
@@ -119,10 +124,10 @@ func (c *compaction) prepare() error {
 }
 
 // group takes the first segments that make one of at most segment.bytes together.
-func (c *compaction) group(rest []*segment) []*segment {
+func (c *rewriter) group(rest []*segment) []*segment {
 	size := rest[0].size
 	for i, g := range rest[1:] {
-		if size += g.size; size > c.cfg.SegmentBytes || g.base >= c.end {
+		if size += g.size; size > c.cfg.SegmentBytes || g.base >= c.pass.End() {
 			return rest[:i+1]
 		}
 	}
@@ -130,7 +135,7 @@ func (c *compaction) group(rest []*segment) []*segment {
 }
 
 // each reads the batches of a segment in order and checks them.
-func (c *compaction) each(ctx context.Context, g *segment, fn func(b record.Batch, last bool) error) error {
+func (c *rewriter) each(ctx context.Context, g *segment, fn func(b record.Batch, last bool) error) error {
 	h, err := c.p.store.files.acquire(&g.slot, g.name, false)
 	if err != nil {
 		return err
@@ -144,7 +149,7 @@ func (c *compaction) each(ctx context.Context, g *segment, fn func(b record.Batc
 			return fmt.Errorf("%s at byte %d: %w", g.name, pos, err)
 		}
 		n := int64(len(b.Bytes))
-		if err := c.pace.spend(ctx, n); err != nil {
+		if err := c.throttle.Spend(ctx, n); err != nil {
 			return err
 		}
 		if err := fn(b, pos+n == g.size); err != nil {
@@ -157,7 +162,7 @@ func (c *compaction) each(ctx context.Context, g *segment, fn func(b record.Batc
 
 // rewrite writes what is left of a group into one segment and puts that in its place.
 // It returns what is there now.
-func (c *compaction) rewrite(ctx context.Context, group []*segment) (*segment, error) {
+func (c *rewriter) rewrite(ctx context.Context, group []*segment) (*segment, error) {
 	p, first, last := c.p, group[0], group[len(group)-1]
 	c.out = &segment{
 		base: first.base, generation: first.generation + 1, next: first.base, maxTime: -1, shownTime: -1, created: last.created,
@@ -186,7 +191,7 @@ func (c *compaction) rewrite(ctx context.Context, group []*segment) (*segment, e
 }
 
 // roomFor returns an error when the disk cannot hold a copy.
-func (c *compaction) roomFor(group []*segment) error {
+func (c *rewriter) roomFor(group []*segment) error {
 	var size uint64
 	for _, g := range group {
 		size += uint64(g.size)
@@ -203,7 +208,7 @@ func (c *compaction) roomFor(group []*segment) error {
 const syncStep = 1 << 20
 
 // write makes the new segment's file and brings it to the disk.
-func (c *compaction) write(ctx context.Context, group []*segment) error {
+func (c *rewriter) write(ctx context.Context, group []*segment) error {
 	file, err := c.p.store.fs.Create(c.out.name, vfs.WriteCategoryUnspecified)
 	if err != nil {
 		return err
@@ -228,7 +233,7 @@ func (c *compaction) write(ctx context.Context, group []*segment) error {
 // copy writes what is left of a batch. The last one of a segment stays, if only as a
 // header, so that readers get behind it; so does the last one of each producer, as in
 // Kafka.
-func (c *compaction) copy(ctx context.Context, b record.Batch, last bool) error {
+func (c *rewriter) copy(ctx context.Context, b record.Batch, last bool) error {
 	if b.Control() {
 		return c.put(ctx, b.Bytes)
 	}
@@ -236,17 +241,15 @@ func (c *compaction) copy(ctx context.Context, b record.Batch, last bool) error 
 	known = known && b.BaseOffset < c.from // else its producer has set it
 	tombstones := false
 	kept, err := c.retain.Select(ctx, b, int(min(c.p.store.cfg.Compaction.Memory, math.MaxInt32)), func(r *record.Record) bool {
-		offset := b.BaseOffset + int64(r.OffsetDelta)
-		switch {
-		case offset < c.start:
+		if b.BaseOffset+int64(r.OffsetDelta) < c.start {
 			return false // DeleteRecords
-		case offset >= c.end:
-			return true
-		case r.Key == nil, c.keys.superseded(r.Key, offset), r.Value == nil && known && c.now >= horizon:
-			return false
 		}
-		tombstones = tombstones || r.Value == nil
-		return true
+		verdict := c.pass.Judge(c.describe(b, r))
+		if verdict == compaction.Tombstone && (!known || c.now < horizon) {
+			tombstones = true
+			return true
+		}
+		return verdict == compaction.Keep
 	})
 	if err != nil {
 		return err
@@ -257,7 +260,7 @@ func (c *compaction) copy(ctx context.Context, b record.Batch, last bool) error 
 	}
 	horizon = -1
 	if tombstones && !known {
-		horizon = c.now + min(c.cfg.DeleteRetentionMs, math.MaxInt64-c.now)
+		horizon = compaction.DeleteHorizon(&c.cfg, c.now)
 	}
 	if kept == int(b.Count) && horizon < 0 {
 		return c.put(ctx, b.Bytes)
@@ -270,7 +273,7 @@ func (c *compaction) copy(ctx context.Context, b record.Batch, last bool) error 
 }
 
 // put adds a batch to the new segment.
-func (c *compaction) put(ctx context.Context, batch []byte) error {
+func (c *rewriter) put(ctx context.Context, batch []byte) error {
 	h, _, err := record.Parse(batch)
 	if err != nil {
 		return err
@@ -279,36 +282,5 @@ func (c *compaction) put(ctx context.Context, batch []byte) error {
 	if _, err := c.to.Write(batch); err != nil {
 		return err
 	}
-	return c.pace.spend(ctx, int64(len(batch)))
-}
-
-// pace slows its caller down to a rate.
-type pace struct {
-	rate  int64 // bytes a second; 0: any
-	began time.Time
-	spent int64 // bytes
-}
-
-// pauseLeast is the shortest pause; the caller may be ahead of the rate by as much.
-const pauseLeast = 10 * time.Millisecond
-
-// spend waits until so many bytes more do not break the rate.
-func (p *pace) spend(ctx context.Context, n int64) error {
-	if err := ctx.Err(); err != nil || p.rate == 0 {
-		return err
-	}
-	p.spent += n
-	due := time.Duration(float64(p.spent) / float64(p.rate) * float64(time.Second))
-	pause := due - time.Since(p.began)
-	if pause < pauseLeast {
-		return nil
-	}
-	wait := time.NewTimer(pause)
-	defer wait.Stop()
-	select {
-	case <-wait.C:
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
+	return c.throttle.Spend(ctx, int64(len(batch)))
 }

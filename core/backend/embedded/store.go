@@ -14,6 +14,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/backend/internal/compaction"
 )
 
 // Store is the embedded backend.
@@ -87,7 +88,7 @@ func New(cfg Config, configs Resolver, opts Options) *Store {
 		cfg: cfg, configs: configs, opts: opts, fs: opts.FS, log: opts.Log,
 		dir:    opts.FS.PathJoin(cfg.Dir),
 		byName: map[string]*topic{}, byID: map[uuid.UUID]*topic{},
-		keyLimit:   int(max(cfg.Compaction.Memory/bytesPerKey, 1)),
+		keyLimit:   int(max(cfg.Compaction.Memory/compaction.BytesPerKey, 1)),
 		groupLocks: newGroupLocks(),
 		offsets:    newOffsetRoom(maxOffsets),
 		flushing:   make(chan struct{}, concurrentFlushes), recompressing: make(chan struct{}, runtime.GOMAXPROCS(0)),

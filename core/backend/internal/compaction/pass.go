@@ -1,0 +1,129 @@
+// Package compaction is the log compaction policy that the backends share. It does
+// no I/O: a backend reads its own log and removes or hides what the policy rejects.
+//
+// A backend calls [Plan] to learn whether a partition is due, and how much of it may
+// be compacted. It then runs a [Pass] in two steps:
+//
+//  1. Give [Pass.Index] the records that are not compacted yet, in order.
+//  2. Give [Pass.Judge] every record before [Pass.End], from the log start on.
+//
+// A backend must make removals durable in offset order, or all at once. Otherwise a
+// crash could remove a tombstone and keep the record that it deletes.
+package compaction
+
+import "crypto/sha256"
+
+// BytesPerKey is the most memory that a pass uses for one key: 24 bytes in a map
+// that has just grown.
+const BytesPerKey = 64
+
+// Outcome is the state of the transaction that a record belongs to.
+type Outcome uint8
+
+const (
+	// Committed is also the outcome of a record outside any transaction.
+	Committed Outcome = iota
+	// Aborted records supersede nothing and may be removed.
+	Aborted
+	// Undecided records belong to an open transaction. A pass ends before the first.
+	Undecided
+)
+
+// Record is what the policy needs to know of a record. Transaction markers are not
+// records in this sense; the backend decides how long they stay.
+type Record struct {
+	Offset int64
+	// Key is nil for a record without a key. A pass does not retain it.
+	Key []byte
+	// Tombstone is set if the value is null.
+	Tombstone bool
+	Outcome   Outcome
+}
+
+// Verdict is what compaction does with a record.
+type Verdict uint8
+
+const (
+	// Keep is for the latest value of a key, and for records after the end of the pass.
+	Keep Verdict = iota
+	// Remove is for superseded and aborted records.
+	Remove
+	// Tombstone is for a tombstone that is the latest record of its key. It is kept
+	// until its [DeleteHorizon].
+	Tombstone
+	// Keyless is for a record without a key. Kafka removes it. A backend that shares
+	// its log with writers that have no keys keeps it.
+	Keyless
+)
+
+// keyHash identifies a key by half its SHA-256, so that a client cannot craft two
+// keys that collide.
+type keyHash [sha256.Size / 2]byte
+
+func hashKey(key []byte) keyHash {
+	sum := sha256.Sum256(key)
+	return keyHash(sum[:])
+}
+
+// Pass is one compaction of a partition. It is not safe for concurrent use.
+type Pass struct {
+	from, end int64
+	maxKeys   int
+	latest    map[keyHash]int64 // offset of the latest committed record
+}
+
+// NewPass returns a pass over a log that is compacted before from, and may be
+// compacted before end. The pass ends earlier if it meets more than maxKeys keys.
+func NewPass(from, end int64, maxKeys int) *Pass {
+	return &Pass{from: from, end: end, maxKeys: max(maxKeys, 1), latest: map[keyHash]int64{}}
+}
+
+// End returns the offset before which the log is compacted after this pass.
+func (p *Pass) End() int64 { return p.end }
+
+// Keys returns the number of keys in the index.
+func (p *Pass) Keys() int { return len(p.latest) }
+
+// Index adds a record to the key index. It reports false if the pass ends at or
+// before this record: the index is full, or the record is undecided.
+func (p *Pass) Index(r Record) bool {
+	switch {
+	case r.Offset >= p.end:
+		return false
+	case r.Offset < p.from:
+		return true
+	case r.Outcome == Undecided:
+		p.end = r.Offset
+		return false
+	case r.Outcome == Aborted, r.Key == nil:
+		return true
+	}
+	hash := hashKey(r.Key)
+	if len(p.latest) >= p.maxKeys {
+		if _, known := p.latest[hash]; !known {
+			p.end = r.Offset
+			return false
+		}
+	}
+	p.latest[hash] = r.Offset
+	return true
+}
+
+// Judge returns the verdict on a record, once indexing is complete.
+func (p *Pass) Judge(r Record) Verdict {
+	switch {
+	case r.Offset >= p.end, r.Outcome == Undecided:
+		return Keep
+	case r.Outcome == Aborted:
+		return Remove
+	case r.Key == nil:
+		return Keyless
+	}
+	if latest, ok := p.latest[hashKey(r.Key)]; ok && r.Offset < latest {
+		return Remove
+	}
+	if r.Tombstone {
+		return Tombstone
+	}
+	return Keep
+}
