@@ -1,15 +1,13 @@
 // Package apiversions answers ApiVersions (key 18), versions 0 to 5: the keys
 // that the gateway serves, with their ranges.
 //
-// The rows are those of the dispatcher's table, one a key, sorted, and nothing
-// else: a key that is not served must not be advertised. The absence of keys
-// 24, 25, 26 and 28 is what tells clients that there are no transactions.
+// The rows are those of the dispatcher's table, one for each API, sorted. An API that
+// is not served is not advertised.
 //
-// Version 1 adds the throttle time, version 3 (KIP-511) the client's name and
-// version, which are checked, and version 5 (KIP-1242) the cluster and node that
-// the client means to reach, so that it notices when an address was given to
-// another cluster. No feature lists (KIP-584) are sent: with a finalized
-// transaction.version clients would skip the keys whose absence they must see.
+// Version 1 adds the throttle time. Version 3 adds the client's name and version
+// (KIP-511), which are checked, and the cluster's features (KIP-584). Version 5 adds
+// the cluster and node that the client means to reach (KIP-1242), so that it notices
+// when an address was given to another cluster.
 //
 // A version outside the range is answered at version 0 with
 // UNSUPPORTED_VERSION and the row of key 18, so that the client can try again.
@@ -23,15 +21,19 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/iggykafka/gateway/core/cluster"
+	"github.com/iggykafka/gateway/core/feature"
 	"github.com/iggykafka/gateway/core/handler"
 )
 
 const minVersion, maxVersion = 0, 5
 
-// New returns the handler for a cluster.
-func New(c *cluster.Cluster) handler.Handler {
+// New returns the handler for a cluster that reports no features.
+func New(c *cluster.Cluster) handler.Handler { return NewWithFeatures(c, nil) }
+
+// NewWithFeatures returns the handler for a cluster with the given features.
+func NewWithFeatures(c *cluster.Cluster, features []feature.Feature) handler.Handler {
 	bad := handler.InvalidRequest(func(r *kmsg.ApiVersionsResponse, code int16) { r.ErrorCode = code })
-	return handler.New(minVersion, maxVersion, shape, bad, server{c}.apiVersions,
+	return handler.New(minVersion, maxVersion, shape, bad, server{c, features}.apiVersions,
 		handler.Unsupported(unsupported), handler.BeforeLogin())
 }
 
@@ -43,17 +45,37 @@ func unsupported(handler.Call) kmsg.Response {
 	return resp
 }
 
-type server struct{ cluster *cluster.Cluster }
+type server struct {
+	cluster  *cluster.Cluster
+	features []feature.Feature
+}
 
 func (s server) apiVersions(ctx context.Context, call handler.Call, req *kmsg.ApiVersionsRequest) (*kmsg.ApiVersionsResponse, error) {
 	resp := kmsg.NewPtrApiVersionsResponse()
 	if resp.ErrorCode = s.check(ctx, req); resp.ErrorCode == 0 {
 		resp.ApiKeys = rows(call.APIs)
+		s.addFeatures(resp, req.Version)
 		if call.Login != nil {
 			call.Login.Versions()
 		}
 	}
 	return resp, nil
+}
+
+// addFeatures lists the features. Their epoch is constant, because they never change.
+func (s server) addFeatures(resp *kmsg.ApiVersionsResponse, version int16) {
+	for _, f := range s.features {
+		resp.FinalizedFeaturesEpoch = 1
+		// Clients that send version 3 cannot parse a range that starts at 0.
+		if f.Min > 0 || version >= 4 {
+			resp.SupportedFeatures = append(resp.SupportedFeatures,
+				kmsg.ApiVersionsResponseSupportedFeature{Name: f.Name, MinVersion: f.Min, MaxVersion: f.Max})
+		}
+		if f.Level > 0 {
+			resp.FinalizedFeatures = append(resp.FinalizedFeatures,
+				kmsg.ApiVersionsResponseFinalizedFeature{Name: f.Name, MinVersionLevel: f.Level, MaxVersionLevel: f.Level})
+		}
+	}
 }
 
 // software is what the client's name and version must look like (KIP-511).

@@ -10,6 +10,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/cluster"
+	"github.com/iggykafka/gateway/core/feature"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/handlertest"
 	"github.com/iggykafka/gateway/core/sasl/sasltest"
@@ -36,6 +37,28 @@ func TestScenarios(t *testing.T) {
 		h, s := open(t)
 		return handlertest.Env{Handler: h, Call: handler.Call{APIs: apis}, Commands: s.Commands()}
 	})
+}
+
+func TestFeatures(t *testing.T) {
+	t.Parallel()
+	h := NewWithFeatures(cluster.New(admintest.New(t), admintest.Node()), []feature.Feature{
+		{Name: "disabled", Max: 1}, {Name: "from.one", Min: 1, Max: 3, Level: 2}, {Name: "from.zero", Max: 2, Level: 2},
+	})
+	supported := []kmsg.ApiVersionsResponseSupportedFeature{
+		{Name: "disabled", MaxVersion: 1}, {Name: "from.one", MinVersion: 1, MaxVersion: 3}, {Name: "from.zero", MaxVersion: 2},
+	}
+	for version, want := range map[int16][]kmsg.ApiVersionsResponseSupportedFeature{3: supported[1:2], 4: supported} {
+		sent, err := h.Handle(t.Context(), handler.Call{}, &kmsg.ApiVersionsRequest{Version: version, ClientSoftwareName: "a", ClientSoftwareVersion: "1"})
+		require.NoError(t, err)
+		received, err := handlertest.RoundTrip(sent, version)
+		require.NoError(t, err)
+		resp := received.(*kmsg.ApiVersionsResponse)
+		require.Equal(t, want, resp.SupportedFeatures)
+		require.EqualValues(t, 1, resp.FinalizedFeaturesEpoch)
+		require.Equal(t, []kmsg.ApiVersionsResponseFinalizedFeature{
+			{Name: "from.one", MinVersionLevel: 2, MaxVersionLevel: 2}, {Name: "from.zero", MinVersionLevel: 2, MaxVersionLevel: 2},
+		}, resp.FinalizedFeatures)
+	}
 }
 
 // A version that is not served gets the version 0 layout with one row, so that

@@ -5,11 +5,13 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/cluster"
+	"github.com/iggykafka/gateway/core/feature"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/settings"
 )
 
 // Module serves ApiVersions.
-var Module = fx.Module("apiversions", fx.Provide(func(b backend.Backend, node *settings.Node) handler.Out {
-	return handler.Out{Handler: New(cluster.New(b, node))}
+var Module = fx.Module("apiversions", fx.Provide(func(b backend.Backend, node *settings.Node, in feature.In) (handler.Out, error) {
+	features, err := feature.List(in.Features)
+	return handler.Out{Handler: NewWithFeatures(cluster.New(b, node), features)}, err
 }))

@@ -3,11 +3,13 @@ package updatefeatures
 import (
 	"go.uber.org/fx"
 
+	"github.com/iggykafka/gateway/core/feature"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/settings"
 )
 
 // Module adds the handler to the gateway.
-var Module = fx.Module("updatefeatures", fx.Provide(func(node *settings.Node) handler.Out {
-	return handler.Out{Handler: New(node)}
+var Module = fx.Module("updatefeatures", fx.Provide(func(node *settings.Node, in feature.In) (handler.Out, error) {
+	features, err := feature.List(in.Features)
+	return handler.Out{Handler: NewWithFeatures(node, features)}, err
 }))

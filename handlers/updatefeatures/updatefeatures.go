@@ -1,5 +1,5 @@
-// Package updatefeatures answers UpdateFeatures (key 57), versions 0 to 2: the
-// features of this node cannot be updated, because it has none.
+// Package updatefeatures answers UpdateFeatures (key 57), versions 0 to 2. Feature
+// levels are fixed, so only an update to the current level succeeds.
 //
 // KIP-584 (v0), KIP-778 (v1: types of upgrade, validation only), KIP-1022 (v2:
 // one code for all features).
@@ -8,10 +8,12 @@ package updatefeatures
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/iggykafka/gateway/core/feature"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/settings"
 	"github.com/iggykafka/gateway/core/topicadmin"
@@ -30,45 +32,64 @@ const (
 // memory beside the request: twice in each of reason, message and encoded answer.
 const messageCopies = 6
 
-// New returns the handler.
-func New(node *settings.Node) handler.Handler {
-	return handler.New(0, 2, shape, badRequest, updater{node}.update,
+// New returns the handler for a cluster that has no features.
+func New(node *settings.Node) handler.Handler { return NewWithFeatures(node, nil) }
+
+// NewWithFeatures returns the handler for a cluster with the given features.
+func NewWithFeatures(node *settings.Node, features []feature.Feature) handler.Handler {
+	return handler.New(0, 2, shape, badRequest, updater{node, features}.update,
 		handler.Authorizes(topicadmin.ClusterCheck(kmsg.ACLOperationAlter)))
 }
 
-type updater struct{ node *settings.Node }
+type updater struct {
+	node     *settings.Node
+	features []feature.Feature
+}
 
-// update refuses the whole request for the first feature, as Kafka refuses all
-// for one. Without a feature there is nothing to refuse.
+// update refuses the whole request for the first update that fails, as Kafka does.
 func (u updater) update(ctx context.Context, call handler.Call, req *kmsg.UpdateFeaturesRequest) (*kmsg.UpdateFeaturesResponse, error) {
 	resp := kmsg.NewPtrUpdateFeaturesResponse()
 	if denied := topicadmin.AllowedCluster(ctx, call, kmsg.ACLOperationAlter); !denied.OK() {
 		resp.ErrorCode, resp.ErrorMessage = denied.Code, denied.Message
 		return resp, nil
 	}
-	if len(req.FeatureUpdates) == 0 {
+	var results []kmsg.UpdateFeaturesResponseResult
+	for i := range req.FeatureUpdates {
+		update := &req.FeatureUpdates[i]
+		reason := u.refusal(req.Version, update)
+		if reason == "" {
+			if !slices.ContainsFunc(results, func(r kmsg.UpdateFeaturesResponseResult) bool { return r.Feature == update.Feature }) {
+				results = append(results, kmsg.UpdateFeaturesResponseResult{Feature: update.Feature})
+			}
+			continue
+		}
+		if err := call.Reserve(ctx, messageCopies*int64(len(update.Feature))); err != nil {
+			return nil, err
+		}
+		message := fmt.Sprintf(
+			"The update failed for all features since the following feature had an error: Invalid update version %d for feature %s. %s",
+			update.MaxVersionLevel, update.Feature, reason)
+		resp.ErrorCode, resp.ErrorMessage = kerr.InvalidUpdateVersion.Code, &message
 		return resp, nil
 	}
-	first := &req.FeatureUpdates[0]
-	if err := call.Reserve(ctx, messageCopies*int64(len(first.Feature))); err != nil {
-		return nil, err
-	}
-	message := fmt.Sprintf(
-		"The update failed for all features since the following feature had an error: Invalid update version %d for feature %s. %s",
-		first.MaxVersionLevel, first.Feature, u.reason(req.Version, first))
-	resp.ErrorCode, resp.ErrorMessage = kerr.InvalidUpdateVersion.Code, &message
+	resp.Results = results
 	return resp, nil
 }
 
-// reason is why a feature cannot be updated, in Kafka's words and order.
-func (u updater) reason(version int16, f *kmsg.UpdateFeaturesRequestFeatureUpdate) string {
+// refusal returns why an update fails, in Kafka's order, or "" if it changes nothing.
+func (u updater) refusal(version int16, f *kmsg.UpdateFeaturesRequestFeatureUpdate) string {
+	known := slices.IndexFunc(u.features, func(have feature.Feature) bool { return have.Name == f.Feature })
 	switch {
 	case version >= 1 && (f.UpgradeType < upgrade || f.UpgradeType > unsafeDowngrade):
 		return "The controller does not support the given upgrade type."
 	case f.MaxVersionLevel < 0:
 		return "A feature version cannot be less than 0."
-	case f.MaxVersionLevel == 0:
+	case known < 0 && f.MaxVersionLevel == 0:
 		return fmt.Sprintf("Feature %s not found.", f.Feature)
+	case known < 0:
+		return fmt.Sprintf("Local controller %d does not support this feature.", u.node.ID)
+	case f.MaxVersionLevel != u.features[known].Level:
+		return fmt.Sprintf("The level of this feature is fixed at %d.", u.features[known].Level)
 	}
-	return fmt.Sprintf("Local controller %d does not support this feature.", u.node.ID)
+	return ""
 }

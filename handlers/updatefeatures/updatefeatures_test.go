@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"go.uber.org/goleak"
 
+	"github.com/iggykafka/gateway/core/feature"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/handlertest"
 	"github.com/iggykafka/gateway/core/settings"
@@ -13,7 +14,9 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-func open() handler.Handler { return New(&settings.Node{ID: 1}) }
+func open() handler.Handler {
+	return NewWithFeatures(&settings.Node{ID: 1}, []feature.Feature{feature.Metadata()})
+}
 
 func TestConform(t *testing.T) { handlertest.Conform(t, open()) }
 func TestReadme(t *testing.T)  { handlertest.Readme(t, open(), "README.md") }
