@@ -1,0 +1,49 @@
+package transaction
+
+import "fmt"
+
+// Code is a Kafka error code. It is 0 for success.
+type Code int16
+
+// The codes that a coordinator returns. CommitOffsets also returns those of its
+// membership check.
+const (
+	None                      Code = 0
+	CoordinatorLoadInProgress Code = 14
+	// CoordinatorNotAvailable reports a storage failure. The request may still take
+	// effect, and is safe to retry.
+	CoordinatorNotAvailable Code = 15
+	InvalidRequest          Code = 42
+	// PolicyViolation reports that the request would exceed a limit.
+	PolicyViolation           Code = 44
+	InvalidTxnState           Code = 48
+	InvalidProducerIDMapping  Code = 49
+	InvalidTransactionTimeout Code = 50
+	ConcurrentTransactions    Code = 51
+	ProducerFenced            Code = 90
+	TransactionalIDNotFound   Code = 105
+	TransactionAbortable      Code = 120
+)
+
+var codeNames = map[Code]string{
+	None:                      "NONE",
+	CoordinatorLoadInProgress: "COORDINATOR_LOAD_IN_PROGRESS",
+	CoordinatorNotAvailable:   "COORDINATOR_NOT_AVAILABLE",
+	InvalidRequest:            "INVALID_REQUEST",
+	PolicyViolation:           "POLICY_VIOLATION",
+	InvalidTxnState:           "INVALID_TXN_STATE",
+	InvalidProducerIDMapping:  "INVALID_PRODUCER_ID_MAPPING",
+	InvalidTransactionTimeout: "INVALID_TRANSACTION_TIMEOUT",
+	ConcurrentTransactions:    "CONCURRENT_TRANSACTIONS",
+	ProducerFenced:            "PRODUCER_FENCED",
+	TransactionalIDNotFound:   "TRANSACTIONAL_ID_NOT_FOUND",
+	TransactionAbortable:      "TRANSACTION_ABORTABLE",
+}
+
+// String returns Kafka's name of the code.
+func (c Code) String() string {
+	if name, ok := codeNames[c]; ok {
+		return name
+	}
+	return fmt.Sprintf("code %d", int16(c))
+}
