@@ -6,6 +6,7 @@ import (
 	"net"
 	"net/netip"
 	"slices"
+	"strings"
 	"time"
 
 	iggcon "github.com/apache/iggy/foreign/go/contracts"
@@ -13,11 +14,10 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/iggykafka/gateway/core/backend/iggy/client"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 )
 
 const (
-	// knownVersion is the version whose behaviour the gateway was made for.
-	knownVersion = "0.8.0"
 	// checkTimeout bounds the look at the server after a start.
 	checkTimeout = 30 * time.Second
 	// inspectPatience is how long, beyond iggy.connect_timeout, who looks from
@@ -113,24 +113,31 @@ func Inspect(ctx context.Context, cfg Config, users bool, log *zap.Logger) ([]Ad
 
 // connect returns a small client of a server that is there. A gateway that starts
 // waits for its server; who looks wants to know at once that it is away, and why.
-func connect(ctx context.Context, cfg Config, log *zap.Logger) (*client.Client, error) {
+func connect(ctx context.Context, cfg Config, log *zap.Logger) (server, error) {
 	ctx, cancel := context.WithTimeout(ctx, cfg.ConnectTimeout+inspectPatience)
 	defer cancel()
-	cfg.Connections = client.Connections{Send: 1, Poll: 1, Admin: 1}
-	c, err := client.New(cfg.Config, client.Options{Log: log})
-	if err != nil {
-		return nil, err
+	if log == nil {
+		log = zap.NewNop()
 	}
+	cfg.InternalStream = "" // no connection of its own
+	cfg.Connections = client.Connections{Send: 1, Poll: 1, Admin: 1}
 	dialer := net.Dialer{Timeout: cfg.ConnectTimeout}
 	conn, err := dialer.DialContext(ctx, "tcp", cfg.Address)
 	if err != nil {
 		return nil, fmt.Errorf("iggy.address: no connection to the Iggy server at %s: %w", cfg.Address, err)
 	}
 	_ = conn.Close()
+	c, err := dial(ctx, cfg, Options{Log: log})
+	if err != nil {
+		return nil, err
+	}
 	return c, c.Start(ctx)
 }
 
 func (i inspector) checkSaving(ctx context.Context) {
+	if i.server.Capabilities().TopicDurability {
+		return // each topic has its own
+	}
 	switch saved, err := i.savesAtOnce(ctx); {
 	case err != nil:
 		i.note("the gateway cannot see whether Iggy saves messages before it answers; unless system.partition.messages_required_to_save is 1, a kill of the server loses acknowledged records, and a loss of power does unless system.partition.enforce_fsync is true")
@@ -142,21 +149,22 @@ func (i inspector) checkSaving(ctx context.Context) {
 }
 
 func (i inspector) checkServer(ctx context.Context) {
+	tested := i.server.Capabilities().TestedVersions
 	stats, err := i.server.Stats(ctx)
 	switch {
-	case client.Code(err) == ierror.UnauthorizedCode:
+	case driver.Code(err) == ierror.UnauthorizedCode:
 		i.warn("the user may not read server information: after a lost connection the gateway has to wait until it is certain what became of a request; give it the permission read_servers",
 			zap.String("user", i.cfg.Username))
-	case err == nil && stats.IggyServerVersion != knownVersion:
+	case err == nil && !slices.Contains(tested, stats.IggyServerVersion):
 		i.warn("the gateway was made for another version of Iggy; read docs/iggy.md before data depends on it",
-			zap.String("version", stats.IggyServerVersion), zap.String("made_for", knownVersion))
+			zap.String("version", stats.IggyServerVersion), zap.String("made_for", strings.Join(tested, ", ")))
 	}
 }
 
 // checkUsers looks whether the server tells who its users are and what they may do.
 func (i inspector) checkUsers(ctx context.Context) {
 	switch _, err := i.server.UserNames(ctx); {
-	case client.Code(err) == ierror.UnauthorizedCode:
+	case driver.Code(err) == ierror.UnauthorizedCode:
 		i.tell(Advice{Fatal: true, Serious: true, Fields: []zap.Field{zap.String("user", i.cfg.Username)},
 			Text: "the user may not read users, so that the gateway does not start with authorization.authorizer: iggy; give it the permission read_users"})
 	case err != nil:
@@ -212,7 +220,7 @@ func (i inspector) savesAtOnce(ctx context.Context) (bool, error) {
 		little = 256 << 10 // below system.partition.size_of_messages_required_to_save, 1 MiB by default
 		much   = 4 << 20   // and above it
 	)
-	at := client.Topic{Stream: i.cfg.InternalStream, Name: checkTopic}
+	at := driver.Topic{Stream: i.cfg.InternalStream, Name: checkTopic}
 	if err := i.ensureCheckTopic(ctx, at); err != nil {
 		return false, err
 	}
@@ -233,7 +241,7 @@ func (i inspector) savesAtOnce(ctx context.Context) (bool, error) {
 // shows says whether messages of a size show among what the server has written, each
 // of two. One alone may be covered by what others have the server write meanwhile, as
 // doctor by a gateway that has just started and looks as well.
-func (i inspector) shows(ctx context.Context, at client.Topic, size int) (bool, error) {
+func (i inspector) shows(ctx context.Context, at driver.Topic, size int) (bool, error) {
 	for range 2 {
 		n, err := i.written(ctx, at, size)
 		if err != nil || n < size/2 {
@@ -245,7 +253,7 @@ func (i inspector) shows(ctx context.Context, at client.Topic, size int) (bool, 
 
 // written sends a message of a size and returns how many bytes the server has
 // written meanwhile.
-func (i inspector) written(ctx context.Context, at client.Topic, size int) (int, error) {
+func (i inspector) written(ctx context.Context, at driver.Topic, size int) (int, error) {
 	before, err := i.server.Stats(ctx)
 	if err != nil {
 		return 0, err
@@ -254,7 +262,7 @@ func (i inspector) written(ctx context.Context, at client.Topic, size int) (int,
 	if err != nil {
 		return 0, err
 	}
-	if err := i.server.Send(ctx, at, 0, []iggcon.IggyMessage{m}); err != nil {
+	if _, err := i.server.Send(ctx, at, 0, []iggcon.IggyMessage{m}); err != nil {
 		return 0, err
 	}
 	after, err := i.server.Stats(ctx)
@@ -265,12 +273,12 @@ func (i inspector) written(ctx context.Context, at client.Topic, size int) (int,
 }
 
 // ensureCheckTopic makes the topic, anew where many starts have filled it.
-func (i inspector) ensureCheckTopic(ctx context.Context, at client.Topic) error {
+func (i inspector) ensureCheckTopic(ctx context.Context, at driver.Topic) error {
 	topics, err := i.server.Topics(ctx, at.Stream)
 	if err != nil {
 		return err
 	}
-	if n := slices.IndexFunc(topics, func(t iggcon.Topic) bool { return t.Name == at.Name }); n >= 0 {
+	if n := slices.IndexFunc(topics, func(t driver.TopicInfo) bool { return t.Name == at.Name }); n >= 0 {
 		if topics[n].Size < checkBytes {
 			return nil
 		}
@@ -278,6 +286,5 @@ func (i inspector) ensureCheckTopic(ctx context.Context, at client.Topic) error 
 			return err
 		}
 	}
-	_, err = i.server.CreateTopic(ctx, at, client.TopicSettings{Partitions: 1, Expiry: iggcon.IggyExpiryNeverExpire, MaxSize: unlimited})
-	return err
+	return i.server.CreateTopic(ctx, at, driver.TopicSettings{Partitions: 1, Retention: driver.KeepAll})
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend/iggy/client"
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/v08"
 	"github.com/iggykafka/gateway/core/topicconfig"
 )
 
@@ -127,7 +128,7 @@ func TestCheckBesideOthersThatWrite(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			saved, err := inspector{cfg: DefaultConfig(), server: &one.server}.savesAtOnce(t.Context())
+			saved, err := inspector{cfg: DefaultConfig(), server: v08.Wrap(&one.server)}.savesAtOnce(t.Context())
 			require.NoError(t, err)
 			require.Equal(t, one.saved, saved)
 		})
@@ -137,7 +138,7 @@ func TestCheckBesideOthersThatWrite(t *testing.T) {
 // lateServer writes what it was sent once that is more than it keeps, and others, in
 // bytes, with the first message.
 type lateServer struct {
-	server                       // what is not asked for
+	v08.Client                   // what is not asked for
 	keeps, others, kept, written int
 }
 

@@ -8,11 +8,20 @@ import (
 	"time"
 
 	"github.com/iggykafka/gateway/core/backend/iggy/client"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 )
 
 // Config is the section "iggy" of the configuration file.
 type Config struct {
 	client.Config `koanf:",squash"`
+	// Protocol is the Iggy release line whose protocol the gateway speaks: auto, 0.8 or
+	// 0.9 (default auto: detect it when the gateway starts).
+	Protocol string `koanf:"protocol"`
+	// Durability is what acknowledged records survive in the topics that the gateway
+	// creates on Iggy 0.9: write for kill -9 of the server, or fsync for a power loss too
+	// (default write). It does not change existing topics. On Iggy 0.8 the server's own
+	// configuration decides.
+	Durability string `koanf:"durability"`
 	// Stream is the Iggy stream whose topics are visible to Kafka clients (default
 	// kafka). It is created if it does not exist.
 	Stream string `koanf:"stream"`
@@ -50,7 +59,8 @@ type Config struct {
 // DefaultConfig returns the defaults.
 func DefaultConfig() Config {
 	return Config{
-		Config: client.DefaultConfig(), Stream: "kafka", InternalStream: "kafka-gateway",
+		Config: client.DefaultConfig(), Protocol: protocolAuto, Durability: durabilityWrite,
+		Stream: "kafka", InternalStream: "kafka-gateway",
 		SendBytes: 4 << 20, CacheBytes: 64 << 20, FetchCompression: "none", PollInterval: 100 * time.Millisecond,
 	}
 }
@@ -61,6 +71,22 @@ const (
 	minSendBytes = 1 << 10
 	maxName      = 255 // bytes in the name of a stream or topic in Iggy
 )
+
+// The values of iggy.durability. An empty value means the default.
+const (
+	durabilityWrite = "write"
+	durabilityFsync = "fsync"
+)
+
+var durabilities = []string{durabilityWrite, durabilityFsync}
+
+// durability returns the durability of new topics.
+func (c Config) durability() driver.Durability {
+	if c.Durability == durabilityFsync {
+		return driver.DurabilitySynced
+	}
+	return driver.DurabilityWritten
+}
 
 // compressions are the values of fetch_compression.
 var compressions = []string{"none", "gzip", "snappy", "lz4", "zstd"}
@@ -80,6 +106,8 @@ func (c Config) Validate() error {
 	fault(c.SendBytes >= minSendBytes, "send_bytes", "%d is too small; set at least %d", c.SendBytes, minSendBytes)
 	fault(c.CacheBytes >= 0, "cache_bytes", "%d is negative; 0 keeps nothing", c.CacheBytes)
 	fault(slices.Contains(compressions, c.FetchCompression), "fetch_compression", "%q is none of %s", c.FetchCompression, strings.Join(compressions, ", "))
+	fault(c.Protocol == "" || slices.Contains(protocols, c.Protocol), "protocol", "%q is none of %s", c.Protocol, strings.Join(protocols, ", "))
+	fault(c.Durability == "" || slices.Contains(durabilities, c.Durability), "durability", "%q is none of %s", c.Durability, strings.Join(durabilities, ", "))
 	streamNames(c, fault)
 	if _, err := newNames(c); err != nil {
 		for line := range strings.Lines(err.Error()) {

@@ -11,9 +11,10 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/backendtest"
-	"github.com/iggykafka/gateway/core/backend/iggy/client"
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend/iggy/journal"
+	"github.com/iggykafka/gateway/core/backend/iggy/message"
 	"github.com/iggykafka/gateway/core/topicconfig"
 )
 
@@ -74,6 +75,12 @@ func (b *box) open() backend.Backend {
 	}
 }
 
+// send sends messages as a native client does.
+func (b *box) send(ctx context.Context, t driver.Topic, index uint32, messages []message.Message) error {
+	_, err := b.store.server.Send(ctx, t, index, messages)
+	return err
+}
+
 func (b *box) close() {
 	if b.store != nil {
 		require.NoError(b, b.store.Close())
@@ -118,11 +125,11 @@ func (b *box) killBoth() backend.Backend {
 // returns.
 func (b *box) killServer() backend.Backend {
 	b.Helper()
-	c := b.store.server.(*client.Client)
+	c := b.store.server
 	const own = 1 // of the internal stream
 	all := b.cfg.Connections.Send + b.cfg.Connections.Poll + b.cfg.Connections.Admin + own
 	// Those that were still being made would count for ones that the kill has cut.
-	require.Eventually(b, func() bool { return len(c.Locals()) == all }, time.Minute, time.Millisecond)
+	require.Eventually(b, func() bool { return len(b.store.connections()) == all }, time.Minute, time.Millisecond)
 	before := c.Generation()
 	b.server.Kill()
 	b.server.Start()

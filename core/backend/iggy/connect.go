@@ -3,32 +3,21 @@ package iggy
 import (
 	"context"
 
-	"github.com/iggykafka/gateway/core/backend/iggy/client"
-	"github.com/iggykafka/gateway/core/backend/iggy/journal"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/v08"
 )
 
-// The store uses these through interfaces, so that its tests can stand in for
-// them.
-var (
-	_ server = (*client.Client)(nil)
-	_ ledger = (*journal.Journal)(nil)
-)
+// protocolAuto is the default of iggy.protocol. An empty value means the same.
+const protocolAuto = "auto"
 
-func dial(cfg Config, opts Options) (server, error) {
-	c, err := client.New(cfg.Config, client.Options{Log: opts.Log, Metrics: opts.Metrics, Own: cfg.InternalStream})
+// protocols are the values of iggy.protocol.
+var protocols = []string{protocolAuto, string(driver.Protocol08)}
+
+// dial returns the driver for the server. It is not started yet.
+func dial(_ context.Context, cfg Config, opts Options) (driver.Driver, error) {
+	d, err := v08.New(cfg.Config, driver.Options{Log: opts.Log, Metrics: opts.Metrics, PriorityStream: cfg.InternalStream})
 	if err != nil {
 		return nil, err
 	}
-	return c, nil
-}
-
-func openLedger(ctx context.Context, s server, cfg Config, opts Options) (ledger, error) {
-	j, err := journal.Open(ctx, s, journal.Options{
-		Stream: cfg.InternalStream, Log: opts.Log, AcceptLoss: cfg.AcceptTruncation, Patience: opts.ledgerPatience,
-		Unsaved: opts.ledgerUnsaved,
-	})
-	if err != nil {
-		return nil, err
-	}
-	return j, nil
+	return d, nil
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/iggykafka/gateway/core/backend"
-	"github.com/iggykafka/gateway/core/backend/iggy/client"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 )
 
 // sizesAge is for how long the sizes of a topic's partitions are good: pages and
@@ -36,7 +36,7 @@ func (s *Store) LogDir(ctx context.Context) (backend.LogDir, error) {
 	switch {
 	case err == nil && stats.TotalDiskSpace > 0:
 		dir.Total, dir.Usable = bytesOf(stats.TotalDiskSpace), bytesOf(stats.FreeDiskSpace)
-	case err == nil, client.Code(err) != 0, errors.Is(err, client.ErrBadReply):
+	case err == nil, driver.Code(err) != 0, errors.Is(err, driver.ErrBadReply):
 	default:
 		return backend.LogDir{}, err
 	}
@@ -67,12 +67,12 @@ func (s *Store) Sizes(ctx context.Context, id uuid.UUID) ([]int64, error) {
 	began := time.Now()
 	details, err := s.server.Topic(ctx, t.at)
 	switch {
-	case missing(err):
+	case driver.IsMissing(err):
 		if len(t.partitions) > 0 {
 			s.forget(t.partitions[0])
 		}
 		return nil, fmt.Errorf("%w: %w", backend.ErrUnknownTopic, err)
-	case client.Code(err) != 0:
+	case driver.Code(err) != 0:
 		return nil, fmt.Errorf("%w: sizes of topic %s: %w", backend.ErrStorage, t.at.Name, err)
 	case err != nil:
 		return nil, err

@@ -19,7 +19,7 @@ import (
 
 // diskServer says how large things are.
 type diskServer struct {
-	server
+	fakeAdmin
 	stats   iggcon.Stats
 	details iggcon.TopicDetails
 	err     error
@@ -36,8 +36,8 @@ func (d *diskServer) Topic(context.Context, client.Topic) (*iggcon.TopicDetails,
 func newDisk(t *testing.T, partitions int32) (*fakes, *diskServer, backend.Topic) {
 	f := newFakes(t)
 	topic := f.create("t", partitions)
-	d := &diskServer{server: f.Store.server}
-	f.Store.server = d
+	d := &diskServer{fakeAdmin: f.wire.fakeAdmin}
+	f.wire.fakeAdmin = d
 	return f, d, topic
 }
 

@@ -9,7 +9,7 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/iggykafka/gateway/core/backend"
-	"github.com/iggykafka/gateway/core/backend/iggy/client"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend/iggy/journal"
 )
 
@@ -82,7 +82,7 @@ func (e entry) change(p place) (journal.Change, error) {
 
 // pendingKey is where the overrides of a topic are from before it is made until it
 // has an entry: a topic that was made in the moment of a crash has them.
-func pendingKey(at client.Topic) string { return keyPending + at.Stream + "\x00" + at.Name }
+func pendingKey(at driver.Topic) string { return keyPending + at.Stream + "\x00" + at.Name }
 
 // topicKey is the key of something a topic has, or the prefix of what its
 // partitions have.

@@ -21,6 +21,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/client"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/v08"
 	"github.com/iggykafka/gateway/core/backend/iggy/journal"
 	"github.com/iggykafka/gateway/core/topicconfig"
 )
@@ -45,7 +46,29 @@ type fakeServer struct {
 	listed  func() // called once, after the next list of topics
 }
 
-var _ server = (*fakeServer)(nil)
+// fakeAdmin is the part of a client that moves no messages.
+type fakeAdmin interface {
+	client.Topics
+	client.Peers
+	client.Users
+	Stats(context.Context) (*iggcon.Stats, error)
+	Generation() uint64
+	Start(context.Context) error
+	Close()
+}
+
+// fakeClient is a client whose two halves a test can replace.
+type fakeClient struct {
+	client.Writer
+	fakeAdmin
+}
+
+func (*fakeClient) Up() bool { return true }
+
+func (f *fakes) dial(context.Context, Config, Options) (server, error) {
+	f.wire = &fakeClient{f.server, f.server}
+	return v08.Wrap(f.wire), nil
+}
 
 func newFakeServer() *fakeServer {
 	return &fakeServer{
@@ -389,6 +412,7 @@ func (l *fakeLedger) Lost() <-chan struct{} { return l.lost }
 type fakes struct {
 	testing.TB
 	server *fakeServer
+	wire   *fakeClient
 	ledger *fakeLedger
 	cfg    Config
 	opts   Options
@@ -413,7 +437,7 @@ func newFakes(t testing.TB, prepare ...func(*fakes)) *fakes {
 // start starts a store, in the place of the last one.
 func (f *fakes) start() {
 	f.Helper()
-	f.opts.dial = func(Config, Options) (server, error) { return f.server, nil }
+	f.opts.dial = f.dial
 	f.opts.open = func(context.Context, server, Config, Options) (ledger, error) { return f.ledger, nil }
 	catalog, err := topicconfig.NewCatalog(nil)
 	require.NoError(f, err)

@@ -183,7 +183,7 @@ type readerFakes struct {
 func newReaderFakes(t testing.TB, partitions int32, prepare ...func(*fakes)) *readerFakes {
 	t.Helper()
 	f := &readerFakes{fakes: newFakes(t, prepare...), records: newFakeRecords()}
-	f.Store.data = f.records
+	f.wire.Writer = f.records
 	f.topic = f.create("t", partitions)
 	return f
 }

@@ -191,7 +191,7 @@ func newWriterFakes(t testing.TB, partitions int32, prepare ...func(*fakes)) *wr
 	t.Helper()
 	f := &writerFakes{readerFakes: newReaderFakes(t, partitions, prepare...), created: time.Now()}
 	f.writes = &fakeWrites{fakeRecords: f.records, clock: f.Store.now, connections: 1}
-	f.Store.data = f.writes
+	f.wire.Writer = f.writes
 	return f
 }
 
@@ -202,7 +202,7 @@ func (f *writerFakes) again() {
 	require.NoError(f, f.Store.Close())
 	_ = f.writes.Settle(context.Background(), nil)
 	f.restart()
-	f.Store.data = f.writes
+	f.wire.Writer = f.writes
 	f.writes.writing.Lock()
 	defer f.writes.writing.Unlock()
 	f.writes.connections++

@@ -10,7 +10,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/iggykafka/gateway/core/backend"
-	"github.com/iggykafka/gateway/core/backend/iggy/client"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 )
 
 // A server that was killed between the writes of a message and of its index gives
@@ -68,8 +68,8 @@ func (p *partition) first(ctx context.Context, s *sending) {
 func (g *placing) run(ctx context.Context) (found, error) {
 	p, w := g.p, &g.p.writer
 	for {
-		by, err := p.sendBy(ctx, 0, g.from, g.s.messages)
-		var lost *client.Lost
+		_, by, err := p.sendBy(ctx, 0, g.from, g.s.messages)
+		var lost *driver.Unanswered
 		if errors.As(err, &lost) {
 			g.s.batches[0].lost, by = true, 0
 		} else if err != nil {
@@ -93,7 +93,7 @@ func (g *placing) run(ctx context.Context) (found, error) {
 }
 
 // look finds out what is in the log of the batch.
-func (g *placing) look(ctx context.Context, lost *client.Lost) (f found, err error) {
+func (g *placing) look(ctx context.Context, lost *driver.Unanswered) (f found, err error) {
 	g.missed = misses{}
 	err = g.p.insist(ctx, lost, func() (err error) {
 		f, err = g.p.readBack(ctx, g.from, g.s.messages)
@@ -167,7 +167,7 @@ func (p *partition) lastIsThere(ctx context.Context) error {
 func (p *partition) showsLast(ctx context.Context) (bool, error) {
 	last := p.writer.next - 1
 	polled, err := p.poll(ctx, iggcon.OffsetPollingStrategy(uint64(last)), 1)
-	if withheld(err) || err == nil && len(polled.Messages) > 0 {
+	if driver.Withheld(err) || err == nil && len(polled.Messages) > 0 {
 		return true, nil
 	}
 	if err != nil {

@@ -18,7 +18,7 @@ func (s *Store) Healthy(context.Context) error {
 	case err != nil:
 		return err
 	}
-	if c, ok := s.server.(interface{ Up() bool }); ok && !c.Up() {
+	if !s.server.Up() {
 		return fmt.Errorf("the Iggy server at %s does not answer", s.cfg.Address)
 	}
 	return nil

@@ -8,12 +8,11 @@ import (
 	"slices"
 	"time"
 
-	ierror "github.com/apache/iggy/foreign/go/errors"
 	"github.com/google/uuid"
 	"go.uber.org/zap"
 
 	"github.com/iggykafka/gateway/core/backend"
-	"github.com/iggykafka/gateway/core/backend/iggy/client"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend/iggy/journal"
 )
 
@@ -32,10 +31,11 @@ var namespace = uuid.MustParse("6e9b6a5e-8f0b-4f56-9b5c-5d1d4ab9f6a1")
 type seen struct {
 	place
 	name       string // Kafka's
-	at         client.Topic
+	at         driver.Topic
 	created    uint64 // µs
 	partitions int32
 	has        settings
+	minSize    uint64
 }
 
 // refresh looks at all topics.
@@ -124,15 +124,15 @@ func (s *Store) survey(ctx context.Context) (all []seen, counts map[string]int, 
 // of each stream.
 func (s *Store) list(ctx context.Context) ([]seen, map[string]int, error) {
 	var all []seen
-	counts, hidden := map[string]int{}, map[client.Topic]bool{}
+	counts, hidden := map[string]int{}, map[driver.Topic]bool{}
 	for _, stream := range s.names.streams() {
 		topics, err := s.server.Topics(ctx, stream)
-		if err != nil && !missing(err) {
+		if err != nil && !driver.IsMissing(err) {
 			return nil, nil, err
 		}
 		counts[stream] = len(topics)
 		for _, t := range topics {
-			at := client.Topic{Stream: stream, Name: t.Name}
+			at := driver.Topic{Stream: stream, Name: t.Name}
 			name, err := s.names.name(at)
 			if err != nil {
 				if err != errElsewhere {
@@ -143,7 +143,7 @@ func (s *Store) list(ctx context.Context) ([]seen, map[string]int, error) {
 			}
 			all = append(all, seen{
 				place: place{stream, t.Id}, name: name, at: at, created: t.CreatedAt,
-				partitions: int32(t.PartitionsCount), has: settings{t.MessageExpiry, t.MaxTopicSize},
+				partitions: int32(t.PartitionsCount), has: settings{t.MessageExpiry, t.MaxTopicSize}, minSize: t.MinSize,
 			})
 		}
 	}
@@ -152,20 +152,11 @@ func (s *Store) list(ctx context.Context) ([]seen, map[string]int, error) {
 }
 
 // hide says once that clients do not see a topic.
-func (s *Store) hide(at client.Topic, why error) {
+func (s *Store) hide(at driver.Topic, why error) {
 	if !s.hidden[at] {
 		s.log.Warn("a topic of Iggy is not shown to Kafka clients",
 			zap.String("stream", at.Stream), zap.String("topic", at.Name), zap.String("reason", why.Error()))
 	}
-}
-
-// missing reports that the server has no such stream or topic.
-func missing(err error) bool {
-	switch client.Code(err) {
-	case ierror.StreamIdNotFoundCode, ierror.StreamNameNotFoundCode, ierror.TopicIdNotFoundCode, ierror.TopicNameNotFoundCode, ierror.ResourceNotFoundCode:
-		return true
-	}
-	return false
 }
 
 // identify finds the entry of each topic, or makes one; the changes keep what is
@@ -188,7 +179,7 @@ func (s *Store) identify(ctx context.Context, all []seen) ([]entry, []journal.Ch
 			}
 			asked = true
 		}
-		if known && !e.gone && e.restarted(one.created, run) {
+		if known && !e.gone && s.caps.CreationTimeDrifts && e.restarted(one.created, run) {
 			e.Created, e.Run = one.created, run
 			out[i] = e
 			change, err := e.change(one.place)
@@ -235,7 +226,7 @@ func (s *Store) serverRun(ctx context.Context) (string, error) {
 	switch {
 	case err == nil:
 		return fmt.Sprintf("%d@%d", stats.ProcessId, stats.StartTime), nil
-	case ctx.Err() != nil, errors.Is(err, backend.ErrUnavailable) && !errors.Is(err, client.ErrBadReply):
+	case ctx.Err() != nil, errors.Is(err, backend.ErrUnavailable) && !errors.Is(err, driver.ErrBadReply):
 		return "", err
 	}
 	return "", nil
@@ -267,7 +258,11 @@ func (s *Store) topicFrom(one seen, id uuid.UUID) (t *topic, same bool, err erro
 	if err != nil {
 		return nil, false, err
 	}
-	overrides := shownOverrides(s.configs, kept, one.partitions, one.has)
+	has := one.has
+	if want := settingsOf(s.configs.Resolve(kept), one.partitions); want.atLeast(one.minSize).size == has.size {
+		has.size = want.size // the server only rounded it up
+	}
+	overrides := shownOverrides(s.configs, kept, one.partitions, has)
 	t = &topic{
 		id: id, at: one.at, seen: one,
 		info: backend.Topic{
@@ -286,7 +281,7 @@ func (s *Store) topicFrom(one seen, id uuid.UUID) (t *topic, same bool, err erro
 }
 
 // newPartition makes a partition of which nothing is known.
-func (s *Store) newPartition(id backend.Partition, at client.Topic) *partition {
+func (s *Store) newPartition(id backend.Partition, at driver.Topic) *partition {
 	p := &partition{
 		store: s, id: id, at: at, index: uint32(id.Index),
 		writer: writer{turn: make(chan struct{}, 1)}, trim: trim{turn: make(chan struct{}, 1)},

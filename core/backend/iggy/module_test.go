@@ -11,8 +11,8 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/iggykafka/gateway/core/backend"
-	"github.com/iggykafka/gateway/core/backend/iggy/client"
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/topicconfig"
 )
 
@@ -52,7 +52,7 @@ func TestModuleEndsWithTheLease(t *testing.T) {
 	topics, err := s.server.Topics(t.Context(), s.cfg.InternalStream)
 	require.NoError(t, err)
 	for _, one := range topics {
-		require.NoError(t, s.server.DeleteTopic(t.Context(), client.Topic{Stream: s.cfg.InternalStream, Name: one.Name}))
+		require.NoError(t, s.server.DeleteTopic(t.Context(), driver.Topic{Stream: s.cfg.InternalStream, Name: one.Name}))
 	}
 	_, err = s.NewProducerID(t.Context()) // the journal notices when it writes
 	require.Error(t, err)

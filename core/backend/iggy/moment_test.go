@@ -191,7 +191,7 @@ func TestEndOfTopicIsForAllPartitions(t *testing.T) {
 		all := slices.Clone(f.topicOf(f.part(0)).partitions)
 		require.Eventually(t, func() bool { return all[0].writer.refused() != nil }, soon, time.Millisecond)
 		held := 0
-		f.Store.server = &deleteHook{f.server, func() {
+		f.wire.fakeAdmin = &deleteHook{f.server, func() {
 			for _, p := range all {
 				held += len(p.writer.turn)
 			}
@@ -292,7 +292,7 @@ func TestPollOfTopicMadeAgain(t *testing.T) {
 		f.bounds(0)
 		old := f.id(0)
 		f.part(0).expire()
-		f.Store.data = &before{f.writes, sync.OnceFunc(func() {
+		f.wire.Writer = &before{f.writes, sync.OnceFunc(func() {
 			require.NoError(t, f.DeleteTopic(t.Context(), f.topic.ID))
 			f.topic = f.create("t", 1)
 			f.records.change(0, func(l *fakeLog) { clear(l.messages); l.last = -1 })

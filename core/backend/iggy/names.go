@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/iggykafka/gateway/core/backend/iggy/client"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/topicname"
 )
 
@@ -15,14 +15,14 @@ import (
 // name, unless the topic map has it elsewhere.
 type names struct {
 	stream string                  // where topics are that the map does not name
-	at     map[string]client.Topic // by Kafka name
-	kafka  map[client.Topic]string
+	at     map[string]driver.Topic // by Kafka name
+	kafka  map[driver.Topic]string
 }
 
 // newNames reads the topic map: name=stream/topic, separated by commas. A stream's
 // name ends at the first slash. All faults are reported, one a line.
 func newNames(c Config) (names, error) {
-	n := names{stream: c.Stream, at: map[string]client.Topic{}, kafka: map[client.Topic]string{}}
+	n := names{stream: c.Stream, at: map[string]driver.Topic{}, kafka: map[driver.Topic]string{}}
 	var faults []error
 	for _, entry := range strings.Split(c.TopicMap, ",") {
 		entry = strings.TrimSpace(entry)
@@ -40,7 +40,7 @@ func (n *names) add(entry, internal string) error {
 	name, place, found := strings.Cut(entry, "=")
 	stream, topic, slash := strings.Cut(place, "/")
 	name, stream, topic = strings.TrimSpace(name), strings.TrimSpace(stream), strings.TrimSpace(topic)
-	at := client.Topic{Stream: stream, Name: topic}
+	at := driver.Topic{Stream: stream, Name: topic}
 	switch {
 	case !found || !slash || stream == "" || topic == "":
 		return fmt.Errorf("%q is not an entry; write name=stream/topic", entry)
@@ -50,7 +50,7 @@ func (n *names) add(entry, internal string) error {
 		return fmt.Errorf("%q: names in Iggy have at most %d bytes", entry, maxName)
 	case stream == internal:
 		return fmt.Errorf("%q: stream %q is iggy.internal_stream, which is the gateway's own", entry, stream)
-	case n.at[name] != (client.Topic{}):
+	case n.at[name] != (driver.Topic{}):
 		return fmt.Errorf("%q: topic %q has an entry already", entry, name)
 	case n.kafka[at] != "":
 		return fmt.Errorf("%q: topic %q points there already", entry, n.kafka[at])
@@ -60,15 +60,15 @@ func (n *names) add(entry, internal string) error {
 }
 
 // place returns where the Kafka topic is, or would be made.
-func (n names) place(name string) client.Topic {
+func (n names) place(name string) driver.Topic {
 	if at, ok := n.at[name]; ok {
 		return at
 	}
-	return client.Topic{Stream: n.stream, Name: name}
+	return driver.Topic{Stream: n.stream, Name: name}
 }
 
 // name returns the Kafka name of a topic in Iggy, and why it has none.
-func (n names) name(at client.Topic) (string, error) {
+func (n names) name(at driver.Topic) (string, error) {
 	if name, ok := n.kafka[at]; ok {
 		return name, nil
 	}

@@ -5,11 +5,10 @@ import (
 	"sync/atomic"
 	"time"
 
-	iggcon "github.com/apache/iggy/foreign/go/contracts"
 	"github.com/prometheus/client_golang/prometheus"
 	"go.uber.org/zap"
 
-	"github.com/iggykafka/gateway/core/backend/iggy/client"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend/iggy/journal"
 	"github.com/iggykafka/gateway/core/topicconfig"
 )
@@ -53,7 +52,7 @@ type Options struct {
 	ledgerPatience time.Duration
 	// ledgerUnsaved is journal.Options.Unsaved.
 	ledgerUnsaved *atomic.Bool
-	dial          func(Config, Options) (server, error)
+	dial          func(context.Context, Config, Options) (server, error)
 	open          func(context.Context, server, Config, Options) (ledger, error)
 }
 
@@ -89,19 +88,8 @@ func (o Options) withDefaults() Options {
 	return o
 }
 
-// server is what the store uses of an Iggy server; *client.Client is one.
-type server interface {
-	client.Writer
-	client.Topics
-	client.Peers
-	client.Users
-	// Stats needs the permission read_servers.
-	Stats(context.Context) (*iggcon.Stats, error)
-	// Generation grows with every new connection.
-	Generation() uint64
-	Start(context.Context) error
-	Close()
-}
+// server is the driver of the Iggy server.
+type server = driver.Driver
 
 // ledger keeps what the gateway itself owns; *journal.Journal is one. Reads come
 // from memory.

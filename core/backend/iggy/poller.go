@@ -10,7 +10,7 @@ import (
 	iggcon "github.com/apache/iggy/foreign/go/contracts"
 
 	"github.com/iggykafka/gateway/core/backend"
-	"github.com/iggykafka/gateway/core/backend/iggy/client"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 )
 
 const (
@@ -82,7 +82,7 @@ type pace struct {
 // a later one the server may have been away, and whoever waits looks again, also
 // where it was back before anybody missed it.
 func (s *Store) lookAround(ctx context.Context, generation uint64) {
-	paces := map[client.Topic]*pace{}
+	paces := map[driver.Topic]*pace{}
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	away := false
@@ -148,14 +148,14 @@ func (p *pace) after(grew, away bool, longest time.Duration) {
 
 // topics returns the watched partitions by topic; without any the lookout is
 // over.
-func (l *lookout) topics() map[client.Topic][]*partition {
+func (l *lookout) topics() map[driver.Topic][]*partition {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if len(l.watched) == 0 {
 		l.running = false
 		return nil
 	}
-	topics := map[client.Topic][]*partition{}
+	topics := map[driver.Topic][]*partition{}
 	for p := range l.watched {
 		topics[p.at] = append(topics[p.at], p)
 	}
@@ -178,7 +178,7 @@ func (l *lookout) wakeAll() {
 
 // glance looks at partitions of one topic, and reports whether one has grown. What
 // has is woken by whoever notes it.
-func (s *Store) glance(ctx context.Context, at client.Topic, ps []*partition) (grew bool, err error) {
+func (s *Store) glance(ctx context.Context, at driver.Topic, ps []*partition) (grew bool, err error) {
 	before := make([]int64, len(ps))
 	for i, p := range ps {
 		before[i] = p.lowest()
@@ -211,14 +211,14 @@ func vanished(err error) bool {
 // are to be asked for alone: the answer has zeros for a partition that is still
 // being loaded after a restart of the server, and counts messages that are still
 // being written, which a kill of the server takes away again. Polls wait for them.
-func (s *Store) lookAtTopic(ctx context.Context, at client.Topic, ps []*partition) (unsure []*partition, err error) {
+func (s *Store) lookAtTopic(ctx context.Context, at driver.Topic, ps []*partition) (unsure []*partition, err error) {
 	asked := make([]asking, len(ps))
 	for i, p := range ps {
 		asked[i] = p.asks()
 	}
 	details, err := s.server.Topic(ctx, at)
 	if err != nil {
-		if client.Code(err) != 0 {
+		if driver.Code(err) != 0 {
 			return ps, nil // their own answers say what it is
 		}
 		return nil, err

@@ -13,7 +13,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/iggykafka/gateway/core/backend"
-	"github.com/iggykafka/gateway/core/backend/iggy/client"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend/iggy/message"
 	"github.com/iggykafka/gateway/core/backend/watch"
 )
@@ -62,30 +62,35 @@ type reader struct {
 	watchers watch.List
 }
 
-// poll asks for messages, and notes what the answer says about the end of the
-// log. Errors of the server are those of a backend, but for unreadable ones.
-func (p *partition) poll(ctx context.Context, from iggcon.PollingStrategy, count uint32) (client.Polled, error) {
+// poll reads messages, and records the log end offset that the response shows.
+func (p *partition) poll(ctx context.Context, from iggcon.PollingStrategy, count uint32) (driver.Polled, error) {
 	a := p.asks()
-	polled, err := p.store.data.Poll(ctx, p.at, p.index, from, count)
-	switch code := client.Code(err); {
-	case err == nil:
-		// Only such an answer shows whether there is a first message.
-		first := count > 0 && (from.Kind == iggcon.POLLING_FIRST || from.Kind == iggcon.POLLING_OFFSET && from.Value == 0)
-		if err = p.note(ctx, polled, a, first); errors.Is(err, errCutOff) {
-			return p.poll(ctx, from, count)
-		}
-		return polled, err
-	case code == codeStream || code == codeTopic:
-		p.store.forget(p)
-		return polled, fmt.Errorf("%w: %w", backend.ErrUnknownTopic, err)
-	case code == codePartition:
-		p.store.forget(p)
-		return polled, fmt.Errorf("%w: %w", backend.ErrUnknownPartition, err)
-	case code != 0 && !client.Unreadable(err):
-		p.refuses(err)
-		return polled, fmt.Errorf("%w: poll partition %d of %s: %w", backend.ErrStorage, p.index, p.at.Name, err)
+	polled, err := p.store.server.Poll(ctx, p.at, p.index, from, count)
+	if err != nil {
+		return polled, p.pollError(err)
+	}
+	// Only such a response shows whether there is a first message.
+	first := count > 0 && (from.Kind == iggcon.POLLING_FIRST || from.Kind == iggcon.POLLING_OFFSET && from.Value == 0)
+	if err = p.note(ctx, polled, a, first); errors.Is(err, errCutOff) {
+		return p.poll(ctx, from, count)
 	}
 	return polled, err
+}
+
+// pollError translates the server's errors to a backend's, except for unreadable messages.
+func (p *partition) pollError(err error) error {
+	switch code := driver.Code(err); {
+	case code == codeStream || code == codeTopic:
+		p.store.forget(p)
+		return fmt.Errorf("%w: %w", backend.ErrUnknownTopic, err)
+	case code == codePartition:
+		p.store.forget(p)
+		return fmt.Errorf("%w: %w", backend.ErrUnknownPartition, err)
+	case code != 0 && !driver.Unreadable(err):
+		p.refuses(err)
+		return fmt.Errorf("%w: poll partition %d of %s: %w", backend.ErrStorage, p.index, p.at.Name, err)
+	}
+	return err
 }
 
 // refuses tells, once until polls succeed again, that the server refuses them.
@@ -125,14 +130,17 @@ var errCutOff = errors.New("the log was cut off meanwhile")
 
 // note takes in the end that an answer shows; first says that the message at offset 0
 // would be in the answer.
-func (p *partition) note(ctx context.Context, polled client.Polled, a asking, first bool) error {
+func (p *partition) note(ctx context.Context, polled driver.Polled, a asking, first bool) error {
 	end, sure := endIn(polled, a.floor)
+	if end < a.floor && p.store.caps.StaleReads {
+		return fmt.Errorf("%w: the Iggy server has not caught up with partition %d of %s", backend.ErrUnavailable, p.index, p.at.Name)
+	}
 	if end < a.floor {
 		if none := polled.Current == 0 && len(polled.Messages) == 0; none && first {
 			end = 0
 		} else if none {
 			// It has lost everything, or all but one message: this tells which.
-			if _, err := p.poll(ctx, iggcon.OffsetPollingStrategy(0), 1); !client.Unreadable(err) {
+			if _, err := p.poll(ctx, iggcon.OffsetPollingStrategy(0), 1); !driver.Unreadable(err) {
 				return err
 			}
 		}
@@ -146,7 +154,7 @@ func (p *partition) note(ctx context.Context, polled client.Polled, a asking, fi
 
 // endIn returns where the log ended when an answer was made to a poll that began when
 // it could not end before floor, and whether that is certain.
-func endIn(polled client.Polled, floor int64) (end int64, sure bool) {
+func endIn(polled driver.Polled, floor int64) (end int64, sure bool) {
 	if polled.Current == 0 && len(polled.Messages) == 0 {
 		// Never any message, or one: that is at the latest known by now.
 		return min(floor, 1), floor > 0
@@ -256,7 +264,7 @@ func (p *partition) truncated(ctx context.Context, a asking, end int64) error {
 func (p *partition) probe(ctx context.Context) (backend.Bounds, error) {
 	floor, began := p.lowest(), time.Now()
 	polled, err := p.poll(ctx, iggcon.FirstPollingStrategy(), 1)
-	if client.Unreadable(err) {
+	if driver.Unreadable(err) {
 		start, err := p.startBefore(ctx)
 		if err != nil {
 			return backend.Bounds{}, err
@@ -330,7 +338,7 @@ func (p *partition) shows(ctx context.Context, offset, end int64) (bool, error) 
 		return false, nil
 	}
 	polled, err := p.poll(ctx, iggcon.OffsetPollingStrategy(uint64(offset)), 1)
-	if client.Unreadable(err) {
+	if driver.Unreadable(err) {
 		return false, nil
 	}
 	return err == nil && len(polled.Messages) > 0 && offsetOf(&polled.Messages[0]) == offset, err
@@ -353,7 +361,7 @@ func (p *partition) lookEnd(ctx context.Context) error {
 	if p.lowest() == 0 {
 		// "0" means empty or one message; this answer tells which.
 		_, err := p.poll(ctx, iggcon.OffsetPollingStrategy(0), 1)
-		if !client.Unreadable(err) {
+		if !driver.Unreadable(err) {
 			return err
 		}
 		p.grown(1) // at the least: an error does not say

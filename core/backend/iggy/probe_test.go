@@ -91,7 +91,7 @@ func TestTruncatedLogIsRefused(t *testing.T) {
 	t.Parallel()
 	for name, notice := range map[string]func(*readerFakes){
 		"while running":   func(*readerFakes) {},
-		"after a restart": func(f *readerFakes) { f.fakes.restart(); f.Store.data = f.records },
+		"after a restart": func(f *readerFakes) { f.fakes.restart(); f.wire.Writer = f.records },
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -126,7 +126,7 @@ func (p *partition) learn(ctx context.Context) error {
 	p.mu.Lock()
 	start := p.start
 	p.mu.Unlock()
-	if w.next > max(start, w.learnt) {
+	if s.caps.TornWrites != nil && w.next > max(start, w.learnt) {
 		if err := p.lastIsThere(ctx); err != nil {
 			return err
 		}

@@ -9,6 +9,7 @@ import (
 	"github.com/google/uuid"
 	"go.uber.org/zap"
 
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend/iggy/journal"
 )
 
@@ -147,7 +148,7 @@ func (s *Store) hiddenPlaces(ctx context.Context) (map[place]bool, error) {
 	all := map[place]bool{}
 	for _, stream := range s.names.streams() {
 		topics, err := s.server.Topics(ctx, stream)
-		if err != nil && !missing(err) {
+		if err != nil && !driver.IsMissing(err) {
 			return nil, err
 		}
 		for _, t := range topics {

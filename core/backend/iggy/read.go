@@ -11,7 +11,6 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"github.com/iggykafka/gateway/core/backend"
-	"github.com/iggykafka/gateway/core/backend/iggy/client"
 	"github.com/iggykafka/gateway/core/backend/iggy/message"
 	"github.com/iggykafka/gateway/core/record"
 	"github.com/iggykafka/gateway/internal/leaderepoch"
@@ -349,6 +348,3 @@ func (s *Store) Available(ctx context.Context, id backend.Partition, offset, mos
 	}
 	return min(max(n, 1), most), b, nil
 }
-
-// tooLarge reports whether a reply was above what is taken from the server.
-func tooLarge(err error) bool { return errors.Is(err, client.ErrReplyTooLarge) }

@@ -5,7 +5,7 @@ import (
 
 	iggcon "github.com/apache/iggy/foreign/go/contracts"
 
-	"github.com/iggykafka/gateway/core/backend/iggy/client"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend/iggy/message"
 )
 
@@ -35,7 +35,7 @@ type refused struct {
 func (p *partition) readBack(ctx context.Context, from int64, messages []message.Message) (f found, err error) {
 	first := messages[0].Header.Id
 	there, err := p.reads(ctx, from, first)
-	if err != nil && !withheld(err) {
+	if err != nil && !driver.Withheld(err) {
 		return f, err
 	}
 	f.base = from
@@ -69,10 +69,10 @@ func (p *partition) seek(ctx context.Context, f *found, id message.ID) (there bo
 		n := min(count, f.end-from)
 		polled, err := p.poll(ctx, iggcon.OffsetPollingStrategy(uint64(from)), uint32(n))
 		switch {
-		case withheld(err) && n > 1:
+		case driver.Withheld(err) && n > 1:
 			count = n / 2
 			continue
-		case withheld(err):
+		case driver.Withheld(err):
 			f.torn = append(f.torn, refused{span: span{from, from + 1}})
 			from, count = from+1, p.pieces()
 			continue
@@ -95,7 +95,7 @@ func (p *partition) measure(ctx context.Context, f *found, messages []message.Me
 		t := &f.torn[i]
 		if len(messages) > 1 && t.next < f.end {
 			there, err := p.reads(ctx, t.next, messages[1].Header.Id)
-			if err != nil && !withheld(err) {
+			if err != nil && !driver.Withheld(err) {
 				return err
 			}
 			if there {
@@ -134,7 +134,7 @@ func (f found) void(acked bool, messages int) (void []span) {
 
 // pick looks for a message in the answer to a poll from an offset on, and returns
 // the offset behind what that tells of.
-func (p *partition) pick(ctx context.Context, f *found, from int64, polled client.Polled, id message.ID) (next int64, there bool, err error) {
+func (p *partition) pick(ctx context.Context, f *found, from int64, polled driver.Polled, id message.ID) (next int64, there bool, err error) {
 	messages := between(polled.Messages, from, f.end)
 	if len(messages) == 0 || offsetOf(&messages[0]) > from {
 		f.missed = true
@@ -148,7 +148,7 @@ func (p *partition) pick(ctx context.Context, f *found, from int64, polled clien
 		}
 		// Where the server counts wrongly it is found in company alone.
 		at := offsetOf(&messages[i])
-		if there, err = p.reads(ctx, at, id); err != nil && !withheld(err) {
+		if there, err = p.reads(ctx, at, id); err != nil && !driver.Withheld(err) {
 			return 0, false, err
 		}
 		if there {
@@ -170,7 +170,7 @@ func (p *partition) together(ctx context.Context, base, end int64, messages []me
 	}
 	if base+int64(last) < end {
 		there, err := p.reads(ctx, base+int64(last), messages[last].Header.Id)
-		if there || err != nil && !withheld(err) {
+		if there || err != nil && !driver.Withheld(err) {
 			return last + 1, err
 		}
 	}

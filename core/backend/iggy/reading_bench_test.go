@@ -12,8 +12,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/iggykafka/gateway/core/backend"
-	"github.com/iggykafka/gateway/core/backend/iggy/client"
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/record"
 	"github.com/iggykafka/gateway/core/record/recordtest"
 )
@@ -62,19 +62,19 @@ func BenchmarkConsume(b *testing.B) {
 	box := newBox(b, server)
 	topic, err := box.store.CreateTopic(context.Background(), backend.NewTopic{Name: "t", Partitions: benchPartitions})
 	require.NoError(b, err)
-	at := client.Topic{Stream: "kafka", Name: "t"}
+	at := driver.Topic{Stream: "kafka", Name: "t"}
 	batch := benchRecords(b)
 	ms := toMessages(b, batch)
 	for p := range uint32(benchPartitions) {
 		for range benchMessages / benchBatch {
-			require.NoError(b, box.store.data.Send(context.Background(), at, p, ms))
+			require.NoError(b, box.send(context.Background(), at, p, ms))
 		}
 	}
 	b.Run("SDK", func(b *testing.B) { benchSDK(b, server.Address(), at) })
 	b.Run("client", func(b *testing.B) {
 		each(b, func(p uint32) (n int) {
 			for n < benchMessages {
-				polled, err := box.store.data.Poll(context.Background(), at, p, iggcon.OffsetPollingStrategy(uint64(n)), benchBatch)
+				polled, err := box.store.server.Poll(context.Background(), at, p, iggcon.OffsetPollingStrategy(uint64(n)), benchBatch)
 				if err != nil {
 					b.Error(err)
 					return n
@@ -122,7 +122,7 @@ func BenchmarkConsume(b *testing.B) {
 	b.Run("cache", read)
 }
 
-func benchSDK(b *testing.B, address string, at client.Topic) {
+func benchSDK(b *testing.B, address string, at driver.Topic) {
 	clients := make([]iggcon.Client, benchPartitions)
 	for i := range clients {
 		c, err := iggyclient.NewIggyClient(iggyclient.WithTcp(tcp.WithServerAddress(address)))

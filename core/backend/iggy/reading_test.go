@@ -13,19 +13,19 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/backendtest"
-	"github.com/iggykafka/gateway/core/backend/iggy/client"
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend/iggy/message"
 	"github.com/iggykafka/gateway/core/record"
 	"github.com/iggykafka/gateway/core/record/recordtest"
 )
 
 // A test with a server has a topic of one partition.
-func (b *box) topic(name string) (backend.Partition, client.Topic) {
+func (b *box) topic(name string) (backend.Partition, driver.Topic) {
 	b.Helper()
 	topic, err := b.store.CreateTopic(context.Background(), backend.NewTopic{Name: name, Partitions: 1})
 	require.NoError(b, err)
-	return backend.Partition{Topic: topic.ID}, client.Topic{Stream: b.cfg.Stream, Name: name}
+	return backend.Partition{Topic: topic.ID}, driver.Topic{Stream: b.cfg.Stream, Name: name}
 }
 
 func (b *box) produce(id backend.Partition, batch recordtest.Batch) int64 {
@@ -36,10 +36,10 @@ func (b *box) produce(id backend.Partition, batch recordtest.Batch) int64 {
 }
 
 // native sends as an Iggy client does.
-func (b *box) native(at client.Topic, messages ...message.Message) {
+func (b *box) native(at driver.Topic, messages ...message.Message) {
 	b.Helper()
 	require.Eventually(b, func() bool {
-		return b.store.data.Send(context.Background(), at, 0, messages) == nil
+		return b.send(context.Background(), at, 0, messages) == nil
 	}, soon, 10*time.Millisecond)
 }
 

@@ -2,10 +2,7 @@ package iggy
 
 import (
 	"context"
-	"errors"
 
-	iggcon "github.com/apache/iggy/foreign/go/contracts"
-	"github.com/iggykafka/gateway/core/backend/iggy/client"
 	"github.com/iggykafka/gateway/core/backend/iggy/message"
 )
 
@@ -22,55 +19,18 @@ const (
 	savedBytes        = 1 << 20
 )
 
-// salvage returns the message with an offset that polls by offset refuse; false
-// when it cannot be had. An error says nothing about it.
+// salvage returns the message at an offset that polls reject, if the driver can find it.
+// An error says nothing about the message.
 func (p *partition) salvage(ctx context.Context, offset int64, budget *int) (m message.Message, ok bool, err error) {
-	micros := uint64(0)
+	if p.store.caps.TornWrites == nil {
+		return m, false, nil
+	}
 	p.mu.Lock()
 	start := p.start
 	p.mu.Unlock()
-	if offset > start {
-		// Right behind the message before it.
-		*budget--
-		polled, err := p.poll(ctx, iggcon.OffsetPollingStrategy(uint64(offset-1)), 1)
-		if withheld(err) || err == nil && (len(polled.Messages) != 1 || offsetOf(&polled.Messages[0]) != offset-1) {
-			return m, false, nil
-		}
-		if err != nil {
-			return m, false, err
-		}
-		micros = polled.Messages[0].Header.Timestamp + 1
-	}
-	*budget--
-	polled, err := p.poll(ctx, iggcon.TimestampPollingStrategy(micros), 1)
-	if err != nil {
-		if withheld(err) || errors.Is(err, client.ErrBadReply) {
-			err = nil
-		}
-		return m, false, err
-	}
-	m, ok = doubled(polled.Messages, offset)
-	return m, ok, nil
-}
-
-// withheld reports whether a message is there and does not come: the server cannot read
-// it, or what comes with it is above what is taken.
-func withheld(err error) bool { return client.Unreadable(err) || tooLarge(err) }
-
-// doubled returns the last message, if the offset is its own and that of another
-// one before it. Were those before it not whole, their lengths would lead into the
-// middle of it, and it would not be seen so.
-func doubled(messages []iggcon.IggyMessage, offset int64) (message.Message, bool) {
-	n := 0
-	for i := range messages {
-		if offsetOf(&messages[i]) == offset {
-			n++
-		}
-	}
-	if n < 2 || offsetOf(&messages[len(messages)-1]) != offset {
-		return message.Message{}, false
-	}
-	return messages[len(messages)-1], true
+	*budget -= 2
+	m, ok, err = p.store.caps.TornWrites.Salvage(ctx, p.at, p.index, uint64(offset), uint64(start))
+	return m, ok, p.pollError(err)
 }
 
 // save keeps a message that was salvaged, unless it is too large.

@@ -8,6 +8,7 @@ import (
 	iggcon "github.com/apache/iggy/foreign/go/contracts"
 
 	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/topicconfig"
 )
 
@@ -101,6 +102,13 @@ func override(configs Resolver, shown map[string]string, name string, value int6
 	if effective(configs.Resolve(shown)) != value {
 		shown[name] = strconv.FormatInt(value, 10)
 	}
+}
+
+// atLeast raises the size to the smallest that the server accepts.
+func (s settings) atLeast(minSize uint64) settings { return settings{s.expiry, max(s.size, minSize)} }
+
+func (s settings) retention() driver.Retention {
+	return driver.Retention{Expiry: s.expiry, MaxSize: s.size}
 }
 
 func (s settings) same(other settings) bool { return s.sameExpiry(other) && s.size == other.size }

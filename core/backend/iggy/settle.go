@@ -10,7 +10,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/iggykafka/gateway/core/backend"
-	"github.com/iggykafka/gateway/core/backend/iggy/client"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend/iggy/message"
 	"github.com/iggykafka/gateway/core/record"
 )
@@ -24,17 +24,17 @@ const (
 
 // outcome brings a send to its end: every batch has its answer then, or is
 // returned to be tried again.
-func (p *partition) outcome(ctx context.Context, s *sending, err error) (again [][]*waiting) {
-	var lost *client.Lost
-	code := client.Code(err)
+func (p *partition) outcome(ctx context.Context, s *sending, receipt driver.Receipt, err error) (again [][]*waiting) {
+	var lost *driver.Unanswered
+	code := driver.Code(err)
 	switch {
 	case err == nil:
 		p.writer.denied = false
-		p.stored(ctx, s)
+		p.stored(ctx, s, receipt)
 	case errors.As(err, &lost):
 		p.writer.proven = 0
 		return p.settle(ctx, s, lost)
-	case errors.Is(err, client.ErrOtherConnection):
+	case errors.Is(err, driver.ErrConnectionChanged):
 		p.writer.proven, p.writer.sure = 0, false
 		return [][]*waiting{s.open()}
 	case code != 0 && len(s.batches) > 1 && !nowhere(code) && code != ierror.UnauthorizedCode:
@@ -52,7 +52,7 @@ func (p *partition) outcome(ctx context.Context, s *sending, err error) (again [
 // unsent is the backend's error for a send that was refused, or did not come to the
 // server.
 func (p *partition) unsent(err error) error {
-	if code := client.Code(err); code != 0 {
+	if code := driver.Code(err); code != 0 {
 		return p.refusal(code, err)
 	}
 	p.writer.sure = false
@@ -94,15 +94,20 @@ func (p *partition) refusal(code ierror.Code, err error) error {
 
 // stored is the end of a send that the server has acknowledged: what is left is
 // to find out where the batches are.
-func (p *partition) stored(ctx context.Context, s *sending) {
+func (p *partition) stored(ctx context.Context, s *sending, receipt driver.Receipt) {
+	// A lower offset than expected means that the log has shrunk, which a poll reports.
+	if base := int64(receipt.BaseOffset); receipt.HasOffset && base >= s.base {
+		p.finish(ctx, s, base, base+s.count)
+		return
+	}
 	expected := s.base + s.count
-	if p.store.cfg.SoleWriter {
+	if p.store.cfg.SoleWriter && !receipt.HasOffset && !p.store.caps.SparseOffsets {
 		p.finish(ctx, s, s.base, expected)
 		return
 	}
 	var base, end int64
 	err := p.insist(ctx, nil, func() (err error) {
-		if end, err = p.askEnd(ctx); err == nil && (end > expected || p.writer.foreign) {
+		if end, err = p.askEnd(ctx); err == nil && (end > expected || p.writer.foreign || receipt.HasOffset) {
 			// Somebody else has written too. If that write failed, ours cannot be read.
 			base, err = p.find(ctx, s, end, backward)
 		} else {
@@ -131,7 +136,7 @@ func (p *partition) notThere(end, expected int64) error {
 
 // settle is the end of a send of which it is not known whether the server has
 // executed it. Nothing else is taken in until that is known.
-func (p *partition) settle(ctx context.Context, s *sending, lost *client.Lost) (again [][]*waiting) {
+func (p *partition) settle(ctx context.Context, s *sending, lost *driver.Unanswered) (again [][]*waiting) {
 	for _, b := range s.batches {
 		b.lost = true
 	}
@@ -172,7 +177,7 @@ func (p *partition) settle(ctx context.Context, s *sending, lost *client.Lost) (
 // certainly finished with the request that was lost, if one was. Meanwhile the
 // partition takes nothing in. Errors: that the partition is gone, errUnsaved, or
 // backend.ErrOutcomeUnknown when it is broken, or at the end of the store.
-func (p *partition) insist(ctx context.Context, lost *client.Lost, ask func() error) error {
+func (p *partition) insist(ctx context.Context, lost *driver.Unanswered, ask func() error) error {
 	if lost == nil {
 		// The first question is part of every send, and seldom fails.
 		if err := ask(); counts(err) {
@@ -185,7 +190,7 @@ func (p *partition) insist(ctx context.Context, lost *client.Lost, ask func() er
 	for pause := firstPause; ; pause = min(2*pause, longestPause) {
 		err := ctx.Err()
 		if lost != nil && err == nil {
-			if err = p.store.data.Settle(ctx, lost); err == nil {
+			if err = lost.Settle(ctx); err == nil {
 				p.writer.arrived()
 				err = p.checkSaved(ctx, p.writer.failed)
 			}

@@ -11,7 +11,7 @@ import (
 	iggcon "github.com/apache/iggy/foreign/go/contracts"
 	"go.uber.org/zap"
 
-	"github.com/iggykafka/gateway/core/backend/iggy/client"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend/iggy/message"
 )
 
@@ -178,7 +178,7 @@ func (p *partition) fetch(ctx context.Context, at, until int64, count int) (mess
 // passes over what cannot be read. next is the offset behind what it has looked
 // at; without messages everything before it is a gap. ErrOffsetOutOfRange when the
 // log turns out to start behind at.
-func (p *partition) fetchReply(ctx context.Context, at, until int64, count int) (reply client.Polled, next int64, err error) {
+func (p *partition) fetchReply(ctx context.Context, at, until int64, count int) (reply driver.Polled, next int64, err error) {
 	budget := pollsPerSearch
 	for budget > 0 {
 		readable, gap := p.gaps.after(at)
@@ -189,31 +189,31 @@ func (p *partition) fetchReply(ctx context.Context, at, until int64, count int) 
 		}
 		if saved, ok := p.gaps.next(at, at+n); ok {
 			if n = offsetOf(&saved) - at; n == 0 {
-				return client.Polled{Messages: []iggcon.IggyMessage{saved}}, at + 1, nil
+				return driver.Polled{Messages: []iggcon.IggyMessage{saved}}, at + 1, nil
 			}
 		}
 		budget--
 		polled, err := p.poll(ctx, iggcon.OffsetPollingStrategy(uint64(at)), uint32(n))
 		switch {
-		case tooLarge(err) && n > 1:
+		case errors.Is(err, driver.ErrReplyTooLarge) && n > 1:
 			p.enlarge(n)
 			count = int(max(1, n/4))
 			continue
-		case client.Unreadable(err):
+		case driver.Unreadable(err):
 			found, err := p.search(ctx, at, at+n, &budget)
 			if err != nil {
-				return client.Polled{}, at, err
+				return driver.Polled{}, at, err
 			}
 			if found != nil {
 				before := offsetOf(&found[0]) - at
 				if before == 0 {
-					return client.Polled{Messages: found}, at + 1, nil
+					return driver.Polled{Messages: found}, at + 1, nil
 				}
 				count = min(count, int(before))
 			}
 			continue
 		case err != nil:
-			return client.Polled{}, at, err
+			return driver.Polled{}, at, err
 		}
 		polled.Messages = between(polled.Messages, at, until)
 		if len(polled.Messages) == 0 || offsetOf(&polled.Messages[0]) > at {
@@ -222,10 +222,10 @@ func (p *partition) fetchReply(ctx context.Context, at, until int64, count int) 
 				continue
 			}
 			if err != nil || len(messages) == 0 {
-				return client.Polled{}, at, err
+				return driver.Polled{}, at, err
 			}
 			// They may be of another reply, so the memory of this one is not lent again.
-			polled = client.Polled{Current: polled.Current, Messages: messages}
+			polled = driver.Polled{Current: polled.Current, Messages: messages}
 		}
 		messages := polled.Messages
 		p.sized(messages, false)
@@ -287,10 +287,10 @@ func (p *partition) search(ctx context.Context, first, next int64, budget *int) 
 func (p *partition) fails(ctx context.Context, first, next int64, budget *int) (bad, err error) {
 	*budget--
 	_, err = p.poll(ctx, iggcon.OffsetPollingStrategy(uint64(first)), uint32(next-first))
-	if client.Unreadable(err) {
+	if driver.Unreadable(err) {
 		return err, nil
 	}
-	if tooLarge(err) {
+	if errors.Is(err, driver.ErrReplyTooLarge) {
 		return nil, nil // so it could be read
 	}
 	return nil, err
@@ -311,7 +311,7 @@ func (p *partition) absent(ctx context.Context, at, until int64, behind []iggcon
 	// One message of a failed write makes the server return nothing for the whole range.
 	for count := uint32(2); count > 0 && len(behind) == 0; count-- {
 		polled, err := p.poll(ctx, iggcon.OffsetPollingStrategy(uint64(at)), count)
-		if err != nil && !client.Unreadable(err) {
+		if err != nil && !driver.Unreadable(err) {
 			return nil, false, err
 		}
 		behind = between(polled.Messages, at, until)
@@ -339,7 +339,7 @@ func (p *partition) firstAfter(ctx context.Context, missing, next int64) (int64,
 	for missing+1 < next {
 		middle := missing + (next-missing)/2
 		polled, err := p.poll(ctx, iggcon.OffsetPollingStrategy(uint64(middle)), 1)
-		if err != nil && !client.Unreadable(err) {
+		if err != nil && !driver.Unreadable(err) {
 			return 0, err
 		}
 		switch {

@@ -14,7 +14,8 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"github.com/iggykafka/gateway/core/backend"
-	"github.com/iggykafka/gateway/core/backend/iggy/client"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/core/backend/iggy/journal"
 )
 
 // Store is the backend.
@@ -24,16 +25,16 @@ type Store struct {
 	opts    Options
 	log     *zap.Logger
 
-	data   client.Writer // records
-	server server        // streams and topics
-	ledger ledger        // what the gateway itself owns
+	caps   driver.Capabilities
+	server server // streams and topics
+	ledger ledger // what the gateway itself owns
 	names  names
 
 	// admin is held by who changes topics or looks at all of them: a channel of
 	// one, so that waiting for it ends with a context.
 	admin   chan struct{}
 	entries entries               // guarded by admin
-	hidden  map[client.Topic]bool // topics that clients do not see; guarded by admin
+	hidden  map[driver.Topic]bool // topics that clients do not see; guarded by admin
 	catalog catalog
 	// committing is held shared while offsets are committed, and taken for a
 	// moment after a topic has gone and before its offsets are removed.
@@ -95,7 +96,7 @@ func (s *Store) Start(ctx context.Context) error {
 	began := time.Now()
 	if err := s.open(ctx); err != nil {
 		s.abandon()
-		if client.Code(err) == ierror.UnauthorizedCode {
+		if driver.Code(err) == ierror.UnauthorizedCode {
 			return fmt.Errorf("%w; the gateway's user has to manage streams and topics, and to poll and send messages", err)
 		}
 		return err
@@ -116,17 +117,17 @@ func (s *Store) open(ctx context.Context) (err error) {
 	if s.names, err = newNames(s.cfg); err != nil {
 		return fmt.Errorf("iggy.topic_map: %w", err)
 	}
-	if s.server, err = s.opts.dial(s.cfg, s.opts); err != nil {
+	if s.server, err = s.opts.dial(ctx, s.cfg, s.opts); err != nil {
 		return err
 	}
-	s.data = s.server
 	if err := s.measure(); err != nil {
 		return fmt.Errorf("metrics of the Iggy backend: %w", err)
 	}
 	if err := s.server.Start(ctx); err != nil {
 		return err
 	}
-	if _, err := s.server.EnsureStream(ctx, s.cfg.Stream); err != nil {
+	s.caps = s.server.Capabilities()
+	if err := retry(ctx, func() error { _, err := s.server.EnsureStream(ctx, s.cfg.Stream); return err }); err != nil {
 		return fmt.Errorf("iggy.stream: %s: %w", s.cfg.Stream, err)
 	}
 	if s.ledger, err = s.opts.open(ctx, s.internalServer(), s.cfg, s.opts); err != nil {
@@ -136,10 +137,10 @@ func (s *Store) open(ctx context.Context) (err error) {
 		return fmt.Errorf("iggy.internal_stream: %s: %w", s.cfg.InternalStream, err)
 	}
 	_, used := s.ledger.Get(keyCluster)
-	if err := s.loadCluster(ctx); err != nil {
+	if err := retry(ctx, func() error { return s.loadCluster(ctx) }); err != nil {
 		return fmt.Errorf("iggy.internal_stream: %s: %w", s.cfg.InternalStream, err)
 	}
-	if err := s.firstLook(ctx); err != nil {
+	if err := retry(ctx, func() error { return s.firstLook(ctx) }); err != nil {
 		return fmt.Errorf("iggy.stream: %s: %w", s.cfg.Stream, err)
 	}
 	if err := s.restoreSuspensions(ctx); err != nil {
@@ -148,7 +149,7 @@ func (s *Store) open(ctx context.Context) (err error) {
 	if !used {
 		return nil
 	}
-	if err := s.beginEpoch(ctx); err != nil {
+	if err := retry(ctx, func() error { return s.beginEpoch(ctx) }); err != nil {
 		return fmt.Errorf("iggy.internal_stream: %s: %w", s.cfg.InternalStream, err)
 	}
 	return nil
@@ -244,7 +245,7 @@ var errLost = errors.New("iggy.internal_stream: it is lost: another gateway has 
 // its description changes; its partitions stay.
 type topic struct {
 	id         uuid.UUID
-	at         client.Topic // where it is in Iggy
+	at         driver.Topic // where it is in Iggy
 	info       backend.Topic
 	seen       seen // all that a look told
 	partitions []*partition
@@ -255,7 +256,7 @@ type topic struct {
 type partition struct {
 	store *Store
 	id    backend.Partition
-	at    client.Topic // where it is in Iggy
+	at    driver.Topic // where it is in Iggy
 	index uint32
 	positions
 	epochs  partitionEpochs // epochs.go
@@ -277,4 +278,31 @@ type positions struct {
 	startedAt, endedAt time.Time
 	// mean is the running mean of what a message takes in a reply, in bytes.
 	mean float64
+}
+
+// retry repeats an idempotent step of the start while it fails because the server is
+// slow or unreachable, until ctx ends.
+func retry(ctx context.Context, step func() error) error {
+	for backoff := 20 * time.Millisecond; ; backoff = min(2*backoff, time.Second) {
+		err := step()
+		if !driver.IsUnreachable(err) && !errors.Is(err, backend.ErrOutcomeUnknown) {
+			return err
+		}
+		select {
+		case <-ctx.Done():
+			return err
+		case <-time.After(backoff):
+		}
+	}
+}
+
+func openLedger(ctx context.Context, s server, cfg Config, opts Options) (ledger, error) {
+	j, err := journal.OpenDriver(ctx, s, journal.Options{
+		Stream: cfg.InternalStream, Log: opts.Log, AcceptLoss: cfg.AcceptTruncation, Patience: opts.ledgerPatience,
+		Unsaved: opts.ledgerUnsaved, Fsync: cfg.Durability == durabilityFsync,
+	})
+	if err != nil {
+		return nil, err
+	}
+	return j, nil
 }

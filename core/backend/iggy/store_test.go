@@ -75,7 +75,7 @@ func TestAStartThatFails(t *testing.T) {
 	t.Parallel()
 	f := newFakes(t)
 	s := New(f.cfg, f.configs, f.opts)
-	s.opts.dial = func(Config, Options) (server, error) { return f.server, nil }
+	s.opts.dial = f.dial
 	s.opts.open = func(context.Context, server, Config, Options) (ledger, error) { return nil, errors.New("owned") }
 	require.EqualError(t, s.Start(t.Context()), "iggy.internal_stream: owned")
 	require.NoError(t, s.Close())
@@ -87,7 +87,7 @@ func TestStartWithoutPermissions(t *testing.T) {
 	f := newFakes(t)
 	f.server.set(func() { f.server.errs["EnsureStream"] = ierror.ErrUnauthorized })
 	s := New(f.cfg, f.configs, f.opts)
-	s.opts.dial = func(Config, Options) (server, error) { return f.server, nil }
+	s.opts.dial = f.dial
 	err := s.Start(t.Context())
 	require.ErrorContains(t, err, "iggy.stream: kafka: ")
 	require.ErrorContains(t, err, "manage streams and topics, and to poll and send messages")

@@ -9,7 +9,7 @@ import (
 
 	iggcon "github.com/apache/iggy/foreign/go/contracts"
 
-	"github.com/iggykafka/gateway/core/backend/iggy/client"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/record"
 )
 
@@ -46,7 +46,7 @@ type kept struct {
 	cost        int64
 	batch       []byte // nil: a rest
 	loan        *loan  // of the batch
-	rest        client.Polled
+	rest        driver.Polled
 }
 
 // addBatches takes over batches with ascending offsets; lent are the loans of their
@@ -77,7 +77,7 @@ func (c *cache) addBatches(t *tail, batches []record.Batch, lent []*loan, budget
 
 // addRest keeps messages for the next read at their first offset. They keep a
 // whole reply in memory.
-func (c *cache) addRest(t *tail, rest client.Polled, replyBytes, budget int64) {
+func (c *cache) addRest(t *tail, rest driver.Polled, replyBytes, budget int64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	messages := rest.Messages
@@ -224,7 +224,7 @@ func (c *cache) rest(t *tail, offset int64) bool {
 }
 
 // takeRest returns and removes what was kept of messages from the offset on.
-func (c *cache) takeRest(t *tail, offset int64) (rest client.Polled, replyBytes int64) {
+func (c *cache) takeRest(t *tail, offset int64) (rest driver.Polled, replyBytes int64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, k := range t.rests {
@@ -236,7 +236,7 @@ func (c *cache) takeRest(t *tail, offset int64) (rest client.Polled, replyBytes 
 			return k.rest, k.cost - keptOverhead
 		}
 	}
-	return client.Polled{}, 0
+	return driver.Polled{}, 0
 }
 
 func offsetOf(m *iggcon.IggyMessage) int64 { return int64(m.Header.Offset) }
@@ -261,7 +261,7 @@ func (p *partition) drop() {
 
 // keepRest keeps what is left of an answer for who reads it next, unless the log was cut
 // off since it was asked: other records may have these offsets by now.
-func (p *partition) keepRest(asked asking, rest client.Polled, bytes int64) {
+func (p *partition) keepRest(asked asking, rest driver.Polled, bytes int64) {
 	p.store.cache.addRest(&p.tail, rest, bytes, p.store.cfg.CacheBytes)
 	if p.asks().cuts != asked.cuts {
 		p.store.cache.drop(&p.tail)

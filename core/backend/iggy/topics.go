@@ -12,13 +12,9 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/iggykafka/gateway/core/backend"
-	"github.com/iggykafka/gateway/core/backend/iggy/client"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend/iggy/journal"
 )
-
-// maxTopics is how many topics a stream may have: Iggy 0.8.0 takes more, and mixes
-// them up with the first ones.
-const maxTopics = 4096
 
 // change begins a call that changes topics, over topics as they are now. Without an
 // error, s.unlockAdmin ends it.
@@ -101,7 +97,7 @@ func (s *Store) CreateTopic(ctx context.Context, n backend.NewTopic) (backend.To
 			return none, err
 		}
 	}
-	if err := s.make(ctx, at, n); err != nil {
+	if err := s.makeWith(ctx, at, n.Partitions, settingsOf(s.configs.Resolve(n.Overrides), n.Partitions)); err != nil {
 		if overrides.Value != nil && !errors.Is(err, backend.ErrOutcomeUnknown) {
 			_ = s.ledger.Commit(ctx, []journal.Change{{Key: pending}}) // or the next start
 		}
@@ -121,59 +117,32 @@ func (s *Store) CreateTopic(ctx context.Context, n backend.NewTopic) (backend.To
 func (s *Store) room(stream string) error {
 	s.catalog.mu.RLock()
 	defer s.catalog.mu.RUnlock()
-	if n := s.catalog.counts[stream]; n >= maxTopics {
+	if n := s.catalog.counts[stream]; s.caps.MaxTopics > 0 && n >= s.caps.MaxTopics {
 		return fmt.Errorf("%w: stream %s has %d topics, and with more than %d Iggy mixes up their data; delete some, or map this topic to another stream with iggy.topic_map",
-			backend.ErrTooManyTopics, stream, n, maxTopics)
+			backend.ErrTooManyTopics, stream, n, s.caps.MaxTopics)
 	}
 	return nil
 }
 
-// make makes the topic in Iggy. Iggy takes no topic whose size is below that of one
-// segment, but lets it be set afterwards, with just the effect that Kafka's clients
-// expect: of each partition only the segment that is written to stays.
-func (s *Store) make(ctx context.Context, at client.Topic, n backend.NewTopic) error {
-	want := settingsOf(s.configs.Resolve(n.Overrides), n.Partitions)
-	err := s.makeWith(ctx, at, n.Partitions, want)
-	if client.Code(err) != ierror.InvalidTopicSizeCode {
-		return err
-	}
-	if err := s.makeWith(ctx, at, n.Partitions, settings{want.expiry, unlimited}); err != nil {
-		return err
-	}
-	err = s.sure(ctx, s.server.UpdateTopic(ctx, at, want.expiry, want.size))
-	if err != nil {
-		if undo := s.server.DeleteTopic(ctx, at); undo != nil {
-			s.log.Warn("a topic was made whose retention.bytes could not be set; delete it or set it",
-				zap.String("topic", n.Name), zap.Error(undo))
-		}
-	}
-	return err
-}
-
-func (s *Store) makeWith(ctx context.Context, at client.Topic, partitions int32, with settings) error {
+func (s *Store) makeWith(ctx context.Context, at driver.Topic, partitions int32, with settings) error {
 	make := func() error {
-		_, err := s.server.CreateTopic(ctx, at, client.TopicSettings{
-			Partitions: uint32(partitions), Expiry: with.expiry, MaxSize: with.size,
+		return s.server.CreateTopic(ctx, at, driver.TopicSettings{
+			Partitions: uint32(partitions), Retention: with.retention(), Durability: s.cfg.durability(),
 		})
-		return err
 	}
 	err := make()
-	if missing(err) { // the stream was deleted
+	if driver.IsMissing(err) { // the stream was deleted
 		if _, err := s.server.EnsureStream(ctx, at.Stream); err != nil {
 			return err
 		}
 		err = make()
 	}
-	var lost *client.Lost
-	if !errors.As(err, &lost) {
-		return err
-	}
-	if settled := s.server.Settle(ctx, lost); settled != nil {
+	if lost := driver.AsUnanswered(err); lost == nil || lost.Settle(ctx) != nil {
 		return err
 	}
 	details, err := s.server.Topic(ctx, at)
 	switch {
-	case missing(err):
+	case driver.IsMissing(err):
 		return fmt.Errorf("%w: the connection ended before topic %s was made", backend.ErrUnavailable, at.Name)
 	case err != nil:
 		return fmt.Errorf("%w: %w", backend.ErrOutcomeUnknown, err)
@@ -183,30 +152,22 @@ func (s *Store) makeWith(ctx context.Context, at client.Topic, partitions int32,
 	return nil
 }
 
-// sure turns the loss of a request that changes a setting into an answer, where the
-// server can tell: nil is one that has to be looked at, not one that was done.
-func (s *Store) sure(ctx context.Context, err error) error {
-	var lost *client.Lost
-	if errors.As(err, &lost) && s.server.Settle(ctx, lost) == nil {
-		return nil
-	}
-	return err
-}
-
 // topicError gives the server's refusals their names here. Of those that clients get
 // no name for, the log tells.
 func (s *Store) topicError(topic string, err error) error {
-	switch code := client.Code(err); {
+	switch code := driver.Code(err); {
 	case code == ierror.TopicNameAlreadyExistsCode || code == ierror.TopicIdAlreadyExistsCode:
 		return backend.ErrTopicExists
+	case code == driver.CodeTooManyTopics:
+		return fmt.Errorf("%w: %w", backend.ErrTooManyTopics, err)
 	case code == ierror.InvalidTopicSizeCode:
 		return &backend.ConfigError{Name: retentionBytes, Reason: "times the number of partitions it is below the size of one segment of the Iggy server, which refuses that; raise it, or lower the server's system.segment.size"}
 	case code == ierror.UnauthorizedCode:
 		s.log.Error("Iggy does not let the gateway change a topic; give its user the permission manage_topics of the stream",
 			zap.String("topic", topic), zap.Error(err))
-	case missing(err):
+	case driver.IsMissing(err):
 		return backend.ErrUnknownTopic
-	case failedStateWrite(code):
+	case s.changeUnsaved(err):
 		s.stopWritesUntilRestart(topic, err)
 		return fmt.Errorf("%w: %w", backend.ErrOutcomeUnknown, errUnsaved)
 	case code != 0:
@@ -240,7 +201,7 @@ func (s *Store) DeleteTopic(ctx context.Context, id uuid.UUID) error {
 	if err == nil {
 		s.markGone(t.seen.place)
 	}
-	if err := s.sure(ctx, err); err != nil && !missing(err) {
+	if err := driver.Settled(ctx, err); err != nil && !driver.IsMissing(err) {
 		return s.topicError(t.info.Name, err)
 	}
 	err = s.lookNow(ctx)
@@ -267,14 +228,14 @@ func (s *Store) GrowTopic(ctx context.Context, id uuid.UUID, total int32) error 
 	if total <= t.info.Partitions {
 		return backend.ErrPartitionCount
 	}
-	want := settingsOf(t.info.Config, total)
+	want := settingsOf(t.info.Config, total).atLeast(t.seen.minSize)
 	if want.size != t.seen.has.size {
-		err := s.sure(ctx, s.server.UpdateTopic(ctx, t.at, t.seen.has.expiry, want.size))
+		err := driver.Settled(ctx, s.server.UpdateTopic(ctx, t.at, settings{t.seen.has.expiry, want.size}.retention()))
 		if err != nil {
 			return s.topicError(t.info.Name, err)
 		}
 	}
-	if err := s.sure(ctx, s.server.AddPartitions(ctx, t.at, uint32(total-t.info.Partitions))); err != nil {
+	if err := driver.Settled(ctx, s.server.AddPartitions(ctx, t.at, uint32(total-t.info.Partitions))); err != nil {
 		return s.topicError(t.info.Name, err)
 	}
 	if err := s.lookNow(ctx); err != nil {
@@ -305,9 +266,9 @@ func (s *Store) AlterTopic(ctx context.Context, id uuid.UUID, change func(map[st
 		return err
 	}
 	// Iggy comes first, as it may refuse.
-	want := settingsOf(s.configs.Resolve(overrides), t.info.Partitions)
+	want := settingsOf(s.configs.Resolve(overrides), t.info.Partitions).atLeast(t.seen.minSize)
 	if !want.same(t.seen.has) {
-		if err := s.sure(ctx, s.server.UpdateTopic(ctx, t.at, want.expiry, want.size)); err != nil {
+		if err := driver.Settled(ctx, s.server.UpdateTopic(ctx, t.at, want.retention())); err != nil {
 			return s.topicError(t.info.Name, err)
 		}
 	}

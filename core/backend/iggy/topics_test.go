@@ -16,6 +16,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/client"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend/iggy/journal"
 	"github.com/iggykafka/gateway/core/topicconfig"
 )
@@ -109,7 +110,7 @@ func TestTopicsMadeAgainByIggyClients(t *testing.T) {
 	require.NoError(t, f.CommitOffsets(t.Context(), "g", []backend.Commit{{Partition: p.id, CommittedOffset: backend.CommittedOffset{Offset: 7}}}))
 	f.sawEnd(p, 9)
 	f.lastEnds()
-	require.NoError(t, f.server.DeleteTopic(t.Context(), p.at))
+	require.NoError(t, f.server.DeleteTopic(t.Context(), client.Topic(p.at)))
 	f.server.native(t, "kafka", "t", 1, iggcon.IggyExpiryNeverExpire, unlimited)
 	second, err := f.find("t")
 	require.NoError(t, err)
@@ -175,7 +176,7 @@ func TestForget(t *testing.T) {
 	topic := f.create("t", 1)
 	p, err := f.partition(t.Context(), backend.Partition{Topic: topic.ID})
 	require.NoError(t, err)
-	require.NoError(t, f.server.DeleteTopic(t.Context(), p.at))
+	require.NoError(t, f.server.DeleteTopic(t.Context(), client.Topic(p.at)))
 	f.forget(p)
 	_, err = f.partition(t.Context(), p.id)
 	require.ErrorIs(t, err, backend.ErrUnknownTopic)
@@ -248,7 +249,7 @@ func TestMissingTopicsAreNotAskedForEveryTime(t *testing.T) {
 func TestStreamsAreBounded(t *testing.T) {
 	t.Parallel()
 	f := newFakes(t, func(f *fakes) {
-		for i := range maxTopics - 1 {
+		for i := range 4096 - 1 {
 			f.server.native(t, "kafka", fmt.Sprint("hidden ", i), 0, iggcon.IggyExpiryNeverExpire, unlimited)
 		}
 	})
@@ -405,7 +406,7 @@ func TestTopicMap(t *testing.T) {
 	require.Equal(t, "orders", all[1].Name)
 	p, err := f.partition(t.Context(), backend.Partition{Topic: all[1].ID, Index: 1})
 	require.NoError(t, err)
-	require.Equal(t, client.Topic{Stream: "sales", Name: "orders 2024"}, p.at)
+	require.Equal(t, driver.Topic{Stream: "sales", Name: "orders 2024"}, p.at)
 	// What lies in a stream that is not looked at is kept.
 	require.NoError(t, f.CommitOffsets(t.Context(), "g", []backend.Commit{{Partition: p.id}}))
 	f.cfg.TopicMap = ""

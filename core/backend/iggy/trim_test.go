@@ -132,7 +132,7 @@ func TestDeletedRecordsAndTruncation(t *testing.T) {
 		f.part(0).noted.kept.Store(1 << 40) // so that the end of the store does not note it
 		f.records.change(0, func(l *fakeLog) { l.last = 4 })
 		f.fakes.restart()
-		f.Store.data = f.records
+		f.wire.Writer = f.records
 		_, err := f.Bounds(t.Context(), f.id(0))
 		require.ErrorIs(t, err, backend.ErrStorage)
 		require.Equal(t, 1, f.faulty.count())
@@ -141,7 +141,7 @@ func TestDeletedRecordsAndTruncation(t *testing.T) {
 
 		f.cfg.AcceptTruncation = true
 		f.fakes.restart()
-		f.Store.data = f.records
+		f.wire.Writer = f.records
 		require.Equal(t, backend.Bounds{Start: 5, End: 5}, f.bounds(0))
 		require.Zero(t, f.faulty.count())
 		require.Len(t, messages(f.logs, zapcore.WarnLevel), 1)
@@ -149,7 +149,7 @@ func TestDeletedRecordsAndTruncation(t *testing.T) {
 		f.part(0).expire()
 		require.Equal(t, backend.Bounds{Start: 5, End: 6}, f.bounds(0))
 		f.fakes.restart()
-		f.Store.data = f.records
+		f.wire.Writer = f.records
 		require.Equal(t, backend.Bounds{Start: 5, End: 6}, f.bounds(0))
 		require.Len(t, messages(f.logs, zapcore.WarnLevel), 1)
 	})
@@ -234,7 +234,7 @@ func TestStartThatCannotBeRead(t *testing.T) {
 	f.ledger.pairs[partitionKey(keyStart, f.id(0))] = []byte("?")
 	f.ledger.mu.Unlock()
 	f.fakes.restart()
-	f.Store.data = f.records
+	f.wire.Writer = f.records
 	require.Equal(t, backend.Bounds{End: 1}, f.bounds(0))
 	require.Len(t, messages(f.logs, zapcore.ErrorLevel), 1)
 }

@@ -6,16 +6,15 @@ import (
 	"fmt"
 	"time"
 
-	ierror "github.com/apache/iggy/foreign/go/errors"
 	"go.uber.org/zap"
 
 	"github.com/iggykafka/gateway/core/backend"
-	"github.com/iggykafka/gateway/core/backend/iggy/client"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend/iggy/journal"
 )
 
 // A server whose disk is full serves the messages of a failed send from memory, and
-// damages whatever is sent to that partition next (see client.Tail). Such a partition is
+// damages whatever is sent to that partition next (see driver.FailedWrites). Such a partition is
 // suspended: it rejects writes, and readers do not see the unsaved messages. It resumes
 // when the server has dropped them, which takes a restart of the server.
 
@@ -27,8 +26,8 @@ var errUnsaved = fmt.Errorf("%w: the Iggy server failed to write to its disk; fr
 
 // unsavedOutcome is the error of the send that left the unsaved messages. After a failed
 // segment write none of them survives the restart. After a failed index write some may.
-func unsavedOutcome(lost *client.Lost) error {
-	if client.Code(lost) == ierror.CannotWriteToFileCode {
+func unsavedOutcome(lost *driver.Unanswered) error {
+	if lost.Write == driver.NothingWritten {
 		return errUnsaved
 	}
 	return fmt.Errorf("%w: %w", backend.ErrOutcomeUnknown, errUnsaved)
@@ -45,10 +44,10 @@ func (p *partition) freezeEnd(frozen bool) {
 
 // checkSaved suspends the partition and returns errUnsaved if its log ends with unsaved
 // messages. Only the partition's writer calls it.
-func (p *partition) checkSaved(ctx context.Context, known client.FailedSend) error {
+func (p *partition) checkSaved(ctx context.Context, known driver.FailedSend) error {
 	from, unsaved, err := p.unsaved(ctx, known)
 	switch {
-	case err != nil && client.Code(err) == 0:
+	case err != nil && driver.Code(err) == 0:
 		return err
 	case !unsaved: // the caller's next poll reports an error of the server
 		p.freezeEnd(false)
@@ -64,21 +63,24 @@ func (p *partition) checkSaved(ctx context.Context, known client.FailedSend) err
 // recordFailedSend lets the next gateway recognize the send. After an error, tryResume
 // calls it again. If the journal has failed too, the next gateway waits for the server's
 // restart anyway.
-func (p *partition) recordFailedSend(ctx context.Context, known client.FailedSend) {
+func (p *partition) recordFailedSend(ctx context.Context, known driver.FailedSend) {
 	key := partitionKey(keyUnsaved, p.id)
 	if _, ok := p.store.ledger.Get(key); !ok {
 		_ = p.store.commitInTime(ctx, []journal.Change{{Key: key, Value: encodeFailedSend(known)}})
 	}
 }
 
-func (p *partition) unsaved(ctx context.Context, known client.FailedSend) (from int64, unsaved bool, err error) {
-	first, unsaved, err := client.Tail{Data: p.store.data, Topic: p.at, Partition: p.index}.Unsaved(ctx, known)
+func (p *partition) unsaved(ctx context.Context, known driver.FailedSend) (from int64, unsaved bool, err error) {
+	if p.store.caps.FailedWrites == nil {
+		return 0, false, nil
+	}
+	first, unsaved, err := p.store.caps.FailedWrites.Unsaved(ctx, p.at, p.index, known)
 	return int64(first), unsaved, err
 }
 
 // suspend rejects writes to the partition, and hides the offsets starting at from, until
 // the server has dropped the unsaved messages.
-func (p *partition) suspend(from int64, known client.FailedSend) {
+func (p *partition) suspend(from int64, known driver.FailedSend) {
 	p.store.log.Error("the Iggy server failed to write a partition to its disk; the partition rejects writes until you free disk space and restart the Iggy server",
 		append(p.named(), zap.Int64("offset", from))...)
 	p.mu.Lock()
@@ -104,7 +106,7 @@ func (p *partition) suspend(from int64, known client.FailedSend) {
 }
 
 // tryResume ends the suspension if the unsaved messages are gone.
-func (p *partition) tryResume(ctx context.Context, known client.FailedSend) bool {
+func (p *partition) tryResume(ctx context.Context, known driver.FailedSend) bool {
 	_, unsaved, err := p.unsaved(ctx, known)
 	if unsaved {
 		p.recordFailedSend(ctx, known)
@@ -147,12 +149,12 @@ func (s *Store) restoreSuspensions(ctx context.Context) error {
 }
 
 // encodeFailedSend returns the message id (16 bytes) and the end offset (8, big-endian).
-func encodeFailedSend(f client.FailedSend) []byte {
+func encodeFailedSend(f driver.FailedSend) []byte {
 	return binary.BigEndian.AppendUint64(f.Last[:], f.End)
 }
 
 // decodeFailedSend returns the zero value for bytes that it does not recognize.
-func decodeFailedSend(b []byte) (f client.FailedSend) {
+func decodeFailedSend(b []byte) (f driver.FailedSend) {
 	if len(b) == len(f.Last)+8 {
 		f.End = binary.BigEndian.Uint64(b[copy(f.Last[:], b):])
 	}

@@ -18,6 +18,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/standintest"
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/wiretest"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend/iggy/journal"
 	"github.com/iggykafka/gateway/core/record/recordtest"
 )
@@ -85,7 +86,7 @@ func (b diskBox) survives(want ...string) {
 
 // nativeSend sends a message as an Iggy client does.
 func (b diskBox) nativeSend(value string) error {
-	return b.store.data.Send(context.Background(), client.Topic{Stream: "kafka", Name: "t"}, 0, []iggcon.IggyMessage{{Payload: []byte(value)}})
+	return b.send(context.Background(), driver.Topic{Stream: "kafka", Name: "t"}, 0, []iggcon.IggyMessage{{Payload: []byte(value)}})
 }
 
 func TestFullDiskRejectsWritesUntilIggyRestarts(t *testing.T) {
@@ -187,7 +188,7 @@ func TestFullDiskIndexWrite(t *testing.T) {
 	failed := by(1, 255, want[255:]...)
 	require.ErrorIs(t, b.appendTo(b.p, failed, soon).Err, backend.ErrOutcomeUnknown)
 	b.rejects(failed)
-	from, unsaved, err := b.part(b.p).unsaved(t.Context(), client.FailedSend{})
+	from, unsaved, err := b.part(b.p).unsaved(t.Context(), driver.FailedSend{})
 	require.NoError(t, err)
 	require.True(t, unsaved, "without the error, as after a lost response")
 	require.EqualValues(t, 255, from)
@@ -283,7 +284,7 @@ func TestFullDiskTopicChangeKeepsTheJournalInPlace(t *testing.T) {
 			for range 16 {
 				require.NoError(t, b.store.ledger.Commit(t.Context(), []journal.Change{{Key: "filler", Value: make([]byte, 1<<20)}}))
 			}
-			_, err := b.store.server.Topic(t.Context(), client.Topic{Stream: b.cfg.InternalStream, Name: "state-1"})
+			_, err := b.store.server.Topic(t.Context(), driver.Topic{Stream: b.cfg.InternalStream, Name: "state-1"})
 			require.NoError(t, err)
 			require.ErrorContains(t, b.store.Healthy(t.Context()), "free disk space and restart")
 			b.restartServer()

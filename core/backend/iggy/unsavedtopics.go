@@ -5,11 +5,9 @@ import (
 	"slices"
 	"time"
 
-	iggcon "github.com/apache/iggy/foreign/go/contracts"
-	ierror "github.com/apache/iggy/foreign/go/errors"
 	"go.uber.org/zap"
 
-	"github.com/iggykafka/gateway/core/backend/iggy/client"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 )
 
 // Iggy creates, changes or deletes a topic in memory first, and appends the change to its
@@ -18,10 +16,16 @@ import (
 // Later entries of the state log cannot be loaded either. So all writes stop until the
 // server has restarted.
 
-// failedStateWrite reports whether a topic change's code means that the server could
-// not write its state log.
-func failedStateWrite(code ierror.Code) bool {
-	return code == ierror.CannotWriteToFileCode || code == ierror.CannotAppendToFileCode || code == ierror.CannotSyncFileCode
+// changeUnsaved reports whether the server could not save a topic change.
+func (s *Store) changeUnsaved(err error) bool {
+	return s.caps.FailedWrites != nil && s.caps.FailedWrites.TopicChangeUnsaved(err)
+}
+
+func (s *Store) connections() []string {
+	if s.caps.Peers == nil {
+		return nil
+	}
+	return s.caps.Peers.Locals()
 }
 
 // diskFailed reports whether the server is known to have failed a write that only its
@@ -38,7 +42,7 @@ func (s *Store) stopWritesUntilRestart(topic string, cause error) {
 	}
 	s.log.Error("the Iggy server failed to write a topic change to its disk; writes fail until you free disk space and restart the Iggy server",
 		zap.String("topic", topic), zap.Error(cause))
-	connections := s.server.Locals()
+	connections := s.connections()
 	before, _ := s.serverRun(s.life) // without it, new connections are the only sign of a restart
 	s.run(func(ctx context.Context) {
 		ticker := time.NewTicker(resumeInterval)
@@ -58,7 +62,7 @@ func (s *Store) stopWritesUntilRestart(topic string, cause error) {
 // hasRestarted reports whether the server is another process than the one with the
 // given serverRun and connections.
 func (s *Store) hasRestarted(ctx context.Context, before string, connections []string) bool {
-	if slices.ContainsFunc(s.server.Locals(), func(a string) bool { return slices.Contains(connections, a) }) {
+	if slices.ContainsFunc(s.connections(), func(a string) bool { return slices.Contains(connections, a) }) {
 		return false
 	}
 	now, err := s.serverRun(ctx)
@@ -74,24 +78,20 @@ type internalServer struct {
 
 func (s *Store) internalServer() server { return internalServer{s.server, s} }
 
-func (i internalServer) CreateTopic(ctx context.Context, t client.Topic, settings client.TopicSettings) (created *iggcon.TopicDetails, err error) {
-	err = i.change(t, func() (err error) {
-		created, err = i.server.CreateTopic(ctx, t, settings)
-		return err
-	})
-	return created, err
+func (i internalServer) CreateTopic(ctx context.Context, t driver.Topic, settings driver.TopicSettings) error {
+	return i.change(t, func() error { return i.server.CreateTopic(ctx, t, settings) })
 }
 
-func (i internalServer) DeleteTopic(ctx context.Context, t client.Topic) error {
+func (i internalServer) DeleteTopic(ctx context.Context, t driver.Topic) error {
 	return i.change(t, func() error { return i.server.DeleteTopic(ctx, t) })
 }
 
-func (i internalServer) change(t client.Topic, request func() error) error {
+func (i internalServer) change(t driver.Topic, request func() error) error {
 	if i.store.topicsUnsaved.Load() {
 		return errUnsaved
 	}
 	err := request()
-	if failedStateWrite(client.Code(err)) {
+	if i.store.changeUnsaved(err) {
 		i.store.stopWritesUntilRestart(t.Name, err)
 		return errUnsaved
 	}

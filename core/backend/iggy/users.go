@@ -5,6 +5,8 @@ import (
 	"time"
 
 	iggcon "github.com/apache/iggy/foreign/go/contracts"
+
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 )
 
 // Place is where a topic is in Iggy by numbers, as permissions name it.
@@ -22,7 +24,7 @@ type Places struct {
 }
 
 // User returns a user of the Iggy server and what it may do: client.ErrNoUser,
-// backend.ErrUnavailable; code 41 (client.Code) where the gateway's own user lacks the
+// backend.ErrUnavailable; code 41 (driver.Code) where the gateway's own user lacks the
 // permission read_users.
 func (s *Store) User(ctx context.Context, name string) (iggcon.UserInfoDetails, error) {
 	if err := s.up(); err != nil {
@@ -69,7 +71,7 @@ func (s *Store) Places(ctx context.Context) (Places, error) {
 	for _, name := range s.names.streams() {
 		stream, err := s.server.Stream(ctx, name)
 		switch {
-		case missing(err):
+		case driver.IsMissing(err):
 			all.Missing = true
 			continue
 		case err != nil:

@@ -74,7 +74,7 @@ func TestNativeRecordsWake(t *testing.T) {
 		for i := range watched {
 			f.bounds(i)
 		}
-		f.Store.server = &detailed{fakeServer: f.server, records: f.records}
+		f.wire.fakeAdmin = &detailed{fakeServer: f.server, records: f.records}
 		grown, stop := f.Watch(f.ids(watched))
 		f.records.add(0, 1, natives("a")...)
 		woken(t, grown)
@@ -133,7 +133,7 @@ func TestManyPartitionsAreLookedAtTogether(t *testing.T) {
 			f.bounds(int32(i))
 		}
 		d := &detailed{fakeServer: f.server, records: f.records}
-		f.Store.server = d
+		f.wire.fakeAdmin = d
 		f.records.polls()
 		_, stop := f.Watch(f.ids(5))
 		defer stop()
@@ -166,7 +166,7 @@ func TestMessagesThatAreBeingWritten(t *testing.T) {
 		f.bounds(int32(i))
 	}
 	d := &detailed{fakeServer: f.server, records: f.records, writing: 7}
-	f.Store.server = d
+	f.wire.fakeAdmin = d
 	_, stop := f.Watch(f.ids(5))
 	defer stop()
 	require.Eventually(t, func() bool {

@@ -11,7 +11,7 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"github.com/iggykafka/gateway/core/backend"
-	"github.com/iggykafka/gateway/core/backend/iggy/client"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend/iggy/message"
 	"github.com/iggykafka/gateway/core/backend/producerstate"
 )
@@ -67,7 +67,7 @@ type writer struct {
 	misread bool   // nothing that is written would be found (first.go)
 	missed  misses // looks that have not found the last message
 	// failed identifies the last lost request, if the server reported a failed write.
-	failed client.FailedSend
+	failed driver.FailedSend
 	// foreign says that another client has written since our messages were last read back.
 	foreign bool
 }
@@ -292,29 +292,32 @@ func (w *writer) end(more int) (quiet bool) {
 // sendBy is SendBy of the client, unless the topic is being deleted or has gone. When the request is
 // lost, it is on its way until arrived is called, and the log end is frozen until
 // checkSaved. base is the lowest offset that the messages can get.
-func (p *partition) sendBy(ctx context.Context, connection uint64, base int64, messages []message.Message) (uint64, error) {
+func (p *partition) sendBy(ctx context.Context, connection uint64, base int64, messages []message.Message) (receipt driver.Receipt, by uint64, err error) {
 	w := &p.writer
 	w.mu.Lock()
 	if w.ending > 0 {
 		w.mu.Unlock()
-		return 0, fmt.Errorf("%w: topic %s is being deleted", backend.ErrUnavailable, p.at.Name)
+		return receipt, 0, fmt.Errorf("%w: topic %s is being deleted", backend.ErrUnavailable, p.at.Name)
 	}
 	w.onWay = true
 	w.mu.Unlock()
 	if p.store.topicOf(p) == nil { // what came before this has taken longer than the end of the topic
 		w.arrived()
-		return 0, backend.ErrUnknownTopic
+		return receipt, 0, backend.ErrUnknownTopic
 	}
-	p.freezeEnd(true)
-	by, err := p.store.data.SendBy(ctx, connection, p.at, p.index, messages)
-	var lost *client.Lost
-	if errors.As(err, &lost) {
-		w.failed = client.FailedSendOf(lost, messages[len(messages)-1].Header.Id, uint64(base)+uint64(len(messages)))
+	p.freezeEnd(p.store.caps.FailedWrites != nil)
+	if torn := p.store.caps.TornWrites; torn != nil {
+		by, err = torn.SendOn(ctx, connection, p.at, p.index, messages)
+	} else {
+		receipt, err = p.store.server.Send(ctx, p.at, p.index, messages)
+	}
+	if lost := driver.AsUnanswered(err); lost != nil {
+		w.failed = lost.FailedSend(messages[len(messages)-1].Header.Id, uint64(base)+uint64(len(messages)))
 	} else {
 		p.freezeEnd(false)
 		w.arrived()
 	}
-	return by, err
+	return receipt, by, err
 }
 
 // arrived says that the server has finished with a request.
@@ -342,7 +345,7 @@ func (p *partition) attempt(ctx context.Context, group []*waiting) (again [][]*w
 		}
 		return [][]*waiting{group}
 	}
-	if p.writer.proven == 0 && len(group) > 1 {
+	if p.mustVerify() && len(group) > 1 {
 		return [][]*waiting{group[:1], group[1:]}
 	}
 	s := p.decide(group)
@@ -363,12 +366,16 @@ func (p *partition) attempt(ctx context.Context, group []*waiting) (again [][]*w
 		p.fail(group, unwritten(err))
 		return nil
 	}
-	if p.writer.proven == 0 {
+	if p.mustVerify() {
 		p.first(ctx, s)
 		return nil
 	}
-	return p.outcome(ctx, s, p.send(ctx, s))
+	receipt, err := p.send(ctx, s)
+	return p.outcome(ctx, s, receipt, err)
 }
+
+// mustVerify reports whether the next batch has to be sent alone and read back.
+func (p *partition) mustVerify() bool { return p.store.caps.TornWrites != nil && p.writer.proven == 0 }
 
 func (p *partition) fail(group []*waiting, err error) {
 	for _, b := range group {
@@ -399,7 +406,7 @@ func (p *partition) ready(ctx context.Context, group []*waiting) error {
 		return errUnsaved
 	}
 	if !w.started {
-		if err := p.checkSaved(ctx, client.FailedSend{}); err != nil {
+		if err := p.checkSaved(ctx, driver.FailedSend{}); err != nil {
 			return unwritten(err)
 		}
 		w.started, w.learnt = true, -1
@@ -466,7 +473,7 @@ func (p *partition) announce(ctx context.Context, s *sending) error {
 
 // send sends the messages of all batches in one request, by the connection that is
 // proven.
-func (p *partition) send(ctx context.Context, s *sending) error {
+func (p *partition) send(ctx context.Context, s *sending) (driver.Receipt, error) {
 	messages := s.batches[0].messages
 	if len(s.batches) > 1 {
 		// Not memory that is used again: a connection that was given up may still
@@ -477,8 +484,8 @@ func (p *partition) send(ctx context.Context, s *sending) error {
 		}
 	}
 	s.messages = messages
-	_, err := p.sendBy(ctx, p.writer.proven, s.base, messages)
-	return err
+	receipt, _, err := p.sendBy(ctx, p.writer.proven, s.base, messages)
+	return receipt, err
 }
 
 // unwritten is an error of something that came before a send.
@@ -488,7 +495,7 @@ func unwritten(err error) error {
 		return nil
 	case errors.Is(err, backend.ErrOutcomeUnknown), errors.Is(err, context.Canceled), errors.Is(err, context.DeadlineExceeded):
 		return fmt.Errorf("%w: %v", backend.ErrUnavailable, err)
-	case client.Code(err) != 0:
+	case driver.Code(err) != 0:
 		return fmt.Errorf("%w: %w", backend.ErrUnavailable, err)
 	}
 	return err

@@ -4,16 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math"
 	"slices"
 	"time"
 
-	iggcon "github.com/apache/iggy/foreign/go/contracts"
 	ierror "github.com/apache/iggy/foreign/go/errors"
 	"go.uber.org/zap"
 
 	"github.com/iggykafka/gateway/core/backend"
-	"github.com/iggykafka/gateway/core/backend/iggy/client"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 )
 
 const (
@@ -40,7 +38,7 @@ func (j *Journal) acquire(ctx context.Context) error {
 		switch {
 		case err == nil:
 			return nil
-		case errors.As(err, &owned), errors.Is(err, backend.ErrStorage), client.Code(err) == ierror.UnauthorizedCode:
+		case errors.As(err, &owned), errors.Is(err, backend.ErrStorage), driver.Code(err) == ierror.UnauthorizedCode:
 			return err
 		case errors.Is(err, errMoved), errors.Is(err, errShort), errors.Is(err, errGone), errors.Is(err, errFenced), notFound(err):
 			if moves++; moves == maxMoves {
@@ -55,7 +53,7 @@ func (j *Journal) acquire(ctx context.Context) error {
 
 // attempt is one try of acquire. Nothing is deleted before the lease is ours.
 func (j *Journal) attempt(ctx context.Context) error {
-	if _, err := j.client.EnsureStream(ctx, j.opts.Stream); err != nil {
+	if _, err := j.server.EnsureStream(ctx, j.opts.Stream); err != nil {
 		return err
 	}
 	l, err := j.find(ctx)
@@ -65,7 +63,7 @@ func (j *Journal) attempt(ctx context.Context) error {
 	if n := l.state.lost; n > 0 && !j.opts.AcceptLoss {
 		return fmt.Errorf("%w: topic %s has lost %d records that were acknowledged; committed offsets, groups, configs, users and ACLs may be out of date; restore Iggy's data from a backup, or start once with iggy.accept_truncation to continue without them", backend.ErrStorage, l.at.Name, n)
 	}
-	if l.skipping {
+	if l.skipping && !l.sparse {
 		j.opts.Log.Warn("the gateway's journal ends with records that the Iggy server cannot return; if they were acknowledged, the last changes to committed offsets, groups, configs, users or ACLs are lost",
 			zap.String("topic", l.at.Name), zap.Uint64("from", l.hole), zap.Uint64("records", l.next-l.hole))
 	}
@@ -93,7 +91,7 @@ func (j *Journal) attempt(ctx context.Context) error {
 
 // generations returns the numbers of those that are there, newest first.
 func (j *Journal) generations(ctx context.Context) ([]uint64, error) {
-	topics, err := j.client.Topics(ctx, j.opts.Stream)
+	topics, err := j.server.Topics(ctx, j.opts.Stream)
 	if err != nil {
 		return nil, err
 	}
@@ -133,7 +131,7 @@ func (j *Journal) find(ctx context.Context) (*topicLog, error) {
 	if len(numbers) > 0 {
 		return nil, fmt.Errorf("%w: stream %s has the topics %s%v and none of them is complete", backend.ErrStorage, j.opts.Stream, topicPrefix, numbers)
 	}
-	if err := j.create(ctx, 1); err != nil && client.Code(err) != ierror.TopicNameAlreadyExistsCode {
+	if err := j.create(ctx, 1); err != nil && driver.Code(err) != ierror.TopicNameAlreadyExistsCode {
 		return nil, err
 	}
 	return j.replay(ctx, 1)
@@ -156,17 +154,19 @@ func (j *Journal) follow(ctx context.Context, l *topicLog) (*topicLog, error) {
 }
 
 func (j *Journal) replay(ctx context.Context, number uint64) (*topicLog, error) {
-	l := newTopicLog(j.client, j.opts.Stream, number, j.opts.Log)
-	if err := j.awaitSaved(ctx, l, client.FailedSend{}); err != nil {
+	l := newTopicLog(j.server, j.opts.Stream, number, j.opts.Log)
+	if err := j.awaitSaved(ctx, l, driver.FailedSend{}); err != nil {
 		return nil, err
 	}
 	return l, l.replay(ctx, nil)
 }
 
 func (j *Journal) create(ctx context.Context, number uint64) error {
-	_, err := j.client.CreateTopic(ctx, client.Topic{Stream: j.opts.Stream, Name: topicName(number)},
-		client.TopicSettings{Partitions: 1, Expiry: iggcon.IggyExpiryNeverExpire, MaxSize: math.MaxUint64})
-	return err
+	settings := driver.TopicSettings{Partitions: 1, Retention: driver.KeepAll, Durability: driver.DurabilityWritten}
+	if j.opts.Fsync {
+		settings.Durability = driver.DurabilitySynced
+	}
+	return j.server.CreateTopic(ctx, driver.Topic{Stream: j.opts.Stream, Name: topicName(number)}, settings)
 }
 
 // await returns when the lease is free: given back, its owner no longer

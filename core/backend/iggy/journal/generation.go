@@ -11,7 +11,7 @@ import (
 	ierror "github.com/apache/iggy/foreign/go/errors"
 	"go.uber.org/zap"
 
-	"github.com/iggykafka/gateway/core/backend/iggy/client"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 )
 
 const (
@@ -113,10 +113,10 @@ func (j *Journal) fill(ctx context.Context) (*topicLog, error) {
 func (j *Journal) begin(ctx context.Context) (*topicLog, error) {
 	for {
 		j.highest++
-		next := newTopicLog(j.client, j.opts.Stream, j.highest, j.opts.Log)
+		next := newTopicLog(j.server, j.opts.Stream, j.highest, j.opts.Log)
 		next.state.content = nil
 		err := j.create(ctx, j.highest)
-		if client.Code(err) == ierror.TopicNameAlreadyExistsCode {
+		if driver.Code(err) == ierror.TopicNameAlreadyExistsCode {
 			continue
 		}
 		if err == nil {
@@ -161,7 +161,7 @@ func (j *Journal) discard(l *topicLog) {
 // collect deletes one generation that does not count.
 func (j *Journal) collect(ctx context.Context) {
 	number := j.garbage[0]
-	err := j.client.DeleteTopic(ctx, client.Topic{Stream: j.opts.Stream, Name: topicName(number)})
+	err := j.server.DeleteTopic(ctx, driver.Topic{Stream: j.opts.Stream, Name: topicName(number)})
 	if err != nil && !notFound(err) {
 		j.retryDelete = time.Now().Add(retryAfter)
 		j.opts.Log.Warn("journal: an old generation could not be deleted yet", zap.String("topic", topicName(number)), zap.Error(err))
@@ -212,7 +212,7 @@ func (j *Journal) heal(ctx context.Context, es []*entry) error {
 
 // reread reads a generation of ours once more. What it has of es is stored.
 func (j *Journal) reread(ctx context.Context, topic string, es []*entry) (*topicLog, error) {
-	l := newTopicLog(j.client, j.opts.Stream, generationOf(topic), j.opts.Log)
+	l := newTopicLog(j.server, j.opts.Stream, generationOf(topic), j.opts.Log)
 	err := l.replay(ctx, func(id iggcon.MessageID, r *record) {
 		if i := slices.IndexFunc(es, func(e *entry) bool { return e.id == id && !e.stored }); i >= 0 {
 			j.content.apply(r.changes)

@@ -16,6 +16,8 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/v08"
 )
 
 // Change sets a key, or deletes it when Value is nil.
@@ -60,6 +62,9 @@ type Options struct {
 	// Unsaved, if set, is true while the journal waits for a restart of the server
 	// because the server failed to write the log to its disk. That can happen in Open.
 	Unsaved *atomic.Bool
+	// Fsync creates the journal's topics so that records survive a power loss, on a
+	// server that sets durability per topic. Otherwise they survive kill -9 of that server.
+	Fsync bool
 }
 
 const (
@@ -75,7 +80,8 @@ const (
 // Journal is a log that this gateway owns. All methods are safe for concurrent
 // use.
 type Journal struct {
-	client  Client
+	server  driver.Storage
+	caps    driver.Capabilities
 	opts    Options
 	id      uuid.UUID // of this owner
 	content *live
@@ -126,9 +132,15 @@ type commit struct {
 // *OwnedError: another gateway owns it and lives. backend.ErrStorage: the log
 // cannot be read as it is, or (see Options.AcceptLoss) was cut by the server.
 func Open(ctx context.Context, c Client, opts Options) (*Journal, error) {
+	return OpenDriver(ctx, v08.WrapStorage(c), opts)
+}
+
+// OpenDriver is Open for a server of any supported version. Only the Iggy backend can
+// call it, because drivers are internal.
+func OpenDriver(ctx context.Context, server driver.Storage, opts Options) (*Journal, error) {
 	opts = opts.withDefaults()
 	j := &Journal{
-		client: c, opts: opts, id: uuid.New(), since: time.Now(),
+		server: server, caps: server.Capabilities(), opts: opts, id: uuid.New(), since: time.Now(),
 		closing: make(chan struct{}), done: make(chan struct{}), wake: make(chan struct{}, 1), lost: make(chan struct{}),
 		passed: map[uint64]bool{},
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/v08"
 )
 
 var _ View = (*Journal)(nil)
@@ -189,8 +190,9 @@ func TestForeignMessages(t *testing.T) {
 		set(t, j, "a", "1")
 		foreign := newEntry(record{})
 		foreign.payload = []byte("hello")
-		l := newTopicLog(c, testStream, 1, nil)
-		require.NoError(t, l.send(t.Context(), j.id, []*entry{foreign}))
+		l := newTopicLog(v08.WrapStorage(c), testStream, 1, nil)
+		_, sendErr := l.send(t.Context(), j.id, []*entry{foreign})
+		require.NoError(t, sendErr)
 		set(t, j, "b", "1")
 		require.NoError(t, j.Close())
 		require.Equal(t, map[string]string{"a": "1", "b": "1"}, reopen(t, s))

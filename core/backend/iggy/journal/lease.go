@@ -7,8 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/iggykafka/gateway/core/backend"
-	"github.com/iggykafka/gateway/core/backend/iggy/client"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 )
 
 // Lease says who owns a journal.
@@ -49,9 +48,9 @@ const listPatience = 500 * time.Millisecond
 // lease says who we are. One that the server could not be asked about is good for
 // a TTL, whatever becomes of us: the next one follows soon.
 func (j *Journal) lease(ctx context.Context) Lease {
-	j.own.local = j.client.Locals()
+	j.own.local = j.peers().Locals()
 	clients, err := j.listed(ctx)
-	j.own.unasked, j.own.at = away(err), time.Now()
+	j.own.unasked, j.own.at = driver.IsUnreachable(err), time.Now()
 	j.own.listed = nil
 	for _, a := range j.own.local {
 		if err == nil && slices.Contains(clients, a) && len(j.own.listed) < maxAddresses {
@@ -65,28 +64,36 @@ func (j *Journal) lease(ctx context.Context) Lease {
 func (j *Journal) listed(ctx context.Context) ([]string, error) {
 	began := time.Now()
 	for attempt := 0; ; attempt++ {
-		clients, err := j.client.Clients(ctx)
-		if !away(err) || time.Since(began) >= listPatience || pause(ctx, attempt) != nil {
+		clients, err := j.peers().Clients(ctx)
+		if !driver.IsUnreachable(err) || time.Since(began) >= listPatience || pause(ctx, attempt) != nil {
 			return clients, err
 		}
 	}
 }
 
-// away tells errors that another attempt may mend.
-func away(err error) bool {
-	return errors.Is(err, backend.ErrUnavailable) && !errors.Is(err, client.ErrBadReply)
+// peers returns the server's list of connections. Without one, a lease ends only by time.
+func (j *Journal) peers() driver.Peers {
+	if j.caps.Peers == nil {
+		return noPeers{}
+	}
+	return j.caps.Peers
 }
+
+type noPeers struct{}
+
+func (noPeers) Locals() []string                          { return nil }
+func (noPeers) Clients(context.Context) ([]string, error) { return nil, errors.ErrUnsupported }
 
 // departed reports that the server does not list the owner among its clients.
 func (j *Journal) departed(ctx context.Context, owner Lease) bool {
 	if len(owner.addresses) == 0 {
 		return false
 	}
-	clients, err := j.client.Clients(ctx)
+	clients, err := j.peers().Clients(ctx)
 	if err != nil {
 		return false
 	}
-	mine := j.client.Locals()
+	mine := j.peers().Locals()
 	return !slices.ContainsFunc(clients, func(a string) bool {
 		return slices.Contains(owner.addresses, a) && !slices.Contains(mine, a)
 	})
@@ -101,7 +108,7 @@ func (j *Journal) renewDue() bool {
 	if j.own.unasked {
 		return time.Since(j.own.at) >= j.opts.Renew/5
 	}
-	local := j.client.Locals()
+	local := j.peers().Locals()
 	return len(local) > 0 && len(j.own.local) > 0 &&
 		!slices.ContainsFunc(local, func(a string) bool { return slices.Contains(j.own.local, a) })
 }

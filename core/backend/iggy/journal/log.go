@@ -16,6 +16,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/client"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 )
 
 // Client is what a Journal needs of a server.
@@ -49,8 +50,10 @@ var (
 
 // topicLog is the log of one generation, read up to next.
 type topicLog struct {
-	client Client
-	at     client.Topic
+	server driver.Storage
+	// sparse is true if the server leaves gaps between offsets.
+	sparse bool
+	at     driver.Topic
 	log    *zap.Logger
 	state  *state
 	next   uint64
@@ -79,8 +82,11 @@ func generationOf(name string) uint64 {
 	return n
 }
 
-func newTopicLog(c Client, stream string, number uint64, log *zap.Logger) *topicLog {
-	return &topicLog{client: c, at: client.Topic{Stream: stream, Name: topicName(number)}, log: log, state: newState(), limit: firstPoll}
+func newTopicLog(server driver.Storage, stream string, number uint64, log *zap.Logger) *topicLog {
+	return &topicLog{
+		server: server, sparse: server.Capabilities().SparseOffsets,
+		at: driver.Topic{Stream: stream, Name: topicName(number)}, log: log, state: newState(), limit: firstPoll,
+	}
 }
 
 // entry is a record on its way into a log.
@@ -104,7 +110,7 @@ func missing(es []*entry) []*entry {
 }
 
 // send numbers the entries, in one request.
-func (l *topicLog) send(ctx context.Context, owner uuid.UUID, es []*entry) error {
+func (l *topicLog) send(ctx context.Context, owner uuid.UUID, es []*entry) (driver.Receipt, error) {
 	messages := make([]iggcon.IggyMessage, len(es))
 	now, first := uint64(time.Now().UnixMicro()), l.state.seq
 	for i, e := range es {
@@ -115,7 +121,7 @@ func (l *topicLog) send(ctx context.Context, owner uuid.UUID, es []*entry) error
 		messages[i].Header = iggcon.MessageHeader{Id: e.id, OriginTimestamp: now, PayloadLength: uint32(len(e.payload))}
 		messages[i].Payload = e.payload
 	}
-	return l.client.Send(ctx, l.at, 0, messages)
+	return l.server.Send(ctx, l.at, 0, messages)
 }
 
 // catchUp takes what has been added to the log. es are the entries on their way;
@@ -157,7 +163,7 @@ func (l *topicLog) catchUp(ctx context.Context, es []*entry, sure bool) error {
 func (l *topicLog) alone(ctx context.Context, es []*entry) (bool, error) {
 	p, err := l.poll(ctx, l.next, 1)
 	if err != nil {
-		if client.Unreadable(err) {
+		if driver.Unreadable(err) {
 			err = nil
 		}
 		return false, err
@@ -174,7 +180,7 @@ func (l *topicLog) checkTail(ctx context.Context) error {
 	}
 	p, err := l.poll(ctx, l.next-1, 1)
 	switch {
-	case err != nil && !client.Unreadable(err):
+	case err != nil && !driver.Unreadable(err):
 		return err
 	case err != nil || len(p.Messages) == 0 || p.Messages[0].Header.Offset != l.next-1:
 		if there, err := l.stillThere(ctx); there || err != nil {
@@ -213,14 +219,14 @@ func (l *topicLog) end(ctx context.Context) (uint64, error) {
 		return p.Current + 1, err
 	}
 	p, err = l.poll(ctx, 0, 1)
-	if client.Unreadable(err) || err == nil && len(p.Messages) > 0 {
+	if driver.Unreadable(err) || err == nil && len(p.Messages) > 0 {
 		return 1, nil
 	}
 	return 0, err
 }
 
-func (l *topicLog) poll(ctx context.Context, offset uint64, count uint64) (client.Polled, error) {
-	p, err := l.client.Poll(ctx, l.at, 0, iggcon.OffsetPollingStrategy(offset), uint32(count))
+func (l *topicLog) poll(ctx context.Context, offset uint64, count uint64) (driver.Polled, error) {
+	p, err := l.server.Poll(ctx, l.at, 0, iggcon.OffsetPollingStrategy(offset), uint32(count))
 	if err == nil && len(p.Messages) > 0 && p.Messages[0].Header.Offset == offset {
 		l.found = offset
 	}
@@ -234,17 +240,20 @@ func (l *topicLog) read(ctx context.Context, end uint64, seen func(iggcon.Messag
 		n := min(l.limit, end-l.next)
 		p, err := l.poll(ctx, l.next, n)
 		switch {
-		case (client.Unreadable(err) || errors.Is(err, client.ErrReplyTooLarge) || err == nil && len(p.Messages) == 0) && n > 1:
+		case (driver.Unreadable(err) || errors.Is(err, driver.ErrReplyTooLarge) || err == nil && len(p.Messages) == 0) && n > 1:
 			// One message of a failed write makes the server return nothing for the whole range.
 			l.limit = n / 2
 			continue
-		case client.Unreadable(err):
+		case driver.Unreadable(err):
 			if err := l.pass(ctx, end, err, seen); err != nil {
 				return err
 			}
 			continue
 		case err != nil:
 			return err
+		case len(p.Messages) > 0 && l.sparse && p.Messages[0].Header.Offset >= end:
+			l.next, l.tail = end, iggcon.MessageID{}
+			continue
 		case len(p.Messages) > 0:
 			if err := l.takeAll(p.Messages, end, seen); err != nil {
 				return err
@@ -265,7 +274,11 @@ func (l *topicLog) read(ctx context.Context, end uint64, seen func(iggcon.Messag
 			}
 		}
 		if last {
-			l.skip(l.next+1, errors.New("nothing there"))
+			to := l.next + 1
+			if l.sparse && p.Current+1 >= end {
+				to = end // a poll starts at the next stored message, so there is none
+			}
+			l.skip(to, errors.New("nothing there"))
 			empty = 0
 		} else if err := pause(ctx, empty); err != nil {
 			return err
@@ -316,7 +329,10 @@ func (l *topicLog) takeAll(messages []iggcon.IggyMessage, end uint64, seen func(
 			continue
 		}
 		if m.Header.Offset > l.next {
-			l.skip(m.Header.Offset, errors.New("a gap"))
+			if !l.sparse {
+				l.skip(m.Header.Offset, errors.New("a gap"))
+			}
+			l.next = m.Header.Offset // the records' sequence numbers reveal a loss
 		}
 		if err := l.take(m, seen); err != nil {
 			return err
@@ -365,7 +381,7 @@ func (l *topicLog) replay(ctx context.Context, seen func(iggcon.MessageID, *reco
 
 // notFound tells errors about a stream, topic or partition that is not there.
 func notFound(err error) bool {
-	switch client.Code(err) {
+	switch driver.Code(err) {
 	case ierror.StreamIdNotFoundCode, ierror.StreamNameNotFoundCode, ierror.TopicIdNotFoundCode,
 		ierror.TopicNameNotFoundCode, ierror.PartitionNotFoundCode:
 		return true

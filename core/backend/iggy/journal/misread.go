@@ -10,7 +10,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/iggykafka/gateway/core/backend"
-	"github.com/iggykafka/gateway/core/backend/iggy/client"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 )
 
 // A server that is killed between the writes of the first message of a segment and of
@@ -57,7 +57,7 @@ func (l *topicLog) around(ctx context.Context, before uint64) ([]iggcon.IggyMess
 	// A torn message has no entry in the index, and is not counted: this may show
 	// the message at before, too.
 	p, err := l.poll(ctx, l.found, before-l.found)
-	if client.Unreadable(err) || errors.Is(err, client.ErrReplyTooLarge) {
+	if driver.Unreadable(err) || errors.Is(err, driver.ErrReplyTooLarge) {
 		err = nil
 	}
 	return p.Messages, err

@@ -14,6 +14,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/standintest"
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/wiretest"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/v08"
 )
 
 // segmentCommits is how many commits of segmentBytes end a segment of
@@ -76,7 +77,7 @@ func TestServerTornFirstOfASegment(t *testing.T) {
 				want := fillSegment(t, j)
 				if c.restarts {
 					// As a kill does: a lease that is given back is a message, too.
-					j.client.(*client.Client).Close()
+					j.caps.Peers.(*client.Client).Close()
 				}
 				server.Tear(testStream, "state-1", 0)
 				if c.lost {
@@ -86,7 +87,7 @@ func TestServerTornFirstOfASegment(t *testing.T) {
 				}
 				for round := range 3 {
 					if c.restarts {
-						j.client.(*client.Client).Close()
+						j.caps.Peers.(*client.Client).Close()
 						former := j
 						j = open(t, connect(t, server), onServer(t))
 						require.Equal(t, want, all(j))
@@ -96,7 +97,7 @@ func TestServerTornFirstOfASegment(t *testing.T) {
 					insist(t, j, want, fmt.Sprint("c", round))
 				}
 				require.Eventually(t, func() bool {
-					topics, err := j.client.Topics(t.Context(), testStream)
+					topics, err := j.server.Topics(t.Context(), testStream)
 					return err == nil && len(topics) == 1 && topics[0].Name != "state-1"
 				}, soon, tick, "the log is replaced")
 				keeps(t, server, j, want)
@@ -125,7 +126,7 @@ func TestServerTornFirstTwice(t *testing.T) {
 func createLog(t *testing.T, c Client) {
 	_, err := c.EnsureStream(t.Context(), testStream)
 	require.NoError(t, err)
-	require.NoError(t, (&Journal{client: c, opts: options()}).create(t.Context(), 1))
+	require.NoError(t, (&Journal{server: v08.WrapStorage(c), opts: options()}).create(t.Context(), 1))
 }
 
 // darken has the server show nothing of what comes to the log from now on, until the
@@ -204,7 +205,7 @@ func TestSlowToShowWhenMisread(t *testing.T) {
 				owner.die() // what follows goes on in its name
 				require.NoError(t, j.Close())
 				reader := s.connect()
-				l := newTopicLog(reader, testStream, 1, zap.NewNop())
+				l := newTopicLog(v08.WrapStorage(reader), testStream, 1, zap.NewNop())
 				require.NoError(t, l.replay(t.Context(), nil))
 				require.NotZero(t, l.next)
 				l.misread = true
@@ -212,7 +213,8 @@ func TestSlowToShowWhenMisread(t *testing.T) {
 				for _, key := range []string{"b", "c", "d"} {
 					es = append(es, newEntry(record{kind: kindChanges, changes: appendChanges(nil, []Change{{key, []byte("1")}})}))
 				}
-				require.NoError(t, l.send(t.Context(), l.state.owner, es))
+				_, sendErr := l.send(t.Context(), l.state.owner, es)
+				require.NoError(t, sendErr)
 				topic := s.only()
 				s.mu.Lock()
 				topic.late = l.next

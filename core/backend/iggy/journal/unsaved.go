@@ -8,17 +8,19 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/iggykafka/gateway/core/backend"
-	"github.com/iggykafka/gateway/core/backend/iggy/client"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 )
 
 // awaitSaved returns once the log does not end with records that the server failed to
-// save (see client.Tail). That takes a restart of the server. Until then the log must
+// save (see driver.FailedWrites). That takes a restart of the server. Until then the log must
 // be neither read, because it shows those records, nor written.
-func (j *Journal) awaitSaved(ctx context.Context, l *topicLog, known client.FailedSend) error {
-	tail := client.Tail{Data: j.client, Topic: l.at}
+func (j *Journal) awaitSaved(ctx context.Context, l *topicLog, known driver.FailedSend) error {
+	if j.caps.FailedWrites == nil {
+		return nil
+	}
 	reported := false
 	for attempt := 0; ; attempt++ {
-		from, unsaved, err := tail.Unsaved(ctx, known)
+		from, unsaved, err := j.caps.FailedWrites.Unsaved(ctx, l.at, 0, known)
 		if unsaved && !reported {
 			reported = true
 			j.opts.Log.Error("the Iggy server failed to write the gateway's journal to its disk; commits and produce requests fail until you free disk space and restart the Iggy server",

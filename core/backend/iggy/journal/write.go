@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/iggykafka/gateway/core/backend"
-	"github.com/iggykafka/gateway/core/backend/iggy/client"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 )
 
 // errFenced: the log has another owner.
@@ -29,13 +29,21 @@ func (j *Journal) append(ctx context.Context, l *topicLog, es ...*entry) error {
 			return nil
 		}
 		sent := len(left)
-		err := l.send(ctx, j.id, left)
-		lost := new(client.Lost)
-		if errors.As(err, &lost) {
+		receipt, err := l.send(ctx, j.id, left)
+		if err == nil && receipt.HasOffset && receipt.BaseOffset == l.next {
+			// The entries directly follow what was read, so the log need not be polled.
+			if err := l.takeOwn(left); err != nil {
+				return err
+			}
+			if err := j.fenced(l, seen); err != nil || len(missing(es)) == 0 {
+				return err
+			}
+		}
+		if lost := driver.AsUnanswered(err); lost != nil {
 			if err := j.settle(ctx, lost); err != nil {
 				return err
 			}
-			if err := j.awaitSaved(ctx, l, client.FailedSendOf(lost, left[sent-1].id, l.next+uint64(sent))); err != nil {
+			if err := j.awaitSaved(ctx, l, lost.FailedSend(left[sent-1].id, l.next+uint64(sent))); err != nil {
 				return unknown(err)
 			}
 		}
@@ -75,9 +83,9 @@ func unavailable(err error) error {
 func unknown(err error) error { return fmt.Errorf("%w: %v", backend.ErrOutcomeUnknown, err) }
 
 // settle waits until the server has certainly finished with a request.
-func (j *Journal) settle(ctx context.Context, lost *client.Lost) error {
+func (j *Journal) settle(ctx context.Context, lost *driver.Unanswered) error {
 	for attempt := 0; ; attempt++ {
-		err := j.client.Settle(ctx, lost)
+		err := lost.Settle(ctx)
 		if err == nil {
 			return nil
 		}
@@ -93,9 +101,9 @@ func (j *Journal) verify(ctx context.Context, l *topicLog, es []*entry, sure boo
 	for attempt := 0; ; attempt++ {
 		err := l.catchUp(ctx, es, sure)
 		switch {
-		case err == nil && !l.state.owns(j.id) && l.state.last != seen:
-			return fmt.Errorf("%w: process %d on host %s", errFenced, l.state.lease.PID, l.state.lease.Host)
-		case err == nil, errors.Is(err, errShort), errors.Is(err, backend.ErrStorage):
+		case err == nil:
+			return j.fenced(l, seen)
+		case errors.Is(err, errShort), errors.Is(err, backend.ErrStorage):
 			return err
 		case notFound(err):
 			if err := j.present(ctx, l); errors.Is(err, errGone) {
@@ -108,10 +116,18 @@ func (j *Journal) verify(ctx context.Context, l *topicLog, es []*entry, sure boo
 	}
 }
 
+// fenced returns errFenced if another gateway owns the log and has written since seen.
+func (j *Journal) fenced(l *topicLog, seen uint64) error {
+	if l.state.owns(j.id) || l.state.last == seen {
+		return nil
+	}
+	return fmt.Errorf("%w: process %d on host %s", errFenced, l.state.lease.PID, l.state.lease.Host)
+}
+
 // present asks whether the topic is there: a server that starts may not know it
 // yet.
 func (j *Journal) present(ctx context.Context, l *topicLog) error {
-	topics, err := j.client.Topics(ctx, l.at.Stream)
+	topics, err := j.server.Topics(ctx, l.at.Stream)
 	if err != nil && !notFound(err) {
 		return err
 	}

@@ -42,6 +42,8 @@ type Driver interface {
 	// Generation increases with every new connection, before its first request. The
 	// server may have restarted between two generations.
 	Generation() uint64
+	// Stream returns a stream.
+	Stream(ctx context.Context, name string) (iggcon.Stream, error)
 	// Stats returns the server's statistics, including its version. It needs the
 	// permission read_servers (code 41 otherwise).
 	Stats(ctx context.Context) (*iggcon.Stats, error)

@@ -85,6 +85,16 @@ func AsUnanswered(err error) *Unanswered {
 	return u
 }
 
+// Settled waits for the outcome of an unanswered request, and then returns nil. The
+// caller has to check whether the request took effect. Other errors are returned as
+// they are.
+func Settled(ctx context.Context, err error) error {
+	if u := AsUnanswered(err); u != nil && u.Settle(ctx) == nil {
+		return nil
+	}
+	return err
+}
+
 // UnsupportedError means that no driver speaks the server's protocol.
 type UnsupportedError struct {
 	Address string

@@ -26,8 +26,6 @@ type Topics interface {
 	AddPartitions(ctx context.Context, t Topic, count uint32) error
 	// DeleteTopic deletes a topic with its messages.
 	DeleteTopic(ctx context.Context, t Topic) error
-	// Stream returns a stream.
-	Stream(ctx context.Context, name string) (iggcon.Stream, error)
 }
 
 // Topic names a topic of a stream.

@@ -1,0 +1,89 @@
+package v08
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	iggcon "github.com/apache/iggy/foreign/go/contracts"
+	ierror "github.com/apache/iggy/foreign/go/errors"
+
+	"github.com/iggykafka/gateway/core/backend/iggy/client"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+)
+
+// tornWrites implements driver.TornWrites.
+//
+// A server that is killed between writing messages and writing their index has them in
+// its segment but not in its index. It assigns their offsets again. The first message
+// that gets such an offset is then read together with the leftovers before it. Polls by
+// offset reject that, although the message is intact and may have been acknowledged.
+// Polls by timestamp do not check, and return both.
+type tornWrites struct {
+	storage Storage
+	writer  client.Writer
+}
+
+func (w tornWrites) SendOn(ctx context.Context, connection uint64, t driver.Topic, partition uint32, messages []iggcon.IggyMessage) (uint64, error) {
+	used, err := w.writer.SendBy(ctx, connection, client.Topic(t), partition, messages)
+	return used, w.storage.writeError(err)
+}
+
+func (w tornWrites) Salvage(ctx context.Context, t driver.Topic, partition uint32, offset, logStart uint64) (m iggcon.IggyMessage, found bool, err error) {
+	micros := uint64(0)
+	if offset > logStart {
+		// Poll from just after the previous message.
+		polled, err := w.writer.Poll(ctx, client.Topic(t), partition, iggcon.OffsetPollingStrategy(offset-1), 1)
+		if err != nil && !driver.Withheld(err) {
+			return m, false, err
+		}
+		if len(polled.Messages) != 1 || polled.Messages[0].Header.Offset != offset-1 {
+			return m, false, nil
+		}
+		micros = polled.Messages[0].Header.Timestamp + 1
+	}
+	polled, err := w.writer.Poll(ctx, client.Topic(t), partition, iggcon.TimestampPollingStrategy(micros), 1)
+	if err != nil && !driver.Withheld(err) && !errors.Is(err, driver.ErrBadReply) {
+		return m, false, err
+	}
+	m, found = lastOfDuplicates(polled.Messages, offset)
+	return m, found, nil
+}
+
+// lastOfDuplicates returns the last message, if both it and an earlier one have the
+// offset. Had the earlier messages been incomplete, their lengths would point into the
+// middle of the last one, and it would not have been decoded with that offset.
+func lastOfDuplicates(messages []iggcon.IggyMessage, offset uint64) (iggcon.IggyMessage, bool) {
+	hasOffset := func(m iggcon.IggyMessage) bool { return m.Header.Offset == offset }
+	last := len(messages) - 1
+	if last < 1 || !hasOffset(messages[last]) || !slices.ContainsFunc(messages[:last], hasOffset) {
+		return iggcon.IggyMessage{}, false
+	}
+	return messages[last], true
+}
+
+// failedWrites implements driver.FailedWrites. client.Tail describes the server's fault.
+type failedWrites struct{ data client.Data }
+
+func (f failedWrites) Unsaved(ctx context.Context, t driver.Topic, partition uint32, known driver.FailedSend) (uint64, bool, error) {
+	return client.Tail{Data: f.data, Topic: client.Topic(t), Partition: partition}.Unsaved(ctx, client.FailedSend(known))
+}
+
+// TopicChangeUnsaved recognizes a failed write to the server's state log. The server
+// changes a topic in memory first, and appends the change to that log afterwards.
+func (failedWrites) TopicChangeUnsaved(err error) bool {
+	code := driver.Code(err)
+	return code == ierror.CannotWriteToFileCode || code == ierror.CannotAppendToFileCode || code == ierror.CannotSyncFileCode
+}
+
+// writeFailure classifies the error of a send. The server writes the segment first, and
+// its index afterwards.
+func writeFailure(err error) driver.WriteFailure {
+	switch driver.Code(err) {
+	case ierror.CannotWriteToFileCode:
+		return driver.NothingWritten
+	case ierror.CannotSaveIndexToSegmentCode:
+		return driver.PartlyWritten
+	}
+	return driver.NoWriteFailure
+}
