@@ -1,0 +1,128 @@
+// Package detect finds out which protocol an Iggy server speaks, without credentials.
+package detect
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+
+	"github.com/iggykafka/gateway/core/backend/iggy/client"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/transport"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/v09/codec"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/v09/frame"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/v09/node"
+)
+
+// Protocol makes one attempt, which cfg.ConnectTimeout limits. After a failure it takes
+// up to a second more to check for a TLS mismatch. A *driver.UnsupportedError or a
+// *driver.ConfigError is final. After any other error, the caller can try again.
+func Protocol(ctx context.Context, cfg client.Config) (driver.Protocol, error) {
+	dialer, err := transport.NewDialer(cfg.Address, cfg.TLS)
+	if err != nil {
+		return "", err
+	}
+	attempt, cancel := context.WithTimeout(ctx, cfg.ConnectTimeout)
+	defer cancel()
+	var protocol driver.Protocol
+	err = dialer.Use(attempt, func(c net.Conn) (err error) {
+		protocol, err = prober{dialer, cfg.Address}.identify(attempt, c)
+		return err
+	})
+	if err != nil {
+		return "", dialer.Diagnose(ctx, err)
+	}
+	return protocol, nil
+}
+
+type prober struct {
+	dialer  transport.Dialer
+	address string
+}
+
+// identify sends a ping that both protocols accept, and looks at the response's length.
+func (p prober) identify(ctx context.Context, c net.Conn) (driver.Protocol, error) {
+	if _, err := c.Write(transport.Ping()); err != nil {
+		return "", err
+	}
+	header := make([]byte, frame.HeaderSize)
+	n, err := io.ReadAtLeast(c, header, transport.ShortHeaderSize)
+	if err != nil {
+		return "", fmt.Errorf("no response to a ping: %w", err)
+	}
+	if isShortPong(header[:n]) {
+		old, err := p.confirm08(ctx, c, header[n:])
+		if old {
+			return driver.Protocol08, nil
+		}
+		if err != nil {
+			return "", err
+		}
+	} else if _, err := io.ReadFull(c, header[n:]); err != nil {
+		return "", fmt.Errorf("incomplete response to a ping: %w", err)
+	}
+	if _, err := frame.ParseReply(header); errors.Is(err, frame.ErrMalformed) {
+		return "", &driver.UnsupportedError{Address: p.address, Found: "an unknown protocol"}
+	}
+	return driver.Protocol09, p.checkVersion(ctx)
+}
+
+func isShortPong(b []byte) bool {
+	return len(b) == transport.ShortHeaderSize && [transport.ShortHeaderSize]byte(b) == [transport.ShortHeaderSize]byte{}
+}
+
+// confirm08 tells server 0.8's response from the beginning of a longer one. It waits for
+// the rest of that, and for the response to an 0.8 ping on another connection. Only one
+// of them can arrive.
+func (p prober) confirm08(ctx context.Context, c net.Conn, rest []byte) (bool, error) {
+	ctx, cancel := context.WithCancel(ctx)
+	pinged := make(chan error, 1)
+	go func() {
+		err := p.dialer.Use(ctx, ping08)
+		if err == nil {
+			_ = c.Close()
+		}
+		pinged <- err
+	}()
+	_, err := io.ReadFull(c, rest)
+	cancel()
+	return <-pinged == nil, err
+}
+
+func ping08(c net.Conn) error {
+	b := []byte{4, 0, 0, 0, 1, 0, 0, 0} // length and code
+	if _, err := c.Write(b); err != nil {
+		return err
+	}
+	if _, err := io.ReadFull(c, b); err != nil {
+		return err
+	}
+	if !isShortPong(b) {
+		return errors.New("ping rejected")
+	}
+	return nil
+}
+
+// checkVersion registers with a version that no server accepts. The refusal names the
+// versions that this one does. Any other response leaves the decision to the real login.
+func (p prober) checkVersion(ctx context.Context) error {
+	return p.dialer.Use(ctx, func(c net.Conn) error {
+		const ancient = 1
+		request := codec.Register(ancient, codec.Credentials{})
+		frame.Seal(request.Frame, request.Command, frame.Sender{Client: [16]byte{1}})
+		if _, err := c.Write(request.Frame); err != nil {
+			return err
+		}
+		header := make([]byte, frame.HeaderSize)
+		if _, err := io.ReadFull(c, header); err != nil {
+			return fmt.Errorf("no response to a version check: %w", err)
+		}
+		_, err := frame.ParseReply(header)
+		if e, ok := errors.AsType[*frame.Eviction](err); ok && e.Reason == frame.IncompatibleProtocol && !e.Accepts(codec.Protocol) {
+			return node.Unsupported(p.address, e)
+		}
+		return nil
+	})
+}

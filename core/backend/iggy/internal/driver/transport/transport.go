@@ -1,0 +1,164 @@
+// Package transport opens TCP and TLS connections to an Iggy server, and explains why
+// that fails.
+package transport
+
+import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"os"
+	"time"
+
+	"github.com/iggykafka/gateway/core/backend/iggy/client"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/v09/frame"
+)
+
+// Dialer connects to one server.
+type Dialer struct {
+	address string
+	tls     *tls.Config // nil for plaintext
+}
+
+// NewDialer reads the file of CA certificates.
+func NewDialer(address string, cfg client.TLS) (Dialer, error) {
+	d := Dialer{address: address}
+	if !cfg.Enabled {
+		return d, nil
+	}
+	// Small records would cost a system call each.
+	d.tls = &tls.Config{ServerName: cfg.ServerName, MinVersion: tls.VersionTLS12, DynamicRecordSizingDisabled: true}
+	if cfg.ServerName == "" {
+		host, _, err := net.SplitHostPort(address)
+		if err != nil {
+			return Dialer{}, &driver.ConfigError{Key: "iggy.address", Cause: err}
+		}
+		d.tls.ServerName = host
+	}
+	if cfg.CAFile == "" {
+		return d, nil
+	}
+	pem, err := os.ReadFile(cfg.CAFile)
+	if err != nil {
+		return Dialer{}, &driver.ConfigError{Key: "iggy.tls.ca_file", Cause: err}
+	}
+	d.tls.RootCAs = x509.NewCertPool()
+	if !d.tls.RootCAs.AppendCertsFromPEM(pem) {
+		return Dialer{}, &driver.ConfigError{Key: "iggy.tls.ca_file", Cause: fmt.Errorf("%s holds no certificate in PEM", cfg.CAFile)}
+	}
+	return d, nil
+}
+
+// conn closes its socket directly, because a TLS close alert can block.
+type conn struct {
+	net.Conn
+	socket net.Conn
+}
+
+func (c conn) Close() error { return c.socket.Close() }
+
+// Dial connects and completes any TLS handshake. Closing the connection never blocks. A
+// rejected certificate is a *driver.ConfigError.
+func (d Dialer) Dial(ctx context.Context) (net.Conn, error) {
+	dialer := net.Dialer{KeepAliveConfig: net.KeepAliveConfig{Enable: true, Idle: 15 * time.Second, Interval: 5 * time.Second, Count: 3}}
+	socket, err := dialer.DialContext(ctx, "tcp", d.address)
+	if err != nil || d.tls == nil {
+		return socket, err
+	}
+	secure := tls.Client(socket, d.tls)
+	if err = secure.HandshakeContext(ctx); err == nil {
+		return conn{Conn: secure, socket: socket}, nil
+	}
+	_ = socket.Close()
+	if _, rejected := errors.AsType[*tls.CertificateVerificationError](err); rejected {
+		return nil, &driver.ConfigError{
+			Key:   "iggy.tls.ca_file, iggy.tls.server_name",
+			Cause: fmt.Errorf("the certificate of the Iggy server is not accepted: %w", err),
+		}
+	}
+	return nil, fmt.Errorf("TLS handshake: %w", err)
+}
+
+// Use connects, calls f and closes the connection, at the latest when ctx ends.
+func (d Dialer) Use(ctx context.Context, f func(net.Conn) error) error {
+	c, err := d.Dial(ctx)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = c.Close() }()
+	defer context.AfterFunc(ctx, func() { _ = c.Close() })()
+	if err := f(c); err != nil {
+		if ctx.Err() != nil {
+			return fmt.Errorf("%w: %w", ErrTimeout, ctx.Err())
+		}
+		return err
+	}
+	return nil
+}
+
+// ErrTimeout means that a server accepted a connection but did not respond.
+var ErrTimeout = errors.New("the Iggy server did not answer in time")
+
+// ShortHeaderSize is the length of a header in server 0.8's protocol. A successful ping
+// gets that many zero bytes.
+const ShortHeaderSize = 8
+
+// Ping returns a request that every known server answers without a login. Server 0.9
+// ignores the first eight bytes, which server 0.8 reads as a ping's length and code.
+func Ping() []byte {
+	ping := frame.New(0)
+	frame.Seal(ping, frame.Ping, frame.Sender{Client: [16]byte{1}})
+	binary.LittleEndian.PutUint32(ping, frame.HeaderSize-4)
+	binary.LittleEndian.PutUint32(ping[4:], frame.Ping.Code)
+	return ping
+}
+
+// diagnoseTimeout limits Diagnose.
+const diagnoseTimeout = time.Second
+
+// Diagnose returns a *driver.ConfigError if an attempt failed with cause because only
+// one side uses TLS, and cause otherwise. Iggy just closes such a connection, or stays
+// silent, so Diagnose tries the other mode. It sends no credentials.
+func (d Dialer) Diagnose(ctx context.Context, cause error) error {
+	if op, ok := errors.AsType[*net.OpError](cause); ok && op.Op == "dial" || IsFinal(cause) {
+		return cause
+	}
+	ctx, cancel := context.WithTimeout(ctx, diagnoseTimeout)
+	defer cancel()
+	switch {
+	case d.tls == nil && d.speaksTLS(ctx):
+		return &driver.ConfigError{Key: "iggy.tls.enabled", Cause: errors.New("the Iggy server speaks TLS")}
+	case d.tls != nil && d.speaksPlaintext(ctx):
+		return &driver.ConfigError{Key: "iggy.tls.enabled", Cause: errors.New("the Iggy server does not speak TLS")}
+	}
+	return cause
+}
+
+func (d Dialer) speaksTLS(ctx context.Context) bool {
+	d.tls = &tls.Config{InsecureSkipVerify: true} // #nosec G402 -- only the handshake is made
+	return d.Use(ctx, func(net.Conn) error { return nil }) == nil
+}
+
+func (d Dialer) speaksPlaintext(ctx context.Context) bool {
+	d.tls = nil
+	var start [ShortHeaderSize]byte // longer than a TLS alert
+	return nil == d.Use(ctx, func(c net.Conn) error {
+		if _, err := c.Write(Ping()); err != nil {
+			return err
+		}
+		_, err := io.ReadFull(c, start[:])
+		return err
+	})
+}
+
+// IsFinal reports whether connecting again cannot succeed without an operator's action.
+func IsFinal(err error) bool {
+	_, config := errors.AsType[*driver.ConfigError](err)
+	_, unsupported := errors.AsType[*driver.UnsupportedError](err)
+	return config || unsupported
+}

@@ -1,0 +1,84 @@
+package codec
+
+import iggcon "github.com/apache/iggy/foreign/go/contracts"
+
+// singleConsumer is the kind of a consumer outside any group.
+const singleConsumer = 1
+
+// Poll reads at most count messages. It stores no consumer offset.
+func Poll(stream, topic string, partition uint32, from iggcon.PollingStrategy, count uint32) Request {
+	w := newWriter().u8(singleConsumer).u8(numericID).u8(4).u32(0)
+	w = w.id(stream).id(topic).u8(1).u32(partition)
+	return read(codePoll, w.u8(uint8(from.Kind)).u64(from.Value).u32(count).u8(0))
+}
+
+// DeleteConsumerOffset deletes the offset that a consumer has stored, through the
+// partition's consensus.
+func DeleteConsumerOffset(consumer, stream, topic string, partition uint32) Request {
+	const quorum = 1
+	w := newWriter().u8(singleConsumer).id(consumer)
+	return write(opDeleteConsumerOffset, w.id(stream).id(topic).u8(1).u32(partition).u8(quorum))
+}
+
+// DecodePolled returns the partition's current offset and the messages, which alias body.
+func DecodePolled(body []byte) (current uint64, messages []iggcon.IggyMessage, err error) {
+	r := reader{rest: body}
+	r.u32() // partition
+	current = r.u64()
+	messages = make([]iggcon.IggyMessage, r.count(r.u32(), messageHeaderSize))
+	n := 0
+	for r.more() {
+		n = r.batch(messages, n)
+	}
+	if n != len(messages) {
+		r.fail("%d of %d messages", n, len(messages))
+	}
+	if r.err != nil {
+		return 0, nil, r.err
+	}
+	return current, messages, nil
+}
+
+// batch decodes a batch into messages[n:], and returns the new n. The server may have
+// cut messages off either end, so only a message's own delta gives its offset.
+func (r *reader) batch(messages []iggcon.IggyMessage, n int) int {
+	header := r.take(batchHeaderSize)
+	if header == nil {
+		return n
+	}
+	base, appended, origin := le.Uint64(header[baseOffsetAt:]), le.Uint64(header[appendTimeAt:]), le.Uint64(header[originTimeAt:])
+	// A length below the header's wraps around, and fails like one that is too long.
+	b := r.take(le.Uint64(header[batchLengthAt:]) - batchHeaderSize)
+	for ; len(b) > 0; n++ {
+		if len(b) < messageHeaderSize || n == len(messages) {
+			r.fail("%d unexpected bytes after message %d", len(b), n)
+			return n
+		}
+		m := &messages[n]
+		m.Header = iggcon.MessageHeader{
+			Checksum:         le.Uint64(b),
+			Id:               iggcon.MessageID(b[idAt:offsetDeltaAt]),
+			Offset:           base + uint64(le.Uint32(b[offsetDeltaAt:])),
+			Timestamp:        appended,
+			OriginTimestamp:  origin + uint64(le.Uint32(b[timeDeltaAt:])),
+			UserHeaderLength: le.Uint32(b[headersLengthAt:]),
+			PayloadLength:    le.Uint32(b[payloadLengthAt:]),
+		}
+		payloadEnd := messageHeaderSize + uint64(m.Header.PayloadLength)
+		end := payloadEnd + uint64(m.Header.UserHeaderLength)
+		switch {
+		case end > uint64(len(b)):
+			r.fail("message of %d bytes, but only %d remain in its batch", end, len(b))
+			return n
+		case n > 0 && m.Header.Offset <= messages[n-1].Header.Offset:
+			r.fail("offset %d follows offset %d", m.Header.Offset, messages[n-1].Header.Offset)
+			return n
+		}
+		m.Payload = b[messageHeaderSize:payloadEnd:payloadEnd]
+		if end > payloadEnd {
+			m.UserHeaders = b[payloadEnd:end:end]
+		}
+		b = b[end:]
+	}
+	return n
+}

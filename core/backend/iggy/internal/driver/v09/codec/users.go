@@ -1,0 +1,69 @@
+package codec
+
+import iggcon "github.com/apache/iggy/foreign/go/contracts"
+
+// GetUser asks for a user. The response is empty if there is none.
+func GetUser(name string) Request { return read(codeGetUser, newWriter().id(name)) }
+
+// DecodeUser decodes a user and its permissions.
+func DecodeUser(body []byte) (iggcon.UserInfoDetails, error) {
+	r := reader{rest: body}
+	user := iggcon.UserInfoDetails{UserInfo: r.user()}
+	if !r.bool() {
+		return user, r.err
+	}
+	block := reader{rest: r.bytes32(), err: r.err}
+	user.Permissions = block.permissions()
+	return user, block.err
+}
+
+// GetUsers lists the users.
+func GetUsers() Request { return read(codeGetUsers, newWriter()) }
+
+// DecodeUserNames returns their names.
+func DecodeUserNames(body []byte) ([]string, error) {
+	r := reader{rest: body}
+	var names []string
+	for r.more() {
+		names = append(names, r.user().Username)
+	}
+	return names, r.err
+}
+
+func (r *reader) user() iggcon.UserInfo {
+	const active = 1
+	u := iggcon.UserInfo{Id: r.u32(), CreatedAt: r.u64(), Status: iggcon.Inactive}
+	if r.u8() == active {
+		u.Status = iggcon.Active
+	}
+	u.Username = r.name()
+	r.bytes32() // options
+	return u
+}
+
+// permissions reads nested lists, in which a flag precedes each element and ends the list.
+func (r *reader) permissions() *iggcon.Permissions {
+	p := &iggcon.Permissions{
+		Global: iggcon.GlobalPermissions{
+			ManageServers: r.bool(), ReadServers: r.bool(), ManageUsers: r.bool(), ReadUsers: r.bool(),
+			ManageStreams: r.bool(), ReadStreams: r.bool(), ManageTopics: r.bool(), ReadTopics: r.bool(),
+			PollMessages: r.bool(), SendMessages: r.bool(),
+		},
+		Streams: map[int]*iggcon.StreamPermissions{},
+	}
+	for r.bool() {
+		id := int(r.u32())
+		stream := &iggcon.StreamPermissions{
+			ManageStream: r.bool(), ReadStream: r.bool(), ManageTopics: r.bool(), ReadTopics: r.bool(),
+			PollMessages: r.bool(), SendMessages: r.bool(), Topics: map[int]*iggcon.TopicPermissions{},
+		}
+		for r.bool() {
+			topic := int(r.u32())
+			stream.Topics[topic] = &iggcon.TopicPermissions{
+				ManageTopic: r.bool(), ReadTopic: r.bool(), PollMessages: r.bool(), SendMessages: r.bool(),
+			}
+		}
+		p.Streams[id] = stream
+	}
+	return p
+}

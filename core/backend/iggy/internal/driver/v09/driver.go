@@ -1,0 +1,114 @@
+// Package v09 is the driver for Iggy 0.9, which speaks protocol 0.11. It supports the
+// 0.9.0 release and its prereleases, whose topic options differ.
+//
+// The layers, from the bottom:
+//
+//   - frame: the 256-byte header, which later protocols share.
+//   - codec: request and response bodies.
+//   - node: the connections to one server.
+//   - This package: the driver's methods. Every request passes through Driver.exchange,
+//     which chooses the node.
+package v09
+
+import (
+	"context"
+	"sync/atomic"
+
+	iggcon "github.com/apache/iggy/foreign/go/contracts"
+	"github.com/prometheus/client_golang/prometheus"
+	"go.uber.org/zap"
+
+	"github.com/iggykafka/gateway/core/backend/iggy/client"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/v09/codec"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/v09/node"
+)
+
+// Driver is a driver.Driver for a single server.
+type Driver struct {
+	cfg            client.Config
+	priorityStream string
+	log            *zap.Logger
+	registry       prometheus.Registerer
+	metrics        *node.Metrics
+
+	node       *node.Pool
+	generation atomic.Uint64
+	emptyLogs  emptyLogs
+	// warnedUnlisted is set once the log has said that the user cannot list clients.
+	warnedUnlisted atomic.Bool
+}
+
+var _ driver.Driver = (*Driver)(nil)
+
+// New creates a driver and registers its metrics. It does not connect.
+func New(cfg client.Config, opts driver.Options) (*Driver, error) {
+	if err := cfg.Validate(); err != nil {
+		return nil, err
+	}
+	d := &Driver{cfg: cfg, priorityStream: opts.PriorityStream, log: opts.Log, registry: opts.Metrics}
+	if d.log == nil {
+		d.log = zap.NewNop()
+	}
+	d.metrics = node.NewMetrics(d.Up)
+	var err error
+	d.node, err = node.New(cfg, node.Options{Log: d.log, Metrics: d.metrics, Generation: &d.generation, Priority: opts.PriorityStream != ""})
+	if err != nil {
+		return nil, err
+	}
+	if d.registry != nil {
+		if err := d.registry.Register(d.metrics); err != nil {
+			return nil, err
+		}
+	}
+	return d, nil
+}
+
+// Start implements driver.Driver.
+func (d *Driver) Start(ctx context.Context) error {
+	d.node.Start()
+	err := d.node.WaitUp(ctx)
+	if err != nil {
+		d.Close()
+	}
+	return err
+}
+
+// Close implements driver.Driver.
+func (d *Driver) Close() {
+	d.node.Close()
+	if d.registry != nil {
+		d.registry.Unregister(d.metrics)
+	}
+}
+
+// Up implements driver.Driver.
+func (d *Driver) Up() bool { return d.node.Up() }
+
+// Generation implements driver.Driver.
+func (d *Driver) Generation() uint64 { return d.generation.Load() }
+
+// Capabilities implements driver.Driver.
+func (d *Driver) Capabilities() driver.Capabilities {
+	return driver.Capabilities{
+		Protocol:        driver.Protocol09,
+		TestedVersions:  []string{"0.9.0", "0.9.0-edge.5"},
+		TopicDurability: true,
+		SparseOffsets:   true,
+		Peers:           d,
+		Segments:        d,
+	}
+}
+
+// Stats implements driver.Driver.
+func (d *Driver) Stats(ctx context.Context) (*iggcon.Stats, error) {
+	return query(ctx, d, node.NameGetStats, codec.GetStats(), codec.DecodeStats)
+}
+
+// Locals implements driver.Peers.
+func (d *Driver) Locals() []string { return d.node.Peers() }
+
+// Clients implements driver.Peers.
+func (d *Driver) Clients(ctx context.Context) ([]string, error) {
+	return query(ctx, d, node.NameGetClients, codec.GetClients(), codec.DecodeClients)
+}

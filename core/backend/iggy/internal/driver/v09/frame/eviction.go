@@ -1,0 +1,51 @@
+package frame
+
+import "fmt"
+
+// Version is a protocol version: major<<20 | minor<<10 | patch.
+type Version uint32
+
+func (v Version) String() string { return fmt.Sprintf("%d.%d.%d", v>>20, v>>10&1023, v&1023) }
+
+// Reason says why a server ended or refused a session.
+type Reason uint8
+
+// The reasons that callers act on.
+const (
+	InvalidCredentials   Reason = 9
+	InvalidToken         Reason = 10
+	UserInactive         Reason = 11
+	IncompatibleProtocol Reason = 14
+	MalformedLogin       Reason = 15
+)
+
+var reasons = map[Reason]string{
+	1:                    "no session",
+	7:                    "session superseded",
+	InvalidCredentials:   "invalid credentials",
+	InvalidToken:         "invalid personal access token",
+	UserInactive:         "user is inactive",
+	12:                   "session error",
+	13:                   "missed heartbeats",
+	IncompatibleProtocol: "incompatible protocol version",
+	MalformedLogin:       "malformed login",
+}
+
+// Eviction is the frame with which a server ends or refuses a session.
+type Eviction struct {
+	Reason Reason
+	// Min and Max are the protocol versions that the server accepts. They are set only
+	// with IncompatibleProtocol.
+	Min, Max Version
+}
+
+func (e *Eviction) Error() string {
+	if text, ok := reasons[e.Reason]; ok {
+		return text
+	}
+	return fmt.Sprintf("session ended with reason %d", e.Reason)
+}
+
+// Accepts reports whether the server accepts a version. It ignores the patch level of
+// the upper bound, as servers do.
+func (e *Eviction) Accepts(v Version) bool { return e.Min <= v && v>>10 <= e.Max>>10 }

@@ -1,0 +1,140 @@
+// Package frame reads and writes the frames that Iggy has used since server 0.9: a
+// 256-byte header and a body. It does not interpret bodies, whose layouts change with
+// the protocol version. All integers are little-endian.
+package frame
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+)
+
+// HeaderSize is the length of a frame's header, in bytes.
+const HeaderSize = 256
+
+// Positions of the header's fields.
+const (
+	sizeAt = 48 // u32, including the header
+	kindAt = 60
+
+	requestClientAt    = 128
+	requestNumberAt    = 168
+	requestOperationAt = 176
+	requestSessionAt   = 184
+	requestCodeAt      = 196
+
+	replyNumberAt = 200
+	replyStatusAt = 216
+
+	evictionMaxAt    = 144
+	evictionMinAt    = 148
+	evictionReasonAt = 255
+)
+
+// Kinds of frames.
+const (
+	kindRequest  = 5
+	kindReply    = 8
+	kindEviction = 13
+)
+
+// Operation is the type of a request. Every operation but Read changes the server's state.
+type Operation uint8
+
+// The operations that all protocol versions share.
+const (
+	// Register authenticates and opens a session.
+	Register Operation = 1
+	// Read is a request that is not replicated. Command.Code says which.
+	Read Operation = 2
+)
+
+// Command identifies what a request asks for.
+type Command struct {
+	Operation Operation
+	Code      uint32 // only for Read
+}
+
+// Ping needs no session and has no body.
+var Ping = Command{Operation: Read, Code: 1}
+
+// Sender identifies a request and its session.
+type Sender struct {
+	// Client is random and not zero.
+	Client [16]byte
+	// Session is 0 until the client has registered.
+	Session uint64
+	// Number increases with each request. It is 0 for Register.
+	Number uint64
+}
+
+// New returns a frame with an empty header and the capacity for a body. The caller
+// appends the body and then calls Seal.
+func New(body int) []byte { return make([]byte, HeaderSize, HeaderSize+body) }
+
+// Seal writes the header of a request whose body is complete.
+func Seal(request []byte, c Command, from Sender) {
+	le := binary.LittleEndian
+	clear(request[:HeaderSize])
+	le.PutUint32(request[sizeAt:], uint32(len(request)))
+	request[kindAt] = kindRequest
+	copy(request[requestClientAt:], from.Client[:])
+	le.PutUint64(request[requestNumberAt:], from.Number)
+	request[requestOperationAt] = byte(c.Operation)
+	le.PutUint64(request[requestSessionAt:], from.Session)
+	le.PutUint32(request[requestCodeAt:], c.Code)
+}
+
+// ErrMalformed means that the bytes are not a frame that a server sends to a client.
+var ErrMalformed = errors.New("malformed frame")
+
+// Reply is the header of a response.
+type Reply struct {
+	// Number is that of the request.
+	Number uint64
+	// Status is an Iggy error code if the server rejected the request before executing it.
+	Status   uint32
+	BodySize int64
+}
+
+// ParseReply reads a header of HeaderSize bytes. The error is an *Eviction or wraps
+// ErrMalformed.
+func ParseReply(header []byte) (Reply, error) {
+	le := binary.LittleEndian
+	size := int64(le.Uint32(header[sizeAt:]))
+	switch kind := header[kindAt]; {
+	case size < HeaderSize:
+		return Reply{}, fmt.Errorf("%w: size %d", ErrMalformed, size)
+	case kind == kindEviction:
+		return Reply{}, &Eviction{
+			Reason: Reason(header[evictionReasonAt]),
+			Min:    Version(le.Uint32(header[evictionMinAt:])),
+			Max:    Version(le.Uint32(header[evictionMaxAt:])),
+		}
+	case kind != kindReply:
+		return Reply{}, fmt.Errorf("%w: kind %d", ErrMalformed, kind)
+	}
+	return Reply{Number: le.Uint64(header[replyNumberAt:]), Status: le.Uint32(header[replyStatusAt:]), BodySize: size - HeaderSize}, nil
+}
+
+// firstAllocation is the most memory that a size field alone can claim.
+const firstAllocation = 4 << 20
+
+// ReadBody reads size bytes, into buf if that is large enough. Beyond firstAllocation,
+// it allocates memory only as the bytes arrive.
+func ReadBody(r io.Reader, buf []byte, size int64) ([]byte, error) {
+	body := slices.Grow(buf[:0], int(min(size, firstAllocation)))
+	for int64(len(body)) < size {
+		if len(body) == cap(body) {
+			body = slices.Grow(body, int(min(int64(len(body)), size-int64(len(body)))))
+		}
+		n, err := io.ReadFull(r, body[len(body):min(int64(cap(body)), size)])
+		if err != nil {
+			return nil, err
+		}
+		body = body[:len(body)+n]
+	}
+	return body, nil
+}

@@ -1,0 +1,123 @@
+package v09
+
+import (
+	"context"
+	"errors"
+	"sync"
+
+	iggcon "github.com/apache/iggy/foreign/go/contracts"
+	ierror "github.com/apache/iggy/foreign/go/errors"
+
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/v09/codec"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/v09/node"
+)
+
+const (
+	// maxPooled is the size of the largest buffer that is reused.
+	maxPooled = 16 << 20
+	// minPooledCount is the smallest poll that gets a pooled buffer. Callers do not release
+	// the responses to smaller ones.
+	minPooledCount = 16
+)
+
+// buffer is pooled memory for a request or a response.
+type buffer struct{ bytes []byte }
+
+var buffers = sync.Pool{New: func() any { return new(buffer) }}
+
+// Release implements driver.Releaser.
+func (b *buffer) Release() {
+	if cap(b.bytes) <= maxPooled {
+		buffers.Put(b)
+	}
+}
+
+// lane returns the lane for a topic's sends or polls.
+func (d *Driver) lane(t driver.Topic, usual node.Lane) node.Lane {
+	if t.Stream == d.priorityStream {
+		return node.Priority
+	}
+	return usual
+}
+
+// Send implements driver.Messages.
+func (d *Driver) Send(ctx context.Context, t driver.Topic, id uint32, messages []iggcon.IggyMessage) (driver.Receipt, error) {
+	if err := checkNames(t.Stream, t.Name); err != nil {
+		return driver.Receipt{}, err
+	}
+	buf := buffers.Get().(*buffer)
+	defer buf.Release()
+	request, err := codec.Send(buf.bytes, t.Stream, t.Name, id, messages)
+	if err != nil {
+		return driver.Receipt{}, err
+	}
+	buf.bytes = request.Frame
+
+	p := partition{t, id}
+	body, err := d.exchange(ctx, p, node.Request{Request: request, Lane: d.lane(t, node.Send), Name: node.NameSend})
+	d.emptyLogs.written(p)
+	if err != nil {
+		return driver.Receipt{}, d.explainMissing(ctx, p, err)
+	}
+	base, ok, err := codec.DecodeSent(body)
+	if err != nil {
+		return driver.Receipt{}, d.unanswered(p, "", node.BadReply(err))
+	}
+	return driver.Receipt{BaseOffset: base, HasOffset: ok}, nil
+}
+
+// explainMissing replaces the one code that a send gets for a missing stream, topic or
+// partition.
+func (d *Driver) explainMissing(ctx context.Context, p partition, err error) error {
+	if driver.Code(err) != ierror.ResourceNotFoundCode {
+		return err
+	}
+	if _, _, err := d.describePartition(ctx, p); err != nil {
+		return err
+	}
+	return node.Unavailable(errors.New("the partition was created during the send"))
+}
+
+// Poll implements driver.Messages.
+func (d *Driver) Poll(ctx context.Context, t driver.Topic, id uint32, from iggcon.PollingStrategy, count uint32) (driver.Polled, error) {
+	if err := checkNames(t.Stream, t.Name); err != nil {
+		return driver.Polled{}, err
+	}
+	p := partition{t, id}
+	polled, err := d.poll(ctx, p, from, count)
+	switch {
+	case err != nil:
+		return driver.Polled{}, err
+	case len(polled.Messages) == 0 && (polled.Current == 0 || count > 0 && covers(from, polled.Current)):
+		return d.confirmEmpty(ctx, p, from, count, polled)
+	}
+	d.emptyLogs.observe(p, polled)
+	return polled, nil
+}
+
+func (d *Driver) poll(ctx context.Context, p partition, from iggcon.PollingStrategy, count uint32) (driver.Polled, error) {
+	request := node.Request{Request: codec.Poll(p.topic.Stream, p.topic.Name, p.id, from, count), Lane: d.lane(p.topic, node.Poll), Name: node.NamePoll}
+	var buf *buffer
+	if count >= minPooledCount {
+		// After an error the buffer is dropped, because a connection may still read into it.
+		buf = buffers.Get().(*buffer)
+		request.Buffer = buf.bytes
+	}
+	body, err := d.exchange(ctx, p, request)
+	if err != nil {
+		return driver.Polled{}, err
+	}
+	var polled driver.Polled
+	if polled.Current, polled.Messages, err = codec.DecodePolled(body); err != nil {
+		return driver.Polled{}, node.Unavailable(node.BadReply(err))
+	}
+	if buf != nil {
+		if buf.bytes = body; len(polled.Messages) > 0 {
+			polled.Buffer = buf
+		} else {
+			buf.Release()
+		}
+	}
+	return polled, nil
+}

@@ -1,0 +1,159 @@
+package node
+
+import (
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/transport"
+)
+
+// reminderInterval is the time between two log lines about an unreachable server.
+const reminderInterval = time.Minute
+
+// snapshot is an immutable view of a pool's state.
+type snapshot struct {
+	// open is true for the lanes that accept requests.
+	open [laneCount]bool
+	// up is true if all lanes do.
+	up bool
+	// failure is why the last attempt to connect failed, or nil if it succeeded.
+	failure error
+	// replaced is closed when there is a newer snapshot.
+	replaced chan struct{}
+}
+
+// state tracks a pool's connections and whether the server responds, and logs changes.
+// Requests read it without a lock.
+type state struct {
+	sizes      [laneCount]int
+	generation *atomic.Uint64
+	log        *zap.Logger
+
+	latest       atomic.Pointer[snapshot]
+	lastResponse atomic.Int64 // on the pool's clock
+	// silent is true from a timeout without any concurrent response until the next response.
+	silent atomic.Bool
+
+	mu        sync.Mutex
+	conns     map[*conn]Lane
+	failure   error
+	wasUp     bool
+	closed    bool
+	downSince time.Time
+	lastLog   time.Time
+}
+
+func newState(sizes [laneCount]int, generation *atomic.Uint64, log *zap.Logger) *state {
+	s := &state{sizes: sizes, generation: generation, log: log, conns: map[*conn]Lane{}}
+	s.latest.Store(&snapshot{replaced: make(chan struct{})})
+	return s
+}
+
+func (s *state) current() *snapshot { return s.latest.Load() }
+
+// update applies a change and publishes a new snapshot. cause explains a loss of the server.
+func (s *state) update(cause error, change func()) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	change()
+	next := &snapshot{up: true, failure: s.failure, replaced: make(chan struct{})}
+	for _, lane := range s.conns {
+		next.open[lane] = !s.closed && !s.silent.Load()
+	}
+	for lane, size := range s.sizes {
+		next.up = next.up && (size == 0 || next.open[lane])
+	}
+	old := s.latest.Swap(next)
+	defer close(old.replaced)
+
+	switch {
+	case next.up == old.up || s.closed:
+	case !next.up:
+		s.downSince, s.lastLog = time.Now(), time.Now()
+		s.log.Warn("the Iggy server does not answer; trying again until it does", zap.Error(cause))
+	case s.wasUp:
+		s.log.Info("the Iggy server answers again", zap.Duration("after", s.downtime()))
+	default:
+		s.wasUp = true
+		s.log.Info("connected to the Iggy server")
+	}
+}
+
+func (s *state) downtime() time.Duration { return time.Since(s.downSince).Round(time.Second) }
+
+func (s *state) add(lane Lane, c *conn) {
+	s.update(nil, func() {
+		s.generation.Add(1)
+		s.conns[c], s.failure = lane, nil
+		s.silent.Store(false)
+	})
+}
+
+// remove takes a closed connection out of the pool.
+func (s *state) remove(c *conn) { s.update(c.cause, func() { delete(s.conns, c) }) }
+
+// failed records that an attempt to connect has failed.
+func (s *state) failed(err error) {
+	s.update(nil, func() {
+		repeated := s.failure != nil && s.failure.Error() == err.Error()
+		s.failure = err
+		switch {
+		case s.closed:
+		case transport.IsFinal(err):
+			if s.wasUp && !repeated { // at startup, WaitUp returns the error
+				s.log.Error("the Iggy server refuses the connection", zap.Error(err))
+			}
+		case !s.wasUp && s.downSince.IsZero():
+			s.downSince, s.lastLog = time.Now(), time.Now()
+			s.log.Info("waiting for the Iggy server", zap.Error(err))
+		case !s.current().up && time.Since(s.lastLog) >= reminderInterval:
+			s.lastLog = time.Now()
+			s.log.Warn("still waiting for the Iggy server", zap.Duration("for", s.downtime()), zap.Error(err))
+		}
+	})
+}
+
+func (s *state) responded(at time.Duration) {
+	s.lastResponse.Store(int64(at))
+	if s.silent.Load() {
+		s.update(nil, func() { s.silent.Store(false) })
+	}
+}
+
+// timedOut closes all lanes if no response has arrived since the request started.
+func (s *state) timedOut(start time.Duration) {
+	s.update(transport.ErrTimeout, func() {
+		if s.lastResponse.Load() < int64(start) {
+			s.silent.Store(true)
+		}
+	})
+}
+
+func (s *state) shutDown() { s.update(nil, func() { s.closed = true }) }
+
+func (s *state) closeAll() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for c := range s.conns {
+		c.close(errClosed)
+	}
+}
+
+func (s *state) hasBeenUp() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.wasUp
+}
+
+func (s *state) peers() []string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	peers := make([]string, 0, len(s.conns))
+	for c := range s.conns {
+		peers = append(peers, c.peer)
+	}
+	return peers
+}

@@ -1,0 +1,76 @@
+package v09
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	ierror "github.com/apache/iggy/foreign/go/errors"
+
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/v09/codec"
+)
+
+// The server's limits for the size of a segment, in bytes. The maximum is its default.
+const (
+	minSegmentSize  = 1 << 20
+	maxSegmentSize  = 1 << 30
+	segmentSizeUnit = 512
+)
+
+// segmentsPerLimit is how many segments fit in a partition's share of a size limit. The
+// server deletes only whole segments.
+const segmentsPerLimit = 4
+
+// createOptions returns a new topic's options, with keys from those that the server supports.
+func createOptions(s driver.TopicSettings, supported []string) (codec.Options, error) {
+	limit := cmp.Or(s.MaxSize, driver.Unlimited)
+	segmentSize := cmp.Or(s.SegmentSize, limit/uint64(max(s.Partitions, 1))/segmentsPerLimit)
+	segmentSize = min(max(segmentSize, minSegmentSize), maxSegmentSize) / segmentSizeUnit * segmentSizeUnit
+	options := retentionOptions(s.Retention, segmentSize).Uint64(codec.OptionSegmentSize, segmentSize)
+	if s.Durability == driver.DurabilityBuffered {
+		return options, nil
+	}
+
+	canSave := slices.Contains(supported, codec.OptionSaveAfter)
+	if canSave {
+		options = options.Uint32(codec.OptionSaveAfter, 1)
+	}
+	switch {
+	case canSave && s.Durability != driver.DurabilitySynced:
+		return options, nil
+	case slices.Contains(supported, codec.OptionDurability):
+		return options.Text(codec.OptionDurability, codec.Persisted), nil
+	case canSave && slices.Contains(supported, codec.OptionFsync):
+		return options.True(codec.OptionFsync), nil
+	}
+	return nil, fmt.Errorf("%w: the Iggy server has no known topic option for durability, only %q", ierror.ErrFeatureUnavailable, supported)
+}
+
+// retentionOptions raises the size limit to minSize, below which the server rejects it.
+func retentionOptions(r driver.Retention, minSize uint64) codec.Options {
+	return codec.Options(nil).
+		Uint64(codec.OptionExpiry, uint64(r.Expiry)).
+		Uint64(codec.OptionMaxSize, max(cmp.Or(r.MaxSize, driver.Unlimited), minSize))
+}
+
+func topicInfo(t codec.Topic) driver.TopicInfo {
+	return driver.TopicInfo{
+		Topic:       t.Topic,
+		Durability:  durability(t.Storage),
+		SegmentSize: t.Storage.SegmentSize,
+		MinSize:     cmp.Or(t.Storage.SegmentSize, maxSegmentSize),
+	}
+}
+
+func durability(s codec.Storage) driver.Durability {
+	switch {
+	case s.Persisted, s.SaveAfter == 1 && s.Fsync:
+		return driver.DurabilitySynced
+	case s.SaveAfter == 1:
+		return driver.DurabilityWritten
+	case s.SaveAfter > 1:
+		return driver.DurabilityBuffered
+	}
+	return driver.DurabilityUnknown
+}

@@ -1,0 +1,126 @@
+package v09
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	ierror "github.com/apache/iggy/foreign/go/errors"
+	"go.uber.org/zap"
+
+	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/v09/codec"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/v09/node"
+)
+
+const (
+	// blindWait replaces the wait for a closed connection if the user cannot list clients.
+	blindWait = time.Second
+	// routingWait exceeds the 50 ms at which the server retries a request for a partition
+	// that it is still creating.
+	routingWait = 100 * time.Millisecond
+	// barrierConsumer never stores an offset.
+	barrierConsumer = "kafka-gateway-barrier"
+)
+
+// unanswered describes a write with an unknown outcome. peer is the connection that it
+// was lost on, or "" if the server has responded.
+func (d *Driver) unanswered(target partition, peer string, cause error) error {
+	d.log.Debug("the outcome of a request to the Iggy server is unknown", zap.String("connection", peer), zap.Error(cause))
+	return &driver.Unanswered{Cause: cause, Settle: func(ctx context.Context) error { return d.settle(ctx, target, peer) }}
+}
+
+// settle waits until a write has been executed or never will be. The server drops the
+// unread requests of a connection that it no longer lists. It may have queued the write
+// before, so settle then sends a barrier through the same queue.
+//
+// That suffices for a single server. A cluster can also commit a write that is still
+// being replicated.
+func (d *Driver) settle(ctx context.Context, target partition, peer string) error {
+	if peer != "" {
+		if err := d.awaitDisconnect(ctx, peer); err != nil {
+			return err
+		}
+	}
+	if target == metadata {
+		return untilReachable(ctx, d.metadataBarrier)
+	}
+	defer d.emptyLogs.written(target)
+	barrier := func(ctx context.Context) error { return d.partitionBarrier(ctx, target) }
+	if err := untilReachable(ctx, barrier); err != nil {
+		return err
+	}
+	if err := sleep(ctx, routingWait); err != nil {
+		return err
+	}
+	return untilReachable(ctx, barrier)
+}
+
+// awaitDisconnect waits until the server no longer lists a connection. A paused server
+// executes the requests in its socket buffer when it resumes, however late.
+func (d *Driver) awaitDisconnect(ctx context.Context, peer string) error {
+	var waited time.Duration
+	for delay := firstRetry; ; delay = min(2*delay, maxRetry) {
+		var clients []string
+		err := untilReachable(ctx, func(ctx context.Context) (err error) {
+			clients, err = d.Clients(ctx)
+			return err
+		})
+		switch {
+		case driver.Code(err) == ierror.UnauthorizedCode:
+			if !d.warnedUnlisted.Swap(true) {
+				d.log.Warn("the Iggy user may not list clients: after a lost request the gateway waits a fixed time instead; give it the global permission read_servers",
+					zap.Duration("wait", blindWait))
+			}
+			return sleep(ctx, blindWait)
+		case err != nil || !slices.Contains(clients, peer):
+			return err
+		case waited > 2*d.cfg.RequestTimeout:
+			d.log.Warn("the Iggy server still lists a connection that ended long ago; going on without it", zap.String("connection", peer))
+			return nil
+		}
+		if err := sleep(ctx, delay); err != nil {
+			return err
+		}
+		waited += delay
+	}
+}
+
+// metadataBarrier logs in. That is the only metadata write without a lasting effect or a
+// required permission.
+func (d *Driver) metadataBarrier(ctx context.Context) error {
+	if err := d.node.Login(ctx, d.node.Credentials()); err != nil {
+		return node.Unavailable(err)
+	}
+	return nil
+}
+
+// partitionBarrier deletes a consumer offset that does not exist. The partition rejects
+// that in order with its sends, and nothing is stored.
+func (d *Driver) partitionBarrier(ctx context.Context, p partition) error {
+	_, err := d.exchange(ctx, p, node.Request{
+		Request: codec.DeleteConsumerOffset(barrierConsumer, p.topic.Stream, p.topic.Name, p.id),
+		Lane:    d.lane(p.topic, node.Send), Name: node.NameBarrier,
+	})
+	if u := driver.AsUnanswered(err); u != nil {
+		return node.Unavailable(u.Cause)
+	}
+	if driver.Code(err) != 0 {
+		return nil
+	}
+	return err
+}
+
+// untilReachable repeats f while it fails with backend.ErrUnavailable.
+func untilReachable(ctx context.Context, f func(context.Context) error) error {
+	for delay := firstRetry; ; delay = min(2*delay, maxRetry) {
+		if err := f(ctx); !errors.Is(err, backend.ErrUnavailable) {
+			return err
+		}
+		if err := sleep(ctx, delay); err != nil {
+			return err
+		}
+	}
+}

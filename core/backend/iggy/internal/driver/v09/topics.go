@@ -1,0 +1,184 @@
+package v09
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	iggcon "github.com/apache/iggy/foreign/go/contracts"
+	ierror "github.com/apache/iggy/foreign/go/errors"
+
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/v09/codec"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/v09/node"
+)
+
+const (
+	// partitionsPerRequest is the server's limit.
+	partitionsPerRequest = 1000
+	// workPerPartition is how long creating or deleting a partition can occupy the server.
+	workPerPartition = 40 * time.Millisecond
+	// maxLostRequests is how many unanswered requests AddPartitions repeats.
+	maxLostRequests = 5
+)
+
+// change sends a metadata write that creates or deletes a number of partitions.
+func (d *Driver) change(ctx context.Context, name node.Name, r codec.Request, partitions uint32) error {
+	_, err := d.exchange(ctx, metadata, node.Request{Request: r, Lane: node.Admin, Name: name, Work: time.Duration(partitions) * workPerPartition})
+	return err
+}
+
+// Stream implements driver.Driver.
+func (d *Driver) Stream(ctx context.Context, name string) (iggcon.Stream, error) {
+	if err := checkNames(name); err != nil {
+		return iggcon.Stream{}, err
+	}
+	return lookUp(ctx, d, node.NameGetStream, codec.GetStream(name), codec.DecodeStream, ierror.ErrStreamIdNotFound)
+}
+
+// EnsureStream implements driver.Topics.
+func (d *Driver) EnsureStream(ctx context.Context, name string) (iggcon.Stream, error) {
+	if stream, err := d.Stream(ctx, name); !driver.IsMissing(err) {
+		return stream, err
+	}
+	err := d.change(ctx, node.NameCreateStream, codec.CreateStream(name), 0)
+	if err != nil && driver.Code(err) != ierror.StreamNameAlreadyExistsCode {
+		return iggcon.Stream{}, err
+	}
+	return d.Stream(ctx, name)
+}
+
+// Topics implements driver.Topics.
+func (d *Driver) Topics(ctx context.Context, stream string) ([]driver.TopicInfo, error) {
+	if err := checkNames(stream); err != nil {
+		return nil, err
+	}
+	topics, err := query(ctx, d, node.NameGetTopics, codec.GetTopics(stream), codec.DecodeTopics)
+	if err != nil {
+		return nil, err
+	}
+	infos := make([]driver.TopicInfo, len(topics))
+	for i, t := range topics {
+		infos[i] = topicInfo(t)
+	}
+	return infos, nil
+}
+
+// Topic implements driver.Topics.
+func (d *Driver) Topic(ctx context.Context, t driver.Topic) (driver.TopicDetails, error) {
+	topic, err := d.describe(ctx, t)
+	if err != nil {
+		return driver.TopicDetails{}, err
+	}
+	return driver.TopicDetails{TopicInfo: topicInfo(topic), Partitions: topic.Partitions}, nil
+}
+
+func (d *Driver) describe(ctx context.Context, t driver.Topic) (codec.Topic, error) {
+	if err := checkNames(t.Stream, t.Name); err != nil {
+		return codec.Topic{}, err
+	}
+	topic, err := lookUp(ctx, d, node.NameGetTopic, codec.GetTopic(t.Stream, t.Name), codec.DecodeTopic, ierror.ErrTopicIdNotFound)
+	if driver.IsMissing(err) {
+		d.emptyLogs.forget(t)
+	}
+	return topic, err
+}
+
+// CreateTopic implements driver.Topics.
+func (d *Driver) CreateTopic(ctx context.Context, t driver.Topic, s driver.TopicSettings) error {
+	if err := checkNames(t.Stream, t.Name); err != nil {
+		return err
+	}
+	// The release and its prereleases have the same protocol version but different options.
+	supported, err := query(ctx, d, node.NameDescribeOptions, codec.DescribeTopicOptions(), codec.DecodeOptionKeys)
+	if err != nil {
+		return err
+	}
+	options, err := createOptions(s, supported)
+	if err != nil {
+		return err
+	}
+	first := min(s.Partitions, partitionsPerRequest)
+	err = d.change(ctx, node.NameCreateTopic, codec.CreateTopic(t.Stream, t.Name, first, options), first)
+	if err != nil || first == s.Partitions {
+		return err
+	}
+	if err := d.grow(ctx, t, first, s.Partitions); err != nil {
+		return d.undoCreate(ctx, t, err)
+	}
+	return nil
+}
+
+// undoCreate deletes a topic that did not get all of its partitions.
+func (d *Driver) undoCreate(ctx context.Context, t driver.Topic, cause error) error {
+	if err := d.DeleteTopic(context.WithoutCancel(ctx), t); err != nil && !driver.IsMissing(err) {
+		return fmt.Errorf("topic %s of stream %s was left with too few partitions (%w): %w", t.Name, t.Stream, err, cause)
+	}
+	if u := driver.AsUnanswered(cause); u != nil {
+		return node.Unavailable(u.Cause)
+	}
+	return cause
+}
+
+// AddPartitions implements driver.Topics.
+func (d *Driver) AddPartitions(ctx context.Context, t driver.Topic, count uint32) error {
+	topic, err := d.describe(ctx, t)
+	if err != nil {
+		return err
+	}
+	return d.grow(ctx, t, topic.PartitionsCount, topic.PartitionsCount+count)
+}
+
+// grow adds partitions until a topic has want. It settles a lost request and counts again.
+func (d *Driver) grow(ctx context.Context, t driver.Topic, have, want uint32) error {
+	for lost := 0; have < want; {
+		count := min(want-have, partitionsPerRequest)
+		err := d.change(ctx, node.NameCreatePartitions, codec.CreatePartitions(t.Stream, t.Name, count), count)
+		if err == nil {
+			have += count
+			continue
+		}
+		u := driver.AsUnanswered(err)
+		if lost++; u == nil || lost > maxLostRequests {
+			return err
+		}
+		if settling := u.Settle(ctx); settling != nil {
+			return errors.Join(err, settling)
+		}
+		topic, err := d.describe(ctx, t)
+		if err != nil {
+			return err
+		}
+		have = topic.PartitionsCount
+	}
+	return nil
+}
+
+// UpdateTopic implements driver.Topics.
+func (d *Driver) UpdateTopic(ctx context.Context, t driver.Topic, r driver.Retention) error {
+	topic, err := d.describe(ctx, t)
+	if err != nil {
+		return err
+	}
+	return d.change(ctx, node.NameUpdateTopic, codec.UpdateTopic(t.Stream, t.Name, retentionOptions(r, topicInfo(topic).MinSize)), 0)
+}
+
+// DeleteTopic implements driver.Topics.
+func (d *Driver) DeleteTopic(ctx context.Context, t driver.Topic) error {
+	topic, err := d.describe(ctx, t)
+	if err != nil {
+		return err
+	}
+	defer d.emptyLogs.forget(t)
+	return d.change(ctx, node.NameDeleteTopic, codec.DeleteTopic(t.Stream, t.Name), topic.PartitionsCount)
+}
+
+// DeleteSegments implements driver.Segments. The server removes the files shortly after
+// it has responded.
+func (d *Driver) DeleteSegments(ctx context.Context, t driver.Topic, partition, count uint32) error {
+	if err := checkNames(t.Stream, t.Name); err != nil {
+		return err
+	}
+	return d.change(ctx, node.NameDeleteSegments, codec.DeleteSegments(t.Stream, t.Name, partition, count), 0)
+}

@@ -1,0 +1,63 @@
+package v09
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"time"
+
+	iggcon "github.com/apache/iggy/foreign/go/contracts"
+
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/v09/codec"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/v09/frame"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/v09/node"
+)
+
+// User implements driver.Users.
+func (d *Driver) User(ctx context.Context, name string) (iggcon.UserInfoDetails, error) {
+	if checkNames(name) != nil {
+		return iggcon.UserInfoDetails{}, driver.ErrNoUser
+	}
+	return lookUp(ctx, d, node.NameGetUser, codec.GetUser(name), codec.DecodeUser, driver.ErrNoUser)
+}
+
+// UserNames implements driver.Users.
+func (d *Driver) UserNames(ctx context.Context) ([]string, error) {
+	return query(ctx, d, node.NameGetUsers, codec.GetUsers(), codec.DecodeUserNames)
+}
+
+// CheckPassword implements driver.Users. Server 0.9 does not tell an inactive user from
+// a wrong password.
+func (d *Driver) CheckPassword(ctx context.Context, name, password string) error {
+	// With a leading zero byte in the password, the request also parses as a login with
+	// the name as a token, and the server would try that next.
+	if checkNames(name, password) != nil || password[0] == 0 || isNumeric(name) {
+		return driver.ErrWrongPassword
+	}
+	if !d.Up() {
+		return node.Unavailable(errors.New("no connection to the Iggy server"))
+	}
+	start := time.Now()
+	err := d.node.Login(ctx, codec.Credentials{Username: name, Password: password})
+	d.metrics.Observe(node.NameCheckPassword, time.Since(start))
+	if err == nil {
+		return nil
+	}
+	if refusal, ok := errors.AsType[*frame.Eviction](err); ok {
+		switch refusal.Reason {
+		case frame.InvalidCredentials, frame.InvalidToken, frame.MalformedLogin:
+			return driver.ErrWrongPassword
+		case frame.UserInactive:
+			return driver.ErrInactive
+		}
+	}
+	return node.Unavailable(err)
+}
+
+// isNumeric reports whether server 0.8 would read a name as a user ID. Such names are
+// rejected with every server, so that an upgrade does not change who can log in.
+func isNumeric(name string) bool {
+	digits := strings.TrimPrefix(name, "+")
+	return digits != "" && strings.Trim(digits, "0123456789") == ""
+}
