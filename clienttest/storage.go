@@ -11,7 +11,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
 )
 
-// The names of storages, and of the subtests that use them.
+// The names of storages.
 const (
 	embedded = "embedded"
 	iggy     = "iggy"
@@ -28,17 +28,24 @@ type Storage struct {
 }
 
 // EachStorage runs a test, as subtests and at the same time, for each place that a gateway can keep records in:
-// the embedded store, in memory, and a real Iggy server. Where there is no iggy-server that subtest is skipped.
+// the embedded store, in memory, and a real Iggy server of each version. A subtest without its server is skipped.
 func EachStorage(t *testing.T, test func(t *testing.T, s Storage)) {
 	t.Run(embedded, func(t *testing.T) {
 		t.Parallel()
 		test(t, Storage{Name: embedded})
 	})
-	t.Run(iggy, func(t *testing.T) {
-		t.Parallel()
-		server := iggytest.Shared(t)
-		test(t, Storage{Name: iggy, address: server.Address(), stream: server.Stream()})
-	})
+	for _, version := range []iggytest.Version{iggytest.V08, iggytest.V09} {
+		t.Run(iggy+"-"+string(version), func(t *testing.T) {
+			t.Parallel()
+			test(t, IggyStorage(t, version))
+		})
+	}
+}
+
+// IggyStorage returns new streams in the package's shared real server of a version, or skips the test.
+func IggyStorage(t *testing.T, version iggytest.Version) Storage {
+	server := iggytest.SharedAt(t, version)
+	return Storage{Name: iggy, address: server.Address(), stream: server.Stream()}
 }
 
 // KeepsBatches says that record batches are stored as their producers made them, compression and producer id

@@ -2,22 +2,75 @@ package iggy
 
 import (
 	"context"
+	"errors"
+	"fmt"
+	"time"
 
+	"go.uber.org/zap"
+
+	"github.com/iggykafka/gateway/core/backend/iggy/client"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/detect"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/v08"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/v09"
 )
 
 // protocolAuto is the default of iggy.protocol. An empty value means the same.
 const protocolAuto = "auto"
 
 // protocols are the values of iggy.protocol.
-var protocols = []string{protocolAuto, string(driver.Protocol08)}
+var protocols = []string{protocolAuto, string(driver.Protocol08), string(driver.Protocol09)}
 
-// dial returns the driver for the server. It is not started yet.
-func dial(_ context.Context, cfg Config, opts Options) (driver.Driver, error) {
-	d, err := v08.New(cfg.Config, driver.Options{Log: opts.Log, Metrics: opts.Metrics, PriorityStream: cfg.InternalStream})
+// waitLogInterval is the time between two log lines about an unreachable server.
+const waitLogInterval = time.Minute
+
+// dial returns the driver for the server's protocol. The driver is not started yet.
+func dial(ctx context.Context, cfg Config, opts Options) (d driver.Driver, err error) {
+	protocol := driver.Protocol(cfg.Protocol)
+	if protocol == "" || protocol == protocolAuto {
+		if protocol, err = awaitProtocol(ctx, cfg.Config, opts.Log); err != nil {
+			return nil, err
+		}
+	}
+	deps := driver.Options{Log: opts.Log, Metrics: opts.Metrics, PriorityStream: cfg.InternalStream}
+	if protocol == driver.Protocol09 {
+		d, err = v09.New(cfg.Config, deps)
+	} else {
+		d, err = v08.New(cfg.Config, deps)
+	}
 	if err != nil {
 		return nil, err
 	}
 	return d, nil
+}
+
+// awaitProtocol detects the server's protocol. It waits for an unreachable server until
+// ctx ends, but not for one that is unsupported or misconfigured.
+func awaitProtocol(ctx context.Context, cfg client.Config, log *zap.Logger) (driver.Protocol, error) {
+	began, logged := time.Now(), time.Time{}
+	var cause error
+	for backoff := 20 * time.Millisecond; ; backoff = min(2*backoff, cfg.MaxBackoff) {
+		protocol, err := detect.Protocol(ctx, cfg)
+		if err == nil || errors.As(err, new(*driver.UnsupportedError)) || errors.As(err, new(*driver.ConfigError)) {
+			return protocol, err
+		}
+		if cause == nil || ctx.Err() == nil {
+			cause = err
+		}
+		switch {
+		case ctx.Err() != nil:
+		case logged.IsZero():
+			logged = time.Now()
+			log.Info("waiting for the Iggy server", zap.String("address", cfg.Address), zap.Error(err))
+		case time.Since(logged) >= waitLogInterval:
+			logged = time.Now()
+			log.Warn("still waiting for the Iggy server", zap.String("address", cfg.Address),
+				zap.Duration("for", time.Since(began).Round(time.Second)), zap.Error(err))
+		}
+		select {
+		case <-ctx.Done():
+			return "", fmt.Errorf("iggy.address: no connection to the Iggy server at %s: %w (%w)", cfg.Address, ctx.Err(), cause)
+		case <-time.After(backoff):
+		}
+	}
 }

@@ -32,6 +32,7 @@ type Server interface {
 	// refused from then on (4100 or 4027). A poll by timestamp is not refused and
 	// returns the bytes of both. A message that is the first of a segment keeps
 	// its offset, and none that follow in the segment are found under theirs.
-	// Nothing else may send to the partition meanwhile.
+	// Nothing else may send to the partition meanwhile. With server 0.9, Tear skips
+	// the test.
 	Tear(stream, topic string, partition uint32)
 }

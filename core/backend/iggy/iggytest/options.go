@@ -1,5 +1,7 @@
 package iggytest
 
+import "strings"
+
 // Option changes how a server runs.
 type Option func(*options)
 
@@ -8,7 +10,10 @@ type options struct {
 	cert, key string
 	segment   uint64 // size of a segment, in bytes; 0 is Iggy's default
 	lose      int
+	lossy     bool
+	noFsync   bool
 	smallDisk bool
+	version   Version
 }
 
 // Env sets one more variable of the environment of a real server.
@@ -17,20 +22,18 @@ func Env(name, value string) Option {
 }
 
 // NoFsync has the server leave data in the page cache, which kill -9 does not
-// lose.
+// lose. With server 0.9, each topic decides that.
 func NoFsync() Option {
-	return func(o *options) {
-		o.env = append(o.env, "IGGY_SYSTEM_PARTITION_ENFORCE_FSYNC=false", "IGGY_SYSTEM_STATE_ENFORCE_FSYNC=false")
-	}
+	return func(o *options) { o.noFsync = true }
 }
 
 // Retention has a real server cut its logs: segments of 1 MiB, looked at every
-// 200 ms. The stand-in takes topics of that size and cuts nothing by itself.
+// 200 ms. The stand-in takes topics of that size and cuts nothing by itself. With
+// server 0.9, the size applies to the topics that are created through SDKAddress.
 func Retention() Option {
 	return func(o *options) {
 		o.segment = 1 << 20
-		o.env = append(o.env, "IGGY_SYSTEM_SEGMENT_SIZE=1 MiB",
-			"IGGY_DATA_MAINTENANCE_MESSAGES_CLEANER_ENABLED=true", "IGGY_DATA_MAINTENANCE_MESSAGES_INTERVAL=200 ms")
+		o.env = append(o.env, "IGGY_DATA_MAINTENANCE_MESSAGES_CLEANER_ENABLED=true", "IGGY_DATA_MAINTENANCE_MESSAGES_INTERVAL=200 ms")
 	}
 }
 
@@ -41,35 +44,63 @@ func TLS(certFile, keyFile string) Option {
 
 // Lossy has the server save messages only now and then, as Iggy does by default:
 // a kill loses some. The stand-in loses the last n of every partition; how many
-// the real server loses is not said.
+// the real server loses is not said. A real server 0.9 loses only messages of topics
+// that are created through SDKAddress.
 func Lossy(n int) Option {
-	return func(o *options) {
-		o.lose = n
-		o.env = append(o.env, "IGGY_SYSTEM_PARTITION_MESSAGES_REQUIRED_TO_SAVE=1024")
-	}
+	return func(o *options) { o.lose, o.lossy = n, true }
 }
 
 func collect(opts []Option) options {
-	var o options
+	o := options{version: DefaultVersion()}
 	for _, opt := range opts {
 		opt(&o)
 	}
 	return o
 }
 
-// environment is what iggy-server is started with.
-func (o options) environment(address, data string) []string {
+// environment is what iggy-server is started with. flat is for the 0.9.0 release, whose
+// configuration has no table "system".
+func (o options) environment(address, data string, flat bool) []string {
 	env := []string{
 		"IGGY_ROOT_USERNAME=" + Username, "IGGY_ROOT_PASSWORD=" + Password,
 		"IGGY_SYSTEM_PATH=" + data, "IGGY_TCP_ADDRESS=" + address,
 		"IGGY_HTTP_ENABLED=false", "IGGY_QUIC_ENABLED=false", "IGGY_WEBSOCKET_ENABLED=false",
 		"IGGY_SYSTEM_LOGGING_FILE_ENABLED=false", "IGGY_SYSTEM_SHARDING_CPU_ALLOCATION=1",
-		"IGGY_SYSTEM_PARTITION_MESSAGES_REQUIRED_TO_SAVE=1",
-		"IGGY_SYSTEM_PARTITION_ENFORCE_FSYNC=true", "IGGY_SYSTEM_STATE_ENFORCE_FSYNC=true",
+	}
+	if o.version == V08 {
+		env = append(env, o.storage08()...)
+	} else {
+		env = append(env, "IGGY_SYSTEM_SHARDING_PIN_CORES=false", "IGGY_TELEMETRY_ENABLED=false")
 	}
 	if o.cert != "" {
 		env = append(env, "IGGY_TCP_TLS_ENABLED=true", "IGGY_TCP_TLS_SELF_SIGNED=false",
 			"IGGY_TCP_TLS_CERT_FILE="+o.cert, "IGGY_TCP_TLS_KEY_FILE="+o.key)
 	}
-	return append(env, o.env...)
+	env = append(env, o.env...)
+	if flat {
+		for i := range env {
+			env[i] = strings.Replace(env[i], "IGGY_SYSTEM_", "IGGY_", 1)
+		}
+	}
+	return env
+}
+
+// storage08 has the settings that became topic options in server 0.9, which does not
+// start with them.
+func (o options) storage08() []string {
+	save, fsync := "1", "true"
+	if o.lossy {
+		save = "1024"
+	}
+	if o.noFsync {
+		fsync = "false"
+	}
+	env := []string{
+		"IGGY_SYSTEM_PARTITION_MESSAGES_REQUIRED_TO_SAVE=" + save,
+		"IGGY_SYSTEM_PARTITION_ENFORCE_FSYNC=" + fsync, "IGGY_SYSTEM_STATE_ENFORCE_FSYNC=" + fsync,
+	}
+	if o.segment != 0 {
+		env = append(env, "IGGY_SYSTEM_SEGMENT_SIZE=1 MiB")
+	}
+	return env
 }

@@ -12,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/internal/v09test"
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/wiretest"
 	"github.com/iggykafka/gateway/internal/porttest"
 )
@@ -31,6 +32,7 @@ const (
 type process struct {
 	binary, data, output string
 	options              options
+	flat                 bool // see options.environment
 	port                 *porttest.Port
 
 	mu  sync.Mutex
@@ -45,6 +47,8 @@ type run struct {
 }
 
 func (p *process) Address() string { return p.port.Address }
+
+func (p *process) settings() options { return p.options }
 
 // start starts the server and returns when it accepts logins.
 func (p *process) start() error {
@@ -72,7 +76,7 @@ func (p *process) launch() (*run, error) {
 		return nil, err
 	}
 	cmd := exec.Command(p.binary)
-	cmd.Env = append(os.Environ(), p.options.environment(p.Address(), p.data)...)
+	cmd.Env = append(os.Environ(), p.options.environment(p.Address(), p.data, p.flat)...)
 	cmd.Dir, cmd.Stdout, cmd.Stderr = p.data, output, output
 	cmd.SysProcAttr = endWithParent()
 	r := &run{ended: make(chan struct{})}
@@ -123,8 +127,10 @@ func (p *process) dial() (*wiretest.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	status, err := conn.Login(Username, Password)
-	if err == nil && status != 0 {
+	var status uint32
+	if p.options.version != V08 {
+		err = v09test.NewConn(conn).Login(Username, Password)
+	} else if status, err = conn.Login(Username, Password); status != 0 {
 		err = fmt.Errorf("status %d", status)
 	}
 	if err != nil {

@@ -1,6 +1,8 @@
 package iggytest
 
 import (
+	"bytes"
+	"cmp"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -31,11 +33,8 @@ var _ Server = (*Process)(nil)
 // disk (NoFsync).
 func Real(t testing.TB, opts ...Option) *Process {
 	t.Helper()
-	binary := find()
-	if binary == "" {
-		t.Skip(Absent)
-	}
-	o, logs := collect(opts), t.TempDir()
+	o := collect(opts)
+	binary, logs := findOrSkip(t, o.version), t.TempDir()
 	dir := logs
 	if o.smallDisk {
 		dir = mountSmallDisk(t)
@@ -52,14 +51,27 @@ func Real(t testing.TB, opts ...Option) *Process {
 	return real
 }
 
-// find returns the path of iggy-server, and "" where there is none.
-func find() string {
+// findOrSkip returns the path of a version's iggy-server.
+func findOrSkip(t testing.TB, v Version) string {
+	t.Helper()
+	name, absent := "", "Iggy "+string(v)+" exists only as a fake"
+	switch v {
+	case V08:
+		name, absent = cmp.Or(os.Getenv("IGGY_SERVER"), "iggy-server"), Absent
+	case V09:
+		name, absent = os.Getenv("IGGY_SERVER_0_9"), "no iggy-server in IGGY_SERVER_0_9"
+	}
+	path := find(name)
+	if path == "" {
+		t.Skip(absent)
+	}
+	return path
+}
+
+// find returns the absolute path of a program, and "" where there is none.
+func find(name string) string {
 	if runtime.GOOS != "linux" {
 		return ""
-	}
-	name := os.Getenv("IGGY_SERVER")
-	if name == "" {
-		name = "iggy-server"
 	}
 	path, err := exec.LookPath(name)
 	if err != nil {
@@ -78,11 +90,19 @@ func newProcess(binary, dir string, o options) (*process, error) {
 	if err := os.Mkdir(data, 0o700); err != nil {
 		return nil, err
 	}
+	var flat bool
+	if o.version != V08 {
+		version, err := exec.Command(binary, "--version").Output()
+		if err != nil {
+			return nil, err
+		}
+		flat = !bytes.Contains(version, []byte("0.9.0-edge"))
+	}
 	port, err := porttest.Reserve()
 	if err != nil {
 		return nil, err
 	}
-	return &process{binary: binary, data: data, output: filepath.Join(dir, "iggy-server.log"), options: o, port: port}, nil
+	return &process{binary: binary, data: data, output: filepath.Join(dir, "iggy-server.log"), options: o, flat: flat, port: port}, nil
 }
 
 func (p *Process) finish() {

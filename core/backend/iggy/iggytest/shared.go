@@ -11,18 +11,21 @@ import (
 	"go.uber.org/goleak"
 )
 
-// shared is the one server of a test binary, and what became of its start.
-var shared struct {
+// shared holds a test binary's shared server of each version.
+var shared = map[Version]*sharedServer{V08: {}, V09: {}}
+
+type sharedServer struct {
 	once    sync.Once
 	process *process
 	dir     string
-	err     error
+	err     error // of its start
 }
 
 // Common is a real server that the tests of a package share: each uses streams of
 // its own.
 type Common struct {
-	t testing.TB
+	t       testing.TB
+	process *process
 }
 
 // Shared returns the server that all tests of a package share, or skips the test
@@ -30,38 +33,39 @@ type Common struct {
 // must call Main, which ends the server.
 func Shared(t testing.TB) *Common {
 	t.Helper()
-	binary := find()
-	if binary == "" {
-		t.Skip(Absent)
-	}
-	shared.once.Do(func() { shared.err = startShared(binary) })
-	if shared.err != nil {
-		t.Fatal(shared.err)
+	return SharedAt(t, DefaultVersion())
+}
+
+// SharedAt is Shared for a given version.
+func SharedAt(t testing.TB, v Version) *Common {
+	t.Helper()
+	binary, s := findOrSkip(t, v), shared[v]
+	s.once.Do(func() { s.err = s.start(binary, v) })
+	if s.err != nil {
+		t.Fatal(s.err)
 	}
 	t.Cleanup(func() {
 		if t.Failed() {
-			t.Logf("the end of the shared iggy-server's output:\n%s", tail(shared.process.output))
+			t.Logf("the end of the shared iggy-server's output:\n%s", tail(s.process.output))
 		}
 	})
-	return &Common{t: t}
+	return &Common{t: t, process: s.process}
 }
 
-func startShared(binary string) error {
-	dir, err := os.MkdirTemp("", "iggytest")
-	if err != nil {
+func (s *sharedServer) start(binary string, v Version) (err error) {
+	if s.dir, err = os.MkdirTemp("", "iggytest"); err != nil {
 		return err
 	}
-	shared.dir = dir
-	p, err := newProcess(binary, dir, collect([]Option{NoFsync()}))
-	if err != nil {
+	if s.process, err = newProcess(binary, s.dir, collect([]Option{At(v), NoFsync()})); err != nil {
 		return err
 	}
-	shared.process = p
-	return p.start()
+	return s.process.start()
 }
 
 // Address is host:port.
-func (c *Common) Address() string { return shared.process.Address() }
+func (c *Common) Address() string { return c.process.Address() }
+
+func (c *Common) settings() options { return c.process.options }
 
 // Stream returns a name for a stream that no other call of Stream returns.
 func (c *Common) Stream() string { return UniqueStream(c.t) }
@@ -86,20 +90,22 @@ type thenStop struct{ m *testing.M }
 
 func (t thenStop) Run() int {
 	code := t.m.Run()
-	if err := stopShared(); err != nil {
-		fmt.Fprintln(os.Stderr, err)
-		code = max(code, 1)
+	for _, s := range shared {
+		if err := s.stop(); err != nil {
+			fmt.Fprintln(os.Stderr, err)
+			code = max(code, 1)
+		}
 	}
 	return code
 }
 
-func stopShared() error {
-	if shared.process == nil {
+func (s *sharedServer) stop() error {
+	if s.process == nil {
 		return nil
 	}
-	defer shared.process.port.Release()
-	if err := shared.process.kill(); err != nil {
+	defer s.process.port.Release()
+	if err := s.process.kill(); err != nil {
 		return err
 	}
-	return os.RemoveAll(shared.dir)
+	return os.RemoveAll(s.dir)
 }

@@ -10,7 +10,8 @@ import (
 // Standin is the stand-in, under a test's control. What it can suffer beyond what
 // a real server can is in standintest: Inject, Lose, Expire, Unreadable.
 type Standin struct {
-	t testing.TB
+	t       testing.TB
+	options *options
 	*standintest.Server
 }
 
@@ -20,7 +21,11 @@ var _ Server = (*Standin)(nil)
 func StandIn(t testing.TB, opts ...Option) *Standin {
 	t.Helper()
 	o := collect(opts)
-	options := standintest.Options{Username: Username, Password: Password, SegmentSize: o.segment, LoseOnKill: o.lose}
+	build, ok := builds[o.version]
+	if !ok {
+		t.Fatalf("iggytest: unknown version %q", o.version)
+	}
+	options := standintest.Options{Build: build, Username: Username, Password: Password, SegmentSize: o.segment, LoseOnKill: o.lose}
 	if o.cert != "" {
 		pair, err := tls.LoadX509KeyPair(o.cert, o.key)
 		if err != nil {
@@ -33,10 +38,12 @@ func StandIn(t testing.TB, opts ...Option) *Standin {
 		t.Fatal(err)
 	}
 	t.Cleanup(server.Close)
-	s := &Standin{t: t, Server: server}
+	s := &Standin{t: t, options: &o, Server: server}
 	s.Start()
 	return s
 }
+
+func (s *Standin) settings() options { return *s.options }
 
 // Start starts it again.
 func (s *Standin) Start() {
@@ -47,6 +54,7 @@ func (s *Standin) Start() {
 // Tear kills it while it writes a message.
 func (s *Standin) Tear(stream, topic string, partition uint32) {
 	s.t.Helper()
+	skipTear(s.t, s.options.version)
 	s.Kill()
 	s.must(s.Server.Tear(stream, topic, partition))
 	s.Start()
@@ -64,15 +72,20 @@ type Start func(t testing.TB, opts ...Option) Server
 
 // Each runs a test twice: with the stand-in, as subtest "stand-in", and with the
 // real server, as subtest "server", which is skipped where there is none.
+// Both have the DefaultVersion.
 func Each(t *testing.T, test func(t *testing.T, start Start)) {
 	t.Helper()
+	each(t, DefaultVersion(), test)
+}
+
+func each(t *testing.T, v Version, test func(t *testing.T, start Start)) {
+	t.Helper()
+	at := func(opts []Option) []Option { return append([]Option{At(v)}, opts...) }
 	t.Run("stand-in", func(t *testing.T) {
-		test(t, func(t testing.TB, opts ...Option) Server { return StandIn(t, opts...) })
+		test(t, func(t testing.TB, opts ...Option) Server { return StandIn(t, at(opts)...) })
 	})
 	t.Run("server", func(t *testing.T) {
-		if find() == "" {
-			t.Skip(Absent)
-		}
-		test(t, func(t testing.TB, opts ...Option) Server { return Real(t, opts...) })
+		findOrSkip(t, v)
+		test(t, func(t testing.TB, opts ...Option) Server { return Real(t, at(opts)...) })
 	})
 }

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"testing"
 
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/wiretest"
 )
@@ -17,6 +18,7 @@ const indexSize = 16
 // Tear sends a message, kills it and takes the index of the message away.
 func (p *Process) Tear(stream, topic string, partition uint32) {
 	p.t.Helper()
+	skipTear(p.t, p.options.version)
 	conn, err := p.dial()
 	p.must(err)
 	defer func() { _ = conn.Close() }()
@@ -26,6 +28,13 @@ func (p *Process) Tear(stream, topic string, partition uint32) {
 	p.Kill()
 	p.must(cutIndex(dir))
 	p.Start()
+}
+
+func skipTear(t testing.TB, v Version) {
+	t.Helper()
+	if v != V08 {
+		t.Skip("only Iggy 0.8 leaves torn writes behind")
+	}
 }
 
 // sendTorn sends the message that is to be torn.

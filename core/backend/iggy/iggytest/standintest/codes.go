@@ -23,6 +23,10 @@ const (
 	errTopicNotFound           = 2010
 	errTopicExists             = 2013
 	errTooManyPartitions       = 2015
+	errTooManyTopics           = 2021
+	errConsumerOffsetNotFound  = 3021
+	errUnsupportedOption       = 4041
+	errInvalidOption           = 4042
 	errInvalidPartitions       = 2019
 	errPartitionNotFound       = 3007
 	errInvalidMessagesCount    = 4009

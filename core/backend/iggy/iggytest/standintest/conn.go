@@ -7,6 +7,7 @@ import (
 	"net"
 	"sync"
 
+	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/internal/v09test"
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/wiretest"
 )
 
@@ -35,8 +36,9 @@ type conn struct {
 type request struct {
 	code   uint32
 	body   []byte
-	status uint32 // what it is refused with, when it could not be read
-	send   *send  // of a send
+	status uint32           // what it is refused with, when it could not be read
+	send   *send            // of a send
+	frame  *v09test.Request // nil with server 0.8
 }
 
 func (c *conn) run() {
@@ -72,6 +74,9 @@ func (c *conn) working() bool {
 // read reads one request. Where Iggy refuses a request before it has read all
 // of it, so does this: what is left is then taken for the next request.
 func (c *conn) read() (*request, error) {
+	if c.server.is09() {
+		return c.read09()
+	}
 	head, err := c.bytes(8)
 	if err != nil {
 		return nil, err
@@ -109,21 +114,30 @@ func (c *conn) answer(r *request) bool {
 	if !hit.before(c) {
 		return false
 	}
-	status, reply := hit.status(), []byte(nil)
-	if hit.executes() {
-		if !c.server.lock(c.life) {
-			return false
-		}
-		done, body := c.server.execute(c, r)
-		c.server.mu.Unlock()
-		if status == 0 {
-			status, reply = done, body
-		}
+	if !c.server.lock(c.life) {
+		return false
 	}
+	reply := c.server.respond(c, r, hit)
+	c.server.mu.Unlock()
 	if !hit.after(c) || !c.server.awake(c.life) {
 		return false
 	}
-	return hit.write(c, frame(status, reply))
+	return reply == nil || hit.write(c, reply)
+}
+
+// respond executes a request unless a fault prevents it, and returns the bytes to send,
+// if any. The server's mu is held.
+func (s *Server) respond(c *conn, r *request, hit *Injected) []byte {
+	if s.is09() {
+		return s.respond09(c, r, hit)
+	}
+	status, reply := hit.status(), []byte(nil)
+	if hit.executes() {
+		if done, body := s.execute(c, r); status == 0 {
+			status, reply = done, body
+		}
+	}
+	return frame(status, reply)
 }
 
 // frame is the bytes of a reply.

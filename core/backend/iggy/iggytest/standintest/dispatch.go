@@ -1,6 +1,9 @@
 package standintest
 
-import "github.com/iggykafka/gateway/core/backend/iggy/iggytest/wiretest"
+import (
+	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/internal/v09test"
+	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/wiretest"
+)
 
 // handler answers one code. The server's mu is held. body.failed is what the
 // request is refused with, once all of it has been read.
@@ -83,14 +86,19 @@ func (r *request) target() (stream, topic string) {
 		body.u8()
 		body.identifier()
 		fallthrough
-	case wiretest.GetTopic, wiretest.UpdateTopic, wiretest.DeleteTopic, wiretest.CreatePartitions, wiretest.DeletePartitions:
+	case wiretest.GetTopic, wiretest.UpdateTopic, wiretest.DeleteTopic, wiretest.CreatePartitions, wiretest.DeletePartitions,
+		v09test.DeleteSegments:
 		stream = body.identifier().name
 		topic = body.identifier().name
 	case wiretest.GetStream, wiretest.UpdateStream, wiretest.DeleteStream, wiretest.GetTopics:
 		stream = body.identifier().name
 	case wiretest.CreateTopic:
 		stream = body.identifier().name
-		body.take(createTopicNumbers)
+		if r.frame != nil {
+			body.u32() // partitions
+		} else {
+			body.take(createTopicNumbers)
+		}
 		topic = body.string8()
 	case wiretest.CreateStream:
 		stream = body.string8()

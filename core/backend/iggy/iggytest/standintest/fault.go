@@ -33,6 +33,19 @@ const (
 	Refuse
 	// RefuseAfter executes it and answers with Status all the same.
 	RefuseAfter
+
+	// The remaining kinds are for server 0.9.
+
+	// NoOffset executes a send and confirms it without an offset, as the release does
+	// for a duplicate.
+	NoOffset
+	// FailedRead answers a poll as for a log that never had a message, as an overloaded
+	// server does.
+	FailedRead
+	// FailedDiskRead answers a poll with the current offset and no messages.
+	FailedDiskRead
+	// Misdelivered sends another client's confirmation before the reply.
+	Misdelivered
 )
 
 // Fault is a rule: which requests are hit, and what becomes of them.

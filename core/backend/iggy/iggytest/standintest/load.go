@@ -3,6 +3,7 @@ package standintest
 import (
 	"bytes"
 	"encoding/binary"
+	"errors"
 	"fmt"
 )
 
@@ -22,6 +23,9 @@ type StoredTopic struct {
 // the topic's ID and creation time and the messages' timestamps. Load the topics
 // of a stream in the order of their IDs.
 func (s *Server) Load(stored StoredTopic) error {
+	if s.is09() {
+		return errors.New("standintest: only server 0.8 loads a dump")
+	}
 	made := created{now: stored.CreatedAt, logged: stored.CreatedAt}
 	const noCompression = 1
 	t := &topic{

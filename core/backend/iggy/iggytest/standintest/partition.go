@@ -37,6 +37,7 @@ type partition struct {
 	// misplaceNext says that the index ends with wrong entries, which makes the next
 	// message unreadable too.
 	misplaceNext bool
+	state09
 }
 
 type consumer struct {
@@ -105,7 +106,7 @@ func (p *partition) drop(m []byte) {
 
 // expire drops all messages below an offset, as retention does.
 func (p *partition) expire(first uint64) {
-	for len(p.messages) > 0 && p.first < first {
+	for len(p.messages) > 0 && p.first < first && (p.resumeAt == 0 || offsetIn(p.messages[0]) < first) {
 		m := p.messages[0]
 		p.drop(m)
 		p.messages = p.messages[1:]

@@ -20,6 +20,9 @@ type Options struct {
 	// LoseOnKill is how many messages each partition loses when the server is
 	// killed, as a server does that does not save every message.
 	LoseOnKill int
+	// Build is the server to imitate. Server 0.9 ignores SegmentSize, which is a topic
+	// option there.
+	Build Build
 }
 
 const defaultSegmentSize = 1 << 30
@@ -53,6 +56,9 @@ func New(o Options) (*Server, error) {
 		return nil, err
 	}
 	s := &Server{options: o, port: port, handlers: handlers(), store: newStore()}
+	if s.is09() {
+		s.handlers = handlers09()
+	}
 	s.users.add(&user{id: rootUser, name: o.Username, password: o.Password, status: active, permissions: rootPermissions, created: stamp().now})
 	return s, nil
 }
@@ -76,7 +82,10 @@ func (s *Server) Start() error {
 	}
 	l := newLife(s, listener)
 	s.mu.Lock()
-	s.restore()
+	s.dropExpiredTokens()
+	if !s.is09() {
+		s.restore()
+	}
 	s.starts++
 	s.life = l
 	s.mu.Unlock()
@@ -100,7 +109,23 @@ func (s *Server) Kill() {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.loseEverywhere(s.options.LoseOnKill)
+	s.ended(true)
+}
+
+// crash makes the server exit by itself, as server 0.9 does when it cannot write. Kill
+// and Start bring it back. The server's mu is held.
+func (s *Server) crash() { s.life.cut() }
+
+// ended applies the end of the process to the state. The server's mu is held.
+func (s *Server) ended(killed bool) {
+	for p := range s.partitions {
+		if s.is09() {
+			p.ended09(killed)
+		}
+		if killed {
+			p.lose(s.options.LoseOnKill)
+		}
+	}
 }
 
 // Stop ends the server in order: clients are told that they are disconnected.
@@ -108,10 +133,13 @@ func (s *Server) Stop() {
 	s.lives.Lock()
 	defer s.lives.Unlock()
 	s.Resume()
-	if l := s.current(); l != nil {
+	if l := s.current(); l != nil && !s.is09() {
 		l.disconnect()
 	}
 	s.end()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.ended(false)
 }
 
 // Close ends the server for good.

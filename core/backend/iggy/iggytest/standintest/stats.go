@@ -6,7 +6,7 @@ import (
 	"os"
 )
 
-// Version is what the stand-in says that it is.
+// Version is what the stand-in of server 0.8 says that it is.
 const Version = "0.8.0"
 
 // disk and freeDisk are the bytes of the volume that it says it has its data on.
@@ -42,7 +42,7 @@ func (s *Server) getStats(*conn, *reader) (uint32, []byte) {
 	w.u64(messages)
 	w.u32(uint32(len(s.clients)))
 	w.u32(0) // consumer groups
-	for _, text := range []string{"stand-in", "", "", "", Version} {
+	for _, text := range []string{"stand-in", "", "", "", versions[s.options.Build]} {
 		w.string32(text)
 	}
 	w.u32(8000) // the version as a number

@@ -1,6 +1,10 @@
 package standintest
 
-import "time"
+import (
+	"time"
+
+	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/internal/v09test"
+)
 
 // store is the state of a server. The server's mu is held in all of its methods.
 type store struct {
@@ -35,6 +39,9 @@ type topic struct {
 	replication uint8
 	partitions  []*partition
 	next        int // the partition of the next balanced send
+	// explicit and derived are the options of server 0.9: those that a client has set, and
+	// the defaults for the others. They are nil with server 0.8.
+	explicit, derived v09test.Options
 }
 
 // created is when something was made, in µs. A running server tells the time at
@@ -50,13 +57,16 @@ func stamp() created {
 	return created{now: now, logged: now + logDelay}
 }
 
-// restore does what a start does to the state.
-func (s *store) restore() {
+func (s *store) dropExpiredTokens() {
 	for secret, t := range s.tokens {
 		if t.expired() {
 			delete(s.tokens, secret)
 		}
 	}
+}
+
+// restore does what a start of server 0.8 does to the state.
+func (s *store) restore() {
 	for _, st := range s.streams.all() {
 		st.created.now = st.created.logged
 		for _, t := range st.topics.all() {
@@ -70,11 +80,14 @@ func (s *store) restore() {
 	}
 }
 
-func (s *store) loseEverywhere(n int) {
+// partitions yields every partition.
+func (s *store) partitions(yield func(*partition) bool) {
 	for _, st := range s.streams.all() {
 		for _, t := range st.topics.all() {
 			for _, p := range t.partitions {
-				p.lose(n)
+				if !yield(p) {
+					return
+				}
 			}
 		}
 	}

@@ -23,6 +23,7 @@ func (s *Server) getStream(_ *conn, body *reader) (uint32, []byte) {
 	}
 	var w writer
 	st.describe(&w)
+	s.noOptions(&w)
 	for _, t := range st.topics.all() {
 		t.describe(&w)
 	}
@@ -33,6 +34,7 @@ func (s *Server) getStreams(*conn, *reader) (uint32, []byte) {
 	var w writer
 	for _, st := range s.streams.all() {
 		st.describe(&w)
+		s.noOptions(&w)
 	}
 	return 0, w
 }
@@ -49,6 +51,7 @@ func (s *Server) createStream(_ *conn, body *reader) (uint32, []byte) {
 	st.id = s.streams.add(st)
 	var w writer
 	st.describe(&w)
+	s.noOptions(&w)
 	return 0, w
 }
 

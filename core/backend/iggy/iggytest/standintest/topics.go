@@ -27,10 +27,16 @@ func (t *topic) describe(w *writer) {
 	w.u64(t.expiry)
 	w.u8(t.compression)
 	w.u64(t.maxSize)
-	w.u8(t.replication)
+	if t.explicit == nil {
+		w.u8(t.replication)
+	}
 	w.u64(size)
 	w.u64(messages)
 	w.string8(t.name)
+	if t.explicit != nil {
+		w.string32(string(t.explicit.Append(nil)))
+		w.string32(string(t.derived.Append(nil)))
+	}
 }
 
 func (t *topic) describeAll(w *writer, segments uint32) {
@@ -38,6 +44,9 @@ func (t *topic) describeAll(w *writer, segments uint32) {
 	for id, p := range t.partitions {
 		w.u32(uint32(id))
 		w.u64(p.created.now)
+		if t.explicit != nil && segments > 0 {
+			segments = uint32(len(p.segments))
+		}
 		w.u32(segments)
 		w.u64(p.current())
 		w.u64(p.size)
@@ -57,12 +66,15 @@ func (s *Server) getTopic(_ *conn, body *reader) (uint32, []byte) {
 }
 
 func (s *Server) getTopics(_ *conn, body *reader) (uint32, []byte) {
-	st := s.stream(body.identifier())
-	if st == nil {
-		return 0, nil
+	var topics []*topic
+	if st := s.stream(body.identifier()); st != nil {
+		topics = st.topics.all()
 	}
 	var w writer
-	for _, t := range st.topics.all() {
+	if s.is09() {
+		w.u32(uint32(len(topics)))
+	}
+	for _, t := range topics {
 		t.describe(&w)
 	}
 	return 0, w

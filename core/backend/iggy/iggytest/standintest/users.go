@@ -72,8 +72,13 @@ func (u *user) describe(w *writer) {
 	w.string8(u.name)
 }
 
-func (u *user) describeAll(w *writer) {
+func (s *Server) describeUser(w *writer, u *user) {
 	u.describe(w)
+	s.noOptions(w)
+	if u.permissions == nil && s.is09() {
+		w.u32(0)
+		return
+	}
 	if u.permissions == nil {
 		w.u8(0)
 		return
@@ -94,7 +99,7 @@ func (s *Server) getUser(c *conn, body *reader) (uint32, []byte) {
 		return errUnauthorized, nil
 	}
 	var w writer
-	u.describeAll(&w)
+	s.describeUser(&w, u)
 	return 0, w
 }
 
@@ -105,6 +110,7 @@ func (s *Server) getUsers(c *conn, _ *reader) (uint32, []byte) {
 	var w writer
 	for _, u := range s.users.all() {
 		u.describe(&w)
+		s.noOptions(&w)
 	}
 	return 0, w
 }
@@ -129,7 +135,7 @@ func (s *Server) createUser(c *conn, body *reader) (uint32, []byte) {
 	}
 	u.id = s.users.add(u)
 	var w writer
-	u.describeAll(&w)
+	s.describeUser(&w, u)
 	return 0, w
 }
 

@@ -1,0 +1,71 @@
+package iggytest
+
+import (
+	"context"
+	"crypto/tls"
+	"net"
+	"sync"
+	"testing"
+
+	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/internal/v09test"
+)
+
+// SDKAddress returns an address at which the Go SDK and package wiretest can use a
+// server. They speak only server 0.8's protocol, so for server 0.9 it is a translating
+// proxy without TLS that lasts until the test ends. Topics created through it get the
+// durability and segment size that the server's options select.
+func SDKAddress(t testing.TB, server Addressed) string {
+	t.Helper()
+	o := server.(configured).settings()
+	if o.version == V08 {
+		return server.Address()
+	}
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	ctx, cancel := context.WithCancel(context.Background())
+	var running sync.WaitGroup
+	t.Cleanup(func() {
+		cancel()
+		_ = listener.Close()
+		running.Wait()
+	})
+	running.Go(func() {
+		for {
+			client, err := listener.Accept()
+			if err != nil {
+				return
+			}
+			running.Go(func() { bridge(ctx, client, server.Address(), o) })
+		}
+	})
+	return listener.Addr().String()
+}
+
+func bridge(ctx context.Context, client net.Conn, address string, o options) {
+	defer func() { _ = client.Close() }()
+	socket, err := net.Dial("tcp", address)
+	if err != nil {
+		return
+	}
+	defer func() { _ = socket.Close() }()
+	defer context.AfterFunc(ctx, func() { _, _ = client.Close(), socket.Close() })()
+	server := socket
+	if config := o.client(); config != nil {
+		server = tls.Client(socket, config)
+	}
+	_ = v09test.Bridge(client, v09test.NewConn(server), o.topicOptions())
+}
+
+// topicOptions replaces the settings that server 0.8 has in its configuration.
+func (o options) topicOptions() v09test.Options {
+	options := v09test.Options{}
+	if !o.lossy {
+		options[v09test.SaveAfter] = v09test.Uint32(1)
+	}
+	if o.segment != 0 {
+		options[v09test.SegmentSize] = v09test.Uint64(o.segment)
+	}
+	return options
+}

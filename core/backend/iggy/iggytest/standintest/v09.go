@@ -1,0 +1,147 @@
+package standintest
+
+import (
+	"encoding/binary"
+	"maps"
+
+	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/internal/v09test"
+	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/wiretest"
+)
+
+// Build is the server that a fake imitates.
+type Build int
+
+const (
+	// Build08 is server 0.8.0.
+	Build08 Build = iota
+	// Build09Prerelease is server 0.9.0-edge.5.
+	Build09Prerelease
+	// Build09Release is server 0.9.0, as its documentation and its client describe it. It
+	// has other topic options, deduplicates sends, and skips offsets after a kill.
+	Build09Release
+	// Build010 answers pings, and refuses logins because its protocol is 0.12.2.
+	Build010
+)
+
+var versions = map[Build]string{Build08: Version, Build09Prerelease: "0.9.0-edge.5", Build09Release: "0.9.0", Build010: "0.10.0"}
+
+func (s *Server) is09() bool { return s.options.Build != Build08 }
+
+// handlers09 are those of server 0.8, except where the behavior has changed.
+func handlers09() map[uint32]handler {
+	all := handlers()
+	delete(all, wiretest.LoginUser)
+	delete(all, wiretest.LoginWithToken)
+	maps.Copy(all, map[uint32]handler{
+		v09test.DescribeOptions:      {false, (*Server).describeOptions},
+		v09test.DeleteSegments:       {false, (*Server).deleteSegments},
+		v09test.DeleteConsumerOffset: {false, (*Server).deleteConsumerOffset},
+		wiretest.CreateTopic:         {false, (*Server).createTopic09},
+		wiretest.UpdateTopic:         {false, (*Server).updateTopic09},
+		wiretest.PollMessages:        {false, (*Server).poll09},
+	})
+	return all
+}
+
+func (c *conn) read09() (*request, error) {
+	f, err := v09test.ReadRequest(c)
+	if err != nil {
+		return nil, err
+	}
+	r := &request{code: f.Code, body: f.Body, frame: &f}
+	if r.code == wiretest.SendMessages {
+		r.send = parseSend09(f.Body)
+	}
+	return r, nil
+}
+
+// respond09 executes a request unless a fault prevents it, and returns the bytes to
+// send. The server's mu is held.
+func (s *Server) respond09(c *conn, r *request, hit *Injected) []byte {
+	var reply v09test.Reply
+	switch {
+	case !hit.executes():
+	case r.code == v09test.Register:
+		reply = s.register(c, &reader{rest: r.body})
+	case c.user == noUser && v09test.IsWrite(r.code):
+		reply.Evicted = v09test.NoSession
+	case r.code == wiretest.SendMessages && r.send == nil:
+		return nil // the server drops a malformed send
+	case r.code == wiretest.SendMessages:
+		var crashed bool
+		if reply.Status, reply.Body, crashed = s.send09(r); crashed {
+			return nil
+		}
+	default:
+		reply.Status, reply.Body = s.execute(c, r)
+		reply.Committed = !checkedBeforeCommit(reply.Status)
+	}
+
+	switch {
+	case hit.status() != 0:
+		reply = v09test.Reply{Status: hit.status()}
+	case hit.is(NoOffset):
+		reply.Body = nil
+	case hit.is(FailedRead):
+		reply.Body = make([]byte, 16)
+	case hit.is(FailedDiskRead) && len(reply.Body) >= 16:
+		reply.Body = append(reply.Body[:12], 0, 0, 0, 0)
+	case hit.is(Misdelivered):
+		other := v09test.Request{Code: wiretest.SendMessages, Number: r.frame.Number + 1<<32}
+		stray := v09test.Reply{Body: confirmation(0, 0, 0, 1<<40)}.Bytes(other)
+		return append(stray, reply.Bytes(*r.frame)...)
+	}
+	return reply.Bytes(*r.frame)
+}
+
+// checkedBeforeCommit reports whether the server puts an error in the header.
+func checkedBeforeCommit(status uint32) bool {
+	switch status {
+	case errInvalidCommand, errInvalidTopicSize, errTooManyPartitions, errUnsupportedOption, errInvalidOption, errConsumerOffsetNotFound:
+		return true
+	}
+	return false
+}
+
+func (s *Server) register(c *conn, body *reader) v09test.Reply {
+	accepted := uint32(v09test.Protocol)
+	if s.options.Build == Build010 {
+		accepted = 12<<10 | 2
+	}
+	version := body.u32()
+	body.name() // of the client
+	body.name() // its version
+	switch {
+	case body.failed != 0:
+		return v09test.Reply{Evicted: v09test.MalformedLogin}
+	case version>>10 != accepted>>10:
+		return v09test.Reply{Evicted: v09test.IncompatibleProtocol, MinProtocol: accepted, MaxProtocol: accepted}
+	}
+
+	first := body.string8()
+	if len(body.rest) == 4 && binary.LittleEndian.Uint32(body.rest) == 0 {
+		if t, ok := s.tokens[first]; !ok || t.expired() {
+			return v09test.Reply{Evicted: v09test.InvalidToken}
+		}
+		c.user = rootUser
+	} else {
+		u := s.userNamed(first)
+		if u == nil || u.status == inactive || u.password != body.string8() {
+			return v09test.Reply{Evicted: v09test.InvalidCredentials}
+		}
+		c.user = u.id
+	}
+	var w writer
+	w.u32(c.user)
+	w.u64(uint64(c.id)) // session
+	w.u32(accepted)
+	w.string8(versions[s.options.Build])
+	return v09test.Reply{Body: w}
+}
+
+// noOptions ends the description of a stream or a user.
+func (s *Server) noOptions(w *writer) {
+	if s.is09() {
+		w.u32(0)
+	}
+}

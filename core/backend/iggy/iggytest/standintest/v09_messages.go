@@ -1,0 +1,163 @@
+package standintest
+
+import (
+	"math"
+	"sort"
+	"time"
+
+	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/internal/v09test"
+	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/wiretest"
+)
+
+// reservedOffsets is the size of the blocks in which the 0.9.0 release reserves offsets.
+const reservedOffsets = 1 << 16
+
+// state09 is the part of a partition that only server 0.9 has.
+type state09 struct {
+	// unsaved is the number of messages at the end that are only in memory.
+	unsaved int
+	// reserved is the end of the block of offsets in use. After a kill, the log resumes there.
+	reserved uint64
+	resumeAt uint64
+	// lastRequest is each client's highest request number.
+	lastRequest map[[16]byte]uint64
+}
+
+// parseSend09 returns nil for a malformed send.
+func parseSend09(b []byte) *send {
+	body := &reader{rest: b}
+	s, count, status := parseMetadata(body.take(int(body.u32())))
+	messages, err := v09test.ParseBatches(body.rest)
+	if status != 0 || err != nil || count == 0 || len(messages) != int(count) {
+		return nil
+	}
+	for _, m := range messages {
+		s.messages = append(s.messages, m.Append(make([]byte, 0, headerSize+len(m.Payload)+len(m.Headers))))
+	}
+	return s
+}
+
+func confirmation(stream, topic, partition uint32, base uint64) []byte {
+	var w writer
+	for _, v := range []uint32{1, stream, topic, partition} {
+		w.u32(v)
+	}
+	w.u64(base)
+	return w
+}
+
+// send09 appends a batch. A write to a full disk crashes the server.
+func (s *Server) send09(r *request) (status uint32, reply []byte, crashed bool) {
+	st, t, status := s.find(r.send.stream, r.send.topic)
+	if status != 0 {
+		return errResourceNotFound, nil, false
+	}
+	p := t.pick(r.send)
+	if p == nil {
+		return errResourceNotFound, nil, false
+	}
+	if s.options.Build == Build09Release && p.isDuplicate(r.frame) {
+		return 0, nil, false
+	}
+	// A message's header is 16 bytes shorter than in the layout that the fake stores.
+	size := uint64(v09test.HeaderSize)
+	for _, m := range r.send.messages {
+		size += uint64(len(m)) - 16
+	}
+	if s.full && size > -p.last().bytes%pageSize {
+		s.crash()
+		return 0, nil, true
+	}
+
+	p.next = max(p.next, p.resumeAt)
+	base, bytesBefore := p.next, p.last().bytes
+	p.append(r.send.messages, uint64(time.Now().UnixMicro()), func() (id [16]byte) { return id })
+	p.last().bytes = bytesBefore + size
+	if s.options.Build == Build09Release && p.next > p.reserved {
+		p.reserved = p.next + reservedOffsets
+	}
+	full := p.last().bytes >= t.option(v09test.SegmentSize).Number()
+	p.unsaved += len(r.send.messages)
+	if full || uint64(p.unsaved) >= t.option(v09test.SaveAfter).Number() || t.option(v09test.Durability).Bytes == "persisted" {
+		p.unsaved = 0
+	}
+	if full {
+		p.segments = append(p.segments, segment{start: p.next})
+	}
+	return 0, confirmation(st.id, t.id, t.indexOf(p), base), false
+}
+
+func (t *topic) indexOf(p *partition) (index uint32) {
+	for t.partitions[index] != p {
+		index++
+	}
+	return index
+}
+
+func (p *partition) isDuplicate(r *v09test.Request) bool {
+	if r.Number <= p.lastRequest[r.Client] {
+		return true
+	}
+	if p.lastRequest == nil {
+		p.lastRequest = map[[16]byte]uint64{}
+	}
+	p.lastRequest[r.Client] = r.Number
+	return false
+}
+
+// ended09 applies the end of the process to a partition.
+func (p *partition) ended09(killed bool) {
+	if killed {
+		p.lose(p.unsaved)
+		p.resumeAt = p.reserved
+	}
+	p.unsaved = 0
+}
+
+func (s *Server) poll09(_ *conn, body *reader) (uint32, []byte) {
+	r := body.poll()
+	if body.failed != 0 {
+		return body.failed, nil
+	}
+	_, t, status := s.find(r.stream, r.topic)
+	if status != 0 {
+		return status, nil
+	}
+	p := t.partition(r.partition)
+	if p == nil {
+		return errPartitionNotFound, nil
+	}
+	start := p.start(r)
+	found := p.messages[sort.Search(len(p.messages), func(i int) bool {
+		if r.kind == wiretest.ByTimestamp {
+			return p.time(i) >= r.value
+		}
+		return offsetIn(p.messages[i]) >= start
+	}):]
+	found = found[:min(uint64(len(found)), uint64(r.count))]
+	if r.commit && len(found) > 0 {
+		p.offsets[r.consumer] = offsetIn(found[len(found)-1])
+	}
+
+	var w writer
+	w.u32(r.partition)
+	w.u64(p.current())
+	w.u32(uint32(len(found)))
+	var batch []wiretest.Message
+	var lowest, highest uint64 // origin times in the batch
+	for _, stored := range found {
+		m := wiretest.Messages(stored)[0]
+		if n := len(batch); n > 0 && (m.Timestamp != batch[0].Timestamp || m.Offset != batch[n-1].Offset+1 ||
+			max(highest, m.Origin)-min(lowest, m.Origin) > math.MaxUint32) {
+			w, batch = v09test.AppendBatch(w, batch), batch[:0]
+		}
+		if len(batch) == 0 {
+			lowest, highest = m.Origin, m.Origin
+		}
+		batch, lowest, highest = append(batch, m), min(lowest, m.Origin), max(highest, m.Origin)
+	}
+	if len(batch) > 0 {
+		w = v09test.AppendBatch(w, batch)
+	}
+	return 0, w
+}

@@ -1,0 +1,70 @@
+package iggytest
+
+import (
+	"os"
+	"slices"
+	"testing"
+
+	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/standintest"
+)
+
+// Version selects a server.
+type Version string
+
+const (
+	// V08 is server 0.8. IGGY_SERVER names the real one.
+	V08 Version = "0.8"
+	// V09 is server 0.9. IGGY_SERVER_0_9 names the real one, and the fake imitates the
+	// prerelease 0.9.0-edge.5.
+	V09 Version = "0.9"
+	// V09Release is a fake of the 0.9.0 release.
+	V09Release Version = "0.9.0"
+	// V010 is a fake that refuses the gateway's protocol.
+	V010 Version = "0.10"
+)
+
+var builds = map[Version]standintest.Build{
+	V08: standintest.Build08, V09: standintest.Build09Prerelease, V09Release: standintest.Build09Release, V010: standintest.Build010,
+}
+
+// At selects a server's version.
+func At(v Version) Option { return func(o *options) { o.version = v } }
+
+// DefaultVersion is the version of a server that is started without At: the value of
+// IGGY_TEST_VERSION, or V08.
+func DefaultVersion() Version {
+	if v := os.Getenv("IGGY_TEST_VERSION"); v != "" {
+		return Version(v)
+	}
+	return V08
+}
+
+// VersionOf returns the version of a server of this package.
+func VersionOf(server Addressed) Version { return server.(configured).settings().version }
+
+// Addressed is a server of this package: a Server or a *Common.
+type Addressed interface{ Address() string }
+
+type configured interface{ settings() options }
+
+// Only skips a test unless DefaultVersion is one of the versions.
+func Only(t testing.TB, versions ...Version) {
+	t.Helper()
+	if !slices.Contains(versions, DefaultVersion()) {
+		t.Skipf("not for Iggy %s", DefaultVersion())
+	}
+}
+
+// EachVersion is Each for server 0.8 and server 0.9, whatever DefaultVersion is.
+func EachVersion(t *testing.T, test func(t *testing.T, start Start)) {
+	t.Helper()
+	EachOf(t, []Version{V08, V09, V09Release}, test)
+}
+
+// EachOf is Each for the given versions, as subtests with their names.
+func EachOf(t *testing.T, versions []Version, test func(t *testing.T, start Start)) {
+	t.Helper()
+	for _, v := range versions {
+		t.Run(string(v), func(t *testing.T) { each(t, v, test) })
+	}
+}
