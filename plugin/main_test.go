@@ -20,7 +20,10 @@ import (
 	"github.com/iggykafka/gateway/core/security"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) {
+	// Sarama's metrics library never stops its ticker.
+	goleak.VerifyTestMain(m, goleak.IgnoreAnyFunction("github.com/rcrowley/go-metrics.(*meterArbiter).tick"))
+}
 
 // timeout only ends tests that would otherwise hang.
 const timeout = time.Minute
