@@ -27,6 +27,12 @@ func Read(path string, most int64) ([]byte, error) {
 	case !info.Mode().IsRegular():
 		return nil, errRegular
 	}
+	return ReadStream(path, most)
+}
+
+// ReadStream is Read for a file that is read once. It also accepts a pipe, such as
+// /dev/stdin or the result of a shell's process substitution, and waits for its end.
+func ReadStream(path string, most int64) ([]byte, error) {
 	file, err := os.Open(path)
 	if err != nil {
 		return nil, unreadable(err)

@@ -61,7 +61,7 @@ func (c choice) read() ([]byte, error) {
 	if err != nil {
 		return nil, c.fault("%w; set %s to a PEM file", err, c.key)
 	}
-	return content, nil
+	return smallfile.PEM(content), nil
 }
 
 func (r raw) sum() [sha256.Size]byte {
