@@ -1,0 +1,49 @@
+package config
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// EnvPrefix begins the name of every environment variable that sets a key.
+const EnvPrefix = "KAFKA_GATEWAY_"
+
+// FileVar is the environment variable that names the configuration file.
+const FileVar = EnvPrefix + "CONFIG"
+
+// EnvName returns the environment variable of a key. Two underscores stand for a dot.
+func EnvName(key string) string {
+	return EnvPrefix + strings.ToUpper(strings.ReplaceAll(key, ".", "__"))
+}
+
+// Getenv returns the last value of a variable in environ, or "".
+func Getenv(environ []string, name string) string {
+	for _, entry := range slices.Backward(environ) {
+		if value, found := strings.CutPrefix(entry, name+"="); found {
+			return value
+		}
+	}
+	return ""
+}
+
+// notAKey matches the variables, without the prefix, that have another purpose: those of
+// the commands and the tests, and those that Kubernetes injects for a Service whose name
+// begins with kafka-gateway.
+var notAKey = regexp.MustCompile(`^(CONFIG|BOOTSTRAP|TEST_\w*|PORT(_\d+_\w*)?)=` +
+	`|^(\w+_)?(SERVICE_(HOST|PORT(_\w*)?)=|PORT_\d+_(TCP|UDP|SCTP)(_PROTO|_PORT|_ADDR)?=|PORT=(tcp|udp|sctp)://)`)
+
+func fromEnv(environ []string, reference []Key) (settings []setting) {
+	for _, entry := range environ {
+		entry, ours := strings.CutPrefix(entry, EnvPrefix)
+		if !ours {
+			continue
+		}
+		name, value, _ := strings.Cut(entry, "=")
+		key := strings.ReplaceAll(strings.ToLower(name), "__", ".")
+		if !notAKey.MatchString(entry) || slices.ContainsFunc(reference, func(k Key) bool { return matches(k.Pattern, key) }) {
+			settings = append(settings, setting{key: key, text: value, origin: "env " + EnvPrefix + name})
+		}
+	}
+	return settings
+}
