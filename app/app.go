@@ -5,6 +5,7 @@ package app
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -15,6 +16,7 @@ import (
 	"go.uber.org/fx"
 
 	"github.com/iggykafka/gateway/app/cli"
+	"github.com/iggykafka/gateway/app/internal/command"
 	"github.com/iggykafka/gateway/app/internal/resources"
 	"github.com/iggykafka/gateway/app/tuning"
 )
@@ -62,77 +64,27 @@ type program struct {
 	tune func(heap int64) (undo func())
 }
 
-// run does what the command line says and returns the exit code. What went
-// wrong has been written to p.err by then, a fault a line.
+// run executes the command line and returns the exit code. It writes errors to p.err.
 func (p program) run(ctx context.Context) int {
-	p.args = helpAfter(p.args)
-	if managing(p.args) {
-		return p.manage(ctx)
-	}
-	if makingUser(p.args) {
-		return p.makeUser()
-	}
-	line, err := parseLine(p.args)
-	if err != nil {
-		return p.misused(err, "--help")
-	}
-	if line.help {
-		usage(p.out, line.command)
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	p.args = helpFirst(p.args)
+	switch r := command.Execute(ctx, p.commands(ctx), p.args); {
+	case r.Err == nil:
 		return exitOK
-	}
-	switch line.command {
-	case "version":
-		version(p.out)
-		return exitOK
-	case "help":
-		help(p.out)
-		return exitOK
-	}
-	if line.example {
-		example(p.out)
-		return exitOK
-	}
-	config, err := load(line.configFile(p.environ), p.environ, line.flags, p.modules...)
-	if err != nil {
-		p.complain(err)
+	case errors.Is(r.Err, errReported):
 		return exitFailed
-	}
-	config.limits = p.limits
-	config.fitMemory()
-	switch line.command {
-	case "config":
-		showConfig(p.out, config)
-	case "apis":
-		show := showAPIs
-		if line.acl {
-			show = showChecks
-		}
-		err = show(p.out, config, p.modules)
-	case "doctor":
-		return p.examine(ctx, config, line)
-	case "offsets":
-		if line.action == "export" {
-			err = p.exportOffsets(ctx, config, line.target)
-		} else {
-			err = p.importOffsets(ctx, config, line.target)
-		}
-	case "storage":
-		err = p.maintainStorage(ctx, config, line)
+	case !r.Started || errors.As(r.Err, new(cli.UsageError)):
+		p.complain(seeHelp(r.Command, r.Err))
+		return exitUsage
 	default:
-		err = p.serve(ctx, config)
-	}
-	if err != nil {
-		p.complain(err)
+		p.complain(r.Err)
 		return exitFailed
 	}
-	return exitOK
 }
 
-// misused says what is wrong with the command line, and what tells more.
-func (p program) misused(err error, more string) int {
-	p.complain(fmt.Errorf("%w; see kafka-gateway %s", err, more))
-	return exitUsage
-}
+// errReported fails a command whose output already shows the problem.
+var errReported = errors.New("the problem has been reported")
 
 // complain writes an error, with the program's name before each line. Parts of it
 // may come from strangers.

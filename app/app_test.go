@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"go.uber.org/fx"
 	"go.uber.org/goleak"
@@ -31,47 +32,37 @@ func executeWith(environ []string, args ...string) outcome {
 
 func TestWrongCommandLines(t *testing.T) {
 	t.Parallel()
-	for _, c := range []struct {
-		args  []string
-		fault string
-	}{
-		{[]string{"start"}, `unknown command "start"; commands are serve, topics, groups, offsets, storage, scram, doctor, apis, config, version, help`},
-		{[]string{"apis", "15"}, `apis takes no "15"`},
-		{[]string{"offsets"}, "offsets needs list, export or import; the latter two may be given a file"},
-		{[]string{"storage", "fix"}, "storage needs verify or repair"},
-		{[]string{"storage", "verify", "--execute"}, "--execute belongs to the commands storage repair and groups reset"},
-		{[]string{"offsets", "show"}, "offsets needs list, export or import; the latter two may be given a file"},
-		{[]string{"offsets", "import", "a", "b"}, `offsets takes no "b"`},
-		{[]string{"--node_id=7", "topics", "list"}, "topics comes first on the command line; its flags follow"},
-		{[]string{"--json"}, "--json, --bootstrap and the flags about logging in, such as --user, belong to the commands topics, groups, offsets list and doctor"},
-		{[]string{"--storage.dri=x"}, "unknown flag: --storage.dri"},
-		{[]string{"-x"}, "unknown shorthand flag: 'x' in -x"},
-		{[]string{"--listen"}, "flag needs an argument: --listen"},
-		{[]string{"--example"}, "--example belongs to the command config"},
+	for line, want := range map[string]string{
+		"launch":                   `unknown command "launch"; see kafka-gateway`,
+		"consum":                   `unknown command "consum" (did you mean consume?); see kafka-gateway`,
+		"apis 15":                  `apis takes no "15"; see kafka-gateway apis`,
+		"offsets":                  "offsets needs a command: export, import, list; see kafka-gateway offsets",
+		"storage fix":              `unknown command "fix" of storage; it has repair, verify; see kafka-gateway storage`,
+		"storage verify --execute": "unknown flag: --execute; see kafka-gateway storage verify",
+		"offsets import a b":       `offsets import takes no "b"; see kafka-gateway offsets import`,
+		"--node_id=7 topics list":  "unknown flag: --node_id; see kafka-gateway topics list",
+		"--json":                   "--json: the flag belongs to another command; see kafka-gateway",
+		"--storage.dri=x":          "unknown flag: --storage.dri; see kafka-gateway",
+		"--storage.sync false":     `unexpected argument "false"; write the value of a boolean flag as --flag=false; see kafka-gateway`,
+		"-x":                       "unknown shorthand flag: 'x' in -x; see kafka-gateway",
+		"--listen":                 "flag needs an argument: --listen; see kafka-gateway",
 	} {
-		require.Equal(t, outcome{exitUsage, "", "kafka-gateway: " + c.fault + "; see kafka-gateway --help\n"}, execute(c.args...))
+		assert.Equal(t, outcome{exitUsage, "", "kafka-gateway: " + want + " --help\n"}, execute(strings.Fields(line)...))
 	}
-	// Those that ask a cluster have pages of help of their own.
-	require.Equal(t, outcome{exitUsage, "", `kafka-gateway: unknown command "lst" of topics; it has list, describe, create, alter, delete, trim; ` +
-		"see kafka-gateway topics --help\n"}, execute("topics", "lst"))
 }
 
-func TestHelpNamesEveryKey(t *testing.T) {
+func TestFlagsMayComeBeforeTheCommand(t *testing.T) {
 	t.Parallel()
-	got := execute("--help")
-	require.Equal(t, exitOK, got.code)
-	require.Empty(t, got.err)
-	require.Equal(t, got, execute("help"))
-	require.Equal(t, got, execute("serve", "-h"))
-	config := DefaultConfig()
-	for _, f := range fieldsOf(&config) {
-		require.Contains(t, got.out, "\n  --"+f.key+flagForm(f)+"\n", f.key)
-	}
-	for _, command := range commands {
-		require.Contains(t, got.out, command)
-	}
-	for i, line := range strings.Split(got.out, "\n") {
-		require.LessOrEqual(t, len(line), 90, "line %d: %s", i+1, line)
+	for before, after := range map[string]string{
+		"--example config":                                       "config --example",
+		"--storage.sync --node_id 3 config":                      "config --storage.sync --node_id 3",
+		"--execute --storage.backend memory storage repair":      "storage repair --execute --storage.backend memory",
+		"storage --storage.sync --storage.backend memory verify": "storage verify --storage.backend memory",
+		"offsets --storage.dir /nonexistent export":              "offsets export --storage.dir /nonexistent",
+	} {
+		want := execute(strings.Fields(after)...)
+		require.NotEqual(t, exitUsage, want.code, want.err)
+		require.Equal(t, want, execute(strings.Fields(before)...))
 	}
 }
 
@@ -79,7 +70,8 @@ func TestVersion(t *testing.T) {
 	t.Parallel()
 	got := execute("version")
 	require.Equal(t, exitOK, got.code)
-	require.Regexp(t, `^kafka-gateway .*\ngo1`, got.out)
+	require.Regexp(t, `^kafka-gateway \S+\ngo1`, got.out)
+	require.Equal(t, got, execute("--version"))
 }
 
 func TestConfigShowsValuesAndOrigins(t *testing.T) {
@@ -105,8 +97,8 @@ func TestConfigShowsValuesAndOrigins(t *testing.T) {
 func TestFaultsOfTheConfigurationAreOneLineEach(t *testing.T) {
 	t.Parallel()
 	got := execute("--node_id=x", "--log.level=loud")
-	require.Equal(t, outcome{exitFailed, "", `kafka-gateway: node_id: "x" is not a whole number from 0 to 2147483647 (flag --node_id)
-kafka-gateway: log.level: "loud" is none of debug, info, warn, error (flag --log.level)
+	require.Equal(t, outcome{exitFailed, "", `kafka-gateway: node_id: "x" is not an integer (flag --node_id)
+kafka-gateway: log.level: "loud" is not one of debug, info, warn, error (flag --log.level)
 `}, got)
 }
 

@@ -1,13 +1,16 @@
 package app
 
 import (
-	"fmt"
 	"math"
+	"reflect"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/iggykafka/gateway/core/backend/chosen"
 	"github.com/iggykafka/gateway/core/server"
+	"github.com/iggykafka/gateway/internal/config"
+	"github.com/iggykafka/gateway/internal/parse"
 )
 
 // bounds are the least and the largest value of a number, in its own unit:
@@ -21,15 +24,18 @@ const aLongTime = int64(100 * 365 * 24 * time.Hour)
 // boundsOf returns the bounds of a number. Most numbers are limits over what
 // is stored or waited for: nothing works with a limit of zero, so it is
 // refused rather than read as "no limit". The exceptions are listed.
-func boundsOf(f field) bounds {
+func boundsOf(k config.Key) bounds {
 	b := bounds{1, math.MaxInt64}
-	switch {
-	case kindOf(f) == "duration":
+	if k.Zero {
+		b.least = 0
+	}
+	switch _, bits := k.Int(); {
+	case k.Kind() == config.Duration:
 		b.most = aLongTime
-	case f.value.Type().Bits() == 32:
+	case bits == 32:
 		b.most = math.MaxInt32
 	}
-	switch general(f.key) {
+	switch k.Pattern {
 	case "node_id",
 		"max_connections_per_address",    // 0: any number
 		"listeners.NAME.max_connections", // 0: any number
@@ -60,64 +66,51 @@ func boundsOf(f field) bounds {
 	return b
 }
 
-// check finds every value that cannot work, alone or with another one. The words are
-// those of the modules, by the general names of keys.
-func (l *loaded) check(words map[string][]string, faults *Faults) {
-	faulty := map[string]bool{}
-	fault := func(key, format string, args ...any) {
-		origin, set := l.origin[key]
-		if !set {
-			origin = "default"
-		}
-		faulty[key] = true
-		faults.add("%s: %s (%s)", key, fmt.Sprintf(format, args...), origin)
-	}
-	// Sections that know their own rules, first: they say more.
-	sections := []interface{ Validate() error }{l.Server, l.Admin, l.Tracing, l.SASL, l.Authorization, l.Quotas, l.TLS, l.Audit}
-	switch chosen.Choice(l.Storage.Backend) {
-	case chosen.Embedded:
-		sections = append(sections, l.Storage.Config)
-	case chosen.Iggy:
-		sections = append(sections, l.Iggy)
-	}
-	for _, section := range sections {
-		if err := section.Validate(); err != nil {
-			for line := range strings.Lines(err.Error()) {
-				key, text, _ := strings.Cut(strings.TrimSpace(line), ": ")
-				fault(key, "%s", text)
+// check normalizes the values and reports those that cannot work, alone or together.
+// The choices are those of the modules, by key pattern.
+func (l *loaded) check(choices map[string][]string, r *config.Report) {
+	keys := l.tree().Keys()
+	unknown := normalizeChoices(keys, choices)
+	normalizeAddresses(keys, r)
+	l.validateSections(r)
+	// A section's own message says more than the general ones below.
+	keys = slices.DeleteFunc(keys, func(k config.Key) bool { return r.Rejected(k.Name) || l.unused(k.Name) })
+	for _, k := range keys {
+		if n, bits := k.Int(); bits > 0 && !strings.HasPrefix(k.Name, "plugins.") {
+			if b := boundsOf(k); n < b.least || n > b.most {
+				r.Reject(k.Name, "%s is out of range; set %s to %s", k, k.FormatInt(b.least), k.FormatInt(b.most))
 			}
 		}
-	}
-	for _, f := range fieldsOf(&l.Config) {
-		if !f.value.CanInt() || faulty[f.key] || l.unused(f.key) {
-			continue
-		}
-		if b, v := boundsOf(f), f.value.Int(); v < b.least || v > b.most {
-			fault(f.key, "%s is out of range; set %s to %s",
-				formatField(f), formatField(f.with(b.least)), formatField(f.with(b.most)))
+		for _, err := range unknown[k.Name] {
+			r.Reject(k.Name, "%v", err)
 		}
 	}
-	for _, f := range fieldsOf(&l.Config) {
-		if faulty[f.key] || l.unused(f.key) {
-			continue
-		}
-		for _, err := range wrongWords(f, words) {
-			fault(f.key, "%v", err)
-		}
-	}
-	l.checkAuthorization(fault)
+	l.checkAuthorization(r.Reject)
 	for _, at := range l.Server.All() {
-		if !faulty["admin.listen"] && server.OnePort(l.Admin.Listen, at.Listen) {
-			fault("admin.listen", "%q is the port of %slisten, %q, too; the admin listener needs its own", l.Admin.Listen, at.Section, at.Listen)
+		if !r.Rejected("admin.listen") && server.OnePort(l.Admin.Listen, at.Listen) {
+			r.Reject("admin.listen", "%q uses the same port as %slisten, %q; the admin listener needs its own port", l.Admin.Listen, at.Section, at.Listen)
 		}
 	}
 	if g := l.Groups; g.MinSessionTimeout > g.MaxSessionTimeout {
-		fault("groups.min_session_timeout", "%s is above groups.max_session_timeout, %s; lower it or raise that",
-			formatDuration(g.MinSessionTimeout), formatDuration(g.MaxSessionTimeout))
+		r.Reject("groups.min_session_timeout", "%s is above groups.max_session_timeout, %s; lower the minimum or raise the maximum",
+			parse.FormatDuration(g.MinSessionTimeout), parse.FormatDuration(g.MaxSessionTimeout))
 	}
-	if need := l.fetchMemory(); !faulty["memory_budget"] && l.Server.MemoryBudget < need {
-		fault("memory_budget", "%d is below twice fetch.max_bytes, %d, so that a full answer could never be read; raise it or lower fetch.max_bytes",
+	if need := l.fetchMemory(); !r.Rejected("memory_budget") && l.Server.MemoryBudget < need {
+		r.Reject("memory_budget", "%d is below twice fetch.max_bytes, %d, so a full Fetch response would never fit; raise it or lower fetch.max_bytes",
 			l.Server.MemoryBudget, need)
+	}
+}
+
+// validateSections calls the Validate method of each section that has one and is in use.
+func (l *loaded) validateSections(r *config.Report) {
+	backend := chosen.Choice(l.Storage.Backend)
+	for field, value := range reflect.ValueOf(l.Config).Fields() {
+		if field.Name == "Storage" && backend != chosen.Embedded || field.Name == "Iggy" && backend != chosen.Iggy {
+			continue
+		}
+		if section, ok := value.Interface().(interface{ Validate() error }); ok {
+			r.RejectLines(section.Validate())
+		}
 	}
 }
 

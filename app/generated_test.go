@@ -16,6 +16,8 @@ import (
 	"unicode"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/iggykafka/gateway/internal/config"
 )
 
 var update = flag.Bool("update", false, "regenerate the generated files")
@@ -24,13 +26,12 @@ var update = flag.Bool("update", false, "regenerate the generated files")
 // test makes them, or finds them outdated.
 func TestGenerated(t *testing.T) {
 	var docs bytes.Buffer
-	config := DefaultConfig()
-	collect(t, &docs, "", reflect.TypeOf(config))
+	collect(t, &docs, "", reflect.TypeFor[Config]())
 	upToDate(t, "config_docs.txt", docs.Bytes())
 
 	docFile = docs.String()
 	var yaml bytes.Buffer
-	example(&yaml)
+	writeExample(&yaml, *defaults())
 	upToDate(t, "../config.example.yaml", yaml.Bytes())
 }
 
@@ -59,7 +60,7 @@ func collect(t *testing.T, docs *bytes.Buffer, prefix string, section reflect.Ty
 		case f.Type.Kind() == reflect.Struct:
 			collect(t, docs, prefix+tag+".", f.Type)
 		case f.Type.Kind() == reflect.Map:
-			collect(t, docs, prefix+tag+"."+anyName+".", f.Type.Elem())
+			collect(t, docs, prefix+tag+"."+config.AnyName+".", f.Type.Elem())
 		default:
 			fmt.Fprintf(docs, "%s %s\n", prefix+tag, sentence(f.Name, comments[f.Name]))
 		}
@@ -113,18 +114,20 @@ var defaultInText = regexp.MustCompile(`\b[Dd]efault ((?:[^:;).]|\.\d)+)`)
 
 // Every key says what it means, and the default that it names is the true one.
 func TestEveryKeySaysItsDefault(t *testing.T) {
-	for _, f := range documented() {
-		switch found := defaultInText.FindStringSubmatch(f.doc); {
-		case kindOf(f) == "text" && f.value.String() == "", kindOf(f) == "list" && f.value.Len() == 0:
-			require.Contains(t, f.doc, `(default "": `, f.key)
-		case kindOf(f) == "text":
-			require.Contains(t, strings.ToLower(f.doc), "default "+strings.ToLower(f.value.String()), f.key)
+	for _, k := range defaults().tree().Reference() {
+		want, isText := k.String(), k.Kind() == config.Text
+		switch found := defaultInText.FindStringSubmatch(k.Help); {
+		case want == "":
+			require.Contains(t, k.Help, `(default "": `, k.Name)
+		case isText:
+			require.Contains(t, strings.ToLower(k.Help), "default "+strings.ToLower(want), k.Name)
 		case found == nil:
-			t.Errorf("%s: the comment at its field has no (default ...): %q", f.key, f.doc)
+			t.Errorf("%s: the comment at its field has no (default ...); run go generate ./app: %q", k.Name, k.Help)
 		default:
-			said := field{key: f.key, value: reflect.New(f.value.Type()).Elem()}
-			require.NoError(t, setField(said, found[1]), f.key)
-			require.Equal(t, f.value.Interface(), said.value.Interface(), f.key)
+			require.NoError(t, k.Set(found[1]), k.Name)
+			require.Equal(t, want, k.String(), k.Name)
 		}
 	}
 }
+
+func defaults() *loaded { return &loaded{Config: DefaultConfig()} }

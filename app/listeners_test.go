@@ -55,9 +55,9 @@ listeners:
 `, []string{"KAFKA_GATEWAY_LISTENERS__SAME__LISTEN=0.0.0.0:9092"}, map[string]string{"listeners.same.max_connections": "-1"})
 	from := " (file " + path + ")"
 	require.Equal(t, Faults{
-		"listeners.number: is a section; set the keys in it, such as listeners.number.advertise" + from,
-		"listeners.typo.lisen: unknown key; `kafka-gateway config` lists all keys" + from,
-		`listeners.typo.max_connections: "many" is not a whole number from 0 to 9223372036854775807` + from,
+		"listeners.number: is a section; set the keys in it, such as listeners.number.listen" + from,
+		"listeners.typo.lisen: unknown key; `kafka-gateway help keys` lists all keys" + from,
+		`listeners.typo.max_connections: "many" is not an integer` + from,
 		`listeners.Upper.listen: "Upper" is not a valid listener name; use lower-case letters, digits, - and _, starting with a letter` + from,
 		"listeners.empty.listen: is missing; set the address to listen on, host:port (default)",
 		"listeners.number.listen: is missing; set the address to listen on, host:port (default)",
@@ -67,7 +67,7 @@ listeners:
 	}, found)
 
 	path, found = faults(t, "listeners: 12", nil, nil)
-	require.Equal(t, Faults{"listeners: is a section of sections; give each a name, and set the keys in it, such as listeners.NAME.advertise (file " + path + ")"}, found)
+	require.Equal(t, Faults{"listeners: is a section; set the keys in it, such as listeners.NAME.listen (file " + path + ")"}, found)
 	_, err := load(write(t, "listeners:\n"), nil, nil)
 	require.NoError(t, err, "all is commented out")
 }
@@ -88,10 +88,10 @@ func TestFlagsOfListeners(t *testing.T) {
 
 	got = execute("--listeners.external.lisen", "127.0.0.1:9093")
 	require.Equal(t, outcome{exitUsage, "", "kafka-gateway: unknown flag: --listeners.external.lisen; see kafka-gateway --help\n"}, got)
-	require.Contains(t, execute("--help").out, "\n  --listeners.NAME.listen TEXT\n        The address to listen on")
+	require.Contains(t, execute("help", "keys").out, "\n  --listeners.NAME.listen TEXT\n        The address to listen on")
 	require.Contains(t, execute("config", "--example").out, "\nlisteners:\n  # NAME:\n")
-	for _, f := range documented() {
-		require.NotEmpty(t, f.doc, f.key)
+	for _, k := range defaults().tree().Reference() {
+		require.NotEmpty(t, k.Help, k.Name)
 	}
 }
 
@@ -111,7 +111,7 @@ func TestPortOfAdmin(t *testing.T) {
 	t.Parallel()
 	path, found := faults(t, "{admin: {listen: '127.0.0.1:9095'}, listeners: {other: {listen: '0.0.0.0:9095', advertise: x}}}", nil, nil)
 	require.Equal(t, Faults{
-		`admin.listen: "127.0.0.1:9095" is the port of listeners.other.listen, "0.0.0.0:9095", too; the admin listener needs its own (file ` + path + ")",
+		`admin.listen: "127.0.0.1:9095" uses the same port as listeners.other.listen, "0.0.0.0:9095"; the admin listener needs its own port (file ` + path + ")",
 	}, found)
 	_, err := load(write(t, "{admin: {listen: ''}, listen: '127.0.0.1:0'}"), nil, nil)
 	require.NoError(t, err)

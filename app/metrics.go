@@ -21,9 +21,9 @@ func newRegistry() *prometheus.Registry {
 
 // buildInfo is 1; its labels say what runs.
 func buildInfo() prometheus.Collector {
-	labels := prometheus.Labels{"version": "unknown", "revision": "unknown", "goversion": "unknown"}
+	labels := prometheus.Labels{"version": buildVersion(), "revision": "unknown", "goversion": "unknown"}
 	if info, ok := debug.ReadBuildInfo(); ok {
-		labels["version"], labels["goversion"] = info.Main.Version, info.GoVersion
+		labels["goversion"] = info.GoVersion
 		for _, s := range info.Settings {
 			if s.Key == "vcs.revision" {
 				labels["revision"] = s.Value

@@ -13,6 +13,7 @@ import (
 	"github.com/iggykafka/gateway/app/internal/resources"
 	"github.com/iggykafka/gateway/core/backend/embedded"
 	"github.com/iggykafka/gateway/core/server"
+	"github.com/iggykafka/gateway/internal/config"
 )
 
 func TestDescriptorsFitTheLimit(t *testing.T) {
@@ -77,9 +78,9 @@ func TestDefaultMemoryBudgetFitsTheCgroup(t *testing.T) {
 		l.limits.Memory = c.limit
 		l.fitMemory()
 		require.Equal(t, c.want, l.Server.MemoryBudget, name)
-		var faults Faults
-		l.check(wordsOf(nil), &faults)
-		require.Empty(t, faults, name)
+		var report config.Report
+		l.check(nil, &report)
+		require.Empty(t, report.Problems(), name)
 		core, logged := observer.New(zap.WarnLevel)
 		l.logLimits(zap.New(core))
 		require.Equal(t, c.warnings, logged.Len(), name)

@@ -61,19 +61,19 @@ func TestScramFaults(t *testing.T) {
 		code int
 		err  string
 	}{
-		{"x", nil, exitUsage, "kafka-gateway: scram takes one name; the password is asked for; see kafka-gateway scram --help\n"},
-		{"x", []string{"a", "b"}, exitUsage, "kafka-gateway: scram takes one name; the password is asked for; see kafka-gateway scram --help\n"},
+		{"x", nil, exitUsage, "kafka-gateway: scram takes one name, and prompts for the password; see kafka-gateway scram --help\n"},
+		{"x", []string{"a", "b"}, exitUsage, "kafka-gateway: scram takes one name, and prompts for the password; see kafka-gateway scram --help\n"},
 		{"x", []string{""}, exitUsage, "kafka-gateway: scram: the name is empty; see kafka-gateway scram --help\n"},
 		{"x", []string{"#a"}, exitUsage, "kafka-gateway: scram: the name begins with #, begins or ends with a space, or has line breaks; see kafka-gateway scram --help\n"},
 		{"x", []string{"a", "--iterations=4095"}, exitUsage, "kafka-gateway: --iterations: 4095 is out of range; set 4096 to 16384; see kafka-gateway scram --help\n"},
-		{"x", []string{"a", "--mechanism=PLAIN"}, exitUsage, "kafka-gateway: --mechanism: \"PLAIN\" is neither SCRAM-SHA-256 nor SCRAM-SHA-512; see kafka-gateway scram --help\n"},
+		{"x", []string{"a", "--mechanism=PLAIN"}, exitUsage, "kafka-gateway: --mechanism: \"PLAIN\" is not one of SCRAM-SHA-256, SCRAM-SHA-512; see kafka-gateway scram --help\n"},
 		{"", []string{"a"}, exitFailed, "kafka-gateway: the password is empty\n"},
 		{"\nx", []string{"a"}, exitFailed, "kafka-gateway: the password is empty\n"},
 		{strings.Repeat("x", 1025), []string{"a"}, exitFailed, "kafka-gateway: the password is longer than 1024 bytes\n"},
 	} {
 		require.Equal(t, outcome{c.code, "", c.err}, scramCommand(t, c.in, c.args...))
 	}
-	require.Equal(t, outcome{exitOK, scramHelp, ""}, scramCommand(t, "", "--help"))
+	require.Contains(t, scramCommand(t, "", "--help").out, "kafka-gateway scram admin >> users")
 }
 
 // A password that clients read differently is told of, not shown.

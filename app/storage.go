@@ -5,46 +5,61 @@ import (
 	"fmt"
 
 	"github.com/dustin/go-humanize/english"
+	"github.com/spf13/cobra"
 
 	"github.com/iggykafka/gateway/app/cli"
+	"github.com/iggykafka/gateway/app/internal/command"
+	"github.com/iggykafka/gateway/app/internal/terminal"
 	"github.com/iggykafka/gateway/core/backend/chosen"
 	"github.com/iggykafka/gateway/core/backend/embedded"
 )
 
-// maintainStorage runs "storage verify" or "storage repair".
-func (p program) maintainStorage(ctx context.Context, l loaded, line line) error {
+func storageCommand(ctx context.Context, flags *configFlags) *cobra.Command {
+	var execute bool
+	verify := flags.command(&cobra.Command{
+		Use: "verify", Short: "Read all metadata and records, and list problems",
+		Long: "Read all metadata and records of the embedded store, and list problems. The exit code is 1\n" +
+			"if there are any. Stop the gateway first.",
+	}, func(p program, l loaded, _ []string) error { return p.maintainStorage(ctx, l, "verify", false) })
+	repair := flags.command(&cobra.Command{
+		Use: "repair", Short: "Show a plan to repair the store; --execute carries it out",
+		Long: "Show a plan to repair the embedded store. Stop the gateway first.\n\n" +
+			"A repair gives up damaged records. If you have a backup, restore that instead.",
+	}, func(p program, l loaded, _ []string) error { return p.maintainStorage(ctx, l, "repair", execute) })
+	repair.Flags().BoolVar(&execute, "execute", false, "repair the store, and keep the original files in the quarantine directory of storage.dir")
+	return command.Family("storage", "Verify or repair the files of the embedded store", verify, repair)
+}
+
+// maintainStorage runs the action "verify" or "repair".
+func (p program) maintainStorage(ctx context.Context, l loaded, action string, execute bool) error {
 	if l.Storage.Backend != string(chosen.Embedded) {
-		return fmt.Errorf("storage %s works only on the embedded store, but storage.backend is %s", line.action, l.Storage.Backend)
+		return fmt.Errorf("storage %s works only on the embedded store, but storage.backend is %s", action, l.Storage.Backend)
 	}
 	if err := l.hasStore(); err != nil {
 		return err
 	}
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	go func() {
-		select {
-		case <-p.signals:
-			cancel()
-		case <-ctx.Done():
-		}
-	}()
+	ctx = p.interruptible(ctx)
+	progress := terminal.StartProgress(p.err, "verifying the store")
 	plan, err := embedded.Verify(ctx, l.Storage.Config, embedded.Options{})
+	progress.Stop()
 	if err != nil {
 		return err
 	}
-	p.showReport(plan, line.action == "repair")
+	p.showReport(plan, action == "repair")
 	problems := english.Plural(len(plan.Problems), "problem", "")
 	switch {
 	case len(plan.Problems) == 0:
 		fmt.Fprintln(p.out, "No problems found.")
 		return nil
-	case line.action == "verify":
+	case action == "verify":
 		return fmt.Errorf("found %s: restore a backup, or run kafka-gateway storage repair to see what a repair would do", problems)
-	case !line.execute:
+	case !execute:
 		fmt.Fprintln(p.out, "Nothing has been changed. Add --execute to carry out this plan.")
 		return nil
 	}
+	progress = terminal.StartProgress(p.err, "repairing the store")
 	done, err := embedded.Repair(ctx, l.Storage.Config, embedded.Options{})
+	progress.Stop()
 	if err != nil {
 		return fmt.Errorf("the repair is incomplete and can be run again: %w", err)
 	}

@@ -33,7 +33,7 @@ listeners:
 	}
 }
 
-// Numbers and truths are YAML's, and so is a value that is not there.
+// YAML's spellings of numbers, booleans and null work.
 func TestOtherValuesAreYAMLs(t *testing.T) {
 	t.Parallel()
 	l, err := load(write(t, "{node_id: 0x10, message.max_bytes: 2_000_000, topics: {auto_create: FALSE}, connection_rate: 1e3}"), nil, nil)
@@ -48,11 +48,11 @@ iggy: {username: null, password: ~}
 listeners: {012: {listen: "127.0.0.1:0"}}
 node_id: 2024-01-02
 `, nil, nil)
-	const none = "has no value; give it one or leave the key out; where the word null or a ~ is meant, write it in quotes (file "
+	const none = `has no value; set one or remove the key; write "" for an empty value, and quote null or ~ (file `
 	require.Equal(t, Faults{
 		"iggy.password: " + none + path + ")",
 		"iggy.username: " + none + path + ")",
-		`node_id: "2024-01-02" is not a whole number from 0 to 2147483647 (file ` + path + ")",
+		`node_id: "2024-01-02" is not an integer (file ` + path + ")",
 		`listeners.012.listen: "012" is not a valid listener name; use lower-case letters, digits, - and _, starting with a letter (file ` + path + ")",
 	}, found)
 }
@@ -63,7 +63,7 @@ func TestYAMLOfSeveralDocuments(t *testing.T) {
 	for _, content := range []string{"node_id: 3\n---\nauthorization: {authorizer: acls}\n", "---\n---\nnode_id: 3\n"} {
 		_, found := faults(t, content, nil, nil)
 		require.Len(t, found, 1)
-		require.Contains(t, found[0], "yaml: line 2: another document begins; take the --- out")
+		require.Contains(t, found[0], "line 2: a second YAML document begins; remove the ---")
 	}
 	for _, content := range []string{"", "# nothing\n", "---\nnode_id: 3\n...\n", "node_id: 3\n---\n# nothing\n"} {
 		_, err := load(write(t, content), nil, nil)
@@ -76,7 +76,7 @@ func TestYAMLWithAKeyInTwoSpellings(t *testing.T) {
 	t.Parallel()
 	_, found := faults(t, "tls.client_auth: required\ntls: {client_auth: none}\n", nil, nil)
 	require.Len(t, found, 1)
-	require.Contains(t, found[0], "tls.client_auth is set twice")
+	require.Contains(t, found[0], "line 2: a key is set twice")
 	_, err := load(write(t, "tls.min_version: TLSv1.3\ntls: {client_auth: none}\n"), nil, nil)
 	require.NoError(t, err)
 }
@@ -99,13 +99,13 @@ func TestSecretsWithCommas(t *testing.T) {
 		"iggy: {password: abc,hunter2}",
 		"iggy: {password: abc, hunter2, username: bob}",
 		"iggy: {password: ,hunter2}",
-		"iggy: {password: abc,hunter2,hunter2}",
+		"iggy: {password: abc,hunter2,hunter3}",
 		"iggy: {password:abc,hunter2}",
 		"{iggy.token: abc,hunter:2}",
 	} {
 		_, found := faults(t, content, nil, nil)
 		require.Len(t, found, 1, content)
-		require.Contains(t, found[0], "line 1: a secret with a comma is not in quotes", content)
+		require.Contains(t, found[0], "line 1: a secret with a comma must be in quotes", content)
 		require.NotContains(t, found[0], "hunter")
 	}
 	for content, password := range map[string]string{

@@ -1,6 +1,6 @@
-// Package cli is the part of the command line that manages a running cluster:
-// topics, groups and offsets. Its commands are thin clients of the Kafka protocol,
-// through kadm, so they work against the gateway and against any Kafka broker.
+// Package cli is the part of the command line that talks to a running cluster: records,
+// topics, groups, offsets, ACLs, users and quotas. Its commands are ordinary Kafka clients,
+// so they work against the gateway and against any Kafka broker.
 //
 // Each command prints a table for people, or with --json one JSON document for
 // programs. What the cluster refuses is an error and exit code 1; what it did of
@@ -8,20 +8,25 @@
 package cli
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
+	"os"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/iggykafka/gateway/app/internal/command"
+	"github.com/iggykafka/gateway/app/internal/terminal"
 	"github.com/iggykafka/gateway/internal/escape"
+	"github.com/iggykafka/gateway/internal/parse"
 )
 
 // BootstrapVar is the environment variable that names the cluster where no flag
@@ -37,60 +42,69 @@ type UsageError struct{ error }
 // Run runs a command line, without the program's name. It returns a UsageError,
 // or what went wrong. Control characters in the error's message are escaped.
 func Run(ctx context.Context, args, environ []string, out, errs io.Writer) error {
-	root := command(environ)
-	root.SetArgs(args)
-	root.SetOut(out)
-	root.SetErr(errs)
-	err := root.ExecuteContext(ctx)
-	if failed := (failed{}); errors.As(err, &failed) {
-		return escape.Error(failed.error)
-	}
-	if err == nil {
-		return nil
-	}
-	if usage, ok := err.(UsageError); ok { // otherwise it is from cobra's own checks
-		err = usage.error
-	}
-	return UsageError{escape.Error(err)}
+	return run(ctx, args, environ, os.Stdin, out, errs)
 }
 
-// failed is an error of a command that was understood.
-type failed struct{ error }
+func run(ctx context.Context, args, environ []string, in io.Reader, out, errs io.Writer) error {
+	root := &cobra.Command{Use: "kafka-gateway", Short: "Manage a Kafka cluster", CompletionOptions: cobra.CompletionOptions{DisableDefaultCmd: true}}
+	root.SetHelpCommand(&cobra.Command{Hidden: true})
+	root.SetIn(in)
+	root.SetOut(out)
+	root.SetErr(errs)
+	AddCommands(root, environ)
+	r := command.Execute(ctx, root, args)
+	if r.Err != nil && !r.Started {
+		return UsageError{escape.Error(r.Err)}
+	}
+	return r.Err
+}
 
 // Commands returns the first words that are commands of this package.
 func Commands() []string {
 	var words []string
-	for _, c := range command(nil).Commands() {
+	for _, c := range commands(&options{}) {
 		words = append(words, c.Name())
 	}
+	slices.Sort(words)
 	return words
 }
 
-// command returns the whole tree of commands.
-func command(environ []string) *cobra.Command {
-	o := &options{}
-	root := &cobra.Command{
-		Use: "kafka-gateway", SilenceErrors: true, SilenceUsage: true,
-		CompletionOptions: cobra.CompletionOptions{DisableDefaultCmd: true},
-	}
-	root.SetHelpCommand(&cobra.Command{Hidden: true})
-	root.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return UsageError{err} })
-	root.SetHelpFunc(help)
-	flags := root.PersistentFlags()
-	flags.StringSliceVarP(&o.bootstrap, "bootstrap", "b", bootstrap(environ), "broker addresses; "+BootstrapVar+" overrides the default")
-	flags.BoolVar(&o.json, "json", false, "print JSON instead of a table")
-	flags.DurationVar(&o.timeout, "timeout", 30*time.Second, "timeout for the whole command")
-	o.connection.AddFlags(flags)
-	root.AddCommand(topics(o), groups(o), offsets(o))
-	return root
+func commands(o *options) []*cobra.Command {
+	return []*cobra.Command{topics(o), groups(o), offsets(o), produce(o), consume(o), acls(o), users(o), quotas(o)}
 }
 
-// help writes what --help prints of a command. Switches are shown as they are
-// written, not as --json[=true|false].
-func help(c *cobra.Command, _ []string) {
-	const form = "[=true|false]"
-	usage := strings.ReplaceAll(c.UsageString(), form, strings.Repeat(" ", len(form)))
-	fmt.Fprintf(c.OutOrStdout(), "%s\n\n%s\n", cmp.Or(c.Long, c.Short), strings.TrimSpace(usage))
+// AddCommands adds this package's commands to the root of a tree. It also makes
+// --bootstrap-server and --brokers aliases of --bootstrap in the whole tree.
+func AddCommands(root *cobra.Command, environ []string) {
+	o := &options{}
+	for _, c := range commands(o) {
+		root.AddCommand(c)
+		if !c.HasSubCommands() {
+			o.addFlags(c.Flags(), environ, "timeout for connecting and for each request")
+			continue
+		}
+		if singular := strings.TrimSuffix(c.Name(), "s"); singular != c.Name() {
+			c.Aliases = append(c.Aliases, singular) // as in rpk
+		}
+		flags := c.PersistentFlags()
+		if c.Name() == "offsets" { // its other subcommands open the store and are not clients
+			flags = c.Commands()[0].Flags()
+		}
+		o.addFlags(flags, environ, "timeout for the whole command")
+	}
+	root.SetGlobalNormalizationFunc(func(_ *pflag.FlagSet, name string) pflag.NormalizedName {
+		if name == "bootstrap-server" || name == "brokers" {
+			return "bootstrap"
+		}
+		return pflag.NormalizedName(name)
+	})
+}
+
+func (o *options) addFlags(flags *pflag.FlagSet, environ []string, timeoutUsage string) {
+	flags.StringSliceVarP(&o.bootstrap, "bootstrap", "b", bootstrap(environ), "broker addresses (alias: --bootstrap-server); "+BootstrapVar+" overrides the default")
+	flags.BoolVar(&o.json, "json", false, "print JSON")
+	flags.DurationVar(&o.timeout, "timeout", 30*time.Second, timeoutUsage)
+	o.connection.AddFlags(flags)
 }
 
 // bootstrap returns the default addresses.
@@ -115,49 +129,74 @@ type options struct {
 // What it returns beside an error is printed, too.
 type action func(ctx context.Context, admin cluster, args []string) (result, error)
 
-// does makes a command's RunE of its work.
+// does returns a RunE that connects, runs the action within --timeout and prints its result.
 func (o *options) does(work action) func(*cobra.Command, []string) error {
 	return func(c *cobra.Command, args []string) error {
-		err := o.do(c, args, work)
-		if err != nil && !errors.As(err, new(UsageError)) {
-			return failed{err}
+		ctx, cancel := context.WithTimeout(c.Context(), o.timeout)
+		defer cancel()
+		progress := terminal.StartProgress(c.ErrOrStderr(), "waiting for the cluster")
+		found, err := o.do(ctx, work, args)
+		progress.Stop()
+		err = o.explain(c, err)
+		if found != nil {
+			err = errors.Join(o.print(c.OutOrStdout(), found), err)
+			o.mention(c.ErrOrStderr(), found)
 		}
-		return err
+		return escaped(err)
 	}
 }
 
-func (o *options) do(c *cobra.Command, args []string, work action) error {
-	if o.timeout <= 0 {
-		return UsageError{errors.New("--timeout must be above 0")}
-	}
-	ctx, cancel := context.WithTimeout(c.Context(), o.timeout)
-	defer cancel()
-	client, err := Connect(ctx, o.bootstrap, o.connection)
+func (o *options) do(ctx context.Context, work action, args []string) (result, error) {
+	admin, err := o.connect(ctx)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	defer client.Close()
-	admin := cluster{kadm.NewClient(client)}
-	admin.SetTimeoutMillis(int32(min(o.timeout, time.Hour).Milliseconds()))
+	defer admin.Close()
 	found, err := work(ctx, admin, args)
 	for found == nil && notYet(err) && pause(ctx) {
 		found, err = work(ctx, admin, args)
 	}
-	err = plain(err)
-	if errors.Is(err, context.DeadlineExceeded) && ctx.Err() != nil {
-		err = fmt.Errorf("no answer within %v (--timeout)", o.timeout)
+	return found, err
+}
+
+// connect returns a client with the given options, within --timeout.
+func (o *options) connect(ctx context.Context, opts ...kgo.Opt) (cluster, error) {
+	if o.timeout <= 0 {
+		return cluster{}, UsageError{errors.New("--timeout must be above 0")}
 	}
-	if err != nil && errors.Is(ctx.Err(), context.Canceled) {
-		err = errInterrupted
+	ctx, cancel := context.WithTimeout(ctx, o.timeout)
+	defer cancel()
+	client, err := connect(ctx, o.bootstrap, o.connection, opts...)
+	if err != nil {
+		return cluster{}, err
 	}
-	if denied(err) {
-		err = o.refused(c, err)
+	admin := cluster{kadm.NewClient(client), client}
+	admin.SetTimeoutMillis(int32(min(o.timeout, time.Hour).Milliseconds()))
+	return admin, nil
+}
+
+// explain turns an error of the client into one for the user.
+func (o *options) explain(c *cobra.Command, err error) error {
+	if err == nil || errors.As(err, new(*Unreachable)) || errors.As(err, new(UsageError)) {
+		return err
 	}
-	if found != nil {
-		err = errors.Join(o.print(c.OutOrStdout(), found), err)
-		o.mention(c.ErrOrStderr(), found)
+	switch err = plain(err); {
+	case c.Context().Err() == context.Canceled:
+		return errInterrupted
+	case errors.Is(err, context.DeadlineExceeded):
+		return fmt.Errorf("no response within %v (--timeout)", o.timeout)
+	case denied(err):
+		return o.refused(c, err)
 	}
 	return err
+}
+
+// escaped escapes the control characters in an error's message.
+func escaped(err error) error {
+	if usage, ok := err.(UsageError); ok {
+		return UsageError{escape.Error(usage.error)}
+	}
+	return escape.Error(err)
 }
 
 // notYet tells that groups will be there soon: a broker that was just started
@@ -189,12 +228,21 @@ const (
 // Connect returns a client of the cluster, once one of the addresses answers. Else
 // the error is an [Unreachable], or a UsageError.
 func Connect(ctx context.Context, addresses []string, how Connection) (*kgo.Client, error) {
+	return connect(ctx, addresses, how)
+}
+
+func connect(ctx context.Context, addresses []string, how Connection, opts ...kgo.Opt) (*kgo.Client, error) {
 	try, err := how.try()
 	if err != nil {
 		return nil, err
 	}
-	client, err := kgo.NewClient(append(try.options(), kgo.SeedBrokers(addresses...), kgo.ClientID(clientID),
-		kgo.RequestRetries(3), kgo.RetryTimeout(5*time.Second), kgo.DialTimeout(dialTimeout), kgo.MetadataMinAge(100*time.Millisecond))...)
+	if addresses, err = seeds(addresses, try.tls != nil); err != nil {
+		return nil, UsageError{fmt.Errorf("--bootstrap: %w", err)}
+	}
+	client, err := kgo.NewClient(slices.Concat(try.options(), []kgo.Opt{
+		kgo.SeedBrokers(addresses...), kgo.ClientID(clientID), kgo.RequestRetries(3), kgo.RetryTimeout(5 * time.Second),
+		kgo.DialTimeout(dialTimeout), kgo.MetadataMinAge(100 * time.Millisecond),
+	}, opts)...)
 	if err != nil {
 		return nil, UsageError{err}
 	}
@@ -210,4 +258,23 @@ func Connect(ctx context.Context, addresses []string, how Connection) (*kgo.Clie
 		return nil, failed
 	}
 	return client, nil
+}
+
+// seeds removes the scheme from addresses such as PLAINTEXT://host:9092.
+func seeds(addresses []string, encrypted bool) (plain []string, err error) {
+	for _, text := range addresses {
+		scheme, address, err := parse.Address(text)
+		switch {
+		case err != nil:
+			return nil, err
+		case strings.HasSuffix(strings.ToUpper(scheme), "SSL") && !encrypted:
+			return nil, fmt.Errorf("%s:// does not enable TLS; add --tls or --ca", scheme)
+		case address != "":
+			plain = append(plain, address)
+		}
+	}
+	if len(plain) == 0 {
+		return nil, errors.New("no address is given")
+	}
+	return plain, nil
 }

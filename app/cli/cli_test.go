@@ -18,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"go.uber.org/goleak"
 
+	"github.com/iggykafka/gateway/app"
 	"github.com/iggykafka/gateway/app/cli"
 	"github.com/iggykafka/gateway/app/gatewaytest"
 )
@@ -30,6 +31,7 @@ var start = time.UnixMilli(1_700_000_000_000)
 // TestScenarios runs the files of testdata, each against a gateway of its own:
 //
 //	run                      runs each line as a command line
+//	input                    sets the standard input of later commands
 //	records topic=T partition=P count=N   writes N records, a second apart
 //	consume group=G topic=T count=N       reads N records as a member, commits and leaves
 //	member group=G topic=T   joins and stays
@@ -37,7 +39,11 @@ var start = time.UnixMilli(1_700_000_000_000)
 func TestScenarios(t *testing.T) {
 	t.Parallel()
 	datadriven.Walk(t, "testdata", func(t *testing.T, path string) {
-		s := &scenario{addr: gatewaytest.Start(t)}
+		s := &scenario{addr: gatewaytest.Start(t, gatewaytest.Config(func(c *app.Config) {
+			if strings.HasSuffix(path, "security.txt") {
+				c.Authorization.Authorizer, c.Authorization.SuperUsers = "acls", []string{"User:ANONYMOUS"}
+			}
+		}))}
 		t.Cleanup(s.leave)
 		datadriven.RunTest(t, path, s.do)
 	})
@@ -46,6 +52,7 @@ func TestScenarios(t *testing.T) {
 type scenario struct {
 	addr   string
 	member *kgo.Client
+	input  string
 }
 
 func (s *scenario) do(t *testing.T, d *datadriven.TestData) string {
@@ -62,6 +69,8 @@ func (s *scenario) do(t *testing.T, d *datadriven.TestData) string {
 			out.WriteString(s.run(t, strings.Fields(line)))
 		}
 		return out.String()
+	case "input":
+		s.input = d.Input + "\n"
 	case "records":
 		s.produce(t, topic, int32(partition), count)
 	case "consume":
@@ -91,12 +100,13 @@ var volatile = []struct {
 }{
 	{regexp.MustCompile(`[0-9a-f]{8}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{12}`), "<uuid>"},
 	{regexp.MustCompile(`(\bid +|"id": ")[0-9A-Za-z_-]{22}`), "$1<id>"},
+	{regexp.MustCompile(`"timestamp":(17[1-9]|1[89]\d|2\d\d)\d{10}`), `"timestamp":<now>`},
 	{regexp.MustCompile(` +\n`), "\n"},
 }
 
 func (s *scenario) run(t *testing.T, args []string) string {
 	t.Helper()
-	out, err := execute(t, append(args, "--bootstrap", s.addr)...)
+	out, err := executeWithInput(t, s.input, append(args, "--bootstrap", s.addr)...)
 	if err != nil {
 		kind := "error"
 		if errors.As(err, new(cli.UsageError)) {
@@ -112,9 +122,14 @@ func (s *scenario) run(t *testing.T, args []string) string {
 
 func execute(t *testing.T, args ...string) (string, error) {
 	t.Helper()
+	return executeWithInput(t, "", args...)
+}
+
+func executeWithInput(t *testing.T, input string, args ...string) (string, error) {
+	t.Helper()
 	var out, errs bytes.Buffer
-	err := cli.Run(t.Context(), args, nil, &out, &errs)
-	require.Empty(t, errs.String())
+	err := cli.RunWithInput(t.Context(), args, nil, strings.NewReader(input), &out, &errs)
+	require.Regexp(t, `^(kafka-gateway: note: .* the time .*\n)?$`, errs.String())
 	return out.String(), err
 }
 
@@ -202,12 +217,12 @@ func TestBootstrapFromTheEnvironment(t *testing.T) {
 
 func TestHelp(t *testing.T) {
 	t.Parallel()
-	for _, args := range []string{"topics --help", "topics create -h", "groups reset --help", "offsets --help"} {
+	for _, args := range []string{"topics --help", "topics create -h", "groups reset --help", "offsets list --help"} {
 		var out, errs bytes.Buffer
 		require.NoError(t, cli.Run(context.Background(), strings.Fields(args), nil, &out, &errs), args)
 		require.Contains(t, out.String(), "Usage:", args)
 		require.Contains(t, out.String(), "--bootstrap", args)
 		require.NotContains(t, out.String(), "[=", args)
 	}
-	require.Equal(t, []string{"groups", "offsets", "topics"}, cli.Commands())
+	require.Subset(t, cli.Commands(), []string{"groups", "offsets", "topics", "produce", "consume"})
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 )
 
 // cluster is what commands ask. kadm fails a whole request for one thing that the
@@ -16,7 +17,10 @@ import (
 // error of that kind names what was asked for, and where several things are looked at
 // those that are refused have the error each, as with every other error. A refusal of
 // everything, which is asked for by no names, stays the error of all of it.
-type cluster struct{ *kadm.Client }
+type cluster struct {
+	*kadm.Client
+	raw *kgo.Client
+}
 
 // maxNamed is how many things an error names.
 const maxNamed = 5

@@ -18,6 +18,9 @@ import (
 	saslplain "github.com/twmb/franz-go/pkg/sasl/plain"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
+	"github.com/iggykafka/gateway/internal/config"
+	"github.com/iggykafka/gateway/internal/parse"
+	"github.com/iggykafka/gateway/internal/smallfile"
 	"github.com/iggykafka/gateway/security/ssl"
 )
 
@@ -160,7 +163,7 @@ func (c Connection) secure(s *settled) error {
 		s.tls = &tls.Config{MinVersion: tls.VersionTLS12}
 	}
 	if c.CA != "" {
-		pem, err := os.ReadFile(c.CA)
+		pem, err := readFile(c.CA)
 		if err != nil {
 			return fmt.Errorf("--ca: %w", err)
 		}
@@ -170,7 +173,7 @@ func (c Connection) secure(s *settled) error {
 	}
 	switch {
 	case c.Certificate != "":
-		pair, err := tls.LoadX509KeyPair(c.Certificate, cmp.Or(c.Key, c.Certificate))
+		pair, err := loadKeyPair(c.Certificate, c.Key)
 		switch {
 		case err != nil && c.Key == "":
 			return fmt.Errorf("--cert: %w; if its private key is in another file, name that by --key", err)
@@ -184,9 +187,38 @@ func (c Connection) secure(s *settled) error {
 	return nil
 }
 
+// maxFileSize limits the files of a connection: certificates, keys, secrets and properties.
+const maxFileSize = 1 << 20
+
+// readFile reads a text file, or a pipe, with one of those.
+func readFile(name string) ([]byte, error) {
+	path, err := config.ExpandPath(name, os.Environ())
+	if err != nil {
+		return nil, err
+	}
+	content, err := smallfile.ReadStream(path, maxFileSize)
+	if err != nil {
+		return nil, fmt.Errorf("%s %w", name, err)
+	}
+	return smallfile.Text(content), nil
+}
+
+// loadKeyPair reads a certificate and its key. Without a key file, both are in one file.
+func loadKeyPair(certificateFile, keyFile string) (tls.Certificate, error) {
+	certificate, err := readFile(certificateFile)
+	key := certificate
+	if err == nil && keyFile != "" {
+		key, err = readFile(keyFile)
+	}
+	if err != nil {
+		return tls.Certificate{}, err
+	}
+	return tls.X509KeyPair(smallfile.PEM(certificate), smallfile.PEM(key))
+}
+
 func pool(pem []byte) (*x509.CertPool, error) {
 	p := x509.NewCertPool()
-	if !p.AppendCertsFromPEM(pem) {
+	if !p.AppendCertsFromPEM(smallfile.PEM(pem)) {
 		return nil, errors.New("holds no certificate in PEM")
 	}
 	return p, nil
@@ -196,7 +228,7 @@ func pool(pem []byte) (*x509.CertPool, error) {
 func (c Connection) login(s *settled) error {
 	switch {
 	case c.TokenFile != "":
-		if c.User != "" || c.PasswordFile != "" || c.Mechanism != "" && c.Mechanism != mechanismOAuth {
+		if c.User != "" || c.PasswordFile != "" || c.Mechanism != "" && !strings.EqualFold(c.Mechanism, mechanismOAuth) {
 			return errors.New("--token-file logs in by OAUTHBEARER, without --user, --password-file or another --mechanism")
 		}
 		if _, err := firstLine("--token-file", c.TokenFile); err != nil {
@@ -226,6 +258,7 @@ func (c Connection) login(s *settled) error {
 
 // byPassword returns how a user logs in.
 func byPassword(mechanism, user, password string) (sasl.Mechanism, error) {
+	mechanism, err := parse.Enum(mechanism, mechanismPlain, mechanismSHA256, mechanismSHA512)
 	switch mechanism {
 	case mechanismPlain:
 		return saslplain.Auth{User: user, Pass: password}.AsMechanism(), nil
@@ -234,12 +267,12 @@ func byPassword(mechanism, user, password string) (sasl.Mechanism, error) {
 	case mechanismSHA512:
 		return scram.Auth{User: user, Pass: password}.AsSha512Mechanism(), nil
 	}
-	return nil, fmt.Errorf("%q is none of %s, %s, %s", mechanism, mechanismPlain, mechanismSHA256, mechanismSHA512)
+	return nil, err
 }
 
 // firstLine reads a file that holds one secret, which editors end by a new line.
 func firstLine(flag, name string) (string, error) {
-	content, err := os.ReadFile(name)
+	content, err := readFile(name)
 	if err != nil {
 		return "", fmt.Errorf("%s: %w", flag, err)
 	}

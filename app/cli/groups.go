@@ -213,8 +213,12 @@ func describe(g kadm.DescribedGroupLag) groupFull {
 }
 
 func groupsDelete(o *options) *cobra.Command {
-	return &cobra.Command{Use: "delete GROUP...", Short: "Delete groups that have no members, with their committed offsets", Args: named("group"),
+	var dryRun bool
+	c := &cobra.Command{Use: "delete GROUP...", Short: "Delete groups that have no members, with their committed offsets", Args: named("group"),
 		RunE: o.does(func(ctx context.Context, admin cluster, args []string) (result, error) {
+			if dryRun {
+				return planGroupDeletion(ctx, admin, args)
+			}
 			answers, err := admin.DeleteGroups(ctx, args...)
 			if err != nil {
 				return nil, err
@@ -225,10 +229,13 @@ func groupsDelete(o *options) *cobra.Command {
 			}
 			return d.outcome()
 		})}
+	addDryRun(c, &dryRun)
+	return c
 }
 
 func groupsForget(o *options) *cobra.Command {
 	var from []string
+	var dryRun bool
 	c := &cobra.Command{Use: "forget GROUP --topic TOPIC", Short: "Delete a group's committed offsets for the given topics", Args: one("group"),
 		RunE: o.does(func(ctx context.Context, admin cluster, args []string) (result, error) {
 			if len(from) == 0 {
@@ -247,6 +254,9 @@ func groupsForget(o *options) *cobra.Command {
 			if err != nil {
 				return nil, err
 			}
+			if dryRun {
+				return planOffsetDeletion(chosen, committed)
+			}
 			answers, err := admin.DeleteOffsets(ctx, args[0], chosen)
 			if err != nil {
 				return nil, err
@@ -264,5 +274,6 @@ func groupsForget(o *options) *cobra.Command {
 			return d.outcome()
 		})}
 	c.Flags().StringArrayVarP(&from, "topic", "t", nil, "topic whose offsets to delete, as TOPIC or TOPIC:0,1,2 for specific partitions; may be repeated")
+	addDryRun(c, &dryRun)
 	return c
 }

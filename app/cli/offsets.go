@@ -9,6 +9,8 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/iggykafka/gateway/internal/parse"
 )
 
 func offsets(o *options) *cobra.Command {
@@ -41,16 +43,11 @@ type position struct {
 
 // Set implements pflag.Value.
 func (p *position) Set(text string) error {
-	switch text {
-	case "earliest", "latest", "max-timestamp":
-		*p = position{word: text}
+	word, err := parse.Enum(text, "earliest", "latest", "max-timestamp")
+	if *p = (position{word: word}); err == nil {
 		return nil
 	}
-	p.word = ""
-	if err := p.moment.Set(text); err != nil {
-		return errors.New("write earliest, latest, max-timestamp, a time as 2026-01-31T12:00:00Z, or ms since the epoch")
-	}
-	return nil
+	return p.moment.Set(text)
 }
 
 func (p *position) String() string { return cmp.Or(p.word, p.moment.String()) }
@@ -81,9 +78,9 @@ func offsetsList(o *options) *cobra.Command {
 			slices.SortFunc(rows, func(a, b offsetRow) int {
 				return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
 			})
-			return rows, failed
+			return at.annotate(rows), failed
 		})}
-	c.Flags().Var(&at, "at", "offset to list: earliest, latest, max-timestamp, or a time (2026-01-31T12:00:00Z or milliseconds since the epoch)")
+	c.Flags().Var(&at, "at", "offset to list: earliest, latest, max-timestamp, or a time ("+timeForms+")")
 	return c
 }
 

@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"bufio"
 	"bytes"
 	"encoding/json"
 	"errors"
@@ -19,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/iggykafka/gateway/app/internal/command"
 	"github.com/iggykafka/gateway/internal/escape"
 )
 
@@ -73,25 +73,29 @@ func printable(cells []string) []string {
 
 // WriteJSON writes a value as indented JSON, with control and invisible characters as
 // JSON escapes, which mean the same to programs.
-func WriteJSON(w io.Writer, value any) error {
+func WriteJSON(w io.Writer, value any) error { return writeJSON(w, value, "  ") }
+
+// writeJSON writes one line if indent is empty.
+func writeJSON(w io.Writer, value any, indent string) error {
 	var text bytes.Buffer
 	encoder := json.NewEncoder(&text)
-	encoder.SetIndent("", "  ")
+	encoder.SetIndent("", indent)
 	encoder.SetEscapeHTML(false)
 	if err := encoder.Encode(value); err != nil {
 		return err
 	}
-	out := bufio.NewWriter(w)
+	var out bytes.Buffer
 	for _, r := range text.String() { // outside of strings there is nothing to escape
 		if r == '\n' || unicode.IsGraphic(r) {
 			out.WriteRune(r)
 			continue
 		}
 		for _, unit := range utf16.AppendRune(nil, r) {
-			fmt.Fprintf(out, `\u%04x`, unit)
+			fmt.Fprintf(&out, `\u%04x`, unit)
 		}
 	}
-	return out.Flush()
+	_, err := out.WriteTo(w)
+	return err
 }
 
 // done is the outcome of a command that changed something.
@@ -210,33 +214,9 @@ func one(what string) cobra.PositionalArgs {
 }
 
 // none demands that there are no arguments.
-func none(c *cobra.Command, args []string) error {
-	if len(args) > 0 {
-		return UsageError{fmt.Errorf("%s takes no %q", nameOf(c), args[0])}
-	}
-	return nil
-}
+func none(c *cobra.Command, args []string) error { return command.NoArgs(c, args) }
 
 // family is a command that only holds others.
 func family(use, short string, members ...*cobra.Command) *cobra.Command {
-	c := &cobra.Command{
-		Use: use, Short: short,
-		RunE: func(c *cobra.Command, args []string) error {
-			if len(args) > 0 {
-				return UsageError{fmt.Errorf("unknown command %q of %s; it has %s", args[0], use, names(members))}
-			}
-			return UsageError{fmt.Errorf("%s needs a command: %s", use, names(members))}
-		},
-		Args: cobra.ArbitraryArgs,
-	}
-	c.AddCommand(members...)
-	return c
-}
-
-func names(commands []*cobra.Command) string {
-	words := make([]string, len(commands))
-	for i, c := range commands {
-		words[i] = c.Name()
-	}
-	return strings.Join(words, ", ")
+	return command.Family(use, short, members...)
 }

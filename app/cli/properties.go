@@ -6,28 +6,51 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
-	"os"
 	"regexp"
-	"strconv"
 	"strings"
+	"unicode/utf8"
+
+	"github.com/magiconair/properties"
+
+	"github.com/iggykafka/gateway/internal/parse"
+	"github.com/iggykafka/gateway/internal/smallfile"
 )
 
-// properties are a file of Java properties.
-type properties map[string]string
+// clientProperties are the settings of a Java client or of librdkafka.
+type clientProperties map[string]string
 
-// readProperties reads what a client.properties of Kafka says of security. Other
-// keys are left alone, as Kafka's tools do.
-func readProperties(name string) (s settled, err error) {
-	content, err := os.ReadFile(name)
-	if err != nil {
-		return s, errors.New("cannot be read")
+// parseProperties reads the format of java.util.Properties.
+func parseProperties(content []byte) (clientProperties, error) {
+	loader := properties.Loader{Encoding: properties.UTF8, DisableExpansion: true}
+	if !utf8.Valid(content) {
+		loader.Encoding = properties.ISO_8859_1
 	}
-	p := parseProperties(string(content))
-	protocol := strings.ToUpper(cmp.Or(p["security.protocol"], "PLAINTEXT"))
-	switch protocol {
-	case "PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL":
-	default:
-		return s, fmt.Errorf("security.protocol: %q is none of PLAINTEXT, SSL, SASL_PLAINTEXT, SASL_SSL", protocol)
+	// The library continues a line only after \n, and rejects a backslash at the end of the file.
+	parsed, err := loader.LoadBytes([]byte(strings.ReplaceAll(string(content), "\r\n", "\n") + "\n\n"))
+	if err != nil {
+		return nil, fmt.Errorf("is not a valid properties file: %s", strings.TrimPrefix(err.Error(), "properties: "))
+	}
+	p := clientProperties{}
+	for key, value := range parsed.Map() {
+		p[key] = strings.TrimSpace(value) // as Kafka's clients do
+	}
+	return p, nil
+}
+
+// readProperties reads the security settings of a client's properties file. It ignores
+// other keys, as Kafka's tools do.
+func readProperties(name string) (s settled, err error) {
+	content, err := readFile(name)
+	if err != nil {
+		return s, errors.New(strings.TrimPrefix(err.Error(), name+" ")) // the caller names the file
+	}
+	p, err := parseProperties(content)
+	if err != nil {
+		return s, err
+	}
+	protocol, err := parse.Enum(cmp.Or(p["security.protocol"], "PLAINTEXT"), "PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL")
+	if err != nil {
+		return s, fmt.Errorf("security.protocol: %w", err)
 	}
 	if strings.HasSuffix(protocol, "SSL") {
 		if s.tls, err = p.tls(); err != nil {
@@ -41,7 +64,7 @@ func readProperties(name string) (s settled, err error) {
 }
 
 // tls is what the keys ssl.* say.
-func (p properties) tls() (*tls.Config, error) {
+func (p clientProperties) tls() (*tls.Config, error) {
 	c := &tls.Config{MinVersion: tls.VersionTLS12}
 	authorities, err := p.pem("ssl.truststore")
 	if err != nil {
@@ -63,20 +86,44 @@ func (p properties) tls() (*tls.Config, error) {
 		if p["ssl.key.password"] != "" {
 			return nil, errors.New("ssl.key.password: encrypted keys are not read here; use one that is not, and guard its file")
 		}
-		pair, err := tls.X509KeyPair([]byte(own), []byte(own))
+		pair, err := tls.X509KeyPair(smallfile.PEM([]byte(own)), smallfile.PEM([]byte(own)))
 		if err != nil {
 			return nil, fmt.Errorf("ssl.keystore: %w", err)
 		}
 		c.Certificates = []tls.Certificate{pair}
 	}
-	if check, set := p["ssl.endpoint.identification.algorithm"]; set && check == "" {
+	if err := p.librdkafkaTLS(c); err != nil {
+		return nil, err
+	}
+	if check, set := p["ssl.endpoint.identification.algorithm"]; set && (check == "" || check == "none") {
 		withoutNames(c)
 	}
 	return c, nil
 }
 
+// librdkafkaTLS reads the files that kcat and librdkafka name in keys of their own.
+func (p clientProperties) librdkafkaTLS(c *tls.Config) error {
+	if file := p["ssl.ca.location"]; file != "" && file != "probe" {
+		pem, err := readFile(file)
+		if err == nil {
+			c.RootCAs, err = pool(pem)
+		}
+		if err != nil {
+			return fmt.Errorf("ssl.ca.location: %w", err)
+		}
+	}
+	if file := p["ssl.certificate.location"]; file != "" {
+		pair, err := loadKeyPair(file, p["ssl.key.location"])
+		if err != nil {
+			return fmt.Errorf("ssl.certificate.location and ssl.key.location: %w", err)
+		}
+		c.Certificates = []tls.Certificate{pair}
+	}
+	return nil
+}
+
 // pem returns the content of a store of type PEM, "" where there is none.
-func (p properties) pem(store string) (string, error) {
+func (p clientProperties) pem(store string) (string, error) {
 	location, inline := p[store+".location"], p[store+".certificates"]
 	if location == "" && inline == "" && p[store+".certificate.chain"] == "" {
 		return "", nil
@@ -87,7 +134,7 @@ func (p properties) pem(store string) (string, error) {
 	if location == "" {
 		return inline, nil
 	}
-	content, err := os.ReadFile(location)
+	content, err := readFile(location)
 	if err != nil {
 		return "", fmt.Errorf("%s.location: %w", store, err)
 	}
@@ -113,22 +160,25 @@ func withoutNames(c *tls.Config) {
 var jaasOption = regexp.MustCompile(`([\w.]+)\s*=\s*(?:"((?:[^"\\]|\\.)*)"|'((?:[^'\\]|\\.)*)'|([^\s;"']+))`)
 
 // login is what the keys sasl.* say.
-func (p properties) login(s *settled) (err error) {
-	mechanism := cmp.Or(p["sasl.mechanism"], "GSSAPI")
-	module, rest, _ := strings.Cut(strings.TrimSpace(p["sasl.jaas.config"]), " ")
-	options := map[string]string{}
-	for _, found := range jaasOption.FindAllStringSubmatch(rest, -1) {
+func (p clientProperties) login(s *settled) (err error) {
+	mechanism := strings.ToUpper(cmp.Or(p["sasl.mechanism"], p["sasl.mechanisms"])) // the latter is librdkafka's
+	options := map[string]string{"username": p["sasl.username"], "password": p["sasl.password"]}
+	jaas := p["sasl.jaas.config"]
+	for _, found := range jaasOption.FindAllStringSubmatch(jaas, -1) {
 		quoted := cmp.Or(found[2], found[3])
 		options[found[1]] = cmp.Or(jaasEscape.ReplaceAllString(quoted, "$1"), found[4])
 	}
-	known := strings.HasSuffix(module, ".PlainLoginModule") || strings.HasSuffix(module, ".ScramLoginModule")
 	switch {
-	case mechanism == "GSSAPI" || mechanism == mechanismOAuth:
-		return fmt.Errorf("sasl.mechanism: %s is not read from properties here", mechanism)
-	case !known:
+	case mechanism == "":
+		return errors.New("sasl.mechanism: is missing; set PLAIN, SCRAM-SHA-256 or SCRAM-SHA-512")
+	case mechanism == "GSSAPI":
+		return errors.New("sasl.mechanism: GSSAPI is not supported")
+	case mechanism == mechanismOAuth:
+		return errors.New("sasl.mechanism: OAUTHBEARER is not read from properties; use --token-file")
+	case jaas != "" && !jaasModule.MatchString(jaas):
 		return errors.New("sasl.jaas.config: needs PlainLoginModule or ScramLoginModule")
 	case options["username"] == "" || options["password"] == "":
-		return errors.New("sasl.jaas.config: needs a username and a password")
+		return errors.New("needs a username and a password in sasl.jaas.config, or sasl.username and sasl.password")
 	}
 	if s.login, err = byPassword(mechanism, options["username"], options["password"]); err != nil {
 		return fmt.Errorf("sasl.mechanism: %w", err)
@@ -137,79 +187,7 @@ func (p properties) login(s *settled) (err error) {
 	return nil
 }
 
-var jaasEscape = regexp.MustCompile(`\\(.)`)
-
-// parseProperties reads the format of java.util.Properties.
-func parseProperties(text string) properties {
-	p := properties{}
-	lines := strings.Split(strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(text), "\n")
-	for i := 0; i < len(lines); i++ {
-		line := strings.TrimLeft(lines[i], " \t\f")
-		if line == "" || line[0] == '#' || line[0] == '!' {
-			continue
-		}
-		for continues(line) && i+1 < len(lines) {
-			i++
-			line = line[:len(line)-1] + strings.TrimLeft(lines[i], " \t\f")
-		}
-		key, value := cutProperty(line)
-		p[unescapeProperty(key)] = unescapeProperty(value)
-	}
-	return p
-}
-
-// continues tells whether a line ends with a backslash that is no escaped one.
-func continues(line string) bool {
-	return (len(line)-len(strings.TrimRight(line, `\`)))%2 == 1
-}
-
-// cutProperty splits a line at its first =, : or blank that is not escaped.
-func cutProperty(line string) (key, value string) {
-	end := 0
-	for end < len(line) && !strings.ContainsRune("=: \t\f", rune(line[end])) {
-		if line[end] == '\\' {
-			end++
-		}
-		end++
-	}
-	end = min(end, len(line))
-	value = strings.TrimLeft(line[end:], " \t\f")
-	if value != "" && (value[0] == '=' || value[0] == ':') {
-		value = strings.TrimLeft(value[1:], " \t\f")
-	}
-	return line[:end], value
-}
-
-func unescapeProperty(s string) string {
-	if !strings.Contains(s, `\`) {
-		return s
-	}
-	var b strings.Builder
-	for i := 0; i < len(s); i++ {
-		if s[i] != '\\' || i+1 == len(s) {
-			b.WriteByte(s[i])
-			continue
-		}
-		i++
-		switch s[i] {
-		case 'n':
-			b.WriteByte('\n')
-		case 't':
-			b.WriteByte('\t')
-		case 'r':
-			b.WriteByte('\r')
-		case 'f':
-			b.WriteByte('\f')
-		case 'u':
-			if code, err := strconv.ParseUint(s[i+1:min(i+5, len(s))], 16, 16); err == nil && i+5 <= len(s) {
-				b.WriteRune(rune(code))
-				i += 4
-				continue
-			}
-			b.WriteByte('u')
-		default:
-			b.WriteByte(s[i])
-		}
-	}
-	return b.String()
-}
+var (
+	jaasEscape = regexp.MustCompile(`\\(.)`)
+	jaasModule = regexp.MustCompile(`^\S+\.(Plain|Scram)LoginModule\s`)
+)

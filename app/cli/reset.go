@@ -5,13 +5,16 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/iggykafka/gateway/internal/parse"
 )
 
 // moveRow is what a reset does to a partition.
@@ -51,27 +54,32 @@ func groupsReset(o *options) *cobra.Command {
 		execute bool
 	)
 	c := &cobra.Command{
-		Use:   "reset GROUP [--topic TOPIC] --to-earliest|--to-latest|--to-offset N|--to-time T|--by-duration D|--shift-by N",
-		Short: "Reset the committed offsets of a group with no members (a dry run without --execute)",
-		Args:  one("group"),
+		Use:   "reset GROUP",
+		Short: "Reset the committed offsets of a group with no members",
+		Long: "Reset the committed offsets of a group with no members. Give one of --to-earliest,\n" +
+			"--to-latest, --to-offset, --to-time, --by-duration and --shift-by. Without --execute,\nthe command only shows its plan.",
+		Args: one("group"),
 	}
 	c.RunE = o.does(func(ctx context.Context, admin cluster, args []string) (result, error) {
+		if c.Flags().Changed("by-duration") { // -1h and 1h both mean an hour ago
+			to.at = moment{time.Now().Add(-to.by.Abs())}
+		}
 		moves, err := plan(ctx, admin, c, args[0], from, to)
 		if err != nil {
 			return nil, err
 		}
-		if !execute {
-			return moves, nil
+		if execute {
+			err = commit(ctx, admin, args[0], moves)
 		}
-		return moves, commit(ctx, admin, args[0], moves)
+		return to.at.annotate(moves), err
 	})
 	f := c.Flags()
 	f.StringArrayVarP(&from, "topic", "t", nil, "topic to reset, as TOPIC or TOPIC:0,1,2 for specific partitions; may be repeated (default: all partitions with committed offsets)")
 	f.BoolVar(&to.earliest, "to-earliest", false, "reset to the start of each partition")
 	f.BoolVar(&to.latest, "to-latest", false, "reset to the end of each partition")
 	f.Int64Var(&to.offset, "to-offset", 0, "reset to this offset, or to the nearest valid one")
-	f.Var(&to.at, "to-time", "reset to the first record at or after this time (2026-01-31T12:00:00Z or milliseconds since the epoch)")
-	f.DurationVar(&to.by, "by-duration", 0, "reset to the first record that is no older than this duration, such as 90m")
+	f.Var(&to.at, "to-time", "reset to the first record at or after this time ("+timeForms+")")
+	f.DurationVar(&to.by, "by-duration", 0, "reset to the first record that is no older than this duration, such as 90m or 7d")
 	f.Int64Var(&to.shift, "shift-by", 0, "move forward by this many offsets, or backward if negative")
 	f.BoolVar(&execute, "execute", false, "commit the new offsets instead of only showing them")
 	goals := []string{"to-earliest", "to-latest", "to-offset", "to-time", "by-duration", "shift-by"}
@@ -152,43 +160,12 @@ func (to target) resolve(ctx context.Context, admin cluster, c *cobra.Command, t
 			if m.Before < 0 {
 				return 0, fmt.Errorf("%s/%d: the group has committed nothing that could be shifted", m.Topic, m.Partition)
 			}
-			return m.Before + to.shift, nil
+			return m.Before + min(to.shift, math.MaxInt64-m.Before), nil
 		}, nil
 	}
-	at := to.at.Time
-	if at.IsZero() {
-		at = time.Now().Add(-to.by)
-	}
 	// Where no record is as young, this is the end, as with Kafka's own tool.
-	offsets, err := admin.ListOffsetsAfterMilli(ctx, at.UnixMilli(), topics...)
+	offsets, err := admin.ListOffsetsAfterMilli(ctx, to.at.UnixMilli(), topics...)
 	return listed(offsets), err
-}
-
-// moment is a flag for a time: of RFC 3339, or ms since the epoch.
-type moment struct{ time.Time }
-
-// Set implements pflag.Value.
-func (m *moment) Set(text string) error {
-	if ms, err := strconv.ParseInt(text, 10, 64); err == nil {
-		m.Time = time.UnixMilli(ms)
-		return nil
-	}
-	at, err := time.Parse(time.RFC3339, text)
-	if err != nil {
-		return errors.New("it is no time; write 2026-01-31T12:00:00Z, or ms since the epoch")
-	}
-	m.Time = at
-	return nil
-}
-
-// Type implements pflag.Value.
-func (m *moment) Type() string { return "time" }
-
-func (m *moment) String() string {
-	if m.IsZero() {
-		return ""
-	}
-	return m.Format(time.RFC3339)
 }
 
 // commit does what was planned. All or nothing: a group that has got members
@@ -199,7 +176,7 @@ func commit(ctx context.Context, admin cluster, group string, moves moveRows) er
 		return err
 	}
 	if g := described[group]; len(g.Members) > 0 {
-		return fmt.Errorf("group %s has members and is %s: stop them first, as they would go on from where they are", group, g.State)
+		return hasMembers(group)
 	}
 	offsets := kadm.Offsets{}
 	for _, m := range moves {
@@ -214,6 +191,8 @@ func commit(ctx context.Context, admin cluster, group string, moves moveRows) er
 		switch answer, ok := answers.Lookup(m.Topic, m.Partition); {
 		case !ok:
 			failed = errors.Join(failed, fmt.Errorf("%s/%d: no answer", m.Topic, m.Partition))
+		case errors.Is(answer.Err, kerr.UnknownMemberID): // DescribeGroups does not show groups of the consumer protocol
+			return hasMembers(group)
 		case answer.Err != nil:
 			failed = errors.Join(failed, fmt.Errorf("%s/%d: %w", m.Topic, m.Partition, plain(answer.Err)))
 		default:
@@ -221,6 +200,10 @@ func commit(ctx context.Context, admin cluster, group string, moves moveRows) er
 		}
 	}
 	return failed
+}
+
+func hasMembers(group string) error {
+	return fmt.Errorf("group %s has members: stop them first, or they would continue from their current positions", group)
 }
 
 // choose reads TOPIC and TOPIC:0,1,2; all names the partitions of the former.
@@ -234,7 +217,7 @@ func choose(from []string, all func(topic string) []int32) (kadm.TopicsSet, erro
 			continue
 		}
 		for _, word := range strings.Split(list, ",") {
-			p, err := strconv.ParseInt(word, 10, 32)
+			p, err := parse.Int(word, 32)
 			if err != nil {
 				return nil, UsageError{fmt.Errorf("--topic %q: write TOPIC, or TOPIC:0,1,2", entry)}
 			}

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -10,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/iggykafka/gateway/app/internal/command"
 	"github.com/iggykafka/gateway/internal/escape"
 )
 
@@ -27,13 +29,24 @@ var rights = map[string]string{
 	"groups delete":   "DELETE on the group",
 	"groups forget":   "DESCRIBE and DELETE on the group, and READ on the topics",
 	"offsets list":    "DESCRIBE on each topic",
+	"produce":         "WRITE on the topic",
+	"consume":         "READ on the topics, and on the group with --group",
+	"acls list":       "DESCRIBE on the cluster",
+	"acls create":     "ALTER on the cluster",
+	"acls delete":     "ALTER on the cluster",
+	"users list":      "DESCRIBE on the cluster",
+	"users create":    "ALTER on the cluster",
+	"users update":    "ALTER on the cluster",
+	"users delete":    "ALTER on the cluster",
+	"quotas list":     "DESCRIBE_CONFIGS on the cluster",
+	"quotas alter":    "ALTER_CONFIGS on the cluster",
 }
 
 // tableOfRights says where all rights are.
 const tableOfRights = "(kafka-gateway apis --acl has the table)"
 
 // nameOf returns a command's words, without the program's.
-func nameOf(c *cobra.Command) string { return strings.TrimPrefix(c.CommandPath(), "kafka-gateway ") }
+func nameOf(c *cobra.Command) string { return command.Name(c) }
 
 // refused adds to refusals, which name what was asked for, by which command, by whom,
 // and what it takes: what is missing is a right of that user.
@@ -52,8 +65,21 @@ type partial interface {
 	unseen() string
 }
 
+// annotated is a result with a note for standard error.
+type annotated struct {
+	result
+	note string
+}
+
+// MarshalJSON returns the result alone.
+func (a annotated) MarshalJSON() ([]byte, error) { return json.Marshal(a.result) }
+
 // mention tells on standard error what a result does not show.
 func (o *options) mention(w io.Writer, found result) {
+	if n, ok := found.(annotated); ok {
+		fmt.Fprintln(w, "kafka-gateway: note:", n.note)
+		found = n.result
+	}
 	p, ok := found.(partial)
 	if !ok {
 		return

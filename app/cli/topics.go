@@ -361,8 +361,12 @@ func topicsAlter(o *options) *cobra.Command {
 }
 
 func topicsDelete(o *options) *cobra.Command {
-	return &cobra.Command{Use: "delete TOPIC...", Short: "Delete topics with their records and committed offsets", Args: named("topic"),
+	var dryRun bool
+	c := &cobra.Command{Use: "delete TOPIC...", Short: "Delete topics with their records and committed offsets", Args: named("topic"),
 		RunE: o.does(func(ctx context.Context, admin cluster, args []string) (result, error) {
+			if dryRun {
+				return planTopicDeletion(ctx, admin, args)
+			}
 			answers, err := admin.DeleteTopics(ctx, args...)
 			if err != nil {
 				return nil, err
@@ -373,12 +377,15 @@ func topicsDelete(o *options) *cobra.Command {
 			}
 			return d.outcome()
 		})}
+	addDryRun(c, &dryRun)
+	return c
 }
 
 func topicsTrim(o *options) *cobra.Command {
 	var (
 		partitions []int32
 		before     int64
+		dryRun     bool
 	)
 	c := &cobra.Command{Use: "trim TOPIC --before OFFSET", Short: "Delete the records before an offset", Args: one("topic")}
 	c.RunE = o.does(func(ctx context.Context, admin cluster, args []string) (result, error) {
@@ -391,6 +398,9 @@ func topicsTrim(o *options) *cobra.Command {
 				return nil, err
 			}
 			partitions = found[args[0]].Partitions.Numbers()
+		}
+		if dryRun {
+			return planTrim(ctx, admin, args[0], partitions, before)
 		}
 		trim := kadm.Offsets{}
 		for _, p := range partitions {
@@ -413,6 +423,7 @@ func topicsTrim(o *options) *cobra.Command {
 	})
 	c.Flags().Int32SliceVarP(&partitions, "partitions", "p", nil, "partitions to trim (default: all)")
 	c.Flags().Int64Var(&before, "before", 0, "first offset to keep; -1 deletes all records")
+	addDryRun(c, &dryRun)
 	return c
 }
 

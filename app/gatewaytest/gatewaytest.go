@@ -19,7 +19,6 @@ import (
 	"time"
 
 	"go.uber.org/fx"
-	"go.uber.org/fx/fxevent"
 	"go.uber.org/zap"
 	"go.uber.org/zap/zaptest"
 
@@ -27,11 +26,10 @@ import (
 	"github.com/iggykafka/gateway/admin"
 	"github.com/iggykafka/gateway/app"
 	"github.com/iggykafka/gateway/coordinator"
+	"github.com/iggykafka/gateway/coordinator/coordinatortest"
 	"github.com/iggykafka/gateway/core/backend/chosen"
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
 	"github.com/iggykafka/gateway/core/server"
-	"github.com/iggykafka/gateway/internal/chain"
-	"github.com/iggykafka/gateway/internal/wiring"
 )
 
 // patience bounds start and stop: far more than either ever takes.
@@ -63,13 +61,13 @@ func Start(t testing.TB, opts ...fx.Option) (addr string) {
 		fx.In
 		Admin *admin.Listener `optional:"true"`
 	}
-	gw, err := wiring.New(fxevent.NopLogger,
+	gw := fx.New(
 		app.Options(s.config, zaptest.NewLogger(t, zaptest.Level(zap.WarnLevel))),
 		s.plugins,
 		fx.Options(s.modules...),
 		fx.Populate(&srv, &second),
 	)
-	if err != nil {
+	if err := gw.Err(); err != nil {
 		t.Fatalf("gatewaytest: the gateway does not fit together: %v", err)
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
@@ -128,14 +126,9 @@ func Plugins(modules ...fx.Option) fx.Option {
 	return newOption(func(s *setup) { s.plugins = fx.Options(modules...) })
 }
 
-// Coordinator puts c in the place of the gateway's own coordinator. The decorators of
-// plugins wrap it.
+// Coordinator puts c in the place of the gateway's own coordinator.
 func Coordinator(c coordinator.Coordinator) fx.Option {
-	module := fx.Module("gatewaytest", chain.Applies[coordinator.Coordinator](),
-		fx.Provide(func(decorators chain.In[coordinator.Coordinator]) (coordinator.Coordinator, error) {
-			return chain.Decorate(c, decorators.Links)
-		}))
-	return Plugins(gateway.Admin(), gateway.Core(), gateway.Handlers(), module, gateway.Backend())
+	return Plugins(gateway.Admin(), gateway.Core(), gateway.Handlers(), coordinatortest.Module(c), gateway.Backend())
 }
 
 // Admin starts the admin listener, too, which gateways of tests go without

@@ -10,7 +10,9 @@ type Out struct {
 
 // Replacement takes a key over from the handler that serves it. A replacement
 // for a key nobody serves, and a second one for the same key, stop the start.
-// To wrap a handler instead, use plugin.Around.
+// To wrap a handler, call its package's New:
+//
+//	handler.Replacement{Handler: audit(describegroups.New(groups))}
 type Replacement struct {
 	fx.Out
 	Handler Handler `group:"gateway.replacements"`

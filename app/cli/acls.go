@@ -1,0 +1,320 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/iggykafka/gateway/app/internal/command"
+	"github.com/iggykafka/gateway/internal/parse"
+)
+
+func acls(o *options) *cobra.Command {
+	return family("acls", "List, create and delete ACLs", aclsList(o), aclsCreate(o), aclsDelete(o))
+}
+
+// aclRow is an ACL, with what a command did to it.
+type aclRow struct {
+	Principal    string                      `json:"principal"`
+	Host         string                      `json:"host"`
+	ResourceType kmsg.ACLResourceType        `json:"resource_type"`
+	ResourceName string                      `json:"resource_name"`
+	PatternType  kmsg.ACLResourcePatternType `json:"pattern_type"`
+	Operation    kmsg.ACLOperation           `json:"operation"`
+	Permission   kmsg.ACLPermissionType      `json:"permission"`
+	Result       string                      `json:"result,omitempty"`
+	Error        string                      `json:"error,omitempty"`
+}
+
+// note records the outcome of a change, and returns its error.
+func (r *aclRow) note(result string, code int16, message *string) error {
+	r.Result = result
+	err := responseError(code, message)
+	if err == nil {
+		return nil
+	}
+	r.Result, r.Error = "failed", err.Error()
+	return fmt.Errorf("%s %s for %s on %s %s: %w", r.Permission, r.Operation, r.Principal, r.ResourceType, r.ResourceName, err)
+}
+
+func responseError(code int16, message *string) error {
+	return because(kerr.ErrorForCode(code), *cmp.Or(message, new("")))
+}
+
+type aclRows []aclRow
+
+func (rows aclRows) table(t *table) {
+	columns := 7
+	if len(rows) > 0 && rows[0].Result != "" {
+		columns++
+	}
+	t.row([]any{"PRINCIPAL", "HOST", "RESOURCE", "NAME", "PATTERN", "OPERATION", "PERMISSION", "RESULT"}[:columns]...)
+	for _, r := range rows {
+		t.row([]any{r.Principal, r.Host, r.ResourceType, r.ResourceName, r.PatternType, r.Operation, r.Permission, r.Result}[:columns]...)
+	}
+}
+
+// aclFlags describe the ACLs to create, or filter the existing ones.
+type aclFlags struct {
+	topics, groups, transactionalIDs []string
+	cluster                          bool
+	pattern                          string
+	operationNames                   []string
+	operations                       []kmsg.ACLOperation
+	allow, deny                      aclSubjects
+}
+
+type aclSubjects struct{ principals, hosts []string }
+
+func (s aclSubjects) empty() bool { return len(s.principals)+len(s.hosts) == 0 }
+
+func (s aclSubjects) matches(r aclRow) bool {
+	return anyOrContains(s.principals, r.Principal) && anyOrContains(s.hosts, r.Host)
+}
+
+func anyOrContains[T comparable](list []T, value T) bool {
+	return len(list) == 0 || slices.Contains(list, value)
+}
+
+// newACLCommand adds the flags to c. The first pattern type is the default.
+func newACLCommand(c *cobra.Command, f *aclFlags, patterns ...string) *cobra.Command {
+	f.pattern = patterns[0]
+	set := c.Flags()
+	set.StringSliceVar(&f.topics, "topic", nil, "topic names; * is every topic")
+	set.StringSliceVar(&f.groups, "group", nil, "consumer group names; * is every group")
+	set.StringSliceVar(&f.transactionalIDs, "transactional-id", nil, "transactional IDs; * is every ID")
+	set.BoolVar(&f.cluster, "cluster", false, "the cluster resource")
+	set.Var(command.Enum(&f.pattern, patterns...), "resource-pattern-type", "how names match: "+strings.Join(patterns, ", "))
+	set.StringSliceVar(&f.operationNames, "operation", nil, "operations, such as read,write,describe or all")
+	set.StringArrayVar(&f.allow.principals, "allow-principal", nil, "allowed `principal`, such as User:alice or alice; may be repeated")
+	set.StringArrayVar(&f.deny.principals, "deny-principal", nil, "denied `principal`; may be repeated")
+	set.StringSliceVar(&f.allow.hosts, "allow-host", nil, "IP addresses of the allowed principals (default: any)")
+	set.StringSliceVar(&f.deny.hosts, "deny-host", nil, "IP addresses of the denied principals (default: any)")
+	c.Args = cobra.MatchAll(none, f.normalize, c.Args)
+	return c
+}
+
+func (f *aclFlags) normalize(c *cobra.Command, _ []string) error {
+	// An unset shell variable must not turn a filter into one that matches everything.
+	for _, name := range []string{"topic", "group", "transactional-id", "operation", "allow-host", "deny-host"} {
+		if flag := c.Flags().Lookup(name); flag.Changed && flag.Value.String() == "[]" {
+			return fmt.Errorf("--%s is empty", name)
+		}
+	}
+	for _, text := range f.operationNames {
+		name, err := parse.Enum(text, slices.DeleteFunc(kmsg.ACLOperationStrings(), func(s string) bool { return s == "ANY" })...)
+		if err != nil {
+			return fmt.Errorf("--operation: %w", err)
+		}
+		operation, _ := kmsg.ParseACLOperation(name)
+		f.operations = append(f.operations, operation)
+	}
+	for _, principals := range [][]string{f.allow.principals, f.deny.principals} {
+		for i, principal := range principals {
+			if principal == "" {
+				return errors.New("a principal must not be empty")
+			}
+			if !strings.Contains(principal, ":") {
+				principals[i] = "User:" + principal
+			}
+		}
+	}
+	return nil
+}
+
+// resources returns a row with the type and name of each resource.
+func (f *aclFlags) resources() (rows aclRows) {
+	add := func(kind kmsg.ACLResourceType, names ...string) {
+		for _, name := range names {
+			rows = append(rows, aclRow{ResourceType: kind, ResourceName: name})
+		}
+	}
+	add(kmsg.ACLResourceTypeTopic, f.topics...)
+	add(kmsg.ACLResourceTypeGroup, f.groups...)
+	add(kmsg.ACLResourceTypeTransactionalId, f.transactionalIDs...)
+	if f.cluster {
+		add(kmsg.ACLResourceTypeCluster, "kafka-cluster")
+	}
+	return rows
+}
+
+// combinations returns an ACL for each combination of the flags' values.
+func (f *aclFlags) combinations() (rows aclRows) {
+	add := func(r aclRow, permission kmsg.ACLPermissionType, s aclSubjects) {
+		if len(s.hosts) == 0 {
+			s.hosts = []string{"*"}
+		}
+		for _, principal := range s.principals {
+			for _, host := range s.hosts {
+				r.Permission, r.Principal, r.Host = permission, principal, host
+				rows = append(rows, r)
+			}
+		}
+	}
+	for _, r := range f.resources() {
+		r.PatternType = kmsg.ACLResourcePatternTypeLiteral
+		if f.pattern == "prefixed" && r.ResourceType != kmsg.ACLResourceTypeCluster {
+			r.PatternType = kmsg.ACLResourcePatternTypePrefixed
+		}
+		for _, operation := range f.operations {
+			r.Operation = operation
+			add(r, kmsg.ACLPermissionTypeAllow, f.allow)
+			add(r, kmsg.ACLPermissionTypeDeny, f.deny)
+		}
+	}
+	return rows
+}
+
+// matches applies the flags as a filter. A flag that is not given matches everything.
+func (f *aclFlags) matches(r aclRow) bool {
+	subjects, others := f.allow, f.deny
+	if r.Permission == kmsg.ACLPermissionTypeDeny {
+		subjects, others = others, subjects
+	}
+	prefixed := r.PatternType == kmsg.ACLResourcePatternTypePrefixed
+	if subjects.empty() && !others.empty() || !subjects.matches(r) || !anyOrContains(f.operations, r.Operation) ||
+		f.pattern == "literal" && prefixed || f.pattern == "prefixed" && !prefixed {
+		return false
+	}
+	resources := f.resources()
+	return len(resources) == 0 || slices.ContainsFunc(resources, func(want aclRow) bool {
+		covers := prefixed && strings.HasPrefix(want.ResourceName, r.ResourceName) || !prefixed && r.ResourceName == "*"
+		return want.ResourceType == r.ResourceType && (want.ResourceName == r.ResourceName || f.pattern == "match" && covers)
+	})
+}
+
+// find returns the ACLs that match the flags, sorted.
+func (f *aclFlags) find(ctx context.Context, admin cluster) (aclRows, error) {
+	req := kmsg.NewPtrDescribeACLsRequest()
+	req.ResourceType, req.ResourcePatternType = kmsg.ACLResourceTypeAny, kmsg.ACLResourcePatternTypeAny
+	req.Operation, req.PermissionType = kmsg.ACLOperationAny, kmsg.ACLPermissionTypeAny
+	resp, err := req.RequestWith(ctx, admin.raw)
+	if err != nil {
+		return nil, err
+	}
+	rows := aclRows{}
+	for _, resource := range resp.Resources {
+		for _, acl := range resource.ACLs {
+			r := aclRow{
+				Principal: acl.Principal, Host: acl.Host, Operation: acl.Operation, Permission: acl.PermissionType,
+				ResourceType: resource.ResourceType, ResourceName: resource.ResourceName, PatternType: resource.ResourcePatternType,
+			}
+			if f.matches(r) {
+				rows = append(rows, r)
+			}
+		}
+	}
+	slices.SortFunc(rows, func(a, b aclRow) int {
+		return cmp.Or(cmp.Compare(a.Principal, b.Principal), cmp.Compare(a.ResourceType, b.ResourceType), cmp.Compare(a.ResourceName, b.ResourceName),
+			cmp.Compare(a.PatternType, b.PatternType), cmp.Compare(a.Operation, b.Operation), cmp.Compare(a.Permission, b.Permission), cmp.Compare(a.Host, b.Host))
+	})
+	return rows, responseError(resp.ErrorCode, resp.ErrorMessage)
+}
+
+const aclFilterHelp = `An ACL matches if it fits every given flag. The pattern type "match" also finds the
+wildcard and prefixed ACLs that apply to a name.`
+
+var filterPatterns = []string{"any", "literal", "prefixed", "match"}
+
+func aclsList(o *options) *cobra.Command {
+	f := &aclFlags{}
+	return newACLCommand(&cobra.Command{
+		Use: "list", Short: "List ACLs", Long: "List ACLs.\n\n" + aclFilterHelp, Args: none,
+		RunE: o.does(func(ctx context.Context, admin cluster, _ []string) (result, error) {
+			rows, err := f.find(ctx, admin)
+			if err != nil {
+				return nil, err
+			}
+			return rows, nil
+		}),
+	}, f, filterPatterns...)
+}
+
+func aclsCreate(o *options) *cobra.Command {
+	f := &aclFlags{}
+	return newACLCommand(&cobra.Command{
+		Use: "create", Short: "Create ACLs", Long: "Create an ACL for each combination of principal, host, resource and operation.",
+		Example: "  kafka-gateway acls create --allow-principal alice --operation read --topic orders",
+		Args: func(*cobra.Command, []string) error {
+			switch {
+			case len(f.combinations()) == 0:
+				return errors.New("acls create needs --allow-principal or --deny-principal, --operation, and --topic, --group, --transactional-id or --cluster")
+			case len(f.allow.principals) == 0 && !f.allow.empty(), len(f.deny.principals) == 0 && !f.deny.empty():
+				return errors.New("--allow-host needs --allow-principal, and --deny-host needs --deny-principal")
+			}
+			return nil
+		},
+		RunE: o.does(func(ctx context.Context, admin cluster, _ []string) (result, error) {
+			rows, req := f.combinations(), kmsg.NewPtrCreateACLsRequest()
+			for _, r := range rows {
+				req.Creations = append(req.Creations, kmsg.CreateACLsRequestCreation{
+					ResourceType: r.ResourceType, ResourceName: r.ResourceName, ResourcePatternType: r.PatternType,
+					Principal: r.Principal, Host: r.Host, Operation: r.Operation, PermissionType: r.Permission,
+				})
+			}
+			resp, err := req.RequestWith(ctx, admin.raw)
+			if err != nil || len(resp.Results) != len(rows) {
+				return nil, cmp.Or(err, errIncomplete)
+			}
+			for i, r := range resp.Results {
+				err = errors.Join(err, rows[i].note("created", r.ErrorCode, r.ErrorMessage))
+			}
+			return rows, err
+		}),
+	}, f, "literal", "prefixed")
+}
+
+var errIncomplete = errors.New("the response does not have one result for each ACL")
+
+func aclsDelete(o *options) *cobra.Command {
+	f := &aclFlags{}
+	var all, dryRun bool
+	c := newACLCommand(&cobra.Command{
+		Use: "delete", Short: "Delete the ACLs that match a filter", Long: "Delete the ACLs that match a filter.\n\n" + aclFilterHelp,
+		Example: "  kafka-gateway acls delete --allow-principal alice --topic orders --dry-run",
+		Args: func(*cobra.Command, []string) error {
+			if !all && f.allow.empty() && f.deny.empty() && len(f.resources())+len(f.operations) == 0 {
+				return errors.New("acls delete needs a filter, or --all")
+			}
+			return nil
+		},
+		RunE: o.does(func(ctx context.Context, admin cluster, _ []string) (result, error) {
+			rows, err := f.find(ctx, admin)
+			if err != nil {
+				return nil, err
+			}
+			req := kmsg.NewPtrDeleteACLsRequest()
+			for i, r := range rows {
+				rows[i].Result = "would be deleted"
+				req.Filters = append(req.Filters, kmsg.DeleteACLsRequestFilter{
+					ResourceType: r.ResourceType, ResourceName: &r.ResourceName, ResourcePatternType: r.PatternType,
+					Principal: &r.Principal, Host: &r.Host, Operation: r.Operation, PermissionType: r.Permission,
+				})
+			}
+			if dryRun || len(rows) == 0 {
+				return rows, nil
+			}
+			resp, err := req.RequestWith(ctx, admin.raw)
+			if err != nil || len(resp.Results) != len(rows) {
+				return nil, cmp.Or(err, errIncomplete)
+			}
+			for i, r := range resp.Results {
+				for _, match := range r.MatchingACLs {
+					r.ErrorCode, r.ErrorMessage = cmp.Or(r.ErrorCode, match.ErrorCode), cmp.Or(r.ErrorMessage, match.ErrorMessage)
+				}
+				err = errors.Join(err, rows[i].note("deleted", r.ErrorCode, r.ErrorMessage))
+			}
+			return rows, err
+		}),
+	}, f, filterPatterns...)
+	c.Flags().BoolVar(&all, "all", false, "allow an empty filter, which deletes every ACL")
+	addDryRun(c, &dryRun)
+	return c
+}

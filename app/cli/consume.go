@@ -1,0 +1,207 @@
+package cli
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/iggykafka/gateway/app/internal/terminal"
+)
+
+// consumer is one run of the command consume.
+type consumer struct {
+	*options
+	span          span
+	group, format string
+	partitions    []int32
+	limit         int64
+	readCommitted bool
+}
+
+func consume(o *options) *cobra.Command {
+	k := &consumer{options: o}
+	c := &cobra.Command{
+		Use: "consume TOPIC...", Short: "Print the records of topics", Args: named("topic"),
+		Long: "Print the records of topics, and wait for more until Ctrl-C, --num or :end stops it.\n\n" + spanHelp + "\n\n" + formatHelp,
+		Example: "  kafka-gateway consume orders -o :end\n" +
+			"  kafka-gateway consume orders -o -10 --json\n" +
+			"  kafka-gateway consume orders --group billing -n 100",
+		RunE: func(c *cobra.Command, topics []string) error { return escaped(o.explain(c, k.run(c, topics))) },
+	}
+	f := c.Flags()
+	f.VarP(&k.span, "offset", "o", "where to start and stop (default: start); in a group, committed offsets take precedence")
+	f.Int64VarP(&k.limit, "num", "n", 0, "stop after this many records")
+	f.StringVarP(&k.group, "group", "g", "", "join this consumer group, and commit the offsets of printed records")
+	f.Int32SliceVarP(&k.partitions, "partitions", "p", nil, "partitions to read (default: all)")
+	f.StringVarP(&k.format, "format", "f", `%v\n`, "output format; --json is short for --format json")
+	f.BoolVar(&k.readCommitted, "read-committed", false, "skip the records of aborted and open transactions")
+	c.MarkFlagsMutuallyExclusive("group", "partitions")
+	return c
+}
+
+func (k *consumer) run(c *cobra.Command, topics []string) error {
+	switch {
+	case k.limit < 0:
+		return UsageError{errors.New("--num must not be negative")}
+	case k.group != "" && k.span.toEnd:
+		return UsageError{errors.New("--offset with :end does not work in a group; use --num")}
+	case k.json && c.Flags().Changed("format") && k.format != "json":
+		return UsageError{errors.New("--json and --format exclude each other")}
+	case k.json:
+		k.format = "json"
+	}
+	out, toTerminal := bufio.NewWriter(c.OutOrStdout()), terminal.Is(c.OutOrStdout())
+	write, err := recordWriter(out, k.format, toTerminal)
+	if err != nil {
+		return UsageError{fmt.Errorf("--format: %w", err)}
+	}
+	admin, left, err := k.start(c.Context(), topics)
+	if err != nil {
+		return err
+	}
+	defer admin.raw.CloseAllowingRebalance()
+	notes := c.ErrOrStderr()
+	if !k.span.at.IsZero() {
+		fmt.Fprintln(notes, "kafka-gateway: note: reading from the time", k.span.at.String())
+	}
+	status := notes
+	if toTerminal { // the records show the progress
+		status = io.Discard
+	}
+	progress := terminal.StartProgress(status, "consuming")
+	defer progress.Stop()
+	err = k.poll(c.Context(), admin, left, progress.Above(notes), func(records []*kgo.Record) error {
+		for _, r := range records {
+			if err := write(r); err != nil {
+				return err
+			}
+		}
+		progress.Records.Add(int64(len(records)))
+		return out.Flush()
+	})
+	if c.Context().Err() != nil { // Ctrl-C is the normal way to stop
+		err = nil
+	}
+	if k.group == "" {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(c.Context()), k.timeout)
+	defer cancel()
+	return errors.Join(err, admin.raw.CommitMarkedOffsets(ctx))
+}
+
+// start returns a consuming client. If the span has an end, it also returns what is left to read.
+func (k *consumer) start(ctx context.Context, topics []string) (cluster, remaining, error) {
+	opts := []kgo.Opt{kgo.KeepControlRecords(), kgo.FetchIsolationLevel(k.isolation()), kgo.ConsumeStartOffset(k.span.offset())}
+	if k.group != "" {
+		opts = append(opts, kgo.ConsumerGroup(k.group), kgo.AutoCommitMarks(), kgo.BlockRebalanceOnPoll())
+	}
+	admin, err := k.connect(ctx, opts...)
+	if err != nil {
+		return admin, nil, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, k.timeout)
+	defer cancel()
+	left, err := k.assign(ctx, admin, topics)
+	if err != nil {
+		admin.Close()
+	}
+	return admin, left, err
+}
+
+func (k *consumer) isolation() kgo.IsolationLevel {
+	if k.readCommitted {
+		return kgo.ReadCommitted()
+	}
+	return kgo.ReadUncommitted()
+}
+
+func (k *consumer) assign(ctx context.Context, admin cluster, topics []string) (remaining, error) {
+	found, err := existing(ctx, admin, topics...)
+	if err != nil {
+		return nil, err
+	}
+	if !k.span.toEnd && len(k.partitions) == 0 {
+		admin.raw.AddConsumeTopics(topics...)
+		return nil, nil
+	}
+	left, err := k.resolve(ctx, admin, found)
+	if err != nil {
+		return nil, err
+	}
+	offsets := map[string]map[int32]kgo.Offset{}
+	for at, r := range left {
+		if offsets[at.topic] == nil {
+			offsets[at.topic] = map[int32]kgo.Offset{}
+		}
+		offsets[at.topic][at.partition] = kgo.NewOffset().At(r.next)
+	}
+	admin.raw.AddConsumePartitions(offsets)
+	if !k.span.toEnd {
+		return nil, nil
+	}
+	return left, nil
+}
+
+// idleCheck is how long a consumer with an end waits for records before it checks whether
+// there are any left.
+const idleCheck = 500 * time.Millisecond
+
+// poll prints records until --num or the end is reached. A record counts as consumed only
+// after it has been printed.
+func (k *consumer) poll(ctx context.Context, admin cluster, left remaining, notes io.Writer, show func([]*kgo.Record) error) error {
+	var shown int64
+	for ctx.Err() == nil && (left == nil || len(left) > 0) && (k.limit == 0 || shown < k.limit) {
+		wait, cancel := context.WithTimeout(ctx, idleCheck)
+		fetches := admin.raw.PollFetches(wait)
+		cancel()
+		var records, consumed []*kgo.Record
+		for r := range fetches.RecordsAll() {
+			if k.limit > 0 && shown == k.limit {
+				break
+			}
+			consumed = append(consumed, r)
+			if left.take(admin.raw, r) && !r.Attrs.IsControl() {
+				records = append(records, r)
+				shown++
+			}
+		}
+		if err := show(records); err != nil {
+			return err
+		}
+		admin.raw.MarkCommitRecords(consumed...)
+		admin.raw.AllowRebalance()
+		if err := fatal(fetches, notes); err != nil {
+			return err
+		}
+		if len(consumed) == 0 && left != nil {
+			if err := k.skipGaps(ctx, admin, left); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// fatal returns the first error of a poll from which the client does not recover. It prints
+// the others.
+func fatal(fetches kgo.Fetches, notes io.Writer) error {
+	for _, f := range fetches.Errors() {
+		switch {
+		case errors.Is(f.Err, context.DeadlineExceeded), errors.Is(f.Err, context.Canceled):
+		case errors.As(f.Err, new(*kgo.ErrDataLoss)), errors.As(f.Err, new(*kgo.ErrGroupSession)) && !denied(f.Err):
+			fmt.Fprintln(notes, "kafka-gateway: warning:", Printable(f.Err.Error()))
+		case f.Topic == "":
+			return f.Err
+		default:
+			return fmt.Errorf("%s/%d: %w", f.Topic, f.Partition, plain(f.Err))
+		}
+	}
+	return nil
+}

@@ -1,0 +1,102 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/dustin/go-humanize/english"
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+)
+
+// Kafka's delete requests have no validate-only mode. A dry run therefore reads the current
+// state and predicts the result. It cannot tell whether the user is allowed to delete.
+
+func addDryRun(c *cobra.Command, dryRun *bool) {
+	c.Flags().BoolVar(dryRun, "dry-run", false, "show what would be deleted, and change nothing")
+}
+
+func planTopicDeletion(ctx context.Context, admin cluster, topics []string) (result, error) {
+	found, err := admin.ListTopicsWithInternal(ctx, topics...)
+	if err != nil {
+		return nil, err
+	}
+	var d done
+	for _, topic := range found.Sorted() {
+		d.note(topic.Topic, "would be deleted, with "+english.Plural(len(topic.Partitions), "partition", ""), topic.Err)
+	}
+	return d.outcome()
+}
+
+func planTrim(ctx context.Context, admin cluster, topic string, partitions []int32, before int64) (result, error) {
+	starts, ends, err := bounds(ctx, admin, []string{topic})
+	if err != nil {
+		return nil, err
+	}
+	deletable := allowsDeletion(ctx, admin, topic)
+	var d done
+	for _, p := range partitions {
+		start, _ := starts.Lookup(topic, p)
+		end, exists := ends.Lookup(topic, p)
+		first, err := max(before, start.Offset), cmp.Or(start.Err, end.Err)
+		switch {
+		case !exists:
+			err = kerr.UnknownTopicOrPartition
+		case !deletable:
+			err = kerr.PolicyViolation
+		case before == -1:
+			first = end.Offset
+		case before < 0 || before > end.Offset:
+			err = cmp.Or[error](err, kerr.OffsetOutOfRange)
+		}
+		d.note(fmt.Sprintf("%s/%d", topic, p),
+			fmt.Sprintf("would start at offset %d, deleting %s", first, english.Plural(int(first-start.Offset), "record", "")), untrimmed(err, end))
+	}
+	return d.outcome()
+}
+
+// allowsDeletion reports false if the topic's cleanup.policy is known to forbid trimming.
+func allowsDeletion(ctx context.Context, admin cluster, topic string) bool {
+	described, err := admin.DescribeTopicConfigs(ctx, topic)
+	return err != nil || len(described) == 0 || !slices.ContainsFunc(described[0].Configs, func(c kadm.Config) bool {
+		return c.Key == "cleanup.policy" && !strings.Contains(c.MaybeValue(), "delete")
+	})
+}
+
+func planGroupDeletion(ctx context.Context, admin cluster, groups []string) (result, error) {
+	listed, err := admin.ListGroups(ctx)
+	if err != nil {
+		return nil, err
+	}
+	var d done
+	for _, group := range groups {
+		committed, err := admin.FetchOffsets(ctx, group)
+		offsets := len(committed.Sorted())
+		switch g, exists := listed[group]; {
+		case err != nil:
+		case exists && g.State != "Empty" && g.State != "Dead":
+			err = kerr.NonEmptyGroup
+		case !exists && offsets == 0:
+			err = kerr.GroupIDNotFound
+		}
+		d.note(group, "would be deleted, with "+english.Plural(offsets, "committed offset", ""), err)
+	}
+	return d.outcome()
+}
+
+func planOffsetDeletion(chosen kadm.TopicsSet, committed kadm.OffsetResponses) (result, error) {
+	var d done
+	for _, topic := range chosen.Sorted() {
+		if len(topic.Partitions) == 0 {
+			d.note(topic.Topic, "nothing was committed", nil)
+		}
+		for _, p := range topic.Partitions {
+			d.note(fmt.Sprintf("%s/%d", topic.Topic, p), fmt.Sprintf("offset %d would be forgotten", committed[topic.Topic][p].At), nil)
+		}
+	}
+	return d.outcome()
+}

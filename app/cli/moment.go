@@ -1,0 +1,44 @@
+package cli
+
+import (
+	"strconv"
+	"time"
+
+	"github.com/iggykafka/gateway/internal/parse"
+)
+
+// timeForms describes the values of a moment for help.
+const timeForms = "2026-01-31, 2026-01-31T12:00:00Z, or Unix seconds or milliseconds"
+
+// moment is a flag that takes a time.
+type moment struct{ time.Time }
+
+// Set implements pflag.Value.
+func (m *moment) Set(text string) (err error) {
+	if special, err := strconv.ParseInt(text, 10, 64); err == nil && special < 0 && special >= -3 {
+		m.Time = time.UnixMilli(special) // Kafka's latest, earliest and max-timestamp
+		return nil
+	}
+	if m.Time, err = parse.Time(text); err == nil && m.UnixMilli() < 0 {
+		m.Time = time.UnixMilli(0) // a negative timestamp would be one of those
+	}
+	return err
+}
+
+// Type implements pflag.Value.
+func (m *moment) Type() string { return "time" }
+
+func (m *moment) String() string {
+	if m.IsZero() {
+		return ""
+	}
+	return m.UTC().Format("2006-01-02T15:04:05.999Z07:00")
+}
+
+// annotate adds the time, as it was understood, to a result.
+func (m *moment) annotate(r result) result {
+	if m.UnixMilli() < 0 {
+		return r
+	}
+	return annotated{r, "offsets are for the time " + m.String()}
+}

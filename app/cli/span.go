@@ -1,0 +1,211 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/iggykafka/gateway/internal/parse"
+)
+
+const spanHelp = `--offset applies to each partition:
+  start, end    the oldest record, or the next new one
+  42            that offset
+  +10, -10      ten after the start, or ten before the end
+  @2026-01-31   a time: a date, RFC 3339, or Unix seconds or milliseconds
+  @-1h          an hour ago
+Add :end to stop at the current end, as in :end or -10:end.`
+
+// span is the flag --offset of consume.
+type span struct {
+	text  string
+	exact bool   // n is an offset
+	back  bool   // n counts back from the end; otherwise forward from the start
+	n     int64  // not negative
+	at    moment // takes precedence if set
+	toEnd bool
+}
+
+// Set implements pflag.Value.
+func (s *span) Set(text string) (err error) {
+	*s = span{text: text}
+	text, s.toEnd = strings.CutSuffix(strings.TrimSpace(text), ":end")
+	if when, found := strings.CutPrefix(text, "@"); found {
+		if !strings.HasPrefix(when, "-") {
+			return s.at.Set(when)
+		}
+		ago, err := parse.Duration(when)
+		s.at.Time = time.UnixMilli(max(0, time.Now().Add(ago).UnixMilli()))
+		return err
+	}
+	if word, err := parse.Enum(text, "", "start", "earliest", "oldest", "beginning", "end", "latest", "newest"); err == nil {
+		s.back = slices.Contains([]string{"end", "latest", "newest"}, word)
+		return nil
+	}
+	s.back, s.exact = text[0] == '-', text[0] != '-' && text[0] != '+'
+	if s.n, err = parse.Int(text, 63); err != nil {
+		return fmt.Errorf("%q is not start, end, an offset, +N, -N or @TIME", s.text)
+	}
+	s.n = max(s.n, -s.n)
+	return nil
+}
+
+func (s *span) String() string { return s.text }
+
+// Type implements pflag.Value.
+func (s *span) Type() string { return "position" }
+
+// offset returns the start for the client to resolve.
+func (s *span) offset() kgo.Offset {
+	switch {
+	case !s.at.IsZero():
+		return kgo.NewOffset().AfterMilli(s.at.UnixMilli())
+	case s.exact:
+		return kgo.NewOffset().At(s.n)
+	case s.back:
+		return kgo.NewOffset().AtEnd().Relative(-s.n)
+	}
+	return kgo.NewOffset().AtStart().Relative(s.n)
+}
+
+// within returns the start in a partition with these bounds. It ignores the time.
+func (s *span) within(start, end int64) int64 {
+	switch {
+	case s.exact:
+		return min(max(s.n, start), end)
+	case s.back:
+		return max(end-s.n, start)
+	}
+	return min(start+s.n, end)
+}
+
+type topicPartition struct {
+	topic     string
+	partition int32
+}
+
+// unread are the offsets of a partition from next up to, but without, end.
+type unread struct{ next, end int64 }
+
+// remaining holds the partitions that have not been read to their end. Nil means that the
+// consumer has no end.
+type remaining map[topicPartition]unread
+
+// take records the progress, and reports whether the record lies before the end.
+func (left remaining) take(client *kgo.Client, r *kgo.Record) bool {
+	if left == nil {
+		return true
+	}
+	at := topicPartition{r.Topic, r.Partition}
+	u, open := left[at]
+	if open {
+		left.advance(client, at, r.Offset+1)
+	}
+	return open && r.Offset < u.end
+}
+
+func (left remaining) advance(client *kgo.Client, at topicPartition, next int64) {
+	if end := left[at].end; next < end {
+		left[at] = unread{next, end}
+		return
+	}
+	delete(left, at)
+	client.PauseFetchPartitions(map[string][]int32{at.topic: {at.partition}})
+}
+
+// resolve finds the offsets at which each chosen partition starts and currently ends.
+func (k *consumer) resolve(ctx context.Context, admin cluster, found kadm.TopicDetails) (remaining, error) {
+	starts, ends, err := bounds(ctx, admin, found.Names())
+	if err == nil && k.readCommitted {
+		ends, err = admin.ListCommittedOffsets(ctx, found.Names()...)
+	}
+	if err == nil && !k.span.at.IsZero() {
+		starts, err = admin.ListOffsetsAfterMilli(ctx, k.span.at.UnixMilli(), found.Names()...)
+	}
+	if err != nil {
+		return nil, err
+	}
+	left := remaining{}
+	for topic, detail := range found {
+		partitions := k.partitions
+		if len(partitions) == 0 {
+			partitions = detail.Partitions.Numbers()
+		}
+		for _, p := range partitions {
+			start, _ := starts.Lookup(topic, p)
+			end, exists := ends.Lookup(topic, p)
+			if !exists {
+				return nil, fmt.Errorf("%s has no partition %d", topic, p)
+			}
+			if err := cmp.Or(start.Err, end.Err); err != nil {
+				return nil, fmt.Errorf("%s/%d: %w", topic, p, plain(err))
+			}
+			if next := k.span.within(start.Offset, end.Offset); next < end.Offset || !k.span.toEnd {
+				left[topicPartition{topic, p}] = unread{next, end.Offset}
+			}
+		}
+	}
+	return left, nil
+}
+
+// skipGaps moves past offsets that hold no record. Compaction, retention and record filters
+// can remove the last records of a partition, and the client does not report its position.
+func (k *consumer) skipGaps(ctx context.Context, admin cluster, left remaining) error {
+	ctx, cancel := context.WithTimeout(ctx, k.timeout)
+	defer cancel()
+	for at, u := range left {
+		next, err := k.nextRecord(ctx, admin, at, u)
+		if err != nil {
+			return fmt.Errorf("%s/%d: %w", at.topic, at.partition, plain(err))
+		}
+		left.advance(admin.raw, at, next)
+		if next < u.end {
+			return nil // the client has records to deliver
+		}
+	}
+	return nil
+}
+
+// nextRecord returns the offset of the first unread record, or the end if there is none.
+func (k *consumer) nextRecord(ctx context.Context, admin cluster, at topicPartition, u unread) (int64, error) {
+	found, err := existing(ctx, admin, at.topic)
+	if err != nil {
+		return 0, err
+	}
+	starts, err := admin.ListStartOffsets(ctx, at.topic)
+	if err != nil {
+		return 0, err
+	}
+	leader := admin.raw.Broker(int(found[at.topic].Partitions[at.partition].Leader))
+	for next := max(u.next, starts[at.topic][at.partition].Offset); next < u.end; {
+		partition := kmsg.NewFetchRequestTopicPartition()
+		partition.Partition, partition.FetchOffset, partition.PartitionMaxBytes = at.partition, next, 1<<20
+		req := kmsg.NewPtrFetchRequest()
+		req.Topics = []kmsg.FetchRequestTopic{{Topic: at.topic, TopicID: found[at.topic].ID, Partitions: []kmsg.FetchRequestTopicPartition{partition}}}
+		if k.readCommitted {
+			req.IsolationLevel = 1
+		}
+		resp, err := req.RequestWith(ctx, leader)
+		if err != nil || len(resp.Topics) == 0 || len(resp.Topics[0].Partitions) == 0 {
+			return next, err
+		}
+		fetched, after := kgo.ProcessFetchPartition(
+			kgo.ProcessFetchPartitionOpts{Offset: next, KeepControlRecords: true, IsolationLevel: k.isolation(), Topic: at.topic, Partition: at.partition},
+			&resp.Topics[0].Partitions[0], kgo.DefaultDecompressor(), nil)
+		switch {
+		case len(fetched.Records) > 0:
+			return fetched.Records[0].Offset, nil
+		case fetched.Err != nil || after <= next:
+			return next, fetched.Err
+		}
+		next = after
+	}
+	return u.end, nil
+}

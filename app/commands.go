@@ -1,0 +1,131 @@
+package app
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"github.com/iggykafka/gateway/app/cli"
+	"github.com/iggykafka/gateway/app/internal/command"
+	"github.com/iggykafka/gateway/app/internal/terminal"
+)
+
+// commands returns the tree of all commands. Those that are Kafka clients come from package cli.
+func (p program) commands(ctx context.Context) *cobra.Command {
+	flags := newConfigFlags(p)
+	serve := func(p program, l loaded, _ []string) error { return p.serve(ctx, l) }
+	root := flags.command(&cobra.Command{
+		Use: "kafka-gateway",
+		Long: "kafka-gateway serves Kafka clients from Apache Iggy or an embedded store.\n\n" +
+			"Usage: kafka-gateway [COMMAND] [--config FILE] [--KEY VALUE]... | --version",
+		Annotations: map[string]string{command.Footer: `"kafka-gateway help COMMAND" shows the flags of a command.` + "\n" +
+			`"kafka-gateway help keys" describes every configuration key.`},
+	}, serve)
+	root.SetIn(p.in)
+	root.SetOut(p.out)
+	root.SetErr(p.err)
+	addVersion(root, flags)
+	root.AddCommand(
+		flags.command(&cobra.Command{
+			Use: "serve", Short: "Run the gateway (the default command)",
+			Long: "Run the gateway. SIGTERM or SIGINT shuts it down gracefully; a second signal stops it\nimmediately.",
+			Example: "  kafka-gateway serve --config gateway.yaml\n" +
+				"  kafka-gateway serve --storage.dir /var/lib/gateway --groups.coordinator durable",
+		}, serve),
+		configCommand(flags), apisCommand(flags), doctorCommand(ctx, flags), storageCommand(ctx, flags), p.scramCommand(ctx),
+	)
+	cli.AddCommands(root, p.environ)
+	for _, c := range root.Commands() {
+		if slices.Contains(cli.Commands(), c.Name()) {
+			c.PersistentPreRun = func(c *cobra.Command, _ []string) { c.SetContext(p.interruptible(ctx)) }
+		}
+		if c.Name() == "offsets" {
+			addOffsetFileCommands(ctx, c, flags)
+		}
+	}
+	root.InitDefaultCompletionCmd(p.args...)
+	addHelp(root, flags)
+	return root
+}
+
+// addVersion adds the command version and the flag --version.
+func addVersion(root *cobra.Command, flags *configFlags) {
+	c := &cobra.Command{
+		Use: "version", Short: "Print version and build information", Args: command.NoArgs,
+		Run: func(c *cobra.Command, _ []string) { writeVersion(c.OutOrStdout()) },
+	}
+	flags.addTo(c)
+	c.Flags().Lookup("config").Hidden = true
+	root.AddCommand(c)
+	asked, serve := root.Flags().Bool("version", false, "print version and build information"), root.RunE
+	root.RunE = func(root *cobra.Command, args []string) error {
+		if *asked {
+			writeVersion(root.OutOrStdout())
+			return nil
+		}
+		return serve(root, args)
+	}
+}
+
+func apisCommand(flags *configFlags) *cobra.Command {
+	var acl bool
+	c := flags.command(&cobra.Command{
+		Use: "apis", Short: "List the supported Kafka APIs",
+		Long: "List the supported APIs with their versions and handlers, and how each handles malformed\n" +
+			"requests. This command does not start the gateway.",
+	}, func(p program, l loaded, _ []string) error {
+		if acl {
+			return showChecks(p.out, l, p.modules)
+		}
+		return showAPIs(p.out, l, p.modules)
+	})
+	c.Flags().BoolVar(&acl, "acl", false, "list each API's authorization checks: operation, resource, result if denied")
+	return c
+}
+
+// addOffsetFileCommands adds the subcommands of offsets that open the backend themselves.
+func addOffsetFileCommands(ctx context.Context, offsets *cobra.Command, flags *configFlags) {
+	add := func(use, short, long, activity string, run func(program, context.Context, loaded, string) error) {
+		offsets.AddCommand(flags.command(&cobra.Command{
+			Use: use, Short: short, Long: long + "\nStop the gateway before you run this command.",
+			Args:             func(c *cobra.Command, args []string) error { return command.NoArgs(c, args[min(len(args), 1):]) },
+			PersistentPreRun: func(*cobra.Command, []string) {}, // withStore handles signals itself
+		}, func(p program, l loaded, args []string) error {
+			file := ""
+			if len(args) > 0 && args[0] != "-" {
+				file = args[0]
+			}
+			if file != "" || !terminal.Is(p.in) {
+				progress := terminal.StartProgress(p.err, activity)
+				defer progress.Stop()
+				p.out, p.err = progress.Above(p.out), progress.Above(p.err)
+			}
+			return run(p, ctx, l, file)
+		}))
+	}
+	add("export [FILE]", "Write all committed offsets to a file",
+		"Write all committed offsets as JSON lines to FILE or standard output.", "exporting offsets", program.exportOffsets)
+	add("import [FILE]", "Commit the offsets in an exported file",
+		"Commit the exported offsets in FILE or standard input.", "importing offsets", program.importOffsets)
+	offsets.Short = "List partition offsets; export and import committed offsets"
+}
+
+// interruptible returns a context that is also canceled by a signal. The caller cancels ctx.
+func (p program) interruptible(ctx context.Context) context.Context {
+	ctx, cancel := context.WithCancel(ctx)
+	go func() {
+		defer cancel()
+		select {
+		case <-p.signals:
+		case <-ctx.Done():
+		}
+	}()
+	return ctx
+}
+
+// seeHelp adds the command that shows the help to an error in the command line.
+func seeHelp(c *cobra.Command, err error) error {
+	return fmt.Errorf("%w; see %s --help", err, c.CommandPath())
+}

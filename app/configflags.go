@@ -1,0 +1,81 @@
+package app
+
+import (
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/iggykafka/gateway/app/internal/command"
+	"github.com/iggykafka/gateway/internal/config"
+)
+
+// configFlags are --config and one flag for each configuration key. The keys' values are
+// parsed later, together with those of the file and the environment.
+type configFlags struct {
+	program  program
+	defaults loaded // with the sections of the plugins
+	err      error  // why the plugins are unknown
+	file     string
+	keys     *pflag.FlagSet
+}
+
+func newConfigFlags(p program) *configFlags {
+	f := &configFlags{program: p, defaults: loaded{Config: DefaultConfig()}, keys: pflag.NewFlagSet("keys", pflag.ContinueOnError)}
+	f.defaults.plugins, f.err = pluginSections(p.modules)
+	var named []string // the command line itself names the entries of maps such as listeners
+	for _, arg := range p.args {
+		if name, found := strings.CutPrefix(arg, "--"); found {
+			name, _, _ = strings.Cut(name, "=")
+			named = append(named, name)
+		}
+	}
+	completing := len(p.args) > 0 && strings.HasPrefix(p.args[0], cobra.ShellCompRequestCmd)
+	scratch := loaded{Config: DefaultConfig(), plugins: f.defaults.plugins.Copy()}
+	for _, k := range scratch.tree().KeysWith(named) {
+		summary, _, _ := strings.Cut(k.Help, " (default")
+		f.keys.String(k.Name, "", summary)
+		flag := f.keys.Lookup(k.Name)
+		flag.Hidden = !completing
+		if k.Kind() == config.Bool {
+			flag.NoOptDefVal = "true"
+		}
+	}
+	return f
+}
+
+// addTo adds the flags to a command.
+func (f *configFlags) addTo(c *cobra.Command) {
+	c.Flags().StringVar(&f.file, "config", "", "YAML configuration `FILE` (default: $"+config.FileVar+")")
+	c.Flags().AddFlagSet(f.keys)
+	// If the modules do not fit together, that is the error, not a plugin's unknown flag.
+	c.FParseErrWhitelist.UnknownFlags = f.err != nil
+}
+
+// command makes c a command that loads the configuration and then calls run.
+func (f *configFlags) command(c *cobra.Command, run func(p program, l loaded, args []string) error) *cobra.Command {
+	f.addTo(c)
+	if c.Args == nil {
+		c.Args = command.NoArgs
+	}
+	if c.Annotations == nil {
+		c.Annotations = map[string]string{command.Footer: `Every configuration key is also a flag. "kafka-gateway help keys" lists them.`}
+	}
+	c.RunE = func(_ *cobra.Command, args []string) error {
+		p, given := f.program, map[string]string{}
+		f.keys.VisitAll(func(flag *pflag.Flag) {
+			if flag.Changed {
+				given[flag.Name] = flag.Value.String()
+			}
+		})
+		l, err := load(f.file, p.environ, given, p.modules...)
+		if err != nil {
+			return err
+		}
+		l.limits = p.limits
+		l.fitMemory()
+		p.modules = l.withPlugins(p.modules)
+		return run(p, l, args)
+	}
+	return c
+}

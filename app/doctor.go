@@ -1,0 +1,182 @@
+package app
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	stdlog "log"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"go.uber.org/zap"
+	"go.uber.org/zap/zapcore"
+
+	"github.com/iggykafka/gateway/app/cli"
+	"github.com/iggykafka/gateway/app/doctor"
+	"github.com/iggykafka/gateway/app/internal/terminal"
+	"github.com/iggykafka/gateway/core/backend/chosen"
+	"github.com/iggykafka/gateway/core/backend/iggy"
+	"github.com/iggykafka/gateway/core/security"
+	"github.com/iggykafka/gateway/core/server"
+	"github.com/iggykafka/gateway/security/authorizer"
+	"github.com/iggykafka/gateway/security/iggypermissions"
+	"github.com/iggykafka/gateway/security/ssl"
+)
+
+func doctorCommand(ctx context.Context, flags *configFlags) *cobra.Command {
+	var (
+		bootstrap  []string
+		connection cli.Connection
+		json       bool
+	)
+	c := flags.command(&cobra.Command{
+		Use: "doctor", Short: "Check a setup and suggest fixes",
+		Long: `Check the configured setup, or the cluster at --bootstrap as a client sees it, and report
+problems and how to fix them. The exit code is 1 if a check fails.
+
+Without --bootstrap, doctor connects to the listener that matches the TLS and
+authentication flags. If an authorizer is enabled, authenticate as a user who may
+DESCRIBE the cluster; otherwise doctor cannot check disk usage.`,
+		Example: "  kafka-gateway doctor --config gateway.yaml\n  kafka-gateway doctor --bootstrap kafka.example.com:9092",
+	}, func(p program, l loaded, _ []string) error {
+		if _, _, err := connection.Settle(); err != nil {
+			return err
+		}
+		setup := l.setup(bootstrap)
+		setup.Connection = connection
+		return p.examine(p.interruptible(ctx), l, setup, json)
+	})
+	c.Flags().StringSliceVarP(&bootstrap, "bootstrap", "b", nil, "addresses of a cluster to check as a client (alias: --bootstrap-server)")
+	c.Flags().BoolVar(&json, "json", false, "print the report as JSON")
+	connection.AddFlags(c.Flags())
+	return c
+}
+
+// examine checks a setup and prints the report.
+func (p program) examine(ctx context.Context, l loaded, setup doctor.Setup, json bool) error {
+	progress := terminal.StartProgress(p.err, "checking")
+	if setup.Local {
+		_, err := tableOf(l, p.modules)
+		if files := errors.Join(l.SASL.Users.Check(), l.SASL.OAuthBearer.Check()); files != nil { // which only the start reads
+			err = errors.Join(err, l.cause(files))
+		}
+		setup.Fault = err
+	}
+	report := doctor.Examine(ctx, setup)
+	progress.Stop()
+	write := report.Text
+	if json {
+		write = report.JSON
+	}
+	if err := write(p.out); err != nil || report.Healthy() {
+		return err
+	}
+	return errReported
+}
+
+// setup is what the configuration says of a gateway on this machine; of one at
+// other addresses only these are known.
+func (l loaded) setup(bootstrap []string) doctor.Setup {
+	if len(bootstrap) > 0 {
+		return doctor.Setup{Bootstrap: bootstrap}
+	}
+	files := l.wantedDescriptors()
+	s := doctor.Setup{
+		Local:          true,
+		Listeners:      l.listeners(),
+		ExpiryWarning:  l.TLS.ExpiryWarning,
+		Authorizer:     l.Authorization.Authorizer != authorizer.None,
+		Strangers:      l.Authorization.AllowIfNoACL || slices.Contains(l.Authorization.SuperUsers, security.Anonymous.String()),
+		Storage:        l.Storage.Backend,
+		Sync:           l.Storage.Sync && l.Storage.Backend == string(chosen.Embedded),
+		MaxConnections: l.Server.MaxConnections,
+		OtherFiles:     files.segments + files.reserved,
+		Memory:         l.Server.MemoryBudget + l.Groups.MemoryBudget,
+		Forgets:        l.Groups.Coordinator == "memory",
+		Admin:          l.Admin.Listen,
+		Files:          l.files(),
+	}
+	if l.Storage.Backend == string(chosen.Iggy) {
+		s.Backend = l.inspectIggy
+	}
+	return s
+}
+
+// listeners are the listeners as doctor sees them.
+func (l loaded) listeners() (all []doctor.Listener) {
+	for _, at := range l.Server.All() {
+		offered := at.Mechanisms
+		if len(offered) == 0 {
+			offered = l.SASL.Logins.Mechanisms
+		}
+		listener := doctor.Listener{
+			Key: at.Section + "listen", Listen: at.Listen, Advertise: at.Advertise, Protocol: at.Protocol,
+			Plain: len(offered) == 0 || slices.Contains(offered, "PLAIN") || slices.Contains(offered, "OAUTHBEARER"),
+		}
+		if listener.Encrypted() {
+			var ends ssl.Ends
+			ends, listener.Err = l.TLS.Ends(at)
+			listener.Certificate, listener.Expires, listener.ClientCA = ends.Certificate, ends.Expires, ends.ClientCA
+			for _, a := range ends.Authorities {
+				listener.Authorities = append(listener.Authorities, doctor.Authority(a))
+			}
+		}
+		all = append(all, listener)
+	}
+	return all
+}
+
+// files are the files and folders of the configuration that decide who clients are and
+// what they may do, or hold secrets.
+func (l loaded) files() (all []doctor.File) {
+	add := func(key, path string, secret bool) {
+		if path != "" {
+			all = append(all, doctor.File{Key: key, Path: path, Secret: secret})
+		}
+	}
+	if l.Storage.Backend == string(chosen.Embedded) {
+		add("storage.dir", l.Storage.Dir, true)
+	}
+	add("sasl.users_file", l.SASL.Users.UsersFile, true)
+	if !strings.Contains(l.SASL.OAuthBearer.JWKS, "://") {
+		add("sasl.oauthbearer.jwks", l.SASL.OAuthBearer.JWKS, false)
+	}
+	for _, at := range append([]server.NamedListener{{Section: "tls.", ListenerConfig: server.ListenerConfig{
+		Certificate: l.TLS.Certificate, Key: l.TLS.Key, ClientCA: l.TLS.ClientCA,
+	}}}, l.Server.All()...) {
+		add(at.Section+"certificate", at.Certificate, at.Key == "") // with the key in it
+		add(at.Section+"key", at.Key, true)
+		add(at.Section+"client_ca", at.ClientCA, false)
+	}
+	return all
+}
+
+// inspectIggy says what the Iggy server lets be seen of its settings.
+func (l loaded) inspectIggy(ctx context.Context) []doctor.Finding {
+	defer stdlog.SetOutput(stdlog.Writer())
+	stdlog.SetOutput(io.Discard) // where the Iggy SDK tells of each login
+	advice, err := iggy.Inspect(ctx, l.Iggy, l.Authorization.Authorizer == iggypermissions.Name, zap.NewNop())
+	if err != nil {
+		return []doctor.Finding{{Check: "iggy", Status: doctor.Fail, Text: err.Error(), Remedy: "start the Iggy server, or correct the section iggy of the configuration"}}
+	}
+	findings := []doctor.Finding{{Check: "iggy", Status: doctor.OK, Text: "the Iggy server at " + l.Iggy.Address + " lets the gateway in"}}
+	for _, a := range advice {
+		finding := doctor.Finding{Check: "iggy", Status: doctor.Note}
+		switch {
+		case a.Fatal:
+			finding.Status = doctor.Fail
+		case a.Serious:
+			finding.Status = doctor.Warn
+		}
+		finding.Text, finding.Remedy, _ = strings.Cut(a.Text, "; ")
+		for _, f := range a.Fields {
+			value := zapcore.NewMapObjectEncoder()
+			f.AddTo(value)
+			finding.Text += fmt.Sprintf(" (%s %v)", f.Key, value.Fields[f.Key])
+		}
+		findings = append(findings, finding)
+	}
+	return findings
+}

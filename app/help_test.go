@@ -1,0 +1,82 @@
+package app
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/spf13/cobra"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/iggykafka/gateway/app/internal/command"
+)
+
+func TestHelpFitsOneScreen(t *testing.T) {
+	t.Parallel()
+	got := execute("--help")
+	require.Equal(t, outcome{exitOK, got.out, ""}, got)
+	require.Equal(t, got, execute("help"))
+	require.Equal(t, got, execute("help", "--node_id", "7"))
+	require.LessOrEqual(t, strings.Count(got.out, "\n"), 25, got.out)
+	for line := range strings.Lines(got.out) {
+		require.LessOrEqual(t, len(line), 81, line)
+	}
+}
+
+func TestHelpKeysNamesEveryKey(t *testing.T) {
+	t.Parallel()
+	got := execute("help", "keys")
+	require.Equal(t, exitOK, got.code, got.err)
+	for _, k := range defaults().tree().Reference() {
+		require.Contains(t, got.out, "\n  --"+k.Name, k.Name)
+	}
+}
+
+// "help COMMAND", "--help COMMAND" and "COMMAND --help" show the same page, without the keys.
+func TestHelpOfEveryCommand(t *testing.T) {
+	t.Parallel()
+	var visit func(*cobra.Command)
+	visit = func(parent *cobra.Command) {
+		for _, c := range parent.Commands() {
+			if !c.IsAvailableCommand() || c.Name() == "completion" {
+				continue
+			}
+			words := strings.Fields(command.Name(c))
+			want := execute(slices.Concat(words, []string{"--help"})...)
+			require.Equal(t, outcome{exitOK, want.out, ""}, want, words)
+			require.Contains(t, want.out, "\nUsage:\n  "+c.CommandPath())
+			require.NotContains(t, want.out, "--max_frame_size")
+			for line := range strings.Lines(want.out) {
+				assert.LessOrEqual(t, len(line), 91, "%s: %s", words, line)
+			}
+			for _, front := range []string{"help", "--help"} {
+				require.Equal(t, want, execute(slices.Concat([]string{front}, words)...), words)
+			}
+			visit(c)
+		}
+	}
+	visit(program{}.commands(t.Context()))
+	for _, line := range []string{"help launch", "launch --help", "--help launch"} {
+		require.Equal(t, execute("launch"), execute(strings.Fields(line)...), line)
+	}
+}
+
+func TestDoctorPointsAtItsHelp(t *testing.T) {
+	t.Parallel()
+	got := execute("doctor", "--bootstrap-server", "127.0.0.1:1", "--user", "alice")
+	require.Equal(t, exitUsage, got.code)
+	require.Contains(t, got.err, "--password-file are needed, or --token-file; see kafka-gateway doctor --help\n")
+}
+
+func TestCompletion(t *testing.T) {
+	t.Parallel()
+	for _, shell := range []string{"bash", "zsh", "fish", "powershell"} {
+		require.Contains(t, execute("completion", shell).out, cobra.ShellCompRequestCmd, shell)
+	}
+	for line, want := range map[string]string{
+		"top": "topics", "topics tr": "trim", "--storage.di": "--storage.dir", "consume orders --read": "--read-committed", "help k": "keys",
+	} {
+		require.Contains(t, "\n"+execute(strings.Fields("__completeNoDesc "+line)...).out, "\n"+want+"\n", line)
+	}
+}

@@ -1,0 +1,129 @@
+// Package command gives a cobra tree the behavior that all of the gateway's commands share:
+// flag parsing, help, and the distinction between a wrong command line and a failure.
+package command
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+)
+
+// Result is the outcome of a command line.
+type Result struct {
+	Command *cobra.Command // the one that the line names, or the closest one
+	Err     error
+	Started bool // the line was valid, and the command ran
+}
+
+// Execute runs a command line. It prints no errors. A tree can be executed once.
+func Execute(ctx context.Context, root *cobra.Command, args []string) (r Result) {
+	root.SilenceErrors, root.SilenceUsage = true, true
+	root.SetArgs(append([]string{}, args...)) // cobra reads os.Args for nil
+	root.SetHelpFunc(func(c *cobra.Command, _ []string) {
+		if words := c.Flags().Args(); !c.HasParent() && len(words) > 0 {
+			r.Err = unknown(c, words[0])
+			return
+		}
+		WriteHelp(c)
+	})
+	root.SetFlagErrorFunc(flagError)
+	prepare(root, &r.Started)
+	c, err := root.ExecuteContextC(ctx)
+	r.Command, r.Err = cmp.Or(c, root), cmp.Or(err, r.Err)
+	return r
+}
+
+// prepare adapts a command and its subcommands. It returns the boolean flags of all of them.
+func prepare(c *cobra.Command, started *bool) (switches []*pflag.Flag) {
+	if run := c.RunE; run != nil {
+		c.RunE = func(c *cobra.Command, args []string) error {
+			*started = true
+			return run(c, args)
+		}
+	}
+	c.InitDefaultHelpFlag()
+	c.LocalFlags().VisitAll(func(f *pflag.Flag) {
+		useSharedParser(f)
+		if f.NoOptDefVal != "" {
+			switches = append(switches, f)
+		}
+	})
+	for _, sub := range c.Commands() {
+		switches = append(switches, prepare(sub, started)...)
+	}
+	// Cobra assumes that a flag it does not know takes a value, so it would overlook the
+	// command in "--json doctor".
+	for _, f := range switches {
+		if c.Flags().Lookup(f.Name) == nil {
+			c.Flags().AddFlag(&pflag.Flag{Name: f.Name, NoOptDefVal: "true", Hidden: true, Value: misplaced{}})
+		}
+	}
+	return switches
+}
+
+// misplaced is a boolean flag of a subcommand. It is parsed only if no subcommand is named.
+type misplaced struct{}
+
+func (misplaced) Set(string) error { return errors.New("the flag belongs to another command") }
+func (misplaced) String() string   { return "" }
+func (misplaced) Type() string     { return "bool" }
+
+// Family returns a command that only holds subcommands.
+func Family(use, short string, members ...*cobra.Command) *cobra.Command {
+	c := &cobra.Command{
+		Use: use, Short: short,
+		Args: func(c *cobra.Command, args []string) error {
+			if len(args) > 0 {
+				return unknown(c, args[0])
+			}
+			return fmt.Errorf("%s needs a command: %s", Name(c), names(c))
+		},
+		Run: func(*cobra.Command, []string) {}, // cobra checks only the arguments of a runnable command
+	}
+	c.AddCommand(members...)
+	return c
+}
+
+// NoArgs rejects all arguments.
+func NoArgs(c *cobra.Command, args []string) error {
+	switch {
+	case len(args) == 0:
+		return nil
+	case slices.Contains([]string{"true", "false", "yes", "no"}, strings.ToLower(args[0])):
+		return fmt.Errorf("unexpected argument %q; write the value of a boolean flag as --flag=%s", args[0], args[0])
+	case c.HasSubCommands():
+		return unknown(c, args[0])
+	}
+	return fmt.Errorf("%s takes no %q", Name(c), args[0])
+}
+
+func unknown(parent *cobra.Command, word string) error {
+	if parent.HasParent() {
+		return fmt.Errorf("unknown command %q of %s; it has %s", word, Name(parent), names(parent))
+	}
+	parent.SuggestionsMinimumDistance = 2
+	if similar := parent.SuggestionsFor(word); len(similar) > 0 {
+		return fmt.Errorf("unknown command %q (did you mean %s?)", word, strings.Join(similar, " or "))
+	}
+	return fmt.Errorf("unknown command %q", word)
+}
+
+func names(parent *cobra.Command) string {
+	var words []string
+	for _, c := range parent.Commands() {
+		words = append(words, c.Name())
+	}
+	return strings.Join(words, ", ")
+}
+
+// Name returns the words of a command without the program's name, as in "topics list".
+func Name(c *cobra.Command) string {
+	_, name, _ := strings.Cut(c.CommandPath(), " ")
+	return name
+}

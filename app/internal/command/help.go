@@ -1,0 +1,52 @@
+package command
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+
+	"github.com/spf13/cobra"
+)
+
+// width is the maximum length of a line of help.
+const width = 90
+
+// Footer is the annotation of a command with the text that ends its help.
+const Footer = "footer"
+
+// WriteHelp prints the help of a command. That of the root has no flags, to fit one screen.
+func WriteHelp(c *cobra.Command) {
+	var b strings.Builder
+	section := func(title, text string) {
+		if text != "" {
+			fmt.Fprintf(&b, "\n%s%s\n", title, strings.TrimRight(text, "\n"))
+		}
+	}
+	fmt.Fprintln(&b, strings.TrimSpace(cmp.Or(c.Long, c.Short+".")))
+	switch {
+	case c.HasSubCommands() && c.HasParent():
+		section("Usage:\n  ", c.CommandPath()+" COMMAND [flags]")
+	case c.HasParent() && c.Runnable():
+		section("Usage:\n  ", c.UseLine())
+	}
+	section("Available Commands:\n", subcommands(c))
+	section("Examples:\n", c.Example)
+	if c.HasParent() && c.Runnable() {
+		const form = "[=true|false]"
+		blank := strings.NewReplacer(form, strings.Repeat(" ", len(form)))
+		section("Flags:\n", blank.Replace(c.LocalFlags().FlagUsagesWrapped(width)))
+		section("Common Flags:\n", blank.Replace(c.InheritedFlags().FlagUsagesWrapped(width)))
+	}
+	section("", c.Annotations[Footer])
+	fmt.Fprint(c.OutOrStdout(), b.String())
+}
+
+func subcommands(c *cobra.Command) string {
+	var b strings.Builder
+	for _, sub := range c.Commands() {
+		if sub.IsAvailableCommand() {
+			fmt.Fprintf(&b, "  %-*s %s\n", sub.NamePadding(), sub.Name(), sub.Short)
+		}
+	}
+	return b.String()
+}

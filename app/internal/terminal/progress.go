@@ -1,0 +1,106 @@
+package terminal
+
+import (
+	"fmt"
+	"io"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/dustin/go-humanize"
+)
+
+const (
+	// quietPeriod is how long an operation runs before its progress is shown.
+	quietPeriod = time.Second
+	redrawEvery = 200 * time.Millisecond
+	eraseLine   = "\r\x1b[K"
+)
+
+// Progress is a status line with the elapsed time and a count of records.
+type Progress struct {
+	// Records is shown if it is not zero.
+	Records atomic.Int64
+
+	out  io.Writer
+	stop func()
+
+	mu    sync.Mutex
+	drawn bool
+}
+
+// StartProgress shows the status of a long operation on w until Stop is called. It writes
+// nothing unless w is a terminal.
+func StartProgress(w io.Writer, activity string) *Progress {
+	if !Is(w) {
+		return &Progress{stop: func() {}}
+	}
+	return start(w, activity)
+}
+
+func start(w io.Writer, activity string) *Progress {
+	p := &Progress{out: w}
+	began, stopping := time.Now(), make(chan struct{})
+	var drawing sync.WaitGroup
+	p.stop = sync.OnceFunc(func() {
+		close(stopping)
+		drawing.Wait()
+	})
+	drawing.Go(func() {
+		for wait := quietPeriod; ; wait = redrawEvery {
+			select {
+			case <-stopping:
+				return
+			case <-time.After(wait):
+				p.draw(activity, time.Since(began))
+			}
+		}
+	})
+	return p
+}
+
+func (p *Progress) draw(activity string, elapsed time.Duration) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if n := p.Records.Load(); n > 0 {
+		activity += ", records: " + humanize.Comma(n)
+	}
+	fmt.Fprintf(p.out, "%s%c %s (%v)", eraseLine, `|/-\`[elapsed/redrawEvery%4], activity, elapsed.Truncate(time.Second))
+	p.drawn = true
+}
+
+// erase removes the status line. The caller holds the lock.
+func (p *Progress) erase() {
+	if p.drawn {
+		fmt.Fprint(p.out, eraseLine)
+		p.drawn = false
+	}
+}
+
+// Stop removes the status line. It may be called more than once.
+func (p *Progress) Stop() {
+	p.stop()
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.erase()
+}
+
+// Above returns a writer to w that removes the status line before each write.
+func (p *Progress) Above(w io.Writer) io.Writer {
+	if p.out == nil {
+		return w
+	}
+	return above{p, w}
+}
+
+type above struct {
+	p *Progress
+	w io.Writer
+}
+
+func (a above) Write(text []byte) (int, error) {
+	a.p.mu.Lock()
+	defer a.p.mu.Unlock()
+	a.p.erase()
+	return a.w.Write(text)
+}

@@ -1,0 +1,58 @@
+package app
+
+import (
+	"errors"
+
+	"go.uber.org/fx"
+	"go.uber.org/zap"
+
+	"github.com/iggykafka/gateway/internal/choice"
+	"github.com/iggykafka/gateway/internal/config"
+)
+
+// inspect builds the graph of the modules with the default configuration and passes some of
+// its values to read. It starts nothing, and it runs nothing that the modules invoke.
+func inspect[In any](modules []fx.Option, read func(In)) error {
+	done := errors.New("inspected")
+	err := fx.New(
+		loaded{Config: DefaultConfig()}.options(zap.NewNop()),
+		fx.Module("inspect", fx.Invoke(func(in In) error { // the first module's function runs first
+			read(in)
+			return done
+		})),
+		fx.Options(modules...),
+	).Err()
+	if errors.Is(err, done) {
+		return nil
+	}
+	return cause(err)
+}
+
+// pluginSections returns the configuration sections that the modules declare with
+// pluginconfig.Section, each with its defaults.
+func pluginSections(modules []fx.Option) (config.Plugins, error) {
+	type params struct {
+		fx.In
+		Sections []config.Plugin `group:"gateway.plugin_sections"`
+	}
+	var sections []config.Plugin
+	if err := inspect(modules, func(p params) { sections = p.Sections }); err != nil {
+		return nil, err
+	}
+	return config.NewPlugins(sections)
+}
+
+// moduleChoices returns the valid values of the keys that select a module, by key pattern.
+// It returns nil if the graph is incomplete; startup reports that.
+func moduleChoices(modules []fx.Option) map[string][]string {
+	var choices map[string][]string
+	_ = inspect(modules, func(in choice.In) {
+		choices = map[string][]string{}
+		for _, words := range in.Words {
+			for _, key := range words.Keys {
+				choices[key] = words.Names
+			}
+		}
+	})
+	return choices
+}

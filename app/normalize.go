@@ -1,0 +1,92 @@
+package app
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/iggykafka/gateway/coordinator"
+	"github.com/iggykafka/gateway/core/backend/chosen"
+	"github.com/iggykafka/gateway/internal/config"
+	"github.com/iggykafka/gateway/internal/parse"
+)
+
+// ownChoices are the valid values of the keys for which no module lists them.
+var ownChoices = map[string][]string{
+	"storage.backend":               chosen.Choices(),
+	"groups.retain_client_identity": {string(coordinator.Auto), string(coordinator.On), string(coordinator.Off)},
+	"log.level":                     {"debug", "info", "warn", "error"},
+	"log.format":                    {"console", "json"},
+}
+
+// spellings are values of keys that their sections validate.
+var spellings = map[string][]string{
+	"iggy.fetch_compression":      {"none", "gzip", "snappy", "lz4", "zstd"},
+	"iggy.protocol":               {"auto"},
+	"iggy.durability":             {"write", "fsync"},
+	"tls.client_auth":             {"none", "requested", "required"},
+	"tls.min_version":             {"TLSv1.2", "TLSv1.3"},
+	"sasl.oauthbearer.algorithms": {"RS256", "RS384", "RS512", "PS256", "PS384", "PS512", "ES256", "ES384", "ES512", "EdDSA"},
+}
+
+// normalizeChoices gives the value of each enum its standard spelling. It returns errors for
+// the values that are not valid, by key.
+func normalizeChoices(keys []config.Key, ofModules map[string][]string) map[string][]error {
+	unknown := map[string][]error{}
+	for _, k := range keys {
+		choices, own := ofModules[k.Pattern], ownChoices[k.Pattern]
+		// Modules can add backends, so the built-in list says nothing if their graph is broken.
+		if choices == nil && (ofModules != nil || k.Name != "storage.backend") {
+			choices = own
+		}
+		all := slices.Concat(choices, spellings[k.Pattern])
+		if len(all) == 0 {
+			continue
+		}
+		values := slices.Clone(k.Strings())
+		for i, value := range values {
+			if standard, err := parse.Enum(value, all...); err == nil {
+				values[i] = standard
+			} else if choices != nil && (value != "" || own != nil) { // modules know whether a value is required
+				unknown[k.Name] = append(unknown[k.Name], err)
+			}
+		}
+		_ = k.Set(strings.Join(values, ",")) // text is always valid
+	}
+	return unknown
+}
+
+// normalizeAddresses removes the scheme from addresses such as PLAINTEXT://host:9092. The
+// scheme must agree with the other keys, so that SSL:// never names a plaintext listener.
+func normalizeAddresses(keys []config.Key, r *config.Report) {
+	values := map[string]string{}
+	for _, k := range keys {
+		values[k.Name] = k.String()
+	}
+	for _, k := range keys {
+		var schemes []string
+		var advice string
+		switch k.Pattern {
+		case "listen", "advertise", "listeners.NAME.listen", "listeners.NAME.advertise":
+			protocol := k.Name[:strings.LastIndex(k.Name, ".")+1] + "protocol"
+			schemes, advice = []string{values[protocol], "tcp"}, "set the security protocol in "+protocol+", which is now "+values[protocol]
+		case "admin.listen":
+			schemes, advice = []string{"http", "tcp"}, "note that the admin listener serves plain HTTP"
+		case "iggy.address":
+			schemes, advice = []string{"tcp", "iggy", "iggy+tcp"}, "use the address of the server's TCP listener"
+		default:
+			continue
+		}
+		if !strings.Contains(k.String(), "://") {
+			continue // the section validates it
+		}
+		scheme, address, err := parse.Address(k.String())
+		if err != nil {
+			r.Reject(k.Name, "%v", err)
+			continue
+		}
+		if _, err := parse.Enum(scheme, schemes...); err != nil {
+			r.Reject(k.Name, "remove %s:// and %s", scheme, advice)
+		}
+		_ = k.Set(address) // text is always valid
+	}
+}
