@@ -88,7 +88,8 @@ type Marker struct {
 	ProducerEpoch int16
 	// CoordinatorEpoch must not be below that of the producer's last marker.
 	CoordinatorEpoch int32
-	// Commit is false for an abort.
+	// Commit is false for an abort. A commit aborts a transaction whose epoch is more than
+	// one below its own: that is an earlier transaction, which has lost its marker.
 	Commit bool
 	// EpochPerTransaction is set for transaction version 2, in which a marker has a
 	// higher epoch than the transaction that it ends. An open transaction of the marker's

@@ -1,6 +1,6 @@
 // Package describeproducers answers DescribeProducers (key 61), version 0
-// (KIP-664): the idempotent producers that partitions remember, for whoever
-// looks for hanging transactions, which cannot be here.
+// (KIP-664): the idempotent and transactional producers that partitions remember,
+// for tools that look for hanging transactions.
 //
 // # Size
 //
@@ -10,9 +10,11 @@
 package describeproducers
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"unsafe"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -35,21 +37,25 @@ type Store interface {
 func New(store Store) handler.Handler {
 	check := topicadmin.TopicCheck(kmsg.ACLOperationRead)
 	check.When = "the name is legal"
-	return handler.New(0, 0, shape, handler.CloseConnection, describer{store}.describe, handler.Authorizes(check))
+	txns, _ := backend.As[backend.Transactions](store)
+	return handler.New(0, 0, shape, handler.CloseConnection, describer{store, txns}.describe, handler.Authorizes(check))
 }
 
-// none is the coordinator epoch of a producer without transactions, and the
-// offset where its transaction starts.
+// none is the coordinator epoch and the transaction start offset of a producer without
+// transactions, and the last sequence of one without a batch in its epoch.
 const none = -1
 
 // producerSize is what a producer takes in an answer, on the wire and before, in
 // bytes.
 const (
 	producerSize   = 8 + 4 + 4 + 8 + 4 + 8 + 1
-	producerMemory = int64(unsafe.Sizeof(backend.ProducerState{}) + unsafe.Sizeof(kmsg.DescribeProducersResponseTopicPartitionActiveProducer{}))
+	producerMemory = int64(unsafe.Sizeof(backend.ProducerState{}) + unsafe.Sizeof(producer{}))
 )
 
-type describer struct{ store Store }
+type describer struct {
+	store Store
+	txns  backend.Transactions // nil if the store has none
+}
 
 func (d describer) describe(ctx context.Context, call handler.Call, req *kmsg.DescribeProducersRequest) (*kmsg.DescribeProducersResponse, error) {
 	if err := call.Reserve(ctx, topicadmin.Cost(names(req))); err != nil {
@@ -124,7 +130,7 @@ func (d describer) count(ctx context.Context, call handler.Call, topics *topicad
 			if err != nil {
 				continue
 			}
-			found, _ := d.store.DescribeProducers(ctx, p)
+			found, _ := d.producers(ctx, p)
 			producers += int64(len(found))
 			if size := producers * producerSize; size > int64(call.MaxFrame) {
 				return 0, fmt.Errorf("DescribeProducers response of more than %d bytes exceeds max_frame_size %d", size-1, call.MaxFrame)
@@ -138,23 +144,49 @@ func (d describer) count(ctx context.Context, call handler.Call, topics *topicad
 func (d describer) one(ctx context.Context, topics *topicadmin.Finder, topic string, index int32) kmsg.DescribeProducersResponseTopicPartition {
 	out := kmsg.DescribeProducersResponseTopicPartition{Partition: index}
 	p, _, err := topics.Partition(ctx, topic, index)
-	var producers []backend.ProducerState
 	if err == nil {
-		producers, err = d.store.DescribeProducers(ctx, p)
+		out.ActiveProducers, err = d.producers(ctx, p)
 	}
 	if errors.Is(err, backend.ErrUnknownTopic) {
 		return refusal(index, topicadmin.Refuse(kerr.UnknownTopicOrPartition, "%s", kerr.UnknownTopicOrPartition.Description))
 	}
-	if err != nil {
-		out.ErrorCode = errcode.Log(err)
-		return out
-	}
-	out.ActiveProducers = make([]kmsg.DescribeProducersResponseTopicPartitionActiveProducer, len(producers))
-	for i, from := range producers {
-		to := &out.ActiveProducers[i]
-		to.ProducerID, to.ProducerEpoch = from.ID, int32(from.Epoch)
-		to.LastSequence, to.LastTimestamp = from.LastSequence, from.LastTimestamp
-		to.CoordinatorEpoch, to.CurrentTxnStartOffset = none, none
-	}
+	out.ErrorCode = errcode.Log(err)
 	return out
+}
+
+type producer = kmsg.DescribeProducersResponseTopicPartitionActiveProducer
+
+// producers returns the producers of a partition, by id.
+func (d describer) producers(ctx context.Context, p backend.Partition) ([]producer, error) {
+	states, err := d.store.DescribeProducers(ctx, p)
+	if err != nil {
+		return nil, err
+	}
+	all := make([]producer, len(states))
+	for i, s := range states {
+		all[i] = producer{
+			ProducerID: s.ID, ProducerEpoch: int32(s.Epoch), LastSequence: s.LastSequence, LastTimestamp: s.LastTimestamp,
+			CoordinatorEpoch: none, CurrentTxnStartOffset: none,
+		}
+	}
+	if d.txns == nil {
+		return all, nil
+	}
+	transactional, err := d.txns.TransactionalProducers(ctx, p)
+	if err != nil {
+		return nil, err
+	}
+	for _, t := range transactional {
+		i, found := slices.BinarySearchFunc(all, t.ProducerID, func(p producer, id int64) int { return cmp.Compare(p.ProducerID, id) })
+		if !found {
+			all = slices.Insert(all, i, producer{ProducerID: t.ProducerID, ProducerEpoch: none})
+		}
+		to := &all[i]
+		if epoch := int32(t.ProducerEpoch); epoch > to.ProducerEpoch {
+			to.ProducerEpoch, to.LastSequence = epoch, none
+		}
+		to.CoordinatorEpoch, to.CurrentTxnStartOffset = t.CoordinatorEpoch, t.FirstOffset
+		to.LastTimestamp = max(to.LastTimestamp, t.Since.UnixMilli())
+	}
+	return all, nil
 }

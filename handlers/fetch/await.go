@@ -62,6 +62,9 @@ func (w *work) look(ctx context.Context) bool {
 		// always worth knowing about.
 		var err error
 		e.available, e.bounds, err = w.store.Available(ctx, e.partition, e.ask.FetchOffset, int64(max(1, e.limit())))
+		if err == nil && w.committed {
+			err = w.countCommitted(ctx, e)
+		}
 		if err != nil {
 			w.fail(e, err)
 			continue

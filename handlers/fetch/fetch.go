@@ -10,7 +10,8 @@
 // The gateway keeps no fetch sessions: it answers in full, with session id 0,
 // which is how Kafka tells a client that it has no room for another session.
 // Only whole batches are returned, as they are stored; the first may start
-// before the offset that was asked for.
+// before the offset that was asked for. A read_committed response ends at the last
+// stable offset and lists the aborted transactions among its batches (KIP-98).
 package fetch
 
 import (
@@ -34,7 +35,8 @@ type Store interface {
 
 // New returns the handler.
 func New(store Store, limits settings.Fetch) handler.Handler {
-	return handler.New(4, 18, shape, handler.CloseConnection, fetcher{store, newEpochs(store), limits}.fetch,
+	txns, _ := backend.As[backend.Transactions](store)
+	return handler.New(4, 18, shape, handler.CloseConnection, fetcher{store, txns, newEpochs(store), limits}.fetch,
 		handler.Sized(size), handler.Parts(records), handler.Uses(security.FetchedBytes), handler.WhenThrottled(empty), handler.Authorizes(
 			handler.Check{
 				Operation: kmsg.ACLOperationClusterAction, Resource: kmsg.ACLResourceTypeCluster,
@@ -49,6 +51,7 @@ func New(store Store, limits settings.Fetch) handler.Handler {
 
 type fetcher struct {
 	store  Store
+	txns   backend.Transactions // nil if the store has none
 	epochs epochs
 	limits settings.Fetch
 }
@@ -66,16 +69,17 @@ func (f fetcher) fetch(ctx context.Context, call handler.Call, req *kmsg.FetchRe
 		return resp, nil
 	}
 	w := plan(req)
-	w.store, w.epochs, w.call = f.store, f.epochs, call
+	w.store, w.txns, w.epochs, w.call = f.store, f.txns, f.epochs, call
+	w.committed = req.IsolationLevel == readCommitted && f.txns != nil
 	// A negative limit counts as none at all, which still lets one batch pass.
 	w.maxBytes = min(max(0, int(min(req.MaxBytes, f.limits.MaxBytes))), call.MaxBytes())
 	if call.MaxFrame > 0 {
-		w.maxBytes = max(0, min(w.maxBytes, call.MaxFrame-w.overhead()))
+		w.maxBytes = max(0, min(w.maxBytes, w.recordsWithin(call.MaxFrame-w.overhead())))
 	}
 	w.minBytes = min(int64(req.MinBytes), int64(w.maxBytes))
 
 	w.resolve(ctx, req)
-	if odd := req.IsolationLevel != 0 && req.IsolationLevel != 1; odd && len(w.live()) > 0 {
+	if odd := req.IsolationLevel != readUncommitted && req.IsolationLevel != readCommitted; odd && len(w.live()) > 0 {
 		resp.ErrorCode = kerr.InvalidRequest.Code
 		w.failAll(kerr.InvalidRequest.Code)
 		resp.Topics = w.response(req)
@@ -88,6 +92,7 @@ func (f fetcher) fetch(ctx context.Context, call handler.Call, req *kmsg.FetchRe
 	if err := w.read(ctx); err != nil {
 		return nil, err
 	}
+	w.findLastStable(ctx)
 	w.recheckEpochs()
 	resp.Topics = w.response(req)
 	return resp, nil
@@ -107,9 +112,14 @@ func records(resp *kmsg.FetchResponse, each func(*[]byte)) {
 }
 
 // size is about the length of an encoded response: 50 bytes for each partition, and
-// what it holds of records.
+// what it holds of records and aborted transactions.
 func size(resp *kmsg.FetchResponse) int {
 	n := 1 << 10
-	records(resp, func(batches *[]byte) { n += 50 + len(*batches) })
+	for _, t := range resp.Topics {
+		n += perTopic + len(t.Topic)
+		for i := range t.Partitions {
+			n += 50 + len(t.Partitions[i].RecordBatches) + abortedSize*len(t.Partitions[i].AbortedTransactions)
+		}
+	}
 	return n
 }

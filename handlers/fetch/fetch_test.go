@@ -214,13 +214,14 @@ func TestTopicIDs(t *testing.T) {
 		req.Topics[i].Topic, req.Topics[i].TopicID = "", id
 	}
 	resp := answer(t, f, req)
-	require.Len(t, resp.Topics, 3)
-	for i, id := range []uuid.UUID{f.topics["a"], unknown, uuid.Nil} {
+	require.Len(t, resp.Topics, 4)
+	for i, id := range []uuid.UUID{f.topics["a"], unknown, uuid.Nil, f.topics["a"]} {
 		require.Equal(t, id, uuid.UUID(resp.Topics[i].TopicID))
 	}
 	require.Equal(t, []got{
-		{"", 0, 0, 0, 1, []int{100}}, {"", 7, kerr.UnknownTopicOrPartition.Code, -1, -1, nil},
+		{"", 0, 0, 0, 1, []int{100}},
 		{"", 0, kerr.UnknownTopicID.Code, -1, -1, nil}, {"", 0, kerr.UnknownTopicID.Code, -1, -1, nil},
+		{"", 7, kerr.UnknownTopicOrPartition.Code, -1, -1, nil},
 	}, parts(t, resp))
 }
 

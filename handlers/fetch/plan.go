@@ -24,6 +24,9 @@ type entry struct {
 	available int64 // bytes that can be read, as far as they were counted
 	bounds    backend.Bounds
 	records   []byte
+	// stable is the partition's last snapshot. For read_committed, it precedes the read.
+	stable  backend.Stable
+	aborted []backend.AbortedTransaction
 	// diverging is set if the client's last fetched epoch shows that it has read
 	// records which the log no longer has. Nothing is read then.
 	diverging *backend.EpochEnd
@@ -33,15 +36,17 @@ type entry struct {
 func (e *entry) limit() int { return max(0, int(e.ask.PartitionMaxBytes)) }
 
 // work is one request on its way to an answer. It holds each partition once:
-// of several entries for one the last counts. Topics and partitions keep the
-// order in which they first appear.
+// of several entries for one the last counts. Partitions keep the order in
+// which they first appear.
 type work struct {
-	store    Store
-	epochs   epochs
-	call     handler.Call
-	maxBytes int
-	minBytes int64
-	byID     bool
+	store     Store
+	txns      backend.Transactions // nil if the store has none
+	epochs    epochs
+	call      handler.Call
+	maxBytes  int
+	minBytes  int64
+	byID      bool
+	committed bool // undecided records are withheld
 
 	entries []entry
 	topics  []*kmsg.FetchRequestTopic
@@ -155,31 +160,41 @@ func (w *work) fail(e *entry, err error) {
 	}
 }
 
-// overhead is what an answer takes beside its records, at most.
+// The most that the parts of a response take beside their records and names, in bytes.
+const perResponse, perTopic, perPartition = 32, 32, 64
+
+// overhead is what an answer takes beside its records and aborted transactions, at most.
 func (w *work) overhead() int {
-	const fixed, perTopic, perPartition = 32, 32, 64
-	n := fixed + len(w.entries)*perPartition
-	for _, t := range w.topics {
-		n += perTopic + len(t.Topic)
+	n := perResponse + len(w.entries)*perPartition
+	for i := range w.entries {
+		if w.startsTopic(i) {
+			n += perTopic + len(w.topics[w.entries[i].topic].Topic)
+		}
 	}
 	return n
 }
 
+// startsTopic reports whether an entry begins a topic in the response. A topic can
+// appear several times, because the response keeps the order of the request: consumers
+// rotate that order to share the size limit among their partitions (KIP-74).
+func (w *work) startsTopic(i int) bool { return i == 0 || w.entries[i].topic != w.entries[i-1].topic }
+
 // response makes the topics of the answer.
 func (w *work) response(req *kmsg.FetchRequest) []kmsg.FetchResponseTopic {
-	out := make([]kmsg.FetchResponseTopic, len(w.topics))
-	for i, t := range w.topics {
-		out[i] = kmsg.NewFetchResponseTopic()
-		out[i].Topic, out[i].TopicID = t.Topic, t.TopicID
-	}
+	out := make([]kmsg.FetchResponseTopic, 0, len(w.topics))
 	for i := range w.entries {
 		e := &w.entries[i]
+		if w.startsTopic(i) {
+			t := kmsg.NewFetchResponseTopic()
+			t.Topic, t.TopicID = w.topics[e.topic].Topic, w.topics[e.topic].TopicID
+			out = append(out, t)
+		}
 		p := kmsg.NewFetchResponseTopicPartition()
 		p.Partition, p.ErrorCode = e.ask.Partition, e.code
 		p.HighWatermark, p.LastStableOffset, p.LogStartOffset = -1, -1, -1
 		p.RecordBatches = []byte{} // null would be legal, but Kafka never sends it
 		if e.code == 0 {
-			p.HighWatermark, p.LastStableOffset, p.LogStartOffset = e.bounds.End, e.bounds.End, e.bounds.Start
+			p.HighWatermark, p.LastStableOffset, p.LogStartOffset = e.bounds.End, w.lastStable(e), e.bounds.Start
 			if e.records != nil {
 				p.RecordBatches = e.records
 			}
@@ -190,10 +205,10 @@ func (w *work) response(req *kmsg.FetchRequest) []kmsg.FetchResponseTopic {
 		// Kafka answers [] for partitions it does not know or show, whatever the level.
 		unknown := e.code == kerr.UnknownTopicOrPartition.Code || e.code == kerr.UnknownTopicID.Code ||
 			e.code == kerr.TopicAuthorizationFailed.Code
-		if req.IsolationLevel != 0 || unknown {
-			p.AbortedTransactions = []kmsg.FetchResponseTopicPartitionAbortedTransaction{}
+		if req.IsolationLevel != readUncommitted || unknown {
+			p.AbortedTransactions = e.abortedTransactions()
 		}
-		t := &out[e.topic]
+		t := &out[len(out)-1]
 		t.Partitions = append(t.Partitions, p)
 	}
 	return out

@@ -51,6 +51,9 @@ func (w *work) fill(ctx context.Context, memory handler.ElasticMemory, buf []byt
 			w.fail(e, err)
 			continue
 		}
+		if w.committed {
+			records, e.aborted = e.stable.Committed(records)
+		}
 		// The first batch may be above the limits.
 		if more := len(records) - expected; more > 0 {
 			switch reserved, err := memory.TryReserve(ctx, 2*int64(more)); {

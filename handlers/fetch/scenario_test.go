@@ -2,6 +2,7 @@ package fetch_test
 
 import (
 	"fmt"
+	"maps"
 	"regexp"
 	"slices"
 	"strconv"
@@ -18,6 +19,7 @@ import (
 	"github.com/iggykafka/gateway/core/record"
 	"github.com/iggykafka/gateway/core/record/recordtest"
 	"github.com/iggykafka/gateway/handlers/fetch"
+	"github.com/iggykafka/gateway/internal/txntest"
 )
 
 // The scenarios run on an embedded store in memory. They may use:
@@ -26,7 +28,7 @@ import (
 //	append topic=a [partition=0] values=(a,b)     one batch
 //	delete topic=a
 //
-// Records are shown by the offsets and the length of each batch.
+// They may also use txntest.Commands. Records are shown by the offsets and the length of each batch.
 func TestScenarios(t *testing.T) {
 	handlertest.Scenarios(t, "testdata", func(t *testing.T) handlertest.Env {
 		s := embeddedtest.Open(t)
@@ -37,7 +39,7 @@ func TestScenarios(t *testing.T) {
 			require.NoError(t, err)
 			return topic
 		}
-		return handlertest.Env{
+		env := handlertest.Env{
 			Handler: fetch.New(s, limits),
 			Commands: map[string]func(*testing.T, *datadriven.TestData) string{
 				"topic": func(t *testing.T, d *datadriven.TestData) string {
@@ -63,6 +65,8 @@ func TestScenarios(t *testing.T) {
 			},
 			Normalize: readable,
 		}
+		maps.Copy(env.Commands, txntest.Commands(s))
+		return env
 	})
 }
 

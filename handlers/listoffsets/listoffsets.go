@@ -8,7 +8,7 @@
 //
 // Time look-ups find the record, also inside a compressed batch. There is no
 // tiered storage: its offsets are answered as Kafka answers them without.
-// Without transactions both isolation levels give the same.
+// With read_committed, the log ends at its last stable offset (KIP-98).
 package listoffsets
 
 import (
@@ -32,7 +32,8 @@ type Store interface {
 
 // New returns the handler.
 func New(store Store) handler.Handler {
-	return handler.New(1, 11, shape, handler.CloseConnection, lister{store, leaderepoch.Of(store)}.list,
+	txns, _ := backend.As[backend.Transactions](store)
+	return handler.New(1, 11, shape, handler.CloseConnection, lister{store, txns, leaderepoch.Of(store)}.list,
 		handler.Authorizes(topicadmin.TopicCheck(kmsg.ACLOperationDescribe)))
 }
 
@@ -46,8 +47,15 @@ const (
 	pendingUpload = -6
 )
 
+// The isolation levels.
+const (
+	readUncommitted = 0
+	readCommitted   = 1
+)
+
 type lister struct {
 	store  Store
+	txns   backend.Transactions // nil if the store has none
 	epochs backend.LeaderEpochs
 }
 
@@ -122,7 +130,7 @@ func (t *topic) partition(ctx context.Context, index int32) (backend.Partition, 
 
 // answer answers one partition; the checks stand in Kafka's order.
 func answer(ctx context.Context, t *topic, req *kmsg.ListOffsetsRequest, p *kmsg.ListOffsetsRequestTopicPartition, repeated bool) kmsg.ListOffsetsResponseTopicPartition {
-	if req.IsolationLevel != 0 && req.IsolationLevel != 1 {
+	if req.IsolationLevel != readUncommitted && req.IsolationLevel != readCommitted {
 		return refuse(p.Partition, kerr.InvalidRequest)
 	}
 	if !served(req.Version, p.Timestamp) {
@@ -142,6 +150,9 @@ func answer(ctx context.Context, t *topic, req *kmsg.ListOffsetsRequest, p *kmsg
 		return out
 	}
 	found, err := find(ctx, t.store, id, p.Timestamp)
+	if err == nil && req.IsolationLevel == readCommitted && t.txns != nil {
+		found, err = t.committed(ctx, id, p.Timestamp, found)
+	}
 	switch {
 	case err != nil:
 		out.ErrorCode = errcode.Log(err)
@@ -152,6 +163,19 @@ func answer(ctx context.Context, t *topic, req *kmsg.ListOffsetsRequest, p *kmsg
 		}
 	}
 	return out
+}
+
+// committed applies read_committed to the result of find. As in Kafka, a search by time
+// that leads to an undecided record finds nothing.
+func (l lister) committed(ctx context.Context, id backend.Partition, timestamp int64, found backend.Found) (backend.Found, error) {
+	stable, err := l.txns.Stable(ctx, id)
+	switch {
+	case timestamp == latest:
+		found.Offset = stable.LastStable
+	case (timestamp >= 0 || timestamp == largestTime) && found.Offset >= stable.LastStable:
+		found = backend.Found{Offset: -1, Timestamp: -1}
+	}
+	return found, err
 }
 
 // epochAt returns the epoch of the record at an offset, or −1 if that cannot be

@@ -28,7 +28,7 @@ type Format struct {
 
 // The formats.
 var (
-	EmbeddedLayout = Format{"embedded layout", 2, nil}
+	EmbeddedLayout = Format{"embedded layout", 3, nil}
 	EmbeddedValue  = Format{"embedded value", 1, firstByte}
 	JournalRecord  = Format{"journal record", 1, nil}
 	Offset         = Format{"committed offset", 1, firstByte}

@@ -100,6 +100,16 @@ func Conform(t *testing.T, open func(t testing.TB) Setup) {
 		{"a fresh log has leader epoch 0", freshEpoch},
 		{"the history of leader epochs", epochHistory},
 		{"a restore raises the leader epoch", epochAfterRestore},
+		{"transactions commit and abort", commitAndAbort},
+		{"transactional batches keep their producer", transactionalBatches},
+		{"a late transactional write is refused", lateWrites},
+		{"rules for transactional batches", transactionalRules},
+		{"rules for markers", markerRules},
+		{"a marker wakes watchers", markerWakes},
+		{"transactions are described", describeTransactions},
+		{"transactions outlive restarts and crashes", transactionsOutlive},
+		{"transactions and deleted records", transactionsAndDeleteRecords},
+		{"transactional writes race with markers", concurrentTransactions},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {

@@ -1,6 +1,7 @@
 package embedded
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -12,19 +13,9 @@ import (
 	"github.com/iggykafka/gateway/core/record"
 )
 
-// Append implements backend.Logs. All batches are written first, then all wait
-// for the disk together, if at all.
+// Append implements backend.Logs.
 func (s *Store) Append(ctx context.Context, batches []backend.Append) []backend.Appended {
-	out := make([]backend.Appended, len(batches))
-	if err := s.enter(); err != nil {
-		for i := range out {
-			out[i] = refused(err)
-		}
-		return out
-	}
-	defer s.life.RUnlock()
-	var syncs []*pendingSync
-	for i := range batches {
+	return s.appendAll(ctx, len(batches), func(i int) (backend.Appended, *pendingSync) {
 		a := &batches[i]
 		p, err := s.partition(a.Partition)
 		if err == nil {
@@ -38,11 +29,27 @@ func (s *Store) Append(ctx context.Context, batches []backend.Append) []backend.
 			batch, err = s.inTopicCodec(ctx, p.topic, &a.Batch)
 		}
 		if err != nil {
-			out[i] = refused(err)
-			continue
+			return refused(err), nil
 		}
+		return p.append(batch, a.Guard)
+	})
+}
+
+// appendAll calls write for each of n batches. All are written first, then all wait
+// for the disk together, if at all.
+func (s *Store) appendAll(ctx context.Context, n int, write func(i int) (backend.Appended, *pendingSync)) []backend.Appended {
+	out := make([]backend.Appended, n)
+	if err := s.enter(); err != nil {
+		for i := range out {
+			out[i] = refused(err)
+		}
+		return out
+	}
+	defer s.life.RUnlock()
+	var syncs []*pendingSync
+	for i := range out {
 		var wait *pendingSync
-		if out[i], wait = p.append(batch); wait != nil {
+		if out[i], wait = write(i); wait != nil {
 			wait.result = &out[i]
 			syncs = append(syncs, wait)
 		}
@@ -55,33 +62,54 @@ func refused(err error) backend.Appended {
 	return backend.Appended{Err: err, BaseOffset: -1, LogStart: -1, AppendTime: -1}
 }
 
-// append writes one batch. It returns the sync to wait for, if any.
-func (p *partition) append(b *record.Batch) (backend.Appended, *pendingSync) {
+// append writes a producer's batch. It returns the sync to wait for, if any.
+func (p *partition) append(b *record.Batch, guard backend.Guard) (backend.Appended, *pendingSync) {
 	p.w.Lock()
 	defer p.w.Unlock()
-	p.mu.Lock()
-	err := p.usable()
-	p.mu.Unlock()
+	if err := p.checkUsable(); err != nil {
+		return refused(err), nil
+	}
+	now := p.store.ms()
+	offset, duplicate, err := p.admit(b, guard, now)
+	if duplicate {
+		// The first try may not have reached the disk yet.
+		return backend.Appended{BaseOffset: offset, LogStart: p.start, AppendTime: -1, Duplicate: true}, p.needsSync(p.last())
+	}
+	if err == nil {
+		err = p.store.space.take(int64(len(b.Bytes)))
+	}
 	if err != nil {
 		return refused(err), nil
 	}
-	s, now := p.store, p.store.ms()
-	expiration := s.opts.ProducerExpiration.Milliseconds()
-	out := backend.Appended{LogStart: p.start, AppendTime: -1, BaseOffset: p.next}
-	if b.ProducerID >= 0 {
-		if err := p.loadProducers(); err != nil {
+	return p.appendBatch(b, now)
+}
+
+// admit applies the rules for idempotent and transactional producers. For a duplicate,
+// it returns the offset of the original; w is held.
+func (p *partition) admit(b *record.Batch, guard backend.Guard, now int64) (offset int64, duplicate bool, err error) {
+	index := p.txnIndex()
+	if b.ProducerID < 0 {
+		return 0, false, index.Admit(b, guard, false)
+	}
+	if err := cmp.Or(p.loadProducers(), index.CheckEpoch(b.ProducerID, b.ProducerEpoch)); err != nil {
+		return 0, false, err
+	}
+	expiration := p.store.opts.ProducerExpiration.Milliseconds()
+	if offset, duplicate, err = p.producers.Check(b, now, expiration); duplicate || err != nil {
+		return offset, duplicate, err
+	}
+	return 0, false, index.Admit(b, guard, p.producers.Knows(b.ProducerID, now, expiration))
+}
+
+// appendBatch writes a batch or marker that has been admitted; w is held.
+func (p *partition) appendBatch(b *record.Batch, now int64) (backend.Appended, *pendingSync) {
+	s := p.store
+	if b.Transactional() && !p.txns.logged() {
+		if err := s.meta.raiseLayout(layoutTransactions); err != nil {
 			return refused(err), nil
-		}
-		offset, duplicate, err := p.producers.Check(b, now, expiration)
-		if err != nil {
-			return refused(err), nil
-		}
-		if duplicate {
-			// The first try may not have reached the disk yet.
-			out.BaseOffset, out.Duplicate = offset, true
-			return out, p.needsSync(p.last())
 		}
 	}
+	out := backend.Appended{LogStart: p.start, AppendTime: -1, BaseOffset: p.next}
 	cfg := &p.topic.info.Load().Config
 	if cfg.LogAppendTime {
 		b.SetLogAppendTime(now)
@@ -90,9 +118,6 @@ func (p *partition) append(b *record.Batch) (backend.Appended, *pendingSync) {
 	b.SetBaseOffset(p.next)
 	b.SetLeaderEpoch(p.topic.epoch)
 	size := int64(len(b.Bytes))
-	if err := s.space.take(size); err != nil {
-		return refused(err), nil
-	}
 	g, err := p.writable(b, now, cfg.SegmentBytes, compaction.SegmentMs(cfg))
 	if err == nil {
 		err = p.write(g, b.Bytes)
@@ -100,21 +125,24 @@ func (p *partition) append(b *record.Batch) (backend.Appended, *pendingSync) {
 	if err != nil {
 		return refused(s.diskError(err)), nil
 	}
+	if b.ProducerID >= 0 && !b.Control() {
+		p.producers.Add(b, now, s.opts.ProducerExpiration.Milliseconds())
+	}
 	p.mu.Lock()
 	if g.size == 0 {
 		g.created, g.firstTime, g.firstKnown = now, b.MaxTimestamp, true
 	}
 	g.add(p.next, size, p.next+int64(b.LastOffsetDelta)+1, b.MaxTimestamp)
 	p.next = g.next
+	if b.Transactional() {
+		p.ensureTransactions().apply(b, now)
+	}
 	if !s.cfg.Sync {
 		g.show(g.size, g.maxTime)
 		p.end = g.next
 		p.watchers.Wake()
 	}
 	p.mu.Unlock()
-	if b.ProducerID >= 0 {
-		p.producers.Add(b, now, expiration)
-	}
 	s.keeper.note(p, size)
 	return out, p.needsSync(g)
 }

@@ -89,7 +89,7 @@ func (p *partition) saveHeld(b *pebble.Batch, synced bool) (saved func(), err er
 	}
 	err = errors.Join(err,
 		b.Set(partitionKey(keyState, p.topic.id, p.index), p.state(synced).encode(), nil),
-		p.saveProducers(b))
+		p.saveProducers(b), p.saveTransactions(b, synced))
 	return func() {
 		p.mu.Lock()
 		defer p.mu.Unlock()

@@ -10,6 +10,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/internal/compaction"
 	"github.com/iggykafka/gateway/core/record"
 	"github.com/iggykafka/gateway/core/topicconfig"
@@ -135,11 +136,16 @@ type dirt struct {
 	// segments are all that may be rewritten, compacted ones included.
 	segments []*segment
 	ratio    float64 // of bytes not compacted to all that may be rewritten
+	// stable tells the outcome of every transaction in segments.
+	stable backend.Stable
+	// markersIn are the later segments, if they may hold markers of those transactions.
+	markersIn []*segment
 }
 
 // dirt looks for what is to be compacted at a time, by the rules of Kafka's cleaner:
-// never the segment that is written to, nothing below min.compaction.lag.ms, and only
-// when there is enough of it or max.compaction.lag.ms has passed.
+// never the segment that is written to or one beyond the last stable offset, nothing
+// below min.compaction.lag.ms, and only when there is enough of it or
+// max.compaction.lag.ms has passed.
 func (p *partition) dirt(cfg topicconfig.Config, now int64) (dirt, bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -149,10 +155,10 @@ func (p *partition) dirt(cfg topicconfig.Config, now int64) (dirt, bool) {
 	if p.clean > p.next {
 		p.clean = 0 // what it knew of has been lost
 	}
-	d := dirt{p: p, cfg: cfg, start: p.start, from: max(p.clean, p.start)}
+	d := dirt{p: p, cfg: cfg, start: p.start, from: max(p.clean, p.start), stable: p.stable()}
 	work := compaction.Plan(cfg, now, d.from, func(yield func(compaction.Segment) bool) {
 		for _, g := range p.segments[:max(len(p.segments)-1, 0)] {
-			if !g.sealed || g.visible < g.size ||
+			if !g.sealed || g.visible < g.size || g.next > d.stable.LastStable ||
 				!yield(compaction.Segment{Next: g.next, Size: g.size, Created: g.created, MaxTime: g.stamp()}) {
 				return
 			}
@@ -160,6 +166,9 @@ func (p *partition) dirt(cfg topicconfig.Config, now int64) (dirt, bool) {
 	})
 	if work.Due {
 		d.segments, d.ratio = slices.Clone(p.segments[:work.Segments]), work.DirtyRatio
+		if p.txns.logged() {
+			d.markersIn = slices.Clone(p.segments[work.Segments:])
+		}
 	}
 	return d, work.Due
 }

@@ -13,6 +13,7 @@ var errPassEnded = errors.New("compaction pass has ended")
 
 // index gives the pass the keys of all records that are not compacted, until it ends.
 func (c *rewriter) index(ctx context.Context) error {
+	c.findAborted = c.stable.AbortFinder()
 	for _, g := range c.segments {
 		if g.next <= c.from {
 			continue
@@ -32,9 +33,9 @@ func (c *rewriter) indexBatch(ctx context.Context, b record.Batch) error {
 	if b.LastOffset() < c.from || b.Control() {
 		return nil
 	}
-	limit := int32(min(c.p.store.cfg.Compaction.Memory, math.MaxInt32))
+	limit, outcome := int32(min(c.p.store.cfg.Compaction.Memory, math.MaxInt32)), c.outcome(b)
 	return b.Read(ctx, limit, func(r *record.Record) error {
-		if !c.pass.Index(c.describe(b, r)) {
+		if !c.pass.Index(describe(b, r, outcome)) {
 			return errPassEnded
 		}
 		return nil
@@ -42,6 +43,6 @@ func (c *rewriter) indexBatch(ctx context.Context, b record.Batch) error {
 }
 
 // describe returns what the compaction policy needs to know of a record.
-func (c *rewriter) describe(b record.Batch, r *record.Record) compaction.Record {
-	return compaction.Record{Offset: b.BaseOffset + int64(r.OffsetDelta), Key: r.Key, Tombstone: r.Value == nil}
+func describe(b record.Batch, r *record.Record, outcome compaction.Outcome) compaction.Record {
+	return compaction.Record{Offset: b.BaseOffset + int64(r.OffsetDelta), Key: r.Key, Tombstone: r.Value == nil, Outcome: outcome}
 }

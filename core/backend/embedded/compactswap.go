@@ -18,10 +18,11 @@ import (
 
 // announce writes the note that a file is to be removed.
 func (p *partition) announce(g *segment) error {
+	if err := p.store.meta.raiseLayout(layoutCompacted); err != nil {
+		return err
+	}
 	return p.change(func(b *pebble.Batch) error {
-		return errors.Join(
-			b.Set(plainKey(keyFormat), []byte(formatCompacted), nil),
-			b.Set(droppedKey(p.topic.id, p.index, g.base, g.generation), nil, nil))
+		return b.Set(droppedKey(p.topic.id, p.index, g.base, g.generation), nil, nil)
 	})
 }
 

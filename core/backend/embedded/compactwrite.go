@@ -11,7 +11,9 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"go.uber.org/zap"
 
+	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/internal/compaction"
+	"github.com/iggykafka/gateway/core/backend/internal/txnindex"
 	"github.com/iggykafka/gateway/core/record"
 )
 
@@ -24,6 +26,9 @@ type rewriter struct {
 	pass      *compaction.Pass
 	retain    record.Retainer
 	throttle  *compaction.Throttle
+	// findAborted is renewed for each reading of the log.
+	findAborted func(producerID, offset int64) (backend.AbortedTransaction, bool)
+	markers     txnindex.Markers
 
 	// Of the segment that is being written.
 	out     *segment
@@ -53,6 +58,7 @@ func (p *partition) compact(ctx context.Context, d dirt) error {
 			zap.String("topic", p.topic.name), zap.Int32("partition", p.index),
 			zap.Int64("from", c.from), zap.Int64("to", c.pass.End()), zap.Int64("of", all))
 	}
+	c.findAborted = c.stable.AbortFinder()
 	for rest := c.segments; len(rest) > 0 && rest[0].base < c.pass.End(); {
 		group := c.group(rest)
 		rest = rest[len(group):]
@@ -65,6 +71,7 @@ func (p *partition) compact(ctx context.Context, d dirt) error {
 		}
 		after += g.size
 	}
+	c.shrinkAbortIndex()
 	b := p.store.meta.db.NewBatch()
 	if err := p.setClean(b, c.pass.End()); err != nil {
 		return err
@@ -96,6 +103,9 @@ func (c *rewriter) prepare() error {
 		p.mu.Lock()
 		p.durable = max(p.durable, g.next)
 		p.mu.Unlock()
+	}
+	if err := c.syncMarkers(); err != nil {
+		return err
 	}
 	s.saving.Lock()
 	defer s.saving.Unlock()
@@ -234,9 +244,13 @@ func (c *rewriter) write(ctx context.Context, group []*segment) error {
 // header, so that readers get behind it; so does the last one of each producer, as in
 // Kafka.
 func (c *rewriter) copy(ctx context.Context, b record.Batch, last bool) error {
+	if obsolete := c.markers.Observe(&b); obsolete && b.BaseOffset < c.pass.End() {
+		return c.expireMarker(ctx, b, last)
+	}
 	if b.Control() {
 		return c.put(ctx, b.Bytes)
 	}
+	outcome := c.outcome(b)
 	horizon, known := b.DeleteHorizon()
 	known = known && b.BaseOffset < c.from // else its producer has set it
 	tombstones := false
@@ -244,7 +258,7 @@ func (c *rewriter) copy(ctx context.Context, b record.Batch, last bool) error {
 		if b.BaseOffset+int64(r.OffsetDelta) < c.start {
 			return false // DeleteRecords
 		}
-		verdict := c.pass.Judge(c.describe(b, r))
+		verdict := c.pass.Judge(describe(b, r, outcome))
 		if verdict == compaction.Tombstone && (!known || c.now < horizon) {
 			tombstones = true
 			return true

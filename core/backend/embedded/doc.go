@@ -45,6 +45,12 @@
 // tombstones gets the time from which on they may go (KIP-534). As in Kafka, records
 // without a key, which such a topic has from before it was one, do not stay.
 //
+// # Transactions
+//
+// Markers are control batches in the log. Each partition's index of open and aborted
+// transactions is in memory and in its checkpoint; txncheckpoint.go describes how recovery
+// brings it in line with the log.
+//
 // # Errors
 //
 // Besides the errors that the contract names, a full or failing disk gives

@@ -91,3 +91,17 @@ func (s *Store) DropCache() { s.meta.cache.Reserve(1 << 30)() }
 
 // StopSupervisor keeps the store from reopening itself.
 func (s *Store) StopSupervisor() { s.stopSupervisor() }
+
+// Layout returns the stored layout version.
+func (s *Store) Layout() string {
+	version, _ := s.meta.get(plainKey(keyFormat))
+	return string(version)
+}
+
+// TransactionKeys counts the stored transaction indexes and aborted transactions.
+func (s *Store) TransactionKeys() (n int) {
+	for _, kind := range []byte{keyTransactions, keyAborted} {
+		_ = s.meta.scan(plainKey(kind), func(_, _ []byte) error { n++; return nil })
+	}
+	return n
+}

@@ -32,6 +32,35 @@ func checkPebbleFormat(fs vfs.FS, dir string) error {
 	return format.Format{Name: "Pebble", Latest: int(pebbleFormat)}.CheckVersion(version)
 }
 
+// The versions of the layout: of keys, values and file names. A store has the lowest
+// one that describes it, so that earlier releases can open it for as long as possible.
+const (
+	layoutFirst = 1
+	// layoutCompacted is for a store that compaction has written to. Releases before it
+	// would take its segments for missing.
+	layoutCompacted = 2
+	// layoutTransactions is for a store with transactional records. Releases before it
+	// would serve aborted records as committed.
+	layoutTransactions = 3
+)
+
+// raiseLayout durably sets the layout version, unless it is at least that high.
+func (m *meta) raiseLayout(version int) error {
+	m.layoutMu.Lock()
+	defer m.layoutMu.Unlock()
+	stored, err := m.get(plainKey(keyFormat))
+	if current, _ := strconv.Atoi(string(stored)); err != nil || current >= version {
+		// A failed commit may have stored the version in memory only.
+		if err == nil && m.rejects() {
+			err = m.failure()
+		}
+		return err
+	}
+	return m.set(plainKey(keyFormat), encodeLayout(version), durable)
+}
+
+func encodeLayout(version int) []byte { return []byte(strconv.Itoa(version)) }
+
 // checkLayout checks the value of keyFormat.
 func checkLayout(value []byte) error {
 	version, err := strconv.Atoi(string(value))
@@ -44,7 +73,7 @@ func checkLayout(value []byte) error {
 // partitionValues names the values that belong to a partition and begin with a version byte.
 var partitionValues = map[byte]string{
 	keyState: "state", keyStart: "log start offset", keySegment: "segment", keyCompacted: "compacted segment",
-	keyProducer: "producer state", keyIndex: "index entry",
+	keyProducer: "producer state", keyIndex: "index entry", keyTransactions: "transaction index", keyAborted: "aborted transaction",
 }
 
 // checkFormats checks the layout, and then the marker of every value outside the index.
@@ -118,7 +147,7 @@ func (m *meta) checkValue(key, value []byte) error {
 		if kind, name, ok := splitEntry(key); ok {
 			return format.CheckEntry(kind, name, value)
 		}
-	case keyState, keyStart, keySegment, keyCompacted, keyProducer, keyIndex:
+	case keyState, keyStart, keySegment, keyCompacted, keyProducer, keyIndex, keyTransactions, keyAborted:
 		if err := format.EmbeddedValue.Check(value); err != nil {
 			return fmt.Errorf("%s of %s: %w", partitionValues[kind], m.describeTopic(key), err)
 		}

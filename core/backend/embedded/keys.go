@@ -12,24 +12,26 @@ import (
 // The first byte of a key in pebble says what it is. Numbers are big-endian, so
 // that keys sort as what they stand for.
 const (
-	keyFormat    = 'f' // → version of this layout
-	keyCluster   = 'c' // → cluster id
-	keyProducers = 'n' // → first producer id that is not reserved
-	keyRun       = 'm' // → how the last owner left the store
-	keyEpoch     = 'p' // → leader epoch of the last start
-	keyTopic     = 't' // topic → topicValue
-	keyDoomed    = 'x' // topic → "": deleted, its files may be left
-	keyState     = 's' // topic, partition → partitionState
-	keyDropped   = 'd' // topic, partition, base offset, generation unless 0 → "": no longer of use, the file may be left
-	keySegment   = 'g' // topic, partition, base offset → segmentValue
-	keyCompacted = 'l' // topic, partition, base offset → compactedValue: the segment is one that compaction wrote
-	keyClean     = 'k' // topic, partition → offset before which the log is compacted
-	keyIndex     = 'i' // topic, partition, offset → indexValue
-	keyProducer  = 'r' // topic, partition, producer id → producerValue
-	keyOffset    = 'o' // length of group, group, topic, partition → offsetValue
-	keyStart     = 'b' // topic, partition → log start that DeleteRecords has set
-	keyGroup     = 'u' // group → version, state
-	keyEntry     = 'e' // length of kind, kind, name → value of backend.Entries
+	keyFormat       = 'f' // → version of this layout
+	keyCluster      = 'c' // → cluster id
+	keyProducers    = 'n' // → first producer id that is not reserved
+	keyRun          = 'm' // → how the last owner left the store
+	keyEpoch        = 'p' // → leader epoch of the last start
+	keyTopic        = 't' // topic → topicValue
+	keyDoomed       = 'x' // topic → "": deleted, its files may be left
+	keyState        = 's' // topic, partition → partitionState
+	keyDropped      = 'd' // topic, partition, base offset, generation unless 0 → "": no longer of use, the file may be left
+	keySegment      = 'g' // topic, partition, base offset → segmentValue
+	keyCompacted    = 'l' // topic, partition, base offset → compactedValue: the segment is one that compaction wrote
+	keyClean        = 'k' // topic, partition → offset before which the log is compacted
+	keyIndex        = 'i' // topic, partition, offset → indexValue
+	keyProducer     = 'r' // topic, partition, producer id → producerValue
+	keyTransactions = 'y' // topic, partition → txnCheckpoint
+	keyAborted      = 'a' // topic, partition, first offset → producer id and marker offset of an aborted transaction
+	keyOffset       = 'o' // length of group, group, topic, partition → offsetValue
+	keyStart        = 'b' // topic, partition → log start that DeleteRecords has set
+	keyGroup        = 'u' // group → version, state
+	keyEntry        = 'e' // length of kind, kind, name → value of backend.Entries
 )
 
 func plainKey(kind byte) []byte { return []byte{kind} }

@@ -48,7 +48,8 @@ type found struct {
 	// compacted has the generations of the segments that compaction wrote, which
 	// are in sealed as well.
 	compacted map[int64]uint32
-	start     int64 // log start that DeleteRecords has set
+	start     int64          // log start that DeleteRecords has set
+	txns      *txnCheckpoint // nil if the log has never had a transactional batch
 
 	present  []segmentID        // the files in the directory
 	obsolete map[segmentID]bool // files that are noted to be removed
@@ -112,7 +113,7 @@ func (s *Store) load(ctx context.Context, last run) error {
 	if err != nil {
 		return err
 	}
-	if err := s.loadCompacted(each); err != nil {
+	if err := errors.Join(s.loadCompacted(each), loadTransactions(each)); err != nil {
 		return err
 	}
 	err = each(keyDropped, numberKeySize, func(f *found, key, _ []byte) error {

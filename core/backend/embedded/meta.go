@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -40,6 +41,8 @@ type meta struct {
 	// synced is the sequence number of a batch that has reached the disk, until the
 	// next batch notes it in the log; otherwise 0.
 	synced atomic.Uint64
+	// layoutMu serializes changes of the layout version.
+	layoutMu sync.Mutex
 	// stuck: pebble panicked and may hold its locks for ever.
 	stuck atomic.Bool
 	told  atomic.Int64 // when a failure of background work was last logged, ns since the epoch

@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"maps"
 	"slices"
+	"strconv"
 	"syscall"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -102,7 +103,7 @@ func (s *Store) rebuildMeta(source string) (vfs.FS, error) {
 		case keyState:
 			keepLogStart(values, []byte(key))
 			delete(values, key)
-		case keySegment, keyCompacted, keyDropped, keyIndex, keyClean, keyProducer, keyRun:
+		case keySegment, keyCompacted, keyDropped, keyIndex, keyClean, keyProducer, keyTransactions, keyAborted, keyRun:
 			delete(values, key)
 		}
 	}
@@ -111,7 +112,9 @@ func (s *Store) rebuildMeta(source string) (vfs.FS, error) {
 		firstID = binary.BigEndian.Uint64(v)
 	}
 	values[string(plainKey(keyProducers))] = binary.BigEndian.AppendUint64(nil, firstID+lostProducerIDs)
-	values[string(plainKey(keyFormat))] = []byte(formatCompacted)
+	// If the version is lost, recovery raises it again when it finds transactions.
+	layout, _ := strconv.Atoi(string(values[string(plainKey(keyFormat))]))
+	values[string(plainKey(keyFormat))] = encodeLayout(max(layout, layoutCompacted))
 	// Recovery must not take zeroed sectors for the end of a log.
 	values[string(plainKey(keyRun))] = run{Boot: s.opts.BootID()}.encode()
 	if err := s.adoptDirectories(values); err != nil {

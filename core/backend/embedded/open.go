@@ -19,11 +19,6 @@ const (
 	metaDir   = "meta"
 	topicsDir = "topics"
 	lockFile  = "LOCK"
-	// formatVersion is that of keys, values and file names.
-	formatVersion = "1"
-	// formatCompacted is that of a store that compaction has written to: releases
-	// before it would take its segments for missing.
-	formatCompacted = "2"
 )
 
 // run is how an owner left the store, or that it has not left it yet.
@@ -171,7 +166,7 @@ func (s *Store) openMeta() error {
 		// The directories themselves must outlive a loss of power.
 		err := errors.Join(syncDir(s.fs, s.dir), syncDir(s.fs, s.fs.PathDir(s.dir)))
 		if err == nil {
-			err = m.set(plainKey(keyFormat), []byte(formatVersion), durable)
+			err = m.raiseLayout(layoutFirst)
 		}
 		if err != nil {
 			return s.refusal(err)

@@ -21,12 +21,13 @@ type partition struct {
 	epochStart int64
 
 	w         sync.Mutex
-	producers *producers // nil until they are needed
-	flusher   *flusher   // nil until the topic has flush settings; never replaced
-	dirty     bool       // on the keeper's list for the next checkpoint
-	unsynced  bool       // written to since it was last known to be on the disk
-	torn      bool       // the last segment's file goes on behind its size: begin another
-	gone      bool       // the topic has been deleted; guarded by w and mu
+	producers *producers    // nil until they are needed
+	flusher   *flusher      // nil until the topic has flush settings; never replaced
+	dirty     bool          // on the keeper's list for the next checkpoint
+	unsynced  bool          // written to since it was last known to be on the disk
+	torn      bool          // the last segment's file goes on behind its size: begin another
+	gone      bool          // the topic has been deleted; guarded by w and mu
+	txns      *transactions // nil until they are needed; guarded by w and mu
 
 	mu       sync.Mutex
 	fault    error      // why nothing works any more, or nil
@@ -67,6 +68,13 @@ func (p *partition) usable() error {
 		return p.fault
 	}
 	return nil
+}
+
+// checkUsable is usable for a caller that does not hold mu.
+func (p *partition) checkUsable() error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.usable()
 }
 
 // last returns the segment that is written to, or nil.

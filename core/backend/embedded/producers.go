@@ -79,6 +79,7 @@ func (p *partition) loadProducers() (err error) {
 // storedProducers reads what pebble knows.
 func (p *partition) storedProducers() (*producers, error) {
 	ps := newProducers()
+	ps.Pinned = p.inTransaction
 	prefix := partitionKey(keyProducer, p.topic.id, p.index)
 	err := p.store.meta.scan(prefix, func(key, value []byte) error {
 		one, err := decodeProducer(lastNumber(key), value)
@@ -106,10 +107,7 @@ func (s *Store) DescribeProducers(_ context.Context, id backend.Partition) ([]ba
 	}
 	p.w.Lock()
 	defer p.w.Unlock()
-	p.mu.Lock()
-	err = p.usable()
-	p.mu.Unlock()
-	if err != nil {
+	if err := p.checkUsable(); err != nil {
 		return nil, err
 	}
 	ps := p.producers

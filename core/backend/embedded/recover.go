@@ -247,9 +247,13 @@ func (r *recovery) finish() error {
 		p.start = p.segments[0].base
 	}
 	p.start = max(p.start, min(r.start, p.next))
+	replayed, err := r.transactions()
+	if err != nil {
+		return err
+	}
 	// After a power failure, producers and index entries may be ahead of the state.
 	whole := r.clean || r.sameBoot
-	if whole && !r.read && p.next == r.state.next && p.start == r.state.start {
+	if whole && !r.read && !replayed && p.next == r.state.next && p.start == r.state.start {
 		return nil
 	}
 	p.dirty = true
@@ -263,9 +267,9 @@ func (r *recovery) finish() error {
 	if !r.known {
 		from = r.from
 	}
-	err := p.store.meta.clear(b, numberKey(keyIndex, p.topic.id, p.index, min(from, p.next)),
+	err = p.store.meta.clear(b, numberKey(keyIndex, p.topic.id, p.index, min(from, p.next)),
 		prefixEnd(partitionKey(keyIndex, p.topic.id, p.index)))
-	err = errors.Join(err, r.describeSegments(b))
+	err = errors.Join(err, r.describeSegments(b), p.saveTransactions(b, false))
 	if err != nil {
 		return err
 	}
@@ -289,7 +293,7 @@ func (r *recovery) describeSegments(b *pebble.Batch) (err error) {
 				p.store.meta.clear(b, key(keyIndex, g.base), key(keyIndex, g.next)))
 		}
 		if g.generation > 0 && !g.stored {
-			err = errors.Join(err, b.Set(plainKey(keyFormat), []byte(formatCompacted), nil),
+			err = errors.Join(err, p.store.meta.raiseLayout(layoutCompacted),
 				b.Set(key(keyCompacted, g.base), compactedValue{g.value(), g.generation}.encode(), nil))
 		}
 	}

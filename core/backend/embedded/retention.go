@@ -47,6 +47,7 @@ func (p *partition) retain(cfg topicconfig.Config, now int64) error {
 			p.store.keeper.note(p, 0)
 		}
 	}
+	p.expireTransactional(now, p.store.opts.ProducerExpiration.Milliseconds())
 	p.mu.Lock()
 	old := p.cutFront(p.expired(cfg, now))
 	p.mu.Unlock()

@@ -72,6 +72,9 @@ func (r *recovery) add(g *segment, b *record.Batch) error {
 	if b.ProducerID < 0 {
 		return nil
 	}
+	if b.Transactional() {
+		r.noteTransactional(b)
+	}
 	if err := r.p.loadProducers(); err != nil {
 		return err
 	}

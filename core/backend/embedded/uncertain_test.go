@@ -64,7 +64,8 @@ func TestResentBatchIsSynced(t *testing.T) {
 // compaction that is, the files that the metadata names must still exist.
 func TestCompactionWithUncertainCommit(t *testing.T) {
 	t.Parallel()
-	for failing := range int32(2) {
+	// The commits raise the layout version, announce the new file, and swap it in.
+	for failing, records := range []int{4, 4, 3} {
 		var left atomic.Int32
 		b := boxOn(t, errorfs.Wrap(vfs.NewCrashableMem(), errorfs.InjectorFunc(func(op errorfs.Op) error {
 			if op.Kind == errorfs.OpFileSyncData && strings.Contains(op.Path, "/meta/") && left.Add(-1) == 0 {
@@ -76,11 +77,11 @@ func TestCompactionWithUncertainCommit(t *testing.T) {
 		for _, key := range []string{"a", "b", "b", "c"} {
 			require.NoError(t, appendOne(b.store, p, recordtest.New(recordtest.Record{Key: []byte(key), Value: make([]byte, 300_000)})).Err)
 		}
-		left.Store(failing + 1)
+		left.Store(int32(failing) + 1)
 		b.store.Compact()
 		require.ErrorIs(t, b.store.Healthy(t.Context()), syscall.EIO)
 		require.NoError(t, b.store.Reopen())
-		require.Len(t, readLog(t, b.store, p), 4-int(failing))
+		require.Len(t, readLog(t, b.store, p), records)
 	}
 }
 

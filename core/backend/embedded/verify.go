@@ -103,12 +103,17 @@ func (s *Store) checkSegments(ctx context.Context, damaged func(*partition, *seg
 
 // scanSegment passes on the intact batches and the damage of a segment, in order.
 func (p *partition) scanSegment(ctx context.Context, g *segment, intact func(*record.Batch) error, damaged func(*damage)) error {
+	return p.scanSegmentFrom(ctx, g, entry{offset: g.base}, intact, damaged)
+}
+
+// scanSegmentFrom is scanSegment from an index entry on.
+func (p *partition) scanSegmentFrom(ctx context.Context, g *segment, from entry, intact func(*record.Batch) error, damaged func(*damage)) error {
 	file, err := p.store.fs.Open(g.name)
 	if err != nil {
 		return err
 	}
 	defer file.Close()
-	in := newScanner(file, g, g.size, entry{offset: g.base}, g.next)
+	in := newScanner(file, g, g.size, from, g.next)
 	defer in.done()
 	for {
 		b, bad, err := in.next()

@@ -12,7 +12,7 @@ import (
 func (t *Table) Describe(now, expiration int64) []backend.ProducerState {
 	var all []backend.ProducerState
 	for _, p := range t.byID {
-		if now-p.Seen <= expiration {
+		if !t.expired(p, now, expiration) {
 			all = append(all, backend.ProducerState{
 				ID: p.ID, Epoch: p.Epoch, LastSequence: p.latest().Last, LastTimestamp: p.Seen,
 			})

@@ -23,12 +23,16 @@ func (d *Draft) Check(b *record.Batch, now, expiration int64) (offset int64, dup
 	if !drafted {
 		p = d.table.byID[b.ProducerID]
 	}
-	offset, duplicate, err = p.check(b, now, expiration)
+	offset, duplicate, err = p.check(b, now, d.table.expiration(b.ProducerID, expiration))
 	return offset, duplicate, drafted, err
 }
 
 // Add notes a batch that is about to be stored, with its expected base offset.
+// Markers are ignored.
 func (d *Draft) Add(b *record.Batch, now, expiration int64) {
+	if b.Control() {
+		return
+	}
 	p := d.changed[b.ProducerID]
 	if p == nil {
 		p = &Producer{ID: b.ProducerID}
@@ -40,7 +44,7 @@ func (d *Draft) Add(b *record.Batch, now, expiration int64) {
 		}
 		d.changed[p.ID] = p
 	}
-	p.add(b, now, expiration)
+	p.add(b, now, d.table.expiration(p.ID, expiration))
 }
 
 // Commit brings the draft into the table: its batches have been stored, one

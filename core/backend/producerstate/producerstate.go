@@ -5,6 +5,7 @@
 package producerstate
 
 import (
+	"math"
 	"slices"
 
 	"github.com/iggykafka/gateway/core/backend"
@@ -108,6 +109,30 @@ type Table struct {
 	// Changed and Forgot, unless nil, are told of every producer that has stored
 	// a batch or lost one, and of every one that is forgotten.
 	Changed, Forgot func(id int64)
+	// Pinned, unless nil, reports whether a producer has an open transaction. Such a
+	// producer neither expires nor is evicted.
+	Pinned func(id int64) bool
+}
+
+func (t *Table) pinned(id int64) bool { return t.Pinned != nil && t.Pinned(id) }
+
+// expiration returns after how long a producer expires, given the usual time.
+func (t *Table) expiration(id, usual int64) int64 {
+	if t.pinned(id) {
+		return math.MaxInt64
+	}
+	return usual
+}
+
+func (t *Table) expired(p *Producer, now, expiration int64) bool {
+	return now-p.Seen > expiration && !t.pinned(p.ID)
+}
+
+// Knows reports whether Check verifies a producer's sequence. An unknown or expired
+// producer may start at any sequence.
+func (t *Table) Knows(id, now, expiration int64) bool {
+	p := t.byID[id]
+	return p != nil && !t.expired(p, now, expiration)
 }
 
 // Len returns the number of producers.
@@ -133,18 +158,21 @@ func (t *Table) Put(p *Producer) {
 // backend.ErrInvalidProducerEpoch. now is in ms since the epoch, expiration in
 // ms.
 func (t *Table) Check(b *record.Batch, now, expiration int64) (offset int64, duplicate bool, err error) {
-	return t.byID[b.ProducerID].check(b, now, expiration)
+	return t.byID[b.ProducerID].check(b, now, t.expiration(b.ProducerID, expiration))
 }
 
 // Add notes a batch that has been stored. Batches that it knows already are
-// left alone, so that a log may be read again.
+// left alone, so that a log may be read again. Markers have no sequence and are ignored.
 func (t *Table) Add(b *record.Batch, now, expiration int64) {
+	if b.Control() {
+		return
+	}
 	p := t.byID[b.ProducerID]
 	if p == nil {
 		t.room()
 		p = &Producer{ID: b.ProducerID}
 	}
-	if p.add(b, now, expiration) {
+	if p.add(b, now, t.expiration(p.ID, expiration)) {
 		t.Put(p)
 		t.changed(p.ID)
 	}
@@ -169,7 +197,7 @@ func (t *Table) Cut(end int64) {
 // Expire forgets producers that were idle too long.
 func (t *Table) Expire(now, expiration int64) {
 	for _, p := range t.byID {
-		if now-p.Seen > expiration {
+		if t.expired(p, now, expiration) {
 			t.forget(p.ID)
 		}
 	}
@@ -183,12 +211,17 @@ func (t *Table) room() {
 	}
 	seen := make([]int64, 0, len(t.byID))
 	for _, p := range t.byID {
-		seen = append(seen, p.Seen)
+		if !t.pinned(p.ID) {
+			seen = append(seen, p.Seen)
+		}
+	}
+	if len(seen) == 0 {
+		return
 	}
 	slices.Sort(seen)
 	until, left := seen[len(seen)/10], len(seen)/10+1
 	for _, p := range t.byID {
-		if p.Seen <= until && left > 0 {
+		if p.Seen <= until && left > 0 && !t.pinned(p.ID) {
 			t.forget(p.ID)
 			left--
 		}

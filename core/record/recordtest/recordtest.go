@@ -70,6 +70,9 @@ func (b Batch) From(id int64, epoch int16, sequence int32) Batch {
 	return b
 }
 
+// Transactional returns the batch as part of its producer's transaction.
+func (b Batch) Transactional() Batch { b.Attributes |= 0x10; return b }
+
 // At returns the batch with all timestamps set to ms.
 func (b Batch) At(ms int64) Batch {
 	b.Records = append([]Record(nil), b.Records...)

@@ -1,0 +1,70 @@
+package embedded
+
+import (
+	"context"
+
+	"github.com/iggykafka/gateway/core/backend/internal/compaction"
+	"github.com/iggykafka/gateway/core/record"
+)
+
+// syncMarkers brings the markers that the pass relies on to the disk. If a power failure
+// took a commit marker, its transaction could still be aborted, after its records have
+// superseded others.
+func (c *rewriter) syncMarkers() error {
+	if len(c.markersIn) == 0 {
+		return nil
+	}
+	for _, g := range c.markersIn {
+		if err := c.p.store.syncSegment(g); err != nil {
+			return err
+		}
+	}
+	return c.p.store.syncTopicDir(c.p.topic.dir)
+}
+
+// outcome returns how a batch's transaction ended. A pass reads nothing undecided.
+func (c *rewriter) outcome(b record.Batch) compaction.Outcome {
+	if b.Transactional() {
+		if _, aborted := c.findAborted(b.ProducerID, b.BaseOffset); aborted {
+			return compaction.Aborted
+		}
+	}
+	return compaction.Committed
+}
+
+// expireMarker treats a marker whose transaction has no batch left like a tombstone: one
+// pass sets its delete horizon, and a pass after that time removes it.
+func (c *rewriter) expireMarker(ctx context.Context, b record.Batch, last bool) (err error) {
+	horizon, known := b.DeleteHorizon()
+	if known && c.now < horizon {
+		return c.put(ctx, b.Bytes)
+	}
+	c.changed = true
+	switch {
+	case known && last: // readers must get past the end of the segment
+		return c.put(ctx, emptyBatch(b.BaseOffset, b.LastOffset()+1, b.LeaderEpoch).Bytes)
+	case known:
+		return nil
+	}
+	if _, err := c.retain.Select(ctx, b, len(b.Bytes), func(*record.Record) bool { return true }); err != nil {
+		return err
+	}
+	if c.buf, err = c.retain.Append(ctx, c.buf[:0], b, compaction.DeleteHorizon(&c.cfg, c.now)); err != nil {
+		return err
+	}
+	return c.put(ctx, c.buf)
+}
+
+// shrinkAbortIndex forgets the aborted transactions that earlier passes have removed.
+func (c *rewriter) shrinkAbortIndex() {
+	p := c.p
+	p.w.Lock()
+	defer p.w.Unlock()
+	if !p.txns.logged() {
+		return
+	}
+	p.mu.Lock()
+	p.txns.Compacted(&c.markers)
+	p.mu.Unlock()
+	p.store.keeper.note(p, 0)
+}

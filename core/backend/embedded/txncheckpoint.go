@@ -1,0 +1,160 @@
+package embedded
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/cockroachdb/pebble/v2"
+
+	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/backend/internal/txnindex"
+	"github.com/iggykafka/gateway/core/record"
+)
+
+// A partition's transaction index is part of its checkpoint. Recovery compares the
+// checkpoint with the log:
+//
+//   - The log ends at or after the checkpoint, as after kill -9. Recovery applies the
+//     batches that follow it.
+//   - The log ends before the checkpoint, as after a power failure. A lost marker has
+//     reopened its transaction, whose start the index no longer knows. Recovery reads the
+//     log again from a rewind point.
+//   - The log has records that the index had forgotten, or it ends before the rewind
+//     point, as after some restores. Recovery reads the whole log.
+
+// rewindPoint says that no transaction that is open at or after the offset end starts
+// below the offset from.
+type rewindPoint struct{ end, from int64 }
+
+// txnCheckpoint is the stored form of transactions.
+type txnCheckpoint struct {
+	next      int64 // the index covers the batches below this offset
+	trimmed   int64
+	rewind    rewindPoint
+	producers []byte
+	aborted   []backend.AbortedTransaction // stored under keyAborted
+}
+
+func decodeTxnCheckpoint(b []byte) (*txnCheckpoint, error) {
+	n := min(len(b), 1+4*8)
+	v := &txnCheckpoint{producers: slices.Clone(b[n:])}
+	return v, numbers(b[:n], &v.next, &v.trimmed, &v.rewind.end, &v.rewind.from)
+}
+
+// saveTransactions adds the index to a checkpoint. synced says that the whole log is on
+// disk. w and mu are held.
+func (p *partition) saveTransactions(b *pebble.Batch, synced bool) error {
+	t := p.txns
+	if !t.logged() {
+		return nil
+	}
+	t.Trim(p.start)
+	t.trimmed = p.start
+	rewind := p.advanceRewind(synced)
+	value := t.AppendProducers(appendNumbers(nil, p.next, t.trimmed, rewind.end, rewind.from))
+	err := b.Set(partitionKey(keyTransactions, p.topic.id, p.index), value, nil)
+	added, removed := t.TakeChanges()
+	for _, a := range added {
+		err = errors.Join(err, b.Set(numberKey(keyAborted, p.topic.id, p.index, a.FirstOffset), appendNumbers(nil, a.ProducerID, a.MarkerOffset), nil))
+	}
+	for _, first := range removed {
+		err = errors.Join(err, b.Delete(numberKey(keyAborted, p.topic.id, p.index, first), nil))
+	}
+	return err
+}
+
+// advanceRewind returns the latest rewind point that a power failure cannot cut off. It
+// keeps about one later point for each segment that is not on disk yet. w and mu are held.
+func (p *partition) advanceRewind(synced bool) rewindPoint {
+	t, durable := p.txns, p.durable
+	if synced || p.store.cfg.Sync {
+		durable = p.end
+	}
+	last, g := t.rewinds[len(t.rewinds)-1], p.last()
+	if last.end <= durable || g != nil && last.end < g.base {
+		t.rewinds = append(t.rewinds, rewindPoint{p.next, t.FirstUnstable(p.next)})
+	}
+	for len(t.rewinds) > 1 && t.rewinds[1].end <= durable {
+		t.rewinds = t.rewinds[1:]
+	}
+	return t.rewinds[0]
+}
+
+// loadTransactions reads the checkpoints of all transaction indexes.
+func loadTransactions(each func(kind byte, size int, fn func(f *found, key, value []byte) error) error) error {
+	err := each(keyTransactions, partitionKeySize, func(f *found, _, value []byte) (err error) {
+		f.txns, err = decodeTxnCheckpoint(value)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	return each(keyAborted, numberKeySize, func(f *found, key, value []byte) error {
+		a := backend.AbortedTransaction{FirstOffset: lastNumber(key)}
+		if err := numbers(value, &a.ProducerID, &a.MarkerOffset); err != nil || f.txns == nil {
+			return err
+		}
+		f.txns.aborted = append(f.txns.aborted, a)
+		return nil
+	})
+}
+
+// noteTransactional starts a checkpoint for a partition whose first transactional batch
+// was written after its last checkpoint.
+func (r *recovery) noteTransactional(b *record.Batch) {
+	if r.txns == nil {
+		r.txns = &txnCheckpoint{next: b.BaseOffset, rewind: rewindPoint{from: b.BaseOffset}}
+	}
+}
+
+// transactions brings the index in line with the recovered log, and reports whether its
+// checkpoint is out of date.
+func (r *recovery) transactions() (changed bool, _ error) {
+	p, saved := r.p, r.txns
+	if saved == nil {
+		return false, nil
+	}
+	if err := p.store.meta.raiseLayout(layoutTransactions); err != nil {
+		return false, err
+	}
+	index, err := txnindex.Restore(saved.producers, saved.aborted)
+	if err != nil {
+		return false, err
+	}
+	rewind, now := rewindPoint{saved.rewind.end, min(saved.rewind.from, p.next)}, p.store.ms()
+	whole := p.next < rewind.end || p.start < saved.trimmed || len(r.substitute) > 0
+	if whole {
+		rewind = rewindPoint{from: p.start}
+	}
+	if whole || p.next < saved.next {
+		err = index.Rebuild(p.next, now, func(apply func(*record.Batch)) error { return p.replay(rewind.from, apply) })
+	} else {
+		err = p.replay(saved.next, func(b *record.Batch) { index.Apply(b, now) })
+	}
+	p.txns = &transactions{Index: index, trimmed: saved.trimmed, rewinds: []rewindPoint{rewind}}
+	return whole || p.next != saved.next, err
+}
+
+// replay passes the intact batches that end at or after an offset to apply, in order.
+func (p *partition) replay(from int64, apply func(*record.Batch)) error {
+	for _, g := range p.segments[p.find(from):] {
+		if g.next <= from {
+			continue
+		}
+		at, err := p.entryAt(g, max(from, g.base))
+		if err != nil {
+			return err
+		}
+		err = p.scanSegmentFrom(context.Background(), g, at, func(b *record.Batch) error {
+			if b.LastOffset() >= from {
+				apply(b)
+			}
+			return nil
+		}, func(*damage) {})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,114 @@
+package txnindex
+
+import (
+	"cmp"
+	"math"
+	"slices"
+
+	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/record"
+)
+
+// Trim forgets the aborted transactions that lie entirely below the log start offset.
+func (x *Index) Trim(start int64) {
+	if len(x.aborted) > 0 && x.aborted[0].MarkerOffset < start {
+		x.forget(func(a backend.AbortedTransaction) bool { return a.MarkerOffset < start })
+	}
+}
+
+// Compacted forgets the aborted transactions of which a compaction pass found no batch.
+func (x *Index) Compacted(m *Markers) {
+	if len(m.obsolete) > 0 {
+		x.forget(func(a backend.AbortedTransaction) bool {
+			id, found := m.obsolete[a.MarkerOffset]
+			return found && id == a.ProducerID
+		})
+	}
+}
+
+func (x *Index) forget(drop func(backend.AbortedTransaction) bool) {
+	var kept []backend.AbortedTransaction
+	for _, a := range x.aborted {
+		if drop(a) {
+			x.markChanged(a.FirstOffset, nil)
+		} else {
+			kept = append(kept, a)
+		}
+	}
+	x.aborted = kept
+}
+
+func (x *Index) markChanged(first int64, a *backend.AbortedTransaction) {
+	if x.changed == nil {
+		x.changed = map[int64]*backend.AbortedTransaction{}
+	}
+	x.changed[first] = a
+}
+
+// setAborted takes over a slice in any order, and computes its LastStable fields.
+func (x *Index) setAborted(all []backend.AbortedTransaction) {
+	slices.SortFunc(all, func(a, b backend.AbortedTransaction) int {
+		return cmp.Or(cmp.Compare(a.MarkerOffset, b.MarkerOffset), cmp.Compare(a.FirstOffset, b.FirstOffset))
+	})
+	lowest := x.FirstUnstable(math.MaxInt64)
+	for i := len(all) - 1; i >= 0; i-- {
+		all[i].LastStable = min(lowest, all[i].MarkerOffset+1)
+		lowest = min(lowest, all[i].FirstOffset)
+	}
+	x.aborted = all
+}
+
+// Rebuild finds the open transactions again, in a log that now ends at end. Transactions
+// that were aborted before end stay aborted, even if their marker is lost. After an error,
+// the index must not be used.
+//
+// scan must pass apply the batches of the log, in order. It may start at the log start
+// offset, or at what FirstUnstable returned at any time when the log ended at or
+// before end.
+func (x *Index) Rebuild(end, now int64, scan func(apply func(*record.Batch)) error) error {
+	x.forget(func(a backend.AbortedTransaction) bool { return a.MarkerOffset >= end })
+	known := x.aborted
+	x.producers, x.open, x.aborted = nil, nil, nil
+	find := backend.Stable{Aborted: known}.AbortFinder()
+	err := scan(func(b *record.Batch) {
+		if _, aborted := find(b.ProducerID, b.BaseOffset); b.Control() || !aborted {
+			x.Apply(b, now)
+		}
+	})
+	x.setAborted(slices.Concat(known, x.aborted))
+	return err
+}
+
+// Markers tells compaction which markers are still needed. The zero value is ready for
+// one pass, which must start at the log start.
+//
+// As in Kafka, a marker is needed while the log has any batch of its transaction, even
+// an empty one. After that, it is kept for delete.retention.ms like a tombstone, for
+// consumers that have read those batches.
+type Markers struct {
+	unmarked map[int64]bool  // producers with batches since their last marker
+	obsolete map[int64]int64 // producer ids of obsolete abort markers, by offset
+}
+
+// Observe takes every batch that the pass reads, in order, whether or not the pass keeps
+// it. It reports whether the batch is a marker whose transaction has no batch left.
+func (m *Markers) Observe(b *record.Batch) (obsolete bool) {
+	if !b.Transactional() {
+		return false
+	}
+	if m.unmarked == nil {
+		m.unmarked, m.obsolete = map[int64]bool{}, map[int64]int64{}
+	}
+	marker, isMarker := b.Marker()
+	switch {
+	case !isMarker:
+		m.unmarked[b.ProducerID] = true
+		return false
+	case m.unmarked[b.ProducerID]:
+		delete(m.unmarked, b.ProducerID)
+		return false
+	case !marker.Commit:
+		m.obsolete[b.BaseOffset] = b.ProducerID
+	}
+	return true
+}

@@ -1,0 +1,102 @@
+package txnindex
+
+import (
+	"fmt"
+	"math"
+	"math/rand/v2"
+
+	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/record"
+)
+
+// guard is shared by all writes of a producer between two of its markers. It is never
+// stored: a restart or a reload invalidates it.
+type guard struct {
+	token uint64 // 0: no guard has been handed out
+	epoch int16
+	// firstSequence is the lowest sequence that was announced in the epoch.
+	firstSequence int32
+}
+
+// Guard implements backend.Transactions.GuardAppend.
+func (x *Index) Guard(w backend.TransactionalWrite, now int64) (backend.Guard, error) {
+	if err := x.checkProducer(w.ProducerID, w.ProducerEpoch); err != nil {
+		return backend.Guard{}, err
+	}
+	p := x.producer(w.ProducerID, now)
+	if !p.isOpen() {
+		p.since = now
+	}
+	sequence := w.BaseSequence
+	if w.EpochPerTransaction {
+		sequence = 0
+	}
+	switch g := &p.guard; {
+	case g.token == 0:
+		*g = guard{rand.Uint64() | 1, w.ProducerEpoch, sequence} // #nosec G404 -- tokens must differ, and are no secrets
+	case w.ProducerEpoch > g.epoch:
+		g.epoch, g.firstSequence = w.ProducerEpoch, sequence
+	case w.ProducerEpoch == g.epoch:
+		g.firstSequence = min(g.firstSequence, sequence)
+	}
+	return backend.Guard{Open: p.isOpen() && p.epoch == w.ProducerEpoch, Token: p.guard.token}, nil
+}
+
+func (x *Index) checkProducer(id int64, epoch int16) error {
+	switch {
+	case id < 0:
+		return fmt.Errorf("%w: invalid producer id %d", backend.ErrInvalidTxnState, id)
+	case epoch < 0:
+		return fmt.Errorf("%w: %d", backend.ErrInvalidProducerEpoch, epoch)
+	}
+	return x.CheckEpoch(id, epoch)
+}
+
+// CheckEpoch returns backend.ErrInvalidProducerEpoch if a transactional batch or a marker
+// has fenced the epoch.
+func (x *Index) CheckEpoch(producerID int64, epoch int16) error {
+	if p := x.producers[producerID]; p != nil && epoch < p.epoch {
+		return fmt.Errorf("%w: producer %d has epoch %d, not %d", backend.ErrInvalidProducerEpoch, producerID, p.epoch, epoch)
+	}
+	return nil
+}
+
+// Admit decides about a batch that is not a duplicate. sequenced reports that
+// producerstate knows the producer, and so has checked the batch's sequence.
+func (x *Index) Admit(b *record.Batch, g backend.Guard, sequenced bool) error {
+	p := x.producers[b.ProducerID]
+	switch {
+	case b.Control():
+		return fmt.Errorf("%w: a control batch cannot be appended", backend.ErrInvalidTxnState)
+	case p.isOpen() && (!b.Transactional() || b.ProducerEpoch != p.epoch):
+		return fmt.Errorf("%w: producer %d has an open transaction of epoch %d at offset %d",
+			backend.ErrInvalidTxnState, p.id, p.epoch, p.first)
+	case !b.Transactional():
+		return nil
+	case p == nil || g.Token == 0 || g.Token != p.guard.token:
+		return fmt.Errorf("%w: the batch is not part of an ongoing transaction", backend.ErrInvalidTxnState)
+	case !sequenced && !p.isOpen() && b.ProducerEpoch == p.guard.epoch && b.BaseSequence > p.guard.firstSequence:
+		// An unknown producer may start at any sequence. This batch must still not overtake
+		// an earlier one that the coordinator refused with a retriable error.
+		return fmt.Errorf("%w: expected %d, got %d", backend.ErrOutOfOrderSequence, p.guard.firstSequence, b.BaseSequence)
+	}
+	return nil
+}
+
+// CheckMarker decides about a marker, and returns the batch to store for it.
+func (x *Index) CheckMarker(m backend.Marker, now int64) (record.Batch, error) {
+	if err := x.checkProducer(m.ProducerID, m.ProducerEpoch); err != nil {
+		return record.Batch{}, err
+	}
+	switch p := x.producers[m.ProducerID]; {
+	case p == nil:
+	case m.EpochPerTransaction && p.isOpen() && m.ProducerEpoch == p.epoch && p.epoch != math.MaxInt16:
+		return record.Batch{}, fmt.Errorf("%w: a marker of epoch %d cannot end a transaction of the same epoch",
+			backend.ErrInvalidProducerEpoch, p.epoch)
+	case m.CoordinatorEpoch < p.coordinatorEpoch:
+		return record.Batch{}, fmt.Errorf("%w: epoch %d is below %d", backend.ErrCoordinatorFenced, m.CoordinatorEpoch, p.coordinatorEpoch)
+	}
+	return record.Marker{
+		ProducerID: m.ProducerID, ProducerEpoch: m.ProducerEpoch, CoordinatorEpoch: m.CoordinatorEpoch, Commit: m.Commit,
+	}.Batch(now), nil
+}

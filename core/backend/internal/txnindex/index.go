@@ -1,0 +1,192 @@
+// Package txnindex is what a partition knows about transactions: which are open, which
+// were aborted, and which writes are fenced. It implements the rules of
+// backend.Transactions for every backend, and does no I/O.
+//
+// A backend that appends a batch with a producer id calls, under its append lock:
+//
+//  1. [Index.CheckEpoch]
+//  2. producerstate's Check, which ends the append for a duplicate
+//  3. [Index.Admit]
+//  4. [Index.Apply], once the batch is stored and before readers can see it
+//
+// For a marker, it calls [Index.CheckMarker] and then Apply.
+//
+// The log is the truth. A backend stores the index as a checkpoint, and after a crash
+// applies the batches that follow the checkpoint. If the log has lost batches that the
+// checkpoint knows, it calls [Index.Rebuild].
+package txnindex
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/backend/producerstate"
+	"github.com/iggykafka/gateway/core/record"
+)
+
+// none stands for an unknown epoch, and for the first offset of no transaction.
+const none = -1
+
+// Index is the transactional state of one partition. The zero value is empty. It is not
+// safe for concurrent use. Times are in ms since the epoch.
+type Index struct {
+	producers map[int64]*producer
+	open      []*producer // by first offset
+	// aborted is ordered by marker offset. Readers share it, so elements never change.
+	aborted []backend.AbortedTransaction
+	// changed holds the elements that were added to aborted since the last call of
+	// TakeChanges, and nil for those that were removed, by first offset.
+	changed map[int64]*backend.AbortedTransaction
+}
+
+type producer struct {
+	id               int64
+	epoch            int16 // none until the log has a batch or marker of the producer
+	coordinatorEpoch int32
+	first            int64 // offset of the open transaction
+	since            int64 // time of the open transaction, or else of the last marker or guard
+	guard            guard
+}
+
+func (p *producer) isOpen() bool { return p != nil && p.first != none }
+
+// Apply records a transactional batch or marker that has been stored at its base offset.
+// Batches must be applied in log order, each once. All other batches are ignored.
+func (x *Index) Apply(b *record.Batch, now int64) {
+	if !b.Transactional() || b.ProducerID < 0 {
+		return
+	}
+	if b.Control() {
+		if m, ok := b.Marker(); ok {
+			p := x.producer(m.ProducerID, now)
+			// A commit raises the epoch by at most one. A higher one is of a later transaction,
+			// so the log has lost the marker of the open one.
+			x.end(p, m.Commit && int(m.ProducerEpoch) <= int(p.epoch)+1, b.BaseOffset)
+			p.epoch, p.coordinatorEpoch, p.since, p.guard = m.ProducerEpoch, m.CoordinatorEpoch, now, guard{}
+		}
+		return
+	}
+	p := x.producer(b.ProducerID, now)
+	if b.ProducerEpoch > p.epoch {
+		// Admit refuses a new epoch inside a transaction. If one is open, the log has lost
+		// its marker, and the next commit must not include it.
+		x.end(p, false, b.BaseOffset-1)
+		p.epoch = b.ProducerEpoch
+	}
+	if !p.isOpen() {
+		p.first, p.since = b.BaseOffset, now
+		x.open = append(x.open, p)
+	}
+}
+
+// end closes the producer's open transaction, if it has one.
+func (x *Index) end(p *producer, commit bool, marker int64) {
+	if !p.isOpen() {
+		return
+	}
+	i := slices.Index(x.open, p)
+	x.open = slices.Delete(x.open, i, i+1)
+	if !commit {
+		a := backend.AbortedTransaction{
+			ProducerID: p.id, FirstOffset: p.first, MarkerOffset: marker, LastStable: x.FirstUnstable(marker + 1),
+		}
+		x.aborted = append(x.aborted, a)
+		x.markChanged(a.FirstOffset, &a)
+	}
+	p.first = none
+}
+
+// FirstUnstable returns the first offset of the oldest open transaction, or end if that
+// is lower. It may be below the log start offset.
+func (x *Index) FirstUnstable(end int64) int64 {
+	if len(x.open) == 0 {
+		return end
+	}
+	return min(x.open[0].first, end)
+}
+
+// Stable returns the decided part of a log with the given bounds.
+func (x *Index) Stable(bounds backend.Bounds) backend.Stable {
+	return backend.Stable{
+		Bounds: bounds, LastStable: max(x.FirstUnstable(bounds.End), bounds.Start), Aborted: slices.Clip(x.aborted),
+	}
+}
+
+// IsOpen reports whether a producer has an open transaction. It is meant for
+// producerstate.Table.Pinned.
+func (x *Index) IsOpen(producerID int64) bool { return x.producers[producerID].isOpen() }
+
+// Open returns the open transactions, the oldest first.
+func (x *Index) Open(partition backend.Partition) []backend.TransactionalProducer {
+	var all []backend.TransactionalProducer
+	for _, p := range x.open {
+		all = append(all, p.describe(partition))
+	}
+	return all
+}
+
+// Describe returns the producers that have an open transaction or a marker that has not
+// expired, by id.
+func (x *Index) Describe(partition backend.Partition, now, expiration int64) []backend.TransactionalProducer {
+	var all []backend.TransactionalProducer
+	for _, p := range x.logged() {
+		if !p.expired(now, expiration) {
+			all = append(all, p.describe(partition))
+		}
+	}
+	return all
+}
+
+func (p *producer) describe(partition backend.Partition) backend.TransactionalProducer {
+	return backend.TransactionalProducer{
+		Partition: partition, ProducerID: p.id, ProducerEpoch: p.epoch, CoordinatorEpoch: p.coordinatorEpoch,
+		FirstOffset: p.first, Since: time.UnixMilli(p.since),
+	}
+}
+
+// logged returns the producers that have written to the log, by id.
+func (x *Index) logged() []*producer {
+	all := slices.SortedFunc(maps.Values(x.producers), func(a, b *producer) int { return cmp.Compare(a.id, b.id) })
+	return slices.DeleteFunc(all, func(p *producer) bool { return p.epoch == none })
+}
+
+func (p *producer) expired(now, expiration int64) bool {
+	return !p.isOpen() && now-p.since > expiration
+}
+
+// Expire forgets idle producers without an open transaction, and reports whether there
+// were any. The coordinator still fences their earlier epochs.
+func (x *Index) Expire(now, expiration int64) bool {
+	before := len(x.producers)
+	maps.DeleteFunc(x.producers, func(_ int64, p *producer) bool { return p.expired(now, expiration) })
+	return len(x.producers) < before
+}
+
+// producer returns the state of a producer, and creates it if necessary.
+func (x *Index) producer(id, now int64) *producer {
+	if p := x.producers[id]; p != nil {
+		return p
+	}
+	if x.producers == nil {
+		x.producers = map[int64]*producer{}
+	}
+	if len(x.producers)-len(x.open) >= producerstate.Max {
+		x.evict()
+	}
+	p := &producer{id: id, epoch: none, coordinatorEpoch: none, first: none, since: now}
+	x.producers[id] = p
+	return p
+}
+
+// evict forgets the tenth of the producers without an open transaction that has been
+// idle longest.
+func (x *Index) evict() {
+	idle := slices.DeleteFunc(slices.Collect(maps.Values(x.producers)), (*producer).isOpen)
+	slices.SortFunc(idle, func(a, b *producer) int { return cmp.Compare(a.since, b.since) })
+	for _, p := range idle[:len(idle)/10] {
+		delete(x.producers, p.id)
+	}
+}

@@ -1,0 +1,90 @@
+package fetch
+
+import (
+	"context"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/iggykafka/gateway/core/record"
+)
+
+// The isolation levels (KIP-98).
+const (
+	readUncommitted = 0
+	readCommitted   = 1
+)
+
+// abortedSize is the length of an aborted transaction in a response, in bytes.
+const abortedSize = 8 + 8 + 1
+
+// recordsWithin returns how many bytes of records fit into a part of a frame. With
+// read_committed, every batch may add an aborted transaction.
+func (w *work) recordsWithin(bytes int) int {
+	if !w.committed {
+		return bytes
+	}
+	return bytes / (record.HeaderSize + abortedSize) * record.HeaderSize
+}
+
+// countCommitted takes a snapshot of the partition, and reduces e.available to the
+// bytes below the last stable offset. It overestimates if more than the partition's
+// limit is undecided, which only ends a wait early.
+func (w *work) countCommitted(ctx context.Context, e *entry) (err error) {
+	if e.stable, err = w.txns.Stable(ctx, e.partition); err != nil {
+		return err
+	}
+	e.bounds = e.stable.Bounds
+	if e.ask.FetchOffset >= e.stable.LastStable {
+		e.available = 0
+	}
+	if e.available == 0 || e.stable.LastStable == e.stable.End {
+		return nil
+	}
+	limit := int64(max(1, e.limit()))
+	undecided, _, err := w.store.Available(ctx, e.partition, e.stable.LastStable, limit)
+	if err != nil {
+		return err
+	}
+	all, _, err := w.store.Available(ctx, e.partition, e.ask.FetchOffset, undecided+limit)
+	e.available = max(all-undecided, 1)
+	return err
+}
+
+// findLastStable takes a snapshot of the partitions that countCommitted has not seen.
+// Every response has the last stable offset, whatever its isolation level.
+func (w *work) findLastStable(ctx context.Context) {
+	if w.txns == nil {
+		return
+	}
+	for i := range w.entries {
+		e := &w.entries[i]
+		if e.code != 0 || w.committed && e.diverging == nil {
+			continue
+		}
+		var err error
+		if e.stable, err = w.txns.Stable(ctx, e.partition); err != nil {
+			w.fail(e, err)
+		}
+	}
+}
+
+// lastStable returns the last stable offset for the response. The bounds may be older
+// or newer than the snapshot.
+func (w *work) lastStable(e *entry) int64 {
+	if w.txns == nil {
+		return e.bounds.End
+	}
+	return max(min(e.stable.LastStable, e.bounds.End), e.bounds.Start)
+}
+
+// abortedTransactions returns the list for the response. It is never nil.
+func (e *entry) abortedTransactions() []kmsg.FetchResponseTopicPartitionAbortedTransaction {
+	if e.code != 0 {
+		return []kmsg.FetchResponseTopicPartitionAbortedTransaction{}
+	}
+	out := make([]kmsg.FetchResponseTopicPartitionAbortedTransaction, len(e.aborted))
+	for i, a := range e.aborted {
+		out[i].ProducerID, out[i].FirstOffset = a.ProducerID, a.FirstOffset
+	}
+	return out
+}

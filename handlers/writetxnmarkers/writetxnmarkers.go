@@ -1,0 +1,109 @@
+// Package writetxnmarkers handles WriteTxnMarkers (key 27), versions 1 and 2. Operators
+// use it to abort a hanging transaction (KIP-664). The gateway's own coordinator writes
+// its markers to the backend directly.
+//
+// v2 adds the transaction version (KIP-1228).
+package writetxnmarkers
+
+import (
+	"context"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/errcode"
+	"github.com/iggykafka/gateway/core/handler"
+	"github.com/iggykafka/gateway/core/topicadmin"
+)
+
+// New returns the handler. ApiVersions leaves it out if the store does not have
+// backend.Transactions.
+func New(store backend.Topics) handler.Handler {
+	txns, capable := backend.As[backend.Transactions](store)
+	operator, broker := topicadmin.ClusterCheck(kmsg.ACLOperationAlter), topicadmin.ClusterCheck(kmsg.ACLOperationClusterAction)
+	broker.When = "the previous check is denied"
+	return handler.New(1, 2, shape, handler.CloseConnection, writer{store, txns}.write,
+		handler.Authorizes(operator, broker), handler.HiddenIf(!capable))
+}
+
+// markerCost is the memory that one partition of a request takes, in bytes: its marker,
+// the marker's batch and its result.
+const markerCost = 512
+
+// epochPerTransaction is the first transaction version in which a marker raises the
+// producer's epoch (KIP-890).
+const epochPerTransaction = 2
+
+type writer struct {
+	topics backend.Topics
+	txns   backend.Transactions // nil if the store has none
+}
+
+func (w writer) write(ctx context.Context, call handler.Call, req *kmsg.WriteTxnMarkersRequest) (*kmsg.WriteTxnMarkersResponse, error) {
+	if err := call.Reserve(ctx, cost(req)); err != nil {
+		return nil, err
+	}
+	if !call.ShownCluster(ctx, kmsg.ACLOperationAlter) && !call.AllowedCluster(ctx, kmsg.ACLOperationClusterAction) {
+		return response(req, kerr.ClusterAuthorizationFailed.Code), ctx.Err()
+	}
+	if w.txns == nil {
+		return response(req, kerr.UnsupportedVersion.Code), ctx.Err()
+	}
+	var (
+		resp    = response(req, 0)
+		topics  = topicadmin.NewFinder(w.topics)
+		markers []backend.Marker
+		codes   []*int16 // of each marker, in resp
+	)
+	for i := range req.Markers {
+		m := &req.Markers[i]
+		for _, t := range resp.Markers[i].Topics {
+			for j := range t.Partitions {
+				result := &t.Partitions[j]
+				p, _, err := topics.Partition(ctx, t.Topic, result.Partition)
+				if err != nil {
+					result.ErrorCode = errcode.Log(err)
+					continue
+				}
+				codes = append(codes, &result.ErrorCode)
+				markers = append(markers, backend.Marker{
+					Partition: p, ProducerID: m.ProducerID, ProducerEpoch: m.ProducerEpoch, CoordinatorEpoch: m.CoordinatorEpoch,
+					Commit: m.Committed, EpochPerTransaction: m.TransactionVersion >= epochPerTransaction,
+				})
+			}
+		}
+	}
+	for i, err := range w.txns.WriteMarkers(ctx, markers) {
+		*codes[i] = errcode.Log(err)
+	}
+	return resp, ctx.Err()
+}
+
+// cost is the memory that a request takes beyond its decoded form.
+func cost(req *kmsg.WriteTxnMarkersRequest) int64 {
+	entries := len(req.Markers)
+	for i := range req.Markers {
+		for _, t := range req.Markers[i].Topics {
+			entries += 1 + len(t.Partitions)
+		}
+	}
+	return int64(entries) * markerCost
+}
+
+// response returns one result with the given code for each partition of the request.
+func response(req *kmsg.WriteTxnMarkersRequest, code int16) *kmsg.WriteTxnMarkersResponse {
+	resp := kmsg.NewPtrWriteTxnMarkersResponse()
+	for i := range req.Markers {
+		marker := kmsg.WriteTxnMarkersResponseMarker{ProducerID: req.Markers[i].ProducerID}
+		for _, t := range req.Markers[i].Topics {
+			results := make([]kmsg.WriteTxnMarkersResponseMarkerTopicPartition, len(t.Partitions))
+			for j, index := range t.Partitions {
+				results[j].Partition, results[j].ErrorCode = index, code
+			}
+			marker.Topics = append(marker.Topics, kmsg.WriteTxnMarkersResponseMarkerTopic{Topic: t.Topic, Partitions: results})
+		}
+		resp.Markers = append(resp.Markers, marker)
+	}
+	return resp
+}
