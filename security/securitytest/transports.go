@@ -133,10 +133,7 @@ func principals(t *testing.T, on Transported) {
 	for _, c := range on.Clients {
 		s, who := secure(t, on, c)
 		require.Equal(t, c.Principal, who, c.Name)
-		if err := s.server.Close(); err != nil {
-			// On a slow machine, a transport's own close timeout may have closed the connection first.
-			require.ErrorIs(t, err, net.ErrClosed)
-		}
+		require.NoError(t, s.server.Close())
 		_, err := s.below.Write([]byte{0})
 		require.ErrorIs(t, err, net.ErrClosed, "what is below is closed, too")
 		require.NoError(t, s.client.SetReadDeadline(time.Now().Add(patience)))

@@ -12,14 +12,17 @@ type conn struct {
 	below net.Conn
 }
 
-// notice is how long a client may keep the end of a connection waiting which it is
-// told of.
-const notice = 10 * time.Millisecond
+// closeNotifyTimeout is how long Close waits to send the close_notify alert.
+const closeNotifyTimeout = 10 * time.Millisecond
 
-// Close tells the client of the end, if that can be done at once, and closes the
-// connection. A write under way fails then.
+// Close sends close_notify if it can do so without waiting for the client, and closes
+// the connection. A write in flight fails.
 func (c *conn) Close() error {
-	limit := time.AfterFunc(notice, func() { c.below.Close() })
-	defer limit.Stop()
-	return c.Conn.Close()
+	timeout := time.AfterFunc(closeNotifyTimeout, func() { c.below.Close() })
+	err := c.Conn.Close()
+	if !timeout.Stop() {
+		// The timeout closed the connection first, which is not an error.
+		return nil
+	}
+	return err
 }
