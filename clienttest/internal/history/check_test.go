@@ -1,0 +1,93 @@
+package history
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	"go.uber.org/goleak"
+)
+
+func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+
+func at(producer, sequence int, offset int64) Record {
+	return Record{Value{producer, sequence}, Position{0, offset}}
+}
+
+func commit(offset, start, end int64, acknowledged bool) Commit {
+	return Commit{Position{0, offset}, Interval{start, end}, acknowledged}
+}
+
+func read(offset, start, end int64) OffsetRead {
+	return OffsetRead{Position{0, offset}, Interval{start, end}}
+}
+
+// correct returns a history without anomalies. Producer 0 is idempotent, and its third
+// record was stored without an acknowledgement. Producer 1 commits one transaction and
+// aborts another, which leaves gaps in the log.
+func correct() History {
+	log := []Record{at(0, 0, 0), at(0, 1, 1), at(0, 2, 2), at(1, 0, 3), at(1, 1, 4), at(0, 4, 8)}
+	return History{
+		Sends: []Send{
+			{log[0], true}, {log[1], true}, {Record{Value: Value{0, 2}}, false}, {Record{Value: Value{0, 3}}, false},
+			{log[3], true}, {log[4], true}, {at(1, 2, 6), true}, {log[5], true},
+		},
+		Transactions: []Transaction{{[]Value{{1, 0}, {1, 1}}, Committed}, {[]Value{{1, 2}}, Aborted}},
+		Runs:         [][]Record{slices.Clone(log[:3]), slices.Clone(log[1:])},
+		Commits:      []Commit{commit(1, 3, 4, true), commit(3, 7, 8, true)},
+		OffsetReads:  []OffsetRead{read(-1, 1, 2), read(1, 5, 6), read(3, 9, 10)},
+		Log:          log,
+	}
+}
+
+func TestCheck(t *testing.T) {
+	for _, tc := range []struct {
+		name  string
+		plant func(*History)
+		want  []Kind
+	}{
+		{"nothing", func(*History) {}, nil},
+		{"an acknowledged record is missing", func(h *History) { h.Runs, h.Log = nil, h.Log[1:] }, []Kind{Lost}},
+		{"a consumed record is missing", func(h *History) { h.Log = slices.Delete(h.Log, 2, 3) }, []Kind{Lost}},
+		{"a committed transaction is missing", func(h *History) { h.Runs, h.Log = nil, slices.Delete(h.Log, 3, 5) }, []Kind{Lost}},
+		{"an undecided transaction is missing", func(h *History) {
+			h.Runs, h.Log, h.Transactions[0].Outcome = nil, slices.Delete(h.Log, 3, 5), Undecided
+		}, nil},
+		{"a record is stored twice", func(h *History) { h.Log = append(h.Log, at(0, 4, 9)) }, []Kind{Duplicated}},
+		{"a record is not where it was acknowledged", func(h *History) { h.Sends[7].Offset = 7 }, []Kind{Duplicated}},
+		{"two values are acknowledged at one offset", func(h *History) { h.Sends[6].Offset = 8 }, []Kind{Conflict}},
+		{"a late write lands behind a newer one", func(h *History) { h.Log = append(h.Log, at(0, 3, 9)) }, []Kind{Reordered}},
+		{"a consumer goes back", func(h *History) { h.Runs[0] = append(h.Runs[0], h.Log[1]) }, []Kind{Reordered}},
+		{"a consumer passes over a record", func(h *History) { h.Runs[0] = slices.Delete(h.Runs[0], 1, 2) }, []Kind{Skipped}},
+		{"a record was never sent", func(h *History) { h.Log = append(h.Log, at(7, 0, 9)) }, []Kind{Phantom}},
+		{"an aborted record is consumed", func(h *History) { h.Runs = append(h.Runs, []Record{at(1, 2, 6)}) }, []Kind{AbortedRead}},
+		{"half of an undecided transaction is stored", func(h *History) {
+			h.Runs, h.Log, h.Transactions[0].Outcome = nil, slices.Delete(h.Log, 3, 4), Undecided
+		}, []Kind{PartialTransaction}},
+		{"an earlier commit returns", func(h *History) { h.OffsetReads[2].Offset = 1 }, []Kind{CommitWentBack}},
+		{"all commits are gone", func(h *History) { h.OffsetReads[2].Offset = -1 }, []Kind{CommitWentBack}},
+		{"an unacknowledged commit is read and then gone", func(h *History) {
+			h.Commits[1].Acknowledged = false
+			h.OffsetReads = append(h.OffsetReads, read(1, 11, 12))
+		}, []Kind{CommitWentBack}},
+		{"a read overlaps a commit", func(h *History) { h.OffsetReads[2] = read(1, 6, 10) }, nil},
+		{"a consumer commits a lower offset", func(h *History) {
+			h.Commits = append(h.Commits, commit(2, 11, 12, true))
+			h.OffsetReads = append(h.OffsetReads, read(2, 13, 14))
+		}, nil},
+		{"a lower offset is read before it is committed", func(h *History) {
+			h.Commits = append(h.Commits, commit(2, 13, 14, true))
+			h.OffsetReads = append(h.OffsetReads, read(2, 11, 12))
+		}, []Kind{CommitWentBack}},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			h := correct()
+			tc.plant(&h)
+			var kinds []Kind
+			for _, anomaly := range h.Check() {
+				kinds = append(kinds, anomaly.Kind)
+			}
+			require.Equal(t, tc.want, slices.Compact(kinds), "%v", h.Check())
+		})
+	}
+}

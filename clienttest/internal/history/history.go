@@ -1,0 +1,86 @@
+// Package history checks what Kafka clients observed while a test injected faults, in
+// the manner of Jepsen's Kafka workload.
+//
+// A Workload runs producers and group consumers against one topic, and records every
+// request and its result in a History. Every record has a unique value, so Check can
+// compare all observations with each other and with a final read of the topic.
+package history
+
+import "fmt"
+
+// Value identifies a record. A producer numbers its records in the order of sending.
+type Value struct{ Producer, Sequence int }
+
+func (v Value) String() string { return fmt.Sprintf("%d/%d", v.Producer, v.Sequence) }
+
+// Position is the place of a record in the topic.
+type Position struct {
+	Partition int32
+	Offset    int64
+}
+
+func (p Position) String() string {
+	return fmt.Sprintf("partition %d offset %d", p.Partition, p.Offset)
+}
+
+// Record is a value at a position.
+type Record struct {
+	Value
+	Position
+}
+
+func (r Record) String() string { return fmt.Sprintf("%v at %v", r.Value, r.Position) }
+
+// Send is one produced record. Only an acknowledged send has a position. Any other may
+// have been stored or not.
+type Send struct {
+	Record
+	Acknowledged bool
+}
+
+// Outcome is how a transaction ended, as far as its producer knows.
+type Outcome uint8
+
+const (
+	// Undecided means that the producer asked to commit and got an error.
+	Undecided Outcome = iota
+	// Committed means that the commit was acknowledged.
+	Committed
+	// Aborted means that the producer never asked to commit.
+	Aborted
+)
+
+// Transaction lists the values that were sent in one transaction.
+type Transaction struct {
+	Values  []Value
+	Outcome Outcome
+}
+
+// Interval is when a request began and ended, on a counter that all clients share.
+type Interval struct{ Start, End int64 }
+
+// Commit is an attempt to commit the group's offset for a partition.
+type Commit struct {
+	Position
+	Interval
+	Acknowledged bool
+}
+
+// OffsetRead is a response to OffsetFetch. Its offset is -1 if the group has none.
+type OffsetRead struct {
+	Position
+	Interval
+}
+
+// History is everything that the clients of one topic and one group observed.
+type History struct {
+	Sends        []Send
+	Transactions []Transaction
+	// Runs holds what consumers read. A run is the records of one partition that one
+	// consumer received between two assignments, in the order of receipt.
+	Runs        [][]Record
+	Commits     []Commit
+	OffsetReads []OffsetRead
+	// Log is the whole topic after the last fault, with each partition in offset order.
+	Log []Record
+}

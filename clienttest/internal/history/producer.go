@@ -1,0 +1,117 @@
+package history
+
+import (
+	"context"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+const (
+	// maxInFlight is the number of unacknowledged records at which a producer waits.
+	maxInFlight = 300
+
+	transactionSize = 10
+	abortEvery      = 4
+)
+
+// producer sends numbered records to each partition in turn.
+type producer struct {
+	id        int
+	topic     string
+	recorder  *recorder
+	newClient func(...kgo.Opt) *kgo.Client
+	sequence  int
+}
+
+// send produces the next record, and calls done with the result after recording it.
+func (p *producer) send(client *kgo.Client, done func(error)) Value {
+	value := Value{p.id, p.sequence}
+	record := &kgo.Record{Partition: int32(p.sequence % partitions), Value: []byte(value.String())}
+	p.sequence++
+	client.Produce(context.Background(), record, func(r *kgo.Record, err error) {
+		p.recorder.addSend(Send{Record{value, Position{r.Partition, r.Offset}}, err == nil})
+		done(err)
+	})
+	return value
+}
+
+// runIdempotent keeps several requests in flight. The client retries without limit, so a
+// failed send means that the broker lost the producer's state or gave a fatal error.
+func (p *producer) runIdempotent(ctx context.Context) {
+	var inFlight sync.WaitGroup
+	defer inFlight.Wait()
+	client := p.newClient(kgo.StopProducerOnDataLossDetected())
+	defer client.Close()
+
+	for rest(ctx) {
+		if client.BufferedProduceRecords() >= maxInFlight {
+			continue
+		}
+		start := p.recorder.now()
+		for range partitions {
+			inFlight.Add(1)
+			p.send(client, func(err error) {
+				defer inFlight.Done()
+				if err == nil {
+					p.recorder.addProgress(p.id, start)
+				} else if ctx.Err() == nil {
+					p.recorder.addError(fmt.Errorf("producer %d: %w", p.id, err))
+				}
+			})
+		}
+	}
+	flushCtx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
+	defer cancel()
+	_ = client.Flush(flushCtx) // What remains is recorded as unacknowledged.
+}
+
+// runTransactional replaces its client after an error, as an application would. The new
+// client has the same transactional id, which ends the transaction of the old one.
+func (p *producer) runTransactional(ctx context.Context) {
+	for n := 0; ctx.Err() == nil; {
+		client := p.newClient(kgo.TransactionalID(fmt.Sprint(p.topic, "-", p.id)), kgo.TransactionTimeout(30*time.Second))
+		for ok := true; ok && rest(ctx); n++ {
+			ok = p.transact(client, n%abortEvery != abortEvery-1)
+		}
+		client.Close()
+	}
+}
+
+// transact runs one transaction, and reports whether the client is still usable.
+func (p *producer) transact(client *kgo.Client, commit bool) bool {
+	start := p.recorder.now()
+	if client.BeginTransaction() != nil {
+		return false
+	}
+	transaction := Transaction{Outcome: Aborted}
+	defer func() { p.recorder.addTransaction(transaction) }()
+
+	ctx, cancel := context.WithTimeout(context.Background(), recoveryTimeout)
+	defer cancel()
+	defer context.AfterFunc(ctx, client.Close)() // Close fails the sends that are still in flight.
+
+	results := make(chan error, transactionSize)
+	for range transactionSize {
+		transaction.Values = append(transaction.Values, p.send(client, func(err error) { results <- err }))
+	}
+	stored := true
+	for range transactionSize {
+		stored = <-results == nil && stored
+	}
+	if !stored {
+		return false
+	}
+	if !commit {
+		return client.EndTransaction(ctx, kgo.TryAbort) == nil
+	}
+	transaction.Outcome = Undecided
+	if client.EndTransaction(ctx, kgo.TryCommit) != nil {
+		return false
+	}
+	transaction.Outcome = Committed
+	p.recorder.addProgress(p.id, start)
+	return true
+}

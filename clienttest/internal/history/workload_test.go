@@ -1,0 +1,73 @@
+package history
+
+import (
+	"context"
+	"net"
+	"sync"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/iggykafka/gateway/app/gatewaytest"
+)
+
+// cutter dials connections and closes them all on request.
+type cutter struct {
+	mu    sync.Mutex
+	conns []net.Conn
+}
+
+func (c *cutter) dial(ctx context.Context, network, address string) (net.Conn, error) {
+	conn, err := new(net.Dialer).DialContext(ctx, network, address)
+	if err == nil {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		c.conns = append(c.conns, conn)
+	}
+	return conn, err
+}
+
+func (c *cutter) cut() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, conn := range c.conns {
+		conn.Close()
+	}
+	c.conns = nil
+}
+
+func TestCutConnectionsCauseNoAnomaly(t *testing.T) {
+	t.Parallel()
+	var c cutter
+	w := Start(t, Config{Brokers: []string{gatewaytest.Start(t)}, Topic: "cut", Options: []kgo.Opt{kgo.Dialer(c.dial)}})
+	for range 3 {
+		c.cut()
+		w.AwaitProgress(t)
+	}
+	h := w.Stop(t)
+	require.Empty(t, h.Check())
+	require.NotEmpty(t, h.Log)
+	require.NotEmpty(t, h.Runs)
+	require.NotEmpty(t, h.OffsetReads)
+}
+
+func TestDeletedRecordIsReportedAsLost(t *testing.T) {
+	t.Parallel()
+	w := Start(t, Config{Brokers: []string{gatewaytest.Start(t)}, Topic: "trimmed"})
+	client := w.newClient()
+	defer client.Close()
+	var before kadm.Offsets
+	before.Add(kadm.Offset{Topic: "trimmed", Partition: 0, At: 1})
+	deleted, err := kadm.NewClient(client).DeleteRecords(t.Context(), before)
+	require.NoError(t, err)
+	require.NoError(t, deleted.Error())
+
+	anomalies := w.Stop(t).Check()
+	require.NotEmpty(t, anomalies)
+	for _, anomaly := range anomalies {
+		require.Equal(t, Lost, anomaly.Kind)
+		require.Contains(t, anomaly.Detail, "at partition 0 offset 0 was")
+	}
+}
