@@ -89,6 +89,7 @@ import (
 	"github.com/iggykafka/gateway/handlers/syncgroup"
 	"github.com/iggykafka/gateway/handlers/unregisterbroker"
 	"github.com/iggykafka/gateway/handlers/updatefeatures"
+	"github.com/iggykafka/gateway/handlers/writetxnmarkers"
 	"github.com/iggykafka/gateway/security/acls"
 	"github.com/iggykafka/gateway/security/audit"
 	"github.com/iggykafka/gateway/security/authorizer"
@@ -165,6 +166,7 @@ func Handlers(opts ...Option) fx.Option {
 		api{21, deleterecords.Module},
 		api{22, initproducerid.Module},
 		api{23, offsetforleaderepoch.Module},
+		api{27, writetxnmarkers.Module},
 		api{29, describeacls.Module},
 		api{30, createacls.Module},
 		api{31, deleteacls.Module},
