@@ -1,0 +1,206 @@
+// Package cleaner compacts Iggy partitions logically. Iggy cannot rewrite a log, so a
+// pass only finds the offsets of superseded records and expired tombstones. They are
+// saved as the partition's [State], and readers skip them.
+//
+// The log itself stays whole. Producer state and leader epochs are derived from it and
+// are not affected. Where the server allows it, the cleaner also deletes leading
+// segments that hold no visible record.
+//
+// A State is derived data. Dropping it shows superseded values again, but also the
+// records and tombstones that superseded them, so every key keeps its latest value.
+package cleaner
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/backend/internal/compaction"
+	"github.com/iggykafka/gateway/core/topicconfig"
+)
+
+// Record is a stored message. One that is not a Kafka record has no key.
+type Record struct {
+	compaction.Record
+	// Appended is when the server stored it, in µs since the epoch. All messages of
+	// one send have the same time.
+	Appended int64
+	// Size is at most the number of bytes that it takes in a segment.
+	Size int64
+}
+
+// Extent is what is known of a log.
+type Extent struct {
+	// Start is the log start offset that clients see.
+	Start int64
+	// End is the offset before which records may be compacted: the log end offset, or
+	// the last stable offset of a log with open transactions.
+	End int64
+	// Stored is the first offset that the server has.
+	Stored int64
+	// MeanSize is the estimated size of a message in bytes. It is at least 1.
+	MeanSize int64
+}
+
+// Log is one partition.
+type Log interface {
+	// Extent may return old values. It should do no I/O once it has any, because it is
+	// called for idle partitions too.
+	Extent(ctx context.Context) (Extent, error)
+	// Scan visits the stored messages between two offsets in order, hidden ones
+	// included, until visit returns false. A record's key is valid during the call.
+	Scan(ctx context.Context, from, to int64, visit func(Record) bool) error
+	// AppendedSince returns the first offset that was appended at or after a time in
+	// ms since the epoch, or the log end offset.
+	AppendedSince(ctx context.Context, ms int64) (int64, error)
+
+	// State returns the current state. After a truncation it returns a different
+	// pointer, so that a pass over the lost records cannot be saved.
+	State() *State
+	// SaveState stores next durably and then makes it current. It returns ErrStale if
+	// old is no longer current.
+	SaveState(ctx context.Context, old, next *State) error
+
+	// StoredStart asks the server for its first offset.
+	StoredStart(ctx context.Context) (int64, error)
+	// DeleteSegment asks the server to delete its oldest sealed segment. The server
+	// may do so after it has responded.
+	DeleteSegment(ctx context.Context) error
+}
+
+// ErrStale means that a log was truncated or deleted during a pass.
+var ErrStale = errors.New("the log changed during compaction")
+
+// Partition is a log with its settings.
+type Partition struct {
+	ID     backend.Partition
+	Topic  string
+	Config topicconfig.Config
+	// SegmentSize is the size at which the server seals a segment. It is 0 if the
+	// cleaner must not delete segments: the server cannot do it safely, or deletes
+	// segments of this topic by itself.
+	SegmentSize int64
+	Log         Log
+}
+
+// Options configure a Cleaner.
+type Options struct {
+	// MaxKeys bounds the key index of a pass.
+	MaxKeys int
+	// MaxStateBytes bounds the states of all partitions together. Each partition may
+	// use up to 4 KiB even if the others have used it all.
+	MaxStateBytes int64
+	// Rate limits reading, in bytes per second; 0 is unlimited.
+	Rate int64
+	// KeepBytes is about how much of the end of a log is never deleted, because
+	// producer state is rebuilt from it.
+	KeepBytes int64
+	Now       func() time.Time
+	Log       *zap.Logger
+}
+
+const (
+	// minStateBytes is the state that any partition may have.
+	minStateBytes = 4 << 10
+	// maxStateBytes is the largest state of one partition: half a journal commit.
+	maxStateBytes = 16 << 20
+	// longBackoff follows a failure that an early retry cannot fix.
+	longBackoff = 10 * time.Minute
+)
+
+// Cleaner compacts partitions, one at a time. It is not safe for concurrent use.
+type Cleaner struct {
+	opts     Options
+	notes    map[backend.Partition]*notes
+	loggedAt time.Time
+}
+
+// notes is what the cleaner remembers of a partition between rounds, to avoid I/O.
+type notes struct {
+	oldest  oldestDirty
+	retryAt time.Time // of a pass whose state was too large
+	reclaim reclaim
+}
+
+// New returns a cleaner.
+func New(opts Options) *Cleaner { return &Cleaner{opts: opts} }
+
+// Round does the work that is due in the partitions. A failure in one partition is
+// logged and does not stop the others.
+func (c *Cleaner) Round(ctx context.Context, partitions []Partition) {
+	free := c.opts.MaxStateBytes
+	for _, p := range partitions {
+		free -= stateSize(p.Log.State())
+	}
+	known := c.notes
+	c.notes = make(map[backend.Partition]*notes, len(known))
+	for _, p := range partitions {
+		before := p.Log.State()
+		if !p.Config.Compact && p.SegmentSize == 0 && before.End() == 0 {
+			continue
+		}
+		n := known[p.ID]
+		if n == nil {
+			n = &notes{}
+		}
+		c.notes[p.ID] = n
+		limit := min(max(free+stateSize(before), stateSize(before), minStateBytes), maxStateBytes)
+		c.report(ctx, p, c.clean(ctx, p, n, limit))
+		free -= stateSize(p.Log.State()) - stateSize(before)
+	}
+}
+
+func stateSize(s *State) int64 { return int64(len(s.Bytes())) }
+
+// clean deletes segments before it compacts, so that a record has been hidden for a
+// whole round before it is deleted.
+func (c *Cleaner) clean(ctx context.Context, p Partition, n *notes, stateLimit int64) error {
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	deleteErr := c.deleteSegments(ctx, p, &n.reclaim)
+	state := p.Log.State() // before the extent, so that a truncation in between is noticed
+	extent, err := p.Log.Extent(ctx)
+	switch {
+	case err != nil:
+	case p.Config.Compact:
+		err = c.compact(ctx, p, n, state, extent, stateLimit)
+	case state.End() > 0 && state.End() <= extent.Start:
+		err = p.Log.SaveState(ctx, state, nil) // the topic was compacted once
+	}
+	return errors.Join(deleteErr, err)
+}
+
+func (c *Cleaner) report(ctx context.Context, p Partition, err error) {
+	if err == nil || ctx.Err() != nil {
+		return
+	}
+	fields := []zap.Field{zap.String("topic", p.Topic), zap.Int32("partition", p.ID.Index), zap.Error(err)}
+	switch now := c.opts.Now(); {
+	case errors.Is(err, errStateTooLarge):
+		c.opts.Log.Warn("compaction is paused for a partition; reads continue. Raise iggy.compaction.memory, or use more partitions", fields...)
+	case errors.Is(err, ErrStale), errors.Is(err, backend.ErrUnknownTopic), errors.Is(err, backend.ErrUnavailable):
+	case now.Sub(c.loggedAt) >= time.Minute:
+		c.loggedAt = now
+		c.opts.Log.Warn("compaction failed; will retry", fields...)
+	}
+}
+
+// scan is Log.Scan within a rate.
+func scan(ctx context.Context, log Log, throttle *compaction.Throttle, from, to int64, visit func(Record) bool) error {
+	const step = 64 << 10
+	var (
+		unpaid    int64
+		throttled error
+	)
+	err := log.Scan(ctx, from, to, func(r Record) bool {
+		if unpaid += r.Size; unpaid >= step {
+			throttled, unpaid = throttle.Spend(ctx, unpaid), 0
+		}
+		return throttled == nil && visit(r)
+	})
+	return errors.Join(err, throttled, throttle.Spend(ctx, unpaid))
+}

@@ -1,0 +1,196 @@
+package cleaner
+
+import (
+	"context"
+	"errors"
+	"math"
+	"slices"
+	"testing"
+	"time"
+
+	"go.uber.org/goleak"
+	"go.uber.org/zap"
+
+	"github.com/iggykafka/gateway/core/backend/internal/compaction"
+	"github.com/iggykafka/gateway/core/topicconfig"
+)
+
+func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+
+const recordSize = 100
+
+var errInjected = errors.New("injected failure")
+
+// fakeLog is a partition of an Iggy 0.9 server with its entry in the journal.
+type fakeLog struct {
+	all      []Record // ever appended, also those of deleted segments
+	end      int64
+	deleted  int64   // by DeleteRecords
+	segments []int64 // first offsets
+	active   int64   // bytes in the last segment
+	// watermark is the offset before which the server has promised to delete segments.
+	watermark int64
+	blocked   bool // by a native consumer's offset
+
+	segmentSize int64
+	state       *State
+	journal     []byte
+
+	calls, read int
+	// before runs at the start of each request, and may fail it.
+	before func() error
+}
+
+func newFakeLog(segmentSize int64) *fakeLog {
+	return &fakeLog{segments: []int64{0}, segmentSize: segmentSize, before: func() error { return nil }}
+}
+
+func value(key string) compaction.Record { return compaction.Record{Key: []byte(key)} }
+func tombstone(key string) compaction.Record {
+	return compaction.Record{Key: []byte(key), Tombstone: true}
+}
+
+// send appends one batch.
+func (l *fakeLog) send(records ...compaction.Record) {
+	appended := time.Now().UnixMicro()
+	if n := len(l.all); n > 0 {
+		appended = max(appended, l.all[n-1].Appended+1)
+	}
+	for _, r := range records {
+		r.Offset = l.end
+		l.all = append(l.all, Record{Record: r, Appended: appended, Size: recordSize})
+		l.end, l.active = l.end+1, l.active+recordSize
+	}
+	if l.active += 30; l.segmentSize > 0 && l.active >= l.segmentSize {
+		l.segments, l.active = append(l.segments, l.end), 0
+	}
+}
+
+func (l *fakeLog) stored() int64 { return l.segments[0] }
+func (l *fakeLog) start() int64  { return l.state.LogStart(l.deleted, l.stored()) }
+
+// reconcile carries out the deletions that the server has promised.
+func (l *fakeLog) reconcile() {
+	for !l.blocked && len(l.segments) > 1 && l.segments[1] <= l.watermark {
+		l.segments = l.segments[1:]
+	}
+}
+
+// visible returns what a consumer reads from the start, the way Fetch does.
+func (l *fakeLog) visible() (records []Record) {
+	hidden := l.state.Cursor(l.start())
+	for _, r := range l.all {
+		if r.Offset >= max(l.start(), l.stored()) && !hidden.Hides(r.Offset) {
+			records = append(records, r)
+		}
+	}
+	return records
+}
+
+func (l *fakeLog) offsets() (offsets []int64) {
+	for _, r := range l.visible() {
+		offsets = append(offsets, r.Offset)
+	}
+	return offsets
+}
+
+func (l *fakeLog) request() error {
+	l.calls++
+	return l.before()
+}
+
+func (l *fakeLog) Extent(context.Context) (Extent, error) {
+	return Extent{Start: l.start(), End: l.end, Stored: l.stored(), MeanSize: recordSize}, nil
+}
+
+func (l *fakeLog) Scan(_ context.Context, from, to int64, visit func(Record) bool) error {
+	if err := l.request(); err != nil {
+		return err
+	}
+	i, _ := slices.BinarySearchFunc(l.all, max(from, l.stored()), func(r Record, offset int64) int { return int(r.Offset - offset) })
+	for _, r := range l.all[i:] {
+		if l.read++; r.Offset >= to || !visit(r) {
+			break
+		}
+	}
+	return nil
+}
+
+func (l *fakeLog) AppendedSince(_ context.Context, ms int64) (int64, error) {
+	for _, r := range l.all {
+		if r.Appended/1000 >= ms {
+			return r.Offset, l.request()
+		}
+	}
+	return l.end, l.request()
+}
+
+func (l *fakeLog) State() *State { return l.state }
+
+func (l *fakeLog) SaveState(_ context.Context, old, next *State) error {
+	if err := l.request(); err != nil {
+		return err
+	}
+	if old != l.state {
+		return ErrStale
+	}
+	l.journal = next.Bytes()
+	if err := l.before(); err != nil {
+		return err // stored, but the response is lost
+	}
+	l.state = next
+	return nil
+}
+
+func (l *fakeLog) StoredStart(context.Context) (int64, error) {
+	err := l.request()
+	return l.stored(), err
+}
+
+func (l *fakeLog) DeleteSegment(context.Context) error {
+	if err := l.request(); err != nil {
+		return err
+	}
+	if len(l.segments) > 1 {
+		l.watermark = max(l.watermark, l.segments[1])
+	}
+	return l.before()
+}
+
+// rig is a cleaner with one partition. It needs a synctest bubble.
+type rig struct {
+	*testing.T
+	*fakeLog
+	cfg     topicconfig.Config
+	opts    Options
+	cleaner *Cleaner
+}
+
+func newRig(t *testing.T, segmentSize int64) *rig {
+	r := &rig{
+		T: t, fakeLog: newFakeLog(segmentSize),
+		cfg: topicconfig.Config{
+			Compact: true, SegmentMs: 1000, SegmentBytes: 1 << 30, DeleteRetentionMs: 60_000, MaxCompactionLagMs: math.MaxInt64,
+		},
+		opts: Options{MaxKeys: 1000, MaxStateBytes: 1 << 20, Now: time.Now, Log: zap.NewNop()},
+	}
+	r.restart()
+	return r
+}
+
+// restart forgets everything that is not in the journal.
+func (r *rig) restart() {
+	r.cleaner, r.state = New(r.opts), nil
+	if r.journal != nil {
+		var err error
+		if r.state, err = Decode(r.journal); err != nil {
+			r.Fatal(err)
+		}
+	}
+}
+
+// after lets time pass and runs a round.
+func (r *rig) after(d time.Duration) {
+	time.Sleep(d)
+	r.cleaner.Round(r.Context(), []Partition{{Config: r.cfg, SegmentSize: r.segmentSize, Log: r.fakeLog}})
+}

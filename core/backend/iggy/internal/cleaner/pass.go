@@ -1,0 +1,176 @@
+package cleaner
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"go.uber.org/zap"
+
+	"github.com/iggykafka/gateway/core/backend/internal/compaction"
+)
+
+// skipBytes is the size of a hidden range that costs as much to read as one more
+// request does.
+const skipBytes = 64 << 10
+
+// MaxHidden returns the longest run of hidden messages of a mean size that is cheaper
+// to read than to skip. It is the last argument of State.Span.
+func MaxHidden(meanSize int64) int64 { return skipBytes / max(meanSize, 1) }
+
+var errStateTooLarge = errors.New("the list of hidden offsets exceeds its memory limit")
+
+// oldestDirty caches when the first record that is not compacted was appended.
+type oldestDirty struct {
+	known    bool
+	from     int64
+	appended int64 // ms since the epoch
+}
+
+// compact runs a pass if one is due.
+func (c *Cleaner) compact(ctx context.Context, p Partition, n *notes, old *State, extent Extent, stateLimit int64) error {
+	now := c.opts.Now()
+	if now.Before(n.retryAt) {
+		return nil
+	}
+	done := old.progress()
+	from := max(done.clean, extent.Start)
+	end, err := dirtyEnd(ctx, p, &n.oldest, extent, done, now.UnixMilli())
+	if err != nil {
+		return err
+	}
+	expired, pending := done.horizons.expire(now.UnixMilli())
+	if end == from && len(pending) == len(done.horizons) {
+		return nil
+	}
+	run := pass{
+		log: p.Log, old: old, extent: extent, from: from, expired: expired, stateLimit: stateLimit,
+		keys: compaction.NewPass(from, end, c.opts.MaxKeys), throttle: compaction.NewThrottle(c.opts.Rate),
+		hidden: newBuilder(old, extent.Start),
+	}
+	if err := run.index(ctx); err != nil {
+		return err
+	}
+	if err := run.sweep(ctx); err != nil {
+		if errors.Is(err, errStateTooLarge) {
+			n.retryAt = now.Add(longBackoff)
+		}
+		return err
+	}
+	if run.newTombstones {
+		// The values that they delete have been visible until now, not just until the pass began.
+		pending = pending.add(horizon{run.keys.End(), compaction.DeleteHorizon(&p.Config, c.opts.Now().UnixMilli())})
+	}
+	next, err := run.hidden.finish(header{clean: run.keys.End(), kept: run.kept, horizons: pending})
+	if err != nil {
+		return err
+	}
+	if err := p.Log.SaveState(ctx, old, next); err != nil {
+		return err
+	}
+	c.opts.Log.Debug("compacted", zap.String("topic", p.Topic), zap.Int32("partition", p.ID.Index),
+		zap.Int64("to", run.keys.End()), zap.Int64("of", end), zap.Int64("kept", run.kept), zap.Int64("state_bytes", stateSize(next)))
+	return nil
+}
+
+// dirtyEnd returns the offset up to which the log should be compacted now. That is the
+// first dirty offset if no pass is due.
+//
+// Iggy's segments are not visible to the gateway. The dirty records count as Kafka's
+// active segment until segment.ms or segment.bytes would have closed it.
+func dirtyEnd(ctx context.Context, p Partition, oldest *oldestDirty, extent Extent, done header, now int64) (int64, error) {
+	cfg, from := &p.Config, max(done.clean, extent.Start)
+	if from >= extent.End {
+		return from, nil
+	}
+	if !oldest.known || oldest.from != from {
+		*oldest = oldestDirty{}
+		err := p.Log.Scan(ctx, from, extent.End, func(r Record) bool {
+			*oldest = oldestDirty{known: true, from: from, appended: r.Appended / 1000}
+			return false
+		})
+		if err != nil || !oldest.known {
+			return from, err
+		}
+	}
+	if now-oldest.appended < compaction.SegmentMs(cfg) && extent.End-from < cfg.SegmentBytes/extent.MeanSize {
+		return from, nil
+	}
+	// Sizes are in records, which gives the same ratio as bytes at the mean size.
+	due := func(end int64) bool {
+		return end > from && compaction.Plan(*cfg, now, from, slices.Values([]compaction.Segment{
+			{Next: from, Size: min(done.kept, from-extent.Start)},
+			{Next: end, Size: end - from, Created: oldest.appended, MaxTime: oldest.appended},
+		})).Due
+	}
+	end := extent.End
+	if cfg.MinCompactionLagMs > 0 && due(end) {
+		young, err := p.Log.AppendedSince(ctx, now-cfg.MinCompactionLagMs+1)
+		if err != nil {
+			return from, err
+		}
+		end = min(end, young)
+	}
+	if !due(end) {
+		return from, nil
+	}
+	return end, nil
+}
+
+// pass is one compaction of a partition.
+type pass struct {
+	log        Log
+	old        *State
+	extent     Extent
+	from       int64 // first dirty offset
+	expired    int64 // tombstones before this offset have expired
+	stateLimit int64
+	keys       *compaction.Pass
+	throttle   *compaction.Throttle
+
+	hidden        *builder
+	kept          int64
+	newTombstones bool
+}
+
+// index reads the keys of the dirty records, as far as they fit in memory.
+func (p *pass) index(ctx context.Context) error {
+	return scan(ctx, p.log, p.throttle, p.from, p.keys.End(), func(r Record) bool { return p.keys.Index(r.Record) })
+}
+
+// sweep judges every visible record. It hides only what it has read, so an offset
+// that the server cannot read now is not lost if it becomes readable again.
+func (p *pass) sweep(ctx context.Context) error {
+	end, old := p.keys.End(), p.old.Cursor(p.extent.Start)
+	for at := p.extent.Start; at < end; {
+		first, next := p.old.Span(at, end, MaxHidden(p.extent.MeanSize))
+		if first == next {
+			break
+		}
+		err := scan(ctx, p.log, p.throttle, first, next, func(r Record) bool {
+			if !old.Hides(r.Offset) {
+				p.judge(r.Record)
+			}
+			return p.hidden.size() <= p.stateLimit
+		})
+		if err != nil {
+			return err
+		}
+		if p.hidden.size() > p.stateLimit {
+			return fmt.Errorf("%w of %d bytes", errStateTooLarge, p.stateLimit)
+		}
+		at = next
+	}
+	return nil
+}
+
+func (p *pass) judge(r compaction.Record) {
+	verdict := p.keys.Judge(r)
+	if verdict == compaction.Remove || verdict == compaction.Tombstone && r.Offset < p.expired {
+		p.hidden.hide(r.Offset, r.Offset+1)
+		return
+	}
+	p.kept++
+	p.newTombstones = p.newTombstones || verdict == compaction.Tombstone && r.Offset >= p.from
+}

@@ -1,0 +1,130 @@
+package cleaner
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/backend/internal/compaction"
+)
+
+// Iggy deletes segments by count, does so asynchronously, and does not tell where they
+// end. It seals a segment with the send that fills it, so reading from the first stored
+// offset gives an upper bound on the end of each segment.
+//
+// The cleaner deletes one segment at a time, and only if the first two hold nothing
+// visible. An earlier deletion, even one by a previous gateway process, can still be
+// pending. If it completes just before the new request arrives, that request deletes
+// the second segment.
+const (
+	emptySegmentsNeeded = 2
+	// segmentsPerRound keeps one partition from delaying the others for long.
+	segmentsPerRound = 32
+	// The cleaner checks so often, and so far apart, whether a deletion has completed.
+	deletionChecks   = 20
+	deletionInterval = 50 * time.Millisecond
+)
+
+// reclaim is how far the leading segments of a log are known to hold nothing visible.
+type reclaim struct {
+	state    *State // that the last scan used
+	stored   int64  // first offset of the first segment
+	next     int64  // every message before it is hidden
+	blocked  bool   // the message at next was visible
+	segments int    // that end at or before next
+	bytes    int64  // read since the last of them
+	appended int64  // time of the last message read
+	// retryAt delays the next request while the first segment is the same.
+	retryAt time.Time
+}
+
+// deleteSegments deletes leading segments that hold no visible record.
+func (c *Cleaner) deleteSegments(ctx context.Context, p Partition, r *reclaim) error {
+	if p.SegmentSize == 0 {
+		return nil
+	}
+	throttle := compaction.NewThrottle(c.opts.Rate)
+	for range segmentsPerRound {
+		state := p.Log.State()
+		extent, err := p.Log.Extent(ctx)
+		if err != nil {
+			return err
+		}
+		// After a truncation the state is new, and the scan no longer proves anything.
+		if extent.Stored != r.stored || state != r.state && state.NextVisible(extent.Start) < r.next {
+			*r = reclaim{stored: extent.Stored, next: extent.Stored}
+		}
+		r.state = state
+		if c.opts.Now().Before(r.retryAt) {
+			return nil
+		}
+		if err := r.scan(ctx, p, throttle, extent, c.opts.KeepBytes); err != nil || r.segments < emptySegmentsNeeded {
+			return err
+		}
+		if deleted, err := c.deleteFirst(ctx, p, r, extent.Start); err != nil || !deleted {
+			return err
+		}
+	}
+	return nil
+}
+
+// scan reads on until it has passed enough segments or meets a visible record.
+func (r *reclaim) scan(ctx context.Context, p Partition, throttle *compaction.Throttle, extent Extent, keepBytes int64) error {
+	hidden := r.state.Cursor(r.next)
+	visible := func(offset int64) bool { return offset >= extent.Start && !hidden.Hides(offset) }
+	end := extent.End - keepBytes/extent.MeanSize
+	if r.segments >= emptySegmentsNeeded || r.blocked && visible(r.next) || r.next >= end || end-r.stored < p.SegmentSize/extent.MeanSize {
+		return nil
+	}
+	return scan(ctx, p.Log, throttle, r.next, end, func(m Record) bool {
+		if r.bytes >= p.SegmentSize && m.Appended != r.appended {
+			r.segments, r.bytes = r.segments+1, 0
+		}
+		r.next, r.blocked = m.Offset, visible(m.Offset)
+		if r.blocked || r.segments >= emptySegmentsNeeded {
+			return false
+		}
+		r.next, r.bytes, r.appended = m.Offset+1, r.bytes+m.Size, m.Appended
+		return true
+	})
+}
+
+// deleteFirst deletes the first segment and reports whether it is gone.
+func (c *Cleaner) deleteFirst(ctx context.Context, p Partition, r *reclaim, start int64) (bool, error) {
+	// Offset gaps must be hidden too, or the deletion would move the log start.
+	if r.state.NextVisible(start) < r.next {
+		hidden := newBuilder(r.state, start)
+		hidden.hide(start, r.next)
+		next, err := hidden.finish(r.state.progress())
+		if err != nil {
+			return false, err
+		}
+		if err := p.Log.SaveState(ctx, r.state, next); err != nil {
+			return false, err
+		}
+		r.state = next
+	}
+	if stored, err := p.Log.StoredStart(ctx); err != nil || stored != r.stored || p.Log.State() != r.state {
+		return false, err
+	}
+	err := p.Log.DeleteSegment(ctx)
+	if !errors.Is(err, backend.ErrUnavailable) {
+		// A native consumer's offset can block the deletion, and an unanswered request can still arrive.
+		r.retryAt = c.opts.Now().Add(longBackoff)
+	}
+	if err != nil {
+		return false, err
+	}
+	for range deletionChecks {
+		if stored, err := p.Log.StoredStart(ctx); err != nil || stored != r.stored {
+			return err == nil, err
+		}
+		select {
+		case <-time.After(deletionInterval):
+		case <-ctx.Done():
+			return false, ctx.Err()
+		}
+	}
+	return false, nil
+}

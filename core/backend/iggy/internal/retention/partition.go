@@ -1,0 +1,103 @@
+package retention
+
+import (
+	"context"
+	"math"
+
+	"github.com/iggykafka/gateway/core/backend"
+)
+
+// partition is what the enforcer remembers of a log, so that it can tell without I/O
+// whether there is anything to do.
+type partition struct {
+	usage Usage
+	// oldest is the append time of the first visible message, if hasOldest is set. An
+	// earlier message's time does no harm.
+	oldest    int64
+	hasOldest bool
+	// emptyAt is the log end offset at which the log was last found empty.
+	emptyAt int64
+	sizes   sizes
+	// oversized is set while retention.bytes may have work to do.
+	oversized bool
+}
+
+func (p *partition) observe(u Usage, limits Limits) {
+	if u == p.usage || u.Messages == 0 {
+		return
+	}
+	if u.End < p.usage.End { // truncated
+		*p = partition{}
+	}
+	if limits.Bytes >= 0 {
+		p.sizes.grow(p.usage, u, limits.Bytes)
+		p.oversized = u.Bytes > limits.Bytes
+	}
+	p.usage = u
+}
+
+func (p *partition) due(limits Limits, now int64) bool {
+	return p.oversized || p.mayHaveExpired(limits, now)
+}
+
+func (p *partition) mayHaveExpired(limits Limits, now int64) bool {
+	if p.hasOldest {
+		return limits.Ms >= 0 && now-p.oldest > limits.Ms
+	}
+	return limits.Ms >= 0 && p.usage.End > p.emptyAt
+}
+
+// enforce moves the log start past what the limits no longer retain.
+func (p *partition) enforce(ctx context.Context, log Log, limits Limits, now int64, budget *scanBudget) error {
+	bounds, err := log.Bounds(ctx)
+	if err != nil {
+		return err
+	}
+	start, settled := bounds.Start, true
+	if p.oversized {
+		if start, settled, err = p.sizes.start(ctx, log, bounds, limits.Bytes, budget); err != nil {
+			return err
+		}
+	}
+	oldest, found := int64(0), false
+	checkAge := p.mayHaveExpired(limits, now)
+	if checkAge {
+		if start, oldest, found, err = firstRetained(ctx, log, backend.Bounds{Start: start, End: bounds.End}, now-limits.Ms); err != nil {
+			return err
+		}
+	}
+	if start > bounds.Start {
+		if err := log.DeleteBefore(ctx, start); err != nil {
+			return err
+		}
+	}
+	p.oversized = !settled
+	if checkAge {
+		p.oldest, p.hasOldest = oldest, found
+		if !found {
+			p.emptyAt = bounds.End
+		}
+	}
+	return nil
+}
+
+// firstRetained returns the first offset within bounds that was appended at or after a
+// time, and when that was. Without one it returns the end of the bounds.
+func firstRetained(ctx context.Context, log Log, bounds backend.Bounds, since int64) (offset, appended int64, found bool, err error) {
+	appendedAt := func(from int64) error {
+		appended, found = math.MaxInt64, false
+		return log.Scan(ctx, from, bounds.End, func(m Message) bool {
+			appended, found = m.Appended, true
+			return false
+		})
+	}
+	if err := appendedAt(bounds.Start); err != nil || appended >= since {
+		return bounds.Start, appended, found, err
+	}
+	if offset, err = log.AppendedSince(ctx, since); err != nil {
+		return bounds.Start, 0, false, err
+	}
+	offset = min(max(offset, bounds.Start), bounds.End)
+	err = appendedAt(offset)
+	return offset, appended, found, err
+}

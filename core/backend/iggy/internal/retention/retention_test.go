@@ -1,0 +1,232 @@
+package retention
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"go.uber.org/goleak"
+	"go.uber.org/zap"
+
+	"github.com/iggykafka/gateway/core/backend"
+)
+
+func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+
+// rig is an enforcer with one partition, and that partition's Log.
+type rig struct {
+	*testing.T
+	enforcer *Enforcer
+	limits   Limits
+	now      int64
+
+	messages      []Message // by offset
+	stored, start int64
+	loading       bool // the server reports zeros for the partition
+	requests      int
+	read          int64
+	fail          func() bool
+}
+
+func newRig(t *testing.T, limits Limits) *rig {
+	r := &rig{T: t, limits: limits, now: 1 << 40, fail: func() bool { return false }}
+	r.restart()
+	return r
+}
+
+func (r *rig) restart() {
+	r.enforcer = New(func() time.Time { return time.UnixMilli(r.now) }, zap.NewNop())
+}
+
+func (r *rig) end() int64 { return int64(len(r.messages)) }
+
+func (r *rig) send(count int, size int64) {
+	for range count {
+		r.messages = append(r.messages, Message{Offset: r.end(), Appended: r.now, Size: size})
+	}
+}
+
+func (r *rig) bytesFrom(offset int64) (n int64) {
+	for _, m := range r.messages[offset:] {
+		n += m.Size
+	}
+	return n
+}
+
+// rounds runs some rounds, each after the interval.
+func (r *rig) rounds(n int) {
+	for range n {
+		r.now += Interval.Milliseconds()
+		usage := Usage{End: r.end(), Messages: r.end() - r.stored, Bytes: r.bytesFrom(r.stored)}
+		r.enforcer.Round(r.Context(), []Topic{{
+			Limits: r.limits, Messages: usage.Messages, Bytes: usage.Bytes, Partitions: []Log{r},
+			Usage: func(context.Context) ([]Usage, error) {
+				if r.loading {
+					return []Usage{{}}, nil
+				}
+				return []Usage{usage}, r.request()
+			},
+		}})
+	}
+}
+
+func (r *rig) request() error {
+	if r.requests++; r.fail() {
+		return errors.New("injected failure")
+	}
+	return nil
+}
+
+func (r *rig) Bounds(context.Context) (backend.Bounds, error) {
+	return backend.Bounds{Start: max(r.start, r.stored), End: r.end()}, r.request()
+}
+
+func (r *rig) Scan(_ context.Context, from, to int64, visit func(Message) bool) error {
+	if err := r.request(); err != nil {
+		return err
+	}
+	for _, m := range r.messages[from:to] {
+		if r.read += m.Size; !visit(m) {
+			break
+		}
+	}
+	return nil
+}
+
+func (r *rig) AppendedSince(_ context.Context, ms int64) (int64, error) {
+	for _, m := range r.messages {
+		if m.Appended >= ms {
+			return m.Offset, r.request()
+		}
+	}
+	return r.end(), r.request()
+}
+
+func (r *rig) DeleteBefore(_ context.Context, offset int64) error {
+	err := r.request()
+	if err == nil {
+		r.start = max(r.start, offset)
+	}
+	return err
+}
+
+func TestRecordsExpireOneByOne(t *testing.T) {
+	r := newRig(t, Limits{Ms: 10_000, Bytes: -1})
+	r.send(5, 10)
+	r.rounds(2)
+	r.send(3, 10)
+	r.rounds(3)
+	require.Zero(t, r.start, "exactly as old as the limit")
+	r.rounds(1)
+	require.EqualValues(t, 5, r.start)
+	r.rounds(2)
+	require.EqualValues(t, 8, r.start)
+
+	r.send(1, 10) // to an empty log, perhaps by a native client
+	r.rounds(6)
+	require.EqualValues(t, 9, r.start)
+}
+
+func TestIdlePartitionCostsNoRequests(t *testing.T) {
+	for _, limits := range []Limits{{Ms: 1, Bytes: -1}, {Ms: 1 << 30, Bytes: 100}, {Ms: 1<<63 - 1, Bytes: 1<<63 - 1}} {
+		r := newRig(t, limits)
+		r.send(100, 10)
+		r.rounds(3)
+		r.requests = 0
+		r.rounds(100)
+		require.Zero(t, r.requests, "%+v", limits)
+	}
+}
+
+func TestChangedLimitsApplyToIdlePartition(t *testing.T) {
+	r := newRig(t, Limits{Ms: 1 << 30, Bytes: -1})
+	r.send(100, 10)
+	r.rounds(2)
+	r.limits.Bytes = 95
+	r.rounds(2)
+	require.EqualValues(t, 90, r.start)
+	r.limits.Bytes = 0
+	r.rounds(1)
+	require.EqualValues(t, 100, r.start)
+}
+
+func TestPartitionThatIsStillLoading(t *testing.T) {
+	r := newRig(t, Limits{Ms: 1, Bytes: -1})
+	r.send(1, 10)
+	r.loading = true
+	r.rounds(2)
+	r.loading = false
+	r.rounds(1)
+	require.EqualValues(t, 1, r.start)
+}
+
+func TestSizesAreNotEstimated(t *testing.T) {
+	r := newRig(t, Limits{Ms: -1, Bytes: 10_000})
+	r.send(100, 1<<20)
+	r.send(2000, 10)
+	r.rounds(2)
+	require.InDelta(t, 10_300, r.bytesFrom(r.start), 325)
+}
+
+func TestBusyPartitionIsNotRead(t *testing.T) {
+	r := newRig(t, Limits{Ms: -1, Bytes: 100_000})
+	for range 500 {
+		r.send(10, 100)
+		r.rounds(1)
+	}
+	require.Zero(t, r.read)
+	require.InDelta(t, 103_000, r.bytesFrom(r.start), 3500)
+}
+
+func TestLargeLogIsMeasuredOverSeveralRounds(t *testing.T) {
+	r := newRig(t, Limits{Ms: -1, Bytes: 3 * roundScanBytes})
+	r.send(8000, 100<<10)
+	r.rounds(2)
+	require.Less(t, r.read, int64(roundScanBytes+4*windowBytes))
+	r.rounds(3)
+	require.InEpsilon(t, r.limits.Bytes, r.bytesFrom(r.start), 1.0/precision)
+}
+
+// TestModel checks that nothing within the limits is ever hidden, and that everything
+// beyond them is hidden 10 s after the last append.
+func TestModel(t *testing.T) {
+	for seed := range uint64(100) {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			random := rand.New(rand.NewPCG(seed, 0))
+			r := newRig(t, Limits{Ms: []int64{-1, 0, 30_000}[seed%3], Bytes: []int64{-1, 1, 3000, 50_000}[seed%4]})
+			r.fail = func() bool { return random.IntN(20) == 0 }
+			for range 200 {
+				switch n := random.IntN(20); {
+				case n < 9:
+					r.send(1+random.IntN(30), 1<<random.IntN(11))
+				case n < 18:
+					before := r.start
+					r.rounds(1)
+					if r.start > before {
+						expired := r.limits.Ms >= 0 && r.now-r.messages[r.start-1].Appended > r.limits.Ms
+						require.True(t, expired || r.limits.Bytes >= 0 && r.bytesFrom(r.start) >= r.limits.Bytes, "start %d", r.start)
+					}
+				case n < 19:
+					r.stored += random.Int64N(max(r.start-r.stored, 0) + 1) // the server's cleaner
+				default:
+					r.restart()
+				}
+			}
+			r.fail = func() bool { return false }
+			r.rounds(int(10*time.Second/Interval) - 1)
+			if r.start == r.end() {
+				return
+			}
+			if r.limits.Ms >= 0 {
+				require.LessOrEqual(t, r.now-r.messages[r.start].Appended, r.limits.Ms)
+			}
+			if r.limits.Bytes >= 0 {
+				require.LessOrEqual(t, r.bytesFrom(r.start+1), r.limits.Bytes+r.limits.Bytes/precision)
+			}
+		})
+	}
+}

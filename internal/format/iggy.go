@@ -1,0 +1,8 @@
+package format
+
+// The formats of compaction and retention on Iggy. A release that does not know their
+// journal keys ignores them, and shows the records that they would hide.
+var (
+	CompactionState = Format{"compaction state", 1, firstByte}
+	RetentionMarker = Format{"retention marker", 1, firstByte}
+)
