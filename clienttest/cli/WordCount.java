@@ -4,7 +4,7 @@ import org.apache.kafka.streams.*;
 import org.apache.kafka.streams.kstream.*;
 import org.apache.kafka.streams.state.Stores;
 
-/** Counts the words of one topic into another, until it is told to stop: bootstrap address, application id, from, to, folder, cleanup.policy of the topic that keeps the counts. */
+/** Counts the words of one topic into another, until it is told to stop: bootstrap address, application id, from, to, folder. */
 public class WordCount {
     public static void main(String[] args) {
         Properties config = new Properties();
@@ -13,10 +13,8 @@ public class WordCount {
         config.put(StreamsConfig.STATE_DIR_CONFIG, args[4]);
         config.put(StreamsConfig.DEFAULT_KEY_SERDE_CLASS_CONFIG, Serdes.StringSerde.class);
         config.put(StreamsConfig.DEFAULT_VALUE_SERDE_CLASS_CONFIG, Serdes.StringSerde.class);
-        if (!args[5].equals("compact")) { // the default
-            config.put(StreamsConfig.topicPrefix("cleanup.policy"), args[5]);
-            config.put(StreamsConfig.topicPrefix("retention.ms"), "-1");
-        }
+        config.put(StreamsConfig.STATESTORE_CACHE_MAX_BYTES_CONFIG, 0); // every update reaches the changelog
+        config.put(StreamsConfig.topicPrefix("max.compaction.lag.ms"), "100");
         config.put(StreamsConfig.COMMIT_INTERVAL_MS_CONFIG, 200);
         config.put(StreamsConfig.REPARTITION_PURGE_INTERVAL_MS_CONFIG, 500);
         config.put(StreamsConfig.consumerPrefix("session.timeout.ms"), 6000); // Streams does not leave its group when it stops
