@@ -27,6 +27,8 @@ type Setup struct {
 	Backup func() (running backend.Backend, restore func() backend.Backend)
 	// Retain applies retention now, instead of at the next turn of the clock.
 	Retain func()
+	// Compact compacts the logs that are due now, instead of at the next turn of the clock.
+	Compact func()
 	// Verbatim: Read returns the batches as they were appended, byte for byte,
 	// base offset and leader epoch apart. Otherwise only the records are
 	// compared.
@@ -47,6 +49,9 @@ func Conform(t *testing.T, open func(t testing.TB) Setup) {
 		{"topics grow", growTopics},
 		{"configs change one after another", alterTopics},
 		{"compaction is accepted or refused", compaction},
+		{"compaction keeps the latest record of each key", compactionKeepsLatest},
+		{"compaction removes expired tombstones for good", tombstonesExpire},
+		{"compaction follows the cleanup policy", compactionFollowsPolicy},
 		{"a deleted topic is gone", deleteTopics},
 		{"append and read", appendAndRead},
 		{"reads return whole batches", readLimits},

@@ -113,6 +113,7 @@ func setup(b *box) backendtest.Setup {
 	return backendtest.Setup{
 		Backend: b.store, Reopen: b.reopen, Crash: b.kill, Backup: b.backup,
 		Retain:   func() { b.store.Retain() },
+		Compact:  func() { b.store.Compact() },
 		Verbatim: true, KeepsProducers: true,
 	}
 }
