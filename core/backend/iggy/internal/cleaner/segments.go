@@ -20,10 +20,10 @@ import (
 const (
 	emptySegmentsNeeded = 2
 	// segmentsPerRound keeps one partition from delaying the others for long.
-	segmentsPerRound = 32
+	segmentsPerRound = 16
 	// The cleaner checks so often, and so far apart, whether a deletion has completed.
-	deletionChecks   = 20
-	deletionInterval = 50 * time.Millisecond
+	deletionChecks   = 30
+	deletionInterval = 100 * time.Millisecond
 )
 
 // reclaim is how far the leading segments of a log are known to hold nothing visible.

@@ -1,0 +1,45 @@
+package journal
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"iter"
+
+	"go.uber.org/zap"
+
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+)
+
+// ErrNoJournal is returned by Read if no gateway has used the stream yet.
+var ErrNoJournal = errors.New("the stream has no journal")
+
+// Read returns what the journal in a stream holds. It writes nothing and does not take
+// the lease, so it can run beside the owner. It may fail while the owner begins a new
+// generation. It is for the gateway's own tools.
+func Read(ctx context.Context, server driver.Storage, stream string) (View, error) {
+	j := &Journal{server: server, opts: Options{Stream: stream}}
+	numbers, err := j.generations(ctx)
+	if err != nil && !driver.IsMissing(err) {
+		return nil, err
+	}
+	for _, n := range numbers {
+		l := newTopicLog(server, stream, n, zap.NewNop())
+		if err := l.replay(ctx, nil); err != nil {
+			return nil, fmt.Errorf("journal in stream %s: %w", stream, err)
+		}
+		if l.state.marked {
+			return snapshot{l.state.content}, nil
+		}
+	}
+	return nil, ErrNoJournal
+}
+
+// snapshot is the View of a replayed log.
+type snapshot struct{ content *live }
+
+func (s snapshot) Get(key string) ([]byte, bool) { return s.content.get(key) }
+
+func (s snapshot) Scan(prefix string) iter.Seq2[string, []byte] {
+	return scan(s.content.moment(), prefix)
+}
