@@ -14,6 +14,7 @@ type Code int16
 
 // The codes that a coordinator answers.
 const (
+	UnknownServerError        Code = -1
 	None                      Code = 0
 	CoordinatorLoadInProgress Code = 14
 	CoordinatorNotAvailable   Code = 15
@@ -24,12 +25,18 @@ const (
 	UnknownMemberID           Code = 25
 	InvalidSessionTimeout     Code = 26
 	RebalanceInProgress       Code = 27
+	UnsupportedVersion        Code = 35
 	InvalidRequest            Code = 42
 	NonEmptyGroup             Code = 68
 	GroupIDNotFound           Code = 69
 	MemberIDRequired          Code = 79
 	GroupMaxSizeReached       Code = 81
 	FencedInstanceID          Code = 82
+	FencedMemberEpoch         Code = 110
+	UnreleasedInstanceID      Code = 111
+	UnsupportedAssignor       Code = 112
+	StaleMemberEpoch          Code = 113
+	InvalidRegularExpression  Code = 128
 )
 
 var codeNames = map[Code]string{
@@ -40,6 +47,10 @@ var codeNames = map[Code]string{
 	InvalidSessionTimeout: "INVALID_SESSION_TIMEOUT", RebalanceInProgress: "REBALANCE_IN_PROGRESS",
 	InvalidRequest: "INVALID_REQUEST", GroupIDNotFound: "GROUP_ID_NOT_FOUND", MemberIDRequired: "MEMBER_ID_REQUIRED",
 	GroupMaxSizeReached: "GROUP_MAX_SIZE_REACHED", FencedInstanceID: "FENCED_INSTANCE_ID",
+	UnknownServerError: "UNKNOWN_SERVER_ERROR", UnsupportedVersion: "UNSUPPORTED_VERSION",
+	FencedMemberEpoch: "FENCED_MEMBER_EPOCH", UnreleasedInstanceID: "UNRELEASED_INSTANCE_ID",
+	UnsupportedAssignor: "UNSUPPORTED_ASSIGNOR", StaleMemberEpoch: "STALE_MEMBER_EPOCH",
+	InvalidRegularExpression: "INVALID_REGULAR_EXPRESSION",
 }
 
 // String returns Kafka's name of the code.

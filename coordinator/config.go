@@ -1,7 +1,9 @@
 package coordinator
 
 import (
+	"cmp"
 	"fmt"
+	"math"
 	"time"
 )
 
@@ -29,6 +31,15 @@ type Config struct {
 	// NewMemberJoinTimeout is how long a new member may wait for its first join to
 	// complete before it is removed (default 5m).
 	NewMemberJoinTimeout time.Duration `koanf:"new_member_join_timeout"`
+	// ConsumerSessionTimeout is how long a member that uses the consumer group protocol
+	// (KIP-848) stays in its group without a heartbeat (default 45s; 0: the default).
+	ConsumerSessionTimeout time.Duration `koanf:"consumer_session_timeout"`
+	// ConsumerHeartbeatInterval is how often members that use the consumer group
+	// protocol send heartbeats (default 5s; 0: the default).
+	ConsumerHeartbeatInterval time.Duration `koanf:"consumer_heartbeat_interval"`
+	// ConsumerAssignor is the assignor of a consumer group whose members request none:
+	// uniform, range or a plugin's (default uniform).
+	ConsumerAssignor string `koanf:"consumer_assignor"`
 	// MaxGroups is the maximum number of groups (default 100000).
 	MaxGroups int `koanf:"max_groups"`
 	// MaxMembers is the maximum number of members in one group, including pending
@@ -42,7 +53,8 @@ type Config struct {
 	MaxProtocols int `koanf:"max_protocols"`
 	// MaxMemberBytes is the maximum combined size of the instance ID, protocol names
 	// and metadata in one JoinGroup request, and the maximum size of one assignment
-	// (default 1MiB).
+	// (default 1MiB). It also limits the IDs and subscription in a ConsumerGroupHeartbeat
+	// request.
 	MaxMemberBytes int `koanf:"max_member_bytes"`
 	// MaxRosterBytes is the maximum combined size of one group's member IDs, instance
 	// IDs and each member's largest metadata (default 64MiB). The durable coordinator
@@ -102,7 +114,16 @@ func DefaultConfig() Config {
 		RetainClientIdentity:  Auto,
 		OffsetsRetention:      7 * 24 * time.Hour,
 		OffsetsCheckInterval:  10 * time.Minute,
-	}
+	}.WithDefaults()
+}
+
+// WithDefaults returns c with the defaults in place of the consumer group settings
+// that are zero.
+func (c Config) WithDefaults() Config {
+	c.ConsumerSessionTimeout = cmp.Or(c.ConsumerSessionTimeout, 45*time.Second)
+	c.ConsumerHeartbeatInterval = cmp.Or(c.ConsumerHeartbeatInterval, 5*time.Second)
+	c.ConsumerAssignor = cmp.Or(c.ConsumerAssignor, "uniform")
+	return c
 }
 
 // Validate returns every fault of the configuration, each with the full name of
@@ -129,6 +150,16 @@ func (c Config) Validate() []error {
 	notNegative("max_rebalance_timeout", c.MaxRebalanceTimeout)
 	notNegative("initial_rebalance_delay", c.InitialRebalanceDelay)
 	positive("new_member_join_timeout", c.NewMemberJoinTimeout, c.NewMemberJoinTimeout > 0)
+	c = c.WithDefaults()
+	if c.ConsumerHeartbeatInterval < time.Millisecond {
+		fault("consumer_heartbeat_interval", "%v is below 1ms", c.ConsumerHeartbeatInterval)
+	}
+	if c.ConsumerSessionTimeout <= c.ConsumerHeartbeatInterval {
+		fault("consumer_session_timeout", "%v is not above groups.consumer_heartbeat_interval, %v", c.ConsumerSessionTimeout, c.ConsumerHeartbeatInterval)
+	}
+	if longest := math.MaxInt32 * time.Millisecond; c.ConsumerSessionTimeout > longest {
+		fault("consumer_session_timeout", "%v is above the protocol's limit, %v", c.ConsumerSessionTimeout, longest)
+	}
 	positive("max_groups", c.MaxGroups, c.MaxGroups > 0)
 	positive("max_members", c.MaxMembers, c.MaxMembers > 0)
 	positive("max_total_members", c.MaxTotalMembers, c.MaxTotalMembers > 0)

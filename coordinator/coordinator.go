@@ -1,6 +1,7 @@
-// Package coordinator is the contract of the classic group coordinator: what
+// Package coordinator is the contract of the group coordinator: what
 // stands behind JoinGroup, SyncGroup, Heartbeat, LeaveGroup, DescribeGroups,
-// ListGroups, DeleteGroups and the group check of OffsetCommit.
+// ListGroups, DeleteGroups and the group check of OffsetCommit. The consumer group
+// protocol (KIP-848) is the optional capability [ConsumerGroups].
 //
 // Values in, values out: there is no wire type, no connection and no version
 // number here, only what the versions of the protocol mean to the group.
@@ -21,6 +22,7 @@
 package coordinator
 
 import (
+	"cmp"
 	"context"
 	"time"
 )
@@ -143,7 +145,9 @@ type HeartbeatRequest struct {
 	Group      string
 	MemberID   string
 	InstanceID *string
-	Generation int32
+	Generation int32 // in a consumer group, the member epoch
+	// Commit is read only by CheckCommit, and only for a consumer group. It may be nil.
+	Commit *Commit
 }
 
 // Leaver answers LeaveGroup.
@@ -188,13 +192,14 @@ type Bill struct {
 }
 
 // Description is a group as DescribeGroups shows it. A group that is not there
-// has the state Dead and nothing else but its id.
+// has the state Dead and nothing else but its id. So has a consumer group, and Type.
 type Description struct {
 	Group        string
 	State        State
 	ProtocolType string
 	Protocol     string // the selected one, in every state
 	Members      []MemberDescription
+	Type         string // TypeConsumer, or ""
 }
 
 // MemberDescription is a member as DescribeGroups shows it.
@@ -226,7 +231,11 @@ type Listing struct {
 	Group        string
 	ProtocolType string
 	State        State
+	Type         string // TypeConsumer, or "" for a classic group
 }
+
+// GroupType returns TypeClassic or TypeConsumer.
+func (l Listing) GroupType() string { return cmp.Or(l.Type, TypeClassic) }
 
 // Remover answers DeleteGroups.
 type Remover interface {
@@ -272,7 +281,7 @@ type Counts struct {
 	Rebalances uint64 // completed since the start
 }
 
-// TypeClassic is the type of every group of this coordinator (KIP-848).
+// TypeClassic is the type of a group that uses the classic protocol.
 const TypeClassic = "classic"
 
 // State is the phase of a group, in Kafka's words.

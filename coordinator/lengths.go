@@ -16,6 +16,7 @@ type Lengths struct {
 	ClientHosts  Sum
 	Metadata     Sum // of the selected protocol
 	Assignments  Sum
+	Type         string // as in Description
 }
 
 // Sum adds up one field of several members, for either way in which Kafka

@@ -51,6 +51,7 @@ func Conform(t *testing.T, open Open, traits ...Traits) {
 	}
 	topics := []rules{
 		joinRules(), syncRules(), staticRules(), memberRules(), contextRules(), readRules(), limitRules(), adminRules(),
+		consumerRules(),
 	}
 	if own.Keeps {
 		topics = append(topics, keepRules())

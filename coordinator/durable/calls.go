@@ -88,3 +88,31 @@ func (c *Coordinator) History(ctx context.Context, group string) []coordinator.R
 
 // Count counts over all groups; see [coordinator.Counter].
 func (c *Coordinator) Count() coordinator.Counts { return c.host.Count() }
+
+// ConsumerHeartbeat implements [coordinator.ConsumerGroups].
+func (c *Coordinator) ConsumerHeartbeat(ctx context.Context, r coordinator.ConsumerHeartbeatRequest) coordinator.ConsumerHeartbeatResult {
+	if !c.ready.Load() {
+		return coordinator.ConsumerHeartbeatResult{Code: loading}
+	}
+	return c.host.ConsumerHeartbeat(ctx, r)
+}
+
+// DescribeConsumers implements [coordinator.ConsumerGroups]. It waits until the groups
+// are loaded.
+func (c *Coordinator) DescribeConsumers(ctx context.Context, ids []string, b coordinator.ConsumerBill) ([]coordinator.ConsumerDescription, error) {
+	if !c.wait(ctx) {
+		return nil, errors.Join(errStopped, ctx.Err())
+	}
+	return c.host.DescribeConsumers(ctx, ids, b)
+}
+
+// CheckFetch implements [coordinator.ConsumerGroups].
+func (c *Coordinator) CheckFetch(ctx context.Context, group, memberID string, epoch int32) coordinator.Code {
+	if !c.ready.Load() {
+		return loading
+	}
+	return c.host.CheckFetch(ctx, group, memberID, epoch)
+}
+
+// PersistsGroups implements [coordinator.Persistent].
+func (c *Coordinator) PersistsGroups() bool { return true }

@@ -52,7 +52,11 @@ type Coordinator struct {
 	tasks  sync.WaitGroup
 }
 
-var _ coordinator.Coordinator = (*Coordinator)(nil)
+var (
+	_ coordinator.Coordinator    = (*Coordinator)(nil)
+	_ coordinator.ConsumerGroups = (*Coordinator)(nil)
+	_ coordinator.Persistent     = (*Coordinator)(nil)
+)
 
 // New returns a coordinator that has no groups until it is started. The
 // configuration must be valid.

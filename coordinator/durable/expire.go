@@ -1,16 +1,17 @@
 package durable
 
 import (
+	"slices"
 	"time"
 
 	"go.uber.org/zap"
 
 	"github.com/iggykafka/gateway/coordinator"
-	"github.com/iggykafka/gateway/coordinator/group"
+	"github.com/iggykafka/gateway/coordinator/consumer"
 )
 
-// consumer is the protocol type whose metadata says what a member subscribes to.
-const consumer = "consumer"
+// consumerProtocol is the protocol type whose metadata says what a member subscribes to.
+const consumerProtocol = "consumer"
 
 // commitGrace is how long after a commit from outside was let in its group is not
 // taken for one without offsets: the offset may still be on its way to the ledger.
@@ -42,7 +43,7 @@ func (c *Coordinator) checkAll() {
 func (c *Coordinator) checkGroup(id string) error {
 	now := c.clock.Now()
 	var due due
-	c.host.Look(id, func(g *group.Group) { due = c.due(g, now) })
+	c.host.Inspect(id, func(g *consumer.Group) { due = c.due(g, now) })
 	if !due.look {
 		return nil
 	}
@@ -50,7 +51,7 @@ func (c *Coordinator) checkGroup(id string) error {
 	if err != nil || left > 0 || !due.idle {
 		return err
 	}
-	code := c.host.RemoveIf(c.ctx, id, func(g *group.Group) bool {
+	code := c.host.RemoveWhen(c.ctx, id, func(g *consumer.Group) bool {
 		return g.EmptySince().Equal(due.since) && c.clock.Now().Sub(g.LastCommit()) >= commitGrace
 	})
 	if code == coordinator.None {
@@ -73,8 +74,8 @@ type due struct {
 //	no members, protocol type known    each retention after its commit, but none
 //	                                   until retention after the last member went
 //	no members otherwise               each retention after its commit
-//	Stable, of consumers               each retention after its commit, but for those of
-//	                                   topics that a member subscribes to
+//	Stable, of consumers,              each retention after its commit, but for those of
+//	or a consumer group                topics that a member subscribes to
 //	all others                         none
 //
 // Of a group without members Kafka takes all of them retention after the last one
@@ -82,7 +83,7 @@ type due struct {
 // coordinator had the group. They stay.
 //
 // A member whose subscription cannot be read may subscribe to anything.
-func (c *Coordinator) due(g *group.Group, now time.Time) due {
+func (c *Coordinator) due(g *consumer.Group, now time.Time) due {
 	l := g.List()
 	switch {
 	case l.State == coordinator.Empty && g.Idle():
@@ -91,7 +92,13 @@ func (c *Coordinator) due(g *group.Group, now time.Time) due {
 			d.before = time.Unix(0, 0) // only to learn whether there are any
 		}
 		return d
-	case l.State == coordinator.Stable && l.ProtocolType == consumer:
+	case l.Type == coordinator.TypeConsumer:
+		topics := g.SubscribedTopics()
+		return due{look: true, before: now.Add(-c.cfg.OffsetsRetention), keep: func(topic string) bool {
+			_, found := slices.BinarySearch(topics, topic)
+			return found
+		}}
+	case l.State == coordinator.Stable && l.ProtocolType == consumerProtocol:
 		if topics, ok := subscribed(g.Describe().Members); ok {
 			return due{look: true, before: now.Add(-c.cfg.OffsetsRetention), keep: func(topic string) bool { return topics[topic] }}
 		}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/coordinator/chosen"
+	"github.com/iggykafka/gateway/coordinator/host"
 )
 
 // Params is what the coordinator is made of.
@@ -21,18 +22,25 @@ type Params struct {
 
 // Module provides the durable coordinator, whatever groups.coordinator says. It
 // needs a coordinator.Config, a coordinator.Ledger and a log.
-var Module = fx.Module("durable", fx.Provide(provide))
+var Module = fx.Module("durable", fx.Provide(func(p Params, plugins host.Plugins) (coordinator.Coordinator, error) {
+	options, err := plugins.Options(p.Config)
+	if err != nil {
+		return nil, err
+	}
+	return provide(p, options), nil
+}))
 
 // Candidate is the line of the durable coordinator in a list to choose from.
-var Candidate = fx.Provide(func(p Params) chosen.Out {
+var Candidate = fx.Provide(func(p Params, plugins host.Plugins) (chosen.Out, error) {
+	options, err := plugins.Options(p.Config)
 	return chosen.Out{Candidate: chosen.Candidate{
 		Name: "durable",
-		Make: func() coordinator.Coordinator { return provide(p) },
-	}}
+		Make: func() coordinator.Coordinator { return provide(p, options) },
+	}}, err
 })
 
-func provide(p Params) coordinator.Coordinator {
-	c := New(p.Config, p.Ledger, p.Log.Named("groups"))
+func provide(p Params, options []host.Option) coordinator.Coordinator {
+	c := New(p.Config, p.Ledger, p.Log.Named("groups"), options...)
 	c.shutDown = func() { _ = p.Shutdowner.Shutdown(fx.ExitCode(1)) }
 	p.Lifecycle.Append(fx.StartStopHook(c.Start, c.Stop))
 	return c

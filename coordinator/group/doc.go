@@ -47,5 +47,5 @@
 //
 // KIP-62 (rebalance timeout), KIP-134 (initial delay), KIP-345 (static members),
 // KIP-394 (member id required), KIP-559 (protocol in SyncGroup), KIP-814 (skip
-// the assignment). Not here: KIP-848 groups, whose protocol is another.
+// the assignment). Package consumer has the consumer group protocol (KIP-848).
 package group

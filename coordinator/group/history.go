@@ -36,6 +36,7 @@ const (
 	syncMissed
 	notSaved
 	restored
+	downgraded
 )
 
 var reasons = [...]string{
@@ -49,6 +50,7 @@ var reasons = [...]string{
 	syncMissed:       "a member did not come for its assignment",
 	notSaved:         "the assignments could not be saved",
 	restored:         "the gateway started again in the middle of a rebalance",
+	downgraded:       "the last member with the consumer protocol left",
 }
 
 // record is a [coordinator.Rebalance] in little room: many groups have some.
@@ -107,6 +109,7 @@ type Mark struct {
 	Usage        Usage
 	State        coordinator.State
 	ProtocolType string
+	Type         string // as in coordinator.Listing
 	Rebalances   uint32 // completed; it only grows
 }
 

@@ -115,7 +115,7 @@ func TestHostileSnapshots(t *testing.T) {
 		_, err := group.Restore("g", &cfg, []byte(state), epoch)
 		require.ErrorContains(t, err, "invalid group snapshot", name)
 	}
-	_, err := group.Restore("g", &cfg, append([]byte{2}, good[1:]...), epoch)
+	_, err := group.Restore("g", &cfg, append([]byte{3}, good[1:]...), epoch)
 	require.ErrorIs(t, err, format.ErrNewer)
 }
 

@@ -4,6 +4,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/iggykafka/gateway/coordinator/consumer"
 	"github.com/iggykafka/gateway/coordinator/group"
 )
 
@@ -14,7 +15,7 @@ type entry struct {
 	mu      sync.Mutex
 	gone    bool // deleted: look up again
 	stored  bool // the store may have a state of it
-	machine *group.Group
+	machine *consumer.Group
 	last    group.Call
 	waiting map[group.Call]chan group.Effect
 	saves   *saves      // nil while there is nothing to save
@@ -80,15 +81,22 @@ func (c *Host) create(id string) *entry {
 	}
 }
 
-// release settles a locked entry after a step, and unlocks it. The totals get
+// release settles a locked entry and unlocks it.
+func (c *Host) release(e *entry, before group.Mark, reserved group.Usage, effects []group.Effect) {
+	defer e.mu.Unlock()
+	c.settle(e, before, reserved, effects)
+}
+
+// settle completes a step of a locked entry. The totals get
 // what the group has really grown by; what has to be saved is; answers go to
 // whoever waits, each on its own channel, so that a join wakes nobody but those it
 // answers; an empty group goes; and the timer runs for the next deadline.
-func (c *Host) release(e *entry, before group.Mark, reserved group.Usage, effects []group.Effect) {
-	defer e.mu.Unlock()
+func (c *Host) settle(e *entry, before group.Mark, reserved group.Usage, effects []group.Effect) {
+	more := e.machine.Reserved()
+	reserved = group.Usage{Members: reserved.Members + more.Members, Bytes: reserved.Bytes + more.Bytes}
 	if after := e.machine.Mark(); after != before || reserved != (group.Usage{}) {
 		c.totals.settle(reserved, before, after)
-		if after.State != before.State || after.ProtocolType != before.ProtocolType {
+		if after.State != before.State || after.ProtocolType != before.ProtocolType || after.Type != before.Type {
 			c.listings.changed()
 		}
 	}

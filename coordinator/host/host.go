@@ -1,5 +1,5 @@
 // Package host is what coordinators of this project have in common: around the
-// group machine of package group it puts locks, a clock, parked calls, limits over
+// state machines of packages group and consumer it puts locks, a clock, parked calls, limits over
 // all groups and, for a coordinator that keeps groups, their saves. It is a
 // [coordinator.Coordinator]; memory and durable are hosts with their own rules.
 //
@@ -35,18 +35,21 @@ import (
 	"golang.org/x/sync/singleflight"
 
 	"github.com/iggykafka/gateway/coordinator"
+	"github.com/iggykafka/gateway/coordinator/consumer"
 	"github.com/iggykafka/gateway/coordinator/group"
 )
 
 // Host keeps groups. Make one with [New].
 type Host struct {
-	cfg    coordinator.Config
-	clock  Clock
-	newID  func(coordinator.JoinRequest) string
-	keeper *keeper // nil: groups go with their last member
-	totals totals
-	sweeps singleflight.Group
-	swept  time.Time // by the last sweep
+	cfg      coordinator.Config
+	env      consumer.Env
+	settings coordinator.GroupSettings // may be nil
+	clock    Clock
+	newID    func(coordinator.JoinRequest) string
+	keeper   *keeper // nil: groups go with their last member
+	totals   totals
+	sweeps   singleflight.Group
+	swept    time.Time // by the last sweep
 
 	listings listings
 
@@ -75,21 +78,23 @@ func WithMemberIDs(next func(coordinator.JoinRequest) string) Option {
 func New(cfg coordinator.Config, opts ...Option) *Host {
 	cfg.RetainClientIdentity = cfg.RetainClientIdentity.Or(coordinator.Off)
 	c := &Host{
-		cfg:    cfg,
+		cfg:    cfg.WithDefaults(),
 		clock:  systemClock{},
 		newID:  func(r coordinator.JoinRequest) string { return group.MemberID(r, uuid.New()) },
 		groups: make(map[string]*entry),
 	}
+	c.env = consumer.Env{
+		Config:         &c.cfg,
+		Assignors:      builtInAssignors(),
+		Reserve:        func(u group.Usage) bool { return c.totals.reserve(&c.cfg, u) == u },
+		AssignorFailed: func(string, string, error) {},
+	}
 	for _, opt := range opts {
 		opt(c)
 	}
+	c.env.Keep = c.keeper != nil
 	return c
 }
 
 // machine returns a new machine with the rules of this host.
-func (c *Host) machine(id string) *group.Group {
-	if c.keeper != nil {
-		return group.NewKept(id, &c.cfg)
-	}
-	return group.New(id, &c.cfg)
-}
+func (c *Host) machine(id string) *consumer.Group { return consumer.New(id, &c.env) }

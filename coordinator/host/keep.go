@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/iggykafka/gateway/coordinator"
+	"github.com/iggykafka/gateway/coordinator/consumer"
 	"github.com/iggykafka/gateway/coordinator/group"
 )
 
@@ -31,6 +32,10 @@ type Save func(ctx context.Context, group string, state []byte) error
 // COORDINATOR_NOT_AVAILABLE and a generation that began or got its assignments
 // ends with a new rebalance, as in Kafka. That a group became empty is tried again
 // until it is stored.
+//
+// A consumer group changes with many heartbeats, so its snapshot is taken only when a
+// save begins, and one save covers all changes before it. A heartbeat waits only if
+// its own member has changed. A failed save is retried until it succeeds.
 func Kept(save Save) Option {
 	return func(h *Host) {
 		ctx, cancel := context.WithCancel(context.Background())
@@ -69,9 +74,9 @@ func (k *keeper) start(saver func()) bool {
 // was there is there. Of a state that cannot be read only the group's name is
 // taken in, and the error says so.
 func (c *Host) Restore(id string, state []byte) error {
-	g, err := group.Restore(id, &c.cfg, state, c.clock.Now())
+	g, err := consumer.Restore(id, &c.env, state, c.clock.Now())
 	if err != nil {
-		g, _ = group.Restore(id, &c.cfg, nil, c.clock.Now())
+		g, _ = consumer.Restore(id, &c.env, nil, c.clock.Now())
 	}
 	before := group.Mark{State: coordinator.Dead, Rebalances: g.Mark().Rebalances}
 	c.totals.settle(group.Usage{}, before, g.Mark())
@@ -142,12 +147,32 @@ func (c *Host) pause(s *saves) {
 	if n := s.failed - 1; n < 6 { // 2⁶ s is more than the longest
 		d = firstPause << n
 	}
+	c.sleep(d, s.more)
+}
+
+// A consumer group that many members change at once pauses between saves, so that it
+// writes about 4 MB a second at most, however many heartbeats arrive.
+const (
+	pausePerByte = 250 * time.Nanosecond
+	longestPace  = 500 * time.Millisecond
+	shortestPace = time.Millisecond
+)
+
+// pace waits after a save of some bytes, so that the next one covers more changes.
+func (c *Host) pace(bytes int) {
+	if d := time.Duration(bytes) * pausePerByte; d >= shortestPace {
+		c.sleep(min(d, longestPace), nil)
+	}
+}
+
+// sleep waits for a time, for a value from interrupt, or until the host is closed.
+func (c *Host) sleep(d time.Duration, interrupt <-chan struct{}) {
 	over := make(chan struct{})
 	stop := c.clock.AfterFunc(d, func() { close(over) })
 	defer stop()
 	select {
 	case <-over:
-	case <-s.more:
+	case <-interrupt:
 	case <-c.keeper.closing:
 	}
 }

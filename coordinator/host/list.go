@@ -50,14 +50,15 @@ func (l *listings) put(changes uint64, all []coordinator.Listing) {
 // List shows every group that passes the filter; see [coordinator.Lister]. Nothing
 // is ticked: reading must not open rebalances.
 func (c *Host) List(_ context.Context, f coordinator.Filter) []coordinator.Listing {
-	if !accepts(f.Types, coordinator.TypeClassic) {
+	classic, modern := accepts(f.Types, coordinator.TypeClassic), accepts(f.Types, coordinator.TypeConsumer)
+	if !classic && !modern {
 		return nil
 	}
 	all, ok := c.listings.get()
 	if !ok {
 		all = c.list()
 	}
-	if len(f.States) == 0 {
+	if len(f.States) == 0 && classic && modern {
 		return all
 	}
 	out := make([]coordinator.Listing, 0, len(all))
@@ -68,7 +69,7 @@ func (c *Host) List(_ context.Context, f coordinator.Filter) []coordinator.Listi
 			pass = accepts(f.States, string(l.State))
 			passes[l.State] = pass
 		}
-		if pass {
+		if isModern := l.Type == coordinator.TypeConsumer; pass && (isModern && modern || !isModern && classic) {
 			out = append(out, l)
 		}
 	}

@@ -7,68 +7,68 @@ import (
 	"time"
 
 	"github.com/iggykafka/gateway/coordinator"
+	"github.com/iggykafka/gateway/coordinator/consumer"
 	"github.com/iggykafka/gateway/coordinator/group"
 )
 
-// Describe shows groups; see [coordinator.Describer]. Each group is seen as it
-// is at one moment, but not all at the same one. The first pass ticks and adds up
-// prices, from stored lengths; only when the whole fits does the second one copy.
-// In between no lock is held, so the second pass prices again.
+// Describe shows groups; see [coordinator.Describer].
 func (c *Host) Describe(ctx context.Context, ids []string, b coordinator.Bill) ([]coordinator.Description, error) {
+	price := func(g *consumer.Group) int64 { return b.Price(g.Lengths()) }
+	return describe(ctx, c, ids, b.Limit, b.Reserve, price, (*consumer.Group).Describe)
+}
+
+// describe copies groups if their prices are within a limit. Each group is seen as it
+// is at one moment, but not all at the same one. The first pass ticks and adds up
+// prices; only when the whole fits does the second one copy. No lock is held in
+// between, so the second pass prices again.
+func describe[D any](
+	ctx context.Context, c *Host, ids []string, limit int64, reserve func(context.Context, int64) error,
+	price func(*consumer.Group) int64, describeOne func(*consumer.Group) D,
+) ([]D, error) {
 	ids = distinct(ids)
 	var sum int64
 	prices, entries := make([]int64, len(ids)), make([]*entry, len(ids))
 	for i, id := range ids {
-		entries[i] = c.lookup(id)
-		prices[i] = b.Price(c.lengths(id, entries[i]))
-		if sum += prices[i]; sum > b.Limit {
+		if e := c.lookup(id); e == nil {
+			prices[i] = price(c.machine(id))
+		} else {
+			before := e.machine.Mark()
+			effects := e.machine.Tick(c.clock.Now())
+			entries[i], prices[i] = e, price(e.machine)
+			c.release(e, before, group.Usage{}, effects)
+		}
+		if sum += prices[i]; sum > limit {
 			return nil, coordinator.ErrTooLarge
 		}
 	}
-	if b.Reserve != nil {
-		if err := b.Reserve(ctx, sum); err != nil {
+	if reserve != nil {
+		if err := reserve(ctx, sum); err != nil {
 			return nil, err
 		}
 	}
-	out := make([]coordinator.Description, len(ids))
+	out := make([]D, len(ids))
 	for i, id := range ids {
-		d, ok := c.describe(id, entries[i], func(l coordinator.Lengths) bool { // it may have grown since
-			sum += b.Price(l) - prices[i]
-			return sum <= b.Limit
+		c.revisit(id, entries[i], func(g *consumer.Group) {
+			if sum += price(g) - prices[i]; sum <= limit {
+				out[i] = describeOne(g)
+			}
 		})
-		if !ok {
+		if sum > limit {
 			return nil, coordinator.ErrTooLarge
 		}
-		out[i] = d
 	}
 	return out, nil
 }
 
-// lengths ticks a group and returns what it is priced by. The entry is locked,
-// or nil if there is no group; it is unlocked.
-func (c *Host) lengths(id string, e *entry) coordinator.Lengths {
-	if e == nil {
-		return c.machine(id).Lengths()
-	}
-	before := e.machine.Mark()
-	effects := e.machine.Tick(c.clock.Now())
-	lengths := e.machine.Lengths()
-	c.release(e, before, group.Usage{}, effects)
-	return lengths
-}
-
-// describe copies a group that fits, without a tick. The entry is the one that
-// was found before, if any.
-func (c *Host) describe(id string, e *entry, fits func(coordinator.Lengths) bool) (coordinator.Description, bool) {
+// revisit calls with for a locked group, or for an empty one if it does not exist.
+// The entry is the one that was found before, if any.
+func (c *Host) revisit(id string, e *entry, with func(*consumer.Group)) {
 	if e = c.relock(id, e); e == nil {
-		absent := c.machine(id)
-		return absent.Describe(), fits(absent.Lengths())
+		with(c.machine(id))
+		return
 	}
 	defer e.mu.Unlock()
-	if !fits(e.machine.Lengths()) {
-		return coordinator.Description{}, false
-	}
-	return e.machine.Describe(), true
+	with(e.machine)
 }
 
 // entries returns all entries, in no order.
@@ -153,8 +153,18 @@ func (c *Host) IDs() []string {
 	return out
 }
 
-// Look calls with for a group, under its lock, if it is there.
+// Look is Inspect for a classic group.
 func (c *Host) Look(id string, with func(*group.Group)) {
+	c.Inspect(id, func(g *consumer.Group) {
+		if classic := g.Classic(); classic != nil {
+			with(classic)
+		}
+	})
+}
+
+// Inspect calls with for a group, under its lock, if it exists. with must not change
+// the group.
+func (c *Host) Inspect(id string, with func(*consumer.Group)) {
 	if e := c.lookup(id); e != nil {
 		defer e.mu.Unlock()
 		with(e.machine)

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/iggykafka/gateway/coordinator"
+	"github.com/iggykafka/gateway/coordinator/consumer"
 	"github.com/iggykafka/gateway/coordinator/group"
 )
 
@@ -22,6 +23,34 @@ type save struct {
 	generation int32
 	held       []group.Effect
 	removals   []chan<- coordinator.Code
+
+	// deferred means that state and revision are taken when the save begins.
+	deferred   bool
+	revision   uint64
+	heartbeats []chan<- bool
+}
+
+// await returns a channel that reports whether the newest save succeeded.
+func (s *saves) await() <-chan bool {
+	done := make(chan bool, 1)
+	last := s.last()
+	if last == nil { // the host is closed
+		done <- false
+		return done
+	}
+	last.heartbeats = append(last.heartbeats, done)
+	if last == s.next {
+		s.wake()
+	}
+	return done
+}
+
+// wake ends the pause after a failed save.
+func (s *saves) wake() {
+	select {
+	case s.more <- struct{}{}:
+	default:
+	}
 }
 
 // last returns the newest save that is not done, or nil.
@@ -66,13 +95,22 @@ func (c *Host) hold(e *entry, effects []group.Effect) []group.Effect {
 		}
 	}
 	if unsaved := e.machine.Unsaved(); unsaved != group.Saved {
-		c.enqueue(e, e.machine.Snapshot(), unsaved)
+		c.enqueueState(e, unsaved)
 	}
 	if s := e.saves.last(); s != nil {
 		s.held = append(s.held, held...)
 		return now
 	}
 	return append(now, refusals(held)...) // nothing is saved any more
+}
+
+// enqueueState has the current state of a locked entry saved.
+func (c *Host) enqueueState(e *entry, unsaved group.Unsaved) {
+	if e.machine.Classic() != nil {
+		c.enqueue(e, e.machine.Snapshot(), unsaved)
+	} else if s := c.enqueue(e, nil, unsaved); s != nil {
+		s.deferred = true
+	}
 }
 
 // enqueue has a state of a locked entry saved after what is being saved. It
@@ -90,10 +128,8 @@ func (c *Host) enqueue(e *entry, state []byte, unsaved group.Unsaved) *save {
 	}
 	s := e.saves.next
 	s.state, s.unsaved, s.generation = state, max(s.unsaved, unsaved), e.machine.Generation()
-	select {
-	case e.saves.more <- struct{}{}:
-	default:
-	}
+	s.deferred = false
+	e.saves.wake()
 	return s
 }
 
@@ -108,14 +144,25 @@ func (c *Host) saver(e *entry) {
 			return
 		}
 		e.saves.now, e.saves.next = s, nil
+		if s.deferred {
+			s.state, s.revision = e.machine.Snapshot(), e.machine.Revision()
+		}
 		e.stored = true // or not, when it fails: nobody knows
 		e.mu.Unlock()
 		err := c.keeper.save(c.keeper.ctx, e.id, s.state)
 		e.mu.Lock()
 		e.saves.now = nil
+		for _, done := range s.heartbeats {
+			done <- err == nil
+		}
 		if err == nil {
 			e.saves.failed = 0
+			// A lone client that waits for each response gains nothing from a pause.
+			busy := s.deferred && (len(s.heartbeats) > 1 || e.saves.next != nil)
 			c.saved(e, s)
+			if busy {
+				c.pace(len(s.state))
+			}
 			continue
 		}
 		e.saves.failed++
@@ -130,15 +177,16 @@ func (c *Host) saver(e *entry) {
 func (c *Host) saved(e *entry, s *save) {
 	before := e.machine.Mark()
 	code := coordinator.NonEmptyGroup
+	e.machine.MarkSaved(s.revision)
 	if s.state == nil {
 		e.stored = false
 		switch {
-		case e.saves.next != nil && e.saves.next.state != nil: // it goes on
+		case e.saves.next != nil && (e.saves.next.state != nil || e.saves.next.deferred): // it goes on
 		case e.machine.Idle():
 			e.machine.Forget()
 			code = coordinator.None
 		default: // somebody came just now, and the generation must not go back
-			c.enqueue(e, e.machine.Snapshot(), group.Changed)
+			c.enqueueState(e, group.Changed)
 		}
 	}
 	for _, eff := range s.held {
@@ -168,7 +216,12 @@ func (c *Host) unsaved(e *entry, s *save) (again *saves) {
 	// Of a group with members the next generation will be saved. An empty one has
 	// nothing else to come; should the gateway end before it is stored, its last
 	// members are found again, and end with their sessions.
-	if s.state != nil && e.saves.next == nil && e.machine.Idle() && !e.machine.Empty() && c.open() {
+	switch {
+	case e.saves.next != nil || !c.open():
+	case e.machine.Classic() == nil: // also if a removal failed, which may have replaced a change
+		e.saves.next = &save{deferred: true, unsaved: group.Changed}
+		again = e.saves
+	case s.state != nil && e.machine.Idle() && !e.machine.Empty():
 		e.saves.next = &save{state: e.machine.Snapshot(), unsaved: group.Changed, generation: e.machine.Generation()}
 		again = e.saves
 	}
@@ -207,12 +260,17 @@ func refusals(held []group.Effect) []group.Effect {
 // when that could not be done, and then the group is still there. Somebody who
 // joins meanwhile saves it: NonEmptyGroup.
 func (c *Host) Remove(ctx context.Context, id string) coordinator.Code {
-	return c.RemoveIf(ctx, id, func(*group.Group) bool { return true })
+	return c.RemoveWhen(ctx, id, func(*consumer.Group) bool { return true })
 }
 
-// RemoveIf removes a group if, at that moment, it is one for which yes is true;
-// else it answers NonEmptyGroup.
+// RemoveIf is RemoveWhen for a classic group.
 func (c *Host) RemoveIf(ctx context.Context, id string, yes func(*group.Group) bool) coordinator.Code {
+	return c.RemoveWhen(ctx, id, func(g *consumer.Group) bool { return g.Classic() != nil && yes(g.Classic()) })
+}
+
+// RemoveWhen removes a group if yes is true for it at that moment. Otherwise it
+// returns NonEmptyGroup.
+func (c *Host) RemoveWhen(ctx context.Context, id string, yes func(*consumer.Group) bool) coordinator.Code {
 	e := c.lookup(id)
 	if e == nil {
 		return coordinator.GroupIDNotFound

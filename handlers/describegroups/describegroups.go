@@ -5,8 +5,9 @@
 // A group without members is what the coordinator makes of it: Empty, or not
 // there. A group that is not there is Dead, with error 0 up to v5 and
 // GROUP_ID_NOT_FOUND from v6 on (KIP-1043). KIP-345 (v4) adds instance ids.
-// Authorized operations (KIP-430, v3) are computed where there is an authorizer;
-// else the field stays at its omitted value. Groups of KIP-848 and KIP-932 have keys of their own.
+// Authorized operations (KIP-430, v3) are computed with an authorizer or a
+// [coordinator.Persistent] coordinator; otherwise the field is omitted. A consumer
+// group (KIP-848) is reported like one that does not exist.
 //
 // # Size
 //
@@ -31,7 +32,9 @@ import (
 // decode closes the connection: there is no top-level error code, and an empty
 // list of groups would look like success.
 func New(groups coordinator.Describer) handler.Handler {
-	return handler.New(0, 6, shape, handler.CloseConnection, describer{groups}.describe, handler.Sized(size), handler.Authorizes(
+	p, ok := coordinator.As[coordinator.Persistent](groups)
+	d := describer{groups: groups, alwaysOperations: ok && p.PersistsGroups()}
+	return handler.New(0, 6, shape, handler.CloseConnection, d.describe, handler.Sized(size), handler.Authorizes(
 		handler.Check{
 			Operation: kmsg.ACLOperationDescribe, Resource: kmsg.ACLResourceTypeGroup, Of: "each group",
 			Code: kerr.GroupAuthorizationFailed.Code,
@@ -40,7 +43,10 @@ func New(groups coordinator.Describer) handler.Handler {
 	))
 }
 
-type describer struct{ groups coordinator.Describer }
+type describer struct {
+	groups           coordinator.Describer
+	alwaysOperations bool // report authorized operations without an authorizer too
+}
 
 func (d describer) describe(ctx context.Context, call handler.Call, req *kmsg.DescribeGroupsRequest) (*kmsg.DescribeGroupsResponse, error) {
 	if err := call.Reserve(ctx, int64(len(req.Groups))*groupMemory); err != nil {
@@ -65,7 +71,7 @@ func (d describer) describe(ctx context.Context, call handler.Call, req *kmsg.De
 	}
 	for i := range found {
 		g := group(req.Version, &found[i])
-		if call.Access != nil && req.IncludeAuthorizedOperations && g.ErrorCode == 0 {
+		if (call.Access != nil || d.alwaysOperations) && req.IncludeAuthorizedOperations && g.ErrorCode == 0 {
 			g.AuthorizedOperations = call.Operations(ctx, kmsg.ACLResourceTypeGroup, g.Group)
 		}
 		resp.Groups = append(resp.Groups, g)
@@ -104,7 +110,7 @@ func group(version int16, d *coordinator.Description) kmsg.DescribeGroupsRespons
 	g := kmsg.NewDescribeGroupsResponseGroup()
 	g.Group, g.State = d.Group, string(d.State)
 	g.ProtocolType, g.Protocol = d.ProtocolType, d.Protocol
-	if text := message(version, d.Group, d.State); text != nil {
+	if text := message(version, d.Group, d.Type, d.State); text != nil {
 		g.ErrorCode, g.ErrorMessage = kerr.GroupIDNotFound.Code, text
 	}
 	g.Members = make([]kmsg.DescribeGroupsResponseGroupMember, len(d.Members))
@@ -123,12 +129,14 @@ const notFoundSince = 6
 
 // message is the text for a group that is not there; nil for others, and at
 // versions that have no such text.
-func message(version int16, id string, state coordinator.State) *string {
+func message(version int16, id, groupType string, state coordinator.State) *string {
 	if version < notFoundSince || state != coordinator.Dead {
 		return nil
 	}
-	text := "Group " + id + " not found."
-	return &text
+	if groupType == coordinator.TypeConsumer {
+		return new("Group " + id + " is not a classic group.")
+	}
+	return new("Group " + id + " not found.")
 }
 
 // distinct returns the ids without repeats, in the order of their first

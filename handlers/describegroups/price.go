@@ -94,7 +94,7 @@ func groupPrice(version int16, l *coordinator.Lengths) int64 {
 	}
 	if version >= 6 {
 		n := -1
-		if text := message(version, l.Group, l.State); text != nil {
+		if text := message(version, l.Group, l.Type, l.State); text != nil {
 			n = len(*text)
 		}
 		price += str(version, n)

@@ -7,8 +7,8 @@
 //
 // KIP-62 (v1: rebalance timeout), KIP-394 (v4: a newcomer is sent away with an
 // id first), KIP-345 (v5: instance ids), KIP-559 (v7: protocol type), KIP-800
-// (v8: reason, read and ignored), KIP-814 (v9: skip_assignment). The consumer
-// groups of KIP-848 use another key and are not served.
+// (v8: reason, read and ignored), KIP-814 (v9: skip_assignment). A classic member
+// may also join a consumer group (KIP-848), and then does not wait.
 package joingroup
 
 import (

@@ -2,7 +2,7 @@
 // that the coordinator keeps, sorted by id.
 //
 // KIP-518 (v4) adds the state and a filter over it, KIP-848 (v5) the type,
-// which is "classic" for every group, and a filter over it. A filter that names
+// "classic" or "consumer", and a filter over it. A filter that names
 // a value not in use here matches nothing, and is no error. Listing expires
 // nothing: it names no group. Whether a group is listed that has only committed
 // offsets is the coordinator's choice: durable does, as Empty, memory does not.
@@ -73,7 +73,7 @@ func answer(found []coordinator.Listing) *kmsg.ListGroupsResponse {
 		from, to := &found[i], &resp.Groups[i]
 		to.Default()
 		to.Group, to.ProtocolType = from.Group, from.ProtocolType
-		to.GroupState, to.GroupType = string(from.State), coordinator.TypeClassic
+		to.GroupState, to.GroupType = string(from.State), from.GroupType()
 	}
 	return resp
 }

@@ -22,9 +22,9 @@ func price(version int16, groups []coordinator.Listing) int64 {
 		if version >= 4 {
 			strings.Add(len(g.State), 1)
 		}
-	}
-	if version >= 5 {
-		strings.Add(len(coordinator.TypeClassic), len(groups))
+		if version >= 5 {
+			strings.Add(len(g.GroupType()), 1)
+		}
 	}
 	size := int64(4 + 2) // correlation id, error code
 	if version >= 1 {

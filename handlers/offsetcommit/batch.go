@@ -8,20 +8,32 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/errcode"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/topicadmin"
 )
 
-// topicIDs is the first version that names topics by id (KIP-848).
-const topicIDs = 10
+// The first versions with these parts of KIP-848.
+const (
+	memberEpochs = 9
+	topicIDs     = 10
+)
 
 // batch holds the partitions that nothing has refused so far: what to store,
 // and where the code of each goes in the response.
 type batch struct {
 	commits []backend.Commit
 	codes   []*int16
+}
+
+func (b *batch) partitions() []coordinator.Partition {
+	partitions := make([]coordinator.Partition, len(b.commits))
+	for i := range b.commits {
+		partitions[i] = coordinator.Partition(b.commits[i].Partition)
+	}
+	return partitions
 }
 
 // refuse gives every partition that is left the code.

@@ -2,8 +2,8 @@
 // stores how far a group has read.
 //
 // KIP-211 (v5 drops the retention time, which is ignored below), KIP-320 (v6:
-// leader epoch, stored), KIP-345 (v7: instance ids), KIP-848 (v10: topics by
-// id). Members of classic groups are checked against the coordinator; a commit
+// leader epoch, stored), KIP-345 (v7: instance ids), KIP-848 (v9: member
+// epochs; v10: topics by id). Members are checked against the coordinator; a commit
 // with a negative generation comes from outside the group and is accepted as
 // long as the group has no members. Offsets stay until their topic, their group
 // or they themselves are deleted; whether they expire is the coordinator's choice.
@@ -32,7 +32,7 @@ import (
 
 // partitionMemory is what a partition takes while it is worked on, beside its
 // request and texts, in bytes.
-const partitionMemory = 128
+const partitionMemory = 160
 
 // textCopies is how often the group's name, for each partition, and metadata are in
 // memory while a commit is stored: in what is written, as it grows, and in the log and
@@ -88,6 +88,7 @@ func (c committer) commit(ctx context.Context, call handler.Call, req *kmsg.Offs
 		MemberID:   req.MemberID,
 		InstanceID: req.InstanceID,
 		Generation: req.Generation,
+		Commit:     &coordinator.Commit{Partitions: b.partitions(), ClassicOnly: req.Version < memberEpochs},
 	}); code != coordinator.None {
 		b.refuse(int16(code))
 		return resp, nil

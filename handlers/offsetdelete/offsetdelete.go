@@ -105,6 +105,8 @@ func (d deleter) look(ctx context.Context, call handler.Call, req *kmsg.OffsetDe
 		return nil, 0, err
 	}
 	switch group := &found[0]; {
+	case group.Type == coordinator.TypeConsumer:
+		return d.consumerSubscriptions(ctx, call, req)
 	case group.State == coordinator.Dead:
 		committed, err := d.store.FetchOffsets(ctx, req.Group, nil)
 		if err != nil {

@@ -1,12 +1,17 @@
 package offsetdelete
 
 import (
+	"context"
+	"math"
+	"slices"
 	"unsafe"
 
 	"github.com/twmb/franz-go/pkg/kbin"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/iggykafka/gateway/coordinator"
+	"github.com/iggykafka/gateway/core/handler"
 )
 
 // consumerProtocol is the protocol type of groups whose members' metadata are
@@ -61,4 +66,32 @@ func (t topics) mark(metadata []byte) bool {
 	}
 	r.NullableBytes()
 	return r.Ok()
+}
+
+// consumerSubscriptions is deleter.look for a consumer group (KIP-848), whose
+// subscriptions the coordinator knows.
+func (d deleter) consumerSubscriptions(ctx context.Context, call handler.Call, req *kmsg.OffsetDeleteRequest) (topics, int16, error) {
+	groups, ok := coordinator.As[coordinator.ConsumerGroups](d.groups)
+	if !ok { // a wrapper hides the capability
+		return nil, kerr.NonEmptyGroup.Code, nil
+	}
+	found, err := groups.DescribeConsumers(ctx, []string{req.Group}, coordinator.ConsumerBill{
+		Limit: math.MaxInt64,
+		Price: func(l coordinator.ConsumerLengths) int64 {
+			return int64(l.Members+l.Topics)*topicMemory + 4*int64(l.Partitions)
+		},
+		Reserve: call.Reserve,
+	})
+	if err != nil {
+		return nil, 0, err
+	}
+	if found[0].Type == coordinator.TypeClassic { // it has just changed; the client retries
+		return nil, kerr.CoordinatorLoadInProgress.Code, nil
+	}
+	subscribed := make(topics, len(req.Topics))
+	for i := range req.Topics {
+		_, has := slices.BinarySearch(found[0].Topics, req.Topics[i].Topic)
+		subscribed[req.Topics[i].Topic] = &has
+	}
+	return subscribed, 0, nil
 }

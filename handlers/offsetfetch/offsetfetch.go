@@ -3,9 +3,8 @@
 //
 // Up to v7 a request names one group, from v8 on (KIP-709) many. Null topics
 // (v2+) ask for everything that a group has committed. KIP-320 (v5: leader
-// epoch), KIP-447 (v7: require_stable, without meaning here because there are
-// no transactions), KIP-848 (v9: member id and epoch, ignored; v10: topics by
-// id). Membership is not checked.
+// epoch), KIP-447 (v7: require_stable), KIP-848 (v9: member id and epoch, which
+// only consumer groups check; v10: topics by id).
 //
 // # Errors
 //
@@ -25,6 +24,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/iggykafka/gateway/coordinator"
+	"github.com/iggykafka/gateway/coordinator/transaction"
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/handler"
 )
@@ -33,6 +34,7 @@ import (
 const (
 	topLevelCode = 2 // a group's failure has a place of its own
 	manyGroups   = 8
+	memberEpochs = 9
 	topicIDs     = 10
 )
 
@@ -42,11 +44,22 @@ type Store interface {
 	backend.Offsets
 }
 
-// New returns the handler over the given store. A body that does not decode
+// Coordinators are what the handler asks before it reads offsets. Each may be nil.
+type Coordinators struct {
+	// Groups checks the epochs of members of consumer groups.
+	Groups coordinator.ConsumerGroups
+	// Transactions knows the offsets that require_stable must wait for.
+	Transactions transaction.PendingOffsets
+}
+
+// New is NewCoordinated without coordinators.
+func New(store Store) handler.Handler { return NewCoordinated(store, Coordinators{}) }
+
+// NewCoordinated returns the handler over the given store. A body that does not decode
 // closes the connection: not every version has a top-level code, and a
 // partition that is left out resets a consumer.
-func New(store Store) handler.Handler {
-	return handler.New(1, 10, shape, handler.CloseConnection, fetcher{store}.fetch, handler.Authorizes(
+func NewCoordinated(store Store, c Coordinators) handler.Handler {
+	return handler.New(1, 10, shape, handler.CloseConnection, fetcher{store, c}.fetch, handler.Authorizes(
 		handler.Check{
 			Operation: kmsg.ACLOperationDescribe, Resource: kmsg.ACLResourceTypeGroup, Of: "each group",
 			Code: kerr.GroupAuthorizationFailed.Code,
@@ -62,10 +75,16 @@ func New(store Store) handler.Handler {
 	))
 }
 
-type fetcher struct{ store Store }
+type fetcher struct {
+	store        Store
+	coordinators Coordinators
+}
 
 func (f fetcher) fetch(ctx context.Context, call handler.Call, req *kmsg.OffsetFetchRequest) (*kmsg.OffsetFetchResponse, error) {
-	q := query{store: f.store, call: call, version: req.Version}
+	q := query{store: f.store, call: call, version: req.Version, groups: f.coordinators.Groups}
+	if req.RequireStable {
+		q.transactions = f.coordinators.Transactions
+	}
 	resp := kmsg.NewPtrOffsetFetchResponse()
 	if req.Version < manyGroups {
 		asked := onlyGroup(req)

@@ -11,6 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/iggykafka/gateway/coordinator"
+	"github.com/iggykafka/gateway/coordinator/transaction"
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/errcode"
 	"github.com/iggykafka/gateway/core/handler"
@@ -31,6 +33,10 @@ type query struct {
 	version int16
 	names   map[uuid.UUID]string // "": no such topic
 	wire    int64                // the answer's size so far, at least
+
+	groups       coordinator.ConsumerGroups     // may be nil
+	transactions transaction.PendingOffsets     // nil unless offsets must be stable
+	unstable     map[transaction.Partition]bool // of the current group
 }
 
 // group answers for one group. A Go error closes the connection; a failure of
@@ -43,6 +49,9 @@ func (q *query) group(ctx context.Context, asked *kmsg.OffsetFetchRequestGroup) 
 	}
 	if !q.call.Allowed(ctx, kmsg.ACLOperationDescribe, kmsg.ACLResourceTypeGroup, asked.Group) {
 		answer.ErrorCode = kerr.GroupAuthorizationFailed.Code
+		return answer, nil
+	}
+	if answer.ErrorCode = q.consult(ctx, asked); answer.ErrorCode != 0 {
 		return answer, nil
 	}
 	look := q.named
@@ -60,6 +69,26 @@ func (q *query) group(ctx context.Context, asked *kmsg.OffsetFetchRequestGroup) 
 		answer.Topics = topics
 	}
 	return answer, nil
+}
+
+// consult asks the coordinators about a group and returns their error code, if any.
+// It must run before the offsets are read; see [transaction.PendingOffsets].
+func (q *query) consult(ctx context.Context, asked *kmsg.OffsetFetchRequestGroup) int16 {
+	member := ""
+	if asked.MemberID != nil {
+		member = *asked.MemberID
+	}
+	if q.groups != nil && q.version >= memberEpochs && (member != "" || asked.MemberEpoch >= 0) {
+		if code := q.groups.CheckFetch(ctx, asked.Group, member, asked.MemberEpoch); code != coordinator.None {
+			return int16(code)
+		}
+	}
+	if q.transactions == nil {
+		return 0
+	}
+	unstable, code := q.transactions.Pending(asked.Group)
+	q.unstable = unstable
+	return int16(code)
 }
 
 // backendError marks a failure that the client is told.
@@ -95,7 +124,11 @@ func blank(asked []kmsg.OffsetFetchRequestGroupTopic, code int16) []kmsg.OffsetF
 	return topics
 }
 
-func set(p *kmsg.OffsetFetchResponseGroupTopicPartition, c backend.CommittedOffset) {
+// set fills in a committed offset, unless a transaction may be about to change it.
+func (q *query) set(p *kmsg.OffsetFetchResponseGroupTopicPartition, where backend.Partition, c backend.CommittedOffset) {
+	if q.unstable[transaction.Partition(where)] {
+		p.ErrorCode, c = kerr.UnstableOffsetCommit.Code, backend.CommittedOffset{Offset: -1, LeaderEpoch: -1}
+	}
 	p.Offset, p.LeaderEpoch, p.Metadata = c.Offset, c.LeaderEpoch, &c.Metadata
 }
 
@@ -113,14 +146,17 @@ func (q *query) named(ctx context.Context, asked *kmsg.OffsetFetchRequestGroup) 
 	topics := blank(asked.Topics, 0)
 	wanted := make([]backend.Partition, 0, count)
 	ids := make([]uuid.UUID, len(topics))
+	refused := make([]bool, len(topics))
 	for i := range topics {
 		topic, err := q.find(ctx, &asked.Topics[i])
 		switch {
 		case errors.Is(err, errDenied):
 			refuse(topics[i].Partitions, kerr.TopicAuthorizationFailed.Code)
+			refused[i] = true
 			continue
 		case errors.Is(err, backend.ErrUnknownTopic):
 			refuse(topics[i].Partitions, q.unknownTopic())
+			refused[i] = q.unknownTopic() != 0
 			continue
 		case err != nil:
 			return nil, &backendError{err}
@@ -133,7 +169,7 @@ func (q *query) named(ctx context.Context, asked *kmsg.OffsetFetchRequestGroup) 
 		}
 	}
 	if len(wanted) == 0 { // to ask for none and to ask for all would look alike
-		return topics, nil
+		return refusedLast(topics, refused), nil
 	}
 	found, err := q.store.FetchOffsets(ctx, asked.Group, wanted)
 	if err != nil {
@@ -143,13 +179,29 @@ func (q *query) named(ctx context.Context, asked *kmsg.OffsetFetchRequestGroup) 
 	for i := range topics {
 		for j := range topics[i].Partitions {
 			p := &topics[i].Partitions[j]
-			if c, ok := found[backend.Partition{Topic: ids[i], Index: p.Partition}]; ok {
-				set(p, c)
+			where := backend.Partition{Topic: ids[i], Index: p.Partition}
+			if c, ok := found[where]; ok || q.unstable[transaction.Partition(where)] {
+				q.set(p, where, c)
 				strings += int64(len(c.Metadata))
 			}
 		}
 	}
-	return topics, q.pay(ctx, 0, strings)
+	return refusedLast(topics, refused), q.pay(ctx, 0, strings)
+}
+
+// refusedLast moves topics that were denied or have an unknown ID to the end, as
+// Kafka does.
+func refusedLast(topics []kmsg.OffsetFetchResponseGroupTopic, refused []bool) []kmsg.OffsetFetchResponseGroupTopic {
+	var last []kmsg.OffsetFetchResponseGroupTopic
+	first := topics[:0]
+	for i, topic := range topics {
+		if refused[i] {
+			last = append(last, topic)
+		} else {
+			first = append(first, topic)
+		}
+	}
+	return append(first, last...)
 }
 
 // errDenied marks topics that the client may not describe.
@@ -219,7 +271,7 @@ func (q *query) all(ctx context.Context, asked *kmsg.OffsetFetchRequestGroup) ([
 		}
 		p := kmsg.NewOffsetFetchResponseGroupTopicPartition()
 		p.Partition = where.Index
-		set(&p, c)
+		q.set(&p, where, c)
 		topics[i].Partitions = append(topics[i].Partitions, p)
 	}
 	slices.SortFunc(topics, func(a, b kmsg.OffsetFetchResponseGroupTopic) int { return cmp.Compare(a.Topic, b.Topic) })

@@ -1,0 +1,180 @@
+package assignor
+
+import (
+	"cmp"
+	"slices"
+	"sort"
+)
+
+// Uniform spreads partitions evenly and keeps them with their previous owners where
+// it can. In the result, no member owns a partition whose topic has a subscriber
+// with at least two partitions fewer. If all members have the same subscription, it
+// moves as few partitions as possible.
+type Uniform struct{}
+
+// Name returns "uniform".
+func (Uniform) Name() string { return "uniform" }
+
+// Assign implements [Assignor].
+func (Uniform) Assign(g Group) error {
+	b := newBalancer(g)
+	b.placeUnassigned()
+	for b.level() {
+	}
+	return nil
+}
+
+// balancer is the state of one run of Uniform.
+type balancer struct {
+	topics  []Topic
+	members []*candidate
+	byLoad  []*candidate // ascending
+	round   int          // counts the calls of shed
+}
+
+// candidate is a member and the partitions that it gets.
+type candidate struct {
+	index    int // in Group.Members
+	position int // in balancer.byLoad
+	load     int
+	owned    []share
+	interest *interest
+}
+
+// share is the partitions that a member gets of one topic.
+type share struct {
+	topic      int
+	partitions []int
+}
+
+// interest is a subscription, shared by the members that have it.
+type interest struct {
+	topics []bool
+	tried  int // the last round in which one of its members could take nothing
+}
+
+func newBalancer(g Group) *balancer {
+	b := &balancer{topics: g.Topics, members: make([]*candidate, len(g.Members))}
+	type sliceID struct {
+		first  *int
+		length int
+	}
+	interests := map[sliceID]*interest{}
+	for i, m := range g.Members {
+		id := sliceID{length: len(m.Topics)}
+		if id.length > 0 {
+			id.first = &m.Topics[0]
+		}
+		in := interests[id]
+		if in == nil {
+			in = &interest{topics: make([]bool, len(g.Topics))}
+			for _, t := range m.Topics {
+				in.topics[t] = true
+			}
+			interests[id] = in
+		}
+		b.members[i] = &candidate{index: i, interest: in}
+	}
+	for t, topic := range g.Topics {
+		for p, owner := range topic.Owners {
+			if owner != Unassigned {
+				b.members[owner].add(t, p)
+				b.members[owner].load++
+			}
+		}
+	}
+	b.byLoad = slices.Clone(b.members)
+	slices.SortStableFunc(b.byLoad, func(x, y *candidate) int { return cmp.Compare(x.load, y.load) })
+	for i, c := range b.byLoad {
+		c.position = i
+	}
+	return b
+}
+
+func (c *candidate) add(topic, partition int) {
+	if n := len(c.owned); n == 0 || c.owned[n-1].topic != topic {
+		c.owned = append(c.owned, share{topic: topic})
+	}
+	last := &c.owned[len(c.owned)-1]
+	last.partitions = append(last.partitions, partition)
+}
+
+// placeUnassigned gives each unassigned partition to the subscriber with the lowest
+// load.
+func (b *balancer) placeUnassigned() {
+	for t, topic := range b.topics {
+		for p, owner := range topic.Owners {
+			if owner != Unassigned {
+				continue
+			}
+			if i := slices.IndexFunc(b.byLoad, func(c *candidate) bool { return c.interest.topics[t] }); i >= 0 {
+				b.give(b.byLoad[i], t, p)
+			}
+		}
+	}
+}
+
+// level makes one pass from the highest load down, and reports whether it moved a
+// partition. Every move lowers the sum of the squared loads, so the passes end.
+func (b *balancer) level() (moved bool) {
+	for i := len(b.byLoad) - 1; i > 0; i-- {
+		for b.shed(b.byLoad[i]) {
+			moved = true
+		}
+	}
+	return moved
+}
+
+// shed moves one partition of a member to a subscriber with at least two partitions
+// fewer, if there is one.
+func (b *balancer) shed(from *candidate) bool {
+	b.round++
+	for _, to := range b.byLoad {
+		if to.load > from.load-2 {
+			break
+		}
+		if to.interest.tried == b.round {
+			continue
+		}
+		for i, s := range slices.Backward(from.owned) {
+			if to.interest.topics[s.topic] {
+				b.give(to, s.topic, b.take(from, i))
+				return true
+			}
+		}
+		to.interest.tried = b.round
+	}
+	return false
+}
+
+// give assigns a partition, and keeps byLoad sorted.
+func (b *balancer) give(c *candidate, topic, partition int) {
+	b.topics[topic].Owners[partition] = c.index
+	c.add(topic, partition)
+	b.swap(c, b.firstWithLoad(c.load+1)-1)
+	c.load++
+}
+
+// take removes the last partition of one of a member's shares and returns it.
+func (b *balancer) take(c *candidate, i int) int {
+	s := &c.owned[i]
+	last := len(s.partitions) - 1
+	partition := s.partitions[last]
+	if s.partitions = s.partitions[:last]; last == 0 {
+		c.owned = slices.Delete(c.owned, i, i+1)
+	}
+	b.swap(c, b.firstWithLoad(c.load))
+	c.load--
+	return partition
+}
+
+// firstWithLoad returns the first position in byLoad with at least the given load.
+func (b *balancer) firstWithLoad(load int) int {
+	return sort.Search(len(b.byLoad), func(i int) bool { return b.byLoad[i].load >= load })
+}
+
+func (b *balancer) swap(c *candidate, position int) {
+	other := b.byLoad[position]
+	b.byLoad[c.position], b.byLoad[position] = other, c
+	other.position, c.position = c.position, position
+}

@@ -1,0 +1,103 @@
+package consumer
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/iggykafka/gateway/coordinator/assignor"
+)
+
+// A group with more than largeGroup members and partitions computes at most one
+// target assignment per assignmentInterval, so that many joins share the work
+// (KIP-1263). A failed assignor is retried at the same rate.
+const (
+	largeGroup         = 1000
+	assignmentInterval = time.Second
+)
+
+// assignor returns the name of the assignor that most members request. The first
+// name in alphabetical order wins a tie.
+func (s *state) assignor() string {
+	best, most := s.env.Config.ConsumerAssignor, 0
+	for name, votes := range s.assignors {
+		// A restored member may name a plugin that is gone.
+		if s.env.Assignors[name] != nil && (votes > most || votes == most && name < best) {
+			best, most = name, votes
+		}
+	}
+	return best
+}
+
+// assign computes the target assignment if it is outdated and due. After an error
+// the previous one stays.
+func (s *state) assign(now time.Time) error {
+	if s.epoch == s.assignmentEpoch || now.Before(s.nextAssignment) {
+		return nil
+	}
+	input, topics := s.assignorInput()
+	name := s.assignor()
+	if err := assignor.Run(s.env.Assignors[name], input); err != nil {
+		s.nextAssignment = now.Add(assignmentInterval)
+		s.env.AssignorFailed(s.id, name, err)
+		return fmt.Errorf("assignor %s: %w", name, err)
+	}
+	for _, m := range s.members {
+		for _, p := range m.target {
+			p.slot().target = nil
+		}
+		m.target = nil
+	}
+	size := len(s.members)
+	for i, t := range topics {
+		size += int(t.count)
+		for index := range t.count {
+			if owner := input.Topics[i].Owners[index]; owner != assignor.Unassigned {
+				s.members[owner].addTarget(partition{t, index})
+			}
+		}
+	}
+	s.pruneTopics()
+	s.assignmentEpoch, s.reconciled = s.epoch, 0
+	s.changed(nil)
+	if size > largeGroup {
+		s.nextAssignment = now.Add(assignmentInterval)
+	}
+	return nil
+}
+
+// assignorInput returns the input for an assignor, and the topics in it.
+func (s *state) assignorInput() (assignor.Group, []*topic) {
+	s.number()
+	input := assignor.Group{ID: s.id, Members: make([]assignor.Member, len(s.members))}
+	var topics []*topic
+	indexes := map[string]int{}
+	for _, t := range s.topics {
+		if !s.assignable(t) {
+			continue
+		}
+		owners := make([]int, t.count)
+		for i := range owners {
+			owners[i] = assignor.Unassigned
+			if m := t.slots[i].target; m != nil {
+				owners[i] = m.index
+			}
+		}
+		indexes[t.name] = len(topics)
+		topics = append(topics, t)
+		input.Topics = append(input.Topics, assignor.Topic{Name: t.name, ID: t.id, Owners: owners})
+	}
+	subscribed := make(map[*subscription][]int, len(s.subscriptions))
+	for _, sub := range s.subscriptions {
+		var list []int
+		for _, name := range sub.topics {
+			if i, ok := indexes[name]; ok {
+				list = append(list, i)
+			}
+		}
+		subscribed[sub] = list
+	}
+	for i, m := range s.members {
+		input.Members[i] = assignor.Member{ID: m.id, InstanceID: m.instance, RackID: m.rack, Topics: subscribed[m.subscription]}
+	}
+	return input, topics
+}

@@ -1,0 +1,93 @@
+package consumer
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/iggykafka/gateway/coordinator"
+)
+
+// Check rejects a heartbeat that no group would accept. It needs no group, so that
+// none is created for an invalid request. The messages are Kafka's.
+func Check(env *Env, r coordinator.ConsumerHeartbeatRequest) Response {
+	if problem := malformed(r); problem != "" {
+		return refuse(coordinator.InvalidRequest, "%s", problem)
+	}
+	if len(r.Group) > maxString {
+		return refuse(coordinator.InvalidGroupID, "GroupId is longer than %d bytes.", maxString)
+	}
+	size, longest := 0, 0
+	for _, list := range [][]string{r.Topics, {r.MemberID, valueOr(r.InstanceID, ""), valueOr(r.RackID, ""), valueOr(r.Pattern, "")}} {
+		for _, s := range list {
+			size, longest = size+len(s), max(longest, len(s))
+		}
+	}
+	switch {
+	case longest > maxString:
+		return refuse(coordinator.InvalidRequest, "An ID, topic name or regular expression is longer than %d bytes.", maxString)
+	case size > env.Config.MaxMemberBytes:
+		return refuse(coordinator.InvalidRequest, "The member's IDs and subscription exceed groups.max_member_bytes (%d).", env.Config.MaxMemberBytes)
+	case r.Assignor != nil && env.Assignors[*r.Assignor] == nil:
+		return refuse(coordinator.UnsupportedAssignor, "ServerAssignor %s is not supported. Supported assignors: %s.",
+			*r.Assignor, strings.Join(slices.Sorted(maps.Keys(env.Assignors)), ", "))
+	}
+	return Response{}
+}
+
+// malformed returns what is wrong with the fields of a request, or "".
+func malformed(r coordinator.ConsumerHeartbeatRequest) string {
+	joins := r.Epoch == coordinator.JoinEpoch
+	switch {
+	case !joins && blank(&r.MemberID):
+		return "MemberId can't be empty."
+	case blank(&r.Group):
+		return "GroupId can't be empty."
+	case blank(r.InstanceID):
+		return "InstanceId can't be empty."
+	case blank(r.RackID):
+		return "RackId can't be empty."
+	case joins && r.RebalanceTimeout < 0:
+		return "RebalanceTimeoutMs must be provided in first request."
+	case joins && (r.Owned == nil || len(r.Owned) > 0):
+		return "TopicPartitions must be empty when (re-)joining."
+	case joins && r.Topics == nil && r.Pattern == nil:
+		return "Either SubscribedTopicNames or SubscribedTopicRegex must be non-null when (re-)joining."
+	case r.Epoch == coordinator.StaticLeaveEpoch && r.InstanceID == nil:
+		return "InstanceId can't be null."
+	case r.Epoch < coordinator.StaticLeaveEpoch:
+		return "MemberEpoch is invalid."
+	}
+	return ""
+}
+
+func blank(s *string) bool { return s != nil && strings.TrimSpace(*s) == "" }
+
+// refuse returns an error response. IDs can make the message too long for the
+// protocol, so it is cut.
+func refuse(code coordinator.Code, format string, args ...any) Response {
+	var r Response
+	r.Code, r.Message = code, fmt.Sprintf(format, args...)
+	if len(r.Message) > maxString {
+		r.Message = strings.ToValidUTF8(r.Message[:maxString], "")
+	}
+	return r
+}
+
+// InvalidPattern returns the response to a pattern that does not compile.
+func InvalidPattern(pattern string, err error) Response {
+	return refuse(coordinator.InvalidRegularExpression, "SubscribedTopicRegex `%s` is not a valid regular expression: %v.", pattern, err)
+}
+
+func unknownMember(group, id string) Response {
+	return refuse(coordinator.UnknownMemberID, "Member %s is not a member of group %s.", id, group)
+}
+
+// refuseGrowth explains a code of [state.admit].
+func refuseGrowth(cfg *coordinator.Config, code coordinator.Code) Response {
+	if code == coordinator.GroupMaxSizeReached {
+		return refuse(code, "The consumer group has reached its maximum capacity of %d members, or its maximum size in bytes.", cfg.MaxMembers)
+	}
+	return refuse(code, "The coordinator has reached groups.max_total_members or groups.memory_budget.")
+}

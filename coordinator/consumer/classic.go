@@ -1,0 +1,206 @@
+package consumer
+
+import (
+	"bytes"
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/iggykafka/gateway/coordinator"
+	"github.com/iggykafka/gateway/coordinator/group"
+)
+
+// Step responds to a request of the classic protocol. No call is ever parked.
+func (s *state) Step(now time.Time, event group.Event) []group.Effect {
+	switch e := event.(type) {
+	case group.Join:
+		return []group.Effect{{Call: e.Call, Join: s.join(now, e)}}
+	case group.Sync:
+		return []group.Effect{{Call: e.Call, Sync: s.sync(now, e.Request)}}
+	case group.Heartbeat:
+		return []group.Effect{{Call: e.Call, Code: s.classicHeartbeat(now, e.Request)}}
+	case group.Leave:
+		return []group.Effect{{Call: e.Call, Codes: s.removeAll(now, e.Identities)}}
+	case group.CheckCommit:
+		return []group.Effect{{Call: e.Call, Code: s.checkCommit(now, e.Request)}}
+	}
+	return nil
+}
+
+// join is a classic member's heartbeat with all fields: the subscription and the
+// owned partitions are in its metadata. The response names no leader, so no member
+// computes an assignment.
+func (s *state) join(now time.Time, e group.Join) coordinator.JoinResult {
+	r := e.Request
+	refusal := func(code coordinator.Code) coordinator.JoinResult {
+		return coordinator.JoinResult{Code: code, MemberID: r.MemberID}
+	}
+	m, code := s.classicJoiner(r)
+	if code != coordinator.None {
+		return refusal(code)
+	}
+	protocol, ok := s.commonProtocol(r.Protocols, m)
+	if !ok || r.ProtocolType != protocolType {
+		return refusal(coordinator.InconsistentGroupProtocol)
+	}
+	metadata, ok := readMetadata(r.Protocols[0].Metadata)
+	if !ok {
+		return refusal(coordinator.InconsistentGroupProtocol)
+	}
+	p := profile{id: cmp.Or(r.MemberID, e.NewID), instance: valueOr(r.InstanceID, ""), session: r.SessionTimeout}
+	if m != nil {
+		p.instance = m.instance
+	}
+	p.setIdentity(s.env.Config, r.ClientID, r.ClientHost)
+	p.setRebalanceTimeout(s.env.Config, r.RebalanceTimeout)
+	s.setMetadata(&p, slices.Clone(r.Protocols), metadata)
+	if code := s.admit(m, &p, nil); code != coordinator.None {
+		return refusal(code)
+	}
+	if r.MemberID == "" && r.InstanceID == nil && r.RequireMemberID {
+		return coordinator.JoinResult{Code: coordinator.MemberIDRequired, MemberID: e.NewID}
+	}
+	for i := range p.protocols.list {
+		p.protocols.list[i].Metadata = bytes.Clone(p.protocols.list[i].Metadata)
+	}
+	if m != nil && m.id != p.id {
+		s.restart(m, coordinator.JoinEpoch)
+		metadata.owned = nil
+	}
+	m, reason := s.put(m, p)
+	if reason != "" {
+		s.bump(now, reason)
+	}
+	_ = s.assign(now) // reported to Env.AssignorFailed; the previous assignment stays
+	s.reconcile(m, claimsOf(metadata.owned, m.heldTopics()), now)
+	s.refresh(m, now)
+	m.rebalanceEnd = time.Time{}
+	s.await(m, now) // for its SyncGroup
+	s.protocol = protocol
+	return coordinator.JoinResult{Generation: m.epoch, ProtocolType: protocolType, Protocol: protocol, MemberID: m.id}
+}
+
+// classicJoiner returns the member that joins again or is replaced, or nil for a new
+// one. The group does not track the IDs that it hands out, so a dynamic member may
+// join with any ID.
+func (s *state) classicJoiner(r coordinator.JoinRequest) (*member, coordinator.Code) {
+	if code := group.CheckJoin(s.env.Config, r); code != coordinator.None {
+		return nil, code
+	}
+	m, code := s.identify(r.MemberID, r.InstanceID)
+	switch {
+	case s.Idle(), m != nil && m.protocols == nil:
+		return nil, coordinator.UnknownMemberID
+	case r.InstanceID == nil:
+		return m, coordinator.None
+	case *r.InstanceID == "":
+		return nil, coordinator.InvalidRequest
+	case r.MemberID == "":
+		return s.byInstance[*r.InstanceID], coordinator.None
+	}
+	return m, code
+}
+
+// setMetadata completes the profile of a classic member.
+func (s *state) setMetadata(p *profile, list []coordinator.Protocol, md metadata) {
+	p.rack, p.protocols = md.rack, &protocols{list: list, version: md.version}
+	p.subscription = s.subscribe(nil, md.topics, "", nil)
+}
+
+// heldTopics returns a lookup by name among the topics that the member holds. A
+// classic member knows no topic IDs, and a name may have been reused.
+func (m *member) heldTopics() func(coordinator.TopicPartitions) *topic {
+	byName := map[string]*topic{}
+	for t := range runs(m.held) {
+		byName[t.name] = t
+	}
+	return func(tp coordinator.TopicPartitions) *topic { return byName[tp.Name] }
+}
+
+// commonProtocol returns the first protocol of a list that all classic members other
+// than m support. The group needs one in case it becomes a classic group again.
+func (s *state) commonProtocol(list []coordinator.Protocol, m *member) (string, bool) {
+	for _, p := range list {
+		missing := s.classicMembers - s.protocols[p.Name]
+		if m != nil && m.protocols != nil && !m.supports(p.Name) {
+			missing--
+		}
+		if missing == 0 {
+			return p.Name, true
+		}
+	}
+	return "", false
+}
+
+// classicMember returns the classic member that sends a request.
+func (s *state) classicMember(id string, instance *string, generation int32) (*member, coordinator.Code) {
+	m, code := s.identify(id, instance)
+	switch {
+	case m == nil:
+		return nil, code
+	case m.protocols == nil:
+		return nil, coordinator.UnknownMemberID
+	case generation != m.epoch:
+		return nil, coordinator.IllegalGeneration
+	}
+	return m, coordinator.None
+}
+
+func (s *state) sync(now time.Time, r coordinator.SyncRequest) coordinator.SyncResult {
+	m, code := s.classicMember(r.MemberID, r.InstanceID, r.Generation)
+	if m == nil {
+		return coordinator.SyncResult{Code: code}
+	}
+	protocol := valueOr(r.Protocol, m.protocols.list[0].Name)
+	if valueOr(r.ProtocolType, protocolType) != protocolType || !m.supports(protocol) {
+		return coordinator.SyncResult{Code: coordinator.InconsistentGroupProtocol}
+	}
+	s.refresh(m, now)
+	m.rebalanceEnd = time.Time{}
+	// A member that has partitions to revoke learns them from this response.
+	if m.epoch != s.assignmentEpoch && m.progress != revoking {
+		s.await(m, now)
+		return coordinator.SyncResult{Code: coordinator.RebalanceInProgress}
+	}
+	return coordinator.SyncResult{
+		ProtocolType: protocolType, Protocol: protocol, Assignment: writeAssignment(m.protocols.version, m.assignment()),
+	}
+}
+
+// classicHeartbeat tells a member to join again whenever that would move it towards
+// its target.
+func (s *state) classicHeartbeat(now time.Time, r coordinator.HeartbeatRequest) coordinator.Code {
+	m, code := s.classicMember(r.MemberID, r.InstanceID, r.Generation)
+	if m == nil {
+		return code
+	}
+	s.refresh(m, now)
+	_ = s.assign(now) // as in join
+	waits := m.progress == unreleased && m.epoch == s.assignmentEpoch &&
+		slices.ContainsFunc(m.target, func(p partition) bool { return p.slot().holder != nil && p.slot().holder != m })
+	if s.isReconciled(m) || waits {
+		return coordinator.None
+	}
+	s.await(m, now)
+	return coordinator.RebalanceInProgress
+}
+
+// removeAll is LeaveGroup. Administrators also use it to remove members that use the
+// consumer group protocol.
+func (s *state) removeAll(now time.Time, identities []coordinator.Identity) []coordinator.Code {
+	codes := make([]coordinator.Code, len(identities))
+	before := len(s.members)
+	for i, who := range identities {
+		if static := s.byInstance[valueOr(who.InstanceID, "")]; static != nil && who.MemberID == "" {
+			who.MemberID = static.id
+		}
+		var m *member
+		if m, codes[i] = s.identify(who.MemberID, who.InstanceID); m != nil {
+			s.remove(m)
+		}
+	}
+	if len(s.members) < before {
+		s.bump(now, "a member left")
+	}
+	return codes
+}

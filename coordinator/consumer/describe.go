@@ -1,0 +1,104 @@
+package consumer
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/iggykafka/gateway/coordinator"
+)
+
+// Describe returns the group as DescribeGroups shows it.
+func (g *Group) Describe() coordinator.Description {
+	if g.classic != nil {
+		return g.classic.Describe()
+	}
+	return coordinator.Description{Group: g.id, State: coordinator.Dead, Type: coordinator.TypeConsumer}
+}
+
+// Lengths returns the size of what Describe returns.
+func (g *Group) Lengths() coordinator.Lengths {
+	if g.classic != nil {
+		return g.classic.Lengths()
+	}
+	return coordinator.Lengths{Group: g.id, State: coordinator.Dead, Type: coordinator.TypeConsumer}
+}
+
+// groupType returns "" for a group that does not exist.
+func (g *Group) groupType() string {
+	if g.Empty() {
+		return ""
+	}
+	return g.List().GroupType()
+}
+
+// SubscribedTopics returns the sorted names of a consumer group's subscribed topics.
+func (g *Group) SubscribedTopics() []string {
+	if g.consumer == nil {
+		return nil
+	}
+	return g.consumer.subscribedTopics()
+}
+
+func (s *state) subscribedTopics() []string { return slices.Sorted(maps.Keys(s.subscribed)) }
+
+// DescribeConsumer returns the group as ConsumerGroupDescribe shows it. It omits
+// deleted topics from assignments.
+func (g *Group) DescribeConsumer() coordinator.ConsumerDescription {
+	d := coordinator.ConsumerDescription{Group: g.id, Type: g.groupType(), State: coordinator.Dead}
+	s := g.consumer
+	if s == nil {
+		return d
+	}
+	d.State, d.Epoch, d.AssignmentEpoch, d.Assignor = s.state(), s.epoch, s.assignmentEpoch, s.assignor()
+	d.Topics, d.Members = s.subscribedTopics(), make([]coordinator.ConsumerMember, len(s.members))
+	exists := func(p partition) bool { return p.topic.count > 0 }
+	for i, m := range s.members {
+		d.Members[i] = coordinator.ConsumerMember{
+			MemberID: m.id, InstanceID: optional(m.instance), RackID: optional(m.rack), Epoch: m.epoch,
+			ClientID: m.clientID, ClientHost: m.clientHost, Classic: m.protocols != nil,
+			Topics: m.subscription.names, Pattern: m.subscription.pattern,
+			Assignment: export(m.held, exists), Target: export(m.target, exists),
+		}
+	}
+	return d
+}
+
+// ConsumerLengths returns the size of what DescribeConsumer returns.
+func (g *Group) ConsumerLengths() coordinator.ConsumerLengths {
+	l := coordinator.ConsumerLengths{Group: g.id, Type: g.groupType(), State: coordinator.Dead}
+	s := g.consumer
+	if s == nil {
+		return l
+	}
+	l.State, l.Assignor, l.Members = s.state(), s.assignor(), len(s.members)
+	for _, sub := range s.subscriptions {
+		l.Strings.Add(len(sub.pattern), sub.members)
+		l.Arrays.Add(len(sub.names), sub.members)
+		for _, name := range sub.names {
+			l.Strings.Add(len(name), sub.members)
+		}
+	}
+	for _, m := range s.members {
+		for _, text := range [...]string{m.id, m.instance, m.rack, m.clientID, m.clientHost} {
+			l.Strings.Add(len(text), 1)
+		}
+		measure(&l, m.held)
+		measure(&l, m.target)
+	}
+	return l
+}
+
+// measure adds one assignment.
+func measure(l *coordinator.ConsumerLengths, partitions []partition) {
+	topics := 0
+	for t, run := range runs(partitions) {
+		if t.count > 0 {
+			topics++
+			l.Strings.Add(len(t.name), 1)
+			l.Arrays.Add(len(run), 1)
+			l.Partitions += len(run)
+		}
+	}
+	l.Arrays.Add(topics, 1)
+	l.Topics += topics
+}

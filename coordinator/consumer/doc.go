@@ -1,0 +1,37 @@
+// Package consumer is the state machine of the consumer group protocol (KIP-848),
+// including the online migration from and to the classic protocol of package group.
+//
+// A [Group] takes the time and a request and returns the response. It has no clock,
+// lock or goroutine, so the same input always gives the same output. The caller
+// makes one call at a time, with times that never go back. The scenario files in
+// testdata show the rules at work.
+//
+// # Epochs
+//
+// The group epoch grows when a member joins or leaves, or when a subscription or a
+// subscribed topic changes. An assignor then computes a target assignment, whose
+// epoch is that group epoch. Each member moves to its target on its own heartbeats:
+//
+//  1. The member is told to revoke the partitions that are not in its target. It
+//     keeps its epoch.
+//  2. The member confirms that. The partitions become free, and the member gets the
+//     assignment's epoch.
+//  3. The member gets each partition of its target as soon as it is free.
+//
+// Each partition has one field for its holder, so it never has two owners.
+//
+// # Cost
+//
+// A heartbeat that changes nothing takes constant time. One that moves a member
+// takes time in proportion to that member's partitions. Only computing a target
+// assignment, and checking for expired members once per session timeout, visit the
+// whole group.
+//
+// # Migration
+//
+// A classic group becomes a consumer group when the first member joins with
+// ConsumerGroupHeartbeat. Its classic members stay: the group responds to their
+// JoinGroup and SyncGroup requests at once, with the member epoch as the generation
+// and the assignor's result as the assignment. When only classic members are left,
+// the group becomes a classic group again.
+package consumer

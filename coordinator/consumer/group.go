@@ -1,0 +1,210 @@
+package consumer
+
+import (
+	"time"
+
+	"github.com/iggykafka/gateway/coordinator"
+	"github.com/iggykafka/gateway/coordinator/group"
+)
+
+// Group is a group with either protocol. It starts as an empty classic group. The
+// methods that it shares with [group.Group] have the same contract.
+type Group struct {
+	id  string
+	env *Env
+	account
+	// Exactly one of classic and consumer is set.
+	classic    *group.Group
+	consumer   *state
+	rebalances uint32 // completed before the last change of protocol
+}
+
+// machine is what the two protocols have in common.
+type machine interface {
+	Step(now time.Time, e group.Event) []group.Effect
+	Tick(now time.Time) []group.Effect
+	Next() time.Time
+	Mark() group.Mark
+	Idle() bool
+	List() coordinator.Listing
+	History() []coordinator.Rebalance
+	Generation() int32
+	EmptySince() time.Time
+	LastCommit() time.Time
+	Snapshot() []byte
+}
+
+// New returns an empty group.
+func New(id string, env *Env) *Group {
+	return &Group{id: id, env: env, classic: env.newClassic(id)}
+}
+
+func (g *Group) current() machine {
+	if g.consumer != nil {
+		return g.consumer
+	}
+	return g.classic
+}
+
+// Classic returns the classic group, or nil if g is a consumer group.
+func (g *Group) Classic() *group.Group { return g.classic }
+
+// Step applies a request of the classic protocol.
+func (g *Group) Step(now time.Time, e group.Event) []group.Effect {
+	if g.consumer != nil {
+		g.Tick(now) // a consumer group has no parked calls to answer
+	}
+	if g.consumer == nil {
+		return g.classic.Step(now, e)
+	}
+	if join, ok := e.(group.Join); ok {
+		if g.consumer.Idle() && join.Request.MemberID == "" {
+			return g.joinEmpty(now, join)
+		}
+		g.granted = plus(g.consumer.usage(), join.Room)
+	}
+	effects := g.consumer.Step(now, e)
+	g.settle(now)
+	return effects
+}
+
+// Tick applies the timeouts that have passed by now.
+func (g *Group) Tick(now time.Time) []group.Effect {
+	effects := g.current().Tick(now)
+	g.settle(now)
+	return effects
+}
+
+// Heartbeat applies a ConsumerGroupHeartbeat request that has passed [Check]. It also
+// returns the responses to parked calls of the classic protocol.
+func (g *Group) Heartbeat(now time.Time, h Heartbeat) (Response, []group.Effect) {
+	effects := g.Tick(now)
+	g.granted = g.Mark().Usage
+	if g.consumer != nil {
+		response := g.consumer.heartbeat(now, h)
+		g.settle(now)
+		return response, effects
+	}
+	if h.Request.Epoch != coordinator.JoinEpoch {
+		return g.refuseStranger(h.Request), effects
+	}
+	upgraded, response := g.upgrade(now, h)
+	if response.Code == coordinator.None {
+		effects = append(effects, g.classic.Abandon()...)
+		g.become(nil, upgraded)
+	}
+	return response, effects
+}
+
+// refuseStranger responds to a member of a consumer group that no longer exists.
+// Clients treat Kafka's GROUP_ID_NOT_FOUND as fatal, so it is returned only for a kept
+// group that was deleted. A group may also have been lost in a restart, and then
+// UNKNOWN_MEMBER_ID makes its members rejoin.
+func (g *Group) refuseStranger(r coordinator.ConsumerHeartbeatRequest) Response {
+	switch {
+	case !g.env.Keep || !g.Empty():
+		return unknownMember(g.id, r.MemberID)
+	case r.Epoch < 0:
+		return refuse(coordinator.GroupIDNotFound, "Group %s not found.", g.id)
+	}
+	return refuse(coordinator.GroupIDNotFound, "Consumer group %s not found.", g.id)
+}
+
+// CheckFetch reports whether a member may fetch committed offsets.
+func (g *Group) CheckFetch(memberID string, epoch int32) coordinator.Code {
+	if g.consumer == nil {
+		return coordinator.None
+	}
+	return g.consumer.checkFetch(memberID, epoch)
+}
+
+// become replaces the group's state with that of the other protocol.
+func (g *Group) become(classic *group.Group, consumer *state) {
+	g.rebalances = g.Mark().Rebalances
+	g.classic, g.consumer = classic, consumer
+}
+
+// Reserved returns what the group has got from [Env.Reserve] since the last call.
+func (g *Group) Reserved() group.Usage {
+	reserved := g.reserved
+	g.reserved = group.Usage{}
+	return reserved
+}
+
+// Mark returns what is counted over all groups.
+func (g *Group) Mark() group.Mark {
+	mark := g.current().Mark()
+	mark.Rebalances += g.rebalances
+	return mark
+}
+
+// Next returns a time before which no timeout passes, or zero if there is none.
+func (g *Group) Next() time.Time { return g.current().Next() }
+
+// Parked returns the number of calls that wait for a response.
+func (g *Group) Parked() int {
+	if g.classic == nil {
+		return 0
+	}
+	return g.classic.Parked()
+}
+
+// Idle reports whether the group has no members and no pending member IDs.
+func (g *Group) Idle() bool { return g.current().Idle() }
+
+// Empty reports whether the group holds nothing and may be discarded.
+func (g *Group) Empty() bool { return g.classic != nil && g.classic.Empty() }
+
+// Forget makes an idle group Empty.
+func (g *Group) Forget() {
+	if g.consumer != nil && g.Idle() {
+		g.become(g.env.newClassic(g.id), nil)
+	}
+	if g.classic != nil {
+		g.classic.Forget()
+	}
+}
+
+// Generation returns the generation or the group epoch.
+func (g *Group) Generation() int32 { return g.current().Generation() }
+
+// EmptySince returns when the last member left, or zero.
+func (g *Group) EmptySince() time.Time { return g.current().EmptySince() }
+
+// LastCommit returns when a client outside the group last committed, or zero.
+func (g *Group) LastCommit() time.Time { return g.current().LastCommit() }
+
+// List returns the group as ListGroups shows it.
+func (g *Group) List() coordinator.Listing { return g.current().List() }
+
+// History returns the last rebalances since the protocol changed, oldest first.
+func (g *Group) History() []coordinator.Rebalance { return g.current().History() }
+
+// Snapshot returns the state to save; see [Restore].
+func (g *Group) Snapshot() []byte { return g.current().Snapshot() }
+
+// Spoiled reports whether [Group.Unsaved] would report a change.
+func (g *Group) Spoiled() bool {
+	if g.classic != nil {
+		return g.classic.Spoiled()
+	}
+	return g.reported != g.revision
+}
+
+// Unsaved returns what has changed since the last call.
+func (g *Group) Unsaved() group.Unsaved {
+	if g.classic != nil {
+		return g.classic.Unsaved()
+	}
+	if g.reported == g.revision {
+		return group.Saved
+	}
+	g.reported = g.revision
+	return group.Changed
+}
+
+// Revision identifies the state that Snapshot returns now.
+func (g *Group) Revision() uint64 { return g.revision }
+
+// MarkSaved records that the snapshot of a revision is stored.
+func (g *Group) MarkSaved(revision uint64) { g.saved = max(g.saved, revision) }

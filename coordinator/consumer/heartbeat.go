@@ -1,0 +1,202 @@
+package consumer
+
+import (
+	"cmp"
+	"time"
+
+	"github.com/iggykafka/gateway/coordinator"
+)
+
+// Heartbeat is a ConsumerGroupHeartbeat request with what the caller adds to it.
+type Heartbeat struct {
+	// Request has a member ID. Its Match is not called.
+	Request        coordinator.ConsumerHeartbeatRequest
+	SessionTimeout time.Duration
+	// Matched holds the topics that Pattern matches, if [Group.PatternToMatch] has
+	// asked for them.
+	Pattern string
+	Matched []string
+}
+
+// Response is the result of a heartbeat, without the heartbeat interval.
+type Response struct {
+	coordinator.ConsumerHeartbeatResult
+	// Unsaved means that the response must wait until the group's state is saved.
+	Unsaved bool
+}
+
+// rematchInterval is how often a pattern is matched again while no topic changes, so
+// that changed ACLs take effect.
+const rematchInterval = time.Minute
+
+// PatternToMatch returns the pattern whose matches a heartbeat needs, or "". The
+// caller matches it, because that takes long and involves the authorizer.
+func (g *Group) PatternToMatch(now time.Time, r coordinator.ConsumerHeartbeatRequest) string {
+	var m *member
+	if g.consumer != nil {
+		m = g.consumer.find(r.MemberID)
+	}
+	switch {
+	case r.Epoch < 0:
+		return ""
+	case r.Epoch == coordinator.JoinEpoch:
+		return valueOr(r.Pattern, "")
+	case m == nil:
+		return ""
+	}
+	pattern := valueOr(r.Pattern, m.subscription.pattern)
+	if pattern != m.subscription.pattern || r.Catalog != nil && (r.Catalog.Version > m.matchedCatalog || passed(m.rematchAt, now)) {
+		return pattern
+	}
+	return ""
+}
+
+func (s *state) heartbeat(now time.Time, h Heartbeat) Response {
+	r := h.Request
+	var owned claims
+	if r.Owned != nil {
+		owned = claimsOf(r.Owned, func(tp coordinator.TopicPartitions) *topic { return s.byID[tp.ID] })
+	}
+	m, refusal := s.caller(r, owned)
+	switch {
+	case refusal.Code != coordinator.None:
+		return refusal
+	case r.Epoch < 0:
+		return s.leave(now, m, r.Epoch)
+	}
+
+	isNew, reason := m == nil, ""
+	p, matched := s.profileOf(m, h)
+	if isNew || p != m.profile {
+		if code := s.admit(m, &p, r.Catalog); code != coordinator.None {
+			return refuseGrowth(s.env.Config, code)
+		}
+		if !isNew && (m.id != p.id || m.protocols != nil) {
+			s.restart(m, coordinator.JoinEpoch)
+		}
+		m, reason = s.put(m, p)
+	}
+	if matched {
+		m.matchedCatalog, m.rematchAt = r.Catalog.Version, now.Add(rematchInterval)
+	}
+	s.refresh(m, now)
+
+	cause := reason
+	if s.resolve(r.Catalog) {
+		cause = cmp.Or(reason, "a subscribed topic changed")
+	}
+	if cause != "" {
+		s.bump(now, cause)
+	}
+	// Only a new member sees an assignor's error. The others keep their assignments.
+	if err := s.assign(now); err != nil && isNew {
+		s.remove(m)
+		return refuse(coordinator.UnknownServerError, "Failed to compute a new target assignment for epoch %d: %v", s.epoch, err)
+	}
+
+	// A member that is behind has missed a response. So may one that sends all fields.
+	send := r.Epoch != m.epoch || r.RebalanceTimeout >= 0 && r.Owned != nil && (r.Topics != nil || r.Pattern != nil)
+	if !s.isReconciled(m) || reason != "" {
+		before := m.epoch
+		send = s.reconcile(m, owned, now) || send
+		if m.epoch != before {
+			m.previous = r.Epoch
+		}
+	}
+	response := Response{Unsaved: m.revision > s.account.saved}
+	response.MemberID, response.Epoch = m.id, m.epoch
+	if send {
+		response.Assignment = m.assignment()
+	}
+	return response
+}
+
+// caller returns the member that sends a request or that the sender replaces. It is
+// nil for a new member.
+func (s *state) caller(r coordinator.ConsumerHeartbeatRequest, owned claims) (*member, Response) {
+	if r.Epoch == coordinator.JoinEpoch {
+		return s.joiner(r)
+	}
+	m, code := s.identify(r.MemberID, r.InstanceID)
+	switch {
+	case code == coordinator.FencedInstanceID:
+		return nil, refuse(code, "Static member %s with instance id %s was fenced by member %s.", r.MemberID, *r.InstanceID, s.byInstance[*r.InstanceID].id)
+	case m == nil && r.InstanceID != nil:
+		return nil, refuse(code, "Instance id %s is unknown.", *r.InstanceID)
+	case m == nil, m.protocols != nil:
+		return nil, unknownMember(s.id, r.MemberID)
+	case r.Epoch < 0, r.Epoch == m.epoch:
+		return m, Response{}
+	case r.Epoch > m.epoch:
+		return nil, fenced("greater", r.Epoch, m.epoch)
+	case r.Epoch != m.previous || !owned.within(m):
+		return nil, fenced("smaller", r.Epoch, m.epoch)
+	}
+	return m, Response{} // the response with the member's epoch was lost
+}
+
+func (s *state) joiner(r coordinator.ConsumerHeartbeatRequest) (*member, Response) {
+	m, static := s.find(r.MemberID), s.byInstance[valueOr(r.InstanceID, "")]
+	switch {
+	case static == nil || static == m:
+		return m, Response{}
+	case m != nil, static.protocols == nil && static.epoch != coordinator.StaticLeaveEpoch:
+		return nil, refuse(coordinator.UnreleasedInstanceID,
+			"Static member %s with instance id %s cannot join the group because the instance id is owned by %s member.",
+			r.MemberID, static.instance, static.id)
+	}
+	return static, Response{}
+}
+
+func fenced(relation string, received, known int32) Response {
+	return refuse(coordinator.FencedMemberEpoch, "The consumer group member has a %s member epoch (%d) than the one known by "+
+		"the group coordinator (%d). The member must abandon all its partitions and rejoin.", relation, received, known)
+}
+
+// profileOf returns the profile that a heartbeat gives a member, which is nil if it
+// is new. It also reports whether the profile has the heartbeat's matches.
+func (s *state) profileOf(m *member, h Heartbeat) (p profile, matched bool) {
+	r, cfg := h.Request, s.env.Config
+	var current *subscription
+	var names, matches []string
+	if m != nil {
+		current = m.subscription
+	}
+	pattern := valueOr(r.Pattern, "")
+	if r.Epoch == coordinator.JoinEpoch {
+		p = profile{id: r.MemberID, instance: valueOr(r.InstanceID, "")}
+		p.setIdentity(cfg, r.ClientID, r.ClientHost)
+	} else {
+		p, names, pattern = m.profile, current.names, valueOr(r.Pattern, current.pattern)
+	}
+	p.rack, p.assignor, p.session = valueOr(r.RackID, p.rack), valueOr(r.Assignor, p.assignor), h.SessionTimeout
+	if r.RebalanceTimeout >= 0 {
+		p.setRebalanceTimeout(cfg, r.RebalanceTimeout)
+	}
+	if r.Topics != nil {
+		names = r.Topics
+	}
+	if matched = pattern != "" && pattern == h.Pattern && r.Catalog != nil; matched {
+		matches = h.Matched
+	} else if current != nil && pattern == current.pattern {
+		matches = current.matched
+	} else if m != nil {
+		m.matchedCatalog = 0
+	}
+	p.subscription = s.subscribe(current, names, pattern, matches)
+	return p, matched
+}
+
+// leave removes a member. A static member that will return keeps its assignment
+// until its session ends.
+func (s *state) leave(now time.Time, m *member, epoch int32) Response {
+	if epoch == coordinator.StaticLeaveEpoch {
+		s.restart(m, epoch)
+	} else {
+		s.remove(m)
+		s.bump(now, "a member left")
+	}
+	response := Response{Unsaved: s.env.Keep}
+	response.MemberID, response.Epoch = m.id, epoch
+	return response
+}

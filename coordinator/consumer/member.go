@@ -1,0 +1,243 @@
+package consumer
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/iggykafka/gateway/coordinator"
+	"github.com/iggykafka/gateway/coordinator/group"
+)
+
+// profile is what a member's requests say about it.
+type profile struct {
+	id                   string
+	instance, rack       string // "" for none
+	clientID, clientHost string
+	assignor             string
+	session, rebalance   time.Duration
+	subscription         *subscription
+	protocols            *protocols // nil unless the member uses the classic protocol
+}
+
+// protocols is what a classic member joined with.
+type protocols struct {
+	list    []coordinator.Protocol
+	version int16 // of the embedded consumer protocol
+}
+
+// progress says how far a member is from its target.
+type progress uint8
+
+const (
+	settled    progress = iota // it holds its whole target as of its epoch
+	revoking                   // it has to confirm that it revoked partitions
+	unreleased                 // it waits for other members to revoke partitions
+)
+
+type member struct {
+	profile
+	epoch    int32
+	previous int32 // the epoch that the member last sent, which it may send again
+	progress progress
+	held     []partition // assigned, or being revoked; in order
+	target   []partition // in order
+
+	sessionEnd   time.Time
+	rebalanceEnd time.Time // zero unless the group waits for the member
+
+	matchedCatalog uint64    // the catalog version that the pattern was matched against
+	rematchAt      time.Time // when to match again, because ACLs may have changed
+
+	revision uint64 // of the member's last change
+	index    int    // in state.members; valid only after state.number
+}
+
+// size is the member's memory, without its subscription and partitions.
+func (p *profile) size() int64 {
+	n := memberBytes + len(p.id) + len(p.instance) + len(p.rack) + len(p.clientID) + len(p.clientHost) + len(p.assignor)
+	if p.protocols != nil {
+		for _, protocol := range p.protocols.list {
+			n += protocolBytes + len(protocol.Name) + len(protocol.Metadata)
+		}
+	}
+	return int64(n)
+}
+
+// rosterSize is what the member counts towards groups.max_roster_bytes.
+func (p *profile) rosterSize() int64 {
+	return int64(len(p.id) + len(p.instance) + p.subscription.requestSize)
+}
+
+func (p *profile) supports(protocol string) bool {
+	return slices.ContainsFunc(p.protocols.list, func(own coordinator.Protocol) bool { return own.Name == protocol })
+}
+
+func (s *state) position(id string) (int, bool) {
+	return slices.BinarySearchFunc(s.members, id, func(m *member, id string) int { return strings.Compare(m.id, id) })
+}
+
+// find returns the member with an ID, or nil.
+func (s *state) find(id string) *member {
+	if i, ok := s.position(id); ok {
+		return s.members[i]
+	}
+	return nil
+}
+
+// identify returns the member that a request names. An instance ID must belong to
+// that member.
+func (s *state) identify(id string, instance *string) (*member, coordinator.Code) {
+	m := s.find(id)
+	if instance != nil {
+		if m = s.byInstance[*instance]; m != nil && m.id != id {
+			return nil, coordinator.FencedInstanceID
+		}
+	}
+	if m == nil {
+		return nil, coordinator.UnknownMemberID
+	}
+	return m, coordinator.None
+}
+
+// number sets the index of every member.
+func (s *state) number() {
+	for i, m := range s.members {
+		m.index = i
+	}
+}
+
+// admit checks the limits for a profile that replaces that of m, which is nil for a
+// new member. The catalog may be nil.
+func (s *state) admit(m *member, p *profile, catalog *coordinator.Catalog) coordinator.Code {
+	growth, roster := group.Usage{Members: 1, Bytes: p.size()}, p.rosterSize()
+	if m != nil {
+		growth, roster = group.Usage{Bytes: p.size() - m.size()}, roster-m.rosterSize()
+	}
+	if p.subscription.members == 0 {
+		growth.Bytes += p.subscription.size() + s.newTopicsSize(p.subscription.topics, catalog)
+		if m != nil && m.subscription.members == 1 {
+			growth.Bytes -= m.subscription.size()
+		}
+	}
+	if roster > 0 && s.roster+roster > s.env.Config.MaxRosterBytes {
+		return coordinator.GroupMaxSizeReached
+	}
+	return s.fits(growth)
+}
+
+// put gives m a new profile, or adds a member if m is nil. It returns the member, and
+// why the group needs a new assignment, if it does.
+func (s *state) put(m *member, p profile) (_ *member, reason string) {
+	assignor := s.assignor()
+	switch {
+	case m == nil:
+		m, reason, s.since = &member{}, "a member joined", time.Time{}
+	case m.subscription != p.subscription:
+		reason = "a member changed its subscription"
+		m.dropTargets(p.subscription)
+		fallthrough
+	default:
+		s.unlist(m)
+	}
+	m.profile = p
+	s.enlist(m)
+	s.changed(m)
+	if reason == "" && assignor != s.assignor() {
+		reason = "the preferred assignor changed"
+	}
+	return m, reason
+}
+
+// remove ends a membership and frees the member's partitions.
+func (s *state) remove(m *member) {
+	s.unlist(m)
+	s.move(m, coordinator.LeaveEpoch, settled)
+	m.dropTargets(&subscription{})
+	m.release(func(*slot) bool { return true })
+}
+
+func (s *state) enlist(m *member) {
+	i, _ := s.position(m.id)
+	s.members = slices.Insert(s.members, i, m)
+	if m.instance != "" {
+		s.byInstance[m.instance] = m
+	}
+	s.count(m, 1)
+}
+
+func (s *state) unlist(m *member) {
+	i, _ := s.position(m.id)
+	s.members = slices.Delete(s.members, i, i+1)
+	delete(s.byInstance, m.instance)
+	s.count(m, -1)
+}
+
+// count adds a profile to the group's sums (n = 1) or subtracts it (n = −1).
+func (s *state) count(m *member, n int) {
+	s.bytes += int64(n) * m.size()
+	s.roster += int64(n) * m.rosterSize()
+	s.countSubscription(m.subscription, n)
+	if m.assignor != "" {
+		s.assignors.add(m.assignor, n)
+	}
+	if m.protocols == nil {
+		return
+	}
+	s.classicMembers += n
+	seen := map[string]bool{}
+	for _, p := range m.protocols.list {
+		if !seen[p.Name] {
+			seen[p.Name] = true
+			s.protocols.add(p.Name, n)
+		}
+	}
+}
+
+// refresh restarts a member's session.
+func (s *state) refresh(m *member, now time.Time) {
+	m.sessionEnd = now.Add(m.session)
+	s.watch(m.sessionEnd)
+}
+
+// await starts a member's rebalance timeout, unless it is running.
+func (s *state) await(m *member, now time.Time) {
+	if m.rebalanceEnd.IsZero() {
+		m.rebalanceEnd = now.Add(m.rebalance)
+		s.watch(m.rebalanceEnd)
+	}
+}
+
+// setIdentity records the client's ID and host if the configuration allows it.
+func (p *profile) setIdentity(cfg *coordinator.Config, clientID, host string) {
+	if cfg.RetainClientIdentity == coordinator.On {
+		p.clientID, p.clientHost = clientID, host
+	}
+}
+
+// setRebalanceTimeout must follow a change of the session timeout, which stands in
+// for a timeout that is not positive.
+func (p *profile) setRebalanceTimeout(cfg *coordinator.Config, timeout time.Duration) {
+	if p.rebalance = timeout; timeout <= 0 {
+		p.rebalance = p.session
+	}
+	if cfg.MaxRebalanceTimeout > 0 {
+		p.rebalance = min(p.rebalance, cfg.MaxRebalanceTimeout)
+	}
+}
+
+// optional returns nil for an empty string.
+func optional(s string) *string {
+	if s == "" {
+		return nil
+	}
+	return &s
+}
+
+// valueOr returns *s, or fallback if s is nil.
+func valueOr(s *string, fallback string) string {
+	if s == nil {
+		return fallback
+	}
+	return *s
+}

@@ -1,0 +1,146 @@
+package consumer
+
+import (
+	"slices"
+	"time"
+
+	"github.com/iggykafka/gateway/coordinator"
+	"github.com/iggykafka/gateway/coordinator/group"
+)
+
+// upgrade returns the consumer group that the classic group becomes when a member
+// joins with a heartbeat. The classic group is unchanged, so the caller can discard
+// the result if the response is an error.
+func (g *Group) upgrade(now time.Time, h Heartbeat) (*state, Response) {
+	s := g.newState()
+	if refusal := s.adopt(now, g.classic.Export(), h.Request.Catalog); refusal.Code != coordinator.None {
+		return nil, refusal
+	}
+	response := s.heartbeat(now, h)
+	s.finish(now)
+	return s, response
+}
+
+// adopt adds the members of a classic group, with the partitions that they own.
+func (s *state) adopt(now time.Time, from group.Handover, catalog *coordinator.Catalog) Response {
+	cannot := func(why string) Response {
+		return refuse(coordinator.GroupIDNotFound, "Cannot upgrade classic group %s to consumer group because %s.", s.id, why)
+	}
+	switch {
+	case from.ProtocolType != "" && from.ProtocolType != protocolType:
+		return cannot("the group does not use the consumer embedded protocol")
+	case len(from.Members) == 0:
+		return Response{}
+	case catalog == nil:
+		return refuse(coordinator.CoordinatorNotAvailable, "The list of topics is not available.")
+	}
+	s.epoch, s.assignmentEpoch, s.protocol = from.Generation, from.Generation, from.Protocol
+	type ownership struct {
+		member          *member
+		assigned, owned []coordinator.TopicPartitions
+	}
+	var all []ownership
+	for _, old := range from.Members {
+		md, subscribed := readMetadata(old.Protocols[0].Metadata)
+		assigned, userData, ok := readAssignment(old.Assignment)
+		switch {
+		case !subscribed || !ok:
+			return cannot("the embedded consumer protocol is malformed")
+		case len(userData) > 0:
+			return cannot("an unsupported custom assignor is in use. Switch to a default assignor before the upgrade")
+		}
+		p := profile{
+			id: old.MemberID, instance: valueOr(old.InstanceID, ""), clientID: old.ClientID, clientHost: old.ClientHost,
+			session: old.SessionTimeout, rebalance: old.RebalanceTimeout,
+		}
+		s.setMetadata(&p, old.Protocols, md)
+		m, _ := s.put(nil, p)
+		s.move(m, from.Generation, settled)
+		s.refresh(m, now)
+		all = append(all, ownership{m, assigned, md.owned})
+	}
+	// The members' partitions must all be known before any is assigned.
+	if s.resolve(catalog); s.unresolved {
+		return refuseGrowth(s.env.Config, coordinator.CoordinatorNotAvailable)
+	}
+	for _, o := range all {
+		s.seize(o.member, o.assigned, true)
+	}
+	// During a cooperative rebalance, a member owns more than it is assigned.
+	for _, o := range all {
+		s.seize(o.member, o.owned, false)
+		slices.SortFunc(o.member.held, comparePartitions)
+		slices.SortFunc(o.member.target, comparePartitions)
+	}
+	return Response{}
+}
+
+// seize gives a member those of some named partitions that are free. They either
+// become its target, or it has to revoke them.
+func (s *state) seize(m *member, named []coordinator.TopicPartitions, keep bool) {
+	for _, tp := range named {
+		t := s.byName[tp.Name]
+		for _, index := range tp.Partitions {
+			sl := t.slot(index)
+			if sl == nil || sl.holder != nil {
+				continue
+			}
+			m.hold(partition{t, index}, m.epoch)
+			if keep && m.subscription.has(t.name) {
+				m.addTarget(partition{t, index})
+			} else {
+				sl.revoking = true
+				s.move(m, m.epoch, revoking)
+			}
+		}
+	}
+}
+
+// settle completes a step of a consumer group. A group that has only classic members
+// becomes a classic group. So does one without members, unless it is kept.
+func (g *Group) settle(now time.Time) {
+	s := g.consumer
+	if s == nil {
+		return
+	}
+	s.finish(now)
+	switch {
+	case s.Idle() && !g.env.Keep:
+		g.become(g.env.newClassic(g.id), nil)
+	case !s.Idle() && s.classicMembers == len(s.members):
+		g.become(s.toClassic(now), nil)
+	}
+}
+
+// joinEmpty lets a classic member join a consumer group without members. The group
+// becomes a classic group, unless the request is refused.
+func (g *Group) joinEmpty(now time.Time, e group.Join) []group.Effect {
+	classic := g.consumer.toClassic(now)
+	effects := classic.Step(now, e)
+	if !classic.Idle() {
+		g.become(classic, nil)
+	}
+	return effects
+}
+
+// toClassic returns a classic group with the same members, which must all be classic.
+func (s *state) toClassic(now time.Time) *group.Group {
+	to := group.Handover{Generation: s.epoch, ProtocolType: protocolType, EmptySince: s.since}
+	if !s.Idle() {
+		// With the newest member epoch as the generation, the members that have it can
+		// commit before they rejoin.
+		to.Generation = 1
+		to.Protocol, _ = s.commonProtocol(append([]coordinator.Protocol{{Name: s.protocol}}, s.members[0].protocols.list...), nil)
+	}
+	for _, m := range s.members {
+		to.Generation = max(to.Generation, m.epoch)
+		to.Members = append(to.Members, group.HandoverMember{
+			MemberID: m.id, InstanceID: optional(m.instance), ClientID: m.clientID, ClientHost: m.clientHost,
+			SessionTimeout: m.session, RebalanceTimeout: m.rebalance, Protocols: m.protocols.list,
+			Assignment: writeAssignment(m.protocols.version, export(m.held, func(partition) bool { return true })),
+		})
+	}
+	classic := s.env.newClassic(s.id)
+	classic.Import(to, now)
+	return classic
+}

@@ -1,0 +1,51 @@
+package consumer
+
+import (
+	"time"
+
+	"github.com/iggykafka/gateway/coordinator"
+)
+
+// checkCommit reports whether offsets may be committed. A member with an older epoch
+// may commit the partitions that it has held since that epoch (KIP-1251).
+func (s *state) checkCommit(now time.Time, r coordinator.HeartbeatRequest) coordinator.Code {
+	if r.Generation < 0 && s.Idle() {
+		s.committed = now
+		return coordinator.None
+	}
+	m := s.find(r.MemberID)
+	switch {
+	case m == nil:
+		return coordinator.UnknownMemberID
+	case m.protocols == nil && r.Commit != nil && r.Commit.ClassicOnly:
+		return coordinator.UnsupportedVersion
+	case r.Generation == m.epoch:
+		return coordinator.None
+	case r.Generation > m.epoch || r.Commit == nil:
+		return m.staleCode()
+	}
+	for _, p := range r.Commit.Partitions {
+		if sl := s.byID[p.Topic].slot(p.Index); sl == nil || sl.holder != m || r.Generation < sl.epoch {
+			return m.staleCode()
+		}
+	}
+	return coordinator.None
+}
+
+func (s *state) checkFetch(memberID string, epoch int32) coordinator.Code {
+	switch m := s.find(memberID); {
+	case m == nil:
+		return coordinator.UnknownMemberID
+	case epoch != m.epoch:
+		return m.staleCode()
+	}
+	return coordinator.None
+}
+
+// staleCode is the error for a wrong epoch in the member's protocol.
+func (m *member) staleCode() coordinator.Code {
+	if m.protocols != nil {
+		return coordinator.IllegalGeneration
+	}
+	return coordinator.StaleMemberEpoch
+}

@@ -1,0 +1,184 @@
+package consumer
+
+import (
+	"bytes"
+	"cmp"
+	"iter"
+	"slices"
+
+	"github.com/google/uuid"
+
+	"github.com/iggykafka/gateway/coordinator"
+	"github.com/iggykafka/gateway/coordinator/group"
+)
+
+// topic is a topic that members subscribe to or still hold partitions of.
+type topic struct {
+	name  string
+	id    uuid.UUID
+	slots []slot
+	// count is the number of partitions that exist, and 0 for a deleted topic. Slots
+	// beyond it remain until their holders have revoked them.
+	count int32
+}
+
+// slot is the state of one partition.
+type slot struct {
+	target   *member
+	holder   *member
+	epoch    int32 // the holder's epoch when it got the partition
+	revoking bool  // the holder was told to revoke the partition
+}
+
+type partition struct {
+	topic *topic
+	index int32
+}
+
+func (p partition) slot() *slot { return &p.topic.slots[p.index] }
+
+func compareTopics(a, b *topic) int {
+	if a == b {
+		return 0
+	}
+	return cmp.Or(cmp.Compare(a.name, b.name), bytes.Compare(a.id[:], b.id[:]))
+}
+
+func comparePartitions(a, b partition) int {
+	return cmp.Or(compareTopics(a.topic, b.topic), cmp.Compare(a.index, b.index))
+}
+
+// slot returns the slot of a partition, or nil if there is none. t may be nil.
+func (t *topic) slot(index int32) *slot {
+	if t == nil || index < 0 || int(index) >= len(t.slots) {
+		return nil
+	}
+	return &t.slots[index]
+}
+
+func topicSize(name string, partitions int) int64 {
+	return topicBytes + int64(len(name)) + partitionBytes*int64(partitions)
+}
+
+// runs yields the partitions of each topic in an ordered list.
+func runs(partitions []partition) iter.Seq2[*topic, []partition] {
+	return func(yield func(*topic, []partition) bool) {
+		for rest := partitions; len(rest) > 0; {
+			n := 1
+			for n < len(rest) && rest[n].topic == rest[0].topic {
+				n++
+			}
+			if !yield(rest[0].topic, rest[:n]) {
+				return
+			}
+			rest = rest[n:]
+		}
+	}
+}
+
+// export copies the partitions for which keep is true. The result is not nil.
+func export(partitions []partition, keep func(partition) bool) []coordinator.TopicPartitions {
+	out := []coordinator.TopicPartitions{}
+	for t, run := range runs(partitions) {
+		indexes := make([]int32, 0, len(run))
+		for _, p := range run {
+			if keep(p) {
+				indexes = append(indexes, p.index)
+			}
+		}
+		if len(indexes) > 0 {
+			out = append(out, coordinator.TopicPartitions{ID: t.id, Name: t.name, Partitions: indexes})
+		}
+	}
+	return out
+}
+
+// newTopicsSize returns how much the group grows if it catches up with the catalog
+// on the named topics.
+func (s *state) newTopicsSize(names []string, catalog *coordinator.Catalog) (size int64) {
+	if catalog == nil {
+		return 0
+	}
+	for _, name := range names {
+		if found, ok := catalog.Find(name); ok {
+			size += s.growth(found)
+		}
+	}
+	return size
+}
+
+func (s *state) growth(found coordinator.Topic) int64 {
+	if t := s.byID[found.ID]; t != nil {
+		return partitionBytes * max(0, int64(found.Partitions)-int64(len(t.slots)))
+	}
+	return topicSize(found.Name, int(found.Partitions))
+}
+
+// resolve applies a catalog, which may be nil, and reports whether a subscribed topic
+// has changed. A topic that does not fit in memory is left as it was, until a later
+// heartbeat finds capacity.
+func (s *state) resolve(catalog *coordinator.Catalog) (changed bool) {
+	// Concurrent requests may arrive with an older catalog.
+	if catalog == nil || catalog.Version < s.catalog || catalog.Version == s.catalog && !s.unresolved {
+		return false
+	}
+	s.catalog, s.unresolved = catalog.Version, false
+	for name, t := range s.byName {
+		if found, ok := catalog.Find(name); !ok || found.ID != t.id {
+			delete(s.byName, name)
+			t.count = 0
+			changed = changed || s.subscribed[name] > 0
+		}
+	}
+	known := len(s.topics)
+	for _, name := range s.subscribedTopics() {
+		found, ok := catalog.Find(name)
+		if t := s.byName[name]; !ok || t != nil && t.count == found.Partitions {
+			continue
+		}
+		if s.fits(group.Usage{Bytes: s.growth(found)}) != coordinator.None {
+			s.unresolved = true
+			continue
+		}
+		s.putTopic(found)
+		changed = true
+	}
+	if len(s.topics) > known {
+		slices.SortFunc(s.topics, compareTopics)
+	}
+	return changed
+}
+
+// putTopic adds or updates a topic. A new topic is appended to s.topics.
+func (s *state) putTopic(found coordinator.Topic) *topic {
+	s.bytes += s.growth(found)
+	t := s.byID[found.ID]
+	if t == nil {
+		t = &topic{name: found.Name, id: found.ID}
+		s.topics, s.byID[t.id] = append(s.topics, t), t
+	}
+	if more := int(found.Partitions) - len(t.slots); more > 0 {
+		t.slots = append(t.slots, make([]slot, more)...)
+	}
+	t.count, s.byName[t.name] = found.Partitions, t
+	return t
+}
+
+// assignable reports whether the assignor gets a topic.
+func (s *state) assignable(t *topic) bool { return t.count > 0 && s.subscribed[t.name] > 0 }
+
+// pruneTopics forgets the topics that are neither assignable nor held. They must be
+// in no member's target.
+func (s *state) pruneTopics() {
+	s.topics = slices.DeleteFunc(s.topics, func(t *topic) bool {
+		if s.assignable(t) || slices.ContainsFunc(t.slots, func(sl slot) bool { return sl.holder != nil }) {
+			return false
+		}
+		s.bytes -= topicSize(t.name, len(t.slots))
+		delete(s.byID, t.id)
+		if s.byName[t.name] == t {
+			delete(s.byName, t.name)
+		}
+		return true
+	})
+}

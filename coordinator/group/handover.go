@@ -1,0 +1,77 @@
+package group
+
+import (
+	"time"
+
+	"github.com/iggykafka/gateway/coordinator"
+)
+
+// Handover is the state that a group keeps when it changes between the classic and
+// the consumer group protocol.
+type Handover struct {
+	Generation   int32
+	ProtocolType string
+	Protocol     string // supported by all members
+	Members      []HandoverMember
+	EmptySince   time.Time
+}
+
+// HandoverMember is a member that uses the classic protocol. It shares its bytes
+// with the group that it comes from.
+type HandoverMember struct {
+	MemberID                         string
+	InstanceID                       *string
+	ClientID, ClientHost             string
+	SessionTimeout, RebalanceTimeout time.Duration
+	Protocols                        []coordinator.Protocol
+	Assignment                       []byte
+}
+
+// Export returns the group's state and does not change it. It leaves out members
+// that have never completed a join, because they own no partitions.
+func (g *Group) Export() Handover {
+	h := Handover{Generation: g.generation, Protocol: g.protocol, EmptySince: g.EmptySince()}
+	if len(g.members) > 0 {
+		h.ProtocolType = g.protocolType
+	}
+	for _, m := range g.members {
+		if m.joinBy.IsZero() {
+			h.Members = append(h.Members, HandoverMember{
+				MemberID: m.id, InstanceID: m.instance, ClientID: m.clientID, ClientHost: m.clientHost,
+				SessionTimeout: m.session, RebalanceTimeout: m.rebalance, Protocols: m.protocols, Assignment: m.assignment,
+			})
+		}
+	}
+	return h
+}
+
+// Abandon tells all parked calls to join again. The group must not be used
+// afterwards.
+func (g *Group) Abandon() []Effect {
+	for _, m := range g.members {
+		g.release(m, coordinator.RebalanceInProgress)
+	}
+	return g.out
+}
+
+// Import fills a new group with the state of a consumer group. If there are members,
+// it starts a rebalance, in which they elect a leader.
+func (g *Group) Import(h Handover, now time.Time) {
+	g.generation, g.protocolType, g.kept = h.Generation, h.ProtocolType, g.keep
+	g.spoil(Changed)
+	if len(h.Members) == 0 {
+		g.since = at(h.EmptySince)
+		return
+	}
+	for _, from := range h.Members {
+		m := &member{
+			id: from.MemberID, instance: from.InstanceID, clientID: from.ClientID, clientHost: from.ClientHost,
+			session: from.SessionTimeout, rebalance: from.RebalanceTimeout, protocols: from.Protocols, assignment: from.Assignment,
+		}
+		g.insert(m)
+		g.refresh(m, now)
+	}
+	g.selectProtocol(h.Protocol)
+	g.leader, g.initial = g.members[0], false
+	g.open(now, nil, downgraded)
+}

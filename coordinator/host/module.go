@@ -1,0 +1,47 @@
+package host
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"go.uber.org/fx"
+	"go.uber.org/zap"
+
+	"github.com/iggykafka/gateway/coordinator"
+	"github.com/iggykafka/gateway/coordinator/assignor"
+)
+
+// Plugins is what other modules may add to a coordinator. All of it is optional.
+type Plugins struct {
+	fx.In
+	Assignors []assignor.Assignor       `group:"gateway.assignors"`
+	Settings  coordinator.GroupSettings `optional:"true"`
+	Log       *zap.Logger               `optional:"true"`
+}
+
+// Options returns the options that add the plugins to a host. It fails if two
+// assignors have one name, or none has the name in the configuration.
+func (p Plugins) Options(cfg coordinator.Config) ([]Option, error) {
+	all := builtInAssignors()
+	for _, a := range p.Assignors {
+		if all[a.Name()] != nil {
+			return nil, fmt.Errorf("two consumer group assignors are named %q", a.Name())
+		}
+		all[a.Name()] = a
+	}
+	if name := cfg.WithDefaults().ConsumerAssignor; all[name] == nil {
+		return nil, fmt.Errorf("groups.consumer_assignor: %q is not one of %s", name, strings.Join(slices.Sorted(maps.Keys(all)), ", "))
+	}
+	options := []Option{WithAssignors(p.Assignors...), WithGroupSettings(p.Settings)}
+	if p.Log != nil {
+		options = append(options, func(h *Host) { h.env.AssignorFailed = p.logFailure })
+	}
+	return options, nil
+}
+
+func (p Plugins) logFailure(group, assignor string, err error) {
+	p.Log.Named("groups").Error("assignor failed; members keep their previous assignments",
+		zap.String("group", group), zap.String("assignor", assignor), zap.Error(err))
+}

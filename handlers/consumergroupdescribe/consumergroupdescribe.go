@@ -1,0 +1,161 @@
+// Package consumergroupdescribe handles ConsumerGroupDescribe (key 69), versions 0
+// and 1. It describes groups that use the consumer group protocol. For any other
+// group it returns GROUP_ID_NOT_FOUND, and clients then try DescribeGroups.
+//
+// KIP-848; KIP-1099 (v1: the member type).
+package consumergroupdescribe
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/iggykafka/gateway/coordinator"
+	"github.com/iggykafka/gateway/core/handler"
+)
+
+// The member types of version 1.
+const (
+	classicMember  = 0
+	consumerMember = 1
+)
+
+const hiddenTopics = "The group has described topic(s) that the client is not authorized to describe."
+
+var checks = []handler.Check{
+	{Operation: kmsg.ACLOperationDescribe, Resource: kmsg.ACLResourceTypeGroup, Of: "each group", Code: kerr.GroupAuthorizationFailed.Code},
+	{Operation: kmsg.ACLOperationDescribe, Resource: kmsg.ACLResourceTypeTopic, Of: "each assigned topic", Code: kerr.TopicAuthorizationFailed.Code},
+	handler.AsksOperations(kmsg.ACLResourceTypeGroup, "each group"),
+}
+
+// New returns the handler. If groups is nil, the API is not advertised and every
+// group gets UNSUPPORTED_VERSION.
+func New(groups coordinator.ConsumerGroups) handler.Handler {
+	return handler.New(0, 1, shape, handler.CloseConnection, describer{groups}.describe,
+		handler.Authorizes(checks...), handler.HiddenIf(groups == nil))
+}
+
+type describer struct{ groups coordinator.ConsumerGroups }
+
+func (d describer) describe(ctx context.Context, call handler.Call, req *kmsg.ConsumerGroupDescribeRequest) (*kmsg.ConsumerGroupDescribeResponse, error) {
+	if err := call.Reserve(ctx, int64(len(req.Groups))*groupMemory); err != nil {
+		return nil, err
+	}
+	resp := kmsg.NewPtrConsumerGroupDescribeResponse()
+	var ids []string
+	seen := make(map[string]bool, len(req.Groups))
+	for _, id := range req.Groups { // refused groups come first, as in Kafka
+		switch {
+		case seen[id]:
+		case d.groups == nil:
+			resp.Groups = append(resp.Groups, refuse(id, kerr.UnsupportedVersion, nil))
+		case !call.Allowed(ctx, kmsg.ACLOperationDescribe, kmsg.ACLResourceTypeGroup, id):
+			resp.Groups = append(resp.Groups, refuse(id, kerr.GroupAuthorizationFailed, nil))
+		case id == "":
+			resp.Groups = append(resp.Groups, refuse(id, kerr.InvalidGroupID, nil))
+		default:
+			ids = append(ids, id)
+		}
+		seen[id] = true
+	}
+	size := newSize(req.Version, resp.Groups, len(ids))
+	found, err := d.find(ctx, call, ids, size)
+	if errors.Is(err, coordinator.ErrTooLarge) {
+		return nil, fmt.Errorf("ConsumerGroupDescribe response of at least %d bytes exceeds max_frame_size %d: %w", size.wire, call.MaxFrame, err)
+	}
+	if err != nil {
+		return nil, err
+	}
+	topics := topicAccess{call: call, allowed: map[string]bool{}}
+	for i := range found {
+		switch from := &found[i]; {
+		case from.State == coordinator.Dead:
+			resp.Groups = append(resp.Groups, refuse(from.Group, kerr.GroupIDNotFound, new(notFound(from.Group, from.Type))))
+		case !topics.allowsAll(ctx, from):
+			resp.Groups = append(resp.Groups, refuse(from.Group, kerr.TopicAuthorizationFailed, new(hiddenTopics)))
+		default:
+			g := group(from)
+			if req.IncludeAuthorizedOperations {
+				g.AuthorizedOperations = call.Operations(ctx, kmsg.ACLResourceTypeGroup, g.Group)
+			}
+			resp.Groups = append(resp.Groups, g)
+		}
+	}
+	return resp, nil
+}
+
+func (d describer) find(ctx context.Context, call handler.Call, ids []string, size *size) ([]coordinator.ConsumerDescription, error) {
+	switch {
+	case size.wire > int64(call.MaxFrame):
+		return nil, coordinator.ErrTooLarge
+	case len(ids) == 0:
+		return nil, nil
+	}
+	return d.groups.DescribeConsumers(ctx, ids, size.bill(call))
+}
+
+// topicAccess asks the authorizer once for each topic.
+type topicAccess struct {
+	call    handler.Call
+	allowed map[string]bool
+}
+
+// allowsAll reports whether the caller may describe every topic in the assignments.
+func (a topicAccess) allowsAll(ctx context.Context, d *coordinator.ConsumerDescription) bool {
+	denied := func(t coordinator.TopicPartitions) bool {
+		allowed, known := a.allowed[t.Name]
+		if !known {
+			allowed = a.call.Allowed(ctx, kmsg.ACLOperationDescribe, kmsg.ACLResourceTypeTopic, t.Name)
+			a.allowed[t.Name] = allowed
+		}
+		return !allowed
+	}
+	return a.call.Access == nil || !slices.ContainsFunc(d.Members, func(m coordinator.ConsumerMember) bool {
+		return slices.ContainsFunc(m.Assignment, denied) || slices.ContainsFunc(m.Target, denied)
+	})
+}
+
+func notFound(id, groupType string) string {
+	if groupType == "" {
+		return "Group " + id + " not found."
+	}
+	return "Group " + id + " is not a consumer group."
+}
+
+func refuse(id string, code *kerr.Error, message *string) kmsg.ConsumerGroupDescribeResponseGroup {
+	g := kmsg.NewConsumerGroupDescribeResponseGroup()
+	g.Group, g.ErrorCode, g.ErrorMessage = id, code.Code, message
+	return g
+}
+
+func group(d *coordinator.ConsumerDescription) kmsg.ConsumerGroupDescribeResponseGroup {
+	g := kmsg.NewConsumerGroupDescribeResponseGroup()
+	g.Group, g.State, g.Epoch, g.AssignmentEpoch, g.AssignorName = d.Group, string(d.State), d.Epoch, d.AssignmentEpoch, d.Assignor
+	g.Members = make([]kmsg.ConsumerGroupDescribeResponseGroupMember, len(d.Members))
+	for i := range d.Members {
+		from := &d.Members[i]
+		g.Members[i] = kmsg.ConsumerGroupDescribeResponseGroupMember{
+			MemberID: from.MemberID, InstanceID: from.InstanceID, RackID: from.RackID, MemberEpoch: from.Epoch,
+			ClientID: from.ClientID, ClientHost: from.ClientHost,
+			SubscribedTopics: from.Topics, SubscribedTopicRegex: &from.Pattern,
+			Assignment: assignment(from.Assignment), TargetAssignment: assignment(from.Target),
+			MemberType: consumerMember,
+		}
+		if from.Classic {
+			g.Members[i].MemberType = classicMember
+		}
+	}
+	return g
+}
+
+func assignment(from []coordinator.TopicPartitions) kmsg.Assignment {
+	topics := make([]kmsg.AssignmentTopicPartition, len(from))
+	for i, t := range from {
+		topics[i] = kmsg.AssignmentTopicPartition{TopicID: t.ID, Topic: t.Name, Partitions: t.Partitions}
+	}
+	return kmsg.Assignment{TopicPartitions: topics}
+}

@@ -1,0 +1,72 @@
+package consumergroupdescribe
+
+import (
+	"context"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/iggykafka/gateway/coordinator"
+	"github.com/iggykafka/gateway/core/encoded"
+	"github.com/iggykafka/gateway/core/handler"
+)
+
+// The memory of a response's parts in bytes, besides their encoding.
+const (
+	groupMemory     = 512
+	memberMemory    = 384
+	topicMemory     = 128
+	partitionMemory = 4
+)
+
+// layout is that of all versions.
+const layout = encoded.Flexible
+
+// size adds up the encoded length of a response and the memory that it needs.
+type size struct {
+	version      int16
+	wire, memory int64
+}
+
+// newSize starts with the header and the refused groups, to which more are added.
+func newSize(version int16, refused []kmsg.ConsumerGroupDescribeResponseGroup, more int) *size {
+	s := &size{version: version, wire: layout.Header() + 4 + layout.Array(len(refused)+more) + layout.Tags()}
+	for i := range refused {
+		s.wire += groupSize(version, coordinator.ConsumerLengths{Group: refused[i].Group}, nil)
+	}
+	return s
+}
+
+// bill limits the groups to what is left of a frame.
+func (s *size) bill(call handler.Call) coordinator.ConsumerBill {
+	frame := s.wire
+	return coordinator.ConsumerBill{
+		Limit: int64(call.MaxFrame) - frame,
+		Price: func(l coordinator.ConsumerLengths) int64 {
+			var message *string
+			if l.State == coordinator.Dead {
+				l.State, message = "", new(notFound(l.Group, l.Type))
+			}
+			n := groupSize(s.version, l, message)
+			s.wire += n
+			s.memory += int64(l.Members)*memberMemory + int64(l.Topics)*topicMemory + int64(l.Partitions)*partitionMemory
+			return n
+		},
+		Reserve: func(ctx context.Context, sum int64) error {
+			s.wire = frame // the coordinator prices the groups again while it copies them
+			return call.Reserve(ctx, frame+sum+s.memory)
+		},
+	}
+}
+
+// groupSize is the encoded length of one group.
+func groupSize(version int16, l coordinator.ConsumerLengths, message *string) int64 {
+	member := 4 + 3*layout.Tags() // the epoch; the tags of the member and its two assignments
+	if version >= 1 {
+		member++ // the type
+	}
+	const fixed = 2 + 4 + 4 + 4 // the error code, two epochs and the authorized operations
+	return fixed + layout.NullableString(message) +
+		layout.String(len(l.Group)) + layout.String(len(l.State)) + layout.String(len(l.Assignor)) +
+		layout.Array(l.Members) + int64(l.Members)*member + l.Strings.Compact() + l.Arrays.Prefixes +
+		int64(l.Topics)*(16+layout.Tags()) + int64(l.Partitions)*4 + layout.Tags()
+}

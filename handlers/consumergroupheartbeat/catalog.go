@@ -1,0 +1,68 @@
+package consumergroupheartbeat
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/iggykafka/gateway/coordinator"
+	"github.com/iggykafka/gateway/core/backend"
+)
+
+// A catalog is reused for reusePeriod for every topicsPerPeriod topics in it, up to
+// maxReuse. Reading it thus takes a small share of the time with any number of topics,
+// and a small catalog is always up to date.
+const (
+	topicsPerPeriod = 32
+	reusePeriod     = time.Millisecond
+	maxReuse        = time.Second
+)
+
+// catalogs turns the backend's topics into versioned catalogs, so that a group can
+// tell in constant time that no topic has changed.
+type catalogs struct {
+	topics Topics
+
+	mu      sync.Mutex
+	latest  *coordinator.Catalog
+	readAt  time.Time // when the read that produced latest began
+	expires time.Time
+}
+
+// current returns the catalog, or nil if the backend fails.
+func (c *catalogs) current(ctx context.Context) *coordinator.Catalog {
+	began := time.Now()
+	c.mu.Lock()
+	latest, fresh := c.latest, began.Before(c.expires)
+	c.mu.Unlock()
+	if fresh {
+		return latest
+	}
+	all, err := c.topics.AllTopics(ctx)
+	if err != nil {
+		return nil
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if began.Before(c.readAt) { // a later read has finished first
+		return c.latest
+	}
+	c.readAt, c.expires = began, began.Add(min(time.Duration(len(all)/topicsPerPeriod)*reusePeriod, maxReuse))
+	if c.latest != nil && slices.EqualFunc(all, c.latest.Topics, func(a backend.Topic, b coordinator.Topic) bool { return entry(a) == b }) {
+		return c.latest
+	}
+	next := &coordinator.Catalog{Version: 1, Topics: make([]coordinator.Topic, len(all))}
+	if c.latest != nil {
+		next.Version += c.latest.Version
+	}
+	for i, t := range all {
+		next.Topics[i] = entry(t)
+	}
+	c.latest = next
+	return next
+}
+
+func entry(t backend.Topic) coordinator.Topic {
+	return coordinator.Topic{Name: t.Name, ID: t.ID, Partitions: t.Partitions}
+}

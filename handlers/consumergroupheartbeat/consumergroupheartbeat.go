@@ -1,0 +1,157 @@
+// Package consumergroupheartbeat handles ConsumerGroupHeartbeat (key 68), versions 0
+// and 1. With this one request, a member of a consumer group joins, stays alive,
+// receives and confirms its assignment, and leaves.
+//
+// KIP-848; KIP-1082 (v1: the client creates its member ID).
+package consumergroupheartbeat
+
+import (
+	"context"
+	"math"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/iggykafka/gateway/coordinator"
+	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/handler"
+)
+
+// clientIDsSince is the first version in which a member must bring its own ID.
+const clientIDsSince = 1
+
+// topicMemory is what one topic of an assignment takes in memory, and partitionMemory
+// what one partition takes, in bytes.
+const (
+	topicMemory     = 160
+	partitionMemory = 8
+)
+
+var badRequest = handler.InvalidRequest(func(r *kmsg.ConsumerGroupHeartbeatResponse, code int16) { r.ErrorCode = code })
+
+var checks = []handler.Check{
+	{Operation: kmsg.ACLOperationRead, Resource: kmsg.ACLResourceTypeGroup, Of: "the group", Code: kerr.GroupAuthorizationFailed.Code},
+	{
+		Operation: kmsg.ACLOperationDescribe, Resource: kmsg.ACLResourceTypeTopic, Of: "each subscribed topic",
+		Code: kerr.TopicAuthorizationFailed.Code, When: "the request names topics",
+	},
+	{Operation: kmsg.ACLOperationDescribe, Resource: kmsg.ACLResourceTypeTopic, Of: "each matching topic", When: "the member has a regular expression"},
+}
+
+// Topics is the part of a backend that the handler needs.
+type Topics interface {
+	AllTopics(ctx context.Context) ([]backend.Topic, error)
+}
+
+// New returns the handler. If groups is nil, the API is not advertised and every
+// request gets UNSUPPORTED_VERSION.
+func New(groups coordinator.ConsumerGroups, topics Topics) handler.Handler {
+	h := heartbeater{groups: groups, catalogs: &catalogs{topics: topics}, patterns: newPatterns()}
+	return handler.New(0, 1, shape, badRequest, h.heartbeat, handler.Authorizes(checks...), handler.HiddenIf(groups == nil))
+}
+
+type heartbeater struct {
+	groups   coordinator.ConsumerGroups
+	catalogs *catalogs
+	patterns *patterns
+}
+
+func (h heartbeater) heartbeat(ctx context.Context, call handler.Call, req *kmsg.ConsumerGroupHeartbeatRequest) (*kmsg.ConsumerGroupHeartbeatResponse, error) {
+	if h.groups == nil {
+		return refuse(kerr.UnsupportedVersion.Code, ""), nil
+	}
+	if !call.Allowed(ctx, kmsg.ACLOperationRead, kmsg.ACLResourceTypeGroup, req.Group) {
+		return refuse(kerr.GroupAuthorizationFailed.Code, ""), nil
+	}
+	for _, topic := range req.SubscribedTopicNames {
+		if !call.Allowed(ctx, kmsg.ACLOperationDescribe, kmsg.ACLResourceTypeTopic, topic) {
+			return refuse(kerr.TopicAuthorizationFailed.Code, ""), nil
+		}
+	}
+	if req.Version >= clientIDsSince && strings.TrimSpace(req.MemberID) == "" {
+		return refuse(kerr.InvalidRequest.Code, "MemberId can't be empty."), nil
+	}
+	if err := call.Reserve(ctx, int64(len(req.Topics)+len(req.SubscribedTopicNames))*topicMemory); err != nil {
+		return nil, err
+	}
+	r := request(call, req)
+	r.Catalog = h.catalogs.current(ctx)
+	var fatal error // closes the connection
+	r.Match = func(pattern string) ([]string, error) {
+		names, invalid, err := h.patterns.match(ctx, call, pattern, r.Catalog)
+		if fatal = err; err != nil {
+			return nil, err
+		}
+		return describable(ctx, call, names), invalid
+	}
+	result := h.groups.ConsumerHeartbeat(ctx, r)
+	if fatal != nil {
+		return nil, fatal
+	}
+	if result.Code != coordinator.None {
+		return refuse(int16(result.Code), result.Message), nil
+	}
+	var size int64
+	for _, t := range result.Assignment {
+		size += topicMemory + int64(len(t.Partitions))*partitionMemory
+	}
+	if err := call.Reserve(ctx, size); err != nil {
+		return nil, err
+	}
+	return response(result), nil
+}
+
+// describable returns the topics that the caller may describe.
+func describable(ctx context.Context, call handler.Call, topics []string) []string {
+	if call.Access == nil {
+		return topics
+	}
+	var shown []string
+	for _, topic := range topics {
+		if call.Shown(ctx, kmsg.ACLOperationDescribe, kmsg.ACLResourceTypeTopic, topic) {
+			shown = append(shown, topic)
+		}
+	}
+	return shown
+}
+
+func request(call handler.Call, req *kmsg.ConsumerGroupHeartbeatRequest) coordinator.ConsumerHeartbeatRequest {
+	r := coordinator.ConsumerHeartbeatRequest{
+		Group: req.Group, MemberID: req.MemberID, Epoch: req.MemberEpoch, InstanceID: req.InstanceID, RackID: req.RackID,
+		ClientID: call.ClientID, ClientHost: call.Host,
+		RebalanceTimeout: time.Duration(req.RebalanceTimeoutMillis) * time.Millisecond,
+		Topics:           req.SubscribedTopicNames, Pattern: req.SubscribedTopicRegex, Assignor: req.ServerAssignor,
+	}
+	if req.Topics != nil {
+		r.Owned = make([]coordinator.TopicPartitions, len(req.Topics))
+		for i, t := range req.Topics {
+			r.Owned[i] = coordinator.TopicPartitions{ID: t.TopicID, Partitions: t.Partitions}
+		}
+	}
+	return r
+}
+
+func response(result coordinator.ConsumerHeartbeatResult) *kmsg.ConsumerGroupHeartbeatResponse {
+	resp := kmsg.NewPtrConsumerGroupHeartbeatResponse()
+	resp.MemberID, resp.MemberEpoch = &result.MemberID, result.Epoch
+	resp.HeartbeatIntervalMillis = int32(min(result.HeartbeatInterval.Milliseconds(), math.MaxInt32)) // #nosec G115 -- capped
+	if result.Assignment != nil {
+		topics := make([]kmsg.ConsumerGroupHeartbeatResponseAssignmentTopic, len(result.Assignment))
+		for i, t := range result.Assignment {
+			topics[i].TopicID, topics[i].Partitions = t.ID, t.Partitions
+		}
+		resp.Assignment = &kmsg.ConsumerGroupHeartbeatResponseAssignment{Topics: topics}
+	}
+	return resp
+}
+
+func refuse(code int16, message string) *kmsg.ConsumerGroupHeartbeatResponse {
+	resp := kmsg.NewPtrConsumerGroupHeartbeatResponse()
+	resp.ErrorCode = code
+	if message != "" {
+		resp.ErrorMessage = &message
+	}
+	return resp
+}
