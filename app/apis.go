@@ -19,14 +19,12 @@ import (
 // but not started: nothing listens and no file is opened.
 func tableOf(l loaded, modules []fx.Option) (*dispatch.Table, error) {
 	var table *dispatch.Table
-	app := fx.New(l.options(zap.NewNop()), fx.Options(modules...), fx.Populate(&table))
-	if err := app.Err(); err != nil {
-		return nil, l.cause(err)
-	}
-	return table, nil
+	_, err := l.build(zap.NewNop(), fx.Options(modules...), fx.Populate(&table))
+	return table, err
 }
 
-// showAPIs writes what the table of the composed gateway holds.
+// showAPIs lists the APIs of the composed gateway. The last column is the chain that a
+// request passes through: the middleware, outermost first, and then the handler.
 func showAPIs(w io.Writer, l loaded, modules []fx.Option) error {
 	table, err := tableOf(l, modules)
 	if err != nil {
@@ -39,8 +37,12 @@ func showAPIs(w io.Writer, l loaded, modules []fx.Option) error {
 		if r := spec.Advertised(); !spec.Hidden {
 			advertised = fmt.Sprintf("%d-%d", r.Min, r.Max)
 		}
+		chain := append(slices.Clone(table.Chain(spec.Key)), spec.Origin)
+		for i := range chain {
+			chain[i] = shortName(chain[i])
+		}
 		fmt.Fprintf(columns, "%d\t%s\t%d-%d\t%s\t%s\t%s\n", spec.Key, kmsg.NameForKey(spec.Key),
-			spec.Min, spec.Max, advertised, spec.BadRequest, shortName(spec.Origin))
+			spec.Min, spec.Max, advertised, spec.BadRequest, strings.Join(chain, " > "))
 	}
 	return columns.Flush()
 }

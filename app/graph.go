@@ -15,6 +15,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy"
 	"github.com/iggykafka/gateway/core/settings"
 	"github.com/iggykafka/gateway/core/topicconfig"
+	"github.com/iggykafka/gateway/internal/wiring"
 )
 
 // Options gives the modules of a gateway what they ask for: each its section of
@@ -26,6 +27,18 @@ import (
 func Options(c Config, log *zap.Logger) fx.Option {
 	return loaded{Config: c, limits: resources.Limits{OpenFiles: resources.OpenFiles()}}.options(log)
 }
+
+// build puts a gateway together without starting it. Its error names the plugins involved.
+func (l loaded) build(log *zap.Logger, modules ...fx.Option) (*fx.App, error) {
+	app, err := wiring.New(fxEvents(log), l.options(log), modules...)
+	if err != nil {
+		return nil, l.cause(err)
+	}
+	return app, nil
+}
+
+// cause removes fx's path through the graph from an error, since it tells an operator nothing.
+func cause(err error) error { return wiring.Cause(err) }
 
 func (l loaded) options(log *zap.Logger) fx.Option {
 	c := l.withinOpenFiles()

@@ -14,18 +14,17 @@ import (
 // its values to read. It starts nothing, and it runs nothing that the modules invoke.
 func inspect[In any](modules []fx.Option, read func(In)) error {
 	done := errors.New("inspected")
-	err := fx.New(
-		loaded{Config: DefaultConfig()}.options(zap.NewNop()),
+	_, err := loaded{Config: DefaultConfig()}.build(zap.NewNop(),
 		fx.Module("inspect", fx.Invoke(func(in In) error { // the first module's function runs first
 			read(in)
 			return done
 		})),
 		fx.Options(modules...),
-	).Err()
+	)
 	if errors.Is(err, done) {
 		return nil
 	}
-	return cause(err)
+	return err
 }
 
 // pluginSections returns the configuration sections that the modules declare with

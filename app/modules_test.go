@@ -44,7 +44,7 @@ listeners:
 		begin + `listeners.other.protocol: "ssh" is not one of PLAINTEXT, SASL_PLAINTEXT, SASL_SSL, SSL` + from +
 		begin + `listeners.other.mechanisms: "BAZ" is not one of OAUTHBEARER, PLAIN, SCRAM-SHA-256, SCRAM-SHA-512` + from +
 		begin + `listeners.other.client_auth: "yes please" is not one of none, requested, required` + from +
-		begin + `storage.backend: "bar" is not one of embedded, memory, iggy` + from +
+		begin + `storage.backend: "bar" is not one of embedded, iggy, memory` + from +
 		begin + `groups.coordinator: "foo" is not one of durable, memory` + from +
 		begin + `sasl.mechanisms: "FOO" is not one of OAUTHBEARER, PLAIN, SCRAM-SHA-256, SCRAM-SHA-512` + from +
 		begin + `sasl.mechanisms: "BAR" is not one of OAUTHBEARER, PLAIN, SCRAM-SHA-256, SCRAM-SHA-512` + from +

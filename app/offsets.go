@@ -104,16 +104,15 @@ func (p program) withStore(ctx context.Context, l loaded, work func(context.Cont
 	l.Admin.Listen = ""
 	failed := make(chan struct{}, 1)
 	var store backend.Backend
-	app := fx.New(
-		l.options(log),
+	app, err := l.build(log,
 		fx.Options(p.modules...),
 		fx.Decorate(func() *server.Server { return nil }), // so none is made
 		fx.Decorate(func() coordinator.Coordinator { return nil }),
 		fx.Decorate(func(fx.Shutdowner) fx.Shutdowner { return shutdowner{failed} }),
 		fx.Populate(&store),
 	)
-	if err := app.Err(); err != nil {
-		return l.cause(err)
+	if err != nil {
+		return err
 	}
 	if err := p.start(ctx, app); err != nil {
 		return ofAnother(l.cause(err))

@@ -8,7 +8,6 @@ import (
 	"strings"
 	"time"
 
-	"go.uber.org/dig"
 	"go.uber.org/fx"
 	"go.uber.org/zap"
 
@@ -38,15 +37,14 @@ func (p program) serve(ctx context.Context, l loaded) error {
 	failed := make(chan struct{}, 1)
 	var srv *server.Server
 	var users security.ScramCredentials
-	app := fx.New(
-		l.options(log),
+	app, err := l.build(log,
 		fx.Options(p.modules...),
 		fx.Populate(&srv),
 		fx.Populate(fx.Annotate(&users, fx.ParamTags(`optional:"true"`))),
 		fx.Decorate(func(fx.Shutdowner) fx.Shutdowner { return shutdowner{failed} }),
 	)
-	if err := app.Err(); err != nil {
-		return l.cause(err)
+	if err != nil {
+		return err
 	}
 	if err := p.start(ctx, app); err != nil {
 		return l.cause(err)
@@ -165,24 +163,3 @@ type placed struct {
 func (p placed) Error() string { return p.text }
 
 func (p placed) Unwrap() error { return p.error }
-
-// cause strips what fx wraps around the error of a constructor: the path
-// through the graph tells an operator nothing. Of an error of the graph itself
-// it leaves what tells those who composed it which module is missing, or which
-// two provide the same.
-func cause(err error) error {
-	root := dig.RootCause(err)
-	var ofGraph dig.Error
-	if !errors.As(root, &ofGraph) {
-		return root
-	}
-	const failed = "the modules do not fit together: "
-	text := oneLine(err)
-	switch _, clash, found := strings.Cut(text, "Failed: "); {
-	case found:
-		return errors.New(failed + clash)
-	case strings.HasPrefix(root.Error(), "missing type"):
-		return errors.New(failed + oneLine(root) + "; add a module that provides it")
-	}
-	return errors.New(failed + text)
-}

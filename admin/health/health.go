@@ -57,7 +57,7 @@ func check(ctx context.Context, s *server.Server, b backend.Backend, c coordinat
 	}
 	note("listener", s.Ready())
 	note("store", backend.Healthy(ctx, b))
-	if h, ok := c.(Healthier); ok {
+	if h, ok := coordinator.As[Healthier](c); ok {
 		note("coordinator", h.Healthy(ctx))
 	}
 	return faults

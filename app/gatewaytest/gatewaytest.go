@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"go.uber.org/fx"
+	"go.uber.org/fx/fxevent"
 	"go.uber.org/zap"
 	"go.uber.org/zap/zaptest"
 
@@ -26,10 +27,11 @@ import (
 	"github.com/iggykafka/gateway/admin"
 	"github.com/iggykafka/gateway/app"
 	"github.com/iggykafka/gateway/coordinator"
-	"github.com/iggykafka/gateway/coordinator/coordinatortest"
 	"github.com/iggykafka/gateway/core/backend/chosen"
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
 	"github.com/iggykafka/gateway/core/server"
+	"github.com/iggykafka/gateway/internal/chain"
+	"github.com/iggykafka/gateway/internal/wiring"
 )
 
 // patience bounds start and stop: far more than either ever takes.
@@ -61,13 +63,13 @@ func Start(t testing.TB, opts ...fx.Option) (addr string) {
 		fx.In
 		Admin *admin.Listener `optional:"true"`
 	}
-	gw := fx.New(
+	gw, err := wiring.New(fxevent.NopLogger,
 		app.Options(s.config, zaptest.NewLogger(t, zaptest.Level(zap.WarnLevel))),
 		s.plugins,
 		fx.Options(s.modules...),
 		fx.Populate(&srv, &second),
 	)
-	if err := gw.Err(); err != nil {
+	if err != nil {
 		t.Fatalf("gatewaytest: the gateway does not fit together: %v", err)
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
@@ -126,9 +128,14 @@ func Plugins(modules ...fx.Option) fx.Option {
 	return newOption(func(s *setup) { s.plugins = fx.Options(modules...) })
 }
 
-// Coordinator puts c in the place of the gateway's own coordinator.
+// Coordinator puts c in the place of the gateway's own coordinator. The decorators of
+// plugins wrap it.
 func Coordinator(c coordinator.Coordinator) fx.Option {
-	return Plugins(gateway.Admin(), gateway.Core(), gateway.Handlers(), coordinatortest.Module(c), gateway.Backend())
+	module := fx.Module("gatewaytest", chain.Applies[coordinator.Coordinator](),
+		fx.Provide(func(decorators chain.In[coordinator.Coordinator]) (coordinator.Coordinator, error) {
+			return chain.Decorate(c, decorators.Links)
+		}))
+	return Plugins(gateway.Admin(), gateway.Core(), gateway.Handlers(), module, gateway.Backend())
 }
 
 // Admin starts the admin listener, too, which gateways of tests go without

@@ -13,6 +13,7 @@ import (
 	"go.uber.org/fx"
 
 	"github.com/iggykafka/gateway/coordinator"
+	"github.com/iggykafka/gateway/internal/chain"
 	"github.com/iggykafka/gateway/internal/choice"
 )
 
@@ -30,9 +31,9 @@ type Out struct {
 	Candidate Candidate `group:"gateway.coordinators"`
 }
 
-// Module provides the chosen coordinator. It asks for a coordinator.Config. A name
-// that no candidate has, and one that two have, stop the start.
-var Module = fx.Module("coordinator", fx.Provide(provide, words))
+// Module provides the chosen coordinator, inside the decorators of plugins. It asks for
+// a coordinator.Config. A name that no candidate has, and one that two have, stop the start.
+var Module = fx.Module("coordinator", fx.Provide(provide, words), chain.Applies[coordinator.Coordinator]())
 
 type params struct {
 	fx.In
@@ -46,10 +47,10 @@ var key = choice.Key[Candidate]{
 
 func words(p params) choice.Out { return key.Tell(p.Candidates) }
 
-func provide(p params) (coordinator.Coordinator, error) {
+func provide(p params, decorators chain.In[coordinator.Coordinator]) (coordinator.Coordinator, error) {
 	chosen, _, err := key.Of(p.Config.Coordinator, p.Candidates)
 	if err != nil {
 		return nil, err
 	}
-	return chosen.Make(), nil
+	return chain.Decorate(chosen.Make(), decorators.Links)
 }

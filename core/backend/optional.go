@@ -19,17 +19,24 @@ type Wrapper interface {
 //
 // A wrapper overrides a capability by implementing it. b is a Backend, or any of
 // the narrower interfaces that a handler takes.
+//
+// As with errors.As, a wrapper whose Unwrap method returns []Backend is searched
+// depth-first.
 func As[T any](b any) (found T, ok bool) {
-	for {
-		if found, ok = b.(T); ok {
-			return found, true
-		}
-		wrapper, wraps := b.(Wrapper)
-		if !wraps {
-			return found, false
-		}
-		b = wrapper.Unwrap()
+	if found, ok = b.(T); ok {
+		return found, true
 	}
+	switch wrapper := b.(type) {
+	case Wrapper:
+		return As[T](wrapper.Unwrap())
+	case interface{ Unwrap() []Backend }:
+		for _, inner := range wrapper.Unwrap() {
+			if found, ok = As[T](inner); ok {
+				break
+			}
+		}
+	}
+	return found, ok
 }
 
 // Health is the optional capability of a backend that can be open and yet unable

@@ -1,16 +1,21 @@
 package dispatch
 
 import (
+	"cmp"
+	"slices"
+
 	"github.com/prometheus/client_golang/prometheus"
 	"go.uber.org/fx"
 
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/security"
 	"github.com/iggykafka/gateway/core/tracing"
+	"github.com/iggykafka/gateway/internal/chain"
 )
 
-// Wrap is what a module returns to put a [Middleware] around every handler. The
-// order of several is not defined.
+// Wrap is what a module returns to put a [Middleware] around every handler. Several
+// are ordered by the names of their functions, inside the middleware of package plugin.
+// That package adds types, names and a declared order.
 type Wrap struct {
 	fx.Out
 	Middleware Middleware `group:"gateway.middleware"`
@@ -20,6 +25,7 @@ type tableIn struct {
 	fx.In
 	Given      handler.In
 	Middleware []Middleware `group:"gateway.middleware"`
+	Plugins    chain.In[handler.Handler]
 }
 
 type dispatcherIn struct {
@@ -40,7 +46,8 @@ type dispatcherIn struct {
 // with a security.Authorizer they are authorized, with security.Quotas charged.
 var Module = fx.Module("dispatch", fx.Provide(
 	func(in tableIn) (*Table, error) {
-		return NewTable(in.Given.Handlers, in.Given.Replacements, in.Middleware...)
+		slices.SortFunc(in.Middleware, func(a, b Middleware) int { return cmp.Compare(a.name(), b.name()) })
+		return newTable(in.Given.Handlers, in.Given.Replacements, in.Middleware, in.Plugins.Links)
 	},
 	func(in dispatcherIn) (*Dispatcher, error) {
 		return New(in.Table, in.Limits, in.Metrics, WithTracer(in.Tracer), WithAuthorizer(in.Authorizer, in.Audit),

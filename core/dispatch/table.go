@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/iggykafka/gateway/core/handler"
+	"github.com/iggykafka/gateway/internal/chain"
 )
 
 // Middleware wraps the handler of every key, for what concerns them all, such
@@ -33,6 +34,7 @@ type entry struct {
 	// flexibleFrom is the first served version with a flexible body, or
 	// one above the range.
 	flexibleFrom int16
+	chain        []string // see Table.Chain
 }
 
 // NewTable makes a table of the handlers, each replacement taking the place of
@@ -43,6 +45,11 @@ type entry struct {
 // handlers or two replacements for a key, a replacement for a key that nobody
 // serves, and whatever is wrong with a handler's Spec.
 func NewTable(handlers, replacements []handler.Handler, middleware ...Middleware) (*Table, error) {
+	return newTable(handlers, replacements, middleware, nil)
+}
+
+// newTable is NewTable with the middleware of plugins, which goes around all other.
+func newTable(handlers, replacements []handler.Handler, middleware []Middleware, links []chain.Link[handler.Handler]) (*Table, error) {
 	var f faults
 	served := f.collect("handler", handlers)
 	replaced := f.collect("replacement", replacements)
@@ -62,9 +69,7 @@ func NewTable(handlers, replacements []handler.Handler, middleware ...Middleware
 	t := &Table{entries: served}
 	for key, e := range served {
 		e.flexibleFrom = flexibleFrom(e.NewRequest(), e.spec.Range)
-		for _, wrap := range slices.Backward(middleware) {
-			e.Handler = wrap(e.Handler)
-		}
+		e.wrap(middleware, links)
 		served[key] = e
 		t.specs = append(t.specs, e.spec)
 	}

@@ -10,9 +10,7 @@ type Out struct {
 
 // Replacement takes a key over from the handler that serves it. A replacement
 // for a key nobody serves, and a second one for the same key, stop the start.
-// To wrap a handler, call its package's New:
-//
-//	handler.Replacement{Handler: audit(describegroups.New(groups))}
+// To wrap a handler instead, use plugin.Around.
 type Replacement struct {
 	fx.Out
 	Handler Handler `group:"gateway.replacements"`

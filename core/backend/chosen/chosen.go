@@ -1,5 +1,5 @@
-// Package chosen is the backend that the configuration names: of those that the
-// project has, it makes one and leaves the others alone.
+// Package chosen is the backend that the configuration names: one of the project's,
+// or a [Candidate] that a plugin has registered.
 package chosen
 
 // Choice names a backend: the value of storage.backend.
@@ -12,5 +12,5 @@ const (
 	Iggy     Choice = "iggy"     // an Apache Iggy server
 )
 
-// Choices returns the names of all backends.
+// Choices returns the names of the project's backends.
 func Choices() []string { return []string{string(Embedded), string(Memory), string(Iggy)} }

@@ -2,7 +2,6 @@ package chosen
 
 import (
 	"fmt"
-	"strings"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"go.uber.org/fx"
@@ -12,21 +11,44 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy"
 	"github.com/iggykafka/gateway/core/backend/measured"
 	"github.com/iggykafka/gateway/core/tracing"
+	"github.com/iggykafka/gateway/internal/chain"
+	"github.com/iggykafka/gateway/internal/choice"
 )
 
-// Module provides the chosen backend, and, where that is an Iggy server, the store over
-// it, for what knows Iggy's users; that is nil with another backend. It asks for a
-// Choice and for what the modules of all backends ask for; it makes none but the chosen
-// one, and only that one has hooks in the graph's lifecycle.
-var Module = fx.Module("backend", fx.Provide(provide))
+// Candidate is an additional backend that storage.backend may name.
+type Candidate struct {
+	Name string
+	// Make creates the backend. It is called once, and only if the backend is chosen.
+	// It should open nothing itself, but add hooks to the fx.Lifecycle that do.
+	Make func() (backend.Backend, error)
+}
+
+// Out is what a constructor returns to add a candidate.
+type Out struct {
+	fx.Out
+	Candidate Candidate `group:"gateway.backends"`
+}
+
+// Module provides the backend that the Choice names, inside the decorators of plugins.
+// It also provides the *iggy.Store, for the modules that know Iggy's users; that is nil
+// with another backend. Only the chosen backend is created and has lifecycle hooks.
+// An unknown name, or one that two backends have, stops the startup.
+var Module = fx.Module("backend", fx.Provide(provide, words), chain.Applies[backend.Backend]())
+
+type listed struct {
+	fx.In
+	Candidates []Candidate `group:"gateway.backends"`
+}
 
 type params struct {
 	fx.In
-	Choice   Choice
-	Embedded embedded.Params
-	Iggy     iggy.Params
-	Metrics  prometheus.Registerer `optional:"true"`
-	Tracer   *tracing.Tracer       `optional:"true"`
+	Choice     Choice
+	Embedded   embedded.Params
+	Iggy       iggy.Params
+	Listed     listed
+	Decorators chain.In[backend.Backend]
+	Metrics    prometheus.Registerer `optional:"true"`
+	Tracer     *tracing.Tracer       `optional:"true"`
 }
 
 type results struct {
@@ -35,6 +57,12 @@ type results struct {
 	Iggy    *iggy.Store
 }
 
+var key = choice.Key[Candidate]{
+	Name: "storage.backend", Kind: "backends", NameOf: func(c Candidate) string { return c.Name }, Words: Choices(),
+}
+
+func words(l listed) choice.Out { return key.Tell(l.Candidates) }
+
 func provide(p params) (results, error) {
 	b, err := p.choose()
 	if err != nil {
@@ -42,12 +70,19 @@ func provide(p params) (results, error) {
 	}
 	store, _ := backend.As[*iggy.Store](b)
 	if p.Metrics != nil {
-		b, err = measured.New(b, p.Metrics, p.Tracer)
+		if b, err = measured.New(b, p.Metrics, p.Tracer); err != nil {
+			return results{}, err
+		}
 	}
+	b, err = chain.Decorate(b, p.Decorators.Links)
 	return results{Backend: b, Iggy: store}, err
 }
 
 func (p params) choose() (backend.Backend, error) {
+	candidate, _, err := key.Of(string(p.Choice), p.Listed.Candidates)
+	if err != nil {
+		return nil, err
+	}
 	switch p.Choice {
 	case Embedded:
 		return embedded.Provide(p.Embedded), nil
@@ -56,5 +91,9 @@ func (p params) choose() (backend.Backend, error) {
 	case Iggy:
 		return iggy.Provide(p.Iggy), nil
 	}
-	return nil, fmt.Errorf("storage.backend: %q is none of %s", p.Choice, strings.Join(Choices(), ", "))
+	b, err := candidate.Make()
+	if err != nil {
+		return nil, fmt.Errorf("storage.backend: create backend %q: %w", p.Choice, err)
+	}
+	return b, nil
 }

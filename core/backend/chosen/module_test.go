@@ -69,5 +69,5 @@ func TestNoSuchChoice(t *testing.T) {
 	t.Parallel()
 	var got backend.Backend
 	err := fx.New(module("tape", "", "", &got)).Err()
-	require.ErrorContains(t, err, `storage.backend: "tape" is none of embedded, memory, iggy`)
+	require.ErrorContains(t, err, `storage.backend: "tape" is none of embedded, iggy, memory`)
 }

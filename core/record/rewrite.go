@@ -1,0 +1,167 @@
+package record
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"math"
+)
+
+// Edit says what happens to one record of a batch that is rewritten.
+type Edit int
+
+// The results of a [Rewriter]'s edit function.
+const (
+	Unchanged Edit = iota
+	Changed
+	Removed
+)
+
+// encoderMemory is about what an encoder of any codec holds, in bytes.
+const encoderMemory = 2 << 20
+
+// Rewriter changes or removes the records of batches. It keeps memory from one batch to
+// the next; one goroutine at a time may use it.
+type Rewriter struct {
+	// Limit bounds the decompressed records of a batch, and how much a batch may grow.
+	Limit int
+	// Reserve is told the total memory that the current batch needs, before that memory
+	// is allocated. Its error ends the rewrite.
+	Reserve func(total int64) error
+
+	plain    []byte // a header and the decompressed records
+	out      []byte
+	build    Builder
+	readCost int64 // the memory needed to read the current batch
+}
+
+// Rewrite calls edit for each record of b. If edit changes or removes any, Rewrite
+// returns a new batch, which is valid until the next call. Otherwise it returns nil.
+//
+// The new batch spans the same offsets, and has the same producer, sequence, leader epoch
+// and attributes. It is left uncompressed if that makes it smaller. Without records it is
+// [AppendEmpty]. edit may replace the record's fields, but must not write to their bytes.
+//
+// The errors are ErrCorrupt for a wrong CRC, ErrInvalid for undecodable records,
+// ErrTooLong above Limit, and those of edit, Reserve and ctx.
+func (w *Rewriter) Rewrite(ctx context.Context, b Batch, edit func(*Record) (Edit, error)) ([]byte, error) {
+	if !b.ValidCRC() {
+		return nil, fmt.Errorf("%w: CRC %08x in the header, %08x of the bytes", ErrCorrupt, b.CRC, checksum(b.Bytes))
+	}
+	plain, err := w.decompress(ctx, b)
+	if err != nil {
+		return nil, err
+	}
+	unchanged, building := 0, false
+	err = plain.Read(ctx, math.MaxInt32, func(r *Record) error {
+		result, err := edit(r)
+		switch {
+		case err != nil:
+			return err
+		case !building && result == Unchanged:
+			unchanged++
+			return nil
+		case !building:
+			building = true
+			if err := w.begin(ctx, b, plain, unchanged); err != nil {
+				return err
+			}
+		}
+		if result == Removed {
+			return nil
+		}
+		return w.add(b, r)
+	})
+	if err != nil || !building {
+		return nil, err
+	}
+	w.out = w.finish(b)
+	return w.out, nil
+}
+
+// Trim drops buffers that are too large to keep for the next batch.
+func (w *Rewriter) Trim() {
+	if max(cap(w.plain), cap(w.out), cap(w.build.out), cap(w.build.plain)) > keptPlain {
+		w.plain, w.out, w.build = nil, nil, Builder{}
+	}
+}
+
+// decompress returns a batch that is good only for reading b's records without a decoder.
+func (w *Rewriter) decompress(ctx context.Context, b Batch) (Batch, error) {
+	decoder := b.DecoderMemory()
+	w.readCost = decoder
+	if b.Codec() == None {
+		return b, nil
+	}
+	if err := w.Reserve(decoder); err != nil {
+		return b, err
+	}
+	w.plain = append(w.plain[:0], b.Bytes[:HeaderSize]...)
+	err := b.writeRecords(ctx, writerFunc(func(p []byte) (int, error) {
+		size := len(w.plain) + len(p)
+		if size-HeaderSize > w.Limit {
+			return 0, ErrTooLong
+		}
+		w.readCost = decoder + 2*int64(size) // append may double the capacity
+		if err := w.Reserve(w.readCost); err != nil {
+			return 0, err
+		}
+		w.plain = append(w.plain, p...)
+		return len(p), nil
+	}))
+	return Batch{Bytes: w.plain, Count: b.Count}, err
+}
+
+type writerFunc func([]byte) (int, error)
+
+func (f writerFunc) Write(p []byte) (int, error) { return f(p) }
+
+var errCopied = errors.New("the leading records are copied")
+
+// begin starts the new batch with the first n records of the old one.
+func (w *Rewriter) begin(ctx context.Context, b, plain Batch, n int) error {
+	w.build.Begin(w.out[:0], Start{BaseOffset: b.BaseOffset, BaseTimestamp: b.BaseTimestamp, Codec: b.Codec()})
+	err := plain.Read(ctx, math.MaxInt32, func(r *Record) error {
+		if w.build.Count() == n {
+			return errCopied
+		}
+		return w.add(b, r)
+	})
+	if errors.Is(err, errCopied) {
+		return nil
+	}
+	return err
+}
+
+func (w *Rewriter) add(b Batch, r *Record) error {
+	size := w.build.Size() + RecordSize(r)
+	original, cost := len(b.Bytes), 2*int64(size)
+	if b.Codec() != None {
+		// The records exist twice: before and after compression.
+		original, cost = len(w.plain), 2*cost+encoderMemory
+	}
+	if size-original > w.Limit {
+		return ErrTooLong
+	}
+	if err := w.Reserve(w.readCost + cost); err != nil {
+		return err
+	}
+	w.build.Add(r)
+	return nil
+}
+
+func (w *Rewriter) finish(b Batch) []byte {
+	if w.build.Count() == 0 {
+		return AppendEmpty(w.out[:0], b)
+	}
+	h := w.build.Finish(b.LastOffsetDelta)
+	// A header that contradicts its records stays wrong, so that Check still refuses it.
+	binary.BigEndian.PutUint32(h[atLastDelta:], uint32(b.LastOffsetDelta))
+	if b.LogAppendTime() {
+		binary.BigEndian.PutUint64(h[atMaxTimestamp:], uint64(b.MaxTimestamp))
+	}
+	codec := int16(binary.BigEndian.Uint16(h[atAttributes:])) & codecMask
+	seal(h, b, b.Attributes&^codecMask|codec)
+	return h
+}

@@ -1,0 +1,34 @@
+package chain
+
+import "go.uber.org/fx"
+
+// Tag is the fx result tag that adds a Link to its chain.
+const Tag = `group:"gateway.links"`
+
+// In asks for the links around T, in no order.
+type In[T any] struct {
+	fx.In
+	Links []Link[T] `group:"gateway.links"`
+}
+
+// applied is in the graph if the provider of T applies the links around T.
+type applied[T any] bool
+
+// Applies declares that the module which provides T calls [Decorate].
+func Applies[T any]() fx.Option { return fx.Supply(applied[T](true)) }
+
+type appliedIn[T any] struct {
+	fx.In
+	Applied applied[T] `optional:"true"`
+}
+
+// Require fails the startup with err unless a module [Applies] the links around T.
+// They would be ignored silently otherwise.
+func Require[T any](err error) fx.Option {
+	return fx.Invoke(func(in appliedIn[T]) error {
+		if in.Applied {
+			return nil
+		}
+		return err
+	})
+}

@@ -1,0 +1,76 @@
+// Package wiring builds fx applications, and explains why one cannot be built. Its errors
+// name the plugins and modules involved, and have no stack traces.
+package wiring
+
+import (
+	"fmt"
+	"regexp"
+	"strings"
+
+	"go.uber.org/fx"
+	"go.uber.org/fx/fxevent"
+)
+
+// New returns an application made of base and modules. It sends fx's events to events,
+// unless one of the modules sets another logger.
+func New(events fxevent.Logger, base fx.Option, modules ...fx.Option) (*fx.App, error) {
+	r := &recorder{next: events}
+	app := fx.New(base, fx.Logger(r), fx.WithLogger(func() fxevent.Logger { return r }), fx.Options(modules...))
+	r.built = true
+	if err := app.Err(); err != nil {
+		return nil, r.graph.explain(err)
+	}
+	return app, nil
+}
+
+// pluginPrefix starts the names of the fx modules that are plugins.
+const pluginPrefix = "plugin "
+
+// pluginName is provided by every plugin under its name, so that two of one name clash.
+type pluginName struct{}
+
+// Plugin returns the fx module of a plugin.
+func Plugin(name string, options ...fx.Option) fx.Option {
+	claim := fx.Provide(fx.Annotated{Name: name, Target: func() pluginName { return pluginName{} }})
+	return fx.Module(pluginPrefix+name, claim, fx.Options(options...))
+}
+
+// recorder notes which module each function belongs to.
+type recorder struct {
+	next  fxevent.Logger
+	built bool
+	graph graph
+}
+
+func (r *recorder) LogEvent(event fxevent.Event) {
+	r.next.LogEvent(event)
+	if r.built {
+		return
+	}
+	switch e := event.(type) {
+	case *fxevent.Provided:
+		r.graph.add(function{name: e.ConstructorName, module: e.ModuleName, outputs: e.OutputTypeNames}, e.Err)
+	case *fxevent.Supplied:
+		r.graph.add(function{name: "fx.Supply", module: e.ModuleName, outputs: []string{e.TypeName}}, e.Err)
+	case *fxevent.Decorated:
+		r.graph.add(function{name: e.DecoratorName, module: e.ModuleName, outputs: e.OutputTypeNames, decorates: true}, e.Err)
+	case *fxevent.Replaced:
+		r.graph.add(function{name: "fx.Replace", module: e.ModuleName, outputs: e.OutputTypeNames, decorates: true}, e.Err)
+	case *fxevent.Invoking:
+		r.graph.add(function{name: e.FunctionName, module: e.ModuleName}, nil)
+	case *fxevent.Run:
+		if e.Err != nil && r.graph.failed == nil && strings.HasPrefix(e.ModuleName, pluginPrefix) {
+			r.graph.failed = &function{name: e.Name, module: e.ModuleName}
+		}
+	}
+}
+
+var providedLine = regexp.MustCompile(`PROVIDE\s.* <= (.*) from module "(.*)"`)
+
+// Printf receives the events as text if the graph has a cycle, because fx cannot create the
+// event logger then. Without this method, fx would write them all to standard error.
+func (r *recorder) Printf(format string, args ...any) {
+	if line := providedLine.FindStringSubmatch(fmt.Sprintf(format, args...)); line != nil && !r.built {
+		r.graph.add(function{name: line[1], module: line[2]}, nil)
+	}
+}

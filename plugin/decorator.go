@@ -1,0 +1,58 @@
+package plugin
+
+import (
+	"github.com/iggykafka/gateway/coordinator"
+	"github.com/iggykafka/gateway/core/backend"
+)
+
+// BackendDecorator wraps the backend, usually in a struct that embeds next and overrides
+// some methods. Everything in the gateway then uses the result. A nil decorator does nothing.
+//
+// The optional capabilities of next, such as backend.Health, remain available through
+// backend.As. A decorator overrides a capability by implementing it.
+type BackendDecorator func(next backend.Backend) backend.Backend
+
+// CoordinatorDecorator is like [BackendDecorator], for the group coordinator and
+// coordinator.As.
+type CoordinatorDecorator func(next coordinator.Coordinator) coordinator.Coordinator
+
+func (d BackendDecorator) wrap(next backend.Backend) backend.Backend {
+	if d == nil {
+		return next
+	}
+	outer := d(next)
+	if outer == nil {
+		return nil
+	}
+	return &decoratedBackend{outer, next}
+}
+
+func (d CoordinatorDecorator) wrap(next coordinator.Coordinator) coordinator.Coordinator {
+	if d == nil {
+		return next
+	}
+	outer := d(next)
+	if outer == nil {
+		return nil
+	}
+	return &decoratedCoordinator{outer, next}
+}
+
+// decoratedBackend lets backend.As search the decorator first, and then what it wraps.
+// The decorator therefore needs no Unwrap method.
+type decoratedBackend struct {
+	backend.Backend
+	next backend.Backend
+}
+
+func (d *decoratedBackend) Unwrap() []backend.Backend { return []backend.Backend{d.Backend, d.next} }
+
+// decoratedCoordinator is the same for coordinator.As.
+type decoratedCoordinator struct {
+	coordinator.Coordinator
+	next coordinator.Coordinator
+}
+
+func (d *decoratedCoordinator) Unwrap() []coordinator.Coordinator {
+	return []coordinator.Coordinator{d.Coordinator, d.next}
+}

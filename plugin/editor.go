@@ -1,0 +1,191 @@
+package plugin
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/iggykafka/gateway/core/handler"
+	"github.com/iggykafka/gateway/core/record"
+)
+
+const (
+	// maxBatchBytes bounds the decompressed records of a filtered batch, and how much a
+	// filter may enlarge it. Clients send at most 1 MiB by default.
+	maxBatchBytes = 32 << 20
+	// reserveStep is the unit in which memory is reserved, so that few records need to.
+	reserveStep = 16 << 10
+	// headerCost is the memory of one Header in a slice that grows by doubling.
+	headerCost = 80
+	// maxPooledRecord is the largest memory for one record that an idle editor keeps.
+	maxPooledRecord = 1 << 20
+	// noTimestamp is the timestamp of a record that has none.
+	noTimestamp = -1
+)
+
+// editor calls a filter function for the records of one request, and rewrites their batches.
+type editor struct {
+	call handler.Call
+	fn   func(context.Context, handler.Call, *Record) error
+
+	rewriter record.Rewriter
+	// record is what the function sees. It is a copy, so that comparing it with the original
+	// also finds changes made in place.
+	record  Record
+	copied  []byte
+	headers []Header
+	encoded record.Headers
+
+	// The memory is reused from batch to batch, so only the peak is reserved.
+	batchCost, recordCost, reserved int64
+}
+
+var editors = sync.Pool{New: func() any { return new(editor) }}
+
+// newEditor returns an editor that the caller closes.
+func newEditor(ctx context.Context, call handler.Call, fn func(context.Context, handler.Call, *Record) error) *editor {
+	e := editors.Get().(*editor)
+	e.call, e.fn, e.batchCost, e.recordCost, e.reserved = call, fn, 0, 0, 0
+	e.rewriter.Limit = maxBatchBytes
+	e.rewriter.Reserve = func(total int64) error {
+		e.batchCost = max(e.batchCost, total)
+		return e.reserve(ctx)
+	}
+	return e
+}
+
+func (e *editor) close() {
+	if e == nil || e.recordCost > maxPooledRecord || e.encoded.Bytes() > maxPooledRecord {
+		return
+	}
+	e.call, e.fn, e.record, e.rewriter.Reserve = handler.Call{}, nil, Record{}, nil
+	clear(e.headers[:cap(e.headers)])
+	e.rewriter.Trim()
+	editors.Put(e)
+}
+
+func (e *editor) reserve(ctx context.Context) error {
+	missing := e.batchCost + e.recordCost - e.reserved
+	if missing <= 0 {
+		return nil
+	}
+	missing = max(missing, reserveStep)
+	e.reserved += missing
+	return e.call.Reserve(ctx, missing)
+}
+
+// badBatch is an error in a batch itself. It fails one partition, whereas the editor's
+// other errors close the connection.
+type badBatch struct{ error }
+
+// filterError is an error of the filter function, whatever it wraps.
+type filterError struct{ error }
+
+func (e filterError) Unwrap() error { return e.error }
+
+// edit filters a batch. It returns the new batch, which is valid until the next call, or nil
+// if nothing changed. Rejected records are left out and reported to rejected.
+func (e *editor) edit(
+	ctx context.Context, topic string, partition int32, b record.Batch, rejected func(index int32, reason error),
+) ([]byte, error) {
+	index := int32(-1)
+	out, err := e.rewriter.Rewrite(ctx, b, func(r *record.Record) (record.Edit, error) {
+		index++
+		if err := e.load(ctx, b, r); err != nil {
+			return 0, err
+		}
+		e.record.Topic, e.record.Partition = topic, partition
+		err := e.fn(ctx, e.call, &e.record)
+		if err == nil {
+			return e.store(b, r), nil
+		}
+		if _, ok := errors.AsType[*rejection](err); ok {
+			rejected(index, err)
+			return record.Removed, nil
+		}
+		return 0, filterError{fmt.Errorf("filter topic %q, partition %d: %w", topic, partition, err)}
+	})
+	_, ofFilter := errors.AsType[filterError](err)
+	if !ofFilter && (errors.Is(err, record.ErrInvalid) || errors.Is(err, record.ErrCorrupt) || errors.Is(err, record.ErrTooLong)) {
+		return nil, badBatch{err}
+	}
+	return out, err
+}
+
+// load copies r into the record that the function sees.
+func (e *editor) load(ctx context.Context, b record.Batch, r *record.Record) error {
+	size := len(r.Key) + len(r.Value) + r.Headers.Bytes()
+	if cost := 2*int64(size) + headerCost*int64(r.Headers.Len()); cost > e.recordCost {
+		e.recordCost = cost
+		if err := e.reserve(ctx); err != nil {
+			return err
+		}
+	}
+	if size >= cap(e.copied) { // never nil, or empty fields would become null
+		e.copied = make([]byte, 0, size+size/2+1)
+	}
+	e.copied, e.headers = e.copied[:0], e.headers[:0]
+	for h := r.Headers; h.Next(); {
+		e.headers = append(e.headers, Header{string(h.Name), e.copy(h.Value)})
+	}
+	e.record = Record{Key: e.copy(r.Key), Value: e.copy(r.Value), Headers: e.headers}
+	if ms := timestampOf(b, r); ms != noTimestamp {
+		e.record.Timestamp = time.UnixMilli(ms)
+	}
+	return nil
+}
+
+// copy returns a copy of field that an append cannot extend into the next field.
+func (e *editor) copy(field []byte) []byte {
+	if field == nil {
+		return nil
+	}
+	start := len(e.copied)
+	e.copied = append(e.copied, field...)
+	return e.copied[start:len(e.copied):len(e.copied)]
+}
+
+// store applies the function's changes to r.
+func (e *editor) store(b record.Batch, r *record.Record) record.Edit {
+	edit := record.Unchanged
+	if !same(e.record.Key, r.Key) || !same(e.record.Value, r.Value) {
+		r.Key, r.Value, edit = e.record.Key, e.record.Value, record.Changed
+	}
+	if !sameHeaders(e.record.Headers, r.Headers) {
+		e.encoded.Reset()
+		for _, h := range e.record.Headers {
+			e.encoded.Append([]byte(h.Key), h.Value)
+		}
+		r.Headers, edit = e.encoded, record.Changed
+	}
+	ms, old := e.record.Timestamp.UnixMilli(), timestampOf(b, r)
+	if ms != old && e.record.Timestamp.IsZero() {
+		ms = noTimestamp
+	}
+	if ms != old && !b.LogAppendTime() {
+		r.TimestampDelta, edit = ms-b.BaseTimestamp, record.Changed
+	}
+	return edit
+}
+
+func timestampOf(b record.Batch, r *record.Record) int64 {
+	if b.LogAppendTime() {
+		return b.MaxTimestamp
+	}
+	return b.BaseTimestamp + r.TimestampDelta
+}
+
+// same is bytes.Equal, but null differs from empty.
+func same(a, b []byte) bool { return (a == nil) == (b == nil) && bytes.Equal(a, b) }
+
+func sameHeaders(headers []Header, original record.Headers) bool {
+	for _, h := range headers {
+		if !original.Next() || h.Key != string(original.Name) || !same(h.Value, original.Value) {
+			return false
+		}
+	}
+	return original.Len() == 0
+}

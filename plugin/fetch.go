@@ -1,0 +1,205 @@
+package plugin
+
+import (
+	"context"
+	"errors"
+	"math"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"go.uber.org/zap"
+
+	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/errcode"
+	"github.com/iggykafka/gateway/core/handler"
+	"github.com/iggykafka/gateway/core/record"
+)
+
+// fetch filters the batches of a response.
+//
+// A batch whose records are all rejected stays as an empty batch, as after compaction, so
+// the consumer advances past it. Batches that no longer fit the response are cut from the
+// end of their partition, and the consumer fetches them again.
+func (f *filter) fetch(
+	ctx context.Context, call handler.Call, req *kmsg.FetchRequest, next Next[*kmsg.FetchResponse],
+) (*kmsg.FetchResponse, error) {
+	resp, err := next(ctx)
+	if err != nil {
+		return nil, err
+	}
+	run := fetchRun{filter: f, call: call, req: req, resp: resp}
+	defer func() { run.editor.close() }()
+	for i := range resp.Topics {
+		if err := run.filterTopic(ctx, &resp.Topics[i]); err != nil {
+			return nil, err
+		}
+	}
+	return resp, nil
+}
+
+// fetchRun is the state of filtering one response.
+type fetchRun struct {
+	*filter
+	call handler.Call
+	req  *kmsg.FetchRequest
+	resp *kmsg.FetchResponse
+	// hasRecords is set once the response has a batch. The first batch is sent whatever
+	// its size (KIP-74), or the consumer could never get past it.
+	hasRecords bool
+
+	// The fields below are set at the first filtered topic.
+	editor *editor
+	// spare is how many bytes the response may still grow. It is negative if the first batch
+	// took more than that.
+	spare  int
+	limits map[partitionKey]int32 // partition_max_bytes
+}
+
+func (r *fetchRun) filterTopic(ctx context.Context, t *kmsg.FetchResponseTopic) error {
+	var (
+		name             string
+		filtered, looked bool
+		lookupErr        error
+	)
+	for i := range t.Partitions {
+		p := &t.Partitions[i]
+		if len(p.RecordBatches) == 0 {
+			continue
+		}
+		if !looked {
+			name, filtered, lookupErr = r.match(ctx, r.req.Version, t.Topic, t.TopicID)
+			looked = true
+		}
+		switch {
+		case errors.Is(lookupErr, backend.ErrUnknownTopic): // deleted since it was read
+			failPartition(p, kerr.UnknownTopicID.Code)
+		case lookupErr != nil:
+			failPartition(p, errcode.Fetch(lookupErr))
+		case filtered:
+			if err := r.filterPartition(ctx, name, t, p); err != nil {
+				return err
+			}
+		case r.spare < 0:
+			r.spare, p.RecordBatches = r.spare+len(p.RecordBatches), []byte{}
+		}
+		r.hasRecords = r.hasRecords || len(p.RecordBatches) > 0
+	}
+	return nil
+}
+
+func failPartition(p *kmsg.FetchResponseTopicPartition, code int16) {
+	p.ErrorCode, p.RecordBatches = code, []byte{}
+}
+
+// prepare does the work that responses without filtered records are spared.
+func (r *fetchRun) prepare(ctx context.Context) {
+	r.editor = newEditor(ctx, r.call, r.Fetch)
+	r.limits = map[partitionKey]int32{}
+	for _, t := range r.req.Topics {
+		for _, p := range t.Partitions {
+			r.limits[partitionKey{t.Topic, t.TopicID, p.Partition}] = p.PartitionMaxBytes
+		}
+	}
+	// Upper bounds for the encoded size of everything but the records.
+	const fixed, perTopic, perPartition, perAborted = 32, 32, 64, 17
+	records, overhead := 0, fixed
+	for _, t := range r.resp.Topics {
+		overhead += perTopic + len(t.Topic)
+		for i := range t.Partitions {
+			records += len(t.Partitions[i].RecordBatches)
+			overhead += perPartition + perAborted*len(t.Partitions[i].AbortedTransactions)
+		}
+	}
+	frame := math.MaxInt
+	if r.call.MaxFrame > 0 {
+		frame = r.call.MaxFrame - overhead
+	}
+	r.spare = max(0, min(int(r.req.MaxBytes), r.call.MaxBytes(), frame)-records)
+}
+
+func (r *fetchRun) filterPartition(ctx context.Context, topic string, t *kmsg.FetchResponseTopic, p *kmsg.FetchResponseTopicPartition) error {
+	if r.editor == nil {
+		r.prepare(ctx)
+	}
+	stored := p.RecordBatches
+	limit := min(len(stored)+r.spare, max(len(stored), int(r.limits[partitionKey{t.Topic, t.TopicID, p.Partition}])))
+	out := output{records: stored[:0:0], stored: stored}
+	for rest := stored; len(rest) > 0; {
+		batch, after, err := record.Parse(rest)
+		var edited []byte
+		if err != nil {
+			err = badBatch{err}
+		} else if !batch.Control() {
+			edited, err = r.editor.edit(ctx, topic, p.Partition, batch, func(int32, error) { r.rejected.fetch.Inc() })
+		}
+		if bad, ok := errors.AsType[badBatch](err); ok {
+			if len(out.records) == 0 { // otherwise the next fetch starts at this batch
+				r.warn(topic, p.Partition, batch.BaseOffset, bad)
+				p.ErrorCode = kerr.CorruptMessage.Code
+			}
+			break
+		}
+		if err != nil {
+			return err
+		}
+		first := !r.hasRecords && len(out.records) == 0
+		added, err := out.add(ctx, r.call, batch.Bytes, edited, limit, first)
+		if err != nil {
+			return err
+		}
+		if !added {
+			break
+		}
+		rest = after
+	}
+	r.spare -= len(out.records) - len(stored)
+	p.RecordBatches = out.records
+	return nil
+}
+
+func (f *filter) warn(topic string, partition int32, offset int64, err error) {
+	f.warnings.Do(func() {
+		f.log.Warn("cannot filter a stored batch; consumers receive CORRUPT_MESSAGE at its offset", zap.String("plugin", f.plugin),
+			zap.String("topic", topic), zap.Int32("partition", partition), zap.Int64("offset", offset), zap.Error(err))
+	})
+}
+
+// output collects the batches of one partition. It is a prefix of the stored bytes until a
+// batch changes, and a copy from then on.
+type output struct {
+	records []byte
+	stored  []byte
+	copied  bool
+}
+
+// add appends the edited batch, or the original if edited is nil. It reports false if the
+// batch exceeds limit or the memory that responses may use. Neither applies to the first
+// batch of a response, which waits for memory.
+func (o *output) add(ctx context.Context, call handler.Call, original, edited []byte, limit int, first bool) (bool, error) {
+	batch := edited
+	if edited == nil {
+		batch = original
+	}
+	size := len(o.records) + len(batch)
+	if size > limit && !first {
+		return false, nil
+	}
+	if edited == nil && !o.copied {
+		o.records = o.stored[:size:size]
+		return true, nil
+	}
+	if size > cap(o.records) { // always at the first change
+		capacity := max(size, min(2*size, limit))
+		// ElasticMemory.AwaitBuffer would take back the buffer that holds the stored bytes.
+		reserved, err := call.ElasticMemory().TryReserve(ctx, int64(capacity))
+		if err == nil && !reserved && first {
+			capacity, reserved, err = size, true, call.Reserve(ctx, int64(size))
+		}
+		if err != nil || !reserved {
+			return false, err
+		}
+		o.records, o.copied = append(make([]byte, 0, capacity), o.records...), true
+	}
+	o.records = append(o.records, batch...)
+	return true, nil
+}

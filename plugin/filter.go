@@ -1,0 +1,149 @@
+package plugin
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path"
+	"regexp"
+	"slices"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"go.uber.org/zap"
+	"golang.org/x/time/rate"
+
+	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/handler"
+)
+
+// Filter checks or changes the records of some topics. The zero value does nothing.
+//
+// Produce and Fetch return nil to pass the record on, with any changes that they have made
+// to it, or [Reject] to reject it. Any other error closes the connection, so that the client
+// retries and no record is lost. A function may see a record more than once, and should
+// treat it the same way each time.
+//
+// The gateway handles compression, checksums and size limits. It preserves offsets,
+// producer sequences and transactions, and does not decode the records of other topics.
+type Filter struct {
+	// Topics lists the names of the filtered topics. In a name, * matches any number of
+	// characters and ? matches one. It must not be empty if there is a function.
+	Topics []string
+	// Produce is called for each record before it is stored, if the caller may write to
+	// the topic. A rejection fails the record's whole batch with INVALID_RECORD.
+	Produce func(ctx context.Context, call handler.Call, r *Record) error
+	// Fetch is called for each record before it is sent to a consumer. A rejected record is
+	// left out. The stored record never changes.
+	Fetch func(ctx context.Context, call handler.Call, r *Record) error
+}
+
+// Record is what a [Filter] sees. The filter may replace or modify Key, Value, Headers and
+// Timestamp. The record and its slices are valid only during the call.
+type Record struct {
+	Topic     string
+	Partition int32
+	// Key and Value are nil if they are null. A null value is a tombstone.
+	Key, Value []byte
+	Headers    []Header
+	// Timestamp has millisecond precision, and is zero if the record has none. Changes have
+	// no effect in a topic that uses LogAppendTime.
+	Timestamp time.Time
+}
+
+// Header is a record header. Keys may repeat.
+type Header struct {
+	Key   string
+	Value []byte
+}
+
+// Reject returns the error with which a [Filter] rejects a record. A producer receives
+// the formatted reason.
+func Reject(format string, args ...any) error { return &rejection{fmt.Errorf(format, args...)} }
+
+type rejection struct{ error }
+
+// filter applies one plugin's Filter to Produce requests and Fetch responses.
+type filter struct {
+	Filter
+	plugin   string
+	topics   backend.Topics
+	log      *zap.Logger
+	warnings rate.Sometimes
+	rejected struct{ produce, fetch prometheus.Counter }
+}
+
+// validPattern refuses what can match no topic, such as most regular expressions.
+var validPattern = regexp.MustCompile(`^[a-zA-Z0-9._*?-]+$`)
+
+func newFilter(plugin string, f Filter, topics backend.Topics, log *zap.Logger, metrics prometheus.Registerer) (*filter, error) {
+	active := f.Produce != nil || f.Fetch != nil
+	switch {
+	case active && len(f.Topics) == 0:
+		return nil, errors.New(`the filter has no topics; use "*" for all topics`)
+	case !active && len(f.Topics) > 0:
+		return nil, errors.New("the filter has topics, but neither a Produce nor a Fetch function")
+	}
+	for _, pattern := range f.Topics {
+		if !validPattern.MatchString(pattern) || pattern == ".*" {
+			return nil, fmt.Errorf("invalid topic pattern %q: use a topic name with the wildcards * and ?, not a regular expression", pattern)
+		}
+	}
+	created := &filter{Filter: f, plugin: plugin, topics: topics, log: log, warnings: rate.Sometimes{Interval: time.Minute}}
+	if !active {
+		return created, nil
+	}
+	rejected, err := rejectedRecords(metrics)
+	if err != nil {
+		return nil, err
+	}
+	created.rejected.produce = rejected.WithLabelValues(plugin, kmsg.Produce.Name())
+	created.rejected.fetch = rejected.WithLabelValues(plugin, kmsg.Fetch.Name())
+	return created, nil
+}
+
+// rejectedRecords returns the counter that all filters share.
+func rejectedRecords(metrics prometheus.Registerer) (*prometheus.CounterVec, error) {
+	counter := prometheus.NewCounterVec(prometheus.CounterOpts{
+		Name: "kafka_gateway_filter_rejected_records_total",
+		Help: "Records that a filter rejected on Produce or left out on Fetch.",
+	}, []string{"plugin", "api"})
+	err := metrics.Register(counter)
+	if registered, ok := errors.AsType[prometheus.AlreadyRegisteredError](err); ok {
+		if existing, ok := registered.ExistingCollector.(*prometheus.CounterVec); ok {
+			return existing, nil
+		}
+	}
+	return counter, err
+}
+
+// wrap puts the filter around the handlers of Produce and Fetch, as ordinary middleware.
+func (f *filter) wrap(next handler.Handler) handler.Handler {
+	if f.Produce != nil {
+		next = Around(f.produce).wrap(f.plugin, next)
+	}
+	if f.Fetch != nil {
+		next = Around(f.fetch).wrap(f.plugin, next)
+	}
+	return next
+}
+
+// firstTopicIDVersion is the version from which Produce and Fetch name topics by id.
+const firstTopicIDVersion = 13
+
+// match returns the name of a topic in a request or response, and whether it is filtered.
+// After an error, the topic's records must not pass.
+func (f *filter) match(ctx context.Context, version int16, name string, id [16]byte) (_ string, filtered bool, err error) {
+	if version >= firstTopicIDVersion {
+		topic, err := f.topics.TopicByID(ctx, id)
+		if err != nil {
+			return "", false, err
+		}
+		name = topic.Name
+	}
+	return name, slices.ContainsFunc(f.Topics, func(pattern string) bool {
+		ok, _ := path.Match(pattern, name) // the patterns are valid
+		return ok
+	}), nil
+}

@@ -1,0 +1,124 @@
+package plugin
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"reflect"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/iggykafka/gateway/core/handler"
+)
+
+// Middleware runs around the handler of one API or of all. [Around] and [AroundAll]
+// create it. The zero value does nothing.
+type Middleware struct {
+	key int16
+	all bool
+	fn  func(context.Context, handler.Call, kmsg.Request, Next[kmsg.Response]) (kmsg.Response, error)
+}
+
+// Next passes the request on to the remaining middleware and the handler, and returns
+// their response. It may be called once, before the middleware returns. The response is
+// nil if there is an error, and for a Produce request with acks=0.
+type Next[R kmsg.Response] func(context.Context) (R, error)
+
+// Around returns middleware for the API whose request and response fn takes. If the
+// gateway does not serve that API, fn is never called.
+//
+// fn may change the request before it calls next, and the response afterwards. The handler
+// authorizes the changed request for the original caller, and the dispatcher holds the
+// changed response to max_frame_size and the quotas.
+//
+// fn may also respond without calling next. No handler authorizes the request then, so fn
+// asks call.Allowed before it reveals or changes anything.
+//
+// The byte slices of the request and the response are pooled, and are valid only until fn
+// returns. Entries of a response may share a slice or a pointer, as the topics of Metadata
+// share their partitions. To change one entry alone, give it a copy.
+func Around[T any, R kmsg.Response, Q handler.Req[T, R]](
+	fn func(ctx context.Context, call handler.Call, req Q, next Next[R]) (R, error),
+) Middleware {
+	return Middleware{
+		key: Q(new(T)).Key(),
+		fn: func(ctx context.Context, call handler.Call, req kmsg.Request, next Next[kmsg.Response]) (kmsg.Response, error) {
+			return fn(ctx, call, req.(Q), func(ctx context.Context) (R, error) {
+				resp, err := next(ctx)
+				typed, _ := resp.(R)
+				return typed, err
+			})
+		},
+	}
+}
+
+// AroundAll is [Around] for every API. That includes ApiVersions and the SASL APIs, which
+// clients use before they have authenticated.
+func AroundAll(
+	fn func(ctx context.Context, call handler.Call, req kmsg.Request, next Next[kmsg.Response]) (kmsg.Response, error),
+) Middleware {
+	return Middleware{all: true, fn: fn}
+}
+
+// wrap returns next inside the middleware, or next itself if it serves another API.
+func (m Middleware) wrap(plugin string, next handler.Handler) handler.Handler {
+	if m.fn == nil || !m.all && m.key != next.Spec().Key {
+		return next
+	}
+	return wrapped{next, m, plugin}
+}
+
+// wrapped is a handler inside one plugin's middleware.
+type wrapped struct {
+	handler.Handler
+	middleware Middleware
+	plugin     string
+}
+
+var (
+	errNextTwice  = errors.New("middleware called next twice")
+	errNoResponse = errors.New("middleware returned neither a response nor an error")
+)
+
+func (w wrapped) Handle(ctx context.Context, call handler.Call, req kmsg.Request) (kmsg.Response, error) {
+	version, wantsResponse := req.GetVersion(), wantsResponse(req)
+	var inner struct {
+		called bool
+		err    error
+	}
+	resp, err := w.middleware.fn(ctx, call, req, func(ctx context.Context) (resp kmsg.Response, _ error) {
+		if inner.called {
+			return nil, errNextTwice
+		}
+		inner.called = true
+		req.SetVersion(version) // the response is encoded in the client's version
+		resp, inner.err = w.Handler.Handle(ctx, call, req)
+		return resp, inner.err
+	})
+	switch {
+	case err != nil && errors.Is(err, inner.err):
+		return nil, err // not this plugin's error
+	case err != nil:
+	case !wantsResponse:
+		return nil, nil
+	case isNil(resp):
+		err = errNoResponse
+	case resp.Key() != req.Key():
+		err = fmt.Errorf("middleware returned a %T for a %T", resp, req)
+	default:
+		return resp, nil
+	}
+	return nil, fmt.Errorf("plugin %q: %w", w.plugin, err)
+}
+
+// wantsResponse reports whether the client reads a response. An unexpected or missing
+// response would pair all later responses with the wrong requests.
+func wantsResponse(req kmsg.Request) bool {
+	produce, ok := req.(*kmsg.ProduceRequest)
+	return !ok || produce.Acks != 0
+}
+
+func isNil(resp kmsg.Response) bool {
+	v := reflect.ValueOf(resp)
+	return !v.IsValid() || v.Kind() == reflect.Pointer && v.IsNil()
+}
