@@ -114,6 +114,7 @@ func Conform(t *testing.T, open func(t testing.TB) Setup) {
 		{"transactions are described", describeTransactions},
 		{"transactions outlive restarts and crashes", transactionsOutlive},
 		{"transactions and deleted records", transactionsAndDeleteRecords},
+		{"transactions and compaction", transactionsAndCompaction},
 		{"transactional writes race with markers", concurrentTransactions},
 	}
 	for _, test := range tests {

@@ -341,3 +341,29 @@ func concurrentTransactions(h *harness) {
 	require.Empty(h, h.timeless(txns.OpenTransactions(h.Context())))
 	require.ElementsMatch(h, want, txntest.Consume(h, h.Backend, p, 500))
 }
+
+func transactionsAndCompaction(h *harness) {
+	h.txns()
+	p := h.compactedLog()
+	// compactTo compacts until consumers get at most so many values, and returns them.
+	compactTo := func(count int) []string {
+		for deadline := time.Now().Add(time.Minute); ; {
+			time.Sleep(2 * time.Millisecond)
+			h.Compact()
+			if values := txntest.Consume(h, h.Backend, p, 1000); len(values) <= count || time.Now().After(deadline) {
+				return values
+			}
+		}
+	}
+	h.store(p, keyed("a", "first a", "a", "old a", "b", "old b", "c", "old c"))
+	require.Equal(h, []string{"old a", "old b", "old c"}, compactTo(3))
+	require.NoError(h, txntest.Append(h, h.Backend, p, keyed("a", "aborted a", "b", "").From(7, 0, 0)).Err)
+	require.NoError(h, txntest.Append(h, h.Backend, p, keyed("c", "new c").From(8, 0, 0)).Err)
+	require.Equal(h, []string{"old a", "old b", "old c"}, compactTo(3), "undecided records supersede nothing")
+
+	h.mark(p, 7, 0, abortMarker)
+	h.mark(p, 8, 0, commitMarker)
+	want := []string{"old a", "old b", "new c"}
+	require.Equal(h, want, compactTo(3), "aborted records supersede nothing")
+	h.afterRestarts(func() { h.requireCommitted(p, 9, want...) })
+}
