@@ -13,12 +13,15 @@ import (
 	"time"
 
 	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/internal/smallfile"
 )
 
 const (
 	// maxLine is the length of the longest line, in bytes: well above the longest
 	// name and metadata.
 	maxLine = 1 << 20
+	// maxFile is the maximum size of a file, in bytes: about eight million offsets.
+	maxFile = 1 << 30
 	// maxFaults is how many faults are named.
 	maxFaults = 50
 )
@@ -73,7 +76,8 @@ func Read(r io.Reader) (File, error) {
 		partition    int32
 	}
 	seen := map[place]int{}
-	in := bufio.NewScanner(r)
+	limited := &io.LimitedReader{R: r, N: maxFile + 1}
+	in := bufio.NewScanner(smallfile.TextReader(limited))
 	in.Buffer(nil, maxLine)
 	number := 0
 	for in.Scan() {
@@ -81,6 +85,10 @@ func Read(r io.Reader) (File, error) {
 		text := bytes.TrimSpace(in.Bytes())
 		if len(text) == 0 {
 			continue
+		}
+		if text[0] == '[' && len(f.lines)+len(faults.lines) == 0 {
+			faults.add(number, "begins a JSON array; write one JSON object on each line, as jq -c '.[]' does")
+			return File{}, faults
 		}
 		if err := checkVersion(text); err != nil {
 			return File{}, fmt.Errorf("line %d: %w", number, err)
@@ -97,6 +105,9 @@ func Read(r io.Reader) (File, error) {
 		}
 		seen[at] = number
 		f.lines = append(f.lines, numbered{l, number})
+	}
+	if limited.N == 0 {
+		return File{}, fmt.Errorf("is larger than %d bytes; split it and import each part", maxFile)
 	}
 	if err := in.Err(); errors.Is(err, bufio.ErrTooLong) {
 		faults.add(number+1, "is longer than %d bytes", maxLine)

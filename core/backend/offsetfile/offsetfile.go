@@ -19,6 +19,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"reflect"
 	"slices"
 	"strings"
 	"time"
@@ -26,6 +27,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/internal/format"
+	"github.com/iggykafka/gateway/internal/parse"
 )
 
 // Store is what is needed of a backend.
@@ -36,16 +38,29 @@ type Store interface {
 
 // line is a line of a file.
 type line struct {
-	Version        int        `json:"version,omitempty"`
-	Group          *string    `json:"group,omitempty"` // may be empty, as the name of a group may
-	GroupBase64    []byte     `json:"group_base64,omitempty"`
-	Topic          string     `json:"topic"`
-	Partition      *int32     `json:"partition"`
-	Offset         *int64     `json:"offset"`
-	LeaderEpoch    *int32     `json:"leader_epoch,omitempty"`
-	Metadata       string     `json:"metadata,omitempty"`
-	MetadataBase64 []byte     `json:"metadata_base64,omitempty"`
-	Time           *time.Time `json:"time,omitempty"`
+	Version        int         `json:"version,omitempty"`
+	Group          *string     `json:"group,omitempty"` // may be empty, as the name of a group may
+	GroupBase64    []byte      `json:"group_base64,omitempty"`
+	Topic          string      `json:"topic"`
+	Partition      *int32      `json:"partition"`
+	Offset         *int64      `json:"offset"`
+	LeaderEpoch    *int32      `json:"leader_epoch,omitempty"`
+	Metadata       string      `json:"metadata,omitempty"`
+	MetadataBase64 []byte      `json:"metadata_base64,omitempty"`
+	Time           *commitTime `json:"time,omitempty"`
+}
+
+// commitTime is written in RFC 3339, and read in every form of parse.Time.
+type commitTime struct{ time.Time }
+
+// UnmarshalJSON implements json.Unmarshaler.
+func (t *commitTime) UnmarshalJSON(value []byte) (err error) {
+	text := string(value)
+	_ = json.Unmarshal(value, &text) // a number stays as it is written
+	if t.Time, err = parse.Time(text); err != nil {
+		return fmt.Errorf("time %w", err)
+	}
+	return nil
 }
 
 // Export writes all committed offsets of topics that exist, sorted by group, topic
@@ -99,8 +114,7 @@ func linesOf(group string, committed map[backend.Partition]backend.CommittedOffs
 			l.LeaderEpoch = &c.LeaderEpoch
 		}
 		if !c.CommitTime.IsZero() {
-			at := c.CommitTime.UTC()
-			l.Time = &at
+			l.Time = &commitTime{c.CommitTime.UTC()}
 		}
 		lines = append(lines, l)
 	}
@@ -128,12 +142,28 @@ func decode(text []byte) (line, error) {
 	in := json.NewDecoder(bytes.NewReader(text))
 	in.DisallowUnknownFields()
 	if err := in.Decode(&l); err != nil {
-		return l, fmt.Errorf("is not a committed offset: %s", strings.TrimPrefix(err.Error(), "json: "))
+		return l, fmt.Errorf("is not a committed offset: %s", explain(err))
 	}
 	if _, err := in.Token(); !errors.Is(err, io.EOF) {
 		return l, errors.New("has more than one JSON object")
 	}
 	return l, l.check()
+}
+
+// explain rewrites an error of encoding/json without Go's types.
+func explain(err error) string {
+	var wrong *json.UnmarshalTypeError
+	switch {
+	case errors.Is(err, io.ErrUnexpectedEOF):
+		return "the object does not end on this line; write one JSON object on each line"
+	case !errors.As(err, &wrong):
+		return strings.TrimPrefix(err.Error(), "json: ")
+	case wrong.Field == "":
+		return "write one JSON object on each line"
+	case reflect.Zero(wrong.Type).CanInt():
+		return fmt.Sprintf("%s must be a number: an integer of at most %d bits, without quotes", wrong.Field, wrong.Type.Bits())
+	}
+	return wrong.Field + " must be a string"
 }
 
 // check says what is wrong with a line, whatever topics there are.
@@ -176,7 +206,7 @@ func (l *line) committed(now time.Time) backend.CommittedOffset {
 		c.LeaderEpoch = *l.LeaderEpoch
 	}
 	if l.Time != nil {
-		c.CommitTime = *l.Time
+		c.CommitTime = l.Time.Time
 	}
 	return c
 }

@@ -125,7 +125,7 @@ line 8 has no partition
 line 9 has no offset
 line 10 offset -1 is negative
 line 11 has more than one JSON object
-line 12 is not a committed offset: cannot unmarshal number 1.5 into Go struct field line.partition of type int32
+line 12 is not a committed offset: partition must be a number: an integer of at most 32 bits, without quotes
 line 13 leader_epoch -1 is negative; omit it if the epoch is unknown
 line 14 has both metadata and metadata_base64
 line 15 is longer than 1048576 bytes`, err.Error())
