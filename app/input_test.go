@@ -51,6 +51,8 @@ func TestErrorsNameTheCause(t *testing.T) {
 		"storage:\n  dir: ${DATA_DIR}\n":               `storage.dir: "${DATA_DIR}" needs the environment variable DATA_DIR, which is not set`,
 		"listen: SSL://localhost:9092":                 "listen: remove SSL:// and set the security protocol in protocol, which is now PLAINTEXT",
 		"listen: tcp://u:hunter2@localhost:9092":       "listen: an address must not contain a user name or password",
+		"```yaml\nnode_id: 1\n```\n":                   "line 1: remove the Markdown code fence",
+		"log:\u00a0{}\nnode_id: 1\n":                   "line 1: has a non-breaking space",
 		"memory_budget: 512M":                          "write 512MiB for powers of 1024, or 512MB for powers of 1000",
 		"max_connections: 1,000":                       "without thousands separators",
 	} {

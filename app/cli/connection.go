@@ -276,8 +276,8 @@ func firstLine(flag, name string) (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("%s: %w", flag, err)
 	}
-	secret := strings.TrimRight(string(content), "\r\n")
-	if secret == "" || strings.ContainsAny(secret, "\r\n") {
+	secret, rest, _ := strings.Cut(strings.ReplaceAll(string(content), "\r", "\n"), "\n")
+	if secret == "" || strings.TrimSpace(rest) != "" {
 		return "", fmt.Errorf("%s: %s does not hold one line", flag, name)
 	}
 	return secret, nil

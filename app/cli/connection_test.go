@@ -65,7 +65,7 @@ func startGuarded(t *testing.T) guarded {
 func TestLogins(t *testing.T) {
 	t.Parallel()
 	g := startGuarded(t)
-	secret := g.write(t, "password", password+"\n")
+	secret := g.write(t, "password", password+"\r\n \n")
 	authorities, err := os.ReadFile(g.ca)
 	require.NoError(t, err)
 	certificate, err := os.ReadFile(g.client.Certificate)

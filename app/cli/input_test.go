@@ -13,6 +13,8 @@ import (
 	"github.com/iggykafka/gateway/app"
 	"github.com/iggykafka/gateway/app/cli"
 	"github.com/iggykafka/gateway/app/gatewaytest"
+	"github.com/iggykafka/gateway/core/handler"
+	"github.com/iggykafka/gateway/plugin"
 	"github.com/iggykafka/gateway/security/ssl/ssltest"
 )
 
@@ -110,4 +112,21 @@ func TestProduceReportsARejectedRecord(t *testing.T) {
 	out, err := executeWithInput(t, strings.Repeat("x", 2000), "produce", "t", "-b", addr)
 	require.ErrorContains(t, err, "record 1 was not produced: MESSAGE_TOO_LARGE")
 	require.Empty(t, out)
+}
+
+func TestConsumeReachesAnEndWithoutARecord(t *testing.T) {
+	t.Parallel()
+	addr := gatewaytest.Start(t, plugin.New("hide", plugin.Filter{Topics: []string{"*"}, Fetch: func(_ context.Context, _ handler.Call, r *plugin.Record) error {
+		if string(r.Value) == "hidden" {
+			return plugin.Reject("hidden")
+		}
+		return nil
+	}}))
+	for _, input := range []string{"shown\nhidden", "hidden"} {
+		_, err := executeWithInput(t, input, "produce", "t", "--allow-auto-topic-creation", "-b", addr)
+		require.NoError(t, err)
+	}
+	out, err := execute(t, "consume", "t", "-o", ":end", "-b", addr)
+	require.NoError(t, err)
+	require.Equal(t, "shown\n", out)
 }

@@ -189,5 +189,5 @@ func (p clientProperties) login(s *settled) (err error) {
 
 var (
 	jaasEscape = regexp.MustCompile(`\\(.)`)
-	jaasModule = regexp.MustCompile(`^\S+\.(Plain|Scram)LoginModule\s`)
+	jaasModule = regexp.MustCompile(`^\S+\.(Plain|Scram)LoginModule\b`)
 )

@@ -82,6 +82,8 @@ var commonMistakes = []struct {
 }{
 	{regexp.MustCompile(`^ *\t\s*[^\s#]`), "is indented with a tab; YAML requires spaces"},
 	{regexp.MustCompile(`^[^#"']*[:-] +\[[\da-fA-F.]*:[^\]]*\]:\d`), `write an IPv6 address in quotes, as in "[::1]:9092"`},
+	{regexp.MustCompile("^```"), "remove the Markdown code fence"},
+	{regexp.MustCompile(`^[\w. -]*:?\x{a0}`), "has a non-breaking space; replace it with an ordinary one"},
 }
 
 // explain rewrites a syntax error.
