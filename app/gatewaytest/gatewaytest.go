@@ -32,6 +32,7 @@ import (
 	"github.com/iggykafka/gateway/core/server"
 	"github.com/iggykafka/gateway/internal/chain"
 	"github.com/iggykafka/gateway/internal/wiring"
+	"github.com/iggykafka/gateway/plugin/jsonschema"
 )
 
 // patience bounds start and stop: far more than either ever takes.
@@ -135,7 +136,7 @@ func Coordinator(c coordinator.Coordinator) fx.Option {
 		fx.Provide(func(decorators chain.In[coordinator.Coordinator]) (coordinator.Coordinator, error) {
 			return chain.Decorate(c, decorators.Links)
 		}))
-	return Plugins(gateway.Admin(), gateway.Core(), gateway.Handlers(), module, gateway.Backend())
+	return Plugins(gateway.Admin(), gateway.Core(), gateway.Handlers(), module, gateway.Backend(), jsonschema.Module)
 }
 
 // Admin starts the admin listener, too, which gateways of tests go without
