@@ -7,6 +7,8 @@ import (
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/iggykafka/gateway/coordinator"
 )
 
 const (
@@ -43,15 +45,24 @@ func decode(protocolType string, data []byte) assigned {
 	case protocolType != consumerType, len(data) > longestDecoded, a.ReadFrom(data) != nil:
 		return assigned{Raw: raw(data)}
 	}
-	slices.SortFunc(a.Topics, func(x, y kmsg.ConsumerMemberAssignmentTopic) int { return cmp.Compare(x.Topic, y.Topic) })
-	var out assigned
+	topics := make([]coordinator.TopicPartitions, len(a.Topics))
 	for i, t := range a.Topics {
+		topics[i] = coordinator.TopicPartitions{Name: t.Topic, Partitions: t.Partitions}
+	}
+	slices.SortFunc(topics, func(x, y coordinator.TopicPartitions) int { return cmp.Compare(x.Name, y.Name) })
+	return summarize(topics)
+}
+
+// summarize shortens an assignment that is sorted by topic.
+func summarize(topics []coordinator.TopicPartitions) assigned {
+	var out assigned
+	for i, t := range topics {
 		out.Partitions += len(t.Partitions)
 		if i < shownTopics {
-			out.Topics = append(out.Topics, assignedTopic{t.Topic, ranges(t.Partitions)})
+			out.Topics = append(out.Topics, assignedTopic{t.Name, ranges(t.Partitions)})
 		}
 	}
-	out.More = max(len(a.Topics)-shownTopics, 0)
+	out.More = max(len(topics)-shownTopics, 0)
 	return out
 }
 
@@ -62,10 +73,15 @@ func subscribed(protocolType string, metadata []byte) []string {
 		return nil
 	}
 	slices.Sort(m.Topics)
-	if more := len(m.Topics) - shownTopics; more > 0 {
-		return append(m.Topics[:shownTopics:shownTopics], fmt.Sprintf("and %s", plural(more, "other", "others")))
+	return firstTopics(m.Topics)
+}
+
+// firstTopics shortens a list of topics without modifying it.
+func firstTopics(topics []string) []string {
+	if more := len(topics) - shownTopics; more > 0 {
+		return append(topics[:shownTopics:shownTopics], fmt.Sprintf("and %s", plural(more, "other", "others")))
 	}
-	return m.Topics
+	return topics
 }
 
 // ranges writes partitions shortly: "0–3, 7".

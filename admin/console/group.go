@@ -18,6 +18,7 @@ type groupPage struct {
 	State                  coordinator.State
 	Type                   string
 	ProtocolType, Protocol string
+	Epoch, AssignmentEpoch int32 // of a consumer group; otherwise 0
 	Members                int
 	MemberRows             []memberRow
 	MemberPager            pager
@@ -32,6 +33,12 @@ type memberRow struct {
 	Instance         *string
 	Topics           []string // subscribed to
 	Assigned         assigned
+
+	// Only in a consumer group.
+	Epoch   int32
+	Classic bool
+	Pattern string
+	Target  *assigned // nil if it equals Assigned
 }
 
 type offsetRow struct {
@@ -64,7 +71,11 @@ func (c *Console) group(ctx context.Context, r *http.Request) (any, error) {
 		return nil, err
 	}
 	p := groupPage{Name: name, State: coordinator.Dead}
-	if len(found) > 0 {
+	if len(found) > 0 && found[0].Type == coordinator.TypeConsumer {
+		if err := c.consumerGroup(ctx, r, &p); err != nil {
+			return nil, err
+		}
+	} else if len(found) > 0 {
 		d := found[0]
 		p.State, p.ProtocolType, p.Protocol, p.Members = d.State, d.ProtocolType, d.Protocol, len(d.Members)
 		p.MemberPager = paged(r, "members", "members", len(d.Members), longPageSize)
@@ -72,7 +83,7 @@ func (c *Console) group(ctx context.Context, r *http.Request) (any, error) {
 	}
 	switch {
 	case p.State != coordinator.Dead:
-		p.Type = coordinator.TypeClassic
+		p.Type = cmp.Or(p.Type, coordinator.TypeClassic)
 	case len(commits) == 0:
 		return nil, &missing{"The group does not exist and has no committed offsets."}
 	default:

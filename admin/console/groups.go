@@ -65,7 +65,7 @@ func (c *Console) groups(ctx context.Context, r *http.Request) (any, error) {
 	for i, l := range found {
 		row := groupRow{Listing: l, Members: members[l.Group], Lag: lags[i]}
 		if l.State != offsetsOnly {
-			row.Type = coordinator.TypeClassic
+			row.Type = l.GroupType()
 		}
 		largest = max(largest, row.Lag.Sum)
 		p.Groups = append(p.Groups, row)
@@ -118,6 +118,9 @@ func (c *Console) members(ctx context.Context, groups []coordinator.Listing) (ma
 		Price:   func(l coordinator.Lengths) int64 { counts[l.Group] = l.Members; return 1 },
 		Reserve: func(context.Context, int64) error { return errPriced },
 	})
+	if err == nil || errors.Is(err, errPriced) {
+		err = c.countConsumers(ctx, groups, counts)
+	}
 	if err != nil && !errors.Is(err, errPriced) {
 		return nil, err
 	}

@@ -12,7 +12,8 @@ const offsetsOnly coordinator.State = "NoMembers"
 
 // states are what can be filtered by, in the order in which they are listed.
 var states = []coordinator.State{
-	coordinator.Stable, coordinator.PreparingRebalance, coordinator.CompletingRebalance, coordinator.Empty, offsetsOnly,
+	coordinator.Stable, coordinator.PreparingRebalance, coordinator.CompletingRebalance, coordinator.Assigning, coordinator.Reconciling,
+	coordinator.Empty, offsetsOnly,
 }
 
 // stateWords are states as people read them.
@@ -20,6 +21,8 @@ var stateWords = map[coordinator.State]string{
 	coordinator.Stable:              "Stable",
 	coordinator.PreparingRebalance:  "Preparing rebalance",
 	coordinator.CompletingRebalance: "Completing rebalance",
+	coordinator.Assigning:           "Assigning",
+	coordinator.Reconciling:         "Reconciling",
 	coordinator.Empty:               "Empty",
 	coordinator.Dead:                "Dead",
 	offsetsOnly:                     "No members",

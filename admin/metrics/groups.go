@@ -32,6 +32,7 @@ func describe(name, help string, labels ...string) *prometheus.Desc {
 // states are shown also when no group is in them.
 var states = []coordinator.State{
 	coordinator.Empty, coordinator.PreparingRebalance, coordinator.CompletingRebalance, coordinator.Stable,
+	coordinator.Assigning, coordinator.Reconciling,
 }
 
 // Describe implements prometheus.Collector.

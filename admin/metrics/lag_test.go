@@ -210,9 +210,11 @@ kafka_gateway_group_memory_bytes 700
 kafka_gateway_group_rebalances_total 9
 # HELP kafka_gateway_groups Consumer groups, by state.
 # TYPE kafka_gateway_groups gauge
+kafka_gateway_groups{state="Assigning"} 0
 kafka_gateway_groups{state="CompletingRebalance"} 0
 kafka_gateway_groups{state="Empty"} 0
 kafka_gateway_groups{state="PreparingRebalance"} 0
+kafka_gateway_groups{state="Reconciling"} 0
 kafka_gateway_groups{state="Stable"} 2
 `)))
 }

@@ -55,6 +55,8 @@ type groupFull struct {
 	State        string      `json:"state"`
 	ProtocolType string      `json:"protocol_type"`
 	Protocol     string      `json:"protocol"`
+	Type         string      `json:"type,omitempty"`  // "consumer"; empty for a classic group
+	Epoch        int32       `json:"epoch,omitempty"` // of a consumer group
 	Members      []memberRow `json:"members"`
 	Offsets      []lagRow    `json:"offsets"`
 	Lag          int64       `json:"lag"` // of all partitions where it is known
@@ -89,6 +91,10 @@ func (all groupsFull) table(t *table) {
 		t.row("group", g.Group)
 		t.row("state", g.State)
 		t.row("protocol", strings.Trim(g.ProtocolType+"/"+g.Protocol, "/"))
+		if g.Type != "" {
+			t.row("type", g.Type)
+			t.row("epoch", g.Epoch)
+		}
 		t.row("lag", g.Lag)
 		if len(g.Members) > 0 {
 			t.row("MEMBER", "INSTANCE", "CLIENT", "HOST", "ASSIGNED")
@@ -132,7 +138,15 @@ func groupsDescribe(o *options) *cobra.Command {
 		full, failed := groupsFull{}, error(nil)
 		for _, g := range lags.Sorted() {
 			if gone(g) {
-				g = leftBehind(ctx, admin, g)
+				switch found, err := describeConsumerGroup(ctx, admin, g.Group); {
+				case found != nil:
+					full = append(full, *found)
+					continue
+				case err != nil:
+					g.DescribeErr = err
+				default:
+					g = leftBehind(ctx, admin, g)
+				}
 			}
 			if err := cmp.Or(g.DescribeErr, g.FetchErr); err != nil {
 				failed = errors.Join(failed, fmt.Errorf("%s: %w", g.Group, plain(err)))
@@ -146,7 +160,7 @@ func groupsDescribe(o *options) *cobra.Command {
 	return c
 }
 
-// gone tells that the coordinator does not know a group.
+// gone reports that the coordinator has no classic group of that name.
 func gone(g kadm.DescribedGroupLag) bool {
 	return errors.Is(g.DescribeErr, kerr.GroupIDNotFound) || g.DescribeErr == nil && g.State == "Dead"
 }

@@ -1,0 +1,70 @@
+package console
+
+import (
+	"cmp"
+	"context"
+	"math"
+	"net/http"
+	"slices"
+
+	"github.com/iggykafka/gateway/coordinator"
+)
+
+// consumerGroup fills in the page of a group that uses the consumer group protocol.
+func (c *Console) consumerGroup(ctx context.Context, r *http.Request, p *groupPage) error {
+	groups, ok := coordinator.As[coordinator.ConsumerGroups](c.Groups)
+	if !ok {
+		return nil
+	}
+	found, err := groups.DescribeConsumers(ctx, []string{p.Name}, coordinator.ConsumerBill{
+		Limit: describeLimit,
+		Price: func(l coordinator.ConsumerLengths) int64 {
+			return int64(l.Members)*256 + int64(l.Topics)*64 + int64(l.Partitions)*4
+		},
+	})
+	if err != nil || found[0].State == coordinator.Dead {
+		return err
+	}
+	d := found[0]
+	p.State, p.Type, p.ProtocolType, p.Protocol, p.Members = d.State, coordinator.TypeConsumer, consumerType, d.Assignor, len(d.Members)
+	p.Epoch, p.AssignmentEpoch = d.Epoch, d.AssignmentEpoch
+	p.MemberPager = paged(r, "members", "members", len(d.Members), longPageSize)
+	members := slices.Clone(d.Members)
+	slices.SortStableFunc(members, func(a, b coordinator.ConsumerMember) int { return cmp.Compare(a.ClientID, b.ClientID) })
+	for _, m := range members[p.MemberPager.From:p.MemberPager.To] {
+		row := memberRow{
+			ID: m.MemberID, Client: m.ClientID, Host: m.ClientHost, Instance: m.InstanceID, Epoch: m.Epoch, Classic: m.Classic,
+			Topics: firstTopics(m.Topics), Pattern: m.Pattern, Assigned: summarize(m.Assignment),
+		}
+		if !slices.EqualFunc(m.Assignment, m.Target, samePartitions) {
+			row.Target = new(summarize(m.Target))
+		}
+		p.MemberRows = append(p.MemberRows, row)
+	}
+	return nil
+}
+
+func samePartitions(a, b coordinator.TopicPartitions) bool {
+	return a.ID == b.ID && slices.Equal(a.Partitions, b.Partitions)
+}
+
+// countConsumers adds the member counts of the listed consumer groups, without
+// copying their descriptions.
+func (c *Console) countConsumers(ctx context.Context, listed []coordinator.Listing, counts map[string]int) error {
+	var ids []string
+	for _, l := range listed {
+		if l.Type == coordinator.TypeConsumer {
+			ids = append(ids, l.Group)
+		}
+	}
+	groups, ok := coordinator.As[coordinator.ConsumerGroups](c.Groups)
+	if !ok || ids == nil {
+		return nil
+	}
+	_, err := groups.DescribeConsumers(ctx, ids, coordinator.ConsumerBill{
+		Limit:   math.MaxInt64,
+		Price:   func(l coordinator.ConsumerLengths) int64 { counts[l.Group] = l.Members; return 1 },
+		Reserve: func(context.Context, int64) error { return errPriced },
+	})
+	return err
+}

@@ -1,0 +1,48 @@
+package cli_test
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/iggykafka/gateway/app/gatewaytest"
+	"github.com/iggykafka/gateway/coordinator"
+	"github.com/iggykafka/gateway/coordinator/memory"
+)
+
+func TestConsumerProtocolGroup(t *testing.T) {
+	t.Parallel()
+	s := &scenario{addr: gatewaytest.Start(t)}
+	run := func(line string) string { return s.run(t, strings.Fields(line)) }
+	run("topics create orders --partitions 2")
+	run("topics create refunds --partitions 1")
+	s.produce(t, "orders", 0, 5)
+	s.produce(t, "refunds", 0, 1)
+	run("groups reset g --topic orders:0 --to-offset 2 --execute")
+	client, err := kgo.NewClient(kgo.SeedBrokers(s.addr))
+	require.NoError(t, err)
+	defer client.Close()
+	_, err = (&kmsg.ConsumerGroupHeartbeatRequest{
+		Group: "g", MemberID: "a", SubscribedTopicNames: []string{"orders", "refunds"}, Topics: []kmsg.ConsumerGroupHeartbeatRequestTopic{},
+	}).RequestWith(t.Context(), client)
+	require.NoError(t, err)
+
+	words := func(line string) string { return strings.Join(strings.Fields(run(line)), " ") }
+	require.Equal(t, "GROUP TYPE PROTOCOL STATE g consumer consumer Stable", words("groups list"))
+	require.Equal(t, "group g state Stable protocol consumer/uniform type consumer epoch 2 lag 4 "+
+		"MEMBER INSTANCE CLIENT HOST ASSIGNED a - - - orders/0 orders/1 refunds/0 "+
+		"TOPIC PARTITION COMMITTED START END LAG MEMBER orders 0 2 0 5 3 a orders 1 - 0 0 0 a refunds 0 - 0 1 1 a", words("groups describe --all"))
+	require.Contains(t, run("groups reset g --topic orders --to-latest --execute"), "has members")
+	require.Contains(t, run("groups forget g --topic orders"), "GROUP_SUBSCRIBED_TO_TOPIC")
+	require.Contains(t, run("groups delete g"), "NON_EMPTY_GROUP")
+}
+
+func TestDescribeWithAClassicOnlyCoordinator(t *testing.T) {
+	t.Parallel()
+	classicOnly := struct{ coordinator.Coordinator }{memory.New(coordinator.DefaultConfig())}
+	s := &scenario{addr: gatewaytest.Start(t, gatewaytest.Coordinator(classicOnly))}
+	require.Contains(t, s.run(t, []string{"groups", "describe", "g"}), "GROUP_ID_NOT_FOUND")
+}
