@@ -60,7 +60,8 @@ func anchors(page string) []string {
 func TestGoBlocksComeFromTestedCode(t *testing.T) {
 	for page, folders := range map[string][]string{
 		"README.md":             {"examples"},
-		"docs/extending.md":     {"examples", "admin"},
+		"docs/extending.md":     {"examples", "admin", "plugin"},
+		"docs/plugins.md":       {"examples", "plugin"},
 		"coordinator/README.md": {"coordinator"},
 	} {
 		var source strings.Builder
@@ -115,7 +116,7 @@ func TestArchitectureListsEveryPackage(t *testing.T) {
 func TestExamplesAreShort(t *testing.T) {
 	modules, err := filepath.Glob("examples/*/go.mod")
 	require.NoError(t, err)
-	require.Len(t, modules, 5)
+	require.Len(t, modules, 8)
 	for _, module := range modules {
 		sources, err := filepath.Glob(filepath.Join(filepath.Dir(module), "*.go"))
 		require.NoError(t, err)
@@ -169,7 +170,7 @@ func indentedLines(text string) []string {
 var (
 	commandLine = regexp.MustCompile("(?m)(?:`|^    )kafka-gateway (-*[a-z]+)(?: ([a-z]+))?")
 	// configBlock is an indented or fenced block that begins with a section.
-	configBlock = regexp.MustCompile(`(?m)^( *)(?:storage|iggy|groups|admin|metrics|tracing|telemetry|listeners|tls|sasl|authorization|quotas|audit):\n(?:(?:[ ]+[^\n]*|)\n)+`)
+	configBlock = regexp.MustCompile(`(?m)^( *)(?:storage|iggy|groups|admin|metrics|tracing|telemetry|listeners|tls|sasl|authorization|quotas|audit|plugins):\n(?:(?:[ ]+[^\n]*|)\n)+`)
 )
 
 // operatorPages are those that tell what to type and what to configure.

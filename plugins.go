@@ -90,6 +90,7 @@ import (
 	"github.com/iggykafka/gateway/handlers/unregisterbroker"
 	"github.com/iggykafka/gateway/handlers/updatefeatures"
 	"github.com/iggykafka/gateway/handlers/writetxnmarkers"
+	"github.com/iggykafka/gateway/plugin/jsonschema"
 	"github.com/iggykafka/gateway/security/acls"
 	"github.com/iggykafka/gateway/security/audit"
 	"github.com/iggykafka/gateway/security/authorizer"
@@ -105,7 +106,7 @@ import (
 
 // Plugins is the whole gateway.
 func Plugins(opts ...Option) fx.Option {
-	return fx.Options(Admin(), Core(), Handlers(opts...), Coordinator(), Backend())
+	return fx.Options(Admin(), Core(), Handlers(opts...), Coordinator(), Backend(), jsonschema.Module)
 }
 
 // Admin is the listener for those who run the gateway, and what it serves. It
