@@ -8,7 +8,9 @@ import (
 	"time"
 
 	"github.com/iggykafka/gateway/core/backend/iggy/client"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/catalog"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/core/record"
 )
 
 // Config is the section "iggy" of the configuration file.
@@ -69,7 +71,7 @@ func DefaultConfig() Config {
 const (
 	// minSendBytes is what even the smallest send should carry.
 	minSendBytes = 1 << 10
-	maxName      = 255 // bytes in the name of a stream or topic in Iggy
+	maxName      = catalog.MaxName
 )
 
 // The values of iggy.durability. An empty value means the default.
@@ -91,6 +93,15 @@ func (c Config) durability() driver.Durability {
 // compressions are the values of fetch_compression.
 var compressions = []string{"none", "gzip", "snappy", "lz4", "zstd"}
 
+// codec returns the codec that iggy.fetch_compression names.
+func (c Config) codec() record.Codec {
+	return record.Codec(max(0, slices.Index(compressions, c.FetchCompression)))
+}
+
+func (c Config) names() (catalog.Names, error) {
+	return catalog.ParseNames(c.Stream, c.InternalStream, c.TopicMap)
+}
+
 // Validate reports all faults, one a line, each with the key's full name.
 func (c Config) Validate() error {
 	var faults []error
@@ -109,7 +120,7 @@ func (c Config) Validate() error {
 	fault(c.Protocol == "" || slices.Contains(protocols, c.Protocol), "protocol", "%q is none of %s", c.Protocol, strings.Join(protocols, ", "))
 	fault(c.Durability == "" || slices.Contains(durabilities, c.Durability), "durability", "%q is none of %s", c.Durability, strings.Join(durabilities, ", "))
 	streamNames(c, fault)
-	if _, err := newNames(c); err != nil {
+	if _, err := c.names(); err != nil {
 		for line := range strings.Lines(err.Error()) {
 			fault(false, "topic_map", "%s", strings.TrimSpace(line))
 		}

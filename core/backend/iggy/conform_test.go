@@ -2,6 +2,7 @@ package iggy
 
 import (
 	"context"
+	"os"
 	"testing"
 	"time"
 
@@ -61,8 +62,8 @@ func (b *box) open() backend.Backend {
 		ahead := b.ahead
 		s := New(b.cfg, catalog, Options{
 			Now: func() time.Time { return time.Now().Add(ahead) },
-			Log: zaptest.NewLogger(b, zaptest.Level(zap.WarnLevel)), endsInterval: 50 * time.Millisecond,
-			commitPatience: soon, ledgerPatience: soon,
+			Log: zaptest.NewLogger(b, zaptest.Level(zap.WarnLevel)), checkpointInterval: 50 * time.Millisecond,
+			commitTimeout: soon, journalPatience: soon,
 		})
 		err := s.Start(ctx)
 		// On a busy machine, a start can exceed a request timeout that the test has shortened.
@@ -99,10 +100,10 @@ func (b *box) reopen() backend.Backend {
 func (b *box) drop() {
 	s := b.store
 	b.store = nil
-	s.state.Store(stateDown)
+	s.state.Store(stateClosed)
 	s.server.Close()
-	s.stop()
-	_ = s.ledger.Close()
+	s.tasks.Stop()
+	_ = s.journal.Close()
 }
 
 // killGateway is kill -9 of the gateway.
@@ -129,14 +130,14 @@ func (b *box) killServer() backend.Backend {
 	const own = 1 // of the internal stream
 	all := b.cfg.Connections.Send + b.cfg.Connections.Poll + b.cfg.Connections.Admin + own
 	// Those that were still being made would count for ones that the kill has cut.
-	require.Eventually(b, func() bool { return len(b.store.connections()) == all }, time.Minute, time.Millisecond)
+	require.Eventually(b, func() bool { return len(c.Capabilities().Peers.Locals()) == all }, time.Minute, time.Millisecond)
 	before := c.Generation()
 	b.server.Kill()
 	b.server.Start()
 	require.Eventually(b, func() bool { return c.Up() && c.Generation() >= before+uint64(all) }, time.Minute, time.Millisecond)
 	// The internal log may still be busy with what was on its way in that moment.
 	require.Eventually(b, func() bool {
-		return b.store.ledger.Commit(b.Context(), []journal.Change{{Key: "nothing"}}) == nil
+		return b.store.journal.Commit(b.Context(), []journal.Change{{Key: "nothing"}}) == nil
 	}, time.Minute, time.Millisecond)
 	return b.store
 }
@@ -154,14 +155,34 @@ func (b *box) crash() backend.Backend {
 // what there is.
 func TestConform(t *testing.T) {
 	t.Parallel()
-	iggytest.Each(t, func(t *testing.T, start iggytest.Start) {
+	iggytest.EachVersion(t, func(t *testing.T, start iggytest.Start) {
 		backendtest.Conform(t, func(t testing.TB) backendtest.Setup {
 			b := newBox(t, start(t, iggytest.NoFsync()))
 			setup := backendtest.Setup{Backend: b.store, Reopen: b.reopen, Crash: b.crash, KeepsProducers: true}
+			if iggytest.VersionOf(b.server) == iggytest.V09Release {
+				setup.Crash = b.killGateway // the suite does not allow the offset gap that a crash of this server leaves
+			}
 			if _, hasFiles := b.server.(*iggytest.Process); hasFiles {
 				setup.Backup = b.backup
 			}
 			return setup
 		})
 	})
+}
+
+// backup copies the data of the stopped real server. Each restore takes a minute.
+func (b *box) backup() (backend.Backend, func() backend.Backend) {
+	data, saved := b.server.(*iggytest.Process).Data(), b.TempDir()
+	offline := func(from, to string) backend.Backend {
+		b.close()
+		b.server.Stop()
+		require.NoError(b, os.RemoveAll(to))
+		require.NoError(b, os.CopyFS(to, os.DirFS(from)))
+		b.server.Start()
+		return b.open()
+	}
+	return offline(data, saved), func() backend.Backend {
+		b.ahead += time.Minute
+		return offline(saved, data)
+	}
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
 	"github.com/iggykafka/gateway/core/backend/iggy/journal"
 	"github.com/iggykafka/gateway/core/record/recordtest"
 )
@@ -59,23 +60,23 @@ func TestExpireMany(t *testing.T) {
 	}
 	require.NoError(t, f.CommitOffsets(t.Context(), group, all))
 	commits := 0
-	f.ledger.before = func(changes []journal.Change) {
+	f.journal.Before = func(changes []journal.Change) {
 		commits++
 		size := 0
 		for _, c := range changes {
 			size += len(c.Key)
 		}
-		require.LessOrEqual(t, len(changes), maxChanges)
-		require.LessOrEqual(t, size, maxChangeBytes)
+		require.LessOrEqual(t, len(changes), metastore.MaxChanges)
+		require.LessOrEqual(t, size, metastore.MaxChangeBytes)
 	}
 	left, err := f.ExpireOffsets(t.Context(), group, time.Now(), nil)
 	require.NoError(t, err)
 	require.Zero(t, left)
 	require.Greater(t, commits, 2)
-	require.Zero(t, f.ledger.keys(keyOffset))
+	require.Zero(t, f.journal.Keys(metastore.KeyOffset))
 }
 
-// While the ledger refuses, states and offsets stay as they are, and are read from
+// While the journal refuses, states and offsets stay as they are, and are read from
 // memory.
 func TestGroupsWhileIggyIsAway(t *testing.T) {
 	t.Parallel()
@@ -83,8 +84,8 @@ func TestGroupsWhileIggyIsAway(t *testing.T) {
 	topic := f.create("t", 1)
 	require.NoError(t, f.SaveGroup(t.Context(), "g", []byte("state")))
 	f.commitAt("g", topic, 0, time.UnixMilli(1))
-	f.ledger.fail(backend.ErrUnavailable)
-	f.server.set(func() { f.server.err = backend.ErrUnavailable })
+	f.journal.Fail(backend.ErrUnavailable)
+	f.server.Set(func() { f.server.Err = backend.ErrUnavailable })
 	require.ErrorIs(t, f.SaveGroup(t.Context(), "g", []byte("other")), backend.ErrUnavailable)
 	require.ErrorIs(t, f.SaveGroup(t.Context(), "g", nil), backend.ErrUnavailable)
 	_, err := f.ExpireOffsets(t.Context(), "g", time.UnixMilli(2), nil)

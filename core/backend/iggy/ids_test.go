@@ -9,6 +9,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
 	"github.com/iggykafka/gateway/core/record/recordtest"
 )
 
@@ -54,14 +55,14 @@ func deleteTopicOfLongGroups(t *testing.T, group string, partitions int32) {
 		for half := range slices.Chunk(all, len(all)/2) {
 			require.NoError(t, f.CommitOffsets(t.Context(), group, half))
 		}
-		require.Equal(t, len(all), f.ledger.keys(keyOffset))
+		require.Equal(t, len(all), f.journal.Keys(metastore.KeyOffset))
 	}
 	require.ErrorIs(t, f.CommitOffsets(t.Context(), group, all), backend.ErrTooLarge)
 	commit()
 	require.NoError(t, f.DeleteOffsets(t.Context(), group))
-	require.Zero(t, f.ledger.keys(keyOffset))
+	require.Zero(t, f.journal.Keys(metastore.KeyOffset))
 	commit()
 	require.NoError(t, f.DeleteTopic(t.Context(), topic.ID))
-	require.Zero(t, f.ledger.keys(keyOffset))
+	require.Zero(t, f.journal.Keys(metastore.KeyOffset))
 	f.create("t", 1)
 }

@@ -44,7 +44,7 @@ func Provide(p Params) *Store {
 		opts.OnLost = func(error) { _ = p.Shutdowner.Shutdown(fx.ExitCode(1)) }
 	}
 	s := New(p.Config, p.Catalog, opts)
-	p.Lifecycle.Append(fx.StopHook(func(ctx context.Context) { leaderepoch.Outlast(ctx, s.epochs.max(), s.now()) }))
+	p.Lifecycle.Append(fx.StopHook(func(ctx context.Context) { leaderepoch.Outlast(ctx, s.epochs.Highest(), s.opts.Now()) }))
 	p.Lifecycle.Append(fx.StartStopHook(s.Start, s.Close))
 	return s
 }

@@ -22,7 +22,7 @@ func graph(t *testing.T, server iggytest.Server, more ...fx.Option) *fx.App {
 	cfg := configFor(server)
 	catalog, err := topicconfig.NewCatalog(nil)
 	require.NoError(t, err)
-	return fx.New(append(more, Module, fx.Supply(cfg, catalog, zap.NewNop(), Options{ledgerPatience: soon}),
+	return fx.New(append(more, Module, fx.Supply(cfg, catalog, zap.NewNop(), Options{journalPatience: soon}),
 		fx.WithLogger(func() fxevent.Logger { return fxevent.NopLogger }))...)
 }
 
@@ -63,4 +63,33 @@ func TestModuleEndsWithTheLease(t *testing.T) {
 		t.Fatal("the program goes on")
 	}
 	require.NoError(t, app.Stop(t.Context()))
+}
+
+func TestMetrics(t *testing.T) {
+	t.Parallel()
+	reg := prometheus.NewRegistry()
+	var s *Store
+	app := graph(t, iggytest.StandIn(t), fx.Populate(&s), fx.Provide(func() prometheus.Registerer { return reg }))
+	require.NoError(t, app.Start(t.Context()))
+	defer func() { require.NoError(t, app.Stop(t.Context())) }()
+	shown := func(name string) (value float64) {
+		families, err := reg.Gather()
+		require.NoError(t, err)
+		for _, family := range families {
+			if family.GetName() == "kafka_gateway_iggy_"+name {
+				m := family.GetMetric()[0]
+				return m.GetCounter().GetValue() + m.GetGauge().GetValue()
+			}
+		}
+		t.Fatal("no metric " + name)
+		return 0
+	}
+	topic, err := s.CreateTopic(t.Context(), backend.NewTopic{Name: "t", Partitions: 1})
+	require.NoError(t, err)
+	require.NoError(t, appendWithin(t, s, backend.Partition{Topic: topic.ID}, by(1, 0, "a"), soon).Err)
+	require.Greater(t, shown("cache_bytes"), 60.0)
+	require.NoError(t, s.DeleteTopic(t.Context(), topic.ID))
+	for _, name := range []string{"cache_bytes", "unreadable_messages_total", "repaired_batches_total", "refused_partitions"} {
+		require.Zero(t, shown(name), name)
+	}
 }

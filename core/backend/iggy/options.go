@@ -1,14 +1,15 @@
 package iggy
 
 import (
+	"cmp"
 	"context"
-	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"go.uber.org/zap"
 
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
 	"github.com/iggykafka/gateway/core/backend/iggy/journal"
 	"github.com/iggykafka/gateway/core/topicconfig"
 )
@@ -36,24 +37,21 @@ type Options struct {
 	// end. Nil does nothing.
 	OnLost func(error)
 
-	// unchecked leaves out the look at the server after the start, for tests that
-	// look at every request.
-	unchecked bool
-	// endsInterval is the time between two notes of the ends of logs.
-	endsInterval time.Duration
-	// commitPatience is how long a commit of offsets waits for a server that does
-	// not answer. The heartbeats of a member come over the same connection, and wait
-	// behind it.
-	commitPatience time.Duration
-	// maxLedger is how many bytes the ledger has before only what is in it may be
-	// committed anew.
-	maxLedger int64
-	// ledgerPatience is journal.Options.Patience.
-	ledgerPatience time.Duration
-	// ledgerUnsaved is journal.Options.Unsaved.
-	ledgerUnsaved *atomic.Bool
-	dial          func(context.Context, Config, Options) (server, error)
-	open          func(context.Context, server, Config, Options) (ledger, error)
+	// The rest is for tests.
+
+	// skipChecks omits the checks of the server after the start.
+	skipChecks bool
+	// checkpointInterval is the time between two checkpoints of log end offsets.
+	checkpointInterval time.Duration
+	// commitTimeout is how long an offset commit waits for a server that does not respond.
+	// A member's heartbeats use the same connection, and wait behind the commit.
+	commitTimeout time.Duration
+	// maxJournalBytes replaces metastore.DefaultMaxBytes.
+	maxJournalBytes int64
+	// journalPatience is journal.Options.Patience.
+	journalPatience time.Duration
+	dial            func(context.Context, Config, Options) (driver.Driver, error)
+	openJournal     func(context.Context, driver.Storage, journal.Options) (metastore.Journal, error)
 }
 
 func (o Options) withDefaults() Options {
@@ -63,48 +61,26 @@ func (o Options) withDefaults() Options {
 	if o.Now == nil {
 		o.Now = time.Now
 	}
-	if o.ProducerExpiration == 0 {
-		o.ProducerExpiration = 24 * time.Hour
-	}
 	if o.OnLost == nil {
 		o.OnLost = func(error) {}
 	}
-	if o.endsInterval == 0 {
-		o.endsInterval = 5 * time.Second
-	}
-	if o.commitPatience == 0 {
-		o.commitPatience = 2 * time.Second
-	}
-	if o.maxLedger == 0 {
-		o.maxLedger = maxLedger
-	}
-	o.ledgerUnsaved = new(atomic.Bool)
 	if o.dial == nil {
 		o.dial = dial
 	}
-	if o.open == nil {
-		o.open = openLedger
+	if o.openJournal == nil {
+		o.openJournal = openJournal
 	}
+	o.ProducerExpiration = cmp.Or(o.ProducerExpiration, 24*time.Hour)
+	o.checkpointInterval = cmp.Or(o.checkpointInterval, 5*time.Second)
+	o.commitTimeout = cmp.Or(o.commitTimeout, 2*time.Second)
+	o.maxJournalBytes = cmp.Or(o.maxJournalBytes, metastore.DefaultMaxBytes)
 	return o
 }
 
-// server is the driver of the Iggy server.
-type server = driver.Driver
-
-// ledger keeps what the gateway itself owns; *journal.Journal is one. Reads come
-// from memory.
-type ledger interface {
-	journal.View
-	// Size returns the bytes of all keys and values.
-	Size() int64
-	// Commit makes all changes, or none, and returns when they are stored.
-	Commit(context.Context, []journal.Change) error
-	// Amend makes the changes that decide returns, when all commits before it are
-	// in View or never will be; decide must only read from it.
-	Amend(ctx context.Context, decide func() []journal.Change) error
-	// Current returns when the stream was certainly still ours a moment ago.
-	Current(context.Context) error
-	Close() error
-	// Lost is closed when another gateway owns the stream.
-	Lost() <-chan struct{}
+func openJournal(ctx context.Context, server driver.Storage, opts journal.Options) (metastore.Journal, error) {
+	j, err := journal.OpenDriver(ctx, server, opts)
+	if err != nil {
+		return nil, err
+	}
+	return j, nil
 }

@@ -70,7 +70,7 @@ func BenchmarkConsume(b *testing.B) {
 			require.NoError(b, box.send(context.Background(), at, p, ms))
 		}
 	}
-	b.Run("SDK", func(b *testing.B) { benchSDK(b, server.Address(), at) })
+	b.Run("SDK", func(b *testing.B) { benchSDK(b, iggytest.SDKAddress(b, server), at) })
 	b.Run("client", func(b *testing.B) {
 		each(b, func(p uint32) (n int) {
 			for n < benchMessages {
@@ -109,14 +109,14 @@ func BenchmarkConsume(b *testing.B) {
 		})
 	}
 	b.Run("polls", read)
-	box.store.cfg.CacheBytes = 1 << 30
+	box.cfg.CacheBytes = 1 << 30
+	box.reopen()
+	topic, err = box.store.CreateTopic(context.Background(), backend.NewTopic{Name: "cached", Partitions: benchPartitions})
+	require.NoError(b, err)
 	for p := range int32(benchPartitions) {
-		part, err := box.store.partition(context.Background(), backend.Partition{Topic: topic.ID, Index: p})
-		require.NoError(b, err)
-		for i := range int64(benchMessages / benchBatch) {
-			one := benchRecords(b)
-			one.SetBaseOffset(i * benchBatch)
-			part.appended([]record.Batch{one}, (i+1)*benchBatch)
+		for range benchMessages / benchBatch {
+			one := backend.Append{Partition: backend.Partition{Topic: topic.ID, Index: p}, Batch: batch}
+			require.NoError(b, box.store.Append(context.Background(), []backend.Append{one})[0].Err)
 		}
 	}
 	b.Run("cache", read)

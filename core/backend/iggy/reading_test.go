@@ -137,12 +137,12 @@ func TestTornOffset(t *testing.T) {
 			return err == nil && bounds.End == 8
 		}, soon, 10*time.Millisecond)
 		got := b.consume(id, 0, 1<<20)
-		t.Logf("read %v; left out: %d", values(got), b.store.skipped.Load())
-		require.EqualValues(t, 8, int64(len(got))+b.store.skipped.Load())
+		t.Logf("read %v; left out: %d", values(got), b.store.logs.Skipped())
+		require.EqualValues(t, 8, int64(len(got))+b.store.logs.Skipped())
 		for _, r := range got {
 			require.Equal(t, fmt.Sprint(r.Offset), string(r.Value))
 		}
-		require.Zero(t, b.store.skipped.Load())
+		require.Zero(t, b.store.logs.Skipped())
 		found, err := b.store.FindTime(context.Background(), id, recordtest.Time)
 		require.NoError(t, err)
 		require.Zero(t, found.Offset)
@@ -170,7 +170,7 @@ func largeMessage(t *testing.T, size int) {
 			require.Len(t, got[1].Value, size)
 			require.Equal(t, "after", string(got[2].Value))
 		}
-		require.LessOrEqual(t, b.store.cache.bytes, int64(1<<20))
+		require.LessOrEqual(t, b.store.cache.Bytes(), int64(1<<20))
 	})
 }
 

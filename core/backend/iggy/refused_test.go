@@ -5,7 +5,6 @@ import (
 	"testing"
 	"time"
 
-	ierror "github.com/apache/iggy/foreign/go/errors"
 	"github.com/stretchr/testify/require"
 	"go.uber.org/zap"
 	"go.uber.org/zap/zapcore"
@@ -22,17 +21,6 @@ import (
 // What the server refuses for reasons of its own, as when it is out of file
 // descriptors, is told in the log, once: clients only get a code.
 
-func TestRefusedTopic(t *testing.T) {
-	t.Parallel()
-	for _, refused := range []error{ierror.ErrCannotReadFile, ierror.ErrUnauthorized} {
-		f := newFakes(t)
-		f.server.set(func() { f.server.errs["CreateTopic"] = refused })
-		_, err := f.CreateTopic(t.Context(), backend.NewTopic{Name: "t", Partitions: 1})
-		require.ErrorIs(t, err, refused)
-		require.Equal(t, 1, f.logs.FilterField(zap.String("topic", "t")).FilterLevelExact(zapcore.ErrorLevel).Len())
-	}
-}
-
 func TestRefusedRecords(t *testing.T) {
 	t.Parallel()
 	const cannotReadFile = 10002
@@ -41,7 +29,7 @@ func TestRefusedRecords(t *testing.T) {
 	require.NoError(t, err)
 	core, logs := observer.New(zapcore.ErrorLevel)
 	cfg := configFor(server)
-	s := New(cfg, catalog, Options{Log: zap.New(core), unchecked: true, ledgerPatience: soon})
+	s := New(cfg, catalog, Options{Log: zap.New(core), skipChecks: true, journalPatience: soon})
 	require.NoError(t, s.Start(t.Context()))
 	defer func() { require.NoError(t, s.Close()) }()
 	topic, err := s.CreateTopic(t.Context(), backend.NewTopic{Name: "t", Partitions: 1})

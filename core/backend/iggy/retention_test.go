@@ -40,6 +40,7 @@ func (b *box) start(p backend.Partition) int64 {
 
 // Iggy deletes whole segments, and never the one that it writes to.
 func TestRetentionOfIggy(t *testing.T) {
+	iggytest.Only(t, iggytest.V08)
 	t.Parallel()
 	b := newBox(t, iggytest.Real(t, iggytest.NoFsync(), iggytest.Retention()))
 	old, small := b.create("old", "retention.ms", "1"), b.create("small", "retention.bytes", "1000")
@@ -65,6 +66,7 @@ func TestRetentionOfIggy(t *testing.T) {
 // A partition whose segments have all expired when the server starts begins at 0
 // again, and is of no use any more. The gateway does not serve it.
 func TestAllSegmentsExpire(t *testing.T) {
+	iggytest.Only(t, iggytest.V08)
 	t.Parallel()
 	server := iggytest.Real(t, iggytest.NoFsync(), iggytest.Retention())
 	b := newBox(t, server)
@@ -85,7 +87,7 @@ func TestAllSegmentsExpire(t *testing.T) {
 	b.open()
 	_, err := b.store.Bounds(t.Context(), p)
 	require.ErrorIs(t, err, backend.ErrStorage)
-	require.ErrorContains(t, err, "make it anew")
+	require.ErrorContains(t, err, "recreate the topic")
 	require.ErrorIs(t, b.append(p, "x").Err, backend.ErrStorage)
 	b.close()
 	// Iggy 0.8.0 cannot give out by offset what such a partition gets from now on,

@@ -11,10 +11,16 @@ import (
 	ierror "github.com/apache/iggy/foreign/go/errors"
 	"github.com/google/uuid"
 	"go.uber.org/zap"
-	"golang.org/x/sync/semaphore"
 
 	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/batchcache"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/catalog"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/diskguard"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/epochs"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/tasks"
 	"github.com/iggykafka/gateway/core/backend/iggy/journal"
 )
 
@@ -25,267 +31,150 @@ type Store struct {
 	opts    Options
 	log     *zap.Logger
 
-	caps   driver.Capabilities
-	server server // streams and topics
-	ledger ledger // what the gateway itself owns
-	names  names
+	tasks  *tasks.Group
+	guard  *diskguard.Guard
+	epochs epochs.Topics
 
-	// admin is held by who changes topics or looks at all of them: a channel of
-	// one, so that waiting for it ends with a context.
-	admin   chan struct{}
-	entries entries               // guarded by admin
-	hidden  map[driver.Topic]bool // topics that clients do not see; guarded by admin
-	catalog catalog
-	// committing is held shared while offsets are committed, and taken for a
-	// moment after a topic has gone and before its offsets are removed.
-	committing sync.RWMutex
-	// noting is held while ends go to the ledger, and while a truncation is accepted:
-	// an end of before it must not get there after it.
-	noting  *semaphore.Weighted
-	cluster string
-	epochs  topicEpochs // epochs.go
-	queues  queues      // append.go
-	loans   loans       // memory.go
-	ids     producerIDs
-	sizing  *semaphore.Weighted // disk.go
+	// Start sets these. They may be used once state is not stateNew.
+	names       catalog.Names
+	server      driver.Driver
+	journal     metastore.Journal
+	meta        *metastore.Store
+	clusterID   string
+	producerIDs *metastore.ProducerIDs
+	groups      *metastore.Groups
+	catalog     *catalog.Catalog
+	cache       *batchcache.Cache
+	logs        *partition.Logs
 
-	readers                   // read.go
-	suspended     faulty      // unsaved.go
-	topicsUnsaved atomic.Bool // unsavedtopics.go
-
-	state atomic.Int32
-	lost  atomic.Bool     // the lease
-	life  context.Context // ends with the store
-	end   context.CancelFunc
-	work  sync.WaitGroup // goroutines that end with life
-	// starting keeps a goroutine from being started while the store ends.
-	starting sync.Mutex
-	closed   sync.Once
+	state     atomic.Int32
+	leaseLost atomic.Bool
+	closeOnce sync.Once
 }
 
-// The states of a store: it serves nothing before its start, after its end, and
-// once it has lost the lease.
+// The states of a store. It serves requests only in stateUp, and only while it has the lease.
 const (
 	stateNew int32 = iota
 	stateUp
-	stateDown
+	stateClosed
 )
 
-// New returns a store that does nothing until Start. An Iggy server has no part in
-// it yet.
+// errLeaseLost is what Options.OnLost receives.
+var errLeaseLost = errors.New("iggy.internal_stream: the stream is lost: another gateway has taken it over, or its topics are missing or unreadable; if two gateways run, stop one or give each its own stream")
+
+// New returns a store that does not connect until Start.
 func New(cfg Config, configs Resolver, opts Options) *Store {
 	opts = opts.withDefaults()
-	s := &Store{
-		cfg: cfg, configs: configs, opts: opts, log: opts.Log,
-		admin: make(chan struct{}, 1), ids: producerIDs{mu: make(chan struct{}, 1)},
-		queues: newQueues(),
-	}
-	s.noting = semaphore.NewWeighted(1)
-	s.sizing = semaphore.NewWeighted(1)
-	s.polling = semaphore.NewWeighted(int64(max(1, cfg.Connections.Poll)))
-	s.life, s.end = context.WithCancel(context.Background())
+	s := &Store{cfg: cfg, configs: configs, opts: opts, log: opts.Log, tasks: tasks.New()}
+	s.guard = diskguard.New(s.log, s.tasks)
 	return s
 }
 
-// Start connects, takes possession of the internal stream and looks at what is
-// there. An error is one line that names the thing and what to do about it.
+// Start connects, takes ownership of the internal stream and reads the topics. Its error is
+// one line that names the cause and the remedy.
 func (s *Store) Start(ctx context.Context) error {
 	if err := s.cfg.Validate(); err != nil {
 		return err
 	}
 	began := time.Now()
 	if err := s.open(ctx); err != nil {
-		s.abandon()
+		s.abort()
 		if driver.Code(err) == ierror.UnauthorizedCode {
 			return fmt.Errorf("%w; the gateway's user has to manage streams and topics, and to poll and send messages", err)
 		}
 		return err
 	}
 	s.state.Store(stateUp)
-	s.run(s.watchLease)
-	s.run(s.noteEnds)
+	s.tasks.Go(s.watchLease)
+	s.tasks.Go(func(ctx context.Context) { s.logs.CheckpointEvery(ctx, s.opts.checkpointInterval) })
 	s.log.Info("serving the topics of Iggy", zap.String("stream", s.cfg.Stream), zap.String("internal_stream", s.cfg.InternalStream),
-		zap.Int("topics", s.catalog.size()), zap.Duration("took", time.Since(began)))
-	if !s.opts.unchecked {
-		s.run(s.check)
+		zap.String("protocol", string(s.server.Capabilities().Protocol)), zap.Int("topics", len(s.catalog.Cached())), zap.Duration("took", time.Since(began)))
+	if !s.opts.skipChecks {
+		s.tasks.Go(s.checkServer)
 	}
 	return nil
 }
 
-// open does the work of Start.
 func (s *Store) open(ctx context.Context) (err error) {
-	if s.names, err = newNames(s.cfg); err != nil {
+	if s.names, err = s.cfg.names(); err != nil {
 		return fmt.Errorf("iggy.topic_map: %w", err)
 	}
 	if s.server, err = s.opts.dial(ctx, s.cfg, s.opts); err != nil {
 		return err
 	}
-	if err := s.measure(); err != nil {
-		return fmt.Errorf("metrics of the Iggy backend: %w", err)
-	}
 	if err := s.server.Start(ctx); err != nil {
 		return err
 	}
-	s.caps = s.server.Capabilities()
 	if err := retry(ctx, func() error { _, err := s.server.EnsureStream(ctx, s.cfg.Stream); return err }); err != nil {
 		return fmt.Errorf("iggy.stream: %s: %w", s.cfg.Stream, err)
 	}
-	if s.ledger, err = s.opts.open(ctx, s.internalServer(), s.cfg, s.opts); err != nil {
-		return fmt.Errorf("iggy.internal_stream: %w", err)
-	}
-	if err := checkFormats(s.ledger); err != nil {
-		return fmt.Errorf("iggy.internal_stream: %s: %w", s.cfg.InternalStream, err)
-	}
-	_, used := s.ledger.Get(keyCluster)
-	if err := retry(ctx, func() error { return s.loadCluster(ctx) }); err != nil {
-		return fmt.Errorf("iggy.internal_stream: %s: %w", s.cfg.InternalStream, err)
-	}
-	if err := retry(ctx, func() error { return s.firstLook(ctx) }); err != nil {
-		return fmt.Errorf("iggy.stream: %s: %w", s.cfg.Stream, err)
-	}
-	if err := s.restoreSuspensions(ctx); err != nil {
-		return err
-	}
-	if !used {
-		return nil
-	}
-	if err := retry(ctx, func() error { return s.beginEpoch(ctx) }); err != nil {
-		return fmt.Errorf("iggy.internal_stream: %s: %w", s.cfg.InternalStream, err)
-	}
-	return nil
-}
-
-// abandon lets go of what a failed start has opened.
-func (s *Store) abandon() {
-	s.state.Store(stateDown)
-	s.stop()
-	if s.ledger != nil {
-		_ = s.ledger.Close()
-	}
-	if s.server != nil {
-		s.server.Close()
-	}
-}
-
-// Close ends the store in order: what it knows of the ends of logs is kept, the
-// lease given back, and every connection closed. Calls that have begun end with
-// backend.ErrUnavailable or backend.ErrOutcomeUnknown.
-func (s *Store) Close() error {
-	var err error
-	s.closed.Do(func() {
-		if !s.state.CompareAndSwap(stateUp, stateDown) {
-			s.abandon()
-			return
-		}
-		s.stop()
-		s.lastEnds()
-		if err = s.ledger.Close(); s.lost.Load() {
-			err = nil // that has been said
-		}
-		s.server.Close()
+	s.journal, err = s.opts.openJournal(ctx, s.guard.Protect(s.server), journal.Options{
+		Stream: s.cfg.InternalStream, Log: s.log, AcceptLoss: s.cfg.AcceptTruncation, Patience: s.opts.journalPatience,
+		Unsaved: &s.guard.JournalUnsaved, Fsync: s.cfg.Durability == durabilityFsync,
 	})
 	if err != nil {
-		return fmt.Errorf("close Iggy: %w", err)
+		return fmt.Errorf("iggy.internal_stream: %w", err)
+	}
+	if s.meta, err = metastore.Open(s.journal, s.opts.commitTimeout); err != nil {
+		return s.journalError(err)
+	}
+	s.assemble()
+	if err := s.registerMetrics(); err != nil {
+		return fmt.Errorf("metrics of the Iggy backend: %w", err)
+	}
+	return s.load(ctx)
+}
+
+// assemble builds the parts that depend on the server and the journal.
+func (s *Store) assemble() {
+	s.catalog = catalog.New(catalog.Deps{
+		Server: s.server, Meta: s.meta, Names: s.names, Configs: s.configs,
+		Guard: s.guard, Tasks: s.tasks, Log: s.log, Durability: s.cfg.durability(),
+	})
+	s.producerIDs = metastore.NewProducerIDs(s.meta)
+	s.groups = metastore.NewGroups(s.meta, s.catalog, s.opts.maxJournalBytes)
+	s.cache = batchcache.New(s.cfg.CacheBytes)
+	s.logs = partition.New(partition.Config{
+		SoleWriter: s.cfg.SoleWriter, AcceptTruncation: s.cfg.AcceptTruncation,
+		SendBytes: s.cfg.SendBytes, MaxReplyBytes: s.cfg.MaxReplyBytes, Codec: s.cfg.codec(),
+		PollInterval: s.cfg.PollInterval, Prefetches: s.cfg.Connections.Poll,
+		RequestTimeout: s.cfg.RequestTimeout, ProducerExpiration: s.opts.ProducerExpiration,
+	}, partition.Deps{
+		Server: s.server, Catalog: s.catalog, Meta: s.meta, Cache: s.cache, Epochs: &s.epochs,
+		Guard: s.guard, Tasks: s.tasks, Log: s.log, Now: s.opts.Now, Generation: s.server.Generation,
+	})
+}
+
+// load reads the cluster id and the topics, and begins a new leader epoch.
+func (s *Store) load(ctx context.Context) error {
+	_, usedBefore := s.meta.Get(metastore.KeyCluster)
+	if err := retry(ctx, func() (err error) { s.clusterID, err = s.meta.ClusterID(ctx); return err }); err != nil {
+		return s.journalError(err)
+	}
+	var topics []uuid.UUID
+	if err := retry(ctx, func() (err error) { topics, err = s.catalog.Load(ctx, s.logs); return err }); err != nil {
+		return fmt.Errorf("iggy.stream: %s: %w", s.cfg.Stream, err)
+	}
+	if err := retry(ctx, func() error { return s.logs.RestoreSuspensions(ctx) }); err != nil || !usedBefore {
+		return err
+	}
+	if err := retry(ctx, func() error { return s.epochs.Begin(ctx, s.meta, s.opts.Now(), topics) }); err != nil {
+		return s.journalError(err)
 	}
 	return nil
 }
 
-// run starts a goroutine whose context ends with the store. It reports whether it
-// did: after the end there are none.
-func (s *Store) run(f func(context.Context)) bool {
-	s.starting.Lock()
-	defer s.starting.Unlock()
-	if s.life.Err() != nil {
-		return false
-	}
-	s.work.Go(func() { f(s.life) })
-	return true
+func (s *Store) journalError(err error) error {
+	return fmt.Errorf("iggy.internal_stream: %s: %w", s.cfg.InternalStream, err)
 }
 
-// stop ends all goroutines of run and waits for them.
-func (s *Store) stop() {
-	s.starting.Lock()
-	s.end()
-	s.starting.Unlock()
-	s.work.Wait()
-}
-
-// up is what every call asks first: backend.ErrUnavailable before the start, after
-// the end, and once another gateway owns the internal stream.
-func (s *Store) up() error {
-	if s.state.Load() != stateUp || s.lost.Load() {
-		return backend.ErrUnavailable
-	}
-	return nil
-}
-
-// now is the store's clock.
-func (s *Store) now() time.Time { return s.opts.Now() }
-
-// watchLease has the store fail everything once the lease is lost.
-func (s *Store) watchLease(ctx context.Context) {
-	select {
-	case <-ctx.Done():
-	case <-s.ledger.Lost():
-		// Down, but not closed: Close has still to let go of everything.
-		s.lost.Store(true)
-		s.log.Error("the internal stream is lost, as the line before says; nothing is served any more",
-			zap.String("stream", s.cfg.InternalStream))
-		s.opts.OnLost(errLost)
-	}
-}
-
-// errNotSeen: the server does not tell what it writes.
-var errNotSeen = errors.New("the server does not tell what it writes")
-
-// errLost is what OnLost gets.
-var errLost = errors.New("iggy.internal_stream: it is lost: another gateway has taken it over, or its topics are gone or cannot be read; of two gateways stop one, or give each a stream of its own")
-
-// topic is a topic as it was last seen in Iggy. It is replaced as a whole when
-// its description changes; its partitions stay.
-type topic struct {
-	id         uuid.UUID
-	at         driver.Topic // where it is in Iggy
-	info       backend.Topic
-	seen       seen // all that a look told
-	partitions []*partition
-	sizes      *sizes // disk.go
-}
-
-// partition is one partition of a topic, for as long as the topic has this id.
-type partition struct {
-	store *Store
-	id    backend.Partition
-	at    driver.Topic // where it is in Iggy
-	index uint32
-	positions
-	epochs  partitionEpochs // epochs.go
-	trim    trim            // trim.go
-	noted   noted           // ends.go
-	leading atomic.Int64    // leads.go; 0: not read yet
-	writer  writer          // writer.go
-	tail    tail            // tail.go
-	reader                  // probe.go
-}
-
-// positions are the ends of a partition's log as far as they are known, and how
-// large its messages are.
-type positions struct {
-	mu sync.Mutex
-	// start and end are backend.Bounds; each is as old as its time says, and the
-	// zero time says that it is not known.
-	start, end         int64
-	startedAt, endedAt time.Time
-	// mean is the running mean of what a message takes in a reply, in bytes.
-	mean float64
-}
-
-// retry repeats an idempotent step of the start while it fails because the server is
-// slow or unreachable, until ctx ends.
+// retry repeats an idempotent step of the start while it fails because the server is slow
+// or unreachable. It gives up after startTries, or when ctx ends.
 func retry(ctx context.Context, step func() error) error {
-	for backoff := 20 * time.Millisecond; ; backoff = min(2*backoff, time.Second) {
+	const startTries = 30
+	for tries, backoff := 1, 20*time.Millisecond; ; tries, backoff = tries+1, min(2*backoff, time.Second) {
 		err := step()
-		if !driver.IsUnreachable(err) && !errors.Is(err, backend.ErrOutcomeUnknown) {
+		if tries == startTries || !driver.IsUnreachable(err) && !errors.Is(err, backend.ErrOutcomeUnknown) {
 			return err
 		}
 		select {
@@ -296,13 +185,76 @@ func retry(ctx context.Context, step func() error) error {
 	}
 }
 
-func openLedger(ctx context.Context, s server, cfg Config, opts Options) (ledger, error) {
-	j, err := journal.OpenDriver(ctx, s, journal.Options{
-		Stream: cfg.InternalStream, Log: opts.Log, AcceptLoss: cfg.AcceptTruncation, Patience: opts.ledgerPatience,
-		Unsaved: opts.ledgerUnsaved, Fsync: cfg.Durability == durabilityFsync,
+// abort releases whatever a failed start has opened.
+func (s *Store) abort() {
+	s.state.Store(stateClosed)
+	s.tasks.Stop()
+	if s.journal != nil {
+		_ = s.journal.Close()
+	}
+	if s.server != nil {
+		s.server.Close()
+	}
+}
+
+// Close shuts down gracefully: it stores the log end offsets, releases the lease and closes
+// all connections. Calls in flight return backend.ErrUnavailable or backend.ErrOutcomeUnknown.
+func (s *Store) Close() error {
+	var err error
+	s.closeOnce.Do(func() {
+		if !s.state.CompareAndSwap(stateUp, stateClosed) {
+			s.abort()
+			return
+		}
+		s.tasks.Stop()
+		ctx, cancel := context.WithTimeout(context.Background(), s.cfg.RequestTimeout)
+		defer cancel()
+		s.logs.Checkpoint(ctx)
+		if err = s.journal.Close(); s.leaseLost.Load() {
+			err = nil // it has been reported
+		}
+		s.server.Close()
 	})
 	if err != nil {
-		return nil, err
+		return fmt.Errorf("close Iggy: %w", err)
 	}
-	return j, nil
+	return nil
+}
+
+// serving returns backend.ErrUnavailable before Start, after Close, and once the lease is lost.
+func (s *Store) serving() error {
+	if s.state.Load() != stateUp || s.leaseLost.Load() {
+		return backend.ErrUnavailable
+	}
+	return nil
+}
+
+// watchLease stops serving when the lease is lost. Close still has to release everything.
+func (s *Store) watchLease(ctx context.Context) {
+	select {
+	case <-ctx.Done():
+	case <-s.journal.Lost():
+		s.leaseLost.Store(true)
+		s.log.Error("the internal stream is lost, as the previous line explains; the gateway serves no more requests",
+			zap.String("stream", s.cfg.InternalStream))
+		s.opts.OnLost(errLeaseLost)
+	}
+}
+
+// Healthy returns nil while the store serves requests, and the Iggy server responds and saves
+// what it receives. It sends no request.
+func (s *Store) Healthy(context.Context) error {
+	switch err := s.serving(); {
+	case s.guard.Failed():
+		return fmt.Errorf("the Iggy server at %s failed to write to its disk; free disk space and restart the Iggy server", s.cfg.Address)
+	case s.state.Load() == stateNew:
+		return fmt.Errorf("it waits for the Iggy server at %s, or reads what it keeps there", s.cfg.Address)
+	case s.leaseLost.Load():
+		return errLeaseLost
+	case err != nil:
+		return err
+	case !s.server.Up():
+		return fmt.Errorf("the Iggy server at %s does not answer", s.cfg.Address)
+	}
+	return nil
 }

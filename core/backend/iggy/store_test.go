@@ -11,6 +11,9 @@ import (
 	"go.uber.org/zap/zapcore"
 
 	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
+	"github.com/iggykafka/gateway/core/backend/iggy/journal"
 )
 
 func TestValidate(t *testing.T) {
@@ -28,7 +31,7 @@ func TestValidate(t *testing.T) {
 		"iggy.topic_map: \"a=s/u\": topic \"a\" has an entry already":                                                                    func(c *Config) { c.TopicMap = "a=s/t,a=s/u" },
 		"iggy.topic_map: \"b=s/t\": topic \"a\" points there already":                                                                    func(c *Config) { c.TopicMap = "a=s/t,b=s/t" },
 		"iggy.topic_map: \"a=kafka-gateway/t\": stream \"kafka-gateway\" is iggy.internal_stream, which is the gateway's own":            func(c *Config) { c.TopicMap = "a=kafka-gateway/t" },
-		"iggy.topic_map: \"a b=s/t\": no Kafka topic can be named \"a b\": 1 to 249 of A-Z a-z 0-9 . _ - are":                            func(c *Config) { c.TopicMap = "a b=s/t" },
+		"iggy.topic_map: \"a b=s/t\": no Kafka topic can be named \"a b\": use 1 to 249 of A-Z a-z 0-9 . _ -":                            func(c *Config) { c.TopicMap = "a b=s/t" },
 		"iggy.topic_map: \"x\" is not an entry; write name=stream/topic\niggy.topic_map: \"y\" is not an entry; write name=stream/topic": func(c *Config) { c.TopicMap = "x,y" },
 	} {
 		c := DefaultConfig()
@@ -47,7 +50,7 @@ func TestTheLeaseIsLost(t *testing.T) {
 	lost := make(chan error, 1)
 	f := newFakes(t, func(f *fakes) { f.opts.OnLost = func(err error) { lost <- err } })
 	topic := f.create("t", 1)
-	close(f.ledger.lost)
+	close(f.journal.LeaseLost)
 	require.ErrorContains(t, <-lost, "iggy.internal_stream")
 	_, err := f.Topic(t.Context(), "t")
 	require.ErrorIs(t, err, backend.ErrUnavailable)
@@ -76,7 +79,9 @@ func TestAStartThatFails(t *testing.T) {
 	f := newFakes(t)
 	s := New(f.cfg, f.configs, f.opts)
 	s.opts.dial = f.dial
-	s.opts.open = func(context.Context, server, Config, Options) (ledger, error) { return nil, errors.New("owned") }
+	s.opts.openJournal = func(context.Context, driver.Storage, journal.Options) (metastore.Journal, error) {
+		return nil, errors.New("owned")
+	}
 	require.EqualError(t, s.Start(t.Context()), "iggy.internal_stream: owned")
 	require.NoError(t, s.Close())
 }
@@ -85,7 +90,7 @@ func TestAStartThatFails(t *testing.T) {
 func TestStartWithoutPermissions(t *testing.T) {
 	t.Parallel()
 	f := newFakes(t)
-	f.server.set(func() { f.server.errs["EnsureStream"] = ierror.ErrUnauthorized })
+	f.server.Set(func() { f.server.Errs["EnsureStream"] = ierror.ErrUnauthorized })
 	s := New(f.cfg, f.configs, f.opts)
 	s.opts.dial = f.dial
 	err := s.Start(t.Context())
@@ -94,89 +99,23 @@ func TestStartWithoutPermissions(t *testing.T) {
 	require.NoError(t, s.Close())
 }
 
-func TestEnds(t *testing.T) {
-	t.Parallel()
-	f := newFakes(t, func(f *fakes) { f.opts.endsInterval = time.Millisecond })
-	topic := f.create("t", 2)
-	at := func(i int32) *partition {
-		p, err := f.partition(t.Context(), backend.Partition{Topic: topic.ID, Index: i})
-		require.NoError(t, err)
-		return p
-	}
-	require.Zero(t, f.knownEnd(at(0)))
-	f.sawEnd(at(0), 5)
-	f.sawEnd(at(0), 4)
-	require.EqualValues(t, 5, f.knownEnd(at(0)))
-	require.Eventually(t, func() bool { return f.ledger.keys(keyEnd) == 1 }, time.Minute, time.Millisecond)
-	f.sawEnd(at(1), 7)
-	f.restart()
-	require.EqualValues(t, 5, f.knownEnd(at(0)))
-	require.EqualValues(t, 7, f.knownEnd(at(1)), "the end of the store writes the last ones")
-	require.NoError(t, f.checkEnd(t.Context(), at(0), 5))
-	err := f.checkEnd(t.Context(), at(0), 3)
-	require.ErrorIs(t, err, backend.ErrStorage)
-	for _, part := range []string{"partition 0 of topic t", "offset 3", "reached 5", "iggy.accept_truncation"} {
-		require.ErrorContains(t, err, part)
-	}
-
-	f.cfg.AcceptTruncation = true
-	f.restart()
-	require.NoError(t, f.checkEnd(t.Context(), at(0), 3))
-	require.NoError(t, f.checkEnd(t.Context(), at(0), 3))
-	require.Len(t, messages(f.logs, zapcore.WarnLevel), 1, "said once")
-	require.EqualValues(t, 3, f.knownEnd(at(0)))
-	f.cfg.AcceptTruncation = false
-	f.restart()
-	require.NoError(t, f.checkEnd(t.Context(), at(0), 3), "the lower end has taken its place")
-}
-
-func TestLeads(t *testing.T) {
+func TestToolsAfterClose(t *testing.T) {
 	t.Parallel()
 	f := newFakes(t)
-	topic := f.create("t", 1)
-	find := func() *partition {
-		p, err := f.partition(t.Context(), backend.Partition{Topic: topic.ID})
-		require.NoError(t, err)
-		return p
+	p := backend.Partition{Topic: f.create("t", 1).ID}
+	require.NoError(t, f.Close())
+	for _, call := range []func() error{
+		func() error { _, err := f.DeleteRecords(context.Background(), p, 1); return err },
+		func() error { return appendWithin(t, f.Store, p, by(1, 0, "a"), soon).Err },
+		func() error { _, err := f.DescribeProducers(context.Background(), p); return err },
+		func() error { _, err := f.LogDir(context.Background()); return err },
+		func() error { _, err := f.Sizes(context.Background(), p.Topic); return err },
+		func() error {
+			return f.EachGroup(context.Background(), func(string, []byte) error { return errors.New("called") })
+		},
+		func() error { return f.SaveGroup(context.Background(), "g", nil) },
+		func() error { _, err := f.ExpireOffsets(context.Background(), "g", time.Now(), nil); return err },
+	} {
+		require.ErrorIs(t, call(), backend.ErrUnavailable)
 	}
-	p := find()
-	require.EqualValues(t, assumedLead, f.lead(p))
-	require.NoError(t, f.raiseLead(t.Context(), p, assumedLead))
-	require.Zero(t, f.ledger.keys(keyLead), "that much is assumed anyway")
-	require.NoError(t, f.raiseLead(t.Context(), p, assumedLead+1))
-	require.EqualValues(t, 16384, f.lead(p))
-	f.ledger.fail(backend.ErrUnavailable)
-	require.NoError(t, f.raiseLead(t.Context(), p, 16384))
-	require.ErrorIs(t, f.raiseLead(t.Context(), p, 16385), backend.ErrUnavailable)
-	f.ledger.fail(nil)
-	require.NoError(t, f.raiseLead(t.Context(), p, 1<<62+1))
-	f.restart()
-	require.EqualValues(t, 1<<62+1, f.lead(find()))
-}
-
-// Ids are never handed out twice, also when it is not known whether a block was
-// reserved.
-func TestProducerIDs(t *testing.T) {
-	t.Parallel()
-	f := newFakes(t)
-	seen := map[int64]bool{}
-	draw := func() {
-		t.Helper()
-		id, err := f.NewProducerID(t.Context())
-		require.NoError(t, err)
-		require.False(t, seen[id], id)
-		seen[id] = true
-	}
-	for range idBlock + 1 {
-		draw()
-	}
-	f.ids.next = f.ids.end
-	f.ledger.fail(backend.ErrOutcomeUnknown)
-	_, err := f.NewProducerID(t.Context())
-	require.ErrorIs(t, err, backend.ErrOutcomeUnknown)
-	f.ledger.fail(nil)
-	draw()
-	f.restart()
-	draw()
-	require.Equal(t, 4, len(seen)-idBlock+1)
 }

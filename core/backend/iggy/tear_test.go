@@ -45,14 +45,14 @@ func TestTearsWhileWriting(t *testing.T) {
 			write(5)
 			require.Equal(t, want, b.readValues(p))
 		}
-		require.NotZero(t, b.store.repaired.Load())
+		require.NotZero(t, b.store.logs.Resent())
 		for range 2 {
 			found := map[string]int64{}
 			require.Equal(t, want, b.readOffsets(p, found))
 			for v, offset := range at {
 				require.Equal(t, offset, found[v], v)
 			}
-			require.Zero(t, b.store.skipped.Load())
+			require.Zero(t, b.store.logs.Skipped())
 			b.reopen()
 		}
 	})
@@ -94,8 +94,8 @@ func killsTearNothing(t *testing.T, kills int) {
 		})
 	}
 	for range kills {
-		before := b.store.knownEnd(b.part(backend.Partition{Topic: topic}))
-		require.Eventually(t, func() bool { return b.store.knownEnd(b.part(backend.Partition{Topic: topic})) > before+20 }, time.Minute, time.Millisecond)
+		before := b.part(backend.Partition{Topic: topic}).CachedBounds().End
+		require.Eventually(t, func() bool { return b.part(backend.Partition{Topic: topic}).CachedBounds().End > before+20 }, time.Minute, time.Millisecond)
 		server.Kill()
 		server.Start()
 	}
@@ -104,12 +104,12 @@ func killsTearNothing(t *testing.T, kills int) {
 	close(over)
 	following.Wait()
 	require.Equal(t, sent, followed)
-	t.Logf("%d torn writes", b.store.repaired.Load())
+	t.Logf("%d torn writes", b.store.logs.Resent())
 	for range 2 {
 		for index := range int32(partitions) {
 			require.Equal(t, sent[index], b.readValues(backend.Partition{Topic: topic, Index: index}))
 		}
-		require.Zero(t, b.store.skipped.Load())
+		require.Zero(t, b.store.logs.Skipped())
 		b.reopen()
 	}
 }

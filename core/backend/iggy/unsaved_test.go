@@ -18,6 +18,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/standintest"
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/wiretest"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/diskguard"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend/iggy/journal"
 	"github.com/iggykafka/gateway/core/record/recordtest"
@@ -42,6 +43,7 @@ func newDiskBox(t *testing.T, server iggytest.Server) diskBox {
 }
 
 func eachDisk(t *testing.T, test func(t *testing.T, b diskBox)) {
+	iggytest.Only(t, iggytest.V08)
 	t.Parallel()
 	iggytest.Each(t, func(t *testing.T, start iggytest.Start) {
 		t.Parallel()
@@ -57,7 +59,7 @@ func (b diskBox) rejects(batch recordtest.Batch) {
 		err = b.appendTo(b.p, batch, soon).Err
 		return !errors.Is(err, backend.ErrUnavailable)
 	}, soon, 10*time.Millisecond)
-	require.ErrorIs(b, err, errUnsaved)
+	require.ErrorIs(b, err, diskguard.ErrUnsaved)
 	require.ErrorContains(b, b.store.Healthy(context.Background()), "free disk space and restart")
 }
 
@@ -81,7 +83,7 @@ func (b diskBox) survives(want ...string) {
 	b.disk.Start()
 	b.open()
 	require.Equal(b, want, b.readValues(b.p))
-	require.Zero(b, b.store.skipped.Load())
+	require.Zero(b, b.store.logs.Skipped())
 }
 
 // nativeSend sends a message as an Iggy client does.
@@ -159,6 +161,7 @@ func TestFullDiskFailedNativeWriteIsFoundAtFirstWrite(t *testing.T) {
 }
 
 func TestFullDiskLostResponse(t *testing.T) {
+	iggytest.Only(t, iggytest.V08)
 	t.Parallel()
 	server := iggytest.StandIn(t)
 	b := newDiskBox(t, server)
@@ -177,6 +180,7 @@ func TestFullDiskLostResponse(t *testing.T) {
 // The index needs a new page after 256 messages, while the segment has room in its last.
 // The fake server has no index file.
 func TestFullDiskIndexWrite(t *testing.T) {
+	iggytest.Only(t, iggytest.V08)
 	t.Parallel()
 	b := newDiskBox(t, iggytest.Real(t, iggytest.NoFsync(), iggytest.SmallDisk()))
 	want := make([]string, 258)
@@ -188,7 +192,7 @@ func TestFullDiskIndexWrite(t *testing.T) {
 	failed := by(1, 255, want[255:]...)
 	require.ErrorIs(t, b.appendTo(b.p, failed, soon).Err, backend.ErrOutcomeUnknown)
 	b.rejects(failed)
-	from, unsaved, err := b.part(b.p).unsaved(t.Context(), driver.FailedSend{})
+	from, unsaved, err := b.store.server.Capabilities().FailedWrites.Unsaved(t.Context(), driver.Topic{Stream: "kafka", Name: "t"}, 0, driver.FailedSend{})
 	require.NoError(t, err)
 	require.True(t, unsaved, "without the error, as after a lost response")
 	require.EqualValues(t, 255, from)
@@ -205,7 +209,7 @@ func TestFullDiskUnderTheJournal(t *testing.T) {
 		b.disk.FillDisk()
 		done := make(chan error, 1)
 		go func() { done <- b.store.ChangeEntries(t.Context(), kind, map[string][]byte{"b": []byte(oversized)}) }()
-		require.Eventually(t, b.store.opts.ledgerUnsaved.Load, soon, time.Millisecond)
+		require.Eventually(t, b.store.guard.JournalUnsaved.Load, soon, time.Millisecond)
 		b.disk.FreeDisk()
 		b.rejects(recordtest.Values("a"))
 		require.Empty(t, done)
@@ -227,7 +231,11 @@ func TestFullDiskWriteBehindAFailedNativeWrite(t *testing.T) {
 		b.disk.FillDisk()
 		require.Error(t, b.nativeSend(oversized))
 		b.disk.FreeDisk()
-		b.part(b.p).writer.sure = false // the next write learns the log end first
+		// The next write knows the new log end offset.
+		require.Eventually(t, func() bool {
+			bounds, err := b.store.Bounds(t.Context(), b.p)
+			return err == nil && bounds.End == 4
+		}, soon, time.Millisecond)
 		require.Eventually(t, func() bool {
 			err := b.appendTo(b.p, recordtest.Values("lost"), soon).Err
 			if err == nil {
@@ -254,13 +262,14 @@ func failCreation(server *iggytest.Standin, topic string) {
 }
 
 func TestFullDiskTopicChangeStopsWrites(t *testing.T) {
+	iggytest.Only(t, iggytest.V08)
 	t.Parallel()
 	server := iggytest.StandIn(t)
 	b := newDiskBox(t, server)
 	failCreation(server, "unsaved")
 	for _, name := range []string{"unsaved", "later"} {
 		_, err := b.store.CreateTopic(t.Context(), backend.NewTopic{Name: name, Partitions: 1})
-		require.ErrorIs(t, err, errUnsaved)
+		require.ErrorIs(t, err, diskguard.ErrUnsaved)
 	}
 	b.rejects(recordtest.Values("a"))
 	b.restartServer()
@@ -270,6 +279,7 @@ func TestFullDiskTopicChangeStopsWrites(t *testing.T) {
 // The journal moves to a new topic when it has grown. A topic that is created after a
 // failed topic change would not survive the server's restart.
 func TestFullDiskTopicChangeKeepsTheJournalInPlace(t *testing.T) {
+	iggytest.Only(t, iggytest.V08)
 	t.Parallel()
 	for _, failing := range []string{"unsaved", "state-2"} {
 		t.Run(failing, func(t *testing.T) {
@@ -279,10 +289,10 @@ func TestFullDiskTopicChangeKeepsTheJournalInPlace(t *testing.T) {
 			failCreation(server, failing)
 			if failing == "unsaved" {
 				_, err := b.store.CreateTopic(t.Context(), backend.NewTopic{Name: "unsaved", Partitions: 1})
-				require.ErrorIs(t, err, errUnsaved)
+				require.ErrorIs(t, err, diskguard.ErrUnsaved)
 			}
 			for range 16 {
-				require.NoError(t, b.store.ledger.Commit(t.Context(), []journal.Change{{Key: "filler", Value: make([]byte, 1<<20)}}))
+				require.NoError(t, b.store.journal.Commit(t.Context(), []journal.Change{{Key: "filler", Value: make([]byte, 1<<20)}}))
 			}
 			_, err := b.store.server.Topic(t.Context(), driver.Topic{Stream: b.cfg.InternalStream, Name: "state-1"})
 			require.NoError(t, err)

@@ -2,7 +2,6 @@ package iggy
 
 import (
 	"context"
-	"time"
 
 	iggcon "github.com/apache/iggy/foreign/go/contracts"
 
@@ -27,7 +26,7 @@ type Places struct {
 // backend.ErrUnavailable; code 41 (driver.Code) where the gateway's own user lacks the
 // permission read_users.
 func (s *Store) User(ctx context.Context, name string) (iggcon.UserInfoDetails, error) {
-	if err := s.up(); err != nil {
+	if err := s.serving(); err != nil {
 		return iggcon.UserInfoDetails{}, err
 	}
 	return s.server.User(ctx, name)
@@ -35,7 +34,7 @@ func (s *Store) User(ctx context.Context, name string) (iggcon.UserInfoDetails, 
 
 // UserNames returns the names of all users of the Iggy server. Errors as User.
 func (s *Store) UserNames(ctx context.Context) ([]string, error) {
-	if err := s.up(); err != nil {
+	if err := s.serving(); err != nil {
 		return nil, err
 	}
 	return s.server.UserNames(ctx)
@@ -45,30 +44,31 @@ func (s *Store) UserNames(ctx context.Context) ([]string, error) {
 // client.ErrWrongPassword, client.ErrInactive. Any other error means that it could not
 // be found out.
 func (s *Store) CheckPassword(ctx context.Context, name, password string) error {
-	if err := s.up(); err != nil {
+	if err := s.serving(); err != nil {
 		return err
 	}
 	return s.server.CheckPassword(ctx, name, password)
 }
 
 // StreamOf returns the stream in which a topic is, or would be made. It asks nobody.
-func (s *Store) StreamOf(topic string) string { return s.names.place(topic).Stream }
+func (s *Store) StreamOf(topic string) string { return s.names.Locate(topic).Stream }
 
 // Mapped reports whether there are topics in more than one stream, as iggy.topic_map
 // has it.
-func (s *Store) Mapped() bool { return len(s.names.at) > 0 }
+func (s *Store) Mapped() bool { return s.names.Mapped() }
 
 // Places returns where topics are, as it is now or was a second ago.
 func (s *Store) Places(ctx context.Context) (Places, error) {
-	if err := s.up(); err != nil {
+	if err := s.serving(); err != nil {
 		return Places{}, err
 	}
-	if err := s.look(ctx, time.Now().Add(-fresh)); err != nil {
+	topics, err := s.catalog.Recent(ctx)
+	if err != nil {
 		return Places{}, err
 	}
 	all := Places{Streams: map[uint32]string{}, Topics: map[Place]string{}}
 	ids := map[string]uint32{}
-	for _, name := range s.names.streams() {
+	for _, name := range s.names.Streams() {
 		stream, err := s.server.Stream(ctx, name)
 		switch {
 		case driver.IsMissing(err):
@@ -79,9 +79,9 @@ func (s *Store) Places(ctx context.Context) (Places, error) {
 		}
 		ids[name], all.Streams[stream.Id] = stream.Id, name
 	}
-	for _, t := range s.catalog.topics() {
-		if stream, ok := ids[t.seen.stream]; ok {
-			all.Topics[Place{stream, t.seen.id}] = t.info.Name
+	for _, t := range topics {
+		if stream, ok := ids[t.Slot.Stream]; ok {
+			all.Topics[Place{stream, t.Slot.Number}] = t.Info.Name
 		}
 	}
 	return all, nil

@@ -24,6 +24,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/standintest"
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/wiretest"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition"
 	"github.com/iggykafka/gateway/core/record/recordtest"
 )
 
@@ -174,7 +175,7 @@ func TestFaultsOfSends(t *testing.T) {
 // names the place where the records are.
 func TestNativeWriters(t *testing.T) {
 	t.Parallel()
-	iggytest.Each(t, func(t *testing.T, start iggytest.Start) {
+	iggytest.EachVersion(t, func(t *testing.T, start iggytest.Start) {
 		const writers, each = 4, 60
 		b := newBox(t, start(t, iggytest.NoFsync()))
 		p := backend.Partition{Topic: b.makeTopic(1).ID}
@@ -223,7 +224,7 @@ func TestNativeWriters(t *testing.T) {
 // writeNatively writes to partition 0 of topic t with the SDK until it is told to
 // stop.
 func writeNatively(b *box, stop <-chan struct{}) {
-	sdk, err := iggyclient.NewIggyClient(iggyclient.WithTcp(tcp.WithServerAddress(b.server.Address())))
+	sdk, err := iggyclient.NewIggyClient(iggyclient.WithTcp(tcp.WithServerAddress(iggytest.SDKAddress(b, b.server))))
 	require.NoError(b, err)
 	defer sdk.Close()
 	_, err = sdk.LoginUser(iggytest.Username, iggytest.Password)
@@ -287,8 +288,8 @@ func killsWhileWriting(t *testing.T, kills int) {
 			})
 		}
 		for i := range kills {
-			before := b.store.knownEnd(b.part(p))
-			require.Eventually(t, func() bool { return b.store.knownEnd(b.part(p)) > before+20 }, time.Minute, time.Millisecond)
+			before := b.part(p).CachedBounds().End
+			require.Eventually(t, func() bool { return b.part(p).CachedBounds().End > before+20 }, time.Minute, time.Millisecond)
 			if i%2 == 0 {
 				b.server.Kill()
 				b.server.Start()
@@ -312,7 +313,7 @@ func killsWhileWriting(t *testing.T, kills int) {
 	})
 }
 
-func (b *box) part(id backend.Partition) *partition {
+func (b *box) part(id backend.Partition) *partition.Partition {
 	b.Helper()
 	p, err := b.store.partition(context.Background(), id)
 	require.NoError(b, err)

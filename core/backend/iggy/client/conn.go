@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"errors"
+	"math"
 	"math/rand/v2"
 	"time"
 
@@ -112,7 +113,10 @@ func (c *conn) open(ctx context.Context) (*session, error) {
 	c.client.track(relay)
 	stop := context.AfterFunc(ctx, func() { relay.end(errDeadline) })
 	defer stop()
-	if err := s.login(raw.LocalAddr().String()); err != nil {
+	c.client.loginEnd.Store(math.MaxInt64)
+	err = s.login(raw.LocalAddr().String())
+	c.client.loginEnd.Store(time.Now().UnixNano())
+	if err != nil {
 		s.close()
 		c.client.untrack(relay)
 		return nil, c.client.explain(ctx, err)

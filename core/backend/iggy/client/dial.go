@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"os"
 	"time"
 
 	"github.com/apache/iggy/foreign/go/client/tcp"
@@ -15,6 +14,7 @@ import (
 	ierror "github.com/apache/iggy/foreign/go/errors"
 
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/internal/smallfile"
 )
 
 // refused is a failure to connect that another attempt does not mend: it names
@@ -46,12 +46,12 @@ func (c Config) tlsConfig() (*tls.Config, error) {
 	if c.TLS.CAFile == "" {
 		return cfg, nil
 	}
-	pem, err := os.ReadFile(c.TLS.CAFile)
+	pem, err := smallfile.Read(c.TLS.CAFile, 1<<20)
 	if err != nil {
 		return nil, fmt.Errorf("iggy.tls.ca_file: %w", err)
 	}
 	cfg.RootCAs = x509.NewCertPool()
-	if !cfg.RootCAs.AppendCertsFromPEM(pem) {
+	if !cfg.RootCAs.AppendCertsFromPEM(smallfile.PEM(pem)) {
 		return nil, fmt.Errorf("iggy.tls.ca_file: %s holds no certificate in PEM", c.TLS.CAFile)
 	}
 	return cfg, nil

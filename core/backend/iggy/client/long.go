@@ -43,3 +43,17 @@ func (l *long) left(r *request) (most time.Duration) {
 	}
 	return most
 }
+
+// loginDelay returns how much longer a request may wait because of the client's own logins.
+// A login blocks a shard of the server, on a busy machine for longer than a short request
+// timeout. Without the delay, each login would time out another connection's request, and
+// cause the next login. The delay is at most the connect timeout, and there is none for a
+// server that has already been found silent.
+func (c *Client) loginDelay(r *request) time.Duration {
+	if c.suspect.Load() {
+		return 0
+	}
+	now := time.Now()
+	sinceLogin := max(time.Duration(now.UnixNano()-c.loginEnd.Load()), 0)
+	return min(c.cfg.RequestTimeout-sinceLogin, c.cfg.RequestTimeout+c.cfg.ConnectTimeout-now.Sub(r.began))
+}

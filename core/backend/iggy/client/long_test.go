@@ -1,9 +1,11 @@
 package client
 
 import (
+	"math"
 	"net"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	iggcon "github.com/apache/iggy/foreign/go/contracts"
@@ -60,4 +62,26 @@ func TestOthersWaitForLongRequests(t *testing.T) {
 	// Afterwards silence counts as before.
 	silent.Store(true)
 	require.ErrorIs(t, submitted(t, func() error { return pollOnce(t, c) }), errDeadline)
+}
+
+// A request does not time out while one of the client's own logins blocks the server.
+func TestRequestsWaitForLogins(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := &Client{cfg: Config{RequestTimeout: time.Second, ConnectTimeout: 5 * time.Second}}
+		r := &request{began: time.Now()}
+		time.Sleep(time.Second)
+		require.Negative(t, c.loginDelay(r), "no login")
+		c.loginEnd.Store(math.MaxInt64)
+		require.Equal(t, time.Second, c.loginDelay(r), "during a login")
+		c.suspect.Store(true)
+		require.Zero(t, c.loginDelay(r), "a silent server")
+		c.suspect.Store(false)
+		c.loginEnd.Store(time.Now().UnixNano())
+		time.Sleep(time.Second)
+		require.Zero(t, c.loginDelay(r), "a whole timeout after the login")
+		c.loginEnd.Store(math.MaxInt64)
+		time.Sleep(4 * time.Second)
+		require.Zero(t, c.loginDelay(r), "logins that never end")
+	})
 }

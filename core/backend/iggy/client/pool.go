@@ -54,6 +54,8 @@ type Client struct {
 	// toldFailure is when failedToStore told last, in ns since the epoch.
 	toldFailure atomic.Int64
 	long        long // long.go
+	// loginEnd is when the last login ended, in ns since the epoch; math.MaxInt64 during one.
+	loginEnd atomic.Int64
 
 	mu      sync.Mutex
 	turns   turns

@@ -99,7 +99,7 @@ func (s *session) do(r *request) {
 // expire gives up the connection of a request whose time is over, after which
 // its call returns; where it does not, the caller is answered all the same.
 func (s *session) expire(r *request) {
-	if left := s.client.long.left(r); left > 0 && r.state.Load() == running {
+	if left := max(s.client.long.left(r), s.client.loginDelay(r)); left > 0 && r.state.Load() == running {
 		time.AfterFunc(min(left, s.client.cfg.RequestTimeout), func() { s.expire(r) })
 		return
 	}

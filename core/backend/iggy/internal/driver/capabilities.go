@@ -28,6 +28,9 @@ type Capabilities struct {
 	// CreationTimeDrifts is true if a topic's CreatedAt changes when the server first
 	// restarts after creating it.
 	CreationTimeDrifts bool
+	// RetentionFaults is true if the server's cleaner is off by default, and deletes all
+	// sealed segments of a topic that was created with the default size.
+	RetentionFaults bool
 
 	Peers        Peers
 	Segments     Segments

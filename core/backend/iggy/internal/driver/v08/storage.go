@@ -32,8 +32,8 @@ func WrapStorage(c StorageClient) Storage { return Storage{c} }
 // Capabilities implements driver.Storage.
 func (s Storage) Capabilities() driver.Capabilities {
 	return driver.Capabilities{
-		Protocol: driver.Protocol08, TestedVersions: []string{"0.8.0"}, MaxTopics: maxTopics, CreationTimeDrifts: true,
-		Peers: s.client, FailedWrites: failedWrites{s.client},
+		Protocol: driver.Protocol08, TestedVersions: []string{"0.8.0"}, MaxTopics: maxTopics,
+		CreationTimeDrifts: true, RetentionFaults: true, Peers: s.client, FailedWrites: failedWrites{s.client},
 	}
 }
 

@@ -1,0 +1,298 @@
+package iggy
+
+import (
+	"context"
+	"errors"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/google/uuid"
+
+	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition"
+	"github.com/iggykafka/gateway/core/backend/watch"
+)
+
+var (
+	_ backend.Backend      = (*Store)(nil)
+	_ backend.LeaderEpochs = (*Store)(nil)
+)
+
+// ClusterID implements backend.Backend.
+func (s *Store) ClusterID(context.Context) (string, error) {
+	if err := s.serving(); err != nil {
+		return "", err
+	}
+	return s.clusterID, nil
+}
+
+// NewProducerID implements backend.Producers.
+func (s *Store) NewProducerID(ctx context.Context) (int64, error) {
+	if err := s.serving(); err != nil {
+		return -1, err
+	}
+	return s.producerIDs.Next(ctx)
+}
+
+// Topic implements backend.Topics.
+func (s *Store) Topic(ctx context.Context, name string) (backend.Topic, error) {
+	if err := s.serving(); err != nil {
+		return backend.Topic{}, err
+	}
+	return s.catalog.Topic(ctx, name)
+}
+
+// TopicByID implements backend.Topics.
+func (s *Store) TopicByID(ctx context.Context, id uuid.UUID) (backend.Topic, error) {
+	if err := s.serving(); err != nil {
+		return backend.Topic{}, err
+	}
+	return s.catalog.TopicByID(ctx, id)
+}
+
+// AllTopics implements backend.Topics.
+func (s *Store) AllTopics(ctx context.Context) ([]backend.Topic, error) {
+	if err := s.serving(); err != nil {
+		return nil, err
+	}
+	return s.catalog.AllTopics(ctx)
+}
+
+// CreateTopic implements backend.Topics.
+func (s *Store) CreateTopic(ctx context.Context, n backend.NewTopic) (backend.Topic, error) {
+	if err := s.serving(); err != nil {
+		return backend.Topic{}, err
+	}
+	return s.catalog.CreateTopic(ctx, n)
+}
+
+// DeleteTopic implements backend.Topics.
+func (s *Store) DeleteTopic(ctx context.Context, id uuid.UUID) error {
+	if err := s.serving(); err != nil {
+		return err
+	}
+	return s.catalog.DeleteTopic(ctx, id)
+}
+
+// GrowTopic implements backend.Topics.
+func (s *Store) GrowTopic(ctx context.Context, id uuid.UUID, total int32) error {
+	if err := s.serving(); err != nil {
+		return err
+	}
+	return s.catalog.GrowTopic(ctx, id, total)
+}
+
+// AlterTopic implements backend.Topics.
+func (s *Store) AlterTopic(ctx context.Context, id uuid.UUID, change func(map[string]string) (map[string]string, error)) error {
+	if err := s.serving(); err != nil {
+		return err
+	}
+	return s.catalog.AlterTopic(ctx, id, change)
+}
+
+func (s *Store) partition(ctx context.Context, id backend.Partition) (*partition.Partition, error) {
+	if err := s.serving(); err != nil {
+		return nil, err
+	}
+	return s.logs.Get(ctx, id)
+}
+
+// Append implements backend.Logs.
+func (s *Store) Append(ctx context.Context, batches []backend.Append) []backend.Appended {
+	if err := s.serving(); err != nil {
+		return slices.Repeat([]backend.Appended{partition.NotAppended(err)}, len(batches))
+	}
+	return s.logs.Append(ctx, batches)
+}
+
+// Watch implements backend.Logs.
+func (s *Store) Watch(ps []backend.Partition) (<-chan struct{}, func()) {
+	if s.serving() != nil {
+		return watch.New(), func() {}
+	}
+	return s.logs.Watch(ps)
+}
+
+// Read implements backend.Logs.
+func (s *Store) Read(ctx context.Context, r backend.Read) ([]byte, backend.Bounds, error) {
+	p, err := s.partition(ctx, r.Partition)
+	if err != nil {
+		return nil, backend.Bounds{}, err
+	}
+	return p.Read(ctx, r)
+}
+
+// Available implements backend.Logs.
+func (s *Store) Available(ctx context.Context, id backend.Partition, offset, most int64) (int64, backend.Bounds, error) {
+	p, err := s.partition(ctx, id)
+	if err != nil {
+		return 0, backend.Bounds{}, err
+	}
+	return p.Available(ctx, offset, most)
+}
+
+// Bounds implements backend.Logs.
+func (s *Store) Bounds(ctx context.Context, id backend.Partition) (backend.Bounds, error) {
+	p, err := s.partition(ctx, id)
+	if err != nil {
+		return backend.Bounds{}, err
+	}
+	return p.Bounds(ctx)
+}
+
+// FindTime implements backend.Logs.
+func (s *Store) FindTime(ctx context.Context, id backend.Partition, ms int64) (backend.Found, error) {
+	p, err := s.partition(ctx, id)
+	if err != nil {
+		return partition.NotFound, err
+	}
+	return p.FindTime(ctx, ms)
+}
+
+// FindMaxTime implements backend.Logs.
+func (s *Store) FindMaxTime(ctx context.Context, id backend.Partition) (backend.Found, error) {
+	p, err := s.partition(ctx, id)
+	if err != nil {
+		return partition.NotFound, err
+	}
+	return p.FindMaxTime(ctx)
+}
+
+// DeleteRecords implements backend.Logs. The records stay in Iggy, and only Kafka clients
+// no longer see them.
+func (s *Store) DeleteRecords(ctx context.Context, id backend.Partition, before int64) (int64, error) {
+	p, err := s.partition(ctx, id)
+	if err != nil {
+		return -1, err
+	}
+	return p.DeleteRecords(ctx, before)
+}
+
+// DescribeProducers implements backend.Logs.
+func (s *Store) DescribeProducers(ctx context.Context, id backend.Partition) ([]backend.ProducerState, error) {
+	p, err := s.partition(ctx, id)
+	if err != nil {
+		return nil, err
+	}
+	return p.DescribeProducers(ctx)
+}
+
+// LeaderEpoch implements backend.LeaderEpochs.
+func (s *Store) LeaderEpoch(topic uuid.UUID) int32 { return s.epochs.Of(topic) }
+
+// EpochAt implements backend.LeaderEpochs.
+func (s *Store) EpochAt(ctx context.Context, id backend.Partition, offset int64) (int32, error) {
+	p, err := s.partition(ctx, id)
+	if err != nil {
+		return -1, err
+	}
+	return p.EpochAt(ctx, offset)
+}
+
+// EpochEnd implements backend.LeaderEpochs.
+func (s *Store) EpochEnd(ctx context.Context, id backend.Partition, epoch int32) (backend.EpochEnd, error) {
+	p, err := s.partition(ctx, id)
+	if err != nil {
+		return backend.EpochEnd{}, err
+	}
+	return p.EpochEnd(ctx, epoch)
+}
+
+// CommitOffsets implements backend.Offsets.
+func (s *Store) CommitOffsets(ctx context.Context, group string, commits []backend.Commit) error {
+	if err := s.serving(); err != nil {
+		return err
+	}
+	return s.groups.CommitOffsets(ctx, group, commits)
+}
+
+// FetchOffsets implements backend.Offsets.
+func (s *Store) FetchOffsets(ctx context.Context, group string, ps []backend.Partition) (map[backend.Partition]backend.CommittedOffset, error) {
+	if err := s.serving(); err != nil {
+		return nil, err
+	}
+	return s.groups.FetchOffsets(ctx, group, ps)
+}
+
+// OffsetGroups implements backend.Offsets.
+func (s *Store) OffsetGroups(context.Context) ([]string, error) {
+	if err := s.serving(); err != nil {
+		return nil, err
+	}
+	return s.groups.OffsetGroups(), nil
+}
+
+// DeleteOffsets implements backend.Offsets.
+func (s *Store) DeleteOffsets(ctx context.Context, group string) error {
+	if err := s.serving(); err != nil {
+		return err
+	}
+	return s.groups.DeleteOffsets(ctx, group)
+}
+
+// EachGroup implements backend.Groups.
+func (s *Store) EachGroup(ctx context.Context, each func(group string, state []byte) error) error {
+	if err := s.serving(); err != nil {
+		return err
+	}
+	return s.groups.EachGroup(ctx, each)
+}
+
+// SaveGroup implements backend.Groups.
+func (s *Store) SaveGroup(ctx context.Context, group string, state []byte) error {
+	if err := s.serving(); err != nil {
+		return err
+	}
+	return s.groups.SaveGroup(ctx, group, state)
+}
+
+// ExpireOffsets implements backend.Groups.
+func (s *Store) ExpireOffsets(ctx context.Context, group string, before time.Time, keep func(topic string) bool) (left int, err error) {
+	if err := s.serving(); err != nil {
+		return 0, err
+	}
+	return s.groups.ExpireOffsets(ctx, group, before, keep)
+}
+
+// Entries implements backend.Entries. It reads from memory, also after Close.
+func (s *Store) Entries(_ context.Context, kind string) (map[string][]byte, error) {
+	if s.state.Load() == stateNew || s.meta == nil {
+		return nil, backend.ErrUnavailable
+	}
+	return s.meta.Entries(kind), nil
+}
+
+// ChangeEntries implements backend.Entries.
+func (s *Store) ChangeEntries(ctx context.Context, kind string, changes map[string][]byte) error {
+	if err := s.serving(); err != nil {
+		return err
+	}
+	return s.meta.ChangeEntries(ctx, kind, changes)
+}
+
+// Sizes implements backend.Disk.
+func (s *Store) Sizes(ctx context.Context, id uuid.UUID) ([]int64, error) {
+	if err := s.serving(); err != nil {
+		return nil, err
+	}
+	return s.catalog.Sizes(ctx, id)
+}
+
+// LogDir implements backend.Disk. The size of the server's volume is known only with the
+// permission read_servers.
+func (s *Store) LogDir(ctx context.Context) (backend.LogDir, error) {
+	if err := s.serving(); err != nil {
+		return backend.LogDir{}, err
+	}
+	dir := backend.LogDir{Path: "iggy://" + s.cfg.Address + "/" + s.cfg.Stream, Total: -1, Usable: -1}
+	stats, err := s.server.Stats(ctx)
+	switch {
+	case err == nil && stats.TotalDiskSpace > 0:
+		dir.Total, dir.Usable = int64(min(stats.TotalDiskSpace, math.MaxInt64)), int64(min(stats.FreeDiskSpace, math.MaxInt64))
+	case err != nil && driver.Code(err) == 0 && !errors.Is(err, driver.ErrBadReply):
+		return backend.LogDir{}, err
+	}
+	return dir, nil
+}

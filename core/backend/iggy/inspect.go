@@ -1,0 +1,107 @@
+package iggy
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/iggykafka/gateway/core/backend/iggy/client"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/catalog"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/inspect"
+)
+
+// inspectGrace is how long Inspect waits, beyond iggy.connect_timeout, for a server that
+// accepts connections and does not respond.
+const inspectGrace = time.Second
+
+// Advice is a finding about the server's settings.
+type Advice struct {
+	// Fatal is true if the gateway does not start.
+	Fatal bool
+	// Serious is true if data can be lost, or something does not work.
+	Serious bool
+	// Text describes the finding and its remedy.
+	Text string
+	// Fields are the names and values that it is about.
+	Fields []zap.Field
+}
+
+func newInspector(cfg Config, names catalog.Names, server driver.Driver, report func(inspect.Finding)) inspect.Inspector {
+	return inspect.Inspector{
+		Server: server, Client: cfg.Config, Streams: names.Streams(), InternalStream: cfg.InternalStream,
+		Durability: cfg.durability(), Report: report,
+	}
+}
+
+// checkServer logs the findings about the server after a start.
+func (s *Store) checkServer(running context.Context) {
+	ctx, cancel := context.WithTimeout(running, inspect.Timeout)
+	defer cancel()
+	i := newInspector(s.cfg, s.names, s.guard.Protect(s.server), func(f inspect.Finding) {
+		switch {
+		case running.Err() != nil: // the check was interrupted by Close
+		case f.Serious:
+			s.log.Warn(f.Text, f.Fields...)
+		default:
+			s.log.Info(f.Text, f.Fields...)
+		}
+	})
+	i.CheckServer(ctx)
+	i.CheckAddress(ctx)
+	i.CheckRetention(s.catalog.Cached())
+	i.CheckDurability(ctx)
+}
+
+// Inspect checks the server of a configuration as a start does, except for the retention of
+// topics. A gateway may be running meanwhile. On Iggy 0.8 it leaves messages of 256 KiB or
+// more in the topic "check" of the internal stream, if a gateway has used that stream. An
+// error means that the server is unreachable, unsupported or denies access.
+//
+// users is true if the gateway has to read permissions (authorization.authorizer: iggy).
+// Checking passwords (sasl.plain.passwords: iggy) needs no permission, because each check
+// is a login of its own.
+func Inspect(ctx context.Context, cfg Config, users bool, log *zap.Logger) ([]Advice, error) {
+	ctx, cancel := context.WithTimeout(ctx, inspect.Timeout)
+	defer cancel()
+	server, err := connectOnce(ctx, cfg, log)
+	if err != nil {
+		return nil, err
+	}
+	defer server.Close()
+	names, _ := cfg.names() // Validate reports invalid entries; the valid ones are checked
+	var advice []Advice
+	i := newInspector(cfg, names, server, func(f inspect.Finding) { advice = append(advice, Advice(f)) })
+	i.CheckServer(ctx)
+	i.CheckAddress(ctx)
+	if users {
+		i.CheckUsers(ctx)
+	}
+	i.CheckDurability(ctx)
+	return advice, nil
+}
+
+// connectOnce returns a started driver with few connections. Unlike a starting gateway, it
+// does not wait for an unreachable server.
+func connectOnce(ctx context.Context, cfg Config, log *zap.Logger) (driver.Driver, error) {
+	ctx, cancel := context.WithTimeout(ctx, cfg.ConnectTimeout+inspectGrace)
+	defer cancel()
+	cfg.Connections, cfg.InternalStream = client.Connections{Send: 1, Poll: 1, Admin: 1}, ""
+	if err := cfg.Config.Validate(); err != nil {
+		return nil, err
+	}
+	dialer := net.Dialer{Timeout: cfg.ConnectTimeout}
+	conn, err := dialer.DialContext(ctx, "tcp", cfg.Address)
+	if err != nil {
+		return nil, fmt.Errorf("iggy.address: no connection to the Iggy server at %s: %w", cfg.Address, err)
+	}
+	_ = conn.Close()
+	server, err := dial(ctx, cfg, Options{Log: log}.withDefaults())
+	if err != nil {
+		return nil, err
+	}
+	return server, server.Start(ctx)
+}

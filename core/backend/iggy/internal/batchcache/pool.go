@@ -1,0 +1,75 @@
+package batchcache
+
+import (
+	"math/bits"
+	"sync"
+	"sync/atomic"
+)
+
+const (
+	// minPooled is the size below which pooling is not worth its cost.
+	minPooled = 4 << 10
+	// classesPerOctave limits the unused part of a buffer to a quarter.
+	classesPerOctave = 4
+)
+
+// Pool provides memory for copies of batches. Every produce request needs a copy, which
+// lives until the cache evicts it, and fresh memory costs three times as much as the
+// copying. The zero value is ready to use.
+type Pool struct {
+	classes [40 * classesPerOctave]sync.Pool // of *Buffer
+}
+
+// Buffer is reference-counted memory of a Pool. A buffer that may still be read, as after
+// an unanswered request, is never released and is left to the garbage collector. A nil
+// Buffer stands for memory that is not pooled.
+type Buffer struct {
+	pool  *Pool
+	class int
+	bytes []byte
+	refs  atomic.Int32
+}
+
+// sizeClass returns the smallest class that holds n bytes, and its size.
+func sizeClass(n int) (class, size int) {
+	octave := bits.Len(uint(n-1)) - 1 // 2^octave < n <= 2^(octave+1)
+	step := 1 << octave / classesPerOctave
+	quarters := (n - 1<<octave + step - 1) / step
+	return octave*classesPerOctave + quarters - 1, 1<<octave + quarters*step
+}
+
+// Clone returns a copy of b and its buffer, which has one reference.
+func (p *Pool) Clone(b []byte) ([]byte, *Buffer) {
+	if len(b) < minPooled {
+		return append([]byte(nil), b...), nil
+	}
+	class, size := sizeClass(len(b))
+	buffer, _ := p.classes[class].Get().(*Buffer)
+	if buffer == nil {
+		buffer = &Buffer{pool: p, class: class, bytes: make([]byte, size)}
+	}
+	buffer.refs.Store(1)
+	return buffer.bytes[:copy(buffer.bytes, b):len(b)], buffer
+}
+
+// retain adds a reference. The caller must hold one.
+func (b *Buffer) retain() {
+	if b != nil {
+		b.refs.Add(1)
+	}
+}
+
+// Release drops a reference. The last one returns the memory to the pool.
+func (b *Buffer) Release() {
+	if b != nil && b.refs.Add(-1) == 0 {
+		b.pool.classes[b.class].Put(b)
+	}
+}
+
+// Cost returns the memory that a copy of n bytes occupies.
+func (b *Buffer) Cost(n int) int64 {
+	if b == nil {
+		return int64(n)
+	}
+	return int64(len(b.bytes))
+}

@@ -1,0 +1,275 @@
+package catalog
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+
+	ierror "github.com/apache/iggy/foreign/go/errors"
+	"github.com/google/uuid"
+	"go.uber.org/zap"
+
+	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/diskguard"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
+)
+
+// beginChange locks admin and makes sure that the cache is current. After an error the
+// lock is not held.
+func (c *Catalog) beginChange(ctx context.Context) error {
+	if c.deps.Guard.TopicsUnsaved() {
+		return diskguard.ErrUnsaved
+	}
+	if err := c.lock(ctx); err != nil {
+		return err
+	}
+	if c.cache.age() <= missAge {
+		return nil
+	}
+	err := c.refreshLocked(ctx)
+	if err != nil {
+		c.unlock()
+	}
+	return err
+}
+
+// beginChangeOf is beginChange for an existing topic.
+func (c *Catalog) beginChangeOf(ctx context.Context, id uuid.UUID) (*Topic, error) {
+	if err := c.beginChange(ctx); err != nil {
+		return nil, err
+	}
+	t, err := c.cached(id)
+	if err != nil {
+		c.unlock()
+	}
+	return t, err
+}
+
+// CreateTopic implements backend.Topics. It stores the overrides first, so that the topic
+// has them even if the gateway crashes.
+func (c *Catalog) CreateTopic(ctx context.Context, n backend.NewTopic) (backend.Topic, error) {
+	none := backend.Topic{}
+	if n.Partitions < 1 {
+		return none, backend.ErrPartitionCount
+	}
+	if err := c.beginChange(ctx); err != nil {
+		return none, err
+	}
+	defer c.unlock()
+	at := c.deps.Names.Locate(n.Name)
+	if err := c.checkNew(n, at.Stream); err != nil {
+		return none, err
+	}
+	pending := metastore.PendingKey(at)
+	if _, leftover := c.deps.Meta.Get(pending); leftover || len(n.Overrides) > 0 {
+		if err := c.deps.Meta.SetOverrides(ctx, pending, n.Overrides); err != nil {
+			return none, err
+		}
+	}
+	if err := c.create(ctx, at, c.settingsOf(n)); err != nil {
+		if len(n.Overrides) > 0 && !errors.Is(err, backend.ErrOutcomeUnknown) {
+			_ = c.deps.Meta.Set(ctx, pending, nil) // otherwise the next start removes it
+		}
+		return none, c.changeError(n.Name, err)
+	}
+	if err := c.refreshLocked(ctx); err != nil {
+		return none, fmt.Errorf("%w: topic %s was created, but: %w", backend.ErrOutcomeUnknown, n.Name, err)
+	}
+	t := c.cache.byName(n.Name)
+	if t == nil {
+		return none, fmt.Errorf("%w: topic %s was created and has disappeared", backend.ErrOutcomeUnknown, n.Name)
+	}
+	return t.Info, nil
+}
+
+// checkNew returns why a topic cannot be created in a stream.
+func (c *Catalog) checkNew(n backend.NewTopic, stream string) error {
+	if c.cache.byName(n.Name) != nil {
+		return backend.ErrTopicExists
+	}
+	if c.deps.Guard.Failed() { // a partly written entry in its state log keeps the server from starting
+		return diskguard.ErrUnsaved
+	}
+	if err := rejectCompaction(c.deps.Configs, nil, n.Overrides); err != nil {
+		return err
+	}
+	if count, limit := c.cache.count(stream), c.caps.MaxTopics; limit > 0 && count >= limit {
+		return fmt.Errorf("%w: stream %s has %d topics, and Iggy mixes up the data of more than %d; delete some, or map this topic to another stream with iggy.topic_map",
+			backend.ErrTooManyTopics, stream, count, limit)
+	}
+	return nil
+}
+
+// settingsOf returns the Iggy settings of a new topic.
+func (c *Catalog) settingsOf(n backend.NewTopic) driver.TopicSettings {
+	config := c.deps.Configs.Resolve(n.Overrides)
+	settings := driver.TopicSettings{Partitions: uint32(n.Partitions), Retention: retentionOf(config, n.Partitions), Durability: c.deps.Durability}
+	if config.Flushes() {
+		settings.Durability = driver.DurabilitySynced
+	}
+	return settings
+}
+
+// create creates the topic in Iggy, and finds out the outcome of an unanswered request.
+func (c *Catalog) create(ctx context.Context, at driver.Topic, settings driver.TopicSettings) error {
+	server := c.deps.Server
+	err := server.CreateTopic(ctx, at, settings)
+	if driver.IsMissing(err) { // the stream was deleted
+		if _, err := server.EnsureStream(ctx, at.Stream); err != nil {
+			return err
+		}
+		err = server.CreateTopic(ctx, at, settings)
+	}
+	if unanswered := driver.AsUnanswered(err); unanswered == nil || unanswered.Settle(ctx) != nil {
+		return err
+	}
+	details, err := server.Topic(ctx, at)
+	switch {
+	case driver.IsMissing(err):
+		return fmt.Errorf("%w: the connection closed before topic %s was created", backend.ErrUnavailable, at.Name)
+	case err != nil:
+		return fmt.Errorf("%w: %w", backend.ErrOutcomeUnknown, err)
+	case details.PartitionsCount != settings.Partitions:
+		return fmt.Errorf("%w: topic %s has %d of %d partitions", backend.ErrOutcomeUnknown, at.Name, details.PartitionsCount, settings.Partitions)
+	}
+	return nil
+}
+
+// changeError translates the server's error for a topic change. It logs the errors that
+// Kafka has no code for.
+func (c *Catalog) changeError(topic string, err error) error {
+	switch code := driver.Code(err); {
+	case code == ierror.TopicNameAlreadyExistsCode || code == ierror.TopicIdAlreadyExistsCode:
+		return backend.ErrTopicExists
+	case code == driver.CodeTooManyTopics:
+		return fmt.Errorf("%w: the Iggy stream is full; delete topics, or map this one to another stream with iggy.topic_map: %w", backend.ErrTooManyTopics, err)
+	case code == ierror.InvalidTopicSizeCode:
+		return &backend.ConfigError{Name: retentionBytes, Reason: "multiplied by the number of partitions, it is below the Iggy server's segment size; raise it, or lower the server's system.segment.size"}
+	case code == ierror.UnauthorizedCode:
+		c.deps.Log.Error("Iggy denied a topic change; give the gateway's user the permission manage_topics for the stream",
+			zap.String("topic", topic), zap.Error(err))
+	case driver.IsMissing(err):
+		return backend.ErrUnknownTopic
+	case c.deps.Guard.ChangeFailed(c.deps.Server, topic, err):
+		return fmt.Errorf("%w: %w", backend.ErrOutcomeUnknown, diskguard.ErrUnsaved)
+	case code != 0:
+		c.deps.Log.Error("Iggy failed to change a topic; see the Iggy server's log", zap.String("topic", topic), zap.Error(err))
+	}
+	return err
+}
+
+// DeleteTopic implements backend.Topics. It deletes the topic in Iggy first. If the gateway
+// then crashes, the next start removes the topic's journal keys. It waits for sends in
+// flight before it takes the lock, so that other topic changes do not wait for them.
+func (c *Catalog) DeleteTopic(ctx context.Context, id uuid.UUID) error {
+	before, err := c.lookup(ctx, id)
+	if err != nil {
+		return err
+	}
+	release, err := c.partitions.Quiesce(ctx, id)
+	if err != nil {
+		return err
+	}
+	defer release()
+	t, err := c.beginChangeOf(ctx, id)
+	if err != nil {
+		return err
+	}
+	defer c.unlock()
+	if t.Info.Partitions != before.Info.Partitions {
+		return fmt.Errorf("%w: partitions were just added to topic %s", backend.ErrUnavailable, t.Info.Name)
+	}
+	err = c.deps.Server.DeleteTopic(ctx, t.At)
+	if err == nil {
+		c.markDeleted(t.Slot)
+	}
+	if err := driver.Settled(ctx, err); err != nil && !driver.IsMissing(err) {
+		return c.changeError(t.Info.Name, err)
+	}
+	err = c.refreshLocked(ctx)
+	switch deleted := c.cache.get(id) == nil; {
+	case deleted && err != nil:
+		c.deps.Log.Warn("the journal keys of a deleted topic will be removed later", zap.String("topic", t.Info.Name), zap.Error(err))
+	case err != nil:
+		return fmt.Errorf("%w: %w", backend.ErrOutcomeUnknown, err)
+	case !deleted:
+		return fmt.Errorf("%w: topic %s was not deleted", backend.ErrUnavailable, t.Info.Name)
+	}
+	return nil
+}
+
+// GrowTopic implements backend.Topics. It raises the size limit first, because a topic
+// that briefly keeps too much loses nothing.
+func (c *Catalog) GrowTopic(ctx context.Context, id uuid.UUID, total int32) error {
+	t, err := c.beginChangeOf(ctx, id)
+	if err != nil {
+		return err
+	}
+	defer c.unlock()
+	if total <= t.Info.Partitions {
+		return backend.ErrPartitionCount
+	}
+	if size := t.clamp(retentionOf(t.Info.Config, total)).MaxSize; size != t.Retention.MaxSize {
+		if err := c.setRetention(ctx, t, driver.Retention{Expiry: t.Retention.Expiry, MaxSize: size}); err != nil {
+			return err
+		}
+	}
+	if err := driver.Settled(ctx, c.deps.Server.AddPartitions(ctx, t.At, uint32(total-t.Info.Partitions))); err != nil {
+		return c.changeError(t.Info.Name, err)
+	}
+	t, err = c.reread(ctx, id)
+	if err == nil && t.Info.Partitions < total {
+		return fmt.Errorf("%w: topic %s still has %d partitions", backend.ErrUnavailable, t.Info.Name, t.Info.Partitions)
+	}
+	return err
+}
+
+// AlterTopic implements backend.Topics. It changes Iggy first, because Iggy may reject the change.
+func (c *Catalog) AlterTopic(ctx context.Context, id uuid.UUID, change func(map[string]string) (map[string]string, error)) error {
+	t, err := c.beginChangeOf(ctx, id)
+	if err != nil {
+		return err
+	}
+	defer c.unlock()
+	overrides, err := change(t.Info.Overrides)
+	if err != nil || maps.Equal(overrides, t.Info.Overrides) {
+		return err
+	}
+	if err := rejectCompaction(c.deps.Configs, t.Info.Overrides, overrides); err != nil {
+		return err
+	}
+	wanted := t.clamp(retentionOf(c.deps.Configs.Resolve(overrides), t.Info.Partitions))
+	if !sameRetention(wanted, t.Retention) {
+		if err := c.setRetention(ctx, t, wanted); err != nil {
+			return err
+		}
+	}
+	if err := c.deps.Meta.SetOverrides(ctx, metastore.TopicKey(metastore.KeyConfigs, id), overrides); err != nil {
+		return err
+	}
+	c.markAltered(t.Slot)
+	t, err = c.reread(ctx, id)
+	if err == nil && !sameRetention(t.Retention, wanted) {
+		return fmt.Errorf("%w: Iggy does not show the requested retention for topic %s", backend.ErrOutcomeUnknown, t.Info.Name)
+	}
+	return err
+}
+
+// setRetention updates the topic in Iggy. After an unanswered request it can return nil
+// although nothing changed.
+func (c *Catalog) setRetention(ctx context.Context, t *Topic, r driver.Retention) error {
+	if err := driver.Settled(ctx, c.deps.Server.UpdateTopic(ctx, t.At, r)); err != nil {
+		return c.changeError(t.Info.Name, err)
+	}
+	return nil
+}
+
+// reread returns a topic after a change; admin is held.
+func (c *Catalog) reread(ctx context.Context, id uuid.UUID) (*Topic, error) {
+	if err := c.refreshLocked(ctx); err != nil {
+		return nil, fmt.Errorf("%w: %w", backend.ErrOutcomeUnknown, err)
+	}
+	return c.cached(id)
+}

@@ -1,0 +1,133 @@
+package catalog
+
+import (
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/google/uuid"
+
+	"github.com/iggykafka/gateway/core/backend"
+)
+
+// cache holds the result of the last refresh, and the refresh that is in flight.
+type cache struct {
+	mu     sync.RWMutex
+	names  map[string]*Topic
+	ids    map[uuid.UUID]*Topic
+	sorted []*Topic
+	// counts has the number of topics in each stream, including hidden ones.
+	counts map[string]int
+	// refreshed is when the last successful refresh began.
+	refreshed time.Time
+	// invalidated has the topics that need a refresh, and since when.
+	invalidated map[uuid.UUID]time.Time
+
+	running *refresh
+	last    *refresh // the last one that finished
+}
+
+// refresh is one attempt to read the topics from the server.
+type refresh struct {
+	began time.Time
+	done  chan struct{}
+	err   error // valid once done is closed
+}
+
+func (c *cache) all() []*Topic {
+	c.mu.RLock()
+	defer c.mu.RUnlock()
+	return c.sorted
+}
+
+func (c *cache) get(id uuid.UUID) *Topic {
+	c.mu.RLock()
+	defer c.mu.RUnlock()
+	return c.ids[id]
+}
+
+func (c *cache) byID(id uuid.UUID) (t *Topic, invalidated time.Time, stale bool) {
+	c.mu.RLock()
+	defer c.mu.RUnlock()
+	return c.ids[id], c.invalidated[id], time.Since(c.refreshed) > maxAge
+}
+
+func (c *cache) byName(name string) *Topic {
+	c.mu.RLock()
+	defer c.mu.RUnlock()
+	return c.names[name]
+}
+
+func (c *cache) age() time.Duration {
+	c.mu.RLock()
+	defer c.mu.RUnlock()
+	return time.Since(c.refreshed)
+}
+
+func (c *cache) count(stream string) int {
+	c.mu.RLock()
+	defer c.mu.RUnlock()
+	return c.counts[stream]
+}
+
+func (c *cache) invalidate(id uuid.UUID) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.ids[id] == nil {
+		return
+	}
+	if c.invalidated == nil {
+		c.invalidated = map[uuid.UUID]time.Time{}
+	}
+	c.invalidated[id] = time.Now()
+}
+
+// join returns the refresh to wait for, which it starts if none is running. It returns nil
+// and the result if a refresh that began at notBefore or later has finished.
+func (c *cache) join(notBefore time.Time, start func(*refresh) bool) (*refresh, error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	switch {
+	case !c.refreshed.Before(notBefore):
+		return nil, nil
+	case c.running != nil:
+		return c.running, nil
+	case c.last != nil && c.last.err != nil && !c.last.began.Before(notBefore):
+		return nil, c.last.err
+	}
+	r := &refresh{began: time.Now(), done: make(chan struct{})}
+	if !start(r) {
+		return nil, backend.ErrUnavailable
+	}
+	c.running = r
+	return r, nil
+}
+
+func (c *cache) finish(r *refresh, err error) {
+	c.mu.Lock()
+	c.running, c.last, r.err = nil, r, err
+	c.mu.Unlock()
+	close(r.done)
+}
+
+// replace publishes new topics. It takes over the slice.
+func (c *cache) replace(topics []*Topic) {
+	names, ids := make(map[string]*Topic, len(topics)), make(map[uuid.UUID]*Topic, len(topics))
+	for _, t := range topics {
+		names[t.Info.Name], ids[t.Info.ID] = t, t
+	}
+	slices.SortFunc(topics, func(a, b *Topic) int { return strings.Compare(a.Info.Name, b.Info.Name) })
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.names, c.ids, c.sorted = names, ids, topics
+}
+
+// confirm records that the topics were current at the given time.
+func (c *cache) confirm(began time.Time, counts map[string]int) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.refreshed, c.counts = began, counts
+	maps.DeleteFunc(c.invalidated, func(_ uuid.UUID, since time.Time) bool { return !since.After(began) })
+}

@@ -1,0 +1,218 @@
+package catalog
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/google/uuid"
+	"go.uber.org/zap"
+
+	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
+	"github.com/iggykafka/gateway/core/backend/iggy/journal"
+)
+
+// maxSurveys limits how often a refresh starts over because of new connections. After a
+// start, they are made one after another.
+const maxSurveys = 20
+
+// survey is the topics that the server has now.
+type survey struct {
+	listings []Listing      // of the topics that Kafka clients see
+	entries  []entry        // of each listing
+	counts   map[string]int // of all topics, by stream
+	changes  []journal.Change
+}
+
+// refreshLocked reads all topics and publishes them; admin is held. A new topic is
+// published only once its entry is in the journal, because whatever is stored under its
+// id must be found after the server's next restart.
+func (c *Catalog) refreshLocked(ctx context.Context) error {
+	began := time.Now()
+	s, err := c.survey(ctx)
+	if err != nil {
+		return err
+	}
+	if len(s.changes) > 0 {
+		if err := c.deps.Meta.Commit(ctx, s.changes); err != nil {
+			return err
+		}
+	}
+	topics := make([]*Topic, len(s.listings))
+	changed := len(topics) != len(c.cache.all())
+	for i, l := range s.listings {
+		if topics[i] = c.cache.get(s.entries[i].ID); topics[i] != nil && topics[i].Listing == l && !s.entries[i].altered {
+			continue
+		}
+		if topics[i], err = c.describe(l, s.entries[i].ID); err != nil {
+			return err
+		}
+		changed = true
+	}
+	replaced := c.remember(s)
+	if changed {
+		c.warnOfFlushSettings(topics)
+		c.partitions.Update(topics)
+		c.cache.replace(topics)
+	}
+	c.cache.confirm(began, s.counts)
+	return c.removeDeleted(ctx, s.listings, replaced)
+}
+
+// survey lists the topics and identifies them. A new entry combines two responses: the
+// topic's created_at, and the server's run id. They are from the same process if no
+// connection was made meanwhile. Otherwise the survey starts over.
+func (c *Catalog) survey(ctx context.Context) (*survey, error) {
+	for range maxSurveys {
+		generation := c.deps.Server.Generation()
+		s, err := c.list(ctx)
+		if err != nil {
+			return nil, err
+		}
+		if err := c.identify(ctx, s); err != nil {
+			return nil, err
+		}
+		if len(s.changes) == 0 || c.deps.Server.Generation() == generation {
+			return s, nil
+		}
+	}
+	return nil, fmt.Errorf("%w: connections to Iggy keep breaking", backend.ErrUnavailable)
+}
+
+// list returns a survey with listings and counts.
+func (c *Catalog) list(ctx context.Context) (*survey, error) {
+	s, hidden := &survey{counts: map[string]int{}}, map[driver.Topic]bool{}
+	for _, stream := range c.deps.Names.Streams() {
+		topics, err := c.deps.Server.Topics(ctx, stream)
+		if err != nil && !driver.IsMissing(err) {
+			return nil, err
+		}
+		s.counts[stream] = len(topics)
+		for _, t := range topics {
+			at := driver.Topic{Stream: stream, Name: t.Name}
+			name, err := c.deps.Names.kafkaName(at)
+			switch {
+			case errors.Is(err, errNotMapped):
+			case err != nil:
+				if hidden[at] = true; !c.hidden[at] {
+					c.deps.Log.Warn("an Iggy topic is hidden from Kafka clients",
+						zap.String("stream", at.Stream), zap.String("topic", at.Name), zap.String("reason", err.Error()))
+				}
+			default:
+				s.listings = append(s.listings, Listing{
+					At: at, Slot: metastore.Slot{Stream: stream, Number: t.Id},
+					Retention: driver.Retention{Expiry: t.MessageExpiry, MaxSize: t.MaxTopicSize}, Durability: t.Durability,
+					name: name, created: t.CreatedAt, partitions: int32(t.PartitionsCount), minSize: t.MinSize,
+				})
+			}
+		}
+	}
+	c.hidden = hidden
+	return s, nil
+}
+
+// describe combines a listing with the topic's stored overrides.
+func (c *Catalog) describe(l Listing, id uuid.UUID) (*Topic, error) {
+	stored, err := c.deps.Meta.Overrides(metastore.TopicKey(metastore.KeyConfigs, id))
+	if err != nil {
+		return nil, err
+	}
+	actual := l.Retention
+	if wanted := retentionOf(c.deps.Configs.Resolve(stored), l.partitions); l.clamp(wanted).MaxSize == actual.MaxSize {
+		actual.MaxSize = wanted.MaxSize // at most, the driver has raised it to the minimum
+	}
+	overrides := visibleOverrides(c.deps.Configs, stored, l.partitions, actual)
+	return &Topic{
+		Info: backend.Topic{
+			Name: l.name, ID: id, Partitions: l.partitions,
+			Overrides: overrides, Config: c.deps.Configs.Resolve(overrides),
+		},
+		Listing: l, sizes: &sizeCache{},
+	}, nil
+}
+
+// warnOfFlushSettings names the topics that newly ask for flushes and may not get them.
+// It runs before the topics are published.
+func (c *Catalog) warnOfFlushSettings(topics []*Topic) {
+	var names []string
+	for _, t := range topics {
+		if !t.Info.Config.Flushes() || t.Durability == driver.DurabilitySynced {
+			continue
+		}
+		if old := c.cache.get(t.Info.ID); old == nil || !old.Info.Config.Flushes() {
+			names = append(names, t.Info.Name)
+		}
+	}
+	switch {
+	case names == nil:
+	case c.caps.TopicDurability:
+		c.deps.Log.Warn("flush.messages and flush.ms have no effect on an existing Iggy topic; recreate the topic with one of them, or with iggy.durability: fsync",
+			zap.Strings("topics", names))
+	default:
+		c.deps.Log.Warn("flush.messages and flush.ms have no effect with Iggy; set system.partition.enforce_fsync = true and messages_required_to_save = 1 in the Iggy server instead",
+			zap.Strings("topics", names))
+	}
+}
+
+// removeDeleted removes the journal keys of deleted topics; admin is held, and the topics
+// are not in the cache any more. After an error, the next refresh or start tries again.
+// replaced are the topics whose slots other topics have taken.
+func (c *Catalog) removeDeleted(ctx context.Context, listings []Listing, replaced []uuid.UUID) error {
+	vacant, err := c.vacantSlots(ctx, listings)
+	if err != nil || len(vacant)+len(replaced) == 0 {
+		return err
+	}
+	ids := map[uuid.UUID]bool{}
+	for _, slot := range vacant {
+		c.markDeleted(slot)
+		ids[c.entries[slot].ID] = true
+	}
+	for _, id := range replaced {
+		ids[id] = true
+	}
+	if err := c.deps.Meta.RemoveTopics(ctx, ids, vacant); err != nil {
+		return fmt.Errorf("remove the journal keys of deleted topics: %w", err)
+	}
+	for _, slot := range vacant {
+		delete(c.entries, slot)
+	}
+	return nil
+}
+
+// vacantSlots returns the slots that have an entry but no topic. Committed offsets depend
+// on the answer, so it lists the topics a second time, including hidden ones: the server
+// also returns an empty list for a stream that it does not find.
+func (c *Catalog) vacantSlots(ctx context.Context, listings []Listing) ([]metastore.Slot, error) {
+	if len(listings) == len(c.entries) {
+		return nil, nil
+	}
+	streams := c.deps.Names.Streams()
+	vacant := map[metastore.Slot]bool{}
+	for slot := range c.entries {
+		// Entries of other streams are kept, in case those are served again.
+		if slices.Contains(streams, slot.Stream) {
+			vacant[slot] = true
+		}
+	}
+	for _, l := range listings {
+		delete(vacant, l.Slot)
+	}
+	if len(vacant) == 0 {
+		return nil, nil
+	}
+	for _, stream := range streams {
+		topics, err := c.deps.Server.Topics(ctx, stream)
+		if err != nil && !driver.IsMissing(err) {
+			return nil, err
+		}
+		for _, t := range topics {
+			delete(vacant, metastore.Slot{Stream: stream, Number: t.Id})
+		}
+	}
+	return slices.Collect(maps.Keys(vacant)), nil
+}

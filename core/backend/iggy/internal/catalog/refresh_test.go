@@ -1,0 +1,43 @@
+package catalog
+
+import (
+	"fmt"
+	"testing"
+
+	ierror "github.com/apache/iggy/foreign/go/errors"
+	"github.com/stretchr/testify/require"
+	"go.uber.org/zap"
+	"go.uber.org/zap/zapcore"
+
+	"github.com/iggykafka/gateway/core/backend"
+)
+
+func TestFlushSettingsAreLogged(t *testing.T) {
+	t.Parallel()
+	f := newFakes(t)
+	f.create("ledger", 1, "flush.messages", "1")
+	later := f.create("later", 1)
+	f.create("plain", 1)
+	require.NoError(t, f.AlterTopic(t.Context(), later.ID, func(map[string]string) (map[string]string, error) {
+		return map[string]string{"flush.ms": "100"}, nil
+	}))
+	f.restart()
+	var named []string
+	for _, line := range f.logs.FilterMessageSnippet("flush.messages and flush.ms have no effect").All() {
+		named = append(named, fmt.Sprint(line.ContextMap()["topics"]))
+	}
+	require.Len(t, named, 3)
+	require.Equal(t, []string{"[ledger]", "[later]"}, named[:2])
+	require.Contains(t, []string{"[ledger later]", "[later ledger]"}, named[2], "at the next start")
+}
+
+func TestRefusedTopic(t *testing.T) {
+	t.Parallel()
+	for _, refused := range []error{ierror.ErrCannotReadFile, ierror.ErrUnauthorized} {
+		f := newFakes(t)
+		f.server.Set(func() { f.server.Errs["CreateTopic"] = refused })
+		_, err := f.CreateTopic(t.Context(), backend.NewTopic{Name: "t", Partitions: 1})
+		require.ErrorIs(t, err, refused)
+		require.Equal(t, 1, f.logs.FilterField(zap.String("topic", "t")).FilterLevelExact(zapcore.ErrorLevel).Len())
+	}
+}

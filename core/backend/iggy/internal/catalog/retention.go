@@ -1,0 +1,124 @@
+package catalog
+
+import (
+	"maps"
+	"math"
+	"strconv"
+
+	iggcon "github.com/apache/iggy/foreign/go/contracts"
+
+	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/core/topicconfig"
+)
+
+// The topic configs that Iggy itself holds.
+const (
+	retentionMs    = "retention.ms"
+	retentionBytes = "retention.bytes"
+	cleanupPolicy  = "cleanup.policy"
+)
+
+const (
+	// maxSize is the largest size limit that is sent. Iggy 0.8.0 multiplies it by nine in
+	// 64 bits, and would start deleting after an overflow.
+	maxSize = 1 << 60
+	// maxExpiryMs is the longest expiry that is sent. Iggy adds it to times in µs, in 64 bits.
+	maxExpiryMs = math.MaxInt64 / 1000
+)
+
+// retentionOf translates a topic's effective config. Nothing is deleted unless its
+// cleanup.policy includes "delete". Neither value is ever 0, which Iggy reads as its
+// default or, for the size in an update, as keeping nothing.
+func retentionOf(c topicconfig.Config, partitions int32) driver.Retention {
+	r := driver.KeepAll
+	if !c.Delete {
+		return r
+	}
+	if ms := c.RetentionMs; ms >= 0 && ms <= maxExpiryMs {
+		r.Expiry = max(iggcon.Duration(ms)*iggcon.Millisecond, iggcon.Microsecond)
+	}
+	n := max(int64(partitions), 1)
+	if bytes := c.RetentionBytes; bytes >= 0 && bytes <= maxSize/n {
+		r.MaxSize = max(uint64(bytes)*uint64(n), 1)
+	}
+	return r
+}
+
+// clamp raises the size limit to the smallest that the server accepts for the topic.
+func (l Listing) clamp(r driver.Retention) driver.Retention {
+	r.MaxSize = max(r.MaxSize, l.minSize)
+	return r
+}
+
+// rejectCompaction returns an error if a topic would become compacted. Iggy cannot remove
+// single records, so the topic would grow forever. A policy that an earlier release
+// accepted stays, and does not block other changes.
+func rejectCompaction(configs Resolver, present, wanted map[string]string) error {
+	if !configs.Resolve(wanted).Compact || configs.Resolve(present).Compact && present[cleanupPolicy] == wanted[cleanupPolicy] {
+		return nil
+	}
+	return &backend.ConfigError{Name: cleanupPolicy, Reason: "the Iggy server cannot compact a topic; set it to delete, or keep such topics in a gateway with storage.backend: embedded"}
+}
+
+// visibleOverrides returns the overrides that clients see. They are the stored ones, except
+// that retention is always what Iggy applies, even if Iggy's own tools have set it.
+func visibleOverrides(configs Resolver, stored map[string]string, partitions int32, actual driver.Retention) map[string]string {
+	config := configs.Resolve(stored)
+	wanted := retentionOf(config, partitions)
+	visible := maps.Clone(stored)
+	if visible == nil {
+		visible = map[string]string{}
+	}
+	if sameRetention(wanted, actual) {
+		return visible
+	}
+	if !config.Delete { // but Iggy does delete
+		visible[cleanupPolicy] = "delete"
+		if config.Compact {
+			visible[cleanupPolicy] = "compact,delete"
+		}
+	}
+	if !sameExpiry(wanted, actual) || !config.Delete {
+		override(configs, visible, retentionMs, RetentionMs(actual), func(c topicconfig.Config) int64 { return c.RetentionMs })
+	}
+	if wanted.MaxSize != actual.MaxSize || !config.Delete {
+		override(configs, visible, retentionBytes, RetentionBytes(actual, partitions), func(c topicconfig.Config) int64 { return c.RetentionBytes })
+	}
+	return visible
+}
+
+// override sets a config, or removes it if the default has that value.
+func override(configs Resolver, overrides map[string]string, name string, value int64, effective func(topicconfig.Config) int64) {
+	delete(overrides, name)
+	if effective(configs.Resolve(overrides)) != value {
+		overrides[name] = strconv.FormatInt(value, 10)
+	}
+}
+
+func sameRetention(a, b driver.Retention) bool { return sameExpiry(a, b) && a.MaxSize == b.MaxSize }
+
+// sameExpiry knows both ways in which Iggy says that nothing expires. A topic that was
+// created with the server's default has 0 after a restart.
+func sameExpiry(a, b driver.Retention) bool {
+	return a.Expiry == b.Expiry || RetentionMs(a) == -1 && RetentionMs(b) == -1
+}
+
+// RetentionMs returns the equivalent retention.ms. It rounds up, except that 1 µs stands for 0.
+func RetentionMs(r driver.Retention) int64 {
+	switch {
+	case r.Expiry == iggcon.IggyExpiryServerDefault, r.Expiry > maxExpiryMs*iggcon.Millisecond:
+		return -1
+	case r.Expiry == iggcon.Microsecond:
+		return 0
+	}
+	return int64((r.Expiry + iggcon.Millisecond - 1) / iggcon.Millisecond)
+}
+
+// RetentionBytes returns the equivalent retention.bytes.
+func RetentionBytes(r driver.Retention, partitions int32) int64 {
+	if r.MaxSize > math.MaxInt64 {
+		return -1
+	}
+	return int64(r.MaxSize) / max(int64(partitions), 1)
+}

@@ -1,0 +1,130 @@
+package catalog
+
+import (
+	"context"
+	"testing"
+	"time"
+
+	iggcon "github.com/apache/iggy/foreign/go/contracts"
+	"github.com/google/uuid"
+	"github.com/stretchr/testify/require"
+	"go.uber.org/zap"
+	"go.uber.org/zap/zapcore"
+	"go.uber.org/zap/zaptest/observer"
+
+	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/backend/iggy/client"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/diskguard"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/v08"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/faketest"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/tasks"
+	"github.com/iggykafka/gateway/core/topicconfig"
+)
+
+var messages = faketest.LogLines
+
+// Store connects a Catalog to a metastore, as package iggy does. It has no partitions.
+type Store struct {
+	*Catalog
+	*metastore.Groups
+}
+
+func (*Store) Update([]*Topic) {}
+
+func (*Store) Quiesce(context.Context, uuid.UUID) (func(), error) { return func() {}, nil }
+
+func (s *Store) Close() error {
+	s.deps.Tasks.Stop()
+	return nil
+}
+
+// fakes is a store over a fake server and a fake journal.
+type fakes struct {
+	testing.TB
+	server  *faketest.Server
+	wire    *faketest.Client
+	journal *faketest.Journal
+	cfg     struct{ TopicMap string }
+	opts    struct{ Log *zap.Logger }
+	logs    *observer.ObservedLogs
+	*Store
+}
+
+// newFakes starts a store after prepare has changed the fakes.
+func newFakes(t testing.TB, prepare ...func(*fakes)) *fakes {
+	t.Helper()
+	core, logs := observer.New(zapcore.InfoLevel)
+	f := &fakes{TB: t, server: faketest.NewServer(), journal: faketest.NewJournal(), logs: logs}
+	f.opts.Log = zap.New(core)
+	for _, p := range prepare {
+		p(f)
+	}
+	f.start()
+	t.Cleanup(func() { require.NoError(t, f.Store.Close()) })
+	return f
+}
+
+// restart closes the store and starts another one.
+func (f *fakes) restart() {
+	f.Helper()
+	require.NoError(f, f.Store.Close())
+	f.start()
+}
+
+func (f *fakes) create(name string, partitions int32, configs ...string) backend.Topic {
+	f.Helper()
+	overrides := map[string]string{}
+	for i := 0; i+1 < len(configs); i += 2 {
+		overrides[configs[i]] = configs[i+1]
+	}
+	topic, err := f.CreateTopic(context.Background(), backend.NewTopic{Name: name, Partitions: partitions, Overrides: overrides})
+	require.NoError(f, err)
+	return topic
+}
+
+// start starts a store in place of the last one.
+func (f *fakes) start() {
+	f.Helper()
+	f.wire = &faketest.Client{Writer: f.server, Admin: f.server}
+	server, running := v08.Wrap(f.wire), tasks.New()
+	guard := diskguard.New(f.opts.Log, running)
+	meta, err := metastore.Open(f.journal, 2*time.Second)
+	require.NoError(f, err)
+	configs, err := topicconfig.NewCatalog(nil)
+	require.NoError(f, err)
+	names, err := ParseNames("kafka", "kafka-gateway", f.cfg.TopicMap)
+	require.NoError(f, err)
+	c := New(Deps{Server: server, Meta: meta, Names: names, Configs: configs, Guard: guard, Tasks: running, Log: f.opts.Log})
+	f.Store = &Store{c, metastore.NewGroups(meta, c, metastore.DefaultMaxBytes)}
+	_, err = c.Load(context.Background(), f.Store)
+	require.NoError(f, err)
+}
+
+// find looks for a topic until the catalog is new enough to have seen what was
+// done to the server before.
+func (f *fakes) find(name string) (backend.Topic, error) {
+	f.Helper()
+	require.NoError(f, f.Refresh(context.Background(), time.Now()))
+	return f.Topic(context.Background(), name)
+}
+
+// age makes the last refresh a minute old.
+func (f *fakes) age() {
+	f.cache.mu.Lock()
+	defer f.cache.mu.Unlock()
+	f.cache.refreshed = time.Now().Add(-time.Minute)
+}
+
+// settings returns the retention of a topic in the server.
+func (f *fakes) settings(name string) driver.Retention {
+	f.Helper()
+	t, err := f.server.Topic(context.Background(), client.Topic{Stream: "kafka", Name: name})
+	require.NoError(f, err, name)
+	return limits(t.MessageExpiry, t.MaxTopicSize)
+}
+
+func limits(expiry iggcon.Duration, size uint64) driver.Retention {
+	return driver.Retention{Expiry: expiry, MaxSize: size}
+}

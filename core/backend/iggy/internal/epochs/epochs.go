@@ -1,0 +1,86 @@
+// Package epochs keeps the leader epochs of topics, and the offsets at which they begin.
+//
+// Every start raises the epoch of all topics, because a start cannot tell whether the
+// server was restored or has lost a tail. A truncation that is accepted while the gateway
+// runs raises the epoch of its topic.
+//
+// Iggy's messages have no epoch, so the journal holds a History for each partition. A
+// partition enters the current epoch at the first log end offset that the server reports,
+// so a start costs one commit however many partitions there are. The new entry is stored
+// before the gateway's first write, or with the log end offset once native clients have
+// written. If it is lost, its records count for the previous epoch, which never makes a
+// consumer rewind.
+package epochs
+
+import (
+	"context"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/google/uuid"
+
+	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
+	"github.com/iggykafka/gateway/internal/leaderepoch"
+)
+
+// Topics holds the current epoch of each topic. In the zero value all are in epoch 0.
+type Topics struct {
+	mu      sync.RWMutex
+	byTopic map[uuid.UUID]int32
+	highest int32
+}
+
+// Of returns the epoch of a topic.
+func (t *Topics) Of(topic uuid.UUID) int32 {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	return t.byTopic[topic]
+}
+
+// Highest returns the highest epoch of any topic.
+func (t *Topics) Highest() int32 {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	return t.highest
+}
+
+// Begin moves topics above every stored epoch. A gateway calls it when it takes over an
+// internal stream that was in use before.
+func (t *Topics) Begin(ctx context.Context, meta *metastore.Store, now time.Time, topics []uuid.UUID) error {
+	if len(topics) == 0 {
+		return nil
+	}
+	var stored History
+	if b, ok := meta.Get(metastore.KeyEpoch); ok {
+		var err error
+		if stored, err = DecodeHistory(b); err != nil {
+			return fmt.Errorf("%w: journal key %q: %w", backend.ErrStorage, metastore.KeyEpoch, err)
+		}
+	}
+	return t.raise(ctx, meta, leaderepoch.Next(stored.Latest().Epoch, now), topics)
+}
+
+// Raise moves one topic to a later epoch. Calls must not overlap.
+func (t *Topics) Raise(ctx context.Context, meta *metastore.Store, now time.Time, topic uuid.UUID) error {
+	return t.raise(ctx, meta, leaderepoch.Next(t.Of(topic), now), []uuid.UUID{topic})
+}
+
+// raise stores the epoch before any client can see it.
+func (t *Topics) raise(ctx context.Context, meta *metastore.Store, epoch int32, topics []uuid.UUID) error {
+	highest := History{{Epoch: max(epoch, t.Highest())}}
+	if err := meta.Set(ctx, metastore.KeyEpoch, highest.Encode()); err != nil {
+		return err
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.byTopic == nil {
+		t.byTopic = make(map[uuid.UUID]int32, len(topics))
+	}
+	for _, id := range topics {
+		t.byTopic[id] = epoch
+	}
+	t.highest = max(t.highest, epoch)
+	return nil
+}

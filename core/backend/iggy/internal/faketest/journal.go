@@ -1,0 +1,139 @@
+package faketest
+
+import (
+	"context"
+	"iter"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+
+	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/backend/iggy/journal"
+)
+
+// Journal is a metastore.Journal in memory. Its content outlives its owner.
+type Journal struct {
+	Mu        sync.Mutex
+	Pairs     map[string][]byte
+	err       error
+	stale     error // of Current
+	LeaseLost chan struct{}
+	Before    func([]journal.Change) // each commit
+	Turn      sync.Mutex             // of commits
+	// Overtaker is called once, before the next commit has its turn.
+	Overtaker atomic.Pointer[func()]
+}
+
+// NewJournal returns an empty journal.
+func NewJournal() *Journal {
+	return &Journal{Pairs: map[string][]byte{}, LeaseLost: make(chan struct{})}
+}
+
+func (l *Journal) Get(key string) ([]byte, bool) {
+	l.Mu.Lock()
+	defer l.Mu.Unlock()
+	v, ok := l.Pairs[key]
+	return v, ok
+}
+
+func (l *Journal) Scan(prefix string) iter.Seq2[string, []byte] {
+	l.Mu.Lock()
+	moment := maps.Clone(l.Pairs)
+	l.Mu.Unlock()
+	return func(yield func(string, []byte) bool) {
+		for _, key := range slices.Sorted(maps.Keys(moment)) {
+			if strings.HasPrefix(key, prefix) && !yield(key, moment[key]) {
+				return
+			}
+		}
+	}
+}
+
+func (l *Journal) Commit(_ context.Context, changes []journal.Change) error {
+	l.takeTurn()
+	defer l.Turn.Unlock()
+	return l.commit(changes)
+}
+
+func (l *Journal) Amend(_ context.Context, decide func() []journal.Change) error {
+	l.takeTurn()
+	defer l.Turn.Unlock()
+	if changes := decide(); len(changes) > 0 {
+		return l.commit(changes)
+	}
+	return nil
+}
+
+func (l *Journal) takeTurn() {
+	if overtake := l.Overtaker.Swap(nil); overtake != nil {
+		(*overtake)()
+	}
+	l.Turn.Lock()
+}
+
+func (l *Journal) commit(changes []journal.Change) error {
+	if l.Before != nil {
+		l.Before(changes)
+	}
+	size := 0
+	for _, c := range changes {
+		size += len(c.Key) + len(c.Value)
+	}
+	if size > journal.MaxCommit {
+		return backend.ErrTooLarge
+	}
+	l.Mu.Lock()
+	defer l.Mu.Unlock()
+	if l.err != nil {
+		return l.err
+	}
+	for _, c := range changes {
+		if c.Value == nil {
+			delete(l.Pairs, c.Key)
+		} else {
+			l.Pairs[c.Key] = c.Value
+		}
+	}
+	return nil
+}
+
+func (l *Journal) Fail(err error) {
+	l.Mu.Lock()
+	defer l.Mu.Unlock()
+	l.err = err
+}
+
+func (l *Journal) Outdate(err error) {
+	l.Mu.Lock()
+	defer l.Mu.Unlock()
+	l.stale = err
+}
+
+// Keys returns the number of pairs of a kind.
+func (l *Journal) Keys(kind string) (n int) {
+	for range l.Scan(kind) {
+		n++
+	}
+	return n
+}
+
+func (l *Journal) Size() (bytes int64) {
+	l.Mu.Lock()
+	defer l.Mu.Unlock()
+	for key, value := range l.Pairs {
+		bytes += int64(len(key) + len(value))
+	}
+	return bytes
+}
+
+// Current returns what outdate has said.
+func (l *Journal) Current(context.Context) error {
+	l.Mu.Lock()
+	defer l.Mu.Unlock()
+	return l.stale
+}
+
+func (l *Journal) Close() error          { return nil }
+func (l *Journal) Lost() <-chan struct{} { return l.LeaseLost }

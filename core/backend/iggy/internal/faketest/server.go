@@ -1,0 +1,270 @@
+// Package faketest has in-memory fakes of an Iggy 0.8 client and of the journal, for tests
+// that need neither sockets nor real time.
+package faketest
+
+import (
+	"context"
+	"sync"
+	"testing"
+
+	iggcon "github.com/apache/iggy/foreign/go/contracts"
+	ierror "github.com/apache/iggy/foreign/go/errors"
+	"github.com/stretchr/testify/require"
+
+	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/backend/iggy/client"
+)
+
+// Server has streams and topics that behave like those of Iggy 0.8.0, but no records.
+// Change its fields inside Set.
+type Server struct {
+	client.Users // nil: it has none
+
+	mu      sync.Mutex
+	Streams map[string]map[string]*iggcon.Topic
+	later   map[*iggcon.Topic]uint64 // created_at after the next start
+	freed   map[string][]uint32      // numbers to use again, by stream
+	clock   uint64                   // µs
+	run     uint32
+	segment uint64
+	Err     error            // of everything
+	Errs    map[string]error // by method
+	Silent  chan struct{}    // while set, nothing is answered
+	calls   map[string]int
+	Strict  bool   // UpdateTopic checks the size too
+	Listed  func() // called once, after the next list of topics
+}
+
+// Admin is the part of a client that moves no messages.
+type Admin interface {
+	client.Topics
+	client.Peers
+	client.Users
+	Stats(context.Context) (*iggcon.Stats, error)
+	Generation() uint64
+	Start(context.Context) error
+	Close()
+}
+
+// Client is a client whose two halves a test can replace.
+type Client struct {
+	client.Writer
+	Admin
+}
+
+func (*Client) Up() bool { return true }
+
+// NewServer returns an empty server.
+func NewServer() *Server {
+	return &Server{
+		Streams: map[string]map[string]*iggcon.Topic{}, later: map[*iggcon.Topic]uint64{}, clock: 1_700_000_000_000_000,
+		freed: map[string][]uint32{}, run: 1, segment: 1 << 30, Errs: map[string]error{}, calls: map[string]int{},
+	}
+}
+
+// enter counts a call and returns its error, with mu held when there is none.
+func (f *Server) enter(ctx context.Context, method string) error {
+	f.mu.Lock()
+	f.calls[method]++
+	err, silent := f.Err, f.Silent
+	if err == nil {
+		err = f.Errs[method]
+	}
+	if err != nil || silent != nil {
+		f.mu.Unlock()
+	}
+	if silent != nil && err == nil {
+		select {
+		case <-silent:
+			return backend.ErrUnavailable
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+	return err
+}
+
+// Set changes the server under its lock.
+func (f *Server) Set(change func()) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	change()
+}
+
+func (f *Server) Count(method string) int {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.calls[method]
+}
+
+func (f *Server) tick() uint64 { f.clock += 1000; return f.clock }
+
+// Restart is what a server's start does to the times and settings of topics.
+func (f *Server) Restart() {
+	f.Set(func() {
+		f.run++
+		for t, created := range f.later {
+			t.CreatedAt = created
+		}
+		clear(f.later)
+	})
+}
+
+// Native makes a topic as an Iggy client does.
+func (f *Server) Native(t testing.TB, stream, name string, partitions uint32, expiry iggcon.Duration, size uint64) {
+	t.Helper()
+	_, err := f.EnsureStream(t.Context(), stream)
+	require.NoError(t, err)
+	_, err = f.CreateTopic(t.Context(), client.Topic{Stream: stream, Name: name}, client.TopicSettings{Partitions: partitions, Expiry: expiry, MaxSize: size})
+	require.NoError(t, err)
+}
+
+func (f *Server) topic(at client.Topic) (*iggcon.Topic, error) {
+	t := f.Streams[at.Stream][at.Name]
+	if t == nil {
+		return nil, ierror.ErrTopicIdNotFound
+	}
+	return t, nil
+}
+
+func (f *Server) EnsureStream(ctx context.Context, name string) (iggcon.Stream, error) {
+	if err := f.enter(ctx, "EnsureStream"); err != nil {
+		return iggcon.Stream{}, err
+	}
+	defer f.mu.Unlock()
+	if f.Streams[name] == nil {
+		f.Streams[name] = map[string]*iggcon.Topic{}
+	}
+	return iggcon.Stream{Name: name}, nil
+}
+
+// Topics gives an empty list for a stream that is not there, as the server does.
+func (f *Server) Topics(ctx context.Context, stream string) ([]iggcon.Topic, error) {
+	if err := f.enter(ctx, "Topics"); err != nil {
+		return nil, err
+	}
+	var all []iggcon.Topic
+	for _, t := range f.Streams[stream] {
+		all = append(all, *t)
+	}
+	listed := f.Listed
+	f.Listed = nil
+	f.mu.Unlock()
+	if listed != nil {
+		listed()
+	}
+	return all, nil
+}
+
+func (f *Server) Topic(ctx context.Context, at client.Topic) (*iggcon.TopicDetails, error) {
+	if err := f.enter(ctx, "Topic"); err != nil {
+		return nil, err
+	}
+	defer f.mu.Unlock()
+	t, err := f.topic(at)
+	if err != nil {
+		return nil, err
+	}
+	return &iggcon.TopicDetails{Topic: *t}, nil
+}
+
+func (f *Server) CreateTopic(ctx context.Context, at client.Topic, with client.TopicSettings) (*iggcon.TopicDetails, error) {
+	if err := f.enter(ctx, "CreateTopic"); err != nil {
+		return nil, err
+	}
+	defer f.mu.Unlock()
+	switch topics := f.Streams[at.Stream]; {
+	case topics == nil:
+		return nil, ierror.ErrStreamIdNotFound
+	case topics[at.Name] != nil:
+		return nil, ierror.ErrTopicNameAlreadyExists
+	case with.MaxSize != 0 && with.MaxSize < f.segment:
+		return nil, ierror.ErrInvalidTopicSize
+	default:
+		id := uint32(len(topics))
+		if freed := f.freed[at.Stream]; len(freed) > 0 {
+			id, f.freed[at.Stream] = freed[len(freed)-1], freed[:len(freed)-1]
+		}
+		t := &iggcon.Topic{
+			Id: id, Name: at.Name, CreatedAt: f.tick(), PartitionsCount: with.Partitions,
+			MessageExpiry: with.Expiry, MaxTopicSize: with.MaxSize,
+		}
+		topics[at.Name], f.later[t] = t, f.tick()
+		return &iggcon.TopicDetails{Topic: *t}, nil
+	}
+}
+
+func (f *Server) UpdateTopic(ctx context.Context, at client.Topic, expiry iggcon.Duration, size uint64) error {
+	if err := f.enter(ctx, "UpdateTopic"); err != nil {
+		return err
+	}
+	defer f.mu.Unlock()
+	t, err := f.topic(at)
+	if err != nil {
+		return err
+	}
+	if f.Strict && size < f.segment {
+		return ierror.ErrInvalidTopicSize
+	}
+	t.MessageExpiry, t.MaxTopicSize = expiry, size
+	return nil
+}
+
+func (f *Server) AddPartitions(ctx context.Context, at client.Topic, more uint32) error {
+	if err := f.enter(ctx, "AddPartitions"); err != nil {
+		return err
+	}
+	defer f.mu.Unlock()
+	t, err := f.topic(at)
+	if err == nil {
+		t.PartitionsCount += more
+	}
+	return err
+}
+
+func (f *Server) DeleteTopic(ctx context.Context, at client.Topic) error {
+	if err := f.enter(ctx, "DeleteTopic"); err != nil {
+		return err
+	}
+	defer f.mu.Unlock()
+	t, err := f.topic(at)
+	if err == nil {
+		delete(f.Streams[at.Stream], at.Name)
+		delete(f.later, t)
+		f.freed[at.Stream] = append(f.freed[at.Stream], t.Id)
+	}
+	return err
+}
+
+func (f *Server) Stats(ctx context.Context) (*iggcon.Stats, error) {
+	if err := f.enter(ctx, "Stats"); err != nil {
+		return nil, err
+	}
+	defer f.mu.Unlock()
+	return &iggcon.Stats{ProcessId: f.run, StartTime: uint64(f.run), IggyServerVersion: "0.8.0"}, nil
+}
+
+// Generation is of a client that has one connection.
+func (f *Server) Generation() uint64 {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return uint64(f.run)
+}
+
+func (f *Server) Send(context.Context, client.Topic, uint32, []iggcon.IggyMessage) error {
+	return backend.ErrUnavailable
+}
+
+func (f *Server) SendBy(context.Context, uint64, client.Topic, uint32, []iggcon.IggyMessage) (uint64, error) {
+	return 0, backend.ErrUnavailable
+}
+
+func (f *Server) Poll(context.Context, client.Topic, uint32, iggcon.PollingStrategy, uint32) (client.Polled, error) {
+	return client.Polled{}, backend.ErrUnavailable
+}
+
+func (f *Server) Settle(context.Context, *client.Lost) error { return nil }
+func (f *Server) Locals() []string                           { return nil }
+func (f *Server) Clients(context.Context) ([]string, error)  { return nil, nil }
+func (f *Server) Start(context.Context) error                { return nil }
+func (f *Server) Close()                                     {}

@@ -1,0 +1,36 @@
+package gaps
+
+import (
+	"encoding/binary"
+	"fmt"
+
+	"github.com/iggykafka/gateway/core/backend"
+)
+
+// Encode returns the stored form of ascending ranges, which is nil for none. Each range
+// is two uvarints: the distance from the previous range, and its length.
+func Encode(ranges []Range) []byte {
+	var b []byte
+	last := int64(0)
+	for _, r := range ranges {
+		b = binary.AppendUvarint(b, uint64(r.First-last))
+		b = binary.AppendUvarint(b, uint64(r.Next-r.First))
+		last = r.Next
+	}
+	return b
+}
+
+// Decode reverses Encode. Its error matches backend.ErrStorage.
+func Decode(b []byte) (ranges []Range, err error) {
+	last := int64(0)
+	for len(b) > 0 {
+		distance, n := binary.Uvarint(b)
+		length, m := binary.Uvarint(b[max(n, 0):])
+		r := Range{First: last + int64(distance), Next: last + int64(distance) + int64(length)}
+		if n <= 0 || m <= 0 || r.First < last || r.Next <= r.First || len(ranges) == MaxDiscarded {
+			return nil, fmt.Errorf("%w: offset ranges in the journal are corrupt", backend.ErrStorage)
+		}
+		ranges, b, last = append(ranges, r), b[n+m:], r.Next
+	}
+	return ranges, nil
+}

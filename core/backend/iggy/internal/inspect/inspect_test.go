@@ -1,0 +1,61 @@
+package inspect
+
+import (
+	"context"
+	"testing"
+
+	iggcon "github.com/apache/iggy/foreign/go/contracts"
+	"github.com/stretchr/testify/require"
+
+	"github.com/iggykafka/gateway/core/backend/iggy/client"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/v08"
+)
+
+// A server that saves late is not taken for a safe one because somebody else has it
+// write in the moment of the look.
+func TestCheckBesideOthersThatWrite(t *testing.T) {
+	t.Parallel()
+	for name, one := range map[string]struct {
+		server lateServer
+		saved  bool
+	}{
+		"saves late":                         {lateServer{keeps: 1 << 20}, false},
+		"saves late, others write meanwhile": {lateServer{keeps: 1 << 20, others: 4 << 20}, false},
+		"saves at once":                      {lateServer{}, true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			saved, err := Inspector{InternalStream: "internal", Server: v08.Wrap(&one.server)}.savesBeforeResponse(t.Context())
+			require.NoError(t, err)
+			require.Equal(t, one.saved, saved)
+		})
+	}
+}
+
+// lateServer writes what it was sent once that is more than it keeps, and others, in
+// bytes, with the first message.
+type lateServer struct {
+	v08.Client                   // what is not asked for
+	keeps, others, kept, written int
+}
+
+func (s *lateServer) Topics(context.Context, string) ([]iggcon.Topic, error) {
+	return []iggcon.Topic{{Name: probeTopic}}, nil
+}
+
+func (s *lateServer) Stats(context.Context) (*iggcon.Stats, error) {
+	return &iggcon.Stats{WrittenBytes: uint64(s.written)}, nil
+}
+
+func (s *lateServer) Send(_ context.Context, _ client.Topic, _ uint32, messages []iggcon.IggyMessage) error {
+	for _, m := range messages {
+		s.kept += len(m.Payload)
+	}
+	s.written += s.others
+	s.others = 0
+	if s.kept > s.keeps {
+		s.written += s.kept
+		s.kept = 0
+	}
+	return nil
+}

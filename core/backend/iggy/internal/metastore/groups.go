@@ -1,0 +1,230 @@
+package metastore
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"iter"
+	"slices"
+	"time"
+
+	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/backend/iggy/journal"
+	"github.com/iggykafka/gateway/core/backend/offsetvalue"
+)
+
+// DefaultMaxBytes is the journal size at which it accepts no more committed offsets. The
+// whole journal is in memory and is read at every start, and offsets may never expire.
+// This size holds about two million of them.
+const DefaultMaxBytes = 256 << 20
+
+// Topics tells Groups which partitions exist.
+type Topics interface {
+	// TopicOf returns the name of a partition's topic, if the partition exists. It sends
+	// no request.
+	TopicOf(backend.Partition) (name string, exists bool)
+}
+
+// Groups stores committed offsets and group states. Its methods follow backend.Offsets and
+// backend.Groups.
+//
+// It does not use Iggy's consumer offsets. Those are keyed by a hash of the group's name,
+// cannot be listed, and have no metadata.
+type Groups struct {
+	store    *Store
+	topics   Topics
+	maxBytes int64
+}
+
+// NewGroups returns the groups in a store. See DefaultMaxBytes for maxBytes.
+func NewGroups(store *Store, topics Topics, maxBytes int64) *Groups {
+	return &Groups{store: store, topics: topics, maxBytes: maxBytes}
+}
+
+func (g *Groups) exists(p backend.Partition) bool {
+	_, exists := g.topics.TopicOf(p)
+	return exists
+}
+
+// CommitOffsets stores all commits atomically. If the journal is full, it returns
+// backend.ErrTooLarge for a new partition or for longer metadata.
+func (g *Groups) CommitOffsets(ctx context.Context, group string, commits []backend.Commit) error {
+	g.store.committing.RLock()
+	defer g.store.committing.RUnlock()
+	full := g.store.Size() >= g.maxBytes
+	changes := make([]journal.Change, 0, len(commits))
+	for _, c := range commits {
+		if !g.exists(c.Partition) {
+			continue
+		}
+		key := offsetKey(group, c.Partition)
+		before, known := g.store.Get(key)
+		if c.Offset < 0 {
+			if known {
+				changes = append(changes, journal.Change{Key: key})
+			}
+			continue
+		}
+		value := offsetvalue.Encode(c.CommittedOffset)
+		if full && len(value) > len(before) {
+			return fmt.Errorf("%w: the gateway's metadata in Iggy has reached %d bytes, so it accepts no offsets for new groups or partitions "+
+				"and no longer metadata; delete unused groups", backend.ErrTooLarge, g.maxBytes)
+		}
+		changes = append(changes, journal.Change{Key: key, Value: value})
+	}
+	if len(changes) == 0 {
+		return nil
+	}
+	return g.store.CommitInTime(ctx, changes...)
+}
+
+// FetchOffsets returns a group's offsets for the given partitions, or for all if nil.
+func (g *Groups) FetchOffsets(_ context.Context, group string, partitions []backend.Partition) (map[backend.Partition]backend.CommittedOffset, error) {
+	found := map[backend.Partition]backend.CommittedOffset{}
+	for p, value := range g.stored(group, partitions) {
+		if !g.exists(p) {
+			continue
+		}
+		offset, err := decodeOffset(group, value)
+		if err != nil {
+			return nil, err
+		}
+		found[p] = offset
+	}
+	return found, nil
+}
+
+// stored yields a group's encoded offsets for the given partitions, or for all if nil.
+func (g *Groups) stored(group string, partitions []backend.Partition) iter.Seq2[backend.Partition, []byte] {
+	return func(yield func(backend.Partition, []byte) bool) {
+		for _, p := range partitions {
+			if value, ok := g.store.Get(offsetKey(group, p)); ok && !yield(p, value) {
+				return
+			}
+		}
+		if partitions != nil {
+			return
+		}
+		for key, value := range g.store.Scan(offsetPrefix(group)) {
+			if _, p, ok := splitOffsetKey(key); ok && !yield(p, value) {
+				return
+			}
+		}
+	}
+}
+
+func decodeOffset(group string, value []byte) (backend.CommittedOffset, error) {
+	offset, err := offsetvalue.Decode(value)
+	if err != nil {
+		return offset, fmt.Errorf("%w: committed offset of group %q: %w", backend.ErrStorage, group, err)
+	}
+	return offset, nil
+}
+
+// OffsetGroups returns the sorted names of the groups that have committed offsets.
+func (g *Groups) OffsetGroups() []string {
+	var groups []string
+	for key := range g.store.Scan(KeyOffset) {
+		group, p, ok := splitOffsetKey(key)
+		if ok && (len(groups) == 0 || groups[len(groups)-1] != group) && g.exists(p) {
+			groups = append(groups, group)
+		}
+	}
+	return groups
+}
+
+// DeleteOffsets deletes all offsets of a group.
+func (g *Groups) DeleteOffsets(ctx context.Context, group string) error {
+	var changes []journal.Change
+	for key := range g.store.Scan(offsetPrefix(group)) {
+		changes = append(changes, journal.Change{Key: key})
+	}
+	ctx, cancel := g.store.WithTimeout(ctx)
+	defer cancel()
+	return g.store.CommitAll(ctx, changes)
+}
+
+// EachGroup visits every group that has a state or offsets. visit must not modify the state.
+func (g *Groups) EachGroup(ctx context.Context, visit func(group string, state []byte) error) error {
+	withOffsets := g.OffsetGroups()
+	all := slices.Clone(withOffsets)
+	for key := range g.store.Scan(KeyGroup) {
+		all = append(all, unescapeGroup(key[len(KeyGroup):]))
+	}
+	slices.Sort(all)
+	for _, group := range slices.Compact(all) {
+		if err := ctx.Err(); err != nil {
+			return err
+		}
+		state, saved := g.store.Get(groupStateKey(group))
+		if !saved {
+			if _, ok := slices.BinarySearch(withOffsets, group); !ok {
+				continue // deleted since the scan
+			}
+		}
+		if err := visit(group, state); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// SaveGroup stores a group's state, or deletes it if nil. It commits a deletion even if
+// there is no state, because an earlier call may still be in flight.
+func (g *Groups) SaveGroup(ctx context.Context, group string, state []byte) error {
+	if len(state) > backend.MaxGroupState {
+		return fmt.Errorf("%w: the state of group %q has %d bytes, limit %d", backend.ErrTooLarge, group, len(state), backend.MaxGroupState)
+	}
+	return g.store.CommitInTime(ctx, journal.Change{Key: groupStateKey(group), Value: state})
+}
+
+// ExpireOffsets deletes the offsets that were committed before a time, except for topics
+// to keep, and returns how many are left. An offset that is committed again meanwhile stays.
+func (g *Groups) ExpireOffsets(ctx context.Context, group string, before time.Time, keep func(topic string) bool) (left int, err error) {
+	expired, left, err := g.findExpired(group, before, keep)
+	if err != nil || len(expired) == 0 {
+		return left, err
+	}
+	ctx, cancel := g.store.WithTimeout(ctx)
+	defer cancel()
+	for chunk := range chunks(expired) {
+		if err := g.deleteUnchanged(ctx, chunk); err != nil {
+			return 0, err
+		}
+	}
+	_, left, err = g.findExpired(group, time.Time{}, nil)
+	return left, err
+}
+
+// findExpired returns the keys and values of the expired offsets, and the number of others.
+func (g *Groups) findExpired(group string, before time.Time, keep func(topic string) bool) (expired []journal.Change, others int, err error) {
+	for p, value := range g.stored(group, nil) {
+		topic, exists := g.topics.TopicOf(p)
+		if !exists {
+			continue // it will be removed with its topic
+		}
+		offset, err := decodeOffset(group, value)
+		if err != nil {
+			return nil, 0, err
+		}
+		if offset.CommitTime.Before(before) && (keep == nil || !keep(topic)) {
+			expired = append(expired, journal.Change{Key: offsetKey(group, p), Value: value})
+		} else {
+			others++
+		}
+	}
+	return expired, others, nil
+}
+
+// deleteUnchanged atomically deletes the keys that still have the given values.
+func (g *Groups) deleteUnchanged(ctx context.Context, pairs []journal.Change) error {
+	return g.store.Amend(ctx, func() []journal.Change {
+		changes := make([]journal.Change, 0, len(pairs))
+		for _, pair := range pairs {
+			if now, ok := g.store.Get(pair.Key); ok && bytes.Equal(now, pair.Value) {
+				changes = append(changes, journal.Change{Key: pair.Key})
+			}
+		}
+		return changes
+	})
+}

@@ -1,0 +1,81 @@
+package metastore
+
+import (
+	"context"
+	"encoding/base64"
+	"math/rand/v2"
+
+	"github.com/google/uuid"
+
+	"github.com/iggykafka/gateway/core/backend/iggy/journal"
+)
+
+// idBlock is the number of producer ids that one commit reserves.
+const idBlock = 1000
+
+// A producer id is a random salt, which each gateway process chooses, followed by a
+// number from the journal. The ids in a log's tail decide which batches are duplicates.
+// Without the salt, the producers of another gateway or of a lost internal stream would
+// be mistaken for this gateway's, and their new records dropped.
+const (
+	saltBits   = 30
+	numberBits = 32
+)
+
+// ClusterID returns the cluster id. It creates one if the journal has none.
+func (s *Store) ClusterID(ctx context.Context) (string, error) {
+	if v, ok := s.Get(KeyCluster); ok {
+		return string(v), nil
+	}
+	random := uuid.New()
+	id := base64.RawURLEncoding.EncodeToString(random[:])
+	return id, s.Set(ctx, KeyCluster, []byte(id))
+}
+
+// ProducerIDs allocates producer ids. It is safe for concurrent use.
+type ProducerIDs struct {
+	store     *Store
+	lock      chan struct{} // a mutex whose wait ends with a context
+	salt      int64
+	next, end int64 // the unused part of the block, without the salt
+}
+
+// NewProducerIDs returns an allocator that has not reserved any id yet.
+func NewProducerIDs(store *Store) *ProducerIDs {
+	return &ProducerIDs{store: store, lock: make(chan struct{}, 1)}
+}
+
+// Next returns a new id. The rest of a block is available while Iggy is unreachable.
+func (p *ProducerIDs) Next(ctx context.Context) (int64, error) {
+	select {
+	case p.lock <- struct{}{}:
+	case <-ctx.Done():
+		return -1, ctx.Err()
+	}
+	defer func() { <-p.lock }()
+	if p.next == p.end {
+		if err := p.reserve(ctx); err != nil {
+			return -1, err
+		}
+	}
+	id := p.salt + p.next
+	p.next++
+	return id, nil
+}
+
+// reserve takes the next block permanently. A block whose reservation has an unknown
+// outcome is not used. The next attempt starts from what the journal has then.
+func (p *ProducerIDs) reserve(ctx context.Context) error {
+	first, err := p.store.Number(KeyProducers)
+	if err != nil {
+		return err
+	}
+	if err := p.store.Commit(ctx, []journal.Change{SetNumber(KeyProducers, first+idBlock)}); err != nil {
+		return err
+	}
+	if p.end == 0 {
+		p.salt = rand.Int64N(1<<saltBits) << numberBits // #nosec G404 -- ids must differ, and are not secret
+	}
+	p.next, p.end = first, first+idBlock
+	return nil
+}

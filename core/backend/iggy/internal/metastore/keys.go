@@ -1,0 +1,80 @@
+package metastore
+
+import (
+	"encoding/binary"
+	"strings"
+
+	"github.com/google/uuid"
+
+	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+)
+
+// The journal's keys and key prefixes. Each comment has the rest of the key, and the value.
+const (
+	KeyCluster   = "cluster"   // → cluster id
+	KeyProducers = "producers" // → first producer id that is not reserved
+	KeyEpoch     = "epoch"     // → highest leader epoch, as a history of one entry
+	KeyTopic     = "t/"        // stream, 0, topic id in Iggy → TopicEntry
+	KeyPending   = "p/"        // stream, 0, name in Iggy → configs of a topic that is being created
+	KeyOffset    = "o/"        // group, topic, partition → committed offset
+	KeyGroup     = "g/"        // group → its state
+	KeyEntry     = "v/"        // kind, 0, name → value of backend.Entries
+
+	KeyConfigs    = "c/" // topic → config overrides
+	KeyEnd        = "e/" // topic, partition → log end offset
+	KeyStart      = "s/" // topic, partition → log start offset for Kafka clients
+	KeySkew       = "l/" // topic, partition → timestamp skew in ms
+	KeyFailedSend = "f/" // topic, partition → the send that Iggy failed to save
+	KeyDiscarded  = "x/" // topic, partition → discarded offset ranges
+	KeyHistory    = "h/" // topic, partition → leader epoch history
+)
+
+// topicPrefixes are the prefixes that a topic id follows. All keys under them are removed
+// with their topic.
+var topicPrefixes = []string{KeyConfigs, KeyEnd, KeyStart, KeySkew, KeyDiscarded, KeyHistory, KeyFailedSend}
+
+// TopicKey returns the key of a topic's value. It is also the prefix of its PartitionKeys.
+func TopicKey(prefix string, id uuid.UUID) string { return prefix + string(id[:]) }
+
+// PartitionKey returns the key of a partition's value.
+func PartitionKey(prefix string, p backend.Partition) string {
+	return string(binary.BigEndian.AppendUint32([]byte(TopicKey(prefix, p.Topic)), uint32(p.Index)))
+}
+
+// PendingKey holds a topic's configs from before its creation until it has a TopicEntry.
+// A topic that is created just before a crash therefore keeps its configs.
+func PendingKey(t driver.Topic) string { return KeyPending + t.Stream + "\x00" + t.Name }
+
+func entryKey(kind, name string) string { return KeyEntry + kind + "\x00" + name }
+
+// In a key, groupEnd follows the name of a group, and zeroByte stands for a zero byte in
+// that name. No group's key is then a prefix of another's, and keys sort like names.
+const (
+	groupEnd = "\x00\x01"
+	zeroByte = "\x00\xff"
+)
+
+func escapeGroup(group string) string  { return strings.ReplaceAll(group, "\x00", zeroByte) }
+func unescapeGroup(name string) string { return strings.ReplaceAll(name, zeroByte, "\x00") }
+
+func groupStateKey(group string) string { return KeyGroup + escapeGroup(group) }
+
+// offsetPrefix is the prefix of a group's offset keys.
+func offsetPrefix(group string) string { return KeyOffset + escapeGroup(group) + groupEnd }
+
+func offsetKey(group string, p backend.Partition) string {
+	return PartitionKey(offsetPrefix(group), p)
+}
+
+// splitOffsetKey reverses offsetKey.
+func splitOffsetKey(key string) (group string, p backend.Partition, ok bool) {
+	const tail = len(groupEnd) + len(uuid.UUID{}) + 4
+	if len(key) < len(KeyOffset)+tail {
+		return "", p, false
+	}
+	name, rest := key[len(KeyOffset):len(key)-tail], key[len(key)-tail+len(groupEnd):]
+	p.Topic = uuid.UUID([]byte(rest[:len(uuid.UUID{})]))
+	p.Index = int32(binary.BigEndian.Uint32([]byte(rest[len(uuid.UUID{}):])))
+	return unescapeGroup(name), p, true
+}

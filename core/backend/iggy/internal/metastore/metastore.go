@@ -1,0 +1,156 @@
+// Package metastore stores what Iggy has no place for, as keys and values in the journal:
+// committed offsets, group states, ids, topic configs and the state of partitions.
+// keys.go lists all keys. Reads come from memory, so they work while Iggy is unreachable.
+package metastore
+
+import (
+	"bytes"
+	"context"
+	"encoding/binary"
+	"fmt"
+	"iter"
+	"sync"
+	"time"
+
+	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/backend/iggy/journal"
+)
+
+const (
+	// MaxChanges and MaxChangeBytes limit one commit of changes that need not be atomic.
+	// The bytes matter because a key can contain a long group name.
+	MaxChanges     = 1000
+	MaxChangeBytes = 4 << 20
+)
+
+// Journal is what a Store needs of a *journal.Journal.
+type Journal interface {
+	journal.View
+	// Size returns the bytes of all keys and values.
+	Size() int64
+	// Commit makes all changes or none, and returns when they are stored.
+	Commit(context.Context, []journal.Change) error
+	// Amend makes the changes that decide returns. It calls decide when every earlier
+	// commit is visible or never will be. decide must only read.
+	Amend(ctx context.Context, decide func() []journal.Change) error
+	// Current returns nil if this gateway certainly owned the journal a moment ago.
+	Current(context.Context) error
+	Close() error
+	// Lost is closed when another gateway owns the journal.
+	Lost() <-chan struct{}
+}
+
+// Store is a Journal with the gateway's keys and encodings.
+type Store struct {
+	Journal
+	timeout time.Duration
+	// committing is held shared while offsets are committed. RemoveTopics uses it to
+	// wait for commits that began before a topic was deleted.
+	committing sync.RWMutex
+}
+
+// Open checks that this version can read every value in the journal. Call it before any
+// value is changed. timeout limits the commits that clients wait for.
+func Open(j Journal, timeout time.Duration) (*Store, error) {
+	for key, value := range j.Scan("") {
+		if err := checkFormat(key, value); err != nil {
+			return nil, err
+		}
+	}
+	return &Store{Journal: j, timeout: timeout}, nil
+}
+
+// WithTimeout limits a context to the time that a client may wait for a commit.
+func (s *Store) WithTimeout(ctx context.Context) (context.Context, context.CancelFunc) {
+	return context.WithTimeout(ctx, s.timeout)
+}
+
+// CommitInTime is Commit for changes that a client waits for.
+func (s *Store) CommitInTime(ctx context.Context, changes ...journal.Change) error {
+	ctx, cancel := s.WithTimeout(ctx)
+	defer cancel()
+	return s.Commit(ctx, changes)
+}
+
+// Set stores one value, or deletes the key if value is nil.
+func (s *Store) Set(ctx context.Context, key string, value []byte) error {
+	return s.Commit(ctx, []journal.Change{{Key: key, Value: value}})
+}
+
+// CommitAll makes any number of changes in order, but not atomically.
+func (s *Store) CommitAll(ctx context.Context, changes []journal.Change) error {
+	for chunk := range chunks(changes) {
+		if err := s.Commit(ctx, chunk); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// chunks splits changes into commits of limited size.
+func chunks(changes []journal.Change) iter.Seq[[]journal.Change] {
+	return func(yield func([]journal.Change) bool) {
+		for len(changes) > 0 {
+			n := 0
+			for size := 0; n < min(len(changes), MaxChanges); n++ {
+				if size += len(changes[n].Key) + len(changes[n].Value); n > 0 && size > MaxChangeBytes {
+					break
+				}
+			}
+			if !yield(changes[:n]) {
+				return
+			}
+			changes = changes[n:]
+		}
+	}
+}
+
+// Number returns the value of a key that SetNumber wrote, or 0 if there is none.
+func (s *Store) Number(key string) (int64, error) {
+	b, ok := s.Get(key)
+	switch {
+	case !ok:
+		return 0, nil
+	case len(b) != 8:
+		return 0, corrupt(key)
+	}
+	return int64(binary.BigEndian.Uint64(b)), nil
+}
+
+// SetNumber returns the change that stores a number.
+func SetNumber(key string, n int64) journal.Change {
+	return journal.Change{Key: key, Value: binary.BigEndian.AppendUint64(nil, uint64(n))}
+}
+
+func corrupt(key string) error {
+	return fmt.Errorf("%w: journal key %q is corrupt", backend.ErrStorage, key)
+}
+
+// Entries implements backend.Entries.
+func (s *Store) Entries(kind string) map[string][]byte {
+	found := map[string][]byte{}
+	prefix := entryKey(kind, "")
+	for key, value := range s.Scan(prefix) {
+		found[key[len(prefix):]] = bytes.Clone(value)
+	}
+	return found
+}
+
+// ChangeEntries implements backend.Entries, with one atomic commit. Without changes it
+// waits until the outcome of all earlier commits is known: the journal decides them in
+// order, even across lost responses and restarts of the server.
+func (s *Store) ChangeEntries(ctx context.Context, kind string, changes map[string][]byte) error {
+	if err := backend.CheckEntries(kind, changes); err != nil {
+		return err
+	}
+	if len(changes) == 0 {
+		ctx, cancel := s.WithTimeout(ctx)
+		defer cancel()
+		return s.Amend(ctx, func() []journal.Change { return nil })
+	}
+	all := make([]journal.Change, 0, len(changes))
+	for name, value := range changes {
+		all = append(all, journal.Change{Key: entryKey(kind, name), Value: bytes.Clone(value)})
+	}
+	return s.CommitInTime(ctx, all...)
+}

@@ -1,0 +1,127 @@
+package metastore
+
+import (
+	"context"
+	"encoding/binary"
+	"encoding/json"
+	"fmt"
+	"strings"
+
+	"github.com/google/uuid"
+
+	"github.com/iggykafka/gateway/core/backend/iggy/journal"
+)
+
+// Slot is a topic's number in its stream. It survives a rename, and Iggy reuses it after
+// the topic is deleted.
+type Slot struct {
+	Stream string
+	Number uint32
+}
+
+func (s Slot) key() string {
+	return string(binary.BigEndian.AppendUint32([]byte(KeyTopic+s.Stream+"\x00"), s.Number))
+}
+
+// TopicEntry ties a Kafka topic id to the Iggy topic in a Slot.
+type TopicEntry struct {
+	ID uuid.UUID `json:"id"`
+	// Created is the topic's created_at as last seen, in µs. It can change once (see
+	// driver.Capabilities.CreationTimeDrifts).
+	Created uint64 `json:"created"`
+	// Run is the driver.RunID of the server process that reported Created.
+	Run string `json:"run,omitempty"`
+}
+
+// TopicEntries returns all entries.
+func (s *Store) TopicEntries() (map[Slot]TopicEntry, error) {
+	all := map[Slot]TopicEntry{}
+	for key, value := range s.Scan(KeyTopic) {
+		stream, number, ok := strings.Cut(key[len(KeyTopic):], "\x00")
+		var e TopicEntry
+		if err := json.Unmarshal(value, &e); err != nil || !ok || len(number) != 4 {
+			return nil, corrupt(key)
+		}
+		all[Slot{stream, binary.BigEndian.Uint32([]byte(number))}] = e
+	}
+	return all, nil
+}
+
+// SetTopicEntry returns the change that stores an entry.
+func SetTopicEntry(slot Slot, e TopicEntry) (journal.Change, error) {
+	b, err := json.Marshal(e)
+	return journal.Change{Key: slot.key(), Value: b}, err
+}
+
+// Overrides returns the topic config overrides under a key.
+func (s *Store) Overrides(key string) (map[string]string, error) {
+	b, ok := s.Get(key)
+	if !ok {
+		return nil, nil
+	}
+	var overrides map[string]string
+	if err := json.Unmarshal(b, &overrides); err != nil {
+		return nil, fmt.Errorf("%w: %w", corrupt(key), err)
+	}
+	return overrides, nil
+}
+
+// SetOverrides stores topic config overrides under a key, or deletes it if there are none.
+func (s *Store) SetOverrides(ctx context.Context, key string, overrides map[string]string) error {
+	if len(overrides) == 0 {
+		return s.Set(ctx, key, nil)
+	}
+	b, err := json.Marshal(overrides)
+	if err != nil {
+		return err
+	}
+	return s.Set(ctx, key, b)
+}
+
+// RemoveTopics removes everything that is stored under the ids of deleted topics, and then
+// the entries in the given slots. The catalog must not list the topics any more.
+func (s *Store) RemoveTopics(ctx context.Context, ids map[uuid.UUID]bool, slots []Slot) error {
+	// Wait for offset commits that still saw the topics.
+	s.committing.Lock()
+	//lint:ignore SA2001 the lock is a barrier
+	s.committing.Unlock()
+	changes := s.deletions(func(id uuid.UUID) bool { return ids[id] })
+	for _, slot := range slots { // last, because a retry finds the rest through them
+		changes = append(changes, journal.Change{Key: slot.key()})
+	}
+	return s.CommitAll(ctx, changes)
+}
+
+// RemoveOrphans removes the keys of topics that do not exist, and the configs of topics
+// that were never created. It returns the number of keys. Call it only during the start.
+func (s *Store) RemoveOrphans(ctx context.Context, existing []uuid.UUID) (int, error) {
+	exists := make(map[uuid.UUID]bool, len(existing))
+	for _, id := range existing {
+		exists[id] = true
+	}
+	var changes []journal.Change
+	for key := range s.Scan(KeyPending) {
+		changes = append(changes, journal.Change{Key: key})
+	}
+	changes = append(changes, s.deletions(func(id uuid.UUID) bool { return !exists[id] })...)
+	return len(changes), s.CommitAll(ctx, changes)
+}
+
+// deletions returns the changes that delete the keys of the selected topics.
+func (s *Store) deletions(selected func(uuid.UUID) bool) []journal.Change {
+	var changes []journal.Change
+	for _, prefix := range topicPrefixes {
+		for key := range s.Scan(prefix) {
+			id, err := uuid.FromBytes([]byte(key[len(prefix):min(len(key), len(prefix)+len(uuid.UUID{}))]))
+			if err != nil || selected(id) {
+				changes = append(changes, journal.Change{Key: key})
+			}
+		}
+	}
+	for key := range s.Scan(KeyOffset) {
+		if _, p, ok := splitOffsetKey(key); !ok || selected(p.Topic) {
+			changes = append(changes, journal.Change{Key: key})
+		}
+	}
+	return changes
+}

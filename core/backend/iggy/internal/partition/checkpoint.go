@@ -1,0 +1,92 @@
+package partition
+
+import (
+	"context"
+	"sync/atomic"
+	"time"
+
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/tasks"
+	"github.com/iggykafka/gateway/core/backend/iggy/journal"
+)
+
+// checkpoint is the progress of a log end offset into the journal. Iggy can forget that
+// offset. A partition whose segments have all expired may restart at 0, and a server that
+// acknowledges before it saves loses the last messages when it is killed. Either way,
+// offsets would be assigned again to other records.
+type checkpoint struct {
+	seen     atomic.Int64 // the highest end that is certainly stored in Iggy
+	previous atomic.Int64 // seen, one interval earlier
+	saved    atomic.Int64 // what this process has written to the journal
+}
+
+// observe raises seen.
+func (c *checkpoint) observe(end int64) { raise(&c.seen, end) }
+
+// rewind lowers the end after an accepted truncation.
+func (c *checkpoint) rewind(end int64) {
+	c.seen.Store(end)
+	c.previous.Store(end)
+}
+
+// raise sets v to at least n.
+func raise(v *atomic.Int64, n int64) {
+	for {
+		if old := v.Load(); n <= old || v.CompareAndSwap(old, n) {
+			return
+		}
+	}
+}
+
+// knownEnd returns the highest end that this process or the journal knows, or 0.
+func (p *Partition) knownEnd() int64 {
+	return max(p.storedNumber(metastore.KeyEnd, "log end offset"), p.checkpoint.seen.Load(), p.trimmed.Load())
+}
+
+func (p *Partition) endChange(end int64) journal.Change {
+	return metastore.SetNumber(p.key(metastore.KeyEnd), end)
+}
+
+// CheckpointEvery stores log end offsets at an interval, until ctx ends. It stores those of
+// one interval earlier.
+func (l *Logs) CheckpointEvery(ctx context.Context, interval time.Duration) {
+	tasks.Every(ctx, interval, func() bool {
+		l.saveEnds(ctx, func(c *checkpoint) int64 { return c.previous.Load() })
+		return true
+	})
+}
+
+// Checkpoint stores the latest log end offsets.
+func (l *Logs) Checkpoint(ctx context.Context) {
+	l.saveEnds(ctx, func(c *checkpoint) int64 { return c.seen.Load() })
+}
+
+// saveEnds stores the ends and the epoch histories that the journal lacks. After an error,
+// the next call tries again.
+func (l *Logs) saveEnds(ctx context.Context, endOf func(*checkpoint) int64) {
+	if l.env.checkpointing.Acquire(ctx, 1) != nil {
+		return
+	}
+	defer l.env.checkpointing.Release(1)
+	var changes []journal.Change
+	var confirmations []func()
+	for p := range l.all() {
+		end := endOf(&p.checkpoint)
+		if end > p.checkpoint.saved.Load() {
+			changes = append(changes, p.endChange(end))
+			confirmations = append(confirmations, func() { p.checkpoint.saved.Store(end) })
+		}
+		if h := p.unsavedHistory(); h != nil && end > h.Latest().Offset {
+			changes = append(changes, p.historyChange(h))
+			confirmations = append(confirmations, func() { p.historySaved(h) })
+		}
+	}
+	if l.env.Meta.CommitAll(ctx, changes) == nil {
+		for _, confirm := range confirmations {
+			confirm()
+		}
+	}
+	for p := range l.all() {
+		p.checkpoint.previous.Store(p.checkpoint.seen.Load())
+	}
+}

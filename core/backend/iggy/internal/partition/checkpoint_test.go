@@ -1,0 +1,100 @@
+package partition
+
+import (
+	"errors"
+	"fmt"
+	"testing"
+	"time"
+
+	iggcon "github.com/apache/iggy/foreign/go/contracts"
+	"github.com/stretchr/testify/require"
+	"go.uber.org/zap/zapcore"
+
+	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/backend/iggy/client"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
+)
+
+func TestEnds(t *testing.T) {
+	t.Parallel()
+	f := newFakes(t, func(f *fakes) { f.opts.checkpointInterval = time.Millisecond })
+	topic := f.create("t", 2)
+	at := func(i int32) *Partition {
+		p, err := f.partition(t.Context(), backend.Partition{Topic: topic.ID, Index: i})
+		require.NoError(t, err)
+		return p
+	}
+	require.Zero(t, at(0).knownEnd())
+	at(0).checkpoint.observe(5)
+	at(0).checkpoint.observe(4)
+	require.EqualValues(t, 5, at(0).knownEnd())
+	require.Eventually(t, func() bool { return f.journal.Keys(metastore.KeyEnd) == 1 }, time.Minute, time.Millisecond)
+	at(1).checkpoint.observe(7)
+	f.restart()
+	require.EqualValues(t, 5, at(0).knownEnd())
+	require.EqualValues(t, 7, at(1).knownEnd(), "the end of the store writes the last ones")
+	require.NoError(t, at(0).checkEnd(t.Context(), 5))
+	err := at(0).checkEnd(t.Context(), 3)
+	require.ErrorIs(t, err, backend.ErrStorage)
+	for _, part := range []string{"partition 0 of topic t", "offset 3", "reached 5", "iggy.accept_truncation"} {
+		require.ErrorContains(t, err, part)
+	}
+
+	f.cfg.AcceptTruncation = true
+	f.restart()
+	require.NoError(t, at(0).checkEnd(t.Context(), 3))
+	require.NoError(t, at(0).checkEnd(t.Context(), 3))
+	require.Len(t, messages(f.logs, zapcore.WarnLevel), 1, "said once")
+	require.EqualValues(t, 3, at(0).knownEnd())
+	f.cfg.AcceptTruncation = false
+	f.restart()
+	require.NoError(t, at(0).checkEnd(t.Context(), 3), "the lower end has taken its place")
+}
+
+// While the gateway runs too, and without the permission to ask for the server's
+// run.
+func TestTopicsKeepTheirIDsWhileTheServerRestarts(t *testing.T) {
+	t.Parallel()
+	for _, asked := range []bool{true, false} {
+		t.Run(fmt.Sprint("asked ", asked), func(t *testing.T) {
+			t.Parallel()
+			f := newFakes(t, func(f *fakes) {
+				if !asked {
+					f.server.Errs["Stats"] = errors.New("unauthorized")
+				}
+			})
+			topic := f.create("t", 2)
+			p, err := f.partition(t.Context(), backend.Partition{Topic: topic.ID, Index: 1})
+			require.NoError(t, err)
+			f.server.Restart()
+			got, err := f.find("t")
+			require.NoError(t, err)
+			require.Equal(t, topic, got)
+			require.NotNil(t, p.Topic(), "its partitions stay")
+		})
+	}
+}
+
+// A topic made again is another one, even though Iggy gives it the same number.
+func TestTopicsMadeAgainByIggyClients(t *testing.T) {
+	t.Parallel()
+	f := newFakes(t)
+	first := f.create("t", 1)
+	p, err := f.partition(t.Context(), backend.Partition{Topic: first.ID})
+	require.NoError(t, err)
+	require.NoError(t, f.CommitOffsets(t.Context(), "g", []backend.Commit{{Partition: p.id, CommittedOffset: backend.CommittedOffset{Offset: 7}}}))
+	p.checkpoint.observe(9)
+	f.Checkpoint(t.Context())
+	require.NoError(t, f.server.DeleteTopic(t.Context(), client.Topic(p.at)))
+	f.server.Native(t, "kafka", "t", 1, iggcon.IggyExpiryNeverExpire, driver.Unlimited)
+	second, err := f.find("t")
+	require.NoError(t, err)
+	require.NotEqual(t, first.ID, second.ID)
+	require.Nil(t, p.Topic())
+	_, err = f.TopicByID(t.Context(), first.ID)
+	require.ErrorIs(t, err, backend.ErrUnknownTopic)
+	require.Empty(t, f.OffsetGroups())
+	require.Zero(t, f.journal.Keys(metastore.KeyOffset)+f.journal.Keys(metastore.KeyEnd), "nothing is left of the first one")
+	require.Equal(t, 1, f.journal.Keys(metastore.KeyTopic))
+}

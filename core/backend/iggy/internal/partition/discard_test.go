@@ -1,0 +1,57 @@
+package partition
+
+import (
+	"context"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/gaps"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
+	"github.com/iggykafka/gateway/core/record/recordtest"
+)
+
+// Ranges are bounded, and forgotten when retention has passed them, when the log is
+// taken to end before them, and with their topic.
+func TestVoidsAreForgotten(t *testing.T) {
+	t.Parallel()
+	f := newWriterFakes(t, 1, noCache, func(f *fakes) { f.cfg.AcceptTruncation = true })
+	p, ctx := f.part(0), context.Background()
+	voids := func() []gaps.Range {
+		ranges, err := gaps.Decode(f.journal.Pairs[metastore.PartitionKey(metastore.KeyDiscarded, f.id(0))])
+		require.NoError(t, err)
+		require.ElementsMatch(t, ranges, p.gaps.Discarded())
+		return ranges
+	}
+	require.NoError(t, p.writer.discard(ctx, gaps.Range{First: 2, Next: 4}))
+	require.NoError(t, p.writer.discard(ctx, gaps.Range{First: 8, Next: 9}, gaps.Range{First: 4, Next: 5}))
+	require.Equal(t, []gaps.Range{{First: 2, Next: 5}, {First: 8, Next: 9}}, voids())
+	p.mu.Lock()
+	p.start = 5
+	p.mu.Unlock()
+	require.NoError(t, p.writer.discard(ctx, gaps.Range{First: 10, Next: 12}))
+	require.Equal(t, []gaps.Range{{First: 8, Next: 9}, {First: 10, Next: 12}}, voids())
+	require.NoError(t, f.journal.Commit(ctx, p.truncateDiscarded(11)))
+	require.Equal(t, []gaps.Range{{First: 8, Next: 9}, {First: 10, Next: 11}}, voids())
+	require.Empty(t, p.truncateDiscarded(11))
+	require.NoError(t, f.journal.Commit(ctx, p.truncateDiscarded(3)))
+	require.Empty(t, voids())
+	for i := range int64(gaps.MaxDiscarded + 10) {
+		require.NoError(t, p.writer.discard(ctx, gaps.Range{First: 2*i + 20, Next: 2*i + 21}))
+	}
+	require.Len(t, voids(), gaps.MaxDiscarded)
+	require.Equal(t, 1, f.journal.Keys(metastore.KeyDiscarded))
+	require.NoError(t, f.DeleteTopic(ctx, f.topic.ID))
+	require.Zero(t, f.journal.Keys(metastore.KeyDiscarded))
+}
+
+// Ranges that cannot be read are said to be, and do no further harm.
+func TestBrokenVoids(t *testing.T) {
+	t.Parallel()
+	f := newWriterFakes(t, 1, noCache)
+	require.Equal(t, stored(0), f.append(0, recordtest.Values("a")))
+	f.journal.Pairs[metastore.PartitionKey(metastore.KeyDiscarded, f.id(0))] = []byte{0x80}
+	f.again()
+	require.Equal(t, map[int64]string{0: "a"}, f.consumed(0))
+	require.Equal(t, 1, f.logs.FilterMessageSnippet("sent again").Len())
+}

@@ -1,0 +1,197 @@
+package partition
+
+import (
+	"context"
+	"iter"
+	"maps"
+	"runtime"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/google/uuid"
+	"go.uber.org/zap"
+	"golang.org/x/sync/semaphore"
+
+	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/batchcache"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/catalog"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/diskguard"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/epochs"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/tasks"
+	"github.com/iggykafka/gateway/core/record"
+)
+
+// Config is the settings of all partitions.
+type Config struct {
+	// SoleWriter promises that no native client writes to the topics.
+	SoleWriter bool
+	// AcceptTruncation serves a log that has lost acknowledged records.
+	AcceptTruncation bool
+	// SendBytes is about the size limit of one send.
+	SendBytes int64
+	// MaxReplyBytes is the size limit of a poll's response.
+	MaxReplyBytes int64
+	// Codec compresses the batches that are built from polled messages.
+	Codec record.Codec
+	// PollInterval is the longest time between two polls for records of native clients.
+	PollInterval time.Duration
+	// Prefetches is the number of polls that may run before a reader asks for them.
+	Prefetches         int
+	RequestTimeout     time.Duration
+	ProducerExpiration time.Duration
+}
+
+// Catalog is what Logs needs of a *catalog.Catalog.
+type Catalog interface {
+	CheckPartition(context.Context, backend.Partition) error
+	Invalidate(topic uuid.UUID)
+}
+
+// Deps are the dependencies of Logs.
+type Deps struct {
+	Server  driver.Storage
+	Catalog Catalog
+	Meta    *metastore.Store
+	Cache   *batchcache.Cache
+	Epochs  *epochs.Topics
+	Guard   *diskguard.Guard
+	Tasks   *tasks.Group
+	Log     *zap.Logger
+	// Now is the clock for append times.
+	Now func() time.Time
+	// Generation is driver.Driver.Generation.
+	Generation func() uint64
+}
+
+// shared is what all partitions have in common.
+type shared struct {
+	Deps
+	cfg  Config
+	caps driver.Capabilities
+
+	buffers  batchcache.Pool
+	batchers [2]sync.Pool // of *batcher; the second is for LogAppendTime
+
+	queued     *semaphore.Weighted // bytes in all queues
+	converting *semaphore.Weighted // batches whose messages are not counted in queued yet
+	rebuilding *semaphore.Weighted // logs that are read to recover producer state
+	prefetches *semaphore.Weighted
+	// checkpointing is held while end offsets are stored, and while a truncation is
+	// accepted. An end offset from before a truncation must not be stored after it.
+	checkpointing *semaphore.Weighted
+
+	skipped atomic.Int64 // messages that could not be read
+	resent  atomic.Int64 // batches that were sent again because of a torn write
+}
+
+// Topic is a topic with its partitions. It is immutable; a change replaces it.
+type Topic struct {
+	*catalog.Topic
+	Partitions []*Partition
+}
+
+// Logs is the partitions of all topics. It implements catalog.Partitions, and is safe for
+// concurrent use.
+type Logs struct {
+	env    *shared
+	topics atomic.Pointer[map[uuid.UUID]*Topic]
+	poller *poller
+}
+
+// New returns Logs without topics. The catalog adds them with Update.
+func New(cfg Config, deps Deps) *Logs {
+	env := &shared{
+		Deps: deps, cfg: cfg, caps: deps.Server.Capabilities(),
+		queued:        semaphore.NewWeighted(maxQueuedBytes),
+		converting:    semaphore.NewWeighted(int64(runtime.GOMAXPROCS(0))),
+		rebuilding:    semaphore.NewWeighted(maxRebuilds),
+		prefetches:    semaphore.NewWeighted(int64(max(1, cfg.Prefetches))),
+		checkpointing: semaphore.NewWeighted(1),
+	}
+	l := &Logs{env: env, poller: newPoller(env)}
+	l.topics.Store(new(map[uuid.UUID]*Topic))
+	return l
+}
+
+// Update implements catalog.Partitions. A partition lives as long as its topic has the
+// same id and the same name in Iggy.
+func (l *Logs) Update(topics []*catalog.Topic) {
+	previous := *l.topics.Load()
+	next := make(map[uuid.UUID]*Topic, len(topics))
+	for _, described := range topics {
+		id, count := described.Info.ID, int(described.Info.Partitions)
+		t := &Topic{Topic: described}
+		if old := previous[id]; old != nil && old.At == t.At {
+			t.Partitions = slices.Clone(old.Partitions[:min(len(old.Partitions), count)])
+		}
+		for i := len(t.Partitions); i < count; i++ {
+			t.Partitions = append(t.Partitions, newPartition(l.env, backend.Partition{Topic: id, Index: int32(i)}, t.At))
+		}
+		for _, p := range t.Partitions {
+			p.topic.Store(t)
+		}
+		next[id] = t
+	}
+	l.topics.Store(&next)
+	for id, old := range previous {
+		for _, p := range old.Partitions {
+			if p.topic.Load() != next[id] {
+				p.remove()
+			}
+		}
+	}
+}
+
+// Topics yields the topics as they are known, without a request.
+func (l *Logs) Topics() iter.Seq[*Topic] { return maps.Values(*l.topics.Load()) }
+
+// all yields the partitions of all topics.
+func (l *Logs) all() iter.Seq[*Partition] {
+	return func(yield func(*Partition) bool) {
+		for t := range l.Topics() {
+			for _, p := range t.Partitions {
+				if !yield(p) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// Get returns a partition, without a request if it is known. Its errors are those of
+// catalog.Catalog.CheckPartition.
+func (l *Logs) Get(ctx context.Context, id backend.Partition) (*Partition, error) {
+	if err := l.env.Catalog.CheckPartition(ctx, id); err != nil {
+		return nil, err
+	}
+	switch t := (*l.topics.Load())[id.Topic]; {
+	case t == nil:
+		return nil, backend.ErrUnknownTopic
+	case int(id.Index) >= len(t.Partitions):
+		return nil, backend.ErrUnknownPartition
+	default:
+		return t.Partitions[id.Index], nil
+	}
+}
+
+// Skipped returns the number of messages that readers skip because they cannot be read.
+func (l *Logs) Skipped() int64 { return l.env.skipped.Load() }
+
+// Resent returns the number of batches that were sent again because of a torn write.
+func (l *Logs) Resent() int64 { return l.env.resent.Load() }
+
+// Truncated returns the number of partitions that are not served because they lost records.
+func (l *Logs) Truncated() (n int64) {
+	for p := range l.all() {
+		p.mu.Lock()
+		if p.loss != nil {
+			n++
+		}
+		p.mu.Unlock()
+	}
+	return n
+}

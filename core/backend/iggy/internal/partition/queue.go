@@ -1,0 +1,195 @@
+package partition
+
+import (
+	"context"
+	"slices"
+	"sync"
+
+	"golang.org/x/sync/semaphore"
+
+	"github.com/iggykafka/gateway/core/backend"
+)
+
+const (
+	// maxQueuedBytes limits the queues of all partitions together. One queue holds at most
+	// queuedSends full requests.
+	maxQueuedBytes = 256 << 20
+	queuedSends    = 4
+	// maxSendMessages and maxSendBatches limit one request, whatever its size.
+	maxSendMessages = 20_000
+	maxSendBatches  = 1_000
+)
+
+// queue is the work for a partition's writer. It starts the writer's goroutine when there
+// is work, and limits the memory of waiting batches.
+type queue struct {
+	start     func() bool // starts the goroutine, unless the store is closed
+	sendBytes int64
+	capacity  int64
+	own, all  *semaphore.Weighted // bytes of this queue, and of all queues
+
+	mu      sync.Mutex
+	batches []*pending
+	queries []producerQuery
+	taken   int64 // batches that have ever left the queue for a request
+	running bool
+	// rejecting is set while the outcome of a request is unknown. Nothing can be decided
+	// about later batches until then.
+	rejecting error
+}
+
+// producerQuery asks the writer for its producers. It has capacity 1.
+type producerQuery chan producerResult
+
+type producerResult struct {
+	producers []backend.ProducerState
+	err       error
+}
+
+func newQueue(sendBytes int64, all *semaphore.Weighted, start func() bool) *queue {
+	capacity := max(queuedSends*sendBytes, 1)
+	return &queue{start: start, sendBytes: sendBytes, capacity: capacity, own: semaphore.NewWeighted(capacity), all: all}
+}
+
+// tryReserve reserves n bytes for a batch, if they are free now. A batch that exceeds the
+// capacity takes all of it.
+func (q *queue) tryReserve(b *pending, n int64) bool {
+	if !q.own.TryAcquire(min(n, q.capacity)) {
+		return false
+	}
+	if !q.all.TryAcquire(min(n, maxQueuedBytes)) {
+		q.own.Release(min(n, q.capacity))
+		return false
+	}
+	b.reserved = n
+	return true
+}
+
+// reserve is tryReserve, but waits.
+func (q *queue) reserve(ctx context.Context, b *pending, n int64) error {
+	if err := q.own.Acquire(ctx, min(n, q.capacity)); err != nil {
+		return err
+	}
+	if err := q.all.Acquire(ctx, min(n, maxQueuedBytes)); err != nil {
+		q.own.Release(min(n, q.capacity))
+		return err
+	}
+	b.reserved = n
+	return nil
+}
+
+// release returns the capacity of a finished batch. Its bytes may now belong to the cache.
+func (q *queue) release(b *pending) {
+	if b.reserved > 0 {
+		q.own.Release(min(b.reserved, q.capacity))
+		q.all.Release(min(b.reserved, maxQueuedBytes))
+	}
+	b.reserved, b.messages, b.batch.Bytes = 0, nil, nil
+}
+
+// push adds a batch. Its error matches backend.ErrUnavailable.
+func (q *queue) push(b *pending) error {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if err := q.admit(); err != nil {
+		return err
+	}
+	q.batches = append(q.batches, b)
+	return nil
+}
+
+// pushQuery adds a query, which the writer answers between two requests.
+func (q *queue) pushQuery(query producerQuery) error {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if err := q.admit(); err != nil {
+		return err
+	}
+	q.queries = append(q.queries, query)
+	return nil
+}
+
+// admit makes sure that the writer will handle what is about to be added; mu is held.
+func (q *queue) admit() error {
+	if q.rejecting != nil {
+		return q.rejecting
+	}
+	if q.running = q.running || q.start(); !q.running {
+		return backend.ErrUnavailable
+	}
+	return nil
+}
+
+// withdraw removes a batch. It returns false if the writer has taken it.
+func (q *queue) withdraw(b *pending) bool {
+	q.mu.Lock()
+	i := slices.Index(q.batches, b)
+	if i >= 0 {
+		q.batches = slices.Delete(q.batches, i, i+1)
+	}
+	q.mu.Unlock()
+	if i >= 0 {
+		q.release(b)
+	}
+	return i >= 0
+}
+
+// withdrawQuery removes a query, if it is still waiting.
+func (q *queue) withdrawQuery(query producerQuery) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.queries = slices.DeleteFunc(q.queries, func(other producerQuery) bool { return other == query })
+}
+
+// take removes the batches of the next request, and all queries. If there are none of
+// either, the writer's goroutine has to end.
+func (q *queue) take() (batches []*pending, queries []producerQuery) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	queries, q.queries = q.queries, nil
+	n, bytes, messages := 0, int64(0), 0
+	for _, b := range q.batches {
+		bytes += b.reserved
+		messages += len(b.messages)
+		if n > 0 && (bytes > q.sendBytes || messages > maxSendMessages || n == maxSendBatches) {
+			break
+		}
+		n++
+	}
+	if n == 0 {
+		q.running, q.batches = len(queries) > 0, nil
+		return nil, queries
+	}
+	batches = slices.Clone(q.batches[:n])
+	q.batches = slices.Delete(q.batches, 0, n)
+	q.taken += int64(n)
+	return batches, queries
+}
+
+// reject fails everything that is queued, and everything that arrives until accept.
+func (q *queue) reject(cause error) {
+	q.mu.Lock()
+	batches, queries := q.batches, q.queries
+	q.batches, q.queries, q.rejecting = nil, nil, cause
+	q.mu.Unlock()
+	for _, query := range queries {
+		query <- producerResult{err: cause}
+	}
+	for _, b := range batches {
+		b.fail(cause)
+		q.release(b)
+	}
+}
+
+func (q *queue) accept() {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.rejecting = nil
+}
+
+// rejection returns why the queue accepts nothing, or nil.
+func (q *queue) rejection() error {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return q.rejecting
+}

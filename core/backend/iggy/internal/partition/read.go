@@ -1,0 +1,282 @@
+package partition
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/batchcache"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/epochs"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/gaps"
+	"github.com/iggykafka/gateway/core/backend/iggy/message"
+	"github.com/iggykafka/gateway/core/record"
+	"github.com/iggykafka/gateway/internal/leaderepoch"
+)
+
+const (
+	// maxPollCount limits the messages of a poll, whatever their size.
+	maxPollCount = 10_000
+	// pollsPerRead limits how often one read asks the server for more.
+	pollsPerRead = 2
+	// gapBatchBytes is an upper bound for the size of a batch that stands for a gap.
+	gapBatchBytes = record.HeaderSize + 32
+)
+
+// Filter hides records from Kafka clients, as compaction does. It is immutable.
+type Filter interface {
+	// NextVisible returns the first offset, from the given one, that is not hidden.
+	NextVisible(offset int64) int64
+	// End returns an offset from which nothing is hidden.
+	End() int64
+}
+
+// SetFilter makes later reads and timestamp lookups skip what f hides. nil hides nothing.
+func (p *Partition) SetFilter(f Filter) {
+	if f == nil {
+		p.filter.Store(nil)
+		return
+	}
+	p.filter.Store(&f)
+}
+
+// Read implements backend.Logs.
+func (p *Partition) Read(ctx context.Context, req backend.Read) ([]byte, backend.Bounds, error) {
+	bounds, err := p.boundsAround(ctx, req.Offset)
+	if err != nil || req.Offset == bounds.End || req.MaxBytes <= 0 && !req.AtLeastOne {
+		return nil, bounds, err
+	}
+	r := reader{p: p, req: req, end: bounds.End, out: req.Buf[:0], at: req.Offset, history: p.epochHistory(), appendTime: p.logAppendTime()}
+	if f := p.filter.Load(); f != nil {
+		r.filter = *f
+		p.cache.DropBatchesBelow(r.filter.End()) // they are served whole
+	}
+	err = r.run(ctx)
+	if r.polled && p.deleted() { // the messages may be those of a new topic of the same name
+		return nil, backend.Bounds{}, backend.ErrUnknownTopic
+	}
+	r.prefetch()
+	if errors.Is(err, backend.ErrOffsetOutOfRange) {
+		return nil, p.CachedBounds(), err
+	}
+	if len(r.out) == 0 {
+		return nil, bounds, err
+	}
+	if len(r.history) > 0 {
+		// By the last offset, because an epoch that is too low would make the consumer rewind.
+		leaderepoch.Stamp(r.out, func(b record.Batch) int32 { return r.history.At(b.LastOffset()) })
+	}
+	return r.out, bounds, nil // what was read before an error is valid
+}
+
+// reader is one call of Read.
+type reader struct {
+	p          *Partition
+	req        backend.Read
+	end        int64
+	history    epochs.History // as it was before anything was read
+	filter     Filter         // may be nil
+	appendTime bool
+
+	out    []byte
+	at     int64 // the next offset
+	polls  int
+	polled bool // some records did not come from cached batches
+}
+
+func (r *reader) room() int { return r.req.MaxBytes - len(r.out) }
+
+// needsOne reports whether the next batch is returned whatever its size.
+func (r *reader) needsOne() bool { return len(r.out) == 0 && r.req.AtLeastOne }
+
+func (r *reader) run(ctx context.Context) error {
+	for r.skipHidden(); r.at < r.end && (r.room() > 0 || r.needsOne()); r.skipHidden() {
+		cached, nextCached := r.p.cache.Find(r.at)
+		if cached {
+			from := r.at
+			if r.out, r.at = r.p.cache.AppendBatches(r.out, from, r.end, r.room(), r.needsOne()); r.at > from {
+				continue
+			}
+			if cached, _ = r.p.cache.Find(r.at); cached {
+				break // the batch does not fit
+			}
+			continue // it was just evicted
+		}
+		more, err := r.readMessages(ctx, min(nextCached, r.end))
+		if err != nil {
+			return err
+		}
+		if !more {
+			break
+		}
+	}
+	if len(r.out) == 0 && r.at > r.req.Offset {
+		// There was only a gap, and the consumer has to get past it.
+		gap := message.AppendGap(r.out, r.req.Offset, r.at-1)
+		if r.req.AtLeastOne || len(gap) <= r.room() {
+			r.out = gap
+		}
+	}
+	return nil
+}
+
+func (r *reader) skipHidden() {
+	if r.filter != nil && r.at < r.end {
+		r.at = min(r.filter.NextVisible(r.at), r.end)
+	}
+}
+
+// readMessages appends batches that it builds from the messages before until. It reports
+// whether the read can continue.
+func (r *reader) readMessages(ctx context.Context, until int64) (more bool, err error) {
+	p := r.p
+	p.prefetcher.await(ctx, r.at)
+	before := p.beginPoll()
+	response, cost := p.cache.TakePolled(r.at)
+	messages := between(response.Messages, r.at, until)
+	if len(messages) == 0 {
+		// A second poll is worth it only if the first fell well short.
+		if r.polls == pollsPerRead || len(r.out) > r.req.MaxBytes/2 {
+			return false, nil
+		}
+		p.seedSizes(ctx)
+		count := pollCount(r.room(), p.sizes.mean(), until-r.at)
+		if count == 0 && len(r.out) > 0 {
+			return false, nil
+		}
+		r.polls++
+		var next int64
+		if response, next, err = p.fetch(ctx, r.at, until, max(1, count)); err != nil {
+			return false, err
+		}
+		messages = response.Messages
+		if len(messages) == 0 {
+			// Everything before next is a gap.
+			moved := next > r.at
+			if len(r.out) == 0 {
+				r.at = next
+			}
+			return moved && len(r.out) == 0, nil
+		}
+		cost = responseCost(messages)
+	}
+	r.polled = true
+	next := offsetOf(&messages[len(messages)-1]) + 1
+	messages = r.dropHidden(messages)
+	rest := r.appendBatches(messages)
+	if len(rest) == 0 {
+		r.at = next
+	}
+	if len(rest) > 0 && len(rest) >= len(messages)/4 {
+		response.Messages = rest
+		p.keepPolled(before, response, cost)
+	} else {
+		response.Release() // what is needed of it has been copied
+	}
+	return len(rest) == 0, nil
+}
+
+// dropHidden removes the messages that the filter hides, in place.
+func (r *reader) dropHidden(messages []message.Message) []message.Message {
+	if r.filter == nil {
+		return messages
+	}
+	return slices.DeleteFunc(messages, func(m message.Message) bool { return hides(r.filter, offsetOf(&m)) })
+}
+
+func hides(f Filter, offset int64) bool { return f.NextVisible(offset) != offset }
+
+// appendBatches appends messages as batches, none of which spans two leader epochs. It
+// returns the messages that do not fit.
+func (r *reader) appendBatches(messages []message.Message) (rest []message.Message) {
+	for len(messages) > 0 {
+		want := message.Want{From: r.at, MaxBytes: r.room(), AtLeastOne: r.needsOne()}
+		if len(r.out) == 0 {
+			want.From = r.req.Offset // the first batch covers any gap before it
+		}
+		sameEpoch := between(messages, 0, r.history.Limit(offsetOf(&messages[0])))
+		var done message.Batched
+		r.out, done = r.p.buildBatches(r.out, sameEpoch, want, r.appendTime)
+		if done.Messages > 0 {
+			r.at = done.Next
+		}
+		if messages = messages[done.Messages:]; done.Messages < len(sameEpoch) {
+			break
+		}
+	}
+	return messages
+}
+
+// prefetch starts the next poll, if this read continued an earlier one and had to poll.
+func (r *reader) prefetch() {
+	p := r.p
+	if !r.polled || !p.prefetcher.continues(r.req.Offset, r.at) || r.at >= r.end {
+		return
+	}
+	readable, gap := p.gaps.After(r.at)
+	if cached, nextCached := p.cache.Find(r.at); !cached && readable == r.at && !p.cache.HasPolled(r.at) {
+		p.prefetch(r.at, pollCount(r.req.MaxBytes, p.sizes.mean(), min(nextCached, gap, r.end)-r.at))
+	}
+}
+
+// pollCount returns how many of the available messages fill the given bytes.
+func pollCount(bytes int, meanSize float64, available int64) int {
+	return int(min(float64(bytes)/meanSize, maxPollCount, float64(available)))
+}
+
+// batcher is a pooled message.Batcher, and the partition that is using it.
+type batcher struct {
+	message.Batcher
+	user *Partition
+}
+
+// buildBatches appends messages to dst as batches.
+func (p *Partition) buildBatches(dst []byte, messages []message.Message, want message.Want, appendTime bool) ([]byte, message.Batched) {
+	pool := &p.env.batchers[0]
+	if appendTime {
+		pool = &p.env.batchers[1]
+	}
+	b, _ := pool.Get().(*batcher)
+	if b == nil {
+		b = &batcher{}
+		b.Codec, b.LogAppendTime = p.env.cfg.Codec, appendTime
+		b.Unreadable = func(offset int64, err error) { b.user.skip(gaps.Range{First: offset, Next: offset + 1}, err) }
+	}
+	b.user = p
+	dst, done := b.Append(dst, messages, want)
+	b.user = nil
+	pool.Put(b)
+	return dst, done
+}
+
+// keepPolled caches messages for the next read, unless the log was truncated since they
+// were requested. Other records may have their offsets by now.
+func (p *Partition) keepPolled(before pollStart, polled driver.Polled, cost int64) {
+	p.cache.AddPolled(polled, cost)
+	if p.beginPoll().truncations != before.truncations {
+		p.cache.Clear()
+	}
+}
+
+// publish makes stored batches available to readers. Their base offsets are set, and end
+// is at or after the last of them. The cache takes its own references to the buffers.
+func (p *Partition) publish(batches []record.Batch, end int64, buffers ...*batchcache.Buffer) {
+	p.confirmEnd(end) // first, so that no reader gets a record past the end
+	p.cache.AddBatches(batches, buffers)
+	p.watchers.Wake()
+}
+
+// Available implements backend.Logs.
+func (p *Partition) Available(ctx context.Context, offset, limit int64) (int64, backend.Bounds, error) {
+	b, err := p.boundsAround(ctx, offset)
+	if err != nil || offset == b.End || limit <= 0 {
+		return 0, b, err
+	}
+	readable, _ := p.gaps.After(offset)
+	n := p.cache.EstimateBytes(readable, b.End, p.sizes.mean(), limit)
+	if readable > offset {
+		n += gapBatchBytes
+	}
+	return min(max(n, 1), limit), b, nil
+}

@@ -1,0 +1,101 @@
+package partition
+
+import (
+	"context"
+	"sync"
+
+	"github.com/iggykafka/gateway/core/backend/iggy/message"
+)
+
+const (
+	// defaultMessageSize is assumed until a message has been seen.
+	defaultMessageSize = 1 << 10
+	// polledOverhead is the memory of a polled message, apart from its bytes in the response.
+	polledOverhead = 128
+)
+
+// sizeEstimate is the running mean of a message's size in a response. Polls are limited by
+// count and not by bytes, so the count is derived from it.
+type sizeEstimate struct {
+	mu     sync.Mutex
+	bytes  float64 // 0 if unknown
+	seeded bool    // the server's statistics have been requested
+}
+
+func (s *sizeEstimate) mean() float64 {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.bytes == 0 {
+		return defaultMessageSize
+	}
+	return s.bytes
+}
+
+// sample adds polled messages. Larger ones count at once, so that the next poll is not
+// for too many.
+func (s *sizeEstimate) sample(messages []message.Message) {
+	size := float64(responseSize(messages)) / float64(len(messages))
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.bytes = max(size, s.bytes+(size-s.bytes)/4)
+}
+
+// sampleFirst adds the first message of the log, which counts only if nothing else is known.
+func (s *sizeEstimate) sampleFirst(m *message.Message) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.bytes == 0 {
+		s.bytes = float64(message.Size(m))
+	}
+}
+
+func (s *sizeEstimate) raise(size float64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.bytes = max(s.bytes, size)
+}
+
+// markSeeded reports whether this is the first call.
+func (s *sizeEstimate) markSeeded() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	first := !s.seeded
+	s.seeded = true
+	return first
+}
+
+// seedSizes asks the server for the mean size before the first poll for many messages,
+// because the server would read too many of them too. One response serves all partitions
+// of the topic. Without it, the first message has to do.
+func (p *Partition) seedSizes(ctx context.Context) {
+	t := p.Topic()
+	if !p.sizes.markSeeded() || t == nil {
+		return
+	}
+	details, err := p.env.Server.Topic(ctx, p.at)
+	if err != nil {
+		return
+	}
+	for _, d := range details.Partitions {
+		// Zeros mean nothing: the server may not have loaded the partition yet.
+		if int(d.Id) >= len(t.Partitions) || d.MessagesCount == 0 || d.SizeBytes == 0 {
+			continue
+		}
+		if q := t.Partitions[d.Id]; q == p || q.sizes.markSeeded() {
+			q.sizes.raise(float64(d.SizeBytes) / float64(d.MessagesCount))
+		}
+	}
+}
+
+// responseSize returns the bytes that messages take in a response.
+func responseSize(messages []message.Message) (n int64) {
+	for i := range messages {
+		n += message.Size(&messages[i])
+	}
+	return n
+}
+
+// responseCost returns the memory that polled messages take.
+func responseCost(messages []message.Message) int64 {
+	return responseSize(messages) + polledOverhead*int64(len(messages))
+}

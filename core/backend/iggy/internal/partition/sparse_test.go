@@ -1,0 +1,73 @@
+package partition
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"go.uber.org/zap/zapcore"
+
+	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+)
+
+// gapWidth takes 40 polls to cross in chunks of scanMessages.
+const gapWidth = 40 * scanMessages
+
+// newSparseLog has a producer's batch at 0, a wide gap, and a native message after it.
+func newSparseLog(t *testing.T) *readerFakes {
+	f := newReaderFakes(t, 1, soleReader, noCache)
+	f.env.caps = driver.Capabilities{SparseOffsets: true}
+	now := uint64(time.Now().UnixMicro())
+	f.records.add(0, now, toMessages(t, by(7, 0, "a", "b").Batch(t))...)
+	f.records.change(0, func(l *fakeLog) { l.last += gapWidth })
+	f.records.add(0, now, native("after", 1000))
+	return f
+}
+
+// An unassigned gap is crossed at once and in few polls, and is not reported as a loss.
+func TestWideGap(t *testing.T) {
+	t.Parallel()
+	for name, use := range map[string]func(*testing.T, *readerFakes){
+		"read": func(t *testing.T, f *readerFakes) {
+			require.Equal(t, []int64{2 + gapWidth}, offsets(f.consume(0, 2, manyBytes)))
+			require.Equal(t, []int64{0, 1, 2 + gapWidth}, offsets(f.consume(0, 0, manyBytes)))
+		},
+		"producers": func(t *testing.T, f *readerFakes) {
+			producers, err := f.DescribeProducers(t.Context(), f.id(0))
+			require.NoError(t, err)
+			require.Len(t, producers, 1)
+			require.EqualValues(t, 1, producers[0].LastSequence)
+		},
+		"largest timestamp": func(t *testing.T, f *readerFakes) {
+			found, err := f.FindMaxTime(t.Context(), f.id(0))
+			require.NoError(t, err)
+			require.Zero(t, found.Offset, "the record after the gap is older")
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			synctest.Test(t, func(t *testing.T) {
+				f := newSparseLog(t)
+				use(t, f)
+				require.Less(t, len(f.records.polls()), 45)
+				require.Zero(t, f.Logs.Skipped())
+				require.Empty(t, messages(f.logs, zapcore.ErrorLevel))
+			})
+		})
+	}
+}
+
+// A node that lags behind does not make a log count as truncated.
+func TestStaleReadIsNoTruncation(t *testing.T) {
+	t.Parallel()
+	f := newReaderFakes(t, 1, func(f *fakes) { f.cfg.AcceptTruncation = true })
+	f.env.caps.StaleReads = true
+	f.records.add(0, 1, natives(numbers(10)...)...)
+	f.bounds(0)
+	f.records.change(0, func(l *fakeLog) { l.last = 4 })
+	_, err := f.part(0).refreshEnd(t.Context())
+	require.ErrorIs(t, err, backend.ErrUnavailable)
+	require.Equal(t, backend.Bounds{End: 10}, f.part(0).CachedBounds())
+}

@@ -1,0 +1,206 @@
+package partition
+
+import (
+	"context"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"go.uber.org/zap"
+	"go.uber.org/zap/zapcore"
+	"go.uber.org/zap/zaptest/observer"
+
+	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/batchcache"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/catalog"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/diskguard"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/v08"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/epochs"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/faketest"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/tasks"
+	"github.com/iggykafka/gateway/core/topicconfig"
+)
+
+var (
+	by         = faketest.By
+	native     = faketest.Native
+	natives    = faketest.Natives
+	toMessages = faketest.ToMessages
+	messages   = faketest.LogLines
+)
+
+// soon guards against hangs. No test depends on how much of it passes.
+const soon = time.Minute
+
+type testConfig struct {
+	Config
+	CacheBytes int64
+}
+
+type testOptions struct {
+	Log                *zap.Logger
+	Now                func() time.Time
+	checkpointInterval time.Duration
+}
+
+// Store connects Logs to a catalog and a metastore, as package iggy does.
+type Store struct {
+	*Logs
+	*catalog.Catalog
+	*metastore.Groups
+	closed atomic.Bool
+}
+
+// fakes is a store over a fake server and a fake journal.
+type fakes struct {
+	testing.TB
+	server  *faketest.Server
+	wire    *faketest.Client
+	journal *faketest.Journal
+	cfg     testConfig
+	opts    testOptions
+	logs    *observer.ObservedLogs
+	*Store
+}
+
+// newFakes starts a store after prepare has changed the fakes.
+func newFakes(t testing.TB, prepare ...func(*fakes)) *fakes {
+	t.Helper()
+	core, logs := observer.New(zapcore.InfoLevel)
+	f := &fakes{TB: t, server: faketest.NewServer(), journal: faketest.NewJournal(), logs: logs}
+	f.cfg = testConfig{CacheBytes: 64 << 20, Config: Config{
+		SendBytes: 4 << 20, MaxReplyBytes: 128 << 20, PollInterval: 100 * time.Millisecond, Prefetches: 4,
+		RequestTimeout: 5 * time.Second, ProducerExpiration: 24 * time.Hour,
+	}}
+	f.opts = testOptions{Log: zap.New(core), Now: time.Now, checkpointInterval: time.Hour}
+	for _, p := range prepare {
+		p(f)
+	}
+	f.start()
+	t.Cleanup(func() { require.NoError(t, f.Store.Close()) })
+	return f
+}
+
+// restart closes the store and starts another one.
+func (f *fakes) restart() {
+	f.Helper()
+	require.NoError(f, f.Store.Close())
+	f.start()
+}
+
+func (f *fakes) create(name string, partitions int32, configs ...string) backend.Topic {
+	f.Helper()
+	overrides := map[string]string{}
+	for i := 0; i+1 < len(configs); i += 2 {
+		overrides[configs[i]] = configs[i+1]
+	}
+	topic, err := f.CreateTopic(context.Background(), backend.NewTopic{Name: name, Partitions: partitions, Overrides: overrides})
+	require.NoError(f, err)
+	return topic
+}
+
+// start starts a store in place of the last one.
+func (f *fakes) start() {
+	f.Helper()
+	f.wire = &faketest.Client{Writer: f.server, Admin: f.server}
+	server, running := v08.Wrap(f.wire), tasks.New()
+	guard := diskguard.New(f.opts.Log, running)
+	meta, err := metastore.Open(f.journal, 2*time.Second)
+	require.NoError(f, err)
+	configs, err := topicconfig.NewCatalog(nil)
+	require.NoError(f, err)
+	names, err := catalog.ParseNames("kafka", "kafka-gateway", "")
+	require.NoError(f, err)
+	topics := catalog.New(catalog.Deps{Server: server, Meta: meta, Names: names, Configs: configs, Guard: guard, Tasks: running, Log: f.opts.Log})
+	logs := New(f.cfg.Config, Deps{
+		Server: server, Catalog: topics, Meta: meta, Cache: batchcache.New(f.cfg.CacheBytes), Epochs: &epochs.Topics{},
+		Guard: guard, Tasks: running, Log: f.opts.Log, Now: f.opts.Now, Generation: server.Generation,
+	})
+	f.Store = &Store{Logs: logs, Catalog: topics, Groups: metastore.NewGroups(meta, topics, metastore.DefaultMaxBytes)}
+	ids, err := topics.Load(context.Background(), logs)
+	require.NoError(f, err)
+	require.NoError(f, logs.env.Epochs.Begin(context.Background(), meta, f.opts.Now(), ids))
+	interval := f.opts.checkpointInterval
+	running.Go(func(ctx context.Context) { logs.CheckpointEvery(ctx, interval) })
+}
+
+// find looks for a topic until the catalog is new enough to have seen what was
+// done to the server before.
+func (f *fakes) find(name string) (backend.Topic, error) {
+	f.Helper()
+	require.NoError(f, f.Refresh(context.Background(), time.Now()))
+	return f.Topic(context.Background(), name)
+}
+
+func (s *Store) Close() error {
+	if !s.closed.Swap(true) {
+		s.env.Tasks.Stop()
+		s.Checkpoint(context.Background())
+	}
+	return nil
+}
+
+func (s *Store) partition(ctx context.Context, id backend.Partition) (*Partition, error) {
+	if s.closed.Load() {
+		return nil, backend.ErrUnavailable
+	}
+	return s.Get(ctx, id)
+}
+
+func (s *Store) Read(ctx context.Context, r backend.Read) ([]byte, backend.Bounds, error) {
+	p, err := s.partition(ctx, r.Partition)
+	if err != nil {
+		return nil, backend.Bounds{}, err
+	}
+	return p.Read(ctx, r)
+}
+
+func (s *Store) Available(ctx context.Context, id backend.Partition, offset, limit int64) (int64, backend.Bounds, error) {
+	p, err := s.partition(ctx, id)
+	if err != nil {
+		return 0, backend.Bounds{}, err
+	}
+	return p.Available(ctx, offset, limit)
+}
+
+func (s *Store) Bounds(ctx context.Context, id backend.Partition) (backend.Bounds, error) {
+	p, err := s.partition(ctx, id)
+	if err != nil {
+		return backend.Bounds{}, err
+	}
+	return p.Bounds(ctx)
+}
+
+func (s *Store) FindTime(ctx context.Context, id backend.Partition, ms int64) (backend.Found, error) {
+	p, err := s.partition(ctx, id)
+	if err != nil {
+		return NotFound, err
+	}
+	return p.FindTime(ctx, ms)
+}
+
+func (s *Store) FindMaxTime(ctx context.Context, id backend.Partition) (backend.Found, error) {
+	p, err := s.partition(ctx, id)
+	if err != nil {
+		return NotFound, err
+	}
+	return p.FindMaxTime(ctx)
+}
+
+func (s *Store) DeleteRecords(ctx context.Context, id backend.Partition, before int64) (int64, error) {
+	p, err := s.partition(ctx, id)
+	if err != nil {
+		return -1, err
+	}
+	return p.DeleteRecords(ctx, before)
+}
+
+func (s *Store) DescribeProducers(ctx context.Context, id backend.Partition) ([]backend.ProducerState, error) {
+	p, err := s.partition(ctx, id)
+	if err != nil {
+		return nil, err
+	}
+	return p.DescribeProducers(ctx)
+}

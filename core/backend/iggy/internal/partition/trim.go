@@ -1,0 +1,109 @@
+package partition
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
+	"github.com/iggykafka/gateway/core/backend/iggy/journal"
+)
+
+// DeleteRecords moves the log start offset that Kafka clients see, and returns it.
+//
+// Iggy deletes only whole segments, so the journal holds this offset. The records stay in
+// Iggy, and native clients still read them. If Iggy's own start is higher, that one counts.
+// A cached batch is served whole even if it begins below the start, as in Kafka.
+func (p *Partition) DeleteRecords(ctx context.Context, before int64) (int64, error) {
+	select {
+	case p.trimming <- struct{}{}:
+	case <-ctx.Done():
+		return -1, ctx.Err()
+	}
+	b, err := p.Bounds(ctx)
+	truncations := 0
+	if err == nil {
+		p.mu.Lock()
+		b, truncations = p.visible(), p.truncations
+		p.mu.Unlock()
+	}
+	if err == nil && before > b.End {
+		err = outOfRange(before, b)
+	}
+	if err != nil || before <= b.Start {
+		<-p.trimming
+		return b.Start, err
+	}
+	return p.trimAndUnlock(ctx, before, truncations)
+}
+
+// trimAndUnlock runs trim, and waits for it as long as clients wait for a commit. The trim
+// continues without its caller, so that readers end up seeing what the journal has.
+func (p *Partition) trimAndUnlock(ctx context.Context, before int64, truncations int) (int64, error) {
+	ctx, cancel := p.env.Meta.WithTimeout(ctx)
+	defer cancel()
+	done := make(chan error, 1)
+	started := p.env.Tasks.Go(func(ctx context.Context) {
+		done <- p.trim(ctx, before, truncations)
+		<-p.trimming
+	})
+	if !started {
+		<-p.trimming
+		return -1, backend.ErrUnavailable
+	}
+	select {
+	case err := <-done:
+		if err != nil {
+			return -1, err
+		}
+		return p.CachedBounds().Start, nil
+	case <-ctx.Done():
+		return -1, fmt.Errorf("%w: %w", backend.ErrOutcomeUnknown, ctx.Err())
+	}
+}
+
+// trim stores the new start and applies it, unless the log has been truncated since the
+// given count. The caller did not mean the records that were appended after that.
+func (p *Partition) trim(ctx context.Context, before int64, truncations int) error {
+	key := p.key(metastore.KeyStart)
+	if err := p.env.Meta.Commit(ctx, []journal.Change{metastore.SetNumber(key, before)}); err != nil {
+		return err
+	}
+	p.truncating.Lock() // a truncation in progress comes first
+	valid := p.beginPoll().truncations == truncations
+	if valid {
+		p.trimmed.Store(before)
+	}
+	p.truncating.Unlock()
+	deleted := p.deleted()
+	if valid && !deleted {
+		p.cache.DropBefore(before)
+		return nil
+	}
+	// Undo the commit. If that fails, the next start or the next truncation does it.
+	err := p.env.Meta.Amend(ctx, func() []journal.Change {
+		if trimmed := p.trimmed.Load(); trimmed > 0 && !deleted {
+			return []journal.Change{metastore.SetNumber(key, trimmed)}
+		}
+		return []journal.Change{{Key: key}}
+	})
+	if deleted {
+		return errors.Join(backend.ErrUnknownTopic, err)
+	}
+	return errors.Join(backend.ErrOutcomeUnknown, err)
+}
+
+// truncateTrimmed lowers the start to the end of a truncated log, and returns the change
+// for the journal.
+func (p *Partition) truncateTrimmed(end int64) []journal.Change {
+	key, trimmed := p.key(metastore.KeyStart), p.trimmed.Load()
+	// The journal has a higher start if an earlier attempt failed to commit. A corrupt
+	// value hides nothing.
+	if stored, _ := p.env.Meta.Number(key); max(trimmed, stored) <= end {
+		return nil
+	}
+	trimmed = min(trimmed, end)
+	p.trimmed.Store(trimmed)
+	return []journal.Change{metastore.SetNumber(key, trimmed)}
+}

@@ -1,0 +1,60 @@
+// Package tasks runs the background goroutines of a store, and ends them together.
+package tasks
+
+import (
+	"context"
+	"sync"
+	"time"
+)
+
+// Group is a set of goroutines that share one context.
+type Group struct {
+	ctx     context.Context
+	cancel  context.CancelFunc
+	mu      sync.Mutex // keeps Go from starting a goroutine during Stop
+	running sync.WaitGroup
+}
+
+// New returns a group that accepts goroutines until Stop.
+func New() *Group {
+	ctx, cancel := context.WithCancel(context.Background())
+	return &Group{ctx: ctx, cancel: cancel}
+}
+
+// Context returns the context that Stop cancels.
+func (g *Group) Context() context.Context { return g.ctx }
+
+// Go runs f in a goroutine. After Stop it does not, and returns false.
+func (g *Group) Go(f func(context.Context)) bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if g.ctx.Err() != nil {
+		return false
+	}
+	g.running.Go(func() { f(g.ctx) })
+	return true
+}
+
+// Stop cancels the context and waits for all goroutines.
+func (g *Group) Stop() {
+	g.mu.Lock()
+	g.cancel()
+	g.mu.Unlock()
+	g.running.Wait()
+}
+
+// Every calls f at an interval, until f returns false or ctx ends.
+func Every(ctx context.Context, interval time.Duration, f func() (again bool)) {
+	ticker := time.NewTicker(interval)
+	defer ticker.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-ticker.C:
+		}
+		if !f() {
+			return
+		}
+	}
+}
