@@ -54,8 +54,6 @@ func malformed(r coordinator.ConsumerHeartbeatRequest) string {
 		return "TopicPartitions must be empty when (re-)joining."
 	case joins && r.Topics == nil && r.Pattern == nil:
 		return "Either SubscribedTopicNames or SubscribedTopicRegex must be non-null when (re-)joining."
-	case r.Epoch == coordinator.StaticLeaveEpoch && r.InstanceID == nil:
-		return "InstanceId can't be null."
 	case r.Epoch < coordinator.StaticLeaveEpoch:
 		return "MemberEpoch is invalid."
 	}

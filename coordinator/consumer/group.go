@@ -79,6 +79,11 @@ func (g *Group) Tick(now time.Time) []group.Effect {
 // returns the responses to parked calls of the classic protocol.
 func (g *Group) Heartbeat(now time.Time, h Heartbeat) (Response, []group.Effect) {
 	effects := g.Tick(now)
+	// franz-go omits the instance ID when a static member leaves. Kafka refuses that,
+	// but the member ID is enough.
+	if r := h.Request; r.Epoch == coordinator.StaticLeaveEpoch && r.InstanceID == nil && !g.isStatic(r.MemberID) {
+		return refuse(coordinator.InvalidRequest, "InstanceId can't be null."), effects
+	}
 	g.granted = g.Mark().Usage
 	if g.consumer != nil {
 		response := g.consumer.heartbeat(now, h)
@@ -94,6 +99,14 @@ func (g *Group) Heartbeat(now time.Time, h Heartbeat) (Response, []group.Effect)
 		g.become(nil, upgraded)
 	}
 	return response, effects
+}
+
+func (g *Group) isStatic(memberID string) bool {
+	if g.consumer == nil {
+		return false
+	}
+	m := g.consumer.find(memberID)
+	return m != nil && m.instance != ""
 }
 
 // refuseStranger responds to a member of a consumer group that no longer exists.

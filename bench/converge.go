@@ -1,0 +1,182 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync/atomic"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/iggykafka/gateway/internal/rawclient"
+)
+
+// partitionsPerMember sizes the topic of the converge measurement.
+const partitionsPerMember = 10
+
+const (
+	// joinSpacing spreads the joins, as a deployment that starts its instances does.
+	joinSpacing     = 2 * time.Millisecond
+	convergeTimeout = 3 * time.Minute
+)
+
+// converge starts the largest group of o.members with the consumer group protocol
+// (KIP-848). It measures the time and the server's CPU time until every member has
+// confirmed an equal share of the partitions.
+func converge(ctx context.Context, t *target, o options, put sink) (err error) {
+	n := o.members[len(o.members)-1]
+	name := fmt.Sprintf("bench-converge-%d", time.Now().UnixNano())
+	cl, err := t.client()
+	if err != nil {
+		return err
+	}
+	defer cl.Close()
+	admin := kadm.NewClient(cl)
+	admin.SetTimeoutMillis(int32(convergeTimeout.Milliseconds()))
+	if _, err := admin.CreateTopic(ctx, int32(n*partitionsPerMember), 1, nil, name); err != nil {
+		return fmt.Errorf("create topic: %w", err)
+	}
+	defer func() {
+		_, deleteErr := admin.DeleteTopic(ctx, name)
+		err = errors.Join(err, deleteErr)
+	}()
+	// This also makes a Kafka broker create its offsets topic.
+	if _, err := admin.FetchOffsets(ctx, name); err != nil && !errors.Is(err, kerr.GroupIDNotFound) {
+		return err
+	}
+	members := make([]*consumerMember, n)
+	for i := range members {
+		c, err := t.dial()
+		if err != nil {
+			return err
+		}
+		defer c.Close()
+		members[i] = &consumerMember{Conn: c, group: name, id: fmt.Sprintf("member-%015d", i)}
+	}
+	if err := t.awaitIdle(ctx); err != nil {
+		return err
+	}
+
+	begin, before := time.Now(), t.cpu()
+	if err := runConsumers(ctx, members); err != nil {
+		return err
+	}
+	label := fmt.Sprintf("%d members on %d partitions", n, n*partitionsPerMember)
+	put(label+" converge", "s", time.Since(begin).Seconds())
+	if t.pid != 0 {
+		put(label+", server CPU", "s", (t.cpu() - before).Seconds())
+	}
+	for _, m := range members {
+		if _, err := m.call(&kmsg.ConsumerGroupHeartbeatRequest{MemberEpoch: -1, RebalanceTimeoutMillis: -1}); err != nil {
+			return fmt.Errorf("leave: %w", err)
+		}
+	}
+	return deleteGroups(ctx, t, []string{name})
+}
+
+// awaitIdle waits until the server uses less than a tenth of a core, so that the
+// creation of partitions does not count.
+func (t *target) awaitIdle(ctx context.Context) error {
+	const window = 500 * time.Millisecond
+	for begin := time.Now(); t.pid != 0 && time.Since(begin) < convergeTimeout; {
+		before := t.cpu()
+		if !wait(ctx, window) || t.cpu()-before < window/10 {
+			break
+		}
+	}
+	return ctx.Err()
+}
+
+// runConsumers runs the members until each has confirmed its share.
+func runConsumers(ctx context.Context, members []*consumerMember) error {
+	errConverged := errors.New("converged")
+	ctx, cancel := context.WithTimeout(ctx, convergeTimeout)
+	defer cancel()
+	work, ctx := errgroup.WithContext(ctx)
+	var done atomic.Int64
+	for i, m := range members {
+		work.Go(func() error {
+			for pause, hasShare := time.Duration(i)*joinSpacing, false; wait(ctx, pause); {
+				var err error
+				if pause, err = m.heartbeat(); err != nil {
+					return fmt.Errorf("%s: %w", m.id, err)
+				}
+				switch now := m.confirmed == partitionsPerMember && pause > 0; {
+				case now == hasShare:
+				case !now:
+					hasShare = false
+					done.Add(-1)
+				default:
+					if hasShare = true; done.Add(1) == int64(len(members)) {
+						return errConverged
+					}
+				}
+			}
+			return fmt.Errorf("%d of %d members have their share: %w", done.Load(), len(members), ctx.Err())
+		})
+	}
+	if err := work.Wait(); !errors.Is(err, errConverged) {
+		return err
+	}
+	return nil
+}
+
+// wait reports false if ctx ends first.
+func wait(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-time.After(d):
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}
+
+// consumerMember speaks the consumer group protocol and fetches nothing.
+type consumerMember struct {
+	*rawclient.Conn
+	group, id string
+	epoch     int32
+	received  []kmsg.ConsumerGroupHeartbeatRequestTopic // an assignment to confirm, or nil
+	confirmed int                                       // partitions
+}
+
+// heartbeat returns the time until the next one. As clients do, the member confirms a
+// new assignment at once.
+func (m *consumerMember) heartbeat() (time.Duration, error) {
+	req := &kmsg.ConsumerGroupHeartbeatRequest{MemberEpoch: m.epoch, RebalanceTimeoutMillis: -1, Topics: m.received}
+	if m.epoch == 0 {
+		req.RebalanceTimeoutMillis, req.SubscribedTopicNames, req.Topics = sessionMillis, []string{m.group}, []kmsg.ConsumerGroupHeartbeatRequestTopic{}
+	}
+	resp, err := m.call(req)
+	if err != nil {
+		return 0, err
+	}
+	if m.received != nil {
+		m.confirmed = 0
+		for _, topic := range m.received {
+			m.confirmed += len(topic.Partitions)
+		}
+	}
+	if m.epoch, m.received = resp.MemberEpoch, nil; resp.Assignment == nil {
+		return time.Duration(resp.HeartbeatIntervalMillis) * time.Millisecond, nil
+	}
+	m.received = []kmsg.ConsumerGroupHeartbeatRequestTopic{}
+	for _, topic := range resp.Assignment.Topics {
+		m.received = append(m.received, kmsg.ConsumerGroupHeartbeatRequestTopic{TopicID: topic.TopicID, Partitions: topic.Partitions})
+	}
+	return 0, nil
+}
+
+func (m *consumerMember) call(req *kmsg.ConsumerGroupHeartbeatRequest) (*kmsg.ConsumerGroupHeartbeatResponse, error) {
+	req.Version, req.Group, req.MemberID = 1, m.group, m.id
+	raw, err := m.Call(req)
+	if err != nil {
+		return nil, err
+	}
+	resp := raw.(*kmsg.ConsumerGroupHeartbeatResponse)
+	return resp, kerr.ErrorForCode(resp.ErrorCode)
+}
