@@ -72,7 +72,7 @@ func TestDoctorOverIggy(t *testing.T) { // alone: the SDK's lines go to the stan
 // it the gateway would not start. Nothing is said where nobody asks.
 func TestDoctorOfIggysUsers(t *testing.T) { // alone, as above
 	server := iggytest.Real(t, iggytest.NoFsync())
-	root, err := tcp.NewIggyTcpClient(tcp.WithServerAddress(server.Address()))
+	root, err := tcp.NewIggyTcpClient(tcp.WithServerAddress(iggytest.SDKAddress(t, server)))
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = root.Close() })
 	_, err = root.LoginUser(iggytest.Username, iggytest.Password)

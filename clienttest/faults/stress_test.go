@@ -4,6 +4,8 @@ package faults
 
 import (
 	"testing"
+
+	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
 )
 
 // These tests also use the fake server, so they need no IGGY_SERVER.
@@ -17,3 +19,7 @@ func TestStressPauseAmidRebalance(t *testing.T) { testPauseAmidRebalance(t, each
 func TestStressToolsOutliveKills(t *testing.T) { testToolsOutliveKills(t, eachServer) }
 
 func TestStressTrustOutlivesKills(t *testing.T) { testTrustOutlivesKills(t, eachServer) }
+
+func TestStressFullDiskOfIggy09(t *testing.T) {
+	testFullDisk(t, iggytest.StandIn(t, iggytest.At(iggytest.V09Release)))
+}

@@ -176,7 +176,7 @@ func (s *tools) reads(from kgo.Offset, want int64) {
 func (s *tools) readsNatively() {
 	s.Helper()
 	cfg := client.DefaultConfig()
-	cfg.Address, cfg.Username, cfg.Password = s.iggy.Address(), iggytest.Username, iggytest.Password
+	cfg.Address, cfg.Username, cfg.Password = iggytest.SDKAddress(s, s.iggy), iggytest.Username, iggytest.Password
 	c, err := client.New(cfg, client.Options{})
 	require.NoError(s, err)
 	defer c.Close()

@@ -43,7 +43,7 @@ func start(t *testing.T, opts ...kgo.Opt) *both {
 	server := iggytest.Real(t)
 	b := &both{T: t, addr: gatewaytest.Start(t, gatewaytest.Iggy(server.Address(), stream))}
 	var err error
-	b.iggy, err = tcp.NewIggyTcpClient(tcp.WithServerAddress(server.Address()))
+	b.iggy, err = tcp.NewIggyTcpClient(tcp.WithServerAddress(iggytest.SDKAddress(t, server)))
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, b.iggy.Close()) })
 	_, err = b.iggy.LoginUser(iggytest.Username, iggytest.Password)

@@ -50,9 +50,9 @@ func store(t *testing.T, address string, change func(*iggy.Config)) *iggy.Store 
 }
 
 // sdk returns a client that is logged in as a user.
-func sdk(t *testing.T, address, user, password string) iggcon.Client {
+func sdk(t *testing.T, server iggytest.Server, user, password string) iggcon.Client {
 	t.Helper()
-	c, err := tcp.NewIggyTcpClient(tcp.WithServerAddress(address))
+	c, err := tcp.NewIggyTcpClient(tcp.WithServerAddress(iggytest.SDKAddress(t, server)))
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = c.Close() })
 	_, err = c.LoginUser(user, password)
@@ -141,14 +141,14 @@ func TestTheServerDecidesTheSame(t *testing.T) {
 			stream, topic = int(place.Stream), int(place.Topic)
 		}
 	}
-	root, a := sdk(t, server.Address(), iggytest.Username, iggytest.Password), open(t, s)
+	root, a := sdk(t, server, iggytest.Username, iggytest.Password), open(t, s)
 	n := 0
 	for name, permissions := range permissionsOf(stream, topic) {
 		n++
 		user := fmt.Sprint("user", n)
 		_, err := root.CreateUser(user, "secret", iggcon.Active, permissions)
 		require.NoError(t, err)
-		u := native{t, sdk(t, server.Address(), user, "secret"), root, user}
+		u := native{t, sdk(t, server, user, "secret"), root, user}
 		for _, topic := range []string{"t", "other"} {
 			for op, may := range u.topic(topic) {
 				require.Equal(t, may, a.may(t, user, op, kmsg.ACLResourceTypeTopic, topic), "%s: %s %s", name, op, topic)
@@ -225,7 +225,7 @@ func TestReadUsers(t *testing.T) {
 	t.Parallel()
 	iggytest.Each(t, func(t *testing.T, start iggytest.Start) {
 		server := start(t, iggytest.NoFsync())
-		root := sdk(t, server.Address(), iggytest.Username, iggytest.Password)
+		root := sdk(t, server, iggytest.Username, iggytest.Password)
 		permissions := &iggcon.Permissions{Global: iggcon.GlobalPermissions{ManageStreams: true}}
 		_, err := root.CreateUser("gateway", "secret", iggcon.Active, permissions)
 		require.NoError(t, err)
@@ -265,7 +265,7 @@ func TestUsersChange(t *testing.T) {
 				elsewhere = int(number)
 			}
 		}
-		root, a := sdk(t, server.Address(), iggytest.Username, iggytest.Password), open(t, s)
+		root, a := sdk(t, server, iggytest.Username, iggytest.Password), open(t, s)
 		reads := func(topic string) bool {
 			return a.may(t, "alice", kmsg.ACLOperationRead, kmsg.ACLResourceTypeTopic, topic)
 		}
@@ -309,7 +309,7 @@ func TestServerAway(t *testing.T) {
 		require.True(t, reads(iggytest.Username))
 		require.False(t, reads("nobody"))
 		server.Start()
-		root := sdk(t, server.Address(), iggytest.Username, iggytest.Password)
+		root := sdk(t, server, iggytest.Username, iggytest.Password)
 		_, err := root.CreateUser("alice", "secret", iggcon.Active, &iggcon.Permissions{Global: iggcon.GlobalPermissions{PollMessages: true}})
 		require.NoError(t, err)
 		require.Eventually(t, func() bool { return reads("alice") }, soon, tick)

@@ -63,7 +63,7 @@ func gateways(t *testing.T, change func(*app.Config), test func(*box)) {
 // sdk returns a client of the server that is logged in as the root user.
 func (b *box) sdk() iggcon.Client {
 	b.Helper()
-	c, err := tcp.NewIggyTcpClient(tcp.WithServerAddress(b.server.Address()))
+	c, err := tcp.NewIggyTcpClient(tcp.WithServerAddress(iggytest.SDKAddress(b, b.server)))
 	require.NoError(b, err)
 	b.Cleanup(func() { _ = c.Close() })
 	_, err = c.LoginUser(iggytest.Username, iggytest.Password)

@@ -11,7 +11,7 @@ import (
 )
 
 func TestAgreeStreams(t *testing.T) {
-	agree(t, func(t *testing.T, server iggytest.Server) {
+	agreeAll(t, func(t *testing.T, server iggytest.Server) {
 		p := newPeer(t, server)
 		p.gone(wiretest.GetStreams, nil)
 		p.gone(wiretest.GetStream, names("s"))
@@ -21,7 +21,9 @@ func TestAgreeStreams(t *testing.T) {
 		require.Zero(t, describe(made).id)
 		recent(t, describe(made).created)
 		p.refused(1012, wiretest.CreateStream, wiretest.String8(nil, "s"))
-		p.refused(4, wiretest.CreateStream, wiretest.String8(nil, ""))
+		if iggytest.VersionOf(server) == iggytest.V08 {
+			p.refused(4, wiretest.CreateStream, wiretest.String8(nil, ""))
+		}
 		p.refused(3, wiretest.CreateStream, []byte{9, 'x'})
 		second := p.ok(wiretest.CreateStream, wiretest.String8(nil, "S ü/.."))
 		require.EqualValues(t, 1, describe(second).id)
@@ -42,7 +44,7 @@ func TestAgreeStreams(t *testing.T) {
 }
 
 func TestAgreeTopics(t *testing.T) {
-	agree(t, func(t *testing.T, server iggytest.Server) {
+	agreeAll(t, func(t *testing.T, server iggytest.Server) {
 		p := newPeer(t, server)
 		p.gone(wiretest.GetTopics, names("s"))
 		p.gone(wiretest.GetTopic, names("s", "t"))
@@ -104,7 +106,7 @@ func TestAgreeTopicRefused(t *testing.T) {
 }
 
 func TestAgreeTopicAgain(t *testing.T) {
-	agree(t, func(t *testing.T, server iggytest.Server) {
+	agreeAll(t, func(t *testing.T, server iggytest.Server) {
 		p := newPeer(t, server)
 		p.topic("s", "t", 1)
 		p.ok(wiretest.CreateTopic, createTopic("s", "u", 1, never, unlimited))
@@ -155,7 +157,7 @@ func TestAgreeUpdateTopic(t *testing.T) {
 }
 
 func TestAgreePartitions(t *testing.T) {
-	agree(t, func(t *testing.T, server iggytest.Server) {
+	agreeAll(t, func(t *testing.T, server iggytest.Server) {
 		p := newPeer(t, server)
 		p.topic("s", "t", 1)
 		count := func(stream, topic string, n uint32) []byte {

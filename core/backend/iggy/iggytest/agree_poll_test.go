@@ -12,7 +12,7 @@ import (
 )
 
 func TestAgreePoll(t *testing.T) {
-	agree(t, func(t *testing.T, server iggytest.Server) {
+	agreeAll(t, func(t *testing.T, server iggytest.Server) {
 		p := newPeer(t, server)
 		p.topic("s", "t", 2)
 		for _, kind := range []uint8{wiretest.ByOffset, wiretest.FromFirst, wiretest.FromLast, wiretest.FromNext, wiretest.ByTimestamp} {
@@ -58,7 +58,7 @@ func TestAgreePollCommits(t *testing.T) {
 }
 
 func TestAgreePollTime(t *testing.T) {
-	agree(t, func(t *testing.T, server iggytest.Server) {
+	agreeAll(t, func(t *testing.T, server iggytest.Server) {
 		p := newPeer(t, server)
 		p.topic("s", "t", 1)
 		p.send("a", "b")

@@ -26,7 +26,7 @@ import (
 
 func sdk(t *testing.T, server iggytest.Server) iggcon.Client {
 	t.Helper()
-	client, err := iggy.NewIggyClient(iggy.WithTcp(tcp.WithServerAddress(server.Address())))
+	client, err := iggy.NewIggyClient(iggy.WithTcp(tcp.WithServerAddress(iggytest.SDKAddress(t, server))))
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = client.Close() })
 	_, err = client.LoginUser(iggytest.Username, iggytest.Password)
@@ -43,7 +43,7 @@ func named(t *testing.T, name string) iggcon.Identifier {
 
 // TestAgreeSDK goes through the calls of the SDK that the gateway makes.
 func TestAgreeSDK(t *testing.T) {
-	agree(t, func(t *testing.T, server iggytest.Server) {
+	agreeAll(t, func(t *testing.T, server iggytest.Server) {
 		client := sdk(t, server)
 		s, top := named(t, "s"), named(t, "t")
 		require.NoError(t, client.Ping())

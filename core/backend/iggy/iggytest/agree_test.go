@@ -21,10 +21,19 @@ type peer struct {
 	*wiretest.Conn
 }
 
-// agree runs a test with both servers, each started for it.
+// agree runs a test with the fake and the real server 0.8, each started for it.
 func agree(t *testing.T, test func(t *testing.T, server iggytest.Server), opts ...iggytest.Option) {
+	agreeOn(t, []iggytest.Version{iggytest.V08}, test, opts...)
+}
+
+// agreeAll is agree for behavior that server 0.9 has kept.
+func agreeAll(t *testing.T, test func(t *testing.T, server iggytest.Server), opts ...iggytest.Option) {
+	agreeOn(t, []iggytest.Version{iggytest.V08, iggytest.V09}, test, opts...)
+}
+
+func agreeOn(t *testing.T, versions []iggytest.Version, test func(t *testing.T, server iggytest.Server), opts ...iggytest.Option) {
 	t.Parallel()
-	iggytest.Each(t, func(t *testing.T, start iggytest.Start) {
+	iggytest.EachOf(t, versions, func(t *testing.T, start iggytest.Start) {
 		t.Parallel()
 		test(t, start(t, append(opts, iggytest.NoFsync())...))
 	})
@@ -32,7 +41,7 @@ func agree(t *testing.T, test func(t *testing.T, server iggytest.Server), opts .
 
 func newPeer(t *testing.T, server iggytest.Server) *peer {
 	t.Helper()
-	return &peer{t, login(t, server.Address())}
+	return &peer{t, login(t, iggytest.SDKAddress(t, server))}
 }
 
 // ok returns the reply to a request that is not refused.

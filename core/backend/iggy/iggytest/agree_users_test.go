@@ -14,7 +14,7 @@ import (
 
 // TestAgreeUsers makes users, changes them and looks at them.
 func TestAgreeUsers(t *testing.T) {
-	agree(t, func(t *testing.T, server iggytest.Server) {
+	agreeAll(t, func(t *testing.T, server iggytest.Server) {
 		root := sdk(t, server)
 		alice := named(t, "alice")
 		permissions := &iggcon.Permissions{
@@ -47,13 +47,17 @@ func TestAgreeUsers(t *testing.T) {
 		require.Len(t, users, 3)
 
 		login := func(name, password string) *peer {
-			p := &peer{t, dial(t, server.Address())}
+			p := &peer{t, dial(t, iggytest.SDKAddress(t, server))}
 			p.ok(wiretest.LoginUser, wiretest.LoginBody(name, password))
 			return p
 		}
 		login("alice", "secret").ok(wiretest.GetUsers, nil)
-		login(fmt.Sprintf("%03d", alices.Id), "secret").ok(wiretest.GetUsers, nil)
-		login(fmt.Sprintf("+%02d", alices.Id), "secret").ok(wiretest.GetUsers, nil)
+		inactiveStatus := uint32(42)
+		if iggytest.VersionOf(server) == iggytest.V08 {
+			inactiveStatus = 47
+			login(fmt.Sprintf("%03d", alices.Id), "secret").ok(wiretest.GetUsers, nil)
+			login(fmt.Sprintf("+%02d", alices.Id), "secret").ok(wiretest.GetUsers, nil)
+		}
 		b := login("bob", "secret")
 		b.ok(wiretest.GetUser, wiretest.Name(nil, "bob"))
 		b.refused(41, wiretest.GetUser, wiretest.Name(nil, "alice"))
@@ -64,13 +68,13 @@ func TestAgreeUsers(t *testing.T) {
 		require.NoError(t, root.UpdatePermissions(named(t, "bob"), permissions))
 		b.ok(wiretest.GetUser, wiretest.Name(nil, "alice"))
 		require.NoError(t, root.ChangePassword(alice, "secret", "other"))
-		p := &peer{t, dial(t, server.Address())}
+		p := &peer{t, dial(t, iggytest.SDKAddress(t, server))}
 		p.refused(42, wiretest.LoginUser, wiretest.LoginBody("alice", "secret"))
 		login("alice", "other")
 		inactive := iggcon.Inactive
 		require.NoError(t, root.UpdateUser(alice, nil, &inactive))
-		p.refused(47, wiretest.LoginUser, wiretest.LoginBody("alice", "other"))
-		p.refused(47, wiretest.LoginUser, wiretest.LoginBody("alice", "secret"))
+		p.refused(inactiveStatus, wiretest.LoginUser, wiretest.LoginBody("alice", "other"))
+		p.refused(inactiveStatus, wiretest.LoginUser, wiretest.LoginBody("alice", "secret"))
 		require.NoError(t, root.DeleteUser(alice))
 		p.refused(42, wiretest.LoginUser, wiretest.LoginBody("alice", "other"))
 		_, err = root.GetUser(alice)

@@ -71,20 +71,15 @@ func (l *life) all() []*conn {
 
 // end cuts everything and waits for it.
 func (l *life) end() {
-	close(l.done)
-	l.cut()
-	l.wg.Wait()
-}
-
-// cut closes the listener and all connections.
-func (l *life) cut() {
 	l.mu.Lock()
 	l.over = true
 	l.mu.Unlock()
+	close(l.done)
 	_ = l.listener.Close()
 	for _, c := range l.all() {
 		_ = c.Close()
 	}
+	l.wg.Wait()
 }
 
 // farewell is how long a client may take to read that it is disconnected, and how long

@@ -112,10 +112,6 @@ func (s *Server) Kill() {
 	s.ended(true)
 }
 
-// crash makes the server exit by itself, as server 0.9 does when it cannot write. Kill
-// and Start bring it back. The server's mu is held.
-func (s *Server) crash() { s.life.cut() }
-
 // ended applies the end of the process to the state. The server's mu is held.
 func (s *Server) ended(killed bool) {
 	for p := range s.partitions {

@@ -68,8 +68,8 @@ func (s *Server) respond09(c *conn, r *request, hit *Injected) []byte {
 	case r.code == wiretest.SendMessages && r.send == nil:
 		return nil // the server drops a malformed send
 	case r.code == wiretest.SendMessages:
-		var crashed bool
-		if reply.Status, reply.Body, crashed = s.send09(r); crashed {
+		var hangs bool
+		if reply.Status, reply.Body, hangs = s.send09(r); hangs {
 			return nil
 		}
 	default:

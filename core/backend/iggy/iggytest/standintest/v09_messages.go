@@ -19,6 +19,10 @@ type state09 struct {
 	// reserved is the end of the block of offsets in use. After a kill, the log resumes there.
 	reserved uint64
 	resumeAt uint64
+	// unreadableFrom is the offset at which a partly written batch lies, if hasRemains is
+	// set. The prerelease appends behind those bytes, and cannot read past them.
+	unreadableFrom uint64
+	hasRemains     bool
 	// lastRequest is each client's highest request number.
 	lastRequest map[[16]byte]uint64
 }
@@ -46,8 +50,8 @@ func confirmation(stream, topic, partition uint32, base uint64) []byte {
 	return w
 }
 
-// send09 appends a batch. A write to a full disk crashes the server.
-func (s *Server) send09(r *request) (status uint32, reply []byte, crashed bool) {
+// send09 appends a batch. After a write to a full disk, the server hangs until it is killed.
+func (s *Server) send09(r *request) (status uint32, reply []byte, hangs bool) {
 	st, t, status := s.find(r.send.stream, r.send.topic)
 	if status != 0 {
 		return errResourceNotFound, nil, false
@@ -65,7 +69,10 @@ func (s *Server) send09(r *request) (status uint32, reply []byte, crashed bool) 
 		size += uint64(len(m)) - 16
 	}
 	if s.full && size > -p.last().bytes%pageSize {
-		s.crash()
+		if s.options.Build == Build09Prerelease && !p.hasRemains && p.last().bytes%pageSize != 0 {
+			p.unreadableFrom, p.hasRemains = p.next, true
+		}
+		s.gate = make(chan struct{})
 		return 0, nil, true
 	}
 
@@ -135,6 +142,9 @@ func (s *Server) poll09(_ *conn, body *reader) (uint32, []byte) {
 		return offsetIn(p.messages[i]) >= start
 	}):]
 	found = found[:min(uint64(len(found)), uint64(r.count))]
+	for p.hasRemains && len(found) > 0 && offsetIn(found[len(found)-1]) >= p.unreadableFrom {
+		found = found[:len(found)-1]
+	}
 	if r.commit && len(found) > 0 {
 		p.offsets[r.consumer] = offsetIn(found[len(found)-1])
 	}

@@ -153,6 +153,9 @@ func (s *Server) deleteSegments(_ *conn, body *reader) (uint32, []byte) {
 	if p == nil {
 		return errPartitionNotFound, nil
 	}
+	if n := min(int(count), len(p.segments)-1); p.segments[n].start <= 1 {
+		return 0, nil // the server reads "up to offset 0" as "nothing"
+	}
 	for ; count > 0 && len(p.segments) > 1; count-- {
 		for _, m := range p.messages[:p.segments[0].entries] {
 			p.drop(m)

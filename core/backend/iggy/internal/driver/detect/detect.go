@@ -52,7 +52,7 @@ func (p prober) identify(ctx context.Context, c net.Conn) (driver.Protocol, erro
 	if err != nil {
 		return "", fmt.Errorf("no response to a ping: %w", err)
 	}
-	if isShortPong(header[:n]) {
+	if transport.IsShortPong(header[:n]) {
 		old, err := p.confirm08(ctx, c, header[n:])
 		if old {
 			return driver.Protocol08, nil
@@ -69,10 +69,6 @@ func (p prober) identify(ctx context.Context, c net.Conn) (driver.Protocol, erro
 	return driver.Protocol09, p.checkVersion(ctx)
 }
 
-func isShortPong(b []byte) bool {
-	return len(b) == transport.ShortHeaderSize && [transport.ShortHeaderSize]byte(b) == [transport.ShortHeaderSize]byte{}
-}
-
 // confirm08 tells server 0.8's response from the beginning of a longer one. It waits for
 // the rest of that, and for the response to an 0.8 ping on another connection. Only one
 // of them can arrive.
@@ -80,7 +76,7 @@ func (p prober) confirm08(ctx context.Context, c net.Conn, rest []byte) (bool, e
 	ctx, cancel := context.WithCancel(ctx)
 	pinged := make(chan error, 1)
 	go func() {
-		err := p.dialer.Use(ctx, ping08)
+		err := p.dialer.Ping08(ctx)
 		if err == nil {
 			_ = c.Close()
 		}
@@ -89,20 +85,6 @@ func (p prober) confirm08(ctx context.Context, c net.Conn, rest []byte) (bool, e
 	_, err := io.ReadFull(c, rest)
 	cancel()
 	return <-pinged == nil, err
-}
-
-func ping08(c net.Conn) error {
-	b := []byte{4, 0, 0, 0, 1, 0, 0, 0} // length and code
-	if _, err := c.Write(b); err != nil {
-		return err
-	}
-	if _, err := io.ReadFull(c, b); err != nil {
-		return err
-	}
-	if !isShortPong(b) {
-		return errors.New("ping rejected")
-	}
-	return nil
 }
 
 // checkVersion registers with a version that no server accepts. The refusal names the

@@ -3,6 +3,7 @@
 package transport
 
 import (
+	"bytes"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -11,12 +12,12 @@ import (
 	"fmt"
 	"io"
 	"net"
-	"os"
 	"time"
 
 	"github.com/iggykafka/gateway/core/backend/iggy/client"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/v09/frame"
+	"github.com/iggykafka/gateway/internal/smallfile"
 )
 
 // Dialer connects to one server.
@@ -43,12 +44,12 @@ func NewDialer(address string, cfg client.TLS) (Dialer, error) {
 	if cfg.CAFile == "" {
 		return d, nil
 	}
-	pem, err := os.ReadFile(cfg.CAFile)
+	pem, err := smallfile.Read(cfg.CAFile, 1<<20)
 	if err != nil {
-		return Dialer{}, &driver.ConfigError{Key: "iggy.tls.ca_file", Cause: err}
+		return Dialer{}, &driver.ConfigError{Key: "iggy.tls.ca_file", Cause: fmt.Errorf("%s %w", cfg.CAFile, err)}
 	}
 	d.tls.RootCAs = x509.NewCertPool()
-	if !d.tls.RootCAs.AppendCertsFromPEM(pem) {
+	if !d.tls.RootCAs.AppendCertsFromPEM(smallfile.PEM(pem)) {
 		return Dialer{}, &driver.ConfigError{Key: "iggy.tls.ca_file", Cause: fmt.Errorf("%s holds no certificate in PEM", cfg.CAFile)}
 	}
 	return d, nil
@@ -116,6 +117,27 @@ func Ping() []byte {
 	binary.LittleEndian.PutUint32(ping, frame.HeaderSize-4)
 	binary.LittleEndian.PutUint32(ping[4:], frame.Ping.Code)
 	return ping
+}
+
+// IsShortPong reports whether the bytes are exactly server 0.8's response to a ping.
+func IsShortPong(b []byte) bool { return bytes.Equal(b, make([]byte, ShortHeaderSize)) }
+
+// Ping08 sends a ping that only server 0.8 answers. A later server waits for the rest of
+// a header until ctx ends.
+func (d Dialer) Ping08(ctx context.Context) error {
+	return d.Use(ctx, func(c net.Conn) error {
+		b := []byte{4, 0, 0, 0, 1, 0, 0, 0} // length and code
+		if _, err := c.Write(b); err != nil {
+			return err
+		}
+		if _, err := io.ReadFull(c, b); err != nil {
+			return err
+		}
+		if !IsShortPong(b) {
+			return errors.New("ping rejected")
+		}
+		return nil
+	})
 }
 
 // diagnoseTimeout limits Diagnose.

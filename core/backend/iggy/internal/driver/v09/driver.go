@@ -35,6 +35,7 @@ type Driver struct {
 	node       *node.Pool
 	generation atomic.Uint64
 	emptyLogs  emptyLogs
+	readable   readablePartitions
 	// warnedUnlisted is set once the log has said that the user cannot list clients.
 	warnedUnlisted atomic.Bool
 }

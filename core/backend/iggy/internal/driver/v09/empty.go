@@ -2,6 +2,7 @@ package v09
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"sync"
 
@@ -17,6 +18,8 @@ import (
 // that never had a message. After a disk error it responds with the true current offset
 // and no messages. Believing either would lose or duplicate records, so the driver checks
 // such responses against the partition's statistics.
+
+var errFailedRead = errors.New("the Iggy server failed to read a partition, and its log says why")
 
 // covers reports whether a poll must return a message if a log holds one at its current offset.
 func covers(from iggcon.PollingStrategy, current uint64) bool {
@@ -61,7 +64,7 @@ func (d *Driver) confirmEmpty(ctx context.Context, p partition, from iggcon.Poll
 		}
 	}
 	return driver.Polled{}, node.Unavailable(fmt.Errorf(
-		"the Iggy server failed to read partition %d of topic %s in stream %s; see its log", p.id, p.topic.Name, p.topic.Stream))
+		"%w: partition %d of topic %s in stream %s", errFailedRead, p.id, p.topic.Name, p.topic.Stream))
 }
 
 func (d *Driver) describePartition(ctx context.Context, p partition) (codec.Topic, logSize, error) {

@@ -64,6 +64,11 @@ func (d *Driver) Send(ctx context.Context, t driver.Topic, id uint32, messages [
 	if err != nil {
 		return driver.Receipt{}, d.unanswered(p, "", node.BadReply(err))
 	}
+	if ok {
+		if err := d.readBack(ctx, p, base); err != nil {
+			return driver.Receipt{}, err
+		}
+	}
 	return driver.Receipt{BaseOffset: base, HasOffset: ok}, nil
 }
 

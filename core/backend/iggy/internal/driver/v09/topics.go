@@ -171,11 +171,12 @@ func (d *Driver) DeleteTopic(ctx context.Context, t driver.Topic) error {
 		return err
 	}
 	defer d.emptyLogs.forget(t)
+	defer d.readable.forget(t)
 	return d.change(ctx, node.NameDeleteTopic, codec.DeleteTopic(t.Stream, t.Name), topic.PartitionsCount)
 }
 
 // DeleteSegments implements driver.Segments. The server removes the files shortly after
-// it has responded.
+// it has responded. It deletes nothing if the last message to be deleted has offset 0.
 func (d *Driver) DeleteSegments(ctx context.Context, t driver.Topic, partition, count uint32) error {
 	if err := checkNames(t.Stream, t.Name); err != nil {
 		return err

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/transport"
@@ -57,9 +58,21 @@ func (p *Pool) open(ctx context.Context) (*conn, error) {
 		return c, nil
 	}
 	if err = p.explain(err); !p.state.hasBeenUp() {
-		err = p.dialer.Diagnose(ctx, err)
+		err = p.diagnose(ctx, err)
 	}
 	return nil, err
+}
+
+// diagnose looks for a wrong setting behind a failure at startup.
+func (p *Pool) diagnose(ctx context.Context, err error) error {
+	if errors.Is(err, transport.ErrTimeout) {
+		ctx, cancel := context.WithTimeout(ctx, time.Second)
+		defer cancel()
+		if p.dialer.Ping08(ctx) == nil {
+			return &driver.ConfigError{Key: "iggy.protocol", Cause: fmt.Errorf("the server at %s is Iggy 0.8", p.cfg.Address)}
+		}
+	}
+	return p.dialer.Diagnose(ctx, err)
 }
 
 // Credentials returns those of the pool's own connections.

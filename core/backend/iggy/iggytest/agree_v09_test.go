@@ -1,0 +1,164 @@
+package iggytest_test
+
+import (
+	"encoding/binary"
+	"os"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
+	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/internal/v09test"
+	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/wiretest"
+)
+
+// These tests cover what is new in server 0.9, frame by frame. The tests of the driver
+// run on the fake and the real server too.
+
+type peer09 struct {
+	t *testing.T
+	*v09test.Conn
+}
+
+func agree09(t *testing.T, test func(t *testing.T, server iggytest.Server), opts ...iggytest.Option) {
+	agreeOn(t, []iggytest.Version{iggytest.V09}, test, opts...)
+}
+
+func dial09(t *testing.T, server iggytest.Server) peer09 {
+	return peer09{t, v09test.NewConn(dial(t, server.Address()))}
+}
+
+func login09(t *testing.T, server iggytest.Server) peer09 {
+	p := dial09(t, server)
+	require.NoError(t, p.Login(iggytest.Username, iggytest.Password))
+	return p
+}
+
+func (p peer09) call(code uint32, body []byte) v09test.Reply {
+	p.t.Helper()
+	reply, err := p.Call(code, body)
+	require.NoError(p.t, err)
+	return reply
+}
+
+func (p peer09) createTopic(name string, options v09test.Options) v09test.Reply {
+	p.t.Helper()
+	p.call(wiretest.CreateStream, wiretest.String8(nil, "s"))
+	return p.call(wiretest.CreateTopic, options.Append(wiretest.String8(append(names("s"), 1, 0, 0, 0), name)))
+}
+
+// send returns the base offset.
+func (p peer09) send(payloads ...string) uint64 {
+	p.t.Helper()
+	reply := p.call(wiretest.SendMessages, v09test.SendBody("s", "t", 0, messages(payloads...)...))
+	require.Len(p.t, reply.Body, 24)
+	return binary.LittleEndian.Uint64(reply.Body[16:])
+}
+
+var saveAll = v09test.Options{v09test.SaveAfter: v09test.Uint32(1)}
+
+func TestAgree09Session(t *testing.T) {
+	agree09(t, func(t *testing.T, server iggytest.Server) {
+		p := dial09(t, server)
+		require.Zero(t, p.call(wiretest.Ping, nil).Status)
+		require.EqualValues(t, 40, p.call(wiretest.GetStats, nil).Status)
+		p.Last.Session = 1
+		require.EqualValues(t, v09test.NoSession, p.call(wiretest.CreateStream, wiretest.String8(nil, "s")).Evicted)
+
+		reply, err := dial09(t, server).Register(1)
+		require.NoError(t, err)
+		require.Equal(t, v09test.Reply{Evicted: v09test.IncompatibleProtocol, MinProtocol: v09test.Protocol, MaxProtocol: v09test.Protocol}, reply)
+		for reason, credentials := range map[uint8][]string{v09test.InvalidCredentials: {iggytest.Username, "wrong"}, v09test.InvalidToken: {"wrong"}} {
+			reply, err = dial09(t, server).Register(v09test.Protocol, credentials...)
+			require.NoError(t, err)
+			require.Equal(t, reason, reply.Evicted)
+		}
+	})
+}
+
+func TestAgree09TopicOptions(t *testing.T) {
+	agree09(t, func(t *testing.T, server iggytest.Server) {
+		p := login09(t, server)
+		for status, options := range map[uint32]v09test.Options{
+			4041: {"unknown": v09test.Text("x")},
+			4042: {v09test.SegmentSize: v09test.Uint64(1<<20 - 512)},
+			1019: {v09test.MaxSize: v09test.Uint64(1 << 20)},
+		} {
+			require.Equal(t, v09test.Reply{Status: status, Body: []byte{}}, p.createTopic("t", options))
+		}
+		created := describe(p.createTopic("t", nil).Body)
+		require.Equal(t, v09test.Reply{Status: 2013, Committed: true}, p.createTopic("t", nil))
+		for status, options := range map[uint32]v09test.Options{4041: saveAll, 1019: {v09test.MaxSize: v09test.Uint64(1 << 20)}} {
+			require.Equal(t, status, p.call(wiretest.UpdateTopic, options.Append(wiretest.String8(names("s", "t"), "t"))).Status)
+		}
+		require.Empty(t, p.call(wiretest.GetTopic, names("s", "missing")).Body)
+		require.Equal(t, make([]byte, 4), p.call(wiretest.GetTopics, names("missing")).Body)
+
+		p.send("saved by a graceful stop")
+		server.Stop()
+		server.Start()
+		p = login09(t, server)
+		require.Equal(t, created, describe(p.call(wiretest.GetTopic, names("s", "t")).Body), "the creation time is stable")
+		require.EqualValues(t, 1, p.send("next"))
+	})
+}
+
+func TestAgree09Send(t *testing.T) {
+	agree09(t, func(t *testing.T, server iggytest.Server) {
+		p := login09(t, server)
+		p.createTopic("t", saveAll)
+		require.EqualValues(t, 0, p.send("a", "b"))
+		require.EqualValues(t, 2, p.send("c"))
+		require.EqualValues(t, 20, p.call(wiretest.SendMessages, v09test.SendBody("s", "t", 1, messages("x")...)).Status)
+		barrier := append(wiretest.Name([]byte{1}, "nobody"), append(names("s", "t"), 1, 0, 0, 0, 0, 1)...)
+		require.EqualValues(t, 3021, p.call(v09test.DeleteConsumerOffset, barrier).Status)
+
+		// A wrong checksum gets no reply, so the next reply is that to the next send.
+		damaged := p.Last
+		damaged.Number++
+		damaged.Code, damaged.Body = wiretest.SendMessages, v09test.SendBody("s", "t", 0, messages("x")...)
+		damaged.Body[len(damaged.Body)-1]++
+		_, err := p.Write(damaged.Bytes())
+		require.NoError(t, err)
+		p.Last.Number++
+		require.EqualValues(t, 3, p.send("d"))
+	})
+}
+
+func TestAgree09FullDiskHangsTheServer(t *testing.T) {
+	agree09(t, func(t *testing.T, server iggytest.Server) {
+		p := login09(t, server)
+		p.createTopic("t", saveAll)
+		p.send("saved")
+		server.(iggytest.DiskServer).FillDisk()
+		require.NoError(t, p.SetReadDeadline(time.Now().Add(time.Second)))
+		_, err := p.Call(wiretest.SendMessages, v09test.SendBody("s", "t", 0, wiretest.Message{Payload: make([]byte, 10_000)}))
+		require.ErrorIs(t, err, os.ErrDeadlineExceeded)
+		server.Kill()
+		server.(iggytest.DiskServer).FreeDisk()
+		server.Start()
+
+		require.EqualValues(t, 1, login09(t, server).send("next"))
+		// The prerelease has kept the remains of the failed send, and cannot read past them.
+		newPeer(t, server).polled(wiretest.ByOffset, 0, 10, 1, 0)
+	}, iggytest.SmallDisk())
+}
+
+// No real server has confirmed this: it follows the release's documentation.
+func TestFakeRelease(t *testing.T) {
+	server := iggytest.StandIn(t, iggytest.At(iggytest.V09Release))
+	p := login09(t, server)
+	require.EqualValues(t, 4041, p.createTopic("t", v09test.Options{v09test.Fsync: v09test.Bool(true)}).Status)
+	require.Zero(t, p.createTopic("t", v09test.Options{v09test.Durability: v09test.Text("persisted")}).Status)
+	p.send("a")
+	duplicate, err := p.Exchange(p.Last)
+	require.NoError(t, err)
+	require.Equal(t, v09test.Reply{Body: []byte{}}, duplicate)
+
+	server.Kill()
+	server.Start()
+	base := login09(t, server).send("b")
+	require.Greater(t, base, uint64(60_000))
+	newPeer(t, server).polled(wiretest.ByOffset, 0, 10, base, 0, base)
+}

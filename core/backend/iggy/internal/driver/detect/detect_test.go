@@ -1,0 +1,133 @@
+package detect
+
+import (
+	"io"
+	"net"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/iggykafka/gateway/core/backend/iggy/client"
+	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
+	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/standintest"
+	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/wiretest"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/transport"
+	"github.com/iggykafka/gateway/security/ssl/ssltest"
+)
+
+func TestMain(m *testing.M) { iggytest.Main(m) }
+
+// config has no valid credentials, and a timeout that no test may wait for.
+func config(address string) client.Config {
+	cfg := client.DefaultConfig()
+	cfg.Address, cfg.Password, cfg.ConnectTimeout = address, "wrong", time.Hour
+	return cfg
+}
+
+func requireDetected(t *testing.T, server iggytest.Server, cfg client.Config) {
+	t.Helper()
+	want := driver.Protocol09
+	if iggytest.VersionOf(server) == iggytest.V08 {
+		want = driver.Protocol08
+	}
+	got, err := Protocol(t.Context(), cfg)
+	require.NoError(t, err)
+	require.Equal(t, want, got)
+}
+
+// requireConfigError retries, because a busy server can miss the second that the
+// diagnosis waits.
+func requireConfigError(t *testing.T, cfg client.Config, text string) {
+	t.Helper()
+	cfg.ConnectTimeout = 2 * time.Second
+	var err error
+	require.Eventually(t, func() bool {
+		_, err = Protocol(t.Context(), cfg)
+		return transport.IsFinal(err)
+	}, time.Minute, time.Millisecond)
+	require.ErrorContains(t, err, text)
+}
+
+func TestPlaintext(t *testing.T) {
+	t.Parallel()
+	iggytest.EachVersion(t, func(t *testing.T, start iggytest.Start) {
+		t.Parallel()
+		server := start(t)
+		cfg := config(server.Address())
+		requireDetected(t, server, cfg)
+		cfg.TLS.Enabled = true
+		requireConfigError(t, cfg, "iggy.tls.enabled: the Iggy server does not speak TLS")
+	})
+}
+
+func TestTLS(t *testing.T) {
+	t.Parallel()
+	ca := ssltest.NewAuthority(t)
+	files := ca.Issue(t, ssltest.Server()).Write(t, t.TempDir())
+	iggytest.EachVersion(t, func(t *testing.T, start iggytest.Start) {
+		server := start(t, iggytest.TLS(files.Certificate, files.Key))
+		cfg := config(server.Address())
+		requireConfigError(t, cfg, "iggy.tls.enabled: the Iggy server speaks TLS")
+		cfg.TLS.Enabled = true
+		requireConfigError(t, cfg, "the certificate of the Iggy server is not accepted")
+		cfg.TLS.CAFile = files.Key
+		requireConfigError(t, cfg, "iggy.tls.ca_file: ")
+		cfg.TLS.CAFile = ca.Write(t, t.TempDir())
+		requireDetected(t, server, cfg)
+	})
+}
+
+func TestNewerServerIsUnsupported(t *testing.T) {
+	t.Parallel()
+	server := iggytest.StandIn(t, iggytest.At(iggytest.V010))
+	_, err := Protocol(t.Context(), config(server.Address()))
+	require.True(t, transport.IsFinal(err))
+	require.EqualError(t, err, "iggy.address: the Iggy server at "+server.Address()+
+		" is not supported: found protocol 0.12.2 (Iggy 0.10 or later); supported are Iggy 0.8 and Iggy 0.9 (protocol 0.11)")
+}
+
+// The first eight bytes of server 0.9's response are the whole response of server 0.8.
+func TestSlowResponseIsNotTakenForTheOldProtocol(t *testing.T) {
+	t.Parallel()
+	server := iggytest.StandIn(t, iggytest.At(iggytest.V09))
+	server.Inject(standintest.Fault{Code: wiretest.Ping, Kind: standintest.Drip, Pace: time.Millisecond})
+	requireDetected(t, server, config(server.Address()))
+}
+
+func TestUnreachableServerIsNotFinal(t *testing.T) {
+	t.Parallel()
+	server := iggytest.StandIn(t)
+	cfg := config(server.Address())
+	cfg.ConnectTimeout = 200 * time.Millisecond
+	server.Pause()
+	_, err := Protocol(t.Context(), cfg)
+	require.Error(t, err)
+	require.False(t, transport.IsFinal(err))
+
+	server.Kill()
+	_, err = Protocol(t.Context(), config(server.Address()))
+	require.ErrorContains(t, err, "connection refused")
+	require.False(t, transport.IsFinal(err))
+}
+
+func TestAnotherServiceIsUnsupported(t *testing.T) {
+	t.Parallel()
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	require.NoError(t, err)
+	var serving sync.WaitGroup
+	defer serving.Wait()
+	defer func() { _ = listener.Close() }()
+	serving.Go(func() {
+		if c, err := listener.Accept(); err == nil {
+			_, _ = io.WriteString(c, strings.Repeat("HTTP/1.1 400 Bad Request\r\n", 10))
+			_, _ = io.Copy(io.Discard, c)
+			_ = c.Close()
+		}
+	})
+	_, err = Protocol(t.Context(), config(listener.Addr().String()))
+	require.ErrorContains(t, err, "found an unknown protocol")
+}
