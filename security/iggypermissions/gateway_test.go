@@ -38,7 +38,7 @@ func gateways(t *testing.T, test func(*box)) {
 	iggytest.Each(t, func(t *testing.T, start iggytest.Start) {
 		t.Parallel()
 		b := &box{T: t, server: start(t, iggytest.NoFsync())}
-		b.root = iggypermissions.SDK(t, b.server.Address(), iggytest.Username, iggytest.Password)
+		b.root = iggypermissions.SDK(t, b.server, iggytest.Username, iggytest.Password)
 		gatewaytest.Start(t, gatewaytest.Iggy(b.server.Address(), "kafka"),
 			gatewaytest.Listener("secure", server.ListenerConfig{Protocol: "SASL_PLAINTEXT"}, &b.addr),
 			gatewaytest.Config(func(c *app.Config) {
