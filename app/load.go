@@ -83,6 +83,3 @@ func (l *loaded) tree() config.Tree {
 		k.Path = k.Path || slices.Contains(pathKeys, k.Pattern)
 	}, l.plugins)
 }
-
-// oneLine joins the lines of an error.
-func oneLine(err error) string { return strings.Join(strings.Fields(err.Error()), " ") }
