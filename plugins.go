@@ -45,6 +45,8 @@ import (
 	"github.com/iggykafka/gateway/handlers/alterreplicalogdirs"
 	"github.com/iggykafka/gateway/handlers/alteruserscramcredentials"
 	"github.com/iggykafka/gateway/handlers/apiversions"
+	"github.com/iggykafka/gateway/handlers/consumergroupdescribe"
+	"github.com/iggykafka/gateway/handlers/consumergroupheartbeat"
 	"github.com/iggykafka/gateway/handlers/createacls"
 	"github.com/iggykafka/gateway/handlers/createpartitions"
 	"github.com/iggykafka/gateway/handlers/createtopics"
@@ -194,6 +196,8 @@ func Handlers(opts ...Option) fx.Option {
 		api{64, unregisterbroker.Module},
 		api{65, describetransactions.Module},
 		api{66, listtransactions.Module},
+		api{68, consumergroupheartbeat.Module},
+		api{69, consumergroupdescribe.Module},
 		api{71, gettelemetrysubscriptions.Module},
 		api{72, pushtelemetry.Module},
 		api{74, listconfigresources.Module},
