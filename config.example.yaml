@@ -347,6 +347,18 @@ groups:
   # removed (default 5m).
   new_member_join_timeout: 5m
 
+  # How long a member that uses the consumer group protocol (KIP-848) stays in
+  # its group without a heartbeat (default 45s; 0: the default).
+  consumer_session_timeout: 45s
+
+  # How often members that use the consumer group protocol send heartbeats
+  # (default 5s; 0: the default).
+  consumer_heartbeat_interval: 5s
+
+  # The assignor of a consumer group whose members request none: uniform, range
+  # or a plugin's (default uniform).
+  consumer_assignor: uniform
+
   # The maximum number of groups (default 100000).
   max_groups: 100000
 
@@ -362,7 +374,8 @@ groups:
 
   # The maximum combined size of the instance ID, protocol names and metadata in
   # one JoinGroup request, and the maximum size of one assignment (default
-  # 1MiB).
+  # 1MiB). It also limits the IDs and subscription in a ConsumerGroupHeartbeat
+  # request.
   max_member_bytes: 1MiB
 
   # The maximum combined size of one group's member IDs, instance IDs and each
