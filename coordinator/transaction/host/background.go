@@ -1,0 +1,135 @@
+package host
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/iggykafka/gateway/coordinator/transaction"
+)
+
+// release sets a locked entry's timer to its next task, and unlocks it.
+func (h *Host) release(e *entry) {
+	defer h.table.unlock(e)
+	var wait time.Duration
+	switch s := e.state.Load(); {
+	case h.ctx.Err() != nil, s == nil && e.saved == saveDone:
+		if e.timer != nil {
+			e.timer.Stop()
+		}
+		return
+	case e.saved != saveDone:
+		wait = retryInterval
+	case !s.Prepared():
+		wait = time.Until(s.Deadline(h.cfg.IDExpiration))
+	}
+	wait = max(wait, time.Until(e.retryAt))
+	if e.timer == nil {
+		e.timer = time.AfterFunc(wait, func() { h.runTask(e.id) })
+	} else {
+		e.timer.Reset(wait)
+	}
+}
+
+// runTask does the background work of an ID when its timer fires.
+func (h *Host) runTask(id string) {
+	h.stopping.RLock()
+	if h.ctx.Err() != nil {
+		h.stopping.RUnlock()
+		return
+	}
+	h.tasks.Add(1)
+	h.stopping.RUnlock()
+	defer h.tasks.Done()
+
+	select {
+	case h.workers <- struct{}{}:
+		defer func() { <-h.workers }()
+	case <-h.ctx.Done():
+		return
+	}
+	ctx, cancel := context.WithTimeout(h.ctx, operationTimeout)
+	defer cancel()
+	e, err := h.table.lock(ctx, id)
+	if err != nil {
+		return // whoever holds the lock sets the timer again
+	}
+	defer h.release(e)
+	if !h.tick(ctx, e) {
+		e.retryAt = time.Now().Add(retryInterval)
+	}
+}
+
+// tick finishes a locked entry's outstanding writes, and applies its timeout or expiry. It
+// reports whether all of that succeeded.
+func (h *Host) tick(ctx context.Context, e *entry) bool {
+	if h.settle(ctx, e) != transaction.None {
+		return false
+	}
+	if s := e.state.Load(); s != nil && !s.Prepared() {
+		env, err := h.env(ctx, s)
+		if err != nil {
+			h.warn(ctx, "cannot allocate a producer ID; retrying", e, err)
+			return false
+		}
+		next := s.Tick(env, h.cfg.IDExpiration)
+		if next.Prepared() {
+			h.log.Info("aborting a transaction that has timed out", zap.String("transactional_id", e.id), zap.Duration("timeout", s.Timeout))
+		}
+		if h.advance(ctx, e, next) != transaction.None {
+			return false
+		}
+	}
+	if err := h.save(ctx, e); err != nil {
+		h.warn(ctx, "cannot save a completed transaction yet; retrying", e, err)
+		return false
+	}
+	return !e.state.Load().Prepared()
+}
+
+// endOrphans ends the transactions that are open in a partition but that no state
+// accounts for. They would block read_committed consumers forever. It may run while
+// requests are served: at worst, it repeats the marker of a transaction that just ended.
+func (h *Host) endOrphans(ctx context.Context) error {
+	open, err := h.store.OpenTransactions(ctx)
+	if err != nil {
+		return fmt.Errorf("list open transactions: %w", err)
+	}
+	owners := map[int64]string{}
+	for _, e := range h.table.all() {
+		if s := e.state.Load(); s != nil {
+			if s.Previous.ID >= 0 && owners[s.Previous.ID] == "" {
+				owners[s.Previous.ID] = e.id
+			}
+			owners[s.Producer.ID] = e.id
+		}
+	}
+	var errs []error
+	for _, t := range open {
+		// An unknown producer has the empty ID, which never has a state.
+		errs = append(errs, h.endIfOrphan(ctx, owners[t.Producer.ID], t))
+	}
+	return errors.Join(errs...)
+}
+
+func (h *Host) endIfOrphan(ctx context.Context, id string, t OpenTransaction) error {
+	e, err := h.table.lock(ctx, id)
+	if err != nil {
+		return err
+	}
+	defer h.release(e)
+	marker, orphan := e.state.Load().Orphan(t.Producer, t.Partition)
+	if !orphan {
+		return nil
+	}
+	if _, err := h.store.WriteMarkers(ctx, Marker(marker), []transaction.Partition{t.Partition}); err != nil {
+		return fmt.Errorf("end the orphaned transaction of producer %d: %w", t.Producer.ID, err)
+	}
+	h.log.Warn("ended a transaction that was open in a partition but not in the coordinator",
+		zap.Int64("producer_id", t.Producer.ID), zap.Stringer("topic_id", t.Partition.Topic),
+		zap.Int32("partition", t.Partition.Index), zap.Bool("committed", marker.Commit))
+	return nil
+}

@@ -1,0 +1,166 @@
+// Package host is the gateway's [transaction.Coordinator]. It runs one state machine for
+// each transactional ID on a [Store].
+//
+// A transaction ends in these steps:
+//
+//  1. The decision is saved, together with the partitions and the pending offsets.
+//  2. A marker is written to each partition.
+//  3. For a commit, the pending offsets become the groups' committed offsets.
+//  4. The completion is saved.
+//
+// Steps 2 and 3 can be repeated, so a host that loads a decision after a crash simply
+// carries it out again. End runs the steps before it returns, so the producer's next
+// transaction does not have to back off. If a step after the first fails, End still
+// succeeds and the host retries in the background.
+//
+// Each ID has its own lock, which is held across I/O. The shared lock never is.
+package host
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"go.uber.org/zap"
+	"go.uber.org/zap/zapcore"
+
+	"github.com/iggykafka/gateway/coordinator/transaction"
+	"github.com/iggykafka/gateway/coordinator/transaction/internal/state"
+	"github.com/iggykafka/gateway/internal/format"
+)
+
+const (
+	// operationTimeout bounds one request or one attempt in the background.
+	operationTimeout = 30 * time.Second
+	// retryInterval is the pause before failed or deferred work is tried.
+	retryInterval = time.Second
+	// lifecycleTimeout bounds how long Start and Stop wait for the store.
+	lifecycleTimeout = 10 * time.Second
+	// backgroundWorkers is how many IDs are worked on at once in the background.
+	backgroundWorkers = 16
+)
+
+// Host implements transaction.Coordinator.
+type Host struct {
+	cfg   transaction.Config
+	store Store
+	log   *zap.Logger
+
+	table   *table
+	pending pendingOffsets
+	loaded  atomic.Bool
+
+	// ctx ends when the host stops. stopping orders that with the start of a task.
+	ctx      context.Context
+	cancel   context.CancelFunc
+	stopping sync.RWMutex
+	tasks    sync.WaitGroup
+	workers  chan struct{}
+}
+
+var _ transaction.Coordinator = (*Host)(nil)
+
+// New returns a host that answers CoordinatorLoadInProgress until it is started. The
+// configuration must be valid.
+func New(cfg transaction.Config, store Store, log *zap.Logger) *Host {
+	// Clients can trigger most messages as often as they like.
+	log = log.WithOptions(zap.WrapCore(func(core zapcore.Core) zapcore.Core {
+		return zapcore.NewSamplerWithOptions(core, time.Minute, 10, 0)
+	}))
+	h := &Host{cfg: cfg, store: store, log: log, table: newTable(cfg), workers: make(chan struct{}, backgroundWorkers)}
+	h.ctx, h.cancel = context.WithCancel(context.Background())
+	return h
+}
+
+// Start loads the saved states and resumes their transactions. If the store is
+// unreachable, loading continues in the background, so that the gateway can serve
+// everything else. The only error is a state in a newer format.
+func (h *Host) Start(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, lifecycleTimeout)
+	defer cancel()
+	err := h.recover(ctx)
+	if errors.Is(err, format.ErrNewer) {
+		return err
+	}
+	if err != nil {
+		h.tasks.Go(func() { h.retryRecovery(err) })
+	}
+	return nil
+}
+
+func (h *Host) retryRecovery(err error) {
+	for err != nil {
+		h.log.Warn("cannot recover transactions yet; retrying", zap.Error(err))
+		select {
+		case <-h.ctx.Done():
+			return
+		case <-time.After(retryInterval):
+		}
+		ctx, cancel := context.WithTimeout(h.ctx, operationTimeout)
+		err = h.recover(ctx)
+		cancel()
+	}
+}
+
+// recover loads the states, unless that is done, and ends orphaned transactions. A
+// partition that cannot take its marker does not keep the others from being served.
+func (h *Host) recover(ctx context.Context) error {
+	if !h.loaded.Load() {
+		if err := h.load(ctx); err != nil {
+			return err
+		}
+		defer h.loaded.Store(true)
+	}
+	return h.endOrphans(ctx)
+}
+
+func (h *Host) load(ctx context.Context) error {
+	saved, err := h.store.Load(ctx)
+	if err != nil {
+		return fmt.Errorf("load transaction states: %w", err)
+	}
+	states := make(map[string]*state.State, len(saved))
+	for id, encoded := range saved {
+		switch s, err := state.Decode(encoded); {
+		case errors.Is(err, format.ErrNewer):
+			return fmt.Errorf("state of transactional ID %q: %w", id, err)
+		case err != nil:
+			h.log.Error("cannot read the state of a transactional ID; its open transaction is aborted",
+				zap.String("transactional_id", id), zap.Error(err))
+		default:
+			states[id] = s
+		}
+	}
+	for id, s := range states {
+		e, _ := h.table.lock(context.WithoutCancel(ctx), id) // fails only when the context ends
+		h.install(e, s)
+		h.release(e)
+	}
+	return nil
+}
+
+// Stop ends the background work and saves the completions that were deferred, so that the
+// next start does not repeat their markers.
+func (h *Host) Stop(ctx context.Context) error {
+	h.stopping.Lock()
+	h.cancel()
+	h.stopping.Unlock()
+	h.tasks.Wait()
+
+	ctx, cancel := context.WithTimeout(ctx, lifecycleTimeout)
+	defer cancel()
+	for _, listed := range h.table.all() {
+		e, err := h.table.lock(ctx, listed.id)
+		if err != nil {
+			break
+		}
+		if h.save(ctx, e) != nil {
+			cancel() // the next start completes the rest
+		}
+		h.release(e)
+	}
+	return nil
+}

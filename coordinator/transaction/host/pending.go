@@ -1,0 +1,59 @@
+package host
+
+import (
+	"sync"
+
+	"github.com/iggykafka/gateway/coordinator/transaction"
+	"github.com/iggykafka/gateway/coordinator/transaction/internal/state"
+)
+
+// pendingOffsets indexes the offsets of open transactions by group. The zero value is empty.
+type pendingOffsets struct {
+	mu sync.RWMutex
+	// byGroup maps a group and a transactional ID to immutable offsets.
+	byGroup map[string]map[string][]state.PendingOffset
+}
+
+// replace changes the offsets of a transactional ID from those of one state to those of
+// another, in one step.
+func (p *pendingOffsets) replace(id string, from, to *state.State) {
+	old, current := groupsOf(from), groupsOf(to)
+	if len(old) == 0 && len(current) == 0 {
+		return
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for _, g := range old {
+		if delete(p.byGroup[g.ID], id); len(p.byGroup[g.ID]) == 0 {
+			delete(p.byGroup, g.ID)
+		}
+	}
+	for _, g := range current {
+		if p.byGroup == nil {
+			p.byGroup = map[string]map[string][]state.PendingOffset{}
+		}
+		if p.byGroup[g.ID] == nil {
+			p.byGroup[g.ID] = map[string][]state.PendingOffset{}
+		}
+		p.byGroup[g.ID][id] = g.Offsets
+	}
+}
+
+func (p *pendingOffsets) partitions(group string) map[transaction.Partition]bool {
+	p.mu.RLock()
+	defer p.mu.RUnlock()
+	found := map[transaction.Partition]bool{}
+	for _, offsets := range p.byGroup[group] {
+		for i := range offsets {
+			found[offsets[i].Partition] = true
+		}
+	}
+	return found
+}
+
+func groupsOf(s *state.State) []state.Group {
+	if s == nil {
+		return nil
+	}
+	return s.Groups
+}

@@ -1,0 +1,204 @@
+package host
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/iggykafka/gateway/coordinator/transaction"
+	"github.com/iggykafka/gateway/coordinator/transaction/internal/state"
+)
+
+// Init implements transaction.Coordinator.
+func (h *Host) Init(ctx context.Context, r transaction.InitRequest) (transaction.Producer, transaction.Code) {
+	if validID(r.ID) && (r.Timeout <= 0 || r.Timeout > h.cfg.MaxTimeout) {
+		return transaction.NoProducer(), transaction.InvalidTransactionTimeout
+	}
+	producer := transaction.NoProducer()
+	code := h.serve(ctx, r.ID, func(ctx context.Context, e *entry) transaction.Code {
+		for {
+			s := e.state.Load()
+			env, err := h.env(ctx, s)
+			if err != nil {
+				return h.unavailable(ctx, e, err)
+			}
+			next, code := s.Init(env, r)
+			if next == s {
+				return code
+			}
+			if failed := h.advance(ctx, e, next); failed != transaction.None {
+				return failed
+			}
+			if code == transaction.None {
+				producer = next.Producer
+				return code
+			}
+			// The ongoing transaction was aborted. Go on without making the client retry.
+		}
+	})
+	return producer, code
+}
+
+// Add implements transaction.Coordinator.
+func (h *Host) Add(ctx context.Context, r transaction.AddRequest) transaction.Code {
+	return h.serve(ctx, r.ID, func(ctx context.Context, e *entry) transaction.Code {
+		next, code := e.state.Load().Add(time.Now(), r)
+		return cmp.Or(code, h.advance(ctx, e, next))
+	})
+}
+
+// Verify implements transaction.Coordinator.
+func (h *Host) Verify(ctx context.Context, id string, p transaction.Producer, partitions []transaction.Partition) []transaction.Code {
+	var s *state.State
+	code := h.serve(ctx, id, func(_ context.Context, e *entry) transaction.Code {
+		s = e.state.Load()
+		return s.Check(p)
+	})
+	codes := make([]transaction.Code, len(partitions))
+	for i, partition := range partitions {
+		if codes[i] = code; code == transaction.None && !s.Has(partition) {
+			codes[i] = transaction.TransactionAbortable
+		}
+	}
+	return codes
+}
+
+// CommitOffsets implements transaction.Coordinator.
+func (h *Host) CommitOffsets(ctx context.Context, r transaction.OffsetsRequest) transaction.Code {
+	return h.serve(ctx, r.ID, func(ctx context.Context, e *entry) transaction.Code {
+		s := e.state.Load()
+		if code := s.Check(r.Producer); code != transaction.None {
+			return code
+		}
+		partitions := make([]transaction.Partition, len(r.Offsets))
+		for i := range r.Offsets {
+			partitions[i] = r.Offsets[i].Partition
+		}
+		committed, err := h.committed(ctx, r.Group, partitions)
+		if err != nil {
+			return h.unavailable(ctx, e, err)
+		}
+		next, code := s.CommitOffsets(time.Now(), r, committed)
+		if code != transaction.None {
+			return code
+		}
+		// The offsets count as pending during the check; see OffsetsRequest.CheckMember.
+		h.pending.replace(e.id, s, next)
+		if r.CheckMember != nil {
+			code = r.CheckMember(ctx)
+		}
+		if code == transaction.None {
+			code = h.advance(ctx, e, next)
+		}
+		if e.state.Load() != next {
+			h.pending.replace(e.id, next, s)
+		}
+		return code
+	})
+}
+
+// End implements transaction.Coordinator.
+func (h *Host) End(ctx context.Context, r transaction.EndRequest) (transaction.Producer, transaction.Code) {
+	producer := transaction.NoProducer()
+	code := h.serve(ctx, r.ID, func(ctx context.Context, e *entry) transaction.Code {
+		s := e.state.Load()
+		if s == nil {
+			return transaction.InvalidProducerIDMapping // without using up a producer ID
+		}
+		env, err := h.env(ctx, s)
+		if err != nil {
+			return h.unavailable(ctx, e, err)
+		}
+		next, code := s.End(env, r)
+		if code = cmp.Or(code, h.advance(ctx, e, next)); code == transaction.None {
+			producer = next.Successor()
+		}
+		return code
+	})
+	return producer, code
+}
+
+// Describe implements transaction.Coordinator.
+func (h *Host) Describe(_ context.Context, id string) (transaction.Description, transaction.Code) {
+	if !h.loaded.Load() {
+		return transaction.Description{}, transaction.CoordinatorLoadInProgress
+	}
+	if s := h.table.state(id); s != nil {
+		return s.Describe(id), transaction.None
+	}
+	return transaction.Description{}, transaction.TransactionalIDNotFound
+}
+
+// List implements transaction.Coordinator.
+func (h *Host) List(context.Context) ([]transaction.Description, transaction.Code) {
+	if !h.loaded.Load() {
+		return nil, transaction.CoordinatorLoadInProgress
+	}
+	entries := h.table.all()
+	slices.SortFunc(entries, func(a, b *entry) int { return cmp.Compare(a.id, b.id) })
+	list := make([]transaction.Description, 0, len(entries))
+	for _, e := range entries {
+		if s := e.state.Load(); s != nil {
+			list = append(list, s.Describe(e.id))
+		}
+	}
+	return list, transaction.None
+}
+
+// Pending implements transaction.Coordinator.
+func (h *Host) Pending(group string) (map[transaction.Partition]bool, transaction.Code) {
+	if !h.loaded.Load() {
+		return nil, transaction.CoordinatorLoadInProgress
+	}
+	return h.pending.partitions(group), transaction.None
+}
+
+func validID(id string) bool { return id != "" && len(id) <= MaxIDLength }
+
+// serve calls request with the locked entry of an ID, whose state is in the store.
+func (h *Host) serve(ctx context.Context, id string, request func(context.Context, *entry) transaction.Code) transaction.Code {
+	switch {
+	case !validID(id):
+		return transaction.InvalidRequest
+	case !h.loaded.Load():
+		return transaction.CoordinatorLoadInProgress
+	case h.ctx.Err() != nil:
+		return transaction.CoordinatorNotAvailable
+	}
+	ctx, cancel := context.WithTimeout(ctx, operationTimeout)
+	defer cancel()
+	e, err := h.table.lock(ctx, id)
+	if err != nil {
+		return transaction.ConcurrentTransactions
+	}
+	defer h.release(e)
+	if code := h.settle(ctx, e); code != transaction.None {
+		return code
+	}
+	return request(ctx, e)
+}
+
+// env returns the inputs of a transition that may bump the epoch.
+func (h *Host) env(ctx context.Context, s *state.State) (env state.Env, err error) {
+	if s.NeedsID() {
+		env.FreshID, err = h.store.NewProducerID(ctx)
+	}
+	env.Now = time.Now()
+	return env, err
+}
+
+// unavailable logs a storage error and returns its code.
+func (h *Host) unavailable(ctx context.Context, e *entry, err error) transaction.Code {
+	h.warn(ctx, "transaction request failed in the store; the client gets a retriable error", e, err)
+	return transaction.CoordinatorNotAvailable
+}
+
+// warn logs an error, unless it only says that the client has left or the host has stopped.
+func (h *Host) warn(ctx context.Context, message string, e *entry, err error) {
+	if ctx.Err() != context.Canceled {
+		h.log.Warn(message, zap.String("transactional_id", e.id), zap.Error(err))
+	}
+}

@@ -1,0 +1,49 @@
+package host
+
+import (
+	"context"
+	"time"
+
+	"github.com/iggykafka/gateway/coordinator/transaction"
+)
+
+// Store is the storage that a Host works on. A write that fails may still take effect,
+// but never after a later write to the same object. All methods are safe for concurrent use.
+type Store interface {
+	// Load returns the saved states by transactional ID.
+	Load(ctx context.Context) (map[string][]byte, error)
+	// Save durably replaces the state of an ID. A nil state deletes it.
+	Save(ctx context.Context, id string, state []byte) error
+	// NewProducerID returns an ID that has never been used.
+	NewProducerID(ctx context.Context) (int64, error)
+	// WriteMarkers ends a transaction in each partition. It returns the partitions for which
+	// that failed, in order, and one of their errors. A partition that no longer exists, or
+	// that already knows a later epoch of the producer, is not a failure.
+	WriteMarkers(ctx context.Context, m Marker, partitions []transaction.Partition) (failed []transaction.Partition, err error)
+	// OpenTransactions returns the transactions that are open in any partition.
+	OpenTransactions(ctx context.Context) ([]OpenTransaction, error)
+	// FetchOffsets returns a group's committed offsets for those partitions that have one.
+	FetchOffsets(ctx context.Context, group string, partitions []transaction.Partition) ([]CommittedOffset, error)
+	// CommitOffsets durably stores a group's offsets, all or none.
+	CommitOffsets(ctx context.Context, group string, offsets []CommittedOffset) error
+}
+
+// Marker describes the markers that end a transaction.
+type Marker struct {
+	Producer transaction.Producer
+	Commit   bool
+	// Bumped reports that the marker's epoch is higher than that of the records.
+	Bumped bool
+}
+
+// OpenTransaction is a producer's records in a partition that no marker has ended yet.
+type OpenTransaction struct {
+	Partition transaction.Partition
+	Producer  transaction.Producer
+}
+
+// CommittedOffset is an offset with its commit time, which is stored to the millisecond.
+type CommittedOffset struct {
+	transaction.Offset
+	Time time.Time
+}

@@ -1,0 +1,169 @@
+package host
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/iggykafka/gateway/coordinator/transaction"
+	"github.com/iggykafka/gateway/coordinator/transaction/internal/state"
+)
+
+// The limits that are not configurable, in bytes.
+const (
+	// MaxIDLength limits a transactional ID.
+	MaxIDLength = 1 << 10
+	// MaxStateSize limits the state of one transaction: its partitions, groups and offsets.
+	MaxStateSize = 1<<20 - MaxIDLength
+	// MaxOpenSize limits the states of all open transactions together.
+	MaxOpenSize = 256 << 20
+)
+
+// entry is one transactional ID.
+type entry struct {
+	id string
+	// state may be read at any time. It is written with the lock held.
+	state atomic.Pointer[state.State]
+
+	// lock guards the fields below. It is a channel so that a wait can be cancelled.
+	lock    chan struct{}
+	saved   saveStatus
+	counted usage
+	timer   *time.Timer
+	// retryAt is the earliest time for more background work, after some has failed.
+	retryAt time.Time
+	removed bool
+}
+
+// saveStatus tells whether the store has an entry's state.
+type saveStatus int8
+
+const (
+	saveDone saveStatus = iota
+	// saveRequired means that nothing may be done with the state until it is saved.
+	saveRequired
+	// saveDeferred means that the store has an earlier state from which this one follows.
+	saveDeferred
+)
+
+// usage is what states take of the limits.
+type usage struct{ ids, open, openSize int }
+
+func usageOf(s *state.State) usage {
+	switch {
+	case s == nil:
+		return usage{}
+	case s.Open():
+		return usage{ids: 1, open: 1, openSize: s.Size()}
+	}
+	return usage{ids: 1}
+}
+
+// table holds the entries and enforces the limits.
+type table struct {
+	cfg transaction.Config
+
+	mu      sync.Mutex
+	entries map[string]*entry
+	total   usage
+}
+
+func newTable(cfg transaction.Config) *table {
+	return &table{cfg: cfg, entries: map[string]*entry{}}
+}
+
+// lock returns the locked entry of an ID. For an unknown ID, its state is nil.
+func (t *table) lock(ctx context.Context, id string) (*entry, error) {
+	for {
+		t.mu.Lock()
+		e := t.entries[id]
+		if e == nil {
+			e = &entry{id: id, lock: make(chan struct{}, 1)}
+			e.lock <- struct{}{}
+			t.entries[id] = e
+			t.mu.Unlock()
+			return e, nil
+		}
+		t.mu.Unlock()
+		select {
+		case e.lock <- struct{}{}:
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		}
+		if !e.removed {
+			return e, nil
+		}
+		<-e.lock
+	}
+}
+
+// unlock releases an entry, and removes it if its ID does not exist.
+func (t *table) unlock(e *entry) {
+	if e.state.Load() == nil && e.saved == saveDone {
+		e.removed = true
+		t.mu.Lock()
+		delete(t.entries, e.id)
+		t.mu.Unlock()
+	}
+	<-e.lock
+}
+
+// state returns the current state of an ID without waiting for its lock.
+func (t *table) state(id string) *state.State {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if e := t.entries[id]; e != nil {
+		return e.state.Load()
+	}
+	return nil
+}
+
+func (t *table) all() []*entry {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return slices.Collect(maps.Values(t.entries))
+}
+
+// admit counts the next state of a locked entry, or returns the limit that it would
+// exceed. Only growth is refused, so a transaction can always end.
+func (t *table) admit(e *entry, next *state.State) error {
+	was, want := e.counted, usageOf(next)
+	ongoing := next != nil && next.Phase == transaction.Ongoing
+	grows := ongoing && want.openSize > was.openSize
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	switch {
+	case want.ids > was.ids && t.total.ids >= t.cfg.MaxIDs:
+		return fmt.Errorf("there are already %d transactional IDs (transactions.max_ids)", t.total.ids)
+	case ongoing && was.open == 0 && t.total.open >= t.cfg.MaxOpen:
+		return fmt.Errorf("there are already %d open transactions (transactions.max_open)", t.total.open)
+	case grows && len(next.Partitions) > t.cfg.MaxPartitions:
+		return fmt.Errorf("the transaction would have more than %d partitions (transactions.max_partitions)", t.cfg.MaxPartitions)
+	case grows && want.openSize > MaxStateSize:
+		return fmt.Errorf("the partitions and offsets of the transaction would take more than %d bytes", MaxStateSize)
+	case grows && t.total.openSize-was.openSize+want.openSize > MaxOpenSize:
+		return fmt.Errorf("the open transactions would take more than %d bytes", MaxOpenSize)
+	}
+	t.replace(e, want)
+	return nil
+}
+
+// count counts the state of a locked entry, whatever the limits are.
+func (t *table) count(e *entry, s *state.State) {
+	if want := usageOf(s); want != e.counted {
+		t.mu.Lock()
+		defer t.mu.Unlock()
+		t.replace(e, want)
+	}
+}
+
+func (t *table) replace(e *entry, u usage) {
+	t.total.ids += u.ids - e.counted.ids
+	t.total.open += u.open - e.counted.open
+	t.total.openSize += u.openSize - e.counted.openSize
+	e.counted = u
+}

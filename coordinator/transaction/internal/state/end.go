@@ -1,0 +1,108 @@
+package state
+
+import (
+	"time"
+
+	"github.com/iggykafka/gateway/coordinator/transaction"
+)
+
+// End decides the transaction. After None, [State.Successor] of the returned state is
+// the producer's identity for its next transaction.
+func (s *State) End(env Env, r transaction.EndRequest) (*State, transaction.Code) {
+	prepared, complete := transaction.PrepareAbort, transaction.CompleteAbort
+	if r.Commit {
+		prepared, complete = transaction.PrepareCommit, transaction.CompleteCommit
+	}
+	// With an epoch for each transaction, a retry has the previous identity. Otherwise, it
+	// is any request that finds its transaction complete.
+	retry := s.complete() && !r.BumpEpoch && r.Producer == s.Producer ||
+		s.complete() && r.BumpEpoch && s.bumped() && r.Producer == s.Previous
+	switch code := s.Check(r.Producer); {
+	case retry && s.Phase == complete:
+		return s, transaction.None
+	case retry:
+		return s, transaction.InvalidTxnState
+	case code != transaction.None:
+		return s, code
+	case s.Phase == transaction.Ongoing:
+		return s.prepare(env, prepared, r.BumpEpoch), transaction.None
+	case r.BumpEpoch && !r.Commit:
+		// The producer cannot know whether a failed write began the transaction, so it may
+		// abort one that never began. The new epoch fences that write.
+		return s.begin(env.Now).prepare(env, prepared, true), transaction.None
+	}
+	return s, transaction.InvalidTxnState
+}
+
+// prepare records the decision on an ongoing transaction.
+func (s *State) prepare(env Env, phase transaction.State, bumpEpoch bool) *State {
+	next := s.updated(env.Now)
+	next.Phase = phase
+	if bumpEpoch {
+		next.Previous = s.Producer
+		next.Producer.Epoch++
+		if s.NeedsID() {
+			next.NextID = env.FreshID
+		}
+	}
+	return next
+}
+
+// Successor returns the producer's identity once the transaction is complete.
+func (s *State) Successor() transaction.Producer {
+	if s.NextID >= 0 {
+		return transaction.Producer{ID: s.NextID}
+	}
+	return s.Producer
+}
+
+// Marker describes the markers that end a transaction.
+type Marker struct {
+	Producer transaction.Producer
+	Commit   bool
+	// Bumped reports that the marker's epoch is higher than that of the records.
+	Bumped bool
+}
+
+// Marker returns the marker of a prepared transaction.
+func (s *State) Marker() Marker {
+	return Marker{Producer: s.Producer, Commit: s.Phase == transaction.PrepareCommit, Bumped: s.bumped()}
+}
+
+// Unmarked returns the prepared state in which only the given partitions, a sorted
+// subset, still need a marker.
+func (s *State) Unmarked(partitions []transaction.Partition) *State {
+	next := *s
+	next.Partitions = partitions
+	return &next
+}
+
+// Complete ends a prepared transaction whose markers and offsets have been written.
+func (s *State) Complete(now time.Time) *State {
+	next := s.updated(now)
+	next.Phase = transaction.CompleteAbort
+	if s.Phase == transaction.PrepareCommit {
+		next.Phase = transaction.CompleteCommit
+	}
+	next.Producer, next.NextID = s.Successor(), -1
+	next.Partitions, next.Groups = nil, nil
+	return next
+}
+
+// Orphan examines a transaction that is open in a partition. It returns the marker to
+// write, and true, if the coordinator would never end it. That happens when the store has
+// lost a marker or the coordinator's state, as it can in a power failure.
+func (s *State) Orphan(p transaction.Producer, partition transaction.Partition) (Marker, bool) {
+	if s.Open() && s.Has(partition) && (p == s.Producer || p == s.Previous) {
+		return Marker{}, false
+	}
+	// Only an epoch that belonged to a single transaction proves which one committed.
+	commit := s != nil && s.Phase == transaction.CompleteCommit && p == s.Previous
+	return Marker{Producer: p, Commit: commit}, true
+}
+
+func (s *State) complete() bool {
+	return s != nil && (s.Phase == transaction.CompleteCommit || s.Phase == transaction.CompleteAbort)
+}
+
+func (s *State) bumped() bool { return s.Previous != transaction.NoProducer() }

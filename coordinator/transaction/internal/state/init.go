@@ -1,0 +1,27 @@
+package state
+
+import "github.com/iggykafka/gateway/coordinator/transaction"
+
+// Init gives the ID to a producer (KIP-98, KIP-360). If a transaction is ongoing, Init
+// only aborts it and returns ConcurrentTransactions: complete the abort and call again.
+func (s *State) Init(env Env, r transaction.InitRequest) (*State, transaction.Code) {
+	newInstance := r.Current == transaction.NoProducer()
+	next := &State{
+		Phase: transaction.Empty, Producer: transaction.Producer{ID: env.FreshID}, Previous: r.Current,
+		NextID: -1, Timeout: r.Timeout, Updated: env.Now,
+	}
+	switch {
+	case s == nil:
+	case s.Prepared():
+		return s, transaction.ConcurrentTransactions
+	case !newInstance && r.Current == s.Previous:
+		next.Producer = s.Producer // the epoch was already bumped for this producer
+	case !newInstance && r.Current != s.Producer:
+		return s, transaction.ProducerFenced
+	case s.Phase == transaction.Ongoing:
+		return s.prepare(env, transaction.PrepareAbort, true), transaction.ConcurrentTransactions
+	case !s.NeedsID():
+		next.Producer = transaction.Producer{ID: s.Producer.ID, Epoch: s.Producer.Epoch + 1}
+	}
+	return next, transaction.None
+}

@@ -1,0 +1,121 @@
+// Package state is the state machine of one transactional ID. It has no clock, lock
+// or I/O: each transition takes a state and returns the next one.
+//
+//	                  Add                End, Tick, Init              Complete
+//	Empty, Complete* ─────▶ Ongoing ────────────────────▶ Prepare* ──────────▶ Complete*
+//	       ▲                                                                       │
+//	       └───────────────────────────── Init ────────────────────────────────────┘
+//
+// States are immutable, so they can be read without a lock. A nil *State is an ID
+// that does not exist, and a transition that changes nothing returns its receiver.
+//
+// The caller must store a state before it acts on it or reports it to a client.
+package state
+
+import (
+	"bytes"
+	"cmp"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/iggykafka/gateway/coordinator/transaction"
+)
+
+// lastEpoch is the highest epoch that a producer gets. The one above it is reserved
+// for the markers that fence this one.
+const lastEpoch = math.MaxInt16 - 1
+
+// State is everything that is stored about a transactional ID.
+type State struct {
+	Phase    transaction.State
+	Producer transaction.Producer
+	// Previous is the identity before the latest epoch bump, which a retried request
+	// still carries. It is NoProducer once the new identity has begun a transaction, and
+	// after a new instance has taken over.
+	Previous transaction.Producer
+	// NextID is the producer ID that replaces an exhausted one when the prepared
+	// transaction completes, or -1.
+	NextID           int64
+	Timeout          time.Duration
+	Started, Updated time.Time
+	// Partitions are sorted, and so are Groups.
+	Partitions []transaction.Partition
+	Groups     []Group
+}
+
+// Env is what a transition needs from outside.
+type Env struct {
+	Now time.Time
+	// FreshID is an unused producer ID. It must be set if [State.NeedsID] is true.
+	FreshID int64
+}
+
+// NeedsID reports whether Init, End or Tick may use a new producer ID.
+func (s *State) NeedsID() bool { return s == nil || s.Producer.Epoch >= lastEpoch }
+
+// Open reports whether a transaction has begun and is not yet complete.
+func (s *State) Open() bool { return s != nil && s.Phase.Open() }
+
+// Prepared reports whether a transaction is decided but not yet complete.
+func (s *State) Prepared() bool { return s != nil && s.Phase.Prepared() }
+
+// Has reports whether a partition is part of the open transaction.
+func (s *State) Has(p transaction.Partition) bool {
+	_, found := slices.BinarySearchFunc(s.Partitions, p, comparePartitions)
+	return found
+}
+
+// Check returns None if p is the current producer and may work on a transaction now.
+func (s *State) Check(p transaction.Producer) transaction.Code {
+	switch {
+	case s.Prepared():
+		return transaction.ConcurrentTransactions
+	case s == nil || p.ID != s.Producer.ID:
+		return transaction.InvalidProducerIDMapping
+	case p.Epoch != s.Producer.Epoch:
+		return transaction.ProducerFenced
+	}
+	return transaction.None
+}
+
+// Deadline returns when [State.Tick] is next due.
+func (s *State) Deadline(idExpiration time.Duration) time.Time {
+	if s.Phase == transaction.Ongoing {
+		return s.Started.Add(s.Timeout)
+	}
+	return s.Updated.Add(idExpiration)
+}
+
+// Tick aborts a transaction that has timed out, and returns nil for an expired ID.
+func (s *State) Tick(env Env, idExpiration time.Duration) *State {
+	switch {
+	case s == nil, s.Prepared(), env.Now.Before(s.Deadline(idExpiration)):
+		return s
+	case s.Phase == transaction.Ongoing:
+		return s.prepare(env, transaction.PrepareAbort, true)
+	}
+	return nil
+}
+
+// Describe returns the public view of the state.
+func (s *State) Describe(id string) transaction.Description {
+	d := transaction.Description{
+		ID: id, Producer: s.Producer, State: s.Phase, Timeout: s.Timeout, Started: s.Started, Partitions: s.Partitions,
+	}
+	for _, g := range s.Groups {
+		d.Groups = append(d.Groups, g.ID)
+	}
+	return d
+}
+
+// updated returns a copy of s that may be changed. Its slices are still shared.
+func (s *State) updated(now time.Time) *State {
+	next := *s
+	next.Updated = now
+	return &next
+}
+
+func comparePartitions(a, b transaction.Partition) int {
+	return cmp.Or(bytes.Compare(a.Topic[:], b.Topic[:]), cmp.Compare(a.Index, b.Index))
+}
