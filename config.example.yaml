@@ -401,6 +401,24 @@ groups:
   # only to the durable coordinator.
   offsets_check_interval: 10m
 
+transactions:
+  # The maximum transaction timeout that a producer may request (default 15m).
+  max_timeout: 15m
+
+  # How long a transactional ID is kept after its last transaction (default
+  # 168h).
+  id_expiration: 168h
+
+  # The maximum number of transactional IDs (default 100000).
+  max_ids: 100000
+
+  # The maximum number of open transactions (default 10000).
+  max_open: 10000
+
+  # The maximum number of partitions that one transaction may write to (default
+  # 10000).
+  max_partitions: 10000
+
 log:
   # The minimum level of messages logged to standard error: debug, info, warn or
   # error (default info).

@@ -7,6 +7,7 @@ import (
 	"github.com/iggykafka/gateway/admin"
 	"github.com/iggykafka/gateway/admin/metrics"
 	"github.com/iggykafka/gateway/coordinator"
+	"github.com/iggykafka/gateway/coordinator/transaction"
 	"github.com/iggykafka/gateway/core/backend/chosen"
 	"github.com/iggykafka/gateway/core/backend/embedded"
 	"github.com/iggykafka/gateway/core/backend/iggy"
@@ -48,10 +49,12 @@ type Config struct {
 	Fetch    settings.Fetch     `koanf:"fetch"`
 	Offsets  settings.Offsets   `koanf:"offsets"`
 	Groups   coordinator.Config `koanf:"groups"`
-	Log      Log                `koanf:"log"`
-	Admin    admin.Config       `koanf:"admin"`
-	Metrics  metrics.Config     `koanf:"metrics"`
-	Tracing  tracing.Config     `koanf:"tracing"`
+	// Transactions configures the transaction coordinator.
+	Transactions transaction.Config `koanf:"transactions"`
+	Log          Log                `koanf:"log"`
+	Admin        admin.Config       `koanf:"admin"`
+	Metrics      metrics.Config     `koanf:"metrics"`
+	Tracing      tracing.Config     `koanf:"tracing"`
 	// Telemetry configures the metrics that clients push (KIP-714).
 	Telemetry telemetry.Config `koanf:"telemetry"`
 	// TLS configures the encrypted listeners.
@@ -135,6 +138,8 @@ func DefaultConfig() Config {
 		Metrics:   metrics.DefaultConfig(),
 		Tracing:   tracing.DefaultConfig(),
 		Telemetry: telemetry.DefaultConfig(),
+
+		Transactions: transaction.DefaultConfig(),
 
 		SASL: SASL{
 			Logins: sasl.DefaultConfig(), Users: users.DefaultConfig(), Plain: plain.DefaultConfig(),

@@ -1,69 +1,151 @@
-// Package describetransactions answers DescribeTransactions (key 65), version 0:
-// what this node knows of transactional ids. It coordinates no transactions, so
-// no id is found.
+// Package describetransactions handles DescribeTransactions (key 65), version 0: it returns
+// the state of transactional IDs.
 //
 // KIP-664.
 package describetransactions
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"math"
 	"unsafe"
 
+	"github.com/google/uuid"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/iggykafka/gateway/coordinator/transaction"
+	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/encoded"
+	"github.com/iggykafka/gateway/core/errcode"
 	"github.com/iggykafka/gateway/core/handler"
 )
 
-// New returns the handler. A body that does not decode closes the connection:
-// codes are per id, and an answer without ids looks like success.
-func New() handler.Handler {
-	return handler.New(0, 0, shape, handler.CloseConnection, describe, handler.Authorizes(check))
+// New returns the handler for a gateway without transactions, which knows no ID.
+func New() handler.Handler { return NewTransactional(nil, nil) }
+
+// NewTransactional returns the handler for a coordinator, which may be nil. A malformed
+// request closes the connection, because there is no top-level error code.
+func NewTransactional(txns transaction.Describer, topics backend.Topics) handler.Handler {
+	return handler.New(0, 0, shape, handler.CloseConnection, describer{txns, topics}.describe, handler.Authorizes(
+		handler.Check{
+			Operation: kmsg.ACLOperationDescribe, Resource: kmsg.ACLResourceTypeTransactionalId, Of: "each id",
+			Code: kerr.TransactionalIDAuthorizationFailed.Code,
+		},
+		handler.Check{Operation: kmsg.ACLOperationDescribe, Resource: kmsg.ACLResourceTypeTopic, Of: "each topic of a transaction"},
+	))
 }
 
-var check = handler.Check{Operation: kmsg.ACLOperationDescribe, Resource: kmsg.ACLResourceTypeTransactionalId,
-	Of: "each id", Code: kerr.TransactionalIDAuthorizationFailed.Code}
+type describer struct {
+	txns   transaction.Describer
+	topics backend.Topics
+}
 
-func describe(ctx context.Context, call handler.Call, req *kmsg.DescribeTransactionsRequest) (*kmsg.DescribeTransactionsResponse, error) {
-	size := price(req.TransactionalIDs)
-	if size > int64(call.MaxFrame) {
-		return nil, fmt.Errorf("DescribeTransactions response of %d bytes exceeds max_frame_size %d", size, call.MaxFrame)
-	}
-	if err := call.Reserve(ctx, size+int64(len(req.TransactionalIDs))*stateMemory); err != nil {
+type (
+	state      = kmsg.DescribeTransactionsResponseTransactionState
+	stateTopic = kmsg.DescribeTransactionsResponseTransactionStateTopic
+)
+
+// describe builds each distinct ID's state once, so that repeating an ID costs no memory
+// before the size of the response is checked.
+func (d describer) describe(ctx context.Context, call handler.Call, req *kmsg.DescribeTransactionsRequest) (*kmsg.DescribeTransactionsResponse, error) {
+	if err := call.Reserve(ctx, int64(len(req.TransactionalIDs))*stateMemory); err != nil {
 		return nil, err
 	}
 	resp := kmsg.NewPtrDescribeTransactionsResponse()
-	resp.TransactionStates = make([]kmsg.DescribeTransactionsResponseTransactionState, len(req.TransactionalIDs))
+	resp.TransactionStates = make([]state, len(req.TransactionalIDs))
+	size := layout.Header() + 4 + layout.Array(len(req.TransactionalIDs)) + layout.Tags()
+	found := map[string]*state{}
 	for i, id := range req.TransactionalIDs {
-		state := &resp.TransactionStates[i]
-		state.TransactionalID, state.ErrorCode = id, kerr.TransactionalIDNotFound.Code
-		switch {
-		case !call.Allowed(ctx, kmsg.ACLOperationDescribe, kmsg.ACLResourceTypeTransactionalId, id):
-			state.ErrorCode = kerr.TransactionalIDAuthorizationFailed.Code
-		case id == "":
-			state.ErrorCode = kerr.InvalidRequest.Code
+		s := &resp.TransactionStates[i]
+		if first := found[id]; first != nil {
+			*s = *first
+		} else if *s = d.state(ctx, call, id); s.ErrorCode == 0 {
+			found[id] = s
 		}
+		if size += encodedSize(s); size > int64(call.MaxFrame) {
+			break
+		}
+	}
+	if size > int64(call.MaxFrame) {
+		return nil, fmt.Errorf("DescribeTransactions response of %d bytes exceeds max_frame_size %d", size, call.MaxFrame)
+	}
+	if err := call.Reserve(ctx, 2*size); err != nil {
+		return nil, err
 	}
 	return resp, nil
 }
 
-// stateMemory is what an id of the answer takes in memory beside its bytes on
-// the wire.
-const stateMemory = int64(unsafe.Sizeof(kmsg.DescribeTransactionsResponseTransactionState{}))
+func (d describer) state(ctx context.Context, call handler.Call, id string) state {
+	switch {
+	case !call.Allowed(ctx, kmsg.ACLOperationDescribe, kmsg.ACLResourceTypeTransactionalId, id):
+		return state{TransactionalID: id, ErrorCode: kerr.TransactionalIDAuthorizationFailed.Code}
+	case id == "":
+		return state{ErrorCode: kerr.InvalidRequest.Code}
+	case d.txns == nil:
+		return state{TransactionalID: id, ErrorCode: kerr.TransactionalIDNotFound.Code}
+	}
+	txn, code := d.txns.Describe(ctx, id)
+	if code != transaction.None {
+		return state{TransactionalID: id, ErrorCode: int16(code)}
+	}
+	topics, err := d.visibleTopics(ctx, call, txn.Partitions)
+	if err != nil {
+		return state{TransactionalID: id, ErrorCode: errcode.Offsets(err)}
+	}
+	s := state{
+		TransactionalID: id, State: string(txn.State), StartTimestamp: -1,
+		ProducerID: txn.Producer.ID, ProducerEpoch: txn.Producer.Epoch, Topics: topics,
+	}
+	if ms := txn.Timeout.Milliseconds(); ms >= 0 && ms <= math.MaxInt32 {
+		s.TimeoutMillis = int32(ms)
+	}
+	if !txn.Started.IsZero() {
+		s.StartTimestamp = txn.Started.UnixMilli()
+	}
+	return s
+}
 
-// stateSize is an id's entry on the wire without the id: code, empty state,
-// timeout, start, producer id and epoch, no topics, tag section.
-const stateSize = 2 + 1 + 4 + 8 + 8 + 2 + 1 + 1
+// visibleTopics groups partitions by topic. It omits deleted topics, and those that the
+// caller may not describe.
+func (d describer) visibleTopics(ctx context.Context, call handler.Call, partitions []transaction.Partition) ([]stateTopic, error) {
+	var (
+		topics  []stateTopic
+		current uuid.UUID
+		visible bool
+	)
+	for _, p := range partitions {
+		if p.Topic != current {
+			topic, err := d.topics.TopicByID(ctx, p.Topic)
+			if err != nil && !errors.Is(err, backend.ErrUnknownTopic) {
+				return nil, err
+			}
+			current, visible = p.Topic, err == nil && call.Shown(ctx, kmsg.ACLOperationDescribe, kmsg.ACLResourceTypeTopic, topic.Name)
+			if visible {
+				topics = append(topics, stateTopic{Topic: topic.Name})
+			}
+		}
+		if visible {
+			last := &topics[len(topics)-1]
+			last.Partitions = append(last.Partitions, p.Index)
+		}
+	}
+	return topics, nil
+}
 
-// price is the size of the answer as its encoder will write it, header included
-// and the frame's length prefix not.
-func price(ids []string) int64 {
-	layout := encoded.Flexible
-	size := layout.Header() + 4 + layout.Array(len(ids)) + layout.Tags()
-	for _, id := range ids {
-		size += layout.String(len(id)) + stateSize
+const (
+	layout = encoded.Flexible
+	// stateMemory is what an ID of the response takes in memory, beside its topics.
+	stateMemory = int64(unsafe.Sizeof(state{}))
+	// fixedSize is the encoded size of a state's code, timeout, start time and producer.
+	fixedSize = 2 + 4 + 8 + 8 + 2
+)
+
+func encodedSize(s *state) int64 {
+	size := fixedSize + layout.String(len(s.TransactionalID)) + layout.String(len(s.State)) + layout.Array(len(s.Topics)) + layout.Tags()
+	for _, t := range s.Topics {
+		size += layout.String(len(t.Topic)) + layout.Array(len(t.Partitions)) + 4*int64(len(t.Partitions)) + layout.Tags()
 	}
 	return size
 }

@@ -1,10 +1,10 @@
 // Package findcoordinator answers FindCoordinator (key 10), versions 0 to 6:
-// which node coordinates a group. There is one node, so it is always this one.
+// which node coordinates a group or a transactional ID. There is one node, so it
+// is always this one.
 //
 // KIP-98 (v1) adds the type of the key and an error text, KIP-699 (v4) several
-// keys in one request with a code each. Transactions (type 1) are refused with
-// TRANSACTIONAL_ID_AUTHORIZATION_FAILED; share groups (type 2, KIP-932, v6) and
-// other types with INVALID_REQUEST.
+// keys in one request with a code each. Share groups (type 2, KIP-932, v6) and other
+// types are refused with INVALID_REQUEST.
 package findcoordinator
 
 import (
@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/iggykafka/gateway/coordinator/transaction"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/settings"
 )
@@ -31,10 +32,13 @@ const (
 	typeShare       = 2
 )
 
-// New returns the handler for a gateway that is the given node. A body that
-// does not decode closes the connection: from v4 on codes are per key.
-func New(node *settings.Node) handler.Handler {
-	return handler.New(0, 6, shape, handler.CloseConnection, finder{node}.find, handler.Authorizes(
+// New returns the handler for a gateway without transactions that is the given node.
+func New(node *settings.Node) handler.Handler { return NewTransactional(node, nil) }
+
+// NewTransactional returns the handler. It refuses transactional IDs if txns is nil. A
+// body that does not decode closes the connection: from v4 on codes are per key.
+func NewTransactional(node *settings.Node, txns transaction.Coordinator) handler.Handler {
+	return handler.New(0, 6, shape, handler.CloseConnection, finder{node, txns != nil}.find, handler.Authorizes(
 		handler.Check{
 			Operation: kmsg.ACLOperationDescribe, Resource: kmsg.ACLResourceTypeGroup, Of: "each key",
 			Code: kerr.GroupAuthorizationFailed.Code, When: "the keys are groups",
@@ -50,7 +54,10 @@ func New(node *settings.Node) handler.Handler {
 	))
 }
 
-type finder struct{ node *settings.Node }
+type finder struct {
+	node         *settings.Node
+	transactions bool
+}
 
 func (f finder) find(ctx context.Context, call handler.Call, req *kmsg.FindCoordinatorRequest) (*kmsg.FindCoordinatorResponse, error) {
 	resp := kmsg.NewPtrFindCoordinatorResponse()
@@ -131,14 +138,14 @@ const entryMemory = 128
 // answer is the entry for any key of a type.
 func (f finder) answer(at handler.Listener, keyType int8) kmsg.FindCoordinatorResponseCoordinator {
 	entry := kmsg.NewFindCoordinatorResponseCoordinator()
-	if keyType == typeGroup {
+	if keyType == typeGroup || keyType == typeTransaction && f.transactions {
 		entry.NodeID = f.node.ID
 		entry.Host, entry.Port = at.Host, at.Port
 		entry.ErrorMessage = kmsg.StringPtr("")
 		return entry
 	}
 	entry.NodeID, entry.Port = -1, -1
-	refusal, text := kerr.InvalidRequest, "Only consumer groups (key type 0) have a coordinator here."
+	refusal, text := kerr.InvalidRequest, "Only consumer groups and transactional IDs (key types 0 and 1) have a coordinator here."
 	if keyType == typeTransaction {
 		// Of all codes this alone makes every stock client give up at once;
 		// after others some ask again until the caller's timeout.

@@ -1,6 +1,7 @@
 package findcoordinator_test
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -12,6 +13,7 @@ import (
 	"github.com/iggykafka/gateway/core/handlertest"
 	"github.com/iggykafka/gateway/core/settings"
 	"github.com/iggykafka/gateway/handlers/findcoordinator"
+	"github.com/iggykafka/gateway/internal/transactions/transactionstest"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -31,9 +33,14 @@ func TestReadme(t *testing.T) {
 
 func Fuzz(f *testing.F) { handlertest.Fuzz(f, open()) }
 
+// Only the file transactions.txt has a transaction coordinator.
 func TestScenarios(t *testing.T) {
-	handlertest.Scenarios(t, "testdata", func(*testing.T) handlertest.Env {
-		return handlertest.Env{Handler: open(), Call: call()}
+	handlertest.Scenarios(t, "testdata", func(t *testing.T) handlertest.Env {
+		if !strings.HasSuffix(t.Name(), "/transactions") {
+			return handlertest.Env{Handler: open(), Call: call()}
+		}
+		f := transactionstest.New(t)
+		return handlertest.Env{Handler: findcoordinator.NewTransactional(&settings.Node{ID: 1}, f.Coordinator), Call: call(), Commands: f.Commands()}
 	})
 }
 

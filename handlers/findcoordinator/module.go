@@ -3,11 +3,18 @@ package findcoordinator
 import (
 	"go.uber.org/fx"
 
+	"github.com/iggykafka/gateway/coordinator/transaction"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/settings"
 )
 
+type params struct {
+	fx.In
+	Transactions transaction.Coordinator `optional:"true"`
+	Node         *settings.Node
+}
+
 // Module adds the handler to the gateway.
-var Module = fx.Module("findcoordinator", fx.Provide(func(node *settings.Node) handler.Out {
-	return handler.Out{Handler: New(node)}
+var Module = fx.Module("findcoordinator", fx.Provide(func(p params) handler.Out {
+	return handler.Out{Handler: NewTransactional(p.Node, p.Transactions)}
 }))

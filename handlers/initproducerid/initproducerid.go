@@ -1,31 +1,37 @@
-// Package initproducerid answers InitProducerID (key 22): it hands out the ids
-// of idempotent producers (KIP-98).
+// Package initproducerid handles InitProducerId (key 22), versions 0 to 5: it assigns the
+// IDs and epochs of idempotent and transactional producers.
 //
-// Versions 0–5 are served. v2 is flexible, v3 lets a producer show the id and
-// epoch that it has (KIP-360): it gets a new id, which serves the same end. v4
-// and v5 change nothing here. Transactions are not served: a transactional id
-// gets TRANSACTIONAL_ID_AUTHORIZATION_FAILED, because that is the code at which
-// all clients give up at once instead of asking again.
+// KIP-98 (v0), KIP-360 (v3: the producer's current ID and epoch), KIP-588 (v4:
+// PRODUCER_FENCED). Version 6 asks for two-phase commit (KIP-939) and is not served.
 package initproducerid
 
 import (
 	"context"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/iggykafka/gateway/coordinator/transaction"
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/errcode"
 	"github.com/iggykafka/gateway/core/handler"
+	"github.com/iggykafka/gateway/internal/txnapi"
 )
 
 // none stands for a producer id or epoch that is not there.
 const none = -1
 
-// New returns the handler.
-func New(ids backend.Producers) handler.Handler {
+// producerFenced is the first version that knows PRODUCER_FENCED.
+const producerFenced = 4
+
+// New returns the handler for a gateway without transactions.
+func New(ids backend.Producers) handler.Handler { return NewTransactional(ids, nil) }
+
+// NewTransactional returns the handler. It refuses transactional IDs if txns is nil.
+func NewTransactional(ids backend.Producers, txns transaction.Coordinator) handler.Handler {
 	bad := handler.InvalidRequest(refuse)
-	return handler.New(0, 5, shape, bad, producers{ids}.init, handler.Authorizes(
+	return handler.New(0, 5, shape, bad, producers{ids, txns}.init, handler.Authorizes(
 		handler.Check{
 			Operation: kmsg.ACLOperationWrite, Resource: kmsg.ACLResourceTypeTransactionalId, Of: "the transactional id",
 			Code: kerr.TransactionalIDAuthorizationFailed.Code, When: "the request has a transactional id",
@@ -46,7 +52,10 @@ func refuse(resp *kmsg.InitProducerIDResponse, code int16) {
 	resp.ErrorCode, resp.ProducerID, resp.ProducerEpoch = code, none, none
 }
 
-type producers struct{ ids backend.Producers }
+type producers struct {
+	ids  backend.Producers
+	txns transaction.Coordinator
+}
 
 func (p producers) init(ctx context.Context, call handler.Call, req *kmsg.InitProducerIDRequest) (*kmsg.InitProducerIDResponse, error) {
 	resp := kmsg.NewPtrInitProducerIDResponse()
@@ -64,9 +73,11 @@ func (p producers) init(ctx context.Context, call handler.Call, req *kmsg.InitPr
 	case (req.ProducerID == none) != (req.ProducerEpoch == none):
 		refuse(resp, kerr.InvalidRequest.Code)
 		return resp, nil
-	case id != nil:
-		refuse(resp, kerr.TransactionalIDAuthorizationFailed.Code)
+	case id != nil && p.txns == nil:
+		refuse(resp, kerr.TransactionalIDAuthorizationFailed.Code) // see txnapi.Allowed
 		return resp, nil
+	case id != nil:
+		return p.initTransactional(ctx, req), nil
 	}
 	id, err := p.ids.NewProducerID(ctx)
 	if err != nil {
@@ -75,4 +86,18 @@ func (p producers) init(ctx context.Context, call handler.Call, req *kmsg.InitPr
 	}
 	resp.ProducerID, resp.ProducerEpoch = id, 0
 	return resp, nil
+}
+
+func (p producers) initTransactional(ctx context.Context, req *kmsg.InitProducerIDRequest) *kmsg.InitProducerIDResponse {
+	resp := kmsg.NewPtrInitProducerIDResponse()
+	producer, code := p.txns.Init(ctx, transaction.InitRequest{
+		ID:      *req.TransactionalID,
+		Timeout: time.Duration(req.TransactionTimeoutMillis) * time.Millisecond,
+		Current: transaction.Producer{ID: req.ProducerID, Epoch: req.ProducerEpoch},
+	})
+	resp.ProducerID, resp.ProducerEpoch = producer.ID, producer.Epoch
+	if code != transaction.None {
+		refuse(resp, txnapi.Errors{ProducerFenced: req.Version >= producerFenced}.Code(code))
+	}
+	return resp
 }

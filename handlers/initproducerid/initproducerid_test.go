@@ -3,6 +3,7 @@ package initproducerid_test
 import (
 	"context"
 	"errors"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -15,6 +16,7 @@ import (
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/handlertest"
 	"github.com/iggykafka/gateway/handlers/initproducerid"
+	"github.com/iggykafka/gateway/internal/transactions/transactionstest"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -23,9 +25,14 @@ func TestConform(t *testing.T) { handlertest.Conform(t, initproducerid.New(nil))
 func TestReadme(t *testing.T)  { handlertest.Readme(t, initproducerid.New(nil), "README.md") }
 func Fuzz(f *testing.F)        { handlertest.Fuzz(f, initproducerid.New(nil)) }
 
+// Only the file transactions.txt has a transaction coordinator.
 func TestScenarios(t *testing.T) {
-	handlertest.Scenarios(t, "testdata", func(*testing.T) handlertest.Env {
-		return handlertest.Env{Handler: initproducerid.New(new(counter))}
+	handlertest.Scenarios(t, "testdata", func(t *testing.T) handlertest.Env {
+		if !strings.HasSuffix(t.Name(), "/transactions") {
+			return handlertest.Env{Handler: initproducerid.New(new(counter))}
+		}
+		f := transactionstest.New(t)
+		return handlertest.Env{Handler: initproducerid.NewTransactional(f.Store, f.Coordinator), Commands: f.Commands()}
 	})
 }
 

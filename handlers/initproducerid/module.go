@@ -3,11 +3,18 @@ package initproducerid
 import (
 	"go.uber.org/fx"
 
+	"github.com/iggykafka/gateway/coordinator/transaction"
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/handler"
 )
 
+type params struct {
+	fx.In
+	Transactions transaction.Coordinator `optional:"true"`
+	Backend      backend.Backend
+}
+
 // Module adds the handler to the gateway.
-var Module = fx.Module("initproducerid", fx.Provide(func(b backend.Backend) handler.Out {
-	return handler.Out{Handler: New(b)}
+var Module = fx.Module("initproducerid", fx.Provide(func(p params) handler.Out {
+	return handler.Out{Handler: NewTransactional(p.Backend, p.Transactions)}
 }))

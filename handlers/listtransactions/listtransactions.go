@@ -1,76 +1,74 @@
-// Package listtransactions answers ListTransactions (key 66), versions 0 to 2:
-// the transactions that this node coordinates. There are none, so every list is
-// empty.
+// Package listtransactions handles ListTransactions (key 66), versions 0 to 2: it lists
+// transactional IDs with their producers and states.
 //
 // KIP-664 (v0), KIP-994 (v1: duration filter), KIP-1152 (v2: pattern).
 package listtransactions
 
 import (
 	"context"
-	"regexp/syntax"
-	"slices"
+	"fmt"
+	"time"
+	"unsafe"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/iggykafka/gateway/coordinator/transaction"
+	"github.com/iggykafka/gateway/core/encoded"
 	"github.com/iggykafka/gateway/core/handler"
 )
 
-// badRequest answers with INVALID_REQUEST, which every version has room for.
 var badRequest = handler.InvalidRequest(func(r *kmsg.ListTransactionsResponse, code int16) { r.ErrorCode = code })
 
-// states are the states that a transaction can have, in Kafka's words.
-var states = []string{
-	"Empty", "Ongoing", "PrepareCommit", "PrepareAbort", "CompleteCommit", "CompleteAbort", "Dead", "PrepareEpochFence",
+// listingMemory is what a listed ID takes in memory, beside its encoded form.
+const listingMemory = int64(unsafe.Sizeof(transaction.Description{}) + unsafe.Sizeof(kmsg.ListTransactionsResponseTransactionState{}))
+
+// New returns the handler for a gateway without transactions, whose list is empty.
+func New() handler.Handler { return NewTransactional(nil) }
+
+// NewTransactional returns the handler for a coordinator, which may be nil.
+func NewTransactional(txns transaction.Describer) handler.Handler {
+	return handler.New(0, 2, shape, badRequest, lister{txns}.list, handler.Authorizes(
+		handler.Check{Operation: kmsg.ACLOperationDescribe, Resource: kmsg.ACLResourceTypeTransactionalId, Of: "each id"}))
 }
 
-const (
-	// maxPattern is the longest pattern in bytes. Parsing a short one can take
-	// much memory: \pL is a table of hundreds of ranges.
-	maxPattern = 1024
-	// patternMemory is what a byte of a pattern takes while it is parsed, at
-	// worst, in bytes.
-	patternMemory = 8 << 10
-)
+type lister struct{ txns transaction.Describer }
 
-// New returns the handler.
-func New() handler.Handler { return handler.New(0, 2, shape, badRequest, list) }
-
-// list relies on the codec: filters that a version does not have are empty.
-func list(ctx context.Context, call handler.Call, req *kmsg.ListTransactionsRequest) (*kmsg.ListTransactionsResponse, error) {
+func (l lister) list(ctx context.Context, call handler.Call, req *kmsg.ListTransactionsRequest) (*kmsg.ListTransactionsResponse, error) {
 	resp := kmsg.NewPtrListTransactionsResponse()
-	if p := req.TransactionalIDPattern; p != nil {
-		if err := call.Reserve(ctx, int64(min(len(*p), maxPattern))*patternMemory); err != nil {
+	f, valid, err := newFilter(ctx, call, req, time.Now())
+	if err != nil {
+		return nil, err
+	}
+	if !valid {
+		resp.ErrorCode = kerr.InvalidRegularExpression.Code
+		return resp, nil
+	}
+	resp.UnknownStateFilters = unknownStates(req.StateFilters)
+	if l.txns == nil {
+		return resp, nil
+	}
+	all, code := l.txns.List(ctx)
+	resp.ErrorCode = int16(code)
+	var size int64
+	for i := range all {
+		if err := ctx.Err(); err != nil {
 			return nil, err
 		}
-		if !isPattern(*p) {
-			resp.ErrorCode = kerr.InvalidRegularExpression.Code
-			return resp, nil
+		d := &all[i]
+		if !f.matches(d) || !call.Shown(ctx, kmsg.ACLOperationDescribe, kmsg.ACLResourceTypeTransactionalId, d.ID) {
+			continue
 		}
+		size += encoded.Flexible.String(len(d.ID)) + 8 + encoded.Flexible.String(len(d.State)) + encoded.Flexible.Tags()
+		if size > int64(call.MaxFrame) {
+			return nil, fmt.Errorf("ListTransactions response of more than %d bytes exceeds max_frame_size %d", size, call.MaxFrame)
+		}
+		resp.TransactionStates = append(resp.TransactionStates, kmsg.ListTransactionsResponseTransactionState{
+			TransactionalID: d.ID, ProducerID: d.Producer.ID, TransactionState: string(d.State),
+		})
 	}
-	resp.UnknownStateFilters = unknown(req.StateFilters)
+	if err := call.Reserve(ctx, size+int64(len(all))*listingMemory); err != nil {
+		return nil, err
+	}
 	return resp, nil
-}
-
-// isPattern reports whether a pattern is one in RE2's syntax, as Kafka's is. It
-// is never matched, so it is not compiled.
-func isPattern(pattern string) bool {
-	if len(pattern) > maxPattern {
-		return false
-	}
-	_, err := syntax.Parse(pattern, syntax.Perl)
-	return err == nil
-}
-
-// unknown returns the filters that no transaction can pass, each once.
-func unknown(filters []string) []string {
-	seen := make(map[string]bool)
-	var found []string
-	for _, state := range filters {
-		if !seen[state] && !slices.Contains(states, state) {
-			seen[state] = true
-			found = append(found, state)
-		}
-	}
-	return found
 }

@@ -4,6 +4,7 @@ import (
 	"runtime"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/handlertest"
+	"github.com/iggykafka/gateway/internal/transactions/transactionstest"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -19,8 +21,15 @@ func TestConform(t *testing.T) { handlertest.Conform(t, New()) }
 func TestReadme(t *testing.T)  { handlertest.Readme(t, New(), "README.md") }
 func Fuzz(f *testing.F)        { handlertest.Fuzz(f, New()) }
 
+// Only the file transactions.txt has a transaction coordinator.
 func TestScenarios(t *testing.T) {
-	handlertest.Scenarios(t, "testdata", func(*testing.T) handlertest.Env { return handlertest.Env{Handler: New()} })
+	handlertest.Scenarios(t, "testdata", func(t *testing.T) handlertest.Env {
+		if !strings.HasSuffix(t.Name(), "/transactions") {
+			return handlertest.Env{Handler: New()}
+		}
+		f := transactionstest.New(t)
+		return handlertest.Env{Handler: NewTransactional(f.Coordinator), Commands: f.Commands()}
+	})
 }
 
 func code(t *testing.T, pattern string) int16 {
@@ -43,11 +52,26 @@ func TestPatternsArePaidFor(t *testing.T) {
 		pattern := strings.Repeat(unit, maxPattern/len(unit))
 		var before, after runtime.MemStats
 		runtime.ReadMemStats(&before)
-		isPattern(pattern)
+		measure(pattern)
 		runtime.ReadMemStats(&after)
 		require.Less(t, after.TotalAlloc-before.TotalAlloc, uint64(len(pattern))*patternMemory, unit)
 	}
 	pattern := "a("
 	req := &kmsg.ListTransactionsRequest{Version: 2, TransactionalIDPattern: &pattern}
 	require.Equal(t, int64(2*patternMemory), handlertest.Spent(t, New(), req))
+}
+
+// Counted repetitions make a short pattern expensive to compile.
+func TestExpandedPatternsAreLimitedAndPaidFor(t *testing.T) {
+	require.Equal(t, int16(128), code(t, strings.Repeat("a{1000}", 5)))
+	for _, pattern := range []string{`a{1000}b{1000}c{1000}`, `\pL{1000}`, `^\pL{900}$`, `(a|bc){0,600}`} {
+		var charges handlertest.Charges
+		var before, after runtime.MemStats
+		runtime.ReadMemStats(&before)
+		_, valid, err := newFilter(t.Context(), handler.Call{Memory: &charges}, &kmsg.ListTransactionsRequest{TransactionalIDPattern: &pattern}, time.Now())
+		runtime.ReadMemStats(&after)
+		require.NoError(t, err)
+		require.True(t, valid, pattern)
+		require.Less(t, int64(after.TotalAlloc-before.TotalAlloc), charges[0]+charges[1], pattern)
+	}
 }

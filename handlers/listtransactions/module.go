@@ -3,10 +3,16 @@ package listtransactions
 import (
 	"go.uber.org/fx"
 
+	"github.com/iggykafka/gateway/coordinator/transaction"
 	"github.com/iggykafka/gateway/core/handler"
 )
 
+type params struct {
+	fx.In
+	Transactions transaction.Coordinator `optional:"true"`
+}
+
 // Module adds the handler to the gateway.
-var Module = fx.Module("listtransactions", fx.Provide(func() handler.Out {
-	return handler.Out{Handler: New()}
+var Module = fx.Module("listtransactions", fx.Provide(func(p params) handler.Out {
+	return handler.Out{Handler: NewTransactional(p.Transactions)}
 }))

@@ -32,8 +32,9 @@ type checker struct {
 	listed int   // bad records that may still be listed
 	held   int64 // memory for decoders that the request was charged for
 
-	// transaction: the request belongs to one, with all its partitions.
-	transaction bool
+	// refusal, unless empty, is why the request may not use a transaction. It applies to
+	// every partition.
+	refusal string
 
 	// The topic that was looked up last; the partitions of a topic follow each
 	// other.
@@ -48,8 +49,8 @@ type checker struct {
 // sets the entry's code. The batch is to be appended when that is 0. An error
 // closes the connection.
 func (c *checker) check(ctx context.Context, e *entry) (record.Batch, error) {
-	if c.transaction {
-		e.fail(kerr.TransactionalIDAuthorizationFailed, "Transactions are not supported.")
+	if c.refusal != "" {
+		e.fail(kerr.TransactionalIDAuthorizationFailed, "%s", c.refusal)
 		return record.Batch{}, nil
 	}
 	config, ok := c.find(ctx, e)

@@ -6,11 +6,10 @@
 // a broker without compression. v7 brings zstd (KIP-110), v8 record errors and
 // messages (KIP-467), v9 is flexible, v13 names topics by id (KIP-516).
 //
-// A batch goes to the backend as it was sent, still compressed. Idempotent producers
-// (KIP-98) are served by the backend; transactions are not: a transactional id
-// or a transactional batch gets TRANSACTIONAL_ID_AUTHORIZATION_FAILED, the one
-// code at which all clients give up at once. The leader hints of v10 (KIP-951)
-// are never sent.
+// A batch goes to the backend as it was sent, still compressed. The backend handles
+// idempotent producers (KIP-98). The first transactional batch for a partition is
+// verified with the transaction coordinator; from v12 on, it adds the partition to the
+// transaction (KIP-890). The leader hints of v10 (KIP-951) are never sent.
 package produce
 
 import (
@@ -24,6 +23,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/iggykafka/gateway/coordinator/transaction"
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/distinct"
 	"github.com/iggykafka/gateway/core/errcode"
@@ -41,9 +41,17 @@ type Store interface {
 // longest is the time that an append may take whatever the producer asks for.
 const longest = 30 * time.Second
 
-// New returns the handler.
-func New(store Store) handler.Handler {
-	return handler.New(3, 13, shape, handler.CloseConnection, producer{store}.produce,
+// New returns the handler for a gateway without transactions.
+func New(store Store) handler.Handler { return NewTransactional(store, nil) }
+
+// NewTransactional returns the handler. It refuses transactions if txns is nil or the
+// store lacks backend.Transactions.
+func NewTransactional(store Store, txns transaction.Coordinator) handler.Handler {
+	p := producer{store: store}
+	if logs, ok := backend.As[backend.Transactions](store); ok {
+		p.txns = transactions{txns, logs}
+	}
+	return handler.New(3, 13, shape, handler.CloseConnection, p.produce,
 		handler.AdvertiseFrom(0), handler.Uses(security.ProducedBytes), handler.Authorizes(checks...))
 }
 
@@ -59,7 +67,10 @@ var checks = []handler.Check{
 	},
 }
 
-type producer struct{ store Store }
+type producer struct {
+	store Store
+	txns  transactions
+}
 
 func (p producer) produce(ctx context.Context, call handler.Call, req *kmsg.ProduceRequest) (*kmsg.ProduceResponse, error) {
 	limit := longest
@@ -73,17 +84,19 @@ func (p producer) produce(ctx context.Context, call handler.Call, req *kmsg.Prod
 
 	r := plan(req)
 	c := checker{store: p.store, call: call, req: req, now: time.Now().UnixMilli(), listed: maxRejected}
-	c.transaction = inTransaction(ctx, call, req, r)
+	c.refusal = p.txns.refusal(ctx, call, req, r)
+	for i := range r.entries {
+		var err error
+		if r.entries[i].batch, err = c.check(ctx, &r.entries[i]); err != nil {
+			return nil, err
+		}
+	}
+	p.txns.admit(ctx, req, r.entries)
 	appends := make([]backend.Append, 0, len(r.entries))
 	waiting := make([]*entry, 0, len(r.entries))
 	for i := range r.entries {
-		e := &r.entries[i]
-		batch, err := c.check(ctx, e)
-		if err != nil {
-			return nil, err
-		}
-		if e.code == 0 {
-			appends = append(appends, backend.Append{Partition: backend.Partition{Topic: e.id, Index: e.index}, Batch: batch})
+		if e := &r.entries[i]; e.code == 0 {
+			appends = append(appends, backend.Append{Partition: e.partition(), Batch: e.batch, Guard: e.guard})
 			waiting = append(waiting, e)
 		}
 	}
@@ -98,17 +111,6 @@ func (p producer) produce(ctx context.Context, call handler.Call, req *kmsg.Prod
 		return nil, r.firstFailure()
 	}
 	return r.response(), nil
-}
-
-// inTransaction reports whether a request belongs to a transaction. Whoever may not
-// use its id is told the same, so the authorizer is only asked for the audit.
-func inTransaction(ctx context.Context, call handler.Call, req *kmsg.ProduceRequest, w *work) bool {
-	named := req.TransactionID != nil && *req.TransactionID != ""
-	batch := slices.ContainsFunc(w.entries, func(e entry) bool { return record.InTransaction(e.records) })
-	if named && batch {
-		call.Allowed(ctx, kmsg.ACLOperationWrite, kmsg.ACLResourceTypeTransactionalId, *req.TransactionID)
-	}
-	return named || batch
 }
 
 // topicCode is code, or what clients that name topics by id expect in place of
@@ -126,12 +128,16 @@ type entry struct {
 	index   int32
 	records []byte
 	id      uuid.UUID // of the topic, once found
+	batch   record.Batch
+	guard   backend.Guard // of a transactional batch
 
 	code     int16
 	message  string
 	rejected []kmsg.ProduceResponseTopicPartitionErrorRecord
 	appended backend.Appended
 }
+
+func (e *entry) partition() backend.Partition { return backend.Partition{Topic: e.id, Index: e.index} }
 
 func (e *entry) fail(code *kerr.Error, format string, args ...any) {
 	e.code, e.message = code.Code, fmt.Sprintf(format, args...)
@@ -200,6 +206,7 @@ func (w *work) response() *kmsg.ProduceResponse {
 // faults are the codes of what is no client's doing.
 var faults = []int16{
 	kerr.NotLeaderForPartition.Code, kerr.RequestTimedOut.Code, kerr.KafkaStorageError.Code, kerr.UnknownServerError.Code,
+	kerr.NotEnoughReplicas.Code,
 }
 
 // firstFailure is how a producer with acks=0, which reads no answers, learns

@@ -3,6 +3,7 @@ package produce_test
 import (
 	"context"
 	"fmt"
+	"maps"
 	"regexp"
 	"strconv"
 	"strings"
@@ -13,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/iggykafka/gateway/coordinator/transaction"
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/embedded"
 	"github.com/iggykafka/gateway/core/backend/embedded/embeddedtest"
@@ -21,6 +23,8 @@ import (
 	"github.com/iggykafka/gateway/core/record"
 	"github.com/iggykafka/gateway/core/record/recordtest"
 	"github.com/iggykafka/gateway/handlers/produce"
+	"github.com/iggykafka/gateway/internal/transactions"
+	"github.com/iggykafka/gateway/internal/transactions/transactionstest"
 )
 
 var producerTime = time.UnixMilli(recordtest.Time + 1_000_000)
@@ -30,26 +34,44 @@ var producerTime = time.UnixMilli(recordtest.Time + 1_000_000)
 //
 //	topic name=a [partitions=1] [config values, one a line]
 //	produce version=9 topic=a [partition=0] [values=(a,b)] [codec=zstd] [acks=1]
-//	        [from=(id,epoch,sequence)] [tx] [allow=(write:topic:a)]
+//	        [from=(id,epoch,sequence)] [tx] [id=a] [allow=(write:topic:a)]
 //	log name=a [partition=0]      lists the batches of a partition
+//
+// Only the file transactions.txt has a transaction coordinator, and its commands.
 func TestScenarios(t *testing.T) {
 	handlertest.Scenarios(t, "testdata", func(t *testing.T) handlertest.Env {
 		s := embeddedtest.Open(t, func(_ *embedded.Config, o *embedded.Options) {
 			o.Now = func() time.Time { return producerTime }
 		})
+		h := produce.New(s)
+		commands := transactionstest.Commands{
+			"topic":   func(t *testing.T, d *datadriven.TestData) string { return createTopic(t, s, d) },
+			"produce": func(t *testing.T, d *datadriven.TestData) string { return send(t, h, s, d) },
+			"log":     func(t *testing.T, d *datadriven.TestData) string { return list(t, s, d) },
+		}
+		if strings.HasSuffix(t.Name(), "/transactions") {
+			txns := startCoordinator(t, s)
+			h = produce.NewTransactional(s, txns)
+			maps.Copy(commands, transactionstest.CoordinatorCommands(txns, s))
+		}
 		return handlertest.Env{
-			Handler: produce.New(s),
-			Commands: map[string]func(*testing.T, *datadriven.TestData) string{
-				"topic":   func(t *testing.T, d *datadriven.TestData) string { return createTopic(t, s, d) },
-				"produce": func(t *testing.T, d *datadriven.TestData) string { return send(t, s, d) },
-				"log":     func(t *testing.T, d *datadriven.TestData) string { return list(t, s, d) },
-			},
+			Handler:  h,
+			Commands: commands,
 			Normalize: func(out string) string {
 				// The bounds of a timestamp are counted from the present.
 				return regexp.MustCompile(`within \[-?\d+, \d+\]`).ReplaceAllString(out, "within [earliest, latest]")
 			},
 		}
 	})
+}
+
+// startCoordinator starts a coordinator whose transactions may have two partitions.
+func startCoordinator(t *testing.T, s backend.Backend) transaction.Coordinator {
+	store, ok := transactions.NewStore(s)
+	require.True(t, ok)
+	cfg := transaction.DefaultConfig()
+	cfg.MaxPartitions = 2
+	return transactionstest.Start(t, cfg, store)
 }
 
 func createTopic(t *testing.T, s backend.Backend, d *datadriven.TestData) string {
@@ -65,7 +87,7 @@ func createTopic(t *testing.T, s backend.Backend, d *datadriven.TestData) string
 	return "ok"
 }
 
-func send(t *testing.T, s backend.Backend, d *datadriven.TestData) string {
+func send(t *testing.T, h handler.Handler, s backend.Backend, d *datadriven.TestData) string {
 	req := kmsg.NewPtrProduceRequest()
 	req.Acks, req.TimeoutMillis = 1, 1000
 	topic, part := kmsg.NewProduceRequestTopic(), kmsg.NewProduceRequestTopicPartition()
@@ -90,6 +112,8 @@ func send(t *testing.T, s backend.Backend, d *datadriven.TestData) string {
 				require.NoError(t, err)
 			}
 			batch = batch.From(n[0], int16(n[1]), int32(n[2]))
+		case "id":
+			req.TransactionID = &a.Vals[0]
 		case "tx":
 			batch.Attributes |= 0x10
 		}
@@ -106,7 +130,7 @@ func send(t *testing.T, s backend.Backend, d *datadriven.TestData) string {
 	if allow, ok := d.Arg("allow"); ok {
 		call.Access = handlertest.Allowing(allow.Vals...)
 	}
-	out := handlertest.Answer(context.Background(), produce.New(s), call, req)
+	out := handlertest.Answer(context.Background(), h, call, req)
 	// Ids are random, and the leader hints are never sent.
 	out = regexp.MustCompile(`TopicID: .*`).ReplaceAllString(out, "TopicID: ...")
 	return strings.ReplaceAll(out, "    CurrentLeader:\n      LeaderID: -1\n      LeaderEpoch: -1\n", "")
@@ -126,6 +150,11 @@ func list(t *testing.T, s backend.Backend, d *datadriven.TestData) string {
 		b, rest, err := record.Parse(raw)
 		require.NoError(t, err)
 		require.True(t, b.ValidCRC())
+		if b.Control() {
+			fmt.Fprintf(&out, "%d marker producer %d/%d\n", b.BaseOffset, b.ProducerID, b.ProducerEpoch)
+			raw = rest
+			continue
+		}
 		fmt.Fprintf(&out, "%d-%d codec %d time %d append time %v producer %d/%d/%d\n", b.BaseOffset, b.LastOffset(),
 			b.Codec(), b.MaxTimestamp, b.LogAppendTime(), b.ProducerID, b.ProducerEpoch, b.BaseSequence)
 		raw = rest

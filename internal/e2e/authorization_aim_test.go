@@ -39,7 +39,8 @@ func (a target) aimed(h handler.Handler, version int16) []kmsg.Request {
 	return requests
 }
 
-// named takes the ids out where a topic has a name or an id, and not both.
+// named takes the ids out where a topic has a name or an id, and not both. It also
+// removes the filters of ListTransactions.
 func named(req kmsg.Request) {
 	switch r := req.(type) {
 	case *kmsg.MetadataRequest:
@@ -50,6 +51,8 @@ func named(req kmsg.Request) {
 		for i := range r.Topics {
 			r.Topics[i].TopicID = [16]byte{}
 		}
+	case *kmsg.ListTransactionsRequest:
+		*r = kmsg.ListTransactionsRequest{Version: r.Version, DurationFilterMillis: -1}
 	}
 }
 
@@ -147,6 +150,10 @@ func (a administrator) prepare() target {
 	commit.Group, commit.Generation = hidden.group, -1
 	commit.Topics = []kmsg.OffsetCommitRequestTopic{{Topic: hidden.topic, Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Offset: 1, LeaderEpoch: -1}}}}
 	require.Zero(a.t, a.call(8, commit).(*kmsg.OffsetCommitResponse).Topics[0].Partitions[0].ErrorCode)
+
+	register := kmsg.NewPtrInitProducerIDRequest()
+	register.TransactionalID, register.TransactionTimeoutMillis = &hidden.transaction, 60_000
+	a.call(5, register)
 
 	here := hidden
 	here.id = found.TopicID

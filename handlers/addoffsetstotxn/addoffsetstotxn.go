@@ -1,0 +1,47 @@
+// Package addoffsetstotxn handles AddOffsetsToTxn (key 25), versions 0 to 4: it adds a
+// consumer group to a transaction, so that TxnOffsetCommit can commit the group's offsets.
+//
+// KIP-98 (v0), KIP-588 (v2: PRODUCER_FENCED).
+package addoffsetstotxn
+
+import (
+	"context"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/iggykafka/gateway/coordinator/transaction"
+	"github.com/iggykafka/gateway/core/handler"
+	"github.com/iggykafka/gateway/internal/txnapi"
+)
+
+// producerFenced is the first version that knows PRODUCER_FENCED.
+const producerFenced = 2
+
+var badRequest = handler.InvalidRequest(func(r *kmsg.AddOffsetsToTxnResponse, code int16) { r.ErrorCode = code })
+
+// New returns the handler. With a nil coordinator, the API is not advertised.
+func New(txns transaction.Coordinator) handler.Handler {
+	return handler.New(0, 4, shape, badRequest, adder{txns}.add,
+		handler.HiddenIf(txns == nil), handler.Authorizes(txnapi.IDCheck, txnapi.GroupCheck))
+}
+
+type adder struct{ txns transaction.Coordinator }
+
+func (a adder) add(ctx context.Context, call handler.Call, req *kmsg.AddOffsetsToTxnRequest) (*kmsg.AddOffsetsToTxnResponse, error) {
+	resp := kmsg.NewPtrAddOffsetsToTxnResponse()
+	switch {
+	case !txnapi.Allowed(ctx, call, a.txns, req.TransactionalID):
+		resp.ErrorCode = kerr.TransactionalIDAuthorizationFailed.Code
+	case !call.Allowed(ctx, kmsg.ACLOperationRead, kmsg.ACLResourceTypeGroup, req.Group):
+		resp.ErrorCode = kerr.GroupAuthorizationFailed.Code
+	default:
+		code := a.txns.Add(ctx, transaction.AddRequest{
+			ID:       req.TransactionalID,
+			Producer: transaction.Producer{ID: req.ProducerID, Epoch: req.ProducerEpoch},
+			Groups:   []string{req.Group},
+		})
+		resp.ErrorCode = txnapi.Errors{ProducerFenced: req.Version >= producerFenced}.Code(code)
+	}
+	return resp, nil
+}

@@ -1,0 +1,36 @@
+package addoffsetstotxn_test
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	"go.uber.org/goleak"
+
+	"github.com/iggykafka/gateway/core/handler"
+	"github.com/iggykafka/gateway/core/handlertest"
+	"github.com/iggykafka/gateway/handlers/addoffsetstotxn"
+	"github.com/iggykafka/gateway/internal/transactions/transactionstest"
+)
+
+func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+
+// unsupported is the handler of a gateway without transactions.
+var unsupported = addoffsetstotxn.New(nil)
+
+func TestConform(t *testing.T) { handlertest.Conform(t, unsupported) }
+func TestReadme(t *testing.T)  { handlertest.Readme(t, unsupported, "README.md") }
+func Fuzz(f *testing.F)        { handlertest.Fuzz(f, unsupported) }
+
+func TestScenarios(t *testing.T) {
+	handlertest.Scenarios(t, "testdata", func(t *testing.T) handlertest.Env {
+		f := transactionstest.New(t)
+		return handlertest.Env{Handler: addoffsetstotxn.New(f.Coordinator), Commands: f.Commands()}
+	})
+}
+
+func TestWithoutTransactions(t *testing.T) {
+	require.True(t, unsupported.Spec().Hidden)
+	req := unsupported.NewRequest()
+	require.NoError(t, handlertest.ParseRequest(`{"TransactionalID": "a"}`, req))
+	require.Contains(t, handlertest.Answer(t.Context(), unsupported, handler.Call{}, req), "ErrorCode: 53")
+}

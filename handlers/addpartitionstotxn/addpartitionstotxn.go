@@ -1,0 +1,170 @@
+// Package addpartitionstotxn handles AddPartitionsToTxn (key 24), versions 0 to 5: it adds
+// partitions to a transaction before the producer writes to them.
+//
+// KIP-98 (v0), KIP-588 (v2: PRODUCER_FENCED), KIP-890 (v4: requests from brokers, with
+// several transactions and verification).
+package addpartitionstotxn
+
+import (
+	"context"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/iggykafka/gateway/coordinator/transaction"
+	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/errcode"
+	"github.com/iggykafka/gateway/core/handler"
+	"github.com/iggykafka/gateway/core/topicadmin"
+	"github.com/iggykafka/gateway/internal/txnapi"
+)
+
+// The first versions with each behavior.
+const (
+	producerFenced = 2
+	fromBrokers    = 4
+)
+
+// Memory that a request takes while it is handled, beside its decoded form, in bytes.
+const (
+	topicMemory     = 256
+	partitionMemory = 128
+)
+
+// New returns the handler. With a nil coordinator, the API is not advertised. A malformed
+// request closes the connection, because versions 0 to 3 have no top-level error code.
+func New(txns transaction.Coordinator, topics backend.Topics) handler.Handler {
+	id, topic, cluster := txnapi.IDCheck, topicadmin.TopicCheck(kmsg.ACLOperationWrite), topicadmin.ClusterCheck(kmsg.ACLOperationClusterAction)
+	id.When, topic.When, cluster.When = "v0–3", "v0–3", "v4+"
+	return handler.New(0, 5, shape, handler.CloseConnection, adder{txns, topics}.handle,
+		handler.HiddenIf(txns == nil), handler.Authorizes(id, topic, cluster))
+}
+
+type adder struct {
+	txns   transaction.Coordinator
+	topics backend.Topics
+}
+
+// The layout of versions 4 and later, in which all versions are handled.
+type (
+	request = kmsg.AddPartitionsToTxnRequestTransaction
+	result  = kmsg.AddPartitionsToTxnResponseTransaction
+)
+
+func (a adder) handle(ctx context.Context, call handler.Call, req *kmsg.AddPartitionsToTxnRequest) (*kmsg.AddPartitionsToTxnResponse, error) {
+	if err := call.Reserve(ctx, cost(req)); err != nil {
+		return nil, err
+	}
+	resp := kmsg.NewPtrAddPartitionsToTxnResponse()
+	topics := topicadmin.NewFinder(a.topics)
+	switch {
+	case req.Version < fromBrokers:
+		resp.Topics = clientResult(a.add(ctx, call, req.Version, topics, clientRequest(req)))
+	case !call.AllowedCluster(ctx, kmsg.ACLOperationClusterAction):
+		resp.ErrorCode = kerr.ClusterAuthorizationFailed.Code
+	default:
+		for _, r := range req.Transactions {
+			resp.Transactions = append(resp.Transactions, a.add(ctx, call, req.Version, topics, r))
+		}
+	}
+	return resp, nil
+}
+
+// add handles one transaction. If any of its partitions fails, none is added.
+func (a adder) add(ctx context.Context, call handler.Call, version int16, topics *topicadmin.Finder, r request) result {
+	res, codes := outline(r)
+	if version >= fromBrokers {
+		call.Access = nil // the permission on the cluster covers everything
+	}
+	if !txnapi.Allowed(ctx, call, a.txns, r.TransactionalID) {
+		for _, code := range codes {
+			*code = kerr.TransactionalIDAuthorizationFailed.Code
+		}
+		return res
+	}
+	partitions := make([]transaction.Partition, 0, len(codes))
+	for _, t := range r.Topics {
+		allowed := topicadmin.AllowedTopic(ctx, call, kmsg.ACLOperationWrite, t.Topic)
+		for _, index := range t.Partitions {
+			var p backend.Partition
+			code := kerr.TopicAuthorizationFailed.Code
+			if allowed {
+				var err error
+				p, _, err = topics.Partition(ctx, t.Topic, index)
+				code = errcode.Offsets(err)
+			}
+			*codes[len(partitions)] = code
+			partitions = append(partitions, transaction.Partition(p))
+		}
+	}
+
+	known := txnapi.Errors{ProducerFenced: version >= producerFenced, TransactionAbortable: true}
+	producer := transaction.Producer{ID: r.ProducerID, Epoch: r.ProducerEpoch}
+	switch {
+	case slices.ContainsFunc(codes, func(code *int16) bool { return *code != 0 }):
+		for _, code := range codes {
+			if *code == 0 {
+				*code = kerr.OperationNotAttempted.Code
+			}
+		}
+	case r.VerifyOnly:
+		for i, verdict := range a.txns.Verify(ctx, r.TransactionalID, producer, partitions) {
+			*codes[i] = known.Code(verdict)
+		}
+	default:
+		verdict := a.txns.Add(ctx, transaction.AddRequest{ID: r.TransactionalID, Producer: producer, Partitions: partitions})
+		for _, code := range codes {
+			*code = known.Code(verdict)
+		}
+	}
+	return res
+}
+
+// outline returns a result that lists every partition of a request, and their error codes
+// in request order.
+func outline(r request) (res result, codes []*int16) {
+	res.TransactionalID = r.TransactionalID
+	res.Topics = make([]kmsg.AddPartitionsToTxnResponseTransactionTopic, len(r.Topics))
+	for i, t := range r.Topics {
+		partitions := make([]kmsg.AddPartitionsToTxnResponseTransactionTopicPartition, len(t.Partitions))
+		for j, index := range t.Partitions {
+			partitions[j].Partition = index
+			codes = append(codes, &partitions[j].ErrorCode)
+		}
+		res.Topics[i].Topic, res.Topics[i].Partitions = t.Topic, partitions
+	}
+	return res, codes
+}
+
+func clientRequest(req *kmsg.AddPartitionsToTxnRequest) request {
+	r := request{TransactionalID: req.TransactionalID, ProducerID: req.ProducerID, ProducerEpoch: req.ProducerEpoch}
+	for _, t := range req.Topics {
+		r.Topics = append(r.Topics, kmsg.AddPartitionsToTxnRequestTransactionTopic(t))
+	}
+	return r
+}
+
+func clientResult(res result) []kmsg.AddPartitionsToTxnResponseTopic {
+	topics := make([]kmsg.AddPartitionsToTxnResponseTopic, len(res.Topics))
+	for i, t := range res.Topics {
+		topics[i].Topic = t.Topic
+		for _, p := range t.Partitions {
+			topics[i].Partitions = append(topics[i].Partitions, kmsg.AddPartitionsToTxnResponseTopicPartition(p))
+		}
+	}
+	return topics
+}
+
+func cost(req *kmsg.AddPartitionsToTxnRequest) (sum int64) {
+	for _, t := range req.Topics {
+		sum += topicMemory + int64(len(t.Partitions))*partitionMemory
+	}
+	for _, r := range req.Transactions {
+		sum += topicMemory
+		for _, t := range r.Topics {
+			sum += topicMemory + int64(len(t.Partitions))*partitionMemory
+		}
+	}
+	return sum
+}

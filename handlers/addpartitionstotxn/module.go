@@ -1,0 +1,20 @@
+package addpartitionstotxn
+
+import (
+	"go.uber.org/fx"
+
+	"github.com/iggykafka/gateway/coordinator/transaction"
+	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/handler"
+)
+
+type params struct {
+	fx.In
+	Transactions transaction.Coordinator `optional:"true"`
+	Backend      backend.Backend
+}
+
+// Module adds the handler to the gateway.
+var Module = fx.Module("addpartitionstotxn", fx.Provide(func(p params) handler.Out {
+	return handler.Out{Handler: New(p.Transactions, p.Backend)}
+}))

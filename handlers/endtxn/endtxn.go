@@ -1,0 +1,51 @@
+// Package endtxn handles EndTxn (key 26), versions 0 to 5: it commits or aborts a
+// transaction.
+//
+// KIP-98 (v0), KIP-588 (v2: PRODUCER_FENCED), KIP-890 (v5: a new epoch for every
+// transaction).
+package endtxn
+
+import (
+	"context"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/iggykafka/gateway/coordinator/transaction"
+	"github.com/iggykafka/gateway/core/handler"
+	"github.com/iggykafka/gateway/internal/txnapi"
+)
+
+// The first versions with each behavior.
+const (
+	producerFenced = 2
+	epochBump      = 5
+)
+
+var badRequest = handler.InvalidRequest(func(r *kmsg.EndTxnResponse, code int16) { r.ErrorCode = code })
+
+// New returns the handler. With a nil coordinator, the API is not advertised.
+func New(txns transaction.Coordinator) handler.Handler {
+	return handler.New(0, 5, shape, badRequest, ender{txns}.end, handler.HiddenIf(txns == nil), handler.Authorizes(txnapi.IDCheck))
+}
+
+type ender struct{ txns transaction.Coordinator }
+
+func (e ender) end(ctx context.Context, call handler.Call, req *kmsg.EndTxnRequest) (*kmsg.EndTxnResponse, error) {
+	resp := kmsg.NewPtrEndTxnResponse()
+	if !txnapi.Allowed(ctx, call, e.txns, req.TransactionalID) {
+		resp.ErrorCode = kerr.TransactionalIDAuthorizationFailed.Code
+		return resp, nil
+	}
+	next, code := e.txns.End(ctx, transaction.EndRequest{
+		ID:        req.TransactionalID,
+		Producer:  transaction.Producer{ID: req.ProducerID, Epoch: req.ProducerEpoch},
+		Commit:    req.Commit,
+		BumpEpoch: req.Version >= epochBump,
+	})
+	resp.ErrorCode = txnapi.Errors{ProducerFenced: req.Version >= producerFenced}.Code(code)
+	if code == transaction.None {
+		resp.ProducerID, resp.ProducerEpoch = next.ID, next.Epoch
+	}
+	return resp, nil
+}

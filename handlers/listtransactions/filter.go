@@ -1,0 +1,128 @@
+package listtransactions
+
+import (
+	"context"
+	"regexp"
+	"regexp/syntax"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/iggykafka/gateway/coordinator/transaction"
+	"github.com/iggykafka/gateway/core/handler"
+)
+
+// states are Kafka's transaction states. The gateway never reports the last two.
+var states = []string{
+	"Empty", "Ongoing", "PrepareCommit", "PrepareAbort", "CompleteCommit", "CompleteAbort", "Dead", "PrepareEpochFence",
+}
+
+const (
+	// maxPattern is the longest pattern in bytes. Parsing a short one can take
+	// much memory: \pL is a table of hundreds of ranges.
+	maxPattern = 1024
+	// patternMemory is what a byte of a pattern takes while it is parsed, at
+	// worst, in bytes.
+	patternMemory = 8 << 10
+	// maxNodes limits a pattern whose counted repetitions are expanded, and nodeMemory is
+	// what compiling takes for each node, in bytes.
+	maxNodes   = 8192
+	nodeMemory = 1 << 10
+)
+
+// filter holds the conditions of a request. Those that a version lacks are empty.
+type filter struct {
+	states      []string
+	producerIDs []int64
+	// startedBefore is in ms since the epoch. It applies only if byDuration is set.
+	startedBefore int64
+	byDuration    bool
+	pattern       *regexp.Regexp
+}
+
+// newFilter reports false for an invalid pattern. An error closes the connection.
+func newFilter(ctx context.Context, call handler.Call, req *kmsg.ListTransactionsRequest, now time.Time) (f filter, valid bool, err error) {
+	f = filter{
+		states: slices.Sorted(slices.Values(req.StateFilters)), producerIDs: slices.Sorted(slices.Values(req.ProducerIDFilters)),
+		startedBefore: now.UnixMilli() - req.DurationFilterMillis, byDuration: req.Version >= 1 && req.DurationFilterMillis >= 0,
+	}
+	pattern := req.TransactionalIDPattern
+	if pattern == nil || *pattern == "" {
+		return f, true, nil
+	}
+	if err := call.Reserve(ctx, int64(min(len(*pattern), maxPattern))*patternMemory); err != nil {
+		return f, false, err
+	}
+	nodes, valid := measure(*pattern)
+	if !valid {
+		return f, false, nil
+	}
+	if err := call.Reserve(ctx, int64(len(*pattern))*patternMemory+int64(nodes)*nodeMemory); err != nil {
+		return f, false, err
+	}
+	// The empty group prevents the optimization of anchored patterns, which copies each
+	// character class for each of its repetitions.
+	if f.pattern, _ = regexp.Compile("()" + *pattern); f.pattern == nil {
+		return f, false, nil
+	}
+	f.pattern.Longest()
+	return f, true, nil
+}
+
+// measure parses a pattern in RE2 syntax, which is Kafka's, and returns its expanded size.
+func measure(pattern string) (nodes int, valid bool) {
+	if len(pattern) > maxPattern {
+		return 0, false
+	}
+	parsed, err := syntax.Parse(pattern, syntax.Perl)
+	if err != nil {
+		return 0, false
+	}
+	nodes = expandedSize(parsed)
+	return nodes, nodes <= maxNodes
+}
+
+func expandedSize(re *syntax.Regexp) int {
+	size := 1
+	if re.Op == syntax.OpLiteral {
+		size = len(re.Rune)
+	}
+	for _, sub := range re.Sub {
+		size += expandedSize(sub)
+	}
+	if re.Op == syntax.OpRepeat {
+		size *= max(re.Min, re.Max, 1)
+	}
+	return size
+}
+
+func (f filter) matches(d *transaction.Description) bool {
+	// As in Kafka, an ID without a transaction counts as having started long ago.
+	if f.byDuration && max(d.Started.UnixMilli(), -1) >= f.startedBefore {
+		return false
+	}
+	if !passes(f.states, string(d.State)) || !passes(f.producerIDs, d.Producer.ID) {
+		return false
+	}
+	return f.pattern == nil || f.pattern.FindString(d.ID) == d.ID
+}
+
+// passes reports whether a sorted list is empty or has the value.
+func passes[T string | int64](list []T, value T) bool {
+	_, found := slices.BinarySearch(list, value)
+	return found || len(list) == 0
+}
+
+// unknownStates returns the filters that no transaction can pass, each once.
+func unknownStates(filters []string) []string {
+	seen := make(map[string]bool)
+	var found []string
+	for _, state := range filters {
+		if !seen[state] && !slices.Contains(states, state) {
+			seen[state] = true
+			found = append(found, state)
+		}
+	}
+	return found
+}

@@ -1,0 +1,119 @@
+package produce
+
+import (
+	"context"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/iggykafka/gateway/coordinator/transaction"
+	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/errcode"
+	"github.com/iggykafka/gateway/core/handler"
+	"github.com/iggykafka/gateway/core/record"
+	"github.com/iggykafka/gateway/internal/txnapi"
+)
+
+// The first versions with each part of KIP-890.
+const (
+	abortableVersion = 11
+	addsVersion      = 12
+)
+
+// transactions admits transactional batches. The zero value refuses them all.
+type transactions struct {
+	coordinator transaction.Coordinator
+	logs        backend.Transactions
+}
+
+// refusal returns why no partition of a request may be written, or "". The code is
+// TRANSACTIONAL_ID_AUTHORIZATION_FAILED, the only one at which every client gives up at once.
+func (t transactions) refusal(ctx context.Context, call handler.Call, req *kmsg.ProduceRequest, w *work) string {
+	named := req.TransactionID != nil && *req.TransactionID != ""
+	batch := slices.ContainsFunc(w.entries, func(e entry) bool { return record.InTransaction(e.records) })
+	allowed := named && batch && txnapi.Allowed(ctx, call, t.coordinator, *req.TransactionID)
+	switch {
+	case t.coordinator == nil && (named || batch):
+		return "Transactions are not supported."
+	case batch && !allowed:
+		return "Transactional Id authorization failed."
+	}
+	return ""
+}
+
+// admit gives each valid transactional batch its guard, or an error. The guard is taken
+// before the coordinator is asked, so a batch whose transaction ends in between is not
+// appended.
+func (t transactions) admit(ctx context.Context, req *kmsg.ProduceRequest, entries []entry) {
+	var (
+		producer   = transaction.NoProducer()
+		unverified []*entry
+	)
+	for i := range entries {
+		e := &entries[i]
+		if e.code != 0 || !e.batch.Transactional() {
+			continue
+		}
+		from := transaction.Producer{ID: e.batch.ProducerID, Epoch: e.batch.ProducerEpoch}
+		if producer.ID < 0 {
+			producer = from
+		}
+		switch {
+		case from.ID < 0:
+			e.fail(kerr.InvalidRecord, "A transactional batch must have a producer ID.")
+		case from != producer:
+			e.fail(kerr.InvalidProducerIDMapping, "The transactional batches of a request must have the same producer ID and epoch.")
+		default:
+			if t.guard(ctx, req.Version, e); e.code == 0 && !e.guard.Open {
+				unverified = append(unverified, e)
+			}
+		}
+	}
+	if len(unverified) > 0 {
+		t.verify(ctx, req, producer, unverified)
+	}
+}
+
+func (t transactions) guard(ctx context.Context, version int16, e *entry) {
+	var err error
+	e.guard, err = t.logs.GuardAppend(ctx, backend.TransactionalWrite{
+		Partition: e.partition(), ProducerID: e.batch.ProducerID, ProducerEpoch: e.batch.ProducerEpoch,
+		BaseSequence: e.batch.BaseSequence, EpochPerTransaction: version >= addsVersion,
+	})
+	e.code = topicCode(version, err, errcode.Log(err))
+}
+
+// verify asks the coordinator whether the partitions are part of the transaction. From
+// version 12 on, it adds them instead.
+func (t transactions) verify(ctx context.Context, req *kmsg.ProduceRequest, producer transaction.Producer, entries []*entry) {
+	partitions := make([]transaction.Partition, len(entries))
+	for i, e := range entries {
+		partitions[i] = transaction.Partition(e.partition())
+	}
+	if req.Version < addsVersion {
+		for i, code := range t.coordinator.Verify(ctx, *req.TransactionID, producer, partitions) {
+			entries[i].refuse(req.Version, code)
+		}
+		return
+	}
+	code := t.coordinator.Add(ctx, transaction.AddRequest{ID: *req.TransactionID, Producer: producer, Partitions: partitions})
+	for _, e := range entries {
+		e.refuse(req.Version, code)
+	}
+}
+
+// refuse sets the error for a code of the coordinator. Producers do not expect
+// coordinator errors from Produce, so those that can be retried become NOT_ENOUGH_REPLICAS.
+func (e *entry) refuse(version int16, code transaction.Code) {
+	e.code = txnapi.Errors{TransactionAbortable: version >= abortableVersion}.Code(code)
+	switch {
+	case code == transaction.CoordinatorLoadInProgress, code == transaction.CoordinatorNotAvailable,
+		code == transaction.ConcurrentTransactions && version < addsVersion:
+		e.fail(kerr.NotEnoughReplicas, "Cannot verify that the partition is part of the transaction: %v.", code)
+	case code == transaction.TransactionAbortable:
+		e.message = "Partition was not added to the transaction"
+	case code == transaction.PolicyViolation:
+		e.message = "The transaction exceeds a limit of the gateway, such as transactions.max_open or transactions.max_partitions."
+	}
+}

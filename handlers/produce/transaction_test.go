@@ -1,0 +1,86 @@
+package produce_test
+
+import (
+	"context"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/iggykafka/gateway/coordinator/transaction"
+	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/backend/embedded/embeddedtest"
+	"github.com/iggykafka/gateway/core/handler"
+	"github.com/iggykafka/gateway/core/record/recordtest"
+	"github.com/iggykafka/gateway/handlers/produce"
+)
+
+// scripted is a coordinator that lets a test decide the result of adding or verifying.
+type scripted struct {
+	transaction.Coordinator
+	decide func() transaction.Code
+}
+
+func (s scripted) Add(context.Context, transaction.AddRequest) transaction.Code { return s.decide() }
+
+func (s scripted) Verify(context.Context, string, transaction.Producer, []transaction.Partition) []transaction.Code {
+	return []transaction.Code{s.decide()}
+}
+
+func transactionalBatch(p transaction.Producer) []byte {
+	return recordtest.Values("v").From(p.ID, p.Epoch, 0).Transactional().Bytes()
+}
+
+// produceIn sends a request of the transactional ID "a", and returns each partition's error.
+func produceIn(t *testing.T, h handler.Handler, req *kmsg.ProduceRequest) (errs []error) {
+	req.TransactionID = new("a")
+	resp, err := h.Handle(t.Context(), handler.Call{}, req)
+	require.NoError(t, err)
+	for _, p := range resp.(*kmsg.ProduceResponse).Topics[0].Partitions {
+		errs = append(errs, kerr.ErrorForCode(p.ErrorCode))
+	}
+	return errs
+}
+
+func TestTransactionEndsBetweenVerificationAndAppend(t *testing.T) {
+	s := embeddedtest.Open(t)
+	created, err := s.CreateTopic(t.Context(), backend.NewTopic{Name: "t", Partitions: 1})
+	require.NoError(t, err)
+	txns := startCoordinator(t, s)
+	producer, _ := txns.Init(t.Context(), transaction.InitRequest{ID: "a", Timeout: time.Minute, Current: transaction.NoProducer()})
+	require.Zero(t, txns.Add(t.Context(), transaction.AddRequest{ID: "a", Producer: producer, Partitions: []transaction.Partition{{Topic: created.ID}}}))
+
+	h := produce.NewTransactional(s, scripted{decide: func() transaction.Code {
+		_, code := txns.End(t.Context(), transaction.EndRequest{ID: "a", Producer: producer})
+		return code
+	}})
+	require.Equal(t, []error{kerr.InvalidTxnState}, produceIn(t, h, request(9, -1, topic("t", part(0, transactionalBatch(producer))))))
+	open, err := s.OpenTransactions(t.Context())
+	require.NoError(t, err)
+	require.Empty(t, open)
+}
+
+func TestCoordinatorErrors(t *testing.T) {
+	s := embeddedtest.Open(t)
+	_, err := s.CreateTopic(t.Context(), backend.NewTopic{Name: "t", Partitions: 2})
+	require.NoError(t, err)
+	first, second := transactionalBatch(transaction.Producer{ID: 1}), transactionalBatch(transaction.Producer{ID: 2})
+	for _, c := range []struct {
+		version int16
+		code    transaction.Code
+		want    error
+	}{
+		{11, transaction.ConcurrentTransactions, kerr.NotEnoughReplicas},
+		{12, transaction.ConcurrentTransactions, kerr.ConcurrentTransactions},
+		{12, transaction.CoordinatorLoadInProgress, kerr.NotEnoughReplicas},
+		{12, transaction.CoordinatorNotAvailable, kerr.NotEnoughReplicas},
+		{12, transaction.ProducerFenced, kerr.InvalidProducerEpoch},
+		{12, transaction.None, nil},
+	} {
+		h := produce.NewTransactional(s, scripted{decide: func() transaction.Code { return c.code }})
+		got := produceIn(t, h, request(c.version, -1, topic("t", part(0, first), part(1, second))))
+		require.Equal(t, []error{c.want, kerr.InvalidProducerIDMapping}, got, "%+v", c)
+	}
+}

@@ -1,0 +1,176 @@
+// Package txnoffsetcommit handles TxnOffsetCommit (key 28), versions 0 to 6: it adds a
+// group's offsets to a transaction. They take effect if the transaction commits.
+//
+// KIP-98 (v0), KIP-320 (v2: leader epoch), KIP-447 (v3: group membership), KIP-890 (v4:
+// TRANSACTION_ABORTABLE; v5: adds the group to the transaction), KIP-1319 (v6: topic IDs).
+package txnoffsetcommit
+
+import (
+	"context"
+	"errors"
+	"math"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/iggykafka/gateway/coordinator"
+	"github.com/iggykafka/gateway/coordinator/transaction"
+	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/errcode"
+	"github.com/iggykafka/gateway/core/handler"
+	"github.com/iggykafka/gateway/core/settings"
+	"github.com/iggykafka/gateway/core/topicadmin"
+	"github.com/iggykafka/gateway/internal/txnapi"
+)
+
+// The first versions with each behavior.
+const (
+	loadInProgress = 2
+	abortable      = 4
+	addsGroup      = 5
+	topicIDs       = 6
+)
+
+// partitionMemory is what a partition takes while it is handled, beside its decoded form,
+// in bytes.
+const partitionMemory = 512
+
+// New returns the handler. With a nil transaction coordinator, the API is not advertised.
+// A malformed request closes the connection, because there is no top-level error code.
+func New(txns transaction.Coordinator, groups coordinator.CommitChecker, topics backend.Topics, limits settings.Offsets) handler.Handler {
+	return handler.New(0, 6, shape, handler.CloseConnection, committer{txns, groups, topics, limits}.commit,
+		handler.HiddenIf(txns == nil),
+		handler.Authorizes(txnapi.IDCheck, txnapi.GroupCheck, topicadmin.TopicCheck(kmsg.ACLOperationRead)))
+}
+
+type committer struct {
+	txns   transaction.Coordinator
+	groups coordinator.CommitChecker
+	topics backend.Topics
+	limits settings.Offsets
+}
+
+func (c committer) commit(ctx context.Context, call handler.Call, req *kmsg.TxnOffsetCommitRequest) (*kmsg.TxnOffsetCommitResponse, error) {
+	var partitions int64
+	for i := range req.Topics {
+		partitions += int64(len(req.Topics[i].Partitions))
+	}
+	if err := call.Reserve(ctx, partitions*partitionMemory); err != nil {
+		return nil, err
+	}
+	resp := kmsg.NewPtrTxnOffsetCommitResponse()
+	offsets, codes := c.resolve(ctx, call, req, resp)
+	if len(offsets) == 0 {
+		return resp, nil
+	}
+	code := c.txns.CommitOffsets(ctx, transaction.OffsetsRequest{
+		ID:          req.TransactionalID,
+		Producer:    transaction.Producer{ID: req.ProducerID, Epoch: req.ProducerEpoch},
+		Group:       req.Group,
+		Offsets:     offsets,
+		AddGroup:    req.Version >= addsGroup,
+		CheckMember: func(ctx context.Context) transaction.Code { return transaction.Code(c.checkMember(ctx, req, offsets)) },
+	})
+	for _, to := range codes {
+		*to = compatible(req.Version, txnapi.Errors{TransactionAbortable: req.Version >= abortable}.Code(code))
+	}
+	return resp, nil
+}
+
+// compatible replaces the code that versions 0 and 1 of the Java client do not retry.
+func compatible(version, code int16) int16 {
+	if version < loadInProgress && code == kerr.CoordinatorLoadInProgress.Code {
+		return kerr.CoordinatorNotAvailable.Code
+	}
+	return code
+}
+
+// resolve lists every partition in resp, and sets the codes of those that it refuses. It
+// returns the offsets of the others, and where their codes go.
+func (c committer) resolve(ctx context.Context, call handler.Call, req *kmsg.TxnOffsetCommitRequest, resp *kmsg.TxnOffsetCommitResponse) (offsets []transaction.Offset, codes []*int16) {
+	refusal := c.refusal(ctx, call, req)
+	resp.Topics = make([]kmsg.TxnOffsetCommitResponseTopic, len(req.Topics))
+	for i := range req.Topics {
+		from, to := &req.Topics[i], &resp.Topics[i]
+		to.Topic, to.TopicID = from.Topic, from.TopicID
+		to.Partitions = make([]kmsg.TxnOffsetCommitResponseTopicPartition, len(from.Partitions))
+		topic, code := backend.Topic{}, refusal
+		if code == 0 {
+			topic, code = c.topic(ctx, call, req.Version, from)
+		}
+		for j, p := range from.Partitions {
+			result := &to.Partitions[j]
+			result.Partition = p.Partition
+			offset := transaction.Offset{Partition: transaction.Partition{Topic: topic.ID, Index: p.Partition}, Offset: p.Offset, LeaderEpoch: p.LeaderEpoch}
+			if p.Metadata != nil {
+				offset.Metadata = *p.Metadata
+			}
+			switch {
+			case code != 0:
+				result.ErrorCode = compatible(req.Version, code)
+			case p.Partition < 0 || p.Partition >= topic.Partitions:
+				result.ErrorCode = kerr.UnknownTopicOrPartition.Code
+			case !c.limits.MetadataFits(offset.Metadata):
+				result.ErrorCode = kerr.OffsetMetadataTooLarge.Code
+			default:
+				offsets, codes = append(offsets, offset), append(codes, &result.ErrorCode)
+			}
+		}
+	}
+	return offsets, codes
+}
+
+// refusal returns the code that applies to every partition, or 0.
+func (c committer) refusal(ctx context.Context, call handler.Call, req *kmsg.TxnOffsetCommitRequest) int16 {
+	switch {
+	case !txnapi.Allowed(ctx, call, c.txns, req.TransactionalID):
+		return kerr.TransactionalIDAuthorizationFailed.Code
+	case !call.Allowed(ctx, kmsg.ACLOperationRead, kmsg.ACLResourceTypeGroup, req.Group):
+		return kerr.GroupAuthorizationFailed.Code
+	case req.Group == "" || len(req.Group) > math.MaxInt16:
+		return kerr.InvalidGroupID.Code
+	}
+	return 0
+}
+
+// topic authorizes a name before it looks it up. An ID has to be looked up first.
+func (c committer) topic(ctx context.Context, call handler.Call, version int16, named *kmsg.TxnOffsetCommitRequestTopic) (backend.Topic, int16) {
+	if version < topicIDs {
+		if !topicadmin.AllowedTopic(ctx, call, kmsg.ACLOperationRead, named.Topic) {
+			return backend.Topic{}, kerr.TopicAuthorizationFailed.Code
+		}
+		topic, err := c.topics.Topic(ctx, named.Topic)
+		return topic, errcode.Offsets(err)
+	}
+	topic, err := c.topics.TopicByID(ctx, named.TopicID)
+	switch {
+	case errors.Is(err, backend.ErrUnknownTopic):
+		return topic, kerr.UnknownTopicID.Code
+	case err == nil && !topicadmin.AllowedTopic(ctx, call, kmsg.ACLOperationRead, topic.Name):
+		return topic, kerr.TopicAuthorizationFailed.Code
+	}
+	return topic, errcode.Offsets(err)
+}
+
+// checkMember makes the group check of OffsetCommit, with Kafka's exceptions for transactions.
+func (c committer) checkMember(ctx context.Context, req *kmsg.TxnOffsetCommitRequest, offsets []transaction.Offset) coordinator.Code {
+	commit := &coordinator.Commit{Partitions: make([]coordinator.Partition, len(offsets))}
+	for i := range offsets {
+		commit.Partitions[i] = coordinator.Partition(offsets[i].Partition)
+	}
+	code := c.groups.CheckCommit(ctx, coordinator.HeartbeatRequest{
+		Group: req.Group, MemberID: req.MemberID, InstanceID: req.InstanceID, Generation: req.Generation, Commit: commit,
+	})
+	anonymous := req.Generation < 0 && req.MemberID == "" && req.InstanceID == nil
+	switch {
+	case code == coordinator.UnknownMemberID && anonymous:
+		// Producers from before KIP-447 do not name the consumer, although its group is active.
+		return coordinator.None
+	case code == coordinator.RebalanceInProgress:
+		// The member has the current generation, and only its assignment is outstanding.
+		return coordinator.None
+	case req.Version < topicIDs && (code == coordinator.StaleMemberEpoch || code == coordinator.GroupIDNotFound):
+		return coordinator.IllegalGeneration
+	}
+	return code
+}
