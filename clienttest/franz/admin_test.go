@@ -115,7 +115,7 @@ func TestAdmin(t *testing.T) {
 			require.NoError(t, err)
 			require.Empty(t, listed)
 			described, err := admin.DescribeTransactions(ctx, "absent")
-			if _, isBroker := clienttest.Broker(); isBroker {
+			if clienttest.NewObserver(t, addr).HasTransactions(t) {
 				require.ErrorIs(t, described["absent"].Err, kerr.TransactionalIDNotFound)
 			} else { // nobody coordinates transactions
 				require.ErrorIs(t, err, kerr.TransactionalIDAuthorizationFailed)

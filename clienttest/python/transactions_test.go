@@ -1,0 +1,21 @@
+//go:build clients
+
+package python
+
+import (
+	"testing"
+
+	"github.com/iggykafka/gateway/clienttest"
+)
+
+func TestTransactions(t *testing.T) {
+	python := install(t)
+	for _, library := range []string{"confluent", "kafkapython"} {
+		t.Run(library, func(t *testing.T) {
+			t.Parallel()
+			clienttest.RunTransactions(t, func(t *testing.T, addr string) clienttest.Transactor {
+				return clienttest.TransactionScript(t, addr, python, "-B", "-X", "faulthandler", library+"_transactions.py")
+			})
+		})
+	}
+}
