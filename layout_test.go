@@ -61,7 +61,7 @@ var forbidden = []struct {
 		"nobody below the server holds a connection"},
 	{"core/backend", []string{modulePath + "/core/handler/...", modulePath + "/core/wire/...", modulePath + "/core/dispatch/...", modulePath + "/core/server/...", modulePath + "/coordinator/...", "github.com/twmb/franz-go/pkg/kmsg"},
 		"a backend stores batches and knows no request"},
-	{"handlers", []string{modulePath, modulePath + "/app/...", modulePath + "/core/server/...", modulePath + "/core/dispatch/...", modulePath + "/core/wire/...", modulePath + "/core/backend/embedded/...", modulePath + "/coordinator/memory/...", modulePath + "/coordinator/durable/...", modulePath + "/coordinator/host/...", modulePath + "/security/...", "net"},
+	{"handlers", []string{modulePath, modulePath + "/app/...", modulePath + "/core/server/...", modulePath + "/core/dispatch/...", modulePath + "/core/wire/...", modulePath + "/core/backend/embedded/...", modulePath + "/coordinator/memory/...", modulePath + "/coordinator/durable/...", modulePath + "/coordinator/host/...", modulePath + "/coordinator/transaction/host/...", modulePath + "/security/...", "net"},
 		"a handler depends on contracts, not on who fulfils them"},
 	{"coordinator", []string{modulePath, modulePath + "/app/...", modulePath + "/core/...", modulePath + "/security/...", modulePath + "/handlers/...", "github.com/twmb/franz-go/...", "net", "net/..."},
 		"the coordinator knows values alone"},

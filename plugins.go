@@ -39,6 +39,8 @@ import (
 	"github.com/iggykafka/gateway/core/server"
 	"github.com/iggykafka/gateway/core/telemetry"
 	"github.com/iggykafka/gateway/core/tracing"
+	"github.com/iggykafka/gateway/handlers/addoffsetstotxn"
+	"github.com/iggykafka/gateway/handlers/addpartitionstotxn"
 	"github.com/iggykafka/gateway/handlers/alterclientquotas"
 	"github.com/iggykafka/gateway/handlers/alterconfigs"
 	"github.com/iggykafka/gateway/handlers/alterpartitionassignments"
@@ -66,6 +68,7 @@ import (
 	"github.com/iggykafka/gateway/handlers/describetransactions"
 	"github.com/iggykafka/gateway/handlers/describeuserscramcredentials"
 	"github.com/iggykafka/gateway/handlers/electleaders"
+	"github.com/iggykafka/gateway/handlers/endtxn"
 	"github.com/iggykafka/gateway/handlers/fetch"
 	"github.com/iggykafka/gateway/handlers/findcoordinator"
 	"github.com/iggykafka/gateway/handlers/gettelemetrysubscriptions"
@@ -89,9 +92,11 @@ import (
 	"github.com/iggykafka/gateway/handlers/saslauthenticate"
 	"github.com/iggykafka/gateway/handlers/saslhandshake"
 	"github.com/iggykafka/gateway/handlers/syncgroup"
+	"github.com/iggykafka/gateway/handlers/txnoffsetcommit"
 	"github.com/iggykafka/gateway/handlers/unregisterbroker"
 	"github.com/iggykafka/gateway/handlers/updatefeatures"
 	"github.com/iggykafka/gateway/handlers/writetxnmarkers"
+	"github.com/iggykafka/gateway/internal/transactions"
 	"github.com/iggykafka/gateway/plugin/jsonschema"
 	"github.com/iggykafka/gateway/security/acls"
 	"github.com/iggykafka/gateway/security/audit"
@@ -126,9 +131,10 @@ func Admin() fx.Option {
 }
 
 // Core takes requests in and answers out: listener, connections, the table of
-// handlers.
+// handlers. It includes the transaction coordinator, which works with any group
+// coordinator and with any backend that has backend.Transactions.
 func Core() fx.Option {
-	return fx.Options(server.Module, dispatch.Module, telemetry.Module, Security())
+	return fx.Options(server.Module, dispatch.Module, telemetry.Module, transactions.Module, Security())
 }
 
 // Security says who may connect, who they are and what they may do: protocols of
@@ -169,7 +175,11 @@ func Handlers(opts ...Option) fx.Option {
 		api{21, deleterecords.Module},
 		api{22, initproducerid.Module},
 		api{23, offsetforleaderepoch.Module},
+		api{24, addpartitionstotxn.Module},
+		api{25, addoffsetstotxn.Module},
+		api{26, endtxn.Module},
 		api{27, writetxnmarkers.Module},
+		api{28, txnoffsetcommit.Module},
 		api{29, describeacls.Module},
 		api{30, createacls.Module},
 		api{31, deleteacls.Module},
