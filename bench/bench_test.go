@@ -26,17 +26,21 @@ func TestMeasurements(t *testing.T) {
 		good: 3, flood: 40, stall: 50 * time.Millisecond, attackers: attackersHere,
 	}
 	want := map[string][]string{
-		"throughput": {"produce 100 B acks=0", "consume 100 B acks=all", "produce 64 KiB acks=1"},
-		"latency":    {"end to end p50 at 200/s", "end to end p99.9 at 200/s"},
-		"cleaning":   {"end to end p99 at 200/s, while a log is compacted", "compacted meanwhile", "end to end p50 at 200/s, while records are deleted"},
-		"roundtrip":  {"round trip ApiVersions p50", "round trip Heartbeat p99", "round trip Fetch p50"},
-		"groups":     {"20 groups to Stable", "ListGroups of 20 groups", "DescribeGroups of 20 groups"},
-		"kept":       {"20 groups to Empty", "ListGroups of 25 groups p99", "DescribeGroups of 25 groups p50", "OffsetFetch of 25 groups p50", "DeleteGroups of 25 groups"},
-		"rebalance":  {"3 members to Stable"},
-		"idle":       {"each idle connection"},
-		"flood":      {"3 clients alone p99", "3 clients in the flood p99", "newcomers in the flood p99", "p99 in the flood to p99 alone", "p99 in the flood to p99 beside one", "connections: reset"},
+		"throughput":   {"produce 100 B acks=0", "consume 100 B acks=all", "produce 64 KiB acks=1"},
+		"latency":      {"end to end p50 at 200/s", "end to end p99.9 at 200/s"},
+		"cleaning":     {"end to end p99 at 200/s, while a log is compacted", "compacted meanwhile", "end to end p50 at 200/s, while records are deleted"},
+		"roundtrip":    {"round trip ApiVersions p50", "round trip Heartbeat p99", "round trip Fetch p50"},
+		"groups":       {"20 groups to Stable", "ListGroups of 20 groups", "DescribeGroups of 20 groups"},
+		"kept":         {"20 groups to Empty", "ListGroups of 25 groups p99", "DescribeGroups of 25 groups p50", "OffsetFetch of 25 groups p50", "DeleteGroups of 25 groups"},
+		"rebalance":    {"3 members to Stable"},
+		"transactions": {"transactions", "transaction p99"},
+		"idle":         {"each idle connection"},
+		"flood":        {"3 clients alone p99", "3 clients in the flood p99", "newcomers in the flood p99", "p99 in the flood to p99 alone", "p99 in the flood to p99 beside one", "connections: reset"},
 	}
 	for _, m := range measurements() {
+		if m.name == "converge" {
+			continue // see TestConverge
+		}
 		if m.name == "startup" || m.name == "native" {
 			continue // need a program of their own; see TestStartup and TestIggy
 		}
