@@ -76,6 +76,8 @@ type Sources struct {
 	Mix     *Mix
 	// Security is shown on a page of its own.
 	Security Security
+	// Transactions is optional.
+	Transactions Transactions
 	// Version is the gateway's.
 	Version string
 	// Now is the clock; nil is the system's.
@@ -105,6 +107,7 @@ func New(s Sources) (*Console, error) {
 	c.mux.Handle("GET "+Root+"topic", c.page("topic", c.bounded(c.topic)))
 	c.mux.Handle("GET "+Root+"groups", c.page("groups", c.bounded(c.groups)))
 	c.mux.Handle("GET "+Root+"group", c.page("group", c.bounded(c.group)))
+	c.mux.Handle("GET "+Root+"transactions", c.page("transactions", c.bounded(c.transactions)))
 	c.mux.Handle("GET "+Root+"live", c.page("live", c.live))
 	c.mux.Handle("GET "+Root+"live/part", c.page("live-part", c.live))
 	c.mux.Handle("GET "+Root+"security", c.page("security", c.bounded(c.security)))

@@ -10,6 +10,7 @@ import (
 
 	"github.com/iggykafka/gateway/admin"
 	"github.com/iggykafka/gateway/coordinator"
+	"github.com/iggykafka/gateway/coordinator/transaction"
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/dispatch"
 	"github.com/iggykafka/gateway/core/settings"
@@ -28,14 +29,22 @@ var Module = fx.Module("console", fx.Provide(
 	},
 	func(
 		lc fx.Lifecycle, b backend.Backend, g coordinator.Coordinator, c *topicconfig.Catalog, n *settings.Node,
-		t *dispatch.Table, d *dispatch.Dispatcher, s secured,
+		t *dispatch.Table, d *dispatch.Dispatcher, s secured, opt optional,
 	) (admin.Out, error) {
 		m := NewMix(d, nil)
 		lc.Append(running(m))
-		pages, err := New(Sources{Store: b, Groups: g, Catalog: c, Node: n, APIs: t.Specs(), Mix: m, Security: s.security(), Version: version()})
+		pages, err := New(Sources{
+			Store: b, Groups: g, Catalog: c, Node: n, APIs: t.Specs(), Mix: m, Security: s.security(), Version: version(),
+			Transactions: Transactions{Coordinator: opt.Transactions, Topics: b},
+		})
 		return admin.Out{Route: admin.Route{Pattern: "GET " + Root, Handler: pages}}, err
 	},
 ))
+
+type optional struct {
+	fx.In
+	Transactions transaction.Coordinator `optional:"true"`
+}
 
 // secured is what secures the gateway; all of it may be missing.
 type secured struct {

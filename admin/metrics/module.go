@@ -9,22 +9,32 @@ import (
 
 	"github.com/iggykafka/gateway/admin"
 	"github.com/iggykafka/gateway/coordinator"
+	"github.com/iggykafka/gateway/coordinator/transaction"
 	"github.com/iggykafka/gateway/core/backend"
 )
 
 // Module provides /metrics, and registers what is measured of groups and of the
 // store. It asks for a Config, a *prometheus.Registry, a coordinator.Coordinator
-// and a backend.Backend.
+// and a backend.Backend. With a transaction.Coordinator, it also reports transactions.
 var Module = fx.Module("metrics", fx.Provide(provide))
+
+type optional struct {
+	fx.In
+	Transactions transaction.Coordinator `optional:"true"`
+}
 
 // provide is called when the backend has been made, so its hook runs after that
 // of the backend at the start, and before it at the end.
-func provide(lc fx.Lifecycle, c Config, r *prometheus.Registry, groups coordinator.Coordinator, b backend.Backend) (admin.Out, error) {
+func provide(lc fx.Lifecycle, c Config, r *prometheus.Registry, groups coordinator.Coordinator, b backend.Backend, opt optional) (admin.Out, error) {
 	s := newStored(b, c)
 	lc.Append(fx.Hook{
 		OnStart: func(context.Context) error { s.gate.Open(); return nil },
 		OnStop:  s.gate.Shut,
 	})
 	out := admin.Out{Route: admin.Route{Pattern: "GET /metrics", Handler: handler(r, s), Always: true}}
-	return out, errors.Join(r.Register(s), r.Register(newGroups(groups)))
+	err := errors.Join(r.Register(s), r.Register(newGroups(groups)))
+	if opt.Transactions != nil {
+		err = errors.Join(err, r.Register(newTransactions(opt.Transactions, b, &s.gate)))
+	}
+	return out, err
 }

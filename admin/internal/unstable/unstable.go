@@ -1,0 +1,56 @@
+// Package unstable finds the partitions in which open transactions hold back
+// read_committed consumers.
+package unstable
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/iggykafka/gateway/core/backend"
+)
+
+// Partition is a partition with an open transaction.
+type Partition struct {
+	Topic           string
+	Index           int32
+	LastStable, End int64
+}
+
+// Lag returns how many offsets read_committed consumers cannot read yet.
+func (p Partition) Lag() int64 { return p.End - p.LastStable }
+
+// Find returns the partitions with an open transaction, the largest lag first. A backend
+// without transactions has none.
+func Find(ctx context.Context, topics backend.Topics) ([]Partition, error) {
+	logs, ok := backend.As[backend.Transactions](topics)
+	if !ok {
+		return nil, nil
+	}
+	open, err := logs.OpenTransactions(ctx)
+	if err != nil {
+		return nil, err
+	}
+	var found []Partition
+	seen := map[backend.Partition]bool{}
+	for _, t := range open {
+		if seen[t.Partition] {
+			continue
+		}
+		seen[t.Partition] = true
+		topic, topicErr := topics.TopicByID(ctx, t.Partition.Topic)
+		stable, stableErr := logs.Stable(ctx, t.Partition)
+		switch err := cmp.Or(topicErr, stableErr); {
+		case errors.Is(err, backend.ErrUnknownTopic):
+		case err != nil:
+			return nil, err
+		default:
+			found = append(found, Partition{Topic: topic.Name, Index: t.Partition.Index, LastStable: stable.LastStable, End: stable.End})
+		}
+	}
+	slices.SortFunc(found, func(a, b Partition) int {
+		return cmp.Or(cmp.Compare(b.Lag(), a.Lag()), cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Index, b.Index))
+	})
+	return found, nil
+}

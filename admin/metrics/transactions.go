@@ -1,0 +1,83 @@
+package metrics
+
+import (
+	"context"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/iggykafka/gateway/admin/internal/gate"
+	"github.com/iggykafka/gateway/admin/internal/unstable"
+	"github.com/iggykafka/gateway/coordinator/transaction"
+	"github.com/iggykafka/gateway/core/backend"
+)
+
+// transactions reports the transaction coordinator's state and the lag of the last stable
+// offset. What cannot be read at the moment is omitted.
+type transactions struct {
+	coordinator transaction.Describer
+	topics      backend.Topics
+	// running is open between the start and the stop of the store.
+	running *gate.Gate
+
+	ids, open, oldest, lag *prometheus.Desc
+}
+
+func newTransactions(c transaction.Describer, topics backend.Topics, running *gate.Gate) *transactions {
+	return &transactions{
+		coordinator: c, topics: topics, running: running,
+		ids:    describe("transactional_ids", "Transactional IDs, by state.", "state"),
+		open:   describe("transactions_open", "Transactions that have begun and are not complete."),
+		oldest: describe("transaction_oldest_age_seconds", "Age of the oldest open transaction, or 0."),
+		lag: describe("last_stable_offset_lag",
+			"Offsets that read_committed consumers cannot read yet, summed over the partitions of a topic with an open transaction.", "topic"),
+	}
+}
+
+// Describe implements prometheus.Collector.
+func (t *transactions) Describe(out chan<- *prometheus.Desc) {
+	for _, d := range []*prometheus.Desc{t.ids, t.open, t.oldest, t.lag} {
+		out <- d
+	}
+}
+
+// Collect implements prometheus.Collector.
+func (t *transactions) Collect(out chan<- prometheus.Metric) {
+	ctx, leave, ok := t.running.Enter(context.Background())
+	if !ok {
+		return
+	}
+	defer leave()
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	if all, code := t.coordinator.List(ctx); code == transaction.None {
+		t.collectStates(out, all)
+	}
+	if partitions, err := unstable.Find(ctx, t.topics); err == nil {
+		lags := map[string]int64{}
+		for _, p := range partitions {
+			lags[p.Topic] += p.Lag()
+		}
+		for topic, lag := range lags {
+			out <- gauge(t.lag, float64(lag), topic)
+		}
+	}
+}
+
+func (t *transactions) collectStates(out chan<- prometheus.Metric, all []transaction.Description) {
+	counts := map[transaction.State]int{
+		transaction.Empty: 0, transaction.Ongoing: 0, transaction.PrepareCommit: 0, transaction.PrepareAbort: 0,
+		transaction.CompleteCommit: 0, transaction.CompleteAbort: 0,
+	}
+	open, oldest := 0, time.Duration(0)
+	for i := range all {
+		if counts[all[i].State]++; all[i].State.Open() {
+			open, oldest = open+1, max(oldest, time.Since(all[i].Started))
+		}
+	}
+	for state, n := range counts {
+		out <- gauge(t.ids, float64(n), string(state))
+	}
+	out <- gauge(t.open, float64(open))
+	out <- gauge(t.oldest, oldest.Seconds())
+}
