@@ -34,7 +34,8 @@ run: build ## run a gateway on 127.0.0.1:9092 with its data in ./data
 
 # A name that is no program keeps these targets from starting real Iggy servers.
 test test-race: override IGGY_SERVER := no-iggy-server
-export IGGY_SERVER
+test test-race: override IGGY_SERVER_0_9 := no-iggy-server
+export IGGY_SERVER IGGY_SERVER_0_9
 
 # Without cgo, Go links the test binaries itself, which is much faster than the C linker.
 test test-iggy test-stress: export CGO_ENABLED := 0
@@ -50,14 +51,25 @@ test-race: ## the same tests with the race detector; needs a C compiler
 test-clients: ## other languages' clients, Kafka's tools, a browser; see scripts/install-test-clients.sh
 	CI=true $(TEST) -tags clients $(call packages-with,^//go:build clients)
 
-test-iggy: ## tests against the real Iggy server that IGGY_SERVER names
-	@command -v "$(IGGY_SERVER)" >/dev/null || { echo "set IGGY_SERVER to the path of an iggy-server 0.8 binary" >&2; exit 1; }
-	IGGY_SERVER=$(abspath $(shell command -v "$(IGGY_SERVER)")) $(TEST) $(IGGY_PACKAGES)
+# program returns the absolute path of a program, or nothing.
+program = $(abspath $(shell command -v '$(1)'))
+IGGY_0_8 = $(call program,$(IGGY_SERVER))
+IGGY_0_9 = $(call program,$(IGGY_SERVER_0_9))
+
+# The Go tests run once for each server. The Java applications use both servers in one run.
+test-iggy: ## tests against the real Iggy servers that IGGY_SERVER (0.8) and IGGY_SERVER_0_9 name
+	$(if $(IGGY_SERVER)$(IGGY_SERVER_0_9),,$(error set IGGY_SERVER to an iggy-server 0.8 binary, IGGY_SERVER_0_9 to a 0.9 binary, or both))
+	$(if $(IGGY_SERVER),$(if $(IGGY_0_8),,$(error IGGY_SERVER: $(IGGY_SERVER) is not a program)))
+	$(if $(IGGY_SERVER_0_9),$(if $(IGGY_0_9),,$(error IGGY_SERVER_0_9: $(IGGY_SERVER_0_9) is not a program)))
+	$(if $(IGGY_0_8),IGGY_TEST_VERSION=0.8 IGGY_SERVER=$(IGGY_0_8) IGGY_SERVER_0_9= $(TEST) $(IGGY_PACKAGES))
+	$(if $(IGGY_0_9),IGGY_TEST_VERSION=0.9 IGGY_SERVER=no-iggy-server IGGY_SERVER_0_9=$(IGGY_0_9) $(TEST) $(IGGY_PACKAGES))
+	CI=true IGGY_SERVER=$(or $(IGGY_0_8),no-iggy-server) IGGY_SERVER_0_9=$(IGGY_0_9) \
+		$(TEST) -tags clients -run '^Test(Streams|Connect|MirrorMaker|PythonClient)' ./clienttest/cli ./clienttest/native
 
 IGGY_PACKAGES = $(shell $(GO) list -f '{{.ImportPath}} {{.TestImports}} {{.XTestImports}}' ./... | \
 	grep -E '/iggytest[] ]|/clienttest[] ]' | cut -d ' ' -f 1)
 
-test-stress: ## kill loops, floods and soak tests; uses IGGY_SERVER if it is set
+test-stress: ## kill loops, floods and soak tests; uses IGGY_SERVER and IGGY_SERVER_0_9 if they are set
 	$(TEST) -p 1 -timeout 2h -tags stress -run '^TestStress' $(call packages-with,^//go:build .*stress)
 
 test-compat: ## compare the exported Go API with the last release

@@ -2,6 +2,8 @@ package app
 
 import (
 	"encoding/json"
+	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -37,7 +39,7 @@ func ofIggy(t *testing.T, address, password string, flags ...string) (findings [
 
 // What is wrong with an Iggy server is told in words that name it, and what to do.
 func TestDoctorOverIggy(t *testing.T) { // alone: the SDK's lines go to the standard log
-	server := iggytest.Real(t, iggytest.NoFsync(), iggytest.Lossy(1))
+	server := iggytest.Real(t, iggytest.At(iggytest.V08), iggytest.NoFsync(), iggytest.Lossy(1))
 	cfg := iggy.DefaultConfig()
 	cfg.Address, cfg.Username, cfg.Password = server.Address(), iggytest.Username, iggytest.Password
 
@@ -68,6 +70,41 @@ func TestDoctorOverIggy(t *testing.T) { // alone: the SDK's lines go to the stan
 	require.Contains(t, away[0].Remedy, "start the Iggy server")
 }
 
+func TestDoctorNamesUnsafeTopicsOfIggy09(t *testing.T) { // alone, as above
+	iggytest.EachOf(t, []iggytest.Version{iggytest.V09, iggytest.V09Release}, func(t *testing.T, start iggytest.Start) {
+		server := start(t, iggytest.Lossy(0))
+		require.Equal(t, doctor.OK, ofIggy(t, server.Address(), iggytest.Password)[0].Status)
+		native, err := tcp.NewIggyTcpClient(tcp.WithServerAddress(iggytest.SDKAddress(t, server)))
+		require.NoError(t, err)
+		defer func() { _ = native.Close() }()
+		_, err = native.LoginUser(iggytest.Username, iggytest.Password)
+		require.NoError(t, err)
+		_, err = native.CreateStream("kafka")
+		require.NoError(t, err)
+		stream, err := iggcon.NewIdentifier("kafka")
+		require.NoError(t, err)
+		_, err = native.CreateTopic(stream, "buffered", 1, iggcon.CompressionAlgorithmNone, iggcon.IggyExpiryNeverExpire, 1<<62, nil)
+		require.NoError(t, err)
+
+		findings := ofIggy(t, server.Address(), iggytest.Password)
+		i := slices.IndexFunc(findings, func(f doctor.Finding) bool { return strings.Contains(f.Text, "a kill of the server loses") })
+		require.NotEqual(t, -1, i, findings)
+		require.Equal(t, doctor.Warn, findings[i].Status)
+		require.Contains(t, findings[i].Text, "kafka/buffered")
+	})
+}
+
+func TestDoctorOfAnUnsupportedIggy(t *testing.T) { // alone, as above
+	const want = "found protocol 0.12.2 (Iggy 0.10 or later); supported are Iggy 0.8 and Iggy 0.9"
+	server := iggytest.StandIn(t, iggytest.At(iggytest.V010))
+	for _, protocol := range []string{"--iggy.protocol=auto", "--iggy.protocol=0.9"} {
+		findings := ofIggy(t, server.Address(), iggytest.Password, protocol)
+		require.Len(t, findings, 1)
+		require.Equal(t, doctor.Fail, findings[0].Status)
+		require.Contains(t, findings[0].Text, want)
+	}
+}
+
 // The authorizer that asks Iggy what users may do needs a permission for that; without
 // it the gateway would not start. Nothing is said where nobody asks.
 func TestDoctorOfIggysUsers(t *testing.T) { // alone, as above
@@ -84,11 +121,12 @@ func TestDoctorOfIggysUsers(t *testing.T) { // alone, as above
 		require.NoError(t, err)
 	}
 	const asks = "--authorization.authorizer=iggy"
-	require.Len(t, ofIggy(t, server.Address(), "secret", "--iggy.username=blind"), 2)
-	require.Len(t, ofIggy(t, server.Address(), "secret", "--iggy.username=blind", "--sasl.plain.passwords=iggy"), 2, "each password is a login of its own")
-	require.Len(t, ofIggy(t, server.Address(), "secret", "--iggy.username=seeing", asks), 2)
+	usual := len(ofIggy(t, server.Address(), iggytest.Password))
+	require.Len(t, ofIggy(t, server.Address(), "secret", "--iggy.username=blind"), usual)
+	require.Len(t, ofIggy(t, server.Address(), "secret", "--iggy.username=blind", "--sasl.plain.passwords=iggy"), usual, "each password is a login of its own")
+	require.Len(t, ofIggy(t, server.Address(), "secret", "--iggy.username=seeing", asks), usual)
 	blind := ofIggy(t, server.Address(), "secret", "--iggy.username=blind", asks)
-	require.Len(t, blind, 3)
+	require.Len(t, blind, usual+1)
 	require.Equal(t, doctor.Finding{
 		Check: "iggy", Status: doctor.Fail, Remedy: "give it the permission read_users",
 		Text: "the user may not read users, so that the gateway does not start with authorization.authorizer: iggy (user blind)",

@@ -67,6 +67,12 @@ func TestIggyRefusesTheLogin(t *testing.T) {
 	})
 }
 
+func TestIggyIsUnsupported(t *testing.T) {
+	t.Parallel()
+	text := failure(t, inIggy(iggytest.StandIn(t, iggytest.At(iggytest.V010)))...)
+	require.Contains(t, text, "found protocol 0.12.2 (Iggy 0.10 or later); supported are Iggy 0.8 and Iggy 0.9")
+}
+
 // The internal stream belongs to one gateway, and the second is told to whom.
 func TestIggyBelongsToAnother(t *testing.T) {
 	t.Parallel()

@@ -3,6 +3,7 @@
 package faults
 
 import (
+	"os"
 	"testing"
 
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
@@ -10,7 +11,14 @@ import (
 
 // These tests also use the fake server, so they need no IGGY_SERVER.
 
-func TestStressKill(t *testing.T) { testKill(t, eachServer) }
+func TestStressKill(t *testing.T) {
+	if os.Getenv("KAFKA_GATEWAY_TEST_ROUNDS") == "" {
+		t.Setenv("KAFKA_GATEWAY_TEST_ROUNDS", "30")
+	}
+	testKill(t, func(t *testing.T, test func(*testing.T, iggytest.Server)) {
+		iggytest.EachVersion(t, func(t *testing.T, start iggytest.Start) { test(t, start(t, iggytest.NoFsync())) })
+	})
+}
 
 func TestStressPause(t *testing.T) { testPause(t, eachServer) }
 

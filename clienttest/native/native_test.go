@@ -160,7 +160,7 @@ func TestNativeReadsKafka(t *testing.T) {
 	at := time.UnixMilli(1_700_000_000_123)
 	require.NoError(t, b.kafka.ProduceSync(t.Context(), &kgo.Record{
 		Topic: "t", Key: []byte("k"), Value: []byte("v"), Timestamp: at, Headers: []kgo.RecordHeader{{Key: "h", Value: []byte("1")}},
-	}, &kgo.Record{Topic: "t", Value: []byte("plain")}).FirstErr())
+	}, &kgo.Record{Topic: "t", Value: []byte("plain"), Timestamp: at}).FirstErr())
 	got := b.poll("t", 0)
 	require.Len(t, got, 2)
 	require.Equal(t, "v", string(got[0].Payload))

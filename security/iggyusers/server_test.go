@@ -141,7 +141,8 @@ func TestUsersLogIn(t *testing.T) {
 				inactives++
 			}
 		}
-		require.NotZero(b, inactives, "%v", audit)
+		// Server 0.9 does not tell an inactive user from a wrong password.
+		require.Equal(b, iggytest.VersionOf(b.server) == iggytest.V08, inactives > 0, "%v", audit)
 	})
 }
 

@@ -13,10 +13,12 @@ package v09
 import (
 	"context"
 	"sync/atomic"
+	"time"
 
 	iggcon "github.com/apache/iggy/foreign/go/contracts"
 	"github.com/prometheus/client_golang/prometheus"
 	"go.uber.org/zap"
+	"golang.org/x/time/rate"
 
 	"github.com/iggykafka/gateway/core/backend/iggy/client"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
@@ -38,6 +40,8 @@ type Driver struct {
 	readable   readablePartitions
 	// warnedUnlisted is set once the log has said that the user cannot list clients.
 	warnedUnlisted atomic.Bool
+	// storeFailures limits the log lines about failed sends.
+	storeFailures rate.Sometimes
 }
 
 var _ driver.Driver = (*Driver)(nil)
@@ -51,6 +55,7 @@ func New(cfg client.Config, opts driver.Options) (*Driver, error) {
 	if d.log == nil {
 		d.log = zap.NewNop()
 	}
+	d.storeFailures.Interval = time.Minute
 	d.metrics = node.NewMetrics(d.Up)
 	var err error
 	d.node, err = node.New(cfg, node.Options{Log: d.log, Metrics: d.metrics, Generation: &d.generation, Priority: opts.PriorityStream != ""})

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	ierror "github.com/apache/iggy/foreign/go/errors"
+	"go.uber.org/zap"
 
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/v09/codec"
@@ -49,7 +50,11 @@ func (d *Driver) exchange(ctx context.Context, target partition, r node.Request)
 		case code == codec.NotAccepted, code == codec.NotCommitted && r.Command.Operation == frame.Read:
 			// The code is left out: to callers, a code means a permanent rejection.
 			return nil, node.Unavailable(errors.New(err.Error()))
-		case code == 0, code == codec.NotCommitted, r.Name == node.NameSend && !rejectsSend(code):
+		case code == 0, code == codec.NotCommitted:
+			return nil, d.unanswered(target, "", err)
+		case r.Name == node.NameSend && !rejectsSend(code):
+			// Callers send again without logging the error.
+			d.storeFailures.Do(func() { d.log.Error("the Iggy server fails to store messages; its own log says why", zap.Error(err)) })
 			return nil, d.unanswered(target, "", err)
 		default:
 			return nil, err
