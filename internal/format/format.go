@@ -30,12 +30,13 @@ type Format struct {
 var (
 	EmbeddedLayout = Format{"embedded layout", 3, nil}
 	EmbeddedValue  = Format{"embedded value", 1, firstByte}
-	JournalRecord  = Format{"journal record", 1, nil}
+	JournalRecord  = Format{"journal record", 2, nil}
 	Offset         = Format{"committed offset", 1, firstByte}
 	GroupSnapshot  = Format{"group snapshot", 2, firstByte}
 	TopicEntry     = Format{"topic entry", 1, textPrefix}
 	TopicConfigs   = Format{"topic configs", 1, textPrefix}
 	EpochHistory   = Format{"leader epoch history", 1, firstByte}
+	WriterFences   = Format{"writer fences", 1, firstByte}
 	ACL            = Format{"ACL", 1, textPrefix}
 	Quota          = Format{"quota", 1, textPrefix}
 	Credential     = Format{"SCRAM credential", 1, textPrefix}

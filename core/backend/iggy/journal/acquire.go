@@ -38,6 +38,8 @@ func (j *Journal) acquire(ctx context.Context) error {
 		switch {
 		case err == nil:
 			return nil
+		case j.opts.Standby && (errors.Is(err, errResync) || errors.As(err, &owned)):
+			moves, attempt = 0, 0
 		case errors.As(err, &owned), errors.Is(err, backend.ErrStorage), driver.Code(err) == ierror.UnauthorizedCode:
 			return err
 		case errors.Is(err, errMoved), errors.Is(err, errShort), errors.Is(err, errGone), errors.Is(err, errFenced), notFound(err):
@@ -68,9 +70,18 @@ func (j *Journal) attempt(ctx context.Context) error {
 			zap.String("topic", l.at.Name), zap.Uint64("from", l.hole), zap.Uint64("records", l.next-l.hole))
 	}
 	if !l.state.owns(j.id) {
-		if err := j.await(ctx, l); err != nil {
+		wait := j.await
+		if j.opts.Standby {
+			wait = j.standBy
+		}
+		lost := l.state.lost
+		if err := wait(ctx, l); err != nil {
 			return err
 		}
+		if l.state.lost != lost {
+			return errMoved // a new replay shows whether the records are lost for good
+		}
+		j.extended = l.state.extended
 		claimed := time.Now()
 		if err := j.claim(ctx, l); err != nil {
 			return err
@@ -82,6 +93,12 @@ func (j *Journal) attempt(ctx context.Context) error {
 	}
 	if !l.state.marked {
 		if err := j.append(ctx, l, newEntry(record{kind: kindMark})); err != nil {
+			return err
+		}
+	}
+	if j.opts.LeaseTime > 0 {
+		// The claim may be from an earlier attempt.
+		if err := j.keepLease(ctx, l); err != nil {
 			return err
 		}
 	}
@@ -158,6 +175,9 @@ func (j *Journal) replay(ctx context.Context, number uint64) (*topicLog, error) 
 	if err := j.awaitSaved(ctx, l, driver.FailedSend{}); err != nil {
 		return nil, err
 	}
+	if err := j.sync(ctx, l); err != nil {
+		return nil, err
+	}
 	return l, l.replay(ctx, nil)
 }
 
@@ -173,7 +193,7 @@ func (j *Journal) create(ctx context.Context, number uint64) error {
 // connected, or silent for a TTL.
 func (j *Journal) await(ctx context.Context, l *topicLog) error {
 	s, start, gone, told := l.state, time.Now(), 0, false
-	for s.last != none && !s.released && time.Since(start) < j.opts.TTL {
+	for s.last != none && !s.released && time.Since(start) < j.expiry(s.lease) {
 		if j.departed(ctx, s.lease) {
 			gone++
 		} else {
@@ -186,7 +206,7 @@ func (j *Journal) await(ctx context.Context, l *topicLog) error {
 		if !told && time.Since(start) >= tellAfter {
 			told = true
 			j.opts.Log.Info("waiting until it is certain that the former owner of the journal is gone", zap.String("host", s.lease.Host),
-				zap.Int("pid", s.lease.PID), zap.Duration("at_most", j.opts.TTL))
+				zap.Int("pid", s.lease.PID), zap.Duration("at_most", j.expiry(s.lease)))
 		}
 		if err := sleep(ctx, lookInterval); err != nil {
 			return err

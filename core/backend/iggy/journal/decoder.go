@@ -2,13 +2,15 @@ package journal
 
 import (
 	"encoding/binary"
+	"math"
 	"time"
 )
 
 // decoder takes a body apart. After the first fault it gives zeros.
 type decoder struct {
-	left   []byte
-	failed bool
+	left     []byte
+	failed   bool
+	extended bool // the record has version 2
 }
 
 func (d *decoder) bytes(n uint64) []byte {
@@ -97,6 +99,10 @@ func (l Lease) append(b []byte) []byte {
 	for _, a := range l.addresses {
 		b = appendString(b, a)
 	}
+	if l.extended {
+		// Rounded up, so that nobody waits less than the owner assumes.
+		b = binary.AppendUvarint(b, uint64((l.duration+time.Millisecond-1)/time.Millisecond))
+	}
 	return b
 }
 
@@ -111,6 +117,9 @@ func (d *decoder) lease() Lease {
 	l.Since = time.UnixMilli(since).UTC()
 	for range min(d.count(1), maxAddresses) {
 		l.addresses = append(l.addresses, d.string())
+	}
+	if l.extended = d.extended; l.extended {
+		l.duration = time.Duration(min(d.uvarint(), math.MaxInt32)) * time.Millisecond
 	}
 	return l
 }

@@ -140,6 +140,9 @@ func (j *Journal) copy(ctx context.Context, to *topicLog, content *tree) error {
 		if len(chunk) > 0 && err == nil {
 			err = j.append(ctx, to, newEntry(record{kind: kindChanges, changes: appendChanges(make([]byte, 0, size), chunk)}))
 		}
+		if err == nil && j.opts.LeaseTime > 0 && j.renewDue() {
+			err = j.keepLease(ctx, j.log) // standbys still follow the old generation
+		}
 		chunk, size = chunk[:0], 0
 	}
 	content.Ascend(func(c Change) bool {

@@ -65,6 +65,16 @@ type Options struct {
 	// Fsync creates the journal's topics so that records survive a power loss, on a
 	// server that sets durability per topic. Otherwise they survive kill -9 of that server.
 	Fsync bool
+	// LeaseTime, if set, makes the lease a timed one: every other gateway waits that long
+	// after the owner's last record, whatever the server says about the owner's connections.
+	// Renew then defaults to a fifth of it. TTL still applies to other owners' untimed leases.
+	LeaseTime time.Duration
+	// Standby makes Open follow the journal of a live owner until its lease ends, instead of
+	// failing with *OwnedError. The journal is lost when its own lease expires. LeaseTime
+	// defaults to TTL.
+	Standby bool
+	// Follower, if set, receives the progress of a standby.
+	Follower *Follower
 }
 
 const (
@@ -102,6 +112,7 @@ type Journal struct {
 	// confirmed is a moment before something that we wrote got into the log: a start
 	// elsewhere waits for a TTL from then on.
 	confirmed atomic.Pointer[time.Time]
+	opened    bool // Open has acquired the lease
 
 	// What follows belongs to Open, and then to the loop.
 
@@ -115,6 +126,7 @@ type Journal struct {
 	retryCut    time.Time
 	retryDelete time.Time
 	short       bool // the server has lost the end of the log
+	extended    bool // leases are written in record version 2
 }
 
 // commit is a call of Commit.
@@ -149,7 +161,11 @@ func OpenDriver(ctx context.Context, server driver.Storage, opts Options) (*Jour
 		j.drop()
 		return nil, fmt.Errorf("journal in stream %s: %w", opts.Stream, err)
 	}
+	j.opened = true
 	go j.run()
+	if opts.Standby {
+		go j.watchExpiry()
+	}
 	return j, nil
 }
 
@@ -201,6 +217,9 @@ func (j *Journal) Commit(ctx context.Context, changes []Change) error {
 
 // submit has a commit made and waits for it.
 func (j *Journal) submit(ctx context.Context, c *commit) error {
+	if j.expired() {
+		return j.Err()
+	}
 	if err := j.enqueue(c); err != nil {
 		return err
 	}

@@ -1,6 +1,7 @@
 package journal
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -18,6 +19,10 @@ type Lease struct {
 	// addresses are the owner's ends of its connections, as the server lists
 	// them; empty when the owner could not find that out.
 	addresses []string
+	// extended is true if the lease is stored in record version 2, which has its duration.
+	extended bool
+	// duration is the owner's Options.LeaseTime, or 0 for an untimed lease.
+	duration time.Duration
 }
 
 // OwnedError refuses to open a journal that another gateway owns.
@@ -57,8 +62,14 @@ func (j *Journal) lease(ctx context.Context) Lease {
 			j.own.listed = append(j.own.listed, a)
 		}
 	}
-	return Lease{Host: j.opts.Host, PID: j.opts.PID, Since: j.since, addresses: j.own.listed}
+	return Lease{
+		Host: j.opts.Host, PID: j.opts.PID, Since: j.since, addresses: j.own.listed,
+		extended: j.extended || j.opts.LeaseTime > 0, duration: j.opts.LeaseTime,
+	}
 }
+
+// expiry returns how long an owner has to be silent before another gateway may claim its lease.
+func (j *Journal) expiry(owner Lease) time.Duration { return cmp.Or(owner.duration, j.opts.TTL) }
 
 // listed asks for the server's list of clients, until it is there.
 func (j *Journal) listed(ctx context.Context) ([]string, error) {
@@ -73,7 +84,7 @@ func (j *Journal) listed(ctx context.Context) ([]string, error) {
 
 // peers returns the server's list of connections. Without one, a lease ends only by time.
 func (j *Journal) peers() driver.Peers {
-	if j.caps.Peers == nil {
+	if j.caps.Peers == nil || j.opts.LeaseTime > 0 {
 		return noPeers{}
 	}
 	return j.caps.Peers
@@ -102,6 +113,9 @@ func (j *Journal) departed(ctx context.Context, owner Lease) bool {
 // renewDue reports whether a sign of life is due: in time, when the last one could
 // not name our connections, and when none of those is left that it named.
 func (j *Journal) renewDue() bool {
+	if j.opts.LeaseTime > 0 {
+		return longAgo(*j.confirmed.Load(), j.opts.Renew)
+	}
 	if time.Since(j.wrote) >= j.opts.Renew {
 		return true
 	}
@@ -115,6 +129,16 @@ func (j *Journal) renewDue() bool {
 
 func (j *Journal) renew(ctx context.Context) error {
 	return j.write(ctx, newEntry(record{kind: kindRenew, lease: j.lease(ctx)}))
+}
+
+// keepLease renews a timed lease in a log, outside the loop's own renewals.
+func (j *Journal) keepLease(ctx context.Context, l *topicLog) error {
+	began := time.Now()
+	err := j.append(ctx, l, newEntry(record{kind: kindRenew, lease: j.lease(ctx)}))
+	if err == nil {
+		j.confirmed.Store(&began)
+	}
+	return err
 }
 
 // ours reports whether a log that was read anew is still ours, or of an owner

@@ -53,6 +53,9 @@ type topicLog struct {
 	server driver.Storage
 	// sparse is true if the server leaves gaps between offsets.
 	sparse bool
+	// stale is true if polls can lag. They are then checked against next and minEnd.
+	stale  bool
+	minEnd uint64
 	at     driver.Topic
 	log    *zap.Logger
 	state  *state
@@ -66,6 +69,7 @@ type topicLog struct {
 	// skipping says that the offsets from hole up to next were left out.
 	skipping bool
 	hole     uint64
+	skips    int // how often offsets were left out
 	// misread: messages are found beside others alone (misread.go).
 	misread bool
 }
@@ -84,7 +88,7 @@ func generationOf(name string) uint64 {
 
 func newTopicLog(server driver.Storage, stream string, number uint64, log *zap.Logger) *topicLog {
 	return &topicLog{
-		server: server, sparse: server.Capabilities().SparseOffsets,
+		server: server, sparse: server.Capabilities().SparseOffsets, stale: server.Capabilities().StaleReads,
 		at: driver.Topic{Stream: stream, Name: topicName(number)}, log: log, state: newState(), limit: firstPoll,
 	}
 }
@@ -186,6 +190,9 @@ func (l *topicLog) checkTail(ctx context.Context) error {
 		if there, err := l.stillThere(ctx); there || err != nil {
 			return err
 		}
+		if l.stale {
+			return errStale
+		}
 	case p.Messages[0].Header.Id == l.tail:
 		return nil
 	}
@@ -227,6 +234,9 @@ func (l *topicLog) end(ctx context.Context) (uint64, error) {
 
 func (l *topicLog) poll(ctx context.Context, offset uint64, count uint64) (driver.Polled, error) {
 	p, err := l.server.Poll(ctx, l.at, 0, iggcon.OffsetPollingStrategy(offset), uint32(count))
+	if err == nil {
+		err = l.checkFresh(offset, p)
+	}
 	if err == nil && len(p.Messages) > 0 && p.Messages[0].Header.Offset == offset {
 		l.found = offset
 	}
@@ -236,6 +246,7 @@ func (l *topicLog) poll(ctx context.Context, offset uint64, count uint64) (drive
 // read takes all messages before end and tells seen of the valid records.
 func (l *topicLog) read(ctx context.Context, end uint64, seen func(iggcon.MessageID, *record)) error {
 	empty := 0
+	l.minEnd = max(l.minEnd, end)
 	for l.next < end {
 		n := min(l.limit, end-l.next)
 		p, err := l.poll(ctx, l.next, n)
@@ -312,6 +323,7 @@ func (l *topicLog) pass(ctx context.Context, end uint64, cause error, seen func(
 func (l *topicLog) skip(to uint64, cause error) {
 	l.log.Warn("log of the gateway: offsets cannot be read and are skipped", zap.String("topic", l.at.Name),
 		zap.Uint64("from", l.next), zap.Uint64("before", to), zap.Error(cause))
+	l.skips++
 	if !l.skipping {
 		l.skipping, l.hole = true, l.next
 	}

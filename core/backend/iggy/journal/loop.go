@@ -68,8 +68,11 @@ func (j *Journal) store(ctx context.Context, group []*commit) {
 		es[i] = c.entry
 	}
 	err := j.write(ctx, es...)
+	expired := j.expired()
 	for _, c := range group {
 		switch {
+		case c.stored && expired:
+			c.answer(unknown(errExpired))
 		case c.stored:
 			c.answer(nil)
 		case errors.Is(err, backend.ErrOutcomeUnknown):

@@ -1,6 +1,7 @@
 package journal
 
 import (
+	"cmp"
 	"os"
 	"sync/atomic"
 	"time"
@@ -22,11 +23,17 @@ func (o Options) withDefaults() Options {
 	if o.Unsaved == nil {
 		o.Unsaved = new(atomic.Bool)
 	}
-	if o.Renew == 0 {
-		o.Renew = 5 * time.Second
+	if o.Follower == nil {
+		o.Follower = new(Follower)
 	}
 	if o.TTL == 0 {
 		o.TTL = 15 * time.Second
+	}
+	if o.Standby && o.LeaseTime == 0 {
+		o.LeaseTime = o.TTL
+	}
+	if o.Renew == 0 {
+		o.Renew = cmp.Or(o.LeaseTime/5, 5*time.Second)
 	}
 	if o.Patience == 0 {
 		o.Patience = time.Second

@@ -16,6 +16,9 @@ import (
 const (
 	magic         = "KGJ" // no other message in these topics begins with it
 	recordVersion = 1
+	// extendedVersion is for records whose lease has a duration. Gateways that would not
+	// respect that duration or the writer fences refuse it.
+	extendedVersion = 2
 	// headerSize: magic 3, version 1, CRC 4, kind 1, owner 16, seq 8, acked 8.
 	headerSize = 41
 	crcAt      = 4
@@ -110,7 +113,11 @@ func (r *record) appendBody(b []byte) []byte {
 func (r *record) encode() []byte {
 	b := make([]byte, 0, headerSize+len(r.changes)+64)
 	b = append(b, magic...)
-	b = append(b, recordVersion, 0, 0, 0, 0, byte(r.kind))
+	version := byte(recordVersion)
+	if r.lease.extended {
+		version = extendedVersion
+	}
+	b = append(b, version, 0, 0, 0, 0, byte(r.kind))
 	b = append(b, r.owner[:]...)
 	b = binary.LittleEndian.AppendUint64(b, r.seq)
 	b = binary.LittleEndian.AppendUint64(b, r.acked)
@@ -134,7 +141,7 @@ func decode(payload []byte) (record, error) {
 	if err := format.JournalRecord.CheckVersion(int(version)); err != nil {
 		return record{}, err
 	}
-	if version != recordVersion || len(payload) < headerSize || binary.LittleEndian.Uint32(payload[crcAt:]) != checksum(payload) {
+	if version < recordVersion || len(payload) < headerSize || binary.LittleEndian.Uint32(payload[crcAt:]) != checksum(payload) {
 		return record{}, errDamaged
 	}
 	r := record{
@@ -143,9 +150,9 @@ func decode(payload []byte) (record, error) {
 		seq:   binary.LittleEndian.Uint64(payload[25:]),
 		acked: binary.LittleEndian.Uint64(payload[33:]),
 	}
-	d := decoder{left: payload[headerSize:]}
+	d := decoder{left: payload[headerSize:], extended: version == extendedVersion}
 	r.body(&d)
-	if d.failed || len(d.left) > 0 {
+	if d.failed || len(d.left) > 0 || d.extended != r.lease.extended {
 		return record{}, errDamaged
 	}
 	return r, nil

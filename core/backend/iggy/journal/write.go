@@ -23,10 +23,14 @@ var errFenced = errors.New("another gateway has taken it over")
 func (j *Journal) append(ctx context.Context, l *topicLog, es ...*entry) error {
 	seen := l.state.last
 	vain := unread{}
+	inDoubt := false // a send may still be stored, whatever polls show
 	for attempt := 0; ; attempt++ {
 		left := missing(es)
 		if len(left) == 0 {
 			return nil
+		}
+		if j.expired() {
+			return unknown(errExpired)
 		}
 		sent := len(left)
 		receipt, err := l.send(ctx, j.id, left)
@@ -38,6 +42,17 @@ func (j *Journal) append(ctx context.Context, l *topicLog, es ...*entry) error {
 			if err := j.fenced(l, seen); err != nil || len(missing(es)) == 0 {
 				return err
 			}
+		}
+		if l.stale && err == nil && receipt.HasOffset {
+			if err := l.checkReceipt(receipt, sent); err != nil {
+				return err
+			}
+		} else if l.stale && (err == nil || driver.AsUnanswered(err) != nil) {
+			inDoubt = true
+			if err := pause(ctx, attempt); err != nil {
+				return unknown(err)
+			}
+			continue
 		}
 		if lost := driver.AsUnanswered(err); lost != nil {
 			if err := j.settle(ctx, lost); err != nil {
@@ -61,7 +76,7 @@ func (j *Journal) append(ctx context.Context, l *topicLog, es ...*entry) error {
 		}
 		// A part of a group must be followed by the rest, whose numbers are taken;
 		// and what is acknowledged without being readable is written once more.
-		if whole := len(left) == len(es); whole && err != nil && !errors.Is(err, backend.ErrOutcomeUnknown) {
+		if whole := len(left) == len(es); whole && !inDoubt && err != nil && !errors.Is(err, backend.ErrOutcomeUnknown) {
 			return unavailable(err)
 		}
 		if len(left) > 0 {
@@ -100,6 +115,11 @@ func (j *Journal) settle(ctx context.Context, lost *driver.Unanswered) error {
 func (j *Journal) verify(ctx context.Context, l *topicLog, es []*entry, sure bool, seen uint64) error {
 	for attempt := 0; ; attempt++ {
 		err := l.catchUp(ctx, es, sure)
+		if errors.Is(err, errStale) && j.caps.Barrier != nil && j.sync(ctx, l) == nil {
+			if err = l.catchUp(ctx, es, sure); errors.Is(err, errStale) {
+				return fmt.Errorf("%w: topic %s had reached %d", errShort, l.at.Name, max(l.next, l.minEnd))
+			}
+		}
 		switch {
 		case err == nil:
 			return j.fenced(l, seen)

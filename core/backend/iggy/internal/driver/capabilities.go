@@ -32,10 +32,18 @@ type Capabilities struct {
 	// sealed segments of a topic that was created with the default size.
 	RetentionFaults bool
 
+	Barrier      Barrier
 	Peers        Peers
 	Segments     Segments
 	TornWrites   TornWrites
 	FailedWrites FailedWrites
+}
+
+// Barrier is for a server whose polls can lack acknowledged sends.
+type Barrier interface {
+	// Sync returns nil once every later successful poll of a partition shows all sends
+	// that any client had acknowledged before the call.
+	Sync(ctx context.Context, t Topic, partition uint32) error
 }
 
 // Peers lists the connections of a server. The journal uses it to take over from a

@@ -1,0 +1,43 @@
+package journal
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+)
+
+// On a server with driver.Capabilities.StaleReads, a poll can lack acknowledged records, and
+// an unanswered send can be stored at any later time. Polls therefore never prove that a
+// record is absent. The journal resends a record until a receipt gives its offset, and replay
+// ignores the duplicates. Only a receipt, or a poll after a barrier, proves that the log has shrunk.
+
+// errStale means that a response shows less of the log than is known to exist.
+var errStale = fmt.Errorf("%w: the Iggy server has not caught up with the journal", backend.ErrUnavailable)
+
+// checkFresh returns errStale if the response to a poll from an offset is out of date.
+func (l *topicLog) checkFresh(offset uint64, p driver.Polled) error {
+	known := max(l.next, l.minEnd)
+	if l.stale && (p.Current+1 < known || known > 0 && offset == 0 && len(p.Messages) == 0) {
+		return errStale
+	}
+	return nil
+}
+
+// checkReceipt records that the log holds count messages from the receipt's offset.
+func (l *topicLog) checkReceipt(receipt driver.Receipt, count int) error {
+	if receipt.BaseOffset < l.next {
+		return fmt.Errorf("%w: topic %s continues at %d, and had reached %d", errShort, l.at.Name, receipt.BaseOffset, l.next)
+	}
+	l.minEnd = receipt.BaseOffset + uint64(count)
+	return nil
+}
+
+// sync makes later polls show every acknowledged record.
+func (j *Journal) sync(ctx context.Context, l *topicLog) error {
+	if j.caps.Barrier == nil {
+		return nil
+	}
+	return j.caps.Barrier.Sync(ctx, l.at, 0)
+}

@@ -1,0 +1,90 @@
+package journal
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync/atomic"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+)
+
+// followInterval is the time between two polls of a standby.
+const followInterval = 100 * time.Millisecond
+
+// errResync makes a standby read the journal from the start.
+var errResync = errors.New("the standby has to read the journal again")
+
+// Follower reports the progress of a standby while Open waits. The zero value is ready to
+// use, and it is safe for concurrent use.
+type Follower struct{ last atomic.Pointer[sighting] }
+
+// sighting is a successful poll of the journal.
+type sighting struct {
+	owner Lease
+	at    time.Time
+}
+
+// Owner returns the active gateway. ok is false unless the standby has read the journal to
+// its end within the given time.
+func (f *Follower) Owner(within time.Duration) (owner Lease, ok bool) {
+	last := f.last.Load()
+	if last == nil || time.Since(last.at) > within {
+		return Lease{}, false
+	}
+	return last.owner, true
+}
+
+// standBy follows the log until its lease is released or has expired. The lease time counts
+// from when the owner's last record was read, which is after the owner sent it.
+func (j *Journal) standBy(ctx context.Context, l *topicLog) error {
+	s, skips := l.state, l.skips
+	heard, polled := time.Now(), time.Now()
+	for s.last != none && !s.released && polled.Sub(heard) < j.expiry(s.lease) {
+		j.noteOwner(s.lease, polled)
+		if err := sleep(ctx, followInterval); err != nil {
+			return err
+		}
+		before := s.last
+		err := l.follow(ctx)
+		if s.last != before {
+			heard = time.Now()
+		}
+		switch {
+		case errors.Is(err, backend.ErrStorage):
+			return err
+		case s.sealed != 0, l.skips != skips: // a skipped record may only have been slow to appear
+			return errResync
+		case err == nil:
+			polled = time.Now()
+		case errors.Is(err, errStale) && time.Since(polled) > j.opts.LeaseTime, !driver.IsUnreachable(err):
+			return fmt.Errorf("%w: %v", errResync, err)
+		}
+	}
+	if s.last != none {
+		j.opts.Log.Info("taking over from the active gateway", zap.String("host", s.lease.Host), zap.Int("pid", s.lease.PID),
+			zap.Bool("lease_released", s.released))
+	}
+	return j.awaitSaved(ctx, l, driver.FailedSend{})
+}
+
+// noteOwner records a successful poll, and logs a new owner.
+func (j *Journal) noteOwner(owner Lease, at time.Time) {
+	last := j.opts.Follower.last.Swap(&sighting{owner, at})
+	if last == nil || last.owner.Host != owner.Host || last.owner.PID != owner.PID {
+		j.opts.Log.Info("standing by: another gateway is active", zap.String("host", owner.Host), zap.Int("pid", owner.PID),
+			zap.Duration("lease_time", j.expiry(owner)))
+	}
+}
+
+// follow is catchUp for a reader that polls often. An idle log costs one request.
+func (l *topicLog) follow(ctx context.Context) error {
+	if end, err := l.end(ctx); err != nil || end == l.next {
+		return err
+	}
+	return l.catchUp(ctx, nil, false)
+}

@@ -1,0 +1,190 @@
+package journal
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/iggykafka/gateway/core/backend"
+)
+
+const testLease = 4 * time.Second
+
+func standby(o *Options) { o.Standby, o.LeaseTime = true, testLease }
+
+// standBy opens a journal in the background.
+func standBy(t *testing.T, c Client, change ...func(*Options)) <-chan *Journal {
+	o := options()
+	standby(&o)
+	for _, f := range change {
+		f(&o)
+	}
+	active := make(chan *Journal, 1)
+	go func() {
+		if j, err := Open(t.Context(), c, o); err == nil {
+			active <- j
+		} else if t.Context().Err() == nil {
+			t.Error(err)
+			close(active)
+		}
+	}()
+	synctest.Wait()
+	return active
+}
+
+func TestStandbyTakesOverAfterRelease(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := newFakeServer()
+		first := open(t, s.connect(), standby, func(o *Options) { o.Host, o.FloorRecords = "first", 5 })
+		var follower Follower
+		second := standBy(t, s.connect(), func(o *Options) { o.Follower = &follower })
+		third := standBy(t, s.connect())
+		for i := range 1000 { // through many generations
+			set(t, first, "a", fmt.Sprint(i))
+			time.Sleep(time.Second)
+		}
+		require.Empty(t, second)
+		require.Empty(t, third)
+		owner, ok := follower.Owner(time.Second)
+		require.True(t, ok)
+		require.Equal(t, "first", owner.Host)
+
+		for _, last := range []bool{false, true} {
+			require.NoError(t, first.Close())
+			time.Sleep(2 * followInterval)
+			require.Equal(t, 1, len(second)+len(third), "exactly one takes over")
+			select {
+			case first = <-second:
+			case first = <-third:
+			}
+			require.Equal(t, map[string]string{"a": "999"}, all(first))
+			if time.Sleep(time.Minute); last {
+				require.NoError(t, first.Close())
+			}
+		}
+	})
+}
+
+// The owner's lease time counts, and the owner gives up before anybody can claim the lease.
+func TestOwnerStopsBeforeTheTakeover(t *testing.T) {
+	t.Parallel()
+	for name, candidate := range map[string]func(*Options){
+		"standby":         standby,
+		"shorter lease":   func(o *Options) { o.Standby, o.LeaseTime = true, time.Second },
+		"without standby": func(o *Options) { o.Standby, o.LeaseTime, o.TTL = false, 0, time.Second },
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				s := newFakeServer()
+				c := s.connect()
+				former := open(t, c, standby)
+				set(t, former, "a", "1")
+				c.die() // the server no longer lists it, which proves nothing
+				began := time.Now()
+				active := standBy(t, s.connect(), candidate)
+
+				<-former.Lost()
+				require.Less(t, time.Since(began), testLease)
+				require.ErrorIs(t, former.Err(), errExpired)
+				j := <-active
+				require.InDelta(t, testLease, time.Since(began), float64(lookInterval))
+				require.GreaterOrEqual(t, time.Since(began), testLease)
+
+				c.setDead(false)
+				require.ErrorIs(t, former.Current(t.Context()), backend.ErrUnavailable)
+				require.ErrorIs(t, former.Commit(t.Context(), []Change{{"a", []byte("2")}}), backend.ErrUnavailable)
+				require.Error(t, former.Close())
+				require.NoError(t, j.Close())
+				require.Equal(t, map[string]string{"a": "1"}, reopen(t, s))
+			})
+		})
+	}
+}
+
+// A commit that is stored while its owner is paused is not acknowledged.
+func TestNoAcknowledgementAfterTheLease(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := &slowClient{fakeClient: newFakeServer().connect()}
+		j := open(t, c, standby)
+		synctest.Wait()
+		c.delay = testLease
+		require.ErrorIs(t, j.Commit(t.Context(), []Change{{"a", []byte("1")}}), backend.ErrOutcomeUnknown)
+		require.Error(t, j.Close())
+	})
+}
+
+// A standby leaves the lease to a live gateway without standby mode, whose renewals are rare.
+func TestStandbyBesideUntimedOwner(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := newFakeServer()
+		owner := open(t, s.connect())
+		active := standBy(t, s.connect(), func(o *Options) { o.LeaseTime = time.Second })
+		time.Sleep(10 * time.Minute)
+		require.NoError(t, owner.Close())
+		require.NoError(t, (<-active).Close())
+	})
+}
+
+// Writing a generation can take longer than the lease.
+func TestLeaseOutlastsALongCut(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := newFakeServer()
+		j := open(t, &slowClient{fakeClient: s.connect(), delay: testLease / 10}, standby, func(o *Options) { o.FloorRecords, o.Patience = 1, time.Hour })
+		active := standBy(t, s.connect())
+		for i := range 15 {
+			set(t, j, fmt.Sprint(i), strings.Repeat("v", chunkSize))
+		}
+		time.Sleep(2 * time.Minute)
+		require.NotContains(t, s.names(), topicName(1))
+		require.NoError(t, j.Close())
+		require.NoError(t, (<-active).Close())
+	})
+}
+
+// Record version 2 appears with the first timed lease, and outlives its generation.
+func TestRecordVersionMarksTimedLeases(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := newFakeServer()
+		newest := func() (version byte) {
+			for _, m := range s.only().messages {
+				version = max(version, m.Payload[len(magic)])
+			}
+			return version
+		}
+		reopen(t, s)
+		require.EqualValues(t, recordVersion, newest())
+		reopen(t, s, standby)
+		require.EqualValues(t, extendedVersion, newest())
+
+		j := open(t, s.connect(), func(o *Options) { o.FloorRecords = 5 })
+		time.Sleep(time.Minute)
+		require.NoError(t, j.Close())
+		require.NotContains(t, s.names(), topicName(1))
+		require.EqualValues(t, extendedVersion, newest())
+	})
+}
+
+func TestStandbyEndsWithItsContext(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := newFakeServer()
+		owner := open(t, s.connect(), standby)
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		o := options()
+		standby(&o)
+		_, err := Open(ctx, s.connect(), o)
+		require.ErrorIs(t, err, context.DeadlineExceeded)
+		require.NoError(t, owner.Close())
+	})
+}
