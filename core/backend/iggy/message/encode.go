@@ -11,12 +11,13 @@ import (
 
 // Encode returns the message that stores a record; ErrTooLarge. Its payload
 // aliases the record's value unless the record needs an envelope.
-func Encode(r *Record, id ID) (Message, error) {
+func Encode(r *Record, id ID) (Message, error) { return new(encoder).encodeRecord(r, id) }
+
+func (e *encoder) encodeRecord(r *Record, id ID) (Message, error) {
 	raw := record.Record{Key: r.Key, Value: r.Value}
 	for _, h := range r.Headers {
 		raw.Headers.Append(h.Name, h.Value)
 	}
-	var e encoder
 	return e.encode(r.Timestamp, &raw, id)
 }
 
@@ -25,6 +26,8 @@ type encoder struct {
 	memory arena
 	// copies: values are copied, because they do not stay where they are.
 	copies bool
+	// reserved is the number of bytes of user headers that are added later.
+	reserved int
 }
 
 // encode makes the message of a record, whose deltas it does not look at.
@@ -42,7 +45,7 @@ func (e *encoder) encode(timestamp int64, r *record.Record, id ID) (Message, err
 		size += entrySize(len(headerValue), len(marker))
 	}
 	var err error
-	if fits && size <= MaxUserHeaders {
+	if fits && size+e.reserved <= MaxUserHeaders {
 		err = e.native(&m, r, ts, marker, size)
 	} else {
 		err = e.envelope(&m, r, ts)

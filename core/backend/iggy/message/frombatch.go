@@ -18,6 +18,8 @@ type Limits struct {
 	// payloads, user headers and Overhead for each. It is what keeps a small
 	// compressed batch from becoming more than there is memory for.
 	MaxBytes int64
+	// WriterEpoch leaves room in each message for WithWriterEpoch.
+	WriterEpoch bool
 }
 
 // FromBatch appends a message for every record of a batch to dst, in order.
@@ -37,6 +39,9 @@ type Limits struct {
 // it was.
 func FromBatch(ctx context.Context, dst []Message, b record.Batch, limits Limits) ([]Message, error) {
 	c := conversion{batch: b, limits: limits, messages: dst, encoder: encoder{copies: b.Codec() != record.None}}
+	if limits.WriterEpoch {
+		c.reserved = writerSize
+	}
 	before := len(dst)
 	c.messages = slices.Grow(dst, c.expected())
 	if err := b.Read(ctx, limits.MaxRecordBytes, c.add); err != nil {
@@ -78,7 +83,7 @@ func (c *conversion) add(r *record.Record) error {
 	if err != nil {
 		return fmt.Errorf("record %d: %w", c.index, err)
 	}
-	c.bytes += Size(&m)
+	c.bytes += Size(&m) + int64(c.reserved)
 	if c.bytes > c.limits.MaxBytes {
 		return fmt.Errorf("%w: messages of more than %d bytes in one batch", ErrTooLarge, c.limits.MaxBytes)
 	}

@@ -39,6 +39,10 @@ func checkFormat(key string, value []byte) error {
 		if err := format.EpochHistory.Check(value); err != nil {
 			return fmt.Errorf("key %q: %w", key, err)
 		}
+	case KeyFences:
+		if err := format.WriterFences.Check(value); err != nil {
+			return fmt.Errorf("key %q: %w", key, err)
+		}
 	case KeyEntry:
 		entryKind, name, _ := strings.Cut(rest, "\x00")
 		return format.CheckEntry(entryKind, name, value)

@@ -15,6 +15,7 @@ const (
 	KeyCluster   = "cluster"   // → cluster id
 	KeyProducers = "producers" // → first producer id that is not reserved
 	KeyEpoch     = "epoch"     // → highest leader epoch, as a history of one entry
+	KeyTerm      = "term"      // → number of the latest owner that set writer fences
 	KeyTopic     = "t/"        // stream, 0, topic id in Iggy → TopicEntry
 	KeyPending   = "p/"        // stream, 0, name in Iggy → configs of a topic that is being created
 	KeyOffset    = "o/"        // group, topic, partition → committed offset
@@ -27,12 +28,13 @@ const (
 	KeySkew       = "l/" // topic, partition → timestamp skew in ms
 	KeyFailedSend = "f/" // topic, partition → the send that Iggy failed to save
 	KeyDiscarded  = "x/" // topic, partition → discarded offset ranges
+	KeyFences     = "w/" // topic, partition → writer fences
 	KeyHistory    = "h/" // topic, partition → leader epoch history
 )
 
 // topicPrefixes are the prefixes that a topic id follows. All keys under them are removed
 // with their topic.
-var topicPrefixes = []string{KeyConfigs, KeyEnd, KeyStart, KeySkew, KeyDiscarded, KeyHistory, KeyFailedSend}
+var topicPrefixes = []string{KeyConfigs, KeyEnd, KeyStart, KeySkew, KeyDiscarded, KeyFences, KeyHistory, KeyFailedSend}
 
 // TopicKey returns the key of a topic's value. It is also the prefix of its PartitionKeys.
 func TopicKey(prefix string, id uuid.UUID) string { return prefix + string(id[:]) }

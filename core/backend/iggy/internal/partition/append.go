@@ -118,7 +118,7 @@ func (l *Logs) convert(ctx context.Context, b *pending, maxRecordBytes int32) (e
 		return err
 	}
 	defer l.env.converting.Release(1)
-	b.messages, err = message.FromBatch(ctx, nil, b.batch, message.Limits{MaxRecordBytes: maxRecordBytes, MaxBytes: maxBatchBytes})
+	b.messages, err = message.FromBatch(ctx, nil, b.batch, message.Limits{MaxRecordBytes: maxRecordBytes, MaxBytes: maxBatchBytes, WriterEpoch: l.env.Term.Stamps()})
 	if errors.Is(err, message.ErrTooLarge) {
 		err = fmt.Errorf("%w: %w", backend.ErrTooLarge, err)
 	}

@@ -154,7 +154,7 @@ func (p *Partition) observeEnd(before pollStart, end int64, certain bool) bool {
 
 // advance moves the end forward.
 func (s *position) advance(end int64) (grew bool) {
-	if s.frozen {
+	if s.frozen || s.fencing {
 		return false
 	}
 	grew = end > s.end

@@ -113,7 +113,7 @@ func (p *Partition) hasMessages(ctx context.Context, base int64, messages []mess
 	n := 0
 	err := p.Scan(ctx, base, base+int64(len(messages)), func(m *message.Message) bool {
 		want := &messages[offsetOf(m)-base]
-		if m.Header.Id != want.Header.Id || !bytes.Equal(m.Payload, want.Payload) || !bytes.Equal(m.UserHeaders, want.UserHeaders) {
+		if m.Header.Id != want.Header.Id || !bytes.Equal(m.Payload, want.Payload) || !bytes.Equal(message.WithoutWriterEpoch(m), want.UserHeaders) {
 			return false
 		}
 		n++

@@ -18,6 +18,7 @@
 //
 //	append.go, queue.go            Append; the queue of a partition and its memory
 //	writer.go, outcome.go          one send, and its outcome if it is unanswered
+//	fence.go                       late writes of former owners and of unanswered sends
 //	quiesce.go                     no sends while a topic is deleted
 //	producers.go, rebuild.go       duplicate detection, and its recovery from the log
 //	verify.go, readback.go         servers with driver.TornWrites

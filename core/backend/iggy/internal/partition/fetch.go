@@ -21,7 +21,7 @@ const pollsPerFetch = 64
 var errOmitted = errors.New("the server omits it from its responses")
 
 // fetch returns at most count messages from at up to, but excluding, until. It passes over
-// gaps and unreadable messages. next is the offset after what it has covered, so without
+// gaps, late writes and unreadable messages. next is the offset after what it has covered, so without
 // messages everything before next is a gap. It returns backend.ErrOffsetOutOfRange if the
 // log turns out to start after at.
 func (p *Partition) fetch(ctx context.Context, at, until int64, count int) (response driver.Polled, next int64, err error) {
@@ -34,7 +34,7 @@ func (p *Partition) fetch(ctx context.Context, at, until int64, count int) (resp
 		}
 		if salvaged, ok := p.gaps.FirstSalvaged(gaps.Range{First: at, Next: at + n}); ok {
 			if n = offsetOf(&salvaged) - at; n == 0 {
-				return driver.Polled{Messages: []message.Message{salvaged}}, at + 1, nil
+				return driver.Polled{Messages: p.fenceList().Drop([]message.Message{salvaged})}, at + 1, nil
 			}
 		}
 		budget--
@@ -50,7 +50,7 @@ func (p *Partition) fetch(ctx context.Context, at, until int64, count int) (resp
 			case err != nil:
 				return driver.Polled{}, at, err
 			case ok && offsetOf(&salvaged) == at:
-				return driver.Polled{Messages: []message.Message{salvaged}}, at + 1, nil
+				return driver.Polled{Messages: p.fenceList().Drop([]message.Message{salvaged})}, at + 1, nil
 			case ok:
 				count = min(count, int(offsetOf(&salvaged)-at))
 			}
@@ -74,7 +74,9 @@ func (p *Partition) fetch(ctx context.Context, at, until int64, count int) (resp
 			polled.Messages = between(polled.Messages, at, gap)
 		}
 		p.sizes.sample(polled.Messages)
-		return polled, offsetOf(&polled.Messages[len(polled.Messages)-1]) + 1, nil
+		next = offsetOf(&polled.Messages[len(polled.Messages)-1]) + 1
+		polled.Messages = p.fenceList().Drop(polled.Messages)
+		return polled, next, nil
 	}
 	return driver.Polled{}, at, nil
 }

@@ -20,6 +20,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/diskguard"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/epochs"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/fence"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/tasks"
 	"github.com/iggykafka/gateway/core/record"
@@ -65,6 +66,8 @@ type Deps struct {
 	Now func() time.Time
 	// Generation is driver.Driver.Generation.
 	Generation func() uint64
+	// Term, if set, fences late writes. Server must be a fence.Guard if the term stamps.
+	Term *fence.Term
 }
 
 // shared is what all partitions have in common.
@@ -163,7 +166,7 @@ func (l *Logs) all() iter.Seq[*Partition] {
 }
 
 // Get returns a partition, without a request if it is known. Its errors are those of
-// catalog.Catalog.CheckPartition.
+// catalog.Catalog.CheckPartition, and of a poll if the partition has no fence yet.
 func (l *Logs) Get(ctx context.Context, id backend.Partition) (*Partition, error) {
 	if err := l.env.Catalog.CheckPartition(ctx, id); err != nil {
 		return nil, err
@@ -174,7 +177,11 @@ func (l *Logs) Get(ctx context.Context, id backend.Partition) (*Partition, error
 	case int(id.Index) >= len(t.Partitions):
 		return nil, backend.ErrUnknownPartition
 	default:
-		return t.Partitions[id.Index], nil
+		p := t.Partitions[id.Index]
+		if err := p.fencePredecessors(ctx); err != nil {
+			return nil, err
+		}
+		return p, nil
 	}
 }
 

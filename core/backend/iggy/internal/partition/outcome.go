@@ -86,7 +86,7 @@ func (w *writer) locate(ctx context.Context, r *request, receipt driver.Receipt)
 		return
 	}
 	expected := r.base + r.count
-	if w.env.cfg.SoleWriter && !receipt.HasOffset && !w.env.caps.SparseOffsets {
+	if w.env.cfg.SoleWriter && w.env.Term == nil && !receipt.HasOffset && !w.env.caps.SparseOffsets {
 		w.complete(ctx, r, r.base, expected)
 		return
 	}
@@ -187,7 +187,7 @@ func (w *writer) resolve(ctx context.Context, unanswered *driver.Unanswered, ste
 		}
 		if err == nil {
 			var final bool
-			if final, err = finalResult(step()); final {
+			if final, err = finalResult(w.afterFence(ctx, step)); final {
 				return err
 			}
 		}

@@ -32,6 +32,7 @@ type Partition struct {
 	writer     *writer
 	cache      *batchcache.Partition
 	gaps       gaps.Set
+	fences     fences
 	filter     atomic.Pointer[Filter]
 	sizes      sizeEstimate
 	prefetcher prefetcher
@@ -74,6 +75,8 @@ type position struct {
 	heldEnd int64
 	// While frozen, polls do not advance the end.
 	frozen bool
+	// While fencing, nothing advances the end.
+	fencing bool
 }
 
 func newPartition(env *shared, id backend.Partition, at driver.Topic) *Partition {
@@ -84,6 +87,7 @@ func newPartition(env *shared, id backend.Partition, at driver.Topic) *Partition
 	p.writer = newWriter(p)
 	p.trimmed.Store(p.storedNumber(metastore.KeyStart, "log start offset"))
 	p.loadDiscarded()
+	p.loadFences()
 	p.loadHistory()
 	return p
 }

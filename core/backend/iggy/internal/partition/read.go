@@ -163,7 +163,7 @@ func (r *reader) readMessages(ctx context.Context, until int64) (more bool, err 
 	}
 	r.polled = true
 	next := offsetOf(&messages[len(messages)-1]) + 1
-	messages = r.dropHidden(messages)
+	messages = p.fenceList().Drop(r.dropHidden(messages)) // a prefetch keeps late writes
 	rest := r.appendBatches(messages)
 	if len(rest) == 0 {
 		r.at = next

@@ -65,7 +65,8 @@ func (p *Partition) hasMessage(ctx context.Context, offset int64, id message.ID)
 	if driver.Withheld(err) {
 		return false, nil
 	}
-	return err == nil && len(polled.Messages) == 1 && offsetOf(&polled.Messages[0]) == offset && polled.Messages[0].Header.Id == id, err
+	return err == nil && len(polled.Messages) == 1 && offsetOf(&polled.Messages[0]) == offset && polled.Messages[0].Header.Id == id &&
+		!p.fenceList().Voids(&polled.Messages[0]), err
 }
 
 // searchFirst searches for a message from r.base on. It sets all of r but the count.
@@ -104,7 +105,7 @@ func (p *Partition) searchResponse(ctx context.Context, r *readBack, from int64,
 		return from + 1, false, nil
 	}
 	for i := range messages {
-		if messages[i].Header.Id != id {
+		if messages[i].Header.Id != id || p.fenceList().Voids(&messages[i]) {
 			continue
 		}
 		// A misindexed server returns the message only together with others.
@@ -144,7 +145,7 @@ func (p *Partition) attributeTorn(ctx context.Context, r *readBack, messages []m
 		if err != nil {
 			return err
 		}
-		t.ours = ok && m.Header.Id == messages[0].Header.Id
+		t.ours = ok && m.Header.Id == messages[0].Header.Id && !p.fenceList().Voids(&m)
 		t.foreign = ok && !t.ours
 	}
 	return nil

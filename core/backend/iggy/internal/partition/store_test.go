@@ -18,6 +18,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/v08"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/epochs"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/faketest"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/fence"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/tasks"
 	"github.com/iggykafka/gateway/core/topicconfig"
@@ -62,6 +63,8 @@ type fakes struct {
 	cfg     testConfig
 	opts    testOptions
 	logs    *observer.ObservedLogs
+	fenced  bool   // each start begins a term
+	terms   uint32 // so far
 	*Store
 }
 
@@ -114,9 +117,13 @@ func (f *fakes) start() {
 	names, err := catalog.ParseNames("kafka", "kafka-gateway", "")
 	require.NoError(f, err)
 	topics := catalog.New(catalog.Deps{Server: server, Meta: meta, Names: names, Configs: configs, Guard: guard, Tasks: running, Log: f.opts.Log})
+	var term *fence.Term
+	if f.terms++; f.fenced {
+		term = fence.NewTerm(f.terms, true)
+	}
 	logs := New(f.cfg.Config, Deps{
 		Server: server, Catalog: topics, Meta: meta, Cache: batchcache.New(f.cfg.CacheBytes), Epochs: &epochs.Topics{},
-		Guard: guard, Tasks: running, Log: f.opts.Log, Now: f.opts.Now, Generation: server.Generation,
+		Guard: guard, Tasks: running, Log: f.opts.Log, Now: f.opts.Now, Generation: server.Generation, Term: term,
 	})
 	f.Store = &Store{Logs: logs, Catalog: topics, Groups: metastore.NewGroups(meta, topics, metastore.DefaultMaxBytes)}
 	ids, err := topics.Load(context.Background(), logs)

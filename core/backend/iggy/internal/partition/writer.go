@@ -50,6 +50,8 @@ type writer struct {
 	lastMisses gaps.Misses // polls that did not find the last message
 	// failed identifies the last unanswered send, if the server reported a failed write.
 	failed driver.FailedSend
+	// mustFence is true if an unanswered send can still add messages that count.
+	mustFence bool
 }
 
 func newWriter(p *Partition) *writer {
@@ -142,6 +144,9 @@ func (w *writer) prepare(ctx context.Context, batches []*pending) error {
 		}
 		w.started = true
 	}
+	if err := w.fence(ctx); err != nil {
+		return notSent(err)
+	}
 	end, err := w.currentEnd(ctx)
 	if err != nil {
 		return notSent(err)
@@ -221,12 +226,14 @@ func (w *writer) send(ctx context.Context, connection uint64, base int64, messag
 		return receipt, 0, backend.ErrUnknownTopic
 	}
 	p.freezeEnd(w.env.caps.FailedWrites != nil)
+	messages = w.withEpoch(messages)
 	if torn := w.env.caps.TornWrites; torn != nil {
 		used, err = torn.SendOn(ctx, connection, p.at, p.index, messages)
 	} else {
 		receipt, err = w.env.Server.Send(ctx, p.at, p.index, messages)
 	}
 	if unanswered := driver.AsUnanswered(err); unanswered != nil {
+		w.mustFence = w.env.Term.Stamps()
 		w.failed = unanswered.FailedSend(messages[len(messages)-1].Header.Id, uint64(base)+uint64(len(messages)))
 	} else {
 		p.freezeEnd(false)

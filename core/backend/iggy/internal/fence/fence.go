@@ -1,0 +1,138 @@
+// Package fence keeps the late writes of a former writer from Kafka clients.
+//
+// Iggy cannot reject a write because its sender is out of date. A gateway that was paused, or
+// a request that was in transit, can therefore add messages to a log at any later time. So
+// every message carries the epoch of its writer, and the journal holds a [List] of fences for
+// each partition. A message is void if it lies at or after a fence of a later epoch.
+//
+// A fence is safe if it is at or after every message that a client has seen or had
+// acknowledged. [Guard] ensures that for a former owner: it passes on only those responses
+// that arrived within the lease, and thus before the next owner chose its fences.
+package fence
+
+import (
+	"encoding/binary"
+	"errors"
+	"math"
+	"slices"
+	"sort"
+	"sync/atomic"
+
+	"github.com/iggykafka/gateway/core/backend/iggy/message"
+)
+
+// Epoch orders writers. Its high 32 bits are the term of the journal's owner, and its low
+// 32 bits count the owner's unanswered sends.
+type Epoch uint64
+
+// Term issues the epochs of one owner of the journal. It is safe for concurrent use.
+type Term struct {
+	first  Epoch
+	issued atomic.Uint32
+	stamps bool
+}
+
+// NewTerm returns the term with a number, which must be above all earlier ones. An owner
+// without a timed lease must not stamp its messages, because its successor may take over while
+// it still acknowledges them. It still fences its predecessors.
+func NewTerm(number uint32, stamps bool) *Term {
+	return &Term{first: Epoch(number) << 32, stamps: stamps}
+}
+
+// First returns the epoch in which the owner begins to write each partition.
+func (t *Term) First() Epoch { return t.first }
+
+// Next returns a new epoch.
+func (t *Term) Next() Epoch { return t.first + Epoch(t.issued.Add(1)) }
+
+// Stamps reports whether the owner's messages carry their epoch. It is false for nil.
+func (t *Term) Stamps() bool { return t != nil && t.stamps }
+
+// Fence makes the messages of earlier epochs void from an offset on.
+type Fence struct {
+	Epoch  Epoch
+	Offset int64
+}
+
+// List is the fences of a partition. Epochs and offsets both rise along it. It is immutable.
+type List []Fence
+
+// Latest returns the last fence, or the zero value.
+func (l List) Latest() Fence {
+	if len(l) == 0 {
+		return Fence{}
+	}
+	return l[len(l)-1]
+}
+
+// count returns the number of fences at or before an offset.
+func (l List) count(offset int64) int {
+	return sort.Search(len(l), func(i int) bool { return l[i].Offset > offset })
+}
+
+// Add returns the list with a fence of a later epoch. It drops the fences that this one
+// covers, and those that apply only to offsets below the log's start.
+func (l List) Add(f Fence, logStart int64) List {
+	l = append(slices.Clip(l[:l.count(f.Offset-1)]), f)
+	return l[max(l.count(logStart)-1, 0):]
+}
+
+// Voids reports whether a polled message is a late write.
+func (l List) Voids(m *message.Message) bool {
+	n := l.count(int64(m.Header.Offset))
+	return n > 0 && message.WrittenBefore(m, uint64(l[n-1].Epoch))
+}
+
+// Drop removes late writes from polled messages, in place.
+func (l List) Drop(messages []message.Message) []message.Message {
+	if len(l) == 0 {
+		return messages
+	}
+	kept := 0
+	for i := range messages {
+		if l.Voids(&messages[i]) {
+			continue
+		}
+		if kept < i {
+			messages[kept] = messages[i]
+		}
+		kept++
+	}
+	return messages[:kept]
+}
+
+// A stored list is a version byte, then two uvarints for each fence: its epoch and its offset,
+// each less that of the previous fence.
+const version = 1
+
+var errCorrupt = errors.New("stored writer fences are corrupt")
+
+// Encode returns the stored form.
+func (l List) Encode() []byte {
+	b, last := []byte{version}, Fence{}
+	for _, f := range l {
+		b = binary.AppendUvarint(b, uint64(f.Epoch-last.Epoch))
+		b = binary.AppendUvarint(b, uint64(f.Offset-last.Offset))
+		last = f
+	}
+	return b
+}
+
+// Decode reverses Encode.
+func Decode(b []byte) (List, error) {
+	if len(b) == 0 || b[0] != version {
+		return nil, errCorrupt
+	}
+	var l List
+	for b = b[1:]; len(b) > 0; {
+		epochs, n := binary.Uvarint(b)
+		offsets, m := binary.Uvarint(b[max(n, 0):])
+		last := l.Latest()
+		f := Fence{last.Epoch + Epoch(epochs), last.Offset + int64(offsets)}
+		if n <= 0 || m <= 0 || f.Epoch <= last.Epoch || offsets > uint64(math.MaxInt64-last.Offset) || offsets == 0 && len(l) > 0 {
+			return nil, errCorrupt
+		}
+		l, b = append(l, f), b[n+m:]
+	}
+	return l, nil
+}

@@ -1,0 +1,122 @@
+package fence
+
+import (
+	"context"
+	"fmt"
+
+	iggcon "github.com/apache/iggy/foreign/go/contracts"
+
+	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+)
+
+// Lease is the lease of the journal.
+type Lease interface {
+	// Current returns nil if no other gateway had taken over at some moment of the call.
+	Current(context.Context) error
+}
+
+// Guard returns a driver that writes only while the lease is held. It also checks the lease
+// after each send and poll, because a response that arrives later may describe void messages.
+func Guard(server driver.Driver, lease Lease) driver.Driver { return guard{server, lease} }
+
+type guard struct {
+	driver.Driver
+	lease Lease
+}
+
+// check returns an error that matches only backend.ErrUnavailable.
+func (g guard) check(ctx context.Context) error {
+	if err := g.lease.Current(ctx); err != nil {
+		return fmt.Errorf("%w: the lease is not confirmed: %v", backend.ErrUnavailable, err)
+	}
+	return nil
+}
+
+func (g guard) write(ctx context.Context, request func() error) error {
+	if err := g.check(ctx); err != nil {
+		return err
+	}
+	return request()
+}
+
+// send treats an acknowledgement that arrives after the lease as no response.
+func (g guard) send(ctx context.Context, request func() error) error {
+	if err := g.write(ctx, request); err != nil {
+		return err
+	}
+	if err := g.lease.Current(ctx); err != nil {
+		return &driver.Unanswered{Cause: fmt.Errorf("the lease is not confirmed: %v", err), Settle: g.check}
+	}
+	return nil
+}
+
+func (g guard) Send(ctx context.Context, t driver.Topic, partition uint32, messages []iggcon.IggyMessage) (receipt driver.Receipt, err error) {
+	err = g.send(ctx, func() (err error) {
+		receipt, err = g.Driver.Send(ctx, t, partition, messages)
+		return err
+	})
+	return receipt, err
+}
+
+func (g guard) Poll(ctx context.Context, t driver.Topic, partition uint32, from iggcon.PollingStrategy, count uint32) (driver.Polled, error) {
+	polled, err := g.Driver.Poll(ctx, t, partition, from, count)
+	if err != nil && !driver.Unreadable(err) {
+		return polled, err
+	}
+	if err := g.check(ctx); err != nil {
+		polled.Release()
+		return driver.Polled{}, err
+	}
+	return polled, err
+}
+
+func (g guard) CreateTopic(ctx context.Context, t driver.Topic, settings driver.TopicSettings) error {
+	return g.write(ctx, func() error { return g.Driver.CreateTopic(ctx, t, settings) })
+}
+
+func (g guard) UpdateTopic(ctx context.Context, t driver.Topic, r driver.Retention) error {
+	return g.write(ctx, func() error { return g.Driver.UpdateTopic(ctx, t, r) })
+}
+
+func (g guard) AddPartitions(ctx context.Context, t driver.Topic, count uint32) error {
+	return g.write(ctx, func() error { return g.Driver.AddPartitions(ctx, t, count) })
+}
+
+func (g guard) DeleteTopic(ctx context.Context, t driver.Topic) error {
+	return g.write(ctx, func() error { return g.Driver.DeleteTopic(ctx, t) })
+}
+
+// Capabilities guards those that write.
+func (g guard) Capabilities() driver.Capabilities {
+	caps := g.Driver.Capabilities()
+	if caps.TornWrites != nil {
+		caps.TornWrites = guardedTornWrites{caps.TornWrites, g}
+	}
+	if caps.Segments != nil {
+		caps.Segments = guardedSegments{caps.Segments, g}
+	}
+	return caps
+}
+
+type guardedTornWrites struct {
+	driver.TornWrites
+	guard guard
+}
+
+func (g guardedTornWrites) SendOn(ctx context.Context, connection uint64, t driver.Topic, partition uint32, messages []iggcon.IggyMessage) (used uint64, err error) {
+	err = g.guard.send(ctx, func() (err error) {
+		used, err = g.TornWrites.SendOn(ctx, connection, t, partition, messages)
+		return err
+	})
+	return used, err
+}
+
+type guardedSegments struct {
+	driver.Segments
+	guard guard
+}
+
+func (g guardedSegments) DeleteSegments(ctx context.Context, t driver.Topic, partition, count uint32) error {
+	return g.guard.write(ctx, func() error { return g.Segments.DeleteSegments(ctx, t, partition, count) })
+}

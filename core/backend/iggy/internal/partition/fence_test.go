@@ -1,0 +1,174 @@
+package partition
+
+import (
+	"context"
+	"fmt"
+	"testing"
+	"time"
+
+	iggcon "github.com/apache/iggy/foreign/go/contracts"
+	"github.com/stretchr/testify/require"
+
+	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
+	"github.com/iggykafka/gateway/core/backend/iggy/journal"
+	"github.com/iggykafka/gateway/core/backend/iggy/message"
+	"github.com/iggykafka/gateway/core/record/recordtest"
+)
+
+func withFences(f *fakes) { f.fenced = true }
+
+// inTransit appends a batch whose send is unanswered and not stored, and whose resend fails.
+// It returns a function that stores the first send after all.
+func (f *writerFakes) inTransit(b recordtest.Batch) (arrive func()) {
+	f.Helper()
+	var held []message.Message
+	f.writes.each = func(messages []iggcon.IggyMessage) error {
+		if held == nil {
+			held = messages
+		}
+		return nil
+	}
+	f.writes.fails(lostUnwritten, unavailable)
+	require.ErrorIs(f, f.append(0, b).Err, backend.ErrUnavailable)
+	return func() { f.writes.write(0, append([]message.Message(nil), held...)) }
+}
+
+// visible returns the values that consumers get.
+func (f *writerFakes) visible() (values []string) {
+	f.Helper()
+	_, err := f.part(0).refreshEnd(context.Background())
+	require.NoError(f, err)
+	for _, r := range f.consume(0, 0, 1<<20) {
+		values = append(values, string(r.Value))
+	}
+	return values
+}
+
+// A late send has the same message ids as the retry of its batch, wherever it lands.
+func TestLateSendIsVoid(t *testing.T) {
+	t.Parallel()
+	for _, takeover := range []bool{false, true} {
+		for _, when := range []string{"before the retry", "during the retry", "after the retry"} {
+			for _, sole := range []bool{false, true} {
+				t.Run(fmt.Sprintf("%s, takeover %v, sole writer %v", when, takeover, sole), func(t *testing.T) {
+					t.Parallel()
+					testLateSend(t, when, takeover, sole)
+				})
+			}
+		}
+	}
+}
+
+func testLateSend(t *testing.T, when string, takeover, sole bool) {
+	f := newWriterFakes(t, 1, withFences, func(f *fakes) { f.cfg.SoleWriter = sole })
+	require.Equal(t, stored(0), f.append(0, by(1, 0, "a")))
+	arrive := f.inTransit(by(1, 1, "b", "c"))
+	if takeover {
+		f.again()
+		f.FenceAll(t.Context())
+	}
+	want := int64(3)
+	switch when {
+	case "before the retry":
+		arrive()
+		require.Equal(t, []string{"a"}, f.visible())
+	case "during the retry":
+		f.writes.each = func([]iggcon.IggyMessage) error {
+			arrive()
+			f.writes.each = nil
+			return nil
+		}
+	default:
+		want = 1
+	}
+	require.Equal(t, stored(want), f.append(0, by(1, 1, "b", "c")))
+	if when == "after the retry" {
+		arrive()
+	}
+	require.Equal(t, stored(5), f.append(0, by(1, 3, "d")))
+	for range 3 {
+		require.Equal(t, []string{"a", "b", "c", "d"}, f.visible())
+		require.Equal(t, twice(want), f.append(0, by(1, 1, "b", "c")))
+		f.again()
+	}
+}
+
+// The former owner had no chance to fence its send.
+func TestLateSendOfPausedOwner(t *testing.T) {
+	t.Parallel()
+	f := newWriterFakes(t, 1, withFences)
+	require.Equal(t, stored(0), f.append(0, by(1, 0, "a")))
+	late := by(1, 1, "late")
+	messages := f.part(0).writer.withEpoch(toMessages(t, late.Batch(t)))
+	f.again()
+	f.FenceAll(t.Context())
+	f.writes.write(0, messages)
+	f.writes.write(0, natives("native"))
+	for range 2 {
+		require.Equal(t, []string{"a", "native"}, f.visible())
+		require.EqualValues(t, 0, f.described(0)[0].LastSequence)
+		found, err := f.FindMaxTime(t.Context(), f.id(0))
+		require.NoError(t, err)
+		require.NotEqualValues(t, 1, found.Offset)
+		f.again()
+	}
+	require.Equal(t, stored(3), f.append(0, late))
+}
+
+// An unanswered send that was stored lies below its fence.
+func TestStoredSendSurvivesItsFence(t *testing.T) {
+	t.Parallel()
+	f := newWriterFakes(t, 1, withFences)
+	f.writes.fails(lostWritten, fine, lostLate)
+	for i, value := range []string{"a", "b", "c"} {
+		require.Equal(t, stored(int64(i)), f.append(0, by(1, int32(i), value)))
+	}
+	f.again()
+	require.Equal(t, []string{"a", "b", "c"}, f.visible())
+}
+
+// If the fence were lost in a crash, a message that readers have skipped would count.
+func TestEndStandsStillUntilTheFenceIsStored(t *testing.T) {
+	t.Parallel()
+	f := newWriterFakes(t, 1, withFences)
+	require.Equal(t, stored(0), f.append(0, by(1, 0, "a")))
+	p := f.part(0)
+	f.journal.Before = func(changes []journal.Change) {
+		if changes[0].Key != p.key(metastore.KeyFences) {
+			return
+		}
+		f.records.add(0, uint64(time.Now().UnixMicro()), natives("native")...)
+		end, err := p.refreshEnd(t.Context())
+		require.NoError(t, err)
+		require.EqualValues(t, 1, end)
+	}
+	f.writes.fails(lostUnwritten)
+	require.Equal(t, stored(2), f.append(0, by(1, 1, "b")))
+}
+
+func TestPartitionIsNotServedWithoutItsFence(t *testing.T) {
+	t.Parallel()
+	f := newWriterFakes(t, 1, withFences)
+	f.journal.Fail(backend.ErrOutcomeUnknown)
+	_, err := f.Bounds(t.Context(), f.id(0))
+	require.ErrorIs(t, err, backend.ErrUnavailable)
+	require.ErrorIs(t, f.append(0, by(1, 0, "a")).Err, backend.ErrUnavailable)
+	f.journal.Fail(nil)
+	require.Equal(t, stored(0), f.append(0, by(1, 0, "a")))
+
+	require.NoError(t, f.DeleteTopic(t.Context(), f.topic.ID))
+	require.Zero(t, f.journal.Keys(metastore.KeyFences))
+}
+
+func TestNoFencesWithoutTerm(t *testing.T) {
+	t.Parallel()
+	f := newWriterFakes(t, 1)
+	f.writes.each = func(messages []iggcon.IggyMessage) error {
+		require.False(t, message.WrittenBefore(&messages[0], 1<<63))
+		return nil
+	}
+	f.writes.fails(lostUnwritten)
+	require.Equal(t, stored(0), f.append(0, by(1, 0, "a")))
+	require.Zero(t, f.journal.Keys(metastore.KeyFences))
+}

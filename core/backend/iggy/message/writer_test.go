@@ -1,0 +1,77 @@
+package message
+
+import (
+	"bytes"
+	"fmt"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestWriterEpoch(t *testing.T) {
+	t.Parallel()
+	// A header value that ends like a writer header of epoch 0.
+	lookalike := append(bytes.Clone(writerPrefix), make([]byte, 8)...)
+	records := []Record{
+		{Timestamp: 1, Value: []byte("plain")},
+		{Timestamp: 2, Value: []byte("plain too")},
+		{Timestamp: 3, Key: []byte("k")},
+		{Timestamp: 4, Key: []byte{}, Value: []byte("envelope")},
+		{Timestamp: 5, Value: []byte("v"), Headers: []Header{{[]byte("h"), lookalike}}},
+	}
+	var messages []Message
+	for i := range records {
+		m, err := Encode(&records[i], RandomID())
+		require.NoError(t, err)
+		messages = append(messages, m)
+	}
+	for i, m := range WithWriterEpoch(messages, 7) {
+		require.False(t, WrittenBefore(&messages[i], 100), "message %d has no epoch", i)
+		require.Equal(t, messages[i].UserHeaders, WithoutWriterEpoch(&messages[i]))
+
+		require.False(t, WrittenBefore(&m, 7))
+		require.True(t, WrittenBefore(&m, 8))
+		require.Equal(t, messages[i].UserHeaders, WithoutWriterEpoch(&m))
+		require.Len(t, m.UserHeaders, int(m.Header.UserHeaderLength))
+		var got Record
+		require.NoError(t, Decode(&m, &got))
+		require.Equal(t, records[i], got)
+	}
+
+	native := Message{UserHeaders: lookalike}
+	require.False(t, WrittenBefore(&native, 100), "a native client may use any header name")
+}
+
+// A record whose headers leave no room for the epoch goes into an envelope.
+func TestWriterEpochFitsTheHeaderLimit(t *testing.T) {
+	t.Parallel()
+	e := encoder{reserved: writerSize}
+	for size := MaxUserHeaders - writerSize - 1; size <= MaxUserHeaders; size++ {
+		r := Record{Timestamp: 1, Value: []byte("v")}
+		for left := size - len(plainBlock); left > 0; {
+			name := fmt.Sprintf("%04d", len(r.Headers))
+			overhead, value := entrySize(len(headerPrefix)+len(name), 0), 100
+			if left-overhead <= maxField {
+				value = left - overhead
+			}
+			r.Headers = append(r.Headers, Header{[]byte(name), make([]byte, value)})
+			left -= overhead + value
+		}
+		m, err := e.encodeRecord(&r, RandomID())
+		require.NoError(t, err)
+		m = WithWriterEpoch([]Message{m}, 1)[0]
+		require.LessOrEqual(t, len(m.UserHeaders), MaxUserHeaders)
+		require.Equal(t, size+writerSize <= MaxUserHeaders, string(m.Payload) == "v", "size %d", size)
+	}
+}
+
+func FuzzWrittenBefore(f *testing.F) {
+	f.Add(plainBlock)
+	f.Add(WithWriterEpoch([]Message{{UserHeaders: plainBlock}}, 1)[0].UserHeaders)
+	f.Fuzz(func(t *testing.T, block []byte) {
+		m := Message{UserHeaders: block}
+		if WrittenBefore(&m, 2) {
+			require.Len(t, WithoutWriterEpoch(&m), len(block)-writerSize)
+		}
+	})
+}
