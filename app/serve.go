@@ -11,6 +11,7 @@ import (
 	"go.uber.org/fx"
 	"go.uber.org/zap"
 
+	"github.com/iggykafka/gateway/core/backend/iggy"
 	"github.com/iggykafka/gateway/core/security"
 	"github.com/iggykafka/gateway/core/server"
 )
@@ -34,31 +35,52 @@ func (p program) serve(ctx context.Context, l loaded) error {
 	}
 	l.warnOfOpenness(log)
 	l.logLimits(log)
-	failed := make(chan struct{}, 1)
-	var srv *server.Server
-	var users security.ScramCredentials
-	app, err := l.build(log,
-		fx.Options(p.modules...),
-		fx.Populate(&srv),
-		fx.Populate(fx.Annotate(&users, fx.ParamTags(`optional:"true"`))),
-		fx.Decorate(func(fx.Shutdowner) fx.Shutdowner { return shutdowner{failed} }),
-	)
+	g, err := p.buildGraph(l, log)
 	if err != nil {
 		return err
 	}
-	if err := p.start(ctx, app); err != nil {
+	if g.iggy != nil && l.Iggy.Standby {
+		return p.serveWithStandbys(ctx, l, log, g)
+	}
+	if err := p.start(ctx, g.app); err != nil {
 		return l.cause(err)
 	}
-	l.warnOfNobody(ctx, log, users)
-	fmt.Fprintf(p.out, "kafka-gateway is ready on %s\n", addresses(srv.Bound()))
+	return errors.Join(p.serveClients(ctx, l, log, g), p.stop(g.app, l.Server.ShutdownDrain+stopGrace))
+}
+
+// graph is a gateway that can be started once.
+type graph struct {
+	app    *fx.App
+	server *server.Server
+	users  security.ScramCredentials // may be nil
+	iggy   *iggy.Store               // nil with another backend
+	failed chan struct{}             // receives when a module cannot go on
+}
+
+func (p program) buildGraph(l loaded, log *zap.Logger) (g *graph, err error) {
+	g = &graph{failed: make(chan struct{}, 1)}
+	g.app, err = l.build(log,
+		fx.Options(p.modules...),
+		fx.Populate(&g.server),
+		fx.Populate(fx.Annotate(&g.users, fx.ParamTags(`optional:"true"`))),
+		fx.Populate(fx.Annotate(&g.iggy, fx.ParamTags(`optional:"true"`))),
+		fx.Decorate(func(fx.Shutdowner) fx.Shutdowner { return shutdowner{g.failed} }),
+	)
+	return g, err
+}
+
+// serveClients prints the ready line of a started gateway, and waits until it has to stop.
+func (p program) serveClients(ctx context.Context, l loaded, log *zap.Logger, g *graph) error {
+	l.warnOfNobody(ctx, log, g.users)
+	fmt.Fprintf(p.out, "kafka-gateway is ready on %s\n", addresses(g.server.Bound()))
 	select {
 	case s := <-p.signals:
 		log.Info("stopping", zap.Stringer("signal", s))
 	case <-ctx.Done():
-	case <-failed:
-		err = errors.New("the gateway cannot go on; the log says why")
+	case <-g.failed:
+		return errors.New("the gateway cannot go on; the log says why")
 	}
-	return errors.Join(err, p.stop(app, l.Server.ShutdownDrain+stopGrace))
+	return nil
 }
 
 // addresses names the listeners for the ready line. One that is plain is its address

@@ -26,6 +26,12 @@ type Healthier interface {
 	Healthy(ctx context.Context) error
 }
 
+// Standby is a backend that can wait to take over from another gateway.
+type Standby interface {
+	// Following reports whether it is a standby that keeps up with the active gateway.
+	Following() bool
+}
+
 // Live answers 200 as long as the process answers anything.
 func Live() http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
@@ -34,9 +40,13 @@ func Live() http.Handler {
 }
 
 // Ready answers 200 while clients are served, else 503 and a line for each part
-// that does not work.
+// that does not work. With the query standby=ok, a following [Standby] gets 200 too.
 func Ready(s *server.Server, b backend.Backend, c coordinator.Coordinator) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if standby, ok := backend.As[Standby](b); ok && r.URL.Query().Get("standby") == "ok" && standby.Following() {
+			answer(w, http.StatusOK, "standby")
+			return
+		}
 		if faults := check(r.Context(), s, b, c); len(faults) > 0 {
 			answer(w, http.StatusServiceUnavailable, append([]string{"not ready"}, faults...)...)
 			return

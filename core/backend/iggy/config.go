@@ -31,6 +31,14 @@ type Config struct {
 	// topic configs and IDs (default kafka-gateway). Only one gateway can own it at a
 	// time.
 	InternalStream string `koanf:"internal_stream"`
+	// Standby lets several gateways use the same streams (default false). One is active.
+	// The others refuse Kafka connections, follow its state and take over when it stops
+	// or fails. Set it on all of them.
+	Standby bool `koanf:"standby"`
+	// LeaseTime is how long the other gateways wait for a silent active gateway before
+	// they take over, from 1s to 1h (default 10s). It applies with iggy.standby, and to
+	// the restart of a killed gateway on an Iggy cluster.
+	LeaseTime time.Duration `koanf:"lease_time"`
 	// TopicMap maps Kafka topic names to topics in any Iggy stream, as comma-separated
 	// name=stream/topic entries (default "": all topics are in iggy.stream).
 	TopicMap string `koanf:"topic_map"`
@@ -62,7 +70,7 @@ type Config struct {
 func DefaultConfig() Config {
 	return Config{
 		Config: client.DefaultConfig(), Protocol: protocolAuto, Durability: durabilityWrite,
-		Stream: "kafka", InternalStream: "kafka-gateway",
+		Stream: "kafka", InternalStream: "kafka-gateway", LeaseTime: defaultLeaseTime,
 		SendBytes: 4 << 20, CacheBytes: 64 << 20, FetchCompression: "none", PollInterval: 100 * time.Millisecond,
 	}
 }
@@ -114,6 +122,7 @@ func (c Config) Validate() error {
 		faults = append(faults, err)
 	}
 	fault(c.PollInterval >= time.Millisecond, "poll_interval", "%v is too short; set at least 1ms", c.PollInterval)
+	fault(c.leaseTime() >= minLeaseTime && c.leaseTime() <= maxLeaseTime, "lease_time", "%v is not between %v and %v", c.LeaseTime, minLeaseTime, maxLeaseTime)
 	fault(c.SendBytes >= minSendBytes, "send_bytes", "%d is too small; set at least %d", c.SendBytes, minSendBytes)
 	fault(c.CacheBytes >= 0, "cache_bytes", "%d is negative; 0 keeps nothing", c.CacheBytes)
 	fault(slices.Contains(compressions, c.FetchCompression), "fetch_compression", "%q is none of %s", c.FetchCompression, strings.Join(compressions, ", "))

@@ -12,6 +12,7 @@
 //	internal/metastore   offsets, groups, ids and entries, in the journal
 //	internal/batchcache  recently produced batches
 //	internal/gaps        offsets that readers skip
+//	internal/fence       writer epochs, which hide late writes
 //	internal/epochs      leader epochs
 //	internal/diskguard   stops writes after the server failed to write to its disk
 //	internal/inspect     checks of the server's configuration

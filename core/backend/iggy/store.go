@@ -18,6 +18,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/diskguard"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/epochs"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/fence"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/tasks"
@@ -46,6 +47,12 @@ type Store struct {
 	catalog     *catalog.Catalog
 	cache       *batchcache.Cache
 	logs        *partition.Logs
+	term        *fence.Term // nil without writer epochs
+
+	follower  journal.Follower
+	lost      atomic.Pointer[<-chan struct{}] // of the journal, once it is open
+	withdrawn context.Context
+	withdraw  context.CancelFunc
 
 	state     atomic.Int32
 	leaseLost atomic.Bool
@@ -66,19 +73,27 @@ var errLeaseLost = errors.New("iggy.internal_stream: the stream is lost: another
 func New(cfg Config, configs Resolver, opts Options) *Store {
 	opts = opts.withDefaults()
 	s := &Store{cfg: cfg, configs: configs, opts: opts, log: opts.Log, tasks: tasks.New()}
+	s.withdrawn, s.withdraw = context.WithCancel(context.Background())
 	s.guard = diskguard.New(s.log, s.tasks)
 	return s
 }
 
 // Start connects, takes ownership of the internal stream and reads the topics. Its error is
-// one line that names the cause and the remedy.
+// one line that names the cause and the remedy. With Config.Standby it waits, without limit,
+// until the active gateway has stopped or failed.
 func (s *Store) Start(ctx context.Context) error {
 	if err := s.cfg.Validate(); err != nil {
 		return err
 	}
 	began := time.Now()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(s.withdrawn, cancel)()
 	if err := s.open(ctx); err != nil {
 		s.abort()
+		if s.withdrawn.Err() != nil {
+			return ErrWithdrawn
+		}
 		if driver.Code(err) == ierror.UnauthorizedCode {
 			return fmt.Errorf("%w; the gateway's user has to manage streams and topics, and to poll and send messages", err)
 		}
@@ -86,6 +101,9 @@ func (s *Store) Start(ctx context.Context) error {
 	}
 	s.state.Store(stateUp)
 	s.tasks.Go(s.watchLease)
+	if s.term != nil {
+		s.tasks.Go(s.logs.FenceAll)
+	}
 	s.tasks.Go(func(ctx context.Context) { s.logs.CheckpointEvery(ctx, s.opts.checkpointInterval) })
 	s.log.Info("serving the topics of Iggy", zap.String("stream", s.cfg.Stream), zap.String("internal_stream", s.cfg.InternalStream),
 		zap.String("protocol", string(s.server.Capabilities().Protocol)), zap.Int("topics", len(s.catalog.Cached())), zap.Duration("took", time.Since(began)))
@@ -99,6 +117,9 @@ func (s *Store) open(ctx context.Context) (err error) {
 	if s.names, err = s.cfg.names(); err != nil {
 		return fmt.Errorf("iggy.topic_map: %w", err)
 	}
+	if err := s.registerRole(); err != nil {
+		return err
+	}
 	if s.server, err = s.opts.dial(ctx, s.cfg, s.opts); err != nil {
 		return err
 	}
@@ -111,11 +132,16 @@ func (s *Store) open(ctx context.Context) (err error) {
 	s.journal, err = s.opts.openJournal(ctx, s.guard.Protect(s.server), journal.Options{
 		Stream: s.cfg.InternalStream, Log: s.log, AcceptLoss: s.cfg.AcceptTruncation, Patience: s.opts.journalPatience,
 		Unsaved: &s.guard.JournalUnsaved, Fsync: s.cfg.Durability == durabilityFsync,
+		LeaseTime: s.timedLease(), Standby: s.cfg.Standby, Follower: &s.follower,
 	})
 	if err != nil {
 		return fmt.Errorf("iggy.internal_stream: %w", err)
 	}
+	s.lost.Store(new(s.journal.Lost()))
 	if s.meta, err = metastore.Open(s.journal, s.opts.commitTimeout); err != nil {
+		return s.journalError(err)
+	}
+	if err := s.beginTerm(ctx); err != nil {
 		return s.journalError(err)
 	}
 	s.assemble()
@@ -128,7 +154,7 @@ func (s *Store) open(ctx context.Context) (err error) {
 // assemble builds the parts that depend on the server and the journal.
 func (s *Store) assemble() {
 	s.catalog = catalog.New(catalog.Deps{
-		Server: s.server, Meta: s.meta, Names: s.names, Configs: s.configs,
+		Server: s.leasedServer(), Meta: s.meta, Names: s.names, Configs: s.configs,
 		Guard: s.guard, Tasks: s.tasks, Log: s.log, Durability: s.cfg.durability(),
 	})
 	s.producerIDs = metastore.NewProducerIDs(s.meta)
@@ -140,7 +166,7 @@ func (s *Store) assemble() {
 		PollInterval: s.cfg.PollInterval, Prefetches: s.cfg.Connections.Poll,
 		RequestTimeout: s.cfg.RequestTimeout, ProducerExpiration: s.opts.ProducerExpiration,
 	}, partition.Deps{
-		Server: s.server, Catalog: s.catalog, Meta: s.meta, Cache: s.cache, Epochs: &s.epochs,
+		Server: s.leasedServer(), Catalog: s.catalog, Meta: s.meta, Cache: s.cache, Epochs: &s.epochs, Term: s.term,
 		Guard: s.guard, Tasks: s.tasks, Log: s.log, Now: s.opts.Now, Generation: s.server.Generation,
 	})
 }
@@ -210,7 +236,7 @@ func (s *Store) Close() error {
 		ctx, cancel := context.WithTimeout(context.Background(), s.cfg.RequestTimeout)
 		defer cancel()
 		s.logs.Checkpoint(ctx)
-		if err = s.journal.Close(); s.leaseLost.Load() {
+		if err = s.journal.Close(); s.leaseLost.Load() || s.cfg.Standby && s.LeaseLost() {
 			err = nil // it has been reported
 		}
 		s.server.Close()
@@ -224,6 +250,9 @@ func (s *Store) Close() error {
 // serving returns backend.ErrUnavailable before Start, after Close, and once the lease is lost.
 func (s *Store) serving() error {
 	if s.state.Load() != stateUp || s.leaseLost.Load() {
+		return backend.ErrUnavailable
+	}
+	if s.cfg.Standby && s.journal.Current(s.tasks.Context()) != nil {
 		return backend.ErrUnavailable
 	}
 	return nil
@@ -248,7 +277,7 @@ func (s *Store) Healthy(context.Context) error {
 	case s.guard.Failed():
 		return fmt.Errorf("the Iggy server at %s failed to write to its disk; free disk space and restart the Iggy server", s.cfg.Address)
 	case s.state.Load() == stateNew:
-		return fmt.Errorf("it waits for the Iggy server at %s, or reads what it keeps there", s.cfg.Address)
+		return s.notStarted()
 	case s.leaseLost.Load():
 		return errLeaseLost
 	case err != nil:

@@ -1,0 +1,123 @@
+package iggy
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/fence"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
+	"github.com/iggykafka/gateway/core/backend/iggy/journal"
+)
+
+// The default and the limits of iggy.lease_time.
+const (
+	defaultLeaseTime = 10 * time.Second
+	minLeaseTime     = time.Second
+	maxLeaseTime     = time.Hour
+)
+
+// ErrWithdrawn is the error of a Start that Withdraw has ended.
+var ErrWithdrawn = errors.New("the gateway was stopped before it became active")
+
+func (c Config) leaseTime() time.Duration { return cmp.Or(c.LeaseTime, defaultLeaseTime) }
+
+// timedLease returns the lease time if writes can arrive late and have to be fenced: beside
+// standbys, and in a cluster. Otherwise it returns 0.
+func (s *Store) timedLease() time.Duration {
+	if s.cfg.Standby || s.server.Capabilities().StaleReads {
+		return s.cfg.leaseTime()
+	}
+	return 0
+}
+
+// leasedServer returns the server for everything but the journal.
+func (s *Store) leasedServer() driver.Driver {
+	if s.timedLease() == 0 {
+		return s.server
+	}
+	return fence.Guard(s.server, s.journal)
+}
+
+// beginTerm stores the number of this owner, if it or a predecessor uses writer epochs.
+func (s *Store) beginTerm(ctx context.Context) error {
+	last, err := s.meta.Number(metastore.KeyTerm)
+	switch {
+	case err != nil || last == 0 && s.timedLease() == 0:
+		return err
+	case last < 0 || last >= math.MaxUint32:
+		return fmt.Errorf("%w: journal key %q is corrupt", backend.ErrStorage, metastore.KeyTerm)
+	}
+	s.term = fence.NewTerm(uint32(last+1), s.timedLease() > 0)
+	return retry(ctx, func() error {
+		return s.meta.Commit(ctx, []journal.Change{metastore.SetNumber(metastore.KeyTerm, last+1)})
+	})
+}
+
+// Withdraw makes Start return ErrWithdrawn, unless it has already succeeded. It lets a
+// standby, whose Start waits without limit, shut down gracefully.
+func (s *Store) Withdraw() { s.withdraw() }
+
+// LeaseLost reports whether the store had the lease and has lost it. It serves nothing then.
+// With Config.Standby, the program can close it and start a new store, which stands by.
+func (s *Store) LeaseLost() bool {
+	lost := s.lost.Load()
+	if lost == nil {
+		return false
+	}
+	select {
+	case <-*lost:
+		return true
+	default:
+		return false
+	}
+}
+
+// Following reports whether the store is a standby that keeps up with the journal. It stays
+// true during a takeover, until the store serves requests.
+func (s *Store) Following() bool {
+	if !s.cfg.Standby || s.state.Load() != stateNew {
+		return false
+	}
+	_, following := s.follower.Owner(s.cfg.leaseTime())
+	return following || s.lost.Load() != nil && !s.LeaseLost()
+}
+
+// notStarted explains why Start has not returned yet.
+func (s *Store) notStarted() error {
+	if owner, ok := s.follower.Owner(s.cfg.leaseTime()); ok && s.lost.Load() == nil {
+		return fmt.Errorf("standby; the active gateway is process %d on host %s", owner.PID, owner.Host)
+	}
+	return fmt.Errorf("it waits for the Iggy server at %s, or reads what it keeps there", s.cfg.Address)
+}
+
+// registerRole registers the role metric of a gateway with standbys, until the store is closed.
+func (s *Store) registerRole() error {
+	registry := s.opts.Metrics
+	if registry == nil || !s.cfg.Standby {
+		return nil
+	}
+	for role, active := range map[string]bool{"active": true, "standby": false} {
+		gauge := prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+			Namespace: "kafka_gateway", Name: "role", ConstLabels: prometheus.Labels{"role": role},
+			Help: "1 for the gateway's current role, active or standby, and 0 for the other. Present with iggy.standby.",
+		}, func() float64 {
+			if (s.serving() == nil) == active {
+				return 1
+			}
+			return 0
+		})
+		if err := registry.Register(gauge); err != nil {
+			return fmt.Errorf("metrics of the Iggy backend: %w", err)
+		}
+		context.AfterFunc(s.tasks.Context(), func() { registry.Unregister(gauge) })
+	}
+	return nil
+}
