@@ -31,6 +31,7 @@ const (
 // process is an iggy-server; its errors are for who has no testing.TB.
 type process struct {
 	binary, data, output string
+	args                 []string
 	options              options
 	flat                 bool // see options.environment
 	port                 *porttest.Port
@@ -75,7 +76,7 @@ func (p *process) launch() (*run, error) {
 	if err != nil {
 		return nil, err
 	}
-	cmd := exec.Command(p.binary)
+	cmd := exec.Command(p.binary, p.args...)
 	cmd.Env = append(os.Environ(), p.options.environment(p.Address(), p.data, p.flat)...)
 	cmd.Dir, cmd.Stdout, cmd.Stderr = p.data, output, output
 	cmd.SysProcAttr = endWithParent()

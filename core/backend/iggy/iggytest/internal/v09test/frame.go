@@ -19,6 +19,7 @@ var le = binary.LittleEndian
 const (
 	DescribeOptions      = 13
 	Register             = 40
+	StoreConsumerOffset  = 121
 	DeleteConsumerOffset = 122
 	DeleteSegments       = 503
 )
@@ -59,7 +60,7 @@ var operations = map[uint32]uint8{
 	wiretest.CreatePartitions: 136, wiretest.DeletePartitions: 137, DeleteSegments: 138,
 	wiretest.CreateUser: 141, wiretest.UpdateUser: 142, wiretest.DeleteUser: 143, wiretest.ChangePassword: 144,
 	wiretest.UpdatePermissions: 145, wiretest.CreateToken: 146, wiretest.DeleteToken: 147,
-	wiretest.SendMessages: 160, DeleteConsumerOffset: 162,
+	wiretest.SendMessages: 160, StoreConsumerOffset: 161, DeleteConsumerOffset: 162,
 }
 
 // IsWrite reports whether a request is replicated.

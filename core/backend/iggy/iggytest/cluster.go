@@ -1,0 +1,141 @@
+package iggytest
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/internal/v09test"
+	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/wiretest"
+)
+
+const (
+	// clusterSize is the number of nodes in a test cluster.
+	clusterSize = 3
+	// probeTimeout limits a request to a node that may be paused or without a quorum.
+	probeTimeout = 3 * time.Second
+	// probeInterval is the time between two attempts to find a leader.
+	probeInterval = 50 * time.Millisecond
+	// These statuses mean that a node has not committed a request.
+	notCommitted, notAccepted = 57, 58
+)
+
+// Cluster is a cluster of three Iggy 0.9 nodes on loopback. It is healthy when a test
+// gets it, and stops when the test ends.
+type Cluster interface {
+	// Address lists all nodes, as a value for iggy.address.
+	Address() string
+	Nodes() []Node
+	// Leader waits until a node commits metadata changes, and returns its index.
+	Leader() int
+	// AwaitHealthy waits until there is a leader and every node accepts logins.
+	AwaitHealthy()
+}
+
+// Node is a node of a Cluster.
+type Node interface {
+	// Address is host:port, as the cluster advertises it.
+	Address() string
+	// Kill is kill -9. Start starts the node again with its data, and does not wait for a quorum.
+	Kill()
+	Start()
+	// Pause is SIGSTOP: connections stay open and silent until Resume.
+	Pause()
+	Resume()
+	// CutOff separates the node from the other nodes until Rejoin. Clients still reach it.
+	CutOff()
+	Rejoin()
+	// DropClients closes the connections of the node's clients. They can reconnect.
+	DropClients()
+}
+
+// EachCluster runs a test with the fake cluster and with the real one, as the subtests
+// "fake" and "real". The latter is skipped without IGGY_SERVER_0_9.
+func EachCluster(t *testing.T, test func(t *testing.T, c Cluster)) {
+	t.Helper()
+	t.Run("fake", func(t *testing.T) { test(t, FakeCluster(t)) })
+	t.Run("real", func(t *testing.T) { test(t, RealCluster(t)) })
+}
+
+// roster implements Cluster for any kind of node.
+type roster struct {
+	t     testing.TB
+	nodes []Node
+}
+
+func (r roster) Nodes() []Node { return r.nodes }
+
+func (r roster) Address() string {
+	addresses := make([]string, len(r.nodes))
+	for i, n := range r.nodes {
+		addresses[i] = n.Address()
+	}
+	return strings.Join(addresses, ",")
+}
+
+func (r roster) Leader() (leader int) {
+	r.t.Helper()
+	r.await("has no leader", func() (err error) {
+		for i, n := range r.nodes {
+			var leads bool
+			if leads, err = probe(n.Address()); leads {
+				leader = i
+				return nil
+			}
+		}
+		return fmt.Errorf("last error: %v", err)
+	})
+	return leader
+}
+
+func (r roster) AwaitHealthy() {
+	r.t.Helper()
+	r.await("is not healthy", func() error {
+		leaders := 0
+		for i, n := range r.nodes {
+			leads, err := probe(n.Address())
+			if err != nil {
+				return fmt.Errorf("node %d: %w", i, err)
+			}
+			if leads {
+				leaders++
+			}
+		}
+		if leaders != 1 {
+			return fmt.Errorf("%d leaders", leaders)
+		}
+		return nil
+	})
+}
+
+func (r roster) await(failure string, check func() error) {
+	r.t.Helper()
+	for end := time.Now().Add(startTimeout); ; time.Sleep(probeInterval) {
+		err := check()
+		if err == nil {
+			return
+		}
+		if time.Now().After(end) {
+			r.t.Fatalf("iggytest: the cluster %s: %v", failure, err)
+		}
+	}
+}
+
+// probe logs in to a node, and reports whether the node commits a metadata change.
+func probe(address string) (leads bool, err error) {
+	socket, err := wiretest.Dial(address, nil, probeTimeout)
+	if err != nil {
+		return false, err
+	}
+	defer func() { _ = socket.Close() }()
+	if err := socket.SetDeadline(time.Now().Add(probeTimeout)); err != nil {
+		return false, err
+	}
+	conn := v09test.NewConn(socket)
+	if err := conn.Login(Username, Password); err != nil {
+		return false, err
+	}
+	reply, err := conn.Call(wiretest.DeleteToken, wiretest.String8(nil, "no-such-token"))
+	return err == nil && reply.Evicted == 0 && reply.Status != notCommitted && reply.Status != notAccepted, err
+}

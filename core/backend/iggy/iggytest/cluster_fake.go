@@ -1,0 +1,70 @@
+package iggytest
+
+import (
+	"testing"
+
+	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/internal/fakecluster"
+)
+
+// FakeNodes is a Cluster in this process. Its nodes share one fake server, and each shows
+// the part of it that a real node could have applied. A follower lags by 100 ms, and so
+// does a new leader until it commits something. An election takes 100 ms.
+type FakeNodes struct {
+	roster
+	// Storage holds the committed state. Use it to lose messages or to inject faults.
+	Storage *Standin
+	cluster *fakecluster.Cluster
+}
+
+// FakeCluster starts a fake cluster whose leader is node 0.
+func FakeCluster(t testing.TB) *FakeNodes {
+	t.Helper()
+	storage := StandIn(t, At(V09))
+	cluster, err := fakecluster.New(storage.Address(), clusterSize)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(cluster.Close)
+	f := &FakeNodes{roster: roster{t: t}, Storage: storage, cluster: cluster}
+	for _, n := range cluster.Nodes() {
+		f.nodes = append(f.nodes, fakeNode{n, t})
+		f.nodes[len(f.nodes)-1].Start()
+	}
+	return f
+}
+
+// Leader implements Cluster.
+func (f *FakeNodes) Leader() (leader int) {
+	f.t.Helper()
+	f.await("has no leader", func() (err error) { leader, err = f.cluster.Leader(); return err })
+	return leader
+}
+
+// Elect makes a node the metadata leader and the primary of all partitions.
+func (f *FakeNodes) Elect(node int) { f.cluster.Elect(node, node) }
+
+// ElectSeparately makes one node the metadata leader, and another the primary of all partitions.
+func (f *FakeNodes) ElectSeparately(leader, primary int) { f.cluster.Elect(leader, primary) }
+
+// Lag makes a node show nothing that other nodes commit from now on, until it commits
+// something itself or catchUp is called.
+func (f *FakeNodes) Lag(node int) (catchUp func()) { return f.cluster.Nodes()[node].Lag() }
+
+// DelaySend takes the next send to a topic and closes its connection. The channel is closed
+// at that moment. commit stores the send, and delivers its confirmation to all clients of
+// the primary, for which it is not meant.
+func (f *FakeNodes) DelaySend(topic string) (taken <-chan struct{}, commit func()) {
+	return f.cluster.DelaySend(topic)
+}
+
+type fakeNode struct {
+	*fakecluster.Node
+	t testing.TB
+}
+
+func (n fakeNode) Start() {
+	n.t.Helper()
+	if err := n.Node.Start(); err != nil {
+		n.t.Fatal(err)
+	}
+}

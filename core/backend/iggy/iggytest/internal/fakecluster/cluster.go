@@ -1,0 +1,108 @@
+// Package fakecluster imitates a cluster of Iggy 0.9 nodes. Each node is a proxy in front
+// of one server, which holds the committed state. The proxies add what a client can see
+// of replication: elections, refused writes, stale reads and late commits.
+package fakecluster
+
+import (
+	"errors"
+	"sync"
+	"time"
+
+	"github.com/iggykafka/gateway/internal/porttest"
+)
+
+const (
+	// electionTime is how long a cluster has no leader after it has lost one.
+	electionTime = 100 * time.Millisecond
+	// replicationLag is how long a node takes to show what another has committed.
+	replicationLag = 100 * time.Millisecond
+)
+
+// Cluster is safe for concurrent use.
+type Cluster struct {
+	storage string
+	nodes   []*Node
+	running sync.WaitGroup
+
+	mu sync.Mutex
+	// changed is broadcast when a node resumes or is killed.
+	changed *sync.Cond
+	// leader commits metadata changes, and primary commits those of all partitions.
+	leader, primary *Node
+	history         history
+	delayed         *delayedSend
+}
+
+// New creates a cluster whose nodes are not started. storage is the server's address.
+func New(storage string, size int) (*Cluster, error) {
+	c := &Cluster{storage: storage, history: newHistory()}
+	c.changed = sync.NewCond(&c.mu)
+	for range size {
+		port, err := porttest.Reserve()
+		if err != nil {
+			c.Close()
+			return nil, err
+		}
+		c.nodes = append(c.nodes, &Node{cluster: c, port: port, sessions: map[*session]struct{}{}})
+	}
+	c.leader, c.primary = c.nodes[0], c.nodes[0]
+	return c, nil
+}
+
+// Close kills all nodes and waits for their goroutines.
+func (c *Cluster) Close() {
+	for _, n := range c.nodes {
+		n.Kill()
+		n.port.Release()
+	}
+	c.running.Wait()
+}
+
+// Nodes returns the nodes.
+func (c *Cluster) Nodes() []*Node { return c.nodes }
+
+// Elect sets the metadata leader and the primary of all partitions.
+func (c *Cluster) Elect(leader, primary int) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.leader, c.primary = c.nodes[leader], c.nodes[primary]
+}
+
+// Leader returns the index of the metadata leader.
+func (c *Cluster) Leader() (int, error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.holdElections()
+	for i, n := range c.nodes {
+		if n == c.leader && n.connected() && c.hasQuorum() {
+			return i, nil
+		}
+	}
+	return 0, errors.New("no quorum, or an election is in progress")
+}
+
+// hasQuorum and the following methods need mu.
+func (c *Cluster) hasQuorum() bool {
+	connected := 0
+	for _, n := range c.nodes {
+		if n.connected() {
+			connected++
+		}
+	}
+	return connected > len(c.nodes)/2
+}
+
+// holdElections replaces a leader or primary that has been gone for the election time.
+func (c *Cluster) holdElections() {
+	for _, role := range []**Node{&c.leader, &c.primary} {
+		if old := *role; old.connected() || time.Since(old.leftAt) < electionTime || !c.hasQuorum() {
+			continue
+		}
+		for _, n := range c.nodes {
+			if n.connected() {
+				*role = n
+				break
+			}
+		}
+	}
+}

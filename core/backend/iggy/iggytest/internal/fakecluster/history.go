@@ -1,0 +1,91 @@
+package fakecluster
+
+import (
+	"slices"
+	"time"
+)
+
+// partition identifies a partition by the names in requests.
+type partition struct {
+	stream, topic string
+	id            uint32
+}
+
+// version is a value from the moment at which a node committed it.
+type version[T any] struct {
+	value T
+	at    time.Time
+	by    *Node
+}
+
+// versions is the history of a value, oldest first.
+type versions[T any] []version[T]
+
+func (v versions[T]) with(value T, by *Node) versions[T] {
+	return append(v, version[T]{value, time.Now(), by})
+}
+
+// seenBy returns the latest value that a node has applied, and whether a later one exists.
+func (v versions[T]) seenBy(n *Node) (value T, stale bool) {
+	horizon := n.horizon()
+	for i, version := range slices.Backward(v) {
+		if version.by == n || !version.at.After(horizon) {
+			return version.value, i < len(v)-1
+		}
+	}
+	return value, len(v) > 0
+}
+
+func (v versions[T]) latest() (value T) {
+	if len(v) > 0 {
+		value = v[len(v)-1].value
+	}
+	return value
+}
+
+// history records when changes were committed, so that a node can show an earlier state.
+type history struct {
+	// ends are log end offsets.
+	ends map[partition]versions[uint64]
+	// revisions counts metadata changes.
+	revisions versions[int]
+	// topics holds the revision that created each topic. Its keys have the id 0.
+	topics map[partition]int
+	// lists holds each stream's responses to GetTopics, by revision.
+	lists map[string]map[int][]byte
+}
+
+func newHistory() history {
+	return history{ends: map[partition]versions[uint64]{}, topics: map[partition]int{}, lists: map[string]map[int][]byte{}}
+}
+
+// hasTopic reports whether a node has applied the creation of a partition's topic.
+func (h *history) hasTopic(n *Node, p partition) bool {
+	revision, _ := h.revisions.seenBy(n)
+	return h.topics[partition{stream: p.stream, topic: p.topic}] <= revision
+}
+
+// topicList returns the response to GetTopics at a node, given the current one.
+func (h *history) topicList(n *Node, stream string, current []byte) []byte {
+	if h.lists[stream] == nil {
+		h.lists[stream] = map[int][]byte{}
+	}
+	h.lists[stream][h.revisions.latest()] = current
+	revision, _ := h.revisions.seenBy(n)
+	for ; revision >= 0; revision-- {
+		if list, ok := h.lists[stream][revision]; ok {
+			return list
+		}
+	}
+	return nil
+}
+
+// created records a new topic, whose logs are empty. Call it after adding the revision.
+func (h *history) created(stream, topic string) {
+	h.topics[partition{stream: stream, topic: topic}] = h.revisions.latest()
+	for p := range h.ends {
+		if p.stream == stream && p.topic == topic {
+			delete(h.ends, p)
+		}
+	}
+}

@@ -1,0 +1,249 @@
+package fakecluster
+
+import (
+	"net"
+	"sync"
+
+	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/internal/v09test"
+	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/wiretest"
+)
+
+// The server's statuses.
+const (
+	resourceNotFound = 20
+	notAccepted      = 58
+	topicNotFound    = 2010
+	invalidOffset    = 4100
+)
+
+// session is a client's connection to a node.
+type session struct {
+	node   *Node
+	client net.Conn
+	// These need the cluster's mu.
+	storage *v09test.Conn
+	closed  bool
+}
+
+// close needs the cluster's mu.
+func (s *session) close() {
+	s.closed = true
+	_ = s.client.Close()
+}
+
+func (s *session) serve() {
+	c := s.node.cluster
+	defer func() {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		s.close()
+		delete(s.node.sessions, s)
+		if s.storage != nil {
+			_ = s.storage.Close()
+		}
+	}()
+	for {
+		request, err := v09test.ReadRequest(s.client)
+		if err != nil {
+			return
+		}
+		if reply := s.handle(request); reply != nil {
+			if _, err := s.client.Write(reply.Bytes(request)); err != nil {
+				return
+			}
+		}
+	}
+}
+
+// handle returns nil if the client gets no reply. The cluster handles one request at a
+// time, so its history has the order of the server's.
+func (s *session) handle(r v09test.Request) *v09test.Reply {
+	n, c := s.node, s.node.cluster
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for n.paused && !s.closed {
+		c.changed.Wait()
+	}
+	c.holdElections()
+	switch {
+	case s.closed:
+		return nil
+	case r.Code == v09test.Register:
+		if !n.connected() || !c.hasQuorum() || !c.leader.connected() {
+			return &v09test.Reply{Status: notAccepted}
+		}
+		return s.forward(r)
+	case r.Code == wiretest.SendMessages, r.Code == v09test.StoreConsumerOffset, r.Code == v09test.DeleteConsumerOffset:
+		return s.writePartition(r)
+	case v09test.IsWrite(r.Code):
+		return s.writeMetadata(r)
+	}
+	return s.read(r)
+}
+
+// forward passes a request to the server. If that fails, it closes the session.
+func (s *session) forward(r v09test.Request) *v09test.Reply {
+	if s.storage == nil {
+		socket, err := net.Dial("tcp", s.node.cluster.storage)
+		if err != nil {
+			s.close()
+			return nil
+		}
+		s.storage = v09test.NewConn(socket)
+	}
+	reply, err := s.storage.Exchange(r)
+	if err != nil {
+		s.close()
+		return nil
+	}
+	return &reply
+}
+
+// admit reports whether the node can commit a write for which holder is responsible. If
+// not, it returns the refusal. A node that accepts a write without a quorum stays silent.
+func (s *session) admit(holder *Node, heldBefore bool) (refusal *v09test.Reply, ok bool) {
+	switch n := s.node; {
+	case n.cutOff && heldBefore, n == holder && !n.cluster.hasQuorum():
+		return nil, false
+	case n.cutOff, n != holder:
+		return &v09test.Reply{Status: notAccepted}, false
+	}
+	return nil, true
+}
+
+func (s *session) writeMetadata(r v09test.Request) *v09test.Reply {
+	n, h := s.node, &s.node.cluster.history
+	if refusal, ok := s.admit(n.cluster.leader, n.wasLeader); !ok {
+		return refusal
+	}
+	h.revisions = h.revisions.with(h.revisions.latest()+1, n)
+	if r.Code == wiretest.DeleteToken {
+		return &v09test.Reply{Status: resourceNotFound, Committed: true} // the fake server keeps all tokens
+	}
+	reply := s.forward(r)
+	if r.Code == wiretest.CreateTopic && reply != nil && reply.Status == 0 {
+		h.created(createdTopic(r.Body))
+	}
+	return reply
+}
+
+func (s *session) writePartition(r v09test.Request) *v09test.Reply {
+	n, c, p := s.node, s.node.cluster, target(r)
+	if !c.history.hasTopic(n, p) && n != c.primary {
+		return &v09test.Reply{Status: resourceNotFound}
+	}
+	if r.Code == v09test.StoreConsumerOffset {
+		// The server checks the offset before it checks whether it is the primary.
+		first := s.poll(r, p, wiretest.PollBody(p.stream, p.topic, p.id, wiretest.ByOffset, 0, 1))
+		switch {
+		case first == nil:
+			return nil
+		case first.Status != 0:
+			return &v09test.Reply{Status: resourceNotFound}
+		case isEmptyLog(first.Body):
+			return &v09test.Reply{Status: invalidOffset}
+		}
+	}
+	if refusal, ok := s.admit(c.primary, n.wasPrimary); !ok {
+		return refusal
+	}
+	if r.Code != wiretest.SendMessages {
+		if ends := c.history.ends[p]; len(ends) > 0 {
+			c.history.ends[p] = ends.with(ends.latest(), n)
+		}
+		return &v09test.Reply{}
+	}
+	if d := c.delayed; d != nil && d.topic == p.topic {
+		c.delayed, d.request, d.storage, s.storage = nil, r, s.storage, nil
+		s.close()
+		close(d.taken)
+		return nil
+	}
+	reply := s.forward(r)
+	c.recordSend(r, reply)
+	return reply
+}
+
+// recordSend adds a send that the primary has committed to the history. It needs mu.
+func (c *Cluster) recordSend(r v09test.Request, reply *v09test.Reply) {
+	if reply == nil {
+		return
+	}
+	if end, ok := endAfterSend(r.Body, reply.Body); ok {
+		c.history.ends[target(r)] = c.history.ends[target(r)].with(end, c.primary)
+	}
+}
+
+func (s *session) read(r v09test.Request) *v09test.Reply {
+	n, c := s.node, s.node.cluster
+	if r.Code == wiretest.PollMessages {
+		if !c.history.hasTopic(n, target(r)) {
+			return &v09test.Reply{Status: topicNotFound}
+		}
+		return s.poll(r, target(r), r.Body)
+	}
+	reply := s.forward(r)
+	if reply == nil || reply.Status != 0 {
+		return reply
+	}
+	switch r.Code {
+	case wiretest.GetClusterMetadata:
+		leader := c.leader
+		if n.cutOff && n.wasLeader {
+			leader = n
+		}
+		reply.Body = describeCluster(c.nodes, leader)
+	case wiretest.GetTopics:
+		reply.Body = c.history.topicList(n, target(r).stream, reply.Body)
+	case wiretest.GetTopic:
+		p := target(r)
+		if !c.history.hasTopic(n, p) {
+			reply.Body = nil
+		}
+		limitStatistics(reply.Body, func(id uint32) (uint64, bool) {
+			return c.history.ends[partition{p.stream, p.topic, id}].seenBy(n)
+		})
+	}
+	return reply
+}
+
+// poll reads the part of a log that the node has applied, in the session of request r.
+func (s *session) poll(r v09test.Request, p partition, body []byte) *v09test.Reply {
+	r.Code, r.Body = wiretest.PollMessages, body
+	reply := s.forward(r)
+	if end, stale := s.node.cluster.history.ends[p].seenBy(s.node); stale && reply != nil && reply.Status == 0 {
+		reply.Body = limitPoll(reply.Body, end)
+	}
+	return reply
+}
+
+// delayedSend is a send that commits after its connection has been closed.
+type delayedSend struct {
+	topic   string
+	taken   chan struct{}
+	request v09test.Request
+	storage *v09test.Conn
+}
+
+// DelaySend holds back the next send to a topic until commit is called. See
+// iggytest.FakeNodes.DelaySend.
+func (c *Cluster) DelaySend(topic string) (taken <-chan struct{}, commit func()) {
+	d := &delayedSend{topic: topic, taken: make(chan struct{})}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.delayed = d
+	return d.taken, sync.OnceFunc(func() {
+		<-d.taken
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		defer func() { _ = d.storage.Close() }()
+		reply, err := d.storage.Exchange(d.request)
+		if err != nil {
+			return
+		}
+		c.recordSend(d.request, &reply)
+		for s := range c.primary.sessions {
+			c.running.Go(func() { _, _ = s.client.Write(reply.Bytes(d.request)) })
+		}
+	})
+}

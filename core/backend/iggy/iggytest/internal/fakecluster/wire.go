@@ -1,0 +1,113 @@
+package fakecluster
+
+import (
+	"encoding/binary"
+	"fmt"
+	"net/netip"
+
+	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/internal/v09test"
+	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/wiretest"
+)
+
+var le = binary.LittleEndian
+
+// pollPrefix is the length of a poll response without messages: partition, current offset, count.
+const pollPrefix = 16
+
+// reader consumes a request body. It returns zero bytes past the end.
+type reader []byte
+
+func (r *reader) take(n int) []byte {
+	b := make([]byte, n)
+	*r = (*r)[copy(b, *r):]
+	return b
+}
+
+func (r *reader) u32() uint32  { return le.Uint32(r.take(4)) }
+func (r *reader) name() string { return string(r.take(int(r.take(1)[0]))) }
+
+func (r *reader) identifier() string {
+	r.take(1) // kind
+	return r.name()
+}
+
+// target returns the partition that a request names. What it does not name is zero.
+func target(request v09test.Request) partition {
+	r := reader(request.Body)
+	switch request.Code {
+	case wiretest.SendMessages:
+		r.u32() // length
+	case wiretest.PollMessages, v09test.StoreConsumerOffset, v09test.DeleteConsumerOffset:
+		r.take(1) // kind of consumer
+		r.identifier()
+	}
+	p := partition{stream: r.identifier(), topic: r.identifier()}
+	if r.take(1); request.Code == wiretest.SendMessages {
+		r.take(1) // length of the partitioning
+	}
+	p.id = r.u32()
+	return p
+}
+
+func createdTopic(body []byte) (stream, topic string) {
+	r := reader(body)
+	stream = r.identifier()
+	r.u32() // partitions
+	return stream, r.name()
+}
+
+// endAfterSend returns the log end offset that a confirmation implies.
+func endAfterSend(request, confirmation []byte) (end uint64, ok bool) {
+	const baseAt = 16
+	if len(confirmation) < baseAt+8 {
+		return 0, false
+	}
+	count := le.Uint32(request[le.Uint32(request):]) // the last field that the length covers
+	return le.Uint64(confirmation[baseAt:]) + uint64(count), true
+}
+
+func isEmptyLog(polled []byte) bool { return len(polled) == pollPrefix && le.Uint64(polled[4:]) == 0 }
+
+// limitPoll rewrites a poll response for a log that ends at an offset.
+func limitPoll(polled []byte, end uint64) []byte {
+	messages, _ := v09test.ParseBatches(polled[pollPrefix:])
+	limited, count := polled[:pollPrefix:pollPrefix], uint32(0)
+	for i, m := range messages {
+		if m.Offset < end {
+			limited, count = v09test.AppendBatch(limited, messages[i:i+1]), count+1
+		}
+	}
+	le.PutUint64(limited[4:], max(end, 1)-1)
+	le.PutUint32(limited[12:], count)
+	return limited
+}
+
+// limitStatistics rewrites the partitions of a GetTopic response for which end is stale.
+func limitStatistics(topic []byte, end func(partition uint32) (end uint64, stale bool)) {
+	const countAt, entrySize, currentAt, messagesAt = 12, 40, 16, 32
+	if len(topic) == 0 {
+		return
+	}
+	for entries := topic[len(topic)-entrySize*int(le.Uint32(topic[countAt:])):]; len(entries) > 0; entries = entries[entrySize:] {
+		if end, stale := end(le.Uint32(entries)); stale {
+			le.PutUint64(entries[currentAt:], max(end, 1)-1)
+			le.PutUint64(entries[messagesAt:], min(end, le.Uint64(entries[messagesAt:])))
+		}
+	}
+}
+
+// describeCluster encodes the response to GetClusterMetadata.
+func describeCluster(nodes []*Node, leader *Node) []byte {
+	text := func(b []byte, s string) []byte { return append(le.AppendUint32(b, uint32(len(s))), s...) }
+	b := le.AppendUint32(text(nil, "iggy-cluster"), uint32(len(nodes)))
+	for i, n := range nodes {
+		at := netip.MustParseAddrPort(n.Address())
+		b = le.AppendUint16(text(text(b, fmt.Sprint("n", i)), at.Addr().String()), at.Port())
+		role := byte(1)
+		if n == leader {
+			role = 0
+		}
+		b = append(b, 0, 0, 0, 0, 0, 0, role, 0) // three other ports, role, status
+	}
+	return b
+}
