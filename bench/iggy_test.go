@@ -21,7 +21,7 @@ func iggyAddress(server *iggytest.Process) string {
 // A gateway over an Iggy server is compared with the SDK over the same server,
 // figure by figure.
 func TestAgainstTheSDK(t *testing.T) {
-	server := iggytest.Real(t)
+	server := iggytest.Real(t, iggytest.At(iggytest.V08))
 	gateway := gatewaytest.Start(t, gatewaytest.Iggy(server.Address(), "kafka"))
 	out := filepath.Join(t.TempDir(), "out.json")
 	require.NoError(t, run(t.Context(), []string{
@@ -37,7 +37,7 @@ func TestAgainstTheSDK(t *testing.T) {
 }
 
 func TestNative(t *testing.T) {
-	server := iggytest.Real(t)
+	server := iggytest.Real(t, iggytest.At(iggytest.V08))
 	target, err := newTarget("A", gatewaytest.Start(t, gatewaytest.Iggy(server.Address(), "kafka")), "", cli.Connection{})
 	require.NoError(t, err)
 	o := defaults()

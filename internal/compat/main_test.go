@@ -20,6 +20,7 @@ func TestMain(m *testing.M) {
 	if os.Getenv(roleVariable) == "gateway" {
 		app.Main(gateway.Plugins())
 	}
+	iggytest.SetDefaultVersion(iggytest.V08) // the only server of the first release
 	iggytest.Main(m)
 }
 

@@ -39,6 +39,13 @@ func DefaultVersion() Version {
 	return V08
 }
 
+// SetDefaultVersion is for the TestMain of a package whose tests need one version.
+func SetDefaultVersion(v Version) {
+	if err := os.Setenv("IGGY_TEST_VERSION", string(v)); err != nil {
+		panic(err)
+	}
+}
+
 // VersionOf returns the version of a server of this package.
 func VersionOf(server Addressed) Version { return server.(configured).settings().version }
 

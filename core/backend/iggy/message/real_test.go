@@ -37,7 +37,7 @@ func connect(t *testing.T, server *iggytest.Process) log {
 }
 
 func realLog(t *testing.T) (log, *iggytest.Process) {
-	server := iggytest.Real(t, iggytest.NoFsync())
+	server := iggytest.Real(t, iggytest.At(iggytest.V08), iggytest.NoFsync())
 	l := connect(t, server)
 	_, err := l.client.CreateStream("message")
 	require.NoError(t, err)
