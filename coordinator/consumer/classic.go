@@ -3,6 +3,7 @@ package consumer
 import (
 	"bytes"
 	"cmp"
+	"hash/fnv"
 	"slices"
 	"time"
 
@@ -47,6 +48,11 @@ func (s *state) join(now time.Time, e group.Join) coordinator.JoinResult {
 	if !ok {
 		return refusal(coordinator.InconsistentGroupProtocol)
 	}
+	// A cooperative member that was expelled must learn that it lost its partitions.
+	owns := len(metadata.owned) > 0
+	if m == nil && r.MemberID != "" && owns && !s.invited.has(r.MemberID) {
+		return refusal(coordinator.UnknownMemberID)
+	}
 	p := profile{id: cmp.Or(r.MemberID, e.NewID), instance: valueOr(r.InstanceID, ""), session: r.SessionTimeout}
 	if m != nil {
 		p.instance = m.instance
@@ -58,6 +64,9 @@ func (s *state) join(now time.Time, e group.Join) coordinator.JoinResult {
 		return refusal(code)
 	}
 	if r.MemberID == "" && r.InstanceID == nil && r.RequireMemberID {
+		if owns {
+			s.invited.add(e.NewID)
+		}
 		return coordinator.JoinResult{Code: coordinator.MemberIDRequired, MemberID: e.NewID}
 	}
 	for i := range p.protocols.list {
@@ -67,6 +76,7 @@ func (s *state) join(now time.Time, e group.Join) coordinator.JoinResult {
 		s.restart(m, coordinator.JoinEpoch)
 		metadata.owned = nil
 	}
+	s.invited.remove(p.id)
 	m, reason := s.put(m, p)
 	if reason != "" {
 		s.bump(now, reason)
@@ -81,8 +91,7 @@ func (s *state) join(now time.Time, e group.Join) coordinator.JoinResult {
 }
 
 // classicJoiner returns the member that joins again or is replaced, or nil for a new
-// one. The group does not track the IDs that it hands out, so a dynamic member may
-// join with any ID.
+// one. As in Kafka, a dynamic member may join with an ID that the group does not know.
 func (s *state) classicJoiner(r coordinator.JoinRequest) (*member, coordinator.Code) {
 	if code := group.CheckJoin(s.env.Config, r); code != coordinator.None {
 		return nil, code
@@ -99,6 +108,30 @@ func (s *state) classicJoiner(r coordinator.JoinRequest) (*member, coordinator.C
 		return s.byInstance[*r.InstanceID], coordinator.None
 	}
 	return m, code
+}
+
+// invitations holds the hashes of the last member IDs that were handed to new members
+// who report owned partitions. Some clients report their previous partitions as a hint,
+// and must not be taken for expelled members. One that is forgotten gets a new ID.
+type invitations [32]uint64
+
+func (v *invitations) add(id string) {
+	copy(v[1:], v[:])
+	v[0] = hash(id)
+}
+
+func (v *invitations) has(id string) bool { return slices.Contains(v[:], hash(id)) }
+
+func (v *invitations) remove(id string) {
+	if i := slices.Index(v[:], hash(id)); i >= 0 {
+		v[i] = 0
+	}
+}
+
+func hash(id string) uint64 {
+	h := fnv.New64a()
+	h.Write([]byte(id))
+	return h.Sum64()
 }
 
 // setMetadata completes the profile of a classic member.

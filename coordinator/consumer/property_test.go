@@ -177,6 +177,11 @@ func (s *simulation) act(c *client, loseResponse bool) {
 	s.deliver(effects)
 	switch c.full = loseResponse; {
 	case loseResponse:
+		// The protocol trusts a member's list of owned partitions. After sending one, a
+		// client must not start on partitions of an earlier response.
+		if r.Owned != nil {
+			c.assigned = nil
+		}
 	case response.Code == coordinator.None:
 		if c.epoch = response.Epoch; response.Assignment != nil {
 			c.assigned = response.Assignment

@@ -32,6 +32,7 @@ type state struct {
 	classicMembers int
 	protocols      counts // supported by classic members
 	protocol       string // the last that a classic member was given
+	invited        invitations
 
 	subscriptions map[string]*subscription // by key
 	subscribed    counts                   // topic names, counted over subscriptions
