@@ -43,6 +43,7 @@ func withGateway(t *testing.T, s clienttest.Storage, step string, run func(t *te
 		run(t, s.Start(t, func(c *app.Config) {
 			c.Groups.Coordinator = "durable"
 			c.Storage.Compaction.Interval = 100 * time.Millisecond
+			c.Iggy.Compaction.Interval = 100 * time.Millisecond
 		}))
 	})
 	if !ok {

@@ -63,7 +63,8 @@ type Config struct {
 	// that now end before the last offset it saw, and starts even if the internal
 	// stream has lost records. With false, such partitions reject all requests, and a
 	// loss in the internal stream prevents startup.
-	AcceptTruncation bool `koanf:"accept_truncation"`
+	AcceptTruncation bool       `koanf:"accept_truncation"`
+	Compaction       Compaction `koanf:"compaction"`
 }
 
 // DefaultConfig returns the defaults.
@@ -72,6 +73,7 @@ func DefaultConfig() Config {
 		Config: client.DefaultConfig(), Protocol: protocolAuto, Durability: durabilityWrite,
 		Stream: "kafka", InternalStream: "kafka-gateway", LeaseTime: defaultLeaseTime,
 		SendBytes: 4 << 20, CacheBytes: 64 << 20, FetchCompression: "none", PollInterval: 100 * time.Millisecond,
+		Compaction: defaultCompaction(),
 	}
 }
 
@@ -134,7 +136,7 @@ func (c Config) Validate() error {
 			fault(false, "topic_map", "%s", strings.TrimSpace(line))
 		}
 	}
-	return errors.Join(faults...)
+	return errors.Join(append(faults, c.Compaction.validate())...)
 }
 
 // streamNames checks the names of both streams.

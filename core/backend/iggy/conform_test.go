@@ -63,7 +63,7 @@ func (b *box) open() backend.Backend {
 		s := New(b.cfg, catalog, Options{
 			Now: func() time.Time { return time.Now().Add(ahead) },
 			Log: zaptest.NewLogger(b, zaptest.Level(zap.WarnLevel)), checkpointInterval: 50 * time.Millisecond,
-			commitTimeout: soon, journalPatience: soon,
+			commitTimeout: soon, journalPatience: soon, skipCleanup: true,
 		})
 		err := s.Start(ctx)
 		// On a busy machine, a start can exceed a request timeout that the test has shortened.
@@ -150,15 +150,12 @@ func (b *box) crash() backend.Backend {
 	return ways[b.crashes%len(ways)]()
 }
 
-// Retention cannot be applied at will: the server looks at its logs in its own
-// time, and never deletes the segment that it writes to. retention_test.go has
-// what there is.
 func TestConform(t *testing.T) {
 	t.Parallel()
 	iggytest.EachVersion(t, func(t *testing.T, start iggytest.Start) {
 		backendtest.Conform(t, func(t testing.TB) backendtest.Setup {
 			b := newBox(t, start(t, iggytest.NoFsync()))
-			setup := backendtest.Setup{Backend: b.store, Reopen: b.reopen, Crash: b.crash, KeepsProducers: true}
+			setup := backendtest.Setup{Backend: b.store, Reopen: b.reopen, Crash: b.crash, Retain: b.retain, Compact: b.compact, KeepsProducers: true}
 			if iggytest.VersionOf(b.server) == iggytest.V09Release {
 				setup.Crash = b.killGateway // the suite does not allow the offset gap that a crash of this server leaves
 			}

@@ -19,6 +19,7 @@ import (
 // Clients get past what cannot be read: at the start, in the middle, and at the
 // end of a log, where there is nothing behind it yet.
 func TestClientsPassOverUnreadableOffsets(t *testing.T) {
+	iggytest.Only(t, iggytest.V08)
 	t.Parallel()
 	server := iggytest.StandIn(t)
 	addr := gatewaytest.Start(t, gatewaytest.Iggy(server.Address(), "kafka"), gatewaytest.Config(func(c *app.Config) {

@@ -32,7 +32,7 @@ type Advice struct {
 
 func newInspector(cfg Config, names catalog.Names, server driver.Driver, report func(inspect.Finding)) inspect.Inspector {
 	return inspect.Inspector{
-		Server: server, Client: cfg.Config, Streams: names.Streams(), InternalStream: cfg.InternalStream,
+		Server: server, Client: cfg.Config, Streams: names.Streams(), InternalStream: cfg.InternalStream, KafkaName: names.KafkaName,
 		Durability: cfg.durability(), Report: report,
 	}
 }
@@ -56,8 +56,8 @@ func (s *Store) checkServer(running context.Context) {
 	i.CheckDurability(ctx)
 }
 
-// Inspect checks the server of a configuration as a start does, except for the retention of
-// topics. A gateway may be running meanwhile. On Iggy 0.8 it leaves messages of 256 KiB or
+// Inspect checks the server of a configuration as a start does, and reports the records that
+// are hidden. A gateway may be running meanwhile. On Iggy 0.8 it leaves messages of 256 KiB or
 // more in the topic "check" of the internal stream, if a gateway has used that stream. An
 // error means that the server is unreachable, unsupported or denies access.
 //
@@ -81,6 +81,7 @@ func Inspect(ctx context.Context, cfg Config, users bool, log *zap.Logger) ([]Ad
 		i.CheckUsers(ctx)
 	}
 	i.CheckDurability(ctx)
+	i.CheckCleanup(ctx)
 	return advice, nil
 }
 

@@ -5,6 +5,8 @@ import (
 	"errors"
 
 	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition"
 )
 
 // registerMetrics registers the store's metrics until it is closed. The driver registers
@@ -23,11 +25,20 @@ func (s *Store) registerMetrics() error {
 	gauge := func(name, help string, value func() int64) prometheus.Collector {
 		return prometheus.NewGaugeFunc(prometheus.GaugeOpts(opts(name, help)), func() float64 { return float64(value()) })
 	}
+	perTopic := func(name, help string) *prometheus.Desc {
+		return prometheus.NewDesc("kafka_gateway_iggy_"+name, help, []string{"topic"}, nil)
+	}
 	all := []prometheus.Collector{
 		counter("unreadable_messages_total", "Iggy messages skipped for consumers because they could not be read.", s.logs.Skipped),
 		counter("repaired_batches_total", "Batches sent again because the Iggy server acknowledged them but could not read them back.", s.logs.Resent),
 		gauge("cache_bytes", "Memory used by the cache of recently produced batches, limited by iggy.cache_bytes.", s.cache.Bytes),
 		gauge("refused_partitions", "Partitions that are not served because they lost records: they end before the last offset that the gateway saw.", s.logs.Truncated),
+		gauge("compaction_state_bytes", "Memory used by the lists of offsets that compaction hides, limited to a quarter of iggy.compaction.memory.", s.logs.CompactionStateBytes),
+		hiddenCollector{
+			logs:    s.logs,
+			records: perTopic("hidden_records", "Records that compaction, retention or DeleteRecords hide from Kafka clients, and that Iggy still stores and shows to native clients."),
+			bytes:   perTopic("hidden_bytes", "Estimated disk space of the hidden records."),
+		},
 	}
 	var errs []error
 	for _, c := range all {
@@ -40,4 +51,30 @@ func (s *Store) registerMetrics() error {
 		}
 	})
 	return errors.Join(errs...)
+}
+
+// hiddenCollector reports the topics that have hidden records.
+type hiddenCollector struct {
+	logs           *partition.Logs
+	records, bytes *prometheus.Desc
+}
+
+func (c hiddenCollector) Describe(descs chan<- *prometheus.Desc) {
+	descs <- c.records
+	descs <- c.bytes
+}
+
+func (c hiddenCollector) Collect(metrics chan<- prometheus.Metric) {
+	for t := range c.logs.Topics() {
+		var hidden int64
+		for _, p := range t.Partitions {
+			hidden += p.Hidden()
+		}
+		// Offset gaps count as hidden, and the totals may be a little older or newer.
+		messages, bytes := t.Totals()
+		if hidden = min(hidden, messages); hidden > 0 {
+			metrics <- prometheus.MustNewConstMetric(c.records, prometheus.GaugeValue, float64(hidden), t.Info.Name)
+			metrics <- prometheus.MustNewConstMetric(c.bytes, prometheus.GaugeValue, float64(bytes)*float64(hidden)/float64(messages), t.Info.Name)
+		}
+	}
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition"
 	"github.com/iggykafka/gateway/core/backend/iggy/journal"
 	"github.com/iggykafka/gateway/core/topicconfig"
 )
@@ -41,6 +42,10 @@ type Options struct {
 
 	// skipChecks omits the checks of the server after the start.
 	skipChecks bool
+	// skipCleanup omits compaction and retention in the background.
+	skipCleanup bool
+	// keepBytes is cleaner.Options.KeepBytes.
+	keepBytes int64
 	// checkpointInterval is the time between two checkpoints of log end offsets.
 	checkpointInterval time.Duration
 	// commitTimeout is how long an offset commit waits for a server that does not respond.
@@ -72,6 +77,7 @@ func (o Options) withDefaults() Options {
 	}
 	o.ProducerExpiration = cmp.Or(o.ProducerExpiration, 24*time.Hour)
 	o.checkpointInterval = cmp.Or(o.checkpointInterval, 5*time.Second)
+	o.keepBytes = cmp.Or(o.keepBytes, partition.RebuildBytes)
 	o.commitTimeout = cmp.Or(o.commitTimeout, 2*time.Second)
 	o.maxJournalBytes = cmp.Or(o.maxJournalBytes, metastore.DefaultMaxBytes)
 	return o

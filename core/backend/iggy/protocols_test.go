@@ -101,7 +101,7 @@ func TestDurabilityOfTopics(t *testing.T) {
 		require.NoError(t, b.store.server.CreateTopic(t.Context(), driver.Topic{Stream: "kafka", Name: "unsafe"}, unsafe))
 		advice, err = Inspect(t.Context(), b.cfg, false, nil)
 		require.NoError(t, err)
-		require.Len(t, advice, 1)
+		require.Len(t, advice, 2, "the second says that the gateway does not apply the retention of a native topic")
 		require.True(t, advice[0].Serious)
 		require.Contains(t, advice[0].Fields, zap.Strings("topics", []string{"kafka/unsafe"}))
 

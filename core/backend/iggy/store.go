@@ -107,6 +107,9 @@ func (s *Store) Start(ctx context.Context) error {
 	s.tasks.Go(func(ctx context.Context) { s.logs.CheckpointEvery(ctx, s.opts.checkpointInterval) })
 	s.log.Info("serving the topics of Iggy", zap.String("stream", s.cfg.Stream), zap.String("internal_stream", s.cfg.InternalStream),
 		zap.String("protocol", string(s.server.Capabilities().Protocol)), zap.Int("topics", len(s.catalog.Cached())), zap.Duration("took", time.Since(began)))
+	if !s.opts.skipCleanup {
+		s.startCleanup()
+	}
 	if !s.opts.skipChecks {
 		s.tasks.Go(s.checkServer)
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/diskguard"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
+	"github.com/iggykafka/gateway/core/backend/iggy/journal"
 )
 
 // beginChange locks admin and makes sure that the cache is current. After an error the
@@ -62,15 +63,13 @@ func (c *Catalog) CreateTopic(ctx context.Context, n backend.NewTopic) (backend.
 	if err := c.checkNew(n, at.Stream); err != nil {
 		return none, err
 	}
-	pending := metastore.PendingKey(at)
-	if _, leftover := c.deps.Meta.Get(pending); leftover || len(n.Overrides) > 0 {
-		if err := c.deps.Meta.SetOverrides(ctx, pending, n.Overrides); err != nil {
-			return none, err
-		}
+	pending := metastore.SetPending(at, n.Overrides)
+	if err := c.deps.Meta.Commit(ctx, []journal.Change{pending}); err != nil {
+		return none, err
 	}
 	if err := c.create(ctx, at, c.settingsOf(n)); err != nil {
-		if len(n.Overrides) > 0 && !errors.Is(err, backend.ErrOutcomeUnknown) {
-			_ = c.deps.Meta.Set(ctx, pending, nil) // otherwise the next start removes it
+		if !errors.Is(err, backend.ErrOutcomeUnknown) {
+			_ = c.deps.Meta.Set(ctx, pending.Key, nil) // otherwise the next start removes it
 		}
 		return none, c.changeError(n.Name, err)
 	}
@@ -92,9 +91,6 @@ func (c *Catalog) checkNew(n backend.NewTopic, stream string) error {
 	if c.deps.Guard.Failed() { // a partly written entry in its state log keeps the server from starting
 		return diskguard.ErrUnsaved
 	}
-	if err := rejectCompaction(c.deps.Configs, nil, n.Overrides); err != nil {
-		return err
-	}
 	if count, limit := c.cache.count(stream), c.caps.MaxTopics; limit > 0 && count >= limit {
 		return fmt.Errorf("%w: stream %s has %d topics, and Iggy mixes up the data of more than %d; delete some, or map this topic to another stream with iggy.topic_map",
 			backend.ErrTooManyTopics, stream, count, limit)
@@ -108,6 +104,11 @@ func (c *Catalog) settingsOf(n backend.NewTopic) driver.TopicSettings {
 	settings := driver.TopicSettings{Partitions: uint32(n.Partitions), Retention: retentionOf(config, n.Partitions), Durability: c.deps.Durability}
 	if config.Flushes() {
 		settings.Durability = driver.DurabilitySynced
+	}
+	if _, set := n.Overrides[segmentBytes]; set {
+		settings.SegmentSize = uint64(config.SegmentBytes)
+	} else if config.Compact && settings.MaxSize == driver.Unlimited {
+		settings.SegmentSize = uint64(min(config.SegmentBytes, compactedSegmentSize))
 	}
 	return settings
 }
@@ -233,11 +234,8 @@ func (c *Catalog) AlterTopic(ctx context.Context, id uuid.UUID, change func(map[
 		return err
 	}
 	defer c.unlock()
-	overrides, err := change(t.Info.Overrides)
-	if err != nil || maps.Equal(overrides, t.Info.Overrides) {
-		return err
-	}
-	if err := rejectCompaction(c.deps.Configs, t.Info.Overrides, overrides); err != nil {
+	overrides, managed, err := t.alteration(change)
+	if err != nil || maps.Equal(overrides, t.Info.Overrides) && managed == t.Managed {
 		return err
 	}
 	wanted := t.clamp(retentionOf(c.deps.Configs.Resolve(overrides), t.Info.Partitions))
@@ -246,7 +244,11 @@ func (c *Catalog) AlterTopic(ctx context.Context, id uuid.UUID, change func(map[
 			return err
 		}
 	}
-	if err := c.deps.Meta.SetOverrides(ctx, metastore.TopicKey(metastore.KeyConfigs, id), overrides); err != nil {
+	changes := []journal.Change{metastore.SetOverrides(id, overrides)}
+	if managed {
+		changes = append(changes, metastore.SetManaged(id))
+	}
+	if err := c.deps.Meta.Commit(ctx, changes); err != nil {
 		return err
 	}
 	c.markAltered(t.Slot)

@@ -63,7 +63,10 @@ type Partitions interface {
 type Topic struct {
 	Info backend.Topic
 	Listing
-	sizes *sizeCache
+	// Managed is true if the gateway applies the topic's cleanup.policy.
+	Managed bool
+	sizes   *sizeCache
+	totals  *latestTotals
 }
 
 // Listing is what the server's list of topics says about one of them.
@@ -74,10 +77,11 @@ type Listing struct {
 	Retention  driver.Retention
 	Durability driver.Durability
 
-	name       string // in Kafka
-	created    uint64 // µs
-	partitions int32
-	minSize    uint64
+	name        string // in Kafka
+	created     uint64 // µs
+	partitions  int32
+	minSize     uint64
+	segmentSize uint64
 }
 
 // Catalog is the set of topics. It implements backend.Topics, and is safe for concurrent use.
@@ -104,7 +108,7 @@ func New(deps Deps) *Catalog {
 // the journal. It returns the ids of all topics that the journal knows, including those in
 // streams that are not served now. It can be repeated after an error.
 func (c *Catalog) Load(ctx context.Context, partitions Partitions) ([]uuid.UUID, error) {
-	stored, err := c.deps.Meta.TopicEntries()
+	stored, err := metastore.ReadTopicEntries(c.deps.Meta)
 	if err != nil {
 		return nil, err
 	}

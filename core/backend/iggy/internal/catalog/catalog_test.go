@@ -19,7 +19,6 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
 	"github.com/iggykafka/gateway/core/backend/iggy/journal"
-	"github.com/iggykafka/gateway/core/topicconfig"
 )
 
 // The server has another created_at for a topic after its first start, which is
@@ -250,38 +249,6 @@ func TestRetentionIsIggys(t *testing.T) {
 	topic, err = f.find("t2")
 	require.NoError(t, err)
 	require.Equal(t, map[string]string{"retention.bytes": "2147483648", "max.message.bytes": "5"}, topic.Overrides)
-}
-
-// Iggy cannot compact. What an earlier release accepted can be changed in all else,
-// and be given up.
-func TestCompactionIsRefused(t *testing.T) {
-	t.Parallel()
-	f := newFakes(t)
-	var refused *backend.ConfigError
-	for _, policy := range []string{"compact", "compact,delete", " delete , compact"} {
-		_, err := f.CreateTopic(t.Context(), backend.NewTopic{Name: "t", Partitions: 1, Overrides: map[string]string{"cleanup.policy": policy}})
-		require.ErrorAs(t, err, &refused)
-		require.Equal(t, "cleanup.policy", refused.Name)
-		require.Contains(t, refused.Reason, "cannot compact")
-		_, err = f.find("t")
-		require.ErrorIs(t, err, backend.ErrUnknownTopic)
-	}
-	require.Zero(t, f.journal.Keys(metastore.KeyPending), "nothing is left")
-	topic := f.create("t", 1)
-	alter := func(configs map[string]string) error {
-		return f.AlterTopic(t.Context(), topic.ID, func(map[string]string) (map[string]string, error) { return configs, nil })
-	}
-	require.ErrorAs(t, alter(map[string]string{"cleanup.policy": "compact", "retention.ms": "5"}), &refused)
-	now, err := f.find("t")
-	require.NoError(t, err)
-	require.Empty(t, now.Overrides)
-
-	old := map[string]string{"cleanup.policy": "compact"}
-	catalog, err := topicconfig.NewCatalog(nil)
-	require.NoError(t, err)
-	require.NoError(t, rejectCompaction(catalog, old, map[string]string{"cleanup.policy": "compact", "max.message.bytes": "5"}))
-	require.NoError(t, rejectCompaction(catalog, old, map[string]string{}))
-	require.Error(t, rejectCompaction(catalog, old, map[string]string{"cleanup.policy": "compact,delete"}))
 }
 
 // A server that checks sizes in updates too refuses what is below a segment.

@@ -66,7 +66,11 @@ func (c *Catalog) identify(ctx context.Context, s *survey) error {
 		}
 		s.entries[i], s.changes = e, append(s.changes, change)
 		if isNew {
-			s.changes = append(s.changes, c.adoptPending(l.At, e.ID)...)
+			adopted, err := c.adoptPending(l.At, e.ID)
+			if err != nil {
+				return err
+			}
+			s.changes = append(s.changes, adopted...)
 		}
 	}
 	return nil
@@ -90,14 +94,15 @@ func (e entry) driftedTo(created uint64, run string) bool {
 	return created-e.Created <= maxDrift
 }
 
-// adoptPending returns the changes that give a new topic the overrides that CreateTopic stored.
-func (c *Catalog) adoptPending(at driver.Topic, id uuid.UUID) []journal.Change {
+// adoptPending returns the changes for a new topic if CreateTopic has announced it. They give
+// it its overrides, and make it managed.
+func (c *Catalog) adoptPending(at driver.Topic, id uuid.UUID) ([]journal.Change, error) {
 	pending := metastore.PendingKey(at)
-	overrides, ok := c.deps.Meta.Get(pending)
-	if !ok {
-		return nil
+	overrides, err := c.deps.Meta.Overrides(pending)
+	if overrides == nil || err != nil {
+		return nil, err
 	}
-	return []journal.Change{{Key: metastore.TopicKey(metastore.KeyConfigs, id), Value: overrides}, {Key: pending}}
+	return []journal.Change{metastore.SetOverrides(id, overrides), metastore.SetManaged(id), {Key: pending}}, nil
 }
 
 // remember keeps the entries of a survey. It returns the ids of the topics whose slots

@@ -72,8 +72,8 @@ func (n Names) Locate(name string) driver.Topic {
 // errNotMapped is for a topic outside the default stream that the map does not name.
 var errNotMapped = errors.New("not in iggy.topic_map")
 
-// kafkaName returns the Kafka name of an Iggy topic, or why it has none.
-func (n Names) kafkaName(at driver.Topic) (string, error) {
+// KafkaName returns the Kafka name of an Iggy topic, or why it has none.
+func (n Names) KafkaName(at driver.Topic) (string, error) {
 	if name, ok := n.toKafka[at]; ok {
 		return name, nil
 	}

@@ -25,6 +25,7 @@ const maxSurveys = 20
 type survey struct {
 	listings []Listing      // of the topics that Kafka clients see
 	entries  []entry        // of each listing
+	totals   []totals       // of each listing
 	counts   map[string]int // of all topics, by stream
 	changes  []journal.Change
 }
@@ -53,6 +54,9 @@ func (c *Catalog) refreshLocked(ctx context.Context) error {
 			return err
 		}
 		changed = true
+	}
+	for i, t := range topics {
+		t.totals.Store(&s.totals[i])
 	}
 	replaced := c.remember(s)
 	if changed {
@@ -95,7 +99,7 @@ func (c *Catalog) list(ctx context.Context) (*survey, error) {
 		s.counts[stream] = len(topics)
 		for _, t := range topics {
 			at := driver.Topic{Stream: stream, Name: t.Name}
-			name, err := c.deps.Names.kafkaName(at)
+			name, err := c.deps.Names.KafkaName(at)
 			switch {
 			case errors.Is(err, errNotMapped):
 			case err != nil:
@@ -107,8 +111,9 @@ func (c *Catalog) list(ctx context.Context) (*survey, error) {
 				s.listings = append(s.listings, Listing{
 					At: at, Slot: metastore.Slot{Stream: stream, Number: t.Id},
 					Retention: driver.Retention{Expiry: t.MessageExpiry, MaxSize: t.MaxTopicSize}, Durability: t.Durability,
-					name: name, created: t.CreatedAt, partitions: int32(t.PartitionsCount), minSize: t.MinSize,
+					name: name, created: t.CreatedAt, partitions: int32(t.PartitionsCount), minSize: t.MinSize, segmentSize: t.SegmentSize,
 				})
+				s.totals = append(s.totals, totals{signed(t.MessagesCount), signed(t.Size)})
 			}
 		}
 	}
@@ -127,12 +132,13 @@ func (c *Catalog) describe(l Listing, id uuid.UUID) (*Topic, error) {
 		actual.MaxSize = wanted.MaxSize // at most, the driver has raised it to the minimum
 	}
 	overrides := visibleOverrides(c.deps.Configs, stored, l.partitions, actual)
+	_, managed := c.deps.Meta.Get(metastore.TopicKey(metastore.KeyManaged, id))
 	return &Topic{
 		Info: backend.Topic{
 			Name: l.name, ID: id, Partitions: l.partitions,
 			Overrides: overrides, Config: c.deps.Configs.Resolve(overrides),
 		},
-		Listing: l, sizes: &sizeCache{},
+		Listing: l, Managed: managed, sizes: &sizeCache{}, totals: &latestTotals{},
 	}, nil
 }
 

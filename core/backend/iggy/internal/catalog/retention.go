@@ -7,7 +7,6 @@ import (
 
 	iggcon "github.com/apache/iggy/foreign/go/contracts"
 
-	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/topicconfig"
 )
@@ -17,6 +16,7 @@ const (
 	retentionMs    = "retention.ms"
 	retentionBytes = "retention.bytes"
 	cleanupPolicy  = "cleanup.policy"
+	segmentBytes   = "segment.bytes"
 )
 
 const (
@@ -49,16 +49,6 @@ func retentionOf(c topicconfig.Config, partitions int32) driver.Retention {
 func (l Listing) clamp(r driver.Retention) driver.Retention {
 	r.MaxSize = max(r.MaxSize, l.minSize)
 	return r
-}
-
-// rejectCompaction returns an error if a topic would become compacted. Iggy cannot remove
-// single records, so the topic would grow forever. A policy that an earlier release
-// accepted stays, and does not block other changes.
-func rejectCompaction(configs Resolver, present, wanted map[string]string) error {
-	if !configs.Resolve(wanted).Compact || configs.Resolve(present).Compact && present[cleanupPolicy] == wanted[cleanupPolicy] {
-		return nil
-	}
-	return &backend.ConfigError{Name: cleanupPolicy, Reason: "the Iggy server cannot compact a topic; set it to delete, or keep such topics in a gateway with storage.backend: embedded"}
 }
 
 // visibleOverrides returns the overrides that clients see. They are the stored ones, except

@@ -3,7 +3,6 @@ package catalog
 import (
 	"context"
 	"fmt"
-	"math"
 	"slices"
 	"sync"
 	"time"
@@ -37,24 +36,31 @@ func (c *Catalog) Sizes(ctx context.Context, id uuid.UUID) ([]int64, error) {
 		return sizes, nil
 	}
 	began := time.Now()
-	details, err := c.deps.Server.Topic(ctx, t.At)
-	switch {
-	case driver.IsMissing(err):
-		c.Invalidate(id)
-		return nil, fmt.Errorf("%w: %w", backend.ErrUnknownTopic, err)
-	case driver.Code(err) != 0:
-		return nil, fmt.Errorf("%w: sizes of topic %s: %w", backend.ErrStorage, t.At.Name, err)
-	case err != nil:
+	details, err := c.details(ctx, t)
+	if err != nil {
 		return nil, err
 	}
 	sizes := make([]int64, t.Info.Partitions)
 	for _, p := range details.Partitions {
 		if int64(p.Id) < int64(len(sizes)) {
-			sizes[p.Id] = int64(min(p.SizeBytes, math.MaxInt64))
+			sizes[p.Id] = signed(p.SizeBytes)
 		}
 	}
 	t.sizes.set(slices.Clone(sizes), began)
 	return sizes, nil
+}
+
+// details asks the server about a topic's partitions.
+func (c *Catalog) details(ctx context.Context, t *Topic) (driver.TopicDetails, error) {
+	details, err := c.deps.Server.Topic(ctx, t.At)
+	switch {
+	case driver.IsMissing(err):
+		c.Invalidate(t.Info.ID)
+		err = fmt.Errorf("%w: %w", backend.ErrUnknownTopic, err)
+	case driver.Code(err) != 0:
+		err = fmt.Errorf("%w: sizes of topic %s: %w", backend.ErrStorage, t.At.Name, err)
+	}
+	return details, err
 }
 
 type sizeCache struct {

@@ -53,6 +53,9 @@ type Log interface {
 	// Scan visits the stored messages between two offsets in order, hidden ones
 	// included, until visit returns false. A record's key is valid during the call.
 	Scan(ctx context.Context, from, to int64, visit func(Record) bool) error
+	// FirstAppended returns when the first message between two offsets was appended, in
+	// ms since the epoch.
+	FirstAppended(ctx context.Context, from, to int64) (ms int64, found bool, err error)
 	// AppendedSince returns the first offset that was appended at or after a time in
 	// ms since the epoch, or the log end offset.
 	AppendedSince(ctx context.Context, ms int64) (int64, error)
@@ -71,19 +74,26 @@ type Log interface {
 	DeleteSegment(ctx context.Context) error
 }
 
-// ErrStale means that a log was truncated or deleted during a pass.
+// ErrStale means that a log was truncated, deleted or reconfigured during a pass.
 var ErrStale = errors.New("the log changed during compaction")
 
 // Partition is a log with its settings.
 type Partition struct {
-	ID     backend.Partition
-	Topic  string
+	ID    backend.Partition
+	Topic string
+	Log   Log
+	// Settings returns the current settings. A round can take long, and clients may
+	// change them meanwhile.
+	Settings func() Settings
+}
+
+// Settings say what the cleaner may do with a partition.
+type Settings struct {
 	Config topicconfig.Config
 	// SegmentSize is the size at which the server seals a segment. It is 0 if the
 	// cleaner must not delete segments: the server cannot do it safely, or deletes
 	// segments of this topic by itself.
 	SegmentSize int64
-	Log         Log
 }
 
 // Options configure a Cleaner.
@@ -139,7 +149,7 @@ func (c *Cleaner) Round(ctx context.Context, partitions []Partition) {
 	c.notes = make(map[backend.Partition]*notes, len(known))
 	for _, p := range partitions {
 		before := p.Log.State()
-		if !p.Config.Compact && p.SegmentSize == 0 && before.End() == 0 {
+		if s := p.Settings(); !s.Config.Compact && s.SegmentSize == 0 && before.End() == 0 {
 			continue
 		}
 		n := known[p.ID]
@@ -166,7 +176,7 @@ func (c *Cleaner) clean(ctx context.Context, p Partition, n *notes, stateLimit i
 	extent, err := p.Log.Extent(ctx)
 	switch {
 	case err != nil:
-	case p.Config.Compact:
+	case p.Settings().Config.Compact:
 		err = c.compact(ctx, p, n, state, extent, stateLimit)
 	case state.End() > 0 && state.End() <= extent.Start:
 		err = p.Log.SaveState(ctx, state, nil) // the topic was compacted once
@@ -182,7 +192,8 @@ func (c *Cleaner) report(ctx context.Context, p Partition, err error) {
 	switch now := c.opts.Now(); {
 	case errors.Is(err, errStateTooLarge):
 		c.opts.Log.Warn("compaction is paused for a partition; reads continue. Raise iggy.compaction.memory, or use more partitions", fields...)
-	case errors.Is(err, ErrStale), errors.Is(err, backend.ErrUnknownTopic), errors.Is(err, backend.ErrUnavailable):
+	case errors.Is(err, ErrStale), errors.Is(err, backend.ErrUnknownTopic), errors.Is(err, backend.ErrUnavailable),
+		errors.Is(err, backend.ErrOffsetOutOfRange):
 	case now.Sub(c.loggedAt) >= time.Minute:
 		c.loggedAt = now
 		c.opts.Log.Warn("compaction failed; will retry", fields...)

@@ -129,6 +129,15 @@ func TestPassOverTruncatedLogIsNotSaved(t *testing.T) {
 	})
 }
 
+func TestPolicyChangeDuringPass(t *testing.T) {
+	bubble(t, 0, func(r *rig) {
+		r.send(value("a"), value("a"))
+		r.before = func() error { r.cfg.Compact = false; return nil }
+		r.after(time.Hour)
+		require.Len(r, r.visible(), 2)
+	})
+}
+
 func TestStateOfFormerlyCompactedTopic(t *testing.T) {
 	bubble(t, 0, func(r *rig) {
 		r.send(value("a"), value("a"))
@@ -167,6 +176,7 @@ func TestDeletesLeadingSegments(t *testing.T) {
 
 		r.blocked = false
 		r.after(longBackoff)
+		r.after(time.Minute)
 		r.after(time.Minute)
 		require.Equal(r, []int64{native, r.end - 1}, r.offsets())
 		require.InDelta(r, native-15, r.stored(), 10)

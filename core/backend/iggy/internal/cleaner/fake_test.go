@@ -116,6 +116,14 @@ func (l *fakeLog) Scan(_ context.Context, from, to int64, visit func(Record) boo
 	return nil
 }
 
+func (l *fakeLog) FirstAppended(ctx context.Context, from, to int64) (ms int64, found bool, err error) {
+	err = l.Scan(ctx, from, to, func(r Record) bool {
+		ms, found = r.Appended/1000, true
+		return false
+	})
+	return ms, found, err
+}
+
 func (l *fakeLog) AppendedSince(_ context.Context, ms int64) (int64, error) {
 	for _, r := range l.all {
 		if r.Appended/1000 >= ms {
@@ -192,5 +200,6 @@ func (r *rig) restart() {
 // after lets time pass and runs a round.
 func (r *rig) after(d time.Duration) {
 	time.Sleep(d)
-	r.cleaner.Round(r.Context(), []Partition{{Config: r.cfg, SegmentSize: r.segmentSize, Log: r.fakeLog}})
+	settings := func() Settings { return Settings{Config: r.cfg, SegmentSize: r.segmentSize} }
+	r.cleaner.Round(r.Context(), []Partition{{Log: r.fakeLog, Settings: settings}})
 }

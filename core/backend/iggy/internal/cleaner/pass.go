@@ -58,9 +58,13 @@ func (c *Cleaner) compact(ctx context.Context, p Partition, n *notes, old *State
 		}
 		return err
 	}
+	cfg := p.Settings().Config
+	if !cfg.Compact {
+		return ErrStale
+	}
 	if run.newTombstones {
 		// The values that they delete have been visible until now, not just until the pass began.
-		pending = pending.add(horizon{run.keys.End(), compaction.DeleteHorizon(&p.Config, c.opts.Now().UnixMilli())})
+		pending = pending.add(horizon{run.keys.End(), compaction.DeleteHorizon(&cfg, c.opts.Now().UnixMilli())})
 	}
 	next, err := run.hidden.finish(header{clean: run.keys.End(), kept: run.kept, horizons: pending})
 	if err != nil {
@@ -80,26 +84,22 @@ func (c *Cleaner) compact(ctx context.Context, p Partition, n *notes, old *State
 // Iggy's segments are not visible to the gateway. The dirty records count as Kafka's
 // active segment until segment.ms or segment.bytes would have closed it.
 func dirtyEnd(ctx context.Context, p Partition, oldest *oldestDirty, extent Extent, done header, now int64) (int64, error) {
-	cfg, from := &p.Config, max(done.clean, extent.Start)
+	cfg, from := p.Settings().Config, max(done.clean, extent.Start)
 	if from >= extent.End {
 		return from, nil
 	}
 	if !oldest.known || oldest.from != from {
-		*oldest = oldestDirty{}
-		err := p.Log.Scan(ctx, from, extent.End, func(r Record) bool {
-			*oldest = oldestDirty{known: true, from: from, appended: r.Appended / 1000}
-			return false
-		})
-		if err != nil || !oldest.known {
+		appended, found, err := p.Log.FirstAppended(ctx, from, extent.End)
+		if *oldest = (oldestDirty{known: found && err == nil, from: from, appended: appended}); !oldest.known {
 			return from, err
 		}
 	}
-	if now-oldest.appended < compaction.SegmentMs(cfg) && extent.End-from < cfg.SegmentBytes/extent.MeanSize {
+	if now-oldest.appended < compaction.SegmentMs(&cfg) && extent.End-from < cfg.SegmentBytes/extent.MeanSize {
 		return from, nil
 	}
 	// Sizes are in records, which gives the same ratio as bytes at the mean size.
 	due := func(end int64) bool {
-		return end > from && compaction.Plan(*cfg, now, from, slices.Values([]compaction.Segment{
+		return end > from && compaction.Plan(cfg, now, from, slices.Values([]compaction.Segment{
 			{Next: from, Size: min(done.kept, from-extent.Start)},
 			{Next: end, Size: end - from, Created: oldest.appended, MaxTime: oldest.appended},
 		})).Due

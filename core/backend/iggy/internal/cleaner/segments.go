@@ -41,12 +41,12 @@ type reclaim struct {
 
 // deleteSegments deletes leading segments that hold no visible record.
 func (c *Cleaner) deleteSegments(ctx context.Context, p Partition, r *reclaim) error {
-	if p.SegmentSize == 0 {
-		return nil
-	}
 	throttle := compaction.NewThrottle(c.opts.Rate)
 	for range segmentsPerRound {
-		state := p.Log.State()
+		segmentSize, state := p.Settings().SegmentSize, p.Log.State()
+		if segmentSize == 0 {
+			return nil
+		}
 		extent, err := p.Log.Extent(ctx)
 		if err != nil {
 			return err
@@ -59,7 +59,7 @@ func (c *Cleaner) deleteSegments(ctx context.Context, p Partition, r *reclaim) e
 		if c.opts.Now().Before(r.retryAt) {
 			return nil
 		}
-		if err := r.scan(ctx, p, throttle, extent, c.opts.KeepBytes); err != nil || r.segments < emptySegmentsNeeded {
+		if err := r.scan(ctx, p.Log, throttle, extent, segmentSize, c.opts.KeepBytes); err != nil || r.segments < emptySegmentsNeeded {
 			return err
 		}
 		if deleted, err := c.deleteFirst(ctx, p, r, extent.Start); err != nil || !deleted {
@@ -70,15 +70,15 @@ func (c *Cleaner) deleteSegments(ctx context.Context, p Partition, r *reclaim) e
 }
 
 // scan reads on until it has passed enough segments or meets a visible record.
-func (r *reclaim) scan(ctx context.Context, p Partition, throttle *compaction.Throttle, extent Extent, keepBytes int64) error {
+func (r *reclaim) scan(ctx context.Context, log Log, throttle *compaction.Throttle, extent Extent, segmentSize, keepBytes int64) error {
 	hidden := r.state.Cursor(r.next)
 	visible := func(offset int64) bool { return offset >= extent.Start && !hidden.Hides(offset) }
 	end := extent.End - keepBytes/extent.MeanSize
-	if r.segments >= emptySegmentsNeeded || r.blocked && visible(r.next) || r.next >= end || end-r.stored < p.SegmentSize/extent.MeanSize {
+	if r.segments >= emptySegmentsNeeded || r.blocked && visible(r.next) || r.next >= end || end-r.stored < segmentSize/extent.MeanSize {
 		return nil
 	}
-	return scan(ctx, p.Log, throttle, r.next, end, func(m Record) bool {
-		if r.bytes >= p.SegmentSize && m.Appended != r.appended {
+	return scan(ctx, log, throttle, r.next, end, func(m Record) bool {
+		if r.bytes >= segmentSize && m.Appended != r.appended {
 			r.segments, r.bytes = r.segments+1, 0
 		}
 		r.next, r.blocked = m.Offset, visible(m.Offset)
@@ -105,7 +105,7 @@ func (c *Cleaner) deleteFirst(ctx context.Context, p Partition, r *reclaim, star
 		}
 		r.state = next
 	}
-	if stored, err := p.Log.StoredStart(ctx); err != nil || stored != r.stored || p.Log.State() != r.state {
+	if stored, err := p.Log.StoredStart(ctx); err != nil || stored != r.stored || p.Log.State() != r.state || p.Settings().SegmentSize == 0 {
 		return false, err
 	}
 	err := p.Log.DeleteSegment(ctx)

@@ -116,6 +116,10 @@ func (s *State) End() int64 {
 	return s.end
 }
 
+// Covers returns a log end offset that the log has reached. The state is wrong for a
+// log that ends before it.
+func (s *State) Covers() int64 { return max(s.End(), s.progress().clean) }
+
 func (s *State) progress() header {
 	if s == nil {
 		return header{}
@@ -212,6 +216,13 @@ func (s *State) LogStart(deleted, stored int64) int64 {
 		return start
 	}
 	return stored
+}
+
+// Hidden returns the number of stored offsets that clients do not see. Its arguments
+// are those of LogStart.
+func (s *State) Hidden(deleted, stored int64) int64 {
+	start := max(s.LogStart(deleted, stored), stored)
+	return start - stored + s.Count(start)
 }
 
 // builder makes a State from an older one and further hidden offsets.

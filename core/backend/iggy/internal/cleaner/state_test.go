@@ -24,6 +24,9 @@ func TestStoredFormat(t *testing.T) {
 	require.EqualValues(t, 6, s.LogStart(0, 6), "a visible record was deleted")
 	require.EqualValues(t, 7, s.LogStart(7, 16))
 
+	require.EqualValues(t, 11, s.Hidden(0, 4))
+	require.EqualValues(t, 13, s.Hidden(17, 4))
+
 	_, err = Decode([]byte{2})
 	require.ErrorIs(t, err, format.ErrNewer)
 	for _, corrupt := range [][]byte{nil, {0}, storedV1[:7], storedV1[:9], {1, 0, 0, 0, 99}, {1, 0, 0, 0, 0, 1, 0}} {

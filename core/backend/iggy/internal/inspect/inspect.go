@@ -39,6 +39,8 @@ type Inspector struct {
 	// Streams hold the Kafka topics.
 	Streams        []string
 	InternalStream string
+	// KafkaName returns the name under which Kafka clients see a topic.
+	KafkaName func(driver.Topic) (string, error)
 	// Durability is what the configuration asks for.
 	Durability driver.Durability
 	Report     func(Finding)
@@ -101,14 +103,19 @@ func isPublic(ip netip.Addr) bool {
 // CheckRetention checks the retention of topics.
 func (i Inspector) CheckRetention(topics []*catalog.Topic) {
 	limited := false
+	var unmanaged []string
 	for _, t := range topics {
 		if t.Retention.MaxSize == 0 && i.Server.Capabilities().RetentionFaults {
 			i.warn("a topic was created with the server's default size, which Iggy reads as 0 after a restart: its cleaner deletes all but the last segment of each partition; set retention.bytes of the topic, -1 for no limit",
 				zap.String("topic", t.Info.Name))
 		}
+		if !t.Managed {
+			unmanaged = append(unmanaged, t.Info.Name)
+		}
 		limited = limited || catalog.RetentionMs(t.Retention) != -1 || catalog.RetentionBytes(t.Retention, 1) != -1
 	}
+	i.noteUnmanaged(unmanaged)
 	if limited && i.Server.Capabilities().RetentionFaults {
-		i.note("some topics have retention; Iggy applies it to whole segments, and only if data_maintenance.messages.cleaner_enabled is true, which the gateway cannot see")
+		i.note("some topics have retention; Iggy frees their disk space in whole segments, and only if data_maintenance.messages.cleaner_enabled is true, which the gateway cannot see")
 	}
 }

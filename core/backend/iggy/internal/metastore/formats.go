@@ -43,6 +43,14 @@ func checkFormat(key string, value []byte) error {
 		if err := format.WriterFences.Check(value); err != nil {
 			return fmt.Errorf("key %q: %w", key, err)
 		}
+	case KeyManaged:
+		if err := format.RetentionMarker.Check(value); err != nil {
+			return fmt.Errorf("key %q: %w", key, err)
+		}
+	case KeyCompacted:
+		if err := format.CompactionState.Check(value); err != nil {
+			return fmt.Errorf("key %q: %w", key, err)
+		}
 	case KeyEntry:
 		entryKind, name, _ := strings.Cut(rest, "\x00")
 		return format.CheckEntry(entryKind, name, value)

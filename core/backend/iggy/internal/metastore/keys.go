@@ -23,6 +23,8 @@ const (
 	KeyEntry     = "v/"        // kind, 0, name → value of backend.Entries
 
 	KeyConfigs    = "c/" // topic → config overrides
+	KeyManaged    = "r/" // topic → version byte; the gateway applies its cleanup.policy
+	KeyCompacted  = "k/" // topic, partition → offsets that compaction hides
 	KeyEnd        = "e/" // topic, partition → log end offset
 	KeyStart      = "s/" // topic, partition → log start offset for Kafka clients
 	KeySkew       = "l/" // topic, partition → timestamp skew in ms
@@ -34,7 +36,7 @@ const (
 
 // topicPrefixes are the prefixes that a topic id follows. All keys under them are removed
 // with their topic.
-var topicPrefixes = []string{KeyConfigs, KeyEnd, KeyStart, KeySkew, KeyDiscarded, KeyFences, KeyHistory, KeyFailedSend}
+var topicPrefixes = []string{KeyConfigs, KeyManaged, KeyCompacted, KeyEnd, KeyStart, KeySkew, KeyDiscarded, KeyFences, KeyHistory, KeyFailedSend}
 
 // TopicKey returns the key of a topic's value. It is also the prefix of its PartitionKeys.
 func TopicKey(prefix string, id uuid.UUID) string { return prefix + string(id[:]) }

@@ -106,8 +106,11 @@ func chunks(changes []journal.Change) iter.Seq[[]journal.Change] {
 }
 
 // Number returns the value of a key that SetNumber wrote, or 0 if there is none.
-func (s *Store) Number(key string) (int64, error) {
-	b, ok := s.Get(key)
+func (s *Store) Number(key string) (int64, error) { return ReadNumber(s, key) }
+
+// ReadNumber is Store.Number for any view of the journal.
+func ReadNumber(view journal.View, key string) (int64, error) {
+	b, ok := view.Get(key)
 	switch {
 	case !ok:
 		return 0, nil

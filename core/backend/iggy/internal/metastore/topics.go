@@ -9,6 +9,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend/iggy/journal"
 )
 
@@ -33,10 +34,10 @@ type TopicEntry struct {
 	Run string `json:"run,omitempty"`
 }
 
-// TopicEntries returns all entries.
-func (s *Store) TopicEntries() (map[Slot]TopicEntry, error) {
+// ReadTopicEntries returns all entries.
+func ReadTopicEntries(view journal.View) (map[Slot]TopicEntry, error) {
 	all := map[Slot]TopicEntry{}
-	for key, value := range s.Scan(KeyTopic) {
+	for key, value := range view.Scan(KeyTopic) {
 		stream, number, ok := strings.Cut(key[len(KeyTopic):], "\x00")
 		var e TopicEntry
 		if err := json.Unmarshal(value, &e); err != nil || !ok || len(number) != 4 {
@@ -66,16 +67,32 @@ func (s *Store) Overrides(key string) (map[string]string, error) {
 	return overrides, nil
 }
 
-// SetOverrides stores topic config overrides under a key, or deletes it if there are none.
-func (s *Store) SetOverrides(ctx context.Context, key string, overrides map[string]string) error {
+// SetOverrides returns the change that stores a topic's config overrides, or deletes them if
+// there are none.
+func SetOverrides(id uuid.UUID, overrides map[string]string) journal.Change {
+	change := journal.Change{Key: TopicKey(KeyConfigs, id)}
+	if len(overrides) > 0 {
+		change.Value = encodeOverrides(overrides)
+	}
+	return change
+}
+
+// SetPending returns the change that announces the creation of a topic with its overrides.
+func SetPending(t driver.Topic, overrides map[string]string) journal.Change {
+	return journal.Change{Key: PendingKey(t), Value: encodeOverrides(overrides)}
+}
+
+func encodeOverrides(overrides map[string]string) []byte {
 	if len(overrides) == 0 {
-		return s.Set(ctx, key, nil)
+		return []byte("{}")
 	}
-	b, err := json.Marshal(overrides)
-	if err != nil {
-		return err
-	}
-	return s.Set(ctx, key, b)
+	b, _ := json.Marshal(overrides) // strings always encode
+	return b
+}
+
+// SetManaged returns the change that has the gateway apply a topic's cleanup.policy.
+func SetManaged(id uuid.UUID) journal.Change {
+	return journal.Change{Key: TopicKey(KeyManaged, id), Value: []byte{1}}
 }
 
 // RemoveTopics removes everything that is stored under the ids of deleted topics, and then

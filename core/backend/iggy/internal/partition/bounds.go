@@ -199,7 +199,7 @@ func (p *Partition) visible() backend.Bounds {
 	if p.held {
 		end = min(end, p.heldEnd)
 	}
-	return backend.Bounds{Start: min(max(p.start, p.trimmed.Load()), end), End: end}
+	return backend.Bounds{Start: min(p.compacted.Load().LogStart(p.trimmed.Load(), p.start), end), End: end}
 }
 
 // CachedBounds returns the last known bounds that Kafka clients see, without a request.

@@ -40,7 +40,7 @@ func raise(v *atomic.Int64, n int64) {
 
 // knownEnd returns the highest end that this process or the journal knows, or 0.
 func (p *Partition) knownEnd() int64 {
-	return max(p.storedNumber(metastore.KeyEnd, "log end offset"), p.checkpoint.seen.Load(), p.trimmed.Load())
+	return max(p.storedNumber(metastore.KeyEnd, "log end offset"), p.checkpoint.seen.Load(), p.trimmed.Load(), p.compacted.Load().Covers())
 }
 
 func (p *Partition) endChange(end int64) journal.Change {

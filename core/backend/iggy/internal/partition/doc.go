@@ -8,6 +8,7 @@
 //	bounds.go, start.go            the log end and start offsets, as polls show them
 //	truncation.go, checkpoint.go   logs that lose records; end offsets in the journal
 //	trim.go                        DeleteRecords
+//	compaction.go, retention.go    what the cleaner and retention need of a log
 //	epochs.go                      leader epochs
 //
 //	read.go, prefetch.go           Read, from the cache or from polls

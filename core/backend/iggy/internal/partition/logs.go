@@ -202,3 +202,11 @@ func (l *Logs) Truncated() (n int64) {
 	}
 	return n
 }
+
+// CompactionStateBytes returns the size of the lists of offsets that compaction hides.
+func (l *Logs) CompactionStateBytes() (n int64) {
+	for p := range l.all() {
+		n += int64(len(p.compacted.Load().Bytes()))
+	}
+	return n
+}

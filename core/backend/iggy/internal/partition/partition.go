@@ -11,6 +11,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/batchcache"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/cleaner"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/epochs"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/gaps"
@@ -33,14 +34,14 @@ type Partition struct {
 	cache      *batchcache.Partition
 	gaps       gaps.Set
 	fences     fences
-	filter     atomic.Pointer[Filter]
+	compacted  atomic.Pointer[cleaner.State] // the offsets that compaction hides
 	sizes      sizeEstimate
 	prefetcher prefetcher
 	watchers   watch.List
 	checkpoint checkpoint
 	skew       atomic.Int64 // in ms; 0 until it is read from the journal
 
-	// trimmed is the log start offset that DeleteRecords has set, or 0. It is never past
+	// trimmed is the log start offset that DeleteRecords or retention has set, or 0. It is never past
 	// an end offset that the log is known to have had.
 	trimmed  atomic.Int64
 	trimming chan struct{} // a mutex for moving trimmed
@@ -88,6 +89,7 @@ func newPartition(env *shared, id backend.Partition, at driver.Topic) *Partition
 	p.trimmed.Store(p.storedNumber(metastore.KeyStart, "log start offset"))
 	p.loadDiscarded()
 	p.loadFences()
+	p.loadCompacted()
 	p.loadHistory()
 	return p
 }

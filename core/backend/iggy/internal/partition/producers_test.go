@@ -158,8 +158,8 @@ func TestRebuildIsBounded(t *testing.T) {
 				read += int64(a.count)
 			}
 		}
-		require.Greater(t, read, int64(rebuildBytes/size))
-		require.Less(t, read, int64(2*rebuildBytes/size))
+		require.Greater(t, read, int64(RebuildBytes/size))
+		require.Less(t, read, int64(2*RebuildBytes/size))
 		p := f.part(0)
 		require.Less(t, p.writer.producers.Len(), 12)
 		require.NotNil(t, p.writer.producers.Get(13))

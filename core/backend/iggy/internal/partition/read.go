@@ -7,6 +7,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/batchcache"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/cleaner"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/epochs"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/gaps"
@@ -20,26 +21,12 @@ const (
 	maxPollCount = 10_000
 	// pollsPerRead limits how often one read asks the server for more.
 	pollsPerRead = 2
+	// Where compaction has left few records, a read may poll this often and this much.
+	compactedPollsPerRead = 128
+	compactedBytesPerRead = 8 << 20
 	// gapBatchBytes is an upper bound for the size of a batch that stands for a gap.
 	gapBatchBytes = record.HeaderSize + 32
 )
-
-// Filter hides records from Kafka clients, as compaction does. It is immutable.
-type Filter interface {
-	// NextVisible returns the first offset, from the given one, that is not hidden.
-	NextVisible(offset int64) int64
-	// End returns an offset from which nothing is hidden.
-	End() int64
-}
-
-// SetFilter makes later reads and timestamp lookups skip what f hides. nil hides nothing.
-func (p *Partition) SetFilter(f Filter) {
-	if f == nil {
-		p.filter.Store(nil)
-		return
-	}
-	p.filter.Store(&f)
-}
 
 // Read implements backend.Logs.
 func (p *Partition) Read(ctx context.Context, req backend.Read) ([]byte, backend.Bounds, error) {
@@ -48,9 +35,8 @@ func (p *Partition) Read(ctx context.Context, req backend.Read) ([]byte, backend
 		return nil, bounds, err
 	}
 	r := reader{p: p, req: req, end: bounds.End, out: req.Buf[:0], at: req.Offset, history: p.epochHistory(), appendTime: p.logAppendTime()}
-	if f := p.filter.Load(); f != nil {
-		r.filter = *f
-		p.cache.DropBatchesBelow(r.filter.End()) // they are served whole
+	if r.hidden = p.compacted.Load(); r.at < r.hidden.End() {
+		p.cache.DropBatchesBelow(r.hidden.End()) // they are served whole
 	}
 	err = r.run(ctx)
 	if r.polled && p.deleted() { // the messages may be those of a new topic of the same name
@@ -58,7 +44,10 @@ func (p *Partition) Read(ctx context.Context, req backend.Read) ([]byte, backend
 	}
 	r.prefetch()
 	if errors.Is(err, backend.ErrOffsetOutOfRange) {
-		return nil, p.CachedBounds(), err
+		if bounds = p.CachedBounds(); req.Offset < bounds.Start || p.compacted.Load() == r.hidden {
+			return nil, bounds, err
+		}
+		err = nil // the cleaner has hidden and deleted these offsets since the read began
 	}
 	if len(r.out) == 0 {
 		return nil, bounds, err
@@ -76,13 +65,14 @@ type reader struct {
 	req        backend.Read
 	end        int64
 	history    epochs.History // as it was before anything was read
-	filter     Filter         // may be nil
+	hidden     *cleaner.State
 	appendTime bool
 
-	out    []byte
-	at     int64 // the next offset
-	polls  int
-	polled bool // some records did not come from cached batches
+	out         []byte
+	at          int64 // the next offset
+	polls       int
+	polledBytes int64
+	polled      bool // some records did not come from cached batches
 }
 
 func (r *reader) room() int { return r.req.MaxBytes - len(r.out) }
@@ -122,9 +112,31 @@ func (r *reader) run(ctx context.Context) error {
 }
 
 func (r *reader) skipHidden() {
-	if r.filter != nil && r.at < r.end {
-		r.at = min(r.filter.NextVisible(r.at), r.end)
+	if r.at < r.end {
+		r.at = min(r.hidden.NextVisible(r.at), r.end)
 	}
+}
+
+// pollLimit returns where a poll from r.at should end, at until or before a long run of
+// hidden offsets.
+func (r *reader) pollLimit(until int64) int64 {
+	if r.at >= r.hidden.End() {
+		return until
+	}
+	_, next := r.hidden.Span(r.at, min(until, r.at+maxPollCount), cleaner.MaxHidden(r.p.meanSize()))
+	return next
+}
+
+// exhausted reports whether the read has polled enough. A further poll is worth it only if
+// the earlier ones fell well short, which is usual in the compacted part of a log.
+func (r *reader) exhausted() bool {
+	switch {
+	case len(r.out) > r.req.MaxBytes/2:
+		return true
+	case r.at < r.hidden.End():
+		return r.polls >= compactedPollsPerRead || r.polledBytes >= compactedBytesPerRead
+	}
+	return r.polls >= pollsPerRead
 }
 
 // readMessages appends batches that it builds from the messages before until. It reports
@@ -136,11 +148,11 @@ func (r *reader) readMessages(ctx context.Context, until int64) (more bool, err 
 	response, cost := p.cache.TakePolled(r.at)
 	messages := between(response.Messages, r.at, until)
 	if len(messages) == 0 {
-		// A second poll is worth it only if the first fell well short.
-		if r.polls == pollsPerRead || len(r.out) > r.req.MaxBytes/2 {
+		if r.exhausted() {
 			return false, nil
 		}
 		p.seedSizes(ctx)
+		until = r.pollLimit(until)
 		count := pollCount(r.room(), p.sizes.mean(), until-r.at)
 		if count == 0 && len(r.out) > 0 {
 			return false, nil
@@ -160,6 +172,7 @@ func (r *reader) readMessages(ctx context.Context, until int64) (more bool, err 
 			return moved && len(r.out) == 0, nil
 		}
 		cost = responseCost(messages)
+		r.polledBytes += cost
 	}
 	r.polled = true
 	next := offsetOf(&messages[len(messages)-1]) + 1
@@ -177,15 +190,14 @@ func (r *reader) readMessages(ctx context.Context, until int64) (more bool, err 
 	return len(rest) == 0, nil
 }
 
-// dropHidden removes the messages that the filter hides, in place.
+// dropHidden removes the messages that compaction hides, in place.
 func (r *reader) dropHidden(messages []message.Message) []message.Message {
-	if r.filter == nil {
+	if r.at >= r.hidden.End() {
 		return messages
 	}
-	return slices.DeleteFunc(messages, func(m message.Message) bool { return hides(r.filter, offsetOf(&m)) })
+	hidden := r.hidden.Cursor(r.at)
+	return slices.DeleteFunc(messages, func(m message.Message) bool { return hidden.Hides(offsetOf(&m)) })
 }
-
-func hides(f Filter, offset int64) bool { return f.NextVisible(offset) != offset }
 
 // appendBatches appends messages as batches, none of which spans two leader epochs. It
 // returns the messages that do not fit.
@@ -216,7 +228,7 @@ func (r *reader) prefetch() {
 	}
 	readable, gap := p.gaps.After(r.at)
 	if cached, nextCached := p.cache.Find(r.at); !cached && readable == r.at && !p.cache.HasPolled(r.at) {
-		p.prefetch(r.at, pollCount(r.req.MaxBytes, p.sizes.mean(), min(nextCached, gap, r.end)-r.at))
+		p.prefetch(r.at, pollCount(r.req.MaxBytes, p.sizes.mean(), r.pollLimit(min(nextCached, gap, r.end))-r.at))
 	}
 }
 
@@ -273,7 +285,7 @@ func (p *Partition) Available(ctx context.Context, offset, limit int64) (int64, 
 	if err != nil || offset == b.End || limit <= 0 {
 		return 0, b, err
 	}
-	readable, _ := p.gaps.After(offset)
+	readable, _ := p.gaps.After(p.compacted.Load().NextVisible(offset))
 	n := p.cache.EstimateBytes(readable, b.End, p.sizes.mean(), limit)
 	if readable > offset {
 		n += gapBatchBytes

@@ -11,9 +11,9 @@ import (
 )
 
 const (
-	// rebuildBytes and rebuildMessages limit how much of a log's tail is read to recover
+	// RebuildBytes and rebuildMessages limit how much of a log's tail is read to recover
 	// its producers. The oldest batch that is found is read whole.
-	rebuildBytes    = 32 << 20
+	RebuildBytes    = 32 << 20
 	rebuildMessages = 200_000
 	// maxRebuilds is the number of logs that are read for that at a time.
 	maxRebuilds = 4
@@ -95,7 +95,7 @@ func (t *tailReader) read(ctx context.Context, p *Partition, from, to int64) err
 // doubles the limits.
 func (t *tailReader) done() bool {
 	complete := len(t.batches) == 0 || t.batches[len(t.batches)-1].hasFirst
-	over := func(factor int64) bool { return t.bytes >= factor*rebuildBytes || t.count >= factor*rebuildMessages }
+	over := func(factor int64) bool { return t.bytes >= factor*RebuildBytes || t.count >= factor*rebuildMessages }
 	return t.expired || over(1) && complete || over(2)
 }
 

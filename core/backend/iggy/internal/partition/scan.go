@@ -22,7 +22,7 @@ func (p *Partition) chunkSize() int64 {
 }
 
 // Scan visits the messages from one offset up to, but excluding, another, until visit
-// returns false. It reads from Iggy, so it includes what DeleteRecords or a Filter hides. It
+// returns false. It reads from Iggy, so it includes what DeleteRecords or compaction hides. It
 // passes over gaps, and over what retention deletes meanwhile. visit may keep the messages.
 func (p *Partition) Scan(ctx context.Context, from, to int64, visit func(*message.Message) (more bool)) error {
 	for from < to {

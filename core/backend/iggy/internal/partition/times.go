@@ -9,6 +9,7 @@ import (
 	iggcon "github.com/apache/iggy/foreign/go/contracts"
 
 	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/cleaner"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
 	"github.com/iggykafka/gateway/core/backend/iggy/journal"
@@ -71,10 +72,11 @@ func (p *Partition) FindMaxTime(ctx context.Context) (backend.Found, error) {
 
 func (p *Partition) lookUp(ctx context.Context, find func(timeLookup) (backend.Found, error)) (found backend.Found, err error) {
 	for range lookupTries {
-		l := timeLookup{p: p, skew: p.timestampSkew(), appendTime: p.logAppendTime(), filter: p.filter.Load()}
+		l := timeLookup{p: p, skew: p.timestampSkew(), appendTime: p.logAppendTime(), hidden: p.compacted.Load()}
 		if l.Bounds, err = p.Bounds(ctx); err != nil {
 			return NotFound, err
 		}
+		l.Start = min(l.hidden.NextVisible(l.Start), l.End) // Iggy may not store what is before
 		if found, err = find(l); !errors.Is(err, backend.ErrOffsetOutOfRange) {
 			return found, err
 		}
@@ -88,7 +90,7 @@ type timeLookup struct {
 	backend.Bounds
 	skew       int64
 	appendTime bool
-	filter     *Filter
+	hidden     *cleaner.State
 }
 
 // atLeast finds the first record whose timestamp is at least ms.
@@ -139,7 +141,7 @@ func (l timeLookup) largest(ctx context.Context) (backend.Found, error) {
 // scan visits the records from at to end, with their timestamp in ms and their append time
 // in µs, until visit returns false. The first poll is for count messages.
 func (l timeLookup) scan(ctx context.Context, at, end int64, count int, visit func(offset, ms int64, appended uint64) bool) error {
-	for at < end {
+	for at = l.hidden.NextVisible(at); at < end; at = l.hidden.NextVisible(at) {
 		if err := ctx.Err(); err != nil {
 			return err
 		}
@@ -147,9 +149,10 @@ func (l timeLookup) scan(ctx context.Context, at, end int64, count int, visit fu
 		if err != nil {
 			return err
 		}
+		hidden := l.hidden.Cursor(at)
 		for i := range response.Messages {
 			m := &response.Messages[i]
-			if l.filter != nil && hides(*l.filter, offsetOf(m)) {
+			if hidden.Hides(offsetOf(m)) {
 				continue
 			}
 			if ms, err := message.Timestamp(m, l.appendTime); err == nil && !visit(offsetOf(m), ms, m.Header.Timestamp) {

@@ -2,7 +2,6 @@ package retention
 
 import (
 	"context"
-	"math"
 
 	"github.com/iggykafka/gateway/core/backend"
 )
@@ -82,22 +81,15 @@ func (p *partition) enforce(ctx context.Context, log Log, limits Limits, now int
 }
 
 // firstRetained returns the first offset within bounds that was appended at or after a
-// time, and when that was. Without one it returns the end of the bounds.
+// time, and when that was. found is false if no message is left.
 func firstRetained(ctx context.Context, log Log, bounds backend.Bounds, since int64) (offset, appended int64, found bool, err error) {
-	appendedAt := func(from int64) error {
-		appended, found = math.MaxInt64, false
-		return log.Scan(ctx, from, bounds.End, func(m Message) bool {
-			appended, found = m.Appended, true
-			return false
-		})
-	}
-	if err := appendedAt(bounds.Start); err != nil || appended >= since {
+	if appended, found, err = log.FirstAppended(ctx, bounds.Start, bounds.End); err != nil || !found || appended >= since {
 		return bounds.Start, appended, found, err
 	}
 	if offset, err = log.AppendedSince(ctx, since); err != nil {
 		return bounds.Start, 0, false, err
 	}
 	offset = min(max(offset, bounds.Start), bounds.End)
-	err = appendedAt(offset)
+	appended, found, err = log.FirstAppended(ctx, offset, bounds.End)
 	return offset, appended, found, err
 }

@@ -21,12 +21,7 @@ import (
 )
 
 // Message is a stored message.
-type Message struct {
-	Offset int64
-	// Appended is when the server stored it, in ms since the epoch.
-	Appended int64
-	Size     int64
-}
+type Message struct{ Offset, Size int64 }
 
 // Log is one partition.
 type Log interface {
@@ -35,6 +30,9 @@ type Log interface {
 	// Scan visits the stored messages between two offsets in order, until visit
 	// returns false.
 	Scan(ctx context.Context, from, to int64, visit func(Message) bool) error
+	// FirstAppended returns when the first message between two offsets was appended, in
+	// ms since the epoch.
+	FirstAppended(ctx context.Context, from, to int64) (ms int64, found bool, err error)
 	// AppendedSince returns the first offset that was appended at or after a time in
 	// ms since the epoch, or the log end offset.
 	AppendedSince(ctx context.Context, ms int64) (int64, error)
@@ -149,7 +147,8 @@ func (s *topic) refresh(ctx context.Context, t Topic) error {
 }
 
 func (e *Enforcer) report(ctx context.Context, t Topic, err error) {
-	if err == nil || ctx.Err() != nil || errors.Is(err, backend.ErrUnknownTopic) || errors.Is(err, backend.ErrUnavailable) {
+	if err == nil || ctx.Err() != nil || errors.Is(err, backend.ErrUnknownTopic) || errors.Is(err, backend.ErrUnavailable) ||
+		errors.Is(err, backend.ErrOffsetOutOfRange) {
 		return
 	}
 	e.mu.Lock()

@@ -17,6 +17,11 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
+type stored struct {
+	Message
+	Appended int64
+}
+
 // rig is an enforcer with one partition, and that partition's Log.
 type rig struct {
 	*testing.T
@@ -24,7 +29,7 @@ type rig struct {
 	limits   Limits
 	now      int64
 
-	messages      []Message // by offset
+	messages      []stored // by offset
 	stored, start int64
 	loading       bool // the server reports zeros for the partition
 	requests      int
@@ -46,7 +51,7 @@ func (r *rig) end() int64 { return int64(len(r.messages)) }
 
 func (r *rig) send(count int, size int64) {
 	for range count {
-		r.messages = append(r.messages, Message{Offset: r.end(), Appended: r.now, Size: size})
+		r.messages = append(r.messages, stored{Message{Offset: r.end(), Size: size}, r.now})
 	}
 }
 
@@ -90,11 +95,18 @@ func (r *rig) Scan(_ context.Context, from, to int64, visit func(Message) bool) 
 		return err
 	}
 	for _, m := range r.messages[from:to] {
-		if r.read += m.Size; !visit(m) {
+		if r.read += m.Size; !visit(m.Message) {
 			break
 		}
 	}
 	return nil
+}
+
+func (r *rig) FirstAppended(_ context.Context, from, to int64) (int64, bool, error) {
+	if from >= to {
+		return 0, false, nil
+	}
+	return r.messages[from].Appended, true, r.request()
 }
 
 func (r *rig) AppendedSince(_ context.Context, ms int64) (int64, error) {

@@ -1,0 +1,133 @@
+package iggy
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"time"
+
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/cleaner"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/retention"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/tasks"
+	"github.com/iggykafka/gateway/core/backend/internal/compaction"
+)
+
+// Compaction is the section "iggy.compaction": the resources for compacting topics whose
+// cleanup.policy includes "compact".
+type Compaction struct {
+	// Interval is the interval between checks for partitions that are due for compaction
+	// or have segments to delete (default 15s; minimum 100ms).
+	Interval time.Duration `koanf:"interval"`
+	// Memory is the maximum size of the table of record keys that one compaction pass
+	// builds, at 64 bytes per key (default 128MiB; minimum 64KiB). Keys that do not fit
+	// are left for the next pass. The lists of hidden offsets of all partitions may take
+	// another quarter of this.
+	Memory int64 `koanf:"memory"`
+	// Rate is the maximum number of bytes per second that compaction reads from Iggy
+	// (default 64MiB; 0: unlimited).
+	Rate int64 `koanf:"rate_bytes"`
+}
+
+func defaultCompaction() Compaction {
+	return Compaction{Interval: 15 * time.Second, Memory: 128 << 20, Rate: 64 << 20}
+}
+
+// validate accepts a zero interval and memory, which mean the defaults: a program may build
+// a Config without this section.
+func (c Compaction) validate() error {
+	var errs []error
+	if c.Interval != 0 && c.Interval < 100*time.Millisecond {
+		errs = append(errs, errors.New("iggy.compaction.interval: must be at least 100ms"))
+	}
+	if c.Memory != 0 && c.Memory < 64<<10 {
+		errs = append(errs, errors.New("iggy.compaction.memory: must be at least 65536"))
+	}
+	if c.Rate < 0 {
+		errs = append(errs, errors.New("iggy.compaction.rate_bytes: must not be negative; 0 means unlimited"))
+	}
+	return errors.Join(errs...)
+}
+
+// startCleanup runs compaction and retention until the store closes. Each has its own
+// goroutine, because a compaction pass can take much longer than retention may wait.
+func (s *Store) startCleanup() {
+	c, e := s.newCleaner(), retention.New(s.opts.Now, s.log)
+	every := func(interval time.Duration, round func(context.Context)) {
+		s.tasks.Go(func(ctx context.Context) {
+			tasks.Every(ctx, interval, func() bool {
+				round(ctx)
+				return true
+			})
+		})
+	}
+	every(cmp.Or(s.cfg.Compaction.Interval, defaultCompaction().Interval), func(ctx context.Context) { s.compact(ctx, c) })
+	every(retention.Interval, func(ctx context.Context) { s.retain(ctx, e) })
+}
+
+func (s *Store) newCleaner() *cleaner.Cleaner {
+	memory := cmp.Or(s.cfg.Compaction.Memory, defaultCompaction().Memory)
+	return cleaner.New(cleaner.Options{
+		MaxKeys: int(memory / compaction.BytesPerKey), MaxStateBytes: memory / 4, Rate: s.cfg.Compaction.Rate,
+		KeepBytes: s.opts.keepBytes, Now: s.opts.Now, Log: s.log,
+	})
+}
+
+// readyForCleanup reports whether any topic is managed and the topics' configs are current.
+// A native client may have changed a topic's retention.
+func (s *Store) readyForCleanup(ctx context.Context) bool {
+	if s.Healthy(ctx) != nil {
+		return false
+	}
+	for t := range s.logs.Topics() {
+		if t.Managed {
+			return s.catalog.Refresh(ctx, time.Now()) == nil
+		}
+	}
+	return false
+}
+
+// compact runs one round of the cleaner.
+func (s *Store) compact(ctx context.Context, c *cleaner.Cleaner) {
+	if !s.readyForCleanup(ctx) {
+		return
+	}
+	var partitions []cleaner.Partition
+	for t := range s.logs.Topics() {
+		if !t.Managed {
+			continue
+		}
+		for _, p := range t.Partitions {
+			partitions = append(partitions, cleaner.Partition{
+				ID: p.ID(), Topic: t.Info.Name, Log: p.ForCleaner(),
+				Settings: func() cleaner.Settings {
+					now := p.Topic()
+					if now == nil {
+						return cleaner.Settings{}
+					}
+					return cleaner.Settings{Config: now.Info.Config, SegmentSize: s.catalog.DeletableSegmentSize(now.Topic)}
+				},
+			})
+		}
+	}
+	c.Round(ctx, partitions)
+}
+
+// retain runs one round of retention.
+func (s *Store) retain(ctx context.Context, e *retention.Enforcer) {
+	if !s.readyForCleanup(ctx) {
+		return
+	}
+	var topics []retention.Topic
+	for t := range s.logs.Topics() {
+		topic := retention.Topic{
+			ID: t.Info.ID, Name: t.Info.Name, Limits: t.Limits(),
+			Usage: func(ctx context.Context) ([]retention.Usage, error) { return s.catalog.Usage(ctx, t.Topic) },
+		}
+		topic.Messages, topic.Bytes = t.Totals()
+		for _, p := range t.Partitions {
+			topic.Partitions = append(topic.Partitions, p.ForRetention())
+		}
+		topics = append(topics, topic)
+	}
+	e.Round(ctx, topics)
+}

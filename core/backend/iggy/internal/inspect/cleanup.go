@@ -1,0 +1,108 @@
+package inspect
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	"go.uber.org/zap"
+
+	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/cleaner"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
+	"github.com/iggykafka/gateway/core/backend/iggy/journal"
+)
+
+// CheckCleanup names the topics whose retention and compaction the gateway does not apply,
+// and those in which Iggy stores records that Kafka clients do not see. It reads the journal,
+// so it is for use outside the gateway that owns it.
+func (i Inspector) CheckCleanup(ctx context.Context) {
+	unmanaged, hidden, err := i.surveyCleanup(ctx)
+	switch {
+	case errors.Is(err, journal.ErrNoJournal):
+	case err != nil:
+		i.note("the retention and compaction of topics could not be checked; check again", zap.Error(err))
+	}
+	i.noteUnmanaged(unmanaged)
+	if hidden != nil {
+		i.note("records that compaction, retention or DeleteRecords hide from Kafka clients are still on Iggy's disk and visible to native clients; docs/iggy-retention.md says when they are deleted",
+			zap.String("hidden", strings.Join(hidden, ", ")))
+	}
+}
+
+func (i Inspector) noteUnmanaged(topics []string) {
+	if topics != nil {
+		i.note("some topics were created by an earlier release or a native client, so the gateway does not compact them, and only Iggy's own cleaner, if enabled, applies their retention to whole segments; set retention.ms, retention.bytes or cleanup.policy with a Kafka client to have the gateway apply them",
+			zap.String("topics", strings.Join(topics, ", ")))
+	}
+}
+
+func (i Inspector) surveyCleanup(ctx context.Context) (unmanaged, hidden []string, err error) {
+	view, err := journal.Read(ctx, i.Server, i.InternalStream)
+	if err != nil {
+		return nil, nil, err
+	}
+	entries, err := metastore.ReadTopicEntries(view)
+	if err != nil {
+		return nil, nil, err
+	}
+	for _, stream := range i.Streams {
+		topics, err := i.Server.Topics(ctx, stream)
+		if err != nil && !driver.IsMissing(err) {
+			return nil, nil, err
+		}
+		for _, t := range topics {
+			at := driver.Topic{Stream: stream, Name: t.Name}
+			name, err := i.KafkaName(at)
+			if err != nil {
+				continue // Kafka clients do not see it
+			}
+			// A topic without an entry has the zero id, under which nothing is stored.
+			id := entries[metastore.Slot{Stream: stream, Number: t.Id}].ID
+			if _, managed := view.Get(metastore.TopicKey(metastore.KeyManaged, id)); !managed {
+				unmanaged = append(unmanaged, name)
+			}
+			count, err := i.countHidden(ctx, view, at, backend.Partition{Topic: id})
+			if err != nil {
+				return nil, nil, err
+			}
+			if count = min(count, t.MessagesCount); count > 0 {
+				size := float64(t.Size) * float64(count) / float64(t.MessagesCount) / (1 << 20)
+				hidden = append(hidden, fmt.Sprintf("%s: %d of %d records or about %.1f MiB", name, count, t.MessagesCount, size))
+			}
+		}
+	}
+	return unmanaged, hidden, nil
+}
+
+// countHidden returns how many stored messages of a topic are hidden.
+func (i Inspector) countHidden(ctx context.Context, view journal.View, at driver.Topic, p backend.Partition) (count uint64, err error) {
+	if !hasKeys(view, metastore.TopicKey(metastore.KeyStart, p.Topic)) && !hasKeys(view, metastore.TopicKey(metastore.KeyCompacted, p.Topic)) {
+		return 0, nil
+	}
+	details, err := i.Server.Topic(ctx, at)
+	if err != nil {
+		return 0, err
+	}
+	for _, d := range details.Partitions {
+		if d.MessagesCount == 0 {
+			continue
+		}
+		p.Index = int32(d.Id)
+		// The gateway ignores corrupt values too.
+		deleted, _ := metastore.ReadNumber(view, metastore.PartitionKey(metastore.KeyStart, p))
+		stored, _ := view.Get(metastore.PartitionKey(metastore.KeyCompacted, p))
+		state, _ := cleaner.Decode(stored)
+		count += uint64(state.Hidden(deleted, int64(d.CurrentOffset+1-d.MessagesCount)))
+	}
+	return count, nil
+}
+
+func hasKeys(view journal.View, prefix string) bool {
+	for range view.Scan(prefix) {
+		return true
+	}
+	return false
+}
