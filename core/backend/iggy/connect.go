@@ -33,9 +33,13 @@ func dial(ctx context.Context, cfg Config, opts Options) (d driver.Driver, err e
 		}
 	}
 	deps := driver.Options{Log: opts.Log, Metrics: opts.Metrics, PriorityStream: cfg.InternalStream}
-	if protocol == driver.Protocol09 {
+	switch addresses := cfg.Addresses(); {
+	case protocol == driver.Protocol09:
 		d, err = v09.New(cfg.Config, deps)
-	} else {
+	case len(addresses) != 1:
+		err = &driver.ConfigError{Key: "iggy.address", Cause: errors.New("there are no clusters of Iggy 0.8, so give only one address")}
+	default:
+		cfg.Address = addresses[0]
 		d, err = v08.New(cfg.Config, deps)
 	}
 	if err != nil {

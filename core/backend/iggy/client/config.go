@@ -3,8 +3,6 @@ package client
 import (
 	"errors"
 	"math"
-	"net"
-	"strconv"
 	"time"
 )
 
@@ -12,7 +10,8 @@ import (
 // is about connections.
 type Config struct {
 	// Address is the host:port of the Iggy server's TCP listener (default
-	// 127.0.0.1:8090).
+	// 127.0.0.1:8090). For an Iggy 0.9 cluster, list several nodes, separated by commas.
+	// The gateway discovers the others.
 	Address string `koanf:"address"`
 	// Username is the Iggy user that the gateway authenticates as (default iggy, the
 	// root user of a new Iggy server).
@@ -88,9 +87,7 @@ func (c Config) Validate() error {
 			faults = append(faults, errors.New(fault))
 		}
 	}
-	host, port, err := net.SplitHostPort(c.Address)
-	number, notNumber := strconv.ParseUint(port, 10, 16)
-	demand(err == nil && host != "" && notNumber == nil && number > 0, "iggy.address: must be host:port, with a port from 1 to 65535")
+	demand(c.validAddresses(), "iggy.address: must be host:port, with a port from 1 to 65535")
 	if c.Token == "" {
 		demand(c.Username != "" && len(c.Username) <= maxName, "iggy.username: must have 1 to 255 bytes")
 		demand(c.Password != "" && len(c.Password) <= maxName, "iggy.password: must have 1 to 255 bytes")

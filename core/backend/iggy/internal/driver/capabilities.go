@@ -4,6 +4,8 @@ import (
 	"context"
 
 	iggcon "github.com/apache/iggy/foreign/go/contracts"
+
+	"github.com/iggykafka/gateway/core/backend"
 )
 
 // Capabilities describes what only some servers can do, and the faults that only some
@@ -32,6 +34,7 @@ type Capabilities struct {
 	// sealed segments of a topic that was created with the default size.
 	RetentionFaults bool
 
+	Cluster      Cluster
 	Barrier      Barrier
 	Peers        Peers
 	Segments     Segments
@@ -39,10 +42,17 @@ type Capabilities struct {
 	FailedWrites FailedWrites
 }
 
+// Cluster describes a server that has several nodes.
+type Cluster interface {
+	// Status sends no request.
+	Status() backend.StorageNodes
+}
+
 // Barrier is for a server whose polls can lack acknowledged sends.
 type Barrier interface {
 	// Sync returns nil once every later successful poll of a partition shows all sends
-	// that any client had acknowledged before the call.
+	// that any client had acknowledged before the call. A poll that is still short then
+	// proves that the log has lost messages.
 	Sync(ctx context.Context, t Topic, partition uint32) error
 }
 

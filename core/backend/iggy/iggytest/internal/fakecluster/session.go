@@ -193,6 +193,8 @@ func (s *session) read(r v09test.Request) *v09test.Reply {
 			leader = n
 		}
 		reply.Body = describeCluster(c.nodes, leader)
+	case wiretest.GetClients:
+		reply.Body = nil // a real list proves nothing about writes in flight either
 	case wiretest.GetTopics:
 		reply.Body = c.history.topicList(n, target(r).stream, reply.Body)
 	case wiretest.GetTopic:

@@ -19,8 +19,16 @@ import (
 // Protocol makes one attempt, which cfg.ConnectTimeout limits. After a failure it takes
 // up to a second more to check for a TLS mismatch. A *driver.UnsupportedError or a
 // *driver.ConfigError is final. After any other error, the caller can try again.
+//
+// With several addresses, the first server that responds decides.
 func Protocol(ctx context.Context, cfg client.Config) (driver.Protocol, error) {
-	dialer, err := transport.NewDialer(cfg.Address, cfg.TLS)
+	return transport.First(ctx, cfg.Addresses(), func(ctx context.Context, address string) (driver.Protocol, error) {
+		return protocolAt(ctx, address, cfg)
+	})
+}
+
+func protocolAt(ctx context.Context, address string, cfg client.Config) (driver.Protocol, error) {
+	dialer, err := transport.NewDialer(address, cfg.TLS)
 	if err != nil {
 		return "", err
 	}
@@ -28,7 +36,7 @@ func Protocol(ctx context.Context, cfg client.Config) (driver.Protocol, error) {
 	defer cancel()
 	var protocol driver.Protocol
 	err = dialer.Use(attempt, func(c net.Conn) (err error) {
-		protocol, err = prober{dialer, cfg.Address}.identify(attempt, c)
+		protocol, err = prober{dialer, address}.identify(attempt, c)
 		return err
 	})
 	if err != nil {

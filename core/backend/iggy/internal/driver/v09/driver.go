@@ -6,8 +6,9 @@
 //   - frame: the 256-byte header, which later protocols share.
 //   - codec: request and response bodies.
 //   - node: the connections to one server.
-//   - This package: the driver's methods. Every request passes through Driver.exchange,
-//     which chooses the node.
+//   - cluster: the nodes, their leader, and the likely primary of each partition.
+//   - This package: the driver's methods. Driver.exchange chooses the node for a request.
+//     barrier.go and leader.go guard against the stale reads of a cluster.
 package v09
 
 import (
@@ -22,11 +23,12 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend/iggy/client"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/v09/cluster"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/v09/codec"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/v09/node"
 )
 
-// Driver is a driver.Driver for a single server.
+// Driver is a driver.Driver for a single server or a cluster.
 type Driver struct {
 	cfg            client.Config
 	priorityStream string
@@ -34,7 +36,10 @@ type Driver struct {
 	registry       prometheus.Registerer
 	metrics        *node.Metrics
 
-	node       *node.Pool
+	nodes      *cluster.Cluster
+	leader     cluster.Route // of the metadata
+	logs       replicatedLogs
+	lists      topicLists
 	generation atomic.Uint64
 	emptyLogs  emptyLogs
 	readable   readablePartitions
@@ -58,7 +63,7 @@ func New(cfg client.Config, opts driver.Options) (*Driver, error) {
 	d.storeFailures.Interval = time.Minute
 	d.metrics = node.NewMetrics(d.Up)
 	var err error
-	d.node, err = node.New(cfg, node.Options{Log: d.log, Metrics: d.metrics, Generation: &d.generation, Priority: opts.PriorityStream != ""})
+	d.nodes, err = cluster.New(cfg, node.Options{Log: d.log, Metrics: d.metrics, Generation: &d.generation, Priority: opts.PriorityStream != ""})
 	if err != nil {
 		return nil, err
 	}
@@ -72,8 +77,7 @@ func New(cfg client.Config, opts driver.Options) (*Driver, error) {
 
 // Start implements driver.Driver.
 func (d *Driver) Start(ctx context.Context) error {
-	d.node.Start()
-	err := d.node.WaitUp(ctx)
+	err := d.nodes.Start(ctx)
 	if err != nil {
 		d.Close()
 	}
@@ -82,28 +86,33 @@ func (d *Driver) Start(ctx context.Context) error {
 
 // Close implements driver.Driver.
 func (d *Driver) Close() {
-	d.node.Close()
+	d.nodes.Close()
 	if d.registry != nil {
 		d.registry.Unregister(d.metrics)
 	}
 }
 
 // Up implements driver.Driver.
-func (d *Driver) Up() bool { return d.node.Up() }
+func (d *Driver) Up() bool { return d.nodes.Up() }
 
 // Generation implements driver.Driver.
 func (d *Driver) Generation() uint64 { return d.generation.Load() }
 
 // Capabilities implements driver.Driver.
 func (d *Driver) Capabilities() driver.Capabilities {
-	return driver.Capabilities{
+	caps := driver.Capabilities{
 		Protocol:        driver.Protocol09,
 		TestedVersions:  []string{"0.9.0", "0.9.0-edge.5"},
 		TopicDurability: true,
 		SparseOffsets:   true,
-		Peers:           d,
 		Segments:        d,
 	}
+	if d.nodes.Replicated() {
+		caps.StaleReads, caps.Barrier, caps.Cluster = true, d, d.nodes
+	} else {
+		caps.Peers = d // each node of a cluster lists only its own clients
+	}
+	return caps
 }
 
 // Stats implements driver.Driver.
@@ -112,9 +121,9 @@ func (d *Driver) Stats(ctx context.Context) (*iggcon.Stats, error) {
 }
 
 // Locals implements driver.Peers.
-func (d *Driver) Locals() []string { return d.node.Peers() }
+func (d *Driver) Locals() []string { return d.nodes.Nodes()[0].Peers() }
 
 // Clients implements driver.Peers.
 func (d *Driver) Clients(ctx context.Context) ([]string, error) {
-	return query(ctx, d, node.NameGetClients, codec.GetClients(), codec.DecodeClients)
+	return d.clientsAt(ctx, metadata)
 }

@@ -1,6 +1,7 @@
 package v09
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -10,6 +11,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/v09/cluster"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/v09/codec"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/v09/frame"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/v09/node"
@@ -29,41 +31,113 @@ const (
 	maxRetry   = 200 * time.Millisecond
 )
 
+var (
+	errNotAccepted = codec.StatusError(uint32(codec.NotAccepted))
+	errNoQuorum    = errors.New("no connection to a majority of the Iggy cluster")
+)
+
+// refusedError means that a node did not accept a request, which another node or a later
+// attempt may. It hides the code: to callers, a code means a permanent rejection.
+type refusedError struct{}
+
+func (refusedError) Error() string { return errNotAccepted.Error() }
+
 // exchange sends a request that concerns a target, and returns the response's payload.
-// It repeats a request that the server did not accept, for up to the request timeout.
 // Errors are as package driver describes them.
 func (d *Driver) exchange(ctx context.Context, target partition, r node.Request) ([]byte, error) {
-	var waited time.Duration
-	for delay := firstRetry; ; delay = min(2*delay, maxRetry) {
-		response, err := d.node.Do(ctx, r)
-		if err != nil {
-			if lost, ok := errors.AsType[*node.LostError](err); ok {
-				return nil, d.unanswered(target, lost.Peer, lost.Cause)
-			}
-			return nil, err
-		}
-		payload, err := unwrap(r, response)
-		switch code := driver.Code(err); {
-		case err == nil:
-			return payload, nil
-		case code == codec.NotAccepted && waited < d.cfg.RequestTimeout:
-		case code == codec.NotAccepted, code == codec.NotCommitted && r.Command.Operation == frame.Read:
-			// The code is left out: to callers, a code means a permanent rejection.
-			return nil, node.Unavailable(errors.New(err.Error()))
-		case code == 0, code == codec.NotCommitted:
-			return nil, d.unanswered(target, "", err)
-		case r.Name == node.NameSend && !rejectsSend(code):
-			// Callers send again without logging the error.
-			d.storeFailures.Do(func() { d.log.Error("the Iggy server fails to store messages; its own log says why", zap.Error(err)) })
-			return nil, d.unanswered(target, "", err)
-		default:
-			return nil, err
-		}
-		if err := sleep(ctx, delay); err != nil {
-			return nil, err
-		}
-		waited += delay
+	payload, _, err := d.route(ctx, target, r)
+	return payload, err
+}
+
+// route is exchange, and also returns the node that responded. It offers the request to each
+// node in turn. While some node refuses it, as all do during an election, route starts over
+// for up to the request timeout. It never repeats a write that may have had an effect.
+func (d *Driver) route(ctx context.Context, target partition, r node.Request) ([]byte, *cluster.Node, error) {
+	route, writes := &d.leader, r.Command.Operation != frame.Read
+	if target != metadata && d.nodes.Replicated() {
+		route = &d.logs.get(target).route
 	}
+	for retries := d.newRetries(); ; {
+		if writes && d.nodes.Replicated() && !d.nodes.Up() {
+			// A primary without a quorum would accept the write and never answer.
+			return nil, nil, node.Unavailable(errNoQuorum)
+		}
+		var refusal, missing, failure error
+		for n := range d.nodes.Candidates(route) {
+			payload, err := d.attempt(ctx, n, target, r)
+			switch {
+			case err == nil, target == metadata && driver.Code(err) != 0:
+				if writes {
+					d.nodes.Prefer(route, n)
+				}
+			case driver.AsUnanswered(err) != nil:
+				d.nodes.Avoid(route, n)
+			case errors.Is(err, refusedError{}):
+				refusal = err
+				continue
+			case writes && isMissingPartition(err): // this node may not have created it yet
+				missing = err
+				continue
+			case driver.IsUnreachable(err) && !driver.Withheld(err):
+				failure = err
+				continue
+			}
+			return payload, n, err
+		}
+		if refusal == nil {
+			return nil, nil, cmp.Or(missing, failure)
+		}
+		if err := retries.wait(ctx, refusal); err != nil {
+			return nil, nil, err
+		}
+	}
+}
+
+// attempt sends a request to one node.
+func (d *Driver) attempt(ctx context.Context, n *cluster.Node, target partition, r node.Request) ([]byte, error) {
+	response, err := n.Do(ctx, r)
+	if err != nil {
+		if lost, ok := errors.AsType[*node.LostError](err); ok {
+			return nil, d.unanswered(target, lost.Peer, lost.Cause)
+		}
+		return nil, err
+	}
+	payload, err := unwrap(r, response)
+	switch code := driver.Code(err); {
+	case err == nil:
+		return payload, nil
+	case code == codec.NotAccepted:
+		return nil, node.Unavailable(refusedError{})
+	case code == codec.NotCommitted && r.Command.Operation == frame.Read:
+		return nil, node.Unavailable(errors.New(err.Error())) // without the code
+	case code == 0, code == codec.NotCommitted:
+		return nil, d.unanswered(target, "", err)
+	case r.Name == node.NameSend && !rejectsSend(code):
+		// Callers send again without logging the error.
+		d.storeFailures.Do(func() { d.log.Error("the Iggy server fails to store messages; its own log says why", zap.Error(err)) })
+		return nil, d.unanswered(target, "", err)
+	}
+	return nil, err
+}
+
+// retries paces the attempts of one request.
+type retries struct {
+	delay, limit time.Duration
+	since        time.Time // of the first wait
+}
+
+func (d *Driver) newRetries() retries { return retries{delay: firstRetry, limit: d.cfg.RequestTimeout} }
+
+// wait sleeps before the next attempt. It returns cause once the request timeout has passed.
+func (r *retries) wait(ctx context.Context, cause error) error {
+	if r.since.IsZero() {
+		r.since = time.Now()
+	} else if time.Since(r.since) >= r.limit {
+		return cause
+	}
+	delay := r.delay
+	r.delay = min(2*delay, maxRetry)
+	return sleep(ctx, delay)
 }
 
 func unwrap(r node.Request, response node.Response) ([]byte, error) {
@@ -96,7 +170,11 @@ func query[T any](ctx context.Context, d *Driver, name node.Name, r codec.Reques
 // response, and lookUp returns the error missing.
 func lookUp[T any](ctx context.Context, d *Driver, name node.Name, r codec.Request, decode func([]byte) (T, error), missing error) (T, error) {
 	var zero T
-	body, err := d.exchange(ctx, metadata, node.Request{Request: r, Lane: node.Admin, Name: name})
+	request := node.Request{Request: r, Lane: node.Admin, Name: name}
+	body, err := d.exchange(ctx, metadata, request)
+	if d.nodes.Replicated() && (driver.IsMissing(err) || err == nil && len(body) == 0 && missing != nil) {
+		body, err = d.readAtLeader(ctx, request)
+	}
 	switch {
 	case err != nil:
 		return zero, err

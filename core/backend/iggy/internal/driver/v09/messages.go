@@ -55,6 +55,12 @@ func (d *Driver) Send(ctx context.Context, t driver.Topic, id uint32, messages [
 	buf.bytes = request.Frame
 
 	p := partition{t, id}
+	var log *replicatedLog
+	var before uint64
+	if d.nodes.Replicated() {
+		log = d.logs.get(p)
+		before = log.knownEnd()
+	}
 	body, err := d.exchange(ctx, p, node.Request{Request: request, Lane: d.lane(t, node.Send), Name: node.NameSend})
 	d.emptyLogs.written(p)
 	if err != nil {
@@ -63,6 +69,12 @@ func (d *Driver) Send(ctx context.Context, t driver.Topic, id uint32, messages [
 	base, ok, err := codec.DecodeSent(body)
 	if err != nil {
 		return driver.Receipt{}, d.unanswered(p, "", node.BadReply(err))
+	}
+	if log != nil {
+		if !ok { // the driver could not keep later polls from missing these messages
+			return driver.Receipt{}, d.unanswered(p, "", errors.New("the Iggy cluster confirmed a send without an offset"))
+		}
+		log.confirm(before, base+uint64(len(messages)))
 	}
 	if ok {
 		if err := d.readBack(ctx, p, base); err != nil {
@@ -89,7 +101,14 @@ func (d *Driver) Poll(ctx context.Context, t driver.Topic, id uint32, from iggco
 	if err := checkNames(t.Stream, t.Name); err != nil {
 		return driver.Polled{}, err
 	}
-	p := partition{t, id}
+	if d.nodes.Replicated() {
+		return d.pollReplicated(ctx, partition{t, id}, from, count)
+	}
+	return d.pollChecked(ctx, partition{t, id}, from, count)
+}
+
+// pollChecked is a poll that does not take a failed read for an empty log.
+func (d *Driver) pollChecked(ctx context.Context, p partition, from iggcon.PollingStrategy, count uint32) (driver.Polled, error) {
 	polled, err := d.poll(ctx, p, from, count)
 	switch {
 	case err != nil:

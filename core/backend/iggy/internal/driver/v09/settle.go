@@ -21,7 +21,7 @@ const (
 	// routingWait exceeds the 50 ms at which the server retries a request for a partition
 	// that it is still creating.
 	routingWait = 100 * time.Millisecond
-	// barrierConsumer never stores an offset.
+	// barrierConsumer is the consumer whose offset the barriers store or delete.
 	barrierConsumer = "kafka-gateway-barrier"
 )
 
@@ -36,11 +36,13 @@ func (d *Driver) unanswered(target partition, peer string, cause error) error {
 // unread requests of a connection that it no longer lists. It may have queued the write
 // before, so settle then sends a barrier through the same queue.
 //
-// That suffices for a single server. A cluster can also commit a write that is still
-// being replicated.
+// That suffices only for a single server.
 func (d *Driver) settle(ctx context.Context, target partition, peer string) error {
+	if d.nodes.Replicated() {
+		return d.settleReplicated(ctx, target, peer)
+	}
 	if peer != "" {
-		if err := d.awaitDisconnect(ctx, peer); err != nil {
+		if err := d.awaitDisconnect(ctx, target, peer); err != nil {
 			return err
 		}
 	}
@@ -58,14 +60,38 @@ func (d *Driver) settle(ctx context.Context, target partition, peer string) erro
 	return untilReachable(ctx, barrier)
 }
 
-// awaitDisconnect waits until the server no longer lists a connection. A paused server
+// settleReplicated is settle for a cluster. A first barrier finds the primary, the only node
+// that can still commit the write, and a second one follows whatever that node has read.
+// An empty log has no barrier, so a send can still commit later: writer epochs hide it.
+func (d *Driver) settleReplicated(ctx context.Context, target partition, peer string) error {
+	barrier := func(ctx context.Context) error {
+		if target == metadata {
+			defer d.lists.invalidate()
+			_, err := d.confirmLeader(ctx)
+			return err
+		}
+		if err := d.sync(ctx, target); driver.Code(err) == 0 && !errors.Is(err, errMaybeEmpty) {
+			return err
+		}
+		return nil
+	}
+	if err := untilReachable(ctx, barrier); err != nil || peer == "" {
+		return err
+	}
+	if err := d.awaitDisconnect(ctx, target, peer); err != nil {
+		return err
+	}
+	return untilReachable(ctx, barrier)
+}
+
+// awaitDisconnect waits until a target's primary no longer lists a connection. A paused server
 // executes the requests in its socket buffer when it resumes, however late.
-func (d *Driver) awaitDisconnect(ctx context.Context, peer string) error {
+func (d *Driver) awaitDisconnect(ctx context.Context, target partition, peer string) error {
 	var waited time.Duration
 	for delay := firstRetry; ; delay = min(2*delay, maxRetry) {
 		var clients []string
 		err := untilReachable(ctx, func(ctx context.Context) (err error) {
-			clients, err = d.Clients(ctx)
+			clients, err = d.clientsAt(ctx, target)
 			return err
 		})
 		switch {
@@ -88,10 +114,24 @@ func (d *Driver) awaitDisconnect(ctx context.Context, peer string) error {
 	}
 }
 
-// metadataBarrier logs in. That is the only metadata write without a lasting effect or a
-// required permission.
+// clientsAt lists the connections of a target's likely primary.
+func (d *Driver) clientsAt(ctx context.Context, target partition) ([]string, error) {
+	body, err := d.exchange(ctx, target, node.Request{Request: codec.GetClients(), Lane: node.Admin, Name: node.NameGetClients})
+	if err != nil {
+		return nil, err
+	}
+	clients, err := codec.DecodeClients(body)
+	if err != nil {
+		return nil, node.Unavailable(node.BadReply(err))
+	}
+	return clients, nil
+}
+
+// metadataBarrier logs in. That is a metadata write without a lasting effect or a required
+// permission.
 func (d *Driver) metadataBarrier(ctx context.Context) error {
-	if err := d.node.Login(ctx, d.node.Credentials()); err != nil {
+	server := d.nodes.Nodes()[0]
+	if err := server.Login(ctx, server.Credentials()); err != nil {
 		return node.Unavailable(err)
 	}
 	return nil

@@ -25,6 +25,7 @@ const (
 
 // change sends a metadata write that creates or deletes a number of partitions.
 func (d *Driver) change(ctx context.Context, name node.Name, r codec.Request, partitions uint32) error {
+	defer d.lists.invalidate()
 	_, err := d.exchange(ctx, metadata, node.Request{Request: r, Lane: node.Admin, Name: name, Work: time.Duration(partitions) * workPerPartition})
 	return err
 }
@@ -54,7 +55,7 @@ func (d *Driver) Topics(ctx context.Context, stream string) ([]driver.TopicInfo,
 	if err := checkNames(stream); err != nil {
 		return nil, err
 	}
-	topics, err := query(ctx, d, node.NameGetTopics, codec.GetTopics(stream), codec.DecodeTopics)
+	topics, err := d.listTopics(ctx, stream)
 	if err != nil {
 		return nil, err
 	}
@@ -81,6 +82,7 @@ func (d *Driver) describe(ctx context.Context, t driver.Topic) (codec.Topic, err
 	topic, err := lookUp(ctx, d, node.NameGetTopic, codec.GetTopic(t.Stream, t.Name), codec.DecodeTopic, ierror.ErrTopicIdNotFound)
 	if driver.IsMissing(err) {
 		d.emptyLogs.forget(t)
+		d.logs.forget(t)
 	}
 	return topic, err
 }
@@ -99,8 +101,11 @@ func (d *Driver) CreateTopic(ctx context.Context, t driver.Topic, s driver.Topic
 	if err != nil {
 		return err
 	}
-	first := min(s.Partitions, partitionsPerRequest)
+	first, began := min(s.Partitions, partitionsPerRequest), time.Now()
 	err = d.change(ctx, node.NameCreateTopic, codec.CreateTopic(t.Stream, t.Name, first, options), first)
+	if err == nil && d.nodes.Replicated() {
+		d.logs.created(t, began)
+	}
 	if err != nil || first == s.Partitions {
 		return err
 	}
@@ -172,6 +177,7 @@ func (d *Driver) DeleteTopic(ctx context.Context, t driver.Topic) error {
 	}
 	defer d.emptyLogs.forget(t)
 	defer d.readable.forget(t)
+	defer d.logs.forget(t)
 	return d.change(ctx, node.NameDeleteTopic, codec.DeleteTopic(t.Stream, t.Name), topic.PartitionsCount)
 }
 

@@ -39,7 +39,7 @@ func (d *Driver) CheckPassword(ctx context.Context, name, password string) error
 		return node.Unavailable(errors.New("no connection to the Iggy server"))
 	}
 	start := time.Now()
-	err := d.node.Login(ctx, codec.Credentials{Username: name, Password: password})
+	err := d.login(ctx, codec.Credentials{Username: name, Password: password})
 	d.metrics.Observe(node.NameCheckPassword, time.Since(start))
 	if err == nil {
 		return nil
@@ -53,6 +53,20 @@ func (d *Driver) CheckPassword(ctx context.Context, name, password string) error
 		}
 	}
 	return node.Unavailable(err)
+}
+
+// login tries the reachable nodes, the leader first, until one decides on the credentials.
+func (d *Driver) login(ctx context.Context, credentials codec.Credentials) error {
+	err := errNoQuorum
+	for n := range d.nodes.Candidates(&d.leader) {
+		if d.nodes.Replicated() && !n.Up() {
+			continue
+		}
+		if err = n.Login(ctx, credentials); err == nil || ctx.Err() != nil || errors.As(err, new(*frame.Eviction)) {
+			break
+		}
+	}
+	return err
 }
 
 // isNumeric reports whether server 0.8 would read a name as a user ID. Such names are

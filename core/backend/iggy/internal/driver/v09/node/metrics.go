@@ -30,6 +30,7 @@ const (
 	NameDescribeOptions
 	NameDeleteSegments
 	NameBarrier
+	NameGetCluster
 	nameCount
 )
 
@@ -39,6 +40,7 @@ var operationLabels = [nameCount]string{
 	NameCreateTopic: "create_topic", NameCreatePartitions: "create_partitions", NameUpdateTopic: "update_topic",
 	NameDeleteTopic: "delete_topic", NameGetUser: "get_user", NameGetUsers: "get_users", NameCheckPassword: "check_password",
 	NameDescribeOptions: "describe_options", NameDeleteSegments: "delete_segments", NameBarrier: "barrier",
+	NameGetCluster: "get_cluster_metadata",
 }
 
 var laneLabels = [laneCount]string{Admin: "admin", Send: "send", Poll: "poll", Priority: "own"}

@@ -1,0 +1,68 @@
+package cluster
+
+import (
+	"context"
+	"time"
+
+	"go.uber.org/zap"
+)
+
+// monitorInterval is how often each node is asked for its leader.
+const monitorInterval = 250 * time.Millisecond
+
+// report is what a node has said about the cluster. The node may be out of date.
+type report struct {
+	at     time.Time
+	leader string // its name, or "" if the node knows none
+}
+
+// term is the time during which a majority of the nodes names the same metadata leader.
+// Terms are compared by identity.
+type term struct{ leader int }
+
+// monitor follows one node's view of the leader until ctx ends.
+func (c *Cluster) monitor(ctx context.Context, n *Node) {
+	for {
+		interval := monitorInterval
+		if members, err := n.members(ctx); err == nil {
+			r := &report{at: time.Now()}
+			for _, m := range members {
+				if m.Leader {
+					r.leader = m.Name
+				}
+			}
+			n.report.Store(r)
+			c.followElection()
+		} else if n.report.Load().leader == "" {
+			interval /= 5 // a start may be waiting for this node
+		}
+		if sleep(ctx, interval) != nil {
+			return
+		}
+	}
+}
+
+// elected returns the node that a majority of all nodes currently names as the leader.
+func (c *Cluster) elected() (leader int, ok bool) {
+	for i, candidate := range c.Nodes() {
+		votes := 0
+		for _, n := range c.Nodes() {
+			if n.Up() && n.report.Load().leader == candidate.name {
+				votes++
+			}
+		}
+		if votes >= c.Quorum() {
+			return i, true
+		}
+	}
+	return 0, false
+}
+
+// followElection begins a new term if the leader has changed.
+func (c *Cluster) followElection() {
+	old := c.term.Load()
+	if leader, ok := c.elected(); ok && leader != old.leader && c.term.CompareAndSwap(old, &term{leader}) {
+		n := c.Nodes()[leader]
+		c.opts.Log.Info("the Iggy cluster has a new leader", zap.String("node", n.name), zap.String("address", n.address))
+	}
+}
