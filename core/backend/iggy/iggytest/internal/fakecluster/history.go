@@ -62,7 +62,8 @@ func newHistory() history {
 // hasTopic reports whether a node has applied the creation of a partition's topic.
 func (h *history) hasTopic(n *Node, p partition) bool {
 	revision, _ := h.revisions.seenBy(n)
-	return h.topics[partition{stream: p.stream, topic: p.topic}] <= revision
+	return h.topics[partition{stream: p.stream, topic: p.topic}] <= revision ||
+		slices.ContainsFunc(h.ends[p], func(v version[uint64]) bool { return v.by == n })
 }
 
 // topicList returns the response to GetTopics at a node, given the current one.

@@ -119,7 +119,11 @@ func (d *Driver) committedEnd(ctx context.Context, p partition, log *replicatedL
 			if err := d.removeBarrier(ctx, n, p); err != nil {
 				return 0, err
 			}
-			return d.endAt(ctx, n, p)
+			end, err := d.endAt(ctx, n, p)
+			if isMissingPartition(err) { // the next attempt confirms that
+				err = node.Unavailable(errNoCommitter)
+			}
+			return end, err
 		case driver.AsUnanswered(err) != nil:
 			d.nodes.Avoid(&log.route, n)
 		case driver.Code(err) == ierror.InvalidOffsetCode:
