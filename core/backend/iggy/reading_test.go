@@ -180,14 +180,17 @@ func TestTimesOfRealServers(t *testing.T) {
 	t.Parallel()
 	iggytest.Each(t, func(t *testing.T, start iggytest.Start) {
 		t.Parallel()
-		for _, save := range []string{"1", "1000"} {
-			b := newBox(t, start(t, iggytest.NoFsync(), iggytest.Env("IGGY_SYSTEM_PARTITION_MESSAGES_REQUIRED_TO_SAVE", save)))
+		for _, saving := range [][]iggytest.Option{nil, {iggytest.Lossy(0)}} {
+			b := newBox(t, start(t, append(saving, iggytest.NoFsync())...))
 			id, at := b.topic("t")
 			for i := range 20 {
 				b.native(at, natives(strings.Split(strings.Repeat(fmt.Sprint(i, " "), 9)+fmt.Sprint(i), " ")...)...)
 			}
 			early := time.Now().Add(5 * time.Second)
-			b.native(at, native("late", 1_000_000), native("early", uint64(early.UnixMicro())), native("plain", 0))
+			// Separately, because a batch of Iggy 0.9 cannot hold times that are so far apart.
+			b.native(at, native("late", 1_000_000))
+			b.native(at, native("early", uint64(early.UnixMicro())))
+			b.native(at, native("plain", 0))
 			all := b.consume(id, 0, 1<<20)
 			require.Len(t, all, 203)
 			most := all[0]
