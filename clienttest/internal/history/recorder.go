@@ -17,6 +17,8 @@ type recorder struct {
 	// committed holds, by partition, when the latest acknowledged commit began.
 	committed map[int32]int64
 	errs      []error
+
+	produceStall, commitStall stallTimer
 }
 
 func newRecorder() *recorder {
@@ -50,6 +52,7 @@ func (r *recorder) addCommit(commit Commit) {
 	r.history.Commits = append(r.history.Commits, commit)
 	if commit.Acknowledged {
 		r.committed[commit.Partition] = commit.Start
+		r.commitStall.event()
 	}
 }
 
@@ -64,6 +67,7 @@ func (r *recorder) addProgress(producer int, start int64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.produced[producer] = max(r.produced[producer], start)
+	r.produceStall.event()
 }
 
 // addError notes an error that no fault may cause.

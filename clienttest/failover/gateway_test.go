@@ -1,0 +1,155 @@
+package failover
+
+import (
+	"io"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
+	"github.com/iggykafka/gateway/internal/porttest"
+)
+
+// process is a gateway. It keeps its addresses across restarts.
+type process struct {
+	t           *testing.T
+	addr, admin string
+	flags       []string
+	output      string // the file with its standard output and its log
+	cmd         *exec.Cmd
+}
+
+func iggyFlags(address string) []string {
+	return []string{"--storage.backend=iggy", "--iggy.address", address, "--iggy.username", iggytest.Username, "--iggy.password", iggytest.Password}
+}
+
+// startStandby starts a gateway with iggy.standby, and does not wait for it.
+func startStandby(t *testing.T, iggy string, lease time.Duration, flags ...string) *process {
+	p := &process{t: t, addr: porttest.Address(t), admin: porttest.Address(t), output: filepath.Join(t.TempDir(), "gateway.log")}
+	p.flags = slices.Concat(iggyFlags(iggy), []string{
+		"--listen", p.addr, "--admin.listen", p.admin, "--iggy.standby=true", "--iggy.lease_time", lease.String(),
+		"--groups.coordinator=durable", "--groups.initial_rebalance_delay=0s",
+	}, flags)
+	t.Cleanup(func() {
+		p.kill()
+		if t.Failed() {
+			log := p.log()
+			t.Logf("output of the gateway on %s:\n%s", p.addr, log[max(0, len(log)-32<<10):])
+		}
+	})
+	p.start()
+	return p
+}
+
+// command returns the program with arguments.
+func command(t *testing.T, args ...string) *exec.Cmd {
+	cmd := exec.Command(os.Args[0], args...)
+	cmd.Env = append(os.Environ(), asGateway+"=gateway")
+	_, err := cmd.StdinPipe()
+	require.NoError(t, err)
+	return cmd
+}
+
+func (p *process) start() {
+	output, err := os.OpenFile(p.output, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
+	require.NoError(p.t, err)
+	defer output.Close()
+	p.cmd = command(p.t, p.flags...)
+	p.cmd.Stdout, p.cmd.Stderr = output, output
+	require.NoError(p.t, p.cmd.Start())
+}
+
+func (p *process) log() string {
+	b, err := os.ReadFile(p.output)
+	require.NoError(p.t, err)
+	return string(b)
+}
+
+func (p *process) kill() {
+	_ = p.cmd.Process.Kill()
+	_ = p.cmd.Wait()
+}
+
+// terminate sends SIGTERM and expects exit code 0.
+func (p *process) terminate() {
+	p.t.Helper()
+	p.signal(syscall.SIGTERM)
+	require.NoError(p.t, p.cmd.Wait())
+}
+
+func (p *process) pause()  { p.signal(syscall.SIGSTOP) }
+func (p *process) resume() { p.signal(syscall.SIGCONT) }
+
+func (p *process) signal(s os.Signal) { require.NoError(p.t, p.cmd.Process.Signal(s)) }
+
+// get asks the admin listener. The status is 0 if it does not respond.
+func (p *process) get(path string) (status int, body string) {
+	client := http.Client{Timeout: 10 * time.Second, Transport: &http.Transport{DisableKeepAlives: true}}
+	response, err := client.Get("http://" + p.admin + path)
+	if err != nil {
+		return 0, ""
+	}
+	defer response.Body.Close()
+	b, _ := io.ReadAll(response.Body)
+	return response.StatusCode, string(b)
+}
+
+func (p *process) active() bool {
+	status, _ := p.get("/readyz")
+	return status == http.StatusOK
+}
+
+func (p *process) following() bool {
+	_, body := p.get("/readyz")
+	return strings.Contains(body, "standby; the active gateway is")
+}
+
+func (p *process) awaitActive() {
+	p.t.Helper()
+	await(p.t, "the gateway on "+p.addr+" to become active", p.active)
+}
+
+// pair is two gateways on the same streams.
+type pair struct {
+	t        *testing.T
+	gateways [2]*process
+}
+
+// startPair starts both gateways at once. Each has its own address of Iggy.
+func startPair(t *testing.T, iggy [2]string, lease time.Duration, flags ...string) pair {
+	p := pair{t, [2]*process{startStandby(t, iggy[0], lease, flags...), startStandby(t, iggy[1], lease, flags...)}}
+	p.roles()
+	return p
+}
+
+// roles waits until one gateway is active and the other follows it.
+func (p pair) roles() (active, standby *process) {
+	p.t.Helper()
+	active, standby = p.gateways[0], p.gateways[1]
+	await(p.t, "an active gateway and a standby", func() bool {
+		active, standby = standby, active
+		return active.active() && standby.following()
+	})
+	return active, standby
+}
+
+func (p pair) brokers() []string { return []string{p.gateways[0].addr, p.gateways[1].addr} }
+
+func newClient(t *testing.T, brokers []string, options ...kgo.Opt) *kgo.Client {
+	client, err := kgo.NewClient(append([]kgo.Opt{
+		kgo.SeedBrokers(brokers...), kgo.MetadataMinAge(100 * time.Millisecond), kgo.RetryTimeout(timeout), kgo.RequestRetries(1000),
+		kgo.RetryBackoffFn(func(int) time.Duration { return 100 * time.Millisecond }), kgo.FetchMaxWait(200 * time.Millisecond),
+	}, options...)...)
+	require.NoError(t, err)
+	t.Cleanup(client.Close)
+	return client
+}

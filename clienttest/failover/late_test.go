@@ -1,0 +1,73 @@
+package failover
+
+import (
+	"context"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
+)
+
+// A gateway is paused with a send in transit, which reaches Iggy after the takeover.
+func TestLateWrite(t *testing.T) {
+	t.Parallel()
+	iggytest.EachOf(t, []iggytest.Version{iggytest.V08, iggytest.V09}, func(t *testing.T, start iggytest.Start) {
+		t.Parallel()
+		testLateWrite(t, start(t, iggytest.NoFsync()))
+	})
+}
+
+func testLateWrite(t *testing.T, server iggytest.Server) {
+	const topic, late = "orders", "a late write"
+	ctx, cancel := context.WithTimeout(t.Context(), timeout)
+	defer cancel()
+	s := &scene{links: [2]*proxy{newProxy(t, server.Address()), newProxy(t, server.Address())}}
+	s.pair = startPair(t, [2]string{s.links[0].addr(), s.links[1].addr()}, shortLease)
+	produce := func(brokers []string, value string) {
+		client := newClient(t, brokers, kgo.AllowAutoTopicCreation())
+		require.NoError(t, client.ProduceSync(ctx, &kgo.Record{Topic: topic, Value: []byte(value)}).FirstErr())
+	}
+	produce(s.brokers(), "before")
+
+	former, successor := s.roles()
+	caught, result := s.link(former).hold(late), make(chan error, 1)
+	once := newClient(t, []string{former.addr}, kgo.DisableIdempotentWrite(), kgo.ProduceRequestTimeout(timeout))
+	once.Produce(ctx, &kgo.Record{Topic: topic, Value: []byte(late)}, func(_ *kgo.Record, err error) { result <- err })
+	select {
+	case <-caught:
+	case <-ctx.Done():
+		t.Fatal("the gateway did not send the record")
+	}
+	former.pause()
+	successor.awaitActive()
+	once.Close() // it would send the record again
+	require.Error(t, <-result)
+	produce([]string{successor.addr}, "after")
+
+	s.link(former).deliver()
+	admin := kadm.NewClient(newClient(t, []string{successor.addr}))
+	await(t, "the late write to reach Iggy", func() bool {
+		ends, err := admin.ListEndOffsets(ctx, topic)
+		return err == nil && ends[topic][0].Offset == 3
+	})
+	former.resume()
+	produce(s.brokers(), "last")
+
+	for range 3 {
+		consumer := newClient(t, s.brokers(), kgo.ConsumeTopics(topic))
+		var values []string
+		for len(values) < 3 {
+			fetches := consumer.PollFetches(ctx)
+			require.NoError(t, ctx.Err())
+			fetches.EachRecord(func(r *kgo.Record) { values = append(values, string(r.Value)) })
+		}
+		require.Equal(t, []string{"before", "after", "last"}, values)
+		consumer.Close()
+		active, _ := s.roles()
+		active.terminate()
+		active.start()
+	}
+}

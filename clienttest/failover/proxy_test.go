@@ -1,0 +1,157 @@
+package failover
+
+import (
+	"bytes"
+	"io"
+	"net"
+	"sync"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+// proxy forwards each connection to the first of its targets that accepts it, as a load
+// balancer does. It can also stand for a network that cuts connections or delays data.
+type proxy struct {
+	listener net.Listener
+	running  sync.WaitGroup
+
+	mu      sync.Mutex
+	targets []string
+	conns   map[net.Conn]struct{}
+	delay   *delay
+	closed  bool
+}
+
+// delay keeps data from the target, even if its sender has closed the connection.
+type delay struct {
+	text    []byte        // what is delayed contains it
+	caught  chan struct{} // closed once data is waiting
+	catch   func()
+	release chan struct{}
+}
+
+func newProxy(t *testing.T, targets ...string) *proxy {
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	require.NoError(t, err)
+	p := &proxy{listener: listener, targets: targets, conns: map[net.Conn]struct{}{}}
+	p.running.Go(func() {
+		for {
+			conn, err := listener.Accept()
+			if err != nil {
+				return
+			}
+			p.running.Go(func() { p.forward(conn) })
+		}
+	})
+	t.Cleanup(func() {
+		_ = listener.Close()
+		p.mu.Lock()
+		p.closed = true
+		p.mu.Unlock()
+		p.deliver()
+		p.cut()
+		p.running.Wait()
+	})
+	return p
+}
+
+func (p *proxy) addr() string { return p.listener.Addr().String() }
+
+func (p *proxy) setTargets(targets []string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.targets = targets
+}
+
+func (p *proxy) forward(client net.Conn) {
+	defer client.Close()
+	server := p.dial()
+	if server == nil {
+		return
+	}
+	defer server.Close()
+	if !p.track(client) {
+		return
+	}
+	defer p.forget(client)
+	p.running.Go(func() {
+		_, _ = io.Copy(client, server)
+		_ = client.Close()
+	})
+	buf := make([]byte, 64<<10)
+	for {
+		n, err := client.Read(buf)
+		if err != nil {
+			return
+		}
+		p.wait(buf[:n])
+		if _, err := server.Write(buf[:n]); err != nil {
+			return
+		}
+	}
+}
+
+func (p *proxy) dial() net.Conn {
+	p.mu.Lock()
+	targets := p.targets
+	p.mu.Unlock()
+	for _, target := range targets {
+		if conn, err := net.Dial("tcp", target); err == nil {
+			return conn
+		}
+	}
+	return nil
+}
+
+func (p *proxy) track(conn net.Conn) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.conns[conn] = struct{}{}
+	return !p.closed
+}
+
+func (p *proxy) forget(conn net.Conn) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	delete(p.conns, conn)
+}
+
+// cut closes all connections. New ones are accepted.
+func (p *proxy) cut() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for conn := range p.conns {
+		_ = conn.Close()
+	}
+}
+
+// hold delays the data that contains a text, and what follows it on its connection, until
+// deliver. The empty text delays everything. The channel is closed once data is waiting.
+func (p *proxy) hold(text string) <-chan struct{} {
+	d := &delay{text: []byte(text), caught: make(chan struct{}), release: make(chan struct{})}
+	d.catch = sync.OnceFunc(func() { close(d.caught) })
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.delay = d
+	return d.caught
+}
+
+func (p *proxy) deliver() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.delay != nil {
+		close(p.delay.release)
+		p.delay = nil
+	}
+}
+
+func (p *proxy) wait(data []byte) {
+	p.mu.Lock()
+	d := p.delay
+	p.mu.Unlock()
+	if d != nil && bytes.Contains(data, d.text) {
+		d.catch()
+		<-d.release
+	}
+}

@@ -1,0 +1,95 @@
+package failover
+
+import (
+	"net"
+	"net/http"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
+)
+
+const readyLine = "kafka-gateway is ready on "
+
+func requireRole(t *testing.T, p *process, role string, ready int) {
+	t.Helper()
+	for path, want := range map[string]int{"/livez": http.StatusOK, "/readyz": ready, "/readyz?standby=ok": http.StatusOK} {
+		status, body := p.get(path)
+		require.Equal(t, want, status, "%s of the %s: %s", path, role, body)
+	}
+	_, metrics := p.get("/metrics")
+	require.Contains(t, metrics, `kafka_gateway_role{role="`+role+`"} 1`)
+	require.Equal(t, 2, strings.Count(metrics, "kafka_gateway_role{"))
+	require.NotRegexp(t, `kafka_gateway_role\{.*\} 1\nkafka_gateway_role\{.*\} 1`, metrics)
+}
+
+func TestRoles(t *testing.T) {
+	t.Parallel()
+	server := iggytest.StandIn(t).Address()
+	p := startPair(t, [2]string{server, server}, endlessLease)
+	active, standby := p.roles()
+	requireRole(t, active, "active", http.StatusOK)
+	requireRole(t, standby, "standby", http.StatusServiceUnavailable)
+	_, err := net.Dial("tcp", standby.addr)
+	require.Error(t, err, "a standby refuses Kafka connections")
+	require.NotContains(t, standby.log(), readyLine)
+
+	standby.terminate()
+	standby.start()
+	p.roles()
+	active.terminate()
+	standby.awaitActive()
+	requireRole(t, standby, "active", http.StatusOK)
+	await(t, "the ready line", func() bool { return strings.Contains(standby.log(), readyLine+standby.addr) })
+}
+
+// Without Iggy no gateway is ready in any sense, and none exits.
+func TestOutageLongerThanTheLease(t *testing.T) {
+	t.Parallel()
+	server := iggytest.StandIn(t)
+	p := startPair(t, [2]string{server.Address(), server.Address()}, shortLease)
+	active, _ := p.roles()
+	server.Kill()
+	for _, g := range p.gateways {
+		await(t, "a gateway that waits for Iggy", func() bool {
+			status, body := g.get("/readyz?standby=ok")
+			return status == http.StatusServiceUnavailable && strings.Contains(body, "waits for the Iggy server")
+		})
+	}
+	_, err := net.Dial("tcp", active.addr)
+	require.Error(t, err)
+	server.Start()
+	p.roles()
+}
+
+// A standby does not wait for what only a change of its configuration can fix.
+func TestStandbyWithWrongPassword(t *testing.T) {
+	t.Parallel()
+	p := startStandby(t, iggytest.StandIn(t).Address(), endlessLease, "--iggy.password=wrong")
+	require.Error(t, p.cmd.Wait())
+	require.Contains(t, p.log(), "iggy.password")
+}
+
+// Commands that need the store report the active gateway, even with the gateways' configuration.
+func TestCommandsBesideStandbys(t *testing.T) {
+	t.Parallel()
+	server := iggytest.StandIn(t).Address()
+	p := startPair(t, [2]string{server, server}, 5*shortLease)
+	active, standby := p.roles()
+	export := slices.Concat([]string{"offsets", "export"}, standby.flags)
+	out, err := command(t, export...).CombinedOutput()
+	require.Error(t, err)
+	require.Contains(t, string(out), "owned by another gateway")
+
+	out, err = command(t, slices.Concat([]string{"doctor"}, standby.flags)...).CombinedOutput()
+	require.NoError(t, err, "%s", out)
+	require.Contains(t, string(out), "standby")
+
+	standby.terminate()
+	active.terminate()
+	out, err = command(t, export...).CombinedOutput()
+	require.NoError(t, err, "%s", out)
+}

@@ -1,0 +1,107 @@
+//go:build stress
+
+package failover
+
+import (
+	"cmp"
+	"maps"
+	"math/rand/v2"
+	"os"
+	"slices"
+	"strconv"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/iggykafka/gateway/clienttest/internal/history"
+	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
+)
+
+// clusterLease outlasts an election with the fast cluster settings.
+const clusterLease = 10 * time.Second
+
+func TestStressCluster(t *testing.T) {
+	iggytest.EachCluster(t, func(t *testing.T, c iggytest.Cluster) {
+		s := &scene{pair: startPair(t, [2]string{c.Address(), c.Address()}, clusterLease, "--iggy.request_timeout=2s")}
+		s.work(s.brokers())
+		random := seeded(t)
+		// onNode breaks the leader, or any node, until clients work without it.
+		onNode := func(name string, breaks, heals func(iggytest.Node)) fault {
+			return fault{"node: " + name, func(s *scene) {
+				index := random.IntN(2 * len(c.Nodes()))
+				if index >= len(c.Nodes()) {
+					index = c.Leader()
+				}
+				breaks(c.Nodes()[index])
+				s.workload.AwaitProgress(t)
+				heals(c.Nodes()[index])
+				c.AwaitHealthy()
+			}}
+		}
+		dropClients := fault{"gateway: connections cut", func(*scene) {
+			for _, n := range c.Nodes() {
+				n.DropClients()
+			}
+		}}
+		s.stress(random, terminateGateway, killGateway, pauseGateway, dropClients,
+			onNode("kill -9", iggytest.Node.Kill, iggytest.Node.Start),
+			onNode("SIGSTOP", iggytest.Node.Pause, iggytest.Node.Resume),
+			onNode("cut off from its peers", iggytest.Node.CutOff, iggytest.Node.Rejoin),
+			onNode("connections cut", iggytest.Node.DropClients, func(iggytest.Node) {}))
+	})
+}
+
+func TestStressSingleServer(t *testing.T) {
+	iggytest.EachOf(t, []iggytest.Version{iggytest.V08, iggytest.V09}, func(t *testing.T, start iggytest.Start) {
+		server := start(t, iggytest.NoFsync())
+		killServer := fault{"server: kill -9", func(*scene) {
+			server.Kill()
+			server.Start()
+		}}
+		pauseServer := fault{"server: SIGSTOP", func(s *scene) {
+			active, _ := s.roles()
+			server.Pause()
+			await(t, "the lease to expire", func() bool { return !active.active() })
+			server.Resume()
+		}}
+		startScene(t, server, shortLease).stress(seeded(t),
+			terminateGateway, killGateway, pauseGateway, isolateGateway, cutGateway, killServer, pauseServer)
+	})
+}
+
+func setting(t *testing.T, name string, fallback uint64) uint64 {
+	n, err := strconv.ParseUint(cmp.Or(os.Getenv(name), strconv.FormatUint(fallback, 10)), 10, 64)
+	require.NoError(t, err, name)
+	return n
+}
+
+func seeded(t *testing.T) *rand.Rand {
+	return rand.New(rand.NewPCG(setting(t, "KAFKA_GATEWAY_TEST_SEED", 1), 0))
+}
+
+// stress injects the faults in rounds, each in a new order, and checks the history.
+func (s *scene) stress(random *rand.Rand, faults ...fault) {
+	stalls := map[string][]history.Stalls{}
+	for i := range int(setting(s.t, "KAFKA_GATEWAY_TEST_FAULTS", 50)) {
+		if i%len(faults) == 0 {
+			random.Shuffle(len(faults), func(i, j int) { faults[i], faults[j] = faults[j], faults[i] })
+		}
+		f := faults[i%len(faults)]
+		s.t.Logf("%s fault %d, %s", time.Now().Format("15:04:05.000"), i+1, f.name)
+		stalls[f.name] = append(stalls[f.name], s.run(f))
+	}
+	s.workload.Verify(s.t)
+
+	s.t.Log("time without an acknowledgement, as median and maximum:")
+	for _, name := range slices.Sorted(maps.Keys(stalls)) {
+		var produce, commit []time.Duration
+		for _, stall := range stalls[name] {
+			produce, commit = append(produce, stall.Produce), append(commit, stall.Commit)
+		}
+		slices.Sort(produce)
+		slices.Sort(commit)
+		n := len(produce)
+		s.t.Logf("%-30s %2d times   produce %8v %8v   consume and commit %8v %8v", name, n, produce[n/2], produce[n-1], commit[n/2], commit[n-1])
+	}
+}
