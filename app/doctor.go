@@ -99,7 +99,7 @@ func (l loaded) setup(bootstrap []string) doctor.Setup {
 		Files:          l.files(),
 	}
 	if l.Storage.Backend == string(chosen.Iggy) {
-		s.Backend = l.inspectIggy
+		s.Backend, s.Standby = l.inspectIggy, l.Iggy.Standby
 	}
 	return s
 }

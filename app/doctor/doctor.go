@@ -45,6 +45,8 @@ type Setup struct {
 	// Stopped says that the groups' coordinator forgets a group with its last
 	// member.
 	Forgets bool
+	// Standby is iggy.standby.
+	Standby bool
 	// MaxConnections and Memory are the configured limits: connections, and bytes
 	// that all budgets allow together.
 	MaxConnections int
@@ -121,6 +123,8 @@ func Examine(ctx context.Context, s Setup) Report {
 	switch asked := s.listenerFor(); {
 	case len(s.Bootstrap) > 0:
 		r = append(r, s.clients(ctx)...)
+	case s.following(ctx):
+		r = append(r, standingBy)
 	case len(s.Listeners) > 0 && !s.Connection.Given() && !asked.fits(s.Connection):
 		r = append(r, s.unasked(ctx, asked))
 	default:
@@ -131,6 +135,7 @@ func Examine(ctx context.Context, s Setup) Report {
 		r = append(r, s.exposure()...)
 		r = append(r, s.permissions()...)
 		r = append(r, s.storage(ctx)...)
+		r = append(r, s.standbys()...)
 		r = append(r, s.machine()...)
 		r = append(r, s.clock(ctx)...)
 	}

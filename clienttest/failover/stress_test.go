@@ -23,7 +23,8 @@ const clusterLease = 10 * time.Second
 
 func TestStressCluster(t *testing.T) {
 	iggytest.EachCluster(t, func(t *testing.T, c iggytest.Cluster) {
-		s := &scene{pair: startPair(t, [2]string{c.Address(), c.Address()}, clusterLease, "--iggy.request_timeout=2s")}
+		s := &scene{pair: startPair(t, [2]string{c.Address(), c.Address()}, clusterLease,
+			"--iggy.request_timeout=2s", "--iggy.connections.send=2", "--iggy.connections.poll=2", "--iggy.connections.admin=1")}
 		s.work(s.brokers())
 		random := seeded(t)
 		// onNode breaks the leader, or any node, until clients work without it.
