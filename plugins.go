@@ -96,6 +96,7 @@ import (
 	"github.com/iggykafka/gateway/handlers/unregisterbroker"
 	"github.com/iggykafka/gateway/handlers/updatefeatures"
 	"github.com/iggykafka/gateway/handlers/writetxnmarkers"
+	"github.com/iggykafka/gateway/internal/offsetsview"
 	"github.com/iggykafka/gateway/internal/transactions"
 	"github.com/iggykafka/gateway/plugin/jsonschema"
 	"github.com/iggykafka/gateway/security/acls"
@@ -233,7 +234,9 @@ func ledger(b backend.Backend) coordinator.Ledger { return b }
 // Backend keeps topics, records and committed offsets where storage.backend
 // says: in files, in memory, or in an Apache Iggy server. Another one is a module
 // that provides a backend.Backend; exactly one may be in the list.
-func Backend() fx.Option { return chosen.Module }
+//
+// It adds the read-only topic __consumer_offsets to whichever backend is chosen.
+func Backend() fx.Option { return fx.Options(chosen.Module, offsetsview.Module) }
 
 // Option changes the list of handlers.
 type Option func(*choice)

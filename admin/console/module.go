@@ -15,6 +15,7 @@ import (
 	"github.com/iggykafka/gateway/core/dispatch"
 	"github.com/iggykafka/gateway/core/settings"
 	"github.com/iggykafka/gateway/core/topicconfig"
+	"github.com/iggykafka/gateway/internal/offsetsview"
 	"github.com/iggykafka/gateway/security/authorizer"
 	"github.com/iggykafka/gateway/security/quotas"
 )
@@ -34,7 +35,7 @@ var Module = fx.Module("console", fx.Provide(
 		m := NewMix(d, nil)
 		lc.Append(running(m))
 		pages, err := New(Sources{
-			Store: b, Groups: g, Catalog: c, Node: n, APIs: t.Specs(), Mix: m, Security: s.security(), Version: version(),
+			Store: offsetsview.Stored(b), Groups: g, Catalog: c, Node: n, APIs: t.Specs(), Mix: m, Security: s.security(), Version: version(),
 			Transactions: Transactions{Coordinator: opt.Transactions, Topics: b},
 		})
 		return admin.Out{Route: admin.Route{Pattern: "GET " + Root, Handler: pages}}, err

@@ -11,6 +11,7 @@ import (
 	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/coordinator/transaction"
 	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/internal/offsetsview"
 )
 
 // Module provides /metrics, and registers what is measured of groups and of the
@@ -26,7 +27,7 @@ type optional struct {
 // provide is called when the backend has been made, so its hook runs after that
 // of the backend at the start, and before it at the end.
 func provide(lc fx.Lifecycle, c Config, r *prometheus.Registry, groups coordinator.Coordinator, b backend.Backend, opt optional) (admin.Out, error) {
-	s := newStored(b, c)
+	s := newStored(offsetsview.Stored(b), c)
 	lc.Append(fx.Hook{
 		OnStart: func(context.Context) error { s.gate.Open(); return nil },
 		OnStop:  s.gate.Shut,

@@ -61,6 +61,8 @@ type Topic struct {
 	Overrides map[string]string
 	// Config holds the effective values of the configs that take effect.
 	Config topicconfig.Config
+	// Internal marks a read-only topic that the gateway itself provides. Stores never set it.
+	Internal bool
 }
 
 // NewTopic is what CreateTopic is asked for. Name and configs have been checked.

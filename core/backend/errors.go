@@ -26,6 +26,8 @@ var (
 	// ErrOutcomeUnknown: the store went away in the middle; the data may or may
 	// not have been written.
 	ErrOutcomeUnknown = errors.New("outcome unknown")
+	// ErrInternalTopic: the topic is internal, or its name is reserved for one.
+	ErrInternalTopic = errors.New("internal topics cannot be created, changed or deleted")
 	// ErrStorage: the disk of the embedded store failed.
 	ErrStorage = errors.New("storage error")
 )

@@ -64,6 +64,7 @@ var plain = []struct {
 }{
 	{backend.ErrUnknownTopic, kerr.UnknownTopicOrPartition},
 	{backend.ErrUnknownPartition, kerr.UnknownTopicOrPartition},
+	{backend.ErrInternalTopic, kerr.InvalidTopicException},
 	{backend.ErrTopicExists, kerr.TopicAlreadyExists},
 	{backend.ErrTooManyTopics, kerr.PolicyViolation},
 	{backend.ErrPartitionCount, kerr.InvalidPartitions},

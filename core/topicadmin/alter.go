@@ -194,6 +194,8 @@ func (a Alterer) alterTopic(ctx context.Context, r Resource, validateOnly bool) 
 		if _, refused := change(nil); refused != nil {
 			err = refused
 		}
+	case topic.Internal:
+		err = backend.ErrInternalTopic
 	case validateOnly:
 		_, err = change(topic.Overrides)
 	default:

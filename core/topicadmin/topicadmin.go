@@ -58,6 +58,8 @@ func Failed(err error) Fault {
 		return Fault{}
 	case errors.As(err, &refused):
 		return Refuse(kerr.InvalidConfig, "%v", refused)
+	case errors.Is(err, backend.ErrInternalTopic):
+		return Refuse(kerr.InvalidTopicException, "Internal topics cannot be created, changed or deleted.")
 	case errors.Is(err, backend.ErrTooManyTopics):
 		return Refuse(kerr.PolicyViolation, "%v", backend.ErrTooManyTopics)
 	}

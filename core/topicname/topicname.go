@@ -43,3 +43,15 @@ func Key(name string) string { return strings.ReplaceAll(name, ".", "_") }
 // CanCollide reports whether the name has a character that Key does not tell
 // apart from another.
 func CanCollide(name string) bool { return strings.ContainsAny(name, "._") }
+
+// The names of Kafka's internal topics.
+const (
+	ConsumerOffsets  = "__consumer_offsets"
+	TransactionState = "__transaction_state"
+	ClusterMetadata  = "__cluster_metadata"
+)
+
+// Reserved reports whether a name belongs to an internal topic, so that no client may create it.
+func Reserved(name string) bool {
+	return name == ConsumerOffsets || name == TransactionState || name == ClusterMetadata
+}

@@ -116,6 +116,9 @@ func (g grower) one(ctx context.Context, call handler.Call, t *kmsg.CreatePartit
 	if f.err != nil {
 		return topicadmin.Failed(f.err)
 	}
+	if f.topic.Internal {
+		return topicadmin.Failed(backend.ErrInternalTopic)
+	}
 	if fault := topicadmin.Expired(ctx); !fault.OK() {
 		return fault
 	}

@@ -54,6 +54,8 @@ func (c *checker) name(ctx context.Context, name string) topicadmin.Fault {
 		return failed(name, backend.ErrTopicExists)
 	case !errors.Is(err, backend.ErrUnknownTopic):
 		return failed(name, err)
+	case topicname.Reserved(name):
+		return topicadmin.Refuse(kerr.InvalidRequest, "Creation of internal topic %s is prohibited.", name)
 	}
 	other, err := c.collisions.Find(ctx, name)
 	switch {

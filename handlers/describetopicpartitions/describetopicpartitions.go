@@ -205,7 +205,7 @@ func (p *page) operations(ctx context.Context, topic string) int32 {
 // add adds a topic without partitions and without authorized operations.
 func (p *page) add(name string, topic backend.Topic, code int16) *kmsg.DescribeTopicPartitionsResponseTopic {
 	t := kmsg.NewDescribeTopicPartitionsResponseTopic()
-	t.Topic, t.TopicID, t.ErrorCode = &name, topic.ID, code
+	t.Topic, t.TopicID, t.ErrorCode, t.IsInternal = &name, topic.ID, code, topic.Internal
 	t.AuthorizedOperations = handler.OmittedOperations
 	p.resp.Topics = append(p.resp.Topics, t)
 	return &p.resp.Topics[len(p.resp.Topics)-1]

@@ -82,6 +82,7 @@ type entry struct {
 	name       *string
 	id         [16]byte
 	code       int16
+	internal   bool
 	partitions int32
 	epoch      int32 // leader epoch of all partitions
 }
@@ -161,7 +162,7 @@ func (s server) build(ctx context.Context, call handler.Call, req *kmsg.Metadata
 	for i := range p.topics {
 		e, t := &p.topics[i], &resp.Topics[i]
 		t.Default()
-		t.ErrorCode, t.Topic, t.TopicID = e.code, e.name, e.id
+		t.ErrorCode, t.Topic, t.TopicID, t.IsInternal = e.code, e.name, e.id, e.internal
 		t.Partitions = partitions[e.epoch][:e.partitions:e.partitions]
 		if req.IncludeTopicAuthorizedOperations && e.shown() {
 			t.AuthorizedOperations = call.Operations(ctx, kmsg.ACLResourceTypeTopic, *e.name)

@@ -80,7 +80,7 @@ func refuse(topics []kmsg.MetadataRequestTopic) []entry {
 }
 
 func found(t *backend.Topic) entry {
-	return entry{name: &t.Name, id: t.ID, partitions: t.Partitions}
+	return entry{name: &t.Name, id: t.ID, internal: t.Internal, partitions: t.Partitions}
 }
 
 // byID answers for an id, which is no secret, but the name that belongs to it is.
@@ -112,7 +112,7 @@ func (s server) byName(ctx context.Context, name *string, c *creation) entry {
 		return entry{name: name, code: kerr.TopicAuthorizationFailed.Code}
 	case illegal:
 		return entry{name: name, code: kerr.InvalidTopicException.Code}
-	case missing && c.allowed:
+	case missing && c.allowed && !topicname.Reserved(*name):
 		return s.create(ctx, name, c)
 	}
 	if err != nil {

@@ -13,6 +13,7 @@ import (
 	"github.com/iggykafka/gateway/core/tracing"
 	"github.com/iggykafka/gateway/internal/chain"
 	"github.com/iggykafka/gateway/internal/choice"
+	"github.com/iggykafka/gateway/internal/offsetsview"
 )
 
 // Candidate is an additional backend that storage.backend may name.
@@ -47,6 +48,7 @@ type params struct {
 	Iggy       iggy.Params
 	Listed     listed
 	Decorators chain.In[backend.Backend]
+	View       offsetsview.Wrap      `optional:"true"`
 	Metrics    prometheus.Registerer `optional:"true"`
 	Tracer     *tracing.Tracer       `optional:"true"`
 }
@@ -75,6 +77,9 @@ func provide(p params) (results, error) {
 		}
 	}
 	b, err = chain.Decorate(b, p.Decorators.Links)
+	if err == nil && p.View != nil {
+		b = p.View(b) // outermost, so that decorators see only stored topics
+	}
 	return results{Backend: b, Iggy: store}, err
 }
 
