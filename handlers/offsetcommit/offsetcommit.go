@@ -17,7 +17,6 @@ package offsetcommit
 import (
 	"context"
 	"math"
-	"unicode/utf16"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -93,7 +92,7 @@ func (c committer) commit(ctx context.Context, call handler.Call, req *kmsg.Offs
 		b.refuse(int16(code))
 		return resp, nil
 	}
-	b.keep(func(commit *backend.Commit) bool { return fits(commit.Metadata, c.limits.MetadataMax) },
+	b.keep(func(commit *backend.Commit) bool { return c.limits.MetadataFits(commit.Metadata) },
 		kerr.OffsetMetadataTooLarge.Code)
 	if len(b.commits) > 0 {
 		if err := c.store.CommitOffsets(ctx, req.Group, b.commits); err != nil {
@@ -101,21 +100,4 @@ func (c committer) commit(ctx context.Context, call handler.Call, req *kmsg.Offs
 		}
 	}
 	return resp, nil
-}
-
-// fits reports whether metadata may be stored: at most max UTF-16 units, which
-// is how Kafka counts, and short enough to be read back at OffsetFetch v1–5,
-// whose strings have a length of 16 bits.
-func fits(metadata string, max int) bool {
-	switch {
-	case len(metadata) > math.MaxInt16:
-		return false
-	case len(metadata) <= max: // no rune has more units than bytes
-		return true
-	}
-	units := 0
-	for _, r := range metadata {
-		units += utf16.RuneLen(r)
-	}
-	return units <= max
 }
