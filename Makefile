@@ -70,7 +70,7 @@ IGGY_PACKAGES = $(shell $(GO) list -f '{{.ImportPath}} {{.TestImports}} {{.XTest
 	grep -E '/iggytest[] ]|/clienttest[] ]' | cut -d ' ' -f 1)
 
 test-stress: ## kill loops, floods and soak tests; uses IGGY_SERVER and IGGY_SERVER_0_9 if they are set
-	$(TEST) -p 1 -timeout 2h -tags stress -run '^TestStress' $(call packages-with,^//go:build .*stress)
+	$(TEST) -p 1 -timeout 2h -tags stress,clients -run '^TestStress' $(call packages-with,^//go:build .*stress)
 
 test-compat: ## compare the exported Go API with the last release
 	scripts/check-api.sh

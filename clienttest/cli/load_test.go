@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/iggykafka/gateway/app/gatewaytest"
 	"github.com/iggykafka/gateway/clienttest"
 )
 
@@ -77,12 +78,12 @@ func count(t *testing.T, out string, match func(event) bool) int {
 	return n
 }
 
-// TestTransactionsRefused: the gateway has no transactions. A Java producer must learn it at once, not by a timeout.
+// TestTransactionsRefused: if the gateway has no transactions, a Java producer must learn it at once, not by a timeout.
 func TestTransactionsRefused(t *testing.T) {
 	if _, isBroker := clienttest.Broker(); isBroker {
 		t.Skip("Kafka has transactions")
 	}
-	addr := clienttest.Address(t)
+	addr := gatewaytest.Start(t, gatewaytest.Transactions(nil))
 	tl := startTools(t, install(t, versions()[0]))
 	topic := clienttest.Unique(t, "topic")
 	tl.ok("", "kafka-topics", "--bootstrap-server", addr, "--create", "--topic", topic)

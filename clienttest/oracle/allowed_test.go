@@ -8,6 +8,7 @@ var allowed = []allowance{
 	// The wording of errors. Kafka leaves most of them without a word.
 	{`Versions/coordinator of an odd kind .*`, `.*ErrorMessage`, `"This most likely .*`, `"Only consumer groups .*`, "says what is served instead"},
 	{`Topics/replicas .*`, `.*ErrorMessage`, `"Unable to replicate .*`, `"Unable to replicate .*`, "brokers are not registered here"},
+	{`Transactions/.* produce .*`, `.*ErrorMessage`, `null|".*`, `null|".*`, "the two explain different errors"},
 	{`Produce/.*`, `.*ErrorMessage`, `null|"Invalid magic.*|"One or more records.*|"Compacted topic.*`, `".*`, "a refused batch says what is wrong with it"},
 
 	// Produce.

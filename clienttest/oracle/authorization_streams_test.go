@@ -19,11 +19,9 @@ var subjects = slices.Concat(recordSubjects(), offsetSubjects(), groupSubjects()
 // allowedUnderGrants lists the differences of TestAuthorization, as allowed does.
 var allowedUnderGrants = []allowance{
 	{`Records/Produce.*`, `.*ErrorMessage`, `null`, `".*`, "a refused batch says what is wrong with it"},
-	{`Groups/FindCoordinator of .*`, `.*ErrorMessage`, `"This most likely .*|""|"NONE"`, `"Only consumer groups .*|"Transactions .*`, "says what is served instead"},
-	{`Records/Produce in a transaction/write transactional_id .*`, `.*ErrorCode`, `0|3|29|100`, `53`, "there are no transactions, whoever asks"},
+	{`Groups/FindCoordinator of .*`, `.*ErrorMessage`, `"This most likely .*|""|"NONE"`, `"Only consumer groups .*`, "says what is served instead"},
+	{`Records/Produce in a transaction/write transactional_id .*`, `.*ErrorCode`, `0`, `87`, "a transactional batch without a producer ID could never be ended"},
 	{`Records/Produce in a transaction/write transactional_id .*`, `.*(BaseOffset|LogStartOffset)`, `0`, `-1`, "the same"},
-	{`Groups/FindCoordinator of a transaction/(describe|write) transactional_id .*`, `.*ErrorCode`, `0`, `53`, "the same"},
-	{`Groups/FindCoordinator of a transaction/(describe|write) transactional_id .*`, `.*(Host|Port|NodeID)`, `"127.0.0.1"|<port>|1`, `""|-1`, "the same"},
 	{`Records/Fetch of a replica/cluster_action cluster .*`, `.*CurrentLeader.*`, `0|1`, `-1`, "it is the one that was asked"},
 }
 
