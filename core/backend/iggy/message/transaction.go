@@ -1,0 +1,135 @@
+package message
+
+import (
+	"encoding/binary"
+	"fmt"
+
+	"github.com/iggykafka/gateway/core/record"
+)
+
+// The user headers of a transactional record and of a transaction marker.
+const (
+	// headerTransaction holds a label.
+	headerTransaction = "kafka.txn"
+	// headerProducer holds the producer id (i64) and epoch (i16), little-endian.
+	headerProducer = "kafka.producer"
+
+	producerSize = 8 + 2
+)
+
+// label says what a message is to a transaction. It is empty for all other messages.
+type label string
+
+const (
+	labelRecord label = "record"
+	labelCommit label = "commit"
+	labelAbort  label = "abort"
+)
+
+// markerSize is the length of a marker's payload: the coordinator epoch (i32, little-endian).
+const markerSize = 4
+
+// transactionalAttribute is the bit in a batch's attributes.
+const transactionalAttribute = 0x10
+
+// transaction is the transactional identity of a message. The zero value is none.
+type transaction struct {
+	label         label
+	producerID    int64
+	producerEpoch int16
+}
+
+func (t transaction) isMarker() bool { return t.label == labelCommit || t.label == labelAbort }
+
+// headers returns the user headers that store t.
+func (t transaction) headers() []byte {
+	producer := binary.LittleEndian.AppendUint64(make([]byte, 0, producerSize), uint64(t.producerID))
+	producer = binary.LittleEndian.AppendUint16(producer, uint16(t.producerEpoch))
+	return appendEntry(appendMark(nil, headerTransaction, string(t.label)), kindString, headerProducer, nil, producer)
+}
+
+// transaction returns the identity in the gateway's headers of m.
+func (f *marks) transaction(m *Message) (t transaction, _ error) {
+	switch string(f.label) {
+	case "":
+		return t, nil
+	case string(labelRecord):
+		t.label = labelRecord
+	case string(labelCommit):
+		t.label = labelCommit
+	case string(labelAbort):
+		t.label = labelAbort
+	}
+	if t.label != "" && len(f.producer) == producerSize && (!t.isMarker() || len(m.Payload) == markerSize) {
+		t.producerID = int64(binary.LittleEndian.Uint64(f.producer))
+		t.producerEpoch = int16(binary.LittleEndian.Uint16(f.producer[8:]))
+		if t.producerID >= 0 && t.producerEpoch >= 0 {
+			return t, nil
+		}
+	}
+	return transaction{}, fmt.Errorf("%w: invalid transaction headers", ErrUnreadable)
+}
+
+// markerMessage returns the message of a marker. Its id is random, because a marker has no
+// sequence and may be repeated.
+func markerMessage(marker record.Marker, timestamp int64) (Message, error) {
+	t := transaction{labelAbort, marker.ProducerID, marker.ProducerEpoch}
+	if marker.Commit {
+		t.label = labelCommit
+	}
+	e := encoder{labels: t.headers()}
+	return e.encode(timestamp, &record.Record{Value: binary.LittleEndian.AppendUint32(nil, uint32(marker.CoordinatorEpoch))}, RandomID())
+}
+
+// markerBatch returns the control batch of the marker m.
+func (t transaction) markerBatch(m *Message, timestamp int64) record.Batch {
+	b := record.Marker{
+		ProducerID: t.producerID, ProducerEpoch: t.producerEpoch, Commit: t.label == labelCommit,
+		CoordinatorEpoch: int32(binary.LittleEndian.Uint32(m.Payload)),
+	}.Batch(timestamp)
+	b.SetBaseOffset(int64(m.Header.Offset))
+	return b
+}
+
+// Transactional reports whether a message is a transactional record or a marker, and returns
+// a batch that stands for it. A marker's batch is complete. A record's batch has only its
+// offset, attributes, producer id and producer epoch.
+func Transactional(m *Message) (record.Batch, bool) {
+	var found marks
+	for block, ok := m.UserHeaders, true; ok && len(block) > 0; {
+		var e entry
+		if e, block, ok = cutEntry(block); ok && e.keyKind == kindString {
+			found.note(e)
+		}
+	}
+	t, _ := found.transaction(m)
+	if t.label == "" {
+		return record.Batch{}, false
+	}
+	switch v, _ := version(m.UserHeaders); {
+	case string(v) != layoutVersion:
+		return record.Batch{}, false
+	case t.isMarker():
+		return t.markerBatch(m, originTime(m)), true
+	}
+	return record.Batch{
+		BaseOffset: int64(m.Header.Offset), Attributes: transactionalAttribute, ProducerID: t.producerID, ProducerEpoch: t.producerEpoch,
+	}, true
+}
+
+// addMarker appends the control batch of the marker m, if it fits.
+func (a *appending) addMarker(m *Message, timestamp int64) bool {
+	a.finish()
+	b := a.decoder.transaction.markerBatch(m, timestamp)
+	if len(b.Bytes) > a.room() && !a.needsOne() {
+		return false
+	}
+	a.out, a.begin = append(a.out, b.Bytes...), b.BaseOffset+1
+	return true
+}
+
+// continues reports whether the record that was just decoded may join the open batch. A gap
+// ends a transactional batch, because it may stand for a marker.
+func (a *appending) continues(offset int64) bool {
+	return a.decoder.transaction == a.transaction && (a.transaction.label == "" || offset == a.last+1)
+}

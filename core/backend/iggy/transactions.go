@@ -1,0 +1,53 @@
+package iggy
+
+import (
+	"context"
+	"slices"
+
+	"github.com/iggykafka/gateway/core/backend"
+)
+
+var _ backend.Transactions = (*Store)(nil)
+
+// GuardAppend implements backend.Transactions.
+func (s *Store) GuardAppend(ctx context.Context, w backend.TransactionalWrite) (backend.Guard, error) {
+	p, err := s.partition(ctx, w.Partition)
+	if err != nil {
+		return backend.Guard{}, err
+	}
+	return p.GuardAppend(ctx, w)
+}
+
+// WriteMarkers implements backend.Transactions.
+func (s *Store) WriteMarkers(ctx context.Context, markers []backend.Marker) []error {
+	if err := s.serving(); err != nil {
+		return slices.Repeat([]error{err}, len(markers))
+	}
+	return s.logs.WriteMarkers(ctx, markers)
+}
+
+// Stable implements backend.Transactions.
+func (s *Store) Stable(ctx context.Context, id backend.Partition) (backend.Stable, error) {
+	p, err := s.partition(ctx, id)
+	if err != nil {
+		return backend.Stable{}, err
+	}
+	return p.Stable(ctx)
+}
+
+// TransactionalProducers implements backend.Transactions.
+func (s *Store) TransactionalProducers(ctx context.Context, id backend.Partition) ([]backend.TransactionalProducer, error) {
+	p, err := s.partition(ctx, id)
+	if err != nil {
+		return nil, err
+	}
+	return p.TransactionalProducers(ctx)
+}
+
+// OpenTransactions implements backend.Transactions.
+func (s *Store) OpenTransactions(ctx context.Context) ([]backend.TransactionalProducer, error) {
+	if err := s.serving(); err != nil {
+		return nil, err
+	}
+	return s.logs.OpenTransactions(ctx)
+}
