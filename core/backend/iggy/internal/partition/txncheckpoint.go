@@ -109,17 +109,21 @@ func (p *Partition) activate(ctx context.Context, from int64) error {
 // ctx ends.
 func (l *Logs) CheckpointTransactionsEvery(ctx context.Context, interval time.Duration) {
 	tasks.Every(ctx, interval, func() bool {
-		l.eachTransactional(func(p *Partition) {
-			l.refreshTransactions(ctx, p)
-			p.saveTransactions(ctx)
-		})
-		n, limit := l.Aborted(), l.env.maxAborted()
-		if before := l.env.aborted.Swap(n); before < limit && n >= limit {
-			l.env.Log.Error("new transactions are rejected, because the logs hold too many aborted ones; shorten the retention of their topics, or delete records",
-				zap.Int64("aborted", n), zap.Int64("limit", limit))
-		}
+		l.checkpointTransactions(ctx)
 		return true
 	})
+}
+
+func (l *Logs) checkpointTransactions(ctx context.Context) {
+	l.eachTransactional(func(p *Partition) {
+		l.refreshTransactions(ctx, p)
+		p.saveTransactions(ctx)
+	})
+	n, limit := l.Aborted(), l.env.maxAborted()
+	if before := l.env.aborted.Swap(n); before < limit && n >= limit {
+		l.env.Log.Error("new transactions are rejected, because the logs hold too many aborted ones; shorten the retention of their topics, or delete records",
+			zap.Int64("aborted", n), zap.Int64("limit", limit))
+	}
 }
 
 // Aborted returns the number of aborted transactions in all indexes.
