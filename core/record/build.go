@@ -16,11 +16,17 @@ type Start struct {
 	// LogAppendTime says that all records have the time of their append: the
 	// largest that they are given.
 	LogAppendTime bool
+	// Transactional makes it a transactional batch with the following fields, which are
+	// ignored otherwise.
+	Transactional bool
+	ProducerID    int64
+	ProducerEpoch int16
+	BaseSequence  int32
 }
 
-// Builder writes batches of magic 2, of no producer and of leader epoch 0. It
-// keeps memory for compressed batches from one to the next. The zero value is
-// ready; one goroutine at a time may use it.
+// Builder writes batches of magic 2 and of leader epoch 0. Only transactional ones
+// have a producer. It keeps memory for compressed batches from one to the next. The
+// zero value is ready; one goroutine at a time may use it.
 type Builder struct {
 	start Start
 	out   []byte // the caller's, and what has been built
@@ -110,15 +116,16 @@ func (b *Builder) Finish(lastDelta int32) []byte {
 	binary.BigEndian.PutUint64(h, uint64(b.start.BaseOffset))
 	binary.BigEndian.PutUint32(h[atLength:], uint32(len(h)-lengthOverhead))
 	h[atMagic] = 2
-	binary.BigEndian.PutUint16(h[atAttributes:], uint16(attributes))
 	binary.BigEndian.PutUint32(h[atLastDelta:], uint32(max(b.last, lastDelta)))
 	binary.BigEndian.PutUint64(h[atBaseTimestamp:], uint64(b.start.BaseTimestamp))
 	binary.BigEndian.PutUint64(h[atMaxTimestamp:], uint64(b.max))
-	binary.BigEndian.PutUint64(h[atProducerID:], math.MaxUint64) // −1, and so on
-	binary.BigEndian.PutUint16(h[atProducerEpoch:], math.MaxUint16)
-	binary.BigEndian.PutUint32(h[atBaseSequence:], math.MaxUint32)
 	binary.BigEndian.PutUint32(h[atCount:], uint32(b.count))
-	binary.BigEndian.PutUint32(h[atCRC:], checksum(h))
+	from := Batch{ProducerID: -1, ProducerEpoch: -1, BaseSequence: -1}
+	if s := &b.start; s.Transactional {
+		from = Batch{ProducerID: s.ProducerID, ProducerEpoch: s.ProducerEpoch, BaseSequence: s.BaseSequence}
+		attributes |= transactionalBit
+	}
+	seal(h, from, attributes)
 	out := b.out
 	b.out = nil
 	return out

@@ -28,20 +28,21 @@ type Format struct {
 
 // The formats.
 var (
-	EmbeddedLayout = Format{"embedded layout", 3, nil}
-	EmbeddedValue  = Format{"embedded value", 1, firstByte}
-	JournalRecord  = Format{"journal record", 2, nil}
-	Offset         = Format{"committed offset", 1, firstByte}
-	GroupSnapshot  = Format{"group snapshot", 2, firstByte}
-	TopicEntry     = Format{"topic entry", 1, textPrefix}
-	TopicConfigs   = Format{"topic configs", 1, textPrefix}
-	EpochHistory   = Format{"leader epoch history", 1, firstByte}
-	WriterFences   = Format{"writer fences", 1, firstByte}
-	ACL            = Format{"ACL", 1, textPrefix}
-	Quota          = Format{"quota", 1, textPrefix}
-	Credential     = Format{"SCRAM credential", 1, textPrefix}
-	Transaction    = Format{"transaction state", 1, firstByte}
-	OffsetExport   = Format{"offset export", 1, nil}
+	EmbeddedLayout   = Format{"embedded layout", 3, nil}
+	EmbeddedValue    = Format{"embedded value", 1, firstByte}
+	JournalRecord    = Format{"journal record", 2, nil}
+	Offset           = Format{"committed offset", 1, firstByte}
+	GroupSnapshot    = Format{"group snapshot", 2, firstByte}
+	TopicEntry       = Format{"topic entry", 1, textPrefix}
+	TopicConfigs     = Format{"topic configs", 1, textPrefix}
+	EpochHistory     = Format{"leader epoch history", 1, firstByte}
+	WriterFences     = Format{"writer fences", 1, firstByte}
+	ACL              = Format{"ACL", 1, textPrefix}
+	Quota            = Format{"quota", 1, textPrefix}
+	Credential       = Format{"SCRAM credential", 1, textPrefix}
+	Transaction      = Format{"transaction state", 1, firstByte}
+	TransactionIndex = Format{"transaction index", 1, firstByte}
+	OffsetExport     = Format{"offset export", 1, nil}
 )
 
 // CheckVersion returns an error that wraps ErrNewer if version is above Latest.

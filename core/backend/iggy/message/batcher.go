@@ -61,8 +61,9 @@ type Batched struct {
 // Append appends whole batches to dst that hold the messages' records, as many
 // as fit, and returns it. The messages' offsets must ascend. Offsets without a
 // readable message become gaps, which batches may have inside and at both ends,
-// as after compaction. Without any readable message there is no batch; see
-// AppendGap.
+// as after compaction. A transactional batch or a marker covers no gap, because
+// its offsets decide which transaction it belongs to. Without any readable message
+// there is no batch; see AppendGap.
 func (b *Batcher) Append(dst []byte, messages []Message, w Want) ([]byte, Batched) {
 	a := appending{Batcher: b, want: w, out: dst, start: len(dst), begin: w.From, done: Batched{Next: w.From}}
 	if b.Codec == record.None {
@@ -88,9 +89,11 @@ type appending struct {
 	done  Batched
 	begin int64 // the offset that the next batch covers first
 
-	open     bool  // a batch is being built, behind out
-	base     int64 // its base offset
-	baseTime int64
+	open        bool  // a batch is being built, behind out
+	base        int64 // its base offset
+	baseTime    int64
+	last        int64 // the offset of its last record
+	transaction transaction
 }
 
 // recordFrame is about what a record takes in a batch beside its fields.
@@ -127,38 +130,48 @@ func (a *appending) message(m *Message) bool {
 		return true
 	}
 	timestamp := a.decoder.time(m, a.LogAppendTime)
-	if !a.add(&r, offset, timestamp) {
+	if a.decoder.transaction.isMarker() {
+		if !a.addMarker(m, timestamp) {
+			return false
+		}
+	} else if !a.add(m, &r, timestamp) {
 		return false
 	}
+	a.last = offset
 	a.done.Records++
 	a.done.Next = offset + 1
 	return true
 }
 
 // add adds a record to the batch that is open, or to a new one.
-func (a *appending) add(r *record.Record, offset, timestamp int64) bool {
+func (a *appending) add(m *Message, r *record.Record, timestamp int64) bool {
+	offset, t := int64(m.Header.Offset), a.decoder.transaction
 	if a.open {
-		if a.extend(r, offset, timestamp) {
+		if a.continues(offset) && a.extend(r, offset, timestamp) {
 			return true
 		}
 		a.finish()
 	}
 	base := a.begin
-	if offset-base > math.MaxInt32 {
+	if offset-base > math.MaxInt32 || t.label != "" {
 		base = offset
 	}
 	r.OffsetDelta, r.TimestampDelta = int32(offset-base), 0
-	first := a.done.Records == 0 && a.want.AtLeastOne
-	if need := record.HeaderSize + record.RecordSize(r); !first && (need > a.room() || a.crumbs()) {
+	if need := record.HeaderSize + record.RecordSize(r); !a.needsOne() && (need > a.room() || a.crumbs()) {
 		return false
 	}
+	_, _, sequence, _, _ := ParseID(m.Header.Id)
 	a.builder.Begin(a.out, record.Start{
 		BaseOffset: base, BaseTimestamp: timestamp, Codec: a.Codec, LogAppendTime: a.LogAppendTime,
+		Transactional: t.label != "", ProducerID: t.producerID, ProducerEpoch: t.producerEpoch, BaseSequence: sequence,
 	})
 	a.builder.Add(r)
-	a.open, a.base, a.baseTime = true, base, timestamp
+	a.open, a.base, a.baseTime, a.transaction = true, base, timestamp, t
 	return true
 }
+
+// needsOne reports whether the next record is appended whatever its size.
+func (a *appending) needsOne() bool { return a.done.Records == 0 && a.want.AtLeastOne }
 
 // extend adds a record to the batch that is open, when it belongs there and fits.
 func (a *appending) extend(r *record.Record, offset, timestamp int64) bool {
@@ -173,13 +186,16 @@ func (a *appending) extend(r *record.Record, offset, timestamp int64) bool {
 	return true
 }
 
-// finish ends the batch that is open. It covers what has been passed over behind
-// its last record.
+// finish ends the batch that is open. Unless it is transactional, it covers what has
+// been passed over behind its last record.
 func (a *appending) finish() {
-	if a.open {
-		a.out = a.builder.Finish(int32(min(a.done.Next-1-a.base, math.MaxInt32)))
-		a.open, a.begin = false, a.done.Next
+	if !a.open {
+		return
 	}
+	if a.begin = a.done.Next; a.transaction.label != "" {
+		a.begin = a.last + 1
+	}
+	a.out, a.open = a.builder.Finish(int32(min(a.begin-1-a.base, math.MaxInt32))), false
 }
 
 // room returns how much may be appended to the batches that are finished.

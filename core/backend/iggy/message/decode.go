@@ -47,9 +47,10 @@ var decoders sync.Pool
 
 // decoder reads one message after another.
 type decoder struct {
-	headers   record.Headers // of the last message; their memory is used again
-	timestamp int64
-	native    bool // no gateway wrote it
+	headers     record.Headers // of the last message; their memory is used again
+	timestamp   int64
+	native      bool // no gateway wrote it
+	transaction transaction
 }
 
 // keptHeaders is the largest memory for headers that waits for the next message.
@@ -81,7 +82,7 @@ func (d *decoder) nativeRecord(m *Message) record.Record {
 		e, block, _ = cutEntry(block)
 		d.headers.Append(nameOf(e.key), e.value)
 	}
-	d.native, d.timestamp = true, originTime(m)
+	d.native, d.timestamp, d.transaction = true, originTime(m), transaction{}
 	return record.Record{Value: notNil(m.Payload), Headers: d.headers}
 }
 
@@ -105,7 +106,7 @@ func notNil(b []byte) []byte {
 // marks are the gateway's own headers of a message.
 type marks struct {
 	timestamp, value, envelope entry
-	key                        []byte
+	key, label, producer       []byte
 }
 
 func (d *decoder) gatewayRecord(m *Message) (record.Record, error) {
@@ -122,6 +123,9 @@ func (d *decoder) gatewayRecord(m *Message) (record.Record, error) {
 	var err error
 	d.native = false
 	if d.timestamp, err = gatewayTime(m, found.timestamp); err != nil {
+		return record.Record{}, err
+	}
+	if d.transaction, err = found.transaction(m); err != nil {
 		return record.Record{}, err
 	}
 	if found.envelope.value != nil {
@@ -149,6 +153,10 @@ func (f *marks) note(e entry) {
 		f.envelope = e
 	case headerKey:
 		f.key = e.value
+	case headerTransaction:
+		f.label = e.value
+	case headerProducer:
+		f.producer = e.value
 	}
 }
 

@@ -26,6 +26,8 @@ type encoder struct {
 	memory arena
 	// copies: values are copied, because they do not stay where they are.
 	copies bool
+	// labels are the user headers of a transaction, which every message gets.
+	labels []byte
 	// reserved is the number of bytes of user headers that are added later.
 	reserved int
 }
@@ -36,7 +38,7 @@ func (e *encoder) encode(timestamp int64, r *record.Record, id ID) (Message, err
 	m := Message{}
 	m.Header.Id, m.Header.OriginTimestamp = id, origin
 	size, fits := nativeSize(r)
-	size += len(plainBlock)
+	size += len(plainBlock) + len(e.labels)
 	if ts != "" {
 		size += entrySize(len(headerTimestamp), len(ts))
 	}
@@ -137,7 +139,7 @@ func (e *encoder) native(m *Message, r *record.Record, ts, marker string, size i
 		m.UserHeaders = plainBlock
 		return nil
 	}
-	block := append(e.memory.take(size), plainBlock...)
+	block := append(append(e.memory.take(size), plainBlock...), e.labels...)
 	if ts != "" {
 		block = appendMark(block, headerTimestamp, ts)
 	}
@@ -170,11 +172,11 @@ func (e *encoder) envelope(m *Message, r *record.Record, ts string) error {
 		return fmt.Errorf("%w: an envelope of %d bytes, limit %d", ErrTooLarge, size, MaxPayload)
 	}
 	m.Payload = appendEnvelope(e.memory.take(int(size)), r)
-	n := len(plainBlock) + entrySize(len(headerEnvelope), len(envelopeVersion))
+	n := len(plainBlock) + len(e.labels) + entrySize(len(headerEnvelope), len(envelopeVersion))
 	if ts != "" {
 		n += entrySize(len(headerTimestamp), len(ts))
 	}
-	block := append(e.memory.take(n), plainBlock...)
+	block := append(append(e.memory.take(n), plainBlock...), e.labels...)
 	if ts != "" {
 		block = appendMark(block, headerTimestamp, ts)
 	}

@@ -26,7 +26,7 @@ type Limits struct {
 //
 // The ids are those of NewID where the batch has a producer id, and random where
 // it has none. A batch with the time of its append gives that time to all its
-// messages.
+// messages. The records of a transactional batch, and a marker, are labelled.
 //
 // The messages are read only. Payloads of an uncompressed batch alias its
 // bytes, which must stay as they are for as long as the messages are used;
@@ -38,9 +38,19 @@ type Limits struct {
 // looked at while compressed records are read. After an error dst comes back as
 // it was.
 func FromBatch(ctx context.Context, dst []Message, b record.Batch, limits Limits) ([]Message, error) {
+	if marker, ok := b.Marker(); ok {
+		m, err := markerMessage(marker, b.MaxTimestamp)
+		if err != nil {
+			return dst, err
+		}
+		return append(dst, m), nil
+	}
 	c := conversion{batch: b, limits: limits, messages: dst, encoder: encoder{copies: b.Codec() != record.None}}
 	if limits.WriterEpoch {
 		c.reserved = writerSize
+	}
+	if b.Transactional() && b.ProducerID >= 0 {
+		c.labels = transaction{labelRecord, b.ProducerID, b.ProducerEpoch}.headers()
 	}
 	before := len(dst)
 	c.messages = slices.Grow(dst, c.expected())

@@ -26,6 +26,12 @@ func (x *Index) Compacted(m *Markers) {
 	}
 }
 
+// Hide forgets the aborted transactions whose marker is hidden. It is for a backend that
+// hides a marker only together with its aborted records. It calls hidden with ascending offsets.
+func (x *Index) Hide(hidden func(markerOffset int64) bool) {
+	x.forget(func(a backend.AbortedTransaction) bool { return hidden(a.MarkerOffset) })
+}
+
 func (x *Index) forget(drop func(backend.AbortedTransaction) bool) {
 	var kept []backend.AbortedTransaction
 	for _, a := range x.aborted {

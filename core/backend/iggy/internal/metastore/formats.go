@@ -51,6 +51,10 @@ func checkFormat(key string, value []byte) error {
 		if err := format.CompactionState.Check(value); err != nil {
 			return fmt.Errorf("key %q: %w", key, err)
 		}
+	case KeyTransactions:
+		if err := format.TransactionIndex.Check(value); err != nil {
+			return fmt.Errorf("key %q: %w", key, err)
+		}
 	case KeyEntry:
 		entryKind, name, _ := strings.Cut(rest, "\x00")
 		return format.CheckEntry(entryKind, name, value)

@@ -32,11 +32,18 @@ const (
 	KeyDiscarded  = "x/" // topic, partition → discarded offset ranges
 	KeyFences     = "w/" // topic, partition → writer fences
 	KeyHistory    = "h/" // topic, partition → leader epoch history
+
+	KeyTransactions = "i/" // topic, partition → TransactionCheckpoint
+	KeyAborted      = "a/" // topic, partition, first offset → producer id and marker offset
+
+	// keyNeedsTransactions exists once a log may hold transactions. The first release ignores
+	// unknown keys, but does not start with a topic entry that it cannot read.
+	keyNeedsTransactions = KeyTopic + "transactions: upgrade the gateway"
 )
 
 // topicPrefixes are the prefixes that a topic id follows. All keys under them are removed
 // with their topic.
-var topicPrefixes = []string{KeyConfigs, KeyManaged, KeyCompacted, KeyEnd, KeyStart, KeySkew, KeyDiscarded, KeyFences, KeyHistory, KeyFailedSend}
+var topicPrefixes = []string{KeyConfigs, KeyManaged, KeyCompacted, KeyEnd, KeyStart, KeySkew, KeyDiscarded, KeyFences, KeyHistory, KeyFailedSend, KeyAborted, KeyTransactions}
 
 // TopicKey returns the key of a topic's value. It is also the prefix of its PartitionKeys.
 func TopicKey(prefix string, id uuid.UUID) string { return prefix + string(id[:]) }

@@ -38,6 +38,9 @@ type TopicEntry struct {
 func ReadTopicEntries(view journal.View) (map[Slot]TopicEntry, error) {
 	all := map[Slot]TopicEntry{}
 	for key, value := range view.Scan(KeyTopic) {
+		if key == keyNeedsTransactions {
+			continue
+		}
 		stream, number, ok := strings.Cut(key[len(KeyTopic):], "\x00")
 		var e TopicEntry
 		if err := json.Unmarshal(value, &e); err != nil || !ok || len(number) != 4 {

@@ -45,20 +45,27 @@ type pending struct {
 	reserved   int64 // bytes of the queue's capacity
 	stamped    bool  // it has its log append time
 	verdict    verdict
+	guard      backend.Guard
+	marker     *backend.Marker // set if the batch is a transaction marker
 }
 
 // Append implements backend.Logs. Each batch waits in its partition's queue, and batches
 // that wait together are sent together.
 func (l *Logs) Append(ctx context.Context, batches []backend.Append) []backend.Appended {
-	if len(batches) == 0 {
+	return l.appendAll(ctx, len(batches), func(i int, _ *pending) *backend.Append { return &batches[i] })
+}
+
+// appendAll queues the n batches that get returns, and waits for their results.
+func (l *Logs) appendAll(ctx context.Context, n int, get func(int, *pending) *backend.Append) []backend.Appended {
+	if n == 0 {
 		return nil
 	}
-	c := &appendCall{results: make([]backend.Appended, len(batches)), left: len(batches), done: make(chan struct{})}
-	all := make([]pending, len(batches))
-	for i := range batches {
+	c := &appendCall{results: make([]backend.Appended, n), left: n, done: make(chan struct{})}
+	all := make([]pending, n)
+	for i := range all {
 		b := &all[i]
 		b.call, b.index = c, i
-		if err := l.enqueue(ctx, b, &batches[i]); err != nil {
+		if err := l.enqueue(ctx, b, get(i, b)); err != nil {
 			b.fail(err)
 		}
 	}
@@ -87,7 +94,7 @@ func (l *Logs) enqueue(ctx context.Context, b *pending, a *backend.Append) error
 	if err := q.rejection(); err != nil {
 		return err
 	}
-	b.queue, b.batch = q, a.Batch
+	b.queue, b.batch, b.guard = q, a.Batch, a.Guard
 	b.batch.Bytes, b.buffer = l.env.buffers.Clone(a.Batch.Bytes)
 	b.batch.SetLeaderEpoch(0) // Read sets it from the history
 	if t.Info.Config.LogAppendTime {

@@ -2,6 +2,7 @@ package partition
 
 import (
 	"context"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -48,17 +49,27 @@ func (p *Partition) endChange(end int64) journal.Change {
 }
 
 // CheckpointEvery stores log end offsets at an interval, until ctx ends. It stores those of
-// one interval earlier.
+// one interval earlier. It also stores the transaction indexes, in another goroutine because
+// that may have to read logs.
 func (l *Logs) CheckpointEvery(ctx context.Context, interval time.Duration) {
+	var indexes sync.WaitGroup
+	defer indexes.Wait()
+	indexes.Go(func() {
+		tasks.Every(ctx, interval, func() bool {
+			l.checkpointTransactions(ctx)
+			return true
+		})
+	})
 	tasks.Every(ctx, interval, func() bool {
 		l.saveEnds(ctx, func(c *checkpoint) int64 { return c.previous.Load() })
 		return true
 	})
 }
 
-// Checkpoint stores the latest log end offsets.
+// Checkpoint stores the latest log end offsets and transaction indexes.
 func (l *Logs) Checkpoint(ctx context.Context) {
 	l.saveEnds(ctx, func(c *checkpoint) int64 { return c.seen.Load() })
+	l.eachTransactional(func(p *Partition) { p.saveTransactions(ctx) })
 }
 
 // saveEnds stores the ends and the epoch histories that the journal lacks. After an error,

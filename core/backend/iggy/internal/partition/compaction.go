@@ -67,17 +67,18 @@ func (l cleanerLog) Extent(ctx context.Context) (cleaner.Extent, error) {
 		return cleaner.Extent{}, fmt.Errorf("%w: the partition is not served", backend.ErrUnavailable)
 	}
 	// The end may lack the latest messages of native clients. They have no keys.
-	b := p.visible()
-	return cleaner.Extent{Start: b.Start, End: b.End, Stored: p.start, MeanSize: p.meanSize()}, nil
+	b := p.txns.stable(p.visible())
+	return cleaner.Extent{Start: b.Start, End: b.LastStable, Stored: p.start, MeanSize: p.meanSize()}, nil
 }
 
 func (p *Partition) meanSize() int64 { return max(int64(p.sizes.mean()), 1) }
 
 func (l cleanerLog) Scan(ctx context.Context, from, to int64, visit func(cleaner.Record) bool) error {
 	var decoded message.Record
+	outcome := l.p.outcomes()
 	return l.p.Scan(ctx, max(from, l.p.stored().Start), to, func(m *message.Message) bool {
 		r := cleaner.Record{
-			Record:   compaction.Record{Offset: offsetOf(m)},
+			Record:   compaction.Record{Offset: offsetOf(m), Outcome: outcome(m)},
 			Appended: int64(m.Header.Timestamp), Size: int64(len(m.Payload) + len(m.UserHeaders) + minMessageHeader),
 		}
 		// A message in an unknown layout counts as having no key, so it is never hidden.

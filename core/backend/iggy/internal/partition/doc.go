@@ -22,6 +22,8 @@
 //	fence.go                       late writes of former owners and of unanswered sends
 //	quiesce.go                     no sends while a topic is deleted
 //	producers.go, rebuild.go       duplicate detection, and its recovery from the log
+//	transactions.go, txnwrite.go   the transaction index; transactional batches and markers
+//	txncheckpoint.go               that index in the journal
 //	verify.go, readback.go         servers with driver.TornWrites
 //	discard.go                     batches that were stored only in part
 //	unsaved.go                     servers with driver.FailedWrites

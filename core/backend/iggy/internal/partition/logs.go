@@ -44,6 +44,8 @@ type Config struct {
 	Prefetches         int
 	RequestTimeout     time.Duration
 	ProducerExpiration time.Duration
+	// MaxAborted replaces the constant of that name, unless it is 0.
+	MaxAborted int64
 }
 
 // Catalog is what Logs needs of a *catalog.Catalog.
@@ -89,6 +91,7 @@ type shared struct {
 
 	skipped atomic.Int64 // messages that could not be read
 	resent  atomic.Int64 // batches that were sent again because of a torn write
+	aborted atomic.Int64 // transactions in all indexes, as of the last checkpoint
 }
 
 // Topic is a topic with its partitions. It is immutable; a change replaces it.

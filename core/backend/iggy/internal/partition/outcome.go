@@ -222,6 +222,7 @@ func (w *writer) complete(ctx context.Context, r *request, base, end int64) {
 		offset += int64(b.batch.Count)
 		batches[i], buffers[i] = b.batch, b.buffer
 	}
+	p.applyRequest(batches)
 	p.publish(batches, end, buffers...)
 	for i, b := range r.batches {
 		result := backend.Appended{BaseOffset: batches[i].BaseOffset, LogStart: start, AppendTime: -1}

@@ -43,14 +43,16 @@ type Partition struct {
 
 	// trimmed is the log start offset that DeleteRecords or retention has set, or 0. It is never past
 	// an end offset that the log is known to have had.
-	trimmed  atomic.Int64
-	trimming chan struct{} // a mutex for moving trimmed
-	probing  chan struct{} // a mutex for refreshing the bounds
+	trimmed   atomic.Int64
+	trimming  chan struct{} // a mutex for moving trimmed
+	probing   chan struct{} // a mutex for refreshing the bounds
+	following chan struct{} // a mutex for reading the log into the transaction index
 
-	truncating sync.Mutex // held while a truncation is handled
+	truncating sync.Mutex // held while a truncation is handled, or the transaction index is stored
 
 	mu sync.Mutex // guards the rest
 	position
+	txns       transactions
 	history    epochs.History
 	savedEpoch int32 // the latest epoch of the history in the journal
 	pollDenied bool  // it has been logged that the server rejects polls
@@ -83,7 +85,7 @@ type position struct {
 func newPartition(env *shared, id backend.Partition, at driver.Topic) *Partition {
 	p := &Partition{
 		env: env, id: id, at: at, index: uint32(id.Index), cache: env.Cache.NewPartition(),
-		trimming: make(chan struct{}, 1), probing: make(chan struct{}, 1),
+		trimming: make(chan struct{}, 1), probing: make(chan struct{}, 1), following: make(chan struct{}, 1),
 	}
 	p.writer = newWriter(p)
 	p.trimmed.Store(p.storedNumber(metastore.KeyStart, "log start offset"))
@@ -91,6 +93,7 @@ func newPartition(env *shared, id backend.Partition, at driver.Topic) *Partition
 	p.loadFences()
 	p.loadCompacted()
 	p.loadHistory()
+	p.loadTransactions()
 	return p
 }
 

@@ -86,7 +86,7 @@ func (v verdict) result(logStart int64) backend.Appended {
 	return backend.Appended{BaseOffset: v.offset, LogStart: logStart, AppendTime: -1, Duplicate: true}
 }
 
-// plan checks the sequences of batches in order, each as if the earlier ones were stored.
+// plan judges batches in order, each as if the earlier ones were stored.
 // A verdict that depends on none of them is delivered at once.
 func (w *writer) plan(batches []*pending) *request {
 	now := w.env.Now()
@@ -98,22 +98,18 @@ func (w *writer) plan(batches []*pending) *request {
 	}
 	for i, b := range batches {
 		b.verdict = verdict{position: i}
-		idempotent := b.batch.ProducerID >= 0
-		if idempotent {
-			offset, duplicate, drafted, err := r.draft.Check(&b.batch, ms, expiration)
-			if duplicate || err != nil {
-				b.verdict.offset, b.verdict.err = offset, err
-				if drafted {
-					r.dependent = append(r.dependent, b)
-				} else {
-					b.resolve(b.verdict.result(w.p.CachedBounds().Start))
-				}
-				continue
+		if offset, duplicate, drafted, err := w.judge(r, b, ms, expiration); duplicate || err != nil {
+			b.verdict.offset, b.verdict.err = offset, err
+			if drafted {
+				r.dependent = append(r.dependent, b)
+			} else {
+				b.resolve(b.verdict.result(w.p.CachedBounds().Start))
 			}
+			continue
 		}
 		b.stamp(ms)
 		b.batch.SetBaseOffset(r.base + r.count)
-		if idempotent {
+		if b.batch.ProducerID >= 0 {
 			r.draft.Add(&b.batch, ms, expiration)
 		}
 		r.count += int64(b.batch.Count)

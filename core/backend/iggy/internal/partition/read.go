@@ -52,6 +52,7 @@ func (p *Partition) Read(ctx context.Context, req backend.Read) ([]byte, backend
 	if len(r.out) == 0 {
 		return nil, bounds, err
 	}
+	r.out = p.gapBeforeUndecided(r.out, req.Offset)
 	if len(r.history) > 0 {
 		// By the last offset, because an epoch that is too low would make the consumer rewind.
 		leaderepoch.Stamp(r.out, func(b record.Batch) int32 { return r.history.At(b.LastOffset()) })

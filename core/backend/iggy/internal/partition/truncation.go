@@ -44,6 +44,7 @@ func (p *Partition) handleTruncation(ctx context.Context, before pollStart, end 
 		p.end, p.floor, p.startAt, p.endAt = end, end, time.Time{}, time.Time{}
 		p.checkpoint.rewind(end) // again, because another poll may have raised it
 		p.truncations++
+		p.txns.startOver()
 		p.enterEpoch()
 	}
 	p.mu.Unlock()
@@ -75,5 +76,5 @@ func (p *Partition) checkEnd(ctx context.Context, end int64) error {
 	p.checkpoint.rewind(end)
 	p.checkpoint.saved.Store(end)
 	// Nothing that hides offsets may apply to the records that will get them.
-	return p.env.Meta.Commit(ctx, slices.Concat(p.truncateTrimmed(end), p.truncateDiscarded(end), p.truncateCompacted(), []journal.Change{p.endChange(end)}))
+	return p.env.Meta.Commit(ctx, slices.Concat(p.truncateTrimmed(end), p.truncateDiscarded(end), p.truncateCompacted(), p.truncateTransactions(), []journal.Change{p.endChange(end)}))
 }

@@ -11,7 +11,6 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
-	"github.com/iggykafka/gateway/core/backend/iggy/internal/tasks"
 	"github.com/iggykafka/gateway/core/backend/iggy/journal"
 	"github.com/iggykafka/gateway/core/backend/internal/txnindex"
 )
@@ -105,15 +104,7 @@ func (p *Partition) activate(ctx context.Context, from int64) error {
 	return p.saveTransactionsLocked(ctx)
 }
 
-// CheckpointTransactionsEvery shrinks and stores the transaction indexes at an interval, until
-// ctx ends.
-func (l *Logs) CheckpointTransactionsEvery(ctx context.Context, interval time.Duration) {
-	tasks.Every(ctx, interval, func() bool {
-		l.checkpointTransactions(ctx)
-		return true
-	})
-}
-
+// checkpointTransactions shrinks and stores the transaction indexes.
 func (l *Logs) checkpointTransactions(ctx context.Context) {
 	l.eachTransactional(func(p *Partition) {
 		l.refreshTransactions(ctx, p)

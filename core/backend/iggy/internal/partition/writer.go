@@ -55,7 +55,8 @@ type writer struct {
 }
 
 func newWriter(p *Partition) *writer {
-	w := &writer{p: p, env: p.env, gate: sendGate{attempt: make(chan struct{}, 1)}, recovered: -1}
+	w := &writer{p: p, env: p.env, gate: sendGate{attempt: make(chan struct{}, 1)}}
+	w.forgetProducers()
 	w.queue = newQueue(p.env.cfg.SendBytes, p.env.queued, func() bool { return p.env.Tasks.Go(w.run) })
 	return w
 }
@@ -90,6 +91,9 @@ func (w *writer) attempt(ctx context.Context, batches []*pending) (retry [][]*pe
 	if len(batches) == 0 {
 		return nil
 	}
+	if n := independent(batches); n < len(batches) {
+		return [][]*pending{batches[:n], batches[n:]}
+	}
 	if err := w.prepare(ctx, batches); err != nil {
 		failAll(batches, err)
 		return nil
@@ -107,6 +111,7 @@ func (w *writer) attempt(ctx context.Context, batches []*pending) (retry [][]*pe
 	if len(r.batches) == 0 {
 		return nil
 	}
+	defer w.p.endRequest()
 	if err := w.beforeSend(ctx, r); err != nil {
 		failAll(batches, notSent(err))
 		return nil
@@ -152,13 +157,16 @@ func (w *writer) prepare(ctx context.Context, batches []*pending) error {
 		return notSent(err)
 	}
 	if end < w.recovered { // records were lost, and with them their producers' state
-		w.producers, w.recovered = producerstate.Table{}, -1
+		w.forgetProducers()
 	}
 	w.foreign = w.foreign || end > w.next
 	if !w.synced {
 		w.synced, w.next = true, end
 	}
 	w.advance(end) // only native clients, which have no producer state, can have written
+	if err := w.p.catchUp(ctx); err != nil {
+		return notSent(err)
+	}
 	if slices.ContainsFunc(batches, func(b *pending) bool { return b.batch.ProducerID >= 0 }) {
 		return w.recoverProducers(ctx)
 	}
@@ -175,7 +183,12 @@ func (w *writer) advance(end int64) {
 
 // reset makes the next attempt read the log's end and its producers again.
 func (w *writer) reset() {
-	w.producers, w.recovered, w.synced = producerstate.Table{}, -1, false
+	w.forgetProducers()
+	w.synced = false
+}
+
+func (w *writer) forgetProducers() {
+	w.producers, w.recovered = producerstate.Table{Pinned: w.p.inTransaction}, -1
 }
 
 // currentEnd returns a log end offset that is recent enough for a send.
@@ -196,6 +209,9 @@ func (w *writer) currentEnd(ctx context.Context) (int64, error) {
 
 // beforeSend stores what readers must know about the records, and confirms the lease.
 func (w *writer) beforeSend(ctx context.Context, r *request) error {
+	if err := w.p.beginRequest(ctx, r); err != nil {
+		return err
+	}
 	if err := w.p.saveHistory(ctx); err != nil {
 		return err
 	}
