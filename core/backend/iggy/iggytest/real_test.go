@@ -13,7 +13,10 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/wiretest"
 )
 
-func TestMain(m *testing.M) { iggytest.Main(m) }
+func TestMain(m *testing.M) {
+	iggytest.SetDefaultVersion(iggytest.V08) // the tests of server 0.9 select it
+	iggytest.Main(m)
+}
 
 const (
 	wait = time.Minute
