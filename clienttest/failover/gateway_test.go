@@ -34,10 +34,14 @@ func iggyFlags(address string) []string {
 
 // startStandby starts a gateway with iggy.standby, and does not wait for it.
 func startStandby(t *testing.T, iggy string, lease time.Duration, flags ...string) *process {
+	return startGateway(t, slices.Concat(iggyFlags(iggy), []string{"--iggy.standby=true", "--iggy.lease_time", lease.String()}, flags)...)
+}
+
+// startGateway starts a gateway, and does not wait for it.
+func startGateway(t *testing.T, flags ...string) *process {
 	p := &process{t: t, addr: porttest.Address(t), admin: porttest.Address(t), output: filepath.Join(t.TempDir(), "gateway.log")}
-	p.flags = slices.Concat(iggyFlags(iggy), []string{
-		"--listen", p.addr, "--admin.listen", p.admin, "--iggy.standby=true", "--iggy.lease_time", lease.String(),
-		"--groups.coordinator=durable", "--groups.initial_rebalance_delay=0s",
+	p.flags = slices.Concat([]string{
+		"--listen", p.addr, "--admin.listen", p.admin, "--groups.coordinator=durable", "--groups.initial_rebalance_delay=0s",
 	}, flags)
 	t.Cleanup(func() {
 		p.kill()

@@ -9,12 +9,10 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
 )
 
-// iggyTransactions adds transactional producers to the workload.
-const iggyTransactions = false
-
-// scene is two gateways under the workload of the history checker.
+// scene is two gateways on Iggy, or one on the embedded store, under the workload of the history checker.
 type scene struct {
 	pair
+	embedded *process  // replaces the pair
 	links    [2]*proxy // between each gateway and a single server
 	workload *history.Workload
 }
@@ -34,7 +32,7 @@ func startScene(t *testing.T, server iggytest.Server, lease time.Duration) *scen
 }
 
 func (s *scene) work(brokers []string) {
-	s.workload = history.Start(s.t, history.Config{Brokers: brokers, Topic: "history", Transactions: iggyTransactions})
+	s.workload = history.Start(s.t, history.Config{Brokers: brokers, Topic: "history", Transactions: true})
 }
 
 // run injects a fault and waits for a full recovery. It returns how long clients stood still.
@@ -42,7 +40,9 @@ func (s *scene) run(f fault) history.Stalls {
 	s.t.Helper()
 	s.workload.TakeStalls()
 	f.inject(s)
-	s.roles()
+	if s.embedded == nil {
+		s.roles()
+	}
 	s.workload.AwaitProgress(s.t)
 	return s.workload.TakeStalls()
 }

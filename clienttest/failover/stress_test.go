@@ -71,6 +71,16 @@ func TestStressSingleServer(t *testing.T) {
 	})
 }
 
+func TestStressEmbedded(t *testing.T) {
+	random := seeded(t)
+	killTwice := fault{"gateway: kill -9, and again in its start", func(s *scene) {
+		killEmbedded.inject(s)
+		time.Sleep(time.Duration(random.Int64N(int64(300 * time.Millisecond))))
+		killEmbedded.inject(s)
+	}}
+	startEmbeddedScene(t).stress(random, killEmbedded, killEmbedded, killEmbedded, killTwice, terminateEmbedded)
+}
+
 func setting(t *testing.T, name string, fallback uint64) uint64 {
 	n, err := strconv.ParseUint(cmp.Or(os.Getenv(name), strconv.FormatUint(fallback, 10)), 10, 64)
 	require.NoError(t, err, name)

@@ -1,0 +1,33 @@
+package failover
+
+import "testing"
+
+// startEmbeddedScene starts one gateway on the embedded store.
+func startEmbeddedScene(t *testing.T) *scene {
+	s := &scene{pair: pair{t: t}, embedded: startGateway(t, "--storage.dir", t.TempDir())}
+	s.embedded.awaitActive()
+	s.work([]string{s.embedded.addr})
+	return s
+}
+
+// Faults of that gateway.
+var (
+	killEmbedded = fault{"gateway: kill -9", func(s *scene) {
+		s.embedded.kill()
+		s.embedded.start()
+	}}
+	terminateEmbedded = fault{"gateway: SIGTERM", func(s *scene) {
+		s.embedded.terminate()
+		s.embedded.start()
+	}}
+)
+
+// TestEmbeddedHistory is the short version of TestStressEmbedded.
+func TestEmbeddedHistory(t *testing.T) {
+	t.Parallel()
+	s := startEmbeddedScene(t)
+	for _, f := range []fault{killEmbedded, terminateEmbedded, killEmbedded} {
+		s.run(f)
+	}
+	s.workload.Verify(t)
+}
