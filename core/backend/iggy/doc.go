@@ -8,7 +8,7 @@
 //
 //	internal/driver      what the gateway needs from a server; one subpackage per protocol
 //	internal/catalog     topic names, ids and configs
-//	internal/partition   append, read, and recovery of unanswered sends
+//	internal/partition   append, read, transactions, and recovery of unanswered sends
 //	internal/cleaner     compaction, by hiding records; cleanup.go runs it
 //	internal/retention   retention, by moving the log start offset; cleanup.go runs it
 //	internal/metastore   offsets, groups, ids and entries, in the journal
