@@ -2,6 +2,7 @@ package journal
 
 import (
 	"context"
+	"encoding/hex"
 	"fmt"
 	"strings"
 	"testing"
@@ -172,6 +173,17 @@ func TestRecordVersionMarksTimedLeases(t *testing.T) {
 		require.NotContains(t, s.names(), topicName(1))
 		require.EqualValues(t, extendedVersion, newest())
 	})
+}
+
+func TestStoredFormatOfTimedLease(t *testing.T) {
+	t.Parallel()
+	r := record{kind: kindRenew, seq: 2, acked: 1, lease: Lease{Host: "h", PID: 7, Since: time.UnixMilli(1).UTC(), extended: true, duration: 10 * time.Second}}
+	stored, err := hex.DecodeString("4b474a026ff693030300000000000000000000000000000000020000000000000001000000000000000168070200904e")
+	require.NoError(t, err)
+	require.Equal(t, stored, r.encode())
+	decoded, err := decode(stored)
+	require.NoError(t, err)
+	require.Equal(t, r, decoded)
 }
 
 func TestStandbyEndsWithItsContext(t *testing.T) {

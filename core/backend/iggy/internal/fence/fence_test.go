@@ -14,7 +14,7 @@ import (
 )
 
 func written(t require.TestingT, epoch Epoch, offset int64) message.Message {
-	m, err := message.Encode(&message.Record{Value: []byte("v")}, message.RandomID())
+	m, err := message.Encode(&message.Record{Timestamp: 1, Value: []byte("v")}, message.RandomID())
 	require.NoError(t, err)
 	m = message.WithWriterEpoch([]message.Message{m}, uint64(epoch))[0]
 	m.Header.Offset = uint64(offset)
@@ -56,6 +56,19 @@ func TestIdleLogKeepsOneFence(t *testing.T) {
 	t.Parallel()
 	require.Equal(t, List{{3, 5}}, List{}.Add(Fence{1, 5}, 0).Add(Fence{2, 5}, 0).Add(Fence{3, 5}, 0))
 	require.Equal(t, List{{2, 6}, {3, 9}}, List{{1, 5}, {2, 6}}.Add(Fence{3, 9}, 7))
+}
+
+func TestStoredFormat(t *testing.T) {
+	t.Parallel()
+	list, stored := List{{1 << 32, 5}, {1<<32 + 1, 300}}, "\x01"+"\x80\x80\x80\x80\x10\x05"+"\x01\xa7\x02"
+	require.Equal(t, stored, string(list.Encode()))
+	decoded, err := Decode([]byte(stored))
+	require.NoError(t, err)
+	require.Equal(t, list, decoded)
+
+	m := written(t, 1<<32+2, 0)
+	require.Equal(t, "\x02\x07\x00\x00\x00kafka.v\x01\x01\x00\x00\x00\x01"+
+		"\x02\x07\x00\x00\x00kafka.w\x01\x08\x00\x00\x00\x02\x00\x00\x00\x01\x00\x00\x00", string(m.UserHeaders))
 }
 
 func FuzzDecode(f *testing.F) {
