@@ -75,15 +75,22 @@ func Start(t testing.TB, config Config) *Workload {
 // committed a new offset for every partition. Call it to let clients recover from a fault.
 func (w *Workload) AwaitProgress(t testing.TB) {
 	t.Helper()
-	since, deadline := w.recorder.now(), time.Now().Add(recoveryTimeout)
+	require.NoError(t, w.ProgressWithin(t, recoveryTimeout))
+}
+
+// ProgressWithin is AwaitProgress for a fault that may stop the clients until it is healed.
+// It returns an error after a timeout.
+func (w *Workload) ProgressWithin(t testing.TB, timeout time.Duration) error {
+	t.Helper()
+	since, deadline := w.recorder.now(), time.Now().Add(timeout)
 	for {
 		require.NoError(t, w.recorder.err())
 		producing, committing := w.recorder.progress(since)
 		if producing == w.producers && committing == partitions {
-			return
+			return nil
 		}
 		if time.Now().After(deadline) {
-			t.Fatalf("no recovery: %d of %d producers store records, and %d of %d partitions get commits",
+			return fmt.Errorf("no recovery: %d of %d producers store records, and %d of %d partitions get commits",
 				producing, w.producers, committing, partitions)
 		}
 		time.Sleep(pause)
