@@ -79,6 +79,7 @@ func (l *loaded) tree() config.Tree {
 		}
 		k.Help = help[k.Pattern]
 		k.Size = k.Size || endsIn("_bytes", "_byte_rate", "_size", "memory", "budget")
+		k.Joined = k.Name == "iggy.address"
 		k.Secret = k.Secret || endsIn(".password", ".token")
 		k.Path = k.Path || slices.Contains(pathKeys, k.Pattern)
 	}, l.plugins)

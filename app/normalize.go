@@ -79,14 +79,24 @@ func normalizeAddresses(keys []config.Key, r *config.Report) {
 		if !strings.Contains(k.String(), "://") {
 			continue // the section validates it
 		}
-		scheme, address, err := parse.Address(k.String())
-		if err != nil {
-			r.Reject(k.Name, "%v", err)
-			continue
+		entries := []string{k.String()}
+		if k.Joined {
+			entries = strings.Split(k.String(), ",")
 		}
-		if _, err := parse.Enum(scheme, schemes...); err != nil {
-			r.Reject(k.Name, "remove %s:// and %s", scheme, advice)
+		for i, entry := range entries {
+			if !strings.Contains(entry, "://") {
+				continue
+			}
+			scheme, address, err := parse.Address(strings.TrimSpace(entry))
+			if err != nil {
+				r.Reject(k.Name, "%v", err)
+				continue
+			}
+			if _, err := parse.Enum(scheme, schemes...); err != nil {
+				r.Reject(k.Name, "remove %s:// and %s", scheme, advice)
+			}
+			entries[i] = address
 		}
-		_ = k.Set(address) // text is always valid
+		_ = k.Set(strings.Join(entries, ",")) // text is always valid
 	}
 }

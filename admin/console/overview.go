@@ -29,6 +29,7 @@ type overviewPage struct {
 	Version    string
 	Go         string
 	Dir        backend.LogDir
+	Nodes      backend.StorageNodes // of a storage cluster
 	Topics     int
 	Partitions int64
 	// Away says why the store does not answer; "" when it does.
@@ -59,6 +60,7 @@ type stateCount struct {
 // overview still shows what the gateway itself knows when the store is away.
 func (c *Console) overview(ctx context.Context, _ *http.Request) (any, error) {
 	p := overviewPage{NodeID: c.Node.ID, Version: c.Version, Go: runtime.Version(), Mix: c.Mix.recent(), APIs: len(c.APIs)}
+	p.Nodes = backend.StorageNodesOf(c.Store)
 	if host, port := c.Node.Address(); port >= 0 {
 		p.Address = net.JoinHostPort(host, strconv.Itoa(int(port)))
 	}

@@ -3,6 +3,7 @@ package createtopics
 import (
 	"context"
 	"errors"
+	"math"
 	"slices"
 	"strings"
 
@@ -41,7 +42,7 @@ func (c *checker) topic(ctx context.Context, t *kmsg.CreateTopicsRequestTopic) (
 	if len(t.ReplicaAssignment) > 0 {
 		return overrides, c.assignment(t)
 	}
-	return overrides, counts(t)
+	return overrides, c.counts(t)
 }
 
 func (c *checker) name(ctx context.Context, name string) topicadmin.Fault {
@@ -115,14 +116,22 @@ func (c *checker) assignment(t *kmsg.CreateTopicsRequestTopic) topicadmin.Fault 
 	return topicadmin.Fault{}
 }
 
-// counts checks the numbers of partitions and replicas. There is one broker.
-func counts(t *kmsg.CreateTopicsRequestTopic) topicadmin.Fault {
-	switch {
+// replicas returns how many copies of every partition the backend stores.
+func (c creator) replicas() int16 {
+	return int16(min(max(len(backend.StorageNodesOf(c.topics)), 1), math.MaxInt16)) // #nosec G115 -- clamped
+}
+
+// counts checks the numbers of partitions and replicas.
+func (c creator) counts(t *kmsg.CreateTopicsRequestTopic) topicadmin.Fault {
+	switch replicas := c.replicas(); {
 	case t.ReplicationFactor < -1 || t.ReplicationFactor == 0:
 		return topicadmin.Refuse(kerr.InvalidReplicationFactor, "Replication factor must be larger than 0, or -1 to use the default value.")
 	case t.NumPartitions < -1 || t.NumPartitions == 0:
 		return topicadmin.Refuse(kerr.InvalidPartitions, "Number of partitions was set to an invalid non-positive value.")
-	case t.ReplicationFactor > 1:
+	case t.ReplicationFactor > replicas && replicas > 1:
+		return topicadmin.Refuse(kerr.InvalidReplicationFactor,
+			"Unable to replicate the partition %d time(s): The target replication factor of %[1]d cannot be reached because the storage cluster has only %d nodes.", t.ReplicationFactor, replicas)
+	case t.ReplicationFactor > replicas:
 		return topicadmin.Refuse(kerr.InvalidReplicationFactor,
 			"Unable to replicate the partition %d time(s): The target replication factor of %[1]d cannot be reached because only 1 broker(s) are registered.", t.ReplicationFactor)
 	}

@@ -153,7 +153,7 @@ func (c *checker) created(ctx context.Context, topic backend.Topic) kmsg.CreateT
 		answer.Configs = []kmsg.CreateTopicsResponseTopicConfig{}
 		return answer
 	}
-	answer.NumPartitions, answer.ReplicationFactor = topic.Partitions, 1
+	answer.NumPartitions, answer.ReplicationFactor = topic.Partitions, c.replicas()
 	entries := c.catalog.Entries(topic.Overrides)
 	answer.Configs = make([]kmsg.CreateTopicsResponseTopicConfig, len(entries))
 	for i := range entries {

@@ -42,6 +42,9 @@ type Key struct {
 	Path   bool // the text names a file; see parse.Path
 	Zero   bool // the integer may be zero, although most of the gateway's may not
 
+	// Joined is true for a text that holds comma-separated items. It accepts a YAML list too.
+	Joined bool
+
 	value reflect.Value
 	store func() // writes a changed map entry back
 }
@@ -125,6 +128,9 @@ func (k Key) Set(text string) error {
 
 // SetStrings stores the items of a list, without the empty ones.
 func (k Key) SetStrings(items []string) error {
+	if k.Joined {
+		return k.Set(strings.Join(items, ","))
+	}
 	if k.Kind() != List {
 		return errors.New("takes one value, not a list")
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/client"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/catalog"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/transport"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/inspect"
 )
 
@@ -51,6 +52,7 @@ func (s *Store) checkServer(running context.Context) {
 		}
 	})
 	i.CheckServer(ctx)
+	i.CheckCluster()
 	i.CheckAddress(ctx)
 	i.CheckRetention(s.catalog.Cached())
 	i.CheckDurability(ctx)
@@ -76,6 +78,7 @@ func Inspect(ctx context.Context, cfg Config, users bool, log *zap.Logger) ([]Ad
 	var advice []Advice
 	i := newInspector(cfg, names, server, func(f inspect.Finding) { advice = append(advice, Advice(f)) })
 	i.CheckServer(ctx)
+	i.CheckCluster()
 	i.CheckAddress(ctx)
 	if users {
 		i.CheckUsers(ctx)
@@ -95,11 +98,15 @@ func connectOnce(ctx context.Context, cfg Config, log *zap.Logger) (driver.Drive
 		return nil, err
 	}
 	dialer := net.Dialer{Timeout: cfg.ConnectTimeout}
-	conn, err := dialer.DialContext(ctx, "tcp", cfg.Address)
-	if err != nil {
+	if _, err := transport.First(ctx, cfg.Addresses(), func(ctx context.Context, address string) (struct{}, error) {
+		conn, err := dialer.DialContext(ctx, "tcp", address)
+		if err == nil {
+			_ = conn.Close()
+		}
+		return struct{}{}, err
+	}); err != nil {
 		return nil, fmt.Errorf("iggy.address: no connection to the Iggy server at %s: %w", cfg.Address, err)
 	}
-	_ = conn.Close()
 	server, err := dial(ctx, cfg, Options{Log: log}.withDefaults())
 	if err != nil {
 		return nil, err

@@ -56,6 +56,7 @@ type Store struct {
 
 	state     atomic.Int32
 	leaseLost atomic.Bool
+	cluster   atomic.Pointer[driver.Cluster] // nil unless the server is one
 	closeOnce sync.Once
 }
 
@@ -128,6 +129,9 @@ func (s *Store) open(ctx context.Context) (err error) {
 	}
 	if err := s.server.Start(ctx); err != nil {
 		return err
+	}
+	if cluster := s.server.Capabilities().Cluster; cluster != nil {
+		s.cluster.Store(&cluster)
 	}
 	if err := retry(ctx, func() error { _, err := s.server.EnsureStream(ctx, s.cfg.Stream); return err }); err != nil {
 		return fmt.Errorf("iggy.stream: %s: %w", s.cfg.Stream, err)
@@ -285,6 +289,8 @@ func (s *Store) Healthy(context.Context) error {
 		return errLeaseLost
 	case err != nil:
 		return err
+	case !s.server.Up() && s.cluster.Load() != nil:
+		return fmt.Errorf("no connection to a majority of the Iggy cluster at %s", s.cfg.Address)
 	case !s.server.Up():
 		return fmt.Errorf("the Iggy server at %s does not answer", s.cfg.Address)
 	}

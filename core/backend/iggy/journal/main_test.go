@@ -11,7 +11,7 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	log.SetOutput(io.Discard) // the SDK's lines
+	log.SetOutput(io.Discard)                // the SDK's lines
 	iggytest.SetDefaultVersion(iggytest.V08) // these tests use package client
 	goleak.VerifyTestMain(m)
 }

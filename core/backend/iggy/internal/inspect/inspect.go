@@ -81,17 +81,24 @@ func (i Inspector) CheckUsers(ctx context.Context) {
 
 // CheckAddress warns of plaintext connections to a public address.
 func (i Inspector) CheckAddress(ctx context.Context) {
-	host, _, err := net.SplitHostPort(i.Client.Address)
-	if err != nil || i.Client.TLS.Enabled {
+	if i.Client.TLS.Enabled {
 		return
 	}
-	ips, err := net.DefaultResolver.LookupNetIP(ctx, "ip", host)
-	if err != nil {
-		return
+	addresses := i.Client.Addresses()
+	for _, n := range i.nodes() {
+		addresses = append(addresses, n.Address)
 	}
-	if n := slices.IndexFunc(ips, isPublic); n >= 0 {
-		i.warn("the connection to Iggy is not encrypted and its address is public; set iggy.tls.enabled",
-			zap.String("address", i.Client.Address), zap.Stringer("ip", ips[n]))
+	for _, address := range addresses {
+		host, _, err := net.SplitHostPort(address)
+		if err != nil {
+			continue
+		}
+		ips, _ := net.DefaultResolver.LookupNetIP(ctx, "ip", host) // an unknown name is no finding
+		if n := slices.IndexFunc(ips, isPublic); n >= 0 {
+			i.warn("the connection to Iggy is not encrypted and its address is public; set iggy.tls.enabled",
+				zap.String("address", address), zap.Stringer("ip", ips[n]))
+			return
+		}
 	}
 }
 

@@ -27,11 +27,16 @@ const (
 // The response may describe the log before that, or before what has been appended since.
 var errTruncatedMeanwhile = errors.New("the log was truncated during the request")
 
+// errBehind means that a server with stale reads shows less of a log than is known to exist.
+var errBehind = fmt.Errorf("%w: the Iggy server has not caught up", backend.ErrUnavailable)
+
 // pollStart is what was known about the log when a request began.
 type pollStart struct {
 	floor       int64
 	truncations int
 	began       time.Time
+	// synced is true if a barrier has ruled out a stale response.
+	synced bool
 }
 
 func (p *Partition) beginPoll() pollStart {
@@ -40,7 +45,7 @@ func (p *Partition) beginPoll() pollStart {
 	if !p.floorLoaded {
 		p.floorLoaded, p.floor = true, max(p.end, p.knownEnd())
 	}
-	return pollStart{p.floor, p.truncations, time.Now()}
+	return pollStart{floor: p.floor, truncations: p.truncations, began: time.Now()}
 }
 
 // minEnd returns the offset below which the log cannot end.
@@ -54,6 +59,19 @@ func (p *Partition) pollAt(ctx context.Context, offset, count int64) (driver.Pol
 // poll reads messages, and records the log end offset that the response shows.
 func (p *Partition) poll(ctx context.Context, from iggcon.PollingStrategy, count uint32) (driver.Polled, error) {
 	before := p.beginPoll()
+	polled, err := p.pollSince(ctx, before, from, count)
+	if barrier := p.env.caps.Barrier; barrier != nil && errors.Is(err, errBehind) {
+		// Either the node lags or the log has shrunk. After a barrier, only the latter is possible.
+		if err := barrier.Sync(ctx, p.at, p.index); err != nil {
+			return driver.Polled{}, p.pollError(err)
+		}
+		before.synced = true
+		return p.pollSince(ctx, before, from, count)
+	}
+	return polled, err
+}
+
+func (p *Partition) pollSince(ctx context.Context, before pollStart, from iggcon.PollingStrategy, count uint32) (driver.Polled, error) {
 	polled, err := p.env.Server.Poll(ctx, p.at, p.index, from, count)
 	if err != nil {
 		return polled, p.pollError(err)
@@ -102,8 +120,8 @@ func (p *Partition) observe(ctx context.Context, polled driver.Polled, before po
 		}
 		return nil
 	}
-	if p.env.caps.StaleReads {
-		return fmt.Errorf("%w: the Iggy server has not caught up with partition %d of %s", backend.ErrUnavailable, p.index, p.at.Name)
+	if p.env.caps.StaleReads && !before.synced {
+		return fmt.Errorf("%w with partition %d of %s", errBehind, p.index, p.at.Name)
 	}
 	if empty := polled.Current == 0 && len(polled.Messages) == 0; empty && fromStart {
 		end = 0

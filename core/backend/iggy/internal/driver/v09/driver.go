@@ -78,6 +78,9 @@ func New(cfg client.Config, opts driver.Options) (*Driver, error) {
 // Start implements driver.Driver.
 func (d *Driver) Start(ctx context.Context) error {
 	err := d.nodes.Start(ctx)
+	if err == nil && d.registry != nil && d.nodes.Replicated() {
+		err = d.registry.Register(d.nodes)
+	}
 	if err != nil {
 		d.Close()
 	}
@@ -89,6 +92,7 @@ func (d *Driver) Close() {
 	d.nodes.Close()
 	if d.registry != nil {
 		d.registry.Unregister(d.metrics)
+		d.registry.Unregister(d.nodes)
 	}
 }
 

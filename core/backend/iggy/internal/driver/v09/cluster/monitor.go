@@ -18,7 +18,10 @@ type report struct {
 
 // term is the time during which a majority of the nodes names the same metadata leader.
 // Terms are compared by identity.
-type term struct{ leader int }
+type term struct {
+	leader int // its index
+	number int // counts the terms that the gateway has seen before
+}
 
 // monitor follows one node's view of the leader until ctx ends.
 func (c *Cluster) monitor(ctx context.Context, n *Node) {
@@ -61,7 +64,7 @@ func (c *Cluster) elected() (leader int, ok bool) {
 // followElection begins a new term if the leader has changed.
 func (c *Cluster) followElection() {
 	old := c.term.Load()
-	if leader, ok := c.elected(); ok && leader != old.leader && c.term.CompareAndSwap(old, &term{leader}) {
+	if leader, ok := c.elected(); ok && leader != old.leader && c.term.CompareAndSwap(old, &term{leader, old.number + 1}) {
 		n := c.Nodes()[leader]
 		c.opts.Log.Info("the Iggy cluster has a new leader", zap.String("node", n.name), zap.String("address", n.address))
 	}
