@@ -23,7 +23,7 @@ func consumerSubject() subject {
 	prepare := func(*side) []kmsg.Request {
 		create := createTopics(newTopic(topic, 1))
 		create.Version = 7
-		return []kmsg.Request{create, rejoin()}
+		return []kmsg.Request{create}
 	}
 	member := []string{"read group " + group + ", describe topic " + topic}
 	beat := func(name string, grants []string, change func(*kmsg.ConsumerGroupHeartbeatRequest)) question {
@@ -42,6 +42,9 @@ func consumerSubject() subject {
 		})
 	}
 	return subject{name: "Consumers", prepare: prepare, ask: []question{
+		// This comes before the member joins. By then Kafka's coordinator knows the topic,
+		// which would otherwise cost another epoch.
+		{name: "ConsumerGroupDescribe of no group", max: 1, build: describe, capture: sortDescribed, grants: []string{"describe group auth-*"}},
 		beat("that rejoins", append([]string{"read group " + group, "read topic " + topic}, member...), func(*kmsg.ConsumerGroupHeartbeatRequest) {}),
 		beat("with a wrong epoch", member, func(r *kmsg.ConsumerGroupHeartbeatRequest) { r.MemberEpoch = 9 }),
 		beat("of an unknown member", member, func(r *kmsg.ConsumerGroupHeartbeatRequest) { r.MemberID, r.MemberEpoch = "nobody", 2 }),
