@@ -28,7 +28,7 @@ const (
 func TestStressCluster(t *testing.T) {
 	iggytest.EachCluster(t, func(t *testing.T, c iggytest.Cluster) {
 		s := &scene{pair: startPair(t, [2]string{c.Address(), c.Address()}, clusterLease,
-			"--iggy.request_timeout=2s", "--iggy.connections.send=2", "--iggy.connections.poll=2", "--iggy.connections.admin=1")}
+			"--iggy.request_timeout=2s", "--iggy.token", iggytest.Token(t, c))}
 		s.work(s.brokers())
 		random := seeded(t)
 		// onNode breaks the leader, or any node, until clients work without it.
