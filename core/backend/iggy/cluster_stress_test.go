@@ -3,9 +3,15 @@
 package iggy
 
 import (
+	"errors"
 	"sync"
 	"testing"
+	"time"
 
+	"github.com/stretchr/testify/require"
+
+	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/backend/iggy/client"
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
 )
 
@@ -17,4 +23,40 @@ func TestStressConformOnRealCluster(t *testing.T) {
 		t.Cleanup(turn.Unlock)
 		return c
 	})
+}
+
+// The prerelease loses records when all nodes restart together. The gateway must then refuse
+// the partition or give up its lease, and never serve the shorter log.
+func TestStressRestartOfAllNodesLosesNothingSilently(t *testing.T) {
+	c := iggytest.RealCluster(t)
+	b := newBox(t, seeds{address: c.Address()}, func(cfg *Config) {
+		cfg.Connections, cfg.CacheBytes = client.Connections{Send: 1, Poll: 1, Admin: 1}, 0
+		cfg.RequestTimeout, cfg.LeaseTime = 3*time.Second, 5*time.Minute
+	})
+	p := b.create("t")
+	const records = 20
+	for i := range int32(records) {
+		b.produce(p, by(1, i, "v"))
+	}
+	for _, n := range c.Nodes() {
+		n.Kill()
+	}
+	for _, n := range c.Nodes() {
+		n.Start()
+	}
+	c.AwaitHealthy()
+	var bounds backend.Bounds
+	var err error
+	require.Eventually(t, func() bool {
+		bounds, err = b.store.Bounds(t.Context(), p)
+		return !errors.Is(err, backend.ErrUnavailable) || b.store.leaseLost.Load()
+	}, soon, 100*time.Millisecond)
+	if err == nil {
+		require.EqualValues(t, records, bounds.End)
+		require.Len(t, b.consume(p, 0, 1<<20), records)
+	} else if !b.store.leaseLost.Load() {
+		require.ErrorIs(t, err, backend.ErrStorage)
+	}
+	t.Logf("after the restart: %+v, error: %v", bounds, err)
+	b.drop()
 }

@@ -265,7 +265,7 @@ func TestLateConfirmationReachesNoOtherSend(t *testing.T) {
 	_, err := f.Send(t.Context(), topic, 0, messages("late"))
 	require.NoError(t, driver.Settled(t.Context(), err))
 	require.ErrorIs(t, err, backend.ErrOutcomeUnknown)
-	require.Eventually(t, func() bool { return f.nodes.Status().Reachable() == 3 }, patience, tick)
+	require.Eventually(t, f.nodes.Nodes()[0].Up, patience, tick)
 	commit()
 	require.EqualValues(t, 1, f.send("next"))
 }

@@ -176,14 +176,15 @@ func (c *Cluster) awaitNodes(ctx context.Context) error {
 			}
 			settled, missing = settled && failure != nil, append(missing, n.address)
 		}
-		if c.Up() && graceEnd.IsZero() {
+		up := c.majority((*Node).Up)
+		if up && graceEnd.IsZero() {
 			graceEnd = time.Now().Add(c.cfg.ConnectTimeout / 2)
 		}
-		if c.Up() && (settled || time.Now().After(graceEnd)) {
+		if up && (settled || time.Now().After(graceEnd)) {
 			return nil
 		}
 		if err := sleep(ctx, startInterval); err != nil {
-			if c.Up() {
+			if up {
 				return nil
 			}
 			return fmt.Errorf("iggy.address: no connection to a majority of the Iggy cluster; it advertises these unreachable nodes: %s: %w",
@@ -215,18 +216,23 @@ func (c *Cluster) Nodes() []*Node { return *c.nodes.Load() }
 // Replicated reports whether Start has found more than one node.
 func (c *Cluster) Replicated() bool { return c.replicated.Load() }
 
-// Quorum returns how many nodes are a majority.
-func (c *Cluster) Quorum() int { return len(c.Nodes())/2 + 1 }
-
-// Up reports whether a majority of the nodes is responding.
+// Up reports whether a single server is up, or a majority of a cluster's nodes is reachable.
+// A write that one partition never answers closes a connection, but loses no node.
 func (c *Cluster) Up() bool {
-	up := 0
+	if c.Replicated() {
+		return c.majority((*Node).Reachable)
+	}
+	return c.majority((*Node).Up)
+}
+
+func (c *Cluster) majority(is func(*Node) bool) bool {
+	count := 0
 	for _, n := range c.Nodes() {
-		if n.Up() {
-			up++
+		if is(n) {
+			count++
 		}
 	}
-	return up >= c.Quorum()
+	return count > len(c.Nodes())/2
 }
 
 // Status describes the nodes. It returns nil unless the cluster is Replicated.
@@ -237,7 +243,7 @@ func (c *Cluster) Status() backend.StorageNodes {
 	leader, elected := c.elected()
 	status := make(backend.StorageNodes, len(c.Nodes()))
 	for i, n := range c.Nodes() {
-		status[i] = backend.StorageNode{Name: n.name, Address: n.address, Reachable: n.Up(), Leader: elected && i == leader}
+		status[i] = backend.StorageNode{Name: n.name, Address: n.address, Reachable: n.Reachable(), Leader: elected && i == leader}
 	}
 	return status
 }

@@ -48,13 +48,7 @@ func (c *Cluster) monitor(ctx context.Context, n *Node) {
 // elected returns the node that a majority of all nodes currently names as the leader.
 func (c *Cluster) elected() (leader int, ok bool) {
 	for i, candidate := range c.Nodes() {
-		votes := 0
-		for _, n := range c.Nodes() {
-			if n.Up() && n.report.Load().leader == candidate.name {
-				votes++
-			}
-		}
-		if votes >= c.Quorum() {
+		if c.majority(func(n *Node) bool { return n.Reachable() && n.report.Load().leader == candidate.name }) {
 			return i, true
 		}
 	}

@@ -133,6 +133,9 @@ func (p *Pool) WaitUp(ctx context.Context) error {
 // Up reports whether every lane has a connection and the server is responding.
 func (p *Pool) Up() bool { return p.state.current().up }
 
+// Reachable reports whether any lane has a connection and the server is responding.
+func (p *Pool) Reachable() bool { return p.state.current().open != [laneCount]bool{} }
+
 // Failure returns why the last attempt to connect failed, or nil.
 func (p *Pool) Failure() error { return p.state.current().failure }
 
