@@ -5,6 +5,7 @@ package cli
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"net"
 	"slices"
 	"sync"
@@ -116,7 +117,7 @@ func fillSource(t *testing.T, addr string) {
 	require.NoError(t, err)
 	require.NoError(t, deleted.Error())
 	clienttest.Await(t, "the group coordinator", func() bool {
-		return admin.CommitAllOffsets(t.Context(), "billing", at(ordersEnd, ordersEnd-5)) == nil
+		return admin.CommitAllOffsets(t.Context(), "billing", at(ordersEnd, ordersEnd)) == nil
 	})
 }
 
@@ -138,6 +139,7 @@ emit.heartbeats.enabled=false
 sync.topic.acls.enabled=false
 replication.factor=1
 checkpoints.topic.replication.factor=1
+heartbeats.topic.replication.factor=1
 offset-syncs.topic.replication.factor=1
 config.storage.replication.factor=1
 offset.storage.replication.factor=1
@@ -169,11 +171,13 @@ offset.flush.interval.ms=1000
 		return c.Key == "cleanup.policy" && c.MaybeValue() == "compact"
 	}))
 
-	// MirrorMaker translates the log end exactly. It may rewind a group that lags.
-	var committed clienttest.Offsets
-	clienttest.Await(t, "the group's offsets", func() bool {
-		committed = observer.Committed(t, "billing", "orders")
-		return committed[0] == copied && committed[1] > 0
-	})
-	require.LessOrEqual(t, committed[1], int64(copied-5))
+	// The group is at the log end. MirrorMaker translates an earlier offset only if it has
+	// happened to record a mapping at or before it.
+	want := clienttest.Offsets{0: copied, 1: copied}
+	for deadline := time.Now().Add(2 * time.Minute); time.Now().Before(deadline); time.Sleep(250 * time.Millisecond) {
+		if maps.Equal(want, observer.Committed(t, "billing", "orders")) {
+			break
+		}
+	}
+	require.Equal(t, want, observer.Committed(t, "billing", "orders"))
 }
