@@ -4,7 +4,6 @@ package iggy
 
 import (
 	"errors"
-	"sync"
 	"testing"
 	"time"
 
@@ -16,13 +15,7 @@ import (
 )
 
 func TestStressConformOnRealCluster(t *testing.T) {
-	c := iggytest.RealCluster(t)
-	var turn sync.Mutex // some cases kill a node
-	conformOn(t, func(t testing.TB) iggytest.Cluster {
-		turn.Lock()
-		t.Cleanup(turn.Unlock)
-		return c
-	})
+	conformOn(t, func(t testing.TB) iggytest.Cluster { return iggytest.RealCluster(t) })
 }
 
 // The prerelease loses records when all nodes restart together. The gateway must then refuse

@@ -2,7 +2,6 @@ package iggy
 
 import (
 	"context"
-	"crypto/rand"
 	"strings"
 	"testing"
 	"time"
@@ -29,15 +28,13 @@ type seeds struct {
 
 func (s seeds) Address() string { return s.address }
 
-// conformOn runs the conformance suite on a cluster, with new streams for each store. A
-// crash is kill -9 of the leader, which rejoins after the election.
+// conformOn runs the conformance suite with a new cluster for each case. A crash is
+// kill -9 of the leader, which rejoins after the election.
 func conformOn(t *testing.T, cluster func(testing.TB) iggytest.Cluster) {
 	backendtest.Conform(t, func(t testing.TB) backendtest.Setup {
 		c := cluster(t)
 		b := newBox(t, seeds{address: c.Address()}, func(cfg *Config) {
 			cfg.Connections = client.Connections{Send: 1, Poll: 1, Admin: 1}
-			cfg.Stream = rand.Text()
-			cfg.InternalStream = cfg.Stream + "-gateway"
 		})
 		crash := func() backend.Backend {
 			leader := c.Nodes()[c.Leader()]

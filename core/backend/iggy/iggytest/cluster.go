@@ -1,6 +1,7 @@
 package iggytest
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
@@ -92,20 +93,22 @@ func (r roster) Leader() (leader int) {
 func (r roster) AwaitHealthy() {
 	r.t.Helper()
 	r.await("is not healthy", func() error {
+		// Probe all nodes, so that a node that has rejoined sees the others commit.
 		leaders := 0
+		var errs []error
 		for i, n := range r.nodes {
 			leads, err := probe(n.Address())
 			if err != nil {
-				return fmt.Errorf("node %d: %w", i, err)
+				errs = append(errs, fmt.Errorf("node %d: %w", i, err))
 			}
 			if leads {
 				leaders++
 			}
 		}
 		if leaders != 1 {
-			return fmt.Errorf("%d leaders", leaders)
+			errs = append(errs, fmt.Errorf("%d leaders", leaders))
 		}
-		return nil
+		return errors.Join(errs...)
 	})
 }
 
