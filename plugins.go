@@ -97,6 +97,7 @@ import (
 	"github.com/iggykafka/gateway/handlers/updatefeatures"
 	"github.com/iggykafka/gateway/handlers/writetxnmarkers"
 	"github.com/iggykafka/gateway/internal/offsetsview"
+	"github.com/iggykafka/gateway/internal/storedconfigs"
 	"github.com/iggykafka/gateway/internal/transactions"
 	"github.com/iggykafka/gateway/plugin/jsonschema"
 	"github.com/iggykafka/gateway/security/acls"
@@ -135,7 +136,7 @@ func Admin() fx.Option {
 // handlers. It includes the transaction coordinator, which works with any group
 // coordinator and with any backend that has backend.Transactions.
 func Core() fx.Option {
-	return fx.Options(server.Module, dispatch.Module, telemetry.Module, transactions.Module, Security())
+	return fx.Options(server.Module, dispatch.Module, telemetry.Module, storedconfigs.Module, transactions.Module, Security())
 }
 
 // Security says who may connect, who they are and what they may do: protocols of

@@ -1,11 +1,17 @@
 package app
 
 import (
+	"cmp"
 	"fmt"
+	"maps"
+	"math"
 	"strconv"
 
+	"github.com/iggykafka/gateway/core/backend/chosen"
+	"github.com/iggykafka/gateway/core/backend/iggy"
 	"github.com/iggykafka/gateway/core/settings"
 	"github.com/iggykafka/gateway/core/topicconfig"
+	"github.com/iggykafka/gateway/internal/storedconfigs"
 )
 
 // broker returns the configs of this node as DescribeConfigs shows them: under
@@ -13,11 +19,26 @@ import (
 // that they come from. Keys of ours without a counterpart in Kafka are not
 // shown, because admin tools would not know what to make of them.
 func (l loaded) broker(topics *topicconfig.Catalog) settings.Broker {
-	c := l.Config
+	b := brokerConfigs(l.withinOpenFiles(), func(key string) bool { _, set := l.origin[key]; return set })
+	defaults := brokerConfigs(DefaultConfig(), func(string) bool { return false }).Values
+	b.Defaults = map[string]string{}
+	for name := range b.Set {
+		if value, ok := defaults[name]; ok && name != "broker.id" && name != "node.id" {
+			b.Defaults[name] = value
+		}
+	}
+	for _, name := range []string{"retention.ms", "retention.bytes", "cleanup.policy", "message.timestamp.type", "min.insync.replicas"} {
+		definition, _ := topics.Lookup(name)
+		b.Values[definition.Broker] = definition.Default
+	}
+	return b
+}
+
+func brokerConfigs(c Config, isSet func(key string) bool) settings.Broker {
 	b := settings.Broker{Values: map[string]string{}, Set: map[string]bool{}}
 	show := func(name, key, value string) {
 		b.Values[name] = value
-		if _, set := l.origin[key]; set {
+		if isSet(key) {
 			b.Set[name] = true
 		}
 	}
@@ -37,16 +58,40 @@ func (l loaded) broker(topics *topicconfig.Catalog) settings.Broker {
 	show("group.initial.rebalance.delay.ms", "groups.initial_rebalance_delay", fmt.Sprint(c.Groups.InitialRebalanceDelay.Milliseconds()))
 	show("group.max.size", "groups.max_members", fmt.Sprint(c.Groups.MaxMembers))
 	show("producer.id.expiration.ms", "producer.id_expiration", fmt.Sprint(c.Producer.IDExpiration.Milliseconds()))
-	// No key of ours changes these.
-	b.Values["default.replication.factor"] = "1"
-	for name, topicConfig := range map[string]string{
-		"log.retention.ms":           "retention.ms",
-		"log.retention.bytes":        "retention.bytes",
-		"log.cleanup.policy":         "cleanup.policy",
-		"log.message.timestamp.type": "message.timestamp.type",
-	} {
-		definition, _ := topics.Lookup(topicConfig)
-		b.Values[name] = definition.Default
+	show("max.connections", "max_connections", fmt.Sprint(c.Server.MaxConnections))
+	show("max.connections.per.ip", "max_connections_per_address", fmt.Sprint(cmp.Or(c.Server.MaxConnectionsPerAddress, math.MaxInt32)))
+	show("max.request.partition.size.limit", "describe_partitions_max", fmt.Sprint(c.DescribePartitionsMax))
+	show("telemetry.max.bytes", "telemetry.max_bytes", fmt.Sprint(c.Telemetry.MaxBytes))
+	show("transaction.max.timeout.ms", "transactions.max_timeout", fmt.Sprint(c.Transactions.MaxTimeout.Milliseconds()))
+	show("transactional.id.expiration.ms", "transactions.id_expiration", fmt.Sprint(c.Transactions.IDExpiration.Milliseconds()))
+
+	groups := c.Groups.WithDefaults()
+	show("group.consumer.max.size", "groups.max_members", fmt.Sprint(groups.MaxMembers))
+	show("group.consumer.session.timeout.ms", "groups.consumer_session_timeout", fmt.Sprint(groups.ConsumerSessionTimeout.Milliseconds()))
+	show("group.consumer.heartbeat.interval.ms", "groups.consumer_heartbeat_interval", fmt.Sprint(groups.ConsumerHeartbeatInterval.Milliseconds()))
+	maps.Copy(b.Values, storedconfigs.GroupLimits(groups))
+	show("offsets.retention.check.interval.ms", "groups.offsets_check_interval", fmt.Sprint(groups.OffsetsCheckInterval.Milliseconds()))
+	show("offsets.retention.minutes", "groups.offsets_retention", fmt.Sprint(int64(math.Ceil(groups.OffsetsRetention.Minutes()))))
+	if groups.Coordinator == "memory" { // it never expires offsets
+		b.Values["offsets.retention.minutes"] = fmt.Sprint(math.MaxInt32)
 	}
+	switch chosen.Choice(c.Storage.Backend) {
+	case chosen.Embedded, chosen.Memory:
+		show("log.retention.check.interval.ms", "storage.retention_interval", fmt.Sprint(c.Storage.RetentionInterval.Milliseconds()))
+	case chosen.Iggy:
+		b.Values["log.retention.check.interval.ms"] = fmt.Sprint(iggy.RetentionInterval.Milliseconds())
+	}
+
+	// No key of ours changes these.
+	maps.Copy(b.Values, map[string]string{
+		"default.replication.factor":               "1",
+		"offsets.topic.num.partitions":             "1",
+		"offsets.topic.replication.factor":         "1",
+		"transaction.state.log.min.isr":            "1",
+		"transaction.state.log.replication.factor": "1",
+		"log.retention.hours":                      "168",
+		"log.retention.minutes":                    "",
+		"log.roll.hours":                           "168",
+	})
 	return b
 }

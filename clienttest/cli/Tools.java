@@ -17,6 +17,7 @@ public class Tools {
         Map.entry("kafka-acls", List.of("org.apache.kafka.tools.AclCommand", "kafka.admin.AclCommand")),
         Map.entry("kafka-get-offsets", List.of("org.apache.kafka.tools.GetOffsetShell", "kafka.tools.GetOffsetShell")),
         Map.entry("kafka-consumer-groups", List.of("org.apache.kafka.tools.consumer.group.ConsumerGroupCommand", "kafka.admin.ConsumerGroupCommand")),
+        Map.entry("kafka-client-metrics", List.of("org.apache.kafka.tools.ClientMetricsCommand")),
         Map.entry("kafka-groups", List.of("org.apache.kafka.tools.GroupsCommand")),
         Map.entry("kafka-delete-records", List.of("org.apache.kafka.tools.DeleteRecordsCommand", "kafka.admin.DeleteRecordsCommand")),
         Map.entry("kafka-leader-election", List.of("org.apache.kafka.tools.LeaderElectionCommand", "kafka.admin.LeaderElectionCommand")),

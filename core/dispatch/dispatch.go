@@ -32,7 +32,7 @@ var started = time.Now()
 // Dispatcher answers requests by a table. It is safe for concurrent use.
 type Dispatcher struct {
 	routes  map[int16]*route
-	apis    []handler.Range
+	apis    *advertised
 	limits  Limits
 	metrics *metrics
 	tracer  *tracing.Tracer
@@ -62,7 +62,7 @@ func New(t *Table, l Limits, reg prometheus.Registerer, opts ...Option) (*Dispat
 	if err != nil {
 		return nil, fmt.Errorf("register dispatcher metrics: %w", err)
 	}
-	d := &Dispatcher{routes: make(map[int16]*route, len(t.entries)), apis: t.apis, limits: l, metrics: m, mark: newMark()}
+	d := &Dispatcher{routes: make(map[int16]*route, len(t.entries)), apis: newAdvertised(t), limits: l, metrics: m, mark: newMark()}
 	for key, e := range t.entries {
 		d.routes[key] = m.route(e)
 	}
@@ -77,6 +77,8 @@ func New(t *Table, l Limits, reg prometheus.Registerer, opts ...Option) (*Dispat
 type Caller struct {
 	// Host is the peer's address as Kafka writes it: "/10.0.0.7".
 	Host string
+	// Peer is shown to handlers, which may add to it.
+	Peer handler.Peer
 	// Drain ends when the gateway shuts down; nil never ends.
 	Drain context.Context
 	// Listener is where the connection came in.
@@ -247,7 +249,8 @@ func (d *Dispatcher) call(from *Caller, key int16) handler.Call {
 		Account:   from.account.forHandlers(),
 		Login:     from.login(),
 		MaxFrame:  d.limits.MaxFrame,
-		APIs:      d.apis,
+		APIs:      d.apis.now(),
+		Peer:      &from.Peer,
 		Memory:    &from.memory,
 		Drain:     from.Drain,
 		Waited:    &from.request.waited,

@@ -72,6 +72,9 @@ type Spec struct {
 	// that clients had better not ask for on their own, as the gateway is
 	// configured.
 	Hidden bool
+	// ShownWhile advertises a hidden key whenever it returns true. It may be nil, and is called
+	// for every request, so it must be cheap.
+	ShownWhile func() bool
 	// Shape describes the request body of every served version. Bodies are
 	// checked against it before they are decoded.
 	Shape guard.Shape
@@ -120,6 +123,8 @@ type Call struct {
 	ClientID string
 	// Host is the peer's address as Kafka writes it: "/10.0.0.7".
 	Host string
+	// Peer is what else is known of the connection's client. It may be nil.
+	Peer *Peer
 	// Principal is who asks: security.Anonymous where nobody has to log in.
 	Principal security.Principal
 	// Listener is where the request came in.
@@ -145,6 +150,14 @@ type Call struct {
 	Drain context.Context
 	// Waited adds up how long the call was parked; see Park. Nil adds up nothing.
 	Waited *time.Duration
+}
+
+// Peer describes the client of one connection.
+type Peer struct {
+	// Port is the client's TCP port.
+	Port int
+	// SoftwareName and SoftwareVersion are set by the ApiVersions handler (KIP-511).
+	SoftwareName, SoftwareVersion string
 }
 
 // Memory is the part of the memory budget that one request holds.

@@ -29,6 +29,9 @@ func AdvertiseFrom(min int16) Option { return func(s *Spec) { s.AdvertisedMin = 
 // HiddenIf leaves the key out of ApiVersions if hidden; see [Spec.Hidden].
 func HiddenIf(hidden bool) Option { return func(s *Spec) { s.Hidden = hidden } }
 
+// ShownWhile advertises a hidden key whenever shown returns true; see [Spec.ShownWhile].
+func ShownWhile(shown func() bool) Option { return func(s *Spec) { s.ShownWhile = shown } }
+
 // Unsupported answers versions outside the handler's range; see
 // [Spec.Unsupported].
 func Unsupported(answer func(Call) kmsg.Response) Option {

@@ -70,6 +70,9 @@ func (c *conn) begin() {
 		Host: kafkaHost(c.socket.RemoteAddr()), Drain: c.s.drain,
 		Listener: c.listener.at, Principal: security.Anonymous,
 	}
+	if tcp, ok := c.socket.RemoteAddr().(*net.TCPAddr); ok {
+		c.caller.Peer.Port = tcp.Port
+	}
 	c.ctx, c.cancel = context.WithCancel(c.s.base)
 	c.watch.timer = time.AfterFunc(time.Hour, c.look)
 	c.watch.timer.Stop()

@@ -47,10 +47,12 @@ type Describe struct {
 }
 
 // Broker lists the configs that DescribeConfigs shows for this node, by Kafka's
-// names, and which of them the user's configuration set.
+// names, and which of them the user's configuration set. An empty value is shown as null.
 type Broker struct {
 	Values map[string]string
 	Set    map[string]bool
+	// Defaults holds the values that the configs in Set would have otherwise.
+	Defaults map[string]string
 }
 
 // Node is this gateway as clients see it: the only broker of its cluster.
@@ -68,6 +70,8 @@ type Listener struct {
 	// Host and Port are what its clients are told to connect to.
 	Host string
 	Port int32
+	// Bound is the host:port that it accepts connections on.
+	Bound string
 	// Mechanisms are the ways of SASL to log in that it offers; none where nobody
 	// logs in by SASL.
 	Mechanisms []string

@@ -31,11 +31,11 @@ func DefaultConfig() Config {
 	return Config{PushInterval: 5 * time.Minute, MaxBytes: 1 << 20, MaxClients: 1000, MaxClientSeries: 200, MaxSeries: 10_000}
 }
 
-// prefixes returns the beginnings of names that are asked for: none for no
+// prefixesOf returns the beginnings of names that are asked for: none for no
 // metrics, a single "" for all.
-func (c Config) prefixes() []string {
+func prefixesOf(metrics string) []string {
 	var found []string
-	for name := range strings.SplitSeq(c.Metrics, ",") {
+	for name := range strings.SplitSeq(metrics, ",") {
 		switch name = strings.TrimSpace(name); name {
 		case "":
 		case "*":

@@ -60,10 +60,11 @@ type family struct {
 // replaces what the client pushed before. ErrInvalid when the data are no metrics;
 // nothing changes then.
 func (s *Store) Record(id uuid.UUID, data []byte) error {
-	if len(s.prefixes) == 0 || len(data) == 0 {
+	prefixes := s.prefixesOf(id)
+	if len(prefixes) == 0 || len(data) == 0 {
 		return nil
 	}
-	found, dropped, err := s.read(data)
+	found, dropped, err := s.read(data, prefixes)
 	if err != nil {
 		return err
 	}
@@ -83,10 +84,10 @@ type drops struct{ unreadable, limit, kind int }
 
 // read returns the series of a push by their identities, at most as many as a
 // client may have.
-func (s *Store) read(data []byte) (map[string]series, drops, error) {
+func (s *Store) read(data []byte, prefixes []string) (map[string]series, drops, error) {
 	found, dropped := map[string]series{}, drops{}
 	err := readMetrics(data, func(p *point) {
-		if !s.wanted(p.name) {
+		if !wanted(prefixes, p.name) {
 			return
 		}
 		labels, values, ok := labelsOf(p.attributes)
@@ -121,8 +122,8 @@ func (s *Store) read(data []byte) (map[string]series, drops, error) {
 }
 
 // wanted reports whether a metric was asked for.
-func (s *Store) wanted(name string) bool {
-	return slices.ContainsFunc(s.prefixes, func(prefix string) bool { return strings.HasPrefix(name, prefix) })
+func wanted(prefixes []string, name string) bool {
+	return slices.ContainsFunc(prefixes, func(prefix string) bool { return strings.HasPrefix(name, prefix) })
 }
 
 // replace puts new series in place of those of a client and returns how many

@@ -4,8 +4,8 @@ import (
 	"encoding/binary"
 	"errors"
 	"hash/crc32"
-	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/google/uuid"
@@ -50,16 +50,18 @@ type Subscription struct {
 	Client  uuid.UUID
 	ID      int32
 	Metrics []string // beginnings of names; none: nothing, "": everything
+	// Interval is the time between two pushes.
+	Interval time.Duration
 }
 
 // Store remembers clients and their last metrics. It is safe for concurrent use,
 // and a prometheus.Collector.
 type Store struct {
-	cfg      Config
-	prefixes []string
-	hash     uint32 // of the subscription
-	now      func() time.Time
-	dropped  *prometheus.CounterVec
+	cfg     Config
+	rules   atomic.Pointer[[]Rule] // the configuration's, and then those of SetRules
+	wanted  atomic.Bool
+	now     func() time.Time
+	dropped *prometheus.CounterVec
 
 	mu       sync.Mutex
 	clients  map[uuid.UUID]*client
@@ -69,6 +71,7 @@ type Store struct {
 
 // client is what is remembered of one client instance.
 type client struct {
+	terms         terms
 	asked, pushed time.Time // the last time that each was allowed
 	mayPush       bool      // it has asked since it pushed
 	resubscribe   bool      // it was told to ask for its subscription again
@@ -82,11 +85,10 @@ type client struct {
 // New returns a store. now is the clock, time.Now.
 func New(cfg Config, now func() time.Time) *Store {
 	s := &Store{
-		cfg: cfg, prefixes: cfg.prefixes(), now: now, dropped: newDropped(),
+		cfg: cfg, now: now, dropped: newDropped(),
 		clients: map[uuid.UUID]*client{}, families: map[string]family{},
 	}
-	text := strings.Join(s.prefixes, ",") + cfg.PushInterval.String()
-	s.hash = crc32.Checksum([]byte(text), castagnoli)
+	s.SetRules(nil)
 	return s
 }
 
@@ -96,13 +98,13 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 func (s *Store) Config() Config { return s.cfg }
 
 // Wanted reports whether clients are asked for any metrics.
-func (s *Store) Wanted() bool { return len(s.prefixes) > 0 }
+func (s *Store) Wanted() bool { return s.wanted.Load() }
 
 // subscription is the id of a client's subscription. It depends on nothing but the
 // client and what it is asked for, so it is the same after a restart.
-func (s *Store) subscription(id uuid.UUID) int32 {
+func (c *client) subscription(id uuid.UUID) int32 {
 	var hash [4]byte
-	binary.BigEndian.PutUint32(hash[:], s.hash)
+	binary.BigEndian.PutUint32(hash[:], c.terms.hash)
 	return int32(crc32.Update(crc32.Checksum(id[:], castagnoli), castagnoli, hash[:]))
 }
 
@@ -110,6 +112,11 @@ func (s *Store) subscription(id uuid.UUID) int32 {
 // the client asked or pushed less than an interval ago, unless it was told to ask
 // again.
 func (s *Store) Subscribe(id uuid.UUID, clientID string) (Subscription, error) {
+	return s.SubscribePeer(id, clientID, Peer{})
+}
+
+// SubscribePeer is Subscribe for a client of which more is known that rules can match.
+func (s *Store) SubscribePeer(id uuid.UUID, clientID string, peer Peer) (Subscription, error) {
 	for id == uuid.Nil || id == reserved {
 		id = uuid.New()
 	}
@@ -117,22 +124,24 @@ func (s *Store) Subscribe(id uuid.UUID, clientID string) (Subscription, error) {
 	defer s.mu.Unlock()
 	now := s.now()
 	c := s.client(id, clientID, now)
+	s.match(c, id, clientID, peer)
 	last := c.asked
 	if c.pushed.After(last) {
 		last = c.pushed
 	}
-	if now.Sub(last) < s.cfg.PushInterval && !c.resubscribe {
+	if now.Sub(last) < c.terms.interval && !c.resubscribe {
 		return Subscription{}, ErrEarly
 	}
 	c.asked, c.mayPush, c.resubscribe = now, true, false
 	s.touch(c, now)
-	return Subscription{Client: id, ID: s.subscription(id), Metrics: s.prefixes}, nil
+	return Subscription{Client: id, ID: c.subscription(id), Metrics: c.terms.prefixes, Interval: c.terms.interval}, nil
 }
 
 // Push is what is known of a push before it is read.
 type Push struct {
 	Client       uuid.UUID
 	ClientID     string
+	Peer         Peer
 	Subscription int32
 	Terminating  bool
 	Compression  int8
@@ -150,17 +159,18 @@ func (s *Store) Admit(p Push) error {
 	defer s.mu.Unlock()
 	now := s.now()
 	c := s.client(p.Client, p.ClientID, now)
+	s.match(c, p.Client, p.ClientID, p.Peer)
 	if c.terminating {
 		return ErrTerminating
 	}
-	if c.mayPush || now.Sub(c.pushed) >= s.cfg.PushInterval {
+	if c.mayPush || now.Sub(c.pushed) >= c.terms.interval {
 		c.pushed, c.mayPush = now, false
 	} else if !p.Terminating {
 		return ErrEarly
 	}
 	s.touch(c, now)
 	switch {
-	case p.Subscription != s.subscription(p.Client):
+	case p.Subscription != c.subscription(p.Client):
 		c.resubscribe = true
 		return ErrSubscription
 	case p.Compression < 0 || p.Compression > zstd:
@@ -177,7 +187,7 @@ func (s *Store) Admit(p Push) error {
 
 // touch notes that a client was heard of.
 func (s *Store) touch(c *client, now time.Time) {
-	c.heard, c.expires = now, now.Add(remembered*s.cfg.PushInterval)
+	c.heard, c.expires = now, now.Add(remembered*max(c.terms.interval, s.cfg.PushInterval))
 }
 
 // client returns what is remembered of a client, which may be new.

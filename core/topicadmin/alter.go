@@ -30,7 +30,7 @@ type Config struct {
 	Value *string
 }
 
-// Alterer changes the configs of topics.
+// Alterer changes the configs of topics, and of the resources in Stored.
 type Alterer struct {
 	Topics  backend.Topics
 	Catalog *topicconfig.Catalog
@@ -39,6 +39,8 @@ type Alterer struct {
 	// Replace makes keys that are not named return to their default (33);
 	// otherwise they stay (44).
 	Replace bool
+	// Stored may be nil. Only topics have configs that can be changed then.
+	Stored StoredConfigs
 }
 
 type identity struct {
@@ -87,7 +89,11 @@ func (a Alterer) alter(ctx context.Context, call handler.Call, r Resource, valid
 	case kmsg.ConfigResourceTypeTopic:
 		return a.alterTopic(ctx, r, validateOnly)
 	case kmsg.ConfigResourceTypeBroker:
-		return a.alterBroker(r)
+		return a.alterBroker(ctx, r, validateOnly)
+	case kmsg.ConfigResourceTypeGroupConfig, kmsg.ConfigResourceTypeClientMetrics:
+		if a.Stored != nil {
+			return a.alterStored(ctx, r, validateOnly)
+		}
 	}
 	return Refuse(kerr.InvalidRequest, "Unknown resource type %d", int8(r.Type))
 }
@@ -139,10 +145,13 @@ func checkOperations(configs []Config) Fault {
 	return Fault{}
 }
 
-// alterBroker: no config of the gateway can be changed while it runs, so there is
-// nothing to delete either, and a deletion succeeds as it does for any name in
-// Kafka. kafka-reassign-partitions --verify ends with one.
-func (a Alterer) alterBroker(r Resource) Fault {
+func (a Alterer) alterStored(ctx context.Context, r Resource, validateOnly bool) Fault {
+	return a.Stored.Alter(ctx, Edit{Type: r.Type, Name: r.Name, Changes: r.changes(), Replace: a.Replace, ValidateOnly: validateOnly})
+}
+
+// alterBroker refuses the configs that are not dynamic. Deleting one succeeds, as it does for
+// any name in Kafka: kafka-reassign-partitions --verify ends with that.
+func (a Alterer) alterBroker(ctx context.Context, r Resource, validateOnly bool) Fault {
 	if r.Name != "" {
 		id, err := strconv.ParseInt(r.Name, 10, 32)
 		switch {
@@ -154,14 +163,28 @@ func (a Alterer) alterBroker(r Resource) Fault {
 	}
 	var names []string
 	for _, c := range r.Configs {
-		if c.Op != kmsg.IncrementalAlterConfigOpDelete {
+		if c.Op != kmsg.IncrementalAlterConfigOpDelete && (a.Stored == nil || !a.Stored.Dynamic(c.Name)) {
 			names = append(names, c.Name)
 		}
 	}
-	if len(names) == 0 {
+	switch {
+	case len(names) > 0:
+		return Refuse(kerr.InvalidRequest, "Cannot update these configs dynamically: [%s]", strings.Join(names, ", "))
+	case a.Stored == nil:
 		return Fault{}
 	}
-	return Refuse(kerr.InvalidRequest, "Cannot update these configs dynamically: [%s]", strings.Join(names, ", "))
+	return a.alterStored(ctx, r, validateOnly)
+}
+
+func (r Resource) changes() []topicconfig.Change {
+	changes := make([]topicconfig.Change, len(r.Configs))
+	for i, c := range r.Configs {
+		changes[i] = topicconfig.Change{Name: c.Name, Op: c.Op}
+		if c.Value != nil {
+			changes[i].Value = *c.Value
+		}
+	}
+	return changes
 }
 
 func (a Alterer) alterTopic(ctx context.Context, r Resource, validateOnly bool) Fault {
@@ -171,13 +194,7 @@ func (a Alterer) alterTopic(ctx context.Context, r Resource, validateOnly bool) 
 	if err := topicname.Check(r.Name); err != nil {
 		return Refuse(kerr.InvalidTopicException, "%v", err)
 	}
-	changes := make([]topicconfig.Change, len(r.Configs))
-	for i, c := range r.Configs {
-		changes[i] = topicconfig.Change{Name: c.Name, Op: c.Op}
-		if c.Value != nil {
-			changes[i].Value = *c.Value
-		}
-	}
+	changes := r.changes()
 	change := func(present map[string]string) (map[string]string, error) {
 		if a.Replace {
 			present = nil

@@ -22,6 +22,18 @@ type Change struct {
 // was refused. A key that is deleted need not exist. Append and subtract work
 // on list configs, starting from the override or, without one, the default.
 func (c *Catalog) Apply(present map[string]string, changes []Change) (map[string]string, error) {
+	after, err := ApplyChanges(present, changes, c.Lookup)
+	if err == nil {
+		err = c.ValidateAll(after)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return after, nil
+}
+
+// ApplyChanges is [Catalog.Apply] for any set of definitions. It does not validate the result.
+func ApplyChanges(present map[string]string, changes []Change, lookup func(name string) (Definition, bool)) (map[string]string, error) {
 	after := maps.Clone(present)
 	if after == nil {
 		after = map[string]string{}
@@ -33,7 +45,7 @@ func (c *Catalog) Apply(present map[string]string, changes []Change) (map[string
 		case kmsg.IncrementalAlterConfigOpDelete:
 			delete(after, ch.Name)
 		case kmsg.IncrementalAlterConfigOpAppend, kmsg.IncrementalAlterConfigOpSubtract:
-			d, ok := c.byName[ch.Name]
+			d, ok := lookup(ch.Name)
 			if !ok || d.Type != list {
 				return nil, Error(fmt.Sprintf("Can't %s to key %s because its type is not LIST.", ch.Op, ch.Name))
 			}
@@ -43,9 +55,6 @@ func (c *Catalog) Apply(present map[string]string, changes []Change) (map[string
 			}
 			after[ch.Name] = alterList(value, ch)
 		}
-	}
-	if err := c.ValidateAll(after); err != nil {
-		return nil, err
 	}
 	return after, nil
 }

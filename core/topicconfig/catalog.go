@@ -6,16 +6,21 @@ import (
 	"maps"
 	"math"
 	"slices"
+	"sync/atomic"
 )
 
 // Catalog knows the topic configs of Kafka 4.4 and the defaults of this
-// gateway. It is immutable and safe for concurrent use.
+// gateway. It is safe for concurrent use, and changes only in [Catalog.Adopt].
 type Catalog struct {
 	defs   []Definition // sorted by name
 	byName map[string]*Definition
 	// Of a topic without overrides.
 	plain   Config
 	entries []Entry
+
+	static   []Definition // defs without the dynamic defaults
+	defaults Defaults
+	adopted  atomic.Pointer[Catalog]
 }
 
 // NewCatalog returns the catalog in which the given values, by topic config
@@ -39,16 +44,16 @@ func NewCatalog(defaults map[string]string) (*Catalog, error) {
 	if err := errors.Join(faults...); err != nil {
 		return nil, fmt.Errorf("defaults of topic configs: %w", err)
 	}
-	c.plain, c.entries = c.resolve(nil), plainEntries(c.defs)
+	c.static, c.plain, c.entries = c.defs, c.resolve(nil), plainEntries(c.defs)
 	return c, nil
 }
 
 // Definitions returns all configs, sorted by name. The slice is the caller's.
-func (c *Catalog) Definitions() []Definition { return slices.Clone(c.defs) }
+func (c *Catalog) Definitions() []Definition { return slices.Clone(c.current().defs) }
 
 // Lookup returns the definition of a config.
 func (c *Catalog) Lookup(name string) (Definition, bool) {
-	d, ok := c.byName[name]
+	d, ok := c.current().byName[name]
 	if !ok {
 		return Definition{}, false
 	}
@@ -62,6 +67,20 @@ func (c *Catalog) Validate(name, value string) error {
 	if !ok {
 		return Error("Unknown topic config name: " + name)
 	}
+	return d.validate(value)
+}
+
+// Canonical checks a value by type and range, and returns it as Kafka shows it. An error is
+// an [Error].
+func (d Definition) Canonical(value string) (string, error) {
+	if len(value) > MaxValue {
+		return "", errTooLong
+	}
+	return d.canonical(value), d.validate(value)
+}
+
+func (d *Definition) validate(value string) error {
+	name := d.Name
 	v, err := d.parse(value)
 	if err != nil || d.check == nil {
 		return err
@@ -92,6 +111,7 @@ var errTooLong = Error(fmt.Sprintf("The configuration value cannot be added beca
 // others. Of several faults it returns the one whose config sorts first. An
 // error is an [Error].
 func (c *Catalog) ValidateAll(overrides map[string]string) error {
+	c = c.current()
 	names := slices.Sorted(maps.Keys(overrides))
 	for _, name := range names { // before the names, as in Kafka
 		if len(overrides[name]) > MaxValue {
@@ -123,7 +143,7 @@ func (c *Catalog) ValidateAll(overrides map[string]string) error {
 // Resolve returns the effective values for a topic with the given overrides.
 // An override that Validate refuses counts as not given.
 func (c *Catalog) Resolve(overrides map[string]string) Config {
-	if len(overrides) == 0 {
+	if c = c.current(); len(overrides) == 0 {
 		return c.plain
 	}
 	return c.resolve(overrides)

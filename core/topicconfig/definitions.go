@@ -12,7 +12,7 @@ type Definition struct {
 	// Type is the type as DescribeConfigs v3+ writes it (KIP-569).
 	Type kmsg.ConfigType
 	// Default is the value of a topic that does not set the config: Kafka's
-	// default, or the gateway's own when Set.
+	// default, the gateway's own when Set, or a dynamic one; see [Defaults].
 	Default string
 	// KafkaDefault is the default of Kafka 4.4.
 	KafkaDefault string
@@ -31,6 +31,8 @@ type Definition struct {
 	Documentation string
 
 	check check
+	// dynamic holds the dynamic broker configs that give the default, the strongest first.
+	dynamic []Synonym
 }
 
 // The types, named as Kafka's documentation names them.

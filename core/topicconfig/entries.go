@@ -35,6 +35,7 @@ type Synonym struct {
 // name. Values are shown as Kafka shows them: " 7 " as "7", "TRUE" as "true".
 // The slice is the caller's; the synonyms in it are shared: read only.
 func (c *Catalog) Entries(overrides map[string]string) []Entry {
+	c = c.current()
 	entries := slices.Clone(c.entries)
 	for i := range entries {
 		e := &entries[i]
@@ -91,7 +92,7 @@ func (d *Definition) canonical(value string) string {
 		}
 		return strconv.FormatFloat(v, 'g', -1, 64)
 	case []string:
-		if d.Name == cleanupPolicy {
+		if d.Broker == "log.cleanup.policy" {
 			v = distinct(v)
 		}
 		return strings.Join(v, ",")

@@ -1,9 +1,9 @@
 // Package alterconfigs answers AlterConfigs (key 33), versions 0 to 2 (KIP-133).
 //
-// It replaces: configs of a topic that a request does not name return to their
+// It replaces: configs of a resource that a request does not name return to their
 // default, and an empty list resets them all. Clients since 2.3 use
-// IncrementalAlterConfigs instead. Only topics have configs that can be
-// changed. Version 2 is flexible; the versions are otherwise the same.
+// IncrementalAlterConfigs instead.
+// Version 2 is flexible; the versions are otherwise the same.
 package alterconfigs
 
 import (
@@ -18,9 +18,14 @@ import (
 	"github.com/iggykafka/gateway/core/topicconfig"
 )
 
-// New returns the handler.
+// New returns a handler that changes only topic configs.
 func New(topics backend.Topics, catalog *topicconfig.Catalog, node *settings.Node) handler.Handler {
-	a := topicadmin.Alterer{Topics: topics, Catalog: catalog, Node: node.ID, Replace: true}
+	return NewWithStored(topics, catalog, node, nil)
+}
+
+// NewWithStored returns a handler that also changes the configs in stored, which may be nil.
+func NewWithStored(topics backend.Topics, catalog *topicconfig.Catalog, node *settings.Node, stored topicadmin.StoredConfigs) handler.Handler {
+	a := topicadmin.Alterer{Topics: topics, Catalog: catalog, Node: node.ID, Stored: stored, Replace: true}
 	return handler.New(0, 2, shape, handler.CloseConnection, server{a}.alter,
 		handler.Authorizes(topicadmin.ConfigChecks(kmsg.ACLOperationAlterConfigs)...))
 }

@@ -55,6 +55,9 @@ func (s server) apiVersions(ctx context.Context, call handler.Call, req *kmsg.Ap
 	if resp.ErrorCode = s.check(ctx, req); resp.ErrorCode == 0 {
 		resp.ApiKeys = rows(call.APIs)
 		s.addFeatures(resp, req.Version)
+		if call.Peer != nil && len(req.ClientSoftwareName)+len(req.ClientSoftwareVersion) <= maxSoftware {
+			call.Peer.SoftwareName, call.Peer.SoftwareVersion = req.ClientSoftwareName, req.ClientSoftwareVersion
+		}
 		if call.Login != nil {
 			call.Login.Versions()
 		}
@@ -77,6 +80,9 @@ func (s server) addFeatures(resp *kmsg.ApiVersionsResponse, version int16) {
 		}
 	}
 }
+
+// maxSoftware bounds the client's name and version that a connection keeps, in bytes.
+const maxSoftware = 512
 
 // software is what the client's name and version must look like (KIP-511).
 var software = regexp.MustCompile(`^[a-zA-Z0-9](?:[a-zA-Z0-9\-.]*[a-zA-Z0-9])?$`)

@@ -1,22 +1,29 @@
 package describeconfigs
 
 import (
+	"fmt"
 	"maps"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/iggykafka/gateway/core/settings"
 	"github.com/iggykafka/gateway/core/topicadmin"
 	"github.com/iggykafka/gateway/core/topicconfig"
 )
 
-// describeBroker returns the configs of this node; the empty name, which asks
-// for the defaults that are set for all brokers at run time, has none.
+// describeBroker returns the configs of this node. The empty name asks for the dynamic configs
+// of the whole cluster.
 func (s server) describeBroker(req *kmsg.DescribeConfigsRequest, name string) resource {
+	var dynamic []topicconfig.Entry
+	if s.stored != nil {
+		dynamic, _ = s.stored.Describe(kmsg.ConfigResourceTypeBroker, name)
+	}
 	if name == "" {
-		return resource{}
+		return resource{configs: configsOf(req, dynamic)}
 	}
 	id, err := strconv.ParseInt(name, 10, 32)
 	switch {
@@ -26,21 +33,57 @@ func (s server) describeBroker(req *kmsg.DescribeConfigsRequest, name string) re
 		return resource{fault: topicadmin.Refuse(kerr.InvalidRequest,
 			"Unexpected broker id, expected %d or empty string, but received %s", s.node.ID, name)}
 	}
-	var configs []config
-	for _, name := range slices.Sorted(maps.Keys(s.broker.Values)) {
-		c := kmsg.NewDescribeConfigsResponseResourceConfig()
-		value := s.broker.Values[name]
-		c.Name, c.Value, c.ReadOnly, c.ConfigType = name, &value, true, brokerType(name)
-		c.Source = kmsg.ConfigSourceDefaultConfig
-		if s.broker.Set[name] {
-			c.Source = kmsg.ConfigSourceStaticBrokerConfig
+	byName := map[string]topicconfig.Entry{}
+	for _, broker := range []settings.Broker{s.broker, listenerConfigs(s.node.Listeners())} {
+		for name := range broker.Values {
+			e := topicadmin.StaticEntry(broker, name)
+			e.Type = brokerType(name)
+			byName[name] = e
 		}
-		if req.IncludeSynonyms {
-			c.ConfigSynonyms = append(c.ConfigSynonyms, synonym(&topicconfig.Synonym{Name: name, Value: value, Source: c.Source}))
+	}
+	for _, e := range dynamic {
+		byName[e.Name] = e
+	}
+	configs := configsOf(req, slices.SortedFunc(maps.Values(byName), func(a, b topicconfig.Entry) int { return strings.Compare(a.Name, b.Name) }))
+	for i := range configs {
+		c := &configs[i]
+		c.ReadOnly = s.stored == nil || !s.stored.Dynamic(c.Name)
+		if c.ReadOnly && *c.Value == "" { // not set
+			c.Value, c.ConfigSynonyms = nil, nil
 		}
-		configs = append(configs, c)
 	}
 	return resource{configs: configs}
+}
+
+// listenerConfigs describes the open listeners. As in Kafka's default configuration, the default
+// listener is named after its protocol, unless another listener has that name.
+func listenerConfigs(listeners []settings.Listener) settings.Broker {
+	var bound, advertised, protocols, mechanisms []string
+	for _, l := range listeners {
+		name := strings.ToUpper(l.Name)
+		if name == "DEFAULT" && !slices.ContainsFunc(listeners, func(other settings.Listener) bool { return strings.EqualFold(other.Name, l.Protocol) }) {
+			name = l.Protocol
+		}
+		host := l.Host
+		if strings.Contains(host, ":") {
+			host = "[" + host + "]"
+		}
+		bound = append(bound, name+"://"+l.Bound)
+		advertised = append(advertised, fmt.Sprintf("%s://%s:%d", name, host, l.Port))
+		protocols = append(protocols, name+":"+l.Protocol)
+		mechanisms = append(mechanisms, l.Mechanisms...)
+	}
+	slices.Sort(mechanisms)
+	b := settings.Broker{Values: map[string]string{}, Set: map[string]bool{}}
+	for name, items := range map[string][]string{
+		"listeners": bound, "advertised.listeners": advertised, "listener.security.protocol.map": protocols,
+		"sasl.enabled.mechanisms": slices.Compact(mechanisms),
+	} {
+		if len(items) > 0 {
+			b.Values[name], b.Set[name] = strings.Join(items, ","), true
+		}
+	}
+	return b
 }
 
 // brokerType returns the type that Kafka 4.4 gives for a broker config.
@@ -48,12 +91,15 @@ func brokerType(name string) kmsg.ConfigType {
 	switch name {
 	case "auto.create.topics.enable", "delete.topic.enable":
 		return kmsg.ConfigTypeBoolean
-	case "log.cleanup.policy":
+	case "log.cleanup.policy", "listeners", "advertised.listeners", "sasl.enabled.mechanisms":
 		return kmsg.ConfigTypeList
-	case "log.message.timestamp.type":
+	case "log.message.timestamp.type", "listener.security.protocol.map":
 		return kmsg.ConfigTypeString
-	case "log.retention.ms", "log.retention.bytes", "connections.max.idle.ms":
+	case "log.retention.ms", "log.retention.bytes", "connections.max.idle.ms", "log.retention.check.interval.ms",
+		"offsets.retention.check.interval.ms":
 		return kmsg.ConfigTypeLong
+	case "offsets.topic.replication.factor", "transaction.state.log.replication.factor":
+		return kmsg.ConfigTypeShort
 	}
 	return kmsg.ConfigTypeInt
 }

@@ -1,5 +1,5 @@
 // Package describeconfigs answers DescribeConfigs (key 32), versions 1 to 4: the
-// configs of topics, and of this node.
+// configs of topics, this node, groups and client metrics subscriptions.
 //
 // Version 1 has sources and synonyms (KIP-226), version 3 types and
 // documentation (KIP-569), version 4 is flexible. Each resource is answered in
@@ -29,9 +29,16 @@ import (
 	"github.com/iggykafka/gateway/core/topicname"
 )
 
-// New returns the handler.
+// New returns a handler for topic configs and static broker configs.
 func New(topics backend.Topics, catalog *topicconfig.Catalog, node *settings.Node, broker settings.Broker) handler.Handler {
-	return handler.New(1, 4, shape, handler.CloseConnection, server{topics, catalog, node, broker}.describe,
+	return NewWithStored(topics, catalog, node, broker, nil)
+}
+
+// NewWithStored returns a handler that also describes the configs in stored, which may be nil.
+func NewWithStored(
+	topics backend.Topics, catalog *topicconfig.Catalog, node *settings.Node, broker settings.Broker, stored topicadmin.StoredConfigs,
+) handler.Handler {
+	return handler.New(1, 4, shape, handler.CloseConnection, server{topics, catalog, node, broker, stored}.describe,
 		handler.Authorizes(topicadmin.ConfigChecks(kmsg.ACLOperationDescribeConfigs)...))
 }
 
@@ -40,6 +47,7 @@ type server struct {
 	catalog *topicconfig.Catalog
 	node    *settings.Node
 	broker  settings.Broker
+	stored  topicadmin.StoredConfigs // may be nil
 }
 
 type config = kmsg.DescribeConfigsResponseResourceConfig
@@ -105,6 +113,11 @@ func (s server) find(ctx context.Context, call handler.Call, req *kmsg.DescribeC
 		return s.topic(ctx, req, who.name)
 	case kmsg.ConfigResourceTypeBroker:
 		return s.describeBroker(req, who.name)
+	case kmsg.ConfigResourceTypeGroupConfig, kmsg.ConfigResourceTypeClientMetrics:
+		if s.stored != nil {
+			entries, fault := s.stored.Describe(who.kind, who.name)
+			return resource{configsOf(req, entries), fault}
+		}
 	}
 	return resource{fault: topicadmin.Refuse(kerr.InvalidRequest, "Unsupported resource type: %d", int8(who.kind))}
 }
@@ -117,13 +130,20 @@ func (s server) topic(ctx context.Context, req *kmsg.DescribeConfigsRequest, nam
 	if err != nil {
 		return resource{fault: topicadmin.Failed(err)}
 	}
-	entries := s.catalog.Entries(topic.Overrides)
+	configs := configsOf(req, s.catalog.Entries(topic.Overrides))
+	for i := range configs {
+		configs[i].ReadOnly = topic.Internal
+	}
+	return resource{configs: configs}
+}
+
+func configsOf(req *kmsg.DescribeConfigsRequest, entries []topicconfig.Entry) []config {
 	configs := make([]config, len(entries))
 	for i := range entries {
 		e, c := &entries[i], &configs[i]
 		c.Default()
 		c.Name, c.Value, c.Source, c.ConfigType = e.Name, &e.Value, e.Source, e.Type
-		if req.IncludeDocumentation {
+		if req.IncludeDocumentation && e.Documentation != "" {
 			c.Documentation = &e.Documentation
 		}
 		if req.IncludeSynonyms {
@@ -132,7 +152,7 @@ func (s server) topic(ctx context.Context, req *kmsg.DescribeConfigsRequest, nam
 			}
 		}
 	}
-	return resource{configs: configs}
+	return configs
 }
 
 func synonym(from *topicconfig.Synonym) kmsg.DescribeConfigsResponseResourceConfigConfigSynonym {

@@ -6,11 +6,17 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/settings"
+	"github.com/iggykafka/gateway/core/topicadmin"
 	"github.com/iggykafka/gateway/core/topicconfig"
 )
 
 // Module serves DescribeConfigs.
 var Module = fx.Module("describeconfigs", fx.Provide(
-	func(b backend.Backend, catalog *topicconfig.Catalog, node *settings.Node, broker settings.Broker) handler.Out {
-		return handler.Out{Handler: New(b, catalog, node, broker)}
+	func(b backend.Backend, catalog *topicconfig.Catalog, node *settings.Node, broker settings.Broker, o optional) handler.Out {
+		return handler.Out{Handler: NewWithStored(b, catalog, node, broker, o.Stored)}
 	}))
+
+type optional struct {
+	fx.In
+	Stored topicadmin.StoredConfigs `optional:"true"`
+}

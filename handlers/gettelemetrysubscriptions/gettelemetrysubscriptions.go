@@ -27,7 +27,7 @@ var codecs = []int8{int8(record.Zstd), int8(record.LZ4), int8(record.Gzip), int8
 // something: they ask as soon as they see it, and say so in their logs.
 func New(store *telemetry.Store) handler.Handler {
 	return handler.New(0, 0, shape, badRequest, server{store}.subscribe,
-		handler.HiddenIf(!store.Wanted()))
+		handler.HiddenIf(!store.Wanted()), handler.ShownWhile(store.Wanted))
 }
 
 type server struct{ store *telemetry.Store }
@@ -35,16 +35,15 @@ type server struct{ store *telemetry.Store }
 // subscribe knows one refusal: the client asks too early.
 func (s server) subscribe(_ context.Context, call handler.Call, req *kmsg.GetTelemetrySubscriptionsRequest) (*kmsg.GetTelemetrySubscriptionsResponse, error) {
 	resp := kmsg.NewPtrGetTelemetrySubscriptionsResponse()
-	subscription, err := s.store.Subscribe(req.ClientInstanceID, call.ClientID)
+	subscription, err := s.store.SubscribePeer(req.ClientInstanceID, call.ClientID, telemetry.PeerOf(call))
 	if err != nil {
 		resp.ErrorCode = kerr.ThrottlingQuotaExceeded.Code
 		return resp, nil
 	}
-	cfg := s.store.Config()
 	resp.ClientInstanceID, resp.SubscriptionID = subscription.Client, subscription.ID
 	resp.AcceptedCompressionTypes = codecs
-	resp.PushIntervalMillis = int32(cfg.PushInterval.Milliseconds()) // #nosec G115 -- the configuration is checked to fit
-	resp.TelemetryMaxBytes = cfg.MaxBytes
+	resp.PushIntervalMillis = int32(subscription.Interval.Milliseconds()) // #nosec G115 -- the configuration is checked to fit
+	resp.TelemetryMaxBytes = s.store.Config().MaxBytes
 	resp.RequestedMetrics = subscription.Metrics
 	return resp, nil
 }

@@ -1,9 +1,9 @@
 // Package incrementalalterconfigs answers IncrementalAlterConfigs (key 44),
 // versions 0 and 1 (KIP-339).
 //
-// It sets and deletes single configs of a topic, and appends to or subtracts
+// It sets and deletes single configs of a resource, and appends to or subtracts
 // from those that are lists; the others stay. The changes of one resource
-// happen together or not at all. Only topics have configs that can be changed.
+// happen together or not at all.
 // Version 1 is flexible; the versions are otherwise the same.
 package incrementalalterconfigs
 
@@ -19,9 +19,14 @@ import (
 	"github.com/iggykafka/gateway/core/topicconfig"
 )
 
-// New returns the handler.
+// New returns a handler that changes only topic configs.
 func New(topics backend.Topics, catalog *topicconfig.Catalog, node *settings.Node) handler.Handler {
-	a := topicadmin.Alterer{Topics: topics, Catalog: catalog, Node: node.ID}
+	return NewWithStored(topics, catalog, node, nil)
+}
+
+// NewWithStored returns a handler that also changes the configs in stored, which may be nil.
+func NewWithStored(topics backend.Topics, catalog *topicconfig.Catalog, node *settings.Node, stored topicadmin.StoredConfigs) handler.Handler {
+	a := topicadmin.Alterer{Topics: topics, Catalog: catalog, Node: node.ID, Stored: stored}
 	return handler.New(0, 1, shape, handler.CloseConnection, server{a}.alter,
 		handler.Authorizes(topicadmin.ConfigChecks(kmsg.ACLOperationAlterConfigs)...))
 }

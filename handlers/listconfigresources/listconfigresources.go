@@ -34,19 +34,24 @@ const (
 	group         = int8(kmsg.ConfigResourceTypeGroupConfig)
 )
 
-// all are the types that Kafka knows. Only topics and the broker have resources
-// here.
+// all are the types that Kafka knows. There are no broker loggers here.
 var all = []int8{brokerLogger, broker, topic, clientMetrics, group}
 
-// New returns the handler.
+// New returns a handler that lists the broker and the topics.
 func New(topics backend.Topics, node *settings.Node) handler.Handler {
-	return handler.New(0, 1, shape, badRequest, lister{topics, node}.list,
+	return NewWithStored(topics, node, nil)
+}
+
+// NewWithStored returns a handler that also lists the resources in stored, which may be nil.
+func NewWithStored(topics backend.Topics, node *settings.Node, stored topicadmin.StoredConfigs) handler.Handler {
+	return handler.New(0, 1, shape, badRequest, lister{topics, node, stored}.list,
 		handler.Authorizes(topicadmin.ClusterCheck(kmsg.ACLOperationDescribeConfigs)))
 }
 
 type lister struct {
 	topics backend.Topics
 	node   *settings.Node
+	stored topicadmin.StoredConfigs // may be nil
 }
 
 type resource = kmsg.ListConfigResourcesResponseConfigResource
@@ -69,55 +74,62 @@ func (l lister) list(ctx context.Context, call handler.Call, req *kmsg.ListConfi
 			return resp, nil
 		}
 	}
-	var topics []backend.Topic
-	if slices.Contains(types, topic) {
-		var err error
-		if topics, err = l.topics.AllTopics(ctx); err != nil {
+	var found []resource
+	for _, t := range all {
+		if !slices.Contains(types, t) {
+			continue
+		}
+		names, err := l.names(ctx, t)
+		if err != nil {
 			resp.ErrorCode = errcode.Topics(err)
 			return resp, nil
 		}
+		for _, name := range names {
+			found = append(found, resource{Name: name, Type: t})
+		}
 	}
-	return l.answer(ctx, call, resp, slices.Contains(types, broker), topics)
-}
-
-// answer lists the broker, if that is asked for, and the topics.
-func (l lister) answer(ctx context.Context, call handler.Call, resp *kmsg.ListConfigResourcesResponse, withBroker bool, topics []backend.Topic) (*kmsg.ListConfigResourcesResponse, error) {
-	var names []string
-	if withBroker {
-		names = append(names, strconv.Itoa(int(l.node.ID)))
-	}
-	brokers := len(names)
-	for i := range topics {
-		names = append(names, topics[i].Name)
-	}
-	size := price(names)
+	size := price(req.Version, found)
 	if size > int64(call.MaxFrame) {
 		return nil, fmt.Errorf("ListConfigResources response of %d bytes exceeds max_frame_size %d", size, call.MaxFrame)
 	}
-	if err := call.Reserve(ctx, size+int64(len(names))*resourceMemory); err != nil {
+	if err := call.Reserve(ctx, size+int64(len(found))*resourceMemory); err != nil {
 		return nil, err
 	}
-	resp.ConfigResources = make([]resource, len(names))
-	for i, name := range names {
-		resp.ConfigResources[i] = resource{Name: name, Type: topic}
-		if i < brokers {
-			resp.ConfigResources[i].Type = broker
-		}
-	}
+	resp.ConfigResources = found
 	return resp, nil
+}
+
+// names returns the resources of one type.
+func (l lister) names(ctx context.Context, kind int8) (names []string, err error) {
+	switch {
+	case kind == broker:
+		return []string{strconv.Itoa(int(l.node.ID))}, nil
+	case kind == topic:
+		topics, err := l.topics.AllTopics(ctx)
+		for i := range topics {
+			names = append(names, topics[i].Name)
+		}
+		return names, err
+	case l.stored != nil:
+		return l.stored.Names(kmsg.ConfigResourceType(kind)), nil
+	}
+	return nil, nil
 }
 
 // resourceMemory is what a resource of the answer takes in memory beside its
 // bytes on the wire: the topic, the name and the decoded value.
 const resourceMemory = int64(unsafe.Sizeof(backend.Topic{}) + unsafe.Sizeof("") + unsafe.Sizeof(resource{}))
 
-// price is the size of the answer at v1 as its encoder will write it, header
-// included and the frame's length prefix not. v0 lists nothing.
-func price(names []string) int64 {
+// price is the size of the response as its encoder will write it, with the header and without
+// the frame's length prefix.
+func price(version int16, resources []resource) int64 {
 	layout := encoded.Flexible
-	size := layout.Header() + 4 + 2 + layout.Array(len(names)) + layout.Tags()
-	for _, name := range names {
-		size += layout.String(len(name)) + 1 + layout.Tags()
+	size := layout.Header() + 4 + 2 + layout.Array(len(resources)) + layout.Tags()
+	for i := range resources {
+		size += layout.String(len(resources[i].Name)) + layout.Tags()
+	}
+	if version >= 1 {
+		size += int64(len(resources)) // their types
 	}
 	return size
 }

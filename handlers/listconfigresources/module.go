@@ -6,9 +6,15 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/settings"
+	"github.com/iggykafka/gateway/core/topicadmin"
 )
 
 // Module adds the handler to the gateway.
-var Module = fx.Module("listconfigresources", fx.Provide(func(b backend.Backend, node *settings.Node) handler.Out {
-	return handler.Out{Handler: New(b, node)}
+var Module = fx.Module("listconfigresources", fx.Provide(func(b backend.Backend, node *settings.Node, o optional) handler.Out {
+	return handler.Out{Handler: NewWithStored(b, node, o.Stored)}
 }))
+
+type optional struct {
+	fx.In
+	Stored topicadmin.StoredConfigs `optional:"true"`
+}

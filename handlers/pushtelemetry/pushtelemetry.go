@@ -28,7 +28,7 @@ var badRequest = handler.InvalidRequest(func(r *kmsg.PushTelemetryResponse, code
 // something: they ask as soon as they see it, and say so in their logs.
 func New(store *telemetry.Store) handler.Handler {
 	return handler.New(0, 0, shape, badRequest, receiver{store}.push,
-		handler.HiddenIf(!store.Wanted()))
+		handler.HiddenIf(!store.Wanted()), handler.ShownWhile(store.Wanted))
 }
 
 type receiver struct{ store *telemetry.Store }
@@ -36,7 +36,7 @@ type receiver struct{ store *telemetry.Store }
 func (r receiver) push(ctx context.Context, call handler.Call, req *kmsg.PushTelemetryRequest) (*kmsg.PushTelemetryResponse, error) {
 	resp := kmsg.NewPtrPushTelemetryResponse()
 	err := r.store.Admit(telemetry.Push{
-		Client: req.ClientInstanceID, ClientID: call.ClientID, Subscription: req.SubscriptionID,
+		Client: req.ClientInstanceID, ClientID: call.ClientID, Peer: telemetry.PeerOf(call), Subscription: req.SubscriptionID,
 		Terminating: req.Terminating, Compression: req.CompressionType, Size: len(req.Metrics),
 	})
 	if err == nil && len(req.Metrics) > 0 {

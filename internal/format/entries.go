@@ -4,17 +4,23 @@ import "fmt"
 
 // The kinds of backend.Entries that the gateway itself stores.
 const (
-	KindACL         = "acl"
-	KindQuota       = "quota"
-	KindSCRAM       = "scram"
-	KindTransaction = "transaction"
+	KindACL           = "acl"
+	KindBrokerConfigs = "broker-configs"
+	KindClientMetrics = "client-metrics"
+	KindGroupConfigs  = "group-configs"
+	KindQuota         = "quota"
+	KindSCRAM         = "scram"
+	KindTransaction   = "transaction"
 )
 
 // SCRAMSecret names the one entry of KindSCRAM that is not a credential. Its
 // value is random bytes, so it cannot have a marker.
 const SCRAMSecret = "fakes"
 
-var entryFormats = map[string]Format{KindACL: ACL, KindQuota: Quota, KindSCRAM: Credential, KindTransaction: Transaction}
+var entryFormats = map[string]Format{
+	KindACL: ACL, KindQuota: Quota, KindSCRAM: Credential, KindTransaction: Transaction,
+	KindBrokerConfigs: Configs, KindClientMetrics: Configs, KindGroupConfigs: Configs,
+}
 
 // CheckEntry checks a value of backend.Entries and names the entry in its error.
 // Entries of other kinds belong to plugins and always pass.

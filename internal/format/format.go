@@ -39,6 +39,7 @@ var (
 	WriterFences     = Format{"writer fences", 1, firstByte}
 	ACL              = Format{"ACL", 1, textPrefix}
 	Quota            = Format{"quota", 1, textPrefix}
+	Configs          = Format{"dynamic configs", 1, textPrefix}
 	Credential       = Format{"SCRAM credential", 1, textPrefix}
 	Transaction      = Format{"transaction state", 1, firstByte}
 	TransactionIndex = Format{"transaction index", 1, firstByte}

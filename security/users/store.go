@@ -17,7 +17,7 @@ import (
 	"github.com/iggykafka/gateway/core/security"
 	"github.com/iggykafka/gateway/internal/filewatch"
 	"github.com/iggykafka/gateway/internal/format"
-	"github.com/iggykafka/gateway/security/internal/outcome"
+	"github.com/iggykafka/gateway/internal/outcome"
 )
 
 // kind is what the backend calls the entries.

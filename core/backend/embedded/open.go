@@ -60,7 +60,7 @@ func (s *Store) loadAll(ctx context.Context) error {
 	if err != nil {
 		return s.unreadable(err)
 	}
-	if err := errors.Join(s.loadCluster(), s.loadTopics()); err != nil {
+	if err := errors.Join(s.loadCluster(), s.loadDefaults(), s.loadTopics()); err != nil {
 		return s.unreadable(err)
 	}
 	if err := s.load(ctx, last); err != nil {

@@ -35,6 +35,9 @@ type survey struct {
 // id must be found after the server's next restart.
 func (c *Catalog) refreshLocked(ctx context.Context) error {
 	began := time.Now()
+	if err := c.loadDefaults(); err != nil {
+		return err
+	}
 	s, err := c.survey(ctx)
 	if err != nil {
 		return err

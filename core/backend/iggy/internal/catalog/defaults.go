@@ -1,0 +1,81 @@
+package catalog
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/core/backend/internal/topicdefaults"
+	"github.com/iggykafka/gateway/core/topicconfig"
+)
+
+// loadDefaults applies the topic defaults in the journal; admin is held. Every refresh begins
+// with it, which covers the start and a change whose outcome was unknown.
+func (c *Catalog) loadDefaults() error {
+	value, _ := c.deps.Meta.Entry(topicdefaults.Kind, topicdefaults.Name)
+	changed, err := topicdefaults.Load(c.deps.Configs, value)
+	if changed {
+		for slot := range c.entries {
+			c.markAltered(slot)
+		}
+	}
+	return err
+}
+
+// AlterTopicDefaults implements backend.TopicDefaults.
+//
+// A topic that is not managed keeps the retention that it has in Iggy, which then shows as an
+// override. The others are changed in Iggy first. If that fails midway, the changed topics show
+// their new retention as an override, and repeating the request completes the change.
+func (c *Catalog) AlterTopicDefaults(ctx context.Context, change func(topicconfig.Defaults) (topicconfig.Defaults, error)) error {
+	if err := c.beginChange(ctx); err != nil {
+		return err
+	}
+	defer c.unlock()
+	next, value, err := topicdefaults.Prepare(c.deps.Configs, change)
+	if err != nil {
+		return err
+	}
+	updated := map[driver.Topic]driver.Retention{}
+	for _, t := range c.cache.all() {
+		wanted := retentionOf(next.Resolve(t.Info.Overrides), t.Info.Partitions)
+		if !t.Managed || sameRetention(wanted, retentionOf(t.Info.Config, t.Info.Partitions)) {
+			continue
+		}
+		if t.Retention.MaxSize == 0 {
+			wanted.MaxSize = driver.Unlimited // Iggy's "server default" shows as retention.bytes=0, which would keep nothing
+		}
+		wanted = t.clamp(wanted)
+		if err := c.setRetention(ctx, t, wanted); err != nil && !errors.Is(err, backend.ErrUnknownTopic) {
+			return err
+		}
+		updated[t.At] = wanted
+	}
+	if err := c.confirmRetention(ctx, updated); err != nil {
+		return err
+	}
+	if err := c.deps.Meta.ChangeEntries(ctx, topicdefaults.Kind, map[string][]byte{topicdefaults.Name: value}); err != nil {
+		return err
+	}
+	if err := c.refreshLocked(ctx); err != nil {
+		return fmt.Errorf("%w: %w", backend.ErrOutcomeUnknown, err)
+	}
+	return nil
+}
+
+// confirmRetention checks that Iggy has applied the updates, since setRetention cannot tell
+// after an unanswered request. It publishes nothing: the defaults are still the old ones.
+func (c *Catalog) confirmRetention(ctx context.Context, updated map[driver.Topic]driver.Retention) error {
+	s, err := c.list(ctx)
+	if err != nil {
+		return fmt.Errorf("%w: %w", backend.ErrOutcomeUnknown, err)
+	}
+	for _, l := range s.listings {
+		if wanted, ok := updated[l.At]; ok && !sameRetention(l.Retention, wanted) {
+			return fmt.Errorf("%w: Iggy does not show the requested retention for topic %s", backend.ErrOutcomeUnknown, l.name)
+		}
+	}
+	return nil
+}

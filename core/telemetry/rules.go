@@ -1,0 +1,116 @@
+package telemetry
+
+import (
+	"encoding/base64"
+	"hash/crc32"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/google/uuid"
+
+	"github.com/iggykafka/gateway/core/handler"
+)
+
+// Selectors returns the properties of a client that a [Rule] can match.
+func Selectors() []string {
+	return []string{
+		"client_instance_id", "client_id", "client_software_name", "client_software_version", "client_source_address", "client_source_port",
+	}
+}
+
+// Rule is a client metrics subscription: it asks the clients that it matches for metrics.
+type Rule struct {
+	// Metrics has the syntax of Config.Metrics.
+	Metrics  string
+	Interval time.Duration
+	// Match holds patterns by selector. A client must match all of them.
+	Match map[string]*regexp.Regexp
+}
+
+// Peer is what rules can match of a client, besides its IDs.
+type Peer struct {
+	handler.Peer
+	Address string
+}
+
+// PeerOf returns the client of a call.
+func PeerOf(call handler.Call) Peer {
+	p := Peer{Address: strings.TrimPrefix(call.Host, "/")}
+	if call.Peer != nil {
+		p.Peer = *call.Peer
+	}
+	return p
+}
+
+// terms is what all matching rules together ask of one client.
+type terms struct {
+	rules    *[]Rule // that they were computed from
+	prefixes []string
+	interval time.Duration
+	hash     uint32
+}
+
+// SetRules replaces the subscriptions that apply in addition to the one in Config. A client
+// whose terms change gets ErrSubscription for its next push, and subscribes again.
+func (s *Store) SetRules(rules []Rule) {
+	all := append([]Rule{{Metrics: s.cfg.Metrics, Interval: s.cfg.PushInterval}}, rules...)
+	s.rules.Store(&all)
+	s.wanted.Store(slices.ContainsFunc(all, func(r Rule) bool { return len(prefixesOf(r.Metrics)) > 0 }))
+}
+
+// match computes a client's terms if the rules have changed; mu is held.
+func (s *Store) match(c *client, id uuid.UUID, clientID string, peer Peer) {
+	rules := s.rules.Load()
+	if c.terms.rules == rules {
+		return
+	}
+	values := []string{
+		base64.RawURLEncoding.EncodeToString(id[:]), clientID[:min(len(clientID), maxClientID)],
+		peer.SoftwareName, peer.SoftwareVersion, peer.Address, strconv.Itoa(peer.Port),
+	}
+	t := terms{rules: rules, interval: s.cfg.PushInterval}
+	seen := map[string]bool{}
+	for _, r := range *rules {
+		if !r.matches(values) {
+			continue
+		}
+		t.interval = min(t.interval, r.Interval)
+		for _, prefix := range prefixesOf(r.Metrics) {
+			if !seen[prefix] {
+				seen[prefix], t.prefixes = true, append(t.prefixes, prefix)
+			}
+		}
+	}
+	text := strings.Join(t.prefixes, ",")
+	if seen[""] {
+		t.prefixes, text = []string{""}, "*"
+	}
+	t.hash = crc32.Checksum([]byte(text+t.interval.String()), castagnoli)
+	if c.terms.rules != nil && c.terms.hash != t.hash {
+		c.mayPush, c.resubscribe = true, true // the old interval no longer throttles it
+	}
+	c.terms = t
+}
+
+// matches takes a client's values in the order of Selectors.
+func (r Rule) matches(values []string) bool {
+	for i, selector := range Selectors() {
+		if pattern := r.Match[selector]; pattern != nil && !pattern.MatchString(values[i]) {
+			return false
+		}
+	}
+	return true
+}
+
+// prefixesOf returns the metrics that a client was asked for.
+func (s *Store) prefixesOf(id uuid.UUID) []string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if c := s.clients[id]; c != nil {
+		return c.terms.prefixes
+	}
+	return prefixesOf(s.cfg.Metrics)
+}

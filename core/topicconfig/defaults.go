@@ -1,0 +1,111 @@
+package topicconfig
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// Defaults are the topic defaults that clients have set as dynamic broker configs (KIP-226).
+// The keys are broker config names, such as log.retention.ms. The maps are read-only.
+type Defaults struct {
+	// Broker is set for the gateway's node ID, and takes precedence over Cluster.
+	Broker  map[string]string
+	Cluster map[string]string
+}
+
+// Equal reports whether both have the same configs.
+func (d Defaults) Equal(other Defaults) bool {
+	return maps.Equal(d.Broker, other.Broker) && maps.Equal(d.Cluster, other.Cluster)
+}
+
+// coarser are the broker configs that give the default of those without one of their own.
+var coarser = map[string]Synonym{
+	"log.retention.ms":   {"log.retention.hours", "168", kmsg.ConfigSourceDefaultConfig},
+	"log.roll.ms":        {"log.roll.hours", "168", kmsg.ConfigSourceDefaultConfig},
+	"log.roll.jitter.ms": {"log.roll.jitter.hours", "0", kmsg.ConfigSourceDefaultConfig},
+}
+
+// current returns the catalog that has the adopted defaults.
+func (c *Catalog) current() *Catalog {
+	if adopted := c.adopted.Load(); adopted != nil {
+		return adopted
+	}
+	return c
+}
+
+// Defaults returns the dynamic defaults that are in effect.
+func (c *Catalog) Defaults() Defaults { return c.current().defaults }
+
+// LookupBroker returns the topic config whose default a broker config gives, under the
+// broker config's name.
+func (c *Catalog) LookupBroker(name string) (Definition, bool) {
+	i := slices.IndexFunc(c.defs, func(d Definition) bool { return d.Broker == name })
+	if i < 0 || name == "" {
+		return Definition{}, false
+	}
+	d := c.defs[i]
+	d.Name = name
+	return d, true
+}
+
+// With returns a catalog that has other dynamic defaults, and leaves c as it is. An error is
+// an [Error].
+func (c *Catalog) With(defaults Defaults) (*Catalog, error) {
+	for _, configs := range []map[string]string{defaults.Broker, defaults.Cluster} {
+		for _, name := range slices.Sorted(maps.Keys(configs)) {
+			d, ok := c.LookupBroker(name)
+			if !ok {
+				return nil, Error("Cannot update these configs dynamically: [" + name + "]")
+			}
+			if _, err := d.Canonical(configs[name]); err != nil {
+				return nil, err
+			}
+		}
+	}
+	next := &Catalog{defs: slices.Clone(c.static), static: c.static, defaults: defaults, byName: map[string]*Definition{}}
+	for i := range next.defs {
+		d := &next.defs[i]
+		next.byName[d.Name] = d
+		if value, ok := defaults.Broker[d.Broker]; ok {
+			d.dynamic = append(d.dynamic, Synonym{d.Broker, d.canonical(value), kmsg.ConfigSourceDynamicBrokerConfig})
+		}
+		if value, ok := defaults.Cluster[d.Broker]; ok {
+			d.dynamic = append(d.dynamic, Synonym{d.Broker, d.canonical(value), kmsg.ConfigSourceDynamicDefaultBrokerConfig})
+		}
+		if len(d.dynamic) > 0 {
+			d.Default = d.dynamic[0].Value
+		}
+	}
+	next.plain, next.entries = next.resolve(nil), plainEntries(c.static)
+	for i, d := range next.defs {
+		if e := &next.entries[i]; len(d.dynamic) > 0 {
+			e.Value, e.Source, e.Synonyms = d.Default, d.dynamic[0].Source, slices.Concat(d.dynamic, e.Synonyms)
+			if s, ok := coarser[d.Broker]; ok {
+				e.Synonyms = append(e.Synonyms, s)
+			}
+		}
+	}
+	if err := next.ValidateAll(nil); err != nil {
+		return nil, err
+	}
+	return next, nil
+}
+
+// Adopt makes c use the defaults of a catalog that [Catalog.With] has returned. Only the store
+// calls it, because it must also apply the new values to its topics.
+func (c *Catalog) Adopt(next *Catalog) { c.adopted.Store(next) }
+
+// BrokerEntries returns the topic defaults as broker configs. The slice is the caller's; the
+// synonyms in it are read-only.
+func (c *Catalog) BrokerEntries() []Entry {
+	c = c.current()
+	var entries []Entry
+	for i, e := range c.entries {
+		if e.Name = c.defs[i].Broker; e.Name != "" {
+			entries = append(entries, e)
+		}
+	}
+	return entries
+}
