@@ -77,8 +77,8 @@ func New(t *Table, l Limits, reg prometheus.Registerer, opts ...Option) (*Dispat
 type Caller struct {
 	// Host is the peer's address as Kafka writes it: "/10.0.0.7".
 	Host string
-	// Peer is shown to handlers, which may add to it.
-	Peer handler.Peer
+	// Peer is shown to handlers, which may add to it. It may be nil.
+	Peer *handler.Peer
 	// Drain ends when the gateway shuts down; nil never ends.
 	Drain context.Context
 	// Listener is where the connection came in.
@@ -250,7 +250,7 @@ func (d *Dispatcher) call(from *Caller, key int16) handler.Call {
 		Login:     from.login(),
 		MaxFrame:  d.limits.MaxFrame,
 		APIs:      d.apis.now(),
-		Peer:      &from.Peer,
+		Peer:      from.Peer,
 		Memory:    &from.memory,
 		Drain:     from.Drain,
 		Waited:    &from.request.waited,

@@ -12,6 +12,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/dispatch"
 	"github.com/iggykafka/gateway/core/guard"
+	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/security"
 	"github.com/iggykafka/gateway/core/wire"
 )
@@ -71,7 +72,7 @@ func (c *conn) begin() {
 		Listener: c.listener.at, Principal: security.Anonymous,
 	}
 	if tcp, ok := c.socket.RemoteAddr().(*net.TCPAddr); ok {
-		c.caller.Peer.Port = tcp.Port
+		c.caller.Peer = &handler.Peer{Port: tcp.Port}
 	}
 	c.ctx, c.cancel = context.WithCancel(c.s.base)
 	c.watch.timer = time.AfterFunc(time.Hour, c.look)

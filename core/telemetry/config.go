@@ -31,6 +31,8 @@ func DefaultConfig() Config {
 	return Config{PushInterval: 5 * time.Minute, MaxBytes: 1 << 20, MaxClients: 1000, MaxClientSeries: 200, MaxSeries: 10_000}
 }
 
+func (c Config) prefixes() []string { return prefixesOf(c.Metrics) }
+
 // prefixesOf returns the beginnings of names that are asked for: none for no
 // metrics, a single "" for all.
 func prefixesOf(metrics string) []string {

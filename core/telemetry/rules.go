@@ -2,6 +2,7 @@ package telemetry
 
 import (
 	"encoding/base64"
+	"fmt"
 	"hash/crc32"
 	"regexp"
 	"slices"
@@ -50,15 +51,14 @@ type terms struct {
 	rules    *[]Rule // that they were computed from
 	prefixes []string
 	interval time.Duration
-	hash     uint32
+	id       int32 // of the subscription
 }
 
 // SetRules replaces the subscriptions that apply in addition to the one in Config. A client
 // whose terms change gets ErrSubscription for its next push, and subscribes again.
 func (s *Store) SetRules(rules []Rule) {
-	all := append([]Rule{{Metrics: s.cfg.Metrics, Interval: s.cfg.PushInterval}}, rules...)
-	s.rules.Store(&all)
-	s.wanted.Store(slices.ContainsFunc(all, func(r Rule) bool { return len(prefixesOf(r.Metrics)) > 0 }))
+	s.rules.Store(&rules)
+	s.wanted.Store(len(s.cfg.prefixes()) > 0 || slices.ContainsFunc(rules, func(r Rule) bool { return len(prefixesOf(r.Metrics)) > 0 }))
 }
 
 // match computes a client's terms if the rules have changed; mu is held.
@@ -71,25 +71,21 @@ func (s *Store) match(c *client, id uuid.UUID, clientID string, peer Peer) {
 		base64.RawURLEncoding.EncodeToString(id[:]), clientID[:min(len(clientID), maxClientID)],
 		peer.SoftwareName, peer.SoftwareVersion, peer.Address, strconv.Itoa(peer.Port),
 	}
-	t := terms{rules: rules, interval: s.cfg.PushInterval}
-	seen := map[string]bool{}
+	t := terms{rules: rules, prefixes: s.cfg.prefixes(), interval: s.cfg.PushInterval, id: s.subscription(id)}
+	matched := false
 	for _, r := range *rules {
-		if !r.matches(values) {
-			continue
-		}
-		t.interval = min(t.interval, r.Interval)
-		for _, prefix := range prefixesOf(r.Metrics) {
-			if !seen[prefix] {
-				seen[prefix], t.prefixes = true, append(t.prefixes, prefix)
-			}
+		if r.matches(values) {
+			matched, t.interval, t.prefixes = true, min(t.interval, r.Interval), append(t.prefixes, prefixesOf(r.Metrics)...)
 		}
 	}
-	text := strings.Join(t.prefixes, ",")
-	if seen[""] {
-		t.prefixes, text = []string{""}, "*"
+	if matched {
+		slices.Sort(t.prefixes)
+		if t.prefixes = slices.Compact(t.prefixes); slices.Contains(t.prefixes, "") {
+			t.prefixes = []string{""}
+		}
+		t.id ^= int32(crc32.Checksum(fmt.Appendf(nil, "%q %v", t.prefixes, t.interval), castagnoli))
 	}
-	t.hash = crc32.Checksum([]byte(text+t.interval.String()), castagnoli)
-	if c.terms.rules != nil && c.terms.hash != t.hash {
+	if c.terms.rules != nil && c.terms.id != t.id {
 		c.mayPush, c.resubscribe = true, true // the old interval no longer throttles it
 	}
 	c.terms = t
@@ -112,5 +108,5 @@ func (s *Store) prefixesOf(id uuid.UUID) []string {
 	if c := s.clients[id]; c != nil {
 		return c.terms.prefixes
 	}
-	return prefixesOf(s.cfg.Metrics)
+	return s.cfg.prefixes()
 }

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"hash/crc32"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -58,7 +59,8 @@ type Subscription struct {
 // and a prometheus.Collector.
 type Store struct {
 	cfg     Config
-	rules   atomic.Pointer[[]Rule] // the configuration's, and then those of SetRules
+	hash    uint32 // of the configuration's subscription
+	rules   atomic.Pointer[[]Rule]
 	wanted  atomic.Bool
 	now     func() time.Time
 	dropped *prometheus.CounterVec
@@ -88,6 +90,8 @@ func New(cfg Config, now func() time.Time) *Store {
 		cfg: cfg, now: now, dropped: newDropped(),
 		clients: map[uuid.UUID]*client{}, families: map[string]family{},
 	}
+	text := strings.Join(cfg.prefixes(), ",") + cfg.PushInterval.String()
+	s.hash = crc32.Checksum([]byte(text), castagnoli)
 	s.SetRules(nil)
 	return s
 }
@@ -100,11 +104,11 @@ func (s *Store) Config() Config { return s.cfg }
 // Wanted reports whether clients are asked for any metrics.
 func (s *Store) Wanted() bool { return s.wanted.Load() }
 
-// subscription is the id of a client's subscription. It depends on nothing but the
-// client and what it is asked for, so it is the same after a restart.
-func (c *client) subscription(id uuid.UUID) int32 {
+// subscription is the id of a client's subscription if no rule matches it. It depends on
+// nothing but the client and the configuration, so it is the same after a restart.
+func (s *Store) subscription(id uuid.UUID) int32 {
 	var hash [4]byte
-	binary.BigEndian.PutUint32(hash[:], c.terms.hash)
+	binary.BigEndian.PutUint32(hash[:], s.hash)
 	return int32(crc32.Update(crc32.Checksum(id[:], castagnoli), castagnoli, hash[:]))
 }
 
@@ -134,7 +138,7 @@ func (s *Store) SubscribePeer(id uuid.UUID, clientID string, peer Peer) (Subscri
 	}
 	c.asked, c.mayPush, c.resubscribe = now, true, false
 	s.touch(c, now)
-	return Subscription{Client: id, ID: c.subscription(id), Metrics: c.terms.prefixes, Interval: c.terms.interval}, nil
+	return Subscription{Client: id, ID: c.terms.id, Metrics: c.terms.prefixes, Interval: c.terms.interval}, nil
 }
 
 // Push is what is known of a push before it is read.
@@ -170,7 +174,7 @@ func (s *Store) Admit(p Push) error {
 	}
 	s.touch(c, now)
 	switch {
-	case p.Subscription != c.subscription(p.Client):
+	case p.Subscription != c.terms.id:
 		c.resubscribe = true
 		return ErrSubscription
 	case p.Compression < 0 || p.Compression > zstd:

@@ -64,7 +64,7 @@ func kafka44() []Definition {
 		define("compression.zstd.level", int32s, "3", between(-131072, 22), "compression.zstd.level").
 			shown("Compression level for zstd."),
 		define("delete.retention.ms", int64s, "86400000", atLeast(0), "log.cleaner.delete.retention.ms").
-			effective("Time that delete markers of a compacted topic are kept after the compaction that found them, in the embedded store."),
+			effective("Time that delete markers of a compacted topic are kept after the compaction that found them."),
 		define("errors.deadletterqueue.group.enable", boolean, "false", nil, "").
 			shown("Whether share groups may use the topic for undeliverable records."),
 		define("file.delete.delay.ms", int64s, "60000", atLeast(0), "log.segment.delete.delay.ms").
@@ -84,7 +84,7 @@ func kafka44() []Definition {
 		define("local.retention.ms", int64s, "-2", atLeast(-2), "log.local.retention.ms").
 			shown("Time that records of a tiered partition are kept locally."),
 		define(maxCompactionLag, int64s, forever, atLeast(1), "log.cleaner.max.compaction.lag.ms").
-			effective("Longest time that a record may stay uncompacted, in the embedded store; a segment file takes records for no longer."),
+			effective("Longest time that a record may stay uncompacted; a segment file takes records for no longer."),
 		define("max.decompressed.message.bytes", int32s, "2147483639", between(1, 2147483639), "max.decompressed.message.bytes").
 			effective("Largest size of one record after decompression."),
 		define(MaxMessageBytes, int32s, "1048588", atLeast(0), "message.max.bytes").
@@ -96,9 +96,9 @@ func kafka44() []Definition {
 		define("message.timestamp.type", text, "CreateTime", oneOf("CreateTime", "LogAppendTime"), "log.message.timestamp.type").
 			effective("Whether a record keeps its producer's time or gets the time of its arrival."),
 		define("min.cleanable.dirty.ratio", double, "0.5", between(0, 1), "log.cleaner.min.cleanable.ratio").
-			effective("Share of data not compacted yet above which compaction starts, in the embedded store."),
+			effective("Share of data not compacted yet above which compaction starts."),
 		define(minCompactionLag, int64s, "0", atLeast(0), "log.cleaner.min.compaction.lag.ms").
-			effective("Shortest time that a record stays uncompacted, in the embedded store."),
+			effective("Shortest time that a record stays uncompacted."),
 		define("min.insync.replicas", int32s, "1", atLeast(1), "min.insync.replicas").
 			shown("Replicas that acks=all waits for; the gateway has one."),
 		define("preallocate", boolean, "false", nil, "log.preallocate").
@@ -118,13 +118,13 @@ func kafka44() []Definition {
 		define("retention.ms", int64s, "604800000", atLeast(-1), "log.retention.ms").withoutBrokerDefault().
 			effective("Time that records are kept; -1 means without limit."),
 		define("segment.bytes", int32s, "1073741824", atLeast(1024*1024), "log.segment.bytes").
-			effective("Size at which a new segment file begins, in the embedded store; retention removes whole segments."),
+			effective("Size at which a new segment begins; compaction leaves the active segment alone."),
 		define("segment.index.bytes", int32s, "10485760", atLeast(4), "log.index.size.max.bytes").
 			shown("Largest size of an index file."),
 		define("segment.jitter.ms", int64s, "0", atLeast(0), "log.roll.jitter.ms").withoutBrokerDefault().
 			shown("Random time taken off segment.ms."),
 		define("segment.ms", int64s, "604800000", atLeast(1), "log.roll.ms").withoutBrokerDefault().
-			effective("Span of record timestamps after which a new segment file begins, in the embedded store."),
+			effective("Span of record timestamps after which a new segment begins."),
 		define("unclean.leader.election.enable", boolean, "false", nil, "unclean.leader.election.enable").
 			shown("Whether replicas behind the leader may become leader; the gateway has one."),
 	}
