@@ -20,9 +20,11 @@ import (
 
 const (
 	// clusterLease outlasts an election with the fast cluster settings.
-	clusterLease = 10 * time.Second
-	// catchUpTime lets a node that has rejoined repair its partitions, which no request shows.
-	catchUpTime = 3 * time.Second
+	clusterLease = 8 * time.Second
+	// catchUpTime lets a node that has rejoined repair its partitions, which no request shows. A
+	// node of the prerelease catches up only while a partition is idle. Until then it does not
+	// count for the quorum, and the loss of another node stops the partition for good.
+	catchUpTime = 4 * time.Second
 )
 
 func TestStressCluster(t *testing.T) {
@@ -46,7 +48,7 @@ func TestStressCluster(t *testing.T) {
 				heals(c.Nodes()[index])
 				c.AwaitHealthy()
 				s.workload.AwaitProgress(t)
-				time.Sleep(catchUpTime)
+				s.workload.Idle(catchUpTime)
 			}}
 		}
 		dropClients := fault{"gateway: connections cut", func(*scene) {
@@ -58,7 +60,7 @@ func TestStressCluster(t *testing.T) {
 			onNode("kill -9", iggytest.Node.Kill, iggytest.Node.Start),
 			onNode("SIGSTOP", iggytest.Node.Pause, iggytest.Node.Resume),
 			onNode("cut off from its peers", iggytest.Node.CutOff, iggytest.Node.Rejoin),
-			onNode("connections cut", iggytest.Node.DropClients, func(iggytest.Node) {}))
+			fault{"node: connections cut", func(*scene) { c.Nodes()[random.IntN(len(c.Nodes()))].DropClients() }})
 	})
 }
 

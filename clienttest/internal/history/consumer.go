@@ -38,7 +38,7 @@ func (c *consumer) run(ctx context.Context, newClient func(...kgo.Opt) *kgo.Clie
 	defer c.endRuns()
 	defer client.CloseAllowingRebalance()
 
-	for rest(ctx) {
+	for c.recorder.rest(ctx) {
 		fetches := client.PollFetches(ctx)
 		fetches.EachError(c.checkError)
 		next := map[int32]kgo.EpochOffset{}

@@ -46,7 +46,7 @@ func (p *producer) runIdempotent(ctx context.Context) {
 	client := p.newClient(kgo.StopProducerOnDataLossDetected())
 	defer client.Close()
 
-	for rest(ctx) {
+	for p.recorder.rest(ctx) {
 		if client.BufferedProduceRecords() >= maxInFlight {
 			continue
 		}
@@ -73,7 +73,7 @@ func (p *producer) runIdempotent(ctx context.Context) {
 func (p *producer) runTransactional(ctx context.Context) {
 	for n := 0; ctx.Err() == nil; {
 		client := p.newClient(kgo.TransactionalID(fmt.Sprint(p.topic, "-", p.id)), kgo.TransactionTimeout(30*time.Second))
-		for ok := true; ok && rest(ctx); n++ {
+		for ok := true; ok && p.recorder.rest(ctx); n++ {
 			ok = p.transact(client, n%abortEvery != abortEvery-1)
 		}
 		client.Close()

@@ -9,6 +9,7 @@ import (
 // recorder collects a History from concurrent clients.
 type recorder struct {
 	clock atomic.Int64
+	idle  atomic.Bool // clients begin no new round
 
 	mu      sync.Mutex
 	history History

@@ -32,3 +32,14 @@ func (w *Workload) TakeStalls() Stalls {
 	defer r.mu.Unlock()
 	return Stalls{Produce: r.produceStall.take(), Commit: r.commitStall.take()}
 }
+
+// Idle keeps the clients from starting new work for a time, which does not count as a stall.
+func (w *Workload) Idle(d time.Duration) {
+	r := w.recorder
+	r.idle.Store(true)
+	time.Sleep(d)
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.produceStall.last, r.commitStall.last = time.Time{}, time.Time{}
+	r.idle.Store(false)
+}

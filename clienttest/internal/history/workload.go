@@ -189,7 +189,10 @@ func decode(r *kgo.Record) Record {
 }
 
 // rest pauses a client, and reports whether it should go on.
-func rest(ctx context.Context) bool {
+func (r *recorder) rest(ctx context.Context) bool {
 	time.Sleep(pause)
+	for r.idle.Load() {
+		time.Sleep(pause)
+	}
 	return ctx.Err() == nil
 }
