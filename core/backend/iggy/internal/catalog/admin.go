@@ -212,7 +212,8 @@ func (c *Catalog) GrowTopic(ctx context.Context, id uuid.UUID, total int32) erro
 	if total <= t.Info.Partitions {
 		return backend.ErrPartitionCount
 	}
-	if size := t.clamp(retentionOf(t.Info.Config, total)).MaxSize; size != t.Retention.MaxSize {
+	// Size 0 is Iggy's "server default", which must not become a limit of 0 bytes.
+	if size := t.clamp(retentionOf(t.Info.Config, total)).MaxSize; size != t.Retention.MaxSize && t.Retention.MaxSize != 0 {
 		if err := c.setRetention(ctx, t, driver.Retention{Expiry: t.Retention.Expiry, MaxSize: size}); err != nil {
 			return err
 		}

@@ -41,8 +41,9 @@ func (t *Topic) alteration(change func(map[string]string) (map[string]string, er
 		_, set := explicit[name]
 		return set || overrides[name] != present[name]
 	})
-	if _, set := explicit[retentionBytes]; managed && !set && t.Retention.MaxSize == 0 {
-		// Iggy's "server default" shows as retention.bytes=0, which would now hide everything.
+	if _, set := explicit[retentionBytes]; !set && t.Retention.MaxSize == 0 {
+		// Iggy's "server default" shows as retention.bytes=0. As an override, that would hide
+		// every record once the topic is managed.
 		overrides = maps.Clone(overrides)
 		delete(overrides, retentionBytes)
 	}

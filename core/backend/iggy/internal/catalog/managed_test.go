@@ -4,9 +4,11 @@ import (
 	"maps"
 	"testing"
 
+	"github.com/google/uuid"
 	"github.com/stretchr/testify/require"
 
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/retention"
 	"github.com/iggykafka/gateway/core/topicconfig"
 )
 
@@ -39,4 +41,31 @@ func TestDefaultSizeIsNoLimit(t *testing.T) {
 
 	topic.Managed = true
 	require.EqualValues(t, -1, topic.Limits().Bytes)
+}
+
+// Other changes must not turn the server's default size into a limit of 0 bytes, which would
+// hide every record once the topic is managed.
+func TestDefaultSizeSurvivesOtherChanges(t *testing.T) {
+	set := func(f *fakes, id uuid.UUID, name, value string) error {
+		return f.AlterTopic(f.Context(), id, func(present map[string]string) (map[string]string, error) {
+			next := map[string]string{}
+			maps.Copy(next, present)
+			next[name] = value
+			return next, nil
+		})
+	}
+	for name, change := range map[string]func(*fakes, uuid.UUID) error{
+		"another config":  func(f *fakes, id uuid.UUID) error { return set(f, id, "max.message.bytes", "5000") },
+		"more partitions": func(f *fakes, id uuid.UUID) error { return f.GrowTopic(f.Context(), id, 2) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := newFakes(t)
+			f.server.Native(t, "kafka", "native", 1, driver.KeepAll.Expiry, 0)
+			topic, err := f.find("native")
+			require.NoError(t, err)
+			require.NoError(t, change(f, topic.ID))
+			require.NoError(t, set(f, topic.ID, retentionMs, "60000"))
+			require.Equal(t, retention.Limits{Ms: 60000, Bytes: -1}, f.cache.get(topic.ID).Limits())
+		})
+	}
 }
