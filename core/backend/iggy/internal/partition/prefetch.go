@@ -87,6 +87,8 @@ func (p *Partition) prefetch(offset int64, count int) {
 		defer finish()
 		before := p.beginPoll()
 		polled, err := p.pollAt(ctx, offset, int64(count))
+		// A poll counts messages, so after a gap it can reach offsets that are or will be discarded.
+		polled.Messages = between(polled.Messages, 0, offset+int64(count))
 		// The read itself deals with any other result.
 		if err == nil && len(polled.Messages) > 0 && offsetOf(&polled.Messages[0]) == offset {
 			p.sizes.sample(polled.Messages)

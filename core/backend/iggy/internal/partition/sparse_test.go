@@ -10,6 +10,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/gaps"
 )
 
 // gapWidth takes 40 polls to cross in chunks of scanMessages.
@@ -70,4 +71,20 @@ func TestStaleReadIsNoTruncation(t *testing.T) {
 	_, err := f.part(0).refreshEnd(t.Context())
 	require.ErrorIs(t, err, backend.ErrUnavailable)
 	require.Equal(t, backend.Bounds{End: 10}, f.part(0).CachedBounds())
+}
+
+// A prefetch counts messages, so an unknown gap takes it past the offsets that it was meant for.
+func TestPrefetchAcrossGapOmitsDiscardedRecords(t *testing.T) {
+	t.Parallel()
+	f := newReaderFakes(t, 1, soleReader)
+	f.env.caps = driver.Capabilities{SparseOffsets: true}
+	f.records.add(0, 1, natives("a", "b")...)
+	f.records.change(0, func(l *fakeLog) { l.last += 8 })
+	f.records.add(0, 2, natives("first copy", "second copy")...)
+	p := f.part(0)
+	p.gaps.Discard(0, gaps.Range{First: 10, Next: 11})
+	p.prefetch(0, 10)
+	p.prefetcher.await(t.Context(), 0)
+	require.True(t, p.cache.HasPolled(0))
+	require.Equal(t, []int64{0, 1, 11}, offsets(f.consume(0, 0, manyBytes)))
 }
