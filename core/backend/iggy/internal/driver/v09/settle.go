@@ -21,6 +21,8 @@ const (
 	// routingWait exceeds the 50 ms at which the server retries a request for a partition
 	// that it is still creating.
 	routingWait = 100 * time.Millisecond
+	// shardTimeout is how long the server waits for its shards when it lists clients.
+	shardTimeout = 3 * time.Second
 	// barrierConsumer is the consumer whose offset the barriers store or delete.
 	barrierConsumer = "kafka-gateway-barrier"
 )
@@ -114,11 +116,17 @@ func (d *Driver) awaitDisconnect(ctx context.Context, target partition, peer str
 	}
 }
 
-// clientsAt lists the connections of a target's likely primary.
+// clientsAt lists the connections of a target's likely primary. The server silently omits
+// those of a shard that is too slow, and such a shard may still execute their requests.
+// A list that took that long is therefore rejected.
 func (d *Driver) clientsAt(ctx context.Context, target partition) ([]string, error) {
+	began := time.Now()
 	body, err := d.exchange(ctx, target, node.Request{Request: codec.GetClients(), Lane: node.Admin, Name: node.NameGetClients})
 	if err != nil {
 		return nil, err
+	}
+	if time.Since(began) >= shardTimeout {
+		return nil, node.Unavailable(errors.New("the Iggy server's list of clients may be incomplete"))
 	}
 	clients, err := codec.DecodeClients(body)
 	if err != nil {
