@@ -177,7 +177,7 @@ func (w *writer) findsLastMessage(ctx context.Context) (bool, error) {
 func (w *writer) markMisindexed(offset int64) error {
 	w.misindexed = true
 	w.env.Log.Error("the Iggy server cannot find the messages that it stores in a segment, because it was killed or its disk was full when it wrote the first one; "+
-		"the partition rejects writes; repair the segment as docs/iggy.md describes, or copy the readable records and recreate the topic",
+		"the partition rejects writes; repair the segment as docs/iggy-recovery.md describes, or copy the readable records and recreate the topic",
 		w.p.fields(zap.Int64("offset", offset))...)
 	return errMisindexed
 }
