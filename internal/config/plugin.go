@@ -6,6 +6,7 @@ import (
 	"reflect"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 )
 
@@ -131,15 +132,8 @@ func (p Plugin) validate(r *Report) {
 	}
 	section := p.root()
 	keys := Tree{[]root{section}}.Keys()
-	for line := range strings.Lines(err.Error()) {
+	for line := range strings.Lines(hideSecrets(err.Error(), keys)) {
 		line = strings.TrimSpace(line)
-		for _, k := range keys {
-			for _, secret := range k.Strings() {
-				if k.Secret && secret != "" {
-					line = regexp.MustCompile(`(^|\W)`+regexp.QuoteMeta(strings.ToValidUTF8(secret, ""))+`($|\W)`).ReplaceAllString(line, "${1}"+hidden+"${2}")
-				}
-			}
-		}
 		name, text, _ := strings.Cut(strings.TrimPrefix(line, section.prefix), ": ")
 		if slices.ContainsFunc(keys, func(k Key) bool { return k.Name == section.prefix+name }) {
 			r.Reject(section.prefix+name, "%s", text)
@@ -148,3 +142,33 @@ func (p Plugin) validate(r *Report) {
 		}
 	}
 }
+
+// shortSecret is the length below which a secret is likely to be a part of ordinary words.
+const shortSecret = 6
+
+// hideSecrets replaces the values of the secret keys in text: as they are, as %q writes
+// them, and without surrounding white space. A short value is replaced only as a whole word.
+func hideSecrets(text string, keys []Key) string {
+	var forms []string
+	for _, k := range keys {
+		for _, secret := range k.Strings() {
+			if trimmed := strings.TrimSpace(secret); k.Secret && trimmed != "" {
+				quoted := strconv.Quote(secret)
+				forms = append(forms, secret, quoted[1:len(quoted)-1], trimmed)
+			}
+		}
+	}
+	if len(forms) == 0 {
+		return text
+	}
+	slices.SortFunc(forms, func(a, b string) int { return len(b) - len(a) }) // one may begin with another
+	for i, form := range forms {
+		forms[i] = regexp.QuoteMeta(string([]rune(form))) // invalid bytes match as U+FFFD
+		if len(form) < shortSecret && word.MatchString(form) {
+			forms[i] = `\b` + forms[i] + `\b`
+		}
+	}
+	return regexp.MustCompile(strings.Join(forms, "|")).ReplaceAllLiteralString(text, hidden)
+}
+
+var word = regexp.MustCompile(`^\w+$`)
