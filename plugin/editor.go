@@ -30,6 +30,8 @@ const (
 type editor struct {
 	call handler.Call
 	fn   func(context.Context, handler.Call, *Record) error
+	// produced is set if the batches come from a producer, not from the store.
+	produced bool
 
 	rewriter record.Rewriter
 	// record is what the function sees. It is a copy, so that comparing it with the original
@@ -48,7 +50,7 @@ var editors = sync.Pool{New: func() any { return new(editor) }}
 // newEditor returns an editor that the caller closes.
 func newEditor(ctx context.Context, call handler.Call, fn func(context.Context, handler.Call, *Record) error) *editor {
 	e := editors.Get().(*editor)
-	e.call, e.fn, e.batchCost, e.recordCost, e.reserved = call, fn, 0, 0, 0
+	e.call, e.fn, e.produced, e.batchCost, e.recordCost, e.reserved = call, fn, false, 0, 0, 0
 	e.rewriter.Limit = maxBatchBytes
 	e.rewriter.Reserve = func(total int64) error {
 		e.batchCost = max(e.batchCost, total)
@@ -132,7 +134,7 @@ func (e *editor) load(ctx context.Context, b record.Batch, r *record.Record) err
 		e.headers = append(e.headers, Header{string(h.Name), e.copy(h.Value)})
 	}
 	e.record = Record{Key: e.copy(r.Key), Value: e.copy(r.Value), Headers: e.headers}
-	if ms := timestampOf(b, r); ms != noTimestamp {
+	if ms := e.timestampOf(b, r); ms != noTimestamp {
 		e.record.Timestamp = time.UnixMilli(ms)
 	}
 	return nil
@@ -161,18 +163,22 @@ func (e *editor) store(b record.Batch, r *record.Record) record.Edit {
 		}
 		r.Headers, edit = e.encoded, record.Changed
 	}
-	ms, old := e.record.Timestamp.UnixMilli(), timestampOf(b, r)
+	ms, old := e.record.Timestamp.UnixMilli(), e.timestampOf(b, r)
 	if ms != old && e.record.Timestamp.IsZero() {
 		ms = noTimestamp
 	}
-	if ms != old && !b.LogAppendTime() {
+	if ms != old && !e.hasAppendTime(b) {
 		r.TimestampDelta, edit = ms-b.BaseTimestamp, record.Changed
 	}
 	return edit
 }
 
-func timestampOf(b record.Batch, r *record.Record) int64 {
-	if b.LogAppendTime() {
+// hasAppendTime reports whether the batch's timestamp replaces those of its records. A
+// producer's flag does not count: the handler clears it, or refuses the batch.
+func (e *editor) hasAppendTime(b record.Batch) bool { return !e.produced && b.LogAppendTime() }
+
+func (e *editor) timestampOf(b record.Batch, r *record.Record) int64 {
+	if e.hasAppendTime(b) {
 		return b.MaxTimestamp
 	}
 	return b.BaseTimestamp + r.TimestampDelta

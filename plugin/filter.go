@@ -29,7 +29,8 @@ import (
 // producer sequences and transactions, and does not decode the records of other topics.
 type Filter struct {
 	// Topics lists the names of the filtered topics. In a name, * matches any number of
-	// characters and ? matches one. It must not be empty if there is a function.
+	// characters and ? matches one. It must not be empty if there is a function. Patterns
+	// also match __consumer_offsets, whose records do not pass through Produce.
 	Topics []string
 	// Produce is called for each record before it is stored, if the caller may write to
 	// the topic. A rejection fails the record's whole batch with INVALID_RECORD.

@@ -129,8 +129,12 @@ kafka_gateway_filter_rejected_records_total{api="Produce",plugin="mark"} 0
 
 // batchOf returns a batch as a producer without an id sends it.
 func batchOf(codec record.Codec, values ...string) []byte {
+	return batchAt(time.Now(), codec, values...)
+}
+
+func batchAt(at time.Time, codec record.Codec, values ...string) []byte {
 	var build record.Builder
-	build.Begin(nil, record.Start{BaseTimestamp: time.Now().UnixMilli(), Codec: codec})
+	build.Begin(nil, record.Start{BaseTimestamp: at.UnixMilli(), Codec: codec})
 	for i, value := range values {
 		build.Add(&record.Record{OffsetDelta: int32(i), Value: []byte(value)})
 	}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
+	"sync"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -20,8 +21,11 @@ type Middleware struct {
 }
 
 // Next passes the request on to the remaining middleware and the handler, and returns
-// their response. It may be called once, before the middleware returns. The response is
-// nil if there is an error, and for a Produce request with acks=0.
+// their response. The response is nil if there is an error, and for a Produce request
+// with acks=0.
+//
+// It may be called once, before the middleware returns. If it still runs in another
+// goroutine then, the gateway waits for it, so the middleware should cancel its context.
 type Next[R kmsg.Response] func(context.Context) (R, error)
 
 // Around returns middleware for the API whose request and response fn takes. If the
@@ -76,25 +80,41 @@ type wrapped struct {
 }
 
 var (
-	errNextTwice  = errors.New("middleware called next twice")
+	errNextTwice  = errors.New("middleware called next twice, or after it returned")
 	errNoResponse = errors.New("middleware returned neither a response nor an error")
 )
 
+// innerCall is the state of one Next.
+type innerCall struct {
+	mu   sync.Mutex // held while the handler runs
+	used bool
+	err  error
+}
+
+// close waits for a handler that runs in another goroutine, and prevents a later call. The
+// handler would otherwise use memory that the connection's next request has taken over.
+func (c *innerCall) close() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.used = true
+}
+
 func (w wrapped) Handle(ctx context.Context, call handler.Call, req kmsg.Request) (kmsg.Response, error) {
 	version, wantsResponse := req.GetVersion(), wantsResponse(req)
-	var inner struct {
-		called bool
-		err    error
-	}
+	var inner innerCall
+	defer inner.close() // after a panic
 	resp, err := w.middleware.fn(ctx, call, req, func(ctx context.Context) (resp kmsg.Response, _ error) {
-		if inner.called {
+		inner.mu.Lock()
+		defer inner.mu.Unlock()
+		if inner.used {
 			return nil, errNextTwice
 		}
-		inner.called = true
+		inner.used = true
 		req.SetVersion(version) // the response is encoded in the client's version
 		resp, inner.err = w.Handler.Handle(ctx, call, req)
 		return resp, inner.err
 	})
+	inner.close()
 	switch {
 	case err != nil && errors.Is(err, inner.err):
 		return nil, err // not this plugin's error

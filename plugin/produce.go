@@ -47,8 +47,7 @@ type failure struct {
 func (f *filter) produce(
 	ctx context.Context, call handler.Call, req *kmsg.ProduceRequest, next Next[*kmsg.ProduceResponse],
 ) (*kmsg.ProduceResponse, error) {
-	// Like the handler, go on if the client has disconnected: with acks=0 that is normal.
-	failures, err := f.filterRequest(context.WithoutCancel(ctx), call, req)
+	failures, err := f.filterRequest(ctx, call, req)
 	if err != nil {
 		return nil, err
 	}
@@ -91,8 +90,10 @@ type produceRun struct {
 
 // filterRequest replaces the batches of filtered topics, and returns the partitions that failed.
 func (f *filter) filterRequest(ctx context.Context, call handler.Call, req *kmsg.ProduceRequest) (map[partitionKey]*failure, error) {
+	// Like the handler, go on if the client has disconnected: with acks=0 that is normal.
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), produceTimeout)
+	defer cancel()
 	run := produceRun{filter: f, call: call}
-	deadline := time.Now().Add(produceTimeout)
 	for i := range req.Topics {
 		t := &req.Topics[i]
 		name, filtered, err := f.match(ctx, req.Version, t.Topic, t.TopicID)
@@ -100,10 +101,13 @@ func (f *filter) filterRequest(ctx context.Context, call handler.Call, req *kmsg
 		case err != nil:
 			run.failTopic(t, &failure{code: errcode.Log(err), message: "The topic could not be looked up."})
 		case !filtered:
+			for j := range t.Partitions {
+				run.forget(t, &t.Partitions[j])
+			}
 		case !call.Shown(ctx, kmsg.ACLOperationWrite, kmsg.ACLResourceTypeTopic, name): // the handler audits it
 			run.failTopic(t, &failure{code: kerr.TopicAuthorizationFailed.Code, message: "Not authorized to write to the topic."})
 		default:
-			if err := run.filterTopic(ctx, deadline, name, t); err != nil {
+			if err := run.filterTopic(ctx, name, t); err != nil {
 				return nil, err
 			}
 		}
@@ -124,16 +128,18 @@ func (r *produceRun) fail(t *kmsg.ProduceRequestTopic, p *kmsg.ProduceRequestTop
 	p.Records, r.failures[partitionKey{t.Topic, t.TopicID, p.Partition}] = nil, failed
 }
 
-func (r *produceRun) filterTopic(ctx context.Context, deadline time.Time, name string, t *kmsg.ProduceRequestTopic) error {
-	ctx, cancel := context.WithDeadline(ctx, deadline)
-	defer cancel()
+// forget removes an earlier failure. If a request repeats a partition, its last entry counts.
+func (r *produceRun) forget(t *kmsg.ProduceRequestTopic, p *kmsg.ProduceRequestTopicPartition) {
+	delete(r.failures, partitionKey{t.Topic, t.TopicID, p.Partition})
+}
+
+func (r *produceRun) filterTopic(ctx context.Context, name string, t *kmsg.ProduceRequestTopic) error {
 	editor := newEditor(ctx, r.call, r.Produce)
 	defer editor.close()
-	editor.reserved = r.reserved
+	editor.produced, editor.reserved = true, r.reserved
 	for i := range t.Partitions {
 		p := &t.Partitions[i]
-		// If a request repeats a partition, its last entry counts.
-		delete(r.failures, partitionKey{t.Topic, t.TopicID, p.Partition})
+		r.forget(t, p)
 		failed, err := r.filterPartition(ctx, editor, name, p)
 		if err != nil {
 			return err
