@@ -3,14 +3,17 @@ package plugin_test
 import (
 	"errors"
 	"fmt"
+	"net/http"
 	"regexp"
 	"runtime"
 	"strings"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
 	"go.uber.org/fx"
 
 	"github.com/iggykafka/gateway"
+	"github.com/iggykafka/gateway/admin"
 	"github.com/iggykafka/gateway/app"
 	"github.com/iggykafka/gateway/app/gatewaytest"
 	"github.com/iggykafka/gateway/coordinator"
@@ -20,6 +23,7 @@ import (
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/handlers/describegroups"
 	"github.com/iggykafka/gateway/plugin"
+	"github.com/iggykafka/gateway/security/authorizer"
 )
 
 // fatalRecorder is a test that hands over its fatal message.
@@ -59,6 +63,10 @@ func TestWiringErrorsNameThePlugins(t *testing.T) {
 			return chosen.Out{Candidate: chosen.Candidate{Name: name, Make: func() (backend.Backend, error) { return nil, errors.New("no bucket") }}}
 		}
 	}
+	route := func() admin.Out {
+		return admin.Out{Route: admin.Route{Pattern: "GET /own", Handler: http.NotFoundHandler()}}
+	}
+	authorize := func() authorizer.Out { return authorizer.Out{Candidate: authorizer.Candidate{Name: "own"}} }
 	for _, c := range []struct {
 		modules modules
 		want    string
@@ -101,6 +109,22 @@ func TestWiringErrorsNameThePlugins(t *testing.T) {
 		{
 			modules{plugin.New("a", replace), fx.Module("b", fx.Provide(replace))},
 			`invalid set of handlers:\n.*more than one replacement: .*\n  replacements come from plugin "a" and module "b"; .*`,
+		},
+		{
+			modules{plugin.New("a", func(c coordinator.Coordinator) handler.Out { return handler.Out{Handler: describegroups.New(c)} })},
+			`invalid set of handlers:\n.*more than one handler: .*\n  added handlers come from plugin "a"`,
+		},
+		{
+			modules{gatewaytest.Plugins(gateway.Plugins(gateway.Without(kmsg.DescribeGroups))), plugin.New("a", replace)},
+			`invalid set of handlers:\n.*replaces nothing: .*\n  replacements come from plugin "a"`,
+		},
+		{
+			modules{plugin.New("a", route), plugin.New("b", route), gatewaytest.Admin(new(string))},
+			`two routes of the admin listener .*\n  added routes come from plugin "a" and plugin "b"`,
+		},
+		{
+			modules{plugin.New("a", authorize), plugin.New("b", authorize)},
+			`authorization.authorizer: two authorizers have the name "own"\n  added authorizers come from plugin "a" and plugin "b"`,
 		},
 		{modules{decorate, decorate}, `backend.Backend is decorated by both \S+func2\(\) and \S+func2\(\); fx.Decorate does not stack, .*`},
 		{

@@ -98,20 +98,36 @@ func (g *graph) explain(err error) error {
 			continue
 		}
 		owners := g.owners(func(f function) bool {
-			return slices.ContainsFunc(f.outputs, func(t string) bool { return strings.Contains(t, `"gateway.`+c.group+`"`) })
+			return (c.allModules || strings.HasPrefix(f.module, pluginPrefix)) &&
+				slices.ContainsFunc(f.outputs, func(t string) bool { return strings.Contains(t, `"gateway.`+c.group+`"`) })
 		})
 		if len(owners) > 0 {
-			root = fmt.Errorf("%w\n  %s come from %s%s", root, c.group, strings.Join(owners, " and "), c.advice)
+			root = fmt.Errorf("%w\n  %s come from %s%s", root, c.what, strings.Join(owners, " and "), c.advice)
 		}
 	}
 	return root
 }
 
-// clashes are errors about two values of a group. The values do not tell who provided them.
-var clashes = []struct{ text, group, advice string }{
-	{"more than one replacement", "replacements", "; to wrap one API more than once, use plugin.Around"},
-	{"two backends have the name", "backends", ""},
-	{"two coordinators have the name", "coordinators", ""},
+// clashes are errors about the values of a group. The values do not tell who provided them.
+var clashes = []struct {
+	text, group, what, advice string
+	// allModules lists other modules besides plugins. It suits groups with few standard values.
+	allModules bool
+}{
+	{
+		text: "more than one replacement", group: "replacements", what: "replacements", allModules: true,
+		advice: "; to wrap one API more than once, use plugin.Around",
+	},
+	{text: "two backends have the name", group: "backends", what: "backends", allModules: true},
+	{text: "two coordinators have the name", group: "coordinators", what: "coordinators", allModules: true},
+	{text: "replaces nothing", group: "replacements", what: "replacements"},
+	{text: "invalid set of handlers", group: "handlers", what: "added handlers"},
+	{text: "two routes of the admin listener", group: "admin", what: "added routes"},
+	{text: "two authorizers have the name", group: "authorizers", what: "added authorizers"},
+	{text: "two mechanisms have the name", group: "mechanisms", what: "added mechanisms"},
+	{text: "two candidates have the name", group: "passwords", what: "added password checks"},
+	{text: "two protocols have the name", group: "protocols", what: "added protocols"},
+	{text: "two keepers have the name", group: "quotas", what: "added quota managers"},
 }
 
 func (g *graph) describe(err, root error) string {
