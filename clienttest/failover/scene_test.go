@@ -23,10 +23,12 @@ type fault struct {
 	inject func(*scene)
 }
 
-// startScene starts gateways that reach a single server through proxies.
+// startScene starts gateways that reach a single server through proxies. They open few
+// connections, because each costs a real server a password hash.
 func startScene(t *testing.T, server iggytest.Server, lease time.Duration) *scene {
 	s := &scene{links: [2]*proxy{newProxy(t, server.Address()), newProxy(t, server.Address())}}
-	s.pair = startPair(t, [2]string{s.links[0].addr(), s.links[1].addr()}, lease)
+	s.pair = startPair(t, [2]string{s.links[0].addr(), s.links[1].addr()}, lease,
+		"--iggy.connect_timeout=30s", "--iggy.connections.send=1", "--iggy.connections.poll=1", "--iggy.connections.admin=1")
 	s.work(s.brokers())
 	return s
 }
