@@ -83,15 +83,14 @@ func (p *producer) runTransactional(ctx context.Context) {
 // transact runs one transaction, and reports whether the client is still usable.
 func (p *producer) transact(client *kgo.Client, commit bool) bool {
 	start := p.recorder.now()
+	ctx, cancel := context.WithTimeout(context.Background(), recoveryTimeout)
+	defer cancel()
+	defer context.AfterFunc(ctx, client.Close)() // Close fails the requests that are still in flight.
 	if client.BeginTransaction() != nil {
 		return false
 	}
 	transaction := Transaction{Outcome: Aborted}
 	defer func() { p.recorder.addTransaction(transaction) }()
-
-	ctx, cancel := context.WithTimeout(context.Background(), recoveryTimeout)
-	defer cancel()
-	defer context.AfterFunc(ctx, client.Close)() // Close fails the sends that are still in flight.
 
 	results := make(chan error, transactionSize)
 	for range transactionSize {
