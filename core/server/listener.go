@@ -135,7 +135,7 @@ func (l *listener) take(ln net.Listener) {
 
 // shown is the listener as others in the gateway see it.
 func (l *listener) shown() settings.Listener {
-	shown := settings.Listener{Name: l.at.Name, Protocol: l.at.Protocol, Host: l.at.Host, Port: l.at.Port, Bound: l.ln.Addr().String()}
+	shown := settings.Listener{Name: l.at.Name, Protocol: l.at.Protocol, Host: l.at.Host, Port: l.at.Port}
 	if l.protocol.Login {
 		shown.Mechanisms = l.s.with.logins.Offered(l.cfg.Mechanisms)
 	}

@@ -159,6 +159,7 @@ func (s *Server) Start(ctx context.Context) error {
 	var open []settings.Listener
 	for _, l := range s.listeners {
 		open = append(open, l.shown())
+		s.node.Bind(l.at.Name, l.ln.Addr().String())
 	}
 	s.node.Listen(open)
 	for _, l := range s.listeners {

@@ -4,6 +4,7 @@
 package settings
 
 import (
+	"maps"
 	"sync/atomic"
 	"time"
 )
@@ -61,6 +62,7 @@ type Node struct {
 	ID        int32
 	addr      atomic.Pointer[address]
 	listeners atomic.Pointer[[]Listener]
+	bound     atomic.Pointer[map[string]string]
 }
 
 // Listener is a way into this gateway.
@@ -70,8 +72,6 @@ type Listener struct {
 	// Host and Port are what its clients are told to connect to.
 	Host string
 	Port int32
-	// Bound is the host:port that it accepts connections on.
-	Bound string
 	// Mechanisms are the ways of SASL to log in that it offers; none where nobody
 	// logs in by SASL.
 	Mechanisms []string
@@ -86,6 +86,25 @@ func (n *Node) Listeners() []Listener {
 		return *l
 	}
 	return nil
+}
+
+// Bind records the host:port that a listener accepts connections on. The server calls it
+// before Listen, from one goroutine.
+func (n *Node) Bind(listener, address string) {
+	bound := map[string]string{}
+	if old := n.bound.Load(); old != nil {
+		maps.Copy(bound, *old)
+	}
+	bound[listener] = address
+	n.bound.Store(&bound)
+}
+
+// BoundAddress returns what Bind has recorded for a listener, or "".
+func (n *Node) BoundAddress(listener string) string {
+	if bound := n.bound.Load(); bound != nil {
+		return (*bound)[listener]
+	}
+	return ""
 }
 
 type address struct {

@@ -34,7 +34,7 @@ func (s server) describeBroker(req *kmsg.DescribeConfigsRequest, name string) re
 			"Unexpected broker id, expected %d or empty string, but received %s", s.node.ID, name)}
 	}
 	byName := map[string]topicconfig.Entry{}
-	for _, broker := range []settings.Broker{s.broker, listenerConfigs(s.node.Listeners())} {
+	for _, broker := range []settings.Broker{s.broker, listenerConfigs(s.node)} {
 		for name := range broker.Values {
 			e := topicadmin.StaticEntry(broker, name)
 			e.Type = brokerType(name)
@@ -57,7 +57,8 @@ func (s server) describeBroker(req *kmsg.DescribeConfigsRequest, name string) re
 
 // listenerConfigs describes the open listeners. As in Kafka's default configuration, the default
 // listener is named after its protocol, unless another listener has that name.
-func listenerConfigs(listeners []settings.Listener) settings.Broker {
+func listenerConfigs(node *settings.Node) settings.Broker {
+	listeners := node.Listeners()
 	var bound, advertised, protocols, mechanisms []string
 	for _, l := range listeners {
 		name := strings.ToUpper(l.Name)
@@ -68,7 +69,7 @@ func listenerConfigs(listeners []settings.Listener) settings.Broker {
 		if strings.Contains(host, ":") {
 			host = "[" + host + "]"
 		}
-		bound = append(bound, name+"://"+l.Bound)
+		bound = append(bound, name+"://"+node.BoundAddress(l.Name))
 		advertised = append(advertised, fmt.Sprintf("%s://%s:%d", name, host, l.Port))
 		protocols = append(protocols, name+":"+l.Protocol)
 		mechanisms = append(mechanisms, l.Mechanisms...)

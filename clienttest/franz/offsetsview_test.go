@@ -1,4 +1,4 @@
-package e2e_test
+package franz
 
 import (
 	"context"
@@ -63,12 +63,10 @@ func TestConsumerOffsetsTopic(t *testing.T) {
 		require.NoError(t, err)
 		defer session.Close()
 		require.NoError(t, session.PollFetches(ctx).Err())
-		if s.KeepsBatches() {
-			require.NoError(t, session.Begin())
-			_, err = session.End(ctx, kgo.TryCommit)
-			require.NoError(t, err)
-			expect("etl", 1)
-		}
+		require.NoError(t, session.Begin())
+		_, err = session.End(ctx, kgo.TryCommit)
+		require.NoError(t, err)
+		expect("etl", 1)
 
 		require.ErrorIs(t, client.ProduceSync(ctx, &kgo.Record{Topic: view}).FirstErr(), kerr.InvalidTopicException)
 		_, err = admin.DeleteTopic(ctx, view)
