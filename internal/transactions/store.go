@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"slices"
 	"sync/atomic"
 
 	"github.com/iggykafka/gateway/coordinator/transaction"
@@ -105,6 +106,42 @@ func (s *store) OpenTransactions(ctx context.Context) ([]host.OpenTransaction, e
 		}
 	}
 	return open, err
+}
+
+func (s *store) StillOpen(ctx context.Context, t host.OpenTransaction) (bool, error) {
+	producers, err := s.producers(ctx, backend.Partition(t.Partition))
+	return slices.ContainsFunc(producers, func(p backend.TransactionalProducer) bool {
+		return p.FirstOffset >= 0 && p.ProducerID == t.Producer.ID && p.ProducerEpoch == t.Producer.Epoch
+	}), err
+}
+
+// producers returns none for a partition that is deleted or offline.
+func (s *store) producers(ctx context.Context, p backend.Partition) ([]backend.TransactionalProducer, error) {
+	producers, err := s.logs.TransactionalProducers(ctx, p)
+	if errors.Is(err, backend.ErrUnknownTopic) || errors.Is(err, backend.ErrUnknownPartition) || errors.Is(err, backend.ErrStorage) {
+		return nil, nil
+	}
+	return producers, err
+}
+
+func (s *store) HighestEpochs(ctx context.Context) (map[int64]int16, error) {
+	topics, err := s.backend.AllTopics(ctx)
+	if err != nil {
+		return nil, err
+	}
+	epochs := map[int64]int16{}
+	for _, topic := range topics {
+		for index := range topic.Partitions {
+			producers, err := s.producers(ctx, backend.Partition{Topic: topic.ID, Index: index})
+			if err != nil {
+				return nil, err
+			}
+			for _, p := range producers {
+				epochs[p.ProducerID] = max(epochs[p.ProducerID], p.ProducerEpoch)
+			}
+		}
+	}
+	return epochs, nil
 }
 
 func (s *store) FetchOffsets(ctx context.Context, group string, partitions []transaction.Partition) ([]host.CommittedOffset, error) {

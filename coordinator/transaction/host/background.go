@@ -2,8 +2,6 @@ package host
 
 import (
 	"context"
-	"errors"
-	"fmt"
 	"time"
 
 	"go.uber.org/zap"
@@ -88,48 +86,4 @@ func (h *Host) tick(ctx context.Context, e *entry) bool {
 		return false
 	}
 	return !e.state.Load().Prepared()
-}
-
-// endOrphans ends the transactions that are open in a partition but that no state
-// accounts for. They would block read_committed consumers forever. It may run while
-// requests are served: at worst, it repeats the marker of a transaction that just ended.
-func (h *Host) endOrphans(ctx context.Context) error {
-	open, err := h.store.OpenTransactions(ctx)
-	if err != nil {
-		return fmt.Errorf("list open transactions: %w", err)
-	}
-	owners := map[int64]string{}
-	for _, e := range h.table.all() {
-		if s := e.state.Load(); s != nil {
-			if s.Previous.ID >= 0 && owners[s.Previous.ID] == "" {
-				owners[s.Previous.ID] = e.id
-			}
-			owners[s.Producer.ID] = e.id
-		}
-	}
-	var errs []error
-	for _, t := range open {
-		// An unknown producer has the empty ID, which never has a state.
-		errs = append(errs, h.endIfOrphan(ctx, owners[t.Producer.ID], t))
-	}
-	return errors.Join(errs...)
-}
-
-func (h *Host) endIfOrphan(ctx context.Context, id string, t OpenTransaction) error {
-	e, err := h.table.lock(ctx, id)
-	if err != nil {
-		return err
-	}
-	defer h.release(e)
-	marker, orphan := e.state.Load().Orphan(t.Producer, t.Partition)
-	if !orphan {
-		return nil
-	}
-	if _, err := h.store.WriteMarkers(ctx, Marker(marker), []transaction.Partition{t.Partition}); err != nil {
-		return fmt.Errorf("end the orphaned transaction of producer %d: %w", t.Producer.ID, err)
-	}
-	h.log.Warn("ended a transaction that was open in a partition but not in the coordinator",
-		zap.Int64("producer_id", t.Producer.ID), zap.Stringer("topic_id", t.Partition.Topic),
-		zap.Int32("partition", t.Partition.Index), zap.Bool("committed", marker.Commit))
-	return nil
 }

@@ -39,6 +39,8 @@ const (
 	retryInterval = time.Second
 	// lifecycleTimeout bounds how long Start and Stop wait for the store.
 	lifecycleTimeout = 10 * time.Second
+	// repairInterval is the pause between two searches for the effects of lost writes.
+	repairInterval = time.Minute
 	// backgroundWorkers is how many IDs are worked on at once in the background.
 	backgroundWorkers = 16
 )
@@ -52,6 +54,8 @@ type Host struct {
 	table   *table
 	pending pendingOffsets
 	loaded  atomic.Bool
+	// unchecked is set while loaded states have not been compared with the partitions' epochs.
+	unchecked bool
 
 	// ctx ends when the host stops. stopping orders that with the start of a task.
 	ctx      context.Context
@@ -85,9 +89,10 @@ func (h *Host) Start(ctx context.Context) error {
 	if errors.Is(err, format.ErrNewer) {
 		return err
 	}
-	if err != nil {
-		h.tasks.Go(func() { h.retryRecovery(err) })
-	}
+	h.tasks.Go(func() {
+		h.retryRecovery(err)
+		h.repair()
+	})
 	return nil
 }
 
@@ -134,6 +139,7 @@ func (h *Host) load(ctx context.Context) error {
 			states[id] = s
 		}
 	}
+	h.unchecked = len(states) > 0
 	for id, s := range states {
 		e, _ := h.table.lock(context.WithoutCancel(ctx), id) // fails only when the context ends
 		h.install(e, s)

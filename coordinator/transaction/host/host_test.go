@@ -155,7 +155,9 @@ func TestWritesPerCommit(t *testing.T) {
 	run(t, func(f *fixture) {
 		var operations []string
 		f.store.Intercept(func(operation string, apply func()) error {
-			operations = append(operations, operation)
+			if operation != "open" { // a periodic read
+				operations = append(operations, operation)
+			}
 			apply()
 			return nil
 		})

@@ -22,6 +22,11 @@ type Store interface {
 	WriteMarkers(ctx context.Context, m Marker, partitions []transaction.Partition) (failed []transaction.Partition, err error)
 	// OpenTransactions returns the transactions that are open in any partition.
 	OpenTransactions(ctx context.Context) ([]OpenTransaction, error)
+	// StillOpen reports whether the producer still has an open transaction in the partition.
+	StillOpen(ctx context.Context, t OpenTransaction) (bool, error)
+	// HighestEpochs returns, by producer ID, the highest epoch that any partition knows. It
+	// may be slow.
+	HighestEpochs(ctx context.Context) (map[int64]int16, error)
 	// FetchOffsets returns a group's committed offsets for those partitions that have one.
 	FetchOffsets(ctx context.Context, group string, partitions []transaction.Partition) ([]CommittedOffset, error)
 	// CommitOffsets durably stores a group's offsets, all or none.

@@ -143,6 +143,29 @@ func (s *Store) OpenTransactions(context.Context) (open []host.OpenTransaction, 
 	return open, err
 }
 
+// StillOpen implements host.Store. It is not intercepted.
+func (s *Store) StillOpen(_ context.Context, t host.OpenTransaction) (bool, error) {
+	for _, r := range slices.Backward(s.Log(t.Partition)) {
+		if r.Producer.ID == t.Producer.ID {
+			return !r.Marker && r.Producer == t.Producer, nil
+		}
+	}
+	return false, nil
+}
+
+// HighestEpochs implements host.Store. It is not intercepted.
+func (s *Store) HighestEpochs(context.Context) (map[int64]int16, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	epochs := map[int64]int16{}
+	for _, log := range s.logs {
+		for _, r := range log {
+			epochs[r.Producer.ID] = max(epochs[r.Producer.ID], r.Producer.Epoch)
+		}
+	}
+	return epochs, nil
+}
+
 // FetchOffsets implements host.Store.
 func (s *Store) FetchOffsets(_ context.Context, group string, partitions []transaction.Partition) (found []host.CommittedOffset, err error) {
 	err = s.do("fetch", func() {

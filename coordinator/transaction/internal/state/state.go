@@ -89,8 +89,17 @@ func (s *State) Deadline(idExpiration time.Duration) time.Time {
 
 // Tick aborts a transaction that has timed out, and returns nil for an expired ID.
 func (s *State) Tick(env Env, idExpiration time.Duration) *State {
+	if s == nil || env.Now.Before(s.Deadline(idExpiration)) {
+		return s
+	}
+	return s.Retire(env)
+}
+
+// Retire takes the next step towards removing the ID. It aborts an ongoing transaction,
+// and returns nil if no transaction is open.
+func (s *State) Retire(env Env) *State {
 	switch {
-	case s == nil, s.Prepared(), env.Now.Before(s.Deadline(idExpiration)):
+	case s == nil, s.Prepared():
 		return s
 	case s.Phase == transaction.Ongoing:
 		return s.prepare(env, transaction.PrepareAbort, true)

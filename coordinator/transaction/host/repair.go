@@ -1,0 +1,132 @@
+package host
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/iggykafka/gateway/coordinator/transaction"
+)
+
+// repair undoes the effects of lost writes, until the host stops. The states and each
+// partition can lose their latest writes independently, as in a power failure. A partition
+// on another server can do so while the host is running.
+func (h *Host) repair() {
+	for h.ctx.Err() == nil {
+		if h.unchecked {
+			err := h.retireOutdated()
+			h.unchecked = err != nil
+			h.warnOfRepair(err)
+		}
+		select {
+		case <-h.ctx.Done():
+		case <-time.After(repairInterval):
+			ctx, cancel := context.WithTimeout(h.ctx, operationTimeout)
+			h.warnOfRepair(h.endOrphans(ctx))
+			cancel()
+		}
+	}
+}
+
+func (h *Host) warnOfRepair(err error) {
+	if err != nil && h.ctx.Err() == nil {
+		h.log.Warn("cannot compare the partitions with the transaction states; retrying", zap.Error(err))
+	}
+}
+
+// retireOutdated removes the IDs whose producer has a higher epoch in a partition. A state
+// is saved before its epoch is used, so such a state has lost writes. The partition would
+// fence every new producer of the ID until the epoch had caught up. Once the ID is removed,
+// its next producer gets a new producer ID.
+func (h *Host) retireOutdated() error {
+	epochs, err := h.store.HighestEpochs(h.ctx)
+	if err != nil {
+		return fmt.Errorf("list producer epochs: %w", err)
+	}
+	var errs []error
+	for _, e := range h.table.all() {
+		if s := e.state.Load(); s != nil && s.Producer.Epoch < epochs[s.Producer.ID] {
+			errs = append(errs, h.retire(e.id, s.Producer))
+		}
+	}
+	return errors.Join(errs...)
+}
+
+func (h *Host) retire(id string, outdated transaction.Producer) error {
+	code := h.serve(h.ctx, id, func(ctx context.Context, e *entry) transaction.Code {
+		for s := e.state.Load(); s != nil && s.Producer.ID == outdated.ID; s = e.state.Load() {
+			if s.Prepared() {
+				return transaction.ConcurrentTransactions
+			}
+			env, err := h.env(ctx, s)
+			if err != nil {
+				return h.unavailable(ctx, e, err)
+			}
+			if code := h.advance(ctx, e, s.Retire(env)); code != transaction.None {
+				return code
+			}
+		}
+		return transaction.None
+	})
+	if code != transaction.None {
+		return fmt.Errorf("remove the outdated state of transactional ID %q: %v", id, code)
+	}
+	h.log.Warn("removed a transactional ID whose epoch was lower than in a partition; its producer must start again",
+		zap.String("transactional_id", id), zap.Int64("producer_id", outdated.ID), zap.Int16("epoch", outdated.Epoch))
+	return nil
+}
+
+// endOrphans ends the transactions that are open in a partition but that no state
+// accounts for. They would block read_committed consumers forever. It may run while
+// requests are served.
+func (h *Host) endOrphans(ctx context.Context) error {
+	open, err := h.store.OpenTransactions(ctx)
+	if err != nil {
+		return fmt.Errorf("list open transactions: %w", err)
+	}
+	if len(open) == 0 {
+		return nil
+	}
+	owners := map[int64]string{}
+	for _, e := range h.table.all() {
+		if s := e.state.Load(); s != nil {
+			if s.Previous.ID >= 0 && owners[s.Previous.ID] == "" {
+				owners[s.Previous.ID] = e.id
+			}
+			owners[s.Producer.ID] = e.id
+		}
+	}
+	var errs []error
+	for _, t := range open {
+		// An unknown producer has the empty ID, which never has a state.
+		errs = append(errs, h.endIfOrphan(ctx, owners[t.Producer.ID], t))
+	}
+	return errors.Join(errs...)
+}
+
+func (h *Host) endIfOrphan(ctx context.Context, id string, t OpenTransaction) error {
+	e, err := h.table.lock(ctx, id)
+	if err != nil {
+		return err
+	}
+	defer h.release(e)
+	marker, orphan := e.state.Load().Orphan(t.Producer, t.Partition)
+	if !orphan {
+		return nil
+	}
+	// The transaction may have ended since it was listed. While the lock is held, the
+	// producer can neither end one nor add the partition to the next.
+	if open, err := h.store.StillOpen(ctx, t); err != nil || !open {
+		return err
+	}
+	if _, err := h.store.WriteMarkers(ctx, Marker(marker), []transaction.Partition{t.Partition}); err != nil {
+		return fmt.Errorf("end the orphaned transaction of producer %d: %w", t.Producer.ID, err)
+	}
+	h.log.Warn("ended a transaction that was open in a partition but not in the coordinator",
+		zap.Int64("producer_id", t.Producer.ID), zap.Stringer("topic_id", t.Partition.Topic),
+		zap.Int32("partition", t.Partition.Index), zap.Bool("committed", marker.Commit))
+	return nil
+}
