@@ -41,7 +41,12 @@ type Dispatcher struct {
 	authorizer security.Authorizer
 	audit      security.Audit
 	quotas     security.Quotas
+	values     Values
 }
+
+// Values adds values to the context of every request. The standard gateway provides it
+// for its transactions.
+type Values func(context.Context) context.Context
 
 // Option changes what a Dispatcher does.
 type Option func(*Dispatcher)
@@ -222,6 +227,9 @@ func (d *Dispatcher) respond(
 	}
 	if err := req.ReadFrom(body); err != nil {
 		return r.refuse(req, err)
+	}
+	if d.values != nil {
+		ctx = d.values(ctx)
 	}
 	return r.Handle(ctx, d.call(from, r.spec.Key), req)
 }

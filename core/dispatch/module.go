@@ -39,6 +39,7 @@ type dispatcherIn struct {
 	Audit      security.Audit      `optional:"true"`
 	// Without quotas nothing is bounded.
 	Quotas security.Quotas `optional:"true"`
+	Values Values          `optional:"true"`
 }
 
 // Module provides *Table and *Dispatcher from the handlers of the graph,
@@ -51,6 +52,6 @@ var Module = fx.Module("dispatch", fx.Provide(
 	},
 	func(in dispatcherIn) (*Dispatcher, error) {
 		return New(in.Table, in.Limits, in.Metrics, WithTracer(in.Tracer), WithAuthorizer(in.Authorizer, in.Audit),
-			WithQuotas(in.Quotas))
+			WithQuotas(in.Quotas), func(d *Dispatcher) { d.values = in.Values })
 	},
 ))

@@ -20,9 +20,10 @@ import (
 	"github.com/iggykafka/gateway/core/encoded"
 	"github.com/iggykafka/gateway/core/errcode"
 	"github.com/iggykafka/gateway/core/handler"
+	"github.com/iggykafka/gateway/internal/txnapi"
 )
 
-// New returns the handler for a gateway without transactions, which knows no ID.
+// New returns the handler. It uses the transaction coordinator of the gateway that runs it.
 func New() handler.Handler { return NewTransactional(nil, nil) }
 
 // NewTransactional returns the handler for a coordinator, which may be nil. A malformed
@@ -50,6 +51,10 @@ type (
 // describe builds each distinct ID's state once, so that repeating an ID costs no memory
 // before the size of the response is checked.
 func (d describer) describe(ctx context.Context, call handler.Call, req *kmsg.DescribeTransactionsRequest) (*kmsg.DescribeTransactionsResponse, error) {
+	if d.txns == nil {
+		gateway := txnapi.From(ctx)
+		d.txns, d.topics = gateway.Coordinator, gateway.Topics
+	}
 	if err := call.Reserve(ctx, int64(len(req.TransactionalIDs))*stateMemory); err != nil {
 		return nil, err
 	}

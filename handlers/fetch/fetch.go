@@ -25,6 +25,7 @@ import (
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/security"
 	"github.com/iggykafka/gateway/core/settings"
+	"github.com/iggykafka/gateway/internal/txnapi"
 )
 
 // Store is what the handler needs of a backend.
@@ -51,7 +52,7 @@ func New(store Store, limits settings.Fetch) handler.Handler {
 
 type fetcher struct {
 	store  Store
-	txns   backend.Transactions // nil if the store has none
+	txns   txnapi.StableReader // nil if the store has none
 	epochs epochs
 	limits settings.Fetch
 }
@@ -67,6 +68,9 @@ func (f fetcher) fetch(ctx context.Context, call handler.Call, req *kmsg.FetchRe
 	if req.SessionEpoch != noSession && req.SessionEpoch != newSession {
 		resp.ErrorCode = kerr.FetchSessionIDNotFound.Code
 		return resp, nil
+	}
+	if f.txns == nil {
+		f.txns = txnapi.From(ctx).StableReader(f.store)
 	}
 	w := plan(req)
 	w.store, w.txns, w.epochs, w.call = f.store, f.txns, f.epochs, call

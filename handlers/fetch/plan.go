@@ -12,6 +12,7 @@ import (
 	"github.com/iggykafka/gateway/core/distinct"
 	"github.com/iggykafka/gateway/core/errcode"
 	"github.com/iggykafka/gateway/core/handler"
+	"github.com/iggykafka/gateway/internal/txnapi"
 )
 
 // entry is one partition of a request and its outcome.
@@ -40,7 +41,7 @@ func (e *entry) limit() int { return max(0, int(e.ask.PartitionMaxBytes)) }
 // which they first appear.
 type work struct {
 	store     Store
-	txns      backend.Transactions // nil if the store has none
+	txns      txnapi.StableReader // nil if there are no transactions
 	epochs    epochs
 	call      handler.Call
 	maxBytes  int

@@ -17,6 +17,7 @@ import (
 	"github.com/iggykafka/gateway/coordinator/transaction"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/settings"
+	"github.com/iggykafka/gateway/internal/txnapi"
 )
 
 // several is the first version that names a list of keys (KIP-699).
@@ -32,10 +33,11 @@ const (
 	typeShare       = 2
 )
 
-// New returns the handler for a gateway without transactions that is the given node.
+// New returns the handler for the given node. It refuses transactional IDs if the gateway
+// that runs it has no transaction coordinator.
 func New(node *settings.Node) handler.Handler { return NewTransactional(node, nil) }
 
-// NewTransactional returns the handler. It refuses transactional IDs if txns is nil. A
+// NewTransactional returns the handler. If txns is nil, it is like [New]. A
 // body that does not decode closes the connection: from v4 on codes are per key.
 func NewTransactional(node *settings.Node, txns transaction.Coordinator) handler.Handler {
 	return handler.New(0, 6, shape, handler.CloseConnection, finder{node, txns != nil}.find, handler.Authorizes(
@@ -61,6 +63,7 @@ type finder struct {
 
 func (f finder) find(ctx context.Context, call handler.Call, req *kmsg.FindCoordinatorRequest) (*kmsg.FindCoordinatorResponse, error) {
 	resp := kmsg.NewPtrFindCoordinatorResponse()
+	f.transactions = f.transactions || txnapi.From(ctx).Coordinator != nil
 	answer := f.answer(call.Listener, req.CoordinatorType)
 	all := denialOfAll(ctx, call, req)
 	if req.Version < several {

@@ -6,6 +6,7 @@
 package initproducerid
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -25,10 +26,10 @@ const none = -1
 // producerFenced is the first version that knows PRODUCER_FENCED.
 const producerFenced = 4
 
-// New returns the handler for a gateway without transactions.
+// New returns the handler. It uses the transaction coordinator of the gateway that runs it.
 func New(ids backend.Producers) handler.Handler { return NewTransactional(ids, nil) }
 
-// NewTransactional returns the handler. It refuses transactional IDs if txns is nil.
+// NewTransactional returns the handler. If txns is nil, it is like [New].
 func NewTransactional(ids backend.Producers, txns transaction.Coordinator) handler.Handler {
 	bad := handler.InvalidRequest(refuse)
 	return handler.New(0, 5, shape, bad, producers{ids, txns}.init, handler.Authorizes(
@@ -58,6 +59,7 @@ type producers struct {
 }
 
 func (p producers) init(ctx context.Context, call handler.Call, req *kmsg.InitProducerIDRequest) (*kmsg.InitProducerIDResponse, error) {
+	p.txns = cmp.Or(p.txns, txnapi.From(ctx).Coordinator)
 	resp := kmsg.NewPtrInitProducerIDResponse()
 	switch id := req.TransactionalID; {
 	case id != nil && !call.Allowed(ctx, kmsg.ACLOperationWrite, kmsg.ACLResourceTypeTransactionalId, *id):

@@ -22,6 +22,7 @@ import (
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/topicadmin"
 	"github.com/iggykafka/gateway/internal/leaderepoch"
+	"github.com/iggykafka/gateway/internal/txnapi"
 )
 
 // Store is what the handler needs of a backend.
@@ -55,7 +56,7 @@ const (
 
 type lister struct {
 	store  Store
-	txns   backend.Transactions // nil if the store has none
+	txns   txnapi.StableReader // nil if the store has none
 	epochs backend.LeaderEpochs
 }
 
@@ -65,6 +66,9 @@ type partitionKey struct {
 }
 
 func (l lister) list(ctx context.Context, call handler.Call, req *kmsg.ListOffsetsRequest) (*kmsg.ListOffsetsResponse, error) {
+	if l.txns == nil {
+		l.txns = txnapi.From(ctx).StableReader(l.store)
+	}
 	named := make(map[partitionKey]int)
 	for i := range req.Topics {
 		for _, p := range req.Topics[i].Partitions {

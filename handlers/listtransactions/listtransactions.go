@@ -5,6 +5,7 @@
 package listtransactions
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"time"
@@ -16,6 +17,7 @@ import (
 	"github.com/iggykafka/gateway/coordinator/transaction"
 	"github.com/iggykafka/gateway/core/encoded"
 	"github.com/iggykafka/gateway/core/handler"
+	"github.com/iggykafka/gateway/internal/txnapi"
 )
 
 var badRequest = handler.InvalidRequest(func(r *kmsg.ListTransactionsResponse, code int16) { r.ErrorCode = code })
@@ -23,10 +25,10 @@ var badRequest = handler.InvalidRequest(func(r *kmsg.ListTransactionsResponse, c
 // listingMemory is what a listed ID takes in memory, beside its encoded form.
 const listingMemory = int64(unsafe.Sizeof(transaction.Description{}) + unsafe.Sizeof(kmsg.ListTransactionsResponseTransactionState{}))
 
-// New returns the handler for a gateway without transactions, whose list is empty.
+// New returns the handler. It uses the transaction coordinator of the gateway that runs it.
 func New() handler.Handler { return NewTransactional(nil) }
 
-// NewTransactional returns the handler for a coordinator, which may be nil.
+// NewTransactional returns the handler for a coordinator. If that is nil, it is like [New].
 func NewTransactional(txns transaction.Describer) handler.Handler {
 	return handler.New(0, 2, shape, badRequest, lister{txns}.list, handler.Authorizes(
 		handler.Check{Operation: kmsg.ACLOperationDescribe, Resource: kmsg.ACLResourceTypeTransactionalId, Of: "each id"}))
@@ -45,7 +47,7 @@ func (l lister) list(ctx context.Context, call handler.Call, req *kmsg.ListTrans
 		return resp, nil
 	}
 	resp.UnknownStateFilters = unknownStates(req.StateFilters)
-	if l.txns == nil {
+	if l.txns = cmp.Or[transaction.Describer](l.txns, txnapi.From(ctx).Coordinator); l.txns == nil {
 		return resp, nil
 	}
 	all, code := l.txns.List(ctx)

@@ -19,6 +19,7 @@
 package offsetfetch
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -28,6 +29,7 @@ import (
 	"github.com/iggykafka/gateway/coordinator/transaction"
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/handler"
+	"github.com/iggykafka/gateway/internal/txnapi"
 )
 
 // The versions that change the layout.
@@ -48,11 +50,12 @@ type Store interface {
 type Coordinators struct {
 	// Groups checks the epochs of members of consumer groups.
 	Groups coordinator.ConsumerGroups
-	// Transactions knows the offsets that require_stable must wait for.
+	// Transactions knows the offsets that require_stable must wait for. The default
+	// is the transaction coordinator of the gateway that runs the handler.
 	Transactions transaction.PendingOffsets
 }
 
-// New is NewCoordinated without coordinators.
+// New is NewCoordinated with the zero Coordinators.
 func New(store Store) handler.Handler { return NewCoordinated(store, Coordinators{}) }
 
 // NewCoordinated returns the handler over the given store. A body that does not decode
@@ -83,7 +86,7 @@ type fetcher struct {
 func (f fetcher) fetch(ctx context.Context, call handler.Call, req *kmsg.OffsetFetchRequest) (*kmsg.OffsetFetchResponse, error) {
 	q := query{store: f.store, call: call, version: req.Version, groups: f.coordinators.Groups}
 	if req.RequireStable {
-		q.transactions = f.coordinators.Transactions
+		q.transactions = cmp.Or[transaction.PendingOffsets](f.coordinators.Transactions, txnapi.From(ctx).Coordinator)
 	}
 	resp := kmsg.NewPtrOffsetFetchResponse()
 	if req.Version < manyGroups {

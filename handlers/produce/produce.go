@@ -30,6 +30,7 @@ import (
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/record"
 	"github.com/iggykafka/gateway/core/security"
+	"github.com/iggykafka/gateway/internal/txnapi"
 )
 
 // Store is what the handler needs of a backend.
@@ -41,11 +42,11 @@ type Store interface {
 // longest is the time that an append may take whatever the producer asks for.
 const longest = 30 * time.Second
 
-// New returns the handler for a gateway without transactions.
+// New returns the handler. It uses the transaction coordinator of the gateway that runs it.
 func New(store Store) handler.Handler { return NewTransactional(store, nil) }
 
-// NewTransactional returns the handler. It refuses transactions if txns is nil or the
-// store lacks backend.Transactions.
+// NewTransactional returns the handler. If txns is nil, it is like [New]. It refuses
+// transactions if the store lacks backend.Transactions.
 func NewTransactional(store Store, txns transaction.Coordinator) handler.Handler {
 	p := producer{store: store}
 	if logs, ok := backend.As[backend.Transactions](store); ok {
@@ -82,6 +83,9 @@ func (p producer) produce(ctx context.Context, call handler.Call, req *kmsg.Prod
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), limit)
 	defer cancel()
 
+	if p.txns.coordinator == nil && p.txns.logs != nil {
+		p.txns.coordinator = txnapi.From(ctx).Coordinator
+	}
 	r := plan(req)
 	c := checker{store: p.store, call: call, req: req, now: time.Now().UnixMilli(), listed: maxRejected}
 	c.refusal = p.txns.refusal(ctx, call, req, r)

@@ -7,11 +7,24 @@ import (
 	"github.com/iggykafka/gateway/coordinator/transaction"
 	"github.com/iggykafka/gateway/coordinator/transaction/host"
 	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/dispatch"
+	"github.com/iggykafka/gateway/internal/txnapi"
 )
 
 // Module provides the transaction.Coordinator. It is nil if the backend cannot store
-// transactions.
-var Module = fx.Module("transactions", fx.Provide(provide))
+// transactions. Module also attaches a [txnapi.Gateway] to every request.
+var Module = fx.Module("transactions", fx.Provide(provide, attach))
+
+type gatewayParams struct {
+	fx.In
+	Coordinator transaction.Coordinator
+	Backend     backend.Backend `optional:"true"`
+}
+
+func attach(p gatewayParams) dispatch.Values {
+	logs, _ := backend.As[backend.Transactions](p.Backend)
+	return (&txnapi.Gateway{Coordinator: p.Coordinator, Topics: p.Backend, Logs: logs}).Attach
+}
 
 type params struct {
 	fx.In

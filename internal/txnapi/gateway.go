@@ -1,0 +1,65 @@
+package txnapi
+
+import (
+	"context"
+	"errors"
+
+	"github.com/iggykafka/gateway/coordinator/transaction"
+	"github.com/iggykafka/gateway/core/backend"
+)
+
+// Gateway is the transactional part of the gateway that serves a request. Each field may
+// be nil.
+//
+// A program can build a handler with a constructor that takes no coordinator, or on a
+// wrapper that hides backend.Transactions. Such a handler falls back on the Gateway in the
+// request's context. It would otherwise return aborted records and stale offsets.
+type Gateway struct {
+	Coordinator transaction.Coordinator
+	Topics      backend.Topics
+	Logs        backend.Transactions
+}
+
+type gatewayKey struct{}
+
+// Attach returns a context in which [From] finds g.
+func (g *Gateway) Attach(ctx context.Context) context.Context {
+	return context.WithValue(ctx, gatewayKey{}, g)
+}
+
+// From returns the Gateway of a request, or the zero value.
+func From(ctx context.Context) Gateway {
+	if g, ok := ctx.Value(gatewayKey{}).(*Gateway); ok {
+		return *g
+	}
+	return Gateway{}
+}
+
+// StableReader is the part of backend.Transactions that consumers need.
+type StableReader interface {
+	Stable(ctx context.Context, p backend.Partition) (backend.Stable, error)
+}
+
+// StableReader returns the reader for a store that has no backend.Transactions, or nil if
+// the gateway has none either.
+func (g Gateway) StableReader(store backend.Logs) StableReader {
+	if g.Logs == nil {
+		return nil
+	}
+	return wrappedLogs{store, g.Logs}
+}
+
+// wrappedLogs is a store that may serve the gateway's partitions, and others of its own.
+type wrappedLogs struct {
+	store   backend.Logs
+	gateway backend.Transactions
+}
+
+func (w wrappedLogs) Stable(ctx context.Context, p backend.Partition) (backend.Stable, error) {
+	stable, err := w.gateway.Stable(ctx, p)
+	if errors.Is(err, backend.ErrUnknownTopic) || errors.Is(err, backend.ErrUnknownPartition) {
+		bounds, err := w.store.Bounds(ctx, p)
+		return backend.Stable{Bounds: bounds, LastStable: bounds.End}, err
+	}
+	return stable, err
+}
