@@ -26,6 +26,8 @@ type state struct {
 	member      string
 	generation  int32
 	leaderEpoch int32
+
+	consumerEpoch int32
 }
 
 const stateTopic, stateGroup = "orders", "billing"
@@ -115,6 +117,8 @@ func (s *state) write(p *process, version int32) {
 	require.NoError(t, err)
 	_, err = admin.CreateACLs(s.ctx, mayDescribe(version))
 	require.NoError(t, err)
+	s.writeDynamicConfigs(client, version)
+	s.replaceConsumer(client, version)
 	s.checkAccess(p, version) // which also fills any cache
 	s.leaderEpoch = s.describe(client).Partitions[0].LeaderEpoch
 }
@@ -154,6 +158,8 @@ func (s *state) check(p *process, version int32) {
 	require.NoError(t, err)
 	require.Len(t, quotas, 1)
 	require.EqualValues(t, 1_000_000+version, quotas[0].Values[0].Value)
+	s.checkDynamicConfigs(client, version)
+	s.checkConsumer(client, version)
 	s.checkAccess(p, version)
 }
 
