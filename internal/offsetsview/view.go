@@ -1,6 +1,7 @@
 package offsetsview
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"hash/maphash"
@@ -106,10 +107,17 @@ func (v *View) Topic(ctx context.Context, name string) (backend.Topic, error) {
 
 // TopicByID implements backend.Topics.
 func (v *View) TopicByID(ctx context.Context, id uuid.UUID) (backend.Topic, error) {
-	if id == topicID {
-		return topic, nil
+	if id != topicID {
+		return v.Backend.TopicByID(ctx, id)
 	}
-	return v.Backend.TopicByID(ctx, id)
+	// ACLs go by name, so those of a stored topic would also apply to the view. Looking up a
+	// missing topic can be slow, so that is done only if one has been seen.
+	if _, seen := v.warned.Load(topic.Name); seen {
+		if _, err := v.Backend.Topic(ctx, topic.Name); !errors.Is(err, backend.ErrUnknownTopic) {
+			return backend.Topic{}, cmp.Or(err, backend.ErrUnknownTopic)
+		}
+	}
+	return topic, nil
 }
 
 // AllTopics implements backend.Topics.

@@ -255,6 +255,8 @@ func TestStoredTopicsKeepReservedNames(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, stored, got)
 	require.Equal(t, 1, logs.Len())
+	_, err = v.TopicByID(ctx, topicID)
+	require.ErrorIs(t, err, backend.ErrUnknownTopic, "the stored topic's ACLs must not open the view")
 
 	require.NoError(t, v.DeleteTopic(ctx, stored.ID))
 	got, err = v.Topic(ctx, stored.Name)
