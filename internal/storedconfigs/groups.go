@@ -92,8 +92,13 @@ func groupSchema(cfg coordinator.Config, broker settings.Broker) schema {
 	}
 }
 
-// ConsumerTimeouts implements coordinator.GroupSettings.
+// ConsumerTimeouts implements coordinator.GroupSettings. It ignores configs that have become
+// invalid because the gateway's defaults changed.
 func (s *Store) ConsumerTimeouts(group string) (session, heartbeat time.Duration) {
-	c := s.tables[kmsg.ConfigResourceTypeGroupConfig].get(group)
+	t := s.tables[kmsg.ConfigResourceTypeGroupConfig]
+	c := t.get(group)
+	if c == nil || !t.validate(c).OK() {
+		return 0, 0
+	}
 	return c.duration(sessionTimeout), c.duration(heartbeatInterval)
 }

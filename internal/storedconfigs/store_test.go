@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"go.uber.org/goleak"
 
+	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/telemetry"
 	"github.com/iggykafka/gateway/core/topicadmin"
@@ -90,6 +91,22 @@ func TestInvalidEditsChangeNothing(t *testing.T) {
 	require.Empty(t, b.kinds[format.KindGroupConfigs])
 	require.Empty(t, b.kinds[format.KindClientMetrics])
 	require.False(t, s.Dynamic("log.retention.ms"), "the backend cannot apply topic defaults")
+}
+
+func TestStoredTimeoutsFollowChangedDefaults(t *testing.T) {
+	s, b := newStore(t)
+	require.True(t, s.Alter(t.Context(), set(group, "g", heartbeatInterval, "15000")).OK())
+	_, heartbeat := s.ConsumerTimeouts("g")
+	require.Equal(t, 15*time.Second, heartbeat)
+
+	restarted := New(Deps{
+		Backend: b, Catalog: s.broker.catalog, Telemetry: telemetry.New(telemetry.DefaultConfig(), time.Now),
+		Groups: coordinator.Config{ConsumerSessionTimeout: 10 * time.Second},
+	})
+	t.Cleanup(restarted.Close)
+	require.NoError(t, restarted.Load(t.Context()))
+	_, heartbeat = restarted.ConsumerTimeouts("g")
+	require.Zero(t, heartbeat, "every member would expire between two heartbeats")
 }
 
 func TestResourcesAreLimited(t *testing.T) {
