@@ -45,9 +45,11 @@ func conformOn(t *testing.T, cluster func(testing.TB) iggytest.Cluster) {
 			leader := c.Nodes()[c.Leader()]
 			leader.Kill()
 			c.Leader()
+			const connections = 4 // to each node
+			rejoined := b.store.server.Generation() + connections
 			leader.Start()
 			// A restarted node of the prerelease can refuse logins for over a minute. Go on without it then.
-			for end := time.Now().Add(20 * time.Second); b.store.StorageNodes().Reachable() < len(c.Nodes()) && time.Now().Before(end); {
+			for end := time.Now().Add(20 * time.Second); b.store.server.Generation() < rejoined && time.Now().Before(end); {
 				time.Sleep(10 * time.Millisecond)
 			}
 			require.Eventually(t, func() bool {
