@@ -72,17 +72,26 @@ func (c *client) produce(topic string, partition int32, batches ...recordtest.Ba
 }
 
 // fetch returns a partition's records from an offset to the end of the log.
-func (c *client) fetch(topic string, partition int32, offset int64) (records []*kgo.Record) {
+func (c *client) fetch(topic string, partition int32, offset int64) []*kgo.Record {
+	c.t.Helper()
+	return c.fetchAt(kgo.ReadUncommitted(), topic, partition, offset)
+}
+
+// fetchAt is fetch with an isolation level. No transaction may be open.
+func (c *client) fetchAt(isolation kgo.IsolationLevel, topic string, partition int32, offset int64) (records []*kgo.Record) {
 	c.t.Helper()
 	for {
 		wanted := kmsg.NewFetchRequestTopicPartition()
 		wanted.Partition, wanted.FetchOffset, wanted.PartitionMaxBytes = partition, offset, 1<<20
 		request := kmsg.NewPtrFetchRequest()
 		request.Version = 12
+		if isolation == kgo.ReadCommitted() {
+			request.IsolationLevel = 1
+		}
 		request.Topics = []kmsg.FetchRequestTopic{{Topic: topic, Partitions: []kmsg.FetchRequestTopicPartition{wanted}}}
 		response := &call[*kmsg.FetchResponse](c, request).Topics[0].Partitions[0]
 		response.RecordBatches = bytes.Clone(response.RecordBatches) // the connection reuses its buffer
-		fetched, next := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{Topic: topic, Partition: partition, Offset: offset},
+		fetched, next := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{Topic: topic, Partition: partition, Offset: offset, IsolationLevel: isolation},
 			response, kgo.DefaultDecompressor(), nil)
 		require.NoError(c.t, fetched.Err)
 		records = append(records, fetched.Records...)

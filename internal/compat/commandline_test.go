@@ -2,7 +2,6 @@ package compat_test
 
 import (
 	"cmp"
-	"maps"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -98,10 +97,8 @@ func missing(wanted, found []string) []string {
 }
 
 var (
-	// usageLine matches "  kafka-gateway offsets export [FILE]" or "  kafka-gateway config --example".
-	usageLine = regexp.MustCompile(`(?m)^  kafka-gateway \[?([a-z]+)\]?(?: ([a-z]+)(?:  | \[|$))?(?: (--example))?`)
-	// commandList matches the subcommands in Cobra's help.
-	commandList = regexp.MustCompile(`(?s)Available Commands:\n(.*?)\n\n`)
+	// completionLine matches a subcommand and its description in Cobra's completions.
+	completionLine = regexp.MustCompile(`(?m)^([a-z][a-z-]*)\t`)
 	// flagLine matches "  -p, --partitions int32   number of".
 	flagLine = regexp.MustCompile(`(?m)^ {2,6}(?:(-\w), )?(--[a-z-]+)(?: (\w+))?  `)
 )
@@ -111,49 +108,30 @@ var sampleValues = map[string]string{
 	"int": "1", "int16": "1", "int32": "1", "int32Slice": "1", "N": "4096", "duration": "1s", "time": "1700000000000",
 }
 
-// recordFlags finds the commands and their flags in the help. Configuration keys
-// are flags too, and are in keysFile.
-func recordFlags(t *testing.T, p program) (lines []string) {
-	commands := map[string][]string{}
-	var visit func(command string)
-	visit = func(command string) {
-		if commands[command] != nil {
-			return
-		}
-		help := p.run(t, append(strings.Fields(command), "--help")...)
-		if list := commandList.FindStringSubmatch(help); list != nil {
-			for line := range strings.Lines(list[1]) {
-				visit(command + " " + strings.Fields(line)[0])
-			}
-			return
-		}
-		commands[command] = []string{}
-		if strings.Contains(help, "--config FILE") {
-			commands[command] = append(commands[command], "--config=x")
-		}
-		for _, m := range flagLine.FindAllStringSubmatch(help, -1) {
-			value := ""
-			if m[3] != "" {
-				value = "=" + cmp.Or(sampleValues[m[3]], "x")
-			}
-			for _, name := range m[1:3] {
-				if name != "" && name != "-h" && name != "--help" {
-					commands[command] = append(commands[command], name+value)
-				}
-			}
+// recordFlags finds the commands through shell completion, and their flags in the help.
+// Configuration keys are flags too, and are in keysFile.
+func recordFlags(t *testing.T, p program, command ...string) (lines []string) {
+	for _, m := range completionLine.FindAllStringSubmatch(p.run(t, slices.Concat([]string{"__complete"}, command, []string{""})...), -1) {
+		if m[1] != "help" {
+			lines = append(lines, recordFlags(t, p, append(slices.Clone(command), m[1])...)...)
 		}
 	}
-	for _, m := range usageLine.FindAllStringSubmatch(p.run(t, "--help"), -1) {
-		command := strings.TrimSpace(m[1] + " " + m[2])
-		visit(command)
+	if len(lines) > 0 {
+		return lines
+	}
+	line := strings.Join(command, " ") + ":"
+	for _, m := range flagLine.FindAllStringSubmatch(p.run(t, append(command, "--help")...), -1) {
+		value := ""
 		if m[3] != "" {
-			commands[command] = append(commands[command], m[3])
+			value = "=" + cmp.Or(sampleValues[m[3]], "x")
+		}
+		for _, name := range m[1:3] {
+			if name != "" && name != "-h" && name != "--help" {
+				line += " " + name + value
+			}
 		}
 	}
-	for _, command := range slices.Sorted(maps.Keys(commands)) {
-		lines = append(lines, strings.TrimSpace(command+": "+strings.Join(commands[command], " ")))
-	}
-	return lines
+	return []string{line}
 }
 
 // Every command accepts its flags. TestSurface runs the commands.

@@ -32,6 +32,7 @@ const century = "876000h"
 func fixtureFlags(fixture string, storage []string) []string {
 	return slices.Concat([]string{
 		"--producer.id_expiration=" + century, "--groups.offsets_retention=" + century, "--storage.compaction.interval=" + century,
+		"--transactions.id_expiration=" + century, "--groups.consumer_session_timeout=1h",
 		"--groups.coordinator=durable", "--groups.initial_rebalance_delay=0s",
 		"--authorization.authorizer=acls", "--authorization.super_users=User:ANONYMOUS",
 		"--listeners.sasl.listen=127.0.0.1:0", "--listeners.sasl.protocol=SASL_PLAINTEXT",

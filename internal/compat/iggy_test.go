@@ -70,6 +70,18 @@ func recordIggy(t *testing.T, p program, fixture string) {
 	s = p.serve(t, fixtureFlags(fixture, iggyFlags(server))...)
 	connect(t, s.address()).populateLaterEpoch()
 	s.stop(t)
+	recordServer(t, p, fixture, server)
+}
+
+// recordIggyStandby records what the first release does not have, written in standby mode.
+func recordIggyStandby(t *testing.T, p program, fixture string) {
+	server := iggytest.Real(t)
+	populateFeatures(t, p, fixture, append(iggyFlags(server), "--iggy.standby=true", "--iggy.lease_time=3s"))
+	recordServer(t, p, fixture, server)
+}
+
+// recordServer stops a real server and records its data.
+func recordServer(t *testing.T, p program, fixture string, server *iggytest.Process) {
 	server.Stop()
 	// This directory has the server's configuration, with the paths of this run.
 	require.NoError(t, os.RemoveAll(filepath.Join(server.Data(), "runtime")))

@@ -31,10 +31,13 @@ func observe(t *testing.T, s *server) string {
 	metadata, err := o.admin.Metadata(t.Context())
 	require.NoError(t, err)
 	o.add("cluster %s", metadata.Cluster)
+	metadata.Topics.FilterInternal() // views, which store nothing
+	o.transactions()
 	for _, topic := range metadata.Topics.Sorted() {
 		o.topic(topic)
 	}
 	o.groups()
+	o.dynamicConfigs()
 	o.acls()
 	o.quotas()
 	o.users(s.listener(t, "sasl"))
@@ -110,6 +113,11 @@ func (o *observer) partition(topic string, partition int32) {
 		}
 		require.Len(o.t, o.fetch(topic, partition, r.Offset), len(records)-i, "fetch from %s/%d offset %d", topic, partition, r.Offset)
 	}
+	if committed := o.fetchAt(kgo.ReadCommitted(), topic, partition, start); len(committed) != len(records) {
+		for _, r := range committed {
+			o.add("    read_committed %d", r.Offset)
+		}
+	}
 	for _, timestamp := range []int64{maxTimestamp, recordtest.Time + 1500, recordtest.Time + 3500, futureMs} {
 		found := o.listOffset(topic, partition, timestamp)
 		o.add("    list-offsets %d: offset=%d time=%d", timestamp, found.Offset, found.Timestamp)
@@ -131,23 +139,29 @@ func (o *observer) groups() {
 	listed, err := o.admin.ListGroups(o.t.Context())
 	require.NoError(o.t, err)
 	for _, name := range listed.Groups() {
-		group := call[*kmsg.DescribeGroupsResponse](o.client, &kmsg.DescribeGroupsRequest{Version: 5, Groups: []string{name}}).Groups[0]
-		o.requireNoError(group.ErrorCode)
-		o.add("group %s state=%s type=%q protocol=%q", name, group.State, group.ProtocolType, group.Protocol)
-		for _, m := range group.Members {
-			o.add("  member %s instance=%s client=%s host=%s metadata=%x assignment=%x",
-				m.MemberID, showOptional(m.InstanceID), m.ClientID, m.ClientHost, m.ProtocolMetadata, m.MemberAssignment)
-			for generation := range int32(3) {
-				o.add("    heartbeat in generation %d: %s", generation, showCode(call[*kmsg.HeartbeatResponse](o.client, &kmsg.HeartbeatRequest{
-					Version: 3, Group: name, Generation: generation, MemberID: m.MemberID, InstanceID: m.InstanceID,
-				}).ErrorCode))
-			}
+		if !o.consumerGroup(name) {
+			o.classicGroup(name)
 		}
 		offsets, err := o.admin.FetchOffsets(o.t.Context(), name)
 		require.NoError(o.t, err)
 		require.NoError(o.t, offsets.Error())
 		for _, c := range offsets.Sorted() {
 			o.add("  committed %s/%d offset=%d epoch=%d metadata=%+q", c.Topic, c.Partition, c.At, c.LeaderEpoch, c.Metadata)
+		}
+	}
+}
+
+func (o *observer) classicGroup(name string) {
+	group := call[*kmsg.DescribeGroupsResponse](o.client, &kmsg.DescribeGroupsRequest{Version: 5, Groups: []string{name}}).Groups[0]
+	o.requireNoError(group.ErrorCode)
+	o.add("group %s state=%s type=%q protocol=%q", name, group.State, group.ProtocolType, group.Protocol)
+	for _, m := range group.Members {
+		o.add("  member %s instance=%s client=%s host=%s metadata=%x assignment=%x",
+			m.MemberID, showOptional(m.InstanceID), m.ClientID, m.ClientHost, m.ProtocolMetadata, m.MemberAssignment)
+		for generation := range int32(3) {
+			o.add("    heartbeat in generation %d: %s", generation, showCode(call[*kmsg.HeartbeatResponse](o.client, &kmsg.HeartbeatRequest{
+				Version: 3, Group: name, Generation: generation, MemberID: m.MemberID, InstanceID: m.InstanceID,
+			}).ErrorCode))
 		}
 	}
 }

@@ -28,6 +28,8 @@ func TestRecord(t *testing.T) {
 		"embedded-clean":     recordClean,
 		"embedded-compacted": recordCompacted,
 		"embedded-killed":    recordKilled,
+		"embedded-features":  recordFeatures,
+		"iggy-0.8-standby":   recordIggyStandby,
 		"iggy-0.8":           recordIggy,
 		"surface":            recordSurface,
 	} {
@@ -71,6 +73,32 @@ func recordKilled(t *testing.T, p program, fixture string) {
 	dir := t.TempDir()
 	startPopulated(t, p, fixture, embeddedFlags(dir)).kill()
 	recordDir(t, p, fixture, dir)
+}
+
+// recordFeatures records what the first release does not have.
+func recordFeatures(t *testing.T, p program, fixture string) {
+	dir := t.TempDir()
+	populateFeatures(t, p, fixture, embeddedFlags(dir))
+	recordDir(t, p, fixture, dir)
+}
+
+// populateFeatures runs a gateway twice and kills it the second time, so that some
+// transactions are in a checkpoint and some are only in the log.
+func populateFeatures(t *testing.T, p program, fixture string, storage []string) {
+	s := startPopulated(t, p, fixture, storage)
+	c := connect(t, s.address())
+	c.createTransactionTopic("transactions")
+	c.populateTransactions(s.address())
+	c.populateDynamicConfigs()
+	s.stop(t)
+
+	s = p.serve(t, append(fixtureFlags(fixture, storage), "--storage.compaction.interval=100ms", "--iggy.compaction.interval=100ms")...)
+	c = connect(t, s.address())
+	c.populateCompacted()
+	c.populateTransactions(s.address())
+	c.populateConsumerGroups()
+	c.populateOpenTransaction(s.address())
+	s.kill()
 }
 
 func recordDir(t *testing.T, p program, fixture, dir string) {
