@@ -180,6 +180,8 @@ storage:
 
 iggy:
   # The host:port of the Iggy server's TCP listener (default 127.0.0.1:8090).
+  # For an Iggy 0.9 cluster, list several nodes, separated by commas. The
+  # gateway discovers the others.
   address: "127.0.0.1:8090"
 
   # The Iggy user that the gateway authenticates as (default iggy, the root user
@@ -253,6 +255,16 @@ iggy:
   # and IDs (default kafka-gateway). Only one gateway can own it at a time.
   internal_stream: kafka-gateway
 
+  # Lets several gateways use the same streams (default false). One is active.
+  # The others refuse Kafka connections, follow its state and take over when it
+  # stops or fails. Set it on all of them.
+  standby: false
+
+  # How long the other gateways wait for a silent active gateway before they
+  # take over, from 1s to 1h (default 10s). It applies with iggy.standby, and to
+  # the restart of a killed gateway on an Iggy cluster.
+  lease_time: 10s
+
   # Maps Kafka topic names to topics in any Iggy stream, as comma-separated
   # name=stream/topic entries (default "": all topics are in iggy.stream).
   topic_map: ""
@@ -284,6 +296,21 @@ iggy:
   # has lost records. With false, such partitions reject all requests, and a
   # loss in the internal stream prevents startup.
   accept_truncation: false
+
+  compaction:
+    # The interval between checks for partitions that are due for compaction or
+    # have segments to delete (default 15s; minimum 100ms).
+    interval: 15s
+
+    # The maximum size of the table of record keys that one compaction pass
+    # builds, at 64 bytes per key (default 128MiB; minimum 64KiB). Keys that do
+    # not fit are left for the next pass. The lists of hidden offsets of all
+    # partitions may take another quarter of this.
+    memory: 128MiB
+
+    # The maximum number of bytes per second that compaction reads from Iggy
+    # (default 64MiB; 0: unlimited).
+    rate_bytes: 64MiB
 
 topics:
   # Lets a Metadata request create a topic that does not exist (default true).
