@@ -21,13 +21,16 @@ export RAPID_SEED ?= 1
 packages-with = $(sort $(dir $(shell grep -lE '$(1)' $(filter %_test.go,$(SOURCES)))))
 
 .DEFAULT_GOAL := help
-.PHONY: help build run test test-race test-clients test-iggy test-stress test-compat lint generate tidy fuzz bench clean
+.PHONY: help build dist run test test-race test-clients test-iggy test-stress test-compat lint generate tidy fuzz bench clean
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## /{printf "  make %-13s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
 
 build: ## build bin/kafka-gateway
 	$(GO) build -trimpath -o bin/kafka-gateway ./app/kafka-gateway
+
+dist: ## build archives, Debian packages and checksums in dist/; VERSION names the version
+	GO=$(GO) scripts/dist.sh
 
 run: build ## run a gateway on 127.0.0.1:9092 with its data in ./data
 	./bin/kafka-gateway
@@ -124,4 +127,4 @@ bench: build ## benchmark ADDR="host:port ...", or a temporary gateway
 	$(GO) run ./bench $(BENCHFLAGS) $$(sed 's/.* //' $$dir/ready)
 
 clean: ## remove build output and downloaded test clients
-	rm -rf bin .cache bench/out
+	rm -rf bin dist .cache bench/out

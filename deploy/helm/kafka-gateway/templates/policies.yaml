@@ -1,0 +1,25 @@
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: {{ .Release.Name }}
+  labels: {{- include "gateway.labels" . | nindent 4 }}
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels: {{- include "gateway.labels" . | nindent 6 }}
+---
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: {{ .Release.Name }}
+  labels: {{- include "gateway.labels" . | nindent 4 }}
+spec:
+  podSelector:
+    matchLabels: {{- include "gateway.labels" . | nindent 6 }}
+  policyTypes: [Ingress]
+  ingress:
+    - ports: [{port: kafka}]
+    {{- with .Values.adminPeers }}
+    - ports: [{port: admin}]
+      from: {{ toJson . }}
+    {{- end }}

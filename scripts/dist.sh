@@ -1,0 +1,58 @@
+#!/usr/bin/env bash
+# Builds the release files in dist/: an archive for each platform, a Debian package for
+# each Linux platform, and their checksums.
+#
+#   VERSION    the version to build; default: what `git describe` prints
+#   PLATFORMS  default: linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
+set -euo pipefail
+cd "$(dirname "$0")/.."
+umask 022
+
+version=${VERSION:-$(git describe --tags --match 'v[0-9]*' --dirty 2>/dev/null || echo "0.0.0-$(git describe --always --dirty --exclude '*')")}
+version=${version#v}
+if [[ ! $version =~ ^[0-9]+\.[0-9]+\.[0-9]+([-+][0-9A-Za-z.+-]+)?$ ]]; then
+	echo "VERSION must look like 1.2.3 or 1.2.3-rc.1, not \"$version\"" >&2
+	exit 1
+fi
+
+work=$(mktemp -d)
+trap 'rm -rf "$work"' EXIT
+rm -rf dist
+mkdir dist
+
+# debian BINARY ARCH builds a Debian package.
+debian() {
+	local root=$work/deb-$2
+	install -D -m 755 "$1" "$root/usr/bin/kafka-gateway"
+	install -D -m 644 deploy/debian/kafka-gateway.service "$root/usr/lib/systemd/system/kafka-gateway.service"
+	install -D -m 640 deploy/debian/config.yaml "$root/etc/kafka-gateway/config.yaml"
+	install -D -m 644 -t "$root/usr/share/doc/kafka-gateway" README.md LICENSE config.example.yaml
+	install -D -m 755 -t "$root/DEBIAN" deploy/debian/{postinst,prerm,postrm}
+	echo /etc/kafka-gateway/config.yaml >"$root/DEBIAN/conffiles"
+	# Debian sorts 1.2.3~rc.1 before 1.2.3, and 1.2.3+4.gabcdef (four commits later) after it.
+	local debian_version
+	debian_version=$(sed -E 's/-([0-9]+-g[0-9a-f]+)/+\1/; s/^([0-9.]+)-/\1~/; s/-/./g' <<<"$version")
+	sed "s/@VERSION@/$debian_version/; s/@ARCH@/$2/" deploy/debian/control >"$root/DEBIAN/control"
+	dpkg-deb --root-owner-group -Zgzip --build "$root" "dist/kafka-gateway_${version}_$2.deb" >/dev/null
+}
+
+for platform in ${PLATFORMS:-linux/amd64 linux/arm64 darwin/amd64 darwin/arm64}; do
+	os=${platform%/*} arch=${platform#*/}
+	name=kafka-gateway_${version}_${os}_$arch
+	CGO_ENABLED=0 GOOS=$os GOARCH=$arch "${GO:-go}" build -trimpath \
+		-ldflags "-s -w -X github.com/iggykafka/gateway/app.version=v$version" \
+		-o "$work/$name/kafka-gateway" ./app/kafka-gateway
+	cp README.md LICENSE config.example.yaml "$work/$name"
+	tar -C "$work" -czf "dist/$name.tar.gz" "$name"
+	if [ "$os" != linux ]; then
+		continue
+	elif command -v dpkg-deb >/dev/null; then
+		debian "$work/$name/kafka-gateway" "$arch"
+	else
+		echo "not built: the Debian package for $arch needs dpkg-deb" >&2
+	fi
+done
+
+cd dist
+if command -v sha256sum >/dev/null; then sha256sum kafka-gateway_*; else shasum -a 256 kafka-gateway_*; fi >SHA256SUMS
+ls
