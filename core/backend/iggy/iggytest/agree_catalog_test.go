@@ -74,7 +74,7 @@ func TestAgreeTopics(t *testing.T) {
 		require.EqualValues(t, uint64(unlimited), le.Uint64(second[25:]), "the default size")
 		require.Equal(t, append(got[:52:52], second...), p.ok(wiretest.GetTopics, names("s")))
 		require.Equal(t, append(got[:52:52], second...), p.ok(wiretest.GetStream, names("s"))[34:])
-		p.refused(3007, wiretest.SendMessages, wiretest.SendBody("s", "u", 0, messages("a")...))
+		p.refused(missingOnSend(server, 3007), wiretest.SendMessages, wiretest.SendBody("s", "u", 0, messages("a")...))
 		p.refused(2010, wiretest.DeleteTopic, names("s", "x"))
 		p.refused(1009, wiretest.DeleteTopic, names("x", "t"))
 		p.ok(wiretest.DeleteTopic, names("s", "t"))
@@ -114,7 +114,7 @@ func TestAgreeTopicAgain(t *testing.T) {
 		p.send("a", "b")
 		first := describe(p.ok(wiretest.GetTopic, names("s", "t")))
 		p.ok(wiretest.DeleteTopic, names("s", "t"))
-		p.refused(2010, wiretest.SendMessages, wiretest.SendBody("s", "t", 0, messages("a")...))
+		p.refused(missingOnSend(server, 2010), wiretest.SendMessages, wiretest.SendBody("s", "t", 0, messages("a")...))
 		p.ok(wiretest.DeleteTopic, names("s", "u"))
 		again := describe(p.ok(wiretest.CreateTopic, createTopic("s", "w", 1, never, unlimited)))
 		require.EqualValues(t, 1, again.id, "the id that became free last")
@@ -183,10 +183,19 @@ func TestAgreePartitions(t *testing.T) {
 		has(3)
 		p.ok(wiretest.DeletePartitions, count("s", "t", 2))
 		has(1)
-		p.refused(3007, wiretest.SendMessages, wiretest.SendBody("s", "t", 1, messages("a")...))
+		p.refused(missingOnSend(server, 3007), wiretest.SendMessages, wiretest.SendBody("s", "t", 1, messages("a")...))
 		p.ok(wiretest.CreatePartitions, count("s", "t", 2))
 		found := wiretest.ParsePolled(p.ok(wiretest.PollMessages, wiretest.PollBody("s", "t", 2, wiretest.ByOffset, 0, 9)))
 		require.Empty(t, found.Messages, "partitions that are made again are empty")
 		p.polled(wiretest.ByOffset, 0, 9, 0, 0)
 	})
+}
+
+// missingOnSend returns the code for a send to a missing topic or partition. Server 0.9
+// has one code for both.
+func missingOnSend(server iggytest.Server, on08 uint32) uint32 {
+	if iggytest.VersionOf(server) == iggytest.V08 {
+		return on08
+	}
+	return 20
 }
