@@ -70,13 +70,6 @@ func newFakes(t testing.TB, prepare ...func(*fakes)) *fakes {
 	return f
 }
 
-// restart closes the store and starts another one.
-func (f *fakes) restart() {
-	f.Helper()
-	require.NoError(f, f.Store.Close())
-	f.start()
-}
-
 func (f *fakes) create(name string, partitions int32, configs ...string) backend.Topic {
 	f.Helper()
 	overrides := map[string]string{}
