@@ -111,7 +111,7 @@ func (v *View) Read(ctx context.Context, r backend.Read) ([]byte, backend.Bounds
 		if len(out)+len(encoded) > r.MaxBytes && (len(out) > 0 || !r.AtLeastOne) {
 			return false
 		}
-		out = append(binary.BigEndian.AppendUint64(out, uint64(base)), encoded[8:]...)
+		out = append(binary.BigEndian.AppendUint64(out, uint64(base)), encoded[8:]...) // #nosec G115 -- offsets are never negative
 		return true
 	})
 	return out, s.Bounds, err

@@ -59,21 +59,21 @@ func (e *entry) encodable() bool {
 func (e *entry) appendKey(b []byte) []byte {
 	b = binary.BigEndian.AppendUint16(b, keyVersion)
 	b = appendString(appendString(b, e.group), e.topic)
-	return binary.BigEndian.AppendUint32(b, uint32(e.partition.Index))
+	return binary.BigEndian.AppendUint32(b, uint32(e.partition.Index)) // #nosec G115 -- the bits of a signed field
 }
 
 func (e *entry) appendValue(b []byte) []byte {
 	b = binary.BigEndian.AppendUint16(b, valueVersion)
-	b = binary.BigEndian.AppendUint64(b, uint64(e.offset.Offset))
-	b = binary.BigEndian.AppendUint32(b, uint32(e.offset.LeaderEpoch))
+	b = binary.BigEndian.AppendUint64(b, uint64(e.offset.Offset))      // #nosec G115 -- the bits of a signed field
+	b = binary.BigEndian.AppendUint32(b, uint32(e.offset.LeaderEpoch)) // #nosec G115 -- the bits of a signed field
 	b = appendString(b, e.offset.Metadata)
-	return binary.BigEndian.AppendUint64(b, uint64(e.millis()))
+	return binary.BigEndian.AppendUint64(b, uint64(e.millis())) // #nosec G115 -- millis is never negative
 }
 
 func (e *entry) millis() int64 { return max(e.offset.CommitTime.UnixMilli(), 0) }
 
 func appendString(b []byte, s string) []byte {
-	return append(binary.BigEndian.AppendUint16(b, uint16(len(s))), s...)
+	return append(binary.BigEndian.AppendUint16(b, uint16(len(s))), s...) // #nosec G115 -- encodable checks the length
 }
 
 // encodeBatch returns a batch that covers span offsets from base. The entries take the last
@@ -91,12 +91,12 @@ func encodeBatch(base int64, span int, entries []entry) []byte {
 	for i := range entries {
 		e := &entries[i]
 		key = e.appendKey(key[:0])
-		r := record.Record{OffsetDelta: int32(span - len(entries) + i), TimestampDelta: e.millis() - start.BaseTimestamp, Key: key}
+		r := record.Record{OffsetDelta: int32(span - len(entries) + i), TimestampDelta: e.millis() - start.BaseTimestamp, Key: key} // #nosec G115 -- a batch spans at most one page
 		if !e.tombstone {
 			value = e.appendValue(value[:0])
 			r.Value = value
 		}
 		builder.Add(&r)
 	}
-	return builder.Finish(int32(span - 1))
+	return builder.Finish(int32(span - 1)) // #nosec G115 -- a batch spans at most one page
 }
