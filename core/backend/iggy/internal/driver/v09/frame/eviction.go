@@ -19,6 +19,7 @@ const (
 	MalformedLogin       Reason = 15
 )
 
+// #nosec G101 -- descriptions of errors, not credentials
 var reasons = map[Reason]string{
 	1:                    "no session",
 	7:                    "session superseded",
