@@ -153,10 +153,16 @@ func (f *fixture) log(p transaction.Partition) (log string) {
 
 func TestWritesPerCommit(t *testing.T) {
 	run(t, func(f *fixture) {
-		var operations []string
+		recorded := make(chan string, 100)
+		operations := func() (all []string) {
+			for len(recorded) > 0 {
+				all = append(all, <-recorded)
+			}
+			return all
+		}
 		f.store.Intercept(func(operation string, apply func()) error {
 			if operation != "open" { // a periodic read
-				operations = append(operations, operation)
+				recorded <- operation
 			}
 			apply()
 			return nil
@@ -166,9 +172,9 @@ func TestWritesPerCommit(t *testing.T) {
 			f.ok(f.write(p0))
 			f.ok(f.end(true, true))
 		}
-		require.Equal(f, "save save marker save save marker", strings.Join(operations, " "))
+		require.Equal(f, "save save marker save save marker", strings.Join(operations(), " "))
 		f.wait(time.Hour)
-		require.Equal(f, []string{"save"}, operations[6:], "the last completion is saved once")
+		require.Equal(f, []string{"save"}, operations(), "the last completion is saved once")
 	})
 }
 
