@@ -188,7 +188,7 @@ func (s *Server) deletePartitions(_ *conn, body *reader) (uint32, []byte) {
 	if body.failed != 0 {
 		return body.failed, nil
 	}
-	if count == 0 {
+	if count == 0 || s.is09() && count > maxPartitions {
 		return errTooManyPartitions, nil
 	}
 	_, t, status := s.find(streamID, topicID)
