@@ -57,6 +57,23 @@ func Healthy(ctx context.Context, b Backend) error {
 	return err
 }
 
+// WatchCallbacks is the optional capability to report which watched partition has changed.
+// With it, a fetch session reads only the partitions that changed. Without it, every fetch
+// checks all partitions of its session.
+//
+// A session watches each of its partitions separately, and also between fetches.
+type WatchCallbacks interface {
+	// OnChange makes the backend call changed whenever it signals grown, the channel that
+	// Logs.Watch returned for p alone. The calls end when that watch is stopped. Besides the
+	// events of Watch, the backend should signal a new log start offset and a failed partition.
+	//
+	// OnChange returns false if grown is not the backend's own channel for p, as when a
+	// wrapper implements Watch itself. It does no I/O.
+	//
+	// changed may run with the backend's locks held. It must not block or call the backend.
+	OnChange(p Partition, grown <-chan struct{}, changed func()) bool
+}
+
 // LeaderEpochs is the optional capability to tell consumers where a log diverged
 // from what they have read (KIP-101, KIP-320). Without it, every epoch is 0.
 //

@@ -70,6 +70,7 @@ func Conform(t *testing.T, open func(t testing.TB) Setup) {
 		{"append time", logAppendTime},
 		{"watch", watch},
 		{"watch sees a topic go", watchDelete},
+		{"a watch calls back", watchCallbacks},
 		{"committed offsets", offsets},
 		{"offsets of many groups", offsetGroups},
 		{"offsets go with their topic", offsetsOfDeleted},

@@ -56,3 +56,32 @@ func watchDelete(h *harness) {
 	_, err := h.Backend.Bounds(h.Context(), p)
 	require.ErrorIs(h, err, backend.ErrUnknownTopic)
 }
+
+func watchCallbacks(h *harness) {
+	callbacks, ok := backend.As[backend.WatchCallbacks](h.Backend)
+	if !ok {
+		return
+	}
+	topic := h.create("t", 1)
+	p := backend.Partition{Topic: topic.ID}
+	changed := make(chan struct{}, 1)
+	note := func() {
+		select {
+		case changed <- struct{}{}:
+		default:
+		}
+	}
+	require.False(h, callbacks.OnChange(p, make(chan struct{}), note), "a channel that is not the backend's")
+	grown, stop := h.Backend.Watch([]backend.Partition{p})
+	defer stop()
+	if !callbacks.OnChange(p, grown, note) {
+		return // a wrapper implements Watch itself
+	}
+	// Nobody receives from grown, so it stays full.
+	for range 2 {
+		h.store(p, recordtest.Values("x"))
+		wait(h, changed, "an append")
+	}
+	require.NoError(h, h.Backend.DeleteTopic(h.Context(), topic.ID))
+	wait(h, changed, "the topic is gone")
+}

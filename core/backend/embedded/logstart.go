@@ -108,6 +108,7 @@ func (p *partition) cutFront(n int) (old []*segment) {
 		first = p.segments[0].base
 	}
 	p.start = max(p.start, first)
+	p.watchers.Wake() // fetch sessions report the new start
 	// What lies below the first segment is not on the disk any more, and missed
 	// by nobody.
 	p.durable = max(p.durable, first)

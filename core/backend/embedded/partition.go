@@ -142,6 +142,16 @@ func (s *Store) Watch(ps []backend.Partition) (<-chan struct{}, func()) {
 	}
 }
 
+// OnChange implements backend.WatchCallbacks.
+func (s *Store) OnChange(id backend.Partition, grown <-chan struct{}, changed func()) bool {
+	if s.enter() != nil {
+		return false
+	}
+	defer s.life.RUnlock()
+	p, err := s.partition(id)
+	return err == nil && p.watchers.OnWake(grown, changed)
+}
+
 // Bounds implements backend.Logs.
 func (s *Store) Bounds(_ context.Context, id backend.Partition) (backend.Bounds, error) {
 	if err := s.enter(); err != nil {

@@ -26,26 +26,47 @@ func (w Watcher) Wake() {
 // concurrent use.
 type List struct {
 	mu  sync.Mutex
-	all []Watcher
+	all []entry
+}
+
+type entry struct {
+	watcher Watcher
+	onWake  func() // may be nil
 }
 
 // Add puts a watcher on the list. One that is added twice is removed twice.
 func (l *List) Add(w Watcher) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.all = append(l.all, w)
+	l.all = append(l.all, entry{watcher: w})
+}
+
+// OnWake makes Wake call f for a watcher, until that is removed. It reports whether the
+// watcher is on the list. f runs with the list locked.
+func (l *List) OnWake(w <-chan struct{}, f func()) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	i := l.index(w)
+	if i >= 0 {
+		l.all[i].onWake = f
+	}
+	return i >= 0
+}
+
+func (l *List) index(w <-chan struct{}) int {
+	return slices.IndexFunc(l.all, func(e entry) bool { return (chan struct{})(e.watcher) == w })
 }
 
 // Remove takes a watcher off the list; it need not be there.
 func (l *List) Remove(w Watcher) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	i := slices.Index(l.all, w)
+	i := l.index(w)
 	if i < 0 {
 		return
 	}
 	last := len(l.all) - 1
-	l.all[i], l.all[last] = l.all[last], nil
+	l.all[i], l.all[last] = l.all[last], entry{}
 	l.all = l.all[:last]
 }
 
@@ -60,7 +81,10 @@ func (l *List) Len() int {
 func (l *List) Wake() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	for _, w := range l.all {
-		w.Wake()
+	for _, e := range l.all {
+		e.watcher.Wake()
+		if e.onWake != nil {
+			e.onWake()
+		}
 	}
 }

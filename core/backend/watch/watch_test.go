@@ -58,3 +58,19 @@ func TestTogether(t *testing.T) {
 	work.Wait()
 	require.Zero(t, l.Len())
 }
+
+func TestOnWake(t *testing.T) {
+	t.Parallel()
+	var l List
+	w, calls := New(), 0
+	require.False(t, l.OnWake(w, func() { calls++ }), "not on the list")
+	l.Add(New())
+	l.Add(w)
+	require.True(t, l.OnWake(w, func() { calls++ }))
+	l.Wake()
+	l.Wake()
+	require.Equal(t, 2, calls, "also when the channel is full")
+	l.Remove(w)
+	l.Wake()
+	require.Equal(t, 2, calls)
+}
