@@ -13,10 +13,10 @@ type fields struct {
 	nullKey        bool
 }
 
-// record reads one record; one longer than limit is refused before its content
-// is looked at. Lengths inside it are held against its own length, so that
-// whatever they say no more than that is read.
-func (s *source) record(limit int32) (fields, error) {
+// streamedRecord reads one record field by field, and says what is wrong with an
+// invalid one. One longer than limit is refused before its content is read. Lengths
+// inside it are checked against its own length, so no more than that is read.
+func (s *source) streamedRecord(limit int32) (fields, error) {
 	var f fields
 	size, err := s.int32()
 	if err != nil {
@@ -100,8 +100,10 @@ func (b Batch) walk(ctx context.Context, limit int32, visit func(index int32, f 
 		s = &d.source
 	}
 	for i := range b.Count {
-		f, err := s.record(limit)
-		if err != nil {
+		f, length := plainRecord(s.buf)
+		if length > 0 && f.size <= limit {
+			s.buf = s.buf[length:]
+		} else if f, err = s.streamedRecord(limit); err != nil {
 			return err
 		}
 		if more, err := visit(i, f); !more || err != nil {

@@ -1,0 +1,48 @@
+package record
+
+// maxShortVarint is the most bytes of a varint that shortVarint reads. Their 28 bits
+// fit an int32.
+const maxShortVarint = 4
+
+// plainRecord parses the record at the start of b, and returns its length with the
+// prefix. It is the fast path of a walk, and returns a length of 0 for a record
+// that is invalid, does not lie wholly in b, or has a long varint.
+func plainRecord(b []byte) (f fields, length int) {
+	size, at := shortVarint(b, 0)
+	end := at + size
+	if size <= 0 || end > len(b) {
+		return f, 0
+	}
+	b = b[:end]
+	timestampDelta, at := shortVarint(b, at+1) // after the attributes
+	offsetDelta, at := shortVarint(b, at)
+	key, at := shortVarint(b, at)
+	value, at := shortVarint(b, at+max(key, 0))
+	headers, at := shortVarint(b, at+max(value, 0))
+	for ; headers > 0 && at < end; headers-- {
+		var name int
+		if name, at = shortVarint(b, at); name < 0 {
+			return f, 0
+		}
+		value, at = shortVarint(b, at+name)
+		at += max(value, 0)
+	}
+	if headers != 0 || at != end {
+		return f, 0
+	}
+	return fields{timestampDelta: int64(timestampDelta), offsetDelta: int32(offsetDelta), size: int32(size), nullKey: key < 0}, end
+}
+
+// shortVarint reads the zigzag varint at b[at] and returns the position after it. If
+// there is none, that position is beyond len(b), so that all further reads fail too.
+func shortVarint(b []byte, at int) (v, next int) {
+	for shift := 0; at < len(b) && shift < 7*maxShortVarint; shift += 7 {
+		c := b[at]
+		at++
+		v |= int(c&0x7f) << shift
+		if c < 0x80 {
+			return v>>1 ^ -(v & 1), at
+		}
+	}
+	return 0, len(b) + 1
+}
