@@ -14,8 +14,9 @@
 // # Memory
 //
 // A length prefix reserves nothing. The buffer of a frame grows as its bytes
-// arrive, and is never larger than twice what has arrived and 64 KiB more. What
-// it holds is charged to the request's lease; it is given back by
+// arrive, and is never larger than twice what has arrived and 64 KiB more. The
+// previous large frame counts as arrived if it ended within the last second. What
+// a buffer holds is charged to the request's lease; it is given back by
 // [Frame.Release], so that a connection between requests owns [ReadAhead] bytes
 // and nothing else.
 package wire

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"time"
 
 	"github.com/iggykafka/gateway/core/guard"
 )
@@ -20,6 +21,8 @@ const (
 	// firstStep is the room that a frame gets once it has outgrown the
 	// reader's buffer.
 	firstStep = 64 << 10
+	// streamGap is the longest pause after which a large frame still counts for the next one.
+	streamGap = time.Second
 )
 
 // Reader cuts a stream into frames. It is not safe for concurrent use.
@@ -29,6 +32,9 @@ type Reader struct {
 	max  int
 	buf  []byte // the unread bytes are buf[r:w]
 	r, w int
+
+	lastSize int       // of the last large frame
+	lastAt   time.Time // when it was complete
 }
 
 // NewReader returns a Reader of src. It refuses frames of more than maxFrame
@@ -119,7 +125,8 @@ func (r *Reader) Frame(ctx context.Context, size int, lease *guard.Lease) (Frame
 // large reads a frame that does not fit the reader's buffer into a lent one.
 // Nothing is lent before the reader's own buffer is full, and the whole not
 // before half of it has come: what comes first waits in parts, so that half of
-// a frame is copied, once.
+// a frame is copied, once. A large frame that came just before counts towards that
+// half, so a stream of similar frames is not copied at all.
 func (r *Reader) large(ctx context.Context, f *Frame, size int, lease *guard.Lease) error {
 	if err := r.need(len(r.buf)); err != nil {
 		return err
@@ -132,9 +139,12 @@ func (r *Reader) large(ctx context.Context, f *Frame, size int, lease *guard.Lea
 			r.pool.Put(part)
 		}
 	}()
-	have := 0
-	for size > 2*have+firstStep {
-		room := min(max(firstStep, have), (size-firstStep+1)/2-have)
+	have, due := 0, (size-firstStep+1)/2 // bytes that must come before the whole is lent
+	if time.Since(r.lastAt) <= streamGap {
+		due -= r.lastSize
+	}
+	for have < due {
+		room := min(max(firstStep, have), due-have)
 		if err := lease.Reserve(ctx, int64(room)); err != nil {
 			return err
 		}
@@ -155,7 +165,9 @@ func (r *Reader) large(ctx context.Context, f *Frame, size int, lease *guard.Lea
 	for _, part := range parts {
 		at += copy(f.Payload[at:], part.B)
 	}
-	return r.fill(f.Payload[at:])
+	err := r.fill(f.Payload[at:])
+	r.lastSize, r.lastAt = size, time.Now()
+	return err
 }
 
 // fill reads all of p.

@@ -8,6 +8,7 @@ import (
 	"io"
 	"testing"
 	"testing/iotest"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -190,6 +191,33 @@ func TestGrowth(t *testing.T) {
 		got, err := next(r, new(guard.Lease))
 		require.NoError(t, err)
 		require.True(t, bytes.Equal(payload, got))
+	}
+}
+
+// A client that stalls after the start of a frame holds memory only in proportion to
+// the frame that it sent just before.
+func TestRecentFrameCountsAsArrived(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		before int
+		pause  time.Duration
+		held   int64
+	}{
+		"a similar frame": {500_000, streamGap, 1_000_000},
+		"a smaller frame": {400_000, 0, firstStep},
+		"long ago":        {1_000_000, streamGap + 1, firstStep},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			stream := framed(pattern(c.before), pattern(1_000_000))
+			r := NewReader(bytes.NewReader(stream[:c.before+2*ReadAhead]), new(Pool), testMax)
+			_, err := next(r, new(guard.Lease))
+			require.NoError(t, err)
+			time.Sleep(c.pause)
+			lease := guard.NewBudget(1<<30, 0, 0).Lease()
+			_, err = next(r, &lease)
+			require.ErrorIs(t, err, io.ErrUnexpectedEOF)
+			require.Equal(t, c.held, lease.Held(), name)
+		})
 	}
 }
 
