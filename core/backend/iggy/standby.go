@@ -55,7 +55,7 @@ func (s *Store) beginTerm(ctx context.Context) error {
 	case last < 0 || last >= math.MaxUint32:
 		return fmt.Errorf("%w: journal key %q is corrupt", backend.ErrStorage, metastore.KeyTerm)
 	}
-	s.term = fence.NewTerm(uint32(last+1), s.timedLease() > 0)
+	s.term = fence.NewTerm(s.clusterID, uint32(last+1), s.timedLease() > 0)
 	return retry(ctx, func() error {
 		return s.meta.Commit(ctx, []journal.Change{metastore.SetNumber(metastore.KeyTerm, last+1)})
 	})

@@ -148,6 +148,10 @@ func (s *Store) open(ctx context.Context) (err error) {
 	if s.meta, err = metastore.Open(s.journal, s.opts.commitTimeout); err != nil {
 		return s.journalError(err)
 	}
+	_, usedBefore := s.meta.Get(metastore.KeyCluster)
+	if err := retry(ctx, func() (err error) { s.clusterID, err = s.meta.ClusterID(ctx); return err }); err != nil {
+		return s.journalError(err)
+	}
 	if err := s.beginTerm(ctx); err != nil {
 		return s.journalError(err)
 	}
@@ -155,7 +159,7 @@ func (s *Store) open(ctx context.Context) (err error) {
 	if err := s.registerMetrics(); err != nil {
 		return fmt.Errorf("metrics of the Iggy backend: %w", err)
 	}
-	return s.load(ctx)
+	return s.load(ctx, usedBefore)
 }
 
 // assemble builds the parts that depend on the server and the journal.
@@ -178,12 +182,8 @@ func (s *Store) assemble() {
 	})
 }
 
-// load reads the cluster id and the topics, and begins a new leader epoch.
-func (s *Store) load(ctx context.Context) error {
-	_, usedBefore := s.meta.Get(metastore.KeyCluster)
-	if err := retry(ctx, func() (err error) { s.clusterID, err = s.meta.ClusterID(ctx); return err }); err != nil {
-		return s.journalError(err)
-	}
+// load reads the topics, and begins a new leader epoch if the journal was used before.
+func (s *Store) load(ctx context.Context, usedBefore bool) error {
 	var topics []uuid.UUID
 	if err := retry(ctx, func() (err error) { topics, err = s.catalog.Load(ctx, s.logs); return err }); err != nil {
 		return fmt.Errorf("iggy.stream: %s: %w", s.cfg.Stream, err)

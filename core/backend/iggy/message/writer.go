@@ -5,19 +5,31 @@ import (
 	"encoding/binary"
 )
 
-// headerWriter holds the writer epoch as a little-endian u64. It is the last user header.
+// headerWriter holds a Writer as two little-endian u64: the epoch, then the journal. It is the
+// last user header. Early versions wrote only the epoch.
 const headerWriter = "kafka.w"
 
 // writerSize is the size of that header.
-const writerSize = entryOverhead + len(headerWriter) + 8
+const writerSize = entryOverhead + len(headerWriter) + 16
 
-// writerPrefix is the header without its value.
-var writerPrefix = appendMark(nil, headerWriter, "12345678")[:writerSize-8]
+// writerPrefix and shortWriterPrefix are both forms of the header without their values.
+var (
+	writerPrefix      = appendMark(nil, headerWriter, "1234567812345678")[:writerSize-16]
+	shortWriterPrefix = appendMark(nil, headerWriter, "12345678")[:writerSize-16]
+)
 
-// WithWriterEpoch returns copies of messages that carry a writer epoch. The payloads are
+// Writer identifies the sender of a message.
+type Writer struct {
+	// Journal identifies the deployment. Epochs of different journals cannot be compared.
+	Journal uint64
+	Epoch   uint64
+}
+
+// WithWriterEpoch returns copies of messages that name their writer. The payloads are
 // shared. The messages must come from FromBatch with Limits.WriterEpoch.
-func WithWriterEpoch(messages []Message, epoch uint64) []Message {
-	header := binary.LittleEndian.AppendUint64(bytes.Clone(writerPrefix), epoch)
+func WithWriterEpoch(messages []Message, w Writer) []Message {
+	header := binary.LittleEndian.AppendUint64(bytes.Clone(writerPrefix), w.Epoch)
+	header = binary.LittleEndian.AppendUint64(header, w.Journal)
 	stamped := make([]Message, len(messages))
 	var memory arena
 	var before, after []byte // neighbours often have the same headers
@@ -32,38 +44,42 @@ func WithWriterEpoch(messages []Message, epoch uint64) []Message {
 	return stamped
 }
 
-// WrittenBefore reports whether a gateway wrote the message in a writer epoch below the given
-// one. It is false for a message without a writer epoch.
-func WrittenBefore(m *Message, epoch uint64) bool {
-	written, ok := trailingEpoch(m.UserHeaders)
-	return ok && written < epoch && endsWithWriter(m.UserHeaders) && FromGateway(m)
+// WrittenBefore reports whether a gateway of w's journal wrote the message in an earlier epoch.
+// It is false for a message without a writer epoch. A header without a journal matches any.
+func WrittenBefore(m *Message, w Writer) bool {
+	value := trailingWriter(m.UserHeaders)
+	if value == nil || binary.LittleEndian.Uint64(value) >= w.Epoch ||
+		len(value) == 16 && binary.LittleEndian.Uint64(value[8:]) != w.Journal {
+		return false
+	}
+	return endsWithEntry(m.UserHeaders, len(writerPrefix)+len(value)) && FromGateway(m)
 }
 
 // WithoutWriterEpoch returns the user headers that a message had before WithWriterEpoch.
 func WithoutWriterEpoch(m *Message) []byte {
-	if _, ok := trailingEpoch(m.UserHeaders); ok && endsWithWriter(m.UserHeaders) {
-		return m.UserHeaders[:len(m.UserHeaders)-writerSize]
+	value := trailingWriter(m.UserHeaders)
+	if size := len(writerPrefix) + len(value); value != nil && endsWithEntry(m.UserHeaders, size) {
+		return m.UserHeaders[:len(m.UserHeaders)-size]
 	}
 	return m.UserHeaders
 }
 
-// trailingEpoch reads the end of a block as the writer header, without parsing the block.
-// Those bytes may instead be part of a record's key or header.
-func trailingEpoch(block []byte) (epoch uint64, ok bool) {
-	if len(block) < writerSize {
-		return 0, false
+// trailingWriter reads the end of a block as the writer header, without parsing the block, and
+// returns its value or nil. Those bytes may instead be part of a record's key or header.
+func trailingWriter(block []byte) []byte {
+	if n := len(block) - 16; n > 0 && bytes.HasSuffix(block[:n], writerPrefix) {
+		return block[n:]
 	}
-	value, ok := bytes.CutPrefix(block[len(block)-writerSize:], writerPrefix)
-	if !ok {
-		return 0, false
+	if n := len(block) - 8; n > 0 && bytes.HasSuffix(block[:n], shortWriterPrefix) {
+		return block[n:]
 	}
-	return binary.LittleEndian.Uint64(value), true
+	return nil
 }
 
-// endsWithWriter reports whether a header begins where trailingEpoch reads.
-func endsWithWriter(block []byte) bool {
-	for ok := true; ok && len(block) > writerSize; {
+// endsWithEntry reports whether a header begins size bytes before the end of a block.
+func endsWithEntry(block []byte, size int) bool {
+	for ok := true; ok && len(block) > size; {
 		_, block, ok = cutEntry(block)
 	}
-	return len(block) == writerSize
+	return len(block) == size
 }

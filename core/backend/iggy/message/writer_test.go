@@ -10,8 +10,8 @@ import (
 
 func TestWriterEpoch(t *testing.T) {
 	t.Parallel()
-	// A header value that ends like a writer header of epoch 0.
-	lookalike := append(bytes.Clone(writerPrefix), make([]byte, 8)...)
+	// A header value that ends like a writer header of journal 0 and epoch 0.
+	lookalike := append(bytes.Clone(writerPrefix), make([]byte, 16)...)
 	records := []Record{
 		{Timestamp: 1, Value: []byte("plain")},
 		{Timestamp: 2, Value: []byte("plain too")},
@@ -25,12 +25,13 @@ func TestWriterEpoch(t *testing.T) {
 		require.NoError(t, err)
 		messages = append(messages, m)
 	}
-	for i, m := range WithWriterEpoch(messages, 7) {
-		require.False(t, WrittenBefore(&messages[i], 100), "message %d has no epoch", i)
+	for i, m := range WithWriterEpoch(messages, Writer{Journal: 3, Epoch: 7}) {
+		require.False(t, WrittenBefore(&messages[i], Writer{Epoch: 100}), "message %d has no epoch", i)
 		require.Equal(t, messages[i].UserHeaders, WithoutWriterEpoch(&messages[i]))
 
-		require.False(t, WrittenBefore(&m, 7))
-		require.True(t, WrittenBefore(&m, 8))
+		require.False(t, WrittenBefore(&m, Writer{Journal: 3, Epoch: 7}))
+		require.True(t, WrittenBefore(&m, Writer{Journal: 3, Epoch: 8}))
+		require.False(t, WrittenBefore(&m, Writer{Journal: 4, Epoch: 8}), "another deployment wrote it")
 		require.Equal(t, messages[i].UserHeaders, WithoutWriterEpoch(&m))
 		require.Len(t, m.UserHeaders, int(m.Header.UserHeaderLength))
 		var got Record
@@ -39,7 +40,15 @@ func TestWriterEpoch(t *testing.T) {
 	}
 
 	native := Message{UserHeaders: lookalike}
-	require.False(t, WrittenBefore(&native, 100), "a native client may use any header name")
+	require.False(t, WrittenBefore(&native, Writer{Epoch: 100}), "a native client may use any header name")
+}
+
+func TestWriterEpochWithoutJournal(t *testing.T) {
+	t.Parallel()
+	m := Message{UserHeaders: appendMark(bytes.Clone(plainBlock), headerWriter, "\x07\x00\x00\x00\x00\x00\x00\x00")}
+	require.False(t, WrittenBefore(&m, Writer{Journal: 3, Epoch: 7}))
+	require.True(t, WrittenBefore(&m, Writer{Journal: 3, Epoch: 8}))
+	require.Equal(t, plainBlock, WithoutWriterEpoch(&m))
 }
 
 // A record whose headers leave no room for the epoch goes into an envelope.
@@ -59,7 +68,7 @@ func TestWriterEpochFitsTheHeaderLimit(t *testing.T) {
 		}
 		m, err := e.encodeRecord(&r, RandomID())
 		require.NoError(t, err)
-		m = WithWriterEpoch([]Message{m}, 1)[0]
+		m = WithWriterEpoch([]Message{m}, Writer{Epoch: 1})[0]
 		require.LessOrEqual(t, len(m.UserHeaders), MaxUserHeaders)
 		require.Equal(t, size+writerSize <= MaxUserHeaders, string(m.Payload) == "v", "size %d", size)
 	}
@@ -67,11 +76,11 @@ func TestWriterEpochFitsTheHeaderLimit(t *testing.T) {
 
 func FuzzWrittenBefore(f *testing.F) {
 	f.Add(plainBlock)
-	f.Add(WithWriterEpoch([]Message{{UserHeaders: plainBlock}}, 1)[0].UserHeaders)
+	f.Add(WithWriterEpoch([]Message{{UserHeaders: plainBlock}}, Writer{Epoch: 1})[0].UserHeaders)
 	f.Fuzz(func(t *testing.T, block []byte) {
 		m := Message{UserHeaders: block}
-		if WrittenBefore(&m, 2) {
-			require.Len(t, WithoutWriterEpoch(&m), len(block)-writerSize)
+		if WrittenBefore(&m, Writer{Epoch: 2}) {
+			require.Contains(t, []int{writerSize, writerSize - 8}, len(block)-len(WithoutWriterEpoch(&m)))
 		}
 	})
 }

@@ -3,7 +3,8 @@
 // Iggy cannot reject a write because its sender is out of date. A gateway that was paused, or
 // a request that was in transit, can therefore add messages to a log at any later time. So
 // every message carries the epoch of its writer, and the journal holds a [List] of fences for
-// each partition. A message is void if it lies at or after a fence of a later epoch.
+// each partition. A message is void if it lies at or after a fence of a later epoch. It also
+// names its journal, because deployments that share a stream count their epochs separately.
 //
 // A fence is safe if it is at or after every message that a client has seen or had
 // acknowledged. [Guard] ensures that for a former owner: it passes on only those responses
@@ -11,6 +12,7 @@
 package fence
 
 import (
+	"crypto/sha256"
 	"encoding/binary"
 	"errors"
 	"math"
@@ -27,16 +29,18 @@ type Epoch uint64
 
 // Term issues the epochs of one owner of the journal. It is safe for concurrent use.
 type Term struct {
-	first  Epoch
-	issued atomic.Uint32
-	stamps bool
+	journal uint64
+	first   Epoch
+	issued  atomic.Uint32
+	stamps  bool
 }
 
-// NewTerm returns the term with a number, which must be above all earlier ones. An owner
-// without a timed lease must not stamp its messages, because its successor may take over while
-// it still acknowledges them. It still fences its predecessors.
-func NewTerm(number uint32, stamps bool) *Term {
-	return &Term{first: Epoch(number) << 32, stamps: stamps}
+// NewTerm returns a term of the journal that has the cluster id. Its number must be above all
+// earlier ones. An owner without a timed lease must not stamp its messages, because its successor
+// may take over while it still acknowledges them. It still fences its predecessors.
+func NewTerm(clusterID string, number uint32, stamps bool) *Term {
+	sum := sha256.Sum256([]byte(clusterID))
+	return &Term{journal: binary.LittleEndian.Uint64(sum[:]), first: Epoch(number) << 32, stamps: stamps}
 }
 
 // First returns the epoch in which the owner begins to write each partition.
@@ -77,20 +81,43 @@ func (l List) Add(f Fence, logStart int64) List {
 	return l[max(l.count(logStart)-1, 0):]
 }
 
+// Filter applies a partition's fences to the messages of their journal.
+type Filter struct {
+	List
+	journal uint64
+}
+
+// Filter returns the filter for a list of the term's journal. A nil term has only empty lists.
+func (t *Term) Filter(l List) Filter {
+	if t == nil {
+		return Filter{}
+	}
+	return Filter{l, t.journal}
+}
+
+// Stamp returns copies of messages that carry the epoch of the latest fence.
+func (f Filter) Stamp(messages []message.Message) []message.Message {
+	return message.WithWriterEpoch(messages, f.writer(f.Latest()))
+}
+
+func (f Filter) writer(of Fence) message.Writer {
+	return message.Writer{Journal: f.journal, Epoch: uint64(of.Epoch)}
+}
+
 // Voids reports whether a polled message is a late write.
-func (l List) Voids(m *message.Message) bool {
-	n := l.count(int64(m.Header.Offset))
-	return n > 0 && message.WrittenBefore(m, uint64(l[n-1].Epoch))
+func (f Filter) Voids(m *message.Message) bool {
+	n := f.count(int64(m.Header.Offset))
+	return n > 0 && message.WrittenBefore(m, f.writer(f.List[n-1]))
 }
 
 // Drop removes late writes from polled messages, in place.
-func (l List) Drop(messages []message.Message) []message.Message {
-	if len(l) == 0 {
+func (f Filter) Drop(messages []message.Message) []message.Message {
+	if len(f.List) == 0 {
 		return messages
 	}
 	kept := 0
 	for i := range messages {
-		if l.Voids(&messages[i]) {
+		if f.Voids(&messages[i]) {
 			continue
 		}
 		if kept < i {

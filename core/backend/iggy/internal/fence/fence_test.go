@@ -13,10 +13,12 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/message"
 )
 
+var term = NewTerm("cluster", 1, true)
+
 func written(t require.TestingT, epoch Epoch, offset int64) message.Message {
 	m, err := message.Encode(&message.Record{Timestamp: 1, Value: []byte("v")}, message.RandomID())
 	require.NoError(t, err)
-	m = message.WithWriterEpoch([]message.Message{m}, uint64(epoch))[0]
+	m = term.Filter(List{{Epoch: epoch}}).Stamp([]message.Message{m})[0]
 	m.Header.Offset = uint64(offset)
 	return m
 }
@@ -38,9 +40,9 @@ func TestListAgreesWithAllFences(t *testing.T) {
 		m := written(t, Epoch(rapid.IntRange(0, 9).Draw(t, "epoch")), start+rapid.Int64Range(0, 12).Draw(t, "at"))
 		void := false
 		for _, f := range all {
-			void = void || f.Offset <= int64(m.Header.Offset) && message.WrittenBefore(&m, uint64(f.Epoch))
+			void = void || f.Offset <= int64(m.Header.Offset) && message.WrittenBefore(&m, message.Writer{Journal: term.journal, Epoch: uint64(f.Epoch)})
 		}
-		require.Equal(t, void, list.Voids(&m))
+		require.Equal(t, void, term.Filter(list).Voids(&m))
 	})
 }
 
@@ -49,7 +51,9 @@ func TestDrop(t *testing.T) {
 	native := message.Message{Header: iggcon.MessageHeader{Offset: 3}}
 	polled := []message.Message{written(t, 1, 0), written(t, 1, 1), written(t, 2, 2), native, written(t, 1, 4)}
 	want := []message.Message{polled[0], polled[2], native}
-	require.Equal(t, want, List{{Epoch: 2, Offset: 1}}.Drop(polled))
+	list := List{{Epoch: 2, Offset: 1}}
+	require.Len(t, NewTerm("another cluster", 1, true).Filter(list).Drop(polled), len(polled))
+	require.Equal(t, want, term.Filter(list).Drop(polled))
 }
 
 func TestIdleLogKeepsOneFence(t *testing.T) {
@@ -68,7 +72,7 @@ func TestStoredFormat(t *testing.T) {
 
 	m := written(t, 1<<32+2, 0)
 	require.Equal(t, "\x02\x07\x00\x00\x00kafka.v\x01\x01\x00\x00\x00\x01"+
-		"\x02\x07\x00\x00\x00kafka.w\x01\x08\x00\x00\x00\x02\x00\x00\x00\x01\x00\x00\x00", string(m.UserHeaders))
+		"\x02\x07\x00\x00\x00kafka.w\x01\x10\x00\x00\x00\x02\x00\x00\x00\x01\x00\x00\x00\x16\x4c\xf1\xca\x83\x91\x53\x2e", string(m.UserHeaders))
 }
 
 func FuzzDecode(f *testing.F) {

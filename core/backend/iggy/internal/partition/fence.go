@@ -45,7 +45,7 @@ func (p *Partition) loadFences() {
 	p.fences.ready.Store(p.env.Term == nil)
 }
 
-func (p *Partition) fenceList() fence.List { return *p.fences.stored.Load() }
+func (p *Partition) fenceList() fence.Filter { return p.env.Term.Filter(*p.fences.stored.Load()) }
 
 // fencePredecessors makes sure that the partition has a fence of this term.
 func (p *Partition) fencePredecessors(ctx context.Context) error {
@@ -156,5 +156,5 @@ func (w *writer) withEpoch(messages []message.Message) []message.Message {
 	if !w.env.Term.Stamps() {
 		return messages
 	}
-	return message.WithWriterEpoch(messages, uint64(w.p.fenceList().Latest().Epoch))
+	return w.p.fenceList().Stamp(messages)
 }

@@ -165,7 +165,7 @@ func TestNoFencesWithoutTerm(t *testing.T) {
 	t.Parallel()
 	f := newWriterFakes(t, 1)
 	f.writes.each = func(messages []iggcon.IggyMessage) error {
-		require.False(t, message.WrittenBefore(&messages[0], 1<<63))
+		require.Equal(t, messages[0].UserHeaders, message.WithoutWriterEpoch(&messages[0]))
 		return nil
 	}
 	f.writes.fails(lostUnwritten)

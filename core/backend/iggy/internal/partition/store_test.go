@@ -119,7 +119,7 @@ func (f *fakes) start() {
 	topics := catalog.New(catalog.Deps{Server: server, Meta: meta, Names: names, Configs: configs, Guard: guard, Tasks: running, Log: f.opts.Log})
 	var term *fence.Term
 	if f.terms++; f.fenced {
-		term = fence.NewTerm(f.terms, true)
+		term = fence.NewTerm("cluster", f.terms, true)
 	}
 	logs := New(f.cfg.Config, Deps{
 		Server: server, Catalog: topics, Meta: meta, Cache: batchcache.New(f.cfg.CacheBytes), Epochs: &epochs.Topics{},
