@@ -109,26 +109,26 @@ const patience = 30 * time.Second
 
 // dial opens a raw connection: what a client library would add to a round trip
 // is not measured.
-func (t *target) dial() (*rawclient.Conn, error) {
+func (t *target) dial(ctx context.Context) (*conn, error) {
 	nc, err := net.DialTimeout("tcp", t.addr, patience)
 	if err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	setup, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	if t.access.tls != nil {
-		if nc, err = t.access.secure(ctx, nc, t.addr); err != nil {
+		if nc, err = t.access.secure(setup, nc, t.addr); err != nil {
 			return nil, err
 		}
 	}
 	c := rawclient.New(nc, "bench")
 	if t.access.login != nil {
-		if err := logIn(ctx, c, t.access.login, t.addr); err != nil {
+		if err := logIn(setup, c, t.access.login, t.addr); err != nil {
 			nc.Close()
 			return nil, err
 		}
 	}
-	return c, nil
+	return &conn{Conn: c, ctx: ctx}, nil
 }
 
 // logIn logs a raw connection in.

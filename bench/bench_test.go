@@ -23,10 +23,12 @@ func TestMeasurements(t *testing.T) {
 	o := options{
 		rounds: 1, bytes: 256 << 10, rate: 200, duration: 100 * time.Millisecond, requests: 50,
 		groups: 20, live: 5, idle: 20, members: []int{3}, sizes: []int{100, 64 << 10}, partition: 2, clients: 2, acks: []string{"0", "1", "all"}, batch: 1 << 20,
+		records: 1000, evict: 64 << 10, kinds: []string{libraryClient, preparedBatches}, active: 1,
 		good: 3, flood: 40, stall: 50 * time.Millisecond, attackers: attackersHere,
 	}
 	want := map[string][]string{
-		"throughput":   {"produce 100 B acks=0", "consume 100 B acks=all", "produce 64 KiB acks=1"},
+		"throughput":   {"produce 100 B acks=0", "consume 100 B acks=all", "produce 64 KiB acks=1", "produce 100 B acks=0 prepared", "consume 64 KiB acks=all prepared", "loopback copy"},
+		"readback":     {"consume zstd JSON"},
 		"latency":      {"end to end p50 at 200/s", "end to end p99.9 at 200/s"},
 		"cleaning":     {"end to end p99 at 200/s, while a log is compacted", "compacted meanwhile", "end to end p50 at 200/s, while records are deleted"},
 		"roundtrip":    {"round trip ApiVersions p50", "round trip Heartbeat p99", "round trip Fetch p50"},
@@ -38,8 +40,8 @@ func TestMeasurements(t *testing.T) {
 		"flood":        {"3 clients alone p99", "3 clients in the flood p99", "newcomers in the flood p99", "p99 in the flood to p99 alone", "p99 in the flood to p99 beside one", "connections: reset"},
 	}
 	for _, m := range measurements() {
-		if m.name == "converge" {
-			continue // see TestConverge
+		if m.name == "converge" || m.name == "sparse" {
+			continue // see TestConverge and TestSparse
 		}
 		if m.name == "startup" || m.name == "native" {
 			continue // need a program of their own; see TestStartup and TestIggy
@@ -84,7 +86,8 @@ func TestCompare(t *testing.T) {
 
 func TestArguments(t *testing.T) {
 	for _, args := range [][]string{{}, {"a", "b", "c"}, {"-only", "nonsense", "a"}, {"-no-such-flag"}, {"iggy://"},
-		{"iggy://127.0.0.1:1"}, {"-only", "roundtrip", "iggy://127.0.0.1:1"}, {"-only", "native", "127.0.0.1:1"}, {"-sizes", "0", "a"}, {"-clients", "4", "a"}} {
+		{"iggy://127.0.0.1:1"}, {"-only", "roundtrip", "iggy://127.0.0.1:1"}, {"-only", "native", "127.0.0.1:1"}, {"-sizes", "0", "a"}, {"-clients", "4", "a"},
+		{"-client", "java", "127.0.0.1:1"}, {"-acks", "2", "127.0.0.1:1"}, {"-active", "0", "127.0.0.1:1"}, {"-records", "0", "127.0.0.1:1"}} {
 		require.Errorf(t, run(t.Context(), args), "%v", args)
 	}
 	require.ErrorContains(t, run(t.Context(), []string{"-only", "startup", "127.0.0.1:1"}), "-start-a")

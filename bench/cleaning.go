@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"time"
@@ -19,18 +20,18 @@ const (
 // rest, while it compacts a log of the throughput measurement's size, and while
 // such a log is deleted from its start.
 func cleaning(ctx context.Context, t *target, o options, put sink) error {
-	topic, drop, err := freshTopic(ctx, t, 1)
+	topic, err := freshTopic(ctx, t, 1)
 	if err != nil {
 		return err
 	}
-	defer drop()
-	cl, err := t.client(kgo.DefaultProduceTopic(topic), kgo.ProducerLinger(5*time.Millisecond),
+	defer topic.drop(ctx)
+	cl, err := t.client(kgo.DefaultProduceTopic(topic.name), kgo.ProducerLinger(5*time.Millisecond),
 		kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.MaxBufferedRecords(100_000), kgo.MaxBufferedBytes(64<<20))
 	if err != nil {
 		return err
 	}
 	defer cl.Close()
-	c := &cleaned{target: t, topic: topic, client: cl, admin: kadm.NewClient(cl)}
+	c := &cleaned{topic: topic, producer: cl}
 	during := func(what string) error {
 		cpu, begin := t.cpu(), time.Now()
 		err := latency(ctx, t, o, func(figure, unit string, v float64) { put(figure+", "+what, unit, v) })
@@ -73,10 +74,8 @@ func cleaning(ctx context.Context, t *target, o options, put sink) error {
 
 // cleaned is a log that is cleaned.
 type cleaned struct {
-	*target
-	topic  string
-	client *kgo.Client
-	admin  *kadm.Client
+	*topic
+	producer *kgo.Client
 }
 
 // set changes configs, given as keys and values.
@@ -85,48 +84,29 @@ func (c *cleaned) set(ctx context.Context, pairs ...string) error {
 	for i := 0; i < len(pairs); i += 2 {
 		changes = append(changes, kadm.AlterConfig{Op: kadm.SetConfig, Name: pairs[i], Value: &pairs[i+1]})
 	}
-	done, err := c.admin.AlterTopicConfigs(ctx, changes, c.topic)
-	if err != nil {
-		return err
-	}
-	for _, d := range done {
-		if d.Err != nil {
-			return fmt.Errorf("alter configs of topic %s: %w", d.Name, d.Err)
+	return retry(ctx, func() error {
+		done, err := c.admin.AlterTopicConfigs(ctx, changes, c.name)
+		for _, d := range done {
+			if d.Err != nil {
+				return fmt.Errorf("alter configs of topic %s: %w", d.Name, d.Err)
+			}
 		}
-	}
-	return nil
+		return err
+	})
 }
 
 // fill writes so many bytes of records of 1 KiB under few keys.
 func (c *cleaned) fill(ctx context.Context, bytes int64) error {
 	value := make([]byte, 1<<10)
-	failed := make(chan error, 1)
-	for i := range bytes >> 10 {
-		key := fmt.Sprint("key-", i%cleanedKeys)
-		c.client.Produce(ctx, &kgo.Record{Key: []byte(key), Value: value}, func(_ *kgo.Record, err error) {
-			if err != nil {
-				select {
-				case failed <- err:
-				default:
-				}
-			}
-		})
-	}
-	if err := c.client.Flush(ctx); err != nil {
-		return err
-	}
-	select {
-	case err := <-failed:
-		return err
-	default:
-		return nil
-	}
+	return produceAll(ctx, c.producer, bytes>>10, func(i int64) *kgo.Record {
+		return &kgo.Record{Key: fmt.Append(nil, "key-", i%cleanedKeys), Value: value}
+	})
 }
 
 // size is what the log takes on the server's disk, or 0.
 func (c *cleaned) size(ctx context.Context) (n int64) {
 	var topics kadm.TopicsSet
-	topics.Add(c.topic, 0)
+	topics.Add(c.name, 0)
 	dirs, err := c.admin.DescribeAllLogDirs(ctx, topics)
 	if err != nil {
 		return 0
@@ -137,22 +117,24 @@ func (c *cleaned) size(ctx context.Context) (n int64) {
 
 // delete deletes the log part by part, spread over a time.
 func (c *cleaned) delete(ctx context.Context, over time.Duration) error {
-	starts, err := c.admin.ListStartOffsets(ctx, c.topic)
+	starts, err := c.offsets(ctx, c.admin.ListStartOffsets)
 	if err != nil {
 		return err
 	}
-	ends, err := c.admin.ListEndOffsets(ctx, c.topic)
+	ends, err := c.ends(ctx)
 	if err != nil {
 		return err
 	}
-	start, _ := starts.Lookup(c.topic, 0)
-	end, _ := ends.Lookup(c.topic, 0)
 	tick := time.NewTicker(max(over/deletions, time.Millisecond))
 	defer tick.Stop()
 	for i := int64(1); i <= deletions; i++ {
 		var to kadm.Offsets
-		to.Add(kadm.Offset{Topic: c.topic, At: start.Offset + (end.Offset-start.Offset)*i/deletions})
-		if _, err := c.admin.DeleteRecords(ctx, to); err != nil {
+		to.Add(kadm.Offset{Topic: c.name, At: starts[0] + (ends[0]-starts[0])*i/deletions})
+		err := retry(ctx, func() error {
+			deleted, err := c.admin.DeleteRecords(ctx, to)
+			return cmp.Or(err, deleted.Error())
+		})
+		if err != nil {
 			return err
 		}
 		select {

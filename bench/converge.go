@@ -7,12 +7,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"golang.org/x/sync/errgroup"
-
-	"github.com/iggykafka/gateway/internal/rawclient"
 )
 
 // partitionsPerMember sizes the topic of the converge measurement.
@@ -27,39 +24,28 @@ const (
 // converge starts the largest group of o.members with the consumer group protocol
 // (KIP-848). It measures the time and the server's CPU time until every member has
 // confirmed an equal share of the partitions.
-func converge(ctx context.Context, t *target, o options, put sink) (err error) {
+func converge(ctx context.Context, t *target, o options, put sink) error {
 	n := o.members[len(o.members)-1]
-	name := fmt.Sprintf("bench-converge-%d", time.Now().UnixNano())
-	cl, err := t.client()
+	topic, err := freshTopic(ctx, t, n*partitionsPerMember)
 	if err != nil {
 		return err
 	}
-	defer cl.Close()
-	admin := kadm.NewClient(cl)
-	admin.SetTimeoutMillis(int32(convergeTimeout.Milliseconds()))
-	if _, err := admin.CreateTopic(ctx, int32(n*partitionsPerMember), 1, nil, name); err != nil {
-		return fmt.Errorf("create topic: %w", err)
-	}
-	defer func() {
-		_, deleteErr := admin.DeleteTopic(ctx, name)
-		err = errors.Join(err, deleteErr)
-	}()
-	// This also makes a Kafka broker create its offsets topic.
-	if _, err := admin.FetchOffsets(ctx, name); err != nil && !errors.Is(err, kerr.GroupIDNotFound) {
-		return err
-	}
+	defer topic.drop(ctx)
+	name := topic.name // also of the group
 	members := make([]*consumerMember, n)
 	for i := range members {
-		c, err := t.dial()
+		c, err := t.dial(ctx)
 		if err != nil {
 			return err
 		}
 		defer c.Close()
-		members[i] = &consumerMember{Conn: c, group: name, id: fmt.Sprintf("member-%015d", i)}
+		members[i] = &consumerMember{conn: c, group: name, id: fmt.Sprintf("member-%015d", i)}
 	}
-	if err := t.awaitIdle(ctx); err != nil {
+	// This makes a new Kafka broker create its offsets topic before the measurement.
+	if _, err := members[0].Call(&kmsg.HeartbeatRequest{Group: name}); err != nil {
 		return err
 	}
+	t.awaitIdle(ctx)
 
 	begin, before := time.Now(), t.cpu()
 	if err := runConsumers(ctx, members); err != nil {
@@ -76,19 +62,6 @@ func converge(ctx context.Context, t *target, o options, put sink) (err error) {
 		}
 	}
 	return deleteGroups(ctx, t, []string{name})
-}
-
-// awaitIdle waits until the server uses less than a tenth of a core, so that the
-// creation of partitions does not count.
-func (t *target) awaitIdle(ctx context.Context) error {
-	const window = 500 * time.Millisecond
-	for begin := time.Now(); t.pid != 0 && time.Since(begin) < convergeTimeout; {
-		before := t.cpu()
-		if !wait(ctx, window) || t.cpu()-before < window/10 {
-			break
-		}
-	}
-	return ctx.Err()
 }
 
 // runConsumers runs the members until each has confirmed its share.
@@ -125,19 +98,9 @@ func runConsumers(ctx context.Context, members []*consumerMember) error {
 	return nil
 }
 
-// wait reports false if ctx ends first.
-func wait(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-time.After(d):
-		return true
-	case <-ctx.Done():
-		return false
-	}
-}
-
 // consumerMember speaks the consumer group protocol and fetches nothing.
 type consumerMember struct {
-	*rawclient.Conn
+	*conn
 	group, id string
 	epoch     int32
 	received  []kmsg.ConsumerGroupHeartbeatRequestTopic // an assignment to confirm, or nil

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"net/http"
 	"os"
 	"os/exec"
@@ -20,7 +21,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/iggykafka/gateway/core/record/recordtest"
-	"github.com/iggykafka/gateway/internal/rawclient"
 )
 
 const (
@@ -49,15 +49,15 @@ func flood(ctx context.Context, t *target, o options, put sink) error {
 	}
 	defer server.stop()
 	t.find()
-	topic, drop, err := freshTopic(ctx, t, 1)
+	topic, err := freshTopic(ctx, t, 1)
 	if err != nil {
 		return err
 	}
-	defer drop()
-	g := &goodClients{target: t, topic: topic}
+	defer topic.drop(ctx)
+	g := &goodClients{target: t, topic: topic.name}
 	defer g.close()
 	for range o.good {
-		if err := g.add(); err != nil {
+		if err := g.add(ctx); err != nil {
 			return err
 		}
 	}
@@ -151,11 +151,11 @@ func (g *goodClients) beside(ctx context.Context, o options) (waits, error) {
 type goodClients struct {
 	*target
 	topic string
-	conns []*rawclient.Conn
+	conns []*conn
 }
 
-func (g *goodClients) add() error {
-	c, err := g.dial()
+func (g *goodClients) add(ctx context.Context) error {
+	c, err := g.dial(ctx)
 	if err == nil {
 		g.conns = append(g.conns, c)
 	}
@@ -184,7 +184,7 @@ func (g *goodClients) work(ctx context.Context, d time.Duration) (w waits, err e
 	all.Wait()
 	w.requests, err = slices.Concat(took...), errors.Join(failed...)
 	if err == nil {
-		w.logins, err = paced(ctx, newcomers, 0, d, func(int) error { return g.comeAnew() })
+		w.logins, err = paced(ctx, newcomers, 0, d, func(int) error { return g.comeAnew(ctx) })
 	}
 	if err == nil && (len(w.requests) == 0 || len(w.logins) == 0) {
 		err = fmt.Errorf("-duration %v at %d requests per second sends no requests", d, goodRate)
@@ -194,23 +194,15 @@ func (g *goodClients) work(ctx context.Context, d time.Duration) (w waits, err e
 
 // paced does something so many times a second, and returns how long each took from when it was due, in milliseconds.
 func paced(ctx context.Context, rate int, offset, d time.Duration, do func(n int) error) (ms []float64, err error) {
-	gap := time.Second / time.Duration(rate)
-	begin := time.Now().Add(offset)
-	for n := 0; ctx.Err() == nil; n++ {
-		due := begin.Add(time.Duration(n) * gap)
-		if due.Sub(begin) >= d {
-			return ms, nil
-		}
-		time.Sleep(time.Until(due))
-		if err := do(n); err != nil {
-			return nil, err
-		}
+	err = atRate(ctx, time.Now().Add(offset), rate, int(math.Ceil(d.Seconds()*float64(rate))), func(n int, due time.Time) error {
+		err := do(n)
 		ms = append(ms, time.Since(due).Seconds()*1e3)
-	}
-	return nil, ctx.Err()
+		return err
+	})
+	return ms, err
 }
 
-func (g *goodClients) ask(c *rawclient.Conn, req kmsg.Request) error {
+func (g *goodClients) ask(c *conn, req kmsg.Request) error {
 	_ = c.SetDeadline(time.Now().Add(patience))
 	answer, err := c.Call(req)
 	if err != nil {
@@ -220,8 +212,8 @@ func (g *goodClients) ask(c *rawclient.Conn, req kmsg.Request) error {
 }
 
 // comeAnew connects, logs in and asks for something.
-func (g *goodClients) comeAnew() error {
-	c, err := g.dial()
+func (g *goodClients) comeAnew(ctx context.Context) error {
+	c, err := g.dial(ctx)
 	if err != nil {
 		return fmt.Errorf("new connection: %w", err)
 	}

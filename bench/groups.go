@@ -12,8 +12,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"golang.org/x/sync/errgroup"
-
-	"github.com/iggykafka/gateway/internal/rawclient"
 )
 
 const (
@@ -29,20 +27,20 @@ func manyGroups(ctx context.Context, t *target, o options, put sink) error {
 	}
 	members := make([]*member, len(ids))
 	begin := time.Now()
-	err := shared(ctx, t, len(ids), func(c *rawclient.Conn, i int) error {
-		members[i] = &member{Conn: c, group: ids[i]}
+	err := shared(ctx, t, len(ids), func(c *conn, i int) error {
+		members[i] = &member{conn: c, group: ids[i]}
 		return members[i].settle()
 	})
 	if err != nil {
 		return err
 	}
 	put(fmt.Sprintf("%d groups to Stable", o.groups), "s", time.Since(begin).Seconds())
-	if err := readGroups(t, o, ids, put); err != nil {
+	if err := readGroups(ctx, t, o, ids, put); err != nil {
 		return err
 	}
 	// The next round must not find these groups.
-	err = shared(ctx, t, len(ids), func(c *rawclient.Conn, i int) error {
-		members[i].Conn = c
+	err = shared(ctx, t, len(ids), func(c *conn, i int) error {
+		members[i].conn = c
 		return members[i].leave()
 	})
 	if err != nil {
@@ -52,12 +50,12 @@ func manyGroups(ctx context.Context, t *target, o options, put sink) error {
 }
 
 // shared runs a step for 0..n−1 over a few connections.
-func shared(ctx context.Context, t *target, n int, step func(c *rawclient.Conn, i int) error) error {
+func shared(ctx context.Context, t *target, n int, step func(c *conn, i int) error) error {
 	work, _ := errgroup.WithContext(ctx)
 	const connections = 16
 	for first := range connections {
 		work.Go(func() error {
-			c, err := t.dial()
+			c, err := t.dial(ctx)
 			if err != nil {
 				return err
 			}
@@ -74,8 +72,8 @@ func shared(ctx context.Context, t *target, n int, step func(c *rawclient.Conn, 
 }
 
 // readGroups measures ListGroups and DescribeGroups of all groups.
-func readGroups(t *target, o options, ids []string, put sink) error {
-	c, err := t.dial()
+func readGroups(ctx context.Context, t *target, o options, ids []string, put sink) error {
+	c, err := t.dial(ctx)
 	if err != nil {
 		return err
 	}
@@ -85,32 +83,36 @@ func readGroups(t *target, o options, ids []string, put sink) error {
 	describe := kmsg.NewPtrDescribeGroupsRequest()
 	describe.Version, describe.Groups = 5, ids
 	for _, req := range []kmsg.Request{list, describe} {
-		var ms []float64
-		for round := range readTimes {
-			begin := time.Now()
-			if err := c.Send(req); err != nil {
-				return err
-			}
-			frame, err := c.ReadFrame()
-			if err != nil {
-				return err
-			}
-			// Decoding is the client's work, and its garbage would be in the way
-			// of what follows: only the first answer is looked at.
-			if ms = append(ms, time.Since(begin).Seconds()*1e3); round > 0 {
-				continue
-			}
-			resp, err := c.Decode(req, frame)
-			if err != nil {
-				return err
-			}
-			if n := groupsIn(resp); n < len(ids) {
-				return fmt.Errorf("%s returned %d of %d groups", kmsg.NameForKey(req.Key()), n, len(ids))
-			}
+		resp, err := c.Call(req)
+		if err != nil {
+			return err
+		}
+		if n := groupsIn(resp); n < len(ids) {
+			return fmt.Errorf("%s returned %d of %d groups", kmsg.NameForKey(req.Key()), n, len(ids))
+		}
+		ms, err := timeResponses(ctx, c, req, readTimes)
+		if err != nil {
+			return err
 		}
 		put(fmt.Sprintf("%s of %d groups", kmsg.NameForKey(req.Key()), o.groups), "ms", median(ms))
 	}
 	return nil
+}
+
+// timeResponses repeats a request and returns the milliseconds until the last byte of each response.
+// It does not decode them: that is the client's work, and its garbage would disturb the next request.
+func timeResponses(ctx context.Context, c *conn, req kmsg.Request, times int) (ms []float64, err error) {
+	for range times {
+		begin := time.Now()
+		if err := cmp.Or(ctx.Err(), c.Send(req)); err != nil {
+			return nil, err
+		}
+		if _, err := c.ReadFrame(); err != nil {
+			return nil, err
+		}
+		ms = append(ms, time.Since(begin).Seconds()*1e3)
+	}
+	return ms, nil
 }
 
 // deleteGroups removes groups without members where the server keeps them, which
@@ -130,8 +132,15 @@ func deleteGroups(ctx context.Context, t *target, ids []string) error {
 			return nil
 		}
 	}
-	_, err = kadm.NewClient(cl).DeleteGroups(ctx, ids...)
-	return err
+	return retry(ctx, func() error {
+		deleted, err := kadm.NewClient(cl).DeleteGroups(ctx, ids...)
+		for _, group := range deleted {
+			if kerr.IsRetriable(group.Err) {
+				return group.Err
+			}
+		}
+		return err
+	})
 }
 
 // groupsIn counts the live groups in an answer.
@@ -158,12 +167,12 @@ func rebalance(ctx context.Context, t *target, o options, put sink) error {
 		group := fmt.Sprintf("bench-rebalance-%d", time.Now().UnixNano())
 		members := make([]*member, n)
 		for i := range members {
-			c, err := t.dial()
+			c, err := t.dial(ctx)
 			if err != nil {
 				return err
 			}
 			defer c.Close()
-			members[i] = &member{Conn: c, group: group}
+			members[i] = &member{conn: c, group: group}
 		}
 		begin := time.Now()
 		work, _ := errgroup.WithContext(ctx)
@@ -180,7 +189,7 @@ func rebalance(ctx context.Context, t *target, o options, put sink) error {
 
 // member is one consumer in its own words.
 type member struct {
-	*rawclient.Conn
+	*conn
 	group, id  string
 	generation int32 // that it is in
 	session    int32 // timeout in ms; 0: sessionMillis

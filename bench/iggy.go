@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -66,7 +67,7 @@ func (s *iggyServer) topic(partitions int) (name string, drop func(), err error)
 			return "", nil, errors.Join(err, c.Close())
 		}
 	}
-	name = fmt.Sprintf("bench-%d-%d", time.Now().UnixNano(), topicNumber.Add(1))
+	name = newTopicName()
 	_, err = c.CreateTopic(stream, name, uint32(partitions), iggcon.CompressionAlgorithmNone, iggcon.IggyExpiryNeverExpire, math.MaxUint64, nil)
 	if err != nil {
 		return "", nil, errors.Join(err, c.Close())
@@ -77,108 +78,53 @@ func (s *iggyServer) topic(partitions int) (name string, drop func(), err error)
 	}, nil
 }
 
-// throughput writes and reads as a Kafka client does: as many connections, each
-// with the partitions that are its own, and as many messages in a request as a
-// Kafka client puts in a batch.
-func (s *iggyServer) throughput(ctx context.Context, t *target, o options, size int, put sink) error {
-	topic, drop, err := s.topic(o.partition)
+// iggySDKClient uses Iggy's Go SDK, with as many messages in a request as a Kafka client puts in a batch.
+type iggySDKClient struct{}
+
+// sdkWorker handles each batch of the shares with do. A login blocks the server for tens of milliseconds, so it is part of the setup.
+func sdkWorker(t *target, w workload, shares []share, do func(*tcp.IggyTcpClient, span) error) (worker, error) {
+	c, err := t.iggy.dial()
 	if err != nil {
-		return err
+		return worker{}, err
 	}
-	defer drop()
-	// A login blocks the server for tens of milliseconds, so it is not timed.
-	conns := make([]*tcp.IggyTcpClient, o.clients)
-	for i := range conns {
-		if conns[i], err = s.dial(); err != nil {
-			return err
-		}
-		defer func() { _ = conns[i].Close() }()
-	}
-	n := min(o.bytes/int64(size), maxRecords)
-	mb := float64(n*int64(size)) / 1e6
-	for _, half := range []struct {
-		name string
-		run  func(*tcp.IggyTcpClient, []share, int, int) error
-	}{{"produce", sendMessages}, {"consume", pollMessages}} {
-		before, begin := t.cost(), time.Now()
-		err := each(o.clients, func(client int) error {
-			return half.run(conns[client], shares(topic, n, o, client), size, max(1, o.batch/size))
-		})
-		if err != nil {
-			return err
-		}
-		label := fmt.Sprintf("%s %s acks=all", half.name, bytesText(size))
-		put(label, "MB/s", mb/time.Since(begin).Seconds())
-		putCPU(t, before, mb, label, put)
-	}
-	return ctx.Err()
-}
-
-// share is what one client has to do with one partition.
-type share struct {
-	topic     iggcon.Identifier
-	partition uint32
-	messages  int64
-	done      int64
-}
-
-// shares divides n messages over the partitions and those over the clients.
-func shares(topic string, n int64, o options, client int) (out []share) {
-	for p := client; p < o.partition; p += o.clients {
-		one := share{topic: iggyName(topic), partition: uint32(p), messages: n / int64(o.partition)}
-		if int64(p) < n%int64(o.partition) {
-			one.messages++
-		}
-		out = append(out, one)
-	}
-	return out
-}
-
-// sendMessages sends to the partitions in turn.
-func sendMessages(c *tcp.IggyTcpClient, to []share, size, batch int) error {
-	payload := make([]byte, size)
-	for i := range payload {
-		payload[i] = byte(rand.Uint32())
-	}
-	messages := make([]iggcon.IggyMessage, batch)
-	return inTurn(to, func(s *share) error {
-		part := messages[:min(s.messages-s.done, int64(batch))]
-		for i := range part {
-			part[i] = iggcon.IggyMessage{Header: iggcon.NewMessageHeader(iggcon.MessageID{}, uint32(size), 0), Payload: payload}
-		}
-		s.done += int64(len(part))
-		return c.SendMessages(iggyName(iggyStream), s.topic, iggcon.PartitionId(s.partition), part)
-	})
-}
-
-// pollMessages polls the partitions in turn.
-func pollMessages(c *tcp.IggyTcpClient, from []share, _, batch int) error {
-	return inTurn(from, func(s *share) error {
-		polled, err := c.PollMessages(iggyName(iggyStream), s.topic, iggcon.DefaultConsumer(),
-			iggcon.OffsetPollingStrategy(uint64(s.done)), uint32(batch), false, &s.partition)
-		if err == nil && len(polled.Messages) == 0 {
-			err = fmt.Errorf("no message at offset %d of %d", s.done, s.messages)
-		}
-		if err == nil {
-			s.done += int64(len(polled.Messages))
-		}
-		return err
-	})
-}
-
-func inTurn(shares []share, do func(*share) error) error {
-	for left := true; left; {
-		left = false
-		for i := range shares {
-			if s := &shares[i]; s.done < s.messages {
-				left = true
-				if err := do(s); err != nil {
-					return err
-				}
+	spans := w.spans(shares)
+	return worker{close: func() { _ = c.Close() }, run: func(ctx context.Context) error {
+		for _, s := range spans {
+			if err := cmp.Or(do(c, s), ctx.Err()); err != nil {
+				return err
 			}
 		}
-	}
-	return nil
+		return nil
+	}}, nil
+}
+
+func (iggySDKClient) producer(_ context.Context, t *target, w workload, shares []share) (worker, error) {
+	payload := randomBytes(w.size)
+	var messages []iggcon.IggyMessage
+	return sdkWorker(t, w, shares, func(c *tcp.IggyTcpClient, s span) error {
+		messages = messages[:0]
+		for range s.records {
+			messages = append(messages, iggcon.IggyMessage{Header: iggcon.NewMessageHeader(iggcon.MessageID{}, uint32(w.size), 0), Payload: payload})
+		}
+		return c.SendMessages(iggyName(iggyStream), iggyName(w.topic), iggcon.PartitionId(uint32(s.partition)), messages)
+	})
+}
+
+func (iggySDKClient) consumer(_ context.Context, t *target, w workload, shares []share) (worker, error) {
+	return sdkWorker(t, w, shares, func(c *tcp.IggyTcpClient, s span) error {
+		for partition := uint32(s.partition); s.records > 0; {
+			polled, err := c.PollMessages(iggyName(iggyStream), iggyName(w.topic), iggcon.DefaultConsumer(),
+				iggcon.OffsetPollingStrategy(uint64(s.offset)), uint32(s.records), false, &partition)
+			if err != nil {
+				return err
+			}
+			if len(polled.Messages) == 0 {
+				return fmt.Errorf("no message at offset %d of partition %d", s.offset, partition)
+			}
+			s.offset, s.records = s.offset+int64(len(polled.Messages)), s.records-len(polled.Messages)
+		}
+		return nil
+	})
 }
 
 // native measures from a record's send by the SDK to its arrival at a Kafka
@@ -196,12 +142,12 @@ func native(ctx context.Context, t *target, o options, put sink) error {
 		return err
 	}
 	defer func() { _ = c.Close() }()
-	topic, drop, err := freshTopic(ctx, t, 1)
+	topic, err := freshTopic(ctx, t, 1)
 	if err != nil {
 		return err
 	}
-	defer drop()
-	consumer, err := t.client(kgo.ConsumeTopics(topic), kgo.FetchMaxWait(500*time.Millisecond))
+	defer topic.drop(ctx)
+	consumer, err := t.client(kgo.ConsumeTopics(topic.name), kgo.FetchMaxWait(fetchMaxWait))
 	if err != nil {
 		return err
 	}
@@ -217,7 +163,7 @@ func native(ctx context.Context, t *target, o options, put sink) error {
 		if err != nil {
 			return err
 		}
-		err = c.SendMessages(iggyName(o.stream), iggyName(topic), iggcon.PartitionId(0), []iggcon.IggyMessage{message})
+		err = c.SendMessages(iggyName(o.stream), iggyName(topic.name), iggcon.PartitionId(0), []iggcon.IggyMessage{message})
 		if err != nil {
 			return err
 		}

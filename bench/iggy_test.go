@@ -26,11 +26,11 @@ func TestAgainstTheSDK(t *testing.T) {
 	out := filepath.Join(t.TempDir(), "out.json")
 	require.NoError(t, run(t.Context(), []string{
 		"-only", "throughput", "-acks", "all", "-sizes", "1024,3000", "-bytes", "300000", "-batch", "20000", "-partitions", "3", "-clients", "2",
-		"-json", out, gateway, iggyAddress(server),
+		"-client", "library,prepared", "-json", out, gateway, iggyAddress(server),
 	}))
 	raw, err := os.ReadFile(out)
 	require.NoError(t, err)
-	for _, figure := range []string{"produce 1 KiB acks=all", "consume 3000 B acks=all"} {
+	for _, figure := range []string{"produce 1 KiB acks=all", "consume 3000 B acks=all", "consume 3000 B acks=all prepared"} {
 		require.Contains(t, string(raw), figure)
 	}
 	require.Contains(t, string(raw), "ratio_a_to_b")

@@ -8,8 +8,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"github.com/iggykafka/gateway/internal/rawclient"
 )
 
 const (
@@ -29,12 +27,12 @@ func keptGroups(ctx context.Context, t *target, o options, put sink) error {
 	}
 	defer func() { server.stop() }()
 	t.find()
-	topic, drop, err := freshTopic(ctx, t, keptPartitions)
+	topic, err := freshTopic(ctx, t, keptPartitions)
 	if err != nil {
 		return err
 	}
-	defer drop()
-	k := &kept{target: t, rest: o.rest, topic: topic, empty: o.groups, ids: make([]string, o.groups+o.live)}
+	defer topic.drop(ctx)
+	k := &kept{target: t, rest: o.rest, topic: topic.name, empty: o.groups, ids: make([]string, o.groups+o.live)}
 	stamp := time.Now().Unix()
 	for i := range k.ids {
 		k.ids[i] = fmt.Sprintf("bench-%d-%05d", stamp, i)
@@ -79,9 +77,9 @@ type kept struct {
 func (k *kept) fill(ctx context.Context, put sink) error {
 	before, begin := k.settled(k.rest), time.Now()
 	fresh := func(first, n int) error {
-		return shared(ctx, k.target, n, func(c *rawclient.Conn, i int) error {
+		return shared(ctx, k.target, n, func(c *conn, i int) error {
 			i += first
-			m := &member{Conn: c, group: k.ids[i], session: keptMillis}
+			m := &member{conn: c, group: k.ids[i], session: keptMillis}
 			k.members[i] = m
 			if err := errors.Join(m.settle(), m.commit(k.topic, int64(i))); err != nil || i >= k.empty {
 				return err
@@ -129,7 +127,7 @@ func (k *kept) read(ctx context.Context, put sink) error {
 // ask measures answers to a request until their last byte. The first one warms
 // up, and is checked.
 func (k *kept) ask(ctx context.Context, req kmsg.Request, times int, check func(kmsg.Response) error, put sink) error {
-	c, err := k.dial()
+	c, err := k.dial(ctx)
 	if err != nil {
 		return err
 	}
@@ -142,19 +140,9 @@ func (k *kept) ask(ctx context.Context, req kmsg.Request, times int, check func(
 		return err
 	}
 	cpu := k.cpu()
-	var ms []float64
-	for range times {
-		begin := time.Now()
-		if err := c.Send(req); err != nil {
-			return err
-		}
-		if _, err := c.ReadFrame(); err != nil {
-			return err
-		}
-		ms = append(ms, time.Since(begin).Seconds()*1e3)
-		if ctx.Err() != nil {
-			return ctx.Err()
-		}
+	ms, err := timeResponses(ctx, c, req, times)
+	if err != nil {
+		return err
 	}
 	label := fmt.Sprintf("%s of %d groups", kmsg.NameForKey(req.Key()), len(k.ids))
 	put(label+" p50", "ms", median(ms))
@@ -208,7 +196,7 @@ func (k *kept) fetched(resp kmsg.Response) error {
 // await waits until a server that started lists what it listed before, as far as
 // it keeps groups.
 func (k *kept) await(ctx context.Context) error {
-	c, err := k.dial()
+	c, err := k.dial(ctx)
 	if err != nil {
 		return err
 	}
@@ -235,9 +223,9 @@ func (k *kept) await(ctx context.Context) error {
 // remove deletes the groups: the next round must not find them.
 func (k *kept) remove(ctx context.Context, put sink) error {
 	if !k.forgot {
-		err := shared(ctx, k.target, len(k.ids)-k.empty, func(c *rawclient.Conn, i int) error {
+		err := shared(ctx, k.target, len(k.ids)-k.empty, func(c *conn, i int) error {
 			m := k.members[k.empty+i]
-			m.Conn = c
+			m.conn = c
 			return m.leave()
 		})
 		if err != nil {

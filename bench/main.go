@@ -24,6 +24,7 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"maps"
 	"os"
 	"os/signal"
 	"slices"
@@ -51,6 +52,11 @@ type options struct {
 	rounds    int
 	warmup    int // unreported rounds before the reported ones
 	bytes     int64
+	records   int64
+	evict     int64    // bytes
+	kinds     []string // keys of clientKinds
+	active    int      // partitions
+	consumer  string   // a command
 	rate      int
 	duration  time.Duration
 	requests  int
@@ -79,6 +85,7 @@ func defaults() options {
 		rounds: 1, warmup: 1, bytes: 256 << 20, rate: 2000, duration: 5 * time.Second, requests: 20_000,
 		groups: 10_000, live: 1000, idle: 10_000, members: []int{10, 100, 1000}, sizes: []int{100, 1 << 10, 64 << 10}, partition: 3, clients: 1,
 		acks: []string{"0", "1", "all"}, batch: 1_000_012, stream: "kafka", rest: 2 * time.Second,
+		records: 1_000_000, evict: 128 << 20, kinds: []string{libraryClient}, active: 10,
 		good: 20, flood: 10_000, stall: 20 * time.Second,
 	}
 }
@@ -90,24 +97,29 @@ func run(ctx context.Context, args []string) error {
 		fmt.Fprintf(flags.Output(), "usage: bench [flags] ADDRESS [ADDRESS [ADDRESS]]\n\nmeasurements: %s\n\n", strings.Join(names(), " "))
 		flags.PrintDefaults()
 	}
-	only := flags.String("only", "", "comma-separated measurements to run (default: all except transactions, converge, flood, native and startup)")
+	only := flags.String("only", "", "comma-separated measurements to run (default: all except sparse, readback, transactions, converge, flood, native and startup)")
 	jsonFile := flags.String("json", "", "also write the results to this file as JSON")
 	startA := flags.String("start-a", "", "command that starts server A, for startup, kept and flood")
 	startB := flags.String("start-b", "", "command that starts server B")
 	flags.IntVar(&o.rounds, "rounds", o.rounds, "number of reported rounds of each measurement on each server")
 	flags.IntVar(&o.warmup, "warmup", o.warmup, "number of unreported rounds before the reported ones; kept, idle, flood and startup have none")
-	flags.Int64Var(&o.bytes, "bytes", o.bytes, "bytes of record values to write per topic, for throughput and cleaning")
-	flags.IntVar(&o.rate, "rate", o.rate, "records per second, for latency and cleaning")
-	flags.DurationVar(&o.duration, "duration", o.duration, "duration of latency, transactions and native, and of each phase of cleaning and flood")
+	flags.Int64Var(&o.bytes, "bytes", o.bytes, "bytes of record values to write per topic, for throughput, readback and cleaning")
+	flags.Int64Var(&o.records, "records", o.records, "maximum number of records to write per topic, for throughput and readback")
+	flags.Func("client", "comma-separated clients, for throughput: library (franz-go or the Iggy SDK; the default) and prepared", oneOrMore(&o.kinds, clientKinds))
+	flags.Int64Var(&o.evict, "evict", o.evict, "bytes to write to another topic before consuming, to empty the gateway's batch cache, for readback")
+	flags.IntVar(&o.active, "active", o.active, "number of partitions that receive records, for sparse")
+	flags.StringVar(&o.consumer, "consumer", "", "command that consumes {topic} at {address} from its start and prints each value as a line, for sparse (default: franz-go)")
+	flags.IntVar(&o.rate, "rate", o.rate, "records per second, for latency, sparse and cleaning")
+	flags.DurationVar(&o.duration, "duration", o.duration, "duration of latency, sparse, transactions and native, and of each phase of cleaning and flood")
 	flags.IntVar(&o.requests, "requests", o.requests, "number of requests per API, for roundtrip")
 	flags.IntVar(&o.groups, "groups", o.groups, "number of groups, for groups and kept")
 	flags.IntVar(&o.live, "live", o.live, "number of additional groups with an active member, for kept")
 	flags.IntVar(&o.idle, "idle", o.idle, "number of connections, for idle")
-	flags.IntVar(&o.partition, "partitions", o.partition, "number of partitions per topic, for throughput and transactions")
+	flags.IntVar(&o.partition, "partitions", o.partition, "number of partitions per topic, for throughput, sparse, readback and transactions")
 	flags.IntVar(&o.clients, "clients", o.clients, "number of concurrent producers, then consumers, for throughput; of producers, for transactions")
-	acks := flags.String("acks", strings.Join(o.acks, ","), "comma-separated acks settings, for throughput")
+	flags.Func("acks", "comma-separated acks settings, for throughput (default 0,1,all)", oneOrMore(&o.acks, acksValues))
 	flags.Func("sizes", "comma-separated record sizes in bytes, for throughput (default 100,1024,65536)", o.setSizes)
-	flags.IntVar(&o.batch, "batch", o.batch, "maximum bytes per producer batch or Iggy SDK request, for throughput")
+	flags.IntVar(&o.batch, "batch", o.batch, "maximum bytes per producer batch or Iggy SDK request, for throughput and readback")
 	flags.StringVar(&o.native, "native", "", "Iggy server behind the gateway, as iggy://user:password@host:port, for native")
 	flags.StringVar(&o.stream, "stream", o.stream, "Iggy stream that holds the gateway's topics, for native")
 	scrapeURL := flags.String("scrape", "", "metrics URL: measure one ADDRESS with (A) and without (B) a scrape every second")
@@ -143,7 +155,9 @@ func run(ctx context.Context, args []string) error {
 	if o.clients < 1 || o.clients > o.partition {
 		return fmt.Errorf("-clients must be between 1 and the number of partitions (%d)", o.partition)
 	}
-	o.acks = strings.Split(*acks, ",")
+	if o.active < 1 || o.records < 1 || o.evict < 0 {
+		return errors.New("-active and -records must be positive, and -evict must not be negative")
+	}
 	chosen, err := choose(*only)
 	if err != nil {
 		return err
@@ -194,6 +208,19 @@ func run(ctx context.Context, args []string) error {
 		return err
 	}
 	return os.WriteFile(*jsonFile, append(out, '\n'), 0o644)
+}
+
+// oneOrMore parses a comma-separated list of the keys of allowed into list.
+func oneOrMore[V any](list *[]string, allowed map[string]V) func(string) error {
+	return func(text string) error {
+		*list = strings.Split(text, ",")
+		for _, word := range *list {
+			if _, ok := allowed[word]; !ok {
+				return fmt.Errorf("%q is not one of %s", word, strings.Join(slices.Sorted(maps.Keys(allowed)), ", "))
+			}
+		}
+		return nil
+	}
 }
 
 // setSizes reads the flag of that name.

@@ -28,6 +28,8 @@ func measurements() []measurement {
 	return []measurement{
 		{name: "throughput", run: throughput},
 		{name: "latency", run: latency},
+		{name: "sparse", run: sparse, optIn: true},
+		{name: "readback", run: readBack, optIn: true},
 		{name: "cleaning", run: cleaning},
 		{name: "transactions", run: transactions, optIn: true},
 		{name: "roundtrip", run: roundTrip},
@@ -81,6 +83,7 @@ func (m measurement) runRounds(ctx context.Context, o options, rep *report, prog
 			if err != nil {
 				return fmt.Errorf("%s against %s, %s: %w", m.name, t.shown, label, err)
 			}
+			t.awaitIdle(ctx) // its cleanup must not slow the next target down
 		}
 		return nil
 	}

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -21,7 +22,7 @@ func idleConnections(ctx context.Context, t *target, o options, put sink) error 
 	before := t.resident()
 	req := kmsg.NewPtrApiVersionsRequest()
 	for i := range o.idle {
-		c, err := t.dial()
+		c, err := t.dial(ctx)
 		if err != nil {
 			return fmt.Errorf("connection %d: %w", i+1, err)
 		}
@@ -56,6 +57,18 @@ func startup(ctx context.Context, t *target, o options, put sink) error {
 	return nil
 }
 
+// command prepares a command line, split at spaces, to run in a process group of its own.
+func command(ctx context.Context, line string) (*exec.Cmd, error) {
+	args := strings.Fields(line)
+	if len(args) == 0 {
+		return nil, errors.New("the command is empty")
+	}
+	cmd := exec.CommandContext(ctx, args[0], args[1:]...)
+	cmd.Stderr = os.Stderr
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
+	return cmd, nil
+}
+
 // launched is a server that was started here.
 type launched struct{ cmd *exec.Cmd }
 
@@ -65,16 +78,17 @@ func (t *target) launch(ctx context.Context) (*launched, error) {
 	if t.start == "" {
 		return nil, nil
 	}
-	args := strings.Fields(t.start)
-	server := &launched{exec.CommandContext(ctx, args[0], args[1:]...)}
-	server.cmd.Stderr = os.Stderr
-	server.cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
+	cmd, err := command(ctx, t.start)
+	if err != nil {
+		return nil, err
+	}
+	server := &launched{cmd}
 	begin := time.Now()
 	if err := server.cmd.Start(); err != nil {
 		return nil, err
 	}
 	for {
-		if c, err := t.dial(); err == nil {
+		if c, err := t.dial(ctx); err == nil {
 			_, err = c.Call(kmsg.NewPtrApiVersionsRequest())
 			c.Close()
 			if err == nil {

@@ -10,14 +10,14 @@ import (
 
 // roundTrip measures small requests on one connection, one after another.
 func roundTrip(ctx context.Context, t *target, o options, put sink) error {
-	topic, drop, err := freshTopic(ctx, t, 1)
+	topic, err := freshTopic(ctx, t, 1)
 	if err != nil {
 		return err
 	}
-	defer drop()
+	defer topic.drop(ctx)
 	metadata := kmsg.NewPtrMetadataRequest()
 	metadata.Version = 12
-	metadata.Topics = []kmsg.MetadataRequestTopic{{Topic: &topic}}
+	metadata.Topics = []kmsg.MetadataRequestTopic{{Topic: &topic.name}}
 	heartbeat := kmsg.NewPtrHeartbeatRequest()
 	heartbeat.Version, heartbeat.Group, heartbeat.MemberID = 4, "bench-nobody", "bench"
 	versions := kmsg.NewPtrApiVersionsRequest()
@@ -26,7 +26,7 @@ func roundTrip(ctx context.Context, t *target, o options, put sink) error {
 	coordinator.Version, coordinator.CoordinatorKeys = 4, []string{"bench"}
 	fetch := kmsg.NewPtrFetchRequest() // of a log that has nothing, without waiting
 	fetch.Version, fetch.MaxWaitMillis, fetch.MaxBytes = 11, 0, 1<<20
-	fetch.Topics = []kmsg.FetchRequestTopic{{Topic: topic, Partitions: []kmsg.FetchRequestTopicPartition{{CurrentLeaderEpoch: -1, PartitionMaxBytes: 1 << 20}}}}
+	fetch.Topics = []kmsg.FetchRequestTopic{{Topic: topic.name, Partitions: []kmsg.FetchRequestTopicPartition{{CurrentLeaderEpoch: -1, PartitionMaxBytes: 1 << 20}}}}
 
 	for _, req := range []kmsg.Request{versions, metadata, coordinator, heartbeat, fetch} {
 		if err := roundTripOf(ctx, t, o.requests, req, put); err != nil {
@@ -37,7 +37,7 @@ func roundTrip(ctx context.Context, t *target, o options, put sink) error {
 }
 
 func roundTripOf(ctx context.Context, t *target, n int, req kmsg.Request, put sink) error {
-	c, err := t.dial()
+	c, err := t.dial(ctx)
 	if err != nil {
 		return err
 	}

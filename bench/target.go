@@ -1,98 +1,100 @@
 package main
 
 import (
-	"bufio"
 	"fmt"
 	"net"
 	"os"
 	"path/filepath"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/iggykafka/gateway/app/cli"
 )
 
 // target is one server under load.
 type target struct {
-	name   string // "A" or "B"
-	addr   string
-	shown  string // addr as it was given
-	access access
-	start  string      // command that starts it, for the measurements startup and kept
-	pid    int         // 0 when its process is not found on this machine
-	iggy   *iggyServer // set when it is an Iggy server, under its own SDK
-	scrape string      // URL of metrics that are read meanwhile; "": none
+	name    string // "A" or "B"
+	addr    string
+	shown   string // addr as it was given
+	access  access
+	start   string      // command that starts it, for the measurements startup and kept
+	pid     int         // 0 when its process is not found on this machine
+	iggyPID int         // of the Iggy server behind a gateway; 0 if there is none on this machine
+	iggy    *iggyServer // set when it is an Iggy server, under its own SDK
+	scrape  string      // URL of metrics that are read meanwhile; "": none
 }
 
-// find looks for the process that listens on the target's port, by Linux'
-// /proc. Elsewhere pid stays 0 and nothing about the process is measured.
-func (t *target) find() {
+// port returns the target's TCP port, or 0.
+func (t *target) port() int {
 	addr := t.addr
 	if t.iggy != nil {
 		addr = t.iggy.addr
 	}
-	_, port, err := net.SplitHostPort(addr)
-	if err != nil {
-		return
-	}
-	n, err := strconv.Atoi(port)
-	if err != nil {
-		return
-	}
-	t.pid = pidOf(listeningInodes(n))
+	_, port, _ := net.SplitHostPort(addr)
+	n, _ := strconv.Atoi(port)
+	return n
 }
 
-// listeningInodes returns the socket inodes that listen on a TCP port.
-func listeningInodes(port int) map[string]bool {
-	const listening = "0A"
-	out := map[string]bool{}
-	for _, file := range []string{"/proc/net/tcp", "/proc/net/tcp6"} {
-		f, err := os.Open(file)
-		if err != nil {
-			continue
+// find looks in Linux's /proc for the process that listens on the target's port, and for an Iggy server
+// that this process is connected to. On other systems, nothing about the processes is measured.
+func (t *target) find() {
+	if t.port() == 0 {
+		return
+	}
+	sockets, owners := tcpSockets(), socketOwners()
+	listeners := map[int]int{} // process by port
+	for _, s := range sockets {
+		if s.listening && owners[s.link] != 0 {
+			listeners[s.localPort] = owners[s.link]
 		}
-		for s := bufio.NewScanner(f); s.Scan(); {
-			col := strings.Fields(s.Text())
-			if len(col) > 9 && col[3] == listening && strings.HasSuffix(col[1], fmt.Sprintf(":%04X", port)) {
-				out["socket:["+col[9]+"]"] = true
+	}
+	t.pid, t.iggyPID = listeners[t.port()], 0
+	for _, s := range sockets {
+		if peer := listeners[s.remotePort]; t.pid != 0 && owners[s.link] == t.pid && peer != t.pid && isIggyProcess(peer) {
+			t.iggyPID = peer
+		}
+	}
+}
+
+func isIggyProcess(pid int) bool {
+	name, _ := os.ReadFile(fmt.Sprintf("/proc/%d/comm", pid))
+	return strings.HasPrefix(string(name), "iggy")
+}
+
+// tcpSocket is a line of /proc/net/tcp.
+type tcpSocket struct {
+	link                  string // as a file descriptor in /proc names the socket
+	localPort, remotePort int
+	listening             bool
+}
+
+func tcpSockets() (sockets []tcpSocket) {
+	port := func(address string) int {
+		_, hex, _ := strings.Cut(address, ":")
+		n, _ := strconv.ParseUint(hex, 16, 16)
+		return int(n)
+	}
+	for _, file := range []string{"/proc/net/tcp", "/proc/net/tcp6"} {
+		table, _ := os.ReadFile(file)
+		for line := range strings.Lines(string(table)) {
+			if col := strings.Fields(line); len(col) > 9 {
+				sockets = append(sockets, tcpSocket{"socket:[" + col[9] + "]", port(col[1]), port(col[2]), col[3] == "0A"})
 			}
 		}
-		f.Close()
 	}
-	return out
+	return sockets
 }
 
-func pidOf(inodes map[string]bool) int {
-	if len(inodes) == 0 {
-		return 0
-	}
+// socketOwners returns a process for each open socket, by its link.
+func socketOwners() map[string]int {
+	owners := map[string]int{}
 	fds, _ := filepath.Glob("/proc/[0-9]*/fd/*")
 	for _, fd := range fds {
-		if link, err := os.Readlink(fd); err == nil && inodes[link] {
-			pid, _ := strconv.Atoi(strings.Split(fd, "/")[2])
-			return pid
+		if link, err := os.Readlink(fd); err == nil && strings.HasPrefix(link, "socket:") {
+			owners[link], _ = strconv.Atoi(strings.Split(fd, "/")[2])
 		}
 	}
-	return 0
-}
-
-// cpu returns the CPU time that the server has used so far.
-func (t *target) cpu() time.Duration {
-	raw, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", t.pid))
-	if err != nil {
-		return 0
-	}
-	// The second field is the command in parentheses and may hold spaces.
-	_, rest, _ := strings.Cut(string(raw), ") ")
-	col := strings.Fields(rest)
-	if len(col) < 13 {
-		return 0
-	}
-	user, _ := strconv.ParseInt(col[11], 10, 64)
-	sys, _ := strconv.ParseInt(col[12], 10, 64)
-	const tick = 10 * time.Millisecond // USER_HZ is 100 on every Linux that Go runs on
-	return time.Duration(user+sys) * tick
+	return owners
 }
 
 // resident returns the server's resident memory in bytes.

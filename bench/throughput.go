@@ -1,261 +1,103 @@
 package main
 
 import (
-	"cmp"
 	"context"
-	"errors"
 	"fmt"
-	"math/rand/v2"
 	"slices"
-	"sync"
-	"sync/atomic"
-	"syscall"
-	"time"
-
-	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kgo"
-	"golang.org/x/sync/errgroup"
 )
 
-// maxRecords bounds a throughput measurement of small records.
-const maxRecords = 1_000_000
+const acksAll = -1
 
-// throughput writes and then reads a topic for each record size and acks. An
-// Iggy server always acknowledges, so that is acks=all alone.
+// acksValues maps the values of -acks to those of the protocol.
+var acksValues = map[string]int16{"0": 0, "1": 1, "all": acksAll}
+
+// The values of -client.
+const libraryClient, preparedBatches = "library", "prepared"
+
+// clientKind is a value of -client.
+type clientKind struct {
+	kafka, iggy client
+	suffix      string // of its figures
+}
+
+var clientKinds = map[string]clientKind{
+	libraryClient:   {kafka: franzClient{}, iggy: iggySDKClient{}},
+	preparedBatches: {kafka: preparedClient{}, iggy: iggyPreparedClient{}, suffix: " prepared"},
+}
+
+// throughput writes and then reads a topic for each client, record size and acks setting.
+// An Iggy server always acknowledges, so it runs with acks=all alone.
 func throughput(ctx context.Context, t *target, o options, put sink) error {
-	acks := []struct {
-		name string
-		acks kgo.Acks
-	}{{"0", kgo.NoAck()}, {"1", kgo.LeaderAck()}, {"all", kgo.AllISRAcks()}}
-	for _, size := range o.sizes {
-		if t.iggy != nil {
-			if err := t.iggy.throughput(ctx, t, o, size, put); err != nil {
-				return fmt.Errorf("%s: %w", bytesText(size), err)
-			}
-			continue
-		}
-		for _, a := range acks {
-			if !slices.Contains(o.acks, a.name) {
-				continue
-			}
-			label := fmt.Sprintf("%s acks=%s", bytesText(size), a.name)
-			if err := throughputOf(ctx, t, o, size, a.acks, label, put); err != nil {
-				return fmt.Errorf("%s: %w", label, err)
+	run, acks := kafkaThroughput, o.acks
+	if t.iggy != nil {
+		run, acks = iggyThroughput, []string{"all"}
+	}
+	for _, name := range o.kinds {
+		for _, size := range o.sizes {
+			for _, a := range acks {
+				kind := clientKinds[name]
+				label := fmt.Sprintf("%s acks=%s%s", bytesText(size), a, kind.suffix)
+				n := max(1, min(o.bytes/int64(size), o.records))
+				produced, consumed, err := run(ctx, t, o, kind, workload{size: size, batch: o.batch, acks: acksValues[a]}, n)
+				if err != nil {
+					return fmt.Errorf("%s: %w", label, err)
+				}
+				produced.putPerMB("produce "+label, n*int64(size), put)
+				consumed.putPerMB("consume "+label, n*int64(size), put)
 			}
 		}
+	}
+	if slices.Contains(o.kinds, preparedBatches) {
+		return loopbackCopy(ctx, o.bytes, o.clients, put)
 	}
 	return nil
 }
 
-func throughputOf(ctx context.Context, t *target, o options, size int, acks kgo.Acks, label string, put sink) error {
-	topic, drop, err := freshTopic(ctx, t, o.partition)
+func kafkaThroughput(ctx context.Context, t *target, o options, kind clientKind, w workload, n int64) (produced, consumed usage, err error) {
+	topic, err := freshTopic(ctx, t, o.partition)
 	if err != nil {
+		return produced, consumed, err
+	}
+	defer topic.drop(ctx)
+	w.topic = topic.name
+	t.awaitIdle(ctx)
+	produced, stored, err := fill(ctx, t, topic, kind.kafka, w, n, o.clients)
+	if err != nil {
+		return produced, consumed, err
+	}
+	consumed, err = phase{setup: kind.kafka.consumer, shares: assign(stored, o.clients)}.measure(ctx, t, w)
+	return produced, consumed, err
+}
+
+// fill produces n records, checks that the topic has them all, and returns the number in each partition.
+func fill(ctx context.Context, t *target, topic *topic, c client, w workload, n int64, producers int) (used usage, stored []int64, err error) {
+	arrived := func() (err error) {
+		stored, err = topic.awaitRecords(ctx, n)
 		return err
+	}
+	producing := phase{setup: c.producer, shares: assign(spread(n, topic.partitions), producers)}
+	if w.acks == 0 {
+		producing.finish = arrived // without acknowledgements, a producer finishes before its records arrive
+	}
+	if used, err = producing.measure(ctx, t, w); err == nil && stored == nil {
+		err = arrived()
+	}
+	return used, stored, err
+}
+
+func iggyThroughput(ctx context.Context, t *target, o options, kind clientKind, w workload, n int64) (produced, consumed usage, err error) {
+	topic, drop, err := t.iggy.topic(o.partition)
+	if err != nil {
+		return produced, consumed, err
 	}
 	defer drop()
-	n := min(o.bytes/int64(size), maxRecords)
-	n -= n % int64(o.clients)
-	mb := float64(n*int64(size)) / 1e6
-
-	before, begin := t.cost(), time.Now()
-	// The records are written when they have arrived, which with acks=0 is
-	// later than when they have left.
-	arrived := func() error { return awaitRecords(ctx, t, topic, n) }
-	err = each(o.clients, func(int) error { return write(ctx, t, topic, acks, size, n/int64(o.clients), o.batch, arrived) })
-	if err != nil {
-		return err
+	w.topic = topic
+	t.awaitIdle(ctx)
+	shares := assign(spread(n, o.partition), o.clients)
+	if produced, err = (phase{setup: kind.iggy.producer, shares: shares}).measure(ctx, t, w); err == nil {
+		consumed, err = phase{setup: kind.iggy.consumer, shares: shares}.measure(ctx, t, w)
 	}
-	put("produce "+label, "MB/s", mb/time.Since(begin).Seconds())
-	putCPU(t, before, mb, "produce "+label, put)
-
-	before, begin = t.cost(), time.Now()
-	if err := readAll(ctx, t, topic, o, n); err != nil {
-		return err
-	}
-	put("consume "+label, "MB/s", mb/time.Since(begin).Seconds())
-	putCPU(t, before, mb, "consume "+label, put)
-	return nil
-}
-
-// cost is processor time.
-type cost struct{ server, client time.Duration }
-
-// cost returns what the server, if its process is on this machine, and this program
-// have used so far.
-func (t *target) cost() cost {
-	c := cost{client: ownCPU()}
-	if t.pid != 0 {
-		c.server = t.cpu()
-	}
-	return c
-}
-
-// ownCPU returns the CPU time that this program has used so far.
-func ownCPU() time.Duration {
-	var used syscall.Rusage
-	if syscall.Getrusage(syscall.RUSAGE_SELF, &used) != nil {
-		return 0
-	}
-	return time.Duration(used.Utime.Nano() + used.Stime.Nano())
-}
-
-// putCPU puts what mb megabytes have cost since before. On one machine the clients'
-// part takes as much from the throughput as the server's.
-func putCPU(t *target, before cost, mb float64, label string, put sink) {
-	now := t.cost()
-	if t.pid != 0 {
-		put(label+" server CPU", "ms/MB", (now.server-before.server).Seconds()*1e3/mb)
-	}
-	put(label+" client CPU", "ms/MB", (now.client-before.client).Seconds()*1e3/mb)
-}
-
-// write produces n records of the given size, uncompressed. The connection is
-// kept until arrived returns: a server may drop what it has not read yet.
-func write(ctx context.Context, t *target, topic string, acks kgo.Acks, size int, n int64, batch int, arrived func() error) error {
-	cl, err := t.client(kgo.DefaultProduceTopic(topic),
-		kgo.RequiredAcks(acks), kgo.DisableIdempotentWrite(), kgo.MaxProduceRequestsInflightPerBroker(5),
-		kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.ProducerLinger(5*time.Millisecond),
-		kgo.MaxBufferedRecords(100_000), kgo.ProducerBatchMaxBytes(int32(batch)), kgo.MaxBufferedBytes(64<<20), kgo.RecordPartitioner(kgo.StickyPartitioner()))
-	if err != nil {
-		return err
-	}
-	defer cl.Close()
-	// Random bytes, as compression is not what is measured here.
-	value := make([]byte, size)
-	for i := range value {
-		value[i] = byte(rand.Uint32())
-	}
-	var failed atomic.Pointer[error]
-	done := func(_ *kgo.Record, err error) {
-		if err != nil {
-			failed.CompareAndSwap(nil, &err)
-		}
-	}
-	for range n {
-		cl.Produce(ctx, &kgo.Record{Value: value}, done)
-		if failed.Load() != nil {
-			break
-		}
-	}
-	if err := cl.Flush(ctx); err != nil {
-		return err
-	}
-	if err := failed.Load(); err != nil {
-		return *err
-	}
-	return arrived()
-}
-
-// errAllRead stops the consumers once they have read every record between them.
-var errAllRead = errors.New("all records were read")
-
-// readAll consumes n records with o.clients consumers. The consumer that reads the
-// last record cancels the others' polls, so that their wait is not measured.
-func readAll(ctx context.Context, t *target, topic string, o options, n int64) error {
-	ctx, cancel := context.WithTimeout(ctx, 2*time.Minute)
-	defer cancel()
-	ctx, stop := context.WithCancelCause(ctx)
-	defer stop(nil)
-	var total atomic.Int64
-	count := func(records int) {
-		if total.Add(int64(records)) >= n {
-			stop(errAllRead)
-		}
-	}
-	count(0) // n may be 0
-	return each(o.clients, func(client int) error { return read(ctx, t, topic, o, client, count) })
-}
-
-// read consumes this client's partitions from their start until ctx ends, and passes
-// the number of records of each poll to count.
-func read(ctx context.Context, t *target, topic string, o options, client int, count func(records int)) error {
-	from := map[int32]kgo.Offset{}
-	for p := client; p < o.partition; p += o.clients {
-		from[int32(p)] = kgo.NewOffset().AtStart()
-	}
-	cl, err := t.client(kgo.FetchMaxWait(500*time.Millisecond),
-		kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{topic: from}))
-	if err != nil {
-		return err
-	}
-	defer cl.Close()
-	for {
-		fetches := cl.PollFetches(ctx)
-		count(fetches.NumRecords())
-		if errors.Is(context.Cause(ctx), errAllRead) {
-			return nil
-		}
-		if err := cmp.Or(fetches.Err(), ctx.Err()); err != nil {
-			return err
-		}
-	}
-}
-
-// each runs the clients of a measurement and waits for all of them.
-func each(clients int, run func(client int) error) error {
-	var work errgroup.Group
-	for client := range clients {
-		work.Go(func() error { return run(client) })
-	}
-	return work.Wait()
-}
-
-func awaitRecords(ctx context.Context, t *target, topic string, n int64) error {
-	cl, err := t.client()
-	if err != nil {
-		return err
-	}
-	defer cl.Close()
-	for deadline := time.Now().Add(time.Minute); ; time.Sleep(time.Millisecond) {
-		ends, err := kadm.NewClient(cl).ListEndOffsets(ctx, topic)
-		if err != nil {
-			return err
-		}
-		var sum int64
-		ends.Each(func(o kadm.ListedOffset) { sum += o.Offset })
-		if sum >= n {
-			return nil
-		}
-		if time.Now().After(deadline) {
-			return fmt.Errorf("only %d of %d records arrived", sum, n)
-		}
-	}
-}
-
-var topicNumber atomic.Int64
-
-// freshTopic creates a topic and returns its name and what deletes it.
-func freshTopic(ctx context.Context, t *target, partitions int) (string, func(), error) {
-	cl, err := t.client()
-	if err != nil {
-		return "", nil, err
-	}
-	adm := kadm.NewClient(cl)
-	name := fmt.Sprintf("bench-%d-%d", time.Now().UnixNano(), topicNumber.Add(1))
-	if _, err := adm.CreateTopic(ctx, int32(partitions), 1, nil, name); err != nil {
-		cl.Close()
-		return "", nil, err
-	}
-	// A broker answers before the topic's leaders are ready, and then loses what
-	// comes with acks=0.
-	for {
-		ends, err := adm.ListEndOffsets(ctx, name)
-		if err != nil {
-			cl.Close()
-			return "", nil, err
-		}
-		if ends.Error() == nil {
-			break
-		}
-		time.Sleep(time.Millisecond)
-	}
-	var once sync.Once
-	return name, func() {
-		once.Do(func() {
-			_, _ = adm.DeleteTopics(context.WithoutCancel(ctx), name)
-			cl.Close()
-		})
-	}, nil
+	return produced, consumed, err
 }
 
 func bytesText(n int) string {

@@ -15,30 +15,34 @@ const transactionRecords, transactionRecordSize = 10, 100
 
 // transactions measures producers that commit one transaction after another.
 func transactions(ctx context.Context, t *target, o options, put sink) error {
-	topic, drop, err := freshTopic(ctx, t, o.partition)
+	topic, err := freshTopic(ctx, t, o.partition)
 	if err != nil {
 		return err
 	}
-	defer drop()
+	defer topic.drop(ctx)
 	producers := make([]*kgo.Client, o.clients)
 	for i := range producers {
-		producers[i], err = t.client(kgo.TransactionalID(fmt.Sprintf("%s-%d", topic, i)), kgo.DefaultProduceTopic(topic),
+		producers[i], err = t.client(kgo.TransactionalID(fmt.Sprintf("%s-%d", topic.name, i)), kgo.DefaultProduceTopic(topic.name),
 			kgo.RecordPartitioner(kgo.RoundRobinPartitioner()), kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.ManualFlushing())
 		if err != nil {
 			return err
 		}
 		defer producers[i].Close()
-		if err := commitOne(ctx, producers[i]); err != nil { // finds the coordinator and the partitions
+		// A new Kafka broker first has to create its transaction log.
+		if err := retry(ctx, func() error { _, _, err := producers[i].ProducerID(ctx); return err }); err != nil {
+			return err
+		}
+		if err := commitOne(ctx, producers[i]); err != nil { // finds the partitions
 			return err
 		}
 	}
 
 	took := make([][]float64, len(producers))
 	group, ctx := errgroup.WithContext(ctx)
-	begin, cpu := time.Now(), t.cpu()
+	m := t.startMeter(nil)
 	for i, producer := range producers {
 		group.Go(func() error {
-			for len(took[i]) == 0 || time.Since(begin) < o.duration {
+			for len(took[i]) == 0 || time.Since(m.start) < o.duration {
 				start := time.Now()
 				if err := commitOne(ctx, producer); err != nil {
 					return err
@@ -51,13 +55,11 @@ func transactions(ctx context.Context, t *target, o options, put sink) error {
 	if err := group.Wait(); err != nil {
 		return err
 	}
-	elapsed, ms := time.Since(begin), slices.Concat(took...)
-	put("transactions", "commits/s", float64(len(ms))/elapsed.Seconds())
+	used, ms := m.read(), slices.Concat(took...)
+	put("transactions", "commits/s", float64(len(ms))/used.elapsed.Seconds())
 	put("transaction p50", "ms", percentile(ms, 0.5))
 	put("transaction p99", "ms", percentile(ms, 0.99))
-	if t.pid != 0 {
-		put("transaction server CPU", "µs", float64((t.cpu()-cpu).Microseconds())/float64(len(ms)))
-	}
+	used.putServerCPU("transaction", "µs", 1e6/float64(len(ms)), put)
 	return nil
 }
 

@@ -1,0 +1,63 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+// readBack produces JSON records with zstd, pushes them out of the gateway's batch cache, and consumes them.
+func readBack(ctx context.Context, t *target, o options, put sink) error {
+	topic, err := freshTopic(ctx, t, o.partition)
+	if err != nil {
+		return err
+	}
+	defer topic.drop(ctx)
+	events, bytes := jsonEvents(o.bytes, o.records)
+	w := workload{topic: topic.name, batch: o.batch, acks: acksAll, codec: kgo.ZstdCompression(), value: func(i int64) []byte { return events[i] }}
+	produced, stored, err := fill(ctx, t, topic, franzClient{}, w, int64(len(events)), 1)
+	if err != nil {
+		return err
+	}
+
+	other, err := freshTopic(ctx, t, 1)
+	if err != nil {
+		return err
+	}
+	defer other.drop(ctx)
+	filler := workload{topic: other.name, size: 16 << 10, batch: o.batch, acks: acksAll}
+	if _, _, err := fill(ctx, t, other, franzClient{}, filler, o.evict/int64(filler.size), 1); err != nil {
+		return fmt.Errorf("evict the batch cache: %w", err)
+	}
+	t.awaitIdle(ctx)
+
+	consumed, err := phase{setup: franzClient{}.consumer, shares: assign(stored, 1)}.measure(ctx, t, w)
+	if err != nil {
+		return err
+	}
+	produced.putPerMB("produce zstd JSON", bytes, put)
+	consumed.putPerMB("consume zstd JSON", bytes, put)
+	if consumed.wire > 0 {
+		put("produce zstd JSON traffic", "MB", float64(produced.wire)/1e6)
+		put("consume zstd JSON traffic", "MB", float64(consumed.wire)/1e6)
+	}
+	return nil
+}
+
+// jsonEvents returns distinct records of about 300 bytes, up to the limits, and their total size.
+// They are the same in every run.
+func jsonEvents(maxBytes, maxRecords int64) (events [][]byte, bytes int64) {
+	random := rand.New(rand.NewPCG(1, 1))
+	pick := func(words ...string) string { return words[random.IntN(len(words))] }
+	for len(events) == 0 || bytes < maxBytes && int64(len(events)) < maxRecords {
+		event := fmt.Appendf(nil, `{"event_id":%d,"timestamp":%d,"type":%q,"user":{"id":"user-%d","country":%q,"plan":%q},`+
+			`"page":"https://shop.example.com/products/%d","agent":"Mozilla/5.0 (%s) AppleWebKit/537.36 (KHTML, like Gecko)","duration_ms":%d,"status":%s}`,
+			len(events), 1_700_000_000_000+7*int64(len(events)), pick("page_view", "click", "add_to_cart", "purchase"),
+			random.IntN(100_000), pick("US", "DE", "IN", "BR", "JP"), pick("free", "team", "enterprise"), random.IntN(5000),
+			pick("X11; Linux x86_64", "Windows NT 10.0; Win64; x64", "Macintosh; Intel Mac OS X 10_15_7"), random.IntN(2000), pick("200", "200", "200", "404"))
+		events, bytes = append(events, event), bytes+int64(len(event))
+	}
+	return events, bytes
+}

@@ -1,0 +1,135 @@
+package main
+
+import (
+	"context"
+	"math/rand/v2"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/iggykafka/gateway/core/record"
+)
+
+// workload describes the records that producers write to a topic and consumers read back.
+type workload struct {
+	topic string
+	size  int // bytes of a value
+	batch int // maximum bytes of a batch
+	acks  int16
+
+	// Only franz-go supports these.
+	codec kgo.CompressionCodec
+	value func(i int64) []byte // nil: size random bytes
+}
+
+// client is one way to produce and consume a workload. Its methods do the setup that is not to be measured.
+type client interface {
+	producer(context.Context, *target, workload, []share) (worker, error)
+	consumer(context.Context, *target, workload, []share) (worker, error)
+}
+
+// worker is a producer or consumer that is ready to run. A consumer returns when it has read its shares.
+type worker struct {
+	run   func(context.Context) error
+	close func()
+}
+
+// share is the number of records that a worker writes to a partition, or reads from its start.
+type share struct {
+	partition int32
+	records   int64
+}
+
+// spread divides n records evenly among partitions.
+func spread(n int64, partitions int) []int64 {
+	records := make([]int64, partitions)
+	for p := range records {
+		if records[p] = n / int64(partitions); int64(p) < n%int64(partitions) {
+			records[p]++
+		}
+	}
+	return records
+}
+
+// assign deals the partitions that have records to workers.
+func assign(records []int64, workers int) [][]share {
+	shares := make([][]share, workers)
+	for p, n := range records {
+		if n > 0 {
+			shares[p%workers] = append(shares[p%workers], share{int32(p), n})
+		}
+	}
+	return shares
+}
+
+func totalRecords(shares []share) (n int64) {
+	for _, s := range shares {
+		n += s.records
+	}
+	return n
+}
+
+// span is the part of a share that one batch holds.
+type span struct {
+	partition int32
+	offset    int64
+	records   int
+}
+
+// spans cuts shares into batches, and orders them so that the partitions take turns.
+func (w workload) spans(shares []share) []span {
+	const recordOverhead = 15 // at most, for a record without key and headers
+	perBatch := int64(max(1, (w.batch-record.HeaderSize)/(w.size+recordOverhead)))
+	var spans []span
+	for offset, more := int64(0), true; more; offset += perBatch {
+		more = false
+		for _, s := range shares {
+			if offset < s.records {
+				spans, more = append(spans, span{s.partition, offset, int(min(perBatch, s.records-offset))}), true
+			}
+		}
+	}
+	return spans
+}
+
+func randomBytes(n int) []byte {
+	value := make([]byte, n)
+	for i := range value {
+		value[i] = byte(rand.Uint32())
+	}
+	return value
+}
+
+// phase is the producing or the consuming half of a workload.
+type phase struct {
+	setup  func(context.Context, *target, workload, []share) (worker, error)
+	shares [][]share // one element for each worker
+	// finish, if set, is measured too. The workers' connections are still open, because a
+	// server may drop requests that it has not read yet.
+	finish func() error
+}
+
+// measure runs the workers concurrently and returns what they and the server used.
+func (p phase) measure(ctx context.Context, t *target, w workload) (usage, error) {
+	var workers []worker
+	for _, shares := range p.shares {
+		one, err := p.setup(ctx, t, w, shares)
+		if err != nil {
+			return usage{}, err
+		}
+		defer one.close()
+		workers = append(workers, one)
+	}
+	ctx, cancel := context.WithTimeout(ctx, 2*retryTimeout)
+	defer cancel()
+	group, ctx := errgroup.WithContext(ctx)
+	m := t.startMeter(nil)
+	for _, one := range workers {
+		group.Go(func() error { return one.run(ctx) })
+	}
+	err := group.Wait()
+	if err == nil && p.finish != nil {
+		err = p.finish()
+	}
+	return m.read(), err
+}
