@@ -128,14 +128,15 @@ func (c *checker) header(e *entry, config topicconfig.Config) (batch record.Batc
 		return batch, nil
 	}
 	// Bytes that are no whole batch are dropped from the end, as in Kafka.
-	switch _, _, err := record.Parse(rest); {
-	case errors.Is(err, record.ErrShort):
-	case broken != nil:
-	case errors.Is(err, record.ErrCorrupt):
-		broken = err
-	default:
-		e.fail(kerr.InvalidRecord, "%v: more than one batch", record.ErrInvalid)
-		return batch, nil
+	if len(rest) > 0 && broken == nil {
+		switch _, _, err := record.Parse(rest); {
+		case errors.Is(err, record.ErrShort):
+		case errors.Is(err, record.ErrCorrupt):
+			broken = err
+		default:
+			e.fail(kerr.InvalidRecord, "%v: more than one batch", record.ErrInvalid)
+			return batch, nil
+		}
 	}
 	switch {
 	case batch.Codec() == record.Zstd && c.req.Version < zstdVersion:

@@ -172,6 +172,7 @@ func plan(req *kmsg.ProduceRequest) *work {
 		if first {
 			topic := kmsg.NewProduceResponseTopic()
 			topic.Topic, topic.TopicID = t.Topic, t.TopicID
+			topic.Partitions = make([]kmsg.ProduceResponseTopicPartition, 0, len(t.Partitions))
 			w.topics = append(w.topics, topic)
 		}
 		for _, p := range t.Partitions {
