@@ -122,7 +122,8 @@ func (r *fetchRun) filterPartition(ctx context.Context, topic string, t *kmsg.Fe
 		r.prepare(ctx)
 	}
 	stored := p.RecordBatches
-	limit := min(len(stored)+r.spare, max(len(stored), int(r.limits[partitionKey{t.Topic, t.TopicID, p.Partition}])))
+	partitionMax, listed := r.limits[partitionKey{t.Topic, t.TopicID, p.Partition}]
+	limit := min(len(stored)+r.spare, max(len(stored), int(partitionMax)))
 	out := output{records: stored[:0:0], stored: stored}
 	for rest := stored; len(rest) > 0; {
 		batch, after, err := record.Parse(rest)
@@ -141,6 +142,10 @@ func (r *fetchRun) filterPartition(ctx context.Context, topic string, t *kmsg.Fe
 		}
 		if err != nil {
 			return err
+		}
+		if !listed && len(out.records) == 0 {
+			// Only the fetch session knows this partition's limit. One batch may exceed any.
+			limit = min(len(stored)+r.spare, max(limit, len(edited)))
 		}
 		first := !r.hasRecords && len(out.records) == 0
 		added, err := out.add(ctx, r.call, batch.Bytes, edited, limit, first)

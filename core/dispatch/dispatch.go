@@ -231,6 +231,9 @@ func (d *Dispatcher) respond(
 	if d.values != nil {
 		ctx = d.values(ctx)
 	}
+	if r.spec.Received != nil {
+		ctx = r.spec.Received(ctx, req)
+	}
 	return r.Handle(ctx, d.call(from, r.spec.Key), req)
 }
 

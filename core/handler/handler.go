@@ -107,6 +107,9 @@ type Spec struct {
 	// sent in its place; its bytes are not charged then. It may change its argument.
 	// Nil sends the answer as it is.
 	Throttled func(kmsg.Response) kmsg.Response
+	// Received is called with each request as the client sent it, before any middleware.
+	// The request is handled with the context that it returns. It may be nil.
+	Received func(context.Context, kmsg.Request) context.Context
 	// Unmetered frees the key from quotas.
 	Unmetered bool
 	// Origin names the function that answers, for start-up errors.

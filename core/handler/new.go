@@ -70,6 +70,14 @@ func WhenThrottled[R kmsg.Response](instead func(R) R) Option {
 	}
 }
 
+// WhenReceived shows the handler each request before middleware can change it; see
+// [Spec.Received].
+func WhenReceived[Q kmsg.Request](note func(context.Context, Q) context.Context) Option {
+	return func(s *Spec) {
+		s.Received = func(ctx context.Context, req kmsg.Request) context.Context { return note(ctx, req.(Q)) }
+	}
+}
+
 // Unmetered frees the key from quotas, as Kafka does with logins.
 func Unmetered() Option { return func(s *Spec) { s.Unmetered = true } }
 

@@ -22,14 +22,22 @@ func (w *work) await(ctx context.Context, wait time.Duration) error {
 	}
 	parked, stop := w.call.Park(ctx)
 	defer stop()
-	grown, unwatch := w.store.Watch(w.live())
-	defer unwatch()
+	var grown, pending <-chan struct{}
+	if ps := w.unwatched(); len(ps) > 0 {
+		var unwatch func()
+		grown, unwatch = w.store.Watch(ps)
+		defer unwatch()
+	}
+	if w.session != nil {
+		pending = w.session.wake
+	}
 	timer := time.NewTimer(wait)
 	defer timer.Stop()
 	// What grew before the watch began would wake nobody.
 	for !w.look(ctx) {
 		select {
 		case <-grown:
+		case <-pending:
 		case <-timer.C:
 			w.look(ctx)
 			return ctx.Err()
@@ -52,18 +60,19 @@ func (w *work) await(ctx context.Context, wait time.Duration) error {
 
 // look counts what can be read, and reports whether that is enough to answer.
 func (w *work) look(ctx context.Context) bool {
-	live, total := 0, int64(0)
+	if w.session != nil {
+		w.admitPending(ctx)
+	}
+	live, total := w.idle(), int64(0)
 	for i := range w.entries {
 		e := &w.entries[i]
 		if e.code != 0 || e.diverging != nil {
 			continue
 		}
-		// A batch is returned even where the limits say 0, so one byte is
-		// always worth knowing about.
-		var err error
-		e.available, e.bounds, err = w.store.Available(ctx, e.partition, e.ask.FetchOffset, int64(max(1, e.limit())))
-		if err == nil && w.committed {
-			err = w.countCommitted(ctx, e)
+		err := w.count(ctx, e)
+		// The second count finds what changed before the watch began.
+		if err == nil && e.available == 0 && e.cached != nil && w.session.watch(e.cached, e.partition, w.store, w.callbacks) {
+			err = w.count(ctx, e)
 		}
 		if err != nil {
 			w.fail(e, err)
@@ -75,12 +84,26 @@ func (w *work) look(ctx context.Context) bool {
 	return live == 0 || w.failed || total >= w.minBytes
 }
 
-// live returns the partitions that may still grow.
-func (w *work) live() []backend.Partition {
-	ps := make([]backend.Partition, 0, len(w.entries))
+// count sets how many bytes can be read of a partition.
+func (w *work) count(ctx context.Context, e *entry) (err error) {
+	// A batch is returned even where the limits say 0, so one byte is
+	// always worth knowing about.
+	e.available, e.bounds, err = w.store.Available(ctx, e.partition, e.ask.FetchOffset, int64(max(1, e.limit())))
+	if err == nil && w.committed {
+		err = w.countCommitted(ctx, e)
+	}
+	return err
+}
+
+// unwatched returns the partitions that may still grow, and that no session watches.
+func (w *work) unwatched() []backend.Partition {
+	var ps []backend.Partition
 	for i := range w.entries {
-		if w.entries[i].code == 0 {
-			ps = append(ps, w.entries[i].partition)
+		if e := &w.entries[i]; e.code == 0 && !e.watched() {
+			if ps == nil {
+				ps = make([]backend.Partition, 0, len(w.entries)-i)
+			}
+			ps = append(ps, e.partition)
 		}
 	}
 	return ps

@@ -41,7 +41,7 @@ type leader struct {
 // checkEpochs compares the epochs that the client sent with the log's. As in Kafka,
 // a negative epoch is not checked.
 func (w *work) checkEpochs(ctx context.Context, e *entry) {
-	current, last := w.leaders[e.topic].epoch, e.ask.LastFetchedEpoch
+	current, last := w.topics[e.topic].leader.epoch, e.ask.LastFetchedEpoch
 	e.code = errcode.LeaderEpoch(max(e.ask.CurrentLeaderEpoch, -1), current)
 	switch {
 	case e.code != 0:
@@ -80,8 +80,8 @@ func (w *work) findDivergence(ctx context.Context, e *entry) error {
 // served. A fetch is often what makes a backend notice a truncation, and its result
 // is then from the new log.
 func (w *work) recheckEpochs() {
-	for topic, l := range w.leaders {
-		if w.epochs.LeaderEpoch(l.topic) <= l.epoch {
+	for topic := range w.topics {
+		if l := w.topics[topic].leader; w.epochs.LeaderEpoch(l.topic) <= l.epoch {
 			continue
 		}
 		for i := range w.entries {

@@ -7,8 +7,9 @@
 // state (KIP-903). The leader hints of v16 (KIP-951) are never sent, and the
 // fields of v17 and v18 concern replicas only.
 //
-// The gateway keeps no fetch sessions: it answers in full, with session id 0,
-// which is how Kafka tells a client that it has no room for another session.
+// A fetch session (KIP-227) lets a client send and receive only the partitions that
+// changed; see session and cache.
+//
 // Only whole batches are returned, as they are stored; the first may start
 // before the offset that was asked for. A read_committed response ends at the last
 // stable offset and lists the aborted transactions among its batches (KIP-98).
@@ -16,6 +17,7 @@ package fetch
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -34,11 +36,18 @@ type Store interface {
 	backend.Logs
 }
 
-// New returns the handler.
+// New returns the handler. It has its own cache of fetch sessions.
 func New(store Store, limits settings.Fetch) handler.Handler {
-	txns, _ := backend.As[backend.Transactions](store)
-	return handler.New(4, 18, shape, handler.CloseConnection, fetcher{store, txns, newEpochs(store), limits}.fetch,
-		handler.Sized(size), handler.Parts(records), handler.Uses(security.FetchedBytes), handler.WhenThrottled(empty), handler.Authorizes(
+	return newHandler(store, limits, newCache())
+}
+
+func newHandler(store Store, limits settings.Fetch, sessions *cache) handler.Handler {
+	f := fetcher{store: store, epochs: newEpochs(store), limits: limits, sessions: sessions}
+	f.txns, _ = backend.As[backend.Transactions](store)
+	f.callbacks, _ = backend.As[backend.WatchCallbacks](store)
+	return handler.New(4, 18, shape, handler.CloseConnection, f.fetch,
+		handler.Sized(size), handler.Parts(records), handler.Uses(security.FetchedBytes),
+		handler.WhenReceived(noteFingerprint), handler.WhenThrottled(f.throttled), handler.Authorizes(
 			handler.Check{
 				Operation: kmsg.ACLOperationClusterAction, Resource: kmsg.ACLResourceTypeCluster,
 				Code: kerr.TopicAuthorizationFailed.Code, When: "the request is from a broker (it has a replica id)",
@@ -51,60 +60,88 @@ func New(store Store, limits settings.Fetch) handler.Handler {
 }
 
 type fetcher struct {
-	store  Store
-	txns   txnapi.StableReader // nil if the store has none
-	epochs epochs
-	limits settings.Fetch
+	store     Store
+	txns      txnapi.StableReader    // nil if the store has none
+	callbacks backend.WatchCallbacks // nil if the store has none
+	epochs    epochs
+	limits    settings.Fetch
+	sessions  *cache
 }
 
-// The session epochs (KIP-227) that ask for a full answer.
-const (
-	noSession  = -1
-	newSession = 0
-)
-
-func (f fetcher) fetch(ctx context.Context, call handler.Call, req *kmsg.FetchRequest) (*kmsg.FetchResponse, error) {
-	resp := kmsg.NewPtrFetchResponse()
-	if req.SessionEpoch != noSession && req.SessionEpoch != newSession {
-		resp.ErrorCode = kerr.FetchSessionIDNotFound.Code
-		return resp, nil
-	}
+func (f fetcher) fetch(ctx context.Context, call handler.Call, req *kmsg.FetchRequest) (resp *kmsg.FetchResponse, err error) {
 	if f.txns == nil {
 		f.txns = txnapi.From(ctx).StableReader(f.store)
 	}
-	w := plan(req)
-	w.store, w.txns, w.epochs, w.call = f.store, f.txns, f.epochs, call
-	w.committed = req.IsolationLevel == readCommitted && f.txns != nil
-	// A negative limit counts as none at all, which still lets one batch pass.
-	w.maxBytes = min(max(0, int(min(req.MaxBytes, f.limits.MaxBytes))), call.MaxBytes())
-	if call.MaxFrame > 0 {
-		w.maxBytes = max(0, min(w.maxBytes, w.recordsWithin(call.MaxFrame-w.overhead())))
+	w := &work{fetcher: f, call: call, req: req, committed: req.IsolationLevel == readCommitted && f.txns != nil}
+	slot, code := f.sessions.acquire(call.Principal, req, !rewritten(ctx, req))
+	switch {
+	case slot != nil:
+		// A request that fails or panics has taken pending partitions without settling them.
+		defer func() { f.sessions.giveBack(slot, resp != nil && resp.ErrorCode == 0) }()
+		w.session = slot.session
+		w.admitPending(ctx)
+	case code != 0 || isIncremental(req): // without a code, the client has forgotten all partitions
+		resp = kmsg.NewPtrFetchResponse()
+		resp.ErrorCode = code
+		return resp, nil
+	default:
+		w.plan()
+		w.resolve(ctx, 0)
 	}
-	w.minBytes = min(int64(req.MinBytes), int64(w.maxBytes))
+	if resp, err = w.serve(ctx); slot != nil && err == nil && resp.ErrorCode == 0 {
+		resp.SessionID = slot.id
+	}
+	return resp, err
+}
 
-	w.resolve(ctx, req)
-	if odd := req.IsolationLevel != readUncommitted && req.IsolationLevel != readCommitted; odd && len(w.live()) > 0 {
+// serve waits for records, reads them and builds the response.
+func (w *work) serve(ctx context.Context) (*kmsg.FetchResponse, error) {
+	resp := kmsg.NewPtrFetchResponse()
+	odd := w.req.IsolationLevel != readUncommitted && w.req.IsolationLevel != readCommitted
+	if odd && slices.ContainsFunc(w.entries, func(e entry) bool { return e.code == 0 }) {
 		resp.ErrorCode = kerr.InvalidRequest.Code
 		w.failAll(kerr.InvalidRequest.Code)
-		resp.Topics = w.response(req)
+		resp.Topics = w.response()
 		return resp, nil
 	}
-	wait := min(time.Duration(req.MaxWaitMillis)*time.Millisecond, f.limits.MaxWait)
+	w.minBytes = min(int64(w.req.MinBytes), int64(w.sizeLimit()))
+	wait := min(time.Duration(w.req.MaxWaitMillis)*time.Millisecond, w.limits.MaxWait)
 	if err := w.await(ctx, wait); err != nil {
 		return nil, err
 	}
+	if w.session != nil {
+		w.sortByRank()
+	}
+	w.maxBytes = w.sizeLimit() // the wait may have added entries
 	if err := w.read(ctx); err != nil {
 		return nil, err
 	}
 	w.findLastStable(ctx)
 	w.recheckEpochs()
-	resp.Topics = w.response(req)
+	if w.session != nil {
+		w.settle(isIncremental(w.req))
+	}
+	resp.Topics = w.response()
 	return resp, nil
 }
 
-// empty is the answer to a client that is over its quota, as Kafka makes it: the
-// records wait until it may have them.
-func empty(*kmsg.FetchResponse) *kmsg.FetchResponse { return kmsg.NewPtrFetchResponse() }
+// sizeLimit returns how many bytes of records the response may hold. A negative limit counts
+// as 0, which still lets one batch pass.
+func (w *work) sizeLimit() int {
+	n := min(max(0, int(min(w.req.MaxBytes, w.limits.MaxBytes))), w.call.MaxBytes())
+	if w.call.MaxFrame > 0 {
+		n = max(0, min(n, w.recordsWithin(w.call.MaxFrame-w.overhead())))
+	}
+	return n
+}
+
+// throttled returns the response for a client that is over its quota. As in Kafka, it has no
+// topics: the records wait until the client may have them.
+func (f fetcher) throttled(withheld *kmsg.FetchResponse) *kmsg.FetchResponse {
+	resp := kmsg.NewPtrFetchResponse()
+	resp.ErrorCode, resp.SessionID = withheld.ErrorCode, f.sessions.withhold(withheld.SessionID)
+	return resp
+}
 
 // records names the records of a response.
 func records(resp *kmsg.FetchResponse, each func(*[]byte)) {

@@ -83,26 +83,6 @@ func TestReplicaStateFromV15(t *testing.T) {
 	require.Equal(t, kerr.NotLeaderForPartition.Code, answer(t, f, req).Topics[0].Partitions[0].ErrorCode)
 }
 
-func TestSessions(t *testing.T) {
-	f := store("a")
-	f.add(t, "a", 0, 100)
-	for _, epoch := range []int32{0, -1} {
-		req := request(ask{"a", 0, 0, mib})
-		req.SessionID, req.SessionEpoch = 77, epoch
-		resp := answer(t, f, req)
-		require.Zero(t, resp.ErrorCode)
-		require.Zero(t, resp.SessionID)
-		require.Len(t, parts(t, resp)[0].Batches, 1)
-	}
-	for _, epoch := range []int32{1, -2, 1 << 30} {
-		req := request(ask{"a", 0, 0, mib})
-		req.SessionID, req.SessionEpoch = 77, epoch
-		resp := answer(t, f, req)
-		require.Equal(t, kerr.FetchSessionIDNotFound.Code, resp.ErrorCode)
-		require.Empty(t, resp.Topics)
-	}
-}
-
 func TestIsolation(t *testing.T) {
 	f := store("a")
 	f.add(t, "a", 0, 100)

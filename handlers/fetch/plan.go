@@ -12,13 +12,44 @@ import (
 	"github.com/iggykafka/gateway/core/distinct"
 	"github.com/iggykafka/gateway/core/errcode"
 	"github.com/iggykafka/gateway/core/handler"
-	"github.com/iggykafka/gateway/internal/txnapi"
 )
+
+// position is what a request says about one partition. Unlike the codec's type, it holds no
+// memory of the request.
+type position struct {
+	FetchOffset        int64
+	Partition          int32
+	PartitionMaxBytes  int32
+	CurrentLeaderEpoch int32
+	LastFetchedEpoch   int32
+}
+
+func positionOf(p *kmsg.FetchRequestTopicPartition) position {
+	return position{p.FetchOffset, p.Partition, p.PartitionMaxBytes, p.CurrentLeaderEpoch, p.LastFetchedEpoch}
+}
+
+// topicKey is how a request identifies a topic: by name or by ID.
+type topicKey struct {
+	name string
+	id   uuid.UUID
+}
+
+// topic is one topic of a request and the outcome of its lookup.
+type topic struct {
+	key    topicKey
+	cached *sessionTopic // nil without a session
+
+	lookedUp   bool
+	leader     leader
+	partitions int32
+	err        error
+}
 
 // entry is one partition of a request and its outcome.
 type entry struct {
 	topic     int // in work.topics
-	ask       *kmsg.FetchRequestTopicPartition
+	ask       position
+	cached    *sessionPartition // nil without a session
 	partition backend.Partition
 
 	code      int16
@@ -36,43 +67,54 @@ type entry struct {
 // limit is how many bytes the client takes from the partition.
 func (e *entry) limit() int { return max(0, int(e.ask.PartitionMaxBytes)) }
 
+// watched reports whether the backend reports the partition's changes to the session.
+func (e *entry) watched() bool { return e.cached != nil && e.cached.stopWatch != nil }
+
 // work is one request on its way to an answer. It holds each partition once:
 // of several entries for one the last counts. Partitions keep the order in
-// which they first appear.
+// which they first appear. With a session, it holds the pending partitions.
 type work struct {
-	store     Store
-	txns      txnapi.StableReader // nil if there are no transactions
-	epochs    epochs
+	fetcher
 	call      handler.Call
+	req       *kmsg.FetchRequest
+	session   *session // may be nil
 	maxBytes  int
 	minBytes  int64
-	byID      bool
 	committed bool // undecided records are withheld
 
 	entries []entry
-	topics  []*kmsg.FetchRequestTopic
-	leaders []leader // by topic
-	failed  bool     // a partition has an error that is not worth waiting with
+	topics  []topic
+	failed  bool // a partition has an error that is not worth waiting with
 }
 
-func plan(req *kmsg.FetchRequest) *work {
-	total := 0
-	for i := range req.Topics {
-		total += len(req.Topics[i].Partitions)
+func usesTopicIDs(req *kmsg.FetchRequest) bool { return req.Version >= 13 }
+
+func fromBroker(req *kmsg.FetchRequest) bool {
+	if req.Version >= 15 {
+		return req.ReplicaState.ID >= 0
 	}
-	w := &work{byID: req.Version >= 13, entries: make([]entry, 0, total)}
-	once := distinct.New(len(req.Topics), total)
-	for i := range req.Topics {
-		t := &req.Topics[i]
+	return req.ReplicaID >= 0
+}
+
+// plan creates the entries of a request without a session.
+func (w *work) plan() {
+	total := 0
+	for i := range w.req.Topics {
+		total += len(w.req.Topics[i].Partitions)
+	}
+	w.entries = make([]entry, 0, total)
+	once := distinct.New(len(w.req.Topics), total)
+	for i := range w.req.Topics {
+		t := &w.req.Topics[i]
 		if len(t.Partitions) == 0 {
 			continue
 		}
 		at, first := once.Topic(t.Topic, t.TopicID)
 		if first {
-			w.topics = append(w.topics, t)
+			w.topics = append(w.topics, topic{key: topicKey{t.Topic, t.TopicID}})
 		}
 		for j := range t.Partitions {
-			p := &t.Partitions[j]
+			p := positionOf(&t.Partitions[j])
 			if n, first := once.Partition(at, p.Partition); first {
 				w.entries = append(w.entries, entry{topic: at, ask: p})
 			} else {
@@ -80,7 +122,6 @@ func plan(req *kmsg.FetchRequest) *work {
 			}
 		}
 	}
-	return w
 }
 
 func (w *work) failAll(code int16) {
@@ -89,34 +130,36 @@ func (w *work) failAll(code int16) {
 	}
 }
 
-// resolve looks the topics up and checks what needs no log.
-func (w *work) resolve(ctx context.Context, req *kmsg.FetchRequest) {
-	replica := req.ReplicaID
-	if req.Version >= 15 {
-		replica = req.ReplicaState.ID
-	}
-	if replica >= 0 && !w.call.AllowedCluster(ctx, kmsg.ACLOperationClusterAction) {
-		w.failAll(kerr.TopicAuthorizationFailed.Code)
+// resolve looks up the topics of the entries from an index on, and checks what needs no log.
+func (w *work) resolve(ctx context.Context, from int) {
+	if from == len(w.entries) {
 		return
 	}
-	topics := make([]backend.Topic, len(w.topics))
-	errs := make([]error, len(w.topics))
-	w.leaders = make([]leader, len(w.topics))
-	for i, t := range w.topics {
-		topics[i], errs[i] = w.lookUp(ctx, t, replica < 0)
-		w.leaders[i] = leader{topics[i].ID, w.epochs.LeaderEpoch(topics[i].ID)}
-	}
-	for i := range w.entries {
+	broker := fromBroker(w.req)
+	denied := broker && !w.call.AllowedCluster(ctx, kmsg.ACLOperationClusterAction)
+	for i := from; i < len(w.entries); i++ { // admitIfChanged appends entries
+		t := &w.topics[w.entries[i].topic]
+		if !t.lookedUp {
+			t.lookedUp, t.err = true, errDenied
+			if !denied {
+				var found backend.Topic
+				found, t.err = w.lookUp(ctx, t.key, !broker)
+				t.leader, t.partitions = leader{found.ID, w.epochs.LeaderEpoch(found.ID)}, found.Partitions
+			}
+			if t.cached != nil {
+				w.admitIfChanged(*t)
+			}
+		}
 		e := &w.entries[i]
-		e.partition = backend.Partition{Topic: topics[e.topic].ID, Index: e.ask.Partition}
-		switch err := errs[e.topic]; {
-		case errors.Is(err, errDenied):
+		e.partition = backend.Partition{Topic: t.leader.topic, Index: e.ask.Partition}
+		switch {
+		case errors.Is(t.err, errDenied):
 			e.code = kerr.TopicAuthorizationFailed.Code
-		case err != nil:
-			w.fail(e, err)
-		case e.ask.Partition < 0 || e.ask.Partition >= topics[e.topic].Partitions:
+		case t.err != nil:
+			w.fail(e, t.err)
+		case e.ask.Partition < 0 || e.ask.Partition >= t.partitions:
 			w.fail(e, backend.ErrUnknownPartition)
-		case replica >= 0: // another broker: there is none
+		case broker: // there is no other broker
 			e.code, w.failed = kerr.NotLeaderForPartition.Code, true
 		default:
 			w.checkEpochs(ctx, e)
@@ -129,20 +172,20 @@ var errDenied = errors.New("not allowed to read the topic")
 
 // lookUp finds a topic that the caller may read. A name is looked up only after the
 // authorizer was asked; an id, which is no secret, has to be looked up to ask.
-func (w *work) lookUp(ctx context.Context, t *kmsg.FetchRequestTopic, client bool) (topic backend.Topic, err error) {
-	topic.Name = t.Topic
-	if w.byID {
-		if t.TopicID == uuid.Nil {
+func (w *work) lookUp(ctx context.Context, key topicKey, client bool) (topic backend.Topic, err error) {
+	topic.Name = key.name
+	if usesTopicIDs(w.req) {
+		if key.id == uuid.Nil {
 			return topic, backend.ErrUnknownTopic
 		}
-		if topic, err = w.store.TopicByID(ctx, t.TopicID); err != nil {
+		if topic, err = w.store.TopicByID(ctx, key.id); err != nil {
 			return topic, err
 		}
 	}
 	if client && !w.call.Allowed(ctx, kmsg.ACLOperationRead, kmsg.ACLResourceTypeTopic, topic.Name) {
 		return topic, errDenied
 	}
-	if !w.byID {
+	if !usesTopicIDs(w.req) {
 		return w.store.Topic(ctx, topic.Name)
 	}
 	return topic, nil
@@ -153,7 +196,7 @@ func (w *work) lookUp(ctx context.Context, t *kmsg.FetchRequestTopic, client boo
 func (w *work) fail(e *entry, err error) {
 	e.code, e.available = errcode.Fetch(err), 0
 	switch {
-	case errors.Is(err, backend.ErrUnknownTopic) && w.byID:
+	case errors.Is(err, backend.ErrUnknownTopic) && usesTopicIDs(w.req):
 		e.code = kerr.UnknownTopicID.Code
 	case errors.Is(err, backend.ErrUnknownTopic), errors.Is(err, backend.ErrUnknownPartition):
 	default:
@@ -169,7 +212,7 @@ func (w *work) overhead() int {
 	n := perResponse + len(w.entries)*perPartition
 	for i := range w.entries {
 		if w.startsTopic(i) {
-			n += perTopic + len(w.topics[w.entries[i].topic].Topic)
+			n += perTopic + len(w.topics[w.entries[i].topic].key.name)
 		}
 	}
 	return n
@@ -180,22 +223,30 @@ func (w *work) overhead() int {
 // rotate that order to share the size limit among their partitions (KIP-74).
 func (w *work) startsTopic(i int) bool { return i == 0 || w.entries[i].topic != w.entries[i-1].topic }
 
+// offsets returns the offsets that the response reports for an entry.
+func (w *work) offsets(e *entry) offsets {
+	if e.code != 0 {
+		return unknownOffsets
+	}
+	return offsets{e.bounds.Start, w.lastStable(e), e.bounds.End}
+}
+
 // response makes the topics of the answer.
-func (w *work) response(req *kmsg.FetchRequest) []kmsg.FetchResponseTopic {
+func (w *work) response() []kmsg.FetchResponseTopic {
 	out := make([]kmsg.FetchResponseTopic, 0, len(w.topics))
 	for i := range w.entries {
 		e := &w.entries[i]
 		if w.startsTopic(i) {
 			t := kmsg.NewFetchResponseTopic()
-			t.Topic, t.TopicID = w.topics[e.topic].Topic, w.topics[e.topic].TopicID
+			t.Topic, t.TopicID = w.topics[e.topic].key.name, w.topics[e.topic].key.id
 			out = append(out, t)
 		}
 		p := kmsg.NewFetchResponseTopicPartition()
 		p.Partition, p.ErrorCode = e.ask.Partition, e.code
-		p.HighWatermark, p.LastStableOffset, p.LogStartOffset = -1, -1, -1
+		o := w.offsets(e)
+		p.HighWatermark, p.LastStableOffset, p.LogStartOffset = o.end, o.lastStable, o.start
 		p.RecordBatches = []byte{} // null would be legal, but Kafka never sends it
 		if e.code == 0 {
-			p.HighWatermark, p.LastStableOffset, p.LogStartOffset = e.bounds.End, w.lastStable(e), e.bounds.Start
 			if e.records != nil {
 				p.RecordBatches = e.records
 			}
@@ -206,7 +257,7 @@ func (w *work) response(req *kmsg.FetchRequest) []kmsg.FetchResponseTopic {
 		// Kafka answers [] for partitions it does not know or show, whatever the level.
 		unknown := e.code == kerr.UnknownTopicOrPartition.Code || e.code == kerr.UnknownTopicID.Code ||
 			e.code == kerr.TopicAuthorizationFailed.Code
-		if req.IsolationLevel != readUncommitted || unknown {
+		if w.req.IsolationLevel != readUncommitted || unknown {
 			p.AbortedTransactions = e.abortedTransactions()
 		}
 		t := &out[len(out)-1]

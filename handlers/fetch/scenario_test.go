@@ -70,11 +70,15 @@ func TestScenarios(t *testing.T) {
 	})
 }
 
-var quotedRecords = regexp.MustCompile(`RecordBatches: (".*")`)
+var (
+	quotedRecords = regexp.MustCompile(`RecordBatches: (".*")`)
+	sessionID     = regexp.MustCompile(`SessionID: [1-9]\d*`)
+)
 
 // readable shows records by the offsets of their batches, and leaves out the
 // parts of an answer that are the same in all of them.
 func readable(out string) string {
+	out = sessionID.ReplaceAllString(out, "SessionID: (random)")
 	out = quotedRecords.ReplaceAllStringFunc(out, func(line string) string {
 		raw, err := strconv.Unquote(strings.TrimPrefix(line, "RecordBatches: "))
 		if err != nil {

@@ -1,0 +1,309 @@
+package fetch
+
+import (
+	"cmp"
+	"math"
+	"math/rand/v2"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/iggykafka/gateway/core/security"
+)
+
+const (
+	// maxSessions is Kafka's default for max.incremental.fetch.session.cache.slots.
+	maxSessions = 1000
+	// maxSessionBytes limits the estimated memory of all sessions.
+	maxSessionBytes = 64 << 20
+	// evictionAge is how long a session may be unused, and how long a new one is safe from
+	// larger ones. It is Kafka's value.
+	evictionAge = 2 * time.Minute
+	// The estimated memory of a session's parts, in bytes. A partition's includes its watch.
+	bytesPerTopic, bytesPerPartition = 384, 512
+)
+
+// The session epochs of a full fetch.
+const (
+	finalEpoch   = -1 // no session is wanted
+	initialEpoch = 0  // a new session is wanted
+)
+
+// sessionSize is what a session takes of the cache.
+type sessionSize struct{ partitions, bytes int }
+
+func (s *sessionSize) addTopics(n int, name string) { s.bytes += n * (bytesPerTopic + len(name)) }
+
+func (s *sessionSize) addPartitions(n int) {
+	s.partitions += n
+	s.bytes += n * bytesPerPartition
+}
+
+// slot is a session in the cache. The cache's mutex guards its variable fields.
+type slot struct {
+	id      int32
+	owner   security.Principal
+	byID    bool // topics are identified by ID
+	created time.Time
+	session *session
+
+	epoch    int32 // of the next request
+	counted  sessionSize
+	lastUsed time.Time
+	lent     bool // a request has the session
+	expiry   *time.Timer
+}
+
+// cache holds the fetch sessions. It has no goroutine.
+type cache struct {
+	mu        sync.Mutex
+	slots     map[int32]*slot
+	total     sessionSize
+	evictions uint64
+	// removed holds the sessions that unlock has to release.
+	removed []*session
+}
+
+func newCache() *cache { return &cache{slots: map[int32]*slot{}} }
+
+// unlock also releases removed sessions. That calls the backend for each partition, so other
+// requests should not wait for it.
+func (c *cache) unlock() {
+	removed := c.removed
+	c.removed = nil
+	c.mu.Unlock()
+	for _, s := range removed {
+		s.release()
+	}
+}
+
+// acquire lends the request's session to the caller, updated with the request. The caller
+// passes it to giveBack. Without a slot, the request gets the error code, or else is served
+// without a session. Unless allowed is set, the request can only close a session.
+func (c *cache) acquire(who security.Principal, req *kmsg.FetchRequest, allowed bool) (_ *slot, code int16) {
+	var s *slot
+	switch {
+	case req.Version < 7 || req.SessionEpoch == finalEpoch && req.SessionID == 0:
+	case isIncremental(req) && allowed:
+		s, code = c.resume(who, req)
+	case isIncremental(req):
+		c.close(who, req.SessionID)
+		code = kerr.FetchSessionIDNotFound.Code
+	default:
+		c.close(who, req.SessionID)
+		// Brokers get no session, because they cannot read.
+		if allowed && req.SessionEpoch == initialEpoch && !fromBroker(req) {
+			s = c.open(who, req)
+		}
+	}
+	if s == nil {
+		return nil, code
+	}
+	s.session.update(req)
+	emptied := isIncremental(req) && s.session.size.partitions == 0
+	if !emptied && c.resize(s) {
+		return s, 0
+	}
+	c.giveBack(s, false)
+	if isIncremental(req) && !emptied {
+		code = kerr.FetchSessionIDNotFound.Code
+	}
+	return nil, code
+}
+
+func isIncremental(req *kmsg.FetchRequest) bool {
+	return req.Version >= 7 && req.SessionEpoch != initialEpoch && req.SessionEpoch != finalEpoch
+}
+
+// find returns the principal's session with an ID, or nil. mu is held.
+func (c *cache) find(who security.Principal, id int32) *slot {
+	if s := c.slots[id]; s != nil && s.owner == who {
+		return s
+	}
+	return nil
+}
+
+// close closes the principal's session with an ID, if there is one.
+func (c *cache) close(who security.Principal, id int32) {
+	c.mu.Lock()
+	defer c.unlock()
+	if s := c.find(who, id); s != nil {
+		c.remove(s)
+	}
+}
+
+// open returns a new session for a full fetch, or nil if the cache has no capacity.
+func (c *cache) open(who security.Principal, req *kmsg.FetchRequest) *slot {
+	var size sessionSize
+	for i := range req.Topics {
+		size.addTopics(1, req.Topics[i].Topic)
+		size.addPartitions(len(req.Topics[i].Partitions))
+	}
+	c.mu.Lock()
+	defer c.unlock()
+	if !c.evictFor(nil, size) {
+		return nil
+	}
+	s := &slot{owner: who, byID: usesTopicIDs(req), created: time.Now(), session: newSession(), epoch: 1, lent: true}
+	for s.id == 0 || c.slots[s.id] != nil {
+		s.id = rand.Int32() // #nosec G404 -- only the owner can use an ID, so it is no secret
+	}
+	s.expiry = time.AfterFunc(evictionAge, func() { c.expire(s) })
+	c.slots[s.id] = s
+	c.count(s, size)
+	return s
+}
+
+// resume returns the session of an incremental fetch, and advances its epoch.
+func (c *cache) resume(who security.Principal, req *kmsg.FetchRequest) (_ *slot, code int16) {
+	c.mu.Lock()
+	defer c.unlock()
+	s := c.find(who, req.SessionID)
+	switch {
+	case s == nil:
+		return nil, kerr.FetchSessionIDNotFound.Code
+	case s.epoch != req.SessionEpoch || s.lent:
+		return nil, kerr.InvalidFetchSessionEpoch.Code
+	case s.byID != usesTopicIDs(req):
+		return nil, kerr.FetchSessionTopicIDError.Code
+	}
+	s.epoch, s.lent = s.epoch%math.MaxInt32+1, true
+	return s, 0
+}
+
+// resize counts a lent session at its new size. It reports whether the session may stay.
+func (c *cache) resize(s *slot) bool {
+	size := s.session.size
+	c.mu.Lock()
+	defer c.unlock()
+	if c.slots[s.id] != s {
+		return false
+	}
+	if !c.evictFor(s, size) {
+		c.evictions++
+		return false
+	}
+	c.count(s, size)
+	return true
+}
+
+// giveBack ends a request's use of a session, and closes the session unless keep is set.
+func (c *cache) giveBack(s *slot, keep bool) {
+	c.mu.Lock()
+	defer c.unlock()
+	s.lent, s.lastUsed = false, time.Now()
+	switch {
+	case c.slots[s.id] != s:
+		c.removed = append(c.removed, s.session)
+	case !keep:
+		c.remove(s)
+	}
+}
+
+// withhold notes that the last response of a session is replaced by an empty one, and returns
+// the session ID for that. An empty response cannot start a session.
+func (c *cache) withhold(id int32) int32 {
+	c.mu.Lock()
+	defer c.unlock()
+	switch s := c.slots[id]; {
+	case s == nil || s.lent:
+	case s.session.fetches == 1:
+		c.remove(s)
+		return 0
+	default:
+		s.session.retract()
+	}
+	return id
+}
+
+// evictFor evicts sessions so that s, or a new session if s is nil, fits with the given size.
+// As in Kafka, only sessions that have fewer partitions and are not new may be evicted, the
+// smallest first. If that is not enough, it evicts none and returns false. mu is held.
+func (c *cache) evictFor(s *slot, size sessionSize) bool {
+	slots, bytes := len(c.slots)+1, c.total.bytes+size.bytes
+	if s != nil {
+		slots, bytes = slots-1, bytes-s.counted.bytes
+	}
+	fits := func() bool { return slots <= maxSessions && bytes <= maxSessionBytes }
+	if fits() {
+		return true
+	}
+	var candidates []*slot
+	protectedFrom := time.Now().Add(-evictionAge)
+	for _, other := range c.slots {
+		if other != s && other.counted.partitions < size.partitions && other.created.Before(protectedFrom) {
+			candidates = append(candidates, other)
+		}
+	}
+	slices.SortFunc(candidates, func(a, b *slot) int { return cmp.Compare(a.counted.partitions, b.counted.partitions) })
+	for i, other := range candidates {
+		if slots, bytes = slots-1, bytes-other.counted.bytes; fits() {
+			for _, victim := range candidates[:i+1] {
+				c.evictions++
+				c.remove(victim)
+			}
+			return true
+		}
+	}
+	return false
+}
+
+// expire evicts a session that has not been used for evictionAge. Kafka waits until it needs
+// the slot, but here a session makes the backend watch its partitions.
+func (c *cache) expire(s *slot) {
+	c.mu.Lock()
+	defer c.unlock()
+	switch left := evictionAge - time.Since(s.lastUsed); {
+	case c.slots[s.id] != s:
+	case s.lent:
+		s.expiry.Reset(evictionAge)
+	case left > 0:
+		s.expiry.Reset(left)
+	default:
+		c.evictions++
+		c.remove(s)
+	}
+}
+
+// count sets what a session takes of the cache. mu is held.
+func (c *cache) count(s *slot, size sessionSize) {
+	c.total.partitions += size.partitions - s.counted.partitions
+	c.total.bytes += size.bytes - s.counted.bytes
+	s.counted = size
+}
+
+// remove closes a session. If it is lent, giveBack releases it. mu is held.
+func (c *cache) remove(s *slot) {
+	delete(c.slots, s.id)
+	c.count(s, sessionSize{})
+	s.expiry.Stop()
+	if s.lent {
+		s.session.interrupt()
+	} else {
+		c.removed = append(c.removed, s.session)
+	}
+}
+
+// clear closes all sessions.
+func (c *cache) clear() {
+	c.mu.Lock()
+	defer c.unlock()
+	for _, s := range c.slots {
+		c.remove(s)
+	}
+}
+
+// cacheStats is a snapshot for the metrics.
+type cacheStats struct {
+	sessions, partitions int
+	evictions            uint64
+}
+
+func (c *cache) stats() cacheStats {
+	c.mu.Lock()
+	defer c.unlock()
+	return cacheStats{len(c.slots), c.total.partitions, c.evictions}
+}

@@ -1,0 +1,211 @@
+package fetch
+
+import (
+	"sync"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/backend/watch"
+)
+
+// recheckedTopics is how many topics every fetch checks although nothing reported a change.
+// Authorizers and leader epochs send no notifications.
+const recheckedTopics = 16
+
+// session holds the partitions of a fetch session (KIP-227).
+//
+// A partition is either pending or idle. A fetch checks only the pending ones. A partition
+// becomes idle when the client's offset is at the end of what it may read, and the backend
+// has agreed to report the next change. Sending records never makes a partition idle, so a
+// response that is lost, emptied or cut loses nothing.
+//
+// The cache lends a session to one request at a time. Only the fields below mu are shared.
+type session struct {
+	topics    ring[topicKey, *sessionTopic]
+	size      sessionSize
+	isolation int8
+	fetches   uint64 // numbers the requests
+	lastRank  uint64
+	// reported lists the partitions of the last response.
+	reported []*sessionPartition
+
+	// mu is taken with the backend's locks held, so its holder must not call the backend.
+	mu      sync.Mutex
+	pending []*sessionPartition
+	closed  bool
+	wake    watch.Watcher // signaled when a partition becomes pending or the session closes
+}
+
+type sessionTopic struct {
+	key        topicKey
+	partitions ring[int32, *sessionPartition]
+	leader     leader // as last looked up
+	// The topic is at this index of work.topics during the fetch with this number.
+	fetch uint64
+	index int
+}
+
+type sessionPartition struct {
+	topic *sessionTopic // nil once the client has forgotten the partition
+	ask   position
+	rank  uint64  // the lowest is read first
+	known offsets // what the client was last told
+	fetch uint64  // the last fetch that checked it
+
+	stopWatch func() // nil unless the backend reports changes
+	refused   bool   // the backend has declined to report them
+	isPending bool   // guarded by session.mu
+}
+
+// offsets are the offsets that a response reports for a partition.
+type offsets struct{ start, lastStable, end int64 }
+
+var unknownOffsets = offsets{-1, -1, -1}
+
+func newSession() *session { return &session{wake: watch.New()} }
+
+// update applies a request to the session.
+func (s *session) update(req *kmsg.FetchRequest) {
+	s.fetches++
+	for i := range req.Topics {
+		t := &req.Topics[i]
+		for j := range t.Partitions {
+			s.put(topicKey{t.Topic, t.TopicID}, positionOf(&t.Partitions[j]))
+		}
+	}
+	for _, t := range req.ForgottenTopics {
+		for _, index := range t.Partitions {
+			s.forget(topicKey{t.Topic, t.TopicID}, index)
+		}
+	}
+	if s.isolation != req.IsolationLevel {
+		s.isolation = req.IsolationLevel
+		s.eachPartition(s.markPending)
+	}
+	for range min(recheckedTopics, s.topics.len()) {
+		s.markPending(s.topics.next().partitions.next())
+	}
+}
+
+func (s *session) put(key topicKey, ask position) {
+	t, ok := s.topics.get(key)
+	if !ok {
+		t = &sessionTopic{key: key}
+		s.topics.add(key, t)
+		s.size.addTopics(1, key.name)
+	}
+	p, ok := t.partitions.get(ask.Partition)
+	if !ok {
+		p = &sessionPartition{topic: t, known: unknownOffsets}
+		t.partitions.add(ask.Partition, p)
+		s.size.addPartitions(1)
+	}
+	// A partition whose records a filter cut from the last response keeps its offset, and so
+	// gets ahead of those that the client did receive.
+	if !ok || ask.FetchOffset != p.ask.FetchOffset {
+		s.moveToEnd(p)
+	}
+	p.ask = ask
+	s.markPending(p)
+}
+
+func (s *session) forget(key topicKey, index int32) {
+	t, ok := s.topics.get(key)
+	if !ok {
+		return
+	}
+	p, ok := t.partitions.get(index)
+	if !ok {
+		return
+	}
+	p.unwatch()
+	p.topic = nil
+	t.partitions.remove(index)
+	s.size.addPartitions(-1)
+	if t.partitions.len() == 0 {
+		s.topics.remove(key)
+		s.size.addTopics(-1, key.name)
+	}
+}
+
+func (s *session) moveToEnd(p *sessionPartition) {
+	s.lastRank++
+	p.rank = s.lastRank
+}
+
+func (s *session) eachPartition(do func(*sessionPartition)) {
+	for t := range s.topics.values {
+		for p := range t.partitions.values {
+			do(p)
+		}
+	}
+}
+
+// markPending has the partition checked by the fetch that is waiting, or else by the next.
+func (s *session) markPending(p *sessionPartition) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if !p.isPending {
+		p.isPending, s.pending = true, append(s.pending, p)
+		s.wake.Wake()
+	}
+}
+
+// takePending empties the list of pending partitions. The caller checks them afterwards,
+// so no change is missed.
+func (s *session) takePending() (pending []*sessionPartition, closed bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	select {
+	case <-s.wake:
+	default:
+	}
+	pending, s.pending = s.pending, nil
+	for _, p := range pending {
+		p.isPending = false
+	}
+	return pending, s.closed
+}
+
+// retract notes that the client did not get the last response.
+func (s *session) retract() {
+	for _, p := range s.reported {
+		p.known = unknownOffsets
+		s.markPending(p)
+	}
+}
+
+// interrupt ends the wait of the request that has the session.
+func (s *session) interrupt() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.closed = true
+	s.wake.Wake()
+}
+
+// release stops the session's watches.
+func (s *session) release() { s.eachPartition((*sessionPartition).unwatch) }
+
+// watch asks the backend to report the changes of a partition, unless it was asked before.
+// It returns true if the reports begin now.
+func (s *session) watch(p *sessionPartition, id backend.Partition, logs backend.Logs, callbacks backend.WatchCallbacks) bool {
+	if callbacks == nil || p.stopWatch != nil || p.refused {
+		return false
+	}
+	grown, stop := logs.Watch([]backend.Partition{id})
+	if !callbacks.OnChange(id, grown, func() { s.markPending(p) }) {
+		stop()
+		p.refused = true
+		return false
+	}
+	p.stopWatch = stop
+	return true
+}
+
+func (p *sessionPartition) unwatch() {
+	if p.stopWatch != nil {
+		p.stopWatch()
+	}
+	p.stopWatch, p.refused = nil, false
+}
