@@ -16,8 +16,9 @@ import (
 )
 
 var (
-	_ backend.Backend      = (*Store)(nil)
-	_ backend.LeaderEpochs = (*Store)(nil)
+	_ backend.Backend        = (*Store)(nil)
+	_ backend.LeaderEpochs   = (*Store)(nil)
+	_ backend.WatchCallbacks = (*Store)(nil)
 )
 
 // ClusterID implements backend.Backend.
@@ -113,6 +114,11 @@ func (s *Store) Watch(ps []backend.Partition) (<-chan struct{}, func()) {
 		return watch.New(), func() {}
 	}
 	return s.logs.Watch(ps)
+}
+
+// OnChange implements backend.WatchCallbacks.
+func (s *Store) OnChange(id backend.Partition, grown <-chan struct{}, changed func()) bool {
+	return s.serving() == nil && s.logs.OnChange(id, grown, changed)
 }
 
 // Read implements backend.Logs.

@@ -133,6 +133,10 @@ func (c *Catalog) Load(ctx context.Context, partitions Partitions) ([]uuid.UUID,
 // Cached returns the topics in the cache, sorted by name. The caller must not modify the slice.
 func (c *Catalog) Cached() []*Topic { return c.cache.all() }
 
+// TopicCount returns the number of topics in a stream as of the last refresh, including those
+// that Kafka clients do not see.
+func (c *Catalog) TopicCount(stream string) int { return c.cache.count(stream) }
+
 // TopicOf implements metastore.Topics.
 func (c *Catalog) TopicOf(p backend.Partition) (name string, exists bool) {
 	t := c.cache.get(p.Topic)

@@ -15,7 +15,8 @@ import (
 )
 
 const (
-	// endTTL is how long a log end offset is trusted if native clients may write.
+	// endTTL is how long a log end offset is trusted if native clients may write. Readers at
+	// the end rely on the poller instead, while it follows the topic.
 	endTTL = 10 * time.Millisecond
 	// lossTTL is how long a log that has lost records is not checked again.
 	lossTTL = time.Second
@@ -252,8 +253,14 @@ func (p *Partition) freshness(offset int64) (b backend.Bounds, startOK, endOK bo
 	if p.loss != nil && now.Sub(p.lossAt) < lossTTL {
 		return b, false, false, p.loss
 	}
-	startOK = p.loss == nil && !p.startAt.IsZero() && now.Sub(p.startAt) < p.startTTL
-	endOK = !p.endAt.IsZero() && (offset < b.End || p.env.cfg.SoleWriter || now.Sub(p.endAt) < endTTL)
+	current := p.stats.current.Load()
+	startAt, unmarked := p.stats.confirmedAt(p.startAt, p.startMarkedAt)
+	startOK = p.loss == nil && !startAt.IsZero() && (unmarked && current || now.Sub(startAt) < p.startTTL)
+	endAt, unmarked := p.stats.confirmedAt(p.endAt, p.endMarkedAt)
+	if p.env.caps.StaleReads {
+		endAt = p.endAt // the statistics may be from a node that lags behind
+	}
+	endOK = unmarked && (offset < b.End || offset == b.End && current || p.env.cfg.SoleWriter || now.Sub(endAt) < endTTL)
 	return b, startOK, endOK, nil
 }
 
@@ -265,8 +272,14 @@ func (p *Partition) Bounds(ctx context.Context) (backend.Bounds, error) {
 // boundsFor returns bounds that are recent enough for a reader at the offset.
 func (p *Partition) boundsFor(ctx context.Context, offset int64) (backend.Bounds, error) {
 	b, startOK, endOK, err := p.freshness(offset)
+	if offset == b.End {
+		p.env.poller.follow(p.stats)
+	}
 	if err != nil || startOK && endOK {
 		return b, err
+	}
+	if offset == pastEnd {
+		p.stats.noteMiss(ctx)
 	}
 	select {
 	case p.probing <- struct{}{}:
@@ -274,7 +287,7 @@ func (p *Partition) boundsFor(ctx context.Context, offset int64) (backend.Bounds
 	case <-ctx.Done():
 		return backend.Bounds{}, ctx.Err()
 	}
-	// Another caller may have refreshed them meanwhile.
+	// A description or another caller may have refreshed them meanwhile.
 	b, startOK, endOK, err = p.freshness(offset)
 	switch {
 	case err != nil || startOK && endOK:

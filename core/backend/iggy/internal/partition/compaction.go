@@ -111,6 +111,7 @@ func (l cleanerLog) SaveState(ctx context.Context, old, next *cleaner.State) err
 	if p.deleted() || !p.compacted.CompareAndSwap(old, next) {
 		return cleaner.ErrStale
 	}
+	p.watchers.Wake() // the log start offset may have moved
 	return nil
 }
 

@@ -15,7 +15,8 @@
 //	sizes.go                       how many messages to poll
 //	fetch.go, scan.go              polling around gaps and unreadable messages
 //	times.go                       offsets by timestamp
-//	watch.go                       waiting for records, also those of native clients
+//	watch.go                       waiting for records
+//	poller.go, stats.go            finding changes that the gateway did not make
 //
 //	append.go, queue.go            Append; the queue of a partition and its memory
 //	writer.go, outcome.go          one send, and its outcome if it is unanswered

@@ -38,7 +38,7 @@ type Config struct {
 	MaxReplyBytes int64
 	// Codec compresses the batches that are built from polled messages.
 	Codec record.Codec
-	// PollInterval is the longest time between two polls for records of native clients.
+	// PollInterval is the longest time between two checks for records of native clients.
 	PollInterval time.Duration
 	// Prefetches is the number of polls that may run before a reader asks for them.
 	Prefetches         int
@@ -52,6 +52,7 @@ type Config struct {
 type Catalog interface {
 	CheckPartition(context.Context, backend.Partition) error
 	Invalidate(topic uuid.UUID)
+	TopicCount(stream string) int
 }
 
 // Deps are the dependencies of Logs.
@@ -78,6 +79,8 @@ type shared struct {
 	cfg  Config
 	caps driver.Capabilities
 
+	poller *poller
+
 	buffers  batchcache.Pool
 	batchers [2]sync.Pool // of *batcher; the second is for LogAppendTime
 
@@ -98,6 +101,7 @@ type shared struct {
 type Topic struct {
 	*catalog.Topic
 	Partitions []*Partition
+	stats      *topicStats
 }
 
 // Logs is the partitions of all topics. It implements catalog.Partitions, and is safe for
@@ -105,7 +109,6 @@ type Topic struct {
 type Logs struct {
 	env    *shared
 	topics atomic.Pointer[map[uuid.UUID]*Topic]
-	poller *poller
 }
 
 // New returns Logs without topics. The catalog adds them with Update.
@@ -118,7 +121,8 @@ func New(cfg Config, deps Deps) *Logs {
 		prefetches:    semaphore.NewWeighted(int64(max(1, cfg.Prefetches))),
 		checkpointing: semaphore.NewWeighted(1),
 	}
-	l := &Logs{env: env, poller: newPoller(env)}
+	env.poller = newPoller(env)
+	l := &Logs{env: env}
 	l.topics.Store(new(map[uuid.UUID]*Topic))
 	return l
 }
@@ -132,18 +136,22 @@ func (l *Logs) Update(topics []*catalog.Topic) {
 		id, count := described.Info.ID, int(described.Info.Partitions)
 		t := &Topic{Topic: described}
 		if old := previous[id]; old != nil && old.At == t.At {
-			t.Partitions = slices.Clone(old.Partitions[:min(len(old.Partitions), count)])
+			t.Partitions, t.stats = slices.Clone(old.Partitions[:min(len(old.Partitions), count)]), old.stats
+		} else {
+			t.stats = &topicStats{env: l.env, at: t.At}
 		}
 		for i := len(t.Partitions); i < count; i++ {
-			t.Partitions = append(t.Partitions, newPartition(l.env, backend.Partition{Topic: id, Index: int32(i)}, t.At))
+			t.Partitions = append(t.Partitions, newPartition(l.env, backend.Partition{Topic: id, Index: int32(i)}, t.stats))
 		}
 		for _, p := range t.Partitions {
 			p.topic.Store(t)
 		}
+		t.stats.topic.Store(t)
 		next[id] = t
 	}
 	l.topics.Store(&next)
 	for id, old := range previous {
+		old.stats.topic.CompareAndSwap(old, nil)
 		for _, p := range old.Partitions {
 			if p.topic.Load() != next[id] {
 				p.remove()

@@ -38,6 +38,7 @@ type Partition struct {
 	sizes      sizeEstimate
 	prefetcher prefetcher
 	watchers   watch.List
+	stats      *topicStats
 	checkpoint checkpoint
 	skew       atomic.Int64 // in ms; 0 until it is read from the journal
 
@@ -64,6 +65,9 @@ type position struct {
 	start, end     int64
 	startAt, endAt time.Time
 	startTTL       time.Duration
+	// A bound is marked when the server's statistics suggest that it has changed. It then needs
+	// a poll that begins after that time.
+	startMarkedAt, endMarkedAt time.Time
 
 	// floor is the offset below which the log cannot end without having lost records.
 	floor       int64
@@ -82,9 +86,9 @@ type position struct {
 	fencing bool
 }
 
-func newPartition(env *shared, id backend.Partition, at driver.Topic) *Partition {
+func newPartition(env *shared, id backend.Partition, stats *topicStats) *Partition {
 	p := &Partition{
-		env: env, id: id, at: at, index: uint32(id.Index), cache: env.Cache.NewPartition(),
+		env: env, id: id, at: stats.at, stats: stats, index: uint32(id.Index), cache: env.Cache.NewPartition(),
 		trimming: make(chan struct{}, 1), probing: make(chan struct{}, 1), following: make(chan struct{}, 1),
 	}
 	p.writer = newWriter(p)

@@ -12,7 +12,8 @@ import (
 )
 
 // A log start offset is trusted for startTTL, plus a second for each startRate bytes of the
-// first message. The response that shows the start contains that whole message.
+// first message. The response that shows the start contains that whole message. After
+// that, it is trusted while the server's statistics confirm it.
 const (
 	startTTL  = time.Second
 	startRate = 8 << 20
@@ -47,10 +48,15 @@ func (p *Partition) probe(ctx context.Context) (backend.Bounds, error) {
 // the log was truncated meanwhile.
 func (p *Partition) observeStart(start, firstSize int64, polledAt time.Time) backend.Bounds {
 	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.start, p.startAt = min(start, p.end), polledAt
+	b := backend.Bounds{Start: min(start, p.end), End: p.end}
+	moved := b.Start != p.start
+	p.start, p.startAt = b.Start, polledAt
 	p.startTTL = startTTL + time.Duration(firstSize)*time.Second/startRate
-	return backend.Bounds{Start: p.start, End: p.end}
+	p.mu.Unlock()
+	if moved {
+		p.watchers.Wake()
+	}
+	return b
 }
 
 // storedStart returns the last known start of the log in Iggy, and asks the server only if

@@ -79,6 +79,7 @@ func (p *Partition) trim(ctx context.Context, before int64, truncations int) err
 	deleted := p.deleted()
 	if valid && !deleted {
 		p.cache.DropBefore(before)
+		p.watchers.Wake()
 		return nil
 	}
 	// Undo the commit. If that fails, the next start or the next truncation does it.

@@ -195,7 +195,8 @@ func (w *writer) forgetProducers() {
 func (w *writer) currentEnd(ctx context.Context) (int64, error) {
 	p := w.p
 	p.mu.Lock()
-	end, endAt, known := p.end, p.endAt, !p.startAt.IsZero() && !p.endAt.IsZero() && p.loss == nil
+	end, known := p.end, !p.startAt.IsZero() && !p.endAt.IsZero() && p.loss == nil
+	endAt, _ := p.stats.confirmedAt(p.endAt, p.endMarkedAt)
 	p.mu.Unlock()
 	switch {
 	case !w.synced || !known:

@@ -1,0 +1,286 @@
+package partition
+
+import (
+	"context"
+	"math"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	iggcon "github.com/apache/iggy/foreign/go/contracts"
+
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+)
+
+// Iggy counts the messages of each topic and partition in memory. These statistics can confirm
+// known bounds, but they never replace them. They are zero for a partition that is still loading,
+// and they include messages that are still being written and that a kill of the server would
+// lose. A poll waits for both.
+
+const (
+	// A sweep of a topic marks one partition, and one more for each sweepShare, up to maxSwept.
+	sweepShare = 200
+	maxSwept   = 10
+	// sweepAge is the age, in multiples of its TTL, from which a sweep marks a log start offset.
+	sweepAge = 10
+	// minMisses is the least number of polls for bounds that a description replaces.
+	minMisses = 8
+)
+
+// topicStats compares the server's statistics of a topic with the known bounds of its partitions.
+type topicStats struct {
+	env   *shared
+	at    driver.Topic
+	topic atomic.Pointer[Topic] // nil once it has been deleted
+
+	// followed is true while the poller checks the topic. used tells it that there was a reader.
+	followed, used atomic.Bool
+	// current is true if the topic is followed and its last check succeeded.
+	current atomic.Bool
+	// checkedAt is when the last successful check began, or nil.
+	checkedAt atomic.Pointer[time.Time]
+	// misses counts the polls for bounds since that check.
+	misses atomic.Int64
+
+	// These belong to the poller.
+	failed  bool
+	sweptTo int
+	swept   bool // the next check must describe the topic
+
+	// mu is held during a check, and guards the rest.
+	mu sync.Mutex
+	// described is the topic in the last description, and listed in the last response of any kind.
+	described, listed iggcon.Topic
+	generation        uint64 // of the driver, before the description
+	reports           []report
+	// settled is true if no partition is waiting for a poll.
+	settled bool
+	// unexplained is true if a report is. The topic is then described in every check.
+	unexplained bool
+}
+
+// report is what a description says about a partition.
+type report struct {
+	end int64
+	// removed is the number of offsets below the end that have no message. It is the log start
+	// offset if the log has no gaps, and it changes whenever that offset does.
+	removed int64
+	// unexplained is true if the partition is missing, or shorter than it is known to be.
+	unexplained bool
+}
+
+func (t *topicStats) partitions() []*Partition {
+	if topic := t.topic.Load(); topic != nil {
+		return topic.Partitions
+	}
+	return nil
+}
+
+// keepFollowing reports whether the topic is in use, and stops following it otherwise. It clears
+// followed first, so that a concurrent poller.follow is either seen here or starts over.
+func (t *topicStats) keepFollowing() bool {
+	t.followed.Store(false)
+	keep := t.used.Load() || slices.ContainsFunc(t.partitions(), (*Partition).watched)
+	t.followed.Store(keep)
+	if !keep {
+		t.current.Store(false)
+	}
+	return keep
+}
+
+// sweep makes the next check describe the topic, and marks the next few partitions.
+func (t *topicStats) sweep(now time.Time) {
+	t.swept = true
+	partitions := t.partitions()
+	for range min(1+len(partitions)/sweepShare, maxSwept, len(partitions)) {
+		t.sweptTo = (t.sweptTo + 1) % len(partitions)
+		p := partitions[t.sweptTo]
+		p.mu.Lock()
+		if now.Sub(p.startAt) >= sweepAge*p.startTTL {
+			p.startMarkedAt = now
+		}
+		p.mu.Unlock()
+	}
+}
+
+// check marks the partitions that have changed. listed is the topic in a list that was requested
+// at the given time, or nil. check reports whether a native client has written to a watched
+// partition.
+func (t *topicStats) check(ctx context.Context, listed *iggcon.Topic, began time.Time) (native bool, err error) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	partitions := t.partitions()
+	if len(partitions) == 0 {
+		return false, nil
+	}
+	if listed == nil || t.swept || !t.explains(listed, partitions) {
+		t.swept = false
+		return t.describe(ctx, partitions)
+	}
+	t.listed = *listed
+	if !t.settled {
+		t.reconcile(partitions)
+	}
+	t.confirm(began)
+	return false, nil
+}
+
+// conclude ends a check of the poller. Without statistics, readers have to poll for themselves.
+func (t *topicStats) conclude(ok bool) {
+	t.current.Store(ok)
+	if !ok {
+		t.checkedAt.Store(nil)
+	}
+	if !ok || t.failed {
+		for _, p := range t.partitions() {
+			p.watchers.Wake()
+		}
+	}
+	t.failed = !ok
+}
+
+// noteMiss counts a poll that is about to be sent for bounds. Once such polls have cost as much
+// as a description, it describes the topic. Tools and metrics ask for the bounds of all
+// partitions, one after the other.
+func (t *topicStats) noteMiss(ctx context.Context) {
+	partitions := t.partitions()
+	if t.env.caps.StaleReads || len(partitions) < 2*minMisses ||
+		t.misses.Add(1) <= int64(max(minMisses, len(partitions)/requestCost)) || !t.mu.TryLock() {
+		return
+	}
+	defer t.mu.Unlock()
+	t.misses.Store(0)
+	_, _ = t.describe(ctx, partitions) // after an error, the caller polls
+}
+
+func (t *topicStats) confirm(began time.Time) {
+	t.checkedAt.Store(&began)
+	t.misses.Store(0)
+}
+
+// explains reports whether a listed topic has only gained messages that the gateway knows of.
+func (t *topicStats) explains(listed *iggcon.Topic, partitions []*Partition) bool {
+	switch {
+	case t.unexplained, len(t.reports) != len(partitions), t.generation != t.env.Generation():
+		return false
+	case *listed == t.listed:
+		return true
+	case listed.CreatedAt != t.listed.CreatedAt, listed.PartitionsCount != t.listed.PartitionsCount, listed.MessagesCount <= t.listed.MessagesCount:
+		return false
+	}
+	expected := t.described.MessagesCount
+	for i, p := range partitions {
+		expected += uint64(max(p.stored().End-t.reports[i].end, 0))
+	}
+	return listed.MessagesCount == expected
+}
+
+// describe asks the server about each partition, and marks those that have changed.
+func (t *topicStats) describe(ctx context.Context, partitions []*Partition) (native bool, err error) {
+	began, generation := time.Now(), t.env.Generation()
+	known := make([]int64, len(partitions))
+	for i, p := range partitions {
+		known[i] = p.stored().End
+	}
+	details, err := t.env.Server.Topic(ctx, t.at)
+	if err != nil {
+		return false, err
+	}
+	if t.reports != nil && details.CreatedAt != t.described.CreatedAt {
+		partitions[0].invalidate() // it may be another topic of the same name
+	}
+	reports := slices.Repeat([]report{{unexplained: true}}, len(partitions))
+	for i := range details.Partitions {
+		if d := &details.Partitions[i]; int64(d.Id) < int64(len(reports)) {
+			reports[d.Id] = reportOf(d, known[d.Id])
+		}
+	}
+	t.unexplained = false
+	for i, p := range partitions {
+		r, previous := &reports[i], report{removed: -1}
+		if i < len(t.reports) {
+			previous = t.reports[i]
+		}
+		// A node of a cluster may lag behind, but it does not go back.
+		if r.end < known[i] && (!t.env.caps.StaleReads || r.end < previous.end) {
+			r.unexplained = true
+		}
+		t.unexplained = t.unexplained || r.unexplained
+		native = p.noteChange(previous, *r) || native
+	}
+	t.described, t.listed, t.generation, t.reports = details.Topic, details.Topic, generation, reports
+	t.reconcile(partitions)
+	t.confirm(began)
+	return native, nil
+}
+
+// reportOf interprets the description of a partition whose log is known to reach an end.
+func reportOf(d *iggcon.PartitionContract, known int64) report {
+	if d.CurrentOffset >= math.MaxInt64 || d.MessagesCount > math.MaxInt64 {
+		return report{unexplained: true}
+	}
+	end := int64(d.CurrentOffset) + 1
+	if d.CurrentOffset == 0 && d.MessagesCount == 0 {
+		end = min(known, 1) // the log has had no message, or one
+	}
+	return report{end: end, removed: end - int64(d.MessagesCount)}
+}
+
+func (t *topicStats) reconcile(partitions []*Partition) {
+	now := time.Now()
+	t.settled = true
+	for i, p := range partitions {
+		t.settled = p.reconcile(t.reports[i], now) && t.settled
+	}
+}
+
+func (p *Partition) watched() bool { return p.watchers.Len() > 0 }
+
+// noteChange marks the bounds if messages were removed between two reports. It reports whether
+// a native client has written for a watcher.
+func (p *Partition) noteChange(previous, r report) (native bool) {
+	p.mu.Lock()
+	if r.removed != previous.removed && r.removed != p.start {
+		now := time.Now()
+		p.startMarkedAt, p.endMarkedAt = now, now
+	}
+	native = r.end > max(previous.end, p.end) && !p.txns.sending
+	p.mu.Unlock()
+	return native && p.watched()
+}
+
+// reconcile marks the end if a report contradicts it, and wakes the watchers while a poll is
+// due. One poll may not be enough, because it can reach a node that lags behind. reconcile
+// returns true if nothing is left to do.
+func (p *Partition) reconcile(r report, now time.Time) (settled bool) {
+	p.mu.Lock()
+	if r.end > p.end || r.unexplained {
+		p.endMarkedAt = now
+	}
+	if r.unexplained {
+		p.startMarkedAt = now
+	}
+	known := !p.endAt.IsZero()
+	endDue := r.end > p.end || r.unexplained || known && p.endAt.Before(p.endMarkedAt)
+	startDue := !p.startAt.IsZero() && p.startAt.Before(p.startMarkedAt)
+	// The writer wakes the watchers itself when its send is complete.
+	wake := endDue && !p.txns.sending || startDue && now.Sub(p.startAt) >= p.startTTL
+	p.mu.Unlock()
+	if wake {
+		p.watchers.Wake()
+	}
+	return !endDue && !startDue || !known && !p.watched()
+}
+
+// confirmedAt returns when a bound was last known to be right: when it was polled, or at the
+// last check of the topic. It returns false if it is unknown, or was marked since its poll.
+func (t *topicStats) confirmedAt(polledAt, markedAt time.Time) (at time.Time, ok bool) {
+	if polledAt.IsZero() || polledAt.Before(markedAt) {
+		return polledAt, false
+	}
+	if checkedAt := t.checkedAt.Load(); checkedAt != nil && checkedAt.After(polledAt) {
+		return *checkedAt, true
+	}
+	return polledAt, true
+}
