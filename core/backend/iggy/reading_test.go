@@ -239,11 +239,10 @@ func TestReadingOverARestart(t *testing.T) {
 			require.NoError(t, err)
 			require.Equal(t, []string{"2"}, values(backendtest.Records(t, got)))
 		}
-		for len(grown) > 0 {
-			<-grown
-		}
 		server.Start()
-		woken(t, grown)
+		for err := backend.ErrUnavailable; err != nil; _, _, err = b.read(id, 0, 100) {
+			woken(t, grown)
+		}
 		require.Equal(t, []string{"0", "1", "2"}, values(b.consume(id, 0, 1<<20)))
 	})
 }
