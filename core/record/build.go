@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"math"
 	"math/bits"
+	"slices"
 )
 
 // Start is what a Builder begins a batch with.
@@ -60,15 +61,29 @@ func (b *Builder) Count() int { return int(b.count) }
 
 // Add appends a record. Its deltas count from those of Start; offset deltas
 // ascend and may leave gaps.
-func (b *Builder) Add(r *Record) {
-	if b.start.Codec == None {
-		b.out = appendRecord(b.out, r)
-	} else {
-		b.plain = appendRecord(b.plain, r)
+func (b *Builder) Add(r *Record) { b.AddWithin(r, math.MaxInt) }
+
+// AddWithin is Add, unless Size would then exceed limit. It reports whether it added the record.
+func (b *Builder) AddWithin(r *Record, limit int) bool {
+	body := bodySize(r)
+	size := varintSize(int64(body)) + body
+	if b.Size()+size > limit {
+		return false
 	}
+	dst := &b.out
+	if b.start.Codec != None {
+		dst = &b.plain
+	}
+	at := len(*dst)
+	if cap(*dst)-at < size {
+		*dst = slices.Grow(*dst, size)
+	}
+	*dst = (*dst)[:at+size]
+	putRecord((*dst)[at:], r, body)
 	b.count++
 	b.last = r.OffsetDelta
 	b.max = max(b.max, b.start.BaseTimestamp+r.TimestampDelta)
+	return true
 }
 
 // RecordSize returns by how much Add makes a batch longer.
@@ -84,18 +99,42 @@ func bodySize(r *Record) int {
 
 // varintSize returns the length of a zigzag varint.
 func varintSize(v int64) int {
-	return (bits.Len64(uint64(v<<1)^uint64(v>>63)|1) + 6) / 7
+	return (bits.Len64(uint64(v<<1)^uint64(v>>63))*9 + 64) >> 6 // the bits divided by 7, rounded up
 }
 
-func appendRecord(out []byte, r *Record) []byte {
-	out = binary.AppendVarint(out, int64(bodySize(r)))
-	out = append(out, 0) // attributes
-	out = binary.AppendVarint(out, r.TimestampDelta)
-	out = binary.AppendVarint(out, int64(r.OffsetDelta))
-	out = appendField(out, r.Key)
-	out = appendField(out, r.Value)
-	out = binary.AppendVarint(out, int64(r.Headers.left))
-	return append(out, r.Headers.raw...)
+// putRecord writes a record into out, which has exactly its size.
+func putRecord(out []byte, r *Record, body int) {
+	at := putVarint(out, 0, int64(body))
+	out[at] = 0 // attributes
+	at = putVarint(out, at+1, r.TimestampDelta)
+	at = putVarint(out, at, int64(r.OffsetDelta))
+	if at = putVarint(out, at, fieldLength(r.Key)); len(r.Key) > 0 {
+		at += copy(out[at:], r.Key)
+	}
+	at = putVarint(out, at, fieldLength(r.Value))
+	at += copy(out[at:], r.Value)
+	if at = putVarint(out, at, int64(r.Headers.left)); at < len(out) {
+		copy(out[at:], r.Headers.raw)
+	}
+}
+
+// putVarint writes a zigzag varint at out[at], and returns the position after it.
+func putVarint(out []byte, at int, v int64) int {
+	u := uint64(v<<1) ^ uint64(v>>63)
+	for ; u >= 0x80; u >>= 7 {
+		out[at] = byte(u) | 0x80
+		at++
+	}
+	out[at] = byte(u)
+	return at + 1
+}
+
+// fieldLength returns the length that precedes a field, which is −1 for null.
+func fieldLength(field []byte) int64 {
+	if field == nil {
+		return -1
+	}
+	return int64(len(field))
 }
 
 // Finish ends the batch and returns what Begin got with the batch behind it.

@@ -18,6 +18,9 @@ const zstdEncodeWindow = 1 << 20
 // The encoders that wait for work.
 var gzipWriters, lz4Writers, zstdEncoders, snappyBuffers sync.Pool
 
+// outputs holds empty *bytes.Buffer values, so that a batch needs no allocation for its writer.
+var outputs sync.Pool
+
 // appendCompressed appends plain to out, compressed where that makes it shorter,
 // and as it is where it does not: ok is false then. So the result is never longer
 // than out and plain together.
@@ -73,12 +76,18 @@ func newLZ4() resetter {
 }
 
 func stream(pool *sync.Pool, out, plain []byte, make func() resetter) ([]byte, bool) {
-	buffer := bytes.NewBuffer(out)
+	buffer, ok := outputs.Get().(*bytes.Buffer)
+	if !ok {
+		buffer = new(bytes.Buffer)
+	}
+	*buffer = *bytes.NewBuffer(out)
 	err := encodeWith(pool, make, buffer, func(w io.Writer) error {
 		_, err := w.Write(plain)
 		return err
 	})
-	return buffer.Bytes(), err == nil
+	out, *buffer = buffer.Bytes(), bytes.Buffer{}
+	outputs.Put(buffer)
+	return out, err == nil
 }
 
 // encodeWith is encodeTo with an encoder from a pool.

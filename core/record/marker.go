@@ -20,6 +20,7 @@ type Marker struct {
 const (
 	markerKeySize   = 4
 	markerValueSize = 6
+	markerBatchSize = HeaderSize + 7 + markerKeySize + markerValueSize // 7 one-byte fields
 
 	abortType  = 0
 	commitType = 1
@@ -28,6 +29,12 @@ const (
 // Batch returns a control batch that holds the marker, at offset 0. The timestamp is
 // in ms since the epoch.
 func (m Marker) Batch(timestamp int64) Batch {
+	b, _, _ := Parse(m.AppendBatch(make([]byte, 0, markerBatchSize), 0, timestamp)) // it was just built
+	return b
+}
+
+// AppendBatch appends a control batch that holds the marker.
+func (m Marker) AppendBatch(dst []byte, offset, timestamp int64) []byte {
 	var key [markerKeySize]byte
 	if m.Commit {
 		binary.BigEndian.PutUint16(key[2:], commitType)
@@ -37,12 +44,11 @@ func (m Marker) Batch(timestamp int64) Batch {
 	r := Record{Key: key[:], Value: value[:]}
 
 	var build Builder
-	build.Begin(make([]byte, 0, HeaderSize+RecordSize(&r)), Start{BaseTimestamp: timestamp})
+	build.Begin(dst, Start{BaseOffset: offset, BaseTimestamp: timestamp})
 	build.Add(&r)
-	raw := build.Finish(-1)
-	seal(raw, Batch{ProducerID: m.ProducerID, ProducerEpoch: m.ProducerEpoch, BaseSequence: -1}, transactionalBit|controlBit)
-	b, _, _ := Parse(raw) // it was just built
-	return b
+	out := build.Finish(-1)
+	seal(out[len(dst):], Batch{ProducerID: m.ProducerID, ProducerEpoch: m.ProducerEpoch, BaseSequence: -1}, transactionalBit|controlBit)
+	return out
 }
 
 // Marker returns the marker in a control batch. ok is false for any other batch, and
