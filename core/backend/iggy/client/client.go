@@ -28,16 +28,12 @@ type Polled struct {
 	Current  uint64
 	Messages []iggcon.IggyMessage
 
-	memory *[]byte // of the reply
+	memory *driver.Buffer // of the reply
 }
 
 // Release lets the next poll use the memory of this reply: nobody may look at a
 // message any more, nor call it again.
-func (p Polled) Release() {
-	if p.memory != nil && cap(*p.memory) <= maxPooled {
-		replies.Put(p.memory)
-	}
-}
+func (p Polled) Release() { p.memory.Release() }
 
 // Data is the part of a Client that moves messages.
 type Data interface {

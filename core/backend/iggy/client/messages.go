@@ -3,7 +3,7 @@ package client
 import (
 	"encoding/binary"
 	"fmt"
-	"sync"
+	"slices"
 
 	iggcon "github.com/apache/iggy/foreign/go/contracts"
 	ierror "github.com/apache/iggy/foreign/go/errors"
@@ -55,29 +55,15 @@ func (t Topic) appendTo(b []byte) []byte {
 
 func (t Topic) size() int { return 2*identifierHead + len(t.Stream) + len(t.Name) }
 
-// manyMessages is the least count for which memory is taken that is used again:
-// polls for less have small replies, which nobody releases.
-const manyMessages = 16
-
-// maxPooled is the largest request or reply whose memory is used again.
-const maxPooled = 16 << 20
-
-var (
-	requests = sync.Pool{New: func() any { return new([]byte) }}
-	replies  = sync.Pool{New: func() any { return new([]byte) }}
-)
-
 // send makes one request of all messages.
 func (s *session) send(t Topic, partition uint32, messages []iggcon.IggyMessage) error {
 	if len(messages) == 0 {
 		return ierror.ErrInvalidMessagesCount
 	}
-	b := requests.Get().(*[]byte)
-	*b = appendSend((*b)[:0], t, partition, messages)
-	reply, err := s.relay.exchange(*b, s.relay.maxReply)
-	if cap(*b) <= maxPooled {
-		requests.Put(b)
-	}
+	buf := driver.SendBuffer()
+	defer buf.Release()
+	buf.Bytes = appendSend(buf.Bytes[:0], t, partition, messages)
+	reply, err := s.relay.exchange(buf.Bytes, s.relay.maxReply)
 	return failure(reply, err)
 }
 
@@ -112,47 +98,42 @@ func appendSend(b []byte, t Topic, partition uint32, messages []iggcon.IggyMessa
 	b = append(b, byte(iggcon.PartitionIdKind), 4)
 	b = le.AppendUint32(b, partition)
 	b = le.AppendUint32(b, uint32(len(messages)))
-	index := len(b)
-	b = b[:at]
-	clear(b[index:])
+	index, body := b[len(b):at], b[at:size]
+	end := 0
 	for i := range messages {
-		b = appendMessage(b, &messages[i])
-		le.PutUint32(b[index+indexBytes*i+4:], uint32(len(b)-at))
+		end += putMessage(body[end:], &messages[i])
+		entry := (*[indexBytes]byte)(index[indexBytes*i:])
+		le.PutUint64(entry[:], uint64(end)<<32)
+		le.PutUint64(entry[8:], 0)
 	}
-	return b
+	return b[:size]
 }
 
-func appendMessage(b []byte, m *iggcon.IggyMessage) []byte {
-	le := binary.LittleEndian
-	b = le.AppendUint64(b, m.Header.Checksum)
-	b = append(b, m.Header.Id[:]...)
-	b = le.AppendUint64(b, m.Header.Offset)
-	b = le.AppendUint64(b, m.Header.Timestamp)
-	b = le.AppendUint64(b, m.Header.OriginTimestamp)
-	b = le.AppendUint32(b, uint32(len(m.UserHeaders)))
-	b = le.AppendUint32(b, uint32(len(m.Payload)))
-	b = le.AppendUint64(b, m.Header.Reserved)
-	b = append(b, m.Payload...)
-	return append(b, m.UserHeaders...)
+// putMessage writes a message at the start of b, and returns its size.
+func putMessage(b []byte, m *iggcon.IggyMessage) int {
+	le, head := binary.LittleEndian, (*[messageHead]byte)(b)
+	le.PutUint64(head[0:], m.Header.Checksum)
+	*(*iggcon.MessageID)(head[8:]) = m.Header.Id
+	le.PutUint64(head[24:], m.Header.Offset)
+	le.PutUint64(head[32:], m.Header.Timestamp)
+	le.PutUint64(head[40:], m.Header.OriginTimestamp)
+	le.PutUint32(head[48:], uint32(len(m.UserHeaders)))
+	le.PutUint32(head[52:], uint32(len(m.Payload)))
+	le.PutUint64(head[56:], m.Header.Reserved)
+	n := messageHead + copy(b[messageHead:], m.Payload)
+	return n + copy(b[n:], m.UserHeaders)
 }
 
 // pollMessages makes one request for messages.
 func (s *session) pollMessages(t Topic, partition uint32, from iggcon.PollingStrategy, count uint32) (Polled, error) {
-	var memory *[]byte
-	var into []byte
-	if count >= manyMessages {
-		// After a failure it is left alone: somebody may still read into it.
-		memory = replies.Get().(*[]byte)
-		into = *memory
-	}
-	reply, err := s.relay.exchangeInto(into, pollFrame(t, partition, from, count), s.relay.maxReply)
+	buf := driver.PollBuffer(count)
+	reply, err := s.relay.exchangeInto(buf.Bytes, pollFrame(t, partition, from, count), s.relay.maxReply)
 	if err := failure(reply, err); err != nil {
 		return Polled{}, err
 	}
-	polled, err := decodePolled(reply.body)
-	if memory != nil {
-		*memory = reply.body
-		polled.memory = memory
+	polled, err := decodePolled(buf.Messages, reply.body)
+	if err == nil {
+		buf.Bytes, buf.Messages, polled.memory = reply.body, polled.Messages, buf
 	}
 	return polled, err
 }
@@ -180,8 +161,8 @@ func pollFrame(t Topic, partition uint32, from iggcon.PollingStrategy, count uin
 var errPartialMessage = driver.ErrPartialMessage
 
 // decodePolled reads the reply to a poll, whose memory the messages keep.
-// ErrBadReply.
-func decodePolled(body []byte) (Polled, error) {
+// It reuses the memory of into. ErrBadReply.
+func decodePolled(into []iggcon.IggyMessage, body []byte) (Polled, error) {
 	if len(body) < polledHead { // none at all, too, would say that the log is empty
 		return Polled{}, fmt.Errorf("%w: %d bytes about messages", ErrBadReply, len(body))
 	}
@@ -189,27 +170,29 @@ func decodePolled(body []byte) (Polled, error) {
 	p, count := Polled{Current: le.Uint64(body[4:])}, le.Uint32(body[12:])
 	rest := body[polledHead:]
 	// Each message has at least its head, so the count costs no more than came.
-	p.Messages = make([]iggcon.IggyMessage, 0, min(int(count), len(rest)/messageHead))
+	p.Messages = slices.Grow(into[:0], min(int(count), len(rest)/messageHead))
 	for len(rest) > 0 {
 		if len(rest) < messageHead {
 			return Polled{}, fmt.Errorf("%w: %d bytes after message %d", errPartialMessage, len(rest), len(p.Messages))
 		}
-		m := iggcon.IggyMessage{Header: iggcon.MessageHeader{
-			Checksum: le.Uint64(rest), Id: iggcon.MessageID(rest[8:24]), Offset: le.Uint64(rest[24:]), Timestamp: le.Uint64(rest[32:]),
-			OriginTimestamp: le.Uint64(rest[40:]), UserHeaderLength: le.Uint32(rest[48:]), PayloadLength: le.Uint32(rest[52:]),
-			Reserved: le.Uint64(rest[56:]),
-		}}
+		head := (*[messageHead]byte)(rest)
 		rest = rest[messageHead:]
-		payload, headers := uint64(m.Header.PayloadLength), uint64(m.Header.UserHeaderLength)
+		headers, payload := uint64(le.Uint32(head[48:])), uint64(le.Uint32(head[52:]))
 		if payload+headers > uint64(len(rest)) {
 			return Polled{}, fmt.Errorf("%w: message %d of %d bytes in %d", errPartialMessage, len(p.Messages), payload+headers, len(rest))
 		}
+		// Filling the element in place is much faster than copying a message into it.
+		p.Messages = append(p.Messages, iggcon.IggyMessage{})
+		m := &p.Messages[len(p.Messages)-1]
+		h := &m.Header
+		h.Checksum, h.Id, h.Offset = le.Uint64(head[0:]), iggcon.MessageID(head[8:]), le.Uint64(head[24:])
+		h.Timestamp, h.OriginTimestamp, h.Reserved = le.Uint64(head[32:]), le.Uint64(head[40:]), le.Uint64(head[56:])
+		h.UserHeaderLength, h.PayloadLength = uint32(headers), uint32(payload)
 		m.Payload = rest[:payload:payload]
 		if headers > 0 {
 			m.UserHeaders = rest[payload : payload+headers : payload+headers]
 		}
 		rest = rest[payload+headers:]
-		p.Messages = append(p.Messages, m)
 	}
 	// More than it says come where a poll by time crosses an offset that the server
 	// cannot read.

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"io"
 	"net"
+	"slices"
 	"strings"
 	"testing"
 
@@ -11,6 +12,8 @@ import (
 	iggcon "github.com/apache/iggy/foreign/go/contracts"
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
+
+	"github.com/iggykafka/gateway/internal/alloctest"
 )
 
 // frames returns what the SDK writes for a call.
@@ -80,7 +83,8 @@ func polledReply(current uint64, count uint32, messages ...iggcon.IggyMessage) [
 	b = binary.LittleEndian.AppendUint64(b, current)
 	b = binary.LittleEndian.AppendUint32(b, count)
 	for i := range messages {
-		b = appendMessage(b, &messages[i])
+		one := make([]byte, messageHead+len(messages[i].Payload)+len(messages[i].UserHeaders))
+		b = append(b, one[:putMessage(one, &messages[i])]...)
 	}
 	return b
 }
@@ -101,25 +105,39 @@ func TestDecodePolled(t *testing.T) {
 		return m
 	}
 	all := []iggcon.IggyMessage{message("abc", "hh"), message("d", ""), message("", "")}
-	got, err := decodePolled(polledReply(9, 3, all...))
+	got, err := decodePolled(nil, polledReply(9, 3, all...))
 	require.NoError(t, err)
 	require.Equal(t, Polled{Current: 9, Messages: all}, got, "a last message without payload comes, too")
-	got, err = decodePolled(polledReply(9, 1, all...))
+	got, err = decodePolled(nil, polledReply(9, 1, all...))
 	require.NoError(t, err)
 	require.Len(t, got.Messages, 3, "more than announced, as after a torn offset")
 
-	_, err = decodePolled(polledReply(9, 4, all...))
+	_, err = decodePolled(nil, polledReply(9, 4, all...))
 	require.ErrorIs(t, err, ErrBadReply, "less than announced")
 	whole := polledReply(9, 3, all...)
 	for n := range len(whole) {
-		_, err := decodePolled(whole[:n])
+		_, err := decodePolled(nil, whole[:n])
 		require.ErrorIsf(t, err, ErrBadReply, "%d of %d bytes", n, len(whole))
 	}
 	lying := message("abc", "")
 	b := polledReply(1, 1, lying)
 	binary.LittleEndian.PutUint32(b[polledHead+52:], 1<<32-1)
-	_, err = decodePolled(b)
+	_, err = decodePolled(nil, b)
 	require.ErrorIs(t, err, ErrBadReply)
+}
+
+func TestSendAndPollAllocations(t *testing.T) {
+	alloctest.Constant(t, func(n int) func() {
+		messages := slices.Repeat([]iggcon.IggyMessage{{Payload: make([]byte, 100), UserHeaders: make([]byte, 40)}}, n)
+		reply := polledReply(9, uint32(n), messages...)
+		var request []byte
+		var polled Polled
+		return func() {
+			request = appendSend(request[:0], Topic{"s", "t"}, 0, messages)
+			polled, _ = decodePolled(polled.Messages, reply)
+			require.True(t, len(polled.Messages) == n)
+		}
+	})
 }
 
 // Whatever a server sends costs no more than what came, and no panic.
@@ -127,7 +145,7 @@ func TestDecodePolledAnything(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		body := rapid.SliceOfN(rapid.Byte(), 0, 300).Draw(t, "body")
-		if p, err := decodePolled(body); err == nil {
+		if p, err := decodePolled(nil, body); err == nil {
 			require.LessOrEqual(t, cap(p.Messages), len(body)/messageHead+1)
 		}
 	})
@@ -136,7 +154,7 @@ func TestDecodePolledAnything(t *testing.T) {
 func FuzzDecodePolled(f *testing.F) {
 	f.Add(polledReply(1, 1, iggcon.IggyMessage{Payload: []byte("x")}))
 	f.Fuzz(func(t *testing.T, body []byte) {
-		p, err := decodePolled(body)
+		p, err := decodePolled(nil, body)
 		if err != nil {
 			require.ErrorIs(t, err, ErrBadReply)
 			return
@@ -193,14 +211,11 @@ func TestRelease(t *testing.T) {
 		require.Equal(t, "payload", string(p.Messages[0].Payload))
 		return p
 	}
-	few := poll(manyMessages - 1)
-	require.Nil(t, few.memory)
-	few.Release()
-	kept := poll(manyMessages)
+	kept := poll(100)
 	for range 100 {
-		p := poll(manyMessages)
-		require.NotSame(t, &(*kept.memory)[0], &(*p.memory)[0])
-		clear(*p.memory)
+		p := poll(100)
+		require.NotSame(t, &kept.memory.Bytes[0], &p.memory.Bytes[0])
+		clear(p.memory.Bytes)
 		p.Release()
 	}
 	require.Equal(t, "payload", string(kept.Messages[0].Payload))

@@ -256,7 +256,7 @@ const trusted = 4 << 20
 // may use.
 func readBody(from io.Reader, into, head []byte, size int64) ([]byte, error) {
 	if int64(cap(into)) < min(size, trusted) {
-		into = make([]byte, 0, min(size, trusted))
+		into = make([]byte, 0, min(size+size/8, trusted)) // the next reply may be a little longer
 	}
 	body := append(into[:0], head...)
 	for int64(len(body)) < size {

@@ -168,7 +168,7 @@ func (d *Driver) endAt(ctx context.Context, n *cluster.Node, p partition) (uint6
 	if err != nil {
 		return 0, err
 	}
-	current, _, err := codec.DecodePolled(body)
+	current, _, err := codec.DecodePolled(nil, body)
 	if err != nil {
 		return 0, node.Unavailable(node.BadReply(err))
 	}

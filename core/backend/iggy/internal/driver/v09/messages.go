@@ -3,7 +3,6 @@ package v09
 import (
 	"context"
 	"errors"
-	"sync"
 
 	iggcon "github.com/apache/iggy/foreign/go/contracts"
 	ierror "github.com/apache/iggy/foreign/go/errors"
@@ -12,26 +11,6 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/v09/codec"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/v09/node"
 )
-
-const (
-	// maxPooled is the size of the largest buffer that is reused.
-	maxPooled = 16 << 20
-	// minPooledCount is the smallest poll that gets a pooled buffer. Callers do not release
-	// the responses to smaller ones.
-	minPooledCount = 16
-)
-
-// buffer is pooled memory for a request or a response.
-type buffer struct{ bytes []byte }
-
-var buffers = sync.Pool{New: func() any { return new(buffer) }}
-
-// Release implements driver.Releaser.
-func (b *buffer) Release() {
-	if cap(b.bytes) <= maxPooled {
-		buffers.Put(b)
-	}
-}
 
 // lane returns the lane for a topic's sends or polls.
 func (d *Driver) lane(t driver.Topic, usual node.Lane) node.Lane {
@@ -46,13 +25,13 @@ func (d *Driver) Send(ctx context.Context, t driver.Topic, id uint32, messages [
 	if err := checkNames(t.Stream, t.Name); err != nil {
 		return driver.Receipt{}, err
 	}
-	buf := buffers.Get().(*buffer)
+	buf := driver.SendBuffer()
 	defer buf.Release()
-	request, err := codec.Send(buf.bytes, t.Stream, t.Name, id, messages)
+	request, err := codec.Send(buf.Bytes, t.Stream, t.Name, id, messages)
 	if err != nil {
 		return driver.Receipt{}, err
 	}
-	buf.bytes = request.Frame
+	buf.Bytes = request.Frame
 
 	p := partition{t, id}
 	var log *replicatedLog
@@ -122,26 +101,20 @@ func (d *Driver) pollChecked(ctx context.Context, p partition, from iggcon.Polli
 
 func (d *Driver) poll(ctx context.Context, p partition, from iggcon.PollingStrategy, count uint32) (driver.Polled, error) {
 	request := node.Request{Request: codec.Poll(p.topic.Stream, p.topic.Name, p.id, from, count), Lane: d.lane(p.topic, node.Poll), Name: node.NamePoll}
-	var buf *buffer
-	if count >= minPooledCount {
-		// After an error the buffer is dropped, because a connection may still read into it.
-		buf = buffers.Get().(*buffer)
-		request.Buffer = buf.bytes
-	}
+	buf := driver.PollBuffer(count)
+	request.Buffer = buf.Bytes
 	body, err := d.exchange(ctx, p, request)
 	if err != nil {
 		return driver.Polled{}, err
 	}
 	var polled driver.Polled
-	if polled.Current, polled.Messages, err = codec.DecodePolled(body); err != nil {
+	if polled.Current, polled.Messages, err = codec.DecodePolled(buf.Messages, body); err != nil {
 		return driver.Polled{}, node.Unavailable(node.BadReply(err))
 	}
-	if buf != nil {
-		if buf.bytes = body; len(polled.Messages) > 0 {
-			polled.Buffer = buf
-		} else {
-			buf.Release()
-		}
+	if buf.Bytes, buf.Messages = body, polled.Messages; len(polled.Messages) == 0 {
+		buf.Release()
+		return driver.Polled{Current: polled.Current}, nil
 	}
+	polled.Buffer = buf
 	return polled, nil
 }

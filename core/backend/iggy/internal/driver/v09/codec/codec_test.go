@@ -14,6 +14,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/v09/frame"
+	"github.com/iggykafka/gateway/internal/alloctest"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -47,7 +48,7 @@ func TestRequestsMatchTheReleasedClient(t *testing.T) {
 		{Header: iggcon.MessageHeader{Id: iggcon.MessageID{2}}, Payload: []byte(strings.Repeat("x", 300)), UserHeaders: Options(nil).with("k", kindRaw, []byte("v"))},
 	}
 	// The client took the origin times from its clock.
-	_, recorded, err := DecodePolled(asPolled(python["send"]))
+	_, recorded, err := DecodePolled(nil, asPolled(python["send"]))
 	require.NoError(t, err)
 	for i := range messages {
 		messages[i].Header.OriginTimestamp = recorded[i].Header.OriginTimestamp
@@ -92,14 +93,46 @@ func TestSendRejectsWhatTheServerWouldDrop(t *testing.T) {
 	require.ErrorIs(t, err, ierror.ErrTooBigMessagePayload)
 }
 
-func TestSendDoesNotAllocate(t *testing.T) {
-	messages := make([]iggcon.IggyMessage, 100)
+// daily returns messages whose times do not fit the window of one batch.
+func daily(n int) []iggcon.IggyMessage {
+	messages := make([]iggcon.IggyMessage, n)
 	for i := range messages {
-		messages[i] = iggcon.IggyMessage{Header: iggcon.MessageHeader{Id: iggcon.MessageID{1}}, Payload: make([]byte, 100)}
+		messages[i].Header.OriginTimestamp = uint64(i+1) * 86_400_000_000
+		messages[i].Payload, messages[i].UserHeaders = make([]byte, 100), Options(nil).with("k", kindRaw, []byte("v"))
 	}
-	first, err := Send(nil, "s", "t", 0, messages)
+	return messages
+}
+
+func TestSendAndPollAllocations(t *testing.T) {
+	alloctest.Constant(t, func(n int) func() {
+		messages := daily(n)
+		var request Request
+		var polled []iggcon.IggyMessage
+		return func() {
+			request, _ = Send(request.Frame, "s", "t", 0, messages)
+			_, polled, _ = DecodePolled(polled, asPolled(request.Frame))
+			require.True(t, len(polled) == n)
+		}
+	})
+}
+
+// The writer epoch counts only as the last user header.
+func TestTimestampHeaderComesFirst(t *testing.T) {
+	messages := daily(3)
+	request, err := Send(nil, "s", "t", 0, messages)
 	require.NoError(t, err)
-	require.Zero(t, testing.AllocsPerRun(10, func() { _, _ = Send(first.Frame, "s", "t", 0, messages) }))
+	_, polled, err := DecodePolled(nil, asPolled(request.Frame))
+	require.NoError(t, err)
+	require.EqualValues(t, append(Options(nil).with(timestampHeader, kindRaw, []byte("86400000")), messages[0].UserHeaders...), polled[0].UserHeaders)
+}
+
+func TestDecodePolledOverwritesEarlierMessages(t *testing.T) {
+	body := asPolled(pythonFrames(t)["send"])
+	_, want, err := DecodePolled(nil, body)
+	require.NoError(t, err)
+	_, got, err := DecodePolled(daily(5), body)
+	require.NoError(t, err)
+	require.Equal(t, want, got)
 }
 
 func TestStatusErrorKeepsTheCode(t *testing.T) {
@@ -114,7 +147,7 @@ func TestStatusErrorKeepsTheCode(t *testing.T) {
 func TestTruncatedPollResponseIsMalformed(t *testing.T) {
 	body := asPolled(pythonFrames(t)["send"])
 	for n := range len(body) {
-		_, _, err := DecodePolled(body[:n])
+		_, _, err := DecodePolled(nil, body[:n])
 		require.ErrorIs(t, err, ErrMalformed, "%d bytes", n)
 	}
 }
@@ -132,7 +165,7 @@ func FuzzDecoders(f *testing.F) {
 	decoders := []func([]byte) error{
 		errorOf(DecodeSession), errorOf(DecodeMe), errorOf(DecodeClients), errorOf(DecodeStats), errorOf(DecodeUser),
 		errorOf(DecodeUserNames), errorOf(DecodeOptionKeys), errorOf(DecodeStream), errorOf(DecodeTopics), errorOf(DecodeTopic),
-		func(b []byte) error { _, _, err := DecodePolled(b); return err },
+		func(b []byte) error { _, _, err := DecodePolled(nil, b); return err },
 		func(b []byte) error { _, _, err := DecodeSent(b); return err },
 		func(b []byte) error { _, _, err := Result(b); return err },
 	}

@@ -1,6 +1,10 @@
 package codec
 
-import iggcon "github.com/apache/iggy/foreign/go/contracts"
+import (
+	"slices"
+
+	iggcon "github.com/apache/iggy/foreign/go/contracts"
+)
 
 // singleConsumer is the kind of a consumer outside any group.
 const singleConsumer = 1
@@ -21,11 +25,13 @@ func DeleteConsumerOffset(consumer, stream, topic string, partition uint32) Requ
 }
 
 // DecodePolled returns the partition's current offset and the messages, which alias body.
-func DecodePolled(body []byte) (current uint64, messages []iggcon.IggyMessage, err error) {
+// It reuses the memory of into.
+func DecodePolled(into []iggcon.IggyMessage, body []byte) (current uint64, messages []iggcon.IggyMessage, err error) {
 	r := reader{rest: body}
 	r.u32() // partition
 	current = r.u64()
-	messages = make([]iggcon.IggyMessage, r.count(r.u32(), messageHeaderSize))
+	count := r.count(r.u32(), messageHeaderSize)
+	messages = slices.Grow(into[:0], count)[:count]
 	n := 0
 	for r.more() {
 		n = r.batch(messages, n)
@@ -54,16 +60,11 @@ func (r *reader) batch(messages []iggcon.IggyMessage, n int) int {
 			r.fail("%d unexpected bytes after message %d", len(b), n)
 			return n
 		}
-		m := &messages[n]
-		m.Header = iggcon.MessageHeader{
-			Checksum:         le.Uint64(b),
-			Id:               iggcon.MessageID(b[idAt:offsetDeltaAt]),
-			Offset:           base + uint64(le.Uint32(b[offsetDeltaAt:])),
-			Timestamp:        appended,
-			OriginTimestamp:  origin + uint64(le.Uint32(b[timeDeltaAt:])),
-			UserHeaderLength: le.Uint32(b[headersLengthAt:]),
-			PayloadLength:    le.Uint32(b[payloadLengthAt:]),
-		}
+		m, head := &messages[n], (*[messageHeaderSize]byte)(b)
+		h := &m.Header
+		h.Checksum, h.Id, h.Offset = le.Uint64(head[:]), iggcon.MessageID(head[idAt:]), base+uint64(le.Uint32(head[offsetDeltaAt:]))
+		h.Timestamp, h.OriginTimestamp, h.Reserved = appended, origin+uint64(le.Uint32(head[timeDeltaAt:])), 0
+		h.UserHeaderLength, h.PayloadLength = le.Uint32(head[headersLengthAt:]), le.Uint32(head[payloadLengthAt:])
 		payloadEnd := messageHeaderSize + uint64(m.Header.PayloadLength)
 		end := payloadEnd + uint64(m.Header.UserHeaderLength)
 		switch {
@@ -74,7 +75,7 @@ func (r *reader) batch(messages []iggcon.IggyMessage, n int) int {
 			r.fail("offset %d follows offset %d", m.Header.Offset, messages[n-1].Header.Offset)
 			return n
 		}
-		m.Payload = b[messageHeaderSize:payloadEnd:payloadEnd]
+		m.Payload, m.UserHeaders = b[messageHeaderSize:payloadEnd:payloadEnd], nil
 		if end > payloadEnd {
 			m.UserHeaders = b[payloadEnd:end:end]
 		}

@@ -74,12 +74,13 @@ func Send(buf []byte, stream, topic string, partition uint32, messages []iggcon.
 func appendMessage(w writer, m *iggcon.IggyMessage, index uint32, origin uint64) writer {
 	start := len(w)
 	w = append(w, make([]byte, messageHeaderSize)...)
-	w = append(append(w, m.Payload...), m.UserHeaders...)
+	w = append(w, m.Payload...)
 	delta := max(m.Header.OriginTimestamp, origin) - origin
 	if m.Header.OriginTimestamp < origin || delta > math.MaxUint32 {
 		delta = min(delta, math.MaxUint32)
-		w = appendTimestampHeader(w, m)
+		w = appendTimestampHeader(w, m) // before the others, because the writer epoch must be last
 	}
+	w = append(w, m.UserHeaders...)
 
 	b := w[start:]
 	if m.Header.Id == (iggcon.MessageID{}) {
@@ -153,7 +154,8 @@ func appendTimestampHeader(w writer, m *iggcon.IggyMessage) writer {
 	if m.Header.OriginTimestamp != 0 {
 		ms = int64(m.Header.OriginTimestamp / 1000)
 	}
-	return writer(Options(w).with(timestampHeader, kindRaw, strconv.AppendInt(nil, ms, 10)))
+	var digits [20]byte
+	return writer(Options(w).with(timestampHeader, kindRaw, strconv.AppendInt(digits[:0], ms, 10)))
 }
 
 // DecodeSent returns the offset of the first message of a send. ok is false if the
