@@ -283,8 +283,9 @@ iggy:
   cache_bytes: 64MiB
 
   # The compression codec for record batches that are built from stored Iggy
-  # messages: none, gzip, snappy, lz4 or zstd (default none).
-  fetch_compression: none
+  # messages: producer, none, gzip, snappy, lz4 or zstd (default producer: the
+  # codec that each record's producer used, and none for native Iggy clients).
+  fetch_compression: producer
 
   # The maximum interval between polls for records from native Iggy clients in a
   # partition that has waiting consumers (default 100ms).

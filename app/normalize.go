@@ -20,7 +20,7 @@ var ownChoices = map[string][]string{
 
 // spellings are values of keys that their sections validate.
 var spellings = map[string][]string{
-	"iggy.fetch_compression":      {"none", "gzip", "snappy", "lz4", "zstd"},
+	"iggy.fetch_compression":      {"producer", "none", "gzip", "snappy", "lz4", "zstd"},
 	"iggy.protocol":               {"auto"},
 	"iggy.durability":             {"write", "fsync"},
 	"tls.client_auth":             {"none", "requested", "required"},

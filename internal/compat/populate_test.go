@@ -59,7 +59,7 @@ func (c *client) populateRecords() {
 	)
 	for i, codec := range []record.Codec{record.Gzip, record.Snappy, record.LZ4, record.Zstd} {
 		text := fmt.Sprint("codec ", codec)
-		c.produce("records", 1, recordtest.Values(text, text+" again").At(recordtest.Time+int64(i)*1000).Compressed(codec))
+		c.produce("records", 1, recordtest.Values(text, text+strings.Repeat(" again", 50)).At(recordtest.Time+int64(i)*1000).Compressed(codec))
 	}
 }
 

@@ -53,7 +53,8 @@ type Config struct {
 	// consumers that read at the end of a partition (default 64MiB; 0: no cache).
 	CacheBytes int64 `koanf:"cache_bytes"`
 	// FetchCompression is the compression codec for record batches that are built from
-	// stored Iggy messages: none, gzip, snappy, lz4 or zstd (default none).
+	// stored Iggy messages: producer, none, gzip, snappy, lz4 or zstd (default producer:
+	// the codec that each record's producer used, and none for native Iggy clients).
 	FetchCompression string `koanf:"fetch_compression"`
 	// PollInterval is the maximum interval between polls for records from native Iggy
 	// clients in a partition that has waiting consumers (default 100ms).
@@ -72,7 +73,7 @@ func DefaultConfig() Config {
 	return Config{
 		Config: client.DefaultConfig(), Protocol: protocolAuto, Durability: durabilityWrite,
 		Stream: "kafka", InternalStream: "kafka-gateway", LeaseTime: defaultLeaseTime,
-		SendBytes: 4 << 20, CacheBytes: 64 << 20, FetchCompression: "none", PollInterval: 100 * time.Millisecond,
+		SendBytes: 4 << 20, CacheBytes: 64 << 20, FetchCompression: compressionProducer, PollInterval: 100 * time.Millisecond,
 		Compaction: defaultCompaction(),
 	}
 }
@@ -100,12 +101,17 @@ func (c Config) durability() driver.Durability {
 	return driver.DurabilityWritten
 }
 
-// compressions are the values of fetch_compression.
-var compressions = []string{"none", "gzip", "snappy", "lz4", "zstd"}
+// compressionProducer is the value of fetch_compression that restores the producer's codec.
+const compressionProducer = "producer"
 
-// codec returns the codec that iggy.fetch_compression names.
+// codecNames are the other values, in the order of record.Codec.
+var codecNames = []string{"none", "gzip", "snappy", "lz4", "zstd"}
+
+var compressions = append([]string{compressionProducer}, codecNames...)
+
+// codec returns the codec that iggy.fetch_compression names, or record.None.
 func (c Config) codec() record.Codec {
-	return record.Codec(max(0, slices.Index(compressions, c.FetchCompression)))
+	return record.Codec(max(0, slices.Index(codecNames, c.FetchCompression)))
 }
 
 func (c Config) names() (catalog.Names, error) {

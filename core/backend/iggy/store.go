@@ -173,7 +173,8 @@ func (s *Store) assemble() {
 	s.cache = batchcache.New(s.cfg.CacheBytes)
 	s.logs = partition.New(partition.Config{
 		SoleWriter: s.cfg.SoleWriter, AcceptTruncation: s.cfg.AcceptTruncation,
-		SendBytes: s.cfg.SendBytes, MaxReplyBytes: s.cfg.MaxReplyBytes, Codec: s.cfg.codec(),
+		SendBytes: s.cfg.SendBytes, MaxReplyBytes: s.cfg.MaxReplyBytes,
+		Codec: s.cfg.codec(), ProducerCodec: s.cfg.FetchCompression == compressionProducer,
 		PollInterval: s.cfg.PollInterval, Prefetches: s.cfg.Connections.Poll,
 		RequestTimeout: s.cfg.RequestTimeout, ProducerExpiration: s.opts.ProducerExpiration,
 	}, partition.Deps{

@@ -22,7 +22,7 @@ func TestValidate(t *testing.T) {
 	for want, change := range map[string]func(*Config){
 		"iggy.stream: \"\" is not the name of a stream; it has 1 to 255 bytes":                                                           func(c *Config) { c.Stream = "" },
 		"iggy.internal_stream: \"kafka\" is iggy.stream too; clients would see what the gateway keeps for itself":                        func(c *Config) { c.InternalStream = "kafka" },
-		"iggy.fetch_compression: \"lzma\" is none of none, gzip, snappy, lz4, zstd":                                                      func(c *Config) { c.FetchCompression = "lzma" },
+		"iggy.fetch_compression: \"lzma\" is none of producer, none, gzip, snappy, lz4, zstd":                                            func(c *Config) { c.FetchCompression = "lzma" },
 		"iggy.poll_interval: 0s is too short; set at least 1ms":                                                                          func(c *Config) { c.PollInterval = 0 },
 		"iggy.send_bytes: 1 is too small; set at least 1024":                                                                             func(c *Config) { c.SendBytes = 1 },
 		"iggy.cache_bytes: -1 is negative; 0 keeps nothing":                                                                              func(c *Config) { c.CacheBytes = -1 },

@@ -20,6 +20,9 @@ type Batcher struct {
 	BatchBytes int
 	// Codec compresses the batches, each unless that makes it larger.
 	Codec record.Codec
+	// ProducerCodec compresses a record as its producer did, if its message names
+	// a codec. Codec applies to the others. A batch ends where the codec changes.
+	ProducerCodec bool
 	// LogAppendTime gives records the time of their append: that of the
 	// gateway's which wrote them, or the server's for messages of native clients.
 	// A batch ends where it changes.
@@ -30,6 +33,7 @@ type Batcher struct {
 
 	decoder decoder
 	builder record.Builder
+	marker  []byte // memory for a control batch
 }
 
 // Want is what a Batcher is asked for.
@@ -66,7 +70,7 @@ type Batched struct {
 // there is no batch; see AppendGap.
 func (b *Batcher) Append(dst []byte, messages []Message, w Want) ([]byte, Batched) {
 	a := appending{Batcher: b, want: w, out: dst, start: len(dst), begin: w.From, done: Batched{Next: w.From}}
-	if b.Codec == record.None {
+	if b.Codec == record.None && cap(dst)-len(dst) < w.MaxBytes {
 		a.out = slices.Grow(dst, estimate(messages, w))
 	}
 	for i := range messages {
@@ -76,6 +80,7 @@ func (b *Batcher) Append(dst []byte, messages []Message, w Want) ([]byte, Batche
 		a.done.Messages++
 	}
 	a.finish()
+	b.decoder.forget()
 	a.done.Bytes = len(a.out) - a.start
 	return a.out, a.done
 }
@@ -93,6 +98,7 @@ type appending struct {
 	base        int64 // its base offset
 	baseTime    int64
 	last        int64 // the offset of its last record
+	codec       record.Codec
 	transaction transaction
 }
 
@@ -118,7 +124,7 @@ func (a *appending) message(m *Message) bool {
 	if offset < a.done.Next {
 		return true // below From
 	}
-	r, err := a.decoder.decode(m)
+	err := a.decoder.decode(m)
 	if err == nil && Size(m) > largestBatch {
 		err = fmt.Errorf("%w: %d bytes", ErrUnreadable, Size(m))
 	}
@@ -134,7 +140,7 @@ func (a *appending) message(m *Message) bool {
 		if !a.addMarker(m, timestamp) {
 			return false
 		}
-	} else if !a.add(m, &r, timestamp) {
+	} else if !a.add(m, timestamp) {
 		return false
 	}
 	a.last = offset
@@ -144,29 +150,33 @@ func (a *appending) message(m *Message) bool {
 }
 
 // add adds a record to the batch that is open, or to a new one.
-func (a *appending) add(m *Message, r *record.Record, timestamp int64) bool {
-	offset, t := int64(m.Header.Offset), a.decoder.transaction
+func (a *appending) add(m *Message, timestamp int64) bool {
+	offset, r, codec := int64(m.Header.Offset), &a.decoder.record, a.Codec
+	if a.ProducerCodec && a.decoder.marks.codec != record.None {
+		codec = a.decoder.marks.codec
+	}
 	if a.open {
-		if a.continues(offset) && a.extend(r, offset, timestamp) {
+		if codec == a.codec && a.continues(offset) && a.extend(r, offset, timestamp) {
 			return true
 		}
 		a.finish()
 	}
+	t := a.decoder.transaction
 	base := a.begin
 	if offset-base > math.MaxInt32 || t.label != "" {
 		base = offset
 	}
 	r.OffsetDelta, r.TimestampDelta = int32(offset-base), 0
-	if need := record.HeaderSize + record.RecordSize(r); !a.needsOne() && (need > a.room() || a.crumbs()) {
+	if need := record.HeaderSize + record.RecordSize(r); !a.needsOne() && (need > a.room() || a.crumbs(codec)) {
 		return false
 	}
 	_, _, sequence, _, _ := ParseID(m.Header.Id)
 	a.builder.Begin(a.out, record.Start{
-		BaseOffset: base, BaseTimestamp: timestamp, Codec: a.Codec, LogAppendTime: a.LogAppendTime,
+		BaseOffset: base, BaseTimestamp: timestamp, Codec: codec, LogAppendTime: a.LogAppendTime,
 		Transactional: t.label != "", ProducerID: t.producerID, ProducerEpoch: t.producerEpoch, BaseSequence: sequence,
 	})
 	a.builder.Add(r)
-	a.open, a.base, a.baseTime, a.transaction = true, base, timestamp, t
+	a.open, a.base, a.baseTime, a.codec, a.transaction = true, base, timestamp, codec, t
 	return true
 }
 
@@ -179,11 +189,7 @@ func (a *appending) extend(r *record.Record, offset, timestamp int64) bool {
 		return false
 	}
 	r.OffsetDelta, r.TimestampDelta = int32(offset-a.base), timestamp-a.baseTime
-	if size := a.builder.Size() + record.RecordSize(r); size > a.batchBytes() || size > a.room() {
-		return false
-	}
-	a.builder.Add(r)
-	return true
+	return a.builder.AddWithin(r, min(a.batchBytes(), a.room()))
 }
 
 // finish ends the batch that is open. Unless it is transactional, it covers what has
@@ -203,8 +209,8 @@ func (a *appending) room() int { return a.want.MaxBytes - (len(a.out) - a.start)
 
 // crumbs reports whether compression has left so little room that another batch
 // is not worth its making.
-func (a *appending) crumbs() bool {
-	return a.Codec != record.None && a.done.Records > 0 && a.room() < min(a.batchBytes(), a.want.MaxBytes)/8
+func (a *appending) crumbs(codec record.Codec) bool {
+	return codec != record.None && a.done.Records > 0 && a.room() < min(a.batchBytes(), a.want.MaxBytes)/8
 }
 
 func (b *Batcher) batchBytes() int {

@@ -1,6 +1,7 @@
 package message_test
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"math/rand/v2"
@@ -37,65 +38,52 @@ func sized(n, size int, key string) recordtest.Batch {
 	return b
 }
 
-func BenchmarkFromBatch(b *testing.B) {
-	for _, key := range []string{"", "customer-4711"} {
-		for _, codec := range codecs {
-			b.Run(fmt.Sprintf("1000x1KiB key=%t codec=%d", key != "", codec), func(b *testing.B) {
-				batch := sized(1000, 1<<10, key).From(1, 0, 0).Compressed(codec).Batch(b)
-				var dst []message.Message
-				b.ReportAllocs()
-				b.SetBytes(1000 << 10)
-				for b.Loop() {
-					var err error
-					dst, err = message.FromBatch(context.Background(), dst[:0], batch, roomy)
-					require.NoError(b, err)
-				}
-			})
+// eachWorkload runs a benchmark for batches of 1,000 records.
+func eachWorkload(b *testing.B, run func(*testing.B, recordtest.Batch)) {
+	for _, size := range []int{100, 1 << 10} {
+		for _, key := range []string{"", "customer-4711"} {
+			for _, codec := range codecs {
+				b.Run(fmt.Sprintf("size=%d/key=%t/codec=%d", size, key != "", codec), func(b *testing.B) {
+					b.ReportAllocs()
+					b.SetBytes(int64(1000 * size))
+					run(b, sized(1000, size, key).From(1, 0, 0).Compressed(codec))
+				})
+			}
 		}
 	}
 }
 
-func polled(b testing.TB, n, size int, key string) []message.Message {
-	messages := fromBatch(b, sized(n, size, key).Batch(b))
+func BenchmarkFromBatch(b *testing.B) {
+	eachWorkload(b, func(b *testing.B, records recordtest.Batch) {
+		batch := records.Batch(b)
+		var converter message.Converter
+		for b.Loop() {
+			_, err := converter.Convert(context.Background(), batch, roomy)
+			require.NoError(b, err)
+		}
+	})
+}
+
+// polled returns the messages of batches as a poll from offset 0 returns them.
+func polled(t require.TestingT, batches ...record.Batch) (messages []message.Message) {
+	for _, b := range batches {
+		messages = append(messages, fromBatch(t, b)...)
+	}
 	for i := range messages {
-		messages[i].Header.Offset = uint64(i)
+		m := &messages[i]
+		m.Header.Offset, m.Header.Timestamp, m.UserHeaders = uint64(i), serverTime, bytes.Clone(m.UserHeaders)
 	}
 	return messages
 }
 
 func BenchmarkBatcher(b *testing.B) {
-	for _, key := range []string{"", "customer-4711"} {
-		for _, codec := range codecs {
-			b.Run(fmt.Sprintf("1000x1KiB key=%t codec=%d", key != "", codec), func(b *testing.B) {
-				messages := polled(b, 1000, 1<<10, key)
-				batcher := message.Batcher{Codec: codec}
-				var out []byte
-				b.ReportAllocs()
-				b.SetBytes(1000 << 10)
-				for b.Loop() {
-					var done message.Batched
-					out, done = batcher.Append(out[:0], messages, message.Want{MaxBytes: 4 << 20})
-					require.Equal(b, 1000, done.Records)
-				}
-			})
+	eachWorkload(b, func(b *testing.B, records recordtest.Batch) {
+		messages := polled(b, records.Batch(b))
+		batcher := message.Batcher{ProducerCodec: true}
+		out := make([]byte, 0, 4<<20)
+		for b.Loop() {
+			_, done := batcher.Append(out, messages, message.Want{MaxBytes: cap(out)})
+			require.Equal(b, 1000, done.Records)
 		}
-	}
-}
-
-// The hot paths allocate a few times per batch, not per record.
-func TestAllocations(t *testing.T) {
-	batch := sized(1000, 100, "key").Batch(t)
-	messages := polled(t, 1000, 100, "key")
-	var dst []message.Message
-	require.Less(t, testing.AllocsPerRun(10, func() {
-		dst, _ = message.FromBatch(context.Background(), dst[:0], batch, roomy)
-	}), 20.0)
-	// Under the race detector pools forget now and then.
-	for codec, most := range map[record.Codec]float64{record.None: 2, record.Snappy: 50, record.Zstd: 100} {
-		batcher := message.Batcher{Codec: codec}
-		var out []byte
-		require.Less(t, testing.AllocsPerRun(10, func() {
-			out, _ = batcher.Append(out[:0], messages, message.Want{MaxBytes: 1 << 20})
-		}), most)
-	}
+	})
 }

@@ -17,12 +17,11 @@ import (
 // value. ErrUnreadable.
 func Decode(m *Message, r *Record) error {
 	var d decoder
-	raw, err := d.decode(m)
-	if err != nil {
+	if err := d.decode(m); err != nil {
 		return err
 	}
-	r.Timestamp, r.Key, r.Value, r.Headers = d.timestamp, raw.Key, raw.Value, r.Headers[:0]
-	for h := raw.Headers; h.Next(); {
+	r.Timestamp, r.Key, r.Value, r.Headers = d.timestamp, d.record.Key, d.record.Value, r.Headers[:0]
+	for h := d.record.Headers; h.Next(); {
 		r.Headers = append(r.Headers, Header{h.Name, h.Value})
 	}
 	return nil
@@ -36,7 +35,8 @@ func Timestamp(m *Message, logAppendTime bool) (int64, error) {
 		d = new(decoder)
 	}
 	defer decoders.Put(d)
-	if _, err := d.decode(m); err != nil {
+	defer d.forget()
+	if err := d.decode(m); err != nil {
 		return 0, err
 	}
 	return d.time(m, logAppendTime), nil
@@ -45,54 +45,102 @@ func Timestamp(m *Message, logAppendTime bool) (int64, error) {
 // decoders are those that wait for another Timestamp.
 var decoders sync.Pool
 
-// decoder reads one message after another.
+// decoder reads one message after another. The messages must not change until forget.
 type decoder struct {
-	headers     record.Headers // of the last message; their memory is used again
+	// These describe the last message. The record's key and value alias it.
+	record      record.Record
 	timestamp   int64
-	native      bool // no gateway wrote it
 	transaction transaction
+	marks       marks
+
+	// block is the user headers that marks and the record's headers come from, if parsed is
+	// true. Neighbours often have the same ones.
+	block  []byte
+	parsed bool
+	name   []byte // memory for a repaired header name
 }
 
-// keptHeaders is the largest memory for headers that waits for the next message.
+// keptHeaders is the largest memory for headers that forget keeps.
 const keptHeaders = 1 << 20
 
-// decode reads a message. The record is valid until the next call; its key and
-// value alias the message.
-func (d *decoder) decode(m *Message) (record.Record, error) {
-	if d.headers.Bytes() > keptHeaders {
-		d.headers = record.Headers{}
+// forget drops all references to messages.
+func (d *decoder) forget() {
+	headers := d.record.Headers
+	if headers.Bytes() > keptHeaders {
+		headers = record.Headers{}
 	}
-	d.headers.Reset()
-	v, ok := version(m.UserHeaders)
-	switch {
-	case !ok:
-		return record.Record{}, fmt.Errorf("%w: broken user headers", ErrUnreadable)
-	case v == nil:
-		return d.nativeRecord(m), nil
-	case string(v) != layoutVersion:
-		return record.Record{}, fmt.Errorf("%w: layout version %x", ErrUnreadable, v[:min(len(v), 8)])
-	}
-	return d.gatewayRecord(m)
+	*d = decoder{record: record.Record{Headers: headers}, name: d.name}
 }
 
-// nativeRecord reads what an Iggy client wrote, whose block has been looked at.
-func (d *decoder) nativeRecord(m *Message) record.Record {
-	for block := m.UserHeaders; len(block) > 0; {
+func (d *decoder) decode(m *Message) error {
+	if !d.parsed || !bytes.Equal(m.UserHeaders, d.block) {
+		if err := d.parse(m.UserHeaders); err != nil {
+			return err
+		}
+	}
+	if !d.native() {
+		return d.gatewayRecord(m)
+	}
+	d.record.Key, d.record.Value = nil, notNil(m.Payload)
+	d.timestamp, d.transaction = originTime(m), transaction{}
+	return nil
+}
+
+// native reports whether an Iggy client wrote the last message.
+func (d *decoder) native() bool { return d.marks.version == nil }
+
+// parse reads a block of user headers into the marks and the record's headers.
+func (d *decoder) parse(block []byte) error {
+	d.parsed = false
+	d.resetHeaders()
+	if !d.marks.parse(block, &d.record.Headers) {
+		return fmt.Errorf("%w: broken user headers", ErrUnreadable)
+	}
+	if v := d.marks.version; v == nil {
+		d.nativeHeaders(block)
+	} else if string(v) != layoutVersion {
+		return fmt.Errorf("%w: layout version %x", ErrUnreadable, v[:min(len(v), 8)])
+	}
+	d.block, d.parsed = block, true
+	return nil
+}
+
+func (d *decoder) resetHeaders() {
+	if d.record.Headers.Bytes() > keptHeaders {
+		d.record.Headers = record.Headers{}
+	} else if d.record.Headers.Len() > 0 {
+		d.record.Headers.Reset()
+	}
+}
+
+// nativeHeaders reads what an Iggy client wrote, which is known to be well-formed.
+func (d *decoder) nativeHeaders(block []byte) {
+	d.marks = marks{}
+	d.resetHeaders()
+	for len(block) > 0 {
 		var e entry
 		e, block, _ = cutEntry(block)
-		d.headers.Append(nameOf(e.key), e.value)
+		d.record.Headers.Append(d.nameOf(e.key), e.value)
 	}
-	d.native, d.timestamp, d.transaction = true, originTime(m), transaction{}
-	return record.Record{Value: notNil(m.Payload), Headers: d.headers}
 }
 
 // nameOf returns the name of a header for the key of a native client's. Kafka's
 // names are text, and some clients fail on others, while keys may be any bytes.
-func nameOf(key []byte) []byte {
+// Each run of invalid bytes becomes one replacement character.
+func (d *decoder) nameOf(key []byte) []byte {
 	if utf8.Valid(key) {
 		return key
 	}
-	return bytes.ToValidUTF8(key, []byte(string(utf8.RuneError)))
+	d.name = d.name[:0]
+	for wasInvalid := false; len(key) > 0; {
+		r, size := utf8.DecodeRune(key)
+		invalid := r == utf8.RuneError && size == 1
+		if !invalid || !wasInvalid {
+			d.name = utf8.AppendRune(d.name, r)
+		}
+		key, wasInvalid = key[size:], invalid
+	}
+	return d.name
 }
 
 // notNil keeps a value of no bytes apart from null.
@@ -103,74 +151,99 @@ func notNil(b []byte) []byte {
 	return b
 }
 
-// marks are the gateway's own headers of a message.
+// marks are the values of the gateway's own headers. An absent one is nil.
 type marks struct {
-	timestamp, value, envelope entry
-	key, label, producer       []byte
+	version, timestamp, value, envelope []byte
+	key, label, producer                []byte
+	timestampKind                       byte
+	codec                               record.Codec
 }
 
-func (d *decoder) gatewayRecord(m *Message) (record.Record, error) {
-	var found marks
-	for block := m.UserHeaders; len(block) > 0; {
-		var e entry
-		e, block, _ = cutEntry(block)
-		if name, ok := bytes.CutPrefix(e.key, []byte(headerPrefix)); ok {
-			d.headers.Append(name, e.value)
-		} else if e.keyKind == kindString {
-			found.note(e)
+// parse reads a block of user headers, and reports whether it is well-formed. It appends the
+// record's headers to headers, unless that is nil. Of repeated marks the last one counts.
+func (f *marks) parse(block []byte, headers *record.Headers) bool {
+	*f = marks{}
+	if bytes.HasPrefix(block, plainBlock) {
+		f.version, block = plainBlock[len(plainBlock)-len(layoutVersion):], block[len(plainBlock):]
+	}
+	for len(block) > 0 {
+		keyKind, key, rest, ok := cutField(block)
+		if !ok {
+			return false
+		}
+		valueKind, value, rest, ok := cutField(rest)
+		if !ok {
+			return false
+		}
+		block = rest
+		if len(key) >= len(headerPrefix) && string(key[:len(headerPrefix)]) == headerPrefix {
+			if headers != nil {
+				headers.Append(key[len(headerPrefix):], value)
+			}
+		} else if keyKind == kindString {
+			f.note(key, valueKind, value)
 		}
 	}
-	var err error
-	d.native = false
-	if d.timestamp, err = gatewayTime(m, found.timestamp); err != nil {
-		return record.Record{}, err
-	}
-	if d.transaction, err = found.transaction(m); err != nil {
-		return record.Record{}, err
-	}
-	if found.envelope.value != nil {
-		return d.enveloped(m, found.envelope.value)
-	}
-	r := record.Record{Key: found.key, Headers: d.headers}
-	switch {
-	case found.value.value == nil:
-		r.Value = notNil(m.Payload)
-	case string(found.value.value) == valueEmpty:
-		r.Value = []byte{}
-	case string(found.value.value) != valueNull:
-		return record.Record{}, fmt.Errorf("%w: value marked as %.10q", ErrUnreadable, found.value.value)
-	}
-	return r, nil
+	return true
 }
 
-func (f *marks) note(e entry) {
-	switch string(e.key) {
+func (f *marks) note(key []byte, kind byte, value []byte) {
+	switch string(key) {
+	case headerVersion:
+		f.version = value
+	case headerCodec:
+		f.codec = parseCodec(value)
 	case headerTimestamp:
-		f.timestamp = e
+		f.timestamp, f.timestampKind = value, kind
 	case headerValue:
-		f.value = e
+		f.value = value
 	case headerEnvelope:
-		f.envelope = e
+		f.envelope = value
 	case headerKey:
-		f.key = e.value
+		f.key = value
 	case headerTransaction:
-		f.label = e.value
+		f.label = value
 	case headerProducer:
-		f.producer = e.value
+		f.producer = value
 	}
+}
+
+func (d *decoder) gatewayRecord(m *Message) (err error) {
+	found, r := &d.marks, &d.record
+	if found.timestamp == nil {
+		d.timestamp = originTime(m)
+	} else if d.timestamp, err = found.time(m); err != nil {
+		return err
+	}
+	if len(found.label) == 0 {
+		d.transaction = transaction{}
+	} else if d.transaction, err = found.transaction(m); err != nil {
+		return err
+	}
+	r.Key = found.key
+	switch {
+	case found.envelope != nil:
+		return d.enveloped(m, found.envelope)
+	case found.value == nil:
+		r.Value = notNil(m.Payload)
+	case string(found.value) == valueEmpty:
+		r.Value = []byte{}
+	case string(found.value) == valueNull:
+		r.Value = nil
+	default:
+		return fmt.Errorf("%w: value marked as %.10q", ErrUnreadable, found.value)
+	}
+	return nil
 }
 
 // enveloped reads a record from its envelope; user headers beside the gateway's
 // own mean nothing then.
-func (d *decoder) enveloped(m *Message, version []byte) (record.Record, error) {
+func (d *decoder) enveloped(m *Message, version []byte) error {
 	if string(version) != envelopeVersion {
-		return record.Record{}, fmt.Errorf("%w: envelope version %x", ErrUnreadable, version[:min(len(version), 8)])
+		return fmt.Errorf("%w: envelope version %x", ErrUnreadable, version[:min(len(version), 8)])
 	}
-	d.headers.Reset()
-	r := record.Record{Headers: d.headers}
-	err := openEnvelope(m.Payload, &r)
-	d.headers = r.Headers
-	return r, err
+	d.resetHeaders()
+	return openEnvelope(m.Payload, &d.record)
 }
 
 // originTime returns the time that the client gave a message, or the server's
@@ -184,22 +257,17 @@ func originTime(m *Message) int64 {
 
 func serverTime(m *Message) int64 { return int64(m.Header.Timestamp / 1000) }
 
-// gatewayTime returns the timestamp of a record that a gateway wrote. Of the
-// forms of the header, the one of kind int64 is that of Iggy's own gateway, in
-// which −1 stands for a record without a timestamp.
-func gatewayTime(m *Message, header entry) (int64, error) {
-	switch {
-	case header.value == nil:
-		return originTime(m), nil
-	case string(header.value) == timestampEpoch:
+// time returns the timestamp of a message that has the timestamp header. Of its
+// forms, the one of kind int64 is that of Iggy's own gateway, in which −1 stands
+// for a record without a timestamp.
+func (f *marks) time(m *Message) (ms int64, err error) {
+	if string(f.timestamp) == timestampEpoch {
 		return 0, nil
 	}
-	var ms int64
-	var err error
-	if header.valueKind == kindInt64 && len(header.value) == 8 {
-		ms = int64(binary.LittleEndian.Uint64(header.value))
-	} else if ms, err = strconv.ParseInt(string(header.value), 10, 64); err != nil {
-		return 0, fmt.Errorf("%w: timestamp %.20q", ErrUnreadable, header.value)
+	if f.timestampKind == kindInt64 && len(f.timestamp) == 8 {
+		ms = int64(binary.LittleEndian.Uint64(f.timestamp))
+	} else if ms, err = strconv.ParseInt(string(f.timestamp), 10, 64); err != nil {
+		return 0, fmt.Errorf("%w: timestamp %.20q", ErrUnreadable, f.timestamp)
 	}
 	if ms == -1 {
 		return serverTime(m), nil
@@ -209,7 +277,7 @@ func gatewayTime(m *Message, header entry) (int64, error) {
 
 // time returns the timestamp that the last message has for consumers.
 func (d *decoder) time(m *Message, logAppendTime bool) int64 {
-	if logAppendTime && d.native && m.Header.Timestamp != 0 {
+	if logAppendTime && d.native() && m.Header.Timestamp != 0 {
 		return serverTime(m)
 	}
 	return d.timestamp

@@ -1,8 +1,10 @@
 package message
 
 import (
+	"bytes"
 	"fmt"
 	"math"
+	"slices"
 	"strconv"
 	"unicode/utf8"
 
@@ -18,7 +20,11 @@ func (e *encoder) encodeRecord(r *Record, id ID) (Message, error) {
 	for _, h := range r.Headers {
 		raw.Headers.Append(h.Name, h.Value)
 	}
-	return e.encode(r.Timestamp, &raw, id)
+	var m Message
+	m.Header.Id = id
+	e.begin(record.None, transaction{})
+	err := e.encode(&m, r.Timestamp, &raw)
+	return m, err
 }
 
 // encoder makes messages. The memory of one encoder's messages is shared.
@@ -26,49 +32,62 @@ type encoder struct {
 	memory arena
 	// copies: values are copied, because they do not stay where they are.
 	copies bool
-	// labels are the user headers of a transaction, which every message gets.
-	labels []byte
+	// common are the user headers that every message of the batch begins with.
+	common []byte
 	// reserved is the number of bytes of user headers that are added later.
 	reserved int
+
+	digits [20]byte // of a timestamp
+	names  [][]byte // of a record with many headers
 }
 
-// encode makes the message of a record, whose deltas it does not look at.
-func (e *encoder) encode(timestamp int64, r *record.Record, id ID) (Message, error) {
-	origin, ts := stamp(timestamp)
-	m := Message{}
-	m.Header.Id, m.Header.OriginTimestamp = id, origin
-	size, fits := nativeSize(r)
-	size += len(plainBlock) + len(e.labels)
-	if ts != "" {
+// begin prepares for the records of a batch.
+func (e *encoder) begin(codec record.Codec, t transaction) {
+	e.copies, e.common = codec != record.None, plainBlock
+	if e.copies || t.label != "" {
+		const most = 128 // bytes of these headers
+		e.common = slices.Clip(t.appendHeaders(appendCodec(append(e.memory.take(most), plainBlock...), codec)))
+	}
+}
+
+// encode fills a message that has only its id. It ignores the record's deltas.
+func (e *encoder) encode(m *Message, timestamp int64, r *record.Record) (err error) {
+	var ts []byte
+	m.Header.OriginTimestamp, ts = e.stamp(timestamp)
+	size, fits := 0, true
+	if r.Key != nil || r.Headers.Len() > 0 {
+		size, fits = e.nativeSize(r)
+	}
+	size += len(e.common)
+	if ts != nil {
 		size += entrySize(len(headerTimestamp), len(ts))
 	}
 	marker := valueMarker(r.Value)
 	if marker != "" {
 		size += entrySize(len(headerValue), len(marker))
 	}
-	var err error
 	if fits && size+e.reserved <= MaxUserHeaders {
-		err = e.native(&m, r, ts, marker, size)
+		err = e.native(m, r, ts, marker, size)
 	} else {
-		err = e.envelope(&m, r, ts)
+		err = e.envelope(m, r, ts)
 	}
 	m.Header.PayloadLength, m.Header.UserHeaderLength = uint32(len(m.Payload)), uint32(len(m.UserHeaders))
-	return m, err
+	return err
 }
 
 // stamp returns the origin timestamp in µs, and what the timestamp header must
 // say where that cannot: a record at the epoch is not one without a timestamp,
 // and what is before it, or above what µs hold, does not fit.
-func stamp(ms int64) (origin uint64, header string) {
+func (e *encoder) stamp(ms int64) (origin uint64, header []byte) {
 	switch {
+	case ms > 0 && ms <= math.MaxUint64/1000:
+		return uint64(ms) * 1000, nil
 	case ms == -1:
-		return 0, ""
+		return 0, nil
 	case ms == 0:
-		return 0, timestampEpoch
-	case ms < 0 || ms > math.MaxUint64/1000:
-		return 0, strconv.FormatInt(ms, 10)
+		return 0, append(e.digits[:0], timestampEpoch...)
 	}
-	return uint64(ms) * 1000, ""
+	return 0, strconv.AppendInt(e.digits[:0], ms, 10)
 }
 
 func valueMarker(value []byte) string {
@@ -83,12 +102,15 @@ func valueMarker(value []byte) string {
 
 // nativeSize returns what key and headers take as user headers; fits is false
 // when one of them cannot be one.
-func nativeSize(r *record.Record) (size int, fits bool) {
+func (e *encoder) nativeSize(r *record.Record) (size int, fits bool) {
 	if r.Key != nil {
 		if len(r.Key) == 0 || len(r.Key) > maxField {
 			return 0, false
 		}
 		size = entrySize(len(headerKey), len(r.Key))
+	}
+	if r.Headers.Len() == 0 {
+		return size, true
 	}
 	for h := r.Headers; h.Next(); {
 		name := len(headerPrefix) + len(h.Name)
@@ -97,34 +119,27 @@ func nativeSize(r *record.Record) (size int, fits bool) {
 			return 0, false
 		}
 	}
-	return size, !repeats(r.Headers)
+	return size, !e.repeats(&r.Headers)
 }
-
-// fewHeaders is how many headers are compared each with each.
-const fewHeaders = 16
 
 // repeats reports whether a name is there twice. Readers that keep user headers
 // in a map would lose one of them.
-func repeats(headers record.Headers) bool {
-	if headers.Len() > fewHeaders {
-		seen := make(map[string]struct{}, headers.Len())
-		for h := headers; h.Next(); {
-			seen[string(h.Name)] = struct{}{}
-		}
-		return len(seen) < headers.Len()
+func (e *encoder) repeats(headers *record.Headers) bool {
+	if headers.Len() < 2 {
+		return false
 	}
-	for h := headers; h.Next(); {
-		for other := h; other.Next(); {
-			if string(other.Name) == string(h.Name) {
-				return true
-			}
-		}
+	e.names = e.names[:0]
+	for h := *headers; h.Next(); {
+		e.names = append(e.names, h.Name)
 	}
-	return false
+	slices.SortFunc(e.names, bytes.Compare)
+	repeated := len(slices.CompactFunc(e.names, bytes.Equal)) < len(e.names)
+	clear(e.names) // they alias the batch
+	return repeated
 }
 
 // native stores key and headers as user headers, which take size bytes.
-func (e *encoder) native(m *Message, r *record.Record, ts, marker string, size int) error {
+func (e *encoder) native(m *Message, r *record.Record, ts []byte, marker string, size int) error {
 	switch {
 	case len(r.Value) > MaxPayload:
 		return fmt.Errorf("%w: a value of %d bytes, limit %d", ErrTooLarge, len(r.Value), MaxPayload)
@@ -135,13 +150,13 @@ func (e *encoder) native(m *Message, r *record.Record, ts, marker string, size i
 	default:
 		m.Payload = r.Value
 	}
-	if size == len(plainBlock) {
-		m.UserHeaders = plainBlock
+	if size == len(e.common) {
+		m.UserHeaders = e.common
 		return nil
 	}
-	block := append(append(e.memory.take(size), plainBlock...), e.labels...)
-	if ts != "" {
-		block = appendMark(block, headerTimestamp, ts)
+	block := append(e.memory.take(size), e.common...)
+	if ts != nil {
+		block = appendEntry(block, kindString, headerTimestamp, nil, ts)
 	}
 	if marker != "" {
 		block = appendMark(block, headerValue, marker)
@@ -166,46 +181,20 @@ func keyKind(name []byte) byte {
 }
 
 // envelope stores key, value and headers in the payload.
-func (e *encoder) envelope(m *Message, r *record.Record, ts string) error {
+func (e *encoder) envelope(m *Message, r *record.Record, ts []byte) error {
 	size := envelopeSize(r)
 	if size > MaxPayload {
 		return fmt.Errorf("%w: an envelope of %d bytes, limit %d", ErrTooLarge, size, MaxPayload)
 	}
 	m.Payload = appendEnvelope(e.memory.take(int(size)), r)
-	n := len(plainBlock) + len(e.labels) + entrySize(len(headerEnvelope), len(envelopeVersion))
-	if ts != "" {
+	n := len(e.common) + entrySize(len(headerEnvelope), len(envelopeVersion))
+	if ts != nil {
 		n += entrySize(len(headerTimestamp), len(ts))
 	}
-	block := append(append(e.memory.take(n), plainBlock...), e.labels...)
-	if ts != "" {
-		block = appendMark(block, headerTimestamp, ts)
+	block := append(e.memory.take(n), e.common...)
+	if ts != nil {
+		block = appendEntry(block, kindString, headerTimestamp, nil, ts)
 	}
 	m.UserHeaders = appendMark(block, headerEnvelope, envelopeVersion)
 	return nil
-}
-
-// arena hands out memory in slices of larger pieces, so that many small slices
-// cost few allocations.
-type arena struct {
-	free []byte
-	next int // size of the next piece
-}
-
-const (
-	firstPiece   = 1 << 10
-	largestPiece = 256 << 10
-)
-
-// take returns an empty slice of capacity n.
-func (a *arena) take(n int) []byte {
-	if n > len(a.free) {
-		if n > largestPiece/4 {
-			return make([]byte, 0, n)
-		}
-		a.next = min(max(2*a.next, firstPiece, n), largestPiece)
-		a.free = make([]byte, a.next)
-	}
-	out := a.free[:0:n]
-	a.free = a.free[n:]
-	return out
 }

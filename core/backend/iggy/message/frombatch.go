@@ -2,6 +2,7 @@ package message
 
 import (
 	"context"
+	"encoding/binary"
 	"fmt"
 	"math"
 	"slices"
@@ -27,6 +28,7 @@ type Limits struct {
 // The ids are those of NewID where the batch has a producer id, and random where
 // it has none. A batch with the time of its append gives that time to all its
 // messages. The records of a transactional batch, and a marker, are labelled.
+// The messages of a compressed batch are not compressed, and name its codec.
 //
 // The messages are read only. Payloads of an uncompressed batch alias its
 // bytes, which must stay as they are for as long as the messages are used;
@@ -38,37 +40,67 @@ type Limits struct {
 // looked at while compressed records are read. After an error dst comes back as
 // it was.
 func FromBatch(ctx context.Context, dst []Message, b record.Batch, limits Limits) ([]Message, error) {
-	if marker, ok := b.Marker(); ok {
-		m, err := markerMessage(marker, b.MaxTimestamp)
-		if err != nil {
-			return dst, err
-		}
-		return append(dst, m), nil
-	}
-	c := conversion{batch: b, limits: limits, messages: dst, encoder: encoder{copies: b.Codec() != record.None}}
-	if limits.WriterEpoch {
-		c.reserved = writerSize
-	}
-	if b.Transactional() && b.ProducerID >= 0 {
-		c.labels = transaction{labelRecord, b.ProducerID, b.ProducerEpoch}.headers()
-	}
-	before := len(dst)
-	c.messages = slices.Grow(dst, c.expected())
-	if err := b.Read(ctx, limits.MaxRecordBytes, c.add); err != nil {
-		clear(c.messages[before:])
+	c := Converter{messages: dst}
+	if err := c.convert(ctx, b, limits); err != nil {
 		return dst, err
 	}
 	return c.messages, nil
 }
 
-// conversion is one FromBatch at work.
-type conversion struct {
+// Converter is FromBatch with memory that is reused. It allocates nothing for a batch that
+// resembles the previous one. The zero value is ready, for one goroutine at a time.
+type Converter struct {
 	encoder
-	batch    record.Batch
-	limits   Limits
 	messages []Message
-	bytes    int64 // of the messages, as they are sent
-	index    int64 // of the next record
+
+	batch  record.Batch
+	limits Limits
+	bytes  int64 // of the messages, as they are sent
+	index  int64 // of the next record
+	random ID    // of the first record, if the batch has no producer
+}
+
+// Convert returns the messages of a batch. They are valid until the next Convert or Reset.
+func (c *Converter) Convert(ctx context.Context, b record.Batch, limits Limits) ([]Message, error) {
+	if len(c.messages) > 0 || c.memory.used > 0 {
+		c.Reset()
+	}
+	if err := c.convert(ctx, b, limits); err != nil {
+		return nil, err
+	}
+	return c.messages, nil
+}
+
+// Reset invalidates the messages, and drops all references to their batch.
+func (c *Converter) Reset() {
+	clear(c.messages)
+	c.messages, c.batch = c.messages[:0], record.Batch{}
+	c.memory.reset()
+}
+
+// convert appends to c.messages, or leaves them unchanged after an error.
+func (c *Converter) convert(ctx context.Context, b record.Batch, limits Limits) (err error) {
+	c.batch, c.limits, c.bytes, c.index, c.reserved, c.random = b, limits, 0, 0, 0, RandomID()
+	if limits.WriterEpoch {
+		c.reserved = writerSize
+	}
+	before := len(c.messages)
+	if marker, ok := b.Marker(); ok {
+		err = c.addMarker(marker)
+	} else {
+		var t transaction
+		if b.Transactional() && b.ProducerID >= 0 {
+			t = transaction{labelRecord, b.ProducerID, b.ProducerEpoch}
+		}
+		c.begin(b.Codec(), t)
+		c.messages = slices.Grow(c.messages, c.expected())
+		err = b.Read(ctx, limits.MaxRecordBytes, c.add)
+	}
+	if err != nil {
+		clear(c.messages[before:])
+		c.messages = c.messages[:before]
+	}
+	return err
 }
 
 // The number of messages that there is room for at first: what the batch claims,
@@ -78,7 +110,7 @@ const (
 	expectedAtFirst = 1024 // of a compressed batch
 )
 
-func (c *conversion) expected() int {
+func (c *Converter) expected() int {
 	n := min(int64(c.batch.Count), c.limits.MaxBytes/(Overhead+1))
 	if c.copies {
 		n = min(n, expectedAtFirst)
@@ -88,34 +120,43 @@ func (c *conversion) expected() int {
 	return int(max(n, 0))
 }
 
-func (c *conversion) add(r *record.Record) error {
-	m, err := c.encode(c.timestamp(r), r, c.id())
-	if err != nil {
+// next appends an empty message.
+func (c *Converter) next() *Message {
+	c.messages = append(c.messages, Message{})
+	return &c.messages[len(c.messages)-1]
+}
+
+func (c *Converter) add(r *record.Record) error {
+	m := c.next()
+	c.setID(&m.Header.Id)
+	if err := c.encode(m, c.timestamp(r), r); err != nil {
 		return fmt.Errorf("record %d: %w", c.index, err)
 	}
-	c.bytes += Size(&m) + int64(c.reserved)
+	c.bytes += Size(m) + int64(c.reserved)
 	if c.bytes > c.limits.MaxBytes {
 		return fmt.Errorf("%w: messages of more than %d bytes in one batch", ErrTooLarge, c.limits.MaxBytes)
 	}
-	c.messages = append(c.messages, m)
 	c.index++
 	return nil
 }
 
-func (c *conversion) timestamp(r *record.Record) int64 {
+func (c *Converter) timestamp(r *record.Record) int64 {
 	if c.batch.LogAppendTime() {
 		return c.batch.MaxTimestamp
 	}
 	return c.batch.BaseTimestamp + r.TimestampDelta
 }
 
-// id returns the id of the next record. Sequences go from 2^31−1 to 0.
-func (c *conversion) id() ID {
+// setID sets the id of the next record. Sequences go from 2^31−1 to 0.
+func (c *Converter) setID(id *ID) {
 	if c.batch.ProducerID < 0 {
-		return RandomID()
+		// Counting up from one random id is much cheaper than a new one, and as unique.
+		*id = c.random
+		binary.BigEndian.PutUint32(id[:], binary.BigEndian.Uint32(c.random[:])+uint32(c.index))
+		return
 	}
 	sequence := int32((int64(c.batch.BaseSequence) + c.index) & math.MaxInt32)
-	return NewID(c.batch.ProducerID, c.batch.ProducerEpoch, sequence, c.index == 0)
+	putID(id, c.batch.ProducerID, c.batch.ProducerEpoch, sequence, c.index == 0)
 }
 
 // Size returns how many bytes a message takes in a request.

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"math"
 	"runtime"
+	"slices"
 	"strings"
 	"testing"
 	"unsafe"
@@ -59,7 +60,7 @@ func drawRecords(t *rapid.T) []message.Record {
 	return records
 }
 
-// FromBatch makes what Encode makes, whatever the codec.
+// FromBatch makes what Encode makes, and adds the codec.
 func TestFromBatchEncodesEach(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
@@ -78,6 +79,11 @@ func TestFromBatchEncodesEach(t *testing.T) {
 		for i, m := range messages[1:] {
 			want, err := message.Encode(&records[i], m.Header.Id)
 			require.NoError(t, err)
+			require.True(t, message.SameRecord(&want, &m))
+			if batch.Codec != record.None {
+				want.UserHeaders = slices.Concat(want.UserHeaders[:18], codecHeader(byte(batch.Codec)), want.UserHeaders[18:])
+				want.Header.UserHeaderLength += 18
+			}
 			require.Equal(t, want, m)
 			producer, epoch, sequence, first, ok := message.ParseID(m.Header.Id)
 			require.Equal(t, batch.ProducerID >= 0, ok)
@@ -158,6 +164,9 @@ func TestFromBatchErrors(t *testing.T) {
 	for _, codec := range codecs {
 		b := parse(t, recordtest.Values("hello", strings.Repeat("x", 100)).Compressed(codec))
 		exact := int64(2*message.Overhead + 5 + 100 + 2*18)
+		if codec != record.None {
+			exact += 2 * 18
+		}
 		limits := roomy
 		limits.MaxBytes = exact - 1
 		check(b, limits, message.ErrTooLarge)

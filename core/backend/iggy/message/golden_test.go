@@ -30,7 +30,7 @@ const serverTime = 1_800_000_000_123_456
 // The golden vectors, one file for each row of the table in README.md. A command
 // "record" shows a record's fields, the message that stores it and what is read
 // back from the bytes of that message; "message" reads a message that others
-// wrote. Regenerate with -rewrite, and read the difference.
+// wrote; "batch" is "record" for a producer's batch. Regenerate with -rewrite, and read the difference.
 func TestGolden(t *testing.T) {
 	t.Parallel()
 	files, err := filepath.Glob("testdata/*.txt")
@@ -48,8 +48,13 @@ func golden(t *testing.T, d *datadriven.TestData) string {
 	switch d.Cmd {
 	case "record":
 		return goldenRecord(t, d)
+	case "batch":
+		return goldenBatch(t, d)
 	case "message":
 		m := goldenMessage(t, d.Input)
+		if d.HasArg("served") {
+			return "record\n" + readBack(&m) + served(t, m)
+		}
 		return "record\n" + readBack(&m)
 	}
 	t.Fatalf("%s: unknown command %s", d.Pos, d.Cmd)

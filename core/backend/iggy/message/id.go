@@ -20,6 +20,11 @@ const (
 // for none.
 func NewID(producerID int64, epoch int16, sequence int32, first bool) ID {
 	var id ID
+	putID(&id, producerID, epoch, sequence, first)
+	return id
+}
+
+func putID(id *ID, producerID int64, epoch int16, sequence int32, first bool) {
 	binary.BigEndian.PutUint64(id[0:], uint64(producerID))
 	binary.BigEndian.PutUint16(id[8:], uint16(epoch))
 	binary.BigEndian.PutUint32(id[10:], uint32(sequence))
@@ -28,7 +33,6 @@ func NewID(producerID int64, epoch int16, sequence int32, first bool) ID {
 		tag = tagFirst
 	}
 	binary.BigEndian.PutUint16(id[14:], tag)
-	return id
 }
 
 // RandomID returns a random UUID (version 4) that ParseID does not take for an

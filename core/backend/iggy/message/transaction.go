@@ -41,11 +41,15 @@ type transaction struct {
 
 func (t transaction) isMarker() bool { return t.label == labelCommit || t.label == labelAbort }
 
-// headers returns the user headers that store t.
-func (t transaction) headers() []byte {
-	producer := binary.LittleEndian.AppendUint64(make([]byte, 0, producerSize), uint64(t.producerID))
-	producer = binary.LittleEndian.AppendUint16(producer, uint16(t.producerEpoch))
-	return appendEntry(appendMark(nil, headerTransaction, string(t.label)), kindString, headerProducer, nil, producer)
+// appendHeaders appends the user headers that store t.
+func (t transaction) appendHeaders(block []byte) []byte {
+	if t.label == "" {
+		return block
+	}
+	var producer [producerSize]byte
+	binary.LittleEndian.PutUint64(producer[:], uint64(t.producerID))
+	binary.LittleEndian.PutUint16(producer[8:], uint16(t.producerEpoch))
+	return appendEntry(appendMark(block, headerTransaction, string(t.label)), kindString, headerProducer, nil, producer[:])
 }
 
 // transaction returns the identity in the gateway's headers of m.
@@ -70,25 +74,26 @@ func (f *marks) transaction(m *Message) (t transaction, _ error) {
 	return transaction{}, fmt.Errorf("%w: invalid transaction headers", ErrUnreadable)
 }
 
-// markerMessage returns the message of a marker. Its id is random, because a marker has no
-// sequence and may be repeated.
-func markerMessage(marker record.Marker, timestamp int64) (Message, error) {
+// addMarker adds the message of a marker. Its id is random, because a marker has no sequence
+// and may be repeated.
+func (c *Converter) addMarker(marker record.Marker) error {
 	t := transaction{labelAbort, marker.ProducerID, marker.ProducerEpoch}
 	if marker.Commit {
 		t.label = labelCommit
 	}
-	e := encoder{labels: t.headers()}
-	return e.encode(timestamp, &record.Record{Value: binary.LittleEndian.AppendUint32(nil, uint32(marker.CoordinatorEpoch))}, RandomID())
+	c.begin(record.None, t)
+	m := c.next()
+	m.Header.Id = c.random
+	payload := binary.LittleEndian.AppendUint32(c.memory.take(markerSize), uint32(marker.CoordinatorEpoch))
+	return c.encode(m, c.batch.MaxTimestamp, &record.Record{Value: payload})
 }
 
-// markerBatch returns the control batch of the marker m.
-func (t transaction) markerBatch(m *Message, timestamp int64) record.Batch {
-	b := record.Marker{
+// marker returns the marker that m stores.
+func (t transaction) marker(m *Message) record.Marker {
+	return record.Marker{
 		ProducerID: t.producerID, ProducerEpoch: t.producerEpoch, Commit: t.label == labelCommit,
 		CoordinatorEpoch: int32(binary.LittleEndian.Uint32(m.Payload)),
-	}.Batch(timestamp)
-	b.SetBaseOffset(int64(m.Header.Offset))
-	return b
+	}
 }
 
 // Transactional reports whether a message is a transactional record or a marker, and returns
@@ -96,21 +101,17 @@ func (t transaction) markerBatch(m *Message, timestamp int64) record.Batch {
 // offset, attributes, producer id and producer epoch.
 func Transactional(m *Message) (record.Batch, bool) {
 	var found marks
-	for block, ok := m.UserHeaders, true; ok && len(block) > 0; {
-		var e entry
-		if e, block, ok = cutEntry(block); ok && e.keyKind == kindString {
-			found.note(e)
-		}
+	if !found.parse(m.UserHeaders, nil) || string(found.version) != layoutVersion {
+		return record.Batch{}, false
 	}
 	t, _ := found.transaction(m)
-	if t.label == "" {
-		return record.Batch{}, false
-	}
-	switch v, _ := version(m.UserHeaders); {
-	case string(v) != layoutVersion:
+	switch {
+	case t.label == "":
 		return record.Batch{}, false
 	case t.isMarker():
-		return t.markerBatch(m, originTime(m)), true
+		b := t.marker(m).Batch(originTime(m))
+		b.SetBaseOffset(int64(m.Header.Offset))
+		return b, true
 	}
 	return record.Batch{
 		BaseOffset: int64(m.Header.Offset), Attributes: transactionalAttribute, ProducerID: t.producerID, ProducerEpoch: t.producerEpoch,
@@ -120,16 +121,20 @@ func Transactional(m *Message) (record.Batch, bool) {
 // addMarker appends the control batch of the marker m, if it fits.
 func (a *appending) addMarker(m *Message, timestamp int64) bool {
 	a.finish()
-	b := a.decoder.transaction.markerBatch(m, timestamp)
-	if len(b.Bytes) > a.room() && !a.needsOne() {
+	offset := int64(m.Header.Offset)
+	a.marker = a.decoder.transaction.marker(m).AppendBatch(a.marker[:0], offset, timestamp)
+	if len(a.marker) > a.room() && !a.needsOne() {
 		return false
 	}
-	a.out, a.begin = append(a.out, b.Bytes...), b.BaseOffset+1
+	a.out, a.begin = append(a.out, a.marker...), offset+1
 	return true
 }
 
 // continues reports whether the record that was just decoded may join the open batch. A gap
 // ends a transactional batch, because it may stand for a marker.
 func (a *appending) continues(offset int64) bool {
-	return a.decoder.transaction == a.transaction && (a.transaction.label == "" || offset == a.last+1)
+	if a.transaction.label == "" {
+		return a.decoder.transaction.label == ""
+	}
+	return a.decoder.transaction == a.transaction && offset == a.last+1
 }

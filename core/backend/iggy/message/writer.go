@@ -3,6 +3,7 @@ package message
 import (
 	"bytes"
 	"encoding/binary"
+	"slices"
 )
 
 // headerWriter holds a Writer as two little-endian u64: the epoch, then the journal. It is the
@@ -30,16 +31,24 @@ type Writer struct {
 func WithWriterEpoch(messages []Message, w Writer) []Message {
 	header := binary.LittleEndian.AppendUint64(bytes.Clone(writerPrefix), w.Epoch)
 	header = binary.LittleEndian.AppendUint64(header, w.Journal)
-	stamped := make([]Message, len(messages))
-	var memory arena
-	var before, after []byte // neighbours often have the same headers
-	for i, m := range messages {
-		if after == nil || !bytes.Equal(m.UserHeaders, before) {
-			before = m.UserHeaders
-			after = append(append(memory.take(len(before)+writerSize), before...), header...)
+	// Neighbours often have the same headers, and then share the new ones.
+	differs := func(i int) bool { return i == 0 || !bytes.Equal(messages[i].UserHeaders, messages[i-1].UserHeaders) }
+	size := 0
+	for i := range messages {
+		if differs(i) {
+			size += len(messages[i].UserHeaders) + writerSize
 		}
-		m.UserHeaders, m.Header.UserHeaderLength = after, uint32(len(after))
-		stamped[i] = m
+	}
+	stamped, memory := slices.Clone(messages), make([]byte, 0, size)
+	var block []byte
+	for i := range stamped {
+		m := &stamped[i]
+		if differs(i) {
+			at := len(memory)
+			memory = append(append(memory, m.UserHeaders...), header...)
+			block = slices.Clip(memory[at:])
+		}
+		m.UserHeaders, m.Header.UserHeaderLength = block, uint32(len(block))
 	}
 	return stamped
 }

@@ -2,7 +2,6 @@ package partition
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"sync"
 
@@ -37,10 +36,11 @@ type pending struct {
 	queue    *queue
 	// batch is a copy, because the caller may leave before the server responds, and
 	// readers get the batch afterwards. The payloads of the messages alias it.
-	batch    record.Batch
-	buffer   *batchcache.Buffer
-	messages []message.Message
-	// unanswered is true if an abandoned connection may still read the buffer.
+	batch     record.Batch
+	buffer    *batchcache.Buffer
+	messages  []message.Message
+	converter *message.Converter // owns the messages
+	// unanswered is true if an abandoned connection may still read the buffer or the messages.
 	unanswered bool
 	reserved   int64 // bytes of the queue's capacity
 	stamped    bool  // it has its log append time
@@ -105,7 +105,7 @@ func (l *Logs) enqueue(ctx context.Context, b *pending, a *backend.Append) error
 		return err
 	}
 	if size := b.size(); !q.tryReserve(b, size) {
-		b.messages = nil // while it waits, nothing would account for their memory
+		b.dropMessages() // while it waits, nothing would account for their memory
 		if err = q.reserve(ctx, b, size); err == nil {
 			err = l.convert(ctx, b, limit)
 		}
@@ -115,19 +115,6 @@ func (l *Logs) enqueue(ctx context.Context, b *pending, a *backend.Append) error
 	}
 	if err != nil {
 		q.release(b)
-	}
-	return err
-}
-
-// convert builds the messages of a batch.
-func (l *Logs) convert(ctx context.Context, b *pending, maxRecordBytes int32) (err error) {
-	if err := l.env.converting.Acquire(ctx, 1); err != nil {
-		return err
-	}
-	defer l.env.converting.Release(1)
-	b.messages, err = message.FromBatch(ctx, nil, b.batch, message.Limits{MaxRecordBytes: maxRecordBytes, MaxBytes: maxBatchBytes, WriterEpoch: l.env.Term.Stamps()})
-	if errors.Is(err, message.ErrTooLarge) {
-		err = fmt.Errorf("%w: %w", backend.ErrTooLarge, err)
 	}
 	return err
 }

@@ -1,7 +1,6 @@
 package partition
 
 import (
-	"bytes"
 	"context"
 	"math"
 
@@ -112,8 +111,7 @@ func (w *writer) storedPart(b *pending) (part []message.Message, base int64) {
 func (p *Partition) hasMessages(ctx context.Context, base int64, messages []message.Message) (bool, error) {
 	n := 0
 	err := p.Scan(ctx, base, base+int64(len(messages)), func(m *message.Message) bool {
-		want := &messages[offsetOf(m)-base]
-		if m.Header.Id != want.Header.Id || !bytes.Equal(m.Payload, want.Payload) || !bytes.Equal(message.WithoutWriterEpoch(m), want.UserHeaders) {
+		if !message.SameRecord(m, &messages[offsetOf(m)-base]) {
 			return false
 		}
 		n++

@@ -3,6 +3,7 @@ package partition
 import (
 	"context"
 	"math"
+	"slices"
 	"sync"
 	"testing"
 
@@ -80,6 +81,7 @@ func (f *fakeRecords) add(partition uint32, micros uint64, messages ...message.M
 		if m.Header.Id == (message.ID{}) {
 			m.Header.Id = message.RandomID()
 		}
+		m.Payload, m.UserHeaders = slices.Clone(m.Payload), slices.Clone(m.UserHeaders) // the sender reuses them
 		l.messages[l.last] = m
 	}
 	return first

@@ -38,6 +38,8 @@ type Config struct {
 	MaxReplyBytes int64
 	// Codec compresses the batches that are built from polled messages.
 	Codec record.Codec
+	// ProducerCodec compresses them as their producers did instead, where that is known.
+	ProducerCodec bool
 	// PollInterval is the longest time between two checks for records of native clients.
 	PollInterval time.Duration
 	// Prefetches is the number of polls that may run before a reader asks for them.

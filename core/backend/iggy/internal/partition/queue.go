@@ -84,7 +84,8 @@ func (q *queue) release(b *pending) {
 		q.own.Release(min(b.reserved, q.capacity))
 		q.all.Release(min(b.reserved, maxQueuedBytes))
 	}
-	b.reserved, b.messages, b.batch.Bytes = 0, nil, nil
+	b.dropMessages()
+	b.reserved, b.batch.Bytes = 0, nil
 }
 
 // push adds a batch. Its error matches backend.ErrUnavailable.

@@ -154,7 +154,7 @@ func (r *reader) readMessages(ctx context.Context, until int64) (more bool, err 
 		}
 		p.seedSizes(ctx)
 		until = r.pollLimit(until)
-		count := pollCount(r.room(), p.sizes.mean(), until-r.at)
+		count := p.sizes.countFor(r.room(), until-r.at)
 		if count == 0 && len(r.out) > 0 {
 			return false, nil
 		}
@@ -229,7 +229,7 @@ func (r *reader) prefetch() {
 	}
 	readable, gap := p.gaps.After(r.at)
 	if cached, nextCached := p.cache.Find(r.at); !cached && readable == r.at && !p.cache.HasPolled(r.at) {
-		p.prefetch(r.at, pollCount(r.req.MaxBytes, p.sizes.mean(), r.pollLimit(min(nextCached, gap, r.end))-r.at))
+		p.prefetch(r.at, p.sizes.countFor(r.req.MaxBytes, r.pollLimit(min(nextCached, gap, r.end))-r.at))
 	}
 }
 
@@ -253,13 +253,14 @@ func (p *Partition) buildBatches(dst []byte, messages []message.Message, want me
 	b, _ := pool.Get().(*batcher)
 	if b == nil {
 		b = &batcher{}
-		b.Codec, b.LogAppendTime = p.env.cfg.Codec, appendTime
+		b.Codec, b.ProducerCodec, b.LogAppendTime = p.env.cfg.Codec, p.env.cfg.ProducerCodec, appendTime
 		b.Unreadable = func(offset int64, err error) { b.user.skip(gaps.Range{First: offset, Next: offset + 1}, err) }
 	}
 	b.user = p
 	dst, done := b.Append(dst, messages, want)
 	b.user = nil
 	pool.Put(b)
+	p.sizes.sampleBatched(done)
 	return dst, done
 }
 

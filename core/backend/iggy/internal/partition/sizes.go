@@ -12,14 +12,18 @@ const (
 	defaultMessageSize = 1 << 10
 	// polledOverhead is the memory of a polled message, apart from its bytes in the response.
 	polledOverhead = 128
+	// fillBytes limits a response that is larger than the batches that it is to fill.
+	fillBytes = 2 << 20
 )
 
 // sizeEstimate is the running mean of a message's size in a response. Polls are limited by
 // count and not by bytes, so the count is derived from it.
 type sizeEstimate struct {
-	mu     sync.Mutex
-	bytes  float64 // 0 if unknown
-	seeded bool    // the server's statistics have been requested
+	mu    sync.Mutex
+	bytes float64 // 0 if unknown
+	// batched is the bytes that a message last took in a batch, or 0 if unknown.
+	batched float64
+	seeded  bool // the server's statistics have been requested
 }
 
 func (s *sizeEstimate) mean() float64 {
@@ -29,6 +33,29 @@ func (s *sizeEstimate) mean() float64 {
 		return defaultMessageSize
 	}
 	return s.bytes
+}
+
+// countFor returns how many of the available messages fill the given bytes of batches. A
+// small or compressed record takes much less there than in a response.
+func (s *sizeEstimate) countFor(bytes int, available int64) int {
+	mean := s.mean()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	count := pollCount(bytes, mean, available)
+	if s.batched > 0 {
+		count = max(count, min(pollCount(bytes, s.batched, available), pollCount(fillBytes, mean, available)))
+	}
+	return count
+}
+
+// sampleBatched adds batches that were built from polled messages.
+func (s *sizeEstimate) sampleBatched(done message.Batched) {
+	if done.Records == 0 {
+		return
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.batched = float64(done.Bytes) / float64(done.Records)
 }
 
 // sample adds polled messages. Larger ones count at once, so that the next poll is not

@@ -1,0 +1,40 @@
+package message
+
+// arena hands out memory in slices of larger pieces, so that many small slices
+// cost few allocations.
+type arena struct {
+	piece []byte // the latest piece
+	at    int    // where its free part begins
+	used  int    // bytes that were handed out since reset
+	want  int    // the size that would have sufficed before reset
+}
+
+const (
+	firstPiece   = 1 << 10
+	largestPiece = 256 << 10
+	// keptPiece is the largest piece that reset keeps.
+	keptPiece = 16 << 20
+)
+
+// take returns an empty slice of capacity n.
+func (a *arena) take(n int) []byte {
+	a.used += n
+	if n > len(a.piece)-a.at {
+		if n > max(largestPiece/4, a.want) {
+			return make([]byte, 0, n)
+		}
+		a.piece = make([]byte, max(min(2*len(a.piece), largestPiece), firstPiece, n, a.want))
+		a.at, a.want = 0, 0
+	}
+	a.at += n
+	return a.piece[a.at-n : a.at-n : a.at]
+}
+
+// reset makes the memory available again. The next use gets one piece that fits the last use,
+// so similar uses allocate nothing, and small ones do not hold a large piece.
+func (a *arena) reset() {
+	if size := max(a.used+a.used/4, firstPiece); a.used > len(a.piece) || len(a.piece) > 2*size {
+		a.piece, a.want = nil, min(size, keptPiece)
+	}
+	a.at, a.used = 0, 0
+}
