@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -43,7 +44,28 @@ func (s *Store) leasedServer() driver.Driver {
 	if s.timedLease() == 0 {
 		return s.server
 	}
-	return fence.Guard(s.server, s.journal)
+	return fence.Guard(s.server, &connectedLease{meta: s.meta, generation: s.server.Generation})
+}
+
+// connectedLease is the journal's lease, which it confirms with a write after each new
+// connection. A server that has restarted may have lost the claim, and then another gateway
+// can take over at once.
+type connectedLease struct {
+	meta       *metastore.Store
+	generation func() uint64
+	confirmed  atomic.Uint64 // the generation before the last such write
+}
+
+// Current implements fence.Lease.
+func (l *connectedLease) Current(ctx context.Context) error {
+	if generation := l.generation(); generation != l.confirmed.Load() {
+		term, _ := l.meta.Get(metastore.KeyTerm) // writing it again changes nothing
+		if err := l.meta.CommitInTime(ctx, journal.Change{Key: metastore.KeyTerm, Value: term}); err != nil {
+			return err
+		}
+		l.confirmed.Store(generation)
+	}
+	return l.meta.Current(ctx)
 }
 
 // beginTerm stores the number of this owner, if it or a predecessor uses writer epochs.

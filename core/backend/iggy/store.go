@@ -166,7 +166,7 @@ func (s *Store) open(ctx context.Context) (err error) {
 func (s *Store) assemble() {
 	s.catalog = catalog.New(catalog.Deps{
 		Server: s.leasedServer(), Meta: s.meta, Names: s.names, Configs: s.configs,
-		Guard: s.guard, Tasks: s.tasks, Log: s.log, Durability: s.cfg.durability(),
+		Guard: s.guard, Tasks: s.tasks, Log: s.log, Durability: s.cfg.durability(), Term: s.term,
 	})
 	s.producerIDs = metastore.NewProducerIDs(s.meta)
 	s.groups = metastore.NewGroups(s.meta, s.catalog, s.opts.maxJournalBytes)

@@ -81,13 +81,14 @@ func (j *Journal) attempt(ctx context.Context) error {
 		if l.state.lost != lost {
 			return errMoved // a new replay shows whether the records are lost for good
 		}
-		j.extended = l.state.extended
+		j.log, j.extended = l, l.state.extended
 		claimed := time.Now()
 		if err := j.claim(ctx, l); err != nil {
 			return err
 		}
 		j.confirmed.Store(&claimed)
 	}
+	j.log = l
 	if err := j.newest(ctx, l); err != nil {
 		return err
 	}
@@ -102,8 +103,22 @@ func (j *Journal) attempt(ctx context.Context) error {
 			return err
 		}
 	}
-	j.log, j.content, j.wrote = l, l.state.content, time.Now()
+	j.content, j.wrote = l.state.content, time.Now()
 	return nil
+}
+
+// releaseClaim releases the lease if a failed acquire has claimed it. Otherwise the next
+// gateway would wait until it expires.
+func (j *Journal) releaseClaim() {
+	if j.log == nil {
+		return
+	}
+	ctx, cancel := context.WithTimeout(j.live, closeTimeout)
+	defer cancel()
+	// The claim may have been stored without a response.
+	if j.sync(ctx, j.log) == nil && j.log.catchUp(ctx, nil, false) == nil && j.log.state.owns(j.id) {
+		_ = j.append(ctx, j.log, newEntry(record{kind: kindRelease}))
+	}
 }
 
 // generations returns the numbers of those that are there, newest first.

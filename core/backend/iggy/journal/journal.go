@@ -125,6 +125,9 @@ type Journal struct {
 	garbage     []uint64 // generations to delete
 	retryCut    time.Time
 	retryDelete time.Time
+	// leasedUntil is the end of another gateway's lease, after the server has lost the end of
+	// the log. The rest may look released, but that gateway is about to repair it.
+	leasedUntil time.Time
 	short       bool // the server has lost the end of the log
 	extended    bool // leases are written in record version 2
 }
@@ -158,6 +161,7 @@ func OpenDriver(ctx context.Context, server driver.Storage, opts Options) (*Jour
 	}
 	j.live, j.drop = context.WithCancel(context.WithoutCancel(ctx))
 	if err := j.acquire(ctx); err != nil {
+		j.releaseClaim()
 		j.drop()
 		return nil, fmt.Errorf("journal in stream %s: %w", opts.Stream, err)
 	}

@@ -44,7 +44,7 @@ func (f *Follower) Owner(within time.Duration) (owner Lease, ok bool) {
 func (j *Journal) standBy(ctx context.Context, l *topicLog) error {
 	s, skips := l.state, l.skips
 	heard, polled := time.Now(), time.Now()
-	for s.last != none && !s.released && polled.Sub(heard) < j.expiry(s.lease) {
+	for s.last != none && !s.released && polled.Sub(heard) < j.expiry(s.lease) || polled.Before(j.leasedUntil) {
 		j.noteOwner(s.lease, polled)
 		if err := sleep(ctx, followInterval); err != nil {
 			return err
@@ -52,7 +52,10 @@ func (j *Journal) standBy(ctx context.Context, l *topicLog) error {
 		before := s.last
 		err := l.follow(ctx)
 		if s.last != before {
-			heard = time.Now()
+			heard, j.leasedUntil = time.Now(), time.Time{}
+		}
+		if errors.Is(err, errShort) && !s.released {
+			j.leasedUntil = time.Now().Add(j.expiry(s.lease))
 		}
 		switch {
 		case errors.Is(err, backend.ErrStorage):

@@ -1,6 +1,7 @@
 package journal
 
 import (
+	"cmp"
 	"context"
 	"encoding/hex"
 	"fmt"
@@ -12,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/backend/iggy/client"
 )
 
 const testLease = 4 * time.Second
@@ -198,5 +200,70 @@ func TestStandbyEndsWithItsContext(t *testing.T) {
 		_, err := Open(ctx, s.connect(), o)
 		require.ErrorIs(t, err, context.DeadlineExceeded)
 		require.NoError(t, owner.Close())
+	})
+}
+
+// A gateway that is stopped between its claim and the end of Open does not delay the next one.
+func TestInterruptedOpenReleasesTheLease(t *testing.T) {
+	t.Parallel()
+	for _, claim := range []fault{ok, lostAfter} {
+		synctest.Test(t, func(t *testing.T) {
+			s := newFakeServer()
+			reopen(t, s, standby)
+			ctx, cancel := context.WithCancel(t.Context())
+			c, claimed := s.connect(), false
+			c.fault = func(_ int, op string) fault {
+				switch {
+				case op != "send" || ctx.Err() != nil:
+					return ok
+				case claimed:
+					cancel()
+					return before
+				case claim == lostAfter:
+					cancel()
+				}
+				claimed = true
+				return claim
+			}
+			o := options()
+			standby(&o)
+			_, err := Open(ctx, cancelable{c}, o)
+			require.Error(t, err)
+
+			began := time.Now()
+			reopen(t, s, standby)
+			require.Less(t, time.Since(began), testLease)
+		})
+	}
+}
+
+// cancelable is a client that does not wait for an outcome after its context has ended.
+type cancelable struct{ *fakeClient }
+
+func (c cancelable) Settle(ctx context.Context, lost *client.Lost) error {
+	return cmp.Or(ctx.Err(), c.fakeClient.Settle(ctx, lost))
+}
+
+// The log looks released, but the owner whose claim is lost still counts on its lease.
+func TestStandbyWaitsAfterALostClaim(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := newFakeServer()
+		reopen(t, s, standby)
+		released := len(s.only().messages)
+		owner := open(t, s.connect(), standby)
+		set(t, owner, "a", "1")
+		active := standBy(t, s.connect())
+		log := s.only()
+		s.mu.Lock()
+		log.messages = log.messages[:released]
+		s.mu.Unlock()
+
+		time.Sleep(time.Minute)
+		require.Empty(t, active)
+		require.NoError(t, owner.Close())
+		j := <-active
+		require.Equal(t, map[string]string{"a": "1"}, all(j))
+		require.NoError(t, j.Close())
 	})
 }

@@ -64,7 +64,11 @@ func (c *Catalog) CreateTopic(ctx context.Context, n backend.NewTopic) (backend.
 		return none, err
 	}
 	pending := metastore.SetPending(at, n.Overrides)
-	if err := c.deps.Meta.Commit(ctx, []journal.Change{pending}); err != nil {
+	announcement := []journal.Change{pending}
+	if c.deps.Term != nil {
+		announcement = append(announcement, metastore.SetNumber(metastore.KeyCreation, int64(c.deps.Term.Next())))
+	}
+	if err := c.deps.Meta.Commit(ctx, announcement); err != nil {
 		return none, err
 	}
 	if err := c.create(ctx, at, c.settingsOf(n)); err != nil {

@@ -16,6 +16,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/diskguard"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/fence"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/tasks"
 	"github.com/iggykafka/gateway/core/topicconfig"
@@ -47,6 +48,8 @@ type Deps struct {
 	Log     *zap.Logger
 	// Durability is that of new topics.
 	Durability driver.Durability
+	// Term, if set, fences new topics against the late writes of deleted ones.
+	Term *fence.Term
 }
 
 // Partitions is the owner of the topics' partitions.

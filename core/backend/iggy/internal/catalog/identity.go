@@ -9,6 +9,7 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/fence"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
 	"github.com/iggykafka/gateway/core/backend/iggy/journal"
 )
@@ -95,14 +96,21 @@ func (e entry) driftedTo(created uint64, run string) bool {
 }
 
 // adoptPending returns the changes for a new topic if CreateTopic has announced it. They give
-// it its overrides, and make it managed.
+// it its overrides, and make it managed. With writer epochs, they also fence it from offset 0 on,
+// because a late send to a deleted topic reaches any new topic of the same name.
 func (c *Catalog) adoptPending(at driver.Topic, id uuid.UUID) ([]journal.Change, error) {
 	pending := metastore.PendingKey(at)
 	overrides, err := c.deps.Meta.Overrides(pending)
 	if overrides == nil || err != nil {
 		return nil, err
 	}
-	return []journal.Change{metastore.SetOverrides(id, overrides), metastore.SetManaged(id), {Key: pending}}, nil
+	changes := []journal.Change{metastore.SetOverrides(id, overrides), metastore.SetManaged(id), {Key: pending}}
+	epoch, err := c.deps.Meta.Number(metastore.KeyCreation)
+	if epoch != 0 {
+		fences := fence.List{{Epoch: fence.Epoch(epoch)}}
+		changes = append(changes, journal.Change{Key: metastore.TopicKey(metastore.KeyFences, id), Value: fences.Encode()})
+	}
+	return changes, err
 }
 
 // remember keeps the entries of a survey. It returns the ids of the topics whose slots

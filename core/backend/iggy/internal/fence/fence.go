@@ -81,6 +81,15 @@ func (l List) Add(f Fence, logStart int64) List {
 	return l[max(l.count(logStart)-1, 0):]
 }
 
+// Truncate returns the list for a log that now ends at an offset. Its latest fence is not
+// beyond that offset, so late writes stay void.
+func (l List) Truncate(end int64) List {
+	if latest := l.Latest(); latest.Offset > end {
+		return l.Add(Fence{latest.Epoch, end}, 0)
+	}
+	return l
+}
+
 // Filter applies a partition's fences to the messages of their journal.
 type Filter struct {
 	List

@@ -62,6 +62,14 @@ func TestIdleLogKeepsOneFence(t *testing.T) {
 	require.Equal(t, List{{2, 6}, {3, 9}}, List{{1, 5}, {2, 6}}.Add(Fence{3, 9}, 7))
 }
 
+func TestTruncate(t *testing.T) {
+	t.Parallel()
+	list := List{{1, 0}, {2, 5}, {3, 9}}
+	require.Equal(t, list, list.Truncate(9))
+	require.Equal(t, List{{1, 0}, {3, 4}}, list.Truncate(4))
+	require.Empty(t, List{}.Truncate(0))
+}
+
 func TestStoredFormat(t *testing.T) {
 	t.Parallel()
 	list, stored := List{{1 << 32, 5}, {1<<32 + 1, 300}}, "\x01"+"\x80\x80\x80\x80\x10\x05"+"\x01\xa7\x02"
@@ -110,6 +118,13 @@ func (s *pausedServer) Poll(context.Context, driver.Topic, uint32, iggcon.Pollin
 	return driver.Polled{Current: 7, Messages: make([]iggcon.IggyMessage, 1)}, nil
 }
 
+func (s *pausedServer) Capabilities() driver.Capabilities { return driver.Capabilities{Barrier: s} }
+
+func (s *pausedServer) Sync(context.Context, driver.Topic, uint32) error {
+	s.requests++
+	return nil
+}
+
 func TestGuard(t *testing.T) {
 	t.Parallel()
 	ctx, server := t.Context(), &pausedServer{}
@@ -122,6 +137,9 @@ func TestGuard(t *testing.T) {
 	_, err = g.Send(ctx, driver.Topic{}, 0, nil)
 	require.ErrorIs(t, err, backend.ErrUnavailable)
 	require.ErrorIs(t, g.DeleteTopic(ctx, driver.Topic{}), backend.ErrUnavailable)
+	require.ErrorIs(t, g.Capabilities().Barrier.Sync(ctx, driver.Topic{}, 0), backend.ErrUnavailable)
+	_, err = g.Poll(ctx, driver.Topic{}, 0, iggcon.FirstPollingStrategy(), 1) // it may send a barrier
+	require.ErrorIs(t, err, backend.ErrUnavailable)
 	require.Equal(t, 1, server.requests, "nothing is written after the lease")
 
 	server.requests = 0

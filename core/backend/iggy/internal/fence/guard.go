@@ -18,11 +18,15 @@ type Lease interface {
 
 // Guard returns a driver that writes only while the lease is held. It also checks the lease
 // after each send and poll, because a response that arrives later may describe void messages.
-func Guard(server driver.Driver, lease Lease) driver.Driver { return guard{server, lease} }
+func Guard(server driver.Driver, lease Lease) driver.Driver {
+	return guard{server, lease, server.Capabilities().Barrier != nil}
+}
 
 type guard struct {
 	driver.Driver
 	lease Lease
+	// pollsWrite is true if the driver may send a barrier during a poll.
+	pollsWrite bool
 }
 
 // check returns an error that matches only backend.ErrUnavailable.
@@ -60,6 +64,11 @@ func (g guard) Send(ctx context.Context, t driver.Topic, partition uint32, messa
 }
 
 func (g guard) Poll(ctx context.Context, t driver.Topic, partition uint32, from iggcon.PollingStrategy, count uint32) (driver.Polled, error) {
+	if g.pollsWrite {
+		if err := g.check(ctx); err != nil {
+			return driver.Polled{}, err
+		}
+	}
 	polled, err := g.Driver.Poll(ctx, t, partition, from, count)
 	if err != nil && !driver.Unreadable(err) {
 		return polled, err
@@ -96,7 +105,19 @@ func (g guard) Capabilities() driver.Capabilities {
 	if caps.Segments != nil {
 		caps.Segments = guardedSegments{caps.Segments, g}
 	}
+	if caps.Barrier != nil {
+		caps.Barrier = guardedBarrier{caps.Barrier, g}
+	}
 	return caps
+}
+
+type guardedBarrier struct {
+	driver.Barrier
+	guard guard
+}
+
+func (g guardedBarrier) Sync(ctx context.Context, t driver.Topic, partition uint32) error {
+	return g.guard.write(ctx, func() error { return g.Barrier.Sync(ctx, t, partition) })
 }
 
 type guardedTornWrites struct {

@@ -16,6 +16,7 @@ const (
 	KeyProducers = "producers" // → first producer id that is not reserved
 	KeyEpoch     = "epoch"     // → highest leader epoch, as a history of one entry
 	KeyTerm      = "term"      // → number of the latest owner that set writer fences
+	KeyCreation  = "creation"  // → writer epoch in which a topic was last created
 	KeyTopic     = "t/"        // stream, 0, topic id in Iggy → TopicEntry
 	KeyPending   = "p/"        // stream, 0, name in Iggy → configs of a topic that is being created
 	KeyOffset    = "o/"        // group, topic, partition → committed offset
@@ -30,7 +31,7 @@ const (
 	KeySkew       = "l/" // topic, partition → timestamp skew in ms
 	KeyFailedSend = "f/" // topic, partition → the send that Iggy failed to save
 	KeyDiscarded  = "x/" // topic, partition → discarded offset ranges
-	KeyFences     = "w/" // topic, partition → writer fences
+	KeyFences     = "w/" // topic, partition → writer fences; topic → those of partitions without their own
 	KeyHistory    = "h/" // topic, partition → leader epoch history
 
 	KeyTransactions = "i/" // topic, partition → TransactionCheckpoint

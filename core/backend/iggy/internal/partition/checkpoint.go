@@ -41,7 +41,8 @@ func raise(v *atomic.Int64, n int64) {
 
 // knownEnd returns the highest end that this process or the journal knows, or 0.
 func (p *Partition) knownEnd() int64 {
-	return max(p.storedNumber(metastore.KeyEnd, "log end offset"), p.checkpoint.seen.Load(), p.trimmed.Load(), p.compacted.Load().Covers())
+	return max(p.storedNumber(metastore.KeyEnd, "log end offset"), p.checkpoint.seen.Load(), p.trimmed.Load(), p.compacted.Load().Covers(),
+		p.fenceList().Latest().Offset)
 }
 
 func (p *Partition) endChange(end int64) journal.Change {

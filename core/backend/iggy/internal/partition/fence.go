@@ -12,6 +12,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/fence"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
+	"github.com/iggykafka/gateway/core/backend/iggy/journal"
 	"github.com/iggykafka/gateway/core/backend/iggy/message"
 )
 
@@ -19,8 +20,13 @@ import (
 // another after every unanswered send. Whatever is below a fence counts, and the writer finds
 // it there. Whatever arrives later is void, so its batch can be sent again.
 
-// fenceWorkers is the number of partitions that FenceAll handles at a time.
-const fenceWorkers = 8
+const (
+	// fenceWorkers is the number of partitions that FenceAll handles at a time.
+	fenceWorkers = 8
+	// provenEnd is the lowest log end offset that contradicts an empty response. A current
+	// offset of 0 can also mean one message.
+	provenEnd = 2
+)
 
 // fences is the state of a partition's fences.
 type fences struct {
@@ -34,7 +40,11 @@ type fences struct {
 
 func (p *Partition) loadFences() {
 	var list fence.List
-	if b, ok := p.env.Meta.Get(p.key(metastore.KeyFences)); ok {
+	b, ok := p.env.Meta.Get(p.key(metastore.KeyFences))
+	if !ok {
+		b, ok = p.env.Meta.Get(metastore.TopicKey(metastore.KeyFences, p.id.Topic))
+	}
+	if ok {
 		var err error
 		if list, err = fence.Decode(b); err != nil {
 			p.env.Log.Error("ignoring the writer fences of a partition; consumers may see late writes of a former gateway", p.fields(zap.Error(err))...)
@@ -72,7 +82,9 @@ func (p *Partition) addFence(ctx context.Context, another bool) error {
 			return err
 		}
 	}
-	list := f.pending
+	p.truncating.Lock()
+	defer p.truncating.Unlock()
+	list := f.pending.Truncate(p.stored().End)
 	if err := p.env.Meta.Set(ctx, p.key(metastore.KeyFences), list.Encode()); err != nil {
 		return notSent(err)
 	}
@@ -108,6 +120,17 @@ func (p *Partition) planFence(ctx context.Context) error {
 	return nil
 }
 
+// truncateFences moves the fences back to the end of a truncated log, and returns the changes
+// that store them; truncating is held.
+func (p *Partition) truncateFences(end int64) []journal.Change {
+	list := p.fenceList().Truncate(end)
+	if len(list) == 0 {
+		return nil
+	}
+	p.fences.stored.Store(&list)
+	return []journal.Change{{Key: p.key(metastore.KeyFences), Value: list.Encode()}}
+}
+
 // FenceAll fences every partition, so that late writes are void in idle ones too. It returns
 // when all are done, are broken or are gone, or when ctx ends.
 func (l *Logs) FenceAll(ctx context.Context) {
@@ -141,6 +164,21 @@ func (w *writer) fence(ctx context.Context) error {
 	err := w.p.addFence(ctx, true)
 	w.mustFence = err != nil
 	return err
+}
+
+// fenceFirstRecords adds a fence behind a log's first records, before they are acknowledged.
+// Its errors are those of resolve.
+//
+// A server that has not loaded a partition, or fails to read it, describes it as empty. The
+// next owner would then put its fence at the start, and hide every record. A stored fence
+// proves how far the log has reached, as a checkpoint does some seconds later.
+func (w *writer) fenceFirstRecords(ctx context.Context, end int64) error {
+	if !w.env.Term.Stamps() || w.p.fenceList().Latest().Offset >= min(end, provenEnd) {
+		return nil
+	}
+	w.p.confirmEnd(end)
+	w.mustFence = true
+	return w.resolve(ctx, nil, func() error { return w.fence(ctx) })
 }
 
 // afterFence calls step once fence has succeeded.

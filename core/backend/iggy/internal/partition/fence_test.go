@@ -132,7 +132,7 @@ func TestStoredSendSurvivesItsFence(t *testing.T) {
 func TestEndStandsStillUntilTheFenceIsStored(t *testing.T) {
 	t.Parallel()
 	f := newWriterFakes(t, 1, withFences)
-	require.Equal(t, stored(0), f.append(0, by(1, 0, "a")))
+	require.Equal(t, stored(0), f.append(0, by(1, 0, "a", "b")))
 	p := f.part(0)
 	f.journal.Before = func(changes []journal.Change) {
 		if changes[0].Key != p.key(metastore.KeyFences) {
@@ -141,10 +141,10 @@ func TestEndStandsStillUntilTheFenceIsStored(t *testing.T) {
 		f.records.add(0, uint64(time.Now().UnixMicro()), natives("native")...)
 		end, err := p.refreshEnd(t.Context())
 		require.NoError(t, err)
-		require.EqualValues(t, 1, end)
+		require.EqualValues(t, 2, end)
 	}
 	f.writes.fails(lostUnwritten)
-	require.Equal(t, stored(2), f.append(0, by(1, 1, "b")))
+	require.Equal(t, stored(3), f.append(0, by(1, 2, "c")))
 }
 
 func TestPartitionIsNotServedWithoutItsFence(t *testing.T) {
@@ -171,4 +171,53 @@ func TestNoFencesWithoutTerm(t *testing.T) {
 	f.writes.fails(lostUnwritten)
 	require.Equal(t, stored(0), f.append(0, by(1, 0, "a")))
 	require.Zero(t, f.journal.Keys(metastore.KeyFences))
+}
+
+// crash is again without the checkpoint of a graceful shutdown.
+func (f *writerFakes) crash() {
+	f.Helper()
+	f.journal.Fail(backend.ErrUnavailable)
+	require.NoError(f, f.Store.Close())
+	f.journal.Fail(nil)
+	f.again()
+}
+
+// A server that has not loaded a partition describes it as one that never had a message.
+func TestFenceDoesNotTrustAnEmptyLog(t *testing.T) {
+	t.Parallel()
+	for sent := 1; sent <= 4; sent++ {
+		t.Run(fmt.Sprint(sent), func(t *testing.T) {
+			t.Parallel()
+			f := newWriterFakes(t, 1, withFences)
+			want := []string{"a", "b", "c", "d"}[:sent]
+			for i, value := range want {
+				require.Equal(t, stored(int64(i)), f.append(0, by(1, int32(i), value)))
+			}
+			require.LessOrEqual(t, len(f.part(0).fenceList().List), 3, "only the first two records cost a fence")
+			f.crash()
+			var loaded fakeLog
+			f.records.change(0, func(l *fakeLog) { loaded, *l = *l, fakeLog{last: -1} })
+			f.FenceAll(t.Context())
+			f.records.change(0, func(l *fakeLog) { *l = loaded })
+			f.again()
+			require.Equal(t, want, f.visible())
+		})
+	}
+}
+
+func TestFencesFollowAnAcceptedTruncation(t *testing.T) {
+	t.Parallel()
+	f := newWriterFakes(t, 1, withFences, func(f *fakes) { f.cfg.AcceptTruncation = true })
+	require.Equal(t, stored(0), f.append(0, by(1, 0, "a", "b", "c", "d", "e")))
+	late := f.part(0).writer.withEpoch(toMessages(t, by(1, 5, "late").Batch(t)))
+	f.again()
+	f.FenceAll(t.Context())
+	f.records.change(0, func(l *fakeLog) { l.last = 2 })
+	require.Equal(t, []string{"a", "b", "c"}, f.visible())
+
+	f.writes.write(0, late)
+	require.Equal(t, []string{"a", "b", "c"}, f.visible())
+	f.cfg.AcceptTruncation = false
+	f.crash()
+	require.Equal(t, []string{"a", "b", "c"}, f.visible())
 }

@@ -211,6 +211,11 @@ func finalResult(err error) (final bool, result error) {
 // is the log end offset.
 func (w *writer) complete(ctx context.Context, r *request, base, end int64) {
 	p := w.p
+	if err := w.fenceFirstRecords(ctx, end); err != nil {
+		w.reset()
+		failAll(r.unresolved(), err)
+		return
+	}
 	r.draft.Commit(base)
 	w.foreign = end > base+r.count
 	w.advance(end)

@@ -76,5 +76,6 @@ func (p *Partition) checkEnd(ctx context.Context, end int64) error {
 	p.checkpoint.rewind(end)
 	p.checkpoint.saved.Store(end)
 	// Nothing that hides offsets may apply to the records that will get them.
-	return p.env.Meta.Commit(ctx, slices.Concat(p.truncateTrimmed(end), p.truncateDiscarded(end), p.truncateCompacted(), p.truncateTransactions(), []journal.Change{p.endChange(end)}))
+	return p.env.Meta.Commit(ctx, slices.Concat(p.truncateTrimmed(end), p.truncateDiscarded(end), p.truncateCompacted(), p.truncateTransactions(),
+		p.truncateFences(end), []journal.Change{p.endChange(end)}))
 }
