@@ -100,12 +100,16 @@ var (
 	// completionLine matches a subcommand and its description in Cobra's completions.
 	completionLine = regexp.MustCompile(`(?m)^([a-z][a-z-]*)\t`)
 	// flagLine matches "  -p, --partitions int32   number of".
-	flagLine = regexp.MustCompile(`(?m)^ {2,6}(?:(-\w), )?(--[a-z-]+)(?: (\w+))?  `)
+	flagLine    = regexp.MustCompile(`(?m)^ {2,6}(?:(-\w), )?(--[a-z-]+)(?: (\S+))?  `)
+	anyFlagLine = regexp.MustCompile(`(?m)^(  -\w, | {6})--`)
 )
 
-// sampleValues are valid values of the flag types that help shows. Others take any text.
+// sampleValues are valid values of flags, by their name or by the type that help shows. Other
+// flags take any text.
 var sampleValues = map[string]string{
 	"int": "1", "int16": "1", "int32": "1", "int32Slice": "1", "N": "4096", "duration": "1s", "time": "1700000000000",
+	"size": "1MiB", "position": "1:end", "TYPE": "ip", "TYPE=NAME": "user=x", "QUOTA": "producer_byte_rate", "QUOTA=VALUE": "producer_byte_rate=1",
+	"--format": "json", "--compression": "zstd", "--resource-pattern-type": "prefixed", "--scram": "SCRAM-SHA-256",
 }
 
 // recordFlags finds the commands through shell completion, and their flags in the help.
@@ -120,10 +124,13 @@ func recordFlags(t *testing.T, p program, command ...string) (lines []string) {
 		return lines
 	}
 	line := strings.Join(command, " ") + ":"
-	for _, m := range flagLine.FindAllStringSubmatch(p.run(t, append(command, "--help")...), -1) {
+	help := p.run(t, append(command, "--help")...)
+	flags := flagLine.FindAllStringSubmatch(help, -1)
+	require.Len(t, flags, len(anyFlagLine.FindAllString(help, -1)), "flagLine overlooks a flag in:\n%s", help)
+	for _, m := range flags {
 		value := ""
 		if m[3] != "" {
-			value = "=" + cmp.Or(sampleValues[m[3]], "x")
+			value = "=" + cmp.Or(sampleValues[m[2]], sampleValues[m[3]], "x")
 		}
 		for _, name := range m[1:3] {
 			if name != "" && name != "-h" && name != "--help" {
@@ -137,14 +144,16 @@ func recordFlags(t *testing.T, p program, command ...string) (lines []string) {
 // Every command accepts its flags. TestSurface runs the commands.
 func TestFlags(t *testing.T) {
 	t.Parallel()
-	eachRecording(t, "surface", func(t *testing.T, dir string) {
-		for _, line := range readLines(t, dir, flagsFile) {
-			args := strings.Fields(strings.Replace(line, ":", "", 1))
-			current().run(t, append(args, "-h", "--help")...)
-			if len(args) > 1 {
-				r := current().try(t, append(args, "--no-such-flag", "--help")...)
-				require.Equal(t, 2, r.code, "%s: --help hides unknown flags, so this test proves nothing", line)
-			}
+	eachRecording(t, "surface", requireFlags)
+}
+
+func requireFlags(t *testing.T, dir string) {
+	for _, line := range readLines(t, dir, flagsFile) {
+		args := strings.Fields(strings.Replace(line, ":", "", 1))
+		current().run(t, append(args, "-h", "--help")...)
+		if len(args) > 1 {
+			r := current().try(t, append(args, "--no-such-flag", "--help")...)
+			require.Equal(t, 2, r.code, "%s: --help hides unknown flags, so this test proves nothing", line)
 		}
-	})
+	}
 }

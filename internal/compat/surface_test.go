@@ -100,11 +100,14 @@ func (o *tour) run(p program, command string, args ...string) string {
 }
 
 func (o *tour) offlineCommands() {
-	for _, command := range []string{"apis", "config", "help", "version"} {
+	for _, command := range []string{"apis", "config", "help", "version", "--version",
+		"completion bash", "completion fish", "completion powershell", "completion zsh"} {
 		o.run(o.program, command)
 	}
 	storage := embeddedFlags(openEmbedded(o.t, embeddedFixture))
 	o.run(o.program.withStdin(o.run(o.program, "offsets export", storage...)), "offsets import", storage...)
+	o.run(o.program, "storage verify", storage...)
+	o.run(o.program, "storage repair", storage...)
 }
 
 // clusterCommands runs every command with --json, so that optional fields appear too.
@@ -145,6 +148,26 @@ func (o *tour) clusterCommands(c *client, address string) {
 	fail("topics trim", "orders", "--before", "100")
 	fail("groups delete", "active")
 	fail("groups forget", "active", "--topic", "orders")
+	run("topics create", "records")
+	for _, record := range []string{
+		`{"key":"k","value":"v","headers":[{"key":"h","value":"v"}]}`,
+		`{"key_base64":"/w==","value_base64":"/w==","headers":[{"key":"h","value_base64":"/w=="}]}`,
+	} {
+		p = p.withStdin(record)
+		run("produce", "records", "--format", "json")
+		run("consume", "records", "--offset", "-1:end")
+	}
+	run("acls create", "--allow-principal", "bob", "--operation", "read", "--topic", "orders")
+	run("acls list")
+	run("acls delete", "--allow-principal", "bob")
+	p = p.withStdin(password)
+	run("users create", "bob")
+	run("users update", "bob")
+	run("users list")
+	run("users delete", "bob")
+	fail("users delete", "bob")
+	run("quotas alter", "--name", "user=bob", "--default", "client-id", "--add", "producer_byte_rate=1MiB")
+	run("quotas list")
 	// The exit code depends on the machine, such as on its free disk space.
 	o.noteJSON("doctor", p.try(o.t, "doctor", "--json", "--bootstrap", address).stdout)
 	o.noteJSON("doctor", p.try(o.t, "doctor", "--json", "--bootstrap", porttest.Address(o.t)).stdout) // nothing listens there
@@ -268,6 +291,14 @@ func TestSurface(t *testing.T) {
 		assert.Empty(t, missing(recorded, o.lines()), "the release showed these, and the current gateway does not")
 		requireRoutes(t, dir, o.admins[0])
 	})
+}
+
+// A new command or flag must not first be noticed when a release is recorded.
+func TestSurfaceCanBeRecorded(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	recordSurface(t, current(), dir)
+	requireFlags(t, dir)
 }
 
 func recordSurface(t *testing.T, p program, dir string) {
