@@ -12,6 +12,7 @@ import (
 	"os/signal"
 	"strings"
 	"syscall"
+	"time"
 
 	"go.uber.org/fx"
 
@@ -36,6 +37,7 @@ func Main(modules ...fx.Option) {
 	// being obeyed.
 	signals := make(chan os.Signal, 2)
 	signal.Notify(signals, syscall.SIGTERM, os.Interrupt)
+	exitOnSecondSignal()
 	os.Exit(program{
 		args:    os.Args[1:],
 		environ: os.Environ(),
@@ -47,6 +49,19 @@ func Main(modules ...fx.Option) {
 		limits:  resources.Detect(),
 		tune:    tuning.Start,
 	}.run(context.Background()))
+}
+
+// exitOnSecondSignal ends a command that cannot react to signals, because it is blocked in
+// reading or writing a pipe or a terminal.
+func exitOnSecondSignal() {
+	signals := make(chan os.Signal, 2)
+	signal.Notify(signals, syscall.SIGTERM, os.Interrupt)
+	go func() {
+		<-signals
+		<-signals
+		time.Sleep(2 * time.Second) // any other command reports the signal and exits at once
+		os.Exit(exitFailed)
+	}()
 }
 
 // program is one run of the program, and all that it has of the world.

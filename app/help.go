@@ -65,6 +65,7 @@ func addHelp(root *cobra.Command, flags *configFlags) {
 		if c.Name() == "completion" {
 			c.Short = "Print a completion script for bash, zsh, fish or PowerShell"
 			c.Long = c.Short + ".\nThe help of each subcommand explains how to install the script."
+			c.Args, c.Run = command.NeedsSubcommand, func(*cobra.Command, []string) {}
 		}
 	}
 }

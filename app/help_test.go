@@ -66,7 +66,7 @@ func TestDoctorPointsAtItsHelp(t *testing.T) {
 	t.Parallel()
 	got := execute("doctor", "--bootstrap-server", "127.0.0.1:1", "--user", "alice")
 	require.Equal(t, exitUsage, got.code)
-	require.Contains(t, got.err, "--password-file are needed, or --token-file; see kafka-gateway doctor --help\n")
+	require.Contains(t, got.err, "--password-file, or --token-file; see kafka-gateway doctor --help\n")
 }
 
 func TestCompletion(t *testing.T) {

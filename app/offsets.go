@@ -56,9 +56,20 @@ func (p program) importOffsets(ctx context.Context, l loaded, name string) error
 		defer file.Close()
 		in = file
 	}
-	file, err := offsetfile.Read(in)
-	if err != nil {
-		return refused(name, err)
+	var file offsetfile.File
+	read := make(chan error, 1)
+	go func() { // a read from a terminal or a pipe cannot be interrupted
+		var err error
+		file, err = offsetfile.Read(in)
+		read <- err
+	}()
+	select {
+	case <-p.signals:
+		return errors.New("interrupted; nothing was imported")
+	case err := <-read:
+		if err != nil {
+			return refused(name, err)
+		}
 	}
 	return p.withStore(ctx, l, func(ctx context.Context, store backend.Backend) error {
 		done, err := offsetfile.Import(ctx, store, file, time.Now())
@@ -147,7 +158,7 @@ func (l loaded) hasStore() error {
 	if err != nil {
 		folder = l.Storage.Dir
 	}
-	return fmt.Errorf("storage.dir: there is no store in %s: name that of the gateway, by its configuration (--config) or by --storage.dir", folder)
+	return fmt.Errorf("storage.dir: there is no store in %s: pass the gateway's --config or --storage.dir", folder)
 }
 
 // ofAnother says of a store that a gateway holds that this one has to be stopped.

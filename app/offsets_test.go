@@ -51,7 +51,7 @@ func TestOffsetsOfNoStore(t *testing.T) {
 	folder := filepath.Join(t.TempDir(), "data")
 	for _, command := range []string{"export", "import"} {
 		require.Equal(t, outcome{exitFailed, "", "kafka-gateway: storage.dir: there is no store in " + folder +
-			": name that of the gateway, by its configuration (--config) or by --storage.dir\n"}, offsets(t, folder, someOffsets, command))
+			": pass the gateway's --config or --storage.dir\n"}, offsets(t, folder, someOffsets, command))
 		require.NoDirExists(t, folder)
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/netip"
 	"slices"
 	"strings"
 
@@ -124,6 +125,31 @@ func (f *aclFlags) normalize(c *cobra.Command, _ []string) error {
 			if !strings.Contains(principal, ":") {
 				principals[i] = "User:" + principal
 			}
+		}
+	}
+	return nil
+}
+
+// checkEffective rejects ACLs that a broker would store but never apply. Filters are not
+// checked, so that such an ACL can still be deleted.
+func (f *aclFlags) checkEffective() error {
+	for _, principal := range slices.Concat(f.allow.principals, f.deny.principals) {
+		switch kind, name, _ := strings.Cut(principal, ":"); {
+		case kind != "User" && strings.EqualFold(kind, "User"):
+			return fmt.Errorf("principal types are case-sensitive; write User:%s", name)
+		case strings.Contains(name, ",") && !strings.Contains(name, "="): // not a distinguished name
+			return fmt.Errorf("%q is a list; repeat the flag for each principal", name)
+		}
+	}
+	for _, host := range slices.Concat(f.allow.hosts, f.deny.hosts) {
+		address, _, _ := strings.Cut(host, "/")
+		if _, err := netip.ParseAddr(address); err != nil && host != "*" {
+			return fmt.Errorf("the host %q would never match; write an IP address, a network or *", host)
+		}
+	}
+	for _, topic := range f.topics {
+		if topic != "*" && strings.Contains(topic, "*") {
+			return fmt.Errorf("the topic %q would never match; for a prefix, omit the * and add --resource-pattern-type prefixed", topic)
 		}
 	}
 	return nil
@@ -249,7 +275,7 @@ func aclsCreate(o *options) *cobra.Command {
 			case len(f.allow.principals) == 0 && !f.allow.empty(), len(f.deny.principals) == 0 && !f.deny.empty():
 				return errors.New("--allow-host needs --allow-principal, and --deny-host needs --deny-principal")
 			}
-			return nil
+			return f.checkEffective()
 		},
 		RunE: o.does(func(ctx context.Context, admin cluster, _ []string) (result, error) {
 			rows, req := f.combinations(), kmsg.NewPtrCreateACLsRequest()

@@ -27,9 +27,9 @@ func (u *Unreachable) Error() string { return fmt.Sprintf("%s (%s)", u.What(), u
 
 // What returns it without the advice.
 func (u *Unreachable) What() string {
-	what := "nobody answers as a Kafka broker at"
+	what := "no Kafka broker responds at"
 	if u.Advice != isItThere {
-		what = "cannot talk to"
+		what = "cannot connect to"
 	}
 	return fmt.Sprintf("%s %s: %v", what, strings.Join(u.Addresses, ", "), u.Err)
 }
@@ -38,11 +38,11 @@ func (u *Unreachable) What() string {
 func (u *Unreachable) Unwrap() error { return u.Err }
 
 // errClosed: the server took the connection, and closed it.
-var errClosed = errors.New("the connection was closed without an answer")
+var errClosed = errors.New("the connection was closed without a response")
 
 const (
 	// unchecked is what closes the connection of who logs in where the listener fits.
-	unchecked = "what checks logins, as an Iggy server or the keys of tokens, may not answer; the audit in the gateway's log says so"
+	unchecked = "the Iggy server or JWKS endpoint that checks credentials may be unreachable; see the gateway's audit log"
 	isItThere = "start the gateway, or name another address with --bootstrap"
 	// limits is the advice for connections that were reset, as the gateway does with
 	// those that it has no place for.
@@ -56,7 +56,7 @@ func unreachable(addresses []string, err error, try *attempt) *Unreachable {
 	var op *net.OpError // an alert of TLS comes as one of this operation, and of a type without a name
 	remote := errors.As(err, &op) && op.Op == "remote error"
 	if err = plain(err); errors.Is(err, context.DeadlineExceeded) {
-		err = errors.New("no answer in time")
+		err = errors.New("no response in time")
 	}
 	return &Unreachable{addresses, err, advice(err, remote, try)}
 }
@@ -69,21 +69,21 @@ func advice(err error, remote bool, try *attempt) string {
 	)
 	switch {
 	case errors.As(err, &authority):
-		return "--ca names a file with the authority that signed the server's certificate"
+		return "pass the CA that signed the server's certificate with --ca"
 	case errors.As(err, &name):
-		return "name the server in --bootstrap as its certificate does"
+		return "use a host name in --bootstrap that is in the server's certificate"
 	case errors.As(err, &invalid):
-		return "the server needs another certificate"
+		return "the server's certificate must be replaced"
 	case remote:
-		return "the server may ask for a certificate of an authority that it trusts: --cert and --key"
+		return "the server may require a client certificate from a CA that it trusts: --cert and --key"
 	case errors.Is(err, kerr.SaslAuthenticationFailed) && try.TokenFile != "":
-		return "the token is not good; the audit in the gateway's log says why"
+		return "the token was rejected; the gateway's audit log has the reason"
 	case errors.Is(err, kerr.SaslAuthenticationFailed):
-		return "the user or the password is wrong, or the user has none for this --mechanism; the audit in the gateway's log says which"
+		return "the user name or password is wrong, or the user has no credential for this --mechanism; the gateway's audit log has the reason"
 	case errors.Is(err, kerr.UnsupportedSaslMechanism):
 		return offers(nil)
 	case errors.Is(err, kerr.IllegalSaslState):
-		return "the listener has nobody log in: leave the login away, or name another listener in --bootstrap"
+		return "the listener does not use SASL: omit the credentials, or name another listener in --bootstrap"
 	case errors.Is(err, syscall.ECONNRESET), errors.Is(err, syscall.EPIPE):
 		return limits
 	case errors.Is(err, errClosed):
@@ -97,21 +97,21 @@ func (a *attempt) closed() string {
 	encrypts, logsIn := a.tls != nil, a.settled.login != nil
 	switch {
 	case encrypts && !a.spokeTLS.Load():
-		return "the listener may not encrypt: leave --tls, --ca and --cert away"
+		return "the listener may not use TLS: omit --tls, --ca and --cert"
 	case encrypts && !logsIn:
-		return "the listener may ask for a login: --user and --password-file"
+		return "the listener may require SASL: --user and --password-file"
 	case encrypts:
 		return unchecked
 	case logsIn:
-		return "the listener may ask for encryption, --tls or --ca; if it does not, " + unchecked
+		return "the listener may require TLS, with --tls or --ca; if it does not, " + unchecked
 	}
-	return "the listener may ask for encryption, --tls or --ca, or for a login, --user and --password-file"
+	return "the listener may require TLS, with --tls or --ca, or SASL, with --user and --password-file"
 }
 
 // offers is the advice for who logs in by a mechanism that the listener has not.
 func offers(mechanisms []string) string {
 	if len(mechanisms) == 0 {
-		return "the listener offers other ways to log in: --mechanism, --token-file"
+		return "the listener offers other SASL mechanisms: --mechanism, --token-file"
 	}
 	var flags []string
 	if slices.ContainsFunc(mechanisms, func(m string) bool { return m != mechanismOAuth }) {

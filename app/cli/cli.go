@@ -79,8 +79,11 @@ func AddCommands(root *cobra.Command, environ []string) {
 	o := &options{}
 	for _, c := range commands(o) {
 		root.AddCommand(c)
+		for _, leaf := range append(slices.Clip(c.Commands()), c) {
+			leaf.ValidArgsFunction = cobra.NoFileCompletions
+		}
 		if !c.HasSubCommands() {
-			o.addFlags(c.Flags(), environ, "timeout for connecting and for each request")
+			o.addFlags(c.PersistentFlags(), environ, "timeout for connecting and for each request")
 			continue
 		}
 		if singular := strings.TrimSuffix(c.Name(), "s"); singular != c.Name() {

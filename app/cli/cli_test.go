@@ -181,7 +181,7 @@ func TestNobodyAnswers(t *testing.T) {
 	address := taken.Addr().String()
 	require.NoError(t, taken.Close())
 	_, err = execute(t, "topics", "list", "--bootstrap", address, "--timeout", "20s")
-	require.ErrorContains(t, err, "nobody answers as a Kafka broker at "+address+": connect: connection refused")
+	require.ErrorContains(t, err, "no Kafka broker responds at "+address+": connect: connection refused")
 }
 
 // A server that takes connections and says nothing costs the time that was
@@ -192,7 +192,7 @@ func TestSilence(t *testing.T) {
 	require.NoError(t, err)
 	defer silent.Close()
 	_, err = execute(t, "groups", "list", "--bootstrap", silent.Addr().String(), "--timeout", "300ms")
-	require.ErrorContains(t, err, "nobody answers as a Kafka broker")
+	require.ErrorContains(t, err, "no Kafka broker responds")
 }
 
 // A signal ends the command, which says so.

@@ -139,9 +139,9 @@ func (c Connection) who() string {
 	s, err := c.settle()
 	switch {
 	case err != nil: // of files that have changed since
-		return "a user that is not known any more"
+		return "an unknown user"
 	case s.user != "":
-		return fmt.Sprintf("user %s, logged in by %s", s.user, s.login.Name())
+		return fmt.Sprintf("user %s, authenticated with %s", s.user, s.login.Name())
 	case s.login != nil:
 		return "the user of the token in " + c.TokenFile
 	case s.tls != nil && len(s.tls.Certificates) > 0 && s.tls.Certificates[0].Leaf != nil:
@@ -151,7 +151,7 @@ func (c Connection) who() string {
 		}
 		return "the owner of the certificate " + name + ", if the listener asks for one"
 	}
-	return "nobody in particular: there was no login"
+	return "an unauthenticated user"
 }
 
 // secure applies the flags about TLS.
@@ -176,13 +176,13 @@ func (c Connection) secure(s *settled) error {
 		pair, err := loadKeyPair(c.Certificate, c.Key)
 		switch {
 		case err != nil && c.Key == "":
-			return fmt.Errorf("--cert: %w; if its private key is in another file, name that by --key", err)
+			return fmt.Errorf("--cert: %w; if its private key is in another file, pass that file with --key", err)
 		case err != nil:
 			return fmt.Errorf("--cert and --key: %w", err)
 		}
 		s.tls.Certificates = []tls.Certificate{pair}
 	case c.Key != "":
-		return errors.New("--key belongs to --cert, which names the certificate")
+		return errors.New("--key needs --cert")
 	}
 	return nil
 }
@@ -219,7 +219,7 @@ func loadKeyPair(certificateFile, keyFile string) (tls.Certificate, error) {
 func pool(pem []byte) (*x509.CertPool, error) {
 	p := x509.NewCertPool()
 	if !p.AppendCertsFromPEM(smallfile.PEM(pem)) {
-		return nil, errors.New("holds no certificate in PEM")
+		return nil, errors.New("contains no PEM certificate")
 	}
 	return p, nil
 }
@@ -229,7 +229,7 @@ func (c Connection) login(s *settled) error {
 	switch {
 	case c.TokenFile != "":
 		if c.User != "" || c.PasswordFile != "" || c.Mechanism != "" && !strings.EqualFold(c.Mechanism, mechanismOAuth) {
-			return errors.New("--token-file logs in by OAUTHBEARER, without --user, --password-file or another --mechanism")
+			return errors.New("--token-file uses OAUTHBEARER, and excludes --user, --password-file or another --mechanism")
 		}
 		if _, err := firstLine("--token-file", c.TokenFile); err != nil {
 			return err
@@ -243,7 +243,7 @@ func (c Connection) login(s *settled) error {
 	case c.User == "" && c.PasswordFile == "" && c.Mechanism == "":
 		return nil
 	case c.User == "" || c.PasswordFile == "":
-		return errors.New("to log in, --user and --password-file are needed, or --token-file")
+		return errors.New("SASL needs --user and --password-file, or --token-file")
 	}
 	password, err := firstLine("--password-file", c.PasswordFile)
 	if err != nil {
@@ -278,7 +278,7 @@ func firstLine(flag, name string) (string, error) {
 	}
 	secret, rest, _ := strings.Cut(strings.ReplaceAll(string(content), "\r", "\n"), "\n")
 	if secret == "" || strings.TrimSpace(rest) != "" {
-		return "", fmt.Errorf("%s: %s does not hold one line", flag, name)
+		return "", fmt.Errorf("%s: %s must contain exactly one line", flag, name)
 	}
 	return secret, nil
 }

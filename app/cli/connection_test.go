@@ -105,15 +105,15 @@ func TestLogins(t *testing.T) {
 	}
 	wrong := g.write(t, "wrong", "guess")
 	for _, test := range []struct{ at, flags, want string }{
-		{g.saslSSL, "--ca " + g.ca + " --user alice --password-file " + wrong, "the audit in the gateway's log says which"},
+		{g.saslSSL, "--ca " + g.ca + " --user alice --password-file " + wrong, "the gateway's audit log has the reason"},
 		{g.saslSSL, "--ca " + g.ca + " --token-file " + wrong, "(the listener offers PLAIN, SCRAM-SHA-256, SCRAM-SHA-512: --mechanism, with --user and --password-file)"},
-		{g.saslSSL, "--ca " + g.ca, "(the listener may ask for a login: --user and --password-file)"},
-		{g.saslSSL, "--user alice --password-file " + secret, "the listener may ask for encryption"},
-		{g.saslSSL, "", "the listener may ask for encryption, --tls or --ca, or for a login"},
-		{g.saslSSL, "--tls --user alice --password-file " + secret, "--ca names a file with the authority"},
-		{g.ssl, "--ca " + g.ca, "the server may ask for a certificate"},
-		{g.open, "--ca " + g.ca, "(the listener may not encrypt: leave --tls"},
-		{g.open, "--user alice --password-file " + secret, "the listener has nobody log in"},
+		{g.saslSSL, "--ca " + g.ca, "(the listener may require SASL: --user and --password-file)"},
+		{g.saslSSL, "--user alice --password-file " + secret, "the listener may require TLS"},
+		{g.saslSSL, "", "the listener may require TLS, with --tls or --ca, or SASL"},
+		{g.saslSSL, "--tls --user alice --password-file " + secret, "pass the CA that signed"},
+		{g.ssl, "--ca " + g.ca, "the server may require a client certificate"},
+		{g.open, "--ca " + g.ca, "(the listener may not use TLS: omit --tls"},
+		{g.open, "--user alice --password-file " + secret, "the listener does not use SASL"},
 	} {
 		_, err := execute(t, strings.Fields("topics list --timeout 5s --bootstrap "+test.at+" "+test.flags)...)
 		require.ErrorContains(t, err, test.want)
@@ -149,17 +149,17 @@ func TestClosedDuringTheLogin(t *testing.T) {
 	}
 	t.Cleanup(func() { _, _ = plain.Close(), encrypted.Close(); closed.Wait() })
 	login := " --user alice --password-file " + g.write(t, "password", "secret")
-	const away = "what checks logins, as an Iggy server or the keys of tokens, may not answer; the audit in the gateway's log says so)"
+	const away = "the Iggy server or JWKS endpoint that checks credentials may be unreachable; see the gateway's audit log)"
 	for _, test := range []struct {
 		at    net.Listener
 		flags string
 		want  string
 	}{
-		{plain, login, "(the listener may ask for encryption, --tls or --ca; if it does not, " + away},
+		{plain, login, "(the listener may require TLS, with --tls or --ca; if it does not, " + away},
 		{encrypted, login + " --ca " + ca.Write(t, g.folder), "(" + away},
 	} {
 		_, err := execute(t, strings.Fields("topics list --timeout 5s --bootstrap "+test.at.Addr().String()+test.flags)...)
-		require.ErrorContains(t, err, "the connection was closed without an answer "+test.want)
+		require.ErrorContains(t, err, "the connection was closed without a response "+test.want)
 	}
 }
 
@@ -178,7 +178,7 @@ func TestOtherMechanisms(t *testing.T) {
 	require.Equal(t, "the listener offers OAUTHBEARER: --token-file for OAUTHBEARER", cli.Offers([]string{"OAUTHBEARER"}))
 	require.Equal(t, "the listener offers PLAIN, OAUTHBEARER: --mechanism, with --user and --password-file; --token-file for OAUTHBEARER",
 		cli.Offers([]string{"PLAIN", "OAUTHBEARER"}))
-	require.Equal(t, "the listener offers other ways to log in: --mechanism, --token-file", cli.Offers(nil))
+	require.Equal(t, "the listener offers other SASL mechanisms: --mechanism, --token-file", cli.Offers(nil))
 }
 
 // What is wrong with flags and properties is said before anybody is asked, and
@@ -194,25 +194,25 @@ func TestWrongLogins(t *testing.T) {
 	}
 	login := "security.protocol=SASL_PLAINTEXT\nsasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required username=\"a\" password=\"" + secret + "\";\n"
 	for flags, want := range map[string]string{
-		"--user alice":                                                        "to log in, --user and --password-file are needed, or --token-file",
-		"--password-file " + file:                                             "to log in, --user and --password-file are needed, or --token-file",
-		"--mechanism PLAIN":                                                   "to log in, --user and --password-file are needed, or --token-file",
-		"--user a --password-file " + long:                                    "--password-file: " + long + " does not hold one line",
+		"--user alice":                                                        "SASL needs --user and --password-file, or --token-file",
+		"--password-file " + file:                                             "SASL needs --user and --password-file, or --token-file",
+		"--mechanism PLAIN":                                                   "SASL needs --user and --password-file, or --token-file",
+		"--user a --password-file " + long:                                    "--password-file: " + long + " must contain exactly one line",
 		"--user a --password-file /nonexistent":                               "--password-file: /nonexistent cannot be read: no such file or directory",
 		"--user a --mechanism MD5 --password-file " + file:                    `--mechanism: "MD5" is not one of PLAIN, SCRAM-SHA-256, SCRAM-SHA-512`,
-		"--token-file " + file + " --user a":                                  "--token-file logs in by OAUTHBEARER, without",
+		"--token-file " + file + " --user a":                                  "--token-file uses OAUTHBEARER, and excludes",
 		"--token-file /nonexistent":                                           "--token-file: /nonexistent cannot be read: no such file or directory",
-		"--key " + file:                                                       "--key belongs to --cert, which names the certificate",
-		"--cert " + file:                                                      "--cert: tls: failed to find any PEM data in certificate input; if its private key is in another file, name that by --key",
+		"--key " + file:                                                       "--key needs --cert",
+		"--cert " + file:                                                      "--cert: tls: failed to find any PEM data in certificate input; if its private key is in another file, pass that file with --key",
 		"--cert " + file + " --key " + file:                                   "--cert and --key: tls: failed to find any PEM data",
-		"--ca " + file:                                                        "--ca " + file + " holds no certificate in PEM",
+		"--ca " + file:                                                        "--ca " + file + " contains no PEM certificate",
 		"--command-config /nonexistent":                                       "--command-config /nonexistent: cannot be read",
 		properties("security.protocol=KERBEROS\n"):                            `security.protocol: "KERBEROS" is not one of`,
 		properties(login):                                                     "sasl.mechanism: is missing",
 		properties(login + "sasl.mechanism=X-" + "Y\n"):                       `sasl.mechanism: "X-Y" is not one of`,
 		properties("security.protocol=SASL_SSL\nsasl.mechanism=PLAIN\n"):      "needs a username and a password",
-		properties("security.protocol=SSL\nssl.truststore.location=/x.jks\n"): "ssl.truststore.type: stores of type JKS are not read here",
-		properties("security.protocol=SSL\nssl.keystore.type=PEM\nssl.key.password=x\nssl.keystore.location=" + file + "\n"): "ssl.key.password: encrypted keys are not read here",
+		properties("security.protocol=SSL\nssl.truststore.location=/x.jks\n"): "ssl.truststore.type: stores of type JKS are not supported",
+		properties("security.protocol=SSL\nssl.keystore.type=PEM\nssl.key.password=x\nssl.keystore.location=" + file + "\n"): "ssl.key.password: encrypted keys are not supported",
 	} {
 		_, err := execute(t, strings.Fields("topics list "+flags)...)
 		require.ErrorAs(t, err, new(cli.UsageError), flags)

@@ -6,11 +6,15 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
+	"os/signal"
+	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/iggykafka/gateway/app/internal/command"
 	"github.com/iggykafka/gateway/app/internal/terminal"
 )
 
@@ -25,7 +29,7 @@ type consumer struct {
 }
 
 func consume(o *options) *cobra.Command {
-	k := &consumer{options: o}
+	k := &consumer{options: o, format: `%v\n`}
 	c := &cobra.Command{
 		Use: "consume TOPIC...", Short: "Print the records of topics", Args: named("topic"),
 		Long: "Print the records of topics, and wait for more until Ctrl-C, --num or :end stops it.\n\n" + spanHelp + "\n\n" + formatHelp,
@@ -39,7 +43,7 @@ func consume(o *options) *cobra.Command {
 	f.Int64VarP(&k.limit, "num", "n", 0, "stop after this many records")
 	f.StringVarP(&k.group, "group", "g", "", "join this consumer group, and commit the offsets of printed records")
 	f.Int32SliceVarP(&k.partitions, "partitions", "p", nil, "partitions to read (default: all)")
-	f.StringVarP(&k.format, "format", "f", `%v\n`, "output format; --json is short for --format json")
+	f.VarP(command.Value(&k.format, "string", parseFormat), "format", "f", "output format; --json is short for --format json")
 	f.BoolVar(&k.readCommitted, "read-committed", false, "skip the records of aborted and open transactions")
 	c.MarkFlagsMutuallyExclusive("group", "partitions")
 	return c
@@ -50,17 +54,21 @@ func (k *consumer) run(c *cobra.Command, topics []string) error {
 	case k.limit < 0:
 		return UsageError{errors.New("--num must not be negative")}
 	case k.group != "" && k.span.toEnd:
-		return UsageError{errors.New("--offset with :end does not work in a group; use --num")}
-	case k.json && c.Flags().Changed("format") && k.format != "json":
+		return UsageError{errors.New("--offset with an end does not work in a group; use --num")}
+	case k.json && c.Flags().Changed("format") && k.format != formatJSON:
 		return UsageError{errors.New("--json and --format exclude each other")}
 	case k.json:
-		k.format = "json"
+		k.format = formatJSON
 	}
 	out, toTerminal := bufio.NewWriter(c.OutOrStdout()), terminal.Is(c.OutOrStdout())
 	write, err := recordWriter(out, k.format, toTerminal)
 	if err != nil {
 		return UsageError{fmt.Errorf("--format: %w", err)}
 	}
+	// By default, a closed pipe kills the process before it can commit and leave its group.
+	brokenPipe := make(chan os.Signal, 1)
+	signal.Notify(brokenPipe, syscall.SIGPIPE)
+	defer signal.Stop(brokenPipe)
 	admin, left, err := k.start(c.Context(), topics)
 	if err != nil {
 		return err
@@ -85,7 +93,7 @@ func (k *consumer) run(c *cobra.Command, topics []string) error {
 		progress.Records.Add(int64(len(records)))
 		return out.Flush()
 	})
-	if c.Context().Err() != nil { // Ctrl-C is the normal way to stop
+	if c.Context().Err() != nil || errors.Is(err, syscall.EPIPE) { // Ctrl-C and "| head" are normal ways to stop
 		err = nil
 	}
 	if k.group == "" {
@@ -99,6 +107,9 @@ func (k *consumer) run(c *cobra.Command, topics []string) error {
 // start returns a consuming client. If the span has an end, it also returns what is left to read.
 func (k *consumer) start(ctx context.Context, topics []string) (cluster, remaining, error) {
 	opts := []kgo.Opt{kgo.KeepControlRecords(), kgo.FetchIsolationLevel(k.isolation()), kgo.ConsumeStartOffset(k.span.offset())}
+	if k.span.exact { // otherwise an offset past the end would read from the start
+		opts = append(opts, kgo.ConsumeResetOffset(k.span.offset()))
+	}
 	if k.group != "" {
 		opts = append(opts, kgo.ConsumerGroup(k.group), kgo.AutoCommitMarks(), kgo.BlockRebalanceOnPoll())
 	}

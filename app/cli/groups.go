@@ -97,12 +97,14 @@ func (all groupsFull) table(t *table) {
 		}
 		t.row("lag", g.Lag)
 		if len(g.Members) > 0 {
+			t.gap()
 			t.row("MEMBER", "INSTANCE", "CLIENT", "HOST", "ASSIGNED")
 			for _, m := range g.Members {
 				t.row(m.Member, m.Instance, m.Client, m.Host, strings.Join(m.Assigned, " "))
 			}
 		}
 		if len(g.Offsets) > 0 {
+			t.gap()
 			t.row("TOPIC", "PARTITION", "COMMITTED", "START", "END", "LAG", "MEMBER")
 			for _, l := range g.Offsets {
 				t.row(l.Topic, l.Partition, number(l.Committed), number(l.Start), number(l.End), number(l.Lag), l.Member)

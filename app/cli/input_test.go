@@ -7,6 +7,7 @@ import (
 	"os"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -129,4 +130,24 @@ func TestConsumeReachesAnEndWithoutARecord(t *testing.T) {
 	out, err := execute(t, "consume", "t", "-o", ":end", "-b", addr)
 	require.NoError(t, err)
 	require.Equal(t, "shown\n", out)
+}
+
+func TestOffsetPastTheEndWaitsForNewRecords(t *testing.T) {
+	t.Parallel()
+	s := &scenario{addr: gatewaytest.Start(t)}
+	s.run(t, strings.Fields("topics create orders"))
+	s.produce(t, "orders", 0, 3)
+	for _, flag := range []string{"--num=1", "--group=g"} {
+		printed := make(chan string)
+		go func() { printed <- s.run(t, strings.Fields("consume orders -o 1000000 -n 1 -f %o "+flag)) }()
+		for waiting := true; waiting; {
+			select {
+			case offset := <-printed:
+				require.Regexp(t, `^([3-9]|\d\d+)$`, offset, flag)
+				waiting = false
+			case <-time.After(100 * time.Millisecond):
+				s.produce(t, "orders", 0, 1)
+			}
+		}
+	}
 }

@@ -18,7 +18,7 @@ func TestRefusedByALimit(t *testing.T) {
 	require.NoError(t, err)
 	defer only.Close()
 	_, err = execute(t, "topics", "list", "--bootstrap", addr)
-	require.ErrorContains(t, err, "cannot talk to "+addr+": ")
+	require.ErrorContains(t, err, "cannot connect to "+addr+": ")
 	require.ErrorContains(t, err, "(a limit may have closed the connection: max_connections, max_connections_per_address or quotas.connection_creation_rate; "+
 		"the gateway's metric kafka_gateway_connections_refused_total says which)")
 	require.NotContains(t, err.Error(), "start the gateway")

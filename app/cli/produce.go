@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -44,7 +43,7 @@ func produce(o *options) *cobra.Command {
 	f.StringVarP(&p.key, "record-key", "k", "", "key for records that have none in the input")
 	f.StringArrayVarP(&p.headers, "header", "H", nil, "header to add, as `NAME:VALUE`; may be repeated")
 	f.Int32VarP(&p.partition, "partition", "p", -1, "partition to write to; -1 chooses by the key, as Java clients do")
-	f.StringVarP(&p.format, "format", "f", "", "input format (default: one value on each line)")
+	f.VarP(command.Value(&p.format, "string", parseFormat), "format", "f", "input format (default: one value on each line)")
 	f.VarP(command.Enum(&p.compression, "none", "gzip", "snappy", "lz4", "zstd"), "compression", "z", "none, gzip, snappy, lz4 or zstd")
 	f.Var(command.Value(&p.maxBytes, "size", parse.Size), "max-message-bytes", "maximum size of a record batch before compression")
 	f.BoolVarP(&p.tombstone, "tombstone", "Z", false, "write empty values as null")
@@ -81,8 +80,10 @@ func (p *producer) run(c *cobra.Command) error {
 }
 
 // reader returns a function that reads the next record and applies the flags to it.
-func (p *producer) reader(c *cobra.Command) (func() (*kgo.Record, error), error) {
+func (p *producer) reader(c *cobra.Command) (readRecord, error) {
 	switch {
+	case p.partition < -1:
+		return nil, errors.New("--partition must be a partition number, or -1")
 	case p.connection.Key != "" && p.connection.Certificate == "":
 		return nil, errors.New("--key is the private key for --cert; set the record key with -k or --record-key")
 	case p.maxBytes < 512 || p.maxBytes > 64<<20:
@@ -112,7 +113,7 @@ func (p *producer) reader(c *cobra.Command) (func() (*kgo.Record, error), error)
 		}
 		if len(r.Value) == 0 && p.tombstone {
 			r.Value = nil
-		} else if r.Value == nil && p.format != "json" {
+		} else if r.Value == nil && p.format != formatJSON {
 			r.Value = []byte{} // only -Z and JSON's null write a tombstone
 		}
 		return r, nil
@@ -153,9 +154,11 @@ func (p *producer) checkTopic(ctx context.Context, admin cluster) error {
 
 // send produces all records and waits for their acknowledgements. It stops at the first
 // error. Records before an unreadable one are still delivered.
-func (p *producer) send(ctx context.Context, client *kgo.Client, read func() (*kgo.Record, error), acknowledged func(*kgo.Record) error) error {
+func (p *producer) send(ctx context.Context, client *kgo.Client, read readRecord, acknowledged func(*kgo.Record) error) error {
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
+	// An idempotent producer retries forever when it does not know the outcome.
+	watch := newWatchdog(p.timeout, func() { fail(context.DeadlineExceeded) })
 	ended := make(chan error, 1)
 	go func() { // a read cannot be interrupted, so nothing waits for this goroutine after a failure
 		for n := 1; ctx.Err() == nil; n++ {
@@ -167,15 +170,15 @@ func (p *producer) send(ctx context.Context, client *kgo.Client, read func() (*k
 				ended <- fmt.Errorf("record %d of the input: %v", n, err)
 				return
 			}
-			// An idempotent producer retries forever when it does not know the outcome.
-			timeout := time.AfterFunc(p.timeout, func() { fail(context.DeadlineExceeded) })
+			watch.sent()
 			client.Produce(ctx, r, func(r *kgo.Record, err error) {
-				timeout.Stop()
-				if err != nil {
-					fail(fmt.Errorf("record %d was not produced: %w", n, plain(err)))
-				} else if err := acknowledged(r); err != nil {
-					fail(err)
-				}
+				watch.completed(func() {
+					if err != nil {
+						fail(fmt.Errorf("record %d was not produced: %w", n, p.cause(r, err)))
+					} else if err := acknowledged(r); err != nil {
+						fail(err)
+					}
+				})
 			})
 		}
 		ended <- nil
@@ -190,6 +193,15 @@ func (p *producer) send(ctx context.Context, client *kgo.Client, read func() (*k
 		}
 		return err
 	}
+}
+
+// cause names the limits that a large record can exceed.
+func (p *producer) cause(r *kgo.Record, err error) error {
+	if !errors.Is(err, kerr.MessageTooLarge) {
+		return plain(err)
+	}
+	return explained{kerr.MessageTooLarge, fmt.Sprintf("its value has %d bytes; a batch must fit both --max-message-bytes (%s) and the topic's max.message.bytes",
+		len(r.Value), parse.FormatSize(p.maxBytes))}
 }
 
 // report prints where a record was written.

@@ -84,7 +84,7 @@ func (p clientProperties) tls() (*tls.Config, error) {
 	}
 	if own != "" {
 		if p["ssl.key.password"] != "" {
-			return nil, errors.New("ssl.key.password: encrypted keys are not read here; use one that is not, and guard its file")
+			return nil, errors.New("ssl.key.password: encrypted keys are not supported; decrypt the key, and restrict access to its file")
 		}
 		pair, err := tls.X509KeyPair(smallfile.PEM([]byte(own)), smallfile.PEM([]byte(own)))
 		if err != nil {
@@ -129,7 +129,7 @@ func (p clientProperties) pem(store string) (string, error) {
 		return "", nil
 	}
 	if kind := cmp.Or(p[store+".type"], "JKS"); !strings.EqualFold(kind, "PEM") {
-		return "", fmt.Errorf("%s.type: stores of type %s are not read here, only PEM (keytool and openssl convert them)", store, kind)
+		return "", fmt.Errorf("%s.type: stores of type %s are not supported; convert the store to PEM with keytool or openssl", store, kind)
 	}
 	if location == "" {
 		return inline, nil

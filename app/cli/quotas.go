@@ -146,18 +146,30 @@ func quotasAlter(o *options) *cobra.Command {
 		}
 		return d.outcome()
 	})
-	c.Flags().Func("add", "quota to set, as `QUOTA=VALUE`; may be repeated", func(text string) error {
+	c.Flags().Func("add", "quota to set, as `QUOTA=VALUE`; may be repeated", eachItem(func(text string) error {
 		op, err := parseQuota(text)
 		ops = append(ops, op)
 		return err
-	})
-	c.Flags().Func("delete", "`QUOTA` to delete; may be repeated", func(text string) error {
+	}))
+	c.Flags().Func("delete", "`QUOTA` to delete; may be repeated", eachItem(func(text string) error {
 		key, err := parse.Enum(text, quotaKeys...)
 		ops = append(ops, kadm.AlterClientQuotaOp{Key: key, Remove: true})
 		return err
-	})
+	}))
 	c.Flags().BoolVar(&dryRun, "dry-run", false, "validate the request without changing quotas")
 	return c
+}
+
+// eachItem makes a flag take a list with commas, as kafka-configs and rpk do.
+func eachItem(set func(string) error) func(string) error {
+	return func(text string) error {
+		for item := range strings.SplitSeq(text, ",") {
+			if err := set(item); err != nil {
+				return err
+			}
+		}
+		return nil
+	}
 }
 
 func parseQuota(text string) (op kadm.AlterClientQuotaOp, err error) {
@@ -167,6 +179,9 @@ func parseQuota(text string) (op kadm.AlterClientQuotaOp, err error) {
 	}
 	if op.Key, err = parse.Enum(key, quotaKeys...); err != nil {
 		return op, err
+	}
+	if op.Key == "request_percentage" {
+		value = strings.TrimSuffix(value, "%")
 	}
 	if !strings.HasSuffix(op.Key, "_byte_rate") {
 		op.Value, err = parse.Float(value)

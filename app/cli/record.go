@@ -1,12 +1,12 @@
 package cli
 
 import (
-	"bufio"
 	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
+	"strings"
 	"time"
 	"unicode/utf8"
 
@@ -16,6 +16,19 @@ import (
 // formatHelp describes the --format of produce and consume.
 const formatHelp = `--format takes json, or a layout as in rpk: %k key, %v value, %t topic, %p partition,
 %o offset, %d timestamp, %h{%k=%v } headers, \n and \t. %v{base64} and %v{hex} encode.`
+
+const formatJSON = "json"
+
+// parseFormat reads the flag --format. A layout without a field is a mistyped name.
+func parseFormat(text string) (string, error) {
+	switch {
+	case strings.EqualFold(text, formatJSON):
+		return formatJSON, nil
+	case !strings.Contains(text, "%"):
+		return "", fmt.Errorf(`%q is not json or a layout such as '%%k %%v\n'`, text)
+	}
+	return text, nil
+}
 
 // jsonRecord is a record as consume prints it and produce reads it. Bytes that are not UTF-8
 // are in the field with the suffix _base64, and the plain field is then null.
@@ -69,6 +82,9 @@ func newJSONRecord(r *kgo.Record) jsonRecord {
 // decodeRecord reads a jsonRecord. It ignores the topic, the partition and the offset.
 func decodeRecord(line []byte) (*kgo.Record, error) {
 	const expected = `--format json expects one object such as {"key":"k","value":"text"} on each line`
+	if !bytes.HasPrefix(line, []byte("{")) {
+		return nil, errors.New(expected)
+	}
 	var j jsonRecord
 	decoder := json.NewDecoder(bytes.NewReader(line))
 	decoder.DisallowUnknownFields()
@@ -80,7 +96,7 @@ func decodeRecord(line []byte) (*kgo.Record, error) {
 		return nil, fmt.Errorf("%v; %s", err, expected)
 	}
 	r := &kgo.Record{Key: fromJSON(j.Key, j.KeyBase64), Value: fromJSON(j.Value, j.ValueBase64)}
-	if _, err := decoder.Token(); !errors.Is(err, io.EOF) || line[0] != '{' {
+	if _, err := decoder.Token(); !errors.Is(err, io.EOF) {
 		return nil, errors.New(expected)
 	}
 	if j.Timestamp != nil {
@@ -92,61 +108,10 @@ func decodeRecord(line []byte) (*kgo.Record, error) {
 	return r, nil
 }
 
-// maxInputRecord limits the input for one record, so that a wrong file cannot fill memory.
-const maxInputRecord = 128 << 20
-
-var errInputTooLong = fmt.Errorf("the input for one record exceeds %d MiB", maxInputRecord>>20)
-
-// recordReader returns a function that reads the next record, or returns io.EOF.
-func recordReader(in io.Reader, format string) (func() (*kgo.Record, error), error) {
-	if format != "" && format != "json" {
-		limited := &cappedReader{in: in}
-		reader, err := kgo.NewRecordReader(limited, format)
-		return func() (*kgo.Record, error) {
-			limited.read = 0
-			return reader.ReadRecord()
-		}, err
-	}
-	lines := bufio.NewScanner(in)
-	lines.Buffer(nil, maxInputRecord)
-	return func() (*kgo.Record, error) {
-		for lines.Scan() {
-			if format == "" {
-				return &kgo.Record{Value: bytes.Clone(lines.Bytes())}, nil
-			}
-			if line := bytes.Trim(lines.Bytes(), " \t\ufeff"); len(line) > 0 {
-				return decodeRecord(line)
-			}
-		}
-		switch err := lines.Err(); {
-		case errors.Is(err, bufio.ErrTooLong):
-			return nil, errInputTooLong
-		case err != nil:
-			return nil, err
-		}
-		return nil, io.EOF
-	}, nil
-}
-
-// cappedReader fails once read exceeds maxInputRecord.
-type cappedReader struct {
-	in   io.Reader
-	read int
-}
-
-func (c *cappedReader) Read(p []byte) (int, error) {
-	if c.read > maxInputRecord {
-		return 0, errInputTooLong
-	}
-	n, err := c.in.Read(p)
-	c.read += n
-	return n, err
-}
-
 // recordWriter returns a function that prints a record. For a terminal, it escapes control
 // characters in keys, values and headers.
 func recordWriter(out io.Writer, format string, toTerminal bool) (func(*kgo.Record) error, error) {
-	if format == "json" {
+	if format == formatJSON {
 		return func(r *kgo.Record) error { return writeJSON(out, newJSONRecord(r), "") }, nil
 	}
 	formatter, err := kgo.NewRecordFormatter(format)

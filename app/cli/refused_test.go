@@ -125,12 +125,12 @@ func TestRefusals(t *testing.T) {
 		_, _, err := g.noted(command)
 		require.ErrorContains(t, err, want, command)
 		words := strings.Fields(command)
-		require.ErrorContains(t, err, words[0]+" "+words[1]+" was asked for by user carol, logged in by SCRAM-SHA-256", command)
+		require.ErrorContains(t, err, words[0]+" "+words[1]+" ran as user carol, authenticated with SCRAM-SHA-256", command)
 		require.Equal(t, 1, strings.Count(err.Error(), "carol"), command)
 		require.Equal(t, 1, strings.Count(err.Error(), "AUTHORIZATION_FAILED"), command)
 		require.NotContains(t, err.Error(), "uthorization failed", command)
 		require.NotContains(t, err.Error(), ".;", command)
-		require.Contains(t, err.Error(), "logged in by SCRAM-SHA-256; it takes "+cli.Rights()[words[0]+" "+words[1]]+" (kafka-gateway apis --acl has the table)", command)
+		require.Contains(t, err.Error(), "authenticated with SCRAM-SHA-256; it needs "+cli.Rights()[words[0]+" "+words[1]]+" (see kafka-gateway apis --acl)", command)
 		require.NotContains(t, err.Error(), password)
 	}
 }
@@ -140,12 +140,12 @@ func TestRefusedInPart(t *testing.T) {
 	t.Parallel()
 	g := newGuest(t)
 	var topics []struct{ Topic string }
-	const table = "(kafka-gateway apis --acl has the table)"
-	const note = "kafka-gateway: note: configs of herorders are not shown, which takes DESCRIBE_CONFIGS on the topic; " +
-		"asked for by user carol, logged in by SCRAM-SHA-256 " + table + "\n"
+	const table = "(see kafka-gateway apis --acl)"
+	const note = "kafka-gateway: note: configs of herorders are hidden without DESCRIBE_CONFIGS on the topic; " +
+		"the command ran as user carol, authenticated with SCRAM-SHA-256 " + table + "\n"
 	out, errs, err := g.noted("topics describe orders herorders --json")
-	require.EqualError(t, err, "orders: TOPIC_AUTHORIZATION_FAILED; topics describe was asked for by user carol, logged in by SCRAM-SHA-256; "+
-		"it takes DESCRIBE on the topic, and DESCRIBE_CONFIGS for its configs "+table)
+	require.EqualError(t, err, "orders: TOPIC_AUTHORIZATION_FAILED; topics describe ran as user carol, authenticated with SCRAM-SHA-256; "+
+		"it needs DESCRIBE on the topic, and DESCRIBE_CONFIGS for its configs "+table)
 	require.Equal(t, note, errs)
 	require.NoError(t, json.Unmarshal([]byte(out), &topics))
 	require.Len(t, topics, 1)
@@ -186,16 +186,16 @@ func TestWho(t *testing.T) {
 		how  cli.Connection
 		want string
 	}{
-		{cli.Connection{}, "nobody in particular: there was no login"},
-		{cli.Connection{CA: g.ca}, "nobody in particular: there was no login"},
-		{cli.Connection{User: "bob", PasswordFile: secret}, "user bob, logged in by SCRAM-SHA-512"},
-		{cli.Connection{CommandConfig: properties}, "user alice, logged in by PLAIN"},
+		{cli.Connection{}, "an unauthenticated user"},
+		{cli.Connection{CA: g.ca}, "an unauthenticated user"},
+		{cli.Connection{User: "bob", PasswordFile: secret}, "user bob, authenticated with SCRAM-SHA-512"},
+		{cli.Connection{CommandConfig: properties}, "user alice, authenticated with PLAIN"},
 		{cli.Connection{CommandConfig: properties, TokenFile: secret}, "the user of the token in " + secret},
-		{cli.Connection{CommandConfig: properties, User: "bob", PasswordFile: secret, Mechanism: "SCRAM-SHA-256"}, "user bob, logged in by SCRAM-SHA-256"},
+		{cli.Connection{CommandConfig: properties, User: "bob", PasswordFile: secret, Mechanism: "SCRAM-SHA-256"}, "user bob, authenticated with SCRAM-SHA-256"},
 		{cli.Connection{Certificate: g.client.Certificate, Key: g.client.Key}, "the owner of the certificate CN=alice, if the listener asks for one"},
 		{cli.Connection{Certificate: bob.Certificate, Key: bob.Key},
 			"the owner of the certificate 1.2.840.113549.1.9.1=#160c626f624061636d652e636f6d,CN=bob,OU=ops,O=acme, if the listener asks for one"},
-		{cli.Connection{PasswordFile: "/nonexistent"}, "a user that is not known any more"},
+		{cli.Connection{PasswordFile: "/nonexistent"}, "an unknown user"},
 	} {
 		require.Equal(t, test.want, test.how.Who())
 	}

@@ -43,7 +43,7 @@ var rights = map[string]string{
 }
 
 // tableOfRights says where all rights are.
-const tableOfRights = "(kafka-gateway apis --acl has the table)"
+const tableOfRights = "(see kafka-gateway apis --acl)"
 
 // nameOf returns a command's words, without the program's.
 func nameOf(c *cobra.Command) string { return command.Name(c) }
@@ -51,7 +51,7 @@ func nameOf(c *cobra.Command) string { return command.Name(c) }
 // refused adds to refusals, which name what was asked for, by which command, by whom,
 // and what it takes: what is missing is a right of that user.
 func (o *options) refused(c *cobra.Command, err error) error {
-	hint := fmt.Sprintf("%s was asked for by %s; it takes %s %s", nameOf(c), o.connection.who(), rights[nameOf(c)], tableOfRights)
+	hint := fmt.Sprintf("%s ran as %s; it needs %s %s", nameOf(c), o.connection.who(), rights[nameOf(c)], tableOfRights)
 	if strings.Contains(escape.Error(err).Error(), "\n") {
 		return errors.Join(err, errors.New(hint))
 	}
@@ -85,7 +85,7 @@ func (o *options) mention(w io.Writer, found result) {
 		return
 	}
 	if what := p.unseen(); what != "" {
-		fmt.Fprintln(w, "kafka-gateway: note:", Printable(fmt.Sprintf("%s; asked for by %s %s", what, o.connection.who(), tableOfRights)))
+		fmt.Fprintln(w, "kafka-gateway: note:", Printable(fmt.Sprintf("%s; the command ran as %s %s", what, o.connection.who(), tableOfRights)))
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 	"time"
@@ -21,7 +22,7 @@ const spanHelp = `--offset applies to each partition:
   +10, -10      ten after the start, or ten before the end
   @2026-01-31   a time: a date, RFC 3339, or Unix seconds or milliseconds
   @-1h          an hour ago
-Add :end to stop at the current end, as in :end or -10:end.`
+Add :end to stop at the current end, as in :end or -10:end. 10:20 stops before offset 20.`
 
 // span is the flag --offset of consume.
 type span struct {
@@ -30,12 +31,13 @@ type span struct {
 	back  bool   // n counts back from the end; otherwise forward from the start
 	n     int64  // not negative
 	at    moment // takes precedence if set
-	toEnd bool
+	toEnd bool   // stop at the current end, or before stop
+	stop  int64
 }
 
 // Set implements pflag.Value.
 func (s *span) Set(text string) (err error) {
-	*s = span{text: text}
+	*s = span{text: text, stop: math.MaxInt64}
 	text, s.toEnd = strings.CutSuffix(strings.TrimSpace(text), ":end")
 	if when, found := strings.CutPrefix(text, "@"); found {
 		if !strings.HasPrefix(when, "-") {
@@ -44,6 +46,13 @@ func (s *span) Set(text string) (err error) {
 		ago, err := parse.Duration(when)
 		s.at.Time = time.UnixMilli(max(0, time.Now().Add(ago).UnixMilli()))
 		return err
+	}
+	if start, stop, found := strings.Cut(text, ":"); found && !s.toEnd {
+		if text, s.toEnd = start, stop != ""; s.toEnd {
+			if s.stop, err = parse.Int(stop, 63); err != nil || strings.ContainsAny(stop, "+-") {
+				return fmt.Errorf("%q does not end in :end or an offset", s.text)
+			}
+		}
 	}
 	if word, err := parse.Enum(text, "", "start", "earliest", "oldest", "beginning", "end", "latest", "newest"); err == nil {
 		s.back = slices.Contains([]string{"end", "latest", "newest"}, word)
@@ -147,8 +156,8 @@ func (k *consumer) resolve(ctx context.Context, admin cluster, found kadm.TopicD
 			if err := cmp.Or(start.Err, end.Err); err != nil {
 				return nil, fmt.Errorf("%s/%d: %w", topic, p, plain(err))
 			}
-			if next := k.span.within(start.Offset, end.Offset); next < end.Offset || !k.span.toEnd {
-				left[topicPartition{topic, p}] = unread{next, end.Offset}
+			if u := (unread{k.span.within(start.Offset, end.Offset), min(end.Offset, k.span.stop)}); u.next < u.end || !k.span.toEnd {
+				left[topicPartition{topic, p}] = u
 			}
 		}
 	}

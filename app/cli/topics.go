@@ -10,12 +10,15 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/dustin/go-humanize"
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/iggykafka/gateway/internal/parse"
 )
 
 func topics(o *options) *cobra.Command {
@@ -178,6 +181,7 @@ func (all topicsFull) table(t *table) {
 		for _, name := range slices.Sorted(maps.Keys(topic.Configs)) {
 			t.row("config", name+"="+topic.Configs[name])
 		}
+		t.gap()
 		t.row("PARTITION", "LEADER", "REPLICAS", "START", "END", "RECORDS", "SIZE")
 		for _, p := range topic.Partitions {
 			t.row(p.Partition, p.Leader, strings.Trim(fmt.Sprint(p.Replicas), "[]"), p.Start, p.End, p.End-p.Start, size(p.Bytes))
@@ -196,7 +200,7 @@ func (all topicsFull) unseen() string {
 	if topics == nil {
 		return ""
 	}
-	return fmt.Sprintf("configs of %s are not shown, which takes DESCRIBE_CONFIGS on the topic", list(topics))
+	return fmt.Sprintf("configs of %s are hidden without DESCRIBE_CONFIGS on the topic", list(topics))
 }
 
 func topicsDescribe(o *options) *cobra.Command {
@@ -273,9 +277,32 @@ func settings(set []string) (map[string]*string, error) {
 		if !found || name == "" {
 			return nil, UsageError{fmt.Errorf("--set %q: write NAME=VALUE", entry)}
 		}
+		value, err := withoutUnit(name, value)
+		if err != nil {
+			return nil, fmt.Errorf("--set %s: %w", name, err)
+		}
 		configs[name] = &value
 	}
 	return configs, nil
+}
+
+// withoutUnit converts a value such as 7d or 1GiB to the integer that a topic config takes.
+func withoutUnit(name, value string) (string, error) {
+	inMillis, inBytes := strings.HasSuffix(name, ".ms"), strings.HasSuffix(name, ".bytes")
+	if !inMillis && !inBytes || !strings.ContainsAny(value, "0123456789") {
+		return value, nil
+	}
+	n, err := parse.Int(value, 64)
+	switch {
+	case err == nil:
+	case inBytes:
+		n, err = parse.Size(value)
+	default:
+		var d time.Duration
+		d, err = parse.Duration(value)
+		n = d.Milliseconds()
+	}
+	return strconv.FormatInt(n, 10), err
 }
 
 func topicsCreate(o *options) *cobra.Command {

@@ -77,17 +77,19 @@ func (misplaced) Type() string     { return "bool" }
 // Family returns a command that only holds subcommands.
 func Family(use, short string, members ...*cobra.Command) *cobra.Command {
 	c := &cobra.Command{
-		Use: use, Short: short,
-		Args: func(c *cobra.Command, args []string) error {
-			if len(args) > 0 {
-				return unknown(c, args[0])
-			}
-			return fmt.Errorf("%s needs a command: %s", Name(c), names(c))
-		},
+		Use: use, Short: short, Args: NeedsSubcommand,
 		Run: func(*cobra.Command, []string) {}, // cobra checks only the arguments of a runnable command
 	}
 	c.AddCommand(members...)
 	return c
+}
+
+// NeedsSubcommand rejects a command line that ends at a command with subcommands.
+func NeedsSubcommand(c *cobra.Command, args []string) error {
+	if len(args) > 0 {
+		return unknown(c, args[0])
+	}
+	return fmt.Errorf("%s needs a command: %s", Name(c), names(c))
 }
 
 // NoArgs rejects all arguments.

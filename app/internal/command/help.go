@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 )
 
 // width is the maximum length of a line of help.
@@ -34,8 +35,11 @@ func WriteHelp(c *cobra.Command) {
 	if c.HasParent() && c.Runnable() {
 		const form = "[=true|false]"
 		blank := strings.NewReplacer(form, strings.Repeat(" ", len(form)))
-		section("Flags:\n", blank.Replace(c.LocalFlags().FlagUsagesWrapped(width)))
-		section("Common Flags:\n", blank.Replace(c.InheritedFlags().FlagUsagesWrapped(width)))
+		common := pflag.NewFlagSet("common", pflag.ContinueOnError)
+		common.AddFlagSet(c.PersistentFlags())
+		common.AddFlagSet(c.InheritedFlags())
+		section("Flags:\n", blank.Replace(c.LocalNonPersistentFlags().FlagUsagesWrapped(width)))
+		section("Common Flags:\n", blank.Replace(common.FlagUsagesWrapped(width)))
 	}
 	section("", c.Annotations[Footer])
 	fmt.Fprint(c.OutOrStdout(), b.String())

@@ -1,0 +1,43 @@
+package cli
+
+import (
+	"sync"
+	"time"
+)
+
+// watchdog calls a function if records are in flight and none is acknowledged for a while.
+// It does not time each record, because a throttled producer has a long queue.
+type watchdog struct {
+	timeout time.Duration
+	timer   *time.Timer
+
+	mu       sync.Mutex
+	inFlight int
+}
+
+func newWatchdog(timeout time.Duration, expired func()) *watchdog {
+	w := &watchdog{timeout: timeout, timer: time.AfterFunc(time.Hour, expired)}
+	w.timer.Stop()
+	return w
+}
+
+// sent counts a record as in flight.
+func (w *watchdog) sent() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.inFlight++; w.inFlight == 1 {
+		w.timer.Reset(w.timeout)
+	}
+}
+
+// completed runs report for a record that has its outcome. The time that report takes does not
+// count, because it blocks while a pager does not read the output.
+func (w *watchdog) completed(report func()) {
+	w.timer.Stop()
+	report()
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.inFlight--; w.inFlight > 0 {
+		w.timer.Reset(w.timeout)
+	}
+}
