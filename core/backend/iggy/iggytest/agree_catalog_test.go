@@ -3,6 +3,7 @@ package iggytest_test
 import (
 	"encoding/binary"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -186,8 +187,11 @@ func TestAgreePartitions(t *testing.T) {
 		has(1)
 		p.refused(missingOnSend(server, 3007), wiretest.SendMessages, wiretest.SendBody("s", "t", 1, messages("a")...))
 		p.ok(wiretest.CreatePartitions, count("s", "t", 2))
-		found := wiretest.ParsePolled(p.ok(wiretest.PollMessages, wiretest.PollBody("s", "t", 2, wiretest.ByOffset, 0, 9)))
-		require.Empty(t, found.Messages, "partitions that are made again are empty")
+		// Server 0.9 replaces the old partition in the background, and serves polls from it until then.
+		require.Eventually(t, func() bool {
+			_, reply, err := p.Call(wiretest.PollMessages, wiretest.PollBody("s", "t", 2, wiretest.ByOffset, 0, 9))
+			return err == nil && len(wiretest.ParsePolled(reply).Messages) == 0
+		}, time.Minute, time.Millisecond, "a recreated partition is empty")
 		p.polled(wiretest.ByOffset, 0, 9, 0, 0)
 	})
 }

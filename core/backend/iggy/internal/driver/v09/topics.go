@@ -103,22 +103,25 @@ func (d *Driver) CreateTopic(ctx context.Context, t driver.Topic, s driver.Topic
 	}
 	first, began := min(s.Partitions, partitionsPerRequest), time.Now()
 	err = d.change(ctx, node.NameCreateTopic, codec.CreateTopic(t.Stream, t.Name, first, options), first)
-	if err == nil && d.nodes.Replicated() {
-		d.logs.created(t, began)
-	}
-	if err != nil || first == s.Partitions {
+	if err != nil {
 		return err
 	}
-	if err := d.grow(ctx, t, first, s.Partitions); err != nil {
+	if d.nodes.Replicated() {
+		d.logs.created(t, began)
+	}
+	if err = d.grow(ctx, t, first, s.Partitions); err == nil {
+		err = d.awaitReplaced(ctx, t, 0, s.Partitions)
+	}
+	if err != nil {
 		return d.undoCreate(ctx, t, err)
 	}
 	return nil
 }
 
-// undoCreate deletes a topic that did not get all of its partitions.
+// undoCreate deletes a topic whose partitions are not all ready.
 func (d *Driver) undoCreate(ctx context.Context, t driver.Topic, cause error) error {
 	if err := d.DeleteTopic(context.WithoutCancel(ctx), t); err != nil && !driver.IsMissing(err) {
-		return fmt.Errorf("topic %s of stream %s was left with too few partitions (%w): %w", t.Name, t.Stream, err, cause)
+		return fmt.Errorf("topic %s of stream %s was left incomplete (%w): %w", t.Name, t.Stream, err, cause)
 	}
 	if u := driver.AsUnanswered(cause); u != nil {
 		return node.Unavailable(u.Cause)
@@ -132,7 +135,11 @@ func (d *Driver) AddPartitions(ctx context.Context, t driver.Topic, count uint32
 	if err != nil {
 		return err
 	}
-	return d.grow(ctx, t, topic.PartitionsCount, topic.PartitionsCount+count)
+	have, want := topic.PartitionsCount, topic.PartitionsCount+count
+	if err := d.grow(ctx, t, have, want); err != nil {
+		return err
+	}
+	return d.awaitReplaced(ctx, t, have, want)
 }
 
 // grow adds partitions until a topic has want. It settles a lost request and counts again.
