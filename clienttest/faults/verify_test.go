@@ -68,8 +68,10 @@ func compare(p *producer, records [partitions][]stored, starts map[place]int64) 
 		at, seen, last := map[int64]int{}, map[int]bool{}, -1
 		for _, r := range found {
 			at[r.offset] = r.number
+			// The first copy of a record may be among the deleted ones.
+			deleted := starts[place{p.topic, int32(partition)}] > 0 && r.number < found[0].number
 			switch {
-			case seen[r.number]:
+			case seen[r.number], deleted:
 				d.doubled++
 			case r.number < last:
 				d.disordered++
