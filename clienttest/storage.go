@@ -23,8 +23,8 @@ type Storage struct {
 	Name string
 	// folder is for the embedded store; where it is "" the files are in memory.
 	folder string
-	// address and stream are for an Iggy server.
-	address, stream string
+	// address, token and stream are for an Iggy server.
+	address, token, stream string
 }
 
 // EachStorage runs a test, as subtests and at the same time, for each place that a gateway can keep records in:
@@ -45,7 +45,7 @@ func EachStorage(t *testing.T, test func(t *testing.T, s Storage)) {
 // IggyStorage returns new streams in the package's shared real server of a version, or skips the test.
 func IggyStorage(t *testing.T, version iggytest.Version) Storage {
 	server := iggytest.SharedAt(t, version)
-	return Storage{Name: iggy, address: server.Address(), stream: server.Stream()}
+	return Storage{Name: iggy, address: server.Address(), token: iggytest.ServerToken(t, server), stream: server.Stream()}
 }
 
 // KeepsBatches says that record batches are stored as their producers made them, compression and producer id
@@ -67,7 +67,7 @@ func (s Storage) configure(c *app.Config) {
 	switch {
 	case s.Name == iggy:
 		c.Storage.Backend = "iggy"
-		c.Iggy.Address, c.Iggy.Username, c.Iggy.Password = s.address, iggytest.Username, iggytest.Password
+		c.Iggy.Address, c.Iggy.Token = s.address, s.token
 		c.Iggy.Stream, c.Iggy.InternalStream = s.stream, s.stream+"-gateway"
 		c.Iggy.RequestTimeout = patience // one server for all tests of a package is busy
 	case s.folder != "":
@@ -79,8 +79,7 @@ func (s Storage) configure(c *app.Config) {
 func (s Storage) Flags() []string {
 	if s.Name == iggy {
 		return []string{
-			"--storage.backend=iggy", "--iggy.address=" + s.address,
-			"--iggy.username=" + iggytest.Username, "--iggy.password=" + iggytest.Password,
+			"--storage.backend=iggy", "--iggy.address=" + s.address, "--iggy.token=" + s.token,
 			"--iggy.stream=" + s.stream, "--iggy.internal_stream=" + s.stream + "-gateway",
 		}
 	}

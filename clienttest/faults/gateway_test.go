@@ -25,12 +25,12 @@ type process struct {
 	ready chan string // gets the address of the life that runs, or is closed when that one ends before
 }
 
-func startGateway(t *testing.T, iggy string, args ...string) *process {
+func startGateway(t *testing.T, iggy iggytest.Server, args ...string) *process {
 	p := &process{t: t, addr: porttest.Address(t), log: filepath.Join(t.TempDir(), "gateway.log")}
 	p.args = append([]string{
 		"--admin.listen=", "--groups.initial_rebalance_delay=0s",
-		"--storage.backend=iggy", "--iggy.address", iggy, "--iggy.username", iggytest.Username, "--iggy.password", iggytest.Password,
-		// Long enough for a real server that hashes passwords on a busy machine. The pause tests wait for it to expire.
+		"--storage.backend=iggy", "--iggy.address", iggy.Address(), "--iggy.token", iggytest.ServerToken(t, iggy),
+		// Long enough for a real server on a busy machine. The pause tests wait for it to expire.
 		"--iggy.request_timeout", (patience / 4).String(), "--iggy.connect_timeout", patience.String(),
 	}, args...)
 	t.Cleanup(func() {

@@ -35,7 +35,7 @@ type scene struct {
 
 func startScene(t *testing.T, iggy iggytest.Server, coordinator string, opts ...kgo.Opt) *scene {
 	s := &scene{t: t, iggy: iggy, durable: coordinator == durable, starts: map[place]int64{}}
-	s.gateway = startGateway(t, iggy.Address(), "--groups.coordinator", coordinator)
+	s.gateway = startGateway(t, iggy, "--groups.coordinator", coordinator)
 	s.observer = clienttest.NewObserver(t, s.gateway.addr)
 	_, err := s.observer.Admin.CreateTopics(t.Context(), partitions, 1, nil, once, often)
 	require.NoError(t, err)

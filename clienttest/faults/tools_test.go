@@ -37,7 +37,7 @@ func testToolsOutliveKills(t *testing.T, with servers) {
 	for _, victim := range victims() {
 		t.Run(victim, func(t *testing.T) {
 			with(t, func(t *testing.T, iggy iggytest.Server) {
-				s := &tools{T: t, iggy: iggy, gateway: startGateway(t, iggy.Address(), "--groups.coordinator", durable), victim: victim}
+				s := &tools{T: t, iggy: iggy, gateway: startGateway(t, iggy, "--groups.coordinator", durable), victim: victim}
 				s.prepare()
 				s.kill()
 				s.look(readUpTo)
@@ -191,7 +191,7 @@ func (s *tools) readsNatively() {
 func TestStartWhileIggyIsAway(t *testing.T) {
 	eachServer(t, func(t *testing.T, iggy iggytest.Server) {
 		listen := porttest.Address(t)
-		s := &tools{T: t, iggy: iggy, gateway: startGateway(t, iggy.Address(), "--groups.coordinator", durable, "--admin.listen", listen)}
+		s := &tools{T: t, iggy: iggy, gateway: startGateway(t, iggy, "--groups.coordinator", durable, "--admin.listen", listen)}
 		s.prepare()
 		s.gateway.kill()
 		s.iggy.Kill()

@@ -64,7 +64,7 @@ func startTrust(t *testing.T, iggy iggytest.Server, victim string) *trust {
 	require.NoError(t, os.WriteFile(file, []byte(line+"\n"), 0o600))
 	ctx, cancel := context.WithTimeout(t.Context(), 4*patience)
 	t.Cleanup(cancel)
-	s := &trust{T: t, iggy: iggy, victim: victim, ctx: ctx, gateway: startGateway(t, iggy.Address(),
+	s := &trust{T: t, iggy: iggy, victim: victim, ctx: ctx, gateway: startGateway(t, iggy,
 		"--protocol=SASL_PLAINTEXT", "--sasl.users_file", file, "--sasl.failure_delay=0s",
 		"--authorization.authorizer=acls", "--authorization.super_users=User:admin")}
 	admin := s.admin()

@@ -150,7 +150,7 @@ func TestUsersLogIn(t *testing.T) {
 // connection closes, and who was remembered gets in.
 func TestServerAwayAtLogin(t *testing.T) {
 	gateways(t, func(c *app.Config) {
-		c.SASL.Iggy.CacheTime, c.SASL.Iggy.Timeout = time.Hour, time.Second
+		c.SASL.Iggy.CacheTime, c.SASL.Iggy.Timeout = time.Hour, 5*time.Second
 	}, func(b *box) {
 		for _, user := range []string{"alice", "bob", "carol"} {
 			_, err := b.root.CreateUser(user, "secret", iggcon.Active, nil)

@@ -44,6 +44,9 @@ func configFor(server iggytest.Server) Config {
 func newBox(t testing.TB, server iggytest.Server, change ...func(*Config)) *box {
 	t.Helper()
 	b := &box{TB: t, server: server, cfg: configFor(server)}
+	if process, ok := server.(*iggytest.Process); ok {
+		b.cfg.Token = iggytest.ServerToken(t, process)
+	}
 	for _, c := range change {
 		c(&b.cfg)
 	}

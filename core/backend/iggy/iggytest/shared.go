@@ -7,6 +7,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"go.uber.org/goleak"
 )
@@ -18,6 +19,7 @@ type sharedServer struct {
 	once    sync.Once
 	process *process
 	dir     string
+	token   string
 	err     error // of its start
 }
 
@@ -26,6 +28,7 @@ type sharedServer struct {
 type Common struct {
 	t       testing.TB
 	process *process
+	token   string
 }
 
 // Shared returns the server that all tests of a package share, or skips the test
@@ -49,7 +52,7 @@ func SharedAt(t testing.TB, v Version) *Common {
 			t.Logf("the end of the shared iggy-server's output:\n%s", tail(s.process.output))
 		}
 	})
-	return &Common{t: t, process: s.process}
+	return &Common{t: t, process: s.process, token: s.token}
 }
 
 func (s *sharedServer) start(binary string, v Version) (err error) {
@@ -59,7 +62,11 @@ func (s *sharedServer) start(binary string, v Version) (err error) {
 	if s.process, err = newProcess(binary, s.dir, collect([]Option{At(v), NoFsync()})); err != nil {
 		return err
 	}
-	return s.process.start()
+	if err = s.process.start(); err != nil {
+		return err
+	}
+	s.token, err = createToken(s.process.Address(), v, "shared", time.Minute)
+	return err
 }
 
 // Address is host:port.
