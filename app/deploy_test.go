@@ -1,0 +1,69 @@
+package app
+
+import (
+	"os"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	"go.yaml.in/yaml/v3"
+
+	"github.com/iggykafka/gateway"
+)
+
+// These tests load the configurations under deploy, so that a changed key cannot break them.
+
+func deployFile(t *testing.T, name string) string {
+	t.Helper()
+	content, err := os.ReadFile("../deploy/" + name)
+	require.NoError(t, err)
+	return string(content)
+}
+
+// loadDeployed loads a configuration, which must be valid and use the durable coordinator.
+func loadDeployed(t *testing.T, text string, environ []string) loaded {
+	t.Helper()
+	l, err := load(write(t, text), environ, nil, gateway.Plugins())
+	require.NoError(t, err)
+	require.Equal(t, "durable", l.Groups.Coordinator)
+	return l
+}
+
+func TestDebianConfiguration(t *testing.T) {
+	l := loadDeployed(t, deployFile(t, "debian/config.yaml"), nil)
+	state := regexp.MustCompile(`StateDirectory=(.*)`).FindStringSubmatch(deployFile(t, "debian/kafka-gateway.service"))
+	require.Equal(t, "/var/lib/"+state[1]+"/data", l.Storage.Dir, "the unit can write only to its state directory")
+}
+
+func TestImageConfiguration(t *testing.T) {
+	l := loadDeployed(t, deployFile(t, "container.yaml"), nil)
+	require.Contains(t, deployFile(t, "Dockerfile"), "\nVOLUME "+strings.TrimSuffix(l.Storage.Dir, "/data")+"\n")
+}
+
+func TestComposeConfiguration(t *testing.T) {
+	var compose struct {
+		Services map[string]struct{ Environment map[string]string }
+	}
+	require.NoError(t, yaml.Unmarshal([]byte(deployFile(t, "compose.yaml")), &compose))
+	var environ []string
+	for name, value := range compose.Services["gateway"].Environment {
+		environ = append(environ, name+"="+value)
+	}
+	require.Equal(t, "iggy", loadDeployed(t, deployFile(t, "container.yaml"), environ).Storage.Backend)
+}
+
+func TestHelmConfiguration(t *testing.T) {
+	const templates = "helm/kafka-gateway/templates/"
+	_, defaults, found := strings.Cut(deployFile(t, templates+"_helpers.tpl"), `{{- define "gateway.defaults" -}}`)
+	require.True(t, found)
+	defaults, _, _ = strings.Cut(defaults, "{{- end }}")
+	defaults = regexp.MustCompile(`\{\{.*\}\}`).ReplaceAllString(defaults, "example.com:9092") // all of them are addresses
+	deployment := deployFile(t, templates+"deployment.yaml")
+	var environ []string
+	for _, name := range regexp.MustCompile(`KAFKA_GATEWAY_\w+`).FindAllString(deployment, -1) {
+		environ = append(environ, name+"=secret")
+	}
+	require.True(t, loadDeployed(t, defaults, environ).Iggy.Standby)
+	require.Contains(t, deployment, `"/readyz?standby=ok"`, "a rollout waits for its standby")
+}
