@@ -50,11 +50,13 @@ spec:
             - {name: admin, containerPort: 9644}
           livenessProbe:
             httpGet: {path: /livez, port: admin}
+            timeoutSeconds: 5
           # A standby fails the plain /readyz, which would keep installs and rollouts from
           # finishing. With this parameter, a standby that can take over passes too.
           readinessProbe:
             httpGet: {path: "/readyz?standby=ok", port: admin}
             periodSeconds: 2
+            timeoutSeconds: 2
           resources: {{ toJson .Values.resources }}
           securityContext:
             allowPrivilegeEscalation: false

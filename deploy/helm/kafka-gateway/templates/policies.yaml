@@ -18,7 +18,11 @@ spec:
     matchLabels: {{- include "gateway.labels" . | nindent 6 }}
   policyTypes: [Ingress]
   ingress:
-    - ports: [{port: kafka}]
+    - ports:
+        - port: kafka
+        {{- range .Values.config.listeners }}
+        - port: {{ .listen | splitList ":" | last }}
+        {{- end }}
     {{- with .Values.adminPeers }}
     - ports: [{port: admin}]
       from: {{ toJson . }}
