@@ -63,4 +63,14 @@ func TestReplacedHandlers(t *testing.T) {
 	p.write(0, "committed")
 	require.NoError(t, p.end(true))
 	require.Equal(t, []string{"committed"}, o.ReadCommitted(t, p.name))
+
+	joined := call[*kmsg.ConsumerGroupHeartbeatResponse](p, 1, 1, &kmsg.ConsumerGroupHeartbeatRequest{
+		Group: "members", MemberID: "a", RebalanceTimeoutMillis: 60_000,
+		SubscribedTopicNames: []string{p.name}, Topics: []kmsg.ConsumerGroupHeartbeatRequestTopic{},
+	})
+	require.NoError(t, kerr.ErrorForCode(joined.ErrorCode))
+	fetched := call[*kmsg.OffsetFetchResponse](p, 9, 9, &kmsg.OffsetFetchRequest{
+		Groups: []kmsg.OffsetFetchRequestGroup{{Group: "members", MemberID: new("a"), MemberEpoch: joined.MemberEpoch - 1}},
+	})
+	require.Equal(t, kerr.StaleMemberEpoch, kerr.ErrorForCode(fetched.Groups[0].ErrorCode))
 }

@@ -13,6 +13,8 @@ const (
 	// CoordinatorNotAvailable reports a storage failure. The request may still take
 	// effect, and is safe to retry.
 	CoordinatorNotAvailable Code = 15
+	// InvalidCommitOffsetSize reports that the store has no room for more committed offsets.
+	InvalidCommitOffsetSize Code = 28
 	InvalidRequest          Code = 42
 	// PolicyViolation reports that the request would exceed a limit.
 	PolicyViolation           Code = 44
@@ -29,6 +31,7 @@ var codeNames = map[Code]string{
 	None:                      "NONE",
 	CoordinatorLoadInProgress: "COORDINATOR_LOAD_IN_PROGRESS",
 	CoordinatorNotAvailable:   "COORDINATOR_NOT_AVAILABLE",
+	InvalidCommitOffsetSize:   "INVALID_COMMIT_OFFSET_SIZE",
 	InvalidRequest:            "INVALID_REQUEST",
 	PolicyViolation:           "POLICY_VIOLATION",
 	InvalidTxnState:           "INVALID_TXN_STATE",

@@ -31,6 +31,10 @@ type Coordinator interface {
 	// CommitOffsets adds a group's offsets to the transaction. They are pending until the
 	// transaction ends, and become the group's committed offsets if it commits.
 	CommitOffsets(ctx context.Context, r OffsetsRequest) Code
+	// DropPending durably removes a group's pending offsets from all transactions: those of
+	// the given partitions, or all if nil. It reports whether there were any. Call it before
+	// deleting the committed offsets, which a transaction may be about to store.
+	DropPending(ctx context.Context, group string, partitions []Partition) (dropped bool, code Code)
 	// End commits or aborts the transaction, and returns the identity for the next one.
 	// None means that the decision is durable and will be carried out.
 	End(ctx context.Context, r EndRequest) (Producer, Code)

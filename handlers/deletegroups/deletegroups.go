@@ -3,7 +3,7 @@
 //
 // KIP-229 (v0); v3 has room for messages, which Kafka leaves empty. A group that
 // the coordinator has forgotten, or never knew, is there as long as it has
-// committed offsets: those go then.
+// committed offsets, or pending ones in a transaction: those go then.
 package deletegroups
 
 import (
@@ -16,6 +16,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/errcode"
 	"github.com/iggykafka/gateway/core/handler"
+	"github.com/iggykafka/gateway/internal/txnapi"
 )
 
 // groupMemory is what a group takes beside its name while it is worked on, and
@@ -69,9 +70,15 @@ func (d deleter) remove(ctx context.Context, group string) int16 {
 	if err := ctx.Err(); err != nil {
 		return errcode.Offsets(err)
 	}
-	switch code := d.groups.Remove(ctx, group); code {
-	case coordinator.None:
-	case coordinator.GroupIDNotFound:
+	code := d.groups.Remove(ctx, group)
+	if code != coordinator.None && code != coordinator.GroupIDNotFound {
+		return int16(code)
+	}
+	hadPending, refusal := txnapi.From(ctx).DropPending(ctx, group, nil)
+	if refusal != 0 {
+		return refusal
+	}
+	if code == coordinator.GroupIDNotFound && !hadPending {
 		committed, err := d.offsets.FetchOffsets(ctx, group, nil)
 		if err != nil {
 			return errcode.Offsets(err)
@@ -79,8 +86,6 @@ func (d deleter) remove(ctx context.Context, group string) int16 {
 		if len(committed) == 0 {
 			return int16(code)
 		}
-	default:
-		return int16(code)
 	}
 	return errcode.Offsets(d.offsets.DeleteOffsets(ctx, group))
 }

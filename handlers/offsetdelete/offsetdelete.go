@@ -7,8 +7,8 @@
 //
 // # Atomicity
 //
-// The offsets of a request go in one step: all of them, or none and a top-level
-// code.
+// The committed offsets of a request go in one step: all of them, or none and a
+// top-level code. Pending offsets in transactions go before that.
 package offsetdelete
 
 import (
@@ -19,9 +19,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/iggykafka/gateway/coordinator"
+	"github.com/iggykafka/gateway/coordinator/transaction"
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/errcode"
 	"github.com/iggykafka/gateway/core/handler"
+	"github.com/iggykafka/gateway/internal/txnapi"
 )
 
 // badRequest answers with INVALID_REQUEST at the top level.
@@ -30,7 +32,7 @@ var badRequest = handler.InvalidRequest(func(r *kmsg.OffsetDeleteResponse, code 
 // partitionMemory is what a partition takes while it is worked on, beside its
 // request, and topicMemory what a topic does, in bytes.
 const (
-	partitionMemory = 128
+	partitionMemory = 192
 	topicMemory     = 256
 	// nameCopies is how often the group's name, which is in the key of each partition,
 	// is in memory while the deletion is stored.
@@ -74,7 +76,7 @@ func (d deleter) delete(ctx context.Context, call handler.Call, req *kmsg.Offset
 	if code == 0 {
 		resp, commits := d.resolve(ctx, call, req, subscribed)
 		if len(commits) > 0 {
-			code = errcode.Offsets(d.store.CommitOffsets(ctx, req.Group, commits))
+			code = d.remove(ctx, req.Group, commits)
 		}
 		if code == 0 {
 			return resp, nil
@@ -83,6 +85,18 @@ func (d deleter) delete(ctx context.Context, call handler.Call, req *kmsg.Offset
 	resp := kmsg.NewPtrOffsetDeleteResponse()
 	resp.ErrorCode = code
 	return resp, nil
+}
+
+// remove deletes the partitions' pending offsets in transactions, and then their committed ones.
+func (d deleter) remove(ctx context.Context, group string, commits []backend.Commit) int16 {
+	partitions := make([]transaction.Partition, len(commits))
+	for i := range commits {
+		partitions[i] = transaction.Partition(commits[i].Partition)
+	}
+	if _, code := txnapi.From(ctx).DropPending(ctx, group, partitions); code != 0 {
+		return code
+	}
+	return errcode.Offsets(d.store.CommitOffsets(ctx, group, commits))
 }
 
 // look returns which of the request's topics the group's members subscribe to,
@@ -108,6 +122,9 @@ func (d deleter) look(ctx context.Context, call handler.Call, req *kmsg.OffsetDe
 	case group.Type == coordinator.TypeConsumer:
 		return d.consumerSubscriptions(ctx, call, req)
 	case group.State == coordinator.Dead:
+		if found, code := txnapi.From(ctx).HasPending(req.Group); found || code != 0 {
+			return nil, code, nil
+		}
 		committed, err := d.store.FetchOffsets(ctx, req.Group, nil)
 		if err != nil {
 			return nil, errcode.Offsets(err), nil

@@ -46,12 +46,12 @@ type Store interface {
 	backend.Offsets
 }
 
-// Coordinators are what the handler asks before it reads offsets. Each may be nil.
+// Coordinators are what the handler asks before it reads offsets. For each that is nil, it
+// asks the coordinator of the gateway that runs it.
 type Coordinators struct {
 	// Groups checks the epochs of members of consumer groups.
 	Groups coordinator.ConsumerGroups
-	// Transactions knows the offsets that require_stable must wait for. The default
-	// is the transaction coordinator of the gateway that runs the handler.
+	// Transactions knows the offsets that require_stable must wait for.
 	Transactions transaction.PendingOffsets
 }
 
@@ -84,9 +84,10 @@ type fetcher struct {
 }
 
 func (f fetcher) fetch(ctx context.Context, call handler.Call, req *kmsg.OffsetFetchRequest) (*kmsg.OffsetFetchResponse, error) {
-	q := query{store: f.store, call: call, version: req.Version, groups: f.coordinators.Groups}
+	gateway := txnapi.From(ctx)
+	q := query{store: f.store, call: call, version: req.Version, groups: cmp.Or(f.coordinators.Groups, gateway.Groups)}
 	if req.RequireStable {
-		q.transactions = cmp.Or[transaction.PendingOffsets](f.coordinators.Transactions, txnapi.From(ctx).Coordinator)
+		q.transactions = cmp.Or[transaction.PendingOffsets](f.coordinators.Transactions, gateway.Coordinator)
 	}
 	resp := kmsg.NewPtrOffsetFetchResponse()
 	if req.Version < manyGroups {

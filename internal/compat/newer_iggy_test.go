@@ -26,20 +26,36 @@ func changeJournal(t *testing.T, c journal.Client, changes ...journal.Change) ma
 
 func TestNewerIggyMetadata(t *testing.T) {
 	t.Parallel()
+	refusesNewerValues(t, iggyFixture, []newerCase{
+		{"topic entry", "t/", newerText(format.TopicEntry), `entry of topic \d+ in stream "kafka"`},
+		{"topic configs", "c/", newerText(format.TopicConfigs), "configs of topic [0-9a-f-]{36}"},
+		{"pending topic configs", "p/", newerText(format.TopicConfigs), `configs of topic "unfinished"`},
+		{"offset", "o/", newerByte(format.Offset, 0), `committed offset of group "offsets-only"`},
+		{"ACL", "v/acl\x00", newerText(format.ACL), `ACL "[0-9a-f]{64}"`},
+		{"quota", "v/quota\x00", newerText(format.Quota), `quota .*alice`},
+		{"SCRAM credential", "v/scram\x00SCRAM-SHA-256", newerText(format.Credential), `"SCRAM-SHA-256/alice"`},
+		{groupSnapshot, "g/", newerByte(format.GroupSnapshot, 0), `group "static"`},
+	})
+}
+
+// The first release has none of these keys.
+func TestNewerIggyPartitionState(t *testing.T) {
+	t.Parallel()
+	refusesNewerValues(t, "testdata/transactions/iggy-0.8-standby", []newerCase{
+		{"transaction index", "i/", newerByte(format.TransactionIndex, 0), `key "i/`},
+		{"writer fences", "w/", newerByte(format.WriterFences, 0), `key "w/`},
+		{"epoch history", "h/", newerByte(format.EpochHistory, 0), `key "h/`},
+		{"retention marker", "r/", newerByte(format.RetentionMarker, 0), `key "r/`},
+		{"compaction state", "k/", newerByte(format.CompactionState, 0), `key "k/`},
+	})
+}
+
+func refusesNewerValues(t *testing.T, fixture string, cases []newerCase) {
 	// A start normally removes this key: it belongs to a topic that was never created.
 	pending := journal.Change{Key: "p/" + dataStream + "\x00unfinished", Value: []byte(`{"retention.ms":"-1"}`)}
-	onBothServers(t, iggyFixture, func(t *testing.T, server iggytest.Server) {
+	onBothServers(t, fixture, func(t *testing.T, server iggytest.Server) {
 		iggy, records := connectIggy(t, server), dumpStreams(t, server, dataStream)
-		for _, c := range []newerCase{
-			{"topic entry", "t/", newerText(format.TopicEntry), `entry of topic \d+ in stream "kafka"`},
-			{"topic configs", "c/", newerText(format.TopicConfigs), "configs of topic [0-9a-f-]{36}"},
-			{"pending topic configs", "p/", newerText(format.TopicConfigs), `configs of topic "unfinished"`},
-			{"offset", "o/", newerByte(format.Offset, 0), `committed offset of group "offsets-only"`},
-			{"ACL", "v/acl\x00", newerText(format.ACL), `ACL "[0-9a-f]{64}"`},
-			{"quota", "v/quota\x00", newerText(format.Quota), `quota .*alice`},
-			{"SCRAM credential", "v/scram\x00SCRAM-SHA-256", newerText(format.Credential), `"SCRAM-SHA-256/alice"`},
-			{groupSnapshot, "g/", newerByte(format.GroupSnapshot, 0), `group "static"`},
-		} {
+		for _, c := range cases {
 			t.Run(c.name, func(t *testing.T) {
 				if c.name == groupSnapshot { // found after the backend has finished its own start
 					current().serve(t, iggyFlags(server)...).stop(t)

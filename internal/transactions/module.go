@@ -4,6 +4,7 @@ import (
 	"go.uber.org/fx"
 	"go.uber.org/zap"
 
+	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/coordinator/transaction"
 	"github.com/iggykafka/gateway/coordinator/transaction/host"
 	"github.com/iggykafka/gateway/core/backend"
@@ -18,12 +19,14 @@ var Module = fx.Module("transactions", fx.Provide(provide, attach))
 type gatewayParams struct {
 	fx.In
 	Coordinator transaction.Coordinator
-	Backend     backend.Backend `optional:"true"`
+	Backend     backend.Backend         `optional:"true"`
+	Groups      coordinator.Coordinator `optional:"true"`
 }
 
 func attach(p gatewayParams) dispatch.Values {
 	logs, _ := backend.As[backend.Transactions](p.Backend)
-	return (&txnapi.Gateway{Coordinator: p.Coordinator, Topics: p.Backend, Logs: logs}).Attach
+	groups, _ := coordinator.As[coordinator.ConsumerGroups](p.Groups)
+	return (&txnapi.Gateway{Coordinator: p.Coordinator, Groups: groups, Topics: p.Backend, Logs: logs}).Attach
 }
 
 type params struct {

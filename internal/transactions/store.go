@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"sync/atomic"
 
@@ -160,7 +161,23 @@ func (s *store) FetchOffsets(ctx context.Context, group string, partitions []tra
 	return offsets, err
 }
 
+func (s *store) AdmitOffsets(ctx context.Context, group string, offsets []host.CommittedOffset) error {
+	limit, ok := backend.As[backend.OffsetLimit](s.backend)
+	if !ok {
+		return nil
+	}
+	err := limit.AdmitOffsets(ctx, group, toCommits(offsets))
+	if errors.Is(err, backend.ErrTooLarge) {
+		return fmt.Errorf("%w: %w", host.ErrOffsetLimit, err)
+	}
+	return err
+}
+
 func (s *store) CommitOffsets(ctx context.Context, group string, offsets []host.CommittedOffset) error {
+	return s.backend.CommitOffsets(backend.WithAdmittedOffsets(ctx), group, toCommits(offsets))
+}
+
+func toCommits(offsets []host.CommittedOffset) []backend.Commit {
 	commits := make([]backend.Commit, len(offsets))
 	for i, o := range offsets {
 		commits[i] = backend.Commit{
@@ -168,5 +185,5 @@ func (s *store) CommitOffsets(ctx context.Context, group string, offsets []host.
 			CommittedOffset: backend.CommittedOffset{Offset: o.Offset.Offset, LeaderEpoch: o.LeaderEpoch, Metadata: o.Metadata, CommitTime: o.Time},
 		}
 	}
-	return s.backend.CommitOffsets(ctx, group, commits)
+	return commits
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 
+	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/coordinator/transaction"
 	"github.com/iggykafka/gateway/core/backend"
 )
@@ -16,6 +17,7 @@ import (
 // request's context. It would otherwise return aborted records and stale offsets.
 type Gateway struct {
 	Coordinator transaction.Coordinator
+	Groups      coordinator.ConsumerGroups
 	Topics      backend.Topics
 	Logs        backend.Transactions
 }
@@ -33,6 +35,24 @@ func From(ctx context.Context) Gateway {
 		return *g
 	}
 	return Gateway{}
+}
+
+// DropPending is transaction.Coordinator.DropPending, if the gateway has a coordinator.
+func (g Gateway) DropPending(ctx context.Context, group string, partitions []transaction.Partition) (dropped bool, code int16) {
+	if g.Coordinator == nil {
+		return false, 0
+	}
+	dropped, refusal := g.Coordinator.DropPending(ctx, group, partitions)
+	return dropped, int16(refusal)
+}
+
+// HasPending reports whether a transaction holds an offset of a group.
+func (g Gateway) HasPending(group string) (found bool, code int16) {
+	if g.Coordinator == nil {
+		return false, 0
+	}
+	pending, refusal := g.Coordinator.Pending(group)
+	return len(pending) > 0, int16(refusal)
 }
 
 // StableReader is the part of backend.Transactions that consumers need.

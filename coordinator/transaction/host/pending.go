@@ -1,6 +1,8 @@
 package host
 
 import (
+	"maps"
+	"slices"
 	"sync"
 
 	"github.com/iggykafka/gateway/coordinator/transaction"
@@ -49,6 +51,13 @@ func (p *pendingOffsets) partitions(group string) map[transaction.Partition]bool
 		}
 	}
 	return found
+}
+
+// holders returns the transactional IDs whose open transactions include a group.
+func (p *pendingOffsets) holders(group string) []string {
+	p.mu.RLock()
+	defer p.mu.RUnlock()
+	return slices.Collect(maps.Keys(p.byGroup[group]))
 }
 
 func groupsOf(s *state.State) []state.Group {

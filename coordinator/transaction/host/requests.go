@@ -3,6 +3,7 @@ package host
 import (
 	"cmp"
 	"context"
+	"errors"
 	"slices"
 	"time"
 
@@ -85,6 +86,9 @@ func (h *Host) CommitOffsets(ctx context.Context, r transaction.OffsetsRequest) 
 		if code != transaction.None {
 			return code
 		}
+		if code := h.admitOffsets(ctx, e, next, r.Group); code != transaction.None {
+			return code
+		}
 		// The offsets count as pending during the check; see OffsetsRequest.CheckMember.
 		h.pending.replace(e.id, s, next)
 		if r.CheckMember != nil {
@@ -98,6 +102,46 @@ func (h *Host) CommitOffsets(ctx context.Context, r transaction.OffsetsRequest) 
 		}
 		return code
 	})
+}
+
+// admitOffsets asks the store whether it can take a group's pending offsets at the commit.
+func (h *Host) admitOffsets(ctx context.Context, e *entry, s *state.State, group string) transaction.Code {
+	g, _ := s.Group(group)
+	offsets := make([]CommittedOffset, len(g.Offsets))
+	for i, o := range g.Offsets {
+		offsets[i] = CommittedOffset{Offset: o.Offset, Time: time.UnixMilli(o.Time)}
+	}
+	switch err := h.store.AdmitOffsets(ctx, group, offsets); {
+	case errors.Is(err, ErrOffsetLimit):
+		h.warn(ctx, "refusing the offsets of a transaction; the client gets INVALID_COMMIT_OFFSET_SIZE", e, err)
+		return transaction.InvalidCommitOffsetSize
+	case err != nil:
+		return h.unavailable(ctx, e, err)
+	}
+	return transaction.None
+}
+
+// DropPending implements transaction.Coordinator.
+func (h *Host) DropPending(ctx context.Context, group string, partitions []transaction.Partition) (dropped bool, _ transaction.Code) {
+	if !h.loaded.Load() {
+		return false, transaction.CoordinatorLoadInProgress
+	}
+	named := make(map[transaction.Partition]bool, len(partitions))
+	for _, p := range partitions {
+		named[p] = true
+	}
+	for _, id := range h.pending.holders(group) {
+		code := h.serve(ctx, id, func(ctx context.Context, e *entry) transaction.Code {
+			s := e.state.Load()
+			next := s.DropOffsets(group, func(p transaction.Partition) bool { return partitions == nil || named[p] })
+			dropped = dropped || next != s
+			return h.advance(ctx, e, next)
+		})
+		if code != transaction.None {
+			return dropped, transaction.CoordinatorNotAvailable
+		}
+	}
+	return dropped, transaction.None
 }
 
 // End implements transaction.Coordinator.

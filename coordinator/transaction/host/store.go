@@ -2,6 +2,7 @@ package host
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"github.com/iggykafka/gateway/coordinator/transaction"
@@ -29,9 +30,14 @@ type Store interface {
 	HighestEpochs(ctx context.Context) (map[int64]int16, error)
 	// FetchOffsets returns a group's committed offsets for those partitions that have one.
 	FetchOffsets(ctx context.Context, group string, partitions []transaction.Partition) ([]CommittedOffset, error)
-	// CommitOffsets durably stores a group's offsets, all or none.
+	// AdmitOffsets returns ErrOffsetLimit if the store has no room for a group's offsets.
+	AdmitOffsets(ctx context.Context, group string, offsets []CommittedOffset) error
+	// CommitOffsets durably stores offsets that AdmitOffsets has accepted, all or none.
 	CommitOffsets(ctx context.Context, group string, offsets []CommittedOffset) error
 }
+
+// ErrOffsetLimit is the refusal of Store.AdmitOffsets.
+var ErrOffsetLimit = errors.New("no room for more committed offsets")
 
 // Marker describes the markers that end a transaction.
 type Marker struct {

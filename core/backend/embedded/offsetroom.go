@@ -1,6 +1,7 @@
 package embedded
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"sync"
@@ -59,7 +60,7 @@ func newOffsetRoom(limit int64) *offsetRoom {
 
 // take reports whether there is room for a commit, which then is taken. size is what it
 // writes, in bytes, and growth returns how much of that replaces nothing.
-func (r *offsetRoom) take(size int64, growth func() (int64, error)) (bool, error) {
+func (r *offsetRoom) take(ctx context.Context, size int64, growth func() (int64, error)) (bool, error) {
 	if r.add(size, r.near) {
 		return true, nil
 	}
@@ -67,7 +68,7 @@ func (r *offsetRoom) take(size int64, growth func() (int64, error)) (bool, error
 	if err != nil {
 		return false, err
 	}
-	return more == 0 || r.add(more, r.limit), nil
+	return more == 0 || r.add(more, backend.OffsetLimitFor(ctx, r.limit)), nil
 }
 
 func (r *offsetRoom) add(n, limit int64) bool {
@@ -150,7 +151,7 @@ type offsetChange struct{ key, value []byte }
 // admit returns an error when there are offsets enough, and a commit makes them
 // more: by a partition that the group has committed nothing for, or by more metadata
 // than it had.
-func (s *Store) admit(changes []offsetChange) error {
+func (s *Store) admit(ctx context.Context, changes []offsetChange) error {
 	var size int64
 	for _, c := range changes {
 		if c.value != nil {
@@ -163,7 +164,7 @@ func (s *Store) admit(changes []offsetChange) error {
 	if err := s.keeper.roomForMetadata(); err != nil {
 		return err
 	}
-	room, err := s.offsets.take(size, func() (int64, error) { return s.growth(changes) })
+	room, err := s.offsets.take(ctx, size, func() (int64, error) { return s.growth(changes) })
 	if err != nil {
 		return err
 	}

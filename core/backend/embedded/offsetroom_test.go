@@ -173,3 +173,19 @@ func TestCloseEndsACountOfOffsets(t *testing.T) {
 	require.NoError(t, l.store.Close())
 	require.False(t, l.store.OffsetsCounted())
 }
+
+func TestAdmittedOffsetsPassTheLimit(t *testing.T) {
+	t.Parallel()
+	l := newLimited(t)
+	l.count(t)
+	commits := []backend.Commit{{Partition: backend.Partition{Topic: l.topic.ID}}}
+	const group = "a group whose offset is larger than any other"
+	require.NoError(t, l.store.AdmitOffsets(t.Context(), group, commits))
+	l.fill(t)
+	require.NoError(t, l.store.CommitOffsets(backend.WithAdmittedOffsets(t.Context()), group, commits))
+	require.ErrorIs(t, l.store.AdmitOffsets(t.Context(), group+"2", commits), backend.ErrTooLarge)
+	require.NoError(t, l.store.AdmitOffsets(t.Context(), group, commits), "it replaces an offset")
+
+	commits[0].Metadata = string(make([]byte, 2*offsetLimit))
+	require.ErrorIs(t, l.store.CommitOffsets(backend.WithAdmittedOffsets(t.Context()), group, commits), backend.ErrTooLarge)
+}

@@ -27,7 +27,7 @@ const (
 
 // commit commits an offset, a new one or one that is there.
 func (r *fullRoom) commit(more int64) bool {
-	ok, err := r.take(sizeOfOffset, func() (int64, error) { return more, nil })
+	ok, err := r.take(r.t.Context(), sizeOfOffset, func() (int64, error) { return more, nil })
 	require.NoError(r.t, err)
 	if ok {
 		r.there.Add(more)

@@ -15,7 +15,7 @@ import (
 // CommitOffsets implements backend.Offsets. backend.ErrTooLarge for partitions that the
 // group has committed nothing for, and for longer metadata than it has, when there are
 // offsets enough.
-func (s *Store) CommitOffsets(_ context.Context, group string, commits []backend.Commit) error {
+func (s *Store) CommitOffsets(ctx context.Context, group string, commits []backend.Commit) error {
 	if err := s.enter(); err != nil {
 		return err
 	}
@@ -25,18 +25,8 @@ func (s *Store) CommitOffsets(_ context.Context, group string, commits []backend
 	lock := s.groupLocks.of(group)
 	lock.RLock()
 	defer lock.RUnlock()
-	changes := make([]offsetChange, 0, len(commits))
-	for _, c := range commits {
-		if _, err := s.partition(c.Partition); err != nil {
-			continue
-		}
-		change := offsetChange{key: offsetKey(group, c.Partition)}
-		if c.Offset >= 0 {
-			change.value = offsetvalue.Encode(c.CommittedOffset)
-		}
-		changes = append(changes, change)
-	}
-	if err := s.admit(changes); err != nil {
+	changes := s.offsetChanges(group, commits)
+	if err := s.admit(ctx, changes); err != nil {
 		return err
 	}
 	b := s.meta.db.NewBatch()
@@ -52,6 +42,33 @@ func (s *Store) CommitOffsets(_ context.Context, group string, commits []backend
 		}
 	}
 	return s.meta.commit(b, acknowledged)
+}
+
+var _ backend.OffsetLimit = (*Store)(nil)
+
+// AdmitOffsets implements backend.OffsetLimit. The offsets take room until the next count.
+func (s *Store) AdmitOffsets(ctx context.Context, group string, commits []backend.Commit) error {
+	if err := s.enter(); err != nil {
+		return err
+	}
+	defer s.life.RUnlock()
+	return s.admit(ctx, s.offsetChanges(group, commits))
+}
+
+// offsetChanges encodes the commits whose partitions exist.
+func (s *Store) offsetChanges(group string, commits []backend.Commit) []offsetChange {
+	changes := make([]offsetChange, 0, len(commits))
+	for _, c := range commits {
+		if _, err := s.partition(c.Partition); err != nil {
+			continue
+		}
+		change := offsetChange{key: offsetKey(group, c.Partition)}
+		if c.Offset >= 0 {
+			change.value = offsetvalue.Encode(c.CommittedOffset)
+		}
+		changes = append(changes, change)
+	}
+	return changes
 }
 
 // FetchOffsets implements backend.Offsets.

@@ -1,7 +1,9 @@
 package iggy
 
 import (
+	"slices"
 	"strconv"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -60,4 +62,19 @@ func TestOffsetsAreBounded(t *testing.T) {
 	require.NoError(t, commit("0", 0, 2))
 	require.NoError(t, f.DeleteOffsets(t.Context(), "0"))
 	require.NoError(t, commit("another", 1, 1))
+}
+
+func TestAdmittedOffsetsPassTheLimit(t *testing.T) {
+	t.Parallel()
+	f := newFakes(t, func(f *fakes) { f.opts.maxJournalBytes = 2000 })
+	commits := []backend.Commit{{Partition: backend.Partition{Topic: f.create("t", 1).ID}}}
+	require.ErrorIs(t, f.AdmitOffsets(t.Context(), strings.Repeat("g", 1<<15), slices.Repeat(commits, 1024)), backend.ErrTooLarge, "above journal.MaxCommit")
+	require.NoError(t, f.AdmitOffsets(t.Context(), "admitted", commits))
+	require.NoError(t, f.CommitOffsets(t.Context(), strings.Repeat("g", 2000), commits))
+	require.ErrorIs(t, f.AdmitOffsets(t.Context(), "late", commits), backend.ErrTooLarge)
+
+	admitted := backend.WithAdmittedOffsets(t.Context())
+	require.NoError(t, f.CommitOffsets(admitted, "admitted", commits))
+	require.NoError(t, f.CommitOffsets(admitted, strings.Repeat("h", 2000), commits))
+	require.ErrorIs(t, f.CommitOffsets(admitted, "beyond twice the limit", commits), backend.ErrTooLarge)
 }

@@ -7,7 +7,18 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 )
 
-var _ backend.Transactions = (*Store)(nil)
+var (
+	_ backend.Transactions = (*Store)(nil)
+	_ backend.OffsetLimit  = (*Store)(nil)
+)
+
+// AdmitOffsets implements backend.OffsetLimit.
+func (s *Store) AdmitOffsets(ctx context.Context, group string, commits []backend.Commit) error {
+	if err := s.serving(); err != nil {
+		return err
+	}
+	return s.groups.AdmitOffsets(ctx, group, commits)
+}
 
 // GuardAppend implements backend.Transactions.
 func (s *Store) GuardAppend(ctx context.Context, w backend.TransactionalWrite) (backend.Guard, error) {

@@ -25,7 +25,7 @@ type Store struct {
 
 // Interceptor runs in place of each operation of a Store. It may call apply, and returns
 // the operation's error. The operations are "load", "save", "id", "marker", "open",
-// "fetch" and "commit". Each partition's marker is an operation of its own.
+// "fetch", "admit" and "commit". Each partition's marker is an operation of its own.
 type Interceptor func(operation string, apply func()) error
 
 // Record is a transactional record or a marker.
@@ -176,6 +176,11 @@ func (s *Store) FetchOffsets(_ context.Context, group string, partitions []trans
 		}
 	})
 	return found, err
+}
+
+// AdmitOffsets implements host.Store. There is no limit.
+func (s *Store) AdmitOffsets(context.Context, string, []host.CommittedOffset) error {
+	return s.do("admit", func() {})
 }
 
 // CommitOffsets implements host.Store. A negative offset deletes the committed one.

@@ -81,6 +81,22 @@ func (s *State) CommitOffsets(now time.Time, r transaction.OffsetsRequest, commi
 	return next, transaction.None
 }
 
+// DropOffsets removes a group's pending offsets for the selected partitions. The group stays
+// in the transaction. It returns s if there are none.
+func (s *State) DropOffsets(id string, selected func(transaction.Partition) bool) *State {
+	if s == nil {
+		return nil
+	}
+	group, _ := s.Group(id)
+	left := slices.DeleteFunc(slices.Clone(group.Offsets), func(o PendingOffset) bool { return selected(o.Partition) })
+	if len(left) == len(group.Offsets) {
+		return s
+	}
+	next := *s
+	next.Groups = merge([]Group{{ID: id, Offsets: left}}, s.Groups, compareGroups)
+	return &next
+}
+
 // Group returns a group of the open transaction.
 func (s *State) Group(id string) (Group, bool) {
 	if i, found := slices.BinarySearchFunc(s.Groups, Group{ID: id}, compareGroups); found {

@@ -43,3 +43,9 @@ func sizeOf(changes []Change) (size int, err error) {
 	}
 	return size, nil
 }
+
+// CheckSize returns backend.ErrTooLarge if changes do not fit into one commit.
+func CheckSize(changes []Change) error {
+	_, err := sizeOf(changes)
+	return err
+}

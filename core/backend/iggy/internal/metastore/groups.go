@@ -51,7 +51,25 @@ func (g *Groups) exists(p backend.Partition) bool {
 func (g *Groups) CommitOffsets(ctx context.Context, group string, commits []backend.Commit) error {
 	g.store.committing.RLock()
 	defer g.store.committing.RUnlock()
-	full := g.store.Size() >= g.maxBytes
+	changes, err := g.offsetChanges(ctx, group, commits)
+	if err != nil || len(changes) == 0 {
+		return err
+	}
+	return g.store.CommitInTime(ctx, changes...)
+}
+
+// AdmitOffsets implements backend.OffsetLimit.
+func (g *Groups) AdmitOffsets(ctx context.Context, group string, commits []backend.Commit) error {
+	changes, err := g.offsetChanges(ctx, group, commits)
+	if err != nil {
+		return err
+	}
+	return journal.CheckSize(changes)
+}
+
+// offsetChanges returns the changes that store commits, or backend.ErrTooLarge.
+func (g *Groups) offsetChanges(ctx context.Context, group string, commits []backend.Commit) ([]journal.Change, error) {
+	full := g.store.Size() >= backend.OffsetLimitFor(ctx, g.maxBytes)
 	changes := make([]journal.Change, 0, len(commits))
 	for _, c := range commits {
 		if !g.exists(c.Partition) {
@@ -67,15 +85,12 @@ func (g *Groups) CommitOffsets(ctx context.Context, group string, commits []back
 		}
 		value := offsetvalue.Encode(c.CommittedOffset)
 		if full && len(value) > len(before) {
-			return fmt.Errorf("%w: the gateway's metadata in Iggy has reached %d bytes, so it accepts no offsets for new groups or partitions "+
+			return nil, fmt.Errorf("%w: the gateway's metadata in Iggy has reached %d bytes, so it accepts no offsets for new groups or partitions "+
 				"and no longer metadata; delete unused groups", backend.ErrTooLarge, g.maxBytes)
 		}
 		changes = append(changes, journal.Change{Key: key, Value: value})
 	}
-	if len(changes) == 0 {
-		return nil
-	}
-	return g.store.CommitInTime(ctx, changes...)
+	return changes, nil
 }
 
 // FetchOffsets returns a group's offsets for the given partitions, or for all if nil.
