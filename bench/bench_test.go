@@ -84,6 +84,15 @@ func TestCompare(t *testing.T) {
 	}
 }
 
+func TestFiguresSurviveALaterFailure(t *testing.T) {
+	out := filepath.Join(t.TempDir(), "out.json")
+	err := run(t.Context(), []string{"-only", "rebalance,native", "-members", "2", "-json", out, gatewaytest.Start(t)})
+	require.ErrorContains(t, err, "-native must name")
+	raw, err := os.ReadFile(out)
+	require.NoError(t, err)
+	require.Contains(t, string(raw), "2 members to Stable")
+}
+
 func TestArguments(t *testing.T) {
 	for _, args := range [][]string{{}, {"a", "b", "c"}, {"-only", "nonsense", "a"}, {"-no-such-flag"}, {"iggy://"},
 		{"iggy://127.0.0.1:1"}, {"-only", "roundtrip", "iggy://127.0.0.1:1"}, {"-only", "native", "127.0.0.1:1"}, {"-sizes", "0", "a"}, {"-clients", "4", "a"},

@@ -20,7 +20,6 @@ package main
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"flag"
 	"fmt"
@@ -118,7 +117,8 @@ func run(ctx context.Context, args []string) error {
 	flags.IntVar(&o.partition, "partitions", o.partition, "number of partitions per topic, for throughput, sparse, readback and transactions")
 	flags.IntVar(&o.clients, "clients", o.clients, "number of concurrent producers, then consumers, for throughput; of producers, for transactions")
 	flags.Func("acks", "comma-separated acks settings, for throughput (default 0,1,all)", oneOrMore(&o.acks, acksValues))
-	flags.Func("sizes", "comma-separated record sizes in bytes, for throughput (default 100,1024,65536)", o.setSizes)
+	flags.Func("sizes", "comma-separated record sizes in bytes, for throughput (default 100,1024,65536)", positiveNumbers(&o.sizes))
+	flags.Func("members", "comma-separated group sizes, for rebalance; converge uses the last (default 10,100,1000)", positiveNumbers(&o.members))
 	flags.IntVar(&o.batch, "batch", o.batch, "maximum bytes per producer batch or Iggy SDK request, for throughput and readback")
 	flags.StringVar(&o.native, "native", "", "Iggy server behind the gateway, as iggy://user:password@host:port, for native")
 	flags.StringVar(&o.stream, "stream", o.stream, "Iggy stream that holds the gateway's topics, for native")
@@ -195,19 +195,16 @@ func run(ctx context.Context, args []string) error {
 
 	rep := newReport(targets, o.rounds)
 	for _, m := range chosen {
-		if err := m.runRounds(ctx, o, rep, os.Stderr); err != nil {
-			return err
+		if err = m.runRounds(ctx, o, rep, os.Stderr); err != nil {
+			break
 		}
 	}
-	rep.print(os.Stdout)
-	if *jsonFile == "" {
-		return nil
-	}
-	out, err := json.MarshalIndent(rep.rows(), "", "  ")
-	if err != nil {
+	if err != nil && len(rep.keys) == 0 {
 		return err
 	}
-	return os.WriteFile(*jsonFile, append(out, '\n'), 0o644)
+	// After an error or an interrupt, the figures so far are still worth having.
+	rep.print(os.Stdout)
+	return errors.Join(err, rep.save(*jsonFile))
 }
 
 // oneOrMore parses a comma-separated list of the keys of allowed into list.
@@ -223,15 +220,17 @@ func oneOrMore[V any](list *[]string, allowed map[string]V) func(string) error {
 	}
 }
 
-// setSizes reads the flag of that name.
-func (o *options) setSizes(text string) error {
-	o.sizes = nil
-	for _, word := range strings.Split(text, ",") {
-		n, err := strconv.Atoi(word)
-		if err != nil || n < 1 {
-			return fmt.Errorf("%q is not a positive number of bytes", word)
+// positiveNumbers parses a comma-separated list into list.
+func positiveNumbers(list *[]int) func(string) error {
+	return func(text string) error {
+		*list = nil
+		for word := range strings.SplitSeq(text, ",") {
+			n, err := strconv.Atoi(word)
+			if err != nil || n < 1 {
+				return fmt.Errorf("%q is not a positive number", word)
+			}
+			*list = append(*list, n)
 		}
-		o.sizes = append(o.sizes, n)
+		return nil
 	}
-	return nil
 }

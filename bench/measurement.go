@@ -6,6 +6,7 @@ import (
 	"io"
 	"slices"
 	"strings"
+	"time"
 )
 
 // measurement is one thing that bench can measure.
@@ -83,7 +84,10 @@ func (m measurement) runRounds(ctx context.Context, o options, rep *report, prog
 			if err != nil {
 				return fmt.Errorf("%s against %s, %s: %w", m.name, t.shown, label, err)
 			}
-			t.awaitIdle(ctx) // its cleanup must not slow the next target down
+			// The server's cleanup must not slow the next round down. A broker starts it after its response.
+			if t.pid != 0 && len(rep.targets) > 1 && wait(ctx, 150*time.Millisecond) {
+				t.awaitIdle(ctx)
+			}
 		}
 		return nil
 	}

@@ -1,8 +1,10 @@
 package main
 
 import (
+	"encoding/json"
 	"fmt"
 	"io"
+	"os"
 	"slices"
 	"strings"
 	"text/tabwriter"
@@ -61,11 +63,8 @@ func (r *report) rows() []row {
 
 // ratio is the median of the ratios of a to b, nil where there is none.
 func ratio(a, b []float64) *float64 {
-	if len(a) != len(b) {
-		return nil
-	}
 	var ratios []float64
-	for i := range a {
+	for i := range min(len(a), len(b)) { // an interrupted round may lack a target
 		if b[i] != 0 {
 			ratios = append(ratios, a[i]/b[i])
 		}
@@ -139,6 +138,18 @@ func (r *report) print(w io.Writer) {
 		fmt.Fprintln(tab)
 	}
 	tab.Flush()
+}
+
+// save writes the rows to a file as JSON, unless the name is empty.
+func (r *report) save(name string) error {
+	if name == "" {
+		return nil
+	}
+	out, err := json.MarshalIndent(r.rows(), "", "  ")
+	if err != nil {
+		return err
+	}
+	return os.WriteFile(name, append(out, '\n'), 0o644)
 }
 
 func short(v float64) string {
