@@ -122,8 +122,9 @@ func (c *Host) lockForHeartbeat(h *consumer.Heartbeat) (*entry, coordinator.Cons
 
 // DescribeConsumers implements [coordinator.ConsumerGroups].
 func (c *Host) DescribeConsumers(ctx context.Context, ids []string, b coordinator.ConsumerBill) ([]coordinator.ConsumerDescription, error) {
-	price := func(g *consumer.Group) int64 { return b.Price(g.ConsumerLengths()) }
-	return describe(ctx, c, ids, b.Limit, b.Reserve, price, (*consumer.Group).DescribeConsumer)
+	price := func(e *entry) int64 { return b.Price(e.machine.ConsumerLengths()) }
+	describeOne := func(e *entry) coordinator.ConsumerDescription { return e.machine.DescribeConsumer() }
+	return describe(ctx, c, ids, b.Limit, b.Reserve, price, describeOne)
 }
 
 // CheckFetch implements [coordinator.ConsumerGroups].

@@ -16,6 +16,7 @@ type entry struct {
 	gone    bool // deleted: look up again
 	stored  bool // the store may have a state of it
 	machine *consumer.Group
+	cached  *cachedDescription // may be nil
 	last    group.Call
 	waiting map[group.Call]chan group.Effect
 	saves   *saves      // nil while there is nothing to save
@@ -95,6 +96,7 @@ func (c *Host) settle(e *entry, before group.Mark, reserved group.Usage, effects
 	more := e.machine.Reserved()
 	reserved = group.Usage{Members: reserved.Members + more.Members, Bytes: reserved.Bytes + more.Bytes}
 	if after := e.machine.Mark(); after != before || reserved != (group.Usage{}) {
+		e.cached = nil
 		c.totals.settle(reserved, before, after)
 		if after.State != before.State || after.ProtocolType != before.ProtocolType || after.Type != before.Type {
 			c.listings.changed()

@@ -13,8 +13,8 @@ import (
 
 // Describe shows groups; see [coordinator.Describer].
 func (c *Host) Describe(ctx context.Context, ids []string, b coordinator.Bill) ([]coordinator.Description, error) {
-	price := func(g *consumer.Group) int64 { return b.Price(g.Lengths()) }
-	return describe(ctx, c, ids, b.Limit, b.Reserve, price, (*consumer.Group).Describe)
+	price := func(e *entry) int64 { return b.Price(e.lengths()) }
+	return describe(ctx, c, ids, b.Limit, b.Reserve, price, (*entry).describe)
 }
 
 // describe copies groups if their prices are within a limit. Each group is seen as it
@@ -23,19 +23,18 @@ func (c *Host) Describe(ctx context.Context, ids []string, b coordinator.Bill) (
 // between, so the second pass prices again.
 func describe[D any](
 	ctx context.Context, c *Host, ids []string, limit int64, reserve func(context.Context, int64) error,
-	price func(*consumer.Group) int64, describeOne func(*consumer.Group) D,
+	price func(*entry) int64, describeOne func(*entry) D,
 ) ([]D, error) {
 	ids = distinct(ids)
 	var sum int64
-	prices, entries := make([]int64, len(ids)), make([]*entry, len(ids))
+	prices, entries := make([]int64, len(ids)), c.find(ids)
 	for i, id := range ids {
-		if e := c.lookup(id); e == nil {
-			prices[i] = price(c.machine(id))
+		if e := c.relock(id, entries[i]); e == nil {
+			prices[i] = price(&entry{machine: c.machine(id)})
 		} else {
-			before := e.machine.Mark()
-			effects := e.machine.Tick(c.clock.Now())
-			entries[i], prices[i] = e, price(e.machine)
-			c.release(e, before, group.Usage{}, effects)
+			c.catchUp(e)
+			prices[i] = price(e)
+			e.mu.Unlock()
 		}
 		if sum += prices[i]; sum > limit {
 			return nil, coordinator.ErrTooLarge
@@ -48,9 +47,9 @@ func describe[D any](
 	}
 	out := make([]D, len(ids))
 	for i, id := range ids {
-		c.revisit(id, entries[i], func(g *consumer.Group) {
-			if sum += price(g) - prices[i]; sum <= limit {
-				out[i] = describeOne(g)
+		c.revisit(id, entries[i], func(e *entry) {
+			if sum += price(e) - prices[i]; sum <= limit {
+				out[i] = describeOne(e)
 			}
 		})
 		if sum > limit {
@@ -60,15 +59,32 @@ func describe[D any](
 	return out, nil
 }
 
-// revisit calls with for a locked group, or for an empty one if it does not exist.
-// The entry is the one that was found before, if any.
-func (c *Host) revisit(id string, e *entry, with func(*consumer.Group)) {
+// findAtOnce is how many ids find looks up under one lock.
+const findAtOnce = 256
+
+// find returns the entries of groups, unlocked, and nil for those that do not exist.
+// Without a lock between them, the lookups' cache misses overlap.
+func (c *Host) find(ids []string) []*entry {
+	entries := make([]*entry, 0, len(ids))
+	for some := range slices.Chunk(ids, findAtOnce) {
+		c.mu.RLock()
+		for _, id := range some {
+			entries = append(entries, c.groups[id])
+		}
+		c.mu.RUnlock()
+	}
+	return entries
+}
+
+// revisit calls with for a locked entry, or for that of an empty group if there is none.
+// e is the entry that was found before, if any.
+func (c *Host) revisit(id string, e *entry, with func(*entry)) {
 	if e = c.relock(id, e); e == nil {
-		with(c.machine(id))
+		with(&entry{machine: c.machine(id)})
 		return
 	}
 	defer e.mu.Unlock()
-	with(e.machine)
+	with(e)
 }
 
 // entries returns all entries, in no order.
