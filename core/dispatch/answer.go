@@ -39,7 +39,7 @@ func (a *Answer) Size() int { return a.size }
 func (a *Answer) Memory() int64 {
 	n := cap(a.text.B)
 	for _, part := range a.parts {
-		n += len(part)
+		n += a.memory.sizeOf(part)
 	}
 	for _, b := range a.memory.lent {
 		n += cap(b.B)
@@ -89,7 +89,7 @@ func (a *Answer) token(token []byte) {
 func (a *Answer) finish() {
 	a.size = 0
 	for _, piece := range a.sent {
-		a.size += len(piece)
+		a.size += a.memory.sizeOf(piece)
 	}
 	wire.Finish(a.text.B, a.size)
 }
@@ -132,9 +132,9 @@ func (a *Answer) write(r *route, m *mark, head wire.Header, resp kmsg.Response) 
 		end := at // of what comes before the part, its length included
 		if resp.IsFlexible() {
 			// There is room: the mark, which goes, has more bytes than any length.
-			end = len(binary.AppendUvarint(b[:at-1], uint64(len(part))+1))
+			end = len(binary.AppendUvarint(b[:at-1], uint64(a.memory.sizeOf(part))+1)) // #nosec G115 -- a length
 		} else {
-			binary.BigEndian.PutUint32(b[at-4:], uint32(len(part))) // #nosec G115 -- what is longer is above every max_frame_size
+			binary.BigEndian.PutUint32(b[at-4:], uint32(a.memory.sizeOf(part))) // #nosec G115 -- what is longer is above every max_frame_size
 		}
 		a.sent = append(a.sent, b[from:end:end], part)
 		from = at + len(m)
@@ -153,15 +153,15 @@ func (a *Answer) takeOut(r *route, m *mark, resp kmsg.Response) {
 	}
 	size := 0
 	r.spec.Parts(resp, func(part *[]byte) {
-		if len(*part) >= worthPart {
-			size += len(*part)
+		if n := a.memory.sizeOf(*part); n >= worthPart {
+			size += n
 		}
 	})
-	if size < worthParts {
+	if size < worthParts && !a.HasRanges() {
 		return
 	}
 	r.spec.Parts(resp, func(part *[]byte) {
-		if len(*part) >= worthPart {
+		if len(*part) >= worthPart || a.Range(*part) != nil {
 			a.parts = append(a.parts, *part)
 			*part = m[:]
 		}

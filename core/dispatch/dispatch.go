@@ -93,6 +93,8 @@ type Caller struct {
 	// Session is the client's login; nil where the listener has none. It then
 	// decides who the client is.
 	Session Session
+	// SendsRanges is set by the server if it can send parts of files; see Answer.Range.
+	SendsRanges bool
 	// clientID is that of the last request, kept because it hardly ever
 	// changes: a copy for each request would be garbage.
 	clientID string
@@ -234,7 +236,7 @@ func (d *Dispatcher) respond(
 	if r.spec.Received != nil {
 		ctx = r.spec.Received(ctx, req)
 	}
-	return r.Handle(ctx, d.call(from, r.spec.Key), req)
+	return r.handlerFor(from).Handle(ctx, d.call(from, r.spec.Key), req)
 }
 
 // errBadRequest marks a body that does not decode and whose key's policy is to

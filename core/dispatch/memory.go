@@ -19,6 +19,7 @@ type memory struct {
 	pool    *wire.Pool
 	lent    loans
 	elastic loans // lent through handler.ElasticMemory
+	ranges  []attached
 }
 
 var _ handler.ElasticMemory = (*memory)(nil)
@@ -51,6 +52,7 @@ func (m *memory) AwaitBuffer(ctx context.Context, n int) ([]byte, error) {
 
 // takeBack ends the loans. The lease is released by whoever writes the answer.
 func (m *memory) takeBack() {
+	m.closeRanges()
 	m.lent.putAll(m.pool)
 	m.elastic.putAll(m.pool)
 }

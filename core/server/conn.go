@@ -69,7 +69,7 @@ func (c *conn) begin() {
 	c.ended = make(chan error, 1)
 	c.caller = dispatch.Caller{
 		Host: kafkaHost(c.socket.RemoteAddr()), Drain: c.s.drain,
-		Listener: c.listener.at, Principal: security.Anonymous,
+		Listener: c.listener.at, Principal: security.Anonymous, SendsRanges: c.sendsRanges(),
 	}
 	if tcp, ok := c.socket.RemoteAddr().(*net.TCPAddr); ok {
 		c.caller.Peer = &handler.Peer{Port: tcp.Port}
@@ -190,6 +190,9 @@ func (c *conn) send(answer *dispatch.Answer, lease *guard.Lease) error {
 	c.s.metrics.sent.Add(float64(size))
 	allowed := c.s.cfg.WriteTimeout
 	c.socket.finishByExtended(time.Now().Add(allowed+perMiB(size)), newResponseProgress(allowed, answer, lease))
+	if answer.HasRanges() {
+		return timeout(c.socket.writeWithRanges(answer), errWriteTimeout)
+	}
 	if c.listener.transport == nil {
 		return timeout(c.socket.writePieces(answer.Pieces()), errWriteTimeout)
 	}

@@ -27,6 +27,7 @@ import (
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/security"
 	"github.com/iggykafka/gateway/core/settings"
+	"github.com/iggykafka/gateway/internal/filerange/rangelog"
 	"github.com/iggykafka/gateway/internal/txnapi"
 )
 
@@ -45,6 +46,14 @@ func newHandler(store Store, limits settings.Fetch, sessions *cache) handler.Han
 	f := fetcher{store: store, epochs: newEpochs(store), limits: limits, sessions: sessions}
 	f.txns, _ = backend.As[backend.Transactions](store)
 	f.callbacks, _ = backend.As[backend.WatchCallbacks](store)
+	copying := f.handler()
+	if f.ranges = rangelog.Of(store); f.ranges == nil {
+		return copying
+	}
+	return &ranged{copying, f.handler()}
+}
+
+func (f fetcher) handler() handler.Handler {
 	return handler.New(4, 18, shape, handler.CloseConnection, f.fetch,
 		handler.Sized(size), handler.Parts(records), handler.Uses(security.FetchedBytes),
 		handler.WhenReceived(noteFingerprint), handler.WhenThrottled(f.throttled), handler.Authorizes(
@@ -63,6 +72,7 @@ type fetcher struct {
 	store     Store
 	txns      txnapi.StableReader    // nil if the store has none
 	callbacks backend.WatchCallbacks // nil if the store has none
+	ranges    rangelog.Reader        // nil if records are copied
 	epochs    epochs
 	limits    settings.Fetch
 	sessions  *cache

@@ -44,6 +44,11 @@ func (w *work) fill(ctx context.Context, memory handler.ElasticMemory, buf []byt
 		if first {
 			expected = max(expected, firstBatch)
 		}
+		// A range takes its share of the buffer too, so the memory budget limits both alike.
+		if n := w.readRange(ctx, e, expected); n > 0 {
+			buf, left, first = buf[n:], max(0, left-n), false
+			continue
+		}
 		records, bounds, err := w.store.Read(ctx, backend.Read{
 			Partition: e.partition, Offset: e.ask.FetchOffset, MaxBytes: expected, AtLeastOne: first, Buf: buf[:expected:expected],
 		})

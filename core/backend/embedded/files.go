@@ -24,8 +24,9 @@ const (
 
 // files opens segment files when they are needed and bounds how many stay open.
 type files struct {
-	fs    vfs.FS
-	limit int
+	fs     vfs.FS
+	limit  int
+	ranges *ranges // their descriptors count towards the limit
 
 	mu   sync.Mutex
 	open []*handle // all open files, in no order
@@ -101,13 +102,20 @@ func (f *files) put(s *slot, file vfs.File, writable bool) {
 	if s.h != nil {
 		f.remove(s.h)
 	}
-	for tries := 2 * len(f.open); len(f.open) >= f.limit && tries > 0; tries-- {
+	f.makeRoom()
+	s.h = &handle{File: file, slot: s, writable: writable, at: len(f.open)}
+	f.open = append(f.open, s.h)
+}
+
+// makeRoom closes unused files, and reports whether the limit allows another; f.mu is held.
+func (f *files) makeRoom() bool {
+	limit := f.limit - int(f.ranges.open.Load())
+	for tries := 2 * len(f.open); len(f.open) >= limit && tries > 0; tries-- {
 		f.hand %= len(f.open)
 		f.evict(f.open[f.hand])
 		f.hand++
 	}
-	s.h = &handle{File: file, slot: s, writable: writable, at: len(f.open)}
-	f.open = append(f.open, s.h)
+	return len(f.open) < limit
 }
 
 // evict closes a file that nobody uses and that was not used lately.

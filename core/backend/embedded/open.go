@@ -45,7 +45,7 @@ func (s *Store) open(ctx context.Context) error {
 // recoverState opens the metadata and brings the partitions to the state of their
 // files. If the metadata cannot be written, it does so in memory only.
 func (s *Store) recoverState(ctx context.Context) error {
-	s.files = &files{fs: s.fs, limit: s.cfg.OpenFiles}
+	s.files = &files{fs: s.fs, limit: s.cfg.OpenFiles, ranges: &s.ranges}
 	if err := s.openMeta(); err != nil {
 		return err
 	}

@@ -78,8 +78,7 @@ func (p *partition) readBatches(at place, r backend.Read, checkCRC bool) ([]byte
 	}
 	b = b[:got]
 	first, invalid := parseHeader(b)
-	if invalid != nil || first.size > at.limit-at.pos || first.last < r.Offset ||
-		g.generation == 0 && first.base > max(r.Offset, g.base) {
+	if invalid != nil || first.size > at.limit-at.pos || !at.startsWith(first, r.Offset) {
 		return nil, errDamaged
 	}
 	if first.size > int64(r.MaxBytes) && !r.AtLeastOne {
@@ -96,6 +95,11 @@ func (p *partition) readBatches(at place, r backend.Read, checkCRC bool) ([]byte
 		p.goOn(g, next, at.pos+end)
 	}
 	return b[:end:end], err
+}
+
+// startsWith reports whether a batch can be the first of a read at an offset.
+func (at place) startsWith(h header, offset int64) bool {
+	return h.last >= offset && (at.segment.generation > 0 || h.base <= max(offset, at.segment.base))
 }
 
 // wholeBatches returns how many bytes of b are whole and valid batches, and the

@@ -29,6 +29,7 @@ type Store struct {
 	lock    io.Closer
 	meta    *meta
 	files   *files
+	ranges  ranges
 	space   *space
 	cluster string
 	ids     producerIDs

@@ -62,7 +62,7 @@ func lockOffline(cfg Config, opts Options) (*Store, error) {
 	}
 	cfg.Sync, opts.Log = false, zap.NewNop()
 	s := New(cfg, noConfigs{}, opts)
-	s.problems, s.files = &problemList{}, &files{fs: s.fs, limit: cfg.OpenFiles}
+	s.problems, s.files = &problemList{}, &files{fs: s.fs, limit: cfg.OpenFiles, ranges: &s.ranges}
 	if _, err := s.fs.Stat(s.fs.PathJoin(s.dir, topicsDir)); errors.Is(err, fs.ErrNotExist) && !exists(s.fs, s.fs.PathJoin(s.dir, metaDir)) {
 		return nil, fmt.Errorf("storage.dir %s contains no store", cfg.Dir)
 	}

@@ -1,0 +1,120 @@
+package embedded
+
+import (
+	"context"
+	"encoding/binary"
+	"sync/atomic"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+	"go.uber.org/zap"
+
+	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/record"
+	"github.com/iggykafka/gateway/internal/filerange"
+	"github.com/iggykafka/gateway/internal/filerange/rangelog"
+)
+
+const (
+	// minRange is the smallest read for which a range is cheaper than a copy.
+	minRange = 128 << 10
+	// minRangeBatch is the same for the average batch: each header takes a system call to check.
+	minRangeBatch = 32 << 10
+	// rangeShare limits the descriptors of ranges to this fraction of Config.OpenFiles.
+	rangeShare = 4
+)
+
+// ranges is the state of a store's file ranges. It outlasts a reopening of the store.
+type ranges struct {
+	open atomic.Int64
+	// disabled is set when a range could not be sent. Read reports why, to the client too.
+	disabled atomic.Bool
+}
+
+// RangeReader is for the gateway's Fetch handler, which sends large reads with sendfile.
+func (s *Store) RangeReader(self backend.Logs) rangelog.Reader {
+	// Another file system may store other bytes than it returns.
+	if own, _ := self.(*Store); own != s || s.fs != vfs.Default || !filerange.Supported {
+		return nil
+	}
+	return s.readRange
+}
+
+// readRange implements rangelog.Reader. It makes the checks of Read, and leaves everything
+// unusual to Read: damage, and batches whose CRC has to be verified.
+func (s *Store) readRange(_ context.Context, id backend.Partition, offset int64, maxBytes int) (b rangelog.Batches, ok bool) {
+	if maxBytes < minRange || s.ranges.disabled.Load() || s.enter() != nil {
+		return b, false
+	}
+	defer s.life.RUnlock()
+	p, err := s.partition(id)
+	if err != nil {
+		return b, false
+	}
+	at, bounds, err := p.seek(offset)
+	g := at.segment
+	if err != nil || g == nil || at.pos < g.inherited {
+		return b, false
+	}
+	h, err := s.files.acquire(&g.slot, g.name, false)
+	if err != nil {
+		return b, false
+	}
+	defer h.release()
+	b, size := at.checkHeaders(h, offset, int64(maxBytes))
+	if size < minRange || !s.files.reserveRange() {
+		return b, false
+	}
+	b.Range, err = filerange.New(h.Fd(), at.pos, int(size), func(failure error) { s.rangeClosed(g, failure) })
+	if err != nil {
+		s.ranges.open.Add(-1)
+		return b, false
+	}
+	p.goOn(g, b.LastOffset+1, at.pos+size)
+	b.Bounds = bounds
+	return b, true
+}
+
+// checkHeaders finds the whole batches within maxBytes, and checks the header after them too.
+// The size is 0 if a header is invalid or the batches are small.
+func (at place) checkHeaders(file vfs.File, offset, maxBytes int64) (b rangelog.Batches, size int64) {
+	buf := make([]byte, record.HeaderSize)
+	for batches := int64(1); at.pos+size < at.limit; batches++ {
+		if _, err := file.ReadAt(buf, at.pos+size); err != nil {
+			return b, 0
+		}
+		h, err := parseHeader(buf)
+		next := b.LastOffset + 1
+		if size == 0 {
+			next = h.base
+		}
+		if err != nil || size == 0 && !at.startsWith(h, offset) || !at.follows(h, next) || h.size > at.limit-at.pos-size {
+			return b, 0
+		}
+		if size+h.size > maxBytes {
+			break
+		}
+		if size += h.size; size < batches*minRangeBatch {
+			return b, 0
+		}
+		b.Records, b.LastOffset = b.Records+int64(binary.BigEndian.Uint32(buf[record.HeaderSize-4:])), h.last
+	}
+	return b, size
+}
+
+// reserveRange counts the descriptor of a new range, if the limit allows one.
+func (f *files) reserveRange() bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.ranges.open.Load() >= int64(f.limit/rangeShare) || !f.makeRoom() {
+		return false
+	}
+	f.ranges.open.Add(1)
+	return true
+}
+
+func (s *Store) rangeClosed(g *segment, failure error) {
+	s.ranges.open.Add(-1)
+	if failure != nil && s.ranges.disabled.CompareAndSwap(false, true) {
+		s.log.Warn("sendfile failed; fetches copy records until the next restart", zap.String("file", g.name), cause(failure))
+	}
+}

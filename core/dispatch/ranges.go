@@ -1,0 +1,74 @@
+package dispatch
+
+import (
+	"encoding/binary"
+
+	"github.com/iggykafka/gateway/core/handler"
+	"github.com/iggykafka/gateway/internal/filerange"
+)
+
+// rangeHandler is a handler with a variant whose responses may refer to files.
+type rangeHandler interface {
+	// WithRanges returns the variant. It returns nil unless self is the receiver, because a
+	// wrapper that embeds the handler inherits this method.
+	WithRanges(self handler.Handler) handler.Handler
+}
+
+// handlerFor returns the handler for a caller's request.
+func (r *route) handlerFor(from *Caller) handler.Handler {
+	if h, ok := r.Handler.(rangeHandler); ok && from.SendsRanges && len(r.chain) == 0 {
+		if variant := h.WithRanges(r.Handler); variant != nil {
+			return variant
+		}
+	}
+	return r.Handler
+}
+
+// attached is a range and its placeholder, which holds its index in memory.ranges.
+type attached struct {
+	*filerange.Range
+	placeholder []byte
+}
+
+const placeholderSize = 8
+
+var _ filerange.Sink = (*memory)(nil)
+
+func (m *memory) Attach(r *filerange.Range) []byte {
+	placeholder := binary.BigEndian.AppendUint64(nil, uint64(len(m.ranges)))
+	m.ranges = append(m.ranges, attached{r, placeholder})
+	return placeholder
+}
+
+// rangeOf returns the range that part is the placeholder of, or nil.
+func (m *memory) rangeOf(part []byte) *filerange.Range {
+	if len(part) != placeholderSize {
+		return nil
+	}
+	if i := binary.BigEndian.Uint64(part); i < uint64(len(m.ranges)) && &m.ranges[i].placeholder[0] == &part[0] {
+		return m.ranges[i].Range
+	}
+	return nil
+}
+
+// sizeOf returns how many bytes are sent for a part.
+func (m *memory) sizeOf(part []byte) int {
+	if r := m.rangeOf(part); r != nil {
+		return r.Size()
+	}
+	return len(part)
+}
+
+func (m *memory) closeRanges() {
+	for _, r := range m.ranges {
+		r.Close()
+	}
+	m.ranges = nil
+}
+
+// HasRanges reports whether some of the pieces may stand for ranges of files. That requires
+// [Caller.SendsRanges].
+func (a *Answer) HasRanges() bool { return len(a.memory.ranges) > 0 }
+
+// Range returns the range to send instead of a piece, or nil.
+func (a *Answer) Range(piece []byte) *filerange.Range { return a.memory.rangeOf(piece) }

@@ -1,0 +1,51 @@
+package server
+
+import (
+	"net"
+
+	"github.com/iggykafka/gateway/core/dispatch"
+	"github.com/iggykafka/gateway/internal/filerange"
+)
+
+// sendsRanges reports whether the kernel can send parts of files to the connection.
+func (c *conn) sendsRanges() bool {
+	_, tcp := c.socket.Conn.(*net.TCPConn)
+	return tcp && c.listener.transport == nil
+}
+
+// writeWithRanges writes a response of which some pieces are ranges of files.
+func (s *socket) writeWithRanges(answer *dispatch.Answer) error {
+	pieces, from := answer.Pieces(), 0
+	for i, piece := range pieces {
+		r := answer.Range(piece)
+		if r == nil {
+			continue
+		}
+		if err := s.writePieces(pieces[from:i]); err != nil {
+			return err
+		}
+		if err := s.writeRange(r); err != nil {
+			return err
+		}
+		from = i + 1
+	}
+	return s.writePieces(pieces[from:])
+}
+
+// writeRange is like write, for a range of a file.
+func (s *socket) writeRange(r *filerange.Range) error {
+	raw, err := s.Conn.(*net.TCPConn).SyscallConn()
+	if err != nil {
+		return err
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.beginWrite()
+	for {
+		n, err := r.Send(raw)
+		s.writeBy = s.writing.extend(s.writeBy, n)
+		if err == nil || !s.goesOn(err) {
+			return err
+		}
+	}
+}

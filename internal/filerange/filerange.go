@@ -1,0 +1,35 @@
+// Package filerange lets a response refer to bytes of a file, which the server then sends with
+// sendfile(2) instead of copying them through the process.
+//
+// A backend returns a [Range] (see package rangelog). The handler attaches it to the request's
+// [Sink] and puts the placeholder into its response. The dispatcher encodes the response around
+// the placeholder, and closes the range after the server has sent it.
+//
+// Nothing else may see such a response, because a placeholder is not the data. Each layer
+// therefore offers ranges only to a caller that holds that very layer, not a wrapper of it.
+package filerange
+
+import "errors"
+
+// ErrFile marks errors of [Range.Send] that are the file's, not the socket's.
+var ErrFile = errors.New("cannot send from file")
+
+// Range is a part of an open file. It has its own descriptor, so it stays valid when the file
+// is closed, replaced or deleted. One goroutine uses it at a time.
+type Range struct {
+	fd         int
+	pos        int64
+	size, sent int
+	failure    error
+	closed     func(failure error)
+}
+
+// Size returns the length in bytes.
+func (r *Range) Size() int { return r.size }
+
+// Sink takes the ranges of one response. The handler.Memory of a call implements it.
+type Sink interface {
+	// Attach takes ownership of a range, and returns the placeholder for its bytes. The response
+	// may leave the placeholder out, or have it in one of its handler.Spec.Parts.
+	Attach(*Range) (placeholder []byte)
+}
