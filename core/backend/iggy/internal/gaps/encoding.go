@@ -27,7 +27,7 @@ func Decode(b []byte) (ranges []Range, err error) {
 		distance, n := binary.Uvarint(b)
 		length, m := binary.Uvarint(b[max(n, 0):])
 		r := Range{First: last + int64(distance), Next: last + int64(distance) + int64(length)}
-		if n <= 0 || m <= 0 || r.First < last || r.Next <= r.First || len(ranges) == MaxDiscarded {
+		if n <= 0 || m <= 0 || r.First < last || r.Next <= r.First {
 			return nil, fmt.Errorf("%w: offset ranges in the journal are corrupt", backend.ErrStorage)
 		}
 		ranges, b, last = append(ranges, r), b[n+m:], r.Next

@@ -10,6 +10,7 @@ package gaps
 import (
 	"math"
 	"slices"
+	"sort"
 	"sync"
 	"time"
 
@@ -20,9 +21,6 @@ const (
 	// maxMissing is the number of missing ranges that a Set remembers. Readers find the
 	// others again.
 	maxMissing = 256
-	// MaxDiscarded is the number of discarded ranges that a Set keeps. Beyond it, the
-	// oldest are forgotten. Each kill of the server during a write can add one.
-	MaxDiscarded = 1_000
 	// maxSalvaged and maxSalvagedBytes limit the number and the size of the salvaged
 	// messages that a Set keeps. Readers salvage the others again.
 	maxSalvaged      = 16
@@ -67,14 +65,12 @@ func (s *Set) After(offset int64) (readable, until int64) {
 // skip returns the first offset from the given one that is in no range, and where the
 // next range begins.
 func skip(ranges []Range, offset int64) (outside, next int64) {
-	for _, r := range ranges {
-		switch {
-		case r.Next <= offset:
-		case r.First <= offset:
-			offset = r.Next
-		default:
+	first := sort.Search(len(ranges), func(i int) bool { return ranges[i].Next > offset })
+	for _, r := range ranges[first:] {
+		if r.First > offset {
 			return offset, r.First
 		}
+		offset = r.Next
 	}
 	return offset, math.MaxInt64
 }
@@ -148,16 +144,14 @@ func (s *Set) Omitted(offset int64, now time.Time) bool {
 	return true
 }
 
-// Discard adds discarded ranges, and forgets those that end before logStart.
+// Discard adds discarded ranges, and forgets those that end before logStart. It forgets no
+// others: compaction does not read them, so a key that was deleted since would come back.
 func (s *Set) Discard(logStart int64, ranges ...Range) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.discarded = slices.DeleteFunc(s.discarded, func(r Range) bool { return r.Next <= logStart })
 	for _, r := range ranges {
 		s.discarded, _ = insert(s.discarded, r)
-	}
-	if n := len(s.discarded) - MaxDiscarded; n > 0 {
-		s.discarded = slices.Delete(s.discarded, 0, n)
 	}
 }
 

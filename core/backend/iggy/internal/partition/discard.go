@@ -12,6 +12,10 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/message"
 )
 
+// maxDiscarded is the number of discarded ranges from which a producer's request adds no more.
+// Each is kept until the log start passes it. Only a kill of the server can add further ones.
+const maxDiscarded = 1_000
+
 // discard makes readers skip ranges permanently: first in memory, then in the journal,
 // however long that takes. Its errors are those of resolve.
 func (w *writer) discard(ctx context.Context, ranges ...gaps.Range) error {
@@ -71,14 +75,16 @@ func (w *writer) discardPartial(ctx context.Context, batches []*pending) (discar
 			continue
 		}
 		r := gaps.Range{First: base, Next: base + int64(len(part))}
-		w.env.Log.Warn("a producer resent a batch that was stored in part and never acknowledged; consumers skip that part",
-			w.p.fields(zap.Int64("first", r.First), zap.Int64("last", r.Next-1))...)
+		fields := w.p.fields(zap.Int64("first", r.First), zap.Int64("last", r.Next-1))
+		if w.p.gaps.Discard(w.p.stored().Start); len(w.p.gaps.Discarded()) >= maxDiscarded {
+			w.env.Log.Warn("a producer resent a batch that was stored in part; it is rejected, because the partition has too many skipped ranges", fields...)
+			continue
+		}
+		w.env.Log.Warn("a producer resent a batch that was stored in part and never acknowledged; consumers skip that part", fields...)
 		if err := w.discard(ctx, r); err != nil {
 			return discarded, err
 		}
-		// The range is forgotten at once if it is the oldest of too many.
-		readable, _ := w.p.gaps.After(r.First)
-		discarded = discarded || readable > r.First
+		discarded = true
 	}
 	if discarded {
 		w.reset()

@@ -11,7 +11,7 @@ import (
 	"github.com/iggykafka/gateway/core/record/recordtest"
 )
 
-// Ranges are bounded, and forgotten when retention has passed them, when the log is
+// Ranges are forgotten only when retention has passed them, when the log is
 // taken to end before them, and with their topic.
 func TestVoidsAreForgotten(t *testing.T) {
 	t.Parallel()
@@ -36,10 +36,10 @@ func TestVoidsAreForgotten(t *testing.T) {
 	require.Empty(t, p.truncateDiscarded(11))
 	require.NoError(t, f.journal.Commit(ctx, p.truncateDiscarded(3)))
 	require.Empty(t, voids())
-	for i := range int64(gaps.MaxDiscarded + 10) {
+	for i := range int64(maxDiscarded + 10) {
 		require.NoError(t, p.writer.discard(ctx, gaps.Range{First: 2*i + 20, Next: 2*i + 21}))
 	}
-	require.Len(t, voids(), gaps.MaxDiscarded)
+	require.Len(t, voids(), maxDiscarded+10)
 	require.Equal(t, 1, f.journal.Keys(metastore.KeyDiscarded))
 	require.NoError(t, f.DeleteTopic(ctx, f.topic.ID))
 	require.Zero(t, f.journal.Keys(metastore.KeyDiscarded))

@@ -5,6 +5,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"go.uber.org/zap/zapcore"
+
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/gaps"
 )
 
 // A gateway was killed between the two sends of a batch whose first message was torn:
@@ -35,4 +37,26 @@ func TestPartOfABatchIsDiscarded(t *testing.T) {
 	}
 	require.Equal(t, stored(6), f.append(0, by(1, 4, "e")))
 	f.freed(0)
+}
+
+// A forgotten range would show its records again, even those of a key that was deleted since.
+func TestDiscardedRangesStayHiddenBeyondTheLimit(t *testing.T) {
+	t.Parallel()
+	f := newWriterFakes(t, 1, noCache)
+	f.records.add(0, f.writes.micros(), natives(numbers(2*maxDiscarded+2)...)...)
+	var ranges []gaps.Range
+	for i := range int64(maxDiscarded + 1) {
+		ranges = append(ranges, gaps.Range{First: 2 * i, Next: 2*i + 1})
+	}
+	require.NoError(t, f.part(0).writer.discard(t.Context(), ranges...))
+	f.again()
+	consumed := f.consumed(0)
+	require.Len(t, consumed, maxDiscarded+1)
+	require.NotContains(t, consumed, int64(0))
+
+	// A producer cannot add another range.
+	require.NoError(t, f.append(0, by(1, 0, "a")).Err)
+	require.Error(t, f.append(0, by(1, 0, "a", "b")).Err)
+	require.Equal(t, ranges, f.part(0).gaps.Discarded())
+	require.Equal(t, 1, f.logs.FilterMessageSnippet("too many skipped ranges").Len())
 }
