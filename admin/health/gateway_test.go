@@ -47,7 +47,7 @@ func TestReadyFollowsIggy(t *testing.T) {
 	}
 	until(http.StatusOK, "ready\n")
 	server.Kill()
-	until(http.StatusServiceUnavailable, "not ready\nstore: the Iggy server at "+server.Address()+" does not answer\n")
+	until(http.StatusServiceUnavailable, "not ready\nstore: the Iggy server at "+server.Address()+" is unreachable\n")
 	server.Start()
 	until(http.StatusOK, "ready\n")
 }

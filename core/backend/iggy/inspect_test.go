@@ -70,7 +70,7 @@ func TestInspectWhileIggyIsAway(t *testing.T) {
 	require.Eventually(t, func() bool {
 		_, err := Inspect(t.Context(), cfg, false, zap.NewNop())
 		require.ErrorContains(t, err, "iggy.address: no connection to the Iggy server at "+server.Address())
-		return strings.Contains(err.Error(), "did not answer in time")
+		return strings.Contains(err.Error(), "timed out waiting for the Iggy server")
 	}, soon, time.Millisecond)
 	server.Resume()
 	server.Kill()

@@ -293,7 +293,7 @@ func (s *Store) Healthy(context.Context) error {
 	case !s.server.Up() && s.cluster.Load() != nil:
 		return fmt.Errorf("no connection to a majority of the Iggy cluster at %s", s.cfg.Address)
 	case !s.server.Up():
-		return fmt.Errorf("the Iggy server at %s does not answer", s.cfg.Address)
+		return fmt.Errorf("the Iggy server at %s is unreachable", s.cfg.Address)
 	}
 	return nil
 }

@@ -99,9 +99,11 @@ func (c *conn) open(ctx context.Context) (*session, error) {
 	}
 	defer c.client.give()
 
-	ctx, cancel := context.WithTimeout(ctx, c.client.cfg.ConnectTimeout)
+	dialing, cancel := context.WithTimeout(ctx, c.client.cfg.ConnectTimeout)
 	defer cancel()
-	server, raw, err := dial(ctx, c.client.cfg.Address, c.client.tls)
+	ctx, end := c.client.loginTimeout.Begin(ctx, c.client.cfg.ConnectTimeout)
+	defer end()
+	server, raw, err := dial(dialing, c.client.cfg.Address, c.client.tls)
 	if err != nil {
 		return nil, err
 	}

@@ -89,8 +89,8 @@ func TestStateIsTold(t *testing.T) {
 	away.Store(false)
 	require.Eventually(t, c.Up, soon, tick)
 	require.Greater(t, c.Generation(), before)
-	require.Equal(t, []string{"connected to the Iggy server", "the Iggy server does not answer; trying again until it does",
-		"the Iggy server answers again"}, texts(logs))
+	require.Equal(t, []string{"connected to the Iggy server", "the Iggy server is unreachable; reconnecting",
+		"reconnected to the Iggy server"}, texts(logs))
 
 	require.NoError(t, c.Send(t.Context(), anywhere, 0, messages(1)))
 	got, err := registry.Gather()
@@ -316,6 +316,7 @@ func redialsLeaveNothing(t *testing.T, n int64) {
 func redialled(t *testing.T, address string, enough func(*Client) bool) {
 	cfg := small(address)
 	cfg.ConnectTimeout, cfg.MaxBackoff = 3*time.Millisecond, time.Millisecond
+	cfg.Password, cfg.Token = "", "token" // the timeout of a login with a password would grow
 	c, err := New(cfg, Options{})
 	require.NoError(t, err)
 	ctx, cancel := context.WithCancel(t.Context())

@@ -11,6 +11,8 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	"go.uber.org/zap"
+
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 )
 
 const (
@@ -55,7 +57,8 @@ type Client struct {
 	toldFailure atomic.Int64
 	long        long // long.go
 	// loginEnd is when the last login ended, in ns since the epoch; math.MaxInt64 during one.
-	loginEnd atomic.Int64
+	loginEnd     atomic.Int64
+	loginTimeout driver.LoginTimeout
 
 	mu      sync.Mutex
 	turns   turns
@@ -100,6 +103,7 @@ func New(cfg Config, opts Options) (*Client, error) {
 	if c.log == nil {
 		c.log = zap.NewNop()
 	}
+	c.loginTimeout.Fixed = cfg.Token != ""
 	c.send = newLane(c, "send", cfg.Connections.Send, false)
 	c.poll = newLane(c, "poll", cfg.Connections.Poll, true)
 	c.admin = newLane(c, "admin", cfg.Connections.Admin, true)

@@ -107,4 +107,4 @@ func outOfStep(code ierror.Code) bool {
 }
 
 // errDeadline is the cause of a connection that was given up for its silence.
-var errDeadline = errors.New("the Iggy server did not answer in time")
+var errDeadline = errors.New("timed out waiting for the Iggy server")

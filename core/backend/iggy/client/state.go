@@ -99,10 +99,10 @@ func (c *Client) refresh(cause error) {
 	switch {
 	case c.ending:
 	case up && c.wasUp:
-		c.log.Info("the Iggy server answers again", zap.String("address", c.cfg.Address), zap.Duration("after", c.away.length()))
+		c.log.Info("reconnected to the Iggy server", zap.String("address", c.cfg.Address), zap.Duration("after", c.away.length()))
 	case !up:
 		c.away.begin()
-		c.log.Warn("the Iggy server does not answer; trying again until it does", zap.String("address", c.cfg.Address), zap.Error(cause))
+		c.log.Warn("the Iggy server is unreachable; reconnecting", zap.String("address", c.cfg.Address), zap.Error(cause))
 	}
 	c.wasUp = c.wasUp || up
 }

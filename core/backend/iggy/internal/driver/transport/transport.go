@@ -103,7 +103,7 @@ func (d Dialer) Use(ctx context.Context, f func(net.Conn) error) error {
 }
 
 // ErrTimeout means that a server accepted a connection but did not respond.
-var ErrTimeout = errors.New("the Iggy server did not answer in time")
+var ErrTimeout = errors.New("timed out waiting for the Iggy server")
 
 // ShortHeaderSize is the length of a header in server 0.8's protocol. A successful ping
 // gets that many zero bytes.

@@ -96,6 +96,16 @@ func TestOtherProtocolsFailTheStart(t *testing.T) {
 	})
 }
 
+func TestLoginSlowerThanTheConnectTimeout(t *testing.T) {
+	t.Parallel()
+	server := iggytest.StandIn(t, iggytest.At(iggytest.V09))
+	server.Inject(standintest.Fault{Times: -1, Kind: standintest.Drip, Pace: 500 * time.Microsecond})
+	cfg := config(server)
+	cfg.ConnectTimeout = 100 * time.Millisecond // the response has more than 256 bytes
+	_, err := start(t, cfg, driver.Options{})
+	require.NoError(t, err)
+}
+
 func TestReconnect(t *testing.T) {
 	each(t, func(f fixture) {
 		stats, err := f.Stats(f.Context())

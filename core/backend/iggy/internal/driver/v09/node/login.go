@@ -15,6 +15,8 @@ import (
 // Login authenticates on a separate connection and closes it. The server replicates a
 // login like any metadata change. A refusal wraps a *frame.Eviction.
 func (p *Pool) Login(ctx context.Context, credentials codec.Credentials) error {
+	ctx, cancel := context.WithTimeout(ctx, p.cfg.ConnectTimeout)
+	defer cancel()
 	c, err := p.connect(ctx, func(c *conn) error { return c.register(credentials) })
 	if err == nil {
 		c.shutdown()
@@ -22,11 +24,11 @@ func (p *Pool) Login(ctx context.Context, credentials codec.Credentials) error {
 	return err
 }
 
-// connect dials and runs a handshake, within the connect timeout.
+// connect dials within the connect timeout, and runs a handshake until ctx ends.
 func (p *Pool) connect(ctx context.Context, handshake func(*conn) error) (*conn, error) {
-	ctx, cancel := context.WithTimeout(ctx, p.cfg.ConnectTimeout)
+	dialing, cancel := context.WithTimeout(ctx, p.cfg.ConnectTimeout)
 	defer cancel()
-	socket, err := p.dialer.Dial(ctx)
+	socket, err := p.dialer.Dial(dialing)
 	if err != nil {
 		return nil, err
 	}
@@ -48,12 +50,14 @@ func (p *Pool) open(ctx context.Context) (*conn, error) {
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
-	c, err := p.connect(ctx, func(c *conn) error {
+	attempt, end := p.loginTimeout.Begin(ctx, p.cfg.ConnectTimeout)
+	c, err := p.connect(attempt, func(c *conn) error {
 		if err := c.register(p.Credentials()); err != nil {
 			return err
 		}
 		return c.learnPeer()
 	})
+	end()
 	if err == nil {
 		return c, nil
 	}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/client"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/transport"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/v09/codec"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/v09/frame"
@@ -63,9 +64,10 @@ type Pool struct {
 	metrics *Metrics
 	state   *state
 
-	sizes       [laneCount]int
-	queues      [laneCount]chan *call
-	loginPermit chan struct{}
+	sizes        [laneCount]int
+	queues       [laneCount]chan *call
+	loginPermit  chan struct{}
+	loginTimeout driver.LoginTimeout
 	// busyUntil is when the server should have finished its slow requests, as a
 	// duration since epoch. Request timeouts start no earlier.
 	busyUntil atomic.Int64
@@ -85,6 +87,7 @@ func New(cfg client.Config, opts Options) (*Pool, error) {
 		cfg: cfg, dialer: dialer, metrics: opts.Metrics, loginPermit: make(chan struct{}, 1), epoch: time.Now(), stop: func() {},
 		sizes: [laneCount]int{Admin: cfg.Connections.Admin, Send: cfg.Connections.Send, Poll: cfg.Connections.Poll},
 	}
+	p.loginTimeout.Fixed = cfg.Token != ""
 	if opts.Priority {
 		p.sizes[Priority] = 1
 	}

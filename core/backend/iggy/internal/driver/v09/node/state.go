@@ -73,9 +73,9 @@ func (s *state) update(cause error, change func()) {
 	case next.up == old.up || s.closed:
 	case !next.up:
 		s.downSince, s.lastLog = time.Now(), time.Now()
-		s.log.Warn("the Iggy server does not answer; trying again until it does", zap.Error(cause))
+		s.log.Warn("the Iggy server is unreachable; reconnecting", zap.Error(cause))
 	case s.wasUp:
-		s.log.Info("the Iggy server answers again", zap.Duration("after", s.downtime()))
+		s.log.Info("reconnected to the Iggy server", zap.Duration("after", s.downtime()))
 	default:
 		s.wasUp = true
 		s.log.Info("connected to the Iggy server")
