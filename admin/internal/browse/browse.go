@@ -1,0 +1,125 @@
+// Package browse reads pages of records, forward or backward, from one partition or merged
+// from several.
+//
+// A page is bounded in records, in requests, and in bytes before and after decompression. A
+// page that reaches a bound is shorter, but never skips a record: the next page continues
+// where it stopped.
+package browse
+
+import (
+	"context"
+
+	"github.com/iggykafka/gateway/core/backend"
+)
+
+const (
+	// fetchBytes is the size of one request. A larger batch is still returned whole.
+	fetchBytes = 256 << 10
+	// pageBytes is how much a page fetches and decompresses before it starts no further batch.
+	pageBytes = 32 << 20
+	// pageFetches is the same bound for the number of requests.
+	pageFetches = 512
+	// maxBatchBytes bounds the decompressed records of one batch, and its decoder's memory.
+	maxBatchBytes = 32 << 20
+	// maxRecordBytes bounds one record of a compressed batch.
+	maxRecordBytes = 16 << 20
+)
+
+// Fetcher reads the batches of one topic.
+type Fetcher interface {
+	// Fetch returns whole batches, starting with the one that contains the offset. It returns
+	// the first batch even if that exceeds maxBytes. An error that wraps record.ErrCorrupt
+	// concerns only this offset.
+	Fetch(ctx context.Context, partition int32, offset int64, maxBytes int32) ([]byte, error)
+}
+
+// Partition is a snapshot of a partition, and a position in it.
+type Partition struct {
+	Index int32
+	backend.Stable
+	// Position is between Start and End. Reading forward starts at this offset, and reading
+	// backward starts just below it.
+	Position int64
+}
+
+// Query describes a page.
+type Query struct {
+	Partitions []Partition
+	Backward   bool
+	// Entries is the maximum length of the page.
+	Entries int
+	Limits  Limits
+}
+
+// Limits says how much of each record is kept. All but Headers are in bytes.
+type Limits struct {
+	Key, Value int
+	// Headers is the number of headers, and Header applies to each name and each value.
+	Headers, Header int
+}
+
+// Page is the result of a Query.
+type Page struct {
+	// Entries are in reading order: by offset within a partition, and by timestamp across them.
+	Entries []Entry
+	// Next has the position at which each of the query's partitions continues.
+	Next []int64
+	// Limited reports that the page reached a bound on bytes or requests. Some partitions may
+	// then have entries that belong between those of the page.
+	Limited bool
+}
+
+// Read returns one page.
+func Read(ctx context.Context, fetcher Fetcher, q Query) (Page, error) {
+	var (
+		page    Page
+		spent   budget
+		cursors = make([]*cursor, len(q.Partitions))
+	)
+	for i, p := range q.Partitions {
+		cursors[i] = newCursor(fetcher, &q, p, &spent)
+	}
+	for len(page.Entries) < q.Entries {
+		var first *cursor
+		for _, c := range cursors {
+			if err := c.fill(ctx); err != nil {
+				return Page{}, err
+			}
+			switch {
+			case len(c.entries) == 0:
+				page.Limited = page.Limited || !c.done()
+			case first == nil || q.precedes(&c.entries[0], &first.entries[0]):
+				first = c
+			}
+		}
+		if first == nil {
+			break
+		}
+		page.Entries = append(page.Entries, first.pop())
+	}
+	for _, c := range cursors {
+		page.Next = append(page.Next, c.Position)
+	}
+	return page, nil
+}
+
+// precedes reports whether the entry of a higher partition is read before that of a lower one.
+// Both directions break ties in a way that gives the same order.
+func (q *Query) precedes(higher, lower *Entry) bool {
+	if q.Backward {
+		return higher.Timestamp >= lower.Timestamp
+	}
+	return higher.Timestamp < lower.Timestamp
+}
+
+// budget is what a page has used so far.
+type budget struct {
+	bytes, fetches int
+	// advanced is set once a cursor has got past an offset. Until then the page continues
+	// whatever it costs, or its successor would be the same page.
+	advanced bool
+}
+
+func (b *budget) exhausted() bool {
+	return b.advanced && (b.bytes >= pageBytes || b.fetches >= pageFetches)
+}

@@ -1,0 +1,182 @@
+package browse
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/iggykafka/gateway/core/record"
+)
+
+// Kind is what an entry stands for.
+type Kind string
+
+// The kinds of entries.
+const (
+	Record       Kind = "record"
+	CommitMarker Kind = "commit marker"
+	AbortMarker  Kind = "abort marker"
+	// Control is a control batch that is not a transaction marker.
+	Control Kind = "control record"
+	// Unreadable stands for offsets whose records are corrupt or too large to decompress.
+	Unreadable Kind = "unreadable"
+)
+
+// Outcome is the state of a record's transaction. It is empty for other records.
+type Outcome string
+
+// The outcomes.
+const (
+	Committed Outcome = "committed"
+	Aborted   Outcome = "aborted"
+	// Pending records are at or above the last stable offset.
+	Pending Outcome = "pending"
+)
+
+// NoTimestamp is the timestamp of an entry that has none.
+const NoTimestamp = -1
+
+// Entry is a record, or something else that occupies offsets. It holds no fetched memory.
+type Entry struct {
+	Kind      Kind
+	Partition int32
+	// LastOffset is above Offset only if the entry is Unreadable.
+	Offset, LastOffset int64
+	Timestamp          int64 // ms since the epoch
+	LogAppendTime      bool
+	Codec              record.Codec
+	ProducerID         int64 // negative if there is none
+	Outcome            Outcome
+
+	Key, Value Field
+	// Headers are the first of the record's HeaderCount headers.
+	Headers     []Header
+	HeaderCount int
+
+	// Reason says why the entry is Unreadable.
+	Reason string
+}
+
+// Field is the start of a key, a value or a part of a header.
+type Field struct {
+	// Data is nil if the field is null.
+	Data []byte
+	// Size is the length of the whole field.
+	Size int
+}
+
+// Header is a record header.
+type Header struct{ Name, Value Field }
+
+func newField(data []byte, limit int) Field {
+	return Field{Data: bytes.Clone(data[:min(len(data), limit)]), Size: len(data)}
+}
+
+var (
+	errTooLarge = fmt.Errorf("decompressing the batch takes more than %d MiB", maxBatchBytes>>20)
+	errEnough   = errors.New("the remaining records are not needed")
+)
+
+// decode returns the entries of a batch in the offsets [from, to), in reading order, and no
+// more than fit on a page.
+func (c *cursor) decode(ctx context.Context, b record.Batch, from, to int64) ([]Entry, error) {
+	e := Entry{
+		Kind: Record, Partition: c.Index, Offset: from, LastOffset: to - 1, Timestamp: b.MaxTimestamp,
+		LogAppendTime: b.LogAppendTime(), Codec: b.Codec(), ProducerID: b.ProducerID,
+	}
+	switch {
+	case b.Count == 0 || from >= to:
+		return nil, nil
+	case b.Control():
+		e.Kind = controlKind(b)
+	default:
+		e.Outcome = c.outcome(b)
+	}
+	entries, err := c.records(ctx, b, e)
+	if isUnreadable(err) {
+		e.Kind, e.Reason = Unreadable, err.Error()
+		return []Entry{e}, nil
+	}
+	if c.query.Backward {
+		slices.Reverse(entries)
+	}
+	return entries, err
+}
+
+func controlKind(b record.Batch) Kind {
+	switch marker, ok := b.Marker(); {
+	case !ok:
+		return Control
+	case marker.Commit:
+		return CommitMarker
+	}
+	return AbortMarker
+}
+
+func (c *cursor) outcome(b record.Batch) Outcome {
+	if !b.Transactional() {
+		return ""
+	}
+	if _, aborted := c.AbortFinder()(b.ProducerID, max(b.BaseOffset, c.Start)); aborted {
+		return Aborted
+	}
+	if b.LastOffset() >= c.LastStable {
+		return Pending
+	}
+	return Committed
+}
+
+// records returns the records in the offsets that span covers, in log order. They inherit the
+// fields of span that describe the batch.
+func (c *cursor) records(ctx context.Context, b record.Batch, span Entry) (entries []Entry, err error) {
+	if b.DecoderMemory() > maxBatchBytes {
+		return nil, errTooLarge
+	}
+	// Reading backward needs only the last records of the span, so the others are not copied.
+	var unneeded int64
+	if c.query.Backward {
+		unneeded = int64(b.Count) - int64(c.query.Entries) - (b.LastOffset() - span.LastOffset)
+	}
+	decompressed := 0
+	err = b.Read(ctx, maxRecordBytes, func(r *record.Record) error {
+		if b.Codec() != record.None {
+			if decompressed += record.RecordSize(r); decompressed > maxBatchBytes {
+				return errTooLarge
+			}
+		}
+		offset := b.BaseOffset + int64(r.OffsetDelta)
+		if unneeded--; unneeded >= 0 || offset < span.Offset {
+			return nil
+		}
+		if offset > span.LastOffset {
+			return errEnough
+		}
+		e := span
+		e.Offset, e.LastOffset = offset, offset
+		if !e.LogAppendTime {
+			e.Timestamp = b.BaseTimestamp + r.TimestampDelta
+		}
+		e.copyFields(r, c.query.Limits)
+		if entries = append(entries, e); len(entries) > c.query.Entries {
+			entries = entries[1:]
+		}
+		if offset == span.LastOffset || !c.query.Backward && len(entries) == c.query.Entries {
+			return errEnough
+		}
+		return nil
+	})
+	c.spent.bytes += decompressed
+	if errors.Is(err, errEnough) {
+		err = nil
+	}
+	return entries, err
+}
+
+func (e *Entry) copyFields(r *record.Record, limits Limits) {
+	e.Key, e.Value, e.HeaderCount = newField(r.Key, limits.Key), newField(r.Value, limits.Value), r.Headers.Len()
+	for h := r.Headers; len(e.Headers) < limits.Headers && h.Next(); {
+		e.Headers = append(e.Headers, Header{newField(h.Name, limits.Header), newField(h.Value, limits.Header)})
+	}
+}
