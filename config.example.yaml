@@ -467,6 +467,13 @@ admin:
   # command-line flags.
   pprof: false
 
+  # Controls whether the console shows record contents, ACLs, users and quotas:
+  # true, false or auto (default auto: only if admin.listen is a loopback
+  # address and the gateway has neither authentication nor an authorizer). The
+  # admin listener does not check ACLs, so with true, anyone who can reach it
+  # can read every topic.
+  sensitive_pages: auto
+
 metrics:
   # The maximum number of consumer lag series (default 10000; 0: lag is not
   # reported). A group has one series for each partition with a committed

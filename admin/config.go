@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"errors"
 	"fmt"
 	"net"
 	"strconv"
@@ -17,14 +18,35 @@ type Config struct {
 	// false). Profiling costs CPU time, and profiles reveal file names and
 	// command-line flags.
 	Pprof bool `koanf:"pprof"`
+	// SensitivePages controls whether the console shows record contents, ACLs, users and
+	// quotas: true, false or auto (default auto: only if admin.listen is a loopback
+	// address and the gateway has neither authentication nor an authorizer). The admin
+	// listener does not check ACLs, so with true, anyone who can reach it can read every
+	// topic.
+	SensitivePages string `koanf:"sensitive_pages"`
 }
 
+// The values of Config.SensitivePages. An empty value means SensitiveAuto.
+const (
+	SensitiveAuto = "auto"
+	SensitiveOn   = "true"
+	SensitiveOff  = "false"
+)
+
 // DefaultConfig returns the defaults.
-func DefaultConfig() Config { return Config{Listen: "127.0.0.1:9644"} }
+func DefaultConfig() Config { return Config{Listen: "127.0.0.1:9644", SensitivePages: SensitiveAuto} }
 
 // Validate returns what is wrong with the configuration, with the name of the
 // key; nil when nothing is.
 func (c Config) Validate() error {
+	switch c.SensitivePages {
+	case "", SensitiveAuto, SensitiveOn, SensitiveOff:
+		return c.validateListen()
+	}
+	return errors.Join(c.validateListen(), fmt.Errorf("admin.sensitive_pages: %q is not valid; use auto, true or false", c.SensitivePages))
+}
+
+func (c Config) validateListen() error {
 	if c.Listen == "" {
 		return nil
 	}

@@ -40,7 +40,7 @@ func TestOpenTransactionIsShown(t *testing.T) {
 	require.Regexp(t, `\nkafka_gateway_transaction_oldest_age_seconds [0-9.]*[1-9]`, metrics)
 	require.Contains(t, page, "1 open transaction, 1 transactional ID")
 	require.Contains(t, page, "&lt;payments&gt;</bdi></th><td>Ongoing</td>")
-	require.Regexp(t, `orders</bdi></a></th>(<td class="number">0</td>){2}(<td class="number">2</td>){2}</tr>`, page)
+	require.Regexp(t, `orders</bdi></a></th><td class="number">0</td><td class="number lag">2</td><td class="number">0</td><td class="number">2</td></tr>`, page)
 
 	require.NoError(t, producer.EndTransaction(t.Context(), kgo.TryCommit))
 	metrics, page = body(t, url+"/metrics"), body(t, url+"/console/transactions")

@@ -13,6 +13,7 @@ import (
 	"go.uber.org/zap"
 	"go.uber.org/zap/zapcore"
 
+	"github.com/iggykafka/gateway/admin"
 	"github.com/iggykafka/gateway/app/cli"
 	"github.com/iggykafka/gateway/app/doctor"
 	"github.com/iggykafka/gateway/app/internal/terminal"
@@ -96,6 +97,7 @@ func (l loaded) setup(bootstrap []string) doctor.Setup {
 		Memory:         l.Server.MemoryBudget + l.Groups.MemoryBudget,
 		Forgets:        l.Groups.Coordinator == "memory",
 		Admin:          l.Admin.Listen,
+		SensitivePages: l.Admin.SensitivePages == admin.SensitiveOn,
 		Files:          l.files(),
 	}
 	if l.Storage.Backend == string(chosen.Iggy) {

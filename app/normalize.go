@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/iggykafka/gateway/admin"
 	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/core/backend/chosen"
 	"github.com/iggykafka/gateway/internal/config"
@@ -14,6 +15,7 @@ import (
 var ownChoices = map[string][]string{
 	"storage.backend":               chosen.Choices(),
 	"groups.retain_client_identity": {string(coordinator.Auto), string(coordinator.On), string(coordinator.Off)},
+	"admin.sensitive_pages":         {admin.SensitiveAuto, admin.SensitiveOn, admin.SensitiveOff},
 	"log.level":                     {"debug", "info", "warn", "error"},
 	"log.format":                    {"console", "json"},
 }

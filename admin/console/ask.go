@@ -6,8 +6,6 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/google/uuid"
-
 	"github.com/iggykafka/gateway/core/backend"
 )
 
@@ -16,6 +14,9 @@ const (
 	asksAtOnce = 8
 	// maxBounds is how many partitions one page asks for their ends.
 	maxBounds = 2000
+	// maxSortedBounds replaces maxBounds in a table that is sorted by lag, which has to know
+	// the lag of the rows on all its pages.
+	maxSortedBounds = 100_000
 	// maxLookups is how many committed offsets one page looks up to find who
 	// committed on a topic.
 	maxLookups = 5_000
@@ -46,22 +47,28 @@ func each(ctx context.Context, n int, ask func(ctx context.Context, i int) error
 }
 
 // ends finds the bounds of logs for one page, each once, and no more than
-// maxBounds.
+// limit.
 type ends struct {
 	store Store
+	limit int
 	known map[backend.Partition]*backend.Bounds // nil: it is not there
 }
 
-func newEnds(s Store) *ends {
-	return &ends{store: s, known: map[backend.Partition]*backend.Bounds{}}
+// newEnds returns ends for a page. sorted says that the page's order depends on them.
+func newEnds(s Store, sorted bool) *ends {
+	e := &ends{store: s, limit: maxBounds, known: map[backend.Partition]*backend.Bounds{}}
+	if sorted {
+		e.limit = maxSortedBounds
+	}
+	return e
 }
 
 // learn asks for those of the partitions that are not known yet, as far as
-// maxBounds goes.
+// the limit goes.
 func (e *ends) learn(ctx context.Context, ps []backend.Partition) error {
 	var fresh []backend.Partition
 	for _, p := range ps {
-		if _, ok := e.known[p]; !ok && len(e.known) < maxBounds {
+		if _, ok := e.known[p]; !ok && len(e.known) < e.limit {
 			e.known[p] = nil
 			fresh = append(fresh, p)
 		}
@@ -97,21 +104,4 @@ func (e *ends) lag(p backend.Partition, offset int64) (int64, bool) {
 func (e *ends) asked(p backend.Partition) bool {
 	_, ok := e.known[p]
 	return ok
-}
-
-// sizes returns the bytes of topics; −1 for one that is not there any more.
-func sizes(ctx context.Context, s Store, ids []uuid.UUID) ([]int64, error) {
-	out := make([]int64, len(ids))
-	err := each(ctx, len(ids), func(ctx context.Context, i int) error {
-		parts, err := s.Sizes(ctx, ids[i])
-		if gone(err) {
-			out[i] = -1
-			return nil
-		}
-		for _, n := range parts {
-			out[i] += n
-		}
-		return err
-	})
-	return out, err
 }

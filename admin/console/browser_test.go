@@ -133,8 +133,10 @@ func (b *browser) prefer(t *testing.T, scheme string) {
 	require.NoError(t, err)
 }
 
-func serveDemo(t *testing.T) string {
-	pages, err := console.New(demoSources(t))
+func serveDemo(t *testing.T) string { return serve(t, demoSources(t)) }
+
+func serve(t *testing.T, s console.Sources) string {
+	pages, err := console.New(s)
 	require.NoError(t, err)
 	server := httptest.NewServer(pages)
 	t.Cleanup(server.Close)
@@ -238,17 +240,98 @@ func TestTheColoursAreRemembered(t *testing.T) {
 // Names that are markup stay names.
 func TestHostileNamesInABrowser(t *testing.T) {
 	t.Parallel()
-	pages, err := console.New(hostileSources(t))
-	require.NoError(t, err)
-	server := httptest.NewServer(pages)
-	t.Cleanup(server.Close)
-	b := openBrowser(t)
+	b, url := openBrowser(t), serve(t, hostileSources(t))
 	for _, path := range append([]string{"/console/groups"}, hostileLinks()...) {
-		b.open(t, server.URL+path, 400)
+		b.open(t, url+path, 400)
 		require.False(t, eval[bool](t, b, `"owned" in window`), path)
 		require.Equal(t, 2, eval[int](t, b, `document.scripts.length`), path)
 		require.LessOrEqual(t, eval[int64](t, b, `document.documentElement.scrollWidth`), int64(400), path)
 		b.quiet(t, path)
+	}
+}
+
+// follow clicks an element, and waits for the next page.
+func (b *browser) follow(t *testing.T, selector string) {
+	t.Helper()
+	eval[bool](t, b, `window.previous = true`)
+	b.do(t, chromedp.Click(chromedp.CSS(selector)))
+	require.Eventually(t, func() bool {
+		loaded, _ := chromedp.Run(b.ctx, chromedp.Evaluate[bool](`!window.previous && document.readyState === "complete"`)) // fails while navigating
+		return loaded
+	}, time.Minute, 20*time.Millisecond)
+}
+
+func (b *browser) text(t *testing.T, selector string) string {
+	t.Helper()
+	return eval[string](t, b, fmt.Sprintf(`document.querySelector(%q).textContent`, selector))
+}
+
+func TestBrowsingMessages(t *testing.T) {
+	t.Parallel()
+	b, url := openBrowser(t), serveDemo(t)
+	b.open(t, url+"/console/topic?name=orders", 400)
+	b.follow(t, `tbody a[href$="partition=0"]`)
+	require.Equal(t, "Offset 184301", b.text(t, ".record a"))
+	b.follow(t, `a[rel="next"]`)
+	require.Equal(t, "Offset 184276", b.text(t, ".record a"))
+
+	b.do(t, chromedp.Focus(chromedp.ID("time")), chromedp.KeyEvent("2026"), chromedp.Focus(chromedp.ID("offset")), chromedp.KeyEvent("1,000"))
+	b.follow(t, "form button")
+	require.Equal(t, "Offset 1000", b.text(t, ".record a"), "typing an offset clears the time")
+	b.follow(t, `.segments a[href*="format=hex"]`)
+	require.Contains(t, b.text(t, ".record"), "00000000  7b 22")
+	require.LessOrEqual(t, eval[int64](t, b, `document.documentElement.scrollWidth`), int64(400))
+	b.follow(t, ".record a")
+	require.Equal(t, "Partition 0, offset 1000", b.text(t, "h1"))
+	b.quiet(t, "messages")
+}
+
+func TestSortingInABrowser(t *testing.T) {
+	t.Parallel()
+	b, url := openBrowser(t), serveDemo(t)
+	b.open(t, url+"/console/groups", 400)
+	b.follow(t, `a.sort[href*="lag"]`)
+	require.Equal(t, "Lag", b.text(t, `[aria-sort="descending"]`))
+	require.Equal(t, "nightly-export", b.text(t, "tbody th"))
+	b.follow(t, "form button")
+	require.Equal(t, "nightly-export", b.text(t, "tbody th"), "filtering keeps the order")
+	b.follow(t, `a.sort[href*="lag"]`)
+	require.Equal(t, "fraud-model", b.text(t, "tbody th"))
+}
+
+func TestLagIsVisibleOnANarrowScreen(t *testing.T) {
+	t.Parallel()
+	b := openBrowser(t)
+	s, store := demoSources(t), demoData(t)
+	store.add(t, strings.Repeat("long-topic.", 20), 200, 9_000_000_000, nil)
+	for _, group := range []string{"fraud-model", strings.Repeat("long-group.", 20)} {
+		store.commit(group, strings.Repeat("long-topic.", 20), "", func(int64) int64 { return 45_000_000 }, demoNow)
+	}
+	s.Store = store
+	url := serve(t, s)
+	for _, path := range []string{"/console/groups", "/console/group?name=billing", "/console/group?name=fraud-model"} {
+		b.open(t, url+path, 400)
+		require.Positive(t, eval[int](t, b, `document.querySelectorAll("td.lag").length`), path)
+		require.Empty(t, eval[string](t, b, `[...document.querySelectorAll("td.lag")].filter(e => !e.checkVisibility() ||
+			e.getBoundingClientRect().right > e.closest(".scroll").getBoundingClientRect().right).map(e => e.textContent).join()`), path)
+	}
+}
+
+// Records that are markup stay text, in every format.
+func TestMarkupInRecords(t *testing.T) {
+	t.Parallel()
+	b, url := openBrowser(t), serveDemo(t)
+	for _, format := range []string{"auto", "text", "json", "hex"} {
+		for _, page := range []string{"messages", "message"} {
+			b.open(t, url+"/console/"+page+"?name=orders.dead-letter&offset=0&format="+format, 400)
+			require.False(t, eval[bool](t, b, `"owned" in window`), format)
+			require.Zero(t, eval[int](t, b, `document.querySelectorAll(".data :not(span.escape)").length`), format)
+			require.LessOrEqual(t, eval[int64](t, b, `document.documentElement.scrollWidth`), int64(400), format)
+			if format != "hex" {
+				require.Equal(t, script, b.text(t, ".data"), format)
+			}
+			b.quiet(t, format)
+		}
 	}
 }
 
@@ -281,7 +364,7 @@ func takePictures(t *testing.T) {
 		for width, name := range map[int64]string{1280: "1280", 400: "400"} {
 			b.prefer(t, "light")
 			b.open(t, url+p.path, width)
-			height := min(max(eval[int64](t, b, `document.body.scrollHeight`), 500), 1400)
+			height := min(max(eval[int64](t, b, `document.body.scrollHeight`), 500), 1000)
 			b.do(t, chromedp.EmulateViewport(width, height))
 			picture, err := chromedp.Run(b.ctx, chromedp.CaptureScreenshot())
 			require.NoError(t, err)

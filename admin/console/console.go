@@ -1,6 +1,6 @@
-// Package console is the pages of the admin listener: topics, groups with their
-// members and lag, the requests of the last minutes, listeners and what was
-// refused, and the API keys, to look at in a browser. Nothing can be changed here.
+// Package console is the read-only web interface of the admin listener. It shows topics and
+// their records, groups with their members and lag, request rates, security settings and the
+// supported APIs. The pages that show what ACLs protect can be off; see [Sensitive].
 //
 // Pages are rendered by the server and work without script; a little script
 // renews the live page and remembers the colour scheme. Everything comes from the
@@ -11,8 +11,9 @@
 // Names, client ids, metadata and assignments are written by clients, and are
 // taken for hostile: html/template escapes them, and characters that cannot be
 // seen are shown by their code. A page asks for at most pageTimeout, lists at most
-// pageSize rows, and looks at no more than maxBounds partitions and maxLookups
-// committed offsets; where that leaves something out, the page says so.
+// pageSize rows, and looks at no more than maxBounds partitions (maxSortedBounds to
+// sort by them) and maxLookups committed offsets; where that leaves something out, the
+// page says so.
 package console
 
 import (
@@ -23,7 +24,9 @@ import (
 	"time"
 
 	"github.com/google/uuid"
+	"go.uber.org/zap"
 
+	"github.com/iggykafka/gateway/admin/internal/browse"
 	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/handler"
@@ -78,6 +81,10 @@ type Sources struct {
 	Security Security
 	// Transactions is optional.
 	Transactions Transactions
+	// Sensitive is optional.
+	Sensitive Sensitive
+	// Log is optional.
+	Log *zap.Logger
 	// Version is the gateway's.
 	Version string
 	// Now is the clock; nil is the system's.
@@ -89,7 +96,6 @@ type Console struct {
 	Sources
 	views *views
 	mux   *http.ServeMux
-	slots chan struct{}
 }
 
 // New returns the pages. They are served under [Root].
@@ -101,16 +107,22 @@ func New(s Sources) (*Console, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := &Console{Sources: s, views: v, mux: http.NewServeMux(), slots: make(chan struct{}, pagesAtOnce)}
-	c.mux.Handle("GET "+Root+"{$}", c.page("overview", c.bounded(c.overview)))
-	c.mux.Handle("GET "+Root+"topics", c.page("topics", c.bounded(c.topics)))
-	c.mux.Handle("GET "+Root+"topic", c.page("topic", c.bounded(c.topic)))
-	c.mux.Handle("GET "+Root+"groups", c.page("groups", c.bounded(c.groups)))
-	c.mux.Handle("GET "+Root+"group", c.page("group", c.bounded(c.group)))
-	c.mux.Handle("GET "+Root+"transactions", c.page("transactions", c.bounded(c.transactions)))
+	c := &Console{Sources: s, views: v, mux: http.NewServeMux()}
+	slots, readers := make(semaphore, pagesAtOnce), make(semaphore, readersAtOnce)
+	c.mux.Handle("GET "+Root+"{$}", c.page("overview", slots.bounded(c.overview)))
+	c.mux.Handle("GET "+Root+"topics", c.page("topics", slots.bounded(c.topics)))
+	c.mux.Handle("GET "+Root+"topic", c.page("topic", slots.bounded(c.topic)))
+	c.mux.Handle("GET "+Root+"messages", c.page("messages", c.sensitive("Record contents", readers.bounded(c.messages))))
+	c.mux.Handle("GET "+Root+"message", c.page("message", c.sensitive("Record contents", readers.bounded(c.message))))
+	c.mux.Handle("GET "+Root+"groups", c.page("groups", slots.bounded(c.groups)))
+	c.mux.Handle("GET "+Root+"group", c.page("group", slots.bounded(c.group)))
+	c.mux.Handle("GET "+Root+"transactions", c.page("transactions", slots.bounded(c.transactions)))
 	c.mux.Handle("GET "+Root+"live", c.page("live", c.live))
 	c.mux.Handle("GET "+Root+"live/part", c.page("live-part", c.live))
-	c.mux.Handle("GET "+Root+"security", c.page("security", c.bounded(c.security)))
+	c.mux.Handle("GET "+Root+"security", c.page("security", slots.bounded(c.security)))
+	c.mux.Handle("GET "+Root+"acls", c.page("acls", c.sensitive("ACLs", slots.bounded(c.acls))))
+	c.mux.Handle("GET "+Root+"users", c.page("users", c.sensitive("Users", slots.bounded(c.users))))
+	c.mux.Handle("GET "+Root+"quotas", c.page("quotas", c.sensitive("Quotas", slots.bounded(c.quotas))))
 	c.mux.Handle("GET "+Root+"apis", c.page("apis", c.apis))
 	c.mux.Handle("GET "+Root+"assets/{name}", http.HandlerFunc(asset))
 	c.mux.Handle("GET "+Root, c.page("", func(context.Context, *http.Request) (any, error) {
@@ -148,7 +160,12 @@ func (c *Console) page(view string, build builder) http.Handler {
 		defer cancel()
 		shown, status := view, http.StatusOK
 		data, err := build(ctx, r)
-		if err != nil {
+		if withStatus, ok := data.(interface{ status() int }); ok {
+			status = withStatus.status()
+		}
+		if off, ok := errors.AsType[*pageOff](err); ok {
+			shown, status, data = "off", http.StatusForbidden, offPage{off, view, r.URL.Query().Get("name")}
+		} else if err != nil {
 			var f failure
 			shown = "failure"
 			if f, status = explain(err); status == 0 {
@@ -158,7 +175,7 @@ func (c *Console) page(view string, build builder) http.Handler {
 			data = f
 		}
 		var body bytes.Buffer
-		if err := c.views.render(&body, shown, data); err != nil {
+		if err := c.views.render(&body, shown, view, data); err != nil {
 			http.Error(w, "cannot render page: "+err.Error(), http.StatusInternalServerError)
 			return
 		}
@@ -169,12 +186,14 @@ func (c *Console) page(view string, build builder) http.Handler {
 	})
 }
 
-// bounded builds pages that ask the store, pagesAtOnce at a time.
-func (c *Console) bounded(build builder) builder {
+// semaphore limits how many pages are built at once.
+type semaphore chan struct{}
+
+func (s semaphore) bounded(build builder) builder {
 	return func(ctx context.Context, r *http.Request) (any, error) {
 		select {
-		case c.slots <- struct{}{}:
-			defer func() { <-c.slots }()
+		case s <- struct{}{}:
+			defer func() { <-s }()
 			return build(ctx, r)
 		case <-ctx.Done():
 			return nil, ctx.Err()
@@ -199,6 +218,10 @@ func explain(err error) (failure, int) {
 		return failure{Title: "Not found", Text: m.text}, http.StatusNotFound
 	case errors.Is(err, backend.ErrUnknownTopic), errors.Is(err, backend.ErrUnknownPartition):
 		return failure{Title: "Not found", Text: "The topic does not exist. It may have just been deleted."}, http.StatusNotFound
+	case errors.Is(err, browse.ErrRefused):
+		return failure{Title: "Refused", Text: "The gateway does not return these records to an anonymous consumer.", Detail: err.Error()}, http.StatusForbidden
+	case errors.As(err, new(*browse.HandlerError)):
+		return failure{Title: "Fetch failed", Text: "The Fetch handler or one of its plugins failed. See the gateway's log for the reason."}, http.StatusInternalServerError
 	case errors.Is(err, context.Canceled):
 		return failure{}, 0
 	case errors.Is(err, context.DeadlineExceeded):

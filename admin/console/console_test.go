@@ -22,10 +22,15 @@ var demoPages = []struct{ name, path, heading string }{
 	{"overview", "/console/", "Overview"},
 	{"topics", "/console/topics", "Topics"},
 	{"topic", "/console/topic?name=orders", "orders"},
+	{"messages", "/console/messages?name=orders", "orders"},
+	{"message", "/console/message?name=orders&partition=0&offset=184300", "Partition 0, offset 184300"},
 	{"groups", "/console/groups", "Groups"},
 	{"group", "/console/group?name=billing", "billing"},
 	{"live", "/console/live", "Requests"},
 	{"security", "/console/security", "Security"},
+	{"acls", "/console/acls", "Security"},
+	{"users", "/console/users", "Security"},
+	{"quotas", "/console/quotas", "Security"},
 	{"apis", "/console/apis", "APIs"},
 }
 

@@ -1,7 +1,6 @@
 package console
 
 import (
-	"cmp"
 	"context"
 	"math"
 	"net/http"
@@ -28,10 +27,8 @@ func (c *Console) consumerGroup(ctx context.Context, r *http.Request, p *groupPa
 	d := found[0]
 	p.State, p.Type, p.ProtocolType, p.Protocol, p.Members = d.State, coordinator.TypeConsumer, consumerType, d.Assignor, len(d.Members)
 	p.Epoch, p.AssignmentEpoch = d.Epoch, d.AssignmentEpoch
-	p.MemberPager = paged(r, "members", "members", len(d.Members), longPageSize)
-	members := slices.Clone(d.Members)
-	slices.SortStableFunc(members, func(a, b coordinator.ConsumerMember) int { return cmp.Compare(a.ClientID, b.ClientID) })
-	for _, m := range members[p.MemberPager.From:p.MemberPager.To] {
+	identify := func(m coordinator.ConsumerMember) identity { return identity{m.ClientID, m.ClientHost, m.MemberID} }
+	for _, m := range pageOfMembers(r, p, d.Members, identify) {
 		row := memberRow{
 			ID: m.MemberID, Client: m.ClientID, Host: m.ClientHost, Instance: m.InstanceID, Epoch: m.Epoch, Classic: m.Classic,
 			Topics: firstTopics(m.Topics), Pattern: m.Pattern, Assigned: summarize(m.Assignment),
@@ -50,10 +47,10 @@ func samePartitions(a, b coordinator.TopicPartitions) bool {
 
 // countConsumers adds the member counts of the listed consumer groups, without
 // copying their descriptions.
-func (c *Console) countConsumers(ctx context.Context, listed []coordinator.Listing, counts map[string]int) error {
+func (c *Console) countConsumers(ctx context.Context, listed []groupRow, counts map[string]int) error {
 	var ids []string
 	for _, l := range listed {
-		if l.Type == coordinator.TypeConsumer {
+		if l.Listing.Type == coordinator.TypeConsumer {
 			ids = append(ids, l.Group)
 		}
 	}

@@ -31,7 +31,7 @@ func TestConsumerGroupPages(t *testing.T) {
 		require.Zero(t, resp.ErrorCode)
 	}
 
-	require.Regexp(t, `Reconciling</span></td><td>consumer</td><td class="number">2<`, page(t, url+"/console/groups?state=Reconciling"))
+	require.Regexp(t, `Reconciling</span></td>.*<td class="number">2</td><td class="one">consumer<`, page(t, url+"/console/groups?state=Reconciling"))
 	group := page(t, url+"/console/group?name=readers")
 	for _, want := range []string{
 		"<dt>Type</dt><dd>consumer</dd>", "<dt>Group epoch</dt><dd>3</dd>", "uniform", "orders|&lt;b&gt;",

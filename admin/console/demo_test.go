@@ -311,8 +311,10 @@ func demoSources(t testing.TB) console.Sources {
 		{Name: "default", Protocol: "PLAINTEXT", Host: "127.0.0.1", Port: 9092},
 		{Name: "external", Protocol: "SASL_SSL", Host: "kafka.example.com", Port: 9093, Mechanisms: []string{"OAUTHBEARER", "SCRAM-SHA-512"}},
 	})
+	store := demoData(t)
 	return console.Sources{
-		Store: demoData(t), Groups: demoGroups(), Catalog: catalogOf(t), Node: node, APIs: demoAPIs(), Mix: demoMix(), Security: demoSecurity(), Version: "v0.3.0",
+		Sensitive: demoSensitive(store),
+		Store:     store, Groups: demoGroups(), Catalog: catalogOf(t), Node: node, APIs: demoAPIs(), Mix: demoMix(), Security: demoSecurity(), Version: "v0.3.0",
 		Now: func() time.Time { return demoNow },
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"html/template"
 	"net/url"
+	"strings"
 	"time"
 
 	"github.com/dustin/go-humanize"
@@ -24,6 +25,8 @@ func functions(now func() time.Time) template.FuncMap {
 		"took":       tookText,
 		"visible":    visible,
 		"link":       link,
+		"tabs":       tabs,
+		"words":      func(s fmt.Stringer) string { return strings.ReplaceAll(strings.ToLower(s.String()), "_", " ") },
 		"iso":        func(t time.Time) string { return t.UTC().Format(time.RFC3339) },
 		"utc":        func(t time.Time) string { return t.UTC().Format("2006-01-02 15:04:05 UTC") },
 		"relative":   func(t time.Time) string { return humanize.RelTime(t, now(), "ago", "from now") },
@@ -125,4 +128,18 @@ func link(page, name string) string {
 		return ""
 	}
 	return Root + page + "?name=" + query
+}
+
+// tabs returns the links between the pages of a topic, or between the security pages.
+func tabs(view, topic string) []choice {
+	if view == "topic" || view == "messages" || view == "message" {
+		return []choice{{"Details", link("topic", topic), view == "topic"}, {"Messages", link("messages", topic), view != "topic"}}
+	}
+	var all []choice
+	for _, label := range []string{"Security", "ACLs", "Users", "Quotas"} {
+		page := strings.ToLower(label)
+		all = append(all, choice{label, Root + page, view == page})
+	}
+	all[0].Label = "Summary"
+	return all
 }

@@ -21,9 +21,11 @@ type groupPage struct {
 	Epoch, AssignmentEpoch int32 // of a consumer group; otherwise 0
 	Members                int
 	MemberRows             []memberRow
+	MemberSort             sorting
 	MemberPager            pager
 	Lag                    lag
 	Offsets                []offsetRow
+	OffsetSort             sorting
 	OffsetPager            pager
 	History                []coordinator.Rebalance // newest first
 }
@@ -43,7 +45,7 @@ type memberRow struct {
 
 type offsetRow struct {
 	Topic     string // "" when it is gone
-	Partition int32
+	Partition backend.Partition
 	Offset    int64
 	End       int64
 	Lag       int64
@@ -78,8 +80,7 @@ func (c *Console) group(ctx context.Context, r *http.Request) (any, error) {
 	} else if len(found) > 0 {
 		d := found[0]
 		p.State, p.ProtocolType, p.Protocol, p.Members = d.State, d.ProtocolType, d.Protocol, len(d.Members)
-		p.MemberPager = paged(r, "members", "members", len(d.Members), longPageSize)
-		p.MemberRows = memberRows(d, p.MemberPager)
+		p.MemberRows = memberRows(r, &p, d)
 	}
 	switch {
 	case p.State != coordinator.Dead:
@@ -98,13 +99,27 @@ func (c *Console) group(ctx context.Context, r *http.Request) (any, error) {
 // and the structures around them.
 func heldBytes(l coordinator.Lengths) int64 { return int64(l.Members) * 256 }
 
-func memberRows(d coordinator.Description, p pager) []memberRow {
-	members := slices.Clone(d.Members)
-	slices.SortFunc(members, func(a, b coordinator.MemberDescription) int {
-		return cmp.Or(cmp.Compare(a.ClientID, b.ClientID), cmp.Compare(a.MemberID, b.MemberID))
-	})
+// identity is what members are sorted by.
+type identity struct{ client, host, id string }
+
+// pageOfMembers sorts the members of either group protocol, and returns those of the page.
+func pageOfMembers[Member any](r *http.Request, p *groupPage, members []Member, identify func(Member) identity) []Member {
+	order := columns[Member]{
+		"client": by(func(m Member) string { return identify(m).client }),
+		"host":   by(func(m Member) string { return identify(m).host }),
+		"id":     by(func(m Member) string { return identify(m).id }),
+	}
+	members = slices.SortedFunc(slices.Values(members), order["id"])
+	p.MemberSort = order.requested(r, sortable{page: "members", section: "members", initial: "client"})
+	order.sort(members, p.MemberSort)
+	p.MemberPager = paged(r, "members", "members", len(members), longPageSize)
+	return members[p.MemberPager.From:p.MemberPager.To]
+}
+
+func memberRows(r *http.Request, p *groupPage, d coordinator.Description) []memberRow {
+	identify := func(m coordinator.MemberDescription) identity { return identity{m.ClientID, m.ClientHost, m.MemberID} }
 	var rows []memberRow
-	for _, m := range members[p.From:p.To] {
+	for _, m := range pageOfMembers(r, p, d.Members, identify) {
 		rows = append(rows, memberRow{
 			ID: m.MemberID, Client: m.ClientID, Host: m.ClientHost, Instance: m.InstanceID,
 			Topics: subscribed(d.ProtocolType, m.Metadata), Assigned: decode(d.ProtocolType, m.Assignment),
@@ -113,10 +128,13 @@ func memberRows(d coordinator.Description, p pager) []memberRow {
 	return rows
 }
 
-// place is a partition with the name of its topic.
-type place struct {
-	topic     string
-	partition backend.Partition
+var offsetColumns = columns[offsetRow]{
+	"topic":     by(func(o offsetRow) string { return o.Topic }),
+	"partition": by(func(o offsetRow) int32 { return o.Partition.Index }),
+	"lag":       by(func(o offsetRow) int64 { return o.Lag }),
+	"committed": by(func(o offsetRow) int64 { return o.Offset }),
+	"end":       by(func(o offsetRow) int64 { return o.End }),
+	"time":      func(a, b offsetRow) int { return a.At.Compare(b.At) },
 }
 
 // offsets adds what the group has committed.
@@ -129,38 +147,47 @@ func (c *Console) offsets(ctx context.Context, r *http.Request, p *groupPage, co
 	for _, t := range topics {
 		names[t.ID] = t.Name
 	}
-	places := make([]place, 0, len(commits))
-	for partition := range commits {
-		places = append(places, place{names[partition.Topic], partition})
+	rows := make([]offsetRow, 0, len(commits))
+	for partition, commit := range commits {
+		rows = append(rows, offsetRow{Topic: names[partition.Topic], Partition: partition, Offset: commit.Offset, Metadata: commit.Metadata, At: commit.CommitTime})
 	}
-	slices.SortFunc(places, func(a, b place) int {
-		return cmp.Or(cmp.Compare(a.topic, b.topic), cmp.Compare(a.partition.Index, b.partition.Index))
+	slices.SortFunc(rows, func(a, b offsetRow) int {
+		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition.Index, b.Partition.Index))
 	})
-	p.OffsetPager = paged(r, "partitions", "offsets", len(places), longPageSize)
-	e := newEnds(c.Store)
-	shown := places[p.OffsetPager.From:p.OffsetPager.To]
-	for _, ps := range [][]place{shown, places} { // those shown come first
-		asked := make([]backend.Partition, len(ps))
-		for i, at := range ps {
-			asked[i] = at.partition
-		}
-		if err := e.learn(ctx, asked); err != nil {
-			return err
-		}
+	p.OffsetSort = offsetColumns.requested(r, sortable{page: "offsets", section: "offsets", initial: "topic"})
+	p.OffsetPager = paged(r, "partitions", "offsets", len(rows), longPageSize)
+	byEnds := p.OffsetSort.Column == "lag" || p.OffsetSort.Column == "end"
+	e := newEnds(c.Store, byEnds)
+	load := func(rows []offsetRow) error { return loadEnds(ctx, e, rows) }
+	if p.Offsets, err = sortedPage(rows, offsetColumns, p.OffsetSort, p.OffsetPager, byEnds, load); err == nil {
+		err = load(rows) // for the total; the rows of the page came first, in case of the limit
+	}
+	if err != nil {
+		return err
 	}
 	p.Lag = sum(e, commits)
 	var largest int64 = 1
-	for _, at := range shown {
-		commit := commits[at.partition]
-		row := offsetRow{Topic: at.topic, Partition: at.partition.Index, Offset: commit.Offset, Metadata: commit.Metadata, At: commit.CommitTime}
-		if row.Lag, row.Known = e.lag(at.partition, commit.Offset); row.Known {
-			row.End = e.known[at.partition].End
-		}
+	for _, row := range p.Offsets {
 		largest = max(largest, row.Lag)
-		p.Offsets = append(p.Offsets, row)
 	}
 	for i := range p.Offsets {
 		p.Offsets[i].Share = float64(p.Offsets[i].Lag) / float64(largest)
 	}
 	return nil
+}
+
+// loadEnds fills in the end offset and the lag of each row.
+func loadEnds(ctx context.Context, e *ends, rows []offsetRow) error {
+	partitions := make([]backend.Partition, len(rows))
+	for i := range rows {
+		partitions[i] = rows[i].Partition
+	}
+	err := e.learn(ctx, partitions)
+	for i := range rows {
+		row := &rows[i]
+		if row.Lag, row.Known = e.lag(row.Partition, row.Offset); row.Known {
+			row.End = e.known[row.Partition].End
+		}
+	}
+	return err
 }

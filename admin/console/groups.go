@@ -19,6 +19,7 @@ type groupsPage struct {
 	States []coordinator.State
 	All    int
 	Groups []groupRow
+	Sort   sorting
 	Pager  pager
 }
 
@@ -39,6 +40,19 @@ type lag struct {
 	Left int
 }
 
+var groupColumns = columns[groupRow]{
+	"name":    by(func(g groupRow) string { return g.Group }),
+	"state":   by(func(g groupRow) string { return stateWords[g.State] }),
+	"type":    by(func(g groupRow) string { return g.Type }),
+	"members": by(func(g groupRow) int { return g.Members }),
+	"lag": by(func(g groupRow) int64 {
+		if g.Lag.Partitions == 0 {
+			return -1
+		}
+		return g.Lag.Sum
+	}),
+}
+
 func (c *Console) groups(ctx context.Context, r *http.Request) (any, error) {
 	all, err := c.allGroups(ctx)
 	if err != nil {
@@ -51,24 +65,34 @@ func (c *Console) groups(ctx context.Context, r *http.Request) (any, error) {
 	found := slices.DeleteFunc(all, func(l coordinator.Listing) bool {
 		return !contains(l.Group, p.Name) || p.State != "" && l.State != p.State
 	})
-	p.Pager = paged(r, "groups", "page", len(found), pageSize)
-	found = found[p.Pager.From:p.Pager.To]
-	members, err := c.members(ctx, found)
-	if err != nil {
-		return nil, err
+	rows := make([]groupRow, len(found))
+	for i, l := range found {
+		rows[i].Listing = l
+		if l.State != offsetsOnly {
+			rows[i].Type = l.GroupType()
+		}
 	}
-	lags, err := c.lags(ctx, found)
+	p.Sort = groupColumns.requested(r, sortable{page: "page", initial: "name"})
+	p.Pager = paged(r, "groups", "page", len(rows), pageSize)
+	byLag := p.Sort.Column == "lag"
+	p.Groups, err = sortedPage(rows, groupColumns, p.Sort, p.Pager, p.Sort.Column == "members" || byLag, func(rows []groupRow) error {
+		if byLag {
+			return c.loadLags(ctx, rows, byLag)
+		}
+		return c.loadMembers(ctx, rows)
+	})
+	switch {
+	case err == nil && byLag:
+		err = c.loadMembers(ctx, p.Groups)
+	case err == nil:
+		err = c.loadLags(ctx, p.Groups, byLag)
+	}
 	if err != nil {
 		return nil, err
 	}
 	var largest int64 = 1
-	for i, l := range found {
-		row := groupRow{Listing: l, Members: members[l.Group], Lag: lags[i]}
-		if l.State != offsetsOnly {
-			row.Type = l.GroupType()
-		}
+	for _, row := range p.Groups {
 		largest = max(largest, row.Lag.Sum)
-		p.Groups = append(p.Groups, row)
 	}
 	for i := range p.Groups {
 		p.Groups[i].Share = float64(p.Groups[i].Lag.Sum) / float64(largest)
@@ -100,19 +124,19 @@ func (c *Console) allGroups(ctx context.Context) ([]coordinator.Listing, error) 
 // errPriced ends a Describe after the prices, before anything is copied.
 var errPriced = errors.New("priced")
 
-// members counts the members of groups, by name. It asks for the price of their
+// loadMembers counts the members of groups. It asks for the price of their
 // descriptions, not for the descriptions.
-func (c *Console) members(ctx context.Context, groups []coordinator.Listing) (map[string]int, error) {
+func (c *Console) loadMembers(ctx context.Context, groups []groupRow) error {
 	var ids []string
 	for _, l := range groups {
 		if l.State != offsetsOnly {
 			ids = append(ids, l.Group)
 		}
 	}
-	counts := make(map[string]int, len(ids))
 	if ids == nil {
-		return counts, nil
+		return nil
 	}
+	counts := make(map[string]int, len(ids))
 	_, err := c.Groups.Describe(ctx, ids, coordinator.Bill{
 		Limit:   math.MaxInt64,
 		Price:   func(l coordinator.Lengths) int64 { counts[l.Group] = l.Members; return 1 },
@@ -122,27 +146,29 @@ func (c *Console) members(ctx context.Context, groups []coordinator.Listing) (ma
 		err = c.countConsumers(ctx, groups, counts)
 	}
 	if err != nil && !errors.Is(err, errPriced) {
-		return nil, err
+		return err
 	}
-	return counts, nil
+	for i := range groups {
+		groups[i].Members = counts[groups[i].Group]
+	}
+	return nil
 }
 
-// lags sums up the lag of each group, over maxBounds partitions in all. One group
-// after the other, so that the offsets of one are held at a time.
-func (c *Console) lags(ctx context.Context, groups []coordinator.Listing) ([]lag, error) {
-	e := newEnds(c.Store)
-	out := make([]lag, len(groups))
-	for i, g := range groups {
-		commits, err := c.Store.FetchOffsets(ctx, g.Group, nil)
+// loadLags sums up the lag of each group. It takes one group after the other, so that it holds
+// the offsets of one at a time.
+func (c *Console) loadLags(ctx context.Context, groups []groupRow, sorted bool) error {
+	e := newEnds(c.Store, sorted)
+	for i := range groups {
+		commits, err := c.Store.FetchOffsets(ctx, groups[i].Group, nil)
 		if err == nil {
 			err = e.learn(ctx, slices.Collect(maps.Keys(commits)))
 		}
 		if err != nil {
-			return nil, err
+			return err
 		}
-		out[i] = sum(e, commits)
+		groups[i].Lag = sum(e, commits)
 	}
-	return out, nil
+	return nil
 }
 
 func sum(e *ends, commits map[backend.Partition]backend.CommittedOffset) lag {

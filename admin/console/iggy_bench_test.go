@@ -90,7 +90,8 @@ func BenchmarkPagesOverIggy(b *testing.B) {
 			close(ended)
 		}
 		for _, path := range []string{"console/", "console/topics", "console/topic?name=topic-00000", "console/groups", "console/groups?page=20",
-			"console/groups?state=Empty&name=9", "console/group?name=group-00500", "console/group?name=wide", "console/groups?name=wide", "console/topics?page=7", "metrics", "readyz"} {
+			"console/groups?state=Empty&name=9", "console/group?name=group-00500", "console/group?name=wide", "console/groups?name=wide", "console/topics?page=7",
+			"console/topics?sort=-size", "console/groups?sort=-lag", "console/messages?name=topic-00500", "metrics", "readyz"} {
 			b.Run(fmt.Sprintf("load=%v/%s", load, path), func(b *testing.B) {
 				var longest time.Duration
 				before := sent.Load()

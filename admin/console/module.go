@@ -1,23 +1,30 @@
 package console
 
 import (
+	"cmp"
 	"context"
+	"maps"
 	"net/http"
 	"runtime/debug"
 
 	"github.com/prometheus/client_golang/prometheus"
+	"github.com/twmb/franz-go/pkg/kmsg"
 	"go.uber.org/fx"
+	"go.uber.org/zap"
 
 	"github.com/iggykafka/gateway/admin"
 	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/coordinator/transaction"
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/dispatch"
+	"github.com/iggykafka/gateway/core/security"
+	"github.com/iggykafka/gateway/core/server"
 	"github.com/iggykafka/gateway/core/settings"
 	"github.com/iggykafka/gateway/core/topicconfig"
 	"github.com/iggykafka/gateway/internal/offsetsview"
 	"github.com/iggykafka/gateway/security/authorizer"
 	"github.com/iggykafka/gateway/security/quotas"
+	"github.com/iggykafka/gateway/security/ssl"
 )
 
 // Module provides the pages, and sends whoever asks the listener for nothing in
@@ -36,7 +43,7 @@ var Module = fx.Module("console", fx.Provide(
 		lc.Append(running(m))
 		pages, err := New(Sources{
 			Store: offsetsview.Stored(b), Groups: g, Catalog: c, Node: n, APIs: t.Specs(), Mix: m, Security: s.security(), Version: version(),
-			Transactions: Transactions{Coordinator: opt.Transactions, Topics: b},
+			Transactions: Transactions{Coordinator: opt.Transactions, Topics: b}, Sensitive: s.sensitive(t), Log: opt.Log,
 		})
 		return admin.Out{Route: admin.Route{Pattern: "GET " + Root, Handler: pages}}, err
 	},
@@ -45,6 +52,7 @@ var Module = fx.Module("console", fx.Provide(
 type optional struct {
 	fx.In
 	Transactions transaction.Coordinator `optional:"true"`
+	Log          *zap.Logger             `optional:"true"`
 }
 
 // secured is what secures the gateway; all of it may be missing.
@@ -53,12 +61,48 @@ type secured struct {
 	Authorization authorizer.Config `optional:"true"`
 	Quotas        quotas.Config     `optional:"true"`
 	Metrics       *prometheus.Registry
+
+	Admin      admin.Config              `optional:"true"`
+	Listener   *admin.Listener           `optional:"true"`
+	Server     server.Config             `optional:"true"`
+	TLS        ssl.Config                `optional:"true"`
+	SSL        *ssl.Protocols            `optional:"true"`
+	Authorizer security.Authorizer       `optional:"true"`
+	ACLs       security.ACLs             `optional:"true"`
+	Users      security.ScramCredentials `optional:"true"`
+	QuotaList  security.QuotaList        `optional:"true"`
+}
+
+func (s secured) sensitive(t *dispatch.Table) Sensitive {
+	e := exposure{setting: s.Admin.SensitivePages, authorizer: s.Authorizer != nil, listeners: s.Server.All()}
+	if s.Listener != nil {
+		e.address = s.Listener.Addr
+	}
+	if s.SSL != nil {
+		e.clientAuth = cmp.Or(s.TLS.ClientAuth, "none")
+	}
+	defaults := security.QuotaValues{
+		security.ProducedBytes.String():    float64(s.Quotas.ProducerByteRate),
+		security.FetchedBytes.String():     float64(s.Quotas.ConsumerByteRate),
+		security.RequestTime.String():      s.Quotas.RequestPercentage,
+		security.PartitionChanges.String(): s.Quotas.ControllerMutationRate,
+		security.ConnectionRateQuota:       s.Quotas.ConnectionCreationRate,
+	}
+	maps.DeleteFunc(defaults, func(_ string, value float64) bool { return value == 0 })
+	return Sensitive{
+		Off: e.reasons, Fetch: t.Handler(kmsg.Fetch.Int16()), FetchPlugins: t.Chain(kmsg.Fetch.Int16()),
+		ACLs: s.ACLs, SuperUsers: s.Authorization.SuperUsers, AllowIfNoACL: s.Authorization.AllowIfNoACL,
+		Users: s.Users, Quotas: s.QuotaList, DefaultQuotas: defaults,
+	}
 }
 
 func (s secured) security() Security {
 	out := Security{Metrics: s.Metrics}
 	if s.Authorization.Authorizer != authorizer.None {
 		out.Authorizer = s.Authorization.Authorizer
+	}
+	if out.Authorizer == "" && s.Authorizer != nil { // a module provides it without a name
+		out.Authorizer = "custom"
 	}
 	if s.Quotas.Keeper != quotas.None {
 		out.Quotas = s.Quotas.Keeper

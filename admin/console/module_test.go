@@ -1,6 +1,7 @@
 package console_test
 
 import (
+	"encoding/base64"
 	"io"
 	"net/http"
 	"testing"
@@ -21,7 +22,7 @@ func TestInAGateway(t *testing.T) {
 		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
 	require.NoError(t, err)
 	t.Cleanup(client.Close)
-	_, err = kadm.NewClient(client).CreateTopic(t.Context(), 3, 1, nil, "orders")
+	created, err := kadm.NewClient(client).CreateTopic(t.Context(), 3, 1, nil, "orders")
 	require.NoError(t, err)
 	require.NoError(t, client.ProduceSync(t.Context(), &kgo.Record{Topic: "orders", Value: []byte("one")}, &kgo.Record{Topic: "orders", Value: []byte("two")}).FirstErr())
 	for read := 0; read < 2; {
@@ -35,6 +36,7 @@ func TestInAGateway(t *testing.T) {
 	require.Contains(t, page(t, url+"/"), "<h1>Overview</h1>")
 	require.Contains(t, page(t, url+"/console/topics"), "/console/topic?name=orders")
 	require.Contains(t, page(t, url+"/console/topic?name=orders"), "/console/group?name=readers")
+	require.Contains(t, page(t, url+"/console/topic?name=orders"), "<code>"+base64.RawURLEncoding.EncodeToString(created.ID[:])+"</code>")
 	require.Contains(t, page(t, url+"/console/groups"), "/console/group?name=readers")
 	group := page(t, url+"/console/group?name=readers")
 	require.Contains(t, group, `<span class="number">0–2</span>`, "the assignment")
@@ -44,14 +46,21 @@ func TestInAGateway(t *testing.T) {
 }
 
 func page(t *testing.T, url string) string {
-	request, err := http.NewRequestWithContext(t.Context(), http.MethodGet, url, nil)
+	status, body := request(t, url, "")
+	require.Equal(t, http.StatusOK, status, body)
+	return body
+}
+
+// request gets a URL. host replaces the Host header unless it is empty.
+func request(t *testing.T, url, host string) (status int, body string) {
+	req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, url, nil)
 	require.NoError(t, err)
+	req.Host = host
 	client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
-	answer, err := client.Do(request)
+	response, err := client.Do(req)
 	require.NoError(t, err)
-	defer func() { _ = answer.Body.Close() }()
-	body, err := io.ReadAll(answer.Body)
+	defer func() { _ = response.Body.Close() }()
+	text, err := io.ReadAll(response.Body)
 	require.NoError(t, err)
-	require.Equal(t, http.StatusOK, answer.StatusCode, string(body))
-	return string(body)
+	return response.StatusCode, string(text)
 }

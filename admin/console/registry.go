@@ -5,14 +5,45 @@ import (
 	"fmt"
 	"net/http"
 	"strings"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// live shows the requests of the last minutes.
-func (c *Console) live(context.Context, *http.Request) (any, error) { return c.Mix.recent(), nil }
+type livePage struct {
+	mix
+	Sort sorting
+}
 
-type apisPage struct{ APIs []apiRow }
+var rateColumns = columns[rate]{
+	"api":    by(func(r rate) string { return r.Name }),
+	"now":    by(func(r rate) float64 { return r.Now }),
+	"one":    by(func(r rate) float64 { return r.One }),
+	"five":   by(func(r rate) float64 { return r.Five }),
+	"mean":   by(func(r rate) time.Duration { return r.Mean }),
+	"errors": by(func(r rate) uint64 { return r.Errors }),
+	"total":  by(func(r rate) uint64 { return r.Total }),
+}
+
+// live shows the requests of the last minutes.
+func (c *Console) live(_ context.Context, r *http.Request) (any, error) {
+	p := livePage{c.Mix.recent(), rateColumns.requested(r, sortable{initial: "-five"})}
+	p.Sort.url.Path = Root + "live" // also in the part that the script reloads
+	rateColumns.sort(p.Rates, p.Sort)
+	return p, nil
+}
+
+type apisPage struct {
+	APIs []apiRow
+	Sort sorting
+}
+
+var apiColumns = columns[apiRow]{
+	"key":      by(func(a apiRow) int16 { return a.Key }),
+	"name":     by(func(a apiRow) string { return a.Name }),
+	"handler":  by(func(a apiRow) string { return a.Who }),
+	"requests": by(func(a apiRow) uint64 { return a.Total }),
+}
 
 type apiRow struct {
 	Key                                     int16
@@ -21,12 +52,12 @@ type apiRow struct {
 }
 
 // apis shows the registry of keys, as "kafka-gateway apis" does.
-func (c *Console) apis(context.Context, *http.Request) (any, error) {
+func (c *Console) apis(_ context.Context, r *http.Request) (any, error) {
 	totals := map[int16]uint64{}
 	for _, n := range c.Mix.counter.Counts() {
 		totals[n.Key] = n.Requests
 	}
-	var p apisPage
+	p := apisPage{Sort: apiColumns.requested(r, sortable{initial: "key"})}
 	for _, s := range c.APIs {
 		a := s.Advertised()
 		p.APIs = append(p.APIs, apiRow{
@@ -35,6 +66,7 @@ func (c *Console) apis(context.Context, *http.Request) (any, error) {
 			Total: totals[s.Key],
 		})
 	}
+	apiColumns.sort(p.APIs, p.Sort)
 	return p, nil
 }
 

@@ -3,14 +3,14 @@ package console
 import (
 	"cmp"
 	"context"
+	"encoding/base64"
 	"fmt"
+	"math"
 	"net/http"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
-	"github.com/google/uuid"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/iggykafka/gateway/core/backend"
@@ -20,17 +20,38 @@ import (
 type topicsPage struct {
 	Name   string // the filter
 	All    int    // topics there are
-	Topics []topicRow
+	Topics []*topicRow
+	Sort   sorting
 	Pager  pager
 }
 
 type topicRow struct {
-	Name       string
-	Partitions int32
-	Bytes      int64
-	Share      float64 // of the largest topic on the page
-	Retention  string
-	Cleanup    string
+	*backend.Topic
+	Bytes int64   // −1 if the topic was just deleted
+	Share float64 // of the largest topic on the page
+}
+
+func (t *topicRow) Retention() string { return retention(t.Config) }
+
+func (t *topicRow) Cleanup() string { return cleanup(t.Config) }
+
+var topicColumns = columns[*topicRow]{
+	"name":       by(func(t *topicRow) string { return t.Name }),
+	"partitions": by(func(t *topicRow) int32 { return t.Partitions }),
+	"size":       by(func(t *topicRow) int64 { return t.Bytes }),
+	"cleanup":    by((*topicRow).Cleanup),
+	"retention": func(a, b *topicRow) int {
+		return cmp.Or(cmp.Compare(a.limit(a.Config.RetentionMs), b.limit(b.Config.RetentionMs)),
+			cmp.Compare(a.limit(a.Config.RetentionBytes), b.limit(b.Config.RetentionBytes)))
+	},
+}
+
+// limit returns a retention limit as a number that is largest if the limit does not apply.
+func (t *topicRow) limit(value int64) int64 {
+	if !t.Config.Delete || value < 0 {
+		return math.MaxInt64
+	}
+	return value
 }
 
 func (c *Console) topics(ctx context.Context, r *http.Request) (any, error) {
@@ -39,26 +60,37 @@ func (c *Console) topics(ctx context.Context, r *http.Request) (any, error) {
 		return nil, err
 	}
 	p := topicsPage{Name: strings.TrimSpace(r.URL.Query().Get("name")), All: len(all)}
-	found := all
-	if p.Name != "" {
-		found = slices.DeleteFunc(slices.Clone(all), func(t backend.Topic) bool { return !contains(t.Name, p.Name) })
+	var found []*topicRow
+	for i := range all {
+		if contains(all[i].Name, p.Name) {
+			found = append(found, &topicRow{Topic: &all[i]})
+		}
 	}
+	p.Sort = topicColumns.requested(r, sortable{page: "page", initial: "name"})
 	p.Pager = paged(r, "topics", "page", len(found), pageSize)
-	found = found[p.Pager.From:p.Pager.To]
-	ids := make([]uuid.UUID, len(found))
-	for i, t := range found {
-		ids[i] = t.ID
+	p.Topics, err = sortedPage(found, topicColumns, p.Sort, p.Pager, p.Sort.Column == "size", func(rows []*topicRow) error {
+		return each(ctx, len(rows), func(ctx context.Context, i int) error { return c.loadSize(ctx, rows[i]) })
+	})
+	var largest int64 = 1
+	for _, t := range p.Topics {
+		largest = max(largest, t.Bytes)
 	}
-	bytes, err := sizes(ctx, c.Store, ids)
-	if err != nil {
-		return nil, err
+	for _, t := range p.Topics {
+		t.Share = float64(t.Bytes) / float64(largest)
 	}
-	for i, t := range found {
-		row := topicRow{Name: t.Name, Partitions: t.Partitions, Bytes: bytes[i], Retention: retention(t.Config), Cleanup: cleanup(t.Config)}
-		row.Share = float64(bytes[i]) / float64(max(slices.Max(bytes), 1))
-		p.Topics = append(p.Topics, row)
+	return p, err
+}
+
+func (c *Console) loadSize(ctx context.Context, t *topicRow) error {
+	sizes, err := c.Store.Sizes(ctx, t.ID)
+	if gone(err) {
+		t.Bytes = -1
+		return nil
 	}
-	return p, nil
+	for _, n := range sizes {
+		t.Bytes += n
+	}
+	return err
 }
 
 // contains is what a filter by name means.
@@ -114,8 +146,10 @@ type topicPage struct {
 	Bytes      int64
 	Records    int64 // offsets between start and end, of the partitions shown
 	Rows       []partitionRow
+	Sort       sorting
 	Pager      pager
 	Configs    []configRow
+	ConfigSort sorting
 	// Groups that have committed on the partitions shown. Of AllGroups groups
 	// Asked were looked at.
 	Groups           []string
@@ -135,40 +169,61 @@ type configRow struct {
 	Own                                bool // set on the topic
 }
 
+var (
+	partitionColumns = columns[partitionRow]{
+		"partition": by(func(p partitionRow) int32 { return p.Index }),
+		"start":     by(func(p partitionRow) int64 { return p.Start }),
+		"end":       by(func(p partitionRow) int64 { return p.End }),
+		"size":      by(func(p partitionRow) int64 { return p.Bytes }),
+	}
+	configColumns = columns[configRow]{
+		"name":   by(func(c configRow) string { return c.Name }),
+		"source": by(func(c configRow) string { return c.Source }),
+	}
+)
+
 func (c *Console) topic(ctx context.Context, r *http.Request) (any, error) {
 	t, err := c.Store.Topic(ctx, r.URL.Query().Get("name"))
 	if err != nil {
 		return nil, err
 	}
-	p := topicPage{Name: t.Name, ID: t.ID.String(), Partitions: t.Partitions, Configs: c.configs(t)}
-	p.Pager = paged(r, "partitions", "page", int(t.Partitions), longPageSize)
-	bytes, err := c.Store.Sizes(ctx, t.ID)
+	p := topicPage{Name: t.Name, ID: base64.RawURLEncoding.EncodeToString(t.ID[:]), Partitions: t.Partitions, Configs: c.configs(t)}
+	p.ConfigSort = configColumns.requested(r, sortable{section: "configs", initial: "-source"}) // overrides first
+	configColumns.sort(p.Configs, p.ConfigSort)
+	sizes, err := c.Store.Sizes(ctx, t.ID)
 	if err != nil {
 		return nil, err
 	}
-	for _, n := range bytes {
-		p.Bytes += n
+	rows := make([]partitionRow, t.Partitions)
+	for i := range t.Partitions {
+		rows[i] = partitionRow{Index: i, Bytes: -1}
+		if int(i) < len(sizes) {
+			rows[i].Bytes = sizes[i]
+			p.Bytes += sizes[i]
+		}
 	}
-	var shown []backend.Partition
-	for i := p.Pager.From; i < p.Pager.To; i++ {
-		shown = append(shown, backend.Partition{Topic: t.ID, Index: int32(i)})
-	}
-	e := newEnds(c.Store)
-	if err := e.learn(ctx, shown); err != nil {
+	p.Sort = partitionColumns.requested(r, sortable{page: "page", section: "partitions", initial: "partition"})
+	p.Pager = paged(r, "partitions", "page", len(rows), longPageSize)
+	p.Rows, err = sortedPage(rows, partitionColumns, p.Sort, p.Pager, p.Sort.Column == "start" || p.Sort.Column == "end", func(rows []partitionRow) error {
+		return each(ctx, len(rows), func(ctx context.Context, i int) error {
+			bounds, err := c.Store.Bounds(ctx, backend.Partition{Topic: t.ID, Index: rows[i].Index})
+			if rows[i].Start, rows[i].End, rows[i].Gone = bounds.Start, bounds.End, gone(err); rows[i].Gone {
+				return nil
+			}
+			return err
+		})
+	})
+	if err != nil {
 		return nil, err
 	}
-	var largest int64 = 1
-	for _, s := range shown {
-		row := partitionRow{Index: s.Index, Bytes: -1, Gone: e.known[s] == nil}
-		if b := e.known[s]; b != nil {
-			row.Start, row.End = b.Start, b.End
-			p.Records += b.End - b.Start
-		}
-		if int(s.Index) < len(bytes) {
-			row.Bytes = bytes[s.Index]
-		}
+	var (
+		shown   []backend.Partition
+		largest int64 = 1
+	)
+	for _, row := range p.Rows {
+		shown = append(shown, backend.Partition{Topic: t.ID, Index: row.Index})
+		p.Records += row.End - row.Start
 		largest = max(largest, row.Bytes)
-		p.Rows = append(p.Rows, row)
 	}
 	for i := range p.Rows {
 		p.Rows[i].Share = float64(p.Rows[i].Bytes) / float64(largest)
@@ -202,7 +257,7 @@ func (c *Console) committed(ctx context.Context, p *topicPage, shown []backend.P
 	return err
 }
 
-// configs returns what is set on the topic first, then the rest, by name.
+// configs returns the topic's configs, sorted by name.
 func (c *Console) configs(t backend.Topic) []configRow {
 	var rows []configRow
 	for _, e := range c.Catalog.Entries(t.Overrides) {
@@ -211,9 +266,7 @@ func (c *Console) configs(t backend.Topic) []configRow {
 			Own: e.Source == kmsg.ConfigSourceDynamicTopicConfig,
 		})
 	}
-	slices.SortStableFunc(rows, func(a, b configRow) int {
-		return cmp.Or(-cmp.Compare(strconv.FormatBool(a.Own), strconv.FormatBool(b.Own)), cmp.Compare(a.Name, b.Name))
-	})
+	slices.SortFunc(rows, configColumns["name"])
 	return rows
 }
 

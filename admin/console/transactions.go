@@ -4,7 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net/http"
-	"slices"
+	"time"
 
 	"github.com/iggykafka/gateway/admin/internal/unstable"
 	"github.com/iggykafka/gateway/coordinator/transaction"
@@ -20,14 +20,34 @@ type Transactions struct {
 }
 
 type transactionsPage struct {
-	Supported bool
-	IDs       int
-	// Open is sorted by age, the oldest first.
+	Supported      bool
+	IDs            int
 	Open           []transaction.Description
+	OpenSort       sorting
 	OpenPager      pager
 	Partitions     []unstable.Partition
+	PartitionSort  sorting
 	PartitionPager pager
 }
+
+var (
+	transactionColumns = columns[transaction.Description]{
+		"id":         by(func(d transaction.Description) string { return d.ID }),
+		"state":      by(func(d transaction.Description) string { return fmt.Sprint(d.State) }),
+		"started":    func(a, b transaction.Description) int { return a.Started.Compare(b.Started) },
+		"timeout":    by(func(d transaction.Description) time.Duration { return d.Timeout }),
+		"producer":   by(func(d transaction.Description) int64 { return d.Producer.ID }),
+		"partitions": by(func(d transaction.Description) int { return len(d.Partitions) }),
+		"groups":     by(func(d transaction.Description) int { return len(d.Groups) }),
+	}
+	unstableColumns = columns[unstable.Partition]{
+		"topic":     by(func(p unstable.Partition) string { return p.Topic }),
+		"partition": by(func(p unstable.Partition) int32 { return p.Index }),
+		"lag":       by(unstable.Partition.Lag),
+		"stable":    by(func(p unstable.Partition) int64 { return p.LastStable }),
+		"end":       by(func(p unstable.Partition) int64 { return p.End }),
+	}
+)
 
 func (c *Console) transactions(ctx context.Context, r *http.Request) (any, error) {
 	if c.Transactions.Coordinator == nil {
@@ -47,12 +67,15 @@ func (c *Console) transactions(ctx context.Context, r *http.Request) (any, error
 			open = append(open, all[i])
 		}
 	}
-	slices.SortStableFunc(open, func(a, b transaction.Description) int { return a.Started.Compare(b.Started) })
 	page := transactionsPage{
 		Supported: true, IDs: len(all),
+		OpenSort:       transactionColumns.requested(r, sortable{page: "page", initial: "started"}),
+		PartitionSort:  unstableColumns.requested(r, sortable{page: "partitions", section: "stable", initial: "-lag"}),
 		OpenPager:      paged(r, "transactions", "page", len(open), pageSize),
 		PartitionPager: paged(r, "partitions", "partitions", len(partitions), longPageSize),
 	}
+	transactionColumns.sort(open, page.OpenSort)
+	unstableColumns.sort(partitions, page.PartitionSort)
 	page.Open = open[page.OpenPager.From:page.OpenPager.To]
 	page.Partitions = partitions[page.PartitionPager.From:page.PartitionPager.To]
 	return page, nil

@@ -40,11 +40,14 @@ type views struct {
 
 func newViews(now func() time.Time) (*views, error) {
 	v := &views{now: now, byName: map[string]*template.Template{}}
-	frame, err := template.New("frame").Funcs(functions(now)).ParseFS(pages, "pages/frame.html", "pages/parts.html")
+	frame, err := template.New("frame").Funcs(functions(now)).ParseFS(pages, "pages/frame.html", "pages/parts.html", "pages/records.html")
 	if err != nil {
 		return nil, err
 	}
-	for _, name := range []string{"overview", "topics", "topic", "groups", "group", "transactions", "live", "security", "apis", "failure"} {
+	for _, name := range []string{
+		"overview", "topics", "topic", "groups", "group", "transactions", "live",
+		"messages", "message", "security", "acls", "users", "quotas", "apis", "failure", "off",
+	} {
 		t, err := frame.Clone()
 		if err == nil {
 			t, err = t.ParseFS(pages, "pages/"+name+".html")
@@ -64,10 +67,11 @@ type framed struct {
 	Page any
 }
 
-// render writes a page; live-part is the part of the live page that changes.
-func (v *views) render(w io.Writer, view string, data any) error {
+// render writes a page; live-part is the part of the live page that changes. The navigation
+// marks the requested view, which differs from the rendered one after an error.
+func (v *views) render(w io.Writer, view, requested string, data any) error {
 	if view == "live-part" {
 		return v.byName["live"].ExecuteTemplate(w, "live-part", data)
 	}
-	return v.byName[view].ExecuteTemplate(w, "frame.html", framed{View: view, At: v.now(), Page: data})
+	return v.byName[view].ExecuteTemplate(w, "frame.html", framed{View: requested, At: v.now(), Page: data})
 }

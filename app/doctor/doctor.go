@@ -56,6 +56,8 @@ type Setup struct {
 	OtherFiles int
 	// Admin is the address of the admin listener, as configured; "" for none.
 	Admin string
+	// SensitivePages is set if admin.sensitive_pages is true.
+	SensitivePages bool
 	// Files are those that others should not get at.
 	Files []File
 	// Backend looks at the backend's own settings; nil where it has none.

@@ -3,6 +3,7 @@ package doctor
 import (
 	"fmt"
 	"net"
+	"slices"
 	"strings"
 	"time"
 
@@ -106,7 +107,17 @@ func (s Setup) exposure() (findings []Finding) {
 		warn(fmt.Sprintf("whoever reaches %s, and is let in, may do everything: there is no authorizer", open),
 			"set authorization.authorizer and authorization.super_users")
 	}
-	if s.Admin != "" && !loopback(host(s.Admin)) {
+	const sensitive = "record contents, ACLs, users and quotas"
+	secured := s.Authorizer || slices.ContainsFunc(s.Listeners, func(l Listener) bool { return l.asks() || l.ClientCA != "" })
+	switch public := !loopback(host(s.Admin)); {
+	case s.Admin == "":
+	case s.SensitivePages && public:
+		warn(fmt.Sprintf("the console on %s shows %s to anyone who can reach it", s.Admin, sensitive),
+			"set admin.sensitive_pages to auto, or admin.listen to a loopback address")
+	case s.SensitivePages && secured:
+		warn(fmt.Sprintf("the console shows %s to every user of this machine, without authentication or ACL checks", sensitive),
+			"set admin.sensitive_pages to auto")
+	case public:
 		warn(fmt.Sprintf("the admin listener on %s shows names of topics, groups and clients to whoever asks", s.Admin),
 			"set admin.listen to a loopback or private address")
 	}

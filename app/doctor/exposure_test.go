@@ -56,6 +56,25 @@ func TestExposure(t *testing.T) {
 	}
 }
 
+func TestSensitivePages(t *testing.T) {
+	t.Parallel()
+	const here = "127.0.0.1:9644"
+	for want, setups := range map[string][]Setup{
+		"only this machine": {{SensitivePages: true, Admin: here}, {SensitivePages: true, Authorizer: true}, {Admin: here, Authorizer: true}},
+		"shows names":       {{Admin: "0.0.0.0:9644"}},
+		"quotas to anyone":  {{SensitivePages: true, Admin: "0.0.0.0:9644"}},
+		"quotas to every user of this machine": {
+			{SensitivePages: true, Admin: here, Authorizer: true},
+			{SensitivePages: true, Admin: here, Listeners: []Listener{{Listen: here, Protocol: "SASL_PLAINTEXT"}}},
+			{SensitivePages: true, Admin: here, Listeners: []Listener{{Listen: here, Protocol: "SSL", ClientCA: "ca.pem"}}},
+		},
+	} {
+		for _, s := range setups {
+			require.Contains(t, s.exposure()[0].Text, want)
+		}
+	}
+}
+
 // Doctor asks the listener that fits who it is.
 func TestListenerFor(t *testing.T) {
 	t.Parallel()

@@ -1,5 +1,5 @@
 // What pages can do with script, and do without it otherwise: choose the colours,
-// and renew the live page.
+// keep the message browser's form consistent, and renew the live page.
 "use strict";
 
 (() => {
@@ -15,6 +15,14 @@
     } catch { /* not remembered */ }
   });
   select.closest("p").hidden = false;
+})();
+
+(() => {
+  // The message browser starts at an offset or at a time, so typing one clears the other.
+  const offset = document.getElementById("offset"), time = document.getElementById("time");
+  if (!offset) return;
+  offset.addEventListener("input", () => { time.value = ""; });
+  time.addEventListener("input", () => { offset.value = ""; });
 })();
 
 (() => {
@@ -35,14 +43,15 @@
       if (paused) return;
       // Whoever reads or scrolls the table keeps the place.
       const before = live.querySelector(".scroll");
-      const focused = before && document.activeElement === before;
+      const stops = () => [...live.querySelectorAll(".scroll, a")];
+      const focused = stops().indexOf(document.activeElement);
       const left = before ? before.scrollLeft : 0;
       live.innerHTML = part; // escaped by the server, which is our own
       live.dataset.renewed = String(Number(live.dataset.renewed || 0) + 1);
       const after = live.querySelector(".scroll");
       if (after) {
         after.scrollLeft = left;
-        if (focused) after.focus({ preventScroll: true });
+        stops()[focused]?.focus({ preventScroll: true });
       }
       if (Date.now() - said >= sayEvery || status.dataset.failed) {
         said = Date.now();

@@ -1,0 +1,103 @@
+package console
+
+import (
+	"fmt"
+	"net/url"
+	"strconv"
+	"time"
+
+	"github.com/iggykafka/gateway/admin/internal/browse"
+	"github.com/iggykafka/gateway/admin/internal/payload"
+	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/record"
+)
+
+// messageRow is an entry of a partition, ready to be shown.
+type messageRow struct {
+	browse.Entry
+	Link       string
+	Key, Value field
+	Headers    []headerRow
+	// NotJSON is set if JSON was asked for, and the value is shown as text.
+	NotJSON bool
+	// Gap names the offsets without records between the previous row and this one.
+	Gap string
+}
+
+type headerRow struct{ Name, Value field }
+
+// field is a key, a value or a part of a header. Its text is only ever put into text nodes.
+type field struct {
+	payload.Rendered
+	Null bool
+	// Shown of the field's Size bytes are rendered.
+	Shown, Size int
+}
+
+func newField(f browse.Field, format payload.Format) field {
+	return field{Rendered: payload.Render(f.Data, len(f.Data) < f.Size, format), Null: f.Data == nil, Shown: len(f.Data), Size: f.Size}
+}
+
+func newMessageRow(t backend.Topic, e browse.Entry, format payload.Format) messageRow {
+	row := messageRow{Entry: e, Key: newField(e.Key, format), Value: newField(e.Value, format)}
+	row.NotJSON = format == payload.JSON && row.Value.Format != payload.JSON && e.Value.Size > 0 && row.Value.Shown == row.Value.Size
+	query := url.Values{"name": {t.Name}, "partition": {fmt.Sprint(e.Partition)}, "offset": {strconv.FormatInt(e.Offset, 10)}}
+	if format != payload.Auto {
+		query.Set("format", string(format))
+	}
+	row.Link = linkWith("message", query)
+	if format == payload.JSON {
+		format = payload.Auto
+	}
+	for _, h := range e.Headers {
+		row.Headers = append(row.Headers, headerRow{newField(h.Name, payload.Text), newField(h.Value, format)})
+	}
+	return row
+}
+
+// messageRows renders entries. It marks gaps if all entries are from one partition.
+func messageRows(t backend.Topic, entries []browse.Entry, format payload.Format, markGaps bool) []messageRow {
+	rows := make([]messageRow, len(entries))
+	for i, e := range entries {
+		rows[i] = newMessageRow(t, e, format)
+		if i == 0 || !markGaps {
+			continue
+		}
+		if first, last := min(e.LastOffset, entries[i-1].LastOffset)+1, max(e.Offset, entries[i-1].Offset)-1; first <= last {
+			rows[i].Gap = offsetRange(first, last)
+		}
+	}
+	return rows
+}
+
+func offsetRange(first, last int64) string {
+	if first == last {
+		return fmt.Sprintf("offset %d", first)
+	}
+	return fmt.Sprintf("offsets %d to %d", first, last)
+}
+
+// Offsets names the offsets that the entry occupies.
+func (r messageRow) Offsets() string { return offsetRange(r.Offset, r.LastOffset) }
+
+// MoreHeaders returns how many headers are not shown.
+func (r messageRow) MoreHeaders() int { return r.HeaderCount - len(r.Headers) }
+
+// Time returns the timestamp, or "" if there is none. Producers can set any number.
+func (r messageRow) Time() string {
+	switch t := time.UnixMilli(r.Timestamp).UTC(); {
+	case r.Timestamp == browse.NoTimestamp:
+		return ""
+	case r.Timestamp < 0 || t.Year() > 9999:
+		return fmt.Sprintf("%d ms", r.Timestamp)
+	default:
+		return preciseTime(t)
+	}
+}
+
+func preciseTime(t time.Time) string { return t.UTC().Format("2006-01-02 15:04:05.000 UTC") }
+
+var codecNames = map[record.Codec]string{record.None: "none", record.Gzip: "gzip", record.Snappy: "snappy", record.LZ4: "lz4", record.Zstd: "zstd"}
+
+// Compression names the codec of the record's batch.
+func (r messageRow) Compression() string { return codecNames[r.Codec] }

@@ -1,0 +1,268 @@
+package console
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"slices"
+	"strconv"
+
+	"go.uber.org/zap"
+
+	"github.com/iggykafka/gateway/admin/internal/browse"
+	"github.com/iggykafka/gateway/admin/internal/payload"
+	"github.com/iggykafka/gateway/core/backend"
+)
+
+const (
+	// messagesPerPage is the length of a page of the message browser.
+	messagesPerPage = 25
+	// readersAtOnce is how many pages read records together. More pages wait.
+	readersAtOnce = 2
+)
+
+// How much of a record is shown in the list, and on the record's own page.
+var (
+	listLimits   = browse.Limits{Key: 256, Value: 2 << 10, Headers: 8, Header: 128}
+	recordLimits = browse.Limits{Key: 16 << 10, Value: 128 << 10, Headers: 100, Header: 1 << 10}
+)
+
+type messagesPage struct {
+	Name string
+	// Partitions lists the choices of the form. It is empty if there are too many to merge.
+	Partitions    []string
+	LastPartition int32
+	// Form has the parameters as they were typed, and Invalid says what is wrong with them.
+	Form    url.Values
+	Invalid string
+
+	Starts, Formats []choice
+	Summary, Note   string
+	Plugins         []string
+	Rows            []messageRow
+	Empty           string // shown in the place of rows
+	Limited, Merged bool
+	NewestFirst     bool
+	Older, Newer    string // links; empty at the ends
+}
+
+// choice is one link of a group, of which one may be current.
+type choice struct {
+	Label, Link string
+	Current     bool
+}
+
+func (p messagesPage) status() int {
+	if p.Invalid != "" {
+		return http.StatusBadRequest
+	}
+	return http.StatusOK
+}
+
+func (c *Console) messages(ctx context.Context, r *http.Request) (any, error) {
+	values := r.URL.Query()
+	t, err := c.Store.Topic(ctx, values.Get("name"))
+	if err != nil {
+		return nil, err
+	}
+	q, err := parseMessageQuery(values, t)
+	p := messagesPage{
+		Name: t.Name, LastPartition: t.Partitions - 1, Form: values, Plugins: c.Sensitive.FetchPlugins,
+		Formats: formatChoices("messages", values, q.format), Merged: len(q.partitions) > 1, NewestFirst: q.start == atNewest,
+	}
+	for i := 0; i < int(t.Partitions) && t.Partitions <= maxMerged; i++ {
+		p.Partitions = append(p.Partitions, strconv.Itoa(i))
+	}
+	restart := url.Values{"name": {t.Name}, "partition": values["partition"], "format": values["format"]}
+	p.Starts = []choice{
+		{"Newest", linkWith("messages", restart), q.start == atNewest && q.positions == nil},
+		{"Oldest", linkWith("messages", restart, "from", string(atOldest)), q.start == atOldest && q.positions == nil},
+	}
+	if err != nil {
+		p.Invalid = err.Error()
+		return p, nil
+	}
+	query, page, err := c.browse(ctx, t, func() (browse.Query, error) { return c.pageQuery(ctx, t, q) })
+	if err != nil {
+		return nil, err
+	}
+	if query.Backward != p.NewestFirst {
+		slices.Reverse(page.Entries)
+	}
+	p.Rows, p.Limited = messageRows(t, page.Entries, q.format, !p.Merged), page.Limited
+	p.describe(q, query.Partitions)
+	p.linkNeighbors(query, page.Next)
+	return p, nil
+}
+
+func formatChoices(page string, values url.Values, current payload.Format) []choice {
+	link := func(label string, format payload.Format) choice {
+		return choice{label, linkWith(page, values, "format", string(format)), format == current}
+	}
+	return []choice{link("Auto", payload.Auto), link("Text", payload.Text), link("JSON", payload.JSON), link("Hex", payload.Hex)}
+}
+
+// browse reads one page. It plans the page again if retention has meanwhile deleted its start.
+func (c *Console) browse(ctx context.Context, t backend.Topic, plan func() (browse.Query, error)) (q browse.Query, page browse.Page, err error) {
+	if c.Sensitive.Fetch == nil {
+		return q, page, &missing{"This gateway does not serve the Fetch API, so records cannot be read."}
+	}
+	for range 3 {
+		if q, err = plan(); err == nil {
+			page, err = browse.Read(ctx, browse.Consumer{Handler: c.Sensitive.Fetch, Topic: t}, q)
+		}
+		if !errors.Is(err, backend.ErrOffsetOutOfRange) {
+			break
+		}
+	}
+	if failed, ok := errors.AsType[*browse.HandlerError](err); ok && c.Log != nil {
+		c.Log.Warn("cannot fetch records for the console", zap.String("topic", t.Name), zap.Error(failed.Cause))
+	}
+	return q, page, err
+}
+
+// pageQuery finds the position at which the page starts in each partition.
+func (c *Console) pageQuery(ctx context.Context, t backend.Topic, q messageQuery) (browse.Query, error) {
+	partitions := make([]browse.Partition, len(q.partitions))
+	err := each(ctx, len(partitions), func(ctx context.Context, i int) error {
+		id := backend.Partition{Topic: t.ID, Index: q.partitions[i]}
+		stable, err := c.stable(ctx, id)
+		if err != nil {
+			return err
+		}
+		position := stable.End
+		switch {
+		case q.positions != nil:
+			position = q.positions[i]
+		case q.start == atOldest:
+			position = stable.Start
+		case q.start == atOffset:
+			position = q.offset
+		case q.start == atTime:
+			position, err = c.offsetAt(ctx, id, q.time.UnixMilli(), stable.End)
+		}
+		partitions[i] = browse.Partition{Index: id.Index, Stable: stable, Position: min(max(position, stable.Start), stable.End)}
+		return err
+	})
+	return browse.Query{Partitions: partitions, Backward: q.backward, Entries: messagesPerPage, Limits: listLimits}, err
+}
+
+// stable returns a partition's bounds and the outcomes of its transactions.
+func (c *Console) stable(ctx context.Context, p backend.Partition) (backend.Stable, error) {
+	// Bounds comes first, because it makes a backend look for records of native clients.
+	bounds, err := c.Store.Bounds(ctx, p)
+	if txns, ok := backend.As[backend.Transactions](c.Store); ok && err == nil {
+		return txns.Stable(ctx, p)
+	}
+	return backend.Stable{Bounds: bounds, LastStable: bounds.End}, err
+}
+
+// offsetAt returns the first offset at or after a time, or end if there is none.
+func (c *Console) offsetAt(ctx context.Context, p backend.Partition, ms, end int64) (int64, error) {
+	logs, ok := backend.As[interface {
+		FindTime(context.Context, backend.Partition, int64) (backend.Found, error)
+	}](c.Store)
+	if !ok {
+		return 0, &missing{"The store cannot search by time."}
+	}
+	found, err := logs.FindTime(ctx, p, max(ms, 0))
+	if found.Offset < 0 {
+		return end, err
+	}
+	return found.Offset, err
+}
+
+// describe says what the page shows.
+func (p *messagesPage) describe(q messageQuery, partitions []browse.Partition) {
+	first := partitions[0]
+	switch {
+	case p.Merged:
+		p.Summary = fmt.Sprintf("All %d partitions", len(partitions))
+	case first.Start == first.End:
+		p.Summary = fmt.Sprintf("Partition %d", first.Index)
+	default:
+		p.Summary = fmt.Sprintf("Partition %d (offsets %d to %d)", first.Index, first.Start, first.End-1)
+	}
+	if q.start == atTime {
+		p.Note = "From " + preciseTime(q.time) + "."
+	}
+	if q.start == atOffset && q.positions == nil && !p.Merged && q.offset < first.Start {
+		p.Note = fmt.Sprintf("Offset %d has been deleted.", q.offset)
+	}
+	switch {
+	case !slices.ContainsFunc(partitions, func(p browse.Partition) bool { return p.Start < p.End }):
+		p.Empty = "There are no records."
+	case p.Limited:
+		p.Empty = "There are no records in the part that was read."
+	case q.positions == nil && q.start == atOffset:
+		p.Empty = fmt.Sprintf("There are no records at or after offset %d.", q.offset)
+	case q.positions == nil && q.start == atTime:
+		p.Empty = "There are no records at or after that time."
+	default:
+		p.Empty = "There are no further records."
+	}
+}
+
+// linkNeighbors links to the pages on both sides. next is where reading stopped.
+func (p *messagesPage) linkNeighbors(q browse.Query, next []int64) {
+	var (
+		lower, upper []int64
+		older, newer bool
+	)
+	for i, partition := range q.Partitions {
+		lower, upper = append(lower, min(partition.Position, next[i])), append(upper, max(partition.Position, next[i]))
+		older, newer = older || lower[i] > partition.Start, newer || upper[i] < partition.End
+	}
+	if older {
+		p.Older = linkWith("messages", p.Form, "after", "", "before", formatPositions(lower))
+	}
+	if newer {
+		p.Newer = linkWith("messages", p.Form, "before", "", "after", formatPositions(upper))
+	}
+}
+
+type messagePage struct {
+	Name    string
+	Row     messageRow
+	Formats []choice
+	Plugins []string
+	Context string // link to the list that starts with this record
+}
+
+// message shows one record, with higher limits than the list has.
+func (c *Console) message(ctx context.Context, r *http.Request) (any, error) {
+	values := r.URL.Query()
+	t, err := c.Store.Topic(ctx, values.Get("name"))
+	if err != nil {
+		return nil, err
+	}
+	q, err := parseMessageQuery(values, t)
+	if err != nil || len(q.partitions) != 1 || q.start != atOffset {
+		return nil, &missing{"The URL does not name a valid partition, offset and format."}
+	}
+	_, page, err := c.browse(ctx, t, func() (browse.Query, error) {
+		stable, err := c.stable(ctx, backend.Partition{Topic: t.ID, Index: q.partitions[0]})
+		query := browse.Query{Entries: 1, Limits: recordLimits}
+		if stable.Start <= q.offset && q.offset < stable.End {
+			stable.End = q.offset + 1
+			query.Partitions = []browse.Partition{{Index: q.partitions[0], Stable: stable, Position: q.offset}}
+		}
+		return query, err
+	})
+	if err != nil {
+		return nil, err
+	}
+	if len(page.Entries) == 0 {
+		return nil, &missing{fmt.Sprintf("Partition %d has no record at offset %d. It may have been deleted, compacted or filtered out.", q.partitions[0], q.offset)}
+	}
+	row := newMessageRow(t, page.Entries[0], q.format)
+	if q.format == payload.Auto && row.Value.Format == payload.Text {
+		row.Value = newField(page.Entries[0].Value, payload.JSON)
+	}
+	return messagePage{
+		Name: t.Name, Row: row, Formats: formatChoices("message", values, q.format), Plugins: c.Sensitive.FetchPlugins,
+		Context: linkWith("messages", values),
+	}, nil
+}

@@ -1,0 +1,121 @@
+package console
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net"
+	"net/http"
+
+	"github.com/iggykafka/gateway/admin"
+	"github.com/iggykafka/gateway/core/handler"
+	"github.com/iggykafka/gateway/core/security"
+	"github.com/iggykafka/gateway/core/server"
+)
+
+// Sensitive is the source of the pages that show what Kafka ACLs protect: record contents,
+// ACLs, users and quotas. With the zero value, these pages are off.
+type Sensitive struct {
+	// Off returns the reasons why the pages are off, or none if they are on.
+	Off func() []string
+
+	// Fetch is the handler of the Fetch API inside its middleware and record filters, and
+	// FetchPlugins names those. Records are never read from the store directly.
+	Fetch        handler.Handler
+	FetchPlugins []string
+
+	// The fields below are optional.
+	ACLs interface {
+		DescribeACLs(context.Context, security.ACLFilter) ([]security.ACL, error)
+	}
+	SuperUsers   []string
+	AllowIfNoACL bool
+	// Users has no method that returns credentials.
+	Users interface {
+		ScramUsers(context.Context) ([]security.ScramUser, error)
+	}
+	Quotas interface {
+		DescribeQuotas(ctx context.Context, filters []security.QuotaFilter, strict bool) ([]security.QuotaEntry, error)
+	}
+	// DefaultQuotas apply to clients without a stored quota.
+	DefaultQuotas security.QuotaValues
+}
+
+// pageOff is the error of a sensitive page that is off.
+type pageOff struct {
+	What    string
+	Reasons []string
+}
+
+func (p *pageOff) Error() string { return p.What + " are not shown" }
+
+// offPage is shown in the place of a page that is off.
+type offPage struct {
+	*pageOff
+	View  string
+	Topic string
+}
+
+// sensitive builds a page only if sensitive pages are on. what names the page's contents.
+func (c *Console) sensitive(what string, build builder) builder {
+	return func(ctx context.Context, r *http.Request) (any, error) {
+		reasons := []string{"The program that serves the console has not enabled this page."}
+		if c.Sensitive.Off != nil {
+			reasons = c.Sensitive.Off()
+		}
+		if len(reasons) > 0 {
+			return nil, &pageOff{what, reasons}
+		}
+		return build(ctx, r)
+	}
+}
+
+// exposure holds the facts that decide whether sensitive pages are on.
+type exposure struct {
+	setting string // admin.sensitive_pages
+	// address returns the admin listener's address. It is nil if there is no such listener.
+	address    func() net.Addr
+	authorizer bool
+	listeners  []server.NamedListener
+	// clientAuth is tls.client_auth, or empty if the protocol SSL is not the gateway's own.
+	clientAuth string
+}
+
+// reasons returns why sensitive pages are off. Whatever is unknown counts as a reason.
+func (e exposure) reasons() (reasons []string) {
+	switch e.setting {
+	case admin.SensitiveOn:
+		return nil
+	case admin.SensitiveOff:
+		return []string{"admin.sensitive_pages is false."}
+	}
+	if !e.onLoopback() {
+		reasons = append(reasons, "The admin listener is not bound to a loopback address.")
+	}
+	if e.authorizer {
+		reasons = append(reasons, "The gateway has an authorizer.")
+	}
+	if len(e.listeners) == 0 {
+		reasons = append(reasons, "The configuration of the Kafka listeners is unknown.")
+	}
+	for _, l := range e.listeners {
+		ownSSL := l.Protocol == "SSL" && e.clientAuth != ""
+		switch {
+		case l.Protocol == server.Plaintext, ownSSL && cmp.Or(l.ClientAuth, e.clientAuth) == "none":
+		case ownSSL:
+			reasons = append(reasons, fmt.Sprintf("Listener %s asks for client certificates.", l.Name))
+		default: // SASL, or a plugin's protocol
+			reasons = append(reasons, fmt.Sprintf("Listener %s can authenticate clients (%s).", l.Name, l.Protocol))
+		}
+	}
+	return reasons
+}
+
+// onLoopback looks at the bound address, as the listener's check of the Host header does.
+func (e exposure) onLoopback() bool {
+	if e.address == nil {
+		return false
+	}
+	addr, ok := e.address().(*net.TCPAddr)
+	return ok && addr.IP.IsLoopback()
+}
