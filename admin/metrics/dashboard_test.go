@@ -8,11 +8,13 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	dto "github.com/prometheus/client_model/go"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/iggykafka/gateway/app"
 	"github.com/iggykafka/gateway/app/gatewaytest"
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
 )
@@ -44,7 +46,8 @@ var (
 )
 
 // Every metric and every label that the dashboard asks for is one that a gateway
-// shows: one with the embedded store, one that strangers have tried, or one with Iggy.
+// shows: one with the embedded store, one that strangers have tried, or one with
+// standbys, an Iggy cluster and an open transaction.
 func TestDashboard(t *testing.T) {
 	t.Parallel()
 	raw, err := os.ReadFile("../../docs/grafana/kafka-gateway.json")
@@ -109,10 +112,12 @@ func checkExpr(t *testing.T, panel, expr, text string, shown map[string]map[stri
 func known(t *testing.T) map[string]map[string]bool {
 	out := map[string]map[string]bool{}
 	var url string
-	addr := gatewaytest.Start(t, gatewaytest.Admin(&url), gatewaytest.Iggy(iggytest.StandIn(t).Address(), "orders"))
-	client, err := kgo.NewClient(kgo.SeedBrokers(addr), kgo.AllowAutoTopicCreation())
+	addr := gatewaytest.Start(t, gatewaytest.Admin(&url), gatewaytest.Iggy(iggytest.FakeCluster(t).Address(), "orders"),
+		gatewaytest.Config(func(c *app.Config) { c.Iggy.Standby, c.Iggy.LeaseTime = true, time.Hour }))
+	client, err := kgo.NewClient(kgo.SeedBrokers(addr), kgo.AllowAutoTopicCreation(), kgo.TransactionalID("left open"))
 	require.NoError(t, err)
 	defer client.Close()
+	require.NoError(t, client.BeginTransaction())
 	require.NoError(t, client.ProduceSync(t.Context(), &kgo.Record{Topic: "orders", Value: []byte("one")}).FirstErr())
 	for _, url := range []string{busy(t), guarded(t), url} {
 		for name, f := range scrape(t, url) {
