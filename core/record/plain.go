@@ -33,6 +33,37 @@ func plainRecord(b []byte) (f fields, length int) {
 	return fields{timestampDelta: int64(timestampDelta), offsetDelta: int32(offsetDelta), size: int32(size), nullKey: key < 0}, end
 }
 
+// parsePlain is plainRecord for Read: it sets r, whose fields then alias b. It also returns 0
+// for a record above limit bytes.
+func (r *Record) parsePlain(b []byte, limit int32) (length int) {
+	size, at := shortVarint(b, 0)
+	end := at + size
+	if size <= 0 || size > int(limit) || end > len(b) {
+		return 0
+	}
+	b = b[:end:end]
+	timestampDelta, at := shortVarint(b, at+1) // after the attributes
+	offsetDelta, at := shortVarint(b, at)
+	key, keyAt := shortVarint(b, at)
+	value, valueAt := shortVarint(b, keyAt+max(key, 0))
+	headers, at := shortVarint(b, valueAt+max(value, 0))
+	if at > end || headers < 0 || (headers > 0 || at < end) && checkHeaders(int32(headers), b[at:]) != nil {
+		return 0
+	}
+	r.TimestampDelta, r.OffsetDelta = int64(timestampDelta), int32(offsetDelta)
+	r.Key, r.Value = fieldAt(b, keyAt, key), fieldAt(b, valueAt, value)
+	r.Headers.Name, r.Headers.Value, r.Headers.left, r.Headers.raw = nil, nil, int32(headers), b[at:]
+	return end
+}
+
+// fieldAt returns a field of n bytes. A negative n means null.
+func fieldAt(b []byte, at, n int) []byte {
+	if n < 0 {
+		return nil
+	}
+	return b[at : at+n : at+n]
+}
+
 // shortVarint reads the zigzag varint at b[at] and returns the position after it. If
 // there is none, that position is beyond len(b), so that all further reads fail too.
 func shortVarint(b []byte, at int) (v, next int) {

@@ -30,6 +30,7 @@ var usualRecords = [][]byte{
 
 // requireSameAsStreamed checks that the fast path accepts nothing that the slow path reads differently.
 func requireSameAsStreamed(t *testing.T, b []byte) (accepted bool) {
+	requireSameAsRead(t, b)
 	got, length := plainRecord(b)
 	if length == 0 {
 		return false
@@ -40,6 +41,20 @@ func requireSameAsStreamed(t *testing.T, b []byte) (accepted bool) {
 	require.Equal(t, want, got, "%x", b)
 	require.Equal(t, len(b)-len(s.buf), length, "%x", b)
 	return true
+}
+
+// requireSameAsRead does the same for the fast path of Read.
+func requireSameAsRead(t *testing.T, b []byte) {
+	var got, want Record
+	length := got.parsePlain(b, math.MaxInt32)
+	if length == 0 {
+		return
+	}
+	s := source{buf: b}
+	_, err := s.readRecord(&want, math.MaxInt32, nil)
+	require.NoError(t, err, "%x", b)
+	require.Equal(t, want, got, "%x", b)
+	require.Equal(t, len(b)-len(s.buf), length, "%x", b)
 }
 
 func TestPlainRecordAgreesWithStreamedRecord(t *testing.T) {

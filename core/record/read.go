@@ -56,18 +56,9 @@ func (b Batch) Read(ctx context.Context, limit int32, visit func(*Record) error)
 		scratch []byte
 	)
 	for range b.Count {
-		size, err := s.int32()
-		if err != nil {
-			return err
-		}
-		if size < 0 || size > limit {
-			return fmt.Errorf("%w: a record of %d bytes, limit %d", ErrInvalid, size, limit)
-		}
-		var body []byte
-		if body, scratch, err = s.take(int(size), scratch); err != nil {
-			return err
-		}
-		if err := r.parse(body); err != nil {
+		if length := r.parsePlain(s.buf, limit); length > 0 {
+			s.buf = s.buf[length:]
+		} else if scratch, err = s.readRecord(&r, limit, scratch); err != nil {
 			return err
 		}
 		if err := visit(&r); err != nil {
@@ -75,6 +66,22 @@ func (b Batch) Read(ctx context.Context, limit int32, visit func(*Record) error)
 		}
 	}
 	return s.done()
+}
+
+// readRecord reads the next record into r. It returns scratch for the next call.
+func (s *source) readRecord(r *Record, limit int32, scratch []byte) ([]byte, error) {
+	size, err := s.int32()
+	if err != nil {
+		return scratch, err
+	}
+	if size < 0 || size > limit {
+		return scratch, fmt.Errorf("%w: a record of %d bytes, limit %d", ErrInvalid, size, limit)
+	}
+	body, scratch, err := s.take(int(size), scratch)
+	if err != nil {
+		return scratch, err
+	}
+	return scratch, r.parse(body)
 }
 
 // take reads n bytes in one piece: those at hand, where they are enough, or
