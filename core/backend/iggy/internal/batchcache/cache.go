@@ -7,6 +7,7 @@ import (
 	"container/list"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 )
@@ -17,6 +18,8 @@ const (
 	// maxPolled is the number of readers of one partition, at different offsets, for
 	// which polled messages are kept.
 	maxPolled = 4
+	// polledTTL is how long polled messages wait for a reader before others may replace them.
+	polledTTL = 10 * time.Second
 )
 
 // Cache is the memory budget and the eviction order. It is safe for concurrent use.
@@ -26,6 +29,9 @@ type Cache struct {
 	mu      sync.Mutex
 	bytes   int64
 	entries list.List // of *entry, oldest first
+	// These are the part of the above that is polled messages.
+	polledBytes int64
+	polled      list.List
 }
 
 // New returns a cache that uses at most budget bytes.
@@ -41,6 +47,21 @@ func (c *Cache) Bytes() int64 {
 	return c.bytes
 }
 
+// PolledRoom returns the memory that is left for polling ahead of readers. More would evict
+// polled messages before their readers take them, or leave no room for produced batches.
+func (c *Cache) PolledRoom() int64 {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for c.polled.Len() > 0 {
+		oldest := c.polled.Front().Value.(*entry)
+		if time.Since(oldest.added) < polledTTL {
+			break
+		}
+		c.remove(oldest)
+	}
+	return max(c.budget/4*3-c.polledBytes, 0)
+}
+
 // NewPartition returns an empty part of the cache.
 func (c *Cache) NewPartition() *Partition { return &Partition{cache: c} }
 
@@ -52,7 +73,10 @@ type entry struct {
 	cost        int64
 	batch       []byte // nil for polled messages
 	buffer      *Buffer
-	polled      driver.Polled
+
+	polled        driver.Polled
+	polledElement *list.Element
+	added         time.Time
 }
 
 func (e *entry) contains(offset int64) bool { return e.first <= offset && offset < e.next }
@@ -67,6 +91,10 @@ func (c *Cache) add(e *entry) bool {
 	}
 	c.bytes += e.cost
 	e.element = c.entries.PushBack(e)
+	if e.batch == nil {
+		c.polledBytes += e.cost
+		e.polledElement, e.added = c.polled.PushBack(e), time.Now()
+	}
 	return true
 }
 
@@ -89,5 +117,9 @@ func (c *Cache) remove(e *entry) {
 func (c *Cache) unlink(e *entry) {
 	c.entries.Remove(e.element)
 	c.bytes -= e.cost
+	if e.batch == nil {
+		c.polled.Remove(e.polledElement)
+		c.polledBytes -= e.cost
+	}
 	e.buffer.Release()
 }

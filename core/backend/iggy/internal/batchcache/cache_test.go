@@ -5,9 +5,13 @@ import (
 	"math"
 	"sync"
 	"testing"
+	"testing/synctest"
+	"time"
 
+	iggcon "github.com/apache/iggy/foreign/go/contracts"
 	"github.com/stretchr/testify/require"
 
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/record"
 	"github.com/iggykafka/gateway/core/record/recordtest"
 )
@@ -107,4 +111,28 @@ func TestLostMemoryIsNotLent(t *testing.T) {
 	require.EqualValues(t, 2, buffer.refs.Load())
 	c.remove(c.entries.Front().Value.(*entry))
 	require.EqualValues(t, 1, buffer.refs.Load(), "its writer keeps it for good")
+}
+
+func TestPolledRoom(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := New(4000)
+		p := c.NewPartition()
+		add := func(offset uint64) {
+			p.AddPolled(driver.Polled{Messages: []iggcon.IggyMessage{{Header: iggcon.MessageHeader{Offset: offset}}}}, 1000-entryOverhead)
+		}
+		add(1)
+		time.Sleep(polledTTL / 2)
+		add(0)
+		add(5)
+		require.Zero(t, c.PolledRoom())
+		require.EqualValues(t, 2, p.PolledEnd(0))
+		p.TakePolled(5)
+		require.EqualValues(t, 1000, c.PolledRoom())
+		time.Sleep(polledTTL / 2)
+		require.EqualValues(t, 2000, c.PolledRoom(), "the reader of offset 1 has gone")
+		require.EqualValues(t, 1, p.PolledEnd(0))
+		p.Clear()
+		require.EqualValues(t, 3000, c.PolledRoom())
+	})
 }

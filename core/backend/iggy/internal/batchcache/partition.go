@@ -129,11 +129,18 @@ func (p *Partition) AddPolled(polled driver.Polled, cost int64) {
 	}
 }
 
-// HasPolled reports whether TakePolled would return messages.
-func (p *Partition) HasPolled(offset int64) bool {
+// PolledEnd returns the first offset, from the given one on, for which TakePolled would
+// return no messages.
+func (p *Partition) PolledEnd(offset int64) int64 {
 	p.cache.mu.Lock()
 	defer p.cache.mu.Unlock()
-	return slices.ContainsFunc(p.polled, func(e *entry) bool { return e.contains(offset) })
+	for {
+		i := slices.IndexFunc(p.polled, func(e *entry) bool { return e.contains(offset) })
+		if i < 0 {
+			return offset
+		}
+		offset = p.polled[i].next
+	}
 }
 
 // TakePolled removes and returns the polled messages from an offset on, and their cost.

@@ -18,6 +18,8 @@ type Capabilities struct {
 	// MaxTopics is the number of topics that a stream can safely hold, or 0 if the
 	// server enforces its own limit (code 2021).
 	MaxTopics int
+	// PollBytes is the response size below which a poll wastes much of the server's work, or 0.
+	PollBytes int64
 
 	// TopicDurability is true if TopicSettings.Durability takes effect.
 	TopicDurability bool

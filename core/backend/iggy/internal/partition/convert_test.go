@@ -7,7 +7,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/iggykafka/gateway/core/backend/iggy/message"
 	"github.com/iggykafka/gateway/core/record"
 	"github.com/iggykafka/gateway/core/record/recordtest"
 	"github.com/iggykafka/gateway/internal/alloctest"
@@ -41,16 +40,4 @@ func TestUnansweredMessagesAreNotReused(t *testing.T) {
 	for _, m := range inFlight {
 		require.Equal(t, "lost", string(m.Payload))
 	}
-}
-
-func TestPollsFillTheBatches(t *testing.T) {
-	t.Parallel()
-	s := sizeEstimate{bytes: 200}
-	require.Equal(t, 500, s.countFor(100_000, pastEnd), "nothing is known about batches")
-	s.sampleBatched(message.Batched{Records: 10, Bytes: 1000})
-	require.Equal(t, 1000, s.countFor(100_000, pastEnd))
-	require.Equal(t, 7, s.countFor(100_000, 7))
-	s.raise(1 << 20)
-	require.Equal(t, fillBytes>>20, s.countFor(100_000, pastEnd), "large messages that compress well")
-	require.Equal(t, 50, s.countFor(50<<20, pastEnd))
 }

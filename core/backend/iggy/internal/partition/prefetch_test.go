@@ -1,6 +1,7 @@
 package partition
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -46,7 +47,7 @@ func TestPollsAhead(t *testing.T) {
 		for next < 80 {
 			read()
 			at := next
-			require.Eventually(t, func() bool { return f.part(0).cache.HasPolled(at) }, soon, time.Millisecond)
+			require.Eventually(t, func() bool { return f.part(0).cache.PolledEnd(at) > at }, soon, time.Millisecond)
 			before := f.offsetPolls()
 			require.Equal(t, uint64(at), before[len(before)-1])
 		}
@@ -77,12 +78,73 @@ func TestPollAheadThatFails(t *testing.T) {
 	f.part(0).prefetch(50, 10)
 	f.part(0).prefetch(50, 10) // one is enough
 	f.part(0).prefetcher.await(t.Context(), 50)
-	require.True(t, f.part(0).cache.HasPolled(50))
+	require.EqualValues(t, 60, f.part(0).cache.PolledEnd(50))
 	f.part(0).prefetch(1000, 10)
 	f.part(0).prefetcher.await(t.Context(), 1000)
 	f.records.change(0, func(l *fakeLog) { l.torn[70] = true })
 	f.part(0).prefetch(65, 10)
 	f.part(0).prefetcher.await(t.Context(), 65)
-	require.False(t, f.part(0).cache.HasPolled(65))
+	require.EqualValues(t, 65, f.part(0).cache.PolledEnd(65))
 	require.Len(t, f.consume(0, 0, manyBytes), 99)
+}
+
+func TestPollsFillTheBatches(t *testing.T) {
+	t.Parallel()
+	p := newReaderFakes(t, 1, soleReader).part(0)
+	p.sizes.raise(200)
+	require.Equal(t, 500, p.countFor(100_000, pastEnd), "nothing is known about batches")
+	p.sizes.sampleBatched(message.Batched{Records: 10, Bytes: 1000})
+	require.Equal(t, 1000, p.countFor(100_000, pastEnd))
+	require.Equal(t, 7, p.countFor(100_000, 7))
+	p.sizes.raise(1 << 20)
+	require.Equal(t, fillBytes>>20, p.countFor(100_000, pastEnd), "large messages that compress well")
+	require.Equal(t, 50, p.countFor(50<<20, pastEnd))
+}
+
+// pollsOfReaders reads partitions in turn, as one consumer does, until each has reached its
+// end. It returns the number of polls, and of the messages that they asked for.
+func (f *readerFakes) pollsOfReaders(t *testing.T, partitions, messages, maxBytes int) (polls, polled int) {
+	for i := range partitions {
+		f.records.add(uint32(i), 1, slices.Repeat([]message.Message{native(strings.Repeat("x", 10_000), 0)}, messages)...)
+		f.bounds(int32(i))
+	}
+	f.records.polls()
+	next := make([]int64, partitions)
+	for slices.Min(next) < int64(messages) {
+		for i := range next {
+			got, _ := f.read(int32(i), next[i], maxBytes)
+			for _, r := range got {
+				require.Equal(t, next[i], r.Offset)
+				next[i]++
+			}
+			synctest.Wait() // for the prefetch
+		}
+	}
+	for _, a := range f.records.polls() {
+		polls, polled = polls+1, polled+int(a.count)
+	}
+	return polls, polled
+}
+
+// A server that wastes work on small polls gets large ones.
+func TestOnePrefetchServesSeveralReads(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		f := newReaderFakes(t, 1, soleReader)
+		f.env.caps.PollBytes = 1 << 20
+		polls, polled := f.pollsOfReaders(t, 1, 500, 100_000)
+		require.Less(t, polls, 10)
+		require.Less(t, polled, 520)
+	})
+}
+
+// Readers of many partitions must not evict each other's messages, which would be polled again.
+func TestPrefetchesFitTheCache(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		const partitions, messages = 30, 200
+		f := newReaderFakes(t, partitions, soleReader, func(f *fakes) { f.cfg.CacheBytes = minPrefetchBudget })
+		_, polled := f.pollsOfReaders(t, partitions, messages, 500_000)
+		require.Less(t, polled, partitions*messages*11/10)
+	})
 }

@@ -118,21 +118,24 @@ func (r *reader) skipHidden() {
 	}
 }
 
-// pollLimit returns where a poll from r.at should end, at until or before a long run of
+// pollLimit returns where a poll from an offset should end, at until or before a long run of
 // hidden offsets.
-func (r *reader) pollLimit(until int64) int64 {
-	if r.at >= r.hidden.End() {
+func (r *reader) pollLimit(from, until int64) int64 {
+	if from >= r.hidden.End() {
 		return until
 	}
-	_, next := r.hidden.Span(r.at, min(until, r.at+maxPollCount), cleaner.MaxHidden(r.p.meanSize()))
+	_, next := r.hidden.Span(from, min(until, from+maxPollCount), cleaner.MaxHidden(r.p.meanSize()))
 	return next
 }
+
+// halfFull reports whether the read has too much to wait for a poll.
+func (r *reader) halfFull() bool { return len(r.out) > r.req.MaxBytes/2 }
 
 // exhausted reports whether the read has polled enough. A further poll is worth it only if
 // the earlier ones fell well short, which is usual in the compacted part of a log.
 func (r *reader) exhausted() bool {
 	switch {
-	case len(r.out) > r.req.MaxBytes/2:
+	case r.halfFull():
 		return true
 	case r.at < r.hidden.End():
 		return r.polls >= compactedPollsPerRead || r.polledBytes >= compactedBytesPerRead
@@ -144,7 +147,9 @@ func (r *reader) exhausted() bool {
 // whether the read can continue.
 func (r *reader) readMessages(ctx context.Context, until int64) (more bool, err error) {
 	p := r.p
-	p.prefetcher.await(ctx, r.at)
+	if !r.halfFull() {
+		p.prefetcher.await(ctx, r.at)
+	}
 	before := p.beginPoll()
 	response, cost := p.cache.TakePolled(r.at)
 	messages := between(response.Messages, r.at, until)
@@ -153,8 +158,8 @@ func (r *reader) readMessages(ctx context.Context, until int64) (more bool, err 
 			return false, nil
 		}
 		p.seedSizes(ctx)
-		until = r.pollLimit(until)
-		count := p.sizes.countFor(r.room(), until-r.at)
+		until = r.pollLimit(r.at, until)
+		count := p.countFor(r.room(), until-r.at)
 		if count == 0 && len(r.out) > 0 {
 			return false, nil
 		}
@@ -221,16 +226,20 @@ func (r *reader) appendBatches(messages []message.Message) (rest []message.Messa
 	return messages
 }
 
-// prefetch starts the next poll, if this read continued an earlier one and had to poll.
+// prefetch starts the next poll, if this read continued an earlier one and had to poll, and
+// what has been polled does not suffice for the next read.
 func (r *reader) prefetch() {
 	p := r.p
-	if !r.polled || !p.prefetcher.continues(r.req.Offset, r.at) || r.at >= r.end {
+	if !r.polled || !p.prefetcher.continues(r.req.Offset, r.at) {
 		return
 	}
-	readable, gap := p.gaps.After(r.at)
-	if cached, nextCached := p.cache.Find(r.at); !cached && readable == r.at && !p.cache.HasPolled(r.at) {
-		p.prefetch(r.at, p.sizes.countFor(r.req.MaxBytes, r.pollLimit(min(nextCached, gap, r.end))-r.at))
+	from := p.cache.PolledEnd(r.at)
+	readable, gap := p.gaps.After(from)
+	cached, nextCached := p.cache.Find(from)
+	if from >= r.end || cached || readable != from || from-r.at >= int64(p.countFor(r.req.MaxBytes, pastEnd)) {
+		return
 	}
+	p.prefetch(from, p.prefetchCount(r.req.MaxBytes, r.pollLimit(from, min(nextCached, gap, r.end))-from))
 }
 
 // pollCount returns how many of the available messages fill the given bytes.

@@ -14,6 +14,8 @@ const (
 	polledOverhead = 128
 	// fillBytes limits a response that is larger than the batches that it is to fill.
 	fillBytes = 2 << 20
+	// maxPrefetchCount limits the messages of a prefetch that serves several reads.
+	maxPrefetchCount = 4 * maxPollCount
 )
 
 // sizeEstimate is the running mean of a message's size in a response. Polls are limited by
@@ -35,17 +37,11 @@ func (s *sizeEstimate) mean() float64 {
 	return s.bytes
 }
 
-// countFor returns how many of the available messages fill the given bytes of batches. A
-// small or compressed record takes much less there than in a response.
-func (s *sizeEstimate) countFor(bytes int, available int64) int {
-	mean := s.mean()
+// batchedSize returns the bytes that a message is expected to take in a batch, or 0.
+func (s *sizeEstimate) batchedSize() float64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	count := pollCount(bytes, mean, available)
-	if s.batched > 0 {
-		count = max(count, min(pollCount(bytes, s.batched, available), pollCount(fillBytes, mean, available)))
-	}
-	return count
+	return s.batched
 }
 
 // sampleBatched adds batches that were built from polled messages.
@@ -89,6 +85,36 @@ func (s *sizeEstimate) markSeeded() bool {
 	first := !s.seeded
 	s.seeded = true
 	return first
+}
+
+// countFor returns how many of the available messages fill the given bytes of batches. A
+// small or compressed record takes much less there than in a response.
+func (p *Partition) countFor(bytes int, available int64) int {
+	mean := p.sizes.mean()
+	count := pollCount(bytes, mean, available)
+	if batched := p.sizes.batchedSize(); batched > 0 {
+		count = max(count, min(pollCount(bytes, batched, available), int(p.messagesIn(fillBytes))))
+	}
+	return count
+}
+
+// messagesIn returns how many messages fit a response of the given size. The result stays well
+// below the size limit, because a response above it costs the connection.
+func (p *Partition) messagesIn(bytes int64) int64 {
+	return int64(float64(min(bytes, p.env.cfg.MaxReplyBytes/2)) / p.sizes.mean())
+}
+
+// prefetchCount returns how many of the available messages to poll ahead of a reader that
+// takes the given bytes at a time. It is 0 if the cache has no room for a useful part.
+func (p *Partition) prefetchCount(bytes int, available int64) int {
+	needed := int64(p.countFor(bytes, available))
+	efficient := min(p.messagesIn(p.env.caps.PollBytes), maxPrefetchCount, available)
+	share := p.env.Cache.PolledRoom() / int64(max(1, p.env.cfg.Prefetches)) // others may be in flight
+	fits := share / (p.meanSize() + polledOverhead)
+	if 2*fits < needed {
+		return 0
+	}
+	return int(min(max(needed, efficient), fits))
 }
 
 // seedSizes asks the server for the mean size before the first poll for many messages,

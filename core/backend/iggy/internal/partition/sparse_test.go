@@ -85,6 +85,6 @@ func TestPrefetchAcrossGapOmitsDiscardedRecords(t *testing.T) {
 	p.gaps.Discard(0, gaps.Range{First: 10, Next: 11})
 	p.prefetch(0, 10)
 	p.prefetcher.await(t.Context(), 0)
-	require.True(t, p.cache.HasPolled(0))
+	require.Positive(t, p.cache.PolledEnd(0))
 	require.Equal(t, []int64{0, 1, 11}, offsets(f.consume(0, 0, manyBytes)))
 }

@@ -102,11 +102,16 @@ func (d *Driver) Up() bool { return d.nodes.Up() }
 // Generation implements driver.Driver.
 func (d *Driver) Generation() uint64 { return d.generation.Load() }
 
+// pollBytes is the size of an efficient poll. The server reads 1 MiB at a time, or 5 MiB to
+// get a larger batch, and verifies every batch that a poll touches as a whole.
+const pollBytes = 8 << 20
+
 // Capabilities implements driver.Driver.
 func (d *Driver) Capabilities() driver.Capabilities {
 	caps := driver.Capabilities{
 		Protocol:        driver.Protocol09,
 		TestedVersions:  []string{"0.9.0", "0.9.0-edge.5"},
+		PollBytes:       pollBytes,
 		TopicDurability: true,
 		SparseOffsets:   true,
 		Segments:        d,
