@@ -227,7 +227,8 @@ iggy:
   request_timeout: 5s
 
   # The timeout for connecting and authenticating to the Iggy server (default
-  # 5s).
+  # 5s). After a slow login with a password, the next one gets twice as long as
+  # that took, up to 30s.
   connect_timeout: 5s
 
   # The maximum delay between connection attempts (default 1s).
@@ -287,8 +288,8 @@ iggy:
   # codec that each record's producer used, and none for native Iggy clients).
   fetch_compression: producer
 
-  # The maximum interval between polls for records from native Iggy clients in a
-  # partition that has waiting consumers (default 100ms).
+  # The maximum interval between checks for records from native Iggy clients in
+  # the topics that have consumers (default 100ms; above 1s, 1s is used).
   poll_interval: 100ms
 
   # Lets the gateway continue after the Iggy server has lost acknowledged

@@ -56,8 +56,8 @@ type Config struct {
 	// stored Iggy messages: producer, none, gzip, snappy, lz4 or zstd (default producer:
 	// the codec that each record's producer used, and none for native Iggy clients).
 	FetchCompression string `koanf:"fetch_compression"`
-	// PollInterval is the maximum interval between polls for records from native Iggy
-	// clients in a partition that has waiting consumers (default 100ms).
+	// PollInterval is the maximum interval between checks for records from native Iggy
+	// clients in the topics that have consumers (default 100ms; above 1s, 1s is used).
 	PollInterval time.Duration `koanf:"poll_interval"`
 	// AcceptTruncation lets the gateway continue after the Iggy server has lost
 	// acknowledged records (default false). With true, the gateway serves partitions

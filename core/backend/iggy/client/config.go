@@ -30,7 +30,8 @@ type Config struct {
 	// partition that the request, or a concurrent request, creates or deletes.
 	RequestTimeout time.Duration `koanf:"request_timeout"`
 	// ConnectTimeout is the timeout for connecting and authenticating to the Iggy
-	// server (default 5s).
+	// server (default 5s). After a slow login with a password, the next one gets twice
+	// as long as that took, up to 30s.
 	ConnectTimeout time.Duration `koanf:"connect_timeout"`
 	// MaxBackoff is the maximum delay between connection attempts (default 1s).
 	MaxBackoff time.Duration `koanf:"max_backoff"`

@@ -2,7 +2,10 @@ package v09
 
 import (
 	"context"
+	"io"
+	"net"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -98,11 +101,27 @@ func TestOtherProtocolsFailTheStart(t *testing.T) {
 
 func TestLoginSlowerThanTheConnectTimeout(t *testing.T) {
 	t.Parallel()
+	const timeout = 100 * time.Millisecond
 	server := iggytest.StandIn(t, iggytest.At(iggytest.V09))
-	server.Inject(standintest.Fault{Times: -1, Kind: standintest.Drip, Pace: 500 * time.Microsecond})
+	slow, err := net.Listen("tcp", "127.0.0.1:0")
+	require.NoError(t, err)
+	var proxies sync.WaitGroup
+	t.Cleanup(func() { _ = slow.Close(); proxies.Wait() })
+	proxies.Go(func() {
+		for in, err := slow.Accept(); err == nil; in, err = slow.Accept() {
+			proxies.Go(func() {
+				defer func() { _ = in.Close() }()
+				time.Sleep(timeout * 3 / 2)
+				if out, err := net.Dial("tcp", server.Address()); err == nil {
+					proxies.Go(func() { _, _ = io.Copy(out, in); _ = out.Close() })
+					_, _ = io.Copy(in, out)
+				}
+			})
+		}
+	})
 	cfg := config(server)
-	cfg.ConnectTimeout = 100 * time.Millisecond // the response has more than 256 bytes
-	_, err := start(t, cfg, driver.Options{})
+	cfg.Address, cfg.ConnectTimeout = slow.Addr().String(), timeout
+	_, err = start(t, cfg, driver.Options{})
 	require.NoError(t, err)
 }
 
