@@ -23,7 +23,7 @@ import (
 func (l *loaded) checkAuthorization(fault func(key, format string, args ...any)) {
 	_, chosen := l.origin["authorization.authorizer"]
 	if a := l.Authorization; a.Authorizer == authorizer.None && !chosen && len(a.SuperUsers) > 0 {
-		fault("authorization.super_users", "there is no authorizer, so everybody may do everything; set authorization.authorizer to acls, or to none if that is meant")
+		fault("authorization.super_users", "has no effect without an authorizer; set authorization.authorizer to acls, or to none to allow everything")
 	}
 }
 
@@ -37,8 +37,8 @@ func (l loaded) warnOfOpenness(log *zap.Logger) {
 	}
 	for _, at := range all {
 		if !l.knowsClients(at) && !onlyHere(at.Listen) {
-			log.Warn("whoever reaches this listener is User:ANONYMOUS, while other listeners have clients say who they are; "+
-				"is it out of reach of strangers?", zap.String("listener", at.Name), zap.String("listen", at.Listen))
+			log.Warn("clients of this listener are User:ANONYMOUS, although other listeners authenticate theirs; "+
+				"make sure that untrusted clients cannot reach it", zap.String("listener", at.Name), zap.String("listen", at.Listen))
 		}
 	}
 }
@@ -51,11 +51,11 @@ func (l loaded) warnOfAuthorization(log *zap.Logger) {
 	switch {
 	case l.Authorization.Authorizer == authorizer.None:
 	case !slices.ContainsFunc(all, l.knowsClients):
-		log.Warn("every client is User:ANONYMOUS to the authorizer, because no listener has clients log in: "+
+		log.Warn("every client is User:ANONYMOUS to the authorizer, because no listener authenticates clients: "+
 			"give one the protocol SASL_SSL or SASL_PLAINTEXT, or SSL with client_auth, or set authorization.authorizer to none",
 			zap.String("authorizer", l.Authorization.Authorizer))
 	case open >= 0 && slices.Contains(l.Authorization.SuperUsers, security.Anonymous.String()):
-		log.Warn("whoever reaches this listener may do everything: User:ANONYMOUS is one of authorization.super_users",
+		log.Warn("any client of this listener may do everything: User:ANONYMOUS is one of authorization.super_users",
 			zap.String("listener", all[open].Name), zap.String("listen", all[open].Listen))
 	}
 }
@@ -64,10 +64,10 @@ func (l loaded) warnOfAuthorization(log *zap.Logger) {
 func (l loaded) warnOfUnused(log *zap.Logger) {
 	all, was := l.Server.All(), DefaultConfig()
 	if !reflect.DeepEqual(l.SASL, was.SASL) && !slices.ContainsFunc(all, l.asksForLogins) {
-		log.Warn("nobody has to log in, though the section sasl says how: give a listener the protocol SASL_SSL or SASL_PLAINTEXT")
+		log.Warn("the sasl section is not used: give a listener the protocol SASL_SSL or SASL_PLAINTEXT")
 	}
 	if l.TLS != was.TLS && !slices.ContainsFunc(all, encrypted) {
-		log.Warn("nothing is encrypted, though the section tls says how: give a listener the protocol SASL_SSL or SSL")
+		log.Warn("the tls section is not used: give a listener the protocol SASL_SSL or SSL")
 	}
 	l.warnOfClientCA(log)
 }
@@ -86,14 +86,14 @@ func (l loaded) warnOfNobody(ctx context.Context, log *zap.Logger, users securit
 		return
 	}
 	if all, err := users.ScramUsers(ctx); err == nil && len(all) == 0 {
-		log.Warn("nobody can log in by PLAIN or SCRAM: there are no users yet; write the first one into sasl.users_file (kafka-gateway scram makes the line)")
+		log.Warn("there are no PLAIN or SCRAM users yet; add the first one to sasl.users_file with kafka-gateway scram")
 	}
 }
 
 // warnOfClientCA tells of authorities of clients' certificates where no client is asked for
 // one: whoever named them takes those without for kept out.
 func (l loaded) warnOfClientCA(log *zap.Logger) {
-	const advice = "no client is asked for a certificate, though client_ca says whose are good: set client_auth to required or requested"
+	const advice = "client_ca is not used, because no listener requests client certificates: set client_auth to required or requested"
 	encrypts, asks := false, false
 	for _, at := range l.Server.All() {
 		if !encrypted(at) {

@@ -17,11 +17,11 @@ func TestOpennessIsToldOf(t *testing.T) {
 	t.Parallel()
 	const (
 		anonymous = "every client is User:ANONYMOUS to the authorizer"
-		super     = "whoever reaches this listener may do everything"
-		beside    = "while other listeners have clients say who they are"
-		logins    = "nobody has to log in"
-		plain     = "nothing is encrypted"
-		nobody    = "no client is asked for a certificate"
+		super     = "any client of this listener may do everything"
+		beside    = "although other listeners authenticate theirs"
+		logins    = "the sasl section is not used"
+		plain     = "the tls section is not used"
+		nobody    = "client_ca is not used"
 	)
 	acls := func(more ...string) map[string]string {
 		flags := map[string]string{"authorization.authorizer": "acls", "listeners.more.listen": "127.0.0.1:0"}
@@ -113,8 +113,8 @@ func TestSuperUsersNeedAnAuthorizer(t *testing.T) {
 	t.Parallel()
 	flags := map[string]string{"authorization.super_users": "User:admin"}
 	_, err := load("", nil, flags)
-	require.EqualError(t, err, "authorization.super_users: there is no authorizer, so everybody may do everything; "+
-		"set authorization.authorizer to acls, or to none if that is meant (flag --authorization.super_users)")
+	require.EqualError(t, err, "authorization.super_users: has no effect without an authorizer; "+
+		"set authorization.authorizer to acls, or to none to allow everything (flag --authorization.super_users)")
 	for _, meant := range []string{"none", "acls"} {
 		flags["authorization.authorizer"] = meant
 		_, err := load("", nil, flags)

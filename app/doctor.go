@@ -161,9 +161,9 @@ func (l loaded) inspectIggy(ctx context.Context) []doctor.Finding {
 	stdlog.SetOutput(io.Discard) // where the Iggy SDK tells of each login
 	advice, err := iggy.Inspect(ctx, l.Iggy, l.Authorization.Authorizer == iggypermissions.Name, zap.NewNop())
 	if err != nil {
-		return []doctor.Finding{{Check: "iggy", Status: doctor.Fail, Text: err.Error(), Remedy: "start the Iggy server (version 0.8 or 0.9), or correct the section iggy of the configuration"}}
+		return []doctor.Finding{{Check: "iggy", Status: doctor.Fail, Text: err.Error(), Remedy: "start the Iggy server (version 0.8 or 0.9), or correct the iggy section of the configuration"}}
 	}
-	findings := []doctor.Finding{{Check: "iggy", Status: doctor.OK, Text: "the Iggy server at " + l.Iggy.Address + " lets the gateway in"}}
+	findings := []doctor.Finding{{Check: "iggy", Status: doctor.OK, Text: "the Iggy server at " + l.Iggy.Address + " accepts the gateway's credentials"}}
 	for _, a := range advice {
 		finding := doctor.Finding{Check: "iggy", Status: doctor.Note}
 		switch {

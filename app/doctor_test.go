@@ -146,7 +146,7 @@ func TestDoctorOfAnAdminListenerForAll(t *testing.T) {
 func TestDoctorWarnsFromExpiryWarningOn(t *testing.T) {
 	t.Parallel()
 	files := ssltest.NewAuthority(t).Issue(t, ssltest.Server(), ssltest.Until(time.Now().Add(48*time.Hour))).Write(t, t.TempDir())
-	for warning, want := range map[string]string{"72h": " expires at", "24h": " is good until", "0s": " is good until"} {
+	for warning, want := range map[string]string{"72h": " expires at", "24h": " is valid until", "0s": " is valid until"} {
 		got := executeWith(nil, "doctor", "--json", "--listen=127.0.0.1:1", "--admin.listen=", "--storage.backend=memory", "--protocol=SSL",
 			"--tls.certificate="+files.Certificate, "--tls.key="+files.Key, "--tls.expiry_warning="+warning)
 		require.Contains(t, got.out, files.Certificate+want, warning)

@@ -136,7 +136,7 @@ func (p program) withStore(ctx context.Context, l loaded, work func(context.Cont
 	select {
 	case err = <-done:
 	case <-failed:
-		err = errors.New("the store cannot go on; the log says why")
+		err = errors.New("the store failed; the log has the cause")
 	case s := <-p.signals:
 		err = fmt.Errorf("ended by a signal (%v)", s)
 	}

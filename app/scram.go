@@ -64,8 +64,8 @@ func (p program) writeCredentials(ctx context.Context, name string, mechanisms [
 		return err
 	}
 	if prepared, err := stringprep.SASLprep.Prepare(password); err != nil || prepared != password {
-		p.complain(errors.New("clients differ in how they read characters that are in this password; " +
-			"one of letters, digits and punctuation of ASCII works with all"))
+		p.complain(errors.New("clients normalize some characters of this password differently; " +
+			"an ASCII password works with all of them"))
 	}
 	for _, mechanism := range mechanisms {
 		line, err := scramLine(name, mechanism, iterations, password)

@@ -82,7 +82,7 @@ func TestScramWarns(t *testing.T) {
 	for _, password := range []string{"ª", "\U0001f511x", "a\x01b"} {
 		got := scramCommand(t, password, "a")
 		require.Equal(t, exitOK, got.code)
-		require.Contains(t, got.err, "clients differ in how they read characters that are in this password")
+		require.Contains(t, got.err, "clients normalize some characters of this password differently")
 		require.NotContains(t, got.err+got.out, password)
 	}
 }

@@ -78,7 +78,7 @@ func (p program) serveClients(ctx context.Context, l loaded, log *zap.Logger, g 
 		log.Info("stopping", zap.Stringer("signal", s))
 	case <-ctx.Done():
 	case <-g.failed:
-		return errors.New("the gateway cannot go on; the log says why")
+		return errors.New("the gateway failed; the log has the cause")
 	}
 	return nil
 }
@@ -140,7 +140,7 @@ func (p program) stop(app *fx.App, within time.Duration) error {
 	select {
 	case err := <-stopped:
 		if err != nil {
-			return fmt.Errorf("stopped, but not in order: %w", cause(err))
+			return fmt.Errorf("the shutdown failed: %w", cause(err))
 		}
 		return nil
 	case <-p.signals:

@@ -93,7 +93,7 @@ func TestModuleEndsTheProgram(t *testing.T) {
 	})})
 	close(stop)
 	require.Equal(t, exitFailed, <-r.ended)
-	require.Equal(t, "kafka-gateway: the gateway cannot go on; the log says why\n", r.err.String())
+	require.Equal(t, "kafka-gateway: the gateway failed; the log has the cause\n", r.err.String())
 }
 
 func TestFailuresAtStartAndStopAreOneLine(t *testing.T) {
@@ -116,7 +116,7 @@ func TestFailuresAtStartAndStopAreOneLine(t *testing.T) {
 	r := serveWith(t, hook(fx.StopHook(func() error { return errors.New("disk full") })))
 	r.signals <- os.Interrupt
 	require.Equal(t, exitFailed, <-r.ended)
-	require.Equal(t, "kafka-gateway: stopped, but not in order: disk full\n", r.err.String())
+	require.Equal(t, "kafka-gateway: the shutdown failed: disk full\n", r.err.String())
 }
 
 // What is wrong with a composition is one line for those who composed it.

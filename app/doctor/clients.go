@@ -33,7 +33,7 @@ func (s Setup) clients(ctx context.Context) []Finding {
 		if errors.As(err, &u) {
 			return []Finding{found("reachable", Fail, u.What(), u.Advice)}
 		}
-		return []Finding{found("reachable", Fail, err.Error(), "correct the flags of the connection")}
+		return []Finding{found("reachable", Fail, err.Error(), "correct the connection flags")}
 	}
 	defer client.Close()
 	meta, err := metadata(ctx, client)
@@ -91,7 +91,7 @@ func (s Setup) advertised(ctx context.Context, cluster string, broker kmsg.Metad
 	address := net.JoinHostPort(broker.Host, strconv.Itoa(int(broker.Port)))
 	ip, _ := netip.ParseAddr(broker.Host)
 	if ip.IsUnspecified() {
-		return found(check, Fail, fmt.Sprintf("clients are sent to %s, which is no address to connect to", address), remedy)
+		return found(check, Fail, fmt.Sprintf("clients are sent to %s, which is not a usable address", address), remedy)
 	}
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
@@ -107,14 +107,14 @@ func (s Setup) advertised(ctx context.Context, cluster string, broker kmsg.Metad
 	case there.Cluster != cluster:
 		return found(check, Fail, fmt.Sprintf("clients are sent to %s, where another cluster answers, %s", address, there.Cluster), remedy)
 	case s.Local && loopback(broker.Host) && !loopback(host(s.listenerFor().Listen)):
-		return found(check, Warn, fmt.Sprintf("the gateway listens on %s but sends clients to %s: those on other machines cannot follow", s.listenerFor().Listen, address), remedy)
+		return found(check, Warn, fmt.Sprintf("the gateway listens on %s but sends clients to %s, which other machines cannot reach", s.listenerFor().Listen, address), remedy)
 	}
 	return ok(check, "clients are sent to %s, which leads back here", address)
 }
 
 // undescribed is what is found of disks by who may not see them.
-var undescribed = found("disk", Note, "how full the disks are is told to users who may DESCRIBE the cluster, and not to this one",
-	"log in as one who may (kafka-acls --add --cluster --operation Describe), by the flags that doctor --help tells")
+var undescribed = found("disk", Note, "free disk space was not checked, because this user may not DESCRIBE the cluster",
+	"authenticate as a user with that permission; doctor --help lists the flags")
 
 // asksInVain tells that a question for which it takes a right would only be refused, and
 // leave a line in the audit: nobody logs in, and an authorizer decides.
@@ -137,8 +137,8 @@ func (s Setup) others(asked Listener) []Finding {
 	if left == nil {
 		return nil
 	}
-	return []Finding{found("reachable", Note, fmt.Sprintf("only %s (%s) is asked, and not %s", asked.Listen, asked.Key, strings.Join(left, ", ")),
-		"ask the others, as their clients do, by --bootstrap with flags such as --ca and --user")}
+	return []Finding{found("reachable", Note, fmt.Sprintf("only %s (%s) was checked, not %s", asked.Listen, asked.Key, strings.Join(left, ", ")),
+		"check the others with --bootstrap and flags such as --ca and --user")}
 }
 
 // unasked is what is found where no listener is for who neither encrypts nor logs in: to
@@ -149,7 +149,7 @@ func (s Setup) unasked(ctx context.Context, at Listener) Finding {
 	dialer := net.Dialer{Timeout: patience}
 	conn, err := dialer.DialContext(ctx, "tcp", reachable(at.Listen))
 	if err != nil {
-		return found(check, Fail, fmt.Sprintf("nobody listens on %s (%s): %v", at.Listen, at.Key, cause(err)), "start the gateway")
+		return found(check, Fail, fmt.Sprintf("nothing listens on %s (%s): %v", at.Listen, at.Key, cause(err)), "start the gateway")
 	}
 	_ = conn.Close()
 	var flags []string
@@ -159,8 +159,8 @@ func (s Setup) unasked(ctx context.Context, at Listener) Finding {
 	if at.asks() {
 		flags = append(flags, "--user NAME --password-file FILE")
 	}
-	return found(check, Note, fmt.Sprintf("somebody listens on %s (%s), and was not asked: its protocol is %s, and there are no flags for that", at.Listen, at.Key, at.Protocol),
-		fmt.Sprintf("ask as its clients do, who are told %s: with %s", at.told(), strings.Join(flags, " ")))
+	return found(check, Note, fmt.Sprintf("%s (%s) is open but was not checked, because its protocol %s needs more flags", at.Listen, at.Key, at.Protocol),
+		fmt.Sprintf("check it at its advertised address %s with %s", at.told(), strings.Join(flags, " ")))
 }
 
 // cause returns what the system says of a connection that did not come about.
@@ -177,7 +177,7 @@ func disks(all kadm.DescribedAllLogDirs, err error) (findings []Finding) {
 		return []Finding{undescribed}
 	}
 	if err != nil {
-		return []Finding{found("disk", Note, "the cluster does not tell how full its disks are: "+err.Error(), "")}
+		return []Finding{found("disk", Note, "the cluster does not report its free disk space: "+err.Error(), "")}
 	}
 	all.Each(func(dir kadm.DescribedLogDir) {
 		if dir.Err != nil {
@@ -222,7 +222,7 @@ func newest(ctx context.Context, admin *kadm.Client, topics []string) []Finding 
 	}
 	listed, err := admin.ListMaxTimestampOffsets(ctx, topics...)
 	if err != nil {
-		return []Finding{found(check, Note, "the cluster does not tell the newest timestamps: "+err.Error(), "")}
+		return []Finding{found(check, Note, "the cluster does not report the newest timestamps: "+err.Error(), "")}
 	}
 	var worst kadm.ListedOffset
 	listed.Each(func(l kadm.ListedOffset) {

@@ -38,8 +38,8 @@ func TestDisksThatMayNotBeSeen(t *testing.T) {
 	local := doctor.Setup{Local: true, Authorizer: true, Storage: "embedded", Sync: true,
 		Listeners: []doctor.Listener{{Key: "listen", Listen: addr, Protocol: "PLAINTEXT"}}}
 	want := doctor.Finding{
-		Check: "disk", Status: doctor.Note, Text: "how full the disks are is told to users who may DESCRIBE the cluster, and not to this one",
-		Remedy: "log in as one who may (kafka-acls --add --cluster --operation Describe), by the flags that doctor --help tells",
+		Check: "disk", Status: doctor.Note, Text: "free disk space was not checked, because this user may not DESCRIBE the cluster",
+		Remedy: "authenticate as a user with that permission; doctor --help lists the flags",
 	}
 	require.Equal(t, want, only(t, doctor.Examine(t.Context(), local), "disk"))
 	require.Zero(t, authorizer.cluster.Load())
@@ -62,7 +62,7 @@ func TestWhichListenerIsAsked(t *testing.T) {
 	require.Len(t, findings, 2)
 	require.Equal(t, doctor.OK, findings[0].Status)
 	require.Equal(t, doctor.Note, findings[1].Status)
-	require.Equal(t, "only "+addr+" (listen) is asked, and not "+logins+" (listeners.inner.listen, SASL_PLAINTEXT)", findings[1].Text)
+	require.Equal(t, "only "+addr+" (listen) was checked, not "+logins+" (listeners.inner.listen, SASL_PLAINTEXT)", findings[1].Text)
 	require.Contains(t, findings[1].Remedy, "--bootstrap")
 }
 
@@ -80,12 +80,12 @@ func TestNoListenerForWhoDoesNotLogIn(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, doctor.Finding{
 		Check: "reachable", Status: doctor.Note,
-		Text:   "somebody listens on " + logins + " (listeners.inner.listen), and was not asked: its protocol is SASL_PLAINTEXT, and there are no flags for that",
-		Remedy: "ask as its clients do, who are told kafka.example.com:" + port + ": with --user NAME --password-file FILE",
+		Text:   logins + " (listeners.inner.listen) is open but was not checked, because its protocol SASL_PLAINTEXT needs more flags",
+		Remedy: "check it at its advertised address kafka.example.com:" + port + " with --user NAME --password-file FILE",
 	}, only(t, doctor.Examine(t.Context(), setup), "reachable"))
 
 	setup.Listeners = setup.Listeners[1:]
 	away := only(t, doctor.Examine(t.Context(), setup), "reachable")
 	require.Equal(t, doctor.Fail, away.Status)
-	require.Contains(t, away.Text, "nobody listens on 127.0.0.1:1 (listeners.outer.listen): connect: connection refused")
+	require.Contains(t, away.Text, "nothing listens on 127.0.0.1:1 (listeners.outer.listen): connect: connection refused")
 }

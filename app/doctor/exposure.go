@@ -94,17 +94,17 @@ func (s Setup) exposure() (findings []Finding) {
 		open = l.Listen
 		switch {
 		case !l.Encrypted() && !l.asks():
-			warn(fmt.Sprintf("the gateway listens on %s (%s) without encryption and without asking who is there", l.Listen, l.Key),
+			warn(fmt.Sprintf("the gateway listens on %s (%s) without encryption or authentication", l.Listen, l.Key),
 				"set its protocol to SASL_SSL, or let only trusted networks reach it: a firewall, a private interface, a mesh")
 		case !l.Encrypted() && l.Plain:
-			warn(fmt.Sprintf("clients may show passwords or tokens to the gateway on %s (%s) without encryption", l.Listen, l.Key),
+			warn(fmt.Sprintf("clients may send passwords or tokens to the gateway on %s (%s) without encryption", l.Listen, l.Key),
 				"set its protocol to SASL_SSL, or its mechanisms to SCRAM-SHA-512")
 		case !l.Encrypted():
-			warn(fmt.Sprintf("what clients send and read on %s (%s) is not encrypted", l.Listen, l.Key), "set its protocol to SASL_SSL")
+			warn(fmt.Sprintf("traffic on %s (%s) is not encrypted", l.Listen, l.Key), "set its protocol to SASL_SSL")
 		}
 	}
 	if open != "" && !s.Authorizer {
-		warn(fmt.Sprintf("whoever reaches %s, and is let in, may do everything: there is no authorizer", open),
+		warn(fmt.Sprintf("any client that can connect to %s may do everything: there is no authorizer", open),
 			"set authorization.authorizer and authorization.super_users")
 	}
 	const sensitive = "record contents, ACLs, users and quotas"
@@ -118,7 +118,7 @@ func (s Setup) exposure() (findings []Finding) {
 		warn(fmt.Sprintf("the console shows %s to every user of this machine, without authentication or ACL checks", sensitive),
 			"set admin.sensitive_pages to auto")
 	case public:
-		warn(fmt.Sprintf("the admin listener on %s shows names of topics, groups and clients to whoever asks", s.Admin),
+		warn(fmt.Sprintf("the admin listener on %s shows names of topics, groups and clients without authentication", s.Admin),
 			"set admin.listen to a loopback or private address")
 	}
 	switch {
@@ -126,7 +126,7 @@ func (s Setup) exposure() (findings []Finding) {
 	case open == "":
 		findings = append(findings, ok(check, "only this machine can reach the gateway"))
 	default:
-		findings = append(findings, ok(check, "listeners that others can reach are encrypted, and what clients may do is decided"))
+		findings = append(findings, ok(check, "listeners that others can reach are encrypted, and an authorizer is enabled"))
 	}
 	now := time.Now()
 	return append(append(findings, s.certificates(now)...), s.authorities(now)...)
@@ -134,7 +134,7 @@ func (s Setup) exposure() (findings []Finding) {
 
 // certificates looks at the certificates of listeners.
 func (s Setup) certificates(now time.Time) (findings []Finding) {
-	const check, remedy = "certificate", "replace the file; the gateway takes a new one without a restart"
+	const check, remedy = "certificate", "replace the file; the gateway reloads it without a restart"
 	seen := map[string]bool{} // files, and what is wrong with them
 	for _, l := range s.Listeners {
 		what := l.Certificate
@@ -148,13 +148,13 @@ func (s Setup) certificates(now time.Time) (findings []Finding) {
 		left := l.Expires.Sub(now)
 		switch {
 		case l.Err != nil:
-			findings = append(findings, found(check, Fail, what, "correct the section tls, or the listener's own keys"))
+			findings = append(findings, found(check, Fail, what, "correct the tls section, or the listener's own keys"))
 		case left <= 0:
-			findings = append(findings, found(check, Fail, fmt.Sprintf("%s has expired, at %s", l.Certificate, l.Expires.UTC().Format(time.RFC3339)), remedy))
+			findings = append(findings, found(check, Fail, fmt.Sprintf("%s expired at %s", l.Certificate, l.Expires.UTC().Format(time.RFC3339)), remedy))
 		case left < s.ExpiryWarning:
 			findings = append(findings, found(check, Warn, fmt.Sprintf("%s expires at %s", l.Certificate, l.Expires.UTC().Format(time.RFC3339)), remedy))
 		default:
-			findings = append(findings, ok(check, "%s is good until %s", l.Certificate, l.Expires.UTC().Format(time.RFC3339)))
+			findings = append(findings, ok(check, "%s is valid until %s", l.Certificate, l.Expires.UTC().Format(time.RFC3339)))
 		}
 	}
 	return findings
@@ -175,13 +175,13 @@ func (s Setup) authorities(now time.Time) (findings []Finding) {
 			ends := a.Ends.UTC().Format(time.RFC3339)
 			switch left := a.Ends.Sub(now); {
 			case left <= 0:
-				findings = append(findings, found(check, Warn, fmt.Sprintf("%s in %s has expired, at %s: clients with its certificates are refused", a.Subject, l.ClientCA, ends),
-					"add its next certificate to the file, or take this one out; the gateway takes a new file without a restart"))
+				findings = append(findings, found(check, Warn, fmt.Sprintf("%s in %s expired at %s: clients with its certificates are refused", a.Subject, l.ClientCA, ends),
+					"add its renewed certificate to the file, or remove this one; the gateway reloads it without a restart"))
 			case left < s.ExpiryWarning:
 				findings = append(findings, found(check, Warn, fmt.Sprintf("%s in %s expires at %s: clients with its certificates are refused then", a.Subject, l.ClientCA, ends),
-					"add its next certificate to the file; the gateway takes a new one without a restart"))
+					"add its renewed certificate to the file; the gateway reloads it without a restart"))
 			case first:
-				findings = append(findings, ok(check, "%s is good until %s", l.ClientCA, ends))
+				findings = append(findings, ok(check, "%s is valid until %s", l.ClientCA, ends))
 			}
 			first = false
 		}

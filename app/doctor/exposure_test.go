@@ -23,12 +23,12 @@ func TestExposure(t *testing.T) {
 	}{
 		{"loopback alone", []Listener{{Listen: here, Protocol: "PLAINTEXT"}}, false, []string{"ok: only this machine"}},
 		{"open", []Listener{{Key: "listen", Listen: everywhere, Protocol: "PLAINTEXT"}}, false, []string{
-			"warn: the gateway listens on 0.0.0.0:9092 (listen) without encryption", "warn: whoever reaches 0.0.0.0:9092"}},
+			"warn: the gateway listens on 0.0.0.0:9092 (listen) without encryption", "warn: any client that can connect to 0.0.0.0:9092"}},
 		{"passwords in the clear", []Listener{{Key: "listeners.x.listen", Listen: everywhere, Protocol: "SASL_PLAINTEXT", Plain: true}}, true, []string{
-			"warn: clients may show passwords or tokens to the gateway on 0.0.0.0:9092 (listeners.x.listen)"}},
-		{"data in the clear", []Listener{{Listen: everywhere, Protocol: "SASL_PLAINTEXT"}}, true, []string{"warn: what clients send and read"}},
+			"warn: clients may send passwords or tokens to the gateway on 0.0.0.0:9092 (listeners.x.listen)"}},
+		{"data in the clear", []Listener{{Listen: everywhere, Protocol: "SASL_PLAINTEXT"}}, true, []string{"warn: traffic on"}},
 		{"good", []Listener{{Listen: everywhere, Protocol: "SASL_SSL", Certificate: "c.pem", Expires: next}, {Listen: here, Protocol: "PLAINTEXT"}}, true, []string{
-			"ok: listeners that others can reach are encrypted", "ok: c.pem is good until"}},
+			"ok: listeners that others can reach are encrypted", "ok: c.pem is valid until"}},
 		{"certificates", []Listener{
 			{Listen: here, Protocol: "SSL", Certificate: "soon.pem", Expires: time.Now().Add(time.Hour)},
 			{Listen: here, Protocol: "SASL_SSL", Certificate: "soon.pem", Expires: time.Now().Add(time.Hour)},
@@ -36,15 +36,15 @@ func TestExposure(t *testing.T) {
 			{Listen: here, Protocol: "SSL", Err: errors.New("tls.certificate: is not set")},
 			{Listen: here, Protocol: "SASL_SSL", Err: errors.New("tls.certificate: is not set")},
 			{Listen: here, Protocol: "SSL", Certificate: "x.pem", Err: errors.New("listeners.x.certificate: x.pem is not there\nlisteners.x.key: is not set")},
-		}, true, []string{"ok: only this machine", "warn: soon.pem expires at", "fail: over.pem has expired", "fail: tls.certificate: is not set",
+		}, true, []string{"ok: only this machine", "warn: soon.pem expires at", "fail: over.pem expired", "fail: tls.certificate: is not set",
 			"fail: listeners.x.certificate: x.pem is not there; listeners.x.key: is not set"}},
 		{"authorities of clients", []Listener{
 			{Listen: here, Protocol: "SSL", Certificate: "c.pem", Expires: next, ClientCA: "ca.pem", Authorities: []Authority{{"CN=good", next}, {"CN=better", next}}},
 			{Listen: here, Protocol: "SASL_SSL", Certificate: "c.pem", Expires: next, ClientCA: "ca.pem", Authorities: []Authority{{"CN=good", next}}},
 			{Listen: here, Protocol: "SSL", Certificate: "c.pem", Expires: next, ClientCA: "old.pem", Authorities: []Authority{
 				{"CN=over", time.Now().Add(-time.Hour)}, {"CN=soon", time.Now().Add(time.Hour)}, {"CN=good", next}}},
-		}, true, []string{"ok: only this machine", "ok: c.pem is good until", "ok: ca.pem is good until",
-			"warn: CN=over in old.pem has expired, at", "warn: CN=soon in old.pem expires at"}},
+		}, true, []string{"ok: only this machine", "ok: c.pem is valid until", "ok: ca.pem is valid until",
+			"warn: CN=over in old.pem expired at", "warn: CN=soon in old.pem expires at"}},
 	} {
 		got := Setup{Listeners: test.listeners, Authorizer: test.authorizer, ExpiryWarning: 2 * time.Hour}.exposure()
 		require.Len(t, got, len(test.want), "%s: %v", test.name, got)

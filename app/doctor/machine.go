@@ -29,13 +29,13 @@ func (s Setup) storage(ctx context.Context) (findings []Finding) {
 	const check = "storage"
 	switch s.Storage {
 	case "memory":
-		findings = append(findings, found(check, Warn, "everything is kept in memory: it is gone when the gateway ends",
+		findings = append(findings, found(check, Warn, "all data is in memory, and is lost when the gateway stops",
 			"set storage.backend to embedded or iggy for data that matters"))
 	case "embedded":
 		if s.Sync {
-			findings = append(findings, ok(check, "acknowledged records survive a crash, and a loss of power"))
+			findings = append(findings, ok(check, "acknowledged records survive a crash and a power failure"))
 		} else {
-			findings = append(findings, found(check, Note, "acknowledged records survive a crash of the gateway, but not surely a loss of power (as with a single Kafka broker)",
+			findings = append(findings, found(check, Note, "acknowledged records survive a crash of the gateway, but not always a power failure (as with a single Kafka broker)",
 				"set storage.sync to true where that matters; producing gets slower"))
 		}
 	}
@@ -43,8 +43,8 @@ func (s Setup) storage(ctx context.Context) (findings []Finding) {
 		findings = append(findings, s.Backend(ctx)...)
 	}
 	if s.Forgets {
-		findings = append(findings, found("groups", Note, "a group is forgotten with its last member, though not what it committed: tools do not list stopped groups",
-			"set groups.coordinator to durable to have them kept as Kafka does"))
+		findings = append(findings, found("groups", Note, "a group is deleted when its last member leaves, so tools do not list stopped groups; committed offsets are kept",
+			"set groups.coordinator to durable to keep groups, as Kafka does"))
 	}
 	return findings
 }
@@ -61,7 +61,7 @@ func (s Setup) machine() (findings []Finding) {
 		}
 	}
 	if memory, known := memoryOf("/", resources.Memory()); known && s.Memory > 0 {
-		text := fmt.Sprintf("the budgets allow %s, and there are %s", humanize.IBytes(uint64(s.Memory)), humanize.IBytes(memory))
+		text := fmt.Sprintf("the memory budgets total %s, and %s is available", humanize.IBytes(uint64(s.Memory)), humanize.IBytes(memory))
 		if uint64(s.Memory) > memory/4*3 {
 			findings = append(findings, found("memory", Warn, text, "lower memory_budget and groups.memory_budget, or give the gateway more memory"))
 		} else {
@@ -111,7 +111,7 @@ func (s Setup) clock(ctx context.Context) []Finding {
 	defer answer.Body.Close()
 	there, err := http.ParseTime(answer.Header.Get("Date"))
 	if err != nil {
-		return []Finding{found(check, Note, "the admin listener does not tell its time", "")}
+		return []Finding{found(check, Note, "the admin listener does not report its time", "")}
 	}
 	if apart := time.Since(there); apart.Abs() > skew {
 		return []Finding{found(check, Warn, fmt.Sprintf("this machine's clock and the gateway's are %s apart", apart.Abs().Round(time.Second)),

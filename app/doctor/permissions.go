@@ -20,7 +20,7 @@ func (s Setup) permissions() (findings []Finding) {
 	const check = "permissions"
 	warn := func(f File, can, mode string) {
 		findings = append(findings, found(check, Warn, fmt.Sprintf("every user of this machine can %s %s (%s)", can, f.Path, f.Key),
-			fmt.Sprintf("take that away (chmod %s %s)", mode, f.Path)))
+			fmt.Sprintf("remove that permission (chmod %s %s)", mode, f.Path)))
 	}
 	for _, f := range s.Files {
 		switch read, change := permissions.Others(f.Path); {

@@ -28,8 +28,8 @@ func TestPermissions(t *testing.T) {
 	}}
 	at := func(name string) string { return filepath.Join(folder, name) }
 	require.Equal(t, []Finding{
-		{"permissions", Warn, "every user of this machine can read " + at("users") + " (the.users)", "take that away (chmod o-rwx " + at("users") + ")"},
-		{"permissions", Warn, "every user of this machine can change " + at("jwks") + " (the.jwks)", "take that away (chmod o-w " + at("jwks") + ")"},
-		{"permissions", Warn, "every user of this machine can read " + folder + " (the.data)", "take that away (chmod o-rwx " + folder + ")"},
+		{"permissions", Warn, "every user of this machine can read " + at("users") + " (the.users)", "remove that permission (chmod o-rwx " + at("users") + ")"},
+		{"permissions", Warn, "every user of this machine can change " + at("jwks") + " (the.jwks)", "remove that permission (chmod o-w " + at("jwks") + ")"},
+		{"permissions", Warn, "every user of this machine can read " + folder + " (the.data)", "remove that permission (chmod o-rwx " + folder + ")"},
 	}, s.permissions())
 }
