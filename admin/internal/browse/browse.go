@@ -17,6 +17,9 @@ const (
 	fetchBytes = 256 << 10
 	// pageBytes is how much a page fetches and decompresses before it starts no further batch.
 	pageBytes = 32 << 20
+	// partitionBytes is added to pageBytes for each further partition. A merge needs a batch of
+	// every partition, and producers send batches of up to 1 MiB by default.
+	partitionBytes = 2 << 20
 	// pageFetches is the same bound for the number of requests.
 	pageFetches = 512
 	// maxBatchBytes bounds the decompressed records of one batch, and its decoder's memory.
@@ -73,7 +76,7 @@ type Page struct {
 func Read(ctx context.Context, fetcher Fetcher, q Query) (Page, error) {
 	var (
 		page    Page
-		spent   budget
+		spent   = budget{maxBytes: pageBytes + partitionBytes*(len(q.Partitions)-1)}
 		cursors = make([]*cursor, len(q.Partitions))
 	)
 	for i, p := range q.Partitions {
@@ -106,7 +109,11 @@ func Read(ctx context.Context, fetcher Fetcher, q Query) (Page, error) {
 // precedes reports whether the entry of a higher partition is read before that of a lower one.
 // Both directions break ties in a way that gives the same order.
 func (q *Query) precedes(higher, lower *Entry) bool {
-	if q.Backward {
+	switch {
+	case higher.unfetched() || lower.unfetched():
+		// It has no timestamp. As the oldest entry, it would hold back the rest of its partition.
+		return !lower.unfetched()
+	case q.Backward:
 		return higher.Timestamp >= lower.Timestamp
 	}
 	return higher.Timestamp < lower.Timestamp
@@ -115,11 +122,12 @@ func (q *Query) precedes(higher, lower *Entry) bool {
 // budget is what a page has used so far.
 type budget struct {
 	bytes, fetches int
+	maxBytes       int
 	// advanced is set once a cursor has got past an offset. Until then the page continues
 	// whatever it costs, or its successor would be the same page.
 	advanced bool
 }
 
 func (b *budget) exhausted() bool {
-	return b.advanced && (b.bytes >= pageBytes || b.fetches >= pageFetches)
+	return b.advanced && (b.bytes >= b.maxBytes || b.fetches >= pageFetches)
 }

@@ -4,8 +4,10 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"runtime"
 	"slices"
 	"testing"
+	"weak"
 
 	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
@@ -13,6 +15,7 @@ import (
 	"github.com/iggykafka/gateway/admin/internal/browse"
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/record"
+	"github.com/iggykafka/gateway/core/record/recordtest"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -169,9 +172,78 @@ func TestLargeRecordsShortenThePage(t *testing.T) {
 	page, err := browse.Read(t.Context(), tp, tp.query(true, 25))
 	require.NoError(t, err)
 	require.True(t, page.Limited)
-	require.Len(t, page.Entries, 3, "the third record exceeds the page's 32 MiB")
+	require.Len(t, page.Entries, 4, "the fourth record exceeds the page's 40 MiB")
 	require.Equal(t, browse.Field{Data: make([]byte, 8), Size: 12 << 20}, page.Entries[0].Value)
-	require.Equal(t, []int64{0, 0, 0, 1, 1}, page.Next)
+	require.Equal(t, []int64{0, 0, 0, 0, 1}, page.Next)
+}
+
+func TestSnappyBlocksCountWhole(t *testing.T) {
+	t.Parallel()
+	l := &log{}
+	l.add(t, record.None, make([]byte, 1<<20), 12, 0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11)
+	plain := l.batches[0]
+	// franz-go and librdkafka compress a batch as one block.
+	block := recordtest.Values(make([]string, 12)...).Compressed(record.Snappy).WithPayload(recordtest.Compress(record.Snappy, plain.Bytes[record.HeaderSize:]))
+	l.batches[0], _, _ = record.Parse(block)
+	tp := &topic{logs: slices.Repeat([]*log{l}, 8)}
+	page, err := browse.Read(t.Context(), tp, tp.query(false, 1))
+	require.NoError(t, err)
+	require.Equal(t, browse.Record, page.Entries[0].Kind)
+	require.True(t, page.Limited)
+	require.Equal(t, 4, tp.fetches)
+}
+
+// retained is a Fetcher that finds out how many of its responses are still in memory.
+type retained struct {
+	*topic
+	responses []weak.Pointer[byte]
+	count     int // at the request for the last partition
+}
+
+func (r *retained) Fetch(ctx context.Context, partition int32, offset int64, maxBytes int32) ([]byte, error) {
+	if int(partition) == len(r.logs)-1 {
+		runtime.GC()
+		r.count = len(slices.DeleteFunc(r.responses, func(p weak.Pointer[byte]) bool { return p.Value() == nil }))
+	}
+	data, err := r.topic.Fetch(ctx, partition, offset, maxBytes)
+	r.responses = append(r.responses, weak.Make(&data[0]))
+	return data, err
+}
+
+func TestAWideTopicWithFullBatchesIsMerged(t *testing.T) {
+	t.Parallel()
+	l := &log{}
+	l.add(t, record.None, make([]byte, 1<<20), 1, 0)
+	fetcher := &retained{topic: &topic{logs: slices.Repeat([]*log{l}, 64)}}
+	page, err := browse.Read(t.Context(), fetcher, fetcher.query(true, 25))
+	require.NoError(t, err)
+	require.False(t, page.Limited)
+	require.EqualValues(t, 63, page.Entries[0].Partition)
+	require.Less(t, fetcher.count, 3, "decoded batches are freed")
+}
+
+func TestABatchWithAWrongChecksumIsUnreadable(t *testing.T) {
+	t.Parallel()
+	l := &log{}
+	l.add(t, record.None, []byte("value"), 2, 0, 1)
+	l.add(t, record.None, []byte("value"), 1, 0)
+	l.batches[0].Bytes[len(l.batches[0].Bytes)-2] ^= 1
+	all, _ := (&topic{logs: []*log{l}}).all(t, false, 25)
+	require.Equal(t, []int64{0, 2}, offsets(all, 0))
+	require.Equal(t, browse.Unreadable, all[0].Kind)
+	require.Contains(t, all[0].Reason, "checksum")
+}
+
+func TestAnUnreadableOffsetDoesNotHoldBackItsPartition(t *testing.T) {
+	t.Parallel()
+	tp := &topic{logs: []*log{{corrupt: map[int64]bool{9: true}}, {}}}
+	for range 10 {
+		tp.logs[0].add(t, record.None, nil, 1, 0)
+		tp.logs[1].add(t, record.None, nil, 1, 0)
+	}
+	page, err := browse.Read(t.Context(), tp, tp.query(true, 6))
+	require.NoError(t, err)
+	require.Equal(t, []int64{9, 8, 7}, offsets(page.Entries, 0))
 }
 
 func TestLongRunsOfEmptyBatchesTakeSeveralPages(t *testing.T) {

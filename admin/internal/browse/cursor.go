@@ -77,7 +77,7 @@ func (c *cursor) fill(ctx context.Context) (err error) {
 
 func (c *cursor) decodeNext(ctx context.Context) (err error) {
 	b := c.batches[0]
-	c.batches = c.batches[1:]
+	c.batches[0], c.batches = record.Batch{}, c.batches[1:] // frees a response with its last batch
 	from, to := max(b.BaseOffset, c.Position), min(b.LastOffset()+1, c.End)
 	c.decoded = to
 	if c.query.Backward {

@@ -59,6 +59,9 @@ type Entry struct {
 	Reason string
 }
 
+// unfetched reports whether the entry stands for an offset at which Fetch failed.
+func (e *Entry) unfetched() bool { return e.Kind == Unreadable && e.Timestamp == NoTimestamp }
+
 // Field is the start of a key, a value or a part of a header.
 type Field struct {
 	// Data is nil if the field is null.
@@ -76,6 +79,7 @@ func newField(data []byte, limit int) Field {
 
 var (
 	errTooLarge = fmt.Errorf("decompressing the batch takes more than %d MiB", maxBatchBytes>>20)
+	errChecksum = fmt.Errorf("%w: the batch does not match its checksum", record.ErrCorrupt)
 	errEnough   = errors.New("the remaining records are not needed")
 )
 
@@ -131,7 +135,11 @@ func (c *cursor) outcome(b record.Batch) Outcome {
 // records returns the records in the offsets that span covers, in log order. They inherit the
 // fields of span that describe the batch.
 func (c *cursor) records(ctx context.Context, b record.Batch, span Entry) (entries []Entry, err error) {
-	if b.DecoderMemory() > maxBatchBytes {
+	memory := b.DecoderMemory()
+	switch {
+	case !b.ValidCRC():
+		return nil, errChecksum
+	case memory > maxBatchBytes:
 		return nil, errTooLarge
 	}
 	// Reading backward needs only the last records of the span, so the others are not copied.
@@ -167,6 +175,9 @@ func (c *cursor) records(ctx context.Context, b record.Batch, span Entry) (entri
 		}
 		return nil
 	})
+	if b.Codec() == record.Snappy { // it decodes a whole block, however few records are read
+		decompressed = max(decompressed, int(memory))
+	}
 	c.spent.bytes += decompressed
 	if errors.Is(err, errEnough) {
 		err = nil
