@@ -109,23 +109,23 @@ func New(s Sources) (*Console, error) {
 	}
 	c := &Console{Sources: s, views: v, mux: http.NewServeMux()}
 	slots, readers := make(semaphore, pagesAtOnce), make(semaphore, readersAtOnce)
-	c.mux.Handle("GET "+Root+"{$}", c.page("overview", slots.bounded(c.overview)))
-	c.mux.Handle("GET "+Root+"topics", c.page("topics", slots.bounded(c.topics)))
-	c.mux.Handle("GET "+Root+"topic", c.page("topic", slots.bounded(c.topic)))
-	c.mux.Handle("GET "+Root+"messages", c.page("messages", c.sensitive("Record contents", readers.bounded(c.messages))))
-	c.mux.Handle("GET "+Root+"message", c.page("message", c.sensitive("Record contents", readers.bounded(c.message))))
-	c.mux.Handle("GET "+Root+"groups", c.page("groups", slots.bounded(c.groups)))
-	c.mux.Handle("GET "+Root+"group", c.page("group", slots.bounded(c.group)))
-	c.mux.Handle("GET "+Root+"transactions", c.page("transactions", slots.bounded(c.transactions)))
-	c.mux.Handle("GET "+Root+"live", c.page("live", c.live))
-	c.mux.Handle("GET "+Root+"live/part", c.page("live-part", c.live))
-	c.mux.Handle("GET "+Root+"security", c.page("security", slots.bounded(c.security)))
-	c.mux.Handle("GET "+Root+"acls", c.page("acls", c.sensitive("ACLs", slots.bounded(c.acls))))
-	c.mux.Handle("GET "+Root+"users", c.page("users", c.sensitive("Users", slots.bounded(c.users))))
-	c.mux.Handle("GET "+Root+"quotas", c.page("quotas", c.sensitive("Quotas", slots.bounded(c.quotas))))
-	c.mux.Handle("GET "+Root+"apis", c.page("apis", c.apis))
+	c.mux.Handle("GET "+Root+"{$}", c.page("overview", slots, c.overview))
+	c.mux.Handle("GET "+Root+"topics", c.page("topics", slots, c.topics))
+	c.mux.Handle("GET "+Root+"topic", c.page("topic", slots, c.topic))
+	c.mux.Handle("GET "+Root+"messages", c.page("messages", readers, c.sensitive("Record contents", c.messages)))
+	c.mux.Handle("GET "+Root+"message", c.page("message", readers, c.sensitive("Record contents", c.message)))
+	c.mux.Handle("GET "+Root+"groups", c.page("groups", slots, c.groups))
+	c.mux.Handle("GET "+Root+"group", c.page("group", slots, c.group))
+	c.mux.Handle("GET "+Root+"transactions", c.page("transactions", slots, c.transactions))
+	c.mux.Handle("GET "+Root+"live", c.page("live", nil, c.live))
+	c.mux.Handle("GET "+Root+"live/part", c.page("live-part", nil, c.live))
+	c.mux.Handle("GET "+Root+"security", c.page("security", slots, c.security))
+	c.mux.Handle("GET "+Root+"acls", c.page("acls", slots, c.sensitive("ACLs", c.acls)))
+	c.mux.Handle("GET "+Root+"users", c.page("users", slots, c.sensitive("Users", c.users)))
+	c.mux.Handle("GET "+Root+"quotas", c.page("quotas", slots, c.sensitive("Quotas", c.quotas)))
+	c.mux.Handle("GET "+Root+"apis", c.page("apis", nil, c.apis))
 	c.mux.Handle("GET "+Root+"assets/{name}", http.HandlerFunc(asset))
-	c.mux.Handle("GET "+Root, c.page("", func(context.Context, *http.Request) (any, error) {
+	c.mux.Handle("GET "+Root, c.page("", nil, func(context.Context, *http.Request) (any, error) {
 		return nil, &missing{"This page does not exist."}
 	}))
 	return c, nil
@@ -152,53 +152,61 @@ func (m *missing) Error() string { return m.text }
 // builder makes what a view shows.
 type builder func(context.Context, *http.Request) (any, error)
 
-// page serves what build makes for a view. A page is complete or an error page:
-// it is rendered before its first byte is sent.
-func (c *Console) page(view string, build builder) http.Handler {
+// semaphore limits how many pages are built and rendered at once. Nil means no limit.
+type semaphore chan struct{}
+
+// page serves a view. A page is either complete or an error page, because it is rendered before
+// its first byte is sent. A slow browser does not hold a slot.
+func (c *Console) page(view string, slots semaphore, build builder) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		ctx, cancel := context.WithTimeout(r.Context(), pageTimeout)
-		defer cancel()
-		shown, status := view, http.StatusOK
-		data, err := build(ctx, r)
-		if withStatus, ok := data.(interface{ status() int }); ok {
-			status = withStatus.status()
-		}
-		if off, ok := errors.AsType[*pageOff](err); ok {
-			shown, status, data = "off", http.StatusForbidden, offPage{off, view, r.URL.Query().Get("name")}
-		} else if err != nil {
-			var f failure
-			shown = "failure"
-			if f, status = explain(err); status == 0 {
-				return // the browser has gone away
-			}
-			f.Again = r.URL.RequestURI()
-			data = f
-		}
-		var body bytes.Buffer
-		if err := c.views.render(&body, shown, view, data); err != nil {
+		switch body, status, err := c.load(r, view, slots, build); {
+		case err != nil:
 			http.Error(w, "cannot render page: "+err.Error(), http.StatusInternalServerError)
-			return
+		case status != 0:
+			w.Header().Set("Content-Type", "text/html; charset=utf-8")
+			w.Header().Set("Cache-Control", "no-store")
+			w.WriteHeader(status)
+			_, _ = w.Write(body)
 		}
-		w.Header().Set("Content-Type", "text/html; charset=utf-8")
-		w.Header().Set("Cache-Control", "no-store")
-		w.WriteHeader(status)
-		_, _ = w.Write(body.Bytes())
 	})
 }
 
-// semaphore limits how many pages are built at once.
-type semaphore chan struct{}
-
-func (s semaphore) bounded(build builder) builder {
-	return func(ctx context.Context, r *http.Request) (any, error) {
+// load builds and renders a page. Both need a slot: rendering records with many escapes takes
+// more time and memory than reading them.
+func (c *Console) load(r *http.Request, view string, slots semaphore, build builder) (body []byte, status int, err error) {
+	ctx, cancel := context.WithTimeout(r.Context(), pageTimeout)
+	defer cancel()
+	if slots != nil {
 		select {
-		case s <- struct{}{}:
-			defer func() { <-s }()
-			return build(ctx, r)
+		case slots <- struct{}{}:
+			defer func() { <-slots }()
 		case <-ctx.Done():
-			return nil, ctx.Err()
+			return c.render(r, view, nil, ctx.Err())
 		}
 	}
+	data, err := build(ctx, r)
+	return c.render(r, view, data, err)
+}
+
+// render returns the page for the result of a builder. The status is 0 if the browser has
+// disconnected.
+func (c *Console) render(r *http.Request, view string, data any, buildErr error) (body []byte, status int, err error) {
+	shown, status := view, http.StatusOK
+	if off, ok := errors.AsType[*pageOff](buildErr); ok {
+		shown, status, data = "off", http.StatusForbidden, offPage{off, view, r.URL.Query().Get("name")}
+	} else if buildErr != nil {
+		var f failure
+		if f, status = explain(buildErr); status == 0 {
+			return nil, 0, nil
+		}
+		f.Again = r.URL.RequestURI()
+		shown, data = "failure", f
+	} else if withStatus, ok := data.(interface{ status() int }); ok {
+		status = withStatus.status()
+	}
+	var out bytes.Buffer
+	err = c.views.render(&out, shown, view, data)
+	return out.Bytes(), status, err
 }
 
 // failure is what a page says in place of itself.

@@ -166,13 +166,7 @@ func (c *Console) offsets(ctx context.Context, r *http.Request, p *groupPage, co
 		return err
 	}
 	p.Lag = sum(e, commits)
-	var largest int64 = 1
-	for _, row := range p.Offsets {
-		largest = max(largest, row.Lag)
-	}
-	for i := range p.Offsets {
-		p.Offsets[i].Share = float64(p.Offsets[i].Lag) / float64(largest)
-	}
+	setShares(len(p.Offsets), func(i int) (int64, *float64) { return p.Offsets[i].Lag, &p.Offsets[i].Share })
 	return nil
 }
 

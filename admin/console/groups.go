@@ -90,13 +90,7 @@ func (c *Console) groups(ctx context.Context, r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	var largest int64 = 1
-	for _, row := range p.Groups {
-		largest = max(largest, row.Lag.Sum)
-	}
-	for i := range p.Groups {
-		p.Groups[i].Share = float64(p.Groups[i].Lag.Sum) / float64(largest)
-	}
+	setShares(len(p.Groups), func(i int) (int64, *float64) { return p.Groups[i].Lag.Sum, &p.Groups[i].Share })
 	return p, nil
 }
 

@@ -338,3 +338,31 @@ func TestTwoPagesReadRecordsAtOnce(t *testing.T) {
 		}
 	})
 }
+
+func TestTwoPagesRenderRecordsAtOnce(t *testing.T) {
+	t.Parallel()
+	s := demoSources(t)
+	synctest.Test(t, func(t *testing.T) {
+		var rendering atomic.Int64
+		proceed := make(chan struct{})
+		s.Now = func() time.Time { // for the page's footer
+			rendering.Add(1)
+			<-proceed
+			return demoNow
+		}
+		pages, err := console.New(s)
+		require.NoError(t, err)
+		var windows sync.WaitGroup
+		for range 5 {
+			windows.Go(func() {
+				response := httptest.NewRecorder()
+				pages.ServeHTTP(response, httptest.NewRequestWithContext(t.Context(), "GET", "/console/messages?name=orders&partition=0", nil))
+				assert.Equal(t, http.StatusOK, response.Code)
+			})
+		}
+		synctest.Wait()
+		assert.EqualValues(t, 2, rendering.Load())
+		close(proceed)
+		windows.Wait()
+	})
+}

@@ -49,3 +49,17 @@ func bar(share float64) template.HTML {
 			`<rect class="bar-all" width="%d" height="%d" rx="2"/><rect class="bar-part" width="%.1f" height="%d" rx="2"/></svg>`,
 		barWidth, barHeight, barWidth, barHeight, barWidth, barHeight, width, barHeight))
 }
+
+// setShares scales the bars of n rows to the largest one. row returns a row's value, and where
+// to store its share.
+func setShares(n int, row func(i int) (value int64, share *float64)) {
+	var largest int64 = 1
+	for i := range n {
+		value, _ := row(i)
+		largest = max(largest, value)
+	}
+	for i := range n {
+		value, share := row(i)
+		*share = float64(value) / float64(largest)
+	}
+}

@@ -71,13 +71,7 @@ func (c *Console) topics(ctx context.Context, r *http.Request) (any, error) {
 	p.Topics, err = sortedPage(found, topicColumns, p.Sort, p.Pager, p.Sort.Column == "size", func(rows []*topicRow) error {
 		return each(ctx, len(rows), func(ctx context.Context, i int) error { return c.loadSize(ctx, rows[i]) })
 	})
-	var largest int64 = 1
-	for _, t := range p.Topics {
-		largest = max(largest, t.Bytes)
-	}
-	for _, t := range p.Topics {
-		t.Share = float64(t.Bytes) / float64(largest)
-	}
+	setShares(len(p.Topics), func(i int) (int64, *float64) { return p.Topics[i].Bytes, &p.Topics[i].Share })
 	return p, err
 }
 
@@ -216,18 +210,12 @@ func (c *Console) topic(ctx context.Context, r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	var (
-		shown   []backend.Partition
-		largest int64 = 1
-	)
+	var shown []backend.Partition
 	for _, row := range p.Rows {
 		shown = append(shown, backend.Partition{Topic: t.ID, Index: row.Index})
 		p.Records += row.End - row.Start
-		largest = max(largest, row.Bytes)
 	}
-	for i := range p.Rows {
-		p.Rows[i].Share = float64(p.Rows[i].Bytes) / float64(largest)
-	}
+	setShares(len(p.Rows), func(i int) (int64, *float64) { return p.Rows[i].Bytes, &p.Rows[i].Share })
 	return p, c.committed(ctx, &p, shown)
 }
 
