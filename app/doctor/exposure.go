@@ -42,6 +42,12 @@ func (l Listener) Encrypted() bool { return strings.HasSuffix(l.Protocol, "SSL")
 // asks tells whether the listener has clients log in.
 func (l Listener) asks() bool { return strings.HasPrefix(l.Protocol, "SASL") }
 
+// canAuthenticate reports whether the listener uses SASL, client certificates or a plugin's
+// protocol. The console applies the same rule to its sensitive pages.
+func (l Listener) canAuthenticate() bool {
+	return l.ClientCA != "" || l.Protocol != "PLAINTEXT" && l.Protocol != "SSL"
+}
+
 // asked returns where this machine asks the listener. The certificate of one that encrypts
 // is for the name that clients are told, and seldom for an address of this machine.
 func (l Listener) asked() string {
@@ -108,7 +114,7 @@ func (s Setup) exposure() (findings []Finding) {
 			"set authorization.authorizer and authorization.super_users")
 	}
 	const sensitive = "record contents, ACLs, users and quotas"
-	secured := s.Authorizer || slices.ContainsFunc(s.Listeners, func(l Listener) bool { return l.asks() || l.ClientCA != "" })
+	secured := s.Authorizer || slices.ContainsFunc(s.Listeners, Listener.canAuthenticate)
 	switch public := !loopback(host(s.Admin)); {
 	case s.Admin == "":
 	case s.SensitivePages && public:

@@ -60,13 +60,18 @@ func TestSensitivePages(t *testing.T) {
 	t.Parallel()
 	const here = "127.0.0.1:9644"
 	for want, setups := range map[string][]Setup{
-		"only this machine": {{SensitivePages: true, Admin: here}, {SensitivePages: true, Authorizer: true}, {Admin: here, Authorizer: true}},
-		"shows names":       {{Admin: "0.0.0.0:9644"}},
-		"quotas to anyone":  {{SensitivePages: true, Admin: "0.0.0.0:9644"}},
+		"only this machine": {
+			{SensitivePages: true, Admin: here, Listeners: []Listener{{Listen: here, Protocol: "PLAINTEXT"}, {Listen: here, Protocol: "SSL"}}},
+			{SensitivePages: true, Authorizer: true},
+			{Admin: here, Authorizer: true},
+		},
+		"shows names":      {{Admin: "0.0.0.0:9644"}},
+		"quotas to anyone": {{SensitivePages: true, Admin: "0.0.0.0:9644"}},
 		"quotas to every user of this machine": {
 			{SensitivePages: true, Admin: here, Authorizer: true},
 			{SensitivePages: true, Admin: here, Listeners: []Listener{{Listen: here, Protocol: "SASL_PLAINTEXT"}}},
 			{SensitivePages: true, Admin: here, Listeners: []Listener{{Listen: here, Protocol: "SSL", ClientCA: "ca.pem"}}},
+			{SensitivePages: true, Admin: here, Listeners: []Listener{{Listen: here, Protocol: "MESH"}}},
 		},
 	} {
 		for _, s := range setups {
