@@ -118,6 +118,8 @@ func nothingLostOrDoubled(t *testing.T, server iggytest.Server, kills int) {
 		fault()
 	}
 	for range kills {
+		// Requests do not time out while a login is in progress.
+		require.Eventually(t, func() bool { return len(c.Locals()) == 10 }, soon, tick)
 		under(server.Pause)
 		require.Eventually(t, func() bool { return !c.Up() }, soon, tick)
 		server.Resume()
