@@ -48,8 +48,10 @@ func (p program) serveTerm(ctx context.Context, l loaded, log *zap.Logger, g *gr
 	case err != nil:
 		return false, l.cause(err)
 	}
-	if err = p.serveClients(ctx, l, log, g); err == nil || !g.iggy.LeaseLost() {
-		return false, errors.Join(err, p.stop(g.app, l.Server.ShutdownDrain+stopGrace))
+	if !g.iggy.LeaseLost() { // a slow start can outlast the lease
+		if err = p.serveClients(ctx, l, log, g); err == nil || !g.iggy.LeaseLost() {
+			return false, errors.Join(err, p.stop(g.app, l.Server.ShutdownDrain+stopGrace))
+		}
 	}
 	if err := g.abandon(log, stopGrace+3*l.Iggy.RequestTimeout); err != nil {
 		return false, err

@@ -349,7 +349,7 @@ func (j *Journal) lose(cause error) {
 		return
 	}
 	j.err = fmt.Errorf("%w: the journal in stream %s is lost: %w", backend.ErrUnavailable, j.opts.Stream, cause)
-	j.opts.Log.Error("the gateway's journal is lost: it can go on no longer", zap.String("stream", j.opts.Stream), zap.Error(cause))
+	j.opts.Log.Error("the gateway has lost its journal and cannot store metadata any more", zap.String("stream", j.opts.Stream), zap.Error(cause))
 	j.refuseWaiting(j.err)
 	close(j.lost)
 }

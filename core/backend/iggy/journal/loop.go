@@ -96,7 +96,7 @@ func (j *Journal) watch() func() {
 		defer j.mu.Unlock()
 		if !over {
 			j.stalled = true
-			j.opts.Log.Warn("the gateway's journal waits for the Iggy server: what would change it is refused meanwhile", zap.String("stream", j.opts.Stream))
+			j.opts.Log.Warn("a journal write is waiting for the Iggy server; commits and other metadata changes are rejected until it completes", zap.String("stream", j.opts.Stream))
 			j.refuseWaiting(fmt.Errorf("%w: the journal waits for the server", backend.ErrUnavailable))
 		}
 	})
@@ -105,7 +105,7 @@ func (j *Journal) watch() func() {
 		j.mu.Lock()
 		defer j.mu.Unlock()
 		if j.stalled {
-			j.opts.Log.Info("the gateway's journal goes on", zap.String("stream", j.opts.Stream))
+			j.opts.Log.Info("the journal accepts metadata changes again", zap.String("stream", j.opts.Stream))
 		}
 		over, j.stalled = true, false
 	}
