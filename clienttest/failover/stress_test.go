@@ -30,8 +30,12 @@ const (
 
 func TestStressCluster(t *testing.T) {
 	iggytest.EachCluster(t, func(t *testing.T, c iggytest.Cluster) {
-		s := &scene{pair: startPair(t, [2]string{c.Address(), c.Address()}, clusterLease,
-			"--iggy.request_timeout=2s", "--iggy.token", iggytest.Token(t, c))}
+		s, token := &scene{pair: pair{t: t}}, iggytest.Token(t, c)
+		for i := range s.gateways {
+			// With one id for both, franz-go can keep dialing the former coordinator's address.
+			s.gateways[i] = startStandby(t, c.Address(), clusterLease, "--node_id", strconv.Itoa(i+1), "--iggy.request_timeout=2s", "--iggy.token", token)
+		}
+		s.roles()
 		s.work(s.brokers())
 		random := seeded(t)
 		// onNode breaks the leader, or any node, until clients work without it.
@@ -60,13 +64,13 @@ func TestStressCluster(t *testing.T) {
 		faults := []fault{
 			terminateGateway, killGateway, pauseGateway, dropClients,
 			onNode("kill -9", iggytest.Node.Kill, iggytest.Node.Start),
+			onNode("SIGSTOP", iggytest.Node.Pause, iggytest.Node.Resume),
 			{"node: connections cut", func(*scene) { c.Nodes()[random.IntN(len(c.Nodes()))].DropClients() }},
 		}
-		// After these faults, the replicas of the prerelease can store different offsets for the
-		// same messages, for native clients too. See "Testing" in docs/high-availability.md.
+		// After this fault, the replicas of the prerelease can hold different messages at one
+		// offset. iggytest's TestStressReplicasDivergeWithoutGateway shows that with native clients.
 		if strings.HasSuffix(t.Name(), "/fake") || setting(t, "KAFKA_GATEWAY_TEST_ALL_FAULTS", 0) != 0 {
-			faults = append(faults, onNode("SIGSTOP", iggytest.Node.Pause, iggytest.Node.Resume),
-				onNode("cut off from its peers", iggytest.Node.CutOff, iggytest.Node.Rejoin))
+			faults = append(faults, onNode("cut off from its peers", iggytest.Node.CutOff, iggytest.Node.Rejoin))
 		}
 		s.stress(random, faults...)
 	})
