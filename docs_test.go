@@ -14,6 +14,7 @@ import (
 
 	"github.com/iggykafka/gateway/app/cli"
 	"github.com/iggykafka/gateway/app/gatewaytest"
+	"github.com/iggykafka/gateway/internal/processtest"
 )
 
 // These tests check the documentation against the code.
@@ -195,9 +196,7 @@ func TestPagesNameRealMakeTargets(t *testing.T) {
 // TestPagesMatchBinary builds the binary once, and runs it with what the pages show.
 func TestPagesMatchBinary(t *testing.T) {
 	t.Parallel()
-	binary := filepath.Join(t.TempDir(), "kafka-gateway")
-	out, err := exec.CommandContext(t.Context(), "go", "build", "-ldflags=-s -w", "-o", binary, "./app/kafka-gateway").CombinedOutput()
-	require.NoError(t, err, "%s", out)
+	binary := string(processtest.Build(t))
 
 	t.Run("commands exist", func(t *testing.T) { checkCommandsExist(t, binary) })
 	t.Run("management examples run", func(t *testing.T) { checkManagementExamples(t, binary) })

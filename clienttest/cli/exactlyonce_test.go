@@ -19,6 +19,7 @@ import (
 
 	"github.com/iggykafka/gateway/clienttest"
 	"github.com/iggykafka/gateway/internal/porttest"
+	"github.com/iggykafka/gateway/internal/processtest"
 )
 
 // killable is a gateway process that a test kills and starts again.
@@ -31,16 +32,16 @@ type killable struct {
 
 // eachKillable runs a test on each storage that supports transactions.
 func eachKillable(t *testing.T, coordinator string, test func(*testing.T, killable)) {
-	program := filepath.Join(t.TempDir(), "kafka-gateway")
-	clienttest.Command(t, ".", "go", "build", "-o", program, "github.com/iggykafka/gateway/app/kafka-gateway")
+	program := processtest.Build(t)
 	clienttest.EachStorage(t, func(t *testing.T, storage clienttest.Storage) {
 		storage = storage.Lasting(t)
-		g, kill := killable{addr: porttest.Address(t)}, func() {}
+		g := killable{addr: porttest.Address(t)}
+		p := startGateway(t, program, storage, g.addr, "--groups.coordinator="+coordinator, "--storage.compaction.interval=500ms")
 		g.restart = func() {
-			kill()
-			_, kill = startGateway(t, program, storage, g.addr, "--groups.coordinator="+coordinator, "--storage.compaction.interval=500ms")
+			p.Kill()
+			p.Start()
+			p.AwaitReady()
 		}
-		g.restart()
 		g.Observer = clienttest.NewObserver(t, g.addr)
 		g.NeedTransactions(t)
 		test(t, g)

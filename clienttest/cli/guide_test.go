@@ -17,6 +17,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/iggykafka/gateway/clienttest"
+	"github.com/iggykafka/gateway/internal/processtest"
 )
 
 // guide does what the pages of security tell an operator to do, in one folder.
@@ -33,8 +34,7 @@ type guide struct {
 func TestSecurityPages(t *testing.T) {
 	t.Parallel()
 	clienttest.NeedCommand(t, "openssl")
-	g := &guide{t: t, folder: t.TempDir(), path: t.TempDir(), ports: map[string]string{}}
-	clienttest.Command(t, "../..", "go", "build", "-o", filepath.Join(g.path, "kafka-gateway"), "./app/kafka-gateway")
+	g := &guide{t: t, folder: t.TempDir(), path: filepath.Dir(string(processtest.Build(t))), ports: map[string]string{}}
 	var running *tools
 	g.tools = func() *tools {
 		if running == nil {

@@ -6,17 +6,16 @@ import (
 	"bufio"
 	"encoding/json"
 	"os"
-	"os/exec"
 	"path/filepath"
-	"regexp"
+	"slices"
 	"strings"
-	"sync"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/iggykafka/gateway/clienttest"
 	"github.com/iggykafka/gateway/internal/porttest"
+	"github.com/iggykafka/gateway/internal/processtest"
 )
 
 // TestKill kills the gateway in the middle of the work of a Java producer and a Java consumer, and starts it again
@@ -27,14 +26,14 @@ func TestKill(t *testing.T) {
 		t.Skip("the broker is not ours to kill")
 	}
 	classPath := install(t, versions()[0])
-	program := filepath.Join(t.TempDir(), "kafka-gateway")
-	clienttest.Command(t, ".", "go", "build", "-o", program, "github.com/iggykafka/gateway/app/kafka-gateway")
+	program := processtest.Build(t)
 	clienttest.EachStorage(t, func(t *testing.T, s clienttest.Storage) { kill(t, classPath, program, s.Lasting(t)) })
 }
 
-func kill(t *testing.T, classPath, program string, storage clienttest.Storage) {
+func kill(t *testing.T, classPath string, program processtest.Program, storage clienttest.Storage) {
 	const total = 20_000
-	addr, kill := startGateway(t, program, storage, porttest.Address(t))
+	addr := porttest.Address(t)
+	gateway := startGateway(t, program, storage, addr)
 	observer := clienttest.NewObserver(t, addr)
 	_, err := observer.Admin.CreateTopic(t.Context(), 3, 1, nil, "orders")
 	require.NoError(t, err)
@@ -56,9 +55,10 @@ func kill(t *testing.T, classPath, program string, storage clienttest.Storage) {
 	producer := startProcess(t, classPath, "kafka-verifiable-producer", "--bootstrap-server", addr, "--topic", "orders", "--acks", "-1",
 		"--max-messages", "20000", "--throughput", "4000", "--command-config", config)
 	clienttest.Await(t, "a quarter of the records to be consumed", func() bool { return strings.Count(consumer.String(), `"record_data"`) > total/4 })
-	kill()
-	_, kill = startGateway(t, program, storage, addr)
-	defer kill()
+	gateway.Kill()
+	gateway.Start()
+	gateway.AwaitReady()
+	defer gateway.Kill()
 
 	producer.wait()
 	acknowledged := count(t, producer.String(), func(e event) bool { return e.Name == "producer_send_success" })
@@ -83,21 +83,9 @@ func kill(t *testing.T, classPath, program string, storage clienttest.Storage) {
 	})
 }
 
-// startGateway starts the program and returns the address that it names when it is ready, and how to kill it.
-func startGateway(t *testing.T, program string, storage clienttest.Storage, listen string, flags ...string) (addr string, kill func()) {
-	flags = append(flags, "--listen", listen, "--admin.listen=", "--groups.initial_rebalance_delay", "0s")
-	cmd := exec.CommandContext(t.Context(), program, append(storage.Flags(), flags...)...)
-	out, err := cmd.StdoutPipe()
-	require.NoError(t, err)
-	require.NoError(t, cmd.Start())
-	kill = sync.OnceFunc(func() {
-		_ = cmd.Process.Kill()
-		_ = cmd.Wait()
-	})
-	t.Cleanup(kill)
-	line, err := bufio.NewReader(out).ReadString('\n')
-	require.NoError(t, err)
-	ready := regexp.MustCompile(`ready on (\S+)`).FindStringSubmatch(line)
-	require.Len(t, ready, 2, line)
-	return ready[1], kill
+// startGateway starts the program, and returns when it is ready.
+func startGateway(t *testing.T, program processtest.Program, storage clienttest.Storage, listen string, flags ...string) *processtest.Process {
+	p := program.Start(t, slices.Concat(storage.Flags(), flags, []string{"--listen", listen, "--admin.listen=", "--groups.initial_rebalance_delay", "0s"})...)
+	p.AwaitReady()
+	return p
 }

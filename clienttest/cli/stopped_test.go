@@ -3,7 +3,6 @@
 package cli
 
 import (
-	"path/filepath"
 	"strings"
 	"testing"
 
@@ -12,6 +11,7 @@ import (
 
 	"github.com/iggykafka/gateway/clienttest"
 	"github.com/iggykafka/gateway/internal/porttest"
+	"github.com/iggykafka/gateway/internal/processtest"
 )
 
 // TestStoppedGroup stops a Java consumer and kills the gateway. With groups.coordinator: durable the tools find its group
@@ -21,8 +21,7 @@ func TestStoppedGroup(t *testing.T) {
 		t.Skip("the broker is not ours to kill")
 	}
 	classPath := install(t, versions()[0])
-	program := filepath.Join(t.TempDir(), "kafka-gateway")
-	clienttest.Command(t, ".", "go", "build", "-o", program, "github.com/iggykafka/gateway/app/kafka-gateway")
+	program := processtest.Build(t)
 	clienttest.EachStorage(t, func(t *testing.T, s clienttest.Storage) {
 		stopped := stoppedGroup{T: t, tools: startTools(t, classPath), program: program, storage: s.Lasting(t), addr: porttest.Address(t)}
 		stopped.test(classPath)
@@ -32,7 +31,7 @@ func TestStoppedGroup(t *testing.T) {
 type stoppedGroup struct {
 	*testing.T
 	tools   *tools
-	program string
+	program processtest.Program
 	storage clienttest.Storage
 	addr    string
 	kill    func()
@@ -69,7 +68,7 @@ func (s *stoppedGroup) restart() {
 	if s.kill != nil {
 		s.kill()
 	}
-	s.addr, s.kill = startGateway(s.T, s.program, s.storage, s.addr, "--groups.coordinator", "durable")
+	s.kill = startGateway(s.T, s.program, s.storage, s.addr, "--groups.coordinator", "durable").Kill
 }
 
 func (s *stoppedGroup) produce(values ...string) {

@@ -102,12 +102,12 @@ func testRelay(t *testing.T, balanced bool, program []string, config ...string) 
 	for _, stop := range []struct {
 		name string
 		do   func(*process)
-	}{{"SIGTERM", (*process).terminate}, {"kill -9", (*process).kill}} {
+	}{{"SIGTERM", (*process).Terminate}, {"kill -9", (*process).Kill}} {
 		active, _ := p.roles()
 		began := time.Now()
 		stop.do(active)
 		awaitNewRecord()
 		t.Logf("recovered %v after %s", time.Since(began).Round(time.Millisecond), stop.name)
-		active.start()
+		active.Start()
 	}
 }

@@ -13,12 +13,12 @@ func startEmbeddedScene(t *testing.T) *scene {
 // Faults of that gateway.
 var (
 	killEmbedded = fault{"gateway: kill -9", func(s *scene) {
-		s.embedded.kill()
-		s.embedded.start()
+		s.embedded.Kill()
+		s.embedded.Start()
 	}}
 	terminateEmbedded = fault{"gateway: SIGTERM", func(s *scene) {
-		s.embedded.terminate()
-		s.embedded.start()
+		s.embedded.Terminate()
+		s.embedded.Start()
 	}}
 )
 

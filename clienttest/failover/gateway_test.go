@@ -3,9 +3,6 @@ package failover
 import (
 	"io"
 	"net/http"
-	"os"
-	"os/exec"
-	"path/filepath"
 	"slices"
 	"strings"
 	"syscall"
@@ -17,15 +14,14 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
 	"github.com/iggykafka/gateway/internal/porttest"
+	"github.com/iggykafka/gateway/internal/processtest"
 )
 
 // process is a gateway. It keeps its addresses across restarts.
 type process struct {
+	*processtest.Process
 	t           *testing.T
 	addr, admin string
-	flags       []string
-	output      string // the file with its standard output and its log
-	cmd         *exec.Cmd
 }
 
 func iggyFlags(address string) []string {
@@ -39,61 +35,15 @@ func startStandby(t *testing.T, iggy string, lease time.Duration, flags ...strin
 
 // startGateway starts a gateway, and does not wait for it.
 func startGateway(t *testing.T, flags ...string) *process {
-	p := &process{t: t, addr: porttest.Address(t), admin: porttest.Address(t), output: filepath.Join(t.TempDir(), "gateway.log")}
-	p.flags = slices.Concat([]string{
+	p := &process{t: t, addr: porttest.Address(t), admin: porttest.Address(t)}
+	p.Process = processtest.Self().Start(t, slices.Concat([]string{
 		"--listen", p.addr, "--admin.listen", p.admin, "--groups.coordinator=durable", "--groups.initial_rebalance_delay=0s",
-	}, flags)
-	t.Cleanup(func() {
-		p.kill()
-		if t.Failed() {
-			log := p.log()
-			t.Logf("output of the gateway on %s:\n%s", p.addr, log[max(0, len(log)-32<<10):])
-		}
-	})
-	p.start()
+	}, flags)...)
 	return p
 }
 
-// command returns the program with arguments.
-func command(t *testing.T, args ...string) *exec.Cmd {
-	cmd := exec.Command(os.Args[0], args...)
-	cmd.Env = append(os.Environ(), asGateway+"=gateway")
-	_, err := cmd.StdinPipe()
-	require.NoError(t, err)
-	return cmd
-}
-
-func (p *process) start() {
-	output, err := os.OpenFile(p.output, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
-	require.NoError(p.t, err)
-	defer output.Close()
-	p.cmd = command(p.t, p.flags...)
-	p.cmd.Stdout, p.cmd.Stderr = output, output
-	require.NoError(p.t, p.cmd.Start())
-}
-
-func (p *process) log() string {
-	b, err := os.ReadFile(p.output)
-	require.NoError(p.t, err)
-	return string(b)
-}
-
-func (p *process) kill() {
-	_ = p.cmd.Process.Kill()
-	_ = p.cmd.Wait()
-}
-
-// terminate sends SIGTERM and expects exit code 0.
-func (p *process) terminate() {
-	p.t.Helper()
-	p.signal(syscall.SIGTERM)
-	require.NoError(p.t, p.cmd.Wait())
-}
-
-func (p *process) pause()  { p.signal(syscall.SIGSTOP) }
-func (p *process) resume() { p.signal(syscall.SIGCONT) }
-
-func (p *process) signal(s os.Signal) { require.NoError(p.t, p.cmd.Process.Signal(s)) }
+func (p *process) pause()  { p.Signal(syscall.SIGSTOP) }
+func (p *process) resume() { p.Signal(syscall.SIGCONT) }
 
 // get asks the admin listener. The status is 0 if it does not respond.
 func (p *process) get(path string) (status int, body string) {

@@ -24,8 +24,7 @@ func testLateWrite(t *testing.T, server iggytest.Server) {
 	const topic, late = "orders", "a late write"
 	ctx, cancel := context.WithTimeout(t.Context(), timeout)
 	defer cancel()
-	s := &scene{links: [2]*proxy{newProxy(t, server.Address()), newProxy(t, server.Address())}}
-	s.pair = startPair(t, [2]string{s.links[0].addr(), s.links[1].addr()}, shortLease)
+	s := startLinked(t, server, shortLease)
 	produce := func(brokers []string, value string) {
 		client := newClient(t, brokers, kgo.AllowAutoTopicCreation())
 		require.NoError(t, client.ProduceSync(ctx, &kgo.Record{Topic: topic, Value: []byte(value)}).FirstErr())
@@ -67,7 +66,7 @@ func testLateWrite(t *testing.T, server iggytest.Server) {
 		require.Equal(t, []string{"before", "after", "last"}, values)
 		consumer.Close()
 		active, _ := s.roles()
-		active.terminate()
-		active.start()
+		active.Terminate()
+		active.Start()
 	}
 }

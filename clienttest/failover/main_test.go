@@ -1,8 +1,6 @@
 package failover
 
 import (
-	"io"
-	"os"
 	"testing"
 	"time"
 
@@ -11,19 +9,11 @@ import (
 	"github.com/iggykafka/gateway"
 	"github.com/iggykafka/gateway/app"
 	"github.com/iggykafka/gateway/clienttest"
+	"github.com/iggykafka/gateway/internal/processtest"
 )
 
-// asGateway makes the test binary a gateway, which ends when its standard input does.
-const asGateway = "KAFKA_GATEWAY_TEST_ROLE"
-
 func TestMain(m *testing.M) {
-	if os.Getenv(asGateway) == "gateway" {
-		go func() {
-			_, _ = io.Copy(io.Discard, os.Stdin)
-			os.Exit(1)
-		}()
-		app.Main(gateway.Plugins())
-	}
+	processtest.ServeIfChild(func() { app.Main(gateway.Plugins()) })
 	clienttest.Main(m)
 }
 

@@ -10,9 +10,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
+	"github.com/iggykafka/gateway/internal/processtest"
 )
-
-const readyLine = "kafka-gateway is ready on "
 
 func requireRole(t *testing.T, p *process, role string, ready int) {
 	t.Helper()
@@ -35,15 +34,15 @@ func TestRoles(t *testing.T) {
 	requireRole(t, standby, "standby", http.StatusServiceUnavailable)
 	_, err := net.Dial("tcp", standby.addr)
 	require.Error(t, err, "a standby refuses Kafka connections")
-	require.NotContains(t, standby.log(), readyLine)
+	require.NotContains(t, standby.Output(), processtest.ReadyLine)
 
-	standby.terminate()
-	standby.start()
+	standby.Terminate()
+	standby.Start()
 	p.roles()
-	active.terminate()
+	active.Terminate()
 	standby.awaitActive()
 	requireRole(t, standby, "active", http.StatusOK)
-	await(t, "the ready line", func() bool { return strings.Contains(standby.log(), readyLine+standby.addr) })
+	await(t, "the ready line", func() bool { return strings.Contains(standby.Output(), processtest.ReadyLine+standby.addr) })
 }
 
 // Without Iggy no gateway is ready in any sense, and none exits.
@@ -69,8 +68,8 @@ func TestOutageLongerThanTheLease(t *testing.T) {
 func TestStandbyWithWrongPassword(t *testing.T) {
 	t.Parallel()
 	p := startStandby(t, iggytest.StandIn(t).Address(), endlessLease, "--iggy.password=wrong")
-	require.Error(t, p.cmd.Wait())
-	require.Contains(t, p.log(), "iggy.password")
+	require.Error(t, p.Wait())
+	require.Contains(t, p.Output(), "iggy.password")
 }
 
 // Commands that need the store report the active gateway, even with the gateways' configuration.
@@ -79,17 +78,17 @@ func TestCommandsBesideStandbys(t *testing.T) {
 	server := iggytest.StandIn(t).Address()
 	p := startPair(t, [2]string{server, server}, 5*shortLease)
 	active, standby := p.roles()
-	export := slices.Concat([]string{"offsets", "export"}, standby.flags)
-	out, err := command(t, export...).CombinedOutput()
+	export := slices.Concat([]string{"offsets", "export"}, standby.Args)
+	out, err := processtest.Self().Command(t, export...).CombinedOutput()
 	require.Error(t, err)
 	require.Contains(t, string(out), "owned by another gateway")
 
-	out, err = command(t, slices.Concat([]string{"doctor"}, standby.flags)...).CombinedOutput()
+	out, err = processtest.Self().Command(t, slices.Concat([]string{"doctor"}, standby.Args)...).CombinedOutput()
 	require.NoError(t, err, "%s", out)
 	require.Contains(t, string(out), "standby")
 
-	standby.terminate()
-	active.terminate()
-	out, err = command(t, export...).CombinedOutput()
+	standby.Terminate()
+	active.Terminate()
+	out, err = processtest.Self().Command(t, export...).CombinedOutput()
 	require.NoError(t, err, "%s", out)
 }

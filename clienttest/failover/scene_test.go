@@ -23,12 +23,18 @@ type fault struct {
 	inject func(*scene)
 }
 
-// startScene starts gateways that reach a single server through proxies. They open few
-// connections, because each costs a real server a password hash.
-func startScene(t *testing.T, server iggytest.Server, lease time.Duration) *scene {
+// startLinked starts gateways that reach a single server through proxies. They log in with a
+// token, because a real server that hashes passwords can stall for longer than the lease.
+func startLinked(t *testing.T, server iggytest.Server, lease time.Duration) *scene {
 	s := &scene{links: [2]*proxy{newProxy(t, server.Address()), newProxy(t, server.Address())}}
 	s.pair = startPair(t, [2]string{s.links[0].addr(), s.links[1].addr()}, lease,
-		"--iggy.connect_timeout=30s", "--iggy.connections.send=1", "--iggy.connections.poll=1", "--iggy.connections.admin=1")
+		"--iggy.connect_timeout=30s", "--iggy.token", iggytest.ServerToken(t, server))
+	return s
+}
+
+// startScene is startLinked with the workload.
+func startScene(t *testing.T, server iggytest.Server, lease time.Duration) *scene {
+	s := startLinked(t, server, lease)
 	s.work(s.brokers())
 	return s
 }
@@ -55,15 +61,15 @@ func (s *scene) link(p *process) *proxy { return s.links[slices.Index(s.gateways
 var (
 	terminateGateway = fault{"gateway: SIGTERM", func(s *scene) {
 		active, _ := s.roles()
-		active.terminate()
+		active.Terminate()
 		s.workload.AwaitProgress(s.t)
-		active.start()
+		active.Start()
 	}}
 	killGateway = fault{"gateway: kill -9", func(s *scene) {
 		active, _ := s.roles()
-		active.kill()
+		active.Kill()
 		s.workload.AwaitProgress(s.t)
-		active.start()
+		active.Start()
 	}}
 	// The former owner resumes while clients are moving over.
 	pauseGateway = fault{"gateway: SIGSTOP", func(s *scene) {

@@ -56,7 +56,7 @@ func TestStateCarriesOver(t *testing.T) {
 	first.resume()
 	p.roles()
 
-	second.terminate()
+	second.Terminate()
 	first.awaitActive()
 	s.check(first, 1)
 }

@@ -1,7 +1,6 @@
 package faults
 
 import (
-	"io"
 	"os"
 	"strconv"
 	"testing"
@@ -12,20 +11,11 @@ import (
 	"github.com/iggykafka/gateway"
 	"github.com/iggykafka/gateway/app"
 	"github.com/iggykafka/gateway/clienttest"
+	"github.com/iggykafka/gateway/internal/processtest"
 )
 
-// role makes this test binary the gateway, so that it can be killed. It ends with the test that started it, at
-// which its standard input ends.
-const role = "KAFKA_GATEWAY_TEST_ROLE"
-
 func TestMain(m *testing.M) {
-	if os.Getenv(role) == "gateway" {
-		go func() {
-			_, _ = io.Copy(io.Discard, os.Stdin)
-			os.Exit(1)
-		}()
-		app.Main(gateway.Plugins())
-	}
+	processtest.ServeIfChild(func() { app.Main(gateway.Plugins()) })
 	clienttest.Main(m)
 }
 

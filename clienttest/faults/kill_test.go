@@ -186,20 +186,20 @@ func testKill(t *testing.T, with servers) {
 func (s *scene) round(victim string) (acked, consumed time.Duration) {
 	<-time.After(time.Duration(rand.Int64N(int64(time.Second)))) // the moment is meant to be any
 	if victim != "iggy" {
-		s.gateway.kill()
+		s.gateway.Kill()
 	}
 	if victim != "gateway" {
 		s.iggy.Kill()
 	}
 	began := time.Now()
 	if victim != "iggy" {
-		s.gateway.launch() // which waits for Iggy
+		s.gateway.Start() // which waits for Iggy
 	}
 	if victim != "gateway" {
 		s.iggy.Start()
 	}
 	if victim != "iggy" {
-		s.gateway.await()
+		s.gateway.AwaitReady()
 	}
 	up := time.Since(began)
 	acked, consumed = s.progress("kill of " + victim)

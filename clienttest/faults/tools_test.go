@@ -77,15 +77,15 @@ func (s *tools) connect() {
 func (s *tools) kill() {
 	s.Helper()
 	if s.victim != "iggy" {
-		s.gateway.kill()
+		s.gateway.Kill()
 	}
 	if s.victim != "gateway" {
 		s.iggy.Kill()
 		s.iggy.Start()
 	}
 	if s.victim != "iggy" {
-		s.gateway.launch()
-		s.gateway.await()
+		s.gateway.Start()
+		s.gateway.AwaitReady()
 	}
 	s.connect()
 	require.Eventually(s, func() bool {
@@ -193,9 +193,9 @@ func TestStartWhileIggyIsAway(t *testing.T) {
 		listen := porttest.Address(t)
 		s := &tools{T: t, iggy: iggy, gateway: startGateway(t, iggy, "--groups.coordinator", durable, "--admin.listen", listen)}
 		s.prepare()
-		s.gateway.kill()
+		s.gateway.Kill()
 		s.iggy.Kill()
-		s.gateway.launch()
+		s.gateway.Start()
 		require.Eventually(t, func() bool {
 			status, text := readiness(t, listen)
 			return status == http.StatusServiceUnavailable && text != ""
@@ -204,7 +204,7 @@ func TestStartWhileIggyIsAway(t *testing.T) {
 		t.Log(text)
 		require.Contains(t, text, "store: it waits for the Iggy server at "+iggy.Address())
 		s.iggy.Start()
-		s.gateway.await()
+		s.gateway.AwaitReady()
 		require.Eventually(t, func() bool { status, _ := readiness(t, listen); return status == http.StatusOK }, patience, 10*time.Millisecond)
 		s.connect()
 		s.look(readUpTo)

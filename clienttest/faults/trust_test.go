@@ -129,15 +129,15 @@ func (s *trust) quota(rate float64) {
 func (s *trust) kill() {
 	s.Helper()
 	if s.victim != "iggy" {
-		s.gateway.kill()
+		s.gateway.Kill()
 	}
 	if s.victim != "gateway" {
 		s.iggy.Kill()
 		s.iggy.Start()
 	}
 	if s.victim != "iggy" {
-		s.gateway.launch()
-		s.gateway.await()
+		s.gateway.Start()
+		s.gateway.AwaitReady()
 	}
 	admin := s.admin()
 	require.Eventually(s, func() bool {

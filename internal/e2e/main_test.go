@@ -1,11 +1,8 @@
 package e2e
 
 import (
-	"os/exec"
-	"path/filepath"
 	"testing"
 
-	"github.com/stretchr/testify/require"
 	"go.uber.org/fx"
 	"go.uber.org/goleak"
 	"go.uber.org/zap"
@@ -31,13 +28,4 @@ func compose(t *testing.T, modules ...fx.Option) (*dispatch.Table, []handler.Han
 		fx.Invoke(func(in handler.In) { handlers = in.Handlers }),
 	)
 	return table, handlers, gw.Err()
-}
-
-// program builds kafka-gateway and returns its path.
-func program(t *testing.T) string {
-	t.Helper()
-	path := filepath.Join(t.TempDir(), "kafka-gateway")
-	out, err := exec.Command("go", "build", "-ldflags=-s -w", "-o", path, "../../app/kafka-gateway").CombinedOutput()
-	require.NoError(t, err, "%s", out)
-	return path
 }

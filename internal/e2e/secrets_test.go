@@ -29,6 +29,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
 	"github.com/iggykafka/gateway/core/security"
+	"github.com/iggykafka/gateway/internal/processtest"
 	"github.com/iggykafka/gateway/security/ssl/ssltest"
 	"github.com/iggykafka/gateway/security/users"
 )
@@ -72,7 +73,7 @@ func TestSecretsAreNotShown(t *testing.T) {
 		"a password": stored, "a wrong password": guessed, "a new password": changed,
 		"the password of Iggy": "iggy-Password-99", "the token of Iggy": "iggy-Token-4242", "the password of the collector": "trace-Password-7",
 	}
-	folder, program := t.TempDir(), program(t)
+	folder, program := t.TempDir(), string(processtest.Build(t))
 	file := func(name, content string) string {
 		path := filepath.Join(folder, name)
 		require.NoError(t, os.WriteFile(path, []byte(content), 0o600))
