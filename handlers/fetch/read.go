@@ -46,7 +46,7 @@ func (w *work) fill(ctx context.Context, memory handler.ElasticMemory, buf []byt
 		}
 		// A range takes its share of the buffer too, so the memory budget limits both alike.
 		if n := w.readRange(ctx, e, expected); n > 0 {
-			buf, left, first = buf[n:], max(0, left-n), false
+			buf, left, first = buf[:len(buf)-n], max(0, left-n), false
 			continue
 		}
 		records, bounds, err := w.store.Read(ctx, backend.Read{

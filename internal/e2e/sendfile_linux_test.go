@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"context"
+	"crypto/tls"
 	"net"
 	"os"
 	"path/filepath"
@@ -18,11 +19,13 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/record/recordtest"
+	"github.com/iggykafka/gateway/core/server"
 	"github.com/iggykafka/gateway/core/settings"
 	"github.com/iggykafka/gateway/handlers/fetch"
 	"github.com/iggykafka/gateway/internal/rawclient"
 	"github.com/iggykafka/gateway/internal/txntest"
 	"github.com/iggykafka/gateway/plugin"
+	"github.com/iggykafka/gateway/security/ssl/ssltest"
 )
 
 // segmentDescriptors counts this process's descriptors of segment files below dir.
@@ -60,6 +63,9 @@ func TestSendfile(t *testing.T) {
 		wrappedBackend struct{ backend.Backend }
 		wrappedHandler struct{ handler.Handler }
 	)
+	var tlsAddr string
+	ca := ssltest.NewAuthority(t)
+	files := ca.Issue(t, ssltest.Server()).Write(t, t.TempDir())
 	for name, c := range map[string]struct {
 		option    fx.Option
 		version   int16
@@ -69,6 +75,7 @@ func TestSendfile(t *testing.T) {
 		"v11":            {fx.Options(), 11, 0, 2},
 		"v12":            {fx.Options(), 12, 0, 2},
 		"read_committed": {fx.Options(), 12, 1, 1},
+		"TLS":            {gatewaytest.Listener("secure", server.ListenerConfig{Protocol: "SSL"}, &tlsAddr), 12, 0, 0},
 		"middleware": {plugin.New("p", plugin.AroundAll(
 			func(ctx context.Context, _ handler.Call, _ kmsg.Request, next plugin.Next[kmsg.Response]) (kmsg.Response, error) {
 				return next(ctx)
@@ -86,6 +93,9 @@ func TestSendfile(t *testing.T) {
 			dir := filepath.Join(t.TempDir(), "data")
 			addr := gatewaytest.Start(t, c.option, fx.Populate(&store), gatewaytest.Config(func(c *app.Config) {
 				c.Storage.Backend, c.Storage.Dir, c.Server.WriteTimeout = "embedded", dir, time.Hour
+				if name == "TLS" {
+					c.TLS.Certificate, c.TLS.Key = files.Certificate, files.Key
+				}
 			}))
 			topic, err := store.CreateTopic(t.Context(), backend.NewTopic{Name: "t", Partitions: 3})
 			require.NoError(t, err)
@@ -113,10 +123,16 @@ func TestSendfile(t *testing.T) {
 				want = append(want, stored)
 			}
 
+			if name == "TLS" {
+				addr = tlsAddr
+			}
 			nc, err := net.Dial("tcp", addr)
 			require.NoError(t, err)
 			defer nc.Close()
 			require.NoError(t, nc.(*net.TCPConn).SetReadBuffer(256<<10))
+			if name == "TLS" {
+				nc = tls.Client(nc, &tls.Config{RootCAs: ca.Pool(), ServerName: "localhost"})
+			}
 			descriptorsReach := func(n int) {
 				require.Eventually(t, func() bool { return segmentDescriptors(t, dir) == n }, time.Minute, time.Millisecond)
 			}
