@@ -2,6 +2,7 @@ package plugin_test
 
 import (
 	"context"
+	"errors"
 	"io"
 	"net/http"
 	"slices"
@@ -17,8 +18,13 @@ import (
 	"go.uber.org/fx"
 
 	"github.com/iggykafka/gateway/app/gatewaytest"
+	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
+	"github.com/iggykafka/gateway/core/dispatch"
 	"github.com/iggykafka/gateway/core/handler"
+	"github.com/iggykafka/gateway/core/settings"
+	"github.com/iggykafka/gateway/handlers/fetch"
+	"github.com/iggykafka/gateway/internal/rawclient"
 	"github.com/iggykafka/gateway/plugin"
 )
 
@@ -119,4 +125,32 @@ func TestMiddlewareRemovesAFetchedPartition(t *testing.T) {
 	client.roundTrip(1)
 	resumed.Store(true)
 	client.roundTrip(7)
+}
+
+// Code that predates sessions may rely on every request listing all of its partitions.
+func TestWrappedFetchHandlerHasNoSessions(t *testing.T) {
+	t.Parallel()
+	type wrapper struct{ handler.Handler }
+	replace := func(wrap func(handler.Handler) handler.Handler) fx.Option {
+		return fx.Provide(func(b backend.Backend, limits settings.Fetch) handler.Replacement {
+			return handler.Replacement{Handler: wrap(fetch.New(b, limits))}
+		})
+	}
+	wrap := func(h handler.Handler) handler.Handler { return wrapper{h} }
+	for name, c := range map[string]struct {
+		option  fx.Option
+		session bool
+	}{
+		"the handler itself":  {replace(func(h handler.Handler) handler.Handler { return h }), true},
+		"a wrapper":           {replace(wrap), false},
+		"dispatch.Middleware": {fx.Provide(func() dispatch.Wrap { return dispatch.Wrap{Middleware: wrap} }), false},
+	} {
+		req := kmsg.NewPtrFetchRequest()
+		req.Version, req.SessionEpoch = 12, 0
+		conn, err := rawclient.Dial(gatewaytest.Start(t, c.option), "test")
+		require.NoError(t, err)
+		resp, err := conn.Call(req)
+		require.NoError(t, errors.Join(err, conn.Close()))
+		require.Equal(t, c.session, resp.(*kmsg.FetchResponse).SessionID != 0, name)
+	}
 }

@@ -24,6 +24,7 @@ func (e *entry) wrap(middleware []Middleware, links []chain.Link[handler.Handler
 		e.Handler = wrap(e.Handler)
 		e.chain = append(e.chain, wrap.name())
 	}
+	e.served = e.Handler
 	var next handler.Handler = &layer{Handler: e.Handler}
 	for _, link := range chain.InnermostFirst(links) {
 		if wrapped := link.Wrap(next); wrapped != next {

@@ -236,7 +236,9 @@ func (d *Dispatcher) respond(
 	if r.spec.Received != nil {
 		ctx = r.spec.Received(ctx, req)
 	}
-	return r.handlerFor(from).Handle(ctx, d.call(from, r.spec.Key), req)
+	call := d.call(from, r.spec.Key)
+	call.Served = r.served
+	return r.handlerFor(from).Handle(ctx, call, req)
 }
 
 // errBadRequest marks a body that does not decode and whose key's policy is to

@@ -164,7 +164,8 @@ func TestCall(t *testing.T) {
 	require.NoError(t, err)
 	require.NotNil(t, got.Memory)
 	require.NotNil(t, got.Waited)
-	got.Memory, got.Waited = nil, nil
+	require.NotNil(t, got.Served)
+	got.Memory, got.Waited, got.Served = nil, nil, nil
 	require.Equal(t, handler.Call{
 		ClientID: "me", Host: "/10.0.0.7", MaxFrame: 100 << 20,
 		APIs: []handler.Range{{Key: 12, Min: 0, Max: 4}}, Drain: drain,

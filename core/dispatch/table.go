@@ -30,7 +30,8 @@ type Table struct {
 // entry is one key: its handler, wrapped, and what it was asked once.
 type entry struct {
 	handler.Handler
-	spec handler.Spec
+	spec   handler.Spec
+	served handler.Handler // see handler.Call.Served
 	// flexibleFrom is the first served version with a flexible body, or
 	// one above the range.
 	flexibleFrom int16

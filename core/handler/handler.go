@@ -149,6 +149,9 @@ type Call struct {
 	// Memory charges the process-wide budget for what the call holds until its
 	// answer is written. Nil charges nothing, which is what tests want.
 	Memory Memory
+	// Served is the handler that the dispatcher has for the API, with any dispatch.Middleware
+	// but without plugins. By it, a handler can tell that it is wrapped. It may be nil.
+	Served Handler
 	// Drain ends when the gateway shuts down. Nil never ends.
 	Drain context.Context
 	// Waited adds up how long the call was parked; see Park. Nil adds up nothing.

@@ -43,14 +43,25 @@ func New(store Store, limits settings.Fetch) handler.Handler {
 }
 
 func newHandler(store Store, limits settings.Fetch, sessions *cache) handler.Handler {
-	f := fetcher{store: store, epochs: newEpochs(store), limits: limits, sessions: sessions}
+	f := fetcher{self: new(fetchHandler), store: store, epochs: newEpochs(store), limits: limits, sessions: sessions}
 	f.txns, _ = backend.As[backend.Transactions](store)
 	f.callbacks, _ = backend.As[backend.WatchCallbacks](store)
-	copying := f.handler()
-	if f.ranges = rangelog.Of(store); f.ranges == nil {
-		return copying
+	f.self.Handler = f.handler()
+	if f.ranges = rangelog.Of(store); f.ranges != nil {
+		f.self.ranged = f.handler()
 	}
-	return &ranged{copying, f.handler()}
+	return f.self
+}
+
+// fetchHandler is what New returns. Its address distinguishes it from a wrapper.
+type fetchHandler struct {
+	handler.Handler
+	ranged handler.Handler // uses ranges of the store's files; nil if it has none
+}
+
+func (h *fetchHandler) is(other handler.Handler) bool {
+	same, _ := other.(*fetchHandler)
+	return same == h
 }
 
 func (f fetcher) handler() handler.Handler {
@@ -69,6 +80,7 @@ func (f fetcher) handler() handler.Handler {
 }
 
 type fetcher struct {
+	self      *fetchHandler
 	store     Store
 	txns      txnapi.StableReader    // nil if the store has none
 	callbacks backend.WatchCallbacks // nil if the store has none
@@ -83,7 +95,7 @@ func (f fetcher) fetch(ctx context.Context, call handler.Call, req *kmsg.FetchRe
 		f.txns = txnapi.From(ctx).StableReader(f.store)
 	}
 	w := &work{fetcher: f, call: call, req: req, committed: req.IsolationLevel == readCommitted && f.txns != nil}
-	slot, code := f.sessions.acquire(call.Principal, req, !rewritten(ctx, req))
+	slot, code := f.sessions.acquire(call.Principal, req, !f.wrapped(call) && !rewritten(ctx, req))
 	switch {
 	case slot != nil:
 		// A request that fails or panics has taken pending partitions without settling them.

@@ -7,18 +7,12 @@ import (
 	"github.com/iggykafka/gateway/internal/filerange"
 )
 
-// ranged is the handler for a store that can return records as ranges of its files.
-type ranged struct {
-	handler.Handler
-	variant handler.Handler // uses those ranges
-}
-
 // WithRanges is for the dispatcher, which uses the result on plaintext connections.
-func (r *ranged) WithRanges(self handler.Handler) handler.Handler {
-	if own, _ := self.(*ranged); own != r {
+func (h *fetchHandler) WithRanges(self handler.Handler) handler.Handler {
+	if !h.is(self) {
 		return nil
 	}
-	return r.variant
+	return h.ranged
 }
 
 // readRange sets an entry's records to a range of a file, if the store has one and the records

@@ -5,7 +5,16 @@ import (
 	"hash/maphash"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/iggykafka/gateway/core/handler"
 )
+
+// wrapped reports whether the handler runs inside another one, or inside dispatch.Middleware.
+// Such code may be older than sessions, and decide what to hide by the topics in the request. It
+// would miss the other topics of an incremental response, so its requests get no session.
+func (f fetcher) wrapped(call handler.Call) bool {
+	return call.Served != nil && !f.self.is(call.Served)
+}
 
 // A session works only if the handler sees the partitions and offsets that the client sent.
 // If middleware removes a partition from a request, the client takes it to be in the session

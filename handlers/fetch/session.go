@@ -2,6 +2,7 @@ package fetch
 
 import (
 	"sync"
+	"sync/atomic"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -53,9 +54,10 @@ type sessionPartition struct {
 	known offsets // what the client was last told
 	fetch uint64  // the last fetch that checked it
 
-	stopWatch func() // nil unless the backend reports changes
-	refused   bool   // the backend has declined to report them
-	isPending bool   // guarded by session.mu
+	stopWatch func()      // nil unless the backend reports changes
+	refused   bool        // the backend has declined to report them
+	fired     atomic.Bool // the watch has reported a change
+	isPending bool        // guarded by session.mu
 }
 
 // offsets are the offsets that a response reports for a partition.
@@ -187,14 +189,20 @@ func (s *session) interrupt() {
 // release stops the session's watches.
 func (s *session) release() { s.eachPartition((*sessionPartition).unwatch) }
 
-// watch asks the backend to report the changes of a partition, unless it was asked before.
-// It returns true if the reports begin now.
+// watch asks the backend to report the changes of a partition. It returns true if a new watch
+// has begun. A watch that has fired is renewed: the backend may have replaced the partition's
+// state, and told the old watchers a last time.
 func (s *session) watch(p *sessionPartition, id backend.Partition, logs backend.Logs, callbacks backend.WatchCallbacks) bool {
-	if callbacks == nil || p.stopWatch != nil || p.refused {
+	if fired := p.fired.Swap(false); callbacks == nil || p.refused || p.stopWatch != nil && !fired {
 		return false
 	}
 	grown, stop := logs.Watch([]backend.Partition{id})
-	if !callbacks.OnChange(id, grown, func() { s.markPending(p) }) {
+	p.unwatch() // only now, so that the backend does not stop polling in between
+	changed := func() {
+		p.fired.Store(true)
+		s.markPending(p)
+	}
+	if !callbacks.OnChange(id, grown, changed) {
 		stop()
 		p.refused = true
 		return false

@@ -333,3 +333,35 @@ func TestSessionWaits(t *testing.T) {
 		require.Equal(t, kerr.FetchSessionIDNotFound.Code, c.send(request()).ErrorCode, "a failed request closes its session")
 	})
 }
+
+// replacing is a backend that can replace the state of its partitions, and their watchers with it.
+type replacing struct {
+	backend.Backend
+	callbacks  backend.WatchCallbacks
+	generation int
+	watchers   []func()
+}
+
+func (r *replacing) OnChange(p backend.Partition, grown <-chan struct{}, changed func()) bool {
+	generation := r.generation
+	r.watchers = append(r.watchers, changed)
+	return r.callbacks.OnChange(p, grown, func() {
+		if generation == r.generation {
+			changed()
+		}
+	})
+}
+
+func TestWatchesAreRenewed(t *testing.T) {
+	store := embeddedtest.Open(t)
+	a, s := createTopic(t, store, "a", 50), &replacing{Backend: store, callbacks: store}
+	c := consumer{t: t, handler: fetch.New(s, limits)}
+	c.fetch(fromStart("a", 50)...)
+	s.generation++
+	for _, changed := range s.watchers {
+		changed()
+	}
+	require.Empty(t, c.fetch())
+	produce(t, s, a, 30)
+	require.Equal(t, []got{{"a", 30, 0, 0, 1, oneBatch}}, c.fetch())
+}
