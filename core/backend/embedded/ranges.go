@@ -18,7 +18,7 @@ const (
 	// minRange is the smallest read for which a range is cheaper than a copy.
 	minRange = 128 << 10
 	// minRangeBatch is the same for the average batch: each header takes a system call to check.
-	minRangeBatch = 32 << 10
+	minRangeBatch = 12 << 10
 	// rangeShare limits the descriptors of ranges to this fraction of Config.OpenFiles.
 	rangeShare = 4
 )

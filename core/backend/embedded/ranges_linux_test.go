@@ -111,7 +111,11 @@ func TestRangesAreDeclined(t *testing.T) {
 	declined(s, 18, "a small read")
 	declined(s, 20, "the log end")
 	declined(s, 21, "out of range")
-	declined(newRangeStore(t, 20<<10), 0, "small batches")
+	small := newRangeStore(t, 8<<10)
+	for range 20 {
+		small.add(0, recordtest.Values(strings.Repeat("v", 8<<10)))
+	}
+	declined(small, 0, "small batches")
 
 	file, err := os.OpenFile(s.file, os.O_RDWR, 0)
 	require.NoError(t, err)
