@@ -122,9 +122,9 @@ func (c *Host) lockForHeartbeat(h *consumer.Heartbeat) (*entry, coordinator.Cons
 
 // DescribeConsumers implements [coordinator.ConsumerGroups].
 func (c *Host) DescribeConsumers(ctx context.Context, ids []string, b coordinator.ConsumerBill) ([]coordinator.ConsumerDescription, error) {
-	price := func(e *entry) int64 { return b.Price(e.machine.ConsumerLengths()) }
+	price := func(g *consumer.Group) int64 { return b.Price(g.ConsumerLengths()) }
 	describeOne := func(e *entry) coordinator.ConsumerDescription { return e.machine.DescribeConsumer() }
-	return describe(ctx, c, ids, b.Limit, b.Reserve, price, describeOne)
+	return describe(ctx, c, ids, b.Limit, b.Reserve, lockedFormat[coordinator.ConsumerDescription]{c, price, describeOne})
 }
 
 // CheckFetch implements [coordinator.ConsumerGroups].

@@ -1,56 +1,82 @@
 package host
 
 import (
+	"context"
 	"slices"
 	"time"
 
 	"github.com/iggykafka/gateway/coordinator"
-	"github.com/iggykafka/gateway/coordinator/group"
+	"github.com/iggykafka/gateway/coordinator/consumer"
 )
 
+// Describe shows groups; see [coordinator.Describer].
+func (c *Host) Describe(ctx context.Context, ids []string, b coordinator.Bill) ([]coordinator.Description, error) {
+	price := func(g *consumer.Group) int64 { return b.Price(g.Lengths()) }
+	return describe(ctx, c, ids, b.Limit, b.Reserve, &cachedFormat{
+		locked: lockedFormat[coordinator.Description]{c, price, describeAndCache}, priceOf: b.Price, now: c.clock.Now(),
+	})
+}
+
 // cachedDescription is what Describe shows of a stable classic group. Monitoring tools
-// describe all groups again and again, and to gather a description from a group's members
-// is mostly cache misses. It shares its strings and bytes with the members.
+// describe all groups again and again, and to lock each one and read its members is mostly
+// cache misses. It is immutable, and shares its strings and bytes with the members.
 //
 // An entry drops it at every Join, which may replace a static member, and whenever the
-// group's [group.Mark] changes. Nothing else changes the description of a stable group.
+// group's Mark changes. Nothing else changes the description of a stable group.
 type cachedDescription struct {
-	tickAt      time.Time // no deadline of the group passes earlier
+	until       time.Time // no deadline of the group passes earlier
 	lengths     coordinator.Lengths
 	description coordinator.Description
 }
 
-// catchUp applies the deadlines that have passed to a locked entry.
-func (c *Host) catchUp(e *entry) {
-	now := c.clock.Now()
-	if e.cached != nil && now.Before(e.cached.tickAt) {
-		return
-	}
-	before := e.machine.Mark()
-	c.settle(e, before, group.Usage{}, e.machine.Tick(now))
-	if e.cached != nil {
-		e.cached.tickAt = e.machine.Next()
-	}
-}
-
-// lengths returns the size of a locked entry's description.
-func (e *entry) lengths() coordinator.Lengths {
-	if e.cached != nil {
-		return e.cached.lengths
-	}
-	return e.machine.Lengths()
-}
-
-// describe returns the description of a locked entry. The caller owns its list of members.
-func (e *entry) describe() coordinator.Description {
-	if e.cached == nil {
-		d := e.machine.Describe()
-		if d.State != coordinator.Stable {
-			return d
-		}
-		e.cached = &cachedDescription{tickAt: e.machine.Next(), lengths: e.machine.Lengths(), description: d}
-	}
-	d := e.cached.description
+// clone returns a description whose list of members the caller may change.
+func (c *cachedDescription) clone() coordinator.Description {
+	d := c.description
 	d.Members = slices.Clone(d.Members)
 	return d
+}
+
+// describeAndCache returns the description of a locked entry.
+func describeAndCache(e *entry) coordinator.Description {
+	d := e.machine.Describe()
+	if d.State != coordinator.Stable {
+		return d
+	}
+	cached := &cachedDescription{until: e.machine.Next(), lengths: e.machine.Lengths(), description: d}
+	e.cached.Store(cached)
+	return cached.clone()
+}
+
+// cachedFormat locks only the groups that have no current cachedDescription.
+type cachedFormat struct {
+	locked  lockedFormat[coordinator.Description]
+	priceOf func(coordinator.Lengths) int64
+	now     time.Time // when the call began
+}
+
+func (f *cachedFormat) current(e *entry) *cachedDescription {
+	if e != nil {
+		if cached := e.cached.Load(); cached != nil && f.now.Before(cached.until) {
+			return cached
+		}
+	}
+	return nil
+}
+
+func (f *cachedFormat) price(id string, e *entry) int64 {
+	if cached := f.current(e); cached != nil {
+		return f.priceOf(cached.lengths)
+	}
+	return f.locked.price(id, e)
+}
+
+func (f *cachedFormat) copyWithin(id string, e *entry, room int64) (d coordinator.Description, price int64) {
+	cached := f.current(e)
+	if cached == nil {
+		return f.locked.copyWithin(id, e, room)
+	}
+	if price = f.priceOf(cached.lengths); price <= room {
+		d = cached.clone()
+	}
+	return d, price
 }

@@ -24,7 +24,7 @@ func newStableGroup(t *testing.T) stableGroup {
 	g.member = g.Join(t.Context(), g.join).MemberID
 	g.Sync(t.Context(), coordinator.SyncRequest{Group: "g", MemberID: g.member, Generation: 1})
 	require.Equal(t, coordinator.Stable, g.describe().State)
-	require.NotNil(t, g.groups["g"].cached)
+	require.NotNil(t, g.groups["g"].cached.Load())
 	return g
 }
 
@@ -38,13 +38,12 @@ func TestCachedDescription(t *testing.T) {
 	t.Parallel()
 	t.Run("outlives heartbeats, but not the session", func(t *testing.T) {
 		g := newStableGroup(t)
-		cached := g.groups["g"].cached
 		for range 3 {
 			g.clock.move(g.join.SessionTimeout - 1)
 			require.Equal(t, coordinator.Stable, g.describe().State)
 			require.Equal(t, coordinator.None, g.Heartbeat(t.Context(), coordinator.HeartbeatRequest{Group: "g", MemberID: g.member, Generation: 1}))
+			require.NotNil(t, g.groups["g"].cached.Load())
 		}
-		require.Same(t, cached, g.groups["g"].cached)
 		g.clock.move(g.join.SessionTimeout)
 		require.Equal(t, coordinator.Dead, g.describe().State)
 	})

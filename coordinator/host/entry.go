@@ -2,6 +2,7 @@ package host
 
 import (
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/iggykafka/gateway/coordinator/consumer"
@@ -10,13 +11,13 @@ import (
 
 // entry is a group in the map: the machine, its lock, and who waits.
 type entry struct {
-	id string
+	id     string
+	cached atomic.Pointer[cachedDescription] // may be nil; written under mu
 
 	mu      sync.Mutex
 	gone    bool // deleted: look up again
 	stored  bool // the store may have a state of it
 	machine *consumer.Group
-	cached  *cachedDescription // may be nil
 	last    group.Call
 	waiting map[group.Call]chan group.Effect
 	saves   *saves      // nil while there is nothing to save
@@ -96,7 +97,7 @@ func (c *Host) settle(e *entry, before group.Mark, reserved group.Usage, effects
 	more := e.machine.Reserved()
 	reserved = group.Usage{Members: reserved.Members + more.Members, Bytes: reserved.Bytes + more.Bytes}
 	if after := e.machine.Mark(); after != before || reserved != (group.Usage{}) {
-		e.cached = nil
+		e.cached.Store(nil)
 		c.totals.settle(reserved, before, after)
 		if after.State != before.State || after.ProtocolType != before.ProtocolType || after.Type != before.Type {
 			c.listings.changed()

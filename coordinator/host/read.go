@@ -11,10 +11,12 @@ import (
 	"github.com/iggykafka/gateway/coordinator/group"
 )
 
-// Describe shows groups; see [coordinator.Describer].
-func (c *Host) Describe(ctx context.Context, ids []string, b coordinator.Bill) ([]coordinator.Description, error) {
-	price := func(e *entry) int64 { return b.Price(e.lengths()) }
-	return describe(ctx, c, ids, b.Limit, b.Reserve, price, (*entry).describe)
+// A format says how one API prices and copies groups.
+type format[D any] interface {
+	// price applies the group's deadlines and returns its price. e is its entry, unlocked, or nil.
+	price(id string, e *entry) int64
+	// copyWithin prices the group again, and copies it unless that price exceeds room.
+	copyWithin(id string, e *entry, room int64) (D, int64)
 }
 
 // describe copies groups if their prices are within a limit. Each group is seen as it
@@ -22,20 +24,13 @@ func (c *Host) Describe(ctx context.Context, ids []string, b coordinator.Bill) (
 // prices; only when the whole fits does the second one copy. No lock is held in
 // between, so the second pass prices again.
 func describe[D any](
-	ctx context.Context, c *Host, ids []string, limit int64, reserve func(context.Context, int64) error,
-	price func(*entry) int64, describeOne func(*entry) D,
+	ctx context.Context, c *Host, ids []string, limit int64, reserve func(context.Context, int64) error, f format[D],
 ) ([]D, error) {
 	ids = distinct(ids)
 	var sum int64
 	prices, entries := make([]int64, len(ids)), c.find(ids)
 	for i, id := range ids {
-		if e := c.relock(id, entries[i]); e == nil {
-			prices[i] = price(&entry{machine: c.machine(id)})
-		} else {
-			c.catchUp(e)
-			prices[i] = price(e)
-			e.mu.Unlock()
-		}
+		prices[i] = f.price(id, entries[i])
 		if sum += prices[i]; sum > limit {
 			return nil, coordinator.ErrTooLarge
 		}
@@ -47,16 +42,41 @@ func describe[D any](
 	}
 	out := make([]D, len(ids))
 	for i, id := range ids {
-		c.revisit(id, entries[i], func(e *entry) {
-			if sum += price(e) - prices[i]; sum <= limit {
-				out[i] = describeOne(e)
-			}
-		})
-		if sum > limit {
+		sum -= prices[i]
+		out[i], prices[i] = f.copyWithin(id, entries[i], limit-sum)
+		if sum += prices[i]; sum > limit {
 			return nil, coordinator.ErrTooLarge
 		}
 	}
 	return out, nil
+}
+
+// lockedFormat reads each group under its lock.
+type lockedFormat[D any] struct {
+	host    *Host
+	priceOf func(*consumer.Group) int64
+	copyOf  func(*entry) D
+}
+
+func (f lockedFormat[D]) price(id string, e *entry) int64 {
+	if e = f.host.relock(id, e); e == nil {
+		return f.priceOf(f.host.machine(id))
+	}
+	before := e.machine.Mark()
+	defer f.host.release(e, before, group.Usage{}, e.machine.Tick(f.host.clock.Now()))
+	return f.priceOf(e.machine)
+}
+
+func (f lockedFormat[D]) copyWithin(id string, e *entry, room int64) (d D, price int64) {
+	if e = f.host.relock(id, e); e == nil {
+		e = &entry{machine: f.host.machine(id)}
+	} else {
+		defer e.mu.Unlock()
+	}
+	if price = f.priceOf(e.machine); price <= room {
+		d = f.copyOf(e)
+	}
+	return d, price
 }
 
 // findAtOnce is how many ids find looks up under one lock.
@@ -74,17 +94,6 @@ func (c *Host) find(ids []string) []*entry {
 		c.mu.RUnlock()
 	}
 	return entries
-}
-
-// revisit calls with for a locked entry, or for that of an empty group if there is none.
-// e is the entry that was found before, if any.
-func (c *Host) revisit(id string, e *entry, with func(*entry)) {
-	if e = c.relock(id, e); e == nil {
-		with(&entry{machine: c.machine(id)})
-		return
-	}
-	defer e.mu.Unlock()
-	with(e)
 }
 
 // entries returns all entries, in no order.
