@@ -41,7 +41,7 @@ func TestDeploymentsShareAStream(t *testing.T) {
 	})
 }
 
-// lastMessage returns the newest message of a partition as it was sent.
+// lastMessage returns the newest message of a partition.
 func (b *box) lastMessage(at driver.Topic) message.Message {
 	b.Helper()
 	polled, err := b.store.server.Poll(b.Context(), at, 0, iggcon.LastPollingStrategy(), 1)
@@ -58,6 +58,7 @@ func TestLateWriteToARecreatedTopic(t *testing.T) {
 		for _, takeover := range []bool{true, false} {
 			b.insistOn(p, by(2, 0, "old"))
 			late := b.lastMessage(at)
+			late.Header.Checksum, late.Header.Offset, late.Header.Timestamp = 0, 0, 0 // as it was sent
 			if takeover {
 				b.reopen()
 			}
