@@ -46,8 +46,8 @@ const (
 
 // entry is one user header.
 type entry struct {
-	keyKind, valueKind byte
-	key, value         []byte
+	keyKind    byte
+	key, value []byte
 }
 
 // cutEntry reads the first user header of a block. Kinds and lengths that no
@@ -57,7 +57,7 @@ func cutEntry(block []byte) (e entry, rest []byte, ok bool) {
 	if e.keyKind, e.key, rest, ok = cutField(block); !ok {
 		return entry{}, nil, false
 	}
-	e.valueKind, e.value, rest, ok = cutField(rest)
+	_, e.value, rest, ok = cutField(rest)
 	return e, rest, ok
 }
 

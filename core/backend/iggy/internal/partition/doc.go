@@ -19,6 +19,7 @@
 //	poller.go, stats.go            finding changes that the gateway did not make
 //
 //	append.go, queue.go            Append; the queue of a partition and its memory
+//	convert.go                     the messages of a batch, in reused memory
 //	writer.go, outcome.go          one send, and its outcome if it is unanswered
 //	fence.go                       late writes of former owners and of unanswered sends
 //	quiesce.go                     no sends while a topic is deleted
