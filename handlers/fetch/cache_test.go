@@ -1,6 +1,7 @@
 package fetch_test
 
 import (
+	"context"
 	"fmt"
 	"runtime"
 	"strings"
@@ -151,6 +152,28 @@ func TestCacheMemoryIsLimited(t *testing.T) {
 		require.NotZero(t, large.send(request(fromStart("a", half+20)...)).SessionID)
 		require.Equal(t, notFound, small.send(request()).ErrorCode)
 	})
+}
+
+// reserving adds up what a call reserves.
+type reserving struct{ bytes int64 }
+
+func (r *reserving) Reserve(_ context.Context, bytes int64) error {
+	r.bytes += bytes
+	return nil
+}
+
+func (r *reserving) Buffer(_ context.Context, n int) ([]byte, error) { return make([]byte, n), nil }
+
+// A short request can have a long response, because errors are repeated.
+func TestIncrementalResponseIsCharged(t *testing.T) {
+	c := consumer{t: t, handler: fetch.New(store("a"), limits)}
+	c.fetch(fromStart("unknown", 1000)...)
+	memory := new(reserving)
+	c.call.Memory = memory
+	resp := c.send(request())
+	require.Len(t, resp.Topics[0].Partitions, 1000)
+	resp.Version = 12
+	require.Greater(t, memory.bytes, int64(2*len(resp.AppendTo(nil))))
 }
 
 func liveHeap() int {

@@ -133,6 +133,9 @@ func (w *work) serve(ctx context.Context) (*kmsg.FetchResponse, error) {
 	}
 	if w.session != nil {
 		w.sortByRank()
+		if err := w.reserveResponse(ctx); err != nil {
+			return nil, err
+		}
 	}
 	w.maxBytes = w.sizeLimit() // the wait may have added entries
 	if err := w.read(ctx); err != nil {

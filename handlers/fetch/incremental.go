@@ -58,6 +58,17 @@ func (w *work) sortByRank() {
 	slices.SortFunc(w.entries, func(a, b entry) int { return cmp.Compare(a.cached.rank, b.cached.rank) })
 }
 
+// reserveResponse charges the memory budget for the partitions of an incremental response. A
+// full request has paid for its own when it was decoded.
+func (w *work) reserveResponse(ctx context.Context) error {
+	if !isIncremental(w.req) {
+		return nil
+	}
+	// A partition is a struct first, and then part of a buffer of up to twice the encoded size.
+	const perStruct = 256
+	return w.call.Reserve(ctx, int64(perStruct*len(w.entries)+2*w.overhead()))
+}
+
 // settle stores the outcome of the request in the session. For an incremental response, it
 // drops the entries that would tell the client nothing new.
 func (w *work) settle(incremental bool) {
