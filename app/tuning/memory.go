@@ -3,9 +3,13 @@ package tuning
 import (
 	"math"
 	"runtime/debug"
+	"time"
 
 	"github.com/KimMachineGun/automemlimit/memlimit"
 )
+
+// lookEvery is the interval at which the cgroup's memory limit is read.
+const lookEvery = 30 * time.Second
 
 // memoryLimit keeps Go's soft memory limit at 90% of the cgroup's limit, so that the
 // collector runs before the kernel kills the process. A limit that GOMEMLIMIT or the

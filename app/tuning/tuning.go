@@ -1,6 +1,5 @@
-// Package tuning sets up the Go runtime for the program: how many goroutines run at
-// once, and when the garbage collector does. What the user has set in the environment
-// (GOMAXPROCS, GOGC, GOMEMLIMIT) is left alone.
+// Package tuning configures when Go's garbage collector runs. It does not override what
+// the user has set in the environment (GOGC, GOMEMLIMIT).
 package tuning
 
 import (
@@ -27,7 +26,7 @@ const (
 // limit bytes, garbage included, and more only if what is in use takes more than half
 // of that. The memory limit of a cgroup takes precedence.
 func Start(limit int64) (stop func()) {
-	undo := []func(){processors(), memoryLimit(memlimit.FromCgroup), collector(limit)}
+	undo := []func(){memoryLimit(memlimit.FromCgroup), collector(limit)}
 	return func() {
 		for _, f := range undo {
 			f()

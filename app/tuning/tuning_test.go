@@ -43,11 +43,8 @@ func gcPercent() int {
 // GOGC follows what is in use, and everything is as it was at the end.
 func TestStart(t *testing.T) {
 	t.Setenv("GOGC", "")
-	t.Setenv("GOMAXPROCS", "")
-	runtime.SetDefaultGOMAXPROCS() // the environment of the test may have another
-	percent, procs := gcPercent(), runtime.GOMAXPROCS(0)
+	percent := gcPercent()
 	stop := Start(100 * mib)
-	require.Equal(t, procs+1, runtime.GOMAXPROCS(0))
 	require.Equal(t, mostPercent, gcPercent())
 	kept := make([]byte, 90*mib)
 	becomes := func(want int) {
@@ -63,7 +60,6 @@ func TestStart(t *testing.T) {
 	becomes(mostPercent)
 	stop()
 	require.Equal(t, percent, gcPercent())
-	require.Equal(t, procs, runtime.GOMAXPROCS(0))
 	runtime.GC()
 	runtime.GC()
 	require.Equal(t, percent, gcPercent(), "nobody changes it any more")
@@ -81,12 +77,9 @@ func TestStartWithoutRoom(t *testing.T) {
 
 func TestTheUserDecides(t *testing.T) {
 	t.Setenv("GOGC", "100")
-	t.Setenv("GOMAXPROCS", "2")
-	percent, procs := gcPercent(), runtime.GOMAXPROCS(0)
+	percent := gcPercent()
 	stop := Start(1 << 30)
 	require.Equal(t, percent, gcPercent())
-	require.Equal(t, procs, runtime.GOMAXPROCS(0))
 	stop()
 	require.Equal(t, percent, gcPercent())
-	require.Equal(t, procs, runtime.GOMAXPROCS(0))
 }
