@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"net"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -173,8 +174,21 @@ func runs(t *testing.T, addr string, moves, beats *atomic.Int64, opts ...kgo.Opt
 		kgo.ConsumerGroup("running"), kgo.ConsumeTopics("orders"), kgo.DisableAutoCommit(),
 		kgo.HeartbeatInterval(200*time.Millisecond), kgo.SessionTimeout(30*time.Second),
 		kgo.OnPartitionsAssigned(moved), kgo.OnPartitionsRevoked(moved), kgo.OnPartitionsLost(moved),
-		kgo.WithHooks(heartbeats{beats}),
+		kgo.WithHooks(heartbeats{beats}), kgo.Dialer(dialUntilUp(t)),
 	)...)
+}
+
+// dialUntilUp returns a dialer that waits for a restarting gateway until the test ends.
+// franz-go gives up its partitions when a connection to the coordinator is refused.
+func dialUntilUp(t *testing.T) func(context.Context, string, string) (net.Conn, error) {
+	return func(ctx context.Context, network, address string) (net.Conn, error) {
+		for ; ; time.Sleep(10 * time.Millisecond) {
+			conn, err := new(net.Dialer).DialContext(ctx, network, address)
+			if err == nil || ctx.Err() != nil || t.Context().Err() != nil {
+				return conn, err
+			}
+		}
+	}
 }
 
 // consume commits each record and then tells of it, until the client is closed.
