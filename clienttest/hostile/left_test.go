@@ -25,7 +25,7 @@ const (
 
 	// heapAllowance is by how many bytes the heap may be larger at the end than in the middle of the attack, however many
 	// requests came between: what the gateway remembers of clients is bounded, and was there after the first half. What is left
-	// for is what fills slowly: the metadata store's table for writes and its cache, and metrics of what had not happened yet.
+	// for is what fills slowly: the metadata store's cache, and metrics of what had not happened yet.
 	heapAllowance = 6 << 20
 	// goroutineAllowance is for those that the runtime and the metadata store start when they like.
 	goroutineAllowance = 2
@@ -84,14 +84,28 @@ func opened(t *testing.T) (sockets, files int) {
 	return sockets, files
 }
 
-// heap returns the bytes in use. The first collection empties pools, the second has what was in them.
+// heap returns the bytes in use, apart from memtables. The first collection empties pools, the second has what was in them.
 func heap() int64 {
 	for range 2 {
 		runtime.GC()
 	}
 	var m runtime.MemStats
 	runtime.ReadMemStats(&m)
-	return int64(m.HeapAlloc)
+	return int64(m.HeapAlloc) - pebbleMemory()
+}
+
+// pebbleMemory returns the size of the metadata store's memtables, which grow to a fixed
+// limit. Without cgo they are on the Go heap. They are large, so the profile samples them.
+func pebbleMemory() (bytes int64) {
+	n, _ := runtime.MemProfile(nil, false)
+	records := make([]runtime.MemProfileRecord, 2*n+100)
+	n, _ = runtime.MemProfile(records, false)
+	for _, r := range records[:n] {
+		if frame, _ := runtime.CallersFrames(r.Stack()).Next(); strings.HasSuffix(frame.Function, "/internal/manual.New") {
+			bytes += r.InUseBytes()
+		}
+	}
+	return bytes
 }
 
 // profile writes a heap profile, if it is wanted.
