@@ -48,9 +48,12 @@ func conformOn(t *testing.T, cluster func(testing.TB) iggytest.Cluster) {
 			const connections = 4 // to each node
 			rejoined := b.store.server.Generation() + connections
 			leader.Start()
-			// A restarted node of the prerelease can refuse logins for over a minute. Go on without it then.
-			for end := time.Now().Add(20 * time.Second); b.store.server.Generation() < rejoined && time.Now().Before(end); {
-				time.Sleep(10 * time.Millisecond)
+			for end := time.Now().Add(soon); b.store.server.Generation() < rejoined; time.Sleep(10 * time.Millisecond) {
+				if time.Now().After(end) {
+					// Without the node, empty partitions give retriable errors, which the suite does not retry.
+					require.False(t, fake, "the restarted node did not rejoin")
+					t.Skip("the restarted node refuses logins, a known fault of the prerelease")
+				}
 			}
 			require.Eventually(t, func() bool {
 				return b.store.StorageNodes().HasQuorum() && b.store.journal.Current(t.Context()) == nil
