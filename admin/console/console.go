@@ -166,7 +166,7 @@ func (c *Console) page(view string, slots semaphore, build builder) http.Handler
 			w.Header().Set("Content-Type", "text/html; charset=utf-8")
 			w.Header().Set("Cache-Control", "no-store")
 			w.WriteHeader(status)
-			_, _ = w.Write(body)
+			_, _ = w.Write(body) // #nosec G705 -- html/template rendered and escaped it
 		}
 	})
 }

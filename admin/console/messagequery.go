@@ -158,8 +158,8 @@ func formatPositions(positions []int64) string {
 // between names and values. Parameters with empty values are left out.
 func linkWith(page string, values url.Values, changes ...string) string {
 	values = maps.Clone(values)
-	for i := 0; i < len(changes); i += 2 {
-		values.Set(changes[i], changes[i+1])
+	for i := 1; i < len(changes); i += 2 {
+		values.Set(changes[i-1], changes[i])
 	}
 	maps.DeleteFunc(values, func(name string, _ []string) bool { return values.Get(name) == "" })
 	return Root + page + "?" + values.Encode()
