@@ -109,6 +109,8 @@ func nothingLostOrDoubled(t *testing.T, server iggytest.Server, kills int) {
 		// the timeout, each reconnection makes another connection time out.
 		cfg.RequestTimeout = soon / 6
 	}
+	// A login to the paused server extends the timeouts of other requests by this much.
+	cfg.ConnectTimeout = cfg.RequestTimeout
 	c := start(t, cfg)
 	_, acked, finish := writers(t, c)
 	// under injects a fault once the writers are at work.
@@ -118,8 +120,6 @@ func nothingLostOrDoubled(t *testing.T, server iggytest.Server, kills int) {
 		fault()
 	}
 	for range kills {
-		// Requests do not time out while a login is in progress.
-		require.Eventually(t, func() bool { return len(c.Locals()) == 10 }, soon, tick)
 		under(server.Pause)
 		require.Eventually(t, func() bool { return !c.Up() }, soon, tick)
 		server.Resume()
