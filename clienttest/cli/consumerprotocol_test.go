@@ -187,11 +187,11 @@ func (g *sharedGroup) work(groupType string) {
 }
 
 // startForConsumers returns the broker under test, or a gateway with quick heartbeats.
-func startForConsumers(t *testing.T, coordinator string) string {
+func startForConsumers(t *testing.T, storage clienttest.Storage, coordinator string) string {
 	if addr, isBroker := clienttest.Broker(); isBroker {
 		return addr
 	}
-	return clienttest.Storage{Name: "embedded"}.Start(t, func(c *app.Config) {
+	return storage.Start(t, func(c *app.Config) {
 		c.Groups.Coordinator, c.Groups.ConsumerHeartbeatInterval = coordinator, 300*time.Millisecond
 	})
 }
@@ -203,7 +203,7 @@ var libraries = []string{"java", "librdkafka", "franz-go"}
 func TestConsumerProtocolAlone(t *testing.T) {
 	for _, library := range libraries {
 		t.Run(library, func(t *testing.T) {
-			g := newSharedGroup(t, startForConsumers(t, "memory"))
+			g := newSharedGroup(t, startForConsumers(t, clienttest.Storage{Name: "embedded"}, "memory"))
 			for range 2 {
 				g.start(library, "consumer")
 				g.work("consumer")
@@ -219,8 +219,10 @@ func TestConsumerProtocolAlone(t *testing.T) {
 
 // One member of each library shares a group, which moves to the consumer group
 // protocol and back in two rolling restarts.
-func TestConsumerProtocolMixed(t *testing.T) {
-	g := newSharedGroup(t, startForConsumers(t, "durable"))
+func TestConsumerProtocolMixed(t *testing.T) { clienttest.EachStorage(t, mixedGroup) }
+
+func mixedGroup(t *testing.T, storage clienttest.Storage) {
+	g := newSharedGroup(t, startForConsumers(t, storage, "durable"))
 	for _, library := range libraries {
 		g.start(library, "classic")
 	}
