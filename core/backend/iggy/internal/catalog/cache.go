@@ -31,9 +31,18 @@ type cache struct {
 
 // refresh is one attempt to read the topics from the server.
 type refresh struct {
-	began time.Time
-	done  chan struct{}
-	err   error // valid once done is closed
+	began      time.Time
+	generation uint64 // of the driver, when it began
+	done       chan struct{}
+	// These are valid once done is closed.
+	ended time.Time
+	err   error
+}
+
+// stillFails reports whether another attempt would probably fail like this one. That is not
+// so after missAge, or once there is a new connection.
+func (r *refresh) stillFails(generation uint64) bool {
+	return r != nil && r.err != nil && r.generation == generation && time.Since(r.ended) < missAge
 }
 
 func (c *cache) all() []*Topic {
@@ -85,8 +94,8 @@ func (c *cache) invalidate(id uuid.UUID) {
 }
 
 // join returns the refresh to wait for, which it starts if none is running. It returns nil
-// and the result if a refresh that began at notBefore or later has finished.
-func (c *cache) join(notBefore time.Time, start func(*refresh) bool) (*refresh, error) {
+// and the result if a refresh that began at notBefore or later has succeeded or has just failed.
+func (c *cache) join(notBefore time.Time, generation uint64, start func(*refresh) bool) (*refresh, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	switch {
@@ -94,10 +103,10 @@ func (c *cache) join(notBefore time.Time, start func(*refresh) bool) (*refresh, 
 		return nil, nil
 	case c.running != nil:
 		return c.running, nil
-	case c.last != nil && c.last.err != nil && !c.last.began.Before(notBefore):
+	case c.last.stillFails(generation) && !c.last.began.Before(notBefore):
 		return nil, c.last.err
 	}
-	r := &refresh{began: time.Now(), done: make(chan struct{})}
+	r := &refresh{began: time.Now(), generation: generation, done: make(chan struct{})}
 	if !start(r) {
 		return nil, backend.ErrUnavailable
 	}
@@ -107,7 +116,8 @@ func (c *cache) join(notBefore time.Time, start func(*refresh) bool) (*refresh, 
 
 func (c *cache) finish(r *refresh, err error) {
 	c.mu.Lock()
-	c.running, c.last, r.err = nil, r, err
+	c.running, c.last = nil, r
+	r.ended, r.err = time.Now(), err
 	c.mu.Unlock()
 	close(r.done)
 }

@@ -25,8 +25,8 @@ import (
 const (
 	// maxAge is the age at which a lookup refreshes the cache.
 	maxAge = time.Second
-	// missAge is how long a topic that was not found counts as missing. Clients that keep
-	// asking for it cost the server one request in this time.
+	// missAge is how long a topic that was not found counts as missing, and how long the error
+	// of a refresh is reused. Clients that keep asking cost the server one request in this time.
 	missAge = 100 * time.Millisecond
 	// refreshWait is how long a lookup waits for a refresh before it uses the old cache.
 	refreshWait = 200 * time.Millisecond
@@ -263,8 +263,9 @@ func (c *Catalog) Recent(ctx context.Context) ([]*Topic, error) {
 // Refresh returns the result of a refresh that began at notBefore or later. Concurrent
 // callers share one.
 func (c *Catalog) Refresh(ctx context.Context, notBefore time.Time) error {
+	called := time.Now()
 	for {
-		r, err := c.cache.join(notBefore, c.startRefresh)
+		r, err := c.cache.join(notBefore, c.deps.Server.Generation(), c.startRefresh)
 		if r == nil {
 			return err
 		}
@@ -273,7 +274,7 @@ func (c *Catalog) Refresh(ctx context.Context, notBefore time.Time) error {
 		case <-ctx.Done():
 			return ctx.Err()
 		}
-		if !r.began.Before(notBefore) {
+		if !r.began.Before(called) {
 			return r.err
 		}
 	}
@@ -281,7 +282,7 @@ func (c *Catalog) Refresh(ctx context.Context, notBefore time.Time) error {
 
 // refreshInBackground starts a refresh, unless one has just succeeded or failed.
 func (c *Catalog) refreshInBackground() {
-	_, _ = c.cache.join(time.Now().Add(-missAge), c.startRefresh)
+	_, _ = c.cache.join(time.Now().Add(-missAge), c.deps.Server.Generation(), c.startRefresh)
 }
 
 // tryRefresh waits briefly for a refresh. The caller uses the cache either way.

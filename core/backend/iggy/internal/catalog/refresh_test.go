@@ -3,6 +3,8 @@ package catalog
 import (
 	"fmt"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	ierror "github.com/apache/iggy/foreign/go/errors"
 	"github.com/stretchr/testify/require"
@@ -39,5 +41,33 @@ func TestRefusedTopic(t *testing.T) {
 		_, err := f.CreateTopic(t.Context(), backend.NewTopic{Name: "t", Partitions: 1})
 		require.ErrorIs(t, err, refused)
 		require.Equal(t, 1, f.logs.FilterField(zap.String("topic", "t")).FilterLevelExact(zapcore.ErrorLevel).Len())
+	}
+}
+
+// A failed refresh is shared for a moment. It must not fail lookups after the outage.
+func TestInvalidatedTopicRecoversAfterAnOutage(t *testing.T) {
+	t.Parallel()
+	for name, recovery := range map[string]func(*fakes){
+		"at once on a new connection":    func(f *fakes) { f.server.Restart() },
+		"shortly on the same connection": func(*fakes) { time.Sleep(missAge) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				f := newFakes(t)
+				p := backend.Partition{Topic: f.create("t", 1).ID}
+				time.Sleep(time.Minute)
+				f.server.Set(func() { f.server.Err = backend.ErrUnavailable })
+				before := f.server.Count("Topics")
+				f.Invalidate(p.Topic)
+				for range 100 {
+					require.ErrorIs(t, f.CheckPartition(t.Context(), p), backend.ErrUnavailable)
+				}
+				require.Equal(t, before+1, f.server.Count("Topics"))
+
+				f.server.Set(func() { f.server.Err = nil })
+				recovery(f)
+				require.NoError(t, f.CheckPartition(t.Context(), p))
+			})
+		})
 	}
 }
