@@ -29,8 +29,7 @@ type list[Row any] struct {
 func newList[Row any](r *http.Request, what string, rows []Row, order columns[Row], initial string, names func(Row) string) list[Row] {
 	l := list[Row]{Name: strings.TrimSpace(r.URL.Query().Get("name")), All: len(rows)}
 	rows = slices.DeleteFunc(rows, func(row Row) bool { return !contains(names(row), l.Name) })
-	l.Sort = order.requested(r, sortable{page: "page", initial: initial})
-	order.sort(rows, l.Sort)
+	l.Sort = order.sortAll(r, sortable{page: "page", initial: initial}, rows)
 	l.Pager = paged(r, what, "page", len(rows), pageSize)
 	l.Rows = rows[l.Pager.From:l.Pager.To]
 	return l

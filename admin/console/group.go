@@ -27,7 +27,8 @@ type groupPage struct {
 	Offsets                []offsetRow
 	OffsetSort             sorting
 	OffsetPager            pager
-	History                []coordinator.Rebalance // newest first
+	History                []coordinator.Rebalance
+	HistorySort            sorting
 }
 
 type memberRow struct {
@@ -53,6 +54,15 @@ type offsetRow struct {
 	Share     float64
 	Metadata  string
 	At        time.Time
+}
+
+var historyColumns = columns[coordinator.Rebalance]{
+	"generation": by(func(r coordinator.Rebalance) int32 { return r.Generation }),
+	"completed":  func(a, b coordinator.Rebalance) int { return a.Completed.Compare(b.Completed) },
+	"duration":   by(func(r coordinator.Rebalance) time.Duration { return r.Completed.Sub(r.Began) }),
+	"members":    by(func(r coordinator.Rebalance) int { return r.Members }),
+	"strategy":   by(func(r coordinator.Rebalance) string { return r.Protocol }),
+	"reason":     by(func(r coordinator.Rebalance) string { return r.Reason }),
 }
 
 // describeLimit is how many members and bytes of one group are held while its
@@ -91,7 +101,8 @@ func (c *Console) group(ctx context.Context, r *http.Request) (any, error) {
 		p.State = offsetsOnly
 	}
 	p.History = slices.Clone(c.Groups.History(ctx, name))
-	slices.Reverse(p.History)
+	slices.Reverse(p.History) // equal rows stay newest first
+	p.HistorySort = historyColumns.sortAll(r, sortable{section: "history", initial: "-completed"}, p.History)
 	return p, c.offsets(ctx, r, &p, commits)
 }
 
@@ -110,8 +121,7 @@ func pageOfMembers[Member any](r *http.Request, p *groupPage, members []Member, 
 		"id":     by(func(m Member) string { return identify(m).id }),
 	}
 	members = slices.SortedFunc(slices.Values(members), order["id"])
-	p.MemberSort = order.requested(r, sortable{page: "members", section: "members", initial: "client"})
-	order.sort(members, p.MemberSort)
+	p.MemberSort = order.sortAll(r, sortable{page: "members", section: "members", initial: "client"}, members)
 	p.MemberPager = paged(r, "members", "members", len(members), longPageSize)
 	return members[p.MemberPager.From:p.MemberPager.To]
 }

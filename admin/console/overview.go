@@ -6,6 +6,7 @@ import (
 	"net"
 	"net/http"
 	"runtime"
+	"slices"
 	"strconv"
 	"time"
 
@@ -41,6 +42,8 @@ type overviewPage struct {
 	Rebalances uint64
 	Mix        mix
 	APIs       int
+
+	StateSort, NodeSort, RateSort sorting
 }
 
 // shownListener is one of several listeners.
@@ -57,10 +60,30 @@ type stateCount struct {
 	Share float64
 }
 
+var stateColumns = columns[stateCount]{
+	"state":  by(func(s stateCount) int { return slices.Index(states, s.State) }),
+	"groups": by(func(s stateCount) int { return s.Count }),
+}
+
+var nodeColumns = columns[backend.StorageNode]{
+	"name":    by(func(n backend.StorageNode) string { return n.Name }),
+	"address": by(func(n backend.StorageNode) string { return n.Address }),
+	"state": by(func(n backend.StorageNode) int {
+		switch {
+		case !n.Reachable:
+			return 2
+		case !n.Leader:
+			return 1
+		}
+		return 0
+	}),
+}
+
 // overview still shows what the gateway itself knows when the store is away.
-func (c *Console) overview(ctx context.Context, _ *http.Request) (any, error) {
+func (c *Console) overview(ctx context.Context, r *http.Request) (any, error) {
 	p := overviewPage{NodeID: c.Node.ID, Version: c.Version, Go: runtime.Version(), Mix: c.Mix.recent(), APIs: len(c.APIs)}
-	p.Nodes = backend.StorageNodesOf(c.Store)
+	p.Nodes = slices.Clone(backend.StorageNodesOf(c.Store))
+	p.NodeSort = nodeColumns.sortAll(r, sortable{section: "storage", initial: "name"}, p.Nodes)
 	if host, port := c.Node.Address(); port >= 0 {
 		p.Address = net.JoinHostPort(host, strconv.Itoa(int(port)))
 	}
@@ -70,6 +93,7 @@ func (c *Console) overview(ctx context.Context, _ *http.Request) (any, error) {
 	if len(p.Mix.Rates) > shownKeys {
 		p.Mix.Rates = p.Mix.Rates[:shownKeys]
 	}
+	p.RateSort = rateColumns.sortAll(r, sortable{section: "mix", initial: "-five"}, p.Mix.Rates)
 	counts := c.Groups.Count()
 	p.Members, p.GroupBytes, p.Rebalances = counts.Members, counts.Bytes, counts.Rebalances
 	shown := map[coordinator.State]int{}
@@ -97,6 +121,7 @@ func (c *Console) overview(ctx context.Context, _ *http.Request) (any, error) {
 			p.States[i].Share = float64(p.States[i].Count) / float64(p.Groups)
 		}
 	}
+	p.StateSort = stateColumns.sortAll(r, sortable{section: "groups", initial: "state"}, p.States)
 	return p, nil
 }
 

@@ -25,6 +25,7 @@ type Security struct {
 type securityPage struct {
 	Security
 	Listeners    []shownListener
+	ListenerSort sorting
 	Certificates []shownCertificate
 	// Logins are those that were refused, by mechanism; Denied the operations, by
 	// API; Refused the connections, by the limit.
@@ -55,8 +56,15 @@ func total(all []labelled) (sum int64) {
 	return sum
 }
 
+var listenerColumns = columns[shownListener]{
+	"name":        by(func(l shownListener) string { return l.Name }),
+	"protocol":    by(func(l shownListener) string { return l.Protocol }),
+	"address":     by(func(l shownListener) string { return l.Address }),
+	"connections": by(func(l shownListener) int64 { return l.Connections }),
+}
+
 // security shows how listeners are secured, and what was refused.
-func (c *Console) security(context.Context, *http.Request) (any, error) {
+func (c *Console) security(_ context.Context, r *http.Request) (any, error) {
 	p := securityPage{Security: c.Security}
 	values := map[string][]*dto.Metric{}
 	if c.Security.Metrics != nil {
@@ -77,6 +85,7 @@ func (c *Console) security(context.Context, *http.Request) (any, error) {
 			Address: net.JoinHostPort(l.Host, strconv.Itoa(int(l.Port))), Connections: int64(connections[l.Name]),
 		})
 	}
+	p.ListenerSort = listenerColumns.sortAll(r, sortable{section: "listeners", initial: "name"}, p.Listeners)
 	failing := map[string]float64{}
 	for _, f := range series("tls_file_reload_failing") {
 		failing[f.Label] = f.Value

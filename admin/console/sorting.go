@@ -60,6 +60,13 @@ func (c columns[Row]) sort(rows []Row, s sorting) {
 	})
 }
 
+// sortAll sorts rows in the order that a request asks for, and returns that order.
+func (c columns[Row]) sortAll(r *http.Request, table sortable, rows []Row) sorting {
+	s := c.requested(r, table)
+	c.sort(rows, s)
+	return s
+}
+
 // Value returns the value of the sort parameter, for a form that keeps the order.
 func (s sorting) Value() string {
 	if s.descending {

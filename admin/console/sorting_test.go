@@ -4,9 +4,12 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/iggykafka/gateway/core/backend"
 )
 
 func TestTablesAreSortedAcrossPages(t *testing.T) {
@@ -54,12 +57,45 @@ func TestRetentionIsSortedByValue(t *testing.T) {
 	require.Equal(t, []string{"customers", "orders"}, names[:2], "unlimited, then 14 days")
 }
 
+func TestTablesWithoutPagesAreSorted(t *testing.T) {
+	t.Parallel()
+	s := demoSources(t)
+	nodes := backend.StorageNodes{
+		{Name: "n2", Address: "a:1", Reachable: true}, {Name: "n0", Address: "b:1"}, {Name: "n1", Address: "c:1", Reachable: true, Leader: true},
+	}
+	s.Store = replicated{s.Store, nodes}
+	const overview, security, group = "/console/?", "/console/security?", "/console/group?name=billing&"
+	for _, c := range []struct{ page, section, order, want string }{
+		{overview, "groups", "", "Stable, Preparing rebalance"},
+		{overview, "groups", "-state", "No members, Empty"},
+		{overview, "groups", "groups", "Completing rebalance, Assigning"},
+		{overview, "storage", "", "n0, n1, n2"},
+		{overview, "storage", "address", "n2, n0, n1"},
+		{overview, "storage", "state", "n1, n2, n0"},
+		{overview, "mix", "", "Fetch, Produce"},
+		{overview, "mix", "five", "ApiVersions, OffsetFetch"}, // still the eight busiest
+		{overview, "mix", "-mean", "Produce, OffsetCommit"},
+		{security, "listeners", "", "default, external"},
+		{security, "listeners", "-connections", "external, default"},
+		{group, "history", "", "4, 3, 2, 1"},
+		{group, "history", "-duration", "1, 3, 2, 4"},
+		{group, "history", "members", "1, 3, 4, 2"},
+	} {
+		path := c.page + c.section + "_sort=" + c.order
+		_, table, _ := strings.Cut(get(t, s, path).Body.String(), `<h2 id="`+c.section+`">`)
+		want := strings.Split(c.want, ", ")
+		require.Equal(t, want, matches(`<th scope="row"[^>]*>(?:<[^>]*>)*([^<]+)`, table)[:len(want)], path)
+	}
+	require.Equal(t, "n2", nodes[0].Name, "the backend's list keeps its order")
+}
+
 // Every heading links to a page that is sorted by its column, and that links to the reverse order.
 func TestEveryHeadingSorts(t *testing.T) {
 	t.Parallel()
 	s := demoSources(t)
 	for _, p := range demoPages {
 		body := get(t, s, p.path).Body.String()
+		require.Equal(t, strings.Count(body, "<table>"), strings.Count(body, "aria-sort="), "a table of %s does not sort", p.path)
 		labels := matches(`class="sort"[^>]*>([^<]*)`, body)
 		for i, link := range matches(`class="sort" href="([^"#]*)`, body) {
 			sorted := get(t, s, link)

@@ -182,8 +182,7 @@ func (c *Console) topic(ctx context.Context, r *http.Request) (any, error) {
 		return nil, err
 	}
 	p := topicPage{Name: t.Name, ID: base64.RawURLEncoding.EncodeToString(t.ID[:]), Partitions: t.Partitions, Configs: c.configs(t)}
-	p.ConfigSort = configColumns.requested(r, sortable{section: "configs", initial: "-source"}) // overrides first
-	configColumns.sort(p.Configs, p.ConfigSort)
+	p.ConfigSort = configColumns.sortAll(r, sortable{section: "configs", initial: "-source"}, p.Configs) // overrides first
 	sizes, err := c.Store.Sizes(ctx, t.ID)
 	if err != nil {
 		return nil, err
