@@ -1,9 +1,11 @@
 package console
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"maps"
+	"net/http"
 	"net/url"
 	"regexp"
 	"strconv"
@@ -39,6 +41,24 @@ type messageQuery struct {
 	// page then lies before or after these offsets.
 	positions []int64
 	backward  bool
+}
+
+// messageRequest is a request for either page of the message browser.
+type messageRequest struct {
+	messageQuery
+	topic   backend.Topic
+	values  url.Values // the parameters as they were typed
+	invalid error      // set if they cannot be parsed; each page reports it in its own way
+}
+
+// messageRequest looks up the topic that a request names, and parses the other parameters.
+func (c *Console) messageRequest(ctx context.Context, r *http.Request) (q messageRequest, err error) {
+	q.values = r.URL.Query()
+	if q.topic, err = c.Store.Topic(ctx, q.values.Get("name")); err != nil {
+		return q, err
+	}
+	q.messageQuery, q.invalid = parseMessageQuery(q.values, q.topic)
+	return q, nil
 }
 
 func parseMessageQuery(values url.Values, t backend.Topic) (q messageQuery, err error) {

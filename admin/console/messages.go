@@ -62,29 +62,28 @@ func (p messagesPage) status() int {
 }
 
 func (c *Console) messages(ctx context.Context, r *http.Request) (any, error) {
-	values := r.URL.Query()
-	t, err := c.Store.Topic(ctx, values.Get("name"))
+	q, err := c.messageRequest(ctx, r)
 	if err != nil {
 		return nil, err
 	}
-	q, err := parseMessageQuery(values, t)
+	t := q.topic
 	p := messagesPage{
-		Name: t.Name, LastPartition: t.Partitions - 1, Form: values, Plugins: c.Sensitive.FetchPlugins,
-		Formats: formatChoices("messages", values, q.format), Merged: len(q.partitions) > 1, NewestFirst: q.start == atNewest,
+		Name: t.Name, LastPartition: t.Partitions - 1, Form: q.values, Plugins: c.Sensitive.FetchPlugins,
+		Formats: q.formatChoices("messages"), Merged: len(q.partitions) > 1, NewestFirst: q.start == atNewest,
 	}
 	for i := 0; i < int(t.Partitions) && t.Partitions <= maxMerged; i++ {
 		p.Partitions = append(p.Partitions, strconv.Itoa(i))
 	}
-	restart := url.Values{"name": {t.Name}, "partition": values["partition"], "format": values["format"]}
+	restart := url.Values{"name": {t.Name}, "partition": q.values["partition"], "format": q.values["format"]}
 	p.Starts = []choice{
 		{"Newest", linkWith("messages", restart), q.start == atNewest && q.positions == nil},
 		{"Oldest", linkWith("messages", restart, "from", string(atOldest)), q.start == atOldest && q.positions == nil},
 	}
-	if err != nil {
-		p.Invalid = err.Error()
+	if q.invalid != nil {
+		p.Invalid = q.invalid.Error()
 		return p, nil
 	}
-	query, page, err := c.browse(ctx, t, func() (browse.Query, error) { return c.pageQuery(ctx, t, q) })
+	query, page, err := c.browse(ctx, t, func() (browse.Query, error) { return c.pageQuery(ctx, q) })
 	if err != nil {
 		return nil, err
 	}
@@ -92,14 +91,14 @@ func (c *Console) messages(ctx context.Context, r *http.Request) (any, error) {
 		slices.Reverse(page.Entries)
 	}
 	p.Rows, p.Limited = messageRows(t, page.Entries, q.format, !p.Merged), page.Limited
-	p.describe(q, query.Partitions)
+	p.describe(q.messageQuery, query.Partitions)
 	p.linkNeighbors(query, page.Next)
 	return p, nil
 }
 
-func formatChoices(page string, values url.Values, current payload.Format) []choice {
+func (q messageRequest) formatChoices(page string) []choice {
 	link := func(label string, format payload.Format) choice {
-		return choice{label, linkWith(page, values, "format", string(format)), format == current}
+		return choice{label, linkWith(page, q.values, "format", string(format)), format == q.format}
 	}
 	return []choice{link("Auto", payload.Auto), link("Text", payload.Text), link("JSON", payload.JSON), link("Hex", payload.Hex)}
 }
@@ -124,10 +123,10 @@ func (c *Console) browse(ctx context.Context, t backend.Topic, plan func() (brow
 }
 
 // pageQuery finds the position at which the page starts in each partition.
-func (c *Console) pageQuery(ctx context.Context, t backend.Topic, q messageQuery) (browse.Query, error) {
+func (c *Console) pageQuery(ctx context.Context, q messageRequest) (browse.Query, error) {
 	partitions := make([]browse.Partition, len(q.partitions))
 	err := each(ctx, len(partitions), func(ctx context.Context, i int) error {
-		id := backend.Partition{Topic: t.ID, Index: q.partitions[i]}
+		id := backend.Partition{Topic: q.topic.ID, Index: q.partitions[i]}
 		stable, err := c.stable(ctx, id)
 		if err != nil {
 			return err
@@ -233,17 +232,15 @@ type messagePage struct {
 
 // message shows one record, with higher limits than the list has.
 func (c *Console) message(ctx context.Context, r *http.Request) (any, error) {
-	values := r.URL.Query()
-	t, err := c.Store.Topic(ctx, values.Get("name"))
+	q, err := c.messageRequest(ctx, r)
 	if err != nil {
 		return nil, err
 	}
-	q, err := parseMessageQuery(values, t)
-	if err != nil || len(q.partitions) != 1 || q.start != atOffset {
+	if q.invalid != nil || len(q.partitions) != 1 || q.start != atOffset {
 		return nil, &missing{"The URL does not name a valid partition, offset and format."}
 	}
-	_, page, err := c.browse(ctx, t, func() (browse.Query, error) {
-		stable, err := c.stable(ctx, backend.Partition{Topic: t.ID, Index: q.partitions[0]})
+	_, page, err := c.browse(ctx, q.topic, func() (browse.Query, error) {
+		stable, err := c.stable(ctx, backend.Partition{Topic: q.topic.ID, Index: q.partitions[0]})
 		query := browse.Query{Entries: 1, Limits: recordLimits}
 		if stable.Start <= q.offset && q.offset < stable.End {
 			stable.End = q.offset + 1
@@ -257,12 +254,12 @@ func (c *Console) message(ctx context.Context, r *http.Request) (any, error) {
 	if len(page.Entries) == 0 {
 		return nil, &missing{fmt.Sprintf("Partition %d has no record at offset %d. It may have been deleted, compacted or filtered out.", q.partitions[0], q.offset)}
 	}
-	row := newMessageRow(t, page.Entries[0], q.format)
+	row := newMessageRow(q.topic, page.Entries[0], q.format)
 	if q.format == payload.Auto && row.Value.Format == payload.Text {
 		row.Value = newField(page.Entries[0].Value, payload.JSON)
 	}
 	return messagePage{
-		Name: t.Name, Row: row, Formats: formatChoices("message", values, q.format), Plugins: c.Sensitive.FetchPlugins,
-		Context: linkWith("messages", values),
+		Name: q.topic.Name, Row: row, Formats: q.formatChoices("message"), Plugins: c.Sensitive.FetchPlugins,
+		Context: linkWith("messages", q.values),
 	}, nil
 }
