@@ -1,6 +1,7 @@
 package host
 
 import (
+	"reflect"
 	"testing"
 	"time"
 
@@ -22,7 +23,8 @@ func newStableGroup(t *testing.T) stableGroup {
 	g := stableGroup{t: t, clock: &manualClock{now: time.Unix(0, 0), alarms: map[int]alarm{}}, join: newcomer("g", "client")}
 	g.Host, g.join.InstanceID = New(quick(), WithClock(g.clock)), new("instance")
 	g.member = g.Join(t.Context(), g.join).MemberID
-	g.Sync(t.Context(), coordinator.SyncRequest{Group: "g", MemberID: g.member, Generation: 1})
+	assignments := []coordinator.Assignment{{MemberID: g.member, Data: []byte("partitions")}}
+	g.Sync(t.Context(), coordinator.SyncRequest{Group: "g", MemberID: g.member, Generation: 1, Assignments: assignments})
 	require.Equal(t, coordinator.Stable, g.describe().State)
 	require.NotNil(t, g.groups["g"].cached.Load())
 	return g
@@ -63,6 +65,21 @@ func TestCachedDescription(t *testing.T) {
 		require.Len(t, g.describe().Members, 1)
 		g.Leave(t.Context(), "g", []coordinator.Identity{{MemberID: g.member}})
 		require.Empty(t, g.describe().Members)
+	})
+	// The memory budget does not count the cache, so a client must not be able to enlarge it.
+	t.Run("has a fixed size for each member", func(t *testing.T) {
+		require.LessOrEqual(t, int(reflect.TypeFor[cachedDescription]().Size()), 400)
+		require.LessOrEqual(t, int(reflect.TypeFor[coordinator.MemberDescription]().Size()), 110)
+		e := newStableGroup(t).groups["g"]
+		cached, member := e.cached.Load().description.Members[0], e.machine.Describe().Members[0]
+		require.Same(t, &member.Metadata[0], &cached.Metadata[0])
+		require.Same(t, &member.Assignment[0], &cached.Assignment[0])
+	})
+	t.Run("does not retain replaced metadata", func(t *testing.T) {
+		g := newStableGroup(t)
+		g.join.Protocols = []coordinator.Protocol{{Name: "range", Metadata: []byte("others")}} // of the same size
+		require.Equal(t, coordinator.None, g.Join(t.Context(), g.join).Code)
+		require.Nil(t, g.groups["g"].cached.Load())
 	})
 	t.Run("is not changed by a caller", func(t *testing.T) {
 		g := newStableGroup(t)
