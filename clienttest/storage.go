@@ -45,7 +45,7 @@ func EachStorage(t *testing.T, test func(t *testing.T, s Storage)) {
 // IggyStorage returns new streams in the package's shared real server of a version, or skips the test.
 func IggyStorage(t *testing.T, version iggytest.Version) Storage {
 	server := iggytest.SharedAt(t, version)
-	return Storage{Name: iggy, address: server.Address(), token: iggytest.ServerToken(t, server), stream: server.Stream()}
+	return Storage{Name: iggy, address: server.Address(), token: iggytest.Token(t, server), stream: server.Stream()}
 }
 
 // KeepsBatches says that record batches are stored as their producers made them, compression and producer id

@@ -28,7 +28,7 @@ type fault struct {
 func startLinked(t *testing.T, server iggytest.Server, lease time.Duration) *scene {
 	s := &scene{links: [2]*proxy{newProxy(t, server.Address()), newProxy(t, server.Address())}}
 	s.pair = startPair(t, [2]string{s.links[0].addr(), s.links[1].addr()}, lease,
-		"--iggy.connect_timeout=30s", "--iggy.token", iggytest.ServerToken(t, server))
+		"--iggy.connect_timeout=30s", "--iggy.token", iggytest.Token(t, server))
 	return s
 }
 

@@ -45,7 +45,7 @@ func newBox(t testing.TB, server iggytest.Server, change ...func(*Config)) *box 
 	t.Helper()
 	b := &box{TB: t, server: server, cfg: configFor(server)}
 	if process, ok := server.(*iggytest.Process); ok {
-		b.cfg.Token = iggytest.ServerToken(t, process)
+		b.cfg.Token = iggytest.Token(t, process)
 	}
 	for _, c := range change {
 		c(&b.cfg)

@@ -13,30 +13,28 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/wiretest"
 )
 
-// Token creates a personal access token of the root user. A real node sends no heartbeats
-// while it hashes a password, so on a busy machine password logins cause elections.
-func Token(t testing.TB, c Cluster) (token string) {
+// Token returns a personal access token of the root user of a server or a Cluster. A real
+// server stalls while it hashes a password, which takes seconds on a busy machine and causes
+// elections in a cluster. A gateway authenticates each of its connections, and a token needs
+// no such hash.
+func Token(t testing.TB, target Addressed) (token string) {
 	t.Helper()
-	attempt := 0 // an unanswered attempt may have taken its name
-	roster{t: t}.await("creates no token", func() (err error) {
-		attempt++
-		token, err = createToken(c.Nodes()[c.Leader()].Address(), V09, fmt.Sprint("token-", attempt), probeTimeout)
+	create := func(address string, v Version, timeout time.Duration) (err error) {
+		// Each attempt needs a new name: one that timed out may have created its token.
+		token, err = createToken(address, v, uuid.NewString()[:8], timeout)
 		return err
-	})
-	return token
-}
-
-// ServerToken returns a personal access token of a server's root user. A real server serves
-// nobody while it hashes a password, which takes seconds on a busy machine, and a gateway
-// logs in once for each of its connections. A login with a token costs nothing.
-func ServerToken(t testing.TB, server Addressed) string {
-	t.Helper()
-	if common, ok := server.(*Common); ok {
-		return common.token // a user has at most 100 tokens
 	}
-	token, err := createToken(server.Address(), VersionOf(server), uuid.NewString()[:8], time.Minute)
-	if err != nil {
-		t.Fatalf("create a token: %v", err)
+	switch target := target.(type) {
+	case *Common:
+		return target.token // a user has at most 100 tokens
+	case Cluster:
+		roster{t: t}.await("creates no token", func() error {
+			return create(target.Nodes()[target.Leader()].Address(), V09, probeTimeout)
+		})
+	default:
+		if err := create(target.Address(), VersionOf(target), time.Minute); err != nil {
+			t.Fatalf("create a token: %v", err)
+		}
 	}
 	return token
 }
