@@ -104,17 +104,17 @@ func (a access) secure(ctx context.Context, nc net.Conn, addr string) (net.Conn,
 	return secured, nil
 }
 
-// patience bounds how long a raw connection may take to be made.
-const patience = 30 * time.Second
+// connectTimeout bounds how long a raw connection may take to be made.
+const connectTimeout = 30 * time.Second
 
 // dial opens a raw connection: what a client library would add to a round trip
 // is not measured.
 func (t *target) dial(ctx context.Context) (*conn, error) {
-	nc, err := net.DialTimeout("tcp", t.addr, patience)
+	nc, err := net.DialTimeout("tcp", t.addr, connectTimeout)
 	if err != nil {
 		return nil, err
 	}
-	setup, cancel := context.WithTimeout(ctx, patience)
+	setup, cancel := context.WithTimeout(ctx, connectTimeout)
 	defer cancel()
 	if t.access.tls != nil {
 		if nc, err = t.access.secure(setup, nc, t.addr); err != nil {

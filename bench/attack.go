@@ -165,7 +165,7 @@ func (a *assault) secure(nc net.Conn) (net.Conn, error) {
 	if a.access.tls == nil {
 		return nc, nil
 	}
-	_ = nc.SetDeadline(time.Now().Add(patience))
+	_ = nc.SetDeadline(time.Now().Add(connectTimeout))
 	secured := tls.Client(nc, &tls.Config{InsecureSkipVerify: true}) // attackers care for nobody's certificate
 	return secured, secured.Handshake()
 }

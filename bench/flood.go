@@ -203,7 +203,7 @@ func paced(ctx context.Context, rate int, offset, d time.Duration, do func(n int
 }
 
 func (g *goodClients) ask(c *conn, req kmsg.Request) error {
-	_ = c.SetDeadline(time.Now().Add(patience))
+	_ = c.SetDeadline(time.Now().Add(connectTimeout))
 	answer, err := c.Call(req)
 	if err != nil {
 		return err

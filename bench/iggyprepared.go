@@ -23,7 +23,7 @@ type iggyConn struct {
 }
 
 func (s *iggyServer) dialPrepared(bufferSize int) (*iggyConn, error) {
-	nc, err := net.DialTimeout("tcp", s.addr, patience)
+	nc, err := net.DialTimeout("tcp", s.addr, connectTimeout)
 	if err != nil {
 		return nil, err
 	}

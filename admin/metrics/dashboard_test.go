@@ -46,7 +46,7 @@ var (
 )
 
 // Every metric and every label that the dashboard asks for is one that a gateway
-// shows: one with the embedded store, one that strangers have tried, or one with
+// shows: one with the embedded store, one that has rejected clients, or one with
 // standbys, an Iggy cluster and an open transaction.
 func TestDashboard(t *testing.T) {
 	t.Parallel()

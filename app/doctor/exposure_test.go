@@ -26,7 +26,7 @@ func TestExposure(t *testing.T) {
 			"warn: the gateway listens on 0.0.0.0:9092 (listen) without encryption", "warn: any client that can connect to 0.0.0.0:9092"}},
 		{"passwords in the clear", []Listener{{Key: "listeners.x.listen", Listen: everywhere, Protocol: "SASL_PLAINTEXT", Plain: true}}, true, []string{
 			"warn: clients may send passwords or tokens to the gateway on 0.0.0.0:9092 (listeners.x.listen)"}},
-		{"data in the clear", []Listener{{Listen: everywhere, Protocol: "SASL_PLAINTEXT"}}, true, []string{"warn: traffic on"}},
+		{"data in plaintext", []Listener{{Listen: everywhere, Protocol: "SASL_PLAINTEXT"}}, true, []string{"warn: traffic on"}},
 		{"good", []Listener{{Listen: everywhere, Protocol: "SASL_SSL", Certificate: "c.pem", Expires: next}, {Listen: here, Protocol: "PLAINTEXT"}}, true, []string{
 			"ok: listeners that others can reach are encrypted", "ok: c.pem is valid until"}},
 		{"certificates", []Listener{

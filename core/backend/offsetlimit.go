@@ -3,8 +3,8 @@ package backend
 import "context"
 
 // OffsetLimit is an optional capability of a backend whose CommitOffsets can return
-// ErrTooLarge. A transaction's offsets are stored after its decision, when nobody can be told
-// of a refusal. The limit therefore has to apply when the transaction receives them.
+// ErrTooLarge. A transaction's offsets are stored after its decision, when a refusal can no
+// longer be reported. The limit therefore has to apply when the transaction receives them.
 type OffsetLimit interface {
 	// AdmitOffsets returns ErrTooLarge if CommitOffsets would. It stores nothing. After nil,
 	// CommitOffsets with [WithAdmittedOffsets] accepts the commits, even if others have

@@ -57,9 +57,9 @@ func TestClosingASession(t *testing.T) {
 	}
 
 	c := open()
-	stranger := c
-	stranger.call.Principal, stranger.epoch = security.User("bob"), -1
-	stranger.send(request())
+	otherUser := c
+	otherUser.call.Principal, otherUser.epoch = security.User("bob"), -1
+	otherUser.send(request())
 	c.fetch()
 
 	replacing := c
@@ -189,12 +189,12 @@ func TestWorkGrowsWithChanges(t *testing.T) {
 		t.Run(fmt.Sprint(size), func(t *testing.T) {
 			s := &counting{Backend: embeddedtest.Open(t)}
 			var (
-				asks   []ask
-				rights []string
+				asks        []ask
+				permissions []string
 			)
 			for i := range size.topics {
 				createTopic(t, s, fmt.Sprint(i), size.partitions)
-				asks, rights = append(asks, fromStart(fmt.Sprint(i), size.partitions)...), append(rights, fmt.Sprint("read:topic:", i))
+				asks, permissions = append(asks, fromStart(fmt.Sprint(i), size.partitions)...), append(permissions, fmt.Sprint("read:topic:", i))
 			}
 			busy, err := s.Topic(t.Context(), "0")
 			require.NoError(t, err)
@@ -207,7 +207,7 @@ func TestWorkGrowsWithChanges(t *testing.T) {
 
 			topics := min(int(size.topics), fetch.RecheckedTopics+1)
 			for offset := range int64(5) {
-				access := handlertest.Allowing(rights...)
+				access := handlertest.Allowing(permissions...)
 				c.call.Access = access
 				s.work.Store(0)
 				produce(t, s, busy.ID, 0)

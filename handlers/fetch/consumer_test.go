@@ -26,9 +26,9 @@ type consumer struct {
 func (c *consumer) send(req *kmsg.FetchRequest) *kmsg.FetchResponse {
 	c.t.Helper()
 	req.SessionID, req.SessionEpoch = c.id, c.epoch
-	answer, err := c.handler.Handle(c.t.Context(), c.call, req)
+	handled, err := c.handler.Handle(c.t.Context(), c.call, req)
 	require.NoError(c.t, err)
-	resp := answer.(*kmsg.FetchResponse)
+	resp := handled.(*kmsg.FetchResponse)
 	if resp.SessionID != 0 {
 		c.id, c.epoch = resp.SessionID, c.epoch+1
 	}

@@ -136,12 +136,12 @@ func TestSendfile(t *testing.T) {
 			descriptorsReach := func(n int) {
 				require.Eventually(t, func() bool { return segmentDescriptors(t, dir) == n }, time.Minute, time.Millisecond)
 			}
-			answer, err := rawclient.New(&firstByte{nc, func() {
+			resp, err := rawclient.New(&firstByte{nc, func() {
 				require.NoError(t, store.DeleteTopic(t.Context(), topic.ID))
 				descriptorsReach(c.ranges)
 			}}, "test").Call(req)
 			require.NoError(t, err)
-			partitions := answer.(*kmsg.FetchResponse).Topics[0].Partitions
+			partitions := resp.(*kmsg.FetchResponse).Topics[0].Partitions
 			for i, p := range partitions {
 				require.True(t, string(want[i]) == string(p.RecordBatches), "partition %d", i)
 			}

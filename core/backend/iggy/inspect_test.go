@@ -52,7 +52,7 @@ func TestInspect(t *testing.T) {
 	require.NoError(t, err)
 	require.Len(t, advice, 1)
 	require.True(t, advice[0].Serious)
-	require.Contains(t, advice[0].Text, "Iggy answers before it saves messages")
+	require.Contains(t, advice[0].Text, "Iggy responds before it saves messages")
 
 	cfg.Password = "wrong"
 	_, err = Inspect(t.Context(), cfg, false, zap.NewNop())

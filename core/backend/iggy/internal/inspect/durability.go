@@ -32,17 +32,17 @@ func (i Inspector) CheckDurability(ctx context.Context) {
 		return
 	}
 	if topics, err := i.Server.Topics(ctx, i.InternalStream); err != nil || len(topics) == 0 {
-		i.note("no gateway has used the internal stream yet, so it was not checked whether Iggy saves messages before it answers; look again when a gateway has run",
+		i.note("no gateway has used the internal stream yet, so it was not checked whether Iggy saves messages before it responds; look again when a gateway has run",
 			zap.String("stream", i.InternalStream))
 		return
 	}
 	switch saved, err := i.savesBeforeResponse(ctx); {
 	case err != nil:
-		i.note("the gateway cannot see whether Iggy saves messages before it answers; a kill of the server loses acknowledged records unless system.partition.messages_required_to_save is 1, and a power loss does unless system.partition.enforce_fsync is true")
+		i.note("the gateway cannot see whether Iggy saves messages before it responds; a kill of the server loses acknowledged records unless system.partition.messages_required_to_save is 1, and a power loss does unless system.partition.enforce_fsync is true")
 	case saved:
-		i.note("Iggy seems to save messages before it answers; a power loss still loses acknowledged records unless system.partition.enforce_fsync is true, which the gateway cannot see")
+		i.note("Iggy seems to save messages before it responds; a power loss still loses acknowledged records unless system.partition.enforce_fsync is true, which the gateway cannot see")
 	default:
-		i.warn("Iggy answers before it saves messages: a kill of the server loses acknowledged records; set system.partition.messages_required_to_save = 1 (IGGY_SYSTEM_PARTITION_MESSAGES_REQUIRED_TO_SAVE), and enforce_fsync = true against the loss of power")
+		i.warn("Iggy responds before it saves messages: a kill of the server loses acknowledged records; set system.partition.messages_required_to_save = 1 (IGGY_SYSTEM_PARTITION_MESSAGES_REQUIRED_TO_SAVE), and enforce_fsync = true against the loss of power")
 	}
 }
 

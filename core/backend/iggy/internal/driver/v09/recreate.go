@@ -13,7 +13,7 @@ import (
 
 // awaitReplaced waits until polls of the new partitions from first to end-1 show no messages
 // of a deleted topic. The server reuses topic ids and replaces the old partitions in the
-// background. Until then it answers polls from them, but it refuses writes. A write that it
+// background. Until then it serves polls from them, but it refuses writes. A write that it
 // rejects as invalid therefore shows that the new partition is in place.
 func (d *Driver) awaitReplaced(ctx context.Context, t driver.Topic, first, end uint32) error {
 	for id := first; id < end; id++ {
