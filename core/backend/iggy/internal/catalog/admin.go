@@ -240,7 +240,7 @@ func (c *Catalog) AlterTopic(ctx context.Context, id uuid.UUID, change func(map[
 	}
 	defer c.unlock()
 	overrides, managed, err := t.alteration(change)
-	if err != nil || maps.Equal(overrides, t.Info.Overrides) && managed == t.Managed {
+	if err != nil || maps.Equal(overrides, t.Info.Overrides) && managed == t.Managed && !c.entries[t.Slot].inDoubt {
 		return err
 	}
 	wanted := t.clamp(retentionOf(c.deps.Configs.Resolve(overrides), t.Info.Partitions))
@@ -254,8 +254,12 @@ func (c *Catalog) AlterTopic(ctx context.Context, id uuid.UUID, change func(map[
 		changes = append(changes, metastore.SetManaged(id))
 	}
 	if err := c.deps.Meta.Commit(ctx, changes); err != nil {
+		if errors.Is(err, backend.ErrOutcomeUnknown) {
+			c.setInDoubt(t.Slot, true)
+		}
 		return err
 	}
+	c.setInDoubt(t.Slot, false)
 	c.markAltered(t.Slot)
 	t, err = c.reread(ctx, id)
 	if err == nil && !sameRetention(t.Retention, wanted) {

@@ -100,6 +100,8 @@ type Catalog struct {
 	admin   chan struct{}
 	entries map[metastore.Slot]entry
 	hidden  map[driver.Topic]bool // topics that Kafka clients do not see
+	// replaced has the topics whose slots other topics have taken, until their journal keys are removed.
+	replaced []uuid.UUID
 }
 
 // New returns an empty catalog. Load fills it.

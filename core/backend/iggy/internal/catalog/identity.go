@@ -37,6 +37,9 @@ type entry struct {
 	deleted bool
 	// altered is true if the stored overrides have changed since the topic was published.
 	altered bool
+	// inDoubt is true if the outcome of the last change of the overrides is unknown. The
+	// journal may store it at any later time.
+	inDoubt bool
 }
 
 // identify sets the entries of a survey, and the changes that store the new ones.
@@ -131,6 +134,14 @@ func (c *Catalog) remember(s *survey) (replaced []uuid.UUID) {
 func (c *Catalog) markDeleted(slot metastore.Slot) {
 	if e, ok := c.entries[slot]; ok {
 		e.deleted = true
+		c.entries[slot] = e
+	}
+}
+
+// setInDoubt sets entry.inDoubt; admin is held.
+func (c *Catalog) setInDoubt(slot metastore.Slot, inDoubt bool) {
+	if e, ok := c.entries[slot]; ok {
+		e.inDoubt = inDoubt
 		c.entries[slot] = e
 	}
 }

@@ -50,25 +50,23 @@ func (c *Catalog) refreshLocked(ctx context.Context) error {
 	topics := make([]*Topic, len(s.listings))
 	changed := len(topics) != len(c.cache.all())
 	for i, l := range s.listings {
-		if topics[i] = c.cache.get(s.entries[i].ID); topics[i] != nil && topics[i].Listing == l && !s.entries[i].altered {
-			continue
-		}
-		if topics[i], err = c.describe(l, s.entries[i].ID); err != nil {
+		cached := c.cache.get(s.entries[i].ID)
+		if topics[i], err = c.update(cached, l, s.entries[i]); err != nil {
 			return err
 		}
-		changed = true
+		changed = changed || topics[i] != cached
 	}
 	for i, t := range topics {
 		t.totals.Store(&s.totals[i])
 	}
-	replaced := c.remember(s)
+	c.replaced = append(c.replaced, c.remember(s)...)
 	if changed {
 		c.warnOfFlushSettings(topics)
 		c.partitions.Update(topics)
 		c.cache.replace(topics)
 	}
 	c.cache.confirm(began, s.counts)
-	return c.removeDeleted(ctx, s.listings, replaced)
+	return c.removeDeleted(ctx, s.listings)
 }
 
 // survey lists the topics and identifies them. A new entry combines two responses: the
@@ -124,6 +122,20 @@ func (c *Catalog) list(ctx context.Context) (*survey, error) {
 	return s, nil
 }
 
+// update returns the cached topic if it is still right, and a new one otherwise. cached may be nil.
+func (c *Catalog) update(cached *Topic, l Listing, e entry) (*Topic, error) {
+	if cached == nil || cached.Listing != l || e.altered {
+		return c.describe(l, e.ID)
+	}
+	if e.inDoubt {
+		t, err := c.describe(l, e.ID)
+		if err != nil || t.Managed != cached.Managed || !maps.Equal(t.Info.Overrides, cached.Info.Overrides) {
+			return t, err
+		}
+	}
+	return cached, nil
+}
+
 // describe combines a listing with the topic's stored overrides.
 func (c *Catalog) describe(l Listing, id uuid.UUID) (*Topic, error) {
 	stored, err := c.deps.Meta.Overrides(metastore.TopicKey(metastore.KeyConfigs, id))
@@ -170,10 +182,9 @@ func (c *Catalog) warnOfFlushSettings(topics []*Topic) {
 
 // removeDeleted removes the journal keys of deleted topics; admin is held, and the topics
 // are not in the cache any more. After an error, the next refresh or start tries again.
-// replaced are the topics whose slots other topics have taken.
-func (c *Catalog) removeDeleted(ctx context.Context, listings []Listing, replaced []uuid.UUID) error {
+func (c *Catalog) removeDeleted(ctx context.Context, listings []Listing) error {
 	vacant, err := c.vacantSlots(ctx, listings)
-	if err != nil || len(vacant)+len(replaced) == 0 {
+	if err != nil || len(vacant)+len(c.replaced) == 0 {
 		return err
 	}
 	ids := map[uuid.UUID]bool{}
@@ -181,7 +192,7 @@ func (c *Catalog) removeDeleted(ctx context.Context, listings []Listing, replace
 		c.markDeleted(slot)
 		ids[c.entries[slot].ID] = true
 	}
-	for _, id := range replaced {
+	for _, id := range c.replaced {
 		ids[id] = true
 	}
 	if err := c.deps.Meta.RemoveTopics(ctx, ids, vacant); err != nil {
@@ -190,6 +201,7 @@ func (c *Catalog) removeDeleted(ctx context.Context, listings []Listing, replace
 	for _, slot := range vacant {
 		delete(c.entries, slot)
 	}
+	c.replaced = nil
 	return nil
 }
 

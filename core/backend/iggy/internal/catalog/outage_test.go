@@ -1,0 +1,83 @@
+package catalog
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/backend/iggy/client"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
+	"github.com/iggykafka/gateway/core/backend/iggy/journal"
+)
+
+func replaceOverrides(overrides map[string]string) func(map[string]string) (map[string]string, error) {
+	return func(map[string]string) (map[string]string, error) { return overrides, nil }
+}
+
+// alterWithUnknownOutcome alters a topic while the journal does not respond. It returns the
+// function that stores the change after all.
+func (f *fakes) alterWithUnknownOutcome(topic backend.Topic, overrides map[string]string) (store func()) {
+	f.Helper()
+	var late []journal.Change
+	f.journal.Before = func(changes []journal.Change) { late = changes }
+	f.journal.Fail(backend.ErrOutcomeUnknown)
+	require.ErrorIs(f, f.AlterTopic(f.Context(), topic.ID, replaceOverrides(overrides)), backend.ErrOutcomeUnknown)
+	f.journal.Before = nil
+	f.journal.Fail(nil)
+	return func() { require.NoError(f, f.journal.Commit(f.Context(), late)) }
+}
+
+// A change that is stored after its request has failed applies without a restart.
+func TestAlterationThatIsStoredLate(t *testing.T) {
+	t.Parallel()
+	f := newFakes(t)
+	topic, overrides := f.create("t", 1), map[string]string{"max.message.bytes": "5000"}
+	cached := f.cache.get(topic.ID)
+	store := f.alterWithUnknownOutcome(topic, overrides)
+	_, err := f.find("t")
+	require.NoError(t, err)
+	require.Same(t, cached, f.cache.get(topic.ID))
+
+	store()
+	topic, err = f.find("t")
+	require.NoError(t, err)
+	require.Equal(t, overrides, topic.Overrides)
+}
+
+// A request for the old configs must not be taken for one that changes nothing.
+func TestAlterationThatIsStoredLateCanBeUndone(t *testing.T) {
+	t.Parallel()
+	f := newFakes(t)
+	topic := f.create("t", 1)
+	store := f.alterWithUnknownOutcome(topic, map[string]string{"max.message.bytes": "5000"})
+	f.journal.Overtaker.Store(&store) // the journal keeps the order of commits
+	require.NoError(t, f.AlterTopic(t.Context(), topic.ID, replaceOverrides(nil)))
+	require.NoError(t, f.journal.Commit(t.Context(), nil))
+
+	f.restart()
+	topic, err := f.find("t")
+	require.NoError(t, err)
+	require.Empty(t, topic.Overrides)
+}
+
+func TestKeysOfReplacedTopicAreRemovedAfterAnOutage(t *testing.T) {
+	t.Parallel()
+	f := newFakes(t)
+	f.create("t", 1, "max.message.bytes", "5000")
+	require.NoError(t, f.server.DeleteTopic(t.Context(), client.Topic{Stream: "kafka", Name: "t"}))
+	f.server.Native(t, "kafka", "t", 1, driver.KeepAll.Expiry, driver.Unlimited)
+	f.journal.Before = func(changes []journal.Change) {
+		if changes[0].Value == nil {
+			f.journal.Fail(backend.ErrUnavailable)
+		}
+	}
+	require.ErrorIs(t, f.refreshLocked(t.Context()), backend.ErrUnavailable)
+	require.Equal(t, 1, f.journal.Keys(metastore.KeyConfigs))
+
+	f.journal.Before = nil
+	f.journal.Fail(nil)
+	require.NoError(t, f.refreshLocked(t.Context()))
+	require.Zero(t, f.journal.Keys(metastore.KeyConfigs))
+}
