@@ -54,10 +54,10 @@ type cleanerLog struct{ appendTimes }
 func (l cleanerLog) Extent(ctx context.Context) (cleaner.Extent, error) {
 	p := l.p
 	p.mu.Lock()
-	known := !p.startAt.IsZero()
+	known, lost := !p.startAt.IsZero(), p.loss != nil
 	p.mu.Unlock()
-	if !known {
-		if _, err := p.Bounds(ctx); err != nil {
+	if !known || lost { // only a poll shows that the records are back
+		if _, err := p.Bounds(ctx); err != nil && !lost {
 			return cleaner.Extent{}, err
 		}
 	}
