@@ -156,7 +156,8 @@ func (s *Store) settle() error {
 	work.SetLimit(16) // syncs that run together share the file system's work
 	for _, p := range ps {
 		for _, g := range p.segments {
-			if g.next > p.durable && p.fault == nil && !s.cfg.Sync {
+			// With storage.sync, a segment has invisible records if it could not be opened for its sync.
+			if p.fault == nil && (g.next > p.durable && !s.cfg.Sync || g.visible < g.size) {
 				work.Go(func() error { return s.syncSegment(g) })
 			}
 		}

@@ -105,3 +105,9 @@ func (s *Store) TransactionKeys() (n int) {
 	}
 	return n
 }
+
+// Durable returns the offset below which a partition's records are known to be on disk.
+func (s *Store) Durable(id backend.Partition) (offset int64) {
+	_ = s.inspect(id, func(p *partition) { offset = p.durable })
+	return offset
+}

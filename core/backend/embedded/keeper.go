@@ -45,6 +45,8 @@ type keeper struct {
 type fullSegment struct {
 	p *partition
 	g *segment
+	// A segment that is synced still waits for earlier ones of its partition.
+	synced, logged bool
 }
 
 func (k *keeper) start(s *Store) {
@@ -128,34 +130,55 @@ func (k *keeper) takeDirty() []*partition {
 // sealed takes over a segment that is full.
 func (k *keeper) sealed(p *partition, g *segment) {
 	k.mu.Lock()
-	k.sealing = append(k.sealing, fullSegment{p, g})
+	k.sealing = append(k.sealing, fullSegment{p: p, g: g})
 	k.mu.Unlock()
 	k.hurry()
 }
 
 // settleFull brings full segments to the disk, so that no later start reads
-// them again.
+// them again. After any error but a failed fsync, the next call tries again.
 func (k *keeper) settleFull() {
 	k.mu.Lock()
 	list := k.sealing
 	k.sealing = nil
 	k.mu.Unlock()
+	var again []fullSegment
+	waiting := map[*partition]bool{}
 	for _, f := range list {
-		err := k.store.syncSegment(f.g)
-		if err == nil {
-			err = k.store.syncTopicDir(f.p.topic.dir)
-		}
-		f.p.mu.Lock()
-		// Only without a gap: durable says that all before it is there.
-		if err == nil && f.p.durable >= f.g.base {
-			f.p.durable = max(f.p.durable, f.g.next)
-		}
-		quiet := f.p.gone || f.p.start > f.g.base || errors.Is(err, errGone)
-		f.p.mu.Unlock()
-		if err != nil && !quiet {
-			k.store.log.Warn("cannot sync a full segment to disk", zap.String("file", f.g.name), cause(err))
+		if retry := k.settleOne(&f); retry || f.synced && waiting[f.p] {
+			again, waiting[f.p] = append(again, f), true
 		}
 	}
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	k.sealing = append(again, k.sealing...)
+}
+
+// settleOne syncs a full segment, and reports whether that has to be tried again.
+func (k *keeper) settleOne(f *fullSegment) (retry bool) {
+	var err error
+	if !f.synced {
+		if err = k.store.syncSegment(f.g); err == nil {
+			err = k.store.syncTopicDir(f.p.topic.dir)
+		}
+		f.synced = err == nil
+	}
+	f.p.mu.Lock()
+	// Only without a gap: durable says that all before it is there.
+	if f.synced && f.p.durable >= f.g.base {
+		f.p.durable = max(f.p.durable, f.g.next)
+	}
+	obsolete := f.p.gone || f.p.passed(f.g) || errors.Is(err, errGone)
+	f.p.mu.Unlock()
+	if err == nil || obsolete {
+		return false
+	}
+	retry = !errors.Is(err, errFsync)
+	if !retry || !f.logged {
+		f.logged = true
+		k.store.log.Warn("cannot sync a full segment to disk", zap.String("file", f.g.name), zap.Bool("will_retry", retry), cause(err))
+	}
+	return retry
 }
 
 // room returns an error when no records or partitions can be accepted.

@@ -36,7 +36,7 @@ type partition struct {
 	next     int64      // offset of the next record that is written
 	end      int64      // offset behind what readers see; the high watermark
 	durable  int64      // records below this offset are on disk
-	syncing  chan struct{}
+	syncing  *syncRun
 	watchers watch.List           // has its own lock
 	cursors  *[cursorCount]cursor // where readers will go on; nil until one reads
 	epochs   *epochCache          // nil until an epoch is looked up

@@ -2,6 +2,7 @@ package embedded
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
 	"go.uber.org/zap"
@@ -16,6 +17,13 @@ type pendingSync struct {
 	size   int64 // how far the segment must have reached the disk
 	offset int64 // without storage.sync: the offset below which records must be flushed
 	result *backend.Appended
+}
+
+// syncRun is a sync with storage.sync that is in flight.
+type syncRun struct {
+	done chan struct{}
+	// openErr is why the file could not be opened. It is valid once done is closed.
+	openErr error
 }
 
 // needsSync returns what to wait for until all that has been written is on the
@@ -65,39 +73,46 @@ func (p *partition) syncTo(ctx context.Context, g *segment, size int64) error {
 			return nil
 		}
 		select {
-		case <-running:
+		case <-running.done:
+			if running.openErr != nil {
+				// The batch was written, and the next sync includes it.
+				return fmt.Errorf("%w: %w", backend.ErrOutcomeUnknown, running.openErr)
+			}
 		case <-ctx.Done():
 			return ctx.Err()
 		}
 	}
 }
 
-// startSync returns a channel that is closed at the end of the running sync,
-// after starting one if there is none; nil when nothing is to be waited for. mu
-// is held.
-func (p *partition) startSync(g *segment, size int64) <-chan struct{} {
+// startSync returns the running sync, after starting one if there is none; nil when
+// nothing is to be waited for. mu is held.
+func (p *partition) startSync(g *segment, size int64) *syncRun {
 	if g.visible >= size || p.fault != nil {
 		return nil
 	}
 	if p.syncing == nil {
-		done := make(chan struct{})
-		p.syncing = done
+		run := &syncRun{done: make(chan struct{})}
+		p.syncing = run
 		// What is written from now on is for the next sync.
 		written := g.value()
-		p.store.keeper.wg.Go(func() { p.runSync(g, written, done) })
+		p.store.keeper.wg.Go(func() { p.runSync(g, written, run) })
 	}
 	return p.syncing
 }
 
 // runSync brings a segment to the disk and shows its records to readers.
-func (p *partition) runSync(g *segment, written segmentValue, done chan struct{}) {
+func (p *partition) runSync(g *segment, written segmentValue, run *syncRun) {
 	err := p.store.syncSegment(g)
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	defer close(done)
+	defer close(run.done)
 	p.syncing = nil
 	if p.gone {
 		p.fault = backend.ErrUnknownTopic
+		return
+	}
+	if err != nil && !errors.Is(err, errFsync) {
+		run.openErr = p.store.diskError(fmt.Errorf("sync %s: %w", p.name(), err))
 		return
 	}
 	if err != nil {
