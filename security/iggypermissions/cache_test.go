@@ -259,3 +259,22 @@ func TestConform(t *testing.T) {
 		}
 	})
 }
+
+// An outage that is long over does not keep a revoked permission valid.
+func TestRevokedAfterAnOutage(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s, a, _ := openSlow(t)
+		require.True(t, a.reads(t, "alice"))
+		s.set(func(s *slow) { s.err = errAway })
+		time.Sleep(cacheTime)
+		require.True(t, a.reads(t, "alice"))
+		time.Sleep(cacheTime + askLimit)
+		require.True(t, a.reads(t, "alice"), "the outage continues")
+		synctest.Wait()
+
+		s.set(func(s *slow) { s.err, s.takes, s.users["alice"] = nil, time.Second, nil })
+		time.Sleep(cacheTime + askLimit)
+		require.False(t, a.reads(t, "alice"))
+	})
+}

@@ -184,7 +184,9 @@ func (a *Authorizer) grantsOf(ctx context.Context, p security.Principal) *grants
 // holds reports whether what is known of a user is still held true.
 func (a *Authorizer) holds(e entry, now time.Time) bool {
 	limit := a.cfg.CacheTime
-	if !e.failed.IsZero() {
+	// Only a recent failure shows that the server is still unreachable. An active user's
+	// next request to it begins within CacheTime, and ends within askLimit.
+	if !e.failed.IsZero() && now.Sub(e.failed) < a.cfg.CacheTime+askLimit {
 		limit = a.cfg.StaleTime
 	}
 	return e.grants != nil && now.Sub(e.read) < limit
