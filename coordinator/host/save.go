@@ -215,13 +215,14 @@ func (c *Host) unsaved(e *entry, s *save) (again *saves) {
 	}
 	// Of a group with members the next generation will be saved. An empty one has
 	// nothing else to come; should the gateway end before it is stored, its last
-	// members are found again, and end with their sessions.
+	// members are found again, and end with their sessions. A failed removal counts
+	// too, because it may have replaced a change.
 	switch {
 	case e.saves.next != nil || !c.open():
-	case e.machine.Classic() == nil: // also if a removal failed, which may have replaced a change
+	case e.machine.Classic() == nil:
 		e.saves.next = &save{deferred: true, unsaved: group.Changed}
 		again = e.saves
-	case s.state != nil && e.machine.Idle() && !e.machine.Empty():
+	case e.machine.Idle() && !e.machine.Empty():
 		e.saves.next = &save{state: e.machine.Snapshot(), unsaved: group.Changed, generation: e.machine.Generation()}
 		again = e.saves
 	}
