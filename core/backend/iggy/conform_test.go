@@ -27,6 +27,8 @@ type box struct {
 	store  *Store
 	// ahead is how far the clock of the next store is ahead.
 	ahead time.Duration
+	// dial is Options.dial of the next store.
+	dial func(context.Context, Config, Options) (driver.Driver, error)
 
 	crashes int
 }
@@ -66,7 +68,7 @@ func (b *box) open() backend.Backend {
 		s := New(b.cfg, catalog, Options{
 			Now: func() time.Time { return time.Now().Add(ahead) },
 			Log: zaptest.NewLogger(b, zaptest.Level(zap.WarnLevel)), checkpointInterval: 50 * time.Millisecond,
-			commitTimeout: soon, journalPatience: soon, skipCleanup: true,
+			commitTimeout: soon, journalPatience: soon, skipCleanup: true, dial: b.dial,
 		})
 		err := s.Start(ctx)
 		// On a busy machine, a start can exceed a request timeout that the test has shortened.

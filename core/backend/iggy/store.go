@@ -179,7 +179,7 @@ func (s *Store) assemble() {
 		RequestTimeout: s.cfg.RequestTimeout, ProducerExpiration: s.opts.ProducerExpiration,
 	}, partition.Deps{
 		Server: s.leasedServer(), Catalog: s.catalog, Meta: s.meta, Cache: s.cache, Epochs: &s.epochs, Term: s.term,
-		Guard: s.guard, Tasks: s.tasks, Log: s.log, Now: s.opts.Now, Generation: s.server.Generation,
+		Guard: s.guard, Tasks: s.tasks, Log: s.log, Now: s.opts.Now, Generation: s.server.Generation, ProducerIDs: s.producerIDs,
 	})
 }
 

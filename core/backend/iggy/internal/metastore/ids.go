@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/base64"
 	"math/rand/v2"
+	"sync/atomic"
 
 	"github.com/google/uuid"
 
@@ -38,6 +39,8 @@ type ProducerIDs struct {
 	lock      chan struct{} // a mutex whose wait ends with a context
 	salt      int64
 	next, end int64 // the unused part of the block, without the salt
+	// first and last are the ids that Next has returned first and last, or nil.
+	first, last atomic.Pointer[int64]
 }
 
 // NewProducerIDs returns an allocator that has not reserved any id yet.
@@ -60,7 +63,18 @@ func (p *ProducerIDs) Next(ctx context.Context) (int64, error) {
 	}
 	id := p.salt + p.next
 	p.next++
+	p.last.Store(&id)
+	p.first.CompareAndSwap(nil, &id)
 	return id, nil
+}
+
+// Unused reports whether Next has not returned any id yet.
+func (p *ProducerIDs) Unused() bool { return p.first.Load() == nil }
+
+// Issued reports whether an id is from this allocator, and not from an earlier gateway.
+func (p *ProducerIDs) Issued(id int64) bool {
+	first := p.first.Load()
+	return first != nil && *first <= id && id <= *p.last.Load()
 }
 
 // reserve takes the next block permanently. A block whose reservation has an unknown

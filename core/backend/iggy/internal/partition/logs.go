@@ -73,6 +73,8 @@ type Deps struct {
 	Generation func() uint64
 	// Term, if set, fences late writes. Server must be a fence.Guard if the term stamps.
 	Term *fence.Term
+	// ProducerIDs, if set, spares new producers the search for their earlier batches.
+	ProducerIDs *metastore.ProducerIDs
 }
 
 // shared is what all partitions have in common.

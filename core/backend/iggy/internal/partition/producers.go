@@ -131,8 +131,8 @@ func (b *pending) stamp(ms int64) {
 	}
 }
 
-// DescribeProducers implements backend.Logs. It waits for the send in flight. If no
-// producer has written since the gateway started, it recovers their state from the log.
+// DescribeProducers implements backend.Logs. It waits for the send in flight, and
+// reads the part of the log's tail that no batch has needed yet.
 func (p *Partition) DescribeProducers(ctx context.Context) ([]backend.ProducerState, error) {
 	query := make(producerQuery, 1)
 	if err := p.writer.queue.pushQuery(query); err != nil {
@@ -154,7 +154,7 @@ func (w *writer) answer(ctx context.Context, queries []producerQuery) {
 	}
 	err := w.prepare(ctx, nil)
 	if err == nil {
-		err = w.recoverProducers(ctx)
+		err = w.recoverProducers(ctx, func() bool { return true })
 	}
 	var producers []backend.ProducerState
 	if err == nil {

@@ -152,6 +152,7 @@ func TestRebuildIsBounded(t *testing.T) {
 		f.again()
 		f.records.polls()
 		require.Equal(t, twice(13*each), f.append(0, by(13, 0, slices.Repeat([]string{value}, each)...)))
+		require.Equal(t, stored(14*each), f.append(0, by(14, 0, "unknown")))
 		read := int64(0)
 		for _, a := range f.records.polls() {
 			if a.from.Kind == iggcon.POLLING_OFFSET && a.from.Value < 14*each {

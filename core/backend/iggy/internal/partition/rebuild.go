@@ -7,43 +7,91 @@ import (
 	"time"
 
 	"github.com/iggykafka/gateway/core/backend/iggy/message"
+	"github.com/iggykafka/gateway/core/backend/producerstate"
 	"github.com/iggykafka/gateway/core/record"
 )
 
+// The ids of a log's messages hold the producer id, the epoch and the sequence. A writer that
+// starts reads them from the end of the log backwards, but only until it can judge the batches
+// at hand. A producer that was writing a moment ago is therefore served after one poll, however
+// long the log is. A later batch that needs more continues the read.
+
 const (
 	// RebuildBytes and rebuildMessages limit how much of a log's tail is read to recover
-	// its producers. The oldest batch that is found is read whole.
+	// its producers. The batch at the limit is read whole, unless that doubles them.
 	RebuildBytes    = 32 << 20
 	rebuildMessages = 200_000
 	// maxRebuilds is the number of logs that are read for that at a time.
 	maxRebuilds = 4
+	// firstChunkDivisor makes the first chunk of a tail smaller than that of a scan.
+	firstChunkDivisor = 16
 )
 
-// recoverProducers adds the batches in the log's tail to the producer state. The ids of the
-// messages hold the producer id, the epoch and the sequence.
-func (w *writer) recoverProducers(ctx context.Context) error {
+// recoverProducers makes the producer state cover the log's end, and then reads the tail for as
+// long as needed returns true. It keeps its progress after an error.
+func (w *writer) recoverProducers(ctx context.Context, needed func() bool) error {
+	if err := w.coverEnd(ctx); err != nil {
+		return err
+	}
+	for !w.tail.done && needed() {
+		batches, err := w.tail.next(ctx, w.p)
+		if err != nil {
+			return notSent(err)
+		}
+		for _, b := range batches {
+			w.producers.AddEarlier(&b.batch, b.storedAt)
+		}
+	}
+	return nil
+}
+
+// coverEnd adds the batches that the log has gained without the writer's knowledge. If there is
+// no producer state yet, they become the tail instead.
+func (w *writer) coverEnd(ctx context.Context) error {
 	if w.recovered == w.next {
 		return nil
 	}
-	if err := w.env.rebuilding.Acquire(ctx, 1); err != nil {
-		return notSent(err)
-	}
-	defer w.env.rebuilding.Release(1)
 	from, expiration := max(w.p.stored().Start, w.recovered), w.env.cfg.ProducerExpiration
 	if w.env.caps.TornWrites != nil && w.next > from {
 		if err := w.checkLastMessage(ctx); err != nil {
 			return err
 		}
 	}
-	t := tailReader{oldest: w.env.Now().Add(-expiration)}
-	if err := t.read(ctx, w.p, from, w.next); err != nil {
-		return notSent(err)
+	t := tailReader{from: from, to: w.next, oldest: w.env.Now().Add(-expiration), done: from >= w.next}
+	if w.recovered < 0 {
+		t.inherited, w.inherited = w.inherited, false
+		w.tail, w.recovered = t, w.next
+		return nil
 	}
-	for _, b := range slices.Backward(t.batches) {
+	var found []foundBatch
+	for !t.done {
+		batches, err := t.next(ctx, w.p)
+		if err != nil {
+			return notSent(err)
+		}
+		found = append(found, batches...)
+	}
+	for _, b := range slices.Backward(found) {
 		w.producers.Add(&b.batch, b.storedAt, expiration.Milliseconds())
 	}
 	w.recovered = w.next
 	return nil
+}
+
+// needsTail reports whether the unread part of the tail could change a batch's verdict.
+func (w *writer) needsTail(batches []*pending) bool {
+	// After an eviction, the tail would bring the producer back with an outdated sequence.
+	if w.producers.Len()+len(batches) > producerstate.Max {
+		return true
+	}
+	now, expiration := w.env.Now().UnixMilli(), w.env.cfg.ProducerExpiration.Milliseconds()
+	return slices.ContainsFunc(batches, func(b *pending) bool {
+		id := b.batch.ProducerID
+		if id < 0 || b.marker != nil || w.tail.inherited && w.env.ProducerIDs.Issued(id) {
+			return false
+		}
+		return w.producers.NeedsEarlier(&b.batch, now, expiration)
+	})
 }
 
 // foundBatch is all or part of an idempotent producer's batch in a log.
@@ -66,37 +114,49 @@ func (b *foundBatch) extend(next *foundBatch) bool {
 
 // tailReader reads batches backwards from the end of a log, a chunk at a time.
 type tailReader struct {
-	oldest  time.Time    // the producers of earlier messages have expired
-	batches []foundBatch // newest first
+	from, to int64     // the offsets that it has not read
+	oldest   time.Time // the producers of earlier messages have expired
+	// inherited is true if no message can have a producer id that this gateway has issued.
+	inherited bool
+
+	partial []foundBatch // the oldest batch so far, if its first record has not been read
 	bytes   int64
 	count   int64
 	expired bool // it has reached a message from before oldest
+	done    bool
 }
 
-func (t *tailReader) read(ctx context.Context, p *Partition, from, to int64) error {
-	for first, next := range p.chunksBackward(from, to) {
-		chunk, err := t.readChunk(ctx, p, first, next)
-		if err != nil {
-			return err
-		}
-		// The oldest batch so far may begin in this chunk.
-		if n := len(t.batches); n > 0 && len(chunk) > 0 && chunk[len(chunk)-1].extend(&t.batches[n-1]) {
-			t.batches = t.batches[:n-1]
-		}
-		slices.Reverse(chunk)
-		if t.batches = append(t.batches, chunk...); t.done() {
-			break
-		}
+// next reads a chunk and returns its batches, newest first. Chunks double up to the size of a
+// scan's. After an error, the reader is unchanged.
+func (t *tailReader) next(ctx context.Context, p *Partition) ([]foundBatch, error) {
+	if err := p.env.rebuilding.Acquire(ctx, 1); err != nil {
+		return nil, err
 	}
-	return nil
+	defer p.env.rebuilding.Release(1)
+	after, to, size := *t, p.gaps.Before(t.to), p.chunkSize()
+	after.from = max(t.from, p.stored().Start)
+	after.to = max(after.from, to-min(max(t.count, size/firstChunkDivisor, 1), size))
+	batches, err := after.readChunk(ctx, p, after.to, to)
+	if err != nil {
+		return nil, err
+	}
+	completing := t.over(1) // only the batch at the limit was still wanted
+	*t = after
+	if n := len(batches); len(t.partial) > 0 && (n == 0 || !batches[n-1].extend(&t.partial[0])) {
+		batches = append(batches, t.partial[0])
+	}
+	t.done, t.partial = t.to == t.from || t.expired || t.over(2), nil
+	if !t.done && len(batches) > 0 && !batches[0].hasFirst {
+		t.partial, batches = []foundBatch{batches[0]}, batches[1:]
+	}
+	t.done = t.done || t.over(1) && t.partial == nil || completing && len(batches) > 0
+	slices.Reverse(batches)
+	return batches, nil
 }
 
-// done reports whether enough has been read. The oldest batch is completed, unless that
-// doubles the limits.
-func (t *tailReader) done() bool {
-	complete := len(t.batches) == 0 || t.batches[len(t.batches)-1].hasFirst
-	over := func(factor int64) bool { return t.bytes >= factor*RebuildBytes || t.count >= factor*rebuildMessages }
-	return t.expired || over(1) && complete || over(2)
+// over reports whether a multiple of the limits has been read.
+func (t *tailReader) over(factor int64) bool {
+	return t.bytes >= factor*RebuildBytes || t.count >= factor*rebuildMessages
 }
 
 // readChunk returns the batches in a range, oldest first.

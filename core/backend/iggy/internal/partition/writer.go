@@ -38,10 +38,14 @@ type writer struct {
 	foreign bool
 	denied  bool // it has been logged that the server denies writes
 
-	// producers covers every batch before the offset recovered, or none if that is -1.
+	// producers covers every batch before the offset recovered, except those that tail has not
+	// read yet. It covers none if recovered is -1.
 	producers producerstate.Table
 	recovered int64
+	tail      tailReader
 	expiredAt time.Time
+	// inherited is true while the log cannot have a producer id that this gateway has issued.
+	inherited bool
 
 	// verified is the connection whose first message was read back, or 0.
 	verified uint64
@@ -57,6 +61,7 @@ type writer struct {
 func newWriter(p *Partition) *writer {
 	w := &writer{p: p, env: p.env, gate: sendGate{attempt: make(chan struct{}, 1)}}
 	w.forgetProducers()
+	w.inherited = p.env.ProducerIDs != nil && p.env.ProducerIDs.Unused()
 	w.queue = newQueue(p.env.cfg.SendBytes, p.env.queued, func() bool { return p.env.Tasks.Go(w.run) })
 	return w
 }
@@ -168,7 +173,7 @@ func (w *writer) prepare(ctx context.Context, batches []*pending) error {
 		return notSent(err)
 	}
 	if slices.ContainsFunc(batches, func(b *pending) bool { return b.batch.ProducerID >= 0 }) {
-		return w.recoverProducers(ctx)
+		return w.recoverProducers(ctx, func() bool { return w.needsTail(batches) })
 	}
 	return nil
 }
