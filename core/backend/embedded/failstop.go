@@ -134,11 +134,12 @@ func (fs *failStopFS) Rename(old, name string) error {
 	return fs.absorb(fs.try(func() error { return fs.FS.Rename(old, name) }))
 }
 
+// MkdirAll limits the mode, because pebble would let every user read the credentials.
 func (fs *failStopFS) MkdirAll(dir string, perm os.FileMode) error {
 	if fs.detached.Load() {
 		return nil
 	}
-	return fs.FS.MkdirAll(dir, perm)
+	return fs.FS.MkdirAll(dir, perm&dirMode)
 }
 
 func (fs *failStopFS) Lock(name string) (io.Closer, error) {

@@ -20,7 +20,7 @@ func TestNobodyElseGetsAtTheStore(t *testing.T) {
 	cfg.Dir = filepath.Join(t.TempDir(), "new", "data")
 	b := newBox(t, vfs.Default, cfg)
 	newTopic(b, "t")
-	for _, path := range []string{cfg.Dir, filepath.Join(cfg.Dir, "topics")} {
+	for _, path := range []string{cfg.Dir, filepath.Join(cfg.Dir, "topics"), filepath.Join(cfg.Dir, "meta")} {
 		info, err := os.Stat(path)
 		require.NoError(t, err)
 		require.Equal(t, os.FileMode(0o700), info.Mode().Perm(), path)
