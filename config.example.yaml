@@ -29,10 +29,10 @@ mechanisms: []
 max_frame_size: 100MiB
 
 # The maximum number of open connections across all listeners (default 10000).
-# At the limit, a new connection replaces the oldest connection that has been
-# open for 5s without sending a request. If there is none, the new connection is
-# closed immediately. The maximum is lowered if the limit on open files (ulimit
-# -n) is too low.
+# At the limit, a new connection replaces one that has not sent a request or
+# authenticated yet, if that one is 5s old or its address has many such
+# connections. Otherwise the new connection is closed immediately. The maximum
+# is lowered if the limit on open files (ulimit -n) is too low.
 max_connections: 10000
 
 # The maximum number of open connections from one IP address (default 0:

@@ -34,10 +34,10 @@ type Config struct {
 	// client that sends a larger request is disconnected.
 	MaxFrameSize int `koanf:"max_frame_size"`
 	// MaxConnections is the maximum number of open connections across all listeners
-	// (default 10000). At the limit, a new connection replaces the oldest connection
-	// that has been open for 5s without sending a request. If there is none, the new
-	// connection is closed immediately. The maximum is lowered if the limit on open
-	// files (ulimit -n) is too low.
+	// (default 10000). At the limit, a new connection replaces one that has not sent a
+	// request or authenticated yet, if that one is 5s old or its address has many such
+	// connections. Otherwise the new connection is closed immediately. The maximum is
+	// lowered if the limit on open files (ulimit -n) is too low.
 	MaxConnections int `koanf:"max_connections"`
 	// MaxConnectionsPerAddress is the maximum number of open connections from one IP
 	// address (default 0: unlimited). An IPv6 /64 network counts as one address.
