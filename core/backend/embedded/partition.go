@@ -28,6 +28,8 @@ type partition struct {
 	torn      bool          // the last segment's file goes on behind its size: begin another
 	gone      bool          // the topic has been deleted; guarded by w and mu
 	txns      *transactions // nil until they are needed; guarded by w and mu
+	// undeleted has the notes of dropped segments whose files may still exist, by file name.
+	undeleted map[string][]byte
 
 	mu       sync.Mutex
 	fault    error      // why nothing works any more, or nil

@@ -1,6 +1,7 @@
 package embedded
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -52,7 +53,7 @@ func (p *partition) retain(cfg topicconfig.Config, now int64) error {
 	old := p.cutFront(p.expired(cfg, now))
 	p.mu.Unlock()
 	if len(old) == 0 {
-		return nil
+		return p.store.removeDropped(p.undeleted)
 	}
 	return p.dropSegments(old)
 }
@@ -114,16 +115,19 @@ func (p *partition) dropSegments(old []*segment) error {
 		return err
 	}
 	saved()
-	names := map[string][]byte{}
-	for _, g := range old {
-		names[g.name] = droppedKey(id, p.index, g.base, g.generation)
+	if p.undeleted == nil {
+		p.undeleted = map[string][]byte{}
 	}
-	return s.removeDropped(names)
+	for _, g := range old {
+		p.undeleted[g.name] = droppedKey(id, p.index, g.base, g.generation)
+	}
+	return s.removeDropped(p.undeleted)
 }
 
 // removeDropped removes the files of dropped segments, and then the notes, given
 // by the files' names, that they are to be removed. The files are surely gone
 // by then: one that came back after a loss of power would be taken for records.
+// It leaves in notes what has to be tried again.
 func (s *Store) removeDropped(notes map[string][]byte) error {
 	if len(notes) == 0 {
 		return nil
@@ -132,22 +136,32 @@ func (s *Store) removeDropped(notes map[string][]byte) error {
 	if err := s.meta.failure(); err != nil {
 		return err
 	}
-	defer s.hurryIfFull()
-	dirs := map[string]bool{}
-	b := s.meta.db.NewBatch()
-	for name, key := range notes {
-		if err := s.fs.Remove(name); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return err
+	var removed []string
+	var failed error
+	dirs, freed := map[string]bool{}, false
+	for name := range notes {
+		err := s.fs.Remove(name)
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+			failed = err
+			continue
 		}
+		removed, freed = append(removed, name), freed || err == nil
 		dirs[s.fs.PathDir(name)] = true
-		if err := b.Delete(key, nil); err != nil {
-			return err
-		}
+	}
+	if freed { // otherwise a retry on a full disk would cause the next one at once
+		defer s.hurryIfFull()
 	}
 	for dir := range dirs {
 		if err := syncDir(s.fs, dir); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
 	}
-	return s.meta.commit(b, behind)
+	b := s.meta.db.NewBatch()
+	for _, name := range removed {
+		if err := b.Delete(notes[name], nil); err != nil {
+			return err
+		}
+		delete(notes, name)
+	}
+	return cmp.Or(s.meta.commit(b, behind), failed)
 }
