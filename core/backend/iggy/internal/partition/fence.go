@@ -166,6 +166,27 @@ func (w *writer) fence(ctx context.Context) error {
 	return err
 }
 
+// finishFence stores an additional fence whose commit has failed, however long that takes. The
+// log end offset stands still until then, and no further batch may come.
+func (w *writer) finishFence(ctx context.Context) {
+	if !w.mustFence {
+		return
+	}
+	w.p.mu.Lock()
+	planned := w.p.fencing
+	w.p.mu.Unlock()
+	if !planned {
+		return
+	}
+	// After a final error, the next batch tries again and reports it.
+	_ = w.resolve(ctx, nil, func() error {
+		if w.p.deleted() {
+			return backend.ErrUnknownTopic
+		}
+		return w.fence(ctx)
+	})
+}
+
 // fenceFirstRecords adds a fence behind a log's first records, before they are acknowledged.
 // Its errors are those of resolve.
 //

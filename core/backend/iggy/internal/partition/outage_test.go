@@ -5,6 +5,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	iggcon "github.com/apache/iggy/foreign/go/contracts"
+	ierror "github.com/apache/iggy/foreign/go/errors"
 	"github.com/stretchr/testify/require"
 
 	"github.com/iggykafka/gateway/core/backend"
@@ -32,5 +34,57 @@ func TestCleanerNoticesThatALogIsRestored(t *testing.T) {
 		require.NoError(t, err)
 		require.EqualValues(t, 4, extent.End)
 		require.Zero(t, f.Truncated())
+	})
+}
+
+// storeWithUnknownOutcome appends a batch that the server stores. It rejects the polls that follow.
+func (f *writerFakes) storeWithUnknownOutcome(b recordtest.Batch) {
+	f.Helper()
+	f.writes.each = func([]iggcon.IggyMessage) error {
+		f.records.fail(ierror.ErrUnauthorized)
+		return nil
+	}
+	require.ErrorIs(f, f.append(0, b).Err, backend.ErrOutcomeUnknown)
+	synctest.Wait()
+	f.writes.each = nil
+	f.records.fail(nil)
+}
+
+// The writer must not take an acknowledged batch that it could not locate for a native client's.
+func TestRetryAfterARejectedPollIsADuplicate(t *testing.T) {
+	t.Parallel()
+	for name, next := range map[string]fault{"same connection": fine, "new connection": otherOne} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			synctest.Test(t, func(t *testing.T) {
+				f := newWriterFakes(t, 1)
+				require.Equal(t, stored(0), f.append(0, by(1, 0, "a")))
+				f.writes.fails(next)
+				f.storeWithUnknownOutcome(by(1, 1, "b"))
+				require.Equal(t, twice(1), f.append(0, by(1, 1, "b")))
+				require.Equal(t, stored(2), f.append(0, by(1, 2, "c")))
+			})
+		})
+	}
+}
+
+// A fence that is not stored holds the log end offset, so it must not wait for the next batch.
+func TestFenceIsStoredAfterAnOutage(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		f := newWriterFakes(t, 1, withFences)
+		require.Equal(t, stored(0), f.append(0, by(1, 0, "a", "b")))
+		f.writes.fails(lostUnwritten)
+		f.storeWithUnknownOutcome(by(1, 2, "c"))
+		f.journal.Fail(backend.ErrUnavailable)
+		require.ErrorIs(t, f.append(0, by(1, 2, "c")).Err, backend.ErrUnavailable)
+		time.Sleep(maxBackoff)
+
+		f.journal.Fail(nil)
+		f.writes.write(0, natives("native"))
+		time.Sleep(maxBackoff)
+		synctest.Wait()
+		require.Equal(t, []string{"a", "b", "native"}, f.visible())
+		require.Equal(t, stored(3), f.append(0, by(1, 2, "c")))
 	})
 }

@@ -165,6 +165,8 @@ func (w *writer) resolve(ctx context.Context, unanswered *driver.Unanswered, ste
 	if unanswered == nil {
 		// The first try is part of a normal send, and seldom fails.
 		if final, err := finalResult(step()); final {
+			// After an error, the log may have batches that the producer state lacks.
+			w.synced = w.synced && err == nil
 			return err
 		}
 	}

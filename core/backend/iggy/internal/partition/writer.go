@@ -86,6 +86,7 @@ func (w *writer) run(ctx context.Context) {
 		for _, b := range batches {
 			w.queue.release(b)
 		}
+		w.finishFence(ctx)
 	}
 }
 
