@@ -88,3 +88,20 @@ func TestFenceIsStoredAfterAnOutage(t *testing.T) {
 		require.Equal(t, stored(3), f.append(0, by(1, 2, "c")))
 	})
 }
+
+// Native writes can bring a truncated log back to its length before the writer sees it.
+func TestProducersAreForgottenAfterATruncationThatAReaderAccepted(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		f := newWriterFakes(t, 1, func(f *fakes) { f.cfg.AcceptTruncation = true })
+		require.Equal(t, stored(0), f.append(0, by(1, 0, "a", "b")))
+		require.Equal(t, stored(2), f.append(0, by(1, 2, "lost")))
+		f.records.change(0, func(l *fakeLog) { l.last = 1 })
+		require.Equal(t, []string{"a", "b"}, f.visible())
+		f.writes.write(0, natives("native"))
+		require.Equal(t, []string{"a", "b", "native"}, f.visible())
+
+		require.Equal(t, stored(3), f.append(0, by(1, 2, "lost")))
+		require.Equal(t, twice(0), f.append(0, by(1, 0, "a", "b")))
+	})
+}

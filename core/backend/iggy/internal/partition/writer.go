@@ -44,6 +44,8 @@ type writer struct {
 	recovered int64
 	tail      tailReader
 	expiredAt time.Time
+	// truncations is the number of accepted truncations that producers reflects.
+	truncations int
 	// inherited is true while the log cannot have a producer id that this gateway has issued.
 	inherited bool
 
@@ -158,12 +160,15 @@ func (w *writer) prepare(ctx context.Context, batches []*pending) error {
 	if err := w.fence(ctx); err != nil {
 		return notSent(err)
 	}
+	truncations := w.p.beginPoll().truncations
 	end, err := w.currentEnd(ctx)
 	if err != nil {
 		return notSent(err)
 	}
-	if end < w.recovered { // records were lost, and with them their producers' state
+	// Lost records take their producers' state with them, even if native clients have refilled the log.
+	if end < w.recovered || truncations != w.truncations {
 		w.forgetProducers()
+		w.truncations = truncations
 	}
 	w.foreign = w.foreign || end > w.next
 	if !w.synced {
