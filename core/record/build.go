@@ -3,7 +3,6 @@ package record
 import (
 	"encoding/binary"
 	"math"
-	"math/bits"
 	"slices"
 )
 
@@ -99,7 +98,12 @@ func bodySize(r *Record) int {
 
 // varintSize returns the length of a zigzag varint.
 func varintSize(v int64) int {
-	return (bits.Len64(uint64(v<<1)^uint64(v>>63))*9 + 64) >> 6 // the bits divided by 7, rounded up
+	// Most are short, and then this is faster than counting bits.
+	n := 1
+	for u := uint64(v<<1) ^ uint64(v>>63); u >= 0x80; u >>= 7 {
+		n++
+	}
+	return n
 }
 
 // putRecord writes a record into out, which has exactly its size.

@@ -67,10 +67,11 @@ func fieldAt(b []byte, at, n int) []byte {
 // shortVarint reads the zigzag varint at b[at] and returns the position after it. If
 // there is none, that position is beyond len(b), so that all further reads fail too.
 func shortVarint(b []byte, at int) (v, next int) {
-	for shift := 0; at < len(b) && shift < 7*maxShortVarint; shift += 7 {
-		c := b[at]
+	// A multiplication and an unsigned comparison need no checks, unlike a shift and a signed one.
+	for scale := 1; uint(at) < uint(len(b)) && scale < 1<<(7*maxShortVarint); scale <<= 7 {
+		c := int(b[at])
 		at++
-		v |= int(c&0x7f) << shift
+		v += (c & 0x7f) * scale
 		if c < 0x80 {
 			return v>>1 ^ -(v & 1), at
 		}
