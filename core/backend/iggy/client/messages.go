@@ -103,8 +103,8 @@ func appendSend(b []byte, t Topic, partition uint32, messages []iggcon.IggyMessa
 	for i := range messages {
 		end += putMessage(body[end:], &messages[i])
 		entry := (*[indexBytes]byte)(index[indexBytes*i:])
-		le.PutUint64(entry[:], uint64(end)<<32)
-		le.PutUint64(entry[8:], 0)
+		*entry = [indexBytes]byte{}
+		le.PutUint32(entry[4:], uint32(end))
 	}
 	return b[:size]
 }

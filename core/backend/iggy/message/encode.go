@@ -57,6 +57,11 @@ func (e *encoder) encode(m *Message, timestamp int64, r *record.Record) (err err
 	size, fits := 0, true
 	if r.Key != nil || r.Headers.Len() > 0 {
 		size, fits = e.nativeSize(r)
+	} else if n := len(r.Value); ts == nil && !e.copies && 0 < n && n <= MaxPayload {
+		// The record is only a value, which needs no memory and no header of its own.
+		m.Payload, m.UserHeaders = r.Value, e.common
+		m.Header.PayloadLength, m.Header.UserHeaderLength = uint32(n), uint32(len(e.common))
+		return nil
 	}
 	size += len(e.common)
 	if ts != nil {

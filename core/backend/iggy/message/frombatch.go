@@ -58,6 +58,8 @@ type Converter struct {
 	bytes  int64 // of the messages, as they are sent
 	index  int64 // of the next record
 	random ID    // of the first record, if the batch has no producer
+	// appendTime is batch.LogAppendTime, which copies the batch each time it is called.
+	appendTime bool
 }
 
 // Convert returns the messages of a batch. They are valid until the next Convert or Reset.
@@ -81,6 +83,7 @@ func (c *Converter) Reset() {
 // convert appends to c.messages, or leaves them unchanged after an error.
 func (c *Converter) convert(ctx context.Context, b record.Batch, limits Limits) (err error) {
 	c.batch, c.limits, c.bytes, c.index, c.reserved, c.random = b, limits, 0, 0, 0, RandomID()
+	c.appendTime = b.LogAppendTime()
 	if limits.WriterEpoch {
 		c.reserved = writerSize
 	}
@@ -141,7 +144,7 @@ func (c *Converter) add(r *record.Record) error {
 }
 
 func (c *Converter) timestamp(r *record.Record) int64 {
-	if c.batch.LogAppendTime() {
+	if c.appendTime {
 		return c.batch.MaxTimestamp
 	}
 	return c.batch.BaseTimestamp + r.TimestampDelta
