@@ -1,6 +1,7 @@
 package message
 
 import (
+	"bytes"
 	"fmt"
 	"math"
 	"slices"
@@ -73,11 +74,11 @@ func (b *Batcher) Append(dst []byte, messages []Message, w Want) ([]byte, Batche
 	if b.Codec == record.None && cap(dst)-len(dst) < w.MaxBytes {
 		a.out = slices.Grow(dst, estimate(messages, w))
 	}
-	for i := range messages {
-		if !a.message(&messages[i]) {
-			break
-		}
+	for a.done.Messages < len(messages) && a.message(&messages[a.done.Messages]) {
 		a.done.Messages++
+		if a.open && a.decoder.plain() {
+			a.addSimilar(messages[a.done.Messages:])
+		}
 	}
 	a.finish()
 	b.decoder.forget()
@@ -178,6 +179,30 @@ func (a *appending) add(m *Message, timestamp int64) bool {
 	a.builder.Add(r)
 	a.open, a.base, a.baseTime, a.codec, a.transaction = true, base, timestamp, codec, t
 	return true
+}
+
+// addSimilar adds to the open batch the leading messages that directly follow its last record
+// and have the same user headers. They need no decoding, because only their values and times
+// differ. Records without a key usually come in such runs.
+func (a *appending) addSimilar(messages []Message) {
+	d := &a.decoder
+	if a.done.Next != a.last+1 {
+		return // the decoder holds a message that was left out
+	}
+	n, offset := 0, a.done.Next
+	for ; n < len(messages); n, offset = n+1, offset+1 {
+		m := &messages[n]
+		if int64(m.Header.Offset) != offset || !bytes.Equal(m.UserHeaders, d.block) {
+			break
+		}
+		d.record.Value, d.timestamp = notNil(m.Payload), originTime(m)
+		if !a.extend(&d.record, offset, d.time(m, a.LogAppendTime)) {
+			break
+		}
+	}
+	a.last, a.done.Next = offset-1, offset
+	a.done.Messages += n
+	a.done.Records += n
 }
 
 // needsOne reports whether the next record is appended whatever its size.

@@ -89,6 +89,11 @@ func (d *decoder) decode(m *Message) error {
 // native reports whether an Iggy client wrote the last message.
 func (d *decoder) native() bool { return d.marks.version == nil }
 
+// plain reports whether the last message's payload is its value, and its origin time its timestamp.
+func (d *decoder) plain() bool {
+	return d.marks.envelope == nil && d.marks.value == nil && d.marks.timestamp == nil
+}
+
 // parse reads a block of user headers into the marks and the record's headers.
 func (d *decoder) parse(block []byte) error {
 	d.parsed = false
