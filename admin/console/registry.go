@@ -27,9 +27,9 @@ var rateColumns = columns[rate]{
 
 // live shows the requests of the last minutes.
 func (c *Console) live(_ context.Context, r *http.Request) (any, error) {
-	p := livePage{c.Mix.recent(), rateColumns.requested(r, sortable{initial: "-five"})}
+	recent := c.Mix.recent()
+	p := livePage{recent, rateColumns.sortAll(r, sortable{initial: "-five"}, recent.Rates)}
 	p.Sort.url.Path = Root + "live" // also in the part that the script reloads
-	rateColumns.sort(p.Rates, p.Sort)
 	return p, nil
 }
 
@@ -57,7 +57,7 @@ func (c *Console) apis(_ context.Context, r *http.Request) (any, error) {
 	for _, n := range c.Mix.counter.Counts() {
 		totals[n.Key] = n.Requests
 	}
-	p := apisPage{Sort: apiColumns.requested(r, sortable{initial: "key"})}
+	var p apisPage
 	for _, s := range c.APIs {
 		a := s.Advertised()
 		p.APIs = append(p.APIs, apiRow{
@@ -66,7 +66,7 @@ func (c *Console) apis(_ context.Context, r *http.Request) (any, error) {
 			Total: totals[s.Key],
 		})
 	}
-	apiColumns.sort(p.APIs, p.Sort)
+	p.Sort = apiColumns.sortAll(r, sortable{initial: "key"}, p.APIs)
 	return p, nil
 }
 

@@ -69,13 +69,11 @@ func (c *Console) transactions(ctx context.Context, r *http.Request) (any, error
 	}
 	page := transactionsPage{
 		Supported: true, IDs: len(all),
-		OpenSort:       transactionColumns.requested(r, sortable{page: "page", initial: "started"}),
-		PartitionSort:  unstableColumns.requested(r, sortable{page: "partitions", section: "stable", initial: "-lag"}),
+		OpenSort:       transactionColumns.sortAll(r, sortable{page: "page", initial: "started"}, open),
+		PartitionSort:  unstableColumns.sortAll(r, sortable{page: "partitions", section: "stable", initial: "-lag"}, partitions),
 		OpenPager:      paged(r, "transactions", "page", len(open), pageSize),
 		PartitionPager: paged(r, "partitions", "partitions", len(partitions), longPageSize),
 	}
-	transactionColumns.sort(open, page.OpenSort)
-	unstableColumns.sort(partitions, page.PartitionSort)
 	page.Open = open[page.OpenPager.From:page.OpenPager.To]
 	page.Partitions = partitions[page.PartitionPager.From:page.PartitionPager.To]
 	return page, nil
