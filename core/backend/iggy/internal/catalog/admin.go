@@ -188,7 +188,7 @@ func (c *Catalog) DeleteTopic(ctx context.Context, id uuid.UUID) error {
 	}
 	err = c.deps.Server.DeleteTopic(ctx, t.At)
 	if err == nil {
-		c.markDeleted(t.Slot)
+		c.changeEntry(t.Slot, func(e *entry) { e.deleted = true })
 	}
 	if err := driver.Settled(ctx, err); err != nil && !driver.IsMissing(err) {
 		return c.changeError(t.Info.Name, err)
@@ -255,12 +255,11 @@ func (c *Catalog) AlterTopic(ctx context.Context, id uuid.UUID, change func(map[
 	}
 	if err := c.deps.Meta.Commit(ctx, changes); err != nil {
 		if errors.Is(err, backend.ErrOutcomeUnknown) {
-			c.setInDoubt(t.Slot, true)
+			c.changeEntry(t.Slot, func(e *entry) { e.inDoubt = true })
 		}
 		return err
 	}
-	c.setInDoubt(t.Slot, false)
-	c.markAltered(t.Slot)
+	c.changeEntry(t.Slot, func(e *entry) { e.altered, e.inDoubt = true, false })
 	t, err = c.reread(ctx, id)
 	if err == nil && !sameRetention(t.Retention, wanted) {
 		return fmt.Errorf("%w: Iggy does not show the requested retention for topic %s", backend.ErrOutcomeUnknown, t.Info.Name)

@@ -18,7 +18,7 @@ func (c *Catalog) loadDefaults() error {
 	changed, err := topicdefaults.Load(c.deps.Configs, value)
 	if changed {
 		for slot := range c.entries {
-			c.markAltered(slot)
+			c.changeEntry(slot, func(e *entry) { e.altered = true })
 		}
 	}
 	return err

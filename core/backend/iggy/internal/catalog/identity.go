@@ -130,26 +130,10 @@ func (c *Catalog) remember(s *survey) (replaced []uuid.UUID) {
 	return replaced
 }
 
-// markDeleted sets entry.deleted; admin is held.
-func (c *Catalog) markDeleted(slot metastore.Slot) {
+// changeEntry changes the entry of a slot, if it has one; admin is held.
+func (c *Catalog) changeEntry(slot metastore.Slot, change func(*entry)) {
 	if e, ok := c.entries[slot]; ok {
-		e.deleted = true
-		c.entries[slot] = e
-	}
-}
-
-// setInDoubt sets entry.inDoubt; admin is held.
-func (c *Catalog) setInDoubt(slot metastore.Slot, inDoubt bool) {
-	if e, ok := c.entries[slot]; ok {
-		e.inDoubt = inDoubt
-		c.entries[slot] = e
-	}
-}
-
-// markAltered sets entry.altered; admin is held.
-func (c *Catalog) markAltered(slot metastore.Slot) {
-	if e, ok := c.entries[slot]; ok {
-		e.altered = true
+		change(&e)
 		c.entries[slot] = e
 	}
 }

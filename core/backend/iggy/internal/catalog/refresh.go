@@ -189,7 +189,7 @@ func (c *Catalog) removeDeleted(ctx context.Context, listings []Listing) error {
 	}
 	ids := map[uuid.UUID]bool{}
 	for _, slot := range vacant {
-		c.markDeleted(slot)
+		c.changeEntry(slot, func(e *entry) { e.deleted = true })
 		ids[c.entries[slot].ID] = true
 	}
 	for _, id := range c.replaced {
