@@ -162,3 +162,46 @@ func TestFakeRelease(t *testing.T) {
 	require.Greater(t, base, uint64(60_000))
 	newPeer(t, server).polled(wiretest.ByOffset, 0, 10, base, 0, base)
 }
+
+func TestAgree09CorruptBatchEndsAPoll(t *testing.T) {
+	agree09(t, func(t *testing.T, server iggytest.Server) {
+		p := login09(t, server)
+		p.createTopic("t", saveAll)
+		p.send("before")
+		p.send("beside", "corrupted")
+		p.send("after")
+		repair := server.(iggytest.CorruptibleServer).Corrupt("corrupted")
+		reader := newPeer(t, server)
+		reader.polled(wiretest.ByOffset, 0, 10, 3, 0)
+		reader.polled(wiretest.ByOffset, 1, 10, 3)
+		reader.polled(wiretest.ByOffset, 3, 10, 3, 3)
+		repair()
+		reader.polled(wiretest.ByOffset, 0, 10, 3, 0, 1, 2, 3)
+	})
+}
+
+func TestFakeReleaseLogNeverEndsWithAGap(t *testing.T) {
+	server := iggytest.StandIn(t, iggytest.At(iggytest.V09Release))
+	p := login09(t, server)
+	p.createTopic("t", v09test.Options{v09test.SaveAfter: v09test.Uint32(2)})
+	p.send("a", "b")
+	for range 2 {
+		server.Kill()
+		server.Start()
+		newPeer(t, server).polled(wiretest.ByOffset, 0, 10, 1, 0, 1)
+		login09(t, server).send("lost")
+	}
+}
+
+func TestFakeReleaseClusterKeepsOnlyPersistedTopics(t *testing.T) {
+	for next, durability := range map[uint64]string{1: "replicated", 2: "persisted"} {
+		server := iggytest.FakeClusterAt(t, iggytest.V09Release).Storage
+		p := login09(t, server)
+		p.createTopic("t", v09test.Options{v09test.SaveAfter: v09test.Uint32(1), v09test.Durability: v09test.Text(durability)})
+		p.send("a")
+		p.send("b")
+		server.Kill()
+		server.Start()
+		require.Equal(t, next, login09(t, server).send("c"), durability)
+	}
+}

@@ -19,7 +19,13 @@ type FakeNodes struct {
 // FakeCluster starts a fake cluster whose leader is node 0.
 func FakeCluster(t testing.TB) *FakeNodes {
 	t.Helper()
-	storage := StandIn(t, At(V09))
+	return FakeClusterAt(t, V09)
+}
+
+// FakeClusterAt is FakeCluster for V09 or V09Release.
+func FakeClusterAt(t testing.TB, v Version) *FakeNodes {
+	t.Helper()
+	storage := StandIn(t, At(v), func(o *options) { o.clustered = true })
 	cluster, err := fakecluster.New(storage.Address(), clusterSize)
 	if err != nil {
 		t.Fatal(err)

@@ -13,6 +13,7 @@ type options struct {
 	lossy     bool
 	noFsync   bool
 	smallDisk bool
+	clustered bool
 	version   Version
 }
 

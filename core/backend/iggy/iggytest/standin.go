@@ -25,7 +25,7 @@ func StandIn(t testing.TB, opts ...Option) *Standin {
 	if !ok {
 		t.Fatalf("iggytest: unknown version %q", o.version)
 	}
-	options := standintest.Options{Build: build, Username: Username, Password: Password, SegmentSize: o.segment, LoseOnKill: o.lose}
+	options := standintest.Options{Build: build, Username: Username, Password: Password, SegmentSize: o.segment, LoseOnKill: o.lose, Clustered: o.clustered}
 	if o.cert != "" {
 		pair, err := tls.LoadX509KeyPair(o.cert, o.key)
 		if err != nil {

@@ -23,6 +23,10 @@ type Options struct {
 	// Build is the server to imitate. Server 0.9 ignores SegmentSize, which is a topic
 	// option there.
 	Build Build
+	// Clustered makes server 0.9.0 hold the state of a cluster. It skips no offsets, and a
+	// kill, which stands for that of all nodes, loses the last send to each topic whose
+	// durability is not "persisted".
+	Clustered bool
 }
 
 const defaultSegmentSize = 1 << 30

@@ -1,7 +1,10 @@
 package standintest
 
 import (
+	"bytes"
+	"fmt"
 	"math"
+	"slices"
 	"sort"
 	"time"
 
@@ -23,6 +26,8 @@ type state09 struct {
 	// set. The prerelease appends behind those bytes, and cannot read past them.
 	unreadableFrom uint64
 	hasRemains     bool
+	// corrupt holds the offsets of the batches whose checksum is wrong.
+	corrupt map[uint64]bool
 	// lastRequest is each client's highest request number.
 	lastRequest map[[16]byte]uint64
 }
@@ -80,13 +85,16 @@ func (s *Server) send09(r *request) (status uint32, reply []byte, hangs bool) {
 	base, bytesBefore := p.next, p.last().bytes
 	p.append(r.send.messages, uint64(time.Now().UnixMicro()), func() (id [16]byte) { return id })
 	p.last().bytes = bytesBefore + size
-	if s.options.Build == Build09Release && p.next > p.reserved {
+	if s.options.Build == Build09Release && !s.options.Clustered && p.next > p.reserved {
 		p.reserved = p.next + reservedOffsets
 	}
 	full := p.last().bytes >= t.option(v09test.SegmentSize).Number()
 	p.unsaved += len(r.send.messages)
 	if full || uint64(p.unsaved) >= t.option(v09test.SaveAfter).Number() || t.option(v09test.Durability).Bytes == "persisted" {
 		p.unsaved = 0
+	}
+	if s.options.Clustered && t.option(v09test.Durability).Bytes == "replicated" {
+		p.unsaved = max(p.unsaved, len(r.send.messages)) // in a segment, but not in a write-ahead log
 	}
 	if full {
 		p.segments = append(p.segments, segment{start: p.next})
@@ -116,6 +124,9 @@ func (p *partition) isDuplicate(r *v09test.Request) bool {
 func (p *partition) ended09(killed bool) {
 	if killed {
 		p.lose(p.unsaved)
+		if n := len(p.messages); n > 0 && p.unsaved > 0 {
+			p.next = offsetIn(p.messages[n-1]) + 1 // a log never ends with a gap
+		}
 		p.resumeAt = p.reserved
 	}
 	p.unsaved = 0
@@ -145,6 +156,9 @@ func (s *Server) poll09(_ *conn, body *reader) (uint32, []byte) {
 	for p.hasRemains && len(found) > 0 && offsetIn(found[len(found)-1]) >= p.unreadableFrom {
 		found = found[:len(found)-1]
 	}
+	if i := slices.IndexFunc(found, func(m []byte) bool { return p.corrupt[offsetIn(m)] }); i >= 0 {
+		found = found[:i]
+	}
 	if r.commit && len(found) > 0 {
 		p.offsets[r.consumer] = offsetIn(found[len(found)-1])
 	}
@@ -170,4 +184,40 @@ func (s *Server) poll09(_ *conn, body *reader) (uint32, []byte) {
 		w = v09test.AppendBatch(w, batch)
 	}
 	return 0, w
+}
+
+// Corrupt gives a wrong checksum to the batch of server 0.9 that has the first message with
+// a text. Until repair is called, a poll returns only the messages before that batch, with
+// status 0 and the true current offset.
+func (s *Server) Corrupt(text string) (repair func(), err error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for p := range s.partitions {
+		i := slices.IndexFunc(p.messages, func(m []byte) bool { return bytes.Contains(m[headerSize:], []byte(text)) })
+		if i < 0 {
+			continue
+		}
+		var batch []uint64
+		for j, m := range p.messages {
+			if p.time(j) == p.time(i) {
+				batch = append(batch, offsetIn(m))
+			}
+		}
+		p.setCorrupt(batch, true)
+		return func() {
+			s.mu.Lock()
+			defer s.mu.Unlock()
+			p.setCorrupt(batch, false)
+		}, nil
+	}
+	return nil, fmt.Errorf("standintest: no message contains %q", text)
+}
+
+func (p *partition) setCorrupt(offsets []uint64, corrupt bool) {
+	if p.corrupt == nil {
+		p.corrupt = map[uint64]bool{}
+	}
+	for _, offset := range offsets {
+		p.corrupt[offset] = corrupt
+	}
 }
