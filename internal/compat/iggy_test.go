@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -25,7 +26,13 @@ import (
 // dumpFile holds an Iggy fixture's topics and raw messages, for the fake server.
 const dumpFile = "topics.json"
 
-// openFake starts the fake server with a fixture's dump.
+// recordedOn selects the server version in a fixture's name, such as iggy-0.9-standby.
+func recordedOn(fixture string) iggytest.Option {
+	return iggytest.At(iggytest.Version(strings.Split(filepath.Base(fixture), "-")[1]))
+}
+
+// openFake starts the fake server with a fixture's dump. A dump has the message layout of
+// server 0.8, whichever server it came from.
 func openFake(t *testing.T, fixture string) iggytest.Server {
 	var topics []standintest.StoredTopic
 	require.NoError(t, json.Unmarshal([]byte(readFile(t, fixture, dumpFile)), &topics))
@@ -38,7 +45,7 @@ func openFake(t *testing.T, fixture string) iggytest.Server {
 
 // openReal starts a real server over a copy of a fixture's data directory, or skips the test.
 func openReal(t *testing.T, fixture string) iggytest.Server {
-	server := iggytest.Real(t, iggytest.NoFsync())
+	server := iggytest.Real(t, recordedOn(fixture), iggytest.NoFsync())
 	server.Kill()
 	require.NoError(t, os.RemoveAll(server.Data()))
 	unzip(t, filepath.Join(fixture, dataFile), server.Data())
@@ -63,7 +70,7 @@ func TestIggyFixtures(t *testing.T) {
 
 // recordIggy records what a gateway stores in a real server.
 func recordIggy(t *testing.T, p program, fixture string) {
-	server := iggytest.Real(t)
+	server := iggytest.Real(t, recordedOn(fixture))
 	s := startPopulated(t, p, fixture, iggyFlags(server))
 	populateNative(t, server, s)
 	s.stop(t)
@@ -75,7 +82,7 @@ func recordIggy(t *testing.T, p program, fixture string) {
 
 // recordIggyStandby records what the first release does not have, written in standby mode.
 func recordIggyStandby(t *testing.T, p program, fixture string) {
-	server := iggytest.Real(t)
+	server := iggytest.Real(t, recordedOn(fixture))
 	populateFeatures(t, p, fixture, append(iggyFlags(server), "--iggy.standby=true", "--iggy.lease_time=3s"))
 	recordServer(t, p, fixture, server)
 }
@@ -134,7 +141,7 @@ func connectIggy(t *testing.T, server iggytest.Server) *iggyclient.Client {
 
 // dialIggy returns a function that sends one request to a server and returns the reply.
 func dialIggy(t *testing.T, server iggytest.Server) func(code uint32, body []byte) []byte {
-	conn, err := wiretest.Dial(server.Address(), nil, timeout)
+	conn, err := wiretest.Dial(iggytest.SDKAddress(t, server), nil, timeout)
 	require.NoError(t, err)
 	t.Cleanup(func() { conn.Close() })
 	request := func(code uint32, body []byte) []byte {

@@ -29,8 +29,10 @@ func TestRecord(t *testing.T) {
 		"embedded-compacted": recordCompacted,
 		"embedded-killed":    recordKilled,
 		"embedded-features":  recordFeatures,
-		"iggy-0.8-standby":   recordIggyStandby,
 		"iggy-0.8":           recordIggy,
+		"iggy-0.8-standby":   recordIggyStandby,
+		"iggy-0.9":           recordIggy,
+		"iggy-0.9-standby":   recordIggyStandby,
 		"surface":            recordSurface,
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -38,7 +40,8 @@ func TestRecord(t *testing.T) {
 			if _, err := os.Stat(dir); err == nil {
 				t.Skipf("%s exists", dir)
 			}
-			staged := t.TempDir()
+			staged := filepath.Join(t.TempDir(), name)
+			require.NoError(t, os.Mkdir(staged, 0o750))
 			record(t, p, staged)
 			require.NoError(t, os.CopyFS(dir, os.DirFS(staged)))
 		})
