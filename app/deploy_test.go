@@ -64,6 +64,9 @@ func TestHelmConfiguration(t *testing.T) {
 	for _, name := range regexp.MustCompile(`KAFKA_GATEWAY_\w+`).FindAllString(deployment, -1) {
 		environ = append(environ, name+"=secret")
 	}
-	require.True(t, loadDeployed(t, defaults, environ).Iggy.Standby)
+	l := loadDeployed(t, defaults, environ)
+	require.True(t, l.Iggy.Standby)
+	require.Equal(t, DefaultConfig().Server.ShutdownDrain, l.Server.ShutdownDrain)
+	require.Contains(t, deployFile(t, templates+"service.yaml"), "publishNotReadyAddresses: true")
 	require.Contains(t, deployment, `"/readyz?standby=ok"`, "a rollout waits for its standby")
 }

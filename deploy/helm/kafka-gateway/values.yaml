@@ -6,13 +6,16 @@ imagePullSecrets: []
 replicas: 2
 
 iggy:
-  # The Iggy server as host:port, or the nodes of a cluster separated by commas. Required.
+  # The Iggy server as host:port, or a list of the nodes of a cluster. Required.
   address: ""
-  # A Secret with the keys "username" and "password". Required.
+  # Set one of these: a Secret with a personal access token in the key "token", or a Secret
+  # with the keys "username" and "password".
+  tokenSecret: ""
   credentialsSecret: ""
 
 # Any keys of config.example.yaml. They override the chart's own. Keep secrets out of
-# this section, because it becomes a ConfigMap.
+# this section, because it becomes a ConfigMap. The ports and the termination grace period
+# follow listen, listeners, admin.listen and shutdown_drain, so set those here and not in env.
 config: {}
 
 # More environment variables, volumes and mounts, for example for TLS certificates.

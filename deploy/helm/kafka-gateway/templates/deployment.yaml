@@ -19,7 +19,7 @@ spec:
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
-      terminationGracePeriodSeconds: 35
+      terminationGracePeriodSeconds: {{ include "gateway.gracePeriod" . }}
       imagePullSecrets: {{ toJson .Values.imagePullSecrets }}
       securityContext:
         runAsNonRoot: true
@@ -37,17 +37,26 @@ spec:
         - name: gateway
           image: {{ required "set image to the image that you built from deploy/Dockerfile" .Values.image | quote }}
           env:
-            {{- $secret := required "set iggy.credentialsSecret to a Secret with a username and a password" .Values.iggy.credentialsSecret }}
+            {{- with .Values.iggy }}
+            {{- if eq (empty .credentialsSecret) (empty .tokenSecret) }}
+            {{- fail "set either iggy.credentialsSecret to a Secret with a username and a password, or iggy.tokenSecret to a Secret with a token" }}
+            {{- else if .tokenSecret }}
+            - name: KAFKA_GATEWAY_IGGY__TOKEN
+              valueFrom: {secretKeyRef: {name: {{ quote .tokenSecret }}, key: token}}
+            {{- else }}
             - name: KAFKA_GATEWAY_IGGY__USERNAME
-              valueFrom: {secretKeyRef: {name: {{ quote $secret }}, key: username}}
+              valueFrom: {secretKeyRef: {name: {{ quote .credentialsSecret }}, key: username}}
             - name: KAFKA_GATEWAY_IGGY__PASSWORD
-              valueFrom: {secretKeyRef: {name: {{ quote $secret }}, key: password}}
+              valueFrom: {secretKeyRef: {name: {{ quote .credentialsSecret }}, key: password}}
+            {{- end }}
+            {{- end }}
             {{- range .Values.env }}
             - {{ toJson . }}
             {{- end }}
           ports:
-            - {name: kafka, containerPort: 9092}
-            - {name: admin, containerPort: 9644}
+            {{- range $name, $port := include "gateway.ports" . | fromYaml }}
+            - {name: {{ $name }}, containerPort: {{ $port }}}
+            {{- end }}
           livenessProbe:
             httpGet: {path: /livez, port: admin}
             timeoutSeconds: 5

@@ -19,9 +19,9 @@ spec:
   policyTypes: [Ingress]
   ingress:
     - ports:
-        - port: kafka
-        {{- range .Values.config.listeners }}
-        - port: {{ .listen | splitList ":" | last }}
+        {{- /* An empty list would open every port. */}}
+        {{- range or (omit (include "gateway.ports" . | fromYaml) "admin") (fail "config has no Kafka listener; set listen or listeners") }}
+        - port: {{ . }}
         {{- end }}
     {{- with .Values.adminPeers }}
     - ports: [{port: admin}]

@@ -7,7 +7,11 @@ metadata:
   labels: {{- include "gateway.labels" . | nindent 4 }}
 spec:
   clusterIP: None
+  # No gateway is ready while Iggy is down. The name must still resolve, because a Java
+  # client fails at startup if it cannot resolve any bootstrap address.
+  publishNotReadyAddresses: true
   selector: {{- include "gateway.labels" . | nindent 4 }}
   ports:
-    - {name: kafka, port: 9092}
-    - {name: admin, port: 9644}
+    {{- range $name, $port := include "gateway.ports" . | fromYaml }}
+    - {name: {{ $name }}, port: {{ $port }}}
+    {{- end }}

@@ -1,0 +1,133 @@
+package app
+
+import (
+	"bytes"
+	"errors"
+	"io"
+	"os/exec"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	"go.yaml.in/yaml/v3"
+)
+
+// manifest has the fields of the chart's objects that depend on its values.
+type manifest struct {
+	Kind string
+	Data map[string]string
+	Spec struct {
+		PublishNotReadyAddresses bool `yaml:"publishNotReadyAddresses"`
+		Ports                    []manifestPort
+		Ingress                  []struct{ Ports []manifestPort }
+		Template                 struct {
+			Spec struct {
+				GracePeriod int `yaml:"terminationGracePeriodSeconds"`
+				Containers  []struct {
+					Env   []struct{ Name string }
+					Ports []manifestPort
+				}
+			}
+		}
+	}
+}
+
+type manifestPort struct {
+	Name, Port    string
+	ContainerPort string `yaml:"containerPort"`
+}
+
+func showPorts(ports []manifestPort) string {
+	var shown []string
+	for _, p := range ports {
+		shown = append(shown, p.Name+":"+p.Port+p.ContainerPort)
+	}
+	return strings.Join(shown, " ")
+}
+
+// helmTemplate renders the chart with a values file, or skips the test.
+func helmTemplate(t *testing.T, values string) ([]byte, error) {
+	if _, err := exec.LookPath("helm"); err != nil {
+		t.Skip("no helm on PATH")
+	}
+	return exec.CommandContext(t.Context(), "helm", "template", "kafka", "../deploy/helm/kafka-gateway",
+		"--namespace=default", "--set=image=gateway:1", "--values="+write(t, values)).CombinedOutput()
+}
+
+// renderChart returns the chart's objects by kind, and the configuration that its pods get.
+func renderChart(t *testing.T, values string) (map[string]manifest, loaded) {
+	output, err := helmTemplate(t, values)
+	require.NoError(t, err, "%s", output)
+	objects := map[string]manifest{}
+	for documents := yaml.NewDecoder(bytes.NewReader(output)); ; {
+		var m manifest
+		err := documents.Decode(&m)
+		if errors.Is(err, io.EOF) {
+			break
+		}
+		require.NoError(t, err)
+		objects[m.Kind] = m
+	}
+	var environ []string
+	for _, variable := range objects["Deployment"].Spec.Template.Spec.Containers[0].Env {
+		environ = append(environ, variable.Name+"=secret")
+	}
+	return objects, loadDeployed(t, objects["ConfigMap"].Data["config.yaml"], environ)
+}
+
+const helmIggy = "iggy: {address: 'iggy:8090', credentialsSecret: iggy}\n"
+
+func TestHelmDefaults(t *testing.T) {
+	t.Parallel()
+	objects, l := renderChart(t, helmIggy)
+	require.True(t, objects["Service"].Spec.PublishNotReadyAddresses)
+	require.Equal(t, "admin:9644 kafka:9092", showPorts(objects["Service"].Spec.Ports))
+	require.Equal(t, 35, objects["Deployment"].Spec.Template.Spec.GracePeriod)
+	require.Equal(t, []string{"iggy:8090", "secret", "secret", ""}, []string{l.Iggy.Address, l.Iggy.Username, l.Iggy.Password, l.Iggy.Token})
+}
+
+func TestHelmClusterWithToken(t *testing.T) {
+	t.Parallel()
+	_, l := renderChart(t, "iggy: {address: ['a:8090', 'b:8090'], tokenSecret: iggy}")
+	require.Equal(t, []string{"a:8090,b:8090", "secret"}, []string{l.Iggy.Address, l.Iggy.Token})
+	require.NotContains(t, l.origin, "iggy.password")
+}
+
+func TestHelmPortsFollowTheConfiguration(t *testing.T) {
+	t.Parallel()
+	const external = "listeners: {external: {listen: '[::]:9094', advertise: example.com}}"
+	for config, want := range map[string]struct{ named, open string }{
+		"listen: 'PLAINTEXT://0.0.0.0:19092', admin.listen: ':8080', " + external: {"admin:8080 kafka:19092 kafka-9094:9094", ":19092 :9094"},
+		"listen: '', advertise: '', admin: {listen: ':8081'}, " + external:        {"admin:8081 kafka-9094:9094", ":9094"},
+	} {
+		objects, l := renderChart(t, helmIggy+"config: {"+config+"}")
+		require.Equal(t, want.named, showPorts(objects["Service"].Spec.Ports))
+		require.Equal(t, want.named, showPorts(objects["Deployment"].Spec.Template.Spec.Containers[0].Ports))
+		require.Equal(t, want.open, showPorts(objects["NetworkPolicy"].Spec.Ingress[0].Ports))
+		require.NotContains(t, l.Server.Advertise, ":", "without a port, the gateway advertises the one that it listens on")
+	}
+}
+
+func TestHelmGracePeriodFollowsTheDrain(t *testing.T) {
+	t.Parallel()
+	for drain, want := range map[string]int{"0": 10, "1m30s": 100, "1500ms": 12, "1.5 minutes": 100, "PT1H": 3610} {
+		objects, _ := renderChart(t, helmIggy+"config: {shutdown_drain: "+drain+"}")
+		require.Equal(t, want, objects["Deployment"].Spec.Template.Spec.GracePeriod, drain)
+	}
+}
+
+func TestHelmRejectsValuesThatCannotWork(t *testing.T) {
+	t.Parallel()
+	for values, want := range map[string]string{
+		"iggy: {address: [], tokenSecret: a}":                          "set iggy.address",
+		"iggy: {address: 'a:1'}":                                       "set either iggy.credentialsSecret",
+		"iggy: {address: 'a:1', tokenSecret: a, credentialsSecret: b}": "set either iggy.credentialsSecret",
+		helmIggy + "config: {admin: {listen: ''}}":                     "config.admin.listen needs a fixed port",
+		helmIggy + "config: {listen: '0.0.0.0:0'}":                     "config.listen needs a fixed port",
+		helmIggy + "config: {listen: ''}":                              "config has no Kafka listener",
+	} {
+		output, err := helmTemplate(t, values)
+		require.Error(t, err, values)
+		require.Contains(t, string(output), want)
+	}
+}
