@@ -19,14 +19,19 @@ const (
 	sizeAt = 48 // u32, including the header
 	kindAt = 60
 
-	requestClientAt    = 128
-	requestNumberAt    = 168
-	requestOperationAt = 176
-	requestSessionAt   = 184
-	requestCodeAt      = 196
+	requestClientAt      = 128
+	requestStampAt       = 144
+	requestNumberAt      = 168
+	requestOperationAt   = 176
+	requestSessionAt     = 184
+	requestCodeAt        = 196
+	requestIncarnationAt = 200
+	requestMetadataOpAt  = 216
 
-	replyNumberAt = 200
-	replyStatusAt = 216
+	replyNumberAt      = 200
+	replyStatusAt      = 216
+	replyCommittedAt   = 220
+	replyIncarnationAt = 224
 
 	evictionMaxAt    = 144
 	evictionMinAt    = 148
@@ -55,6 +60,21 @@ const (
 type Command struct {
 	Operation Operation
 	Code      uint32 // only for Read
+
+	// The other fields are zero before server 0.10.
+
+	// Stamp is random for a session or metadata write, and the same when that is repeated.
+	Stamp [16]byte
+	// Context belongs to sends, polls and consumer offsets.
+	Context Context
+}
+
+// Context ties a request to one life of a partition.
+type Context struct {
+	// Incarnation changes when the partition is recreated.
+	Incarnation uint64
+	// MetadataOp is the position in the metadata log that the node must have reached.
+	MetadataOp uint64
 }
 
 // Ping needs no session and has no body.
@@ -85,6 +105,9 @@ func Seal(request []byte, c Command, from Sender) {
 	request[requestOperationAt] = byte(c.Operation)
 	le.PutUint64(request[requestSessionAt:], from.Session)
 	le.PutUint32(request[requestCodeAt:], c.Code)
+	copy(request[requestStampAt:], c.Stamp[:])
+	le.PutUint64(request[requestIncarnationAt:], c.Context.Incarnation)
+	le.PutUint64(request[requestMetadataOpAt:], c.Context.MetadataOp)
 }
 
 // ErrMalformed means that the bytes are not a frame that a server sends to a client.
@@ -97,6 +120,13 @@ type Reply struct {
 	// Status is an Iggy error code if the server rejected the request before executing it.
 	Status   uint32
 	BodySize int64
+
+	// The other fields mean nothing before server 0.10.
+
+	// Committed proves that the result is final.
+	Committed bool
+	// Incarnation is that of the partition that executed the request.
+	Incarnation uint64
 }
 
 // ParseReply reads a header of HeaderSize bytes. The error is an *Eviction or wraps
@@ -116,7 +146,10 @@ func ParseReply(header []byte) (Reply, error) {
 	case kind != kindReply:
 		return Reply{}, fmt.Errorf("%w: kind %d", ErrMalformed, kind)
 	}
-	return Reply{Number: le.Uint64(header[replyNumberAt:]), Status: le.Uint32(header[replyStatusAt:]), BodySize: size - HeaderSize}, nil
+	return Reply{
+		Number: le.Uint64(header[replyNumberAt:]), Status: le.Uint32(header[replyStatusAt:]), BodySize: size - HeaderSize,
+		Committed: header[replyCommittedAt] == 1, Incarnation: le.Uint64(header[replyIncarnationAt:]),
+	}, nil
 }
 
 // firstAllocation is the most memory that a size field alone can claim.
