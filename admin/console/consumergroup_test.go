@@ -1,6 +1,7 @@
 package console_test
 
 import (
+	"fmt"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -23,18 +24,20 @@ func TestConsumerGroupPages(t *testing.T) {
 	var offsets kadm.Offsets
 	offsets.AddOffset("orders", 0, 0, -1)
 	require.NoError(t, admin.CommitAllOffsets(t.Context(), "readers", offsets))
+	var epoch int32
 	for _, member := range []string{"a", "b"} {
 		resp, err := (&kmsg.ConsumerGroupHeartbeatRequest{
 			Group: "readers", MemberID: member, SubscribedTopicRegex: new("orders|<b>"), Topics: []kmsg.ConsumerGroupHeartbeatRequestTopic{},
 		}).RequestWith(t.Context(), client)
 		require.NoError(t, err)
 		require.Zero(t, resp.ErrorCode)
+		epoch = resp.MemberEpoch
 	}
 
 	require.Regexp(t, `Reconciling</span></td>.*<td class="number">2</td><td class="one">consumer<`, page(t, url+"/console/groups?state=Reconciling"))
 	group := page(t, url+"/console/group?name=readers")
 	for _, want := range []string{
-		"<dt>Type</dt><dd>consumer</dd>", "<dt>Group epoch</dt><dd>3</dd>", "uniform", "orders|&lt;b&gt;",
+		"<dt>Type</dt><dd>consumer</dd>", fmt.Sprintf("<dt>Group epoch</dt><dd>%d</dd>", epoch), "uniform", "orders|&lt;b&gt;",
 		`<span class="number">0–3</span>`, "Target", `<span class="number">2–3</span>`, "a member joined",
 	} {
 		require.Contains(t, group, want)

@@ -1,6 +1,7 @@
 package cli_test
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
@@ -25,14 +26,14 @@ func TestConsumerProtocolGroup(t *testing.T) {
 	client, err := kgo.NewClient(kgo.SeedBrokers(s.addr))
 	require.NoError(t, err)
 	defer client.Close()
-	_, err = (&kmsg.ConsumerGroupHeartbeatRequest{
+	joined, err := (&kmsg.ConsumerGroupHeartbeatRequest{
 		Group: "g", MemberID: "a", SubscribedTopicNames: []string{"orders", "refunds"}, Topics: []kmsg.ConsumerGroupHeartbeatRequestTopic{},
 	}).RequestWith(t.Context(), client)
 	require.NoError(t, err)
 
 	words := func(line string) string { return strings.Join(strings.Fields(run(line)), " ") }
 	require.Equal(t, "GROUP TYPE PROTOCOL STATE g consumer consumer Stable", words("groups list"))
-	require.Equal(t, "group g state Stable protocol consumer/uniform type consumer epoch 2 lag 4 "+
+	require.Equal(t, "group g state Stable protocol consumer/uniform type consumer epoch "+fmt.Sprint(joined.MemberEpoch)+" lag 4 "+
 		"MEMBER INSTANCE CLIENT HOST ASSIGNED a - - - orders/0 orders/1 refunds/0 "+
 		"TOPIC PARTITION COMMITTED START END LAG MEMBER orders 0 2 0 5 3 a orders 1 - 0 0 0 a refunds 0 - 0 1 1 a", words("groups describe --all"))
 	require.Contains(t, run("groups reset g --topic orders --to-latest --execute"), "has members")

@@ -71,16 +71,28 @@ func (p *producer) write(partition int32, value string) {
 
 // sendOffset sends an offset for partition 0, without a member.
 func (p *producer) sendOffset(offset int64) {
+	require.NoError(p.t, p.sendOffsetAs(identity{generation: -1}, offset))
+}
+
+// identity is the group metadata of a consumer.
+type identity struct {
+	member     string
+	instance   *string
+	generation int32
+}
+
+func (p *producer) sendOffsetAs(consumer identity, offset int64) error {
 	if !p.v2 {
 		added := call[*kmsg.AddOffsetsToTxnResponse](p, 3, 3,
 			&kmsg.AddOffsetsToTxnRequest{TransactionalID: p.name, ProducerID: p.id, ProducerEpoch: p.epoch, Group: p.name})
 		require.NoError(p.t, kerr.ErrorForCode(added.ErrorCode))
 	}
 	resp := call[*kmsg.TxnOffsetCommitResponse](p, 3, 5, &kmsg.TxnOffsetCommitRequest{
-		TransactionalID: p.name, Group: p.name, ProducerID: p.id, ProducerEpoch: p.epoch, Generation: -1,
+		TransactionalID: p.name, Group: p.name, ProducerID: p.id, ProducerEpoch: p.epoch,
+		MemberID: consumer.member, InstanceID: consumer.instance, Generation: consumer.generation,
 		Topics: []kmsg.TxnOffsetCommitRequestTopic{{Topic: p.name, Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{{Offset: offset}}}},
 	})
-	require.NoError(p.t, kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode))
+	return kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode)
 }
 
 // end leaves the epoch as it is, so that a second call is a retry.

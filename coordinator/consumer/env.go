@@ -13,6 +13,9 @@ type Env struct {
 	// Keep makes groups outlive their members and track unsaved changes; see
 	// [group.NewKept].
 	Keep bool
+	// FirstEpoch returns the epoch at which a new consumer group starts. If it is nil, that
+	// is 1, as in Kafka.
+	FirstEpoch func() int32
 	// Assignors includes the one that Config names.
 	Assignors map[string]assignor.Assignor
 	// Reserve sets aside capacity for a group that grows, or reports that there is

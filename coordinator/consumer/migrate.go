@@ -34,7 +34,7 @@ func (s *state) adopt(now time.Time, from group.Handover, catalog *coordinator.C
 	case catalog == nil:
 		return refuse(coordinator.CoordinatorNotAvailable, "The list of topics is not available.")
 	}
-	s.epoch, s.assignmentEpoch, s.protocol = from.Generation, from.Generation, from.Protocol
+	s.epoch, s.assignmentEpoch, s.protocol = max(from.Generation, s.firstEpoch), from.Generation, from.Protocol
 	type ownership struct {
 		member          *member
 		assigned, owned []coordinator.TopicPartitions

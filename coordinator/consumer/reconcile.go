@@ -122,7 +122,7 @@ func (s *state) reconcile(m *member, owned claims, now time.Time) (changed bool)
 func (s *state) restart(m *member, epoch int32) {
 	m.release(isRevoking)
 	for _, p := range m.held {
-		p.slot().epoch = 0
+		p.slot().epoch = s.firstEpoch
 	}
 	m.rebalanceEnd = time.Time{}
 	s.move(m, epoch, settled)

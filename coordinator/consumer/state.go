@@ -20,6 +20,7 @@ type state struct {
 	env     *Env
 	account *account
 
+	firstEpoch      int32 // from Env.FirstEpoch, or 0; a lower epoch is from an earlier group
 	epoch           int32
 	assignmentEpoch int32
 	nextAssignment  time.Time // the assignor does not run before
@@ -55,10 +56,14 @@ type state struct {
 	roster int64 // see member.rosterSize
 }
 
-// newState returns a group without members. Its epochs start at 1, as in Kafka.
+// newState returns a group without members.
 func (g *Group) newState() *state {
+	var first int32
+	if g.env.FirstEpoch != nil {
+		first = g.env.FirstEpoch()
+	}
 	return &state{
-		id: g.id, env: g.env, account: &g.account, epoch: 1, assignmentEpoch: 1,
+		id: g.id, env: g.env, account: &g.account, firstEpoch: first, epoch: max(first, 1), assignmentEpoch: max(first, 1),
 		byInstance: map[string]*member{}, assignors: counts{}, protocols: counts{},
 		subscriptions: map[string]*subscription{}, subscribed: counts{},
 		byName: map[string]*topic{}, byID: map[uuid.UUID]*topic{},

@@ -28,6 +28,10 @@ func WithAssignors(assignors ...assignor.Assignor) Option {
 // WithGroupSettings lets settings differ between groups.
 func WithGroupSettings(s coordinator.GroupSettings) Option { return func(h *Host) { h.settings = s } }
 
+// WithFirstEpoch sets the source of the epoch at which each new consumer group starts. It is
+// called from many goroutines, and must return a positive number. Nil starts every group at 1.
+func WithFirstEpoch(next func() int32) Option { return func(h *Host) { h.env.FirstEpoch = next } }
+
 func builtInAssignors() map[string]assignor.Assignor {
 	return map[string]assignor.Assignor{
 		assignor.Uniform{}.Name(): assignor.Uniform{},

@@ -6,6 +6,8 @@
 package memory
 
 import (
+	"math/rand/v2"
+
 	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/coordinator/host"
 )
@@ -30,7 +32,23 @@ func WithMemberIDs(next func(coordinator.JoinRequest) string) Option {
 	return host.WithMemberIDs(next)
 }
 
+// WithFirstEpoch replaces the source of the epoch at which each new consumer group starts, which
+// is random by default. Nil starts every group at 1, as tests with fixed responses need.
+func WithFirstEpoch(next func() int32) Option { return host.WithFirstEpoch(next) }
+
 // New returns a coordinator without groups. The configuration must be valid.
 func New(cfg coordinator.Config, opts ...Option) *Coordinator {
-	return &Coordinator{host.New(cfg, opts...)}
+	return &Coordinator{host.New(cfg, append([]Option{WithFirstEpoch(randomEpoch)}, opts...)...)}
+}
+
+// randomEpoch returns the first epoch of a consumer group. Members of the consumer protocol keep
+// their IDs when they rejoin, so only the epoch tells a commit from one that was meant for a
+// group that has since been forgotten. A random start needs no stored counter and no clock.
+//
+// The range leaves out the low epochs of groups that started at 1. It also leaves room to count
+// up below 2^24: librdkafka 2.16 reads the member ID of a response up to the next zero byte,
+// which is the first byte of the epoch.
+func randomEpoch() int32 {
+	const lowest, limit = 100_000, 10_000_000
+	return lowest + rand.Int32N(limit-lowest) // #nosec G404 -- an epoch is not a secret
 }

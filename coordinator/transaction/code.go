@@ -13,6 +13,8 @@ const (
 	// CoordinatorNotAvailable reports a storage failure. The request may still take
 	// effect, and is safe to retry.
 	CoordinatorNotAvailable Code = 15
+	// UnknownMemberID reports offsets that may be stale; see OffsetsRequest.VolatileGroup.
+	UnknownMemberID Code = 25
 	// InvalidCommitOffsetSize reports that the store has no room for more committed offsets.
 	InvalidCommitOffsetSize Code = 28
 	InvalidRequest          Code = 42
@@ -31,6 +33,7 @@ var codeNames = map[Code]string{
 	None:                      "NONE",
 	CoordinatorLoadInProgress: "COORDINATOR_LOAD_IN_PROGRESS",
 	CoordinatorNotAvailable:   "COORDINATOR_NOT_AVAILABLE",
+	UnknownMemberID:           "UNKNOWN_MEMBER_ID",
 	InvalidCommitOffsetSize:   "INVALID_COMMIT_OFFSET_SIZE",
 	InvalidRequest:            "INVALID_REQUEST",
 	PolicyViolation:           "POLICY_VIOLATION",

@@ -108,6 +108,9 @@ type OffsetsRequest struct {
 	// count as pending, so a consumer that takes over the partitions after the check
 	// cannot miss them.
 	CheckMember func(context.Context) Code
+	// VolatileGroup reports that the group loses its members when the gateway restarts. Offsets
+	// for input from before a restart then get UnknownMemberID, and the producer must abort.
+	VolatileGroup bool
 }
 
 // Offset is a group's position in one partition.

@@ -29,7 +29,7 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 func newGroups(t testing.TB) *memory.Coordinator {
 	cfg := coordinator.DefaultConfig()
 	cfg.InitialRebalanceDelay, cfg.RetainClientIdentity, cfg.ConsumerSessionTimeout = 0, coordinator.On, time.Hour
-	c := memory.New(cfg, memory.WithMemberIDs(func(coordinator.JoinRequest) string { return "c" }))
+	c := memory.New(cfg, memory.WithFirstEpoch(nil), memory.WithMemberIDs(func(coordinator.JoinRequest) string { return "c" }))
 	join(t, c, coordinator.ConsumerHeartbeatRequest{
 		Group: "g", MemberID: "a", InstanceID: new("i"), RackID: new("r"), ClientID: "app", ClientHost: "/10.0.0.7",
 		Topics: []string{"t"}, Pattern: new("x.*"),

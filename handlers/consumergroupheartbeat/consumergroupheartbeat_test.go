@@ -46,7 +46,7 @@ func newHandler(topics ...string) (handler.Handler, *store) {
 	for _, name := range topics {
 		s.add(name)
 	}
-	return consumergroupheartbeat.New(memory.New(coordinator.DefaultConfig()), s), s
+	return consumergroupheartbeat.New(memory.New(coordinator.DefaultConfig(), memory.WithFirstEpoch(nil)), s), s
 }
 
 func plain() handler.Handler {

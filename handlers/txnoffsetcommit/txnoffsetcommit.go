@@ -26,6 +26,7 @@ import (
 // The first versions with each behavior.
 const (
 	loadInProgress = 2
+	namesMember    = 3
 	abortable      = 4
 	addsGroup      = 5
 	topicIDs       = 6
@@ -38,7 +39,9 @@ const partitionMemory = 512
 // New returns the handler. With a nil transaction coordinator, the API is not advertised.
 // A malformed request closes the connection, because there is no top-level error code.
 func New(txns transaction.Coordinator, groups coordinator.CommitChecker, topics backend.Topics, limits settings.Offsets) handler.Handler {
-	return handler.New(0, 6, shape, handler.CloseConnection, committer{txns, groups, topics, limits}.commit,
+	p, ok := coordinator.As[coordinator.Persistent](groups)
+	c := committer{txns: txns, groups: groups, topics: topics, limits: limits, volatile: !ok || !p.PersistsGroups()}
+	return handler.New(0, 6, shape, handler.CloseConnection, c.commit,
 		handler.HiddenIf(txns == nil),
 		handler.Authorizes(txnapi.IDCheck, txnapi.GroupCheck, topicadmin.TopicCheck(kmsg.ACLOperationRead)))
 }
@@ -48,6 +51,8 @@ type committer struct {
 	groups coordinator.CommitChecker
 	topics backend.Topics
 	limits settings.Offsets
+	// volatile is set if groups lose their members in a restart.
+	volatile bool
 }
 
 func (c committer) commit(ctx context.Context, call handler.Call, req *kmsg.TxnOffsetCommitRequest) (*kmsg.TxnOffsetCommitResponse, error) {
@@ -64,12 +69,13 @@ func (c committer) commit(ctx context.Context, call handler.Call, req *kmsg.TxnO
 		return resp, nil
 	}
 	code := c.txns.CommitOffsets(ctx, transaction.OffsetsRequest{
-		ID:          req.TransactionalID,
-		Producer:    transaction.Producer{ID: req.ProducerID, Epoch: req.ProducerEpoch},
-		Group:       req.Group,
-		Offsets:     offsets,
-		AddGroup:    req.Version >= addsGroup,
-		CheckMember: func(ctx context.Context) transaction.Code { return transaction.Code(c.checkMember(ctx, req, offsets)) },
+		ID:            req.TransactionalID,
+		Producer:      transaction.Producer{ID: req.ProducerID, Epoch: req.ProducerEpoch},
+		Group:         req.Group,
+		Offsets:       offsets,
+		AddGroup:      req.Version >= addsGroup,
+		VolatileGroup: c.volatile,
+		CheckMember:   func(ctx context.Context) transaction.Code { return transaction.Code(c.checkMember(ctx, req, offsets)) },
 	})
 	for _, to := range codes {
 		*to = compatible(req.Version, txnapi.Errors{TransactionAbortable: req.Version >= abortable}.Code(code))
@@ -77,10 +83,13 @@ func (c committer) commit(ctx context.Context, call handler.Call, req *kmsg.TxnO
 	return resp, nil
 }
 
-// compatible replaces the code that versions 0 and 1 of the Java client do not retry.
+// compatible replaces the codes that are fatal to the clients of old versions.
 func compatible(version, code int16) int16 {
-	if version < loadInProgress && code == kerr.CoordinatorLoadInProgress.Code {
+	switch {
+	case version < loadInProgress && code == kerr.CoordinatorLoadInProgress.Code:
 		return kerr.CoordinatorNotAvailable.Code
+	case version < namesMember && code == kerr.UnknownMemberID.Code:
+		return txnapi.LegacyAbortable
 	}
 	return code
 }

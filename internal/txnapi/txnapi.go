@@ -30,6 +30,11 @@ func Allowed(ctx context.Context, call handler.Call, txns transaction.Coordinato
 	return call.Allowed(ctx, kmsg.ACLOperationWrite, kmsg.ACLResourceTypeTransactionalId, id) && txns != nil
 }
 
+// LegacyAbortable is GROUP_AUTHORIZATION_FAILED. It is the only error of AddOffsetsToTxn and
+// TxnOffsetCommit after which every client can abort and continue, so it stands in for the
+// abortable errors that a request version does not know. The coordinator logs the real cause.
+const LegacyAbortable int16 = 30
+
 // Errors says which of the newer error codes a request version knows.
 type Errors struct {
 	// ProducerFenced was added by KIP-588. It replaces INVALID_PRODUCER_EPOCH.

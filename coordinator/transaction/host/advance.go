@@ -24,7 +24,7 @@ func (h *Host) advance(ctx context.Context, e *entry, next *state.State) transac
 		return transaction.PolicyViolation
 	}
 	h.install(e, next)
-	e.saved = saveRequired
+	e.saved, e.input = saveRequired, e.input.after(next)
 	return h.settle(ctx, e)
 }
 

@@ -54,6 +54,8 @@ type Host struct {
 	table   *table
 	pending pendingOffsets
 	loaded  atomic.Bool
+	// started is when the states were loaded. It is set before loaded.
+	started time.Time
 	// unchecked is set while loaded states have not been compared with the partitions' epochs.
 	unchecked bool
 
@@ -139,10 +141,12 @@ func (h *Host) load(ctx context.Context) error {
 			states[id] = s
 		}
 	}
-	h.unchecked = len(states) > 0
+	h.started, h.unchecked = time.Now(), len(states) > 0
 	for id, s := range states {
 		e, _ := h.table.lock(context.WithoutCancel(ctx), id) // fails only when the context ends
 		h.install(e, s)
+		h.pending.markLoaded(id, s)
+		e.input = loadedInputAge(s)
 		h.release(e)
 	}
 	return nil

@@ -14,6 +14,22 @@ type pendingOffsets struct {
 	mu sync.RWMutex
 	// byGroup maps a group and a transactional ID to immutable offsets.
 	byGroup map[string]map[string][]state.PendingOffset
+	// loaded holds the transactional IDs whose offsets were pending when the host started.
+	loaded map[string]bool
+}
+
+// markLoaded records that the offsets of a transactional ID are from before the start. The
+// mark ends with the transaction.
+func (p *pendingOffsets) markLoaded(id string, s *state.State) {
+	if len(s.Groups) == 0 {
+		return
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.loaded == nil {
+		p.loaded = map[string]bool{}
+	}
+	p.loaded[id] = true
 }
 
 // replace changes the offsets of a transactional ID from those of one state to those of
@@ -25,6 +41,9 @@ func (p *pendingOffsets) replace(id string, from, to *state.State) {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	if len(current) == 0 {
+		delete(p.loaded, id)
+	}
 	for _, g := range old {
 		if delete(p.byGroup[g.ID], id); len(p.byGroup[g.ID]) == 0 {
 			delete(p.byGroup, g.ID)
@@ -41,11 +60,15 @@ func (p *pendingOffsets) replace(id string, from, to *state.State) {
 	}
 }
 
-func (p *pendingOffsets) partitions(group string) map[transaction.Partition]bool {
+// partitions returns those of a group that have a pending offset, or one from before the start.
+func (p *pendingOffsets) partitions(group string, onlyLoaded bool) map[transaction.Partition]bool {
 	p.mu.RLock()
 	defer p.mu.RUnlock()
 	found := map[transaction.Partition]bool{}
-	for _, offsets := range p.byGroup[group] {
+	for id, offsets := range p.byGroup[group] {
+		if onlyLoaded && !p.loaded[id] {
+			continue
+		}
 		for i := range offsets {
 			found[offsets[i].Partition] = true
 		}

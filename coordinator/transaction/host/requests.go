@@ -86,6 +86,10 @@ func (h *Host) CommitOffsets(ctx context.Context, r transaction.OffsetsRequest) 
 		if code != transaction.None {
 			return code
 		}
+		if err := h.checkInput(e, r, committed); err != nil {
+			h.warn(ctx, "refusing offsets that may be stale; the application must abort the transaction", e, err)
+			return transaction.UnknownMemberID
+		}
 		if code := h.admitOffsets(ctx, e, next, r.Group); code != transaction.None {
 			return code
 		}
@@ -99,6 +103,8 @@ func (h *Host) CommitOffsets(ctx context.Context, r transaction.OffsetsRequest) 
 		}
 		if e.state.Load() != next {
 			h.pending.replace(e.id, next, s)
+		} else {
+			e.input = inputCurrent
 		}
 		return code
 	})
@@ -197,7 +203,7 @@ func (h *Host) Pending(group string) (map[transaction.Partition]bool, transactio
 	if !h.loaded.Load() {
 		return nil, transaction.CoordinatorLoadInProgress
 	}
-	return h.pending.partitions(group), transaction.None
+	return h.pending.partitions(group, false), transaction.None
 }
 
 func validID(id string) bool { return id != "" && len(id) <= MaxIDLength }

@@ -33,6 +33,7 @@ type entry struct {
 	lock    chan struct{}
 	saved   saveStatus
 	counted usage
+	input   inputAge
 	timer   *time.Timer
 	// retryAt is the earliest time for more background work, after some has failed.
 	retryAt time.Time
