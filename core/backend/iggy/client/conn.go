@@ -130,7 +130,7 @@ func (c *conn) open(ctx context.Context) (*session, error) {
 // login logs in and asks the server by which address it knows this connection,
 // which is not ours where addresses are translated on the way.
 func (s *session) login(local string) error {
-	err := s.client.cfg.login(s.sdk)
+	err := login(s.client.cfg, s.sdk)
 	if cause := s.relay.ended(); cause != nil && Code(err) == 0 {
 		return cause
 	}

@@ -28,7 +28,7 @@ func (r *refused) Error() string { return r.key + ": " + r.cause.Error() }
 func (r *refused) Unwrap() error { return r.cause }
 
 // tlsConfig returns what TLS connections are made with; nil for plain ones.
-func (c Config) tlsConfig() (*tls.Config, error) {
+func tlsConfig(c Config) (*tls.Config, error) {
 	if !c.TLS.Enabled {
 		return nil, nil
 	}
@@ -127,7 +127,7 @@ func connect(server, raw net.Conn, maxReply int64, heard func()) (*tcp.IggyTcpCl
 }
 
 // login logs the SDK in. Its panics are errors.
-func (c Config) login(sdk iggcon.Client) error {
+func login(c Config, sdk iggcon.Client) error {
 	err := safely(func() error {
 		if c.Token != "" {
 			_, err := sdk.LoginWithPersonalAccessToken(c.Token)
@@ -144,12 +144,12 @@ func (c Config) login(sdk iggcon.Client) error {
 	case ierror.InvalidCredentialsCode, ierror.InvalidUsernameCode, ierror.InvalidPasswordCode, ierror.UserInactiveCode,
 		ierror.UnauthenticatedCode, ierror.UnauthorizedCode, ierror.ResourceNotFoundCode,
 		ierror.InvalidPersonalAccessTokenCode, ierror.PersonalAccessTokenExpiredCode:
-		return &refused{c.loginKey(), fmt.Errorf("the Iggy server at %s refuses the login: %w", c.Address, err)}
+		return &refused{loginKey(c), fmt.Errorf("the Iggy server at %s refuses the login: %w", c.Address, err)}
 	}
 	return err
 }
 
-func (c Config) loginKey() string {
+func loginKey(c Config) string {
 	if c.Token != "" {
 		return "iggy.token"
 	}

@@ -91,7 +91,7 @@ func New(cfg Config, opts Options) (*Client, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
-	secure, err := cfg.tlsConfig()
+	secure, err := tlsConfig(cfg)
 	if err != nil {
 		return nil, err
 	}

@@ -25,6 +25,17 @@ var (
 	ErrConnectionChanged = errors.New("the connection to the Iggy server is another one")
 )
 
+// Unavailable wraps the cause of a failure that had no effect in backend.ErrUnavailable.
+func Unavailable(cause error) error { return fmt.Errorf("%w: %w", backend.ErrUnavailable, cause) }
+
+// BadReply wraps a decoder's error in ErrBadReply. It returns nil for nil.
+func BadReply(err error) error {
+	if err == nil {
+		return nil
+	}
+	return fmt.Errorf("%w: %w", ErrBadReply, err)
+}
+
 // The errors of Users.
 var (
 	ErrNoUser        = errors.New("no such user of the Iggy server")

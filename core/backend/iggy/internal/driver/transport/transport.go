@@ -14,7 +14,6 @@ import (
 	"net"
 	"time"
 
-	"github.com/iggykafka/gateway/core/backend/iggy/client"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/v09/frame"
 	"github.com/iggykafka/gateway/internal/smallfile"
@@ -27,7 +26,7 @@ type Dialer struct {
 }
 
 // NewDialer reads the file of CA certificates.
-func NewDialer(address string, cfg client.TLS) (Dialer, error) {
+func NewDialer(address string, cfg driver.TLS) (Dialer, error) {
 	d := Dialer{address: address}
 	if !cfg.Enabled {
 		return d, nil
@@ -82,6 +81,9 @@ func (d Dialer) Dial(ctx context.Context) (net.Conn, error) {
 			Cause: fmt.Errorf("the certificate of the Iggy server is not accepted: %w", err),
 		}
 	}
+	if _, plaintext := errors.AsType[tls.RecordHeaderError](err); plaintext {
+		return nil, errServerPlaintext
+	}
 	return nil, fmt.Errorf("TLS handshake: %w", err)
 }
 
@@ -104,6 +106,18 @@ func (d Dialer) Use(ctx context.Context, f func(net.Conn) error) error {
 
 // ErrTimeout means that a server accepted a connection but did not respond.
 var ErrTimeout = errors.New("timed out waiting for the Iggy server")
+
+// The errors for a connection on which only one side uses TLS.
+var (
+	ErrServerTLS       error = &driver.ConfigError{Key: "iggy.tls.enabled", Cause: errors.New("the Iggy server speaks TLS")}
+	errServerPlaintext error = &driver.ConfigError{Key: "iggy.tls.enabled", Cause: errors.New("the Iggy server does not speak TLS")}
+)
+
+// IsAlert reports whether bytes that should begin a response are a TLS alert.
+func IsAlert(b []byte) bool {
+	const alert, major = 21, 3
+	return len(b) >= 5 && b[0] == alert && b[1] == major && b[2] <= 4 && b[3] == 0 && b[4] == 2
+}
 
 // ShortHeaderSize is the length of a header in server 0.8's protocol. A successful ping
 // gets that many zero bytes.
@@ -147,18 +161,24 @@ const diagnoseTimeout = time.Second
 // one side uses TLS, and cause otherwise. Iggy just closes such a connection, or stays
 // silent, so Diagnose tries the other mode. It sends no credentials.
 func (d Dialer) Diagnose(ctx context.Context, cause error) error {
-	if op, ok := errors.AsType[*net.OpError](cause); ok && op.Op == "dial" || IsFinal(cause) {
+	if !Diagnosable(cause) {
 		return cause
 	}
 	ctx, cancel := context.WithTimeout(ctx, diagnoseTimeout)
 	defer cancel()
 	switch {
 	case d.tls == nil && d.speaksTLS(ctx):
-		return &driver.ConfigError{Key: "iggy.tls.enabled", Cause: errors.New("the Iggy server speaks TLS")}
+		return ErrServerTLS
 	case d.tls != nil && d.speaksPlaintext(ctx):
-		return &driver.ConfigError{Key: "iggy.tls.enabled", Cause: errors.New("the Iggy server does not speak TLS")}
+		return errServerPlaintext
 	}
 	return cause
+}
+
+// Diagnosable reports whether a server accepted the connection, and the failure is unexplained.
+func Diagnosable(err error) bool {
+	op, ok := errors.AsType[*net.OpError](err)
+	return !(ok && op.Op == "dial") && !IsFinal(err)
 }
 
 func (d Dialer) speaksTLS(ctx context.Context) bool {

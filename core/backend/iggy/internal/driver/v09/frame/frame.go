@@ -7,8 +7,6 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"io"
-	"slices"
 )
 
 // HeaderSize is the length of a frame's header, in bytes.
@@ -150,24 +148,4 @@ func ParseReply(header []byte) (Reply, error) {
 		Number: le.Uint64(header[replyNumberAt:]), Status: le.Uint32(header[replyStatusAt:]), BodySize: size - HeaderSize,
 		Committed: header[replyCommittedAt] == 1, Incarnation: le.Uint64(header[replyIncarnationAt:]),
 	}, nil
-}
-
-// firstAllocation is the most memory that a size field alone can claim.
-const firstAllocation = 4 << 20
-
-// ReadBody reads size bytes, into buf if that is large enough. Beyond firstAllocation,
-// it allocates memory only as the bytes arrive.
-func ReadBody(r io.Reader, buf []byte, size int64) ([]byte, error) {
-	body := slices.Grow(buf[:0], int(min(size, firstAllocation)))
-	for int64(len(body)) < size {
-		if len(body) == cap(body) {
-			body = slices.Grow(body, int(min(int64(len(body)), size-int64(len(body)))))
-		}
-		n, err := io.ReadFull(r, body[len(body):min(int64(cap(body)), size)])
-		if err != nil {
-			return nil, err
-		}
-		body = body[:len(body)+n]
-	}
-	return body, nil
 }

@@ -2,18 +2,22 @@ package node
 
 import (
 	"bytes"
+	"context"
 	"encoding/binary"
 	"io"
 	"net"
 	"runtime"
 	"slices"
+	"sync"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
+	"go.uber.org/zap"
 
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
-	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/v09/codec"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/pool"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/v09/frame"
 )
 
@@ -29,36 +33,57 @@ func reply(declared uint32, body string) []byte {
 	return append(b, body...)
 }
 
-// respond logs in to a server that responds with the given bytes and closes the connection.
-func respond(with []byte) (Response, error) {
-	ours, theirs := net.Pipe()
-	request, done := codec.Register(codec.Protocol, codec.Credentials{}), make(chan struct{})
-	go func() {
-		defer close(done)
-		_, _ = io.CopyN(io.Discard, theirs, int64(len(request.Frame)))
-		_, _ = io.Copy(theirs, bytes.NewReader(with))
-		_ = theirs.Close()
-	}()
-	c := newConn(ours, maxReply)
-	response, err := c.roundTrip(request, nil)
-	c.shutdown()
-	<-done
-	return response, err
+// rawSession sends one request with the number 0, and keeps the response.
+type rawSession struct {
+	session
+	response pool.Response
+}
+
+func (s *rawSession) Open(c *pool.Conn) (_ string, err error) {
+	s.response, err = c.RoundTrip(protocol{}.Ping())
+	return "", err
+}
+
+// responder returns a function that sends a request to a server that responds with the given
+// bytes and closes the connection.
+func responder(t testing.TB) func(with []byte) (pool.Response, error) {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	require.NoError(t, err)
+	t.Cleanup(func() { _ = l.Close() })
+	cfg := driver.DefaultConfig()
+	cfg.Address, cfg.MaxReplyBytes, cfg.ConnectTimeout = l.Addr().String(), maxReply, time.Hour
+	p, err := New(cfg, pool.Options{Log: zap.NewNop(), Metrics: NewMetrics(nil)})
+	require.NoError(t, err)
+	return func(with []byte) (pool.Response, error) {
+		var server sync.WaitGroup
+		defer server.Wait()
+		server.Go(func() {
+			if c, err := l.Accept(); err == nil {
+				_, _ = io.CopyN(io.Discard, c, frame.HeaderSize)
+				_, _ = c.Write(with)
+				_ = c.Close()
+			}
+		})
+		var s rawSession
+		err := p.Use(context.Background(), &s, nil)
+		return s.response, err
+	}
 }
 
 func TestBadResponses(t *testing.T) {
+	respond := responder(t)
 	_, err := respond(reply(maxReply+1, ""))
 	require.ErrorIs(t, err, driver.ErrReplyTooLarge)
 	_, err = respond(make([]byte, frame.HeaderSize))
 	require.ErrorIs(t, err, driver.ErrBadReply)
 	_, err = respond(reply(5, "four"))
-	require.ErrorIs(t, err, errServerClosed)
+	require.EqualError(t, err, "the Iggy server closed the connection")
 }
 
 func TestResponseToAnotherRequestIsSkipped(t *testing.T) {
 	stray := reply(5, "other")
 	stray[200] = 1
-	response, err := respond(slices.Concat(stray, reply(4, "ours"), reply(5, "again")))
+	response, err := responder(t)(slices.Concat(stray, reply(4, "ours"), reply(5, "again")))
 	require.NoError(t, err)
 	require.Equal(t, "ours", string(response.Body))
 }
@@ -68,6 +93,7 @@ func FuzzResponse(f *testing.F) {
 	for _, seed := range [][]byte{nil, reply(2, "ok"), reply(maxReply, "short"), reply(maxReply+1, ""), bytes.Repeat([]byte{13}, 300)} {
 		f.Add(seed)
 	}
+	respond := responder(f)
 	f.Fuzz(func(t *testing.T, sent []byte) {
 		var before, after runtime.MemStats
 		runtime.ReadMemStats(&before)

@@ -1,4 +1,4 @@
-package node
+package pool
 
 import (
 	"sync"
@@ -10,19 +10,18 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/transport"
 )
 
-// reminderInterval is the time between two log lines about an unreachable server.
-const reminderInterval = time.Minute
-
 // snapshot is an immutable view of a pool's state.
 type snapshot struct {
 	// open is true for the lanes that accept requests.
 	open [laneCount]bool
-	// up is true if all lanes do.
-	up bool
+	// complete is true if each lane but Waiting has a connection, and up if they are also open.
+	complete, up bool
 	// failure is why the last attempt to connect failed, or nil if it succeeded.
 	failure error
 	// replaced is closed when there is a newer snapshot.
 	replaced chan struct{}
+	// changed is closed when up or the generation changes.
+	changed chan struct{}
 }
 
 // state tracks a pool's connections and whether the server responds, and logs changes.
@@ -31,6 +30,8 @@ type state struct {
 	sizes      [laneCount]int
 	generation *atomic.Uint64
 	log        *zap.Logger
+	// remindEvery is the time between two log lines about an unreachable server.
+	remindEvery time.Duration
 
 	latest       atomic.Pointer[snapshot]
 	lastResponse atomic.Int64 // on the pool's clock
@@ -38,7 +39,7 @@ type state struct {
 	silent atomic.Bool
 
 	mu        sync.Mutex
-	conns     map[*conn]Lane
+	conns     map[*Conn]Lane
 	failure   error
 	wasUp     bool
 	closed    bool
@@ -47,8 +48,8 @@ type state struct {
 }
 
 func newState(sizes [laneCount]int, generation *atomic.Uint64, log *zap.Logger) *state {
-	s := &state{sizes: sizes, generation: generation, log: log, conns: map[*conn]Lane{}}
-	s.latest.Store(&snapshot{replaced: make(chan struct{})})
+	s := &state{sizes: sizes, generation: generation, log: log, remindEvery: time.Minute, conns: map[*Conn]Lane{}}
+	s.latest.Store(&snapshot{replaced: make(chan struct{}), changed: make(chan struct{})})
 	return s
 }
 
@@ -58,16 +59,24 @@ func (s *state) current() *snapshot { return s.latest.Load() }
 func (s *state) update(cause error, change func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	old, conns := s.current(), len(s.conns)
 	change()
-	next := &snapshot{up: true, failure: s.failure, replaced: make(chan struct{})}
+	next := &snapshot{complete: true, failure: s.failure, replaced: make(chan struct{}), changed: old.changed}
+	usable := !s.closed && !s.silent.Load()
+	var connected [laneCount]bool
 	for _, lane := range s.conns {
-		next.open[lane] = !s.closed && !s.silent.Load()
+		connected[lane], next.open[lane] = true, usable
 	}
-	for lane, size := range s.sizes {
-		next.up = next.up && (size == 0 || next.open[lane])
+	for lane := range Waiting {
+		next.complete = next.complete && (s.sizes[lane] == 0 || connected[lane])
 	}
-	old := s.latest.Swap(next)
+	next.up = next.complete && usable
+	if next.up != old.up || len(s.conns) > conns {
+		next.changed = make(chan struct{})
+		defer close(old.changed)
+	}
 	defer close(old.replaced)
+	defer s.latest.Store(next) // after the log line, which callers may expect once they see the change
 
 	switch {
 	case next.up == old.up || s.closed:
@@ -84,16 +93,18 @@ func (s *state) update(cause error, change func()) {
 
 func (s *state) downtime() time.Duration { return time.Since(s.downSince).Round(time.Second) }
 
-func (s *state) add(lane Lane, c *conn) {
+// add numbers a new connection and puts it into the pool.
+func (s *state) add(lane Lane, c *Conn, at time.Duration) {
+	s.lastResponse.Store(int64(at))
 	s.update(nil, func() {
-		s.generation.Add(1)
+		c.number = s.generation.Add(1)
 		s.conns[c], s.failure = lane, nil
 		s.silent.Store(false)
 	})
 }
 
 // remove takes a closed connection out of the pool.
-func (s *state) remove(c *conn) { s.update(c.cause, func() { delete(s.conns, c) }) }
+func (s *state) remove(c *Conn) { s.update(c.cause, func() { delete(s.conns, c) }) }
 
 // failed records that an attempt to connect has failed.
 func (s *state) failed(err error) {
@@ -109,7 +120,7 @@ func (s *state) failed(err error) {
 		case !s.wasUp && s.downSince.IsZero():
 			s.downSince, s.lastLog = time.Now(), time.Now()
 			s.log.Info("waiting for the Iggy server", zap.Error(err))
-		case !s.current().up && time.Since(s.lastLog) >= reminderInterval:
+		case !s.current().up && time.Since(s.lastLog) >= s.remindEvery:
 			s.lastLog = time.Now()
 			s.log.Warn("still waiting for the Iggy server", zap.Duration("for", s.downtime()), zap.Error(err))
 		}

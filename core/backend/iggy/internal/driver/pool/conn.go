@@ -1,0 +1,217 @@
+package pool
+
+import (
+	"bufio"
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/transport"
+)
+
+// readBuffer lets a small response arrive in one system call. Larger bodies bypass it.
+const readBuffer = 4 << 10
+
+var (
+	errServerClosed = errors.New("the Iggy server closed the connection")
+	errClosed       = errors.New("the connection to the Iggy server was closed")
+)
+
+// Response is the server's response to a request.
+type Response struct {
+	// Status is an Iggy error code, or 0.
+	Status       uint32
+	Header, Body []byte
+	// Connection is the number of the connection that carried it. See Request.Connection.
+	Connection uint64
+}
+
+// Conn is a connection with at most one request in flight: servers reorder pipelined
+// requests, and a cluster drops some. A goroutine reads all the time, so an idle
+// connection notices at once that the server has closed it.
+type Conn struct {
+	socket   net.Conn
+	protocol Protocol
+	session  Session
+	maxReply int64
+	// peer is the address by which the server lists this connection.
+	peer string
+	// number is the generation that began with this connection.
+	number uint64
+
+	awaited   atomic.Pointer[exchange]
+	responses chan Response
+
+	closing sync.Once
+	cause   error         // valid once closed is closed
+	closed  chan struct{} // closed by close
+	drained chan struct{} // closed when the reading goroutine has returned
+}
+
+// exchange is a sealed request.
+type exchange struct {
+	frame   []byte
+	payload [][]byte
+	number  uint64
+	buf     []byte // optional memory for the response
+}
+
+func newConn(socket net.Conn, protocol Protocol, session Session, maxReply int64) *Conn {
+	c := &Conn{
+		socket: socket, protocol: protocol, session: session, maxReply: maxReply, peer: socket.LocalAddr().String(),
+		responses: make(chan Response, 1), closed: make(chan struct{}), drained: make(chan struct{}),
+	}
+	go func() {
+		defer close(c.drained)
+		c.close(c.read())
+	}()
+	return c
+}
+
+// close never blocks. The first cause is kept.
+func (c *Conn) close(cause error) {
+	c.closing.Do(func() {
+		c.cause = cause
+		close(c.closed)
+		_ = c.socket.Close()
+	})
+}
+
+func (c *Conn) isClosed() bool {
+	select {
+	case <-c.closed:
+		return true
+	default:
+		return false
+	}
+}
+
+// shutdown closes the connection and waits for its goroutine.
+func (c *Conn) shutdown() {
+	c.close(errClosed)
+	<-c.drained
+}
+
+// RoundTrip seals and sends a request, and waits for its response. Only closing the
+// connection interrupts it. After an error the connection is closed.
+func (c *Conn) RoundTrip(frame []byte) (Response, error) {
+	return c.exchange(&exchange{frame: frame, number: c.session.Seal(frame)})
+}
+
+// Repeat is RoundTrip with the bytes and the number of a lost request.
+func (c *Conn) Repeat(lost *LostError) (Response, error) { return c.exchange(lost.request) }
+
+func (c *Conn) exchange(e *exchange) (Response, error) {
+	if c.isClosed() {
+		return Response{}, notSentError{c.cause}
+	}
+	c.awaited.Store(e)
+	if sent, err := c.write(e); err != nil {
+		c.close(fmt.Errorf("writing to the Iggy server: %w", err))
+		if sent == 0 {
+			return Response{}, notSentError{c.cause}
+		}
+	}
+	select {
+	case r := <-c.responses:
+		return r, nil
+	case <-c.drained:
+	}
+	select {
+	case r := <-c.responses: // arrived just before the connection closed
+		return r, nil
+	default:
+		return Response{}, c.cause
+	}
+}
+
+func (c *Conn) write(e *exchange) (int64, error) {
+	if len(e.payload) == 0 {
+		n, err := c.socket.Write(e.frame)
+		return int64(n), err
+	}
+	parts := append(net.Buffers{e.frame}, e.payload...)
+	return parts.WriteTo(c.socket)
+}
+
+// read delivers responses until the connection fails.
+func (c *Conn) read() error {
+	in := bufio.NewReaderSize(c.socket, readBuffer)
+	raw := make([]byte, c.protocol.HeaderSize())
+	for {
+		if n, err := io.ReadFull(in, raw); transport.IsAlert(raw[:n]) && err != nil {
+			return transport.ErrServerTLS
+		} else if err != nil {
+			return readError(err)
+		}
+		header, err := c.protocol.ParseHeader(raw)
+		if err != nil {
+			return err
+		}
+		if header.BodySize > c.maxReply {
+			return fmt.Errorf("%w: %d bytes", driver.ErrReplyTooLarge, header.BodySize)
+		}
+		if e := c.awaited.Load(); e != nil && e.number == header.Number {
+			err = c.deliver(in, e, raw, header)
+		} else if err = c.protocol.Unsolicited(raw); err == nil {
+			_, err = io.CopyN(io.Discard, in, header.BodySize)
+			err = readError(err)
+		}
+		if err != nil {
+			return err
+		}
+	}
+}
+
+// deliver reads the body of the awaited response, and hands the response over.
+func (c *Conn) deliver(in *bufio.Reader, e *exchange, raw []byte, header Header) error {
+	body, err := readBody(in, e.buf, header.BodySize)
+	if err != nil {
+		return readError(err)
+	}
+	// What came with the response must not be taken for the response to the next request.
+	if extra, _ := in.Peek(in.Buffered()); len(extra) > 0 {
+		if err = c.protocol.Unsolicited(extra); err != nil {
+			c.close(err)
+		}
+	}
+	c.awaited.Store(nil)
+	c.responses <- Response{Status: header.Status, Header: bytes.Clone(raw), Body: body, Connection: c.number}
+	return err
+}
+
+func readError(err error) error {
+	switch {
+	case err == nil:
+		return nil
+	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF):
+		return errServerClosed
+	}
+	return fmt.Errorf("reading from the Iggy server: %w", err)
+}
+
+// firstAllocation is the most memory that a size field alone can claim.
+const firstAllocation = 4 << 20
+
+// readBody reads size bytes, into buf if that is large enough. Beyond firstAllocation,
+// it allocates memory only as the bytes arrive.
+func readBody(r io.Reader, buf []byte, size int64) ([]byte, error) {
+	body := slices.Grow(buf[:0], int(min(size, firstAllocation)))
+	for int64(len(body)) < size {
+		if len(body) == cap(body) {
+			body = slices.Grow(body, int(min(int64(len(body)), size-int64(len(body)))))
+		}
+		n, err := io.ReadFull(r, body[len(body):min(int64(cap(body)), size)])
+		if err != nil {
+			return nil, err
+		}
+		body = body[:len(body)+n]
+	}
+	return body, nil
+}

@@ -1,0 +1,69 @@
+package pool
+
+import (
+	"cmp"
+	"context"
+	"time"
+
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/transport"
+)
+
+// diagnoseInterval limits the extra connections that look for a wrong setting.
+const diagnoseInterval = 5 * time.Second
+
+// Use opens a session on a connection outside the lanes, and calls f unless it is nil. It ends
+// the session unless f fails. The connection closes when Use returns or ctx ends. No request
+// timeout applies.
+func (p *Pool) Use(ctx context.Context, session Session, f func(*Conn) error) error {
+	c, err := p.connect(ctx, session)
+	if err != nil {
+		return err
+	}
+	defer c.shutdown()
+	defer context.AfterFunc(ctx, func() { c.close(transport.ErrTimeout) })()
+	if f != nil {
+		if err := f(c); err != nil {
+			return err
+		}
+	}
+	session.Close(c)
+	return nil
+}
+
+// connect dials within the connect timeout, and opens a session until ctx ends.
+func (p *Pool) connect(ctx context.Context, session Session) (*Conn, error) {
+	dialing, cancel := context.WithTimeout(ctx, p.cfg.ConnectTimeout)
+	defer cancel()
+	socket, err := p.dialer.Dial(dialing)
+	if err != nil {
+		return nil, err
+	}
+	c := newConn(socket, p.protocol, session, p.cfg.MaxReplyBytes)
+	defer context.AfterFunc(ctx, func() { c.close(transport.ErrTimeout) })()
+	if p.opts.LoginsBlock {
+		defer p.timeouts.beginLogin()()
+	}
+	peer, err := session.Open(c)
+	if err != nil {
+		c.shutdown()
+		return nil, err
+	}
+	c.peer = cmp.Or(peer, c.peer)
+	return c, nil
+}
+
+// open creates a connection for a lane. The caller holds the login permit.
+func (p *Pool) open(ctx context.Context, session Session) (*Conn, error) {
+	attempt, end := p.loginTimeout.Begin(ctx, p.cfg.ConnectTimeout)
+	c, err := p.connect(attempt, session)
+	end()
+	if err != nil && transport.Diagnosable(err) && !p.state.hasBeenUp() {
+		p.diagnoses.Do(func() {
+			if p.opts.Diagnose != nil {
+				err = p.opts.Diagnose(ctx, p.dialer, err)
+			}
+			err = p.dialer.Diagnose(ctx, err)
+		})
+	}
+	return c, err
+}

@@ -1,0 +1,163 @@
+// Package pool keeps authenticated connections to one Iggy server. It provides timeouts,
+// reconnection, pings and metrics for every protocol version. A Protocol supplies the
+// handshake, the framing and the meaning of errors. The pool neither decodes responses nor
+// chooses among the nodes of a cluster.
+package pool
+
+import (
+	"context"
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"go.uber.org/zap"
+	"golang.org/x/time/rate"
+
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/transport"
+)
+
+// Lane is a group of connections for one kind of request, so that slow requests of one
+// kind do not delay the others.
+type Lane uint8
+
+// The lanes.
+const (
+	Admin Lane = iota
+	Send
+	Poll
+	// Priority has one connection if Options.Priority is set, and none otherwise.
+	Priority
+	// Waiting is for requests that the server holds until there is data. The pool is up without it.
+	Waiting
+	laneCount
+)
+
+// closeGrace is how long Close waits for requests in flight and for logouts.
+const closeGrace = time.Second
+
+// Options are a pool's dependencies. The pools of a cluster's nodes can share them.
+type Options struct {
+	Log     *zap.Logger
+	Metrics *Metrics
+	// Generation is incremented for each new connection, before its first request.
+	Generation *atomic.Uint64
+	// Priority enables the lane of that name.
+	Priority bool
+	// Waiting is the number of connections in the lane of that name.
+	Waiting int
+	// LoginsBlock extends the timeouts of requests while one of the pool's logins runs.
+	LoginsBlock bool
+	// Diagnose optionally looks for a wrong setting behind a failure to connect at startup.
+	// It returns a better error, or the given one.
+	Diagnose func(context.Context, transport.Dialer, error) error
+}
+
+// Pool is safe for concurrent use.
+type Pool struct {
+	cfg      driver.Config
+	protocol Protocol
+	opts     Options
+	dialer   transport.Dialer
+	state    *state
+	timeouts *timeouts
+
+	workers [laneCount][]*worker
+	queues  [laneCount]chan *call
+
+	loginPermit  chan struct{}
+	loginTimeout driver.LoginTimeout
+	diagnoses    rate.Sometimes
+
+	stop    context.CancelFunc
+	running sync.WaitGroup
+}
+
+// New creates a pool for cfg.Address. It does not connect.
+func New(cfg driver.Config, protocol Protocol, opts Options) (*Pool, error) {
+	dialer, err := transport.NewDialer(cfg.Address, cfg.TLS)
+	if err != nil {
+		return nil, err
+	}
+	sizes := [laneCount]int{Admin: cfg.Connections.Admin, Send: cfg.Connections.Send, Poll: cfg.Connections.Poll, Waiting: opts.Waiting}
+	if opts.Priority {
+		sizes[Priority] = 1
+	}
+	p := &Pool{
+		cfg: cfg, protocol: protocol, opts: opts, dialer: dialer, loginPermit: make(chan struct{}, 1), stop: func() {},
+		state:    newState(sizes, opts.Generation, opts.Log.With(zap.String("address", cfg.Address))),
+		timeouts: newTimeouts(cfg),
+	}
+	p.loginTimeout.Fixed, p.diagnoses.Interval = cfg.Token != "", diagnoseInterval
+	for lane := range laneCount {
+		p.queues[lane] = make(chan *call)
+		for i := range sizes[lane] {
+			p.workers[lane] = append(p.workers[lane], &worker{
+				pool: p, lane: lane, metrics: opts.Metrics.ofLane(lane), pinned: make(chan *call), first: i == 0 && lane != Waiting,
+			})
+		}
+	}
+	return p, nil
+}
+
+// Start connects in the background, and reconnects until Close. Call it once.
+func (p *Pool) Start() {
+	ctx, stop := context.WithCancel(context.Background())
+	p.stop = stop
+	for _, lane := range p.workers {
+		for _, w := range lane {
+			p.running.Go(func() { w.run(ctx) })
+		}
+	}
+}
+
+// WaitUp waits until the pool is up. It returns at once if an attempt fails with an error
+// for which transport.IsFinal is true.
+func (p *Pool) WaitUp(ctx context.Context) error {
+	for {
+		s := p.state.current()
+		switch {
+		case s.up:
+			return nil
+		case transport.IsFinal(s.failure):
+			return s.failure
+		}
+		select {
+		case <-s.replaced:
+		case <-ctx.Done():
+			err := ctx.Err()
+			if s.failure != nil {
+				err = fmt.Errorf("%w (%w)", err, s.failure)
+			}
+			return fmt.Errorf("iggy.address: no connection to the Iggy server at %s: %w", p.cfg.Address, err)
+		}
+	}
+}
+
+// Up reports whether every lane has a connection and the server is responding.
+func (p *Pool) Up() bool { return p.state.current().up }
+
+// Changed returns a channel that is closed when Up changes or a connection is added.
+func (p *Pool) Changed() <-chan struct{} { return p.state.current().changed }
+
+// Reachable reports whether any lane has a connection and the server is responding.
+func (p *Pool) Reachable() bool { return p.state.current().open != [laneCount]bool{} }
+
+// Failure returns why the last attempt to connect failed, or nil.
+func (p *Pool) Failure() error { return p.state.current().failure }
+
+// Peers returns the addresses by which the server lists the pool's connections.
+func (p *Pool) Peers() []string { return p.state.peers() }
+
+// Disconnect closes all connections at once. The pool opens new ones.
+func (p *Pool) Disconnect() { p.state.closeAll() }
+
+// Close gives requests in flight a second to finish, ends the sessions and closes all connections.
+func (p *Pool) Close() {
+	p.state.shutDown()
+	p.stop()
+	force := time.AfterFunc(closeGrace, p.Disconnect)
+	defer force.Stop()
+	p.running.Wait()
+}

@@ -1,0 +1,190 @@
+package pool
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"go.uber.org/goleak"
+	"go.uber.org/zap"
+
+	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+)
+
+func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+
+const (
+	soon = time.Minute // guards against hangs
+	tick = 2 * time.Millisecond
+)
+
+// toy is a protocol whose sessions outlive connections. A request is a letter, a u8 session and
+// a u16 number. The response is a copy of it.
+type toy struct{ sessions atomic.Uint32 }
+
+func request(letter byte) []byte { return []byte{letter, 0, 0, 0} }
+
+func (*toy) HeaderSize() int                           { return 4 }
+func (*toy) Unsolicited([]byte) error                  { return errors.New("unsolicited") }
+func (*toy) Judge(*Request, Response) (Verdict, error) { return Answered, nil }
+func (*toy) Ping() []byte                              { return request('.') }
+func (p *toy) NewSession() Session                     { return &toySession{id: byte(p.sessions.Add(1))} }
+func (*toy) ParseHeader(b []byte) (Header, error) {
+	return Header{Number: uint64(binary.LittleEndian.Uint16(b[2:]))}, nil
+}
+
+type toySession struct {
+	id     byte
+	number uint16
+}
+
+// Open registers (R) or binds (B).
+func (s *toySession) Open(c *Conn) (string, error) {
+	letter := byte('B')
+	if s.number == 0 {
+		letter = 'R'
+	}
+	_, err := c.RoundTrip(request(letter))
+	return "", err
+}
+
+func (s *toySession) Seal(frame []byte) uint64 {
+	s.number++
+	frame[1] = s.id
+	binary.LittleEndian.PutUint16(frame[2:], s.number)
+	return uint64(s.number)
+}
+
+// Close logs out (L).
+func (s *toySession) Close(c *Conn) { _, _ = c.RoundTrip(request('L')) }
+
+// server answers every request but two: it never answers w, and closes the connection on a new x.
+type server struct {
+	net.Listener
+	mu   sync.Mutex
+	seen [][4]byte
+}
+
+func newServer(t *testing.T, address string) *server {
+	l, err := net.Listen("tcp", address)
+	require.NoError(t, err)
+	s := &server{Listener: l}
+	go func() {
+		for c, err := l.Accept(); err == nil; c, err = l.Accept() {
+			go s.serve(c)
+		}
+	}()
+	t.Cleanup(func() { _ = l.Close() })
+	return s
+}
+
+func (s *server) serve(c net.Conn) {
+	defer func() { _ = c.Close() }()
+	for {
+		var r [4]byte
+		if _, err := io.ReadFull(c, r[:]); err != nil {
+			return
+		}
+		s.mu.Lock()
+		repeated := slices.Contains(s.seen, r)
+		s.seen = append(s.seen, r)
+		s.mu.Unlock()
+		if r[0] == 'x' && !repeated {
+			return
+		} else if r[0] != 'w' {
+			_, _ = c.Write(r[:])
+		}
+	}
+}
+
+// histories returns the letters that each session has sent, without pings, sorted.
+func (s *server) histories() (all []string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	bySession := map[byte]string{}
+	for _, r := range s.seen {
+		if r[0] != '.' {
+			bySession[r[1]] += fmt.Sprintf("%c", r[0])
+		}
+	}
+	for _, history := range bySession {
+		all = append(all, history)
+	}
+	slices.Sort(all)
+	return all
+}
+
+func config(address string) driver.Config {
+	return driver.Config{
+		Address: address, Connections: driver.Connections{Send: 1, Poll: 1, Admin: 1},
+		RequestTimeout: time.Hour, ConnectTimeout: time.Hour, MaxBackoff: 20 * time.Millisecond,
+	}
+}
+
+func newPool(t *testing.T, cfg driver.Config, log *zap.Logger, waiting int) *Pool {
+	p, err := New(cfg, new(toy), Options{Log: log, Metrics: NewMetrics(nil), Generation: new(atomic.Uint64), Waiting: waiting})
+	require.NoError(t, err)
+	t.Cleanup(p.Close)
+	return p
+}
+
+func start(t *testing.T, waiting int) (*Pool, *server) {
+	t.Parallel()
+	s := newServer(t, "127.0.0.1:0")
+	p := newPool(t, config(s.Addr().String()), zap.NewNop(), waiting)
+	p.Start()
+	require.Eventually(t, func() bool { return len(p.Peers()) == 3+waiting }, soon, tick)
+	return p, s
+}
+
+func TestSessionOutlivesItsConnection(t *testing.T) {
+	p, s := start(t, 0)
+	_, err := p.Do(t.Context(), Request{Frame: request('x')})
+	require.ErrorIs(t, err, backend.ErrUnavailable)
+	require.Eventually(t, func() bool {
+		_, err := p.Do(t.Context(), Request{Frame: request('a')})
+		return err == nil
+	}, soon, tick)
+	p.Close()
+	require.Equal(t, []string{"RL", "RL", "RxBaL"}, s.histories())
+}
+
+func TestLostWriteCanBeRepeated(t *testing.T) {
+	p, s := start(t, 0)
+	_, err := p.Do(t.Context(), Request{Frame: request('x'), Write: true})
+	var lost *LostError
+	require.ErrorAs(t, err, &lost)
+	require.ErrorIs(t, p.Use(t.Context(), lost.Session, func(*Conn) error { return io.EOF }), io.EOF)
+	require.NoError(t, p.Use(t.Context(), lost.Session, func(c *Conn) error {
+		_, err := c.Repeat(lost) // the server answers only the same bytes
+		return err
+	}))
+	require.Eventually(t, func() bool { return p.opts.Generation.Load() == 4 && p.Up() }, soon, tick)
+	p.Close()
+	require.Equal(t, []string{"RL", "RL", "RL", "RxBBxL"}, s.histories())
+}
+
+func TestWaitingRequestDelaysNothing(t *testing.T) {
+	p, s := start(t, 1)
+	waited := make(chan error)
+	go func() {
+		_, err := p.Do(context.Background(), Request{Frame: request('w'), Lane: Waiting, Wait: time.Hour})
+		waited <- err
+	}()
+	require.Eventually(t, func() bool { return slices.Contains(s.histories(), "Rw") }, soon, tick)
+	_, err := p.Do(t.Context(), Request{Frame: request('a'), Lane: Poll})
+	require.NoError(t, err)
+	p.Close()
+	require.ErrorIs(t, <-waited, backend.ErrUnavailable)
+	require.Equal(t, []string{"RL", "RL", "RaL", "RwBL"}, s.histories())
+}

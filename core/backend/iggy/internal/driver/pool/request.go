@@ -1,0 +1,140 @@
+package pool
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+)
+
+// attempts is how many connections a request tries that turn out to be closed.
+const attempts = 3
+
+// The causes of backend.ErrUnavailable for a request that got no connection.
+var (
+	ErrUnreachable = errors.New("no connection to the Iggy server")
+	ErrOverloaded  = errors.New("all connections to the Iggy server are busy")
+	// ErrNotSent matches the error of a connection that closed before the request's first byte.
+	ErrNotSent = errors.New("the request was not sent")
+)
+
+type notSentError struct{ error }
+
+func (e notSentError) Unwrap() []error { return []error{e.error, ErrNotSent} }
+
+// Request is an encoded request and how to send it.
+type Request struct {
+	// Frame is complete except for what Session.Seal writes.
+	Frame []byte
+	// Payload follows Frame on the wire, without being copied.
+	Payload [][]byte
+	// Write is true if the request changes the server's state.
+	Write bool
+	// Name labels the request in metrics.
+	Name Name
+
+	Lane Lane
+	// Slot, unless it is 0, picks one of the lane's connection slots. Equal values pick the same.
+	Slot uint64
+	// Connection, unless it is 0, is the Response.Connection of an earlier request with the same
+	// Slot. If that connection is closed, the request fails with driver.ErrConnectionChanged.
+	Connection uint64
+
+	// Buffer is optional memory for the response. Do not reuse it after an error.
+	Buffer []byte
+	// Decode optionally reads the body of a successful response, before the connection takes
+	// another request. An error makes the response Undecided. It can run after Do has returned
+	// the context's error.
+	Decode func(body []byte) error
+
+	// Work is how long the request can keep the whole server busy. It extends the timeout of
+	// this request and of all concurrent ones.
+	Work time.Duration
+	// Async is true if that work can continue after the response.
+	Async bool
+	// Wait is how long the server may hold the request. It extends only this request's timeout.
+	Wait time.Duration
+}
+
+// LostError is a write that was sent on a connection that closed without a conclusive response.
+type LostError struct {
+	// Peer is the address by which the server lists that connection.
+	Peer  string
+	Cause error
+	// Session sent the write, and the pool no longer uses it. Where sessions outlive
+	// connections, pass it to Pool.Use to repeat the write or to log out.
+	Session Session
+
+	request *exchange
+}
+
+func (e *LostError) Error() string { return e.Cause.Error() }
+func (e *LostError) Unwrap() error { return e.Cause }
+
+// call is a request on its way to a connection.
+type call struct {
+	Request
+	response Response
+	done     chan error
+}
+
+// Do sends a request on a free connection and returns the response. The error is a
+// *LostError, the context's error, or wraps backend.ErrUnavailable. Once a write has a
+// connection, only the request timeout limits it.
+func (p *Pool) Do(ctx context.Context, r Request) (Response, error) {
+	c := &call{Request: r, done: make(chan error, 1)}
+	for attempt := 1; ; attempt++ {
+		err := p.try(ctx, c)
+		if err == nil {
+			return c.response, nil
+		}
+		if !errors.Is(err, ErrNotSent) || attempt == attempts {
+			return Response{}, err
+		}
+	}
+}
+
+func (p *Pool) try(ctx context.Context, c *call) error {
+	if err := p.enqueue(ctx, c); err != nil {
+		return err
+	}
+	if c.Write {
+		return <-c.done
+	}
+	select {
+	case err := <-c.done:
+		return err
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+// enqueue hands a call to a worker. It fails at once while the lane is closed.
+func (p *Pool) enqueue(ctx context.Context, c *call) error {
+	queue := p.queues[c.Lane]
+	if workers := p.workers[c.Lane]; c.Slot != 0 && len(workers) > 0 {
+		queue = workers[c.Slot%uint64(len(workers))].pinned
+	}
+	var timeout <-chan time.Time
+	for s := p.state.current(); s.open[c.Lane]; s = p.state.current() {
+		if timeout == nil {
+			select {
+			case queue <- c:
+				return nil
+			default:
+				timeout = time.After(p.cfg.RequestTimeout)
+			}
+		}
+		select {
+		case queue <- c:
+			return nil
+		case <-s.replaced:
+		case <-timeout:
+			return driver.Unavailable(ErrOverloaded)
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+	return driver.Unavailable(ErrUnreachable)
+}

@@ -1,0 +1,123 @@
+package pool
+
+import (
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/transport"
+)
+
+// timeouts decides when a request has timed out. A server does one thing at a time, so a request
+// does not time out while the server works on a slow one. That would cut all connections to a
+// server that does what it was asked for. Times are durations since epoch.
+type timeouts struct {
+	request, connect time.Duration
+	epoch            time.Time
+
+	mu sync.Mutex
+	// working has the expected end of each slow request in flight.
+	working map[*Request]time.Duration
+	// busyUntil is when the work of the other slow requests ended, or will end.
+	busyUntil time.Duration
+	logins    int
+	loginEnd  time.Duration
+}
+
+func newTimeouts(cfg driver.Config) *timeouts {
+	return &timeouts{request: cfg.RequestTimeout, connect: cfg.ConnectTimeout, epoch: time.Now(), working: map[*Request]time.Duration{}}
+}
+
+// now reads the monotonic clock.
+func (t *timeouts) now() time.Duration { return time.Since(t.epoch) }
+
+// beginWork records a request with Request.Work.
+func (t *timeouts) beginWork(r *Request) (end func()) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	until := t.now() + r.Work
+	t.working[r] = until
+	return func() {
+		t.mu.Lock()
+		defer t.mu.Unlock()
+		delete(t.working, r)
+		if !r.Async {
+			until = min(until, t.now())
+		}
+		t.busyUntil = max(t.busyUntil, until)
+	}
+}
+
+// beginLogin records a login that blocks the server. On a busy machine that can outlast a short
+// request timeout. Each login would then time out another connection, and cause the next login.
+func (t *timeouts) beginLogin() (end func()) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.logins++
+	return func() {
+		t.mu.Lock()
+		defer t.mu.Unlock()
+		t.logins--
+		t.loginEnd = t.now()
+	}
+}
+
+// left returns the time that remains for a request whose response was due from start on. Logins
+// add at most the connect timeout, and nothing for a server that has been found silent.
+func (t *timeouts) left(start time.Duration, silent bool) time.Duration {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	now, from := t.now(), max(start, t.busyUntil)
+	for _, until := range t.working {
+		from = max(from, until)
+	}
+	if loginEnd := t.loginEnd; !silent {
+		if t.logins > 0 {
+			loginEnd = now
+		}
+		from = max(from, min(loginEnd, start+t.connect))
+	}
+	return from + t.request - now
+}
+
+// watchdog closes a connection whose request has timed out.
+type watchdog struct {
+	timeouts *timeouts
+	silent   *atomic.Bool
+	conn     *Conn
+	timer    *time.Timer
+	start    atomic.Int64 // of the request in flight, or idle
+}
+
+const idle = -1
+
+func newWatchdog(t *timeouts, silent *atomic.Bool, c *Conn) *watchdog {
+	w := &watchdog{timeouts: t, silent: silent, conn: c}
+	w.start.Store(idle)
+	w.timer = time.AfterFunc(time.Hour, w.check)
+	w.timer.Stop()
+	return w
+}
+
+func (w *watchdog) arm(start time.Duration) {
+	w.start.Store(int64(start))
+	w.timer.Reset(w.timeouts.request)
+}
+
+func (w *watchdog) disarm() {
+	w.start.Store(idle)
+	w.timer.Stop()
+}
+
+func (w *watchdog) check() {
+	start := w.start.Load()
+	if start == idle {
+		return
+	}
+	if left := w.timeouts.left(time.Duration(start), w.silent.Load()); left > 0 {
+		w.timer.Reset(min(left, w.timeouts.request)) // a slow request can end early
+		return
+	}
+	w.conn.close(transport.ErrTimeout)
+}

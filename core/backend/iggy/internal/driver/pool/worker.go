@@ -1,0 +1,220 @@
+package pool
+
+import (
+	"context"
+	"errors"
+	"math/rand/v2"
+	"time"
+
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/transport"
+)
+
+const (
+	firstBackoff = 20 * time.Millisecond
+	// refusedBackoff is the minimum delay after a refused login, which is costly for the server.
+	refusedBackoff = 5 * time.Second
+	// stableAfter is how long a connection must last to reset the backoff.
+	stableAfter = time.Second
+	// pingInterval is the time between two pings of a connection, idle or not. A server that
+	// verifies heartbeats counts only pings, and by default drops a client after 6 s.
+	pingInterval = 2 * time.Second
+)
+
+// worker is a connection slot. It maintains one connection and executes calls on it.
+type worker struct {
+	pool    *Pool
+	lane    Lane
+	metrics laneMetrics
+	// pinned has the calls whose Request.Slot picks this worker.
+	pinned chan *call
+	// first is true for one worker of each lane that the pool needs to be up. The others connect
+	// only while all those lanes have a connection, so that the pool is up soon and an
+	// unreachable server gets few attempts.
+	first bool
+
+	session  Session // nil if the next connection needs a new one
+	failures int
+}
+
+func (w *worker) run(ctx context.Context) {
+	p := w.pool
+	for again := false; w.awaitPermit(ctx); again = true {
+		if again {
+			w.metrics.redials.Inc()
+		}
+		if w.session == nil {
+			w.session = p.protocol.NewSession()
+		}
+		c, err := p.open(ctx, w.session)
+		if err != nil {
+			p.state.failed(err)
+			<-p.loginPermit
+			w.failures++
+			w.backOff(ctx, err)
+			continue
+		}
+		opened := p.timeouts.now()
+		w.metrics.connections.Inc()
+		p.state.add(w.lane, c, opened)
+		<-p.loginPermit
+
+		w.serve(ctx, c)
+		c.shutdown()
+		w.metrics.connections.Dec()
+		p.state.remove(c)
+		if w.failures++; p.timeouts.now()-opened >= stableAfter {
+			w.failures = 1
+		}
+		w.backOff(ctx, nil)
+	}
+}
+
+// awaitPermit takes the login permit, or returns false when the pool is closed. Logins run one at
+// a time, because hashing a password blocks the server thread that also serves messages.
+func (w *worker) awaitPermit(ctx context.Context) bool {
+	p := w.pool
+	for ctx.Err() == nil {
+		permit, changed := p.loginPermit, chan struct{}(nil)
+		if s := p.state.current(); !w.first {
+			if changed = s.replaced; !s.complete {
+				permit = nil
+			}
+		}
+		select {
+		case permit <- struct{}{}:
+			return true
+		case <-changed:
+		case <-ctx.Done():
+		}
+	}
+	return false
+}
+
+// backOff waits for a random time that doubles with each failure. After a failed attempt,
+// it returns early when another worker has connected.
+func (w *worker) backOff(ctx context.Context, failure error) {
+	delay := min(firstBackoff<<min(w.failures-1, 16), w.pool.cfg.MaxBackoff)
+	if transport.IsFinal(failure) {
+		delay = max(delay, refusedBackoff)
+	}
+	timeout := time.After(delay/2 + rand.N(delay/2+1)) // #nosec G404 -- jitter
+	for s := w.pool.state.current(); failure == nil || s.failure != nil; s = w.pool.state.current() {
+		select {
+		case <-s.replaced:
+		case <-timeout:
+			return
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// serve executes calls until the connection or the pool is closed.
+func (w *worker) serve(ctx context.Context, c *Conn) {
+	p := w.pool
+	timer := newWatchdog(p.timeouts, &p.state.silent, c)
+	pings := time.NewTicker(pingInterval)
+	defer pings.Stop()
+	if w.lane == Waiting {
+		defer context.AfterFunc(ctx, func() { c.close(errClosed) })() // Close does not sit out a wait
+	}
+	for !c.isClosed() && ctx.Err() == nil {
+		select {
+		case call := <-p.queues[w.lane]:
+			w.answer(c, timer, call)
+		case call := <-w.pinned:
+			w.answer(c, timer, call)
+		case <-pings.C:
+			_, _ = w.execute(c, timer, &Request{Frame: p.protocol.Ping(), Name: NamePing})
+		case <-c.closed:
+		case <-ctx.Done():
+		}
+	}
+	if ctx.Err() != nil && w.session != nil {
+		w.logOut(ctx, c)
+	}
+}
+
+// logOut ends the session of a closing pool. If that fails, the server lets the session expire.
+func (w *worker) logOut(ctx context.Context, c *Conn) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), closeGrace)
+	defer cancel()
+	if w.lane == Waiting {
+		c.shutdown()
+		_ = w.pool.Use(ctx, w.session, nil)
+	} else if !c.isClosed() {
+		defer context.AfterFunc(ctx, func() { c.close(errClosed) })()
+		w.session.Close(c)
+	}
+}
+
+func (w *worker) answer(c *Conn, timer *watchdog, call *call) {
+	if call.Connection != 0 && call.Connection != c.number {
+		call.done <- driver.Unavailable(driver.ErrConnectionChanged)
+		return
+	}
+	inFlight := w.pool.opts.Metrics.inFlight
+	w.metrics.busy.Inc()
+	inFlight.Inc()
+	var err error
+	call.response, err = w.execute(c, timer, &call.Request)
+	inFlight.Dec()
+	w.metrics.busy.Dec()
+	call.done <- err
+}
+
+// execute makes one round trip and classifies its result. After an error the connection is closed.
+func (w *worker) execute(c *Conn, timer *watchdog, r *Request) (Response, error) {
+	e := &exchange{frame: r.Frame, payload: r.Payload, number: w.session.Seal(r.Frame), buf: r.Buffer}
+	response, err := w.roundTrip(c, timer, r, e)
+	verdict := Undecided
+	if err == nil {
+		verdict, err = w.judge(r, response)
+	}
+	if verdict != Answered {
+		c.close(err)
+	}
+	switch {
+	case verdict == Answered, verdict == AnsweredLast:
+		return response, nil
+	case verdict == Dropped:
+		w.session = nil
+	case r.Write && !errors.Is(err, ErrNotSent):
+		w.pool.opts.Metrics.lost.Inc()
+		lost := &LostError{Peer: c.peer, Cause: err, Session: w.session, request: e}
+		w.session = nil
+		return Response{}, lost
+	}
+	return Response{}, driver.Unavailable(err)
+}
+
+// roundTrip applies the request timeout, and records whether the server responds.
+func (w *worker) roundTrip(c *Conn, timer *watchdog, r *Request, e *exchange) (Response, error) {
+	p := w.pool
+	if r.Work > 0 {
+		defer p.timeouts.beginWork(r)()
+	}
+	start := p.timeouts.now()
+	timer.arm(start + r.Wait)
+	response, err := c.exchange(e)
+	timer.disarm()
+	end := p.timeouts.now()
+	p.opts.Metrics.Observe(r.Name, end-start)
+	if err == nil {
+		p.state.responded(end)
+	} else if errors.Is(err, transport.ErrTimeout) {
+		p.opts.Metrics.timeouts.Inc()
+		p.state.timedOut(start)
+	}
+	return response, err
+}
+
+func (w *worker) judge(r *Request, response Response) (Verdict, error) {
+	if r.Decode != nil && response.Status == 0 {
+		if err := r.Decode(response.Body); err != nil {
+			return Undecided, err
+		}
+	}
+	return w.pool.protocol.Judge(r, response)
+}
