@@ -38,7 +38,8 @@ run: build ## run a gateway on 127.0.0.1:9092 with its data in ./data
 # A name that is no program keeps these targets from starting real Iggy servers.
 test test-race: override IGGY_SERVER := no-iggy-server
 test test-race: override IGGY_SERVER_0_9 := no-iggy-server
-export IGGY_SERVER IGGY_SERVER_0_9
+test test-race: override IGGY_SERVER_0_10 := no-iggy-server
+export IGGY_SERVER IGGY_SERVER_0_9 IGGY_SERVER_0_10
 
 # Without cgo, Go links the test binaries itself, which is much faster than the C linker.
 test test-iggy test-stress: export CGO_ENABLED := 0
@@ -58,21 +59,24 @@ test-clients: ## other languages' clients, Kafka's tools, a browser; see scripts
 program = $(abspath $(shell command -v '$(1)'))
 IGGY_0_8 = $(call program,$(IGGY_SERVER))
 IGGY_0_9 = $(call program,$(IGGY_SERVER_0_9))
+IGGY_0_10 = $(call program,$(IGGY_SERVER_0_10))
 
-# The Go tests run once for each server. The Java applications use both servers in one run.
-test-iggy: ## tests against the real Iggy servers that IGGY_SERVER (0.8) and IGGY_SERVER_0_9 name
-	$(if $(IGGY_SERVER)$(IGGY_SERVER_0_9),,$(error set IGGY_SERVER to an iggy-server 0.8 binary, IGGY_SERVER_0_9 to a 0.9 binary, or both))
+# The Go tests run once for each server. The Java applications use all servers in one run.
+test-iggy: ## tests against the real Iggy servers that IGGY_SERVER (0.8), IGGY_SERVER_0_9 and IGGY_SERVER_0_10 name
+	$(if $(IGGY_SERVER)$(IGGY_SERVER_0_9)$(IGGY_SERVER_0_10),,$(error set IGGY_SERVER to an iggy-server 0.8 binary, IGGY_SERVER_0_9 to a 0.9 binary, IGGY_SERVER_0_10 to a 0.10 binary, or several))
 	$(if $(IGGY_SERVER),$(if $(IGGY_0_8),,$(error IGGY_SERVER: $(IGGY_SERVER) is not a program)))
 	$(if $(IGGY_SERVER_0_9),$(if $(IGGY_0_9),,$(error IGGY_SERVER_0_9: $(IGGY_SERVER_0_9) is not a program)))
-	$(if $(IGGY_0_8),IGGY_TEST_VERSION=0.8 IGGY_SERVER=$(IGGY_0_8) IGGY_SERVER_0_9= $(TEST) $(IGGY_PACKAGES))
-	$(if $(IGGY_0_9),IGGY_TEST_VERSION=0.9 IGGY_SERVER=no-iggy-server IGGY_SERVER_0_9=$(IGGY_0_9) $(TEST) $(IGGY_PACKAGES))
-	CI=true IGGY_SERVER=$(or $(IGGY_0_8),no-iggy-server) IGGY_SERVER_0_9=$(IGGY_0_9) \
+	$(if $(IGGY_SERVER_0_10),$(if $(IGGY_0_10),,$(error IGGY_SERVER_0_10: $(IGGY_SERVER_0_10) is not a program)))
+	$(if $(IGGY_0_8),IGGY_TEST_VERSION=0.8 IGGY_SERVER=$(IGGY_0_8) IGGY_SERVER_0_9= IGGY_SERVER_0_10= $(TEST) $(IGGY_PACKAGES))
+	$(if $(IGGY_0_9),IGGY_TEST_VERSION=0.9 IGGY_SERVER=no-iggy-server IGGY_SERVER_0_9=$(IGGY_0_9) IGGY_SERVER_0_10= $(TEST) $(IGGY_PACKAGES))
+	$(if $(IGGY_0_10),IGGY_TEST_VERSION=0.10 IGGY_SERVER=no-iggy-server IGGY_SERVER_0_9= IGGY_SERVER_0_10=$(IGGY_0_10) $(TEST) $(IGGY_PACKAGES))
+	CI=true IGGY_SERVER=$(or $(IGGY_0_8),no-iggy-server) IGGY_SERVER_0_9=$(IGGY_0_9) IGGY_SERVER_0_10=$(IGGY_0_10) \
 		$(TEST) -tags clients -run '^Test(Streams|Connect|MirrorMaker|PythonClient)' ./clienttest/cli ./clienttest/native
 
 IGGY_PACKAGES = $(shell $(GO) list -f '{{.ImportPath}} {{.TestImports}} {{.XTestImports}}' ./... | \
 	grep -E '/iggytest[] ]|/clienttest[] ]' | cut -d ' ' -f 1)
 
-test-stress: ## kill loops, floods and soak tests; uses IGGY_SERVER and IGGY_SERVER_0_9 if they are set
+test-stress: ## kill loops, floods and soak tests; uses the real Iggy servers that are named
 	$(TEST) -p 1 -timeout 2h -tags stress,clients -run '^TestStress' $(call packages-with,^//go:build .*stress)
 
 test-compat: ## compare the exported Go API with the last release

@@ -175,7 +175,7 @@ func TestAgreePartitions(t *testing.T) {
 		p.refused(2010, wiretest.CreatePartitions, count("s", "x", 1))
 		p.refused(1009, wiretest.CreatePartitions, count("x", "t", 1))
 		p.refused(2019, wiretest.DeletePartitions, count("s", "t", 4))
-		overLimit := map[iggytest.Version]uint32{iggytest.V08: 2019, iggytest.V09: 2015}
+		overLimit := map[iggytest.Version]uint32{iggytest.V08: 2019, iggytest.V09: 2015, iggytest.V010: 2015}
 		p.refused(overLimit[iggytest.VersionOf(server)], wiretest.DeletePartitions, count("s", "t", 1001))
 		p.refused(2015, wiretest.DeletePartitions, count("s", "t", 0))
 		has(3)

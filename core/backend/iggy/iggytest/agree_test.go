@@ -26,9 +26,9 @@ func agree(t *testing.T, test func(t *testing.T, server iggytest.Server), opts .
 	agreeOn(t, []iggytest.Version{iggytest.V08}, test, opts...)
 }
 
-// agreeAll is agree for behavior that server 0.9 has kept.
+// agreeAll is agree for behavior that servers 0.9 and 0.10 have kept.
 func agreeAll(t *testing.T, test func(t *testing.T, server iggytest.Server), opts ...iggytest.Option) {
-	agreeOn(t, []iggytest.Version{iggytest.V08, iggytest.V09}, test, opts...)
+	agreeOn(t, []iggytest.Version{iggytest.V08, iggytest.V09, iggytest.V010}, test, opts...)
 }
 
 func agreeOn(t *testing.T, versions []iggytest.Version, test func(t *testing.T, server iggytest.Server), opts ...iggytest.Option) {

@@ -3,11 +3,11 @@ package iggytest
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
-	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/internal/v09test"
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/wiretest"
 )
 
@@ -19,10 +19,10 @@ const (
 	// probeInterval is the time between two attempts to find a leader.
 	probeInterval = 50 * time.Millisecond
 	// These statuses mean that a node has not committed a request.
-	notCommitted, notAccepted = 57, 58
+	notCommitted, notAccepted, notPrimary = 57, 58, 89
 )
 
-// Cluster is a cluster of three Iggy 0.9 nodes on loopback. It is healthy when a test
+// Cluster is a cluster of three Iggy 0.9 or 0.10 nodes on loopback. It is healthy when a test
 // gets it, and stops when the test ends.
 type Cluster interface {
 	// Address lists all nodes, as a value for iggy.address.
@@ -61,9 +61,12 @@ func EachCluster(t *testing.T, test func(t *testing.T, c Cluster)) {
 
 // roster implements Cluster for any kind of node.
 type roster struct {
-	t     testing.TB
-	nodes []Node
+	t       testing.TB
+	nodes   []Node
+	version Version
 }
+
+func (r roster) settings() options { return options{version: r.version} }
 
 func (r roster) Nodes() []Node { return r.nodes }
 
@@ -80,7 +83,7 @@ func (r roster) Leader() (leader int) {
 	r.await("has no leader", func() (err error) {
 		for i, n := range r.nodes {
 			var leads bool
-			if leads, err = probe(n.Address()); leads {
+			if leads, err = r.probe(n.Address()); leads {
 				leader = i
 				return nil
 			}
@@ -97,7 +100,7 @@ func (r roster) AwaitHealthy() {
 		leaders := 0
 		var errs []error
 		for i, n := range r.nodes {
-			leads, err := probe(n.Address())
+			leads, err := r.probe(n.Address())
 			if err != nil {
 				errs = append(errs, fmt.Errorf("node %d: %w", i, err))
 			}
@@ -126,7 +129,7 @@ func (r roster) await(failure string, check func() error) {
 }
 
 // probe logs in to a node, and reports whether the node commits a metadata change.
-func probe(address string) (leads bool, err error) {
+func (r roster) probe(address string) (leads bool, err error) {
 	socket, err := wiretest.Dial(address, nil, probeTimeout)
 	if err != nil {
 		return false, err
@@ -135,10 +138,10 @@ func probe(address string) (leads bool, err error) {
 	if err := socket.SetDeadline(time.Now().Add(probeTimeout)); err != nil {
 		return false, err
 	}
-	conn := v09test.NewConn(socket)
+	conn := r.version.newConn(socket)
 	if err := conn.Login(Username, Password); err != nil {
 		return false, err
 	}
 	reply, err := conn.Call(wiretest.DeleteToken, wiretest.String8(nil, "no-such-token"))
-	return err == nil && reply.Evicted == 0 && reply.Status != notCommitted && reply.Status != notAccepted, err
+	return err == nil && reply.Evicted == 0 && !slices.Contains([]uint32{notCommitted, notAccepted, notPrimary}, reply.Status), err
 }

@@ -22,7 +22,8 @@ func FakeCluster(t testing.TB) *FakeNodes {
 	return FakeClusterAt(t, V09)
 }
 
-// FakeClusterAt is FakeCluster for V09 or V09Release.
+// FakeClusterAt is FakeCluster for V09, V09Release or V010. With V010, each partition has
+// its own members and primary, and Storage's own address acts as every primary.
 func FakeClusterAt(t testing.TB, v Version) *FakeNodes {
 	t.Helper()
 	storage := StandIn(t, At(v), func(o *options) { o.clustered = true })
@@ -31,7 +32,10 @@ func FakeClusterAt(t testing.TB, v Version) *FakeNodes {
 		t.Fatal(err)
 	}
 	t.Cleanup(cluster.Close)
-	f := &FakeNodes{roster: roster{t: t}, Storage: storage, cluster: cluster}
+	if v == V010 {
+		cluster.Attach(storage.Server)
+	}
+	f := &FakeNodes{roster: roster{t: t, version: v}, Storage: storage, cluster: cluster}
 	for _, n := range cluster.Nodes() {
 		f.nodes = append(f.nodes, fakeNode{n, t})
 		f.nodes[len(f.nodes)-1].Start()
@@ -47,10 +51,17 @@ func (f *FakeNodes) Leader() (leader int) {
 }
 
 // Elect makes a node the metadata leader and the primary of all partitions.
-func (f *FakeNodes) Elect(node int) { f.cluster.Elect(node, node) }
+func (f *FakeNodes) Elect(node int) { f.ElectSeparately(node, node) }
 
 // ElectSeparately makes one node the metadata leader, and another the primary of all partitions.
-func (f *FakeNodes) ElectSeparately(leader, primary int) { f.cluster.Elect(leader, primary) }
+func (f *FakeNodes) ElectSeparately(leader, primary int) {
+	f.cluster.Elect(leader, primary)
+	f.Storage.SetPrimaries(primary)
+}
+
+// MovePrimaries moves the primary of each partition of server 0.10 to its next member, as
+// the cluster does by itself to balance them.
+func (f *FakeNodes) MovePrimaries() { f.Storage.MovePrimaries() }
 
 // Lag makes a node show nothing that other nodes commit from now on, until it commits
 // something itself or catchUp is called.
@@ -58,8 +69,12 @@ func (f *FakeNodes) Lag(node int) (catchUp func()) { return f.cluster.Nodes()[no
 
 // DelaySend takes the next send to a topic and closes its connection. The channel is closed
 // at that moment. commit stores the send, and delivers its confirmation to all clients of
-// the primary, for which it is not meant.
+// the primary, for which it is not meant. Server 0.10 receives the send at commit, and may
+// refuse it.
 func (f *FakeNodes) DelaySend(topic string) (taken <-chan struct{}, commit func()) {
+	if f.version == V010 {
+		return f.Storage.DelaySend(topic)
+	}
 	return f.cluster.DelaySend(topic)
 }
 

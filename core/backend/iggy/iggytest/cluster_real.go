@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"io"
 	"net"
-	"slices"
 	"strconv"
 	"sync"
 	"testing"
@@ -18,11 +17,15 @@ import (
 const advertisedHost = "127.0.0.2"
 
 // RealCluster starts three real nodes that elect a new leader after two seconds, or skips
-// the test without IGGY_SERVER_0_9. All connections pass through proxies in this process.
+// the test without their binary. They are of server 0.9, unless At selects V010. All connections
+// pass through proxies in this process.
 func RealCluster(t testing.TB, opts ...Option) Cluster {
 	t.Helper()
-	o := collect(append(slices.Clone(opts), At(V09)))
-	binary := findOrSkip(t, V09)
+	o := collect(append([]Option{At(V09)}, opts...))
+	if o.version != V010 {
+		o.version = V09
+	}
+	binary := findOrSkip(t, o.version)
 	nodes, replicas := make([]*realNode, clusterSize), make([]string, clusterSize)
 	for i := range nodes {
 		p, err := newProcess(binary, t.TempDir(), o)
@@ -34,7 +37,7 @@ func RealCluster(t testing.TB, opts ...Option) Cluster {
 		nodes[i], replicas[i] = &realNode{Process: &Process{t: t, process: p}}, porttest.Address(t)
 		nodes[i].clients = newLink(t, net.JoinHostPort(advertisedHost, portOf(p.Address())), p.Address())
 	}
-	cluster := roster{t: t}
+	cluster := roster{t: t, version: o.version}
 	for i, n := range nodes {
 		env := []string{"IGGY_CLUSTER_ENABLED=true", "IGGY_CLUSTER_HEARTBEAT_TIMEOUT=2s", "IGGY_MESSAGE_BUS_RECONNECT_PERIOD=200ms"}
 		for j, peer := range nodes {

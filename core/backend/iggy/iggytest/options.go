@@ -1,20 +1,26 @@
 package iggytest
 
-import "strings"
+import (
+	"strings"
+	"time"
+)
 
 // Option changes how a server runs.
 type Option func(*options)
 
 type options struct {
-	env       []string
-	cert, key string
-	segment   uint64 // size of a segment, in bytes; 0 is Iggy's default
-	lose      int
-	lossy     bool
-	noFsync   bool
-	smallDisk bool
-	clustered bool
-	version   Version
+	env            []string
+	cert, key      string
+	segment        uint64 // size of a segment, in bytes; 0 is Iggy's default
+	lose           int
+	lossy          bool
+	noFsync        bool
+	smallDisk      bool
+	clustered      bool
+	version        Version
+	protocol       uint32
+	readErrors     bool
+	sessionTimeout time.Duration
 }
 
 // Env sets one more variable of the environment of a real server.
@@ -51,6 +57,17 @@ func Lossy(n int) Option {
 	return func(o *options) { o.lose, o.lossy = n, true }
 }
 
+// ReadErrors makes the fake of server 0.10 refuse a poll that starts at a corrupt batch, with
+// status 4011. Otherwise that poll is empty.
+func ReadErrors() Option {
+	return func(o *options) { o.readErrors = true }
+}
+
+// SessionTimeout sets how long a session of the fake of server 0.10 lasts without a request.
+func SessionTimeout(d time.Duration) Option {
+	return func(o *options) { o.sessionTimeout = d }
+}
+
 func collect(opts []Option) options {
 	o := options{version: DefaultVersion()}
 	for _, opt := range opts {
@@ -59,7 +76,7 @@ func collect(opts []Option) options {
 	return o
 }
 
-// environment is what iggy-server is started with. flat is for the 0.9.0 release, whose
+// environment is what iggy-server is started with. flat is for 0.9.0 and later, whose
 // configuration has no table "system".
 func (o options) environment(address, data string, flat bool) []string {
 	env := []string{

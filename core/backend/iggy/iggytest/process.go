@@ -9,10 +9,11 @@ import (
 	"os"
 	"os/exec"
 	"runtime"
+	"slices"
+	"strings"
 	"sync"
 	"time"
 
-	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/internal/v09test"
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/wiretest"
 	"github.com/iggykafka/gateway/internal/porttest"
 )
@@ -77,7 +78,7 @@ func (p *process) launch() (*run, error) {
 		return nil, err
 	}
 	cmd := exec.Command(p.binary, p.args...)
-	cmd.Env = append(os.Environ(), p.options.environment(p.Address(), p.data, p.flat)...)
+	cmd.Env = append(inheritedEnvironment(), p.options.environment(p.Address(), p.data, p.flat)...)
 	cmd.Dir, cmd.Stdout, cmd.Stderr = p.data, output, output
 	cmd.SysProcAttr = endWithParent()
 	r := &run{ended: make(chan struct{})}
@@ -95,6 +96,14 @@ func (p *process) launch() (*run, error) {
 		close(r.ended)
 	}()
 	return r, <-started
+}
+
+// inheritedEnvironment leaves out the variables that select servers for tests. Server 0.10
+// does not start with an IGGY_ variable that it does not know.
+func inheritedEnvironment() []string {
+	return slices.DeleteFunc(os.Environ(), func(v string) bool {
+		return strings.HasPrefix(v, "IGGY_SERVER") || strings.HasPrefix(v, "IGGY_TEST_")
+	})
 }
 
 // ready waits until the server has accepted a login.
@@ -130,7 +139,7 @@ func (p *process) dial() (*wiretest.Conn, error) {
 	}
 	var status uint32
 	if p.options.version != V08 {
-		err = v09test.NewConn(conn).Login(Username, Password)
+		err = p.options.version.newConn(conn).Login(Username, Password)
 	} else if status, err = conn.Login(Username, Password); status != 0 {
 		err = fmt.Errorf("status %d", status)
 	}

@@ -60,6 +60,8 @@ func findOrSkip(t testing.TB, v Version) string {
 		name, absent = cmp.Or(os.Getenv("IGGY_SERVER"), "iggy-server"), Absent
 	case V09:
 		name, absent = os.Getenv("IGGY_SERVER_0_9"), "no iggy-server in IGGY_SERVER_0_9"
+	case V010:
+		name, absent = os.Getenv("IGGY_SERVER_0_10"), "no iggy-server in IGGY_SERVER_0_10"
 	}
 	path := find(name)
 	if path == "" {

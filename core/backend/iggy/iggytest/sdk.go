@@ -11,7 +11,7 @@ import (
 )
 
 // SDKAddress returns an address at which the Go SDK and package wiretest can use a
-// server. They speak only server 0.8's protocol, so for server 0.9 it is a translating
+// server. They speak only server 0.8's protocol, so for later servers it is a translating
 // proxy without TLS that lasts until the test ends. Topics created through it get the
 // durability and segment size that the server's options select.
 func SDKAddress(t testing.TB, server Addressed) string {
@@ -55,7 +55,7 @@ func bridge(ctx context.Context, client net.Conn, address string, o options) {
 	if config := o.client(); config != nil {
 		server = tls.Client(socket, config)
 	}
-	_ = v09test.Bridge(client, v09test.NewConn(server), o.topicOptions())
+	_ = v09test.Bridge(client, o.version.newConn(server), o.topicOptions())
 }
 
 // topicOptions replaces the settings that server 0.8 has in its configuration.

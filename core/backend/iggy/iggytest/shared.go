@@ -13,7 +13,7 @@ import (
 )
 
 // shared holds a test binary's shared server of each version.
-var shared = map[Version]*sharedServer{V08: {}, V09: {}}
+var shared = map[Version]*sharedServer{V08: {}, V09: {}, V010: {}}
 
 type sharedServer struct {
 	once    sync.Once

@@ -25,7 +25,10 @@ func StandIn(t testing.TB, opts ...Option) *Standin {
 	if !ok {
 		t.Fatalf("iggytest: unknown version %q", o.version)
 	}
-	options := standintest.Options{Build: build, Username: Username, Password: Password, SegmentSize: o.segment, LoseOnKill: o.lose, Clustered: o.clustered}
+	options := standintest.Options{
+		Build: build, Username: Username, Password: Password, SegmentSize: o.segment, LoseOnKill: o.lose, Clustered: o.clustered,
+		Protocol: o.protocol, ReadErrors: o.readErrors, SessionTimeout: o.sessionTimeout,
+	}
 	if o.cert != "" {
 		pair, err := tls.LoadX509KeyPair(o.cert, o.key)
 		if err != nil {
@@ -37,7 +40,12 @@ func StandIn(t testing.TB, opts ...Option) *Standin {
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(server.Close)
+	t.Cleanup(func() {
+		server.Close()
+		if violations := server.Violations(); t.Failed() && len(violations) > 0 {
+			t.Logf("requests that broke the protocol's rules: %q", violations)
+		}
+	})
 	s := &Standin{t: t, options: &o, Server: server}
 	s.Start()
 	return s

@@ -29,7 +29,7 @@ func Token(t testing.TB, target Addressed) (token string) {
 		return target.token // a user has at most 100 tokens
 	case Cluster:
 		roster{t: t}.await("creates no token", func() error {
-			return create(target.Nodes()[target.Leader()].Address(), V09, probeTimeout)
+			return create(target.Nodes()[target.Leader()].Address(), VersionOf(target), probeTimeout)
 		})
 	default:
 		if err := create(target.Address(), VersionOf(target), time.Minute); err != nil {
@@ -55,7 +55,7 @@ func createToken(address string, v Version, name string, timeout time.Duration) 
 			reply.Status, reply.Body, err = socket.Call(wiretest.CreateToken, request)
 		}
 	} else {
-		conn := v09test.NewConn(socket)
+		conn := v.newConn(socket)
 		if err = conn.Login(Username, Password); err == nil {
 			reply, err = conn.Call(wiretest.CreateToken, request)
 		}

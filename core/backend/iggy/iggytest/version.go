@@ -1,10 +1,12 @@
 package iggytest
 
 import (
+	"net"
 	"os"
 	"slices"
 	"testing"
 
+	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/internal/v09test"
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/standintest"
 )
 
@@ -19,7 +21,7 @@ const (
 	V09 Version = "0.9"
 	// V09Release is a fake of the 0.9.0 release.
 	V09Release Version = "0.9.0"
-	// V010 is a fake that refuses the gateway's protocol.
+	// V010 is server 0.10. IGGY_SERVER_0_10 names the real one, and the fake imitates 0.10.0.
 	V010 Version = "0.10"
 )
 
@@ -29,6 +31,19 @@ var builds = map[Version]standintest.Build{
 
 // At selects a server's version.
 func At(v Version) Option { return func(o *options) { o.version = v } }
+
+// Protocol makes a fake of server 0.9 or 0.10 accept only the given protocol version.
+func Protocol(major, minor, patch uint32) Option {
+	return func(o *options) { o.protocol = major<<20 | minor<<10 | patch }
+}
+
+// newConn wraps a socket to a server of version 0.9 or later.
+func (v Version) newConn(socket net.Conn) *v09test.Conn {
+	if v == V010 {
+		return v09test.NewConnAt(socket, v09test.Protocol010)
+	}
+	return v09test.NewConn(socket)
+}
 
 // DefaultVersion is the version of a server that is started without At: the value of
 // IGGY_TEST_VERSION, or V08.

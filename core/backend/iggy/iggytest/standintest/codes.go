@@ -42,3 +42,26 @@ const (
 	errIndexPosition           = 10011
 	errDisconnected            = 8
 )
+
+// Statuses that only the fake of server 0.10 gives.
+const (
+	errNotAccepted          = 58
+	errFirstMessageTooLarge = 80
+	errRequestTooOld        = 85
+	errOtherIncarnation     = 87
+	errLifecycleBusy        = 88
+	errNotPrimary           = 89
+	errTooManyWaits         = 90
+	errSequenceGap          = 92
+	errEpochFenced          = 93
+	errUnknownProducer      = 94
+	errPartitionRequired    = 95
+	errInvalidReplication   = 2018
+	errResizeDisabled       = 2023
+	errCannotReadMessage    = 4011
+	errNotUpdatable         = 4103
+	errNotResettable        = 4104
+	errCannotModifyRoot     = 4108
+	errGroupNotFound        = 5000
+	errPartitionNotOwned    = 5009
+)

@@ -27,6 +27,7 @@ type conn struct {
 	server *Server
 	id     uint32
 	user   uint32 // noUser before the login
+	conn010
 
 	writing sync.Mutex
 	busy    bool // a request is being worked on
@@ -39,6 +40,7 @@ type request struct {
 	status uint32           // what it is refused with, when it could not be read
 	send   *send            // of a send
 	frame  *v09test.Request // nil with server 0.8
+	polls  *polls           // of a poll or a fetch of server 0.10
 }
 
 func (c *conn) run() {
@@ -46,10 +48,14 @@ func (c *conn) run() {
 		return
 	}
 	defer c.server.leave(c)
+	defer c.endWaits()
 	for {
 		r, err := c.read()
 		if err != nil {
 			return
+		}
+		if c.server.is010() && c.divert(r) {
+			continue
 		}
 		c.work(true)
 		if !c.answer(r) {
@@ -111,23 +117,33 @@ func (c *conn) answer(r *request) bool {
 		return false
 	}
 	hit := c.server.faults.strike(r)
-	if !hit.before(c) {
-		return false
+	if hit == nil && r.polls != nil && r.polls.wait > 0 {
+		c.server.await(c, r)
+		hit = c.server.faults.strike(r) // one that was injected during the wait
 	}
-	if !c.server.lock(c.life) {
+	if hit.is(Delayed) {
+		defer hit.delayed.Done()
+	}
+	if !hit.before(c) || !c.server.lock(c.life) {
 		return false
 	}
 	reply := c.server.respond(c, r, hit)
+	evicted := c.evicted
 	c.server.mu.Unlock()
 	if !hit.after(c) || !c.server.awake(c.life) {
 		return false
 	}
-	return reply == nil || hit.write(c, reply)
+	c.sending.Lock()
+	defer c.sending.Unlock()
+	return (reply == nil || hit.write(c, reply)) && !evicted
 }
 
 // respond executes a request unless a fault prevents it, and returns the bytes to send,
 // if any. The server's mu is held.
 func (s *Server) respond(c *conn, r *request, hit *Injected) []byte {
+	if s.is010() {
+		return s.respond010(c, r, hit)
+	}
 	if s.is09() {
 		return s.respond09(c, r, hit)
 	}

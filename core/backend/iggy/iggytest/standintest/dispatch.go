@@ -75,33 +75,47 @@ func (s *Server) execute(c *conn, r *request) (status uint32, reply []byte) {
 // target returns the names of the stream and the topic that a request is for,
 // where it has them.
 func (r *request) target() (stream, topic string) {
+	streamID, topicID := r.identifiers()
+	return streamID.name, topicID.name
+}
+
+// identifiers returns the stream and the topic that a request is for or creates.
+func (r *request) identifiers() (stream, topic identifier) {
 	body := &reader{rest: r.body}
 	switch r.code {
 	case wiretest.SendMessages:
 		if r.send == nil {
-			return "", ""
+			return stream, topic
 		}
-		return r.send.stream.name, r.send.topic.name
-	case wiretest.PollMessages:
+		return r.send.stream, r.send.topic
+	case v09test.UpdateResource:
+		switch body.u8() {
+		case scopeTopic:
+			return body.identifier(), body.identifier()
+		case scopeStream:
+			stream = body.identifier()
+		}
+	case wiretest.PollMessages, v09test.WaitingPoll, v09test.Fetch,
+		v09test.GetConsumerOffset, v09test.StoreConsumerOffset, v09test.DeleteConsumerOffset:
 		body.u8()
 		body.identifier()
 		fallthrough
 	case wiretest.GetTopic, wiretest.UpdateTopic, wiretest.DeleteTopic, wiretest.CreatePartitions, wiretest.DeletePartitions,
-		v09test.DeleteSegments:
-		stream = body.identifier().name
-		topic = body.identifier().name
+		v09test.DeleteSegments, v09test.GetRoute:
+		stream = body.identifier()
+		topic = body.identifier()
 	case wiretest.GetStream, wiretest.UpdateStream, wiretest.DeleteStream, wiretest.GetTopics:
-		stream = body.identifier().name
+		stream = body.identifier()
 	case wiretest.CreateTopic:
-		stream = body.identifier().name
+		stream = body.identifier()
 		if r.frame != nil {
 			body.u32() // partitions
 		} else {
 			body.take(createTopicNumbers)
 		}
-		topic = body.string8()
+		topic.name = body.string8()
 	case wiretest.CreateStream:
-		stream = body.string8()
+		stream.name = body.string8()
 	}
 	return stream, topic
 }

@@ -3,6 +3,8 @@ package standintest
 import (
 	"sync"
 	"time"
+
+	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/wiretest"
 )
 
 // Kind is what goes wrong with a request.
@@ -34,7 +36,7 @@ const (
 	// RefuseAfter executes it and answers with Status all the same.
 	RefuseAfter
 
-	// The remaining kinds are for server 0.9.
+	// The remaining kinds are for servers 0.9 and 0.10.
 
 	// NoOffset executes a send and confirms it without an offset, as the release does
 	// for a duplicate.
@@ -46,11 +48,16 @@ const (
 	FailedDiskRead
 	// Misdelivered sends another client's confirmation before the reply.
 	Misdelivered
+	// Delayed ends the connection, and executes the request at Release, as if it had been
+	// in transit until then.
+	Delayed
 )
 
 // Fault is a rule: which requests are hit, and what becomes of them.
 type Fault struct {
-	// Code is the code of the requests; 0 is any.
+	// Code is the code of the requests; 0 is any. With server 0.10, PollMessages includes
+	// waiting polls and fetches, and UpdateTopic, UpdateStream and UpdateUser stand for the
+	// request that has replaced them.
 	Code uint32
 	// Stream and Topic, when they are set, are the names in the requests that
 	// are hit.
@@ -70,10 +77,11 @@ type Fault struct {
 
 // Injected is a fault that is waiting for its requests.
 type Injected struct {
-	fault  Fault
-	faults *faults
-	struck chan struct{} // closed at the first hit
-	gone   chan struct{} // closed by Release
+	fault   Fault
+	faults  *faults
+	struck  chan struct{}  // closed at the first hit
+	gone    chan struct{}  // closed by Release
+	delayed sync.WaitGroup // the requests that Delayed holds
 
 	// under faults.mu
 	seen, hits int
@@ -115,6 +123,17 @@ func (i *Injected) Release() {
 	}
 }
 
+// DelaySend injects Delayed for the next send to a topic. commit waits for that send, and
+// returns when the server has executed or refused it.
+func (s *Server) DelaySend(topic string) (taken <-chan struct{}, commit func()) {
+	i := s.Inject(Fault{Code: wiretest.SendMessages, Topic: topic, Kind: Delayed})
+	return i.struck, func() {
+		<-i.struck
+		i.Release()
+		i.delayed.Wait()
+	}
+}
+
 type faults struct {
 	mu  sync.Mutex
 	all []*Injected
@@ -142,6 +161,9 @@ func (i *Injected) hit(r *request) bool {
 	if i.fault.Times > 0 {
 		i.fault.Times--
 	}
+	if i.is(Delayed) {
+		i.delayed.Add(1)
+	}
 	if i.hits++; i.hits == 1 {
 		close(i.struck)
 	}
@@ -149,7 +171,7 @@ func (i *Injected) hit(r *request) bool {
 }
 
 func (f Fault) fits(r *request) bool {
-	if f.Code != 0 && f.Code != r.code {
+	if f.Code != 0 && f.Code != r.code && f.Code != r.formerCode() {
 		return false
 	}
 	if f.Stream == "" && f.Topic == "" {

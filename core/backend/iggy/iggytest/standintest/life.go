@@ -28,7 +28,7 @@ func (l *life) accept() {
 		if err != nil {
 			return
 		}
-		if !l.serve(&conn{Conn: socket, life: l, server: l.server}) {
+		if !l.serve(&conn{Conn: socket, life: l, server: l.server, conn010: conn010{node: anyNode}}) {
 			_ = socket.Close()
 		}
 	}

@@ -38,6 +38,7 @@ type partition struct {
 	// message unreadable too.
 	misplaceNext bool
 	state09
+	partition010
 }
 
 type consumer struct {

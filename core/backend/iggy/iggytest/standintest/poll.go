@@ -11,6 +11,7 @@ import (
 const (
 	singleConsumer = 1
 	groupConsumer  = 2
+	externalGroup  = 3 // only in server 0.10
 )
 
 // pollRequest is a poll.

@@ -12,6 +12,7 @@ type send struct {
 	kind          uint8 // of the partitioning
 	value         []byte
 	messages      [][]byte
+	batch         []byte // as server 0.9 or 0.10 has received it
 }
 
 // Kinds of partitioning.

@@ -4,6 +4,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"sync"
+	"time"
 
 	"github.com/iggykafka/gateway/internal/porttest"
 )
@@ -23,10 +24,19 @@ type Options struct {
 	// Build is the server to imitate. Server 0.9 ignores SegmentSize, which is a topic
 	// option there.
 	Build Build
-	// Clustered makes server 0.9.0 hold the state of a cluster. It skips no offsets, and a
+	// Clustered makes server 0.9.0 or 0.10 hold the state of a cluster. It skips no offsets, and a
 	// kill, which stands for that of all nodes, loses the last send to each topic whose
 	// durability is not "persisted".
 	Clustered bool
+	// Protocol, unless it is 0, replaces the version that server 0.9 or 0.10 accepts:
+	// major<<20 | minor<<10 | patch.
+	Protocol uint32
+	// SessionTimeout is how long a session of server 0.10 lasts without a request; 0 is
+	// Iggy's default of 36 s.
+	SessionTimeout time.Duration
+	// ReadErrors makes server 0.10 refuse a poll that starts at a corrupt batch, with status
+	// 4011. Otherwise that poll is empty.
+	ReadErrors bool
 }
 
 const defaultSegmentSize = 1 << 30
@@ -48,6 +58,7 @@ type Server struct {
 	gate   chan struct{} // not nil while it is paused; closed when it goes on
 	full   bool          // the disk
 	store
+	state010
 }
 
 // New returns a server that does not run yet. Close ends it.
@@ -60,7 +71,10 @@ func New(o Options) (*Server, error) {
 		return nil, err
 	}
 	s := &Server{options: o, port: port, handlers: handlers(), store: newStore()}
-	if s.is09() {
+	switch {
+	case s.is010():
+		s.handlers, s.state010 = handlers010(), newState010(o)
+	case s.is09():
 		s.handlers = handlers09()
 	}
 	s.users.add(&user{id: rootUser, name: o.Username, password: o.Password, status: active, permissions: rootPermissions, created: stamp().now})
@@ -90,6 +104,7 @@ func (s *Server) Start() error {
 	if !s.is09() {
 		s.restore()
 	}
+	s.sessions.restarted()
 	s.starts++
 	s.life = l
 	s.mu.Unlock()
@@ -124,6 +139,7 @@ func (s *Server) ended(killed bool) {
 		}
 		if killed {
 			p.lose(s.options.LoseOnKill)
+			p.forgetLostWrites()
 		}
 	}
 }

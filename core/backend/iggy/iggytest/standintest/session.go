@@ -15,6 +15,7 @@ const (
 // token is a personal access token.
 type token struct {
 	name    string
+	user    uint32
 	expires time.Time // zero: never
 }
 
@@ -80,7 +81,7 @@ func (s *Server) loginWithToken(c *conn, body *reader) (uint32, []byte) {
 	case t.expired():
 		return errTokenExpired, nil
 	}
-	return s.welcome(c, rootUser)
+	return s.welcome(c, t.user)
 }
 
 func (s *Server) logout(c *conn, _ *reader) (uint32, []byte) {
@@ -88,17 +89,17 @@ func (s *Server) logout(c *conn, _ *reader) (uint32, []byte) {
 	return 0, nil
 }
 
-func (s *Server) createToken(_ *conn, body *reader) (uint32, []byte) {
+func (s *Server) createToken(c *conn, body *reader) (uint32, []byte) {
 	name, expiry := body.name(), body.u64()
 	if body.failed != 0 {
 		return body.failed, nil
 	}
 	for _, t := range s.tokens {
-		if t.name == name {
+		if t.name == name && t.user == c.user {
 			return errTokenAlreadyExists, nil
 		}
 	}
-	made := token{name: name}
+	made := token{name: name, user: c.user}
 	if expiry != 0 && expiry < uint64(1<<62) {
 		made.expires = time.Now().Add(time.Duration(expiry) * time.Microsecond)
 	}
@@ -107,6 +108,17 @@ func (s *Server) createToken(_ *conn, body *reader) (uint32, []byte) {
 	var w writer
 	w.string8(secret)
 	return 0, w
+}
+
+func (s *Server) deleteToken(c *conn, body *reader) (uint32, []byte) {
+	name := body.name()
+	for secret, t := range s.tokens {
+		if t.name == name && t.user == c.user {
+			delete(s.tokens, secret)
+			return 0, nil
+		}
+	}
+	return errResourceNotFound, nil
 }
 
 func (s *Server) getMe(c *conn, _ *reader) (uint32, []byte) {

@@ -50,6 +50,10 @@ func (s *Server) getStats(*conn, *reader) (uint32, []byte) {
 	w.u32(1)    // threads
 	w.u64(freeDisk)
 	w.u64(disk)
+	if s.is010() {
+		w.u64(64)      // open files
+		w.u64(1 << 16) // their limit
+	}
 	return 0, w
 }
 

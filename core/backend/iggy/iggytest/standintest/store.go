@@ -42,6 +42,8 @@ type topic struct {
 	// explicit and derived are the options of server 0.9: those that a client has set, and
 	// the defaults for the others. They are nil with server 0.8.
 	explicit, derived v09test.Options
+	// createdOp is the position of its creation in the metadata log of server 0.10, or 0.
+	createdOp uint64
 }
 
 // created is when something was made, in µs. A running server tells the time at

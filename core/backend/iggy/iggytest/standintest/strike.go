@@ -18,6 +18,9 @@ func (i *Injected) before(c *conn) bool {
 	switch {
 	case i.is(CutBefore):
 		return false
+	case i.is(Delayed):
+		_ = c.Close()
+		return i.hold(c)
 	case i.is(SilentBefore):
 		return i.hold(c)
 	default:

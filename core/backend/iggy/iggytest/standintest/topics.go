@@ -1,6 +1,9 @@
 package standintest
 
-import "math"
+import (
+	"math"
+	"slices"
+)
 
 const (
 	// maxPartitions is the most that one request makes.
@@ -24,9 +27,11 @@ func (t *topic) describe(w *writer) {
 	w.u32(t.id)
 	w.u64(t.created.now)
 	w.u32(uint32(len(t.partitions)))
-	w.u64(t.expiry)
-	w.u8(t.compression)
-	w.u64(t.maxSize)
+	if t.createdOp == 0 {
+		w.u64(t.expiry)
+		w.u8(t.compression)
+		w.u64(t.maxSize)
+	}
 	if t.explicit == nil {
 		w.u8(t.replication)
 	}
@@ -65,10 +70,10 @@ func (s *Server) getTopic(_ *conn, body *reader) (uint32, []byte) {
 	return 0, w
 }
 
-func (s *Server) getTopics(_ *conn, body *reader) (uint32, []byte) {
+func (s *Server) getTopics(c *conn, body *reader) (uint32, []byte) {
 	var topics []*topic
 	if st := s.stream(body.identifier()); st != nil {
-		topics = st.topics.all()
+		topics = slices.DeleteFunc(st.topics.all(), c.misses)
 	}
 	var w writer
 	if s.is09() {

@@ -1,6 +1,7 @@
 package standintest
 
 import (
+	"cmp"
 	"encoding/binary"
 	"maps"
 
@@ -19,13 +20,24 @@ const (
 	// Build09Release is server 0.9.0, as its documentation and its client describe it. It
 	// has other topic options, deduplicates sends, and skips offsets after a kill.
 	Build09Release
-	// Build010 answers pings, and refuses logins because its protocol is 0.12.2.
+	// Build010 is server 0.10.0, as its manual and its client describe it.
 	Build010
 )
 
 var versions = map[Build]string{Build08: Version, Build09Prerelease: "0.9.0-edge.5", Build09Release: "0.9.0", Build010: "0.10.0"}
 
+// is09 includes server 0.10, which has the same frames and storage.
 func (s *Server) is09() bool { return s.options.Build != Build08 }
+
+func (s *Server) is010() bool { return s.options.Build == Build010 }
+
+// protocol is the version that the server accepts.
+func (s *Server) protocol() uint32 {
+	if s.is010() {
+		return cmp.Or(s.options.Protocol, v09test.Protocol010)
+	}
+	return cmp.Or(s.options.Protocol, v09test.Protocol)
+}
 
 // handlers09 are those of server 0.8, except where the behavior has changed.
 func handlers09() map[uint32]handler {
@@ -78,15 +90,22 @@ func (s *Server) respond09(c *conn, r *request, hit *Injected) []byte {
 	}
 
 	switch {
-	case hit.status() != 0:
-		reply = v09test.Reply{Status: hit.status()}
-	case hit.is(NoOffset):
-		reply.Body = nil
 	case hit.is(FailedRead):
 		reply.Body = make([]byte, 16)
 	case hit.is(FailedDiskRead) && len(reply.Body) >= 16:
 		reply.Body = append(reply.Body[:12], 0, 0, 0, 0)
-	case hit.is(Misdelivered):
+	}
+	return hit.encode(reply, r)
+}
+
+// encode returns the frames with which a request is answered.
+func (i *Injected) encode(reply v09test.Reply, r *request) []byte {
+	switch {
+	case i.status() != 0:
+		reply = v09test.Reply{Status: i.status()}
+	case i.is(NoOffset):
+		reply.Body = nil
+	case i.is(Misdelivered):
 		other := v09test.Request{Code: wiretest.SendMessages, Number: r.frame.Number + 1<<32}
 		stray := v09test.Reply{Body: confirmation(0, 0, 0, 1<<40)}.Bytes(other)
 		return append(stray, reply.Bytes(*r.frame)...)
@@ -97,51 +116,74 @@ func (s *Server) respond09(c *conn, r *request, hit *Injected) []byte {
 // checkedBeforeCommit reports whether the server puts an error in the header.
 func checkedBeforeCommit(status uint32) bool {
 	switch status {
-	case errInvalidCommand, errInvalidTopicSize, errTooManyPartitions, errUnsupportedOption, errInvalidOption, errConsumerOffsetNotFound:
+	case errInvalidCommand, errInvalidTopicSize, errTooManyPartitions, errUnsupportedOption, errInvalidOption, errConsumerOffsetNotFound,
+		errInvalidReplication, errNotUpdatable, errNotResettable:
 		return true
 	}
 	return false
 }
 
 func (s *Server) register(c *conn, body *reader) v09test.Reply {
-	accepted := uint32(v09test.Protocol)
-	if s.options.Build == Build010 {
-		accepted = 12<<10 | 2
+	if refusal := s.checkVersion(body); refusal.Evicted != 0 {
+		return refusal
 	}
-	version := body.u32()
+	u, reason := s.authenticate(body)
+	if reason != 0 {
+		return v09test.Reply{Evicted: reason}
+	}
+	c.user = u.id
+	return v09test.Reply{Body: s.describeSession(u.id, uint64(c.id))}
+}
+
+// checkVersion reads the beginning of a login. Only server 0.10 compares the patch level.
+func (s *Server) checkVersion(body *reader) (refusal v09test.Reply) {
+	accepted, version := s.protocol(), body.u32()
 	body.name() // of the client
 	body.name() // its version
 	switch {
 	case body.failed != 0:
-		return v09test.Reply{Evicted: v09test.MalformedLogin}
-	case version>>10 != accepted>>10:
-		return v09test.Reply{Evicted: v09test.IncompatibleProtocol, MinProtocol: accepted, MaxProtocol: accepted}
+		refusal.Evicted = v09test.MalformedLogin
+	case version>>10 != accepted>>10, s.is010() && version != accepted:
+		refusal = v09test.Reply{Evicted: v09test.IncompatibleProtocol, MinProtocol: accepted, MaxProtocol: accepted}
 	}
+	return refusal
+}
 
+// authenticate reads a token, or a username and a password. It returns the user or the
+// reason for an eviction.
+func (s *Server) authenticate(body *reader) (u *user, reason uint8) {
 	first := body.string8()
 	if len(body.rest) == 4 && binary.LittleEndian.Uint32(body.rest) == 0 {
-		if t, ok := s.tokens[first]; !ok || t.expired() {
-			return v09test.Reply{Evicted: v09test.InvalidToken}
+		t, ok := s.tokens[first]
+		if u = s.users.get(t.user); !ok || t.expired() || u == nil {
+			return nil, v09test.InvalidToken
 		}
-		c.user = rootUser
-	} else {
-		u := s.userNamed(first)
-		if u == nil || u.status == inactive || u.password != body.string8() {
-			return v09test.Reply{Evicted: v09test.InvalidCredentials}
+		if u.status == inactive {
+			return nil, v09test.UserInactive
 		}
-		c.user = u.id
+		return u, 0
 	}
+	if u = s.userNamed(first); u == nil || u.status == inactive || u.password != body.string8() {
+		return nil, v09test.InvalidCredentials
+	}
+	return u, 0
+}
+
+func (s *Server) describeSession(user uint32, session uint64) []byte {
 	var w writer
-	w.u32(c.user)
-	w.u64(uint64(c.id)) // session
-	w.u32(accepted)
+	w.u32(user)
+	w.u64(session)
+	w.u32(s.protocol())
 	w.string8(versions[s.options.Build])
-	return v09test.Reply{Body: w}
+	return w
 }
 
 // noOptions ends the description of a stream or a user.
 func (s *Server) noOptions(w *writer) {
 	if s.is09() {
 		w.u32(0)
+	}
+	if s.is010() {
+		w.u32(0) // derived options
 	}
 }

@@ -40,6 +40,7 @@ func parseSend09(b []byte) *send {
 	if status != 0 || err != nil || count == 0 || len(messages) != int(count) {
 		return nil
 	}
+	s.batch = body.rest
 	for _, m := range messages {
 		s.messages = append(s.messages, m.Append(make([]byte, 0, headerSize+len(m.Payload)+len(m.Headers))))
 	}
@@ -68,39 +69,47 @@ func (s *Server) send09(r *request) (status uint32, reply []byte, hangs bool) {
 	if s.options.Build == Build09Release && p.isDuplicate(r.frame) {
 		return 0, nil, false
 	}
-	// A message's header is 16 bytes shorter than in the layout that the fake stores.
+	base, hangs := s.appendBatch(t, p, r.send.messages)
+	return 0, confirmation(st.id, t.id, t.indexOf(p), base), hangs
+}
+
+// appendBatch returns the offset of the first message.
+func (s *Server) appendBatch(t *topic, p *partition, messages [][]byte) (base uint64, hangs bool) {
 	size := uint64(v09test.HeaderSize)
-	for _, m := range r.send.messages {
-		size += uint64(len(m)) - 16
+	for _, m := range messages {
+		size += sizeInBatch(m)
 	}
 	if s.full && size > -p.last().bytes%pageSize {
 		if s.options.Build == Build09Prerelease && !p.hasRemains && p.last().bytes%pageSize != 0 {
 			p.unreadableFrom, p.hasRemains = p.next, true
 		}
 		s.gate = make(chan struct{})
-		return 0, nil, true
+		return 0, true
 	}
 
 	p.next = max(p.next, p.resumeAt)
 	base, bytesBefore := p.next, p.last().bytes
-	p.append(r.send.messages, uint64(time.Now().UnixMicro()), func() (id [16]byte) { return id })
+	p.append(messages, uint64(time.Now().UnixMicro()), func() (id [16]byte) { return id })
 	p.last().bytes = bytesBefore + size
-	if s.options.Build == Build09Release && !s.options.Clustered && p.next > p.reserved {
+	if s.options.Build >= Build09Release && !s.options.Clustered && p.next > p.reserved {
 		p.reserved = p.next + reservedOffsets
 	}
 	full := p.last().bytes >= t.option(v09test.SegmentSize).Number()
-	p.unsaved += len(r.send.messages)
+	p.unsaved += len(messages)
 	if full || uint64(p.unsaved) >= t.option(v09test.SaveAfter).Number() || t.option(v09test.Durability).Bytes == "persisted" {
 		p.unsaved = 0
 	}
 	if s.options.Clustered && t.option(v09test.Durability).Bytes == "replicated" {
-		p.unsaved = max(p.unsaved, len(r.send.messages)) // in a segment, but not in a write-ahead log
+		p.unsaved = max(p.unsaved, len(messages)) // in a segment, but not in a write-ahead log
 	}
 	if full {
 		p.segments = append(p.segments, segment{start: p.next})
 	}
-	return 0, confirmation(st.id, t.id, t.indexOf(p), base), false
+	return base, false
 }
+
+// sizeInBatch is a message's size, whose header is 16 bytes shorter than the fake stores it.
+func sizeInBatch(m []byte) uint64 { return uint64(len(m)) - 16 }
 
 func (t *topic) indexOf(p *partition) (index uint32) {
 	for t.partitions[index] != p {
@@ -145,20 +154,7 @@ func (s *Server) poll09(_ *conn, body *reader) (uint32, []byte) {
 	if p == nil {
 		return errPartitionNotFound, nil
 	}
-	start := p.start(r)
-	found := p.messages[sort.Search(len(p.messages), func(i int) bool {
-		if r.kind == wiretest.ByTimestamp {
-			return p.time(i) >= r.value
-		}
-		return offsetIn(p.messages[i]) >= start
-	}):]
-	found = found[:min(uint64(len(found)), uint64(r.count))]
-	for p.hasRemains && len(found) > 0 && offsetIn(found[len(found)-1]) >= p.unreadableFrom {
-		found = found[:len(found)-1]
-	}
-	if i := slices.IndexFunc(found, func(m []byte) bool { return p.corrupt[offsetIn(m)] }); i >= 0 {
-		found = found[:i]
-	}
+	found := p.readable(p.from(r), r.count)
 	if r.commit && len(found) > 0 {
 		p.offsets[r.consumer] = offsetIn(found[len(found)-1])
 	}
@@ -186,7 +182,30 @@ func (s *Server) poll09(_ *conn, body *reader) (uint32, []byte) {
 	return 0, w
 }
 
-// Corrupt gives a wrong checksum to the batch of server 0.9 that has the first message with
+// from returns the messages from the start of a poll on.
+func (p *partition) from(r pollRequest) [][]byte {
+	start := p.start(r)
+	return p.messages[sort.Search(len(p.messages), func(i int) bool {
+		if r.kind == wiretest.ByTimestamp {
+			return p.time(i) >= r.value
+		}
+		return offsetIn(p.messages[i]) >= start
+	}):]
+}
+
+// readable returns at most count messages, up to the first one that is damaged.
+func (p *partition) readable(found [][]byte, count uint32) [][]byte {
+	found = found[:min(uint64(len(found)), uint64(count))]
+	for p.hasRemains && len(found) > 0 && offsetIn(found[len(found)-1]) >= p.unreadableFrom {
+		found = found[:len(found)-1]
+	}
+	if i := slices.IndexFunc(found, func(m []byte) bool { return p.corrupt[offsetIn(m)] }); i >= 0 {
+		found = found[:i]
+	}
+	return found
+}
+
+// Corrupt gives a wrong checksum to the batch of server 0.9 or 0.10 that has the first message with
 // a text. Until repair is called, a poll returns only the messages before that batch, with
 // status 0 and the true current offset.
 func (s *Server) Corrupt(text string) (repair func(), err error) {

@@ -30,6 +30,9 @@ func (s *Server) defaultOptions() v09test.Options {
 	} else {
 		o[v09test.Durability], o["consumer_offset_durability"] = v09test.Text("replicated"), v09test.Text("replicated")
 	}
+	if s.is010() {
+		o[v09test.ResizePolicy], o[v09test.ReplicationFactor] = v09test.Text("mutable"), v09test.Uint32(uint32(len(s.nodes())))
+	}
 	return o
 }
 
@@ -61,6 +64,10 @@ func (s *Server) readOptions(body *reader) (v09test.Options, uint32) {
 			return nil, errInvalidOption
 		case value == v09test.Uint64(0):
 			delete(options, key)
+		case s.is010():
+			if status := s.checkOption010(key, value); status != 0 {
+				return nil, status
+			}
 		}
 	}
 	return options, 0
@@ -88,33 +95,41 @@ func (t *topic) setOptions(options v09test.Options) {
 }
 
 func (s *Server) createTopic09(_ *conn, body *reader) (uint32, []byte) {
+	t, status := s.addTopic(body)
+	if status != 0 {
+		return status, nil
+	}
+	var w writer
+	t.describeAll(&w, 0)
+	return 0, w
+}
+
+func (s *Server) addTopic(body *reader) (*topic, uint32) {
 	at, count, name := body.identifier(), body.u32(), body.name()
 	options, status := s.readOptions(body)
 	if status != 0 {
-		return status, nil
+		return nil, status
 	}
 	t := &topic{name: name, created: stamp(), explicit: v09test.Options{}, derived: s.defaultOptions()}
 	t.setOptions(options)
 	st, segmentSize := s.stream(at), t.option(v09test.SegmentSize).Number()
 	switch {
 	case segmentSize < minSegmentSize || segmentSize > defaultSegmentSize || segmentSize%512 != 0:
-		return errInvalidOption, nil
+		return nil, errInvalidOption
 	case count > maxPartitions:
-		return errTooManyPartitions, nil
+		return nil, errTooManyPartitions
 	case t.maxSize < segmentSize:
-		return errInvalidTopicSize, nil
+		return nil, errInvalidTopicSize
 	case st == nil:
-		return errStreamNotFound, nil
+		return nil, errStreamNotFound
 	case st.topicNamed(name) != nil:
-		return errTopicExists, nil
+		return nil, errTopicExists
 	case len(st.topics.entries)-len(st.topics.free) >= maxTopics:
-		return errTooManyTopics, nil
+		return nil, errTooManyTopics
 	}
 	t.grow(int(count), t.created)
 	t.id = st.topics.add(t)
-	var w writer
-	t.describeAll(&w, 0)
-	return 0, w
+	return t, 0
 }
 
 func (s *Server) updateTopic09(_ *conn, body *reader) (uint32, []byte) {

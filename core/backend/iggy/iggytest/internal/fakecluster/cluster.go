@@ -1,6 +1,9 @@
 // Package fakecluster imitates a cluster of Iggy 0.9 nodes. Each node is a proxy in front
 // of one server, which holds the committed state. The proxies add what a client can see
 // of replication: elections, refused writes, stale reads and late commits.
+//
+// Nodes of Iggy 0.10 hand their connections to the server instead, which applies those
+// rules to each partition.
 package fakecluster
 
 import (
@@ -8,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/standintest"
 	"github.com/iggykafka/gateway/internal/porttest"
 )
 
@@ -20,9 +24,10 @@ const (
 
 // Cluster is safe for concurrent use.
 type Cluster struct {
-	storage string
-	nodes   []*Node
-	running sync.WaitGroup
+	storage  string
+	attached *standintest.Server // nil with server 0.9
+	nodes    []*Node
+	running  sync.WaitGroup
 
 	mu sync.Mutex
 	// changed is broadcast when a node resumes or is killed.
@@ -95,7 +100,7 @@ func (c *Cluster) hasQuorum() bool {
 // holdElections replaces a leader or primary that has been gone for the election time.
 func (c *Cluster) holdElections() {
 	for _, role := range []**Node{&c.leader, &c.primary} {
-		if old := *role; old.connected() || time.Since(old.leftAt) < electionTime || !c.hasQuorum() {
+		if !(*role).replaceable() || !c.hasQuorum() {
 			continue
 		}
 		for _, n := range c.nodes {

@@ -3,6 +3,7 @@ package fakecluster
 import (
 	"errors"
 	"net"
+	"slices"
 	"time"
 
 	"github.com/iggykafka/gateway/internal/porttest"
@@ -28,6 +29,9 @@ type Node struct {
 func (n *Node) Address() string { return n.port.Address }
 
 func (n *Node) connected() bool { return n.listener != nil && !n.paused && !n.cutOff }
+
+// replaceable reports whether the node has been gone for the election time.
+func (n *Node) replaceable() bool { return !n.connected() && time.Since(n.leftAt) >= electionTime }
 
 // horizon is the time up to which the node has applied what other nodes committed.
 func (n *Node) horizon() time.Time {
@@ -82,7 +86,11 @@ func (n *Node) accept(listener net.Listener) {
 			s.close()
 		}
 		n.cluster.mu.Unlock()
-		n.cluster.running.Go(s.serve)
+		if server := n.cluster.attached; server != nil {
+			server.Serve(socket{client, s}, slices.Index(n.cluster.nodes, n))
+		} else {
+			n.cluster.running.Go(s.serve)
+		}
 	}
 }
 

@@ -18,7 +18,7 @@ const (
 )
 
 // Bridge serves a client that speaks server 0.8's protocol from a connection to server
-// 0.9, until either fails. It expects well-formed requests. Topics are created with the
+// 0.9 or 0.10, until either fails. It expects well-formed requests. Topics are created with the
 // given options in addition to the client's settings.
 func Bridge(client net.Conn, server *Conn, topicOptions Options) error {
 	b := bridge{server, topicOptions}
@@ -42,7 +42,7 @@ func Bridge(client net.Conn, server *Conn, topicOptions Options) error {
 		case reply.Evicted != 0:
 			reply.Status = statusInvalidCredentials
 		case reply.Status == 0 && len(reply.Body) > 0:
-			if reply.Body, err = replyBody(code, reply.Body); err != nil {
+			if reply.Body, err = b.replyBody(code, reply.Body); err != nil {
 				return err
 			}
 		}
@@ -79,16 +79,35 @@ func (b bridge) forward(code uint32, body []byte) (Reply, error) {
 		// The SDK would follow the answer to the server's own address.
 		return Reply{Status: statusUnavailableFeature}, nil
 	case wiretest.LoginUser:
-		return b.server.Register(Protocol, string(c.name()[1:]), string(c.name()[1:]))
+		return b.server.Register(b.server.Protocol, string(c.name()[1:]), string(c.name()[1:]))
 	case wiretest.LoginWithToken:
-		return b.server.Register(Protocol, string(c.name()[1:]))
+		return b.server.Register(b.server.Protocol, string(c.name()[1:]))
 	case wiretest.CreateTopic:
 		target, options := slices.Concat(c.id(), c.take(4)), c.settings()
 		maps.Copy(options, b.topicOptions)
 		body = options.Append(append(target, c.name()...))
 	case wiretest.UpdateTopic:
 		target, options := slices.Concat(c.id(), c.id()), c.settings()
+		if b.server.is010() {
+			delete(options, Compression)
+			options["name"] = Text(string(c.name()[1:]))
+			return b.update(1, target, options)
+		}
 		body = options.Append(append(target, c.name()...))
+	case wiretest.UpdateStream:
+		if b.server.is010() {
+			return b.update(2, c.id(), Options{"name": Text(string(c.name()[1:]))})
+		}
+	case wiretest.UpdateUser:
+		if b.server.is010() {
+			return b.update(3, c.id(), c.userChanges())
+		}
+	case wiretest.PollMessages:
+		c.take(1) // kind of consumer
+		c.id()
+		if err := b.route(slices.Concat(c.id(), c.id(), c.take(5)[1:])); err != nil {
+			return Reply{}, err
+		}
 	case wiretest.SendMessages:
 		routing := c.take(4 + int(le.Uint32(c)))
 		c.take(16 * int(le.Uint32(routing[len(routing)-4:]))) // indexes
@@ -98,8 +117,39 @@ func (b bridge) forward(code uint32, body []byte) (Reply, error) {
 		}
 		messages[0].Offset, messages[0].Timestamp = 0, 0
 		body = AppendBatch(routing, messages)
+		c = routing[4:]
+		target, partition := slices.Concat(c.id(), c.id()), make([]byte, 4)
+		if partitioning := c.id(); partitioning[0] == 2 {
+			partition = partitioning[2:]
+		}
+		if err := b.route(append(target, partition...)); err != nil {
+			return Reply{}, err
+		}
 	}
 	return b.server.Call(code, body)
+}
+
+// route gets the context for the next request. If the server refuses, it refuses that too.
+func (b bridge) route(target []byte) (err error) {
+	if b.server.is010() {
+		_, err = b.server.Route(target)
+	}
+	return err
+}
+
+func (b bridge) update(scope byte, target []byte, options Options) (Reply, error) {
+	return b.server.Call(UpdateResource, options.Append(slices.Concat([]byte{scope}, target, []byte{0})))
+}
+
+func (c *cursor) userChanges() Options {
+	options := Options{}
+	if c.take(1)[0] == 1 {
+		options["username"] = Text(string(c.name()[1:]))
+	}
+	if c.take(1)[0] == 1 {
+		options["status"] = Text(map[byte]string{1: "active", 2: "inactive"}[c.take(1)[0]])
+	}
+	return options
 }
 
 func (c *cursor) settings() Options {
@@ -114,35 +164,44 @@ func (c *cursor) settings() Options {
 }
 
 // replyBody converts a body to the layout of server 0.8.
-func replyBody(code uint32, body []byte) (out []byte, err error) {
+func (b bridge) replyBody(code uint32, body []byte) (out []byte, err error) {
 	c := cursor(body)
+	topic, named, partition := c.topic, c.named, func() []byte { return c.take(40) }
+	if b.server.is010() {
+		topic, partition = c.topic010, c.partition010
+		named = func(fixed int) []byte {
+			defer c.block()
+			return c.named(fixed)
+		}
+	}
 	switch code {
 	case wiretest.LoginUser, wiretest.LoginWithToken:
 		return body[:4], nil
 	case wiretest.SendMessages:
 		return nil, nil
 	case wiretest.PollMessages:
-		out = c.take(16)
+		if out = c.take(16); b.server.is010() {
+			c.take(24) // context
+		}
 		messages, err := ParseBatches(c)
 		for _, m := range messages {
 			out = m.Append(out)
 		}
 		return out, err
 	case wiretest.GetStream, wiretest.CreateStream:
-		return c.each(c.named(32), c.topic), nil
+		return c.each(named(32), topic), nil
 	case wiretest.GetStreams:
-		return c.each(nil, func() []byte { return c.named(32) }), nil
+		return c.each(nil, func() []byte { return named(32) }), nil
 	case wiretest.GetTopics:
 		c.take(4)
-		return c.each(nil, c.topic), nil
+		return c.each(nil, topic), nil
 	case wiretest.GetTopic, wiretest.CreateTopic:
-		out = c.topic()
-		return append(out, c...), nil
+		return c.each(topic(), partition), nil
 	case wiretest.GetUser, wiretest.CreateUser:
-		out = c.named(13)
+		out = named(13)
 		return append(out, c...), nil
 	case wiretest.GetUsers:
-		return c.each(nil, func() []byte { return c.named(13) }), nil
+		return c.each(nil, func() []byte { return named(13) }), nil
 	}
 	return body, nil
 }
@@ -166,5 +225,23 @@ func (c *cursor) topic() []byte {
 	const replicationFactor = 1
 	out := slices.Concat(c.take(33), []byte{replicationFactor}, c.named(16))
 	c.block()
+	return out
+}
+
+func (c *cursor) topic010() []byte {
+	head, tail := c.take(16), slices.Concat(c.take(16), c.name())
+	options, _ := ParseOptions(slices.Concat(c.block(), c.block()))
+	compression := []byte{1}
+	if options[Compression].Bytes == "gzip" {
+		compression[0] = 2
+	}
+	return slices.Concat(head, []byte(options[Expiry].Bytes), compression, []byte(options[MaxSize].Bytes),
+		[]byte(options[ReplicationFactor].Bytes[:1]), tail)
+}
+
+func (c *cursor) partition010() []byte {
+	out := c.take(64)[:40]
+	c.name() // members
+	c.name() // those in sync
 	return out
 }

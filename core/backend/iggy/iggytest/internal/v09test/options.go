@@ -13,7 +13,11 @@ const (
 	SegmentSize = "segment_size"
 	SaveAfter   = "messages_required_to_save"
 	Fsync       = "enforce_fsync" // only in the prerelease
-	Durability  = "durability"    // only in the release
+	Durability  = "durability"    // from the 0.9.0 release on
+
+	// These are only in server 0.10.
+	ReplicationFactor = "replication_factor"
+	ResizePolicy      = "partition_resize_policy"
 )
 
 // Value is an option's value.

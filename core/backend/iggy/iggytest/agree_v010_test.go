@@ -1,0 +1,254 @@
+package iggytest_test
+
+import (
+	"encoding/binary"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
+	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/internal/v09test"
+	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/wiretest"
+)
+
+// These tests cover what the manual of server 0.10 promises. With IGGY_SERVER_0_10 they
+// show where the fake differs from that server.
+
+var le = binary.LittleEndian
+
+func agree010(t *testing.T, test func(t *testing.T, server iggytest.Server)) {
+	agreeOn(t, []iggytest.Version{iggytest.V010}, test)
+}
+
+func dial010(t *testing.T, server iggytest.Addressed) peer09 {
+	return peer09{t, v09test.NewConnAt(dial(t, server.Address()), v09test.Protocol010)}
+}
+
+func login010(t *testing.T, server iggytest.Addressed) peer09 {
+	p := dial010(t, server)
+	require.NoError(t, p.Login(iggytest.Username, iggytest.Password))
+	return p
+}
+
+// withTopic logs in, and creates and routes the topic s/t.
+func withTopic(t *testing.T, server iggytest.Addressed, options v09test.Options) peer09 {
+	p := login010(t, server)
+	require.Zero(t, p.createTopic("t", options).Status)
+	require.Len(t, p.route(0).Body, 25)
+	return p
+}
+
+func (p peer09) must(reply v09test.Reply, err error) v09test.Reply {
+	p.t.Helper()
+	require.NoError(p.t, err)
+	return reply
+}
+
+func (p peer09) route(partition uint32) v09test.Reply {
+	p.t.Helper()
+	return p.must(p.Route(le.AppendUint32(names("s", "t"), partition)))
+}
+
+// rebind attaches a new connection to the session.
+func (p peer09) rebind(server iggytest.Addressed) (peer09, v09test.Reply) {
+	p.t.Helper()
+	other := dial010(p.t, server)
+	return other, p.must(other.Bind(p.Conn))
+}
+
+func (p peer09) trySend(partition uint32) v09test.Reply {
+	p.t.Helper()
+	return p.call(wiretest.SendMessages, v09test.SendBody("s", "t", partition, messages("x")...))
+}
+
+func pollFrom(offset uint64) []byte {
+	return wiretest.PollBody("s", "t", 0, wiretest.ByOffset, offset, 100)
+}
+
+func waitingPoll(offset uint64, wait time.Duration, maxBytes uint32) []byte {
+	body := le.AppendUint32(le.AppendUint32(le.AppendUint64(pollFrom(offset), uint64(wait.Microseconds())), 1), maxBytes)
+	return le.AppendUint64(body, uint64((wait + 10*time.Second).Microseconds()))
+}
+
+// offsets returns those of the messages in the reply to a poll.
+func (p peer09) offsets(reply v09test.Reply) (offsets []uint64) {
+	p.t.Helper()
+	require.Zero(p.t, reply.Status)
+	found, err := v09test.ParseBatches(reply.Body[40:])
+	require.NoError(p.t, err)
+	for _, m := range found {
+		offsets = append(offsets, m.Offset)
+	}
+	return offsets
+}
+
+var persisted = v09test.Options{v09test.Durability: v09test.Text("persisted")}
+
+func TestAgree010AcceptsOneProtocol(t *testing.T) {
+	agree010(t, func(t *testing.T, server iggytest.Server) {
+		for _, protocol := range []uint32{1, v09test.Protocol, v09test.Protocol010 - 1, v09test.Protocol010 + 1} {
+			p := dial010(t, server)
+			want := v09test.Reply{Evicted: v09test.IncompatibleProtocol, MinProtocol: v09test.Protocol010, MaxProtocol: v09test.Protocol010}
+			require.Equal(t, want, p.must(p.Register(protocol)))
+		}
+	})
+}
+
+func TestAgree010SessionOutlivesConnectionsUntilLogout(t *testing.T) {
+	agree010(t, func(t *testing.T, server iggytest.Server) {
+		first := login010(t, server)
+		created := first.call(wiretest.CreateStream, wiretest.String8(nil, "s"))
+		require.True(t, created.Final)
+		require.NoError(t, first.Close())
+
+		second, bound := first.rebind(server)
+		require.Equal(t, first.Last.Session, le.Uint64(bound.Body[4:]))
+		require.Equal(t, created, second.must(second.Exchange(first.Last)), "a repeat gets the first result")
+		exists := second.call(wiretest.CreateStream, wiretest.String8(nil, "s"))
+		require.EqualValues(t, 1012, exists.Status)
+		require.True(t, exists.Final)
+
+		first.Secret[0]++
+		_, bound = first.rebind(server)
+		require.EqualValues(t, 40, bound.Status)
+		require.Zero(t, second.call(wiretest.LogoutUser, nil).Status)
+		_, bound = second.rebind(server)
+		require.EqualValues(t, 40, bound.Status)
+	})
+}
+
+func TestAgree010RepeatedSendSurvivesACrash(t *testing.T) {
+	agree010(t, func(t *testing.T, server iggytest.Server) {
+		p := withTopic(t, server, persisted)
+		p.send("a")
+		first := p.trySend(0)
+		server.Kill()
+		server.Start()
+		again, _ := p.rebind(server)
+		require.Equal(t, first.Body, again.must(again.Exchange(p.Last)).Body)
+		require.Equal(t, []uint64{0, 1}, again.offsets(again.call(wiretest.PollMessages, pollFrom(0))))
+	})
+}
+
+func TestAgree010RecreatedPartitionHasAnotherIncarnation(t *testing.T) {
+	agree010(t, func(t *testing.T, server iggytest.Server) {
+		p := withTopic(t, server, nil)
+		require.Zero(t, p.call(wiretest.DeleteTopic, names("s", "t")).Status)
+		require.Zero(t, p.createTopic("t", nil).Status)
+		for _, incarnation := range []uint64{p.Last.Incarnation, 0} {
+			p.Last.Incarnation = incarnation
+			require.EqualValues(t, 87, p.trySend(0).Status)
+			require.EqualValues(t, 87, p.call(wiretest.PollMessages, pollFrom(0)).Status)
+		}
+		p.route(0)
+		require.Zero(t, p.send("a"))
+	})
+}
+
+func TestAgree010WaitingPoll(t *testing.T) {
+	agree010(t, func(t *testing.T, server iggytest.Server) {
+		p := withTopic(t, server, nil)
+		require.Empty(t, p.offsets(p.call(v09test.WaitingPoll, waitingPoll(0, time.Millisecond, 1<<20))))
+
+		canceled, waiting := p.Next(v09test.WaitingPoll, waitingPoll(0, time.Minute, 1<<20)), p.Next(v09test.WaitingPoll, waitingPoll(0, time.Minute, 1<<20))
+		cancel := v09test.Request{Client: canceled.Client, Session: canceled.Session, Number: canceled.Number, Code: v09test.CancelWait}
+		_, err := p.Write(slices.Concat(canceled.Bytes(), waiting.Bytes(), cancel.Bytes()))
+		require.NoError(t, err)
+		require.Zero(t, p.call(wiretest.Ping, nil).Status, "a waiting poll does not hold up its connection")
+		writer, _ := p.rebind(server)
+		large := strings.Repeat("x", 1000)
+		writer.send(large, large, large)
+		require.Equal(t, []uint64{0, 1, 2}, p.offsets(p.must(v09test.ReadReply(p, waiting))))
+
+		const two = 40 + 256 + 2*1048
+		require.Equal(t, []uint64{1, 2}, p.offsets(p.call(v09test.WaitingPoll, waitingPoll(1, 0, two))))
+		require.Equal(t, []uint64{1}, p.offsets(p.call(v09test.WaitingPoll, waitingPoll(1, 0, two-1))))
+		require.Equal(t, []uint64{1}, p.offsets(p.call(v09test.WaitingPoll, waitingPoll(1, 0, 344))))
+		require.NotZero(t, p.call(v09test.WaitingPoll, waitingPoll(1, 0, 343)).Status)
+	})
+}
+
+func TestAgree010FetchHasAStatusForEachPartition(t *testing.T) {
+	agree010(t, func(t *testing.T, server iggytest.Server) {
+		p := withTopic(t, server, nil)
+		p.send("a", "b")
+		body := le.AppendUint64(le.AppendUint64(append(wiretest.Number([]byte{1}, 1), names("s", "t")...), 0), 5_000_000)
+		body = le.AppendUint32(append(le.AppendUint32(le.AppendUint32(le.AppendUint32(body, 1), 10), 1<<20), 0), 2)
+		for partition := range uint32(2) {
+			body = le.AppendUint64(append(le.AppendUint32(body, partition), wiretest.ByOffset), 1)
+			body = le.AppendUint64(le.AppendUint64(le.AppendUint32(body, 1<<20), p.Last.Incarnation), 0)
+		}
+		reply := p.call(v09test.Fetch, body).Body
+		require.EqualValues(t, 2, le.Uint32(reply))
+		served, missing := reply[4:], reply[4+56:]
+		require.Zero(t, le.Uint32(served[4:]))
+		require.EqualValues(t, 2, le.Uint64(served[44:]), "next offset")
+		require.EqualValues(t, 3007, le.Uint32(missing[4:]))
+		found, err := v09test.ParseBatches(missing[56:])
+		require.NoError(t, err)
+		require.Len(t, found, 1)
+		require.Equal(t, "b", string(found[0].Payload))
+	})
+}
+
+func TestAgree010ProducerSections(t *testing.T) {
+	agree010(t, func(t *testing.T, server iggytest.Server) {
+		p := withTopic(t, server, nil)
+		for _, step := range []struct {
+			epoch            uint16
+			sequence, status uint32
+			base             uint64
+		}{{1, 2, 94, 0}, {1, 0, 0, 0}, {1, 2, 0, 2}, {1, 0, 0, 0}, {1, 5, 92, 0}, {2, 0, 0, 4}, {1, 4, 93, 0}} {
+			batch := v09test.Batch{Producer: &v09test.Producer{ID: 7, Epoch: step.epoch, Sequence: step.sequence}}
+			reply := p.call(wiretest.SendMessages, batch.Append(wiretest.SendRaw("s", "t", 0, 2, nil, nil), messages("a", "b")))
+			require.Equal(t, step.status, reply.Status, "%+v", step)
+			if step.status == 0 {
+				require.Equal(t, step.base, le.Uint64(reply.Body[16:]), "%+v", step)
+			}
+		}
+		reply := p.call(wiretest.PollMessages, pollFrom(3))
+		require.Equal(t, []uint64{3, 4, 5}, p.offsets(reply))
+		require.Equal(t, &v09test.Producer{ID: 7, Epoch: 1, Sequence: 2}, v09test.ProducerOf(reply.Body[40:]))
+	})
+}
+
+func TestAgree010TopicOptions(t *testing.T) {
+	agree010(t, func(t *testing.T, server iggytest.Server) {
+		p := withTopic(t, server, v09test.Options{v09test.ResizePolicy: v09test.Text("fixed")})
+		update := func(o v09test.Options) uint32 {
+			return p.call(v09test.UpdateResource, o.Append(slices.Concat([]byte{1}, names("s", "t"), []byte{0}))).Status
+		}
+		require.Zero(t, update(v09test.Options{v09test.Expiry: v09test.Uint64(60e6)}))
+		require.EqualValues(t, 4103, update(persisted))
+		require.EqualValues(t, 4041, update(v09test.Options{v09test.Fsync: v09test.Bool(true)}))
+		require.EqualValues(t, 3, update(nil))
+		require.EqualValues(t, 2023, p.call(wiretest.CreatePartitions, le.AppendUint32(names("s", "t"), 1)).Status)
+		require.NotZero(t, p.createTopic("wide", v09test.Options{v09test.ReplicationFactor: v09test.Uint32(2)}).Status)
+	})
+}
+
+func TestAgree010Permissions(t *testing.T) {
+	agree010(t, func(t *testing.T, server iggytest.Server) {
+		root := withTopic(t, server, nil)
+		// Only poll_messages, in topic 0 of stream 0.
+		permissions := slices.Concat(make([]byte, 10), []byte{1}, make([]byte, 4+6), []byte{1, 0, 0, 0, 0, 0, 0, 1, 0, 0, 0})
+		user := append(wiretest.String8(wiretest.String8(nil, "reader"), "secret"), 1, 1)
+		require.Zero(t, root.call(wiretest.CreateUser, append(le.AppendUint32(user, uint32(len(permissions))), permissions...)).Status)
+
+		p := dial010(t, server)
+		require.NoError(t, p.Login("reader", "secret"))
+		require.Zero(t, p.route(0).Status)
+		require.Zero(t, p.call(wiretest.PollMessages, pollFrom(0)).Status)
+		require.EqualValues(t, 41, p.trySend(0).Status)
+		require.EqualValues(t, 41, p.call(wiretest.GetStats, nil).Status)
+		require.EqualValues(t, 41, p.call(wiretest.DeleteTopic, names("s", "t")).Status)
+
+		deactivate := v09test.Options{"status": v09test.Text("inactive")}.Append(slices.Concat([]byte{3}, names("reader"), []byte{0}))
+		require.Zero(t, root.call(v09test.UpdateResource, deactivate).Status)
+		_, bound := p.rebind(server)
+		require.EqualValues(t, 40, bound.Status)
+	})
+}

@@ -1,0 +1,267 @@
+package standintest
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/internal/v09test"
+)
+
+// Scopes of options.
+const (
+	scopeTopic  = 1
+	scopeStream = 2
+	scopeUser   = 3
+)
+
+// Keys that change a field of a resource.
+const (
+	keyName     = "name"
+	keyUsername = "username"
+	keyStatus   = "status"
+)
+
+// fields holds those keys for each scope.
+var fields = map[uint8][]string{scopeTopic: {keyName}, scopeStream: {keyName}, scopeUser: {keyUsername, keyStatus}}
+
+// choices holds the values of the options that are text.
+var choices = map[string][]string{
+	v09test.Compression:          {"none", "gzip"},
+	v09test.Durability:           {"replicated", "persisted"},
+	"consumer_offset_durability": {"replicated", "persisted"},
+	v09test.ResizePolicy:         {"mutable", "fixed"},
+}
+
+func isUpdatable(key string) bool { return key == v09test.Expiry || key == v09test.MaxSize }
+
+// checkOption010 checks the value of a known topic option.
+func (s *Server) checkOption010(key string, v v09test.Value) uint32 {
+	const maxFactor, maxSaveAfter = 32, 1 << 24
+	switch n := v.Number(); {
+	case choices[key] != nil && !slices.Contains(choices[key], v.Bytes),
+		choices[key] == nil && len(v.Bytes) != len(s.defaultOptions()[key].Bytes),
+		key == v09test.SaveAfter && (n == 0 || n > maxSaveAfter),
+		key == v09test.ReplicationFactor && (n == 0 || n > maxFactor):
+		return errInvalidOption
+	case key == v09test.ReplicationFactor && n > uint64(len(s.nodes())):
+		return errInvalidReplication
+	}
+	return 0
+}
+
+func (s *Server) describeOptions010(_ *conn, body *reader) (uint32, []byte) {
+	const updatable, resettable = 1, 2
+	scope, defaults := body.u8(), v09test.Options{}
+	if fields[scope] == nil {
+		return errInvalidCommand, nil
+	}
+	if scope == scopeTopic {
+		defaults = s.defaultOptions()
+	}
+	for _, key := range fields[scope] {
+		defaults[key] = v09test.Text("")
+	}
+	var w writer
+	w.u32(uint32(len(defaults)))
+	for _, key := range slices.Sorted(maps.Keys(defaults)) {
+		var flags uint8
+		if isUpdatable(key) {
+			flags = updatable | resettable
+		} else if slices.Contains(fields[scope], key) {
+			flags = updatable
+		}
+		w.string8(key)
+		w.u8(defaults[key].Kind)
+		w.u8(flags)
+		w.string32(defaults[key].Bytes)
+		w.string32("") // description
+	}
+	return 0, w
+}
+
+func (t *topic) replicationFactor() int { return int(t.option(v09test.ReplicationFactor).Number()) }
+
+func (s *Server) createTopic010(c *conn, body *reader) (uint32, []byte) {
+	t, status := s.addTopic(body)
+	if status != 0 {
+		return status, nil
+	}
+	t.createdOp = s.log.end()
+	s.place(t, t.replicationFactor())
+	return 0, s.describeTopic010(c, t)
+}
+
+// resizing adds server 0.10's rules to a handler that adds or deletes partitions.
+func resizing(resize func(*Server, *conn, *reader) (uint32, []byte)) func(*Server, *conn, *reader) (uint32, []byte) {
+	return func(s *Server, c *conn, body *reader) (uint32, []byte) {
+		ahead := *body
+		_, t, status := s.find(ahead.identifier(), ahead.identifier())
+		if status == 0 && t.option(v09test.ResizePolicy).Bytes == "fixed" {
+			return errResizeDisabled, nil
+		}
+		if status, _ = resize(s, c, body); status == 0 {
+			s.place(t, t.replicationFactor())
+		}
+		return status, nil
+	}
+}
+
+func (s *Server) getTopic010(c *conn, body *reader) (uint32, []byte) {
+	_, t, status := s.find(body.identifier(), body.identifier())
+	if status != 0 || c.misses(t) {
+		return 0, nil
+	}
+	return 0, s.describeTopic010(c, t)
+}
+
+func (s *Server) describeTopic010(c *conn, t *topic) []byte {
+	var w writer
+	t.describe(&w)
+	nodes := s.nodes()
+	for id, p := range t.partitions {
+		seen := p.seenAt(nodes, c.node)
+		w.u32(uint32(id))
+		w.u64(p.created.now)
+		w.u32(uint32(len(p.segments)))
+		w.u64(seen.current())
+		w.u64(p.size)
+		w.u64(uint64(len(seen.messages)))
+		w = p.context(c).Append(w)
+		for _, list := range [][]int{p.members, connected(nodes, p.members)} {
+			w.u8(uint8(len(list)))
+			for _, node := range list {
+				w.u8(uint8(node))
+			}
+		}
+	}
+	return w
+}
+
+// patch is the change that an UpdateResource asks for.
+type patch struct {
+	set   v09test.Options
+	reset []string
+}
+
+func (r *reader) patch(scope uint8) (p patch, status uint32) {
+	for range r.u8() {
+		p.reset = append(p.reset, r.name())
+	}
+	var ok bool
+	p.set, ok = v09test.ParseOptions(r.rest)
+	keys := slices.Sorted(slices.Values(slices.AppendSeq(slices.Clone(p.reset), maps.Keys(p.set))))
+	if !ok || r.failed != 0 || len(keys) == 0 || len(keys) != len(slices.Compact(slices.Clone(keys))) {
+		return p, errInvalidCommand
+	}
+	for _, key := range keys {
+		value, set := p.set[key]
+		switch isField := slices.Contains(fields[scope], key); {
+		case isField && !set:
+			return p, errNotResettable
+		case isField && (value != v09test.Text(value.Bytes) || value.Bytes == "" || len(value.Bytes) > 255):
+			return p, errInvalidOption
+		case !isField && scope != scopeTopic:
+			return p, errUnsupportedOption
+		}
+	}
+	return p, 0
+}
+
+// take removes a field from the patch, and returns its value or else the current one.
+func (p patch) take(key, current string) string {
+	if v, ok := p.set[key]; ok {
+		delete(p.set, key)
+		return v.Bytes
+	}
+	return current
+}
+
+func (s *Server) updateResource(c *conn, body *reader) (uint32, []byte) {
+	scope, id := body.u8(), body.identifier()
+	var topicID identifier
+	if scope == scopeTopic {
+		topicID = body.identifier()
+	}
+	p, status := body.patch(scope)
+	switch {
+	case fields[scope] == nil:
+		return errInvalidCommand, nil
+	case status != 0:
+		return status, nil
+	case scope == scopeTopic:
+		return s.patchTopic(id, topicID, p), nil
+	case scope == scopeStream:
+		return s.patchStream(id, p), nil
+	}
+	return s.patchUser(c, id, p), nil
+}
+
+func (s *Server) patchTopic(streamID, topicID identifier, p patch) uint32 {
+	st, t, status := s.find(streamID, topicID)
+	if status != 0 {
+		return status
+	}
+	_, renames := p.set[keyName]
+	name, defaults := p.take(keyName, t.name), s.defaultOptions()
+	for _, key := range slices.AppendSeq(slices.Clone(p.reset), maps.Keys(p.set)) {
+		if _, known := defaults[key]; !known {
+			return errUnsupportedOption
+		}
+		if !isUpdatable(key) {
+			return errNotUpdatable
+		}
+	}
+	set, status := s.readOptions(&reader{rest: p.set.Append(nil)})
+	size, resized := set[v09test.MaxSize]
+	switch other := st.topicNamed(name); {
+	case status != 0:
+		return status
+	case len(set)+len(p.reset) == 0 && !renames:
+		return errInvalidCommand // 0 stands for no change
+	case resized && size.Number() < t.option(v09test.SegmentSize).Number():
+		return errInvalidTopicSize
+	case other != nil && other != t:
+		return errTopicExists
+	}
+	for _, key := range p.reset {
+		delete(t.explicit, key)
+		t.derived[key] = defaults[key]
+	}
+	t.name = name
+	t.setOptions(set)
+	return 0
+}
+
+func (s *Server) patchStream(id identifier, p patch) uint32 {
+	st, name := s.stream(id), p.set[keyName].Bytes
+	switch other := s.streamNamed(name); {
+	case st == nil:
+		return errStreamNotFound
+	case other != nil && other != st:
+		return errStreamExists
+	}
+	st.name = name
+	return 0
+}
+
+func (s *Server) patchUser(c *conn, id identifier, p patch) uint32 {
+	u := s.user(id)
+	switch {
+	case !s.may(c, manageUsers):
+		return errUnauthorized
+	case u == nil:
+		return errResourceNotFound
+	}
+	name := p.take(keyUsername, u.name)
+	status, valid := map[string]uint8{"": u.status, "active": active, "inactive": inactive}[p.take(keyStatus, "")]
+	switch other := s.userNamed(name); {
+	case !valid:
+		return errInvalidOption
+	case u.id == rootUser && status == inactive:
+		return errCannotModifyRoot
+	case other != nil && other != u:
+		return errUserExists
+	}
+	u.name, u.status = name, status
+	return 0
+}

@@ -1,0 +1,127 @@
+package standintest
+
+import (
+	"sync"
+	"time"
+
+	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/internal/v09test"
+)
+
+// lagCheck is how often a waiting poll checks whether a node of a cluster has caught up.
+const lagCheck = 25 * time.Millisecond
+
+// waits are the waiting polls of a connection, which serves other requests meanwhile.
+type waits struct {
+	running sync.WaitGroup
+	mu      sync.Mutex
+	numbers map[*polls]uint64 // of the requests that are not canceled
+}
+
+// divert handles a request that must not hold up the connection, and reports whether it did.
+func (c *conn) divert(r *request) bool {
+	w := &c.waits
+	if r.code == v09test.CancelWait {
+		w.cancel(func(_ *polls, number uint64) bool { return number == r.frame.Number })
+		return true
+	}
+	if r.polls = parsePolls(r); r.polls == nil || r.polls.wait == 0 {
+		return false
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.numbers == nil {
+		w.numbers = map[*polls]uint64{}
+	}
+	r.polls.cancel, w.numbers[r.polls] = make(chan struct{}), r.frame.Number
+	w.running.Go(func() {
+		if !c.answer(r) {
+			_ = c.Close()
+		}
+		w.cancel(func(p *polls, _ uint64) bool { return p == r.polls })
+	})
+	return true
+}
+
+func (w *waits) cancel(matches func(p *polls, number uint64) bool) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for p, number := range w.numbers {
+		if matches(p, number) {
+			close(p.cancel)
+			delete(w.numbers, p)
+		}
+	}
+}
+
+// endWaits ends the waiting polls of a connection that reads no more requests.
+func (c *conn) endWaits() {
+	_ = c.Close()
+	c.waits.cancel(func(*polls, uint64) bool { return true })
+	c.waits.running.Wait()
+}
+
+func (p *polls) canceled() bool {
+	select {
+	case <-p.cancel:
+		return true
+	default:
+		return false
+	}
+}
+
+// Waiting returns the number of polls that wait for messages on server 0.10.
+func (s *Server) Waiting() (n int) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, session := range s.sessions.byClient {
+		n += session.waiting
+	}
+	return n
+}
+
+// await returns when a waiting poll has its messages or an error, or is over.
+func (s *Server) await(c *conn, r *request) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.admit(c, r) != nil || !s.permits(c, r) {
+		return
+	}
+	session := c.session
+	if session.waiting >= maxWaitsInSession {
+		r.status = errTooManyWaits
+		return
+	}
+	session.waiting++
+	defer func() { session.waiting-- }()
+	timeout := time.NewTimer(r.polls.wait)
+	defer timeout.Stop()
+	for over := false; !over && !session.ended && !s.ready(c, r.polls); {
+		var lag <-chan time.Time
+		if c.node != anyNode {
+			lag = time.After(lagCheck)
+		}
+		changed := s.changed
+		s.mu.Unlock()
+		select {
+		case <-changed:
+		case <-lag:
+		case <-timeout.C:
+			over = true
+		case <-r.polls.cancel:
+			over = true
+		}
+		s.mu.Lock()
+	}
+}
+
+func (s *Server) ready(c *conn, p *polls) bool {
+	available := 0
+	for _, t := range p.targets {
+		partition, status := s.locate(c, t)
+		if status != 0 {
+			return true
+		}
+		available += len(partition.from(t.pollRequest))
+	}
+	return available >= int(p.minCount)
+}

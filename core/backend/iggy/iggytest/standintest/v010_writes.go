@@ -1,0 +1,289 @@
+package standintest
+
+import (
+	"maps"
+	"math"
+	"slices"
+	"sort"
+
+	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/internal/v09test"
+	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/wiretest"
+)
+
+const (
+	// maxWriters is the number of sessions whose receipts a partition keeps.
+	maxWriters = 4096
+	// keptBatches is the number of batches that a partition remembers for a producer.
+	keptBatches = 5
+)
+
+// partition010 is the part of a partition that only server 0.10 has.
+type partition010 struct {
+	incarnation uint64
+	group
+	// committer is the node that committed the last write. It has applied all of them.
+	committer int
+	// batches holds the batch of each offset.
+	batches map[uint64]*storedBatch
+	// producers holds each producer's last batches, oldest first.
+	producers map[uint64][]*storedBatch
+	receipts  map[*session]receipts
+	// persisted means that the receipts survive a kill.
+	persisted bool
+}
+
+type storedBatch struct {
+	base     uint64
+	count    uint32
+	producer *v09test.Producer
+}
+
+func (p *partition) context(c *conn) v09test.Context {
+	return v09test.Context{Incarnation: p.incarnation, MetadataOp: c.applied}
+}
+
+// seenAt returns the partition with the messages that a node has applied.
+func (p *partition) seenAt(nodes []Node, node int) *partition {
+	if node == anyNode || node == p.committer {
+		return p
+	}
+	horizon := uint64(nodes[node].Horizon.UnixMicro())
+	n := sort.Search(len(p.messages), func(i int) bool { return p.time(i) > horizon })
+	if n == len(p.messages) {
+		return p
+	}
+	seen := *p
+	seen.messages, seen.next = p.messages[:n], offsetIn(p.messages[n])
+	return &seen
+}
+
+// forgetLostWrites applies a kill, after the messages that were not saved have been dropped.
+func (p *partition) forgetLostWrites() {
+	if !p.persisted {
+		clear(p.receipts)
+	}
+	for id, batches := range p.producers {
+		p.producers[id] = slices.DeleteFunc(batches, func(b *storedBatch) bool { return b.base >= p.next })
+	}
+}
+
+// findPartition looks a partition up in the metadata that a connection's node has applied.
+func (s *Server) findPartition(c *conn, streamID, topicID identifier, id uint32) (*stream, *topic, *partition, uint32) {
+	st, t, status := s.find(streamID, topicID)
+	switch {
+	case status != 0:
+		return nil, nil, nil, status
+	case c.misses(t):
+		return nil, nil, nil, errTopicNotFound
+	case t.partition(id) == nil || t.partition(id).incarnation > c.applied:
+		return nil, nil, nil, errPartitionNotFound
+	}
+	return st, t, t.partition(id), 0
+}
+
+// checkContext returns the status with which a node refuses a request for a partition.
+func (s *Server) checkContext(c *conn, p *partition, context v09test.Context) uint32 {
+	switch _, primary := p.seenBy(s.nodes(), c.node); {
+	case context.Incarnation != p.incarnation:
+		return errOtherIncarnation
+	case c.node != anyNode && c.node != primary:
+		return errNotPrimary
+	case context.Owner != 0:
+		return errPartitionNotOwned
+	}
+	return 0
+}
+
+// offsetRequest gets, stores or deletes a consumer offset.
+type offsetRequest struct {
+	consumer  consumer
+	partition uint32
+	offset    uint64
+}
+
+func parseOffsetRequest(r *request) (o offsetRequest, status uint32) {
+	body := &reader{rest: r.body}
+	o.consumer = consumer{body.u8(), body.identifier()}
+	body.identifier() // stream
+	body.identifier() // topic
+	named := body.u8() == 1
+	if o.partition = body.u32(); !named {
+		o.partition = 0
+	}
+	if r.code == v09test.StoreConsumerOffset {
+		o.offset = body.u64()
+	}
+	badAck := r.code != v09test.GetConsumerOffset && body.u8() > 1
+	switch {
+	case body.failed != 0, badAck, o.consumer.kind < singleConsumer, o.consumer.kind > externalGroup:
+		return o, errInvalidCommand
+	case o.consumer.kind == groupConsumer:
+		return o, errGroupNotFound
+	}
+	return o, 0
+}
+
+func (s *Server) getConsumerOffset(c *conn, r *request) *v09test.Reply {
+	o, status := parseOffsetRequest(r)
+	if status != 0 {
+		return refusal(status)
+	}
+	streamID, topicID := r.identifiers()
+	_, _, p, status := s.findPartition(c, streamID, topicID, o.partition)
+	if status == 0 {
+		status = s.checkContext(c, p, r.frame.Context)
+	}
+	if status != 0 {
+		return refusal(status)
+	}
+	var w writer
+	if stored, ok := p.offsets[o.consumer]; ok {
+		w.u32(o.partition)
+		w.u64(p.current())
+		w.u64(stored)
+	}
+	return &v09test.Reply{Body: w}
+}
+
+// writePartition executes a send, or stores or deletes a consumer offset.
+func (s *Server) writePartition(c *conn, r *request) *v09test.Reply {
+	var o offsetRequest
+	var status uint32
+	switch {
+	case r.code != wiretest.SendMessages:
+		o, status = parseOffsetRequest(r)
+	case r.send == nil || !v09test.IsSendable(r.send.batch):
+		return s.violation(r, "malformed batch")
+	default:
+		o.partition, status = s.partitionOf(r.send)
+	}
+	if status != 0 {
+		return refusal(status)
+	}
+	streamID, topicID := r.identifiers()
+	st, t, p, status := s.findPartition(c, streamID, topicID, o.partition)
+	if status != 0 {
+		return refusal(errResourceNotFound)
+	}
+	if status := s.checkContext(c, p, r.frame.Context); status != 0 {
+		return refusal(status)
+	}
+	if !canCommit(s.nodes(), c.node, p.members) {
+		return nil
+	}
+	own := p.receipts[c.session]
+	if earlier := own.lookUp(r); earlier != nil {
+		return earlier
+	}
+	if own == nil && !p.admitWriter(s.sessions) {
+		return refusal(errNotAccepted)
+	}
+
+	reply := v09test.Reply{Final: true}
+	if r.code == wiretest.SendMessages {
+		var base uint64
+		var hangs bool
+		if base, status, hangs = s.send010(t, p, r.send); hangs {
+			return nil
+		}
+		reply.Body = confirmation(st.id, t.id, o.partition, base)
+	} else {
+		status = p.writeOffset(r.code, o)
+	}
+	if status != 0 {
+		return refusal(status)
+	}
+	own.add(r, reply)
+	p.receipts[c.session], p.committer, p.persisted = own, c.node, t.option(v09test.Durability).Bytes == "persisted"
+	s.notify()
+	return &reply
+}
+
+// partitionOf chooses the partition of a send.
+func (s *Server) partitionOf(r *send) (id, status uint32) {
+	if r.kind != partitionID && v09test.ProducerOf(r.batch) != nil {
+		return 0, errPartitionRequired
+	}
+	if _, t, status := s.find(r.stream, r.topic); status == 0 {
+		if p := t.pick(r); p != nil {
+			return t.indexOf(p), 0
+		}
+	}
+	return 0, errResourceNotFound
+}
+
+// admitWriter reports whether the partition can keep the receipts of another session.
+func (p *partition) admitWriter(all sessions) bool {
+	if p.receipts == nil {
+		p.receipts, p.batches, p.producers = map[*session]receipts{}, map[uint64]*storedBatch{}, map[uint64][]*storedBatch{}
+	}
+	if len(p.receipts) >= maxWriters {
+		maps.DeleteFunc(p.receipts, func(s *session, _ receipts) bool { return !all.live(s) })
+	}
+	return len(p.receipts) < maxWriters
+}
+
+func (p *partition) writeOffset(code uint32, o offsetRequest) uint32 {
+	_, exists := p.offsets[o.consumer]
+	switch {
+	case code == v09test.DeleteConsumerOffset && !exists:
+		return errConsumerOffsetNotFound
+	case code == v09test.DeleteConsumerOffset:
+		delete(p.offsets, o.consumer)
+	case o.consumer.kind != externalGroup && o.offset >= p.next:
+		return errInvalidOffset
+	default:
+		p.offsets[o.consumer] = o.offset
+	}
+	return 0
+}
+
+func (s *Server) send010(t *topic, p *partition, r *send) (base uint64, status uint32, hangs bool) {
+	b := &storedBatch{count: uint32(len(r.messages)), producer: v09test.ProducerOf(r.batch)}
+	if b.producer != nil {
+		earlier, status := checkSequence(p.producers[b.producer.ID], b)
+		if earlier != nil {
+			return earlier.base, 0, false
+		}
+		if status != 0 {
+			return 0, status, false
+		}
+	}
+	if b.base, hangs = s.appendBatch(t, p, r.messages); hangs {
+		return 0, 0, true
+	}
+	for i := range uint64(b.count) {
+		p.batches[b.base+i] = b
+	}
+	if b.producer != nil {
+		last := p.producers[b.producer.ID]
+		p.producers[b.producer.ID] = append(last[max(0, len(last)-keptBatches+1):], b)
+	}
+	return b.base, 0, false
+}
+
+// checkSequence returns the batch that a producer repeats, or the status that refuses it.
+func checkSequence(last []*storedBatch, b *storedBatch) (repeated *storedBatch, status uint32) {
+	if len(last) == 0 {
+		if b.producer.Sequence != 0 {
+			return nil, errUnknownProducer
+		}
+		return nil, 0
+	}
+	newest, expected := last[len(last)-1], uint32(0)
+	if b.producer.Epoch < newest.producer.Epoch {
+		return nil, errEpochFenced
+	}
+	for _, earlier := range last {
+		if *earlier.producer == *b.producer && earlier.count == b.count {
+			return earlier, 0
+		}
+	}
+	if b.producer.Epoch == newest.producer.Epoch {
+		expected = (newest.producer.Sequence + newest.count) & math.MaxInt32
+	}
+	if b.producer.Sequence != expected {
+		return nil, errSequenceGap
+	}
+	return nil, 0
+}
