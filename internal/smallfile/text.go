@@ -1,6 +1,7 @@
 package smallfile
 
 import (
+	"bufio"
 	"bytes"
 	"io"
 
@@ -23,11 +24,25 @@ func Text(content []byte) []byte {
 	return text
 }
 
-// PEM is Text for a PEM file. It also removes indentation, which encoding/pem does not
-// accept and which text copied from YAML has.
+// WithLF converts the line ends CRLF and CR to LF.
+func WithLF(text []byte) []byte {
+	return bytes.ReplaceAll(bytes.ReplaceAll(text, []byte("\r\n"), []byte("\n")), []byte("\r"), []byte("\n"))
+}
+
+// ScanLines is a bufio.SplitFunc for lines that end in LF, CRLF or CR.
+func ScanLines(data []byte, atEOF bool) (advance int, line []byte, err error) {
+	end := bytes.IndexAny(data, "\r\n")
+	if end >= 0 && end+1 < len(data) && data[end] == '\r' && data[end+1] != '\n' {
+		return end + 1, data[:end], nil
+	}
+	return bufio.ScanLines(data, atEOF)
+}
+
+// PEM is Text for a PEM file. It also removes what encoding/pem does not accept: line ends
+// of CR alone, and the indentation of text that was copied from YAML.
 func PEM(content []byte) []byte {
 	var clean []byte
-	for line := range bytes.Lines(Text(content)) {
+	for line := range bytes.Lines(WithLF(Text(content))) {
 		clean = append(clean, bytes.TrimLeft(line, " \t\ufeff")...) // concatenated files have several marks
 	}
 	return clean

@@ -133,6 +133,7 @@ func parseFile(raw []byte) (map[id]security.ScramCredential, map[string]bool, er
 	}
 	lines := bufio.NewScanner(bytes.NewReader(raw))
 	lines.Buffer(nil, maxFile)
+	lines.Split(smallfile.ScanLines)
 	n := 0
 	for lines.Scan() {
 		n++

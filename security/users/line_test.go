@@ -10,6 +10,17 @@ import (
 	"github.com/iggykafka/gateway/core/security"
 )
 
+// With CR alone, a leading comment must not swallow the users.
+func TestLineEnds(t *testing.T) {
+	c := security.NewScramCredential(security.ScramSHA256, []byte("salted"), []byte("salt"), 4096)
+	lines := []string{"# users", FormatLine("a", security.ScramSHA256, c), FormatLine("b", security.ScramSHA256, c)}
+	for _, end := range []string{"\n", "\r\n", "\r"} {
+		_, names, err := parseFile([]byte(strings.Join(lines, end)))
+		require.NoError(t, err)
+		require.Equal(t, map[string]bool{"a": true, "b": true}, names)
+	}
+}
+
 // FuzzFile reads any file without a panic, tells nothing of it in an error, and
 // reads back what it has read.
 func FuzzFile(f *testing.F) {

@@ -79,6 +79,7 @@ func Read(r io.Reader) (File, error) {
 	limited := &io.LimitedReader{R: r, N: maxFile + 1}
 	in := bufio.NewScanner(smallfile.TextReader(limited))
 	in.Buffer(nil, maxLine)
+	in.Split(smallfile.ScanLines)
 	number := 0
 	for in.Scan() {
 		number++

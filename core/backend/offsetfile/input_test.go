@@ -3,6 +3,7 @@ package offsetfile
 import (
 	"strings"
 	"testing"
+	"testing/iotest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -17,14 +18,25 @@ func TestTimesAsPeopleWriteThem(t *testing.T) {
 	}
 }
 
+func TestLineEnds(t *testing.T) {
+	for _, end := range []string{"\n", "\r\n", "\r"} {
+		f, err := Read(iotest.OneByteReader(strings.NewReader(`{"group":"g","topic":"a","partition":0,"offset":2}` + end + end +
+			`{"group":"g","topic":"a","partition":1,"offset":2}` + end)))
+		require.NoError(t, err)
+		require.Len(t, f.lines, 2)
+		require.Equal(t, 3, f.lines[1].number)
+	}
+}
+
 func TestErrorsNameTheCause(t *testing.T) {
 	for file, want := range map[string]string{
 		"[\n  {\n    \"group\": \"g\"\n  }\n]\n":                 "line 1 begins a JSON array; write one JSON object on each line, as jq -c '.[]' does",
 		`{"group":"g","topic":"a","partition":"0","offset":"2"}`: "partition must be a number",
-		`{"group":7}`:           "group must be a string",
-		`{"time":"25/12/2026"}`: `time "25/12/2026" is ambiguous`,
-		"{\n":                   "write one JSON object on each line",
-		"7":                     "write one JSON object on each line",
+		"{\"group\":\"caf\xe9\"}":                                "line 1 is not valid UTF-8",
+		`{"group":7}`:                                            "group must be a string",
+		`{"time":"25/12/2026"}`:                                  `time "25/12/2026" is ambiguous`,
+		"{\n":                                                    "write one JSON object on each line",
+		"7":                                                      "write one JSON object on each line",
 	} {
 		_, err := Read(strings.NewReader(file))
 		require.ErrorContains(t, err, want)

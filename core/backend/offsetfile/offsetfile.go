@@ -139,6 +139,9 @@ func checkVersion(text []byte) error {
 // decode reads one line.
 func decode(text []byte) (line, error) {
 	var l line
+	if err := parse.CheckJSONEncoding(text); err != nil {
+		return l, err
+	}
 	in := json.NewDecoder(bytes.NewReader(text))
 	in.DisallowUnknownFields()
 	if err := in.Decode(&l); err != nil {
