@@ -12,6 +12,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"os"
 	"slices"
 	"strings"
@@ -126,6 +127,7 @@ type options struct {
 	connection Connection
 	json       bool
 	timeout    time.Duration
+	wrapConn   func(net.Conn) net.Conn // may be nil
 }
 
 // action is the work of a command: it asks the cluster and returns what to print.
@@ -169,7 +171,7 @@ func (o *options) connect(ctx context.Context, opts ...kgo.Opt) (cluster, error)
 	}
 	ctx, cancel := context.WithTimeout(ctx, o.timeout)
 	defer cancel()
-	client, err := connect(ctx, o.bootstrap, o.connection, opts...)
+	client, err := connect(ctx, o.bootstrap, o.connection, o.wrapConn, opts...)
 	if err != nil {
 		return cluster{}, err
 	}
@@ -231,10 +233,10 @@ const (
 // Connect returns a client of the cluster, once one of the addresses answers. Else
 // the error is an [Unreachable], or a UsageError.
 func Connect(ctx context.Context, addresses []string, how Connection) (*kgo.Client, error) {
-	return connect(ctx, addresses, how)
+	return connect(ctx, addresses, how, nil)
 }
 
-func connect(ctx context.Context, addresses []string, how Connection, opts ...kgo.Opt) (*kgo.Client, error) {
+func connect(ctx context.Context, addresses []string, how Connection, wrapConn func(net.Conn) net.Conn, opts ...kgo.Opt) (*kgo.Client, error) {
 	try, err := how.try()
 	if err != nil {
 		return nil, err
@@ -242,7 +244,7 @@ func connect(ctx context.Context, addresses []string, how Connection, opts ...kg
 	if addresses, err = seeds(addresses, try.tls != nil); err != nil {
 		return nil, UsageError{fmt.Errorf("--bootstrap: %w", err)}
 	}
-	client, err := kgo.NewClient(slices.Concat(try.options(), []kgo.Opt{
+	client, err := kgo.NewClient(slices.Concat(try.options(wrapConn), []kgo.Opt{
 		kgo.SeedBrokers(addresses...), kgo.ClientID(clientID), kgo.RequestRetries(3), kgo.RetryTimeout(5 * time.Second),
 		kgo.DialTimeout(dialTimeout), kgo.MetadataMinAge(100 * time.Millisecond),
 	}, opts)...)

@@ -7,6 +7,7 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"net"
 	"os"
 	"strings"
 	"sync/atomic"
@@ -95,15 +96,32 @@ func (c Connection) try() (*attempt, error) {
 	return a, nil
 }
 
-// options returns the options of a client.
-func (a *attempt) options() (opts []kgo.Opt) {
-	if a.tls != nil {
+// options returns the options of a client. If wrapConn is not nil, it sees each connection's plaintext.
+func (a *attempt) options(wrapConn func(net.Conn) net.Conn) (opts []kgo.Opt) {
+	switch {
+	case wrapConn != nil:
+		opts = append(opts, kgo.Dialer(func(ctx context.Context, network, address string) (net.Conn, error) {
+			conn, err := a.dial(ctx, network, address)
+			if err != nil {
+				return nil, err
+			}
+			return wrapConn(conn), nil
+		}))
+	case a.tls != nil:
 		opts = append(opts, kgo.DialTLSConfig(a.tls))
 	}
 	if a.settled.login != nil {
 		opts = append(opts, kgo.SASL(a.settled.login))
 	}
 	return opts
+}
+
+func (a *attempt) dial(ctx context.Context, network, address string) (net.Conn, error) {
+	tcp := &net.Dialer{Timeout: dialTimeout}
+	if a.tls == nil {
+		return tcp.DialContext(ctx, network, address)
+	}
+	return (&tls.Dialer{NetDialer: tcp, Config: a.tls}).DialContext(ctx, network, address)
 }
 
 // Settle reads the files, and returns how to encrypt, nil for not at all, and how
@@ -219,7 +237,7 @@ func loadKeyPair(certificateFile, keyFile string) (tls.Certificate, error) {
 func pool(pem []byte) (*x509.CertPool, error) {
 	p := x509.NewCertPool()
 	if !p.AppendCertsFromPEM(smallfile.PEM(pem)) {
-		return nil, errors.New("contains no PEM certificate")
+		return nil, errors.New(notPEM(pem))
 	}
 	return p, nil
 }

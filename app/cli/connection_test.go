@@ -211,8 +211,8 @@ func TestWrongLogins(t *testing.T) {
 		properties(login):                                                     "sasl.mechanism: is missing",
 		properties(login + "sasl.mechanism=X-" + "Y\n"):                       `sasl.mechanism: "X-Y" is not one of`,
 		properties("security.protocol=SASL_SSL\nsasl.mechanism=PLAIN\n"):      "needs a username and a password",
-		properties("security.protocol=SSL\nssl.truststore.location=/x.jks\n"): "ssl.truststore.type: stores of type JKS are not supported",
-		properties("security.protocol=SSL\nssl.keystore.type=PEM\nssl.key.password=x\nssl.keystore.location=" + file + "\n"): "ssl.key.password: encrypted keys are not supported",
+		properties("security.protocol=SSL\nssl.truststore.location=/x.jks\n"): "ssl.truststore.location: /x.jks cannot be read",
+		properties("security.protocol=SSL\nssl.keystore.type=PEM\nssl.key.password=x\nssl.keystore.location=" + g.write(t, "key.pem", "-----BEGIN ENCRYPTED PRIVATE KEY-----") + "\n"): "ssl.key.password: encrypted keys are not supported",
 	} {
 		_, err := execute(t, strings.Fields("topics list "+flags)...)
 		require.ErrorAs(t, err, new(cli.UsageError), flags)

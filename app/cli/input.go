@@ -7,40 +7,81 @@ import (
 	"fmt"
 	"io"
 	"regexp"
+	"sync"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/iggykafka/gateway/internal/smallfile"
 )
 
-// maxInputRecord limits the input for one record, so that a wrong file cannot fill memory.
-const maxInputRecord = 128 << 20
+// Limits of the input for one record, so that a wrong file cannot fill memory.
+const (
+	maxInputRecord  = 128 << 20
+	maxInputHeaders = 100_000
+)
 
-var errInputTooLong = fmt.Errorf("the input for one record exceeds %d MiB", maxInputRecord>>20)
+var (
+	errInputTooLong   = fmt.Errorf("the input for one record exceeds %d MiB", maxInputRecord>>20)
+	errTooManyHeaders = fmt.Errorf("too many headers; the limit is %d", maxInputHeaders)
+	// A CR can also be a part of a value, as in HL7, so produce does not guess.
+	errOnlyCR = errors.New(`the lines end in CR alone; convert them with tr '\r' '\n', or write the whole input as one record with -f '%v'`)
+)
 
-// readRecord returns the next record, or io.EOF.
-type readRecord func() (*kgo.Record, error)
+// unset is the value of a record's numbers that the input does not give.
+const unset = -1
+
+// inputRecord is a record as the input of produce describes it.
+type inputRecord struct {
+	kgo.Record
+	location
+	// doubt describes what the reader found that the user may not have meant.
+	doubt string
+}
+
+func newInputRecord(number int) *inputRecord {
+	return &inputRecord{
+		Record:   kgo.Record{Partition: unset, Offset: unset, LeaderEpoch: unset, ProducerID: unset, ProducerEpoch: unset},
+		location: location{number: number},
+	}
+}
+
+// location is the position of a record in the input. Both fields count from 1.
+type location struct {
+	number int
+	line   int // where the record begins; 0 in a format without lines
+}
+
+func (l location) String() string {
+	switch l.line {
+	case 0:
+		return fmt.Sprintf("record %d", l.number)
+	case l.number:
+		return fmt.Sprintf("line %d", l.line)
+	}
+	return fmt.Sprintf("record %d (line %d)", l.number, l.line)
+}
+
+// readRecord fills in the next record, or returns io.EOF. It sets the line even if it fails.
+type readRecord func(*inputRecord) error
 
 // recordReader returns a reader of the input of produce.
 func recordReader(in io.Reader, format string) (readRecord, error) {
 	switch {
 	case format == "":
-		return eachLine(in, func(line []byte) (*kgo.Record, error) { return &kgo.Record{Value: bytes.Clone(line)}, nil }), nil
-	case format == formatJSON:
-		return eachLine(in, func(line []byte) (*kgo.Record, error) {
-			if line = bytes.Trim(line, " \t\ufeff"); len(line) == 0 {
-				return nil, nil
-			}
-			return decodeRecord(line)
+		return eachLine(in, func(line []byte, r *kgo.Record) error {
+			r.Value = bytes.Clone(line)
+			return nil
 		}), nil
+	case format == formatJSON:
+		return jsonReader(in), nil
 	case isLineLayout(format):
 		return lineLayoutReader(in, format)
 	}
 	limited := &cappedReader{in: in}
 	reader, err := kgo.NewRecordReader(limited, format)
-	return func() (*kgo.Record, error) {
-		limited.read = 0
-		return reader.ReadRecord()
+	return func(r *inputRecord) error {
+		limited.read, limited.record = 0, &r.Record
+		return reader.ReadRecordInto(&r.Record)
 	}, err
 }
 
@@ -62,37 +103,54 @@ func isLineLayout(layout string) bool {
 func lineLayoutReader(in io.Reader, layout string) (readRecord, error) {
 	var text bytes.Buffer
 	reader, err := kgo.NewRecordReader(&text, layout)
-	return eachLine(in, func(line []byte) (*kgo.Record, error) {
+	return eachLine(in, func(line []byte, r *kgo.Record) error {
 		text.Write(line)
 		text.WriteByte('\n')
-		r, err := reader.ReadRecord()
+		err := reader.ReadRecordInto(r)
 		if errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, io.EOF) {
-			return nil, fmt.Errorf("the line does not match --format '%s'", layout)
+			return fmt.Errorf("the line does not match --format '%s'", layout)
 		}
-		return r, err
+		return err
 	}), err
 }
 
-// eachLine decodes each line, without its LF or CRLF. It skips those for which decode returns nil.
-func eachLine(in io.Reader, decode func(line []byte) (*kgo.Record, error)) readRecord {
-	var lines *bufio.Scanner
-	return func() (*kgo.Record, error) {
-		if lines == nil { // textOf waits for input
-			lines = bufio.NewScanner(textOf(in))
-			lines.Buffer(nil, maxInputRecord)
-		}
-		for lines.Scan() {
-			if r, err := decode(lines.Bytes()); r != nil || err != nil {
-				return r, err
+// eachLine decodes each line, without its LF or CRLF.
+func eachLine(in io.Reader, decode func(line []byte, r *kgo.Record) error) readRecord {
+	scanner := sync.OnceValue(func() *bufio.Scanner { // textOf waits for input
+		lines := bufio.NewScanner(textOf(in))
+		lines.Buffer(nil, maxInputRecord)
+		lines.Split(splitAtLF())
+		return lines
+	})
+	return func(r *inputRecord) error {
+		r.line = r.number
+		lines := scanner()
+		switch {
+		case lines.Scan():
+			if bytes.ContainsRune(lines.Bytes(), '\r') {
+				r.doubt = "has a CR, which does not end a line and is kept in the record"
 			}
+			return decode(lines.Bytes(), &r.Record)
+		case errors.Is(lines.Err(), bufio.ErrTooLong):
+			return errInputTooLong
+		case lines.Err() != nil:
+			return lines.Err()
 		}
-		switch err := lines.Err(); {
-		case errors.Is(err, bufio.ErrTooLong):
-			return nil, errInputTooLong
-		case err != nil:
-			return nil, err
+		return io.EOF
+	}
+}
+
+// splitAtLF returns bufio.ScanLines for one input. It fails if that has CRs between text, and no LF.
+func splitAtLF() bufio.SplitFunc {
+	first := true
+	return func(data []byte, atEOF bool) (int, []byte, error) {
+		if first && (atEOF || len(data) >= maxInputRecord) &&
+			!bytes.ContainsRune(data, '\n') && bytes.ContainsRune(bytes.TrimSuffix(data, []byte("\r")), '\r') {
+			return 0, nil, errOnlyCR
 		}
-		return nil, io.EOF
+		advance, line, err := bufio.ScanLines(data, atEOF)
+		first = first && advance == 0
+		return advance, line, err
 	}
 }
 
@@ -110,15 +168,19 @@ func textOf(in io.Reader) io.Reader {
 	return buffered
 }
 
-// cappedReader fails once read exceeds maxInputRecord.
+// cappedReader fails once the record that is being read exceeds a limit.
 type cappedReader struct {
-	in   io.Reader
-	read int
+	in     io.Reader
+	record *kgo.Record
+	read   int // bytes
 }
 
 func (c *cappedReader) Read(p []byte) (int, error) {
-	if c.read > maxInputRecord {
+	switch {
+	case c.read > maxInputRecord:
 		return 0, errInputTooLong
+	case len(c.record.Headers) > maxInputHeaders:
+		return 0, errTooManyHeaders
 	}
 	n, err := c.in.Read(p)
 	c.read += n

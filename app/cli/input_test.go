@@ -23,6 +23,7 @@ func TestCertificatesAsEditorsSaveThem(t *testing.T) {
 	t.Parallel()
 	for name, change := range map[string]func(string) string{
 		"byte order mark": func(pem string) string { return "\ufeff" + strings.ReplaceAll(pem, "\n", "\r\n") },
+		"CR alone":        func(pem string) string { return strings.ReplaceAll(pem, "\n", "\r") },
 		"indented":        func(pem string) string { return "  " + strings.ReplaceAll(pem, "\n", "\n  ") },
 	} {
 		dir, ca := t.TempDir(), ssltest.NewAuthority(t)
@@ -111,7 +112,7 @@ func TestProduceReportsARejectedRecord(t *testing.T) {
 	_, err := execute(t, "topics", "create", "t", "--set", "max.message.bytes=1000", "-b", addr)
 	require.NoError(t, err)
 	out, err := executeWithInput(t, strings.Repeat("x", 2000), "produce", "t", "-b", addr)
-	require.ErrorContains(t, err, "record 1 was not produced: MESSAGE_TOO_LARGE")
+	require.ErrorContains(t, err, "line 1 was not produced: MESSAGE_TOO_LARGE")
 	require.Empty(t, out)
 }
 

@@ -5,9 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"strings"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -24,6 +26,11 @@ type producer struct {
 	partition                       int32
 	maxBytes                        int64
 	tombstone, autoCreate, quiet    bool
+	byKey                           bool
+
+	extraHeaders      []kgo.RecordHeader
+	defaultKey        []byte
+	overridePartition bool
 }
 
 func produce(o *options) *cobra.Command {
@@ -42,7 +49,8 @@ func produce(o *options) *cobra.Command {
 	f := c.Flags()
 	f.StringVarP(&p.key, "record-key", "k", "", "key for records that have none in the input")
 	f.StringArrayVarP(&p.headers, "header", "H", nil, "header to add, as `NAME:VALUE`; may be repeated")
-	f.Int32VarP(&p.partition, "partition", "p", -1, "partition to write to; -1 chooses by the key, as Java clients do")
+	f.Int32VarP(&p.partition, "partition", "p", -1, "partition to write to, instead of the one in the input or the key's")
+	f.BoolVar(&p.byKey, "partition-by-key", false, "choose partitions by key, as Java clients do, even if the input names them")
 	f.VarP(command.Value(&p.format, "string", parseFormat), "format", "f", "input format (default: one value on each line)")
 	f.VarP(command.Enum(&p.compression, "none", "gzip", "snappy", "lz4", "zstd"), "compression", "z", "none, gzip, snappy, lz4 or zstd")
 	f.Var(command.Value(&p.maxBytes, "size", parse.Size), "max-message-bytes", "maximum size of a record batch before compression")
@@ -53,16 +61,22 @@ func produce(o *options) *cobra.Command {
 }
 
 func (p *producer) run(c *cobra.Command) error {
-	read, err := p.reader(c)
-	if err != nil {
+	if err := p.checkFlags(c.Flags()); err != nil {
 		return UsageError{err}
 	}
+	read, err := recordReader(c.InOrStdin(), p.format)
+	if err != nil {
+		return UsageError{fmt.Errorf("--format: %w", err)}
+	}
+	d := &delivery{rejections: &rejections{}, timeout: p.timeout, maxBytes: p.maxBytes}
+	p.wrapConn = d.rejections.watch
 	admin, err := p.connect(c.Context(), p.clientOptions()...)
 	if err != nil {
 		return err
 	}
 	defer admin.Close()
-	if err := p.checkTopic(c.Context(), admin); err != nil {
+	partitions, err := p.checkTopic(c.Context(), admin)
+	if err != nil {
 		return err
 	}
 	status := c.ErrOrStderr()
@@ -73,51 +87,69 @@ func (p *producer) run(c *cobra.Command) error {
 	progress := terminal.StartProgress(status, "producing")
 	defer progress.Stop()
 	out := progress.Above(c.OutOrStdout())
-	return p.send(c.Context(), admin.raw, read, func(r *kgo.Record) error {
+	input := &inputCheck{topic: p.topic, out: progress.Above(c.ErrOrStderr()), warned: map[string]bool{}}
+	defer input.stop()
+	d.client, d.acknowledged = admin.raw, func(r *kgo.Record) error {
 		progress.Records.Add(1)
 		return p.report(out, r)
+	}
+	return d.run(c.Context(), func(r *inputRecord) error {
+		if err := read(r); err != nil {
+			return err
+		}
+		if r.doubt == doubtNoValue && p.tombstone {
+			r.doubt = ""
+		}
+		if err := input.check(r); err != nil {
+			return err
+		}
+		p.applyFlags(&r.Record)
+		if r.Partition < unset || int(r.Partition) >= partitions {
+			return noSuchPartition(&r.Record)
+		}
+		return nil
 	})
 }
 
-// reader returns a function that reads the next record and applies the flags to it.
-func (p *producer) reader(c *cobra.Command) (readRecord, error) {
+// checkFlags validates the flags, and derives what applyFlags needs from them.
+func (p *producer) checkFlags(flags *pflag.FlagSet) error {
 	switch {
-	case p.partition < -1:
-		return nil, errors.New("--partition must be a partition number, or -1")
+	case p.partition < unset:
+		return errors.New("--partition must be a partition number, or -1")
+	case p.partition != unset && p.byKey:
+		return errors.New("--partition and --partition-by-key exclude each other")
 	case p.connection.Key != "" && p.connection.Certificate == "":
-		return nil, errors.New("--key is the private key for --cert; set the record key with -k or --record-key")
+		return errors.New("--key is the private key for --cert; set the record key with -k or --record-key")
 	case p.maxBytes < 512 || p.maxBytes > 64<<20:
-		return nil, errors.New("--max-message-bytes must be from 512 to 64MiB")
+		return errors.New("--max-message-bytes must be from 512 to 64MiB")
 	}
-	var headers []kgo.RecordHeader
 	for _, header := range p.headers {
 		at := strings.IndexAny(header, ":=")
 		if at < 1 {
-			return nil, fmt.Errorf("--header %q: write NAME:VALUE", header)
+			return fmt.Errorf("--header %q: write NAME:VALUE", header)
 		}
-		headers = append(headers, kgo.RecordHeader{Key: header[:at], Value: []byte(header[at+1:])})
+		p.extraHeaders = append(p.extraHeaders, kgo.RecordHeader{Key: header[:at], Value: []byte(header[at+1:])})
 	}
-	read, err := recordReader(c.InOrStdin(), p.format)
-	if err != nil {
-		return nil, fmt.Errorf("--format: %w", err)
+	if flags.Changed("record-key") {
+		p.defaultKey = []byte(p.key)
 	}
-	hasKey := c.Flags().Changed("record-key")
-	return func() (*kgo.Record, error) {
-		r, err := read()
-		if err != nil {
-			return nil, err
-		}
-		r.Topic, r.Partition, r.Headers = p.topic, p.partition, append(r.Headers, headers...)
-		if r.Key == nil && hasKey {
-			r.Key = []byte(p.key)
-		}
-		if len(r.Value) == 0 && p.tombstone {
-			r.Value = nil
-		} else if r.Value == nil && p.format != formatJSON {
-			r.Value = []byte{} // only -Z and JSON's null write a tombstone
-		}
-		return r, nil
-	}, nil
+	p.overridePartition = p.byKey || flags.Changed("partition")
+	return nil
+}
+
+func (p *producer) applyFlags(r *kgo.Record) {
+	r.Topic, r.Headers = p.topic, append(r.Headers, p.extraHeaders...)
+	if p.overridePartition {
+		r.Partition = p.partition
+	}
+	if r.Key == nil {
+		r.Key = p.defaultKey
+	}
+	if len(r.Value) == 0 && p.tombstone {
+		r.Value = nil
+	} else if r.Value == nil && p.format != formatJSON {
+		r.Value = []byte{} // only -Z and JSON write a tombstone
+	}
 }
 
 func (p *producer) clientOptions() []kgo.Opt {
@@ -125,9 +157,9 @@ func (p *producer) clientOptions() []kgo.Opt {
 		"none": kgo.NoCompression(), "gzip": kgo.GzipCompression(), "snappy": kgo.SnappyCompression(),
 		"lz4": kgo.Lz4Compression(), "zstd": kgo.ZstdCompression(),
 	}[p.compression]
-	opts := []kgo.Opt{kgo.ProducerBatchCompression(codec), kgo.ProducerBatchMaxBytes(int32(p.maxBytes)), kgo.MaxBufferedBytes(maxInputRecord)}
-	if p.partition >= 0 {
-		opts = append(opts, kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	opts := []kgo.Opt{
+		kgo.ProducerBatchCompression(codec), kgo.ProducerBatchMaxBytes(int32(p.maxBytes)), kgo.MaxBufferedBytes(maxInputRecord),
+		kgo.RecordPartitioner(partitioner{}),
 	}
 	if p.autoCreate {
 		opts = append(opts, kgo.AllowAutoTopicCreation())
@@ -135,73 +167,22 @@ func (p *producer) clientOptions() []kgo.Opt {
 	return opts
 }
 
-// checkTopic reports a missing topic or partition before any input is read.
-func (p *producer) checkTopic(ctx context.Context, admin cluster) error {
-	if p.autoCreate {
-		return nil
-	}
+// checkTopic reports a missing topic or partition before any input is read. It returns the
+// number of partitions, or math.MaxInt if the cluster has yet to create the topic.
+func (p *producer) checkTopic(ctx context.Context, admin cluster) (int, error) {
 	ctx, cancel := context.WithTimeout(ctx, p.timeout)
 	defer cancel()
 	found, err := existing(ctx, admin, p.topic)
-	if errors.Is(err, kerr.UnknownTopicOrPartition) {
-		return fmt.Errorf("topic %s does not exist; run kafka-gateway topics create %[1]s, or add --allow-auto-topic-creation", p.topic)
+	partitions := len(found[p.topic].Partitions)
+	switch {
+	case err != nil && p.autoCreate:
+		return math.MaxInt, nil
+	case errors.Is(err, kerr.UnknownTopicOrPartition):
+		return 0, fmt.Errorf("topic %s does not exist; run kafka-gateway topics create %[1]s, or add --allow-auto-topic-creation", p.topic)
+	case err == nil && int(p.partition) >= partitions:
+		return 0, fmt.Errorf("%s has no partition %d", p.topic, p.partition)
 	}
-	if _, has := found[p.topic].Partitions[p.partition]; err == nil && p.partition >= 0 && !has {
-		return fmt.Errorf("%s has no partition %d", p.topic, p.partition)
-	}
-	return err
-}
-
-// send produces all records and waits for their acknowledgements. It stops at the first
-// error. Records before an unreadable one are still delivered.
-func (p *producer) send(ctx context.Context, client *kgo.Client, read readRecord, acknowledged func(*kgo.Record) error) error {
-	ctx, fail := context.WithCancelCause(ctx)
-	defer fail(nil)
-	// An idempotent producer retries forever when it does not know the outcome.
-	watch := newWatchdog(p.timeout, func() { fail(context.DeadlineExceeded) })
-	ended := make(chan error, 1)
-	go func() { // a read cannot be interrupted, so nothing waits for this goroutine after a failure
-		for n := 1; ctx.Err() == nil; n++ {
-			r, err := read()
-			if errors.Is(err, io.EOF) {
-				break
-			}
-			if err != nil {
-				ended <- fmt.Errorf("record %d of the input: %v", n, err)
-				return
-			}
-			watch.sent()
-			client.Produce(ctx, r, func(r *kgo.Record, err error) {
-				watch.completed(func() {
-					if err != nil {
-						fail(fmt.Errorf("record %d was not produced: %w", n, p.cause(r, err)))
-					} else if err := acknowledged(r); err != nil {
-						fail(err)
-					}
-				})
-			})
-		}
-		ended <- nil
-	}()
-	select {
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	case err := <-ended:
-		_ = client.Flush(ctx) // fails only if ctx ends
-		if ctx.Err() != nil {
-			return context.Cause(ctx)
-		}
-		return err
-	}
-}
-
-// cause names the limits that a large record can exceed.
-func (p *producer) cause(r *kgo.Record, err error) error {
-	if !errors.Is(err, kerr.MessageTooLarge) {
-		return plain(err)
-	}
-	return explained{kerr.MessageTooLarge, fmt.Sprintf("its value has %d bytes; a batch must fit both --max-message-bytes (%s) and the topic's max.message.bytes",
-		len(r.Value), parse.FormatSize(p.maxBytes))}
+	return partitions, err
 }
 
 // report prints where a record was written.

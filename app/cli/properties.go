@@ -1,9 +1,11 @@
 package cli
 
 import (
+	"bytes"
 	"cmp"
 	"crypto/tls"
 	"crypto/x509"
+	"encoding/hex"
 	"errors"
 	"fmt"
 	"regexp"
@@ -26,7 +28,7 @@ func parseProperties(content []byte) (clientProperties, error) {
 		loader.Encoding = properties.ISO_8859_1
 	}
 	// The library continues a line only after \n, and rejects a backslash at the end of the file.
-	parsed, err := loader.LoadBytes([]byte(strings.ReplaceAll(string(content), "\r\n", "\n") + "\n\n"))
+	parsed, err := loader.LoadBytes([]byte(string(smallfile.WithLF(content)) + "\n\n"))
 	if err != nil {
 		return nil, fmt.Errorf("is not a valid properties file: %s", strings.TrimPrefix(err.Error(), "properties: "))
 	}
@@ -122,24 +124,39 @@ func (p clientProperties) librdkafkaTLS(c *tls.Config) error {
 	return nil
 }
 
-// pem returns the content of a store of type PEM, "" where there is none.
+// pem returns the content of a store, or "" if there is none. The content shows whether it is
+// PEM, whatever the store's type says.
 func (p clientProperties) pem(store string) (string, error) {
-	location, inline := p[store+".location"], p[store+".certificates"]
-	if location == "" && inline == "" && p[store+".certificate.chain"] == "" {
-		return "", nil
-	}
-	if kind := cmp.Or(p[store+".type"], "JKS"); !strings.EqualFold(kind, "PEM") {
-		return "", fmt.Errorf("%s.type: stores of type %s are not supported; convert the store to PEM with keytool or openssl", store, kind)
-	}
+	location := p[store+".location"]
 	if location == "" {
-		return inline, nil
+		return p[store+".certificates"], nil
 	}
 	content, err := readFile(location)
 	if err != nil {
 		return "", fmt.Errorf("%s.location: %w", store, err)
 	}
+	if !bytes.Contains(content, []byte("-----BEGIN ")) {
+		return "", fmt.Errorf("%s.location: %s %s", store, location, notPEM(content))
+	}
 	return string(content), nil
 }
+
+// notPEM says what a file without PEM blocks is.
+func notPEM(content []byte) string {
+	if _, err := x509.ParseCertificate(content); err == nil {
+		return "is a DER certificate, not PEM; convert it with openssl x509 -inform DER"
+	}
+	switch text := string(content); {
+	case strings.HasPrefix(text, "\xfe\xed\xfe\xed"), strings.HasPrefix(text, "\xce\xce\xce\xce"):
+		return "is a Java keystore (JKS), not PEM; convert it with keytool"
+	case pkcs12Start.MatchString(hex.EncodeToString(content[:min(len(content), 8)])):
+		return "is a PKCS12 store, not PEM; convert it with openssl pkcs12 -nodes"
+	}
+	return "contains no PEM certificate"
+}
+
+// pkcs12Start matches, in hexadecimal, an ASN.1 sequence that begins with version 3.
+var pkcs12Start = regexp.MustCompile(`^30(80|81..|82....|83......)020103`)
 
 // withoutNames looks at who signed a certificate, and not at the host that it is
 // for: what an empty ssl.endpoint.identification.algorithm asks for.

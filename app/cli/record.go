@@ -2,12 +2,9 @@ package cli
 
 import (
 	"bytes"
-	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
 	"strings"
-	"time"
 	"unicode/utf8"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -60,13 +57,6 @@ func toJSON(data []byte) (text *string, binary []byte) {
 	return new(string(data)), nil
 }
 
-func fromJSON(text *string, binary []byte) []byte {
-	if text == nil {
-		return binary
-	}
-	return []byte(*text)
-}
-
 func newJSONRecord(r *kgo.Record) jsonRecord {
 	j := jsonRecord{Topic: r.Topic, Partition: r.Partition, Offset: r.Offset, Timestamp: new(r.Timestamp.UnixMilli()), Headers: []jsonHeader{}}
 	j.Key, j.KeyBase64 = toJSON(r.Key)
@@ -77,35 +67,6 @@ func newJSONRecord(r *kgo.Record) jsonRecord {
 		j.Headers = append(j.Headers, header)
 	}
 	return j
-}
-
-// decodeRecord reads a jsonRecord. It ignores the topic, the partition and the offset.
-func decodeRecord(line []byte) (*kgo.Record, error) {
-	const expected = `--format json expects one object such as {"key":"k","value":"text"} on each line`
-	if !bytes.HasPrefix(line, []byte("{")) {
-		return nil, errors.New(expected)
-	}
-	var j jsonRecord
-	decoder := json.NewDecoder(bytes.NewReader(line))
-	decoder.DisallowUnknownFields()
-	if err := decoder.Decode(&j); err != nil {
-		var wrongType *json.UnmarshalTypeError
-		if errors.As(err, &wrongType) {
-			err = fmt.Errorf("unexpected %s at byte %d", wrongType.Value, wrongType.Offset)
-		}
-		return nil, fmt.Errorf("%v; %s", err, expected)
-	}
-	r := &kgo.Record{Key: fromJSON(j.Key, j.KeyBase64), Value: fromJSON(j.Value, j.ValueBase64)}
-	if _, err := decoder.Token(); !errors.Is(err, io.EOF) {
-		return nil, errors.New(expected)
-	}
-	if j.Timestamp != nil {
-		r.Timestamp = time.UnixMilli(*j.Timestamp)
-	}
-	for _, h := range j.Headers {
-		r.Headers = append(r.Headers, kgo.RecordHeader{Key: h.Key, Value: fromJSON(h.Value, h.ValueBase64)})
-	}
-	return r, nil
 }
 
 // recordWriter returns a function that prints a record. For a terminal, it escapes control

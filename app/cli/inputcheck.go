@@ -1,0 +1,64 @@
+package cli
+
+import (
+	"fmt"
+	"io"
+	"sync"
+	"time"
+)
+
+// inputCheck finds the parts of the input that produce cannot store, or that are probably
+// mistakes. It prints each kind of warning once.
+type inputCheck struct {
+	topic string
+
+	mu     sync.Mutex
+	out    io.Writer
+	warned map[string]bool
+}
+
+// stop ends the output, because the input's reader can outlive the command.
+func (c *inputCheck) stop() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.out = io.Discard
+}
+
+func (c *inputCheck) warn(r *inputRecord, kind, text string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if !c.warned[kind] {
+		c.warned[kind] = true
+		fmt.Fprintf(c.out, "kafka-gateway: warning: %v %s (reported once)\n", r.location, Printable(text))
+	}
+}
+
+func (c *inputCheck) check(r *inputRecord) error {
+	if r.doubt != "" {
+		c.warn(r, r.doubt, r.doubt)
+	}
+	if r.Topic != "" && r.Topic != c.topic {
+		c.warn(r, "topic", "names another topic, which is ignored: all records go to "+c.topic)
+	}
+	if r.Offset != unset {
+		c.warn(r, "offset", "has an offset, which is ignored: the broker assigns offsets")
+	}
+	if r.LeaderEpoch != unset || r.ProducerID != unset || r.ProducerEpoch != unset {
+		c.warn(r, "epoch", "has a leader epoch, a producer ID or a producer epoch, which is ignored: the broker assigns them")
+	}
+	if len(r.Headers) > maxInputHeaders {
+		return errTooManyHeaders
+	}
+	return c.checkTimestamp(r)
+}
+
+func (c *inputCheck) checkTimestamp(r *inputRecord) error {
+	switch ms := r.Timestamp.UnixMilli(); {
+	case r.Timestamp.IsZero():
+	case !time.Unix(0, r.Timestamp.UnixNano()).Equal(r.Timestamp): // franz-go would overflow
+		return fmt.Errorf("the timestamp %d is out of range; write milliseconds since 1970, not microseconds or nanoseconds", ms)
+	case ms >= 1e8 && ms < 1e10: // as seconds, from 1973 to 2286
+		c.warn(r, "timestamp", fmt.Sprintf("has the timestamp %d, which looks like seconds; it is read as milliseconds, so it is in 1970 and retention may delete the record", ms))
+	}
+	return nil
+}

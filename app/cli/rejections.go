@@ -1,0 +1,147 @@
+package cli
+
+import (
+	"cmp"
+	"encoding/binary"
+	"net"
+	"sync"
+
+	"github.com/twmb/franz-go/pkg/kbin"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// rejection is a broker's explanation of a failed batch.
+type rejection struct {
+	reason string
+	record int // the index in the batch of the first record at fault, or unset
+}
+
+// rejections collects the explanations in the Produce responses for one topic. franz-go passes
+// on only the error code, and has no hook for responses, so they are read from its connections.
+type rejections struct {
+	mu    sync.Mutex
+	first map[rejectionKey]rejection
+}
+
+type rejectionKey struct {
+	partition int32
+	code      int16
+}
+
+// of returns the explanation of the first batch of a partition that failed with an error.
+func (r *rejections) of(partition int32, code *kerr.Error) (rejection, bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	found, ok := r.first[rejectionKey{partition, code.Code}]
+	return found, ok
+}
+
+func (r *rejections) add(p kmsg.ProduceResponseTopicPartition) {
+	found := rejection{record: unset}
+	if p.ErrorMessage != nil {
+		found.reason = *p.ErrorMessage
+	}
+	if len(p.ErrorRecords) > 0 && p.ErrorRecords[0].RelativeOffset >= 0 {
+		found.record = int(p.ErrorRecords[0].RelativeOffset)
+		if reason := p.ErrorRecords[0].ErrorMessage; reason != nil {
+			found.reason = cmp.Or(*reason, found.reason)
+		}
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.first == nil {
+		r.first = map[rejectionKey]rejection{}
+	}
+	key := rejectionKey{p.Partition, p.ErrorCode}
+	if _, seen := r.first[key]; !seen {
+		r.first[key] = found
+	}
+}
+
+// watch returns a connection that adds the rejections that pass through it.
+func (r *rejections) watch(conn net.Conn) net.Conn {
+	const (
+		requestHeader = 8 // API key, version and correlation ID
+		maxResponse   = 16 << 20
+	)
+	var versions sync.Map // of the Produce requests in flight, by correlation ID
+	return &watchedConn{
+		Conn: conn,
+		written: frameSplitter{keep: requestHeader, handle: func(frame []byte) {
+			header := kbin.Reader{Src: frame}
+			if key, version, id := header.Int16(), header.Int16(), header.Int32(); header.Ok() && key == kmsg.Produce.Int16() {
+				versions.Store(id, version)
+			}
+		}},
+		read: frameSplitter{keep: maxResponse, handle: func(frame []byte) {
+			body := kbin.Reader{Src: frame}
+			if version, ok := versions.LoadAndDelete(body.Int32()); ok {
+				r.addResponse(version.(int16), &body)
+			}
+		}},
+	}
+}
+
+// addResponse reads what follows the correlation ID. It leaves a malformed response to franz-go.
+func (r *rejections) addResponse(version int16, body *kbin.Reader) {
+	response := kmsg.ProduceResponse{Version: version}
+	if response.IsFlexible() {
+		kmsg.SkipTags(body)
+	}
+	if response.ReadFrom(body.Src) != nil {
+		return
+	}
+	for _, topic := range response.Topics {
+		for _, p := range topic.Partitions {
+			if p.ErrorCode != 0 {
+				r.add(p)
+			}
+		}
+	}
+}
+
+// watchedConn shows each frame to a splitter before the other side can react to it.
+type watchedConn struct {
+	net.Conn
+	written, read frameSplitter
+}
+
+func (c *watchedConn) Write(p []byte) (int, error) {
+	c.written.feed(p)
+	return c.Conn.Write(p)
+}
+
+func (c *watchedConn) Read(p []byte) (int, error) {
+	n, err := c.Conn.Read(p)
+	c.read.feed(p[:n])
+	return n, err
+}
+
+// frameSplitter cuts a stream into size-prefixed frames, and handles the first keep bytes of each.
+type frameSplitter struct {
+	keep   int
+	handle func(frame []byte)
+
+	prefix    []byte
+	frame     []byte
+	remaining int64 // of the frame, once its prefix is complete
+}
+
+func (s *frameSplitter) feed(data []byte) {
+	const prefixSize = 4
+	for len(data) > 0 {
+		if len(s.prefix) < prefixSize {
+			if s.prefix, data = append(s.prefix, data[0]), data[1:]; len(s.prefix) < prefixSize {
+				continue
+			}
+			s.remaining = int64(binary.BigEndian.Uint32(s.prefix))
+		}
+		n := int(min(s.remaining, int64(len(data))))
+		s.frame = append(s.frame, data[:min(n, s.keep-len(s.frame))]...)
+		if s.remaining, data = s.remaining-int64(n), data[n:]; s.remaining == 0 {
+			s.handle(s.frame)
+			s.prefix, s.frame = s.prefix[:0], s.frame[:0]
+		}
+	}
+}
