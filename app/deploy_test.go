@@ -50,7 +50,9 @@ func TestComposeConfiguration(t *testing.T) {
 	for name, value := range compose.Services["gateway"].Environment {
 		environ = append(environ, name+"="+value)
 	}
-	require.Equal(t, "iggy", loadDeployed(t, deployFile(t, "container.yaml"), environ).Storage.Backend)
+	l := loadDeployed(t, deployFile(t, "container.yaml"), environ)
+	require.Equal(t, "iggy", l.Storage.Backend)
+	require.Empty(t, l.otherBackendSettings())
 }
 
 func TestHelmConfiguration(t *testing.T) {

@@ -58,14 +58,16 @@ DESCRIBE the cluster; otherwise doctor cannot check disk usage.`,
 // examine checks a setup and prints the report.
 func (p program) examine(ctx context.Context, l loaded, setup doctor.Setup, json bool) error {
 	progress := terminal.StartProgress(p.err, "checking")
+	var report doctor.Report
 	if setup.Local {
+		report = l.otherBackendSettings()
 		_, err := tableOf(l, p.modules)
 		if files := errors.Join(l.SASL.Users.Check(), l.SASL.OAuthBearer.Check()); files != nil { // which only the start reads
 			err = errors.Join(err, l.cause(files))
 		}
 		setup.Fault = err
 	}
-	report := doctor.Examine(ctx, setup)
+	report = append(report, doctor.Examine(ctx, setup)...)
 	progress.Stop()
 	write := report.Text
 	if json {

@@ -79,7 +79,8 @@ func (l *loaded) tree() config.Tree {
 		}
 		k.Help = help[k.Pattern]
 		k.Size = k.Size || endsIn("_bytes", "_byte_rate", "_size", "memory", "budget")
-		k.Joined = k.Name == "iggy.address"
+		k.Pairs = k.Name == "iggy.topic_map"
+		k.Joined = k.Name == "iggy.address" || k.Pairs
 		k.Secret = k.Secret || endsIn(".password", ".token")
 		k.Path = k.Path || slices.Contains(pathKeys, k.Pattern)
 	}, l.plugins)

@@ -80,6 +80,9 @@ func (p program) importOffsets(ctx context.Context, l loaded, name string) error
 			return fmt.Errorf("import: %w; %s of %s had been imported, and can be again", err,
 				english.Plural(done.Offsets, "committed offset", ""), english.Plural(done.Groups, "group", ""))
 		}
+		for _, warning := range offsetfile.OutOfRange(ctx, store, file) {
+			fmt.Fprintln(p.err, "kafka-gateway: warning:", warning)
+		}
 		fmt.Fprintf(p.err, "kafka-gateway: imported %s of %s\n", english.Plural(done.Offsets, "committed offset", ""), english.Plural(done.Groups, "group", ""))
 		return nil
 	})
@@ -112,6 +115,7 @@ func (p program) withStore(ctx context.Context, l loaded, work func(context.Cont
 		return err
 	}
 	defer closeLog()
+	l.warnOfOtherBackend(log)
 	l.Admin.Listen = ""
 	l.Iggy.Standby = false // a command reports an active gateway, and does not wait for its end
 	failed := make(chan struct{}, 1)

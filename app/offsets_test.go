@@ -3,6 +3,7 @@ package app
 import (
 	"bytes"
 	"context"
+	"errors"
 	"os"
 	"path/filepath"
 	"strings"
@@ -14,6 +15,7 @@ import (
 
 	"github.com/iggykafka/gateway"
 	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/record/recordtest"
 )
 
 // offsets runs the command on a folder.
@@ -27,15 +29,22 @@ func offsets(t *testing.T, folder, in string, args ...string) outcome {
 	return outcome{code, out.String(), errs.String()}
 }
 
-// makeTopic makes topic orders, with 2 partitions, in a folder.
+// makeTopic makes topic orders, whose 2 partitions have 10 records and 1, in a folder.
 func makeTopic(t *testing.T, folder string) {
 	l, err := load("", nil, map[string]string{"storage.dir": folder, "log.level": "warn"})
 	require.NoError(t, err)
 	var errs bytes.Buffer
 	require.NoError(t, program{err: &errs, modules: []fx.Option{gateway.Plugins()}}.withStore(t.Context(), l,
 		func(ctx context.Context, store backend.Backend) error {
-			_, err := store.CreateTopic(ctx, backend.NewTopic{Name: "orders", Partitions: 2})
-			return err
+			topic, err := store.CreateTopic(ctx, backend.NewTopic{Name: "orders", Partitions: 2})
+			if err != nil {
+				return err
+			}
+			appended := store.Append(ctx, []backend.Append{
+				{Partition: backend.Partition{Topic: topic.ID}, Batch: recordtest.Values(make([]string, 10)...).Batch(t)},
+				{Partition: backend.Partition{Topic: topic.ID, Index: 1}, Batch: recordtest.Values("only").Batch(t)},
+			})
+			return errors.Join(appended[0].Err, appended[1].Err)
 		}))
 	require.Empty(t, errs.String())
 }
@@ -60,7 +69,9 @@ func TestOffsetsInAndOut(t *testing.T) {
 	folder := t.TempDir()
 	makeTopic(t, folder)
 	require.Equal(t, outcome{exitOK, "", "kafka-gateway: exported 0 committed offsets\n"}, offsets(t, folder, "", "export"))
-	require.Equal(t, outcome{exitOK, "", "kafka-gateway: imported 3 committed offsets of 2 groups\n"}, offsets(t, folder, someOffsets, "import"))
+	require.Equal(t, outcome{exitOK, "", `kafka-gateway: warning: line 2 has offset 9, but the log of orders/1 ends at 1; group "billing" will skip records or reset its offset
+kafka-gateway: imported 3 committed offsets of 2 groups
+`}, offsets(t, folder, someOffsets, "import"))
 	require.Equal(t, outcome{exitOK, someOffsets, "kafka-gateway: exported 3 committed offsets\n"}, offsets(t, folder, "", "export"))
 
 	file := filepath.Join(t.TempDir(), "offsets.jsonl")

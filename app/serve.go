@@ -34,6 +34,7 @@ func (p program) serve(ctx context.Context, l loaded) error {
 		defer p.tune(l.Server.MemoryBudget / 8 * 7)() // stacks of threads and the like come on top
 	}
 	l.warnOfOpenness(log)
+	l.warnOfOtherBackend(log)
 	l.logLimits(log)
 	g, err := p.buildGraph(l, log)
 	if err != nil {

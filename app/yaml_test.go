@@ -33,6 +33,34 @@ listeners:
 	}
 }
 
+func TestTopicMapForms(t *testing.T) {
+	t.Parallel()
+	const want = "Payments=bank/in,shop.orders=shop/orders"
+	for form, want := range map[string]string{
+		want: want,
+		"[Payments=bank/in, shop.orders=shop/orders]":   want,
+		"{Payments: bank/in, shop.orders: shop/orders}": want,
+		"{}": "",
+	} {
+		l, err := load(write(t, "storage.backend: iggy\niggy:\n  topic_map: "+form), nil, nil)
+		require.NoError(t, err, form)
+		require.Equal(t, want, l.Iggy.TopicMap)
+	}
+	l, err := load(write(t, "iggy.topic_map: {a: s/t}"), nil, map[string]string{"iggy.topic_map": "b=s/u"})
+	require.NoError(t, err)
+	require.Equal(t, "b=s/u", l.Iggy.TopicMap, "a flag replaces the whole mapping")
+
+	for text, want := range map[string]string{
+		"iggy.topic_map: {a: 's/t,b=s/u'}":                   `the entry "a" needs one value`,
+		"iggy.topic_map: {a: }":                              `the entry "a" needs one value`,
+		"iggy.topic_map: {a: s/t}\niggy: {topic_map: b=s/u}": "is set twice",
+		"storage.backend: iggy\niggy.topic_map: {a: t}":      "write name=stream/topic",
+	} {
+		_, found := faults(t, text, nil, nil)
+		require.ErrorContains(t, found, want)
+	}
+}
+
 // YAML's spellings of numbers, booleans and null work.
 func TestOtherValuesAreYAMLs(t *testing.T) {
 	t.Parallel()

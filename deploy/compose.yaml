@@ -37,6 +37,7 @@ services:
     depends_on: [iggy]
     environment:
       KAFKA_GATEWAY_STORAGE__BACKEND: iggy
+      KAFKA_GATEWAY_STORAGE__DIR: "" # the image sets it for the embedded store
       KAFKA_GATEWAY_IGGY__ADDRESS: iggy:8090
       KAFKA_GATEWAY_IGGY__PASSWORD: ${IGGY_PASSWORD}
     read_only: true

@@ -78,7 +78,35 @@ func (l loader) readFile(from Sources) []setting {
 	for i := range settings {
 		settings[i].origin = "file " + path
 	}
+	for _, k := range l.reference {
+		if k.Pairs {
+			settings = l.joinPairs(k.Name, settings)
+		}
+	}
 	return settings
+}
+
+// joinPairs replaces the entries of a YAML mapping under a key with one list of name=value items.
+func (l loader) joinPairs(key string, settings []setting) (others []setting) {
+	joined := setting{key: key}
+	for _, s := range settings {
+		switch name, isEntry := strings.CutPrefix(s.key, key+"."); {
+		case s.key == key && s.empty: // all entries are commented out
+		case !isEntry:
+			others = append(others, s)
+		case s.empty || s.items != nil || strings.Contains(name+s.text, ",") || strings.Contains(name, "="):
+			l.add("%s: the entry %q needs one value, and may not contain a comma (%s)", key, name, s.origin)
+		default:
+			joined.origin, joined.items = s.origin, append(joined.items, name+"="+s.text)
+		}
+	}
+	if joined.items == nil {
+		return others
+	}
+	if slices.ContainsFunc(others, func(s setting) bool { return s.key == key }) {
+		l.add("%s: is set twice, as a value and as a mapping; remove one (%s)", key, joined.origin)
+	}
+	return append(others, joined)
 }
 
 func (l loader) apply(s setting) {

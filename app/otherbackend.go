@@ -1,0 +1,57 @@
+package app
+
+import (
+	"fmt"
+	"strings"
+
+	"go.uber.org/zap"
+
+	"github.com/iggykafka/gateway/app/doctor"
+	"github.com/iggykafka/gateway/core/backend/chosen"
+)
+
+// backendOf returns the built-in backend that a key is for, if the selected one ignores the key.
+// A plugin's backend may read any key.
+func (l loaded) backendOf(key string) (other chosen.Choice, ignored bool) {
+	selected := chosen.Choice(l.Storage.Backend)
+	switch {
+	case strings.HasPrefix(key, "iggy."), strings.HasPrefix(key, "sasl.iggy."):
+		return chosen.Iggy, selected == chosen.Embedded || selected == chosen.Memory
+	case key == "storage.dir", key == "storage.sync":
+		return chosen.Embedded, selected == chosen.Iggy || selected == chosen.Memory
+	}
+	return chosen.Embedded, selected == chosen.Iggy && strings.HasPrefix(key, "storage.") && key != "storage.backend"
+}
+
+// otherBackendSettings has a finding for each backend that is configured but not selected.
+func (l loaded) otherBackendSettings() (findings doctor.Report) {
+	defaults := map[string]string{}
+	for _, k := range (&loaded{Config: DefaultConfig()}).tree().Keys() {
+		defaults[k.Name] = k.String()
+	}
+	_, explicit := l.origin["storage.backend"]
+	keys := map[chosen.Choice][]string{}
+	for _, k := range l.tree().Keys() {
+		_, set := l.origin[k.Name]
+		// A copy of config.example.yaml sets every key, and selects a backend.
+		if other, ignored := l.backendOf(k.Name); ignored && set && k.String() != "" && (!explicit || k.String() != defaults[k.Name]) {
+			keys[other] = append(keys[other], k.Name)
+		}
+	}
+	for _, other := range []chosen.Choice{chosen.Iggy, chosen.Embedded} {
+		if len(keys[other]) > 0 {
+			findings = append(findings, doctor.Finding{
+				Check: "configuration", Status: doctor.Warn,
+				Text:   fmt.Sprintf("storage.backend is %s, which ignores %s", l.Storage.Backend, strings.Join(keys[other], ", ")),
+				Remedy: fmt.Sprintf("set storage.backend to %s, or remove the ignored keys", other),
+			})
+		}
+	}
+	return findings
+}
+
+func (l loaded) warnOfOtherBackend(log *zap.Logger) {
+	for _, f := range l.otherBackendSettings() {
+		log.Warn(f.Text + "; " + f.Remedy)
+	}
+}
