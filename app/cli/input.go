@@ -3,6 +3,7 @@ package cli
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -107,12 +108,20 @@ func lineLayoutReader(in io.Reader, layout string) (readRecord, error) {
 		text.Write(line)
 		text.WriteByte('\n')
 		err := reader.ReadRecordInto(r)
-		if errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, io.EOF) {
+		switch {
+		case err != nil && len(line) == 0:
+			text.Reset()
+			reader.SetReader(&text)
+			return errSkipLine
+		case errors.Is(err, io.ErrUnexpectedEOF), errors.Is(err, io.EOF):
 			return fmt.Errorf("the line does not match --format '%s'", layout)
 		}
 		return err
 	}), err
 }
+
+// errSkipLine is for an empty line that the format cannot read as a record.
+var errSkipLine = errors.New("skip the line")
 
 // eachLine decodes each line, without its LF or CRLF.
 func eachLine(in io.Reader, decode func(line []byte, r *kgo.Record) error) readRecord {
@@ -122,21 +131,22 @@ func eachLine(in io.Reader, decode func(line []byte, r *kgo.Record) error) readR
 		lines.Split(splitAtLF())
 		return lines
 	})
+	line := 0
 	return func(r *inputRecord) error {
-		r.line = r.number
 		lines := scanner()
-		switch {
-		case lines.Scan():
+		for line++; lines.Scan(); line++ {
+			r.line = line
 			if bytes.ContainsRune(lines.Bytes(), '\r') {
 				r.doubt = "has a CR, which does not end a line and is kept in the record"
 			}
-			return decode(lines.Bytes(), &r.Record)
-		case errors.Is(lines.Err(), bufio.ErrTooLong):
-			return errInputTooLong
-		case lines.Err() != nil:
-			return lines.Err()
+			if err := decode(lines.Bytes(), &r.Record); !errors.Is(err, errSkipLine) {
+				return err
+			}
 		}
-		return io.EOF
+		if r.line = line; errors.Is(lines.Err(), bufio.ErrTooLong) {
+			return errInputTooLong
+		}
+		return cmp.Or(lines.Err(), io.EOF)
 	}
 }
 

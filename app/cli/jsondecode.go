@@ -121,7 +121,7 @@ func (d recordDecoder) integer(name string, bits int, set func(int64)) error {
 		return err
 	}
 	number, _ := token.(json.Number)
-	n, err := strconv.ParseInt(number.String(), 10, bits)
+	n, err := strconv.ParseInt(strings.TrimSuffix(number.String(), ".0"), 10, bits) // as pandas writes a column with gaps
 	if err != nil {
 		return fmt.Errorf("%q must be an integer of at most %d bits, without quotes", name, bits)
 	}

@@ -39,14 +39,14 @@ func TestProducePartitions(t *testing.T) {
 	const named = `{"partition":2,"key":"a","value":"x"}` // the key alone selects partition 1
 	for i, test := range []struct{ input, flags, want string }{
 		{named, "-f json", "2"},
-		{`{"partition":0,"key":"a","value":"x"}`, "-f json", "0"},
+		{`{"partition":0.0,"key":"a","value":"x"}`, "-f json", "0"},
 		{`{"key":"a","value":"x"}`, "-f json", "1"},
 		{named, "-f json -p 0", "0"},
 		{named, "-f json -p -1", "1"},
 		{named, "-f json --partition-by-key", "1"},
 		{"2,a,x\n", `-f %p,%k,%v\n`, "2"},
 		{"0,a,x;", `-f %p,%k,%v;`, "0"},
-		{"a,x\n", `-f %k,%v\n`, "1"},
+		{"\na,x\n", `-f %k,%v\n`, "1"},
 	} {
 		topic := fmt.Sprintf("t%d -b %s ", i, addr)
 		mustExecute(t, "topics create -p 3 "+topic)

@@ -40,6 +40,8 @@ func TestInputFormats(t *testing.T) {
 		{`%k\n%v\n`, "a\n1\n", "a=1|"},
 		{`%V{ascii} %v\n`, "3 a\nb\n", "=a\nb|"},
 		{`%v`, "a\r\nb", "=a\r\nb|"},
+		{`%k %v\n`, "a 1\n\nb 2\n\n", "a=1|b=2|"},
+		{`%p %v\n`, "\n1 a\n\n", "=a|"},
 		{"", "a\r", "=a|"},
 		{"", "a\rb\nc\rd", "=a\rb|=c\rd|"},
 		{"", "a\rb\r", errOnlyCR.Error()},
