@@ -14,7 +14,7 @@ type StorageNode struct {
 	Address string
 	// Reachable is true if the node responds to the gateway.
 	Reachable bool
-	// Leader is true if a majority of the nodes name this one as their metadata leader.
+	// Leader is true if a quorum of the nodes names this one as their metadata leader.
 	Leader bool
 }
 
@@ -30,8 +30,20 @@ func StorageNodesOf(b any) StorageNodes {
 	return nil
 }
 
-// Quorum returns how many nodes a write needs.
-func (nodes StorageNodes) Quorum() int { return len(nodes)/2 + 1 }
+// Quorum returns how many nodes a write needs. As in Iggy, that is half of them, rounded up,
+// but at most three, and both of two.
+func (nodes StorageNodes) Quorum() int {
+	if len(nodes) <= 2 {
+		return max(len(nodes), 1)
+	}
+	return min((len(nodes)+1)/2, 3)
+}
+
+// ElectionQuorum returns how many nodes it takes to replace a leader. Every such set has a
+// node in common with every write's.
+func (nodes StorageNodes) ElectionQuorum() int {
+	return max(len(nodes)-nodes.Quorum()+1, nodes.Quorum())
+}
 
 // Reachable returns how many nodes respond.
 func (nodes StorageNodes) Reachable() (count int) {

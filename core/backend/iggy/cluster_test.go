@@ -148,7 +148,7 @@ kafka_gateway_iggy_cluster_leader_changes_total 1
 
 	c.cluster.Nodes()[2].Kill()
 	require.Eventually(t, func() bool { return c.Healthy(t.Context()) != nil }, soon, time.Millisecond)
-	require.ErrorContains(t, c.Healthy(t.Context()), "no connection to a majority of the Iggy cluster")
+	require.ErrorContains(t, c.Healthy(t.Context()), "no connection to a quorum of the Iggy cluster")
 	require.ErrorIs(t, appendWithin(t, c.Store, c.p, by(1, 3, "d"), soon).Err, backend.ErrUnavailable)
 	c.cluster.Nodes()[2].Start()
 	c.produce(3, "d")

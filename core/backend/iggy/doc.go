@@ -16,6 +16,7 @@
 //	internal/gaps        offsets that readers skip
 //	internal/fence       writer epochs, which hide late writes
 //	internal/epochs      leader epochs
+//	internal/failedreads counts and logs the reads that the server fails
 //	internal/diskguard   stops writes after the server failed to write to its disk
 //	internal/inspect     checks of the server's configuration
 //	internal/tasks       background goroutines

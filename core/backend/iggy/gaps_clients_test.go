@@ -48,7 +48,7 @@ func TestClientsPassOverUnreadableOffsets(t *testing.T) {
 		}
 		defer func() { requireNext(t, name, got, "10") }()
 	}
-	// They wait in front of the end, and not in front of the gap.
+	// They wait before offset 8 until a later record proves the gap.
 	produce(10, 11)
 }
 

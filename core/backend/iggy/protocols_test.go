@@ -95,12 +95,18 @@ func TestDurabilityOfTopics(t *testing.T) {
 		require.Equal(t, driver.DurabilitySynced, durability("kafka", "flushed"))
 		advice, err := Inspect(t.Context(), b.cfg, false, nil)
 		require.NoError(t, err)
-		require.Empty(t, advice)
+		untested := 0
+		if iggytest.VersionOf(b.server) == iggytest.V09Release {
+			untested = 1
+			require.Contains(t, advice[0].Text, "has not been run against this version")
+		}
+		require.Len(t, advice, untested)
 
 		unsafe := driver.TopicSettings{Partitions: 1, Retention: driver.KeepAll, Durability: driver.DurabilityBuffered}
 		require.NoError(t, b.store.server.CreateTopic(t.Context(), driver.Topic{Stream: "kafka", Name: "unsafe"}, unsafe))
 		advice, err = Inspect(t.Context(), b.cfg, false, nil)
 		require.NoError(t, err)
+		advice = advice[untested:]
 		require.Len(t, advice, 2, "the second says that the gateway does not apply the retention of a native topic")
 		require.True(t, advice[0].Serious)
 		require.Contains(t, advice[0].Fields, zap.Strings("topics", []string{"kafka/unsafe"}))

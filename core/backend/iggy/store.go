@@ -18,6 +18,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/diskguard"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/epochs"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/failedreads"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/fence"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition"
@@ -32,9 +33,10 @@ type Store struct {
 	opts    Options
 	log     *zap.Logger
 
-	tasks  *tasks.Group
-	guard  *diskguard.Guard
-	epochs epochs.Topics
+	tasks       *tasks.Group
+	guard       *diskguard.Guard
+	failedReads *failedreads.Recorder
+	epochs      epochs.Topics
 
 	// Start sets these. They may be used once state is not stateNew.
 	names       catalog.Names
@@ -75,7 +77,7 @@ func New(cfg Config, configs Resolver, opts Options) *Store {
 	opts = opts.withDefaults()
 	s := &Store{cfg: cfg, configs: configs, opts: opts, log: opts.Log, tasks: tasks.New()}
 	s.withdrawn, s.withdraw = context.WithCancel(context.Background())
-	s.guard = diskguard.New(s.log, s.tasks)
+	s.guard, s.failedReads = diskguard.New(s.log, s.tasks), failedreads.New(s.log)
 	return s
 }
 
@@ -127,6 +129,7 @@ func (s *Store) open(ctx context.Context) (err error) {
 	if s.server, err = s.opts.dial(ctx, s.cfg, s.opts); err != nil {
 		return err
 	}
+	s.server = s.failedReads.Watch(s.server)
 	if err := s.server.Start(ctx); err != nil {
 		return err
 	}
@@ -180,6 +183,7 @@ func (s *Store) assemble() {
 	}, partition.Deps{
 		Server: s.leasedServer(), Catalog: s.catalog, Meta: s.meta, Cache: s.cache, Epochs: &s.epochs, Term: s.term,
 		Guard: s.guard, Tasks: s.tasks, Log: s.log, Now: s.opts.Now, Generation: s.server.Generation, ProducerIDs: s.producerIDs,
+		FailedReads: s.failedReads,
 	})
 }
 
@@ -291,7 +295,7 @@ func (s *Store) Healthy(context.Context) error {
 	case err != nil:
 		return err
 	case !s.server.Up() && s.cluster.Load() != nil:
-		return fmt.Errorf("no connection to a majority of the Iggy cluster at %s", s.cfg.Address)
+		return fmt.Errorf("no connection to a quorum of the Iggy cluster at %s", s.cfg.Address)
 	case !s.server.Up():
 		return fmt.Errorf("the Iggy server at %s is unreachable", s.cfg.Address)
 	}

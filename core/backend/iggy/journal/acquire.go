@@ -65,7 +65,9 @@ func (j *Journal) attempt(ctx context.Context) error {
 	if n := l.state.lost; n > 0 && !j.opts.AcceptLoss {
 		return fmt.Errorf("%w: topic %s has lost %d records that were acknowledged; committed offsets, groups, configs, users and ACLs may be out of date; restore Iggy's data from a backup, or start once with iggy.accept_truncation to continue without them", backend.ErrStorage, l.at.Name, n)
 	}
-	if l.skipping && !l.sparse {
+	// If the skipped records reappeared, they would void the claim and everything after it.
+	l.obsolete = l.skipping || j.lessDurable[generationOf(l.at.Name)]
+	if l.skipping {
 		j.opts.Log.Warn("the gateway's journal ends with records that the Iggy server cannot return; if they were acknowledged, the last changes to committed offsets, groups, configs, users or ACLs are lost",
 			zap.String("topic", l.at.Name), zap.Uint64("from", l.hole), zap.Uint64("records", l.next-l.hole))
 	}
@@ -107,6 +109,14 @@ func (j *Journal) attempt(ctx context.Context) error {
 	return nil
 }
 
+// durability is what a new generation gets.
+func (j *Journal) durability() driver.Durability {
+	if j.opts.Fsync {
+		return driver.DurabilitySynced
+	}
+	return driver.DurabilityWritten
+}
+
 // releaseClaim releases the lease if a failed acquire has claimed it. Otherwise the next
 // gateway would wait until it expires.
 func (j *Journal) releaseClaim() {
@@ -128,10 +138,12 @@ func (j *Journal) generations(ctx context.Context) ([]uint64, error) {
 		return nil, err
 	}
 	var numbers []uint64
+	j.lessDurable = map[uint64]bool{}
 	for _, t := range topics {
 		if n := generationOf(t.Name); n > 0 {
 			numbers = append(numbers, n)
 			j.highest = max(j.highest, n)
+			j.lessDurable[n] = t.Durability != driver.DurabilityUnknown && t.Durability < j.durability()
 		}
 	}
 	slices.Sort(numbers)
@@ -197,10 +209,7 @@ func (j *Journal) replay(ctx context.Context, number uint64) (*topicLog, error) 
 }
 
 func (j *Journal) create(ctx context.Context, number uint64) error {
-	settings := driver.TopicSettings{Partitions: 1, Retention: driver.KeepAll, Durability: driver.DurabilityWritten}
-	if j.opts.Fsync {
-		settings.Durability = driver.DurabilitySynced
-	}
+	settings := driver.TopicSettings{Partitions: 1, Retention: driver.KeepAll, Durability: j.durability()}
 	return j.server.CreateTopic(ctx, driver.Topic{Stream: j.opts.Stream, Name: topicName(number)}, settings)
 }
 

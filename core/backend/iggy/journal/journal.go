@@ -122,7 +122,8 @@ type Journal struct {
 	wrote       time.Time // the last sign of life
 	highest     uint64    // the highest generation that was ever seen
 	passed      map[uint64]bool
-	garbage     []uint64 // generations to delete
+	lessDurable map[uint64]bool // generations that are less durable than a new one
+	garbage     []uint64        // generations to delete
 	retryCut    time.Time
 	retryDelete time.Time
 	// leasedUntil is the end of another gateway's lease, after the server has lost the end of

@@ -72,6 +72,8 @@ type topicLog struct {
 	skips    int // how often offsets were left out
 	// misread: messages are found beside others alone (misread.go).
 	misread bool
+	// obsolete is true if a new generation should replace this one before the next commit.
+	obsolete bool
 }
 
 func topicName(number uint64) string { return topicPrefix + strconv.FormatUint(number, 10) }
@@ -251,6 +253,8 @@ func (l *topicLog) read(ctx context.Context, end uint64, seen func(iggcon.Messag
 		n := min(l.limit, end-l.next)
 		p, err := l.poll(ctx, l.next, n)
 		switch {
+		case l.sparse && (driver.Unreadable(err) || err == nil && len(p.Messages) == 0):
+			return driver.FailedRead(l.at, 0) // only a later message proves a gap
 		case (driver.Unreadable(err) || errors.Is(err, driver.ErrReplyTooLarge) || err == nil && len(p.Messages) == 0) && n > 1:
 			// One message of a failed write makes the server return nothing for the whole range.
 			l.limit = n / 2
@@ -285,11 +289,7 @@ func (l *topicLog) read(ctx context.Context, end uint64, seen func(iggcon.Messag
 			}
 		}
 		if last {
-			to := l.next + 1
-			if l.sparse && p.Current+1 >= end {
-				to = end // a poll starts at the next stored message, so there is none
-			}
-			l.skip(to, errors.New("nothing there"))
+			l.skip(l.next+1, errors.New("nothing there"))
 			empty = 0
 		} else if err := pause(ctx, empty); err != nil {
 			return err

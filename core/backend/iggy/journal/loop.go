@@ -34,6 +34,9 @@ func (j *Journal) run() {
 // step does what is due and reports whether there is more to do at once.
 func (j *Journal) step(ctx context.Context) bool {
 	defer j.watch()()
+	if j.log.obsolete && !j.short && j.Err() == nil && j.cutDue() {
+		j.tryCut(ctx)
+	}
 	group := j.take()
 	if len(group) > 0 {
 		j.store(ctx, group)
@@ -44,9 +47,7 @@ func (j *Journal) step(ctx context.Context) bool {
 	case j.short:
 		_ = j.write(ctx)
 	case j.cutDue():
-		if err := j.cut(ctx); err != nil {
-			j.retryCut = time.Now().Add(retryAfter)
-		}
+		j.tryCut(ctx)
 	case j.renewDue():
 		// Without a server nobody else can renew either: the lease stays.
 		_ = j.renew(ctx)
@@ -56,6 +57,13 @@ func (j *Journal) step(ctx context.Context) bool {
 		return len(group) > 0
 	}
 	return len(group) > 0
+}
+
+// tryCut is cut, and delays the next one if it fails.
+func (j *Journal) tryCut(ctx context.Context) {
+	if err := j.cut(ctx); err != nil {
+		j.retryCut = time.Now().Add(retryAfter)
+	}
 }
 
 // store writes a group and answers its callers.

@@ -241,3 +241,22 @@ func TestSlowToShowWhenMisread(t *testing.T) {
 		})
 	}
 }
+
+// Iggy 0.8 cannot tell a torn tail from one that is unreadable for a while. If the records
+// come back, they must not void the commits that were acknowledged meanwhile.
+func TestCommitsOutliveASkippedTail(t *testing.T) {
+	t.Parallel()
+	server := iggytest.StandIn(t, iggytest.At(iggytest.V08))
+	former := connect(t, server)
+	j := open(t, former, onServer(t))
+	set(t, j, "a", "1")
+	require.NoError(t, j.Close())
+	former.Close()
+	const release = 2 // the offset of the last record
+	require.NoError(t, server.Unreadable(testStream, "state-1", 0, release, 4027))
+
+	j = open(t, connect(t, server), onServer(t))
+	set(t, j, "b", "2")
+	_ = server.Unreadable(testStream, "state-1", 0, release, 0) // the topic may be gone
+	keeps(t, server, j, map[string]string{"a": "1", "b": "2"})
+}

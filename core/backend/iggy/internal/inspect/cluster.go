@@ -35,6 +35,9 @@ func (i Inspector) CheckCluster() {
 		described[j] = fmt.Sprintf("%s at %s: %s", n.Name, n.Address, state)
 	}
 	summary := fmt.Sprintf("%d of the Iggy cluster's %d nodes are reachable, and writes need %d", nodes.Reachable(), len(nodes), nodes.Quorum())
+	if nodes.ElectionQuorum() != nodes.Quorum() {
+		summary += fmt.Sprintf(" and elections %d", nodes.ElectionQuorum())
+	}
 	field := zap.String("nodes", strings.Join(described, ", "))
 	switch {
 	case nodes.Reachable() < len(nodes):

@@ -46,10 +46,11 @@ func (i Inspector) CheckDurability(ctx context.Context) {
 	}
 }
 
-// checkTopicDurability names the existing topics that are less durable than new ones.
+// checkTopicDurability names the existing topics that are less durable than new ones. The
+// journal replaces its own topic in that case.
 func (i Inspector) checkTopicDurability(ctx context.Context) {
 	var buffered, unsynced []string
-	for _, stream := range slices.Concat(i.Streams, []string{i.InternalStream}) {
+	for _, stream := range i.Streams {
 		topics, _ := i.Server.Topics(ctx, stream) // a stream may not exist yet
 		for _, t := range topics {
 			switch name := stream + "/" + t.Name; {
@@ -61,7 +62,9 @@ func (i Inspector) checkTopicDurability(ctx context.Context) {
 		}
 	}
 	const remedy = "; durability is fixed when a topic is created, so recreate them through the gateway"
-	if buffered != nil {
+	if buffered != nil && i.nodes() != nil {
+		i.warn("some topics of the Iggy cluster lack durability=persisted (on a prerelease, messages_required_to_save=1): a restart of several nodes can lose their acknowledged records"+remedy, named(buffered)...)
+	} else if buffered != nil {
 		i.warn("Iggy acknowledges messages of some topics before it saves them: a kill of the server loses acknowledged records"+remedy, named(buffered)...)
 	}
 	if unsynced != nil {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	iggcon "github.com/apache/iggy/foreign/go/contracts"
 	"go.uber.org/zap"
 
 	"github.com/iggykafka/gateway/core/backend"
@@ -19,6 +20,15 @@ const pollsPerFetch = 64
 
 // errOmitted is why an offset is skipped that the server omits without an error.
 var errOmitted = errors.New("the server omits it from its responses")
+
+// tornTail is the error of offsets that a torn or failed write may have left unreadable for
+// good, and that no readable message follows. Consumers wait before them.
+type tornTail struct {
+	error
+	offsets gaps.Range
+}
+
+func (t tornTail) Unwrap() error { return t.error }
 
 // fetch returns at most count messages from at up to, but excluding, until. It passes over
 // gaps, late writes and unreadable messages. next is the offset after what it has covered, so without
@@ -46,7 +56,10 @@ func (p *Partition) fetch(ctx context.Context, at, until int64, count int) (resp
 			continue
 		case driver.Unreadable(err):
 			salvaged, ok, err := p.isolateUnreadable(ctx, gaps.Range{First: at, Next: at + n}, &budget)
+			var tail tornTail
 			switch {
+			case errors.As(err, &tail) && tail.offsets.First > at:
+				count = int(tail.offsets.First - at)
 			case err != nil:
 				return driver.Polled{}, at, err
 			case ok && offsetOf(&salvaged) == at:
@@ -92,8 +105,8 @@ func (p *Partition) skip(r gaps.Range, cause error) {
 }
 
 // isolateUnreadable bisects a range that cannot be polled, down to its first unreadable
-// offset. It salvages that message, or else skips it. If neither half fails, the error was
-// temporary.
+// offset. It salvages that message, or else skips it if a later one is readable. If neither
+// half fails, the error was temporary.
 func (p *Partition) isolateUnreadable(ctx context.Context, r gaps.Range, budget *int) (salvaged message.Message, ok bool, err error) {
 	// try returns the server's error as unreadable, and any other as err.
 	try := func(first, next int64) (unreadable, err error) {
@@ -132,9 +145,30 @@ func (p *Partition) isolateUnreadable(ctx context.Context, r gaps.Range, budget 
 		p.env.Log.Warn("recovered a message that polls by offset reject", p.fields(zap.Int64("offset", r.First))...)
 		p.gaps.KeepSalvaged(salvaged)
 	} else if err == nil {
-		p.skip(r, unreadable)
+		err = p.skipIfFollowed(ctx, r, unreadable)
 	}
 	return salvaged, ok, err
+}
+
+// skipIfFollowed skips an unreadable offset, or returns a tornTail.
+func (p *Partition) skipIfFollowed(ctx context.Context, r gaps.Range, cause error) error {
+	if err := p.pollEnd(ctx); err != nil {
+		return err
+	}
+	followed, err := p.readable(ctx, r.Next)
+	if err == nil && !followed {
+		var later int64
+		later, err = p.sampleReadable(ctx, r.Next, p.stored().End-1)
+		followed = later >= 0
+	}
+	switch {
+	case err != nil:
+		return err
+	case !followed:
+		return tornTail{p.failedRead(r.First), r}
+	}
+	p.skip(r, cause)
+	return nil
 }
 
 // salvage returns the message at an offset that polls reject, if the driver can find it.
@@ -150,7 +184,7 @@ func (p *Partition) salvage(ctx context.Context, offset int64) (m message.Messag
 // explainOmission handles a response that lacks the requested offset, although the log ends
 // after it. later are the messages that it has instead. Retention may have moved the start,
 // the log may have a gap, or the server may omit the message. An omitted offset is skipped
-// only if that lasts. Until then there are no messages.
+// only if that lasts, and if a later message is present. Until then there are no messages.
 func (p *Partition) explainOmission(ctx context.Context, at, until int64, later []message.Message) (messages []message.Message, skipped bool, err error) {
 	bounds, err := p.probe(ctx)
 	if err != nil {
@@ -184,6 +218,15 @@ func (p *Partition) explainOmission(ctx context.Context, at, until int64, later 
 	if next, err = p.nextPresent(ctx, at, next); err != nil {
 		return nil, false, err
 	}
+	if next == until && len(later) == 0 {
+		present, err := p.nextPresent(ctx, until-1, bounds.End)
+		if err != nil {
+			return nil, false, err
+		}
+		if present >= bounds.End {
+			return nil, false, tornTail{p.failedRead(at), gaps.Range{First: at, Next: until}}
+		}
+	}
 	p.skip(gaps.Range{First: at, Next: next}, errOmitted)
 	return nil, true, nil
 }
@@ -214,30 +257,32 @@ func (p *Partition) nextPresent(ctx context.Context, missing, next int64) (int64
 // driver.Capabilities.SparseOffsets never assigned. Scans in both directions then cross the
 // gap in one step, however wide it is. Nothing was lost, so nothing is logged or counted.
 func (p *Partition) skipUnassigned(ctx context.Context, at int64, bounds backend.Bounds, later []message.Message) (skipped bool, err error) {
-	next := bounds.End
-	if len(later) > 0 {
-		next = offsetOf(&later[0])
-	} else if p.env.caps.StaleReads || at >= next || !p.gaps.Omitted(at, time.Now()) {
-		return false, nil // no later message proves the gap
-	} else if polled, err := p.pollAt(ctx, at, 1); err != nil || len(polled.Messages) > 0 {
-		return false, err // the end was read after the first poll, and may cover new messages
+	if len(later) == 0 {
+		return false, p.failedRead(at) // only a later message proves a gap
 	}
 	// Search backwards in steps that double, then by halves.
 	low, first := bounds.Start, at
 	for step := int64(1); low < first; step = min(2*step, pastEnd/2) {
 		try := max(first-step, low+(first-low)/2)
 		polled, err := p.pollAt(ctx, try, 1)
-		if err != nil {
+		if err != nil && !errors.Is(err, driver.ErrFailedRead) {
 			return false, err
 		}
-		if len(polled.Messages) > 0 && offsetOf(&polled.Messages[0]) < at {
+		switch {
+		case len(polled.Messages) == 0: // a failed read, so try may be before the gap
+			low = try + 1
+		case offsetOf(&polled.Messages[0]) < at:
 			low = max(try, offsetOf(&polled.Messages[0])) + 1
-		} else if len(polled.Messages) > 0 || len(later) == 0 {
+		default:
 			first = try
-		} else {
-			return false, nil // the server contradicts its earlier response
 		}
 	}
-	p.gaps.AddMissing(gaps.Range{First: first, Next: next})
+	p.gaps.AddMissing(gaps.Range{First: first, Next: offsetOf(&later[0])})
 	return true, nil
+}
+
+// failedRead reports that the server returns nothing from an offset to the end of the log.
+func (p *Partition) failedRead(at int64) error {
+	p.env.FailedReads.Record(p.at, p.index, iggcon.OffsetPollingStrategy(uint64(at)))
+	return driver.FailedRead(p.at, p.index)
 }

@@ -13,7 +13,6 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/message"
-	"github.com/iggykafka/gateway/core/record"
 )
 
 func tear(offsets ...int64) func(*fakeLog) {
@@ -44,10 +43,11 @@ func TestUnreadableOffsetsAreSkipped(t *testing.T) {
 				f := newReaderFakes(t, 1, soleReader)
 				f.records.add(0, 1, natives(numbers(1000)...)...)
 				f.records.change(0, tear(torn...))
+				f.records.add(0, 1, natives("proves the gap")...)
 				for round := range 2 {
 					f.records.polls()
 					got := f.consume(0, f.bounds(0).Start, manyBytes)
-					require.Len(t, got, 1000-len(torn))
+					require.Len(t, got, 1001-len(torn))
 					for _, r := range got {
 						require.NotContains(t, torn, r.Offset)
 					}
@@ -80,24 +80,49 @@ func TestUnreadableStart(t *testing.T) {
 	})
 }
 
-// A log of which nothing can be read lets consumers pass.
-func TestNothingCanBeRead(t *testing.T) {
+// Only a later message proves a gap. The gateway's own scans still get past such a tail.
+func TestConsumersWaitBeforeAnUnreadableTail(t *testing.T) {
 	t.Parallel()
-	f := newReaderFakes(t, 1, soleReader)
-	f.records.add(0, 1, natives("a", "b", "c")...)
-	f.records.change(0, tear(0, 1, 2))
-	bounds := f.bounds(0)
-	require.EqualValues(t, 3, bounds.End)
-	n, _, err := f.Available(t.Context(), f.id(0), bounds.Start, manyBytes)
-	require.NoError(t, err)
-	require.Positive(t, n)
-	b, _, err := f.Read(t.Context(), backend.Read{Partition: f.id(0), Offset: bounds.Start, MaxBytes: int(n), AtLeastOne: true})
-	require.NoError(t, err)
-	batch, rest, err := record.Parse(b)
-	require.NoError(t, err)
-	require.Empty(t, rest)
-	require.EqualValues(t, 2, batch.LastOffset())
-	require.Empty(t, f.consume(0, bounds.Start, manyBytes))
+	for name, c := range map[string]struct {
+		first  int64
+		damage func(*fakeLog)
+	}{
+		"all rejected": {0, tear(0, 1, 2)},
+		"rejected":     {1, tear(1, 2)},
+		"omitted":      {1, func(l *fakeLog) { delete(l.messages, 1); delete(l.messages, 2) }},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			synctest.Test(t, func(t *testing.T) {
+				f := newReaderFakes(t, 1)
+				f.records.add(0, 1, natives("a", "b", "c")...)
+				f.records.change(0, c.damage)
+				if c.first > 0 {
+					got, _ := f.read(0, 0, manyBytes)
+					require.Equal(t, []int64{0}, offsets(got))
+				}
+				read := func() []byte {
+					b, _, err := f.Read(t.Context(), backend.Read{Partition: f.id(0), Offset: max(c.first, f.bounds(0).Start), MaxBytes: manyBytes})
+					if err != nil {
+						require.ErrorIs(t, err, backend.ErrUnavailable)
+					}
+					return b
+				}
+				for range 10 {
+					require.Empty(t, read())
+					time.Sleep(time.Second)
+				}
+				require.Zero(t, f.Logs.Skipped())
+				require.Positive(t, f.env.FailedReads.Count())
+				require.Len(t, messages(f.logs, zapcore.ErrorLevel), 1)
+				require.Eventually(t, func() bool { _, err := f.FindMaxTime(t.Context(), f.id(0)); return err == nil }, soon, time.Second)
+
+				f.records.add(0, 2, natives("d")...)
+				require.Eventually(t, func() bool { return len(read()) > 0 }, soon, time.Second)
+				require.Equal(t, []int64{3}, offsets(f.consume(0, max(c.first, f.bounds(0).Start), manyBytes)))
+			})
+		})
+	}
 }
 
 // What an answer leaves out without an error is passed over, but not at once: it

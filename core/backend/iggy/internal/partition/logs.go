@@ -20,6 +20,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/diskguard"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/epochs"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/failedreads"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/fence"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/tasks"
@@ -67,6 +68,8 @@ type Deps struct {
 	Guard   *diskguard.Guard
 	Tasks   *tasks.Group
 	Log     *zap.Logger
+	// FailedReads gets the failed reads that Server does not report as such.
+	FailedReads *failedreads.Recorder
 	// Now is the clock for append times.
 	Now func() time.Time
 	// Generation is driver.Driver.Generation.

@@ -93,8 +93,9 @@ func (w *writer) locate(ctx context.Context, r *request, receipt driver.Receipt)
 	var base, end int64
 	err := w.resolve(ctx, nil, func() (err error) {
 		base = r.base
-		if end, err = w.p.refreshEnd(ctx); err == nil && (end > expected || w.foreign || receipt.HasOffset) {
-			// Another client has written too. If that write failed, ours cannot be read.
+		if end, err = w.p.refreshEnd(ctx); err == nil && (end > expected || w.foreign || receipt.HasOffset || w.env.caps.SparseOffsets) {
+			// Another client has written too. If that write failed, ours cannot be read. Or the
+			// server gave no offset because it took the send for a duplicate.
 			base, err = r.find(ctx, w.p.scanBackward, end)
 		}
 		return err

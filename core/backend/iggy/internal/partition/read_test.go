@@ -285,13 +285,13 @@ func TestDeletedTopicsLeaveTheCache(t *testing.T) {
 	require.Zero(t, f.Logs.Skipped())
 }
 
-// Consumers get past offsets at the end of a log of which nothing can be read.
+// Consumers get past offsets of which nothing can be read.
 func TestConsumersPassOverGaps(t *testing.T) {
 	t.Parallel()
 	f := newReaderFakes(t, 1, soleReader)
-	f.records.add(0, 1, natives("a", "b", "c", "d")...)
+	f.records.add(0, 1, natives("a", "b", "c", "d", "e")...)
 	f.records.change(0, tear(2, 3))
-	for at := int64(0); at < 4; {
+	for at := int64(0); at < 5; {
 		b, bounds, err := f.Read(t.Context(), backend.Read{Partition: f.id(0), Offset: at, MaxBytes: manyBytes})
 		require.NoError(t, err)
 		got := kmsg.FetchResponseTopicPartition{HighWatermark: bounds.End, LastStableOffset: bounds.End, RecordBatches: b}

@@ -7,6 +7,7 @@ import (
 	"iter"
 
 	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend/iggy/message"
 )
 
@@ -26,14 +27,12 @@ func (p *Partition) chunkSize() int64 {
 // passes over gaps, and over what retention deletes meanwhile. visit may keep the messages.
 func (p *Partition) Scan(ctx context.Context, from, to int64, visit func(*message.Message) (more bool)) error {
 	for from < to {
-		response, next, err := p.fetch(ctx, from, to, int(p.chunkSize()))
+		response, next, err := p.fetchOrFail(ctx, from, to, int(p.chunkSize()))
 		switch {
 		case errors.Is(err, backend.ErrOffsetOutOfRange):
 			next = max(p.storedStart(ctx), from+1)
 		case err != nil:
 			return err
-		case next == from:
-			return fmt.Errorf("%w: offset %d of partition %d of %s cannot be read yet", backend.ErrUnavailable, from, p.index, p.at.Name)
 		}
 		for i := range response.Messages {
 			if !visit(&response.Messages[i]) {
@@ -43,6 +42,21 @@ func (p *Partition) Scan(ctx context.Context, from, to int64, visit func(*messag
 		from = next
 	}
 	return nil
+}
+
+// fetchOrFail is fetch for the gateway's own reads. Without an error, next is after at. It
+// passes over a tornTail, because the writer has to read the log before it can append the
+// message that ends the wait of consumers.
+func (p *Partition) fetchOrFail(ctx context.Context, at, until int64, count int) (response driver.Polled, next int64, err error) {
+	response, next, err = p.fetch(ctx, at, until, count)
+	var tail tornTail
+	switch {
+	case errors.As(err, &tail):
+		return driver.Polled{}, tail.offsets.Next, nil
+	case err == nil && next == at:
+		err = fmt.Errorf("%w: offset %d of partition %d of %s cannot be read yet", backend.ErrUnavailable, at, p.index, p.at.Name)
+	}
+	return response, next, err
 }
 
 // chunksBackward splits a range into chunks for Scan, and yields the last one first. It

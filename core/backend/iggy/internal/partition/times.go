@@ -145,7 +145,7 @@ func (l timeLookup) scan(ctx context.Context, at, end int64, count int, visit fu
 		if err := ctx.Err(); err != nil {
 			return err
 		}
-		response, next, err := l.p.fetch(ctx, at, end, min(count, max(1, pollCount(scanBytes, l.p.sizes.mean(), end-at))))
+		response, next, err := l.p.fetchOrFail(ctx, at, end, min(count, max(1, pollCount(scanBytes, l.p.sizes.mean(), end-at))))
 		if err != nil {
 			return err
 		}
@@ -159,7 +159,7 @@ func (l timeLookup) scan(ctx context.Context, at, end int64, count int, visit fu
 				return nil
 			}
 		}
-		at, count = max(next, at+1), maxPollCount
+		at, count = next, maxPollCount
 	}
 	return nil
 }
@@ -211,14 +211,14 @@ func (p *Partition) AppendedSince(ctx context.Context, b backend.Bounds, ms int6
 // firstMessage returns the first readable message from offset to end, or nil.
 func (p *Partition) firstMessage(ctx context.Context, offset, end int64) (*message.Message, error) {
 	for offset < end {
-		response, next, err := p.fetch(ctx, offset, end, 1)
+		response, next, err := p.fetchOrFail(ctx, offset, end, 1)
 		if err != nil {
 			return nil, err
 		}
 		if len(response.Messages) > 0 {
 			return &response.Messages[0], nil
 		}
-		offset = max(next, offset+1)
+		offset = next
 	}
 	return nil, nil
 }

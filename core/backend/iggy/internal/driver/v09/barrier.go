@@ -212,12 +212,11 @@ func (d *Driver) confirmNoMessages(ctx context.Context, p partition, log *replic
 			return node.Unavailable(errNoCommitter)
 		}
 	}
-	for _, n := range absent {
-		seen := n.LastSeen()
-		neverHadTopic := seen.Before(log.created) && log.knownEnd() == 0
-		if !neverHadTopic && began.Sub(seen) < electionTimeouts*d.cfg.RequestTimeout {
-			return node.Unavailable(fmt.Errorf("%w: partition %d of topic %s", errMaybeEmpty, p.id, p.topic.Name))
-		}
+	witnesses := slices.DeleteFunc(slices.Clone(absent), func(n *cluster.Node) bool { return n.LastSeen().Before(log.created) && log.knownEnd() == 0 })
+	recent := slices.ContainsFunc(witnesses, func(n *cluster.Node) bool { return began.Sub(n.LastSeen()) < electionTimeouts*d.cfg.RequestTimeout })
+	// If enough nodes are absent to commit a send, too few are left to elect a primary.
+	if recent || len(witnesses) >= d.nodes.Status().Quorum() {
+		return node.Unavailable(fmt.Errorf("%w: partition %d of topic %s", errMaybeEmpty, p.id, p.topic.Name))
 	}
 	if len(absent) > 0 { // without a quorum, no election has taken place
 		_, err := d.confirmLeader(ctx)

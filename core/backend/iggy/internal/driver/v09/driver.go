@@ -110,7 +110,7 @@ const pollBytes = 8 << 20
 func (d *Driver) Capabilities() driver.Capabilities {
 	caps := driver.Capabilities{
 		Protocol:        driver.Protocol09,
-		TestedVersions:  []string{"0.9.0", "0.9.0-edge.5"},
+		TestedVersions:  []string{"0.9.0-edge.5"},
 		PollBytes:       pollBytes,
 		TopicDurability: true,
 		SparseOffsets:   true,

@@ -129,7 +129,8 @@ func TestReconnect(t *testing.T) {
 	each(t, func(f fixture) {
 		stats, err := f.Stats(f.Context())
 		require.NoError(f, err)
-		require.Contains(f, f.Capabilities().TestedVersions, stats.IggyServerVersion)
+		require.Regexp(f, `^0\.9\.`, stats.IggyServerVersion)
+		require.NotContains(f, f.Capabilities().TestedVersions, "0.9.0", "only a fake of it has been run")
 		clients, err := f.Clients(f.Context())
 		require.NoError(f, err)
 		require.Len(f, f.Locals(), 3)

@@ -2,8 +2,6 @@ package v09
 
 import (
 	"context"
-	"errors"
-	"fmt"
 	"sync"
 
 	iggcon "github.com/apache/iggy/foreign/go/contracts"
@@ -11,15 +9,15 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/v09/codec"
-	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/v09/node"
 )
 
 // A poll response cannot carry a read error. An overloaded server responds as for a log
 // that never had a message. After a disk error it responds with the true current offset
 // and no messages. Believing either would lose or duplicate records, so the driver checks
 // such responses against the partition's statistics.
-
-var errFailedRead = errors.New("the Iggy server failed to read a partition, and its log says why")
+//
+// An offset gap never explains an empty response. The offsets that the 0.9.0 release skips
+// after a crash lie between two messages, and a poll into them returns the later one.
 
 // covers reports whether a poll must return a message if a log holds one at its current offset.
 func covers(from iggcon.PollingStrategy, current uint64) bool {
@@ -30,9 +28,13 @@ func covers(from iggcon.PollingStrategy, current uint64) bool {
 // logSize is what a partition's statistics say about its log.
 type logSize struct{ current, messages uint64 }
 
-// explains reports whether a log of this size can give an empty response.
+// explains reports whether a log of this size can give an empty response. Statistics that lag
+// behind the response, as those of another node can, do not show that the log is empty.
 func (s logSize) explains(from iggcon.PollingStrategy, count uint32, current uint64) bool {
-	return current >= s.current && (s.messages == 0 || count == 0 || !covers(from, s.current))
+	if current < s.current {
+		return false
+	}
+	return count == 0 || !covers(from, current) || s.messages == 0 && s.current == current
 }
 
 // confirmEmpty checks an empty response that may hide a failed read.
@@ -55,16 +57,7 @@ func (d *Driver) confirmEmpty(ctx context.Context, p partition, from iggcon.Poll
 	if err != nil || len(polled.Messages) > 0 || size.explains(from, count, polled.Current) {
 		return polled, err
 	}
-	// After a crash, the 0.9.0 release skips offsets, so its log can end with a gap. That
-	// differs from a failed read only in that the rest of the log is readable.
-	if topic.Storage.Release && polled.Current >= size.current {
-		first, err := d.poll(ctx, p, iggcon.FirstPollingStrategy(), 1)
-		if err != nil || len(first.Messages) > 0 && !covers(from, first.Messages[0].Header.Offset) {
-			return polled, err
-		}
-	}
-	return driver.Polled{}, node.Unavailable(fmt.Errorf(
-		"%w: partition %d of topic %s in stream %s", errFailedRead, p.id, p.topic.Name, p.topic.Stream))
+	return driver.Polled{}, driver.FailedRead(p.topic, p.id)
 }
 
 func (d *Driver) describePartition(ctx context.Context, p partition) (codec.Topic, logSize, error) {

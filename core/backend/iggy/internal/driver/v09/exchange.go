@@ -33,7 +33,7 @@ const (
 
 var (
 	errNotAccepted = codec.StatusError(uint32(codec.NotAccepted))
-	errNoQuorum    = errors.New("no connection to a majority of the Iggy cluster")
+	errNoQuorum    = errors.New("no connection to a quorum of the Iggy cluster")
 )
 
 // refusedError means that a node did not accept a request, which another node or a later

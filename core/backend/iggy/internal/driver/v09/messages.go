@@ -90,6 +90,8 @@ func (d *Driver) Poll(ctx context.Context, t driver.Topic, id uint32, from iggco
 func (d *Driver) pollChecked(ctx context.Context, p partition, from iggcon.PollingStrategy, count uint32) (driver.Polled, error) {
 	polled, err := d.poll(ctx, p, from, count)
 	switch {
+	case driver.Unreadable(err): // readers would skip it, but this server has no torn writes
+		return driver.Polled{}, driver.FailedRead(p.topic, p.id)
 	case err != nil:
 		return driver.Polled{}, err
 	case len(polled.Messages) == 0 && (polled.Current == 0 || count > 0 && covers(from, polled.Current)):

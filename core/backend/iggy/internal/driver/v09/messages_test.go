@@ -227,3 +227,25 @@ func TestUnreadableSendIsNotAcknowledged(t *testing.T) {
 		require.Equal(t, map[uint64]string{0: "saved"}, f.read(0))
 	})
 }
+
+func TestOnlyAnEmptyLogExplainsAnEmptyResponse(t *testing.T) {
+	from := iggcon.OffsetPollingStrategy(50)
+	for size, want := range map[logSize]bool{
+		{current: 99}:                true,
+		{current: 99, messages: 100}: false,
+		{}:                           false, // the partition is still loading
+		{current: 40, messages: 41}:  false, // the node lags behind
+		{current: 120}:               false,
+	} {
+		require.Equal(t, want, size.explains(from, 1, 99), "%+v", size)
+	}
+}
+
+func TestRejectedPollIsAFailedRead(t *testing.T) {
+	f, server := fake(t, iggytest.V09Release)
+	f.send("a")
+	server.Inject(standintest.Fault{Code: wiretest.PollMessages, Kind: standintest.Refuse, Status: uint32(ierror.InvalidMessageChecksumCode)})
+	_, err := f.Poll(t.Context(), topic, 0, iggcon.OffsetPollingStrategy(0), 1)
+	require.ErrorIs(t, err, driver.ErrFailedRead)
+	require.False(t, driver.Unreadable(err))
+}

@@ -23,7 +23,8 @@ const (
 const segmentsPerLimit = 4
 
 // createOptions returns a new topic's options, with keys from those that the server supports.
-func createOptions(s driver.TopicSettings, supported []string) (codec.Options, error) {
+// A cluster of the release keeps sends across the restart of several nodes only for persisted topics.
+func createOptions(s driver.TopicSettings, supported []string, replicated bool) (codec.Options, error) {
 	limit := cmp.Or(s.MaxSize, driver.Unlimited)
 	segmentSize := cmp.Or(s.SegmentSize, limit/uint64(max(s.Partitions, 1))/segmentsPerLimit)
 	segmentSize = min(max(segmentSize, minSegmentSize), maxSegmentSize) / segmentSizeUnit * segmentSizeUnit
@@ -36,10 +37,11 @@ func createOptions(s driver.TopicSettings, supported []string) (codec.Options, e
 	if canSave {
 		options = options.Uint32(codec.OptionSaveAfter, 1)
 	}
+	canPersist := slices.Contains(supported, codec.OptionDurability)
 	switch {
-	case canSave && s.Durability != driver.DurabilitySynced:
+	case canSave && s.Durability != driver.DurabilitySynced && (!replicated || !canPersist):
 		return options, nil
-	case slices.Contains(supported, codec.OptionDurability):
+	case canPersist:
 		return options.Text(codec.OptionDurability, codec.Persisted), nil
 	case canSave && slices.Contains(supported, codec.OptionFsync):
 		return options.True(codec.OptionFsync), nil
@@ -54,19 +56,21 @@ func retentionOptions(r driver.Retention, minSize uint64) codec.Options {
 		Uint64(codec.OptionMaxSize, max(cmp.Or(r.MaxSize, driver.Unlimited), minSize))
 }
 
-func topicInfo(t codec.Topic) driver.TopicInfo {
+func (d *Driver) topicInfo(t codec.Topic) driver.TopicInfo {
 	return driver.TopicInfo{
 		Topic:       t.Topic,
-		Durability:  durability(t.Storage),
+		Durability:  durability(t.Storage, d.nodes.Replicated()),
 		SegmentSize: t.Storage.SegmentSize,
 		MinSize:     cmp.Or(t.Storage.SegmentSize, maxSegmentSize),
 	}
 }
 
-func durability(s codec.Storage) driver.Durability {
+func durability(s codec.Storage, replicated bool) driver.Durability {
 	switch {
 	case s.Persisted, s.SaveAfter == 1 && s.Fsync:
 		return driver.DurabilitySynced
+	case s.Release && replicated:
+		return driver.DurabilityBuffered
 	case s.SaveAfter == 1:
 		return driver.DurabilityWritten
 	case s.SaveAfter > 1:

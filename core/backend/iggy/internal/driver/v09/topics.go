@@ -61,7 +61,7 @@ func (d *Driver) Topics(ctx context.Context, stream string) ([]driver.TopicInfo,
 	}
 	infos := make([]driver.TopicInfo, len(topics))
 	for i, t := range topics {
-		infos[i] = topicInfo(t)
+		infos[i] = d.topicInfo(t)
 	}
 	return infos, nil
 }
@@ -72,7 +72,7 @@ func (d *Driver) Topic(ctx context.Context, t driver.Topic) (driver.TopicDetails
 	if err != nil {
 		return driver.TopicDetails{}, err
 	}
-	return driver.TopicDetails{TopicInfo: topicInfo(topic), Partitions: topic.Partitions}, nil
+	return driver.TopicDetails{TopicInfo: d.topicInfo(topic), Partitions: topic.Partitions}, nil
 }
 
 func (d *Driver) describe(ctx context.Context, t driver.Topic) (codec.Topic, error) {
@@ -97,7 +97,7 @@ func (d *Driver) CreateTopic(ctx context.Context, t driver.Topic, s driver.Topic
 	if err != nil {
 		return err
 	}
-	options, err := createOptions(s, supported)
+	options, err := createOptions(s, supported, d.nodes.Replicated())
 	if err != nil {
 		return err
 	}
@@ -173,7 +173,7 @@ func (d *Driver) UpdateTopic(ctx context.Context, t driver.Topic, r driver.Reten
 	if err != nil {
 		return err
 	}
-	return d.change(ctx, node.NameUpdateTopic, codec.UpdateTopic(t.Stream, t.Name, retentionOptions(r, topicInfo(topic).MinSize)), 0)
+	return d.change(ctx, node.NameUpdateTopic, codec.UpdateTopic(t.Stream, t.Name, retentionOptions(r, d.topicInfo(topic).MinSize)), 0)
 }
 
 // DeleteTopic implements driver.Topics.

@@ -65,9 +65,9 @@ func TestDurability(t *testing.T) {
 }
 
 func TestUnknownOptionsNeverWeakenDurability(t *testing.T) {
-	_, err := createOptions(driver.TopicSettings{Durability: driver.DurabilitySynced}, []string{codec.OptionSaveAfter})
+	_, err := createOptions(driver.TopicSettings{Durability: driver.DurabilitySynced}, []string{codec.OptionSaveAfter}, false)
 	require.ErrorIs(t, err, ierror.ErrFeatureUnavailable)
-	options, err := createOptions(driver.TopicSettings{Durability: driver.DurabilityWritten}, []string{codec.OptionDurability})
+	options, err := createOptions(driver.TopicSettings{Durability: driver.DurabilityWritten}, []string{codec.OptionDurability}, false)
 	require.NoError(t, err)
 	require.Contains(t, string(options), codec.Persisted)
 }

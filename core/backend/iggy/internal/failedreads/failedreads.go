@@ -1,0 +1,83 @@
+// Package failedreads counts and logs the reads that an Iggy server fails. Readers wait for
+// such messages, so nothing else shows an operator why they make no progress.
+package failedreads
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	iggcon "github.com/apache/iggy/foreign/go/contracts"
+	"go.uber.org/zap"
+
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+)
+
+// logInterval is the time between two log lines about one partition.
+const logInterval = time.Minute
+
+// Recorder is safe for concurrent use.
+type Recorder struct {
+	log   *zap.Logger
+	count atomic.Int64
+
+	mu       sync.Mutex
+	loggedAt map[partition]time.Time
+}
+
+type partition struct {
+	topic driver.Topic
+	id    uint32
+}
+
+// New returns a Recorder that has counted nothing.
+func New(log *zap.Logger) *Recorder {
+	return &Recorder{log: log, loggedAt: map[partition]time.Time{}}
+}
+
+// Count returns the number of failed reads.
+func (r *Recorder) Count() int64 { return r.count.Load() }
+
+// Record counts a failed read, and logs it unless the partition was logged recently.
+func (r *Recorder) Record(t driver.Topic, id uint32, from iggcon.PollingStrategy) {
+	r.count.Add(1)
+	if !r.due(partition{t, id}) {
+		return
+	}
+	offset := zap.Skip()
+	if from.Kind == iggcon.POLLING_OFFSET {
+		offset = zap.Uint64("offset", from.Value)
+	}
+	r.log.Error("the Iggy server fails to read stored messages, so their readers wait; see the server's log, and \"Failed reads\" in docs/iggy-recovery.md",
+		zap.String("stream", t.Stream), zap.String("topic", t.Name), zap.Uint32("partition", id), offset)
+}
+
+func (r *Recorder) due(p partition) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if time.Since(r.loggedAt[p]) < logInterval {
+		return false
+	}
+	maps.DeleteFunc(r.loggedAt, func(_ partition, at time.Time) bool { return time.Since(at) >= logInterval })
+	r.loggedAt[p] = time.Now()
+	return true
+}
+
+// Watch returns a driver that records each driver.ErrFailedRead of d.
+func (r *Recorder) Watch(d driver.Driver) driver.Driver { return watched{d, r} }
+
+type watched struct {
+	driver.Driver
+	recorder *Recorder
+}
+
+func (w watched) Poll(ctx context.Context, t driver.Topic, id uint32, from iggcon.PollingStrategy, count uint32) (driver.Polled, error) {
+	polled, err := w.Driver.Poll(ctx, t, id, from, count)
+	if errors.Is(err, driver.ErrFailedRead) {
+		w.recorder.Record(t, id, from)
+	}
+	return polled, err
+}
