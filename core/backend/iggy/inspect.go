@@ -84,7 +84,7 @@ func Inspect(ctx context.Context, cfg Config, users bool, log *zap.Logger) ([]Ad
 		i.CheckUsers(ctx)
 	}
 	i.CheckDurability(ctx)
-	i.CheckCleanup(ctx)
+	i.CheckTopics(ctx)
 	return advice, nil
 }
 

@@ -36,6 +36,7 @@ func (s *Store) registerMetrics() error {
 		gauge("aborted_transactions", "Aborted transactions that still have records in the logs. At 1,000,000, new transactions are rejected.", s.logs.Aborted),
 		gauge("refused_partitions", "Partitions that are not served because they lost records: they end before the last offset that the gateway saw.", s.logs.Truncated),
 		gauge("compaction_state_bytes", "Memory used by the lists of offsets that compaction hides, limited to a quarter of iggy.compaction.memory.", s.logs.CompactionStateBytes),
+		newEnvelopeCollector(s.logs),
 		hiddenCollector{
 			logs:    s.logs,
 			records: perTopic("hidden_records", "Records that compaction, retention or DeleteRecords hide from Kafka clients, and that Iggy still stores and shows to native clients."),
@@ -77,6 +78,28 @@ func (c hiddenCollector) Collect(metrics chan<- prometheus.Metric) {
 		if hidden = min(hidden, messages); hidden > 0 {
 			metrics <- prometheus.MustNewConstMetric(c.records, prometheus.GaugeValue, float64(hidden), t.Info.Name)
 			metrics <- prometheus.MustNewConstMetric(c.bytes, prometheus.GaugeValue, float64(bytes)*float64(hidden)/float64(messages), t.Info.Name)
+		}
+	}
+}
+
+// envelopeCollector reports the topics that have got records in an envelope.
+type envelopeCollector struct {
+	logs    *partition.Logs
+	records *prometheus.Desc
+}
+
+func newEnvelopeCollector(logs *partition.Logs) envelopeCollector {
+	return envelopeCollector{logs, prometheus.NewDesc("kafka_gateway_iggy_envelope_records_total",
+		"Records stored in a binary envelope, because their key or headers do not fit Iggy's user headers. Native clients do not get their value as the payload.",
+		[]string{"topic"}, nil)}
+}
+
+func (c envelopeCollector) Describe(descs chan<- *prometheus.Desc) { descs <- c.records }
+
+func (c envelopeCollector) Collect(metrics chan<- prometheus.Metric) {
+	for t := range c.logs.Topics() {
+		if n := t.Envelopes(); n > 0 {
+			metrics <- prometheus.MustNewConstMetric(c.records, prometheus.CounterValue, float64(n), t.Info.Name)
 		}
 	}
 }

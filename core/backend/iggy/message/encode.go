@@ -36,6 +36,8 @@ type encoder struct {
 	common []byte
 	// reserved is the number of bytes of user headers that are added later.
 	reserved int
+	// envelopes counts the records that got one.
+	envelopes int
 
 	digits [20]byte // of a timestamp
 	names  [][]byte // of a record with many headers
@@ -74,6 +76,7 @@ func (e *encoder) encode(m *Message, timestamp int64, r *record.Record) (err err
 	if fits && size+e.reserved <= MaxUserHeaders {
 		err = e.native(m, r, ts, marker, size)
 	} else {
+		e.envelopes++
 		err = e.envelope(m, r, ts)
 	}
 	m.Header.PayloadLength, m.Header.UserHeaderLength = uint32(len(m.Payload)), uint32(len(m.UserHeaders))

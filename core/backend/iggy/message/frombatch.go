@@ -73,6 +73,9 @@ func (c *Converter) Convert(ctx context.Context, b record.Batch, limits Limits) 
 	return c.messages, nil
 }
 
+// Envelopes returns how many messages of the last Convert have an envelope as their payload.
+func (c *Converter) Envelopes() int { return c.envelopes }
+
 // Reset invalidates the messages, and drops all references to their batch.
 func (c *Converter) Reset() {
 	clear(c.messages)
@@ -83,7 +86,7 @@ func (c *Converter) Reset() {
 // convert appends to c.messages, or leaves them unchanged after an error.
 func (c *Converter) convert(ctx context.Context, b record.Batch, limits Limits) (err error) {
 	c.batch, c.limits, c.bytes, c.index, c.reserved, c.random = b, limits, 0, 0, 0, RandomID()
-	c.appendTime = b.LogAppendTime()
+	c.appendTime, c.envelopes = b.LogAppendTime(), 0
 	if limits.WriterEpoch {
 		c.reserved = writerSize
 	}

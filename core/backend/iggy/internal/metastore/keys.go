@@ -25,6 +25,7 @@ const (
 
 	KeyConfigs    = "c/" // topic → config overrides
 	KeyManaged    = "r/" // topic → version byte; the gateway applies its cleanup.policy
+	KeyEnvelopes  = "n/" // topic → the byte 1; a record was stored in an envelope
 	KeyCompacted  = "k/" // topic, partition → offsets that compaction hides
 	KeyEnd        = "e/" // topic, partition → log end offset
 	KeyStart      = "s/" // topic, partition → log start offset for Kafka clients
@@ -44,7 +45,7 @@ const (
 
 // topicPrefixes are the prefixes that a topic id follows. All keys under them are removed
 // with their topic.
-var topicPrefixes = []string{KeyConfigs, KeyManaged, KeyCompacted, KeyEnd, KeyStart, KeySkew, KeyDiscarded, KeyFences, KeyHistory, KeyFailedSend, KeyAborted, KeyTransactions}
+var topicPrefixes = []string{KeyConfigs, KeyManaged, KeyEnvelopes, KeyCompacted, KeyEnd, KeyStart, KeySkew, KeyDiscarded, KeyFences, KeyHistory, KeyFailedSend, KeyAborted, KeyTransactions}
 
 // TopicKey returns the key of a topic's value. It is also the prefix of its PartitionKeys.
 func TopicKey(prefix string, id uuid.UUID) string { return prefix + string(id[:]) }

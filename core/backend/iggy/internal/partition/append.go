@@ -40,6 +40,7 @@ type pending struct {
 	buffer    *batchcache.Buffer
 	messages  []message.Message
 	converter *message.Converter // owns the messages
+	envelopes int                // among the messages
 	// unanswered is true if an abandoned connection may still read the buffer or the messages.
 	unanswered bool
 	reserved   int64 // bytes of the queue's capacity

@@ -27,6 +27,7 @@ func (l *Logs) convert(ctx context.Context, b *pending, maxRecordBytes int32) (e
 		b.converter = new(message.Converter)
 	}
 	b.messages, err = b.converter.Convert(ctx, b.batch, message.Limits{MaxRecordBytes: maxRecordBytes, MaxBytes: maxBatchBytes, WriterEpoch: l.env.Term.Stamps()})
+	b.envelopes = b.converter.Envelopes()
 	if errors.Is(err, message.ErrTooLarge) {
 		err = fmt.Errorf("%w: %w", backend.ErrTooLarge, err)
 	}

@@ -237,6 +237,7 @@ func (w *writer) complete(ctx context.Context, r *request, base, end int64) {
 		if batches[i].LogAppendTime() {
 			result.AppendTime = batches[i].MaxTimestamp
 		}
+		p.addEnvelopes(b.envelopes)
 		if !b.unanswered {
 			b.buffer.Release() // only readers use it from now on
 		}

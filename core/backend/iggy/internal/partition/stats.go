@@ -34,6 +34,8 @@ type topicStats struct {
 	at    driver.Topic
 	topic atomic.Pointer[Topic] // nil once it has been deleted
 
+	envelopes envelopes
+
 	// followed is true while the poller checks the topic. used tells it that there was a reader.
 	followed, used atomic.Bool
 	// current is true if the topic is followed and its last check succeeded.

@@ -15,20 +15,27 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/journal"
 )
 
-// CheckCleanup names the topics whose retention and compaction the gateway does not apply,
-// and those in which Iggy stores records that Kafka clients do not see. It reads the journal,
-// so it is for use outside the gateway that owns it.
-func (i Inspector) CheckCleanup(ctx context.Context) {
-	unmanaged, hidden, err := i.surveyCleanup(ctx)
+// survey holds the topics that CheckTopics names.
+type survey struct{ unmanaged, hidden, enveloped []string }
+
+// CheckTopics names the topics whose retention and compaction the gateway does not apply, and
+// those that look different to native clients: Iggy stores records that Kafka clients do not
+// see, or envelopes. It reads the journal, so it is for use outside the gateway that owns it.
+func (i Inspector) CheckTopics(ctx context.Context) {
+	found, err := i.surveyTopics(ctx)
 	switch {
 	case errors.Is(err, journal.ErrNoJournal):
 	case err != nil:
-		i.note("the retention and compaction of topics could not be checked; check again", zap.Error(err))
+		i.note("the retention, compaction and envelopes of topics could not be checked; check again", zap.Error(err))
 	}
-	i.noteUnmanaged(unmanaged)
-	if hidden != nil {
+	i.noteUnmanaged(found.unmanaged)
+	if found.hidden != nil {
 		i.note("records that compaction, retention or DeleteRecords hide from Kafka clients are still on Iggy's disk and visible to native clients; docs/iggy-retention.md says when they are deleted",
-			zap.String("hidden", strings.Join(hidden, ", ")))
+			zap.String("hidden", strings.Join(found.hidden, ", ")))
+	}
+	if found.enveloped != nil {
+		i.note("native Iggy clients get a binary envelope instead of the value of some records, which had an empty or long key, or an empty, long or repeated header; Kafka clients are not affected, and docs/iggy.md tells native clients how to decode it",
+			zap.String("topics_with_envelopes", strings.Join(found.enveloped, ", ")))
 	}
 }
 
@@ -39,19 +46,19 @@ func (i Inspector) noteUnmanaged(topics []string) {
 	}
 }
 
-func (i Inspector) surveyCleanup(ctx context.Context) (unmanaged, hidden []string, err error) {
+func (i Inspector) surveyTopics(ctx context.Context) (found survey, err error) {
 	view, err := journal.Read(ctx, i.Server, i.InternalStream)
 	if err != nil {
-		return nil, nil, err
+		return survey{}, err
 	}
 	entries, err := metastore.ReadTopicEntries(view)
 	if err != nil {
-		return nil, nil, err
+		return survey{}, err
 	}
 	for _, stream := range i.Streams {
 		topics, err := i.Server.Topics(ctx, stream)
 		if err != nil && !driver.IsMissing(err) {
-			return nil, nil, err
+			return survey{}, err
 		}
 		for _, t := range topics {
 			at := driver.Topic{Stream: stream, Name: t.Name}
@@ -62,19 +69,22 @@ func (i Inspector) surveyCleanup(ctx context.Context) (unmanaged, hidden []strin
 			// A topic without an entry has the zero id, under which nothing is stored.
 			id := entries[metastore.Slot{Stream: stream, Number: t.Id}].ID
 			if _, managed := view.Get(metastore.TopicKey(metastore.KeyManaged, id)); !managed {
-				unmanaged = append(unmanaged, name)
+				found.unmanaged = append(found.unmanaged, name)
+			}
+			if _, ok := view.Get(metastore.TopicKey(metastore.KeyEnvelopes, id)); ok {
+				found.enveloped = append(found.enveloped, name)
 			}
 			count, err := i.countHidden(ctx, view, at, backend.Partition{Topic: id})
 			if err != nil {
-				return nil, nil, err
+				return survey{}, err
 			}
 			if count = min(count, t.MessagesCount); count > 0 {
 				size := float64(t.Size) * float64(count) / float64(t.MessagesCount) / (1 << 20)
-				hidden = append(hidden, fmt.Sprintf("%s: %d of %d records or about %.1f MiB", name, count, t.MessagesCount, size))
+				found.hidden = append(found.hidden, fmt.Sprintf("%s: %d of %d records or about %.1f MiB", name, count, t.MessagesCount, size))
 			}
 		}
 	}
-	return unmanaged, hidden, nil
+	return found, nil
 }
 
 // countHidden returns how many stored messages of a topic are hidden.
