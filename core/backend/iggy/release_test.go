@@ -2,6 +2,7 @@ package iggy
 
 import (
 	"context"
+	"errors"
 	"testing"
 	"time"
 
@@ -22,10 +23,11 @@ func eachRelease(t *testing.T, test func(t *testing.T, b *box, server iggytest.C
 	t.Parallel()
 	iggytest.EachOf(t, []iggytest.Version{iggytest.V09, iggytest.V09Release}, func(t *testing.T, start iggytest.Start) {
 		server := start(t)
+		token := iggytest.Token(t, server)
 		if iggytest.VersionOf(server) == iggytest.V09 {
 			server = iggytest.AsRelease(t, server)
 		}
-		test(t, newBox(t, server, func(c *Config) { c.CacheBytes = 0 }), server.(iggytest.CorruptibleServer))
+		test(t, newBox(t, server, func(c *Config) { c.CacheBytes, c.Token = 0, token }), server.(iggytest.CorruptibleServer))
 	})
 }
 
@@ -121,9 +123,13 @@ func TestOffsetGapsOfTheRelease(t *testing.T) {
 		_, _, err := b.read(p, 2, 1<<20)
 		require.ErrorIs(t, err, driver.ErrFailedRead)
 		repair()
-		// An unreadable message does not become a part of the gap after it.
+		// An unreadable message does not become a part of the gap after it. After a restart,
+		// the real server reads a segment from its start, and does not get past that message.
 		repair = server.Corrupt("before the gap")
-		require.Len(t, b.consume(p, 2, 1<<20), 1)
+		if got, _, err := b.read(p, 2, 1<<20); !errors.Is(err, driver.ErrFailedRead) {
+			require.NoError(t, err)
+			require.Len(t, backendtest.Records(t, got), 1)
+		}
 		repair()
 		require.Equal(t, []string{"first value", "before the gap", "after the gap"}, b.readValues(p))
 		require.Zero(t, b.store.logs.Skipped())
@@ -133,9 +139,10 @@ func TestOffsetGapsOfTheRelease(t *testing.T) {
 func TestRelayedSendsWithoutOffsets(t *testing.T) {
 	t.Parallel()
 	iggytest.EachOf(t, []iggytest.Version{iggytest.V09}, func(t *testing.T, start iggytest.Start) {
-		relay := iggytest.AsRelease(t, start(t))
+		server := start(t)
+		relay := iggytest.AsRelease(t, server)
 		relay.WithholdOffsets.Store(true)
-		b := newBox(t, relay)
+		b := newBox(t, relay, func(c *Config) { c.Token = iggytest.Token(t, server) })
 		p := backend.Partition{Topic: b.makeTopic(1).ID}
 		require.EqualValues(t, 0, b.insistOn(p, by(1, 0, "a", "b")))
 		b.crashServer()
