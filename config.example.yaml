@@ -438,7 +438,8 @@ transactions:
   # 168h).
   id_expiration: 168h
 
-  # The maximum number of transactional IDs (default 100000).
+  # The maximum number of transactional IDs. At the limit, idle IDs expire early
+  # (default 100000).
   max_ids: 100000
 
   # The maximum number of open transactions (default 10000).

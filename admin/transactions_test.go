@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/iggykafka/gateway/app"
 	"github.com/iggykafka/gateway/app/gatewaytest"
 )
 
@@ -49,6 +50,19 @@ func TestOpenTransactionIsShown(t *testing.T) {
 	require.NotContains(t, metrics, "kafka_gateway_last_stable_offset_lag{")
 	require.Contains(t, page, "0 open transactions, 1 transactional ID")
 	require.Contains(t, page, "No partition has an open transaction.")
+}
+
+func TestEarlyExpiryIsCounted(t *testing.T) {
+	var url string
+	addr := gatewaytest.Start(t, gatewaytest.Admin(&url), gatewaytest.Config(func(c *app.Config) { c.Transactions.MaxIDs = 1 }))
+	for _, id := range []string{"a", "b", "c"} {
+		producer, err := kgo.NewClient(kgo.SeedBrokers(addr), kgo.TransactionalID(id))
+		require.NoError(t, err)
+		_, _, err = producer.ProducerID(t.Context())
+		producer.Close()
+		require.NoError(t, err)
+	}
+	require.Contains(t, body(t, url+"/metrics"), "\nkafka_gateway_transactional_ids_expired_early_total 2\n")
 }
 
 func TestWithoutTransactions(t *testing.T) {

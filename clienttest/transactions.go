@@ -34,6 +34,8 @@ type Copy struct {
 	Group, From, To string
 	Count           int
 	Commit          bool
+	// Metadata, unless empty, is sent with each offset.
+	Metadata string
 }
 
 // fenced matches each library's wording of PRODUCER_FENCED and INVALID_PRODUCER_EPOCH.
@@ -159,7 +161,7 @@ func (o Observer) CommittedRecords(t testing.TB, topic string) (records []*kgo.R
 //	init  id
 //	send  topic, values
 //	end   commit
-//	copy  group, source, target, count, commit
+//	copy  group, source, target, count, commit, and metadata unless it is empty
 func TransactionScript(t *testing.T, addr string, command ...string) Transactor {
 	s, err := startScript(t, addr, command)
 	require.NoError(t, err)
@@ -181,5 +183,9 @@ func (s transactionScript) End(ctx context.Context, commit bool) error {
 }
 
 func (s transactionScript) Copy(ctx context.Context, c Copy) error {
-	return s.ask(ctx, "copy", map[string]any{"group": c.Group, "source": c.From, "target": c.To, "count": c.Count, "commit": c.Commit}, nil)
+	args := map[string]any{"group": c.Group, "source": c.From, "target": c.To, "count": c.Count, "commit": c.Commit}
+	if c.Metadata != "" {
+		args["metadata"] = c.Metadata
+	}
+	return s.ask(ctx, "copy", args, nil)
 }

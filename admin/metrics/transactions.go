@@ -20,15 +20,16 @@ type transactions struct {
 	// running is open between the start and the stop of the store.
 	running *gate.Gate
 
-	ids, open, oldest, lag *prometheus.Desc
+	ids, open, oldest, lag, expired *prometheus.Desc
 }
 
 func newTransactions(c transaction.Describer, topics backend.Topics, running *gate.Gate) *transactions {
 	return &transactions{
 		coordinator: c, topics: topics, running: running,
-		ids:    describe("transactional_ids", "Transactional IDs, by state.", "state"),
-		open:   describe("transactions_open", "Transactions that have begun and are not complete."),
-		oldest: describe("transaction_oldest_age_seconds", "Age of the oldest open transaction, or 0."),
+		ids:     describe("transactional_ids", "Transactional IDs, by state.", "state"),
+		open:    describe("transactions_open", "Transactions that have begun and are not complete."),
+		oldest:  describe("transaction_oldest_age_seconds", "Age of the oldest open transaction, or 0."),
+		expired: describe("transactional_ids_expired_early_total", "Idle transactional IDs that expired early because transactions.max_ids was reached."),
 		lag: describe("last_stable_offset_lag",
 			"Offsets that read_committed consumers cannot read yet, summed over the partitions of a topic with an open transaction.", "topic"),
 	}
@@ -36,13 +37,16 @@ func newTransactions(c transaction.Describer, topics backend.Topics, running *ga
 
 // Describe implements prometheus.Collector.
 func (t *transactions) Describe(out chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{t.ids, t.open, t.oldest, t.lag} {
+	for _, d := range []*prometheus.Desc{t.ids, t.open, t.oldest, t.lag, t.expired} {
 		out <- d
 	}
 }
 
 // Collect implements prometheus.Collector.
 func (t *transactions) Collect(out chan<- prometheus.Metric) {
+	if counter, ok := t.coordinator.(transaction.ExpiryCounter); ok {
+		out <- prometheus.MustNewConstMetric(t.expired, prometheus.CounterValue, float64(counter.ExpiredEarly()))
+	}
 	ctx, leave, ok := t.running.Enter(context.Background())
 	if !ok {
 		return

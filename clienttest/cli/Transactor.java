@@ -69,7 +69,8 @@ public class Transactor {
             while (values.size() < op.get("count").asInt()) {
                 for (ConsumerRecord<String, String> record : consumer.poll(Duration.ofSeconds(1))) {
                     values.add(record.value());
-                    offsets.put(new TopicPartition(record.topic(), record.partition()), new OffsetAndMetadata(record.offset() + 1));
+                    offsets.put(new TopicPartition(record.topic(), record.partition()),
+                        new OffsetAndMetadata(record.offset() + 1, op.path("metadata").asText()));
                 }
             }
             send(op.get("target").asText(), values);

@@ -26,9 +26,11 @@ func TestJavaTransactions(t *testing.T) {
 	for version, groupProtocol := range map[string]string{"4.4": "consumer", "3.9": "classic"} {
 		t.Run(version, func(t *testing.T) {
 			classPath := withProgram(t, "transactor-"+version, install(t, version), "Transactor.java")
-			clienttest.RunTransactions(t, func(t *testing.T, addr string) clienttest.Transactor {
+			open := func(t *testing.T, addr string) clienttest.Transactor {
 				return clienttest.TransactionScript(t, addr, java(classPath, "Transactor", groupProtocol).Args...)
-			})
+			}
+			clienttest.RunTransactions(t, open)
+			t.Run("limits", func(t *testing.T) { clienttest.RunTransactionLimits(t, open) })
 		})
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
 
 	"github.com/iggykafka/gateway/clienttest"
@@ -19,9 +20,11 @@ func TestTransactions(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			clienttest.RunTransactions(t, func(_ *testing.T, addr string) clienttest.Transactor {
+			open := func(_ *testing.T, addr string) clienttest.Transactor {
 				return &transactor{client: client{opts: append([]kgo.Opt{kgo.SeedBrokers(addr)}, opts...)}}
-			})
+			}
+			clienttest.RunTransactions(t, open)
+			t.Run("limits", func(t *testing.T) { clienttest.RunTransactionLimits(t, open) })
 		})
 	}
 }
@@ -55,28 +58,44 @@ func (x *transactor) End(ctx context.Context, commit bool) error {
 	return x.producer.EndTransaction(ctx, kgo.TransactionEndTry(commit))
 }
 
-// Copy uses a client of its own, because franz-go consumes and produces with the same one.
+// Copy uses a client of its own, because franz-go consumes and produces with the same one. That client then
+// replaces the producer, which it has fenced.
 func (x *transactor) Copy(ctx context.Context, c clienttest.Copy) error {
 	session, err := kgo.NewGroupTransactSession(append([]kgo.Opt{
+		kgo.RecordPartitioner(kgo.ManualPartitioner()),
 		kgo.TransactionalID(x.id), kgo.ConsumerGroup(c.Group), kgo.ConsumeTopics(c.From), kgo.FetchIsolationLevel(kgo.ReadCommitted()),
 	}, x.client.opts...)...)
 	if err != nil {
 		return err
 	}
-	defer session.Close()
+	x.producer.Close()
+	x.producer = session.Client()
+	defer x.producer.LeaveGroup()
 	var copies []*kgo.Record
 	for len(copies) < c.Count {
 		fetches := session.PollFetches(ctx)
 		if err := fetches.Err(); err != nil {
 			return err
 		}
-		fetches.EachRecord(func(r *kgo.Record) { copies = append(copies, &kgo.Record{Topic: c.To, Value: r.Value}) })
+		fetches.EachRecord(func(r *kgo.Record) {
+			copies = append(copies, &kgo.Record{Topic: c.To, Partition: r.Partition % 3, Value: r.Value})
+		})
 	}
 	if err := session.Begin(); err != nil {
 		return err
 	}
 	if err := session.ProduceSync(ctx, copies...).FirstErr(); err != nil {
 		return err
+	}
+	if c.Metadata != "" {
+		ctx = kgo.PreTxnCommitFnContext(ctx, func(req *kmsg.TxnOffsetCommitRequest) error {
+			for _, topic := range req.Topics {
+				for i := range topic.Partitions {
+					topic.Partitions[i].Metadata = &c.Metadata
+				}
+			}
+			return nil
+		})
 	}
 	committed, err := session.End(ctx, kgo.TransactionEndTry(c.Commit))
 	if err == nil && committed != c.Commit {

@@ -25,7 +25,7 @@ class Client:
     def end(self, commit):
         self.producer.commit_transaction() if commit else self.producer.abort_transaction()
 
-    def copy(self, group, source, target, count, commit):
+    def copy(self, group, source, target, count, commit, metadata=""):
         consumer = Consumer({"bootstrap.servers": self.addr, "group.id": group, "isolation.level": "read_committed",
                              "auto.offset.reset": "earliest", "enable.auto.commit": False})
         consumer.subscribe([source])
@@ -35,11 +35,13 @@ class Client:
             if message.error():
                 raise KafkaException(message.error())
             values.append(message.value())
-            offsets[message.partition()] = TopicPartition(source, message.partition(), message.offset() + 1)
+            offsets[message.partition()] = TopicPartition(source, message.partition(), message.offset() + 1, metadata)
         self.send(target, values)
-        self.producer.send_offsets_to_transaction(list(offsets.values()), consumer.consumer_group_metadata())
-        self.end(commit)
-        consumer.close()
+        try:
+            self.producer.send_offsets_to_transaction(list(offsets.values()), consumer.consumer_group_metadata())
+            self.end(commit)
+        finally:
+            consumer.close()
 
 
 harness.main(Client)

@@ -19,3 +19,10 @@ func TestTransactions(t *testing.T) {
 		})
 	}
 }
+
+func TestTransactionLimits(t *testing.T) {
+	python := install(t)
+	clienttest.RunTransactionLimits(t, func(t *testing.T, addr string) clienttest.Transactor {
+		return clienttest.TransactionScript(t, addr, python, "-B", "-X", "faulthandler", "confluent_transactions.py")
+	})
+}

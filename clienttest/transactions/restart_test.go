@@ -72,6 +72,13 @@ func TestOpenTransactionSendsOffsetsAfterTheGroupsAreLost(t *testing.T) {
 			for _, consumer := range []identity{w.old, rejoined, {generation: -1}} {
 				require.ErrorIs(t, w.sendOffsetAs(consumer, 1), kerr.UnknownMemberID, w.name)
 			}
+			if !w.v2 {
+				legacy := call[*kmsg.TxnOffsetCommitResponse](w.producer, 2, 2, &kmsg.TxnOffsetCommitRequest{
+					TransactionalID: w.name, Group: w.name, ProducerID: w.id, ProducerEpoch: w.epoch,
+					Topics: []kmsg.TxnOffsetCommitRequestTopic{{Topic: w.name, Partitions: make([]kmsg.TxnOffsetCommitRequestTopicPartition, 1)}},
+				})
+				require.Equal(t, kerr.GroupAuthorizationFailed.Code, legacy.Topics[0].Partitions[0].ErrorCode, "abortable for old clients")
+			}
 			require.NoError(t, w.end(false), w.name)
 
 			w.init()

@@ -10,15 +10,17 @@ type Code int16
 const (
 	None                      Code = 0
 	CoordinatorLoadInProgress Code = 14
-	// CoordinatorNotAvailable reports a storage failure. The request may still take
-	// effect, and is safe to retry.
+	// CoordinatorNotAvailable reports a storage failure, after which the request may still
+	// take effect, or a limit that all transactions share. The request is safe to retry.
 	CoordinatorNotAvailable Code = 15
 	// UnknownMemberID reports offsets that may be stale; see OffsetsRequest.VolatileGroup.
 	UnknownMemberID Code = 25
 	// InvalidCommitOffsetSize reports that the store has no room for more committed offsets.
+	// The built-in coordinator returns CoordinatorNotAvailable instead, which clients retry.
 	InvalidCommitOffsetSize Code = 28
 	InvalidRequest          Code = 42
-	// PolicyViolation reports that the request would exceed a limit.
+	// PolicyViolation reports that the request would exceed a limit of one transaction. Handlers
+	// translate it into an error after which the client can abort.
 	PolicyViolation           Code = 44
 	InvalidTxnState           Code = 48
 	InvalidProducerIDMapping  Code = 49

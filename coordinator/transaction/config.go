@@ -14,7 +14,8 @@ type Config struct {
 	// IDExpiration is how long a transactional ID is kept after its last transaction
 	// (default 168h).
 	IDExpiration time.Duration `koanf:"id_expiration"`
-	// MaxIDs is the maximum number of transactional IDs (default 100000).
+	// MaxIDs is the maximum number of transactional IDs. At the limit, idle IDs expire
+	// early (default 100000).
 	MaxIDs int `koanf:"max_ids"`
 	// MaxOpen is the maximum number of open transactions (default 10000).
 	MaxOpen int `koanf:"max_open"`

@@ -61,6 +61,13 @@ type PendingOffsets interface {
 	Pending(group string) (map[Partition]bool, Code)
 }
 
+// ExpiryCounter is the optional capability of a coordinator that expires idle IDs early when
+// it reaches [Config.MaxIDs].
+type ExpiryCounter interface {
+	// ExpiredEarly returns how many IDs have expired early since the start.
+	ExpiredEarly() uint64
+}
+
 // Producer is a producer ID and epoch.
 type Producer struct {
 	ID    int64

@@ -1,7 +1,7 @@
 // Package addoffsetstotxn handles AddOffsetsToTxn (key 25), versions 0 to 4: it adds a
 // consumer group to a transaction, so that TxnOffsetCommit can commit the group's offsets.
 //
-// KIP-98 (v0), KIP-588 (v2: PRODUCER_FENCED).
+// KIP-98 (v0), KIP-588 (v2: PRODUCER_FENCED), KIP-890 (v4: TRANSACTION_ABORTABLE).
 package addoffsetstotxn
 
 import (
@@ -15,8 +15,11 @@ import (
 	"github.com/iggykafka/gateway/internal/txnapi"
 )
 
-// producerFenced is the first version that knows PRODUCER_FENCED.
-const producerFenced = 2
+// The first versions that know PRODUCER_FENCED and TRANSACTION_ABORTABLE.
+const (
+	producerFenced = 2
+	abortable      = 4
+)
 
 var badRequest = handler.InvalidRequest(func(r *kmsg.AddOffsetsToTxnResponse, code int16) { r.ErrorCode = code })
 
@@ -41,7 +44,7 @@ func (a adder) add(ctx context.Context, call handler.Call, req *kmsg.AddOffsetsT
 			Producer: transaction.Producer{ID: req.ProducerID, Epoch: req.ProducerEpoch},
 			Groups:   []string{req.Group},
 		})
-		resp.ErrorCode = txnapi.Errors{ProducerFenced: req.Version >= producerFenced}.Code(code)
+		resp.ErrorCode = txnapi.Errors{ProducerFenced: req.Version >= producerFenced, TransactionAbortable: req.Version >= abortable}.AddCode(code)
 	}
 	return resp, nil
 }

@@ -115,7 +115,7 @@ func (a adder) add(ctx context.Context, call handler.Call, version int16, topics
 	default:
 		verdict := a.txns.Add(ctx, transaction.AddRequest{ID: r.TransactionalID, Producer: producer, Partitions: partitions})
 		for _, code := range codes {
-			*code = known.Code(verdict)
+			*code = known.AddCode(verdict)
 		}
 	}
 	return res

@@ -78,7 +78,7 @@ func (c committer) commit(ctx context.Context, call handler.Call, req *kmsg.TxnO
 		CheckMember:   func(ctx context.Context) transaction.Code { return transaction.Code(c.checkMember(ctx, req, offsets)) },
 	})
 	for _, to := range codes {
-		*to = compatible(req.Version, txnapi.Errors{TransactionAbortable: req.Version >= abortable}.Code(code))
+		*to = compatible(req.Version, txnapi.Errors{TransactionAbortable: req.Version >= abortable}.AddCode(code))
 	}
 	return resp, nil
 }

@@ -53,3 +53,15 @@ func (known Errors) Code(code transaction.Code) int16 {
 	}
 	return int16(code)
 }
+
+// AddCode is Code for the requests that add partitions, a group or offsets to a transaction.
+// There, POLICY_VIOLATION is fatal to Java or franz-go, so it becomes an abortable error.
+func (known Errors) AddCode(code transaction.Code) int16 {
+	switch {
+	case code != transaction.PolicyViolation:
+		return known.Code(code)
+	case known.TransactionAbortable:
+		return kerr.TransactionAbortable.Code
+	}
+	return LegacyAbortable
+}

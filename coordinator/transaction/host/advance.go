@@ -20,11 +20,10 @@ func (h *Host) advance(ctx context.Context, e *entry, next *state.State) transac
 		return transaction.None
 	}
 	if err := h.table.admit(e, next); err != nil {
-		h.warn(ctx, "transaction request exceeds a limit; the client gets POLICY_VIOLATION", e, err)
-		return transaction.PolicyViolation
+		return h.overLimit(ctx, e, err)
 	}
 	h.install(e, next)
-	e.saved, e.input = saveRequired, e.input.after(next)
+	e.saved, e.input, e.limited = saveRequired, e.input.after(next), false
 	return h.settle(ctx, e)
 }
 

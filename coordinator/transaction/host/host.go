@@ -20,6 +20,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -54,6 +56,8 @@ type Host struct {
 	table   *table
 	pending pendingOffsets
 	loaded  atomic.Bool
+	// expiredEarly counts the IDs that makeRoom has removed.
+	expiredEarly atomic.Uint64
 	// started is when the states were loaded. It is set before loaded.
 	started time.Time
 	// unchecked is set while loaded states have not been compared with the partitions' epochs.
@@ -67,7 +71,10 @@ type Host struct {
 	workers  chan struct{}
 }
 
-var _ transaction.Coordinator = (*Host)(nil)
+var (
+	_ transaction.Coordinator   = (*Host)(nil)
+	_ transaction.ExpiryCounter = (*Host)(nil)
+)
 
 // New returns a host that answers CoordinatorLoadInProgress until it is started. The
 // configuration must be valid.
@@ -142,7 +149,10 @@ func (h *Host) load(ctx context.Context) error {
 		}
 	}
 	h.started, h.unchecked = time.Now(), len(states) > 0
-	for id, s := range states {
+	// The table takes the order of installation as the order of last use.
+	byUse := func(a, b string) int { return states[a].Updated.Compare(states[b].Updated) }
+	for _, id := range slices.SortedFunc(maps.Keys(states), byUse) {
+		s := states[id]
 		e, _ := h.table.lock(context.WithoutCancel(ctx), id) // fails only when the context ends
 		h.install(e, s)
 		h.pending.markLoaded(id, s)

@@ -381,24 +381,27 @@ func TestLimits(t *testing.T) {
 		f.host = host.New(f.cfg, f.store, zap.New(core))
 		require.NoError(f, f.host.Start(f.Context()))
 		defer func() { require.NoError(f, f.host.Stop(f.Context())) }()
-		refused := func(code transaction.Code, reason string) {
+		refused := func(want, code transaction.Code, reason string) {
 			f.Helper()
-			require.Equal(f, transaction.PolicyViolation, code)
+			require.Equal(f, want, code)
 			require.Contains(f, fmt.Sprint(logs.TakeAll()[0].ContextMap()), reason)
 		}
 
 		other := transaction.AddRequest{ID: "other", Producer: f.mustInit("other"), Partitions: []transaction.Partition{p0}}
-		_, code := f.init("third")
-		refused(code, "transactions.max_ids")
+		f.ok(f.host.Add(f.Context(), other))
+		_, code := f.host.End(f.Context(), transaction.EndRequest{ID: other.ID, Producer: other.Producer})
+		f.ok(code)
+		f.ok(f.write(p0))
+		_, code = f.init("third")
+		refused(transaction.CoordinatorNotAvailable, code, "transactions.max_ids")
 		_, code = f.init(strings.Repeat("x", host.MaxIDLength+1))
 		require.Equal(f, transaction.InvalidRequest, code)
 
-		f.ok(f.write(p0))
-		refused(f.write(p1), "transactions.max_partitions")
-		refused(f.host.Add(f.Context(), other), "transactions.max_open")
+		refused(transaction.PolicyViolation, f.write(p1), "transactions.max_partitions")
+		refused(transaction.CoordinatorNotAvailable, f.host.Add(f.Context(), other), "transactions.max_open")
 		large := f.offsets(1)
 		large.Offsets[0].Metadata = strings.Repeat("x", host.MaxStateSize)
-		refused(f.host.CommitOffsets(f.Context(), large), "partitions and offsets")
+		refused(transaction.PolicyViolation, f.host.CommitOffsets(f.Context(), large), "partitions and offsets")
 		require.False(f, f.pending())
 
 		// Ending a transaction and expiring an ID free their capacity.
@@ -406,5 +409,19 @@ func TestLimits(t *testing.T) {
 		f.ok(f.host.Add(f.Context(), other))
 		f.wait(f.cfg.IDExpiration)
 		f.mustInit("third")
+	})
+}
+
+func TestAbortSucceedsAfterALimitKeptTheTransactionFromBeginning(t *testing.T) {
+	run(t, func(f *fixture) {
+		f.cfg.MaxPartitions = 1
+		f.crash()
+		for range 2 { // in the states Empty and CompleteCommit
+			require.Equal(f, transaction.PolicyViolation, f.write(p0, p1))
+			f.ok(f.end(false, false))
+			f.ok(f.write(p0))
+			f.ok(f.end(true, false))
+			require.Equal(f, transaction.InvalidTxnState, f.end(false, false), "a committed transaction")
+		}
 	})
 }

@@ -19,7 +19,7 @@ func TestOffsetLimitAppliesBeforeTheDecision(t *testing.T) {
 			apply()
 			return nil
 		})
-		require.Equal(f, transaction.InvalidCommitOffsetSize, f.sendOffset(6))
+		require.Equal(f, transaction.CoordinatorNotAvailable, f.sendOffset(6))
 		f.ok(f.end(true, true))
 		require.EqualValues(f, 5, f.committed())
 

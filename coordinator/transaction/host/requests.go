@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"time"
 
@@ -20,6 +21,11 @@ func (h *Host) Init(ctx context.Context, r transaction.InitRequest) (transaction
 	}
 	producer := transaction.NoProducer()
 	code := h.serve(ctx, r.ID, func(ctx context.Context, e *entry) transaction.Code {
+		if e.state.Load() == nil {
+			if code := h.makeRoom(ctx, e); code != transaction.None {
+				return code
+			}
+		}
 		for {
 			s := e.state.Load()
 			env, err := h.env(ctx, s)
@@ -119,8 +125,7 @@ func (h *Host) admitOffsets(ctx context.Context, e *entry, s *state.State, group
 	}
 	switch err := h.store.AdmitOffsets(ctx, group, offsets); {
 	case errors.Is(err, ErrOffsetLimit):
-		h.warn(ctx, "refusing the offsets of a transaction; the client gets INVALID_COMMIT_OFFSET_SIZE", e, err)
-		return transaction.InvalidCommitOffsetSize
+		return h.overLimit(ctx, e, fmt.Errorf("%w: %w", errSharedLimit, err))
 	case err != nil:
 		return h.unavailable(ctx, e, err)
 	}
@@ -157,6 +162,11 @@ func (h *Host) End(ctx context.Context, r transaction.EndRequest) (transaction.P
 		s := e.state.Load()
 		if s == nil {
 			return transaction.InvalidProducerIDMapping // without using up a producer ID
+		}
+		// A limit kept the transaction from beginning, but librdkafka aborts it all the same.
+		if e.limited && !r.Commit && !r.BumpEpoch && !s.Open() && r.Producer == s.Producer {
+			producer = s.Producer
+			return transaction.None
 		}
 		env, err := h.env(ctx, s)
 		if err != nil {
@@ -244,6 +254,17 @@ func (h *Host) env(ctx context.Context, s *state.State) (env state.Env, err erro
 func (h *Host) unavailable(ctx context.Context, e *entry, err error) transaction.Code {
 	h.warn(ctx, "transaction request failed in the store; the client gets a retriable error", e, err)
 	return transaction.CoordinatorNotAvailable
+}
+
+// overLimit logs the limit that a request exceeds and returns its code.
+func (h *Host) overLimit(ctx context.Context, e *entry, err error) transaction.Code {
+	e.limited = true
+	if errors.Is(err, errSharedLimit) {
+		h.warn(ctx, "transaction request exceeds a limit; the client gets a retriable error", e, err)
+		return transaction.CoordinatorNotAvailable
+	}
+	h.warn(ctx, "transaction exceeds a limit; the application must abort it", e, err)
+	return transaction.PolicyViolation
 }
 
 // warn logs an error, unless it only says that the client has left or the host has stopped.

@@ -1,7 +1,9 @@
 package host
 
 import (
+	"container/list"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -23,21 +25,38 @@ const (
 	MaxOpenSize = 256 << 20
 )
 
+// errSharedLimit marks a limit on all transactions together. Others may free capacity, so the
+// request is worth retrying.
+var errSharedLimit = errors.New("shared limit reached")
+
 // entry is one transactional ID.
 type entry struct {
 	id string
 	// state may be read at any time. It is written with the lock held.
 	state atomic.Pointer[state.State]
+	// idle is the entry's element in the table's idleIDs, or nil. The table's mutex guards it.
+	idle *list.Element
 
 	// lock guards the fields below. It is a channel so that a wait can be cancelled.
 	lock    chan struct{}
 	saved   saveStatus
 	counted usage
 	input   inputAge
+	// limited is set if a limit has refused a request since the state last changed.
+	limited bool
 	timer   *time.Timer
 	// retryAt is the earliest time for more background work, after some has failed.
 	retryAt time.Time
 	removed bool
+}
+
+func (e *entry) tryLock() bool {
+	select {
+	case e.lock <- struct{}{}:
+		return true
+	default:
+		return false
+	}
 }
 
 // saveStatus tells whether the store has an entry's state.
@@ -71,6 +90,7 @@ type table struct {
 	mu      sync.Mutex
 	entries map[string]*entry
 	total   usage
+	idle    idleIDs
 }
 
 func newTable(cfg transaction.Config) *table {
@@ -130,7 +150,8 @@ func (t *table) all() []*entry {
 }
 
 // admit counts the next state of a locked entry, or returns the limit that it would
-// exceed. Only growth is refused, so a transaction can always end.
+// exceed. Only growth is refused, so a transaction can always end. The limits of one
+// transaction come first, because no retry can overcome them.
 func (t *table) admit(e *entry, next *state.State) error {
 	was, want := e.counted, usageOf(next)
 	ongoing := next != nil && next.Phase == transaction.Ongoing
@@ -138,16 +159,16 @@ func (t *table) admit(e *entry, next *state.State) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	switch {
-	case want.ids > was.ids && t.total.ids >= t.cfg.MaxIDs:
-		return fmt.Errorf("there are already %d transactional IDs (transactions.max_ids)", t.total.ids)
-	case ongoing && was.open == 0 && t.total.open >= t.cfg.MaxOpen:
-		return fmt.Errorf("there are already %d open transactions (transactions.max_open)", t.total.open)
 	case grows && len(next.Partitions) > t.cfg.MaxPartitions:
 		return fmt.Errorf("the transaction would have more than %d partitions (transactions.max_partitions)", t.cfg.MaxPartitions)
 	case grows && want.openSize > MaxStateSize:
 		return fmt.Errorf("the partitions and offsets of the transaction would take more than %d bytes", MaxStateSize)
+	case want.ids > was.ids && t.total.ids >= t.cfg.MaxIDs:
+		return fmt.Errorf("%w: there are already %d transactional IDs (transactions.max_ids)", errSharedLimit, t.total.ids)
+	case ongoing && was.open == 0 && t.total.open >= t.cfg.MaxOpen:
+		return fmt.Errorf("%w: there are already %d open transactions (transactions.max_open)", errSharedLimit, t.total.open)
 	case grows && t.total.openSize-was.openSize+want.openSize > MaxOpenSize:
-		return fmt.Errorf("the open transactions would take more than %d bytes", MaxOpenSize)
+		return fmt.Errorf("%w: the open transactions would take more than %d bytes", errSharedLimit, MaxOpenSize)
 	}
 	t.replace(e, want)
 	return nil
@@ -155,11 +176,22 @@ func (t *table) admit(e *entry, next *state.State) error {
 
 // count counts the state of a locked entry, whatever the limits are.
 func (t *table) count(e *entry, s *state.State) {
-	if want := usageOf(s); want != e.counted {
-		t.mu.Lock()
-		defer t.mu.Unlock()
-		t.replace(e, want)
+	want := usageOf(s)
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.replace(e, want)
+	t.idle.update(e, s)
+}
+
+// lockExpendable reports whether there is no capacity for another ID. If so, it also returns
+// the result of [idleIDs.lockOldest].
+func (t *table) lockExpendable(usedBefore time.Time) (oldest *entry, full bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.total.ids < t.cfg.MaxIDs {
+		return nil, false
 	}
+	return t.idle.lockOldest(usedBefore), true
 }
 
 func (t *table) replace(e *entry, u usage) {

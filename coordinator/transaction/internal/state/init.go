@@ -10,6 +10,9 @@ func (s *State) Init(env Env, r transaction.InitRequest) (*State, transaction.Co
 		Phase: transaction.Empty, Producer: transaction.Producer{ID: env.FreshID}, Previous: r.Current,
 		NextID: -1, Timeout: r.Timeout, Updated: env.Now,
 	}
+	if s != nil {
+		next.Started = s.Started
+	}
 	switch {
 	case s == nil:
 	case s.Prepared():

@@ -36,9 +36,11 @@ type State struct {
 	Previous transaction.Producer
 	// NextID is the producer ID that replaces an exhausted one when the prepared
 	// transaction completes, or -1.
-	NextID           int64
-	Timeout          time.Duration
-	Started, Updated time.Time
+	NextID  int64
+	Timeout time.Duration
+	// Started is when the latest transaction of any of the ID's producers began, or zero.
+	Started time.Time
+	Updated time.Time
 	// Partitions are sorted, and so are Groups.
 	Partitions []transaction.Partition
 	Groups     []Group
@@ -111,6 +113,9 @@ func (s *State) Retire(env Env) *State {
 func (s *State) Describe(id string) transaction.Description {
 	d := transaction.Description{
 		ID: id, Producer: s.Producer, State: s.Phase, Timeout: s.Timeout, Started: s.Started, Partitions: s.Partitions,
+	}
+	if s.Phase == transaction.Empty {
+		d.Started = time.Time{}
 	}
 	for _, g := range s.Groups {
 		d.Groups = append(d.Groups, g.ID)

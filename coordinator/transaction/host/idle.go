@@ -1,0 +1,87 @@
+package host
+
+import (
+	"container/list"
+	"context"
+	"fmt"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/iggykafka/gateway/coordinator/transaction"
+	"github.com/iggykafka/gateway/coordinator/transaction/internal/state"
+)
+
+// idleIDs orders the entries that have no unfinished transaction by their last use, oldest
+// first. The zero value is empty. It is not safe for concurrent use.
+type idleIDs struct {
+	// unused have never begun a transaction, and used have completed one.
+	unused, used list.List
+}
+
+// idleID is an element of idleIDs.
+type idleID struct {
+	entry *entry
+	since time.Time
+}
+
+// update files an entry under its next state.
+func (q *idleIDs) update(e *entry, next *state.State) {
+	if e.idle != nil {
+		q.unused.Remove(e.idle) // a list ignores the elements of another
+		q.used.Remove(e.idle)
+		e.idle = nil
+	}
+	switch {
+	case next == nil, next.Open():
+	case next.Started.IsZero():
+		e.idle = q.unused.PushBack(idleID{e, next.Updated})
+	default:
+		e.idle = q.used.PushBack(idleID{e, next.Updated})
+	}
+}
+
+// lockOldest returns the locked entry that should expire first, or nil. An ID that has been
+// used qualifies only if it has been idle since before usedBefore. An entry that is locked
+// already is skipped, because it is in use.
+func (q *idleIDs) lockOldest(usedBefore time.Time) *entry {
+	for _, ids := range []*list.List{&q.unused, &q.used} {
+		for element := ids.Front(); element != nil; element = element.Next() {
+			id := element.Value.(idleID)
+			if ids == &q.used && !id.since.Before(usedBefore) {
+				break
+			}
+			if id.entry.tryLock() {
+				return id.entry
+			}
+		}
+	}
+	return nil
+}
+
+// makeRoom expires idle IDs until the new ID of a locked entry is within MaxIDs. Some
+// applications, such as Flink, take a new ID for each transaction, and would otherwise block all
+// new applications until their IDs expire.
+//
+// A completed ID stays for MaxTimeout, because its producer may still repeat the commit.
+func (h *Host) makeRoom(ctx context.Context, e *entry) transaction.Code {
+	for {
+		oldest, full := h.table.lockExpendable(time.Now().Add(-h.cfg.MaxTimeout))
+		switch {
+		case !full:
+			return transaction.None
+		case oldest == nil:
+			return h.overLimit(ctx, e, fmt.Errorf("%w: transactions.max_ids is %d, and no ID can expire yet", errSharedLimit, h.cfg.MaxIDs))
+		}
+		h.expiredEarly.Add(1)
+		h.log.Info("expiring an idle transactional ID early, because transactions.max_ids is reached", zap.String("transactional_id", oldest.id))
+		code := h.advance(ctx, oldest, nil)
+		h.release(oldest)
+		if code != transaction.None {
+			return code
+		}
+	}
+}
+
+// ExpiredEarly implements transaction.ExpiryCounter.
+func (h *Host) ExpiredEarly() uint64 { return h.expiredEarly.Load() }

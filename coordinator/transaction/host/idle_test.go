@@ -1,0 +1,115 @@
+package host_test
+
+import (
+	"fmt"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/iggykafka/gateway/coordinator/transaction"
+)
+
+func (f *fixture) ids() (ids []string) {
+	all, code := f.host.List(f.Context())
+	f.ok(code)
+	for _, d := range all {
+		ids = append(ids, d.ID)
+	}
+	return ids
+}
+
+// use commits a transaction of a new ID, and lets a second pass.
+func (f *fixture) use(id string) {
+	p := f.mustInit(id)
+	f.ok(f.host.Add(f.Context(), transaction.AddRequest{ID: id, Producer: p, Partitions: []transaction.Partition{p1}}))
+	_, code := f.host.End(f.Context(), transaction.EndRequest{ID: id, Producer: p, Commit: true, BumpEpoch: true})
+	f.ok(code)
+	f.wait(time.Second)
+}
+
+func TestIdleIDsExpireInOrderAtTheLimit(t *testing.T) {
+	for _, restart := range []bool{false, true} {
+		run(t, func(f *fixture) {
+			f.cfg.MaxIDs = 7
+			f.crash()
+			f.use("used 1")
+			f.use("used 2")
+			f.wait(f.cfg.MaxTimeout)
+			f.use("recent")
+			f.use("new instance")
+			for _, id := range []string{"new instance", "unused 1", "unused 2"} {
+				f.mustInit(id)
+				f.wait(time.Second)
+			}
+			f.ok(f.write(p0))
+			if restart {
+				f.crash()
+			}
+
+			for _, expired := range []string{"unused 1", "unused 2", "used 1", "used 2"} {
+				require.Contains(f, f.ids(), expired)
+				f.use("after " + expired)
+				require.NotContains(f, f.ids(), expired)
+			}
+			_, code := f.init("one too many")
+			require.Equal(f, transaction.CoordinatorNotAvailable, code)
+			require.EqualValues(f, 4, f.host.ExpiredEarly())
+			f.mustInit("recent") // an existing ID needs no room
+			f.crash()
+			require.Equal(f, []string{"after unused 1", "after unused 2", "after used 1", "after used 2", id, "new instance", "recent"}, f.ids())
+		})
+	}
+}
+
+func TestUnfinishedTransactionNeverExpiresEarly(t *testing.T) {
+	run(t, func(f *fixture) {
+		f.cfg.MaxIDs = 1
+		f.crash()
+		f.ok(f.write(p0))
+		f.store.Fail("marker")
+		f.ok(f.end(true, true))
+		f.wait(2 * f.cfg.MaxTimeout)
+		_, code := f.init("other")
+		require.Equal(f, transaction.CoordinatorNotAvailable, code)
+		require.Equal(f, transaction.PrepareCommit, f.state())
+	})
+}
+
+func TestFailedEarlyExpiryIsSavedLater(t *testing.T) {
+	run(t, func(f *fixture) {
+		f.cfg.MaxIDs = 1
+		f.crash()
+		f.store.Fail("save")
+		_, code := f.init("other")
+		require.Equal(f, transaction.CoordinatorNotAvailable, code)
+		f.store.Fail()
+		f.mustInit("other")
+		f.wait(time.Minute)
+		f.crash()
+		require.Equal(f, []string{"other"}, f.ids())
+	})
+}
+
+func TestConcurrentNewIDsStayWithinTheLimit(t *testing.T) {
+	run(t, func(f *fixture) {
+		f.cfg.MaxIDs = 4
+		f.crash()
+		var clients sync.WaitGroup
+		for client := range 8 {
+			clients.Go(func() {
+				for n := 0; n < 50; {
+					if _, code := f.init(fmt.Sprint(client, n)); code == transaction.None {
+						n++
+					} else {
+						time.Sleep(time.Millisecond)
+					}
+				}
+			})
+		}
+		clients.Wait()
+		require.LessOrEqual(f, len(f.ids()), 4)
+		require.EqualValues(f, 1+8*50, int(f.host.ExpiredEarly())+len(f.ids()))
+	})
+}
