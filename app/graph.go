@@ -50,7 +50,7 @@ func (l loaded) options(log *zap.Logger) fx.Option {
 		fx.Supply(
 			log,
 			c.Server, c.Admin, c.Metrics, c.Tracing, c.Telemetry, c.Groups, c.Transactions, chosen.Choice(c.Storage.Backend), c.Storage.Config, c.Iggy,
-			c.Topics, c.Fetch, c.Offsets, c.Authorization, c.Quotas,
+			c.Topics, c.Fetch, c.Offsets, c.Authorization, c.Quotas, settings.Producer(c.Producer),
 			c.TLS, c.Audit,
 			c.SASL.Logins, c.SASL.Users, c.SASL.Plain, c.SASL.Iggy, c.SASL.OAuthBearer,
 			iggy.Options{ProducerExpiration: c.Producer.IDExpiration},

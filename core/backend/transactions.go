@@ -77,6 +77,10 @@ type Guard struct {
 	Open bool
 	// Token has a meaning only to the backend that returned it.
 	Token uint64
+	// Skipped is set by the caller. It is the number of sequences right before the batch that were
+	// rejected in earlier transactions, and that the producer did not use again. A backend that
+	// ignores it refuses the batch, as Kafka does, and the producer has to abort once more.
+	Skipped int32
 }
 
 // Marker ends a producer's transaction in one partition.

@@ -238,6 +238,9 @@ func (d *Dispatcher) respond(
 	}
 	call := d.call(from, r.spec.Key)
 	call.Served = r.served
+	if r.spec.Outermost != nil {
+		return r.spec.Outermost(ctx, call, req, r.handlerFor(from))
+	}
 	return r.handlerFor(from).Handle(ctx, call, req)
 }
 

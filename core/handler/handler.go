@@ -110,6 +110,9 @@ type Spec struct {
 	// Received is called with each request as the client sent it, before any middleware.
 	// The request is handled with the context that it returns. It may be nil.
 	Received func(context.Context, kmsg.Request) context.Context
+	// Outermost runs around all middleware and calls next, so it sees each request as the client
+	// sent it and each response as the client gets it. It may be nil.
+	Outermost func(ctx context.Context, call Call, req kmsg.Request, next Handler) (kmsg.Response, error)
 	// Unmetered frees the key from quotas.
 	Unmetered bool
 	// Origin names the function that answers, for start-up errors.

@@ -78,6 +78,15 @@ func WhenReceived[Q kmsg.Request](note func(context.Context, Q) context.Context)
 	}
 }
 
+// Outermost runs around the handler and all of its middleware; see [Spec.Outermost].
+func Outermost[Q kmsg.Request](around func(context.Context, Call, Q, Handler) (kmsg.Response, error)) Option {
+	return func(s *Spec) {
+		s.Outermost = func(ctx context.Context, call Call, req kmsg.Request, next Handler) (kmsg.Response, error) {
+			return around(ctx, call, req.(Q), next)
+		}
+	}
+}
+
 // Unmetered frees the key from quotas, as Kafka does with logins.
 func Unmetered() Option { return func(s *Spec) { s.Unmetered = true } }
 

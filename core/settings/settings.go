@@ -123,3 +123,9 @@ func (n *Node) Address() (host string, port int32) {
 	}
 	return "", -1
 }
+
+// Producer holds the settings for idempotent producers.
+type Producer struct {
+	// IDExpiration is how long the state of an idle producer is kept.
+	IDExpiration time.Duration
+}

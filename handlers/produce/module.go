@@ -1,20 +1,25 @@
 package produce
 
 import (
+	"cmp"
+
 	"go.uber.org/fx"
 
 	"github.com/iggykafka/gateway/coordinator/transaction"
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/handler"
+	"github.com/iggykafka/gateway/core/settings"
 )
 
 type params struct {
 	fx.In
 	Transactions transaction.Coordinator `optional:"true"`
 	Backend      backend.Backend
+	Producer     settings.Producer `optional:"true"`
 }
 
 // Module adds the handler to the gateway.
 var Module = fx.Module("produce", fx.Provide(func(p params) handler.Out {
-	return handler.Out{Handler: NewTransactional(p.Backend, p.Transactions)}
+	refused := newRefusals(cmp.Or(p.Producer.IDExpiration, defaultProducerExpiration))
+	return handler.Out{Handler: newHandler(p.Backend, p.Transactions, refused)}
 }))

@@ -42,18 +42,26 @@ type Store interface {
 // longest is the time that an append may take whatever the producer asks for.
 const longest = 30 * time.Second
 
+// defaultProducerExpiration is the default of producer.id_expiration.
+const defaultProducerExpiration = 24 * time.Hour
+
 // New returns the handler. It uses the transaction coordinator of the gateway that runs it.
 func New(store Store) handler.Handler { return NewTransactional(store, nil) }
 
 // NewTransactional returns the handler. If txns is nil, it is like [New]. It refuses
 // transactions if the store lacks backend.Transactions.
 func NewTransactional(store Store, txns transaction.Coordinator) handler.Handler {
-	p := producer{store: store}
+	return newHandler(store, txns, newRefusals(defaultProducerExpiration))
+}
+
+func newHandler(store Store, txns transaction.Coordinator, refused *refusals) handler.Handler {
+	p := producer{store: store, order: order{refused, store}}
 	if logs, ok := backend.As[backend.Transactions](store); ok {
 		p.txns = transactions{txns, logs}
 	}
 	return handler.New(3, 13, shape, handler.CloseConnection, p.produce,
-		handler.AdvertiseFrom(0), handler.Uses(security.ProducedBytes), handler.Authorizes(checks...))
+		handler.AdvertiseFrom(0), handler.Uses(security.ProducedBytes), handler.Authorizes(checks...),
+		handler.Outermost(p.order.observe))
 }
 
 // checks are what is asked of an authorizer.
@@ -71,6 +79,7 @@ var checks = []handler.Check{
 type producer struct {
 	store Store
 	txns  transactions
+	order order
 }
 
 func (p producer) produce(ctx context.Context, call handler.Call, req *kmsg.ProduceRequest) (*kmsg.ProduceResponse, error) {
@@ -95,6 +104,7 @@ func (p producer) produce(ctx context.Context, call handler.Call, req *kmsg.Prod
 			return nil, err
 		}
 	}
+	p.order.enforce(ctx, call, req, p.txns.coordinator, r.entries)
 	p.txns.admit(ctx, req, r.entries)
 	appends := make([]backend.Append, 0, len(r.entries))
 	waiting := make([]*entry, 0, len(r.entries))
@@ -114,7 +124,13 @@ func (p producer) produce(ctx context.Context, call handler.Call, req *kmsg.Prod
 	if req.Acks == 0 {
 		return nil, r.firstFailure()
 	}
-	return r.response(), nil
+	resp := r.response()
+	if !p.order.unaffected(resp) {
+		if err := p.order.note(p.order.batches(call, req), resp); err != nil {
+			return nil, err
+		}
+	}
+	return resp, nil
 }
 
 // topicCode is code, or what clients that name topics by id expect in place of
@@ -134,6 +150,7 @@ type entry struct {
 	id      uuid.UUID // of the topic, once found
 	batch   record.Batch
 	guard   backend.Guard // of a transactional batch
+	skipped int32         // see backend.Guard.Skipped
 
 	code     int16
 	message  string

@@ -81,7 +81,7 @@ func (t transactions) guard(ctx context.Context, version int16, e *entry) {
 		Partition: e.partition(), ProducerID: e.batch.ProducerID, ProducerEpoch: e.batch.ProducerEpoch,
 		BaseSequence: e.batch.BaseSequence, EpochPerTransaction: version >= addsVersion,
 	})
-	e.code = topicCode(version, err, errcode.Log(err))
+	e.code, e.guard.Skipped = topicCode(version, err, errcode.Log(err)), e.skipped
 }
 
 // verify asks the coordinator whether the partitions are part of the transaction. From

@@ -95,7 +95,7 @@ func (p *partition) admit(b *record.Batch, guard backend.Guard, now int64) (offs
 		return 0, false, err
 	}
 	expiration := p.store.opts.ProducerExpiration.Milliseconds()
-	if offset, duplicate, err = p.producers.Check(b, now, expiration); duplicate || err != nil {
+	if offset, duplicate, err = p.producers.CheckSkipping(b, guard.Skipped, now, expiration); duplicate || err != nil {
 		return offset, duplicate, err
 	}
 	return 0, false, index.Admit(b, guard, p.producers.Knows(b.ProducerID, now, expiration))

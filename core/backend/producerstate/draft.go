@@ -19,11 +19,16 @@ func (t *Table) Draft(from int64) *Draft { return &Draft{table: t, from: from} }
 // Check is Table.Check with the draft's batches in front. drafted says that the
 // answer depends on them; an offset of at least from is the expected one then.
 func (d *Draft) Check(b *record.Batch, now, expiration int64) (offset int64, duplicate, drafted bool, err error) {
+	return d.CheckSkipping(b, 0, now, expiration)
+}
+
+// CheckSkipping is Check for a batch that may skip some sequences; see backend.Guard.Skipped.
+func (d *Draft) CheckSkipping(b *record.Batch, skipped int32, now, expiration int64) (offset int64, duplicate, drafted bool, err error) {
 	p, drafted := d.changed[b.ProducerID]
 	if !drafted {
 		p = d.table.byID[b.ProducerID]
 	}
-	offset, duplicate, err = p.check(b, now, d.table.expiration(b.ProducerID, expiration))
+	offset, duplicate, err = p.check(b, skipped, now, d.table.expiration(b.ProducerID, expiration))
 	return offset, duplicate, drafted, err
 }
 

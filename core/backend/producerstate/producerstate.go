@@ -63,15 +63,20 @@ func (p *Producer) push(s Sent) {
 }
 
 // check decides about a batch; p may be nil.
-func (p *Producer) check(b *record.Batch, now, expiration int64) (offset int64, duplicate bool, err error) {
+func (p *Producer) check(b *record.Batch, skipped int32, now, expiration int64) (offset int64, duplicate bool, err error) {
 	if p == nil || now-p.Seen > expiration {
 		return 0, false, nil
+	}
+	// Sequences wrap around: 0 follows 2^31−1.
+	startsAt := func(next int64) bool {
+		gap := (int64(b.BaseSequence) - next) & math.MaxInt32
+		return gap == 0 || gap == int64(skipped)
 	}
 	switch {
 	case b.ProducerEpoch < p.Epoch:
 		return 0, false, backend.ErrInvalidProducerEpoch
 	case b.ProducerEpoch > p.Epoch:
-		if b.BaseSequence != 0 {
+		if !startsAt(0) {
 			return 0, false, backend.ErrOutOfOrderSequence
 		}
 		return 0, false, nil
@@ -81,8 +86,7 @@ func (p *Producer) check(b *record.Batch, now, expiration int64) (offset int64, 
 			return s.Offset, true, nil
 		}
 	}
-	// 0 follows 2^31−1.
-	if b.BaseSequence != int32((int64(p.latest().Last)+1)&(1<<31-1)) {
+	if !startsAt(int64(p.latest().Last) + 1) {
 		return 0, false, backend.ErrOutOfOrderSequence
 	}
 	return 0, false, nil
@@ -158,7 +162,12 @@ func (t *Table) Put(p *Producer) {
 // backend.ErrInvalidProducerEpoch. now is in ms since the epoch, expiration in
 // ms.
 func (t *Table) Check(b *record.Batch, now, expiration int64) (offset int64, duplicate bool, err error) {
-	return t.byID[b.ProducerID].check(b, now, t.expiration(b.ProducerID, expiration))
+	return t.CheckSkipping(b, 0, now, expiration)
+}
+
+// CheckSkipping is Check for a batch that may skip some sequences; see backend.Guard.Skipped.
+func (t *Table) CheckSkipping(b *record.Batch, skipped int32, now, expiration int64) (offset int64, duplicate bool, err error) {
+	return t.byID[b.ProducerID].check(b, skipped, now, t.expiration(b.ProducerID, expiration))
 }
 
 // Add notes a batch that has been stored. Batches that it knows already are

@@ -59,7 +59,7 @@ func (w *writer) judge(r *request, b *pending, now, expiration int64) (offset in
 	// These call inTransaction, which takes the lock.
 	var sequenced bool
 	if id >= 0 && b.marker == nil {
-		offset, duplicate, drafted, err = r.draft.Check(&b.batch, now, expiration)
+		offset, duplicate, drafted, err = r.draft.CheckSkipping(&b.batch, b.guard.Skipped, now, expiration)
 		sequenced = drafted || w.producers.Knows(id, now, expiration)
 	}
 	w.p.mu.Lock()

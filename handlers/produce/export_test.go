@@ -1,0 +1,14 @@
+package produce
+
+import (
+	"time"
+
+	"github.com/iggykafka/gateway/core/handler"
+)
+
+// NewLimited returns a handler that remembers few refused batches.
+func NewLimited(store Store, capacity int, expiration time.Duration) handler.Handler {
+	refused := newRefusals(expiration)
+	refused.capacity = capacity
+	return newHandler(store, nil, refused)
+}

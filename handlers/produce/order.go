@@ -1,0 +1,203 @@
+package produce
+
+import (
+	"context"
+	"errors"
+	"hash/maphash"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/iggykafka/gateway/coordinator/transaction"
+	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/errcode"
+	"github.com/iggykafka/gateway/core/handler"
+	"github.com/iggykafka/gateway/core/record"
+	"github.com/iggykafka/gateway/core/security"
+)
+
+// A partition accepts any sequence from a producer that it does not know. If that producer's
+// first batch gets a retriable error and the next one in flight is stored, the first can never
+// be stored, and librdkafka reports it as delivered. So no batch may overtake a refused one.
+//
+// The reverse holds after a transaction in which a batch was rejected for good. librdkafka and
+// Sarama abort it and continue with the next sequence, so the partition has to accept that gap.
+//
+// Errors are noted twice: in the handler, and outside all middleware, which can refuse a batch
+// without calling the handler or give the handler another topic name.
+
+// errTooManyRefusals closes a connection. That keeps the order too, because the requests in
+// flight are dropped and the producer sends them again.
+var errTooManyRefusals = errors.New("too many producers have refused batches to retry")
+
+// sent is a batch of an idempotent producer.
+type sent struct {
+	topic   string
+	topicID [16]byte
+	key     sequenceKey
+	span
+	transactional bool
+}
+
+func spanOf(b record.Batch) span { return span{b.ProducerEpoch, b.BaseSequence, b.LastSequence()} }
+
+// order keeps batches from overtaking those that their producer has to send again.
+type order struct {
+	refusals *refusals
+	logs     backend.Logs
+}
+
+func (o order) scope(call handler.Call, topic string, topicID [16]byte) uint64 {
+	type scope struct {
+		principal security.Principal
+		topic     string
+		topicID   [16]byte
+	}
+	return maphash.Comparable(o.refusals.seed, scope{call.Principal, topic, topicID})
+}
+
+// batches lists the batches of idempotent producers in a request.
+func (o order) batches(call handler.Call, req *kmsg.ProduceRequest) []sent {
+	var all []sent
+	for i := range req.Topics {
+		t := &req.Topics[i]
+		scope := o.scope(call, t.Topic, t.TopicID)
+		for j := range t.Partitions {
+			p := &t.Partitions[j]
+			if b, _, err := record.Parse(p.Records); err == nil && b.ProducerID >= 0 && b.BaseSequence >= 0 {
+				all = append(all, sent{t.Topic, t.TopicID, sequenceKey{scope, p.Partition, b.ProducerID}, spanOf(b), b.Transactional()})
+			}
+		}
+	}
+	return all
+}
+
+// observe is the handler's [handler.Spec.Outermost].
+func (o order) observe(
+	ctx context.Context, call handler.Call, req *kmsg.ProduceRequest, next handler.Handler,
+) (kmsg.Response, error) {
+	batches := o.batches(call, req) // before middleware changes the request
+	resp, err := next.Handle(ctx, call, req)
+	if produced, ok := resp.(*kmsg.ProduceResponse); ok && produced != nil && err == nil {
+		err = o.note(batches, produced)
+	}
+	return resp, err
+}
+
+// note updates the table with the results of batches. An error closes the connection.
+func (o order) note(batches []sent, resp *kmsg.ProduceResponse) error {
+	if o.unaffected(resp) {
+		return nil
+	}
+	type partition struct {
+		topic   string
+		topicID [16]byte
+		index   int32
+	}
+	byPartition := make(map[partition]*sent, len(batches)) // the last entry for a partition counts
+	for i := range batches {
+		b := &batches[i]
+		byPartition[partition{b.topic, b.topicID, b.key.partition}] = b
+	}
+	var err error
+	for _, t := range resp.Topics {
+		for i := range t.Partitions {
+			p := &t.Partitions[i]
+			if b := byPartition[partition{t.Topic, t.TopicID, p.Partition}]; b != nil && !o.noteResult(b, p.ErrorCode) {
+				err = &handler.Refusal{Err: errTooManyRefusals}
+			}
+		}
+	}
+	return err
+}
+
+// noteResult reports false if the table has no space for a batch that must be sent again.
+func (o order) noteResult(b *sent, code int16) bool {
+	noted := o.refusals.update(b.key, func(u *unstored) {
+		switch {
+		case code == 0:
+			u.stored(b.span)
+		case retriable(code):
+			u.mustRetry(b.span, time.Now())
+		default:
+			if u.abandoned(b.span); b.transactional && slices.Contains(rejections, code) {
+				u.rejectedInTransaction(b.span, time.Now())
+			}
+		}
+	})
+	return noted || !retriable(code)
+}
+
+// rejections are the errors that are about a batch or its topic, and not about its producer.
+var rejections = []int16{
+	kerr.MessageTooLarge.Code, kerr.RecordListTooLarge.Code, kerr.InvalidRecord.Code, kerr.InvalidTimestamp.Code,
+	kerr.UnsupportedCompressionType.Code, kerr.TopicAuthorizationFailed.Code, kerr.PolicyViolation.Code,
+}
+
+// unaffected reports the usual case: the table is empty, and a response has no errors.
+func (o order) unaffected(resp *kmsg.ProduceResponse) bool {
+	for _, t := range resp.Topics {
+		for i := range t.Partitions {
+			if t.Partitions[i].ErrorCode != 0 {
+				return false
+			}
+		}
+	}
+	return o.refusals.empty()
+}
+
+// retriable reports whether some client sends a batch again after an error.
+func retriable(code int16) bool {
+	return kerr.IsRetriable(kerr.ErrorForCode(code)) || code == kerr.ConcurrentTransactions.Code
+}
+
+// enforce fails the valid batches that would overtake a refused one, and finds those that may
+// skip rejected ones. Without txns, no transactional batch is valid.
+func (o order) enforce(ctx context.Context, call handler.Call, req *kmsg.ProduceRequest, txns transaction.Describer, entries []entry) {
+	if o.refusals.empty() {
+		return
+	}
+	for i := range entries {
+		e := &entries[i]
+		if e.code != 0 || e.batch.ProducerID < 0 {
+			continue
+		}
+		key := sequenceKey{o.scope(call, e.topic.Topic, e.topic.TopicID), e.index, e.batch.ProducerID}
+		u, batch := o.refusals.get(key), spanOf(e.batch)
+		ofEarlierTransaction := func(r refusal) bool { return e.batch.Transactional() && beganAfter(ctx, req, txns, r.at) }
+		switch overtakes := u.retry.exists() && batch.after(u.retry.span); {
+		case !overtakes:
+			if u.rejected.exists() && batch.follows(u.rejected.span) && ofEarlierTransaction(u.rejected) {
+				e.skipped = u.rejected.count()
+			}
+		case ofEarlierTransaction(u.retry):
+			o.refusals.update(key, func(current *unstored) { current.abandoned(u.retry.span) })
+		default:
+			o.refuseIfUnknown(ctx, req.Version, e, u.retry)
+		}
+	}
+}
+
+// refuseIfUnknown leaves the decision to a partition that knows the producer: the refused batch
+// may be stored after all, or have been the late copy of a stored one.
+func (o order) refuseIfUnknown(ctx context.Context, version int16, e *entry, refused refusal) {
+	known, err := o.logs.DescribeProducers(ctx, e.partition())
+	if err != nil {
+		e.code = topicCode(version, err, errcode.Log(err))
+	} else if !slices.ContainsFunc(known, func(p backend.ProducerState) bool { return p.ID == e.batch.ProducerID }) {
+		e.fail(kerr.OutOfOrderSequenceNumber, "The batch with sequence %d was refused, and must be sent again before sequence %d.",
+			refused.first, e.batch.BaseSequence)
+	}
+}
+
+// beganAfter reports whether the producer has begun a transaction since a time.
+// From version 12 on, that raises its epoch instead.
+func beganAfter(ctx context.Context, req *kmsg.ProduceRequest, txns transaction.Describer, at time.Time) bool {
+	if req.Version >= addsVersion {
+		return false
+	}
+	current, code := txns.Describe(ctx, *req.TransactionID)
+	return code == transaction.None && current.Started.After(at)
+}

@@ -1,0 +1,155 @@
+package produce
+
+import (
+	"hash/maphash"
+	"maps"
+	"math"
+	"sync"
+	"time"
+)
+
+const (
+	// maxRefusals bounds the table, at about 150 bytes for each entry.
+	maxRefusals = 100_000
+	// A full table gives up entries of this age. Their producers' requests in flight have
+	// long been handled, because an append takes at most [longest].
+	settledAfter = 10 * longest
+	// sweepInterval is the least time between two searches for such entries.
+	sweepInterval = time.Second
+)
+
+// sequenceKey identifies the sequence numbers of one producer in one partition. It includes
+// the principal, because a batch can be refused before it is authorized.
+type sequenceKey struct {
+	scope      uint64 // hash of the principal and the topic's name or ID
+	partition  int32
+	producerID int64
+}
+
+// span is a run of a producer's sequence numbers. They wrap around: 0 follows 2^31−1.
+type span struct {
+	epoch       int16
+	first, last int32
+}
+
+func (s span) count() int32 { return (s.last - s.first + 1) & math.MaxInt32 }
+
+// after reports whether s starts later than other in the same epoch. Half of all sequences count
+// as later.
+func (s span) after(other span) bool {
+	ahead := (s.first - other.first) & math.MaxInt32
+	return s.epoch == other.epoch && 0 < ahead && ahead <= math.MaxInt32/2
+}
+
+// follows reports whether s starts right after other.
+func (s span) follows(other span) bool {
+	return s.epoch == other.epoch && s.first == (other.last+1)&math.MaxInt32
+}
+
+// refusal is a span that was not stored. The zero value is none.
+type refusal struct {
+	span
+	at time.Time
+}
+
+func (r refusal) exists() bool { return !r.at.IsZero() }
+
+// unstored is what a partition has not stored of one producer.
+type unstored struct {
+	// retry is the lowest batch that got a retriable error.
+	retry refusal
+	// rejected is the latest run of transactional batches that got an error that is not retriable.
+	rejected refusal
+}
+
+func (u *unstored) olderThan(age time.Duration, now time.Time) bool {
+	return now.Sub(u.retry.at) > age && now.Sub(u.rejected.at) > age
+}
+
+// stored notes a stored batch. From now on the partition checks the producer's sequences.
+func (u *unstored) stored(s span) {
+	if s.epoch >= u.retry.epoch {
+		u.retry = refusal{}
+	}
+	if s.epoch >= u.rejected.epoch && !u.rejected.after(s) {
+		u.rejected = refusal{}
+	}
+}
+
+// mustRetry notes a retriable error.
+func (u *unstored) mustRetry(s span, now time.Time) {
+	if !u.retry.exists() || s.epoch >= u.retry.epoch && !s.after(u.retry.span) {
+		u.retry = refusal{s, now}
+	}
+}
+
+// abandoned notes that a batch will not be sent again.
+func (u *unstored) abandoned(s span) {
+	if s.epoch == u.retry.epoch && s.first == u.retry.first {
+		u.retry = refusal{}
+	}
+}
+
+// rejectedInTransaction notes that a transactional batch has failed for good.
+func (u *unstored) rejectedInTransaction(s span, now time.Time) {
+	if old := u.rejected; old.exists() && (s.follows(old.span) || s.after(old.span) && s.last == old.last) { // it may be noted twice
+		s.first = u.rejected.first
+	}
+	u.rejected = refusal{s, now}
+}
+
+// refusals remembers what partitions have not stored of each producer, until the producer
+// expires. It is safe for concurrent use.
+type refusals struct {
+	seed       maphash.Seed
+	expiration time.Duration
+	capacity   int
+
+	mu      sync.RWMutex
+	entries map[sequenceKey]unstored
+	sweptAt time.Time
+}
+
+func newRefusals(expiration time.Duration) *refusals {
+	return &refusals{seed: maphash.MakeSeed(), expiration: expiration, capacity: maxRefusals, entries: map[sequenceKey]unstored{}}
+}
+
+func (r *refusals) empty() bool {
+	r.mu.RLock()
+	defer r.mu.RUnlock()
+	return len(r.entries) == 0
+}
+
+func (r *refusals) get(key sequenceKey) unstored {
+	r.mu.RLock()
+	defer r.mu.RUnlock()
+	return r.current(key)
+}
+
+func (r *refusals) current(key sequenceKey) unstored {
+	if u, found := r.entries[key]; found && !u.olderThan(r.expiration, time.Now()) {
+		return u
+	}
+	return unstored{}
+}
+
+// update changes an entry. It reports false if the entry is new and the table is full.
+func (r *refusals) update(key sequenceKey, change func(*unstored)) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	u := r.current(key)
+	change(&u)
+	delete(r.entries, key)
+	if !u.retry.exists() && !u.rejected.exists() {
+		return true
+	}
+	if now := time.Now(); len(r.entries) >= r.capacity && now.Sub(r.sweptAt) >= sweepInterval {
+		r.sweptAt = now
+		maps.DeleteFunc(r.entries, func(_ sequenceKey, u unstored) bool { return u.olderThan(min(settledAfter, r.expiration), now) })
+	}
+	if len(r.entries) >= r.capacity {
+		return false
+	}
+	r.entries[key] = u
+	return true
+}
