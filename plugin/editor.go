@@ -10,6 +10,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/record"
+	"github.com/iggykafka/gateway/internal/gapmarker"
 )
 
 const (
@@ -51,7 +52,7 @@ var editors = sync.Pool{New: func() any { return new(editor) }}
 func newEditor(ctx context.Context, call handler.Call, fn func(context.Context, handler.Call, *Record) error) *editor {
 	e := editors.Get().(*editor)
 	e.call, e.fn, e.produced, e.batchCost, e.recordCost, e.reserved = call, fn, false, 0, 0, 0
-	e.rewriter.Limit = maxBatchBytes
+	e.rewriter.Limit, e.rewriter.Shorten = maxBatchBytes, false
 	e.rewriter.Reserve = func(total int64) error {
 		e.batchCost = max(e.batchCost, total)
 		return e.reserve(ctx)
@@ -114,7 +115,25 @@ func (e *editor) edit(
 	if !ofFilter && (errors.Is(err, record.ErrInvalid) || errors.Is(err, record.ErrCorrupt) || errors.Is(err, record.ErrTooLong)) {
 		return nil, badBatch{err}
 	}
+	if e.rewriter.Shorten && out != nil {
+		out = markGap(out, b)
+	}
 	return out, err
+}
+
+// useGapMarkers makes edit end a batch with a gap marker if its last record is rejected.
+func (e *editor) useGapMarkers() { e.rewriter.Shorten = true }
+
+// markGap adds a gap marker to a shortened batch that ends before the original does. It replaces
+// an empty batch.
+func markGap(shortened []byte, original record.Batch) []byte {
+	switch b, _, _ := record.Parse(shortened); { // it was just built
+	case b.Count == 0:
+		return gapmarker.Append(shortened[:0], original)
+	case b.LastOffset() < original.LastOffset():
+		return gapmarker.Append(shortened, original)
+	}
+	return shortened
 }
 
 // load copies r into the record that the function sees.

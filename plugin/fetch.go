@@ -13,13 +13,14 @@ import (
 	"github.com/iggykafka/gateway/core/errcode"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/record"
+	"github.com/iggykafka/gateway/internal/gapmarker"
 )
 
 // fetch filters the batches of a response.
 //
-// A batch whose records are all rejected stays as an empty batch, as after compaction, so
-// the consumer advances past it. Batches that no longer fit the response are cut from the
-// end of their partition, and the consumer fetches them again.
+// A gap marker takes the consumer past rejected records at the end of a batch. In versions that
+// cannot have one, the batch keeps its offsets, as after compaction. Batches that no longer fit
+// the response are cut from the end of their partition, and the consumer fetches them again.
 func (f *filter) fetch(
 	ctx context.Context, call handler.Call, req *kmsg.FetchRequest, next Next[*kmsg.FetchResponse],
 ) (*kmsg.FetchResponse, error) {
@@ -51,8 +52,8 @@ type fetchRun struct {
 	editor *editor
 	// spare is how many bytes the response may still grow. It is negative if the first batch
 	// took more than that.
-	spare  int
-	limits map[partitionKey]int32 // partition_max_bytes
+	spare int
+	asked map[partitionKey]*kmsg.FetchRequestTopicPartition
 }
 
 func (r *fetchRun) filterTopic(ctx context.Context, t *kmsg.FetchResponseTopic) error {
@@ -94,10 +95,13 @@ func failPartition(p *kmsg.FetchResponseTopicPartition, code int16) {
 // prepare does the work that responses without filtered records are spared.
 func (r *fetchRun) prepare(ctx context.Context) {
 	r.editor = newEditor(ctx, r.call, r.Fetch)
-	r.limits = map[partitionKey]int32{}
+	if gapmarker.Usable(r.req.Version) {
+		r.editor.useGapMarkers()
+	}
+	r.asked = map[partitionKey]*kmsg.FetchRequestTopicPartition{}
 	for _, t := range r.req.Topics {
-		for _, p := range t.Partitions {
-			r.limits[partitionKey{t.Topic, t.TopicID, p.Partition}] = p.PartitionMaxBytes
+		for i := range t.Partitions {
+			r.asked[partitionKey{t.Topic, t.TopicID, t.Partitions[i].Partition}] = &t.Partitions[i]
 		}
 	}
 	// Upper bounds for the encoded size of everything but the records.
@@ -122,8 +126,12 @@ func (r *fetchRun) filterPartition(ctx context.Context, topic string, t *kmsg.Fe
 		r.prepare(ctx)
 	}
 	stored := p.RecordBatches
-	partitionMax, listed := r.limits[partitionKey{t.Topic, t.TopicID, p.Partition}]
-	limit := min(len(stored)+r.spare, max(len(stored), int(partitionMax)))
+	asked, listed := r.asked[partitionKey{t.Topic, t.TopicID, p.Partition}]
+	limit := len(stored)
+	if listed {
+		limit = max(limit, int(asked.PartitionMaxBytes))
+	}
+	limit = min(len(stored)+r.spare, limit)
 	out := output{records: stored[:0:0], stored: stored}
 	for rest := stored; len(rest) > 0; {
 		batch, after, err := record.Parse(rest)
@@ -143,12 +151,17 @@ func (r *fetchRun) filterPartition(ctx context.Context, topic string, t *kmsg.Fe
 		if err != nil {
 			return err
 		}
+		// An inner filter's gap markers stay with their batch, which may end before the fetch offset.
+		markers := gapmarker.Leading(after)
+		if after = after[len(markers):]; edited != nil {
+			edited = append(edited, markers...)
+		}
 		if !listed && len(out.records) == 0 {
 			// Only the fetch session knows this partition's limit. One batch may exceed any.
 			limit = min(len(stored)+r.spare, max(limit, len(edited)))
 		}
 		first := !r.hasRecords && len(out.records) == 0
-		added, err := out.add(ctx, r.call, batch.Bytes, edited, limit, first)
+		added, err := out.add(ctx, r.call, rest[:len(rest)-len(after)], edited, limit, first)
 		if err != nil {
 			return err
 		}
@@ -156,6 +169,11 @@ func (r *fetchRun) filterPartition(ctx context.Context, topic string, t *kmsg.Fe
 			break
 		}
 		rest = after
+	}
+	if listed && out.copied && !gapmarker.Usable(r.req.Version) {
+		if gap := gapmarker.For(ctx, r.req.Version, out.records, asked.FetchOffset); gap != nil && len(gap) <= limit {
+			out.records = gap
+		}
 	}
 	r.spare -= len(out.records) - len(stored)
 	p.RecordBatches = out.records

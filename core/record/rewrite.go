@@ -29,6 +29,9 @@ type Rewriter struct {
 	// Reserve is told the total memory that the current batch needs, before that memory
 	// is allocated. Its error ends the rewrite.
 	Reserve func(total int64) error
+	// Shorten makes a new batch end with its last record, instead of spanning the old offsets. A
+	// batch without records still spans them.
+	Shorten bool
 
 	plain    []byte // a header and the decompressed records
 	out      []byte
@@ -155,9 +158,11 @@ func (w *Rewriter) finish(b Batch) []byte {
 	if w.build.Count() == 0 {
 		return AppendEmpty(w.out[:0], b)
 	}
-	h := w.build.Finish(b.LastOffsetDelta)
-	// A header that contradicts its records stays wrong, so that Check still refuses it.
-	binary.BigEndian.PutUint32(h[atLastDelta:], uint32(b.LastOffsetDelta))
+	h := w.build.Finish(-1)
+	if !w.Shorten {
+		// A header that contradicts its records stays wrong, so that Check still refuses it.
+		binary.BigEndian.PutUint32(h[atLastDelta:], uint32(b.LastOffsetDelta))
+	}
 	if b.LogAppendTime() {
 		binary.BigEndian.PutUint64(h[atMaxTimestamp:], uint64(b.MaxTimestamp))
 	}

@@ -58,6 +58,45 @@ func (w *work) await(ctx context.Context, wait time.Duration) error {
 	return ctx.Err()
 }
 
+// maxBackOff limits how long a request waits after its reads have returned nothing. It holds
+// memory meanwhile, and nothing reports when the records become readable.
+const maxBackOff = 500 * time.Millisecond
+
+// stalled reports whether records were counted, but none could be read and nothing has failed.
+// A client would repeat that request at once.
+func (w *work) stalled() bool {
+	counted := false
+	for i := range w.entries {
+		e := &w.entries[i]
+		if len(e.records) > 0 || e.code != 0 || e.diverging != nil {
+			return false
+		}
+		counted = counted || e.available > 0
+	}
+	return counted && w.minBytes > 0
+}
+
+// backOff delays a stalled request, until a partition grows or the wait is over.
+func (w *work) backOff(ctx context.Context, wait time.Duration) {
+	if wait <= 0 {
+		return
+	}
+	parked, stop := w.call.Park(ctx)
+	defer stop()
+	grown, unwatch := w.store.Watch(w.unwatched())
+	defer unwatch()
+	var pending <-chan struct{}
+	if w.session != nil {
+		pending = w.session.wake
+	}
+	select {
+	case <-grown:
+	case <-pending:
+	case <-time.After(min(wait, maxBackOff)):
+	case <-parked.Done():
+	}
+}
+
 // look counts what can be read, and reports whether that is enough to answer.
 func (w *work) look(ctx context.Context) bool {
 	if w.session != nil {

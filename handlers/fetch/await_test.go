@@ -192,3 +192,36 @@ func TestFirstBatchAboveItsLimit(t *testing.T) {
 	require.Equal(t, []got{{"a", 0, 0, 0, 1, []int{1000}}, {"a", 1, 0, 0, 1, []int{500}}}, parts(t, resp))
 	require.Equal(t, int64(2*1500), charged.Sum())
 }
+
+// unreadable counts records, but cannot read them.
+type unreadable struct{ *fake }
+
+func (u unreadable) Read(ctx context.Context, r backend.Read) ([]byte, backend.Bounds, error) {
+	_, bounds, err := u.fake.Read(ctx, r)
+	return nil, bounds, err
+}
+
+func TestWaitsBeforeUnreadableRecords(t *testing.T) {
+	for name, c := range map[string]struct {
+		maxWait       int32
+		growsAt, took time.Duration
+	}{
+		"half a second at most":   {60_000, time.Second, 500 * time.Millisecond},
+		"the client's wait":       {200, time.Second, 200 * time.Millisecond},
+		"until a partition grows": {60_000, 100 * time.Millisecond, 100 * time.Millisecond},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			f := store("a")
+			f.add(t, "a", 0, 100)
+			defer time.AfterFunc(c.growsAt, func() { f.add(t, "a", 1, 100) }).Stop()
+			req, began := waiting(1, ask{"a", 0, 0, mib}, ask{"a", 1, 0, mib}), time.Now()
+			req.MaxWaitMillis = c.maxWait
+			resp, err := fetch.New(unreadable{f}, limits).Handle(t.Context(), handler.Call{}, req)
+			require.NoError(t, err, name)
+			p := resp.(*kmsg.FetchResponse).Topics[0].Partitions[0]
+			require.Zero(t, p.ErrorCode, name)
+			require.Empty(t, p.RecordBatches, name)
+			require.Equal(t, c.took, time.Since(began), name)
+		})
+	}
+}

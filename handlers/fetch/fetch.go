@@ -128,6 +128,7 @@ func (w *work) serve(ctx context.Context) (*kmsg.FetchResponse, error) {
 	}
 	w.minBytes = min(int64(w.req.MinBytes), int64(w.sizeLimit()))
 	wait := min(time.Duration(w.req.MaxWaitMillis)*time.Millisecond, w.limits.MaxWait)
+	deadline := time.Now().Add(wait)
 	if err := w.await(ctx, wait); err != nil {
 		return nil, err
 	}
@@ -140,6 +141,9 @@ func (w *work) serve(ctx context.Context) (*kmsg.FetchResponse, error) {
 	w.maxBytes = w.sizeLimit() // the wait may have added entries
 	if err := w.read(ctx); err != nil {
 		return nil, err
+	}
+	if w.stalled() {
+		w.backOff(ctx, time.Until(deadline))
 	}
 	w.findLastStable(ctx)
 	w.recheckEpochs()

@@ -5,6 +5,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/handler"
+	"github.com/iggykafka/gateway/internal/gapmarker"
 )
 
 // read fills the entries with as many records as the memory budget can spare. It
@@ -58,6 +59,11 @@ func (w *work) fill(ctx context.Context, memory handler.ElasticMemory, buf []byt
 		}
 		if w.committed {
 			records, e.aborted = e.stable.Committed(records)
+		}
+		if gap := gapmarker.For(ctx, w.req.Version, records, e.ask.FetchOffset); gap != nil {
+			if records, e.aborted = gap, nil; !first && len(gap) > min(e.limit(), left) {
+				records = nil
+			}
 		}
 		// The first batch may be above the limits.
 		if more := len(records) - expected; more > 0 {

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/iggykafka/gateway/core/record"
+	"github.com/iggykafka/gateway/internal/gapmarker"
 )
 
 // DefaultBatchBytes is about the size of the batches that a Batcher makes.
@@ -249,27 +250,9 @@ func (b *Batcher) batchBytes() int {
 // what the length of a batch can say.
 const largestBatch = 1 << 30
 
-// AppendGap appends batches that cover the offsets from first to last and have no
-// record there, for a consumer that asked for first: one, unless there are more
-// than 2^31 offsets. Without it consumers would wait for ever in front of
-// unreadable offsets at the end of a log.
-//
-// The batch has one record at the offset before first. Consumers leave it out, as
-// they do whenever a batch begins before the offset that they asked for, and go
-// on behind the batch. Without any record, which is what compaction leaves, some
-// do not go on (kafkajs); a transaction marker is shown as a record by others
-// (kafka-go). In front of offset 0 there is nothing, so that batch is empty.
+// AppendGap appends batches that cover the offsets from first to last and have no record there,
+// for a consumer that asked for first. Each has one record just before its offsets, which
+// consumers drop.
 func AppendGap(dst []byte, first, last int64) []byte {
-	var b record.Builder
-	for first <= last {
-		base := max(first-1, 0)
-		end := min(last, base+math.MaxInt32)
-		b.Begin(dst, record.Start{BaseOffset: base, BaseTimestamp: -1})
-		if base < first {
-			b.Add(&record.Record{})
-		}
-		dst = b.Finish(int32(end - base))
-		first = end + 1
-	}
-	return dst
+	return gapmarker.AppendPlaceholder(dst, first, last)
 }
