@@ -78,7 +78,7 @@ func Codecs() []string { return []string{"none", "gzip", "snappy", "lz4", "zstd"
 // Traits say what a library cannot do, so that the rest is tested.
 type Traits struct {
 	// Lacks maps what is missing to the reason, which the skipped test prints: a codec's name, or a
-	// scenario's (topic, records, seek, groups, resume, restart).
+	// scenario's (topic, records, seek, groups, resume, restart, refused, hidden).
 	Lacks map[string]string
 	// NotIdempotent: the library has no idempotent producer. Otherwise every stored batch must carry a
 	// producer id.
@@ -87,6 +87,8 @@ type Traits struct {
 	UnorderedHeaders bool
 	// EmptyReadsNull: the library hands over an empty value as null. It still has to write it empty.
 	EmptyReadsNull bool
+	// StepsThroughGaps: the library passes offsets without a record one fetch at a time.
+	StepsThroughGaps bool
 }
 
 // Owned keeps the partitions that a member owns, for libraries that tell it by callbacks.

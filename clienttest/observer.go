@@ -73,6 +73,18 @@ func (o Observer) Committed(t testing.TB, group, topic string) Offsets {
 	return out
 }
 
+// Ends returns the high watermarks of a topic.
+func (o Observer) Ends(t testing.TB, topic string) Offsets {
+	ends, err := o.Admin.ListEndOffsets(t.Context(), topic)
+	require.NoError(t, err)
+	require.NoError(t, ends.Error())
+	out := Offsets{}
+	for partition, end := range ends[topic] {
+		out[partition] = end.Offset
+	}
+	return out
+}
+
 // Describe returns the group as DescribeGroups shows it; one that does not exist is Dead.
 func (o Observer) Describe(t testing.TB, group, topic string) Group {
 	groups, err := o.Admin.DescribeGroups(t.Context(), group)

@@ -13,9 +13,7 @@ import (
 // kept, groups are not: the member must join anew by itself, and continue where it had committed. It may get
 // records twice, as some libraries fetch on until a heartbeat tells them that they are no member any more.
 func restartScenario(r *run) {
-	if _, isBroker := Broker(); isBroker {
-		r.Skip("the broker is not ours to restart")
-	}
+	r.needOwnGateway()
 	addr, storage := "127.0.0.1:0", r.storage.Lasting(r.T)
 	serve := func() *lifetime {
 		l := &lifetime{TB: r.T}
@@ -24,7 +22,6 @@ func restartScenario(r *run) {
 		return l
 	}
 	first := serve()
-	ofOtherScenarios := r.client
 	r.client, r.Observer = r.open(r.T, addr), NewObserver(r, addr)
 
 	name, group, sent := r.topic("restart"), Unique(r, "group"), records(start())
@@ -54,7 +51,6 @@ func restartScenario(r *run) {
 	requireRecords(r, sent, got, r.traits)
 	require.NoError(r, m.Close(), "close")
 	require.NoError(r, r.client.Close(), "close")
-	r.client = ofOtherScenarios
 }
 
 // lifetime lets something that ends with its test end earlier.

@@ -27,10 +27,9 @@ func runScenarios(t *testing.T, traits Traits, s Storage, addr string, open func
 			t.Parallel()
 			ctx, cancel := context.WithTimeout(t.Context(), scenarioTime)
 			defer cancel()
-			r := &run{T: t, ctx: ctx, traits: traits, storage: s, open: open, Observer: NewObserver(t, addr)}
+			r := &run{T: t, ctx: ctx, traits: traits, storage: s, open: open}
 			r.skipIfLacking(name)
-			r.client = open(t, addr)
-			t.Cleanup(func() { require.NoError(t, r.client.Close()) })
+			r.connectTo(addr)
 			play(r)
 		})
 	}
@@ -40,6 +39,8 @@ func runScenarios(t *testing.T, traits Traits, s Storage, addr string, open func
 	scenario("groups", groupsScenario)
 	scenario("resume", resumeScenario)
 	scenario("restart", restartScenario)
+	scenario("refused", refusedScenario)
+	scenario("hidden", hiddenScenario)
 }
 
 // run is one scenario being run: the client under test beside an observer that is known to work.
@@ -51,6 +52,20 @@ type run struct {
 	open    func(t *testing.T, addr string) Client
 	client  Client
 	Observer
+}
+
+// connectTo points the client and the observer at a broker, until the end of the test.
+func (r *run) connectTo(addr string) {
+	client := r.open(r.T, addr)
+	r.Cleanup(func() { require.NoError(r, client.Close()) })
+	r.client, r.Observer = client, NewObserver(r, addr)
+}
+
+// needOwnGateway skips a scenario that starts its own gateway, if a broker is to be tested.
+func (r *run) needOwnGateway() {
+	if _, isBroker := Broker(); isBroker {
+		r.Skip("the scenario needs a gateway of its own")
+	}
 }
 
 // skipIfLacking skips what the library cannot do, and says why.

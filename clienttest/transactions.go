@@ -41,7 +41,7 @@ type Copy struct {
 // fenced matches each library's wording of PRODUCER_FENCED and INVALID_PRODUCER_EPOCH.
 const fenced = `(?i)fenced|old epoch|newer producer|INVALID_?PRODUCER_?EPOCH|code = 90`
 
-// RunTransactions tests commit, abort, fencing and consume-transform-produce with one library, on each Storage
+// RunTransactions tests commit, abort, fencing, consume-transform-produce and refused batches with one library, on each Storage
 // that supports transactions.
 func RunTransactions(t *testing.T, open func(t *testing.T, addr string) Transactor) {
 	Each(t, func(t *testing.T, _ Storage, addr string) {
@@ -87,6 +87,10 @@ func RunTransactions(t *testing.T, open func(t *testing.T, addr string) Transact
 		// Each of the four transactions has two records and a marker in every partition.
 		Await(t, "the committed offsets", func() bool { return len(o.Committed(t, group, in)) == 3 })
 		require.Equal(t, Offsets{0: 11, 1: 11, 2: 11}, o.Committed(t, group, in))
+
+		third := open(t, addr)
+		defer func() { require.NoError(t, third.Close()) }()
+		refusedInTransaction(ctx, t, o, third)
 	})
 }
 

@@ -11,6 +11,6 @@ import (
 func TestKafkaJSTransactions(t *testing.T) {
 	modules := install(t)
 	clienttest.RunTransactions(t, func(t *testing.T, addr string) clienttest.Transactor {
-		return clienttest.TransactionScript(t, addr, "node", "kafkajs_transactions.js", modules)
+		return clienttest.ReusesSequences{Transactor: clienttest.TransactionScript(t, addr, "node", "kafkajs_transactions.js", modules)}
 	})
 }

@@ -27,7 +27,7 @@ func TestSarama(t *testing.T) {
 
 func run(t *testing.T, version sarama.KafkaVersion) {
 	t.Parallel()
-	traits := clienttest.Traits{Lacks: map[string]string{}}
+	traits := clienttest.Traits{Lacks: map[string]string{}, StepsThroughGaps: !version.IsAtLeast(sarama.V2_3_0_0)}
 	if !version.IsAtLeast(sarama.V2_1_0_0) {
 		traits.Lacks["zstd"] = "Sarama refuses zstd below protocol version 2.1"
 	}
