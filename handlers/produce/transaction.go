@@ -114,6 +114,6 @@ func (e *entry) refuse(version int16, code transaction.Code) {
 	case code == transaction.TransactionAbortable:
 		e.message = "Partition was not added to the transaction"
 	case code == transaction.PolicyViolation:
-		e.message = "The transaction exceeds a limit of the gateway, such as transactions.max_open or transactions.max_partitions."
+		e.message = "The transaction exceeds a limit of the gateway, such as transactions.max_partitions."
 	}
 }
