@@ -43,9 +43,18 @@ func TestImageConfiguration(t *testing.T) {
 
 func TestComposeConfiguration(t *testing.T) {
 	var compose struct {
-		Services map[string]struct{ Environment map[string]string }
+		Services map[string]struct {
+			Image       string
+			Environment map[string]string
+		}
 	}
 	require.NoError(t, yaml.Unmarshal([]byte(deployFile(t, "compose.yaml")), &compose))
+	server := compose.Services["iggy"]
+	for name := range server.Environment {
+		if strings.HasPrefix(name, "IGGY_SYSTEM_") {
+			require.Contains(t, server.Image, ":0.8.", "later servers refuse %s", name)
+		}
+	}
 	var environ []string
 	for name, value := range compose.Services["gateway"].Environment {
 		environ = append(environ, name+"="+value)

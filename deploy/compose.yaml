@@ -5,7 +5,8 @@ name: kafka-gateway
 
 services:
   iggy:
-    # Read docs/iggy.md before you change the version: Iggy 0.9 destroys the data of 0.8.
+    # These settings are for Iggy 0.8 only. Later versions refuse them, and destroy the data of 0.8.
+    # See "Getting a server" in docs/iggy.md.
     image: apache/iggy:0.8.0
     restart: unless-stopped
     environment:

@@ -205,7 +205,7 @@ func disks(all kadm.DescribedAllLogDirs, err error) (findings []Finding) {
 // data, and storage.dir is not looked at.
 func moved(dir string) string {
 	if onIggy(dir) {
-		return "the Iggy server's system.path"
+		return "the Iggy server's data directory"
 	}
 	return "storage.dir"
 }

@@ -10,5 +10,5 @@ import (
 func TestMoved(t *testing.T) {
 	t.Parallel()
 	require.Equal(t, "storage.dir", moved("/var/lib/gateway"))
-	require.Equal(t, "the Iggy server's system.path", moved("iggy://127.0.0.1:8090/kafka"))
+	require.Equal(t, "the Iggy server's data directory", moved("iggy://127.0.0.1:8090/kafka"))
 }
