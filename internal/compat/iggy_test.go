@@ -26,6 +26,11 @@ import (
 // dumpFile holds an Iggy fixture's topics and raw messages, for the fake server.
 const dumpFile = "topics.json"
 
+func readDump(t *testing.T, fixture string) (topics []standintest.StoredTopic) {
+	require.NoError(t, json.Unmarshal([]byte(readFile(t, fixture, dumpFile)), &topics))
+	return topics
+}
+
 // recordedOn selects the server version in a fixture's name, such as iggy-0.9-standby.
 func recordedOn(fixture string) iggytest.Option {
 	return iggytest.At(iggytest.Version(strings.Split(filepath.Base(fixture), "-")[1]))
@@ -34,10 +39,8 @@ func recordedOn(fixture string) iggytest.Option {
 // openFake starts the fake server with a fixture's dump. A dump has the message layout of
 // server 0.8, whichever server it came from.
 func openFake(t *testing.T, fixture string) iggytest.Server {
-	var topics []standintest.StoredTopic
-	require.NoError(t, json.Unmarshal([]byte(readFile(t, fixture, dumpFile)), &topics))
 	server := iggytest.StandIn(t)
-	for _, topic := range topics {
+	for _, topic := range readDump(t, fixture) {
 		require.NoError(t, server.Load(topic))
 	}
 	return server
@@ -129,7 +132,7 @@ func userHeader(key string, value []byte) []byte {
 
 func connectIggy(t *testing.T, server iggytest.Server) *iggyclient.Client {
 	cfg := iggyclient.DefaultConfig()
-	cfg.Address, cfg.Username, cfg.Password = server.Address(), iggytest.Username, iggytest.Password
+	cfg.Address, cfg.Username, cfg.Password = iggytest.SDKAddress(t, server), iggytest.Username, iggytest.Password
 	cfg.RequestTimeout, cfg.ConnectTimeout = timeout, timeout
 	cfg.Connections = iggyclient.Connections{Send: 1, Poll: 1, Admin: 1}
 	c, err := iggyclient.New(cfg, iggyclient.Options{})

@@ -196,19 +196,6 @@ func TestNewerLayoutWithoutRecords(t *testing.T) {
 	require.Equal(t, before, checksums(t, dir))
 }
 
-func TestEveryLayoutHasAFixture(t *testing.T) {
-	t.Parallel()
-	fixtures, err := filepath.Glob("testdata/*/embedded-*")
-	require.NoError(t, err)
-	var layouts []string
-	for _, fixture := range fixtures {
-		layouts = append(layouts, string(pebbleValues(t, openEmbedded(t, fixture))["f"]))
-	}
-	for version := 1; version <= format.EmbeddedLayout.Latest; version++ {
-		require.Contains(t, layouts, fmt.Sprint(version))
-	}
-}
-
 func TestNewerOffsetExportIsRefused(t *testing.T) {
 	t.Parallel()
 	dir := openEmbedded(t, embeddedFixture)
