@@ -1,7 +1,14 @@
 package backend
 
-// Replication is the optional capability of a backend that stores every partition on all
-// nodes of a storage cluster. Kafka clients still see one broker: the gateway.
+import (
+	"context"
+
+	"github.com/google/uuid"
+)
+
+// Replication is the optional capability of a backend that stores partitions on a storage
+// cluster: on all of its nodes, unless it also has [TopicReplication]. Kafka clients still
+// see one broker: the gateway.
 type Replication interface {
 	// StorageNodes returns the nodes as the backend last saw them. It returns none if
 	// the storage is not a cluster, or before startup. It does no I/O.
@@ -63,4 +70,40 @@ func (nodes StorageNodes) HasQuorum() bool {
 		}
 	}
 	return false
+}
+
+// TopicReplication is the optional capability to store a topic on only some nodes of a storage
+// cluster. CreateTopic takes their number from [RequestedReplicationFactor].
+type TopicReplication interface {
+	// ReplicationFactor returns how many nodes store each partition of a topic, or 0 for an
+	// unknown topic. perTopic is false if the present storage gives topics no choice. It does
+	// no I/O.
+	ReplicationFactor(topic uuid.UUID) (factor int16, perTopic bool)
+}
+
+// ReplicasOf returns a function for the length of a topic's replica list in responses. That is
+// what b's [TopicReplication] reports, and otherwise 1. b is as for [As].
+func ReplicasOf(b any) func(topic uuid.UUID) int {
+	r, ok := As[TopicReplication](b)
+	return func(topic uuid.UUID) int {
+		if !ok {
+			return 1
+		}
+		factor, _ := r.ReplicationFactor(topic)
+		return max(int(factor), 1)
+	}
+}
+
+type replicationFactorKey struct{}
+
+// WithReplicationFactor returns the context for a CreateTopic that asks for a replication
+// factor. The context carries it so that the call still passes through every decorator.
+func WithReplicationFactor(ctx context.Context, factor int16) context.Context {
+	return context.WithValue(ctx, replicationFactorKey{}, factor)
+}
+
+// RequestedReplicationFactor returns the factor that a CreateTopic asks for, or 0 for all nodes.
+func RequestedReplicationFactor(ctx context.Context) int16 {
+	factor, _ := ctx.Value(replicationFactorKey{}).(int16)
+	return max(factor, 0)
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/google/uuid"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -116,7 +117,21 @@ func (c *checker) assignment(t *kmsg.CreateTopicsRequestTopic) topicadmin.Fault 
 	return topicadmin.Fault{}
 }
 
-// replicas returns how many copies of every partition the backend stores.
+// factorOf returns the replication factor of a new topic. With validate_only, the backend does
+// not know the topic.
+func (c creator) factorOf(topic uuid.UUID, requested int16) int16 {
+	if r, ok := backend.As[backend.TopicReplication](c.topics); ok {
+		switch actual, perTopic := r.ReplicationFactor(topic); {
+		case actual > 0:
+			return actual
+		case perTopic && requested > 0:
+			return requested
+		}
+	}
+	return c.replicas()
+}
+
+// replicas returns how many copies of a partition the backend can store.
 func (c creator) replicas() int16 {
 	return int16(min(max(len(backend.StorageNodesOf(c.topics)), 1), math.MaxInt16)) // #nosec G115 -- clamped
 }

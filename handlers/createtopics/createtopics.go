@@ -133,18 +133,18 @@ func (c *checker) one(ctx context.Context, t *kmsg.CreateTopicsRequestTopic) kms
 		return refuse(t.Topic, topicadmin.OverQuota)
 	}
 	if c.validateOnly {
-		return c.created(ctx, backend.Topic{Name: t.Topic, ID: uuid.New(), Partitions: wanted.Partitions, Overrides: overrides})
+		return c.created(ctx, t, backend.Topic{Name: t.Topic, ID: uuid.New(), Partitions: wanted.Partitions, Overrides: overrides})
 	}
-	topic, err := c.topics.CreateTopic(ctx, wanted)
+	topic, err := c.topics.CreateTopic(backend.WithReplicationFactor(ctx, t.ReplicationFactor), wanted)
 	if err != nil {
 		return refuse(t.Topic, failed(t.Topic, err))
 	}
-	return c.created(ctx, topic)
+	return c.created(ctx, t, topic)
 }
 
 // created is the answer for a new topic. With validate_only the id is made up,
 // as Kafka does.
-func (c *checker) created(ctx context.Context, topic backend.Topic) kmsg.CreateTopicsResponseTopic {
+func (c *checker) created(ctx context.Context, t *kmsg.CreateTopicsRequestTopic, topic backend.Topic) kmsg.CreateTopicsResponseTopic {
 	answer := kmsg.NewCreateTopicsResponseTopic()
 	answer.Topic, answer.TopicID = topic.Name, topic.ID
 	if !c.call.Shown(ctx, kmsg.ACLOperationDescribeConfigs, kmsg.ACLResourceTypeTopic, topic.Name) {
@@ -153,7 +153,7 @@ func (c *checker) created(ctx context.Context, topic backend.Topic) kmsg.CreateT
 		answer.Configs = []kmsg.CreateTopicsResponseTopicConfig{}
 		return answer
 	}
-	answer.NumPartitions, answer.ReplicationFactor = topic.Partitions, c.replicas()
+	answer.NumPartitions, answer.ReplicationFactor = topic.Partitions, c.factorOf(topic.ID, t.ReplicationFactor)
 	entries := c.catalog.Entries(topic.Overrides)
 	answer.Configs = make([]kmsg.CreateTopicsResponseTopicConfig, len(entries))
 	for i := range entries {

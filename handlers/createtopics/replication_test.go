@@ -1,8 +1,11 @@
 package createtopics
 
 import (
+	"cmp"
+	"context"
 	"testing"
 
+	"github.com/google/uuid"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -31,6 +34,38 @@ func TestReplicationFactorUpToTheClusterSize(t *testing.T) {
 		} else {
 			require.Equal(t, kerr.InvalidReplicationFactor.Code, topic.ErrorCode)
 			require.Contains(t, *topic.ErrorMessage, "the storage cluster has only 3 nodes")
+		}
+	}
+}
+
+// perTopic stores each topic on as many of three nodes as its creator asks for.
+type perTopic struct {
+	threeNodes
+	factors map[uuid.UUID]int16
+}
+
+func (p perTopic) CreateTopic(ctx context.Context, n backend.NewTopic) (backend.Topic, error) {
+	topic, err := p.Topics.CreateTopic(ctx, n)
+	p.factors[topic.ID] = cmp.Or(backend.RequestedReplicationFactor(ctx), 3)
+	return topic, err
+}
+
+func (p perTopic) ReplicationFactor(topic uuid.UUID) (int16, bool) { return p.factors[topic], true }
+
+func TestReplicationFactorOfEachTopic(t *testing.T) {
+	for factor, want := range map[int16]int16{-1: 3, 1: 1, 2: 2, 3: 3} {
+		for _, validateOnly := range []bool{false, true} {
+			s := admintest.New(t)
+			topics := perTopic{threeNodes{s}, map[uuid.UUID]int16{}}
+			c := creator{topics: topics, catalog: s.Catalog, node: admintest.Node(), cfg: settings.Topics{DefaultPartitions: 1, MaxNewPartitions: 10}}
+			req := plain("t")
+			req.ValidateOnly, req.Topics[0].ReplicationFactor = validateOnly, factor
+			resp, err := c.create(t.Context(), handler.Call{}, req)
+			require.NoError(t, err)
+			require.Equal(t, want, resp.Topics[0].ReplicationFactor)
+			if !validateOnly {
+				require.Equal(t, want, topics.factors[resp.Topics[0].TopicID])
+			}
 		}
 	}
 }

@@ -28,7 +28,7 @@ import (
 
 // New returns the handler.
 func New(topics backend.Topics, node *settings.Node, cfg settings.Describe) handler.Handler {
-	return handler.New(0, 0, shape, handler.CloseConnection, describer{topics, leaderepoch.Current(topics), node, cfg.PartitionsMax}.describe,
+	return handler.New(0, 0, shape, handler.CloseConnection, describer{topics, leaderepoch.Current(topics), backend.ReplicasOf(topics), node, cfg.PartitionsMax}.describe,
 		handler.Authorizes(checks()...))
 }
 
@@ -44,10 +44,11 @@ func checks() []handler.Check {
 }
 
 type describer struct {
-	topics  backend.Topics
-	epochOf func(topic uuid.UUID) int32
-	node    *settings.Node
-	max     int32
+	topics     backend.Topics
+	epochOf    func(topic uuid.UUID) int32
+	replicasOf func(topic uuid.UUID) int
+	node       *settings.Node
+	max        int32
 }
 
 // partitionCost is the memory in bytes of a partition of the answer, with what
@@ -181,7 +182,7 @@ func (p *page) fill(ctx context.Context, topic backend.Topic) bool {
 	answer := p.add(topic.Name, topic, 0)
 	answer.AuthorizedOperations = p.operations(ctx, topic.Name)
 	answer.Partitions = make([]kmsg.DescribeTopicPartitionsResponseTopicPartition, n)
-	replicas, none := []int32{p.node.ID}, []int32{}
+	replicas, none := slices.Repeat([]int32{p.node.ID}, p.replicasOf(topic.ID)), []int32{}
 	epoch := p.epochOf(topic.ID)
 	for i := range answer.Partitions {
 		to := &answer.Partitions[i]

@@ -26,6 +26,7 @@ package metadata
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/google/uuid"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -41,7 +42,7 @@ import (
 
 // New returns the handler.
 func New(topics backend.Topics, c *cluster.Cluster, cfg settings.Topics) handler.Handler {
-	return handler.New(0, 13, shape, handler.CloseConnection, server{topics, leaderepoch.Current(topics), c, cfg}.metadata, handler.Authorizes(checks...))
+	return handler.New(0, 13, shape, handler.CloseConnection, server{topics, leaderepoch.Current(topics), backend.ReplicasOf(topics), c, cfg}.metadata, handler.Authorizes(checks...))
 }
 
 // checks are what is asked of an authorizer.
@@ -71,10 +72,11 @@ var checks = []handler.Check{
 }
 
 type server struct {
-	topics  backend.Topics
-	epochOf func(topic uuid.UUID) int32
-	cluster *cluster.Cluster
-	cfg     settings.Topics
+	topics     backend.Topics
+	epochOf    func(topic uuid.UUID) int32
+	replicasOf func(topic uuid.UUID) int
+	cluster    *cluster.Cluster
+	cfg        settings.Topics
 }
 
 // entry is one topic of the answer before it is built.
@@ -84,7 +86,13 @@ type entry struct {
 	code       int16
 	internal   bool
 	partitions int32
-	epoch      int32 // leader epoch of all partitions
+	leadership
+}
+
+// leadership is what all partitions of a topic have in common.
+type leadership struct {
+	epoch    int32
+	replicas int
 }
 
 // shown reports whether the entry is about a topic that the caller may describe, if
@@ -112,7 +120,8 @@ func (s server) metadata(ctx context.Context, call handler.Call, req *kmsg.Metad
 	}
 
 	for i := range p.topics {
-		p.topics[i].epoch = s.epochOf(p.topics[i].id)
+		e := &p.topics[i]
+		e.leadership = leadership{s.epochOf(e.id), s.replicasOf(e.id)}
 	}
 
 	price := p.price()
@@ -138,7 +147,7 @@ func (s server) all(ctx context.Context, call handler.Call) ([]entry, error) {
 	return entries, err
 }
 
-// build turns a plan into the response. The topics of one leader epoch share one
+// build turns a plan into the response. The topics with the same leadership share one
 // list of partitions.
 func (s server) build(ctx context.Context, call handler.Call, req *kmsg.MetadataRequest, p plan) *kmsg.MetadataResponse {
 	node := s.cluster.Node
@@ -154,16 +163,16 @@ func (s server) build(ctx context.Context, call handler.Call, req *kmsg.Metadata
 		}
 	}
 
-	partitions := map[int32][]kmsg.MetadataResponseTopicPartition{}
-	for epoch, n := range p.longest() {
-		partitions[epoch] = partitionsOf(node.ID, epoch, n)
+	partitions := map[leadership][]kmsg.MetadataResponseTopicPartition{}
+	for l, n := range p.longest() {
+		partitions[l] = partitionsOf(node.ID, l, n)
 	}
 	resp.Topics = make([]kmsg.MetadataResponseTopic, len(p.topics))
 	for i := range p.topics {
 		e, t := &p.topics[i], &resp.Topics[i]
 		t.Default()
 		t.ErrorCode, t.Topic, t.TopicID, t.IsInternal = e.code, e.name, e.id, e.internal
-		t.Partitions = partitions[e.epoch][:e.partitions:e.partitions]
+		t.Partitions = partitions[e.leadership][:e.partitions:e.partitions]
 		if req.IncludeTopicAuthorizedOperations && e.shown() {
 			t.AuthorizedOperations = call.Operations(ctx, kmsg.ACLResourceTypeTopic, *e.name)
 		}
@@ -171,15 +180,15 @@ func (s server) build(ctx context.Context, call handler.Call, req *kmsg.Metadata
 	return resp
 }
 
-// partitionsOf returns partitions 0 to n−1: led by the node, in the epoch, with
-// the node as only replica.
-func partitionsOf(node, epoch, n int32) []kmsg.MetadataResponseTopicPartition {
-	replicas := []int32{node}
+// partitionsOf returns partitions 0 to n−1, with the node as their leader and as
+// each replica.
+func partitionsOf(node int32, l leadership, n int32) []kmsg.MetadataResponseTopicPartition {
+	replicas := slices.Repeat([]int32{node}, l.replicas)
 	partitions := make([]kmsg.MetadataResponseTopicPartition, n)
 	for i := range partitions {
 		p := &partitions[i]
 		p.Default()
-		p.Partition, p.Leader, p.LeaderEpoch = int32(i), node, epoch
+		p.Partition, p.Leader, p.LeaderEpoch = int32(i), node, l.epoch
 		p.Replicas, p.ISR = replicas, replicas
 	}
 	return partitions

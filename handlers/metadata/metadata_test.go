@@ -77,7 +77,7 @@ func TestPrice(t *testing.T) {
 		}
 		for j := range p.topics {
 			e := &p.topics[j]
-			e.partitions = random.Int32N(5)
+			e.partitions, e.replicas = random.Int32N(5), 1+random.IntN(3)
 			if random.IntN(100) == 0 {
 				e.partitions = random.Int32N(300)
 			}

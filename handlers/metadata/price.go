@@ -53,7 +53,6 @@ func (p *plan) priceTopics(l encoded.Layout) int64 {
 	if p.version >= 10 {
 		each += 16 // id
 	}
-	partition := pricePartition(p.version, l)
 	sum := each * int64(len(p.topics))
 	for i := range p.topics {
 		t := &p.topics[i]
@@ -62,15 +61,15 @@ func (p *plan) priceTopics(l encoded.Layout) int64 {
 		} else {
 			sum += l.NullableString(t.name)
 		}
-		sum += l.Array(int(t.partitions)) + int64(t.partitions)*partition
+		sum += l.Array(int(t.partitions)) + int64(t.partitions)*pricePartition(p.version, l, t.replicas)
 	}
 	return sum
 }
 
-// pricePartition returns the length of a partition with one replica, one ISR
-// entry and no offline replica.
-func pricePartition(version int16, l encoded.Layout) int64 {
-	sum := 2 + 4 + 4 + 2*(l.Array(1)+4) + l.Tags()
+// pricePartition returns the length of a partition whose replicas are all in
+// the ISR.
+func pricePartition(version int16, l encoded.Layout, replicas int) int64 {
+	sum := 2 + 4 + 4 + 2*(l.Array(replicas)+4*int64(replicas)) + l.Tags()
 	if version >= 5 {
 		sum += l.Array(0)
 	}
@@ -91,12 +90,12 @@ func (p *plan) memory() int64 {
 		partitions*int64(unsafe.Sizeof(kmsg.MetadataResponseTopicPartition{}))
 }
 
-// longest returns the highest partition count among the topics of each leader epoch.
-func (p *plan) longest() map[int32]int32 {
-	longest := map[int32]int32{}
+// longest returns the highest partition count among the topics of each leadership.
+func (p *plan) longest() map[leadership]int32 {
+	longest := map[leadership]int32{}
 	for i := range p.topics {
-		if e := &p.topics[i]; e.partitions >= longest[e.epoch] {
-			longest[e.epoch] = e.partitions
+		if e := &p.topics[i]; e.partitions >= longest[e.leadership] {
+			longest[e.leadership] = e.partitions
 		}
 	}
 	return longest
