@@ -238,8 +238,8 @@ iggy:
   # must be large enough for the largest message that Iggy can store.
   max_reply_bytes: 128MiB
 
-  # The Iggy release line whose protocol the gateway speaks: auto, 0.8 or 0.9
-  # (default auto: detect it when the gateway starts).
+  # The Iggy release line whose protocol the gateway speaks: auto, 0.8, 0.9 or
+  # 0.10 (default auto: detect it when the gateway starts).
   protocol: auto
 
   # What acknowledged records survive in the topics that the gateway creates on

@@ -95,9 +95,9 @@ func TestDoctorNamesUnsafeTopicsOfIggy09(t *testing.T) { // alone, as above
 }
 
 func TestDoctorOfAnUnsupportedIggy(t *testing.T) { // alone, as above
-	const want = "found protocol 0.12.2 (Iggy 0.10 or later); supported are Iggy 0.8 and Iggy 0.9"
-	server := iggytest.StandIn(t, iggytest.At(iggytest.V010))
-	for _, protocol := range []string{"--iggy.protocol=auto", "--iggy.protocol=0.9"} {
+	const want = "found protocol 0.12.3; supported are Iggy 0.8, Iggy 0.9 (protocol 0.11) and Iggy 0.10 (protocol 0.12.2)"
+	server := iggytest.StandIn(t, iggytest.At(iggytest.V010), iggytest.Protocol(0, 12, 3))
+	for _, protocol := range []string{"--iggy.protocol=auto", "--iggy.protocol=0.9", "--iggy.protocol=0.10"} {
 		findings := ofIggy(t, server.Address(), iggytest.Password, protocol)
 		require.Len(t, findings, 1)
 		require.Equal(t, doctor.Fail, findings[0].Status)

@@ -34,7 +34,7 @@ func EachStorage(t *testing.T, test func(t *testing.T, s Storage)) {
 		t.Parallel()
 		test(t, Storage{Name: embedded})
 	})
-	for _, version := range []iggytest.Version{iggytest.V08, iggytest.V09} {
+	for _, version := range []iggytest.Version{iggytest.V08, iggytest.V09, iggytest.V010} {
 		t.Run(iggy+"-"+string(version), func(t *testing.T) {
 			t.Parallel()
 			test(t, IggyStorage(t, version))

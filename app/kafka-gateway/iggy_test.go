@@ -69,8 +69,8 @@ func TestIggyRefusesTheLogin(t *testing.T) {
 
 func TestIggyIsUnsupported(t *testing.T) {
 	t.Parallel()
-	text := failure(t, inIggy(iggytest.StandIn(t, iggytest.At(iggytest.V010)))...)
-	require.Contains(t, text, "found protocol 0.12.2 (Iggy 0.10 or later); supported are Iggy 0.8 and Iggy 0.9")
+	text := failure(t, inIggy(iggytest.StandIn(t, iggytest.At(iggytest.V010), iggytest.Protocol(0, 12, 3)))...)
+	require.Contains(t, text, "found protocol 0.12.3; supported are Iggy 0.8, Iggy 0.9 (protocol 0.11) and Iggy 0.10 (protocol 0.12.2)")
 }
 
 // The internal stream belongs to one gateway, and the second is told to whom.

@@ -1,8 +1,15 @@
 package iggy
 
-import "github.com/iggykafka/gateway/core/backend"
+import (
+	"github.com/google/uuid"
 
-var _ backend.Replication = (*Store)(nil)
+	"github.com/iggykafka/gateway/core/backend"
+)
+
+var (
+	_ backend.Replication      = (*Store)(nil)
+	_ backend.TopicReplication = (*Store)(nil)
+)
 
 // StorageNodes implements backend.Replication. A standby knows the nodes too.
 func (s *Store) StorageNodes() backend.StorageNodes {
@@ -10,4 +17,12 @@ func (s *Store) StorageNodes() backend.StorageNodes {
 		return (*cluster).Status()
 	}
 	return nil
+}
+
+// ReplicationFactor implements backend.TopicReplication.
+func (s *Store) ReplicationFactor(topic uuid.UUID) (factor int16, perTopic bool) {
+	if s.serving() != nil {
+		return 0, false
+	}
+	return s.catalog.ReplicationFactor(topic)
 }

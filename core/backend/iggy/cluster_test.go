@@ -60,13 +60,37 @@ func conformOn(t *testing.T, cluster func(testing.TB) iggytest.Cluster) {
 			}, soon, time.Millisecond)
 			return b.store
 		}
-		return backendtest.Setup{Backend: b.store, Reopen: b.reopen, Crash: crash, Retain: b.retain, Compact: b.compact, KeepsProducers: true}
+		retain := func() { // retention acts on statistics, which lag at all nodes but the primary
+			require.Eventually(t, b.statisticsAreCurrent, soon, 10*time.Millisecond)
+			b.retain()
+		}
+		return backendtest.Setup{Backend: b.store, Reopen: b.reopen, Crash: crash, Retain: retain, Compact: b.compact, KeepsProducers: true}
 	})
+}
+
+func (b *box) statisticsAreCurrent() bool {
+	for t := range b.store.logs.Topics() {
+		details, err := b.store.server.Topic(b.Context(), t.At)
+		if err != nil {
+			return false
+		}
+		for i, p := range details.Partitions {
+			if end := t.Partitions[i].CachedBounds().End; end > 0 && (p.MessagesCount == 0 || int64(p.CurrentOffset)+1 < end) {
+				return false
+			}
+		}
+	}
+	return true
 }
 
 func TestConformOnFakeCluster(t *testing.T) {
 	t.Parallel()
 	conformOn(t, func(t testing.TB) iggytest.Cluster { return iggytest.FakeCluster(t) })
+}
+
+func TestConformOnFakeCluster010(t *testing.T) {
+	t.Parallel()
+	conformOn(t, func(t testing.TB) iggytest.Cluster { return iggytest.FakeClusterAt(t, iggytest.V010) })
 }
 
 // clustered is a started store on a fake cluster, with one partition.
@@ -138,7 +162,7 @@ func TestLaggingLeaderLowersNoHighWatermark(t *testing.T) {
 	require.Empty(t, messages(c.logs, zapcore.ErrorLevel))
 
 	require.NoError(t, testutil.GatherAndCompare(c.metrics, strings.NewReader(`
-# HELP kafka_gateway_iggy_cluster_quorum 1 if a majority of the Iggy cluster responds and has a leader, 0 otherwise.
+# HELP kafka_gateway_iggy_cluster_quorum 1 if a quorum of the Iggy cluster responds and has a leader, 0 otherwise.
 # TYPE kafka_gateway_iggy_cluster_quorum gauge
 kafka_gateway_iggy_cluster_quorum 1
 # HELP kafka_gateway_iggy_cluster_leader_changes_total Changes of the Iggy cluster's metadata leader that the gateway has seen.

@@ -16,8 +16,8 @@ import (
 // Config is the section "iggy" of the configuration file.
 type Config struct {
 	client.Config `koanf:",squash"`
-	// Protocol is the Iggy release line whose protocol the gateway speaks: auto, 0.8 or
-	// 0.9 (default auto: detect it when the gateway starts).
+	// Protocol is the Iggy release line whose protocol the gateway speaks: auto, 0.8, 0.9
+	// or 0.10 (default auto: detect it when the gateway starts).
 	Protocol string `koanf:"protocol"`
 	// Durability is what acknowledged records survive in the topics that the gateway
 	// creates on Iggy 0.9: write for kill -9 of the server, or fsync for a power loss too

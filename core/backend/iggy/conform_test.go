@@ -106,6 +106,10 @@ func (b *box) drop() {
 	s := b.store
 	b.store = nil
 	s.state.Store(stateClosed)
+	if s.timedLease() > 0 && !b.cfg.Standby { // give the lease back, so that the next start need not sit it out
+		s.tasks.Stop()
+		_ = s.journal.Close()
+	}
 	s.server.Close()
 	s.tasks.Stop()
 	_ = s.journal.Close()
@@ -135,7 +139,12 @@ func (b *box) killServer() backend.Backend {
 	const own = 1 // of the internal stream
 	all := b.cfg.Connections.Send + b.cfg.Connections.Poll + b.cfg.Connections.Admin + own
 	// Those that were still being made would count for ones that the kill has cut.
-	require.Eventually(b, func() bool { return len(c.Capabilities().Peers.Locals()) == all }, time.Minute, time.Millisecond)
+	require.Eventually(b, func() bool {
+		if peers := c.Capabilities().Peers; peers != nil {
+			return len(peers.Locals()) == all
+		}
+		return c.Generation() >= uint64(all)
+	}, time.Minute, time.Millisecond)
 	before := c.Generation()
 	b.server.Kill()
 	b.server.Start()
@@ -161,7 +170,7 @@ func TestConform(t *testing.T) {
 		backendtest.Conform(t, func(t testing.TB) backendtest.Setup {
 			b := newBox(t, start(t, iggytest.NoFsync()))
 			setup := backendtest.Setup{Backend: b.store, Reopen: b.reopen, Crash: b.crash, Retain: b.retain, Compact: b.compact, KeepsProducers: true}
-			if iggytest.VersionOf(b.server) == iggytest.V09Release {
+			if v := iggytest.VersionOf(b.server); v == iggytest.V09Release || v == iggytest.V010 {
 				setup.Crash = b.killGateway // the suite does not allow the offset gap that a crash of this server leaves
 			}
 			if _, hasFiles := b.server.(*iggytest.Process); hasFiles {

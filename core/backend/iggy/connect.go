@@ -19,7 +19,7 @@ import (
 const protocolAuto = "auto"
 
 // protocols are the values of iggy.protocol.
-var protocols = []string{protocolAuto, string(driver.Protocol08), string(driver.Protocol09)}
+var protocols = []string{protocolAuto, string(driver.Protocol08), string(driver.Protocol09), string(driver.Protocol010)}
 
 // waitLogInterval is the time between two log lines about an unreachable server.
 const waitLogInterval = time.Minute
@@ -32,9 +32,9 @@ func dial(ctx context.Context, cfg Config, opts Options) (d driver.Driver, err e
 			return nil, err
 		}
 	}
-	deps := driver.Options{Log: opts.Log, Metrics: opts.Metrics, PriorityStream: cfg.InternalStream}
+	deps := driver.Options{Log: opts.Log, Metrics: opts.Metrics, PriorityStream: cfg.InternalStream, Protocol: protocol}
 	switch addresses := cfg.Addresses(); {
-	case protocol == driver.Protocol09:
+	case protocol != driver.Protocol08:
 		d, err = v09.New(cfg.Config, deps)
 	case len(addresses) != 1:
 		err = &driver.ConfigError{Key: "iggy.address", Cause: errors.New("there are no clusters of Iggy 0.8, so give only one address")}

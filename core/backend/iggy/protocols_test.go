@@ -18,7 +18,7 @@ import (
 
 func TestUnsupportedServerStopsTheStart(t *testing.T) {
 	t.Parallel()
-	s := New(configFor(iggytest.StandIn(t, iggytest.At(iggytest.V010))), nil, Options{})
+	s := New(configFor(iggytest.StandIn(t, iggytest.At(iggytest.V010), iggytest.Protocol(0, 12, 3))), nil, Options{})
 	require.ErrorAs(t, s.Start(t.Context()), new(*driver.UnsupportedError))
 }
 

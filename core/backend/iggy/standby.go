@@ -31,9 +31,9 @@ var ErrWithdrawn = errors.New("the gateway was stopped before it became active")
 func (c Config) leaseTime() time.Duration { return cmp.Or(c.LeaseTime, defaultLeaseTime) }
 
 // timedLease returns the lease time if writes can arrive late and have to be fenced: beside
-// standbys, and in a cluster. Otherwise it returns 0.
+// standbys, in a cluster, and with Iggy 0.10. Otherwise it returns 0.
 func (s *Store) timedLease() time.Duration {
-	if s.cfg.Standby || s.server.Capabilities().StaleReads {
+	if s.cfg.Standby || s.server.Capabilities().Unordered() {
 		return s.cfg.leaseTime()
 	}
 	return 0

@@ -77,10 +77,10 @@ func Only(t testing.TB, versions ...Version) {
 	}
 }
 
-// EachVersion is Each for server 0.8 and server 0.9, whatever DefaultVersion is.
+// EachVersion is Each for servers 0.8, 0.9 and 0.10, whatever DefaultVersion is.
 func EachVersion(t *testing.T, test func(t *testing.T, start Start)) {
 	t.Helper()
-	EachOf(t, []Version{V08, V09, V09Release}, test)
+	EachOf(t, []Version{V08, V09, V09Release, V010}, test)
 }
 
 // EachOf is Each for the given versions, as subtests with their names.

@@ -90,7 +90,7 @@ func generationOf(name string) uint64 {
 
 func newTopicLog(server driver.Storage, stream string, number uint64, log *zap.Logger) *topicLog {
 	return &topicLog{
-		server: server, sparse: server.Capabilities().SparseOffsets, stale: server.Capabilities().StaleReads,
+		server: server, sparse: server.Capabilities().SparseOffsets, stale: server.Capabilities().Unordered(),
 		at: driver.Topic{Stream: stream, Name: topicName(number)}, log: log, state: newState(), limit: firstPoll,
 	}
 }

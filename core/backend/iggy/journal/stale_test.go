@@ -49,7 +49,7 @@ func (c *laggingCluster) Capabilities() driver.Capabilities {
 func (c *laggingCluster) end(t driver.Topic) uint64 {
 	c.server.mu.Lock()
 	defer c.server.mu.Unlock()
-	if topic, err := c.server.topic(client.Topic(t)); err == nil {
+	if topic, err := c.server.topic(client.Topic{Stream: t.Stream, Name: t.Name}); err == nil {
 		return uint64(len(topic.messages))
 	}
 	return 0

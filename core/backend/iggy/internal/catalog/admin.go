@@ -71,7 +71,9 @@ func (c *Catalog) CreateTopic(ctx context.Context, n backend.NewTopic) (backend.
 	if err := c.deps.Meta.Commit(ctx, announcement); err != nil {
 		return none, err
 	}
-	if err := c.create(ctx, at, c.settingsOf(n)); err != nil {
+	settings := c.settingsOf(n)
+	settings.Replicas = backend.RequestedReplicationFactor(ctx)
+	if err := c.create(ctx, at, settings); err != nil {
 		if !errors.Is(err, backend.ErrOutcomeUnknown) {
 			_ = c.deps.Meta.Set(ctx, pending.Key, nil) // otherwise the next start removes it
 		}

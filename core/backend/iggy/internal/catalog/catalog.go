@@ -85,6 +85,7 @@ type Listing struct {
 	partitions  int32
 	minSize     uint64
 	segmentSize uint64
+	replicas    int16
 }
 
 // Catalog is the set of topics. It implements backend.Topics, and is safe for concurrent use.
@@ -141,6 +142,17 @@ func (c *Catalog) Cached() []*Topic { return c.cache.all() }
 // TopicCount returns the number of topics in a stream as of the last refresh, including those
 // that Kafka clients do not see.
 func (c *Catalog) TopicCount(stream string) int { return c.cache.count(stream) }
+
+// ReplicationFactor implements backend.TopicReplication.
+func (c *Catalog) ReplicationFactor(id uuid.UUID) (factor int16, perTopic bool) {
+	if !c.caps.TopicReplicas {
+		return 0, false
+	}
+	if t := c.cache.get(id); t != nil {
+		factor = t.replicas
+	}
+	return factor, true
+}
 
 // TopicOf implements metastore.Topics.
 func (c *Catalog) TopicOf(p backend.Partition) (name string, exists bool) {

@@ -109,10 +109,13 @@ func (c *Catalog) list(ctx context.Context) (*survey, error) {
 						zap.String("stream", at.Stream), zap.String("topic", at.Name), zap.String("reason", err.Error()))
 				}
 			default:
+				if c.caps.Incarnations != nil {
+					at.Created = t.CreatedAt
+				}
 				s.listings = append(s.listings, Listing{
 					At: at, Slot: metastore.Slot{Stream: stream, Number: t.Id},
 					Retention: driver.Retention{Expiry: t.MessageExpiry, MaxSize: t.MaxTopicSize}, Durability: t.Durability,
-					name: name, created: t.CreatedAt, partitions: int32(t.PartitionsCount), minSize: t.MinSize, segmentSize: t.SegmentSize,
+					name: name, created: t.CreatedAt, partitions: int32(t.PartitionsCount), minSize: t.MinSize, segmentSize: t.SegmentSize, replicas: t.Replicas,
 				})
 				s.totals = append(s.totals, totals{signed(t.MessagesCount), signed(t.Size)})
 			}

@@ -23,12 +23,17 @@ type Capabilities struct {
 
 	// TopicDurability is true if TopicSettings.Durability takes effect.
 	TopicDurability bool
+	// TopicReplicas is true if TopicSettings.Replicas takes effect.
+	TopicReplicas bool
 	// SparseOffsets is true if a log can have offset gaps of any width that never held
 	// an acknowledged message. Readers then pass a gap at once and do not report it.
 	SparseOffsets bool
 	// StaleReads is true if a poll can show less than the server has acknowledged, as
 	// a cluster node does that lags behind. A short log then is no proof of a loss.
 	StaleReads bool
+	// LateWrites is true if an unanswered send may still be stored after Unanswered.Settle has
+	// returned. The caller has to fence it before it sends the messages again.
+	LateWrites bool
 	// CreationTimeDrifts is true if a topic's CreatedAt changes when the server first
 	// restarts after creating it.
 	CreationTimeDrifts bool
@@ -38,11 +43,16 @@ type Capabilities struct {
 
 	Cluster      Cluster
 	Barrier      Barrier
+	Incarnations Incarnations
+	Arrivals     Arrivals
 	Peers        Peers
 	Segments     Segments
 	TornWrites   TornWrites
 	FailedWrites FailedWrites
 }
+
+// Unordered reports whether a poll can fail to show the outcome of an earlier send.
+func (c Capabilities) Unordered() bool { return c.StaleReads || c.LateWrites }
 
 // Cluster describes a server that has several nodes.
 type Cluster interface {
@@ -56,6 +66,32 @@ type Barrier interface {
 	// that any client had acknowledged before the call. A poll that is still short then
 	// proves that the log has lost messages.
 	Sync(ctx context.Context, t Topic, partition uint32) error
+}
+
+// Incarnations is for a server that numbers the lives of a partition. For a Topic whose Created
+// is set, the driver keeps to the first incarnation that it sees. Once the partition has been
+// removed and added again, its sends and polls fail with a *Recreated. No method sends a request.
+type Incarnations interface {
+	// Incarnation returns the one that the driver keeps to, or 0.
+	Incarnation(t Topic, partition uint32) uint64
+	// SetIncarnation replaces it.
+	SetIncarnation(t Topic, partition uint32, incarnation uint64)
+}
+
+// Arrivals is for a server that can hold a poll until a message arrives.
+type Arrivals interface {
+	// Watch reports new messages of a topic until ctx ends. Reports are hints: any of them may
+	// be late, wrong or missing.
+	Watch(ctx context.Context, t Topic, w Watcher)
+}
+
+// Watcher is the caller's side of Arrivals.Watch. It must be safe for concurrent use.
+type Watcher interface {
+	// Ends returns the partitions to watch, with their known log end offsets.
+	Ends() map[uint32]uint64
+	// Arrived reports a log end offset, and returns whether it is news. If it is not, the driver
+	// pauses, so that the caller's own writes cause few requests.
+	Arrived(partition uint32, end uint64) bool
 }
 
 // Peers lists the connections of a server. The journal uses it to take over from a

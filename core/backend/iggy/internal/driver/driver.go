@@ -79,6 +79,8 @@ type Options struct {
 	// PriorityStream is a stream whose sends and polls use a connection of their own,
 	// so that they never wait behind those of other streams.
 	PriorityStream string
+	// Protocol tells a driver of several protocols which to speak. The default is the oldest.
+	Protocol Protocol
 }
 
 // Protocol names a wire protocol by the server release line that speaks it.
@@ -86,6 +88,7 @@ type Protocol string
 
 // The supported protocols.
 const (
-	Protocol08 Protocol = "0.8"
-	Protocol09 Protocol = "0.9" // Iggy's binary protocol 0.11
+	Protocol08  Protocol = "0.8"
+	Protocol09  Protocol = "0.9"  // Iggy's binary protocol 0.11
+	Protocol010 Protocol = "0.10" // Iggy's binary protocol 0.12.2
 )

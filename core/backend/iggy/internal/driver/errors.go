@@ -106,15 +106,24 @@ func Settled(ctx context.Context, err error) error {
 	return err
 }
 
+// Recreated means that a partition has been removed from its topic and added again. Drivers
+// return it together with backend.ErrUnavailable. See Incarnations.
+type Recreated struct {
+	// Incarnation is that of the new partition.
+	Incarnation uint64
+}
+
+func (*Recreated) Error() string { return "the partition was removed and added again in Iggy" }
+
 // UnsupportedError means that no driver speaks the server's protocol.
 type UnsupportedError struct {
 	Address string
-	// Found describes the server, for example "protocol 0.12.2".
+	// Found describes the server, for example "protocol 0.12.3".
 	Found string
 }
 
 func (e *UnsupportedError) Error() string {
-	return fmt.Sprintf("iggy.address: the Iggy server at %s is not supported: found %s; supported are Iggy 0.8 and Iggy 0.9 (protocol 0.11)", e.Address, e.Found)
+	return fmt.Sprintf("iggy.address: the Iggy server at %s is not supported: found %s; supported are Iggy 0.8, Iggy 0.9 (protocol 0.11) and Iggy 0.10 (protocol 0.12.2)", e.Address, e.Found)
 }
 
 // ConfigError is a failure to connect that only a change of the configuration fixes.

@@ -29,7 +29,12 @@ type Topics interface {
 }
 
 // Topic names a topic of a stream.
-type Topic struct{ Stream, Name string }
+type Topic struct {
+	Stream, Name string
+	// Created is 0, or the topic's CreatedAt for a driver with Capabilities.Incarnations. A later
+	// topic of the same name then counts as missing.
+	Created uint64
+}
 
 // Unlimited is the MaxSize of a topic without a size limit.
 const Unlimited = math.MaxUint64
@@ -56,6 +61,9 @@ type TopicSettings struct {
 	// SegmentSize is the preferred size of a segment in bytes. The driver adjusts it to
 	// the server's limits, or ignores it. With 0 the driver chooses.
 	SegmentSize uint64
+	// Replicas is the number of nodes that store each partition, or 0 for all. A driver
+	// without Capabilities.TopicReplicas ignores it.
+	Replicas int16
 }
 
 // TopicInfo describes a topic.
@@ -67,6 +75,8 @@ type TopicInfo struct {
 	// MinSize is the smallest Retention.MaxSize that the server accepts for this topic,
 	// or 0 if it accepts any.
 	MinSize uint64
+	// Replicas is the number of nodes that store each partition, or 0 if the server does not say.
+	Replicas int16
 }
 
 // TopicDetails describes a topic and its partitions.

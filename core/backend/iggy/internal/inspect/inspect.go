@@ -57,6 +57,11 @@ func (i Inspector) note(text string, fields ...zap.Field) {
 // CheckServer checks the server's version, and the permission to read it.
 func (i Inspector) CheckServer(ctx context.Context) {
 	tested := i.Server.Capabilities().TestedVersions
+	if len(tested) == 0 {
+		i.warn("support for Iggy " + string(i.Server.Capabilities().Protocol) + " is implemented from the protocol, not yet run against a server; " +
+			"only 0.8.0 and the prerelease 0.9.0-edge.5 have been run, so check yours with doctor --self-test")
+		return
+	}
 	stats, err := i.Server.Stats(ctx)
 	switch {
 	case driver.Code(err) == ierror.UnauthorizedCode:

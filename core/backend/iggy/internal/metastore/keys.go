@@ -23,17 +23,18 @@ const (
 	KeyGroup     = "g/"        // group → its state
 	KeyEntry     = "v/"        // kind, 0, name → value of backend.Entries
 
-	KeyConfigs    = "c/" // topic → config overrides
-	KeyManaged    = "r/" // topic → version byte; the gateway applies its cleanup.policy
-	KeyEnvelopes  = "n/" // topic → the byte 1; a record was stored in an envelope
-	KeyCompacted  = "k/" // topic, partition → offsets that compaction hides
-	KeyEnd        = "e/" // topic, partition → log end offset
-	KeyStart      = "s/" // topic, partition → log start offset for Kafka clients
-	KeySkew       = "l/" // topic, partition → timestamp skew in ms
-	KeyFailedSend = "f/" // topic, partition → the send that Iggy failed to save
-	KeyDiscarded  = "x/" // topic, partition → discarded offset ranges
-	KeyFences     = "w/" // topic, partition → writer fences; topic → those of partitions without their own
-	KeyHistory    = "h/" // topic, partition → leader epoch history
+	KeyConfigs     = "c/" // topic → config overrides
+	KeyManaged     = "r/" // topic → version byte; the gateway applies its cleanup.policy
+	KeyEnvelopes   = "n/" // topic → the byte 1; a record was stored in an envelope
+	KeyCompacted   = "k/" // topic, partition → offsets that compaction hides
+	KeyEnd         = "e/" // topic, partition → log end offset
+	KeyIncarnation = "u/" // topic, partition → the incarnation in Iggy that the other keys describe
+	KeyStart       = "s/" // topic, partition → log start offset for Kafka clients
+	KeySkew        = "l/" // topic, partition → timestamp skew in ms
+	KeyFailedSend  = "f/" // topic, partition → the send that Iggy failed to save
+	KeyDiscarded   = "x/" // topic, partition → discarded offset ranges
+	KeyFences      = "w/" // topic, partition → writer fences; topic → those of partitions without their own
+	KeyHistory     = "h/" // topic, partition → leader epoch history
 
 	KeyTransactions = "i/" // topic, partition → TransactionCheckpoint
 	KeyAborted      = "a/" // topic, partition, first offset → producer id and marker offset
@@ -45,7 +46,7 @@ const (
 
 // topicPrefixes are the prefixes that a topic id follows. All keys under them are removed
 // with their topic.
-var topicPrefixes = []string{KeyConfigs, KeyManaged, KeyEnvelopes, KeyCompacted, KeyEnd, KeyStart, KeySkew, KeyDiscarded, KeyFences, KeyHistory, KeyFailedSend, KeyAborted, KeyTransactions}
+var topicPrefixes = []string{KeyConfigs, KeyManaged, KeyEnvelopes, KeyCompacted, KeyEnd, KeyIncarnation, KeyStart, KeySkew, KeyDiscarded, KeyFences, KeyHistory, KeyFailedSend, KeyAborted, KeyTransactions}
 
 // TopicKey returns the key of a topic's value. It is also the prefix of its PartitionKeys.
 func TopicKey(prefix string, id uuid.UUID) string { return prefix + string(id[:]) }

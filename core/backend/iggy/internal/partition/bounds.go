@@ -74,6 +74,12 @@ func (p *Partition) poll(ctx context.Context, from iggcon.PollingStrategy, count
 
 func (p *Partition) pollSince(ctx context.Context, before pollStart, from iggcon.PollingStrategy, count uint32) (driver.Polled, error) {
 	polled, err := p.env.Server.Poll(ctx, p.at, p.index, from, count)
+	if recreated, ok := errors.AsType[*driver.Recreated](err); ok {
+		if err := p.handleRecreation(ctx, before, recreated); err != nil {
+			return polled, err
+		}
+		return p.poll(ctx, from, count)
+	}
 	if err != nil {
 		return polled, p.pollError(err)
 	}

@@ -86,6 +86,7 @@ func (l *Logs) saveEnds(ctx context.Context, endOf func(*checkpoint) int64) {
 		end := endOf(&p.checkpoint)
 		if end > p.checkpoint.saved.Load() {
 			changes = append(changes, p.endChange(end))
+			changes = append(changes, p.unsavedIncarnation()...)
 			confirmations = append(confirmations, func() { p.checkpoint.saved.Store(end) })
 		}
 		if h := p.unsavedHistory(); h != nil && end > h.Latest().Offset {

@@ -86,7 +86,7 @@ func TestTopicsMadeAgainByIggyClients(t *testing.T) {
 	require.NoError(t, f.CommitOffsets(t.Context(), "g", []backend.Commit{{Partition: p.id, CommittedOffset: backend.CommittedOffset{Offset: 7}}}))
 	p.checkpoint.observe(9)
 	f.Checkpoint(t.Context())
-	require.NoError(t, f.server.DeleteTopic(t.Context(), client.Topic(p.at)))
+	require.NoError(t, f.server.DeleteTopic(t.Context(), client.Topic{Stream: p.at.Stream, Name: p.at.Name}))
 	f.server.Native(t, "kafka", "t", 1, iggcon.IggyExpiryNeverExpire, driver.Unlimited)
 	second, err := f.find("t")
 	require.NoError(t, err)

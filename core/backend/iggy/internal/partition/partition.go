@@ -49,6 +49,7 @@ type Partition struct {
 	probing   chan struct{} // a mutex for refreshing the bounds
 	following chan struct{} // a mutex for reading the log into the transaction index
 
+	recreating sync.Mutex // held while a new incarnation is handled, before truncating
 	truncating sync.Mutex // held while a truncation is handled, or the transaction index is stored
 
 	mu sync.Mutex // guards the rest
@@ -93,6 +94,7 @@ func newPartition(env *shared, id backend.Partition, stats *topicStats) *Partiti
 	}
 	p.writer = newWriter(p)
 	p.trimmed.Store(p.storedNumber(metastore.KeyStart, "log start offset"))
+	p.loadIncarnation()
 	p.loadDiscarded()
 	p.loadFences()
 	p.loadCompacted()

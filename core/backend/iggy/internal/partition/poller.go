@@ -12,7 +12,8 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 )
 
-// Iggy does not announce changes, so the poller looks for them, in three steps:
+// Iggy announces at most new messages (see arrivals.go), so the poller looks for changes, in
+// three steps:
 //
 //  1. One request lists the topics of a stream, with their numbers of messages.
 //  2. A topic is described if the gateway's own writes do not explain its number.
@@ -52,7 +53,10 @@ type poller struct {
 }
 
 // usage is when a followed topic was last used and last swept.
-type usage struct{ usedAt, sweptAt time.Time }
+type usage struct {
+	usedAt, sweptAt time.Time
+	stopWatching    func()
+}
 
 func newPoller(env *shared) *poller { return &poller{env: env, followed: map[*topicStats]usage{}} }
 
@@ -67,7 +71,12 @@ func (o *poller) follow(t *topicStats) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	now := time.Now()
-	o.followed[t] = usage{usedAt: now, sweptAt: now}
+	u, ok := o.followed[t]
+	if !ok {
+		u.stopWatching = t.watchArrivals()
+	}
+	u.usedAt, u.sweptAt = now, now
+	o.followed[t] = u
 	t.followed.Store(true)
 	if !o.running {
 		o.running = o.env.Tasks.Go(o.run)
@@ -120,10 +129,12 @@ func (o *poller) byStream(now time.Time) map[string][]*topicStats {
 	streams := map[string][]*topicStats{}
 	for t, u := range o.followed {
 		if expired := now.Sub(u.usedAt) >= linger; expired && !t.keepFollowing() {
+			u.stopWatching()
 			delete(o.followed, t)
 			continue
 		} else if t.used.Swap(false) || expired {
-			o.followed[t] = usage{usedAt: now, sweptAt: u.sweptAt}
+			u.usedAt = now
+			o.followed[t] = u
 		}
 		streams[t.at.Stream] = append(streams[t.at.Stream], t)
 	}
@@ -141,7 +152,8 @@ func (o *poller) sweep(now time.Time) {
 		return o.followed[a].sweptAt.Compare(o.followed[b].sweptAt)
 	})
 	if u := o.followed[t]; now.Sub(u.sweptAt) >= sweepInterval {
-		o.followed[t] = usage{usedAt: u.usedAt, sweptAt: now}
+		u.sweptAt = now
+		o.followed[t] = u
 		t.sweep(now)
 	}
 }

@@ -74,7 +74,7 @@ func (p prober) identify(ctx context.Context, c net.Conn) (driver.Protocol, erro
 	if _, err := frame.ParseReply(header); errors.Is(err, frame.ErrMalformed) {
 		return "", &driver.UnsupportedError{Address: p.address, Found: "an unknown protocol"}
 	}
-	return driver.Protocol09, p.checkVersion(ctx)
+	return p.askVersion(ctx)
 }
 
 // confirm08 tells server 0.8's response from the beginning of a longer one. It waits for
@@ -95,12 +95,12 @@ func (p prober) confirm08(ctx context.Context, c net.Conn, rest []byte) (bool, e
 	return <-pinged == nil, err
 }
 
-// checkVersion registers with a version that no server accepts. The refusal names the
-// versions that this one does. Any other response leaves the decision to the real login.
-func (p prober) checkVersion(ctx context.Context) error {
-	return p.dialer.Use(ctx, func(c net.Conn) error {
-		const ancient = 1
-		request := codec.Register(ancient, codec.Credentials{})
+// askVersion registers with a version that no server accepts. The refusal names the
+// versions that this one does. Any other response leaves the decision to the login of Iggy 0.9.
+func (p prober) askVersion(ctx context.Context) (protocol driver.Protocol, err error) {
+	protocol = driver.Protocol09
+	err = p.dialer.Use(ctx, func(c net.Conn) error {
+		request := codec.ProbeVersion()
 		frame.Seal(request.Frame, request.Command, frame.Sender{Client: [16]byte{1}})
 		if _, err := c.Write(request.Frame); err != nil {
 			return err
@@ -110,9 +110,11 @@ func (p prober) checkVersion(ctx context.Context) error {
 			return fmt.Errorf("no response to a version check: %w", err)
 		}
 		_, err := frame.ParseReply(header)
-		if e, ok := errors.AsType[*frame.Eviction](err); ok && e.Reason == frame.IncompatibleProtocol && !e.Accepts(codec.Protocol) {
-			return node.Unsupported(p.address, e)
+		if e, ok := errors.AsType[*frame.Eviction](err); ok && e.Reason == frame.IncompatibleProtocol {
+			protocol, err = node.ProtocolOf(p.address, e)
+			return err
 		}
 		return nil
 	})
+	return protocol, err
 }

@@ -31,8 +31,8 @@ func config(address string) client.Config {
 func requireDetected(t *testing.T, server iggytest.Server, cfg client.Config) {
 	t.Helper()
 	want := driver.Protocol09
-	if iggytest.VersionOf(server) == iggytest.V08 {
-		want = driver.Protocol08
+	if v := iggytest.VersionOf(server); v == iggytest.V08 || v == iggytest.V010 {
+		want = driver.Protocol(v)
 	}
 	got, err := Protocol(t.Context(), cfg)
 	require.NoError(t, err)
@@ -81,13 +81,15 @@ func TestTLS(t *testing.T) {
 	})
 }
 
-func TestNewerServerIsUnsupported(t *testing.T) {
+func TestOtherProtocolNumbersAreUnsupported(t *testing.T) {
 	t.Parallel()
-	server := iggytest.StandIn(t, iggytest.At(iggytest.V010))
-	_, err := Protocol(t.Context(), config(server.Address()))
-	require.True(t, transport.IsFinal(err))
-	require.EqualError(t, err, "iggy.address: the Iggy server at "+server.Address()+
-		" is not supported: found protocol 0.12.2 (Iggy 0.10 or later); supported are Iggy 0.8 and Iggy 0.9 (protocol 0.11)")
+	for found, v := range map[string][3]uint32{"0.10.0": {0, 10, 0}, "0.12.0": {0, 12, 0}, "0.12.3": {0, 12, 3}, "1.12.2": {1, 12, 2}} {
+		server := iggytest.StandIn(t, iggytest.At(iggytest.V010), iggytest.Protocol(v[0], v[1], v[2]))
+		_, err := Protocol(t.Context(), config(server.Address()))
+		require.True(t, transport.IsFinal(err))
+		require.EqualError(t, err, "iggy.address: the Iggy server at "+server.Address()+" is not supported: found protocol "+found+
+			"; supported are Iggy 0.8, Iggy 0.9 (protocol 0.11) and Iggy 0.10 (protocol 0.12.2)")
+	}
 }
 
 // The first eight bytes of server 0.9's response are the whole response of server 0.8.

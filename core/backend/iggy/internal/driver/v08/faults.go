@@ -25,7 +25,7 @@ type tornWrites struct {
 }
 
 func (w tornWrites) SendOn(ctx context.Context, connection uint64, t driver.Topic, partition uint32, messages []iggcon.IggyMessage) (uint64, error) {
-	used, err := w.writer.SendBy(ctx, connection, client.Topic(t), partition, messages)
+	used, err := w.writer.SendBy(ctx, connection, client.Topic{Stream: t.Stream, Name: t.Name}, partition, messages)
 	return used, w.storage.writeError(err)
 }
 
@@ -33,7 +33,7 @@ func (w tornWrites) Salvage(ctx context.Context, t driver.Topic, partition uint3
 	micros := uint64(0)
 	if offset > logStart {
 		// Poll from just after the previous message.
-		polled, err := w.writer.Poll(ctx, client.Topic(t), partition, iggcon.OffsetPollingStrategy(offset-1), 1)
+		polled, err := w.writer.Poll(ctx, client.Topic{Stream: t.Stream, Name: t.Name}, partition, iggcon.OffsetPollingStrategy(offset-1), 1)
 		if err != nil && !driver.Withheld(err) {
 			return m, false, err
 		}
@@ -42,7 +42,7 @@ func (w tornWrites) Salvage(ctx context.Context, t driver.Topic, partition uint3
 		}
 		micros = polled.Messages[0].Header.Timestamp + 1
 	}
-	polled, err := w.writer.Poll(ctx, client.Topic(t), partition, iggcon.TimestampPollingStrategy(micros), 1)
+	polled, err := w.writer.Poll(ctx, client.Topic{Stream: t.Stream, Name: t.Name}, partition, iggcon.TimestampPollingStrategy(micros), 1)
 	if err != nil && !driver.Withheld(err) && !errors.Is(err, driver.ErrBadReply) {
 		return m, false, err
 	}
@@ -66,7 +66,7 @@ func lastOfDuplicates(messages []iggcon.IggyMessage, offset uint64) (iggcon.Iggy
 type failedWrites struct{ data client.Data }
 
 func (f failedWrites) Unsaved(ctx context.Context, t driver.Topic, partition uint32, known driver.FailedSend) (uint64, bool, error) {
-	return client.Tail{Data: f.data, Topic: client.Topic(t), Partition: partition}.Unsaved(ctx, client.FailedSend(known))
+	return client.Tail{Data: f.data, Topic: client.Topic{Stream: t.Stream, Name: t.Name}, Partition: partition}.Unsaved(ctx, client.FailedSend(known))
 }
 
 // TopicChangeUnsaved recognizes a failed write to the server's state log. The server

@@ -39,12 +39,12 @@ func (s Storage) Capabilities() driver.Capabilities {
 
 // Send implements driver.Messages. The server does not return the offset.
 func (s Storage) Send(ctx context.Context, t driver.Topic, partition uint32, messages []iggcon.IggyMessage) (driver.Receipt, error) {
-	return driver.Receipt{}, s.writeError(s.client.Send(ctx, client.Topic(t), partition, messages))
+	return driver.Receipt{}, s.writeError(s.client.Send(ctx, client.Topic{Stream: t.Stream, Name: t.Name}, partition, messages))
 }
 
 // Poll implements driver.Messages.
 func (s Storage) Poll(ctx context.Context, t driver.Topic, partition uint32, from iggcon.PollingStrategy, count uint32) (driver.Polled, error) {
-	polled, err := s.client.Poll(ctx, client.Topic(t), partition, from, count)
+	polled, err := s.client.Poll(ctx, client.Topic{Stream: t.Stream, Name: t.Name}, partition, from, count)
 	if len(polled.Messages) == 0 {
 		return driver.Polled{Current: polled.Current}, err
 	}
@@ -87,7 +87,7 @@ func (s Storage) Topics(ctx context.Context, stream string) ([]driver.TopicInfo,
 
 // Topic implements driver.Topics.
 func (s Storage) Topic(ctx context.Context, t driver.Topic) (driver.TopicDetails, error) {
-	details, err := s.client.Topic(ctx, client.Topic(t))
+	details, err := s.client.Topic(ctx, client.Topic{Stream: t.Stream, Name: t.Name})
 	if err != nil {
 		return driver.TopicDetails{}, err
 	}
@@ -99,7 +99,7 @@ func (s Storage) Topic(ctx context.Context, t driver.Topic) (driver.TopicDetails
 // active segment of each partition, which is what Kafka clients expect.
 func (s Storage) CreateTopic(ctx context.Context, t driver.Topic, settings driver.TopicSettings) error {
 	create := func(maxSize uint64) error {
-		_, err := s.client.CreateTopic(ctx, client.Topic(t), client.TopicSettings{Partitions: settings.Partitions, Expiry: settings.Expiry, MaxSize: maxSize})
+		_, err := s.client.CreateTopic(ctx, client.Topic{Stream: t.Stream, Name: t.Name}, client.TopicSettings{Partitions: settings.Partitions, Expiry: settings.Expiry, MaxSize: maxSize})
 		return s.writeError(err)
 	}
 	if err := create(settings.MaxSize); driver.Code(err) != ierror.InvalidTopicSizeCode {
@@ -121,15 +121,15 @@ func (s Storage) CreateTopic(ctx context.Context, t driver.Topic, settings drive
 
 // UpdateTopic implements driver.Topics.
 func (s Storage) UpdateTopic(ctx context.Context, t driver.Topic, r driver.Retention) error {
-	return s.writeError(s.client.UpdateTopic(ctx, client.Topic(t), r.Expiry, r.MaxSize))
+	return s.writeError(s.client.UpdateTopic(ctx, client.Topic{Stream: t.Stream, Name: t.Name}, r.Expiry, r.MaxSize))
 }
 
 // AddPartitions implements driver.Topics.
 func (s Storage) AddPartitions(ctx context.Context, t driver.Topic, count uint32) error {
-	return s.writeError(s.client.AddPartitions(ctx, client.Topic(t), count))
+	return s.writeError(s.client.AddPartitions(ctx, client.Topic{Stream: t.Stream, Name: t.Name}, count))
 }
 
 // DeleteTopic implements driver.Topics.
 func (s Storage) DeleteTopic(ctx context.Context, t driver.Topic) error {
-	return s.writeError(s.client.DeleteTopic(ctx, client.Topic(t)))
+	return s.writeError(s.client.DeleteTopic(ctx, client.Topic{Stream: t.Stream, Name: t.Name}))
 }

@@ -45,6 +45,8 @@ func (d *Driver) pollReplicated(ctx context.Context, p partition, from iggcon.Po
 			if _, _, err := d.describePartition(ctx, p); err != nil {
 				return driver.Polled{}, err
 			}
+		case errors.Is(err, driver.ErrFailedRead) && !synced && d.dialect == codec.V010:
+			// A new primary may not have applied the messages that its statistics count.
 		case err != nil:
 			return driver.Polled{}, err
 		case len(polled.Messages) > 0 || polled.Current > 0:
@@ -93,11 +95,14 @@ func (d *Driver) sync(ctx context.Context, p partition) error {
 			return node.Unavailable(errNoQuorum)
 		}
 		before := log.knownEnd()
-		end, err := d.committedEnd(ctx, p, log)
+		end, err := d.version.committedEnd(ctx, p, log)
 		if err == nil {
 			log.confirm(before, end)
 			d.emptyLogs.written(p)
 			return nil
+		}
+		if errors.As(err, new(*driver.Recreated)) {
+			return nil // no poll succeeds until the caller has dealt with that
 		}
 		if !errors.Is(err, errNoCommitter) {
 			return err
@@ -109,7 +114,7 @@ func (d *Driver) sync(ctx context.Context, p partition) error {
 }
 
 // committedEnd offers the barrier to each node once, and returns the log end offset.
-func (d *Driver) committedEnd(ctx context.Context, p partition, log *replicatedLog) (uint64, error) {
+func (d server09) committedEnd(ctx context.Context, p partition, log *replicatedLog) (uint64, error) {
 	store := d.barrierRequest(p, codec.StoreConsumerOffset(barrierConsumer, p.topic.Stream, p.topic.Name, p.id, 0))
 	looksEmpty := false
 	for n := range d.nodes.Candidates(&log.route) {
@@ -150,7 +155,7 @@ func (d *Driver) barrierRequest(p partition, r codec.Request) node.Request {
 // failure the whole barrier is repeated, because the server panics if it commits two
 // deletions of one offset in a row. For that reason the offset also stays in the priority
 // stream, which several gateways read and which has no retention.
-func (d *Driver) removeBarrier(ctx context.Context, n *cluster.Node, p partition) error {
+func (d server09) removeBarrier(ctx context.Context, n *cluster.Node, p partition) error {
 	if p.topic.Stream == d.priorityStream {
 		return nil
 	}
@@ -162,15 +167,15 @@ func (d *Driver) removeBarrier(ctx context.Context, n *cluster.Node, p partition
 }
 
 // endAt returns the end of a log that is not empty at a node.
-func (d *Driver) endAt(ctx context.Context, n *cluster.Node, p partition) (uint64, error) {
+func (d server09) endAt(ctx context.Context, n *cluster.Node, p partition) (uint64, error) {
 	poll := codec.Poll(p.topic.Stream, p.topic.Name, p.id, iggcon.OffsetPollingStrategy(math.MaxUint64), 1)
 	body, err := d.attempt(ctx, n, p, node.Request{Request: poll, Lane: d.lane(p.topic, node.Poll), Name: node.NamePoll})
 	if err != nil {
 		return 0, err
 	}
-	current, _, err := codec.DecodePolled(nil, body)
+	current, _, err := d.dialect.DecodePolled(nil, body)
 	if err != nil {
-		return 0, node.Unavailable(node.BadReply(err))
+		return 0, d.badReply(err)
 	}
 	if current > 0 {
 		return current + 1, nil
@@ -185,9 +190,9 @@ func (d *Driver) sizeAt(ctx context.Context, n *cluster.Node, p partition) (logS
 	if err != nil || len(body) == 0 {
 		return logSize{}, err
 	}
-	topic, err := codec.DecodeTopic(body)
+	topic, err := d.dialect.DecodeTopic(body)
 	if err != nil {
-		return logSize{}, node.Unavailable(node.BadReply(err))
+		return logSize{}, d.badReply(err)
 	}
 	if i := slices.IndexFunc(topic.Partitions, func(stats iggcon.PartitionContract) bool { return stats.Id == p.id }); i >= 0 {
 		return logSize{topic.Partitions[i].CurrentOffset, topic.Partitions[i].MessagesCount}, nil
@@ -199,7 +204,7 @@ func (d *Driver) sizeAt(ctx context.Context, n *cluster.Node, p partition) (logS
 // A node shows every send that it has acknowledged, so the log is empty if all nodes say so.
 // An unreachable node does not count once the others have had the time to replace it and
 // to apply its sends, or if it has been gone since before the topic was created.
-func (d *Driver) confirmNoMessages(ctx context.Context, p partition, log *replicatedLog) error {
+func (d server09) confirmNoMessages(ctx context.Context, p partition, log *replicatedLog) error {
 	began := time.Now()
 	var absent []*cluster.Node
 	for _, n := range d.nodes.Nodes() {

@@ -289,7 +289,7 @@ func TestWritesFailAtOnceWithoutAQuorum(t *testing.T) {
 	require.NoError(t, err)
 	ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
 	defer cancel()
-	require.ErrorContains(t, d.Start(ctx), "only while a majority of its nodes runs")
+	require.ErrorContains(t, d.Start(ctx), "only while a quorum of its nodes runs")
 
 	c.Nodes()[2].Start()
 	f.retry(func() error { _, err := f.Send(t.Context(), topic, 0, messages("a")); return err })

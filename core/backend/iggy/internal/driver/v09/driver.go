@@ -1,14 +1,15 @@
-// Package v09 is the driver for Iggy 0.9, which speaks protocol 0.11. It supports the
-// 0.9.0 release and its prereleases, whose topic options differ.
+// Package v09 is the driver for Iggy 0.9 and 0.10, which speak protocols 0.11 and 0.12.2. It also
+// supports the prereleases of 0.9.0, whose topic options differ.
 //
 // The layers, from the bottom:
 //
-//   - frame: the 256-byte header, which later protocols share.
-//   - codec: request and response bodies.
-//   - node: the connections to one server.
-//   - cluster: the nodes, their leader, and the likely primary of each partition.
+//   - frame: the 256-byte header.
+//   - codec: request and response bodies, in each server's dialect.
+//   - node: the connections and sessions of one server.
+//   - cluster: the nodes and their metadata leader.
 //   - This package: the driver's methods. Driver.exchange chooses the node for a request.
-//     barrier.go and leader.go guard against the stale reads of a cluster.
+//     barrier.go and leader.go guard against the stale reads of a cluster. version.go has what
+//     the two servers do differently.
 package v09
 
 import (
@@ -31,6 +32,8 @@ import (
 // Driver is a driver.Driver for a single server or a cluster.
 type Driver struct {
 	cfg            client.Config
+	dialect        codec.Dialect
+	version        version
 	priorityStream string
 	log            *zap.Logger
 	registry       prometheus.Registerer
@@ -39,6 +42,7 @@ type Driver struct {
 	nodes      *cluster.Cluster
 	leader     cluster.Route // of the metadata
 	logs       replicatedLogs
+	routes     routes
 	lists      topicLists
 	generation atomic.Uint64
 	emptyLogs  emptyLogs
@@ -47,11 +51,13 @@ type Driver struct {
 	warnedUnlisted atomic.Bool
 	// storeFailures limits the log lines about failed sends.
 	storeFailures rate.Sometimes
+	// surprises limits the log lines about responses that the driver cannot interpret.
+	surprises rate.Sometimes
 }
 
 var _ driver.Driver = (*Driver)(nil)
 
-// New creates a driver and registers its metrics. It does not connect.
+// New creates a driver for Iggy 0.9 or 0.10, and registers its metrics. It does not connect.
 func New(cfg client.Config, opts driver.Options) (*Driver, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
@@ -60,10 +66,14 @@ func New(cfg client.Config, opts driver.Options) (*Driver, error) {
 	if d.log == nil {
 		d.log = zap.NewNop()
 	}
-	d.storeFailures.Interval = time.Minute
+	d.dialect, d.version = codec.V09, server09{d}
+	if opts.Protocol == driver.Protocol010 {
+		d.dialect, d.version = codec.V010, server010{d}
+	}
+	d.storeFailures.Interval, d.surprises.Interval = time.Minute, 10*time.Second
 	d.metrics = node.NewMetrics(d.Up)
 	var err error
-	d.nodes, err = cluster.New(cfg, node.Options{Log: d.log, Metrics: d.metrics, Generation: &d.generation, Priority: opts.PriorityStream != ""})
+	d.nodes, err = cluster.New(cfg, d.dialect, node.Options{Log: d.log, Metrics: d.metrics, Generation: &d.generation, Priority: opts.PriorityStream != ""})
 	if err != nil {
 		return nil, err
 	}
@@ -108,31 +118,15 @@ const pollBytes = 8 << 20
 
 // Capabilities implements driver.Driver.
 func (d *Driver) Capabilities() driver.Capabilities {
-	caps := driver.Capabilities{
-		Protocol:        driver.Protocol09,
-		TestedVersions:  []string{"0.9.0-edge.5"},
-		PollBytes:       pollBytes,
-		TopicDurability: true,
-		SparseOffsets:   true,
-		Segments:        d,
-	}
+	caps := driver.Capabilities{PollBytes: pollBytes, TopicDurability: true, SparseOffsets: true, Segments: d}
 	if d.nodes.Replicated() {
-		caps.StaleReads, caps.Barrier, caps.Cluster = true, d, d.nodes
-	} else {
-		caps.Peers = d // each node of a cluster lists only its own clients
+		caps.StaleReads, caps.LateWrites, caps.Barrier, caps.Cluster = true, true, d, d.nodes
 	}
+	d.version.capabilities(&caps)
 	return caps
 }
 
 // Stats implements driver.Driver.
 func (d *Driver) Stats(ctx context.Context) (*iggcon.Stats, error) {
 	return query(ctx, d, node.NameGetStats, codec.GetStats(), codec.DecodeStats)
-}
-
-// Locals implements driver.Peers.
-func (d *Driver) Locals() []string { return d.nodes.Nodes()[0].Peers() }
-
-// Clients implements driver.Peers.
-func (d *Driver) Clients(ctx context.Context) ([]string, error) {
-	return d.clientsAt(ctx, metadata)
 }

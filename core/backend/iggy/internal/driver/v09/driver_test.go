@@ -39,13 +39,13 @@ func TestCredentials(t *testing.T) {
 	each(t, func(f fixture) {
 		cfg := config(f.server)
 		cfg.Password = "wrong"
-		_, err := start(f.T, cfg, driver.Options{})
+		_, err := start(f.T, cfg, optionsFor(f.server))
 		require.ErrorContains(f, err, "iggy.username, iggy.password: the Iggy server at "+cfg.Address+" refuses the login")
 		cfg.Token = "wrong"
-		_, err = start(f.T, cfg, driver.Options{})
+		_, err = start(f.T, cfg, optionsFor(f.server))
 		require.ErrorContains(f, err, "iggy.token: ")
 		cfg.Token = f.token()
-		d, err := start(f.T, cfg, driver.Options{})
+		d, err := start(f.T, cfg, optionsFor(f.server))
 		require.NoError(f, err)
 
 		require.NoError(f, d.CheckPassword(f.Context(), iggytest.Username, iggytest.Password))
@@ -90,7 +90,7 @@ func TestTLS(t *testing.T) {
 func TestOtherProtocolsFailTheStart(t *testing.T) {
 	t.Parallel()
 	_, err := start(t, config(iggytest.StandIn(t, iggytest.At(iggytest.V010))), driver.Options{})
-	require.ErrorContains(t, err, "found protocol 0.12.2")
+	require.ErrorContains(t, err, "iggy.protocol: the server at ")
 	iggytest.EachOf(t, []iggytest.Version{iggytest.V08}, func(t *testing.T, startServer iggytest.Start) {
 		cfg := config(startServer(t))
 		cfg.ConnectTimeout = 200 * time.Millisecond
@@ -129,15 +129,17 @@ func TestReconnect(t *testing.T) {
 	each(t, func(f fixture) {
 		stats, err := f.Stats(f.Context())
 		require.NoError(f, err)
-		require.Regexp(f, `^0\.9\.`, stats.IggyServerVersion)
-		require.NotContains(f, f.Capabilities().TestedVersions, "0.9.0", "only a fake of it has been run")
-		clients, err := f.Clients(f.Context())
-		require.NoError(f, err)
-		require.Len(f, f.Locals(), 3)
-		require.Subset(f, clients, f.Locals())
+		require.Regexp(f, `^0\.(9|10)\.`, stats.IggyServerVersion)
+		require.Subset(f, []string{"0.9.0-edge.5"}, f.Capabilities().TestedVersions, "only fakes of the others have been run")
+		if peers := f.Capabilities().Peers; peers != nil {
+			clients, err := peers.Clients(f.Context())
+			require.NoError(f, err)
+			require.Len(f, peers.Locals(), 3)
+			require.Subset(f, clients, peers.Locals())
+		}
 
 		f.server.Stop()
-		require.Eventually(f, func() bool { return len(f.Locals()) == 0 }, patience, tick)
+		require.Eventually(f, func() bool { return len(f.nodes.Nodes()[0].Peers()) == 0 }, patience, tick)
 		require.False(f, f.Up())
 		_, err = f.Send(f.Context(), topic, 0, messages("a"))
 		require.ErrorIs(f, err, backend.ErrUnavailable)

@@ -11,6 +11,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/pool"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/v09/cluster"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/v09/codec"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/v09/frame"
@@ -45,6 +46,9 @@ func (refusedError) Error() string { return errNotAccepted.Error() }
 // exchange sends a request that concerns a target, and returns the response's payload.
 // Errors are as package driver describes them.
 func (d *Driver) exchange(ctx context.Context, target partition, r node.Request) ([]byte, error) {
+	if target != metadata {
+		return d.version.exchangeWith(ctx, target, r)
+	}
 	payload, _, err := d.route(ctx, target, r)
 	return payload, err
 }
@@ -98,26 +102,80 @@ func (d *Driver) attempt(ctx context.Context, n *cluster.Node, target partition,
 	response, err := n.Do(ctx, r)
 	if err != nil {
 		if lost, ok := errors.AsType[*node.LostError](err); ok {
-			return nil, d.unanswered(target, lost.Peer, lost.Cause)
+			return nil, d.unanswered(target, lost)
 		}
 		return nil, err
 	}
+	return d.interpret(target, r, response)
+}
+
+// interpret returns the payload of a response, or its error as package driver describes it.
+func (d *Driver) interpret(target partition, r node.Request, response node.Response) ([]byte, error) {
 	payload, err := unwrap(r, response)
+	reads := r.Command.Operation == frame.Read
+	if d.dialect == codec.V010 {
+		if doubt := doubtOf(r, response, err); doubt != "" && reads {
+			return nil, driver.Unavailable(d.unexpected(doubt))
+		} else if doubt != "" {
+			return nil, d.unanswered(target, d.unexpected(doubt))
+		}
+	}
 	switch code := driver.Code(err); {
 	case err == nil:
 		return payload, nil
-	case code == codec.NotAccepted:
+	case code == codec.NotAccepted, code == codec.NotPrimary, code == codec.LifecycleBusy, code == codec.TooManyWaits:
 		return nil, node.Unavailable(refusedError{})
-	case code == codec.NotCommitted && r.Command.Operation == frame.Read:
+	case code == codec.NotCommitted && reads, code == codec.HistoryChanged:
 		return nil, node.Unavailable(errors.New(err.Error())) // without the code
-	case code == 0, code == codec.NotCommitted:
-		return nil, d.unanswered(target, "", err)
+	case code == 0:
+		return nil, d.unanswered(target, d.unexpected(err.Error()))
+	case code == codec.NotCommitted, !reads && (code == codec.AlreadyApplied || code == codec.TooOld):
+		return nil, d.unanswered(target, err)
 	case r.Name == node.NameSend && !rejectsSend(code):
 		// Callers send again without logging the error.
 		d.storeFailures.Do(func() { d.log.Error("the Iggy server fails to store messages; its own log says why", zap.Error(err)) })
-		return nil, d.unanswered(target, "", err)
+		return nil, d.unanswered(target, err)
 	}
 	return nil, err
+}
+
+// doubtOf returns why a response of server 0.10 does not prove what it says, or "". result is
+// the error that it states.
+func doubtOf(r node.Request, response node.Response, result error) string {
+	proven, incarnation := response.Commit()
+	switch {
+	case r.Command.Operation != frame.Read:
+		// The rejection of the metadata barrier is its purpose.
+		relied := result == nil || r.Name == node.NameBarrier && r.ChangesMetadata() && driver.Code(result) == ierror.ResourceNotFoundCode
+		if relied && !proven {
+			return "a write lacks the proof of its commit"
+		}
+		if result != nil || r.ChangesMetadata() {
+			return ""
+		}
+	case r.Name == pool.NamePoll && result == nil:
+		incarnation, _ = codec.PolledIncarnation(response.Body) // 0 if it is cut off
+	default:
+		return ""
+	}
+	if want := r.Command.Context.Incarnation; incarnation != want {
+		return fmt.Sprintf("it is from incarnation %d of a partition instead of %d", incarnation, want)
+	}
+	return ""
+}
+
+// unexpected logs a response that the driver does not act on, and returns an error without a code.
+func (d *Driver) unexpected(reason string) error {
+	d.surprises.Do(func() {
+		d.log.Warn("the gateway ignores an unexpected response of the Iggy server, and will try again; if this lasts, run doctor --self-test", zap.String("reason", reason))
+	})
+	return errors.New("unexpected response of the Iggy server: " + reason)
+}
+
+// badReply is the error of a read whose response cannot be decoded.
+func (d *Driver) badReply(cause error) error {
+	_ = d.unexpected(cause.Error())
+	return driver.Unavailable(driver.BadReply(cause))
 }
 
 // retries paces the attempts of one request.
@@ -155,7 +213,7 @@ func rejectsSend(code ierror.Code) bool {
 		ierror.UnauthorizedCode, ierror.ResourceNotFoundCode, ierror.StreamIdNotFoundCode, ierror.TopicIdNotFoundCode,
 		ierror.PartitionNotFoundCode, ierror.TopicFullCode, ierror.InvalidMessagesCountCode, ierror.TooBigUserHeadersCode,
 		ierror.TooBigMessagePayloadCode, ierror.TooManyMessagesCode, ierror.EmptyMessagePayloadCode,
-		ierror.InvalidMessageChecksumCode:
+		ierror.InvalidMessageChecksumCode, codec.OtherIncarnation:
 		return true
 	}
 	return false
@@ -183,7 +241,7 @@ func lookUp[T any](ctx context.Context, d *Driver, name node.Name, r codec.Reque
 	}
 	value, err := decode(body)
 	if err != nil {
-		return zero, node.Unavailable(node.BadReply(err))
+		return zero, d.badReply(err)
 	}
 	return value, nil
 }

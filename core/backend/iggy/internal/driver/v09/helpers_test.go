@@ -23,7 +23,7 @@ const (
 var (
 	topic  = driver.Topic{Stream: "s", Name: "t"}
 	atEnd  = iggcon.OffsetPollingStrategy(math.MaxUint64)
-	builds = []iggytest.Version{iggytest.V09, iggytest.V09Release}
+	builds = []iggytest.Version{iggytest.V09, iggytest.V09Release, iggytest.V010}
 )
 
 // fixture is a started driver whose server has the topic, with two partitions.
@@ -49,9 +49,16 @@ func start(t *testing.T, cfg client.Config, opts driver.Options) (*Driver, error
 	return d, d.Start(t.Context())
 }
 
+func optionsFor(server iggytest.Addressed) driver.Options {
+	if iggytest.VersionOf(server) == iggytest.V010 {
+		return driver.Options{Protocol: driver.Protocol010}
+	}
+	return driver.Options{}
+}
+
 func newFixture(t *testing.T, server iggytest.Server) fixture {
 	t.Helper()
-	d, err := start(t, config(server), driver.Options{})
+	d, err := start(t, config(server), optionsFor(server))
 	require.NoError(t, err)
 	_, err = d.EnsureStream(t.Context(), topic.Stream)
 	require.NoError(t, err)
@@ -59,7 +66,7 @@ func newFixture(t *testing.T, server iggytest.Server) fixture {
 	return fixture{t, d, server}
 }
 
-// each runs a test on the fakes of both builds, and on the real server.
+// each runs a test on the fakes of all builds, and on the real servers.
 func each(t *testing.T, test func(f fixture)) {
 	t.Parallel()
 	iggytest.EachOf(t, builds, func(t *testing.T, start iggytest.Start) { test(newFixture(t, start(t))) })

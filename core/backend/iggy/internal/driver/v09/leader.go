@@ -36,6 +36,9 @@ func (d *Driver) confirmLeader(ctx context.Context) (*cluster.Node, error) {
 
 // readAtLeader is exchange for a metadata read that must not be stale.
 func (d *Driver) readAtLeader(ctx context.Context, r node.Request) ([]byte, error) {
+	if !d.nodes.Replicated() {
+		return d.exchange(ctx, metadata, r)
+	}
 	leader, err := d.confirmLeader(ctx)
 	if err != nil {
 		return nil, err
@@ -46,7 +49,7 @@ func (d *Driver) readAtLeader(ctx context.Context, r node.Request) ([]byte, erro
 // listTopics returns a stream's topics. In a cluster, they are never older than those of an
 // earlier call or than the driver's own changes.
 func (d *Driver) listTopics(ctx context.Context, stream string) ([]codec.Topic, error) {
-	topics, err := query(ctx, d, node.NameGetTopics, codec.GetTopics(stream), codec.DecodeTopics)
+	topics, err := query(ctx, d, node.NameGetTopics, codec.GetTopics(stream), d.dialect.DecodeTopics)
 	if err != nil || !d.nodes.Replicated() {
 		return topics, err
 	}
@@ -58,8 +61,8 @@ func (d *Driver) listTopics(ctx context.Context, stream string) ([]codec.Topic, 
 	if err != nil {
 		return nil, err
 	}
-	if topics, err = codec.DecodeTopics(body); err != nil {
-		return nil, node.Unavailable(node.BadReply(err))
+	if topics, err = d.dialect.DecodeTopics(body); err != nil {
+		return nil, d.badReply(err)
 	}
 	d.lists.set(stream, topics, version)
 	return topics, nil

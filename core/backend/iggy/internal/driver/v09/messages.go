@@ -47,11 +47,11 @@ func (d *Driver) Send(ctx context.Context, t driver.Topic, id uint32, messages [
 	}
 	base, ok, err := codec.DecodeSent(body)
 	if err != nil {
-		return driver.Receipt{}, d.unanswered(p, "", node.BadReply(err))
+		return driver.Receipt{}, d.unanswered(p, node.BadReply(err))
 	}
 	if log != nil {
 		if !ok { // the driver could not keep later polls from missing these messages
-			return driver.Receipt{}, d.unanswered(p, "", errors.New("the Iggy cluster confirmed a send without an offset"))
+			return driver.Receipt{}, d.unanswered(p, errors.New("the Iggy cluster confirmed a send without an offset"))
 		}
 		log.confirm(before, base+uint64(len(messages)))
 	}
@@ -90,7 +90,7 @@ func (d *Driver) Poll(ctx context.Context, t driver.Topic, id uint32, from iggco
 func (d *Driver) pollChecked(ctx context.Context, p partition, from iggcon.PollingStrategy, count uint32) (driver.Polled, error) {
 	polled, err := d.poll(ctx, p, from, count)
 	switch {
-	case driver.Unreadable(err): // readers would skip it, but this server has no torn writes
+	case driver.Unreadable(err), driver.Code(err) == ierror.CannotReadMessageCode: // readers would skip it, but this server has no torn writes
 		return driver.Polled{}, driver.FailedRead(p.topic, p.id)
 	case err != nil:
 		return driver.Polled{}, err
@@ -110,8 +110,8 @@ func (d *Driver) poll(ctx context.Context, p partition, from iggcon.PollingStrat
 		return driver.Polled{}, err
 	}
 	var polled driver.Polled
-	if polled.Current, polled.Messages, err = codec.DecodePolled(buf.Messages, body); err != nil {
-		return driver.Polled{}, node.Unavailable(node.BadReply(err))
+	if polled.Current, polled.Messages, err = d.dialect.DecodePolled(buf.Messages, body); err != nil {
+		return driver.Polled{}, d.badReply(err)
 	}
 	if buf.Bytes, buf.Messages = body, polled.Messages; len(polled.Messages) == 0 {
 		buf.Release()

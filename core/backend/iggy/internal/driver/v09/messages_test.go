@@ -185,7 +185,7 @@ func TestSettleWaitsForALateSend(t *testing.T) {
 		f.send("first")
 		cfg := config(f.server)
 		cfg.RequestTimeout = time.Second
-		impatient, err := start(f.T, cfg, driver.Options{})
+		impatient, err := start(f.T, cfg, optionsFor(f.server))
 		require.NoError(f, err)
 		f.server.Pause()
 		_, err = impatient.Send(f.Context(), topic, 0, messages("late"))

@@ -3,6 +3,7 @@ package v09
 import (
 	"cmp"
 	"fmt"
+	"math"
 	"slices"
 
 	ierror "github.com/apache/iggy/foreign/go/errors"
@@ -61,6 +62,7 @@ func (d *Driver) topicInfo(t codec.Topic) driver.TopicInfo {
 		Topic:       t.Topic,
 		Durability:  durability(t.Storage, d.nodes.Replicated()),
 		SegmentSize: t.Storage.SegmentSize,
+		Replicas:    int16(min(t.Storage.Replicas, math.MaxInt16)),
 		MinSize:     cmp.Or(t.Storage.SegmentSize, maxSegmentSize),
 	}
 }

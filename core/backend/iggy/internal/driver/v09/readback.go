@@ -33,7 +33,7 @@ func (d *Driver) readBack(ctx context.Context, p partition, offset uint64) error
 			zap.String("stream", p.topic.Stream), zap.String("topic", p.topic.Name), zap.Uint32("partition", p.id), zap.Uint64("offset", offset))
 	}
 	// The cause is not wrapped, because it would say that the request had no effect.
-	return d.unanswered(p, "", fmt.Errorf("reading the messages back: %s", err.Error()))
+	return d.unanswered(p, fmt.Errorf("reading the messages back: %s", err.Error()))
 }
 
 // readablePartitions is the set of partitions that passed the check in the latest

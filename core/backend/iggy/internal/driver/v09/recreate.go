@@ -15,7 +15,7 @@ import (
 // of a deleted topic. The server reuses topic ids and replaces the old partitions in the
 // background. Until then it serves polls from them, but it refuses writes. A write that it
 // rejects as invalid therefore shows that the new partition is in place.
-func (d *Driver) awaitReplaced(ctx context.Context, t driver.Topic, first, end uint32) error {
+func (d server09) awaitReplaced(ctx context.Context, t driver.Topic, first, end uint32) error {
 	for id := first; id < end; id++ {
 		p := partition{t, id}
 		polled, err := d.poll(ctx, p, iggcon.OffsetPollingStrategy(0), 1)

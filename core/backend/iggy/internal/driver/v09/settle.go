@@ -11,6 +11,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/pool"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/v09/codec"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/v09/node"
 )
@@ -27,11 +28,12 @@ const (
 	barrierConsumer = "kafka-gateway-barrier"
 )
 
-// unanswered describes a write with an unknown outcome. peer is the connection that it
-// was lost on, or "" if the server has responded.
-func (d *Driver) unanswered(target partition, peer string, cause error) error {
-	d.log.Debug("the outcome of a request to the Iggy server is unknown", zap.String("connection", peer), zap.Error(cause))
-	return &driver.Unanswered{Cause: cause, Settle: func(ctx context.Context) error { return d.settle(ctx, target, peer) }}
+// unanswered describes a write with an unknown outcome. The cause is a *pool.LostError unless
+// the server has responded.
+func (d *Driver) unanswered(target partition, cause error) error {
+	lost, _ := errors.AsType[*pool.LostError](cause)
+	d.log.Debug("the outcome of a request to the Iggy server is unknown", zap.Error(cause))
+	return &driver.Unanswered{Cause: cause, Settle: func(ctx context.Context) error { return d.version.settle(ctx, target, lost) }}
 }
 
 // settle waits until a write has been executed or never will be. The server drops the
@@ -39,7 +41,11 @@ func (d *Driver) unanswered(target partition, peer string, cause error) error {
 // before, so settle then sends a barrier through the same queue.
 //
 // That suffices only for a single server.
-func (d *Driver) settle(ctx context.Context, target partition, peer string) error {
+func (d server09) settle(ctx context.Context, target partition, lost *pool.LostError) error {
+	var peer string
+	if lost != nil {
+		peer = lost.Peer
+	}
 	if d.nodes.Replicated() {
 		return d.settleReplicated(ctx, target, peer)
 	}
@@ -62,21 +68,25 @@ func (d *Driver) settle(ctx context.Context, target partition, peer string) erro
 	return untilReachable(ctx, barrier)
 }
 
+// barrier returns nil once a write has been committed behind all that the target's primary had
+// admitted, or if no such write is possible.
+func (d *Driver) barrier(ctx context.Context, target partition) error {
+	if target == metadata {
+		defer d.lists.invalidate()
+		_, err := d.confirmLeader(ctx)
+		return err
+	}
+	if err := d.sync(ctx, target); driver.Code(err) == 0 && !errors.Is(err, errMaybeEmpty) {
+		return err
+	}
+	return nil
+}
+
 // settleReplicated is settle for a cluster. A first barrier finds the primary, the only node
 // that can still commit the write, and a second one follows whatever that node has read.
 // An empty log has no barrier, so a send can still commit later: writer epochs hide it.
-func (d *Driver) settleReplicated(ctx context.Context, target partition, peer string) error {
-	barrier := func(ctx context.Context) error {
-		if target == metadata {
-			defer d.lists.invalidate()
-			_, err := d.confirmLeader(ctx)
-			return err
-		}
-		if err := d.sync(ctx, target); driver.Code(err) == 0 && !errors.Is(err, errMaybeEmpty) {
-			return err
-		}
-		return nil
-	}
+func (d server09) settleReplicated(ctx context.Context, target partition, peer string) error {
+	barrier := func(ctx context.Context) error { return d.barrier(ctx, target) }
 	if err := untilReachable(ctx, barrier); err != nil || peer == "" {
 		return err
 	}
@@ -88,7 +98,7 @@ func (d *Driver) settleReplicated(ctx context.Context, target partition, peer st
 
 // awaitDisconnect waits until a target's primary no longer lists a connection. A paused server
 // executes the requests in its socket buffer when it resumes, however late.
-func (d *Driver) awaitDisconnect(ctx context.Context, target partition, peer string) error {
+func (d server09) awaitDisconnect(ctx context.Context, target partition, peer string) error {
 	var waited time.Duration
 	for delay := firstRetry; ; delay = min(2*delay, maxRetry) {
 		var clients []string
@@ -119,7 +129,7 @@ func (d *Driver) awaitDisconnect(ctx context.Context, target partition, peer str
 // clientsAt lists the connections of a target's likely primary. The server silently omits
 // those of a shard that is too slow, and such a shard may still execute their requests.
 // A list that took that long is therefore rejected.
-func (d *Driver) clientsAt(ctx context.Context, target partition) ([]string, error) {
+func (d server09) clientsAt(ctx context.Context, target partition) ([]string, error) {
 	began := time.Now()
 	body, err := d.exchange(ctx, target, node.Request{Request: codec.GetClients(), Lane: node.Admin, Name: node.NameGetClients})
 	if err != nil {
@@ -130,14 +140,14 @@ func (d *Driver) clientsAt(ctx context.Context, target partition) ([]string, err
 	}
 	clients, err := codec.DecodeClients(body)
 	if err != nil {
-		return nil, node.Unavailable(node.BadReply(err))
+		return nil, d.badReply(err)
 	}
 	return clients, nil
 }
 
 // metadataBarrier logs in. That is a metadata write without a lasting effect or a required
 // permission.
-func (d *Driver) metadataBarrier(ctx context.Context) error {
+func (d server09) metadataBarrier(ctx context.Context) error {
 	server := d.nodes.Nodes()[0]
 	if err := server.Login(ctx, server.Credentials()); err != nil {
 		return node.Unavailable(err)
@@ -147,7 +157,7 @@ func (d *Driver) metadataBarrier(ctx context.Context) error {
 
 // partitionBarrier deletes a consumer offset that does not exist. The partition rejects
 // that in order with its sends, and nothing is stored.
-func (d *Driver) partitionBarrier(ctx context.Context, p partition) error {
+func (d server09) partitionBarrier(ctx context.Context, p partition) error {
 	_, err := d.exchange(ctx, p, node.Request{
 		Request: codec.DeleteConsumerOffset(barrierConsumer, p.topic.Stream, p.topic.Name, p.id),
 		Lane:    d.lane(p.topic, node.Send), Name: node.NameBarrier,

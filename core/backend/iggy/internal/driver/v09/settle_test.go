@@ -19,7 +19,7 @@ func TestSlowClientListIsRejected(t *testing.T) {
 	slow := server.Inject(standintest.Fault{Code: wiretest.GetClients, Kind: standintest.SilentAfter})
 	listed := make(chan error, 1)
 	go func() {
-		_, err := f.Clients(t.Context())
+		_, err := f.Capabilities().Peers.Clients(t.Context())
 		listed <- err
 	}()
 	<-slow.Struck()
@@ -28,7 +28,7 @@ func TestSlowClientListIsRejected(t *testing.T) {
 	require.ErrorIs(t, <-listed, backend.ErrUnavailable)
 
 	require.Eventually(t, func() bool {
-		clients, err := f.Clients(t.Context())
+		clients, err := f.Capabilities().Peers.Clients(t.Context())
 		return err == nil && len(clients) > 0
 	}, time.Minute, tick)
 }

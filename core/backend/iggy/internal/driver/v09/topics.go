@@ -1,6 +1,7 @@
 package v09
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -10,6 +11,7 @@ import (
 	ierror "github.com/apache/iggy/foreign/go/errors"
 
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/pool"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/v09/codec"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/v09/node"
 )
@@ -26,7 +28,11 @@ const (
 // change sends a metadata write that creates or deletes a number of partitions.
 func (d *Driver) change(ctx context.Context, name node.Name, r codec.Request, partitions uint32) error {
 	defer d.lists.invalidate()
-	_, err := d.exchange(ctx, metadata, node.Request{Request: r, Lane: node.Admin, Name: name, Work: time.Duration(partitions) * workPerPartition})
+	request := node.Request{Request: r, Lane: node.Admin, Name: name, Work: time.Duration(partitions) * workPerPartition}
+	_, err := d.exchange(ctx, metadata, request)
+	if lost, ok := errors.AsType[*pool.LostError](err); ok {
+		return d.version.recoverChange(ctx, request, lost, err)
+	}
 	return err
 }
 
@@ -79,12 +85,46 @@ func (d *Driver) describe(ctx context.Context, t driver.Topic) (codec.Topic, err
 	if err := checkNames(t.Stream, t.Name); err != nil {
 		return codec.Topic{}, err
 	}
-	topic, err := lookUp(ctx, d, node.NameGetTopic, codec.GetTopic(t.Stream, t.Name), codec.DecodeTopic, ierror.ErrTopicIdNotFound)
+	topic, err := lookUp(ctx, d, node.NameGetTopic, codec.GetTopic(t.Stream, t.Name), d.dialect.DecodeTopic, ierror.ErrTopicIdNotFound)
+	if err == nil && !isMeant(t, topic) { // or the node lags behind
+		return d.describeAtLeader(ctx, t)
+	}
 	if driver.IsMissing(err) {
-		d.emptyLogs.forget(t)
-		d.logs.forget(t)
+		d.forget(t)
 	}
 	return topic, err
+}
+
+// describeAtLeader is describe without stale results.
+func (d *Driver) describeAtLeader(ctx context.Context, t driver.Topic) (codec.Topic, error) {
+	body, err := d.readAtLeader(ctx, node.Request{Request: codec.GetTopic(t.Stream, t.Name), Lane: node.Admin, Name: node.NameGetTopic})
+	if err != nil {
+		return codec.Topic{}, err
+	}
+	if len(body) > 0 {
+		topic, err := d.dialect.DecodeTopic(body)
+		if err != nil {
+			return codec.Topic{}, d.badReply(err)
+		}
+		if isMeant(t, topic) {
+			return topic, nil
+		}
+	}
+	d.forget(t)
+	return codec.Topic{}, ierror.ErrTopicIdNotFound
+}
+
+// isMeant reports whether a topic is the one that t names, and not another of the same name.
+func isMeant(t driver.Topic, topic codec.Topic) bool {
+	return t.Created == 0 || t.Created == topic.CreatedAt
+}
+
+// forget drops what is known about a topic that no longer exists.
+func (d *Driver) forget(t driver.Topic) {
+	d.emptyLogs.forget(t)
+	d.readable.forget(t)
+	d.logs.forget(t)
+	d.routes.forget(t)
 }
 
 // CreateTopic implements driver.Topics.
@@ -93,13 +133,16 @@ func (d *Driver) CreateTopic(ctx context.Context, t driver.Topic, s driver.Topic
 		return err
 	}
 	// The release and its prereleases have the same protocol version but different options.
-	supported, err := query(ctx, d, node.NameDescribeOptions, codec.DescribeTopicOptions(), codec.DecodeOptionKeys)
+	supported, err := query(ctx, d, node.NameDescribeOptions, codec.DescribeTopicOptions(), d.dialect.DecodeOptionKeys)
 	if err != nil {
 		return err
 	}
 	options, err := createOptions(s, supported, d.nodes.Replicated())
 	if err != nil {
 		return err
+	}
+	if d.dialect == codec.V010 { // without the option, the server's default could be fewer than all
+		options = options.Uint32(codec.OptionReplicas, uint32(cmp.Or(max(int(s.Replicas), 0), len(d.nodes.Nodes()))))
 	}
 	first, began := min(s.Partitions, partitionsPerRequest), time.Now()
 	err = d.change(ctx, node.NameCreateTopic, codec.CreateTopic(t.Stream, t.Name, first, options), first)
@@ -110,7 +153,7 @@ func (d *Driver) CreateTopic(ctx context.Context, t driver.Topic, s driver.Topic
 		d.logs.created(t, began)
 	}
 	if err = d.grow(ctx, t, first, s.Partitions); err == nil {
-		err = d.awaitReplaced(ctx, t, 0, s.Partitions)
+		err = d.version.awaitReplaced(ctx, t, 0, s.Partitions)
 	}
 	if err != nil {
 		return d.undoCreate(ctx, t, err)
@@ -139,7 +182,7 @@ func (d *Driver) AddPartitions(ctx context.Context, t driver.Topic, count uint32
 	if err := d.grow(ctx, t, have, want); err != nil {
 		return err
 	}
-	return d.awaitReplaced(ctx, t, have, want)
+	return d.version.awaitReplaced(ctx, t, have, want)
 }
 
 // grow adds partitions until a topic has want. It settles a lost request and counts again.
@@ -173,7 +216,7 @@ func (d *Driver) UpdateTopic(ctx context.Context, t driver.Topic, r driver.Reten
 	if err != nil {
 		return err
 	}
-	return d.change(ctx, node.NameUpdateTopic, codec.UpdateTopic(t.Stream, t.Name, retentionOptions(r, d.topicInfo(topic).MinSize)), 0)
+	return d.change(ctx, node.NameUpdateTopic, d.dialect.UpdateTopic(t.Stream, t.Name, retentionOptions(r, d.topicInfo(topic).MinSize)), 0)
 }
 
 // DeleteTopic implements driver.Topics.
@@ -182,9 +225,7 @@ func (d *Driver) DeleteTopic(ctx context.Context, t driver.Topic) error {
 	if err != nil {
 		return err
 	}
-	defer d.emptyLogs.forget(t)
-	defer d.readable.forget(t)
-	defer d.logs.forget(t)
+	defer d.forget(t)
 	return d.change(ctx, node.NameDeleteTopic, codec.DeleteTopic(t.Stream, t.Name), topic.PartitionsCount)
 }
 

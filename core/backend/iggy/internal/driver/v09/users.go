@@ -19,12 +19,12 @@ func (d *Driver) User(ctx context.Context, name string) (iggcon.UserInfoDetails,
 	if checkNames(name) != nil {
 		return iggcon.UserInfoDetails{}, driver.ErrNoUser
 	}
-	return lookUp(ctx, d, node.NameGetUser, codec.GetUser(name), codec.DecodeUser, driver.ErrNoUser)
+	return lookUp(ctx, d, node.NameGetUser, codec.GetUser(name), d.dialect.DecodeUser, driver.ErrNoUser)
 }
 
 // UserNames implements driver.Users.
 func (d *Driver) UserNames(ctx context.Context) ([]string, error) {
-	return query(ctx, d, node.NameGetUsers, codec.GetUsers(), codec.DecodeUserNames)
+	return query(ctx, d, node.NameGetUsers, codec.GetUsers(), d.dialect.DecodeUserNames)
 }
 
 // CheckPassword implements driver.Users. Server 0.9 does not tell an inactive user from

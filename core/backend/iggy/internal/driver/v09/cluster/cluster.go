@@ -28,6 +28,8 @@ const startInterval = 10 * time.Millisecond
 type Node struct {
 	*node.Pool
 	name, address string
+	replica       uint8
+	dialect       codec.Dialect
 	// report is the node's latest response to the monitor.
 	report atomic.Pointer[report]
 }
@@ -37,8 +39,9 @@ func (n *Node) LastSeen() time.Time { return n.report.Load().at }
 
 // Cluster is safe for concurrent use.
 type Cluster struct {
-	cfg  client.Config
-	opts node.Options
+	cfg     client.Config
+	dialect codec.Dialect
+	opts    node.Options
 
 	// nodes are the seeds until Start has found the members, which never change.
 	nodes      atomic.Pointer[[]*Node]
@@ -52,8 +55,8 @@ type Cluster struct {
 }
 
 // New creates a pool for each seed in cfg.Address. It does not connect.
-func New(cfg client.Config, opts node.Options) (*Cluster, error) {
-	c := &Cluster{cfg: cfg, opts: opts}
+func New(cfg client.Config, dialect codec.Dialect, opts node.Options) (*Cluster, error) {
+	c := &Cluster{cfg: cfg, dialect: dialect, opts: opts}
 	var seeds []*Node
 	for _, address := range cfg.Addresses() {
 		seed, err := c.newNode(address)
@@ -71,11 +74,11 @@ func New(cfg client.Config, opts node.Options) (*Cluster, error) {
 func (c *Cluster) newNode(address string) (*Node, error) {
 	cfg := c.cfg
 	cfg.Address = address
-	pool, err := node.New(cfg, c.opts)
-	return &Node{Pool: pool, address: address}, err
+	connections, err := node.New(cfg, c.dialect, c.opts)
+	return &Node{Pool: connections, address: address, dialect: c.dialect}, err
 }
 
-// Start asks the first seed that responds for the members, and waits for a majority of them.
+// Start asks the first seed that responds for the members, and waits for a quorum of them.
 func (c *Cluster) Start(ctx context.Context) error {
 	seeds := c.Nodes()
 	for _, seed := range seeds {
@@ -84,7 +87,7 @@ func (c *Cluster) Start(ctx context.Context) error {
 	members, err := transport.First(ctx, seeds, discover)
 	switch {
 	case err != nil && len(seeds) > 1 && !transport.IsFinal(err):
-		return fmt.Errorf("%w; a cluster accepts logins only while a majority of its nodes runs", err)
+		return fmt.Errorf("%w; a cluster accepts logins only while a quorum of its nodes runs", err)
 	case err != nil:
 		return err
 	case len(members) == 1 && len(seeds) > 1:
@@ -122,7 +125,7 @@ func (n *Node) members(ctx context.Context) ([]codec.Member, error) {
 	if err := codec.StatusError(response.Status); err != nil {
 		return nil, err
 	}
-	members, err := codec.DecodeMembers(response.Body)
+	members, err := n.dialect.DecodeMembers(response.Body)
 	return members, node.BadReply(err)
 }
 
@@ -141,7 +144,7 @@ func (c *Cluster) adopt(members []codec.Member) error {
 		} else if nodes[i], err = c.newNode(m.Address); err != nil {
 			return err
 		}
-		nodes[i].name = m.Name
+		nodes[i].name, nodes[i].replica = m.Name, m.Replica
 		nodes[i].report.Store(&report{at: time.Now()})
 		if m.Leader {
 			c.term.Store(&term{leader: i})
@@ -159,7 +162,7 @@ func (c *Cluster) adopt(members []codec.Member) error {
 	return nil
 }
 
-// awaitNodes waits for a majority of the nodes. It gives the others half the connect
+// awaitNodes waits for a quorum of the nodes. It gives the others half the connect
 // timeout to connect or to fail, so that the first status is accurate.
 func (c *Cluster) awaitNodes(ctx context.Context) error {
 	var graceEnd time.Time
@@ -176,7 +179,7 @@ func (c *Cluster) awaitNodes(ctx context.Context) error {
 			}
 			settled, missing = settled && failure != nil, append(missing, n.address)
 		}
-		up := c.majority((*Node).Up)
+		up := c.hasQuorum((*Node).Up)
 		if up && graceEnd.IsZero() {
 			graceEnd = time.Now().Add(c.cfg.ConnectTimeout / 2)
 		}
@@ -187,7 +190,7 @@ func (c *Cluster) awaitNodes(ctx context.Context) error {
 			if up {
 				return nil
 			}
-			return fmt.Errorf("iggy.address: no connection to a majority of the Iggy cluster; it advertises these unreachable nodes: %s: %w",
+			return fmt.Errorf("iggy.address: no connection to a quorum of the Iggy cluster; it advertises these unreachable nodes: %s: %w",
 				strings.Join(missing, ", "), err)
 		}
 	}
@@ -213,27 +216,41 @@ func closeAll(nodes []*Node) {
 // Nodes returns all nodes. The caller must not modify the slice.
 func (c *Cluster) Nodes() []*Node { return *c.nodes.Load() }
 
+// ByReplica returns the node with a codec.Member.Replica, or nil. A single server has any.
+func (c *Cluster) ByReplica(replica uint8) *Node {
+	for _, n := range c.Nodes() {
+		if n.replica == replica || !c.Replicated() {
+			return n
+		}
+	}
+	return nil
+}
+
 // Replicated reports whether Start has found more than one node.
 func (c *Cluster) Replicated() bool { return c.replicated.Load() }
 
-// Up reports whether a single server is up, or a majority of a cluster's nodes is reachable.
+// Up reports whether a single server is up, or a quorum of a cluster's nodes is reachable.
 // A write that one partition never answers closes a connection, but loses no node.
 func (c *Cluster) Up() bool {
 	if c.Replicated() {
-		return c.majority((*Node).Reachable)
+		return c.hasQuorum((*Node).Reachable)
 	}
-	return c.majority((*Node).Up)
+	return c.hasQuorum((*Node).Up)
 }
 
-func (c *Cluster) majority(is func(*Node) bool) bool {
-	count := 0
+func (c *Cluster) hasQuorum(is func(*Node) bool) bool { return c.count(is) >= c.quorum() }
+
+func (c *Cluster) count(is func(*Node) bool) (count int) {
 	for _, n := range c.Nodes() {
 		if is(n) {
 			count++
 		}
 	}
-	return count > len(c.Nodes())/2
+	return count
 }
+
+// quorum returns how many nodes a write to the metadata needs.
+func (c *Cluster) quorum() int { return make(backend.StorageNodes, len(c.Nodes())).Quorum() }
 
 // Status describes the nodes. It returns nil unless the cluster is Replicated.
 func (c *Cluster) Status() backend.StorageNodes {

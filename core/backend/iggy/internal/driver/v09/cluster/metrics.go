@@ -8,8 +8,8 @@ var (
 	nodeLabels = []string{"node", "address"}
 
 	nodeUp     = prometheus.NewDesc(prefix+"node_up", "1 if a node of the Iggy cluster responds to the gateway, 0 otherwise.", nodeLabels, nil)
-	nodeLeader = prometheus.NewDesc(prefix+"node_leader", "1 for the node that a majority of the Iggy cluster names as its metadata leader, 0 for the others.", nodeLabels, nil)
-	quorum     = prometheus.NewDesc(prefix+"quorum", "1 if a majority of the Iggy cluster responds and has a leader, 0 otherwise.", nil, nil)
+	nodeLeader = prometheus.NewDesc(prefix+"node_leader", "1 for the node that a quorum of the Iggy cluster names as its metadata leader, 0 for the others.", nodeLabels, nil)
+	quorum     = prometheus.NewDesc(prefix+"quorum", "1 if a quorum of the Iggy cluster responds and has a leader, 0 otherwise.", nil, nil)
 	elections  = prometheus.NewDesc(prefix+"leader_changes_total", "Changes of the Iggy cluster's metadata leader that the gateway has seen.", nil, nil)
 )
 

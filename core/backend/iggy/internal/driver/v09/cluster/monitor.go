@@ -16,7 +16,7 @@ type report struct {
 	leader string // its name, or "" if the node knows none
 }
 
-// term is the time during which a majority of the nodes names the same metadata leader.
+// term is the time during which a quorum of the nodes names the same metadata leader.
 // Terms are compared by identity.
 type term struct {
 	leader int // its index
@@ -45,14 +45,18 @@ func (c *Cluster) monitor(ctx context.Context, n *Node) {
 	}
 }
 
-// elected returns the node that a majority of all nodes currently names as the leader.
+// elected returns the node that most nodes currently name as the leader, if they are a quorum.
 func (c *Cluster) elected() (leader int, ok bool) {
+	most := c.quorum() - 1
 	for i, candidate := range c.Nodes() {
-		if c.majority(func(n *Node) bool { return n.Reachable() && n.report.Load().leader == candidate.name }) {
-			return i, true
+		switch votes := c.count(func(n *Node) bool { return n.Reachable() && n.report.Load().leader == candidate.name }); {
+		case votes > most:
+			leader, most, ok = i, votes, true
+		case votes == most:
+			ok = false // two halves of the cluster disagree
 		}
 	}
-	return 0, false
+	return leader, ok
 }
 
 // followElection begins a new term if the leader has changed.

@@ -6,8 +6,8 @@ import (
 	"sync/atomic"
 )
 
-// Route remembers the primary of a consensus group: the metadata, or a partition. The
-// protocol has no request that names a partition's primary, so callers try the nodes in
+// Route remembers the primary of a consensus group: the metadata, or a partition. Server
+// 0.9 has no request that names a partition's primary, so callers try the nodes in
 // turn. The zero value starts at the metadata leader, and so does every route after that
 // leader has changed: what ended its term has probably ended the primary's too.
 type Route struct{ hint atomic.Pointer[hint] }

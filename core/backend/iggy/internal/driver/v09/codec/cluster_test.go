@@ -11,11 +11,11 @@ const twoMembers = "\x01\x00\x00\x00c\x02\x00\x00\x00" +
 	"\x02\x00\x00\x00n1\x04\x00\x00\x00iggy\x9b\x1f\x00\x00\x00\x00\x00\x00\x00\x00"
 
 func TestDecodeMembers(t *testing.T) {
-	members, err := DecodeMembers([]byte(twoMembers))
+	members, err := V09.DecodeMembers([]byte(twoMembers))
 	require.NoError(t, err)
-	require.Equal(t, []Member{{"n0", "[::1]:8090", false}, {"n1", "iggy:8091", true}}, members)
+	require.Equal(t, []Member{{0, "n0", "[::1]:8090", false}, {0, "n1", "iggy:8091", true}}, members)
 	for n := range len(twoMembers) {
-		_, err := DecodeMembers([]byte(twoMembers[:n]))
+		_, err := V09.DecodeMembers([]byte(twoMembers[:n]))
 		require.ErrorIs(t, err, ErrMalformed)
 	}
 }
@@ -23,7 +23,7 @@ func TestDecodeMembers(t *testing.T) {
 func FuzzDecodeMembers(f *testing.F) {
 	f.Add([]byte(twoMembers))
 	f.Fuzz(func(t *testing.T, body []byte) {
-		if members, err := DecodeMembers(body); err == nil {
+		if members, err := V09.DecodeMembers(body); err == nil {
 			require.NotEmpty(t, members)
 			require.Less(t, len(members), len(body))
 		}

@@ -20,8 +20,11 @@ import (
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 // pythonFrames returns the requests that the released client sent, by name.
-func pythonFrames(t testing.TB) map[string][]byte {
-	text, err := os.ReadFile("testdata/python-0.9.0.txt")
+func pythonFrames(t testing.TB) map[string][]byte { return readFrames(t, "testdata/python-0.9.0.txt") }
+
+// readFrames reads a file with a name and hexadecimal bytes on each line.
+func readFrames(t testing.TB, path string) map[string][]byte {
+	text, err := os.ReadFile(path)
 	require.NoError(t, err)
 	frames := map[string][]byte{}
 	for line := range strings.Lines(string(text)) {
@@ -48,7 +51,7 @@ func TestRequestsMatchTheReleasedClient(t *testing.T) {
 		{Header: iggcon.MessageHeader{Id: iggcon.MessageID{2}}, Payload: []byte(strings.Repeat("x", 300)), UserHeaders: Options(nil).with("k", kindRaw, []byte("v"))},
 	}
 	// The client took the origin times from its clock.
-	_, recorded, err := DecodePolled(nil, asPolled(python["send"]))
+	_, recorded, err := V09.DecodePolled(nil, asPolled(python["send"]))
 	require.NoError(t, err)
 	for i := range messages {
 		messages[i].Header.OriginTimestamp = recorded[i].Header.OriginTimestamp
@@ -57,7 +60,7 @@ func TestRequestsMatchTheReleasedClient(t *testing.T) {
 	send, err := Send(dirty, "s", "t", 2, messages)
 	require.NoError(t, err)
 
-	register := Register(Protocol, Credentials{Username: "iggy", Password: "iggy-secret"})
+	register := V09.Register(BindSecret{}, Credentials{Username: "iggy", Password: "iggy-secret"})
 	register.Frame = []byte(strings.Replace(string(register.Frame),
 		string(writer(nil).name(clientName).name(clientVersion)), string(writer(nil).name("rust-sdk").name("0.11.0")), 1))
 	retention := func(o Options) Options { return o.Uint64(OptionMaxSize, 1<<30).Uint64(OptionExpiry, 3_600_000_000) }
@@ -67,7 +70,7 @@ func TestRequestsMatchTheReleasedClient(t *testing.T) {
 		"register": register, "ping": Ping(), "get_stats": GetStats(), "describe_options": DescribeTopicOptions(),
 		"get_user": GetUser("iggy"), "get_users": GetUsers(), "create_stream": CreateStream("s"), "get_stream": GetStream("s"),
 		"create_topic": CreateTopic("s", "t", 3, created.Uint32(OptionSaveAfter, 1).Uint64(OptionSegmentSize, 1<<20)),
-		"update_topic": UpdateTopic("s", "t", retention(nil)), "get_topic": GetTopic("s", "t"), "get_topics": GetTopics("s"),
+		"update_topic": V09.UpdateTopic("s", "t", retention(nil)), "get_topic": GetTopic("s", "t"), "get_topics": GetTopics("s"),
 		"create_partitions": CreatePartitions("s", "t", 2), "delete_topic": DeleteTopic("s", "t"),
 		"send": send, "poll": Poll("s", "t", 2, iggcon.OffsetPollingStrategy(7), 100),
 	}
@@ -110,7 +113,7 @@ func TestSendAndPollAllocations(t *testing.T) {
 		var polled []iggcon.IggyMessage
 		return func() {
 			request, _ = Send(request.Frame, "s", "t", 0, messages)
-			_, polled, _ = DecodePolled(polled, asPolled(request.Frame))
+			_, polled, _ = V09.DecodePolled(polled, asPolled(request.Frame))
 			require.True(t, len(polled) == n)
 		}
 	})
@@ -121,16 +124,16 @@ func TestTimestampHeaderComesFirst(t *testing.T) {
 	messages := daily(3)
 	request, err := Send(nil, "s", "t", 0, messages)
 	require.NoError(t, err)
-	_, polled, err := DecodePolled(nil, asPolled(request.Frame))
+	_, polled, err := V09.DecodePolled(nil, asPolled(request.Frame))
 	require.NoError(t, err)
 	require.EqualValues(t, append(Options(nil).with(timestampHeader, kindRaw, []byte("86400000")), messages[0].UserHeaders...), polled[0].UserHeaders)
 }
 
 func TestDecodePolledOverwritesEarlierMessages(t *testing.T) {
 	body := asPolled(pythonFrames(t)["send"])
-	_, want, err := DecodePolled(nil, body)
+	_, want, err := V09.DecodePolled(nil, body)
 	require.NoError(t, err)
-	_, got, err := DecodePolled(daily(5), body)
+	_, got, err := V09.DecodePolled(daily(5), body)
 	require.NoError(t, err)
 	require.Equal(t, want, got)
 }
@@ -147,7 +150,7 @@ func TestStatusErrorKeepsTheCode(t *testing.T) {
 func TestTruncatedPollResponseIsMalformed(t *testing.T) {
 	body := asPolled(pythonFrames(t)["send"])
 	for n := range len(body) {
-		_, _, err := DecodePolled(nil, body[:n])
+		_, _, err := V09.DecodePolled(nil, body[:n])
 		require.ErrorIs(t, err, ErrMalformed, "%d bytes", n)
 	}
 }
@@ -163,11 +166,17 @@ func errorOf[T any](decode func([]byte) (T, error)) func([]byte) error {
 // ErrMalformed, or allocate much more than the body's size.
 func FuzzDecoders(f *testing.F) {
 	decoders := []func([]byte) error{
-		errorOf(DecodeSession), errorOf(DecodeMe), errorOf(DecodeClients), errorOf(DecodeStats), errorOf(DecodeUser),
-		errorOf(DecodeUserNames), errorOf(DecodeOptionKeys), errorOf(DecodeStream), errorOf(DecodeTopics), errorOf(DecodeTopic),
-		func(b []byte) error { _, _, err := DecodePolled(nil, b); return err },
+		errorOf(DecodeSession), errorOf(DecodeMe), errorOf(DecodeClients), errorOf(DecodeStats), errorOf(DecodeStream),
+		errorOf(DecodeRoute), errorOf(DecodeWaited), errorOf(PolledIncarnation),
 		func(b []byte) error { _, _, err := DecodeSent(b); return err },
 		func(b []byte) error { _, _, err := Result(b); return err },
+	}
+	for _, d := range []Dialect{V09, V010} {
+		decoders = append(decoders, errorOf(d.DecodeUser), errorOf(d.DecodeUserNames), errorOf(d.DecodeOptionKeys), errorOf(d.DecodeTopics),
+			errorOf(d.DecodeTopic), errorOf(d.DecodeMembers), func(b []byte) error { _, _, err := d.DecodePolled(nil, b); return err })
+	}
+	for _, response := range readFrames(f, responsesFile) {
+		f.Add(response[frame.HeaderSize:])
 	}
 	options := Options(nil).Uint64(OptionSegmentSize, 1<<20).True(OptionFsync)
 	topic := append(writer(make([]byte, 49)).name("t").u32(uint32(len(options))), options...).u32(0)

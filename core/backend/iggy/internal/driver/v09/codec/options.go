@@ -1,6 +1,10 @@
 package codec
 
-import "strings"
+import (
+	"strings"
+
+	iggcon "github.com/apache/iggy/foreign/go/contracts"
+)
 
 // Keys of topic options.
 const (
@@ -14,6 +18,8 @@ const (
 	OptionFsync = "enforce_fsync"
 	// OptionDurability replaces OptionFsync in the release.
 	OptionDurability = "durability"
+	// OptionReplicas is the number of nodes that store each partition, since server 0.10.
+	OptionReplicas = "replication_factor"
 )
 
 // Persisted is the value of OptionDurability that waits for the disk.
@@ -63,6 +69,7 @@ func (r *reader) entry() (key []byte, kind uint8, value []byte) {
 type Storage struct {
 	SegmentSize uint64
 	SaveAfter   uint32
+	Replicas    uint32
 	// Fsync means that the server syncs each write to a segment (prerelease).
 	Fsync bool
 	// Persisted means that the server syncs each send before it responds (release).
@@ -71,16 +78,22 @@ type Storage struct {
 	Release bool
 }
 
-// storage reads a block of options into s. The server stores these options in their
+// topicOptions decodes a block of options into t. The server stores these options in their
 // canonical kinds, whatever the creator sent.
-func (r *reader) storage(s *Storage) {
-	block := reader{rest: r.bytes32()}
+func (r *reader) topicOptions(t *Topic, options []byte, d Dialect) {
+	s, block := &t.Storage, reader{rest: options}
 	for block.more() {
 		switch key, kind, value := block.entry(); {
 		case string(key) == OptionSegmentSize && kind == kindUint64 && len(value) == 8:
 			s.SegmentSize = le.Uint64(value)
 		case string(key) == OptionSaveAfter && kind == kindUint32 && len(value) == 4:
 			s.SaveAfter = le.Uint32(value)
+		case string(key) == OptionReplicas && kind == kindUint32 && len(value) == 4:
+			s.Replicas = le.Uint32(value)
+		case string(key) == OptionExpiry && kind == kindUint64 && len(value) == 8 && d == V010:
+			t.MessageExpiry = iggcon.Duration(le.Uint64(value))
+		case string(key) == OptionMaxSize && kind == kindUint64 && len(value) == 8 && d == V010:
+			t.MaxTopicSize = le.Uint64(value)
 		case string(key) == OptionFsync:
 			s.Fsync = string(value) == "\x01"
 		case string(key) == OptionDurability:
@@ -92,20 +105,25 @@ func (r *reader) storage(s *Storage) {
 	}
 }
 
+// topicScope selects topics in the requests about the options of any resource.
+const topicScope = 1
+
 // DescribeTopicOptions lists the options that the server accepts for topics.
 func DescribeTopicOptions() Request {
-	const topicScope = 1
 	return read(codeDescribeOptions, newWriter().u8(topicScope))
 }
 
 // DecodeOptionKeys returns their keys.
-func DecodeOptionKeys(body []byte) ([]string, error) {
+func (d Dialect) DecodeOptionKeys(body []byte) ([]string, error) {
 	const minEntry = 1 + 1 + 4 + 4
 	r := reader{rest: body}
 	keys := make([]string, r.count(r.u32(), minEntry))
 	for i := range keys {
 		keys[i] = r.name()
-		r.u8()      // kind
+		r.u8() // kind
+		if d == V010 {
+			r.u8() // flags
+		}
 		r.bytes32() // default
 		r.bytes32() // description
 	}

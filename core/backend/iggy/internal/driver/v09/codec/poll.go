@@ -24,13 +24,24 @@ func DeleteConsumerOffset(consumer, stream, topic string, partition uint32) Requ
 	return write(opDeleteConsumerOffset, w.id(stream).id(topic).u8(1).u32(partition).u8(quorum))
 }
 
+// PolledIncarnation returns the incarnation of the partition that served a poll of server 0.10.
+func PolledIncarnation(body []byte) (uint64, error) {
+	r := reader{rest: body}
+	r.take(4 + 8 + 4)
+	return r.context().Incarnation, r.err
+}
+
 // DecodePolled returns the partition's current offset and the messages, which alias body.
 // It reuses the memory of into.
-func DecodePolled(into []iggcon.IggyMessage, body []byte) (current uint64, messages []iggcon.IggyMessage, err error) {
+func (d Dialect) DecodePolled(into []iggcon.IggyMessage, body []byte) (current uint64, messages []iggcon.IggyMessage, err error) {
 	r := reader{rest: body}
 	r.u32() // partition
 	current = r.u64()
-	count := r.count(r.u32(), messageHeaderSize)
+	stated := r.u32()
+	if d == V010 {
+		r.context()
+	}
+	count := r.count(stated, messageHeaderSize)
 	messages = slices.Grow(into[:0], count)[:count]
 	n := 0
 	for r.more() {

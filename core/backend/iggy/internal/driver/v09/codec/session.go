@@ -17,21 +17,50 @@ const (
 // Credentials are a token or, if that is empty, a username and password.
 type Credentials struct{ Username, Password, Token string }
 
-// Register authenticates. The caller should clear the frame after sending it.
-func Register(version frame.Version, c Credentials) Request {
-	// The frame never grows, so no copy of the secret is left behind.
-	w := writer(frame.New(64 + 2*MaxName)).u32(uint32(version)).name(clientName).name(clientVersion)
+// BindSecret is random. With server 0.10, it lets another connection continue a session.
+type BindSecret [32]byte
+
+// introduction begins a login. The frame never grows, so no copy of a secret is left behind.
+func introduction(version frame.Version) writer {
+	return writer(frame.New(128 + 2*MaxName)).u32(uint32(version)).name(clientName).name(clientVersion)
+}
+
+// ProbeVersion is a login with a version that no server accepts. The refusal names the
+// versions that this one does.
+func ProbeVersion() Request {
+	const ancient Dialect = 1
+	return ancient.Register(BindSecret{}, Credentials{})
+}
+
+// Register authenticates and opens a session. The caller should clear the frame after sending it.
+func (d Dialect) Register(secret BindSecret, c Credentials) Request {
+	w := introduction(d.Version())
+	if d == V010 {
+		w = append(w, secret[:]...)
+	}
 	if c.Token != "" {
 		w = w.name(c.Token)
 	} else {
 		w = w.name(c.Username).name(c.Password)
 	}
-	return write(frame.Register, w.u32(0))
+	return d.Stamp(write(frame.Register, w.u32(0)))
 }
+
+// Bind attaches a connection to a session of server 0.10, on any node. The response is that to
+// Register, without a result section. The caller should clear the frame after sending it.
+func Bind(session frame.Sender, secret BindSecret) Request {
+	// A session's number is the position of its login in the metadata log.
+	w := append(introduction(V010.Version()), session.Client[:]...).u64(session.Session).u64(session.Session)
+	return read(codeBind, append(w, secret[:]...))
+}
+
+// Logout ends a session of server 0.10, which otherwise outlives its connections.
+func Logout() Request { return V010.Stamp(write(opLogout, frame.New(0))) }
 
 // Session is the response to Register.
 type Session struct {
 	ID            uint64
+	Protocol      frame.Version
 	ServerVersion string
 }
 
@@ -39,9 +68,7 @@ type Session struct {
 func DecodeSession(payload []byte) (Session, error) {
 	r := reader{rest: payload}
 	r.u32() // user ID
-	s := Session{ID: r.u64()}
-	r.u32() // protocol version
-	s.ServerVersion = r.name()
+	s := Session{ID: r.u64(), Protocol: frame.Version(r.u32()), ServerVersion: r.name()}
 	if s.ID == 0 {
 		r.fail("session 0")
 	}

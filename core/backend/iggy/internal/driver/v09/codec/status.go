@@ -12,14 +12,43 @@ const (
 	NotCommitted ierror.Code = 57
 	// NotAccepted means that the request had no effect, and can be sent again to any node.
 	NotAccepted ierror.Code = 58
+	// AlreadyApplied and TooOld mean that the server no longer knows a request's result.
+	AlreadyApplied ierror.Code = 59
+	TooOld         ierror.Code = 85
+	// OtherIncarnation means that the partition was recreated. The request had no effect.
+	OtherIncarnation ierror.Code = 87
+	// LifecycleBusy means that the request had no effect, and can be sent again as a new one.
+	LifecycleBusy ierror.Code = 88
+	// NotPrimary means that the request had no effect, and belongs to another node.
+	NotPrimary ierror.Code = 89
+	// TooManyWaits means that the node has no capacity for another waiting poll.
+	TooManyWaits ierror.Code = 90
+	// HistoryChanged means that a partition was recreated while its segments were being deleted.
+	HistoryChanged ierror.Code = 3014
 )
 
+// Transient reports whether a code is no result: the same request may get another one later.
+func Transient(code ierror.Code) bool {
+	return code == NotCommitted || code == NotAccepted || code == NotPrimary || code == TooManyWaits
+}
+
 var newCodes = map[ierror.Code]string{
-	NotCommitted: "request not committed yet",
-	NotAccepted:  "request not accepted at the moment",
-	2021:         "too many topics",
-	4041:         "unsupported topic option",
-	4042:         "invalid value of a topic option",
+	NotCommitted:     "request not committed yet",
+	NotAccepted:      "request not accepted at the moment",
+	AlreadyApplied:   "request already applied",
+	TooOld:           "request number too old",
+	OtherIncarnation: "partition was recreated",
+	LifecycleBusy:    "partition is being created or deleted",
+	NotPrimary:       "node is not the primary",
+	TooManyWaits:     "too many waiting polls",
+	HistoryChanged:   "partition was recreated",
+	2021:             "too many topics",
+	2022:             "the server's limit of partitions is reached; raise metadata.partitions_max",
+	2023:             "the topic's number of partitions is fixed",
+	4103:             "topic option cannot be changed",
+	4107:             "the server does not support an option of the resource",
+	4041:             "unsupported topic option",
+	4042:             "invalid value of a topic option",
 }
 
 // statusError is an ierror.IggyError with a code that the SDK does not know.

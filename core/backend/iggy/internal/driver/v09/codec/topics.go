@@ -1,6 +1,10 @@
 package codec
 
-import iggcon "github.com/apache/iggy/foreign/go/contracts"
+import (
+	"math"
+
+	iggcon "github.com/apache/iggy/foreign/go/contracts"
+)
 
 // GetStream asks for a stream. The response is empty if there is none.
 func GetStream(name string) Request { return read(codeGetStream, newWriter().id(name)) }
@@ -21,18 +25,20 @@ type Topic struct {
 	Storage Storage
 	// Partitions is nil in a list of topics.
 	Partitions []iggcon.PartitionContract
+	// Incarnations has an element for each of Partitions, since server 0.10.
+	Incarnations []uint64
 }
 
 // GetTopics lists the topics of a stream. A missing stream has none.
 func GetTopics(stream string) Request { return read(codeGetTopics, newWriter().id(stream)) }
 
 // DecodeTopics decodes the list.
-func DecodeTopics(body []byte) ([]Topic, error) {
-	const minTopic = 50 + 4 + 4
+func (d Dialect) DecodeTopics(body []byte) ([]Topic, error) {
+	const minTopic = 33 + 4 + 4
 	r := reader{rest: body}
 	topics := make([]Topic, r.count(r.u32(), minTopic))
 	for i := range topics {
-		topics[i] = r.topic()
+		topics[i] = r.topic(d)
 	}
 	return topics, r.err
 }
@@ -43,26 +49,35 @@ func GetTopic(stream, topic string) Request {
 }
 
 // DecodeTopic decodes a topic and its partitions.
-func DecodeTopic(body []byte) (Topic, error) {
+func (d Dialect) DecodeTopic(body []byte) (Topic, error) {
 	const partitionSize = 40
 	r := reader{rest: body}
-	t := r.topic()
+	t := r.topic(d)
 	t.Partitions = make([]iggcon.PartitionContract, r.count(t.PartitionsCount, partitionSize))
 	for i := range t.Partitions {
 		t.Partitions[i] = iggcon.PartitionContract{
 			Id: r.u32(), CreatedAt: r.u64(), SegmentsCount: r.u32(), CurrentOffset: r.u64(), SizeBytes: r.u64(), MessagesCount: r.u64(),
 		}
+		if d == V010 {
+			t.Incarnations = append(t.Incarnations, r.context().Incarnation)
+			r.take(uint64(r.u8())) // the nodes that store it
+			r.take(uint64(r.u8())) // those that are in sync
+		}
 	}
 	return t, r.err
 }
 
-func (r *reader) topic() Topic {
-	t := Topic{Topic: iggcon.Topic{
-		Id: r.u32(), CreatedAt: r.u64(), PartitionsCount: r.u32(), MessageExpiry: iggcon.Duration(r.u64()),
-		CompressionAlgorithm: r.u8(), MaxTopicSize: r.u64(), Size: r.u64(), MessagesCount: r.u64(), Name: r.name(),
-	}}
-	r.storage(&t.Storage) // the options that the creator set
-	r.storage(&t.Storage) // the defaults for all others
+func (r *reader) topic(d Dialect) Topic {
+	t := Topic{Topic: iggcon.Topic{Id: r.u32(), CreatedAt: r.u64(), PartitionsCount: r.u32()}}
+	if d == V010 { // unless the options say otherwise
+		t.MessageExpiry, t.CompressionAlgorithm, t.MaxTopicSize = iggcon.IggyExpiryNeverExpire, uint8(iggcon.CompressionAlgorithmNone), math.MaxUint64
+	} else {
+		t.MessageExpiry, t.CompressionAlgorithm, t.MaxTopicSize = iggcon.Duration(r.u64()), r.u8(), r.u64()
+	}
+	t.Size, t.MessagesCount, t.Name = r.u64(), r.u64(), r.name()
+	explicit, defaults := r.bytes32(), r.bytes32()
+	r.topicOptions(&t, defaults, d)
+	r.topicOptions(&t, explicit, d)
 	return t
 }
 
@@ -72,7 +87,11 @@ func CreateTopic(stream, topic string, partitions uint32, options Options) Reque
 }
 
 // UpdateTopic changes the given options, and keeps the name and all other options.
-func UpdateTopic(stream, topic string, options Options) Request {
+func (d Dialect) UpdateTopic(stream, topic string, options Options) Request {
+	if d == V010 {
+		const keysToReset = 0
+		return write(opUpdateResource, append(newWriter().u8(topicScope).id(stream).id(topic).u8(keysToReset), options...))
+	}
 	return write(opUpdateTopic, append(newWriter().id(stream).id(topic).name(topic), options...))
 }
 

@@ -6,9 +6,9 @@ import iggcon "github.com/apache/iggy/foreign/go/contracts"
 func GetUser(name string) Request { return read(codeGetUser, newWriter().id(name)) }
 
 // DecodeUser decodes a user and its permissions.
-func DecodeUser(body []byte) (iggcon.UserInfoDetails, error) {
+func (d Dialect) DecodeUser(body []byte) (iggcon.UserInfoDetails, error) {
 	r := reader{rest: body}
-	user := iggcon.UserInfoDetails{UserInfo: r.user()}
+	user := iggcon.UserInfoDetails{UserInfo: r.user(d)}
 	if !r.bool() {
 		return user, r.err
 	}
@@ -21,16 +21,16 @@ func DecodeUser(body []byte) (iggcon.UserInfoDetails, error) {
 func GetUsers() Request { return read(codeGetUsers, newWriter()) }
 
 // DecodeUserNames returns their names.
-func DecodeUserNames(body []byte) ([]string, error) {
+func (d Dialect) DecodeUserNames(body []byte) ([]string, error) {
 	r := reader{rest: body}
 	var names []string
 	for r.more() {
-		names = append(names, r.user().Username)
+		names = append(names, r.user(d).Username)
 	}
 	return names, r.err
 }
 
-func (r *reader) user() iggcon.UserInfo {
+func (r *reader) user(d Dialect) iggcon.UserInfo {
 	const active = 1
 	u := iggcon.UserInfo{Id: r.u32(), CreatedAt: r.u64(), Status: iggcon.Inactive}
 	if r.u8() == active {
@@ -38,6 +38,9 @@ func (r *reader) user() iggcon.UserInfo {
 	}
 	u.Username = r.name()
 	r.bytes32() // options
+	if d == V010 {
+		r.bytes32() // their defaults
+	}
 	return u
 }
 

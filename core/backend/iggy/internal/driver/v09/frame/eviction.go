@@ -12,6 +12,8 @@ type Reason uint8
 
 // The reasons that callers act on.
 const (
+	NoSession            Reason = 1
+	SessionTooLow        Reason = 7
 	InvalidCredentials   Reason = 9
 	InvalidToken         Reason = 10
 	UserInactive         Reason = 11
@@ -21,8 +23,8 @@ const (
 
 // #nosec G101 -- descriptions of errors, not credentials
 var reasons = map[Reason]string{
-	1:                    "no session",
-	7:                    "session superseded",
+	NoSession:            "no session",
+	SessionTooLow:        "session superseded",
 	InvalidCredentials:   "invalid credentials",
 	InvalidToken:         "invalid personal access token",
 	UserInactive:         "user is inactive",
@@ -47,6 +49,8 @@ func (e *Eviction) Error() string {
 	return fmt.Sprintf("session ended with reason %d", e.Reason)
 }
 
-// Accepts reports whether the server accepts a version. It ignores the patch level of
-// the upper bound, as servers do.
-func (e *Eviction) Accepts(v Version) bool { return e.Min <= v && v>>10 <= e.Max>>10 }
+// EndsSession reports whether server 0.10 says that the session is over. With other reasons, it
+// may have closed only the connection.
+func (e *Eviction) EndsSession() bool {
+	return e.Reason == NoSession || e.Reason == SessionTooLow || e.Reason == UserInactive
+}

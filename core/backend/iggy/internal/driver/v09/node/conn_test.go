@@ -18,6 +18,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/pool"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/v09/codec"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/v09/frame"
 )
 
@@ -52,7 +53,7 @@ func responder(t testing.TB) func(with []byte) (pool.Response, error) {
 	t.Cleanup(func() { _ = l.Close() })
 	cfg := driver.DefaultConfig()
 	cfg.Address, cfg.MaxReplyBytes, cfg.ConnectTimeout = l.Addr().String(), maxReply, time.Hour
-	p, err := New(cfg, pool.Options{Log: zap.NewNop(), Metrics: NewMetrics(nil)})
+	p, err := New(cfg, codec.V09, pool.Options{Log: zap.NewNop(), Metrics: NewMetrics(nil)})
 	require.NoError(t, err)
 	return func(with []byte) (pool.Response, error) {
 		var server sync.WaitGroup

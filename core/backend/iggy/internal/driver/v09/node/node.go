@@ -1,10 +1,12 @@
-// Package node adapts the connection pool to Iggy 0.9. It supplies the framing and the login.
+// Package node adapts the connection pool to Iggy 0.9 and 0.10. It supplies the framing and the
+// sessions.
 package node
 
 import (
 	"context"
 	"errors"
 	"fmt"
+	"sync"
 	"time"
 
 	ierror "github.com/apache/iggy/foreign/go/errors"
@@ -21,25 +23,35 @@ const (
 	NameDeleteSegments  pool.Name = "delete_segments"
 	NameBarrier         pool.Name = "barrier"
 	NameGetCluster      pool.Name = "get_cluster_metadata"
+	NameGetRoute        pool.Name = "get_route"
 )
 
 // NewMetrics is pool.NewMetrics with those kinds.
 func NewMetrics(up func() bool) *pool.Metrics {
-	return pool.NewMetrics(up, NameDescribeOptions, NameDeleteSegments, NameBarrier, NameGetCluster)
+	return pool.NewMetrics(up, NameDescribeOptions, NameDeleteSegments, NameBarrier, NameGetCluster, NameGetRoute)
 }
 
 // Pool is the connections to one server.
 type Pool struct {
 	*pool.Pool
 	protocol
+	waiter waiter
 }
 
 // New creates a pool for cfg.Address. It does not connect.
-func New(cfg driver.Config, opts pool.Options) (*Pool, error) {
-	p := protocol{cfg}
+func New(cfg driver.Config, dialect codec.Dialect, opts pool.Options) (*Pool, error) {
+	p := protocol{cfg, dialect}
 	opts.Diagnose = p.diagnose
 	connections, err := pool.New(cfg, p, opts)
-	return &Pool{connections, p}, err
+	return &Pool{Pool: connections, protocol: p, waiter: waiter{permits: make(chan struct{}, maxWaits)}}, err
+}
+
+// Close logs out and closes all connections.
+func (p *Pool) Close() {
+	var waiter sync.WaitGroup
+	waiter.Go(p.waiter.close)
+	p.Pool.Close()
+	waiter.Wait()
 }
 
 // Request is a request and how to send it. pool.Request describes the fields.
@@ -54,18 +66,18 @@ type Request struct {
 // Do is pool.Pool.Do.
 func (p *Pool) Do(ctx context.Context, r Request) (Response, error) {
 	response, err := p.Pool.Do(ctx, pool.Request{
-		Frame: sealed(r.Request), Write: r.Command.Operation != frame.Read, Name: r.Name, Lane: r.Lane, Buffer: r.Buffer,
+		Frame: sealed(p.dialect.Stamp(r.Request)), Write: r.Command.Operation != frame.Read, Name: r.Name, Lane: r.Lane, Buffer: r.Buffer,
 		Work: r.Work, Async: true, // the server creates and deletes partitions after it has responded
 	})
 	return Response(response), err
 }
 
-// Login authenticates on a separate connection and closes it. The server replicates a
+// Login authenticates on a separate connection and logs out. The server replicates a
 // login like any metadata change. A refusal wraps a *frame.Eviction.
 func (p *Pool) Login(ctx context.Context, credentials codec.Credentials) error {
 	ctx, cancel := context.WithTimeout(ctx, p.cfg.ConnectTimeout)
 	defer cancel()
-	return p.Use(ctx, &session{credentials: credentials}, nil)
+	return p.Use(ctx, p.newSession(credentials), nil)
 }
 
 // sealed writes a request's header. The session adds the sender.
@@ -76,6 +88,13 @@ func sealed(r codec.Request) []byte {
 
 // Response is the server's response to a request.
 type Response pool.Response
+
+// Commit reports whether server 0.10 proves that the result is final, and the incarnation of the
+// partition that it applies to.
+func (r Response) Commit() (proven bool, incarnation uint64) {
+	reply, err := frame.ParseReply(r.Header)
+	return err == nil && reply.Committed && reply.Status == 0, reply.Incarnation
+}
 
 // Result returns the payload of a response to a write other than a send. The error is
 // the server's, or wraps driver.ErrBadReply.
@@ -91,7 +110,10 @@ func (r Response) Result() ([]byte, error) {
 }
 
 // protocol implements pool.Protocol.
-type protocol struct{ cfg driver.Config }
+type protocol struct {
+	cfg     driver.Config
+	dialect codec.Dialect
+}
 
 func (protocol) HeaderSize() int { return frame.HeaderSize }
 
@@ -119,7 +141,7 @@ func (protocol) Judge(_ *pool.Request, response pool.Response) (pool.Verdict, er
 func (protocol) Ping() []byte { return sealed(codec.Ping()) }
 
 func (p protocol) NewSession() pool.Session {
-	return &pooledSession{session{credentials: p.Credentials()}, p}
+	return &pooledSession{p.newSession(p.Credentials()), p}
 }
 
 // Credentials returns those of the pool's own connections.

@@ -1,0 +1,137 @@
+package v09
+
+import (
+	"context"
+	"errors"
+	"math"
+
+	iggcon "github.com/apache/iggy/foreign/go/contracts"
+	"go.uber.org/zap"
+
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/pool"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/v09/codec"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/v09/node"
+)
+
+// server010 is the version for Iggy 0.10. It was written from Apache's manual and client crates,
+// and has not run against a server. So it believes a write only with the server's proof of its
+// commit, and never relies on the server to recognize a repeated send.
+type server010 struct{ *Driver }
+
+func (d server010) capabilities(caps *driver.Capabilities) {
+	caps.Protocol, caps.TopicReplicas, caps.LateWrites = driver.Protocol010, true, true
+	caps.Barrier, caps.Incarnations, caps.Arrivals = d, d, d
+}
+
+// awaitReplaced has nothing to wait for, because every request names an incarnation.
+func (d server010) awaitReplaced(_ context.Context, t driver.Topic, first, _ uint32) error {
+	if first == 0 {
+		d.forget(t)
+	}
+	return nil
+}
+
+// committedEnd stores an offset for an external group. Unlike a consumer's, that works in an
+// empty log, so the partition's own quorum answers, whichever nodes it consists of.
+func (d server010) committedEnd(ctx context.Context, p partition, _ *replicatedLog) (uint64, error) {
+	store := codec.StoreExternalOffset(barrierConsumer, p.topic.Stream, p.topic.Name, p.id, 0)
+	_, r, err := d.atPrimary(ctx, p, d.barrierRequest(p, store))
+	switch {
+	case driver.AsUnanswered(err) != nil:
+		return 0, driver.Unavailable(errNoCommitter)
+	case driver.Unreadable(err): // to callers, the code would say that messages are lost
+		return 0, driver.Unavailable(d.unexpected("a barrier was rejected: " + err.Error()))
+	case err != nil:
+		return 0, err
+	}
+	end, err := d.endOf(ctx, p, r, math.MaxUint64)
+	if err == nil && end == 0 { // a current offset of 0 means no message or one
+		end, err = d.endOf(ctx, p, r, 0)
+	}
+	if err == nil && end == 0 { // or a failed read
+		var size logSize
+		if size, err = d.sizeAt(ctx, r.primary, p); size != (logSize{}) {
+			end = size.current + 1
+		}
+	}
+	if err != nil && ctx.Err() == nil {
+		return 0, driver.Unavailable(errNoCommitter)
+	}
+	return end, err
+}
+
+// endOf returns the log end offset that a poll at one node shows.
+func (d server010) endOf(ctx context.Context, p partition, r *route, from uint64) (uint64, error) {
+	poll := codec.Poll(p.topic.Stream, p.topic.Name, p.id, iggcon.OffsetPollingStrategy(from), 1)
+	poll.Command.Context = r.Context
+	body, err := d.attempt(ctx, r.primary, p, node.Request{Request: poll, Lane: d.lane(p.topic, pool.Poll), Name: pool.NamePoll})
+	if err != nil {
+		return 0, err
+	}
+	current, messages, err := d.dialect.DecodePolled(nil, body)
+	if err != nil || current == 0 && len(messages) == 0 {
+		return 0, err
+	}
+	return current + 1, nil
+}
+
+// recoverChange continues the write's session and repeats the same bytes. The server executes
+// them at most once, and responds with the first result.
+func (d server010) recoverChange(ctx context.Context, r node.Request, lost *pool.LostError, unanswered error) error {
+	if r.Name == node.NameDeleteSegments { // if it were executed twice, it would delete live messages
+		return unanswered
+	}
+	for retries := d.newRetries(); ; {
+		for n := range d.nodes.Candidates(&d.leader) {
+			response, err := n.Repeat(ctx, lost, r.Work)
+			switch {
+			case errors.Is(err, node.ErrSessionEnded):
+				return unanswered
+			case err == nil:
+				if _, err = d.interpret(metadata, r, response); driver.AsUnanswered(err) != nil {
+					return unanswered
+				}
+				return err
+			}
+		}
+		if retries.wait(ctx, unanswered) != nil {
+			return unanswered
+		}
+	}
+}
+
+// settle ends the write's session, after which the server admits none of its requests, and then
+// sends a barrier behind whatever it has admitted. For sends that is only a courtesy: writer
+// epochs hide one that commits later all the same (see driver.Capabilities.LateWrites).
+func (d server010) settle(ctx context.Context, target partition, lost *pool.LostError) error {
+	barrier := func(ctx context.Context) error { return d.barrier(ctx, target) }
+	if err := untilReachable(ctx, barrier); err != nil || lost == nil {
+		return err
+	}
+	for retries := d.newRetries(); ; {
+		err := d.logOut(ctx, lost)
+		if err == nil || target != metadata {
+			break
+		}
+		if retries.wait(ctx, err) != nil {
+			d.log.Warn("the session of an unanswered request to the Iggy server does not end; going on without that", zap.Error(err))
+			break
+		}
+	}
+	return untilReachable(ctx, barrier)
+}
+
+// logOut ends the session of a lost write, through any node.
+func (d server010) logOut(ctx context.Context, lost *pool.LostError) error {
+	err := errNoQuorum
+	for n := range d.nodes.Candidates(&d.leader) {
+		if !n.Reachable() {
+			continue
+		}
+		if err = n.LogOut(ctx, lost); err == nil {
+			break
+		}
+	}
+	return err
+}

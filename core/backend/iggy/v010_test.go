@@ -1,0 +1,177 @@
+package iggy
+
+import (
+	"context"
+	"encoding/binary"
+	"math/rand/v2"
+	"slices"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
+	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/wiretest"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/core/record/recordtest"
+)
+
+func newBox010(t testing.TB, change ...func(*Config)) (*box, *iggytest.Standin) {
+	server := iggytest.StandIn(t, iggytest.At(iggytest.V010))
+	return newBox(t, server, change...), server
+}
+
+// wrap reopens the store with a wrapper around its driver.
+func (b *box) wrap(wrapper func(driver.Driver) driver.Driver) {
+	b.dial = func(ctx context.Context, cfg Config, opts Options) (driver.Driver, error) {
+		d, err := dial(ctx, cfg, opts)
+		return wrapper(d), err
+	}
+	b.reopen()
+}
+
+// stalledPoller never answers the first request for a topic's description, which is the poller's.
+type stalledPoller struct {
+	driver.Driver
+	stalled *atomic.Bool
+}
+
+func (d stalledPoller) Topic(ctx context.Context, t driver.Topic) (driver.TopicDetails, error) {
+	if !d.stalled.Swap(true) {
+		<-ctx.Done()
+	}
+	return d.Driver.Topic(ctx, t)
+}
+
+func TestWaitingPollWakesAConsumer(t *testing.T) {
+	t.Parallel()
+	b, server := newBox010(t)
+	id, at := b.topic("t")
+	var stalled atomic.Bool
+	b.wrap(func(d driver.Driver) driver.Driver { return stalledPoller{d, &stalled} })
+	for end := range int64(3) {
+		require.Equal(t, []string{"native"}, b.awaitWrite(id, end, func() {
+			require.Eventually(t, func() bool { return stalled.Load() && server.Waiting() > 0 }, soon, time.Millisecond)
+			b.native(at, natives("native")...)
+		}))
+	}
+}
+
+func TestSendThatCommitsLateIsFenced(t *testing.T) {
+	t.Parallel()
+	b, server := newBox010(t)
+	id, _ := b.topic("t")
+	b.produce(id, recordtest.Values("first"))
+	_, commit := server.DelaySend("t")
+	b.insistOn(id, by(1, 0, "once"))
+	commit()
+	b.insistOn(id, by(1, 1, "last"))
+	require.Equal(t, []string{"first", "once", "last"}, values(b.consume(id, 0, 1<<20)))
+}
+
+// recreatePartition removes the last partition of topic t and adds it again, as a native client can.
+func (b *box) recreatePartition() {
+	conn, err := wiretest.Dial(iggytest.SDKAddress(b, b.server), nil, soon)
+	require.NoError(b, err)
+	defer func() { _ = conn.Close() }()
+	_, err = conn.Login(iggytest.Username, iggytest.Password)
+	require.NoError(b, err)
+	const named = 2
+	body := binary.LittleEndian.AppendUint32(slices.Concat(wiretest.String8([]byte{named}, b.cfg.Stream), wiretest.String8([]byte{named}, "t")), 1)
+	for _, code := range []uint32{wiretest.DeletePartitions, wiretest.CreatePartitions} {
+		status, _, err := conn.Call(code, body)
+		require.NoError(b, err)
+		require.Zero(b, status)
+	}
+}
+
+// The new log is longer than the old one, so that only its incarnation gives it away.
+func TestRecreatedPartitionIsNotMistakenForTheOldOne(t *testing.T) {
+	t.Parallel()
+	b, _ := newBox010(t, func(cfg *Config) { cfg.CacheBytes = 0 })
+	topic, err := b.store.CreateTopic(t.Context(), backend.NewTopic{Name: "t", Partitions: 2})
+	require.NoError(t, err)
+	id := backend.Partition{Topic: topic.ID, Index: 1}
+	b.produce(id, recordtest.Values("old"))
+	b.recreatePartition()
+	require.Eventually(t, func() bool {
+		return b.send(t.Context(), driver.Topic{Stream: b.cfg.Stream, Name: "t"}, 1, natives("a", "b")) == nil
+	}, soon, time.Millisecond)
+
+	for range 2 { // before and after a restart
+		_, _, err = b.read(id, 0, 1<<20)
+		require.ErrorIs(t, err, backend.ErrStorage)
+		require.ErrorAs(t, err, new(*driver.Recreated))
+		require.Error(t, b.appendTo(id, recordtest.Values("stray"), soon).Err)
+		b.reopen()
+	}
+	b.cfg.AcceptTruncation = true
+	for range 2 {
+		b.reopen()
+		require.Equal(t, []string{"a", "b"}, values(b.consume(id, 0, 1<<20)))
+		b.cfg.AcceptTruncation = false
+	}
+}
+
+func TestReplicationFactorReachesIggy(t *testing.T) {
+	t.Parallel()
+	b := newBox(t, seeds{address: iggytest.FakeClusterAt(t, iggytest.V010).Address()})
+	for name, factor := range map[string][2]int16{"default": {-1, 3}, "one": {1, 1}, "two": {2, 2}} {
+		topic, err := b.store.CreateTopic(backend.WithReplicationFactor(t.Context(), factor[0]), backend.NewTopic{Name: name, Partitions: 1})
+		require.NoError(t, err)
+		require.EqualValues(t, factor[1], backend.ReplicasOf(b.store)(topic.ID))
+	}
+	journals, err := b.store.server.Topics(t.Context(), b.cfg.InternalStream)
+	require.NoError(t, err)
+	require.EqualValues(t, 3, journals[0].Replicas)
+}
+
+func TestInspectSaysThat010HasNotBeenRun(t *testing.T) {
+	t.Parallel()
+	advice, err := Inspect(t.Context(), configFor(seeds{address: iggytest.FakeClusterAt(t, iggytest.V010).Address()}), false, nil)
+	require.NoError(t, err)
+	var texts string
+	for _, a := range advice {
+		texts += a.Text + "\n"
+	}
+	require.Contains(t, texts, "Iggy 0.10 is implemented from the protocol, not yet run against a server")
+	require.Contains(t, texts, "is experimental")
+}
+
+type withoutArrivals struct{ driver.Driver }
+
+func (d withoutArrivals) Capabilities() driver.Capabilities {
+	caps := d.Driver.Capabilities()
+	caps.Arrivals = nil
+	return caps
+}
+
+// BenchmarkNativeDelay measures, on the fake of Iggy 0.10, the time from the start of a native send
+// until a consumer that has been idle for about a second has read the message.
+func BenchmarkNativeDelay(b *testing.B) {
+	for _, mode := range []string{"waiting", "polling"} {
+		b.Run(mode, func(b *testing.B) {
+			box, _ := newBox010(b)
+			id, at := box.topic("t")
+			if mode == "polling" {
+				box.wrap(func(d driver.Driver) driver.Driver { return withoutArrivals{d} })
+			}
+			var delays []time.Duration
+			for end := int64(0); b.Loop(); end++ {
+				var sent atomic.Pointer[time.Time]
+				box.awaitWrite(id, end, func() {
+					time.AfterFunc(700*time.Millisecond+rand.N(600*time.Millisecond), func() {
+						sent.Store(new(time.Now()))
+						_ = box.send(b.Context(), at, 0, natives("x"))
+					})
+				})
+				delays = append(delays, time.Since(*sent.Load()))
+			}
+			slices.Sort(delays)
+			b.ReportMetric(delays[len(delays)/2].Seconds()*1000, "median-ms")
+			b.ReportMetric(delays[len(delays)*9/10].Seconds()*1000, "p90-ms")
+		})
+	}
+}
