@@ -44,6 +44,7 @@ var (
 	Transaction      = Format{"transaction state", 1, firstByte}
 	TransactionIndex = Format{"transaction index", 1, firstByte}
 	OffsetExport     = Format{"offset export", 1, nil}
+	MigrationState   = Format{"migration state", 1, firstByte}
 )
 
 // CheckVersion returns an error that wraps ErrNewer if version is above Latest.

@@ -1,0 +1,234 @@
+package migrate
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/iggykafka/gateway/internal/migrate/cluster"
+)
+
+// access is the ACLs and quotas that the target lacks. A migration never deletes either.
+type access struct {
+	acls   []acl
+	quotas []kadm.AlterClientQuotaEntry // with one op each, so that a refusal concerns one quota
+}
+
+type acl struct {
+	resource        kmsg.ACLResourceType
+	name            string
+	pattern         kmsg.ACLResourcePatternType
+	principal, host string
+	operation       kmsg.ACLOperation
+	permission      kmsg.ACLPermissionType
+}
+
+func (a acl) String() string {
+	return fmt.Sprintf("%v %s from %s to %v %v %v %s", a.permission, a.principal, a.host, a.operation, a.pattern, a.resource, a.name)
+}
+
+// missingAccess compares the ACLs and quotas of both sides.
+func (m *Migration) missingAccess(ctx context.Context, s scope, f *findings) (missing access, err error) {
+	if !m.options.SkipACLs {
+		if missing.acls, err = m.missingACLs(ctx, s, f); fatal(ctx, err) {
+			return missing, err
+		} else if err != nil {
+			f.add(Error, "ACLs", "they cannot be copied: %v; --skip-acls leaves them out", err)
+		}
+	}
+	if !m.options.SkipQuotas {
+		if missing.quotas, err = m.missingQuotas(ctx); fatal(ctx, err) {
+			return missing, err
+		} else if err != nil {
+			f.add(Error, "quotas", "they cannot be copied: %v; --skip-quotas leaves them out", err)
+		}
+	}
+	return missing, nil
+}
+
+func (m *Migration) missingACLs(ctx context.Context, s scope, f *findings) ([]acl, error) {
+	wanted, err := describeACLs(ctx, m.source)
+	if errors.Is(err, kerr.SecurityDisabled) {
+		return nil, nil
+	}
+	if wanted = slices.DeleteFunc(wanted, s.excludes); err != nil || len(wanted) == 0 {
+		return nil, err
+	}
+	present, err := describeACLs(ctx, m.target)
+	if errors.Is(err, kerr.SecurityDisabled) {
+		f.add(Warning, "ACLs", "%d are not copied, because the target has no authorizer: every client may do everything there", len(wanted))
+		return nil, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	only := map[acl]bool{} // on the target
+	for _, a := range slices.DeleteFunc(present, s.excludes) {
+		only[a] = true
+	}
+	wanted = slices.DeleteFunc(wanted, func(a acl) bool {
+		defer delete(only, a)
+		return only[a]
+	})
+	if len(only) > 0 {
+		f.add(Warning, "ACLs", "the target keeps %d that the source does not have", len(only))
+	}
+	return wanted, nil
+}
+
+// excludes reports whether an ACL names exactly one topic or group, which is not selected.
+func (s scope) excludes(a acl) bool {
+	if a.pattern != kmsg.ACLResourcePatternTypeLiteral || a.name == "*" {
+		return false
+	}
+	return a.resource == kmsg.ACLResourceTypeTopic && !selected(s.Topics, s.ExcludeTopics, a.name) && s.earlier[a.name] == nil ||
+		a.resource == kmsg.ACLResourceTypeGroup && !s.group(a.name)
+}
+
+func describeACLs(ctx context.Context, c *cluster.Cluster) (all []acl, err error) {
+	req := kmsg.NewPtrDescribeACLsRequest()
+	req.ResourceType, req.ResourcePatternType = kmsg.ACLResourceTypeAny, kmsg.ACLResourcePatternTypeAny
+	req.Operation, req.PermissionType = kmsg.ACLOperationAny, kmsg.ACLPermissionTypeAny
+	err = c.Retry(ctx, func() error {
+		resp, err := req.RequestWith(ctx, c.Client)
+		if unsupported(err) {
+			return kerr.SecurityDisabled
+		}
+		if err != nil {
+			return err
+		}
+		for _, r := range resp.Resources {
+			for _, a := range r.ACLs {
+				all = append(all, acl{r.ResourceType, r.ResourceName, r.ResourcePatternType, a.Principal, a.Host, a.Operation, a.PermissionType})
+			}
+		}
+		return cluster.Refusal(resp.ErrorCode, resp.ErrorMessage)
+	})
+	return all, err
+}
+
+// unsupported reports whether a broker does not serve an API. kgo does not export that error.
+func unsupported(err error) bool {
+	return err != nil && strings.Contains(err.Error(), "broker is too old")
+}
+
+func (m *Migration) missingQuotas(ctx context.Context) (missing []kadm.AlterClientQuotaEntry, err error) {
+	wanted, err := describeQuotas(ctx, m.source)
+	if unsupported(err) {
+		return nil, nil
+	}
+	if err != nil || len(wanted) == 0 {
+		return nil, err
+	}
+	present, err := describeQuotas(ctx, m.target)
+	if err != nil {
+		return nil, err
+	}
+	values := map[string]kadm.ClientQuotaValues{}
+	for _, q := range present {
+		values[q.Entity.String()] = q.Values
+	}
+	for _, q := range wanted {
+		for _, v := range q.Values {
+			if !slices.Contains(values[q.Entity.String()], v) {
+				missing = append(missing, kadm.AlterClientQuotaEntry{Entity: q.Entity, Ops: []kadm.AlterClientQuotaOp{{Key: v.Key, Value: v.Value}}})
+			}
+		}
+	}
+	return missing, nil
+}
+
+func describeQuotas(ctx context.Context, c *cluster.Cluster) (all kadm.DescribedClientQuotas, err error) {
+	err = c.Retry(ctx, func() (err error) {
+		all, err = c.Admin.DescribeClientQuotas(ctx, false, nil)
+		return err
+	})
+	for _, q := range all {
+		slices.SortFunc(q.Entity, func(a, b kadm.ClientQuotaEntityComponent) int { return strings.Compare(a.Type, b.Type) })
+	}
+	return all, err
+}
+
+// copyAccess gives the target the ACLs and quotas that it lacks, and counts them.
+func (m *Migration) copyAccess(ctx context.Context, s scope, f *findings) (acls, quotas int, err error) {
+	missing, err := m.missingAccess(ctx, s, f)
+	if err != nil {
+		return 0, 0, err
+	}
+	// Quotas first, because the ACLs can take the permission for them away.
+	if quotas, err = m.alterQuotas(ctx, missing.quotas, m.target.Admin.AlterClientQuotas, f); err != nil {
+		return 0, quotas, err
+	}
+	// Denials first, so that an interruption never leaves more allowed than on the source.
+	slices.SortStableFunc(missing.acls, func(a, b acl) int { return int(a.permission - b.permission) })
+	for chunk := range slices.Chunk(missing.acls, aclsPerRequest) {
+		created, err := m.createACLs(ctx, chunk, f)
+		if acls += created; fatal(ctx, err) {
+			return acls, quotas, err
+		} else if err != nil {
+			f.add(Error, "ACLs", "they cannot be copied: %v", err)
+			break
+		}
+	}
+	return acls, quotas, nil
+}
+
+const aclsPerRequest = 1000
+
+func (m *Migration) createACLs(ctx context.Context, acls []acl, f *findings) (created int, err error) {
+	req := kmsg.NewPtrCreateACLsRequest()
+	for _, a := range acls {
+		req.Creations = append(req.Creations, kmsg.CreateACLsRequestCreation{
+			ResourceType: a.resource, ResourceName: a.name, ResourcePatternType: a.pattern,
+			Principal: a.principal, Host: a.host, Operation: a.operation, PermissionType: a.permission,
+		})
+	}
+	err = m.target.Retry(ctx, func() error {
+		resp, err := req.RequestWith(ctx, m.target.Client)
+		if err != nil {
+			return err
+		}
+		created = 0
+		for i, r := range resp.Results[:min(len(resp.Results), len(acls))] {
+			switch err := cluster.Refusal(r.ErrorCode, r.ErrorMessage); {
+			case cluster.Temporary(err), errors.Is(err, kerr.ClusterAuthorizationFailed):
+				return err
+			case err != nil:
+				f.add(Error, "ACLs", "%v is refused: %v; --skip-acls leaves ACLs out", acls[i], err)
+			default:
+				created++
+			}
+		}
+		return nil
+	})
+	return created, err
+}
+
+// alterQuotas sets or validates quotas, and counts those that the target accepts.
+func (m *Migration) alterQuotas(ctx context.Context, quotas []kadm.AlterClientQuotaEntry,
+	alter func(context.Context, []kadm.AlterClientQuotaEntry) (kadm.AlteredClientQuotas, error), f *findings,
+) (accepted int, err error) {
+	for _, q := range quotas {
+		switch err := m.target.Retry(ctx, func() error {
+			altered, err := alter(ctx, []kadm.AlterClientQuotaEntry{q})
+			if err != nil || len(altered) == 0 {
+				return err
+			}
+			return refusal(altered[0].Err, altered[0].ErrMessage)
+		}); {
+		case fatal(ctx, err):
+			return accepted, err
+		case err != nil:
+			f.add(Warning, "quotas", "%s of %v is not copied: %v", q.Ops[0].Key, q.Entity, err)
+		default:
+			accepted++
+		}
+	}
+	return accepted, nil
+}

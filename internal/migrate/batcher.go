@@ -1,0 +1,101 @@
+package migrate
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/iggykafka/gateway/core/record"
+	"github.com/iggykafka/gateway/internal/migrate/cluster"
+	"github.com/iggykafka/gateway/internal/migrate/state"
+)
+
+const (
+	// maxBatchBytes is below the 1 MiB that brokers and consumers take by default.
+	maxBatchBytes = 1_000_000
+	// maxRoundBytes is the size of a worker's fetch responses and produce requests.
+	maxRoundBytes = 4 << 20
+	// maxRuns bounds the size of a batch's entries in the state topic.
+	maxRuns = 16 << 10
+	// requestOverhead is more than a produce request for one partition takes beside the batch.
+	requestOverhead = 1 << 10
+)
+
+// batch is records for the target.
+type batch struct {
+	state.Batch
+	bytes []byte // nil if there are no records
+	size  int    // before compression
+}
+
+// batcher builds the batches of one produce request at a time. Its sizes are before compression.
+// A record above them is sent alone.
+type batcher struct {
+	batchBytes, roundBytes int
+	requestLimit           int
+
+	builder record.Builder
+	buffer  []byte
+	used    int
+	blocked bool // a record did not fit into this round
+}
+
+// newBatcher returns a batcher for a target's largest request, and a rate in bytes per second or zero.
+func newBatcher(requestLimit int, rate int64) batcher {
+	round := min(maxRoundBytes, requestLimit/2)
+	if rate > 0 {
+		round = int(min(int64(round), max(rate/(2*workers), 1<<10)))
+	}
+	return batcher{batchBytes: min(maxBatchBytes, round), roundBytes: round, requestLimit: requestLimit}
+}
+
+// reset begins a request, and invalidates the batches of the last one.
+func (b *batcher) reset() { b.buffer, b.used, b.blocked = b.buffer[:0], 0, false }
+
+func (b *batcher) full() bool { return b.blocked || b.used > b.roundBytes-b.batchBytes }
+
+// next takes the next batch of a partition from its chunk. The batch has the codec of its first record.
+func (b *batcher) next(ctx context.Context, chunk *cluster.Chunk, p *state.Partition) (out batch, err error) {
+	var (
+		base  int64
+		count int32
+	)
+	if b.buffer == nil {
+		b.buffer = make([]byte, 0, b.roundBytes)
+	}
+	free := b.buffer[len(b.buffer):]
+	if err := chunk.Each(ctx, func(r *cluster.Record) bool {
+		if count == 0 {
+			if b.blocked = b.used > 0 && b.used+r.Size() > b.roundBytes; b.blocked {
+				return false
+			}
+			base = r.Timestamp
+			b.builder.Begin(free, record.Start{BaseTimestamp: base, Codec: r.Codec})
+		}
+		next := record.Record{OffsetDelta: count, TimestampDelta: r.Timestamp - base, Key: r.Key, Value: r.Value, Headers: r.Headers}
+		if count == 0 {
+			b.builder.Add(&next)
+		} else if len(out.Runs) == maxRuns || !b.builder.AddWithin(&next, b.batchBytes) {
+			return false
+		}
+		count++
+		out.Add(r)
+		return true
+	}); err != nil {
+		return batch{}, fmt.Errorf("source: %w", err)
+	}
+	if count == 0 {
+		return batch{}, nil
+	}
+	out.Next, out.size = chunk.Next, b.builder.Size()
+	if out.bytes, err = cluster.Seal(&b.builder, p.Producer, p.Records); err != nil {
+		return batch{}, err
+	}
+	if len(out.bytes) > b.requestLimit-requestOverhead {
+		return batch{}, fmt.Errorf("the record at source offset %d takes %d bytes, but the target's requests are limited to %d "+
+			"(the gateway's max_frame_size, Kafka's socket.request.max.bytes)", out.Runs[0].Offset, len(out.bytes), b.requestLimit)
+	}
+	if b.used += out.size; len(out.bytes) <= cap(free) {
+		b.buffer = b.buffer[:len(b.buffer)+len(out.bytes)]
+	}
+	return out, nil
+}

@@ -1,0 +1,167 @@
+package cluster
+
+import (
+	"cmp"
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/iggykafka/gateway/core/record"
+)
+
+// Record is a record as a consumer sees it. Its bytes are valid only while it is visited.
+type Record struct {
+	Offset, Timestamp int64
+	Key, Value        []byte // nil: null
+	Headers           record.Headers
+	// Codec is that of the record's batch.
+	Codec record.Codec
+}
+
+// Size returns the bytes of the key, the value and the headers.
+func (r *Record) Size() int { return len(r.Key) + len(r.Value) + r.Headers.Bytes() }
+
+// Chunk is what one fetch returned for a partition. It decompresses one record at a time, so its
+// memory does not depend on the compression ratio.
+type Chunk struct {
+	// Next is the offset from which to go on: every record before it has been visited.
+	Next int64
+	// End is the offset up to which the partition could be read.
+	End int64
+
+	batches  []byte
+	aborted  []kmsg.FetchResponseTopicPartitionAbortedTransaction // those that begin later, in order
+	aborting map[int64]bool                                       // producers within an aborted transaction
+}
+
+func newChunk(p *kmsg.FetchResponseTopicPartition, offset int64, isolation Isolation) *Chunk {
+	c := &Chunk{Next: offset, End: p.HighWatermark, batches: p.RecordBatches}
+	if isolation == Committed {
+		c.End = p.LastStableOffset
+		c.aborted = p.AbortedTransactions
+		slices.SortFunc(c.aborted, func(a, b kmsg.FetchResponseTopicPartitionAbortedTransaction) int {
+			return cmp.Compare(a.FirstOffset, b.FirstOffset)
+		})
+	}
+	return c
+}
+
+// The start of a batch is the same in all message formats.
+const (
+	atLength   = 8
+	atMagic    = 16
+	logPrefix  = 12
+	maxDecoded = 1 << 30
+)
+
+// first returns the first batch, or nil. A response may end in a part of a batch.
+func (c *Chunk) first() []byte {
+	if len(c.batches) <= atMagic {
+		return nil
+	}
+	size := logPrefix + int64(binary.BigEndian.Uint32(c.batches[atLength:]))
+	if size > int64(len(c.batches)) {
+		return nil
+	}
+	return c.batches[:max(size, atMagic+1)]
+}
+
+// Empty reports whether nothing is left to visit.
+func (c *Chunk) Empty() bool { return c.first() == nil }
+
+var errDeclined = errors.New("declined")
+
+// Each visits the records from Next on, without markers and aborted records. If visit returns
+// false, Each returns, and the next call begins with that record.
+func (c *Chunk) Each(ctx context.Context, visit func(*Record) bool) error {
+	for raw := c.first(); raw != nil; raw = c.first() {
+		read := c.readBatch
+		if raw[atMagic] < 2 {
+			read = c.readMessageSet
+		}
+		switch err := read(ctx, raw, visit); {
+		case errors.Is(err, errDeclined):
+			return nil
+		case err != nil:
+			return fmt.Errorf("the batch at offset %d cannot be read: %w", c.Next, err)
+		}
+		c.batches = c.batches[len(raw):]
+	}
+	c.batches = nil
+	return nil
+}
+
+func (c *Chunk) readBatch(ctx context.Context, raw []byte, visit func(*Record) bool) error {
+	b, _, err := record.Parse(raw)
+	if err != nil {
+		return err
+	}
+	if !b.ValidCRC() {
+		return record.ErrCorrupt
+	}
+	if !c.hidden(b) && b.Count > 0 && b.LastOffset() >= c.Next {
+		out := Record{Codec: b.Codec(), Timestamp: b.MaxTimestamp}
+		if err := b.Read(ctx, maxDecoded, func(r *record.Record) error {
+			out.Offset, out.Key, out.Value, out.Headers = b.BaseOffset+int64(r.OffsetDelta), r.Key, r.Value, r.Headers
+			if !b.LogAppendTime() {
+				out.Timestamp = b.BaseTimestamp + r.TimestampDelta
+			}
+			return c.offer(&out, visit)
+		}); err != nil {
+			return err
+		}
+	}
+	c.Next = max(c.Next, b.LastOffset()+1)
+	return nil
+}
+
+// hidden follows the transactions, and reports whether a batch is a marker or aborted.
+func (c *Chunk) hidden(b record.Batch) bool {
+	for len(c.aborted) > 0 && c.aborted[0].FirstOffset <= b.LastOffset() {
+		if c.aborting == nil {
+			c.aborting = map[int64]bool{}
+		}
+		c.aborting[c.aborted[0].ProducerID], c.aborted = true, c.aborted[1:]
+	}
+	if m, ok := b.Marker(); ok && !m.Commit {
+		delete(c.aborting, b.ProducerID)
+	}
+	return b.Control() || b.Transactional() && c.aborting[b.ProducerID]
+}
+
+// readMessageSet reads the formats before Kafka 0.11, which old logs can still hold.
+func (c *Chunk) readMessageSet(_ context.Context, raw []byte, visit func(*Record) bool) error {
+	p, next := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{Offset: c.Next},
+		&kmsg.FetchResponseTopicPartition{RecordBatches: raw}, kgo.DefaultDecompressor(), nil)
+	if p.Err != nil {
+		return p.Err
+	}
+	for _, r := range p.Records {
+		out := Record{Offset: r.Offset, Timestamp: -1, Key: r.Key, Value: r.Value, Codec: record.Codec(r.Attrs.CompressionType())}
+		if raw[atMagic] == 1 {
+			out.Timestamp = r.Timestamp.UnixMilli()
+		}
+		if err := c.offer(&out, visit); err != nil {
+			return err
+		}
+	}
+	c.Next = max(c.Next, next)
+	return nil
+}
+
+func (c *Chunk) offer(r *Record, visit func(*Record) bool) error {
+	if r.Offset < c.Next {
+		return nil
+	}
+	if !visit(r) {
+		c.Next = r.Offset
+		return errDeclined
+	}
+	c.Next = r.Offset + 1
+	return nil
+}

@@ -1,0 +1,125 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// Isolation says whether a reader gets the records of open and aborted transactions.
+type Isolation int8
+
+// The isolation levels of Fetch.
+const (
+	Uncommitted Isolation = 0
+	Committed   Isolation = 1
+)
+
+// Read asks for a partition's records from an offset on.
+type Read struct {
+	Ref
+	Offset int64
+}
+
+// Fetched is the outcome of a Read.
+type Fetched struct {
+	Chunk *Chunk
+	Err   error
+}
+
+// Fetch reads about limit bytes in all, without waiting for new records. Earlier reads go first,
+// so later ones may get an empty chunk although their partitions have records.
+func (c *Cluster) Fetch(ctx context.Context, reads []Read, isolation Isolation, limit int) []Fetched {
+	results, refs := make([]Fetched, len(reads)), make([]Ref, len(reads))
+	for i, r := range reads {
+		refs[i], results[i].Err = r.Ref, errOmitted
+	}
+	byLeader := c.route(ctx, refs, func(i int, err error) { results[i].Err = err })
+	for leader, indexes := range byLeader {
+		req, at := kmsg.NewPtrFetchRequest(), positions{}
+		req.IsolationLevel, req.SessionEpoch = int8(isolation), -1
+		req.MaxBytes = int32(max(limit/len(byLeader), 1)) // #nosec G115 -- callers ask for a few MiB
+		for _, i := range indexes {
+			topic := c.topics[refs[i].Topic]
+			if n := len(req.Topics); n == 0 || req.Topics[n-1].Topic != topic.Name {
+				req.Topics = append(req.Topics, kmsg.FetchRequestTopic{Topic: topic.Name, TopicID: topic.ID})
+			}
+			p, t := kmsg.NewFetchRequestTopicPartition(), &req.Topics[len(req.Topics)-1]
+			p.Partition, p.FetchOffset, p.PartitionMaxBytes = refs[i].Index, reads[i].Offset, req.MaxBytes
+			if len(indexes) > 1 {
+				p.PartitionMaxBytes /= 2 // one produce request can then carry several partitions
+			}
+			t.Partitions = append(t.Partitions, p)
+			at.add(topic, refs[i].Index, i)
+		}
+		resp, err := req.RequestWith(ctx, c.Client.Broker(int(leader)))
+		if err == nil {
+			err = kerr.ErrorForCode(resp.ErrorCode)
+		}
+		if err != nil {
+			for _, i := range indexes {
+				results[i].Err = err
+			}
+			continue
+		}
+		for _, t := range resp.Topics {
+			for _, p := range t.Partitions {
+				if i, ok := at[responseKey{t.Topic, t.TopicID, p.Partition}]; ok {
+					results[i] = Fetched{newChunk(&p, reads[i].Offset, isolation), kerr.ErrorForCode(p.ErrorCode)}
+				}
+			}
+		}
+	}
+	for i, r := range results {
+		if r.Err != nil {
+			delete(c.topics, refs[i].Topic)
+		}
+	}
+	return results
+}
+
+// scanBytes is the size of one fetch of Scan.
+const scanBytes = 1 << 20
+
+// Scan calls visit for the records from an offset to end, exclusive, until it returns false.
+// It skips offsets that were deleted, and retries.
+func (c *Cluster) Scan(ctx context.Context, from Read, end int64, isolation Isolation, visit func(*Record) bool) error {
+	for more := true; more && from.Offset < end; {
+		var chunk *Chunk
+		if err := c.Retry(ctx, func() (err error) {
+			chunk, err = c.fetchSome(ctx, from, isolation)
+			return err
+		}); err != nil {
+			return fmt.Errorf("reading %s at offset %d: %w", from.Partition, from.Offset, err)
+		}
+		if err := chunk.Each(ctx, func(r *Record) bool {
+			more = r.Offset < end && visit(r)
+			return more
+		}); err != nil {
+			return fmt.Errorf("%s: %s: %w", c.Name, from.Partition, err)
+		}
+		from.Offset = chunk.Next
+	}
+	return nil
+}
+
+// fetchSome returns a chunk that leads beyond the read's offset.
+func (c *Cluster) fetchSome(ctx context.Context, read Read, isolation Isolation) (*Chunk, error) {
+	got := c.Fetch(ctx, []Read{read}, isolation, scanBytes)[0]
+	switch {
+	case errors.Is(got.Err, kerr.OffsetOutOfRange):
+		starts, err := c.listOffsets(ctx, []Partition{read.Partition}, -2, 0)
+		if err != nil {
+			return nil, err
+		}
+		if start := starts[read.Partition]; start > read.Offset {
+			return &Chunk{Next: start}, nil
+		}
+	case got.Err == nil && got.Chunk.Empty():
+		return nil, ErrAgain
+	}
+	return got.Chunk, got.Err
+}

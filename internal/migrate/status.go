@@ -1,0 +1,190 @@
+package migrate
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/iggykafka/gateway/internal/migrate/cluster"
+)
+
+// Status says whether clients can switch to the target.
+type Status struct {
+	// Safe says that every topic and group is.
+	Safe     bool          `json:"safe"`
+	Topics   []TopicStatus `json:"topics"`
+	Groups   []GroupStatus `json:"groups"`
+	Findings []Finding     `json:"findings"`
+}
+
+// TopicStatus says whether a topic's producers can switch.
+type TopicStatus struct {
+	Name string `json:"name"`
+	// State is "not started", "blocked", "stopped", "copying", "live", "copied" or "finished".
+	State   string `json:"state"`
+	Safe    bool   `json:"safe"`
+	Records int64  `json:"records"`
+	// Lag is the number of source offsets that are left to copy.
+	Lag     int64  `json:"lag"`
+	Deleted int64  `json:"deleted_before_copy"`
+	Detail  string `json:"detail"`
+}
+
+// GroupStatus says whether a group's consumers can switch.
+type GroupStatus struct {
+	Name string `json:"name"`
+	// State is "active on source", "waiting", "behind", "copied" or "active on target".
+	State   string         `json:"state"`
+	Safe    bool           `json:"safe"`
+	Detail  string         `json:"detail"`
+	Offsets []OffsetStatus `json:"offsets"`
+}
+
+// OffsetStatus is a group's position in a partition. An offset that is not there is -1.
+type OffsetStatus struct {
+	Topic      string `json:"topic"`
+	Partition  int32  `json:"partition"`
+	Source     int64  `json:"source"`
+	Translated int64  `json:"translated"`
+	Target     int64  `json:"target"`
+}
+
+// Status changes nothing. It watches the source for a while, to find producers that still write.
+func (m *Migration) Status(ctx context.Context, watch time.Duration) (*Status, error) {
+	if _, _, err := m.open(ctx); err != nil {
+		return nil, err
+	}
+	before, err := m.survey(ctx, m.runsScope())
+	if err != nil {
+		return nil, err
+	}
+	if err := cluster.Sleep(ctx, watch); err != nil {
+		return nil, err
+	}
+	s, err := m.survey(ctx, before.scope)
+	if err != nil {
+		return nil, err
+	}
+	var f findings
+	s.report(&f)
+	status := &Status{Safe: true, Topics: []TopicStatus{}, Groups: []GroupStatus{}}
+	for _, t := range s.topics {
+		topic, err := m.topicStatus(ctx, before, s, t)
+		if err != nil {
+			return nil, err
+		}
+		topic.Deleted = reportDeleted(t, &f)
+		status.Topics, status.Safe = append(status.Topics, topic), status.Safe && topic.Safe
+	}
+	groups, err := m.newGroups(&f).read(ctx, s)
+	if err != nil {
+		return nil, err
+	}
+	for _, g := range groups {
+		group := g.status()
+		status.Groups, status.Safe = append(status.Groups, group), status.Safe && group.Safe
+	}
+	status.Findings = f.sorted()
+	status.Safe = status.Safe && !slices.ContainsFunc(status.Findings, func(f Finding) bool { return f.Severity == Error })
+	return status, nil
+}
+
+func (m *Migration) topicStatus(ctx context.Context, before, s *survey, t *topic) (TopicStatus, error) {
+	status := TopicStatus{Name: t.name, Lag: s.lag(t)}
+	var (
+		problem error
+		live    bool
+		begun   = true
+	)
+	for _, name := range t.source.Partitions() {
+		live = live || s.from[name].End != before.from[name].End
+		p := t.partition(name)
+		if begun = begun && p != nil; p == nil {
+			continue
+		}
+		status.Records += p.Records
+		found, err := m.problemOf(ctx, s, t, name)
+		if err != nil {
+			return status, err
+		}
+		// Once a topic is finished, its producers are meant to write to the target.
+		if found != nil && problem == nil && !(t.state.Finished && status.Lag == 0 && errors.Is(found, errForeign)) {
+			problem = fmt.Errorf("partition %d: %w", name.Index, found)
+		}
+	}
+	switch {
+	case t.obstacle != "":
+		status.State, status.Detail = "blocked", t.obstacle
+	case t.state == nil:
+		status.State = "not started"
+	case problem != nil:
+		status.State, status.Detail = "stopped", problem.Error()
+	case live:
+		status.State, status.Detail = "live", "producers still write to the source"
+	case s.inTransaction(t):
+		status.State, status.Detail = "live", "a transaction is open on the source"
+	case status.Lag > 0 || !begun || s.unreported(t):
+		status.State = "copying"
+	case t.state.Finished:
+		status.State, status.Safe = "finished", true
+	default:
+		status.State, status.Safe = "copied", true
+	}
+	return status, nil
+}
+
+// unreported reports whether the source has deleted offsets that no run has copied or noted yet.
+func (s *survey) unreported(t *topic) bool {
+	return slices.ContainsFunc(t.source.Partitions(), func(name cluster.Partition) bool {
+		p := t.partition(name)
+		return p != nil && p.Next < s.from[name].Start
+	})
+}
+
+// problemOf returns why a run would stop a partition, or nil.
+func (m *Migration) problemOf(ctx context.Context, s *survey, t *topic, name cluster.Partition) (problem, err error) {
+	p, end := t.partition(name), s.to[name].End
+	if s.from[name].End < p.Next {
+		return errSourceTruncated(s.from[name].End, p.Next), nil
+	}
+	if end < p.End { // a run may have gone on since the survey's bounds
+		bounds, err := m.target.Bounds(ctx, []cluster.Partition{name})
+		if err != nil {
+			return nil, err
+		}
+		end = min(bounds[name].End, p.End)
+	}
+	found, err := readTail(ctx, m.target, t.targetRef(name), p, end)
+	return found.problem, err
+}
+
+func (g *group) status() GroupStatus {
+	status := GroupStatus{Name: g.name}
+	var differs, earlier bool
+	for _, o := range g.offsets {
+		status.Offsets = append(status.Offsets, OffsetStatus{o.partition.Topic, o.partition.Index, o.source.At, o.translated, o.target.At})
+		differs, earlier = differs || !o.inSync(), earlier || o.translated < 0 || o.target.At < o.translated
+	}
+	switch {
+	case g.active() && g.onSource:
+		status.State, status.Detail = "active on target", "it has members on the source too"
+	case g.active() && earlier:
+		status.State, status.Detail = "active on target", "it is behind its offsets on the source; delete it on the target to get those"
+	case g.active():
+		status.State, status.Safe = "active on target", true
+	case g.onSource:
+		status.State, status.Detail = "active on source", "stop its consumers first"
+	case g.waitingFor() != "":
+		status.State, status.Detail = "waiting", g.waitingFor()
+	case differs:
+		status.State, status.Detail = "behind", "a run has yet to commit its latest offsets"
+	default:
+		if status.State, status.Safe = "copied", true; len(g.others) > 0 {
+			status.Detail = "it also has offsets for topics that are not selected: " + strings.Join(g.others, ", ")
+		}
+	}
+	return status
+}
