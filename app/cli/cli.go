@@ -71,7 +71,7 @@ func Commands() []string {
 }
 
 func commands(o *options) []*cobra.Command {
-	return []*cobra.Command{topics(o), groups(o), offsets(o), produce(o), consume(o), acls(o), users(o), quotas(o)}
+	return []*cobra.Command{topics(o), groups(o), offsets(o), produce(o), consume(o), acls(o), users(o), quotas(o), migration()}
 }
 
 // AddCommands adds this package's commands to the root of a tree. It also makes
@@ -82,6 +82,9 @@ func AddCommands(root *cobra.Command, environ []string) {
 		root.AddCommand(c)
 		for _, leaf := range append(slices.Clip(c.Commands()), c) {
 			leaf.ValidArgsFunction = cobra.NoFileCompletions
+		}
+		if c.Name() == "migrate" { // it has flags for two clusters
+			continue
 		}
 		if !c.HasSubCommands() {
 			o.addFlags(c.PersistentFlags(), environ, "timeout for connecting and for each request")

@@ -177,7 +177,10 @@ type findings struct {
 }
 
 func (f *findings) add(severity Severity, subject, format string, args ...any) {
-	finding := Finding{severity, subject, fmt.Sprintf(format, args...)}
+	f.put(Finding{severity, subject, fmt.Sprintf(format, args...)})
+}
+
+func (f *findings) put(finding Finding) {
 	if f.set[finding] {
 		return
 	}

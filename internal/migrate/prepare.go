@@ -52,6 +52,13 @@ func (p *preparer) prepare(ctx context.Context, scope scope) (s *survey, jobs []
 	return s, jobs, err
 }
 
+// waiting reports whether a partition that can be copied has not begun, because a broker does not show it yet.
+func (p *preparer) waiting(s *survey) bool {
+	return slices.ContainsFunc(s.topics, func(t *topic) bool {
+		return t.obstacle == "" && !p.failed[t.name] && (t.state == nil || len(t.state.Partitions) < len(t.source.Leaders))
+	})
+}
+
 // each calls do for the topics that can be copied. An error that concerns only a topic gives it up.
 func (p *preparer) each(ctx context.Context, s *survey, do func(*topic) error) error {
 	for _, t := range s.topics {
@@ -140,7 +147,7 @@ func (p *preparer) begin(ctx context.Context, s *survey) error {
 
 // resume reconciles a topic's partitions with the target, and returns their jobs.
 func (p *preparer) resume(ctx context.Context, s *survey, t *topic) (jobs []*job, err error) {
-	if t.state == nil || t.state.Finished && s.lag(t) == 0 {
+	if t.state == nil || t.state.Finished && s.complete(t) {
 		return nil, nil
 	}
 	for _, name := range t.source.Partitions() {

@@ -1,6 +1,7 @@
 package migrate
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -172,6 +173,7 @@ func (r *run) addWorkers(profile *profile) (err error) {
 }
 
 func (r *run) copy(ctx context.Context) error {
+	var missing cluster.Outage
 	for accessCopied := false; ; {
 		began := time.Now()
 		s, jobs, err := r.preparer.prepare(ctx, r.scope)
@@ -183,7 +185,11 @@ func (r *run) copy(ctx context.Context) error {
 		if err := r.groups.sync(ctx, s); err != nil {
 			return err
 		}
-		if !slices.ContainsFunc(jobs, func(j *job) bool { return j.stopped == nil && j.state.Next < j.goal }) {
+		if r.preparer.waiting(s) {
+			if err := cmp.Or(r.target.Tolerate(&missing, cluster.ErrNoTopic), cluster.Sleep(ctx, idlePause)); err != nil {
+				return err
+			}
+		} else if missing = (cluster.Outage{}); !slices.ContainsFunc(jobs, func(j *job) bool { return j.stopped == nil && j.state.Next < j.goal }) {
 			// Not before the records: quotas would slow the copy down.
 			if !accessCopied {
 				if r.summary.ACLs, r.summary.Quotas, err = r.copyAccess(ctx, r.scope, &r.findings); err != nil {
@@ -224,7 +230,7 @@ func (r *run) copyRecords(ctx context.Context, jobs []*job, deadline time.Time) 
 	return group.Wait()
 }
 
-// reportJobs reports stopped partitions, and corrects the estimate of what remains.
+// reportJobs reports stopped partitions and deleted records, and corrects the estimate of what remains.
 func (r *run) reportJobs(s *survey, jobs []*job) {
 	var remaining int64
 	for _, j := range jobs {
@@ -232,7 +238,10 @@ func (r *run) reportJobs(s *survey, jobs []*job) {
 		if r.Follow {
 			end = s.from[name].Stable
 		}
-		switch {
+		if j.state.Deleted > j.reported && r.Found != nil {
+			r.Found(deletion(name, j.state))
+		}
+		switch j.reported = j.state.Deleted; {
 		case j.stopped == nil:
 			remaining += max(0, end-j.state.Next)
 		case r.finishing && errors.Is(j.stopped, errForeign) && j.state.Next >= s.from[name].End:
@@ -249,14 +258,14 @@ func (r *run) finish(ctx context.Context) error {
 	s := r.last
 	return r.preparer.each(ctx, s, func(t *topic) error {
 		for _, name := range t.source.Partitions() {
-			if j := r.preparer.jobs[t.partition(name)]; j != nil && j.stopped != nil && (!errors.Is(j.stopped, errForeign) || s.lag(t) > 0) {
+			if j := r.preparer.jobs[t.partition(name)]; j != nil && j.stopped != nil && (!errors.Is(j.stopped, errForeign) || !s.complete(t)) {
 				return errors.New("not finished: a partition is stopped")
 			}
 		}
 		switch {
 		case s.inTransaction(t):
 			return errors.New("not finished: a transaction is open on the source")
-		case t.state == nil || s.lag(t) > 0:
+		case !s.complete(t):
 			return errors.New("not finished: the source is still receiving records; stop its producers first")
 		}
 		c, err := r.configsOf(ctx, r.preparer.profile, t.name, &r.findings)
@@ -278,7 +287,10 @@ func (r *run) finish(ctx context.Context) error {
 func (r *run) summarize(elapsed time.Duration) {
 	s := &r.summary
 	s.Records, s.Bytes, s.Seconds, s.Groups = r.Progress.Records.Load(), r.Progress.Bytes.Load(), elapsed.Seconds(), r.groups.inSync
-	if r.last != nil {
+	for _, g := range r.groups.waiting {
+		r.findings.add(Warning, g.subject(), "%s", g.waitingFor())
+	}
+	if r.findings.added = nil; r.last != nil { // reportJobs has passed the deletions on
 		for _, t := range r.last.topics {
 			if t.state == nil || t.obstacle != "" {
 				continue
@@ -286,9 +298,6 @@ func (r *run) summarize(elapsed time.Duration) {
 			s.Topics, s.Partitions = s.Topics+1, s.Partitions+len(t.state.Partitions)
 			s.Deleted += reportDeleted(t, &r.findings)
 		}
-	}
-	for _, g := range r.groups.waiting {
-		r.findings.add(Warning, g.subject(), "%s", g.waitingFor())
 	}
 	s.Findings = r.findings.sorted()
 }
@@ -298,8 +307,12 @@ func reportDeleted(t *topic, f *findings) (deleted int64) {
 	for _, name := range t.source.Partitions() {
 		if p := t.partition(name); p != nil && p.Deleted > 0 {
 			deleted += p.Deleted
-			f.add(Warning, name.String(), "the source deleted %d offsets before they were copied", p.Deleted)
+			f.put(deletion(name, p))
 		}
 	}
 	return deleted
+}
+
+func deletion(name cluster.Partition, p *state.Partition) Finding {
+	return Finding{Warning, name.String(), fmt.Sprintf("the source deleted %d offsets before they were copied", p.Deleted)}
 }

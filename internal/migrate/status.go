@@ -97,12 +97,11 @@ func (m *Migration) topicStatus(ctx context.Context, before, s *survey, t *topic
 	var (
 		problem error
 		live    bool
-		begun   = true
 	)
 	for _, name := range t.source.Partitions() {
 		live = live || s.from[name].End != before.from[name].End
 		p := t.partition(name)
-		if begun = begun && p != nil; p == nil {
+		if p == nil {
 			continue
 		}
 		status.Records += p.Records
@@ -111,7 +110,7 @@ func (m *Migration) topicStatus(ctx context.Context, before, s *survey, t *topic
 			return status, err
 		}
 		// Once a topic is finished, its producers are meant to write to the target.
-		if found != nil && problem == nil && !(t.state.Finished && status.Lag == 0 && errors.Is(found, errForeign)) {
+		if found != nil && problem == nil && !(t.state.Finished && s.complete(t) && errors.Is(found, errForeign)) {
 			problem = fmt.Errorf("partition %d: %w", name.Index, found)
 		}
 	}
@@ -126,7 +125,7 @@ func (m *Migration) topicStatus(ctx context.Context, before, s *survey, t *topic
 		status.State, status.Detail = "live", "producers still write to the source"
 	case s.inTransaction(t):
 		status.State, status.Detail = "live", "a transaction is open on the source"
-	case status.Lag > 0 || !begun || s.unreported(t):
+	case !s.complete(t):
 		status.State = "copying"
 	case t.state.Finished:
 		status.State, status.Safe = "finished", true
@@ -134,14 +133,6 @@ func (m *Migration) topicStatus(ctx context.Context, before, s *survey, t *topic
 		status.State, status.Safe = "copied", true
 	}
 	return status, nil
-}
-
-// unreported reports whether the source has deleted offsets that no run has copied or noted yet.
-func (s *survey) unreported(t *topic) bool {
-	return slices.ContainsFunc(t.source.Partitions(), func(name cluster.Partition) bool {
-		p := t.partition(name)
-		return p != nil && p.Next < s.from[name].Start
-	})
 }
 
 // problemOf returns why a run would stop a partition, or nil.

@@ -116,6 +116,14 @@ func (s *survey) lag(t *topic) (lag int64) {
 	return lag
 }
 
+// complete reports whether the copy of every partition has reached the source's log end offset.
+func (s *survey) complete(t *topic) bool {
+	return !slices.ContainsFunc(t.source.Partitions(), func(name cluster.Partition) bool {
+		p := t.partition(name)
+		return p == nil || p.Next < s.from[name].End
+	})
+}
+
 // inTransaction reports whether a transaction is open in a topic of the source.
 func (s *survey) inTransaction(t *topic) bool {
 	return slices.ContainsFunc(t.source.Partitions(), func(p cluster.Partition) bool { return s.from[p].Stable < s.from[p].End })

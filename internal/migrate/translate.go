@@ -36,6 +36,9 @@ func (m *Migration) Translate(ctx context.Context, offsets []Translation) error 
 		if t, exists := target.Topics[o.Topic]; !exists || t.ID != m.state().Topics[o.Topic].Target {
 			return fmt.Errorf("the copy of %s was deleted", o.Topic)
 		}
+		if offsets[i].Target = o.Source; o.Source < 0 { // the latest or the earliest
+			continue
+		}
 		var reached bool
 		if offsets[i].Target, reached, err = m.log.Translate(ctx, name, o.Source); err != nil {
 			return err

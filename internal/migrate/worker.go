@@ -22,6 +22,8 @@ type job struct {
 	goal int64
 	// checked is the target's log end offset when its tail was last read.
 	checked int64
+	// reported is the number of deleted offsets that the run has reported.
+	reported int64
 	// stopped says why the partition is not copied any more.
 	stopped error
 

@@ -27,6 +27,7 @@ type Progress struct {
 
 	mu    sync.Mutex
 	drawn bool
+	note  string
 }
 
 // StartProgress shows the status of a long operation on w until Stop is called. It writes
@@ -65,8 +66,16 @@ func (p *Progress) draw(activity string, elapsed time.Duration) {
 	if n := p.Records.Load(); n > 0 {
 		activity += ", records: " + humanize.Comma(n)
 	}
+	activity += p.note
 	fmt.Fprintf(p.out, "%s%c %s (%v)", eraseLine, `|/-\`[elapsed/redrawEvery%4], activity, elapsed.Truncate(time.Second))
 	p.drawn = true
+}
+
+// Note shows a text after the activity.
+func (p *Progress) Note(text string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.note = ": " + text
 }
 
 // erase removes the status line. The caller holds the lock.

@@ -1,0 +1,200 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"regexp"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"golang.org/x/time/rate"
+
+	"github.com/iggykafka/gateway/app/internal/command"
+	"github.com/iggykafka/gateway/app/internal/terminal"
+	"github.com/iggykafka/gateway/core/topicname"
+	"github.com/iggykafka/gateway/internal/migrate"
+)
+
+const (
+	migrateReads  = "READ and DESCRIBE_CONFIGS on the topics, and DESCRIBE on the groups and on the cluster"
+	migrateWrites = migrateReads + "; on the target also CREATE, ALTER, ALTER_CONFIGS and WRITE on the topics, and READ on the groups"
+)
+
+// migrateOptions are the flags that all subcommands of migrate have.
+type migrateOptions struct {
+	from, to side
+	json     bool
+	migrate.Options
+}
+
+func migration() *cobra.Command {
+	o := &migrateOptions{from: side{flag: "from", name: "source"}, to: side{flag: "to", name: "target"}}
+	c := family("migrate", "Copy a Kafka cluster or a gateway to another",
+		migratePlan(o), migrateRun(o), migrateStatus(o), migrateVerify(o), migrateFinish(o), migrateTranslate(o))
+	c.Long = "Copy topics, records, committed offsets, ACLs and quotas from one cluster to another.\n" +
+		"Either can be Kafka or a gateway. The source is only read. The progress is stored on the\n" +
+		"target, so a run can be killed, and resumed from any machine."
+	c.Example = "  kafka-gateway migrate plan --from kafka:9092 --to gateway:9092\n" +
+		"  kafka-gateway migrate run --from kafka:9092 --to gateway:9092 --follow\n" +
+		"  # Stop the clients.\n" +
+		"  kafka-gateway migrate status --from kafka:9092 --to gateway:9092\n" +
+		"  kafka-gateway migrate finish --from kafka:9092 --to gateway:9092\n" +
+		"  # Start the clients with the gateway's address."
+	flags := c.PersistentFlags()
+	o.from.addFlags(flags)
+	o.to.addFlags(flags)
+	flags.BoolVar(&o.json, "json", false, "print JSON")
+	flags.DurationVar(&o.Timeout, "timeout", 2*time.Minute, "how long to retry while a cluster fails; with --follow, the default is no limit")
+	o.StateTopic = migrate.DefaultStateTopic
+	flags.Var(command.Value(&o.StateTopic, "name", func(name string) (string, error) { return name, topicname.Check(name) }),
+		"state-topic", "the topic on the target that holds the progress and the offset map")
+	return c
+}
+
+// addSelection adds the flags that choose topics and groups.
+func (o *migrateOptions) addSelection(c *cobra.Command, byDefault string) {
+	s, flags := &o.Selection, c.Flags()
+	flags.StringSliceVar(&s.Topics, "topics", nil, "topic `patterns`, in which * stands for any characters (default: "+byDefault+")")
+	flags.StringSliceVar(&s.ExcludeTopics, "exclude-topics", nil, "`patterns` of topics to leave out")
+	if c.Name() != "verify" {
+		flags.StringSliceVar(&s.Groups, "groups", nil, "group `patterns` (default: "+byDefault+")")
+		flags.StringSliceVar(&s.ExcludeGroups, "exclude-groups", nil, "`patterns` of groups to leave out")
+	}
+}
+
+// addCreation adds the flags that say what is created on the target.
+func (o *migrateOptions) addCreation(c *cobra.Command) {
+	c.Flags().BoolVar(&o.SkipACLs, "skip-acls", false, "do not copy ACLs")
+	c.Flags().BoolVar(&o.SkipQuotas, "skip-quotas", false, "do not copy quotas")
+	c.Flags().Int16Var(&o.ReplicationFactor, "replication-factor", 0, "replication factor of new topics (default: the target's)")
+}
+
+// side is the address of the source or the target, and how to connect to it.
+type side struct {
+	flag, name string
+	addresses  []string
+	connection Connection
+}
+
+// addFlags adds the flags of a Connection with the side's prefix, as in --from-ca.
+func (s *side) addFlags(flags *pflag.FlagSet) {
+	flags.StringSliceVar(&s.addresses, s.flag, nil, "broker `addresses` of the "+s.name)
+	var plain pflag.FlagSet
+	s.connection.AddFlags(&plain)
+	plain.VisitAll(func(f *pflag.Flag) {
+		prefixed := *f
+		prefixed.Name, prefixed.Usage = s.flag+"-"+f.Name, s.reword(f.Usage)
+		flags.AddFlag(&prefixed)
+	})
+}
+
+var connectionFlag = regexp.MustCompile(`--(bootstrap|tls|ca|cert|key|user|password-file|token-file|mechanism|command-config)\b`)
+
+// reword gives the flags that a text names the side's prefix.
+func (s *side) reword(text string) string {
+	return strings.ReplaceAll(connectionFlag.ReplaceAllString(text, "--"+s.flag+"-$1"), "-bootstrap", "")
+}
+
+// connectTimeout is short, because a wrong address is likelier at the start than an outage.
+const connectTimeout = 30 * time.Second
+
+func (s *side) connect(ctx context.Context, timeout time.Duration) (*kgo.Client, error) {
+	ctx, cancel := context.WithTimeout(ctx, min(timeout, connectTimeout))
+	defer cancel()
+	client, err := connect(ctx, s.addresses, s.connection, kgo.ClientID("kafka-gateway-migrate"))
+	if err == nil || errors.Is(err, errInterrupted) {
+		return client, err
+	}
+	text := strings.Replace(s.reword(err.Error()), "start the gateway", "start the "+s.name, 1)
+	if errors.As(err, new(UsageError)) {
+		return nil, UsageError{errors.New(text)}
+	}
+	return nil, fmt.Errorf("%s: %s", s.name, text)
+}
+
+// migrateAction is the work of a subcommand. What it returns beside an error is printed, too.
+type migrateAction func(ctx context.Context, m *migrate.Migration, display display) (result, error)
+
+// display is the status line, and the writer of messages above it.
+type display struct {
+	*terminal.Progress
+	errs       io.Writer
+	onTerminal bool
+}
+
+func (d display) say(format string, args ...any) {
+	fmt.Fprintln(d.errs, "kafka-gateway:", Printable(fmt.Sprintf(format, args...)))
+}
+
+// do connects to the sides, runs the action and prints its result.
+func (o *migrateOptions) do(c *cobra.Command, activity string, work migrateAction) error {
+	needsSource := c.Name() != "translate"
+	switch {
+	case needsSource && (len(o.from.addresses) == 0 || len(o.to.addresses) == 0):
+		return UsageError{fmt.Errorf("%s needs --from and --to", nameOf(c))}
+	case len(o.to.addresses) == 0:
+		return UsageError{fmt.Errorf("%s needs --to", nameOf(c))}
+	case o.Timeout <= 0:
+		return UsageError{errors.New("--timeout must be above 0")}
+	case o.ReplicationFactor < -1:
+		return UsageError{errors.New("--replication-factor must be above 0")}
+	}
+	progress := terminal.StartProgress(c.ErrOrStderr(), activity)
+	found, err := o.connectAndDo(c, needsSource, display{progress, &lockedWriter{w: progress.Above(c.ErrOrStderr())}, terminal.Is(c.ErrOrStderr())}, work)
+	progress.Stop()
+	switch {
+	case err != nil && c.Context().Err() != nil:
+		err = errInterrupted
+	case denied(err):
+		err = fmt.Errorf("%w; %s needs %s", err, nameOf(c), rights[nameOf(c)])
+	}
+	if found != nil {
+		err = errors.Join((&options{json: o.json}).print(c.OutOrStdout(), found), err)
+	}
+	return escaped(err)
+}
+
+func (o *migrateOptions) connectAndDo(c *cobra.Command, needsSource bool, d display, work migrateAction) (_ result, err error) {
+	var source *kgo.Client
+	if needsSource {
+		if source, err = o.from.connect(c.Context(), o.Timeout); err != nil {
+			return nil, err
+		}
+		defer source.Close()
+	}
+	target, err := o.to.connect(c.Context(), o.Timeout)
+	if err != nil {
+		return nil, err
+	}
+	defer target.Close()
+	options := o.Options
+	if follow, _ := c.Flags().GetBool("follow"); follow && !c.Flags().Changed("timeout") {
+		options.Timeout = 0
+	}
+	var mentioned rate.Sometimes // each worker reports the same outage
+	mentioned.Interval = 10 * time.Second
+	options.Waiting = func(err error) { mentioned.Do(func() { d.say("retrying: %v", err) }) }
+	m, err := migrate.New(source, target, options)
+	if err != nil {
+		return nil, err
+	}
+	defer m.Close()
+	return work(c.Context(), m, d)
+}
+
+type lockedWriter struct {
+	mu sync.Mutex
+	w  io.Writer
+}
+
+func (l *lockedWriter) Write(text []byte) (int, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.w.Write(text)
+}

@@ -1,0 +1,157 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/dustin/go-humanize"
+	"github.com/spf13/cobra"
+
+	"github.com/iggykafka/gateway/app/internal/command"
+	"github.com/iggykafka/gateway/internal/migrate"
+	"github.com/iggykafka/gateway/internal/parse"
+)
+
+func migrateRun(o *migrateOptions) *cobra.Command {
+	var run migrate.RunOptions
+	c := &cobra.Command{
+		Use: "run", Short: "Copy to the target, or resume the copy", Args: none,
+		Long: "Copy topics, records, committed offsets, ACLs and quotas, and end when the target has\n" +
+			"caught up. A run resumes where the last one was, and stops it if it is still going.\n" +
+			"The copies have no retention or compaction until \"migrate finish\".",
+		Example: "  kafka-gateway migrate run --from kafka:9092 --to gateway:9092 --follow --rate 50MB",
+		RunE: func(c *cobra.Command, _ []string) error {
+			return o.do(c, "copying", copying(run, (*migrate.Migration).Run))
+		},
+	}
+	c.Flags().BoolVarP(&run.Follow, "follow", "f", false, "go on with new records, topics, partitions and offsets until stopped")
+	o.addRunFlags(c, &run, "all")
+	return c
+}
+
+func migrateFinish(o *migrateOptions) *cobra.Command {
+	var run migrate.RunOptions
+	c := &cobra.Command{
+		Use: "finish", Short: "Copy the rest, and apply the source's retention and compaction", Args: none,
+		Long: "Stop a run that is still going, copy what is left, and give each topic the source's\n" +
+			"retention, compaction, timestamp and size configs. Stop the producers first: a topic that\n" +
+			"still receives records is not finished. The offset map stays on the target.",
+		RunE: func(c *cobra.Command, _ []string) error {
+			return o.do(c, "finishing", copying(run, (*migrate.Migration).Finish))
+		},
+	}
+	o.addRunFlags(c, &run, "those of the runs")
+	return c
+}
+
+func (o *migrateOptions) addRunFlags(c *cobra.Command, run *migrate.RunOptions, byDefault string) {
+	o.addSelection(c, byDefault)
+	o.addCreation(c)
+	c.Flags().Var(command.Value(&run.Rate, "size", func(text string) (int64, error) {
+		rate, err := parse.Size(text)
+		if err == nil && rate < 0 {
+			err = errors.New("must not be negative")
+		}
+		return rate, err
+	}), "rate", "bytes per second before compression, as in 50MB (default: no limit)")
+}
+
+// copying returns the action that runs an operation and shows its progress.
+func copying(run migrate.RunOptions, operation func(*migrate.Migration, context.Context, migrate.RunOptions) (*migrate.Summary, error)) migrateAction {
+	return func(ctx context.Context, m *migrate.Migration, d display) (result, error) {
+		run.Progress = &migrate.Progress{}
+		run.Found = func(f migrate.Finding) { d.say("%s: %s: %s", f.Severity, f.Subject, f.Message) }
+		var showing sync.WaitGroup
+		done := make(chan struct{})
+		showing.Go(func() { showProgress(d, run.Progress, done) })
+		summary, err := operation(m, ctx, run)
+		close(done)
+		showing.Wait()
+		if summary == nil {
+			return nil, err
+		}
+		return migrateSummary{summary}, err
+	}
+}
+
+// linesEvery is the number of seconds between progress lines where there is no terminal.
+const linesEvery = 10
+
+func showProgress(d display, p *migrate.Progress, done <-chan struct{}) {
+	tick := time.NewTicker(time.Second)
+	defer tick.Stop()
+	m, last := meter{{at: time.Now()}}, ""
+	for n := 1; ; n++ {
+		select {
+		case <-done:
+			return
+		case now := <-tick.C:
+			text := m.add(reading{now, p.Records.Load(), p.Bytes.Load(), max(0, p.Remaining.Load())})
+			if d.Note(text); !d.onTerminal && n%linesEvery == 0 && text != last {
+				d.say("copied %s", text)
+				last = text
+			}
+		}
+	}
+}
+
+type reading struct {
+	at                        time.Time
+	records, bytes, remaining int64
+}
+
+// meter holds the readings of the last few seconds, from which it computes rates.
+type meter []reading
+
+// add takes a reading, and describes the progress.
+func (m *meter) add(now reading) string {
+	*m = append((*m)[max(0, len(*m)-linesEvery):], now)
+	first := (*m)[0]
+	seconds := now.at.Sub(first.at).Seconds()
+	text := fmt.Sprintf("%s, %s, %s/s", counted(now.records, "record"), byteSize(now.bytes), byteSize(int64(float64(now.bytes-first.bytes)/seconds)))
+	if now.remaining == 0 {
+		return text
+	}
+	text += ", " + humanize.Comma(now.remaining) + " to go"
+	// Offsets pass faster than records where there are gaps. A live source adds to what remains.
+	if passed := max(first.remaining-now.remaining, now.records-first.records); passed > 0 {
+		left := min(seconds*float64(now.remaining)/float64(passed), (10_000 * time.Hour).Seconds())
+		text += ", " + parse.FormatDuration(time.Duration(left+1)*time.Second) + " left"
+	}
+	return text
+}
+
+func byteSize(n int64) string {
+	if n < 0 {
+		return ""
+	}
+	return humanize.Bytes(uint64(n))
+}
+
+func counted[N int | int64](n N, noun string) string {
+	if n != 1 {
+		noun += "s"
+	}
+	return humanize.Comma(int64(n)) + " " + noun
+}
+
+type migrateSummary struct{ *migrate.Summary }
+
+// table omits the findings, which were printed when they were made.
+func (s migrateSummary) table(t *table) {
+	t.row("topics", fmt.Sprintf("%d with %s", s.Topics, counted(s.Partitions, "partition")))
+	t.row("records", fmt.Sprintf("%s copied (%s in %.1fs, %s/s)", humanize.Comma(s.Records), byteSize(s.Bytes), s.Seconds, byteSize(int64(float64(s.Bytes)/s.Seconds))))
+	if s.Deleted > 0 {
+		t.row("deleted", counted(s.Deleted, "offset")+" before they were copied")
+	}
+	t.row("groups", fmt.Sprint(s.Groups, " up to date"))
+	t.row("ACLs", fmt.Sprint(s.ACLs, " added"))
+	t.row("quotas", fmt.Sprint(s.Quotas, " set"))
+	if len(s.Finished) > 0 {
+		t.row("finished", strings.Join(s.Finished, ", "))
+	}
+}
