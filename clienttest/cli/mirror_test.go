@@ -17,7 +17,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/iggykafka/gateway/clienttest"
-	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
 	"github.com/iggykafka/gateway/internal/porttest"
 )
 
@@ -37,17 +36,6 @@ func TestMirrorMaker(t *testing.T) {
 		})
 		require.NotEmpty(t, source, "Kafka did not start")
 		withGateway(t, storage.Lasting(t), "mirror", func(t *testing.T, addr string) { mirror(t, classPath, source, addr) })
-	})
-}
-
-// TestMirrorMakerUpgrade moves from Iggy 0.8 to Iggy 0.9 as docs/iggy.md describes it:
-// MirrorMaker copies from a gateway on the old server to a gateway on the new one.
-func TestMirrorMakerUpgrade(t *testing.T) {
-	from, to := clienttest.IggyStorage(t, iggytest.V08), clienttest.IggyStorage(t, iggytest.V09)
-	classPath := installConnect(t)
-	withGateway(t, from, "old", func(t *testing.T, source string) {
-		fillSource(t, source)
-		withGateway(t, to, "new", func(t *testing.T, target string) { mirror(t, classPath, source, target) })
 	})
 }
 

@@ -3,6 +3,7 @@ package migrate
 import (
 	"context"
 	"fmt"
+	"math"
 
 	"github.com/iggykafka/gateway/core/record"
 	"github.com/iggykafka/gateway/internal/migrate/cluster"
@@ -54,16 +55,23 @@ func (b *batcher) reset() { b.buffer, b.used, b.blocked = b.buffer[:0], 0, false
 func (b *batcher) full() bool { return b.blocked || b.used > b.roundBytes-b.batchBytes }
 
 // next takes the next batch of a partition from its chunk. The batch has the codec of its first record.
+//
+// If a batch is pending, this one gets as many records, so it is the same unless the source has changed.
+// Neither may be a part of the other: on Iggy, the gateway takes that for a torn write, and replaces the part.
 func (b *batcher) next(ctx context.Context, chunk *cluster.Chunk, p *state.Partition) (out batch, err error) {
-	var (
-		base  int64
-		count int32
-	)
 	if b.buffer == nil {
 		b.buffer = make([]byte, 0, b.roundBytes)
 	}
-	free := b.buffer[len(b.buffer):]
-	if err := chunk.Each(ctx, func(r *cluster.Record) bool {
+	var (
+		base  int64
+		count int32
+		free  = b.buffer[len(b.buffer):]
+	)
+	each, maxCount, maxBytes := chunk.Each, int64(math.MaxInt32), b.batchBytes
+	if n := len(p.Pending); n > 0 {
+		each, maxCount, maxBytes = chunk.EachToEnd, p.Pending[n-1].Count(), maxBatchBytes
+	}
+	if err := each(ctx, func(r *cluster.Record) bool {
 		if count == 0 {
 			if b.blocked = b.used > 0 && b.used+r.Size() > b.roundBytes; b.blocked {
 				return false
@@ -74,14 +82,14 @@ func (b *batcher) next(ctx context.Context, chunk *cluster.Chunk, p *state.Parti
 		next := record.Record{OffsetDelta: count, TimestampDelta: r.Timestamp - base, Key: r.Key, Value: r.Value, Headers: r.Headers}
 		if count == 0 {
 			b.builder.Add(&next)
-		} else if len(out.Runs) == maxRuns || !b.builder.AddWithin(&next, b.batchBytes) {
+		} else if int64(count) == maxCount || len(out.Runs) == maxRuns || !b.builder.AddWithin(&next, maxBytes) {
 			return false
 		}
 		count++
 		out.Add(r)
 		return true
 	}); err != nil {
-		return batch{}, fmt.Errorf("source: %w", err)
+		return batch{}, err
 	}
 	if count == 0 {
 		return batch{}, nil
@@ -91,7 +99,7 @@ func (b *batcher) next(ctx context.Context, chunk *cluster.Chunk, p *state.Parti
 		return batch{}, err
 	}
 	if len(out.bytes) > b.requestLimit-requestOverhead {
-		return batch{}, fmt.Errorf("the record at source offset %d takes %d bytes, but the target's requests are limited to %d "+
+		return batch{}, fmt.Errorf("the record at offset %d takes %d bytes, but the target's requests are limited to %d "+
 			"(the gateway's max_frame_size, Kafka's socket.request.max.bytes)", out.Runs[0].Offset, len(out.bytes), b.requestLimit)
 	}
 	if b.used += out.size; len(out.bytes) <= cap(free) {

@@ -195,7 +195,8 @@ func (w *worker) round(ctx context.Context, jobs []*job) error {
 		}
 		switch b, err := w.batcher.next(ctx, j.chunk, j.state); {
 		case err != nil:
-			j.stop(err)
+			j.chunk = nil
+			j.tolerate(w.source, err)
 		case b.bytes != nil:
 			if sends = append(sends, &send{job: j, batch: b}); !j.state.Announced(b.Batch) {
 				entries = append(entries, &state.Intent{Partition: j.source.Partition, Batch: b.Batch})

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -34,6 +35,7 @@ type Chunk struct {
 	// End is the offset up to which the partition could be read.
 	End int64
 
+	fetch    func(context.Context, int64) Fetched // the partition from another offset
 	batches  []byte
 	aborted  []kmsg.FetchResponseTopicPartitionAbortedTransaction // those that begin later, in order
 	aborting map[int64]bool                                       // producers within an aborted transaction
@@ -94,6 +96,23 @@ func (c *Chunk) Each(ctx context.Context, visit func(*Record) bool) error {
 	}
 	c.batches = nil
 	return nil
+}
+
+// EachToEnd is Each, but fetches more of the partition until it has reached End.
+func (c *Chunk) EachToEnd(ctx context.Context, visit func(*Record) bool) error {
+	for end := c.End; ; {
+		if err := c.Each(ctx, visit); err != nil || !c.Empty() || c.Next >= end {
+			return err
+		}
+		switch more := c.fetch(ctx, c.Next); {
+		case errors.Is(more.Err, kerr.OffsetOutOfRange), more.Err == nil && more.Chunk.Empty():
+			return ErrAgain
+		case more.Err != nil:
+			return more.Err
+		default:
+			*c = *more.Chunk
+		}
+	}
 }
 
 func (c *Chunk) readBatch(ctx context.Context, raw []byte, visit func(*Record) bool) error {

@@ -69,6 +69,10 @@ func (c *Cluster) Fetch(ctx context.Context, reads []Read, isolation Isolation, 
 			for _, p := range t.Partitions {
 				if i, ok := at[responseKey{t.Topic, t.TopicID, p.Partition}]; ok {
 					results[i] = Fetched{newChunk(&p, reads[i].Offset, isolation), kerr.ErrorForCode(p.ErrorCode)}
+					ref := refs[i]
+					results[i].Chunk.fetch = func(ctx context.Context, offset int64) Fetched {
+						return c.Fetch(ctx, []Read{{ref, offset}}, isolation, scanBytes)[0]
+					}
 				}
 			}
 		}

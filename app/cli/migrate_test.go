@@ -1,0 +1,103 @@
+package cli_test
+
+import (
+	"bytes"
+	"encoding/json"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/iggykafka/gateway/app/cli"
+	"github.com/iggykafka/gateway/app/gatewaytest"
+	"github.com/iggykafka/gateway/internal/migrate/migratetest"
+	"github.com/iggykafka/gateway/internal/porttest"
+)
+
+func migrateLine(t *testing.T, line, input string) (string, error) {
+	var out bytes.Buffer
+	err := cli.RunWithInput(t.Context(), strings.Fields("migrate "+line), nil, strings.NewReader(input), &out, &bytes.Buffer{})
+	return out.String(), err
+}
+
+func TestMigrate(t *testing.T) {
+	t.Parallel()
+	source, target := migratetest.Connect(t, gatewaytest.Start(t)), gatewaytest.Start(t)
+	source.Create(t, "orders", 1)
+	source.Produce(t, migratetest.Numbered("orders", 0, 0, 10)...)
+	source.Trim(t, "orders", 0, 4)
+	source.Commit(t, "billing", "orders", 0, 7)
+	sides := " --from " + source.Addr + " --to " + target
+
+	for _, step := range []struct{ line, input, out, err string }{
+		{line: "plan", out: "billing  copy    1           3\n\nA run would copy up to 6 records"},
+		{line: "status --observe 0 --check", out: "orders  no    not started  0       6", err: "not safe"},
+		{line: "verify", err: "no migration has been started"},
+		{line: "run --rate 1MB", out: "records  6 copied"},
+		{line: "status --observe 0 --check", out: "It is safe to switch all clients."},
+		{line: "verify", out: "orders  6      0          0        0\n\nNo differences."},
+		{line: "verify --topics typo", err: `"typo" matches no topic`},
+		{line: "translate orders:0:7 orders/0=10", out: "orders  0          7       3\norders  0          10      6\n"},
+		{line: "translate", input: `{"orders": {"0": 7}}`, out: `{"orders":{"0":3}}`},
+		{line: `translate {"orders":{"0":-2}}`, out: `{"orders":{"0":-2}}`},
+		{line: "translate orders:0:11", err: "has not reached offset 11"},
+		{line: "translate orders:1:0", err: "orders/1 is not part of the migration"},
+		{line: "finish", out: "finished  orders"},
+	} {
+		out, err := migrateLine(t, step.line+sides, step.input)
+		require.Contains(t, out, step.out, step.line)
+		if step.err != "" {
+			require.ErrorContains(t, err, step.err, step.line)
+			continue
+		}
+		require.NoError(t, err, step.line)
+		out, err = migrateLine(t, step.line+sides+" --json", step.input)
+		require.NoError(t, err, step.line)
+		require.True(t, json.Valid([]byte(out)), out)
+		require.NotContains(t, out, "null", step.line)
+	}
+
+	source.Produce(t, migratetest.Numbered("orders", 0, 10, 1)...)
+	out, err := migrateLine(t, "verify"+sides, "")
+	require.EqualError(t, err, "the target differs from the source")
+	require.Contains(t, out, "orders: partition 0: source offset 10 has not been copied yet")
+}
+
+// Errors name the flags of the side that they are about.
+func TestMigrateCommandLine(t *testing.T) {
+	t.Parallel()
+	addr, password := gatewaytest.Start(t), filepath.Join(t.TempDir(), "password")
+	require.NoError(t, os.WriteFile(password, []byte("secret\n"), 0o600))
+	sides := " --from " + addr + " --to " + addr
+	for line, want := range map[string]string{
+		"run --to " + addr:                        "migrate run needs --from and --to",
+		"translate orders:0:1":                    "migrate translate needs --to",
+		"translate orders:1500" + sides:           `"orders:1500" is not TOPIC:PARTITION:OFFSET`,
+		`translate {"orders":{"0":null}}` + sides: "the JSON must map topics",
+		"translate" + sides:                       "needs offsets",
+		"run --to-user alice" + sides:             "SASL needs --to-user and --to-password-file, or --to-token-file",
+		"run --from-key k.pem" + sides:            "--from-key needs --from-cert",
+		"run --rate fast" + sides:                 "--rate",
+		"run --state-topic a/b" + sides:           "--state-topic",
+	} {
+		_, err := migrateLine(t, line, "")
+		require.ErrorAs(t, err, new(cli.UsageError), line)
+		require.ErrorContains(t, err, want, line)
+	}
+	_, err := migrateLine(t, "plan --from "+porttest.Address(t)+" --to "+addr, "")
+	require.ErrorContains(t, err, "start the source, or name another address with --from)")
+	_, err = migrateLine(t, "plan --to-user alice --to-password-file "+password+sides, "")
+	require.ErrorContains(t, err, "target: cannot connect")
+}
+
+func FuzzSourceOffsets(f *testing.F) {
+	f.Add("orders:0:1500, a/1=2")
+	f.Add(`{"orders":{"0":1500}}`)
+	f.Fuzz(func(t *testing.T, text string) {
+		if offsets, _, err := cli.ParseSourceOffsets(text); err == nil {
+			require.NotEmpty(t, offsets)
+		}
+	})
+}

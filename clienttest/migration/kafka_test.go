@@ -1,0 +1,97 @@
+//go:build clients
+
+package migration
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/iggykafka/gateway/clienttest"
+	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
+	"github.com/iggykafka/gateway/internal/migrate"
+	"github.com/iggykafka/gateway/internal/migrate/migratetest"
+	"github.com/iggykafka/gateway/internal/porttest"
+)
+
+// TestKafka moves from Kafka 4.4 to each backend, and from the last of them back to Kafka.
+func TestKafka(t *testing.T) {
+	kafka := startKafka(t)
+	migratetest.FillShop(t, kafka.Side)
+	for _, version := range []iggytest.Version{iggytest.V08, iggytest.V09} {
+		t.Run("to iggy-"+string(version), func(t *testing.T) {
+			target := startOnIggy(t, version)
+			move{t: t, source: kafka, target: target}.live(1, target.crashes...)
+		})
+	}
+	embedded := startEmbedded(t)
+	require.True(t, t.Run("to embedded", func(t *testing.T) {
+		move{t: t, source: kafka, target: embedded}.live(1, append(kafka.crashes, embedded.crashes...)...)
+	}))
+	t.Run("and back", func(t *testing.T) {
+		back := move{t: t, source: embedded, target: kafka}
+		for _, topic := range do[migrate.Plan](back, "plan").Topics {
+			require.Equal(t, "blocked", topic.Action, "the old topics hold data")
+			kafka.Delete(t, topic.Name)
+		}
+		migratetest.Await(t, "Kafka to delete the topics and their offsets", func() bool {
+			topics, err := kafka.Admin.ListTopics(t.Context())
+			return err == nil && len(topics) == 0 && len(kafka.Admin.FetchManyOffsets(t.Context(), migratetest.ShopGroups...).CommittedPartitions()) == 0
+		})
+		back.live(1, kafka.crashes...)
+	})
+}
+
+// startKafka runs a broker that compacts at once, until the end of the test.
+func startKafka(t *testing.T) *server {
+	clienttest.NeedCommand(t, "java", "mvn")
+	jars := clienttest.Install(t, "kafka-broker", []string{"../cli/pom-4.4.xml"}, func(dir string) {
+		clienttest.Command(t, dir, "mvn", "-B", "-q", "-f", "pom-4.4.xml", "dependency:copy-dependencies", "-DoutputDirectory="+dir)
+	})
+	dir, addr := t.TempDir(), porttest.Address(t)
+	properties := filepath.Join(dir, "server.properties")
+	require.NoError(t, os.WriteFile(properties, fmt.Appendf(nil, `
+process.roles=broker,controller
+node.id=1
+controller.quorum.voters=1@%[2]s
+listeners=PLAINTEXT://%[1]s,CONTROLLER://%[2]s
+advertised.listeners=PLAINTEXT://%[1]s
+controller.listener.names=CONTROLLER
+log.dirs=%[3]s/data
+log.cleaner.dedupe.buffer.size=2097152
+log.cleaner.backoff.ms=200
+offsets.topic.replication.factor=1
+offsets.topic.num.partitions=2
+transaction.state.log.replication.factor=1
+transaction.state.log.min.isr=1
+transaction.state.log.num.partitions=1
+`, addr, porttest.Address(t), dir), 0o600))
+	java := func(args ...string) *exec.Cmd {
+		return exec.Command("java", append([]string{"-Xmx512m", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-cp", filepath.Join(jars, "*")}, args...)...)
+	}
+	out, err := java("kafka.tools.StorageTool", "format", "-t", "bWlncmF0ZW1pZ3JhdGVtaQ", "-c", properties).CombinedOutput()
+	require.NoError(t, err, "%s", out)
+
+	s := &server{Side: migratetest.Connect(t, addr)}
+	var broker *exec.Cmd
+	start := func() {
+		broker = java("kafka.Kafka", properties)
+		require.NoError(t, broker.Start())
+		migratetest.Await(t, "Kafka", func() bool {
+			brokers, err := s.Admin.ListBrokers(t.Context())
+			return err == nil && len(brokers) > 0 && s.Client.Ping(t.Context()) == nil
+		})
+	}
+	kill := func() {
+		_ = broker.Process.Kill()
+		_ = broker.Wait()
+	}
+	t.Cleanup(kill)
+	start()
+	s.crashes = []func(){func() { kill(); start() }}
+	return s
+}
