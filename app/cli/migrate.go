@@ -107,7 +107,7 @@ const connectTimeout = 30 * time.Second
 func (s *side) connect(ctx context.Context, timeout time.Duration) (*kgo.Client, error) {
 	ctx, cancel := context.WithTimeout(ctx, min(timeout, connectTimeout))
 	defer cancel()
-	client, err := connect(ctx, s.addresses, s.connection, kgo.ClientID("kafka-gateway-migrate"))
+	client, err := connect(ctx, s.addresses, s.connection, nil, kgo.ClientID("kafka-gateway-migrate"))
 	if err == nil || errors.Is(err, errInterrupted) {
 		return client, err
 	}
