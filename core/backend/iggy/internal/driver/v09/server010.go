@@ -6,6 +6,7 @@ import (
 	"math"
 
 	iggcon "github.com/apache/iggy/foreign/go/contracts"
+	ierror "github.com/apache/iggy/foreign/go/errors"
 	"go.uber.org/zap"
 
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
@@ -32,11 +33,9 @@ func (d server010) awaitReplaced(_ context.Context, t driver.Topic, first, _ uin
 	return nil
 }
 
-// committedEnd stores an offset for an external group. Unlike a consumer's, that works in an
-// empty log, so the partition's own quorum answers, whichever nodes it consists of.
+// committedEnd reads the end at the node that has just handled a barrier.
 func (d server010) committedEnd(ctx context.Context, p partition, _ *replicatedLog) (uint64, error) {
-	store := codec.StoreExternalOffset(barrierConsumer, p.topic.Stream, p.topic.Name, p.id, 0)
-	_, r, err := d.atPrimary(ctx, p, d.barrierRequest(p, store))
+	r, err := d.sendBarrier(ctx, p)
 	switch {
 	case driver.AsUnanswered(err) != nil:
 		return 0, driver.Unavailable(errNoCommitter)
@@ -59,6 +58,32 @@ func (d server010) committedEnd(ctx context.Context, p partition, _ *replicatedL
 		return 0, driver.Unavailable(errNoCommitter)
 	}
 	return end, err
+}
+
+// sendBarrier stores an offset for an external group. Unlike a consumer's, that works in an empty
+// log, so the partition's own quorum answers, whichever nodes it consists of. The group has to
+// exist on the topic.
+//
+// A single server has no stale reads. Any write that follows its queued sends will do, even a
+// rejected one.
+func (d server010) sendBarrier(ctx context.Context, p partition) (*route, error) {
+	stream, topic := p.topic.Stream, p.topic.Name
+	if !d.nodes.Replicated() {
+		_, r, err := d.atPrimary(ctx, p, d.barrierRequest(p, codec.DeleteConsumerOffset(barrierConsumer, stream, topic, p.id)))
+		if r != nil && driver.Code(err) != 0 {
+			return r, nil
+		}
+		return r, err
+	}
+	_, r, err := d.atPrimary(ctx, p, d.barrierRequest(p, codec.StoreExternalOffset(barrierConsumer, stream, topic, p.id, 0)))
+	if code := driver.Code(err); code != ierror.ConsumerGroupIdNotFoundCode && code != ierror.ConsumerGroupNameNotFoundCode {
+		return r, err
+	}
+	create := node.Request{Request: codec.CreateConsumerGroup(stream, topic, barrierConsumer), Lane: pool.Admin, Name: node.NameBarrier}
+	if _, err := d.exchange(ctx, metadata, create); err != nil && driver.Code(err) != ierror.ConsumerGroupNameAlreadyExistsCode {
+		return nil, err
+	}
+	return nil, driver.Unavailable(errNoCommitter) // the caller tries again
 }
 
 // endOf returns the log end offset that a poll at one node shows.

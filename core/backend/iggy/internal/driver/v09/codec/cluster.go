@@ -10,6 +10,7 @@ import (
 const (
 	codeGetClusterMetadata = 12
 
+	opCreateConsumerGroup frame.Operation = 139
 	opDeleteToken         frame.Operation = 147
 	opStoreConsumerOffset frame.Operation = 161
 )
@@ -60,6 +61,11 @@ func StoreConsumerOffset(consumer, stream, topic string, partition uint32, offse
 func StoreExternalOffset(group, stream, topic string, partition uint32, offset uint64) Request {
 	const externalGroup = 3
 	return storeOffset(externalGroup, group, stream, topic, partition, offset)
+}
+
+// CreateConsumerGroup creates a group on a topic. StoreExternalOffset needs one of its name.
+func CreateConsumerGroup(stream, topic, name string) Request {
+	return write(opCreateConsumerGroup, newWriter().id(stream).id(topic).name(name))
 }
 
 func storeOffset(kind uint8, consumer, stream, topic string, partition uint32, offset uint64) Request {

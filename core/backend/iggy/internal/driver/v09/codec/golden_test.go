@@ -49,6 +49,7 @@ func goldenRequests(t *testing.T) map[string]Request {
 		"get_route": GetRoute("s", "t", 2), "send": send,
 		"poll": Poll("s", "t", 2, iggcon.OffsetPollingStrategy(7), 100), "poll_first": Poll("s", "t", 2, iggcon.FirstPollingStrategy(), 1),
 		"poll_last": Poll("s", "t", 2, iggcon.LastPollingStrategy(), 1), "poll_time": Poll("s", "t", 2, iggcon.TimestampPollingStrategy(9), 1),
+		"create_group": CreateConsumerGroup("s", "t", "barrier"), "delete_offset": DeleteConsumerOffset("barrier", "s", "t", 2),
 		"store_offset": StoreExternalOffset("barrier", "s", "t", 2, 0),
 		"wait":         Wait("s", "t", []WaitTarget{{0, 7, 41}, {2, 9, 42}}, 5*time.Second),
 	}

@@ -2,7 +2,7 @@
 
 use iggy_binary_protocol::codes::*;
 use iggy_binary_protocol::requests::users::login_register::BindSecret;
-use iggy_binary_protocol::requests::{consumer_offsets::*, messages::*, partitions::*, personal_access_tokens::*};
+use iggy_binary_protocol::requests::{consumer_groups::*, consumer_offsets::*, messages::*, partitions::*, personal_access_tokens::*};
 use iggy_binary_protocol::requests::{segments::*, streams::*, system::*, topics::*, users::*};
 
 use crate::*;
@@ -103,6 +103,11 @@ fn check_body(request: &str, b: &[u8]) -> u32 {
         "poll_first" => poll(WirePollingStrategy::first(), 1),
         "poll_last" => poll(WirePollingStrategy::last(), 1),
         "poll_time" => poll(WirePollingStrategy::timestamp(9), 1),
+        "create_group" => same(b, CREATE_CONSUMER_GROUP_CODE, CreateConsumerGroupRequest { stream_id, topic_id, name: name("barrier") }),
+        "delete_offset" => {
+            let consumer = WireConsumer::consumer(id("barrier"));
+            same(b, DELETE_CONSUMER_OFFSET_CODE, DeleteConsumerOffsetRequest { consumer, stream_id, topic_id, partition_id: Some(2), ack: AckLevel::Quorum })
+        }
         "store_offset" => {
             let consumer = WireConsumer { kind: KIND_EXTERNAL_GROUP, id: id("barrier") };
             let store = StoreConsumerOffsetRequest { consumer, stream_id, topic_id, partition_id: Some(2), offset: 0, ack: AckLevel::Quorum };
