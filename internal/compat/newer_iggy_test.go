@@ -41,7 +41,7 @@ func TestNewerIggyMetadata(t *testing.T) {
 // The first release has none of these keys.
 func TestNewerIggyPartitionState(t *testing.T) {
 	t.Parallel()
-	refusesNewerValues(t, "testdata/transactions/iggy-0.8-standby", []newerCase{
+	refusesNewerValues(t, "testdata/f83319a/iggy-0.8-standby", []newerCase{
 		{"transaction index", "i/", newerByte(format.TransactionIndex, 0), `key "i/`},
 		{"writer fences", "w/", newerByte(format.WriterFences, 0), `key "w/`},
 		{"epoch history", "h/", newerByte(format.EpochHistory, 0), `key "h/`},
