@@ -65,6 +65,20 @@ func TestMigrate(t *testing.T) {
 	require.Contains(t, out, "orders: partition 0: source offset 10 has not been copied yet")
 }
 
+func TestMigrateWithOtherCredentialsOnEachSide(t *testing.T) {
+	t.Parallel()
+	from, to := startGuarded(t), startGuarded(t)
+	source := migratetest.Connect(t, from.open)
+	source.Create(t, "orders", 1)
+	source.Produce(t, migratetest.Numbered("orders", 0, 0, 3)...)
+	_, err := migrateLine(t, strings.Join([]string{"run",
+		"--from", from.saslSSL, "--from-ca", from.ca, "--from-user alice --from-password-file", from.write(t, "password", password),
+		"--to", to.ssl, "--to-ca", to.ca, "--to-cert", to.client.Certificate, "--to-key", to.client.Key,
+	}, " "), "")
+	require.NoError(t, err)
+	migratetest.RequireCopy(t, source, migratetest.Connect(t, to.open), "orders")
+}
+
 // Errors name the flags of the side that they are about.
 func TestMigrateCommandLine(t *testing.T) {
 	t.Parallel()

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 	"sync"
 	"time"
 
@@ -152,6 +151,9 @@ func (s migrateSummary) table(t *table) {
 	t.row("ACLs", fmt.Sprint(s.ACLs, " added"))
 	t.row("quotas", fmt.Sprint(s.Quotas, " set"))
 	if len(s.Finished) > 0 {
-		t.row("finished", strings.Join(s.Finished, ", "))
+		t.row("finished", list(s.Finished))
+	}
+	if s.Unfinished > 0 {
+		t.row("unfinished", counted(s.Unfinished, "topic")+`, without retention or compaction until "migrate finish"`)
 	}
 }

@@ -122,7 +122,6 @@ new.producer.linger.ms=20
 replication.policy.class=org.apache.kafka.connect.mirror.IdentityReplicationPolicy
 offset-syncs.topic.location=target
 emit.heartbeats.enabled=false
-emit.checkpoints.enabled=false
 sync.topic.acls.enabled=false
 replication.factor=1
 checkpoints.topic.replication.factor=1

@@ -17,7 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/iggykafka/gateway/internal/migrate"
-	. "github.com/iggykafka/gateway/internal/migrate/migratetest"
+	"github.com/iggykafka/gateway/internal/migrate/migratetest"
 )
 
 // The requests that change the target for a topic with one partition and one group, in order.
@@ -82,7 +82,9 @@ func (p *pair) tapped(decide func(step int, request []byte, kill func()) bool) (
 		return tappedConn{conn, tap}, nil
 	}))
 	defer client.Close()
-	return with(p, client, func(m *migrate.Migration) (*migrate.Summary, error) { return m.Run(ctx, migrate.RunOptions{Rate: p.rate}) })
+	return with(p, client, func(m *migrate.Migration) (*migrate.Summary, error) {
+		return m.Run(ctx, migrate.RunOptions{Rate: p.rate})
+	})
 }
 
 // killAt kills a run in place of a request, and returns that request.
@@ -128,17 +130,17 @@ func (p *pair) runWithLate(late []byte, before int) *migrate.Summary {
 
 // scenes gives each subtest a topic, a group and a state topic of one name, in the same two gateways.
 // The topic has offsets 3 to 19. The group is at 3, which needs no records, and later at 12.
-func scenes(t *testing.T, target *Side) func(name string, test func(t *testing.T, p *pair, topic string)) {
+func scenes(t *testing.T, target *migratetest.Side) func(name string, test func(t *testing.T, p *pair, topic string)) {
 	source := start(t)
 	return func(name string, test func(t *testing.T, p *pair, topic string)) {
 		t.Run(name, func(t *testing.T) {
 			p := newPair(t, source, target)
 			p.options = migrate.Options{
 				StateTopic: "__" + name, Selection: migrate.Selection{Topics: []string{name}, Groups: []string{name, name + "-lagging"}},
-				SkipACLs: true, SkipQuotas: true, Timeout: Patience,
+				SkipACLs: true, SkipQuotas: true, Timeout: migratetest.Patience,
 			}
 			source.Create(t, name, 1)
-			source.Produce(t, Numbered(name, 0, 0, 20)...)
+			source.Produce(t, migratetest.Numbered(name, 0, 0, 20)...)
 			source.Trim(t, name, 0, 3)
 			source.Commit(t, name, name, 0, 3)
 			source.Commit(t, name+"-lagging", name, 0, 12)
@@ -148,7 +150,7 @@ func scenes(t *testing.T, target *Side) func(name string, test func(t *testing.T
 }
 
 func TestLostResponseAtEveryStep(t *testing.T) {
-	eachBackend(t, func(t *testing.T, target *Side) {
+	eachBackend(t, func(t *testing.T, target *migratetest.Side) {
 		scene := scenes(t, target)
 		for at := 1; at <= steps; at++ {
 			scene(fmt.Sprint("step-", at), func(t *testing.T, p *pair, topic string) {
@@ -162,7 +164,7 @@ func TestLostResponseAtEveryStep(t *testing.T) {
 				require.NoError(t, err)
 				require.Empty(t, summary.Findings)
 				require.Contains(t, []int{steps, steps + 1}, last, "the list of steps is complete")
-				RequireCopy(t, p.source, target, topic, topic, topic+"-lagging")
+				migratetest.RequireCopy(t, p.source, target, topic, topic, topic+"-lagging")
 			})
 		}
 	})
@@ -171,7 +173,7 @@ func TestLostResponseAtEveryStep(t *testing.T) {
 // A run is killed at each step, and its last request is lost or arrives during the next run. The
 // source grows in between.
 func TestKillAtEveryStep(t *testing.T) {
-	eachBackend(t, func(t *testing.T, target *Side) {
+	eachBackend(t, func(t *testing.T, target *migratetest.Side) {
 		scene := scenes(t, target)
 		for at := 1; at <= steps; at++ {
 			arrivals := []int{1, 2} // before and after the claim
@@ -181,13 +183,13 @@ func TestKillAtEveryStep(t *testing.T) {
 			for _, before := range append(arrivals, 0) {
 				scene(fmt.Sprint("step-", at, "-late-", before), func(t *testing.T, p *pair, topic string) {
 					late := p.killAt(at)
-					p.source.Produce(t, Numbered(topic, 0, 20, 5)...)
+					p.source.Produce(t, migratetest.Numbered(topic, 0, 20, 5)...)
 					if before == 0 {
 						require.Empty(t, p.run().Findings)
 					} else {
 						require.Empty(t, p.runWithLate(late, before).Findings)
 					}
-					RequireCopy(t, p.source, target, topic, topic, topic+"-lagging")
+					migratetest.RequireCopy(t, p.source, target, topic, topic, topic+"-lagging")
 				})
 			}
 		}
@@ -196,12 +198,12 @@ func TestKillAtEveryStep(t *testing.T) {
 
 // The next run has a rate limit, with which it fetches less and makes smaller batches.
 func TestLateBatchOfAnotherSize(t *testing.T) {
-	eachBackend(t, func(t *testing.T, target *Side) {
+	eachBackend(t, func(t *testing.T, target *migratetest.Side) {
 		scene := scenes(t, target)
 		for before := 2; before <= 6; before++ {
 			scene(fmt.Sprint("late-", before), func(t *testing.T, p *pair, topic string) {
 				for i := range 4 {
-					record := Numbered(topic, 0, 20+i, 1)[0]
+					record := migratetest.Numbered(topic, 0, 20+i, 1)[0]
 					record.Value = make([]byte, 3000)
 					_, _ = rand.NewChaCha8([32]byte{byte(i)}).Read(record.Value)
 					p.source.Produce(t, record)
@@ -209,7 +211,7 @@ func TestLateBatchOfAnotherSize(t *testing.T) {
 				late := p.killAt(stepRecords)
 				p.rate = 32 << 10
 				p.runWithLate(late, before)
-				RequireCopy(t, p.source, target, topic, topic+"-lagging")
+				migratetest.RequireCopy(t, p.source, target, topic, topic+"-lagging")
 			})
 		}
 	})
@@ -218,12 +220,12 @@ func TestLateBatchOfAnotherSize(t *testing.T) {
 // The source deletes a part of the batch in doubt, and the next run's batch is as long. The target
 // takes the second of them for a retry of the first.
 func TestLateBatchOfDeletedRecords(t *testing.T) {
-	eachBackend(t, func(t *testing.T, target *Side) {
+	eachBackend(t, func(t *testing.T, target *migratetest.Side) {
 		scene := scenes(t, target)
 		for before := 1; before <= 6; before++ {
 			scene(fmt.Sprint("late-", before), func(t *testing.T, p *pair, topic string) {
 				late := p.killAt(stepRecords)
-				p.source.Produce(t, Numbered(topic, 0, 20, 5)...)
+				p.source.Produce(t, migratetest.Numbered(topic, 0, 20, 5)...)
 				want := p.source.Read(t, topic)[0]
 				p.source.Trim(t, topic, 0, 8)
 				summary := p.runWithLate(late, before)
@@ -248,7 +250,7 @@ func TestForeignWriteDuringRun(t *testing.T) {
 	scenes(t, target)("raced", func(t *testing.T, p *pair, topic string) {
 		summary, err := p.tapped(func(step int, _ []byte, _ func()) bool {
 			if step == stepRecords {
-				assert.NoError(t, target.Client.ProduceSync(t.Context(), Numbered(topic, 0, 99, 1)...).FirstErr())
+				assert.NoError(t, target.Client.ProduceSync(t.Context(), migratetest.Numbered(topic, 0, 99, 1)...).FirstErr())
 			}
 			return true
 		})

@@ -1,168 +1,30 @@
 package migrate_test
 
 import (
+	"bytes"
 	"context"
-	"fmt"
-	"strings"
-	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"go.uber.org/goleak"
 
 	"github.com/iggykafka/gateway/app"
 	"github.com/iggykafka/gateway/app/gatewaytest"
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
+	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/internal/migrate"
-	. "github.com/iggykafka/gateway/internal/migrate/migratetest"
+	"github.com/iggykafka/gateway/internal/migrate/migratetest"
 	"github.com/iggykafka/gateway/internal/migrate/state"
+	"github.com/iggykafka/gateway/plugin"
 )
-
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
-
-func start(t *testing.T, opts ...gatewaytest.Option) *Side {
-	return Connect(t, gatewaytest.Start(t, append(opts, gatewaytest.Config(func(c *app.Config) {
-		c.Storage.Compaction.Interval, c.Iggy.Compaction.Interval = 100*time.Millisecond, 100*time.Millisecond
-	}))...))
-}
-
-func onIggy(t *testing.T) gatewaytest.Option {
-	return gatewaytest.Iggy(iggytest.StandIn(t, iggytest.At(iggytest.V09)).Address(), "kafka")
-}
-
-// eachBackend runs a test with the embedded store and with the fake Iggy.
-func eachBackend(t *testing.T, test func(t *testing.T, side *Side)) {
-	t.Parallel()
-	t.Run("embedded", func(t *testing.T) { t.Parallel(); test(t, start(t)) })
-	t.Run("iggy", func(t *testing.T) { t.Parallel(); test(t, start(t, onIggy(t))) })
-}
-
-// pair runs each operation as a new process would.
-type pair struct {
-	t              *testing.T
-	source, target *Side
-	options        migrate.Options
-	rate           int64
-}
-
-func newPair(t *testing.T, source, target *Side) *pair {
-	return &pair{t: t, source: source, target: target, options: migrate.Options{Timeout: Patience}}
-}
-
-// orders returns a pair whose source has ten records in the topic orders.
-func orders(t *testing.T, opts ...gatewaytest.Option) *pair {
-	t.Parallel()
-	p := newPair(t, start(t, opts...), start(t, opts...))
-	p.source.Create(t, "orders", 1)
-	p.source.Produce(t, Numbered("orders", 0, 0, 10)...)
-	return p
-}
-
-func with[T any](p *pair, target *kgo.Client, operation func(*migrate.Migration) (T, error)) (result T, err error) {
-	m, err := migrate.New(p.source.Client, target, p.options)
-	if err != nil {
-		return result, err
-	}
-	defer m.Close()
-	return operation(m)
-}
-
-func (p *pair) try() (*migrate.Summary, error) {
-	return with(p, p.target.Client, func(m *migrate.Migration) (*migrate.Summary, error) {
-		return m.Run(p.t.Context(), migrate.RunOptions{})
-	})
-}
-
-func (p *pair) run() *migrate.Summary {
-	p.t.Helper()
-	summary, err := p.try()
-	require.NoError(p.t, err, "%+v", summary)
-	return summary
-}
-
-// fail runs, and returns the findings of a run that is incomplete.
-func (p *pair) fail() string {
-	p.t.Helper()
-	summary, err := p.try()
-	require.ErrorIs(p.t, err, migrate.ErrIncomplete)
-	return text(summary.Findings)
-}
-
-func text(findings []migrate.Finding) string {
-	var lines []string
-	for _, f := range findings {
-		lines = append(lines, fmt.Sprintf("%s: %s: %s", f.Severity, f.Subject, f.Message))
-	}
-	return strings.Join(lines, "\n")
-}
-
-// follow starts a run that follows. wait returns its error; stop ends it first.
-func (p *pair) follow(found func(migrate.Finding)) (wait func() error, stop func()) {
-	ctx, cancel := context.WithCancel(p.t.Context())
-	done := make(chan struct{})
-	var err error
-	go func() {
-		defer close(done)
-		_, err = with(p, p.target.Client, func(m *migrate.Migration) (*migrate.Summary, error) {
-			return m.Run(ctx, migrate.RunOptions{Follow: true, Interval: 30 * time.Millisecond, Found: found})
-		})
-	}()
-	wait = func() error { <-done; return err }
-	p.t.Cleanup(func() { <-done })
-	return wait, cancel
-}
-
-func (p *pair) finish() (*migrate.Summary, error) {
-	return with(p, p.target.Client, func(m *migrate.Migration) (*migrate.Summary, error) {
-		return m.Finish(p.t.Context(), migrate.RunOptions{})
-	})
-}
-
-func (p *pair) plan() *migrate.Plan {
-	plan, err := with(p, p.target.Client, func(m *migrate.Migration) (*migrate.Plan, error) { return m.Plan(p.t.Context(), false) })
-	require.NoError(p.t, err)
-	return plan
-}
-
-func (p *pair) status() *migrate.Status {
-	status, err := with(p, p.target.Client, func(m *migrate.Migration) (*migrate.Status, error) { return m.Status(p.t.Context(), 0) })
-	require.NoError(p.t, err)
-	return status
-}
-
-func (p *pair) verify() (*migrate.Verification, error) {
-	return with(p, p.target.Client, func(m *migrate.Migration) (*migrate.Verification, error) {
-		return m.Verify(p.t.Context(), new(atomic.Int64))
-	})
-}
-
-func (p *pair) translate(offsets []migrate.Translation) error {
-	_, err := with(p, p.target.Client, func(m *migrate.Migration) (int, error) { return 0, m.Translate(p.t.Context(), offsets) })
-	return err
-}
-
-// requireExactMap translates every offset of a partition, up to end.
-func (p *pair) requireExactMap(topic string, end int64) {
-	var offsets []migrate.Translation
-	for offset := range end + 1 {
-		offsets = append(offsets, migrate.Translation{Topic: topic, Source: offset})
-	}
-	require.NoError(p.t, p.translate(offsets))
-	source, target := p.source.Read(p.t, topic)[0], p.target.Read(p.t, topic)[0]
-	for _, o := range offsets {
-		require.Len(p.t, target.From(o.Target), len(source.From(o.Source)), "%+v", o)
-	}
-}
 
 // The shop goes to a backend, and from there to a third gateway.
 func TestThereAndBack(t *testing.T) {
-	eachBackend(t, func(t *testing.T, target *Side) {
+	eachBackend(t, func(t *testing.T, target *migratetest.Side) {
 		p := newPair(t, start(t), target)
-		FillShop(t, p.source)
-		require.Len(t, p.plan().Groups, len(ShopGroups))
+		migratetest.FillShop(t, p.source)
+		require.Len(t, p.plan().Groups, len(migratetest.ShopGroups))
 		topics, err := target.Admin.ListTopicsWithInternal(t.Context())
 		require.NoError(t, err)
 		require.Empty(t, topics, "plan changes nothing")
@@ -170,8 +32,8 @@ func TestThereAndBack(t *testing.T) {
 
 		summary := p.run()
 		require.Empty(t, summary.Findings)
-		require.Equal(t, len(ShopGroups), summary.Groups)
-		RequireShop(t, p.source, target)
+		require.Equal(t, len(migratetest.ShopGroups), summary.Groups)
+		migratetest.RequireShop(t, p.source, target)
 		p.requireExactMap("payments", 33)
 		p.requireExactMap("prices", 60)
 		require.Zero(t, p.run().Records)
@@ -183,14 +45,14 @@ func TestThereAndBack(t *testing.T) {
 
 		summary, err = p.finish()
 		require.NoError(t, err)
-		require.ElementsMatch(t, ShopTopics, summary.Finished)
-		for _, topic := range ShopTopics {
+		require.ElementsMatch(t, migratetest.ShopTopics, summary.Finished)
+		for _, topic := range migratetest.ShopTopics {
 			require.Equal(t, p.source.Configs(t, topic), target.Configs(t, topic), topic)
 		}
 
 		back := newPair(t, target, start(t))
-		require.Equal(t, len(ShopTopics), back.run().Topics, "the state topic is not copied")
-		RequireShop(t, p.source, back.target)
+		require.Equal(t, len(migratetest.ShopTopics), back.run().Topics, "the state topic is not copied")
+		migratetest.RequireShop(t, p.source, back.target)
 	})
 }
 
@@ -202,14 +64,14 @@ func TestManyGaps(t *testing.T) {
 	client := p.source.NewClient(t, kgo.TransactionalID("sparse"))
 	for i := range 200 {
 		require.NoError(t, client.BeginTransaction())
-		require.NoError(t, client.ProduceSync(t.Context(), Numbered("sparse", 0, 2*i, 2)...).FirstErr())
+		require.NoError(t, client.ProduceSync(t.Context(), migratetest.Numbered("sparse", 0, 2*i, 2)...).FirstErr())
 		require.NoError(t, client.EndTransaction(t.Context(), i%5 != 0))
 		if i%70 == 0 {
 			p.run()
 		}
 	}
 	p.run()
-	RequireCopy(t, p.source, p.target, "sparse")
+	migratetest.RequireCopy(t, p.source, p.target, "sparse")
 	p.requireExactMap("sparse", 600)
 	verified, err := p.verify()
 	require.NoError(t, err)
@@ -219,42 +81,88 @@ func TestManyGaps(t *testing.T) {
 
 func TestFollow(t *testing.T) {
 	p := orders(t)
-	wait, stop := p.follow(nil)
-	Await(t, "the first topic", func() bool { return p.status().Safe })
+	wait, stop := p.follow()
+	migratetest.Await(t, "the first topic", func() bool { return p.status().Safe })
 	p.source.Create(t, "later", 2)
 	stopProducing := p.source.KeepProducing(t, "later")
 	grown, err := p.source.Admin.UpdatePartitions(t.Context(), 2, "orders")
 	require.NoError(t, err)
 	require.NoError(t, grown.Error())
-	require.NoError(t, p.source.NewClient(t).ProduceSync(t.Context(), Numbered("orders", 1, 0, 5)...).FirstErr())
+	require.NoError(t, p.source.NewClient(t).ProduceSync(t.Context(), migratetest.Numbered("orders", 1, 0, 5)...).FirstErr())
 	p.source.Commit(t, "billing", "orders", 1, 3)
-	Await(t, "the offset", func() bool { return p.target.Committed(t, "billing", "orders", 1).At == 3 })
+	migratetest.Await(t, "the offset", func() bool { return p.target.Committed(t, "billing", "orders", 1).At == 3 })
 	stopProducing()
-	Await(t, "the rest", func() bool { return p.status().Safe })
+	migratetest.Await(t, "the rest", func() bool { return p.status().Safe })
 	stop()
 	require.NoError(t, wait())
-	RequireCopy(t, p.source, p.target, "orders", "billing")
-	RequireCopy(t, p.source, p.target, "later")
+	migratetest.RequireCopy(t, p.source, p.target, "orders", "billing")
+	migratetest.RequireCopy(t, p.source, p.target, "later")
 }
 
 func TestSecondRunStopsTheFirst(t *testing.T) {
 	p := orders(t)
 	p.source.Create(t, "live", 2)
 	stopProducing := p.source.KeepProducing(t, "live")
-	wait, _ := p.follow(nil)
-	Await(t, "the first run", func() bool { return p.status().Topics[0].Records > 0 })
+	wait, _ := p.follow()
+	migratetest.Await(t, "the first run", func() bool { return p.status().Topics[0].Records > 0 })
 	p.run()
 	require.ErrorIs(t, wait(), state.ErrSuperseded)
 	stopProducing()
 	p.run()
-	RequireCopy(t, p.source, p.target, "live")
+	migratetest.RequireCopy(t, p.source, p.target, "live")
+}
+
+func TestFinishEndsAFollowingRun(t *testing.T) {
+	p := orders(t)
+	wait, _ := p.follow()
+	migratetest.Await(t, "the run", func() bool { return p.status().Safe })
+	_, err := p.finish()
+	require.NoError(t, err)
+	require.NoError(t, wait())
+}
+
+// After a torn write, Iggy 0.8 stores the next batch twice, and the gateway skips the first copy.
+func TestGapInTargetOffsets(t *testing.T) {
+	t.Parallel()
+	iggy := iggytest.StandIn(t, iggytest.At(iggytest.V08))
+	p := newPair(t, start(t), start(t, gatewaytest.Iggy(iggy.Address(), "kafka")))
+	p.source.Create(t, "orders", 1)
+	p.source.Produce(t, migratetest.Numbered("orders", 0, 0, 10)...)
+	p.run()
+	iggy.Tear("kafka", "orders", 0)
+	p.source.Produce(t, migratetest.Numbered("orders", 0, 10, 5)...)
+	p.source.Commit(t, "billing", "orders", 0, 12)
+	p.run()
+	migratetest.RequireCopy(t, p.source, p.target, "orders", "billing")
+	require.Greater(t, p.target.Committed(t, "billing", "orders", 0).At, int64(12))
+	p.requireExactMap("orders", 15)
+	_, err := p.verify()
+	require.NoError(t, err)
+}
+
+func TestVerifyFindsChangesAndLosses(t *testing.T) {
+	t.Parallel()
+	p := newPair(t, start(t), start(t, plugin.New("mask", plugin.Filter{Topics: []string{"orders"}, Produce: func(_ context.Context, _ handler.Call, r *plugin.Record) error {
+		r.Value = bytes.ReplaceAll(r.Value, []byte("4"), []byte("*"))
+		return nil
+	}})))
+	p.source.Create(t, "orders", 1)
+	p.source.Produce(t, migratetest.Numbered("orders", 0, 0, 10)...)
+	p.run()
+	p.target.Trim(t, "orders", 0, 1)
+	verified, err := p.verify()
+	require.ErrorIs(t, err, migrate.ErrDifferent)
+	require.Equal(t, []string{
+		"partition 0: the copy of source offset 0 is missing at target offset 0",
+		"partition 0: source offset 4 and target offset 4 differ in their values",
+	}, verified.Topics[0].Examples)
 }
 
 func TestOpenTransaction(t *testing.T) {
 	p := orders(t)
 	client := p.source.NewClient(t, kgo.TransactionalID("open"))
 	require.NoError(t, client.BeginTransaction())
-	require.NoError(t, client.ProduceSync(t.Context(), Numbered("orders", 0, 10, 5)...).FirstErr())
+	require.NoError(t, client.ProduceSync(t.Context(), migratetest.Numbered("orders", 0, 10, 5)...).FirstErr())
 	p.source.Commit(t, "uncommitted", "orders", 0, 12)
 	summary := p.run()
 	require.EqualValues(t, 10, summary.Records)
@@ -268,13 +176,13 @@ func TestOpenTransaction(t *testing.T) {
 	require.NoError(t, client.EndTransaction(t.Context(), kgo.TryCommit))
 	_, err = p.finish()
 	require.NoError(t, err)
-	RequireCopy(t, p.source, p.target, "orders", "uncommitted")
+	migratetest.RequireCopy(t, p.source, p.target, "orders", "uncommitted")
 }
 
 func TestSourceDeletesBetweenRuns(t *testing.T) {
 	p := orders(t)
 	p.run()
-	p.source.Produce(t, Numbered("orders", 0, 10, 10)...)
+	p.source.Produce(t, migratetest.Numbered("orders", 0, 10, 10)...)
 	p.source.Trim(t, "orders", 0, 14)
 	p.source.Commit(t, "billing", "orders", 0, 16)
 	summary := p.run()
@@ -317,13 +225,13 @@ func TestForeignWriter(t *testing.T) {
 	p := orders(t)
 	p.source.Create(t, "other", 1)
 	p.run()
-	p.target.Produce(t, Numbered("orders", 0, 99, 1)...)
-	p.source.Produce(t, append(Numbered("orders", 0, 10, 5), Numbered("other", 0, 0, 5)...)...)
+	p.target.Produce(t, migratetest.Numbered("orders", 0, 99, 1)...)
+	p.source.Produce(t, append(migratetest.Numbered("orders", 0, 10, 5), migratetest.Numbered("other", 0, 0, 5)...)...)
 	for range 2 {
 		require.Equal(t, "error: orders/0: stopped: something else has written to the target, at offset 10", p.fail())
 	}
 	require.Len(t, p.target.Read(t, "orders")[0], 11)
-	RequireCopy(t, p.source, p.target, "other")
+	migratetest.RequireCopy(t, p.source, p.target, "other")
 	require.Equal(t, "stopped", p.status().Topics[0].State)
 	verified, err := p.verify()
 	require.ErrorIs(t, err, migrate.ErrDifferent)
@@ -331,13 +239,13 @@ func TestForeignWriter(t *testing.T) {
 
 	p.target.Delete(t, "orders")
 	p.run()
-	RequireCopy(t, p.source, p.target, "orders")
+	migratetest.RequireCopy(t, p.source, p.target, "orders")
 }
 
 func TestTargetTopicExists(t *testing.T) {
 	p := orders(t)
 	p.target.Create(t, "orders", 1, "cleanup.policy=compact")
-	p.target.Produce(t, Numbered("orders", 0, 0, 3)...)
+	p.target.Produce(t, migratetest.Numbered("orders", 0, 0, 3)...)
 	p.source.Commit(t, "billing", "orders", 0, 4)
 	require.Equal(t, "blocked", p.plan().Topics[0].Action)
 	require.Contains(t, p.fail(), "already holds data (3 offsets)")
@@ -348,7 +256,7 @@ func TestTargetTopicExists(t *testing.T) {
 	p.target.Trim(t, "orders", 0, 3)
 	require.Equal(t, "fill", p.plan().Topics[0].Action)
 	p.run()
-	RequireCopy(t, p.source, p.target, "orders", "billing")
+	migratetest.RequireCopy(t, p.source, p.target, "orders", "billing")
 	require.EqualValues(t, 7, p.target.Committed(t, "billing", "orders", 0).At)
 }
 
@@ -358,7 +266,7 @@ func TestSourceTopicIsRecreated(t *testing.T) {
 	p.source.Delete(t, "orders")
 	require.Contains(t, text(p.run().Findings), "the source no longer has this topic")
 	p.source.Create(t, "orders", 1)
-	p.source.Produce(t, Numbered("orders", 0, 50, 20)...)
+	p.source.Produce(t, migratetest.Numbered("orders", 0, 50, 20)...)
 	require.Contains(t, p.fail(), "deleted and recreated")
 	require.Len(t, p.target.Read(t, "orders")[0], 10)
 }
@@ -372,20 +280,20 @@ func TestRecordsAfterFinish(t *testing.T) {
 	_, err = p.finish()
 	require.NoError(t, err)
 
-	p.source.Produce(t, Numbered("stamped", 0, 0, 5)...)
+	p.source.Produce(t, migratetest.Numbered("stamped", 0, 0, 5)...)
 	require.Contains(t, text(p.run().Findings), "must be finished again")
-	RequireCopy(t, p.source, p.target, "stamped")
+	migratetest.RequireCopy(t, p.source, p.target, "stamped")
 	_, err = p.finish()
 	require.NoError(t, err)
 	require.Equal(t, "LogAppendTime", p.target.Configs(t, "stamped")["message.timestamp.type"])
 
-	p.target.Produce(t, Numbered("orders", 0, 99, 1)...)
+	p.target.Produce(t, migratetest.Numbered("orders", 0, 99, 1)...)
 	require.Empty(t, p.run().Findings)
 	require.True(t, p.status().Safe)
 	verified, err := p.verify()
 	require.NoError(t, err)
 	require.EqualValues(t, 1, verified.Topics[0].Newer)
-	p.source.Produce(t, Numbered("orders", 0, 10, 2)...)
+	p.source.Produce(t, migratetest.Numbered("orders", 0, 10, 2)...)
 	require.Contains(t, p.fail(), "the source has received 2 offsets after finish, which cannot be copied")
 }
 
@@ -406,7 +314,7 @@ func TestOversizedRecord(t *testing.T) {
 	t.Parallel()
 	p := newPair(t, start(t), start(t, gatewaytest.Config(func(c *app.Config) { c.Server.MaxFrameSize = 2 << 20 })))
 	p.source.Create(t, "videos", 1, "max.message.bytes=4000000", "preallocate=true")
-	records := Numbered("videos", 0, 0, 3)
+	records := migratetest.Numbered("videos", 0, 0, 3)
 	records[1].Value = make([]byte, 3<<20)
 	require.NoError(t, p.source.NewClient(t, kgo.ProducerBatchCompression(kgo.NoCompression())).ProduceSync(t.Context(), records...).FirstErr())
 	require.Equal(t, "error: videos/0: 1 records exceed the target's limit of 2096128 bytes, the first at offset 1\n"+
@@ -445,7 +353,7 @@ func TestWrongSides(t *testing.T) {
 	other.options.StateTopic = "orders"
 	_, err = other.try()
 	require.ErrorContains(t, err, "not written by a migration")
-	RequireCopy(t, p.source, p.target, "orders")
+	migratetest.RequireCopy(t, p.source, p.target, "orders")
 }
 
 func TestACLsQuotasAndUsers(t *testing.T) {

@@ -52,9 +52,11 @@ type Summary struct {
 	ACLs   int `json:"acls"`
 	Quotas int `json:"quotas"`
 	// Deleted counts the offsets that the source deleted before any run copied them.
-	Deleted  int64     `json:"deleted_before_copy"`
-	Finished []string  `json:"finished"`
-	Findings []Finding `json:"findings"`
+	Deleted  int64    `json:"deleted_before_copy"`
+	Finished []string `json:"finished"`
+	// Unfinished counts the topics that have no retention or compaction yet.
+	Unfinished int       `json:"unfinished"`
+	Findings   []Finding `json:"findings"`
 }
 
 // ErrIncomplete says that a run has done what it could, and that its findings include errors.
@@ -80,7 +82,7 @@ type run struct {
 }
 
 // Run copies until it has reached what the source held at its start. With Follow, it goes on until
-// ctx ends, which is then no error. It takes over from any other run. The summary is nil if the
+// ctx ends or Finish takes over, which is no error. It takes over from any other run. The summary is nil if the
 // run could not start.
 func (m *Migration) Run(ctx context.Context, o RunOptions) (*Summary, error) {
 	return (&run{Migration: m, RunOptions: o}).do(ctx)
@@ -104,6 +106,11 @@ func (r *run) do(ctx context.Context) (*Summary, error) {
 	if r.Follow && ctx.Err() != nil {
 		err = nil
 	}
+	// A service manager would restart a run that fails, and that run would stop finish.
+	if r.Follow && errors.Is(err, state.ErrSuperseded) && r.state().Claim.Finishing {
+		r.findings.add(Warning, "run", "it ends, because finish was started on %s", r.state().Claim.Host)
+		err = nil
+	}
 	r.summarize(time.Since(began))
 	if err == nil && slices.ContainsFunc(r.summary.Findings, func(f Finding) bool { return f.Severity == Error }) {
 		err = ErrIncomplete
@@ -123,7 +130,7 @@ func (r *run) start(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	claim := state.Claim{Source: source.ID, Selection: r.options.Selection}
+	claim := state.Claim{Source: source.ID, Selection: r.options.Selection, Finishing: r.finishing}
 	claim.Host, _ = os.Hostname()
 	if r.scope = r.givenScope(); r.finishing {
 		if err := r.requireStarted(); err != nil {
@@ -296,7 +303,9 @@ func (r *run) summarize(elapsed time.Duration) {
 				continue
 			}
 			s.Topics, s.Partitions = s.Topics+1, s.Partitions+len(t.state.Partitions)
-			s.Deleted += reportDeleted(t, &r.findings)
+			if s.Deleted += reportDeleted(t, &r.findings); !t.state.Finished {
+				s.Unfinished++
+			}
 		}
 	}
 	s.Findings = r.findings.sorted()

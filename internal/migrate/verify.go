@@ -86,88 +86,120 @@ func (m *Migration) verifyTopic(ctx context.Context, s *survey, t *topic, compar
 		v.differ("%s", cmp.Or(t.obstacle, "the topic has not been copied"))
 		return v, nil
 	}
-	compacted := false
-	if t.state.Finished {
-		described, err := describeConfigs(ctx, m.target, t.name)
-		if err != nil {
-			return v, err
-		}
-		compacted = slices.ContainsFunc(described.Configs, func(c kadm.Config) bool {
-			return c.Key == cleanupPolicy && strings.Contains(c.MaybeValue(), "compact")
-		})
+	sourceCompacts, err := compacts(ctx, m.source, t.name)
+	if err != nil {
+		return v, err
+	}
+	targetCompacts, err := compacts(ctx, m.target, t.name)
+	if err != nil {
+		return v, err
 	}
 	for _, name := range t.source.Partitions() {
-		if t.partition(name) == nil {
+		p := t.partition(name)
+		if p == nil {
 			v.differ("partition %d has not been copied", name.Index)
 			continue
 		}
-		c := comparison{VerifiedTopic: &v, index: name.Index, state: t.partition(name), finished: t.state.Finished, compacted: compacted, compared: compared}
-		if err := c.run(ctx, m, s, t, name); err != nil {
+		// The survey's end of the target can be older than the state.
+		now, err := m.target.Bounds(ctx, []cluster.Partition{name})
+		if err != nil {
+			return v, err
+		}
+		c := comparison{
+			VerifiedTopic: &v, name: name, state: p, finished: t.state.Finished, compared: compared,
+			source: &cursor{cluster: m.source, ref: t.sourceRef(name), start: s.from[name].Start, end: s.from[name].Stable, compacts: sourceCompacts},
+			target: &cursor{cluster: m.target, ref: t.targetRef(name), start: now[name].Start, end: min(now[name].End, max(s.to[name].End, p.End)), compacts: targetCompacts},
+		}
+		if err := c.run(ctx, m.log); err != nil {
 			return v, err
 		}
 	}
 	return v, nil
 }
 
+func compacts(ctx context.Context, c *cluster.Cluster, topic string) (bool, error) {
+	described, err := describeConfigs(ctx, c, topic)
+	return slices.ContainsFunc(described.Configs, func(c kadm.Config) bool {
+		return c.Key == cleanupPolicy && strings.Contains(c.MaybeValue(), "compact")
+	}), err
+}
+
 // cursor is at one record of a partition, which is nil at the end.
 type cursor struct {
+	cluster    *cluster.Cluster
+	ref        cluster.Ref
+	start, end int64
+	compacts   bool
+
 	*cluster.Record
-	next func() (*cluster.Record, bool)
-	stop func()
-	err  error
+	next  func() (*cluster.Record, bool)
+	fresh bool // start was listed since the cursor last moved
+	err   error
 }
 
-func newCursor(ctx context.Context, c *cluster.Cluster, from cluster.Read, end int64, isolation cluster.Isolation) *cursor {
-	r := &cursor{}
-	r.next, r.stop = iter.Pull(func(yield func(*cluster.Record) bool) { r.err = c.Scan(ctx, from, end, isolation, yield) })
+// open moves to the first record. The caller must call stop.
+func (r *cursor) open(ctx context.Context, isolation cluster.Isolation) (stop func()) {
+	r.next, stop = iter.Pull(func(yield func(*cluster.Record) bool) {
+		err := r.cluster.Scan(ctx, cluster.Read{Ref: r.ref, Offset: r.start}, r.end, isolation, yield)
+		r.err = cmp.Or(r.err, err)
+	})
 	r.advance()
-	return r
+	return stop
 }
 
-func (r *cursor) advance()                 { r.Record, _ = r.next() }
+func (r *cursor) advance() {
+	r.Record, _ = r.next()
+	r.fresh = false
+}
+
 func (r *cursor) at(offset int64) bool     { return r.Record != nil && r.Offset == offset }
 func (r *cursor) before(offset int64) bool { return r.Record != nil && r.Offset < offset }
+
+// removed reports whether compaction or retention explains why there is no record at an offset.
+func (r *cursor) removed(ctx context.Context, offset int64) bool {
+	if !r.compacts && offset >= r.start && !r.fresh {
+		bounds, err := r.cluster.Bounds(ctx, []cluster.Partition{r.ref.Partition})
+		r.start, r.fresh, r.err = bounds[r.ref.Partition].Start, true, cmp.Or(r.err, err)
+	}
+	return r.compacts || offset < r.start
+}
 
 // comparison walks one partition on both sides.
 type comparison struct {
 	*VerifiedTopic
-	index               int32
-	state               *state.Partition
-	finished, compacted bool
-	compared            *atomic.Int64
-
+	name           cluster.Partition
+	state          *state.Partition
+	finished       bool
 	source, target *cursor
-	targetStart    int64
+	compared       *atomic.Int64
 }
 
-func (c *comparison) run(ctx context.Context, m *Migration, s *survey, t *topic, name cluster.Partition) error {
-	// The survey's end of the target can be older than the state.
-	now, err := m.target.Bounds(ctx, []cluster.Partition{name})
-	if err != nil {
+func (c *comparison) note(format string, args ...any) {
+	c.differ("partition %d: "+format, append([]any{c.name.Index}, args...)...)
+}
+
+func (c *comparison) run(ctx context.Context, log *state.Log) error {
+	defer c.source.open(ctx, cluster.Committed)()
+	defer c.target.open(ctx, cluster.Uncommitted)()
+	if err := log.Spans(ctx, c.name, 0, func(s state.Span) bool { return c.span(ctx, s) }); err != nil {
 		return err
 	}
-	c.targetStart = now[name].Start
-	end := min(now[name].End, max(s.to[name].End, c.state.End))
-	c.source = newCursor(ctx, m.source, cluster.Read{Ref: t.sourceRef(name), Offset: s.from[name].Start}, s.from[name].Stable, cluster.Committed)
-	defer c.source.stop()
-	c.target = newCursor(ctx, m.target, cluster.Read{Ref: t.targetRef(name), Offset: c.targetStart}, end, cluster.Uncommitted)
-	defer c.target.stop()
-	if err := m.log.Spans(ctx, name, 0, c.span); err != nil {
+	if err := cmp.Or(c.source.err, c.target.err); err != nil {
 		return err
 	}
 	c.unmapped(c.state.Next, c.state.End)
 	for ; c.source.Record != nil; c.source.advance() {
-		c.differ("partition %d: source offset %d has not been copied yet", c.index, c.source.Offset)
+		c.note("source offset %d has not been copied yet", c.source.Offset)
 	}
 	for ; c.target.Record != nil; c.target.advance() {
 		if c.finished {
 			c.Newer++
 		} else {
-			c.differ("partition %d: target offset %d is not a confirmed copy", c.index, c.target.Offset)
+			c.note("target offset %d is not a confirmed copy", c.target.Offset)
 		}
 	}
-	if end < c.state.End && c.Different == 0 {
-		c.differ("partition %d: the target's log ends at offset %d, not %d", c.index, end, c.state.End)
+	if c.target.end < c.state.End && c.Different == 0 {
+		c.note("the target's log ends at offset %d, not %d", c.target.end, c.state.End)
 	}
 	return cmp.Or(c.source.err, c.target.err)
 }
@@ -175,25 +207,27 @@ func (c *comparison) run(ctx context.Context, m *Migration, s *survey, t *topic,
 // unmapped reports the records before two offsets, which no span has covered.
 func (c *comparison) unmapped(source, target int64) {
 	for ; c.source.before(source); c.source.advance() {
-		c.differ("partition %d: source offset %d was not copied", c.index, c.source.Offset)
+		c.note("source offset %d was not copied", c.source.Offset)
 	}
 	for ; c.target.before(target); c.target.advance() {
-		c.differ("partition %d: target offset %d is not a copy", c.index, c.target.Offset)
+		c.note("target offset %d is not a copy", c.target.Offset)
 	}
 }
 
-func (c *comparison) span(s state.Span) bool {
+func (c *comparison) span(ctx context.Context, s state.Span) bool {
 	c.unmapped(s.Source, s.Target)
 	for i := range s.Count {
 		source, target := s.Source+i, s.Target+i
 		onSource, onTarget := c.source.at(source), c.target.at(target)
 		switch {
-		case !onTarget && !(c.finished && (c.compacted || target < c.targetStart)):
-			c.differ("partition %d: the copy of source offset %d is missing at target offset %d", c.index, source, target)
+		case !onTarget && !(c.finished && c.target.removed(ctx, target)):
+			c.note("the copy of source offset %d is missing at target offset %d", source, target)
+		case !onSource && !c.source.removed(ctx, source):
+			c.note("target offset %d is a copy of offset %d, where the source has no committed record", target, source)
 		case !onSource || !onTarget:
 			c.Removed++
 		case difference(c.source.Record, c.target.Record) != "":
-			c.differ("partition %d: source offset %d and target offset %d differ in their %s", c.index, source, target, difference(c.source.Record, c.target.Record))
+			c.note("source offset %d and target offset %d differ in their %s", source, target, difference(c.source.Record, c.target.Record))
 		default:
 			c.Equal++
 		}

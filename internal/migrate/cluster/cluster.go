@@ -305,7 +305,7 @@ func (c *Cluster) Bounds(ctx context.Context, partitions []Partition) (map[Parti
 	for i, q := range []struct {
 		timestamp int64
 		isolation int8
-	}{{-2, 0}, {-1, 1}, {-1, 0}} {
+	}{{-2, 0}, {-1, 0}, {-1, 1}} { // the end first, so that new records do not look like an open transaction
 		if err := c.Retry(ctx, func() (err error) {
 			lists[i], err = c.listOffsets(ctx, partitions, q.timestamp, q.isolation)
 			return err
@@ -314,8 +314,8 @@ func (c *Cluster) Bounds(ctx context.Context, partitions []Partition) (map[Parti
 		}
 	}
 	bounds := make(map[Partition]Bounds, len(partitions))
-	for p, end := range lists[2] {
-		bounds[p] = Bounds{lists[0][p], lists[1][p], end}
+	for p, stable := range lists[2] {
+		bounds[p] = Bounds{lists[0][p], stable, max(stable, lists[1][p])}
 	}
 	return bounds, nil
 }

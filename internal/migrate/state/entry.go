@@ -36,6 +36,8 @@ type Claim struct {
 	// Host is where the run was started.
 	Host      string
 	Selection Selection
+	// Finishing says that the run is that of finish.
+	Finishing bool
 }
 
 func (*Claim) kind() byte { return 1 }
@@ -46,6 +48,7 @@ func (e *Claim) fields(c *codec) {
 	for _, patterns := range []*[]string{&s.Topics, &s.ExcludeTopics, &s.Groups, &s.ExcludeGroups} {
 		list(c, patterns, c.string)
 	}
+	c.bool(&e.Finishing)
 }
 
 // Adopt pairs a source topic with an empty target topic, and forgets any earlier copy of it.

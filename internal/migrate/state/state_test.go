@@ -36,7 +36,7 @@ var history = []struct {
 	{1, []Entry{&Adopt{"orders", cluster.TopicID{1}, cluster.TopicID{2}}, &Begin{orders, 100, 0, 7}}},
 	{1, []Entry{&Intent{orders, batchOf(100, 101, 105)}}},
 	{1, []Entry{&Copied{orders, batchOf(100, 101, 105), 0}, &Skip{orders, 110, true}, &Intent{orders, batchOf(110)}}},
-	{2, []Entry{&Claim{Source: "old", Host: "b"}}},
+	{2, []Entry{&Claim{Source: "old", Host: "b", Finishing: true}}},
 	{1, []Entry{&Copied{orders, batchOf(110), 3}}},
 	{2, []Entry{&Claim{Source: "old", Host: "too late"}}},
 	{2, []Entry{&Commit{orders, "billing", 2, false}, &Commit{orders, "billing", 2, true}, &Finish{"orders", true}}},
