@@ -5,10 +5,13 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+	"go.uber.org/goleak"
 
 	"github.com/iggykafka/gateway/core/record"
 	"github.com/iggykafka/gateway/internal/gapmarker"
 )
+
+func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 // batch spans the offsets from base to last, and has records at the given ones.
 func batch(base, last int64, offsets ...int64) []byte {
