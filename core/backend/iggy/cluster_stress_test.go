@@ -37,18 +37,31 @@ func TestStressRestartOfAllNodesLosesNothingSilently(t *testing.T) {
 	for _, n := range c.Nodes() {
 		n.Start()
 	}
-	// The prerelease may never elect a leader again. The partition then stays unavailable.
-	var bounds backend.Bounds
-	err := backend.ErrUnavailable
-	for end := time.Now().Add(soon); errors.Is(err, backend.ErrUnavailable) && !b.store.leaseLost.Load() && time.Now().Before(end); {
-		time.Sleep(100 * time.Millisecond)
-		_, bounds, err = b.read(p, records-1, 1<<20)
+	defer b.drop()
+	// decided reads the log, and fails the test if that shows it shorter or gives an unexpected error.
+	decided := func(t *testing.T) bool {
+		_, bounds, err := b.read(p, records-1, 1<<20)
+		switch {
+		case err == nil:
+			require.EqualValues(t, records, bounds.End)
+		case b.store.leaseLost.Load():
+		case errors.Is(err, backend.ErrUnavailable):
+			return false
+		default:
+			require.ErrorIs(t, err, backend.ErrStorage)
+		}
+		t.Logf("after the restart: %+v, error: %v", bounds, err)
+		return true
 	}
-	if err == nil {
-		require.EqualValues(t, records, bounds.End)
-	} else if !errors.Is(err, backend.ErrUnavailable) && !b.store.leaseLost.Load() {
-		require.ErrorIs(t, err, backend.ErrStorage)
-	}
-	t.Logf("after the restart: %+v, error: %v", bounds, err)
-	b.drop()
+	decided(t)
+	elected := iggytest.ElectsLeader(t, c, "the cluster elects a leader")
+	decided(t)
+	t.Run("the gateway serves the log or reports its loss", func(t *testing.T) {
+		if !elected {
+			t.Skip("the cluster has no leader")
+		}
+		for end := time.Now().Add(soon); !decided(t); time.Sleep(100 * time.Millisecond) {
+			require.True(t, time.Now().Before(end), "the partition stays unavailable, although the cluster has a leader")
+		}
+	})
 }

@@ -33,14 +33,29 @@ func (s seeds) Address() string { return s.address }
 func conformOn(t *testing.T, cluster func(testing.TB) iggytest.Cluster) {
 	backendtest.Conform(t, func(t testing.TB) backendtest.Setup {
 		c := cluster(t)
+		_, fake := c.(*iggytest.FakeNodes)
 		b := newBox(t, seeds{address: c.Address()}, func(cfg *Config) {
 			cfg.Connections = client.Connections{Send: 1, Poll: 1, Admin: 1}
+			if !fake {
+				cfg.RequestTimeout = 10 * time.Second // a node that stays away counts for four times as long
+			}
 		})
-		_, fake := c.(*iggytest.FakeNodes)
+		whole := true // all nodes accept logins
+		reopen := func() backend.Backend {
+			if b.reopen(); !whole {
+				b.awaitPartitions()
+			}
+			return b.store
+		}
 		crash := func() backend.Backend {
-			// The prerelease may never elect a leader after a second kill in quick succession.
+			if !whole {
+				t.(*testing.T).Run("the leader is killed again", func(t *testing.T) {
+					t.Skip("a node has not rejoined, so the cluster would lose its quorum; the store is reopened instead")
+				})
+				return reopen()
+			}
 			if b.crashes++; b.crashes > 1 && !fake {
-				return b.reopen()
+				time.Sleep(iggytest.CatchUpTime)
 			}
 			leader := c.Nodes()[c.Leader()]
 			leader.Kill()
@@ -48,23 +63,23 @@ func conformOn(t *testing.T, cluster func(testing.TB) iggytest.Cluster) {
 			const connections = 4 // to each node
 			rejoined := b.store.server.Generation() + connections
 			leader.Start()
-			for end := time.Now().Add(soon); b.store.server.Generation() < rejoined; time.Sleep(10 * time.Millisecond) {
-				if time.Now().After(end) {
-					// Without the node, empty partitions give retriable errors, which the suite does not retry.
-					require.False(t, fake, "the restarted node did not rejoin")
-					t.Skip("the restarted node refuses logins, a known fault of the prerelease")
-				}
+			if whole = iggytest.Recovers(t.(*testing.T), c, "the killed leader rejoins"); whole {
+				require.Eventually(t, func() bool { return b.store.server.Generation() >= rejoined }, soon, 10*time.Millisecond,
+					"the store does not connect to the restarted node")
 			}
 			require.Eventually(t, func() bool {
 				return b.store.StorageNodes().HasQuorum() && b.store.journal.Current(t.Context()) == nil
 			}, soon, time.Millisecond)
+			if !whole {
+				b.awaitPartitions()
+			}
 			return b.store
 		}
 		retain := func() { // retention acts on statistics, which lag at all nodes but the primary
 			require.Eventually(t, b.statisticsAreCurrent, soon, 10*time.Millisecond)
 			b.retain()
 		}
-		return backendtest.Setup{Backend: b.store, Reopen: b.reopen, Crash: crash, Retain: retain, Compact: b.compact, KeepsProducers: true}
+		return backendtest.Setup{Backend: b.store, Reopen: reopen, Crash: crash, Retain: retain, Compact: b.compact, KeepsProducers: true}
 	})
 }
 
@@ -81,6 +96,22 @@ func (b *box) statisticsAreCurrent() bool {
 		}
 	}
 	return true
+}
+
+// awaitPartitions waits out the retriable errors that empty partitions give while a node is away.
+// The conformance suite does not retry.
+func (b *box) awaitPartitions() {
+	b.Helper()
+	topics, err := b.store.AllTopics(b.Context())
+	require.NoError(b, err)
+	for _, topic := range topics {
+		for index := range topic.Partitions {
+			require.Eventually(b, func() bool {
+				_, err := b.store.Bounds(b.Context(), backend.Partition{Topic: topic.ID, Index: index})
+				return err == nil
+			}, 2*soon, 100*time.Millisecond, "partition %d of %s", index, topic.Name)
+		}
+	}
 }
 
 func TestConformOnFakeCluster(t *testing.T) {

@@ -66,72 +66,94 @@ func (f fixture) awaitLeader(index int) {
 	require.Eventually(f, func() bool { return f.nodes.Status()[index].Leader }, patience, tick)
 }
 
+// One cluster suffers all faults in turn. If the prerelease does not recover from one, that check
+// is skipped, and the remaining faults get a new cluster.
 func TestClusterKeepsAcknowledgedSendsThroughFaults(t *testing.T) {
 	t.Parallel()
-	// Each fault gets a new cluster: the prerelease may not recover from several in a row.
-	for name, fault := range map[string]struct{ begin, undo func(iggytest.Node) }{
-		"kill":         {iggytest.Node.Kill, iggytest.Node.Start},
-		"cut off":      {iggytest.Node.CutOff, iggytest.Node.Rejoin},
-		"pause":        {iggytest.Node.Pause, iggytest.Node.Resume},
-		"drop clients": {iggytest.Node.DropClients, func(iggytest.Node) {}},
-	} {
-		t.Run(name, func(t *testing.T) { keepsAcknowledgedSends(t, fault.begin, fault.undo) })
-	}
-}
-
-func keepsAcknowledgedSends(t *testing.T, begin, undo func(iggytest.Node)) {
 	iggytest.EachCluster(t, func(t *testing.T, c iggytest.Cluster) {
 		timeout := 3 * time.Second
 		_, fake := c.(*iggytest.FakeNodes)
 		if fake {
 			timeout = 300 * time.Millisecond
 		}
-		f := join(t, c.Nodes()[1].Address(), timeout).withTopic()
-		created, err := f.Topic(t.Context(), topic)
-		require.NoError(t, err)
-		acknowledged := map[uint64]string{}
-		sendAndRead := func(payload string) {
-			began := time.Now()
-			f.retry(func() error {
-				receipt, err := f.Send(t.Context(), topic, 0, messages(payload))
-				if err == nil {
-					require.NotContains(t, acknowledged, receipt.BaseOffset)
-					acknowledged[receipt.BaseOffset] = payload
-				}
-				return err
-			})
-			t.Logf("%s: a send took %v", payload, time.Since(began).Round(time.Millisecond))
-			f.retry(func() error {
-				polled, err := f.Poll(t.Context(), topic, 0, iggcon.FirstPollingStrategy(), 100)
-				read := map[uint64]string{}
-				for _, m := range polled.Messages {
-					read[m.Header.Offset] = string(m.Payload)
-				}
-				if err == nil {
-					require.Subset(t, read, acknowledged)
-				}
-				return err
-			})
-			f.retry(func() error { return f.Sync(t.Context(), topic, 0) })
-			f.retry(func() error { return f.CheckPassword(t.Context(), iggytest.Username, iggytest.Password) })
-		}
-		sendAndRead("healthy")
-		f.retry(func() error { return f.Sync(t.Context(), topic, 1) })
-		leader := c.Nodes()[c.Leader()]
-		begin(leader)
-		sendAndRead("during the fault")
-		undo(leader)
-		if fake { // a restarted node of the prerelease can refuse logins for over a minute
-			c.AwaitHealthy()
-		}
-		sendAndRead("after the fault")
-		f.retry(func() error {
-			topics, err := f.Topics(t.Context(), topic.Stream)
-			if err == nil {
-				require.Equal(t, created.CreatedAt, topics[0].CreatedAt, "topic ids depend on it")
+		var s *sender
+		for _, fault := range []struct {
+			name        string
+			begin, undo func(iggytest.Node)
+		}{
+			{"drop clients", iggytest.Node.DropClients, func(iggytest.Node) {}},
+			{"pause", iggytest.Node.Pause, iggytest.Node.Resume},
+			{"kill", iggytest.Node.Kill, iggytest.Node.Start},
+			{"cut off", iggytest.Node.CutOff, iggytest.Node.Rejoin},
+		} {
+			if c == nil {
+				c = iggytest.RealCluster(t)
 			}
-			return err
-		})
+			if s == nil {
+				s = newSender(join(t, c.Nodes()[1].Address(), timeout).withTopic())
+			} else if !fake {
+				time.Sleep(iggytest.CatchUpTime)
+			}
+			leader := c.Nodes()[c.Leader()]
+			fault.begin(leader)
+			s.sendAndRead("during " + fault.name)
+			fault.undo(leader)
+			recovered := iggytest.Recovers(t, c, "the cluster recovers from "+fault.name)
+			s.sendAndRead("after " + fault.name)
+			if !recovered {
+				require.False(t, fake)
+				c, s = nil, nil
+			}
+		}
+	})
+}
+
+// sender remembers what a cluster has acknowledged.
+type sender struct {
+	fixture
+	created      driver.TopicDetails
+	acknowledged map[uint64]string
+}
+
+func newSender(f fixture) *sender {
+	created, err := f.Topic(f.Context(), topic)
+	require.NoError(f, err)
+	s := &sender{f, created, map[uint64]string{}}
+	s.sendAndRead("healthy")
+	f.retry(func() error { return f.Sync(f.Context(), topic, 1) })
+	return s
+}
+
+func (s *sender) sendAndRead(payload string) {
+	ctx, began := s.Context(), time.Now()
+	s.retry(func() error {
+		receipt, err := s.Send(ctx, topic, 0, messages(payload))
+		if err == nil {
+			require.NotContains(s, s.acknowledged, receipt.BaseOffset)
+			s.acknowledged[receipt.BaseOffset] = payload
+		}
+		return err
+	})
+	s.Logf("%s: a send took %v", payload, time.Since(began).Round(time.Millisecond))
+	s.retry(func() error {
+		polled, err := s.Poll(ctx, topic, 0, iggcon.FirstPollingStrategy(), 100)
+		read := map[uint64]string{}
+		for _, m := range polled.Messages {
+			read[m.Header.Offset] = string(m.Payload)
+		}
+		if err == nil {
+			require.Subset(s, read, s.acknowledged)
+		}
+		return err
+	})
+	s.retry(func() error { return s.Sync(ctx, topic, 0) })
+	s.retry(func() error { return s.CheckPassword(ctx, iggytest.Username, iggytest.Password) })
+	s.retry(func() error {
+		topics, err := s.Topics(ctx, topic.Stream)
+		if err == nil {
+			require.Equal(s, s.created.CreatedAt, topics[0].CreatedAt, "topic ids depend on it")
+		}
+		return err
 	})
 }
 

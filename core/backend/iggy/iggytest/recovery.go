@@ -1,0 +1,66 @@
+package iggytest
+
+import (
+	"errors"
+	"fmt"
+	"testing"
+	"time"
+)
+
+// CatchUpTime is how long a real cluster must be idle for a node that has rejoined to repair its
+// partitions, which no request shows. A node of the prerelease does not count for the quorum until
+// then, and the loss of another node stops the partition for good.
+const CatchUpTime = 4 * time.Second
+
+// Recovers runs a subtest that waits until a cluster has a leader and all its nodes accept logins,
+// and reports whether it passed. The prerelease may never get there after a fault. For a real cluster
+// of that version, the subtest is then skipped, so that its caller can go on with other checks.
+//
+// It asks the nodes directly, so a bug in the gateway cannot cause a skip.
+func Recovers(t *testing.T, c Cluster, name string) bool {
+	t.Helper()
+	return recovers(t, c, name, func(leaders int, refusals error) bool { return leaders == 1 && refusals == nil })
+}
+
+// ElectsLeader is Recovers for a test that can do without one node.
+func ElectsLeader(t *testing.T, c Cluster, name string) bool {
+	t.Helper()
+	return recovers(t, c, name, func(leaders int, _ error) bool { return leaders == 1 })
+}
+
+func recovers(t *testing.T, c Cluster, name string, done func(leaders int, refusals error) bool) (recovered bool) {
+	t.Helper()
+	r, real := c.(roster)
+	if !real {
+		r = c.(*FakeNodes).roster
+	}
+	t.Run(name, func(t *testing.T) {
+		for end := time.Now().Add(startTimeout); ; time.Sleep(probeInterval) {
+			leaders, refusals := r.survey()
+			switch recovered = done(leaders, refusals); {
+			case recovered:
+				return
+			case time.Now().Before(end):
+			case real && r.version == V09:
+				t.Skipf("a known bug of the prerelease: after %v, %d nodes lead. Refused logins: %v", startTimeout, leaders, refusals)
+			default:
+				t.Fatalf("after %v, %d nodes lead. Refused logins: %v", startTimeout, leaders, refusals)
+			}
+		}
+	})
+	return recovered
+}
+
+// survey counts the leaders, and returns the errors of the nodes that accept no login.
+func (r roster) survey() (leaders int, refusals error) {
+	for i, n := range r.nodes {
+		leads, err := r.probe(n.Address())
+		if err != nil {
+			refusals = errors.Join(refusals, fmt.Errorf("node %d: %w", i, err))
+		}
+		if leads {
+			leaders++
+		}
+	}
+	return leaders, refusals
+}
