@@ -21,13 +21,21 @@ import (
 // These tests back the table of clients in docs/high-availability.md. They share their
 // installations with clienttest/cli and clienttest/python.
 
-func TestLibrdkafka(t *testing.T) {
+func TestLibrdkafka(t *testing.T) { testRelay(t, false, []string{python(t), "relay.py"}) }
+
+func TestHistoryWithLibrdkafka(t *testing.T) {
+	s := startAlone(t, iggytest.StandIn(t))
+	s.check(python(t), restartServer, restartGateway, refuseSends, killAndRestartGateway)
+}
+
+// python returns an interpreter that has confluent-kafka.
+func python(t *testing.T) string {
 	clienttest.NeedCommand(t, "python3")
 	dir := clienttest.Install(t, "python", []string{"../python/requirements.txt"}, func(dir string) {
 		clienttest.Command(t, dir, "python3", "-m", "venv", "venv")
 		clienttest.Command(t, dir, filepath.Join("venv", "bin", "pip"), "install", "--quiet", "--only-binary=:all:", "--requirement", "requirements.txt")
 	})
-	testRelay(t, false, []string{filepath.Join(dir, "venv", "bin", "python"), "relay.py"})
+	return filepath.Join(dir, "venv", "bin", "python")
 }
 
 func TestJava(t *testing.T) {

@@ -25,6 +25,7 @@ func TestHistoryOnCluster(t *testing.T) {
 	} {
 		leader := c.Nodes()[c.Leader()]
 		fault.breaks(leader)
+		w.StartProducers()
 		w.AwaitProgress(t)
 		fault.heals(leader)
 		w.AwaitProgress(t)

@@ -1,9 +1,11 @@
-// Package failover tests standby gateways. Two gateway processes share an Iggy server or
-// cluster, and the tests kill, pause and disconnect them while Kafka clients work. The same
-// workload, which includes transactions, also runs against one gateway on the embedded store.
+// Package failover tests what clients see while gateways and Iggy fail. Gateway processes use an Iggy
+// server or cluster, and the tests restart, kill, pause and disconnect them under the workload of
+// package history. The workload also runs against one gateway on the embedded store.
 //
 // The stress tests inject KAFKA_GATEWAY_TEST_FAULTS faults (default 50), which they choose with
-// KAFKA_GATEWAY_TEST_SEED (default 1). They check the clients' history and log failover times:
+// KAFKA_GATEWAY_TEST_SEED (default 1). They check the clients' history and log failover times.
+// The tag clients adds librdkafka. IGGY_TEST_VERSION selects a version of Iggy, and
+// KAFKA_GATEWAY_TEST_BINARY another gateway:
 //
-//	IGGY_SERVER=... IGGY_SERVER_0_9=... go test -tags stress -v -timeout 2h -run TestStress ./clienttest/failover
+//	IGGY_SERVER=... IGGY_SERVER_0_9=... go test -tags stress,clients -v -timeout 2h -run TestStress ./clienttest/failover
 package failover

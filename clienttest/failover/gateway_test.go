@@ -1,8 +1,10 @@
 package failover
 
 import (
+	"cmp"
 	"io"
 	"net/http"
+	"os"
 	"slices"
 	"strings"
 	"syscall"
@@ -24,8 +26,16 @@ type process struct {
 	addr, admin string
 }
 
+// program returns the gateway under test.
+func program() processtest.Program {
+	return cmp.Or(processtest.Program(os.Getenv("KAFKA_GATEWAY_TEST_BINARY")), processtest.Self())
+}
+
 func iggyFlags(address string) []string {
-	return []string{"--storage.backend=iggy", "--iggy.address", address, "--iggy.username", iggytest.Username, "--iggy.password", iggytest.Password}
+	return []string{
+		"--storage.backend=iggy", "--iggy.address", address, "--iggy.username", iggytest.Username, "--iggy.password", iggytest.Password,
+		"--iggy.compaction.interval=200ms",
+	}
 }
 
 // startStandby starts a gateway with iggy.standby, and does not wait for it.
@@ -36,7 +46,7 @@ func startStandby(t *testing.T, iggy string, lease time.Duration, flags ...strin
 // startGateway starts a gateway, and does not wait for it.
 func startGateway(t *testing.T, flags ...string) *process {
 	p := &process{t: t, addr: porttest.Address(t), admin: porttest.Address(t)}
-	p.Process = processtest.Self().Start(t, slices.Concat([]string{
+	p.Process = program().Start(t, slices.Concat([]string{
 		"--listen", p.addr, "--admin.listen", p.admin, "--groups.coordinator=durable", "--groups.initial_rebalance_delay=0s",
 	}, flags)...)
 	return p

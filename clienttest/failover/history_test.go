@@ -3,23 +3,34 @@ package failover
 import (
 	"testing"
 
+	"github.com/iggykafka/gateway/clienttest/internal/history"
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
 )
 
-// TestHistory is the short version of the stress tests.
+// TestHistory is the short version of the stress tests, for a pair with the durable coordinator.
 func TestHistory(t *testing.T) {
 	t.Parallel()
-	for version, faults := range map[iggytest.Version][]fault{
-		iggytest.V08: {killGateway, isolateGateway, terminateGateway},
-		iggytest.V09: {pauseGateway, cutGateway, isolateGateway},
-	} {
+	for _, version := range versions(iggytest.V08, iggytest.V09) {
 		t.Run(string(version), func(t *testing.T) {
 			t.Parallel()
-			s := startScene(t, iggytest.StandIn(t, iggytest.At(version)), shortLease)
-			for _, f := range faults {
-				t.Logf("%s: %+v", f.name, s.run(f))
+			faults := []fault{pauseGateway, cutGateway, isolateGateway}
+			if version == iggytest.V08 {
+				faults = []fault{killGateway, isolateGateway, terminateGateway}
 			}
-			s.workload.Verify(t)
+			startLinked(t, iggytest.StandIn(t, iggytest.At(version)), shortLease).check("", faults...)
+		})
+	}
+}
+
+// TestHistoryAlone is the same for a lone gateway with the memory coordinator.
+func TestHistoryAlone(t *testing.T) {
+	t.Parallel()
+	for _, version := range versions(iggytest.V08, iggytest.V09Release) {
+		t.Run(string(version), func(t *testing.T) {
+			t.Parallel()
+			server := iggytest.StandIn(t, iggytest.At(version))
+			faults := []fault{restartServer, restartGateway, refuseSends, loseAcks, loseRead}
+			startAlone(t, server).check("", append(faults, readFaults(server)...)...)
 		})
 	}
 }
@@ -30,7 +41,7 @@ func TestRollingRestartBehindLoadBalancer(t *testing.T) {
 	server, balancer := iggytest.StandIn(t).Address(), newProxy(t)
 	s := &scene{pair: startPair(t, [2]string{server, server}, endlessLease, "--advertise", balancer.addr())}
 	balancer.setTargets(s.brokers())
-	s.work([]string{balancer.addr()})
+	s.workload = history.Start(t, history.Config{Brokers: []string{balancer.addr()}, Topic: topic, Transactions: true})
 	s.run(terminateGateway)
 	s.run(terminateGateway)
 	s.workload.Verify(t)

@@ -33,3 +33,12 @@ func await(t *testing.T, what string, done func() bool) {
 		require.True(t, time.Now().Before(deadline), "timed out waiting for %s", what)
 	}
 }
+
+func awaitClosed(t *testing.T, what string, c <-chan struct{}) {
+	t.Helper()
+	select {
+	case <-c:
+	case <-time.After(timeout):
+		t.Fatalf("timed out waiting for %s", what)
+	}
+}

@@ -20,7 +20,24 @@ type proxy struct {
 	targets []string
 	conns   map[net.Conn]struct{}
 	delay   *delay
+	cutter  *cutter
 	closed  bool
+}
+
+// moment is where in an exchange a connection is cut.
+type moment int
+
+const (
+	beforeRequest moment = iota
+	afterRequest
+	beforeResponse
+)
+
+// cutter cuts each connection whose request, or with beforeResponse whose response, contains a text.
+type cutter struct {
+	at   moment
+	text []byte
+	hit  func()
 }
 
 // delay keeps data from the target, even if its sender has closed the connection.
@@ -76,17 +93,27 @@ func (p *proxy) forward(client net.Conn) {
 	}
 	defer p.forget(client)
 	p.running.Go(func() {
-		_, _ = io.Copy(client, server)
+		pump(client, server, func(data []byte) bool { return !p.cuts(beforeResponse, data) })
 		_ = client.Close()
 	})
+	pump(server, client, func(data []byte) bool {
+		p.wait(data)
+		if p.cuts(afterRequest, data) {
+			_ = client.Close() // before the server can respond
+		}
+		return !p.cuts(beforeRequest, data)
+	})
+}
+
+// pump copies data until an error, or until pass refuses some.
+func pump(to io.Writer, from io.Reader, pass func([]byte) bool) {
 	buf := make([]byte, 64<<10)
 	for {
-		n, err := client.Read(buf)
-		if err != nil {
+		n, err := from.Read(buf)
+		if err != nil || !pass(buf[:n]) {
 			return
 		}
-		p.wait(buf[:n])
-		if _, err := server.Write(buf[:n]); err != nil {
+		if _, err := to.Write(buf[:n]); err != nil {
 			return
 		}
 	}
@@ -124,6 +151,29 @@ func (p *proxy) cut() {
 	for conn := range p.conns {
 		_ = conn.Close()
 	}
+}
+
+// cutAt cuts the connections that carry a text, until stop. The channel is closed at the first cut.
+func (p *proxy) cutAt(at moment, text string) (hit <-chan struct{}, stop func()) {
+	set := func(c *cutter) {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		p.cutter = c
+	}
+	first := make(chan struct{})
+	set(&cutter{at, []byte(text), sync.OnceFunc(func() { close(first) })})
+	return first, func() { set(nil) }
+}
+
+func (p *proxy) cuts(at moment, data []byte) bool {
+	p.mu.Lock()
+	c := p.cutter
+	p.mu.Unlock()
+	if c == nil || c.at != at || !bytes.Contains(data, c.text) {
+		return false
+	}
+	c.hit()
+	return true
 }
 
 // hold delays the data that contains a text, and what follows it on its connection, until

@@ -1,6 +1,7 @@
 package failover
 
 import (
+	"os"
 	"slices"
 	"testing"
 	"time"
@@ -9,85 +10,115 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
 )
 
-// scene is two gateways on Iggy, or one on the embedded store, under the workload of the history checker.
+// scene is a pair of gateways, or a lone one, under the workload of the history checker.
 type scene struct {
 	pair
-	embedded *process  // replaces the pair
-	links    [2]*proxy // between each gateway and a single server
+	lone     *process        // replaces the pair
+	server   iggytest.Server // nil for a cluster and for the embedded store
+	links    [2]*proxy       // between each gateway and that server
 	workload *history.Workload
+	faults   int32 // injected so far
 }
 
-// fault injects a fault and heals it again.
-type fault struct {
-	name   string
-	inject func(*scene)
+// groupFlags let the workload's groups with the consumer protocol recover as soon as its classic ones.
+var groupFlags = []string{"--groups.consumer_heartbeat_interval=200ms", "--groups.consumer_session_timeout=6s"}
+
+// loneFlags select the default coordinator, and have every read reach Iggy.
+var loneFlags = []string{"--groups.coordinator=memory", "--iggy.cache_bytes=0"}
+
+// versions returns the version in IGGY_TEST_VERSION, or else the given ones.
+func versions(all ...iggytest.Version) []iggytest.Version {
+	if os.Getenv("IGGY_TEST_VERSION") != "" {
+		return []iggytest.Version{iggytest.DefaultVersion()}
+	}
+	return all
 }
 
-// startLinked starts gateways that reach a single server through proxies. They log in with a
-// token, because a real server that hashes passwords can stall for longer than the lease.
+// linkFlags log in with a token, because a real server that hashes passwords can stall for longer than the lease.
+func linkFlags(t *testing.T, server iggytest.Server) []string {
+	return []string{"--iggy.connect_timeout=30s", "--iggy.token", iggytest.Token(t, server)}
+}
+
+// startLinked starts a pair that reaches a single server through proxies.
 func startLinked(t *testing.T, server iggytest.Server, lease time.Duration) *scene {
-	s := &scene{links: [2]*proxy{newProxy(t, server.Address()), newProxy(t, server.Address())}}
-	s.pair = startPair(t, [2]string{s.links[0].addr(), s.links[1].addr()}, lease,
-		"--iggy.connect_timeout=30s", "--iggy.token", iggytest.Token(t, server))
+	s := &scene{server: server, links: [2]*proxy{newProxy(t, server.Address()), newProxy(t, server.Address())}}
+	s.pair = startPair(t, [2]string{s.links[0].addr(), s.links[1].addr()}, lease, append(linkFlags(t, server), groupFlags...)...)
 	return s
 }
 
-// startScene is startLinked with the workload.
-func startScene(t *testing.T, server iggytest.Server, lease time.Duration) *scene {
-	s := startLinked(t, server, lease)
-	s.work(s.brokers())
+// startAlone starts a lone gateway that reaches a single server through a proxy.
+func startAlone(t *testing.T, server iggytest.Server) *scene {
+	link := newProxy(t, server.Address())
+	s := startLone(t, slices.Concat(iggyFlags(link.addr()), linkFlags(t, server), loneFlags)...)
+	s.server, s.links[0] = server, link
 	return s
 }
 
-func (s *scene) work(brokers []string) {
-	s.workload = history.Start(s.t, history.Config{Brokers: brokers, Topic: "history", Transactions: true})
+func startLone(t *testing.T, flags ...string) *scene {
+	s := &scene{pair: pair{t: t}, lone: startGateway(t, append(flags, groupFlags...)...)}
+	s.lone.awaitActive()
+	return s
+}
+
+func startEmbedded(t *testing.T, flags ...string) *scene {
+	return startLone(t, append([]string{"--storage.dir", t.TempDir(), "--storage.compaction.interval=200ms"}, flags...)...)
+}
+
+// work starts the whole workload. With a Python interpreter, that includes librdkafka.
+func (s *scene) work(python string) {
+	s.workload = history.Start(s.t, history.Config{
+		Brokers: s.bootstrap(), Topic: topic, Transactions: true, Copiers: true, Compaction: true, Python: python,
+	})
+}
+
+const topic = "history"
+
+func (s *scene) bootstrap() []string {
+	if s.lone != nil {
+		return []string{s.lone.addr}
+	}
+	return s.brokers()
+}
+
+// check runs the workload through the faults, and checks its history.
+func (s *scene) check(python string, faults ...fault) {
+	s.t.Helper()
+	s.work(python)
+	for _, f := range faults {
+		s.run(f)
+	}
+	s.workload.Verify(s.t)
 }
 
 // run injects a fault and waits for a full recovery. It returns how long clients stood still.
 func (s *scene) run(f fault) history.Stalls {
 	s.t.Helper()
+	s.faults++
+	s.t.Logf("%s fault %d, %s", time.Now().Format("15:04:05.000"), s.faults, f.name)
 	s.workload.TakeStalls()
 	f.inject(s)
-	if s.embedded == nil {
-		s.roles()
-	}
+	s.active()
 	s.workload.AwaitProgress(s.t)
 	return s.workload.TakeStalls()
 }
 
-func (s *scene) link(p *process) *proxy { return s.links[slices.Index(s.gateways[:], p)] }
+// active waits for the gateway that serves clients, and for its standby.
+func (s *scene) active() *process {
+	s.t.Helper()
+	if s.lone != nil {
+		s.lone.awaitActive()
+		return s.lone
+	}
+	active, _ := s.roles()
+	return active
+}
 
-// Faults of the active gateway.
-var (
-	terminateGateway = fault{"gateway: SIGTERM", func(s *scene) {
-		active, _ := s.roles()
-		active.Terminate()
-		s.workload.AwaitProgress(s.t)
-		active.Start()
-	}}
-	killGateway = fault{"gateway: kill -9", func(s *scene) {
-		active, _ := s.roles()
-		active.Kill()
-		s.workload.AwaitProgress(s.t)
-		active.Start()
-	}}
-	// The former owner resumes while clients are moving over.
-	pauseGateway = fault{"gateway: SIGSTOP", func(s *scene) {
-		active, standby := s.roles()
-		active.pause()
-		standby.awaitActive()
-		active.resume()
-	}}
-	// What the former owner sent arrives after its successor has written.
-	isolateGateway = fault{"gateway: cut off from Iggy", func(s *scene) {
-		active, standby := s.roles()
-		s.link(active).hold("")
-		standby.awaitActive()
-		s.workload.AwaitProgress(s.t)
-		s.link(active).deliver()
-	}}
-	cutGateway = fault{"gateway: connections cut", func(s *scene) {
-		active, _ := s.roles()
-		s.link(active).cut()
-	}}
-)
+func (s *scene) link(p *process) *proxy {
+	if p == s.lone {
+		return s.links[0]
+	}
+	return s.links[slices.Index(s.gateways[:], p)]
+}
+
+// partition returns the one that the current fault hits.
+func (s *scene) partition() int32 { return s.faults % history.Partitions }

@@ -4,12 +4,12 @@ package failover
 
 import (
 	"cmp"
+	"fmt"
 	"maps"
 	"math/rand/v2"
 	"os"
 	"slices"
 	"strconv"
-	"strings"
 	"testing"
 	"time"
 
@@ -19,89 +19,141 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
 )
 
-const (
-	// clusterLease outlasts an election with the fast cluster settings.
-	clusterLease = 8 * time.Second
-	// catchUpTime lets a node that has rejoined repair its partitions, which no request shows. A
-	// node of the prerelease catches up only while a partition is idle. Until then it does not
-	// count for the quorum, and the loss of another node stops the partition for good.
-	catchUpTime = 4 * time.Second
-)
+// clusterLease outlasts an election with the fast cluster settings.
+const clusterLease = 8 * time.Second
+
+// The subtests "pair" have two gateways with the durable coordinator, and the subtests "lone" have
+// one with the memory coordinator.
 
 func TestStressCluster(t *testing.T) {
-	iggytest.EachCluster(t, func(t *testing.T, c iggytest.Cluster) {
-		s, token := &scene{pair: pair{t: t}}, iggytest.Token(t, c)
-		for i := range s.gateways {
-			// With one id for both, franz-go can keep dialing the former coordinator's address.
-			s.gateways[i] = startStandby(t, c.Address(), clusterLease, "--node_id", strconv.Itoa(i+1), "--iggy.request_timeout=2s", "--iggy.token", token)
-		}
-		s.roles()
-		s.work(s.brokers())
-		random := seeded(t)
-		// onNode breaks the leader, or any node, until clients work without it.
-		onNode := func(name string, breaks, heals func(iggytest.Node)) fault {
-			return fault{"node: " + name, func(s *scene) {
-				index := random.IntN(2 * len(c.Nodes()))
-				if index >= len(c.Nodes()) {
-					index = c.Leader()
-				}
-				breaks(c.Nodes()[index])
-				// Two nodes of the prerelease can wait for each other to repair a partition.
-				if err := s.workload.ProgressWithin(t, 2*clusterLease); err != nil {
-					t.Logf("the cluster stands still without node %d: %v", index, err)
-				}
-				heals(c.Nodes()[index])
-				c.AwaitHealthy()
-				s.workload.AwaitProgress(t)
-				s.workload.Idle(catchUpTime)
-			}}
-		}
-		dropClients := fault{"gateway: connections cut", func(*scene) {
-			for _, n := range c.Nodes() {
-				n.DropClients()
+	t.Run("pair", func(t *testing.T) {
+		eachCluster(t, func(t *testing.T, c iggytest.Cluster) {
+			s, flags := &scene{pair: pair{t: t}}, clusterFlags(t, c)
+			for i := range s.gateways {
+				// With one id for both, franz-go can keep dialing the former coordinator's address.
+				s.gateways[i] = startStandby(t, c.Address(), clusterLease, slices.Concat(flags, groupFlags, []string{"--node_id", strconv.Itoa(i + 1)})...)
 			}
-		}}
-		faults := []fault{
-			terminateGateway, killGateway, pauseGateway, dropClients,
-			onNode("kill -9", iggytest.Node.Kill, iggytest.Node.Start),
-			onNode("SIGSTOP", iggytest.Node.Pause, iggytest.Node.Resume),
-			{"node: connections cut", func(*scene) { c.Nodes()[random.IntN(len(c.Nodes()))].DropClients() }},
-		}
-		// After this fault, the replicas of the prerelease can hold different messages at one
-		// offset. iggytest's TestStressReplicasDivergeWithoutGateway shows that with native clients.
-		if strings.HasSuffix(t.Name(), "/fake") || setting(t, "KAFKA_GATEWAY_TEST_ALL_FAULTS", 0) != 0 {
-			faults = append(faults, onNode("cut off from its peers", iggytest.Node.CutOff, iggytest.Node.Rejoin))
-		}
-		s.stress(random, faults...)
+			s.roles()
+			s.stressCluster(c, terminateGateway, killGateway, pauseGateway)
+		})
+	})
+	t.Run("lone", func(t *testing.T) {
+		eachCluster(t, func(t *testing.T, c iggytest.Cluster) {
+			s := startLone(t, slices.Concat(iggyFlags(c.Address()), clusterFlags(t, c), loneFlags)...)
+			s.stressCluster(c, restartGateway, killAndRestartGateway)
+		})
 	})
 }
 
+// eachCluster is iggytest.EachCluster for the version in IGGY_TEST_VERSION, if that has clusters.
+func eachCluster(t *testing.T, test func(*testing.T, iggytest.Cluster)) {
+	version := iggytest.DefaultVersion()
+	if version == iggytest.V08 {
+		version = iggytest.V09
+	}
+	t.Run("fake", func(t *testing.T) { test(t, iggytest.FakeClusterAt(t, version)) })
+	t.Run("real", func(t *testing.T) { test(t, iggytest.RealCluster(t, iggytest.At(version))) })
+}
+
+func clusterFlags(t *testing.T, c iggytest.Cluster) []string {
+	return []string{"--iggy.lease_time", clusterLease.String(), "--iggy.request_timeout=2s", "--iggy.token", iggytest.Token(t, c)}
+}
+
+// stressCluster adds the faults of a cluster to those of its gateways.
+func (s *scene) stressCluster(c iggytest.Cluster, faults ...fault) {
+	t, random := s.t, seeded(s.t)
+	index, whole := 0, true
+	// onNode breaks the leader, or any node, until clients work without it. While a node has not
+	// rejoined, it breaks that one again, because the cluster needs the other two.
+	onNode := func(name string, breaks, heals func(iggytest.Node)) fault {
+		return fault{"node: " + name, func(s *scene) {
+			if whole {
+				index = random.IntN(2 * len(c.Nodes()))
+			}
+			if index >= len(c.Nodes()) {
+				index = c.Leader()
+			}
+			breaks(c.Nodes()[index])
+			s.workload.StartProducers()
+			// Two nodes of the prerelease can wait for each other to repair a partition.
+			if err := s.workload.ProgressWithin(t, 2*clusterLease); err != nil {
+				t.Logf("the cluster stands still without node %d: %v", index, err)
+			}
+			heals(c.Nodes()[index])
+			whole = iggytest.Recovers(t, c, fmt.Sprintf("node %d rejoins after fault %d", index, s.faults))
+			s.workload.AwaitProgress(t)
+			s.workload.Idle(iggytest.CatchUpTime)
+		}}
+	}
+	dropClients := func(s *scene, nodes ...iggytest.Node) {
+		for _, n := range nodes {
+			n.DropClients()
+		}
+		s.workload.StartProducers()
+	}
+	faults = append(faults,
+		fault{"gateway: connections cut", func(s *scene) { dropClients(s, c.Nodes()...) }},
+		fault{"node: connections cut", func(s *scene) { dropClients(s, c.Nodes()[random.IntN(len(c.Nodes()))]) }},
+		onNode("kill -9", iggytest.Node.Kill, iggytest.Node.Start),
+		onNode("SIGSTOP", iggytest.Node.Pause, iggytest.Node.Resume))
+	cutOff := onNode("cut off from its peers", iggytest.Node.CutOff, iggytest.Node.Rejoin)
+	if fake, ok := c.(*iggytest.FakeNodes); ok {
+		faults = append(faults, cutOff, failReads(fake.Storage))
+	} else {
+		stop := func(n iggytest.Node) { n.(interface{ Stop() }).Stop() }
+		faults = append(faults, onNode("SIGTERM", stop, iggytest.Node.Start))
+		t.Run("a node is cut off from its peers", func(t *testing.T) {
+			if setting(t, "KAFKA_GATEWAY_TEST_ALL_FAULTS", 0) == 0 {
+				t.Skip("the prerelease's replicas then hold different messages at one offset; see TestStressReplicasDivergeWithoutGateway")
+			}
+			faults = append(faults, cutOff)
+		})
+	}
+	s.stress(random, faults...)
+}
+
 func TestStressSingleServer(t *testing.T) {
-	iggytest.EachOf(t, []iggytest.Version{iggytest.V08, iggytest.V09}, func(t *testing.T, start iggytest.Start) {
-		server := start(t, iggytest.NoFsync())
-		killServer := fault{"server: kill -9", func(*scene) {
-			server.Kill()
-			server.Start()
-		}}
-		pauseServer := fault{"server: SIGSTOP", func(s *scene) {
-			active, _ := s.roles()
-			server.Pause()
-			await(t, "the lease to expire", func() bool { return !active.active() })
-			server.Resume()
-		}}
-		startScene(t, server, shortLease).stress(seeded(t),
-			terminateGateway, killGateway, pauseGateway, isolateGateway, cutGateway, killServer, pauseServer)
+	iggytest.EachOf(t, versions(iggytest.V08, iggytest.V09, iggytest.V09Release, iggytest.V010), func(t *testing.T, start iggytest.Start) {
+		common := func(server iggytest.Server) []fault {
+			return append(readFaults(server), restartServer, killServer, cutGateway, refuseSends, loseAcks)
+		}
+		t.Run("pair", func(t *testing.T) {
+			server := start(t, iggytest.NoFsync())
+			pauseServer := fault{"server: SIGSTOP", func(s *scene) {
+				active := s.active()
+				server.Pause()
+				s.workload.StartProducers()
+				await(t, "the lease to expire", func() bool { return !active.active() })
+				server.Resume()
+			}}
+			startLinked(t, server, shortLease).stress(seeded(t),
+				append(common(server), terminateGateway, killGateway, pauseGateway, isolateGateway, pauseServer)...)
+		})
+		t.Run("lone", func(t *testing.T) {
+			server := start(t, iggytest.NoFsync())
+			pauseServer := fault{"server: SIGSTOP", func(s *scene) {
+				server.Pause()
+				s.workload.StartProducers()
+				server.Resume()
+			}}
+			startAlone(t, server).stress(seeded(t), append(common(server), restartGateway, killAndRestartGateway, loseRead, pauseServer)...)
+		})
 	})
 }
 
 func TestStressEmbedded(t *testing.T) {
-	random := seeded(t)
-	killTwice := fault{"gateway: kill -9, and again in its start", func(s *scene) {
-		killEmbedded.inject(s)
-		time.Sleep(time.Duration(random.Int64N(int64(300 * time.Millisecond))))
-		killEmbedded.inject(s)
-	}}
-	startEmbeddedScene(t).stress(random, killEmbedded, killEmbedded, killEmbedded, killTwice, terminateEmbedded)
+	for _, coordinator := range []string{"durable", "memory"} {
+		t.Run(coordinator, func(t *testing.T) {
+			random, kill := seeded(t), killAndRestartGateway
+			killTwice := fault{"gateway: kill -9, and again in its start", func(s *scene) {
+				kill.inject(s)
+				time.Sleep(time.Duration(random.Int64N(int64(300 * time.Millisecond))))
+				s.lone.Kill()
+				s.lone.Start()
+			}}
+			startEmbedded(t, "--groups.coordinator", coordinator).stress(random, kill, kill, kill, killTwice, restartGateway)
+		})
+	}
 }
 
 func setting(t *testing.T, name string, fallback uint64) uint64 {
@@ -116,13 +168,13 @@ func seeded(t *testing.T) *rand.Rand {
 
 // stress injects the faults in rounds, each in a new order, and checks the history.
 func (s *scene) stress(random *rand.Rand, faults ...fault) {
+	s.work(python(s.t))
 	stalls := map[string][]history.Stalls{}
 	for i := range int(setting(s.t, "KAFKA_GATEWAY_TEST_FAULTS", 50)) {
 		if i%len(faults) == 0 {
 			random.Shuffle(len(faults), func(i, j int) { faults[i], faults[j] = faults[j], faults[i] })
 		}
 		f := faults[i%len(faults)]
-		s.t.Logf("%s fault %d, %s", time.Now().Format("15:04:05.000"), i+1, f.name)
 		stalls[f.name] = append(stalls[f.name], s.run(f))
 	}
 	s.workload.Verify(s.t)

@@ -20,6 +20,8 @@ const (
 	CommitWentBack     Kind = "commit went back"    // a committed offset fell without a commit that explains it
 	AbortedRead        Kind = "aborted read"        // a record of an aborted transaction was read
 	PartialTransaction Kind = "partial transaction" // the log has only a part of a transaction
+	WrongTable         Kind = "wrong table"         // a compacted topic does not have the last committed value of a key
+	DeadEnd            Kind = "dead end"            // a reader cannot reach the high watermark
 )
 
 // Anomaly is an observation that Kafka's guarantees rule out.
@@ -49,6 +51,8 @@ func (h History) Check() []Anomaly {
 	c.checkConsumerOrder()
 	c.checkAtomicity()
 	c.checkCommits()
+	c.checkCopies()
+	c.checkRestores()
 	return c.anomalies
 }
 
@@ -73,7 +77,7 @@ func (c *checker) reads() []Record {
 func (c *checker) checkPositions() {
 	observed := c.reads()
 	for _, send := range c.Sends {
-		if send.Acknowledged {
+		if send.Acknowledged && send.Offset != unknownOffset {
 			observed = append(observed, send.Record)
 		}
 	}
@@ -204,6 +208,74 @@ func (c *checker) checkCommits() {
 		}
 		if ok && read.Offset < floor.Offset && !slices.ContainsFunc(attempts[read.Position], mayBeLater) {
 			c.report(CommitWentBack, fmt.Sprintf("%v was committed, and then offset %d was read", floor.Position, read.Offset))
+		}
+	}
+}
+
+// checkCopies requires each copy to hold the input up to the group's committed offsets, once
+// and in order.
+func (c *checker) checkCopies() {
+	for _, output := range c.Copies {
+		copied, latest := map[Value]Position{}, map[int32]Record{}
+		for _, r := range output.Log {
+			if first, ok := copied[r.Value]; ok {
+				c.report(Duplicated, fmt.Sprintf("%s has %v and at %v", output.Group, r, first))
+				continue
+			}
+			copied[r.Value] = r.Position
+			i, ok := c.inLog[r.Value]
+			if !ok {
+				c.report(Phantom, fmt.Sprintf("%s has %v, which is not in its input", output.Group, r))
+				continue
+			}
+			input := c.Log[i]
+			if previous, ok := latest[input.Partition]; ok && input.Offset < previous.Offset {
+				c.report(Reordered, fmt.Sprintf("%s copied %v after %v", output.Group, input, previous))
+			}
+			latest[input.Partition] = input
+			if input.Offset >= output.Offsets[input.Partition] {
+				c.report(PartialTransaction, fmt.Sprintf("%s copied %v without committing its offset", output.Group, input))
+			}
+		}
+		for _, input := range c.Log {
+			if _, ok := copied[input.Value]; !ok && input.Offset < output.Offsets[input.Partition] {
+				c.report(Lost, fmt.Sprintf("%s committed the offset of %v without copying it", output.Group, input))
+			}
+		}
+	}
+}
+
+// checkRestores requires each key to have its last committed value, or a later undecided one.
+func (c *checker) checkRestores() {
+	possible, applied := map[string][]string{}, 0
+	for _, restore := range c.Restores {
+		for _, u := range c.Updates[applied:restore.Updates] {
+			if possible[u.Key] == nil {
+				possible[u.Key] = []string{""}
+			}
+			switch u.Outcome {
+			case Committed:
+				possible[u.Key] = []string{u.Value}
+			case Undecided:
+				possible[u.Key] = append(possible[u.Key], u.Value)
+			}
+		}
+		applied = restore.Updates
+		if restore.Position < restore.HighWatermark {
+			c.report(DeadEnd, fmt.Sprintf("a reader of the compacted topic stays at offset %d, and the high watermark is %d",
+				restore.Position, restore.HighWatermark))
+			continue
+		}
+		for key, value := range restore.Table {
+			if possible[key] == nil {
+				c.report(Phantom, fmt.Sprintf("key %q has %q", key, value))
+			}
+		}
+		for key, values := range possible {
+			missedTombstone := restore.Slow && slices.Contains(values, "")
+			if value := restore.Table[key]; !slices.Contains(values, value) && !missedTombstone {
+				c.report(WrongTable, fmt.Sprintf("after %d updates, key %q has %q instead of one of %q", applied, key, value, values))
+			}
 		}
 	}
 }

@@ -37,6 +37,14 @@ func correct() History {
 		Commits:      []Commit{commit(1, 3, 4, true), commit(3, 7, 8, true)},
 		OffsetReads:  []OffsetRead{read(-1, 1, 2), read(1, 5, 6), read(3, 9, 10)},
 		Log:          log,
+		Copies:       []Copy{{"copiers", []Record{at(0, 0, 0), at(0, 1, 2)}, map[int32]int64{0: 2}}},
+		Updates: []Update{
+			{"a", "1", Committed}, {"b", "2", Committed}, {"a", "3", Committed}, {"b", "", Committed}, {"a", "5", Aborted}, {"a", "6", Undecided},
+		},
+		Restores: []Restore{
+			{Updates: 2, Table: map[string]string{"a": "1", "b": "2"}, Position: 3, HighWatermark: 3},
+			{Updates: 6, Table: map[string]string{"a": "3"}, Position: 10, HighWatermark: 10},
+		},
 	}
 }
 
@@ -47,7 +55,7 @@ func TestCheck(t *testing.T) {
 		want  []Kind
 	}{
 		{"nothing", func(*History) {}, nil},
-		{"an acknowledged record is missing", func(h *History) { h.Runs, h.Log = nil, h.Log[1:] }, []Kind{Lost}},
+		{"an acknowledged record is missing", func(h *History) { h.Runs, h.Copies, h.Log = nil, nil, h.Log[1:] }, []Kind{Lost}},
 		{"a consumed record is missing", func(h *History) { h.Log = slices.Delete(h.Log, 2, 3) }, []Kind{Lost}},
 		{"a committed transaction is missing", func(h *History) { h.Runs, h.Log = nil, slices.Delete(h.Log, 3, 5) }, []Kind{Lost}},
 		{"an undecided transaction is missing", func(h *History) {
@@ -79,6 +87,21 @@ func TestCheck(t *testing.T) {
 			h.Commits = append(h.Commits, commit(2, 13, 14, true))
 			h.OffsetReads = append(h.OffsetReads, read(2, 11, 12))
 		}, []Kind{CommitWentBack}},
+		{"an acknowledgement is inferred", func(h *History) { h.Sends[2] = Send{at(0, 2, unknownOffset), true} }, nil},
+		{"an acknowledgement is inferred wrongly", func(h *History) { h.Sends[3] = Send{at(0, 3, unknownOffset), true} }, []Kind{Lost}},
+		{"a record is copied twice", func(h *History) { h.Copies[0].Log = append(h.Copies[0].Log, at(0, 1, 4)) }, []Kind{Duplicated}},
+		{"a record is not copied", func(h *History) { h.Copies[0].Offsets[0] = 3 }, []Kind{Lost}},
+		{"a copy is committed without its offset", func(h *History) { h.Copies[0].Offsets[0] = 1 }, []Kind{PartialTransaction}},
+		{"copies change places", func(h *History) { h.Copies[0].Log = []Record{at(0, 1, 0), at(0, 0, 2)} }, []Kind{Reordered}},
+		{"an aborted record is copied", func(h *History) { h.Copies[0].Log = append(h.Copies[0].Log, at(1, 2, 4)) }, []Kind{Phantom}},
+		{"a table has an undecided value", func(h *History) { h.Restores[1].Table["a"] = "6" }, nil},
+		{"a table has an aborted value", func(h *History) { h.Restores[1].Table["a"] = "5" }, []Kind{WrongTable}},
+		{"a table has an old value", func(h *History) { h.Restores[1].Table["a"], h.Restores[1].Slow = "1", true }, []Kind{WrongTable}},
+		{"a table lacks a key", func(h *History) { delete(h.Restores[0].Table, "b") }, []Kind{WrongTable}},
+		{"a table has a key that was never written", func(h *History) { h.Restores[0].Table["c"] = "1" }, []Kind{Phantom}},
+		{"a deleted key returns", func(h *History) { h.Restores[1].Table["b"] = "2" }, []Kind{WrongTable}},
+		{"a slow reader misses a tombstone", func(h *History) { h.Restores[1].Table["b"], h.Restores[1].Slow = "2", true }, nil},
+		{"a reader stays before the high watermark", func(h *History) { h.Restores[1].Position = 9 }, []Kind{DeadEnd}},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			h := correct()

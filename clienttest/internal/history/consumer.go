@@ -12,6 +12,19 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
+const rebalanceTimeout = 10 * time.Second
+
+func groupOptions(group, topic string) []kgo.Opt {
+	return []kgo.Opt{
+		kgo.ConsumerGroup(group),
+		kgo.ConsumeTopics(topic),
+		kgo.Balancers(kgo.RangeBalancer()),
+		kgo.SessionTimeout(6 * time.Second),
+		kgo.RebalanceTimeout(rebalanceTimeout),
+		kgo.HeartbeatInterval(200 * time.Millisecond),
+	}
+}
+
 // consumer is a group member that commits after every poll.
 type consumer struct {
 	topic    string
@@ -23,22 +36,16 @@ type consumer struct {
 
 func (c *consumer) run(ctx context.Context, newClient func(...kgo.Opt) *kgo.Client) {
 	endRuns := func(context.Context, *kgo.Client, map[string][]int32) { c.endRuns() }
-	client := newClient(
-		kgo.ConsumerGroup(c.topic),
-		kgo.ConsumeTopics(c.topic),
-		kgo.Balancers(kgo.RangeBalancer()),
-		kgo.SessionTimeout(6*time.Second),
-		kgo.RebalanceTimeout(10*time.Second),
-		kgo.HeartbeatInterval(200*time.Millisecond),
+	client := newClient(append(groupOptions(c.topic, c.topic),
 		kgo.DisableAutoCommit(),
 		kgo.BlockRebalanceOnPoll(),
 		kgo.OnPartitionsRevoked(endRuns),
 		kgo.OnPartitionsLost(endRuns),
-	)
+	)...)
 	defer c.endRuns()
 	defer client.CloseAllowingRebalance()
 
-	for c.recorder.rest(ctx) {
+	for c.recorder.rest(ctx, pause) {
 		fetches := client.PollFetches(ctx)
 		fetches.EachError(c.checkError)
 		next := map[int32]kgo.EpochOffset{}

@@ -3,7 +3,8 @@
 //
 // A Workload runs producers and group consumers against one topic, and records every
 // request and its result in a History. Every record has a unique value, so Check can
-// compare all observations with each other and with a final read of the topic.
+// compare all observations with each other and with a final read of the topic. Further
+// clients copy that topic exactly once, and keep a table in a compacted topic.
 package history
 
 import "fmt"
@@ -32,11 +33,14 @@ type Record struct {
 func (r Record) String() string { return fmt.Sprintf("%v at %v", r.Value, r.Position) }
 
 // Send is one produced record. Only an acknowledged send has a position. Any other may
-// have been stored or not.
+// have been stored or not. The offset is unknownOffset if the producer inferred the
+// acknowledgement from that of a later record, as librdkafka does.
 type Send struct {
 	Record
 	Acknowledged bool
 }
+
+const unknownOffset = -1
 
 // Outcome is how a transaction ended, as far as its producer knows.
 type Outcome uint8
@@ -72,7 +76,36 @@ type OffsetRead struct {
 	Interval
 }
 
-// History is everything that the clients of one topic and one group observed.
+// Copy is what one group's copiers committed.
+type Copy struct {
+	Group string
+	// Log is the output topic. A record has the value and the partition of its input.
+	Log []Record
+	// Offsets are the group's committed offsets in the input topic, by partition.
+	Offsets map[int32]int64
+}
+
+// Update is a write to the compacted topic.
+type Update struct {
+	Key string
+	// Value is unique. It is empty for a tombstone.
+	Value   string
+	Outcome Outcome
+}
+
+// Restore is a read of the compacted topic from its start, while nothing was written to it.
+type Restore struct {
+	// Updates is the number of updates that preceded it.
+	Updates int
+	// Table has the last value of each key, unless that was a tombstone.
+	Table map[string]string
+	// Position is where the reader stopped.
+	Position, HighWatermark int64
+	// Slow means that it took longer than delete.retention.ms, and so may have missed tombstones.
+	Slow bool
+}
+
+// History is everything that the clients of a Workload observed.
 type History struct {
 	Sends        []Send
 	Transactions []Transaction
@@ -83,4 +116,8 @@ type History struct {
 	OffsetReads []OffsetRead
 	// Log is the whole topic after the last fault, with each partition in offset order.
 	Log []Record
+
+	Copies   []Copy
+	Updates  []Update
+	Restores []Restore
 }

@@ -17,9 +17,17 @@ const (
 	abortEvery      = 4
 )
 
+// KeyPrefix begins the key of every record in a partition. A proxy can tell by it which partition
+// a request or a response is about, whatever the protocol.
+func KeyPrefix(partition int32) string { return fmt.Sprintf("partition-%d:", partition) }
+
+// key returns a record's key, which is not a part of any other.
+func key(partition int32, v Value) []byte { return fmt.Appendf(nil, "%s%v;", KeyPrefix(partition), v) }
+
 // producer sends numbered records to each partition in turn.
 type producer struct {
 	id        int
+	name      string
 	topic     string
 	recorder  *recorder
 	newClient func(...kgo.Opt) *kgo.Client
@@ -28,11 +36,14 @@ type producer struct {
 
 // send produces the next record, and calls done with the result after recording it.
 func (p *producer) send(client *kgo.Client, done func(error)) Value {
-	value := Value{p.id, p.sequence}
-	record := &kgo.Record{Partition: int32(p.sequence % partitions), Value: []byte(value.String())}
+	value, partition, start := Value{p.id, p.sequence}, int32(p.sequence%partitions), p.recorder.now()
+	record := &kgo.Record{Partition: partition, Key: key(partition, value), Value: []byte(value.String())}
 	p.sequence++
 	client.Produce(context.Background(), record, func(r *kgo.Record, err error) {
 		p.recorder.addSend(Send{Record{value, Position{r.Partition, r.Offset}}, err == nil})
+		if err == nil {
+			p.recorder.addStored(partition, start)
+		}
 		done(err)
 	})
 	return value
@@ -46,7 +57,7 @@ func (p *producer) runIdempotent(ctx context.Context) {
 	client := p.newClient(kgo.StopProducerOnDataLossDetected())
 	defer client.Close()
 
-	for p.recorder.rest(ctx) {
+	for p.recorder.rest(ctx, pause) {
 		if client.BufferedProduceRecords() >= maxInFlight {
 			continue
 		}
@@ -56,7 +67,7 @@ func (p *producer) runIdempotent(ctx context.Context) {
 			p.send(client, func(err error) {
 				defer inFlight.Done()
 				if err == nil {
-					p.recorder.addProgress(p.id, start)
+					p.recorder.addProgress(p.name, start)
 				} else if ctx.Err() == nil {
 					p.recorder.addError(fmt.Errorf("producer %d: %w", p.id, err))
 				}
@@ -73,7 +84,7 @@ func (p *producer) runIdempotent(ctx context.Context) {
 func (p *producer) runTransactional(ctx context.Context) {
 	for n := 0; ctx.Err() == nil; {
 		client := p.newClient(kgo.TransactionalID(fmt.Sprint(p.topic, "-", p.id)), kgo.TransactionTimeout(30*time.Second))
-		for ok := true; ok && p.recorder.rest(ctx); n++ {
+		for ok := true; ok && p.recorder.rest(ctx, pause); n++ {
 			ok = p.transact(client, n%abortEvery != abortEvery-1)
 		}
 		client.Close()
@@ -111,6 +122,6 @@ func (p *producer) transact(client *kgo.Client, commit bool) bool {
 		return false
 	}
 	transaction.Outcome = Committed
-	p.recorder.addProgress(p.id, start)
+	p.recorder.addProgress(p.name, start)
 	return true
 }

@@ -1,29 +1,38 @@
 package history
 
 import (
+	"cmp"
 	"errors"
+	"fmt"
+	"math"
+	"slices"
 	"sync"
 	"sync/atomic"
 )
+
+// forever is the progress of a client that has finished.
+const forever = math.MaxInt64
 
 // recorder collects a History from concurrent clients.
 type recorder struct {
 	clock atomic.Int64
 	idle  atomic.Bool // clients begin no new round
+	// awaited is when the test last began to wait for progress.
+	awaited atomic.Int64
 
 	mu      sync.Mutex
 	history History
-	// produced holds, by producer, when its latest acknowledged send or transaction began.
-	produced map[int]int64
-	// committed holds, by partition, when the latest acknowledged commit began.
-	committed map[int32]int64
-	errs      []error
+	// progress holds, by client, when its latest completed work began.
+	progress map[string]int64
+	// stored holds, by partition, when the latest acknowledged send began.
+	stored [partitions]int64
+	errs   []error
 
 	produceStall, commitStall stallTimer
 }
 
 func newRecorder() *recorder {
-	return &recorder{produced: map[int]int64{}, committed: map[int32]int64{}}
+	return &recorder{progress: map[string]int64{}}
 }
 
 // now returns a time that is later than all that it returned before.
@@ -52,7 +61,7 @@ func (r *recorder) addCommit(commit Commit) {
 	defer r.mu.Unlock()
 	r.history.Commits = append(r.history.Commits, commit)
 	if commit.Acknowledged {
-		r.committed[commit.Partition] = commit.Start
+		r.progress[committer(commit.Partition)] = commit.Start
 		r.commitStall.event()
 	}
 }
@@ -63,12 +72,38 @@ func (r *recorder) addOffsetRead(read OffsetRead) {
 	r.history.OffsetReads = append(r.history.OffsetReads, read)
 }
 
-// addProgress notes that a producer's work, begun at start, was acknowledged.
-func (r *recorder) addProgress(producer int, start int64) {
+func (r *recorder) addUpdates(updates []Update) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.produced[producer] = max(r.produced[producer], start)
+	r.history.Updates = append(r.history.Updates, updates...)
+}
+
+func (r *recorder) addRestore(restore Restore) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	restore.Updates = len(r.history.Updates)
+	r.history.Restores = append(r.history.Restores, restore)
+}
+
+// addProgress notes that a client has completed work that began at start.
+func (r *recorder) addProgress(client string, start int64) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.progress[client] = max(r.progress[client], start)
+}
+
+// addStored notes that a partition has acknowledged a send that began at start.
+func (r *recorder) addStored(partition int32, start int64) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.stored[partition] = max(r.stored[partition], start)
 	r.produceStall.event()
+}
+
+func (r *recorder) storedSince(partition int32, since int64) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.stored[partition] > since
 }
 
 // addError notes an error that no fault may cause.
@@ -84,19 +119,37 @@ func (r *recorder) err() error {
 	return errors.Join(r.errs...)
 }
 
-// progress counts the producers and partitions with acknowledged work that began after since.
-func (r *recorder) progress(since int64) (producers, partitions int) {
+// expect registers a client that has to make progress after each fault.
+func (r *recorder) expect(client string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	for _, start := range r.produced {
-		if start > since {
-			producers++
+	r.progress[client] = 0
+}
+
+// stalled lists the clients that have completed no work that began after since.
+func (r *recorder) stalled(since int64) (clients []string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for client, start := range r.progress {
+		if start <= since {
+			clients = append(clients, client)
 		}
 	}
-	for _, start := range r.committed {
-		if start > since {
-			partitions++
+	slices.Sort(clients)
+	return clients
+}
+
+func committer(partition int32) string { return fmt.Sprint("consumer of partition ", partition) }
+
+// acknowledged returns the records that a partition has acknowledged, in offset order.
+func (r *recorder) acknowledged(partition int32) (records []Record) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, send := range r.history.Sends {
+		if send.Acknowledged && send.Partition == partition && send.Offset != unknownOffset {
+			records = append(records, send.Record)
 		}
 	}
-	return producers, partitions
+	slices.SortFunc(records, func(a, b Record) int { return cmp.Compare(a.Offset, b.Offset) })
+	return records
 }

@@ -3,14 +3,17 @@ package history
 import (
 	"context"
 	"fmt"
+	"strings"
 	"sync"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
+
+// Partitions is the number of partitions of the workload's topic.
+const Partitions = partitions
 
 const (
 	partitions = 3
@@ -19,6 +22,8 @@ const (
 
 	// pause follows each round of a client, and so bounds the load.
 	pause = 10 * time.Millisecond
+	// longPause is for clients whose rounds cost more, and separates retries.
+	longPause = 100 * time.Millisecond
 	// recoveryTimeout only keeps a test from hanging.
 	recoveryTimeout = 2 * time.Minute
 )
@@ -26,52 +31,98 @@ const (
 // Config says where and how a Workload runs.
 type Config struct {
 	Brokers []string
-	// Topic is created by Start. The consumer group has the same name.
+	// Topic is created by Start. The consumer group has the same name, and the names of further
+	// topics and groups begin with it.
 	Topic string
 	// Transactions adds transactional producers, which abort some of their transactions.
 	Transactions bool
-	// Options are added to those of every client.
+	// Copiers adds groups of both protocols that copy the topic exactly once.
+	Copiers bool
+	// Compaction adds a writer and reader of a compacted topic. The broker must compact often.
+	Compaction bool
+	// Python is an interpreter that has confluent-kafka. It adds librdkafka's producers and copiers.
+	Python string
+	// Options are added to those of every franz-go client.
 	Options []kgo.Opt
 }
 
 // Workload is a set of running clients.
 type Workload struct {
-	config    Config
-	recorder  *recorder
+	config   Config
+	recorder *recorder
+	ctx      context.Context // ends when the clients have to stop
+	stop     context.CancelFunc
+	clients  sync.WaitGroup
+
+	input     topic
 	producers int
-	stop      context.CancelFunc
-	clients   sync.WaitGroup
+	// starters each start producers, and return when those have tried their first batches.
+	starters []func()
+	copies   []copyJob
+	table    *table
 }
 
-// Start creates the topic and starts the clients. It returns once all have made progress.
+// Start creates the topics and starts the clients. It returns once all have made progress.
 func Start(t testing.TB, config Config) *Workload {
 	t.Helper()
-	ctx, stop := context.WithCancel(context.Background())
-	w := &Workload{config: config, recorder: newRecorder(), stop: stop}
+	w := &Workload{config: config, recorder: newRecorder()}
+	w.ctx, w.stop = context.WithCancel(context.Background())
 	t.Cleanup(w.shutDown)
+	w.input = w.createTopic(t, config.Topic, partitions, nil)
 
-	client := w.newClient()
-	defer client.Close()
-	_, err := kadm.NewClient(client).CreateTopic(ctx, partitions, -1, nil, config.Topic)
-	require.NoError(t, err)
-
+	// Topics come first, because they are slow to create under load.
+	if config.Copiers {
+		w.copies = []copyJob{w.newCopyJob(t, "classic"), w.newCopyJob(t, "consumer"), w.newCopyJob(t, "slow")}
+	}
+	if config.Compaction {
+		w.table = &table{topic: w.createTopic(t, config.Topic+"-compacted", 1, compacted), recorder: w.recorder, newClient: w.newClient}
+		w.run(tableName, w.table.run)
+	}
+	if config.Python != "" {
+		w.startLibrdkafka(t)
+	}
+	if config.Copiers {
+		w.startCopiers()
+	}
 	for range producers {
-		p := w.newProducer()
-		w.clients.Go(func() { p.runIdempotent(ctx) })
+		p := w.newProducer("idempotent")
+		w.run(p.name, p.runIdempotent)
 		if config.Transactions {
-			p := w.newProducer()
-			w.clients.Go(func() { p.runTransactional(ctx) })
+			p := w.newProducer("transactional")
+			w.run(p.name, p.runTransactional)
 		}
+	}
+	for partition := range int32(partitions) {
+		n := &newcomer{producer: w.newProducer("new"), brokers: config.Brokers, partition: partition, starts: make(chan func())}
+		w.run(n.name, n.run)
+		w.starters = append(w.starters, n.start)
+		w.recorder.expect(committer(partition))
 	}
 	for range consumers {
 		c := &consumer{topic: config.Topic, recorder: w.recorder, runs: map[int32][]Record{}}
-		w.clients.Go(func() { c.run(ctx, w.newClient) })
+		w.clients.Go(func() { c.run(w.ctx, w.newClient) })
 	}
 	w.AwaitProgress(t)
 	return w
 }
 
-// AwaitProgress waits until every producer has stored a new record and the group has
+// run starts a client that reports progress under a name.
+func (w *Workload) run(name string, client func(context.Context)) {
+	w.recorder.expect(name)
+	w.clients.Go(func() { client(w.ctx) })
+}
+
+// StartProducers starts producers that have their ids, but that no partition knows yet. Call it
+// during a fault, once between two waits for progress. It returns when each has tried its first batch.
+func (w *Workload) StartProducers() {
+	var started sync.WaitGroup
+	for _, start := range w.starters {
+		started.Go(start)
+	}
+	started.Wait()
+}
+
+// AwaitProgress waits until every client has completed new work, and the group has
 // committed a new offset for every partition. Call it to let clients recover from a fault.
 func (w *Workload) AwaitProgress(t testing.TB) {
 	t.Helper()
@@ -83,28 +134,37 @@ func (w *Workload) AwaitProgress(t testing.TB) {
 func (w *Workload) ProgressWithin(t testing.TB, timeout time.Duration) error {
 	t.Helper()
 	since, deadline := w.recorder.now(), time.Now().Add(timeout)
+	w.recorder.awaited.Store(since)
 	for {
 		require.NoError(t, w.recorder.err())
-		producing, committing := w.recorder.progress(since)
-		if producing == w.producers && committing == partitions {
+		stalled := w.recorder.stalled(since)
+		if len(stalled) == 0 {
 			return nil
 		}
 		if time.Now().After(deadline) {
-			return fmt.Errorf("no recovery: %d of %d producers store records, and %d of %d partitions get commits",
-				producing, w.producers, committing, partitions)
+			return fmt.Errorf("no recovery of: %s", strings.Join(stalled, ", "))
 		}
 		time.Sleep(pause)
 	}
 }
 
-// Stop waits for progress, stops the clients, reads the whole topic and returns the history.
+// Stop waits for progress, stops the clients, reads all topics and returns the history.
 func (w *Workload) Stop(t testing.TB) History {
 	t.Helper()
 	w.AwaitProgress(t)
 	w.shutDown()
 	require.NoError(t, w.recorder.err())
+	if w.table != nil {
+		w.table.finish(t)
+		if w.config.Python != "" {
+			w.restoreWithLibrdkafka(t)
+		}
+	}
 	h := w.recorder.history
-	h.Log = w.readLog(t)
+	h.Log = w.readLog(t, w.input)
+	for _, job := range w.copies {
+		h.Copies = append(h.Copies, w.readCopy(t, job))
+	}
 	return h
 }
 
@@ -113,10 +173,17 @@ func (w *Workload) Verify(t testing.TB) {
 	t.Helper()
 	h := w.Stop(t)
 	anomalies := h.Check()
-	t.Logf("%d sends, %d transactions, %d commits, %d records in the log, %d anomalies",
-		len(h.Sends), len(h.Transactions), len(h.Commits), len(h.Log), len(anomalies))
-	for _, anomaly := range anomalies[:min(len(anomalies), 20)] {
-		t.Error(anomaly)
+	copied := 0
+	for _, output := range h.Copies {
+		copied += len(output.Log)
+	}
+	t.Logf("%d sends, %d transactions, %d commits, %d records in the log, %d copied, %d restores, %d anomalies",
+		len(h.Sends), len(h.Transactions), len(h.Commits), len(h.Log), copied, len(h.Restores), len(anomalies))
+	shown := map[Kind]int{}
+	for _, anomaly := range anomalies {
+		if shown[anomaly.Kind]++; shown[anomaly.Kind] <= 10 {
+			t.Error(anomaly)
+		}
 	}
 }
 
@@ -125,14 +192,15 @@ func (w *Workload) shutDown() {
 	w.clients.Wait()
 }
 
-func (w *Workload) newProducer() *producer {
+func (w *Workload) newProducer(kind string) *producer {
+	id := w.producers
 	w.producers++
-	return &producer{id: w.producers - 1, topic: w.config.Topic, recorder: w.recorder, newClient: w.newClient}
+	return &producer{id: id, name: fmt.Sprint(kind, " producer ", id), topic: w.config.Topic, recorder: w.recorder, newClient: w.newClient}
 }
 
-// newClient returns a client that notices a fault soon and retries often.
-func (w *Workload) newClient(options ...kgo.Opt) *kgo.Client {
-	all := []kgo.Opt{
+// clientOptions make a client notice a fault soon and retry often.
+func (w *Workload) clientOptions() []kgo.Opt {
+	return append([]kgo.Opt{
 		kgo.SeedBrokers(w.config.Brokers...),
 		kgo.DefaultProduceTopic(w.config.Topic),
 		kgo.RecordPartitioner(kgo.ManualPartitioner()),
@@ -145,38 +213,15 @@ func (w *Workload) newClient(options ...kgo.Opt) *kgo.Client {
 		kgo.RetryBackoffFn(func(int) time.Duration { return 100 * time.Millisecond }),
 		kgo.FetchMaxWait(200 * time.Millisecond),
 		kgo.FetchIsolationLevel(kgo.ReadCommitted()),
-	}
-	client, err := kgo.NewClient(append(append(all, w.config.Options...), options...)...)
+	}, w.config.Options...)
+}
+
+func (w *Workload) newClient(options ...kgo.Opt) *kgo.Client {
+	client, err := kgo.NewClient(append(w.clientOptions(), options...)...)
 	if err != nil {
 		panic(fmt.Sprintf("history: invalid client options: %v", err))
 	}
 	return client
-}
-
-// readLog appends a last record to each partition, and reads up to it. End offsets would
-// not do, because a log can end with offsets that no consumer receives.
-func (w *Workload) readLog(t testing.TB) []Record {
-	t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), recoveryTimeout)
-	defer cancel()
-	client := w.newClient(kgo.ConsumeTopics(w.config.Topic))
-	defer client.Close()
-	for partition := range int32(partitions) {
-		require.NoError(t, client.ProduceSync(ctx, &kgo.Record{Partition: partition}).FirstErr())
-	}
-	var log []Record
-	for unfinished := partitions; unfinished > 0; {
-		fetches := client.PollFetches(ctx)
-		require.NoError(t, fetches.Err(), "final read")
-		for _, r := range fetches.Records() {
-			if r.Value == nil {
-				unfinished--
-			} else {
-				log = append(log, decode(r))
-			}
-		}
-	}
-	return log
 }
 
 // decode returns a value that nobody sent if the record is malformed.
@@ -189,8 +234,8 @@ func decode(r *kgo.Record) Record {
 }
 
 // rest pauses a client, and reports whether it should go on.
-func (r *recorder) rest(ctx context.Context) bool {
-	time.Sleep(pause)
+func (r *recorder) rest(ctx context.Context, d time.Duration) bool {
+	time.Sleep(d)
 	for r.idle.Load() {
 		time.Sleep(pause)
 	}

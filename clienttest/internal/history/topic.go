@@ -1,0 +1,103 @@
+package history
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// topic has both of the identifiers that requests use.
+type topic struct {
+	name string
+	id   [16]byte
+}
+
+func (w *Workload) createTopic(t testing.TB, name string, partitions int32, configs map[string]*string) topic {
+	t.Helper()
+	client := w.newClient()
+	defer client.Close()
+	created, err := kadm.NewClient(client).CreateTopic(w.ctx, partitions, -1, configs, name)
+	require.NoError(t, err)
+	return topic{name, created.ID}
+}
+
+// fetch reads committed records with one request. Unlike a consumer of franz-go, it reveals the
+// reader's next position, which also passes markers and offsets without a record.
+func (tp topic) fetch(ctx context.Context, client *kgo.Client, from Position) (fetched kgo.FetchPartition, next int64, err error) {
+	partition := kmsg.NewFetchRequestTopicPartition()
+	partition.Partition, partition.FetchOffset, partition.PartitionMaxBytes = from.Partition, from.Offset, 1<<20
+	request := kmsg.NewPtrFetchRequest()
+	request.IsolationLevel, request.MinBytes, request.MaxWaitMillis = 1, 1, int32(longPause.Milliseconds())
+	request.Topics = []kmsg.FetchRequestTopic{{Topic: tp.name, TopicID: tp.id, Partitions: []kmsg.FetchRequestTopicPartition{partition}}}
+	response, err := request.RequestWith(ctx, client)
+	if err != nil {
+		return fetched, from.Offset, err
+	}
+	if len(response.Topics) != 1 || len(response.Topics[0].Partitions) != 1 {
+		return fetched, from.Offset, errors.Join(errors.New("the response lacks the partition"), kerr.ErrorForCode(response.ErrorCode))
+	}
+	options := kgo.ProcessFetchPartitionOpts{Topic: tp.name, Partition: from.Partition, Offset: from.Offset, IsolationLevel: kgo.ReadCommitted()}
+	fetched, next = kgo.ProcessFetchPartition(options, &response.Topics[0].Partitions[0], kgo.DefaultDecompressor(), nil)
+	return fetched, next, fetched.Err
+}
+
+// StartReader starts a consumer that reads a partition from its start, until it has a record that
+// is newer than this call. Use it for a fault that hits old records, or a read that no cache serves.
+// The next wait for progress includes the reader.
+func (w *Workload) StartReader(partition int32) {
+	stored := w.recorder.acknowledged(partition)
+	name, start := fmt.Sprint("reader of partition ", partition), stored[len(stored)-1].Offset
+	w.recorder.expect(name)
+	w.clients.Go(func() {
+		client := w.newClient(kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{w.input.name: {partition: kgo.NewOffset().At(0)}}))
+		defer client.Close()
+		c := consumer{recorder: w.recorder}
+		var run []Record
+		for w.ctx.Err() == nil && (len(run) == 0 || run[len(run)-1].Offset <= start) {
+			fetches := client.PollFetches(w.ctx)
+			fetches.EachError(c.checkError)
+			fetches.EachRecord(func(r *kgo.Record) { run = append(run, decode(r)) })
+		}
+		w.recorder.addRun(run)
+		w.recorder.addProgress(name, forever)
+	})
+}
+
+// EarlyKey returns the key of a stored record near the start of a partition.
+func (w *Workload) EarlyKey(partition int32) string {
+	stored := w.recorder.acknowledged(partition)
+	return string(key(partition, stored[min(len(stored)/2, 100)].Value))
+}
+
+// readLog appends a last record to each partition, and reads up to it. End offsets would
+// not do, because a log can end with offsets that no consumer receives.
+func (w *Workload) readLog(t testing.TB, tp topic) []Record {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(context.Background(), recoveryTimeout)
+	defer cancel()
+	client := w.newClient(kgo.ConsumeTopics(tp.name), kgo.DefaultProduceTopic(tp.name))
+	defer client.Close()
+	for partition := range int32(partitions) {
+		require.NoError(t, client.ProduceSync(ctx, &kgo.Record{Partition: partition}).FirstErr())
+	}
+	var log []Record
+	for unfinished := partitions; unfinished > 0; {
+		fetches := client.PollFetches(ctx)
+		require.NoError(t, fetches.Err(), "final read of %s", tp.name)
+		for _, r := range fetches.Records() {
+			if r.Value == nil {
+				unfinished--
+			} else {
+				log = append(log, decode(r))
+			}
+		}
+	}
+	return log
+}
