@@ -22,7 +22,18 @@ type server010 struct{ *Driver }
 
 func (d server010) capabilities(caps *driver.Capabilities) {
 	caps.Protocol, caps.TopicReplicas, caps.LateWrites = driver.Protocol010, true, true
-	caps.Barrier, caps.Incarnations, caps.Arrivals = d, d, d
+	caps.Barrier, caps.Incarnations, caps.Arrivals, caps.Segments = d, d, d, d
+}
+
+// DeleteSegments implements driver.Segments. The request names no incarnation, so that is checked first.
+func (d server010) DeleteSegments(ctx context.Context, t driver.Topic, id, count uint32) error {
+	if err := checkNames(t.Stream, t.Name); err != nil {
+		return err
+	}
+	if err := d.identify(ctx, d.routes.of(t), partition{t, id}, nil); err != nil {
+		return err
+	}
+	return d.Driver.DeleteSegments(ctx, t, id, count)
 }
 
 // awaitReplaced has nothing to wait for, because every request names an incarnation.

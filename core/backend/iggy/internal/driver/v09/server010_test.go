@@ -228,6 +228,7 @@ func TestRecreatedPartitionStaysRefused(t *testing.T) {
 		_, err = f.Send(t.Context(), at, 0, messages("stray"))
 		require.True(t, errors.As(err, &recreated), err)
 	}
+	require.ErrorAs(t, f.Capabilities().Segments.DeleteSegments(t.Context(), at, 0, 1), &recreated)
 	incarnations.SetIncarnation(at, 0, recreated.Incarnation)
 	receipt, err := f.Send(t.Context(), at, 0, messages("a"))
 	require.NoError(t, err)
