@@ -21,7 +21,7 @@ export RAPID_SEED ?= 1
 packages-with = $(sort $(dir $(shell grep -lE '$(1)' $(filter %_test.go,$(SOURCES)))))
 
 .DEFAULT_GOAL := help
-.PHONY: help build dist run test test-race test-clients test-iggy test-stress test-compat lint generate tidy fuzz bench clean
+.PHONY: help build dist run test test-race test-clients test-iggy test-rust test-stress test-compat lint generate tidy fuzz bench clean
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## /{printf "  make %-13s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -76,6 +76,10 @@ test-iggy: ## tests against the real Iggy servers that IGGY_SERVER (0.8), IGGY_S
 IGGY_PACKAGES = $(shell $(GO) list -f '{{.ImportPath}} {{.TestImports}} {{.XTestImports}}' ./... | \
 	grep -E '/iggytest[] ]|/clienttest[] ]' | cut -d ' ' -f 1)
 
+# The first run builds about 250 crates into CARGO_TARGET_DIR, or .cache/rust-target.
+test-rust: ## Apache's Rust client against the fake of Iggy 0.10, and through the gateway; needs cargo
+	$(TEST) -timeout 1h -count=1 -tags rust -run '^TestRust' ./clienttest/native
+
 test-stress: ## kill loops, floods and soak tests; uses the real Iggy servers that are named
 	$(TEST) -p 1 -timeout 2h -tags stress,clients -run '^TestStress' $(call packages-with,^//go:build .*stress)
 
@@ -101,9 +105,9 @@ GOSEC_FLAGS := -quiet -nosec-require-rules -nosec-require-justification -exclude
 lint: .cache/gosec ## gofmt, go vet, staticcheck and gosec, on the tests of all targets too
 	@unformatted=$$(gofmt -l $(SOURCES)); \
 	if [ -n "$$unformatted" ]; then echo "not formatted (run gofmt -w):"; echo "$$unformatted"; exit 1; fi
-	$(GO) vet -tags clients,stress ./...
+	$(GO) vet -tags clients,stress,rust ./...
 	@set -e; for example in $(EXAMPLES); do (cd $$example && $(GO) vet ./...); done
-	$(GO) run $(STATICCHECK) -tags clients,stress ./...
+	$(GO) run $(STATICCHECK) -tags clients,stress,rust ./...
 
 generate: ## regenerate config.example.yaml and the --help text
 	$(GO) generate ./...

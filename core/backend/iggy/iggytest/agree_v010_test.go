@@ -252,3 +252,11 @@ func TestAgree010Permissions(t *testing.T) {
 		require.EqualValues(t, 40, bound.Status)
 	})
 }
+
+func TestAgree010TLS(t *testing.T) {
+	agreeOn(t, []iggytest.Version{iggytest.V010}, func(t *testing.T, server iggytest.Server) {
+		p := newPeer(t, server) // its proxy connects with TLS
+		p.ok(wiretest.GetStats, nil)
+		require.Error(t, dial010(t, server).Login(iggytest.Username, iggytest.Password))
+	}, iggytest.TLS(certificate(t)))
+}
