@@ -50,7 +50,7 @@ func startRust(t *testing.T, address string) rust {
 	t.Helper()
 	program, err := buildRust()
 	require.NoError(t, err)
-	cmd := exec.CommandContext(t.Context(), program, fmt.Sprintf("iggy://%s:%s@%s", iggytest.Username, iggytest.Password, address), stream)
+	cmd := exec.CommandContext(t.Context(), program, fmt.Sprintf("iggy://%s:%s@%s?reestablish_after=10ms&reconnection_interval=10ms", iggytest.Username, iggytest.Password, address), stream)
 	cmd.Stderr = t.Output()
 	input, err := cmd.StdinPipe()
 	require.NoError(t, err)
@@ -61,21 +61,21 @@ func startRust(t *testing.T, address string) rust {
 	return rust{t, input, bufio.NewScanner(output)}
 }
 
-// begin starts a command, and returns a function that awaits and checks its result.
-func (r rust) begin(command string) (expect func(want string)) {
+// begin starts a command, and returns a function that awaits its result.
+func (r rust) begin(command string) (result func() string) {
 	r.t.Helper()
 	_, err := fmt.Fprintln(r.input, command)
 	require.NoError(r.t, err)
-	return func(want string) {
+	return func() string {
 		r.t.Helper()
 		require.True(r.t, r.output.Scan(), "the client has exited")
-		require.Equal(r.t, want, r.output.Text(), command)
+		return r.output.Text()
 	}
 }
 
 func (r rust) expect(command, want string) {
 	r.t.Helper()
-	r.begin(command)(want)
+	require.Equal(r.t, want, r.begin(command)(), command)
 }
 
 // strict fails the test if the fake takes any of the client's requests for a violation.
@@ -118,6 +118,8 @@ func TestRustSessions(t *testing.T) {
 	require.Equal(t, 1, server.Sessions())
 
 	server.ExpireSessions()
+	// The request that meets the eviction fails, unless a heartbeat came first.
+	require.Contains(t, []string{"error 57", "[[0]]"}, r.begin("describe u")())
 	r.expect("describe u", "[[0]]")
 	r.expect("logout", "ok")
 	require.Zero(t, server.Sessions())
@@ -169,12 +171,12 @@ func TestRustWaitingPolls(t *testing.T) {
 	polled := r.begin("poll t 1 0 600000 1000000")
 	awaitWaiting(t, server)
 	writer.expect("send t 1 a", "offset 0")
-	polled("1/0:a")
+	require.Equal(t, "1/0:a", polled())
 
 	fetched := r.begin("read t 2 3")
 	awaitWaiting(t, server)
 	writer.expect("send t 0 b c", "offset 0")
-	fetched("0/0:b 0/1:c 1/0:a")
+	require.Equal(t, "0/0:b 0/1:c 1/0:a", fetched())
 	require.Eventually(t, func() bool { return server.Waiting() == 0 }, time.Minute, time.Millisecond)
 }
 
@@ -229,7 +231,8 @@ func exchangeWithRust(t *testing.T, seeds, node string, disturb func()) {
 	record := &kgo.Record{Topic: "t", Key: []byte("k"), Value: []byte("v"), Timestamp: at, Headers: []kgo.RecordHeader{{Key: "h", Value: []byte("1")}}}
 	require.NoError(t, b.kafka.ProduceSync(t.Context(), record).FirstErr())
 	require.EqualValues(t, 2, record.Offset)
-	r.expect("inspect t 0 2", fmt.Sprintf(`v %d kafka.h.h=1 kafka.key=k kafka.v=\x01`, at.UnixMicro()))
+	polled, _, _ := strings.Cut(r.begin("inspect t 0 2")(), " kafka.w=") // the gateway's random writer id
+	require.Equal(t, fmt.Sprintf(`v %d kafka.h.h=1 kafka.key=k kafka.v=\x01`, at.UnixMicro()), polled)
 	disturb()
 
 	r.expect("produce t 0 0 0 last", "offset 3") // with a producer section

@@ -260,3 +260,19 @@ func TestAgree010TLS(t *testing.T) {
 		require.Error(t, dial010(t, server).Login(iggytest.Username, iggytest.Password))
 	}, iggytest.TLS(certificate(t)))
 }
+
+func TestAgree010ExternalOffsetNeedsAGroupButNoMessage(t *testing.T) {
+	agree010(t, func(t *testing.T, server iggytest.Server) {
+		p := withTopic(t, server, nil)
+		store := func(kind byte) v09test.Reply {
+			const named, quorum = 1, 1
+			return p.call(v09test.StoreConsumerOffset, slices.Concat([]byte{kind}, names("g", "s", "t"), []byte{named}, make([]byte, 4+8), []byte{quorum}))
+		}
+		require.EqualValues(t, 4100, store(1).Status)
+		require.NotZero(t, store(3).Status)
+		require.Zero(t, p.call(v09test.CreateGroup, wiretest.String8(names("s", "t"), "g")).Status)
+		stored := store(3)
+		require.Zero(t, stored.Status)
+		require.True(t, stored.Final)
+	})
+}

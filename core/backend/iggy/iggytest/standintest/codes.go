@@ -63,5 +63,7 @@ const (
 	errNotResettable        = 4104
 	errCannotModifyRoot     = 4108
 	errGroupNotFound        = 5000
+	errGroupNameNotFound    = 5003
+	errGroupExists          = 5004
 	errPartitionNotOwned    = 5009
 )

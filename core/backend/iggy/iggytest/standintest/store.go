@@ -44,6 +44,8 @@ type topic struct {
 	explicit, derived v09test.Options
 	// createdOp is the position of its creation in the metadata log of server 0.10, or 0.
 	createdOp uint64
+	// groups are the consumer groups of server 0.10, by id.
+	groups []consumerGroup
 }
 
 // created is when something was made, in µs. A running server tells the time at

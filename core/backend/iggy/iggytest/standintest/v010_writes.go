@@ -1,6 +1,7 @@
 package standintest
 
 import (
+	"cmp"
 	"maps"
 	"math"
 	"slices"
@@ -23,6 +24,8 @@ type partition010 struct {
 	group
 	// committer is the node that committed the last write. It has applied all of them.
 	committer int
+	// commits counts the writes.
+	commits uint64
 	// batches holds the batch of each offset.
 	batches map[uint64]*storedBatch
 	// producers holds each producer's last batches, oldest first.
@@ -129,7 +132,10 @@ func (s *Server) getConsumerOffset(c *conn, r *request) *v09test.Reply {
 		return refusal(status)
 	}
 	streamID, topicID := r.identifiers()
-	_, _, p, status := s.findPartition(c, streamID, topicID, o.partition)
+	_, t, p, status := s.findPartition(c, streamID, topicID, o.partition)
+	if status == 0 {
+		status = t.resolve(c, &o.consumer)
+	}
 	if status == 0 {
 		status = s.checkContext(c, p, r.frame.Context)
 	}
@@ -165,7 +171,7 @@ func (s *Server) writePartition(c *conn, r *request) *v09test.Reply {
 	if status != 0 {
 		return refusal(errResourceNotFound)
 	}
-	if status := s.checkContext(c, p, r.frame.Context); status != 0 {
+	if status := cmp.Or(t.resolve(c, &o.consumer), s.checkContext(c, p, r.frame.Context)); status != 0 {
 		return refusal(status)
 	}
 	if !canCommit(s.nodes(), c.node, p.members) {
@@ -179,7 +185,9 @@ func (s *Server) writePartition(c *conn, r *request) *v09test.Reply {
 		return refusal(errNotAccepted)
 	}
 
-	reply := v09test.Reply{Final: true}
+	// A position in a partition's log says nothing about the metadata log, so it is far ahead.
+	p.commits++
+	reply := v09test.Reply{Final: true, Commit: 1<<32 + p.commits}
 	if r.code == wiretest.SendMessages {
 		var base uint64
 		var hangs bool

@@ -34,6 +34,7 @@ const (
 	CancelWait        = 108
 	Fetch             = 109
 	GetConsumerOffset = 120
+	CreateGroup       = 602
 )
 
 // Protocol versions.
@@ -78,6 +79,7 @@ var operations = map[uint32]uint8{
 	wiretest.CreatePartitions: 136, wiretest.DeletePartitions: 137, DeleteSegments: 138,
 	wiretest.CreateUser: 141, wiretest.UpdateUser: 142, wiretest.DeleteUser: 143, wiretest.ChangePassword: 144,
 	wiretest.UpdatePermissions: 145, wiretest.CreateToken: 146, wiretest.DeleteToken: 147, UpdateResource: 150,
+	CreateGroup:           139,
 	wiretest.SendMessages: 160, StoreConsumerOffset: 161, DeleteConsumerOffset: 162,
 }
 
@@ -195,7 +197,7 @@ type Reply struct {
 
 	// Final is the marker of protocol 0.12 for a committed result.
 	Final bool
-	// Commit is the node's position in the metadata log.
+	// Commit is the node's position in the metadata log, or that of a write in its log.
 	Commit uint64
 	// Operation, unless it is 0, is the one into which the server has rewritten the request.
 	Operation uint8
