@@ -28,19 +28,12 @@ const clusterLease = 8 * time.Second
 func TestStressCluster(t *testing.T) {
 	t.Run("pair", func(t *testing.T) {
 		eachCluster(t, func(t *testing.T, c iggytest.Cluster) {
-			s, flags := &scene{pair: pair{t: t}}, clusterFlags(t, c)
-			for i := range s.gateways {
-				// With one id for both, franz-go can keep dialing the former coordinator's address.
-				s.gateways[i] = startStandby(t, c.Address(), clusterLease, slices.Concat(flags, groupFlags, []string{"--node_id", strconv.Itoa(i + 1)})...)
-			}
-			s.roles()
-			s.stressCluster(c, terminateGateway, killGateway, pauseGateway)
+			startOnCluster(t, c).stressCluster(c, terminateGateway, killGateway, pauseGateway)
 		})
 	})
 	t.Run("lone", func(t *testing.T) {
 		eachCluster(t, func(t *testing.T, c iggytest.Cluster) {
-			s := startLone(t, slices.Concat(iggyFlags(c.Address()), clusterFlags(t, c), loneFlags)...)
-			s.stressCluster(c, restartGateway, killAndRestartGateway)
+			startAloneOnCluster(t, c).stressCluster(c, restartGateway, killAndRestartGateway)
 		})
 	})
 }
@@ -53,6 +46,21 @@ func eachCluster(t *testing.T, test func(*testing.T, iggytest.Cluster)) {
 	}
 	t.Run("fake", func(t *testing.T) { test(t, iggytest.FakeClusterAt(t, version)) })
 	t.Run("real", func(t *testing.T) { test(t, iggytest.RealCluster(t, iggytest.At(version))) })
+}
+
+// startOnCluster starts a pair.
+func startOnCluster(t *testing.T, c iggytest.Cluster) *scene {
+	s, flags := &scene{pair: pair{t: t}}, clusterFlags(t, c)
+	for i := range s.gateways {
+		// With one id for both, franz-go can keep dialing the former coordinator's address.
+		s.gateways[i] = startStandby(t, c.Address(), clusterLease, slices.Concat(flags, groupFlags, []string{"--node_id", strconv.Itoa(i + 1)})...)
+	}
+	s.roles()
+	return s
+}
+
+func startAloneOnCluster(t *testing.T, c iggytest.Cluster) *scene {
+	return startLone(t, slices.Concat(iggyFlags(c.Address()), clusterFlags(t, c), loneFlags)...)
 }
 
 func clusterFlags(t *testing.T, c iggytest.Cluster) []string {

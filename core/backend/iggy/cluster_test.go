@@ -121,7 +121,11 @@ func TestConformOnFakeCluster(t *testing.T) {
 
 func TestConformOnFakeCluster010(t *testing.T) {
 	t.Parallel()
-	conformOn(t, func(t testing.TB) iggytest.Cluster { return iggytest.FakeClusterAt(t, iggytest.V010) })
+	conformOn(t, func(t testing.TB) iggytest.Cluster {
+		c := iggytest.FakeClusterAt(t, iggytest.V010)
+		c.KeepMovingPrimaries(300 * time.Millisecond)
+		return c
+	})
 }
 
 // clustered is a started store on a fake cluster, with one partition.

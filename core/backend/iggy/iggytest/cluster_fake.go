@@ -1,7 +1,9 @@
 package iggytest
 
 import (
+	"sync"
 	"testing"
+	"time"
 
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/internal/fakecluster"
 )
@@ -62,6 +64,22 @@ func (f *FakeNodes) ElectSeparately(leader, primary int) {
 // MovePrimaries moves the primary of each partition of server 0.10 to its next member, as
 // the cluster does by itself to balance them.
 func (f *FakeNodes) MovePrimaries() { f.Storage.MovePrimaries() }
+
+// KeepMovingPrimaries calls MovePrimaries at an interval until the test ends.
+func (f *FakeNodes) KeepMovingPrimaries(interval time.Duration) {
+	var mover sync.WaitGroup
+	f.t.Cleanup(mover.Wait)
+	done := f.t.Context().Done()
+	mover.Go(func() {
+		for tick := time.Tick(interval); ; f.MovePrimaries() {
+			select {
+			case <-tick:
+			case <-done:
+				return
+			}
+		}
+	})
+}
 
 // Lag makes a node show nothing that other nodes commit from now on, until it commits
 // something itself or catchUp is called.
