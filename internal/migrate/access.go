@@ -14,12 +14,6 @@ import (
 	"github.com/iggykafka/gateway/internal/migrate/cluster"
 )
 
-// access is the ACLs and quotas that the target lacks. A migration never deletes either.
-type access struct {
-	acls   []acl
-	quotas []kadm.AlterClientQuotaEntry // with one op each, so that a refusal concerns one quota
-}
-
 type acl struct {
 	resource        kmsg.ACLResourceType
 	name            string
@@ -33,26 +27,20 @@ func (a acl) String() string {
 	return fmt.Sprintf("%v %s from %s to %v %v %v %s", a.permission, a.principal, a.host, a.operation, a.pattern, a.resource, a.name)
 }
 
-// missingAccess compares the ACLs and quotas of both sides.
-func (m *Migration) missingAccess(ctx context.Context, s scope, f *findings) (missing access, err error) {
-	if !m.options.SkipACLs {
-		if missing.acls, err = m.missingACLs(ctx, s, f); fatal(ctx, err) {
-			return missing, err
-		} else if err != nil {
-			f.add(Error, "ACLs", "they cannot be copied: %v; --skip-acls leaves them out", err)
-		}
+// missingACLs returns the ACLs that the target lacks. A migration never deletes any.
+func (m *Migration) missingACLs(ctx context.Context, s scope, f *findings) ([]acl, error) {
+	if m.options.SkipACLs {
+		return nil, nil
 	}
-	if !m.options.SkipQuotas {
-		if missing.quotas, err = m.missingQuotas(ctx); fatal(ctx, err) {
-			return missing, err
-		} else if err != nil {
-			f.add(Error, "quotas", "they cannot be copied: %v; --skip-quotas leaves them out", err)
-		}
+	missing, err := m.compareACLs(ctx, s, f)
+	if err != nil && !fatal(ctx, err) {
+		f.add(Error, "ACLs", "they cannot be copied: %v; --skip-acls leaves them out", err)
+		return nil, nil
 	}
-	return missing, nil
+	return missing, err
 }
 
-func (m *Migration) missingACLs(ctx context.Context, s scope, f *findings) ([]acl, error) {
+func (m *Migration) compareACLs(ctx context.Context, s scope, f *findings) ([]acl, error) {
 	wanted, err := describeACLs(ctx, m.source)
 	if errors.Is(err, kerr.SecurityDisabled) {
 		return nil, nil
@@ -118,7 +106,20 @@ func unsupported(err error) bool {
 	return err != nil && strings.Contains(err.Error(), "broker is too old")
 }
 
-func (m *Migration) missingQuotas(ctx context.Context) (missing []kadm.AlterClientQuotaEntry, err error) {
+// missingQuotas returns the quotas that the target lacks, one in each entry, so that a refusal concerns one.
+func (m *Migration) missingQuotas(ctx context.Context, f *findings) ([]kadm.AlterClientQuotaEntry, error) {
+	if m.options.SkipQuotas {
+		return nil, nil
+	}
+	missing, err := m.compareQuotas(ctx)
+	if err != nil && !fatal(ctx, err) {
+		f.add(Error, "quotas", "they cannot be copied: %v; --skip-quotas leaves them out", err)
+		return nil, nil
+	}
+	return missing, err
+}
+
+func (m *Migration) compareQuotas(ctx context.Context) (missing []kadm.AlterClientQuotaEntry, err error) {
 	wanted, err := describeQuotas(ctx, m.source)
 	if unsupported(err) {
 		return nil, nil
@@ -155,28 +156,21 @@ func describeQuotas(ctx context.Context, c *cluster.Cluster) (all kadm.Described
 	return all, err
 }
 
-// copyAccess gives the target the ACLs and quotas that it lacks, and counts them.
-func (m *Migration) copyAccess(ctx context.Context, s scope, f *findings) (acls, quotas int, err error) {
-	missing, err := m.missingAccess(ctx, s, f)
-	if err != nil {
-		return 0, 0, err
-	}
-	// Quotas first, because the ACLs can take the permission for them away.
-	if quotas, err = m.alterQuotas(ctx, missing.quotas, m.target.Admin.AlterClientQuotas, f); err != nil {
-		return 0, quotas, err
-	}
+// copyACLs gives the target the ACLs that it lacks, and counts them.
+func (m *Migration) copyACLs(ctx context.Context, s scope, f *findings) (added int, err error) {
+	missing, err := m.missingACLs(ctx, s, f)
 	// Denials first, so that an interruption never leaves more allowed than on the source.
-	slices.SortStableFunc(missing.acls, func(a, b acl) int { return int(a.permission - b.permission) })
-	for chunk := range slices.Chunk(missing.acls, aclsPerRequest) {
+	slices.SortStableFunc(missing, func(a, b acl) int { return int(a.permission - b.permission) })
+	for chunk := range slices.Chunk(missing, aclsPerRequest) {
 		created, err := m.createACLs(ctx, chunk, f)
-		if acls += created; fatal(ctx, err) {
-			return acls, quotas, err
+		if added += created; fatal(ctx, err) {
+			return added, err
 		} else if err != nil {
 			f.add(Error, "ACLs", "they cannot be copied: %v", err)
 			break
 		}
 	}
-	return acls, quotas, nil
+	return added, err
 }
 
 const aclsPerRequest = 1000
@@ -210,10 +204,14 @@ func (m *Migration) createACLs(ctx context.Context, acls []acl, f *findings) (cr
 	return created, err
 }
 
-// alterQuotas sets or validates quotas, and counts those that the target accepts.
-func (m *Migration) alterQuotas(ctx context.Context, quotas []kadm.AlterClientQuotaEntry,
+// copyQuotas sets or validates the quotas that the target lacks, and counts those that it accepts.
+func (m *Migration) copyQuotas(ctx context.Context,
 	alter func(context.Context, []kadm.AlterClientQuotaEntry) (kadm.AlteredClientQuotas, error), f *findings,
 ) (accepted int, err error) {
+	quotas, err := m.missingQuotas(ctx, f)
+	if err != nil {
+		return 0, err
+	}
 	for _, q := range quotas {
 		switch err := m.target.Retry(ctx, func() error {
 			altered, err := alter(ctx, []kadm.AlterClientQuotaEntry{q})

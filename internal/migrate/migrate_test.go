@@ -379,6 +379,15 @@ func TestACLsQuotasAndUsers(t *testing.T) {
 	plan = p.plan()
 	require.Zero(t, plan.ACLs+plan.Quotas)
 
+	p.target = start(t, gatewaytest.ACLs())
+	p.source.Produce(t, &kgo.Record{Topic: "orders", Value: make([]byte, 10_000)})
+	p.rate = 1 // so that the run never catches up
+	wait, stop := p.follow()
+	migratetest.Await(t, "the ACLs of a following run", func() bool { return p.plan().ACLs == 0 })
+	require.Equal(t, 1, p.plan().Quotas)
+	stop()
+	require.NoError(t, wait())
+
 	p.target = start(t)
 	require.Contains(t, text(p.run().Findings), "2 are not copied, because the target has no authorizer")
 }

@@ -3,6 +3,8 @@ package migrate_test
 import (
 	"context"
 	"fmt"
+	"io"
+	"log"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -19,7 +21,10 @@ import (
 	"github.com/iggykafka/gateway/internal/migrate/migratetest"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) {
+	log.SetOutput(io.Discard) // the Iggy SDK logs each connection
+	goleak.VerifyTestMain(m)
+}
 
 func start(t *testing.T, opts ...gatewaytest.Option) *migratetest.Side {
 	return migratetest.Connect(t, gatewaytest.Start(t, append(opts, gatewaytest.Config(func(c *app.Config) {
@@ -105,7 +110,7 @@ func (p *pair) follow() (wait func() error, stop func()) {
 	go func() {
 		defer close(done)
 		_, err = with(p, p.target.Client, func(m *migrate.Migration) (*migrate.Summary, error) {
-			return m.Run(ctx, migrate.RunOptions{Follow: true, Interval: 30 * time.Millisecond})
+			return m.Run(ctx, migrate.RunOptions{Follow: true, Rate: p.rate, Interval: 30 * time.Millisecond})
 		})
 	}()
 	wait = func() error { <-done; return err }

@@ -242,12 +242,12 @@ func (p *planner) groups(ctx context.Context, plan *Plan) error {
 }
 
 func (p *planner) access(ctx context.Context, plan *Plan) error {
-	missing, err := p.missingAccess(ctx, p.survey.scope, &p.findings)
+	missing, err := p.missingACLs(ctx, p.survey.scope, &p.findings)
 	if err != nil {
 		return err
 	}
-	plan.ACLs = len(missing.acls)
-	plan.Quotas, err = p.alterQuotas(ctx, missing.quotas, p.target.Admin.ValidateAlterClientQuotas, &p.findings)
+	plan.ACLs = len(missing)
+	plan.Quotas, err = p.copyQuotas(ctx, p.target.Admin.ValidateAlterClientQuotas, &p.findings)
 	return err
 }
 

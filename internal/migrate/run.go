@@ -179,7 +179,23 @@ func (r *run) addWorkers(profile *profile) (err error) {
 	return nil
 }
 
-func (r *run) copy(ctx context.Context) error {
+// copyAccess comes after the records, because quotas would slow the copy down. The ACLs come last,
+// because they can take permissions from the run.
+func (r *run) copyAccess(ctx context.Context) (err error) {
+	if r.summary.Quotas, err = r.copyQuotas(ctx, r.target.Admin.AlterClientQuotas, &r.findings); err != nil {
+		return err
+	}
+	added, err := r.copyACLs(ctx, r.scope, &r.findings)
+	r.summary.ACLs += added
+	return err
+}
+
+func (r *run) copy(ctx context.Context) (err error) {
+	if r.Follow { // some consumers may switch long before all topics have caught up
+		if r.summary.ACLs, err = r.copyACLs(ctx, r.scope, &r.findings); err != nil {
+			return err
+		}
+	}
 	var missing cluster.Outage
 	for accessCopied := false; ; {
 		began := time.Now()
@@ -197,9 +213,8 @@ func (r *run) copy(ctx context.Context) error {
 				return err
 			}
 		} else if missing = (cluster.Outage{}); !slices.ContainsFunc(jobs, func(j *job) bool { return j.stopped == nil && j.state.Next < j.goal }) {
-			// Not before the records: quotas would slow the copy down.
 			if !accessCopied {
-				if r.summary.ACLs, r.summary.Quotas, err = r.copyAccess(ctx, r.scope, &r.findings); err != nil {
+				if err := r.copyAccess(ctx); err != nil {
 					return err
 				}
 			}

@@ -33,6 +33,10 @@ type job struct {
 
 func (j *job) stop(err error) { j.stopped, j.chunk = err, nil }
 
+func (j *job) stalled() error {
+	return fmt.Errorf("%s at offset %d: %w", j.source.Partition, j.state.Next, cluster.ErrStalled)
+}
+
 // tolerate stops the job unless err is temporary and within the timeout.
 func (j *job) tolerate(c *cluster.Cluster, err error) {
 	if err := c.Tolerate(&j.outage, err); err != nil {
@@ -130,7 +134,7 @@ func (w *worker) fetch(ctx context.Context, jobs []*job) (behind []backlog, err 
 		if served > 0 { // other partitions may have filled the response
 			behind = append(behind, backlog{j, -1, j.state.Next + 1})
 		} else {
-			j.tolerate(w.source, fmt.Errorf("a fetch at offset %d returns nothing, although the log goes on: %w", j.state.Next, cluster.ErrAgain))
+			j.tolerate(w.source, j.stalled())
 		}
 	}
 	skipped, err := w.skipDeleted(ctx, outOfRange)
@@ -204,6 +208,8 @@ func (w *worker) round(ctx context.Context, jobs []*job) error {
 		case j.chunk.Next > j.state.Next:
 			entries = append(entries, &state.Skip{Partition: j.source.Partition, Next: j.chunk.Next})
 			j.outage = cluster.Outage{}
+		case j.chunk.Empty():
+			j.tolerate(w.source, j.stalled())
 		}
 	}
 	if err := w.throttle(ctx, w.batcher.used); err != nil {

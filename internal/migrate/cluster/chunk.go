@@ -100,12 +100,16 @@ func (c *Chunk) Each(ctx context.Context, visit func(*Record) bool) error {
 
 // EachToEnd is Each, but fetches more of the partition until it has reached End.
 func (c *Chunk) EachToEnd(ctx context.Context, visit func(*Record) bool) error {
-	for end := c.End; ; {
+	for end, fetched := c.End, int64(-1); ; {
 		if err := c.Each(ctx, visit); err != nil || !c.Empty() || c.Next >= end {
 			return err
 		}
+		if c.Next == fetched {
+			return ErrStalled
+		}
+		fetched = c.Next
 		switch more := c.fetch(ctx, c.Next); {
-		case errors.Is(more.Err, kerr.OffsetOutOfRange), more.Err == nil && more.Chunk.Empty():
+		case errors.Is(more.Err, kerr.OffsetOutOfRange):
 			return ErrAgain
 		case more.Err != nil:
 			return more.Err

@@ -92,29 +92,34 @@ const scanBytes = 1 << 20
 // It skips offsets that were deleted, and retries.
 func (c *Cluster) Scan(ctx context.Context, from Read, end int64, isolation Isolation, visit func(*Record) bool) error {
 	for more := true; more && from.Offset < end; {
-		var chunk *Chunk
-		if err := c.Retry(ctx, func() (err error) {
-			chunk, err = c.fetchSome(ctx, from, isolation)
+		if err := c.Retry(ctx, func() error {
+			chunk, err := c.fetchOrSkip(ctx, from, isolation)
+			if err != nil {
+				return err
+			}
+			err = chunk.Each(ctx, func(r *Record) bool {
+				more = r.Offset < end && visit(r)
+				return more
+			})
+			if err == nil && more && chunk.Next == from.Offset {
+				return ErrStalled
+			}
+			from.Offset = chunk.Next
 			return err
 		}); err != nil {
 			return fmt.Errorf("reading %s at offset %d: %w", from.Partition, from.Offset, err)
 		}
-		if err := chunk.Each(ctx, func(r *Record) bool {
-			more = r.Offset < end && visit(r)
-			return more
-		}); err != nil {
-			return fmt.Errorf("%s: %s: %w", c.Name, from.Partition, err)
-		}
-		from.Offset = chunk.Next
 	}
 	return nil
 }
 
-// fetchSome returns a chunk that leads beyond the read's offset.
-func (c *Cluster) fetchSome(ctx context.Context, read Read, isolation Isolation) (*Chunk, error) {
+// ErrStalled is about a fetch that does not lead beyond its offset. It never counts as the end of a log.
+var ErrStalled = fmt.Errorf("a fetch returns nothing, although the log goes on: %w", ErrAgain)
+
+// fetchOrSkip returns an empty chunk at the log start offset if the read's offset was deleted.
+func (c *Cluster) fetchOrSkip(ctx context.Context, read Read, isolation Isolation) (*Chunk, error) {
 	got := c.Fetch(ctx, []Read{read}, isolation, scanBytes)[0]
-	switch {
-	case errors.Is(got.Err, kerr.OffsetOutOfRange):
+	if errors.Is(got.Err, kerr.OffsetOutOfRange) {
 		starts, err := c.listOffsets(ctx, []Partition{read.Partition}, -2, 0)
 		if err != nil {
 			return nil, err
@@ -122,8 +127,6 @@ func (c *Cluster) fetchSome(ctx context.Context, read Read, isolation Isolation)
 		if start := starts[read.Partition]; start > read.Offset {
 			return &Chunk{Next: start}, nil
 		}
-	case got.Err == nil && got.Chunk.Empty():
-		return nil, ErrAgain
 	}
 	return got.Chunk, got.Err
 }
