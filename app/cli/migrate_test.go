@@ -35,7 +35,7 @@ func TestMigrate(t *testing.T) {
 		{line: "plan", out: "billing  copy    1           3\n\nA run would copy up to 6 records"},
 		{line: "status --observe 0 --check", out: "orders  no    not started  0       6", err: "not safe"},
 		{line: "verify", err: "no migration has been started"},
-		{line: "run --rate 1MB", out: "records  6 copied"},
+		{line: "run --rate 1MB", out: "records     6 copied"},
 		{line: "status --observe 0 --check", out: "It is safe to switch all clients."},
 		{line: "verify", out: "orders  6      0          0        0\n\nNo differences."},
 		{line: "verify --topics typo", err: `"typo" matches no topic`},
