@@ -21,7 +21,7 @@
 //	internal/inspect     checks of the server's configuration
 //	internal/tasks       background goroutines
 //
-//	client    connections to Iggy 0.8, around the Go SDK
+//	client    the exported facade of the driver for Iggy 0.8
 //	message   converts between records and messages, without I/O
 //	journal   a replayable key-value log in Iggy, which one gateway owns at a time
 //	iggytest  fake and real servers for tests

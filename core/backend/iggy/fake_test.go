@@ -13,7 +13,6 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
-	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/v08"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/faketest"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
 	"github.com/iggykafka/gateway/core/backend/iggy/journal"
@@ -96,5 +95,5 @@ func (f *fakes) start() {
 
 func (f *fakes) dial(context.Context, Config, Options) (driver.Driver, error) {
 	f.wire = &faketest.Client{Writer: f.server, Admin: f.server}
-	return v08.Wrap(f.wire), nil
+	return faketest.Driver(f.wire), nil
 }

@@ -1,8 +1,5 @@
-// Package client is what the gateway uses of an Iggy server: a pool of
-// connections around the Go SDK that adds what the SDK does not have: deadlines
-// that hold, redialling, an answer at once while the server is away, TLS without
-// Nagle's delay, and bounds on what a reply may cost. Messages, of which there
-// are many, go past the SDK.
+// Package client is a connection pool for an Iggy 0.8 server, with timeouts, reconnection and
+// limits on the size of responses. It is a facade of the gateway's own driver for that server.
 package client
 
 import (
@@ -28,12 +25,12 @@ type Polled struct {
 	Current  uint64
 	Messages []iggcon.IggyMessage
 
-	memory *driver.Buffer // of the reply
+	memory driver.Releaser // of the reply
 }
 
 // Release lets the next poll use the memory of this reply: nobody may look at a
 // message any more, nor call it again.
-func (p Polled) Release() { p.memory.Release() }
+func (p Polled) Release() { driver.Polled{Buffer: p.memory}.Release() }
 
 // Data is the part of a Client that moves messages.
 type Data interface {
@@ -86,6 +83,25 @@ type Topics interface {
 	DeleteTopic(ctx context.Context, t Topic) error
 }
 
+// Users is the part of a Client that knows the users of the server. Errors as Poll;
+// code 41 when the gateway's own user may not ask, which takes the permission
+// read_users.
+type Users interface {
+	// User returns a user, and what it may do; ErrNoUser.
+	User(ctx context.Context, name string) (iggcon.UserInfoDetails, error)
+	// UserNames returns the names of all users.
+	UserNames(ctx context.Context) ([]string, error)
+	// Stream returns a stream; code 1009 when there is none.
+	Stream(ctx context.Context, name string) (iggcon.Stream, error)
+	// CheckPassword logs in as a user, on a connection of its own that is closed at
+	// once: ErrWrongPassword, also for a user that is not there or whose name is a
+	// number, and ErrInactive. Any
+	// other error means that it could not be found out, at the latest when ctx ends or
+	// Config.ConnectTimeout is over. A login costs the server some 30 ms of a shard,
+	// and a little less where there is no such user.
+	CheckPassword(ctx context.Context, name, password string) error
+}
+
 // Peers is the part of a Client that knows who is connected to the server. The
 // journal tells by it whether the gateway that owned it is still there.
 type Peers interface {
@@ -109,16 +125,7 @@ type TopicSettings struct {
 // Lost says that a request was on its way when its connection ended: it may have
 // been executed, may be executed yet, or never will be. Settle waits for the end
 // of that. It is a backend.ErrOutcomeUnknown.
-type Lost struct {
-	// connection is the address by which the server lists the connection among
-	// its clients, for as long as it works on what came from it.
-	connection string
-	// silent: it ended because no reply came in time.
-	silent bool
-	// answered: the server has finished with it, and reported a failed write.
-	answered bool
-	cause    error
-}
+type Lost struct{ cause error }
 
 func (l *Lost) Error() string { return fmt.Sprintf("%v: %v", backend.ErrOutcomeUnknown, l.cause) }
 
@@ -133,3 +140,22 @@ func Code(err error) ierror.Code { return driver.Code(err) }
 // for that the server itself cannot read, which a kill or a full disk can leave behind
 // for good.
 func Unreadable(err error) bool { return driver.Unreadable(err) }
+
+// These errors come together with backend.ErrUnavailable.
+var (
+	// ErrReplyTooLarge means that a response exceeds Config.MaxReplyBytes. Ask for less.
+	ErrReplyTooLarge = driver.ErrReplyTooLarge
+	// ErrBadReply means that a response is malformed.
+	ErrBadReply = driver.ErrBadReply
+	// ErrOtherConnection means that SendBy sent nothing, because its connection is closed.
+	ErrOtherConnection = driver.ErrConnectionChanged
+)
+
+var (
+	// ErrNoUser: the server has no user of that name.
+	ErrNoUser = driver.ErrNoUser
+	// ErrWrongPassword: there is no such user, or it has another password.
+	ErrWrongPassword = driver.ErrWrongPassword
+	// ErrInactive: the user may not log in. The server says so for any password.
+	ErrInactive = driver.ErrInactive
+)

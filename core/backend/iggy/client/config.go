@@ -16,5 +16,3 @@ type (
 
 // DefaultConfig returns the defaults.
 func DefaultConfig() Config { return driver.DefaultConfig() }
-
-const maxName = driver.MaxName

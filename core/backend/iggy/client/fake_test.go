@@ -27,8 +27,14 @@ type handler func(f *fake, conn net.Conn, code uint32, body []byte) (handled, ke
 
 const (
 	cmdPing, cmdClients, cmdLogin, cmdPoll, cmdSend = 1, 22, 38, 100, 101
-	cmdTopics                                       = 301
+	cmdCluster, cmdMe, cmdTopics                    = 12, 20, 301
+	headerBytes                                     = 8
 )
+
+func putHeader(header []byte, status, length uint32) {
+	binary.LittleEndian.PutUint32(header, status)
+	binary.LittleEndian.PutUint32(header[4:], length)
+}
 
 func newFake(t *testing.T, h handler) *fake {
 	t.Helper()
@@ -68,6 +74,16 @@ func (f *fake) cut() {
 	}
 }
 
+// sayToOne writes to any one connection.
+func (f *fake) sayToOne(raw []byte) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for conn := range f.conns {
+		_, _ = conn.Write(raw)
+		return
+	}
+}
+
 func (f *fake) end() {
 	_ = f.Close()
 	f.cut()
@@ -97,8 +113,8 @@ func (f *fake) serve(conn net.Conn) {
 		if _, err := io.ReadFull(conn, header[:]); err != nil {
 			return
 		}
-		size, code := requestHeader(header[:])
-		body := make([]byte, size-headerBytes)
+		code := binary.LittleEndian.Uint32(header[4:])
+		body := make([]byte, binary.LittleEndian.Uint32(header[:])-4)
 		if _, err := io.ReadFull(conn, body); err != nil {
 			return
 		}
@@ -123,7 +139,7 @@ func (f *fake) usual(conn net.Conn, code uint32) {
 	switch code {
 	case cmdLogin:
 		answer(conn, 0, []byte{1, 0, 0, 0})
-	case codeMe:
+	case cmdMe:
 		answer(conn, 0, entry(conn.RemoteAddr().String()))
 	case cmdPoll:
 		answer(conn, 0, make([]byte, 16))

@@ -14,8 +14,13 @@ import (
 	iggcon "github.com/apache/iggy/foreign/go/contracts"
 	ierror "github.com/apache/iggy/foreign/go/errors"
 	"github.com/stretchr/testify/require"
+	"go.uber.org/zap"
+	"go.uber.org/zap/zapcore"
+	"go.uber.org/zap/zaptest/observer"
 
 	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/pool"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/transport"
 )
 
 // small has one connection of each kind, and reconnects quickly.
@@ -39,15 +44,14 @@ func submitted(t *testing.T, call func() error) (err error) {
 	t.Helper()
 	require.Eventually(t, func() bool {
 		err = call()
-		var unsent *notSent
-		return !errors.Is(err, errAway) && !errors.Is(err, errOverloaded) && !errors.As(err, &unsent)
+		return !errors.Is(err, errAway) && !errors.Is(err, pool.ErrOverloaded) && !errors.Is(err, pool.ErrNotSent)
 	}, soon, tick)
 	return err
 }
 
 var anywhere = Topic{"stream", "topic"}
 
-func pollOnce(t *testing.T, c *Client) error {
+func pollOnce(t *testing.T, c *observed) error {
 	_, err := c.Poll(t.Context(), anywhere, 0, iggcon.OffsetPollingStrategy(0), 10)
 	return err
 }
@@ -64,6 +68,7 @@ func TestBrokenReplies(t *testing.T) {
 	counted[12] = 9          // messages, of which there are none
 	none := make([]byte, 16) // messages
 	tooMany := append(reply(0, none), reply(0, none)...)
+	errUnasked := errors.New("the request succeeds, and the connection is replaced")
 	for name, test := range map[string]struct {
 		raw  []byte
 		is   error
@@ -78,7 +83,7 @@ func TestBrokenReplies(t *testing.T) {
 		"too short to read": {raw: reply(0, []byte{1, 2, 3}), keep: true, is: ErrBadReply},
 		"nothing":           {raw: reply(0, nil), keep: true, is: ErrBadReply},
 		"messages missing":  {raw: reply(0, counted), keep: true, is: ErrBadReply},
-		"a TLS alert":       {raw: []byte{21, 3, 3, 0, 2, 2, 10}, is: errServerTLS},
+		"a TLS alert":       {raw: []byte{21, 3, 3, 0, 2, 2, 10}, is: transport.ErrServerTLS},
 		"two":               {raw: tooMany, keep: true, is: errUnasked},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -237,7 +242,7 @@ func TestNobodyAsksForTheLeader(t *testing.T) {
 	t.Parallel()
 	f := newFake(t, nil)
 	start(t, small(f.address()))
-	require.Zero(t, f.count(codeClusterMetadata))
+	require.Zero(t, f.count(cmdCluster))
 	require.Equal(t, 3, f.count(cmdLogin))
 }
 
@@ -269,20 +274,32 @@ func TestFarewell(t *testing.T) {
 	for name, head := range map[string][]byte{"alone": nil, "behind a reply": make([]byte, headerBytes)} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			ours, server := net.Pipe()
-			mine, sdk := net.Pipe()
-			defer sdk.Close()
-			r := newRelay(ours, ours, mine, 1000, func() {})
-			c := &capture{most: 1000, to: make(chan captured, 1)}
+			core, logs := observer.New(zapcore.WarnLevel)
+			f := newFake(t, on(cmdSend, append(bytes.Clone(head), farewell...), true))
+			c := create(t, small(f.address()), zap.New(core))
+			require.NoError(t, c.Start(t.Context()))
+			defer c.Close()
 			if head != nil {
-				r.capture.Store(c)
-				r.inFlight.Store(true)
+				require.NoError(t, c.Send(t.Context(), anywhere, 0, messages(1)))
+			} else {
+				f.sayToOne(farewell)
 			}
-			_, err := server.Write(append(bytes.Clone(head), farewell...))
-			require.NoError(t, err)
-			<-r.done
-			require.Equal(t, errStopping, r.cause)
-			require.Len(t, c.to, len(head)/headerBytes)
+			require.Eventually(t, func() bool { return logs.Len() > 0 }, soon, tick)
+			require.Equal(t, "the Iggy server is stopping", logs.All()[0].ContextMap()["error"])
 		})
+	}
+}
+
+// Bytes that come with a response must not become part of the next one.
+func TestTrailingBytesEndTheConnection(t *testing.T) {
+	t.Parallel()
+	for _, extra := range [][]byte{{0}, reply(0, nil)} {
+		f := newFake(t, on(cmdSend, append(reply(0, nil), extra...), true))
+		c := start(t, small(f.address()))
+		by, err := c.SendBy(t.Context(), 0, anywhere, 0, messages(1))
+		require.NoError(t, err)
+		_, err = c.SendBy(t.Context(), by, anywhere, 0, messages(1))
+		require.ErrorIs(t, err, backend.ErrUnavailable)
+		require.Equal(t, 1, f.count(cmdSend))
 	}
 }

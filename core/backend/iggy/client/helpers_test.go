@@ -9,10 +9,14 @@ import (
 	"time"
 
 	iggcon "github.com/apache/iggy/foreign/go/contracts"
+	"github.com/prometheus/client_golang/prometheus"
 	"github.com/stretchr/testify/require"
+	"go.uber.org/zap"
 	"go.uber.org/zap/zaptest"
 
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/pool"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/transport"
 )
 
 const (
@@ -33,11 +37,30 @@ func configFor(address string) Config {
 	return cfg
 }
 
-// start makes a client that is closed with the test.
-func start(t *testing.T, cfg Config) *Client {
+// What the driver's pool reports, and its limits.
+var errAway, errDeadline = pool.ErrUnreachable, transport.ErrTimeout
+
+const maxPartitions, perPartition, growTries = 250, 40 * time.Millisecond, 5
+
+// observed is a client with its configuration and its metrics.
+type observed struct {
+	*Client
+	cfg      Config
+	registry *prometheus.Registry
+}
+
+func create(t *testing.T, cfg Config, log *zap.Logger) *observed {
 	t.Helper()
-	c, err := New(cfg, Options{Log: zaptest.NewLogger(t)})
+	registry := prometheus.NewRegistry()
+	c, err := New(cfg, Options{Log: log, Metrics: registry})
 	require.NoError(t, err)
+	return &observed{c, cfg, registry}
+}
+
+// start makes a client that is closed with the test.
+func start(t *testing.T, cfg Config) *observed {
+	t.Helper()
+	c := create(t, cfg, zaptest.NewLogger(t))
 	ctx, cancel := context.WithTimeout(t.Context(), soon)
 	defer cancel()
 	require.NoError(t, c.Start(ctx))
@@ -59,7 +82,7 @@ func message(payload []byte) iggcon.IggyMessage {
 }
 
 // topicWith makes a topic in a stream of its own.
-func topicWith(t *testing.T, c *Client, partitions uint32) Topic {
+func topicWith(t *testing.T, c *observed, partitions uint32) Topic {
 	t.Helper()
 	topic := Topic{Stream: iggytest.UniqueStream(t), Name: "topic"}
 	_, err := c.EnsureStream(t.Context(), topic.Stream)

@@ -11,8 +11,6 @@ import (
 	"time"
 
 	iggcon "github.com/apache/iggy/foreign/go/contracts"
-	"github.com/prometheus/client_golang/prometheus"
-	dto "github.com/prometheus/client_model/go"
 	"github.com/stretchr/testify/require"
 	"go.uber.org/zap"
 	"go.uber.org/zap/zapcore"
@@ -46,21 +44,19 @@ func TestStartWaits(t *testing.T) {
 	address := porttest.Address(t)
 
 	core, logs := observer.New(zapcore.InfoLevel)
-	c, err := New(small(address), Options{Log: zap.New(core)})
-	require.NoError(t, err)
+	c := create(t, small(address), zap.New(core))
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	started := make(chan error, 1)
 	go func() { started <- c.Start(ctx) }()
 	require.Eventually(t, func() bool { return redials(t, c) > 10 }, soon, tick)
 	cancel()
-	err = <-started
+	err := <-started
 	require.ErrorIs(t, err, context.Canceled)
 	require.ErrorContains(t, err, "iggy.address: ")
 	require.Equal(t, 1, logs.Len(), logs.All())
 
-	c, err = New(small(address), Options{})
-	require.NoError(t, err)
+	c = create(t, small(address), nil)
 	go func() { started <- c.Start(t.Context()) }()
 	l, err := net.Listen("tcp", address)
 	require.NoError(t, err)
@@ -72,11 +68,9 @@ func TestStartWaits(t *testing.T) {
 func TestStateIsTold(t *testing.T) {
 	t.Parallel()
 	core, logs := observer.New(zapcore.InfoLevel)
-	registry := prometheus.NewRegistry()
 	var away atomic.Bool
 	f := newFake(t, func(_ *fake, _ net.Conn, code uint32, _ []byte) (bool, bool) { return away.Load(), !away.Load() })
-	c, err := New(small(f.address()), Options{Log: zap.New(core), Metrics: registry})
-	require.NoError(t, err)
+	c := create(t, small(f.address()), zap.New(core))
 	require.NoError(t, c.Start(t.Context()))
 	defer c.Close()
 	before, changed := c.Generation(), c.Changed()
@@ -93,13 +87,13 @@ func TestStateIsTold(t *testing.T) {
 		"reconnected to the Iggy server"}, texts(logs))
 
 	require.NoError(t, c.Send(t.Context(), anywhere, 0, messages(1)))
-	got, err := registry.Gather()
+	got, err := c.registry.Gather()
 	require.NoError(t, err)
 	require.Len(t, got, 8)
 	require.Greater(t, redials(t, c), 10.0)
-	require.Eventually(t, func() bool { return value(t, c.metrics.inFlight) == 0 }, soon, tick)
+	require.Eventually(t, func() bool { return c.total(t, "in_flight") == 0 }, soon, tick)
 	c.Close()
-	got, err = registry.Gather()
+	got, err = c.registry.Gather()
 	require.NoError(t, err)
 	require.Empty(t, got)
 }
@@ -109,26 +103,6 @@ func texts(logs *observer.ObservedLogs) (all []string) {
 		all = append(all, entry.Message)
 	}
 	return all
-}
-
-// The end of a client is no absence of the server: its connections end once it is known that
-// the client does.
-func TestCloseIsNoAbsence(t *testing.T) {
-	t.Parallel()
-	core, logs := observer.New(zapcore.WarnLevel)
-	c, err := New(small(newFake(t, nil).address()), Options{Log: zap.New(core)})
-	require.NoError(t, err)
-	require.NoError(t, c.Start(t.Context()))
-	var closed sync.WaitGroup
-	c.mu.Lock() // as whoever is about to note a change
-	closed.Go(c.Close)
-	time.Sleep(50 * time.Millisecond)
-	for r := range c.relays {
-		require.NoError(t, r.ended())
-	}
-	c.mu.Unlock()
-	closed.Wait()
-	require.Empty(t, texts(logs))
 }
 
 // Logins are made one after another: each costs the server some 30 ms.
@@ -184,42 +158,6 @@ func TestOneWriterPerPartition(t *testing.T) {
 		}
 	}
 	require.Len(t, all, 4)
-}
-
-// A call of the SDK that never returns holds neither its caller nor the shutdown,
-// and its connection is replaced.
-func TestCallThatNeverReturns(t *testing.T) {
-	t.Parallel()
-	c := start(t, impatient(newFake(t, nil).address()))
-	never, entered := make(chan struct{}), make(chan struct{}, 1)
-	defer close(never)
-	hang := func(iggcon.Client) error {
-		entered <- struct{}{}
-		<-never
-		return nil
-	}
-
-	before := c.Generation()
-	err := submitted(t, func() error { return c.read(t.Context(), c.admin, opGetStats, hang) })
-	require.ErrorIs(t, err, backend.ErrUnavailable)
-	require.ErrorIs(t, err, errDeadline)
-	<-entered
-	require.Eventually(t, func() bool {
-		_, err := c.Topics(t.Context(), "stream")
-		if err != nil {
-			require.ErrorIs(t, err, backend.ErrUnavailable)
-		}
-		return err == nil
-	}, soon, tick)
-	require.Greater(t, c.Generation(), before, "the only admin connection was replaced")
-
-	changed := make(chan error, 1)
-	go func() {
-		changed <- submitted(t, func() error { return c.change(context.Background(), 0, opUpdateTopic, hang) })
-	}()
-	<-entered
-	c.Close()
-	require.ErrorIs(t, <-changed, backend.ErrOutcomeUnknown)
 }
 
 // Close ends requests that wait for a silent server, and leaves nothing behind.
@@ -303,22 +241,21 @@ func redialsLeaveNothing(t *testing.T, n int64) {
 					})
 				}
 			})
-			redialled(t, l.Addr().String(), func(*Client) bool { return accepted.Load() >= n })
+			redialled(t, l.Addr().String(), func(*observed) bool { return accepted.Load() >= n })
 			require.NoError(t, l.Close())
 			open.Wait()
 		})
 	}
 	t.Run("is not there", func(t *testing.T) {
-		redialled(t, porttest.Address(t), func(c *Client) bool { return redials(t, c) >= float64(n) })
+		redialled(t, porttest.Address(t), func(c *observed) bool { return redials(t, c) >= float64(n) })
 	})
 }
 
-func redialled(t *testing.T, address string, enough func(*Client) bool) {
+func redialled(t *testing.T, address string, enough func(*observed) bool) {
 	cfg := small(address)
 	cfg.ConnectTimeout, cfg.MaxBackoff = 3*time.Millisecond, time.Millisecond
 	cfg.Password, cfg.Token = "", "token" // the timeout of a login with a password would grow
-	c, err := New(cfg, Options{})
-	require.NoError(t, err)
+	c := create(t, cfg, nil)
 	ctx, cancel := context.WithCancel(t.Context())
 	started := make(chan error, 1)
 	go func() { started <- c.Start(ctx) }()
@@ -328,11 +265,4 @@ func redialled(t *testing.T, address string, enough func(*Client) bool) {
 	require.Eventually(t, func() bool { return runtime.NumGoroutine() < before+30 }, soon, tick)
 	cancel()
 	require.ErrorIs(t, <-started, context.Canceled)
-}
-
-// value reads a counter or gauge.
-func value(t *testing.T, metric prometheus.Metric) float64 {
-	var m dto.Metric
-	require.NoError(t, metric.Write(&m))
-	return m.GetCounter().GetValue() + m.GetGauge().GetValue()
 }

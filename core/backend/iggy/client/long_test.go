@@ -5,10 +5,8 @@ import (
 	"net"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
-	iggcon "github.com/apache/iggy/foreign/go/contracts"
 	"github.com/stretchr/testify/require"
 )
 
@@ -20,8 +18,13 @@ func TestOthersWaitForLongRequests(t *testing.T) {
 	releasePoll, releaseDelete := make(chan struct{}), make(chan struct{})
 	defer close(never)
 	var silent atomic.Bool
-	f := newFake(t, func(_ *fake, _ net.Conn, code uint32, _ []byte) (bool, bool) {
+	f := newFake(t, func(_ *fake, conn net.Conn, code uint32, _ []byte) (bool, bool) {
 		switch code {
+		case cmdTopic:
+			var partitions atomic.Uint32
+			partitions.Store(math.MaxUint16) // which may take 43 minutes
+			answer(conn, 0, described(&partitions))
+			return true, true
 		case cmdDeleteTopic:
 			close(begun)
 			<-releaseDelete
@@ -36,14 +39,7 @@ func TestOthersWaitForLongRequests(t *testing.T) {
 	cfg := impatient(f.address())
 	c := start(t, cfg)
 	deleted, polled := make(chan error, 1), make(chan error, 1)
-	const partitions = uint32(time.Hour / perPartition)
-	stream, topic, err := anywhere.ids()
-	require.NoError(t, err)
-	go func() {
-		deleted <- submitted(t, func() error {
-			return c.change(t.Context(), partitions, opDeleteTopic, func(sdk iggcon.Client) error { return sdk.DeleteTopic(stream, topic) })
-		})
-	}()
+	go func() { deleted <- submitted(t, func() error { return c.DeleteTopic(t.Context(), anywhere) }) }()
 	<-begun
 	go func() { polled <- pollOnce(t, c) }()
 	select {
@@ -54,7 +50,7 @@ func TestOthersWaitForLongRequests(t *testing.T) {
 	require.True(t, c.Up())
 	close(releasePoll)
 	require.NoError(t, <-polled)
-	require.Zero(t, value(t, c.metrics.timeouts))
+	require.Zero(t, c.total(t, "timeouts_total"))
 	require.Zero(t, redials(t, c))
 	close(releaseDelete)
 	require.NoError(t, <-deleted)
@@ -62,26 +58,4 @@ func TestOthersWaitForLongRequests(t *testing.T) {
 	// Afterwards silence counts as before.
 	silent.Store(true)
 	require.ErrorIs(t, submitted(t, func() error { return pollOnce(t, c) }), errDeadline)
-}
-
-// A request does not time out while one of the client's own logins blocks the server.
-func TestRequestsWaitForLogins(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		c := &Client{cfg: Config{RequestTimeout: time.Second, ConnectTimeout: 5 * time.Second}}
-		r := &request{began: time.Now()}
-		time.Sleep(time.Second)
-		require.Negative(t, c.loginDelay(r), "no login")
-		c.loginEnd.Store(math.MaxInt64)
-		require.Equal(t, time.Second, c.loginDelay(r), "during a login")
-		c.suspect.Store(true)
-		require.Zero(t, c.loginDelay(r), "a silent server")
-		c.suspect.Store(false)
-		c.loginEnd.Store(time.Now().UnixNano())
-		time.Sleep(time.Second)
-		require.Zero(t, c.loginDelay(r), "a whole timeout after the login")
-		c.loginEnd.Store(math.MaxInt64)
-		time.Sleep(4 * time.Second)
-		require.Zero(t, c.loginDelay(r), "logins that never end")
-	})
 }

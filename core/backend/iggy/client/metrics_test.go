@@ -12,14 +12,24 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
 )
 
-// redials sums up those of all lanes.
-func redials(t *testing.T, c *Client) (n float64) {
+// total sums up the series of a counter or gauge.
+func (c *observed) total(t *testing.T, name string) (n float64) {
 	t.Helper()
-	for _, l := range c.lanes() {
-		n += value(t, c.metrics.redials.WithLabelValues(l.name))
+	all, err := c.registry.Gather()
+	require.NoError(t, err)
+	for _, f := range all {
+		if f.GetName() == "kafka_gateway_iggy_"+name {
+			for _, m := range f.GetMetric() {
+				n += m.GetCounter().GetValue() + m.GetGauge().GetValue()
+			}
+			return n
+		}
 	}
-	return n
+	require.Fail(t, "no metric "+name)
+	return 0
 }
+
+func redials(t *testing.T, c *observed) float64 { return c.total(t, "redials_total") }
 
 // family gathers one metric, by its value of a label.
 func family(t *testing.T, reg prometheus.Gatherer, name, label string) map[string]*dto.Metric {
@@ -46,12 +56,11 @@ func family(t *testing.T, reg prometheus.Gatherer, name, label string) map[strin
 // with the client.
 func TestMetricsOfThePool(t *testing.T) {
 	each(t, func(t *testing.T, s iggytest.Server) {
-		began, reg := time.Now(), prometheus.NewRegistry()
-		cfg := configFor(s.Address())
-		c, err := New(cfg, Options{Log: zaptest.NewLogger(t), Metrics: reg})
-		require.NoError(t, err)
+		began, cfg := time.Now(), configFor(s.Address())
+		c := create(t, cfg, zaptest.NewLogger(t))
+		reg := c.registry
 		t.Cleanup(c.Close)
-		require.Len(t, family(t, reg, "request_duration_seconds", "operation"), len(operations))
+		require.Len(t, family(t, reg, "request_duration_seconds", "operation"), 16)
 		require.NoError(t, c.Start(t.Context()))
 		for lane, want := range map[string]int{"send": cfg.Connections.Send, "poll": cfg.Connections.Poll, "admin": cfg.Connections.Admin} {
 			require.Eventually(t, func() bool {
@@ -61,8 +70,8 @@ func TestMetricsOfThePool(t *testing.T) {
 		}
 		topic := topicWith(t, c, 1)
 		require.NoError(t, c.Send(t.Context(), topic, 0, messages(1)))
-		for _, op := range []operation{opSend, opCreateTopic, opCreateStream} {
-			h := family(t, reg, "request_duration_seconds", "operation")[string(op)].GetHistogram()
+		for _, op := range []string{"send", "create_topic", "create_stream"} {
+			h := family(t, reg, "request_duration_seconds", "operation")[op].GetHistogram()
 			require.EqualValues(t, 1, h.GetSampleCount(), op)
 			require.Greater(t, h.GetSampleSum(), 0.0)
 			require.LessOrEqual(t, h.GetSampleSum(), time.Since(began).Seconds(), "the unit is seconds")

@@ -9,7 +9,6 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	iggcon "github.com/apache/iggy/foreign/go/contracts"
@@ -21,20 +20,6 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/standintest"
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/wiretest"
 )
-
-// However often a connection has failed, the next attempt comes within MaxBackoff.
-func TestBackoffIsBounded(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		c := conn{client: &Client{cfg: DefaultConfig()}}
-		for c.failures = 1; c.failures < 100; c.failures++ {
-			began := time.Now()
-			c.wait(t.Context(), errAway, nil)
-			require.GreaterOrEqual(t, time.Since(began), firstBackoff/2)
-			require.LessOrEqual(t, time.Since(began), c.client.cfg.MaxBackoff)
-		}
-	})
-}
 
 // The client works again after failed attempts to connect.
 func TestRecovery(t *testing.T) {
@@ -143,7 +128,7 @@ func nothingLostOrDoubled(t *testing.T, server iggytest.Server, kills int) {
 // its index. The first batch of each is there before anything happens: when the very
 // first message of a log is torn, a server misses all that follow under their offsets
 // (segment.go of the stand-in), which is not for a client to mend.
-func writers(t *testing.T, c *Client) (topic Topic, acked *atomic.Int64, finish func(torn int)) {
+func writers(t *testing.T, c *observed) (topic Topic, acked *atomic.Int64, finish func(torn int)) {
 	patient := start(t, configFor(c.cfg.Address))
 	topic = topicWith(t, patient, 4)
 	logs := make([]written, 4)
@@ -192,11 +177,11 @@ func nothingLostOrDoubledByFaults(t *testing.T, rounds int) {
 			{Kind: standintest.RefuseAfter, Status: 4006}, {Kind: standintest.RefuseAfter, Status: 77},
 		} {
 			fault.Code, fault.Stream, fault.Nth, fault.Times = wiretest.SendMessages, topic.Stream, 1+round, 2
-			before := value(t, c.metrics.timeouts)
+			before := c.total(t, "timeouts_total")
 			f := server.Inject(fault)
 			<-f.Struck()
 			if slices.Contains([]standintest.Kind{standintest.SilentBefore, standintest.SilentAfter, standintest.Drip}, fault.Kind) {
-				require.Eventually(t, func() bool { return value(t, c.metrics.timeouts) > before }, soon, tick)
+				require.Eventually(t, func() bool { return c.total(t, "timeouts_total") > before }, soon, tick)
 			}
 			f.Release()
 			require.Eventually(t, c.Up, soon, tick)
@@ -231,7 +216,7 @@ func (w *written) batch() []iggcon.IggyMessage {
 func (w *written) stored() { w.next += batchOf }
 
 // write sends batches of numbers until stop.
-func write(t *testing.T, c *Client, topic Topic, partition uint32, w *written, acked *atomic.Int64, stop <-chan struct{}) {
+func write(t *testing.T, c *observed, topic Topic, partition uint32, w *written, acked *atomic.Int64, stop <-chan struct{}) {
 	ctx := context.Background()
 	for {
 		select {
@@ -257,7 +242,7 @@ func write(t *testing.T, c *Client, topic Topic, partition uint32, w *written, a
 }
 
 // settled returns where the log ends after a lost send.
-func settled(t *testing.T, c *Client, lost *Lost, topic Topic, partition uint32) uint64 {
+func settled(t *testing.T, c *observed, lost *Lost, topic Topic, partition uint32) uint64 {
 	ctx, cancel := context.WithTimeout(context.Background(), soon)
 	defer cancel()
 	if err := c.Settle(ctx, lost); err != nil {
@@ -281,7 +266,7 @@ func settled(t *testing.T, c *Client, lost *Lost, topic Topic, partition uint32)
 
 // verify reads what was written, piecewise where it cannot be read at once, and returns
 // how many of the numbers cannot be read at all.
-func verify(t *testing.T, c *Client, topic Topic, partition uint32, w *written) (unreadable int) {
+func verify(t *testing.T, c *observed, topic Topic, partition uint32, w *written) (unreadable int) {
 	count := uint32(1000)
 	var next uint64
 	for next < w.next {
@@ -330,10 +315,10 @@ func settle(t *testing.T, server iggytest.Server) {
 		server.Pause()
 		sent := make(chan error, 1)
 		go func() { sent <- c.Send(t.Context(), topic, partition, messages(1000)) }()
-		require.Eventually(t, func() bool { return left(c) }, soon, tick)
+		require.Eventually(t, func() bool { return c.total(t, "in_flight") > 0 || len(sent) > 0 }, soon, tick)
 		c.Kill()
 		var lost *Lost
-		if err := <-sent; !errors.As(err, &lost) { // a ping left first
+		if err := <-sent; !errors.As(err, &lost) { // it had not left yet
 			require.ErrorIs(t, err, backend.ErrUnavailable)
 			server.Resume()
 			continue
@@ -355,20 +340,8 @@ func settle(t *testing.T, server iggytest.Server) {
 	require.NotZero(t, executed)
 }
 
-// left reports whether a request, which may be a ping, is in flight.
-func left(c *Client) bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	for r := range c.relays {
-		if r.inFlight.Load() && r.left.Load() {
-			return true
-		}
-	}
-	return false
-}
-
 // all reads a partition as soon as it can be read.
-func all(t *testing.T, c *Client, topic Topic, partition uint32) (found []iggcon.IggyMessage) {
+func all(t *testing.T, c *observed, topic Topic, partition uint32) (found []iggcon.IggyMessage) {
 	require.Eventually(t, func() bool {
 		got, err := c.Poll(t.Context(), topic, partition, iggcon.FirstPollingStrategy(), 10_000)
 		found = got.Messages

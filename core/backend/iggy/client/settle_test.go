@@ -1,81 +1,17 @@
 package client
 
 import (
-	"context"
 	"errors"
 	"net"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
-	"time"
 
 	iggcon "github.com/apache/iggy/foreign/go/contracts"
 	ierror "github.com/apache/iggy/foreign/go/errors"
 	"github.com/stretchr/testify/require"
-	"go.uber.org/zap"
-	"go.uber.org/zap/zapcore"
-	"go.uber.org/zap/zaptest/observer"
 
 	"github.com/iggykafka/gateway/core/backend"
 )
-
-// listing is an SDK client that only lists the server's clients.
-type listing struct {
-	iggcon.Client
-	clients []iggcon.ClientInfo
-	err     error
-}
-
-func (l listing) GetClients() ([]iggcon.ClientInfo, error) { return l.clients, l.err }
-
-// listedBy returns a client whose admin requests go to sdk, and its log. The client
-// has no sockets, so it works in a synctest bubble.
-func listedBy(t *testing.T, sdk listing) (*Client, *observer.ObservedLogs) {
-	core, logs := observer.New(zapcore.WarnLevel)
-	c, err := New(DefaultConfig(), Options{Log: zap.New(core)})
-	require.NoError(t, err)
-	c.admin.set(true)
-	requests := c.admin.conns[0].requests
-	go func() {
-		for r := range requests {
-			r.finish(r.run(&session{sdk: sdk}))
-		}
-	}()
-	t.Cleanup(func() { close(requests) })
-	return c, logs
-}
-
-// A user who may not list clients gets a fixed wait, and is told once.
-func TestSettleBlind(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		c, logs := listedBy(t, listing{err: ierror.ErrUnauthorized})
-		began := time.Now()
-		for range 2 {
-			require.NoError(t, c.Settle(t.Context(), &Lost{connection: "10.0.0.1:1"}))
-		}
-		require.Equal(t, 2*settleBlind, time.Since(began))
-		require.Equal(t, 1, logs.Len())
-		require.Contains(t, logs.All()[0].Message, "read_servers")
-	})
-}
-
-// A server that lists a connection for good has lost track of it.
-func TestSettleListedForGood(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		c, logs := listedBy(t, listing{clients: []iggcon.ClientInfo{{Address: "10.0.0.1:1"}}})
-		ctx, cancel := context.WithTimeout(t.Context(), 2*c.cfg.RequestTimeout)
-		defer cancel()
-		require.ErrorIs(t, c.Settle(ctx, &Lost{connection: "10.0.0.1:1"}), context.DeadlineExceeded)
-		require.NoError(t, c.Settle(t.Context(), &Lost{connection: "10.0.0.1:1"}))
-		require.Equal(t, 1, logs.Len())
-
-		began := time.Now()
-		require.NoError(t, c.Settle(t.Context(), &Lost{connection: "10.0.0.1:2"}))
-		require.Zero(t, time.Since(began), "a connection that is not listed needs no wait")
-	})
-}
 
 // Settle waits for a server that is away.
 func TestSettleWaits(t *testing.T) {

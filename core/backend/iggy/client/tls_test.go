@@ -14,7 +14,6 @@ import (
 	"net"
 	"os"
 	"path/filepath"
-	"syscall"
 	"testing"
 	"time"
 
@@ -65,15 +64,6 @@ func TestRealTLS(t *testing.T) {
 		got, err := c.Poll(t.Context(), topic, 0, iggcon.FirstPollingStrategy(), 1)
 		require.NoError(t, err)
 		require.Equal(t, large, got.Messages[0].Payload)
-		// With Nagle's algorithm the last part of a request waits for the server's
-		// delayed acknowledgement of the part before: 40 ms.
-		c.mu.Lock()
-		defer c.mu.Unlock()
-		for r := range c.relays {
-			require.NotEqual(t, r.server, r.raw)
-			require.True(t, noDelay(t, r.raw), "TCP_NODELAY to the server")
-			require.True(t, noDelay(t, r.sdk), "TCP_NODELAY to the SDK")
-		}
 	})
 	for name, test := range map[string]struct {
 		change func(*Config)
@@ -111,18 +101,6 @@ func refusedStart(t *testing.T, cfg Config, want string) {
 	defer cancel()
 	require.ErrorContains(t, c.Start(ctx), want)
 	require.NoError(t, ctx.Err())
-}
-
-func noDelay(t *testing.T, conn net.Conn) bool {
-	t.Helper()
-	raw, err := conn.(*net.TCPConn).SyscallConn()
-	require.NoError(t, err)
-	var value int
-	require.NoError(t, raw.Control(func(fd uintptr) {
-		value, err = syscall.GetsockoptInt(int(fd), syscall.IPPROTO_TCP, syscall.TCP_NODELAY)
-	}))
-	require.NoError(t, err)
-	return value != 0
 }
 
 func TestRealRefusesLogin(t *testing.T) {

@@ -2,20 +2,12 @@ package client
 
 import (
 	"context"
-	"errors"
-	"math"
 
 	iggcon "github.com/apache/iggy/foreign/go/contracts"
-	ierror "github.com/apache/iggy/foreign/go/errors"
-)
 
-// When Iggy 0.8.0 cannot write messages to its disk, it returns an error but keeps their
-// offsets and serves them from memory. It never saves them. It acknowledges later messages
-// of that partition with wrong index entries, so that they cannot be read. Only a
-// restart of the server ends this state.
-//
-// A message that can be polled is therefore not necessarily stored, and nothing must be
-// sent to a partition that ends with unsaved messages.
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/v08"
+)
 
 // FailedSend identifies a send that the server could not write to its disk. The zero
 // value means that none is known.
@@ -28,16 +20,10 @@ type FailedSend struct {
 
 // FailedSendOf returns the zero value unless the error of a send reports a failed write.
 func FailedSendOf(err error, last iggcon.MessageID, end uint64) FailedSend {
-	if !failedWrite(Code(err)) {
+	if v08.WriteFailure(err) == driver.NoWriteFailure {
 		return FailedSend{}
 	}
 	return FailedSend{Last: last, End: end}
-}
-
-// failedWrite reports whether a send's code means that the server could not write the
-// segment or its index.
-func failedWrite(code ierror.Code) bool {
-	return code == ierror.CannotWriteToFileCode || code == ierror.CannotSaveIndexToSegmentCode
 }
 
 // Tail examines the end of a partition's log.
@@ -53,81 +39,8 @@ type Tail struct {
 // Without a known FailedSend, it misses a failed write that was the first of its
 // segment or that directly followed another failed write.
 func (t Tail) Unsaved(ctx context.Context, known FailedSend) (from uint64, unsaved bool, err error) {
-	polled, err := t.poll(ctx, iggcon.OffsetPollingStrategy(math.MaxUint64), 1)
-	end := polled.Current + 1
-	if err != nil || end < known.End {
-		return 0, false, err
-	}
-	last, err := t.header(ctx, polled.Current)
-	if err != nil || last == nil {
-		return 0, false, err
-	}
-	// All messages of a send have the same timestamp.
-	polled, err = t.poll(ctx, iggcon.TimestampPollingStrategy(max(last.Timestamp, 1)-1), 1)
-	if err != nil {
-		return 0, false, err
-	}
-	from = last.Offset
-	if n := len(polled.Messages); n > 0 {
-		from = min(from, polled.Messages[n-1].Header.Offset)
-	}
-	if known != (FailedSend{}) && last.Id == known.Last {
-		return from, true, nil
-	}
-	unsaved, err = t.servedFromMemory(ctx, from, last)
-	return from, unsaved, err
-}
-
-// servedFromMemory tests the messages of the last send with a poll by timestamp that
-// starts in the send before it. The server reads that range from disk, and appends what
-// it holds of a failed send. If the segment write failed, the disk read returns
-// nothing, so the earlier send is missing. If the index write failed, the disk read
-// succeeds, so the last send appears twice.
-func (t Tail) servedFromMemory(ctx context.Context, from uint64, last *iggcon.MessageHeader) (bool, error) {
-	var previous *iggcon.MessageHeader
-	if from > 0 {
-		var err error
-		if previous, err = t.header(ctx, from-1); err != nil {
-			return false, err
-		}
-	}
-	since := max(last.Timestamp, 1) - 1
-	hasPrevious := previous != nil && previous.Timestamp < last.Timestamp
-	if hasPrevious {
-		since = previous.Timestamp
-	}
-	polled, err := t.poll(ctx, iggcon.TimestampPollingStrategy(since), maxTailMessages)
-	defer polled.Release()
-	if err != nil || len(polled.Messages) == 0 {
-		return false, err
-	}
-	copies := 0
-	for i := range polled.Messages {
-		if polled.Messages[i].Header == *last {
-			copies++
-		}
-	}
-	return copies > 1 || hasPrevious && polled.Messages[0].Header.Offset >= from, nil
-}
-
-// maxTailMessages is a count that covers two sends. The response is limited by the end
-// of the log.
-const maxTailMessages = 1 << 20
-
-// header returns the header of the message at an offset, or nil if it cannot be read.
-func (t Tail) header(ctx context.Context, offset uint64) (*iggcon.MessageHeader, error) {
-	polled, err := t.poll(ctx, iggcon.OffsetPollingStrategy(offset), 1)
-	if len(polled.Messages) != 1 || polled.Messages[0].Header.Offset != offset {
-		return nil, err
-	}
-	return &polled.Messages[0].Header, nil
-}
-
-// poll returns no messages, and no error, for a range that cannot be read.
-func (t Tail) poll(ctx context.Context, from iggcon.PollingStrategy, count uint32) (Polled, error) {
-	polled, err := t.Data.Poll(ctx, t.Topic, t.Partition, from, count)
-	if Unreadable(err) || errors.Is(err, ErrReplyTooLarge) {
-		return Polled{}, nil
-	}
-	return polled, err
+	return v08.Tail(func(from iggcon.PollingStrategy, count uint32) (driver.Polled, error) {
+		polled, err := t.Data.Poll(ctx, t.Topic, t.Partition, from, count)
+		return driver.Polled{Current: polled.Current, Messages: polled.Messages, Buffer: polled}, err
+	}).Unsaved(driver.FailedSend(known))
 }

@@ -17,7 +17,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
-	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/v08"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/clientdriver"
 )
 
 // Change sets a key, or deletes it when Value is nil.
@@ -148,7 +148,7 @@ type commit struct {
 // *OwnedError: another gateway owns it and lives. backend.ErrStorage: the log
 // cannot be read as it is, or (see Options.AcceptLoss) was cut by the server.
 func Open(ctx context.Context, c Client, opts Options) (*Journal, error) {
-	return OpenDriver(ctx, v08.WrapStorage(c), opts)
+	return OpenDriver(ctx, clientdriver.Wrap(c), opts)
 }
 
 // OpenDriver is Open for a server of any supported version. Only the Iggy backend can

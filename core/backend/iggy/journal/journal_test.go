@@ -14,7 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/iggykafka/gateway/core/backend"
-	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/v08"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/clientdriver"
 )
 
 var _ View = (*Journal)(nil)
@@ -190,7 +190,7 @@ func TestForeignMessages(t *testing.T) {
 		set(t, j, "a", "1")
 		foreign := newEntry(record{})
 		foreign.payload = []byte("hello")
-		l := newTopicLog(v08.WrapStorage(c), testStream, 1, nil)
+		l := newTopicLog(clientdriver.Wrap(c), testStream, 1, nil)
 		_, sendErr := l.send(t.Context(), j.id, []*entry{foreign})
 		require.NoError(t, sendErr)
 		set(t, j, "b", "1")

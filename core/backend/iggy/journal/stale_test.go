@@ -14,7 +14,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/client"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
-	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/v08"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/clientdriver"
 )
 
 // slowClient delays the responses to sends.
@@ -39,7 +39,7 @@ type laggingCluster struct {
 }
 
 func newLaggingCluster(s *fakeServer, seed uint64) *laggingCluster {
-	return &laggingCluster{Storage: v08.WrapStorage(s.connect()), server: s, random: rand.New(rand.NewPCG(seed, 0)), synced: map[driver.Topic]uint64{}}
+	return &laggingCluster{Storage: clientdriver.Wrap(s.connect()), server: s, random: rand.New(rand.NewPCG(seed, 0)), synced: map[driver.Topic]uint64{}}
 }
 
 func (c *laggingCluster) Capabilities() driver.Capabilities {

@@ -14,7 +14,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/standintest"
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/wiretest"
-	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/v08"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/clientdriver"
 )
 
 // segmentCommits is how many commits of segmentBytes end a segment of
@@ -126,7 +126,7 @@ func TestServerTornFirstTwice(t *testing.T) {
 func createLog(t *testing.T, c Client) {
 	_, err := c.EnsureStream(t.Context(), testStream)
 	require.NoError(t, err)
-	require.NoError(t, (&Journal{server: v08.WrapStorage(c), opts: options()}).create(t.Context(), 1))
+	require.NoError(t, (&Journal{server: clientdriver.Wrap(c), opts: options()}).create(t.Context(), 1))
 }
 
 // darken has the server show nothing of what comes to the log from now on, until the
@@ -205,7 +205,7 @@ func TestSlowToShowWhenMisread(t *testing.T) {
 				owner.die() // what follows goes on in its name
 				require.NoError(t, j.Close())
 				reader := s.connect()
-				l := newTopicLog(v08.WrapStorage(reader), testStream, 1, zap.NewNop())
+				l := newTopicLog(clientdriver.Wrap(reader), testStream, 1, zap.NewNop())
 				require.NoError(t, l.replay(t.Context(), nil))
 				require.NotZero(t, l.next)
 				l.misread = true

@@ -16,7 +16,6 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/client"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/diskguard"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
-	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/v08"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/faketest"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/tasks"
@@ -88,7 +87,7 @@ func (f *fakes) create(name string, partitions int32, configs ...string) backend
 func (f *fakes) start() {
 	f.Helper()
 	f.wire = &faketest.Client{Writer: f.server, Admin: f.server}
-	server, running := v08.Wrap(f.wire), tasks.New()
+	server, running := faketest.Driver(f.wire), tasks.New()
 	guard := diskguard.New(f.opts.Log, running)
 	meta, err := metastore.Open(f.journal, 2*time.Second)
 	require.NoError(f, err)

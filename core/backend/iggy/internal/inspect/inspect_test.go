@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/iggykafka/gateway/core/backend/iggy/client"
-	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/v08"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/faketest"
 )
 
 // A server that saves late is not taken for a safe one because somebody else has it
@@ -25,7 +25,7 @@ func TestCheckBesideOthersThatWrite(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			saved, err := Inspector{InternalStream: "internal", Server: v08.Wrap(&one.server)}.savesBeforeResponse(t.Context())
+			saved, err := Inspector{InternalStream: "internal", Server: faketest.Driver(&one.server)}.savesBeforeResponse(t.Context())
 			require.NoError(t, err)
 			require.Equal(t, one.saved, saved)
 		})
@@ -35,7 +35,7 @@ func TestCheckBesideOthersThatWrite(t *testing.T) {
 // lateServer writes what it was sent once that is more than it keeps, and others, in
 // bytes, with the first message.
 type lateServer struct {
-	v08.Client                   // what is not asked for
+	faketest.FullClient          // what is not asked for
 	keeps, others, kept, written int
 }
 

@@ -15,7 +15,7 @@ const diagnoseInterval = 5 * time.Second
 // the session unless f fails. The connection closes when Use returns or ctx ends. No request
 // timeout applies.
 func (p *Pool) Use(ctx context.Context, session Session, f func(*Conn) error) error {
-	c, err := p.connect(ctx, session)
+	c, err := p.connect(ctx, session, false)
 	if err != nil {
 		return err
 	}
@@ -27,11 +27,14 @@ func (p *Pool) Use(ctx context.Context, session Session, f func(*Conn) error) er
 		}
 	}
 	session.Close(c)
+	if socket, ok := c.socket.(interface{ CloseWrite() error }); ok {
+		_ = socket.CloseWrite() // a server logs an error for a TLS connection that ends without an alert
+	}
 	return nil
 }
 
 // connect dials within the connect timeout, and opens a session until ctx ends.
-func (p *Pool) connect(ctx context.Context, session Session) (*Conn, error) {
+func (p *Pool) connect(ctx context.Context, session Session, extendTimeouts bool) (*Conn, error) {
 	dialing, cancel := context.WithTimeout(ctx, p.cfg.ConnectTimeout)
 	defer cancel()
 	socket, err := p.dialer.Dial(dialing)
@@ -40,7 +43,7 @@ func (p *Pool) connect(ctx context.Context, session Session) (*Conn, error) {
 	}
 	c := newConn(socket, p.protocol, session, p.cfg.MaxReplyBytes)
 	defer context.AfterFunc(ctx, func() { c.close(transport.ErrTimeout) })()
-	if p.opts.LoginsBlock {
+	if extendTimeouts {
 		defer p.timeouts.beginLogin()()
 	}
 	peer, err := session.Open(c)
@@ -54,8 +57,8 @@ func (p *Pool) connect(ctx context.Context, session Session) (*Conn, error) {
 
 // open creates a connection for a lane. The caller holds the login permit.
 func (p *Pool) open(ctx context.Context, session Session) (*Conn, error) {
-	attempt, end := p.loginTimeout.Begin(ctx, p.cfg.ConnectTimeout)
-	c, err := p.connect(attempt, session)
+	attempt, end := p.loginTimeout.begin(ctx, p.cfg.ConnectTimeout)
+	c, err := p.connect(attempt, session, p.opts.LoginsBlock)
 	end()
 	if err != nil && transport.Diagnosable(err) && !p.state.hasBeenUp() {
 		p.diagnoses.Do(func() {

@@ -35,7 +35,7 @@ var commonNames = []Name{
 	NameCreateTopic, NameCreatePartitions, NameUpdateTopic, NameDeleteTopic, NameGetUser, NameGetUsers, NameCheckPassword,
 }
 
-var laneLabels = [laneCount]string{Admin: "admin", Send: "send", Poll: "poll", Priority: "own", Waiting: "wait"}
+var laneLabels = [laneCount]string{Admin: "admin", Send: "send", Poll: "poll", Priority: "own"}
 
 // Metrics is a prometheus.Collector. Pools that share it add up.
 type Metrics struct {

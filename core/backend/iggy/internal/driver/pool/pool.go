@@ -29,8 +29,6 @@ const (
 	Poll
 	// Priority has one connection if Options.Priority is set, and none otherwise.
 	Priority
-	// Waiting is for requests that the server holds until there is data. The pool is up without it.
-	Waiting
 	laneCount
 )
 
@@ -45,8 +43,6 @@ type Options struct {
 	Generation *atomic.Uint64
 	// Priority enables the lane of that name.
 	Priority bool
-	// Waiting is the number of connections in the lane of that name.
-	Waiting int
 	// LoginsBlock extends the timeouts of requests while one of the pool's logins runs.
 	LoginsBlock bool
 	// Diagnose optionally looks for a wrong setting behind a failure to connect at startup.
@@ -67,7 +63,7 @@ type Pool struct {
 	queues  [laneCount]chan *call
 
 	loginPermit  chan struct{}
-	loginTimeout driver.LoginTimeout
+	loginTimeout loginTimeout
 	diagnoses    rate.Sometimes
 
 	stop    context.CancelFunc
@@ -80,7 +76,7 @@ func New(cfg driver.Config, protocol Protocol, opts Options) (*Pool, error) {
 	if err != nil {
 		return nil, err
 	}
-	sizes := [laneCount]int{Admin: cfg.Connections.Admin, Send: cfg.Connections.Send, Poll: cfg.Connections.Poll, Waiting: opts.Waiting}
+	sizes := [laneCount]int{Admin: cfg.Connections.Admin, Send: cfg.Connections.Send, Poll: cfg.Connections.Poll}
 	if opts.Priority {
 		sizes[Priority] = 1
 	}
@@ -89,12 +85,12 @@ func New(cfg driver.Config, protocol Protocol, opts Options) (*Pool, error) {
 		state:    newState(sizes, opts.Generation, opts.Log.With(zap.String("address", cfg.Address))),
 		timeouts: newTimeouts(cfg),
 	}
-	p.loginTimeout.Fixed, p.diagnoses.Interval = cfg.Token != "", diagnoseInterval
+	p.loginTimeout.fixed, p.diagnoses.Interval = cfg.Token != "", diagnoseInterval
 	for lane := range laneCount {
 		p.queues[lane] = make(chan *call)
 		for i := range sizes[lane] {
 			p.workers[lane] = append(p.workers[lane], &worker{
-				pool: p, lane: lane, metrics: opts.Metrics.ofLane(lane), pinned: make(chan *call), first: i == 0 && lane != Waiting,
+				pool: p, lane: lane, metrics: opts.Metrics.ofLane(lane), pinned: make(chan *call), first: i == 0,
 			})
 		}
 	}

@@ -131,24 +131,24 @@ func config(address string) driver.Config {
 	}
 }
 
-func newPool(t *testing.T, cfg driver.Config, log *zap.Logger, waiting int) *Pool {
-	p, err := New(cfg, new(toy), Options{Log: log, Metrics: NewMetrics(nil), Generation: new(atomic.Uint64), Waiting: waiting})
+func newPool(t *testing.T, cfg driver.Config, log *zap.Logger) *Pool {
+	p, err := New(cfg, new(toy), Options{Log: log, Metrics: NewMetrics(nil), Generation: new(atomic.Uint64)})
 	require.NoError(t, err)
 	t.Cleanup(p.Close)
 	return p
 }
 
-func start(t *testing.T, waiting int) (*Pool, *server) {
+func start(t *testing.T) (*Pool, *server) {
 	t.Parallel()
 	s := newServer(t, "127.0.0.1:0")
-	p := newPool(t, config(s.Addr().String()), zap.NewNop(), waiting)
+	p := newPool(t, config(s.Addr().String()), zap.NewNop())
 	p.Start()
-	require.Eventually(t, func() bool { return len(p.Peers()) == 3+waiting }, soon, tick)
+	require.Eventually(t, func() bool { return len(p.Peers()) == 3 }, soon, tick)
 	return p, s
 }
 
 func TestSessionOutlivesItsConnection(t *testing.T) {
-	p, s := start(t, 0)
+	p, s := start(t)
 	_, err := p.Do(t.Context(), Request{Frame: request('x')})
 	require.ErrorIs(t, err, backend.ErrUnavailable)
 	require.Eventually(t, func() bool {
@@ -160,7 +160,7 @@ func TestSessionOutlivesItsConnection(t *testing.T) {
 }
 
 func TestLostWriteCanBeRepeated(t *testing.T) {
-	p, s := start(t, 0)
+	p, s := start(t)
 	_, err := p.Do(t.Context(), Request{Frame: request('x'), Write: true})
 	var lost *LostError
 	require.ErrorAs(t, err, &lost)
@@ -174,17 +174,21 @@ func TestLostWriteCanBeRepeated(t *testing.T) {
 	require.Equal(t, []string{"RL", "RL", "RL", "RxBBxL"}, s.histories())
 }
 
-func TestWaitingRequestDelaysNothing(t *testing.T) {
-	p, s := start(t, 1)
+// A request on a connection of its own can wait for any time. It delays nothing, and ends with its context.
+func TestSeparateConnectionDelaysNothing(t *testing.T) {
+	p, s := start(t)
+	ctx, cancel := context.WithCancel(t.Context())
 	waited := make(chan error)
 	go func() {
-		_, err := p.Do(context.Background(), Request{Frame: request('w'), Lane: Waiting, Wait: time.Hour})
-		waited <- err
+		waited <- p.Use(ctx, p.protocol.NewSession(), func(c *Conn) error {
+			_, err := c.RoundTrip(request('w'))
+			return err
+		})
 	}()
 	require.Eventually(t, func() bool { return slices.Contains(s.histories(), "Rw") }, soon, tick)
 	_, err := p.Do(t.Context(), Request{Frame: request('a'), Lane: Poll})
 	require.NoError(t, err)
-	p.Close()
-	require.ErrorIs(t, <-waited, backend.ErrUnavailable)
-	require.Equal(t, []string{"RL", "RL", "RaL", "RwBL"}, s.histories())
+	cancel()
+	require.Error(t, <-waited)
+	require.EqualValues(t, 3, p.opts.Generation.Load())
 }

@@ -53,8 +53,6 @@ type Request struct {
 	Work time.Duration
 	// Async is true if that work can continue after the response.
 	Async bool
-	// Wait is how long the server may hold the request. It extends only this request's timeout.
-	Wait time.Duration
 }
 
 // LostError is a write that was sent on a connection that closed without a conclusive response.

@@ -14,7 +14,7 @@ import (
 type snapshot struct {
 	// open is true for the lanes that accept requests.
 	open [laneCount]bool
-	// complete is true if each lane but Waiting has a connection, and up if they are also open.
+	// complete is true if each lane has a connection, and up if they are also open.
 	complete, up bool
 	// failure is why the last attempt to connect failed, or nil if it succeeded.
 	failure error
@@ -67,7 +67,7 @@ func (s *state) update(cause error, change func()) {
 	for _, lane := range s.conns {
 		connected[lane], next.open[lane] = true, usable
 	}
-	for lane := range Waiting {
+	for lane := range laneCount {
 		next.complete = next.complete && (s.sizes[lane] == 0 || connected[lane])
 	}
 	next.up = next.complete && usable

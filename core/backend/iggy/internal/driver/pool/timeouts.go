@@ -63,7 +63,7 @@ func (t *timeouts) beginLogin() (end func()) {
 	}
 }
 
-// left returns the time that remains for a request whose response was due from start on. Logins
+// left returns the time that remains for a request that began at start. Logins
 // add at most the connect timeout, and nothing for a server that has been found silent.
 func (t *timeouts) left(start time.Duration, silent bool) time.Duration {
 	t.mu.Lock()

@@ -28,9 +28,8 @@ type worker struct {
 	metrics laneMetrics
 	// pinned has the calls whose Request.Slot picks this worker.
 	pinned chan *call
-	// first is true for one worker of each lane that the pool needs to be up. The others connect
-	// only while all those lanes have a connection, so that the pool is up soon and an
-	// unreachable server gets few attempts.
+	// first is true for one worker of each lane. The others connect only while every lane has a
+	// connection, so that the pool is up soon and an unreachable server gets few attempts.
 	first bool
 
 	session  Session // nil if the next connection needs a new one
@@ -116,9 +115,6 @@ func (w *worker) serve(ctx context.Context, c *Conn) {
 	timer := newWatchdog(p.timeouts, &p.state.silent, c)
 	pings := time.NewTicker(pingInterval)
 	defer pings.Stop()
-	if w.lane == Waiting {
-		defer context.AfterFunc(ctx, func() { c.close(errClosed) })() // Close does not sit out a wait
-	}
 	for !c.isClosed() && ctx.Err() == nil {
 		select {
 		case call := <-p.queues[w.lane]:
@@ -131,20 +127,9 @@ func (w *worker) serve(ctx context.Context, c *Conn) {
 		case <-ctx.Done():
 		}
 	}
-	if ctx.Err() != nil && w.session != nil {
-		w.logOut(ctx, c)
-	}
-}
-
-// logOut ends the session of a closing pool. If that fails, the server lets the session expire.
-func (w *worker) logOut(ctx context.Context, c *Conn) {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), closeGrace)
-	defer cancel()
-	if w.lane == Waiting {
-		c.shutdown()
-		_ = w.pool.Use(ctx, w.session, nil)
-	} else if !c.isClosed() {
-		defer context.AfterFunc(ctx, func() { c.close(errClosed) })()
+	if !c.isClosed() { // so the pool is closing
+		limit := time.AfterFunc(closeGrace, func() { c.close(errClosed) })
+		defer limit.Stop()
 		w.session.Close(c)
 	}
 }
@@ -196,7 +181,7 @@ func (w *worker) roundTrip(c *Conn, timer *watchdog, r *Request, e *exchange) (R
 		defer p.timeouts.beginWork(r)()
 	}
 	start := p.timeouts.now()
-	timer.arm(start + r.Wait)
+	timer.arm(start)
 	response, err := c.exchange(e)
 	timer.disarm()
 	end := p.timeouts.now()

@@ -56,7 +56,7 @@ func NewDialer(address string, cfg driver.TLS) (Dialer, error) {
 
 // conn closes its socket directly, because a TLS close alert can block.
 type conn struct {
-	net.Conn
+	*tls.Conn
 	socket net.Conn
 }
 

@@ -8,7 +8,6 @@ import (
 	iggcon "github.com/apache/iggy/foreign/go/contracts"
 	ierror "github.com/apache/iggy/foreign/go/errors"
 
-	"github.com/iggykafka/gateway/core/backend/iggy/client"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 )
 
@@ -19,21 +18,19 @@ import (
 // that gets such an offset is then read together with the leftovers before it. Polls by
 // offset reject that, although the message is intact and may have been acknowledged.
 // Polls by timestamp do not check, and return both.
-type tornWrites struct {
-	storage Storage
-	writer  client.Writer
-}
+type tornWrites struct{ pinnedMessages }
 
-func (w tornWrites) SendOn(ctx context.Context, connection uint64, t driver.Topic, partition uint32, messages []iggcon.IggyMessage) (uint64, error) {
-	used, err := w.writer.SendBy(ctx, connection, client.Topic{Stream: t.Stream, Name: t.Name}, partition, messages)
-	return used, w.storage.writeError(err)
+// pinnedMessages can send on a given connection.
+type pinnedMessages interface {
+	driver.Messages
+	SendOn(ctx context.Context, connection uint64, t driver.Topic, partition uint32, messages []iggcon.IggyMessage) (uint64, error)
 }
 
 func (w tornWrites) Salvage(ctx context.Context, t driver.Topic, partition uint32, offset, logStart uint64) (m iggcon.IggyMessage, found bool, err error) {
 	micros := uint64(0)
 	if offset > logStart {
 		// Poll from just after the previous message.
-		polled, err := w.writer.Poll(ctx, client.Topic{Stream: t.Stream, Name: t.Name}, partition, iggcon.OffsetPollingStrategy(offset-1), 1)
+		polled, err := w.Poll(ctx, t, partition, iggcon.OffsetPollingStrategy(offset-1), 1)
 		if err != nil && !driver.Withheld(err) {
 			return m, false, err
 		}
@@ -42,7 +39,7 @@ func (w tornWrites) Salvage(ctx context.Context, t driver.Topic, partition uint3
 		}
 		micros = polled.Messages[0].Header.Timestamp + 1
 	}
-	polled, err := w.writer.Poll(ctx, client.Topic{Stream: t.Stream, Name: t.Name}, partition, iggcon.TimestampPollingStrategy(micros), 1)
+	polled, err := w.Poll(ctx, t, partition, iggcon.TimestampPollingStrategy(micros), 1)
 	if err != nil && !driver.Withheld(err) && !errors.Is(err, driver.ErrBadReply) {
 		return m, false, err
 	}
@@ -62,11 +59,13 @@ func lastOfDuplicates(messages []iggcon.IggyMessage, offset uint64) (iggcon.Iggy
 	return messages[last], true
 }
 
-// failedWrites implements driver.FailedWrites. client.Tail describes the server's fault.
-type failedWrites struct{ data client.Data }
+// failedWrites implements driver.FailedWrites. unsaved.go describes the server's fault.
+type failedWrites struct{ messages driver.Messages }
 
 func (f failedWrites) Unsaved(ctx context.Context, t driver.Topic, partition uint32, known driver.FailedSend) (uint64, bool, error) {
-	return client.Tail{Data: f.data, Topic: client.Topic{Stream: t.Stream, Name: t.Name}, Partition: partition}.Unsaved(ctx, client.FailedSend(known))
+	return Tail(func(from iggcon.PollingStrategy, count uint32) (driver.Polled, error) {
+		return f.messages.Poll(ctx, t, partition, from, count)
+	}).Unsaved(known)
 }
 
 // TopicChangeUnsaved recognizes a failed write to the server's state log. The server
@@ -76,9 +75,9 @@ func (failedWrites) TopicChangeUnsaved(err error) bool {
 	return code == ierror.CannotWriteToFileCode || code == ierror.CannotAppendToFileCode || code == ierror.CannotSyncFileCode
 }
 
-// writeFailure classifies the error of a send. The server writes the segment first, and
+// WriteFailure classifies the error of a send. The server writes the segment first, and
 // its index afterwards.
-func writeFailure(err error) driver.WriteFailure {
+func WriteFailure(err error) driver.WriteFailure {
 	switch driver.Code(err) {
 	case ierror.CannotWriteToFileCode:
 		return driver.NothingWritten

@@ -1,72 +1,138 @@
-// Package v08 is the driver for Iggy 0.8. It wraps package client, which uses the Iggy Go
-// SDK, and holds the workarounds for that server's faults.
+// Package v08 is the driver for Iggy 0.8. It supplies that server's protocol to the connection
+// pool, and holds the workarounds for its faults.
 package v08
 
 import (
+	"cmp"
 	"context"
+	"hash/maphash"
+	"sync"
+	"sync/atomic"
+	"time"
 
+	serialization "github.com/apache/iggy/foreign/go/binary_serialization"
 	iggcon "github.com/apache/iggy/foreign/go/contracts"
+	"github.com/prometheus/client_golang/prometheus"
+	"go.uber.org/zap"
+	"golang.org/x/time/rate"
 
-	"github.com/iggykafka/gateway/core/backend/iggy/client"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/pool"
 )
 
-// Client is what a Driver uses of a *client.Client.
-type Client interface {
-	StorageClient
-	client.Writer
-	client.Users
-	Stats(context.Context) (*iggcon.Stats, error)
-	Generation() uint64
-	Up() bool
-	Start(context.Context) error
-	Close()
-}
+// maxTopics is the number of topics that a stream can hold. The server accepts more,
+// and mixes their data up with that of the first ones.
+const maxTopics = 4096
 
 // Driver is a driver.Driver for Iggy 0.8.
 type Driver struct {
-	Storage
-	driver.Users
-	client Client
+	cfg            driver.Config
+	priorityStream string
+	log            *zap.Logger
+	registry       prometheus.Registerer
+	metrics        *pool.Metrics
+
+	pool       *pool.Pool
+	settler    settler
+	generation atomic.Uint64
+	seed       maphash.Seed // assigns partitions to connections
+	// storeFailures limits the log lines about failed sends.
+	storeFailures rate.Sometimes
+	closing       sync.Once
 }
 
 var _ driver.Driver = (*Driver)(nil)
 
-// New returns a driver that does not connect until Start.
-func New(cfg client.Config, opts driver.Options) (*Driver, error) {
-	c, err := client.New(cfg, client.Options{Log: opts.Log, Metrics: opts.Metrics, Own: opts.PriorityStream})
+// New creates a driver and registers its metrics. It does not connect.
+func New(cfg driver.Config, opts driver.Options) (*Driver, error) {
+	if err := cfg.Validate(); err != nil {
+		return nil, err
+	}
+	d := &Driver{cfg: cfg, priorityStream: opts.PriorityStream, log: cmp.Or(opts.Log, zap.NewNop()), registry: opts.Metrics, seed: maphash.MakeSeed()}
+	d.settler = settler{clients: d.Clients, patience: 2 * cfg.RequestTimeout, log: d.log}
+	d.storeFailures.Interval = time.Minute
+	d.metrics = pool.NewMetrics(d.Up)
+	var err error
+	d.pool, err = pool.New(cfg, protocol{cfg}, pool.Options{
+		Log: d.log, Metrics: d.metrics, Generation: &d.generation, Priority: opts.PriorityStream != "", LoginsBlock: true,
+	})
+	if err == nil && d.registry != nil {
+		err = d.registry.Register(d.metrics)
+	}
 	if err != nil {
 		return nil, err
 	}
-	return Wrap(c), nil
+	return d, nil
 }
-
-// Wrap returns a driver that uses c.
-func Wrap(c Client) *Driver { return &Driver{Storage: WrapStorage(c), Users: c, client: c} }
 
 // Start implements driver.Driver.
-func (d *Driver) Start(ctx context.Context) error { return d.client.Start(ctx) }
-
-// Close implements driver.Driver.
-func (d *Driver) Close() { d.client.Close() }
-
-// Up implements driver.Driver.
-func (d *Driver) Up() bool { return d.client.Up() }
-
-// Generation implements driver.Driver.
-func (d *Driver) Generation() uint64 { return d.client.Generation() }
-
-// Stats implements driver.Driver.
-func (d *Driver) Stats(ctx context.Context) (*iggcon.Stats, error) { return d.client.Stats(ctx) }
-
-// Stream implements driver.Driver.
-func (d *Driver) Stream(ctx context.Context, name string) (iggcon.Stream, error) {
-	return d.client.Stream(ctx, name)
+func (d *Driver) Start(ctx context.Context) error {
+	d.pool.Start()
+	err := d.pool.WaitUp(ctx)
+	if err != nil {
+		d.Close()
+	}
+	return err
 }
 
+// Close implements driver.Driver.
+func (d *Driver) Close() {
+	d.closing.Do(func() {
+		d.pool.Close()
+		if d.registry != nil {
+			d.registry.Unregister(d.metrics)
+		}
+	})
+}
+
+// Up implements driver.Driver.
+func (d *Driver) Up() bool { return d.pool.Up() }
+
+// Generation implements driver.Driver.
+func (d *Driver) Generation() uint64 { return d.generation.Load() }
+
+// Changed returns a channel that is closed when Up or Generation changes.
+func (d *Driver) Changed() <-chan struct{} { return d.pool.Changed() }
+
+// Disconnect closes all connections at once. The driver opens new ones.
+func (d *Driver) Disconnect() { d.pool.Disconnect() }
+
 // Capabilities implements driver.Driver.
-func (d *Driver) Capabilities() driver.Capabilities {
-	c := d.Storage.Capabilities()
-	c.TornWrites = tornWrites{d.Storage, d.client}
-	return c
+func (d *Driver) Capabilities() driver.Capabilities { return Capabilities(d, d) }
+
+// Capabilities describes an 0.8 server that is reached through any implementation. It has
+// TornWrites only if messages has that interface's SendOn.
+func Capabilities(messages driver.Messages, peers driver.Peers) driver.Capabilities {
+	caps := driver.Capabilities{
+		Protocol: driver.Protocol08, TestedVersions: []string{"0.8.0"}, MaxTopics: maxTopics,
+		CreationTimeDrifts: true, RetentionFaults: true, Peers: peers, FailedWrites: failedWrites{messages},
+	}
+	if pinned, ok := messages.(pinnedMessages); ok {
+		caps.TornWrites = tornWrites{pinned}
+	}
+	return caps
+}
+
+// Stats implements driver.Driver.
+func (d *Driver) Stats(ctx context.Context) (*iggcon.Stats, error) {
+	return call(ctx, d, read(pool.NameGetStats, newRequest(codeGetStats)), func(body []byte) (*iggcon.Stats, error) {
+		stats := new(iggcon.Stats)
+		return stats, stats.UnmarshalBinary(body)
+	}, nil)
+}
+
+// Locals implements driver.Peers.
+func (d *Driver) Locals() []string { return d.pool.Peers() }
+
+// Clients implements driver.Peers.
+func (d *Driver) Clients(ctx context.Context) ([]string, error) {
+	clients, err := call(ctx, d, read(pool.NameGetClients, newRequest(codeGetClients)), serialization.DeserializeClients, nil)
+	if err != nil {
+		return nil, err
+	}
+	addresses := make([]string, len(clients))
+	for i, c := range clients {
+		addresses[i] = c.Address
+	}
+	return addresses, nil
 }

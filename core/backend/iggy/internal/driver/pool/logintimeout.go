@@ -1,4 +1,4 @@
-package driver
+package pool
 
 import (
 	"context"
@@ -6,25 +6,25 @@ import (
 	"time"
 )
 
-// maxLoginTimeout is the limit up to which a LoginTimeout grows.
+// maxLoginTimeout is the limit up to which a loginTimeout grows.
 const maxLoginTimeout = 30 * time.Second
 
-// LoginTimeout adapts the timeout of logins to an overloaded server. The server hashes the
+// loginTimeout adapts the timeout of logins to an overloaded server. The server hashes the
 // password of an abandoned login all the same, so retries with a fixed timeout can keep it busy
 // without ever succeeding. The zero value is ready to use.
-type LoginTimeout struct {
-	// Fixed turns the adaptation off, for logins with a token.
-	Fixed bool
+type loginTimeout struct {
+	// fixed turns the adaptation off, for logins with a token.
+	fixed bool
 	last  atomic.Int64
 }
 
-// Begin returns the context of a login. Its timeout is twice the duration of the previous login,
+// begin returns the context of a login. Its timeout is twice the duration of the previous login,
 // but at least the configured one. The caller calls end when the login has returned.
-func (t *LoginTimeout) Begin(ctx context.Context, configured time.Duration) (_ context.Context, end func()) {
+func (t *loginTimeout) begin(ctx context.Context, configured time.Duration) (_ context.Context, end func()) {
 	began := time.Now()
 	ctx, cancel := context.WithTimeout(ctx, max(configured, min(2*time.Duration(t.last.Load()), maxLoginTimeout)))
 	return ctx, func() {
-		if !t.Fixed {
+		if !t.fixed {
 			t.last.Store(int64(time.Since(began)))
 		}
 		cancel()

@@ -1,0 +1,139 @@
+package v08
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	iggcon "github.com/apache/iggy/foreign/go/contracts"
+	ierror "github.com/apache/iggy/foreign/go/errors"
+	"go.uber.org/zap"
+
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/pool"
+)
+
+// Commands. The SDK's request encoders are internal to it, so only its decoders can be used.
+const (
+	codePing             = 1
+	codeGetStats         = 10
+	codeGetMe            = 20
+	codeGetClients       = 22
+	codeGetUser          = 31
+	codeGetUsers         = 32
+	codeLogin            = 38
+	codeLoginWithToken   = 44
+	codePoll             = 100
+	codeSend             = 101
+	codeGetStream        = 200
+	codeCreateStream     = 202
+	codeGetTopic         = 300
+	codeGetTopics        = 301
+	codeCreateTopic      = 302
+	codeDeleteTopic      = 303
+	codeUpdateTopic      = 304
+	codeCreatePartitions = 402
+)
+
+// request is a frame under construction. Names must have passed checkNames.
+type request []byte
+
+func newRequest(code uint32) request {
+	size := 128
+	if code == codeLogin || code == codeLoginWithToken {
+		size += 2 * driver.MaxName // it never grows, so no copy of the secret is left behind
+	}
+	return make(request, 4, size).u32(code)
+}
+
+func (r request) u8(v uint8) request           { return append(r, v) }
+func (r request) u32(v uint32) request         { return le.AppendUint32(r, v) }
+func (r request) u64(v uint64) request         { return le.AppendUint64(r, v) }
+func (r request) name(s string) request        { return append(r.u8(uint8(len(s))), s...) }
+func (r request) id(name string) request       { return r.u8(uint8(iggcon.StringId)).name(name) }
+func (r request) topic(t driver.Topic) request { return r.id(t.Stream).id(t.Name) }
+
+// frame completes the request.
+func (r request) frame() []byte {
+	le.PutUint32(r, uint32(len(r)-4))
+	return r
+}
+
+// checkNames rejects what the protocol cannot encode.
+func checkNames(names ...string) error {
+	for _, name := range names {
+		if name == "" || len(name) > driver.MaxName {
+			return ierror.ErrInvalidIdentifier
+		}
+	}
+	return nil
+}
+
+// do sends a request. Errors are as package driver describes them.
+func (d *Driver) do(ctx context.Context, r pool.Request) (pool.Response, error) {
+	response, err := d.pool.Do(ctx, r)
+	if err == nil {
+		if err = statusError(response); err == nil {
+			return response, nil
+		}
+	}
+	failure := driver.NoWriteFailure
+	if r.Name == pool.NameSend {
+		failure = WriteFailure(err)
+	}
+	if lost, ok := errors.AsType[*pool.LostError](err); ok {
+		d.log.Debug("the outcome of a request to the Iggy server is unknown", zap.String("connection", lost.Peer), zap.Error(err))
+	} else if failure == driver.NoWriteFailure {
+		return pool.Response{}, err
+	}
+	if r.Name == pool.NameSend && driver.Code(err) != 0 {
+		// Callers send again without logging the error.
+		d.storeFailures.Do(func() { d.log.Error("the Iggy server fails to store messages; its own log says why", zap.Error(err)) })
+	}
+	return pool.Response{}, &driver.Unanswered{Cause: err, Write: failure, Settle: func(ctx context.Context) error { return d.Settle(ctx, err) }}
+}
+
+// call is do with a decoder. If missing is not nil, it is the error for an empty response.
+func call[T any](ctx context.Context, d *Driver, r pool.Request, decode func([]byte) (T, error), missing error) (T, error) {
+	var value, zero T
+	var empty bool
+	r.Decode = func(body []byte) (err error) {
+		if len(body) == 1 { // counts as empty, as in the SDK
+			body = nil
+		}
+		if empty = len(body) == 0 && missing != nil; !empty {
+			value, err = decodeSafely(body, decode)
+		}
+		return err
+	}
+	if _, err := d.do(ctx, r); err != nil {
+		return zero, err
+	}
+	if empty {
+		return zero, missing
+	}
+	return value, nil
+}
+
+// read is an administrative request that changes nothing.
+func read(name pool.Name, r request) pool.Request {
+	return pool.Request{Frame: r.frame(), Name: name, Lane: pool.Admin}
+}
+
+// change is an administrative write that creates or deletes a number of partitions.
+func change(name pool.Name, r request, partitions uint32) pool.Request {
+	return pool.Request{Frame: r.frame(), Name: name, Lane: pool.Admin, Write: true, Work: time.Duration(partitions) * workPerPartition}
+}
+
+// decodeSafely turns a panic into an error, because the SDK's decoders do not check bounds.
+func decodeSafely[T any](body []byte, decode func([]byte) (T, error)) (value T, err error) {
+	defer func() {
+		if p := recover(); p != nil {
+			err = fmt.Errorf("%w: %v", driver.ErrBadReply, p)
+		}
+	}()
+	value, err = decode(slices.Clip(body))
+	return value, driver.BadReply(err)
+}

@@ -1,0 +1,221 @@
+package v08
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"time"
+
+	serialization "github.com/apache/iggy/foreign/go/binary_serialization"
+	iggcon "github.com/apache/iggy/foreign/go/contracts"
+	ierror "github.com/apache/iggy/foreign/go/errors"
+
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/pool"
+)
+
+const (
+	// partitionsPerRequest is below the server's limit of 1,000, because it creates them one by
+	// one while the request timeout runs.
+	partitionsPerRequest = 250
+	// workPerPartition is how long creating or deleting a partition can occupy the server. A disk
+	// under load has taken 15 ms.
+	workPerPartition = 40 * time.Millisecond
+	// growTries is how many requests in a row may fail to add partitions.
+	growTries = 5
+)
+
+// Stream implements driver.Driver.
+func (d *Driver) Stream(ctx context.Context, name string) (iggcon.Stream, error) {
+	if err := checkNames(name); err != nil {
+		return iggcon.Stream{}, err
+	}
+	return call(ctx, d, read(pool.NameGetStream, newRequest(codeGetStream).id(name)), decodeStream, ierror.ErrStreamIdNotFound)
+}
+
+func decodeStream(body []byte) (iggcon.Stream, error) {
+	details, err := serialization.DeserializeStream(body)
+	if err != nil {
+		return iggcon.Stream{}, err
+	}
+	return details.Stream, nil
+}
+
+// EnsureStream implements driver.Topics.
+func (d *Driver) EnsureStream(ctx context.Context, name string) (iggcon.Stream, error) {
+	stream, err := d.Stream(ctx, name)
+	if driver.Code(err) == ierror.StreamIdNotFoundCode {
+		stream, err = call(ctx, d, change(pool.NameCreateStream, newRequest(codeCreateStream).name(name), 0), decodeStream, nil)
+	}
+	if driver.Code(err) == ierror.StreamNameAlreadyExistsCode {
+		return d.Stream(ctx, name)
+	}
+	return stream, err
+}
+
+// Topics implements driver.Topics.
+func (d *Driver) Topics(ctx context.Context, stream string) ([]driver.TopicInfo, error) {
+	return TopicInfos(d.List(ctx, stream))
+}
+
+// List is Topics with the SDK's type.
+func (d *Driver) List(ctx context.Context, stream string) ([]iggcon.Topic, error) {
+	if err := checkNames(stream); err != nil {
+		return nil, err
+	}
+	return call(ctx, d, read(pool.NameGetTopics, newRequest(codeGetTopics).id(stream)), serialization.DeserializeTopics, nil)
+}
+
+// TopicInfos converts the result of List.
+func TopicInfos(topics []iggcon.Topic, err error) ([]driver.TopicInfo, error) {
+	if err != nil {
+		return nil, err
+	}
+	infos := make([]driver.TopicInfo, len(topics))
+	for i, t := range topics {
+		infos[i].Topic = t
+	}
+	return infos, nil
+}
+
+// Topic implements driver.Topics.
+func (d *Driver) Topic(ctx context.Context, t driver.Topic) (driver.TopicDetails, error) {
+	return TopicDetails(d.Describe(ctx, t))
+}
+
+// Describe is Topic with the SDK's type.
+func (d *Driver) Describe(ctx context.Context, t driver.Topic) (*iggcon.TopicDetails, error) {
+	if err := checkNames(t.Stream, t.Name); err != nil {
+		return nil, err
+	}
+	return call(ctx, d, read(pool.NameGetTopic, newRequest(codeGetTopic).topic(t)), serialization.DeserializeTopic, ierror.ErrTopicIdNotFound)
+}
+
+// TopicDetails converts the result of Describe.
+func TopicDetails(details *iggcon.TopicDetails, err error) (driver.TopicDetails, error) {
+	if err != nil {
+		return driver.TopicDetails{}, err
+	}
+	return driver.TopicDetails{TopicInfo: driver.TopicInfo{Topic: details.Topic}, Partitions: details.Partitions}, nil
+}
+
+// CreateTopic implements driver.Topics.
+func (d *Driver) CreateTopic(ctx context.Context, t driver.Topic, s driver.TopicSettings) error {
+	return CreateWithAnySize(ctx, d, t, s.Retention, func(r driver.Retention) error {
+		_, err := d.Create(ctx, t, s.Partitions, r)
+		return err
+	})
+}
+
+// CreateWithAnySize creates a topic with create. The server rejects a new topic whose size limit
+// is below one segment, but accepts that limit in an update. It then keeps only the
+// active segment of each partition, which is what Kafka clients expect.
+func CreateWithAnySize(ctx context.Context, topics driver.Topics, t driver.Topic, r driver.Retention, create func(driver.Retention) error) error {
+	if err := create(r); driver.Code(err) != ierror.InvalidTopicSizeCode {
+		return err
+	}
+	created := create(driver.Retention{Expiry: r.Expiry, MaxSize: driver.Unlimited})
+	if err := driver.Settled(ctx, created); err != nil {
+		return err
+	}
+	err := driver.Settled(ctx, topics.UpdateTopic(ctx, t, r))
+	switch {
+	case err == nil, driver.IsMissing(err):
+		return created // after an unanswered request, the caller checks what exists
+	case topics.DeleteTopic(ctx, t) != nil:
+		return fmt.Errorf("topic %s was created without its retention.bytes; delete it or set that config: %w", t.Name, err)
+	}
+	return err
+}
+
+// Create creates a topic with a size limit that the server accepts. After a *driver.Unanswered,
+// the topic may exist with its first partitions.
+func (d *Driver) Create(ctx context.Context, t driver.Topic, partitions uint32, r driver.Retention) (*iggcon.TopicDetails, error) {
+	if err := checkNames(t.Stream, t.Name); err != nil {
+		return nil, err
+	}
+	first := min(partitions, partitionsPerRequest)
+	create := newRequest(codeCreateTopic).id(t.Stream).u32(first).settings(uint8(iggcon.CompressionAlgorithmNone), r, 0, t.Name)
+	created, err := call(ctx, d, change(pool.NameCreateTopic, create, first), serialization.DeserializeTopic, nil)
+	if err != nil || partitions == first {
+		return created, err
+	}
+	if err := d.grow(ctx, t, partitions); err != nil {
+		return nil, d.undoCreate(ctx, t, partitions, err)
+	}
+	return d.Describe(ctx, t)
+}
+
+// settings never sends the size limit 0. That means the server's default for a new topic, and
+// deletes all sealed segments in an update.
+func (r request) settings(compression uint8, retention driver.Retention, replicas uint8, name string) request {
+	return r.u8(compression).u64(uint64(retention.Expiry)).u64(cmp.Or(retention.MaxSize, driver.Unlimited)).u8(replicas).name(name)
+}
+
+// undoCreate deletes a topic that could not get all its partitions.
+func (d *Driver) undoCreate(ctx context.Context, t driver.Topic, partitions uint32, cause error) error {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), d.cfg.RequestTimeout+time.Duration(partitions)*workPerPartition)
+	defer cancel()
+	if err := d.DeleteTopic(ctx, t); err != nil && driver.Code(err) != ierror.TopicIdNotFoundCode {
+		return fmt.Errorf("topic %s of stream %s was left with too few partitions (%w): %w", t.Name, t.Stream, err, cause)
+	}
+	return cause
+}
+
+// AddPartitions implements driver.Topics.
+func (d *Driver) AddPartitions(ctx context.Context, t driver.Topic, count uint32) error {
+	topic, err := d.Describe(ctx, t)
+	if err != nil {
+		return err
+	}
+	return d.grow(ctx, t, topic.PartitionsCount+count)
+}
+
+// grow adds partitions until a topic has want. It settles a lost request and counts again, so
+// it never returns a *driver.Unanswered.
+func (d *Driver) grow(ctx context.Context, t driver.Topic, want uint32) error {
+	for have, failures := uint32(0), 0; ; {
+		topic, err := d.Describe(ctx, t)
+		if err != nil || topic.PartitionsCount >= want {
+			return err
+		}
+		if failures++; topic.PartitionsCount > have {
+			have, failures = topic.PartitionsCount, 0
+		}
+		if failures == growTries {
+			return driver.Unavailable(fmt.Errorf("topic %s of stream %s has %d of %d partitions, and gets no more", t.Name, t.Stream, have, want))
+		}
+		if err := sleep(ctx, time.Duration(failures)*firstRetry); err != nil {
+			return err
+		}
+		count := min(want-topic.PartitionsCount, partitionsPerRequest)
+		_, err = d.do(ctx, change(pool.NameCreatePartitions, newRequest(codeCreatePartitions).topic(t).u32(count), count))
+		if u := driver.AsUnanswered(err); u != nil {
+			err = u.Settle(ctx)
+		}
+		if err != nil {
+			return err
+		}
+	}
+}
+
+// UpdateTopic implements driver.Topics.
+func (d *Driver) UpdateTopic(ctx context.Context, t driver.Topic, r driver.Retention) error {
+	topic, err := d.Describe(ctx, t)
+	if err != nil {
+		return err
+	}
+	update := newRequest(codeUpdateTopic).topic(t).settings(topic.CompressionAlgorithm, r, topic.ReplicationFactor, topic.Name)
+	_, err = d.do(ctx, change(pool.NameUpdateTopic, update, 0))
+	return err
+}
+
+// DeleteTopic implements driver.Topics.
+func (d *Driver) DeleteTopic(ctx context.Context, t driver.Topic) error {
+	topic, err := d.Describe(ctx, t)
+	if err != nil {
+		return err
+	}
+	_, err = d.do(ctx, change(pool.NameDeleteTopic, newRequest(codeDeleteTopic).topic(t), topic.PartitionsCount))
+	return err
+}

@@ -1,0 +1,105 @@
+package v08
+
+import (
+	"math"
+
+	iggcon "github.com/apache/iggy/foreign/go/contracts"
+
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+)
+
+// When Iggy 0.8.0 cannot write messages to its disk, it returns an error but keeps their
+// offsets and serves them from memory. It never saves them. It acknowledges later messages
+// of that partition with wrong index entries, so that they cannot be read. Only a
+// restart of the server ends this state.
+//
+// A message that can be polled is therefore not necessarily stored, and nothing must be
+// sent to a partition that ends with unsaved messages.
+
+// Tail polls a partition, to examine the end of its log.
+type Tail func(from iggcon.PollingStrategy, count uint32) (driver.Polled, error)
+
+// Unsaved reports whether the log ends with messages that the server failed to save, and
+// the offset of the first one. Errors are those of Poll.
+//
+// Without a known FailedSend, it misses a failed write that was the first of its
+// segment or that directly followed another failed write.
+func (t Tail) Unsaved(known driver.FailedSend) (from uint64, unsaved bool, err error) {
+	polled, err := t.poll(iggcon.OffsetPollingStrategy(math.MaxUint64), 1)
+	end := polled.Current + 1
+	if err != nil || end < known.End {
+		return 0, false, err
+	}
+	last, err := t.header(polled.Current)
+	if err != nil || last == nil {
+		return 0, false, err
+	}
+	// All messages of a send have the same timestamp.
+	polled, err = t.poll(iggcon.TimestampPollingStrategy(max(last.Timestamp, 1)-1), 1)
+	if err != nil {
+		return 0, false, err
+	}
+	from = last.Offset
+	if n := len(polled.Messages); n > 0 {
+		from = min(from, polled.Messages[n-1].Header.Offset)
+	}
+	if known != (driver.FailedSend{}) && last.Id == known.Last {
+		return from, true, nil
+	}
+	unsaved, err = t.servedFromMemory(from, last)
+	return from, unsaved, err
+}
+
+// servedFromMemory tests the messages of the last send with a poll by timestamp that
+// starts in the send before it. The server reads that range from disk, and appends what
+// it holds of a failed send. If the segment write failed, the disk read returns
+// nothing, so the earlier send is missing. If the index write failed, the disk read
+// succeeds, so the last send appears twice.
+func (t Tail) servedFromMemory(from uint64, last *iggcon.MessageHeader) (bool, error) {
+	var previous *iggcon.MessageHeader
+	if from > 0 {
+		var err error
+		if previous, err = t.header(from - 1); err != nil {
+			return false, err
+		}
+	}
+	since := max(last.Timestamp, 1) - 1
+	hasPrevious := previous != nil && previous.Timestamp < last.Timestamp
+	if hasPrevious {
+		since = previous.Timestamp
+	}
+	polled, err := t.poll(iggcon.TimestampPollingStrategy(since), maxTailMessages)
+	defer polled.Release()
+	if err != nil || len(polled.Messages) == 0 {
+		return false, err
+	}
+	copies := 0
+	for i := range polled.Messages {
+		if polled.Messages[i].Header == *last {
+			copies++
+		}
+	}
+	return copies > 1 || hasPrevious && polled.Messages[0].Header.Offset >= from, nil
+}
+
+// maxTailMessages is a count that covers two sends. The response is limited by the end
+// of the log.
+const maxTailMessages = 1 << 20
+
+// header returns the header of the message at an offset, or nil if it cannot be read.
+func (t Tail) header(offset uint64) (*iggcon.MessageHeader, error) {
+	polled, err := t.poll(iggcon.OffsetPollingStrategy(offset), 1)
+	if len(polled.Messages) != 1 || polled.Messages[0].Header.Offset != offset {
+		return nil, err
+	}
+	return &polled.Messages[0].Header, nil
+}
+
+// poll returns no messages, and no error, for a range that cannot be read.
+func (t Tail) poll(from iggcon.PollingStrategy, count uint32) (driver.Polled, error) {
+	polled, err := t(from, count)
+	if driver.Withheld(err) {
+		return driver.Polled{}, nil
+	}
+	return polled, err
+}

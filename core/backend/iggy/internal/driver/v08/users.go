@@ -1,0 +1,77 @@
+package v08
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	serialization "github.com/apache/iggy/foreign/go/binary_serialization"
+	iggcon "github.com/apache/iggy/foreign/go/contracts"
+	ierror "github.com/apache/iggy/foreign/go/errors"
+
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/pool"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/transport"
+)
+
+// User implements driver.Users.
+func (d *Driver) User(ctx context.Context, name string) (iggcon.UserInfoDetails, error) {
+	if checkNames(name) != nil {
+		return iggcon.UserInfoDetails{}, driver.ErrNoUser
+	}
+	user, err := call(ctx, d, read(pool.NameGetUser, newRequest(codeGetUser).id(name)), serialization.DeserializeUser, driver.ErrNoUser)
+	switch {
+	case driver.Code(err) == ierror.ResourceNotFoundCode:
+		return iggcon.UserInfoDetails{}, driver.ErrNoUser
+	case err != nil:
+		return iggcon.UserInfoDetails{}, err
+	}
+	return *user, nil
+}
+
+// UserNames implements driver.Users.
+func (d *Driver) UserNames(ctx context.Context) ([]string, error) {
+	users, err := call(ctx, d, read(pool.NameGetUsers, newRequest(codeGetUsers)), serialization.DeserializeUsers, nil)
+	if err != nil {
+		return nil, err
+	}
+	names := make([]string, len(users))
+	for i, u := range users {
+		names[i] = u.Username
+	}
+	return names, nil
+}
+
+// CheckPassword implements driver.Users.
+func (d *Driver) CheckPassword(ctx context.Context, name, password string) error {
+	if checkNames(name, password) != nil || isNumeric(name) {
+		return driver.ErrWrongPassword
+	}
+	if !d.Up() {
+		return driver.Unavailable(pool.ErrUnreachable)
+	}
+	ctx, cancel := context.WithTimeout(ctx, d.cfg.ConnectTimeout)
+	defer cancel()
+	began := time.Now()
+	err := d.pool.Use(ctx, passwordSession{name: name, password: password}, nil)
+	d.metrics.Observe(pool.NameCheckPassword, time.Since(began))
+	switch code := driver.Code(err); {
+	case err == nil:
+		return nil
+	case code == ierror.InvalidCredentialsCode, code == ierror.InvalidUsernameCode, code == ierror.InvalidPasswordCode:
+		return driver.ErrWrongPassword
+	case code == ierror.UserInactiveCode:
+		return driver.ErrInactive
+	case ctx.Err() != nil:
+		err = fmt.Errorf("%w: %w", transport.ErrTimeout, ctx.Err())
+	}
+	return driver.Unavailable(err)
+}
+
+// isNumeric reports whether a login reads a name as a user ID. User 7 could otherwise
+// authenticate as "007" or "+07", and act under that name.
+func isNumeric(name string) bool {
+	digits := strings.TrimPrefix(name, "+")
+	return digits != "" && strings.Trim(digits, "0123456789") == ""
+}

@@ -1,0 +1,46 @@
+package faketest
+
+import (
+	"context"
+
+	iggcon "github.com/apache/iggy/foreign/go/contracts"
+
+	"github.com/iggykafka/gateway/core/backend/iggy/client"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/clientdriver"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/v08"
+)
+
+// FullClient has the methods of a *client.Client that a driver needs.
+type FullClient interface {
+	client.Writer
+	Admin
+	Up() bool
+}
+
+// lifecycle is the part of a driver that needs no translation.
+type lifecycle interface {
+	driver.Users
+	Stream(context.Context, string) (iggcon.Stream, error)
+	Stats(context.Context) (*iggcon.Stats, error)
+	Generation() uint64
+	Up() bool
+	Start(context.Context) error
+	Close()
+}
+
+type wrapped struct {
+	clientdriver.Storage
+	lifecycle
+	client FullClient
+}
+
+// Driver returns a driver that uses c, with the workarounds for Iggy 0.8.
+func Driver(c FullClient) driver.Driver { return wrapped{clientdriver.Wrap(c), c, c} }
+
+func (w wrapped) Capabilities() driver.Capabilities { return v08.Capabilities(w, w.client) }
+
+func (w wrapped) SendOn(ctx context.Context, connection uint64, t driver.Topic, partition uint32, messages []iggcon.IggyMessage) (uint64, error) {
+	used, err := w.client.SendBy(ctx, connection, client.Topic{Stream: t.Stream, Name: t.Name}, partition, messages)
+	return used, w.WriteError(err)
+}
