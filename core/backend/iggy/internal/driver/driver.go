@@ -44,6 +44,8 @@ type Driver interface {
 	Generation() uint64
 	// Stream returns a stream.
 	Stream(ctx context.Context, name string) (iggcon.Stream, error)
+	// DeleteStream deletes a stream with its topics.
+	DeleteStream(ctx context.Context, name string) error
 	// Stats returns the server's statistics, including its version. It needs the
 	// permission read_servers (code 41 otherwise).
 	Stats(ctx context.Context) (*iggcon.Stats, error)

@@ -2,6 +2,7 @@ package faketest
 
 import (
 	"context"
+	"errors"
 
 	iggcon "github.com/apache/iggy/foreign/go/contracts"
 
@@ -39,6 +40,9 @@ type wrapped struct {
 func Driver(c FullClient) driver.Driver { return wrapped{clientdriver.Wrap(c), c, c} }
 
 func (w wrapped) Capabilities() driver.Capabilities { return v08.Capabilities(w, w.client) }
+
+// DeleteStream fails, because package client has no such request.
+func (wrapped) DeleteStream(context.Context, string) error { return errors.ErrUnsupported }
 
 func (w wrapped) SendOn(ctx context.Context, connection uint64, t driver.Topic, partition uint32, messages []iggcon.IggyMessage) (uint64, error) {
 	used, err := w.client.SendBy(ctx, connection, client.Topic{Stream: t.Stream, Name: t.Name}, partition, messages)

@@ -28,6 +28,9 @@ const (
 	NameGetUser          Name = "get_user"
 	NameGetUsers         Name = "get_users"
 	NameCheckPassword    Name = "check_password"
+
+	// NameDeleteStream gets its series with the first request, because only a self-test sends it.
+	NameDeleteStream Name = "delete_stream"
 )
 
 var commonNames = []Name{

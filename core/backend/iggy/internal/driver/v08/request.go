@@ -29,6 +29,7 @@ const (
 	codeSend             = 101
 	codeGetStream        = 200
 	codeCreateStream     = 202
+	codeDeleteStream     = 203
 	codeGetTopic         = 300
 	codeGetTopics        = 301
 	codeCreateTopic      = 302

@@ -53,6 +53,20 @@ func (d *Driver) EnsureStream(ctx context.Context, name string) (iggcon.Stream, 
 	return stream, err
 }
 
+// DeleteStream implements driver.Driver.
+func (d *Driver) DeleteStream(ctx context.Context, name string) error {
+	topics, err := d.Topics(ctx, name)
+	if err != nil {
+		return err
+	}
+	var partitions uint32
+	for _, t := range topics {
+		partitions += t.PartitionsCount
+	}
+	_, err = d.do(ctx, change(pool.NameDeleteStream, newRequest(codeDeleteStream).id(name), partitions))
+	return err
+}
+
 // Topics implements driver.Topics.
 func (d *Driver) Topics(ctx context.Context, stream string) ([]driver.TopicInfo, error) {
 	return TopicInfos(d.List(ctx, stream))
