@@ -83,7 +83,7 @@ func (b *box) open() backend.Backend {
 
 // send sends messages as a native client does.
 func (b *box) send(ctx context.Context, t driver.Topic, index uint32, messages []message.Message) error {
-	_, err := b.store.server.Send(ctx, t, index, messages)
+	_, err := b.store.server.Send(ctx, t, index, driver.Encode(b.store.server.Capabilities().Layout, messages))
 	return err
 }
 

@@ -1,8 +1,12 @@
 package iggy
 
 import (
+	"errors"
+	"fmt"
 	"testing"
 
+	iggcon "github.com/apache/iggy/foreign/go/contracts"
+	ierror "github.com/apache/iggy/foreign/go/errors"
 	"github.com/stretchr/testify/require"
 	"go.uber.org/zap"
 
@@ -35,5 +39,31 @@ func TestDriversDeleteStreams(t *testing.T) {
 		_, err := d.Stream(t.Context(), at.Stream)
 		require.True(t, driver.IsMissing(err), err)
 		require.True(t, driver.IsMissing(d.DeleteStream(t.Context(), at.Stream)))
+	})
+}
+
+// Each partition has its own result, and the runs of a send become consecutive messages.
+func TestDriversServeManyPartitions(t *testing.T) {
+	eachDriver(t, func(t *testing.T, d driver.Driver, at driver.Topic) {
+		const missing = 20
+		run := func(payload string) *driver.Run {
+			return driver.Encode(d.Capabilities().Layout, []iggcon.IggyMessage{{Payload: []byte(payload)}})
+		}
+		var sends []driver.PartitionSend
+		var polls []driver.PartitionPoll
+		for id := range uint32(missing + 1) {
+			sends = append(sends, driver.PartitionSend{Topic: at, Partition: id, Runs: []*driver.Run{run("a"), run("b"), run(fmt.Sprint(id))}})
+			polls = append(polls, driver.PartitionPoll{Topic: at, Partition: id, From: iggcon.OffsetPollingStrategy(1), Count: 100})
+		}
+		sent, polled := d.SendMany(t.Context(), sends), d.PollMany(t.Context(), polls)
+		for id, p := range polled[:missing] {
+			require.NoError(t, errors.Join(sent[id].Err, p.Err))
+			require.Equal(t, []uint64{1, 2, 2}, []uint64{p.Value.First, p.Value.Current, uint64(p.Value.Count)})
+			messages := p.Value.Decode().Messages
+			require.Equal(t, fmt.Sprint("b", id), string(messages[0].Payload)+string(messages[1].Payload))
+		}
+		require.Equal(t, ierror.PartitionNotFoundCode, driver.Code(sent[missing].Err))
+		require.Equal(t, ierror.PartitionNotFoundCode, driver.Code(polled[missing].Err))
+		require.Empty(t, d.PollMany(t.Context(), nil))
 	})
 }

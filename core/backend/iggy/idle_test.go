@@ -34,7 +34,7 @@ func (d *countingDriver) Topic(ctx context.Context, t driver.Topic) (driver.Topi
 	return d.Driver.Topic(ctx, t)
 }
 
-func (d *countingDriver) Poll(ctx context.Context, t driver.Topic, partition uint32, from iggcon.PollingStrategy, count uint32) (driver.Polled, error) {
+func (d *countingDriver) Poll(ctx context.Context, t driver.Topic, partition uint32, from iggcon.PollingStrategy, count uint32) (driver.PolledRun, error) {
 	if t.Stream == d.stream {
 		d.polls.Add(1)
 	}
@@ -89,7 +89,7 @@ func idlePartitions(t *testing.T, cfg Config) {
 	defer stop()
 
 	for _, i := range []uint32{3, 3, 68} {
-		_, err := server.Send(t.Context(), driver.Topic{Stream: cfg.Stream, Name: "t"}, i, natives("native"))
+		_, err := server.Send(t.Context(), driver.Topic{Stream: cfg.Stream, Name: "t"}, i, driver.Encode(server.Capabilities().Layout, natives("native")))
 		require.NoError(t, err)
 		ends[i]++
 		for woken(t, grown); !fetch(); {

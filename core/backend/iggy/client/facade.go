@@ -77,13 +77,15 @@ func (c *Client) Send(ctx context.Context, t Topic, partition uint32, messages [
 
 // SendBy implements Writer.
 func (c *Client) SendBy(ctx context.Context, connection uint64, t Topic, partition uint32, messages []iggcon.IggyMessage) (uint64, error) {
-	used, err := c.driver.SendOn(ctx, connection, t.internal(), partition, messages)
+	run := driver.Encode(v08.Layout{}, messages)
+	defer run.Release()
+	used, err := c.driver.SendOn(ctx, connection, t.internal(), partition, run)
 	return used, asLost(err)
 }
 
 // Poll implements Data. It stores no consumer offset.
 func (c *Client) Poll(ctx context.Context, t Topic, partition uint32, from iggcon.PollingStrategy, count uint32) (Polled, error) {
-	polled, err := c.driver.Poll(ctx, t.internal(), partition, from, count)
+	polled, err := driver.Decoded(c.driver.Poll(ctx, t.internal(), partition, from, count))
 	return Polled{Current: polled.Current, Messages: polled.Messages, memory: polled.Buffer}, err
 }
 

@@ -51,6 +51,7 @@ var (
 // topicLog is the log of one generation, read up to next.
 type topicLog struct {
 	server driver.Storage
+	layout driver.Layout
 	// sparse is true if the server leaves gaps between offsets.
 	sparse bool
 	// stale is true if polls can lag. They are then checked against next and minEnd.
@@ -90,7 +91,7 @@ func generationOf(name string) uint64 {
 
 func newTopicLog(server driver.Storage, stream string, number uint64, log *zap.Logger) *topicLog {
 	return &topicLog{
-		server: server, sparse: server.Capabilities().SparseOffsets, stale: server.Capabilities().Unordered(),
+		server: server, layout: server.Capabilities().Layout, sparse: server.Capabilities().SparseOffsets, stale: server.Capabilities().Unordered(),
 		at: driver.Topic{Stream: stream, Name: topicName(number)}, log: log, state: newState(), limit: firstPoll,
 	}
 }
@@ -127,7 +128,9 @@ func (l *topicLog) send(ctx context.Context, owner uuid.UUID, es []*entry) (driv
 		messages[i].Header = iggcon.MessageHeader{Id: e.id, OriginTimestamp: now, PayloadLength: uint32(len(e.payload))}
 		messages[i].Payload = e.payload
 	}
-	return l.server.Send(ctx, l.at, 0, messages)
+	run := driver.Encode(l.layout, messages)
+	defer run.Release()
+	return l.server.Send(ctx, l.at, 0, run)
 }
 
 // catchUp takes what has been added to the log. es are the entries on their way;
@@ -235,7 +238,7 @@ func (l *topicLog) end(ctx context.Context) (uint64, error) {
 }
 
 func (l *topicLog) poll(ctx context.Context, offset uint64, count uint64) (driver.Polled, error) {
-	p, err := l.server.Poll(ctx, l.at, 0, iggcon.OffsetPollingStrategy(offset), uint32(count))
+	p, err := driver.Decoded(l.server.Poll(ctx, l.at, 0, iggcon.OffsetPollingStrategy(offset), uint32(count)))
 	if err == nil {
 		err = l.checkFresh(offset, p)
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/client"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/clientdriver"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/v08"
 )
 
 // slowClient delays the responses to sends.
@@ -43,7 +44,7 @@ func newLaggingCluster(s *fakeServer, seed uint64) *laggingCluster {
 }
 
 func (c *laggingCluster) Capabilities() driver.Capabilities {
-	return driver.Capabilities{StaleReads: true, SparseOffsets: true, Barrier: c}
+	return driver.Capabilities{Layout: v08.Layout{}, StaleReads: true, SparseOffsets: true, Barrier: c}
 }
 
 func (c *laggingCluster) end(t driver.Topic) uint64 {
@@ -60,12 +61,13 @@ func (c *laggingCluster) Sync(_ context.Context, t driver.Topic, _ uint32) error
 	return nil
 }
 
-func (c *laggingCluster) Send(ctx context.Context, t driver.Topic, _ uint32, messages []iggcon.IggyMessage) (driver.Receipt, error) {
+func (c *laggingCluster) Send(ctx context.Context, t driver.Topic, _ uint32, runs ...*driver.Run) (driver.Receipt, error) {
 	if len(c.pending) > 0 && c.random.IntN(3) == 0 {
 		c.pending[0]()
 		c.pending = c.pending[1:]
 	}
-	store := func() { _, _ = c.Storage.Send(ctx, t, 0, messages) }
+	sent := driver.Encode(v08.Layout{}, clientdriver.Messages(runs)) // the caller reuses the runs
+	store := func() { _, _ = c.Storage.Send(ctx, t, 0, sent) }
 	switch c.random.IntN(8) {
 	case 0:
 		c.pending = append(c.pending, store)
@@ -75,23 +77,24 @@ func (c *laggingCluster) Send(ctx context.Context, t driver.Topic, _ uint32, mes
 		return driver.Receipt{}, backend.ErrUnavailable
 	default:
 		base := c.end(t)
-		_, err := c.Storage.Send(ctx, t, 0, messages)
+		_, err := c.Storage.Send(ctx, t, 0, runs...)
 		return driver.Receipt{BaseOffset: base, HasOffset: true}, err
 	}
 	return driver.Receipt{}, &driver.Unanswered{Settle: func(context.Context) error { return nil }}
 }
 
-func (c *laggingCluster) Poll(ctx context.Context, t driver.Topic, _ uint32, from iggcon.PollingStrategy, count uint32) (driver.Polled, error) {
-	p, err := c.Storage.Poll(ctx, t, 0, from, count)
+func (c *laggingCluster) Poll(ctx context.Context, t driver.Topic, _ uint32, from iggcon.PollingStrategy, count uint32) (driver.PolledRun, error) {
+	run, err := c.Storage.Poll(ctx, t, 0, from, count)
+	p := run.Decode()
 	end := c.end(t)
 	if c.random.IntN(3) == 0 {
 		end = min(end, max(c.synced[t], end-min(end, c.random.Uint64N(5))))
 	}
-	p.Current = max(end, 1) - 1
 	for len(p.Messages) > 0 && p.Messages[len(p.Messages)-1].Header.Offset >= end {
 		p.Messages = p.Messages[:len(p.Messages)-1]
 	}
-	return p, err
+	run.Current, run.Count, run.Bytes = max(end, 1)-1, len(p.Messages), driver.Encode(v08.Layout{}, p.Messages).Bytes
+	return run, err
 }
 
 func openCluster(t *testing.T, c *laggingCluster, floorRecords int64) *Journal {

@@ -15,7 +15,7 @@ const (
 	minPooledCount = 16
 )
 
-// Buffer is reusable memory for a send, or for the response to a poll. After a failed poll it
+// Buffer is reusable memory for the head of a send, or for the response to a poll. After a failed poll it
 // must not be released, because a connection may still read into it.
 type Buffer struct {
 	Bytes []byte
@@ -31,7 +31,7 @@ var (
 	pollBuffers [33]sync.Pool
 )
 
-// SendBuffer returns memory for a send.
+// SendBuffer returns memory for what precedes the runs of a send.
 func SendBuffer() *Buffer { return takeBuffer(&sendBuffers) }
 
 // PollBuffer returns memory for the response to a poll for count messages.

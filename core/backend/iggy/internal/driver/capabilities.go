@@ -13,6 +13,8 @@ import (
 type Capabilities struct {
 	// Protocol is for messages to operators. No logic may depend on it.
 	Protocol Protocol
+	// Layout encodes the runs of a send.
+	Layout Layout
 	// TestedVersions are the server versions that the driver was written for.
 	TestedVersions []string
 	// MaxTopics is the number of topics that a stream can safely hold, or 0 if the
@@ -118,7 +120,7 @@ type TornWrites interface {
 	// SendOn is Send on the connection with a number that an earlier call returned, or
 	// on any connection for 0. It returns the number of the connection that it used, or
 	// ErrConnectionChanged.
-	SendOn(ctx context.Context, connection uint64, t Topic, partition uint32, messages []iggcon.IggyMessage) (uint64, error)
+	SendOn(ctx context.Context, connection uint64, t Topic, partition uint32, runs ...*Run) (uint64, error)
 	// Salvage looks for a message that polls by offset reject. logStart is the first
 	// offset of the log. It sends at most two polls.
 	Salvage(ctx context.Context, t Topic, partition uint32, offset, logStart uint64) (m iggcon.IggyMessage, found bool, err error)

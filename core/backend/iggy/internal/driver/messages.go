@@ -9,15 +9,20 @@ import (
 // Messages sends and polls messages. A missing stream or topic has code 2010 or 1009,
 // and a missing partition has code 3007.
 type Messages interface {
-	// Send appends messages to a partition in one request, atomically and at consecutive
-	// offsets. It does not modify them. The caller must not modify them either, until
-	// Send has returned anything but an *Unanswered.
-	Send(ctx context.Context, t Topic, partition uint32, messages []iggcon.IggyMessage) (Receipt, error)
+	// Send appends the messages of all runs to a partition in one request, atomically and at
+	// consecutive offsets. It may fill in their headers, so nothing else may use the runs until
+	// it returns. They can be sent again afterwards, also in other combinations.
+	Send(ctx context.Context, t Topic, partition uint32, runs ...*Run) (Receipt, error)
 	// Poll reads at most count messages, in the order of their offsets. A poll by offset
 	// starts at the first stored message at or after that offset. A poll past the end
 	// returns no messages. ErrReplyTooLarge, ErrBadReply and errors for which Unreadable
 	// is true are possible in addition to the usual ones.
-	Poll(ctx context.Context, t Topic, partition uint32, from iggcon.PollingStrategy, count uint32) (Polled, error)
+	Poll(ctx context.Context, t Topic, partition uint32, from iggcon.PollingStrategy, count uint32) (PolledRun, error)
+	// SendMany sends to distinct partitions at once. Each send has its own outcome, which is
+	// at the same index of the results.
+	SendMany(ctx context.Context, sends []PartitionSend) []Result[Receipt]
+	// PollMany polls partitions at once, likewise.
+	PollMany(ctx context.Context, polls []PartitionPoll) []Result[PolledRun]
 }
 
 // Receipt is the server's acknowledgement of a send.
@@ -29,11 +34,10 @@ type Receipt struct {
 	HasOffset  bool
 }
 
-// Polled is the response to a poll. Its messages may share one buffer, so keeping one
+// Polled is a decoded PolledRun. Its messages may share one buffer, so keeping one
 // of them keeps all of them in memory.
 type Polled struct {
-	// Current is the offset of the partition's last message. It is also 0 if the
-	// partition never had one.
+	// Current is that of the PolledRun.
 	Current uint64
 	// Messages have their absolute offset, append time and origin time in the header.
 	Messages []iggcon.IggyMessage

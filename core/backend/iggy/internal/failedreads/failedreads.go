@@ -74,10 +74,14 @@ type watched struct {
 	recorder *Recorder
 }
 
-func (w watched) Poll(ctx context.Context, t driver.Topic, id uint32, from iggcon.PollingStrategy, count uint32) (driver.Polled, error) {
+func (w watched) Poll(ctx context.Context, t driver.Topic, id uint32, from iggcon.PollingStrategy, count uint32) (driver.PolledRun, error) {
 	polled, err := w.Driver.Poll(ctx, t, id, from, count)
 	if errors.Is(err, driver.ErrFailedRead) {
 		w.recorder.Record(t, id, from)
 	}
 	return polled, err
+}
+
+func (w watched) PollMany(ctx context.Context, polls []driver.PartitionPoll) []driver.Result[driver.PolledRun] {
+	return driver.PollEach(ctx, w, polls)
 }

@@ -108,14 +108,14 @@ func (s *pausedServer) Current(context.Context) error {
 	return nil
 }
 
-func (s *pausedServer) Send(context.Context, driver.Topic, uint32, []iggcon.IggyMessage) (driver.Receipt, error) {
+func (s *pausedServer) Send(context.Context, driver.Topic, uint32, ...*driver.Run) (driver.Receipt, error) {
 	s.requests++
 	return driver.Receipt{}, nil
 }
 
-func (s *pausedServer) Poll(context.Context, driver.Topic, uint32, iggcon.PollingStrategy, uint32) (driver.Polled, error) {
+func (s *pausedServer) Poll(context.Context, driver.Topic, uint32, iggcon.PollingStrategy, uint32) (driver.PolledRun, error) {
 	s.requests++
-	return driver.Polled{Current: 7, Messages: make([]iggcon.IggyMessage, 1)}, nil
+	return driver.PolledRun{Current: 7, Count: 1}, nil
 }
 
 func (s *pausedServer) Capabilities() driver.Capabilities { return driver.Capabilities{Barrier: s} }
@@ -140,6 +140,8 @@ func TestGuard(t *testing.T) {
 	require.ErrorIs(t, g.Capabilities().Barrier.Sync(ctx, driver.Topic{}, 0), backend.ErrUnavailable)
 	_, err = g.Poll(ctx, driver.Topic{}, 0, iggcon.FirstPollingStrategy(), 1) // it may send a barrier
 	require.ErrorIs(t, err, backend.ErrUnavailable)
+	require.ErrorIs(t, g.SendMany(ctx, make([]driver.PartitionSend, 1))[0].Err, backend.ErrUnavailable)
+	require.ErrorIs(t, g.PollMany(ctx, make([]driver.PartitionPoll, 1))[0].Err, backend.ErrUnavailable)
 	require.Equal(t, 1, server.requests, "nothing is written after the lease")
 
 	server.requests = 0

@@ -55,18 +55,18 @@ func (g guard) send(ctx context.Context, request func() error) error {
 	return nil
 }
 
-func (g guard) Send(ctx context.Context, t driver.Topic, partition uint32, messages []iggcon.IggyMessage) (receipt driver.Receipt, err error) {
+func (g guard) Send(ctx context.Context, t driver.Topic, partition uint32, runs ...*driver.Run) (receipt driver.Receipt, err error) {
 	err = g.send(ctx, func() (err error) {
-		receipt, err = g.Driver.Send(ctx, t, partition, messages)
+		receipt, err = g.Driver.Send(ctx, t, partition, runs...)
 		return err
 	})
 	return receipt, err
 }
 
-func (g guard) Poll(ctx context.Context, t driver.Topic, partition uint32, from iggcon.PollingStrategy, count uint32) (driver.Polled, error) {
+func (g guard) Poll(ctx context.Context, t driver.Topic, partition uint32, from iggcon.PollingStrategy, count uint32) (driver.PolledRun, error) {
 	if g.pollsWrite {
 		if err := g.check(ctx); err != nil {
-			return driver.Polled{}, err
+			return driver.PolledRun{}, err
 		}
 	}
 	polled, err := g.Driver.Poll(ctx, t, partition, from, count)
@@ -75,9 +75,17 @@ func (g guard) Poll(ctx context.Context, t driver.Topic, partition uint32, from 
 	}
 	if err := g.check(ctx); err != nil {
 		polled.Release()
-		return driver.Polled{}, err
+		return driver.PolledRun{}, err
 	}
 	return polled, err
+}
+
+func (g guard) SendMany(ctx context.Context, sends []driver.PartitionSend) []driver.Result[driver.Receipt] {
+	return driver.SendEach(ctx, g, sends)
+}
+
+func (g guard) PollMany(ctx context.Context, polls []driver.PartitionPoll) []driver.Result[driver.PolledRun] {
+	return driver.PollEach(ctx, g, polls)
 }
 
 func (g guard) CreateTopic(ctx context.Context, t driver.Topic, settings driver.TopicSettings) error {
@@ -125,9 +133,9 @@ type guardedTornWrites struct {
 	guard guard
 }
 
-func (g guardedTornWrites) SendOn(ctx context.Context, connection uint64, t driver.Topic, partition uint32, messages []iggcon.IggyMessage) (used uint64, err error) {
+func (g guardedTornWrites) SendOn(ctx context.Context, connection uint64, t driver.Topic, partition uint32, runs ...*driver.Run) (used uint64, err error) {
 	err = g.guard.send(ctx, func() (err error) {
-		used, err = g.TornWrites.SendOn(ctx, connection, t, partition, messages)
+		used, err = g.TornWrites.SendOn(ctx, connection, t, partition, runs...)
 		return err
 	})
 	return used, err

@@ -116,7 +116,7 @@ func (i Inspector) writes(ctx context.Context, at driver.Topic, size int) (bool,
 	if err != nil {
 		return false, err
 	}
-	if _, err := i.Server.Send(ctx, at, 0, []iggcon.IggyMessage{m}); err != nil {
+	if _, err := i.Server.Send(ctx, at, 0, driver.Encode(i.Server.Capabilities().Layout, []iggcon.IggyMessage{m})); err != nil {
 		return false, err
 	}
 	after, err := i.Server.Stats(ctx)

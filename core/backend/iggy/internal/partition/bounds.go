@@ -73,7 +73,7 @@ func (p *Partition) poll(ctx context.Context, from iggcon.PollingStrategy, count
 }
 
 func (p *Partition) pollSince(ctx context.Context, before pollStart, from iggcon.PollingStrategy, count uint32) (driver.Polled, error) {
-	polled, err := p.env.Server.Poll(ctx, p.at, p.index, from, count)
+	polled, err := driver.Decoded(p.env.Server.Poll(ctx, p.at, p.index, from, count))
 	if recreated, ok := errors.AsType[*driver.Recreated](err); ok {
 		if err := p.handleRecreation(ctx, before, recreated); err != nil {
 			return polled, err

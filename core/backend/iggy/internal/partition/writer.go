@@ -254,11 +254,12 @@ func (w *writer) send(ctx context.Context, connection uint64, base int64, messag
 		return receipt, 0, backend.ErrUnknownTopic
 	}
 	p.freezeEnd(w.env.caps.FailedWrites != nil)
-	messages = w.withEpoch(messages)
+	run := driver.Encode(w.env.caps.Layout, w.withEpoch(messages))
+	defer run.Release()
 	if torn := w.env.caps.TornWrites; torn != nil {
-		used, err = torn.SendOn(ctx, connection, p.at, p.index, messages)
+		used, err = torn.SendOn(ctx, connection, p.at, p.index, run)
 	} else {
-		receipt, err = w.env.Server.Send(ctx, p.at, p.index, messages)
+		receipt, err = w.env.Server.Send(ctx, p.at, p.index, run)
 	}
 	if unanswered := driver.AsUnanswered(err); unanswered != nil {
 		w.mustFence = w.env.Term.Stamps()

@@ -3,6 +3,7 @@
 package clientdriver
 
 import (
+	"bytes"
 	"context"
 	"errors"
 
@@ -30,17 +31,38 @@ func Wrap(c Client) Storage { return Storage{c} }
 func (s Storage) Capabilities() driver.Capabilities { return v08.Capabilities(s, s.client) }
 
 // Send implements driver.Messages. The server does not return the offset.
-func (s Storage) Send(ctx context.Context, t driver.Topic, partition uint32, messages []iggcon.IggyMessage) (driver.Receipt, error) {
-	return driver.Receipt{}, s.WriteError(s.client.Send(ctx, named(t), partition, messages))
+func (s Storage) Send(ctx context.Context, t driver.Topic, partition uint32, runs ...*driver.Run) (driver.Receipt, error) {
+	return driver.Receipt{}, s.WriteError(s.client.Send(ctx, named(t), partition, Messages(runs)))
+}
+
+// Messages decodes runs into memory of their own, which a client may keep.
+func Messages(runs []*driver.Run) []iggcon.IggyMessage {
+	messages := make([]iggcon.IggyMessage, 0, driver.Count(runs))
+	for _, run := range runs {
+		messages = v08.Layout{}.Decode(messages, bytes.Clone(run.Bytes))
+	}
+	return messages
 }
 
 // Poll implements driver.Messages.
-func (s Storage) Poll(ctx context.Context, t driver.Topic, partition uint32, from iggcon.PollingStrategy, count uint32) (driver.Polled, error) {
+func (s Storage) Poll(ctx context.Context, t driver.Topic, partition uint32, from iggcon.PollingStrategy, count uint32) (driver.PolledRun, error) {
 	polled, err := s.client.Poll(ctx, named(t), partition, from, count)
-	if len(polled.Messages) == 0 {
-		return driver.Polled{Current: polled.Current}, err
+	defer polled.Release()
+	run := driver.PolledRun{Current: polled.Current, Count: len(polled.Messages), Layout: v08.Layout{}}
+	if run.Count > 0 {
+		run.First, run.Bytes = polled.Messages[0].Header.Offset, driver.Encode(run.Layout, polled.Messages).Bytes
 	}
-	return driver.Polled{Current: polled.Current, Messages: polled.Messages, Buffer: polled}, err
+	return run, err
+}
+
+// SendMany implements driver.Messages.
+func (s Storage) SendMany(ctx context.Context, sends []driver.PartitionSend) []driver.Result[driver.Receipt] {
+	return driver.SendEach(ctx, s, sends)
+}
+
+// PollMany implements driver.Messages.
+func (s Storage) PollMany(ctx context.Context, polls []driver.PartitionPoll) []driver.Result[driver.PolledRun] {
+	return driver.PollEach(ctx, s, polls)
 }
 
 // WriteError turns a *client.Lost into a *driver.Unanswered.

@@ -18,6 +18,9 @@ import (
 // readBuffer lets a small response arrive in one system call. Larger bodies bypass it.
 const readBuffer = 4 << 10
 
+// tlsRecord is the most that a TLS record holds.
+const tlsRecord = 16 << 10
+
 var (
 	errServerClosed = errors.New("the Iggy server closed the connection")
 	errClosed       = errors.New("the connection to the Iggy server was closed")
@@ -37,6 +40,7 @@ type Response struct {
 // connection notices at once that the server has closed it.
 type Conn struct {
 	socket   net.Conn
+	joined   *bufio.Writer // of socket; nil until it is needed
 	protocol Protocol
 	session  Session
 	maxReply int64
@@ -112,9 +116,9 @@ func (c *Conn) exchange(e *exchange) (Response, error) {
 		return Response{}, notSentError{c.cause}
 	}
 	c.awaited.Store(e)
-	if sent, err := c.write(e); err != nil {
+	if started, err := c.write(e); err != nil {
 		c.close(fmt.Errorf("writing to the Iggy server: %w", err))
-		if sent == 0 {
+		if !started {
 			return Response{}, notSentError{c.cause}
 		}
 	}
@@ -131,13 +135,23 @@ func (c *Conn) exchange(e *exchange) (Response, error) {
 	}
 }
 
-func (c *Conn) write(e *exchange) (int64, error) {
+// write returns false only if no byte can have reached the server.
+func (c *Conn) write(e *exchange) (started bool, err error) {
 	if len(e.payload) == 0 {
 		n, err := c.socket.Write(e.frame)
-		return int64(n), err
+		return n > 0, err
 	}
 	parts := append(net.Buffers{e.frame}, e.payload...)
-	return parts.WriteTo(c.socket)
+	if _, plain := c.socket.(*net.TCPConn); plain {
+		n, err := parts.WriteTo(c.socket)
+		return n > 0, err
+	}
+	// Each small part would cost a TLS record and a system call.
+	if c.joined == nil {
+		c.joined = bufio.NewWriterSize(c.socket, tlsRecord)
+	}
+	_, _ = parts.WriteTo(c.joined) // Flush returns the error
+	return true, c.joined.Flush()
 }
 
 // read delivers responses until the connection fails.

@@ -18,10 +18,29 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-func TestSendReusesMemory(t *testing.T) {
+func encodeSend(b []byte, runs ...*driver.Run) []byte {
+	frame, payload := sendFrame(b, driver.Topic{Stream: "s", Name: "t"}, 5, runs)
+	return append(frame, slices.Concat(payload...)...)
+}
+
+// Neither reused memory nor the division into runs changes a request.
+func TestSendIsTheSameInAnyRuns(t *testing.T) {
 	t.Parallel()
-	where, messages := driver.Topic{Stream: "s", Name: "t"}, []iggcon.IggyMessage{{Payload: []byte("p")}, {Payload: []byte("abc"), UserHeaders: []byte("uh")}}
-	require.Equal(t, appendSend(nil, where, 5, messages), appendSend(bytes.Repeat([]byte{0xff}, 1000)[:0], where, 5, messages))
+	messages := []iggcon.IggyMessage{{Payload: []byte("p")}, {Payload: []byte("abc"), UserHeaders: []byte("uh")}}
+	want := encodeSend(nil, driver.Encode(Layout{}, messages))
+	dirty := driver.NewRun(Layout{})
+	dirty.Bytes = bytes.Repeat([]byte{0xff}, 1000)[:0]
+	dirty.Append(&messages[0])
+	require.Equal(t, want, encodeSend(bytes.Repeat([]byte{0xff}, 1000), dirty, driver.NewRun(Layout{}), driver.Encode(Layout{}, messages[1:])))
+}
+
+// decodePolled reuses the memory of into.
+func decodePolled(into []iggcon.IggyMessage, body []byte) (driver.Polled, error) {
+	run, err := parsePolled(body)
+	run.Buffer = &driver.Buffer{Messages: into}
+	polled := run.Decode()
+	polled.Buffer = nil
+	return polled, err
 }
 
 // The names that requests take are those that the SDK takes.
@@ -41,8 +60,7 @@ func polledReply(current uint64, count uint32, messages ...iggcon.IggyMessage) [
 	b = binary.LittleEndian.AppendUint64(b, current)
 	b = binary.LittleEndian.AppendUint32(b, count)
 	for i := range messages {
-		one := make([]byte, messageHead+len(messages[i].Payload)+len(messages[i].UserHeaders))
-		b = append(b, one[:putMessage(one, &messages[i])]...)
+		b = Layout{}.Append(b, &messages[i])
 	}
 	return b
 }
@@ -89,9 +107,14 @@ func TestSendAndPollAllocations(t *testing.T) {
 		messages := slices.Repeat([]iggcon.IggyMessage{{Payload: make([]byte, 100), UserHeaders: make([]byte, 40)}}, n)
 		reply := polledReply(9, uint32(n), messages...)
 		var request []byte
+		run := driver.NewRun(Layout{})
 		var polled driver.Polled
 		return func() {
-			request = appendSend(request[:0], driver.Topic{Stream: "s", Name: "t"}, 0, messages)
+			run.Bytes, run.Entries = run.Bytes[:0], run.Entries[:0]
+			for i := range messages {
+				run.Append(&messages[i])
+			}
+			request, _ = sendFrame(request, driver.Topic{Stream: "s", Name: "t"}, 0, []*driver.Run{run})
 			polled, _ = decodePolled(polled.Messages, reply)
 			require.True(t, len(polled.Messages) == n)
 		}

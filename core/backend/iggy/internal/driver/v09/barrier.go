@@ -34,7 +34,7 @@ var (
 )
 
 // pollReplicated is Poll for a cluster.
-func (d *Driver) pollReplicated(ctx context.Context, p partition, from iggcon.PollingStrategy, count uint32) (driver.Polled, error) {
+func (d *Driver) pollReplicated(ctx context.Context, p partition, from iggcon.PollingStrategy, count uint32) (driver.PolledRun, error) {
 	log := d.logs.get(p)
 	for synced := false; ; synced = true {
 		known := log.knownEnd()
@@ -43,13 +43,13 @@ func (d *Driver) pollReplicated(ctx context.Context, p partition, from iggcon.Po
 		case isMissingPartition(err):
 			// The node may not have applied the creation yet.
 			if _, _, err := d.describePartition(ctx, p); err != nil {
-				return driver.Polled{}, err
+				return driver.PolledRun{}, err
 			}
 		case errors.Is(err, driver.ErrFailedRead) && !synced && d.dialect == codec.V010:
 			// A new primary may not have applied the messages that its statistics count.
 		case err != nil:
-			return driver.Polled{}, err
-		case len(polled.Messages) > 0 || polled.Current > 0:
+			return driver.PolledRun{}, err
+		case polled.Count > 0 || polled.Current > 0:
 			if polled.Current+1 >= known {
 				log.raise(polled.Current + 1)
 				return polled, nil
@@ -59,10 +59,10 @@ func (d *Driver) pollReplicated(ctx context.Context, p partition, from iggcon.Po
 			return polled, nil // a current offset of 0 means no message or one
 		}
 		if synced {
-			return driver.Polled{}, node.Unavailable(errStale)
+			return driver.PolledRun{}, node.Unavailable(errStale)
 		}
 		if err := d.sync(ctx, p); err != nil {
-			return driver.Polled{}, err
+			return driver.PolledRun{}, err
 		}
 	}
 }
@@ -173,12 +173,12 @@ func (d server09) endAt(ctx context.Context, n *cluster.Node, p partition) (uint
 	if err != nil {
 		return 0, err
 	}
-	current, _, err := d.dialect.DecodePolled(nil, body)
+	polled, err := d.dialect.DecodePolled(body)
 	if err != nil {
 		return 0, d.badReply(err)
 	}
-	if current > 0 {
-		return current + 1, nil
+	if polled.Current > 0 {
+		return polled.Current + 1, nil
 	}
 	size, err := d.sizeAt(ctx, n, p) // a failed read also shows the current offset 0
 	return size.current + 1, err

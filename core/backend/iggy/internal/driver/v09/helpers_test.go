@@ -11,6 +11,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/client"
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/v09/codec"
 )
 
 func TestMain(m *testing.M) { iggytest.Main(m) }
@@ -79,12 +80,12 @@ func fake(t *testing.T, v iggytest.Version) (fixture, *iggytest.Standin) {
 	return newFixture(t, server), server
 }
 
-func messages(payloads ...string) []iggcon.IggyMessage {
+func messages(payloads ...string) *driver.Run {
 	all := make([]iggcon.IggyMessage, len(payloads))
 	for i, payload := range payloads {
 		all[i].Payload = []byte(payload)
 	}
-	return all
+	return driver.Encode(codec.Layout{}, all)
 }
 
 // send appends to partition 0, and returns the base offset.
@@ -99,7 +100,7 @@ func (f fixture) send(payloads ...string) uint64 {
 // read returns the payloads in partition 0 from an offset on, by offset.
 func (f fixture) read(from uint64) map[uint64]string {
 	f.Helper()
-	polled, err := f.Poll(f.Context(), topic, 0, iggcon.OffsetPollingStrategy(from), 100)
+	polled, err := driver.Decoded(f.Poll(f.Context(), topic, 0, iggcon.OffsetPollingStrategy(from), 100))
 	require.NoError(f, err)
 	defer polled.Release()
 	payloads := map[uint64]string{}

@@ -21,13 +21,13 @@ func (d *Driver) lane(t driver.Topic, usual node.Lane) node.Lane {
 }
 
 // Send implements driver.Messages.
-func (d *Driver) Send(ctx context.Context, t driver.Topic, id uint32, messages []iggcon.IggyMessage) (driver.Receipt, error) {
+func (d *Driver) Send(ctx context.Context, t driver.Topic, id uint32, runs ...*driver.Run) (driver.Receipt, error) {
 	if err := checkNames(t.Stream, t.Name); err != nil {
 		return driver.Receipt{}, err
 	}
 	buf := driver.SendBuffer()
 	defer buf.Release()
-	request, err := codec.Send(buf.Bytes, t.Stream, t.Name, id, messages)
+	request, err := codec.Send(buf.Bytes, t.Stream, t.Name, id, runs...)
 	if err != nil {
 		return driver.Receipt{}, err
 	}
@@ -53,7 +53,7 @@ func (d *Driver) Send(ctx context.Context, t driver.Topic, id uint32, messages [
 		if !ok { // the driver could not keep later polls from missing these messages
 			return driver.Receipt{}, d.unanswered(p, errors.New("the Iggy cluster confirmed a send without an offset"))
 		}
-		log.confirm(before, base+uint64(len(messages)))
+		log.confirm(before, base+uint64(driver.Count(runs)))
 	}
 	if ok {
 		if err := d.readBack(ctx, p, base); err != nil {
@@ -76,9 +76,9 @@ func (d *Driver) explainMissing(ctx context.Context, p partition, err error) err
 }
 
 // Poll implements driver.Messages.
-func (d *Driver) Poll(ctx context.Context, t driver.Topic, id uint32, from iggcon.PollingStrategy, count uint32) (driver.Polled, error) {
+func (d *Driver) Poll(ctx context.Context, t driver.Topic, id uint32, from iggcon.PollingStrategy, count uint32) (driver.PolledRun, error) {
 	if err := checkNames(t.Stream, t.Name); err != nil {
-		return driver.Polled{}, err
+		return driver.PolledRun{}, err
 	}
 	if d.nodes.Replicated() {
 		return d.pollReplicated(ctx, partition{t, id}, from, count)
@@ -87,36 +87,41 @@ func (d *Driver) Poll(ctx context.Context, t driver.Topic, id uint32, from iggco
 }
 
 // pollChecked is a poll that does not take a failed read for an empty log.
-func (d *Driver) pollChecked(ctx context.Context, p partition, from iggcon.PollingStrategy, count uint32) (driver.Polled, error) {
+func (d *Driver) pollChecked(ctx context.Context, p partition, from iggcon.PollingStrategy, count uint32) (driver.PolledRun, error) {
 	polled, err := d.poll(ctx, p, from, count)
 	switch {
 	case driver.Unreadable(err), driver.Code(err) == ierror.CannotReadMessageCode: // readers would skip it, but this server has no torn writes
-		return driver.Polled{}, driver.FailedRead(p.topic, p.id)
+		return driver.PolledRun{}, driver.FailedRead(p.topic, p.id)
 	case err != nil:
-		return driver.Polled{}, err
-	case len(polled.Messages) == 0 && (polled.Current == 0 || count > 0 && covers(from, polled.Current)):
+		return driver.PolledRun{}, err
+	case polled.Count == 0 && (polled.Current == 0 || count > 0 && covers(from, polled.Current)):
 		return d.confirmEmpty(ctx, p, from, count, polled)
 	}
 	d.emptyLogs.observe(p, polled)
 	return polled, nil
 }
 
-func (d *Driver) poll(ctx context.Context, p partition, from iggcon.PollingStrategy, count uint32) (driver.Polled, error) {
+func (d *Driver) poll(ctx context.Context, p partition, from iggcon.PollingStrategy, count uint32) (driver.PolledRun, error) {
 	request := node.Request{Request: codec.Poll(p.topic.Stream, p.topic.Name, p.id, from, count), Lane: d.lane(p.topic, node.Poll), Name: node.NamePoll}
 	buf := driver.PollBuffer(count)
 	request.Buffer = buf.Bytes
 	body, err := d.exchange(ctx, p, request)
 	if err != nil {
-		return driver.Polled{}, err
+		return driver.PolledRun{}, err
 	}
-	var polled driver.Polled
-	if polled.Current, polled.Messages, err = d.dialect.DecodePolled(buf.Messages, body); err != nil {
-		return driver.Polled{}, d.badReply(err)
+	polled, err := d.dialect.DecodePolled(body)
+	if err != nil {
+		return driver.PolledRun{}, d.badReply(err)
 	}
-	if buf.Bytes, buf.Messages = body, polled.Messages; len(polled.Messages) == 0 {
-		buf.Release()
-		return driver.Polled{Current: polled.Current}, nil
-	}
-	polled.Buffer = buf
-	return polled, nil
+	return polled.Keep(buf, body), nil
+}
+
+// SendMany implements driver.Messages.
+func (d *Driver) SendMany(ctx context.Context, sends []driver.PartitionSend) []driver.Result[driver.Receipt] {
+	return driver.SendEach(ctx, d, sends)
+}
+
+// PollMany implements driver.Messages.
+func (d *Driver) PollMany(ctx context.Context, polls []driver.PartitionPoll) []driver.Result[driver.PolledRun] {
+	return driver.PollEach(ctx, d, polls)
 }

@@ -105,11 +105,11 @@ func (d server010) endOf(ctx context.Context, p partition, r *route, from uint64
 	if err != nil {
 		return 0, err
 	}
-	current, messages, err := d.dialect.DecodePolled(nil, body)
-	if err != nil || current == 0 && len(messages) == 0 {
+	polled, err := d.dialect.DecodePolled(body)
+	if err != nil || polled.Current == 0 && polled.Count == 0 {
 		return 0, err
 	}
-	return current + 1, nil
+	return polled.Current + 1, nil
 }
 
 // recoverChange continues the write's session and repeats the same bytes. The server executes

@@ -43,6 +43,8 @@ const MaxName = 255
 type Request struct {
 	Command frame.Command
 	Frame   []byte
+	// Payload follows Frame on the wire. Only a send has one.
+	Payload [][]byte
 }
 
 // Codes of frame.Read.

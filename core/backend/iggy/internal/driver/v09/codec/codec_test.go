@@ -51,13 +51,13 @@ func TestRequestsMatchTheReleasedClient(t *testing.T) {
 		{Header: iggcon.MessageHeader{Id: iggcon.MessageID{2}}, Payload: []byte(strings.Repeat("x", 300)), UserHeaders: Options(nil).with("k", kindRaw, []byte("v"))},
 	}
 	// The client took the origin times from its clock.
-	_, recorded, err := V09.DecodePolled(nil, asPolled(python["send"]))
+	_, recorded, err := V09.decodeMessages(nil, asPolled(python["send"]))
 	require.NoError(t, err)
 	for i := range messages {
 		messages[i].Header.OriginTimestamp = recorded[i].Header.OriginTimestamp
 	}
 	dirty := []byte(strings.Repeat("\xff", 4096))
-	send, err := Send(dirty, "s", "t", 2, messages)
+	send, err := sendMessages(dirty, "s", "t", 2, messages)
 	require.NoError(t, err)
 
 	register := V09.Register(BindSecret{}, Credentials{Username: "iggy", Password: "iggy-secret"})
@@ -85,14 +85,14 @@ func TestRequestsMatchTheReleasedClient(t *testing.T) {
 }
 
 func TestSendRejectsWhatTheServerWouldDrop(t *testing.T) {
-	_, err := Send(nil, "s", "t", 0, nil)
+	_, err := sendMessages(nil, "s", "t", 0, nil)
 	require.ErrorIs(t, err, ierror.ErrInvalidMessagesCount)
 	payload := make([]byte, 1<<20)
 	messages := make([]iggcon.IggyMessage, 64)
 	for i := range messages {
 		messages[i].Payload = payload
 	}
-	_, err = Send(nil, "s", "t", 0, messages)
+	_, err = sendMessages(nil, "s", "t", 0, messages)
 	require.ErrorIs(t, err, ierror.ErrTooBigMessagePayload)
 }
 
@@ -112,8 +112,8 @@ func TestSendAndPollAllocations(t *testing.T) {
 		var request Request
 		var polled []iggcon.IggyMessage
 		return func() {
-			request, _ = Send(request.Frame, "s", "t", 0, messages)
-			_, polled, _ = V09.DecodePolled(polled, asPolled(request.Frame))
+			request, _ = sendMessages(request.Frame, "s", "t", 0, messages)
+			_, polled, _ = V09.decodeMessages(polled, asPolled(request.Frame))
 			require.True(t, len(polled) == n)
 		}
 	})
@@ -122,18 +122,18 @@ func TestSendAndPollAllocations(t *testing.T) {
 // The writer epoch counts only as the last user header.
 func TestTimestampHeaderComesFirst(t *testing.T) {
 	messages := daily(3)
-	request, err := Send(nil, "s", "t", 0, messages)
+	request, err := sendMessages(nil, "s", "t", 0, messages)
 	require.NoError(t, err)
-	_, polled, err := V09.DecodePolled(nil, asPolled(request.Frame))
+	_, polled, err := V09.decodeMessages(nil, asPolled(request.Frame))
 	require.NoError(t, err)
 	require.EqualValues(t, append(Options(nil).with(timestampHeader, kindRaw, []byte("86400000")), messages[0].UserHeaders...), polled[0].UserHeaders)
 }
 
 func TestDecodePolledOverwritesEarlierMessages(t *testing.T) {
 	body := asPolled(pythonFrames(t)["send"])
-	_, want, err := V09.DecodePolled(nil, body)
+	_, want, err := V09.decodeMessages(nil, body)
 	require.NoError(t, err)
-	_, got, err := V09.DecodePolled(daily(5), body)
+	_, got, err := V09.decodeMessages(daily(5), body)
 	require.NoError(t, err)
 	require.Equal(t, want, got)
 }
@@ -150,7 +150,7 @@ func TestStatusErrorKeepsTheCode(t *testing.T) {
 func TestTruncatedPollResponseIsMalformed(t *testing.T) {
 	body := asPolled(pythonFrames(t)["send"])
 	for n := range len(body) {
-		_, _, err := V09.DecodePolled(nil, body[:n])
+		_, _, err := V09.decodeMessages(nil, body[:n])
 		require.ErrorIs(t, err, ErrMalformed, "%d bytes", n)
 	}
 }
@@ -173,7 +173,7 @@ func FuzzDecoders(f *testing.F) {
 	}
 	for _, d := range []Dialect{V09, V010} {
 		decoders = append(decoders, errorOf(d.DecodeUser), errorOf(d.DecodeUserNames), errorOf(d.DecodeOptionKeys), errorOf(d.DecodeTopics),
-			errorOf(d.DecodeTopic), errorOf(d.DecodeMembers), func(b []byte) error { _, _, err := d.DecodePolled(nil, b); return err })
+			errorOf(d.DecodeTopic), errorOf(d.DecodeMembers), func(b []byte) error { _, _, err := d.decodeMessages(nil, b); return err })
 	}
 	for _, response := range readFrames(f, responsesFile) {
 		f.Add(response[frame.HeaderSize:])

@@ -29,7 +29,7 @@ var rewrite = flag.Bool("rewrite", false, "write the requests for the Rust progr
 
 func goldenRequests(t *testing.T) map[string]Request {
 	secret := BindSecret([]byte(strings.Repeat("\x05", 32)))
-	send, err := Send(nil, "s", "t", 2, []iggcon.IggyMessage{
+	send, err := sendMessages(nil, "s", "t", 2, []iggcon.IggyMessage{
 		{Header: iggcon.MessageHeader{Id: iggcon.MessageID{1}, OriginTimestamp: 1000}, Payload: []byte("one")},
 		{Header: iggcon.MessageHeader{Id: iggcon.MessageID{2}, OriginTimestamp: 1500}, Payload: []byte("two"), UserHeaders: Options(nil).with("k", kindRaw, []byte("v"))},
 	})
@@ -171,7 +171,7 @@ func TestResponsesOfApacheCrate(t *testing.T) {
 	// The second batch has a producer section.
 	polled := body("polled")
 	decodes(t, polled, PolledIncarnation, 42)
-	current, messages, err := V010.DecodePolled(nil, polled)
+	current, messages, err := V010.decodeMessages(nil, polled)
 	require.NoError(t, err)
 	require.EqualValues(t, 23, current)
 	var described []string

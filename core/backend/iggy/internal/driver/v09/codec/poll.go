@@ -1,9 +1,9 @@
 package codec
 
 import (
-	"slices"
-
 	iggcon "github.com/apache/iggy/foreign/go/contracts"
+
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 )
 
 // singleConsumer is the kind of a consumer outside any group.
@@ -31,66 +31,82 @@ func PolledIncarnation(body []byte) (uint64, error) {
 	return r.context().Incarnation, r.err
 }
 
-// DecodePolled returns the partition's current offset and the messages, which alias body.
-// It reuses the memory of into.
-func (d Dialect) DecodePolled(into []iggcon.IggyMessage, body []byte) (current uint64, messages []iggcon.IggyMessage, err error) {
+// DecodePolled checks the response to a poll. The run aliases body.
+func (d Dialect) DecodePolled(body []byte) (driver.PolledRun, error) {
 	r := reader{rest: body}
 	r.u32() // partition
-	current = r.u64()
+	p := driver.PolledRun{Current: r.u64(), Layout: Layout{}}
 	stated := r.u32()
 	if d == V010 {
 		r.context()
 	}
-	count := r.count(stated, messageHeaderSize)
-	messages = slices.Grow(into[:0], count)[:count]
-	n := 0
-	for r.more() {
-		n = r.batch(messages, n)
+	p.Bytes = r.rest
+	for last := uint64(0); r.more(); {
+		last = r.checkBatch(&p, last)
 	}
-	if n != len(messages) {
-		r.fail("%d of %d messages", n, len(messages))
+	if int64(p.Count) != int64(stated) {
+		r.fail("%d of %d messages", p.Count, stated)
 	}
 	if r.err != nil {
-		return 0, nil, r.err
+		return driver.PolledRun{}, r.err
 	}
-	return current, messages, nil
+	return p, nil
 }
 
-// batch decodes a batch into messages[n:], and returns the new n. The server may have
-// cut messages off either end, so only a message's own delta gives its offset.
-func (r *reader) batch(messages []iggcon.IggyMessage, n int) int {
-	header := r.take(batchHeaderSize)
-	if header == nil {
-		return n
+// batch returns the header and the messages of a batch, or nil twice. The server may have cut
+// messages off either end, so only a message's own delta gives its offset.
+func (r *reader) batch() (header, messages []byte) {
+	if header = r.take(batchHeaderSize); header == nil {
+		return nil, nil
 	}
-	base, appended, origin := le.Uint64(header[baseOffsetAt:]), le.Uint64(header[appendTimeAt:]), le.Uint64(header[originTimeAt:])
 	// A length below the header's wraps around, and fails like one that is too long.
-	b := r.take(le.Uint64(header[batchLengthAt:]) - batchHeaderSize)
-	for ; len(b) > 0; n++ {
-		if len(b) < messageHeaderSize || n == len(messages) {
-			r.fail("%d unexpected bytes after message %d", len(b), n)
-			return n
+	return header, r.take(le.Uint64(header[batchLengthAt:]) - batchHeaderSize)
+}
+
+// checkBatch counts the messages of a batch in p. It takes and returns the last offset so far.
+func (r *reader) checkBatch(p *driver.PolledRun, last uint64) uint64 {
+	for header, b := r.batch(); len(b) > 0; p.Count++ {
+		if len(b) < messageHeaderSize {
+			r.fail("%d unexpected bytes after message %d", len(b), p.Count)
+			break
 		}
-		m, head := &messages[n], (*[messageHeaderSize]byte)(b)
-		h := &m.Header
-		h.Checksum, h.Id, h.Offset = le.Uint64(head[:]), iggcon.MessageID(head[idAt:]), base+uint64(le.Uint32(head[offsetDeltaAt:]))
-		h.Timestamp, h.OriginTimestamp, h.Reserved = appended, origin+uint64(le.Uint32(head[timeDeltaAt:])), 0
-		h.UserHeaderLength, h.PayloadLength = le.Uint32(head[headersLengthAt:]), le.Uint32(head[payloadLengthAt:])
-		payloadEnd := messageHeaderSize + uint64(m.Header.PayloadLength)
-		end := payloadEnd + uint64(m.Header.UserHeaderLength)
+		offset := le.Uint64(header[baseOffsetAt:]) + uint64(le.Uint32(b[offsetDeltaAt:]))
+		size := messageHeaderSize + uint64(le.Uint32(b[payloadLengthAt:])) + uint64(le.Uint32(b[headersLengthAt:]))
 		switch {
-		case end > uint64(len(b)):
-			r.fail("message of %d bytes, but only %d remain in its batch", end, len(b))
-			return n
-		case n > 0 && m.Header.Offset <= messages[n-1].Header.Offset:
-			r.fail("offset %d follows offset %d", m.Header.Offset, messages[n-1].Header.Offset)
-			return n
+		case size > uint64(len(b)):
+			r.fail("message of %d bytes, but only %d remain in its batch", size, len(b))
+			return last
+		case p.Count == 0:
+			p.First = offset
+		case offset <= last:
+			r.fail("offset %d follows offset %d", offset, last)
+			return last
 		}
-		m.Payload, m.UserHeaders = b[messageHeaderSize:payloadEnd:payloadEnd], nil
-		if end > payloadEnd {
-			m.UserHeaders = b[payloadEnd:end:end]
-		}
-		b = b[end:]
+		b, last = b[size:], offset
 	}
-	return n
+	return last
+}
+
+// Decode implements driver.Layout.
+func (Layout) Decode(into []iggcon.IggyMessage, polled []byte) []iggcon.IggyMessage {
+	for r := (reader{rest: polled}); r.more(); {
+		header, b := r.batch()
+		base, appended, origin := le.Uint64(header[baseOffsetAt:]), le.Uint64(header[appendTimeAt:]), le.Uint64(header[originTimeAt:])
+		for len(b) > 0 {
+			// Filling the element in place is much faster than copying a message into it.
+			into = append(into, iggcon.IggyMessage{})
+			m, head := &into[len(into)-1], (*[messageHeaderSize]byte)(b)
+			h := &m.Header
+			h.Checksum, h.Id, h.Offset = le.Uint64(head[:]), iggcon.MessageID(head[idAt:]), base+uint64(le.Uint32(head[offsetDeltaAt:]))
+			h.Timestamp, h.OriginTimestamp = appended, origin+uint64(le.Uint32(head[timeDeltaAt:]))
+			h.UserHeaderLength, h.PayloadLength = le.Uint32(head[headersLengthAt:]), le.Uint32(head[payloadLengthAt:])
+			payloadEnd := messageHeaderSize + uint64(h.PayloadLength)
+			end := payloadEnd + uint64(h.UserHeaderLength)
+			if m.Payload = b[messageHeaderSize:payloadEnd:payloadEnd]; end > payloadEnd {
+				m.UserHeaders = b[payloadEnd:end:end]
+			}
+			b = b[end:]
+		}
+	}
+	return into
 }

@@ -10,6 +10,7 @@ import (
 	ierror "github.com/apache/iggy/foreign/go/errors"
 	"github.com/zeebo/xxh3"
 
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/v09/frame"
 )
 
@@ -40,102 +41,117 @@ const (
 // larger one.
 const maxRequest = 64 << 20
 
-// Send encodes one batch for a partition, reusing the memory of buf. A message without
-// an ID gets a random one. The error is an ierror.IggyError.
-func Send(buf []byte, stream, topic string, partition uint32, messages []iggcon.IggyMessage) (Request, error) {
-	if len(messages) == 0 {
+// Layout implements driver.Layout. A run for a send has messages without a batch header. Send
+// fills in their deltas and checksums.
+type Layout struct{}
+
+// Append implements driver.Layout. A message without an ID gets a random one.
+func (Layout) Append(b []byte, m *iggcon.IggyMessage) []byte {
+	at := len(b)
+	b = slices.Grow(b, messageHeaderSize)[:at+messageHeaderSize]
+	head := (*[messageHeaderSize]byte)(b[at:])
+	*head = [messageHeaderSize]byte{}
+	if m.Header.Id == (iggcon.MessageID{}) {
+		_, _ = rand.Read(head[idAt:offsetDeltaAt]) // never fails
+	} else {
+		*(*iggcon.MessageID)(head[idAt:]) = m.Header.Id
+	}
+	le.PutUint32(head[headersLengthAt:], uint32(len(m.UserHeaders)))
+	le.PutUint32(head[payloadLengthAt:], uint32(len(m.Payload)))
+	return append(append(b, m.Payload...), m.UserHeaders...)
+}
+
+// Send joins runs into one batch for a partition. The frame reuses the memory of buf, and the
+// payload is that of the runs. The error is an ierror.IggyError.
+func Send(buf []byte, stream, topic string, partition uint32, runs ...*driver.Run) (Request, error) {
+	count := driver.Count(runs)
+	if count == 0 {
 		return Request{}, ierror.ErrInvalidMessagesCount
 	}
 	const byPartitionID = 2
 	routing := 2 + len(stream) + 2 + len(topic) + 2 + 4 + 4
-	size := frame.HeaderSize + 4 + routing + batchHeaderSize
-	for i := range messages {
-		size += messageHeaderSize + len(messages[i].Payload) + len(messages[i].UserHeaders)
+	start := frame.HeaderSize + 4 + routing
+	// The batch checksum covers the header's other fields and the checksum of each message.
+	// They are collected in the frame's spare capacity.
+	const fields = batchChecksumAt + 4
+	w := writer(slices.Grow(buf[:0], start+batchHeaderSize+fields+8*count)[:frame.HeaderSize])
+	w = w.u32(uint32(routing)).id(stream).id(topic).u8(byPartitionID).u8(4).u32(partition).u32(uint32(count))
+	request := write(opSend, w[:start+batchHeaderSize])
+	header, covered := request.Frame[start:], request.Frame[len(request.Frame):][:fields]
+
+	origin, fit := baseOrigin(runs)
+	length, index := batchHeaderSize, uint32(0)
+	for _, run := range runs {
+		if !fit {
+			run = withTimestampHeaders(run, origin)
+		}
+		at := 0
+		for _, e := range run.Entries {
+			m := run.Bytes[at:e.End]
+			le.PutUint32(m[offsetDeltaAt:], index)
+			le.PutUint32(m[timeDeltaAt:], uint32(min(max(e.Origin, origin)-origin, math.MaxUint32)))
+			checksum := xxh3.Hash(m[idAt:])
+			le.PutUint64(m, checksum)
+			covered, at, index = le.AppendUint64(covered, checksum), e.End, index+1
+		}
+		request.Payload, length = append(request.Payload, run.Bytes), length+len(run.Bytes)
 	}
-	if size > maxRequest {
+	if start+length > maxRequest {
 		return Request{}, ierror.ErrTooBigMessagePayload
 	}
-	// The spare capacity is for the input of the batch checksum.
-	w := writer(slices.Grow(buf[:0], size+checksumInput(len(messages)))[:frame.HeaderSize])
-	w = w.u32(uint32(routing)).id(stream).id(topic).u8(byPartitionID).u8(4).u32(partition).u32(uint32(len(messages)))
-
-	start, origin := len(w), baseOrigin(messages)
-	w = w[:start+batchHeaderSize]
-	for i := range messages {
-		w = appendMessage(w, &messages[i], uint32(i), origin)
-	}
-	if len(w) > maxRequest {
-		return Request{}, ierror.ErrTooBigMessagePayload
-	}
-	sealBatch(w[start:], origin, len(messages))
-	return write(opSend, w), nil
-}
-
-func appendMessage(w writer, m *iggcon.IggyMessage, index uint32, origin uint64) writer {
-	start := len(w)
-	w = append(w, make([]byte, messageHeaderSize)...)
-	w = append(w, m.Payload...)
-	delta := max(m.Header.OriginTimestamp, origin) - origin
-	if m.Header.OriginTimestamp < origin || delta > math.MaxUint32 {
-		delta = min(delta, math.MaxUint32)
-		w = appendTimestampHeader(w, m) // before the others, because the writer epoch must be last
-	}
-	w = append(w, m.UserHeaders...)
-
-	b := w[start:]
-	if m.Header.Id == (iggcon.MessageID{}) {
-		_, _ = rand.Read(b[idAt:offsetDeltaAt]) // never fails
-	} else {
-		copy(b[idAt:], m.Header.Id[:])
-	}
-	le.PutUint32(b[offsetDeltaAt:], index)
-	le.PutUint32(b[timeDeltaAt:], uint32(delta))
-	le.PutUint32(b[headersLengthAt:], uint32(len(b)-messageHeaderSize-len(m.Payload)))
-	le.PutUint32(b[payloadLengthAt:], uint32(len(m.Payload)))
-	le.PutUint64(b, xxh3.Hash(b[idAt:]))
-	return w
-}
-
-// checksumInput is the length of what a batch checksum covers: the header's other fields
-// and the checksum of each message.
-func checksumInput(messages int) int { return batchChecksumAt + 4 + 8*messages }
-
-// sealBatch writes the header of a batch. It uses the slice's spare capacity.
-func sealBatch(batch []byte, origin uint64, count int) {
-	clear(batch[:batchHeaderSize])
-	le.PutUint64(batch[originTimeAt:], origin)
-	le.PutUint64(batch[batchLengthAt:], uint64(len(batch)))
-	le.PutUint32(batch[batchCountAt:], uint32(count))
-
-	input := append(batch[len(batch):], batch[:batchChecksumAt]...)
-	input = le.AppendUint32(input, uint32(count))
-	for m := batch[batchHeaderSize:]; len(m) > 0; {
-		input = append(input, m[:idAt]...)
-		m = m[messageHeaderSize+le.Uint32(m[headersLengthAt:])+le.Uint32(m[payloadLengthAt:]):]
-	}
-	le.PutUint64(batch[batchChecksumAt:], xxh3.Hash(input))
+	clear(header)
+	le.PutUint64(header[originTimeAt:], origin)
+	le.PutUint64(header[batchLengthAt:], uint64(length))
+	le.PutUint32(header[batchCountAt:], index)
+	copy(covered, header[:batchChecksumAt])
+	le.PutUint32(covered[batchChecksumAt:], index)
+	le.PutUint64(header[batchChecksumAt:], xxh3.Hash(covered))
+	return request, nil
 }
 
 // baseOrigin chooses the origin time of a batch. A message stores its own as a u32 of
-// microseconds after that, which spans 71.6 minutes. If the messages span more, the
+// microseconds after that, which spans 71.6 minutes. If the messages do not all fit, the
 // window is placed around their median.
-func baseOrigin(messages []iggcon.IggyMessage) uint64 {
+func baseOrigin(runs []*driver.Run) (origin uint64, fit bool) {
 	lowest, highest := uint64(math.MaxUint64), uint64(0)
-	for i := range messages {
-		origin := messages[i].Header.OriginTimestamp
-		lowest, highest = min(lowest, origin), max(highest, origin)
+	for _, run := range runs {
+		for _, e := range run.Entries {
+			lowest, highest = min(lowest, e.Origin), max(highest, e.Origin)
+		}
 	}
 	if highest-lowest <= math.MaxUint32 {
-		return lowest
+		return lowest, true
 	}
-	origins := make([]uint64, len(messages))
-	for i := range messages {
-		origins[i] = messages[i].Header.OriginTimestamp
+	origins := make([]uint64, 0, driver.Count(runs))
+	for _, run := range runs {
+		for _, e := range run.Entries {
+			origins = append(origins, e.Origin)
+		}
 	}
 	slices.Sort(origins)
 	median := origins[len(origins)/2]
 	first, _ := slices.BinarySearch(origins, median-min(median, math.MaxUint32/2))
-	return origins[first]
+	return origins[first], false
+}
+
+// withTimestampHeaders returns a copy of a run whose messages outside the batch's window have
+// a timestampHeader. The run itself can still be sent in another batch.
+func withTimestampHeaders(run *driver.Run, origin uint64) *driver.Run {
+	const headerSize = 48 // at most
+	w, entries := make(writer, 0, len(run.Bytes)+headerSize*len(run.Entries)), slices.Clone(run.Entries)
+	at := 0
+	for i, e := range run.Entries {
+		start, headersAt := len(w), at+messageHeaderSize+int(le.Uint32(run.Bytes[at+payloadLengthAt:]))
+		w = append(w, run.Bytes[at:headersAt]...)
+		headers, before := run.Bytes[headersAt:e.End], len(w)
+		if e.Origin < origin || e.Origin-origin > math.MaxUint32 {
+			w = appendTimestampHeader(w, e.Origin, headers) // before the others, because the writer epoch must be last
+		}
+		w = append(w, headers...)
+		le.PutUint32(w[start+headersLengthAt:], uint32(len(w)-before))
+		at, entries[i].End = e.End, len(w)
+	}
+	return &driver.Run{Bytes: w, Entries: entries}
 }
 
 // timestampHeader overrides the origin time in the gateway's message layout. Its value
@@ -144,15 +160,15 @@ const timestampHeader = "kafka.ts"
 
 // appendTimestampHeader preserves the timestamp of a message outside its batch's window.
 // Splitting the batch instead would lose its atomicity.
-func appendTimestampHeader(w writer, m *iggcon.IggyMessage) writer {
-	for r := (reader{rest: m.UserHeaders}); r.more(); {
+func appendTimestampHeader(w writer, origin uint64, headers []byte) writer {
+	for r := (reader{rest: headers}); r.more(); {
 		if key, _, _ := r.entry(); string(key) == timestampHeader {
 			return w
 		}
 	}
 	ms := int64(-1)
-	if m.Header.OriginTimestamp != 0 {
-		ms = int64(m.Header.OriginTimestamp / 1000)
+	if origin != 0 {
+		ms = int64(origin / 1000)
 	}
 	var digits [20]byte
 	return writer(Options(w).with(timestampHeader, kindRaw, strconv.AppendInt(digits[:0], ms, 10)))

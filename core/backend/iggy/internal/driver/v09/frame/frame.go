@@ -92,11 +92,15 @@ type Sender struct {
 // appends the body and then calls Seal.
 func New(body int) []byte { return make([]byte, HeaderSize, HeaderSize+body) }
 
-// Seal writes the header of a request whose body is complete.
-func Seal(request []byte, c Command, from Sender) {
+// Seal writes the header of a request whose body is complete, or ends with the payload.
+func Seal(request []byte, c Command, from Sender, payload ...[]byte) {
+	size := len(request)
+	for _, part := range payload {
+		size += len(part)
+	}
 	le := binary.LittleEndian
 	clear(request[:HeaderSize])
-	le.PutUint32(request[sizeAt:], uint32(len(request)))
+	le.PutUint32(request[sizeAt:], uint32(size))
 	request[kindAt] = kindRequest
 	copy(request[requestClientAt:], from.Client[:])
 	le.PutUint64(request[requestNumberAt:], from.Number)

@@ -67,7 +67,7 @@ type Request struct {
 func (p *Pool) Do(ctx context.Context, r Request) (Response, error) {
 	response, err := p.Pool.Do(ctx, pool.Request{
 		Frame: sealed(p.dialect.Stamp(r.Request)), Write: r.Command.Operation != frame.Read, Name: r.Name, Lane: r.Lane, Buffer: r.Buffer,
-		Work: r.Work, Async: true, // the server creates and deletes partitions after it has responded
+		Payload: r.Payload, Work: r.Work, Async: true, // the server creates and deletes partitions after it has responded
 	})
 	return Response(response), err
 }
@@ -82,7 +82,7 @@ func (p *Pool) Login(ctx context.Context, credentials codec.Credentials) error {
 
 // sealed writes a request's header. The session adds the sender.
 func sealed(r codec.Request) []byte {
-	frame.Seal(r.Frame, r.Command, frame.Sender{})
+	frame.Seal(r.Frame, r.Command, frame.Sender{}, r.Payload...)
 	return r.Frame
 }
 

@@ -1,0 +1,87 @@
+package v08
+
+import (
+	"fmt"
+	"slices"
+
+	iggcon "github.com/apache/iggy/foreign/go/contracts"
+
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+)
+
+// Layout implements driver.Layout. Sends and polls have the same one:
+//
+//	u64 checksum · 16-byte ID · u64 offset · u64 append time · u64 origin time
+//	u32 length of user headers · u32 length of payload · u64 reserved · payload · user headers
+//
+// The SDK's codecs do not fit. Its encoder copies every message twice, and its decoder drops a
+// last message without a payload.
+type Layout struct{}
+
+const (
+	messageHead = iggcon.MessageHeaderSize
+	// polledHead begins the response to a poll: u32 partition · u64 current offset · u32 count.
+	polledHead = 4 + 8 + 4
+)
+
+// Append implements driver.Layout.
+func (Layout) Append(b []byte, m *iggcon.IggyMessage) []byte {
+	at := len(b)
+	b = slices.Grow(b, messageHead)[:at+messageHead]
+	head := (*[messageHead]byte)(b[at:])
+	le.PutUint64(head[0:], m.Header.Checksum)
+	*(*iggcon.MessageID)(head[8:]) = m.Header.Id
+	le.PutUint64(head[24:], m.Header.Offset)
+	le.PutUint64(head[32:], m.Header.Timestamp)
+	le.PutUint64(head[40:], m.Header.OriginTimestamp)
+	le.PutUint32(head[48:], uint32(len(m.UserHeaders)))
+	le.PutUint32(head[52:], uint32(len(m.Payload)))
+	le.PutUint64(head[56:], m.Header.Reserved)
+	return append(append(b, m.Payload...), m.UserHeaders...)
+}
+
+// Decode implements driver.Layout.
+func (Layout) Decode(into []iggcon.IggyMessage, b []byte) []iggcon.IggyMessage {
+	for len(b) > 0 {
+		// Filling the element in place is much faster than copying a message into it.
+		into = append(into, iggcon.IggyMessage{})
+		m, head := &into[len(into)-1], (*[messageHead]byte)(b)
+		h := &m.Header
+		h.Checksum, h.Id, h.Offset = le.Uint64(head[0:]), iggcon.MessageID(head[8:]), le.Uint64(head[24:])
+		h.Timestamp, h.OriginTimestamp, h.Reserved = le.Uint64(head[32:]), le.Uint64(head[40:]), le.Uint64(head[56:])
+		h.UserHeaderLength, h.PayloadLength = le.Uint32(head[48:]), le.Uint32(head[52:])
+		payloadEnd := messageHead + uint64(h.PayloadLength)
+		end := payloadEnd + uint64(h.UserHeaderLength)
+		if m.Payload = b[messageHead:payloadEnd:payloadEnd]; end > payloadEnd {
+			m.UserHeaders = b[payloadEnd:end:end]
+		}
+		b = b[end:]
+	}
+	return into
+}
+
+// parsePolled checks the response to a poll. The error wraps driver.ErrBadReply.
+func parsePolled(body []byte) (driver.PolledRun, error) {
+	if len(body) < polledHead { // even an empty one must not pass for an empty log
+		return driver.PolledRun{}, fmt.Errorf("%w: %d bytes about messages", driver.ErrBadReply, len(body))
+	}
+	p := driver.PolledRun{Current: le.Uint64(body[4:]), Bytes: body[polledHead:], Layout: Layout{}}
+	for rest := p.Bytes; len(rest) > 0; p.Count++ {
+		size := uint64(messageHead)
+		if len(rest) >= messageHead {
+			size += uint64(le.Uint32(rest[48:])) + uint64(le.Uint32(rest[52:]))
+		}
+		if size > uint64(len(rest)) {
+			return driver.PolledRun{}, fmt.Errorf("%w: message %d of %d bytes in %d", driver.ErrPartialMessage, p.Count, size, len(rest))
+		}
+		rest = rest[size:]
+	}
+	// There are more than stated if a poll by time crosses an offset that the server cannot read.
+	if stated := le.Uint32(body[12:]); int64(p.Count) < int64(stated) {
+		return driver.PolledRun{}, fmt.Errorf("%w: %d of %d messages", driver.ErrBadReply, p.Count, stated)
+	}
+	if p.Count > 0 {
+		p.First = le.Uint64(p.Bytes[24:])
+	}
+	return p, nil
+}
