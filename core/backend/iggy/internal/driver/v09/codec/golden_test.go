@@ -42,7 +42,7 @@ func goldenRequests(t *testing.T) map[string]Request {
 		"bind":           Bind(goldenSender, secret), "logout": Logout(), "ping": Ping(),
 		"get_stats": GetStats(), "get_cluster": GetClusterMetadata(), "describe_options": DescribeTopicOptions(),
 		"get_me": GetMe(), "get_clients": GetClients(), "get_user": GetUser("iggy"), "get_users": GetUsers(), "delete_token": DeleteToken("barrier"),
-		"create_stream": CreateStream("s"), "get_stream": GetStream("s"),
+		"create_stream": CreateStream("s"), "get_stream": GetStream("s"), "delete_stream": DeleteStream("s"),
 		"create_topic": CreateTopic("s", "t", 3, created), "update_topic": V010.UpdateTopic("s", "t", retention),
 		"get_topic": GetTopic("s", "t"), "get_topics": GetTopics("s"), "delete_topic": DeleteTopic("s", "t"),
 		"create_partitions": CreatePartitions("s", "t", 2), "delete_segments": DeleteSegments("s", "t", 2, 4),

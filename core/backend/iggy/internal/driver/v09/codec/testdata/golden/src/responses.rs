@@ -148,7 +148,8 @@ pub fn all() -> Vec<(&'static str, Vec<u8>)> {
         role,
         status: 0,
     };
-    let option = |key, kind, default: &'static [u8]| OptionDescriptor { key: name(key), kind, flags: 16, default_value: default.into(), description: "text".into() };
+    let option =
+        |key, kind, default: &'static [u8]| OptionDescriptor { key: name(key), kind, flags: 16, default_value: default.into(), description: "text".into() };
     let (options, derived_options) = (WireOptions::empty(), options(&[("c", TEXT, b"d")]));
     let stream = StreamResponse { id: 1, created_at: 2, topics_count: 1, size_bytes: 4, messages_count: 5, name: name("s"), options, derived_options };
     let sent = SendMessagesConfirmationResponse { stream_id: 1, topic_id: 1, partition_id: 2, base_offset: 20 };
@@ -163,7 +164,10 @@ pub fn all() -> Vec<(&'static str, Vec<u8>)> {
         ("not_primary", frame(ReplyHeader { status: NOT_PRIMARY, ..Default::default() }, &[])),
         ("wrong_version", bytemuck::bytes_of(&wrong_version).to_vec()),
         ("wrong_password", bytemuck::bytes_of(&EvictionHeader::new(0, 0, 0, CLIENT, EvictionReason::InvalidCredentials)).to_vec()),
-        ("session", reply(LoginRegisterResponse { user_id: 1, session: SESSION, server_protocol_version: IGGY_PROTOCOL_VERSION, server_version: name("0.10.0") })),
+        (
+            "session",
+            reply(LoginRegisterResponse { user_id: 1, session: SESSION, server_protocol_version: IGGY_PROTOCOL_VERSION, server_version: name("0.10.0") }),
+        ),
         ("me", reply(ClientDetailsResponse { client: client(5000), consumer_groups: vec![] })),
         ("clients", reply(GetClientsResponse { clients: vec![client(5000), client(5001)] })),
         ("cluster", reply(ClusterMetadataResponse { name: "c".into(), nodes: vec![node(7, 1), node(4, 0)] })),
