@@ -42,18 +42,29 @@ func (q *idleIDs) update(e *entry, next *state.State) {
 }
 
 // lockOldest returns the locked entry that should expire first, or nil. An ID that has been
-// used qualifies only if it has been idle since before usedBefore. An entry that is locked
-// already is skipped, because it is in use.
-func (q *idleIDs) lockOldest(usedBefore time.Time) *entry {
-	for _, ids := range []*list.List{&q.unused, &q.used} {
-		for element := ids.Front(); element != nil; element = element.Next() {
-			id := element.Value.(idleID)
-			if ids == &q.used && !id.since.Before(usedBefore) {
-				break
-			}
-			if id.entry.tryLock() {
-				return id.entry
-			}
+// used qualifies only if it has been idle since before a time. An unused ID that is newer goes
+// last, because its producer is probably about to use it.
+func (q *idleIDs) lockOldest(idleBefore time.Time) *entry {
+	old := func(since time.Time) bool { return since.Before(idleBefore) }
+	if e := lockFirst(&q.unused, old); e != nil {
+		return e
+	}
+	if e := lockFirst(&q.used, old); e != nil {
+		return e
+	}
+	return lockFirst(&q.unused, func(time.Time) bool { return true })
+}
+
+// lockFirst returns the first of the leading IDs that qualify. An entry that is locked already is
+// skipped, because it is in use.
+func lockFirst(ids *list.List, qualifies func(idleSince time.Time) bool) *entry {
+	for element := ids.Front(); element != nil; element = element.Next() {
+		id := element.Value.(idleID)
+		if !qualifies(id.since) {
+			break
+		}
+		if id.entry.tryLock() {
+			return id.entry
 		}
 	}
 	return nil

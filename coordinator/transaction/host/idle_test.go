@@ -34,21 +34,24 @@ func TestIdleIDsExpireInOrderAtTheLimit(t *testing.T) {
 		run(t, func(f *fixture) {
 			f.cfg.MaxIDs = 7
 			f.crash()
+			f.use(id)
 			f.use("used 1")
 			f.use("used 2")
-			f.wait(f.cfg.MaxTimeout)
+			f.mustInit("unused 1")
+			f.wait(f.cfg.MaxTimeout + time.Second)
 			f.use("recent")
 			f.use("new instance")
-			for _, id := range []string{"new instance", "unused 1", "unused 2"} {
+			for _, id := range []string{"new instance", "unused 2"} {
 				f.mustInit(id)
 				f.wait(time.Second)
 			}
+			f.producer = f.mustInit(id)
 			f.ok(f.write(p0))
 			if restart {
 				f.crash()
 			}
 
-			for _, expired := range []string{"unused 1", "unused 2", "used 1", "used 2"} {
+			for _, expired := range []string{"unused 1", "used 1", "used 2", "unused 2"} {
 				require.Contains(f, f.ids(), expired)
 				f.use("after " + expired)
 				require.NotContains(f, f.ids(), expired)
@@ -61,6 +64,23 @@ func TestIdleIDsExpireInOrderAtTheLimit(t *testing.T) {
 			require.Equal(f, []string{"after unused 1", "after unused 2", "after used 1", "after used 2", id, "new instance", "recent"}, f.ids())
 		})
 	}
+}
+
+// Flink's subtasks each create a producer at a checkpoint, before any of them writes.
+func TestNewIDsDoNotExpireEachOther(t *testing.T) {
+	run(t, func(f *fixture) {
+		f.cfg.MaxIDs = 3
+		f.crash()
+		for _, id := range []string{id, "old 1", "old 2"} {
+			f.use(id)
+		}
+		f.wait(f.cfg.MaxTimeout)
+		subtasks := []string{"subtask 1", "subtask 2", "subtask 3"}
+		for _, id := range subtasks {
+			f.mustInit(id)
+		}
+		require.Equal(f, subtasks, f.ids())
+	})
 }
 
 func TestUnfinishedTransactionNeverExpiresEarly(t *testing.T) {

@@ -2,6 +2,7 @@ package host
 
 import (
 	"errors"
+	"time"
 
 	"github.com/iggykafka/gateway/coordinator/transaction"
 	"github.com/iggykafka/gateway/coordinator/transaction/internal/state"
@@ -53,6 +54,8 @@ func (h *Host) checkInput(e *entry, r transaction.OffsetsRequest, committed map[
 		return nil
 	case e.input == inputOld:
 		return errors.New("the transaction was open when the gateway restarted and lost its groups")
+	case e.input == inputUnknown && time.Since(h.started) < h.cfg.MaxTimeout:
+		return errors.New("the producer may have begun the transaction before the gateway restarted and lost its groups")
 	}
 	// A producer with input of unknown age has sent no offsets since the start, so any that
 	// exist are another's. Current input conflicts only with offsets from before the start,

@@ -2,7 +2,6 @@ package host_test
 
 import (
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -54,13 +53,24 @@ func TestOffsetsFromBeforeARestartCommitAndExcludeOthers(t *testing.T) {
 		require.EqualValues(f, 5, f.committed())
 
 		// The producer's next offsets are no longer from before the restart.
+		f.wait(f.cfg.MaxTimeout)
 		f.ok(f.sendVolatile(id, f.producer, 6))
 		f.ok(f.sendVolatile("other", other, 7))
 	})
 }
 
 // The application may have begun the transaction before the restart without sending anything.
-func TestFirstOffsetsAfterARestart(t *testing.T) {
+func TestFirstOffsetsSoonAfterARestartMustAbort(t *testing.T) {
+	run(t, func(f *fixture) {
+		f.crash()
+		f.ok(f.write(p0))
+		require.Equal(f, transaction.UnknownMemberID, f.sendVolatile(id, f.producer, 5))
+		f.ok(f.end(false, true))
+		f.ok(f.sendVolatile(id, f.producer, 5))
+	})
+}
+
+func TestFirstOffsetsLongAfterARestart(t *testing.T) {
 	for name, test := range map[string]struct {
 		meanwhile func(*fixture)
 		want      transaction.Code
@@ -79,7 +89,7 @@ func TestFirstOffsetsAfterARestart(t *testing.T) {
 			run(t, func(f *fixture) {
 				f.commitOutside(0)
 				f.crash()
-				f.wait(time.Second)
+				f.wait(f.cfg.MaxTimeout)
 				test.meanwhile(f)
 				require.Equal(f, test.want, f.sendVolatile(id, f.producer, 5))
 				f.ok(f.end(test.want == transaction.None, true))
