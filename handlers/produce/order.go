@@ -74,11 +74,17 @@ func (o order) batches(call handler.Call, req *kmsg.ProduceRequest) []sent {
 	return all
 }
 
+// asSentKey is the context key for the batches as the client sent them.
+type asSentKey struct{}
+
 // observe is the handler's [handler.Spec.Outermost].
 func (o order) observe(
 	ctx context.Context, call handler.Call, req *kmsg.ProduceRequest, next handler.Handler,
 ) (kmsg.Response, error) {
 	batches := o.batches(call, req) // before middleware changes the request
+	if !o.refusals.empty() {
+		ctx = context.WithValue(ctx, asSentKey{}, batches)
+	}
 	resp, err := next.Handle(ctx, call, req)
 	if produced, ok := resp.(*kmsg.ProduceResponse); ok && produced != nil && err == nil {
 		err = o.note(batches, produced)
@@ -122,7 +128,7 @@ func (o order) noteResult(b *sent, code int16) bool {
 		case retriable(code):
 			u.mustRetry(b.span, time.Now())
 		default:
-			if u.abandoned(b.span); b.transactional && slices.Contains(rejections, code) {
+			if u.abandoned(b.span); b.transactional && !slices.Contains(producerErrors, code) {
 				u.rejectedInTransaction(b.span, time.Now())
 			}
 		}
@@ -130,10 +136,10 @@ func (o order) noteResult(b *sent, code int16) bool {
 	return noted || !retriable(code)
 }
 
-// rejections are the errors that are about a batch or its topic, and not about its producer.
-var rejections = []int16{
-	kerr.MessageTooLarge.Code, kerr.RecordListTooLarge.Code, kerr.InvalidRecord.Code, kerr.InvalidTimestamp.Code,
-	kerr.UnsupportedCompressionType.Code, kerr.TopicAuthorizationFailed.Code, kerr.PolicyViolation.Code,
+// producerErrors are about a producer's state, and not about its batch.
+var producerErrors = []int16{
+	kerr.OutOfOrderSequenceNumber.Code, kerr.DuplicateSequenceNumber.Code, kerr.UnknownProducerID.Code,
+	kerr.InvalidProducerEpoch.Code, kerr.ProducerFenced.Code, kerr.InvalidProducerIDMapping.Code,
 }
 
 // unaffected reports the usual case: the table is empty, and a response has no errors.
@@ -159,24 +165,65 @@ func (o order) enforce(ctx context.Context, call handler.Call, req *kmsg.Produce
 	if o.refusals.empty() {
 		return
 	}
+	renamed := o.renamed(ctx, call, req)
 	for i := range entries {
 		e := &entries[i]
 		if e.code != 0 || e.batch.ProducerID < 0 {
 			continue
 		}
 		key := sequenceKey{o.scope(call, e.topic.Topic, e.topic.TopicID), e.index, e.batch.ProducerID}
-		u, batch := o.refusals.get(key), spanOf(e.batch)
-		ofEarlierTransaction := func(r refusal) bool { return e.batch.Transactional() && beganAfter(ctx, req, txns, r.at) }
-		switch overtakes := u.retry.exists() && batch.after(u.retry.span); {
-		case !overtakes:
-			if u.rejected.exists() && batch.follows(u.rejected.span) && ofEarlierTransaction(u.rejected) {
-				e.skipped = u.rejected.count()
+		for _, scope := range append(renamed[unscoped{e.index, e.batch.ProducerID, spanOf(e.batch)}], key.scope) {
+			if key.scope = scope; e.code == 0 {
+				o.enforceKey(ctx, req, txns, key, e)
 			}
-		case ofEarlierTransaction(u.retry):
-			o.refusals.update(key, func(current *unstored) { current.abandoned(u.retry.span) })
-		default:
-			o.refuseIfUnknown(ctx, req.Version, e, u.retry)
 		}
+	}
+}
+
+// unscoped is what identifies a batch after middleware has changed its topic or principal.
+type unscoped struct {
+	partition  int32
+	producerID int64
+	span
+}
+
+// renamed returns the scopes under which the client sent the batches that middleware has renamed.
+func (o order) renamed(ctx context.Context, call handler.Call, req *kmsg.ProduceRequest) map[unscoped][]uint64 {
+	asSent, _ := ctx.Value(asSentKey{}).([]sent)
+	present := make(map[uint64]bool, len(req.Topics))
+	for i := range req.Topics {
+		present[o.scope(call, req.Topics[i].Topic, req.Topics[i].TopicID)] = true
+	}
+	scopes := map[unscoped][]uint64{}
+	for _, b := range asSent {
+		// A few are enough: a producer's batches for different topics rarely have the same sequences.
+		if id := (unscoped{b.key.partition, b.key.producerID, b.span}); !present[b.key.scope] && len(scopes[id]) < maxLookalikes {
+			scopes[id] = append(scopes[id], b.key.scope)
+		}
+	}
+	return scopes
+}
+
+const maxLookalikes = 64
+
+func (o order) enforceKey(ctx context.Context, req *kmsg.ProduceRequest, txns transaction.Describer, key sequenceKey, e *entry) {
+	u, batch := o.refusals.get(key), spanOf(e.batch)
+	ofEarlierTransaction := func(r refusal) bool { return e.batch.Transactional() && beganAfter(ctx, req, txns, r.at) }
+	if u.retry.exists() && batch.after(u.retry.span) {
+		if !ofEarlierTransaction(u.retry) {
+			o.refuseIfUnknown(ctx, req.Version, e, u.retry)
+			return
+		}
+		// The producer has given up on that batch.
+		given := u.retry
+		o.refusals.update(key, func(current *unstored) {
+			current.abandoned(given.span)
+			current.rejectedInTransaction(given.span, given.at)
+			u = *current
+		})
+	}
+	if u.rejected.exists() && batch.follows(u.rejected.span) && ofEarlierTransaction(u.rejected) {
+		e.skipped = u.rejected.count()
 	}
 }
 

@@ -22,7 +22,8 @@ import (
 )
 
 // sequencer is a producer of transaction version 1 that chooses its own sequences. It writes to
-// a gateway whose middleware can refuse a request, and whose filter rejects the value "bad".
+// a gateway whose middleware renames the topic or refuses the request, and whose filter rejects
+// the value "bad".
 type sequencer struct {
 	t        *testing.T
 	client   *kgo.Client
@@ -50,7 +51,7 @@ func eachSequencer(t *testing.T, id *string, test func(*testing.T, sequencer)) {
 			s.client, err = kgo.NewClient(kgo.SeedBrokers(addr), kgo.MaxVersions(kversion.V3_7_0()))
 			require.NoError(t, err)
 			defer s.client.Close()
-			_, err = kadm.NewClient(s.client).CreateTopic(t.Context(), 1, 1, map[string]*string{"max.message.bytes": new("500")}, "t")
+			_, err = kadm.NewClient(s.client).CreateTopic(t.Context(), 1, 1, map[string]*string{"max.message.bytes": new("500")}, "tenant.t")
 			require.NoError(t, err)
 			s.producer, err = (&kmsg.InitProducerIDRequest{TransactionalID: id, TransactionTimeoutMillis: 600_000, ProducerID: -1, ProducerEpoch: -1}).RequestWith(t.Context(), s.client)
 			require.NoError(t, err)
@@ -60,12 +61,17 @@ func eachSequencer(t *testing.T, id *string, test func(*testing.T, sequencer)) {
 	}
 }
 
-func (s sequencer) refuse(ctx context.Context, _ handler.Call, _ *kmsg.ProduceRequest, next plugin.Next[*kmsg.ProduceResponse]) (*kmsg.ProduceResponse, error) {
-	if !s.refusing.Swap(false) {
-		return next(ctx)
+func (s sequencer) refuse(ctx context.Context, _ handler.Call, req *kmsg.ProduceRequest, next plugin.Next[*kmsg.ProduceResponse]) (*kmsg.ProduceResponse, error) {
+	if s.refusing.Swap(false) {
+		refused := []kmsg.ProduceResponseTopicPartition{{ErrorCode: kerr.NotEnoughReplicas.Code}}
+		return &kmsg.ProduceResponse{Topics: []kmsg.ProduceResponseTopic{{Topic: "t", Partitions: refused}}}, nil
 	}
-	refused := []kmsg.ProduceResponseTopicPartition{{ErrorCode: kerr.NotEnoughReplicas.Code}}
-	return &kmsg.ProduceResponse{Topics: []kmsg.ProduceResponseTopic{{Topic: "t", Partitions: refused}}}, nil
+	req.Topics[0].Topic = "tenant.t"
+	resp, err := next(ctx)
+	if err == nil {
+		resp.Topics[0].Topic = "t"
+	}
+	return resp, err
 }
 
 func (s sequencer) send(sequence int32, value string, want error) {
@@ -86,7 +92,7 @@ func (s sequencer) aborted(send func()) {
 	s.t.Helper()
 	add := kmsg.AddPartitionsToTxnRequest{
 		TransactionalID: *s.id, ProducerID: s.producer.ProducerID, ProducerEpoch: s.producer.ProducerEpoch,
-		Topics: []kmsg.AddPartitionsToTxnRequestTopic{{Topic: "t", Partitions: []int32{0}}},
+		Topics: []kmsg.AddPartitionsToTxnRequestTopic{{Topic: "tenant.t", Partitions: []int32{0}}},
 	}
 	for code := kerr.ConcurrentTransactions.Code; code != 0; {
 		require.Equal(s.t, kerr.ConcurrentTransactions.Code, code)
@@ -135,6 +141,8 @@ func TestRefusedBatchDoesNotFailTheNextTransaction(t *testing.T) {
 			s.send(6, "f", kerr.NotEnoughReplicas)
 			s.send(7, "g", kerr.OutOfOrderSequenceNumber)
 			s.send(6, "f", nil)
+			s.send(7, "g", kerr.NotEnoughReplicas)
 		})
+		s.aborted(func() { s.send(8, "h", nil) })
 	})
 }
