@@ -23,6 +23,9 @@ var (
 	ErrTooLarge = errors.New("too large")
 	// ErrUnavailable: the store cannot be reached; surely nothing was written.
 	ErrUnavailable = errors.New("backend unavailable")
+	// ErrUnreadable means that a log has records that the store cannot read at the moment. It
+	// comes with ErrUnavailable. Consumers wait before those records.
+	ErrUnreadable = errors.New("stored records cannot be read")
 	// ErrOutcomeUnknown: the store went away in the middle; the data may or may
 	// not have been written.
 	ErrOutcomeUnknown = errors.New("outcome unknown")

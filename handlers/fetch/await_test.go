@@ -194,21 +194,25 @@ func TestFirstBatchAboveItsLimit(t *testing.T) {
 }
 
 // unreadable counts records, but cannot read them.
-type unreadable struct{ *fake }
+type unreadable struct {
+	*fake
+	err error
+}
 
 func (u unreadable) Read(ctx context.Context, r backend.Read) ([]byte, backend.Bounds, error) {
-	_, bounds, err := u.fake.Read(ctx, r)
-	return nil, bounds, err
+	_, bounds, _ := u.fake.Read(ctx, r)
+	return nil, bounds, u.err
 }
 
 func TestWaitsBeforeUnreadableRecords(t *testing.T) {
 	for name, c := range map[string]struct {
 		maxWait       int32
 		growsAt, took time.Duration
+		err           error
 	}{
-		"half a second at most":   {60_000, time.Second, 500 * time.Millisecond},
-		"the client's wait":       {200, time.Second, 200 * time.Millisecond},
-		"until a partition grows": {60_000, 100 * time.Millisecond, 100 * time.Millisecond},
+		"half a second at most":   {60_000, time.Second, 500 * time.Millisecond, nil},
+		"the client's wait":       {200, time.Second, 200 * time.Millisecond, backend.ErrUnreadable},
+		"until a partition grows": {60_000, 100 * time.Millisecond, 100 * time.Millisecond, backend.ErrUnreadable},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			f := store("a")
@@ -216,7 +220,7 @@ func TestWaitsBeforeUnreadableRecords(t *testing.T) {
 			defer time.AfterFunc(c.growsAt, func() { f.add(t, "a", 1, 100) }).Stop()
 			req, began := waiting(1, ask{"a", 0, 0, mib}, ask{"a", 1, 0, mib}), time.Now()
 			req.MaxWaitMillis = c.maxWait
-			resp, err := fetch.New(unreadable{f}, limits).Handle(t.Context(), handler.Call{}, req)
+			resp, err := fetch.New(unreadable{f, c.err}, limits).Handle(t.Context(), handler.Call{}, req)
 			require.NoError(t, err, name)
 			p := resp.(*kmsg.FetchResponse).Topics[0].Partitions[0]
 			require.Zero(t, p.ErrorCode, name)

@@ -2,6 +2,7 @@ package fetch
 
 import (
 	"context"
+	"errors"
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/handler"
@@ -53,6 +54,9 @@ func (w *work) fill(ctx context.Context, memory handler.ElasticMemory, buf []byt
 		records, bounds, err := w.store.Read(ctx, backend.Read{
 			Partition: e.partition, Offset: e.ask.FetchOffset, MaxBytes: expected, AtLeastOne: first, Buf: buf[:expected:expected],
 		})
+		if errors.Is(err, backend.ErrUnreadable) {
+			continue // an error would make KafkaJS rejoin its group after every fetch
+		}
 		if err != nil {
 			w.fail(e, err)
 			continue

@@ -52,6 +52,7 @@ func TestReadersWaitForAFailedRead(t *testing.T) {
 			got, _, err := b.read(p, int64(offset), 1<<20)
 			require.ErrorIs(t, err, driver.ErrFailedRead, value)
 			require.ErrorIs(t, err, backend.ErrUnavailable)
+			require.ErrorIs(t, err, backend.ErrUnreadable)
 			require.Empty(t, got)
 			_, err = b.store.FindMaxTime(t.Context(), p)
 			require.ErrorIs(t, err, backend.ErrUnavailable)

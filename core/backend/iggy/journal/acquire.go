@@ -65,8 +65,8 @@ func (j *Journal) attempt(ctx context.Context) error {
 	if n := l.state.lost; n > 0 && !j.opts.AcceptLoss {
 		return fmt.Errorf("%w: topic %s has lost %d records that were acknowledged; committed offsets, groups, configs, users and ACLs may be out of date; restore Iggy's data from a backup, or start once with iggy.accept_truncation to continue without them", backend.ErrStorage, l.at.Name, n)
 	}
-	// If the skipped records reappeared, they would void the claim and everything after it.
-	l.obsolete = l.skipping || j.lessDurable[generationOf(l.at.Name)]
+	l.voidable = l.skipping
+	l.obsolete = l.voidable || j.lessDurable[generationOf(l.at.Name)]
 	if l.skipping {
 		j.opts.Log.Warn("the gateway's journal ends with records that the Iggy server cannot return; if they were acknowledged, the last changes to committed offsets, groups, configs, users or ACLs are lost",
 			zap.String("topic", l.at.Name), zap.Uint64("from", l.hole), zap.Uint64("records", l.next-l.hole))

@@ -75,6 +75,9 @@ type topicLog struct {
 	misread bool
 	// obsolete is true if a new generation should replace this one before the next commit.
 	obsolete bool
+	// voidable is true if the claim follows skipped records. If they reappeared, they would void
+	// the claim and everything after it, so this generation takes no commits.
+	voidable bool
 }
 
 func topicName(number uint64) string { return topicPrefix + strconv.FormatUint(number, 10) }

@@ -66,8 +66,16 @@ func (j *Journal) tryCut(ctx context.Context) {
 	}
 }
 
+var errVoidable = errors.New("the journal ends with unreadable records, and has not been rewritten yet")
+
 // store writes a group and answers its callers.
 func (j *Journal) store(ctx context.Context, group []*commit) {
+	if j.log.voidable {
+		for _, c := range group {
+			c.answer(unavailable(errVoidable))
+		}
+		return
+	}
 	if group[0].decide != nil && !group[0].decided() {
 		return
 	}

@@ -260,3 +260,21 @@ func TestCommitsOutliveASkippedTail(t *testing.T) {
 	_ = server.Unreadable(testStream, "state-1", 0, release, 0) // the topic may be gone
 	keeps(t, server, j, map[string]string{"a": "1", "b": "2"})
 }
+
+func TestNoCommitFollowsASkippedTail(t *testing.T) {
+	t.Parallel()
+	server := iggytest.StandIn(t, iggytest.At(iggytest.V08))
+	former := connect(t, server)
+	j := open(t, former, onServer(t))
+	set(t, j, "a", "1")
+	require.NoError(t, j.Close())
+	former.Close()
+	require.NoError(t, server.Unreadable(testStream, "state-1", 0, 2, 4027))
+	server.Inject(standintest.Fault{Code: wiretest.CreateTopic, Times: -1, Kind: standintest.Refuse, Status: 1})
+
+	j = open(t, connect(t, server), onServer(t))
+	err := j.Commit(t.Context(), []Change{{"b", []byte("2")}})
+	require.ErrorIs(t, err, backend.ErrUnavailable)
+	require.ErrorIs(t, err, errVoidable)
+	require.NoError(t, j.Close())
+}

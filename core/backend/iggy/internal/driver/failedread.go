@@ -1,7 +1,6 @@
 package driver
 
 import (
-	"errors"
 	"fmt"
 
 	"github.com/iggykafka/gateway/core/backend"
@@ -10,7 +9,7 @@ import (
 // ErrFailedRead means that a log has messages that the server does not return at the moment,
 // as after an I/O error or a wrong checksum. It comes with backend.ErrUnavailable. Unlike
 // with Unreadable, the messages may have been acknowledged, so a reader must wait for them.
-var ErrFailedRead = errors.New("the Iggy server failed to read a partition")
+var ErrFailedRead = fmt.Errorf("%w by the Iggy server", backend.ErrUnreadable)
 
 // FailedRead returns ErrFailedRead for a partition.
 func FailedRead(t Topic, partition uint32) error {

@@ -27,7 +27,20 @@ func (p *Partition) chunkSize() int64 {
 // passes over gaps, and over what retention deletes meanwhile. visit may keep the messages.
 func (p *Partition) Scan(ctx context.Context, from, to int64, visit func(*message.Message) (more bool)) error {
 	for from < to {
-		response, next, err := p.fetchOrFail(ctx, from, to, int(p.chunkSize()))
+		err := p.scanToTornTail(ctx, from, to, visit)
+		tail, torn := errors.AsType[tornTail](err)
+		if !torn {
+			return err
+		}
+		from = tail.offsets.Next
+	}
+	return nil
+}
+
+// scanToTornTail is Scan, but returns a tornTail instead of passing over it.
+func (p *Partition) scanToTornTail(ctx context.Context, from, to int64, visit func(*message.Message) (more bool)) error {
+	for from < to {
+		response, next, err := p.fetchSome(ctx, from, to, int(p.chunkSize()))
 		switch {
 		case errors.Is(err, backend.ErrOffsetOutOfRange):
 			next = max(p.storedStart(ctx), from+1)
@@ -48,12 +61,16 @@ func (p *Partition) Scan(ctx context.Context, from, to int64, visit func(*messag
 // passes over a tornTail, because the writer has to read the log before it can append the
 // message that ends the wait of consumers.
 func (p *Partition) fetchOrFail(ctx context.Context, at, until int64, count int) (response driver.Polled, next int64, err error) {
-	response, next, err = p.fetch(ctx, at, until, count)
-	var tail tornTail
-	switch {
-	case errors.As(err, &tail):
+	response, next, err = p.fetchSome(ctx, at, until, count)
+	if tail, torn := errors.AsType[tornTail](err); torn {
 		return driver.Polled{}, tail.offsets.Next, nil
-	case err == nil && next == at:
+	}
+	return response, next, err
+}
+
+// fetchSome is fetch, but returns an error if it makes no progress.
+func (p *Partition) fetchSome(ctx context.Context, at, until int64, count int) (response driver.Polled, next int64, err error) {
+	if response, next, err = p.fetch(ctx, at, until, count); err == nil && next == at {
 		err = fmt.Errorf("%w: offset %d of partition %d of %s cannot be read yet", backend.ErrUnavailable, at, p.index, p.at.Name)
 	}
 	return response, next, err

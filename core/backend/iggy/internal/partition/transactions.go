@@ -105,12 +105,16 @@ func (p *Partition) catchUp(ctx context.Context) error {
 		return p.truncations == truncations
 	}
 	defer p.watchers.Wake()
-	err := p.Scan(ctx, max(from, p.stored().Start), to, func(m *message.Message) bool {
+	err := p.scanToTornTail(ctx, max(from, p.stored().Start), to, func(m *message.Message) bool {
 		if b, ok := message.Transactional(m); ok {
 			return cover(b.BaseOffset+1, &b, int64(m.Header.Timestamp/1000))
 		}
 		return cover(offsetOf(m)+1, nil, 0)
 	})
+	// A torn tail may become readable and hold a transaction, so the index stays before it.
+	if tail, torn := errors.AsType[tornTail](err); torn {
+		to, err = tail.offsets.First, nil
+	}
 	if err == nil && !cover(to, nil, 0) {
 		err = fmt.Errorf("%w: %w", backend.ErrUnavailable, errTruncatedMeanwhile)
 	}

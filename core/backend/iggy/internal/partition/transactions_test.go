@@ -314,3 +314,18 @@ func TestTransactionsModel(t *testing.T) {
 		}
 	}
 }
+
+func TestTransactionInATailThatIsUnreadableForAWhile(t *testing.T) {
+	t.Parallel()
+	f := newTxnFakes(t)
+	require.NoError(t, f.append(0, by(1, 0, "plain")).Err)
+	f.transact(7, 0, "aborted")
+	f.records.change(0, tear(1))
+	f.kill()
+	require.EqualValues(t, 1, f.stable().LastStable)
+
+	f.records.change(0, func(l *fakeLog) { clear(l.torn) })
+	f.mark(7, false)
+	require.EqualValues(t, 3, f.stable().LastStable)
+	require.Equal(t, []string{"plain"}, f.committed())
+}
