@@ -4,8 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
-	stdlog "log"
 	"slices"
 	"strings"
 
@@ -31,6 +29,7 @@ func doctorCommand(ctx context.Context, flags *configFlags) *cobra.Command {
 		bootstrap  []string
 		connection cli.Connection
 		json       bool
+		selfTest   bool
 	)
 	c := flags.command(&cobra.Command{
 		Use: "doctor", Short: "Check a setup and suggest fixes",
@@ -39,9 +38,15 @@ problems and how to fix them. The exit code is 1 if a check fails.
 
 Without --bootstrap, doctor connects to the listener that matches the TLS and
 authentication flags. If an authorizer is enabled, authenticate as a user who may
-DESCRIBE the cluster; otherwise doctor cannot check disk usage.`,
-		Example: "  kafka-gateway doctor --config gateway.yaml\n  kafka-gateway doctor --bootstrap kafka.example.com:9092",
+DESCRIBE the cluster; otherwise doctor cannot check disk usage.
+
+With --self-test, doctor instead checks that the configured Iggy server behaves as the
+gateway assumes. It writes to a scratch stream and removes it. No gateway needs to run.`,
+		Example: "  kafka-gateway doctor --config gateway.yaml\n  kafka-gateway doctor --bootstrap kafka.example.com:9092\n  kafka-gateway doctor --config gateway.yaml --self-test",
 	}, func(p program, l loaded, _ []string) error {
+		if selfTest {
+			return p.selfTest(p.interruptible(ctx), l, json)
+		}
 		if _, _, err := connection.Settle(); err != nil {
 			return err
 		}
@@ -51,6 +56,8 @@ DESCRIBE the cluster; otherwise doctor cannot check disk usage.`,
 	})
 	c.Flags().StringSliceVarP(&bootstrap, "bootstrap", "b", nil, "addresses of a cluster to check as a client (alias: --bootstrap-server)")
 	c.Flags().BoolVar(&json, "json", false, "print the report as JSON")
+	c.Flags().BoolVar(&selfTest, "self-test", false, "test the configured Iggy server in a scratch stream, instead of the other checks")
+	c.MarkFlagsMutuallyExclusive("self-test", "bootstrap")
 	connection.AddFlags(c.Flags())
 	return c
 }
@@ -69,6 +76,11 @@ func (p program) examine(ctx context.Context, l loaded, setup doctor.Setup, json
 	}
 	report = append(report, doctor.Examine(ctx, setup)...)
 	progress.Stop()
+	return p.printReport(report, json)
+}
+
+// printReport returns errReported if a check has failed.
+func (p program) printReport(report doctor.Report, json bool) error {
 	write := report.Text
 	if json {
 		write = report.JSON
@@ -159,8 +171,6 @@ func (l loaded) files() (all []doctor.File) {
 
 // inspectIggy says what the Iggy server lets be seen of its settings.
 func (l loaded) inspectIggy(ctx context.Context) []doctor.Finding {
-	defer stdlog.SetOutput(stdlog.Writer())
-	stdlog.SetOutput(io.Discard) // where the Iggy SDK tells of each login
 	advice, err := iggy.Inspect(ctx, l.Iggy, l.Authorization.Authorizer == iggypermissions.Name, zap.NewNop())
 	if err != nil {
 		return []doctor.Finding{{Check: "iggy", Status: doctor.Fail, Text: err.Error(), Remedy: "start the Iggy server (version 0.8 or 0.9), or correct the iggy section of the configuration"}}

@@ -19,6 +19,7 @@
 //	internal/failedreads counts and logs the reads that the server fails
 //	internal/diskguard   stops writes after the server failed to write to its disk
 //	internal/inspect     checks of the server's configuration
+//	internal/selftest    checks of the server's behavior, in a scratch stream
 //	internal/tasks       background goroutines
 //
 //	client    the exported facade of the driver for Iggy 0.8

@@ -1,0 +1,40 @@
+package iggy
+
+import (
+	"context"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/selftest"
+)
+
+// selfTestTimeout is the least time that one check of SelfTest gets.
+const selfTestTimeout = 10 * time.Second
+
+// SelfTestResult is the outcome of one check of SelfTest.
+type SelfTestResult struct {
+	// Name is a word or two, and Assumption a sentence about the server.
+	Name, Assumption string
+	// Err says what the server did instead, or is nil.
+	Err error
+}
+
+// SelfTest checks what the gateway assumes of the server of a configuration. It writes a few
+// MiB to a scratch stream, and touches no other data. A gateway may be running meanwhile.
+//
+// The last result is the removal of that stream, which also takes place after ctx has ended.
+// An error means that not all checks have run, and comes with the results so far.
+func SelfTest(ctx context.Context, cfg Config, log *zap.Logger) ([]SelfTestResult, error) {
+	server, err := connectOnce(ctx, cfg, log)
+	if err != nil {
+		return nil, err
+	}
+	defer server.Close()
+	found, err := selftest.Run(ctx, server, selftest.Options{Durability: cfg.durability(), Timeout: max(selfTestTimeout, 2*cfg.RequestTimeout)})
+	results := make([]SelfTestResult, len(found))
+	for i, r := range found {
+		results[i] = SelfTestResult(r)
+	}
+	return results, err
+}
