@@ -53,6 +53,7 @@ var replacements = []struct {
 	{regexp.MustCompile(`DYNAMIC_DEFAULT_BROKER_CONFIG:min\.insync\.replicas=1, `), ""},
 	{regexp.MustCompile(` min\.insync\.replicas=1 sensitive=false synonyms=\{DYNAMIC_DEFAULT_BROKER_CONFIG:\S+\}\n`), ""},
 	{regexp.MustCompile(` or some brokers have all their log directories cordoned`), ""},
+	{regexp.MustCompile(` To accept it without storing more copies, .*`), ""}, // the gateway names its setting
 }
 
 var (

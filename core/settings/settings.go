@@ -22,6 +22,11 @@ type Topics struct {
 	MaxNewPartitions int32 `koanf:"max_new_partitions"`
 	// DeleteEnable allows clients to delete topics with DeleteTopics (default true).
 	DeleteEnable bool `koanf:"delete_enable"`
+	// AcceptAnyReplicationFactor accepts replication factors, replica assignments and
+	// min.insync.replicas that are meant for a larger Kafka cluster (default false).
+	// Topics still get only as many copies as the backend can store, so it adds no
+	// durability.
+	AcceptAnyReplicationFactor bool `koanf:"accept_any_replication_factor"`
 }
 
 // Fetch is the section "fetch".

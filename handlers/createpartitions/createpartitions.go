@@ -23,7 +23,7 @@ import (
 
 // New returns the handler.
 func New(topics backend.Topics, node *settings.Node, cfg settings.Topics) handler.Handler {
-	return handler.New(0, 3, shape, handler.CloseConnection, grower{topics, node, cfg.MaxNewPartitions}.grow,
+	return handler.New(0, 3, shape, handler.CloseConnection, grower{topics, node, cfg}.grow,
 		handler.Authorizes(check))
 }
 
@@ -34,7 +34,7 @@ var check = handler.Check{Operation: kmsg.ACLOperationAlter, Resource: kmsg.ACLR
 type grower struct {
 	topics backend.Topics
 	node   *settings.Node
-	max    int32
+	cfg    settings.Topics
 }
 
 // strictSince is the version whose clients know THROTTLING_QUOTA_EXCEEDED (KIP-599).
@@ -65,7 +65,7 @@ func (g grower) grow(ctx context.Context, call handler.Call, req *kmsg.CreatePar
 	ctx, cancel := context.WithTimeout(ctx, time.Duration(req.TimeoutMillis)*time.Millisecond)
 	defer cancel()
 
-	if g.look(ctx, req, topics) > int64(g.max) {
+	if g.look(ctx, req, topics) > int64(g.cfg.MaxNewPartitions) {
 		return refuseAll(req, topicadmin.Refuse(kerr.PolicyViolation, "Excessively large number of additional partitions per request.")), nil
 	}
 
@@ -155,7 +155,7 @@ func (g grower) check(t *kmsg.CreatePartitionsRequestTopic, present int32) topic
 			"Attempted to add %d additional partition(s), but only %d assignment(s) were specified.", t.Count-present, len(t.Assignment))
 	}
 	for _, a := range t.Assignment {
-		if fault := topicadmin.CheckReplicas(g.node.ID, a.Replicas); !fault.OK() {
+		if fault := topicadmin.CheckNewReplicas(g.node.ID, a.Replicas, g.cfg); !fault.OK() {
 			return fault
 		}
 	}

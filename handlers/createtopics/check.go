@@ -100,7 +100,7 @@ func (c *checker) assignment(t *kmsg.CreateTopicsRequestTopic) topicadmin.Fault 
 	}
 	indexes := make([]int32, 0, len(t.ReplicaAssignment))
 	for _, a := range t.ReplicaAssignment {
-		if fault := topicadmin.CheckReplicas(c.node.ID, a.Replicas); !fault.OK() {
+		if fault := topicadmin.CheckNewReplicas(c.node.ID, a.Replicas, c.cfg); !fault.OK() {
 			return fault
 		}
 		indexes = append(indexes, a.Partition)
@@ -125,7 +125,7 @@ func (c creator) factorOf(topic uuid.UUID, requested int16) int16 {
 		case actual > 0:
 			return actual
 		case perTopic && requested > 0:
-			return requested
+			return min(requested, c.replicas())
 		}
 	}
 	return c.replicas()
@@ -143,12 +143,15 @@ func (c creator) counts(t *kmsg.CreateTopicsRequestTopic) topicadmin.Fault {
 		return topicadmin.Refuse(kerr.InvalidReplicationFactor, "Replication factor must be larger than 0, or -1 to use the default value.")
 	case t.NumPartitions < -1 || t.NumPartitions == 0:
 		return topicadmin.Refuse(kerr.InvalidPartitions, "Number of partitions was set to an invalid non-positive value.")
+	case c.cfg.AcceptAnyReplicationFactor:
 	case t.ReplicationFactor > replicas && replicas > 1:
 		return topicadmin.Refuse(kerr.InvalidReplicationFactor,
-			"Unable to replicate the partition %d time(s): The target replication factor of %[1]d cannot be reached because the storage cluster has only %d nodes.", t.ReplicationFactor, replicas)
+			"Unable to replicate the partition %d time(s): The target replication factor of %[1]d cannot be reached because the storage cluster has only %d nodes. %s",
+			t.ReplicationFactor, replicas, topicadmin.ReplicationHint)
 	case t.ReplicationFactor > replicas:
 		return topicadmin.Refuse(kerr.InvalidReplicationFactor,
-			"Unable to replicate the partition %d time(s): The target replication factor of %[1]d cannot be reached because only 1 broker(s) are registered.", t.ReplicationFactor)
+			"Unable to replicate the partition %d time(s): The target replication factor of %[1]d cannot be reached because only 1 broker(s) are registered. %s",
+			t.ReplicationFactor, topicadmin.ReplicationHint)
 	}
 	return topicadmin.Fault{}
 }

@@ -135,7 +135,7 @@ func (c *checker) one(ctx context.Context, t *kmsg.CreateTopicsRequestTopic) kms
 	if c.validateOnly {
 		return c.created(ctx, t, backend.Topic{Name: t.Topic, ID: uuid.New(), Partitions: wanted.Partitions, Overrides: overrides})
 	}
-	topic, err := c.topics.CreateTopic(backend.WithReplicationFactor(ctx, t.ReplicationFactor), wanted)
+	topic, err := c.topics.CreateTopic(backend.WithReplicationFactor(ctx, min(t.ReplicationFactor, c.replicas())), wanted)
 	if err != nil {
 		return refuse(t.Topic, failed(t.Topic, err))
 	}

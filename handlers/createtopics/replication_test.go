@@ -8,6 +8,7 @@ import (
 	"github.com/google/uuid"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/handler"
@@ -67,5 +68,39 @@ func TestReplicationFactorOfEachTopic(t *testing.T) {
 				require.Equal(t, want, topics.factors[resp.Topics[0].TopicID])
 			}
 		}
+	}
+}
+
+func TestAcceptAnyReplicationFactor(t *testing.T) {
+	s := admintest.New(t)
+	cluster := perTopic{threeNodes{s}, map[uuid.UUID]int16{}}
+	for name, c := range map[string]struct {
+		topics backend.Topics
+		copies int16
+	}{"single": {s, 1}, "cluster": {cluster, 3}} {
+		creator := creator{topics: c.topics, catalog: s.Catalog, node: admintest.Node(), cfg: settings.Topics{DefaultPartitions: 1, MaxNewPartitions: 10}}
+		create := func(req *kmsg.CreateTopicsRequest) kmsg.CreateTopicsResponseTopic {
+			resp, err := creator.create(t.Context(), handler.Call{}, req)
+			require.NoError(t, err)
+			return resp.Topics[0]
+		}
+		byFactor, byAssignment := plain(name+"-factor"), plain(name+"-assignment")
+		byFactor.Topics[0].ReplicationFactor = 5
+		byFactor.Topics[0].Configs = []kmsg.CreateTopicsRequestTopicConfig{{Name: "min.insync.replicas", Value: new("4")}}
+		assigned := &byAssignment.Topics[0]
+		assigned.NumPartitions, assigned.ReplicationFactor = -1, -1
+		assigned.ReplicaAssignment = []kmsg.CreateTopicsRequestTopicReplicaAssignment{{Replicas: []int32{1, 2, 3}}, {Partition: 1, Replicas: []int32{2, 3, 4}}}
+		for _, req := range []*kmsg.CreateTopicsRequest{byFactor, byAssignment} {
+			creator.cfg.AcceptAnyReplicationFactor = false
+			require.Contains(t, *create(req).ErrorMessage, "set topics.accept_any_replication_factor")
+			creator.cfg.AcceptAnyReplicationFactor = true
+			for _, req.ValidateOnly = range []bool{true, false} {
+				created := create(req)
+				require.Zero(t, created.ErrorCode)
+				require.Equal(t, c.copies, created.ReplicationFactor)
+			}
+		}
+		byFactor.Topics[0].Topic, byFactor.Topics[0].ReplicationFactor = "zero", 0
+		require.Equal(t, kerr.InvalidReplicationFactor.Code, create(byFactor).ErrorCode)
 	}
 }

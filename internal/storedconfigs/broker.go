@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/settings"
 	"github.com/iggykafka/gateway/core/topicadmin"
 	"github.com/iggykafka/gateway/core/topicconfig"
 )
@@ -19,6 +20,7 @@ const minInsyncReplicas = "min.insync.replicas"
 type broker struct {
 	catalog *topicconfig.Catalog
 	store   backend.TopicDefaults // nil if the backend lacks the capability
+	topics  settings.Topics
 }
 
 func (b broker) describe(name string) []topicconfig.Entry {
@@ -52,6 +54,7 @@ func (b broker) apply(defaults topicconfig.Defaults, e topicadmin.Edit) (_ topic
 	if e.Name == "" {
 		configs = &defaults.Cluster
 	}
+	minInsyncBefore := (*configs)[minInsyncReplicas] // it may be from a run with other settings
 	if e.Replace {
 		*configs = nil
 	}
@@ -64,8 +67,8 @@ func (b broker) apply(defaults topicconfig.Defaults, e topicadmin.Edit) (_ topic
 			return defaults, err
 		}
 	}
-	if value, set := (*configs)[minInsyncReplicas]; set && value != "1" {
-		return defaults, &backend.ConfigError{Name: minInsyncReplicas, Reason: "must be 1, because the gateway is the only replica"}
+	if value, set := (*configs)[minInsyncReplicas]; set && value != "1" && value != minInsyncBefore && !b.topics.AcceptAnyReplicationFactor {
+		return defaults, &backend.ConfigError{Name: minInsyncReplicas, Reason: "must be 1, because the gateway is the only replica. " + topicadmin.ReplicationHint}
 	}
 	_, err = b.catalog.With(defaults)
 	return defaults, err

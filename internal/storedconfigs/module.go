@@ -22,6 +22,7 @@ type params struct {
 	Catalog   *topicconfig.Catalog `optional:"true"`
 	Telemetry *telemetry.Store     `optional:"true"`
 	Broker    settings.Broker      `optional:"true"`
+	Topics    settings.Topics      `optional:"true"`
 	Groups    coordinator.Config   `optional:"true"`
 }
 
@@ -29,7 +30,7 @@ func provide(p params) (topicadmin.StoredConfigs, coordinator.GroupSettings) {
 	if p.Backend == nil || p.Catalog == nil || p.Telemetry == nil {
 		return nil, nil
 	}
-	s := New(Deps{Backend: p.Backend, Catalog: p.Catalog, Broker: p.Broker, Groups: p.Groups, Telemetry: p.Telemetry})
+	s := New(Deps{Backend: p.Backend, Catalog: p.Catalog, Broker: p.Broker, Topics: p.Topics, Groups: p.Groups, Telemetry: p.Telemetry})
 	p.Lifecycle.Append(fx.StartStopHook(s.Load, s.Close))
 	return s, s
 }

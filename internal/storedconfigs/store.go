@@ -22,6 +22,7 @@ type Deps struct {
 	Backend   backend.Backend
 	Catalog   *topicconfig.Catalog
 	Broker    settings.Broker
+	Topics    settings.Topics
 	Groups    coordinator.Config
 	Telemetry *telemetry.Store
 }
@@ -37,7 +38,7 @@ type Store struct {
 func New(d Deps) *Store {
 	defaults, _ := backend.As[backend.TopicDefaults](d.Backend)
 	return &Store{
-		broker: broker{d.Catalog, defaults},
+		broker: broker{d.Catalog, defaults, d.Topics},
 		tables: map[kmsg.ConfigResourceType]*table{
 			kmsg.ConfigResourceTypeGroupConfig:   newTable(d.Backend, groupSchema(d.Groups, d.Broker)),
 			kmsg.ConfigResourceTypeClientMetrics: newTable(d.Backend, metricsSchema(d.Telemetry)),

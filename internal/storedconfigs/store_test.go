@@ -146,3 +146,16 @@ func FuzzMatch(f *testing.F) {
 		require.True(t, !fault.OK() || match == "" || len(rule.Match) > 0)
 	})
 }
+
+func TestMinInsyncReplicasOfALargerCluster(t *testing.T) {
+	s, _ := newStore(t)
+	edit := set(kmsg.ConfigResourceTypeBroker, "", "min.insync.replicas", "2")
+	require.Contains(t, *s.Alter(t.Context(), edit).Message, "topics.accept_any_replication_factor")
+
+	lenient := s.broker
+	lenient.topics.AcceptAnyReplicationFactor = true
+	stored, err := lenient.apply(topicconfig.Defaults{}, edit)
+	require.NoError(t, err)
+	_, err = s.broker.apply(stored, set(kmsg.ConfigResourceTypeBroker, "", "log.retention.ms", "1000"))
+	require.NoError(t, err, "the stored value does not block other changes once the setting is off")
+}
