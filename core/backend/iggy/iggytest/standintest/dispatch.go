@@ -101,7 +101,7 @@ func (r *request) identifiers() (stream, topic identifier) {
 		body.identifier()
 		fallthrough
 	case wiretest.GetTopic, wiretest.UpdateTopic, wiretest.DeleteTopic, wiretest.CreatePartitions, wiretest.DeletePartitions,
-		v09test.DeleteSegments, v09test.GetRoute, v09test.CreateGroup:
+		v09test.DeleteSegments, v09test.GetRoute, v09test.GetGroups, v09test.CreateGroup:
 		stream = body.identifier()
 		topic = body.identifier()
 	case wiretest.GetStream, wiretest.UpdateStream, wiretest.DeleteStream, wiretest.GetTopics:

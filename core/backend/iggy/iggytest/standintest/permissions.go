@@ -37,7 +37,7 @@ var needs = map[uint32][]right{
 	wiretest.GetStats: {readServers}, wiretest.GetClients: {readServers},
 	wiretest.GetStream: {readStreams}, wiretest.GetStreams: {readStreams},
 	wiretest.CreateStream: {manageStreams}, wiretest.UpdateStream: {manageStreams}, wiretest.DeleteStream: {manageStreams},
-	wiretest.GetTopic: {readTopics}, wiretest.GetTopics: {readTopics}, v09test.CreateGroup: {readTopics},
+	wiretest.GetTopic: {readTopics}, wiretest.GetTopics: {readTopics}, v09test.GetGroups: {readTopics}, v09test.CreateGroup: {readTopics},
 	wiretest.CreateTopic: {manageTopics}, wiretest.UpdateTopic: {manageTopics}, wiretest.DeleteTopic: {manageTopics},
 	wiretest.CreatePartitions: {manageTopics}, wiretest.DeletePartitions: {manageTopics}, v09test.DeleteSegments: {manageTopics},
 	wiretest.SendMessages: {sendMessages}, wiretest.PollMessages: {pollMessages}, v09test.GetRoute: {pollMessages, sendMessages},

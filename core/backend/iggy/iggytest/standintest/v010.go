@@ -60,6 +60,7 @@ func handlers010() map[uint32]handler {
 		v09test.DescribeOptions:     {false, (*Server).describeOptions010},
 		v09test.UpdateResource:      {false, (*Server).updateResource},
 		v09test.CreateGroup:         {false, (*Server).createGroup},
+		v09test.GetGroups:           {false, (*Server).getGroups},
 		v09test.GetRoute:            {false, (*Server).getRoute},
 		wiretest.GetClusterMetadata: {false, (*Server).getClusterMetadata010},
 		wiretest.GetTopic:           {false, (*Server).getTopic010},

@@ -1,6 +1,9 @@
 package standintest
 
-import "slices"
+import (
+	"fmt"
+	"slices"
+)
 
 // consumerGroup has no members in the fake. It only names the offsets of an external group.
 type consumerGroup struct {
@@ -23,13 +26,56 @@ func (s *Server) createGroup(_ *conn, body *reader) (uint32, []byte) {
 	case t.groupNamed(name) >= 0:
 		return errGroupExists, nil
 	}
+	t.groups = append(t.groups, consumerGroup{name, s.log.end()})
 	var w writer
-	w.u32(uint32(len(t.groups)))
+	t.describeGroup(&w, len(t.groups)-1)
+	return 0, w
+}
+
+// getGroups lists nothing for a missing topic.
+func (s *Server) getGroups(c *conn, body *reader) (uint32, []byte) {
+	_, t, status := s.find(body.identifier(), body.identifier())
+	if status != 0 || c.misses(t) {
+		return 0, nil
+	}
+	var w writer
+	for id, g := range t.groups {
+		if g.createdOp <= c.applied {
+			t.describeGroup(&w, id)
+		}
+	}
+	return 0, w
+}
+
+func (t *topic) describeGroup(w *writer, id int) {
+	w.u32(uint32(id))
 	w.u32(uint32(len(t.partitions)))
 	w.u32(0) // members
-	w.string8(name)
-	t.groups = append(t.groups, consumerGroup{name, s.log.end()})
-	return 0, w
+	w.string8(t.groups[id].name)
+}
+
+// ExternalOffset is an offset of a group that Iggy does not coordinate.
+type ExternalOffset struct {
+	Stream, Topic, Group string
+	Partition            uint32
+	Offset               uint64
+}
+
+// StoreExternalOffset does what Apache's Kafka gateway does for a commit: it creates the consumer
+// group if necessary, and stores the offset.
+func (s *Server) StoreExternalOffset(o ExternalOffset) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	_, t, status := s.find(identifier{name: o.Stream}, identifier{name: o.Topic})
+	if status != 0 || t.partition(o.Partition) == nil {
+		return fmt.Errorf("no partition %d in %s/%s", o.Partition, o.Stream, o.Topic)
+	}
+	if t.groupNamed(o.Group) < 0 {
+		t.groups = append(t.groups, consumerGroup{o.Group, s.log.end()})
+	}
+	id := identifier{numeric: true, number: uint32(t.groupNamed(o.Group))}
+	t.partition(o.Partition).offsets[consumer{externalGroup, id}] = o.Offset
+	return nil
 }
 
 // resolve replaces the identifier of an external group with its id. It returns a status if

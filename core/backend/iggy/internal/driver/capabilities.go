@@ -51,6 +51,8 @@ type Capabilities struct {
 	Segments     Segments
 	TornWrites   TornWrites
 	FailedWrites FailedWrites
+
+	ExternalGroups ExternalGroups
 }
 
 // Unordered reports whether a poll can fail to show the outcome of an earlier send.

@@ -46,6 +46,9 @@ type Driver interface {
 	Stream(ctx context.Context, name string) (iggcon.Stream, error)
 	// DeleteStream deletes a stream with its topics.
 	DeleteStream(ctx context.Context, name string) error
+	// StreamNames returns the names of all streams. It needs the permission read_streams
+	// (code 41 otherwise).
+	StreamNames(ctx context.Context) ([]string, error)
 	// Stats returns the server's statistics, including its version. It needs the
 	// permission read_servers (code 41 otherwise).
 	Stats(ctx context.Context) (*iggcon.Stats, error)

@@ -44,6 +44,9 @@ func (w wrapped) Capabilities() driver.Capabilities { return v08.Capabilities(w,
 // DeleteStream fails, because package client has no such request.
 func (wrapped) DeleteStream(context.Context, string) error { return errors.ErrUnsupported }
 
+// StreamNames fails too.
+func (wrapped) StreamNames(context.Context) ([]string, error) { return nil, errors.ErrUnsupported }
+
 func (w wrapped) SendOn(ctx context.Context, connection uint64, t driver.Topic, partition uint32, runs ...*driver.Run) (uint64, error) {
 	used, err := w.client.SendBy(ctx, connection, client.Topic{Stream: t.Stream, Name: t.Name}, partition, clientdriver.Messages(runs))
 	return used, w.WriteError(err)

@@ -34,6 +34,7 @@ const (
 	CancelWait        = 108
 	Fetch             = 109
 	GetConsumerOffset = 120
+	GetGroups         = 601
 	CreateGroup       = 602
 )
 

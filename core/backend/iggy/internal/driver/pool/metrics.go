@@ -31,6 +31,11 @@ const (
 
 	// NameDeleteStream gets its series with the first request, because only a self-test sends it.
 	NameDeleteStream Name = "delete_stream"
+
+	// Only commands send these.
+	NameGetStreams Name = "get_streams"
+	NameGetGroups  Name = "get_consumer_groups"
+	NameGetOffset  Name = "get_consumer_offset"
 )
 
 var commonNames = []Name{

@@ -28,6 +28,7 @@ const (
 	codePoll             = 100
 	codeSend             = 101
 	codeGetStream        = 200
+	codeGetStreams       = 201
 	codeCreateStream     = 202
 	codeDeleteStream     = 203
 	codeGetTopic         = 300

@@ -33,6 +33,16 @@ func (d *Driver) Stream(ctx context.Context, name string) (iggcon.Stream, error)
 	return call(ctx, d, read(pool.NameGetStream, newRequest(codeGetStream).id(name)), decodeStream, ierror.ErrStreamIdNotFound)
 }
 
+// StreamNames implements driver.Driver.
+func (d *Driver) StreamNames(ctx context.Context) ([]string, error) {
+	return call(ctx, d, read(pool.NameGetStreams, newRequest(codeGetStreams)), func(body []byte) (names []string, _ error) {
+		for _, stream := range serialization.DeserializeStreams(body) {
+			names = append(names, stream.Name)
+		}
+		return names, nil
+	}, nil)
+}
+
 func decodeStream(body []byte) (iggcon.Stream, error) {
 	details, err := serialization.DeserializeStream(body)
 	if err != nil {

@@ -6,6 +6,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/pool"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/v09/codec"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/v09/node"
 )
 
 // DeleteStream implements driver.Driver. Deleting the topics first drops what the driver knows of them.
@@ -20,4 +21,17 @@ func (d *Driver) DeleteStream(ctx context.Context, name string) error {
 		}
 	}
 	return d.change(ctx, pool.NameDeleteStream, codec.DeleteStream(name), 0)
+}
+
+// StreamNames implements driver.Driver.
+func (d *Driver) StreamNames(ctx context.Context) ([]string, error) {
+	body, err := d.readAtLeader(ctx, node.Request{Request: codec.GetStreams(), Lane: pool.Admin, Name: pool.NameGetStreams})
+	if err != nil {
+		return nil, err
+	}
+	names, err := d.dialect.DecodeStreamNames(body)
+	if err != nil {
+		return nil, d.badReply(err)
+	}
+	return names, nil
 }

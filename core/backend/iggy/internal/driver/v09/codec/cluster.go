@@ -59,7 +59,6 @@ func StoreConsumerOffset(consumer, stream, topic string, partition uint32, offse
 // StoreExternalOffset is StoreConsumerOffset for a group that Iggy does not manage. Server 0.10
 // accepts any offset for it, also in an empty partition, and retention ignores it.
 func StoreExternalOffset(group, stream, topic string, partition uint32, offset uint64) Request {
-	const externalGroup = 3
 	return storeOffset(externalGroup, group, stream, topic, partition, offset)
 }
 

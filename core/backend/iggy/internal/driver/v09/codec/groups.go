@@ -1,0 +1,42 @@
+package codec
+
+// externalGroup is the kind of a consumer whose group Iggy does not coordinate.
+const externalGroup = 3
+
+const (
+	codeGetConsumerOffset = 120
+	codeGetGroups         = 601
+)
+
+// GetGroups lists the consumer groups of a topic. A missing topic has none.
+func GetGroups(stream, topic string) Request {
+	return read(codeGetGroups, newWriter().id(stream).id(topic))
+}
+
+// DecodeGroupNames decodes the list.
+func DecodeGroupNames(body []byte) ([]string, error) {
+	r := reader{rest: body}
+	var names []string
+	for r.more() {
+		r.take(4 + 4 + 4) // id, partitions, members
+		names = append(names, r.name())
+	}
+	return names, r.err
+}
+
+// GetExternalOffset asks for what StoreExternalOffset has stored. The response is empty if there
+// is nothing, and may be if the node does not know the group.
+func GetExternalOffset(group, stream, topic string, partition uint32) Request {
+	return read(codeGetConsumerOffset, newWriter().u8(externalGroup).id(group).id(stream).id(topic).u8(1).u32(partition))
+}
+
+// DecodeOffset returns the stored offset in a response for a partition.
+func DecodeOffset(body []byte, partition uint32) (uint64, error) {
+	r := reader{rest: body}
+	if id := r.u32(); id != partition {
+		r.fail("offset of partition %d instead of %d", id, partition)
+	}
+	r.u64() // the partition's current offset
+	stored := r.u64()
+	return stored, r.err
+}
