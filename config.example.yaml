@@ -267,8 +267,14 @@ iggy:
   lease_time: 10s
 
   # Maps Kafka topic names to topics in any Iggy stream, as comma-separated
-  # name=stream/topic entries (default "": all topics are in iggy.stream).
+  # name=stream/topic entries (default "": all topics are in iggy.stream). A
+  # pattern such as shop.*=shop/* covers all matching topics, including later
+  # ones.
   topic_map: ""
+
+  # A TOML topic map of Apache Iggy's own Kafka gateway (default "": none). Its
+  # default_stream replaces iggy.stream, and its entries add to iggy.topic_map.
+  topic_map_file: ""
 
   # Declares that only this gateway writes to the topics (default false). The
   # gateway then skips verifying each base offset and does not poll for records
@@ -328,6 +334,11 @@ topics:
 
   # Allows clients to delete topics with DeleteTopics (default true).
   delete_enable: true
+
+  # Accepts replication factors, replica assignments and min.insync.replicas
+  # that are meant for a larger Kafka cluster (default false). Topics still get
+  # only as many copies as the backend can store, so it adds no durability.
+  accept_any_replication_factor: false
 
 message:
   # The maximum size of a record batch after compression, in bytes, for topics

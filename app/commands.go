@@ -87,8 +87,8 @@ func apisCommand(flags *configFlags) *cobra.Command {
 
 // addOffsetFileCommands adds the subcommands of offsets that open the backend themselves.
 func addOffsetFileCommands(ctx context.Context, offsets *cobra.Command, flags *configFlags) {
-	add := func(use, short, long, activity string, run func(program, context.Context, loaded, string) error) {
-		offsets.AddCommand(flags.command(&cobra.Command{
+	add := func(use, short, long, activity string, run func(program, context.Context, loaded, string) error) *cobra.Command {
+		c := flags.command(&cobra.Command{
 			Use: use, Short: short, Long: long + "\nStop the gateway before you run this command.",
 			Args:             func(c *cobra.Command, args []string) error { return command.NoArgs(c, args[min(len(args), 1):]) },
 			PersistentPreRun: func(*cobra.Command, []string) {}, // withStore handles signals itself
@@ -103,10 +103,20 @@ func addOffsetFileCommands(ctx context.Context, offsets *cobra.Command, flags *c
 				p.out, p.err = progress.Above(p.out), progress.Above(p.err)
 			}
 			return run(p, ctx, l, file)
-		}))
+		})
+		offsets.AddCommand(c)
+		return c
 	}
-	add("export [FILE]", "Write all committed offsets to a file",
-		"Write all committed offsets as JSON lines to FILE or standard output.", "exporting offsets", program.exportOffsets)
+	var fromApache bool
+	export := add("export [FILE]", "Write all committed offsets to a file",
+		"Write all committed offsets as JSON lines to FILE or standard output.", "exporting offsets",
+		func(p program, ctx context.Context, l loaded, file string) error {
+			if fromApache {
+				return p.exportApacheOffsets(ctx, l, file)
+			}
+			return p.exportOffsets(ctx, l, file)
+		})
+	export.Flags().BoolVar(&fromApache, "from-apache", false, "export the offsets that Apache Iggy's own Kafka gateway has stored in Iggy")
 	add("import [FILE]", "Commit the offsets in an exported file",
 		"Commit the exported offsets in FILE or standard input.", "importing offsets", program.importOffsets)
 	offsets.Short = "List partition offsets; export and import committed offsets"

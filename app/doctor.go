@@ -67,7 +67,7 @@ func (p program) examine(ctx context.Context, l loaded, setup doctor.Setup, json
 	progress := terminal.StartProgress(p.err, "checking")
 	var report doctor.Report
 	if setup.Local {
-		report = l.otherBackendSettings()
+		report = append(l.otherBackendSettings(), apacheVariables(p.environ)...)
 		_, err := tableOf(l, p.modules)
 		if files := errors.Join(l.SASL.Users.Check(), l.SASL.OAuthBearer.Check()); files != nil { // which only the start reads
 			err = errors.Join(err, l.cause(files))

@@ -61,7 +61,7 @@ var docFile string
 
 // pathKeys are the keys that name a file or a directory.
 var pathKeys = []string{
-	"storage.dir", "iggy.tls.ca_file", "sasl.users_file", "sasl.oauthbearer.jwks",
+	"storage.dir", "iggy.tls.ca_file", "iggy.topic_map_file", "sasl.users_file", "sasl.oauthbearer.jwks",
 	"tls.certificate", "tls.key", "tls.client_ca",
 	"listeners.NAME.certificate", "listeners.NAME.key", "listeners.NAME.client_ca",
 }

@@ -31,17 +31,21 @@ func (p program) exportOffsets(ctx context.Context, l loaded, name string) error
 		if err != nil {
 			return fmt.Errorf("export: %w", err)
 		}
-		if name != "" {
-			err = os.WriteFile(name, out.Bytes(), 0o600)
-		} else {
-			_, err = out.WriteTo(p.out)
-		}
-		if err != nil {
-			return err
-		}
-		fmt.Fprintf(p.err, "kafka-gateway: exported %s\n", english.Plural(n, "committed offset", ""))
-		return nil
+		return p.writeExport(name, &out, n)
 	})
+}
+
+// writeExport writes n exported offsets to a file, or to standard output when none is named.
+func (p program) writeExport(name string, lines *bytes.Buffer, n int) (err error) {
+	if name != "" {
+		err = os.WriteFile(name, lines.Bytes(), 0o600)
+	} else {
+		_, err = lines.WriteTo(p.out)
+	}
+	if err == nil {
+		fmt.Fprintf(p.err, "kafka-gateway: exported %s\n", english.Plural(n, "committed offset", ""))
+	}
+	return err
 }
 
 // importOffsets commits what a file says, or standard input when none is named.

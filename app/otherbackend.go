@@ -50,8 +50,11 @@ func (l loaded) otherBackendSettings() (findings doctor.Report) {
 	return findings
 }
 
-func (l loaded) warnOfOtherBackend(log *zap.Logger) {
-	for _, f := range l.otherBackendSettings() {
+func (l loaded) warnOfOtherBackend(log *zap.Logger) { warn(log, l.otherBackendSettings()) }
+
+// warn logs findings about the configuration.
+func warn(log *zap.Logger, findings doctor.Report) {
+	for _, f := range findings {
 		log.Warn(f.Text + "; " + f.Remedy)
 	}
 }

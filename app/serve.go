@@ -35,6 +35,7 @@ func (p program) serve(ctx context.Context, l loaded) error {
 	}
 	l.warnOfOpenness(log)
 	l.warnOfOtherBackend(log)
+	warn(log, apacheVariables(p.environ))
 	l.logLimits(log)
 	g, err := p.buildGraph(l, log)
 	if err != nil {

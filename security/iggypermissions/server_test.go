@@ -315,3 +315,26 @@ func TestServerAway(t *testing.T) {
 		require.Eventually(t, func() bool { return reads("alice") }, soon, tick)
 	})
 }
+
+// The permissions of the stream that a pattern leads to apply, also to topics that are yet to be created.
+func TestPermissionsFollowPatterns(t *testing.T) {
+	t.Parallel()
+	iggytest.Each(t, func(t *testing.T, start iggytest.Start) {
+		server := start(t, iggytest.NoFsync())
+		s := store(t, server.Address(), func(c *iggy.Config) { c.TopicMap = "shop.*=shop/*, shop.salaries=kafka/salaries" })
+		for _, name := range []string{"shop.orders", "shop.salaries", "orders"} {
+			_, err := s.CreateTopic(t.Context(), backend.NewTopic{Name: name, Partitions: 1})
+			require.NoError(t, err)
+		}
+		root, a := sdk(t, server, iggytest.Username, iggytest.Password), open(t, s)
+		for stream, readable := range map[string][]string{"shop": {"shop.orders", "shop.later"}, "kafka": {"shop.salaries", "orders"}} {
+			found, err := root.GetStream(id(t, stream))
+			require.NoError(t, err)
+			_, err = root.CreateUser(stream, "secret", iggcon.Active, &iggcon.Permissions{Streams: map[int]*iggcon.StreamPermissions{int(found.Id): {PollMessages: true}}})
+			require.NoError(t, err)
+			for _, topic := range []string{"shop.orders", "shop.later", "shop.salaries", "orders"} {
+				require.Equal(t, slices.Contains(readable, topic), a.may(t, stream, kmsg.ACLOperationRead, kmsg.ACLResourceTypeTopic, topic), "%s reads %s", stream, topic)
+			}
+		}
+	})
+}

@@ -40,8 +40,13 @@ type Config struct {
 	// the restart of a killed gateway on an Iggy cluster.
 	LeaseTime time.Duration `koanf:"lease_time"`
 	// TopicMap maps Kafka topic names to topics in any Iggy stream, as comma-separated
-	// name=stream/topic entries (default "": all topics are in iggy.stream).
+	// name=stream/topic entries (default "": all topics are in iggy.stream). A pattern
+	// such as shop.*=shop/* covers all matching topics, including later ones.
 	TopicMap string `koanf:"topic_map"`
+	// TopicMapFile is a TOML topic map of Apache Iggy's own Kafka gateway (default "":
+	// none). Its default_stream replaces iggy.stream, and its entries add to
+	// iggy.topic_map.
+	TopicMapFile string `koanf:"topic_map_file"`
 	// SoleWriter declares that only this gateway writes to the topics (default false).
 	// The gateway then skips verifying each base offset and does not poll for records
 	// from native Iggy clients.
@@ -72,7 +77,7 @@ type Config struct {
 func DefaultConfig() Config {
 	return Config{
 		Config: client.DefaultConfig(), Protocol: protocolAuto, Durability: durabilityWrite,
-		Stream: "kafka", InternalStream: "kafka-gateway", LeaseTime: defaultLeaseTime,
+		Stream: defaultStream, InternalStream: "kafka-gateway", LeaseTime: defaultLeaseTime,
 		SendBytes: 4 << 20, CacheBytes: 64 << 20, FetchCompression: compressionProducer, PollInterval: 100 * time.Millisecond,
 		Compaction: defaultCompaction(),
 	}
@@ -114,10 +119,6 @@ func (c Config) codec() record.Codec {
 	return record.Codec(max(0, slices.Index(codecNames, c.FetchCompression)))
 }
 
-func (c Config) names() (catalog.Names, error) {
-	return catalog.ParseNames(c.Stream, c.InternalStream, c.TopicMap)
-}
-
 // Validate reports all faults, one a line, each with the key's full name.
 func (c Config) Validate() error {
 	var faults []error
@@ -138,9 +139,7 @@ func (c Config) Validate() error {
 	fault(c.Durability == "" || slices.Contains(durabilities, c.Durability), "durability", "%q is none of %s", c.Durability, strings.Join(durabilities, ", "))
 	streamNames(c, fault)
 	if _, err := c.names(); err != nil {
-		for line := range strings.Lines(err.Error()) {
-			fault(false, "topic_map", "%s", strings.TrimSpace(line))
-		}
+		faults = append(faults, err)
 	}
 	return errors.Join(append(faults, c.Compaction.validate())...)
 }

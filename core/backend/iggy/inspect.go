@@ -85,6 +85,7 @@ func Inspect(ctx context.Context, cfg Config, users bool, log *zap.Logger) ([]Ad
 	}
 	i.CheckDurability(ctx)
 	i.CheckTopics(ctx)
+	i.CheckStreams(ctx, names)
 	return advice, nil
 }
 

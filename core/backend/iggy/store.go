@@ -108,7 +108,7 @@ func (s *Store) Start(ctx context.Context) error {
 		s.tasks.Go(s.logs.FenceAll)
 	}
 	s.tasks.Go(func(ctx context.Context) { s.logs.CheckpointEvery(ctx, s.opts.checkpointInterval) })
-	s.log.Info("serving the topics of Iggy", zap.String("stream", s.cfg.Stream), zap.String("internal_stream", s.cfg.InternalStream),
+	s.log.Info("serving the topics of Iggy", zap.String("stream", s.names.DefaultStream()), zap.String("internal_stream", s.cfg.InternalStream),
 		zap.String("protocol", string(s.server.Capabilities().Protocol)), zap.Int("topics", len(s.catalog.Cached())), zap.Duration("took", time.Since(began)))
 	if !s.opts.skipCleanup {
 		s.startCleanup()
@@ -121,7 +121,7 @@ func (s *Store) Start(ctx context.Context) error {
 
 func (s *Store) open(ctx context.Context) (err error) {
 	if s.names, err = s.cfg.names(); err != nil {
-		return fmt.Errorf("iggy.topic_map: %w", err)
+		return err
 	}
 	if err := s.registerRole(); err != nil {
 		return err
@@ -136,8 +136,8 @@ func (s *Store) open(ctx context.Context) (err error) {
 	if cluster := s.server.Capabilities().Cluster; cluster != nil {
 		s.cluster.Store(&cluster)
 	}
-	if err := retry(ctx, func() error { _, err := s.server.EnsureStream(ctx, s.cfg.Stream); return err }); err != nil {
-		return fmt.Errorf("iggy.stream: %s: %w", s.cfg.Stream, err)
+	if err := retry(ctx, func() error { _, err := s.server.EnsureStream(ctx, s.names.DefaultStream()); return err }); err != nil {
+		return fmt.Errorf("iggy.stream: %s: %w", s.names.DefaultStream(), err)
 	}
 	s.journal, err = s.opts.openJournal(ctx, s.guard.Protect(s.server), journal.Options{
 		Stream: s.cfg.InternalStream, Log: s.log, AcceptLoss: s.cfg.AcceptTruncation, Patience: s.opts.journalPatience,
@@ -191,7 +191,7 @@ func (s *Store) assemble() {
 func (s *Store) load(ctx context.Context, usedBefore bool) error {
 	var topics []uuid.UUID
 	if err := retry(ctx, func() (err error) { topics, err = s.catalog.Load(ctx, s.logs); return err }); err != nil {
-		return fmt.Errorf("iggy.stream: %s: %w", s.cfg.Stream, err)
+		return fmt.Errorf("iggy.stream: %s: %w", s.names.DefaultStream(), err)
 	}
 	if err := retry(ctx, func() error { return s.logs.RestoreSuspensions(ctx) }); err != nil || !usedBefore {
 		return err

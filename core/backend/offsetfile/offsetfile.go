@@ -103,10 +103,8 @@ func linesOf(group string, committed map[backend.Partition]backend.CommittedOffs
 		if !exists {
 			continue
 		}
-		l := line{Topic: name, Partition: &at.Index, Offset: &c.Offset, Group: &group, Metadata: c.Metadata}
-		if !utf8.ValidString(group) {
-			l.Group, l.GroupBase64 = nil, []byte(group)
-		}
+		l := Offset{Group: group, Topic: name, Partition: at.Index, Offset: c.Offset}.line()
+		l.Metadata = c.Metadata
 		if !utf8.ValidString(c.Metadata) {
 			l.Metadata, l.MetadataBase64 = "", []byte(c.Metadata)
 		}

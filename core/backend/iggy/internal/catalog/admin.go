@@ -94,6 +94,9 @@ func (c *Catalog) checkNew(n backend.NewTopic, stream string) error {
 	if c.cache.byName(n.Name) != nil {
 		return backend.ErrTopicExists
 	}
+	if err := c.deps.Names.CheckNew(n.Name); err != nil {
+		return &backend.ConfigError{Name: "iggy.topic_map", Reason: "leaves no place for this topic: " + err.Error()}
+	}
 	if c.deps.Guard.Failed() { // a partly written entry in its state log keeps the server from starting
 		return diskguard.ErrUnsaved
 	}

@@ -102,7 +102,7 @@ func (c *Catalog) list(ctx context.Context) (*survey, error) {
 			at := driver.Topic{Stream: stream, Name: t.Name}
 			name, err := c.deps.Names.KafkaName(at)
 			switch {
-			case errors.Is(err, errNotMapped):
+			case errors.Is(err, ErrNotMapped):
 			case err != nil:
 				if hidden[at] = true; !c.hidden[at] {
 					c.deps.Log.Warn("an Iggy topic is hidden from Kafka clients",

@@ -1,0 +1,111 @@
+package apache
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+
+	ierror "github.com/apache/iggy/foreign/go/errors"
+
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/catalog"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/core/backend/offsetfile"
+)
+
+// Apache's gateway creates the Iggy consumer group groupPrefix + ID on each topic that a Kafka group
+// commits to, and stores the commits as that group's external offsets. The stored number is Kafka's:
+// the next offset to read. An ordinary Iggy consumer offset is one less, so nothing may be added here.
+const groupPrefix = "kafka.cg."
+
+// Offsets is the result of ReadOffsets.
+type Offsets struct {
+	Committed []offsetfile.Offset
+	// Warnings say where offsets were left out, or may have been.
+	Warnings []string
+}
+
+// ReadOffsets returns the committed offsets in all topics that have a Kafka name. If any of them
+// cannot be read, it fails.
+func ReadOffsets(ctx context.Context, server driver.Driver, names catalog.Names) (Offsets, error) {
+	caps := server.Capabilities()
+	if caps.ExternalGroups == nil {
+		return Offsets{}, fmt.Errorf("Iggy %s has no offsets of Apache's Kafka gateway, which stores them since Iggy 0.10; check iggy.address", caps.Protocol)
+	}
+	r := offsetReader{server: server, groups: caps.ExternalGroups, names: names}
+	for _, stream := range names.Streams() {
+		if err := r.readStream(ctx, stream); err != nil {
+			return Offsets{}, err
+		}
+	}
+	if err := r.searchOtherStreams(ctx); driver.Code(err) == ierror.UnauthorizedCode {
+		r.found.Warnings = append(r.found.Warnings, "streams outside the topic map were not searched for offsets, because the Iggy user lacks the permission read_streams")
+	} else if err != nil {
+		return Offsets{}, err
+	}
+	return r.found, nil
+}
+
+type offsetReader struct {
+	server driver.Driver
+	groups driver.ExternalGroups
+	names  catalog.Names
+	found  Offsets
+}
+
+// searchOtherStreams finds what a forgotten topic map would otherwise hide.
+func (r *offsetReader) searchOtherStreams(ctx context.Context) error {
+	streams, err := r.server.StreamNames(ctx)
+	mapped := r.names.Streams()
+	for _, stream := range streams {
+		if err == nil && !slices.Contains(mapped, stream) {
+			err = r.readStream(ctx, stream)
+		}
+	}
+	return err
+}
+
+func (r *offsetReader) readStream(ctx context.Context, stream string) error {
+	topics, err := r.server.Topics(ctx, stream)
+	if err != nil && !driver.IsMissing(err) {
+		return fmt.Errorf("stream %q: %w", stream, err)
+	}
+	for _, t := range topics {
+		if err := r.readTopic(ctx, driver.Topic{Stream: stream, Name: t.Name}, t.PartitionsCount); err != nil {
+			return fmt.Errorf("topic %q of stream %q: %w", t.Name, stream, err)
+		}
+	}
+	return nil
+}
+
+func (r *offsetReader) readTopic(ctx context.Context, at driver.Topic, partitions uint32) error {
+	groups, err := r.groups.Groups(ctx, at)
+	if groups = slices.DeleteFunc(groups, func(g string) bool { return !strings.HasPrefix(g, groupPrefix) }); err != nil || len(groups) == 0 {
+		return err
+	}
+	name, err := r.names.KafkaName(at)
+	if err != nil {
+		r.found.Warnings = append(r.found.Warnings, fmt.Sprintf("the offsets in topic %q of stream %q were left out, because it has no Kafka name: %v", at.Name, at.Stream, err))
+		return nil
+	}
+	for _, group := range groups {
+		for partition := range partitions {
+			stored, ok, err := r.groups.Offset(ctx, at, partition, group)
+			if err == nil && (stored > math.MaxInt64 || partition > math.MaxInt32) {
+				err = errors.New("the number is too large for Kafka")
+			}
+			if err != nil {
+				return fmt.Errorf("offset of %q in partition %d: %w", group, partition, err)
+			}
+			if ok {
+				r.found.Committed = append(r.found.Committed, offsetfile.Offset{
+					Group: strings.TrimPrefix(group, groupPrefix), Topic: name,
+					Partition: int32(partition), Offset: int64(stored), // #nosec G115 -- checked above
+				})
+			}
+		}
+	}
+	return nil
+}
