@@ -10,6 +10,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend/iggy/client"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/clientdriver"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/detect"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/v08"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/v09"
@@ -40,7 +41,9 @@ func dial(ctx context.Context, cfg Config, opts Options) (d driver.Driver, err e
 		err = &driver.ConfigError{Key: "iggy.address", Cause: errors.New("there are no clusters of Iggy 0.8, so give only one address")}
 	default:
 		cfg.Address = addresses[0]
-		d, err = v08.New(cfg.Config, deps)
+		if err = cfg.Config.Validate(); err == nil {
+			d, err = v08.New(clientdriver.Config(cfg.Config), deps)
+		}
 	}
 	if err != nil {
 		return nil, err

@@ -6,7 +6,7 @@
 //
 // [Store] is a facade. store.go builds its parts, and backend.go delegates to them:
 //
-//	internal/driver      what the gateway needs from a server; one subpackage per protocol
+//	internal/driver      what the gateway needs from a server; one connection pool, and the protocols
 //	internal/catalog     topic names, ids and configs
 //	internal/partition   append, read, transactions, and recovery of unanswered sends
 //	internal/cleaner     compaction, by hiding records; cleanup.go runs it

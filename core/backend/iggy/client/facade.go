@@ -36,7 +36,10 @@ var (
 
 // New creates a client, which Start connects. It reads the file of CA certificates.
 func New(cfg Config, opts Options) (*Client, error) {
-	d, err := v08.New(cfg, driver.Options{Log: opts.Log, Metrics: opts.Metrics, PriorityStream: opts.Own})
+	if err := cfg.Validate(); err != nil {
+		return nil, err
+	}
+	d, err := v08.New(cfg.internal(), driver.Options{Log: opts.Log, Metrics: opts.Metrics, PriorityStream: opts.Own})
 	if err != nil {
 		return nil, err
 	}

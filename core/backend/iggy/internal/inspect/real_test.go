@@ -9,6 +9,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/client"
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/clientdriver"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/v08"
 )
 
@@ -30,7 +31,7 @@ func TestCheckOfSaving(t *testing.T) {
 			cfg := client.DefaultConfig()
 			cfg.Address, cfg.Username, cfg.Password = iggytest.Real(t, one.opts...).Address(), iggytest.Username, iggytest.Password
 			cfg.RequestTimeout, cfg.ConnectTimeout = time.Minute, time.Minute
-			server, err := v08.New(cfg, driver.Options{})
+			server, err := v08.New(clientdriver.Config(cfg), driver.Options{})
 			require.NoError(t, err)
 			require.NoError(t, server.Start(t.Context()))
 			defer server.Close()

@@ -1,5 +1,4 @@
-// Package clientdriver presents the interfaces of the exported package client as a driver, for
-// the exported functions that accept them.
+// Package clientdriver presents the types of the exported package client as those of a driver.
 package clientdriver
 
 import (
@@ -13,6 +12,15 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/v08"
 )
+
+// Config converts the connection settings.
+func Config(c client.Config) driver.Config {
+	return driver.Config{
+		Address: c.Address, Username: c.Username, Password: c.Password, Token: c.Token,
+		TLS: driver.TLS(c.TLS), Connections: driver.Connections(c.Connections),
+		RequestTimeout: c.RequestTimeout, ConnectTimeout: c.ConnectTimeout, MaxBackoff: c.MaxBackoff, MaxReplyBytes: c.MaxReplyBytes,
+	}
+}
 
 // Client is what a Storage uses of a *client.Client.
 type Client interface {

@@ -28,7 +28,7 @@ func Protocol(ctx context.Context, cfg client.Config) (driver.Protocol, error) {
 }
 
 func protocolAt(ctx context.Context, address string, cfg client.Config) (driver.Protocol, error) {
-	dialer, err := transport.NewDialer(address, cfg.TLS)
+	dialer, err := transport.NewDialer(address, driver.TLS(cfg.TLS))
 	if err != nil {
 		return "", err
 	}

@@ -11,7 +11,6 @@ import (
 	"go.uber.org/zap/zapcore"
 	"go.uber.org/zap/zaptest/observer"
 
-	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/internal/porttest"
 )
 
@@ -46,7 +45,7 @@ func TestAbsenceIsLoggedOnceAMinute(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		core, logs := observer.New(zapcore.WarnLevel)
-		p := newPool(t, driver.DefaultConfig(), zap.New(core))
+		p := newPool(t, config("127.0.0.1:1"), zap.New(core))
 		for second := range 150 {
 			p.state.failed(ErrUnreachable)
 			require.Equal(t, second/60, logs.FilterMessage(reminder).Len())

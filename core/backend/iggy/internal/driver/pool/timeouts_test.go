@@ -62,7 +62,8 @@ func TestRequestsWaitForWork(t *testing.T) {
 func TestBackoffIsBounded(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		w := worker{pool: newPool(t, driver.DefaultConfig(), zap.NewNop())}
+		w := worker{pool: newPool(t, config("127.0.0.1:1"), zap.NewNop())}
+		w.pool.cfg.MaxBackoff = time.Second
 		w.pool.state.failed(ErrUnreachable)
 		for w.failures = 1; w.failures < 100; w.failures++ {
 			began := time.Now()

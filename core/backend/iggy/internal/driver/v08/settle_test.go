@@ -40,7 +40,7 @@ func TestSettleBlind(t *testing.T) {
 // A server that lists a connection forever has lost track of it.
 func TestSettleListedForGood(t *testing.T) {
 	t.Parallel()
-	d, err := New(driver.DefaultConfig(), driver.Options{})
+	d, err := New(driver.Config{RequestTimeout: time.Second}, driver.Options{})
 	require.NoError(t, err)
 	require.Equal(t, 2*d.cfg.RequestTimeout, d.settler.patience)
 	synctest.Test(t, func(t *testing.T) {

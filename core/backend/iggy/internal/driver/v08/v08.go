@@ -45,9 +45,6 @@ var _ driver.Driver = (*Driver)(nil)
 
 // New creates a driver and registers its metrics. It does not connect.
 func New(cfg driver.Config, opts driver.Options) (*Driver, error) {
-	if err := cfg.Validate(); err != nil {
-		return nil, err
-	}
 	d := &Driver{cfg: cfg, priorityStream: opts.PriorityStream, log: cmp.Or(opts.Log, zap.NewNop()), registry: opts.Metrics, seed: maphash.MakeSeed()}
 	d.settler = settler{clients: d.Clients, patience: 2 * cfg.RequestTimeout, log: d.log}
 	d.storeFailures.Interval = time.Minute

@@ -16,6 +16,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/client"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/clientdriver"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/transport"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/v09/codec"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/v09/node"
@@ -74,7 +75,7 @@ func New(cfg client.Config, dialect codec.Dialect, opts node.Options) (*Cluster,
 func (c *Cluster) newNode(address string) (*Node, error) {
 	cfg := c.cfg
 	cfg.Address = address
-	connections, err := node.New(cfg, c.dialect, c.opts)
+	connections, err := node.New(clientdriver.Config(cfg), c.dialect, c.opts)
 	return &Node{Pool: connections, address: address, dialect: c.dialect}, err
 }
 

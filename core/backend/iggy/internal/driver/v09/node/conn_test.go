@@ -51,7 +51,7 @@ func responder(t testing.TB) func(with []byte) (pool.Response, error) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = l.Close() })
-	cfg := driver.DefaultConfig()
+	var cfg driver.Config
 	cfg.Address, cfg.MaxReplyBytes, cfg.ConnectTimeout = l.Addr().String(), maxReply, time.Hour
 	p, err := New(cfg, codec.V09, pool.Options{Log: zap.NewNop(), Metrics: NewMetrics(nil)})
 	require.NoError(t, err)
