@@ -13,8 +13,8 @@ import (
 const (
 	// maxBatchBytes is below the 1 MiB that brokers and consumers take by default.
 	maxBatchBytes = 1_000_000
-	// maxRoundBytes is the size of a worker's fetch responses and produce requests.
-	maxRoundBytes = 4 << 20
+	// maxRoundBytes is the size of a worker's fetch responses and produce requests, which take most of the memory.
+	maxRoundBytes = 3 << 20
 	// maxRuns bounds the size of a batch's entries in the state topic.
 	maxRuns = 16 << 10
 	// requestOverhead is more than a produce request for one partition takes beside the batch.

@@ -6,6 +6,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -180,6 +181,9 @@ func (c *Chunk) readMessageSet(_ context.Context, raw []byte, visit func(*Record
 func (c *Chunk) offer(r *Record, visit func(*Record) bool) error {
 	if r.Offset < c.Next {
 		return nil
+	}
+	if r.Offset == math.MaxInt64 { // no offset could follow
+		return record.ErrInvalid
 	}
 	if !visit(r) {
 		c.Next = r.Offset
