@@ -146,7 +146,8 @@ func TestFaultsOfSends(t *testing.T) {
 			fault.Code, fault.Topic = wiretest.SendMessages, "t"
 			injected := server.Inject(fault)
 			var releasing sync.WaitGroup
-			if stalls {
+			// On server 0.10 the gateway ends the stalled session, and need not wait for its connection.
+			if stalls && iggytest.VersionOf(server) != iggytest.V010 {
 				// After the timeout, the gateway lists the server's clients until the stalled
 				// connection is gone. Its second request waits until the send is stored.
 				listing := server.Inject(standintest.Fault{Code: wiretest.GetClients, Kind: standintest.SilentBefore, Nth: 2, Times: -1})
