@@ -25,7 +25,7 @@ func TestDoctorSelfTest(t *testing.T) {
 	fault := server.Inject(standintest.Fault{Code: wiretest.PollMessages, Topic: "polls", Kind: standintest.FailedDiskRead, Times: -1})
 	got = executeWith(environ, args...)
 	require.Equal(t, exitFailed, got.code)
-	require.Regexp(t, `(?m)^FAIL +polls +expected: a poll starts.*; found: .*failed to read`, got.out)
+	require.Regexp(t, `(?m)^FAIL +polls +expected: a poll starts.*; found: .*cannot be read by the Iggy server`, got.out)
 	fault.Release()
 
 	// Ctrl-C, while the server holds a poll.

@@ -21,7 +21,10 @@ func TestReadmeRoundTrip(t *testing.T) {
 		roundTrip(t, quickStart[0], []string{"--listen=127.0.0.1:0", "--storage.dir", t.TempDir()}, quickStart[1:])
 	})
 	t.Run("iggy", func(t *testing.T) {
-		roundTrip(t, readmeCommands(t, "Run with Iggy")[0], inIggy(iggytest.StandIn(t)), quickStart[1:])
+		commands := readmeCommands(t, "Run with Iggy")
+		require.Len(t, commands, 2)
+		require.Contains(t, commands[0], " doctor --self-test ")
+		roundTrip(t, commands[1], inIggy(iggytest.StandIn(t)), quickStart[1:])
 	})
 }
 
