@@ -85,7 +85,8 @@ func (p *Partition) addFence(ctx context.Context, another bool) error {
 	p.truncating.Lock()
 	defer p.truncating.Unlock()
 	list := f.pending.Truncate(p.stored().End)
-	if err := p.env.Meta.Set(ctx, p.key(metastore.KeyFences), list.Encode()); err != nil {
+	changes := append(p.unsavedIncarnation(), journal.Change{Key: p.key(metastore.KeyFences), Value: list.Encode()})
+	if err := p.env.Meta.Commit(ctx, changes); err != nil {
 		return notSent(err)
 	}
 	f.stored.Store(&list)

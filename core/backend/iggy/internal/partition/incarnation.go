@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
 	"github.com/iggykafka/gateway/core/backend/iggy/journal"
@@ -12,7 +13,7 @@ import (
 
 // A native client can remove a topic's last partitions and add them again. The topic keeps its
 // id, and a new log may soon be longer than the old one. Only the server's incarnation tells
-// them apart, so it is stored with the log end offset.
+// them apart, so it is stored with the first fence or log end offset.
 
 func (p *Partition) storedIncarnation() uint64 {
 	return uint64(p.storedNumber(metastore.KeyIncarnation, "incarnation"))
@@ -48,8 +49,24 @@ func (p *Partition) handleRecreation(ctx context.Context, before pollStart, recr
 	case err != nil && !errors.Is(err, errTruncatedMeanwhile):
 		return fmt.Errorf("%w: %w", recreated, err)
 	case err == nil:
-		p.env.caps.Incarnations.SetIncarnation(p.at, p.index, recreated.Incarnation)
-		return p.env.Meta.Commit(ctx, []journal.Change{p.incarnationChange(recreated.Incarnation)})
+		return p.switchIncarnation(ctx, recreated.Incarnation)
 	}
+	return nil
+}
+
+// switchIncarnation stores an incarnation before the driver may use it. After an error, the next
+// poll finds the partition recreated again. The locks keep a fence or a checkpoint from storing
+// the former incarnation afterwards.
+func (p *Partition) switchIncarnation(ctx context.Context, incarnation uint64) error {
+	p.truncating.Lock()
+	defer p.truncating.Unlock()
+	if err := p.env.checkpointing.Acquire(ctx, 1); err != nil {
+		return errors.Join(backend.ErrUnavailable, err)
+	}
+	defer p.env.checkpointing.Release(1)
+	if err := p.env.Meta.Commit(ctx, []journal.Change{p.incarnationChange(incarnation)}); err != nil {
+		return notSent(err)
+	}
+	p.env.caps.Incarnations.SetIncarnation(p.at, p.index, incarnation)
 	return nil
 }
