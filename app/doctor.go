@@ -173,7 +173,7 @@ func (l loaded) files() (all []doctor.File) {
 func (l loaded) inspectIggy(ctx context.Context) []doctor.Finding {
 	advice, err := iggy.Inspect(ctx, l.Iggy, l.Authorization.Authorizer == iggypermissions.Name, zap.NewNop())
 	if err != nil {
-		return []doctor.Finding{{Check: "iggy", Status: doctor.Fail, Text: err.Error(), Remedy: "start the Iggy server (version 0.8 or 0.9), or correct the iggy section of the configuration"}}
+		return []doctor.Finding{{Check: "iggy", Status: doctor.Fail, Text: err.Error(), Remedy: "start the Iggy server (version 0.8, 0.9 or 0.10), or correct the iggy section of the configuration"}}
 	}
 	findings := []doctor.Finding{{Check: "iggy", Status: doctor.OK, Text: "the Iggy server at " + l.Iggy.Address + " accepts the gateway's credentials"}}
 	for _, a := range advice {

@@ -102,6 +102,7 @@ func TestDoctorOfAnUnsupportedIggy(t *testing.T) { // alone, as above
 		require.Len(t, findings, 1)
 		require.Equal(t, doctor.Fail, findings[0].Status)
 		require.Contains(t, findings[0].Text, want)
+		require.Contains(t, findings[0].Remedy, "0.10")
 	}
 }
 

@@ -50,6 +50,6 @@ func TestSelfTestOfACluster(t *testing.T) {
 func TestSelfTestOfIggy010(t *testing.T) {
 	t.Parallel()
 	c := iggytest.FakeClusterAt(t, iggytest.V010)
-	require.Subset(t, requireSelfTest(t, configFor(seeds{address: c.Address()})), []string{"incarnations", "waiting", "replicas"})
+	require.Subset(t, requireSelfTest(t, configFor(seeds{address: c.Address()})), []string{"incarnations", "sessions", "waiting", "replicas"})
 	require.Empty(t, c.Storage.Violations())
 }

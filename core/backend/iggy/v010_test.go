@@ -175,3 +175,20 @@ func BenchmarkNativeDelay(b *testing.B) {
 		})
 	}
 }
+
+func TestNativeWritesToATopicOnOneNodeAreNoticed(t *testing.T) {
+	t.Parallel()
+	b := newBox(t, seeds{address: iggytest.FakeClusterAt(t, iggytest.V010).Address()})
+	b.wrap(func(d driver.Driver) driver.Driver { return withoutArrivals{d} })
+	topic, err := b.store.CreateTopic(backend.WithReplicationFactor(t.Context(), 1), backend.NewTopic{Name: "t", Partitions: 3})
+	require.NoError(t, err)
+	at := driver.Topic{Stream: b.cfg.Stream, Name: "t"}
+	for i := range uint32(3) { // one on each node
+		require.Equal(t, []string{"native"}, b.awaitWrite(backend.Partition{Topic: topic.ID, Index: int32(i)}, 0, func() {
+			require.Eventually(t, func() bool { return b.send(t.Context(), at, i, natives("native")) == nil }, soon, time.Millisecond)
+		}))
+	}
+	listed, err := b.store.server.Topics(t.Context(), at.Stream)
+	require.NoError(t, err)
+	require.True(t, listed[0].PartialCounts)
+}

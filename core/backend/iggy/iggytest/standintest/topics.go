@@ -80,7 +80,7 @@ func (s *Server) getTopics(c *conn, body *reader) (uint32, []byte) {
 		w.u32(uint32(len(topics)))
 	}
 	for _, t := range topics {
-		t.describe(&w)
+		t.storedAt(c.node).describe(&w)
 	}
 	return 0, w
 }

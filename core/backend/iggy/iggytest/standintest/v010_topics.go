@@ -114,8 +114,25 @@ func (s *Server) getTopic010(c *conn, body *reader) (uint32, []byte) {
 	return 0, s.describeTopic010(c, t)
 }
 
+// storedAt returns a copy of the topic in which the partitions that a node does not store are
+// empty. The manual does not promise statistics for them.
+func (t *topic) storedAt(node int) *topic {
+	if node == anyNode || t.createdOp == 0 {
+		return t
+	}
+	local := *t
+	local.partitions = slices.Clone(t.partitions)
+	for id, p := range t.partitions {
+		if !slices.Contains(p.members, node) {
+			local.partitions[id] = &partition{created: p.created, partition010: p.partition010}
+		}
+	}
+	return &local
+}
+
 func (s *Server) describeTopic010(c *conn, t *topic) []byte {
 	var w writer
+	t = t.storedAt(c.node)
 	t.describe(&w)
 	nodes := s.nodes()
 	for id, p := range t.partitions {

@@ -49,6 +49,7 @@ type Capabilities struct {
 	Arrivals     Arrivals
 	Peers        Peers
 	Segments     Segments
+	Sessions     Sessions
 	TornWrites   TornWrites
 	FailedWrites FailedWrites
 
@@ -80,6 +81,14 @@ type Incarnations interface {
 	Incarnation(t Topic, partition uint32) uint64
 	// SetIncarnation replaces it.
 	SetIncarnation(t Topic, partition uint32, incarnation uint64)
+}
+
+// Sessions is for a server whose sessions outlive their connections.
+type Sessions interface {
+	// RehearseRecovery adds one partition to a topic, and then recovers that request as if its
+	// response had been lost. It fails unless the server continues the session, confirms the
+	// request again, and ends the session at its logout.
+	RehearseRecovery(ctx context.Context, t Topic) error
 }
 
 // Arrivals is for a server that can hold a poll until a message arrives.

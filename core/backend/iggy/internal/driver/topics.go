@@ -77,6 +77,9 @@ type TopicInfo struct {
 	MinSize uint64
 	// Replicas is the number of nodes that store each partition, or 0 if the server does not say.
 	Replicas int16
+	// PartialCounts is true in a list of topics if Size and MessagesCount may lack the partitions
+	// that the responding node does not store.
+	PartialCounts bool
 }
 
 // TopicDetails describes a topic and its partitions.

@@ -191,7 +191,9 @@ func (o *poller) list(ctx context.Context, stream string, followed []*topicStats
 	}
 	listed := make(map[string]*iggcon.Topic, len(topics))
 	for i := range topics {
-		listed[topics[i].Name] = &topics[i].Topic
+		if !topics[i].PartialCounts { // otherwise only a description shows every write
+			listed[topics[i].Name] = &topics[i].Topic
+		}
 	}
 	return listed, nil
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/client"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/faketest"
 	"github.com/iggykafka/gateway/core/backend/iggy/message"
 	"github.com/iggykafka/gateway/core/record/recordtest"
@@ -274,6 +275,32 @@ func TestNativeWritesAppearWithinThePollInterval(t *testing.T) {
 			c.iggy.take()
 		}
 	})
+}
+
+// partialLists marks the counts of topic t0 as partial.
+type partialLists struct{ driver.Storage }
+
+func (d partialLists) Topics(ctx context.Context, stream string) ([]driver.TopicInfo, error) {
+	topics, err := d.Storage.Topics(ctx, stream)
+	for i := range topics {
+		topics[i].PartialCounts = topics[i].Name == "t0"
+	}
+	return topics, err
+}
+
+func TestPartialCountsDoNotReplaceADescription(t *testing.T) {
+	t.Parallel()
+	f := newFakes(t)
+	var followed []*topicStats
+	for i := range 10 {
+		f.create(fmt.Sprint("t", i), 1)
+		followed = append(followed, &topicStats{})
+	}
+	o := newPoller(&shared{Deps: Deps{Server: partialLists{f.env.Server}, Catalog: f.Catalog}})
+	listed, err := o.list(t.Context(), "kafka", followed)
+	require.NoError(t, err)
+	require.Len(t, listed, 9)
+	require.NotContains(t, listed, "t0")
 }
 
 func TestMovedLogStartIsFound(t *testing.T) {

@@ -28,6 +28,10 @@ var checks = []check{
 		applies: func(c driver.Capabilities) bool { return c.Incarnations != nil },
 	},
 	{
+		name: "sessions", assumption: "a session outlives its connection, executes a repeated change once, and ends with its logout", run: checkSessions,
+		applies: func(c driver.Capabilities) bool { return c.Sessions != nil },
+	},
+	{
 		name: "waiting", assumption: "a waiting poll returns when a message arrives", run: checkArrivals,
 		applies: func(c driver.Capabilities) bool { return c.Arrivals != nil },
 	},

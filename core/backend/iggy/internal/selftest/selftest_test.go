@@ -151,3 +151,47 @@ func TestFailedRemovalNamesTheStream(t *testing.T) {
 	require.Equal(t, []string{"cleanup"}, failed(results))
 	require.Contains(t, results[len(results)-1].Assumption, d.stream)
 }
+
+// forgetful executes a repeated request again.
+type forgetful struct{ driver.Driver }
+
+func (f forgetful) Capabilities() driver.Capabilities { return driver.Capabilities{Sessions: f} }
+
+func (f forgetful) RehearseRecovery(ctx context.Context, t driver.Topic) error {
+	return f.AddPartitions(ctx, t, 2)
+}
+
+func TestBrokenSessionsFail(t *testing.T) {
+	t.Parallel()
+	const bind = 15
+	for name, c := range map[string]struct {
+		fault standintest.Fault
+		want  string
+	}{
+		"bind":   {standintest.Fault{Code: bind, Kind: standintest.Refuse, Status: 40}, "does not get the result"},
+		"repeat": {standintest.Fault{Code: wiretest.CreatePartitions, Nth: 2, Times: -1, Kind: standintest.Refuse, Status: 85}, "does not get the result"},
+		"logout": {standintest.Fault{Code: wiretest.LogoutUser, Kind: standintest.Refuse, Status: 3}, "after its logout"},
+		"twice":  {want: "left 4 instead of 3"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			d, server := connectTo(t, iggytest.V010, driver.Protocol010)
+			s := &scratch{server: d, topic: driver.Topic{Stream: "s", Name: "t"}}
+			_, err := d.EnsureStream(t.Context(), s.topic.Stream)
+			require.NoError(t, err)
+			ctx, cancel := context.WithCancel(t.Context())
+			defer cancel()
+			if c.fault.Kind == 0 {
+				s.server = forgetful{d}
+			} else if fault := server.Inject(c.fault); c.fault.Times < 0 {
+				go func() { // instead of the timeout
+					select {
+					case <-fault.Struck():
+						cancel()
+					case <-ctx.Done():
+					}
+				}()
+			}
+			require.ErrorContains(t, check{run: checkSessions}.runOn(ctx, s, time.Minute), c.want)
+		})
+	}
+}

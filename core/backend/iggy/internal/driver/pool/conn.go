@@ -108,6 +108,17 @@ func (c *Conn) RoundTrip(frame []byte) (Response, error) {
 	return c.exchange(&exchange{frame: frame, number: c.session.Seal(frame)})
 }
 
+// Abandon is RoundTrip for a test of the server. With a response it returns the *LostError that
+// the loss of that response would have caused.
+func (c *Conn) Abandon(frame []byte) (Response, error) {
+	e := &exchange{frame: frame, number: c.session.Seal(frame)}
+	response, err := c.exchange(e)
+	if err != nil {
+		return Response{}, err
+	}
+	return response, &LostError{Peer: c.peer, Cause: errors.New("the response was abandoned"), Session: c.session, request: e}
+}
+
 // Repeat is RoundTrip with the bytes and the number of a lost request.
 func (c *Conn) Repeat(lost *LostError) (Response, error) { return c.exchange(lost.request) }
 

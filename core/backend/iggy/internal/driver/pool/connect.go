@@ -3,6 +3,7 @@ package pool
 import (
 	"cmp"
 	"context"
+	"net"
 	"time"
 
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/transport"
@@ -33,11 +34,16 @@ func (p *Pool) Use(ctx context.Context, session Session, f func(*Conn) error) er
 	return nil
 }
 
-// connect dials within the connect timeout, and opens a session until ctx ends.
-func (p *Pool) connect(ctx context.Context, session Session, extendTimeouts bool) (*Conn, error) {
-	dialing, cancel := context.WithTimeout(ctx, p.cfg.ConnectTimeout)
+// Dial opens a socket to the server within the connect timeout.
+func (p *Pool) Dial(ctx context.Context) (net.Conn, error) {
+	ctx, cancel := context.WithTimeout(ctx, p.cfg.ConnectTimeout)
 	defer cancel()
-	socket, err := p.dialer.Dial(dialing)
+	return p.dialer.Dial(ctx)
+}
+
+// connect dials, and opens a session until ctx ends.
+func (p *Pool) connect(ctx context.Context, session Session, extendTimeouts bool) (*Conn, error) {
+	socket, err := p.Dial(ctx)
 	if err != nil {
 		return nil, err
 	}

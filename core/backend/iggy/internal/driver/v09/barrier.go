@@ -186,18 +186,9 @@ func (d server09) endAt(ctx context.Context, n *cluster.Node, p partition) (uint
 
 // sizeAt returns one node's statistics of a log. They are zero if it lacks the partition.
 func (d *Driver) sizeAt(ctx context.Context, n *cluster.Node, p partition) (logSize, error) {
-	body, err := d.attempt(ctx, n, metadata, node.Request{Request: codec.GetTopic(p.topic.Stream, p.topic.Name), Lane: node.Admin, Name: node.NameGetTopic})
-	if err != nil || len(body) == 0 {
-		return logSize{}, err
-	}
-	topic, err := d.dialect.DecodeTopic(body)
-	if err != nil {
-		return logSize{}, d.badReply(err)
-	}
-	if i := slices.IndexFunc(topic.Partitions, func(stats iggcon.PartitionContract) bool { return stats.Id == p.id }); i >= 0 {
-		return logSize{topic.Partitions[i].CurrentOffset, topic.Partitions[i].MessagesCount}, nil
-	}
-	return logSize{}, nil
+	topic, err := d.describeAt(ctx, n, p.topic, 0)
+	stats, _ := statisticsOf(topic, p.id)
+	return logSize{stats.CurrentOffset, stats.MessagesCount}, err
 }
 
 // confirmNoMessages replaces the barrier for an empty log, in which no offset can be stored.

@@ -53,6 +53,8 @@ type Driver struct {
 	storeFailures rate.Sometimes
 	// surprises limits the log lines about responses that the driver cannot interpret.
 	surprises rate.Sometimes
+	// waitFailures limits the log lines about failed waiting polls.
+	waitFailures rate.Sometimes
 }
 
 var _ driver.Driver = (*Driver)(nil)
@@ -70,7 +72,7 @@ func New(cfg client.Config, opts driver.Options) (*Driver, error) {
 	if opts.Protocol == driver.Protocol010 {
 		d.dialect, d.version = codec.V010, server010{d}
 	}
-	d.storeFailures.Interval, d.surprises.Interval = time.Minute, 10*time.Second
+	d.storeFailures.Interval, d.waitFailures.Interval, d.surprises.Interval = time.Minute, time.Minute, 10*time.Second
 	d.metrics = node.NewMetrics(d.Up)
 	var err error
 	d.nodes, err = cluster.New(cfg, d.dialect, node.Options{Log: d.log, Metrics: d.metrics, Generation: &d.generation, Priority: opts.PriorityStream != ""})

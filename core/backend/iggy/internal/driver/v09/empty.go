@@ -48,6 +48,13 @@ func (d *Driver) confirmEmpty(ctx context.Context, p partition, from iggcon.Poll
 	if err != nil {
 		return driver.PolledRun{}, err
 	}
+	if d.onSomeNodes(topic) {
+		stats, err := server010{d}.statisticsAtPrimary(ctx, p)
+		if err != nil {
+			return driver.PolledRun{}, err
+		}
+		topic.Partitions, size = []iggcon.PartitionContract{stats}, logSize{stats.CurrentOffset, stats.MessagesCount}
+	}
 	d.emptyLogs.set(p.topic, topic.Partitions, generation, clock)
 	if size.explains(from, count, polled.Current) {
 		return polled, nil
@@ -65,10 +72,8 @@ func (d *Driver) describePartition(ctx context.Context, p partition) (codec.Topi
 	if err != nil {
 		return codec.Topic{}, logSize{}, err
 	}
-	for _, stats := range topic.Partitions {
-		if stats.Id == p.id {
-			return topic, logSize{stats.CurrentOffset, stats.MessagesCount}, nil
-		}
+	if stats, ok := statisticsOf(topic, p.id); ok {
+		return topic, logSize{stats.CurrentOffset, stats.MessagesCount}, nil
 	}
 	return codec.Topic{}, logSize{}, ierror.ErrPartitionNotFound
 }

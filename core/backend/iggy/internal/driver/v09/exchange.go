@@ -125,7 +125,7 @@ func (d *Driver) interpret(target partition, r node.Request, response node.Respo
 		return payload, nil
 	case code == codec.NotAccepted, code == codec.NotPrimary, code == codec.LifecycleBusy, code == codec.TooManyWaits:
 		return nil, node.Unavailable(refusedError{})
-	case code == codec.NotCommitted && reads, code == codec.HistoryChanged:
+	case code == codec.NotCommitted && reads, code == codec.HistoryChanged && (reads || r.Name == node.NameDeleteSegments):
 		return nil, node.Unavailable(errors.New(err.Error())) // without the code
 	case code == 0:
 		return nil, d.unanswered(target, d.unexpected(err.Error()))
@@ -150,7 +150,11 @@ func doubtOf(r node.Request, response node.Response, result error) string {
 		if relied && !proven {
 			return "a write lacks the proof of its commit"
 		}
-		if result != nil || r.ChangesMetadata() {
+		switch code := driver.Code(result); {
+		case code == ierror.UnauthenticatedCode, code == codec.HistoryChanged && r.Name != node.NameDeleteSegments,
+			code != 0 && !codec.Known(code) && !proven && r.ChangesMetadata():
+			return "the error of a write does not show that it had no effect: " + result.Error()
+		case result != nil, r.ChangesMetadata():
 			return ""
 		}
 	case r.Name == pool.NamePoll && result == nil:

@@ -23,7 +23,7 @@ type server010 struct{ *Driver }
 func (d server010) capabilities(caps *driver.Capabilities) {
 	caps.Protocol, caps.TopicReplicas, caps.LateWrites = driver.Protocol010, true, true
 	caps.Barrier, caps.Incarnations, caps.Arrivals, caps.Segments = d, d, d, d
-	caps.ExternalGroups = d
+	caps.ExternalGroups, caps.Sessions = d, d
 }
 
 // DeleteSegments implements driver.Segments. The request names no incarnation, so that is checked first.
@@ -136,6 +136,34 @@ func (d server010) recoverChange(ctx context.Context, r node.Request, lost *pool
 			return unanswered
 		}
 	}
+}
+
+// RehearseRecovery implements driver.Sessions.
+func (d server010) RehearseRecovery(ctx context.Context, t driver.Topic) error {
+	if err := checkNames(t.Stream, t.Name); err != nil {
+		return err
+	}
+	leader, err := d.confirmLeader(ctx)
+	if err != nil {
+		return err
+	}
+	defer d.lists.invalidate()
+	r := node.Request{Request: codec.CreatePartitions(t.Stream, t.Name, 1), Name: pool.NameCreatePartitions, Work: workPerPartition}
+	abandoned, err := leader.Abandon(ctx, r.Request)
+	if err != nil {
+		return err
+	}
+	if _, err = d.interpret(metadata, r, abandoned.Response); err == nil {
+		err = d.recoverChange(ctx, r, abandoned.Lost, errors.New("a new connection does not get the result of the session's last request"))
+	}
+	ended, binding := leader.Ended(ctx, abandoned)
+	switch {
+	case err != nil:
+		return err
+	case binding == nil && !ended:
+		return errors.New("the session can be continued after its logout")
+	}
+	return binding
 }
 
 // settle ends the write's session, after which the server admits none of its requests, and then

@@ -7,7 +7,10 @@ import (
 	"sync"
 	"testing"
 
+	iggcon "github.com/apache/iggy/foreign/go/contracts"
 	"github.com/stretchr/testify/require"
+	"go.uber.org/zap"
+	"go.uber.org/zap/zaptest/observer"
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
@@ -122,15 +125,21 @@ func TestAmbiguousResponsesProveNothing(t *testing.T) {
 	send, err := codec.Send(nil, "s", "t", 0, messages("a"))
 	require.NoError(t, err)
 	const ok, notFound = "\x00\x00\x00\x00", "\x01\x00\x00\x00\x00\x00\x00\x00\x14\x00\x00\x00"
+	const unknown = "\x01\x00\x00\x00\x00\x00\x00\x00\x0f\x27\x00\x00"
 	require.NoError(t, respond(send, pool.NameSend, 0, 1, 7, ok))
+	require.EqualValues(t, 9999, driver.Code(respond(codec.DeleteTopic("s", "t"), pool.NameDeleteTopic, 0, 1, 0, unknown)), "it is proven")
+	require.ErrorIs(t, respond(codec.DeleteSegments("s", "t", 0, 1), node.NameDeleteSegments, 3014, 0, 0, ""), backend.ErrUnavailable)
 	for what, err := range map[string]error{
-		"no proof":              respond(send, pool.NameSend, 0, 0, 7, ok),
-		"unknown proof":         respond(send, pool.NameSend, 0, 2, 7, ok),
-		"other incarnation":     respond(send, pool.NameSend, 0, 1, 8, ok),
-		"unknown code":          respond(send, pool.NameSend, 9999, 0, 7, ""),
-		"forgotten result":      respond(codec.DeleteTopic("s", "t"), pool.NameDeleteTopic, 85, 0, 0, ""),
-		"change without proof":  respond(codec.DeleteTopic("s", "t"), pool.NameDeleteTopic, 0, 0, 0, ok),
-		"barrier without proof": respond(codec.DeleteToken("b"), node.NameBarrier, 0, 0, 0, notFound),
+		"no proof":                   respond(send, pool.NameSend, 0, 0, 7, ok),
+		"unknown proof":              respond(send, pool.NameSend, 0, 2, 7, ok),
+		"other incarnation":          respond(send, pool.NameSend, 0, 1, 8, ok),
+		"unknown code":               respond(send, pool.NameSend, 9999, 0, 7, ""),
+		"history changed":            respond(send, pool.NameSend, 3014, 0, 7, ""),
+		"unknown code of a change":   respond(codec.DeleteTopic("s", "t"), pool.NameDeleteTopic, 9999, 0, 0, ""),
+		"unknown result of a change": respond(codec.DeleteTopic("s", "t"), pool.NameDeleteTopic, 0, 0, 0, unknown),
+		"forgotten result":           respond(codec.DeleteTopic("s", "t"), pool.NameDeleteTopic, 85, 0, 0, ""),
+		"change without proof":       respond(codec.DeleteTopic("s", "t"), pool.NameDeleteTopic, 0, 0, 0, ok),
+		"barrier without proof":      respond(codec.DeleteToken("b"), node.NameBarrier, 0, 0, 0, notFound),
 	} {
 		require.ErrorIs(t, err, backend.ErrOutcomeUnknown, what)
 	}
@@ -233,4 +242,77 @@ func TestRecreatedPartitionStaysRefused(t *testing.T) {
 	receipt, err := f.Send(t.Context(), at, 0, messages("a"))
 	require.NoError(t, err)
 	require.Zero(t, receipt.BaseOffset)
+}
+
+func TestIncarnationsOutlastAFailedDeletion(t *testing.T) {
+	f, server := fake(t, iggytest.V010)
+	f.send("a")
+	incarnations := f.Capabilities().Incarnations
+	pinned := incarnations.Incarnation(topic, 0)
+	require.NotZero(t, pinned)
+	for _, status := range []uint32{41, 9999} { // a refusal, and an unknown outcome
+		server.Inject(standintest.Fault{Code: wiretest.DeleteTopic, Kind: standintest.Refuse, Status: status})
+		require.Error(t, f.DeleteTopic(t.Context(), topic))
+		require.Equal(t, pinned, incarnations.Incarnation(topic, 0))
+	}
+	require.NoError(t, f.DeleteTopic(t.Context(), topic))
+	require.Zero(t, incarnations.Incarnation(topic, 0))
+}
+
+func TestSendIsNotRepeatedAfterAnErrorThatProvesNothing(t *testing.T) {
+	f, server := fake(t, iggytest.V010)
+	for i, status := range []uint32{40, 3014} {
+		server.Inject(standintest.Fault{Code: wiretest.SendMessages, Kind: standintest.RefuseAfter, Status: status})
+		_, err := f.Send(t.Context(), topic, 0, messages("a"))
+		require.ErrorIs(t, err, backend.ErrOutcomeUnknown, status)
+		require.NoError(t, driver.AsUnanswered(err).Settle(t.Context()))
+		require.Len(t, f.read(0), i+1)
+	}
+}
+
+func TestStatisticsComeFromNodesThatStoreThePartition(t *testing.T) {
+	f, c := fakeCluster010(t)
+	d, err := start(t, clusterConfig(c.Address(), patience), speaks010)
+	require.NoError(t, err)
+	at := driver.Topic{Stream: topic.Stream, Name: "spread"}
+	require.NoError(t, d.CreateTopic(t.Context(), at, driver.TopicSettings{Partitions: 3, Replicas: 1}))
+	for id := range uint32(3) { // one on each node
+		_, err := d.Send(t.Context(), at, id, messages("a", "b"))
+		require.NoError(t, err)
+	}
+	details, err := f.Topic(t.Context(), at)
+	require.NoError(t, err)
+	require.EqualValues(t, 6, details.MessagesCount)
+
+	c.Storage.Inject(standintest.Fault{Code: wiretest.PollMessages, Topic: at.Name, Kind: standintest.FailedRead, Times: -1})
+	for id := range uint32(3) {
+		_, err := f.Poll(t.Context(), at, id, iggcon.FirstPollingStrategy(), 1)
+		require.ErrorIs(t, err, driver.ErrFailedRead, id)
+	}
+}
+
+func TestBrokenWaitingPollIsLoggedAndKeepsItsSession(t *testing.T) {
+	for _, reconnects := range []bool{false, true} {
+		t.Run(fmt.Sprint("reconnects ", reconnects), func(t *testing.T) {
+			const waitingPoll = 109
+			f, server := fake(t, iggytest.V010)
+			f.Close()
+			core, logs := observer.New(zap.WarnLevel)
+			var err error
+			f.Driver, err = start(t, config(server), driver.Options{Protocol: driver.Protocol010, Log: zap.New(core)})
+			require.NoError(t, err)
+			require.Empty(t, f.read(0))
+			server.Inject(standintest.Fault{Code: waitingPoll, Kind: standintest.CutBefore})
+			stop := f.watch(newEnds(0))
+			require.Eventually(t, func() bool { return logs.FilterMessageSnippet("a waiting poll has failed").Len() == 1 }, patience, tick)
+			if reconnects {
+				require.Eventually(t, func() bool { return server.Waiting() == 1 }, patience, tick)
+				require.Equal(t, 4, server.Sessions())
+			}
+			stop()
+			f.Close()
+			require.Zero(t, server.Sessions())
+			require.Empty(t, server.Violations())
+		})
+	}
 }

@@ -68,6 +68,7 @@ func (d *Driver) Topics(ctx context.Context, stream string) ([]driver.TopicInfo,
 	infos := make([]driver.TopicInfo, len(topics))
 	for i, t := range topics {
 		infos[i] = d.topicInfo(t)
+		infos[i].PartialCounts = d.onSomeNodes(t)
 	}
 	return infos, nil
 }
@@ -75,6 +76,9 @@ func (d *Driver) Topics(ctx context.Context, stream string) ([]driver.TopicInfo,
 // Topic implements driver.Topics.
 func (d *Driver) Topic(ctx context.Context, t driver.Topic) (driver.TopicDetails, error) {
 	topic, err := d.describe(ctx, t)
+	if err == nil && d.onSomeNodes(topic) {
+		err = d.gatherStatistics(ctx, t, &topic)
+	}
 	if err != nil {
 		return driver.TopicDetails{}, err
 	}
@@ -121,10 +125,15 @@ func isMeant(t driver.Topic, topic codec.Topic) bool {
 
 // forget drops what is known about a topic that no longer exists.
 func (d *Driver) forget(t driver.Topic) {
+	d.forgetLogs(t)
+	d.routes.forget(t)
+}
+
+// forgetLogs drops what the driver can learn again from the server.
+func (d *Driver) forgetLogs(t driver.Topic) {
 	d.emptyLogs.forget(t)
 	d.readable.forget(t)
 	d.logs.forget(t)
-	d.routes.forget(t)
 }
 
 // CreateTopic implements driver.Topics.
@@ -225,8 +234,14 @@ func (d *Driver) DeleteTopic(ctx context.Context, t driver.Topic) error {
 	if err != nil {
 		return err
 	}
-	defer d.forget(t)
-	return d.change(ctx, node.NameDeleteTopic, codec.DeleteTopic(t.Stream, t.Name), topic.PartitionsCount)
+	err = d.change(ctx, node.NameDeleteTopic, codec.DeleteTopic(t.Stream, t.Name), topic.PartitionsCount)
+	switch {
+	case err == nil, driver.IsMissing(err):
+		d.forget(t)
+	case driver.AsUnanswered(err) != nil: // the incarnations stay until a description finds the topic gone
+		d.forgetLogs(t)
+	}
+	return err
 }
 
 // DeleteSegments implements driver.Segments. The server removes the files shortly after

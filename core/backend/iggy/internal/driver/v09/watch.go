@@ -2,12 +2,16 @@ package v09
 
 import (
 	"context"
+	"errors"
 	"sync"
 	"time"
+
+	"go.uber.org/zap"
 
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/v09/cluster"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/v09/codec"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/v09/node"
 )
 
 const (
@@ -84,9 +88,23 @@ func (w *nodeWatch) wait(ctx context.Context) time.Duration {
 		}
 		return quietInterval
 	} else if err != nil {
+		if ctx.Err() == nil {
+			w.warn(err)
+		}
 		return waitTime
 	}
 	return w.report(table, topic, used)
+}
+
+// warn logs the failure of a waiting poll, unless that is part of normal operation.
+func (w *nodeWatch) warn(err error) {
+	if code := driver.Code(err); code == codec.NotPrimary || code == codec.OtherIncarnation || isMissingPartition(err) || errors.Is(err, node.ErrNoWaiting) {
+		return
+	}
+	w.d.waitFailures.Do(func() {
+		w.d.log.Warn("a waiting poll has failed, so native messages reach consumers only after iggy.poll_interval; if this lasts, run doctor --self-test",
+			zap.String("stream", w.topic.Stream), zap.String("topic", w.topic.Name), zap.Error(err))
+	})
 }
 
 func (w *nodeWatch) report(table []codec.Waited, topic *topicRoutes, used map[uint32]*route) time.Duration {
@@ -96,6 +114,7 @@ func (w *nodeWatch) report(table []codec.Waited, topic *topicRoutes, used map[ui
 		case r == nil:
 		case entry.Status != 0:
 			topic.fail(entry.Partition, r)
+			w.warn(codec.StatusError(entry.Status))
 		case entry.Messages > 0:
 			quiet = false
 			w.reported[entry.Partition] = entry.Current + 1

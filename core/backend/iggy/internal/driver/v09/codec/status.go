@@ -51,6 +51,12 @@ var newCodes = map[ierror.Code]string{
 	4042:             "invalid value of a topic option",
 }
 
+// Known reports whether this package or the SDK knows what a code means.
+func Known(code ierror.Code) bool {
+	const firstRefusedUpdate, lastRefusedUpdate = 4103, 4108
+	return newCodes[code] != "" || ierror.FromCode(code).Code() == code || code >= firstRefusedUpdate && code <= lastRefusedUpdate
+}
+
 // statusError is an ierror.IggyError with a code that the SDK does not know.
 type statusError ierror.Code
 

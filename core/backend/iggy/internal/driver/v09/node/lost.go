@@ -52,3 +52,37 @@ func (p *Pool) resume(ctx context.Context, lost *pool.LostError, work time.Durat
 	defer cancel()
 	return p.Use(ctx, pooled.session, func(c *pool.Conn) error { return f(pooled.session, c) })
 }
+
+// Abandoned is a write whose connection was closed without a logout, after its response.
+type Abandoned struct {
+	Response Response
+	Lost     *pool.LostError
+	// session is a copy, which still has its identity after a logout.
+	session session
+}
+
+// Abandon sends a metadata write in a session of its own, and leaves that session open.
+func (p *Pool) Abandon(ctx context.Context, r codec.Request) (a Abandoned, err error) {
+	s := &pooledSession{p.newSession(p.Credentials()), p.protocol}
+	err = p.Use(ctx, s, func(c *pool.Conn) error {
+		response, err := c.Abandon(sealed(p.dialect.Stamp(r)))
+		a.Response = Response(response)
+		return err
+	})
+	if !errors.As(err, &a.Lost) {
+		return Abandoned{}, err
+	}
+	a.session = *s.session
+	return a, nil
+}
+
+// Ended reports whether the server refuses to continue the session of an abandoned write.
+// Otherwise it logs out.
+func (p *Pool) Ended(ctx context.Context, a Abandoned) (bool, error) {
+	a.session.bindOnly = true
+	err := p.Use(ctx, &a.session, nil)
+	if errors.Is(err, ErrSessionEnded) {
+		return true, nil
+	}
+	return false, err
+}

@@ -49,7 +49,7 @@ func New(cfg driver.Config, dialect codec.Dialect, opts pool.Options) (*Pool, er
 // Close logs out and closes all connections.
 func (p *Pool) Close() {
 	var waiter sync.WaitGroup
-	waiter.Go(p.waiter.close)
+	waiter.Go(func() { p.waiter.close(p.Pool) })
 	p.Pool.Close()
 	waiter.Wait()
 }
@@ -109,6 +109,8 @@ func (r Response) Result() ([]byte, error) {
 	return payload, codec.StatusError(status)
 }
 
+var errDropped = errors.New("the Iggy server has dropped the session")
+
 // protocol implements pool.Protocol.
 type protocol struct {
 	cfg     driver.Config
@@ -131,11 +133,14 @@ func (protocol) ParseHeader(header []byte) (pool.Header, error) {
 // Unsolicited skips the response. After a failover, a cluster can deliver one to the wrong connection.
 func (protocol) Unsolicited([]byte) error { return nil }
 
-func (protocol) Judge(_ *pool.Request, response pool.Response) (pool.Verdict, error) {
-	if ierror.Code(response.Status) == ierror.UnauthenticatedCode {
-		return pool.Dropped, errors.New("the Iggy server has dropped the session")
+func (p protocol) Judge(r *pool.Request, response pool.Response) (pool.Verdict, error) {
+	switch {
+	case ierror.Code(response.Status) != ierror.UnauthenticatedCode:
+		return pool.Answered, nil
+	case p.dialect == codec.V010 && r.Write: // the session may have ended after the write was admitted
+		return pool.Undecided, errDropped
 	}
-	return pool.Answered, nil
+	return pool.Dropped, errDropped
 }
 
 func (protocol) Ping() []byte { return sealed(codec.Ping()) }

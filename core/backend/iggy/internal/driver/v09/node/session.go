@@ -38,14 +38,17 @@ func (p protocol) newSession(credentials codec.Credentials) *session {
 // resumable reports whether the server may still have the session.
 func (s *session) resumable() bool { return s.dialect == codec.V010 && s.sender.Session != 0 }
 
-func (s *session) Open(c *pool.Conn) (peer string, err error) {
+func (s *session) Open(c *pool.Conn) (peer string, err error) { return "", s.open(c.RoundTrip) }
+
+func (s *session) open(roundTrip roundTripper) error {
 	if !s.resumable() && !s.bindOnly {
-		return "", s.register(c.RoundTrip)
+		return s.register(roundTrip)
 	}
-	if err = s.bind(c.RoundTrip); err != nil && !s.bindOnly {
+	err := s.bind(roundTrip)
+	if err != nil && !s.bindOnly {
 		s.sender = frame.Sender{} // the next connection registers
 	}
-	return "", err
+	return err
 }
 
 func (s *session) register(roundTrip roundTripper) error {

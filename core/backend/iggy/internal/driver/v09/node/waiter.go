@@ -11,7 +11,6 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/pool"
-	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/transport"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/v09/codec"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/v09/frame"
 )
@@ -24,10 +23,11 @@ const (
 	// redialInterval is the least time between two logins for waiting polls.
 	redialInterval = 2 * time.Second
 	// logoutTimeout limits the logout when the pool closes.
-	logoutTimeout = time.Second
+	logoutTimeout = 2 * time.Second
 )
 
-var errNoWaiting = errors.New("no capacity for a waiting poll")
+// ErrNoWaiting means that a waiting poll was not sent, because of the driver's own limits.
+var ErrNoWaiting = errors.New("no capacity for a waiting poll")
 
 // Wait sends a waiting poll that takes up to the given time. All of a node's waiting polls share
 // one connection outside the pool, which the first one opens.
@@ -36,9 +36,9 @@ func (p *Pool) Wait(ctx context.Context, r codec.Request, wait time.Duration) ([
 	case p.waiter.permits <- struct{}{}:
 		defer func() { <-p.waiter.permits }()
 	default:
-		return nil, errNoWaiting
+		return nil, ErrNoWaiting
 	}
-	c, err := p.waiter.connect(ctx, p.protocol)
+	c, err := p.waiter.connect(ctx, p)
 	if err != nil {
 		return nil, err
 	}
@@ -47,7 +47,7 @@ func (p *Pool) Wait(ctx context.Context, r codec.Request, wait time.Duration) ([
 		return nil, err
 	}
 	if err := codec.StatusError(response.Status); err != nil {
-		if verdict, _ := p.Judge(nil, response); verdict != pool.Answered {
+		if verdict, _ := p.Judge(&pool.Request{}, response); verdict != pool.Answered {
 			_ = c.socket.Close()
 		}
 		return nil, err
@@ -65,43 +65,55 @@ type waiter struct {
 	closed   bool
 }
 
-func (w *waiter) connect(ctx context.Context, p protocol) (*sharedConn, error) {
+func (w *waiter) connect(ctx context.Context, p *Pool) (*sharedConn, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.conn != nil && !w.conn.isClosed() {
 		return w.conn, nil
 	}
 	if w.closed || time.Since(w.dialedAt) < redialInterval {
-		return nil, errNoWaiting
+		return nil, ErrNoWaiting
 	}
 	defer func() { w.dialedAt = time.Now() }()
-	dialer, err := transport.NewDialer(p.cfg.Address, p.cfg.TLS)
-	if err != nil {
-		return nil, err
+	err := w.open(ctx, p)
+	if errors.Is(err, ErrSessionEnded) {
+		err = w.open(ctx, p)
 	}
-	ctx, cancel := context.WithTimeout(ctx, p.cfg.ConnectTimeout)
-	defer cancel()
-	socket, err := dialer.Dial(ctx)
-	if err != nil {
-		return nil, err
-	}
-	c := &sharedConn{socket: socket, session: p.newSession(p.Credentials()), awaited: map[uint64]chan pool.Response{}, closed: make(chan struct{})}
-	go c.read()
-	if err := c.session.register(c.within(ctx, p.cfg.ConnectTimeout)); err != nil {
-		c.shutdown()
-		return nil, err
-	}
-	w.conn = c
-	return c, nil
+	return w.conn, err
 }
 
-func (w *waiter) close() {
+// open replaces the connection, and continues its session if it has one.
+func (w *waiter) open(ctx context.Context, p *Pool) error {
+	socket, err := p.Dial(ctx)
+	if err != nil {
+		return err
+	}
+	c := &sharedConn{socket: socket, session: p.newSession(p.Credentials()), awaited: map[uint64]chan pool.Response{}, closed: make(chan struct{})}
+	if w.conn != nil {
+		c.session = w.conn.copySession()
+	}
+	w.conn = c
+	go c.read()
+	if err = c.session.open(c.within(ctx, p.cfg.ConnectTimeout)); err != nil {
+		c.shutdown()
+	}
+	return err
+}
+
+// close logs out on a new connection, because the shared one may be broken.
+func (w *waiter) close(p *pool.Pool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.closed = true; w.conn != nil {
-		_ = w.conn.session.logOut(w.conn.within(context.Background(), logoutTimeout)) // otherwise it expires
-		w.conn.shutdown()
+	if w.closed = true; w.conn == nil {
+		return
 	}
+	w.conn.shutdown()
+	if s := w.conn.copySession(); s.resumable() {
+		ctx, cancel := context.WithTimeout(context.Background(), logoutTimeout)
+		defer cancel()
+		_ = p.Use(ctx, s, nil) // otherwise it expires
+	}
+	w.conn = nil
 }
 
 // sharedConn has many reads in flight, and matches responses by their request numbers. It sends no
@@ -110,11 +122,18 @@ type sharedConn struct {
 	socket net.Conn
 	closed chan struct{} // closed when the reading goroutine has returned
 
-	writing sync.Mutex // guards the session's request number
+	writing sync.Mutex // guards the session once it is open
 	session *session
 
 	mu      sync.Mutex
 	awaited map[uint64]chan pool.Response
+}
+
+// copySession returns the session for another connection. Late requests may still use this one's.
+func (c *sharedConn) copySession() *session {
+	c.writing.Lock()
+	defer c.writing.Unlock()
+	return new(*c.session)
 }
 
 func (c *sharedConn) within(ctx context.Context, timeout time.Duration) roundTripper {
