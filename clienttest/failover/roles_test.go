@@ -8,8 +8,11 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
+	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/standintest"
+	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/wiretest"
 	"github.com/iggykafka/gateway/internal/processtest"
 )
 
@@ -62,6 +65,20 @@ func TestOutageLongerThanTheLease(t *testing.T) {
 	require.Error(t, err)
 	server.Start()
 	p.roles()
+}
+
+// A gateway that has lost its lease does not wait for the responses to its writes.
+func TestLeaseLostWithWriteInFlight(t *testing.T) {
+	t.Parallel()
+	server := iggytest.StandIn(t)
+	link := newProxy(t, server.Address())
+	p := startStandby(t, link.addr(), shortLease, "--iggy.request_timeout=1h")
+	p.awaitActive()
+	send := server.Inject(standintest.Fault{Code: wiretest.SendMessages, Topic: "orders", Kind: standintest.SilentBefore, Times: -1})
+	newClient(t, []string{p.addr}, kgo.AllowAutoTopicCreation()).Produce(t.Context(), &kgo.Record{Topic: "orders"}, nil)
+	awaitClosed(t, "the send", send.Struck())
+	link.hold("")
+	await(t, "the gateway to stand by", func() bool { return strings.Contains(p.Output(), "returns as a standby") })
 }
 
 // A standby does not wait for what only a change of its configuration can fix.

@@ -244,14 +244,19 @@ func (s *Store) Close() error {
 			s.abort()
 			return
 		}
+		disconnect := sync.OnceFunc(s.server.Close)
+		defer disconnect()
+		lost := func() bool { return s.leaseLost.Load() || s.cfg.Standby && s.LeaseLost() }
+		if lost() {
+			disconnect() // No response counts any more, and a write in flight would wait for its own.
+		}
 		s.tasks.Stop()
 		ctx, cancel := context.WithTimeout(context.Background(), s.cfg.RequestTimeout)
 		defer cancel()
 		s.logs.Checkpoint(ctx)
-		if err = s.journal.Close(); s.leaseLost.Load() || s.cfg.Standby && s.LeaseLost() {
+		if err = s.journal.Close(); lost() {
 			err = nil // it has been reported
 		}
-		s.server.Close()
 	})
 	if err != nil {
 		return fmt.Errorf("close Iggy: %w", err)
