@@ -18,6 +18,7 @@ type scene struct {
 	links    [2]*proxy       // between each gateway and that server
 	workload *history.Workload
 	faults   int32 // injected so far
+	degraded bool  // a node of the cluster has not rejoined, so it can take no more faults
 }
 
 // groupFlags let the workload's groups with the consumer protocol recover as soon as its classic ones.

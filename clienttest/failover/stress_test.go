@@ -27,25 +27,36 @@ const clusterLease = 8 * time.Second
 
 func TestStressCluster(t *testing.T) {
 	t.Run("pair", func(t *testing.T) {
-		eachCluster(t, func(t *testing.T, c iggytest.Cluster) {
-			startOnCluster(t, c).stressCluster(c, terminateGateway, killGateway, pauseGateway)
-		})
+		stressClusters(t, startOnCluster, terminateGateway, killGateway, pauseGateway)
 	})
 	t.Run("lone", func(t *testing.T) {
-		eachCluster(t, func(t *testing.T, c iggytest.Cluster) {
-			startAloneOnCluster(t, c).stressCluster(c, restartGateway, killAndRestartGateway)
-		})
+		stressClusters(t, startAloneOnCluster, restartGateway, killAndRestartGateway)
 	})
 }
 
-// eachCluster is iggytest.EachCluster for the version in IGGY_TEST_VERSION, if that has clusters.
-func eachCluster(t *testing.T, test func(*testing.T, iggytest.Cluster)) {
+// stressClusters uses the fake and the real cluster of the version in IGGY_TEST_VERSION, if that has clusters.
+// If a real node does not rejoin, the history is checked, and the remaining faults get a new cluster.
+func stressClusters(t *testing.T, start func(*testing.T, iggytest.Cluster) *scene, faults ...fault) {
 	version := iggytest.DefaultVersion()
 	if version == iggytest.V08 {
 		version = iggytest.V09
 	}
-	t.Run("fake", func(t *testing.T) { test(t, iggytest.FakeClusterAt(t, version)) })
-	t.Run("real", func(t *testing.T) { test(t, iggytest.RealCluster(t, iggytest.At(version))) })
+	t.Run("fake", func(t *testing.T) {
+		c := iggytest.FakeClusterAt(t, version)
+		start(t, c).stressCluster(c, faults...)
+	})
+	t.Run("real", func(t *testing.T) {
+		for injected, more := int32(0), true; more && injected < faultCount(t); {
+			more = false
+			t.Run(fmt.Sprint("from fault ", injected+1), func(t *testing.T) {
+				c := iggytest.RealCluster(t, iggytest.At(version))
+				s := start(t, c)
+				s.faults = injected
+				s.stressCluster(c, faults...)
+				injected, more = s.faults, true
+			})
+		}
+	})
 }
 
 // startOnCluster starts a pair.
@@ -69,15 +80,11 @@ func clusterFlags(t *testing.T, c iggytest.Cluster) []string {
 
 // stressCluster adds the faults of a cluster to those of its gateways.
 func (s *scene) stressCluster(c iggytest.Cluster, faults ...fault) {
-	t, random := s.t, seeded(s.t)
-	index, whole := 0, true
-	// onNode breaks the leader, or any node, until clients work without it. While a node has not
-	// rejoined, it breaks that one again, because the cluster needs the other two.
+	t, random := s.t, s.seeded()
+	// onNode breaks the leader, or any node, until clients work without it.
 	onNode := func(name string, breaks, heals func(iggytest.Node)) fault {
 		return fault{"node: " + name, func(s *scene) {
-			if whole {
-				index = random.IntN(2 * len(c.Nodes()))
-			}
+			index := random.IntN(2 * len(c.Nodes()))
 			if index >= len(c.Nodes()) {
 				index = c.Leader()
 			}
@@ -88,7 +95,7 @@ func (s *scene) stressCluster(c iggytest.Cluster, faults ...fault) {
 				t.Logf("the cluster stands still without node %d: %v", index, err)
 			}
 			heals(c.Nodes()[index])
-			whole = iggytest.Recovers(t, c, fmt.Sprintf("node %d rejoins after fault %d", index, s.faults))
+			s.degraded = !iggytest.Recovers(t, c, fmt.Sprintf("node %d rejoins after fault %d", index, s.faults))
 			s.workload.AwaitProgress(t)
 			s.workload.Idle(iggytest.CatchUpTime)
 		}}
@@ -99,7 +106,7 @@ func (s *scene) stressCluster(c iggytest.Cluster, faults ...fault) {
 		}
 		s.workload.StartProducers()
 	}
-	faults = append(faults,
+	faults = append(slices.Clone(faults),
 		fault{"gateway: connections cut", func(s *scene) { dropClients(s, c.Nodes()...) }},
 		fault{"node: connections cut", func(s *scene) { dropClients(s, c.Nodes()[random.IntN(len(c.Nodes()))]) }},
 		onNode("kill -9", iggytest.Node.Kill, iggytest.Node.Start),
@@ -117,7 +124,7 @@ func (s *scene) stressCluster(c iggytest.Cluster, faults ...fault) {
 			faults = append(faults, cutOff)
 		})
 	}
-	s.stress(random, faults...)
+	s.stress(faults...)
 }
 
 func TestStressSingleServer(t *testing.T) {
@@ -134,7 +141,7 @@ func TestStressSingleServer(t *testing.T) {
 				await(t, "the lease to expire", func() bool { return !active.active() })
 				server.Resume()
 			}}
-			startLinked(t, server, shortLease).stress(seeded(t),
+			startLinked(t, server, shortLease).stress(
 				append(common(server), terminateGateway, killGateway, pauseGateway, isolateGateway, pauseServer)...)
 		})
 		t.Run("lone", func(t *testing.T) {
@@ -144,7 +151,7 @@ func TestStressSingleServer(t *testing.T) {
 				s.workload.StartProducers()
 				server.Resume()
 			}}
-			startAlone(t, server).stress(seeded(t), append(common(server), restartGateway, killAndRestartGateway, loseRead, pauseServer)...)
+			startAlone(t, server).stress(append(common(server), restartGateway, killAndRestartGateway, loseRead, pauseServer)...)
 		})
 	})
 }
@@ -152,14 +159,15 @@ func TestStressSingleServer(t *testing.T) {
 func TestStressEmbedded(t *testing.T) {
 	for _, coordinator := range []string{"durable", "memory"} {
 		t.Run(coordinator, func(t *testing.T) {
-			random, kill := seeded(t), killAndRestartGateway
+			s, kill := startEmbedded(t, "--groups.coordinator", coordinator), killAndRestartGateway
+			random := s.seeded()
 			killTwice := fault{"gateway: kill -9, and again in its start", func(s *scene) {
 				kill.inject(s)
 				time.Sleep(time.Duration(random.Int64N(int64(300 * time.Millisecond))))
 				s.lone.Kill()
 				s.lone.Start()
 			}}
-			startEmbedded(t, "--groups.coordinator", coordinator).stress(random, kill, kill, kill, killTwice, restartGateway)
+			s.stress(kill, kill, kill, killTwice, restartGateway)
 		})
 	}
 }
@@ -170,15 +178,18 @@ func setting(t *testing.T, name string, fallback uint64) uint64 {
 	return n
 }
 
-func seeded(t *testing.T) *rand.Rand {
-	return rand.New(rand.NewPCG(setting(t, "KAFKA_GATEWAY_TEST_SEED", 1), 0))
+func faultCount(t *testing.T) int32 { return int32(setting(t, "KAFKA_GATEWAY_TEST_FAULTS", 50)) }
+
+func (s *scene) seeded() *rand.Rand {
+	return rand.New(rand.NewPCG(setting(s.t, "KAFKA_GATEWAY_TEST_SEED", 1), uint64(s.faults)))
 }
 
 // stress injects the faults in rounds, each in a new order, and checks the history.
-func (s *scene) stress(random *rand.Rand, faults ...fault) {
+func (s *scene) stress(faults ...fault) {
+	random := s.seeded()
 	s.work(python(s.t))
 	stalls := map[string][]history.Stalls{}
-	for i := range int(setting(s.t, "KAFKA_GATEWAY_TEST_FAULTS", 50)) {
+	for i := 0; s.faults < faultCount(s.t) && !s.degraded; i++ {
 		if i%len(faults) == 0 {
 			random.Shuffle(len(faults), func(i, j int) { faults[i], faults[j] = faults[j], faults[i] })
 		}

@@ -1,6 +1,7 @@
 package iggytest
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"testing"
@@ -36,6 +37,9 @@ func recovers(t *testing.T, c Cluster, name string, done func(leaders int, refus
 	}
 	t.Run(name, func(t *testing.T) {
 		for end := time.Now().Add(startTimeout); ; time.Sleep(probeInterval) {
+			if real && r.version == V09 {
+				r.skipIfExited(t)
+			}
 			leaders, refusals := r.survey()
 			switch recovered = done(leaders, refusals); {
 			case recovered:
@@ -49,6 +53,32 @@ func recovers(t *testing.T, c Cluster, name string, done func(leaders int, refus
 		}
 	})
 	return recovered
+}
+
+// skipIfExited is for a restarted node of the prerelease, which can reject its own metadata log as corrupt.
+func (r roster) skipIfExited(t *testing.T) {
+	for i, n := range r.nodes {
+		p := n.(*realNode).process
+		if p.exited() && bytes.Contains(tail(p.output), []byte("interior WAL corruption")) {
+			_ = p.kill() // it reports the exit
+			t.Skipf("a known bug of the prerelease: node %d exits with interior WAL corruption", i)
+		}
+	}
+}
+
+// exited reports whether the server has ended by itself.
+func (p *process) exited() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.run == nil {
+		return false
+	}
+	select {
+	case <-p.run.ended:
+		return true
+	default:
+		return false
+	}
 }
 
 // survey counts the leaders, and returns the errors of the nodes that accept no login.
