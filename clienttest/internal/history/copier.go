@@ -133,7 +133,7 @@ func (w *Workload) readCopy(t testing.TB, job copyJob) Copy {
 	return output
 }
 
-// retry repeats a step until it succeeds. Even after the last fault, a lease can expire.
+// retry repeats a step until it succeeds. On a busy machine, a short lease can expire without a fault.
 func retry(t testing.TB, step func(context.Context) error) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), recoveryTimeout)

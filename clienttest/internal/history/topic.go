@@ -23,9 +23,16 @@ func (w *Workload) createTopic(t testing.TB, name string, partitions int32, conf
 	t.Helper()
 	client := w.newClient()
 	defer client.Close()
-	created, err := kadm.NewClient(client).CreateTopic(w.ctx, partitions, -1, configs, name)
-	require.NoError(t, err)
-	return topic{name, created.ID}
+	admin, created := kadm.NewClient(client), topic{name: name}
+	retry(t, func(ctx context.Context) error {
+		if _, err := admin.CreateTopic(ctx, partitions, -1, configs, name); err != nil && !errors.Is(err, kerr.TopicAlreadyExists) {
+			return err
+		}
+		listed, err := admin.ListTopics(ctx, name)
+		created.id = listed[name].ID
+		return errors.Join(err, listed.Error())
+	})
+	return created
 }
 
 // fetch reads committed records with one request. Unlike a consumer of franz-go, it reveals the
