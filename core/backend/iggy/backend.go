@@ -292,7 +292,7 @@ func (s *Store) LogDir(ctx context.Context) (backend.LogDir, error) {
 	if err := s.serving(); err != nil {
 		return backend.LogDir{}, err
 	}
-	dir := backend.LogDir{Path: "iggy://" + s.cfg.Address + "/" + s.cfg.Stream, Total: -1, Usable: -1}
+	dir := backend.LogDir{Path: "iggy://" + s.cfg.Address + "/" + s.names.DefaultStream(), Total: -1, Usable: -1}
 	stats, err := s.server.Stats(ctx)
 	switch {
 	case err == nil && stats.TotalDiskSpace > 0:

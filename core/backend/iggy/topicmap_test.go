@@ -83,6 +83,9 @@ func TestTopicMapFile(t *testing.T) {
 		streams, err := b.store.server.StreamNames(t.Context())
 		require.NoError(t, err)
 		require.ElementsMatch(t, []string{"events", "kafka-gateway"}, streams)
+		dir, err := b.store.LogDir(t.Context())
+		require.NoError(t, err)
+		require.Equal(t, "iggy://"+b.cfg.Address+"/events", dir.Path)
 		for _, at := range [][2]string{{"events", "clicks"}, {"billing", "orders_v2"}, {"shop", "carts"}, {"kafka", "other"}} {
 			b.createNative(at[0], at[1])
 		}
