@@ -37,7 +37,7 @@ func TestMigrate(t *testing.T) {
 		{line: "verify", err: "no migration has been started"},
 		{line: "run --rate 1MB", out: "records     6 copied"},
 		{line: "status --observe 0 --check", out: "It is safe to switch all clients."},
-		{line: "verify", out: "orders  6      0          0        0\n\nNo differences."},
+		{line: "verify", out: "orders  6      0          0        0      0\n\nNo differences."},
 		{line: "verify --topics typo", err: `"typo" matches no topic`},
 		{line: "translate orders:0:7 orders/0=10", out: "orders  0          7       3\norders  0          10      6\n"},
 		{line: "translate", input: `{"orders": {"0": 7}}`, out: `{"orders":{"0":3}}`},

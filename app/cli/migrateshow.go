@@ -137,12 +137,15 @@ func migrateVerify(o *migrateOptions) *cobra.Command {
 type migrateVerified struct{ *migrate.Verification }
 
 func (v migrateVerified) table(t *table) {
-	t.row("TOPIC", "EQUAL", "DIFFERENT", "REMOVED", "NEWER")
+	t.row("TOPIC", "EQUAL", "DIFFERENT", "REMOVED", "NEWER", "SOURCE ONLY")
 	for _, topic := range v.Topics {
-		t.row(topic.Name, topic.Equal, topic.Different, topic.Removed, topic.Newer)
+		t.row(topic.Name, topic.Equal, topic.Different, topic.Removed, topic.Newer, topic.SourceOnly)
 	}
 	t.gap()
 	for _, topic := range v.Topics {
+		if topic.SourceOnly > 0 {
+			t.row(fmt.Sprintf("%s: since finish, the target has removed %s that the source still has", topic.Name, counted(topic.SourceOnly, "record")))
+		}
 		for _, example := range topic.Examples {
 			t.row(topic.Name + ": " + example)
 		}

@@ -126,6 +126,8 @@ func (m move) conclude() {
 	migratetest.Await(m.t, "the source's configs", func() bool {
 		return m.target.Configs(m.t, "prices")["cleanup.policy"] == "compact" && m.target.Configs(m.t, "orders")["retention.ms"] == "259200000"
 	})
+	do[migrate.Status](m, "status", "--check", "--observe", "0s")
+	require.True(m.t, do[migrate.Verification](m, "verify").Equal)
 }
 
 func between(t *testing.T, source, target *server, rounds int) {

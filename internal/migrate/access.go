@@ -159,14 +159,21 @@ func describeQuotas(ctx context.Context, c *cluster.Cluster) (all kadm.Described
 // copyACLs gives the target the ACLs that it lacks, and counts them.
 func (m *Migration) copyACLs(ctx context.Context, s scope, f *findings) (added int, err error) {
 	missing, err := m.missingACLs(ctx, s, f)
-	// Denials first, so that an interruption never leaves more allowed than on the source.
-	slices.SortStableFunc(missing, func(a, b acl) int { return int(a.permission - b.permission) })
-	for chunk := range slices.Chunk(missing, aclsPerRequest) {
-		created, err := m.createACLs(ctx, chunk, f)
-		if added += created; fatal(ctx, err) {
-			return added, err
-		} else if err != nil {
-			f.add(Error, "ACLs", "they cannot be copied: %v", err)
+	// Denials first, so that neither an interruption nor a refusal leaves more allowed than on the source.
+	denies := func(a acl) bool { return a.permission == kmsg.ACLPermissionTypeDeny }
+	denials := slices.DeleteFunc(slices.Clone(missing), func(a acl) bool { return !denies(a) })
+	for _, acls := range [][]acl{denials, slices.DeleteFunc(missing, denies)} {
+		for chunk := range slices.Chunk(acls, aclsPerRequest) {
+			created, err := m.createACLs(ctx, chunk, f)
+			if added += created; fatal(ctx, err) {
+				return added, err
+			} else if err != nil {
+				f.add(Error, "ACLs", "they cannot be copied: %v", err)
+				return added, nil
+			}
+		}
+		if added < len(denials) {
+			f.add(Error, "ACLs", "no ALLOW ACL is copied, because a DENY ACL is refused")
 			break
 		}
 	}

@@ -39,6 +39,7 @@ type groupOffset struct {
 	translated int64
 	beyondEnd  bool // of the source's log
 	begun      bool // the partition is being copied
+	given      bool // a run has committed an offset for the group here
 }
 
 func (o groupOffset) inSync() bool { return o.translated >= 0 && o.target.At == o.translated }
@@ -142,10 +143,11 @@ func (g *group) compare(s *survey, topics map[string]*topic, from, to kadm.Offse
 		if !exists {
 			target.At = -1
 		}
+		copied := topics[p.Topic].partition(p)
 		// An active group may have committed since the survey.
 		g.offsets = append(g.offsets, groupOffset{
 			partition: p, source: o.Offset, target: target.Offset, translated: -1,
-			beyondEnd: !g.onSource && o.At > s.from[p].End, begun: topics[p.Topic].partition(p) != nil,
+			beyondEnd: !g.onSource && o.At > s.from[p].End, begun: copied != nil, given: copied != nil && copied.Committed(g.name),
 		})
 	}
 	to.Each(func(o kadm.OffsetResponse) {
@@ -267,7 +269,7 @@ func (gs *groups) fetchOffsets(ctx context.Context, c *cluster.Cluster, names []
 				case cluster.Temporary(err) || ctx.Err() != nil:
 					return err
 				default:
-					gs.findings.add(Error, "group "+name, "its offsets on the %s cannot be read: %v", c.Name, err)
+					gs.findings.update(c.Name, Finding{Error, "group " + name, fmt.Sprintf("its offsets on the %s cannot be read: %v", c.Name, err)})
 				}
 			}
 			return nil

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -65,7 +66,7 @@ func (y *groupSync) sync(ctx context.Context, s *survey) error {
 			y.leave(g)
 			continue
 		case err != nil:
-			y.groups.findings.add(Error, g.subject(), "its offsets cannot be committed: %v", err)
+			y.groups.findings.update("commit", Finding{Error, g.subject(), fmt.Sprintf("its offsets cannot be committed: %v", err)})
 			continue
 		case g.waitingFor() != "":
 			waiting = append(waiting, g)
@@ -100,7 +101,7 @@ func (y *groupSync) due(ctx context.Context, g *group, ahead map[groupPartition]
 			}
 			o.source, o.translated = earlier, translated
 		}
-		if !o.inSync() || o.source.Metadata != o.target.Metadata {
+		if !o.inSync() || !o.given || o.source.Metadata != o.target.Metadata {
 			due = append(due, o)
 		}
 	}

@@ -171,30 +171,37 @@ type Finding struct {
 
 // findings is a set of findings. The zero value is empty.
 type findings struct {
-	set map[Finding]bool
+	set map[findingKey]Finding
 	// added, unless nil, is called for each new finding.
 	added func(Finding)
+}
+
+type findingKey struct {
+	severity      Severity
+	subject, kind string
 }
 
 func (f *findings) add(severity Severity, subject, format string, args ...any) {
 	f.put(Finding{severity, subject, fmt.Sprintf(format, args...)})
 }
 
-func (f *findings) put(finding Finding) {
-	if f.set[finding] {
-		return
-	}
+func (f *findings) put(finding Finding) { f.update(finding.Message, finding) }
+
+// update replaces the subject's finding of a kind. It is for messages that change while a run goes on.
+func (f *findings) update(kind string, finding Finding) {
 	if f.set == nil {
-		f.set = map[Finding]bool{}
+		f.set = map[findingKey]Finding{}
 	}
-	if f.set[finding] = true; f.added != nil {
+	key := findingKey{finding.Severity, finding.Subject, kind}
+	_, known := f.set[key]
+	if f.set[key] = finding; !known && f.added != nil {
 		f.added(finding)
 	}
 }
 
 // sorted returns the errors first.
 func (f *findings) sorted() []Finding {
-	all := slices.AppendSeq([]Finding{}, maps.Keys(f.set))
+	all := slices.AppendSeq([]Finding{}, maps.Values(f.set))
 	slices.SortFunc(all, func(a, b Finding) int {
 		return cmp.Or(cmp.Compare(a.Severity, b.Severity), cmp.Compare(a.Subject, b.Subject), cmp.Compare(a.Message, b.Message))
 	})

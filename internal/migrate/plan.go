@@ -7,8 +7,6 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/twmb/franz-go/pkg/kadm"
-
 	"github.com/iggykafka/gateway/core/topicconfig"
 	"github.com/iggykafka/gateway/internal/migrate/cluster"
 )
@@ -82,7 +80,7 @@ func (m *Migration) Plan(ctx context.Context, scanAll bool) (plan *Plan, err err
 }
 
 func (p *planner) topics(ctx context.Context, plan *Plan) error {
-	sizes := p.sizes(ctx)
+	sizes := sizesOf(ctx, p.source, nil)
 	for _, t := range p.survey.topics {
 		planned := PlannedTopic{Name: t.name, Action: "resume", Partitions: len(t.source.Leaders), Offsets: p.survey.lag(t), Configs: configs{}}
 		for _, name := range t.source.Partitions() {
@@ -120,19 +118,6 @@ func (p *planner) topics(ctx context.Context, plan *Plan) error {
 	return nil
 }
 
-// sizes returns the largest replica of each partition, as far as the source tells.
-func (p *planner) sizes(ctx context.Context) map[cluster.Partition]int64 {
-	sizes := map[cluster.Partition]int64{}
-	brokers, _ := p.source.Admin.DescribeAllLogDirs(ctx, nil)
-	for _, dirs := range brokers {
-		dirs.EachPartition(func(d kadm.DescribedLogDirPartition) {
-			name := cluster.Partition{Topic: d.Topic, Index: d.Partition}
-			sizes[name] = max(sizes[name], d.Size)
-		})
-	}
-	return sizes
-}
-
 func (p *planner) check(ctx context.Context, t *topic, planned *PlannedTopic) error {
 	if t.obstacle != "" {
 		return nil
@@ -152,6 +137,9 @@ func (p *planner) check(ctx context.Context, t *topic, planned *PlannedTopic) er
 	}
 	if n := len(t.target.Leaders); n > planned.Partitions {
 		p.findings.add(Warning, t.name, "the target topic has %d partitions, not %d, so producers will map keys to other partitions", n, planned.Partitions)
+	}
+	if limit := c.effective.cleanup().bytes; limit >= 0 && (p.profile.iggy || planned.Bytes/int64(max(1, planned.Partitions)) > limit) {
+		p.findings.add(Warning, t.name, "the records may take more than retention.bytes=%d on the target; finish then refuses until you raise it on the source", limit)
 	}
 	if p.survey.inTransaction(t) {
 		p.findings.add(Warning, t.name, "a transaction is open; the records from its start on are copied once it has ended")

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/iggykafka/gateway/internal/migrate/cluster"
 	"github.com/iggykafka/gateway/internal/migrate/state"
@@ -17,9 +18,10 @@ type preparer struct {
 	findings *findings
 	producer int64 // for partitions that begin in this run
 
-	configured map[string]bool // topics that this run has given their configs
-	created    map[string]bool // topics that this run has created, and not yet adopted
-	failed     map[string]bool // topics that this run has given up
+	configured map[string]bool    // topics that this run has given their configs
+	created    map[string]bool    // topics that this run has created, and not yet adopted
+	failed     map[string]bool    // topics that this run has given up
+	cleanups   map[string]cleanup // of the source's topics
 	jobs       map[*state.Partition]*job
 }
 
@@ -79,14 +81,18 @@ func (p *preparer) each(ctx context.Context, s *survey, do func(*topic) error) e
 func (p *preparer) shape(ctx context.Context, t *topic, grown map[string]int) error {
 	partitions := len(t.source.Leaders)
 	if !t.exists() {
+		created := false
 		c, err := p.configsOf(ctx, p.profile, t.name, p.findings)
 		if err == nil {
-			err = p.createTopic(ctx, t.name, partitions, c.copying)
+			created, err = p.createTopic(ctx, t.name, partitions, c.copying)
 		}
 		if err != nil {
 			return fmt.Errorf("the topic cannot be created: %w", err)
 		}
-		grown[t.name], p.configured[t.name], p.created[t.name] = partitions, true, true
+		// If something else has created the topic meanwhile, the next survey finds it.
+		if p.configured[t.name], p.created[t.name] = created, created; created {
+			grown[t.name] = partitions
+		}
 		return nil
 	}
 	if t.state == nil || !t.state.Finished && !p.configured[t.name] {
@@ -132,7 +138,7 @@ func (p *preparer) begin(ctx context.Context, s *survey) error {
 			from, onSource := s.from[name]
 			// Beginning at the target's log start offset makes any records there foreign.
 			if to, onTarget := s.to[name]; onSource && onTarget && t.partition(name) == nil {
-				entries = append(entries, &state.Begin{Partition: name, Next: from.Start, End: to.Start, Producer: p.producer})
+				entries = append(entries, &state.Begin{Partition: name, Next: from.Start, End: to.Start, Producer: p.producer, Time: time.Now().UnixMilli()})
 			}
 		}
 	}
@@ -150,6 +156,12 @@ func (p *preparer) resume(ctx context.Context, s *survey, t *topic) (jobs []*job
 	if t.state == nil || t.state.Finished && s.complete(t) {
 		return nil, nil
 	}
+	if _, known := p.cleanups[t.name]; !known {
+		if p.cleanups[t.name], err = cleanupOf(ctx, p.source, t.name); err != nil {
+			return nil, err
+		}
+	}
+	var entries []state.Entry
 	for _, name := range t.source.Partitions() {
 		copied := t.partition(name)
 		if copied == nil {
@@ -158,12 +170,15 @@ func (p *preparer) resume(ctx context.Context, s *survey, t *topic) (jobs []*job
 		j := p.jobs[copied]
 		if j == nil {
 			j = &job{source: t.sourceRef(name), target: t.targetRef(name), state: copied, goal: s.from[name].Stable, checked: -1}
-			p.jobs[copied] = j
+			j.cleanup, p.jobs[copied] = p.cleanups[t.name], j
 		}
 		if err := p.reconcile(ctx, s, j); err != nil {
 			return nil, err
 		}
-		jobs = append(jobs, j)
+		jobs, entries = append(jobs, j), append(entries, j.noteCaughtUp(s)...)
+	}
+	if err := p.log.Append(ctx, entries...); err != nil {
+		return nil, err
 	}
 	if !t.state.Finished {
 		return jobs, nil
@@ -178,16 +193,27 @@ func (p *preparer) resume(ctx context.Context, s *survey, t *topic) (jobs []*job
 	return jobs, p.log.Append(ctx, &state.Finish{Topic: t.name})
 }
 
-// reconcile finds a batch that an earlier run has stored without noting it, and foreign records.
+// reconcile finds a batch that an earlier run has stored without noting it, foreign records, and losses on either side.
 func (p *preparer) reconcile(ctx context.Context, s *survey, j *job) error {
 	to, exists := s.to[j.target.Partition]
 	if !exists || j.stopped != nil {
 		return nil
 	}
-	if to.End != j.state.End && to.End != j.checked {
+	if j.state.Stopped != "" {
+		j.stop(errors.New(j.state.Stopped))
+		return nil
+	}
+	if err := lostHead(j.state, to); err != nil {
+		j.stop(err)
+		return nil
+	}
+	if j.checked < 0 || to.End != j.state.End && to.End != j.checked {
 		t, err := readTail(ctx, p.target, j.target, j.state, to.End)
 		if err != nil {
 			return err
+		}
+		if j.resending && t.copied == nil && errors.Is(t.problem, errForeign) {
+			return nil // it may be a part of the batch, which the worker finds out
 		}
 		if j.checked, j.stopped = to.End, t.problem; t.copied != nil {
 			if err := p.log.Append(ctx, t.copied); err != nil {
@@ -195,8 +221,11 @@ func (p *preparer) reconcile(ctx context.Context, s *survey, j *job) error {
 			}
 		}
 	}
-	if from, exists := s.from[j.source.Partition]; exists && from.End < j.state.Next {
-		j.stop(errSourceTruncated(from.End, j.state.Next))
+	switch from, exists := s.from[j.source.Partition]; {
+	case exists && from.End < j.state.Next:
+		return p.log.Append(ctx, j.abandon(errSourceTruncated(from.End, j.state.Next)))
+	case exists && from.Stable <= j.state.Next: // otherwise a worker does it
+		return j.confirm(ctx, p.source, p.log, from.Stable)
 	}
 	return nil
 }

@@ -136,6 +136,9 @@ func (r *run) start(ctx context.Context) error {
 		if err := r.requireStarted(); err != nil {
 			return err
 		}
+		if err := r.requireTopics(source); err != nil {
+			return err
+		}
 		r.scope, claim.Selection = r.runsScope(), r.state().Claim.Selection
 	}
 	profile, err := r.profile(ctx, target)
@@ -154,7 +157,8 @@ func (r *run) start(ctx context.Context) error {
 	}
 	r.preparer = &preparer{
 		Migration: r.Migration, profile: profile, findings: &r.findings, producer: producer,
-		configured: map[string]bool{}, created: map[string]bool{}, failed: map[string]bool{}, jobs: map[*state.Partition]*job{},
+		configured: map[string]bool{}, created: map[string]bool{}, failed: map[string]bool{},
+		cleanups: map[string]cleanup{}, jobs: map[*state.Partition]*job{},
 	}
 	r.groups = &groupSync{groups: r.newGroups(&r.findings)}
 	return r.addWorkers(profile)
@@ -263,6 +267,9 @@ func (r *run) reportJobs(s *survey, jobs []*job) {
 		if j.state.Deleted > j.reported && r.Found != nil {
 			r.Found(deletion(name, j.state))
 		}
+		if j.state.Stale {
+			r.findings.add(Warning, name.String(), staleKeys)
+		}
 		switch j.reported = j.state.Deleted; {
 		case j.stopped == nil:
 			remaining += max(0, end-j.state.Next)
@@ -279,6 +286,9 @@ func (r *run) reportJobs(s *survey, jobs []*job) {
 func (r *run) finish(ctx context.Context) error {
 	s := r.last
 	return r.preparer.each(ctx, s, func(t *topic) error {
+		if t.state != nil && t.state.Applied { // its configs may have been changed on purpose since
+			return nil
+		}
 		for _, name := range t.source.Partitions() {
 			if j := r.preparer.jobs[t.partition(name)]; j != nil && j.stopped != nil && (!errors.Is(j.stopped, errForeign) || !s.complete(t)) {
 				return errors.New("not finished: a partition is stopped")
@@ -291,6 +301,9 @@ func (r *run) finish(ctx context.Context) error {
 			return errors.New("not finished: the source is still receiving records; stop its producers first")
 		}
 		c, err := r.configsOf(ctx, r.preparer.profile, t.name, &r.findings)
+		if err == nil {
+			err = r.checkRetention(ctx, s, t, c.effective.cleanup(), &r.findings)
+		}
 		if err != nil {
 			return fmt.Errorf("not finished: %w", err)
 		}
@@ -302,7 +315,7 @@ func (r *run) finish(ctx context.Context) error {
 			return fmt.Errorf("the source's configs cannot be set: %w", err)
 		}
 		r.summary.Finished = append(r.summary.Finished, t.name)
-		return nil
+		return r.log.Append(ctx, &state.Finish{Topic: t.name, Finished: true, Applied: true})
 	})
 }
 
@@ -318,7 +331,7 @@ func (r *run) summarize(elapsed time.Duration) {
 				continue
 			}
 			s.Topics, s.Partitions = s.Topics+1, s.Partitions+len(t.state.Partitions)
-			if s.Deleted += reportDeleted(t, &r.findings); !t.state.Finished {
+			if s.Deleted += reportDeleted(t, &r.findings); !t.state.Applied {
 				s.Unfinished++
 			}
 		}

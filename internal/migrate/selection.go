@@ -1,6 +1,7 @@
 package migrate
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 
@@ -73,6 +74,20 @@ func match(pattern, name string) bool {
 		}
 	}
 	return strings.HasSuffix(rest, parts[len(parts)-1])
+}
+
+// requireTopics returns an error if a topic pattern of the options selects nothing, so that a typo is no success.
+func (m *Migration) requireTopics(source cluster.Metadata) error {
+	var names []string
+	for name, t := range source.Topics {
+		if m.givenScope().topic(t) {
+			names = append(names, name)
+		}
+	}
+	if patterns := unmatched(m.options.Selection.Topics, names); len(patterns) > 0 {
+		return fmt.Errorf("%q matches no topic of the source that can be copied", patterns[0])
+	}
+	return nil
 }
 
 // unmatched returns the patterns that match none of the names.

@@ -23,7 +23,7 @@ type Status struct {
 // TopicStatus says whether a topic's producers can switch.
 type TopicStatus struct {
 	Name string `json:"name"`
-	// State is "not started", "blocked", "stopped", "copying", "live", "copied" or "finished".
+	// State is "not started", "blocked", "stopped", "stale", "copying", "live", "copied", "finishing" or "finished".
 	State   string `json:"state"`
 	Safe    bool   `json:"safe"`
 	Records int64  `json:"records"`
@@ -36,7 +36,7 @@ type TopicStatus struct {
 // GroupStatus says whether a group's consumers can switch.
 type GroupStatus struct {
 	Name string `json:"name"`
-	// State is "active on source", "waiting", "behind", "copied" or "active on target".
+	// State is "active on source", "waiting", "behind", "incomplete", "copied" or "active on target".
 	State   string         `json:"state"`
 	Safe    bool           `json:"safe"`
 	Detail  string         `json:"detail"`
@@ -61,6 +61,9 @@ func (m *Migration) Status(ctx context.Context, watch time.Duration) (*Status, e
 	if err != nil {
 		return nil, err
 	}
+	if err := m.requireTopics(before.source); err != nil {
+		return nil, err
+	}
 	if err := cluster.Sleep(ctx, watch); err != nil {
 		return nil, err
 	}
@@ -71,9 +74,16 @@ func (m *Migration) Status(ctx context.Context, watch time.Duration) (*Status, e
 	var f findings
 	s.report(&f)
 	status := &Status{Safe: true, Topics: []TopicStatus{}, Groups: []GroupStatus{}}
+	losses := losses{topics: map[string]string{}, starts: map[cluster.Partition]int64{}}
 	for _, t := range s.topics {
 		topic, err := m.topicStatus(ctx, before, s, t)
 		if err != nil {
+			return nil, err
+		}
+		if topic.State == "stopped" || topic.State == "stale" {
+			losses.topics[t.name] = topic.State
+		}
+		if err := m.findExpired(ctx, s, t, losses.starts); err != nil {
 			return nil, err
 		}
 		topic.Deleted = reportDeleted(t, &f)
@@ -83,9 +93,17 @@ func (m *Migration) Status(ctx context.Context, watch time.Duration) (*Status, e
 	if err != nil {
 		return nil, err
 	}
+	var names []string
 	for _, g := range groups {
+		names = append(names, g.name)
 		group := g.status()
+		if loss := losses.of(g); loss != "" && group.Safe {
+			group.State, group.Safe, group.Detail = "incomplete", false, loss
+		}
 		status.Groups, status.Safe = append(status.Groups, group), status.Safe && group.Safe
+	}
+	for _, pattern := range unmatched(m.options.Selection.Groups, names) {
+		f.add(Error, "groups", "%q matches no group with offsets for the selected topics", pattern)
 	}
 	status.Findings = f.sorted()
 	status.Safe = status.Safe && !slices.ContainsFunc(status.Findings, func(f Finding) bool { return f.Severity == Error })
@@ -95,8 +113,8 @@ func (m *Migration) Status(ctx context.Context, watch time.Duration) (*Status, e
 func (m *Migration) topicStatus(ctx context.Context, before, s *survey, t *topic) (TopicStatus, error) {
 	status := TopicStatus{Name: t.name, Lag: s.lag(t)}
 	var (
-		problem error
-		live    bool
+		problem     error
+		live, stale bool
 	)
 	for _, name := range t.source.Partitions() {
 		live = live || s.from[name].End != before.from[name].End
@@ -104,7 +122,7 @@ func (m *Migration) topicStatus(ctx context.Context, before, s *survey, t *topic
 		if p == nil {
 			continue
 		}
-		status.Records += p.Records
+		status.Records, stale = status.Records+p.Records, stale || p.Stale
 		found, err := m.problemOf(ctx, s, t, name)
 		if err != nil {
 			return status, err
@@ -121,12 +139,16 @@ func (m *Migration) topicStatus(ctx context.Context, before, s *survey, t *topic
 		status.State = "not started"
 	case problem != nil:
 		status.State, status.Detail = "stopped", problem.Error()
+	case stale:
+		status.State, status.Detail = "stale", staleKeys
 	case live:
 		status.State, status.Detail = "live", "producers still write to the source"
 	case s.inTransaction(t):
 		status.State, status.Detail = "live", "a transaction is open on the source"
 	case !s.complete(t):
 		status.State = "copying"
+	case t.state.Finished && !t.state.Applied:
+		status.State, status.Detail = "finishing", "it does not have the source's configs yet; run finish again"
 	case t.state.Finished:
 		status.State, status.Safe = "finished", true
 	default:
@@ -138,8 +160,17 @@ func (m *Migration) topicStatus(ctx context.Context, before, s *survey, t *topic
 // problemOf returns why a run would stop a partition, or nil.
 func (m *Migration) problemOf(ctx context.Context, s *survey, t *topic, name cluster.Partition) (problem, err error) {
 	p, end := t.partition(name), s.to[name].End
+	if p.Stopped != "" {
+		return errors.New(p.Stopped), nil
+	}
 	if s.from[name].End < p.Next {
 		return errSourceTruncated(s.from[name].End, p.Next), nil
+	}
+	if problem := lostHead(p, s.to[name]); problem != nil {
+		return problem, nil
+	}
+	if problem, err := sourceReplaced(ctx, m.source, t.sourceRef(name), p, s.from[name].Stable); problem != nil || err != nil {
+		return problem, err
 	}
 	if end < p.End { // a run may have gone on since the survey's bounds
 		bounds, err := m.target.Bounds(ctx, []cluster.Partition{name})
@@ -152,18 +183,42 @@ func (m *Migration) problemOf(ctx context.Context, s *survey, t *topic, name clu
 	return found.problem, err
 }
 
+// losses is what keeps consumers from reading on the target what they would read on the source.
+type losses struct {
+	// topics has the states of the topics whose copy is faulty.
+	topics map[string]string
+	// starts has the target's log start offset where it has deleted records that the source still has.
+	starts map[cluster.Partition]int64
+}
+
+// of describes a loss that concerns a group, or is empty.
+func (l losses) of(g *group) string {
+	for _, o := range g.offsets {
+		if state := l.topics[o.partition.Topic]; state != "" {
+			return fmt.Sprintf("the topic %s is %s", o.partition.Topic, state)
+		}
+		if start, expired := l.starts[o.partition]; expired && o.target.At < start {
+			return fmt.Sprintf("the target has deleted records of %s that it has yet to read, and that the source still has", o.partition)
+		}
+	}
+	return ""
+}
+
 func (g *group) status() GroupStatus {
 	status := GroupStatus{Name: g.name}
-	var differs, earlier bool
+	var differs, earlier, early bool
 	for _, o := range g.offsets {
 		status.Offsets = append(status.Offsets, OffsetStatus{o.partition.Topic, o.partition.Index, o.source.At, o.translated, o.target.At})
 		differs, earlier = differs || !o.inSync(), earlier || o.translated < 0 || o.target.At < o.translated
+		early = early || !o.given
 	}
 	switch {
 	case g.active() && g.onSource:
 		status.State, status.Detail = "active on target", "it has members on the source too"
 	case g.active() && earlier:
 		status.State, status.Detail = "active on target", "it is behind its offsets on the source; delete it on the target to get those"
+	case g.active() && early:
+		status.State, status.Detail = "active on target", "it started before its offsets were copied, and may have skipped records; delete it on the target to get those"
 	case g.active():
 		status.State, status.Safe = "active on target", true
 	case g.onSource:

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/iggykafka/gateway/internal/migrate/cluster"
 	"github.com/iggykafka/gateway/internal/migrate/state"
@@ -16,6 +17,7 @@ import (
 // is within them. The source's bounds are newer than the state, so the copy is not beyond them.
 type survey struct {
 	scope          scope
+	began          time.Time
 	source, target cluster.Metadata
 	topics         []*topic // by name
 	from, to       map[cluster.Partition]cluster.Bounds
@@ -51,7 +53,7 @@ func (t *topic) targetRef(p cluster.Partition) cluster.Ref {
 }
 
 func (m *Migration) survey(ctx context.Context, scope scope) (s *survey, err error) {
-	s = &survey{scope: scope}
+	s = &survey{scope: scope, began: time.Now()}
 	if s.source, s.target, err = m.open(ctx); err != nil {
 		return nil, err
 	}
@@ -134,7 +136,7 @@ func (s *survey) report(f *findings) {
 	var names []string
 	for _, t := range s.topics {
 		if names = append(names, t.name); t.obstacle != "" {
-			f.add(Error, t.name, "%s", t.obstacle)
+			f.update("obstacle", Finding{Error, t.name, t.obstacle})
 		}
 	}
 	for _, pattern := range unmatched(s.scope.Topics, append(names, s.gone...)) {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/iggykafka/gateway/internal/migrate/cluster"
 	"github.com/iggykafka/gateway/internal/migrate/state"
@@ -35,10 +36,21 @@ func readTail(ctx context.Context, target *cluster.Cluster, ref cluster.Ref, p *
 	}
 	var (
 		base, count int64
-		hash        state.Hash
+		hash, times state.Hash
 		foreign     = int64(-1) // the first record that no batch explains
+		matches     []state.Batch
+		from        = p.End
 	)
-	err = target.Scan(ctx, cluster.Read{Ref: ref, Offset: p.End}, end, cluster.Uncommitted, func(r *cluster.Record) bool {
+	// A gap can bring the end of a log that has lost records back to where it was.
+	lost := p.Records > 0 && !p.Released
+	if lost {
+		from--
+	}
+	err = target.Scan(ctx, cluster.Read{Ref: ref, Offset: from}, end, cluster.Uncommitted, func(r *cluster.Record) bool {
+		if r.Offset < p.End {
+			lost = false
+			return true
+		}
 		if count == 0 {
 			base = r.Offset
 		}
@@ -48,16 +60,52 @@ func readTail(ctx context.Context, target *cluster.Cluster, ref cluster.Ref, p *
 		if r.Offset != base+count {
 			return false
 		}
-		count, hash = count+1, hash.With(r)
-		for i, b := range p.Pending {
-			if counts[i] == count && b.Hash == hash {
-				t.copied, foreign = &state.Copied{Partition: ref.Partition, Batch: b, Base: base}, -1
-			}
+		count, hash, times = count+1, hash.With(r), times.WithTime(r)
+		if found := matching(p.Pending, counts, count, hash, times); len(found) > 0 {
+			matches, foreign = found, -1
 		}
 		return count <= longest
 	})
+	switch {
+	case err != nil:
+		return t, err
+	case lost:
+		t.problem = fmt.Errorf("the target has lost records: it has none at offset %d; %s", p.End-1, startOver)
+		return t, nil
+	case slices.ContainsFunc(matches, func(b state.Batch) bool { return b.Times != matches[0].Times }):
+		t.problem = fmt.Errorf("the records at target offset %d match several batches of the source; %s", base, startOver)
+		return t, nil
+	case len(matches) > 0:
+		t.copied = &state.Copied{Partition: ref.Partition, Batch: matches[len(matches)-1], Base: base}
+	}
 	if foreign >= 0 {
 		t.problem = fmt.Errorf("%w, at offset %d", errForeign, foreign)
 	}
-	return t, err
+	return t, nil
+}
+
+// matching returns the batches with some records' content and timestamps. Iggy replaces missing
+// timestamps, so if there are none, it returns those with the content.
+func matching(pending []state.Batch, counts []int64, count int64, hash, times state.Hash) []state.Batch {
+	var exact, alike []state.Batch
+	for i, b := range pending {
+		if counts[i] != count || b.Hash != hash {
+			continue
+		}
+		if alike = append(alike, b); b.Times == times {
+			exact = append(exact, b)
+		}
+	}
+	if len(exact) > 0 {
+		return exact
+	}
+	return alike
+}
+
+// lostHead returns an error if the target has deleted copied records before finish allowed it.
+func lostHead(p *state.Partition, target cluster.Bounds) error {
+	if p.Records == 0 || p.Released || target.Start <= p.First() {
+		return nil
+	}
+	return fmt.Errorf("the target has lost records: its log starts at offset %d, not %d; %s", target.Start, p.First(), startOver)
 }

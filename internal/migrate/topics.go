@@ -14,14 +14,17 @@ import (
 
 // These functions change topics on the target. They retry, and succeed if the change was already made.
 
-func (m *Migration) createTopic(ctx context.Context, name string, partitions int, c configs) error {
-	return m.target.Retry(ctx, func() error {
-		created, err := m.target.Admin.CreateTopics(ctx, int32(partitions&math.MaxInt32), m.options.ReplicationFactor, c.pointers(), name)
-		if err != nil || errors.Is(created[name].Err, kerr.TopicAlreadyExists) {
+// createTopic reports whether it is certain that the topic has the given partitions and configs.
+func (m *Migration) createTopic(ctx context.Context, name string, partitions int, c configs) (created bool, err error) {
+	err = m.target.Retry(ctx, func() error {
+		responses, err := m.target.Admin.CreateTopics(ctx, int32(partitions&math.MaxInt32), m.options.ReplicationFactor, c.pointers(), name)
+		if err != nil || errors.Is(responses[name].Err, kerr.TopicAlreadyExists) {
 			return err
 		}
-		return refusal(created[name].Err, created[name].ErrMessage)
+		created = responses[name].Err == nil
+		return refusal(responses[name].Err, responses[name].ErrMessage)
 	})
+	return created, err
 }
 
 func (m *Migration) growTopic(ctx context.Context, name string, partitions int) error {
@@ -75,7 +78,7 @@ func (m *Migration) createState(ctx context.Context) error {
 		return nil
 	}
 	name := m.options.StateTopic
-	if err := m.createTopic(ctx, name, 1, configs{cleanupPolicy: "delete", "retention.ms": "-1", "retention.bytes": "-1"}); err != nil {
+	if _, err := m.createTopic(ctx, name, 1, configs{cleanupPolicy: "delete", "retention.ms": "-1", "retention.bytes": "-1"}); err != nil {
 		return fmt.Errorf("creating the state topic %s: %w", name, err)
 	}
 	target, err := m.awaitTopics(ctx, map[string]int{name: 1})

@@ -7,12 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"iter"
-	"maps"
-	"slices"
-	"strings"
 	"sync/atomic"
-
-	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/iggykafka/gateway/internal/migrate/cluster"
 	"github.com/iggykafka/gateway/internal/migrate/state"
@@ -29,8 +24,10 @@ type VerifiedTopic struct {
 	Name string `json:"name"`
 	// Equal records are the same on both sides.
 	Equal int64 `json:"equal"`
-	// Removed records were copied, and retention or compaction has since removed them on one side.
+	// Removed records were copied, and retention or compaction has since removed them on the source.
 	Removed int64 `json:"removed"`
+	// SourceOnly records are still on the source, but the target has removed their copies since finish.
+	SourceOnly int64 `json:"source_only"`
 	// Newer records were written to the target after the topic was finished.
 	Newer int64 `json:"newer"`
 	// Different records differ, are missing on the target, or are there without having been copied.
@@ -63,8 +60,8 @@ func (m *Migration) Verify(ctx context.Context, compared *atomic.Int64) (*Verifi
 	if err != nil {
 		return nil, err
 	}
-	if patterns := unmatched(m.options.Selection.Topics, slices.Collect(maps.Keys(s.source.Topics))); len(patterns) > 0 {
-		return nil, fmt.Errorf("%q matches no topic of the source", patterns[0])
+	if err := m.requireTopics(s.source); err != nil {
+		return nil, err
 	}
 	result := &Verification{Equal: true, Topics: []VerifiedTopic{}}
 	for _, t := range s.topics {
@@ -86,11 +83,11 @@ func (m *Migration) verifyTopic(ctx context.Context, s *survey, t *topic, compar
 		v.differ("%s", cmp.Or(t.obstacle, "the topic has not been copied"))
 		return v, nil
 	}
-	sourceCompacts, err := compacts(ctx, m.source, t.name)
+	sourceCleanup, err := cleanupOf(ctx, m.source, t.name)
 	if err != nil {
 		return v, err
 	}
-	targetCompacts, err := compacts(ctx, m.target, t.name)
+	targetCleanup, err := cleanupOf(ctx, m.target, t.name)
 	if err != nil {
 		return v, err
 	}
@@ -100,6 +97,9 @@ func (m *Migration) verifyTopic(ctx context.Context, s *survey, t *topic, compar
 			v.differ("partition %d has not been copied", name.Index)
 			continue
 		}
+		if p.Stale {
+			v.differ("partition %d: %s", name.Index, staleKeys)
+		}
 		// The survey's end of the target can be older than the state.
 		now, err := m.target.Bounds(ctx, []cluster.Partition{name})
 		if err != nil {
@@ -107,8 +107,8 @@ func (m *Migration) verifyTopic(ctx context.Context, s *survey, t *topic, compar
 		}
 		c := comparison{
 			VerifiedTopic: &v, name: name, state: p, finished: t.state.Finished, compared: compared,
-			source: &cursor{cluster: m.source, ref: t.sourceRef(name), start: s.from[name].Start, end: s.from[name].Stable, compacts: sourceCompacts},
-			target: &cursor{cluster: m.target, ref: t.targetRef(name), start: now[name].Start, end: min(now[name].End, max(s.to[name].End, p.End)), compacts: targetCompacts},
+			source: &cursor{cluster: m.source, ref: t.sourceRef(name), start: s.from[name].Start, end: s.from[name].Stable, cleanup: sourceCleanup},
+			target: &cursor{cluster: m.target, ref: t.targetRef(name), start: now[name].Start, end: min(now[name].End, max(s.to[name].End, p.End)), cleanup: targetCleanup},
 		}
 		if err := c.run(ctx, m.log); err != nil {
 			return v, err
@@ -117,19 +117,12 @@ func (m *Migration) verifyTopic(ctx context.Context, s *survey, t *topic, compar
 	return v, nil
 }
 
-func compacts(ctx context.Context, c *cluster.Cluster, topic string) (bool, error) {
-	described, err := describeConfigs(ctx, c, topic)
-	return slices.ContainsFunc(described.Configs, func(c kadm.Config) bool {
-		return c.Key == cleanupPolicy && strings.Contains(c.MaybeValue(), "compact")
-	}), err
-}
-
 // cursor is at one record of a partition, which is nil at the end.
 type cursor struct {
 	cluster    *cluster.Cluster
 	ref        cluster.Ref
 	start, end int64
-	compacts   bool
+	cleanup
 
 	*cluster.Record
 	next  func() (*cluster.Record, bool)
@@ -224,8 +217,12 @@ func (c *comparison) span(ctx context.Context, s state.Span) bool {
 			c.note("the copy of source offset %d is missing at target offset %d", source, target)
 		case !onSource && !c.source.removed(ctx, source):
 			c.note("target offset %d is a copy of offset %d, where the source has no committed record", target, source)
-		case !onSource || !onTarget:
+		case !onSource:
 			c.Removed++
+		case !onTarget && c.mustRemain(target):
+			c.note("the copy of source offset %d is missing at target offset %d, and no later record replaces it", source, target)
+		case !onTarget:
+			c.SourceOnly++
 		case difference(c.source.Record, c.target.Record) != "":
 			c.note("source offset %d and target offset %d differ in their %s", source, target, difference(c.source.Record, c.target.Record))
 		default:
@@ -242,6 +239,11 @@ func (c *comparison) span(ctx context.Context, s state.Span) bool {
 		}
 	}
 	return true
+}
+
+// mustRemain reports whether the source's record is the last of a compacted target, which keeps that unless it is a tombstone.
+func (c *comparison) mustRemain(target int64) bool {
+	return c.target.compacts && target == c.target.end-1 && c.source.Value != nil && !(c.target.deletes && target < c.target.start)
 }
 
 // difference names what differs between a record and its copy, or is empty.

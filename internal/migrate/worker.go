@@ -26,12 +26,25 @@ type job struct {
 	reported int64
 	// stopped says why the partition is not copied any more.
 	stopped error
+	// confirmed says that the source was checked for truncation, and that no fetch has failed since.
+	confirmed bool
+	// resending says that a batch has failed, and will be sent again.
+	resending bool
+	// cleanup is the source's.
+	cleanup    cleanup
+	tombstones tombstoneClock
 
 	chunk  *cluster.Chunk // fetched, and not yet sent
 	outage cluster.Outage // since the last progress
 }
 
 func (j *job) stop(err error) { j.stopped, j.chunk = err, nil }
+
+// abandon stops the job, and returns the entry that keeps later runs from resuming it.
+func (j *job) abandon(err error) state.Entry {
+	j.stop(err)
+	return &state.Stop{Partition: j.source.Partition, Reason: err.Error()}
+}
 
 func (j *job) stalled() error {
 	return fmt.Errorf("%s at offset %d: %w", j.source.Partition, j.state.Next, cluster.ErrStalled)
@@ -115,7 +128,14 @@ func (w *worker) fetch(ctx context.Context, jobs []*job) (behind []backlog, err 
 	var outOfRange, starved []*job
 	served := 0
 	for i, got := range results {
-		switch j := jobs[i]; {
+		j := jobs[i]
+		if got.Err != nil {
+			j.confirmed = false
+		} else if err := j.confirm(ctx, w.source, w.log, got.Chunk.End); err != nil {
+			return nil, err
+		}
+		switch {
+		case j.stopped != nil:
 		case errors.Is(got.Err, kerr.OffsetOutOfRange):
 			outOfRange = append(outOfRange, j)
 		case got.Err != nil:
@@ -158,16 +178,12 @@ func (w *worker) skipDeleted(ctx context.Context, jobs []*job) (behind []backlog
 			behind = append(behind, backlog{j, j.state.Next, b.Stable})
 			w.progress.Remaining.Add(j.state.Next - b.Start)
 		case exists && b.End < j.state.Next:
-			j.stop(errSourceTruncated(b.End, j.state.Next))
+			entries = append(entries, j.abandon(errSourceTruncated(b.End, j.state.Next)))
 		default:
 			j.tolerate(w.source, fmt.Errorf("offset %d is out of range: %w", j.state.Next, cluster.ErrAgain))
 		}
 	}
 	return behind, w.log.Append(ctx, entries...)
-}
-
-func errSourceTruncated(end, next int64) error {
-	return fmt.Errorf("the source has lost records: its log ends at offset %d, but %d were copied; %s", end, next, startOver)
 }
 
 func partitionsOf(jobs []*job) []cluster.Partition {
@@ -203,9 +219,11 @@ func (w *worker) round(ctx context.Context, jobs []*job) error {
 			j.tolerate(w.source, err)
 		case b.bytes != nil:
 			if sends = append(sends, &send{job: j, batch: b}); !j.state.Announced(b.Batch) {
+				entries = append(entries, j.passing(b.Next-j.state.Next-b.Count())...)
 				entries = append(entries, &state.Intent{Partition: j.source.Partition, Batch: b.Batch})
 			}
 		case j.chunk.Next > j.state.Next:
+			entries = append(entries, j.passing(j.chunk.Next-j.state.Next)...)
 			entries = append(entries, &state.Skip{Partition: j.source.Partition, Next: j.chunk.Next})
 			j.outage = cluster.Outage{}
 		case j.chunk.Empty():
@@ -249,21 +267,17 @@ func (w *worker) throttle(ctx context.Context, bytes int) error {
 	return nil
 }
 
-// deliver sends announced batches until it knows the outcome of each, and stores that.
+// deliver sends announced batches once, and stores the outcomes. A batch that was not stored stays
+// pending, and the next fetch brings it again, so a failing partition does not hold up the others.
 func (w *worker) deliver(ctx context.Context, sends []*send) error {
-	for pause := 20 * time.Millisecond; len(sends) > 0; pause = min(2*pause, time.Second) {
-		doubtful, err := w.produce(ctx, sends)
-		if err != nil || len(doubtful) == 0 {
-			return err
-		}
-		if sends, err = w.resolve(ctx, doubtful); err != nil || len(sends) == 0 {
-			return err
-		}
-		if err := cluster.Sleep(ctx, pause); err != nil {
-			return err
-		}
+	if len(sends) == 0 {
+		return nil
 	}
-	return nil
+	doubtful, err := w.produce(ctx, sends)
+	if err != nil || len(doubtful) == 0 {
+		return err
+	}
+	return w.resolve(ctx, doubtful)
 }
 
 // produce sends batches once, and returns those whose response does not tell what was stored.
@@ -299,15 +313,15 @@ func sequenceTaken(err error) bool {
 	return errors.Is(err, kerr.OutOfOrderSequenceNumber) || errors.Is(err, kerr.DuplicateSequenceNumber)
 }
 
-// resolve reads what the target has stored, and returns the batches to send again.
-func (w *worker) resolve(ctx context.Context, sends []*send) (again []*send, err error) {
+// resolve reads what the target has stored.
+func (w *worker) resolve(ctx context.Context, sends []*send) error {
 	var jobs []*job
 	for _, s := range sends {
 		jobs = append(jobs, s.job)
 	}
 	bounds, err := w.target.Bounds(ctx, partitionsOf(jobs))
 	if err != nil {
-		return nil, err
+		return err
 	}
 	var entries []state.Entry
 	for _, s := range sends {
@@ -319,7 +333,7 @@ func (w *worker) resolve(ctx context.Context, sends []*send) (again []*send, err
 		t, err := readTail(ctx, w.target, j.target, j.state, b.End)
 		switch {
 		case fatal(ctx, err):
-			return nil, err
+			return err
 		case err != nil:
 			j.stop(err)
 		case t.copied != nil:
@@ -333,17 +347,16 @@ func (w *worker) resolve(ctx context.Context, sends []*send) (again []*send, err
 			if !cluster.Temporary(s.err) { // a batch may be stored, and not yet visible
 				s.err = fmt.Errorf("an earlier batch for %s does not appear in its log: %w", j.target.Partition, cluster.ErrAgain)
 			}
-			if j.tolerate(w.target, s.err); j.stopped == nil {
-				again = append(again, s)
-			}
+			j.resending = true
+			j.tolerate(w.target, s.err)
 		}
 	}
-	return again, w.log.Append(ctx, entries...)
+	return w.log.Append(ctx, entries...)
 }
 
 // count notes the progress of a copied batch.
 func (w *worker) count(s *send, copied *state.Copied) state.Entry {
-	s.job.outage = cluster.Outage{}
+	s.job.outage, s.job.resending = cluster.Outage{}, false
 	w.progress.Records.Add(copied.Batch.Count())
 	w.progress.Bytes.Add(int64(s.size))
 	return copied

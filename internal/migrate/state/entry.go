@@ -18,7 +18,7 @@ type Entry interface {
 
 // newEntry returns an empty entry of a kind, or nil. The numbers are stored.
 func newEntry(kind byte) Entry {
-	for _, e := range []Entry{&Claim{}, &Adopt{}, &Begin{}, &Intent{}, &Copied{}, &Skip{}, &Finish{}, &Commit{}} {
+	for _, e := range []Entry{&Claim{}, &Adopt{}, &Begin{}, &Intent{}, &Copied{}, &Skip{}, &Finish{}, &Commit{}, &Stop{}, &CaughtUp{}, &Stale{}} {
 		if e.kind() == kind {
 			return e
 		}
@@ -70,6 +70,8 @@ type Begin struct {
 	Next, End int64
 	// Producer is the producer ID with which all runs write to the partition.
 	Producer int64
+	// Time is in Unix milliseconds.
+	Time int64
 }
 
 func (*Begin) kind() byte { return 3 }
@@ -78,6 +80,7 @@ func (e *Begin) fields(c *codec) {
 	c.int(&e.Next)
 	c.int(&e.End)
 	c.int(&e.Producer)
+	c.int(&e.Time)
 }
 
 // Intent announces the partition's next batch before it is sent.
@@ -126,12 +129,15 @@ func (e *Skip) fields(c *codec) {
 type Finish struct {
 	Topic    string
 	Finished bool
+	// Applied says that it has them.
+	Applied bool
 }
 
 func (*Finish) kind() byte { return 7 }
 func (e *Finish) fields(c *codec) {
 	c.string(&e.Topic)
 	c.bool(&e.Finished)
+	c.bool(&e.Applied)
 }
 
 // Commit is written before a group's offset is committed on the target, and again with Done after.
@@ -150,6 +156,36 @@ func (e *Commit) fields(c *codec) {
 	c.bool(&e.Done)
 }
 
+// Stop ends the copy of a partition for good, for a reason that later runs may be unable to see.
+type Stop struct {
+	Partition cluster.Partition
+	Reason    string
+}
+
+func (*Stop) kind() byte { return 9 }
+func (e *Stop) fields(c *codec) {
+	c.partition(&e.Partition)
+	c.string(&e.Reason)
+}
+
+// CaughtUp says that the copy has passed everything that a compacted partition held at a time.
+type CaughtUp struct {
+	Partition cluster.Partition
+	Time      int64 // in Unix milliseconds
+}
+
+func (*CaughtUp) kind() byte { return 10 }
+func (e *CaughtUp) fields(c *codec) {
+	c.partition(&e.Partition)
+	c.int(&e.Time)
+}
+
+// Stale says that the source may have removed a tombstone before it was copied.
+type Stale struct{ Partition cluster.Partition }
+
+func (*Stale) kind() byte        { return 11 }
+func (e *Stale) fields(c *codec) { c.partition(&e.Partition) }
+
 // Run is consecutive source offsets.
 type Run struct{ Offset, Count int64 }
 
@@ -160,6 +196,10 @@ type Batch struct {
 	// Next is the source offset at which to go on.
 	Next int64
 	Hash Hash
+	// Times covers the timestamps.
+	Times Hash
+	// Last is the Fingerprint of the last record.
+	Last Hash
 }
 
 // Add appends a record.
@@ -169,7 +209,8 @@ func (b *Batch) Add(r *cluster.Record) {
 	} else {
 		b.Runs = append(b.Runs, Run{r.Offset, 1})
 	}
-	b.Next, b.Hash = r.Offset+1, b.Hash.With(r)
+	content := contentOf(r)
+	b.Next, b.Hash, b.Times, b.Last = r.Offset+1, b.Hash.mix(uint64(content)), b.Times.WithTime(r), content.WithTime(r)
 }
 
 // Count returns the number of records.
@@ -199,6 +240,8 @@ func (b *Batch) fields(c *codec) {
 	c.require(len(b.Runs) > 0)
 	after(&b.Next)
 	c.fixed((*uint64)(&b.Hash))
+	c.fixed((*uint64)(&b.Times))
+	c.fixed((*uint64)(&b.Last))
 }
 
 // Hash covers the keys, values and headers of a sequence of records. It leaves out timestamps,
@@ -206,7 +249,17 @@ func (b *Batch) fields(c *codec) {
 type Hash uint64
 
 // With returns the hash of the sequence with one more record.
-func (h Hash) With(r *cluster.Record) Hash {
+func (h Hash) With(r *cluster.Record) Hash { return h.mix(uint64(contentOf(r))) }
+
+// WithTime returns the hash with a record's timestamp added.
+func (h Hash) WithTime(r *cluster.Record) Hash {
+	return h.mix(uint64(r.Timestamp)) // #nosec G115 -- only the bits matter
+}
+
+// Fingerprint covers one record with its timestamp.
+func Fingerprint(r *cluster.Record) Hash { return contentOf(r).WithTime(r) }
+
+func contentOf(r *cluster.Record) (h Hash) {
 	h = h.with(r.Key).with(r.Value)
 	for headers := r.Headers; headers.Next(); {
 		h = h.with(headers.Name).with(headers.Value)

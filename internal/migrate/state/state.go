@@ -12,7 +12,8 @@
 //     number of records copied before it. All pending batches thus have the same sequence number,
 //     and the target stores at most one of them, however late it arrives.
 //  4. Every committed source record below a partition's Next is on the target below its End,
-//     once and in order, unless the source deleted it first.
+//     once and in order, unless the source deleted it first. If the source replaces records
+//     below Next, as after an unclean leader election, a [Stop] ends the partition's copy.
 package state
 
 import (
@@ -60,8 +61,9 @@ func (s *State) Partition(p cluster.Partition) *Partition {
 // Topic is the state of a topic.
 type Topic struct {
 	Source, Target cluster.TopicID
-	Finished       bool
-	Partitions     map[int32]*Partition
+	// Finished and Applied are those of the last Finish.
+	Finished, Applied bool
+	Partitions        map[int32]*Partition
 }
 
 // Partition is the state of a partition.
@@ -75,6 +77,17 @@ type Partition struct {
 	Pending []Batch
 	// Deleted is the number of offsets that the source deleted before they were copied.
 	Deleted int64
+	// LastOffset and Last are the source offset and the Fingerprint of the last copied record.
+	LastOffset int64
+	Last       Hash
+	// Stopped is the reason of a Stop, or empty.
+	Stopped string
+	// CaughtUp is the time of the last CaughtUp, or else of Begin.
+	CaughtUp int64
+	// Stale says that the target may have keys that the source has deleted.
+	Stale bool
+	// Released says that the topic was finished at some time, so the target may have removed records.
+	Released bool
 
 	lastDeleted Run
 	offsets     offsetMap
@@ -95,6 +108,15 @@ func (p *Partition) Wrote(group string, offset int64) bool {
 	c := p.commits[group]
 	return c != nil && (c.done == offset || slices.Contains(c.unknown, offset))
 }
+
+// Committed reports whether the migration is known to have given a group an offset.
+func (p *Partition) Committed(group string) bool {
+	c := p.commits[group]
+	return c != nil && c.done >= 0
+}
+
+// First returns the target offset of the first copied record. There must be one.
+func (p *Partition) First() int64 { return p.offsets.sections[0].target }
 
 // Announced reports whether a batch is pending.
 func (p *Partition) Announced(b Batch) bool {
@@ -157,12 +179,29 @@ func (e *Adopt) apply(s *State, _ position) error {
 
 func (e *Begin) apply(s *State, _ position) error {
 	return s.updateTopic(e.Partition.Topic, func(t *Topic) {
-		t.Partitions[e.Partition.Index] = &Partition{Next: e.Next, End: e.End, Producer: e.Producer}
+		t.Partitions[e.Partition.Index] = &Partition{Next: e.Next, End: e.End, Producer: e.Producer, CaughtUp: e.Time, Released: t.Finished}
 	})
 }
 
 func (e *Finish) apply(s *State, _ position) error {
-	return s.updateTopic(e.Topic, func(t *Topic) { t.Finished = e.Finished })
+	return s.updateTopic(e.Topic, func(t *Topic) {
+		t.Finished, t.Applied = e.Finished, e.Applied
+		for _, p := range t.Partitions {
+			p.Released = p.Released || e.Finished
+		}
+	})
+}
+
+func (e *Stop) apply(s *State, _ position) error {
+	return s.update(e.Partition, func(p *Partition) { p.Stopped = e.Reason })
+}
+
+func (e *CaughtUp) apply(s *State, _ position) error {
+	return s.update(e.Partition, func(p *Partition) { p.CaughtUp = e.Time })
+}
+
+func (e *Stale) apply(s *State, _ position) error {
+	return s.update(e.Partition, func(p *Partition) { p.Stale = true })
 }
 
 func (e *Intent) apply(s *State, _ position) error {
@@ -174,6 +213,7 @@ func (e *Copied) apply(s *State, at position) error {
 		for _, span := range e.spans() {
 			p.offsets.add(span, at)
 			p.End, p.Records = span.Target+span.Count, p.Records+span.Count
+			p.LastOffset, p.Last = span.Source+span.Count-1, e.Batch.Last
 			// A late batch can bring records that were already reported as deleted.
 			gone := p.lastDeleted
 			p.Deleted -= max(0, min(span.Source+span.Count, gone.Offset+gone.Count)-max(span.Source, gone.Offset))

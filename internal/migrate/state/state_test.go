@@ -33,13 +33,14 @@ var history = []struct {
 	entries    []Entry
 }{
 	{1, []Entry{&Claim{Source: "old", Host: "a", Selection: Selection{Topics: []string{"o*"}, ExcludeGroups: []string{"x", "y"}}}}},
-	{1, []Entry{&Adopt{"orders", cluster.TopicID{1}, cluster.TopicID{2}}, &Begin{orders, 100, 0, 7}}},
+	{1, []Entry{&Adopt{"orders", cluster.TopicID{1}, cluster.TopicID{2}}, &Begin{orders, 100, 0, 7, 1000}}},
 	{1, []Entry{&Intent{orders, batchOf(100, 101, 105)}}},
 	{1, []Entry{&Copied{orders, batchOf(100, 101, 105), 0}, &Skip{orders, 110, true}, &Intent{orders, batchOf(110)}}},
 	{2, []Entry{&Claim{Source: "old", Host: "b", Finishing: true}}},
 	{1, []Entry{&Copied{orders, batchOf(110), 3}}},
 	{2, []Entry{&Claim{Source: "old", Host: "too late"}}},
-	{2, []Entry{&Commit{orders, "billing", 2, false}, &Commit{orders, "billing", 2, true}, &Finish{"orders", true}}},
+	{2, []Entry{&Commit{orders, "billing", 2, false}, &Commit{orders, "billing", 2, true}, &Finish{"orders", true, true}}},
+	{2, []Entry{&CaughtUp{orders, 2000}, &Stale{orders}, &Stop{orders, "truncated"}}},
 }
 
 func fixture(t testing.TB) (values [][]byte) {
@@ -72,7 +73,9 @@ func TestVersion1(t *testing.T) {
 	require.Equal(t, [4]int64{110, 3, 3, 4}, [4]int64{p.Next, p.End, p.Records, p.Deleted})
 	require.True(t, p.Announced(batchOf(110)))
 	require.True(t, p.Wrote("billing", 2))
-	require.True(t, s.Topics["orders"].Finished)
+	require.True(t, s.Topics["orders"].Finished && s.Topics["orders"].Applied && p.Released && p.Stale)
+	require.Equal(t, [2]int64{105, 2000}, [2]int64{p.LastOffset, p.CaughtUp})
+	require.Equal(t, "truncated", p.Stopped)
 }
 
 func TestDamagedState(t *testing.T) {
