@@ -64,6 +64,9 @@ controller.listener.names=CONTROLLER
 log.dirs=%[3]s/data
 log.cleaner.dedupe.buffer.size=2097152
 log.cleaner.backoff.ms=200
+# A broker that is killed before this checkpoint brings back the records that DeleteRecords removed.
+log.flush.start.offset.checkpoint.interval.ms=200
+log.initial.task.delay.ms=200
 offsets.topic.replication.factor=1
 offsets.topic.num.partitions=2
 transaction.state.log.replication.factor=1
