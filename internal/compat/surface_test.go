@@ -54,6 +54,7 @@ func takeTour(t *testing.T, p program) *tour {
 	o.embedded()
 	o.iggy()
 	o.offlineCommands()
+	o.migration()
 	return o
 }
 
@@ -108,6 +109,23 @@ func (o *tour) offlineCommands() {
 	o.run(o.program.withStdin(o.run(o.program, "offsets export", storage...)), "offsets import", storage...)
 	o.run(o.program, "storage verify", storage...)
 	o.run(o.program, "storage repair", storage...)
+}
+
+// migration copies a topic and a group between two gateways. Releases before 0.3.0 cannot.
+func (o *tour) migration() {
+	if !strings.Contains(o.run(o.program, "help"), "migrate") {
+		return
+	}
+	source := o.program.serve(o.t, "--storage.backend=memory", "--admin.listen=").address()
+	target := o.program.serve(o.t, "--storage.backend=memory", "--admin.listen=").address()
+	c := connect(o.t, source)
+	c.createTopic("orders", 1, nil)
+	c.produce("orders", 0, recordtest.Values("one", "two"))
+	c.commit("billing", kadm.Offset{Topic: "orders", At: 1, LeaderEpoch: -1})
+	for _, command := range []string{"migrate plan", "migrate run", "migrate status", "migrate verify", "migrate finish"} {
+		o.noteJSON(command, o.run(o.program, command, "--from", source, "--to", target, "--json"))
+	}
+	o.noteJSON("migrate translate", o.run(o.program, "migrate translate", "--to", target, "--json", "orders:0:1"))
 }
 
 // clusterCommands runs every command with --json, so that optional fields appear too.
