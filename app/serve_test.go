@@ -58,21 +58,20 @@ func serveWith(t *testing.T, modules []fx.Option, args ...string) running {
 // The runtime is tuned by the memory budget for as long as the gateway runs.
 func TestServeTunes(t *testing.T) {
 	t.Parallel()
-	signals, ready := make(chan os.Signal, 1), &bytes.Buffer{}
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
 	var heap []int64
 	undone := false
-	signals <- syscall.SIGTERM // either before it is ready or after
 	program{
 		args:    []string{"--admin.listen=", "--listen=127.0.0.1:0", "--storage.backend=memory", "--log.level=error", "--memory_budget=800MiB"},
-		out:     ready,
+		out:     cancelOnWrite(cancel),
 		err:     &bytes.Buffer{},
-		signals: signals,
 		modules: []fx.Option{gateway.Plugins()},
 		tune: func(bytes int64) func() {
 			heap = append(heap, bytes)
 			return func() { undone = true }
 		},
-	}.run(t.Context())
+	}.run(ctx)
 	require.Equal(t, []int64{700 << 20}, heap)
 	require.True(t, undone)
 }
