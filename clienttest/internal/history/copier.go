@@ -81,7 +81,7 @@ func (j copyJob) copyOnce(ctx context.Context, session *kgo.GroupTransactSession
 		return nil
 	}
 	start := j.recorder.now()
-	defer context.AfterFunc(ctx, session.Close)() // Close fails the requests that are still in flight.
+	defer closeWhenDone(ctx, session.Close)()
 	if err := session.Begin(); err != nil {
 		return err
 	}

@@ -96,7 +96,7 @@ func (p *producer) transact(client *kgo.Client, commit bool) bool {
 	start := p.recorder.now()
 	ctx, cancel := context.WithTimeout(context.Background(), recoveryTimeout)
 	defer cancel()
-	defer context.AfterFunc(ctx, client.Close)() // Close fails the requests that are still in flight.
+	defer closeWhenDone(ctx, client.Close)()
 	if client.BeginTransaction() != nil {
 		return false
 	}

@@ -51,7 +51,7 @@ func (c slowCopier) stall(ctx context.Context, first *member) {
 func (c slowCopier) copy(ctx context.Context, m *member, index int, stall func()) error {
 	client := c.newClient(c.producerOptions(index)...)
 	defer client.Close()
-	defer context.AfterFunc(ctx, client.Close)() // Close fails the requests that are still in flight.
+	defer closeWhenDone(ctx, client.Close)()
 	id, epoch, err := client.ProducerID(ctx)
 	if err != nil {
 		return err

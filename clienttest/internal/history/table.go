@@ -85,7 +85,7 @@ func (tb *table) finish(t testing.TB) {
 
 // write runs one transaction. After an error, the client has to be replaced.
 func (tb *table) write(ctx context.Context, client *kgo.Client, commit bool) error {
-	defer context.AfterFunc(ctx, client.Close)() // Close fails the requests that are still in flight.
+	defer closeWhenDone(ctx, client.Close)()
 	if err := client.BeginTransaction(); err != nil {
 		return err
 	}

@@ -241,3 +241,18 @@ func (r *recorder) rest(ctx context.Context, d time.Duration) bool {
 	}
 	return ctx.Err() == nil
 }
+
+// closeWhenDone closes a client when ctx ends, which fails its requests in flight. stop cancels
+// that, or waits for it, because two calls of Close must not overlap.
+func closeWhenDone(ctx context.Context, closeClient func()) (stop func()) {
+	closed := make(chan struct{})
+	cancel := context.AfterFunc(ctx, func() {
+		defer close(closed)
+		closeClient()
+	})
+	return func() {
+		if !cancel() {
+			<-closed
+		}
+	}
+}
