@@ -5,6 +5,8 @@
 package producerstate
 
 import (
+	"cmp"
+	"maps"
 	"math"
 	"slices"
 
@@ -218,22 +220,10 @@ func (t *Table) room() {
 	if len(t.byID) < Max {
 		return
 	}
-	seen := make([]int64, 0, len(t.byID))
-	for _, p := range t.byID {
-		if !t.pinned(p.ID) {
-			seen = append(seen, p.Seen)
-		}
-	}
-	if len(seen) == 0 {
-		return
-	}
-	slices.Sort(seen)
-	until, left := seen[len(seen)/10], len(seen)/10+1
-	for _, p := range t.byID {
-		if p.Seen <= until && left > 0 && !t.pinned(p.ID) {
-			t.forget(p.ID)
-			left--
-		}
+	idle := slices.DeleteFunc(slices.Collect(maps.Values(t.byID)), func(p *Producer) bool { return t.pinned(p.ID) })
+	slices.SortFunc(idle, func(a, b *Producer) int { return cmp.Compare(a.Seen, b.Seen) })
+	for _, p := range idle[:min(len(idle)/10+1, len(idle))] {
+		t.forget(p.ID)
 	}
 }
 
