@@ -32,7 +32,7 @@ type Offsets struct {
 func ReadOffsets(ctx context.Context, server driver.Driver, names catalog.Names) (Offsets, error) {
 	caps := server.Capabilities()
 	if caps.ExternalGroups == nil {
-		return Offsets{}, fmt.Errorf("Iggy %s has no offsets of Apache's Kafka gateway, which stores them since Iggy 0.10; check iggy.address", caps.Protocol)
+		return Offsets{}, fmt.Errorf("a server of Iggy %s has no offsets of Apache's Kafka gateway, which stores them since Iggy 0.10; check iggy.address", caps.Protocol)
 	}
 	r := offsetReader{server: server, groups: caps.ExternalGroups, names: names}
 	for _, stream := range names.Streams() {
