@@ -12,6 +12,7 @@ import (
 	ierror "github.com/apache/iggy/foreign/go/errors"
 
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/pool"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/v09/cluster"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/v09/codec"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/v09/node"
@@ -59,7 +60,7 @@ func (d *Driver) pollReplicated(ctx context.Context, p partition, from iggcon.Po
 			return polled, nil // a current offset of 0 means no message or one
 		}
 		if synced {
-			return driver.PolledRun{}, node.Unavailable(errStale)
+			return driver.PolledRun{}, driver.Unavailable(errStale)
 		}
 		if err := d.sync(ctx, p); err != nil {
 			return driver.PolledRun{}, err
@@ -92,7 +93,7 @@ func (d *Driver) sync(ctx context.Context, p partition) error {
 	}
 	for retries := d.newRetries(); ; {
 		if !d.nodes.Up() {
-			return node.Unavailable(errNoQuorum)
+			return driver.Unavailable(errNoQuorum)
 		}
 		before := log.knownEnd()
 		end, err := d.version.committedEnd(ctx, p, log)
@@ -126,7 +127,7 @@ func (d server09) committedEnd(ctx context.Context, p partition, log *replicated
 			}
 			end, err := d.endAt(ctx, n, p)
 			if isMissingPartition(err) { // the next attempt confirms that
-				err = node.Unavailable(errNoCommitter)
+				err = driver.Unavailable(errNoCommitter)
 			}
 			return end, err
 		case driver.AsUnanswered(err) != nil:
@@ -144,11 +145,11 @@ func (d server09) committedEnd(ctx context.Context, p partition, log *replicated
 	if looksEmpty {
 		return 0, d.confirmNoMessages(ctx, p, log)
 	}
-	return 0, node.Unavailable(errNoCommitter)
+	return 0, driver.Unavailable(errNoCommitter)
 }
 
 func (d *Driver) barrierRequest(p partition, r codec.Request) node.Request {
-	return node.Request{Request: r, Lane: d.lane(p.topic, node.Send), Name: node.NameBarrier}
+	return node.Request{Request: r, Lane: d.lane(p.topic, pool.Send), Name: node.NameBarrier}
 }
 
 // removeBarrier deletes the barrier's offset, which would hold back retention. After a
@@ -161,7 +162,7 @@ func (d server09) removeBarrier(ctx context.Context, n *cluster.Node, p partitio
 	}
 	request := d.barrierRequest(p, codec.DeleteConsumerOffset(barrierConsumer, p.topic.Stream, p.topic.Name, p.id))
 	if _, err := d.attempt(context.WithoutCancel(ctx), n, p, request); err != nil && driver.Code(err) == 0 {
-		return node.Unavailable(errNoCommitter)
+		return driver.Unavailable(errNoCommitter)
 	}
 	return nil
 }
@@ -169,7 +170,7 @@ func (d server09) removeBarrier(ctx context.Context, n *cluster.Node, p partitio
 // endAt returns the end of a log that is not empty at a node.
 func (d server09) endAt(ctx context.Context, n *cluster.Node, p partition) (uint64, error) {
 	poll := codec.Poll(p.topic.Stream, p.topic.Name, p.id, iggcon.OffsetPollingStrategy(math.MaxUint64), 1)
-	body, err := d.attempt(ctx, n, p, node.Request{Request: poll, Lane: d.lane(p.topic, node.Poll), Name: node.NamePoll})
+	body, err := d.attempt(ctx, n, p, node.Request{Request: poll, Lane: d.lane(p.topic, pool.Poll), Name: pool.NamePoll})
 	if err != nil {
 		return 0, err
 	}
@@ -205,14 +206,14 @@ func (d server09) confirmNoMessages(ctx context.Context, p partition, log *repli
 		case err != nil && !driver.IsMissing(err):
 			return err
 		case size != logSize{}:
-			return node.Unavailable(errNoCommitter)
+			return driver.Unavailable(errNoCommitter)
 		}
 	}
 	witnesses := slices.DeleteFunc(slices.Clone(absent), func(n *cluster.Node) bool { return n.LastSeen().Before(log.created) && log.knownEnd() == 0 })
 	recent := slices.ContainsFunc(witnesses, func(n *cluster.Node) bool { return began.Sub(n.LastSeen()) < electionTimeouts*d.cfg.RequestTimeout })
 	// If enough nodes are absent to commit a send, too few are left to elect a primary.
 	if recent || len(witnesses) >= d.nodes.Status().Quorum() {
-		return node.Unavailable(fmt.Errorf("%w: partition %d of topic %s", errMaybeEmpty, p.id, p.topic.Name))
+		return driver.Unavailable(fmt.Errorf("%w: partition %d of topic %s", errMaybeEmpty, p.id, p.topic.Name))
 	}
 	if len(absent) > 0 { // without a quorum, no election has taken place
 		_, err := d.confirmLeader(ctx)

@@ -24,6 +24,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend/iggy/client"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/pool"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/v09/cluster"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/v09/codec"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/v09/node"
@@ -37,7 +38,7 @@ type Driver struct {
 	priorityStream string
 	log            *zap.Logger
 	registry       prometheus.Registerer
-	metrics        *node.Metrics
+	metrics        *pool.Metrics
 
 	nodes      *cluster.Cluster
 	leader     cluster.Route // of the metadata
@@ -75,7 +76,7 @@ func New(cfg client.Config, opts driver.Options) (*Driver, error) {
 	d.storeFailures.Interval, d.waitFailures.Interval, d.surprises.Interval = time.Minute, time.Minute, 10*time.Second
 	d.metrics = node.NewMetrics(d.Up)
 	var err error
-	d.nodes, err = cluster.New(cfg, d.dialect, node.Options{Log: d.log, Metrics: d.metrics, Generation: &d.generation, Priority: opts.PriorityStream != ""})
+	d.nodes, err = cluster.New(cfg, d.dialect, pool.Options{Log: d.log, Metrics: d.metrics, Generation: &d.generation, Priority: opts.PriorityStream != ""})
 	if err != nil {
 		return nil, err
 	}
@@ -130,5 +131,5 @@ func (d *Driver) Capabilities() driver.Capabilities {
 
 // Stats implements driver.Driver.
 func (d *Driver) Stats(ctx context.Context) (*iggcon.Stats, error) {
-	return query(ctx, d, node.NameGetStats, codec.GetStats(), codec.DecodeStats)
+	return query(ctx, d, pool.NameGetStats, codec.GetStats(), codec.DecodeStats)
 }

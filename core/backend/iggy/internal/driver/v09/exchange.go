@@ -64,7 +64,7 @@ func (d *Driver) route(ctx context.Context, target partition, r node.Request) ([
 	for retries := d.newRetries(); ; {
 		if writes && d.nodes.Replicated() && !d.nodes.Up() {
 			// A primary without a quorum would accept the write and never answer.
-			return nil, nil, node.Unavailable(errNoQuorum)
+			return nil, nil, driver.Unavailable(errNoQuorum)
 		}
 		var refusal, missing, failure error
 		for n := range d.nodes.Candidates(route) {
@@ -101,7 +101,7 @@ func (d *Driver) route(ctx context.Context, target partition, r node.Request) ([
 func (d *Driver) attempt(ctx context.Context, n *cluster.Node, target partition, r node.Request) ([]byte, error) {
 	response, err := n.Do(ctx, r)
 	if err != nil {
-		if lost, ok := errors.AsType[*node.LostError](err); ok {
+		if lost, ok := errors.AsType[*pool.LostError](err); ok {
 			return nil, d.unanswered(target, lost)
 		}
 		return nil, err
@@ -124,14 +124,14 @@ func (d *Driver) interpret(target partition, r node.Request, response node.Respo
 	case err == nil:
 		return payload, nil
 	case code == codec.NotAccepted, code == codec.NotPrimary, code == codec.LifecycleBusy, code == codec.TooManyWaits:
-		return nil, node.Unavailable(refusedError{})
+		return nil, driver.Unavailable(refusedError{})
 	case code == codec.NotCommitted && reads, code == codec.HistoryChanged && (reads || r.Name == node.NameDeleteSegments):
-		return nil, node.Unavailable(errors.New(err.Error())) // without the code
+		return nil, driver.Unavailable(errors.New(err.Error())) // without the code
 	case code == 0:
 		return nil, d.unanswered(target, d.unexpected(err.Error()))
 	case code == codec.NotCommitted, !reads && (code == codec.AlreadyApplied || code == codec.TooOld):
 		return nil, d.unanswered(target, err)
-	case r.Name == node.NameSend && !rejectsSend(code):
+	case r.Name == pool.NameSend && !rejectsSend(code):
 		// Callers send again without logging the error.
 		d.storeFailures.Do(func() { d.log.Error("the Iggy server fails to store messages; its own log says why", zap.Error(err)) })
 		return nil, d.unanswered(target, err)
@@ -203,7 +203,7 @@ func (r *retries) wait(ctx context.Context, cause error) error {
 }
 
 func unwrap(r node.Request, response node.Response) ([]byte, error) {
-	if r.Command.Operation == frame.Read || r.Name == node.NameSend {
+	if r.Command.Operation == frame.Read || r.Name == pool.NameSend {
 		return response.Body, codec.StatusError(response.Status)
 	}
 	return response.Result()
@@ -224,15 +224,15 @@ func rejectsSend(code ierror.Code) bool {
 }
 
 // query reads metadata and decodes it.
-func query[T any](ctx context.Context, d *Driver, name node.Name, r codec.Request, decode func([]byte) (T, error)) (T, error) {
+func query[T any](ctx context.Context, d *Driver, name pool.Name, r codec.Request, decode func([]byte) (T, error)) (T, error) {
 	return lookUp(ctx, d, name, r, decode, nil)
 }
 
 // lookUp is query for an object that may not exist. The server then sends an empty
 // response, and lookUp returns the error missing.
-func lookUp[T any](ctx context.Context, d *Driver, name node.Name, r codec.Request, decode func([]byte) (T, error), missing error) (T, error) {
+func lookUp[T any](ctx context.Context, d *Driver, name pool.Name, r codec.Request, decode func([]byte) (T, error), missing error) (T, error) {
 	var zero T
-	request := node.Request{Request: r, Lane: node.Admin, Name: name}
+	request := node.Request{Request: r, Lane: pool.Admin, Name: name}
 	body, err := d.exchange(ctx, metadata, request)
 	if d.nodes.Replicated() && (driver.IsMissing(err) || err == nil && len(body) == 0 && missing != nil) {
 		body, err = d.readAtLeader(ctx, request)

@@ -17,7 +17,7 @@ import (
 var errGroupUnknown = errors.New("the partition's primary does not know the consumer group")
 
 func groupsRequest(t driver.Topic) node.Request {
-	return node.Request{Request: codec.GetGroups(t.Stream, t.Name), Lane: node.Admin, Name: pool.NameGetGroups}
+	return node.Request{Request: codec.GetGroups(t.Stream, t.Name), Lane: pool.Admin, Name: pool.NameGetGroups}
 }
 
 // Groups implements driver.ExternalGroups.
@@ -49,7 +49,7 @@ func (d server010) Offset(ctx context.Context, t driver.Topic, id uint32, group 
 	}
 	var informed *cluster.Node
 	for retries := d.newRetries(); ; {
-		request := node.Request{Request: codec.GetExternalOffset(group, t.Stream, t.Name, id), Lane: node.Admin, Name: pool.NameGetOffset}
+		request := node.Request{Request: codec.GetExternalOffset(group, t.Stream, t.Name, id), Lane: pool.Admin, Name: pool.NameGetOffset}
 		body, r, err := d.atPrimary(ctx, partition{t, id}, request)
 		switch {
 		case driver.Code(err) == ierror.ConsumerGroupNameNotFoundCode:

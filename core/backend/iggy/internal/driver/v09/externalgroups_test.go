@@ -67,7 +67,7 @@ func TestGroupLayoutsOnARealServer(t *testing.T) {
 	require.NoError(t, err)
 	get := codec.GetExternalOffset("c", topic.Stream, topic.Name, 0)
 	get.Frame[len(frame.New(0))] = 1 // the kind of a single consumer
-	body, err := f.exchange(ctx, p, node.Request{Request: get, Lane: node.Admin, Name: pool.NameGetOffset})
+	body, err := f.exchange(ctx, p, node.Request{Request: get, Lane: pool.Admin, Name: pool.NameGetOffset})
 	require.NoError(t, err)
 	offset, err := codec.DecodeOffset(body, 0)
 	require.NoError(t, err)

@@ -9,6 +9,7 @@ import (
 	ierror "github.com/apache/iggy/foreign/go/errors"
 
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/pool"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/v09/cluster"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/v09/codec"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/v09/node"
@@ -24,9 +25,9 @@ const barrierToken = "kafka-gateway-barrier" // #nosec G101 -- a name, not a sec
 // confirmLeader returns a node that has applied all metadata changes from before the call.
 // Only the leader accepts the deletion of a token, and it rejects it after the commit.
 func (d *Driver) confirmLeader(ctx context.Context) (*cluster.Node, error) {
-	_, leader, err := d.route(ctx, metadata, node.Request{Request: codec.DeleteToken(barrierToken), Lane: node.Admin, Name: node.NameBarrier})
+	_, leader, err := d.route(ctx, metadata, node.Request{Request: codec.DeleteToken(barrierToken), Lane: pool.Admin, Name: node.NameBarrier})
 	if u := driver.AsUnanswered(err); u != nil {
-		return nil, node.Unavailable(u.Cause)
+		return nil, driver.Unavailable(u.Cause)
 	}
 	if err != nil && driver.Code(err) != ierror.ResourceNotFoundCode {
 		return nil, err
@@ -49,7 +50,7 @@ func (d *Driver) readAtLeader(ctx context.Context, r node.Request) ([]byte, erro
 // listTopics returns a stream's topics. In a cluster, they are never older than those of an
 // earlier call or than the driver's own changes.
 func (d *Driver) listTopics(ctx context.Context, stream string) ([]codec.Topic, error) {
-	topics, err := query(ctx, d, node.NameGetTopics, codec.GetTopics(stream), d.dialect.DecodeTopics)
+	topics, err := query(ctx, d, pool.NameGetTopics, codec.GetTopics(stream), d.dialect.DecodeTopics)
 	if err != nil || !d.nodes.Replicated() {
 		return topics, err
 	}
@@ -57,7 +58,7 @@ func (d *Driver) listTopics(ctx context.Context, stream string) ([]codec.Topic, 
 	if unchanged {
 		return topics, nil
 	}
-	body, err := d.readAtLeader(ctx, node.Request{Request: codec.GetTopics(stream), Lane: node.Admin, Name: node.NameGetTopics})
+	body, err := d.readAtLeader(ctx, node.Request{Request: codec.GetTopics(stream), Lane: pool.Admin, Name: pool.NameGetTopics})
 	if err != nil {
 		return nil, err
 	}

@@ -8,14 +8,15 @@ import (
 	ierror "github.com/apache/iggy/foreign/go/errors"
 
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/pool"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/v09/codec"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/v09/node"
 )
 
 // lane returns the lane for a topic's sends or polls.
-func (d *Driver) lane(t driver.Topic, usual node.Lane) node.Lane {
+func (d *Driver) lane(t driver.Topic, usual pool.Lane) pool.Lane {
 	if t.Stream == d.priorityStream {
-		return node.Priority
+		return pool.Priority
 	}
 	return usual
 }
@@ -40,14 +41,14 @@ func (d *Driver) Send(ctx context.Context, t driver.Topic, id uint32, runs ...*d
 		log = d.logs.get(p)
 		before = log.knownEnd()
 	}
-	body, err := d.exchange(ctx, p, node.Request{Request: request, Lane: d.lane(t, node.Send), Name: node.NameSend})
+	body, err := d.exchange(ctx, p, node.Request{Request: request, Lane: d.lane(t, pool.Send), Name: pool.NameSend})
 	d.emptyLogs.written(p)
 	if err != nil {
 		return driver.Receipt{}, d.explainMissing(ctx, p, err)
 	}
 	base, ok, err := codec.DecodeSent(body)
 	if err != nil {
-		return driver.Receipt{}, d.unanswered(p, node.BadReply(err))
+		return driver.Receipt{}, d.unanswered(p, driver.BadReply(err))
 	}
 	if log != nil {
 		if !ok { // the driver could not keep later polls from missing these messages
@@ -72,7 +73,7 @@ func (d *Driver) explainMissing(ctx context.Context, p partition, err error) err
 	if _, _, err := d.describePartition(ctx, p); err != nil {
 		return err
 	}
-	return node.Unavailable(errors.New("the partition was created during the send"))
+	return driver.Unavailable(errors.New("the partition was created during the send"))
 }
 
 // Poll implements driver.Messages.
@@ -102,7 +103,7 @@ func (d *Driver) pollChecked(ctx context.Context, p partition, from iggcon.Polli
 }
 
 func (d *Driver) poll(ctx context.Context, p partition, from iggcon.PollingStrategy, count uint32) (driver.PolledRun, error) {
-	request := node.Request{Request: codec.Poll(p.topic.Stream, p.topic.Name, p.id, from, count), Lane: d.lane(p.topic, node.Poll), Name: node.NamePoll}
+	request := node.Request{Request: codec.Poll(p.topic.Stream, p.topic.Name, p.id, from, count), Lane: d.lane(p.topic, pool.Poll), Name: pool.NamePoll}
 	buf := driver.PollBuffer(count)
 	request.Buffer = buf.Bytes
 	body, err := d.exchange(ctx, p, request)

@@ -131,12 +131,12 @@ func (d server09) awaitDisconnect(ctx context.Context, target partition, peer st
 // A list that took that long is therefore rejected.
 func (d server09) clientsAt(ctx context.Context, target partition) ([]string, error) {
 	began := time.Now()
-	body, err := d.exchange(ctx, target, node.Request{Request: codec.GetClients(), Lane: node.Admin, Name: node.NameGetClients})
+	body, err := d.exchange(ctx, target, node.Request{Request: codec.GetClients(), Lane: pool.Admin, Name: pool.NameGetClients})
 	if err != nil {
 		return nil, err
 	}
 	if time.Since(began) >= shardTimeout {
-		return nil, node.Unavailable(errors.New("the Iggy server's list of clients may be incomplete"))
+		return nil, driver.Unavailable(errors.New("the Iggy server's list of clients may be incomplete"))
 	}
 	clients, err := codec.DecodeClients(body)
 	if err != nil {
@@ -150,7 +150,7 @@ func (d server09) clientsAt(ctx context.Context, target partition) ([]string, er
 func (d server09) metadataBarrier(ctx context.Context) error {
 	server := d.nodes.Nodes()[0]
 	if err := server.Login(ctx, server.Credentials()); err != nil {
-		return node.Unavailable(err)
+		return driver.Unavailable(err)
 	}
 	return nil
 }
@@ -160,10 +160,10 @@ func (d server09) metadataBarrier(ctx context.Context) error {
 func (d server09) partitionBarrier(ctx context.Context, p partition) error {
 	_, err := d.exchange(ctx, p, node.Request{
 		Request: codec.DeleteConsumerOffset(barrierConsumer, p.topic.Stream, p.topic.Name, p.id),
-		Lane:    d.lane(p.topic, node.Send), Name: node.NameBarrier,
+		Lane:    d.lane(p.topic, pool.Send), Name: node.NameBarrier,
 	})
 	if u := driver.AsUnanswered(err); u != nil {
-		return node.Unavailable(u.Cause)
+		return driver.Unavailable(u.Cause)
 	}
 	if driver.Code(err) != 0 {
 		return nil

@@ -7,6 +7,7 @@ import (
 	iggcon "github.com/apache/iggy/foreign/go/contracts"
 
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/pool"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/v09/cluster"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/v09/codec"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/v09/frame"
@@ -24,7 +25,7 @@ func (d *Driver) onSomeNodes(t codec.Topic) bool {
 // describeAt returns one node's description of a topic, once it has reached a position in the
 // metadata log. It has no partitions if the node lacks the topic.
 func (d *Driver) describeAt(ctx context.Context, n *cluster.Node, t driver.Topic, position uint64) (codec.Topic, error) {
-	request := node.Request{Request: codec.GetTopic(t.Stream, t.Name), Lane: node.Admin, Name: node.NameGetTopic}
+	request := node.Request{Request: codec.GetTopic(t.Stream, t.Name), Lane: pool.Admin, Name: pool.NameGetTopic}
 	request.Command.Context = frame.Context{MetadataOp: position}
 	body, err := d.attempt(ctx, n, metadata, request)
 	if err != nil || len(body) == 0 {

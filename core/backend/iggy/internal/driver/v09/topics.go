@@ -26,9 +26,9 @@ const (
 )
 
 // change sends a metadata write that creates or deletes a number of partitions.
-func (d *Driver) change(ctx context.Context, name node.Name, r codec.Request, partitions uint32) error {
+func (d *Driver) change(ctx context.Context, name pool.Name, r codec.Request, partitions uint32) error {
 	defer d.lists.invalidate()
-	request := node.Request{Request: r, Lane: node.Admin, Name: name, Work: time.Duration(partitions) * workPerPartition}
+	request := node.Request{Request: r, Lane: pool.Admin, Name: name, Work: time.Duration(partitions) * workPerPartition}
 	_, err := d.exchange(ctx, metadata, request)
 	if lost, ok := errors.AsType[*pool.LostError](err); ok {
 		return d.version.recoverChange(ctx, request, lost, err)
@@ -41,7 +41,7 @@ func (d *Driver) Stream(ctx context.Context, name string) (iggcon.Stream, error)
 	if err := checkNames(name); err != nil {
 		return iggcon.Stream{}, err
 	}
-	return lookUp(ctx, d, node.NameGetStream, codec.GetStream(name), codec.DecodeStream, ierror.ErrStreamIdNotFound)
+	return lookUp(ctx, d, pool.NameGetStream, codec.GetStream(name), codec.DecodeStream, ierror.ErrStreamIdNotFound)
 }
 
 // EnsureStream implements driver.Topics.
@@ -49,7 +49,7 @@ func (d *Driver) EnsureStream(ctx context.Context, name string) (iggcon.Stream, 
 	if stream, err := d.Stream(ctx, name); !driver.IsMissing(err) {
 		return stream, err
 	}
-	err := d.change(ctx, node.NameCreateStream, codec.CreateStream(name), 0)
+	err := d.change(ctx, pool.NameCreateStream, codec.CreateStream(name), 0)
 	if err != nil && driver.Code(err) != ierror.StreamNameAlreadyExistsCode {
 		return iggcon.Stream{}, err
 	}
@@ -89,7 +89,7 @@ func (d *Driver) describe(ctx context.Context, t driver.Topic) (codec.Topic, err
 	if err := checkNames(t.Stream, t.Name); err != nil {
 		return codec.Topic{}, err
 	}
-	topic, err := lookUp(ctx, d, node.NameGetTopic, codec.GetTopic(t.Stream, t.Name), d.dialect.DecodeTopic, ierror.ErrTopicIdNotFound)
+	topic, err := lookUp(ctx, d, pool.NameGetTopic, codec.GetTopic(t.Stream, t.Name), d.dialect.DecodeTopic, ierror.ErrTopicIdNotFound)
 	if err == nil && !isMeant(t, topic) { // or the node lags behind
 		return d.describeAtLeader(ctx, t)
 	}
@@ -101,7 +101,7 @@ func (d *Driver) describe(ctx context.Context, t driver.Topic) (codec.Topic, err
 
 // describeAtLeader is describe without stale results.
 func (d *Driver) describeAtLeader(ctx context.Context, t driver.Topic) (codec.Topic, error) {
-	body, err := d.readAtLeader(ctx, node.Request{Request: codec.GetTopic(t.Stream, t.Name), Lane: node.Admin, Name: node.NameGetTopic})
+	body, err := d.readAtLeader(ctx, node.Request{Request: codec.GetTopic(t.Stream, t.Name), Lane: pool.Admin, Name: pool.NameGetTopic})
 	if err != nil {
 		return codec.Topic{}, err
 	}
@@ -154,7 +154,7 @@ func (d *Driver) CreateTopic(ctx context.Context, t driver.Topic, s driver.Topic
 		options = options.Uint32(codec.OptionReplicas, uint32(cmp.Or(max(int(s.Replicas), 0), len(d.nodes.Nodes()))))
 	}
 	first, began := min(s.Partitions, partitionsPerRequest), time.Now()
-	err = d.change(ctx, node.NameCreateTopic, codec.CreateTopic(t.Stream, t.Name, first, options), first)
+	err = d.change(ctx, pool.NameCreateTopic, codec.CreateTopic(t.Stream, t.Name, first, options), first)
 	if err != nil {
 		return err
 	}
@@ -176,7 +176,7 @@ func (d *Driver) undoCreate(ctx context.Context, t driver.Topic, cause error) er
 		return fmt.Errorf("topic %s of stream %s was left incomplete (%w): %w", t.Name, t.Stream, err, cause)
 	}
 	if u := driver.AsUnanswered(cause); u != nil {
-		return node.Unavailable(u.Cause)
+		return driver.Unavailable(u.Cause)
 	}
 	return cause
 }
@@ -198,7 +198,7 @@ func (d *Driver) AddPartitions(ctx context.Context, t driver.Topic, count uint32
 func (d *Driver) grow(ctx context.Context, t driver.Topic, have, want uint32) error {
 	for lost := 0; have < want; {
 		count := min(want-have, partitionsPerRequest)
-		err := d.change(ctx, node.NameCreatePartitions, codec.CreatePartitions(t.Stream, t.Name, count), count)
+		err := d.change(ctx, pool.NameCreatePartitions, codec.CreatePartitions(t.Stream, t.Name, count), count)
 		if err == nil {
 			have += count
 			continue
@@ -225,7 +225,7 @@ func (d *Driver) UpdateTopic(ctx context.Context, t driver.Topic, r driver.Reten
 	if err != nil {
 		return err
 	}
-	return d.change(ctx, node.NameUpdateTopic, d.dialect.UpdateTopic(t.Stream, t.Name, retentionOptions(r, d.topicInfo(topic).MinSize)), 0)
+	return d.change(ctx, pool.NameUpdateTopic, d.dialect.UpdateTopic(t.Stream, t.Name, retentionOptions(r, d.topicInfo(topic).MinSize)), 0)
 }
 
 // DeleteTopic implements driver.Topics.
@@ -234,7 +234,7 @@ func (d *Driver) DeleteTopic(ctx context.Context, t driver.Topic) error {
 	if err != nil {
 		return err
 	}
-	err = d.change(ctx, node.NameDeleteTopic, codec.DeleteTopic(t.Stream, t.Name), topic.PartitionsCount)
+	err = d.change(ctx, pool.NameDeleteTopic, codec.DeleteTopic(t.Stream, t.Name), topic.PartitionsCount)
 	switch {
 	case err == nil, driver.IsMissing(err):
 		d.forget(t)

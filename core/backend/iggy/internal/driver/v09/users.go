@@ -9,9 +9,9 @@ import (
 	iggcon "github.com/apache/iggy/foreign/go/contracts"
 
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/pool"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/v09/codec"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/v09/frame"
-	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/v09/node"
 )
 
 // User implements driver.Users.
@@ -19,12 +19,12 @@ func (d *Driver) User(ctx context.Context, name string) (iggcon.UserInfoDetails,
 	if checkNames(name) != nil {
 		return iggcon.UserInfoDetails{}, driver.ErrNoUser
 	}
-	return lookUp(ctx, d, node.NameGetUser, codec.GetUser(name), d.dialect.DecodeUser, driver.ErrNoUser)
+	return lookUp(ctx, d, pool.NameGetUser, codec.GetUser(name), d.dialect.DecodeUser, driver.ErrNoUser)
 }
 
 // UserNames implements driver.Users.
 func (d *Driver) UserNames(ctx context.Context) ([]string, error) {
-	return query(ctx, d, node.NameGetUsers, codec.GetUsers(), d.dialect.DecodeUserNames)
+	return query(ctx, d, pool.NameGetUsers, codec.GetUsers(), d.dialect.DecodeUserNames)
 }
 
 // CheckPassword implements driver.Users. Server 0.9 does not tell an inactive user from
@@ -36,11 +36,11 @@ func (d *Driver) CheckPassword(ctx context.Context, name, password string) error
 		return driver.ErrWrongPassword
 	}
 	if !d.Up() {
-		return node.Unavailable(errors.New("no connection to the Iggy server"))
+		return driver.Unavailable(errors.New("no connection to the Iggy server"))
 	}
 	start := time.Now()
 	err := d.login(ctx, codec.Credentials{Username: name, Password: password})
-	d.metrics.Observe(node.NameCheckPassword, time.Since(start))
+	d.metrics.Observe(pool.NameCheckPassword, time.Since(start))
 	if err == nil {
 		return nil
 	}
@@ -52,7 +52,7 @@ func (d *Driver) CheckPassword(ctx context.Context, name, password string) error
 			return driver.ErrInactive
 		}
 	}
-	return node.Unavailable(err)
+	return driver.Unavailable(err)
 }
 
 // login tries the reachable nodes, the leader first, until one decides on the credentials.

@@ -17,6 +17,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/client"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/clientdriver"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/pool"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/transport"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/v09/codec"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/v09/node"
@@ -42,7 +43,7 @@ func (n *Node) LastSeen() time.Time { return n.report.Load().at }
 type Cluster struct {
 	cfg     client.Config
 	dialect codec.Dialect
-	opts    node.Options
+	opts    pool.Options
 
 	// nodes are the seeds until Start has found the members, which never change.
 	nodes      atomic.Pointer[[]*Node]
@@ -56,7 +57,7 @@ type Cluster struct {
 }
 
 // New creates a pool for each seed in cfg.Address. It does not connect.
-func New(cfg client.Config, dialect codec.Dialect, opts node.Options) (*Cluster, error) {
+func New(cfg client.Config, dialect codec.Dialect, opts pool.Options) (*Cluster, error) {
 	c := &Cluster{cfg: cfg, dialect: dialect, opts: opts}
 	var seeds []*Node
 	for _, address := range cfg.Addresses() {
@@ -119,7 +120,7 @@ func discover(ctx context.Context, seed *Node) ([]codec.Member, error) {
 }
 
 func (n *Node) members(ctx context.Context) ([]codec.Member, error) {
-	response, err := n.Do(ctx, node.Request{Request: codec.GetClusterMetadata(), Lane: node.Admin, Name: node.NameGetCluster})
+	response, err := n.Do(ctx, node.Request{Request: codec.GetClusterMetadata(), Lane: pool.Admin, Name: node.NameGetCluster})
 	if err != nil {
 		return nil, err
 	}
@@ -127,7 +128,7 @@ func (n *Node) members(ctx context.Context) ([]codec.Member, error) {
 		return nil, err
 	}
 	members, err := n.dialect.DecodeMembers(response.Body)
-	return members, node.BadReply(err)
+	return members, driver.BadReply(err)
 }
 
 // adopt replaces the seeds with the members. It keeps the seeds that have a member's address.
@@ -135,7 +136,7 @@ func (c *Cluster) adopt(members []codec.Member) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if err := c.ctx.Err(); err != nil {
-		return node.Unavailable(err)
+		return driver.Unavailable(err)
 	}
 	seeds, nodes := c.Nodes(), make([]*Node, len(members))
 	for i, m := range members {
