@@ -22,15 +22,8 @@ func (w *work) await(ctx context.Context, wait time.Duration) error {
 	}
 	parked, stop := w.call.Park(ctx)
 	defer stop()
-	var grown, pending <-chan struct{}
-	if ps := w.unwatched(); len(ps) > 0 {
-		var unwatch func()
-		grown, unwatch = w.store.Watch(ps)
-		defer unwatch()
-	}
-	if w.session != nil {
-		pending = w.session.wake
-	}
+	grown, pending, unwatch := w.watchGrowth()
+	defer unwatch()
 	timer := time.NewTimer(wait)
 	defer timer.Stop()
 	// What grew before the watch began would wake nobody.
@@ -83,12 +76,8 @@ func (w *work) backOff(ctx context.Context, wait time.Duration) {
 	}
 	parked, stop := w.call.Park(ctx)
 	defer stop()
-	grown, unwatch := w.store.Watch(w.unwatched())
+	grown, pending, unwatch := w.watchGrowth()
 	defer unwatch()
-	var pending <-chan struct{}
-	if w.session != nil {
-		pending = w.session.wake
-	}
 	select {
 	case <-grown:
 	case <-pending:
@@ -132,6 +121,19 @@ func (w *work) count(ctx context.Context, e *entry) (err error) {
 		err = w.countCommitted(ctx, e)
 	}
 	return err
+}
+
+// watchGrowth returns the channels that signal when a partition grows: grown for those that no
+// session watches, and pending for the others. Either may be nil.
+func (w *work) watchGrowth() (grown, pending <-chan struct{}, unwatch func()) {
+	unwatch = func() {}
+	if ps := w.unwatched(); len(ps) > 0 {
+		grown, unwatch = w.store.Watch(ps)
+	}
+	if w.session != nil {
+		pending = w.session.wake
+	}
+	return grown, pending, unwatch
 }
 
 // unwatched returns the partitions that may still grow, and that no session watches.
