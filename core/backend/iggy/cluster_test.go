@@ -98,7 +98,7 @@ func (b *box) statisticsAreCurrent() bool {
 	return true
 }
 
-// awaitPartitions waits out the retriable errors that empty partitions give while a node is away.
+// awaitPartitions waits out the retriable errors that empty partitions give while a node is unreachable.
 // The conformance suite does not retry.
 func (b *box) awaitPartitions() {
 	b.Helper()

@@ -43,11 +43,11 @@ func (d *Driver) Settle(ctx context.Context, cause error) error {
 // left to execute. A restarted server lists none of the earlier connections.
 type settler struct {
 	clients func(context.Context) ([]string, error)
-	// patience is how long a responding server may keep listing the connection. It lists one
+	// timeout is how long a responding server may keep listing the connection. It lists one
 	// forever if it cannot send the response that moved the connection between its shards.
-	patience time.Duration
-	log      *zap.Logger
-	warned   sync.Once
+	timeout time.Duration
+	log     *zap.Logger
+	warned  sync.Once
 }
 
 // await waits for an unreachable server until ctx ends.
@@ -70,7 +70,7 @@ func (s *settler) await(ctx context.Context, peer string, timedOut bool) error {
 			return err
 		case err == nil && since.IsZero():
 			since = time.Now()
-		case err == nil && time.Since(since) > s.patience:
+		case err == nil && time.Since(since) > s.timeout:
 			s.log.Warn("the Iggy server still lists a connection that ended long ago; going on without it", zap.String("connection", peer))
 			return nil
 		}

@@ -19,7 +19,7 @@ import (
 func listing(clients []string, err error) (*settler, *observer.ObservedLogs) {
 	core, logs := observer.New(zapcore.WarnLevel)
 	list := func(context.Context) ([]string, error) { return clients, err }
-	return &settler{clients: list, patience: 10 * time.Second, log: zap.New(core)}, logs
+	return &settler{clients: list, timeout: 10 * time.Second, log: zap.New(core)}, logs
 }
 
 // A user who may not list clients gets a fixed wait, and one warning.
@@ -42,10 +42,10 @@ func TestSettleListedForGood(t *testing.T) {
 	t.Parallel()
 	d, err := New(driver.Config{RequestTimeout: time.Second}, driver.Options{})
 	require.NoError(t, err)
-	require.Equal(t, 2*d.cfg.RequestTimeout, d.settler.patience)
+	require.Equal(t, 2*d.cfg.RequestTimeout, d.settler.timeout)
 	synctest.Test(t, func(t *testing.T) {
 		s, logs := listing([]string{"10.0.0.1:1"}, nil)
-		ctx, cancel := context.WithTimeout(t.Context(), s.patience)
+		ctx, cancel := context.WithTimeout(t.Context(), s.timeout)
 		defer cancel()
 		require.ErrorIs(t, s.await(ctx, "10.0.0.1:1", false), context.DeadlineExceeded)
 		require.NoError(t, s.await(t.Context(), "10.0.0.1:1", false))

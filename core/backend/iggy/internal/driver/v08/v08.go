@@ -46,7 +46,7 @@ var _ driver.Driver = (*Driver)(nil)
 // New creates a driver and registers its metrics. It does not connect.
 func New(cfg driver.Config, opts driver.Options) (*Driver, error) {
 	d := &Driver{cfg: cfg, priorityStream: opts.PriorityStream, log: cmp.Or(opts.Log, zap.NewNop()), registry: opts.Metrics, seed: maphash.MakeSeed()}
-	d.settler = settler{clients: d.Clients, patience: 2 * cfg.RequestTimeout, log: d.log}
+	d.settler = settler{clients: d.Clients, timeout: 2 * cfg.RequestTimeout, log: d.log}
 	d.storeFailures.Interval = time.Minute
 	d.metrics = pool.NewMetrics(d.Up)
 	var err error
