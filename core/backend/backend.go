@@ -112,6 +112,11 @@ type Append struct {
 	Batch record.Batch
 	// Guard is required for a transactional batch; see [Transactions].
 	Guard Guard
+	// Follows is set if an earlier batch of the same producer was still in progress, in this
+	// store or in a layer above it. If the partition does not know the producer when this batch's
+	// turn comes, the earlier one was refused, and this one gets ErrOutOfOrderSequence instead of
+	// overtaking it. It is set only for a store with [Concurrency.Appends].
+	Follows bool
 }
 
 // Appended is the outcome of one Append.
