@@ -26,6 +26,7 @@ type consumer struct {
 	partitions    []int32
 	limit         int64
 	readCommitted bool
+	outages       outages
 }
 
 func consume(o *options) *cobra.Command {
@@ -35,6 +36,7 @@ func consume(o *options) *cobra.Command {
 		Long: "Print the records of topics, and wait for more until Ctrl-C, --num or :end stops it.\n\n" + spanHelp + "\n\n" + formatHelp,
 		Example: "  kafka-gateway consume orders -o :end\n" +
 			"  kafka-gateway consume orders -o -10 --json\n" +
+			"  kafka-gateway consume orders -o @-2h:@-1h\n" +
 			"  kafka-gateway consume orders --group billing -n 100",
 		RunE: func(c *cobra.Command, topics []string) error { return escaped(o.explain(c, k.run(c, topics))) },
 	}
@@ -75,8 +77,8 @@ func (k *consumer) run(c *cobra.Command, topics []string) error {
 	}
 	defer admin.raw.CloseAllowingRebalance()
 	notes := c.ErrOrStderr()
-	if !k.span.at.IsZero() {
-		fmt.Fprintln(notes, "kafka-gateway: note: reading from the time", k.span.at.String())
+	if times := k.span.times(); times != "" {
+		fmt.Fprintln(notes, "kafka-gateway: note: reading", times)
 	}
 	status := notes
 	if toTerminal { // the records show the progress
@@ -106,7 +108,7 @@ func (k *consumer) run(c *cobra.Command, topics []string) error {
 
 // start returns a consuming client. If the span has an end, it also returns what is left to read.
 func (k *consumer) start(ctx context.Context, topics []string) (cluster, remaining, error) {
-	opts := []kgo.Opt{kgo.KeepControlRecords(), kgo.FetchIsolationLevel(k.isolation()), kgo.ConsumeStartOffset(k.span.offset())}
+	opts := []kgo.Opt{kgo.KeepControlRecords(), kgo.FetchIsolationLevel(k.isolation()), kgo.ConsumeStartOffset(k.span.offset()), kgo.WithHooks(&k.outages)}
 	if k.span.exact { // otherwise an offset past the end would read from the start
 		opts = append(opts, kgo.ConsumeResetOffset(k.span.offset()))
 	}
@@ -172,6 +174,7 @@ func (k *consumer) poll(ctx context.Context, admin cluster, left remaining, note
 		wait, cancel := context.WithTimeout(ctx, idleCheck)
 		fetches := admin.raw.PollFetches(wait)
 		cancel()
+		k.outages.report(notes)
 		var records, consumed []*kgo.Record
 		for r := range fetches.RecordsAll() {
 			if k.limit > 0 && shown == k.limit {

@@ -22,7 +22,9 @@ const spanHelp = `--offset applies to each partition:
   +10, -10      ten after the start, or ten before the end
   @2026-01-31   a time: a date, RFC 3339, or Unix seconds or milliseconds
   @-1h          an hour ago
-Add :end to stop at the current end, as in :end or -10:end. 10:20 stops before offset 20.`
+Add :end to stop at the current end, as in :end or -10:end. 10:20 stops before offset 20.
+:@TIME stops before the first record at or after a time, as in @-2h:@-1h or :@2026-01-31.
+After a time, a duration gives the length of the range, as in @2026-01-31:6h.`
 
 // span is the flag --offset of consume.
 type span struct {
@@ -31,26 +33,29 @@ type span struct {
 	back  bool   // n counts back from the end; otherwise forward from the start
 	n     int64  // not negative
 	at    moment // takes precedence if set
-	toEnd bool   // stop at the current end, or before stop
+	toEnd bool   // stop at the current end, or before stop or until
 	stop  int64
+	until moment
 }
 
 // Set implements pflag.Value.
 func (s *span) Set(text string) (err error) {
 	*s = span{text: text, stop: math.MaxInt64}
 	text, s.toEnd = strings.CutSuffix(strings.TrimSpace(text), ":end")
-	if when, found := strings.CutPrefix(text, "@"); found {
-		if !strings.HasPrefix(when, "-") {
-			return s.at.Set(when)
+	now := time.Now()
+	if start, until, found := strings.Cut(text, ":@"); found && !s.toEnd {
+		if s.until, err = timeOrAgo(until, now); err != nil {
+			return err
 		}
-		ago, err := parse.Duration(when)
-		s.at.Time = time.UnixMilli(max(0, time.Now().Add(ago).UnixMilli()))
-		return err
+		text, s.toEnd = start, true
+	}
+	if when, found := strings.CutPrefix(text, "@"); found {
+		return s.setTimes(when, now)
 	}
 	if start, stop, found := strings.Cut(text, ":"); found && !s.toEnd {
 		if text, s.toEnd = start, stop != ""; s.toEnd {
 			if s.stop, err = parse.Int(stop, 63); err != nil || strings.ContainsAny(stop, "+-") {
-				return fmt.Errorf("%q does not end in :end or an offset", s.text)
+				return fmt.Errorf("%q does not end in :end, an offset or @TIME", s.text)
 			}
 		}
 	}
@@ -64,6 +69,61 @@ func (s *span) Set(text string) (err error) {
 	}
 	s.n = max(s.n, -s.n)
 	return nil
+}
+
+// setTimes reads what follows a leading @: a time, or a range as rpk writes it, with no second @.
+func (s *span) setTimes(text string, now time.Time) (err error) {
+	s.at, err = timeOrAgo(text, now)
+	for i := 0; i < len(text) && err != nil && !s.toEnd; i++ {
+		if text[i] == ':' { // times contain colons too
+			if at, until, ok := timeRange(text[:i], text[i+1:], now); ok {
+				s.at, s.until, s.toEnd, err = at, until, true, nil
+			}
+		}
+	}
+	if err == nil && !s.until.IsZero() && s.until.Before(s.at.Time) {
+		return fmt.Errorf("the range ends at %v, before it starts at %v", &s.until, &s.at)
+	}
+	return err
+}
+
+// timeRange reads an optional start, and an end that is a time or the length of the range.
+func timeRange(start, end string, now time.Time) (at, until moment, ok bool) {
+	until, endErr := timeOrAgo(end, now)
+	if start == "" {
+		return at, until, endErr == nil
+	}
+	at, err := timeOrAgo(start, now)
+	if err != nil {
+		return at, until, false
+	}
+	// 30s is also a Unix time, but not one that can end this range.
+	if length, err := parse.Duration(end); err == nil && length > 0 && (endErr != nil || until.Before(at.Time)) {
+		return at, moment{at.Add(length)}, true
+	}
+	return at, until, endErr == nil
+}
+
+// timeOrAgo reads a time, or a negative duration from now.
+func timeOrAgo(text string, now time.Time) (m moment, err error) {
+	if !strings.HasPrefix(text, "-") {
+		err = m.Set(text)
+		return m, err
+	}
+	ago, err := parse.Duration(text)
+	return moment{time.UnixMilli(max(0, now.Add(ago).UnixMilli()))}, err
+}
+
+// times describes the times of the span as they were understood. It is empty if there are none.
+func (s *span) times() string {
+	var parts []string
+	if !s.at.IsZero() {
+		parts = append(parts, "from the time "+s.at.String())
+	}
+	if !s.until.IsZero() {
+		parts = append(parts, "until the time "+s.until.String())
+	}
+	return strings.Join(parts, " ")
 }
 
 func (s *span) String() string { return s.text }
@@ -138,6 +198,10 @@ func (k *consumer) resolve(ctx context.Context, admin cluster, found kadm.TopicD
 	if err == nil && !k.span.at.IsZero() {
 		starts, err = admin.ListOffsetsAfterMilli(ctx, k.span.at.UnixMilli(), found.Names()...)
 	}
+	stops := ends
+	if err == nil && !k.span.until.IsZero() {
+		stops, err = admin.ListOffsetsAfterMilli(ctx, k.span.until.UnixMilli(), found.Names()...)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -149,14 +213,15 @@ func (k *consumer) resolve(ctx context.Context, admin cluster, found kadm.TopicD
 		}
 		for _, p := range partitions {
 			start, _ := starts.Lookup(topic, p)
+			stop, _ := stops.Lookup(topic, p)
 			end, exists := ends.Lookup(topic, p)
 			if !exists {
 				return nil, fmt.Errorf("%s has no partition %d", topic, p)
 			}
-			if err := cmp.Or(start.Err, end.Err); err != nil {
+			if err := cmp.Or(start.Err, stop.Err, end.Err); err != nil {
 				return nil, fmt.Errorf("%s/%d: %w", topic, p, plain(err))
 			}
-			if u := (unread{k.span.within(start.Offset, end.Offset), min(end.Offset, k.span.stop)}); u.next < u.end || !k.span.toEnd {
+			if u := (unread{k.span.within(start.Offset, end.Offset), min(end.Offset, stop.Offset, k.span.stop)}); u.next < u.end || !k.span.toEnd {
 				left[topicPartition{topic, p}] = u
 			}
 		}
