@@ -1,7 +1,8 @@
 // Package coordinator is the contract of the group coordinator: what
 // stands behind JoinGroup, SyncGroup, Heartbeat, LeaveGroup, DescribeGroups,
 // ListGroups, DeleteGroups and the group check of OffsetCommit. The consumer group
-// protocol (KIP-848) is the optional capability [ConsumerGroups].
+// protocol (KIP-848) is the optional capability [ConsumerGroups]; the other types of
+// groups have capabilities of their own.
 //
 // Values in, values out: there is no wire type, no connection and no version
 // number here, only what the versions of the protocol mean to the group.
@@ -192,14 +193,15 @@ type Bill struct {
 }
 
 // Description is a group as DescribeGroups shows it. A group that is not there
-// has the state Dead and nothing else but its id. So has a consumer group, and Type.
+// has the state Dead and nothing else but its id. So has a group of another type
+// than classic, and Type.
 type Description struct {
 	Group        string
 	State        State
 	ProtocolType string
 	Protocol     string // the selected one, in every state
 	Members      []MemberDescription
-	Type         string // TypeConsumer, or ""
+	Type         string // "" for a classic group, and for one that is not there
 }
 
 // MemberDescription is a member as DescribeGroups shows it.
@@ -231,10 +233,10 @@ type Listing struct {
 	Group        string
 	ProtocolType string
 	State        State
-	Type         string // TypeConsumer, or "" for a classic group
+	Type         string // "" for a classic group
 }
 
-// GroupType returns TypeClassic or TypeConsumer.
+// GroupType returns the group's type, such as TypeClassic or TypeConsumer.
 func (l Listing) GroupType() string { return cmp.Or(l.Type, TypeClassic) }
 
 // Remover answers DeleteGroups.

@@ -7,14 +7,6 @@ import (
 	"github.com/iggykafka/gateway/coordinator/assignor"
 )
 
-// A group with more than largeGroup members and partitions computes at most one
-// target assignment per assignmentInterval, so that many joins share the work
-// (KIP-1263). A failed assignor is retried at the same rate.
-const (
-	largeGroup         = 1000
-	assignmentInterval = time.Second
-)
-
 // assignor returns the name of the assignor that most members request. The first
 // name in alphabetical order wins a tie.
 func (s *state) assignor() string {
@@ -31,14 +23,14 @@ func (s *state) assignor() string {
 // assign computes the target assignment if it is outdated and due. After an error
 // the previous one stays.
 func (s *state) assign(now time.Time) error {
-	if s.epoch == s.assignmentEpoch || now.Before(s.nextAssignment) {
+	if !s.AssignmentDue(now) {
 		return nil
 	}
 	input, topics := s.assignorInput()
 	name := s.assignor()
 	if err := assignor.Run(s.env.Assignors[name], input); err != nil {
-		s.nextAssignment = now.Add(assignmentInterval)
-		s.env.AssignorFailed(s.id, name, err)
+		s.AssignmentFailed(now)
+		s.env.AssignorFailed(s.ID, name, err)
 		return fmt.Errorf("assignor %s: %w", name, err)
 	}
 	for _, m := range s.members {
@@ -47,7 +39,7 @@ func (s *state) assign(now time.Time) error {
 		}
 		m.target = nil
 	}
-	size := len(s.members)
+	size := 0
 	for i, t := range topics {
 		size += int(t.count)
 		for index := range t.count {
@@ -57,18 +49,14 @@ func (s *state) assign(now time.Time) error {
 		}
 	}
 	s.pruneTopics()
-	s.assignmentEpoch, s.reconciled = s.epoch, 0
-	s.changed(nil)
-	if size > largeGroup {
-		s.nextAssignment = now.Add(assignmentInterval)
-	}
+	s.Assigned(now, size)
 	return nil
 }
 
 // assignorInput returns the input for an assignor, and the topics in it.
 func (s *state) assignorInput() (assignor.Group, []*topic) {
 	s.number()
-	input := assignor.Group{ID: s.id, Members: make([]assignor.Member, len(s.members))}
+	input := assignor.Group{ID: s.ID, Members: make([]assignor.Member, len(s.members))}
 	var topics []*topic
 	indexes := map[string]int{}
 	for _, t := range s.topics {

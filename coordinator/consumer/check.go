@@ -1,12 +1,12 @@
 package consumer
 
 import (
-	"fmt"
 	"maps"
 	"slices"
 	"strings"
 
 	"github.com/iggykafka/gateway/coordinator"
+	"github.com/iggykafka/gateway/coordinator/internal/machine"
 )
 
 // Check rejects a heartbeat that no group would accept. It needs no group, so that
@@ -15,8 +15,8 @@ func Check(env *Env, r coordinator.ConsumerHeartbeatRequest) Response {
 	if problem := malformed(r); problem != "" {
 		return refuse(coordinator.InvalidRequest, "%s", problem)
 	}
-	if len(r.Group) > maxString {
-		return refuse(coordinator.InvalidGroupID, "GroupId is longer than %d bytes.", maxString)
+	if len(r.Group) > machine.MaxString {
+		return refuse(coordinator.InvalidGroupID, "GroupId is longer than %d bytes.", machine.MaxString)
 	}
 	size, longest := 0, 0
 	for _, list := range [][]string{r.Topics, {r.MemberID, valueOr(r.InstanceID, ""), valueOr(r.RackID, ""), valueOr(r.Pattern, "")}} {
@@ -25,8 +25,8 @@ func Check(env *Env, r coordinator.ConsumerHeartbeatRequest) Response {
 		}
 	}
 	switch {
-	case longest > maxString:
-		return refuse(coordinator.InvalidRequest, "An ID, topic name or regular expression is longer than %d bytes.", maxString)
+	case longest > machine.MaxString:
+		return refuse(coordinator.InvalidRequest, "An ID, topic name or regular expression is longer than %d bytes.", machine.MaxString)
 	case size > env.Config.MaxMemberBytes:
 		return refuse(coordinator.InvalidRequest, "The member's IDs and subscription exceed groups.max_member_bytes (%d).", env.Config.MaxMemberBytes)
 	case r.Assignor != nil && env.Assignors[*r.Assignor] == nil:
@@ -62,30 +62,19 @@ func malformed(r coordinator.ConsumerHeartbeatRequest) string {
 
 func blank(s *string) bool { return s != nil && strings.TrimSpace(*s) == "" }
 
-// refuse returns an error response. IDs can make the message too long for the
-// protocol, so it is cut.
-func refuse(code coordinator.Code, format string, args ...any) Response {
-	var r Response
-	r.Code, r.Message = code, fmt.Sprintf(format, args...)
-	if len(r.Message) > maxString {
-		r.Message = strings.ToValidUTF8(r.Message[:maxString], "")
-	}
-	return r
-}
-
 // InvalidPattern returns the response to a pattern that does not compile.
 func InvalidPattern(pattern string, err error) Response {
 	return refuse(coordinator.InvalidRegularExpression, "SubscribedTopicRegex `%s` is not a valid regular expression: %v.", pattern, err)
 }
 
-func unknownMember(group, id string) Response {
-	return refuse(coordinator.UnknownMemberID, "Member %s is not a member of group %s.", id, group)
+func refuse(code coordinator.Code, format string, args ...any) Response {
+	return responseOf(machine.Refuse(code, format, args...))
 }
 
-// refuseGrowth explains a code of [state.admit].
-func refuseGrowth(cfg *coordinator.Config, code coordinator.Code) Response {
-	if code == coordinator.GroupMaxSizeReached {
-		return refuse(code, "The consumer group has reached its maximum capacity of %d members, or its maximum size in bytes.", cfg.MaxMembers)
-	}
-	return refuse(code, "The coordinator has reached groups.max_total_members or groups.memory_budget.")
+func unknownMember(group, id string) Response { return responseOf(machine.UnknownMember(group, id)) }
+
+func responseOf(o machine.Outcome) Response {
+	var r Response
+	r.Code, r.Message = o.Code, o.Message
+	return r
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/coordinator/group"
+	"github.com/iggykafka/gateway/coordinator/internal/machine"
 )
 
 // Step responds to a request of the classic protocol. No call is ever parked.
@@ -79,15 +80,15 @@ func (s *state) join(now time.Time, e group.Join) coordinator.JoinResult {
 	s.invited.remove(p.id)
 	m, reason := s.put(m, p)
 	if reason != "" {
-		s.bump(now, reason)
+		s.Bump(now, reason)
 	}
 	_ = s.assign(now) // reported to Env.AssignorFailed; the previous assignment stays
 	s.reconcile(m, claimsOf(metadata.owned, m.heldTopics()), now)
 	s.refresh(m, now)
-	m.rebalanceEnd = time.Time{}
+	m.Responded()
 	s.await(m, now) // for its SyncGroup
 	s.protocol = protocol
-	return coordinator.JoinResult{Generation: m.epoch, ProtocolType: protocolType, Protocol: protocol, MemberID: m.id}
+	return coordinator.JoinResult{Generation: m.Epoch, ProtocolType: protocolType, Protocol: protocol, MemberID: m.id}
 }
 
 // classicJoiner returns the member that joins again or is replaced, or nil for a new
@@ -173,7 +174,7 @@ func (s *state) classicMember(id string, instance *string, generation int32) (*m
 		return nil, code
 	case m.protocols == nil:
 		return nil, coordinator.UnknownMemberID
-	case generation != m.epoch:
+	case generation != m.Epoch:
 		return nil, coordinator.IllegalGeneration
 	}
 	return m, coordinator.None
@@ -189,9 +190,9 @@ func (s *state) sync(now time.Time, r coordinator.SyncRequest) coordinator.SyncR
 		return coordinator.SyncResult{Code: coordinator.InconsistentGroupProtocol}
 	}
 	s.refresh(m, now)
-	m.rebalanceEnd = time.Time{}
+	m.Responded()
 	// A member that has partitions to revoke learns them from this response.
-	if m.epoch != s.assignmentEpoch && m.progress != revoking {
+	if m.Epoch != s.AssignmentEpoch && m.Progress != machine.Revoking {
 		s.await(m, now)
 		return coordinator.SyncResult{Code: coordinator.RebalanceInProgress}
 	}
@@ -209,9 +210,9 @@ func (s *state) classicHeartbeat(now time.Time, r coordinator.HeartbeatRequest) 
 	}
 	s.refresh(m, now)
 	_ = s.assign(now) // as in join
-	waits := m.progress == unreleased && m.epoch == s.assignmentEpoch &&
+	waits := m.Progress == machine.Unreleased && m.Epoch == s.AssignmentEpoch &&
 		slices.ContainsFunc(m.target, func(p partition) bool { return p.slot().holder != nil && p.slot().holder != m })
-	if s.isReconciled(m) || waits {
+	if s.IsReconciled(&m.Member) || waits {
 		return coordinator.None
 	}
 	s.await(m, now)
@@ -233,7 +234,7 @@ func (s *state) removeAll(now time.Time, identities []coordinator.Identity) []co
 		}
 	}
 	if len(s.members) < before {
-		s.bump(now, "a member left")
+		s.Bump(now, "a member left")
 	}
 	return codes
 }

@@ -49,12 +49,12 @@ func (g *Group) DescribeConsumer() coordinator.ConsumerDescription {
 	if s == nil {
 		return d
 	}
-	d.State, d.Epoch, d.AssignmentEpoch, d.Assignor = s.state(), s.epoch, s.assignmentEpoch, s.assignor()
+	d.State, d.Epoch, d.AssignmentEpoch, d.Assignor = s.State(), s.Epoch, s.AssignmentEpoch, s.assignor()
 	d.Topics, d.Members = s.subscribedTopics(), make([]coordinator.ConsumerMember, len(s.members))
 	exists := func(p partition) bool { return p.topic.count > 0 }
 	for i, m := range s.members {
 		d.Members[i] = coordinator.ConsumerMember{
-			MemberID: m.id, InstanceID: optional(m.instance), RackID: optional(m.rack), Epoch: m.epoch,
+			MemberID: m.id, InstanceID: optional(m.instance), RackID: optional(m.rack), Epoch: m.Epoch,
 			ClientID: m.clientID, ClientHost: m.clientHost, Classic: m.protocols != nil,
 			Topics: m.subscription.names, Pattern: m.subscription.pattern,
 			Assignment: export(m.held, exists), Target: export(m.target, exists),
@@ -70,7 +70,7 @@ func (g *Group) ConsumerLengths() coordinator.ConsumerLengths {
 	if s == nil {
 		return l
 	}
-	l.State, l.Assignor, l.Members = s.state(), s.assignor(), len(s.members)
+	l.State, l.Assignor, l.Members = s.State(), s.assignor(), len(s.members)
 	for _, sub := range s.subscriptions {
 		l.Strings.Add(len(sub.pattern), sub.members)
 		l.Arrays.Add(len(sub.names), sub.members)

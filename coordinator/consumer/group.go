@@ -5,22 +5,25 @@ import (
 
 	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/coordinator/group"
+	"github.com/iggykafka/gateway/coordinator/internal/machine"
 )
 
 // Group is a group with either protocol. It starts as an empty classic group. The
 // methods that it shares with [group.Group] have the same contract.
 type Group struct {
-	id  string
-	env *Env
-	account
+	id      string
+	env     *Env
+	account machine.Account // outlasts a change of protocol
 	// Exactly one of classic and consumer is set.
 	classic    *group.Group
 	consumer   *state
 	rebalances uint32 // completed before the last change of protocol
 }
 
-// machine is what the two protocols have in common.
-type machine interface {
+var _ machine.Machine = (*Group)(nil)
+
+// either is what the two protocols have in common.
+type either interface {
 	Step(now time.Time, e group.Event) []group.Effect
 	Tick(now time.Time) []group.Effect
 	Next() time.Time
@@ -39,7 +42,7 @@ func New(id string, env *Env) *Group {
 	return &Group{id: id, env: env, classic: env.newClassic(id)}
 }
 
-func (g *Group) current() machine {
+func (g *Group) current() either {
 	if g.consumer != nil {
 		return g.consumer
 	}
@@ -61,7 +64,7 @@ func (g *Group) Step(now time.Time, e group.Event) []group.Effect {
 		if g.consumer.Idle() && join.Request.MemberID == "" {
 			return g.joinEmpty(now, join)
 		}
-		g.granted = plus(g.consumer.usage(), join.Room)
+		g.account.Grant(machine.Plus(g.consumer.Usage(), join.Room))
 	}
 	effects := g.consumer.Step(now, e)
 	g.settle(now)
@@ -84,7 +87,7 @@ func (g *Group) Heartbeat(now time.Time, h Heartbeat) (Response, []group.Effect)
 	if r := h.Request; r.Epoch == coordinator.StaticLeaveEpoch && r.InstanceID == nil && !g.isStatic(r.MemberID) {
 		return refuse(coordinator.InvalidRequest, "InstanceId can't be null."), effects
 	}
-	g.granted = g.Mark().Usage
+	g.account.Grant(g.Mark().Usage)
 	if g.consumer != nil {
 		response := g.consumer.heartbeat(now, h)
 		g.settle(now)
@@ -138,11 +141,7 @@ func (g *Group) become(classic *group.Group, consumer *state) {
 }
 
 // Reserved returns what the group has got from [Env.Reserve] since the last call.
-func (g *Group) Reserved() group.Usage {
-	reserved := g.reserved
-	g.reserved = group.Usage{}
-	return reserved
-}
+func (g *Group) Reserved() group.Usage { return g.account.Reserved() }
 
 // Mark returns what is counted over all groups.
 func (g *Group) Mark() group.Mark {
@@ -201,7 +200,7 @@ func (g *Group) Spoiled() bool {
 	if g.classic != nil {
 		return g.classic.Spoiled()
 	}
-	return g.reported != g.revision
+	return g.account.Spoiled()
 }
 
 // Unsaved returns what has changed since the last call.
@@ -209,15 +208,11 @@ func (g *Group) Unsaved() group.Unsaved {
 	if g.classic != nil {
 		return g.classic.Unsaved()
 	}
-	if g.reported == g.revision {
-		return group.Saved
-	}
-	g.reported = g.revision
-	return group.Changed
+	return g.account.Unsaved()
 }
 
 // Revision identifies the state that Snapshot returns now.
-func (g *Group) Revision() uint64 { return g.revision }
+func (g *Group) Revision() uint64 { return g.account.Revision() }
 
 // MarkSaved records that the snapshot of a revision is stored.
-func (g *Group) MarkSaved(revision uint64) { g.saved = max(g.saved, revision) }
+func (g *Group) MarkSaved(revision uint64) { g.account.MarkSaved(revision) }

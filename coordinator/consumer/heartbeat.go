@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/iggykafka/gateway/coordinator"
+	"github.com/iggykafka/gateway/coordinator/internal/machine"
 )
 
 // Heartbeat is a ConsumerGroupHeartbeat request with what the caller adds to it.
@@ -45,7 +46,7 @@ func (g *Group) PatternToMatch(now time.Time, r coordinator.ConsumerHeartbeatReq
 		return ""
 	}
 	pattern := valueOr(r.Pattern, m.subscription.pattern)
-	if pattern != m.subscription.pattern || r.Catalog != nil && (r.Catalog.Version > m.matchedCatalog || passed(m.rematchAt, now)) {
+	if pattern != m.subscription.pattern || r.Catalog != nil && (r.Catalog.Version > m.matchedCatalog || machine.Passed(m.rematchAt, now)) {
 		return pattern
 	}
 	return ""
@@ -69,7 +70,7 @@ func (s *state) heartbeat(now time.Time, h Heartbeat) Response {
 	p, matched := s.profileOf(m, h)
 	if isNew || p != m.profile {
 		if code := s.admit(m, &p, r.Catalog); code != coordinator.None {
-			return refuseGrowth(s.env.Config, code)
+			return responseOf(s.RefuseGrowth(code))
 		}
 		if !isNew && (m.id != p.id || m.protocols != nil) {
 			s.restart(m, coordinator.JoinEpoch)
@@ -86,25 +87,25 @@ func (s *state) heartbeat(now time.Time, h Heartbeat) Response {
 		cause = cmp.Or(reason, "a subscribed topic changed")
 	}
 	if cause != "" {
-		s.bump(now, cause)
+		s.Bump(now, cause)
 	}
 	// Only a new member sees an assignor's error. The others keep their assignments.
 	if err := s.assign(now); err != nil && isNew {
 		s.remove(m)
-		return refuse(coordinator.UnknownServerError, "Failed to compute a new target assignment for epoch %d: %v", s.epoch, err)
+		return refuse(coordinator.UnknownServerError, "Failed to compute a new target assignment for epoch %d: %v", s.Epoch, err)
 	}
 
 	// A member that is behind has missed a response. So may one that sends all fields.
-	send := r.Epoch != m.epoch || r.RebalanceTimeout >= 0 && r.Owned != nil && (r.Topics != nil || r.Pattern != nil)
-	if !s.isReconciled(m) || reason != "" {
-		before := m.epoch
+	send := r.Epoch != m.Epoch || r.RebalanceTimeout >= 0 && r.Owned != nil && (r.Topics != nil || r.Pattern != nil)
+	if !s.IsReconciled(&m.Member) || reason != "" {
+		before := m.Epoch
 		send = s.reconcile(m, owned, now) || send
-		if m.epoch != before {
-			m.previous = r.Epoch
+		if m.Epoch != before {
+			m.Previous = r.Epoch
 		}
 	}
-	response := Response{Unsaved: m.revision > s.account.saved}
-	response.MemberID, response.Epoch = m.id, m.epoch
+	response := Response{Unsaved: s.Awaits(&m.Member)}
+	response.MemberID, response.Epoch = m.id, m.Epoch
 	if send {
 		response.Assignment = m.assignment()
 	}
@@ -124,13 +125,13 @@ func (s *state) caller(r coordinator.ConsumerHeartbeatRequest, owned claims) (*m
 	case m == nil && r.InstanceID != nil:
 		return nil, refuse(code, "Instance id %s is unknown.", *r.InstanceID)
 	case m == nil, m.protocols != nil:
-		return nil, unknownMember(s.id, r.MemberID)
-	case r.Epoch < 0, r.Epoch == m.epoch:
+		return nil, unknownMember(s.ID, r.MemberID)
+	case r.Epoch < 0, r.Epoch == m.Epoch:
 		return m, Response{}
-	case r.Epoch > m.epoch:
-		return nil, fenced("greater", r.Epoch, m.epoch)
-	case r.Epoch != m.previous || !owned.within(m):
-		return nil, fenced("smaller", r.Epoch, m.epoch)
+	case r.Epoch > m.Epoch:
+		return nil, fenced("greater", r.Epoch, m.Epoch)
+	case r.Epoch != m.Previous || !owned.within(m):
+		return nil, fenced("smaller", r.Epoch, m.Epoch)
 	}
 	return m, Response{} // the response with the member's epoch was lost
 }
@@ -140,7 +141,7 @@ func (s *state) joiner(r coordinator.ConsumerHeartbeatRequest) (*member, Respons
 	switch {
 	case static == nil || static == m:
 		return m, Response{}
-	case m != nil, static.protocols == nil && static.epoch != coordinator.StaticLeaveEpoch:
+	case m != nil, static.protocols == nil && static.Epoch != coordinator.StaticLeaveEpoch:
 		return nil, refuse(coordinator.UnreleasedInstanceID,
 			"Static member %s with instance id %s cannot join the group because the instance id is owned by %s member.",
 			r.MemberID, static.instance, static.id)
@@ -194,7 +195,7 @@ func (s *state) leave(now time.Time, m *member, epoch int32) Response {
 		s.restart(m, epoch)
 	} else {
 		s.remove(m)
-		s.bump(now, "a member left")
+		s.Bump(now, "a member left")
 	}
 	response := Response{Unsaved: s.env.Keep}
 	response.MemberID, response.Epoch = m.id, epoch

@@ -7,6 +7,7 @@ import (
 
 	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/coordinator/group"
+	"github.com/iggykafka/gateway/coordinator/internal/machine"
 )
 
 // profile is what a member's requests say about it.
@@ -26,31 +27,16 @@ type protocols struct {
 	version int16 // of the embedded consumer protocol
 }
 
-// progress says how far a member is from its target.
-type progress uint8
-
-const (
-	settled    progress = iota // it holds its whole target as of its epoch
-	revoking                   // it has to confirm that it revoked partitions
-	unreleased                 // it waits for other members to revoke partitions
-)
-
 type member struct {
 	profile
-	epoch    int32
-	previous int32 // the epoch that the member last sent, which it may send again
-	progress progress
-	held     []partition // assigned, or being revoked; in order
-	target   []partition // in order
-
-	sessionEnd   time.Time
-	rebalanceEnd time.Time // zero unless the group waits for the member
+	machine.Member
+	held   []partition // assigned, or being revoked; in order
+	target []partition // in order
 
 	matchedCatalog uint64    // the catalog version that the pattern was matched against
 	rematchAt      time.Time // when to match again, because ACLs may have changed
 
-	revision uint64 // of the member's last change
-	index    int    // in state.members; valid only after state.number
+	index int // in state.members; valid only after state.number
 }
 
 // size is the member's memory, without its subscription and partitions.
@@ -123,7 +109,7 @@ func (s *state) admit(m *member, p *profile, catalog *coordinator.Catalog) coord
 	if roster > 0 && s.roster+roster > s.env.Config.MaxRosterBytes {
 		return coordinator.GroupMaxSizeReached
 	}
-	return s.fits(growth)
+	return s.Fits(growth)
 }
 
 // put gives m a new profile, or adds a member if m is nil. It returns the member, and
@@ -132,7 +118,7 @@ func (s *state) put(m *member, p profile) (_ *member, reason string) {
 	assignor := s.assignor()
 	switch {
 	case m == nil:
-		m, reason, s.since = &member{}, "a member joined", time.Time{}
+		m, reason = &member{}, "a member joined"
 	case m.subscription != p.subscription:
 		reason = "a member changed its subscription"
 		m.dropTargets(p.subscription)
@@ -142,7 +128,7 @@ func (s *state) put(m *member, p profile) (_ *member, reason string) {
 	}
 	m.profile = p
 	s.enlist(m)
-	s.changed(m)
+	s.Changed(&m.Member)
 	if reason == "" && assignor != s.assignor() {
 		reason = "the preferred assignor changed"
 	}
@@ -152,7 +138,7 @@ func (s *state) put(m *member, p profile) (_ *member, reason string) {
 // remove ends a membership and frees the member's partitions.
 func (s *state) remove(m *member) {
 	s.unlist(m)
-	s.move(m, coordinator.LeaveEpoch, settled)
+	s.Move(&m.Member, coordinator.LeaveEpoch, machine.Settled)
 	m.dropTargets(&subscription{})
 	m.release(func(*slot) bool { return true })
 }
@@ -175,7 +161,8 @@ func (s *state) unlist(m *member) {
 
 // count adds a profile to the group's sums (n = 1) or subtracts it (n = −1).
 func (s *state) count(m *member, n int) {
-	s.bytes += int64(n) * m.size()
+	s.Size += n
+	s.Bytes += int64(n) * m.size()
 	s.roster += int64(n) * m.rosterSize()
 	s.countSubscription(m.subscription, n)
 	if m.assignor != "" {
@@ -195,18 +182,10 @@ func (s *state) count(m *member, n int) {
 }
 
 // refresh restarts a member's session.
-func (s *state) refresh(m *member, now time.Time) {
-	m.sessionEnd = now.Add(m.session)
-	s.watch(m.sessionEnd)
-}
+func (s *state) refresh(m *member, now time.Time) { s.Refresh(&m.Member, now.Add(m.session)) }
 
 // await starts a member's rebalance timeout, unless it is running.
-func (s *state) await(m *member, now time.Time) {
-	if m.rebalanceEnd.IsZero() {
-		m.rebalanceEnd = now.Add(m.rebalance)
-		s.watch(m.rebalanceEnd)
-	}
-}
+func (s *state) await(m *member, now time.Time) { s.Await(&m.Member, now.Add(m.rebalance)) }
 
 // setIdentity records the client's ID and host if the configuration allows it.
 func (p *profile) setIdentity(cfg *coordinator.Config, clientID, host string) {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/coordinator/group"
+	"github.com/iggykafka/gateway/coordinator/internal/machine"
 )
 
 // upgrade returns the consumer group that the classic group becomes when a member
@@ -24,7 +25,7 @@ func (g *Group) upgrade(now time.Time, h Heartbeat) (*state, Response) {
 // adopt adds the members of a classic group, with the partitions that they own.
 func (s *state) adopt(now time.Time, from group.Handover, catalog *coordinator.Catalog) Response {
 	cannot := func(why string) Response {
-		return refuse(coordinator.GroupIDNotFound, "Cannot upgrade classic group %s to consumer group because %s.", s.id, why)
+		return refuse(coordinator.GroupIDNotFound, "Cannot upgrade classic group %s to consumer group because %s.", s.ID, why)
 	}
 	switch {
 	case from.ProtocolType != "" && from.ProtocolType != protocolType:
@@ -34,7 +35,7 @@ func (s *state) adopt(now time.Time, from group.Handover, catalog *coordinator.C
 	case catalog == nil:
 		return refuse(coordinator.CoordinatorNotAvailable, "The list of topics is not available.")
 	}
-	s.epoch, s.assignmentEpoch, s.protocol = max(from.Generation, s.firstEpoch), from.Generation, from.Protocol
+	s.Epoch, s.AssignmentEpoch, s.protocol = max(from.Generation, s.FirstEpoch), from.Generation, from.Protocol
 	type ownership struct {
 		member          *member
 		assigned, owned []coordinator.TopicPartitions
@@ -55,13 +56,13 @@ func (s *state) adopt(now time.Time, from group.Handover, catalog *coordinator.C
 		}
 		s.setMetadata(&p, old.Protocols, md)
 		m, _ := s.put(nil, p)
-		s.move(m, from.Generation, settled)
+		s.Move(&m.Member, from.Generation, machine.Settled)
 		s.refresh(m, now)
 		all = append(all, ownership{m, assigned, md.owned})
 	}
 	// The members' partitions must all be known before any is assigned.
 	if s.resolve(catalog); s.unresolved {
-		return refuseGrowth(s.env.Config, coordinator.CoordinatorNotAvailable)
+		return responseOf(s.RefuseGrowth(coordinator.CoordinatorNotAvailable))
 	}
 	for _, o := range all {
 		s.seize(o.member, o.assigned, true)
@@ -85,12 +86,12 @@ func (s *state) seize(m *member, named []coordinator.TopicPartitions, keep bool)
 			if sl == nil || sl.holder != nil {
 				continue
 			}
-			m.hold(partition{t, index}, m.epoch)
+			m.hold(partition{t, index}, m.Epoch)
 			if keep && m.subscription.has(t.name) {
 				m.addTarget(partition{t, index})
 			} else {
 				sl.revoking = true
-				s.move(m, m.epoch, revoking)
+				s.Move(&m.Member, m.Epoch, machine.Revoking)
 			}
 		}
 	}
@@ -125,7 +126,7 @@ func (g *Group) joinEmpty(now time.Time, e group.Join) []group.Effect {
 
 // toClassic returns a classic group with the same members, which must all be classic.
 func (s *state) toClassic(now time.Time) *group.Group {
-	to := group.Handover{Generation: s.epoch, ProtocolType: protocolType, EmptySince: s.since}
+	to := group.Handover{Generation: s.Epoch, ProtocolType: protocolType, EmptySince: s.EmptySince()}
 	if !s.Idle() {
 		// With the newest member epoch as the generation, the members that have it can
 		// commit before they rejoin.
@@ -133,14 +134,14 @@ func (s *state) toClassic(now time.Time) *group.Group {
 		to.Protocol, _ = s.commonProtocol(append([]coordinator.Protocol{{Name: s.protocol}}, s.members[0].protocols.list...), nil)
 	}
 	for _, m := range s.members {
-		to.Generation = max(to.Generation, m.epoch)
+		to.Generation = max(to.Generation, m.Epoch)
 		to.Members = append(to.Members, group.HandoverMember{
 			MemberID: m.id, InstanceID: optional(m.instance), ClientID: m.clientID, ClientHost: m.clientHost,
 			SessionTimeout: m.session, RebalanceTimeout: m.rebalance, Protocols: m.protocols.list,
 			Assignment: writeAssignment(m.protocols.version, export(m.held, func(partition) bool { return true })),
 		})
 	}
-	classic := s.env.newClassic(s.id)
+	classic := s.env.newClassic(s.ID)
 	classic.Import(to, now)
 	return classic
 }

@@ -10,7 +10,7 @@ import (
 // may commit the partitions that it has held since that epoch (KIP-1251).
 func (s *state) checkCommit(now time.Time, r coordinator.HeartbeatRequest) coordinator.Code {
 	if r.Generation < 0 && s.Idle() {
-		s.committed = now
+		s.Committed = now
 		return coordinator.None
 	}
 	m := s.find(r.MemberID)
@@ -19,9 +19,9 @@ func (s *state) checkCommit(now time.Time, r coordinator.HeartbeatRequest) coord
 		return coordinator.UnknownMemberID
 	case m.protocols == nil && r.Commit != nil && r.Commit.ClassicOnly:
 		return coordinator.UnsupportedVersion
-	case r.Generation == m.epoch:
+	case r.Generation == m.Epoch:
 		return coordinator.None
-	case r.Generation > m.epoch || r.Commit == nil:
+	case r.Generation > m.Epoch || r.Commit == nil:
 		return m.staleCode()
 	}
 	for _, p := range r.Commit.Partitions {
@@ -36,7 +36,7 @@ func (s *state) checkFetch(memberID string, epoch int32) coordinator.Code {
 	switch m := s.find(memberID); {
 	case m == nil:
 		return coordinator.UnknownMemberID
-	case epoch != m.epoch:
+	case epoch != m.Epoch:
 		return m.staleCode()
 	}
 	return coordinator.None

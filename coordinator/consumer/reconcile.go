@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/iggykafka/gateway/coordinator"
+	"github.com/iggykafka/gateway/coordinator/internal/machine"
 )
 
 // claims yields the slots of the partitions that a member says it owns, with nil for
@@ -53,68 +54,56 @@ func (c claims) within(m *member) bool {
 	return true
 }
 
-// isReconciled reports whether a member has reached the target assignment.
-func (s *state) isReconciled(m *member) bool {
-	return m.epoch == s.assignmentEpoch && m.progress == settled
-}
-
-// move sets a member's epoch and progress.
-func (s *state) move(m *member, epoch int32, p progress) {
-	if m.epoch == epoch && m.progress == p {
-		return
-	}
-	if s.isReconciled(m) {
-		s.reconciled--
-	}
-	m.epoch, m.progress = epoch, p
-	if s.isReconciled(m) {
-		s.reconciled++
-	}
-	s.changed(m)
-}
-
 // reconcile moves a member one step towards its target, and reports whether its
 // assignment has changed.
 func (s *state) reconcile(m *member, owned claims, now time.Time) (changed bool) {
-	if m.progress == revoking {
-		if owned.mayInclude(m, isRevoking) {
-			return false
-		}
-		m.release(isRevoking)
-		m.rebalanceEnd = time.Time{}
-		s.changed(m)
+	return s.Reconcile(&m.Member, holdings{m, owned}, m.rebalance, now)
+}
+
+// holdings implements [machine.Holdings] for partitions.
+type holdings struct {
+	m     *member
+	owned claims
+}
+
+func (h holdings) Confirm() bool {
+	if h.owned.mayInclude(h.m, isRevoking) {
+		return false
 	}
-	surplus := func(sl *slot) bool { return sl.target != m }
-	if slices.ContainsFunc(m.held, func(p partition) bool { return surplus(p.slot()) }) {
-		changed = true
-		s.changed(m)
-		if owned.mayInclude(m, surplus) {
-			for _, p := range m.held {
-				p.slot().revoking = surplus(p.slot())
-			}
-			s.move(m, m.epoch, revoking)
-			s.await(m, now)
-			return true
-		}
-		m.release(surplus)
+	h.m.release(isRevoking)
+	return true
+}
+
+func (h holdings) Revoke() (changed, pending bool) {
+	surplus := func(sl *slot) bool { return sl.target != h.m }
+	if !slices.ContainsFunc(h.m.held, func(p partition) bool { return surplus(p.slot()) }) {
+		return false, false
 	}
-	before, next := len(m.held), settled
-	for _, p := range m.target {
-		switch sl := p.slot(); sl.holder {
+	if !h.owned.mayInclude(h.m, surplus) {
+		h.m.release(surplus)
+		return true, false
+	}
+	for _, p := range h.m.held {
+		p.slot().revoking = surplus(p.slot())
+	}
+	return true, true
+}
+
+func (h holdings) Acquire(epoch int32) (changed, waits bool) {
+	for _, p := range h.m.target {
+		switch p.slot().holder {
 		case nil:
-			m.hold(p, s.assignmentEpoch)
-		case m:
+			h.m.hold(p, epoch)
+			changed = true
+		case h.m:
 		default:
-			next = unreleased
+			waits = true
 		}
 	}
-	if len(m.held) > before {
-		changed = true
-		s.changed(m)
-		slices.SortFunc(m.held, comparePartitions)
+	if changed {
+		slices.SortFunc(h.m.held, comparePartitions)
 	}
-	s.move(m, s.assignmentEpoch, next)
-	return changed
+	return changed, waits
 }
 
 // restart prepares a static member for a new process, which owns nothing yet. The
@@ -122,10 +111,10 @@ func (s *state) reconcile(m *member, owned claims, now time.Time) (changed bool)
 func (s *state) restart(m *member, epoch int32) {
 	m.release(isRevoking)
 	for _, p := range m.held {
-		p.slot().epoch = s.firstEpoch
+		p.slot().epoch = s.FirstEpoch
 	}
-	m.rebalanceEnd = time.Time{}
-	s.move(m, epoch, settled)
+	m.Responded()
+	s.Move(&m.Member, epoch, machine.Settled)
 }
 
 func isRevoking(sl *slot) bool { return sl.revoking }

@@ -1,10 +1,9 @@
 package consumer
 
 import (
-	"encoding/binary"
 	"time"
 
-	"github.com/iggykafka/gateway/coordinator"
+	"github.com/iggykafka/gateway/coordinator/internal/machine"
 )
 
 // A consumer group is saved as version 2 of the group snapshot; a classic group stays
@@ -31,19 +30,12 @@ import (
 // Timeouts are not saved. They start again when the group is restored.
 const snapshotVersion = 2
 
-// epochOffset makes every member epoch a non-negative number.
-const epochOffset = -int64(coordinator.StaticLeaveEpoch)
-
 func (s *state) Snapshot() []byte {
-	var since int64
-	if !s.since.IsZero() {
-		since = max(1, s.since.UnixMilli())
-	}
-	b := append(make([]byte, 0, 64+s.bytes/8), snapshotVersion)
-	b = appendNumber(appendNumber(appendNumber(b, s.epoch), s.assignmentEpoch), since)
-	b = appendString(b, s.protocol)
+	b := append(make([]byte, 0, 64+s.Bytes/8), snapshotVersion)
+	b = s.AppendEpochs(b)
+	b = machine.AppendString(b, s.protocol)
 
-	b = appendNumber(b, len(s.subscriptions))
+	b = machine.AppendNumber(b, len(s.subscriptions))
 	indexes := make(map[*subscription]int, len(s.subscriptions))
 	for _, m := range s.members {
 		if _, ok := indexes[m.subscription]; !ok {
@@ -51,12 +43,12 @@ func (s *state) Snapshot() []byte {
 			b = append(b, m.subscription.key...)
 		}
 	}
-	b = appendNumber(b, len(s.members))
+	b = machine.AppendNumber(b, len(s.members))
 	for _, m := range s.members {
 		b = m.appendTo(b, indexes[m.subscription])
 	}
 	s.number()
-	b = appendNumber(b, len(s.topics))
+	b = machine.AppendNumber(b, len(s.topics))
 	for _, t := range s.topics {
 		b = t.appendTo(b)
 	}
@@ -65,25 +57,24 @@ func (s *state) Snapshot() []byte {
 
 func (m *member) appendTo(b []byte, subscription int) []byte {
 	for _, text := range [...]string{m.id, m.instance, m.rack, m.clientID, m.clientHost, m.assignor} {
-		b = appendString(b, text)
+		b = machine.AppendString(b, text)
 	}
-	b = appendNumber(appendNumber(b, m.session/time.Millisecond), m.rebalance/time.Millisecond)
-	b = appendNumber(b, subscription)
-	b = appendNumber(appendNumber(b, int64(m.epoch)+epochOffset), m.previous)
-	b = appendNumber(b, m.progress)
+	b = machine.AppendNumber(machine.AppendNumber(b, m.session/time.Millisecond), m.rebalance/time.Millisecond)
+	b = machine.AppendNumber(b, subscription)
+	b = m.AppendProgress(b)
 	if m.protocols == nil {
-		return appendNumber(b, 0)
+		return machine.AppendNumber(b, 0)
 	}
-	b = appendNumber(b, len(m.protocols.list))
+	b = machine.AppendNumber(b, len(m.protocols.list))
 	for _, p := range m.protocols.list {
-		b = appendString(appendString(b, p.Name), p.Metadata)
+		b = machine.AppendString(machine.AppendString(b, p.Name), p.Metadata)
 	}
 	return b
 }
 
 func (t *topic) appendTo(b []byte) []byte {
-	b = appendString(appendString(b, t.name), t.id[:])
-	b = appendNumber(appendNumber(b, t.count), len(t.slots))
+	b = machine.AppendString(machine.AppendString(b, t.name), t.id[:])
+	b = machine.AppendNumber(machine.AppendNumber(b, t.count), len(t.slots))
 	for _, sl := range t.slots {
 		b = appendMember(appendMember(b, sl.target), sl.holder)
 		if sl.holder != nil {
@@ -91,7 +82,7 @@ func (t *topic) appendTo(b []byte) []byte {
 			if sl.revoking {
 				n++
 			}
-			b = appendNumber(b, n)
+			b = machine.AppendNumber(b, n)
 		}
 	}
 	return b
@@ -99,24 +90,7 @@ func (t *topic) appendTo(b []byte) []byte {
 
 func appendMember(b []byte, m *member) []byte {
 	if m == nil {
-		return appendNumber(b, 0)
+		return machine.AppendNumber(b, 0)
 	}
-	return appendNumber(b, m.index+1)
-}
-
-// appendNumber appends a number that is not negative.
-func appendNumber[N ~int | ~int32 | ~int64 | ~uint8](b []byte, n N) []byte {
-	return binary.AppendUvarint(b, uint64(n))
-}
-
-func appendString[S string | []byte](b []byte, s S) []byte {
-	return append(appendNumber(b, len(s)), s...)
-}
-
-func appendStrings(b []byte, list []string) []byte {
-	b = appendNumber(b, len(list))
-	for _, s := range list {
-		b = appendString(b, s)
-	}
-	return b
+	return machine.AppendNumber(b, m.index+1)
 }

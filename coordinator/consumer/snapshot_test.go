@@ -9,6 +9,7 @@ import (
 
 	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/coordinator/group"
+	"github.com/iggykafka/gateway/coordinator/internal/machine"
 	storedformat "github.com/iggykafka/gateway/internal/format"
 )
 
@@ -60,10 +61,10 @@ func TestInvalidSnapshots(t *testing.T) {
 	env := newWorld(t, true).env
 	for n := 1; n < len(recorded); n++ {
 		_, err := Restore("g", env, []byte(recorded[:n]), start)
-		require.ErrorIs(t, err, errSnapshot, "cut at %d", n)
+		require.ErrorIs(t, err, machine.ErrSnapshot, "cut at %d", n)
 	}
 	_, err := Restore("g", env, []byte(recorded+"x"), start)
-	require.ErrorIs(t, err, errSnapshot)
+	require.ErrorIs(t, err, machine.ErrSnapshot)
 	_, err = Restore("g", env, []byte("\x03"+recorded[1:]), start)
 	require.ErrorIs(t, err, storedformat.ErrNewer)
 }

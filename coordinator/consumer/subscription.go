@@ -1,6 +1,10 @@
 package consumer
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/iggykafka/gateway/coordinator/internal/machine"
+)
 
 // subscription is immutable, and shared by all members that have the same one.
 type subscription struct {
@@ -21,7 +25,7 @@ func (s *state) subscribe(current *subscription, names []string, pattern string,
 		return current
 	}
 	sub := &subscription{names: sortedSet(names), pattern: pattern, matched: sortedSet(matched), requestSize: len(pattern)}
-	sub.key = string(appendStrings(appendString(appendStrings(nil, sub.names), pattern), sub.matched))
+	sub.key = string(machine.AppendStrings(machine.AppendString(machine.AppendStrings(nil, sub.names), pattern), sub.matched))
 	if known := s.subscriptions[sub.key]; known != nil {
 		return known
 	}
@@ -65,7 +69,7 @@ func (s *state) countSubscription(sub *subscription, n int) {
 	default:
 		return
 	}
-	s.bytes += int64(n) * sub.size()
+	s.Bytes += int64(n) * sub.size()
 	for _, name := range sub.topics {
 		s.subscribed.add(name, n)
 	}

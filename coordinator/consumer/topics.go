@@ -136,7 +136,7 @@ func (s *state) resolve(catalog *coordinator.Catalog) (changed bool) {
 		if t := s.byName[name]; !ok || t != nil && t.count == found.Partitions {
 			continue
 		}
-		if s.fits(group.Usage{Bytes: s.growth(found)}) != coordinator.None {
+		if s.Fits(group.Usage{Bytes: s.growth(found)}) != coordinator.None {
 			s.unresolved = true
 			continue
 		}
@@ -151,7 +151,7 @@ func (s *state) resolve(catalog *coordinator.Catalog) (changed bool) {
 
 // putTopic adds or updates a topic. A new topic is appended to s.topics.
 func (s *state) putTopic(found coordinator.Topic) *topic {
-	s.bytes += s.growth(found)
+	s.Bytes += s.growth(found)
 	t := s.byID[found.ID]
 	if t == nil {
 		t = &topic{name: found.Name, id: found.ID}
@@ -174,7 +174,7 @@ func (s *state) pruneTopics() {
 		if s.assignable(t) || slices.ContainsFunc(t.slots, func(sl slot) bool { return sl.holder != nil }) {
 			return false
 		}
-		s.bytes -= topicSize(t.name, len(t.slots))
+		s.Bytes -= topicSize(t.name, len(t.slots))
 		delete(s.byID, t.id)
 		if s.byName[t.name] == t {
 			delete(s.byName, t.name)

@@ -16,6 +16,7 @@ import (
 	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/coordinator/assignor"
 	"github.com/iggykafka/gateway/coordinator/group"
+	"github.com/iggykafka/gateway/coordinator/internal/machine"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -48,7 +49,7 @@ func newWorld(t require.TestingT, keep bool) *world {
 		Config: &w.cfg, Keep: keep,
 		Assignors: map[string]assignor.Assignor{"uniform": assignor.Uniform{}, "range": assignor.Range{}, "broken": broken{}},
 		Reserve: func(u group.Usage) bool {
-			total := plus(w.used, u)
+			total := machine.Plus(w.used, u)
 			if total.Bytes > w.cfg.MemoryBudget || total.Members > w.cfg.MaxTotalMembers {
 				return false
 			}
@@ -137,12 +138,12 @@ func (w *world) verify() {
 		return
 	}
 	snapshot := s.Snapshot()
-	require.Less(w.t, int64(len(snapshot)), s.usage().Bytes)
+	require.Less(w.t, int64(len(snapshot)), s.Usage().Bytes)
 	g, err := Restore("g", w.env, snapshot, w.now)
 	require.NoError(w.t, err)
 	summary := func(s *state) string {
 		var b strings.Builder
-		fmt.Fprintln(&b, s.bytes, s.roster, s.reconciled, s.classicMembers, s.assignors, s.protocols, s.subscribed,
+		fmt.Fprintln(&b, s.Bytes, s.roster, s.State(), s.classicMembers, s.assignors, s.protocols, s.subscribed,
 			len(s.byInstance), len(s.byName), len(s.byID))
 		for _, m := range s.members {
 			fmt.Fprintln(&b, m.id, formatAll(m.held), formatAll(m.target))

@@ -8,6 +8,7 @@ import (
 
 	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/coordinator/consumer"
+	"github.com/iggykafka/gateway/coordinator/host"
 )
 
 // consumerProtocol is the protocol type whose metadata says what a member subscribes to.
@@ -43,7 +44,7 @@ func (c *Coordinator) checkAll() {
 func (c *Coordinator) checkGroup(id string) error {
 	now := c.clock.Now()
 	var due due
-	c.host.Inspect(id, func(g *consumer.Group) { due = c.due(g, now) })
+	c.host.InspectGroup(id, func(g host.Summary) { due = c.due(g, now) })
 	if !due.look {
 		return nil
 	}
@@ -51,7 +52,7 @@ func (c *Coordinator) checkGroup(id string) error {
 	if err != nil || left > 0 || !due.idle {
 		return err
 	}
-	code := c.host.RemoveWhen(c.ctx, id, func(g *consumer.Group) bool {
+	code := c.host.RemoveGroup(c.ctx, id, func(g host.Summary) bool {
 		return g.EmptySince().Equal(due.since) && c.clock.Now().Sub(g.LastCommit()) >= commitGrace
 	})
 	if code == coordinator.None {
@@ -75,7 +76,7 @@ type due struct {
 //	                                   until retention after the last member went
 //	no members otherwise               each retention after its commit
 //	Stable, of consumers,              each retention after its commit, but for those of
-//	or a consumer group                topics that a member subscribes to
+//	or a consumer or streams group     topics that a member subscribes to
 //	all others                         none
 //
 // Of a group without members Kafka takes all of them retention after the last one
@@ -83,23 +84,24 @@ type due struct {
 // coordinator had the group. They stay.
 //
 // A member whose subscription cannot be read may subscribe to anything.
-func (c *Coordinator) due(g *consumer.Group, now time.Time) due {
+func (c *Coordinator) due(g host.Summary, now time.Time) due {
 	l := g.List()
 	switch {
+	case l.Type == coordinator.TypeShare: // it stays until it is deleted
 	case l.State == coordinator.Empty && g.Idle():
 		d := due{look: true, idle: true, since: g.EmptySince(), before: now.Add(-c.cfg.OffsetsRetention)}
 		if l.ProtocolType != "" && d.since.After(d.before) {
 			d.before = time.Unix(0, 0) // only to learn whether there are any
 		}
 		return d
-	case l.Type == coordinator.TypeConsumer:
+	case l.GroupType() != coordinator.TypeClassic:
 		topics := g.SubscribedTopics()
 		return due{look: true, before: now.Add(-c.cfg.OffsetsRetention), keep: func(topic string) bool {
 			_, found := slices.BinarySearch(topics, topic)
 			return found
 		}}
 	case l.State == coordinator.Stable && l.ProtocolType == consumerProtocol:
-		if topics, ok := subscribed(g.Describe().Members); ok {
+		if topics, ok := subscribed(g.(*consumer.Group).Describe().Members); ok {
 			return due{look: true, before: now.Add(-c.cfg.OffsetsRetention), keep: func(topic string) bool { return topics[topic] }}
 		}
 	}

@@ -40,6 +40,9 @@ func (c *Host) join(join group.Join) ticket {
 		refusal := coordinator.JoinResult{Code: coordinator.CoordinatorNotAvailable}
 		return ticket{answered: true, effect: group.Effect{Join: refusal}}
 	}
+	if r.MemberID == "" {
+		c.yieldToClassic(e)
+	}
 	e.cached.Store(nil)
 	join.Room = c.totals.reserve(&c.cfg, join.Cost())
 	return c.step(e, join.Room, func(n group.Call) group.Event { join.Call = n; return join })

@@ -11,6 +11,7 @@ import (
 	"github.com/iggykafka/gateway/coordinator/assignor"
 	"github.com/iggykafka/gateway/coordinator/consumer"
 	"github.com/iggykafka/gateway/coordinator/group"
+	"github.com/iggykafka/gateway/coordinator/internal/machine"
 )
 
 var _ coordinator.ConsumerGroups = (*Host)(nil)
@@ -62,16 +63,8 @@ func (c *Host) ConsumerHeartbeat(ctx context.Context, r coordinator.ConsumerHear
 	if result.Code != coordinator.None {
 		return result
 	}
-	if saved != nil {
-		select {
-		case ok := <-saved:
-			// A member that has left is gone, whether or not that is stored yet.
-			if !ok && r.Epoch >= 0 {
-				return coordinator.ConsumerHeartbeatResult{Code: coordinator.CoordinatorNotAvailable, Message: "The group's state could not be saved."}
-			}
-		case <-ctx.Done():
-			return coordinator.ConsumerHeartbeatResult{Code: coordinator.NotCoordinator}
-		}
+	if failure := awaitSave(ctx, saved, r.Epoch); failure.Code != coordinator.None {
+		return consumerRefusal(failure)
 	}
 	if r.Epoch >= 0 {
 		result.HeartbeatInterval = interval
@@ -79,27 +72,31 @@ func (c *Host) ConsumerHeartbeat(ctx context.Context, r coordinator.ConsumerHear
 	return result
 }
 
+func consumerRefusal(o machine.Outcome) coordinator.ConsumerHeartbeatResult {
+	return coordinator.ConsumerHeartbeatResult{Code: o.Code, Message: o.Message}
+}
+
 // heartbeat makes one attempt. If the result must wait for a save, the channel
 // reports whether that succeeded.
 func (c *Host) heartbeat(h *consumer.Heartbeat) (coordinator.ConsumerHeartbeatResult, <-chan bool) {
 	r := h.Request
-	e, refusal := c.lockForHeartbeat(h)
+	e, g, refusal := c.lockForHeartbeat(h)
 	if e == nil {
 		return refusal, nil
 	}
-	if pattern := e.machine.PatternToMatch(c.clock.Now(), r); pattern != "" && pattern != h.Pattern && r.Match != nil {
+	if pattern := g.PatternToMatch(c.clock.Now(), r); pattern != "" && pattern != h.Pattern && r.Match != nil {
 		c.release(e, e.machine.Mark(), group.Usage{}, nil)
 		matched, err := r.Match(pattern)
 		if err != nil {
 			return consumer.InvalidPattern(pattern, err).ConsumerHeartbeatResult, nil
 		}
 		h.Pattern, h.Matched = pattern, matched
-		if e, refusal = c.lockForHeartbeat(h); e == nil {
+		if e, g, refusal = c.lockForHeartbeat(h); e == nil {
 			return refusal, nil
 		}
 	}
 	before := e.machine.Mark()
-	response, effects := e.machine.Heartbeat(c.clock.Now(), *h)
+	response, effects := g.Heartbeat(c.clock.Now(), *h)
 	defer e.mu.Unlock()
 	c.settle(e, before, group.Usage{}, effects)
 	if !response.Unsaved {
@@ -108,31 +105,52 @@ func (c *Host) heartbeat(h *consumer.Heartbeat) (coordinator.ConsumerHeartbeatRe
 	return response.ConsumerHeartbeatResult, e.saves.await()
 }
 
-// lockForHeartbeat returns the locked entry of the request's group, or nil and the
-// response. Only a member that joins creates a group.
-func (c *Host) lockForHeartbeat(h *consumer.Heartbeat) (*entry, coordinator.ConsumerHeartbeatResult) {
-	id := h.Request.Group
-	if h.Request.Epoch == coordinator.JoinEpoch {
-		return c.create(id), coordinator.ConsumerHeartbeatResult{
-			Code: coordinator.CoordinatorNotAvailable, Message: "The coordinator has reached groups.max_groups.",
+// lockForHeartbeat returns the locked entry of the request's group and its machine, or
+// nil and the response. Only a member that joins creates a group.
+func (c *Host) lockForHeartbeat(h *consumer.Heartbeat) (*entry, *consumer.Group, coordinator.ConsumerHeartbeatResult) {
+	id, joins := h.Request.Group, h.Request.Epoch == coordinator.JoinEpoch
+	e := c.lookup(id)
+	if e == nil && !joins {
+		response, _ := c.machine(id).Heartbeat(c.clock.Now(), *h)
+		return nil, nil, response.ConsumerHeartbeatResult
+	} else if e == nil {
+		if e = c.create(id); e == nil {
+			return nil, nil, consumerRefusal(machine.Refuse(coordinator.CoordinatorNotAvailable, tooManyGroups))
 		}
 	}
-	if e := c.lookup(id); e != nil {
-		return e, coordinator.ConsumerHeartbeatResult{}
+	c.expire(e)
+	g, ok := e.machine.(*consumer.Group)
+	if !ok {
+		c.release(e, e.machine.Mark(), group.Usage{}, nil)
+		return nil, nil, consumerRefusal(machine.WrongType(id, coordinator.TypeConsumer))
 	}
-	response, _ := c.machine(id).Heartbeat(c.clock.Now(), *h)
-	return nil, response.ConsumerHeartbeatResult
+	return e, g, coordinator.ConsumerHeartbeatResult{}
 }
 
 // DescribeConsumers implements [coordinator.ConsumerGroups].
 func (c *Host) DescribeConsumers(ctx context.Context, ids []string, b coordinator.ConsumerBill) ([]coordinator.ConsumerDescription, error) {
-	price := func(g *consumer.Group) int64 { return b.Price(g.ConsumerLengths()) }
-	describeOne := func(e *entry) coordinator.ConsumerDescription { return e.machine.DescribeConsumer() }
+	price := func(e *entry) int64 {
+		if g, ok := e.machine.(*consumer.Group); ok {
+			return b.Price(g.ConsumerLengths())
+		}
+		return b.Price(coordinator.ConsumerLengths{Group: e.id, Type: typeOf(e.machine), State: coordinator.Dead})
+	}
+	describeOne := func(e *entry) coordinator.ConsumerDescription {
+		if g, ok := e.machine.(*consumer.Group); ok {
+			return g.DescribeConsumer()
+		}
+		return coordinator.ConsumerDescription{Group: e.id, Type: typeOf(e.machine), State: coordinator.Dead}
+	}
 	return describe(ctx, c, ids, b.Limit, b.Reserve, lockedFormat[coordinator.ConsumerDescription]{c, price, describeOne})
 }
 
 // CheckFetch implements [coordinator.ConsumerGroups].
-func (c *Host) CheckFetch(_ context.Context, id, memberID string, epoch int32) (code coordinator.Code) {
-	c.Inspect(id, func(g *consumer.Group) { code = g.CheckFetch(memberID, epoch) })
-	return code
+func (c *Host) CheckFetch(_ context.Context, id, memberID string, epoch int32) coordinator.Code {
+	e := c.lookup(id)
+	if e == nil {
+		return coordinator.None
+	}
+	c.expire(e)
+	defer c.release(e, e.machine.Mark(), group.Usage{}, nil)
+	return e.machine.CheckFetch(memberID, epoch)
 }

@@ -11,7 +11,12 @@ import (
 
 // Describe shows groups; see [coordinator.Describer].
 func (c *Host) Describe(ctx context.Context, ids []string, b coordinator.Bill) ([]coordinator.Description, error) {
-	price := func(g *consumer.Group) int64 { return b.Price(g.Lengths()) }
+	price := func(e *entry) int64 {
+		if g, ok := e.machine.(*consumer.Group); ok {
+			return b.Price(g.Lengths())
+		}
+		return b.Price(coordinator.Lengths{Group: e.id, State: coordinator.Dead, Type: typeOf(e.machine)})
+	}
 	return describe(ctx, c, ids, b.Limit, b.Reserve, &cachedFormat{
 		locked: lockedFormat[coordinator.Description]{c, price, describeAndCache}, priceOf: b.Price, now: c.clock.Now(),
 	})
@@ -38,11 +43,15 @@ func (c *cachedDescription) clone() coordinator.Description {
 
 // describeAndCache returns the description of a locked entry.
 func describeAndCache(e *entry) coordinator.Description {
-	d := e.machine.Describe()
+	g, ok := e.machine.(*consumer.Group)
+	if !ok {
+		return coordinator.Description{Group: e.id, State: coordinator.Dead, Type: typeOf(e.machine)}
+	}
+	d := g.Describe()
 	if d.State != coordinator.Stable {
 		return d
 	}
-	cached := &cachedDescription{until: e.machine.Next(), lengths: e.machine.Lengths(), description: d}
+	cached := &cachedDescription{until: g.Next(), lengths: g.Lengths(), description: d}
 	e.cached.Store(cached)
 	return cached.clone()
 }

@@ -71,7 +71,7 @@ func TestCachedDescription(t *testing.T) {
 		require.LessOrEqual(t, int(reflect.TypeFor[cachedDescription]().Size()), 400)
 		require.LessOrEqual(t, int(reflect.TypeFor[coordinator.MemberDescription]().Size()), 110)
 		e := newStableGroup(t).groups["g"]
-		cached, member := e.cached.Load().description.Members[0], e.machine.Describe().Members[0]
+		cached, member := e.cached.Load().description.Members[0], classicOf(e.machine).Describe().Members[0]
 		require.Same(t, &member.Metadata[0], &cached.Metadata[0])
 		require.Same(t, &member.Assignment[0], &cached.Assignment[0])
 	})

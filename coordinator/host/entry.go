@@ -5,8 +5,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/iggykafka/gateway/coordinator/consumer"
 	"github.com/iggykafka/gateway/coordinator/group"
+	"github.com/iggykafka/gateway/coordinator/internal/machine"
 )
 
 // entry is a group in the map: the machine, its lock, and who waits.
@@ -17,7 +17,7 @@ type entry struct {
 	mu      sync.Mutex
 	gone    bool // deleted: look up again
 	stored  bool // the store may have a state of it
-	machine *consumer.Group
+	machine machine.Machine
 	last    group.Call
 	waiting map[group.Call]chan group.Effect
 	saves   *saves      // nil while there is nothing to save
@@ -94,15 +94,7 @@ func (c *Host) release(e *entry, before group.Mark, reserved group.Usage, effect
 // whoever waits, each on its own channel, so that a join wakes nobody but those it
 // answers; an empty group goes; and the timer runs for the next deadline.
 func (c *Host) settle(e *entry, before group.Mark, reserved group.Usage, effects []group.Effect) {
-	more := e.machine.Reserved()
-	reserved = group.Usage{Members: reserved.Members + more.Members, Bytes: reserved.Bytes + more.Bytes}
-	if after := e.machine.Mark(); after != before || reserved != (group.Usage{}) {
-		e.cached.Store(nil)
-		c.totals.settle(reserved, before, after)
-		if after.State != before.State || after.ProtocolType != before.ProtocolType || after.Type != before.Type {
-			c.listings.changed()
-		}
-	}
+	c.book(e, before, reserved)
 	for _, eff := range c.hold(e, effects) {
 		e.answer(eff)
 	}
@@ -113,6 +105,22 @@ func (c *Host) settle(e *entry, before group.Mark, reserved group.Usage, effects
 		c.drop(e)
 	}
 	c.arm(e)
+}
+
+// book adds a step of a locked entry to the totals. A group of any type that is gone
+// leaves its place to an empty classic group.
+func (c *Host) book(e *entry, before group.Mark, reserved group.Usage) {
+	reserved = machine.Plus(reserved, e.machine.Reserved())
+	if e.machine.Empty() && classicOf(e.machine) == nil {
+		before = e.replace(c.machine(e.id), before)
+	}
+	if after := e.machine.Mark(); after != before || reserved != (group.Usage{}) {
+		e.cached.Store(nil)
+		c.totals.settle(reserved, before, after)
+		if after.State != before.State || after.ProtocolType != before.ProtocolType || after.Type != before.Type {
+			c.listings.changed()
+		}
+	}
 }
 
 // answer gives an answer to who waits for it.
@@ -191,6 +199,7 @@ type ticket struct {
 // unlocks it. The answer may be there at once; otherwise it comes when the group
 // gives it and what it tells of is saved.
 func (c *Host) step(e *entry, reserved group.Usage, event func(group.Call) group.Event) ticket {
+	c.expire(e)
 	e.last++
 	t := ticket{entry: e, call: e.last}
 	before := e.machine.Mark()

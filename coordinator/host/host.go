@@ -1,5 +1,5 @@
 // Package host is what coordinators of this project have in common: around the
-// state machines of packages group and consumer it puts locks, a clock, parked calls, limits over
+// state machine of each group, a [machine.Machine], it puts locks, a clock, parked calls, limits over
 // all groups and, for a coordinator that keeps groups, their saves. It is a
 // [coordinator.Coordinator]; memory and durable are hosts with their own rules.
 //

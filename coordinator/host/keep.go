@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/iggykafka/gateway/coordinator"
-	"github.com/iggykafka/gateway/coordinator/consumer"
 	"github.com/iggykafka/gateway/coordinator/group"
 )
 
@@ -33,7 +32,7 @@ type Save func(ctx context.Context, group string, state []byte) error
 // ends with a new rebalance, as in Kafka. That a group became empty is tried again
 // until it is stored.
 //
-// A consumer group changes with many heartbeats, so its snapshot is taken only when a
+// A group of any other type changes with many heartbeats, so its snapshot is taken only when a
 // save begins, and one save covers all changes before it. A heartbeat waits only if
 // its own member has changed. A failed save is retried until it succeeds.
 func Kept(save Save) Option {
@@ -74,9 +73,9 @@ func (k *keeper) start(saver func()) bool {
 // was there is there. Of a state that cannot be read only the group's name is
 // taken in, and the error says so.
 func (c *Host) Restore(id string, state []byte) error {
-	g, err := consumer.Restore(id, &c.env, state, c.clock.Now())
+	g, err := c.restore(id, state)
 	if err != nil {
-		g, _ = consumer.Restore(id, &c.env, nil, c.clock.Now())
+		g, _ = c.restore(id, nil)
 	}
 	before := group.Mark{State: coordinator.Dead, Rebalances: g.Mark().Rebalances}
 	c.totals.settle(group.Usage{}, before, g.Mark())

@@ -3,6 +3,7 @@ package host
 import (
 	"cmp"
 	"context"
+	"maps"
 	"slices"
 	"sync/atomic"
 
@@ -50,26 +51,30 @@ func (l *listings) put(changes uint64, all []coordinator.Listing) {
 // List shows every group that passes the filter; see [coordinator.Lister]. Nothing
 // is ticked: reading must not open rebalances.
 func (c *Host) List(_ context.Context, f coordinator.Filter) []coordinator.Listing {
-	classic, modern := accepts(f.Types, coordinator.TypeClassic), accepts(f.Types, coordinator.TypeConsumer)
-	if !classic && !modern {
+	types := map[string]bool{coordinator.TypeClassic: true, coordinator.TypeConsumer: true}
+	for _, t := range groupTypes {
+		types[t.name] = true
+	}
+	known := len(types)
+	if maps.DeleteFunc(types, func(name string, _ bool) bool { return !accepts(f.Types, name) }); len(types) == 0 {
 		return nil
 	}
 	all, ok := c.listings.get()
 	if !ok {
 		all = c.list()
 	}
-	if len(f.States) == 0 && classic && modern {
+	if len(f.States) == 0 && len(types) == known {
 		return all
 	}
 	out := make([]coordinator.Listing, 0, len(all))
 	passes := map[coordinator.State]bool{} // a filter may be long: it is read once a state, not once a group
 	for _, l := range all {
-		pass, known := passes[l.State]
-		if !known {
+		pass, seen := passes[l.State]
+		if !seen {
 			pass = accepts(f.States, string(l.State))
 			passes[l.State] = pass
 		}
-		if isModern := l.Type == coordinator.TypeConsumer; pass && (isModern && modern || !isModern && classic) {
+		if pass && types[l.GroupType()] {
 			out = append(out, l)
 		}
 	}

@@ -11,8 +11,8 @@ import (
 	"github.com/iggykafka/gateway/coordinator/group"
 )
 
-// A format says how one API prices and copies groups.
-type format[D any] interface {
+// A layout says how one API prices and copies groups.
+type layout[D any] interface {
 	// price applies the group's deadlines and returns its price. e is its entry, unlocked, or nil.
 	price(id string, e *entry) int64
 	// copyWithin prices the group again, and copies it unless that price exceeds room.
@@ -24,7 +24,7 @@ type format[D any] interface {
 // prices; only when the whole fits does the second one copy. No lock is held in
 // between, so the second pass prices again.
 func describe[D any](
-	ctx context.Context, c *Host, ids []string, limit int64, reserve func(context.Context, int64) error, f format[D],
+	ctx context.Context, c *Host, ids []string, limit int64, reserve func(context.Context, int64) error, f layout[D],
 ) ([]D, error) {
 	ids = distinct(ids)
 	var sum int64
@@ -54,26 +54,26 @@ func describe[D any](
 // lockedFormat reads each group under its lock.
 type lockedFormat[D any] struct {
 	host    *Host
-	priceOf func(*consumer.Group) int64
+	priceOf func(*entry) int64
 	copyOf  func(*entry) D
 }
 
 func (f lockedFormat[D]) price(id string, e *entry) int64 {
 	if e = f.host.relock(id, e); e == nil {
-		return f.priceOf(f.host.machine(id))
+		return f.priceOf(&entry{id: id, machine: f.host.machine(id)})
 	}
 	before := e.machine.Mark()
 	defer f.host.release(e, before, group.Usage{}, e.machine.Tick(f.host.clock.Now()))
-	return f.priceOf(e.machine)
+	return f.priceOf(e)
 }
 
 func (f lockedFormat[D]) copyWithin(id string, e *entry, room int64) (d D, price int64) {
 	if e = f.host.relock(id, e); e == nil {
-		e = &entry{machine: f.host.machine(id)}
+		e = &entry{id: id, machine: f.host.machine(id)}
 	} else {
 		defer e.mu.Unlock()
 	}
-	if price = f.priceOf(e.machine); price <= room {
+	if price = f.priceOf(e); price <= room {
 		d = f.copyOf(e)
 	}
 	return d, price
@@ -187,9 +187,28 @@ func (c *Host) Look(id string, with func(*group.Group)) {
 	})
 }
 
-// Inspect calls with for a group, under its lock, if it exists. with must not change
-// the group.
+// Inspect is InspectGroup for a classic or consumer group.
 func (c *Host) Inspect(id string, with func(*consumer.Group)) {
+	c.InspectGroup(id, func(s Summary) {
+		if g, ok := s.(*consumer.Group); ok {
+			with(g)
+		}
+	})
+}
+
+// Summary is what can be read of a group of any type. A classic or consumer group is a
+// [*consumer.Group], whose methods describe these.
+type Summary interface {
+	List() coordinator.Listing
+	Idle() bool
+	EmptySince() time.Time
+	LastCommit() time.Time
+	SubscribedTopics() []string
+}
+
+// InspectGroup calls with for a group, under its lock, if it exists. with must not
+// change the group.
+func (c *Host) InspectGroup(id string, with func(Summary)) {
 	if e := c.lookup(id); e != nil {
 		defer e.mu.Unlock()
 		with(e.machine)

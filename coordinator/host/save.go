@@ -6,6 +6,7 @@ import (
 	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/coordinator/consumer"
 	"github.com/iggykafka/gateway/coordinator/group"
+	"github.com/iggykafka/gateway/coordinator/internal/machine"
 )
 
 // saves is what is to be saved of one entry. It is guarded by the entry's lock.
@@ -26,6 +27,7 @@ type save struct {
 
 	// deferred means that state and revision are taken when the save begins.
 	deferred   bool
+	of         machine.Machine // whose revision it is
 	revision   uint64
 	heartbeats []chan<- bool
 }
@@ -106,7 +108,7 @@ func (c *Host) hold(e *entry, effects []group.Effect) []group.Effect {
 
 // enqueueState has the current state of a locked entry saved.
 func (c *Host) enqueueState(e *entry, unsaved group.Unsaved) {
-	if e.machine.Classic() != nil {
+	if classicOf(e.machine) != nil {
 		c.enqueue(e, e.machine.Snapshot(), unsaved)
 	} else if s := c.enqueue(e, nil, unsaved); s != nil {
 		s.deferred = true
@@ -145,7 +147,7 @@ func (c *Host) saver(e *entry) {
 		}
 		e.saves.now, e.saves.next = s, nil
 		if s.deferred {
-			s.state, s.revision = e.machine.Snapshot(), e.machine.Revision()
+			s.state, s.of, s.revision = e.machine.Snapshot(), e.machine, e.machine.Revision()
 		}
 		e.stored = true // or not, when it fails: nobody knows
 		e.mu.Unlock()
@@ -177,7 +179,9 @@ func (c *Host) saver(e *entry) {
 func (c *Host) saved(e *entry, s *save) {
 	before := e.machine.Mark()
 	code := coordinator.NonEmptyGroup
-	e.machine.MarkSaved(s.revision)
+	if s.of != nil {
+		s.of.MarkSaved(s.revision)
+	}
 	if s.state == nil {
 		e.stored = false
 		switch {
@@ -219,7 +223,7 @@ func (c *Host) unsaved(e *entry, s *save) (again *saves) {
 	// too, because it may have replaced a change.
 	switch {
 	case e.saves.next != nil || !c.open():
-	case e.machine.Classic() == nil:
+	case classicOf(e.machine) == nil:
 		e.saves.next = &save{deferred: true, unsaved: group.Changed}
 		again = e.saves
 	case e.machine.Idle() && !e.machine.Empty():
@@ -261,7 +265,7 @@ func refusals(held []group.Effect) []group.Effect {
 // when that could not be done, and then the group is still there. Somebody who
 // joins meanwhile saves it: NonEmptyGroup.
 func (c *Host) Remove(ctx context.Context, id string) coordinator.Code {
-	return c.RemoveWhen(ctx, id, func(*consumer.Group) bool { return true })
+	return c.RemoveGroup(ctx, id, func(Summary) bool { return true })
 }
 
 // RemoveIf is RemoveWhen for a classic group.
@@ -269,9 +273,17 @@ func (c *Host) RemoveIf(ctx context.Context, id string, yes func(*group.Group) b
 	return c.RemoveWhen(ctx, id, func(g *consumer.Group) bool { return g.Classic() != nil && yes(g.Classic()) })
 }
 
-// RemoveWhen removes a group if yes is true for it at that moment. Otherwise it
-// returns NonEmptyGroup.
+// RemoveWhen is RemoveGroup for a classic or consumer group.
 func (c *Host) RemoveWhen(ctx context.Context, id string, yes func(*consumer.Group) bool) coordinator.Code {
+	return c.RemoveGroup(ctx, id, func(s Summary) bool {
+		g, ok := s.(*consumer.Group)
+		return ok && yes(g)
+	})
+}
+
+// RemoveGroup removes a group if yes is true for it at that moment. Otherwise it
+// returns NonEmptyGroup.
+func (c *Host) RemoveGroup(ctx context.Context, id string, yes func(Summary) bool) coordinator.Code {
 	e := c.lookup(id)
 	if e == nil {
 		return coordinator.GroupIDNotFound

@@ -17,6 +17,7 @@ import (
 	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/handler"
+	"github.com/iggykafka/gateway/internal/topiccatalog"
 )
 
 // clientIDsSince is the first version in which a member must bring its own ID.
@@ -48,13 +49,13 @@ type Topics interface {
 // New returns the handler. If groups is nil, the API is not advertised and every
 // request gets UNSUPPORTED_VERSION.
 func New(groups coordinator.ConsumerGroups, topics Topics) handler.Handler {
-	h := heartbeater{groups: groups, catalogs: &catalogs{topics: topics}, patterns: newPatterns()}
+	h := heartbeater{groups: groups, catalogs: topiccatalog.New(topics), patterns: newPatterns()}
 	return handler.New(0, 1, shape, badRequest, h.heartbeat, handler.Authorizes(checks...), handler.HiddenIf(groups == nil))
 }
 
 type heartbeater struct {
 	groups   coordinator.ConsumerGroups
-	catalogs *catalogs
+	catalogs *topiccatalog.Catalogs
 	patterns *patterns
 }
 
@@ -77,7 +78,7 @@ func (h heartbeater) heartbeat(ctx context.Context, call handler.Call, req *kmsg
 		return nil, err
 	}
 	r := request(call, req)
-	r.Catalog = h.catalogs.current(ctx)
+	r.Catalog = h.catalogs.Current(ctx)
 	var fatal error // closes the connection
 	r.Match = func(pattern string) ([]string, error) {
 		names, invalid, err := h.patterns.match(ctx, call, pattern, r.Catalog)

@@ -6,6 +6,7 @@ import (
 	"regexp"
 	"regexp/syntax"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -90,4 +91,12 @@ func compile(text string) *regexp.Regexp {
 	}
 	pattern, _ := regexp.Compile(`^(?:` + parsed.String() + `)$`)
 	return pattern
+}
+
+func millis(d time.Duration) string { return strconv.FormatInt(d.Milliseconds(), 10) }
+
+// duration returns a config in milliseconds, or 0 if it is not set.
+func (c configs) duration(name string) time.Duration {
+	ms, _ := strconv.ParseInt(c[name], 10, 32)
+	return time.Duration(ms) * time.Millisecond
 }

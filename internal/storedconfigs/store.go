@@ -31,6 +31,7 @@ type Deps struct {
 // concurrent use.
 type Store struct {
 	broker broker
+	groups coordinator.Config
 	tables map[kmsg.ConfigResourceType]*table
 }
 
@@ -39,6 +40,7 @@ func New(d Deps) *Store {
 	defaults, _ := backend.As[backend.TopicDefaults](d.Backend)
 	return &Store{
 		broker: broker{d.Catalog, defaults, d.Topics},
+		groups: d.Groups,
 		tables: map[kmsg.ConfigResourceType]*table{
 			kmsg.ConfigResourceTypeGroupConfig:   newTable(d.Backend, groupSchema(d.Groups, d.Broker)),
 			kmsg.ConfigResourceTypeClientMetrics: newTable(d.Backend, metricsSchema(d.Telemetry)),

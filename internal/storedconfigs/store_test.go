@@ -21,6 +21,11 @@ import (
 	"github.com/iggykafka/gateway/internal/format"
 )
 
+const (
+	sessionTimeout    = "consumer.session.timeout.ms"
+	heartbeatInterval = "consumer.heartbeat.interval.ms"
+)
+
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 const (
@@ -74,7 +79,7 @@ func TestInvalidEditsChangeNothing(t *testing.T) {
 		{set(group, strings.Repeat("g", maxName+1), sessionTimeout, "50000"), kerr.InvalidRequest},
 		{set(group, "g", sessionTimeout, "60001"), kerr.InvalidConfig},
 		{set(group, "g", heartbeatInterval, "0"), kerr.InvalidConfig},
-		{set(group, "g", "share.session.timeout.ms", "50000"), kerr.InvalidConfig},
+		{set(group, "g", "absent.timeout.ms", "50000"), kerr.InvalidConfig},
 		{set(metrics, "m", "interval.ms", "99"), kerr.InvalidRequest},
 		{set(metrics, "m", "metrics", strings.Repeat("m", maxValue+1)), kerr.InvalidConfig},
 		{set(metrics, "m", "match", "client_id=a)|(b"), kerr.InvalidConfig},

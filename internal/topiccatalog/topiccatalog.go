@@ -1,4 +1,5 @@
-package consumergroupheartbeat
+// Package topiccatalog gives the heartbeat handlers the list of topics that groups are assigned.
+package topiccatalog
 
 import (
 	"context"
@@ -19,9 +20,14 @@ const (
 	maxReuse        = time.Second
 )
 
-// catalogs turns the backend's topics into versioned catalogs, so that a group can
+// Topics is the part of a backend that catalogs are read from.
+type Topics interface {
+	AllTopics(ctx context.Context) ([]backend.Topic, error)
+}
+
+// Catalogs turns the backend's topics into versioned catalogs, so that a group can
 // tell in constant time that no topic has changed.
-type catalogs struct {
+type Catalogs struct {
 	topics Topics
 
 	mu      sync.Mutex
@@ -30,8 +36,11 @@ type catalogs struct {
 	expires time.Time
 }
 
-// current returns the catalog, or nil if the backend fails.
-func (c *catalogs) current(ctx context.Context) *coordinator.Catalog {
+// New returns the catalogs of a backend. They are safe for concurrent use.
+func New(topics Topics) *Catalogs { return &Catalogs{topics: topics} }
+
+// Current returns the catalog, or nil if the backend fails.
+func (c *Catalogs) Current(ctx context.Context) *coordinator.Catalog {
 	began := time.Now()
 	c.mu.Lock()
 	latest, fresh := c.latest, began.Before(c.expires)

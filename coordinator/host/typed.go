@@ -1,0 +1,228 @@
+package host
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/iggykafka/gateway/coordinator"
+	"github.com/iggykafka/gateway/coordinator/consumer"
+	"github.com/iggykafka/gateway/coordinator/group"
+	"github.com/iggykafka/gateway/coordinator/internal/machine"
+	"github.com/iggykafka/gateway/internal/format"
+	"github.com/iggykafka/gateway/internal/groupconfig"
+)
+
+// groupType is a type of group with a protocol of its own.
+type groupType struct {
+	name string
+	// create returns a group without members.
+	create func(id string, env machine.Env) machine.Machine
+	// restore reads a typed snapshot after the type's name. It reports errors to the reader.
+	restore func(id string, env machine.Env, r *machine.Reader, now time.Time) machine.Machine
+	// commitsOffsets means that members commit offsets as classic members do. A group
+	// without members then changes between this type and classic when a member joins.
+	commitsOffsets bool
+}
+
+func typeNamed(name string) (groupType, bool) {
+	i := slices.IndexFunc(groupTypes, func(t groupType) bool { return t.name == name })
+	if i < 0 {
+		return groupType{}, false
+	}
+	return groupTypes[i], true
+}
+
+// typeOf returns the type of a group, or "" if the group does not exist.
+func typeOf(m machine.Machine) string {
+	if m.Empty() {
+		return ""
+	}
+	return m.List().GroupType()
+}
+
+// classicOf returns the classic group in a machine, or nil.
+func classicOf(m machine.Machine) *group.Group {
+	if g, ok := m.(*consumer.Group); ok {
+		return g.Classic()
+	}
+	return nil
+}
+
+func (c *Host) machineEnv() machine.Env {
+	return machine.Env{Config: c.env.Config, Keep: c.env.Keep, FirstEpoch: c.env.FirstEpoch, Reserve: c.env.Reserve}
+}
+
+// restore returns the group of a snapshot of any version.
+func (c *Host) restore(id string, snapshot []byte) (machine.Machine, error) {
+	if err := format.GroupSnapshot.Check(snapshot); err != nil {
+		return nil, err
+	}
+	if len(snapshot) == 0 || snapshot[0] != machine.TypedSnapshot {
+		return consumer.Restore(id, &c.env, snapshot, c.clock.Now())
+	}
+	r := machine.NewReader(snapshot[1:])
+	name := r.Text()
+	if r.Err() != nil {
+		return nil, r.Err()
+	}
+	t, known := typeNamed(name)
+	if !known {
+		return nil, fmt.Errorf("%w of the gateway (group type %q): upgrade the gateway", format.ErrNewer, name)
+	}
+	g := t.restore(id, c.machineEnv(), r, c.clock.Now())
+	return g, r.Err()
+}
+
+// replace gives a locked entry a new machine. It returns the mark to settle the step
+// with, given the one from before the step.
+func (e *entry) replace(next machine.Machine, before group.Mark) group.Mark {
+	before.Rebalances -= e.machine.Mark().Rebalances // the new machine counts from 0
+	e.machine = next
+	return before
+}
+
+// yieldToClassic turns a locked group without members into a classic group, if its type
+// allows that.
+func (c *Host) yieldToClassic(e *entry) {
+	c.expire(e)
+	if t, _ := typeNamed(e.machine.List().Type); t.commitsOffsets && e.machine.Idle() {
+		next := c.machine(e.id)
+		next.Classic().Import(group.Handover{ProtocolType: coordinator.TypeConsumer, EmptySince: e.machine.EmptySince()}, c.clock.Now())
+		c.book(e, e.replace(next, e.machine.Mark()), group.Usage{})
+	}
+}
+
+// expire applies the timeouts of a locked group of a registered type. One that is not kept
+// may then be gone, and must not refuse a request for another type.
+func (c *Host) expire(e *entry) {
+	if _, either := e.machine.(*consumer.Group); !either {
+		before := e.machine.Mark()
+		e.machine.Tick(c.clock.Now()) // these types park no calls
+		c.book(e, before, group.Usage{})
+	}
+}
+
+// timeouts returns the session timeout and the heartbeat interval of a group.
+func (c *Host) timeouts(id string, t groupconfig.Timeouts) (session, heartbeat time.Duration) {
+	session, heartbeat = t.In(groupconfig.Of(c.settings, id), c.cfg)
+	return cmp.Or(session, c.cfg.ConsumerSessionTimeout), cmp.Or(heartbeat, c.cfg.ConsumerHeartbeatInterval)
+}
+
+// heartbeatAs applies a heartbeat with a member epoch to a group of type t, whose machine
+// is an M, and waits until the response may be sent. Only a member that joins creates a
+// group. step runs under the group's lock, after the group's timeouts have been applied.
+// It runs a second time if it finds no capacity.
+func heartbeatAs[M machine.Machine](
+	ctx context.Context, c *Host, t groupType, id string, epoch int32, step func(g M, now time.Time) machine.Outcome,
+) machine.Outcome {
+	outcome, saved := attemptAs(c, t, id, epoch, step)
+	if outcome.Code == coordinator.CoordinatorNotAvailable {
+		c.sweep()
+		outcome, saved = attemptAs(c, t, id, epoch, step)
+	}
+	if outcome.Code != coordinator.None {
+		return outcome
+	}
+	return awaitSave(ctx, saved, epoch)
+}
+
+// awaitSave waits for the save that a heartbeat depends on, if there is one.
+func awaitSave(ctx context.Context, saved <-chan bool, epoch int32) machine.Outcome {
+	if saved == nil {
+		return machine.Outcome{}
+	}
+	select {
+	case ok := <-saved:
+		// A member that has left is gone, whether or not that is stored yet.
+		if !ok && epoch >= 0 {
+			return machine.Refuse(coordinator.CoordinatorNotAvailable, "The group's state could not be saved.")
+		}
+		return machine.Outcome{}
+	case <-ctx.Done():
+		return machine.Outcome{Code: coordinator.NotCoordinator}
+	}
+}
+
+const tooManyGroups = "The coordinator has reached groups.max_groups."
+
+// attemptAs makes one attempt at a heartbeat. If the response must wait for a save, the
+// channel reports whether that succeeded.
+func attemptAs[M machine.Machine](
+	c *Host, t groupType, id string, epoch int32, step func(M, time.Time) machine.Outcome,
+) (outcome machine.Outcome, saved <-chan bool) {
+	joins := epoch == coordinator.JoinEpoch
+	e := c.lookup(id)
+	if e == nil && !joins {
+		return c.missing(t, id, epoch), nil
+	} else if e == nil {
+		if e = c.create(id); e == nil {
+			return machine.Refuse(coordinator.CoordinatorNotAvailable, tooManyGroups), nil
+		}
+	}
+	defer e.mu.Unlock()
+	before, now := e.machine.Mark(), c.clock.Now()
+	effects := e.machine.Tick(now)
+	var unused group.Usage
+	switch g, same := e.machine.(M); {
+	case same && !g.Empty():
+		outcome = step(g, now)
+	case !joins && e.machine.Empty():
+		outcome = c.missing(t, id, epoch)
+	case e.machine.Empty(), joins && t.commitsOffsets && classicOf(e.machine) != nil && e.machine.Idle():
+		created := t.create(id, c.machineEnv())
+		if outcome = step(created.(M), now); outcome.Code == coordinator.None {
+			before = e.replace(created, before)
+		} else {
+			unused = created.Reserved()
+		}
+	default:
+		outcome = machine.WrongType(id, t.name)
+	}
+	c.settle(e, before, unused, effects)
+	if outcome.Code == coordinator.None && outcome.Unsaved {
+		saved = e.saves.await()
+	}
+	return outcome, saved
+}
+
+// missing responds to a member of a group that does not exist. Clients treat Kafka's
+// GROUP_ID_NOT_FOUND as fatal, so it is returned only for a kept group that was deleted.
+// Any other group may have been lost in a restart, and its members must rejoin.
+func (c *Host) missing(t groupType, id string, epoch int32) machine.Outcome {
+	switch {
+	case c.keeper == nil:
+		return machine.Refuse(coordinator.UnknownMemberID, "Group %s has no members.", id)
+	case epoch < 0:
+		return machine.Refuse(coordinator.GroupIDNotFound, "Group %s not found.", id)
+	}
+	return machine.Refuse(coordinator.GroupIDNotFound, "%s%s group %s not found.", strings.ToUpper(t.name[:1]), t.name[1:], id)
+}
+
+// absentBytes is the size of a description of a group that has another type or does
+// not exist, without its ID.
+const absentBytes = 256
+
+// describeAs describes the groups whose machine is an M. size estimates a description
+// before it is made. other describes any other group, given its type or "".
+func describeAs[M machine.Machine, D any](
+	ctx context.Context, c *Host, ids []string, b coordinator.Budget,
+	size func(M) int64, describeOne func(M) D, other func(id, groupType string) D,
+) ([]D, error) {
+	price := func(e *entry) int64 {
+		if g, ok := e.machine.(M); ok && !g.Empty() {
+			return size(g)
+		}
+		return absentBytes + 2*int64(len(e.id)) // it is repeated in the error message
+	}
+	copyOf := func(e *entry) D {
+		if g, ok := e.machine.(M); ok && !g.Empty() {
+			return describeOne(g)
+		}
+		return other(e.id, typeOf(e.machine))
+	}
+	return describe(ctx, c, ids, b.Limit, b.Reserve, lockedFormat[D]{c, price, copyOf})
+}

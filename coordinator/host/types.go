@@ -1,0 +1,5 @@
+package host
+
+// groupTypes lists the types of groups other than classic and consumer groups, which
+// are one machine because they turn into each other.
+var groupTypes = []groupType{}

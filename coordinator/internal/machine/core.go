@@ -1,0 +1,210 @@
+package machine
+
+import (
+	"math"
+	"slices"
+	"time"
+
+	"github.com/iggykafka/gateway/coordinator"
+	"github.com/iggykafka/gateway/coordinator/group"
+)
+
+// groupBytes is the memory of a group without members, with its history.
+const groupBytes = 3072
+
+// maxKeptBytes limits a group that is saved, so that its snapshot always fits.
+const maxKeptBytes = coordinator.MaxSavedState / 4 * 3
+
+// Core is the part of a group that is the same in all protocols with server-side
+// assignment. It implements all of [Machine] except Step, CheckFetch, Tick,
+// SubscribedTopics and Snapshot.
+//
+// The group epoch grows with every change that needs a new target assignment. The
+// assignment epoch is the group epoch for which the target was computed. A member is
+// reconciled when it has that epoch and holds its whole target.
+type Core struct {
+	*Account
+	ID  string
+	Env Env
+	// Type is the group's type. Kafka also uses it as the protocol type.
+	Type string
+
+	FirstEpoch      int32 // from Env.FirstEpoch, or 0; a lower epoch is from an earlier group
+	Epoch           int32
+	AssignmentEpoch int32
+
+	// The machine keeps these two up to date. Bytes must be more than the group takes
+	// in a snapshot.
+	Size  int   // the number of members
+	Bytes int64 // the memory of members, topics and assignments
+
+	Committed time.Time // when a client outside the group last committed
+
+	reconciled     int       // members that have reached the target assignment
+	nextAssignment time.Time // the assignor does not run before
+	due            time.Time // no timeout passes before
+	since          time.Time // when the last member left
+	forgotten      bool
+
+	open       *coordinator.Rebalance // in progress
+	history    []coordinator.Rebalance
+	rebalances uint32
+}
+
+// NewCore returns the core of a group without members.
+func NewCore(id, groupType string, env Env) Core {
+	var first int32
+	if env.FirstEpoch != nil {
+		first = env.FirstEpoch()
+	}
+	return Core{
+		Account: &Account{}, ID: id, Env: env, Type: groupType,
+		FirstEpoch: first, Epoch: max(first, 1), AssignmentEpoch: max(first, 1),
+	}
+}
+
+// Changed records a change that must be saved. If m is not nil, the member must not
+// get a response before that; see [Core.Awaits].
+func (c *Core) Changed(m *Member) {
+	if !c.Env.Keep {
+		return
+	}
+	c.revision++
+	if m != nil {
+		m.revision = c.revision
+	}
+}
+
+// Awaits reports whether a member has a change that is not saved yet.
+func (c *Core) Awaits(m *Member) bool { return m.revision > c.saved }
+
+// Bump starts a new group epoch.
+func (c *Core) Bump(now time.Time, reason string) {
+	c.Epoch = c.Epoch%math.MaxInt32 + 1
+	c.Changed(nil)
+	if c.open == nil {
+		c.open = &coordinator.Rebalance{Began: now, Reason: reason}
+	}
+}
+
+// A group with more than largeGroup members and partitions computes at most one
+// target assignment per assignmentInterval, so that many joins share the work
+// (KIP-1263). A failed assignor is retried at the same rate.
+const (
+	largeGroup         = 1000
+	assignmentInterval = time.Second
+)
+
+// AssignmentDue reports whether the target assignment is outdated and may be computed now.
+func (c *Core) AssignmentDue(now time.Time) bool {
+	return c.Epoch != c.AssignmentEpoch && !now.Before(c.nextAssignment)
+}
+
+// Assigned records a new target assignment of some partitions or tasks.
+func (c *Core) Assigned(now time.Time, partitions int) {
+	c.AssignmentEpoch, c.reconciled = c.Epoch, 0
+	c.Changed(nil)
+	if c.Size+partitions > largeGroup {
+		c.AssignmentFailed(now)
+	}
+}
+
+// AssignmentFailed delays the next attempt to compute a target assignment.
+func (c *Core) AssignmentFailed(now time.Time) { c.DelayAssignment(now.Add(assignmentInterval)) }
+
+// DelayAssignment keeps the assignor from running before a time.
+func (c *Core) DelayAssignment(until time.Time) { c.nextAssignment = until }
+
+// Finish must end every step. It records a rebalance that has completed, under the
+// name of an assignor. It reports whether the step has emptied the group, which can
+// then release what it no longer needs.
+func (c *Core) Finish(now time.Time, assignor func() string) (emptied bool) {
+	c.Grant(c.Usage())
+	if c.Idle() {
+		if emptied = c.since.IsZero() || c.AssignmentEpoch != c.Epoch; emptied {
+			c.since, c.AssignmentEpoch, c.open = now, c.Epoch, nil
+			c.due, c.nextAssignment = time.Time{}, time.Time{}
+		}
+		return emptied
+	}
+	c.since = time.Time{}
+	if c.open != nil && c.State() == coordinator.Stable {
+		done := *c.open
+		done.Completed, done.Generation, done.Members, done.Protocol = now, c.Epoch, c.Size, assignor()
+		if len(c.history) == coordinator.HistoryLength {
+			c.history = slices.Delete(c.history, 0, 1)
+		}
+		c.history, c.open = append(c.history, done), nil
+		c.rebalances++
+	}
+	return false
+}
+
+// State returns Empty, Assigning, Reconciling or Stable.
+func (c *Core) State() coordinator.State {
+	switch {
+	case c.Idle():
+		return coordinator.Empty
+	case c.Epoch != c.AssignmentEpoch:
+		return coordinator.Assigning
+	case c.reconciled < c.Size:
+		return coordinator.Reconciling
+	}
+	return coordinator.Stable
+}
+
+// Usage returns what the group counts towards the limits on all groups.
+func (c *Core) Usage() group.Usage {
+	return group.Usage{Members: c.Size, Bytes: groupBytes + int64(len(c.ID)) + c.Bytes}
+}
+
+// Fits reserves capacity for the group to grow by some members and bytes. [Core.RefuseGrowth]
+// explains a code other than None.
+func (c *Core) Fits(growth group.Usage) coordinator.Code {
+	total := Plus(c.Usage(), growth)
+	switch {
+	case growth.Members > 0 && total.Members > c.Env.Config.MaxMembers,
+		growth.Bytes > 0 && c.Env.Keep && total.Bytes > maxKeptBytes:
+		return coordinator.GroupMaxSizeReached
+	case !c.afford(&c.Env, total):
+		return coordinator.CoordinatorNotAvailable
+	}
+	return coordinator.None
+}
+
+// Mark implements [Machine].
+func (c *Core) Mark() group.Mark {
+	return group.Mark{Usage: c.Usage(), State: c.State(), ProtocolType: c.Type, Type: c.Type, Rebalances: c.rebalances}
+}
+
+// List implements [Machine].
+func (c *Core) List() coordinator.Listing {
+	return coordinator.Listing{Group: c.ID, ProtocolType: c.Type, State: c.State(), Type: c.Type}
+}
+
+// Next implements [Machine].
+func (c *Core) Next() time.Time { return c.due }
+
+// Parked implements [Machine].
+func (c *Core) Parked() int { return 0 }
+
+// Idle implements [Machine].
+func (c *Core) Idle() bool { return c.Size == 0 }
+
+// Empty implements [Machine].
+func (c *Core) Empty() bool { return c.Idle() && (c.forgotten || !c.Env.Keep) }
+
+// Forget implements [Machine].
+func (c *Core) Forget() { c.forgotten = c.Idle() }
+
+// Generation implements [Machine].
+func (c *Core) Generation() int32 { return c.Epoch }
+
+// EmptySince implements [Machine].
+func (c *Core) EmptySince() time.Time { return c.since }
+
+// LastCommit implements [Machine].
+func (c *Core) LastCommit() time.Time { return c.Committed }
+
+// History implements [Machine].
+func (c *Core) History() []coordinator.Rebalance { return slices.Clone(c.history) }

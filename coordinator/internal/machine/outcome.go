@@ -1,0 +1,66 @@
+package machine
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/iggykafka/gateway/coordinator"
+	"github.com/iggykafka/gateway/coordinator/group"
+)
+
+// MaxString is the longest string that the protocol can carry.
+const MaxString = 1<<15 - 1
+
+// Outcome is what the host needs to know about the response to a heartbeat.
+type Outcome struct {
+	Code    coordinator.Code
+	Message string
+	// Unsaved means that the response must wait until the group's state is saved.
+	Unsaved bool
+}
+
+// Refuse returns an error. IDs can make the message too long for the protocol, so it
+// is cut.
+func Refuse(code coordinator.Code, format string, args ...any) Outcome {
+	message := fmt.Sprintf(format, args...)
+	if len(message) > MaxString {
+		message = strings.ToValidUTF8(message[:MaxString], "")
+	}
+	return Outcome{Code: code, Message: message}
+}
+
+// UnknownMember is the error for a member that is not in a group.
+func UnknownMember(group, memberID string) Outcome {
+	return Refuse(coordinator.UnknownMemberID, "Member %s is not a member of group %s.", memberID, group)
+}
+
+// WrongType is the error for a group that does not have the type that a request is for.
+func WrongType(group, wanted string) Outcome {
+	return Refuse(coordinator.GroupIDNotFound, "Group %s is not a %s group.", group, wanted)
+}
+
+// RefuseGrowth explains a code of [Core.Fits].
+func (c *Core) RefuseGrowth(code coordinator.Code) Outcome {
+	if code == coordinator.GroupMaxSizeReached {
+		return Refuse(code, "The %s group has reached its maximum capacity of %d members, or its maximum size in bytes.", c.Type, c.Env.Config.MaxMembers)
+	}
+	return Refuse(code, "The coordinator has reached groups.max_total_members or groups.memory_budget.")
+}
+
+// RefuseClassic is [Machine.Step] for a group that has neither classic members nor
+// committed offsets. The codes are Kafka's.
+func RefuseClassic(event group.Event) []group.Effect {
+	switch e := event.(type) {
+	case group.Join:
+		return []group.Effect{{Call: e.Call, Join: coordinator.JoinResult{Code: coordinator.InconsistentGroupProtocol, MemberID: e.Request.MemberID}}}
+	case group.Sync:
+		return []group.Effect{{Call: e.Call, Sync: coordinator.SyncResult{Code: coordinator.UnknownMemberID}}}
+	case group.Heartbeat:
+		return []group.Effect{{Call: e.Call, Code: coordinator.UnknownMemberID}}
+	case group.Leave:
+		return []group.Effect{{Call: e.Call, Code: coordinator.UnknownMemberID}}
+	case group.CheckCommit:
+		return []group.Effect{{Call: e.Call, Code: coordinator.GroupIDNotFound}}
+	}
+	return nil
+}

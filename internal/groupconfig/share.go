@@ -1,0 +1,98 @@
+package groupconfig
+
+import (
+	"math"
+	"regexp"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// The configs of share groups, besides [ShareTimeouts]. Kafka's shortest lock is 15 seconds.
+var (
+	ShareLockDuration       = millis("share.record.lock.duration.ms", "Time for which a member holds an acquired record.", 30_000, limits{1000, 1000, 60_000})
+	ShareDeliveryLimit      = number("share.delivery.count.limit", "Maximum number of deliveries of a record.", 5, limits{2, 2, 10})
+	ShareMaxLocks           = number("share.partition.max.record.locks", "Maximum number of records in flight in one partition.", 2000, limits{100, 100, 4000})
+	ShareRenewEnabled       = boolean("share.renew.acknowledge.enable", "Whether members may renew their locks.", true)
+	ShareIsolationLevel     = choice("share.isolation.level", "Whether records of open and aborted transactions are delivered.", ReadUncommitted, ReadCommitted)
+	ShareAutoOffsetReset    = newKey(autoOffsetReset, "Where the group starts in a partition: earliest, latest or by_duration:PnDTnHnMn.nS.", String, "latest", parseReset)
+	ShareAssignmentInterval = assignmentInterval("share")
+
+	DeadLetterTopic      = newKey(deadLetterTopic, "Topic for records that are rejected or reach the delivery limit; empty for none.", String, "", parseDeadLetterTopic)
+	DeadLetterCopyRecord = boolean("errors.deadletterqueue.copy.record.enable", "Whether a dead letter has the key and value of its record.", false)
+)
+
+var shareDefinitions = []Definition{
+	ShareLockDuration.Definition, ShareDeliveryLimit.Definition, ShareMaxLocks.Definition, ShareRenewEnabled.Definition,
+	ShareIsolationLevel.Definition, ShareAutoOffsetReset.Definition, ShareAssignmentInterval.Definition,
+	assignorOffload("share").Definition, DeadLetterTopic.Definition, DeadLetterCopyRecord.Definition,
+}
+
+// The values of [ShareIsolationLevel].
+const (
+	ReadUncommitted = "read_uncommitted"
+	ReadCommitted   = "read_committed"
+)
+
+const (
+	autoOffsetReset = "share.auto.offset.reset"
+	deadLetterTopic = "errors.deadletterqueue.topic.name"
+)
+
+// Reset says where a share group starts in a partition. The zero value means at its end.
+type Reset struct {
+	Earliest bool
+	// ByDuration means at the first record that is at most Duration old.
+	ByDuration bool
+	Duration   time.Duration
+}
+
+func parseReset(text string) (Reset, error) {
+	if text == "earliest" || text == "latest" {
+		return Reset{Earliest: text == "earliest"}, nil
+	}
+	if iso, ok := strings.CutPrefix(text, "by_duration:"); ok {
+		if d, ok := parseISODuration(iso); ok {
+			return Reset{ByDuration: true, Duration: d}, nil
+		}
+	}
+	return Reset{}, invalidValue(autoOffsetReset, text, "Invalid value `"+text+"` for configuration "+autoOffsetReset+
+		". The value must be either 'earliest', 'latest' or of the format 'by_duration:<PnDTnHnMn.nS.>'.")
+}
+
+// isoDuration is the syntax of java.time.Duration.
+var isoDuration = regexp.MustCompile(`(?i)^([-+]?)P(?:([-+]?\d+)D)?(T(?:([-+]?\d+)H)?(?:([-+]?\d+)M)?(?:([-+]?\d+(?:[.,]\d{0,9})?)S)?)?$`)
+
+// parseISODuration reads an ISO 8601 duration that is not negative. One beyond the range of
+// time.Duration is cut to that range.
+func parseISODuration(text string) (time.Duration, bool) {
+	m := isoDuration.FindStringSubmatch(text)
+	if m == nil || len(m[3]) == 1 || m[2]+m[3] == "" {
+		return 0, false
+	}
+	var total float64
+	for i, unit := range []time.Duration{2: 24 * time.Hour, 4: time.Hour, 5: time.Minute, 6: time.Second} {
+		if unit == 0 || m[i] == "" {
+			continue
+		}
+		n, err := strconv.ParseFloat(strings.Replace(m[i], ",", ".", 1), 64)
+		if err != nil {
+			return 0, false
+		}
+		total += n * float64(unit)
+	}
+	if m[1] == "-" {
+		total = -total
+	}
+	if total >= math.MaxInt64 {
+		return math.MaxInt64, true
+	}
+	return time.Duration(math.Round(total)), total >= 0
+}
+
+func parseDeadLetterTopic(text string) (string, error) {
+	if strings.HasPrefix(text, "__") {
+		return "", invalid(deadLetterTopic + ": DLQ topic name must not start with '__'")
+	}
+	return text, nil
+}
