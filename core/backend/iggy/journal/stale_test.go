@@ -93,8 +93,7 @@ func (c *laggingCluster) Poll(ctx context.Context, t driver.Topic, _ uint32, fro
 	for len(p.Messages) > 0 && p.Messages[len(p.Messages)-1].Header.Offset >= end {
 		p.Messages = p.Messages[:len(p.Messages)-1]
 	}
-	run.Current, run.Count, run.Bytes = max(end, 1)-1, len(p.Messages), driver.Encode(v08.Layout{}, p.Messages).Bytes
-	return run, err
+	return driver.NewPolledRun(max(end, 1)-1, p.Messages), err
 }
 
 func openCluster(t *testing.T, c *laggingCluster, floorRecords int64) *Journal {

@@ -30,6 +30,9 @@ func (a *arena) take(n int) []byte {
 	return a.piece[a.at-n : a.at-n : a.at]
 }
 
+// rewind makes the latest piece available again.
+func (a *arena) rewind() { a.at, a.used = 0, 0 }
+
 // reset makes the memory available again. The next use gets one piece that fits the last use,
 // so similar uses allocate nothing, and small ones do not hold a large piece.
 func (a *arena) reset() {

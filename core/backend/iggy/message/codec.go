@@ -26,14 +26,14 @@ func parseCodec(value []byte) record.Codec {
 	return record.Codec(value[0])
 }
 
-// SameRecord reports whether a stored message is a copy of one from FromBatch. It ignores the
-// writer epoch and the codec, which the gateway that stored the copy may not have written.
+// SameRecord reports whether a stored message is a copy of one from FromBatch or Stream. It
+// ignores the writer epoch and the codec, which the gateway that stored the copy may not have written.
 func SameRecord(stored, sent *Message) bool {
 	if stored.Header.Id != sent.Header.Id || !bytes.Equal(stored.Payload, sent.Payload) {
 		return false
 	}
 	storedBefore, storedAfter := cutCodec(WithoutWriterEpoch(stored))
-	sentBefore, sentAfter := cutCodec(sent.UserHeaders)
+	sentBefore, sentAfter := cutCodec(WithoutWriterEpoch(sent))
 	return bytes.Equal(storedBefore, sentBefore) && bytes.Equal(storedAfter, sentAfter)
 }
 

@@ -34,7 +34,8 @@ type encoder struct {
 	copies bool
 	// common are the user headers that every message of the batch begins with.
 	common []byte
-	// reserved is the number of bytes of user headers that are added later.
+	// reserved is the number of bytes of user headers that are added later. A block other than
+	// common has the capacity for them.
 	reserved int
 	// envelopes counts the records that got one.
 	envelopes int
@@ -162,7 +163,7 @@ func (e *encoder) native(m *Message, r *record.Record, ts []byte, marker string,
 		m.UserHeaders = e.common
 		return nil
 	}
-	block := append(e.memory.take(size), e.common...)
+	block := append(e.memory.take(size+e.reserved), e.common...)
 	if ts != nil {
 		block = appendEntry(block, kindString, headerTimestamp, nil, ts)
 	}
@@ -199,7 +200,7 @@ func (e *encoder) envelope(m *Message, r *record.Record, ts []byte) error {
 	if ts != nil {
 		n += entrySize(len(headerTimestamp), len(ts))
 	}
-	block := append(e.memory.take(n), e.common...)
+	block := append(e.memory.take(n+e.reserved), e.common...)
 	if ts != nil {
 		block = appendEntry(block, kindString, headerTimestamp, nil, ts)
 	}

@@ -2,9 +2,6 @@ package message
 
 import (
 	"context"
-	"encoding/binary"
-	"fmt"
-	"math"
 	"slices"
 
 	"github.com/iggykafka/gateway/core/record"
@@ -19,7 +16,8 @@ type Limits struct {
 	// payloads, user headers and Overhead for each. It is what keeps a small
 	// compressed batch from becoming more than there is memory for.
 	MaxBytes int64
-	// WriterEpoch leaves room in each message for WithWriterEpoch.
+	// WriterEpoch leaves room in each message for WithWriterEpoch. [Stream] adds the header
+	// itself, for [Writer.Stamp].
 	WriterEpoch bool
 }
 
@@ -50,16 +48,8 @@ func FromBatch(ctx context.Context, dst []Message, b record.Batch, limits Limits
 // Converter is FromBatch with memory that is reused. It allocates nothing for a batch that
 // resembles the previous one. The zero value is ready, for one goroutine at a time.
 type Converter struct {
-	encoder
+	batchEncoder
 	messages []Message
-
-	batch  record.Batch
-	limits Limits
-	bytes  int64 // of the messages, as they are sent
-	index  int64 // of the next record
-	random ID    // of the first record, if the batch has no producer
-	// appendTime is batch.LogAppendTime, which copies the batch each time it is called.
-	appendTime bool
 }
 
 // Convert returns the messages of a batch. They are valid until the next Convert or Reset.
@@ -85,20 +75,12 @@ func (c *Converter) Reset() {
 
 // convert appends to c.messages, or leaves them unchanged after an error.
 func (c *Converter) convert(ctx context.Context, b record.Batch, limits Limits) (err error) {
-	c.batch, c.limits, c.bytes, c.index, c.reserved, c.random = b, limits, 0, 0, 0, RandomID()
-	c.appendTime, c.envelopes = b.LogAppendTime(), 0
-	if limits.WriterEpoch {
-		c.reserved = writerSize
-	}
 	before := len(c.messages)
+	c.start(b, limits)
 	if marker, ok := b.Marker(); ok {
-		err = c.addMarker(marker)
+		err = c.encodeMarker(c.next(), marker)
 	} else {
-		var t transaction
-		if b.Transactional() && b.ProducerID >= 0 {
-			t = transaction{labelRecord, b.ProducerID, b.ProducerEpoch}
-		}
-		c.begin(b.Codec(), t)
+		c.beginRecords()
 		c.messages = slices.Grow(c.messages, c.expected())
 		err = b.Read(ctx, limits.MaxRecordBytes, c.add)
 	}
@@ -132,38 +114,7 @@ func (c *Converter) next() *Message {
 	return &c.messages[len(c.messages)-1]
 }
 
-func (c *Converter) add(r *record.Record) error {
-	m := c.next()
-	c.setID(&m.Header.Id)
-	if err := c.encode(m, c.timestamp(r), r); err != nil {
-		return fmt.Errorf("record %d: %w", c.index, err)
-	}
-	c.bytes += Size(m) + int64(c.reserved)
-	if c.bytes > c.limits.MaxBytes {
-		return fmt.Errorf("%w: messages of more than %d bytes in one batch", ErrTooLarge, c.limits.MaxBytes)
-	}
-	c.index++
-	return nil
-}
-
-func (c *Converter) timestamp(r *record.Record) int64 {
-	if c.appendTime {
-		return c.batch.MaxTimestamp
-	}
-	return c.batch.BaseTimestamp + r.TimestampDelta
-}
-
-// setID sets the id of the next record. Sequences go from 2^31−1 to 0.
-func (c *Converter) setID(id *ID) {
-	if c.batch.ProducerID < 0 {
-		// Counting up from one random id is much cheaper than a new one, and as unique.
-		*id = c.random
-		binary.BigEndian.PutUint32(id[:], binary.BigEndian.Uint32(c.random[:])+uint32(c.index))
-		return
-	}
-	sequence := int32((int64(c.batch.BaseSequence) + c.index) & math.MaxInt32)
-	putID(id, c.batch.ProducerID, c.batch.ProducerEpoch, sequence, c.index == 0)
-}
+func (c *Converter) add(r *record.Record) error { return c.encodeNext(c.next(), r) }
 
 // Size returns how many bytes a message takes in a request.
 func Size(m *Message) int64 {

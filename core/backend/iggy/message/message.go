@@ -3,9 +3,9 @@
 // of Apache Iggy writes, so that data written by either is read by both;
 // README.md has it row by row and testdata/ as golden vectors.
 //
-// The paths that carry data are [Converter] or [FromBatch], from a producer's batch
-// to messages, and [Batcher], from messages to batches for consumers. Both copy a
-// record's value at most once and allocate nothing per record.
+// The paths that carry data are [Stream], from a producer's batch to a request, and
+// [Batcher], from a response to batches for consumers. Both copy a record's value once
+// and allocate nothing per record.
 package message
 
 import (

@@ -74,15 +74,14 @@ func (f *marks) transaction(m *Message) (t transaction, _ error) {
 	return transaction{}, fmt.Errorf("%w: invalid transaction headers", ErrUnreadable)
 }
 
-// addMarker adds the message of a marker. Its id is random, because a marker has no sequence
-// and may be repeated.
-func (c *Converter) addMarker(marker record.Marker) error {
+// encodeMarker fills m with a marker. Its id is random, because a marker has no sequence and
+// may be repeated.
+func (c *batchEncoder) encodeMarker(m *Message, marker record.Marker) error {
 	t := transaction{labelAbort, marker.ProducerID, marker.ProducerEpoch}
 	if marker.Commit {
 		t.label = labelCommit
 	}
 	c.begin(record.None, t)
-	m := c.next()
 	m.Header.Id = c.random
 	payload := binary.LittleEndian.AppendUint32(c.memory.take(markerSize), uint32(marker.CoordinatorEpoch))
 	return c.encode(m, c.batch.MaxTimestamp, &record.Record{Value: payload})

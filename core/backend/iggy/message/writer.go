@@ -26,6 +26,14 @@ type Writer struct {
 	Epoch   uint64
 }
 
+// Stamp sets the writer of a message that Stream made with Limits.WriterEpoch. encoded is any
+// encoding of the message that ends with its user headers.
+func (w Writer) Stamp(encoded []byte) {
+	value := encoded[len(encoded)-16:]
+	binary.LittleEndian.PutUint64(value, w.Epoch)
+	binary.LittleEndian.PutUint64(value[8:], w.Journal)
+}
+
 // WithWriterEpoch returns copies of messages that name their writer. The payloads are
 // shared. The messages must come from FromBatch with Limits.WriterEpoch.
 func WithWriterEpoch(messages []Message, w Writer) []Message {

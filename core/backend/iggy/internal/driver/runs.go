@@ -1,18 +1,27 @@
 package driver
 
 import (
+	"context"
+	"math/bits"
 	"slices"
 	"sync"
 
 	iggcon "github.com/apache/iggy/foreign/go/contracts"
+
+	"github.com/iggykafka/gateway/core/backend/iggy/message"
+	"github.com/iggykafka/gateway/core/record"
 )
 
-// Layout is a server's wire format for messages.
+// Layout is a server's wire format for the messages of a send. In every layout, a message is a
+// header of at most iggcon.MessageHeaderSize bytes, its payload and its user headers.
 type Layout interface {
-	// Append encodes a message for a send. The driver fills in what depends on the whole request.
+	// Append encodes a message. The driver fills in what depends on the whole request.
 	Append(b []byte, m *iggcon.IggyMessage) []byte
-	// Decode appends the messages in the Bytes of a PolledRun. They alias those bytes.
-	Decode(into []iggcon.IggyMessage, polled []byte) []iggcon.IggyMessage
+	// Sent decodes the ID, the payload and the user headers of a message from Append. The
+	// result aliases b.
+	Sent(b []byte) iggcon.IggyMessage
+	// SetOrigin changes the origin time of a message from Append.
+	SetOrigin(b []byte, micros uint64)
 }
 
 // Run is consecutive messages for a send, in the server's Layout. A driver writes its bytes to
@@ -32,28 +41,48 @@ type RunEntry struct {
 	Origin uint64
 }
 
-var runs sync.Pool
+const (
+	smallestRun = 1 << 10
+	// recordGrowth is about how much longer a message is than its record: the header, and the
+	// user headers of a transactional record with a key and a writer epoch.
+	recordGrowth = iggcon.MessageHeaderSize + 128
+	// maxExpectedRun is the most memory that the record count of a batch alone can claim.
+	maxExpectedRun = 4 << 20
+)
+
+// runs has a pool for each size class, so that a small run never holds a large buffer while it
+// waits in a queue. There are four classes for each power of two, up to maxPooled.
+var runs [4*24 + 1]sync.Pool
+
+// sizeClass returns the smallest class that holds size bytes, and its capacity.
+func sizeClass(size int) (class, capacity int) {
+	size = max(size, smallestRun)
+	shift := bits.Len(uint(size-1)) - 3
+	quarters := (size-1)>>shift + 1 // 5 to 8
+	return 4*shift + quarters + 4, quarters << shift
+}
 
 // NewRun returns an empty run for a server with that Capabilities.Layout.
-func NewRun(layout Layout) *Run {
-	r, ok := runs.Get().(*Run)
-	if !ok {
-		r = new(Run)
+func NewRun(layout Layout) *Run { return newRun(layout, 0) }
+
+func newRun(layout Layout, size int) *Run {
+	class, capacity := sizeClass(size)
+	if capacity <= maxPooled {
+		if r, ok := runs[class].Get().(*Run); ok {
+			r.Bytes, r.Entries, r.layout = r.Bytes[:0], r.Entries[:0], layout
+			return r
+		}
 	}
-	r.Bytes, r.Entries, r.layout = r.Bytes[:0], r.Entries[:0], layout
-	return r
+	return &Run{Bytes: make([]byte, 0, capacity), layout: layout}
 }
 
 // Encode returns a run with copies of messages.
 func Encode(layout Layout, messages []iggcon.IggyMessage) *Run {
 	size := 0
 	for i := range messages {
-		size += iggcon.MessageHeaderSize + len(messages[i].Payload) + len(messages[i].UserHeaders) // no layout needs more
+		size += encodedSize(&messages[i])
 	}
-	r := NewRun(layout)
-	if cap(r.Bytes) < size {
-		r.Bytes = make([]byte, 0, size+size/4)
-	}
+	r := newRun(layout, size)
 	r.Entries = slices.Grow(r.Entries, len(messages))
 	for i := range messages {
 		r.Append(&messages[i])
@@ -61,16 +90,83 @@ func Encode(layout Layout, messages []iggcon.IggyMessage) *Run {
 	return r
 }
 
+// EncodeBatch returns a run with the records of a batch, and the number of those that needed an
+// envelope. The run does not alias the batch. Errors are those of message.FromBatch.
+func EncodeBatch(ctx context.Context, layout Layout, b record.Batch, limits message.Limits) (r *Run, envelopes int, err error) {
+	r = newRun(layout, len(b.Bytes)+int(min(int64(b.Count)*recordGrowth, maxExpectedRun)))
+	if envelopes, err = message.Stream(ctx, r, b, limits); err != nil {
+		r.Release()
+		return nil, 0, err
+	}
+	return r, envelopes, nil
+}
+
+// encodedSize is an upper bound for the size of a message in any layout.
+func encodedSize(m *iggcon.IggyMessage) int {
+	return iggcon.MessageHeaderSize + len(m.Payload) + len(m.UserHeaders)
+}
+
 // Append adds a copy of a message.
 func (r *Run) Append(m *iggcon.IggyMessage) {
+	if size := len(r.Bytes) + encodedSize(m); size > cap(r.Bytes) {
+		larger := newRun(r.layout, max(size, 2*len(r.Bytes)))
+		r.Bytes, larger.Bytes = append(larger.Bytes, r.Bytes...), r.Bytes
+		larger.Release()
+	}
 	r.Bytes = r.layout.Append(r.Bytes, m)
 	r.Entries = append(r.Entries, RunEntry{End: len(r.Bytes), Origin: m.Header.OriginTimestamp})
 }
 
+// Stamp sets the writer of all messages. The run must come from EncodeBatch with
+// Limits.WriterEpoch.
+func (r *Run) Stamp(w message.Writer) {
+	for _, e := range r.Entries {
+		w.Stamp(r.Bytes[:e.End])
+	}
+}
+
+// SetAppendTime gives all messages a new time. The run must come from a batch whose log append
+// time was already set, and both times must be after the epoch.
+func (r *Run) SetAppendTime(ms int64) {
+	start, micros := 0, uint64(max(ms, 0))*1000
+	for i, e := range r.Entries {
+		r.layout.SetOrigin(r.Bytes[start:e.End], micros)
+		start, r.Entries[i].Origin = e.End, micros
+	}
+}
+
+// ID returns the ID of message i.
+func (r *Run) ID(i int) iggcon.MessageID { return r.message(i).Header.Id }
+
+// Messages decodes the messages. They alias the run.
+func (r *Run) Messages() []iggcon.IggyMessage {
+	messages := make([]iggcon.IggyMessage, len(r.Entries))
+	for i := range messages {
+		messages[i] = r.message(i)
+	}
+	return messages
+}
+
+func (r *Run) message(i int) iggcon.IggyMessage {
+	start, e := 0, r.Entries[i]
+	if i > 0 {
+		start = r.Entries[i-1].End
+	}
+	m := r.layout.Sent(r.Bytes[start:e.End:e.End])
+	m.Header.OriginTimestamp = e.Origin
+	return m
+}
+
+// Cost returns the memory that the run holds, in bytes.
+func (r *Run) Cost() int64 {
+	const entrySize = 16
+	return int64(cap(r.Bytes) + entrySize*cap(r.Entries))
+}
+
 // Release lets another run use the memory. Calling it is optional.
 func (r *Run) Release() {
-	if cap(r.Bytes) <= maxPooled {
-		runs.Put(r)
+	if class, capacity := sizeClass(cap(r.Bytes)); capacity == cap(r.Bytes) && capacity <= maxPooled {
+		runs[class].Put(r)
 	}
 }
 
@@ -82,8 +178,8 @@ func Count(runs []*Run) (n int) {
 	return n
 }
 
-// PolledRun is the response to a poll, with its messages in the server's Layout. The driver has
-// checked every length in them.
+// PolledRun is the response to a poll. The driver has checked it and found its messages in one
+// pass. They alias the response.
 type PolledRun struct {
 	// Current is the offset of the partition's last message. It is also 0 if the
 	// partition never had one.
@@ -92,10 +188,16 @@ type PolledRun struct {
 	Count int
 	First uint64
 
-	Bytes  []byte
-	Layout Layout
-	// Buffer is the pooled memory of Bytes, or nil.
-	Buffer *Buffer
+	messages []iggcon.IggyMessage
+	buffer   *Buffer // the pooled memory of the messages, or nil
+}
+
+// NewPolledRun returns a response with these messages.
+func NewPolledRun(current uint64, messages []iggcon.IggyMessage) PolledRun {
+	if len(messages) == 0 {
+		return PolledRun{Current: current}
+	}
+	return PolledRun{Current: current, Count: len(messages), First: messages[0].Header.Offset, messages: messages}
 }
 
 // Keep returns the run with the buffer that its response was read into. Without messages, it
@@ -103,27 +205,23 @@ type PolledRun struct {
 func (p PolledRun) Keep(buf *Buffer, response []byte) PolledRun {
 	if buf.Bytes = response; p.Count == 0 {
 		buf.Release()
-		return PolledRun{Current: p.Current}
+		return p
 	}
-	p.Buffer = buf
+	buf.Messages, p.buffer = p.messages, buf
 	return p
 }
 
 // Release lets the driver reuse the memory. Calling it is optional. It must be called at most
 // once, and not after Decode.
-func (p PolledRun) Release() { p.Buffer.Release() }
+func (p PolledRun) Release() { p.buffer.Release() }
 
 // Decode returns the messages, which take over the memory. Call it at most once.
 func (p PolledRun) Decode() Polled {
-	if p.Count == 0 {
-		return Polled{Current: p.Current}
+	polled := Polled{Current: p.Current, Messages: p.messages}
+	if p.buffer != nil {
+		polled.Buffer = p.buffer
 	}
-	buf := p.Buffer
-	if buf == nil {
-		buf = new(Buffer)
-	}
-	buf.Messages = p.Layout.Decode(slices.Grow(buf.Messages[:0], p.Count), p.Bytes)
-	return Polled{Current: p.Current, Messages: buf.Messages, Buffer: buf}
+	return polled
 }
 
 // Decoded decodes the result of a poll.

@@ -2,7 +2,6 @@
 package clientdriver
 
 import (
-	"bytes"
 	"context"
 	"errors"
 
@@ -47,20 +46,20 @@ func (s Storage) Send(ctx context.Context, t driver.Topic, partition uint32, run
 func Messages(runs []*driver.Run) []iggcon.IggyMessage {
 	messages := make([]iggcon.IggyMessage, 0, driver.Count(runs))
 	for _, run := range runs {
-		messages = v08.Layout{}.Decode(messages, bytes.Clone(run.Bytes))
+		messages = append(messages, run.Messages()...)
 	}
-	return messages
+	return cloneMessages(messages)
 }
 
 // Poll implements driver.Messages.
 func (s Storage) Poll(ctx context.Context, t driver.Topic, partition uint32, from iggcon.PollingStrategy, count uint32) (driver.PolledRun, error) {
 	polled, err := s.client.Poll(ctx, named(t), partition, from, count)
 	defer polled.Release()
-	run := driver.PolledRun{Current: polled.Current, Count: len(polled.Messages), Layout: v08.Layout{}}
-	if run.Count > 0 {
-		run.First, run.Bytes = polled.Messages[0].Header.Offset, driver.Encode(run.Layout, polled.Messages).Bytes
-	}
-	return run, err
+	return driver.NewPolledRun(polled.Current, cloneMessages(polled.Messages)), err
+}
+
+func cloneMessages(messages []iggcon.IggyMessage) []iggcon.IggyMessage {
+	return driver.Encode(v08.Layout{}, messages).Messages() // the run is never released
 }
 
 // SendMany implements driver.Messages.

@@ -40,48 +40,55 @@ func (Layout) Append(b []byte, m *iggcon.IggyMessage) []byte {
 	return append(append(b, m.Payload...), m.UserHeaders...)
 }
 
-// Decode implements driver.Layout.
-func (Layout) Decode(into []iggcon.IggyMessage, b []byte) []iggcon.IggyMessage {
-	for len(b) > 0 {
-		// Filling the element in place is much faster than copying a message into it.
-		into = append(into, iggcon.IggyMessage{})
-		m, head := &into[len(into)-1], (*[messageHead]byte)(b)
-		h := &m.Header
-		h.Checksum, h.Id, h.Offset = le.Uint64(head[0:]), iggcon.MessageID(head[8:]), le.Uint64(head[24:])
-		h.Timestamp, h.OriginTimestamp, h.Reserved = le.Uint64(head[32:]), le.Uint64(head[40:]), le.Uint64(head[56:])
-		h.UserHeaderLength, h.PayloadLength = le.Uint32(head[48:]), le.Uint32(head[52:])
-		payloadEnd := messageHead + uint64(h.PayloadLength)
-		end := payloadEnd + uint64(h.UserHeaderLength)
-		if m.Payload = b[messageHead:payloadEnd:payloadEnd]; end > payloadEnd {
-			m.UserHeaders = b[payloadEnd:end:end]
-		}
-		b = b[end:]
-	}
-	return into
+// SetOrigin implements driver.Layout.
+func (Layout) SetOrigin(b []byte, micros uint64) { le.PutUint64(b[40:], micros) }
+
+// Sent implements driver.Layout.
+func (Layout) Sent(b []byte) (m iggcon.IggyMessage) {
+	decodeMessage(&m, b)
+	return m
 }
 
-// parsePolled checks the response to a poll. The error wraps driver.ErrBadReply.
-func parsePolled(body []byte) (driver.PolledRun, error) {
+// decodeMessage fills an empty message from the start of b, and returns its size. If that is
+// above len(b), the message is incomplete.
+func decodeMessage(m *iggcon.IggyMessage, b []byte) (size uint64) {
+	if len(b) < messageHead {
+		return messageHead
+	}
+	h, head := &m.Header, (*[messageHead]byte)(b)
+	h.Checksum, h.Id, h.Offset = le.Uint64(head[0:]), iggcon.MessageID(head[8:]), le.Uint64(head[24:])
+	h.Timestamp, h.OriginTimestamp, h.Reserved = le.Uint64(head[32:]), le.Uint64(head[40:]), le.Uint64(head[56:])
+	h.UserHeaderLength, h.PayloadLength = le.Uint32(head[48:]), le.Uint32(head[52:])
+	payloadEnd := messageHead + uint64(h.PayloadLength)
+	if size = payloadEnd + uint64(h.UserHeaderLength); size > uint64(len(b)) {
+		return size
+	}
+	if m.Payload = b[messageHead:payloadEnd:payloadEnd]; size > payloadEnd {
+		m.UserHeaders = b[payloadEnd:size:size]
+	}
+	return size
+}
+
+// parsePolled reads the response to a poll, and reuses the memory of into for its messages. The
+// error wraps driver.ErrBadReply.
+func parsePolled(into []iggcon.IggyMessage, body []byte) (driver.PolledRun, error) {
 	if len(body) < polledHead { // even an empty one must not pass for an empty log
 		return driver.PolledRun{}, fmt.Errorf("%w: %d bytes about messages", driver.ErrBadReply, len(body))
 	}
-	p := driver.PolledRun{Current: le.Uint64(body[4:]), Bytes: body[polledHead:], Layout: Layout{}}
-	for rest := p.Bytes; len(rest) > 0; p.Count++ {
-		size := uint64(messageHead)
-		if len(rest) >= messageHead {
-			size += uint64(le.Uint32(rest[48:])) + uint64(le.Uint32(rest[52:]))
-		}
+	stated, rest := int64(le.Uint32(body[12:])), body[polledHead:]
+	messages := slices.Grow(into[:0], int(min(stated, int64(len(rest)/messageHead))))
+	for n := 0; len(rest) > 0; n++ {
+		// Filling the element in place is much faster than copying a message into it.
+		messages = append(messages, iggcon.IggyMessage{})
+		size := decodeMessage(&messages[n], rest)
 		if size > uint64(len(rest)) {
-			return driver.PolledRun{}, fmt.Errorf("%w: message %d of %d bytes in %d", driver.ErrPartialMessage, p.Count, size, len(rest))
+			return driver.PolledRun{}, fmt.Errorf("%w: message %d of %d bytes in %d", driver.ErrPartialMessage, n, size, len(rest))
 		}
 		rest = rest[size:]
 	}
 	// There are more than stated if a poll by time crosses an offset that the server cannot read.
-	if stated := le.Uint32(body[12:]); int64(p.Count) < int64(stated) {
-		return driver.PolledRun{}, fmt.Errorf("%w: %d of %d messages", driver.ErrBadReply, p.Count, stated)
+	if int64(len(messages)) < stated {
+		return driver.PolledRun{}, fmt.Errorf("%w: %d of %d messages", driver.ErrBadReply, len(messages), stated)
 	}
-	if p.Count > 0 {
-		p.First = le.Uint64(p.Bytes[24:])
-	}
-	return p, nil
+	return driver.NewPolledRun(le.Uint64(body[4:]), messages), nil
 }

@@ -64,7 +64,7 @@ func (d *Driver) Poll(ctx context.Context, t driver.Topic, partition uint32, fro
 	response, err := d.do(ctx, pool.Request{
 		Frame: pollFrame(t, partition, from, count), Name: pool.NamePoll, Lane: d.lane(t, pool.Poll), Buffer: buf.Bytes,
 		Decode: func(body []byte) error {
-			if polled, damaged = parsePolled(body); errors.Is(damaged, driver.ErrPartialMessage) {
+			if polled, damaged = parsePolled(buf.Messages, body); errors.Is(damaged, driver.ErrPartialMessage) {
 				return nil // the connection is intact
 			}
 			return damaged

@@ -36,11 +36,7 @@ func TestSendIsTheSameInAnyRuns(t *testing.T) {
 
 // decodePolled reuses the memory of into.
 func decodePolled(into []iggcon.IggyMessage, body []byte) (driver.Polled, error) {
-	run, err := parsePolled(body)
-	run.Buffer = &driver.Buffer{Messages: into}
-	polled := run.Decode()
-	polled.Buffer = nil
-	return polled, err
+	return driver.Decoded(parsePolled(into, body))
 }
 
 // The names that requests take are those that the SDK takes.

@@ -174,7 +174,7 @@ func (d server09) endAt(ctx context.Context, n *cluster.Node, p partition) (uint
 	if err != nil {
 		return 0, err
 	}
-	polled, err := d.dialect.DecodePolled(body)
+	polled, err := d.dialect.DecodePolled(nil, body)
 	if err != nil {
 		return 0, d.badReply(err)
 	}

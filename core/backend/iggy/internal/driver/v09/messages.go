@@ -110,7 +110,7 @@ func (d *Driver) poll(ctx context.Context, p partition, from iggcon.PollingStrat
 	if err != nil {
 		return driver.PolledRun{}, err
 	}
-	polled, err := d.dialect.DecodePolled(body)
+	polled, err := d.dialect.DecodePolled(buf.Messages, body)
 	if err != nil {
 		return driver.PolledRun{}, d.badReply(err)
 	}

@@ -106,7 +106,7 @@ func (d server010) endOf(ctx context.Context, p partition, r *route, from uint64
 	if err != nil {
 		return 0, err
 	}
-	polled, err := d.dialect.DecodePolled(body)
+	polled, err := d.dialect.DecodePolled(nil, body)
 	if err != nil || polled.Current == 0 && polled.Count == 0 {
 		return 0, err
 	}

@@ -1,6 +1,8 @@
 package codec
 
 import (
+	"slices"
+
 	iggcon "github.com/apache/iggy/foreign/go/contracts"
 
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
@@ -31,26 +33,26 @@ func PolledIncarnation(body []byte) (uint64, error) {
 	return r.context().Incarnation, r.err
 }
 
-// DecodePolled checks the response to a poll. The run aliases body.
-func (d Dialect) DecodePolled(body []byte) (driver.PolledRun, error) {
+// DecodePolled reads the response to a poll, and reuses the memory of into for its messages.
+// They alias body.
+func (d Dialect) DecodePolled(into []iggcon.IggyMessage, body []byte) (driver.PolledRun, error) {
 	r := reader{rest: body}
 	r.u32() // partition
-	p := driver.PolledRun{Current: r.u64(), Layout: Layout{}}
-	stated := r.u32()
+	current, stated := r.u64(), int64(r.u32())
 	if d == V010 {
 		r.context()
 	}
-	p.Bytes = r.rest
-	for last := uint64(0); r.more(); {
-		last = r.checkBatch(&p, last)
+	messages := slices.Grow(into[:0], int(min(stated, int64(len(r.rest)/messageHeaderSize))))
+	for r.more() {
+		messages = r.appendBatch(messages)
 	}
-	if int64(p.Count) != int64(stated) {
-		r.fail("%d of %d messages", p.Count, stated)
+	if int64(len(messages)) != stated {
+		r.fail("%d of %d messages", len(messages), stated)
 	}
 	if r.err != nil {
 		return driver.PolledRun{}, r.err
 	}
-	return p, nil
+	return driver.NewPolledRun(current, messages), nil
 }
 
 // batch returns the header and the messages of a batch, or nil twice. The server may have cut
@@ -63,50 +65,54 @@ func (r *reader) batch() (header, messages []byte) {
 	return header, r.take(le.Uint64(header[batchLengthAt:]) - batchHeaderSize)
 }
 
-// checkBatch counts the messages of a batch in p. It takes and returns the last offset so far.
-func (r *reader) checkBatch(p *driver.PolledRun, last uint64) uint64 {
-	for header, b := r.batch(); len(b) > 0; p.Count++ {
-		if len(b) < messageHeaderSize {
-			r.fail("%d unexpected bytes after message %d", len(b), p.Count)
+// appendBatch appends the messages of a batch.
+func (r *reader) appendBatch(messages []iggcon.IggyMessage) []iggcon.IggyMessage {
+	header, b := r.batch()
+	if len(b) == 0 {
+		return messages
+	}
+	base, appended, origin := le.Uint64(header[baseOffsetAt:]), le.Uint64(header[appendTimeAt:]), le.Uint64(header[originTimeAt:])
+	for n := len(messages); len(b) > 0; n++ {
+		// Filling the element in place is much faster than copying a message into it.
+		messages = append(messages, iggcon.IggyMessage{})
+		h := &messages[n].Header
+		size := decodeMessage(&messages[n], b)
+		if size > uint64(len(b)) {
+			r.fail("message %d has %d bytes, but only %d remain in its batch", n, size, len(b))
 			break
 		}
-		offset := le.Uint64(header[baseOffsetAt:]) + uint64(le.Uint32(b[offsetDeltaAt:]))
-		size := messageHeaderSize + uint64(le.Uint32(b[payloadLengthAt:])) + uint64(le.Uint32(b[headersLengthAt:]))
-		switch {
-		case size > uint64(len(b)):
-			r.fail("message of %d bytes, but only %d remain in its batch", size, len(b))
-			return last
-		case p.Count == 0:
-			p.First = offset
-		case offset <= last:
-			r.fail("offset %d follows offset %d", offset, last)
-			return last
+		h.Offset, h.Timestamp = base+uint64(le.Uint32(b[offsetDeltaAt:])), appended
+		h.OriginTimestamp = origin + uint64(le.Uint32(b[timeDeltaAt:]))
+		if n > 0 && h.Offset <= messages[n-1].Header.Offset {
+			r.fail("offset %d follows offset %d", h.Offset, messages[n-1].Header.Offset)
+			break
 		}
-		b, last = b[size:], offset
+		b = b[size:]
 	}
-	return last
+	return messages
 }
 
-// Decode implements driver.Layout.
-func (Layout) Decode(into []iggcon.IggyMessage, polled []byte) []iggcon.IggyMessage {
-	for r := (reader{rest: polled}); r.more(); {
-		header, b := r.batch()
-		base, appended, origin := le.Uint64(header[baseOffsetAt:]), le.Uint64(header[appendTimeAt:]), le.Uint64(header[originTimeAt:])
-		for len(b) > 0 {
-			// Filling the element in place is much faster than copying a message into it.
-			into = append(into, iggcon.IggyMessage{})
-			m, head := &into[len(into)-1], (*[messageHeaderSize]byte)(b)
-			h := &m.Header
-			h.Checksum, h.Id, h.Offset = le.Uint64(head[:]), iggcon.MessageID(head[idAt:]), base+uint64(le.Uint32(head[offsetDeltaAt:]))
-			h.Timestamp, h.OriginTimestamp = appended, origin+uint64(le.Uint32(head[timeDeltaAt:]))
-			h.UserHeaderLength, h.PayloadLength = le.Uint32(head[headersLengthAt:]), le.Uint32(head[payloadLengthAt:])
-			payloadEnd := messageHeaderSize + uint64(h.PayloadLength)
-			end := payloadEnd + uint64(h.UserHeaderLength)
-			if m.Payload = b[messageHeaderSize:payloadEnd:payloadEnd]; end > payloadEnd {
-				m.UserHeaders = b[payloadEnd:end:end]
-			}
-			b = b[end:]
-		}
+// Sent implements driver.Layout.
+func (Layout) Sent(b []byte) (m iggcon.IggyMessage) {
+	decodeMessage(&m, b)
+	return m
+}
+
+// decodeMessage fills an empty message from the start of b, except for what depends on its
+// batch. It returns its size. If that is above len(b), the message is incomplete.
+func decodeMessage(m *iggcon.IggyMessage, b []byte) (size uint64) {
+	if len(b) < messageHeaderSize {
+		return messageHeaderSize
 	}
-	return into
+	h, head := &m.Header, (*[messageHeaderSize]byte)(b)
+	h.Checksum, h.Id = le.Uint64(head[:]), iggcon.MessageID(head[idAt:])
+	h.UserHeaderLength, h.PayloadLength = le.Uint32(head[headersLengthAt:]), le.Uint32(head[payloadLengthAt:])
+	payloadEnd := messageHeaderSize + uint64(h.PayloadLength)
+	if size = payloadEnd + uint64(h.UserHeaderLength); size > uint64(len(b)) {
+		return size
+	}
+	if m.Payload = b[messageHeaderSize:payloadEnd:payloadEnd]; size > payloadEnd {
+		m.UserHeaders = b[payloadEnd:size:size]
+	}
+	return size
 }

@@ -24,8 +24,7 @@ func sendMessages(buf []byte, stream, topic string, partition uint32, messages [
 
 // decodeMessages reuses the memory of into.
 func (d Dialect) decodeMessages(into []iggcon.IggyMessage, body []byte) (uint64, []iggcon.IggyMessage, error) {
-	run, err := d.DecodePolled(body)
-	run.Buffer = &driver.Buffer{Messages: into}
+	run, err := d.DecodePolled(into, body)
 	return run.Current, run.Decode().Messages, err
 }
 
@@ -57,7 +56,7 @@ func TestSendIsTheSameInAnyRuns(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, want, got)
 
-		run, err := V09.DecodePolled(asPolled(got.Frame))
+		run, err := V09.DecodePolled(nil, asPolled(got.Frame))
 		require.NoError(t, err)
 		require.Equal(t, len(messages), run.Count)
 		for i, m := range run.Decode().Messages {

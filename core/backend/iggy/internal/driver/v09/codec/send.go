@@ -61,6 +61,9 @@ func (Layout) Append(b []byte, m *iggcon.IggyMessage) []byte {
 	return append(append(b, m.Payload...), m.UserHeaders...)
 }
 
+// SetOrigin implements driver.Layout. Send takes the origin time from the run's entries.
+func (Layout) SetOrigin([]byte, uint64) {}
+
 // Send joins runs into one batch for a partition. The frame reuses the memory of buf, and the
 // payload is that of the runs. The error is an ierror.IggyError.
 func Send(buf []byte, stream, topic string, partition uint32, runs ...*driver.Run) (Request, error) {
