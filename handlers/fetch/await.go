@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/internal/fanout"
 )
 
 // pause is the least time between two looks at the logs of a request that
@@ -91,13 +92,14 @@ func (w *work) look(ctx context.Context) bool {
 	if w.session != nil {
 		w.admitPending(ctx)
 	}
+	w.countAll(ctx)
 	live, total := w.idle(), int64(0)
 	for i := range w.entries {
 		e := &w.entries[i]
-		if e.code != 0 || e.diverging != nil {
+		if !e.live() {
 			continue
 		}
-		err := w.count(ctx, e)
+		err := e.countErr
 		// The second count finds what changed before the watch began.
 		if err == nil && e.available == 0 && e.cached != nil && w.session.watch(e.cached, e.partition, w.store, w.callbacks) {
 			err = w.count(ctx, e)
@@ -110,6 +112,25 @@ func (w *work) look(ctx context.Context) bool {
 		total += e.available
 	}
 	return live == 0 || w.failed || total >= w.minBytes
+}
+
+// countAll counts the live entries, several at once if the store has to wait for them.
+func (w *work) countAll(ctx context.Context) {
+	if w.readers > 1 {
+		shared := *w // a copy, so that w stays on the stack for other stores
+		fanout.Each(ctx, w.readers, w.entries, shared.countLive)
+		return
+	}
+	for i := range w.entries {
+		w.countLive(ctx, &w.entries[i])
+	}
+}
+
+// countLive changes nothing but the entry.
+func (w *work) countLive(ctx context.Context, e *entry) {
+	if e.live() {
+		e.countErr = w.count(ctx, e)
+	}
 }
 
 // count sets how many bytes can be read of a partition.

@@ -45,6 +45,7 @@ func New(store Store, limits settings.Fetch) handler.Handler {
 func newHandler(store Store, limits settings.Fetch, sessions *cache) handler.Handler {
 	f := fetcher{self: new(fetchHandler), store: store, epochs: newEpochs(store), limits: limits, sessions: sessions}
 	f.txns, _ = backend.As[backend.Transactions](store)
+	f.readers = backend.ConcurrencyOf(store).Reads
 	f.callbacks, _ = backend.As[backend.WatchCallbacks](store)
 	f.self.Handler = f.handler()
 	if f.ranges = rangelog.Of(store); f.ranges != nil {
@@ -85,6 +86,7 @@ type fetcher struct {
 	txns      txnapi.StableReader    // nil if the store has none
 	callbacks backend.WatchCallbacks // nil if the store has none
 	ranges    rangelog.Reader        // nil if records are copied
+	readers   int                    // how many partitions may be read at once
 	epochs    epochs
 	limits    settings.Fetch
 	sessions  *cache

@@ -54,6 +54,7 @@ type entry struct {
 
 	code      int16
 	available int64 // bytes that can be read, as far as they were counted
+	countErr  error // of the last count
 	bounds    backend.Bounds
 	records   []byte
 	// stable is the partition's last snapshot. For read_committed, it precedes the read.
@@ -66,6 +67,9 @@ type entry struct {
 
 // limit is how many bytes the client takes from the partition.
 func (e *entry) limit() int { return max(0, int(e.ask.PartitionMaxBytes)) }
+
+// live reports whether the partition is to be read.
+func (e *entry) live() bool { return e.code == 0 && e.diverging == nil }
 
 // watched reports whether the backend reports the partition's changes to the session.
 func (e *entry) watched() bool { return e.cached != nil && e.cached.stopWatch != nil }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/handler"
+	"github.com/iggykafka/gateway/internal/fanout"
 	"github.com/iggykafka/gateway/internal/gapmarker"
 )
 
@@ -20,7 +21,8 @@ func (w *work) read(ctx context.Context) error {
 		return err
 	}
 	for firstBatch := 0; ; {
-		if firstBatch, err = w.fill(ctx, memory, buf, firstBatch); firstBatch == 0 {
+		s := space{memory: memory, buf: buf, left: w.maxBytes, first: true, firstBatch: firstBatch}
+		if firstBatch, err = w.fill(ctx, s); firstBatch == 0 {
 			return err
 		}
 		if buf, err = memory.AwaitBuffer(ctx, firstBatch); buf == nil {
@@ -29,61 +31,134 @@ func (w *work) read(ctx context.Context) error {
 	}
 }
 
-// fill reads into buf in request order, up to the limits of the request and of each
-// partition. The first batch of the first partition that has one is returned whatever
-// the limits (KIP-74): a consumer could not get past it otherwise. firstBatch is its
-// size if known, or 0. If there is no memory for that batch, fill keeps no records and
-// returns the size that it needs.
-func (w *work) fill(ctx context.Context, memory handler.ElasticMemory, buf []byte, firstBatch int) (needed int, err error) {
-	left, first := w.maxBytes, true
-	for i := range w.entries {
-		e := &w.entries[i]
-		// What came after it was counted is left for the next request.
-		expected := min(int(min(e.available, int64(e.limit()))), left, len(buf))
-		if e.code != 0 || e.available == 0 || expected == 0 && !first {
-			continue
+// space is what a response still has for records.
+type space struct {
+	memory handler.ElasticMemory
+	buf    []byte
+	left   int // bytes, by the limits of the request
+	// first is set while the response has no records. The first batch of the first partition that
+	// has one is returned whatever the limits (KIP-74): a consumer could not get past it otherwise.
+	first      bool
+	firstBatch int // its size if known, or 0
+}
+
+// next returns the read for an entry, in the start of the buffer, and whether it is worth making.
+// What came after the entry was counted is left for the next request.
+func (s *space) next(e *entry) (backend.Read, bool) {
+	n := min(int(min(e.available, int64(e.limit()))), s.left, len(s.buf))
+	if s.first {
+		n = max(n, s.firstBatch)
+	}
+	r := backend.Read{Partition: e.partition, Offset: e.ask.FetchOffset, MaxBytes: n, AtLeastOne: s.first, Buf: s.buf[:n:n]}
+	return r, e.code == 0 && e.available > 0 && (n > 0 || s.first)
+}
+
+// take counts n bytes of records.
+func (s *space) take(n int) { s.left, s.first = max(0, s.left-n), s.first && n == 0 }
+
+// reading is one read of a partition.
+type reading struct {
+	entry   *entry
+	ask     backend.Read
+	records []byte
+	bounds  backend.Bounds
+	err     error
+}
+
+func (r *reading) run(ctx context.Context, logs backend.Logs) {
+	r.records, r.bounds, r.err = logs.Read(ctx, r.ask)
+}
+
+// fill reads the entries, up to the limits of the request and of each partition. If there is no
+// memory for the first batch, it keeps no records and returns the size that it needs.
+func (w *work) fill(ctx context.Context, s space) (needed int, err error) {
+	entries := w.entries
+	if w.readers > 1 && len(entries) > 1 {
+		if entries, needed, err = w.fillAtOnce(ctx, &s); needed > 0 || err != nil || !s.first {
+			return needed, err
 		}
-		if first {
-			expected = max(expected, firstBatch)
+	}
+	for i := range entries {
+		e := &entries[i]
+		ask, ok := s.next(e)
+		if !ok {
+			continue
 		}
 		// A range takes its share of the buffer too, so the memory budget limits both alike.
-		if n := w.readRange(ctx, e, expected); n > 0 {
-			buf, left, first = buf[:len(buf)-n], max(0, left-n), false
+		if n := w.readRange(ctx, e, ask.MaxBytes); n > 0 {
+			s.buf = s.buf[:len(s.buf)-n]
+			s.take(n)
 			continue
 		}
-		records, bounds, err := w.store.Read(ctx, backend.Read{
-			Partition: e.partition, Offset: e.ask.FetchOffset, MaxBytes: expected, AtLeastOne: first, Buf: buf[:expected:expected],
-		})
-		if errors.Is(err, backend.ErrUnreadable) {
-			continue // an error would make KafkaJS rejoin its group after every fetch
+		r := reading{entry: e, ask: ask}
+		r.run(ctx, w.store)
+		if needed, err = w.accept(ctx, &s, &r); needed > 0 || err != nil {
+			return needed, err
 		}
-		if err != nil {
-			w.fail(e, err)
-			continue
-		}
-		if w.committed {
-			records, e.aborted = e.stable.Committed(records)
-		}
-		if gap := gapmarker.For(ctx, w.req.Version, records, e.ask.FetchOffset); gap != nil {
-			if records, e.aborted = gap, nil; !first && len(gap) > min(e.limit(), left) {
-				records = nil
-			}
-		}
-		// The first batch may be above the limits.
-		if more := len(records) - expected; more > 0 {
-			switch reserved, err := memory.TryReserve(ctx, 2*int64(more)); {
-			case err != nil:
-				return 0, err
-			case !reserved:
-				return len(records), nil
-			}
-		}
-		w.epochs.conceal(records)
-		e.records, e.bounds = records, bounds
-		buf = buf[min(len(records), expected):]
-		left = max(0, left-len(records))
-		first = first && len(records) == 0
+		s.buf = s.buf[min(len(e.records), ask.MaxBytes):]
 	}
+	return 0, nil
+}
+
+// fillAtOnce divides the space among the entries in their order, and reads them concurrently. It
+// returns the entries for which no space was left.
+func (w *work) fillAtOnce(ctx context.Context, s *space) (rest []entry, needed int, err error) {
+	var readings []reading
+	rest = w.entries
+	for undivided := *s; len(rest) > 0 && (undivided.first || min(undivided.left, len(undivided.buf)) > 0); rest = rest[1:] {
+		if ask, ok := undivided.next(&rest[0]); ok {
+			readings = append(readings, reading{entry: &rest[0], ask: ask})
+			undivided.buf, undivided.left, undivided.first = undivided.buf[ask.MaxBytes:], undivided.left-ask.MaxBytes, false
+		}
+	}
+	logs := w.store
+	fanout.Each(ctx, w.readers, readings, func(ctx context.Context, r *reading) { r.run(ctx, logs) })
+	for i := range readings {
+		r := &readings[i]
+		if s.first && !r.ask.AtLeastOne && len(r.records) == 0 && r.err == nil {
+			r.ask.AtLeastOne = true // the partitions before it had nothing after all
+			r.run(ctx, logs)
+		}
+		if !s.first && len(r.records) > s.left {
+			continue // a first batch above the limits has taken its share
+		}
+		if needed, err = w.accept(ctx, s, r); needed > 0 || err != nil {
+			return nil, needed, err
+		}
+	}
+	return rest, 0, nil
+}
+
+// accept gives an entry the result of its read. Its results are those of fill.
+func (w *work) accept(ctx context.Context, s *space, r *reading) (needed int, err error) {
+	e, records := r.entry, r.records
+	if errors.Is(r.err, backend.ErrUnreadable) {
+		return 0, nil // an error would make KafkaJS rejoin its group after every fetch
+	}
+	if r.err != nil {
+		w.fail(e, r.err)
+		return 0, nil
+	}
+	if w.committed {
+		records, e.aborted = e.stable.Committed(records)
+	}
+	if gap := gapmarker.For(ctx, w.req.Version, records, e.ask.FetchOffset); gap != nil {
+		if records, e.aborted = gap, nil; !s.first && len(gap) > min(e.limit(), s.left) {
+			records = nil
+		}
+	}
+	// The first batch may be above the limits.
+	if more := len(records) - r.ask.MaxBytes; more > 0 {
+		switch reserved, err := s.memory.TryReserve(ctx, 2*int64(more)); {
+		case err != nil:
+			return 0, err
+		case !reserved:
+			return len(records), nil
+		}
+	}
+	w.epochs.conceal(records)
+	e.records, e.bounds = records, r.bounds
+	s.take(len(records))
 	return 0, nil
 }
 

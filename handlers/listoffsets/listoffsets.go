@@ -21,6 +21,7 @@ import (
 	"github.com/iggykafka/gateway/core/errcode"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/topicadmin"
+	"github.com/iggykafka/gateway/internal/fanout"
 	"github.com/iggykafka/gateway/internal/leaderepoch"
 	"github.com/iggykafka/gateway/internal/txnapi"
 )
@@ -34,7 +35,8 @@ type Store interface {
 // New returns the handler.
 func New(store Store) handler.Handler {
 	txns, _ := backend.As[backend.Transactions](store)
-	return handler.New(1, 11, shape, handler.CloseConnection, lister{store, txns, leaderepoch.Of(store)}.list,
+	l := lister{store, txns, leaderepoch.Of(store), backend.ConcurrencyOf(store).Reads}
+	return handler.New(1, 11, shape, handler.CloseConnection, l.list,
 		handler.Authorizes(topicadmin.TopicCheck(kmsg.ACLOperationDescribe)))
 }
 
@@ -55,9 +57,10 @@ const (
 )
 
 type lister struct {
-	store  Store
-	txns   txnapi.StableReader // nil if the store has none
-	epochs backend.LeaderEpochs
+	store   Store
+	txns    txnapi.StableReader // nil if the store has none
+	epochs  backend.LeaderEpochs
+	readers int // how many partitions may be read at once
 }
 
 type partitionKey struct {
@@ -77,6 +80,7 @@ func (l lister) list(ctx context.Context, call handler.Call, req *kmsg.ListOffse
 	}
 	resp := kmsg.NewPtrListOffsetsResponse()
 	at := make(map[string]int, len(req.Topics)) // of a topic in the answer
+	var searches []search
 	for i := range req.Topics {
 		t := &req.Topics[i]
 		if len(t.Partitions) == 0 {
@@ -103,10 +107,24 @@ func (l lister) list(ctx context.Context, call handler.Call, req *kmsg.ListOffse
 				out.Partitions = append(out.Partitions, refuse(p.Partition, kerr.TopicAuthorizationFailed))
 				continue
 			}
-			out.Partitions = append(out.Partitions, answer(ctx, &found, req, p, times > 1))
+			id, result := check(ctx, &found, req, p, times > 1)
+			if result.ErrorCode == 0 {
+				searches = append(searches, search{id, p, at[t.Topic], len(out.Partitions)})
+			}
+			out.Partitions = append(out.Partitions, result)
 		}
 	}
+	fanout.Each(ctx, l.readers, searches, func(ctx context.Context, s *search) {
+		resp.Topics[s.topic].Partitions[s.partition] = l.answer(ctx, s.id, req.IsolationLevel, s.ask)
+	})
 	return resp, ctx.Err()
+}
+
+// search is a partition that has passed the checks, and its place in the response.
+type search struct {
+	id               backend.Partition
+	ask              *kmsg.ListOffsetsRequestTopicPartition
+	topic, partition int
 }
 
 // topic looks a topic up when it is first needed.
@@ -132,30 +150,37 @@ func (t *topic) partition(ctx context.Context, index int32) (backend.Partition, 
 	return backend.Partition{Topic: t.topic.ID, Index: index}, nil
 }
 
-// answer answers one partition; the checks stand in Kafka's order.
-func answer(ctx context.Context, t *topic, req *kmsg.ListOffsetsRequest, p *kmsg.ListOffsetsRequestTopicPartition, repeated bool) kmsg.ListOffsetsResponseTopicPartition {
+// check finds a partition, or refuses it; the checks stand in Kafka's order.
+func check(
+	ctx context.Context, t *topic, req *kmsg.ListOffsetsRequest, p *kmsg.ListOffsetsRequestTopicPartition, repeated bool,
+) (id backend.Partition, _ kmsg.ListOffsetsResponseTopicPartition) {
 	if req.IsolationLevel != readUncommitted && req.IsolationLevel != readCommitted {
-		return refuse(p.Partition, kerr.InvalidRequest)
+		return id, refuse(p.Partition, kerr.InvalidRequest)
 	}
 	if !served(req.Version, p.Timestamp) {
-		return refuse(p.Partition, kerr.UnsupportedVersion)
+		return id, refuse(p.Partition, kerr.UnsupportedVersion)
 	}
 	if repeated {
-		return refuse(p.Partition, kerr.InvalidRequest)
+		return id, refuse(p.Partition, kerr.InvalidRequest)
 	}
 	id, err := t.partition(ctx, p.Partition)
 	out := none(p.Partition)
-	if err != nil {
-		out.ErrorCode = errcode.Log(err)
-		return out
-	}
-	epoch := t.epochs.LeaderEpoch(id.Topic)
+	out.ErrorCode = errcode.Log(err)
+	return id, out
+}
+
+// answer searches one partition.
+func (l lister) answer(
+	ctx context.Context, id backend.Partition, isolation int8, p *kmsg.ListOffsetsRequestTopicPartition,
+) kmsg.ListOffsetsResponseTopicPartition {
+	out := none(p.Partition)
+	epoch := l.epochs.LeaderEpoch(id.Topic)
 	if out.ErrorCode = errcode.LeaderEpoch(p.CurrentLeaderEpoch, epoch); out.ErrorCode != 0 {
 		return out
 	}
-	found, err := find(ctx, t.store, id, p.Timestamp)
-	if err == nil && req.IsolationLevel == readCommitted && t.txns != nil {
-		found, err = t.committed(ctx, id, p.Timestamp, found)
+	found, err := find(ctx, l.store, id, p.Timestamp)
+	if err == nil && isolation == readCommitted && l.txns != nil {
+		found, err = l.committed(ctx, id, p.Timestamp, found)
 	}
 	switch {
 	case err != nil:
@@ -163,7 +188,7 @@ func answer(ctx context.Context, t *topic, req *kmsg.ListOffsetsRequest, p *kmsg
 	case found.Offset >= 0:
 		out.Timestamp, out.Offset, out.LeaderEpoch = found.Timestamp, found.Offset, epoch
 		if epoch > 0 && p.Timestamp != latest {
-			out.LeaderEpoch = t.epochAt(ctx, id, found.Offset)
+			out.LeaderEpoch = l.epochAt(ctx, id, found.Offset)
 		}
 	}
 	return out
