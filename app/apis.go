@@ -44,7 +44,21 @@ func showAPIs(w io.Writer, l loaded, modules []fx.Option) error {
 		fmt.Fprintf(columns, "%d\t%s\t%d-%d\t%s\t%s\t%s\n", spec.Key, kmsg.NameForKey(spec.Key),
 			spec.Min, spec.Max, advertised, spec.BadRequest, strings.Join(chain, " > "))
 	}
+	if table.Handler(kmsg.Produce.Int16()) != nil {
+		fmt.Fprintf(columns, "\nProduce requests on a connection: %s\n", produceOverlap(table))
+	}
 	return columns.Flush()
+}
+
+// produceOverlap says how many Produce requests a connection can have in progress, and why.
+func produceOverlap(table *dispatch.Table) string {
+	switch overlaps, serialBy := table.Overlap(kmsg.Produce.Int16()); {
+	case overlaps:
+		return fmt.Sprintf("up to %d at once", handler.MaxOverlap)
+	case serialBy != "":
+		return fmt.Sprintf("one at a time, because %s has not opted in to more", shortName(serialBy))
+	}
+	return "one at a time, because the handler, the backend or a backend decorator has not opted in to more"
 }
 
 // showChecks writes what the handlers of the composed gateway ask an authorizer, a row

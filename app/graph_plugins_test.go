@@ -24,6 +24,7 @@ func TestAPIsShowChains(t *testing.T) {
 	}}
 	require.Equal(t, exitOK, p.run(t.Context()), errs.String())
 	require.Regexp(t, `(?m)^0 .*  encrypt > handlers/produce\.\S+$`, out.String())
+	require.Regexp(t, `(?m)^Produce requests on a connection: one at a time, because encrypt has not opted in to more$`, out.String())
 	require.Regexp(t, `(?m)^1 .*  mask > encrypt > handlers/fetch\.\S+$`, out.String())
 	require.Regexp(t, `(?m)^2 .*  handlers/listoffsets\.\S+$`, out.String())
 }

@@ -16,7 +16,7 @@ type BackendDecorator func(next backend.Backend) backend.Backend
 // coordinator.As.
 type CoordinatorDecorator func(next coordinator.Coordinator) coordinator.Coordinator
 
-func (d BackendDecorator) wrap(next backend.Backend) backend.Backend {
+func (d BackendDecorator) wrap(next backend.Backend, concurrent bool) backend.Backend {
 	if d == nil {
 		return next
 	}
@@ -24,7 +24,7 @@ func (d BackendDecorator) wrap(next backend.Backend) backend.Backend {
 	if outer == nil {
 		return nil
 	}
-	return &decoratedBackend{outer, next}
+	return &decoratedBackend{outer, next, concurrent}
 }
 
 func (d CoordinatorDecorator) wrap(next coordinator.Coordinator) coordinator.Coordinator {
@@ -42,7 +42,16 @@ func (d CoordinatorDecorator) wrap(next coordinator.Coordinator) coordinator.Coo
 // The decorator therefore needs no Unwrap method.
 type decoratedBackend struct {
 	backend.Backend
-	next backend.Backend
+	next       backend.Backend
+	concurrent bool // the plugin has the part Concurrent
+}
+
+// Concurrency implements backend.Concurrent.
+func (d *decoratedBackend) Concurrency(self backend.Logs) backend.Concurrency {
+	if own, _ := self.(*decoratedBackend); own != d || !d.concurrent {
+		return backend.Concurrency{}
+	}
+	return backend.ConcurrencyOf(d.next)
 }
 
 func (d *decoratedBackend) Unwrap() []backend.Backend { return []backend.Backend{d.Backend, d.next} }

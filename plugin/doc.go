@@ -19,5 +19,5 @@
 // # Concurrency
 //
 // Plugins are called concurrently for different connections, and for one request at a
-// time on each connection.
+// time on each connection unless they have the part [Concurrent].
 package plugin

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"reflect"
 	"regexp"
+	"slices"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"go.uber.org/fx"
@@ -20,6 +21,18 @@ import (
 
 var validName = regexp.MustCompile(`^[a-z][a-z0-9_]*$`)
 
+// Capability is a part of a plugin that declares what its other parts support.
+type Capability int
+
+// Concurrent declares that a plugin may be called for several requests of one connection at once.
+// Without it, middleware or a filter for Produce makes Produce requests serial, and a
+// [BackendDecorator] also makes a fetch read one partition after another.
+//
+// Middleware and filters still see requests in order, and a request begins only after the one
+// before it has reached the store. But the earlier call of next may not have returned by then.
+// A decorator's Append must pass its context and each backend.Append.Follows on, in one call.
+const Concurrent Capability = 1
+
 // New returns a plugin, for app.Main or gatewaytest.Start. The name must be unique, and
 // consists of lowercase letters, digits and underscores. Each part is one of these:
 //
@@ -29,6 +42,7 @@ var validName = regexp.MustCompile(`^[a-z][a-z0-9_]*$`)
 //   - Any other constructor, as for fx.Provide. It may return a handler.Out, for example,
 //     or state that other parts share.
 //   - An fx.Option, such as pluginconfig.Section.
+//   - [Concurrent].
 //
 // Constructors and decorators also run when a gateway is only inspected, so they may run
 // more than once. They should leave connections and goroutines to the hooks of an fx.Lifecycle.
@@ -36,19 +50,33 @@ func New(name string, parts ...any) fx.Option {
 	if !validName.MatchString(name) {
 		return fx.Error(fmt.Errorf("plugin %q: a name must start with a lowercase letter, followed by lowercase letters, digits or underscores", name))
 	}
+	p := owner{name: name, concurrent: slices.Contains(parts, any(Concurrent))}
 	options := make([]fx.Option, len(parts))
 	for i, part := range parts {
 		var err error
-		if options[i], err = wire(name, i, part); err != nil {
+		if options[i], err = wire(p, i, part); err != nil {
 			return fx.Error(fmt.Errorf("plugin %q: part %d (%T) %w", name, i+1, part, err))
 		}
 	}
 	return wiring.Plugin(name, options...)
 }
 
+// owner is the plugin that a part belongs to.
+type owner struct {
+	name       string
+	concurrent bool
+}
+
+// link returns the plugin's link around handlers.
+func (p owner) link(wrap func(next handler.Handler) handler.Handler) chain.Link[handler.Handler] {
+	link := chain.NewLink(p.name, wrap)
+	link.Concurrent = p.concurrent
+	return link
+}
+
 // linkers has a function for each type of part. It returns the option that adds the part
 // with the given fx tag to its chain.
-var linkers = map[reflect.Type]func(plugin, tag string) fx.Option{
+var linkers = map[reflect.Type]func(p owner, tag string) fx.Option{
 	reflect.TypeFor[Middleware]():           linkMiddleware,
 	reflect.TypeFor[Filter]():               linkFilter,
 	reflect.TypeFor[BackendDecorator]():     linkBackend,
@@ -56,21 +84,24 @@ var linkers = map[reflect.Type]func(plugin, tag string) fx.Option{
 }
 
 // wire returns the option for one part of a plugin.
-func wire(plugin string, index int, part any) (fx.Option, error) {
+func wire(p owner, index int, part any) (fx.Option, error) {
+	if part == Concurrent {
+		return fx.Options(), nil
+	}
 	if option, ok := part.(fx.Option); ok {
 		return option, nil
 	}
-	id := fmt.Sprintf("%s/%d", plugin, index)
+	id := fmt.Sprintf("%s/%d", p.name, index)
 	tag := fmt.Sprintf("name:%q", id)
 	t := reflect.TypeOf(part)
 	if link := linkers[t]; link != nil {
-		return fx.Options(fx.Supply(fx.Annotated{Name: id, Target: part}), link(plugin, tag)), nil
+		return fx.Options(fx.Supply(fx.Annotated{Name: id, Target: part}), link(p, tag)), nil
 	}
 	if err := checkConstructor(t); err != nil {
 		return nil, err
 	}
 	if link := linkers[t.Out(0)]; link != nil {
-		return fx.Options(fx.Provide(fx.Annotated{Name: id, Target: part}), link(plugin, tag)), nil
+		return fx.Options(fx.Provide(fx.Annotated{Name: id, Target: part}), link(p, tag)), nil
 	}
 	return fx.Provide(part), nil
 }
@@ -102,32 +133,34 @@ func provideLink(tag string, constructor any) fx.Option {
 	return fx.Provide(fx.Annotate(constructor, fx.ParamTags(tag), fx.ResultTags(chain.Tag)))
 }
 
-func linkMiddleware(plugin, tag string) fx.Option {
+func linkMiddleware(p owner, tag string) fx.Option {
 	return provideLink(tag, func(m Middleware) chain.Link[handler.Handler] {
-		return chain.NewLink(plugin, func(next handler.Handler) handler.Handler { return m.wrap(plugin, next) })
+		return p.link(func(next handler.Handler) handler.Handler { return m.wrap(p.name, next) })
 	})
 }
 
-func linkFilter(plugin, tag string) fx.Option {
+func linkFilter(p owner, tag string) fx.Option {
 	return provideLink(tag, func(
 		f Filter, topics backend.Backend, log *zap.Logger, metrics prometheus.Registerer,
 	) (chain.Link[handler.Handler], error) {
-		filter, err := newFilter(plugin, f, topics, log, metrics)
-		return chain.NewLink(plugin, filter.wrap), err
+		filter, err := newFilter(p.name, f, topics, log, metrics)
+		return p.link(filter.wrap), err
 	})
 }
 
-func linkBackend(plugin, tag string) fx.Option {
+func linkBackend(p owner, tag string) fx.Option {
 	return fx.Options(
-		provideLink(tag, func(d BackendDecorator) chain.Link[backend.Backend] { return chain.NewLink(plugin, d.wrap) }),
-		chain.Require[backend.Backend](unchosen(plugin, "backend", "Backend")),
+		provideLink(tag, func(d BackendDecorator) chain.Link[backend.Backend] {
+			return chain.NewLink(p.name, func(next backend.Backend) backend.Backend { return d.wrap(next, p.concurrent) })
+		}),
+		chain.Require[backend.Backend](unchosen(p.name, "backend", "Backend")),
 	)
 }
 
-func linkCoordinator(plugin, tag string) fx.Option {
+func linkCoordinator(p owner, tag string) fx.Option {
 	return fx.Options(
-		provideLink(tag, func(d CoordinatorDecorator) chain.Link[coordinator.Coordinator] { return chain.NewLink(plugin, d.wrap) }),
-		chain.Require[coordinator.Coordinator](unchosen(plugin, "coordinator", "Coordinator")),
+		provideLink(tag, func(d CoordinatorDecorator) chain.Link[coordinator.Coordinator] { return chain.NewLink(p.name, d.wrap) }),
+		chain.Require[coordinator.Coordinator](unchosen(p.name, "coordinator", "Coordinator")),
 	)
 }
 

@@ -20,9 +20,13 @@ func (t *Table) Chain(key int16) []string { return t.entries[key].chain }
 // wrap puts middleware around the entry's handler, and the links of plugins around that.
 // A link leaves an API alone by returning the handler that it is given.
 func (e *entry) wrap(middleware []Middleware, links []chain.Link[handler.Handler]) {
+	e.overlaps = handler.Overlaps(e.Handler)
 	for _, wrap := range slices.Backward(middleware) {
 		e.Handler = wrap(e.Handler)
 		e.chain = append(e.chain, wrap.name())
+		if !handler.Overlaps(e.Handler) {
+			e.keepSerial(wrap.name())
+		}
 	}
 	e.served = e.Handler
 	var next handler.Handler = &layer{Handler: e.Handler}
@@ -30,6 +34,9 @@ func (e *entry) wrap(middleware []Middleware, links []chain.Link[handler.Handler
 		if wrapped := link.Wrap(next); wrapped != next {
 			next = &layer{wrapped, link.Plugin}
 			e.Handler, e.chain = next, append(e.chain, link.Plugin)
+			if !link.Concurrent {
+				e.keepSerial(link.Plugin)
+			}
 		}
 	}
 	slices.Reverse(e.chain)

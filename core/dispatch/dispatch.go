@@ -77,8 +77,7 @@ func New(t *Table, l Limits, reg prometheus.Registerer, opts ...Option) (*Dispat
 	return d, nil
 }
 
-// Caller holds what is known of a client: one for each connection, used by one
-// request at a time.
+// Caller holds what is known of a client. It is used by one request at a time.
 type Caller struct {
 	// Host is the peer's address as Kafka writes it: "/10.0.0.7".
 	Host string
@@ -95,6 +94,8 @@ type Caller struct {
 	Session Session
 	// SendsRanges is set by the server if it can send parts of files; see Answer.Range.
 	SendsRanges bool
+	// Overlap is set by the server for each request, if it can overlap requests.
+	Overlap handler.Overlap
 	// clientID is that of the last request, kept because it hardly ever
 	// changes: a copy for each request would be garbage.
 	clientID string
@@ -237,7 +238,7 @@ func (d *Dispatcher) respond(
 		ctx = r.spec.Received(ctx, req)
 	}
 	call := d.call(from, r.spec.Key)
-	call.Served = r.served
+	call.Served, call.Overlap = r.served, r.overlapOf(from)
 	if r.spec.Outermost != nil {
 		return r.spec.Outermost(ctx, call, req, r.handlerFor(from))
 	}

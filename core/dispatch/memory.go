@@ -11,9 +11,8 @@ import (
 // bufferCharge is how many bytes are charged for each byte lent; see handler.Memory.
 const bufferCharge = 2
 
-// memory is what one call holds: it implements handler.Memory. A connection
-// has one request in work at a time, so each has one of these, and uses it
-// again.
+// memory is what one call holds: it implements handler.Memory. Each Caller has
+// one, and uses it again.
 type memory struct {
 	lease   *guard.Lease
 	pool    *wire.Pool

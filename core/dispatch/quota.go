@@ -17,8 +17,7 @@ import (
 func WithQuotas(q security.Quotas) Option { return func(d *Dispatcher) { d.quotas = q } }
 
 // account is what the client of the request in work may use: it implements
-// handler.Account. A connection has one request in work at a time, so each has one
-// of these, and uses it again.
+// handler.Account. Each Caller has one, and uses it again.
 type account struct {
 	quotas security.Quotas // nil: nothing is charged
 	who    security.Requester

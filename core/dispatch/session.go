@@ -14,7 +14,8 @@ import (
 )
 
 // Session is the login of one connection. It is used by one request at a time,
-// but for Principal and LoggedIn, which are asked from other goroutines, too.
+// but for Principal and LoggedIn, which are asked from other goroutines, too. A request
+// that has yielded no longer uses it.
 type Session interface {
 	handler.Login
 	// Admit reports why a request may not be answered now: the client has yet to
@@ -98,8 +99,7 @@ func (d *Dispatcher) token(
 }
 
 // access is the authorizer as the request in work sees it: it implements
-// handler.Access. A connection has one request in work at a time, so each has one
-// of these, and uses it again.
+// handler.Access. Each Caller has one, and uses it again.
 type access struct {
 	authorizer security.Authorizer
 	audit      security.Audit

@@ -16,7 +16,7 @@ import (
 // Middleware wraps the handler of every key, for what concerns them all, such
 // as an authorizer. The wrapper's Handle is called in place of the handler's;
 // its Spec and NewRequest are not used. An error that it returns closes the
-// connection.
+// connection. Requests do not overlap unless the wrapper is [handler.Overlapping].
 type Middleware func(handler.Handler) handler.Handler
 
 // Table holds the handlers by key. It is checked once, when it is made, and
@@ -36,6 +36,8 @@ type entry struct {
 	// one above the range.
 	flexibleFrom int16
 	chain        []string // see Table.Chain
+	overlaps     bool     // see Table.Overlap
+	serialBy     string
 }
 
 // NewTable makes a table of the handlers, each replacement taking the place of

@@ -105,14 +105,14 @@ func (l *Lease) OnTime(ctx context.Context) error {
 	if err := l.reserve(ctx, l.early); err != nil {
 		return err
 	}
-	l.releaseEarly()
+	l.releaseEarly(l.early)
 	return nil
 }
 
-func (l *Lease) releaseEarly() {
-	l.budget.used.Add(-l.early)
-	l.budget.early.Release(l.early)
-	l.early = 0
+func (l *Lease) releaseEarly(n int64) {
+	l.budget.used.Add(-n)
+	l.budget.early.Release(n)
+	l.early -= n
 }
 
 // Reserve charges n more bytes to the lease. It waits for the budget's wait
@@ -187,6 +187,9 @@ func (l *Lease) Held() int64 { return l.held + l.early }
 // not elastic have an allowance of an eighth of the budget. Sending reports whether this
 // one fits. If not, the caller must give the response up when the lease is contended.
 func (l *Lease) Sending(n int64) (fits bool) {
+	if spare := l.early - max(0, n-l.free); l.early > 0 && spare > 0 {
+		l.releaseEarly(spare)
+	}
 	fixed := l.held - l.elastic
 	if fixed == 0 {
 		return true
@@ -219,7 +222,7 @@ func (l *Lease) Release() {
 		l.held = 0
 	}
 	if l.early > 0 {
-		l.releaseEarly()
+		l.releaseEarly(l.early)
 	}
 	l.before = nil
 	l.left = l.free

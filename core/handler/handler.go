@@ -23,7 +23,8 @@
 // alias the frame: they are valid until Handle returns, and the handler may
 // write to them; who keeps bytes longer clones them. Strings are copies. The
 // context ends when the client goes away. Handle is called from many
-// goroutines at once, but never twice at once for one connection.
+// goroutines at once, but never twice at once for one connection unless the
+// handler is [Overlapping].
 //
 // # What a handler must not do
 //
@@ -159,6 +160,9 @@ type Call struct {
 	Drain context.Context
 	// Waited adds up how long the call was parked; see Park. Nil adds up nothing.
 	Waited *time.Duration
+	// Overlap lets the connection's next request begin before this one ends. It is nil unless
+	// the handler is [Overlapping] and all middleware around it has opted in too.
+	Overlap Overlap
 }
 
 // Peer describes the client of one connection.

@@ -2,8 +2,10 @@ package server
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"errors"
+	"math"
 	"net"
 	"net/netip"
 	"os"
@@ -17,17 +19,18 @@ import (
 	"github.com/iggykafka/gateway/core/wire"
 )
 
-// The states of a connection. A shutdown closes only those without work.
+// The state of a connection is the number of its requests in progress, or one of these. A
+// shutdown closes only idle connections.
 const (
-	idle   uint32 = iota // between requests, or reading one
-	busy                 // a request is in work
-	closed               // closed by the shutdown
+	idle   = 0             // between requests, or reading one
+	closed = math.MinInt32 // closed by the shutdown; stays negative if requests are added
 )
 
 // conn is one connection. At any moment one goroutine, its leader, reads from
 // it. The leader works on what it reads; when that takes long, or is worth it, it
 // gets a follower, which leads from then on and hands the request that it reads to
-// nobody before the old leader has reported the end of its own.
+// nobody before the old leader has reported the end of its own. A request that
+// yields also passes the lead on; see overlap.go.
 type conn struct {
 	s        *Server
 	listener *listener
@@ -35,12 +38,15 @@ type conn struct {
 	nc       net.Conn // what is read and written: the socket, or the transport over it
 	in       *wire.Reader
 	caller   dispatch.Caller
+	// Only the leader uses these. nextCaller is caller until a request yields.
+	nextCaller *dispatch.Caller
+	pipeline   pipeline
 
 	// ctx ends when the client goes away or the server abandons it.
 	ctx    context.Context
 	cancel context.CancelFunc
 
-	state      atomic.Uint32
+	state      atomic.Int32
 	idleSince  atomic.Int64 // nanoseconds since opened
 	mutedUntil atomic.Int64 // nanoseconds since opened
 	opened     time.Time
@@ -74,6 +80,7 @@ func (c *conn) begin() {
 	if tcp, ok := c.socket.RemoteAddr().(*net.TCPAddr); ok {
 		c.caller.Peer = &handler.Peer{Port: tcp.Port}
 	}
+	c.nextCaller = &c.caller
 	c.ctx, c.cancel = context.WithCancel(c.s.base)
 	c.watch.timer = time.AfterFunc(time.Hour, c.look)
 	c.watch.timer.Stop()
@@ -86,6 +93,9 @@ type turn struct {
 	early bool // the one before may be in work still
 	size  int  // in bytes
 	conn  *conn
+
+	before  *yielded // the last request that was in progress when this one began, or nil
+	yielded *yielded // set when this one yields
 }
 
 func (t *turn) release() {
@@ -102,7 +112,12 @@ func (c *conn) lead() {
 		c.end(err)
 		return
 	}
-	t := &turn{}
+	c.readAndRun()
+}
+
+// readAndRun reads a request and goes on from there.
+func (c *conn) readAndRun() {
+	t := &turn{conn: c}
 	if err := c.read(t); err != nil {
 		t.release()
 		c.end(err)
@@ -114,9 +129,18 @@ func (c *conn) lead() {
 // run works on a request that has been read, and then on those that follow.
 func (c *conn) run(t *turn) {
 	for {
+		if err := c.admit(t); err != nil {
+			t.release()
+			c.end(err)
+			return
+		}
 		c.watch.begins(c.age())
 		err := c.work(t)
 		t.release()
+		if t.yielded != nil {
+			c.finish(t.yielded, err)
+			return
+		}
 		if c.watch.ends() {
 			if err != nil {
 				c.socket.interrupt() // ends the follower's wait for a request
@@ -137,7 +161,7 @@ func (c *conn) run(t *turn) {
 
 // work answers one request.
 func (c *conn) work(t *turn) error {
-	if !c.state.CompareAndSwap(idle, busy) {
+	if c.state.Add(1) < 0 {
 		return errShutdown
 	}
 	c.readsOn(t)
@@ -149,17 +173,22 @@ func (c *conn) work(t *turn) error {
 		c.opening.Waits() // whoever reads may have begun to long ago
 	}
 	c.idleSince.Store(int64(c.age()))
-	c.state.Store(idle)
-	if err == nil && c.s.draining.Load() {
+	c.state.Add(-1)
+	if err == nil && t.yielded == nil && c.s.draining.Load() {
 		return errShutdown
 	}
 	return err
 }
 
 func (c *conn) answer(t *turn) error {
-	answer, err := c.s.dispatch.Dispatch(c.ctx, &c.caller, t.frame.Payload, &t.lease, &c.s.pool)
+	caller := c.nextCaller
+	caller.Overlap = t
+	answer, err := c.s.dispatch.Dispatch(c.ctx, caller, t.frame.Payload, &t.lease, &c.s.pool)
 	t.frame.Release()
-	if err != nil {
+	if err := cmp.Or(t.before.Wait(), err); err != nil {
+		if answer != nil {
+			answer.Release()
+		}
 		return err
 	}
 	if c.caller.Session != nil && !c.known.Load() && c.caller.Session.LoggedIn() {
@@ -172,12 +201,17 @@ func (c *conn) answer(t *turn) error {
 	switch {
 	case err != nil:
 		return err
+	case t.yielded != nil: // the session is the next request's, and the leader does the waiting
+		c.mute(caller.Throttled())
+		return nil
 	case c.caller.Session != nil && c.caller.Session.Failed():
 		return errLoginRefused
 	}
 	// A client that used too much would otherwise hold the memory of others meanwhile.
 	t.lease.Release()
-	c.mute(c.caller.Throttled())
+	if c.mute(caller.Throttled()) {
+		c.unmuted()
+	}
 	return nil
 }
 
@@ -232,13 +266,12 @@ func (c *conn) encipher(pieces [][]byte) error {
 
 // mute leaves the client's requests unread for a time, because it is throttled
 // (KIP-219). The end of the connection ends that, if nothing came before it, and so
-// does a shutdown.
-func (c *conn) mute(d time.Duration) {
-	if d <= 0 {
-		return
+// does a shutdown. It reports whether there is such a time.
+func (c *conn) mute(d time.Duration) bool {
+	if d > 0 {
+		c.mutedUntil.Store(int64(c.age() + d))
 	}
-	c.mutedUntil.Store(int64(c.age() + d))
-	c.unmuted()
+	return d > 0
 }
 
 // unmuted waits until the connection may be read.
@@ -282,7 +315,7 @@ func (c *conn) read(t *turn) error {
 		c.socket.reading = newProgress(c.s.cfg.ReadTimeout, size, &t.lease)
 	}
 	t.size = size
-	if t.early {
+	if t.early || len(c.pipeline) > 0 {
 		if err := c.early(t); err != nil {
 			return err
 		}
@@ -317,7 +350,7 @@ func (c *conn) await() error {
 		c.loggedIn()
 		if !c.begun {
 			c.socket.readBy = c.opened.Add(c.s.cfg.FirstRequestTimeout)
-		} else if c.state.Load() == busy {
+		} else if c.state.Load() > idle {
 			c.socket.readBy = time.Now().Add(c.s.cfg.IdleTimeout)
 		} else {
 			c.socket.readBy = c.opened.Add(time.Duration(c.idleSince.Load()) + c.s.cfg.IdleTimeout)
@@ -368,6 +401,7 @@ func (c *conn) displace() {
 // end closes the connection, for a reason. It is the last thing that its last
 // goroutine does.
 func (c *conn) end(err error) {
+	err = c.settle(err)
 	if c.displaced.Load() {
 		err = errDisplaced
 	}

@@ -56,9 +56,6 @@ func (c *conn) follow(left time.Duration) {
 	if before != nil && !(err != nil && c.gone(before)) {
 		err = before
 	}
-	if err == nil {
-		err = t.lease.OnTime(c.ctx)
-	}
 	if err != nil {
 		t.release()
 		c.end(err)
@@ -82,23 +79,31 @@ func (c *conn) throttledLately() bool {
 	return until != 0 && c.age()-until < throttledFor
 }
 
-// Ended implements guard.Before: it reports whether the request before has ended.
+// Ended implements guard.Before while a request is read: it reports whether the requests before
+// it have ended.
 func (t *turn) Ended() bool {
-	select {
-	case err := <-t.conn.ended:
-		t.conn.ended <- err // follow asks, too
-		return true
-	default:
-		return false
+	if t.early {
+		select {
+		case err := <-t.conn.ended:
+			t.conn.ended <- err // follow asks, too
+		default:
+			return false
+		}
 	}
+	return t.conn.pipeline.last().Ended()
 }
 
-// Wait implements guard.Before: it waits until the request before has ended, and returns
+// Wait implements guard.Before: it waits until the requests before have ended, and returns
 // how. That time is not the client's, who has its own from then on.
-func (t *turn) Wait() error {
+func (t *turn) Wait() (err error) {
 	waits := !t.Ended()
-	err := <-t.conn.ended
-	t.conn.ended <- err // follow asks, too
+	if t.early {
+		err = <-t.conn.ended
+		t.conn.ended <- err // follow asks, too
+	}
+	if err == nil {
+		err = t.conn.pipeline.last().Wait()
+	}
 	if waits {
 		t.conn.readWithin(time.Now(), t.size)
 	}

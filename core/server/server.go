@@ -11,6 +11,9 @@
 // context; it takes the connection over when the answer is written. So a
 // connection without a request in work costs one goroutine and a small buffer.
 //
+// A request may also yield while it waits, as Produce does. The next one begins then, so
+// that up to handler.MaxOverlap are in progress.
+//
 // # Errors
 //
 // Whatever closes a connection is counted by its reason and logged once: at

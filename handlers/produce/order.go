@@ -49,21 +49,21 @@ type order struct {
 	logs     backend.Logs
 }
 
-func (o order) scope(call handler.Call, topic string, topicID [16]byte) uint64 {
+func (o order) scope(principal security.Principal, topic string, topicID [16]byte) uint64 {
 	type scope struct {
 		principal security.Principal
 		topic     string
 		topicID   [16]byte
 	}
-	return maphash.Comparable(o.refusals.seed, scope{call.Principal, topic, topicID})
+	return maphash.Comparable(o.refusals.seed, scope{principal, topic, topicID})
 }
 
 // batches lists the batches of idempotent producers in a request.
-func (o order) batches(call handler.Call, req *kmsg.ProduceRequest) []sent {
+func (o order) batches(principal security.Principal, req *kmsg.ProduceRequest) []sent {
 	var all []sent
 	for i := range req.Topics {
 		t := &req.Topics[i]
-		scope := o.scope(call, t.Topic, t.TopicID)
+		scope := o.scope(principal, t.Topic, t.TopicID)
 		for j := range t.Partitions {
 			p := &t.Partitions[j]
 			if b, _, err := record.Parse(p.Records); err == nil && b.ProducerID >= 0 && b.BaseSequence >= 0 {
@@ -77,16 +77,26 @@ func (o order) batches(call handler.Call, req *kmsg.ProduceRequest) []sent {
 // asSentKey is the context key for the batches as the client sent them.
 type asSentKey struct{}
 
-// observe is the handler's [handler.Spec.Outermost].
+// asSent returns those batches, or nil if there is no middleware.
+func asSent(ctx context.Context) []sent {
+	batches, _ := ctx.Value(asSentKey{}).([]sent)
+	return batches
+}
+
+// observe runs around all middleware; see [handler.Spec.Outermost].
 func (o order) observe(
 	ctx context.Context, call handler.Call, req *kmsg.ProduceRequest, next handler.Handler,
 ) (kmsg.Response, error) {
-	batches := o.batches(call, req) // before middleware changes the request
-	if !o.refusals.empty() {
+	batches := o.batches(call.Principal, req) // before middleware changes the request
+	concerned := func() bool {
+		return slices.ContainsFunc(batches, func(b sent) bool { return o.refusals.has(b.key.producerID) })
+	}
+	if len(batches) > 0 {
 		ctx = context.WithValue(ctx, asSentKey{}, batches)
 	}
 	resp, err := next.Handle(ctx, call, req)
-	if produced, ok := resp.(*kmsg.ProduceResponse); ok && produced != nil && err == nil {
+	call.AwaitTurn()
+	if produced, ok := resp.(*kmsg.ProduceResponse); ok && produced != nil && err == nil && (hasErrors(produced) || concerned()) {
 		err = o.note(batches, produced)
 	}
 	return resp, err
@@ -94,9 +104,6 @@ func (o order) observe(
 
 // note updates the table with the results of batches. An error closes the connection.
 func (o order) note(batches []sent, resp *kmsg.ProduceResponse) error {
-	if o.unaffected(resp) {
-		return nil
-	}
 	type partition struct {
 		topic   string
 		topicID [16]byte
@@ -142,16 +149,15 @@ var producerErrors = []int16{
 	kerr.InvalidProducerEpoch.Code, kerr.ProducerFenced.Code, kerr.InvalidProducerIDMapping.Code,
 }
 
-// unaffected reports the usual case: the table is empty, and a response has no errors.
-func (o order) unaffected(resp *kmsg.ProduceResponse) bool {
+func hasErrors(resp *kmsg.ProduceResponse) bool {
 	for _, t := range resp.Topics {
 		for i := range t.Partitions {
 			if t.Partitions[i].ErrorCode != 0 {
-				return false
+				return true
 			}
 		}
 	}
-	return o.refusals.empty()
+	return false
 }
 
 // retriable reports whether some client sends a batch again after an error.
@@ -159,22 +165,39 @@ func retriable(code int16) bool {
 	return kerr.IsRetriable(kerr.ErrorForCode(code)) || code == kerr.ConcurrentTransactions.Code
 }
 
+// concerns reports whether the table has something about the producer of any entry.
+func (o order) concerns(entries []entry) bool {
+	for i := range entries {
+		if e := &entries[i]; e.code == 0 && o.refusals.has(e.batch.ProducerID) {
+			return true
+		}
+	}
+	return false
+}
+
 // enforce fails the valid batches that would overtake a refused one, and finds those that may
-// skip rejected ones. Without txns, no transactional batch is valid.
+// skip rejected ones or that follow one in progress. Without txns, no transactional batch is valid.
 func (o order) enforce(ctx context.Context, call handler.Call, req *kmsg.ProduceRequest, txns transaction.Describer, entries []entry) {
-	if o.refusals.empty() {
+	refused := o.concerns(entries)
+	if !refused && call.Overlap == nil {
 		return
 	}
-	renamed := o.renamed(ctx, call, req)
+	renamed := o.renamed(ctx, call.Principal, req)
 	for i := range entries {
 		e := &entries[i]
 		if e.code != 0 || e.batch.ProducerID < 0 {
 			continue
 		}
-		key := sequenceKey{o.scope(call, e.topic.Topic, e.topic.TopicID), e.index, e.batch.ProducerID}
-		for _, scope := range append(renamed[unscoped{e.index, e.batch.ProducerID, spanOf(e.batch)}], key.scope) {
-			if key.scope = scope; e.code == 0 {
-				o.enforceKey(ctx, req, txns, key, e)
+		keyIn := func(scope uint64) sequenceKey { return sequenceKey{scope, e.index, e.batch.ProducerID} }
+		scopes := append([]uint64{o.scope(call.Principal, e.topic.Topic, e.topic.TopicID)},
+			renamed[unscoped{e.index, e.batch.ProducerID, spanOf(e.batch)}]...)
+		e.follows = call.Overlap != nil && slices.ContainsFunc(scopes, func(scope uint64) bool {
+			return call.Overlap.Claimed(o.claim(keyIn(scope), e.batch.ProducerEpoch, e.batch.BaseSequence))
+		})
+		// The batch in progress may be the retry that the table waits for, so the store decides.
+		for _, scope := range scopes {
+			if refused && !e.follows && e.code == 0 {
+				o.enforceKey(ctx, req, txns, keyIn(scope), e)
 			}
 		}
 	}
@@ -188,14 +211,17 @@ type unscoped struct {
 }
 
 // renamed returns the scopes under which the client sent the batches that middleware has renamed.
-func (o order) renamed(ctx context.Context, call handler.Call, req *kmsg.ProduceRequest) map[unscoped][]uint64 {
-	asSent, _ := ctx.Value(asSentKey{}).([]sent)
+func (o order) renamed(ctx context.Context, principal security.Principal, req *kmsg.ProduceRequest) map[unscoped][]uint64 {
+	batches := asSent(ctx)
+	if len(batches) == 0 {
+		return nil
+	}
 	present := make(map[uint64]bool, len(req.Topics))
 	for i := range req.Topics {
-		present[o.scope(call, req.Topics[i].Topic, req.Topics[i].TopicID)] = true
+		present[o.scope(principal, req.Topics[i].Topic, req.Topics[i].TopicID)] = true
 	}
 	scopes := map[unscoped][]uint64{}
-	for _, b := range asSent {
+	for _, b := range batches {
 		// A few are enough: a producer's batches for different topics rarely have the same sequences.
 		if id := (unscoped{b.key.partition, b.key.producerID, b.span}); !present[b.key.scope] && len(scopes[id]) < maxLookalikes {
 			scopes[id] = append(scopes[id], b.key.scope)

@@ -116,3 +116,29 @@ func TestRefusalsAreBounded(t *testing.T) {
 		require.NoError(t, sendAs(t, h, "a", 2, 0, 1), "the producer has expired")
 	})
 }
+
+// The bookkeeping for refused batches costs nothing for other producers, or without middleware.
+func TestUsualRequestSkipsTheBookkeeping(t *testing.T) {
+	s := newFlaky()
+	h := produce.New(s)
+	req := request(9, -1, topic("plain", part(0, recordtest.Values("v").From(8, 0, 0).Bytes())))
+	allocations := func(handle func(context.Context, handler.Call, kmsg.Request) (kmsg.Response, error)) float64 {
+		least := math.Inf(1) // pools drop items at random under the race detector
+		for range 50 {
+			least = min(least, testing.AllocsPerRun(1, func() {
+				s.appended = nil
+				_, err := handle(t.Context(), handler.Call{}, req)
+				require.NoError(t, err)
+			}))
+		}
+		return least
+	}
+	usual := allocations(h.Handle)
+	s.err = backend.ErrUnavailable
+	require.Error(t, sendAs(t, h, "a", 7, 0, 0))
+	s.err = nil
+	outermost := h.Spec().Outermost
+	require.Equal(t, usual, allocations(func(ctx context.Context, call handler.Call, req kmsg.Request) (kmsg.Response, error) {
+		return outermost(ctx, call, req, h)
+	}))
+}

@@ -10,6 +10,8 @@
 // idempotent producers (KIP-98). The first transactional batch for a partition is
 // verified with the transaction coordinator; from v12 on, it adds the partition to the
 // transaction (KIP-890). The leader hints of v10 (KIP-951) are never sent.
+//
+// Requests of one connection overlap while they wait for a store that has opted in.
 package produce
 
 import (
@@ -55,14 +57,29 @@ func NewTransactional(store Store, txns transaction.Coordinator) handler.Handler
 }
 
 func newHandler(store Store, txns transaction.Coordinator, refused *refusals) handler.Handler {
-	p := producer{store: store, order: order{refused, store}}
+	p := producer{store: store, order: order{refusals: refused, logs: store}}
 	if logs, ok := backend.As[backend.Transactions](store); ok {
 		p.txns = transactions{txns, logs}
 	}
-	return handler.New(3, 13, shape, handler.CloseConnection, p.produce,
+	var self handler.Handler
+	outermost := func(ctx context.Context, call handler.Call, req *kmsg.ProduceRequest, next handler.Handler) (kmsg.Response, error) {
+		if next == self { // there is no middleware
+			return next.Handle(ctx, call, req)
+		}
+		return p.order.observe(ctx, call, req, next)
+	}
+	h := handler.New(3, 13, shape, handler.CloseConnection, p.produce,
 		handler.AdvertiseFrom(0), handler.Uses(security.ProducedBytes), handler.Authorizes(checks...),
-		handler.Outermost(p.order.observe))
+		handler.Outermost(outermost))
+	if self = (&serial{h}); backend.ConcurrencyOf(store).Appends {
+		self = handler.Overlapping(h)
+	}
+	return self
 }
+
+// serial is the handler for a store that has not opted in to overlapping appends. Its address
+// distinguishes it from a wrapper.
+type serial struct{ handler.Handler }
 
 // checks are what is asked of an authorizer.
 var checks = []handler.Check{
@@ -106,31 +123,41 @@ func (p producer) produce(ctx context.Context, call handler.Call, req *kmsg.Prod
 	}
 	p.order.enforce(ctx, call, req, p.txns.coordinator, r.entries)
 	p.txns.admit(ctx, req, r.entries)
-	appends := make([]backend.Append, 0, len(r.entries))
-	waiting := make([]*entry, 0, len(r.entries))
-	for i := range r.entries {
-		if e := &r.entries[i]; e.code == 0 {
-			appends = append(appends, backend.Append{Partition: e.partition(), Batch: e.batch, Guard: e.guard})
-			waiting = append(waiting, e)
-		}
+	if call.Overlap != nil {
+		ctx = p.order.yielding(ctx, &call, req)
 	}
-	if len(appends) > 0 {
-		for i, a := range p.store.Append(ctx, appends) {
-			e := waiting[i]
-			e.appended = a
-			e.code = topicCode(req.Version, a.Err, errcode.Log(a.Err))
-		}
-	}
+	p.append(ctx, req.Version, r.entries)
+	call.AwaitTurn() // results are noted in the order of the requests
 	if req.Acks == 0 {
 		return nil, r.firstFailure()
 	}
 	resp := r.response()
-	if !p.order.unaffected(resp) {
-		if err := p.order.note(p.order.batches(call, req), resp); err != nil {
+	if hasErrors(resp) || p.order.concerns(r.entries) {
+		if err := p.order.note(p.order.batches(call.Principal, req), resp); err != nil {
 			return nil, err
 		}
 	}
 	return resp, nil
+}
+
+// append stores the batches of the entries that have no error, and sets their results.
+func (p producer) append(ctx context.Context, version int16, entries []entry) {
+	appends := make([]backend.Append, 0, len(entries))
+	for i := range entries {
+		if e := &entries[i]; e.code == 0 {
+			appends = append(appends, backend.Append{Partition: e.partition(), Batch: e.batch, Guard: e.guard, Follows: e.follows})
+		}
+	}
+	if len(appends) == 0 {
+		return
+	}
+	results := p.store.Append(ctx, appends)
+	for i := range entries {
+		if e := &entries[i]; e.code == 0 {
+			e.appended, results = results[0], results[1:]
+			e.code = topicCode(version, e.appended.Err, errcode.Log(e.appended.Err))
+		}
+	}
 }
 
 // topicCode is code, or what clients that name topics by id expect in place of
@@ -151,6 +178,7 @@ type entry struct {
 	batch   record.Batch
 	guard   backend.Guard // of a transactional batch
 	skipped int32         // see backend.Guard.Skipped
+	follows bool          // see backend.Append.Follows
 
 	code     int16
 	message  string

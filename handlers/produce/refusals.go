@@ -2,14 +2,13 @@ package produce
 
 import (
 	"hash/maphash"
-	"maps"
 	"math"
 	"sync"
 	"time"
 )
 
 const (
-	// maxRefusals bounds the table, at about 150 bytes for each entry.
+	// maxRefusals bounds the table, at about 180 bytes for each entry.
 	maxRefusals = 100_000
 	// A full table gives up entries of this age. Their producers' requests in flight have
 	// long been handled, because an append takes at most [longest].
@@ -107,17 +106,22 @@ type refusals struct {
 
 	mu      sync.RWMutex
 	entries map[sequenceKey]unstored
+	counts  map[int64]int // of entries, by producer
 	sweptAt time.Time
 }
 
 func newRefusals(expiration time.Duration) *refusals {
-	return &refusals{seed: maphash.MakeSeed(), expiration: expiration, capacity: maxRefusals, entries: map[sequenceKey]unstored{}}
+	return &refusals{
+		seed: maphash.MakeSeed(), expiration: expiration, capacity: maxRefusals,
+		entries: map[sequenceKey]unstored{}, counts: map[int64]int{},
+	}
 }
 
-func (r *refusals) empty() bool {
+// has reports whether there is an entry for a producer, in any partition.
+func (r *refusals) has(producerID int64) bool {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
-	return len(r.entries) == 0
+	return r.counts[producerID] > 0
 }
 
 func (r *refusals) get(key sequenceKey) unstored {
@@ -139,17 +143,33 @@ func (r *refusals) update(key sequenceKey, change func(*unstored)) bool {
 	defer r.mu.Unlock()
 	u := r.current(key)
 	change(&u)
-	delete(r.entries, key)
+	r.remove(key)
 	if !u.retry.exists() && !u.rejected.exists() {
 		return true
 	}
 	if now := time.Now(); len(r.entries) >= r.capacity && now.Sub(r.sweptAt) >= sweepInterval {
 		r.sweptAt = now
-		maps.DeleteFunc(r.entries, func(_ sequenceKey, u unstored) bool { return u.olderThan(min(settledAfter, r.expiration), now) })
+		for key, u := range r.entries {
+			if u.olderThan(min(settledAfter, r.expiration), now) {
+				r.remove(key)
+			}
+		}
 	}
 	if len(r.entries) >= r.capacity {
 		return false
 	}
 	r.entries[key] = u
+	r.counts[key.producerID]++
 	return true
+}
+
+// remove deletes an entry, if it exists; mu is held.
+func (r *refusals) remove(key sequenceKey) {
+	if _, found := r.entries[key]; !found {
+		return
+	}
+	delete(r.entries, key)
+	if r.counts[key.producerID]--; r.counts[key.producerID] == 0 {
+		delete(r.counts, key.producerID)
+	}
 }

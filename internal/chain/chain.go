@@ -13,6 +13,8 @@ import (
 type Link[T any] struct {
 	Plugin string
 	Wrap   func(next T) T
+	// Concurrent is set if the plugin allows concurrent calls for one connection.
+	Concurrent bool
 
 	position int64
 }

@@ -10,6 +10,14 @@ import (
 // partition come first, in a form that knows the view.
 func (v *View) Unwrap() []backend.Backend { return v.capabilities }
 
+// Concurrency implements backend.Concurrent.
+func (v *View) Concurrency(self backend.Logs) backend.Concurrency {
+	if own, _ := self.(*View); own != v {
+		return backend.Concurrency{}
+	}
+	return backend.ConcurrencyOf(v.Backend)
+}
+
 func (v *View) overrides() (overrides []backend.Backend) {
 	if inner, ok := backend.As[backend.Transactions](v.Backend); ok {
 		overrides = append(overrides, transactions{v, inner})

@@ -10,4 +10,4 @@ import (
 )
 
 // Module is the plugin. gateway.Plugins includes it.
-var Module = plugin.New("jsonschema", pluginconfig.Section("jsonschema", Settings{MaxValueBytes: 1 << 20}), newFilter)
+var Module = plugin.New("jsonschema", plugin.Concurrent, pluginconfig.Section("jsonschema", Settings{MaxValueBytes: 1 << 20}), newFilter)

@@ -65,6 +65,7 @@ func Conform(t *testing.T, open func(t testing.TB) Setup) {
 		{"a log starts at 0 while it gets its first records", appendFirst},
 		{"a call that has ended appends nothing", appendEnded},
 		{"idempotent producers", idempotence},
+		{"overlapping appends keep their order", overlappingAppends},
 		{"look-up by time", findTime},
 		{"the largest time", findMaxTime},
 		{"append time", logAppendTime},

@@ -31,8 +31,14 @@ func (s *Store) Append(ctx context.Context, batches []backend.Append) []backend.
 		if err != nil {
 			return refused(err), nil
 		}
-		return p.append(batch, a.Guard)
+		return p.append(batch, a.Guard, a.Follows)
 	})
+}
+
+// Concurrency implements backend.Concurrent. Appends overlap while they wait for the disk.
+func (s *Store) Concurrency(self backend.Logs) backend.Concurrency {
+	own, _ := self.(*Store)
+	return backend.Concurrency{Appends: own == s}
 }
 
 // appendAll calls write for each of n batches. All are written first, then all wait
@@ -54,6 +60,9 @@ func (s *Store) appendAll(ctx context.Context, n int, write func(i int) (backend
 			syncs = append(syncs, wait)
 		}
 	}
+	if len(syncs) > 0 {
+		backend.Queued(ctx)
+	}
 	s.awaitSyncs(ctx, syncs)
 	return out
 }
@@ -63,14 +72,14 @@ func refused(err error) backend.Appended {
 }
 
 // append writes a producer's batch. It returns the sync to wait for, if any.
-func (p *partition) append(b *record.Batch, guard backend.Guard) (backend.Appended, *pendingSync) {
+func (p *partition) append(b *record.Batch, guard backend.Guard, follows bool) (backend.Appended, *pendingSync) {
 	p.w.Lock()
 	defer p.w.Unlock()
 	if err := p.checkUsable(); err != nil {
 		return refused(err), nil
 	}
 	now := p.store.ms()
-	offset, duplicate, err := p.admit(b, guard, now)
+	offset, duplicate, err := p.admit(b, guard, follows, now)
 	if duplicate {
 		// The first try may not have reached the disk yet.
 		return backend.Appended{BaseOffset: offset, LogStart: p.start, AppendTime: -1, Duplicate: true}, p.needsSync(p.last())
@@ -86,7 +95,7 @@ func (p *partition) append(b *record.Batch, guard backend.Guard) (backend.Append
 
 // admit applies the rules for idempotent and transactional producers. For a duplicate,
 // it returns the offset of the original; w is held.
-func (p *partition) admit(b *record.Batch, guard backend.Guard, now int64) (offset int64, duplicate bool, err error) {
+func (p *partition) admit(b *record.Batch, guard backend.Guard, follows bool, now int64) (offset int64, duplicate bool, err error) {
 	index := p.txnIndex()
 	if b.ProducerID < 0 {
 		return 0, false, index.Admit(b, guard, false)
@@ -98,7 +107,11 @@ func (p *partition) admit(b *record.Batch, guard backend.Guard, now int64) (offs
 	if offset, duplicate, err = p.producers.CheckSkipping(b, guard.Skipped, now, expiration); duplicate || err != nil {
 		return offset, duplicate, err
 	}
-	return 0, false, index.Admit(b, guard, p.producers.Knows(b.ProducerID, now, expiration))
+	known := p.producers.Knows(b.ProducerID, now, expiration)
+	if follows && !known {
+		return 0, false, backend.ErrOutOfOrderSequence
+	}
+	return 0, false, index.Admit(b, guard, known)
 }
 
 // appendBatch writes a batch or marker that has been admitted; w is held.

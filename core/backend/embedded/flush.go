@@ -60,6 +60,11 @@ func (p *partition) needsFlush() *pendingSync {
 		return nil
 	}
 	// Also for a retry, whose first attempt may still be waiting.
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.durable >= f.requested {
+		return nil
+	}
 	return &pendingSync{p: p, offset: f.requested}
 }
 

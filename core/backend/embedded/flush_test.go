@@ -95,3 +95,26 @@ func TestFailedFsyncOfFlushTakesPartitionOffline(t *testing.T) {
 		require.ErrorIs(t, err, backend.ErrStorage, name)
 	}
 }
+
+func TestAppendSignalsOnlyBeforeItWaitsForTheDisk(t *testing.T) {
+	t.Parallel()
+	for _, test := range []struct {
+		sync    bool
+		configs []string
+		want    []bool
+	}{
+		{false, nil, []bool{false, false, false}},
+		{false, []string{"flush.messages", "2"}, []bool{false, true, false}},
+		{true, nil, []bool{true, true, true}},
+	} {
+		cfg := embedded.DefaultConfig()
+		cfg.Sync = test.sync
+		b := newBox(t, nil, cfg)
+		p, signaled := newTopic(b, "t", test.configs...), make([]bool, len(test.want))
+		for i := range signaled {
+			ctx := backend.WithQueued(t.Context(), func() { signaled[i] = true })
+			require.NoError(t, b.store.Append(ctx, []backend.Append{{Partition: p, Batch: recordtest.Values("v").Batch(t)}})[0].Err)
+		}
+		require.Equal(t, test.want, signaled, test)
+	}
+}

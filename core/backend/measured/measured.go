@@ -33,6 +33,14 @@ func (b *Backend) Healthy(ctx context.Context) error { return backend.Healthy(ct
 // Unwrap implements backend.Wrapper. Optional capabilities are not measured.
 func (b *Backend) Unwrap() backend.Backend { return b.Backend }
 
+// Concurrency implements backend.Concurrent.
+func (b *Backend) Concurrency(self backend.Logs) backend.Concurrency {
+	if own, _ := self.(*Backend); own != b {
+		return backend.Concurrency{}
+	}
+	return backend.ConcurrencyOf(b.Backend)
+}
+
 // started is what calls are timed from: the time since then takes one look at one
 // clock, where time.Now looks at two. Calls into memory take little longer.
 var started = time.Now()

@@ -1,0 +1,48 @@
+package dispatch
+
+import (
+	"github.com/iggykafka/gateway/core/handler"
+	"github.com/iggykafka/gateway/core/wire"
+)
+
+// Overlap reports whether requests for an API may overlap on a connection; see [handler.Overlap].
+// If the handler allows it but middleware does not, serialBy is that middleware's name in
+// [Table.Chain].
+func (t *Table) Overlap(key int16) (overlaps bool, serialBy string) {
+	e := t.entries[key]
+	return e.overlaps, e.serialBy
+}
+
+// keepSerial notes a layer around the handler that has not opted in to overlapping requests.
+func (e *entry) keepSerial(name string) {
+	if e.overlaps {
+		e.overlaps, e.serialBy = false, name
+	}
+}
+
+// Overlaps reports whether a request, given as the payload of its frame, may begin while earlier
+// ones that have yielded are in progress. Each of those needs its own Caller; see [Caller.Next].
+func (d *Dispatcher) Overlaps(payload []byte) bool {
+	head, err := wire.ParseHeader(payload)
+	if err != nil {
+		return false
+	}
+	r := d.routes[head.Key]
+	return r != nil && r.overlaps
+}
+
+// Next returns a Caller for the connection's next request, while c is still in use.
+func (c *Caller) Next() *Caller {
+	return &Caller{
+		Host: c.Host, Peer: c.Peer, Drain: c.Drain, Listener: c.Listener, Principal: c.Principal,
+		Session: c.Session, SendsRanges: c.SendsRanges, clientID: c.clientID,
+	}
+}
+
+// overlapOf returns the caller's Overlap, if the route allows one.
+func (r *route) overlapOf(from *Caller) handler.Overlap {
+	if !r.overlaps {
+		return nil
+	}
+	return from.Overlap
+}
