@@ -108,6 +108,18 @@ func (s *Store) Append(ctx context.Context, batches []backend.Append) []backend.
 	return s.logs.Append(ctx, batches)
 }
 
+// concurrentReads is how many partitions one request may read at once. The connections for polls
+// are the real limit.
+const concurrentReads = 32
+
+// Concurrency implements backend.Concurrent.
+func (s *Store) Concurrency(self backend.Logs) backend.Concurrency {
+	if own, _ := self.(*Store); own != s {
+		return backend.Concurrency{}
+	}
+	return backend.Concurrency{Appends: true, Reads: concurrentReads}
+}
+
 // Watch implements backend.Logs.
 func (s *Store) Watch(ps []backend.Partition) (<-chan struct{}, func()) {
 	if s.serving() != nil {

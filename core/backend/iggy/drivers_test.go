@@ -50,21 +50,18 @@ func TestDriversServeManyPartitions(t *testing.T) {
 		run := func(payload string) *driver.Run {
 			return driver.Encode(d.Capabilities().Layout, []iggcon.IggyMessage{{Payload: []byte(payload)}})
 		}
-		var sends []driver.PartitionSend
-		var polls []driver.PartitionPoll
 		for id := range uint32(missing + 1) {
-			sends = append(sends, driver.PartitionSend{Topic: at, Partition: id, Runs: []*driver.Run{run("a"), run("b"), run(fmt.Sprint(id))}})
-			polls = append(polls, driver.PartitionPoll{Topic: at, Partition: id, From: iggcon.OffsetPollingStrategy(1), Count: 100})
-		}
-		sent, polled := d.SendMany(t.Context(), sends), d.PollMany(t.Context(), polls)
-		for id, p := range polled[:missing] {
-			require.NoError(t, errors.Join(sent[id].Err, p.Err))
-			require.Equal(t, []uint64{1, 2, 2}, []uint64{p.Value.First, p.Value.Current, uint64(p.Value.Count)})
-			messages := p.Value.Decode().Messages
+			_, sendErr := d.Send(t.Context(), at, id, run("a"), run("b"), run(fmt.Sprint(id)))
+			polled, pollErr := d.Poll(t.Context(), at, id, iggcon.OffsetPollingStrategy(1), 100)
+			if id == missing {
+				require.Equal(t, ierror.PartitionNotFoundCode, driver.Code(sendErr))
+				require.Equal(t, ierror.PartitionNotFoundCode, driver.Code(pollErr))
+				break
+			}
+			require.NoError(t, errors.Join(sendErr, pollErr))
+			require.Equal(t, []uint64{1, 2, 2}, []uint64{polled.First, polled.Current, uint64(polled.Count)})
+			messages := polled.Decode().Messages
 			require.Equal(t, fmt.Sprint("b", id), string(messages[0].Payload)+string(messages[1].Payload))
 		}
-		require.Equal(t, ierror.PartitionNotFoundCode, driver.Code(sent[missing].Err))
-		require.Equal(t, ierror.PartitionNotFoundCode, driver.Code(polled[missing].Err))
-		require.Empty(t, d.PollMany(t.Context(), nil))
 	})
 }

@@ -48,6 +48,17 @@ func (p *Partition) AddBatches(batches []record.Batch, buffers []*Buffer) {
 	}
 }
 
+// InsertBatch caches a batch anywhere in the log, unless it overlaps another. The cache keeps
+// its bytes.
+func (p *Partition) InsertBatch(b record.Batch) {
+	p.cache.mu.Lock()
+	defer p.cache.mu.Unlock()
+	e := &entry{owner: p, first: b.BaseOffset, next: b.LastOffset() + 1, batch: b.Bytes, cost: int64(len(b.Bytes)) + entryOverhead}
+	if i := p.seek(e.first); (i == len(p.batches) || p.batches[i].first >= e.next) && p.cache.add(e) {
+		p.batches = slices.Insert(p.batches, p.seek(e.first), e) // add may have evicted some
+	}
+}
+
 // seek returns the index of the first batch that ends after the offset.
 func (p *Partition) seek(offset int64) int {
 	return sort.Search(len(p.batches), func(i int) bool { return p.batches[i].next > offset })

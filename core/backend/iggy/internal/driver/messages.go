@@ -18,11 +18,6 @@ type Messages interface {
 	// returns no messages. ErrReplyTooLarge, ErrBadReply and errors for which Unreadable
 	// is true are possible in addition to the usual ones.
 	Poll(ctx context.Context, t Topic, partition uint32, from iggcon.PollingStrategy, count uint32) (PolledRun, error)
-	// SendMany sends to distinct partitions at once. Each send has its own outcome, which is
-	// at the same index of the results.
-	SendMany(ctx context.Context, sends []PartitionSend) []Result[Receipt]
-	// PollMany polls partitions at once, likewise.
-	PollMany(ctx context.Context, polls []PartitionPoll) []Result[PolledRun]
 }
 
 // Receipt is the server's acknowledgement of a send.

@@ -81,7 +81,3 @@ func (w watched) Poll(ctx context.Context, t driver.Topic, id uint32, from iggco
 	}
 	return polled, err
 }
-
-func (w watched) PollMany(ctx context.Context, polls []driver.PartitionPoll) []driver.Result[driver.PolledRun] {
-	return driver.PollEach(ctx, w, polls)
-}

@@ -104,10 +104,8 @@ func (t *Term) Filter(l List) Filter {
 	return Filter{l, t.journal}
 }
 
-// Stamp returns copies of messages that carry the epoch of the latest fence.
-func (f Filter) Stamp(messages []message.Message) []message.Message {
-	return message.WithWriterEpoch(messages, f.writer(f.Latest()))
-}
+// Writer returns what new messages carry: the epoch of the latest fence.
+func (f Filter) Writer() message.Writer { return f.writer(f.Latest()) }
 
 func (f Filter) writer(of Fence) message.Writer {
 	return message.Writer{Journal: f.journal, Epoch: uint64(of.Epoch)}

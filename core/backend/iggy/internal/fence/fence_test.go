@@ -18,7 +18,7 @@ var term = NewTerm("cluster", 1, true)
 func written(t require.TestingT, epoch Epoch, offset int64) message.Message {
 	m, err := message.Encode(&message.Record{Timestamp: 1, Value: []byte("v")}, message.RandomID())
 	require.NoError(t, err)
-	m = term.Filter(List{{Epoch: epoch}}).Stamp([]message.Message{m})[0]
+	m = message.WithWriterEpoch([]message.Message{m}, term.Filter(List{{Epoch: epoch}}).Writer())[0]
 	m.Header.Offset = uint64(offset)
 	return m
 }
@@ -140,8 +140,6 @@ func TestGuard(t *testing.T) {
 	require.ErrorIs(t, g.Capabilities().Barrier.Sync(ctx, driver.Topic{}, 0), backend.ErrUnavailable)
 	_, err = g.Poll(ctx, driver.Topic{}, 0, iggcon.FirstPollingStrategy(), 1) // it may send a barrier
 	require.ErrorIs(t, err, backend.ErrUnavailable)
-	require.ErrorIs(t, g.SendMany(ctx, make([]driver.PartitionSend, 1))[0].Err, backend.ErrUnavailable)
-	require.ErrorIs(t, g.PollMany(ctx, make([]driver.PartitionPoll, 1))[0].Err, backend.ErrUnavailable)
 	require.Equal(t, 1, server.requests, "nothing is written after the lease")
 
 	server.requests = 0

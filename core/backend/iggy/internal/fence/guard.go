@@ -80,14 +80,6 @@ func (g guard) Poll(ctx context.Context, t driver.Topic, partition uint32, from 
 	return polled, err
 }
 
-func (g guard) SendMany(ctx context.Context, sends []driver.PartitionSend) []driver.Result[driver.Receipt] {
-	return driver.SendEach(ctx, g, sends)
-}
-
-func (g guard) PollMany(ctx context.Context, polls []driver.PartitionPoll) []driver.Result[driver.PolledRun] {
-	return driver.PollEach(ctx, g, polls)
-}
-
 func (g guard) CreateTopic(ctx context.Context, t driver.Topic, settings driver.TopicSettings) error {
 	return g.write(ctx, func() error { return g.Driver.CreateTopic(ctx, t, settings) })
 }

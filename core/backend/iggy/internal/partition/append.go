@@ -2,11 +2,13 @@ package partition
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"sync"
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/batchcache"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend/iggy/message"
 	"github.com/iggykafka/gateway/core/record"
 )
@@ -16,8 +18,6 @@ const (
 	// covers the largest message that Iggy stores. A compressed batch that expands beyond
 	// it is rejected.
 	maxBatchBytes = 65 << 20
-	// messageOverhead is the memory of a queued message, apart from its bytes.
-	messageOverhead = 112
 )
 
 // appendCall is one call of Append that waits for its batches.
@@ -35,23 +35,21 @@ type pending struct {
 	resolved bool // guarded by call.mu
 	queue    *queue
 	// batch is a copy, because the caller may leave before the server responds, and
-	// readers get the batch afterwards. The payloads of the messages alias it.
+	// readers get the batch afterwards.
 	batch     record.Batch
 	buffer    *batchcache.Buffer
-	messages  []message.Message
-	converter *message.Converter // owns the messages
-	envelopes int                // among the messages
-	// unanswered is true if an abandoned connection may still read the buffer or the messages.
-	unanswered bool
-	reserved   int64 // bytes of the queue's capacity
-	stamped    bool  // it has its log append time
-	verdict    verdict
-	guard      backend.Guard
-	marker     *backend.Marker // set if the batch is a transaction marker
+	run       *driver.Run // the batch in Iggy's wire format
+	envelopes int         // among its messages
+	reserved  int64       // bytes of the queue's capacity
+	stamped   bool        // it has its log append time
+	verdict   verdict
+	guard     backend.Guard
+	follows   bool            // see backend.Append
+	marker    *backend.Marker // set if the batch is a transaction marker
 }
 
 // Append implements backend.Logs. Each batch waits in its partition's queue, and batches
-// that wait together are sent together.
+// that wait together are sent together. Each partition has its own writer, so all send at once.
 func (l *Logs) Append(ctx context.Context, batches []backend.Append) []backend.Appended {
 	return l.appendAll(ctx, len(batches), func(i int, _ *pending) *backend.Append { return &batches[i] })
 }
@@ -70,6 +68,7 @@ func (l *Logs) appendAll(ctx context.Context, n int, get func(int, *pending) *ba
 			b.fail(err)
 		}
 	}
+	backend.Queued(ctx)
 	select {
 	case <-c.done:
 	case <-ctx.Done():
@@ -95,7 +94,7 @@ func (l *Logs) enqueue(ctx context.Context, b *pending, a *backend.Append) error
 	if err := q.rejection(); err != nil {
 		return err
 	}
-	b.queue, b.batch, b.guard = q, a.Batch, a.Guard
+	b.queue, b.batch, b.guard, b.follows = q, a.Batch, a.Guard, a.Follows
 	b.batch.Bytes, b.buffer = l.env.buffers.Clone(a.Batch.Bytes)
 	b.batch.SetLeaderEpoch(0) // Read sets it from the history
 	if t.Info.Config.LogAppendTime {
@@ -105,8 +104,8 @@ func (l *Logs) enqueue(ctx context.Context, b *pending, a *backend.Append) error
 	if err := l.convert(ctx, b, limit); err != nil {
 		return err
 	}
-	if size := b.size(); !q.tryReserve(b, size) {
-		b.dropMessages() // while it waits, nothing would account for their memory
+	if size := b.buffer.Cost(len(b.batch.Bytes)) + b.run.Cost(); !q.tryReserve(b, size) {
+		b.dropRun() // while it waits, nothing would account for that memory
 		if err = q.reserve(ctx, b, size); err == nil {
 			err = l.convert(ctx, b, limit)
 		}
@@ -120,18 +119,27 @@ func (l *Logs) enqueue(ctx context.Context, b *pending, a *backend.Append) error
 	return err
 }
 
-// size returns the memory of a batch and its messages.
-func (b *pending) size() int64 {
-	n := b.buffer.Cost(len(b.batch.Bytes))
-	compressed := b.batch.Codec() != record.None
-	for i := range b.messages {
-		n += messageOverhead + int64(len(b.messages[i].UserHeaders))
-		if compressed {
-			n += int64(len(b.messages[i].Payload))
-		}
+// convert encodes a batch as the messages of a send.
+func (l *Logs) convert(ctx context.Context, b *pending, maxRecordBytes int32) (err error) {
+	if err := l.env.converting.Acquire(ctx, 1); err != nil {
+		return err
 	}
-	return n
+	defer l.env.converting.Release(1)
+	limits := message.Limits{MaxRecordBytes: maxRecordBytes, MaxBytes: maxBatchBytes, WriterEpoch: l.env.Term.Stamps()}
+	if b.run, b.envelopes, err = driver.EncodeBatch(ctx, l.env.caps.Layout, b.batch, limits); errors.Is(err, message.ErrTooLarge) {
+		err = fmt.Errorf("%w: %w", backend.ErrTooLarge, err)
+	}
+	return err
 }
+
+func (b *pending) dropRun() {
+	if b.run != nil {
+		b.run.Release()
+		b.run = nil
+	}
+}
+
+func (b *pending) transactional() bool { return b.batch.Transactional() }
 
 // resolve sets the result of a batch, unless it has one.
 func (b *pending) resolve(result backend.Appended) {

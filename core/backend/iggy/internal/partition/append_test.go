@@ -36,7 +36,7 @@ func TestAppend(t *testing.T) {
 	require.Equal(t, []string{"a", "b", "d"}, f.values(0))
 	require.Equal(t, []string{"c"}, f.values(1))
 	f.freed(0)
-	require.EqualValues(t, 3, f.part(0).knownEnd())
+	require.EqualValues(t, 3, f.part(0).bounds.knownEnd())
 }
 
 // What waits while a request is on its way goes in the next one, in order.
@@ -172,7 +172,7 @@ func TestNativesBetween(t *testing.T) {
 	f.writes.before = slices.Repeat([]string{"n"}, 12_000)
 	require.Equal(t, stored(24_008), f.append(0, by(1, 3, "f")))
 	require.Equal(t, twice(3), f.append(0, by(1, 1, "b", "c")))
-	require.EqualValues(t, 24_009, f.part(0).knownEnd())
+	require.EqualValues(t, 24_009, f.part(0).bounds.knownEnd())
 }
 
 // With iggy.sole_writer nobody is asked.
@@ -223,7 +223,7 @@ func TestLead(t *testing.T) {
 	require.Empty(t, f.values(0))
 	f.journal.Fail(nil)
 	require.NoError(t, f.append(0, far).Err)
-	require.GreaterOrEqual(t, f.part(0).timestampSkew(), int64(59*60*1000))
+	require.GreaterOrEqual(t, f.part(0).skew.get(), int64(59*60*1000))
 }
 
 // A gateway that may have been replaced while it stood still sends nothing, so that

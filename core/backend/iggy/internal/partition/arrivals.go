@@ -3,7 +3,6 @@ package partition
 import (
 	"context"
 	"math"
-	"time"
 )
 
 // watchArrivals lets the server announce a topic's native messages, if it can. That only wakes
@@ -26,11 +25,9 @@ func (t *topicStats) watchArrivals() (stop func()) {
 func (t *topicStats) Ends() map[uint32]uint64 {
 	ends := map[uint32]uint64{}
 	for _, p := range t.partitions() {
-		p.mu.Lock()
-		if !p.endAt.IsZero() && p.loss == nil {
-			ends[p.index] = uint64(p.end)
+		if s := p.bounds.snapshot(); !s.endAt.IsZero() && s.loss == nil {
+			ends[p.index] = uint64(s.end)
 		}
-		p.mu.Unlock()
 	}
 	return ends
 }
@@ -41,15 +38,5 @@ func (t *topicStats) Arrived(partition uint32, end uint64) bool {
 	if int64(partition) >= int64(len(partitions)) || end > math.MaxInt64 {
 		return false
 	}
-	p := partitions[partition]
-	p.mu.Lock()
-	native := int64(end) > p.end && !p.txns.sending
-	if native {
-		p.endMarkedAt = time.Now()
-	}
-	p.mu.Unlock()
-	if native {
-		p.watchers.Wake()
-	}
-	return native
+	return partitions[partition].bounds.noteArrival(int64(end))
 }

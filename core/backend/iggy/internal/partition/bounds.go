@@ -1,17 +1,13 @@
 package partition
 
 import (
-	"context"
-	"errors"
-	"fmt"
 	"math"
+	"sync"
 	"time"
 
-	iggcon "github.com/apache/iggy/foreign/go/contracts"
-	"go.uber.org/zap"
-
 	"github.com/iggykafka/gateway/core/backend"
-	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
+	"github.com/iggykafka/gateway/core/backend/watch"
 )
 
 const (
@@ -20,162 +16,69 @@ const (
 	endTTL = 10 * time.Millisecond
 	// lossTTL is how long a log that has lost records is not checked again.
 	lossTTL = time.Second
+	// A log start offset is trusted for startTTL, plus a second for each startRate bytes of the
+	// first message. The response that shows the start contains that whole message. After
+	// that, it is trusted while the server's statistics confirm it.
+	startTTL  = time.Second
+	startRate = 8 << 20
 	// pastEnd is an offset past the end of every log.
 	pastEnd = math.MaxInt64
 )
 
-// errTruncatedMeanwhile means that a truncation was accepted while a poll was in flight.
-// The response may describe the log before that, or before what has been appended since.
-var errTruncatedMeanwhile = errors.New("the log was truncated during the request")
+// logBounds is what is known about where a log starts and ends. It sends no request.
+//
+// Invariant: the end is an offset that Iggy has reached, and only an accepted truncation lowers
+// it. Readers never see an end that covers records which may still be withdrawn.
+type logBounds struct {
+	*identity
+	hidden     *hiddenOffsets
+	history    *epochHistory
+	stats      *topicStats
+	watchers   *watch.List
+	checkpoint checkpoint
 
-// errBehind means that a server with stale reads shows less of a log than is known to exist.
-var errBehind = fmt.Errorf("%w: the Iggy server has not caught up", backend.ErrUnavailable)
+	// truncating is held while a truncation is handled, and by whoever stores state that a
+	// truncation resets. The lock order is truncating, txnIndex.mu, mu, epochHistory.mu.
+	truncating sync.Mutex
 
-// pollStart is what was known about the log when a request began.
-type pollStart struct {
+	mu sync.Mutex
+	position
+}
+
+// position is the state of logBounds.
+type position struct {
+	// start and end are the bounds in Iggy, as of startAt and endAt. A zero time means unknown.
+	start, end     int64
+	startAt, endAt time.Time
+	startTTL       time.Duration
+	// A bound is marked when the server's statistics suggest that it has changed. It then needs
+	// a poll that begins after that time.
+	startMarkedAt, endMarkedAt time.Time
+
+	// floor is the offset below which the log cannot end without having lost records.
 	floor       int64
-	truncations int
-	began       time.Time
-	// synced is true if a barrier has ruled out a stale response.
-	synced bool
+	floorLoaded bool
+	truncations int // accepted ones
+	// loss is set while the log ends below floor, as last seen at lossAt.
+	loss   error
+	lossAt time.Time
+
+	// While held, readers see heldEnd as the end.
+	held    bool
+	heldEnd int64
+	// While frozen, polls do not advance the end.
+	frozen bool
+	// While fencing, nothing advances the end.
+	fencing bool
+
+	// sending is set during a normal send, which gets offsets from sendBase on. It is closed
+	// when the batches are in the cache, or the send has failed.
+	sending  chan struct{}
+	sendBase int64
 }
 
-func (p *Partition) beginPoll() pollStart {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if !p.floorLoaded {
-		p.floorLoaded, p.floor = true, max(p.end, p.knownEnd())
-	}
-	return pollStart{floor: p.floor, truncations: p.truncations, began: time.Now()}
-}
-
-// minEnd returns the offset below which the log cannot end.
-func (p *Partition) minEnd() int64 { return p.beginPoll().floor }
-
-// pollAt is poll by offset.
-func (p *Partition) pollAt(ctx context.Context, offset, count int64) (driver.Polled, error) {
-	return p.poll(ctx, iggcon.OffsetPollingStrategy(uint64(offset)), uint32(count))
-}
-
-// poll reads messages, and records the log end offset that the response shows.
-func (p *Partition) poll(ctx context.Context, from iggcon.PollingStrategy, count uint32) (driver.Polled, error) {
-	before := p.beginPoll()
-	polled, err := p.pollSince(ctx, before, from, count)
-	if barrier := p.env.caps.Barrier; barrier != nil && errors.Is(err, errBehind) {
-		// Either the node lags or the log has shrunk. After a barrier, only the latter is possible.
-		if err := barrier.Sync(ctx, p.at, p.index); err != nil {
-			return driver.Polled{}, p.pollError(err)
-		}
-		before.synced = true
-		return p.pollSince(ctx, before, from, count)
-	}
-	return polled, err
-}
-
-func (p *Partition) pollSince(ctx context.Context, before pollStart, from iggcon.PollingStrategy, count uint32) (driver.Polled, error) {
-	polled, err := driver.Decoded(p.env.Server.Poll(ctx, p.at, p.index, from, count))
-	if recreated, ok := errors.AsType[*driver.Recreated](err); ok {
-		if err := p.handleRecreation(ctx, before, recreated); err != nil {
-			return polled, err
-		}
-		return p.poll(ctx, from, count)
-	}
-	if err != nil {
-		return polled, p.pollError(err)
-	}
-	fromStart := count > 0 && (from.Kind == iggcon.POLLING_FIRST || from.Kind == iggcon.POLLING_OFFSET && from.Value == 0)
-	if err = p.observe(ctx, polled, before, fromStart); errors.Is(err, errTruncatedMeanwhile) {
-		return p.poll(ctx, from, count)
-	}
-	return polled, err
-}
-
-// pollEnd asks only for the log end offset.
-func (p *Partition) pollEnd(ctx context.Context) error {
-	_, err := p.poll(ctx, iggcon.OffsetPollingStrategy(math.MaxUint64), 1)
-	return err
-}
-
-// pollError translates the server's errors to a backend's, except for unreadable messages.
-func (p *Partition) pollError(err error) error {
-	if gone := goneError(err); gone != nil {
-		p.invalidate()
-		return fmt.Errorf("%w: %w", gone, err)
-	}
-	if driver.Code(err) == 0 || driver.Unreadable(err) {
-		return err
-	}
-	p.mu.Lock()
-	logged := p.pollDenied
-	p.pollDenied = true
-	p.mu.Unlock()
-	if !logged {
-		p.env.Log.Error("Iggy rejects polls of a partition; give the gateway's user the permission to poll messages there, or see the Iggy server's log",
-			p.fields(zap.Error(err))...)
-	}
-	return fmt.Errorf("%w: poll partition %d of %s: %w", backend.ErrStorage, p.index, p.at.Name, err)
-}
-
-// observe records the log end offset that a response shows. fromStart is true if the
-// response would contain the message at offset 0. Only such a response tells an empty log
-// from a log with one message.
-func (p *Partition) observe(ctx context.Context, polled driver.Polled, before pollStart, fromStart bool) error {
-	end, certain := endOf(polled, before.floor)
-	if end >= before.floor {
-		if !p.observeEnd(before, end, certain || fromStart) {
-			return errTruncatedMeanwhile
-		}
-		return nil
-	}
-	if p.env.caps.StaleReads && !before.synced {
-		return fmt.Errorf("%w with partition %d of %s", errBehind, p.index, p.at.Name)
-	}
-	if empty := polled.Current == 0 && len(polled.Messages) == 0; empty && fromStart {
-		end = 0
-	} else if empty {
-		// The log has lost all messages, or all but one. This poll tells which.
-		if _, err := p.pollAt(ctx, 0, 1); !driver.Unreadable(err) {
-			return err
-		}
-	}
-	return p.handleTruncation(ctx, before, end)
-}
-
-// endOf returns the log end offset in the response to a poll that began at the given floor,
-// and whether it is certain.
-func endOf(polled driver.Polled, floor int64) (end int64, certain bool) {
-	if polled.Current == 0 && len(polled.Messages) == 0 {
-		// The log has had no message, or one. A floor above 0 settles that.
-		return min(floor, 1), floor > 0
-	}
-	return int64(polled.Current) + 1, true
-}
-
-// observeEnd records a log end offset that the server has shown. It returns false instead
-// if a truncation was accepted since the request began.
-func (p *Partition) observeEnd(before pollStart, end int64, certain bool) bool {
-	p.mu.Lock()
-	if p.truncations != before.truncations {
-		p.mu.Unlock()
-		return false
-	}
-	p.loss, p.pollDenied = nil, false
-	grew := p.advance(end)
-	if certain {
-		p.enterEpoch()
-	}
-	if certain && (end == p.end || p.frozen) && before.began.After(p.endAt) {
-		p.endAt = before.began
-	}
-	if grew {
-		p.checkpoint.observe(end)
-	}
-	p.mu.Unlock()
-	if grew {
-		p.watchers.Wake()
-	}
-	return true
-}
+// known reports whether polls have shown both bounds of a log that has lost nothing.
+func (s position) known() bool { return !s.startAt.IsZero() && !s.endAt.IsZero() && s.loss == nil }
 
 // advance moves the end forward.
 func (s *position) advance(end int64) (grew bool) {
@@ -188,146 +91,261 @@ func (s *position) advance(end int64) (grew bool) {
 	return grew
 }
 
-// confirmEnd records a log end offset that is certain at this moment.
-func (p *Partition) confirmEnd(end int64) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.advance(end)
-	if end == p.end {
-		p.endAt = time.Now()
-	}
+// snapshot returns a copy of the state.
+func (b *logBounds) snapshot() position {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.position
 }
 
-// refreshEnd asks the server where the log ends, and returns that offset.
-func (p *Partition) refreshEnd(ctx context.Context) (int64, error) {
-	if p.minEnd() == 0 {
-		// A current offset of 0 means no message or one. This response tells which.
-		if _, err := p.pollAt(ctx, 0, 1); !driver.Unreadable(err) {
-			return p.stored().End, err
-		}
-		p.confirmEnd(1) // at least: an error does not say more
-	}
-	err := p.pollEnd(ctx)
-	return p.stored().End, err
-}
+// truncationCount returns the number of accepted truncations.
+func (b *logBounds) truncationCount() int { return b.snapshot().truncations }
 
 // stored returns the last known bounds of the log in Iggy.
-func (p *Partition) stored() backend.Bounds {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return backend.Bounds{Start: p.start, End: p.end}
+func (b *logBounds) stored() backend.Bounds {
+	s := b.snapshot()
+	return backend.Bounds{Start: s.start, End: s.end}
 }
 
-// visible returns the bounds that Kafka clients see; mu is held.
-func (p *Partition) visible() backend.Bounds {
-	end := p.end
-	if p.held {
-		end = min(end, p.heldEnd)
+// visible returns the last known bounds that Kafka clients see.
+func (b *logBounds) visible() backend.Bounds { return b.visibleAt(b.snapshot()) }
+
+func (b *logBounds) visibleAt(s position) backend.Bounds {
+	if s.held {
+		s.end = min(s.end, s.heldEnd)
 	}
-	return backend.Bounds{Start: min(p.compacted.Load().LogStart(p.trimmed.Load(), p.start), end), End: end}
+	return backend.Bounds{Start: min(b.hidden.logStart(s.start), s.end), End: s.end}
 }
 
-// CachedBounds returns the last known bounds that Kafka clients see, without a request.
-func (p *Partition) CachedBounds() backend.Bounds {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.visible()
+// knownEnd returns the highest end that this process or the journal knows, or 0.
+func (b *logBounds) knownEnd() int64 {
+	return max(b.storedNumber(metastore.KeyEnd, "log end offset"), b.checkpoint.seen.Load(), b.hidden.reach())
+}
+
+// pollStart is what was known about the log when a request began.
+type pollStart struct {
+	floor       int64
+	truncations int
+	began       time.Time
+	// synced is true if a barrier has ruled out a stale response.
+	synced bool
+}
+
+func (b *logBounds) beginPoll() pollStart {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if !b.floorLoaded {
+		b.floorLoaded, b.floor = true, max(b.end, b.knownEnd())
+	}
+	return pollStart{floor: b.floor, truncations: b.truncations, began: time.Now()}
+}
+
+// minEnd returns the offset below which the log cannot end.
+func (b *logBounds) minEnd() int64 { return b.beginPoll().floor }
+
+// observeEnd records a log end offset that the server has shown. It returns false instead
+// if a truncation was accepted since the request began.
+func (b *logBounds) observeEnd(before pollStart, end int64, certain bool) bool {
+	b.mu.Lock()
+	if b.truncations != before.truncations {
+		b.mu.Unlock()
+		return false
+	}
+	b.loss = nil
+	grew := b.advance(end)
+	if certain {
+		b.history.enter(b.end)
+	}
+	if certain && (end == b.end || b.frozen) && before.began.After(b.endAt) {
+		b.endAt = before.began
+	}
+	if grew {
+		b.checkpoint.observe(end)
+	}
+	wake := grew && b.sending == nil // otherwise endSend does it
+	b.mu.Unlock()
+	if wake {
+		b.watchers.Wake()
+	}
+	return true
+}
+
+// confirmEnd records a log end offset that is certain at this moment.
+func (b *logBounds) confirmEnd(end int64) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.advance(end)
+	if end == b.end {
+		b.endAt = time.Now()
+	}
+}
+
+// observeStart records the start that a poll has shown. It is limited to the end, in case
+// the log was truncated meanwhile.
+func (b *logBounds) observeStart(start, firstSize int64, polledAt time.Time) backend.Bounds {
+	b.mu.Lock()
+	bounds := backend.Bounds{Start: min(start, b.end), End: b.end}
+	moved := bounds.Start != b.start
+	b.start, b.startAt = bounds.Start, polledAt
+	b.startTTL = startTTL + time.Duration(firstSize)*time.Second/startRate
+	b.mu.Unlock()
+	if moved {
+		b.watchers.Wake()
+	}
+	return bounds
+}
+
+// observeLoss records that the log ends below the floor. With a nil error, the truncation is
+// accepted and the log continues at end. It reports whether that is news.
+func (b *logBounds) observeLoss(end int64, err error) (changed bool) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	changed = err == nil || b.loss == nil
+	b.loss, b.lossAt = err, time.Now()
+	if err == nil {
+		b.end, b.floor, b.startAt, b.endAt = end, end, time.Time{}, time.Time{}
+		b.checkpoint.rewind(end) // again, because another poll may have raised it
+		b.truncations++
+		b.history.enter(end)
+	}
+	return changed
 }
 
 // hold hides from readers what is appended from now on, because it may still be discarded.
-func (p *Partition) hold() {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.heldEnd, p.held = p.end, true
+func (b *logBounds) hold() {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.heldEnd, b.held = b.end, true
 }
 
 // unhold ends hold.
-func (p *Partition) unhold() {
-	p.mu.Lock()
-	p.held = false
-	p.mu.Unlock()
-	p.watchers.Wake()
+func (b *logBounds) unhold() {
+	b.mu.Lock()
+	b.held = false
+	b.mu.Unlock()
+	b.watchers.Wake()
+}
+
+// freezeEnd sets whether polls may advance the log end offset. They must not from the start
+// of a send until it is known that the server saved it. Consumers would get records that
+// can still disappear, and their disappearance would count as a loss.
+func (b *logBounds) freezeEnd(frozen bool) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.frozen = frozen
+}
+
+// freezeEndAt advances the end to an offset, and freezes it there.
+func (b *logBounds) freezeEndAt(end int64) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.frozen = false
+	b.advance(end)
+	b.frozen = true
+}
+
+// setFencing stops the end for a new fence, or lets it move again. It returns the stored bounds.
+func (b *logBounds) setFencing(fencing bool) backend.Bounds {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.fencing = fencing
+	return backend.Bounds{Start: b.start, End: b.end}
+}
+
+// beginSend tells readers that the offsets from base on are about to be in the cache.
+func (b *logBounds) beginSend(base int64) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.sending, b.sendBase = make(chan struct{}), base
+}
+
+// endSend ends beginSend and wakes the watchers. It returns false if no send was in flight.
+func (b *logBounds) endSend() bool {
+	b.mu.Lock()
+	sending := b.sending
+	b.sending = nil
+	b.mu.Unlock()
+	if sending != nil {
+		close(sending)
+		b.watchers.Wake()
+	}
+	return sending != nil
 }
 
 // freshness returns the visible bounds, and which of them are recent enough for a reader
 // at the offset. The end matters only to a reader that has reached it.
-func (p *Partition) freshness(offset int64) (b backend.Bounds, startOK, endOK bool, loss error) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	b = p.visible()
-	now := time.Now()
-	if p.loss != nil && now.Sub(p.lossAt) < lossTTL {
-		return b, false, false, p.loss
+func (b *logBounds) freshness(offset int64) (visible backend.Bounds, startOK, endOK bool, loss error) {
+	s, now := b.snapshot(), time.Now()
+	visible = b.visibleAt(s)
+	if s.loss != nil && now.Sub(s.lossAt) < lossTTL {
+		return visible, false, false, s.loss
 	}
-	current := p.stats.current.Load()
-	startAt, unmarked := p.stats.confirmedAt(p.startAt, p.startMarkedAt)
-	startOK = p.loss == nil && !startAt.IsZero() && (unmarked && current || now.Sub(startAt) < p.startTTL)
-	endAt, unmarked := p.stats.confirmedAt(p.endAt, p.endMarkedAt)
-	if p.env.caps.StaleReads {
-		endAt = p.endAt // the statistics may be from a node that lags behind
+	current := b.stats.current.Load()
+	startAt, unmarked := b.stats.confirmedAt(s.startAt, s.startMarkedAt)
+	startOK = s.loss == nil && !startAt.IsZero() && (unmarked && current || now.Sub(startAt) < s.startTTL)
+	endAt, unmarked := b.stats.confirmedAt(s.endAt, s.endMarkedAt)
+	if b.env.caps.StaleReads {
+		endAt = s.endAt // the statistics may be from a node that lags behind
 	}
-	endOK = unmarked && (offset < b.End || offset == b.End && current || p.env.cfg.SoleWriter || now.Sub(endAt) < endTTL)
-	return b, startOK, endOK, nil
+	endOK = unmarked && (offset < visible.End || offset == visible.End && current || b.env.cfg.SoleWriter || now.Sub(endAt) < endTTL)
+	// A send in flight is about to show the end, and wakes the watchers then.
+	return visible, startOK, endOK || s.sending != nil && offset <= visible.End, nil
 }
 
-// Bounds returns the current bounds that Kafka clients see.
-func (p *Partition) Bounds(ctx context.Context) (backend.Bounds, error) {
-	return p.boundsFor(ctx, pastEnd)
+// markStartIfOld makes the next reader poll a start that has not been polled for long.
+func (b *logBounds) markStartIfOld(now time.Time) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if now.Sub(b.startAt) >= sweepAge*b.startTTL {
+		b.startMarkedAt = now
+	}
 }
 
-// boundsFor returns bounds that are recent enough for a reader at the offset.
-func (p *Partition) boundsFor(ctx context.Context, offset int64) (backend.Bounds, error) {
-	b, startOK, endOK, err := p.freshness(offset)
-	if offset == b.End {
-		p.env.poller.follow(p.stats)
+// noteArrival marks the end if an announced one is news, and reports that.
+func (b *logBounds) noteArrival(end int64) (native bool) {
+	b.mu.Lock()
+	if native = end > b.end && b.sending == nil; native {
+		b.endMarkedAt = time.Now()
 	}
-	if err != nil || startOK && endOK {
-		return b, err
+	b.mu.Unlock()
+	if native {
+		b.watchers.Wake()
 	}
-	if offset == pastEnd {
-		p.stats.noteMiss(ctx)
-	}
-	select {
-	case p.probing <- struct{}{}:
-		defer func() { <-p.probing }()
-	case <-ctx.Done():
-		return backend.Bounds{}, ctx.Err()
-	}
-	// A description or another caller may have refreshed them meanwhile.
-	b, startOK, endOK, err = p.freshness(offset)
-	switch {
-	case err != nil || startOK && endOK:
-		return b, err
-	case !startOK:
-		_, err = p.probe(ctx)
-	default:
-		_, err = p.refreshEnd(ctx)
-	}
-	if err != nil {
-		return backend.Bounds{}, err
-	}
-	b, _, _, err = p.freshness(offset)
-	return b, err
+	return native
 }
 
-// boundsAround is boundsFor, and checks that the offset is in range. While Iggy is
-// unreachable it returns the last known bounds if the offset is cached, because a cached
-// batch has been stored.
-func (p *Partition) boundsAround(ctx context.Context, offset int64) (backend.Bounds, error) {
-	b, err := p.boundsFor(ctx, offset)
-	if errors.Is(err, backend.ErrUnavailable) {
-		if cached, _ := p.cache.Find(offset); cached {
-			p.mu.Lock()
-			b, err = p.visible(), p.loss
-			p.mu.Unlock()
-		}
+// noteChange marks the bounds if messages were removed between two reports. It reports whether
+// a native client has written for a watcher.
+func (b *logBounds) noteChange(previous, r report) (native bool) {
+	b.mu.Lock()
+	if r.removed != previous.removed && r.removed != b.start {
+		now := time.Now()
+		b.startMarkedAt, b.endMarkedAt = now, now
 	}
-	if err == nil && (offset < b.Start || offset > b.End) {
-		return b, outOfRange(offset, b)
-	}
-	return b, err
+	native = r.end > max(previous.end, b.end) && b.sending == nil
+	b.mu.Unlock()
+	return native && b.watchers.Len() > 0
 }
 
-func outOfRange(offset int64, b backend.Bounds) error {
-	return fmt.Errorf("%w: %d of %d to %d", backend.ErrOffsetOutOfRange, offset, b.Start, b.End)
+// reconcile marks the end if a report contradicts it, and wakes the watchers while a poll is
+// due. One poll may not be enough, because it can reach a node that lags behind. reconcile
+// returns true if nothing is left to do.
+func (b *logBounds) reconcile(r report, now time.Time) (settled bool) {
+	b.mu.Lock()
+	if r.end > b.end || r.unexplained {
+		b.endMarkedAt = now
+	}
+	if r.unexplained {
+		b.startMarkedAt = now
+	}
+	known := !b.endAt.IsZero()
+	endDue := r.end > b.end || r.unexplained || known && b.endAt.Before(b.endMarkedAt)
+	startDue := !b.startAt.IsZero() && b.startAt.Before(b.startMarkedAt)
+	// The writer wakes the watchers itself when its send is complete.
+	wake := endDue && b.sending == nil || startDue && now.Sub(b.startAt) >= b.startTTL
+	b.mu.Unlock()
+	if wake {
+		b.watchers.Wake()
+	}
+	return !endDue && !startDue || !known && b.watchers.Len() == 0
 }

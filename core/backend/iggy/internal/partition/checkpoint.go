@@ -39,13 +39,7 @@ func raise(v *atomic.Int64, n int64) {
 	}
 }
 
-// knownEnd returns the highest end that this process or the journal knows, or 0.
-func (p *Partition) knownEnd() int64 {
-	return max(p.storedNumber(metastore.KeyEnd, "log end offset"), p.checkpoint.seen.Load(), p.trimmed.Load(), p.compacted.Load().Covers(),
-		p.fenceList().Latest().Offset)
-}
-
-func (p *Partition) endChange(end int64) journal.Change {
+func (p *identity) endChange(end int64) journal.Change {
 	return metastore.SetNumber(p.key(metastore.KeyEnd), end)
 }
 
@@ -70,7 +64,7 @@ func (l *Logs) CheckpointEvery(ctx context.Context, interval time.Duration) {
 // Checkpoint stores the latest log end offsets and transaction indexes.
 func (l *Logs) Checkpoint(ctx context.Context) {
 	l.saveEnds(ctx, func(c *checkpoint) int64 { return c.seen.Load() })
-	l.eachTransactional(func(p *Partition) { p.saveTransactions(ctx) })
+	l.eachTransactional(func(p *Partition) { p.txns.save(ctx) })
 }
 
 // saveEnds stores the ends and the epoch histories that the journal lacks. After an error,
@@ -83,15 +77,15 @@ func (l *Logs) saveEnds(ctx context.Context, endOf func(*checkpoint) int64) {
 	var changes []journal.Change
 	var confirmations []func()
 	for p := range l.all() {
-		end := endOf(&p.checkpoint)
-		if end > p.checkpoint.saved.Load() {
+		end := endOf(&p.bounds.checkpoint)
+		if end > p.bounds.checkpoint.saved.Load() {
 			changes = append(changes, p.endChange(end))
 			changes = append(changes, p.unsavedIncarnation()...)
-			confirmations = append(confirmations, func() { p.checkpoint.saved.Store(end) })
+			confirmations = append(confirmations, func() { p.bounds.checkpoint.saved.Store(end) })
 		}
-		if h := p.unsavedHistory(); h != nil && end > h.Latest().Offset {
-			changes = append(changes, p.historyChange(h))
-			confirmations = append(confirmations, func() { p.historySaved(h) })
+		if h := p.history.unsaved(p.bounds); h != nil && end > h.Latest().Offset {
+			changes = append(changes, p.history.change(h))
+			confirmations = append(confirmations, func() { p.history.markSaved(h) })
 		}
 	}
 	if l.env.Meta.CommitAll(ctx, changes) == nil {
@@ -100,6 +94,6 @@ func (l *Logs) saveEnds(ctx context.Context, endOf func(*checkpoint) int64) {
 		}
 	}
 	for p := range l.all() {
-		p.checkpoint.previous.Store(p.checkpoint.seen.Load())
+		p.bounds.checkpoint.previous.Store(p.bounds.checkpoint.seen.Load())
 	}
 }

@@ -25,17 +25,17 @@ func TestEnds(t *testing.T) {
 		require.NoError(t, err)
 		return p
 	}
-	require.Zero(t, at(0).knownEnd())
-	at(0).checkpoint.observe(5)
-	at(0).checkpoint.observe(4)
-	require.EqualValues(t, 5, at(0).knownEnd())
+	require.Zero(t, at(0).bounds.knownEnd())
+	at(0).bounds.checkpoint.observe(5)
+	at(0).bounds.checkpoint.observe(4)
+	require.EqualValues(t, 5, at(0).bounds.knownEnd())
 	require.Eventually(t, func() bool { return f.journal.Keys(metastore.KeyEnd) == 1 }, time.Minute, time.Millisecond)
-	at(1).checkpoint.observe(7)
+	at(1).bounds.checkpoint.observe(7)
 	f.restart()
-	require.EqualValues(t, 5, at(0).knownEnd())
-	require.EqualValues(t, 7, at(1).knownEnd(), "the end of the store writes the last ones")
-	require.NoError(t, at(0).checkEnd(t.Context(), 5))
-	err := at(0).checkEnd(t.Context(), 3)
+	require.EqualValues(t, 5, at(0).bounds.knownEnd())
+	require.EqualValues(t, 7, at(1).bounds.knownEnd(), "the end of the store writes the last ones")
+	require.NoError(t, at(0).log.loss.checkEnd(t.Context(), 5))
+	err := at(0).log.loss.checkEnd(t.Context(), 3)
 	require.ErrorIs(t, err, backend.ErrStorage)
 	for _, part := range []string{"partition 0 of topic t", "offset 3", "reached 5", "iggy.accept_truncation"} {
 		require.ErrorContains(t, err, part)
@@ -43,13 +43,13 @@ func TestEnds(t *testing.T) {
 
 	f.cfg.AcceptTruncation = true
 	f.restart()
-	require.NoError(t, at(0).checkEnd(t.Context(), 3))
-	require.NoError(t, at(0).checkEnd(t.Context(), 3))
+	require.NoError(t, at(0).log.loss.checkEnd(t.Context(), 3))
+	require.NoError(t, at(0).log.loss.checkEnd(t.Context(), 3))
 	require.Len(t, messages(f.logs, zapcore.WarnLevel), 1, "said once")
-	require.EqualValues(t, 3, at(0).knownEnd())
+	require.EqualValues(t, 3, at(0).bounds.knownEnd())
 	f.cfg.AcceptTruncation = false
 	f.restart()
-	require.NoError(t, at(0).checkEnd(t.Context(), 3), "the lower end has taken its place")
+	require.NoError(t, at(0).log.loss.checkEnd(t.Context(), 3), "the lower end has taken its place")
 }
 
 // While the gateway runs too, and without the permission to ask for the server's
@@ -84,7 +84,7 @@ func TestTopicsMadeAgainByIggyClients(t *testing.T) {
 	p, err := f.partition(t.Context(), backend.Partition{Topic: first.ID})
 	require.NoError(t, err)
 	require.NoError(t, f.CommitOffsets(t.Context(), "g", []backend.Commit{{Partition: p.id, CommittedOffset: backend.CommittedOffset{Offset: 7}}}))
-	p.checkpoint.observe(9)
+	p.bounds.checkpoint.observe(9)
 	f.Checkpoint(t.Context())
 	require.NoError(t, f.server.DeleteTopic(t.Context(), client.Topic{Stream: p.at.Stream, Name: p.at.Name}))
 	f.server.Native(t, "kafka", "t", 1, iggcon.IggyExpiryNeverExpire, driver.Unlimited)

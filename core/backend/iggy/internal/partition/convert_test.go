@@ -23,21 +23,7 @@ func TestConvertReusesMemory(t *testing.T) {
 		b := pending{batch: keyed(t, n, strings.Repeat("v", 100))}
 		return func() {
 			require.NoError(t, f.Logs.convert(t.Context(), &b, manyBytes))
-			b.dropMessages()
+			b.dropRun()
 		}
 	})
-}
-
-// An abandoned connection may still be sending the messages.
-func TestUnansweredMessagesAreNotReused(t *testing.T) {
-	t.Parallel()
-	f := newReaderFakes(t, 1, soleReader)
-	lost := pending{batch: keyed(t, 3, "lost"), unanswered: true}
-	require.NoError(t, f.Logs.convert(t.Context(), &lost, manyBytes))
-	inFlight := lost.messages
-	lost.dropMessages()
-	require.NoError(t, f.Logs.convert(t.Context(), &pending{batch: keyed(t, 3, "next")}, manyBytes))
-	for _, m := range inFlight {
-		require.Equal(t, "lost", string(m.Payload))
-	}
 }

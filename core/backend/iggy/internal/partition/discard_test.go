@@ -8,6 +8,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/gaps"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
+	"github.com/iggykafka/gateway/core/backend/iggy/journal"
 	"github.com/iggykafka/gateway/core/record/recordtest"
 )
 
@@ -20,24 +21,24 @@ func TestVoidsAreForgotten(t *testing.T) {
 	voids := func() []gaps.Range {
 		ranges, err := gaps.Decode(f.journal.Pairs[metastore.PartitionKey(metastore.KeyDiscarded, f.id(0))])
 		require.NoError(t, err)
-		require.ElementsMatch(t, ranges, p.gaps.Discarded())
+		require.ElementsMatch(t, ranges, p.hidden.gaps.Discarded())
 		return ranges
 	}
-	require.NoError(t, p.writer.discard(ctx, gaps.Range{First: 2, Next: 4}))
-	require.NoError(t, p.writer.discard(ctx, gaps.Range{First: 8, Next: 9}, gaps.Range{First: 4, Next: 5}))
+	require.NoError(t, p.writer.recovery.discard(ctx, gaps.Range{First: 2, Next: 4}))
+	require.NoError(t, p.writer.recovery.discard(ctx, gaps.Range{First: 8, Next: 9}, gaps.Range{First: 4, Next: 5}))
 	require.Equal(t, []gaps.Range{{First: 2, Next: 5}, {First: 8, Next: 9}}, voids())
-	p.mu.Lock()
-	p.start = 5
-	p.mu.Unlock()
-	require.NoError(t, p.writer.discard(ctx, gaps.Range{First: 10, Next: 12}))
+	p.bounds.mu.Lock()
+	p.bounds.start = 5
+	p.bounds.mu.Unlock()
+	require.NoError(t, p.writer.recovery.discard(ctx, gaps.Range{First: 10, Next: 12}))
 	require.Equal(t, []gaps.Range{{First: 8, Next: 9}, {First: 10, Next: 12}}, voids())
-	require.NoError(t, f.journal.Commit(ctx, p.truncateDiscarded(11)))
+	require.NoError(t, f.journal.Commit(ctx, p.hidden.truncate(11)))
 	require.Equal(t, []gaps.Range{{First: 8, Next: 9}, {First: 10, Next: 11}}, voids())
-	require.Empty(t, p.truncateDiscarded(11))
-	require.NoError(t, f.journal.Commit(ctx, p.truncateDiscarded(3)))
+	require.Equal(t, []journal.Change{{Key: p.key(metastore.KeyCompacted)}}, p.hidden.truncate(11), "the ranges are not stored again")
+	require.NoError(t, f.journal.Commit(ctx, p.hidden.truncate(3)))
 	require.Empty(t, voids())
 	for i := range int64(maxDiscarded + 10) {
-		require.NoError(t, p.writer.discard(ctx, gaps.Range{First: 2*i + 20, Next: 2*i + 21}))
+		require.NoError(t, p.writer.recovery.discard(ctx, gaps.Range{First: 2*i + 20, Next: 2*i + 21}))
 	}
 	require.Len(t, voids(), maxDiscarded+10)
 	require.Equal(t, 1, f.journal.Keys(metastore.KeyDiscarded))

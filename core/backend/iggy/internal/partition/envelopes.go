@@ -19,13 +19,12 @@ type envelopes struct {
 // Envelopes returns the number of records that this process has stored in an envelope.
 func (t *Topic) Envelopes() int64 { return t.stats.envelopes.count.Load() }
 
-// addEnvelopes counts stored records, and marks the topic in the journal for doctor. Producers
+// add counts stored records, and marks the topic in the journal for doctor. Producers
 // do not wait for that. After an error, the next such record tries again.
-func (p *Partition) addEnvelopes(n int) {
+func (e *envelopes) add(p *identity, n int) {
 	if n == 0 {
 		return
 	}
-	e := &p.stats.envelopes
 	if e.count.Add(int64(n)); e.marked.Swap(true) {
 		return
 	}

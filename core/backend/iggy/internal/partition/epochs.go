@@ -2,6 +2,7 @@ package partition
 
 import (
 	"context"
+	"sync"
 
 	"go.uber.org/zap"
 
@@ -11,73 +12,73 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/journal"
 )
 
-// loadHistory reads the partition's epoch history. Without it, clients only fail to detect
-// past truncations.
-func (p *Partition) loadHistory() {
-	b, ok := p.env.Meta.Get(p.key(metastore.KeyHistory))
-	if !ok {
-		return
-	}
-	h, err := epochs.DecodeHistory(b)
-	if err != nil {
-		p.env.Log.Error("ignoring the leader epoch history of a partition", p.fields(zap.Error(err))...)
-	}
-	p.history, p.savedEpoch = h, h.Latest().Epoch
+// epochHistory is the offsets at which a partition entered its leader epochs. Without it,
+// clients only fail to detect past truncations.
+type epochHistory struct {
+	*identity
+	mu    sync.Mutex
+	list  epochs.History
+	saved int32 // the latest epoch in the journal
 }
 
-// enterEpoch begins the topic's epoch at the end of the log, unless the partition is in it
-// already; mu is held, and the end is certain.
-func (p *Partition) enterEpoch() {
-	if epoch := p.env.Epochs.Of(p.id.Topic); epoch > p.history.Latest().Epoch {
-		p.history = p.history.Begin(epoch, p.end)
+func loadHistory(who *identity) *epochHistory {
+	e := &epochHistory{identity: who}
+	if b, ok := e.env.Meta.Get(e.key(metastore.KeyHistory)); ok {
+		h, err := epochs.DecodeHistory(b)
+		if err != nil {
+			e.env.Log.Error("ignoring the leader epoch history of a partition", e.fields(zap.Error(err))...)
+		}
+		e.list, e.saved = h, h.Latest().Epoch
+	}
+	return e
+}
+
+// enter begins the topic's epoch at a certain end of the log, unless the partition is in it already.
+func (e *epochHistory) enter(end int64) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if epoch := e.env.Epochs.Of(e.id.Topic); epoch > e.list.Latest().Epoch {
+		e.list = e.list.Begin(epoch, end)
 	}
 }
 
-// fenceReaders raises the topic's epoch if clients may have seen offsets at or after end,
-// which a truncation is about to give to other records. checkpointing is held.
-func (p *Partition) fenceReaders(ctx context.Context, end int64) error {
-	if p.stored().End <= end {
+func (e *epochHistory) get() epochs.History {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return e.list
+}
+
+// unsaved returns the history within the bounds, if the journal lacks its latest epoch.
+func (e *epochHistory) unsaved(bounds *logBounds) epochs.History {
+	start := bounds.visible().Start
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if e.list.Latest().Epoch <= e.saved {
 		return nil
 	}
-	return p.env.Epochs.Raise(ctx, p.env.Meta, p.env.Now(), p.id.Topic)
+	return e.list.Trim(start)
 }
 
-func (p *Partition) epochHistory() epochs.History {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.history
+func (e *epochHistory) change(h epochs.History) journal.Change {
+	return journal.Change{Key: e.key(metastore.KeyHistory), Value: h.Encode()}
 }
 
-// unsavedHistory returns the history, trimmed, if the journal lacks its latest epoch.
-func (p *Partition) unsavedHistory() epochs.History {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.history.Latest().Epoch <= p.savedEpoch {
-		return nil
-	}
-	return p.history.Trim(p.visible().Start)
+func (e *epochHistory) markSaved(h epochs.History) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.saved = h.Latest().Epoch
 }
 
-func (p *Partition) historyChange(h epochs.History) journal.Change {
-	return journal.Change{Key: p.key(metastore.KeyHistory), Value: h.Encode()}
-}
-
-func (p *Partition) historySaved(h epochs.History) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.savedEpoch = h.Latest().Epoch
-}
-
-// saveHistory stores the partition's entry into the current epoch before a write.
-func (p *Partition) saveHistory(ctx context.Context) error {
-	h := p.unsavedHistory()
+// save stores the partition's entry into the current epoch before a write.
+func (e *epochHistory) save(ctx context.Context, bounds *logBounds) error {
+	h := e.unsaved(bounds)
 	if h == nil {
 		return nil
 	}
-	if err := p.env.Meta.Commit(ctx, []journal.Change{p.historyChange(h)}); err != nil {
+	if err := e.env.Meta.Commit(ctx, []journal.Change{e.change(h)}); err != nil {
 		return err
 	}
-	p.historySaved(h)
+	e.markSaved(h)
 	return nil
 }
 
@@ -90,7 +91,7 @@ func (p *Partition) EpochAt(ctx context.Context, offset int64) (int32, error) {
 	if offset == bounds.End {
 		return p.env.Epochs.Of(p.id.Topic), nil
 	}
-	return p.epochHistory().At(offset), nil
+	return p.history.get().At(offset), nil
 }
 
 // EpochEnd implements backend.LeaderEpochs.
@@ -102,5 +103,5 @@ func (p *Partition) EpochEnd(ctx context.Context, epoch int32) (backend.EpochEnd
 	if current := p.env.Epochs.Of(p.id.Topic); epoch >= current {
 		return backend.EpochEnd{Epoch: current, Offset: bounds.End}, nil
 	}
-	return p.epochHistory().End(epoch, bounds), nil
+	return p.history.get().End(epoch, bounds), nil
 }

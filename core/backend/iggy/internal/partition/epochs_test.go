@@ -28,7 +28,7 @@ func TestAcceptedTruncationRaisesTheEpoch(t *testing.T) {
 	t.Parallel()
 	f := newLogToCut(t)
 	f.lose(0, 2)
-	_, err := f.part(0).refreshEnd(t.Context())
+	_, err := f.part(0).log.refreshEnd(t.Context())
 	require.NoError(t, err)
 	raised := f.env.Epochs.Of(f.topic.ID)
 	require.Positive(t, raised)
@@ -63,7 +63,7 @@ func TestOnlyGrownPartitionsStoreAHistory(t *testing.T) {
 	require.Zero(t, f.journal.Keys(metastore.KeyHistory))
 	require.Equal(t, stored(0), f.append(0, recordtest.Values("a")))
 	require.Equal(t, 1, f.journal.Keys(metastore.KeyHistory), "stored before the write")
-	f.part(1).checkpoint.observe(7) // a native client has written
+	f.part(1).bounds.checkpoint.observe(7) // a native client has written
 	f.Checkpoint(t.Context())
 	require.Equal(t, 2, f.journal.Keys(metastore.KeyHistory))
 	require.NoError(t, f.DeleteTopic(t.Context(), f.topic.ID))

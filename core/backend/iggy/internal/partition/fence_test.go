@@ -37,7 +37,7 @@ func (f *writerFakes) inTransit(b recordtest.Batch) (arrive func()) {
 // visible returns the values that consumers get.
 func (f *writerFakes) visible() (values []string) {
 	f.Helper()
-	_, err := f.part(0).refreshEnd(context.Background())
+	_, err := f.part(0).log.refreshEnd(context.Background())
 	require.NoError(f, err)
 	for _, r := range f.consume(0, 0, 1<<20) {
 		values = append(values, string(r.Value))
@@ -100,7 +100,7 @@ func TestLateSendOfPausedOwner(t *testing.T) {
 	f := newWriterFakes(t, 1, withFences)
 	require.Equal(t, stored(0), f.append(0, by(1, 0, "a")))
 	late := by(1, 1, "late")
-	messages := f.part(0).writer.withEpoch(toMessages(t, late.Batch(t)))
+	messages := message.WithWriterEpoch(toMessages(t, late.Batch(t)), f.part(0).hidden.fenceList().Writer())
 	f.again()
 	f.FenceAll(t.Context())
 	f.writes.write(0, messages)
@@ -139,7 +139,7 @@ func TestEndStandsStillUntilTheFenceIsStored(t *testing.T) {
 			return
 		}
 		f.records.add(0, uint64(time.Now().UnixMicro()), natives("native")...)
-		end, err := p.refreshEnd(t.Context())
+		end, err := p.log.refreshEnd(t.Context())
 		require.NoError(t, err)
 		require.EqualValues(t, 2, end)
 	}
@@ -193,7 +193,7 @@ func TestFenceDoesNotTrustAnEmptyLog(t *testing.T) {
 			for i, value := range want {
 				require.Equal(t, stored(int64(i)), f.append(0, by(1, int32(i), value)))
 			}
-			require.LessOrEqual(t, len(f.part(0).fenceList().List), 3, "only the first two records cost a fence")
+			require.LessOrEqual(t, len(f.part(0).hidden.fenceList().List), 3, "only the first two records cost a fence")
 			f.crash()
 			var loaded fakeLog
 			f.records.change(0, func(l *fakeLog) { loaded, *l = *l, fakeLog{last: -1} })
@@ -209,7 +209,7 @@ func TestFencesFollowAnAcceptedTruncation(t *testing.T) {
 	t.Parallel()
 	f := newWriterFakes(t, 1, withFences, func(f *fakes) { f.cfg.AcceptTruncation = true })
 	require.Equal(t, stored(0), f.append(0, by(1, 0, "a", "b", "c", "d", "e")))
-	late := f.part(0).writer.withEpoch(toMessages(t, by(1, 5, "late").Batch(t)))
+	late := message.WithWriterEpoch(toMessages(t, by(1, 5, "late").Batch(t)), f.part(0).hidden.fenceList().Writer())
 	f.again()
 	f.FenceAll(t.Context())
 	f.records.change(0, func(l *fakeLog) { l.last = 2 })

@@ -35,8 +35,10 @@ func TestIncarnationIsStoredBeforeItIsUsed(t *testing.T) {
 	t.Parallel()
 	f := newWriterFakes(t, 1)
 	used, p := f.pin(7), f.part(0)
-	handle := func() error { return p.handleRecreation(t.Context(), p.beginPoll(), &driver.Recreated{Incarnation: 8}) }
-	require.NoError(t, p.pollEnd(t.Context()))
+	handle := func() error {
+		return p.log.loss.handleRecreation(t.Context(), p.bounds.beginPoll(), &driver.Recreated{Incarnation: 8})
+	}
+	require.NoError(t, p.log.pollEnd(t.Context()))
 	f.journal.Fail(backend.ErrUnavailable)
 	require.ErrorIs(t, handle(), backend.ErrUnavailable)
 	require.EqualValues(t, 7, used.Load())

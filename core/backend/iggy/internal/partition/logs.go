@@ -196,7 +196,7 @@ func (l *Logs) Get(ctx context.Context, id backend.Partition) (*Partition, error
 		return nil, backend.ErrUnknownPartition
 	default:
 		p := t.Partitions[id.Index]
-		if err := p.fencePredecessors(ctx); err != nil {
+		if err := p.fencer.fencePredecessors(ctx); err != nil {
 			return nil, err
 		}
 		return p, nil
@@ -212,11 +212,9 @@ func (l *Logs) Resent() int64 { return l.env.resent.Load() }
 // Truncated returns the number of partitions that are not served because they lost records.
 func (l *Logs) Truncated() (n int64) {
 	for p := range l.all() {
-		p.mu.Lock()
-		if p.loss != nil {
+		if p.bounds.snapshot().loss != nil {
 			n++
 		}
-		p.mu.Unlock()
 	}
 	return n
 }
@@ -224,7 +222,7 @@ func (l *Logs) Truncated() (n int64) {
 // CompactionStateBytes returns the size of the lists of offsets that compaction hides.
 func (l *Logs) CompactionStateBytes() (n int64) {
 	for p := range l.all() {
-		n += int64(len(p.compacted.Load().Bytes()))
+		n += int64(len(p.hidden.compacted.Load().Bytes()))
 	}
 	return n
 }

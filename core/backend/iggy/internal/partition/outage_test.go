@@ -21,7 +21,7 @@ func TestCleanerNoticesThatALogIsRestored(t *testing.T) {
 		require.Equal(t, stored(0), f.append(0, recordtest.Values("a", "b", "c", "d")))
 		f.idle(0)
 		f.records.change(0, func(l *fakeLog) { l.last = 1 })
-		_, err := f.part(0).refreshEnd(t.Context())
+		_, err := f.part(0).log.refreshEnd(t.Context())
 		require.ErrorIs(t, err, backend.ErrStorage)
 		log := f.part(0).ForCleaner()
 		time.Sleep(lossTTL)

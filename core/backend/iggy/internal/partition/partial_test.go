@@ -48,7 +48,7 @@ func TestDiscardedRangesStayHiddenBeyondTheLimit(t *testing.T) {
 	for i := range int64(maxDiscarded + 1) {
 		ranges = append(ranges, gaps.Range{First: 2 * i, Next: 2*i + 1})
 	}
-	require.NoError(t, f.part(0).writer.discard(t.Context(), ranges...))
+	require.NoError(t, f.part(0).writer.recovery.discard(t.Context(), ranges...))
 	f.again()
 	consumed := f.consumed(0)
 	require.Len(t, consumed, maxDiscarded+1)
@@ -57,6 +57,6 @@ func TestDiscardedRangesStayHiddenBeyondTheLimit(t *testing.T) {
 	// A producer cannot add another range.
 	require.NoError(t, f.append(0, by(1, 0, "a")).Err)
 	require.Error(t, f.append(0, by(1, 0, "a", "b")).Err)
-	require.Equal(t, ranges, f.part(0).gaps.Discarded())
+	require.Equal(t, ranges, f.part(0).hidden.gaps.Discarded())
 	require.Equal(t, 1, f.logs.FilterMessageSnippet("too many skipped ranges").Len())
 }

@@ -1,8 +1,8 @@
 package partition
 
 import (
+	"context"
 	"errors"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -11,109 +11,58 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/batchcache"
-	"github.com/iggykafka/gateway/core/backend/iggy/internal/cleaner"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
-	"github.com/iggykafka/gateway/core/backend/iggy/internal/epochs"
-	"github.com/iggykafka/gateway/core/backend/iggy/internal/gaps"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
 	"github.com/iggykafka/gateway/core/backend/iggy/message"
 	"github.com/iggykafka/gateway/core/backend/watch"
 )
 
-// Partition is the log of one partition. It is safe for concurrent use.
+// Partition is the log of one partition. It serves reads and queries, and leaves the state to
+// its parts. It is safe for concurrent use.
 type Partition struct {
-	env   *shared
-	id    backend.Partition
-	at    driver.Topic
-	index uint32
-	// topic is nil once the partition has been deleted. Requests name the topic, so they
-	// would then reach any new topic of the same name.
-	topic atomic.Pointer[Topic]
+	*identity
+	bounds  *logBounds
+	hidden  *hiddenOffsets
+	history *epochHistory
+	txns    *txnIndex
+	skew    *timestampSkew
+	log     *storedLog
+	scanner *scanner
+	fencer  *fencer
+	writer  *writer
 
-	writer     *writer
 	cache      *batchcache.Partition
-	gaps       gaps.Set
-	fences     fences
-	compacted  atomic.Pointer[cleaner.State] // the offsets that compaction hides
-	sizes      sizeEstimate
-	prefetcher prefetcher
-	watchers   watch.List
+	sizes      *sizeEstimate
+	watchers   *watch.List
 	stats      *topicStats
-	checkpoint checkpoint
-	skew       atomic.Int64 // in ms; 0 until it is read from the journal
+	prefetcher prefetcher
+	// tailed is 1 more than the first log end offset that a reader has reached, or 0.
+	tailed atomic.Int64
 
-	// trimmed is the log start offset that DeleteRecords or retention has set, or 0. It is never past
-	// an end offset that the log is known to have had.
-	trimmed   atomic.Int64
-	trimming  chan struct{} // a mutex for moving trimmed
-	probing   chan struct{} // a mutex for refreshing the bounds
-	following chan struct{} // a mutex for reading the log into the transaction index
-
-	recreating sync.Mutex // held while a new incarnation is handled, before truncating
-	truncating sync.Mutex // held while a truncation is handled, or the transaction index is stored
-
-	mu sync.Mutex // guards the rest
-	position
-	txns       transactions
-	history    epochs.History
-	savedEpoch int32 // the latest epoch of the history in the journal
-	pollDenied bool  // it has been logged that the server rejects polls
+	trimming mutex // held while DeleteRecords moves the log start offset
+	probing  mutex // held while a reader refreshes the bounds
+	tailing  mutex // held while a reader polls the end of the log for all readers
 }
 
-// position is what is known about a log's bounds.
-type position struct {
-	// start and end are the bounds in Iggy, as of startAt and endAt. A zero time means unknown.
-	start, end     int64
-	startAt, endAt time.Time
-	startTTL       time.Duration
-	// A bound is marked when the server's statistics suggest that it has changed. It then needs
-	// a poll that begins after that time.
-	startMarkedAt, endMarkedAt time.Time
-
-	// floor is the offset below which the log cannot end without having lost records.
-	floor       int64
-	floorLoaded bool
-	truncations int // accepted ones
-	// loss is set while the log ends below floor, as last seen at lossAt.
-	loss   error
-	lossAt time.Time
-
-	// While held, readers see heldEnd as the end.
-	held    bool
-	heldEnd int64
-	// While frozen, polls do not advance the end.
-	frozen bool
-	// While fencing, nothing advances the end.
-	fencing bool
-}
-
+// newPartition builds the parts from the bottom up, and loads their state from the journal.
 func newPartition(env *shared, id backend.Partition, stats *topicStats) *Partition {
+	who := &identity{env: env, id: id, at: stats.at, index: uint32(id.Index)}
 	p := &Partition{
-		env: env, id: id, at: stats.at, stats: stats, index: uint32(id.Index), cache: env.Cache.NewPartition(),
-		trimming: make(chan struct{}, 1), probing: make(chan struct{}, 1), following: make(chan struct{}, 1),
+		identity: who, hidden: loadHidden(who), history: loadHistory(who), skew: &timestampSkew{identity: who},
+		cache: env.Cache.NewPartition(), sizes: new(sizeEstimate), watchers: new(watch.List), stats: stats,
+		trimming: newMutex(), probing: newMutex(), tailing: newMutex(),
 	}
+	p.bounds = &logBounds{identity: who, hidden: p.hidden, history: p.history, stats: stats, watchers: p.watchers}
+	p.txns = loadTransactions(who, p.bounds, p.hidden, p.watchers)
+	loss := &lossRecovery{identity: who, bounds: p.bounds, hidden: p.hidden, txns: p.txns, forgetRecords: p.forgetRecords}
+	p.log = &storedLog{identity: who, bounds: p.bounds, hidden: p.hidden, sizes: p.sizes, loss: loss}
+	damage := &readRecovery{identity: who, bounds: p.bounds, hidden: p.hidden, log: p.log}
+	p.scanner = &scanner{identity: who, hidden: p.hidden, sizes: p.sizes, log: p.log, damage: damage}
+	p.fencer = &fencer{identity: who, bounds: p.bounds, hidden: p.hidden, log: p.log, busy: newMutex()}
+	p.fencer.ready.Store(env.Term == nil)
 	p.writer = newWriter(p)
-	p.trimmed.Store(p.storedNumber(metastore.KeyStart, "log start offset"))
-	p.loadIncarnation()
-	p.loadDiscarded()
-	p.loadFences()
-	p.loadCompacted()
-	p.loadHistory()
-	p.loadTransactions()
+	who.loadIncarnation()
 	return p
-}
-
-// ID returns the partition's topic id and index.
-func (p *Partition) ID() backend.Partition { return p.id }
-
-// Topic returns the partition's topic as it is now, or nil if the partition was deleted.
-func (p *Partition) Topic() *Topic { return p.topic.Load() }
-
-func (p *Partition) deleted() bool { return p.topic.Load() == nil }
-
-func (p *Partition) logAppendTime() bool {
-	t := p.Topic()
-	return t != nil && t.Info.Config.LogAppendTime
 }
 
 // remove marks the partition as deleted.
@@ -126,17 +75,42 @@ func (p *Partition) remove() {
 // forgetRecords drops what is cached about the log's content, and wakes its watchers.
 func (p *Partition) forgetRecords() {
 	p.cache.Clear()
-	p.gaps.Reset()
+	p.tailed.Store(0)
+	p.hidden.gaps.Reset()
 	p.watchers.Wake()
 }
 
-// invalidate makes the next lookup of the partition ask the server about its topic.
-func (p *Partition) invalidate() { p.env.Catalog.Invalidate(p.id.Topic) }
+// identity names a partition in Iggy, in the journal and in log lines. All parts share it.
+type identity struct {
+	env   *shared
+	id    backend.Partition
+	at    driver.Topic
+	index uint32
+	// topic is nil once the partition has been deleted. Requests name the topic, so they
+	// would then reach any new topic of the same name.
+	topic atomic.Pointer[Topic]
+}
 
-func (p *Partition) key(prefix string) string { return metastore.PartitionKey(prefix, p.id) }
+// ID returns the partition's topic id and index.
+func (p *identity) ID() backend.Partition { return p.id }
+
+// Topic returns the partition's topic as it is now, or nil if the partition was deleted.
+func (p *identity) Topic() *Topic { return p.topic.Load() }
+
+func (p *identity) deleted() bool { return p.topic.Load() == nil }
+
+func (p *identity) logAppendTime() bool {
+	t := p.Topic()
+	return t != nil && t.Info.Config.LogAppendTime
+}
+
+// invalidate makes the next lookup of the partition ask the server about its topic.
+func (p *identity) invalidate() { p.env.Catalog.Invalidate(p.id.Topic) }
+
+func (p *identity) key(prefix string) string { return metastore.PartitionKey(prefix, p.id) }
 
 // storedNumber reads a number from the journal. It logs a corrupt one, and returns 0.
-func (p *Partition) storedNumber(prefix, what string) int64 {
+func (p *identity) storedNumber(prefix, what string) int64 {
 	n, err := p.env.Meta.Number(p.key(prefix))
 	if err != nil {
 		p.env.Log.Error("ignoring the stored "+what+" of a partition", p.fields(zap.Error(err))...)
@@ -145,8 +119,41 @@ func (p *Partition) storedNumber(prefix, what string) int64 {
 }
 
 // fields returns the log fields that name the partition, followed by more.
-func (p *Partition) fields(more ...zap.Field) []zap.Field {
+func (p *identity) fields(more ...zap.Field) []zap.Field {
 	return append([]zap.Field{zap.String("stream", p.at.Stream), zap.String("topic", p.at.Name), zap.Uint32("partition", p.index)}, more...)
+}
+
+// mutex is a lock that a caller can stop waiting for.
+type mutex chan struct{}
+
+func newMutex() mutex { return make(mutex, 1) }
+
+// lock takes a free lock even if ctx has ended.
+func (m mutex) lock(ctx context.Context) error {
+	select {
+	case m <- struct{}{}:
+		return nil
+	default:
+	}
+	backend.Waiting(ctx)
+	select {
+	case m <- struct{}{}:
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+func (m mutex) unlock() { <-m }
+
+// sleep returns false if ctx ends first.
+func sleep(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-ctx.Done():
+		return false
+	case <-time.After(d):
+		return true
+	}
 }
 
 func offsetOf(m *message.Message) int64 { return int64(m.Header.Offset) }

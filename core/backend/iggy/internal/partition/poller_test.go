@@ -166,7 +166,7 @@ func (c *consumer) writeNatively(i int, values ...string) {
 // produce stores a message and publishes it, as the writer does.
 func (c *consumer) produce(i int) {
 	p, records := c.part(i)
-	p.publish(nil, records.add(p.index, 1, toMessages(c, recordtest.Values("x").Batch(c))...)+1)
+	p.writer.publish(nil, records.add(p.index, 1, toMessages(c, recordtest.Values("x").Batch(c))...)+1)
 }
 
 func (c *consumer) look(i int) {
@@ -369,7 +369,7 @@ func TestWrongStatisticsAreNotBelieved(t *testing.T) {
 				c.run(time.Second)
 				p, _ := c.part(0)
 				require.NoError(t, c.errs[0])
-				require.EqualValues(t, 2, p.knownEnd())
+				require.EqualValues(t, 2, p.bounds.knownEnd())
 				c.writeNatively(0, "c")
 				c.run(pollInterval)
 				require.Equal(t, backend.Bounds{End: 3}, c.bounds[0])

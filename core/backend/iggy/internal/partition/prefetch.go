@@ -4,6 +4,8 @@ import (
 	"context"
 	"slices"
 	"sync"
+
+	"github.com/iggykafka/gateway/core/backend"
 )
 
 const (
@@ -63,6 +65,7 @@ func (f *prefetcher) await(ctx context.Context, offset int64) {
 	if done == nil || !wanted {
 		return
 	}
+	backend.Waiting(ctx)
 	select {
 	case <-done:
 	case <-ctx.Done():
@@ -85,8 +88,8 @@ func (p *Partition) prefetch(offset int64, count int) {
 	}
 	started := env.Tasks.Go(func(ctx context.Context) {
 		defer finish()
-		before := p.beginPoll()
-		polled, err := p.pollAt(ctx, offset, int64(count))
+		before := p.bounds.beginPoll()
+		polled, err := p.log.pollAt(ctx, offset, int64(count))
 		// A poll counts messages, so after a gap it can reach offsets that are or will be discarded.
 		polled.Messages = between(polled.Messages, 0, offset+int64(count))
 		// The read itself deals with any other result.

@@ -6,104 +6,91 @@ import (
 	"time"
 
 	"github.com/iggykafka/gateway/core/backend"
-	"github.com/iggykafka/gateway/core/backend/iggy/message"
 	"github.com/iggykafka/gateway/core/backend/producerstate"
 )
 
 // expiryInterval is the time between two removals of idle producers.
 const expiryInterval = 10 * time.Minute
 
-// request is one send, and the batches whose results depend on it.
-type request struct {
-	batches   []*pending // to be stored
-	dependent []*pending // duplicates or rejections, provided that batches are stored
-	messages  []message.Message
-	base      int64 // the expected offset of the first message
-	count     int64 // of the messages
-	draft     *producerstate.Draft
+// appendState is the writer's view of the log: where the next batch goes, and what its
+// producers have stored. It belongs to the writer's goroutine.
+//
+// Invariant: table covers every batch before the offset recovered, except those that tail has
+// not read yet. A batch is judged only when that suffices for its verdict.
+type appendState struct {
+	*identity
+	bounds  *logBounds
+	txns    *txnIndex
+	scanner *scanner
+	torn    *tornWrites
+
+	// next is the expected log end offset. It is synced if the server has answered every
+	// request since it was read.
+	next   int64
+	synced bool
+	// foreign is true if another client has written since our messages were last read back.
+	foreign bool
+
+	table     producerstate.Table
+	recovered int64 // -1 if table covers nothing
+	tail      tailReader
+	expiredAt time.Time
+	// truncations is the number of accepted truncations that table reflects.
+	truncations int
+	// inherited is true while the log cannot have a producer id that this gateway has issued.
+	inherited bool
 }
 
-// collectMessages sets the request's messages.
-func (r *request) collectMessages() {
-	r.messages = r.batches[0].messages
-	if len(r.batches) == 1 {
-		return
+// sync takes over a log end offset, which was read after the given number of truncations.
+func (s *appendState) sync(end int64, truncations int) {
+	// Lost records take their producers' state with them, even if native clients have refilled the log.
+	if end < s.recovered || truncations != s.truncations {
+		s.forgetProducers()
+		s.truncations = truncations
 	}
-	// The slice is not pooled, because an abandoned connection may still read it.
-	r.messages = make([]message.Message, 0, r.count)
-	for _, b := range r.batches {
-		r.messages = append(r.messages, b.messages...)
+	s.foreign = s.foreign || end > s.next
+	if !s.synced {
+		s.synced, s.next = true, end
 	}
+	s.advance(end) // only native clients, which have no producer state, can have written
 }
 
-// unresolved returns the batches that have no result yet, in the order of their arrival.
-func (r *request) unresolved() []*pending {
-	all := slices.Concat(r.batches, r.dependent)
-	slices.SortStableFunc(all, func(a, b *pending) int { return a.verdict.position - b.verdict.position })
-	return all
-}
-
-// scanFunc is Partition.Scan or Partition.scanBackward.
-type scanFunc func(ctx context.Context, from, to int64, visit func(*message.Message) bool) error
-
-// find searches what was appended since the request was planned. It returns the offset of
-// the request's first message, or -1.
-func (r *request) find(ctx context.Context, scan scanFunc, end int64) (int64, error) {
-	index := make(map[message.ID]int64, len(r.messages))
-	for i := range r.messages {
-		index[r.messages[i].Header.Id] = int64(i)
+// advance moves next over records that need no recovery.
+func (s *appendState) advance(end int64) {
+	if s.recovered == s.next {
+		s.recovered = end
 	}
-	base := int64(-1)
-	err := scan(ctx, min(r.base, end), end, func(m *message.Message) bool {
-		i, ours := index[m.Header.Id]
-		if ours {
-			base = offsetOf(m) - i
-		}
-		return !ours
-	})
-	return base, err
+	s.next = end
 }
 
-// verdict is the result of a batch that is not stored: a rejection, or a duplicate.
-type verdict struct {
-	position int // among the batches of the attempt
-	err      error
-	offset   int64 // of the duplicate's original
+// reset makes the next attempt read the log's end and its producers again.
+func (s *appendState) reset() {
+	s.forgetProducers()
+	s.synced = false
 }
 
-// shifted returns the verdict for a request that was stored at base instead of expected.
-func (v verdict) shifted(expected, base int64) verdict {
-	if v.offset >= expected {
-		v.offset += base - expected
-	}
-	return v
-}
-
-func (v verdict) result(logStart int64) backend.Appended {
-	if v.err != nil {
-		return NotAppended(v.err)
-	}
-	return backend.Appended{BaseOffset: v.offset, LogStart: logStart, AppendTime: -1, Duplicate: true}
+func (s *appendState) forgetProducers() {
+	s.table, s.recovered = producerstate.Table{Pinned: s.txns.inTransaction}, -1
 }
 
 // plan judges batches in order, each as if the earlier ones were stored.
 // A verdict that depends on none of them is delivered at once.
-func (w *writer) plan(batches []*pending) *request {
-	now := w.env.Now()
-	r := &request{base: w.next, draft: w.producers.Draft(w.next), batches: make([]*pending, 0, len(batches))}
-	ms, expiration := now.UnixMilli(), w.env.cfg.ProducerExpiration.Milliseconds()
-	if now.Sub(w.expiredAt) > expiryInterval {
-		w.expiredAt = now
-		w.producers.Expire(ms, expiration)
+func (s *appendState) plan(batches []*pending) *request {
+	now := s.env.Now()
+	r := &request{base: s.next, draft: s.table.Draft(s.next), batches: make([]*pending, 0, len(batches))}
+	ms, expiration := now.UnixMilli(), s.env.cfg.ProducerExpiration.Milliseconds()
+	if now.Sub(s.expiredAt) > expiryInterval {
+		s.expiredAt = now
+		s.table.Expire(ms, expiration)
 	}
 	for i, b := range batches {
 		b.verdict = verdict{position: i}
-		if offset, duplicate, drafted, err := w.judge(r, b, ms, expiration); duplicate || err != nil {
+		if offset, duplicate, drafted, err := s.judge(r, b, ms, expiration); duplicate || err != nil {
 			b.verdict.offset, b.verdict.err = offset, err
 			if drafted {
 				r.dependent = append(r.dependent, b)
 			} else {
-				b.resolve(b.verdict.result(w.p.CachedBounds().Start))
+				b.resolve(b.verdict.result(s.bounds.visible().Start))
 			}
 			continue
 		}
@@ -118,17 +105,26 @@ func (w *writer) plan(batches []*pending) *request {
 	return r
 }
 
-// stamp sets a batch's log append time when it is first sent, so that times follow the
-// order of the log.
-func (b *pending) stamp(ms int64) {
-	if !b.batch.LogAppendTime() || b.stamped {
-		return
+// judge applies the rules for idempotent and transactional producers to the next batch of a
+// request. For a duplicate it returns the offset of the original. drafted is true if the
+// result depends on the request's earlier batches.
+func (s *appendState) judge(r *request, b *pending, now, expiration int64) (offset int64, duplicate, drafted bool, err error) {
+	id := b.batch.ProducerID
+	if id < 0 && !b.transactional() && !b.batch.Control() {
+		return 0, false, false, nil
 	}
-	b.stamped = true
-	b.batch.SetLogAppendTime(ms)
-	for i := range b.messages {
-		b.messages[i].Header.OriginTimestamp = uint64(ms) * 1000
+	var sequenced bool
+	if id >= 0 && b.marker == nil {
+		offset, duplicate, drafted, err = r.draft.CheckSkipping(&b.batch, b.guard.Skipped, now, expiration)
+		if sequenced = drafted || s.table.Knows(id, now, expiration); b.follows && !sequenced {
+			err = backend.ErrOutOfOrderSequence // it would overtake the batch that failed before it
+		}
 	}
+	fenced, err := s.txns.admit(b, sequenced, duplicate, err, now)
+	if fenced {
+		return 0, false, false, err
+	}
+	return offset, duplicate, drafted, err
 }
 
 // DescribeProducers implements backend.Logs. It waits for the send in flight, and
@@ -154,11 +150,11 @@ func (w *writer) answer(ctx context.Context, queries []producerQuery) {
 	}
 	err := w.prepare(ctx, nil)
 	if err == nil {
-		err = w.recoverProducers(ctx, func() bool { return true })
+		err = w.state.recoverProducers(ctx, func() bool { return true })
 	}
 	var producers []backend.ProducerState
 	if err == nil {
-		producers = w.producers.Describe(w.env.Now().UnixMilli(), w.env.cfg.ProducerExpiration.Milliseconds())
+		producers = w.state.table.Describe(w.env.Now().UnixMilli(), w.env.cfg.ProducerExpiration.Milliseconds())
 	}
 	for _, query := range queries {
 		query <- producerResult{slices.Clone(producers), err}

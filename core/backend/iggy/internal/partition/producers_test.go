@@ -162,10 +162,10 @@ func TestRebuildIsBounded(t *testing.T) {
 		require.Greater(t, read, int64(RebuildBytes/size))
 		require.Less(t, read, int64(2*RebuildBytes/size))
 		p := f.part(0)
-		require.Less(t, p.writer.producers.Len(), 12)
-		require.NotNil(t, p.writer.producers.Get(13))
+		require.Less(t, p.writer.state.table.Len(), 12)
+		require.NotNil(t, p.writer.state.table.Get(13))
 		for i := range int64(14) {
-			if one := p.writer.producers.Get(i); one != nil {
+			if one := p.writer.state.table.Get(i); one != nil {
 				require.EqualValues(t, each-1, one.Sent()[0].Last)
 				require.EqualValues(t, 0, one.Sent()[0].First, "whole")
 			}

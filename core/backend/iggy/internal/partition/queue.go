@@ -47,7 +47,7 @@ type producerResult struct {
 }
 
 func newQueue(sendBytes int64, all *semaphore.Weighted, start func() bool) *queue {
-	capacity := max(queuedSends*sendBytes, 1)
+	capacity := max(2*queuedSends*sendBytes, 1) // a batch is held in both formats
 	return &queue{start: start, sendBytes: sendBytes, capacity: capacity, own: semaphore.NewWeighted(capacity), all: all}
 }
 
@@ -84,7 +84,7 @@ func (q *queue) release(b *pending) {
 		q.own.Release(min(b.reserved, q.capacity))
 		q.all.Release(min(b.reserved, maxQueuedBytes))
 	}
-	b.dropMessages()
+	b.dropRun()
 	b.reserved, b.batch.Bytes = 0, nil
 }
 
@@ -150,8 +150,8 @@ func (q *queue) take() (batches []*pending, queries []producerQuery) {
 	queries, q.queries = q.queries, nil
 	n, bytes, messages := 0, int64(0), 0
 	for _, b := range q.batches {
-		bytes += b.reserved
-		messages += len(b.messages)
+		bytes += int64(len(b.run.Bytes))
+		messages += len(b.run.Entries)
 		if n > 0 && (bytes > q.sendBytes || messages > maxSendMessages || n == maxSendBatches) {
 			break
 		}

@@ -17,30 +17,13 @@ const quiesceGrace = 2 * time.Second
 // sendGate keeps a partition's sends apart from the deletion of its topic. Requests name
 // the topic, so a late send would reach a new topic of the same name.
 type sendGate struct {
-	// attempt is a mutex that the writer holds during an attempt, and Quiesce until release.
-	attempt chan struct{}
+	// attempt is held by the writer during an attempt, and by Quiesce until release.
+	attempt mutex
 
 	mu       sync.Mutex
 	inFlight bool // the server may still execute a send
 	deleters int  // calls of Quiesce that did not get attempt, and block sends instead
 }
-
-// lock waits for attempt. It takes a free lock even if ctx has ended.
-func (g *sendGate) lock(ctx context.Context) bool {
-	select {
-	case g.attempt <- struct{}{}:
-		return true
-	default:
-	}
-	select {
-	case g.attempt <- struct{}{}:
-		return true
-	case <-ctx.Done():
-		return false
-	}
-}
-
-func (g *sendGate) unlock() { <-g.attempt }
 
 // beginSend returns false if the topic is being deleted.
 func (g *sendGate) beginSend() bool {
@@ -81,15 +64,15 @@ func (l *Logs) Quiesce(ctx context.Context, topic uuid.UUID) (release func(), er
 	var locked, blocked []*sendGate
 	release = func() {
 		for _, g := range locked {
-			g.unlock()
+			g.attempt.unlock()
 		}
 		for _, g := range blocked {
 			g.addDeleters(-1)
 		}
 	}
 	for _, p := range t.Partitions {
-		g := &p.writer.gate
-		if g.lock(ctx) {
+		g := p.writer.gate
+		if g.attempt.lock(ctx) == nil {
 			locked = append(locked, g)
 			continue
 		}

@@ -50,7 +50,7 @@ func TestCacheIsAheadOfTheEnd(t *testing.T) {
 	batch.SetBaseOffset(f.records.add(0, 1, ms...))
 	p.cache.AddBatches([]record.Batch{batch}, nil)
 	require.Len(t, f.consume(0, 0, manyBytes), 1)
-	p.publish(nil, 2)
+	p.writer.publish(nil, 2)
 	require.Len(t, f.consume(0, 0, manyBytes), 2)
 }
 
@@ -60,12 +60,12 @@ func TestStartIsNotBehindTheEnd(t *testing.T) {
 	f := newReaderFakes(t, 1, soleReader)
 	f.records.add(0, 1, natives("a", "b")...)
 	f.bounds(0)
-	f.part(0).hold()
+	f.part(0).bounds.hold()
 	f.records.add(0, 1, natives("c", "d")...)
 	f.records.change(0, func(l *fakeLog) { l.first = 4 })
 	f.part(0).expire()
 	require.Equal(t, backend.Bounds{Start: 2, End: 2}, f.bounds(0))
-	f.part(0).unhold()
+	f.part(0).bounds.unhold()
 	require.Equal(t, backend.Bounds{Start: 4, End: 4}, f.bounds(0))
 }
 
@@ -101,7 +101,7 @@ func TestAnswerOfBeforeTheTruncation(t *testing.T) {
 	p := f.part(0)
 	f.records.next(func() {
 		f.records.change(0, func(l *fakeLog) { l.last = 1 })
-		_, err := p.refreshEnd(t.Context())
+		_, err := p.log.refreshEnd(t.Context())
 		require.NoError(t, err)
 	})
 	p.expire()
@@ -213,14 +213,14 @@ func TestAnswerOfAfterTheTruncation(t *testing.T) {
 	p := f.part(0)
 	f.records.change(0, func(l *fakeLog) { l.last = 1 })
 	f.records.next(func() {
-		_, err := p.refreshEnd(t.Context())
+		_, err := p.log.refreshEnd(t.Context())
 		require.NoError(t, err)
 		f.produce(0, recordtest.Values("C", "D"), 1)
 		start, err := f.DeleteRecords(t.Context(), f.id(0), 3)
 		require.NoError(t, err)
 		require.EqualValues(t, 3, start)
 	})
-	_, err := p.refreshEnd(t.Context())
+	_, err := p.log.refreshEnd(t.Context())
 	require.NoError(t, err)
 	require.Equal(t, backend.Bounds{Start: 3, End: 4}, f.bounds(0))
 	require.Len(t, messages(f.logs, zapcore.WarnLevel), 1)
@@ -236,11 +236,11 @@ func TestAnswerOfBeforeTheTruncationOfLongLog(t *testing.T) {
 	f.records.add(0, 1, natives("e", "f", "g")...)
 	f.records.next(func() {
 		f.records.change(0, func(l *fakeLog) { l.last = 1 })
-		_, err := p.refreshEnd(t.Context())
+		_, err := p.log.refreshEnd(t.Context())
 		require.NoError(t, err)
 		f.produce(0, recordtest.Values("C", "D"), 1)
 	})
-	end, err := p.refreshEnd(t.Context())
+	end, err := p.log.refreshEnd(t.Context())
 	require.NoError(t, err)
 	require.EqualValues(t, 4, end)
 	require.Equal(t, backend.Bounds{End: 4}, f.bounds(0))
@@ -257,7 +257,7 @@ func TestRestOfBeforeTheTruncation(t *testing.T) {
 	p.sizes.seeded, p.sizes.bytes = true, 100 // so that one poll brings more than is read
 	f.records.next(func() {
 		f.records.change(0, func(l *fakeLog) { l.last = 1 })
-		_, err := p.refreshEnd(t.Context())
+		_, err := p.log.refreshEnd(t.Context())
 		require.NoError(t, err)
 	})
 	_, _, err := f.Read(t.Context(), backend.Read{Partition: f.id(0), MaxBytes: 1500, AtLeastOne: true})

@@ -4,9 +4,9 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"time"
 
 	"github.com/iggykafka/gateway/core/backend"
-	"github.com/iggykafka/gateway/core/backend/iggy/internal/batchcache"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/cleaner"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/epochs"
@@ -24,6 +24,10 @@ const (
 	// Where compaction has left few records, a read may poll this often and this much.
 	compactedPollsPerRead = 128
 	compactedBytesPerRead = 8 << 20
+	// maxSharedBytes limits the messages of native clients that a read caches for other readers.
+	maxSharedBytes = 1 << 20
+	// sendWait limits how long a read waits for a send to fill the cache.
+	sendWait = 500 * time.Millisecond
 	// gapBatchBytes is an upper bound for the size of a batch that stands for a gap.
 	gapBatchBytes = record.HeaderSize + 32
 )
@@ -34,9 +38,9 @@ func (p *Partition) Read(ctx context.Context, req backend.Read) ([]byte, backend
 	if err != nil || req.Offset == bounds.End || req.MaxBytes <= 0 && !req.AtLeastOne {
 		return nil, bounds, err
 	}
-	r := reader{p: p, req: req, end: bounds.End, out: req.Buf[:0], at: req.Offset, history: p.epochHistory(), appendTime: p.logAppendTime()}
-	if r.hidden = p.compacted.Load(); r.at < r.hidden.End() {
-		p.cache.DropBatchesBelow(r.hidden.End()) // they are served whole
+	r := reader{p: p, req: req, end: bounds.End, out: req.Buf[:0], at: req.Offset, history: p.history.get(), appendTime: p.logAppendTime()}
+	if r.compacted = p.hidden.compacted.Load(); r.at < r.compacted.End() {
+		p.cache.DropBatchesBelow(r.compacted.End()) // they are served whole
 	}
 	err = r.run(ctx)
 	if r.polled && p.deleted() { // the messages may be those of a new topic of the same name
@@ -44,7 +48,7 @@ func (p *Partition) Read(ctx context.Context, req backend.Read) ([]byte, backend
 	}
 	r.prefetch()
 	if errors.Is(err, backend.ErrOffsetOutOfRange) {
-		if bounds = p.CachedBounds(); req.Offset < bounds.Start || p.compacted.Load() == r.hidden {
+		if bounds = p.CachedBounds(); req.Offset < bounds.Start || p.hidden.compacted.Load() == r.compacted {
 			return nil, bounds, err
 		}
 		err = nil // the cleaner has hidden and deleted these offsets since the read began
@@ -66,7 +70,7 @@ type reader struct {
 	req        backend.Read
 	end        int64
 	history    epochs.History // as it was before anything was read
-	hidden     *cleaner.State
+	compacted  *cleaner.State
 	appendTime bool
 
 	out         []byte
@@ -74,6 +78,7 @@ type reader struct {
 	polls       int
 	polledBytes int64
 	polled      bool // some records did not come from cached batches
+	waited      bool // for a send
 }
 
 func (r *reader) room() int { return r.req.MaxBytes - len(r.out) }
@@ -83,7 +88,7 @@ func (r *reader) needsOne() bool { return len(r.out) == 0 && r.req.AtLeastOne }
 
 func (r *reader) run(ctx context.Context) error {
 	for r.skipHidden(); r.at < r.end && (r.room() > 0 || r.needsOne()); r.skipHidden() {
-		cached, nextCached := r.p.cache.Find(r.at)
+		cached, nextCached := r.find(ctx)
 		if cached {
 			from := r.at
 			if r.out, r.at = r.p.cache.AppendBatches(r.out, from, r.end, r.room(), r.needsOne()); r.at > from {
@@ -112,19 +117,36 @@ func (r *reader) run(ctx context.Context) error {
 	return nil
 }
 
+// find looks for the next offset in the cache. If a send in flight may be about to put it
+// there, find waits for that rather than let every reader poll the same records.
+func (r *reader) find(ctx context.Context) (cached bool, next int64) {
+	s := r.p.bounds.snapshot() // first, because a send ends after it has filled the cache
+	if cached, next = r.p.cache.Find(r.at); cached || s.sending == nil || r.at < s.sendBase || r.waited {
+		return cached, next
+	}
+	r.waited = true
+	backend.Waiting(ctx)
+	select {
+	case <-s.sending:
+	case <-time.After(sendWait):
+	case <-ctx.Done():
+	}
+	return r.p.cache.Find(r.at)
+}
+
 func (r *reader) skipHidden() {
 	if r.at < r.end {
-		r.at = min(r.hidden.NextVisible(r.at), r.end)
+		r.at = min(r.compacted.NextVisible(r.at), r.end)
 	}
 }
 
 // pollLimit returns where a poll from an offset should end, at until or before a long run of
 // hidden offsets.
 func (r *reader) pollLimit(from, until int64) int64 {
-	if from >= r.hidden.End() {
+	if from >= r.compacted.End() {
 		return until
 	}
-	_, next := r.hidden.Span(from, min(until, from+maxPollCount), cleaner.MaxHidden(r.p.meanSize()))
+	_, next := r.compacted.Span(from, min(until, from+maxPollCount), cleaner.MaxHidden(r.p.sizes.meanSize()))
 	return next
 }
 
@@ -137,7 +159,7 @@ func (r *reader) exhausted() bool {
 	switch {
 	case r.halfFull():
 		return true
-	case r.at < r.hidden.End():
+	case r.at < r.compacted.End():
 		return r.polls >= compactedPollsPerRead || r.polledBytes >= compactedBytesPerRead
 	}
 	return r.polls >= pollsPerRead
@@ -150,9 +172,10 @@ func (r *reader) readMessages(ctx context.Context, until int64) (more bool, err 
 	if !r.halfFull() {
 		p.prefetcher.await(ctx, r.at)
 	}
-	before := p.beginPoll()
+	before := p.bounds.beginPoll()
 	response, cost := p.cache.TakePolled(r.at)
 	messages := between(response.Messages, r.at, until)
+	var share bool
 	if len(messages) == 0 {
 		if r.exhausted() {
 			return false, nil
@@ -163,9 +186,18 @@ func (r *reader) readMessages(ctx context.Context, until int64) (more bool, err 
 		if count == 0 && len(r.out) > 0 {
 			return false, nil
 		}
+		if share = r.atTail(until, count); share {
+			if err := p.tailing.lock(ctx); err != nil {
+				return false, err
+			}
+			defer p.tailing.unlock()
+			if cached, _ := p.cache.Find(r.at); cached {
+				return true, nil // another reader has polled them meanwhile
+			}
+		}
 		r.polls++
 		var next int64
-		if response, next, err = p.fetch(ctx, r.at, until, max(1, count)); err != nil {
+		if response, next, err = p.scanner.fetch(ctx, r.at, until, max(1, count)); err != nil {
 			return false, err
 		}
 		messages = response.Messages
@@ -182,8 +214,13 @@ func (r *reader) readMessages(ctx context.Context, until int64) (more bool, err 
 	}
 	r.polled = true
 	next := offsetOf(&messages[len(messages)-1]) + 1
-	messages = p.fenceList().Drop(r.dropHidden(messages)) // a prefetch keeps late writes
+	messages = p.hidden.fenceList().Drop(r.dropHidden(messages)) // a prefetch keeps late writes
+	built := len(r.out)
 	rest := r.appendBatches(messages)
+	// The gateway's own messages may be discarded later, and were cached when they were sent.
+	if share && !slices.ContainsFunc(messages, func(m message.Message) bool { return message.FromGateway(&m) }) {
+		p.keepBuilt(before, r.out[built:])
+	}
 	if len(rest) == 0 {
 		r.at = next
 	}
@@ -196,12 +233,19 @@ func (r *reader) readMessages(ctx context.Context, until int64) (more bool, err 
 	return len(rest) == 0, nil
 }
 
+// atTail reports whether a poll for count messages is one that other consumers are about to
+// repeat: it is small, reaches until, and is for messages that arrived after a consumer was at the end.
+func (r *reader) atTail(until int64, count int) bool {
+	p, n, tailed := r.p, until-r.at, r.p.tailed.Load()
+	return tailed > 0 && r.at >= tailed-1 && n <= int64(count) && n*p.sizes.meanSize() <= maxSharedBytes && p.env.Cache.Budget() > 0
+}
+
 // dropHidden removes the messages that compaction hides, in place.
 func (r *reader) dropHidden(messages []message.Message) []message.Message {
-	if r.at >= r.hidden.End() {
+	if r.at >= r.compacted.End() {
 		return messages
 	}
-	hidden := r.hidden.Cursor(r.at)
+	hidden := r.compacted.Cursor(r.at)
 	return slices.DeleteFunc(messages, func(m message.Message) bool { return hidden.Hides(offsetOf(&m)) })
 }
 
@@ -234,7 +278,7 @@ func (r *reader) prefetch() {
 		return
 	}
 	from := p.cache.PolledEnd(r.at)
-	readable, gap := p.gaps.After(from)
+	readable, gap := p.hidden.gaps.After(from)
 	cached, nextCached := p.cache.Find(from)
 	if from >= r.end || cached || readable != from || from-r.at >= int64(p.countFor(r.req.MaxBytes, pastEnd)) {
 		return
@@ -263,7 +307,9 @@ func (p *Partition) buildBatches(dst []byte, messages []message.Message, want me
 	if b == nil {
 		b = &batcher{}
 		b.Codec, b.ProducerCodec, b.LogAppendTime = p.env.cfg.Codec, p.env.cfg.ProducerCodec, appendTime
-		b.Unreadable = func(offset int64, err error) { b.user.skip(gaps.Range{First: offset, Next: offset + 1}, err) }
+		b.Unreadable = func(offset int64, err error) {
+			b.user.scanner.damage.skip(gaps.Range{First: offset, Next: offset + 1}, err)
+		}
 	}
 	b.user = p
 	dst, done := b.Append(dst, messages, want)
@@ -277,29 +323,18 @@ func (p *Partition) buildBatches(dst []byte, messages []message.Message, want me
 // were requested. Other records may have their offsets by now.
 func (p *Partition) keepPolled(before pollStart, polled driver.Polled, cost int64) {
 	p.cache.AddPolled(polled, cost)
-	if p.beginPoll().truncations != before.truncations {
+	if p.bounds.truncationCount() != before.truncations {
 		p.cache.Clear()
 	}
 }
 
-// publish makes stored batches available to readers. Their base offsets are set, and end
-// is at or after the last of them. The cache takes its own references to the buffers.
-func (p *Partition) publish(batches []record.Batch, end int64, buffers ...*batchcache.Buffer) {
-	p.confirmEnd(end) // first, so that no reader gets a record past the end
-	p.cache.AddBatches(batches, buffers)
-	p.watchers.Wake()
-}
-
-// Available implements backend.Logs.
-func (p *Partition) Available(ctx context.Context, offset, limit int64) (int64, backend.Bounds, error) {
-	b, err := p.boundsAround(ctx, offset)
-	if err != nil || offset == b.End || limit <= 0 {
-		return 0, b, err
+// keepBuilt caches a copy of batches for other readers, on the terms of keepPolled.
+func (p *Partition) keepBuilt(before pollStart, batches []byte) {
+	for b, rest, err := record.Parse(batches); err == nil && len(b.Bytes) <= maxSharedBytes; b, rest, err = record.Parse(rest) {
+		b.Bytes = slices.Clone(b.Bytes)
+		p.cache.InsertBatch(b)
 	}
-	readable, _ := p.gaps.After(p.compacted.Load().NextVisible(offset))
-	n := p.cache.EstimateBytes(readable, b.End, p.sizes.mean(), limit)
-	if readable > offset {
-		n += gapBatchBytes
+	if p.bounds.truncationCount() != before.truncations {
+		p.cache.Clear()
 	}
-	return min(max(n, 1), limit), b, nil
 }

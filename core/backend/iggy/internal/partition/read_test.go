@@ -269,9 +269,9 @@ func TestCacheMakesNoDifference(t *testing.T) {
 
 // expire makes what is known of the ends too old.
 func (p *Partition) expire() {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.startAt, p.endAt = p.startAt.Add(-1e12), p.endAt.Add(-1e12)
+	p.bounds.mu.Lock()
+	defer p.bounds.mu.Unlock()
+	p.bounds.startAt, p.bounds.endAt = p.bounds.startAt.Add(-1e12), p.bounds.endAt.Add(-1e12)
 }
 
 // What is cached of a topic goes with it.

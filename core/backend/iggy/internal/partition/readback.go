@@ -8,6 +8,14 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/message"
 )
 
+// sendFinder searches the log for the messages of a send.
+type sendFinder struct {
+	bounds  *logBounds
+	hidden  *hiddenOffsets
+	log     *storedLog
+	scanner *scanner
+}
+
 // readBack is what can be read of the messages of one send.
 type readBack struct {
 	base  int64 // the offset of the first message
@@ -41,52 +49,52 @@ func (r readBack) parts(acknowledged bool, messages int) (parts []gaps.Range) {
 
 // readBack searches for sent messages from an offset on. Unlike Scan, it treats a message
 // that cannot be polled by its offset as absent.
-func (p *Partition) readBack(ctx context.Context, from int64, messages []message.Message) (r readBack, err error) {
+func (f sendFinder) readBack(ctx context.Context, from int64, messages []message.Message) (r readBack, err error) {
 	first := messages[0].Header.Id
-	found, err := p.hasMessage(ctx, from, first)
+	found, err := f.hasMessage(ctx, from, first)
 	if err != nil {
 		return r, err
 	}
 	r.base = from
 	if found {
-		r.end = p.stored().End // as of that poll
-	} else if found, err = p.searchFirst(ctx, &r, first); err != nil {
+		r.end = f.bounds.stored().End // as of that poll
+	} else if found, err = f.searchFirst(ctx, &r, first); err != nil {
 		return r, err
 	} else if !found {
-		return r, p.attributeTorn(ctx, &r, messages)
+		return r, f.attributeTorn(ctx, &r, messages)
 	}
-	r.count, err = p.countStored(ctx, r.base, r.end, messages)
+	r.count, err = f.countStored(ctx, r.base, r.end, messages)
 	return r, err
 }
 
 // hasMessage reports whether a poll of one offset returns exactly the message with an id.
-func (p *Partition) hasMessage(ctx context.Context, offset int64, id message.ID) (bool, error) {
-	polled, err := p.pollAt(ctx, offset, 1)
+func (f sendFinder) hasMessage(ctx context.Context, offset int64, id message.ID) (bool, error) {
+	polled, err := f.log.pollAt(ctx, offset, 1)
 	if driver.Withheld(err) {
 		return false, nil
 	}
 	return err == nil && len(polled.Messages) == 1 && offsetOf(&polled.Messages[0]) == offset && polled.Messages[0].Header.Id == id &&
-		!p.fenceList().Voids(&polled.Messages[0]), err
+		!f.hidden.fenceList().Voids(&polled.Messages[0]), err
 }
 
 // searchFirst searches for a message from r.base on. It sets all of r but the count.
-func (p *Partition) searchFirst(ctx context.Context, r *readBack, id message.ID) (found bool, err error) {
-	if r.end, err = p.refreshEnd(ctx); err != nil {
+func (f sendFinder) searchFirst(ctx context.Context, r *readBack, id message.ID) (found bool, err error) {
+	if r.end, err = f.log.refreshEnd(ctx); err != nil {
 		return false, err
 	}
-	for from, count := r.base, p.chunkSize(); from < r.end; {
+	for from, count := r.base, f.scanner.sizes.chunkSize(); from < r.end; {
 		n := min(count, r.end-from)
-		polled, err := p.pollAt(ctx, from, n)
+		polled, err := f.log.pollAt(ctx, from, n)
 		switch {
 		case driver.Withheld(err) && n > 1:
 			count = n / 2
 		case driver.Withheld(err):
 			r.torn = append(r.torn, tornRange{Range: gaps.Range{First: from, Next: from + 1}})
-			from, count = from+1, p.chunkSize()
+			from, count = from+1, f.scanner.sizes.chunkSize()
 		case err != nil:
 			return false, err
 		default:
-			if from, found, err = p.searchResponse(ctx, r, from, polled, id); found || err != nil {
+			if from, found, err = f.searchResponse(ctx, r, from, polled, id); found || err != nil {
 				return found, err
 			}
 		}
@@ -96,7 +104,7 @@ func (p *Partition) searchFirst(ctx context.Context, r *readBack, id message.ID)
 
 // searchResponse searches the response to a poll from an offset on. It returns the offset
 // after what the response covers.
-func (p *Partition) searchResponse(ctx context.Context, r *readBack, from int64, polled driver.Polled, id message.ID) (next int64, found bool, err error) {
+func (f sendFinder) searchResponse(ctx context.Context, r *readBack, from int64, polled driver.Polled, id message.ID) (next int64, found bool, err error) {
 	messages := between(polled.Messages, from, r.end)
 	if len(messages) == 0 || offsetOf(&messages[0]) > from {
 		r.omitted = true
@@ -105,12 +113,12 @@ func (p *Partition) searchResponse(ctx context.Context, r *readBack, from int64,
 		return from + 1, false, nil
 	}
 	for i := range messages {
-		if messages[i].Header.Id != id || p.fenceList().Voids(&messages[i]) {
+		if messages[i].Header.Id != id || f.hidden.fenceList().Voids(&messages[i]) {
 			continue
 		}
 		// A misindexed server returns the message only together with others.
 		offset := offsetOf(&messages[i])
-		if found, err = p.hasMessage(ctx, offset, id); err != nil {
+		if found, err = f.hasMessage(ctx, offset, id); err != nil {
 			return 0, false, err
 		}
 		if found {
@@ -124,16 +132,16 @@ func (p *Partition) searchResponse(ctx context.Context, r *readBack, from int64,
 
 // attributeTorn finds out which unreadable offsets belong to the sent messages, and how
 // many of the other messages follow them.
-func (p *Partition) attributeTorn(ctx context.Context, r *readBack, messages []message.Message) error {
+func (f sendFinder) attributeTorn(ctx context.Context, r *readBack, messages []message.Message) error {
 	for i := range r.torn {
 		t := &r.torn[i]
 		if len(messages) > 1 && t.Next < r.end {
-			second, err := p.hasMessage(ctx, t.Next, messages[1].Header.Id)
+			second, err := f.hasMessage(ctx, t.Next, messages[1].Header.Id)
 			if err != nil {
 				return err
 			}
 			if second {
-				n, err := p.countStored(ctx, t.Next, r.end, messages[1:])
+				n, err := f.countStored(ctx, t.Next, r.end, messages[1:])
 				if err != nil {
 					return err
 				}
@@ -141,11 +149,11 @@ func (p *Partition) attributeTorn(ctx context.Context, r *readBack, messages []m
 				continue
 			}
 		}
-		m, ok, err := p.salvage(ctx, t.First)
+		m, ok, err := f.log.salvage(ctx, t.First)
 		if err != nil {
 			return err
 		}
-		t.ours = ok && m.Header.Id == messages[0].Header.Id && !p.fenceList().Voids(&m)
+		t.ours = ok && m.Header.Id == messages[0].Header.Id && !f.hidden.fenceList().Voids(&m)
 		t.foreign = ok && !t.ours
 	}
 	return nil
@@ -153,18 +161,18 @@ func (p *Partition) attributeTorn(ctx context.Context, r *readBack, messages []m
 
 // countStored counts the messages that the log has consecutively from base, where the first
 // one is. A send is stored whole, unless the server was killed during the write.
-func (p *Partition) countStored(ctx context.Context, base, end int64, messages []message.Message) (int, error) {
+func (f sendFinder) countStored(ctx context.Context, base, end int64, messages []message.Message) (int, error) {
 	last := len(messages) - 1
 	if last == 0 {
 		return 1, nil
 	}
 	if base+int64(last) < end {
-		if whole, err := p.hasMessage(ctx, base+int64(last), messages[last].Header.Id); whole || err != nil {
+		if whole, err := f.hasMessage(ctx, base+int64(last), messages[last].Header.Id); whole || err != nil {
 			return last + 1, err
 		}
 	}
 	n := 0
-	err := p.Scan(ctx, base, min(end, base+int64(last)+1), func(m *message.Message) bool {
+	err := f.scanner.Scan(ctx, base, min(end, base+int64(last)+1), func(m *message.Message) bool {
 		if m.Header.Id != messages[n].Header.Id || offsetOf(m) != base+int64(n) {
 			return false
 		}
@@ -172,4 +180,18 @@ func (p *Partition) countStored(ctx context.Context, base, end int64, messages [
 		return true
 	})
 	return n, err
+}
+
+// hasMessages reports whether the log has these messages from base on. It compares their
+// content, because another batch may have had the same sequences.
+func (f sendFinder) hasMessages(ctx context.Context, base int64, messages []message.Message) (bool, error) {
+	n := 0
+	err := f.scanner.Scan(ctx, base, base+int64(len(messages)), func(m *message.Message) bool {
+		if !message.SameRecord(m, &messages[offsetOf(m)-base]) {
+			return false
+		}
+		n++
+		return true
+	})
+	return n > 0 && n == len(messages), err
 }

@@ -29,17 +29,17 @@ const (
 
 // recoverProducers makes the producer state cover the log's end, and then reads the tail for as
 // long as needed returns true. It keeps its progress after an error.
-func (w *writer) recoverProducers(ctx context.Context, needed func() bool) error {
-	if err := w.coverEnd(ctx); err != nil {
+func (s *appendState) recoverProducers(ctx context.Context, needed func() bool) error {
+	if err := s.coverEnd(ctx); err != nil {
 		return err
 	}
-	for !w.tail.done && needed() {
-		batches, err := w.tail.next(ctx, w.p)
+	for !s.tail.done && needed() {
+		batches, err := s.tail.next(ctx, s.scanner)
 		if err != nil {
 			return notSent(err)
 		}
 		for _, b := range batches {
-			w.producers.AddEarlier(&b.batch, b.storedAt)
+			s.table.AddEarlier(&b.batch, b.storedAt)
 		}
 	}
 	return nil
@@ -47,50 +47,50 @@ func (w *writer) recoverProducers(ctx context.Context, needed func() bool) error
 
 // coverEnd adds the batches that the log has gained without the writer's knowledge. If there is
 // no producer state yet, they become the tail instead.
-func (w *writer) coverEnd(ctx context.Context) error {
-	if w.recovered == w.next {
+func (s *appendState) coverEnd(ctx context.Context) error {
+	if s.recovered == s.next {
 		return nil
 	}
-	from, expiration := max(w.p.stored().Start, w.recovered), w.env.cfg.ProducerExpiration
-	if w.env.caps.TornWrites != nil && w.next > from {
-		if err := w.checkLastMessage(ctx); err != nil {
+	from, expiration := max(s.bounds.stored().Start, s.recovered), s.env.cfg.ProducerExpiration
+	if s.env.caps.TornWrites != nil && s.next > from {
+		if err := s.torn.checkLastMessage(ctx, s.next-1); err != nil {
 			return err
 		}
 	}
-	t := tailReader{from: from, to: w.next, oldest: w.env.Now().Add(-expiration), done: from >= w.next}
-	if w.recovered < 0 {
-		t.inherited, w.inherited = w.inherited, false
-		w.tail, w.recovered = t, w.next
+	t := tailReader{from: from, to: s.next, oldest: s.env.Now().Add(-expiration), done: from >= s.next}
+	if s.recovered < 0 {
+		t.inherited, s.inherited = s.inherited, false
+		s.tail, s.recovered = t, s.next
 		return nil
 	}
 	var found []foundBatch
 	for !t.done {
-		batches, err := t.next(ctx, w.p)
+		batches, err := t.next(ctx, s.scanner)
 		if err != nil {
 			return notSent(err)
 		}
 		found = append(found, batches...)
 	}
 	for _, b := range slices.Backward(found) {
-		w.producers.Add(&b.batch, b.storedAt, expiration.Milliseconds())
+		s.table.Add(&b.batch, b.storedAt, expiration.Milliseconds())
 	}
-	w.recovered = w.next
+	s.recovered = s.next
 	return nil
 }
 
 // needsTail reports whether the unread part of the tail could change a batch's verdict.
-func (w *writer) needsTail(batches []*pending) bool {
+func (s *appendState) needsTail(batches []*pending) bool {
 	// After an eviction, the tail would bring the producer back with an outdated sequence.
-	if w.producers.Len()+len(batches) > producerstate.Max {
+	if s.table.Len()+len(batches) > producerstate.Max {
 		return true
 	}
-	now, expiration := w.env.Now().UnixMilli(), w.env.cfg.ProducerExpiration.Milliseconds()
+	now, expiration := s.env.Now().UnixMilli(), s.env.cfg.ProducerExpiration.Milliseconds()
 	return slices.ContainsFunc(batches, func(b *pending) bool {
 		id := b.batch.ProducerID
-		if id < 0 || b.marker != nil || w.tail.inherited && w.env.ProducerIDs.Issued(id) {
+		if id < 0 || b.marker != nil || s.tail.inherited && s.env.ProducerIDs.Issued(id) {
 			return false
 		}
-		return w.producers.NeedsEarlier(&b.batch, now, expiration)
+		return s.table.NeedsEarlier(&b.batch, now, expiration)
 	})
 }
 
@@ -128,15 +128,15 @@ type tailReader struct {
 
 // next reads a chunk and returns its batches, newest first. Chunks double up to the size of a
 // scan's. After an error, the reader is unchanged.
-func (t *tailReader) next(ctx context.Context, p *Partition) ([]foundBatch, error) {
-	if err := p.env.rebuilding.Acquire(ctx, 1); err != nil {
+func (t *tailReader) next(ctx context.Context, s *scanner) ([]foundBatch, error) {
+	if err := s.env.rebuilding.Acquire(ctx, 1); err != nil {
 		return nil, err
 	}
-	defer p.env.rebuilding.Release(1)
-	after, to, size := *t, p.gaps.Before(t.to), p.chunkSize()
-	after.from = max(t.from, p.stored().Start)
+	defer s.env.rebuilding.Release(1)
+	after, to, size := *t, s.hidden.gaps.Before(t.to), s.sizes.chunkSize()
+	after.from = max(t.from, s.log.bounds.stored().Start)
 	after.to = max(after.from, to-min(max(t.count, size/firstChunkDivisor, 1), size))
-	batches, err := after.readChunk(ctx, p, after.to, to)
+	batches, err := after.readChunk(ctx, s, after.to, to)
 	if err != nil {
 		return nil, err
 	}
@@ -160,8 +160,8 @@ func (t *tailReader) over(factor int64) bool {
 }
 
 // readChunk returns the batches in a range, oldest first.
-func (t *tailReader) readChunk(ctx context.Context, p *Partition, from, to int64) (batches []foundBatch, err error) {
-	err = p.Scan(ctx, from, to, func(m *message.Message) bool {
+func (t *tailReader) readChunk(ctx context.Context, s *scanner, from, to int64) (batches []foundBatch, err error) {
+	err = s.Scan(ctx, from, to, func(m *message.Message) bool {
 		t.bytes += message.Size(m)
 		t.count++
 		id, epoch, sequence, first, ok := message.ParseID(m.Header.Id)

@@ -33,7 +33,7 @@ func newUnreadTail(t *testing.T) *writerFakes {
 		require.Equal(t, stored(1+int64(n)*tailBatchSize), f.append(0, tailBatch(n)))
 	}
 	f.idle(0)
-	require.Equal(t, 1, f.part(0).writer.producers.Len())
+	require.Equal(t, 1, f.part(0).writer.state.table.Len())
 	return f
 }
 
@@ -64,11 +64,11 @@ func TestUnreadTail(t *testing.T) {
 		"a full table": func(t *testing.T, f *writerFakes) {
 			w := f.part(0).writer
 			for id := range int64(producerstate.Max - 1) {
-				w.producers.Put(producerstate.NewProducer(100+id, 0, f.opts.Now().UnixMilli(), producerstate.Sent{}))
+				w.state.table.Put(producerstate.NewProducer(100+id, 0, f.opts.Now().UnixMilli(), producerstate.Sent{}))
 			}
 			require.NoError(t, f.append(0, tailBatch(7)).Err)
 			f.idle(0)
-			require.True(t, w.tail.done, "the tail is read before a producer can be evicted")
+			require.True(t, w.state.tail.done, "the tail is read before a producer can be evicted")
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -87,13 +87,13 @@ func TestNewProducerIsFoundAfterAReset(t *testing.T) {
 		f.env.ProducerIDs = ids
 		f.topic = f.create("other", 1)
 		w := f.part(0).writer
-		require.True(t, w.inherited)
+		require.True(t, w.state.inherited)
 		id, err := ids.Next(t.Context())
 		require.NoError(t, err)
 		require.Equal(t, stored(0), f.append(0, by(id, 0, "a")))
 		f.idle(0)
-		w.reset()
+		w.state.reset()
 		require.Equal(t, twice(0), f.append(0, by(id, 0, "a")))
-		require.False(t, newWriter(f.part(0)).inherited, "a topic that appears later may have been renamed")
+		require.False(t, newWriter(f.part(0)).state.inherited, "a topic that appears later may have been renamed")
 	})
 }

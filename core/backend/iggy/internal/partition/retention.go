@@ -17,18 +17,18 @@ type retentionLog struct {
 }
 
 func (l *retentionLog) Bounds(ctx context.Context) (backend.Bounds, error) {
-	l.truncations = l.p.beginPoll().truncations
+	l.truncations = l.p.bounds.truncationCount()
 	return l.p.Bounds(ctx)
 }
 
 func (l *retentionLog) Scan(ctx context.Context, from, to int64, visit func(retention.Message) bool) error {
-	return l.p.Scan(ctx, max(from, l.p.stored().Start), to, func(m *message.Message) bool {
+	return l.p.scanner.Scan(ctx, max(from, l.p.bounds.stored().Start), to, func(m *message.Message) bool {
 		return visit(retention.Message{Offset: offsetOf(m), Size: int64(len(m.Payload) + len(m.UserHeaders) + minMessageHeader)})
 	})
 }
 
 func (l *retentionLog) DeleteBefore(ctx context.Context, offset int64) error {
-	if l.p.beginPoll().truncations != l.truncations {
+	if l.p.bounds.truncationCount() != l.truncations {
 		return errTruncatedMeanwhile
 	}
 	_, err := l.p.DeleteRecords(ctx, offset)
@@ -39,7 +39,7 @@ func (l *retentionLog) DeleteBefore(ctx context.Context, offset int64) error {
 type appendTimes struct{ p *Partition }
 
 func (a appendTimes) FirstAppended(ctx context.Context, from, to int64) (ms int64, found bool, err error) {
-	m, err := a.p.firstMessage(ctx, max(from, a.p.stored().Start), to)
+	m, err := a.p.scanner.firstMessage(ctx, max(from, a.p.bounds.stored().Start), to)
 	if m == nil {
 		return 0, false, err
 	}
@@ -48,6 +48,6 @@ func (a appendTimes) FirstAppended(ctx context.Context, from, to int64) (ms int6
 
 func (a appendTimes) AppendedSince(ctx context.Context, ms int64) (int64, error) {
 	b := a.p.CachedBounds()
-	b.Start = min(max(b.Start, a.p.stored().Start), b.End)
+	b.Start = min(max(b.Start, a.p.bounds.stored().Start), b.End)
 	return a.p.AppendedSince(ctx, b, ms)
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"sync"
 
+	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/message"
 )
 
@@ -35,6 +36,13 @@ func (s *sizeEstimate) mean() float64 {
 		return defaultMessageSize
 	}
 	return s.bytes
+}
+
+func (s *sizeEstimate) meanSize() int64 { return max(int64(s.mean()), 1) }
+
+// chunkSize returns the number of messages for one response during a scan.
+func (s *sizeEstimate) chunkSize() int64 {
+	return int64(min(max(scanBytes/s.mean(), 1), scanMessages))
 }
 
 // batchedSize returns the bytes that a message is expected to take in a batch, or 0.
@@ -110,7 +118,7 @@ func (p *Partition) prefetchCount(bytes int, available int64) int {
 	needed := int64(p.countFor(bytes, available))
 	efficient := min(p.messagesIn(p.env.caps.PollBytes), maxPrefetchCount, available)
 	share := p.env.Cache.PolledRoom() / int64(max(1, p.env.cfg.Prefetches)) // others may be in flight
-	fits := share / (p.meanSize() + polledOverhead)
+	fits := share / (p.sizes.meanSize() + polledOverhead)
 	if 2*fits < needed {
 		return 0
 	}
@@ -125,6 +133,7 @@ func (p *Partition) seedSizes(ctx context.Context) {
 	if !p.sizes.markSeeded() || t == nil {
 		return
 	}
+	backend.Waiting(ctx)
 	details, err := p.env.Server.Topic(ctx, p.at)
 	if err != nil {
 		return

@@ -68,7 +68,7 @@ func TestStaleReadIsNoTruncation(t *testing.T) {
 	f.records.add(0, 1, natives(numbers(10)...)...)
 	f.bounds(0)
 	f.records.change(0, func(l *fakeLog) { l.last = 4 })
-	_, err := f.part(0).refreshEnd(t.Context())
+	_, err := f.part(0).log.refreshEnd(t.Context())
 	require.ErrorIs(t, err, backend.ErrUnavailable)
 	require.Equal(t, backend.Bounds{End: 10}, f.part(0).CachedBounds())
 }
@@ -82,7 +82,7 @@ func TestPrefetchAcrossGapOmitsDiscardedRecords(t *testing.T) {
 	f.records.change(0, func(l *fakeLog) { l.last += 8 })
 	f.records.add(0, 2, natives("first copy", "second copy")...)
 	p := f.part(0)
-	p.gaps.Discard(0, gaps.Range{First: 10, Next: 11})
+	p.hidden.gaps.Discard(0, gaps.Range{First: 10, Next: 11})
 	p.prefetch(0, 10)
 	p.prefetcher.await(t.Context(), 0)
 	require.Positive(t, p.cache.PolledEnd(0))

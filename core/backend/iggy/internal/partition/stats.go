@@ -97,12 +97,7 @@ func (t *topicStats) sweep(now time.Time) {
 	partitions := t.partitions()
 	for range min(1+len(partitions)/sweepShare, maxSwept, len(partitions)) {
 		t.sweptTo = (t.sweptTo + 1) % len(partitions)
-		p := partitions[t.sweptTo]
-		p.mu.Lock()
-		if now.Sub(p.startAt) >= sweepAge*p.startTTL {
-			p.startMarkedAt = now
-		}
-		p.mu.Unlock()
+		partitions[t.sweptTo].bounds.markStartIfOld(now)
 	}
 }
 
@@ -173,7 +168,7 @@ func (t *topicStats) explains(listed *iggcon.Topic, partitions []*Partition) boo
 	}
 	expected := t.described.MessagesCount
 	for i, p := range partitions {
-		expected += uint64(max(p.stored().End-t.reports[i].end, 0))
+		expected += uint64(max(p.bounds.stored().End-t.reports[i].end, 0))
 	}
 	return listed.MessagesCount == expected
 }
@@ -183,7 +178,7 @@ func (t *topicStats) describe(ctx context.Context, partitions []*Partition) (nat
 	began, generation := time.Now(), t.env.Generation()
 	known := make([]int64, len(partitions))
 	for i, p := range partitions {
-		known[i] = p.stored().End
+		known[i] = p.bounds.stored().End
 	}
 	details, err := t.env.Server.Topic(ctx, t.at)
 	if err != nil {
@@ -209,7 +204,7 @@ func (t *topicStats) describe(ctx context.Context, partitions []*Partition) (nat
 			r.unexplained = true
 		}
 		t.unexplained = t.unexplained || r.unexplained
-		native = p.noteChange(previous, *r) || native
+		native = p.bounds.noteChange(previous, *r) || native
 	}
 	t.described, t.listed, t.generation, t.reports = details.Topic, details.Topic, generation, reports
 	t.reconcile(partitions)
@@ -233,47 +228,11 @@ func (t *topicStats) reconcile(partitions []*Partition) {
 	now := time.Now()
 	t.settled = true
 	for i, p := range partitions {
-		t.settled = p.reconcile(t.reports[i], now) && t.settled
+		t.settled = p.bounds.reconcile(t.reports[i], now) && t.settled
 	}
 }
 
 func (p *Partition) watched() bool { return p.watchers.Len() > 0 }
-
-// noteChange marks the bounds if messages were removed between two reports. It reports whether
-// a native client has written for a watcher.
-func (p *Partition) noteChange(previous, r report) (native bool) {
-	p.mu.Lock()
-	if r.removed != previous.removed && r.removed != p.start {
-		now := time.Now()
-		p.startMarkedAt, p.endMarkedAt = now, now
-	}
-	native = r.end > max(previous.end, p.end) && !p.txns.sending
-	p.mu.Unlock()
-	return native && p.watched()
-}
-
-// reconcile marks the end if a report contradicts it, and wakes the watchers while a poll is
-// due. One poll may not be enough, because it can reach a node that lags behind. reconcile
-// returns true if nothing is left to do.
-func (p *Partition) reconcile(r report, now time.Time) (settled bool) {
-	p.mu.Lock()
-	if r.end > p.end || r.unexplained {
-		p.endMarkedAt = now
-	}
-	if r.unexplained {
-		p.startMarkedAt = now
-	}
-	known := !p.endAt.IsZero()
-	endDue := r.end > p.end || r.unexplained || known && p.endAt.Before(p.endMarkedAt)
-	startDue := !p.startAt.IsZero() && p.startAt.Before(p.startMarkedAt)
-	// The writer wakes the watchers itself when its send is complete.
-	wake := endDue && !p.txns.sending || startDue && now.Sub(p.startAt) >= p.startTTL
-	p.mu.Unlock()
-	if wake {
-		p.watchers.Wake()
-	}
-	return !endDue && !startDue || !known && !p.watched()
-}
 
 // confirmedAt returns when a bound was last known to be right: when it was polled, or at the
 // last check of the topic. It returns false if it is unknown, or was marked since its poll.

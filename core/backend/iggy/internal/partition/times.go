@@ -5,6 +5,7 @@ import (
 	"errors"
 	"math"
 	"math/bits"
+	"sync/atomic"
 
 	iggcon "github.com/apache/iggy/foreign/go/contracts"
 
@@ -36,27 +37,33 @@ const (
 // NotFound is the result of a lookup that finds no record.
 var NotFound = backend.Found{Offset: -1, Timestamp: -1}
 
-// timestampSkew returns the partition's skew in ms, by the server's clock.
-func (p *Partition) timestampSkew() int64 {
-	if p.skew.Load() == 0 {
-		p.skew.CompareAndSwap(0, max(p.storedNumber(metastore.KeySkew, "timestamp skew"), assumedSkew))
-	}
-	return p.skew.Load()
+// timestampSkew is a partition's skew. The journal has it before any record needs it.
+type timestampSkew struct {
+	*identity
+	ms atomic.Int64 // 0 until it is read from the journal
 }
 
-// raiseSkew stores the skew of records before they are sent. It rounds up to a power of
+// get returns the partition's skew in ms, by the server's clock.
+func (s *timestampSkew) get() int64 {
+	if s.ms.Load() == 0 {
+		s.ms.CompareAndSwap(0, max(s.storedNumber(metastore.KeySkew, "timestamp skew"), assumedSkew))
+	}
+	return s.ms.Load()
+}
+
+// raise stores the skew of records before they are sent. It rounds up to a power of
 // two, so that this is rare.
-func (p *Partition) raiseSkew(ctx context.Context, ms int64) error {
-	if ms <= p.timestampSkew() {
+func (s *timestampSkew) raise(ctx context.Context, ms int64) error {
+	if ms <= s.get() {
 		return nil
 	}
 	if ms < 1<<62 {
 		ms = 1 << bits.Len64(uint64(ms-1))
 	}
-	if err := p.env.Meta.Commit(ctx, []journal.Change{metastore.SetNumber(p.key(metastore.KeySkew), ms)}); err != nil {
+	if err := s.env.Meta.Commit(ctx, []journal.Change{metastore.SetNumber(s.key(metastore.KeySkew), ms)}); err != nil {
 		return err
 	}
-	raise(&p.skew, ms)
+	raise(&s.ms, ms)
 	return nil
 }
 
@@ -72,11 +79,11 @@ func (p *Partition) FindMaxTime(ctx context.Context) (backend.Found, error) {
 
 func (p *Partition) lookUp(ctx context.Context, find func(timeLookup) (backend.Found, error)) (found backend.Found, err error) {
 	for range lookupTries {
-		l := timeLookup{p: p, skew: p.timestampSkew(), appendTime: p.logAppendTime(), hidden: p.compacted.Load()}
+		l := timeLookup{p: p, skew: p.skew.get(), appendTime: p.logAppendTime(), compacted: p.hidden.compacted.Load()}
 		if l.Bounds, err = p.Bounds(ctx); err != nil {
 			return NotFound, err
 		}
-		l.Start = min(l.hidden.NextVisible(l.Start), l.End) // Iggy may not store what is before
+		l.Start = min(l.compacted.NextVisible(l.Start), l.End) // Iggy may not store what is before
 		if found, err = find(l); !errors.Is(err, backend.ErrOffsetOutOfRange) {
 			return found, err
 		}
@@ -90,7 +97,7 @@ type timeLookup struct {
 	backend.Bounds
 	skew       int64
 	appendTime bool
-	hidden     *cleaner.State
+	compacted  *cleaner.State
 }
 
 // atLeast finds the first record whose timestamp is at least ms.
@@ -133,7 +140,7 @@ func (l timeLookup) largest(ctx context.Context) (backend.Found, error) {
 		if here.Offset >= 0 && int64(oldest/1000) < found.Timestamp-l.skew {
 			break
 		}
-		high = l.p.gaps.Before(low)
+		high = l.p.hidden.gaps.Before(low)
 	}
 	return found, nil
 }
@@ -141,15 +148,15 @@ func (l timeLookup) largest(ctx context.Context) (backend.Found, error) {
 // scan visits the records from at to end, with their timestamp in ms and their append time
 // in µs, until visit returns false. The first poll is for count messages.
 func (l timeLookup) scan(ctx context.Context, at, end int64, count int, visit func(offset, ms int64, appended uint64) bool) error {
-	for at = l.hidden.NextVisible(at); at < end; at = l.hidden.NextVisible(at) {
+	for at = l.compacted.NextVisible(at); at < end; at = l.compacted.NextVisible(at) {
 		if err := ctx.Err(); err != nil {
 			return err
 		}
-		response, next, err := l.p.fetchOrFail(ctx, at, end, min(count, max(1, pollCount(scanBytes, l.p.sizes.mean(), end-at))))
+		response, next, err := l.p.scanner.fetchOrFail(ctx, at, end, min(count, max(1, pollCount(scanBytes, l.p.sizes.mean(), end-at))))
 		if err != nil {
 			return err
 		}
-		hidden := l.hidden.Cursor(at)
+		hidden := l.compacted.Cursor(at)
 		for i := range response.Messages {
 			m := &response.Messages[i]
 			if hidden.Hides(offsetOf(m)) {
@@ -176,7 +183,7 @@ func (p *Partition) AppendedSince(ctx context.Context, b backend.Bounds, ms int6
 	}
 	micros := uint64(ms) * 1000
 	guess := b.End - 1
-	polled, err := p.poll(ctx, iggcon.TimestampPollingStrategy(micros), 1)
+	polled, err := p.log.poll(ctx, iggcon.TimestampPollingStrategy(micros), 1)
 	switch {
 	case err != nil && !driver.Unreadable(err):
 		return 0, err
@@ -186,7 +193,7 @@ func (p *Partition) AppendedSince(ctx context.Context, b backend.Bounds, ms int6
 	// low is before the time, and high is not.
 	low, high := b.Start-1, b.End
 	for next, step := guess, int64(1); low+1 < high; step = min(2*step, pastEnd/2) {
-		m, err := p.firstMessage(ctx, next, high)
+		m, err := p.scanner.firstMessage(ctx, next, high)
 		switch {
 		case err != nil:
 			return 0, err
@@ -206,19 +213,4 @@ func (p *Partition) AppendedSince(ctx context.Context, b backend.Bounds, ms int6
 		}
 	}
 	return high, nil
-}
-
-// firstMessage returns the first readable message from offset to end, or nil.
-func (p *Partition) firstMessage(ctx context.Context, offset, end int64) (*message.Message, error) {
-	for offset < end {
-		response, next, err := p.fetchOrFail(ctx, offset, end, 1)
-		if err != nil {
-			return nil, err
-		}
-		if len(response.Messages) > 0 {
-			return &response.Messages[0], nil
-		}
-		offset = next
-	}
-	return nil, nil
 }

@@ -241,7 +241,7 @@ func TestTruncationReopensTransactions(t *testing.T) {
 			l.last--
 		})
 		if running {
-			_, err := f.part(0).refreshEnd(t.Context())
+			_, err := f.part(0).log.refreshEnd(t.Context())
 			require.NoError(t, err)
 		} else {
 			f.kill()

@@ -16,26 +16,22 @@ import (
 // Iggy, and native clients still read them. If Iggy's own start is higher, that one counts.
 // A cached batch is served whole even if it begins below the start, as in Kafka.
 func (p *Partition) DeleteRecords(ctx context.Context, before int64) (int64, error) {
-	select {
-	case p.trimming <- struct{}{}:
-	case <-ctx.Done():
-		return -1, ctx.Err()
+	if err := p.trimming.lock(ctx); err != nil {
+		return -1, err
 	}
 	b, err := p.Bounds(ctx)
-	truncations := 0
+	s := p.bounds.snapshot()
 	if err == nil {
-		p.mu.Lock()
-		b, truncations = p.visible(), p.truncations
-		p.mu.Unlock()
+		b = p.bounds.visibleAt(s)
 	}
 	if err == nil && before > b.End {
 		err = outOfRange(before, b)
 	}
 	if err != nil || before <= b.Start {
-		<-p.trimming
+		p.trimming.unlock()
 		return b.Start, err
 	}
-	return p.trimAndUnlock(ctx, before, truncations)
+	return p.trimAndUnlock(ctx, before, s.truncations)
 }
 
 // trimAndUnlock runs trim, and waits for it as long as clients wait for a commit. The trim
@@ -46,10 +42,10 @@ func (p *Partition) trimAndUnlock(ctx context.Context, before int64, truncations
 	done := make(chan error, 1)
 	started := p.env.Tasks.Go(func(ctx context.Context) {
 		done <- p.trim(ctx, before, truncations)
-		<-p.trimming
+		p.trimming.unlock()
 	})
 	if !started {
-		<-p.trimming
+		p.trimming.unlock()
 		return -1, backend.ErrUnavailable
 	}
 	select {
@@ -70,12 +66,12 @@ func (p *Partition) trim(ctx context.Context, before int64, truncations int) err
 	if err := p.env.Meta.Commit(ctx, []journal.Change{metastore.SetNumber(key, before)}); err != nil {
 		return err
 	}
-	p.truncating.Lock() // a truncation in progress comes first
-	valid := p.beginPoll().truncations == truncations
+	p.bounds.truncating.Lock() // a truncation in progress comes first
+	valid := p.bounds.truncationCount() == truncations
 	if valid {
-		p.trimmed.Store(before)
+		p.hidden.trimmed.Store(before)
 	}
-	p.truncating.Unlock()
+	p.bounds.truncating.Unlock()
 	deleted := p.deleted()
 	if valid && !deleted {
 		p.cache.DropBefore(before)
@@ -84,7 +80,7 @@ func (p *Partition) trim(ctx context.Context, before int64, truncations int) err
 	}
 	// Undo the commit. If that fails, the next start or the next truncation does it.
 	err := p.env.Meta.Amend(ctx, func() []journal.Change {
-		if trimmed := p.trimmed.Load(); trimmed > 0 && !deleted {
+		if trimmed := p.hidden.trimmed.Load(); trimmed > 0 && !deleted {
 			return []journal.Change{metastore.SetNumber(key, trimmed)}
 		}
 		return []journal.Change{{Key: key}}
@@ -93,18 +89,4 @@ func (p *Partition) trim(ctx context.Context, before int64, truncations int) err
 		return errors.Join(backend.ErrUnknownTopic, err)
 	}
 	return errors.Join(backend.ErrOutcomeUnknown, err)
-}
-
-// truncateTrimmed lowers the start to the end of a truncated log, and returns the change
-// for the journal.
-func (p *Partition) truncateTrimmed(end int64) []journal.Change {
-	key, trimmed := p.key(metastore.KeyStart), p.trimmed.Load()
-	// The journal has a higher start if an earlier attempt failed to commit. A corrupt
-	// value hides nothing.
-	if stored, _ := p.env.Meta.Number(key); max(trimmed, stored) <= end {
-		return nil
-	}
-	trimmed = min(trimmed, end)
-	p.trimmed.Store(trimmed)
-	return []journal.Change{metastore.SetNumber(key, trimmed)}
 }

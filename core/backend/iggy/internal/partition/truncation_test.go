@@ -52,7 +52,7 @@ func TestTruncatedToNothing(t *testing.T) {
 		f.writes.writing.Lock()
 		f.writes.connections++
 		f.writes.writing.Unlock()
-		_, err := f.part(0).refreshEnd(t.Context())
+		_, err := f.part(0).log.refreshEnd(t.Context())
 		require.NoError(t, err)
 		require.Equal(t, backend.Bounds{}, f.bounds(0))
 		require.Equal(t, stored(0), f.append(0, recordtest.Values("x", "y")))
@@ -81,7 +81,7 @@ func TestTruncatedToOne(t *testing.T) {
 	f.writes.writing.Lock()
 	f.writes.connections++
 	f.writes.writing.Unlock()
-	_, err := f.part(0).refreshEnd(t.Context())
+	_, err := f.part(0).log.refreshEnd(t.Context())
 	require.NoError(t, err)
 	require.Equal(t, backend.Bounds{End: 1}, f.bounds(0))
 	require.Equal(t, stored(1), f.append(0, recordtest.Values("x", "y")))
@@ -118,14 +118,14 @@ func TestDeleteRecordsOfBeforeTheTruncation(t *testing.T) {
 		f.journal.Turn.Unlock() // others commit, too
 		defer f.journal.Turn.Lock()
 		f.cutTo(2)
-		_, err := p.refreshEnd(context.Background())
+		_, err := p.log.refreshEnd(context.Background())
 		require.NoError(t, err)
 		require.EqualValues(t, 2, f.append(0, recordtest.Values("C", "D", "E")).BaseOffset)
 	}
 	_, err = f.DeleteRecords(t.Context(), f.id(0), 4)
 	require.ErrorIs(t, err, backend.ErrOutcomeUnknown)
 	require.Equal(t, backend.Bounds{Start: 1, End: 5}, f.bounds(0))
-	require.EqualValues(t, 5, p.knownEnd())
+	require.EqualValues(t, 5, p.bounds.knownEnd())
 	f.again()
 	require.Equal(t, backend.Bounds{Start: 1, End: 5}, f.bounds(0))
 }
@@ -152,7 +152,7 @@ func TestDeleteRecordsWithTheTruncation(t *testing.T) {
 		f.journal.Turn.Lock()
 	}
 	f.cutTo(2)
-	_, err := p.refreshEnd(t.Context())
+	_, err := p.log.refreshEnd(t.Context())
 	require.NoError(t, err)
 	<-deleted
 	require.EqualValues(t, 2, f.append(0, recordtest.Values("C", "D", "E")).BaseOffset)
@@ -166,17 +166,17 @@ func TestEndsOfBeforeTheTruncation(t *testing.T) {
 	t.Parallel()
 	f := newLogToCut(t)
 	p := f.part(0)
-	before := p.beginPoll()
+	before := p.bounds.beginPoll()
 	f.journal.Before = func(changes []journal.Change) {
 		if changes[len(changes)-1].Key == metastore.PartitionKey(metastore.KeyEnd, p.id) {
 			f.journal.Before = nil
-			p.observeEnd(before, 6, true)
+			p.bounds.observeEnd(before, 6, true)
 		}
 	}
 	f.cutTo(2)
-	_, err := p.refreshEnd(t.Context())
+	_, err := p.log.refreshEnd(t.Context())
 	require.NoError(t, err)
-	require.EqualValues(t, 2, p.knownEnd())
+	require.EqualValues(t, 2, p.bounds.knownEnd())
 	f.cfg.AcceptTruncation = false
 	f.again()
 	require.Equal(t, backend.Bounds{End: 2}, f.bounds(0))
@@ -205,12 +205,12 @@ func TestRestOfJustBeforeTheTruncation(t *testing.T) {
 	p.sizes.seeded, p.sizes.bytes = true, 100
 	cut = sync.OnceFunc(func() {
 		f.records.change(0, func(l *fakeLog) { l.last = 1 })
-		_, err := p.refreshEnd(context.Background())
+		_, err := p.log.refreshEnd(context.Background())
 		require.NoError(t, err)
 	})
 	_, _, err := f.Read(t.Context(), backend.Read{Partition: f.id(0), MaxBytes: 1500, AtLeastOne: true})
 	require.NoError(t, err)
-	require.Equal(t, 1, p.beginPoll().truncations)
+	require.Equal(t, 1, p.bounds.beginPoll().truncations)
 	f.records.add(0, 1, natives("C", "D")...)
 	p.expire()
 	var got []string
@@ -252,13 +252,13 @@ func TestTruncationAcceptedAtTheSecondTry(t *testing.T) {
 	p := f.part(0)
 	_, err := f.DeleteRecords(t.Context(), f.id(0), 4)
 	require.NoError(t, err)
-	require.NoError(t, p.writer.discard(t.Context(), gaps.Range{First: 3, Next: 4}))
+	require.NoError(t, p.writer.recovery.discard(t.Context(), gaps.Range{First: 3, Next: 4}))
 	f.cutTo(2)
 	f.journal.Fail(backend.ErrUnavailable) // the journal waits for the server
-	_, err = p.refreshEnd(t.Context())
+	_, err = p.log.refreshEnd(t.Context())
 	require.ErrorIs(t, err, backend.ErrUnavailable)
 	f.journal.Fail(nil)
-	_, err = p.refreshEnd(t.Context())
+	_, err = p.log.refreshEnd(t.Context())
 	require.NoError(t, err)
 	require.EqualValues(t, 2, f.append(0, recordtest.Values("C", "D", "E")).BaseOffset)
 	require.Equal(t, backend.Bounds{Start: 2, End: 5}, f.bounds(0))
@@ -276,7 +276,7 @@ func TestTruncationOvertakesACommit(t *testing.T) {
 			f.Checkpoint(t.Context())
 		},
 		"void": func(t *testing.T, f *writerFakes, p *Partition) {
-			require.NoError(t, p.writer.discard(t.Context(), gaps.Range{First: 3, Next: 4}))
+			require.NoError(t, p.writer.recovery.discard(t.Context(), gaps.Range{First: 3, Next: 4}))
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -289,7 +289,7 @@ func TestTruncationOvertakesACommit(t *testing.T) {
 					f.cutTo(2)
 					go func() {
 						defer close(accepted)
-						_, err = p.refreshEnd(t.Context())
+						_, err = p.log.refreshEnd(t.Context())
 					}()
 					synctest.Wait() // until the truncation is accepted, or waits for the commit
 				}

@@ -15,10 +15,14 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/journal"
 )
 
-// A server with driver.FailedWrites serves the messages of a failed send from memory, and
+// suspension is for a server with driver.FailedWrites, which serves the messages of a failed send from memory, and
 // damages whatever is sent to that partition next. Such a partition is suspended: it
 // rejects writes, and readers do not see the unsaved messages. It resumes when the server
 // has dropped them, which takes a restart of the server.
+type suspension struct {
+	*identity
+	bounds *logBounds
+}
 
 // unsavedResult returns the error of the send that left the unsaved messages.
 func unsavedResult(unanswered *driver.Unanswered) error {
@@ -28,86 +32,55 @@ func unsavedResult(unanswered *driver.Unanswered) error {
 	return fmt.Errorf("%w: %w", backend.ErrOutcomeUnknown, diskguard.ErrUnsaved)
 }
 
-// freezeEnd sets whether polls may advance the log end offset. They must not from the start
-// of a send until it is known that the server saved it. Consumers would get records that
-// can still disappear, and their disappearance would count as a loss.
-func (p *Partition) freezeEnd(frozen bool) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.frozen = frozen
-}
-
-// checkSaved suspends the partition and returns diskguard.ErrUnsaved if its log ends with
-// unsaved messages.
-func (w *writer) checkSaved(ctx context.Context, known driver.FailedSend) error {
-	from, unsaved, err := w.p.findUnsaved(ctx, known)
-	switch {
-	case err != nil && driver.Code(err) == 0:
-		return err
-	case !unsaved: // the caller's next poll reports an error of the server
-		w.p.freezeEnd(false)
-		return nil
-	}
-	w.reset()
-	w.verified = 0
-	w.p.recordFailedSend(ctx, known)
-	w.p.suspend(from, known)
-	return diskguard.ErrUnsaved
-}
-
-func (p *Partition) findUnsaved(ctx context.Context, known driver.FailedSend) (from int64, unsaved bool, err error) {
-	if p.env.caps.FailedWrites == nil {
+func (s suspension) findUnsaved(ctx context.Context, known driver.FailedSend) (from int64, unsaved bool, err error) {
+	if s.env.caps.FailedWrites == nil {
 		return 0, false, nil
 	}
-	first, unsaved, err := p.env.caps.FailedWrites.Unsaved(ctx, p.at, p.index, known)
+	first, unsaved, err := s.env.caps.FailedWrites.Unsaved(ctx, s.at, s.index, known)
 	return int64(first), unsaved, err
 }
 
 // recordFailedSend lets the next gateway recognize the send. After an error, tryResume calls
 // it again. If the journal has failed too, the next gateway waits for the server's restart
 // anyway.
-func (p *Partition) recordFailedSend(ctx context.Context, known driver.FailedSend) {
-	key := p.key(metastore.KeyFailedSend)
-	if _, ok := p.env.Meta.Get(key); !ok {
-		_ = p.env.Meta.CommitInTime(ctx, journal.Change{Key: key, Value: encodeFailedSend(known)})
+func (s suspension) recordFailedSend(ctx context.Context, known driver.FailedSend) {
+	key := s.key(metastore.KeyFailedSend)
+	if _, ok := s.env.Meta.Get(key); !ok {
+		_ = s.env.Meta.CommitInTime(ctx, journal.Change{Key: key, Value: encodeFailedSend(known)})
 	}
 }
 
 // suspend rejects writes to the partition, and hides the offsets starting at from, until
 // the server has dropped the unsaved messages.
-func (p *Partition) suspend(from int64, known driver.FailedSend) {
-	p.env.Log.Error("the Iggy server failed to write a partition to its disk; the partition rejects writes until you free disk space and restart the Iggy server",
-		p.fields(zap.Int64("offset", from))...)
-	p.mu.Lock()
-	p.frozen = false
-	p.advance(from)
-	p.frozen = true
-	p.mu.Unlock()
-	p.env.Guard.Suspend(p.id)
-	if p.deleted() { // remove may have run before Suspend
-		p.env.Guard.Resume(p.id)
+func (s suspension) suspend(from int64, known driver.FailedSend) {
+	s.env.Log.Error("the Iggy server failed to write a partition to its disk; the partition rejects writes until you free disk space and restart the Iggy server",
+		s.fields(zap.Int64("offset", from))...)
+	s.bounds.freezeEndAt(from)
+	s.env.Guard.Suspend(s.id)
+	if s.deleted() { // remove may have run before Suspend
+		s.env.Guard.Resume(s.id)
 	}
-	p.env.Tasks.Go(func(ctx context.Context) {
-		tasks.Every(ctx, diskguard.CheckInterval, func() bool { return !p.deleted() && !p.tryResume(ctx, known) })
+	s.env.Tasks.Go(func(ctx context.Context) {
+		tasks.Every(ctx, diskguard.CheckInterval, func() bool { return !s.deleted() && !s.tryResume(ctx, known) })
 	})
 }
 
 // tryResume ends the suspension if the unsaved messages are gone.
-func (p *Partition) tryResume(ctx context.Context, known driver.FailedSend) bool {
-	_, unsaved, err := p.findUnsaved(ctx, known)
+func (s suspension) tryResume(ctx context.Context, known driver.FailedSend) bool {
+	_, unsaved, err := s.findUnsaved(ctx, known)
 	if unsaved {
-		p.recordFailedSend(ctx, known)
+		s.recordFailedSend(ctx, known)
 	}
 	if unsaved || err != nil {
 		return false
 	}
 	// The key must go first, because a retry of the batch has the same message ids.
-	if p.env.Meta.Set(ctx, p.key(metastore.KeyFailedSend), nil) != nil {
+	if s.env.Meta.Set(ctx, s.key(metastore.KeyFailedSend), nil) != nil {
 		return false
 	}
-	p.freezeEnd(false)
-	p.env.Guard.Resume(p.id)
-	p.env.Log.Info("the partition accepts writes again", p.fields()...)
+	s.bounds.freezeEnd(false)
+	s.env.Guard.Resume(s.id)
+	s.env.Log.Info("the partition accepts writes again", s.fields()...)
 	return true
 }
 
@@ -120,10 +93,10 @@ func (l *Logs) RestoreSuspensions(ctx context.Context) error {
 		if !ok || l.env.Guard.Suspended(p.id) {
 			continue
 		}
-		known := decodeFailedSend(value)
-		from, unsaved, err := p.findUnsaved(ctx, known)
+		known, s := decodeFailedSend(value), suspension{p.identity, p.bounds}
+		from, unsaved, err := s.findUnsaved(ctx, known)
 		if unsaved {
-			p.suspend(from, known)
+			s.suspend(from, known)
 		} else if err == nil {
 			err = l.env.Meta.Set(ctx, key, nil)
 		}

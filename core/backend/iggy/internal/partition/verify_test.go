@@ -294,7 +294,7 @@ func TestSlowToShow(t *testing.T) {
 		for time.Since(began) < missDuration-100*time.Millisecond {
 			require.ErrorIs(t, f.append(0, by(1, 2, "c")).Err, backend.ErrUnavailable)
 		}
-		require.Less(t, missTries, f.part(0).writer.lastMisses.Tries)
+		require.Less(t, missTries, f.part(0).writer.torn.lastMisses.Tries)
 		f.records.change(0, func(l *fakeLog) { l.misread = false })
 		require.Equal(t, stored(2), f.append(0, by(1, 2, "c")))
 
@@ -344,14 +344,14 @@ func TestHold(t *testing.T) {
 	p := f.part(0)
 	woken, stop := f.Watch([]backend.Partition{f.id(0)})
 	defer stop()
-	p.hold()
+	p.bounds.hold()
 	f.records.add(0, f.writes.micros(), natives("b")...)
-	_, err := p.refreshEnd(context.Background())
+	_, err := p.log.refreshEnd(context.Background())
 	require.NoError(t, err)
 	require.EqualValues(t, 1, f.bounds(0).End)
 	require.Equal(t, map[int64]string{0: "a"}, f.consumed(0))
 	<-woken
-	p.unhold()
+	p.bounds.unhold()
 	<-woken
 	require.Equal(t, map[int64]string{0: "a", 1: "b"}, f.consumed(0))
 }

@@ -62,16 +62,6 @@ func cloneMessages(messages []iggcon.IggyMessage) []iggcon.IggyMessage {
 	return driver.Encode(v08.Layout{}, messages).Messages() // the run is never released
 }
 
-// SendMany implements driver.Messages.
-func (s Storage) SendMany(ctx context.Context, sends []driver.PartitionSend) []driver.Result[driver.Receipt] {
-	return driver.SendEach(ctx, s, sends)
-}
-
-// PollMany implements driver.Messages.
-func (s Storage) PollMany(ctx context.Context, polls []driver.PartitionPoll) []driver.Result[driver.PolledRun] {
-	return driver.PollEach(ctx, s, polls)
-}
-
 // WriteError turns a *client.Lost into a *driver.Unanswered.
 func (s Storage) WriteError(err error) error {
 	if err == nil {

@@ -42,13 +42,10 @@ func (d *Driver) SendOn(ctx context.Context, connection uint64, t driver.Topic, 
 	defer buf.Release()
 	var payload [][]byte
 	buf.Bytes, payload = sendFrame(buf.Bytes, t, partition, runs)
-	slot := maphash.Comparable(d.seed, struct {
-		driver.Topic
-		partition uint32
-	}{t, partition})
+	slot := maphash.Comparable(d.seed, t)/2 + uint64(partition) + 1 // a topic's partitions take turns
 	response, err := d.do(ctx, pool.Request{
 		Frame: buf.Bytes, Payload: payload, Write: true, Name: pool.NameSend,
-		Lane: d.lane(t, pool.Send), Slot: max(slot, 1), Connection: connection,
+		Lane: d.lane(t, pool.Send), Slot: slot, Connection: connection,
 	})
 	return response.Connection, err
 }
@@ -77,16 +74,6 @@ func (d *Driver) Poll(ctx context.Context, t driver.Topic, partition uint32, fro
 		return driver.PolledRun{}, driver.Unavailable(damaged)
 	}
 	return polled.Keep(buf, response.Body), nil
-}
-
-// SendMany implements driver.Messages.
-func (d *Driver) SendMany(ctx context.Context, sends []driver.PartitionSend) []driver.Result[driver.Receipt] {
-	return driver.SendEach(ctx, d, sends)
-}
-
-// PollMany implements driver.Messages.
-func (d *Driver) PollMany(ctx context.Context, polls []driver.PartitionPoll) []driver.Result[driver.PolledRun] {
-	return driver.PollEach(ctx, d, polls)
 }
 
 // sendFrame writes the start of a send into b. The bytes of the runs follow it.

@@ -116,13 +116,3 @@ func (d *Driver) poll(ctx context.Context, p partition, from iggcon.PollingStrat
 	}
 	return polled.Keep(buf, body), nil
 }
-
-// SendMany implements driver.Messages.
-func (d *Driver) SendMany(ctx context.Context, sends []driver.PartitionSend) []driver.Result[driver.Receipt] {
-	return driver.SendEach(ctx, d, sends)
-}
-
-// PollMany implements driver.Messages.
-func (d *Driver) PollMany(ctx context.Context, polls []driver.PartitionPoll) []driver.Result[driver.PolledRun] {
-	return driver.PollEach(ctx, d, polls)
-}
