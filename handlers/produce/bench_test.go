@@ -3,6 +3,7 @@ package produce_test
 import (
 	"context"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -12,6 +13,13 @@ import (
 	"github.com/iggykafka/gateway/core/record/recordtest"
 	"github.com/iggykafka/gateway/handlers/produce"
 )
+
+// alone is the place of a request on a connection that has no other in progress.
+type alone struct{}
+
+func (alone) Yield([]uint64)           {}
+func (alone) Claimed(uint64) bool      { return false }
+func (alone) AwaitTurn() time.Duration { return 0 }
 
 // BenchmarkProduce decodes, checks and answers requests with one batch of 16
 // records of 1 KiB for each of some partitions; the store keeps nothing.
@@ -40,7 +48,7 @@ func BenchmarkProduce(b *testing.B) {
 				decoded := kmsg.NewPtrProduceRequest()
 				decoded.Version = 9
 				require.NoError(b, decoded.ReadFrom(body))
-				_, err := h.Handle(context.Background(), handler.Call{}, decoded)
+				_, err := h.Handle(context.Background(), handler.Call{Overlap: alone{}}, decoded)
 				require.NoError(b, err)
 			}
 		})

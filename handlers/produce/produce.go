@@ -114,7 +114,7 @@ func (p producer) produce(ctx context.Context, call handler.Call, req *kmsg.Prod
 	}
 	r := plan(req)
 	c := checker{store: p.store, call: call, req: req, now: time.Now().UnixMilli(), listed: maxRejected}
-	c.refusal = p.txns.refusal(ctx, call, req, r)
+	c.refusal = p.txns.refusal(ctx, call, req, &r)
 	for i := range r.entries {
 		var err error
 		if r.entries[i].batch, err = c.check(ctx, &r.entries[i]); err != nil {
@@ -172,6 +172,7 @@ func topicCode(version int16, err error, code int16) int16 {
 // entry is one partition of a request and its outcome.
 type entry struct {
 	topic   *kmsg.ProduceRequestTopic
+	topicAt int // in work.topics
 	index   int32
 	records []byte
 	id      uuid.UUID // of the topic, once found
@@ -198,15 +199,14 @@ func (e *entry) fail(code *kerr.Error, format string, args ...any) {
 type work struct {
 	entries []entry
 	topics  []kmsg.ProduceResponseTopic
-	topic   []int // of an entry, in topics
 }
 
-func plan(req *kmsg.ProduceRequest) *work {
+func plan(req *kmsg.ProduceRequest) work {
 	total := 0
 	for i := range req.Topics {
 		total += len(req.Topics[i].Partitions)
 	}
-	w := &work{entries: make([]entry, 0, total), topic: make([]int, 0, total)}
+	w := work{entries: make([]entry, 0, total)}
 	once := distinct.New(len(req.Topics), total)
 	for i := range req.Topics {
 		t := &req.Topics[i]
@@ -222,8 +222,7 @@ func plan(req *kmsg.ProduceRequest) *work {
 		}
 		for _, p := range t.Partitions {
 			if n, first := once.Partition(at, p.Partition); first {
-				w.entries = append(w.entries, entry{topic: t, index: p.Partition, records: p.Records})
-				w.topic = append(w.topic, at)
+				w.entries = append(w.entries, entry{topic: t, topicAt: at, index: p.Partition, records: p.Records})
 			} else {
 				w.entries[n].records = p.Records
 			}
@@ -245,7 +244,7 @@ func (w *work) response() *kmsg.ProduceResponse {
 		if e.message != "" {
 			p.ErrorMessage = kmsg.StringPtr(e.message)
 		}
-		t := &w.topics[w.topic[i]]
+		t := &w.topics[e.topicAt]
 		t.Partitions = append(t.Partitions, p)
 	}
 	resp := kmsg.NewPtrProduceResponse()
