@@ -32,6 +32,11 @@ const modulePath = "github.com/iggykafka/gateway"
 // of Iggy's users, which ask its server, may import of security.
 var notForSecurity = []string{modulePath + "/core/server/...", modulePath + "/core/backend/embedded/...", modulePath + "/core/backend/iggy/..."}
 
+// schemaLibraries are large, and a program that uses only the gateway's lower packages does without them.
+var schemaLibraries = []string{
+	modulePath + "/internal/schemas/...", "github.com/twmb/avro/...", "github.com/twmb/franz-go/pkg/sr/...", "github.com/bufbuild/protocompile/...",
+}
+
 // forbidden lists what the packages of a room, its folders included, must not
 // import. A path that ends in "..." stands for the folder and all below it.
 var forbidden = []struct {
@@ -65,6 +70,11 @@ var forbidden = []struct {
 		"a handler depends on contracts, not on who fulfils them"},
 	{"coordinator", []string{modulePath, modulePath + "/app/...", modulePath + "/core/...", modulePath + "/security/...", modulePath + "/handlers/...", "github.com/twmb/franz-go/...", "net", "net/..."},
 		"the coordinator knows values alone"},
+	{"core", schemaLibraries, "only the command line and the console decode records"},
+	{"handlers", schemaLibraries, "only the command line and the console decode records"},
+	{"coordinator", schemaLibraries, "only the command line and the console decode records"},
+	{"security", schemaLibraries, "only the command line and the console decode records"},
+	{"plugin", schemaLibraries, "only the command line and the console decode records"},
 	{"app", []string{modulePath + "/handlers/...", modulePath + "/coordinator/memory/...", modulePath + "/coordinator/durable/...", modulePath + "/coordinator/host/..."},
 		"the app takes the list of modules from outside"},
 }

@@ -1,0 +1,175 @@
+package schemas
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/sr"
+)
+
+// Limits on one schema together with the schemas that it refers to.
+const (
+	maxSchemaBytes = 2 << 20
+	maxReferences  = 200
+	// maxResponseBytes allows for JSON's escapes.
+	maxResponseBytes = 2 * maxSchemaBytes
+)
+
+// Registry is a client of a schema registry, with a cache. It is safe for concurrent use.
+type Registry struct {
+	client *sr.Client
+	http   *http.Client
+	cache  *cache
+}
+
+// Open returns a client without connecting. Its errors are of type *SettingError.
+func Open(s Settings) (*Registry, error) {
+	urls, err := s.urls()
+	if err != nil {
+		return nil, err
+	}
+	transport := &http.Transport{Proxy: http.ProxyFromEnvironment, IdleConnTimeout: time.Minute}
+	if transport.TLSClientConfig, err = s.tls(); err != nil {
+		return nil, err
+	}
+	authenticate, err := s.authentication()
+	if err != nil {
+		return nil, err
+	}
+	r := &Registry{http: &http.Client{
+		Transport: limitedTransport{transport}, Timeout: s.Timeout,
+		// A redirect could take the credentials to another port, or to plain HTTP.
+		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+	}}
+	if r.client, err = sr.NewClient(sr.URLs(urls...), sr.HTTPClient(r.http), sr.UserAgent("kafka-gateway"), sr.PreReq(authenticate)); err != nil {
+		return nil, &SettingError{"url", err}
+	}
+	r.cache = newCache(r.load, s.Wait)
+	return r, nil
+}
+
+// Close cancels requests and closes connections.
+func (r *Registry) Close() {
+	r.cache.close()
+	r.http.CloseIdleConnections()
+}
+
+type limitedTransport struct{ *http.Transport }
+
+func (t limitedTransport) RoundTrip(req *http.Request) (*http.Response, error) {
+	resp, err := t.Transport.RoundTrip(req)
+	if err == nil {
+		resp.Body = http.MaxBytesReader(nil, resp.Body, maxResponseBytes)
+	}
+	return resp, err
+}
+
+// compiled is a schema that is ready for use.
+type compiled struct {
+	codec
+	format sr.SchemaType
+	size   int // of its sources, in bytes
+}
+
+// source is the text of a schema, and the name by which others refer to it.
+type source struct{ name, text string }
+
+func (r *Registry) load(ctx context.Context, id schemaID) (compiled, error) {
+	var (
+		found sr.SubjectSchema
+		err   error
+	)
+	if id.guid != "" {
+		found, err = r.client.SchemaByGUID(ctx, id.guid)
+	} else {
+		found.Schema, err = r.client.SchemaByID(ctx, id.number)
+	}
+	if err != nil {
+		return compiled{}, explain(err)
+	}
+	return r.compile(ctx, found.Schema)
+}
+
+func (r *Registry) compile(ctx context.Context, schema sr.Schema) (c compiled, err error) {
+	refs := references{client: r.client, seen: map[string]bool{}}
+	if err := refs.fetch(ctx, schema); err != nil {
+		return c, err
+	}
+	switch c.format, c.size = schema.Type, refs.size; schema.Type {
+	case sr.TypeAvro:
+		c.codec, err = newAvro(schema.Schema, refs.sources)
+	case sr.TypeProtobuf:
+		c.codec, err = newProtobuf(ctx, schema.Schema, refs.sources)
+	default:
+		c.codec = jsonSchema{schema.Schema, refs.sources}
+	}
+	if err != nil {
+		return compiled{}, fmt.Errorf("invalid %s schema: %.300s", formatNames[schema.Type], err)
+	}
+	return c, nil
+}
+
+// references collects the schemas that a schema refers to, directly or not.
+type references struct {
+	client  *sr.Client
+	seen    map[string]bool
+	sources []source // each after those that it refers to
+	size    int
+}
+
+func (r *references) fetch(ctx context.Context, schema sr.Schema) error {
+	if r.size += len(schema.Schema); r.size > maxSchemaBytes {
+		return fmt.Errorf("the schema and its references exceed %d MiB", maxSchemaBytes>>20)
+	}
+	for _, ref := range schema.References {
+		if r.seen[ref.Name] {
+			continue
+		}
+		if r.seen[ref.Name] = true; len(r.seen) > maxReferences {
+			return fmt.Errorf("the schema has more than %d references", maxReferences)
+		}
+		// Old records still need the versions that have been soft-deleted.
+		found, err := r.client.SchemaByVersion(sr.WithParams(ctx, sr.ShowDeleted), ref.Subject, ref.Version)
+		if err != nil {
+			return fmt.Errorf("reference %.100q: %w", ref.Name, explain(err))
+		}
+		if err := r.fetch(ctx, found.Schema); err != nil {
+			return err
+		}
+		r.sources = append(r.sources, source{ref.Name, found.Schema.Schema})
+	}
+	return nil
+}
+
+// outage is a failure that concerns the registry as a whole, and not one schema.
+type outage struct{ error }
+
+func (o outage) Unwrap() error { return o.error }
+
+// explain shortens an error of the client. It leaves out response bodies that are not the
+// registry's own, because a proxy's error page may repeat the request's credentials.
+func explain(err error) error {
+	if response, ok := errors.AsType[*sr.ResponseError](err); ok {
+		status := fmt.Sprint(response.StatusCode, " ", http.StatusText(response.StatusCode))
+		switch {
+		case response.StatusCode == http.StatusUnauthorized:
+			return outage{fmt.Errorf("the schema registry responded with %s; check the credentials", status)}
+		case response.ErrorCode == 0:
+			return outage{fmt.Errorf("the schema registry responded with %s; check its URL", status)}
+		case response.StatusCode >= http.StatusInternalServerError, response.StatusCode == http.StatusTooManyRequests:
+			return outage{fmt.Errorf("the schema registry responded with %s", status)}
+		}
+		return fmt.Errorf("the schema registry responded with %s: %.200s", status, response.Message)
+	}
+	if errors.As(err, new(*http.MaxBytesError)) {
+		return fmt.Errorf("the schema registry's response exceeds %d MiB", maxResponseBytes>>20)
+	}
+	if request, ok := errors.AsType[*url.Error](err); ok {
+		return outage{fmt.Errorf("the schema registry is unreachable: %.300s", request.Err)}
+	}
+	return fmt.Errorf("cannot query the schema registry: %.300s", err)
+}
