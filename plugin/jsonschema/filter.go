@@ -23,6 +23,7 @@ type rule struct {
 	name   string
 	topics []string
 	schema *jsonschema.Schema
+	framed bool
 }
 
 func (r rule) covers(topic string) bool {
@@ -54,7 +55,7 @@ func newFilter(s Settings) (plugin.Filter, error) {
 		if err != nil {
 			errs = append(errs, fmt.Errorf("rules.%s.schema: %w", name, err))
 		}
-		v.rules = append(v.rules, rule{name, r.Topics, schema})
+		v.rules = append(v.rules, rule{name, r.Topics, schema, r.Framed})
 		filter.Topics = append(filter.Topics, r.Topics...)
 	}
 	return filter, errors.Join(errs...)
@@ -74,7 +75,11 @@ func (v *validator) validate(ctx context.Context, _ handler.Call, r *plugin.Reco
 			return ctx.Err()
 		}
 	}
-	doc, err := parse(r.Value)
+	text, framed := unframe(r.Value)
+	if i := slices.IndexFunc(v.rules, func(rule rule) bool { return framed && !rule.framed && rule.covers(r.Topic) }); i >= 0 {
+		return plugin.Reject("invalid value: it has a schema registry prefix, but rule %s does not set framed", v.rules[i].name)
+	}
+	doc, err := parse(text)
 	if err != nil {
 		return plugin.Reject("invalid value: %v", err)
 	}
@@ -87,6 +92,16 @@ func (v *validator) validate(ctx context.Context, _ handler.Call, r *plugin.Reco
 		}
 	}
 	return nil
+}
+
+// unframe removes a schema registry's prefix: a zero byte, with which no JSON text begins, and a
+// 32-bit schema ID.
+func unframe(value []byte) (text []byte, framed bool) {
+	const prefix = 5
+	if len(value) < prefix || value[0] != 0 {
+		return value, false
+	}
+	return value[prefix:], true
 }
 
 // describe returns the first few violations of a validation error, in one line. It leaves out

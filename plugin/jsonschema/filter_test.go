@@ -14,6 +14,7 @@ import (
 	"golang.org/x/text/encoding/unicode"
 
 	"github.com/iggykafka/gateway/core/handler"
+	"github.com/iggykafka/gateway/internal/schemas/schemastest"
 	"github.com/iggykafka/gateway/plugin"
 )
 
@@ -55,6 +56,27 @@ func TestValues(t *testing.T) {
 		}
 	}
 	require.NoError(t, filter.Produce(t.Context(), handler.Call{}, &plugin.Record{Topic: "orders"}), "a tombstone")
+}
+
+func TestFramedValues(t *testing.T) {
+	filter, err := newFilter(Settings{MaxValueBytes: 1 << 20, Rules: map[string]Rule{
+		"framed": {Topics: []string{"orders*"}, Schema: "testdata/order.json", Framed: true},
+		"plain":  {Topics: []string{"orders-plain"}, Schema: "testdata/order.json"},
+	}})
+	require.NoError(t, err)
+	produce := func(topic string, value []byte) error {
+		r := &plugin.Record{Topic: topic, Value: value}
+		err := filter.Produce(t.Context(), handler.Call{}, r)
+		require.Equal(t, value, r.Value, "the prefix is stored")
+		return err
+	}
+	records := schemastest.Records(t)
+	require.NoError(t, produce("orders", records["json"].Data))
+	require.NoError(t, produce("orders", []byte(`{"id": 1}`)))
+	require.EqualError(t, produce("orders", []byte("\x00\x00\x00\x00\x09{}")), "value does not match schema framed: missing property 'id'")
+	require.ErrorContains(t, produce("orders", records["avro"].Data), "invalid value: not JSON")
+	require.ErrorContains(t, produce("orders", []byte{0, 0}), "invalid value: not JSON")
+	require.EqualError(t, produce("orders-plain", records["json"].Data), "invalid value: it has a schema registry prefix, but rule plain does not set framed")
 }
 
 func writeFile(t *testing.T, name, text string) string {

@@ -17,6 +17,7 @@ type Settings struct {
 type Rule struct {
 	Topics []string `config:"topics" help:"The topics whose record values must match the schema. In a name, * matches any characters and ? matches one."`
 	Schema string   `config:"schema,path" help:"The JSON Schema file. It may refer to other local files, but not to URLs."`
+	Framed bool     `config:"framed" help:"Also accept values that begin with the five-byte prefix of a schema registry's serializers. The schema ID in it is not checked."`
 }
 
 // Validate reports every invalid setting.
