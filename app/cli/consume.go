@@ -27,6 +27,7 @@ type consumer struct {
 	limit         int64
 	readCommitted bool
 	outages       outages
+	registry      registryFlags
 }
 
 func consume(o *options) *cobra.Command {
@@ -47,6 +48,7 @@ func consume(o *options) *cobra.Command {
 	f.Int32SliceVarP(&k.partitions, "partitions", "p", nil, "partitions to read (default: all)")
 	f.VarP(command.Value(&k.format, "string", parseFormat), "format", "f", "output format; --json is short for --format json")
 	f.BoolVar(&k.readCommitted, "read-committed", false, "skip the records of aborted and open transactions")
+	k.registry.add(f, "`URL` of a schema registry; Avro, Protobuf and JSON Schema records are printed as JSON")
 	c.MarkFlagsMutuallyExclusive("group", "partitions")
 	return c
 }
@@ -67,6 +69,12 @@ func (k *consumer) run(c *cobra.Command, topics []string) error {
 	if err != nil {
 		return UsageError{fmt.Errorf("--format: %w", err)}
 	}
+	registry, err := k.registry.open(k.timeout)
+	if err != nil {
+		return err
+	} else if registry != nil {
+		defer registry.Close()
+	}
 	// By default, a closed pipe kills the process before it can commit and leave its group.
 	brokenPipe := make(chan os.Signal, 1)
 	signal.Notify(brokenPipe, syscall.SIGPIPE)
@@ -86,9 +94,10 @@ func (k *consumer) run(c *cobra.Command, topics []string) error {
 	}
 	progress := terminal.StartProgress(status, "consuming")
 	defer progress.Stop()
+	decoder := newSchemaDecoder(registry, k.format, progress.Above(notes))
 	err = k.poll(c.Context(), admin, left, progress.Above(notes), func(records []*kgo.Record) error {
 		for _, r := range records {
-			if err := write(r); err != nil {
+			if err := write(decoder.decode(c.Context(), r)); err != nil {
 				return err
 			}
 		}

@@ -37,6 +37,8 @@ type inputRecord struct {
 	location
 	// doubt describes what the reader found that the user may not have meant.
 	doubt string
+	// decodedKey and decodedValue are set if the input says that consume has decoded the field.
+	decodedKey, decodedValue bool
 }
 
 func newInputRecord(number int) *inputRecord {

@@ -44,6 +44,12 @@ func decodeRecord(text []byte, r *inputRecord) error {
 			return d.data(name, &r.Value)
 		case "headers":
 			return d.headers(&r.Headers)
+		case "key_schema":
+			return d.present(&r.decodedKey)
+		case "value_schema":
+			return d.present(&r.decodedValue)
+		case "key_error", "value_error":
+			return d.text(name, new(string))
 		}
 		return fmt.Errorf("unknown field %.40q; a record has key, key_base64, value, value_base64, headers, timestamp and partition", name)
 	})
@@ -90,6 +96,16 @@ func (d recordDecoder) optionalText(name string) (text string, present bool, err
 		err = fmt.Errorf("%q must be a string or null; to store other JSON, encode it as a string", name)
 	}
 	return text, present, err
+}
+
+// present skips a value, and reports whether it is not null.
+func (d recordDecoder) present(dst *bool) error {
+	var value json.RawMessage
+	if err := d.Decode(&value); err != nil {
+		return fmt.Errorf("%v; %s", err, expectedJSON) // not %w, as in token
+	}
+	*dst = string(value) != "null"
+	return nil
 }
 
 func (d recordDecoder) text(name string, dst *string) (err error) {

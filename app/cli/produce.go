@@ -27,6 +27,7 @@ type producer struct {
 	maxBytes                        int64
 	tombstone, autoCreate, quiet    bool
 	byKey                           bool
+	schemas                         schemaEncoder
 
 	extraHeaders      []kgo.RecordHeader
 	defaultKey        []byte
@@ -57,6 +58,7 @@ func produce(o *options) *cobra.Command {
 	f.BoolVarP(&p.tombstone, "tombstone", "Z", false, "write empty values as null")
 	f.BoolVar(&p.autoCreate, "allow-auto-topic-creation", false, "let the cluster create the topic")
 	f.BoolVarP(&p.quiet, "quiet", "q", false, "do not print the offset of each record")
+	p.schemas.addFlags(f)
 	return c
 }
 
@@ -67,6 +69,9 @@ func (p *producer) run(c *cobra.Command) error {
 	read, err := recordReader(c.InOrStdin(), p.format)
 	if err != nil {
 		return UsageError{fmt.Errorf("--format: %w", err)}
+	}
+	if err := p.schemas.load(c.Context(), c.Flags(), p.topic, p.timeout); err != nil {
+		return err
 	}
 	d := &delivery{rejections: &rejections{}, timeout: p.timeout, maxBytes: p.maxBytes}
 	p.wrapConn = d.rejections.watch
@@ -107,7 +112,7 @@ func (p *producer) run(c *cobra.Command) error {
 		if r.Partition < unset || int(r.Partition) >= partitions {
 			return noSuchPartition(&r.Record)
 		}
-		return nil
+		return p.schemas.encode(r)
 	})
 }
 

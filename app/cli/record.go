@@ -38,6 +38,7 @@ type jsonRecord struct {
 	KeyBase64 []byte  `json:"key_base64,omitempty"`
 	jsonValue
 	Headers []jsonHeader `json:"headers"`
+	decoding
 }
 
 type jsonHeader struct {
@@ -57,8 +58,8 @@ func toJSON(data []byte) (text *string, binary []byte) {
 	return new(string(data)), nil
 }
 
-func newJSONRecord(r *kgo.Record) jsonRecord {
-	j := jsonRecord{Topic: r.Topic, Partition: r.Partition, Offset: r.Offset, Timestamp: new(r.Timestamp.UnixMilli()), Headers: []jsonHeader{}}
+func newJSONRecord(r *kgo.Record, d decoding) jsonRecord {
+	j := jsonRecord{Topic: r.Topic, Partition: r.Partition, Offset: r.Offset, Timestamp: new(r.Timestamp.UnixMilli()), Headers: []jsonHeader{}, decoding: d}
 	j.Key, j.KeyBase64 = toJSON(r.Key)
 	j.Value, j.ValueBase64 = toJSON(r.Value)
 	for _, h := range r.Headers {
@@ -71,13 +72,13 @@ func newJSONRecord(r *kgo.Record) jsonRecord {
 
 // recordWriter returns a function that prints a record. For a terminal, it escapes control
 // characters in keys, values and headers.
-func recordWriter(out io.Writer, format string, toTerminal bool) (func(*kgo.Record) error, error) {
+func recordWriter(out io.Writer, format string, toTerminal bool) (func(*kgo.Record, decoding) error, error) {
 	if format == formatJSON {
-		return func(r *kgo.Record) error { return writeJSON(out, newJSONRecord(r), "") }, nil
+		return func(r *kgo.Record, d decoding) error { return writeJSON(out, newJSONRecord(r, d), "") }, nil
 	}
 	formatter, err := kgo.NewRecordFormatter(format)
 	var text []byte
-	return func(r *kgo.Record) error {
+	return func(r *kgo.Record, _ decoding) error {
 		text = formatter.AppendRecord(text[:0], r)
 		if toTerminal {
 			text = printableLines(text)

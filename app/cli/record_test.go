@@ -21,7 +21,7 @@ func TestRecordsCannotControlATerminal(t *testing.T) {
 		var out strings.Builder
 		write, err := recordWriter(&out, `%k\t%v\n`, toTerminal)
 		require.NoError(t, err)
-		require.NoError(t, write(&kgo.Record{Key: []byte("\x1b[2J"), Value: []byte{0xff}}))
+		require.NoError(t, write(&kgo.Record{Key: []byte("\x1b[2J"), Value: []byte{0xff}}, decoding{}))
 		require.Equal(t, want, out.String())
 	}
 }
@@ -147,7 +147,7 @@ func FuzzInput(f *testing.F) {
 	f.Fuzz(func(t *testing.T, data []byte) {
 		want := &kgo.Record{Key: data, Value: data, Headers: []kgo.RecordHeader{{Key: "h", Value: data}}}
 		var line bytes.Buffer
-		require.NoError(t, writeJSON(&line, newJSONRecord(want), ""))
+		require.NoError(t, writeJSON(&line, newJSONRecord(want, decoding{}), ""))
 		got := newInputRecord(1)
 		require.NoError(t, jsonReader(&line)(got))
 		require.Equal(t, []any{want.Key, want.Value, want.Headers}, []any{got.Key, got.Value, got.Headers})

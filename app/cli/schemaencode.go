@@ -1,0 +1,100 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/spf13/pflag"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/iggykafka/gateway/internal/schemas"
+)
+
+// schemaEncoder converts the JSON keys and values that produce reads.
+type schemaEncoder struct {
+	registry   registryFlags
+	key, value fieldEncoder
+}
+
+// fieldEncoder is the part of a schemaEncoder for keys, or for values.
+type fieldEncoder struct {
+	name, header     string
+	subject, message string
+	version          int
+	encoder          *schemas.Encoder // nil: the field is not converted
+}
+
+func (e *schemaEncoder) addFlags(f *pflag.FlagSet) {
+	e.registry.add(f, "`URL` of a schema registry; values are read as JSON and encoded with --value-subject")
+	e.key = fieldEncoder{name: "key", header: schemas.KeyHeader}
+	e.value = fieldEncoder{name: "value", header: schemas.ValueHeader}
+	f.StringVar(&e.key.subject, "key-subject", "", "registry `subject` with the schema of keys (default: keys are not encoded)")
+	f.StringVar(&e.value.subject, "value-subject", "", "registry `subject` with the schema of values, or '' for none (default: TOPIC-value)")
+	for _, field := range []*fieldEncoder{&e.key, &e.value} {
+		f.IntVar(&field.version, field.name+"-version", 0, "version of --"+field.name+"-subject (default: the latest)")
+		f.StringVar(&field.message, field.name+"-message", "", "Protobuf `message` of "+field.name+"s (default: the schema's first)")
+	}
+}
+
+// load fetches the schemas. The registry is not needed afterwards.
+func (e *schemaEncoder) load(ctx context.Context, flags *pflag.FlagSet, topic string, timeout time.Duration) error {
+	registry, err := e.registry.open(timeout)
+	if err != nil {
+		return err
+	}
+	if registry != nil {
+		defer registry.Close()
+		if !flags.Changed("value-subject") {
+			e.value.subject = topic + "-value"
+		}
+	}
+	if err := e.key.load(ctx, registry); err != nil {
+		return err
+	}
+	return e.value.load(ctx, registry)
+}
+
+func (f *fieldEncoder) load(ctx context.Context, registry *schemas.Registry) (err error) {
+	switch {
+	case f.subject == "" && f.version == 0 && f.message == "":
+		return nil
+	case registry == nil:
+		return UsageError{errors.New("a subject, version or message needs --registry")}
+	case f.subject == "":
+		return UsageError{fmt.Errorf("--%s-version and --%[1]s-message need --%[1]s-subject", f.name)}
+	case f.version < 0:
+		return UsageError{fmt.Errorf("--%s-version must be at least 1", f.name)}
+	case f.version == 0:
+		f.version = schemas.Latest
+	}
+	if f.encoder, err = registry.Encoder(ctx, f.subject, f.version, f.message); err != nil {
+		return fmt.Errorf("--%s-subject %s: %w", f.name, f.subject, err)
+	}
+	return nil
+}
+
+func (e *schemaEncoder) encode(r *inputRecord) error {
+	if err := e.key.encode(&r.Record, &r.Key, r.decodedKey); err != nil {
+		return err
+	}
+	return e.value.encode(&r.Record, &r.Value, r.decodedValue)
+}
+
+// encode leaves null alone. decoded says that consume has replaced the field's bytes with JSON.
+func (f *fieldEncoder) encode(r *kgo.Record, data *[]byte, decoded bool) (err error) {
+	switch {
+	case f.encoder == nil && decoded:
+		return fmt.Errorf("the %s was decoded from a schema; encode it with --registry and --%[1]s-subject, or copy the bytes with consume without --registry", f.name)
+	case f.encoder == nil || *data == nil:
+		return nil
+	}
+	if *data, err = f.encoder.Encode(*data); err != nil {
+		return fmt.Errorf("the %s does not match subject %s: %w", f.name, f.subject, err)
+	}
+	// Consumers would prefer the header of a copied record to the new prefix.
+	r.Headers = slices.DeleteFunc(r.Headers, func(h kgo.RecordHeader) bool { return h.Key == f.header })
+	return nil
+}

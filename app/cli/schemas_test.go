@@ -1,0 +1,94 @@
+package cli_test
+
+import (
+	"bytes"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/sr/srfake"
+
+	"github.com/iggykafka/gateway/app/cli"
+	"github.com/iggykafka/gateway/app/gatewaytest"
+	"github.com/iggykafka/gateway/internal/schemas/schemastest"
+)
+
+func TestRecordsWithSchemas(t *testing.T) {
+	t.Parallel()
+	addr, fixtures := gatewaytest.Start(t), schemastest.Records(t)
+	fake, token := schemastest.Registry(t, srfake.WithAuth("Bearer hunter2")), filepath.Join(t.TempDir(), "token")
+	require.NoError(t, os.WriteFile(token, []byte("hunter2\n"), 0o600))
+	run := func(input, line string) (out, notes string, err error) {
+		var stdout, stderr bytes.Buffer
+		var args []string
+		for word := range strings.FieldsSeq(line) {
+			if word == "REGISTRY" {
+				args = append(args, "--registry", fake.URL(), "--registry-token-file", token)
+			} else {
+				args = append(args, word)
+			}
+		}
+		err = cli.RunWithInput(t.Context(), append(args, "-b", addr), nil, strings.NewReader(input), &stdout, &stderr)
+		return stdout.String(), stderr.String(), err
+	}
+	must := func(input, line string) string {
+		out, _, err := run(input, line)
+		require.NoError(t, err, line)
+		return out
+	}
+	must("", "topics create mixed avro copy protobuf json")
+	client, err := kgo.NewClient(kgo.SeedBrokers(addr), kgo.DefaultProduceTopic("mixed"))
+	require.NoError(t, err)
+	defer client.Close()
+	const unknown = "\x00\x00\x00\x00\x63raw"
+	require.NoError(t, client.ProduceSync(t.Context(),
+		&kgo.Record{Key: fixtures["avro-string"].Data, Value: fixtures["json"].Data},
+		&kgo.Record{Value: fixtures["protobuf-header"].Data, Headers: []kgo.RecordHeader{{Key: "__value_schema_id", Value: fixtures["protobuf-header"].Header}}},
+		&kgo.Record{Value: []byte("plain")}, &kgo.Record{Value: []byte(unknown)}, &kgo.Record{Value: []byte(unknown)},
+		&kgo.Record{Topic: "avro", Key: fixtures["avro-string"].Data, Value: fixtures["avro"].Data}, &kgo.Record{Topic: "avro"},
+	).FirstErr())
+
+	// consume decodes what it can, and explains the rest.
+	out, notes, err := run("", `consume mixed -o :end -f %k=%v\n REGISTRY`)
+	require.NoError(t, err)
+	require.Equal(t, `"customer-1"={"id":1,"total":2.5}`+"\n"+`={"sku":"A-1","sizes":[38,40]}`+"\n=plain\n="+unknown+"\n="+unknown+"\n", out)
+	require.Regexp(t, `^kafka-gateway: warning: mixed/0 offset 3: the value is printed undecoded: schema 99: .*404 Not Found.*\n$`, notes)
+	out = must("", "consume mixed -o :end --json REGISTRY")
+	require.Contains(t, out, `"key_schema":{"id":4,"type":"Avro"},"value_schema":{"id":9,"type":"JSON Schema"}}`)
+	require.Contains(t, out, `"value":"\u0000\u0000\u0000\u0000craw","headers":[],"value_error":"schema 99: `)
+
+	// A decoded topic is encoded to the same bytes, and is never copied as JSON by mistake.
+	decoded := must("", "consume avro -o :end --json REGISTRY")
+	_, _, err = run(decoded, "produce copy -f json")
+	require.ErrorContains(t, err, "the key was decoded from a schema; encode it with --registry and --key-subject")
+	must(decoded, "produce copy -f json REGISTRY --key-subject avro-string-value --value-subject avro-value --value-version 1")
+	require.Equal(t, strings.ReplaceAll(must("", "consume avro -o :end --json"), `"topic":"avro"`, `"topic":"copy"`), must("", "consume copy -o :end --json"))
+
+	must(`{"sku": "A-1", "sizes": [38, 40]}`, "produce protobuf REGISTRY --value-message Refund.Line -H __value_schema_id:stale")
+	require.Equal(t, string(fixtures["protobuf-nested"].Data), must("", "consume protobuf -o :end -f %v%h{%k}"))
+
+	for line, want := range map[string]string{
+		"produce json REGISTRY":                        "the value does not match subject json-value: JSON Schema, schema 9: at '': missing property 'id'",
+		"produce copy REGISTRY":                        "--value-subject copy-value: the schema registry responded with 404",
+		"produce json --value-subject a":               "needs --registry",
+		"produce json REGISTRY --key-version 1":        "need --key-subject",
+		"consume json --registry-user a":               "--registry: is required",
+		"consume json --registry http://a:b@127.0.0.1": "--registry: must not contain credentials",
+		"consume json REGISTRY --registry-user a":      "--registry-token-file: cannot be combined",
+	} {
+		_, _, err := run("{}", line)
+		require.ErrorContains(t, err, want, line)
+	}
+	require.Empty(t, must("", "consume json -o :end"))
+
+	// Without a working registry, every record is still printed.
+	fake.Intercept(func(http.ResponseWriter, *http.Request) bool { panic(http.ErrAbortHandler) })
+	out, notes, err = run("", "consume mixed -o :end REGISTRY")
+	require.NoError(t, err)
+	require.Equal(t, must("", "consume mixed -o :end"), out)
+	require.Contains(t, notes, "the schema registry is unreachable")
+}
