@@ -487,6 +487,35 @@ admin:
   # can read every topic.
   sensitive_pages: auto
 
+  schema_registry:
+    # The address of a Confluent-compatible schema registry, or several with
+    # commas between them. The console uses it to show Avro, Protobuf and JSON
+    # Schema records as JSON (default "": records are not decoded).
+    url: ""
+
+    # The user name for basic authentication at the registry (default "": none).
+    user: ""
+
+    # A file that contains only the password of admin.schema_registry.user. It
+    # is reread for each request (default "": none).
+    password_file: ""
+
+    # A file that contains a bearer token for the registry. It is reread for
+    # each request (default "": none).
+    token_file: ""
+
+    # A PEM file with the CA certificates to trust for the registry (default "":
+    # those of the system).
+    ca: ""
+
+    # A PEM file with the client certificate for the registry (default "":
+    # none).
+    certificate: ""
+
+    # A PEM file with the private key of admin.schema_registry.certificate
+    # (default "": the key is in the certificate's file).
+    key: ""
+
 metrics:
   # The maximum number of consumer lag series (default 10000; 0: lag is not
   # reported). A group has one series for each partition with a committed

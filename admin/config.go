@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net"
 	"strconv"
+	"strings"
 )
 
 // Config is the section "admin".
@@ -24,6 +25,33 @@ type Config struct {
 	// listener does not check ACLs, so with true, anyone who can reach it can read every
 	// topic.
 	SensitivePages string `koanf:"sensitive_pages"`
+	// SchemaRegistry configures how the console decodes records.
+	SchemaRegistry SchemaRegistry `koanf:"schema_registry"`
+}
+
+// SchemaRegistry is the section "admin.schema_registry".
+type SchemaRegistry struct {
+	// URL is the address of a Confluent-compatible schema registry, or several with commas
+	// between them. The console uses it to show Avro, Protobuf and JSON Schema records as
+	// JSON (default "": records are not decoded).
+	URL string `koanf:"url"`
+	// User is the user name for basic authentication at the registry (default "": none).
+	User string `koanf:"user"`
+	// PasswordFile is a file that contains only the password of admin.schema_registry.user.
+	// It is reread for each request (default "": none).
+	PasswordFile string `koanf:"password_file,path"`
+	// TokenFile is a file that contains a bearer token for the registry. It is reread for
+	// each request (default "": none).
+	TokenFile string `koanf:"token_file,path"`
+	// CA is a PEM file with the CA certificates to trust for the registry (default "": those
+	// of the system).
+	CA string `koanf:"ca,path"`
+	// Certificate is a PEM file with the client certificate for the registry (default "":
+	// none).
+	Certificate string `koanf:"certificate,path"`
+	// Key is a PEM file with the private key of admin.schema_registry.certificate (default
+	// "": the key is in the certificate's file).
+	Key string `koanf:"key,path"`
 }
 
 // The values of Config.SensitivePages. An empty value means SensitiveAuto.
@@ -39,11 +67,16 @@ func DefaultConfig() Config { return Config{Listen: "127.0.0.1:9644", SensitiveP
 // Validate returns what is wrong with the configuration, with the name of the
 // key; nil when nothing is.
 func (c Config) Validate() error {
+	errs := []error{c.validateListen()}
 	switch c.SensitivePages {
 	case "", SensitiveAuto, SensitiveOn, SensitiveOff:
-		return c.validateListen()
+	default:
+		errs = append(errs, fmt.Errorf("admin.sensitive_pages: %q is not valid; use auto, true or false", c.SensitivePages))
 	}
-	return errors.Join(c.validateListen(), fmt.Errorf("admin.sensitive_pages: %q is not valid; use auto, true or false", c.SensitivePages))
+	if strings.Contains(c.SchemaRegistry.URL, "@") { // the console checks the rest, but only after the configuration can be printed
+		errs = append(errs, errors.New("admin.schema_registry.url: must not contain credentials; set user and password_file"))
+	}
+	return errors.Join(errs...)
 }
 
 func (c Config) validateListen() error {

@@ -155,6 +155,11 @@ func (l loaded) files() (all []doctor.File) {
 	if l.Storage.Backend == string(chosen.Embedded) {
 		add("storage.dir", l.Storage.Dir, true)
 	}
+	registry := l.Admin.SchemaRegistry
+	add("admin.schema_registry.password_file", registry.PasswordFile, true)
+	add("admin.schema_registry.token_file", registry.TokenFile, true)
+	add("admin.schema_registry.certificate", registry.Certificate, registry.Key == "")
+	add("admin.schema_registry.key", registry.Key, true)
 	add("sasl.users_file", l.SASL.Users.UsersFile, true)
 	if !strings.Contains(l.SASL.OAuthBearer.JWKS, "://") {
 		add("sasl.oauthbearer.jwks", l.SASL.OAuthBearer.JWKS, false)

@@ -3,7 +3,7 @@
 // supported APIs. The pages that show what ACLs protect can be off; see [Sensitive].
 //
 // Pages are rendered by the server and work without script; a little script
-// renews the live page and remembers the colour scheme. Everything comes from the
+// renews the live page, follows a topic and remembers the colour scheme. Everything comes from the
 // binary: no page asks another server for anything.
 //
 // # Bounds
@@ -20,6 +20,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"maps"
 	"net/http"
 	"time"
 
@@ -32,6 +33,7 @@ import (
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/settings"
 	"github.com/iggykafka/gateway/core/topicconfig"
+	"github.com/iggykafka/gateway/internal/schemas"
 )
 
 // Root is the path that all pages lie below.
@@ -94,8 +96,9 @@ type Sources struct {
 // Console serves the pages. Make one with [New].
 type Console struct {
 	Sources
-	views *views
-	mux   *http.ServeMux
+	views    *views
+	mux      *http.ServeMux
+	registry *schemas.Registry // nil: records are not decoded
 }
 
 // New returns the pages. They are served under [Root].
@@ -114,6 +117,7 @@ func New(s Sources) (*Console, error) {
 	c.mux.Handle("GET "+Root+"topic", c.page("topic", slots, c.topic))
 	c.mux.Handle("GET "+Root+"messages", c.page("messages", readers, c.sensitive("Record contents", c.messages)))
 	c.mux.Handle("GET "+Root+"message", c.page("message", readers, c.sensitive("Record contents", c.message)))
+	c.mux.Handle("GET "+Root+"download", c.page("message", readers, c.sensitive("Record contents", c.download)))
 	c.mux.Handle("GET "+Root+"groups", c.page("groups", slots, c.groups))
 	c.mux.Handle("GET "+Root+"group", c.page("group", slots, c.group))
 	c.mux.Handle("GET "+Root+"transactions", c.page("transactions", slots, c.transactions))
@@ -155,25 +159,32 @@ type builder func(context.Context, *http.Request) (any, error)
 // semaphore limits how many pages are built and rendered at once. Nil means no limit.
 type semaphore chan struct{}
 
+// response is a rendered page or a file. Its status is 0 if the browser has disconnected.
+type response struct {
+	status int
+	header http.Header
+	body   []byte
+}
+
 // page serves a view. A page is either complete or an error page, because it is rendered before
 // its first byte is sent. A slow browser does not hold a slot.
 func (c *Console) page(view string, slots semaphore, build builder) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		switch body, status, err := c.load(r, view, slots, build); {
+		switch resp, err := c.load(r, view, slots, build); {
 		case err != nil:
 			http.Error(w, "cannot render page: "+err.Error(), http.StatusInternalServerError)
-		case status != 0:
-			w.Header().Set("Content-Type", "text/html; charset=utf-8")
+		case resp.status != 0:
+			maps.Copy(w.Header(), resp.header)
 			w.Header().Set("Cache-Control", "no-store")
-			w.WriteHeader(status)
-			_, _ = w.Write(body) // #nosec G705 -- html/template rendered and escaped it
+			w.WriteHeader(resp.status)
+			_, _ = w.Write(resp.body) // #nosec G705 -- html/template escaped it, or it is an attachment
 		}
 	})
 }
 
 // load builds and renders a page. Both need a slot: rendering records with many escapes takes
 // more time and memory than reading them.
-func (c *Console) load(r *http.Request, view string, slots semaphore, build builder) (body []byte, status int, err error) {
+func (c *Console) load(r *http.Request, view string, slots semaphore, build builder) (response, error) {
 	ctx, cancel := context.WithTimeout(r.Context(), pageTimeout)
 	defer cancel()
 	if slots != nil {
@@ -185,19 +196,21 @@ func (c *Console) load(r *http.Request, view string, slots semaphore, build buil
 		}
 	}
 	data, err := build(ctx, r)
+	if file, ok := data.(attachment); ok && err == nil {
+		return file.response(), nil
+	}
 	return c.render(r, view, data, err)
 }
 
-// render returns the page for the result of a builder. The status is 0 if the browser has
-// disconnected.
-func (c *Console) render(r *http.Request, view string, data any, buildErr error) (body []byte, status int, err error) {
+// render returns the page for the result of a builder.
+func (c *Console) render(r *http.Request, view string, data any, buildErr error) (response, error) {
 	shown, status := view, http.StatusOK
 	if off, ok := errors.AsType[*pageOff](buildErr); ok {
 		shown, status, data = "off", http.StatusForbidden, offPage{off, view, r.URL.Query().Get("name")}
 	} else if buildErr != nil {
 		var f failure
 		if f, status = explain(buildErr); status == 0 {
-			return nil, 0, nil
+			return response{}, nil
 		}
 		f.Again = r.URL.RequestURI()
 		shown, data = "failure", f
@@ -205,8 +218,8 @@ func (c *Console) render(r *http.Request, view string, data any, buildErr error)
 		status = withStatus.status()
 	}
 	var out bytes.Buffer
-	err = c.views.render(&out, shown, view, data)
-	return out.Bytes(), status, err
+	err := c.views.render(&out, shown, view, data)
+	return response{status, http.Header{"Content-Type": {"text/html; charset=utf-8"}}, out.Bytes()}, err
 }
 
 // failure is what a page says in place of itself.

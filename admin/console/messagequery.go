@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/iggykafka/gateway/admin/internal/browse"
 	"github.com/iggykafka/gateway/admin/internal/payload"
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/internal/parse"
@@ -41,6 +42,10 @@ type messageQuery struct {
 	// page then lies before or after these offsets.
 	positions []int64
 	backward  bool
+	search    browse.Search
+	// since has an offset for each partition if the request follows the topic. The page then has
+	// the newest records from these offsets on.
+	since []int64
 }
 
 // messageRequest is a request for either page of the message browser.
@@ -58,6 +63,7 @@ func (c *Console) messageRequest(ctx context.Context, r *http.Request) (q messag
 		return q, err
 	}
 	q.messageQuery, q.invalid = parseMessageQuery(q.values, q.topic)
+	q.values.Del("since") // it does not apply to the page's links
 	return q, nil
 }
 
@@ -71,8 +77,14 @@ func parseMessageQuery(values url.Values, t backend.Topic) (q messageQuery, err 
 	if err := q.parseStart(values); err != nil {
 		return q, err
 	}
+	if q.search, err = parseSearch(values); err != nil {
+		return q, err
+	}
 	q.backward = q.start == atNewest
 	switch {
+	case values.Has("since"):
+		q.start, q.backward = atNewest, true
+		q.since, err = parsePositions(values.Get("since"), len(q.partitions))
 	case values.Has("before"):
 		q.backward = true
 		q.positions, err = parsePositions(values.Get("before"), len(q.partitions))

@@ -32,10 +32,20 @@ type field struct {
 	Null bool
 	// Shown of the field's Size bytes are rendered.
 	Shown, Size int
+	// Schema is set if the field is shown decoded, and Undecoded if it should have been.
+	Schema, Undecoded string
 }
 
 func newField(f browse.Field, format payload.Format) field {
-	return field{Rendered: payload.Render(f.Data, len(f.Data) < f.Size, format), Null: f.Data == nil, Shown: len(f.Data), Size: f.Size}
+	var shown field
+	if format == payload.Auto || format == payload.JSON {
+		shown.Schema, shown.Undecoded = f.Schema, f.Undecoded
+		if f.JSON != nil {
+			f = *f.JSON
+		}
+	}
+	shown.Rendered, shown.Null, shown.Shown, shown.Size = payload.Render(f.Data, len(f.Data) < f.Size, format), f.Data == nil, len(f.Data), f.Size
+	return shown
 }
 
 func newMessageRow(t backend.Topic, e browse.Entry, format payload.Format) messageRow {
@@ -76,6 +86,12 @@ func offsetRange(first, last int64) string {
 	}
 	return fmt.Sprintf("offsets %d to %d", first, last)
 }
+
+// KeyBytes returns the size of the key before decoding.
+func (r messageRow) KeyBytes() int { return r.Entry.Key.Size }
+
+// ValueBytes returns the size of the value before decoding.
+func (r messageRow) ValueBytes() int { return r.Entry.Value.Size }
 
 // Offsets names the offsets that the entry occupies.
 func (r messageRow) Offsets() string { return offsetRange(r.Offset, r.LastOffset) }

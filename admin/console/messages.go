@@ -19,6 +19,8 @@ import (
 const (
 	// messagesPerPage is the length of a page of the message browser.
 	messagesPerPage = 25
+	// messagesPerPoll replaces it while the browser follows a topic.
+	messagesPerPoll = 100
 	// readersAtOnce is how many pages read records together. More pages wait.
 	readersAtOnce = 2
 )
@@ -45,7 +47,13 @@ type messagesPage struct {
 	Empty           string // shown in the place of rows
 	Limited, Merged bool
 	NewestFirst     bool
-	Older, Newer    string // links; empty at the ends
+	Older, Newer    string          // links; empty at the ends
+	Search          *searchProgress // nil without a search
+
+	// Follow links to the records that arrive after this page, if it has the newest ones. Such a
+	// page leaves out the Skipped offsets before its own records.
+	Follow  string
+	Skipped int64
 }
 
 // choice is one link of a group, of which one may be current.
@@ -74,7 +82,7 @@ func (c *Console) messages(ctx context.Context, r *http.Request) (any, error) {
 	for i := 0; i < int(t.Partitions) && t.Partitions <= maxMerged; i++ {
 		p.Partitions = append(p.Partitions, strconv.Itoa(i))
 	}
-	restart := url.Values{"name": {t.Name}, "partition": q.values["partition"], "format": q.values["format"]}
+	restart := url.Values{"name": {t.Name}, "partition": q.values["partition"], "format": q.values["format"], "search": q.values["search"], "in": q.values["in"]}
 	p.Starts = []choice{
 		{"Newest", linkWith("messages", restart), q.start == atNewest && q.positions == nil},
 		{"Oldest", linkWith("messages", restart, "from", string(atOldest)), q.start == atOldest && q.positions == nil},
@@ -83,16 +91,28 @@ func (c *Console) messages(ctx context.Context, r *http.Request) (any, error) {
 		p.Invalid = q.invalid.Error()
 		return p, nil
 	}
-	query, page, err := c.browse(ctx, t, func() (browse.Query, error) { return c.pageQuery(ctx, q) })
+	decode, cancel := c.decoder(ctx)
+	defer cancel()
+	query, page, err := c.browse(ctx, t, func() (browse.Query, error) { return c.pageQuery(ctx, q, decode) })
 	if err != nil {
 		return nil, err
 	}
 	if query.Backward != p.NewestFirst {
 		slices.Reverse(page.Entries)
 	}
-	p.Rows, p.Limited = messageRows(t, page.Entries, q.format, !p.Merged), page.Limited
+	searching := q.search.Text != ""
+	p.Rows, p.Limited = messageRows(t, page.Entries, q.format, !p.Merged && !searching), page.Limited && !searching
 	p.describe(q.messageQuery, query.Partitions)
 	p.linkNeighbors(query, page.Next)
+	if searching {
+		p.Search = newSearchProgress(query, page, p.Older, p.Newer)
+	}
+	if q.start == atNewest && q.positions == nil {
+		p.linkFollow(query)
+	}
+	if q.since != nil {
+		p.Skipped = remaining(query, page.Next)
+	}
 	return p, nil
 }
 
@@ -123,7 +143,7 @@ func (c *Console) browse(ctx context.Context, t backend.Topic, plan func() (brow
 }
 
 // pageQuery finds the position at which the page starts in each partition.
-func (c *Console) pageQuery(ctx context.Context, q messageRequest) (browse.Query, error) {
+func (c *Console) pageQuery(ctx context.Context, q messageRequest, decode browse.Decoder) (browse.Query, error) {
 	partitions := make([]browse.Partition, len(q.partitions))
 	err := each(ctx, len(partitions), func(ctx context.Context, i int) error {
 		id := backend.Partition{Topic: q.topic.ID, Index: q.partitions[i]}
@@ -133,6 +153,8 @@ func (c *Console) pageQuery(ctx context.Context, q messageRequest) (browse.Query
 		}
 		position := stable.End
 		switch {
+		case q.since != nil:
+			stable.Start = min(max(q.since[i], stable.Start), stable.End)
 		case q.positions != nil:
 			position = q.positions[i]
 		case q.start == atOldest:
@@ -145,7 +167,14 @@ func (c *Console) pageQuery(ctx context.Context, q messageRequest) (browse.Query
 		partitions[i] = browse.Partition{Index: id.Index, Stable: stable, Position: min(max(position, stable.Start), stable.End)}
 		return err
 	})
-	return browse.Query{Partitions: partitions, Backward: q.backward, Entries: messagesPerPage, Limits: listLimits}, err
+	query := browse.Query{Partitions: partitions, Backward: q.backward, Entries: messagesPerPage, Limits: listLimits, Search: q.search, Decode: decode}
+	if q.since != nil {
+		query.Entries = messagesPerPoll
+	}
+	if q.search.Text != "" {
+		query.Until = pageStart(ctx).Add(searchTime)
+	}
+	return query, err
 }
 
 // stable returns a partition's bounds and the outcomes of its transactions.
@@ -193,6 +222,8 @@ func (p *messagesPage) describe(q messageQuery, partitions []browse.Partition) {
 	switch {
 	case !slices.ContainsFunc(partitions, func(p browse.Partition) bool { return p.Start < p.End }):
 		p.Empty = "There are no records."
+	case q.search.Text != "":
+		p.Empty = "No records match in the part that was searched."
 	case p.Limited:
 		p.Empty = "There are no records in the part that was read."
 	case q.positions == nil && q.start == atOffset:
@@ -222,12 +253,21 @@ func (p *messagesPage) linkNeighbors(q browse.Query, next []int64) {
 	}
 }
 
+func (p *messagesPage) linkFollow(q browse.Query) {
+	var ends []int64
+	for _, partition := range q.Partitions {
+		ends = append(ends, partition.End)
+	}
+	p.Follow = linkWith("messages", p.Form, "since", formatPositions(ends))
+}
+
 type messagePage struct {
-	Name    string
-	Row     messageRow
-	Formats []choice
-	Plugins []string
-	Context string // link to the list that starts with this record
+	Name      string
+	Row       messageRow
+	Formats   []choice
+	Plugins   []string
+	Context   string // link to the list that starts with this record
+	Downloads []choice
 }
 
 // message shows one record, with higher limits than the list has.
@@ -236,12 +276,38 @@ func (c *Console) message(ctx context.Context, r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+	decode, cancel := c.decoder(ctx)
+	defer cancel()
+	e, err := c.entry(ctx, q, browse.Query{Limits: recordLimits, Decode: decode})
+	if err != nil {
+		return nil, err
+	}
+	p := messagePage{
+		Name: q.topic.Name, Row: newMessageRow(q.topic, e, q.format), Formats: q.formatChoices("message"), Plugins: c.Sensitive.FetchPlugins,
+		Context: linkWith("messages", q.values),
+	}
+	if q.format == payload.Auto && p.Row.Value.Format == payload.Text {
+		p.Row.Value = newField(e.Value, payload.JSON)
+	}
+	offer := func(label, part string, exists bool) {
+		if exists {
+			p.Downloads = append(p.Downloads, choice{Label: label, Link: linkWith("download", q.values, "part", part, "format", "")})
+		}
+	}
+	offer("Record as JSON", "", e.Kind == browse.Record)
+	offer("Raw key", "key", e.Kind == browse.Record && e.Key.Data != nil)
+	offer("Raw value", "value", e.Kind == browse.Record && e.Value.Data != nil)
+	return p, nil
+}
+
+// entry reads the one entry that a request names. query has its limits and its decoder.
+func (c *Console) entry(ctx context.Context, q messageRequest, query browse.Query) (browse.Entry, error) {
 	if q.invalid != nil || len(q.partitions) != 1 || q.start != atOffset {
-		return nil, &missing{"The URL does not name a valid partition, offset and format."}
+		return browse.Entry{}, &missing{"The URL does not name a valid partition, offset and format."}
 	}
 	_, page, err := c.browse(ctx, q.topic, func() (browse.Query, error) {
 		stable, err := c.stable(ctx, backend.Partition{Topic: q.topic.ID, Index: q.partitions[0]})
-		query := browse.Query{Entries: 1, Limits: recordLimits}
+		query.Entries, query.Partitions = 1, nil
 		if stable.Start <= q.offset && q.offset < stable.End {
 			stable.End = q.offset + 1
 			query.Partitions = []browse.Partition{{Index: q.partitions[0], Stable: stable, Position: q.offset}}
@@ -249,17 +315,10 @@ func (c *Console) message(ctx context.Context, r *http.Request) (any, error) {
 		return query, err
 	})
 	if err != nil {
-		return nil, err
+		return browse.Entry{}, err
 	}
 	if len(page.Entries) == 0 {
-		return nil, &missing{fmt.Sprintf("Partition %d has no record at offset %d. It may have been deleted, compacted or filtered out.", q.partitions[0], q.offset)}
+		return browse.Entry{}, &missing{fmt.Sprintf("Partition %d has no record at offset %d. It may have been deleted, compacted or filtered out.", q.partitions[0], q.offset)}
 	}
-	row := newMessageRow(q.topic, page.Entries[0], q.format)
-	if q.format == payload.Auto && row.Value.Format == payload.Text {
-		row.Value = newField(page.Entries[0].Value, payload.JSON)
-	}
-	return messagePage{
-		Name: q.topic.Name, Row: row, Formats: q.formatChoices("message"), Plugins: c.Sensitive.FetchPlugins,
-		Context: linkWith("messages", q.values),
-	}, nil
+	return page.Entries[0], nil
 }

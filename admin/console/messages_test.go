@@ -95,6 +95,9 @@ func TestMessagesOnEachBackend(t *testing.T) {
 		t.Run("compaction", g.testCompaction)
 		t.Run("contents", g.testContents)
 		t.Run("transactions", g.testTransactions)
+		t.Run("search", g.testSearch)
+		t.Run("follow", g.testFollow)
+		t.Run("download", g.testDownload)
 		t.Run("no side effects", g.testNoSideEffects)
 	}
 	t.Run("embedded", func(t *testing.T) { test(t) })
@@ -257,19 +260,25 @@ func TestTheBrowserIsNoWayAroundAFilter(t *testing.T) {
 		status int
 		text   string
 	}{
-		"messages?name=masked":                      {http.StatusOK, "Key last Value *** No records at offset 1 Offset 0"},
-		"messages?name=masked&time=0":               {http.StatusOK, "from these plugins: mask , deny"},
-		"message?name=masked&partition=0&offset=0":  {http.StatusOK, "Value ***"},
-		"message?name=masked&partition=0&offset=1":  {http.StatusNotFound, "no record at offset 1"},
-		"messages?name=failing":                     {http.StatusInternalServerError, "Fetch failed"},
-		"messages?name=denied":                      {http.StatusForbidden, "TOPIC_AUTHORIZATION_FAILED"},
-		"message?name=failing&partition=0&offset=0": {http.StatusInternalServerError, "Fetch failed"},
+		"messages?name=masked":                       {http.StatusOK, "Key last Value *** No records at offset 1 Offset 0"},
+		"messages?name=masked&time=0":                {http.StatusOK, "from these plugins: mask , deny"},
+		"message?name=masked&partition=0&offset=0":   {http.StatusOK, "Value ***"},
+		"message?name=masked&partition=0&offset=1":   {http.StatusNotFound, "no record at offset 1"},
+		"messages?name=masked&search=secre":          {http.StatusOK, "0 matches in 3 offsets"},
+		"messages?name=masked&since=0":               {http.StatusOK, "Key last Value *** No records at offset 1 Offset 0"},
+		"download?name=masked&partition=0&offset=1":  {http.StatusNotFound, "no record at offset 1"},
+		"download?name=failing&partition=0&offset=0": {http.StatusInternalServerError, "Fetch failed"},
+		"messages?name=failing":                      {http.StatusInternalServerError, "Fetch failed"},
+		"messages?name=denied":                       {http.StatusForbidden, "TOPIC_AUTHORIZATION_FAILED"},
+		"message?name=failing&partition=0&offset=0":  {http.StatusInternalServerError, "Fetch failed"},
 	} {
 		status, body := request(t, g.url+"/console/"+path, "")
 		require.Equal(t, want.status, status, path)
 		require.Contains(t, words(body), want.text, path)
 		require.NotContains(t, body, "secret", path)
 	}
+	require.Equal(t, "***", g.page(t, "download?name=masked&partition=0&offset=0&part=value"))
+	require.NotContains(t, g.page(t, "download?name=masked&partition=0&offset=0"), "secret")
 }
 
 func TestInvalidMessageQueries(t *testing.T) {
@@ -279,6 +288,7 @@ func TestInvalidMessageQueries(t *testing.T) {
 		"offset=x": `offset: "x"`, "offset=-1": "offset: -1 is negative", "time=12/03/2026": "is ambiguous", "offset=1&time=0": "not both",
 		"partition=12": "last partition is 11", "partition=-1": "does not exist", "format=xml": "format:", "before=1.2": "start again",
 		"after=x&partition=0": "invalid position", "time=%3Cb%3E": `"<b>" is not a time`,
+		"search=a&in=topics": "search in:", "since=1": "start again",
 	} {
 		response := get(t, s, "/console/messages?name=orders&"+query)
 		require.Equal(t, http.StatusBadRequest, response.Code, query)

@@ -39,13 +39,23 @@ var Module = fx.Module("console", fx.Provide(
 		lc fx.Lifecycle, b backend.Backend, g coordinator.Coordinator, c *topicconfig.Catalog, n *settings.Node,
 		t *dispatch.Table, d *dispatch.Dispatcher, s secured, opt optional,
 	) (admin.Out, error) {
+		registry, err := openRegistry(s.Admin)
+		if err != nil {
+			return admin.Out{}, err
+		} else if registry != nil {
+			lc.Append(fx.StopHook(registry.Close))
+		}
 		m := NewMix(d, nil)
 		lc.Append(running(m))
 		pages, err := New(Sources{
 			Store: offsetsview.Stored(b), Groups: g, Catalog: c, Node: n, APIs: t.Specs(), Mix: m, Security: s.security(), Version: version(),
 			Transactions: Transactions{Coordinator: opt.Transactions, Topics: b}, Sensitive: s.sensitive(t), Log: opt.Log,
 		})
-		return admin.Out{Route: admin.Route{Pattern: "GET " + Root, Handler: pages}}, err
+		if err != nil {
+			return admin.Out{}, err
+		}
+		pages.registry = registry
+		return admin.Out{Route: admin.Route{Pattern: "GET " + Root, Handler: pages}}, nil
 	},
 ))
 

@@ -20,7 +20,7 @@ import (
 	"github.com/iggykafka/gateway/security/ssl/ssltest"
 )
 
-var sensitivePaths = []string{"messages?name=orders", "message?name=orders&partition=0&offset=0", "acls", "users", "quotas"}
+var sensitivePaths = []string{"messages?name=orders", "message?name=orders&partition=0&offset=0", "download?name=orders&partition=0&offset=0", "acls", "users", "quotas"}
 
 type allowAll struct{}
 

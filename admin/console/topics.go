@@ -134,16 +134,17 @@ func cleanup(c topicconfig.Config) string {
 }
 
 type topicPage struct {
-	Name       string
-	ID         string
-	Partitions int32
-	Bytes      int64
-	Records    int64 // offsets between start and end, of the partitions shown
-	Rows       []partitionRow
-	Sort       sorting
-	Pager      pager
-	Configs    []configRow
-	ConfigSort sorting
+	Name                  string
+	ID                    string
+	IggyStream, IggyTopic string // empty with other backends
+	Partitions            int32
+	Bytes                 int64
+	Records               int64 // offsets between start and end, of the partitions shown
+	Rows                  []partitionRow
+	Sort                  sorting
+	Pager                 pager
+	Configs               []configRow
+	ConfigSort            sorting
 	// Groups that have committed on the partitions shown. Of AllGroups groups
 	// Asked were looked at.
 	Groups           []string
@@ -182,6 +183,11 @@ func (c *Console) topic(ctx context.Context, r *http.Request) (any, error) {
 		return nil, err
 	}
 	p := topicPage{Name: t.Name, ID: base64.RawURLEncoding.EncodeToString(t.ID[:]), Partitions: t.Partitions, Configs: c.configs(t)}
+	if iggy, ok := backend.As[interface {
+		IggyTopic(string) (stream, name string)
+	}](c.Store); ok {
+		p.IggyStream, p.IggyTopic = iggy.IggyTopic(t.Name)
+	}
 	p.ConfigSort = configColumns.sortAll(r, sortable{section: "configs", initial: "-source"}, p.Configs) // overrides first
 	sizes, err := c.Store.Sizes(ctx, t.ID)
 	if err != nil {

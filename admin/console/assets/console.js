@@ -1,5 +1,5 @@
 // What pages can do with script, and do without it otherwise: choose the colours,
-// keep the message browser's form consistent, and renew the live page.
+// keep the message browser's form consistent, follow a topic, and renew the live page.
 "use strict";
 
 (() => {
@@ -23,6 +23,54 @@
   if (!offset) return;
   offset.addEventListener("input", () => { time.value = ""; });
   time.addEventListener("input", () => { offset.value = ""; });
+})();
+
+(() => {
+  // Following polls the page of newer records, and moves its rows to the top of this one.
+  const follow = document.getElementById("follow");
+  if (!follow) return;
+  const every = 1000; // ms
+  const maxRows = 500;
+  const status = document.getElementById("status");
+  let running = null; // the AbortController of the current run
+
+  const say = (text) => { if (status.textContent !== text) status.textContent = text; };
+  const stop = (text) => {
+    running.abort();
+    running = null;
+    follow.setAttribute("aria-pressed", "false");
+    say(text);
+  };
+  const show = (newer) => {
+    const list = document.querySelector(".records");
+    if (list) list.prepend(...newer.children);
+    else document.querySelector(".empty").replaceWith(newer);
+    while (list?.children.length > maxRows) {
+      list.lastElementChild.remove();
+      document.querySelector(".pager")?.remove(); // it would skip the rows that were removed
+    }
+  };
+  const poll = async (signal) => {
+    const response = await fetch(follow.dataset.next, { signal: AbortSignal.any([signal, AbortSignal.timeout(10000)]) });
+    const page = new DOMParser().parseFromString(await response.text(), "text/html");
+    if (signal.aborted) return;
+    if (response.status >= 500) throw new Error(`status ${response.status}`);
+    if (!response.ok) return stop("Stopped following, because the topic has changed or cannot be read. Reload the page.");
+    follow.dataset.next = page.getElementById("follow").dataset.next;
+    const newer = page.querySelector(".records");
+    if (newer) show(newer);
+    say("Following.");
+  };
+  follow.addEventListener("click", async () => {
+    if (running) return stop("Paused.");
+    const { signal } = (running = new AbortController());
+    follow.setAttribute("aria-pressed", "true");
+    while (!signal.aborted) {
+      if (!document.hidden) await poll(signal).catch(() => signal.aborted || say("Cannot read new records. Retrying."));
+      await new Promise((resume) => setTimeout(resume, every));
+    }
+  });
+  follow.hidden = false;
 })();
 
 (() => {

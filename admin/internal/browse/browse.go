@@ -8,6 +8,7 @@ package browse
 
 import (
 	"context"
+	"time"
 
 	"github.com/iggykafka/gateway/core/backend"
 )
@@ -52,6 +53,12 @@ type Query struct {
 	// Entries is the maximum length of the page.
 	Entries int
 	Limits  Limits
+
+	// The fields below are optional.
+	Search Search
+	Decode Decoder
+	// Until is the time after which the page starts no further batch.
+	Until time.Time
 }
 
 // Limits says how much of each record is kept. All but Headers are in bytes.
@@ -67,20 +74,23 @@ type Page struct {
 	Entries []Entry
 	// Next has the position at which each of the query's partitions continues.
 	Next []int64
-	// Limited reports that the page reached a bound on bytes or requests. Some partitions may
+	// Limited reports that the page reached a bound on bytes, requests or time. Some partitions may
 	// then have entries that belong between those of the page.
 	Limited bool
+	// Undecoded is a reason why the search saw some records only as raw bytes.
+	Undecoded error
 }
 
 // Read returns one page.
 func Read(ctx context.Context, fetcher Fetcher, q Query) (Page, error) {
 	var (
 		page    Page
-		spent   = budget{maxBytes: pageBytes + partitionBytes*(len(q.Partitions)-1)}
+		spent   = budget{maxBytes: pageBytes + partitionBytes*(len(q.Partitions)-1), until: q.Until}
+		fields  = newContents(&q, &spent)
 		cursors = make([]*cursor, len(q.Partitions))
 	)
 	for i, p := range q.Partitions {
-		cursors[i] = newCursor(fetcher, &q, p, &spent)
+		cursors[i] = newCursor(fetcher, &q, p, &spent, fields)
 	}
 	for len(page.Entries) < q.Entries {
 		var first *cursor
@@ -98,8 +108,11 @@ func Read(ctx context.Context, fetcher Fetcher, q Query) (Page, error) {
 		if first == nil {
 			break
 		}
-		page.Entries = append(page.Entries, first.pop())
+		if e := first.pop(); e.Kind != searched {
+			page.Entries = append(page.Entries, e)
+		}
 	}
+	page.Undecoded = fields.undecoded
 	for _, c := range cursors {
 		page.Next = append(page.Next, c.Position)
 	}
@@ -123,11 +136,12 @@ func (q *Query) precedes(higher, lower *Entry) bool {
 type budget struct {
 	bytes, fetches int
 	maxBytes       int
+	until          time.Time // zero: no limit
 	// advanced is set once a cursor has got past an offset. Until then the page continues
 	// whatever it costs, or its successor would be the same page.
 	advanced bool
 }
 
 func (b *budget) exhausted() bool {
-	return b.advanced && (b.bytes >= b.maxBytes || b.fetches >= pageFetches)
+	return b.advanced && (b.bytes >= b.maxBytes || b.fetches >= pageFetches || !b.until.IsZero() && time.Now().After(b.until))
 }

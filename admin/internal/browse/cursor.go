@@ -20,6 +20,7 @@ type cursor struct {
 	fetcher Fetcher
 	query   *Query
 	spent   *budget
+	fields  *contents
 
 	batches []record.Batch // fetched and not yet decoded, in reading order
 	entries []Entry        // decoded and not yet on the page, in reading order
@@ -28,8 +29,8 @@ type cursor struct {
 	window           int64
 }
 
-func newCursor(fetcher Fetcher, q *Query, p Partition, spent *budget) *cursor {
-	return &cursor{Partition: p, fetcher: fetcher, query: q, spent: spent, decoded: p.Position, fetched: p.Position, window: int64(q.Entries)}
+func newCursor(fetcher Fetcher, q *Query, p Partition, spent *budget, fields *contents) *cursor {
+	return &cursor{Partition: p, fetcher: fetcher, query: q, spent: spent, fields: fields, decoded: p.Position, fetched: p.Position, window: int64(q.Entries)}
 }
 
 func (c *cursor) done() bool {

@@ -22,6 +22,9 @@ const (
 	Control Kind = "control record"
 	// Unreadable stands for offsets whose records are corrupt or too large to decompress.
 	Unreadable Kind = "unreadable"
+	// searched stands for a batch without a match. It is merged like a record, so that a search
+	// advances through all partitions together, but it is left out of the page.
+	searched Kind = "searched"
 )
 
 // Outcome is the state of a record's transaction. It is empty for other records.
@@ -42,7 +45,7 @@ const NoTimestamp = -1
 type Entry struct {
 	Kind      Kind
 	Partition int32
-	// LastOffset is above Offset only if the entry is Unreadable.
+	// LastOffset is above Offset only if the entry is Unreadable or searched.
 	Offset, LastOffset int64
 	Timestamp          int64 // ms since the epoch
 	LogAppendTime      bool
@@ -68,6 +71,11 @@ type Field struct {
 	Data []byte
 	// Size is the length of the whole field.
 	Size int
+
+	// JSON is the start of a key or value that has been decoded with Schema. Undecoded says why
+	// decoding failed.
+	JSON              *Field
+	Schema, Undecoded string
 }
 
 // Header is a record header.
@@ -101,6 +109,10 @@ func (c *cursor) decode(ctx context.Context, b record.Batch, from, to int64) ([]
 	entries, err := c.records(ctx, b, e)
 	if isUnreadable(err) {
 		e.Kind, e.Reason = Unreadable, err.Error()
+		return []Entry{e}, nil
+	}
+	if err == nil && c.fields.searching() && (len(entries) == 0 || b.Control()) {
+		e.Kind = searched
 		return []Entry{e}, nil
 	}
 	if c.query.Backward {
@@ -144,7 +156,7 @@ func (c *cursor) records(ctx context.Context, b record.Batch, span Entry) (entri
 	}
 	// Reading backward needs only the last records of the span, so the others are not copied.
 	var unneeded int64
-	if c.query.Backward {
+	if c.query.Backward && !c.fields.searching() {
 		unneeded = int64(b.Count) - int64(c.query.Entries) - (b.LastOffset() - span.LastOffset)
 	}
 	decompressed := 0
@@ -166,7 +178,9 @@ func (c *cursor) records(ctx context.Context, b record.Batch, span Entry) (entri
 		if !e.LogAppendTime {
 			e.Timestamp = b.BaseTimestamp + r.TimestampDelta
 		}
-		e.copyFields(r, c.query.Limits)
+		if !c.fields.copy(&e, r) {
+			return ctx.Err()
+		}
 		if entries = append(entries, e); len(entries) > c.query.Entries {
 			entries = entries[1:]
 		}
@@ -183,11 +197,4 @@ func (c *cursor) records(ctx context.Context, b record.Batch, span Entry) (entri
 		err = nil
 	}
 	return entries, err
-}
-
-func (e *Entry) copyFields(r *record.Record, limits Limits) {
-	e.Key, e.Value, e.HeaderCount = newField(r.Key, limits.Key), newField(r.Value, limits.Value), r.Headers.Len()
-	for h := r.Headers; len(e.Headers) < limits.Headers && h.Next(); {
-		e.Headers = append(e.Headers, Header{newField(h.Name, limits.Header), newField(h.Value, limits.Header)})
-	}
 }

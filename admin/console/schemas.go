@@ -1,0 +1,55 @@
+package console
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/iggykafka/gateway/admin"
+	"github.com/iggykafka/gateway/admin/internal/browse"
+	"github.com/iggykafka/gateway/internal/schemas"
+)
+
+const (
+	// schemaWait is how long a page waits for one schema, and decodeTimeout how long it decodes
+	// records in all. Both leave time to show the records raw within pageTimeout.
+	schemaWait    = 2 * time.Second
+	decodeTimeout = 3500 * time.Millisecond
+	// registryTimeout bounds a request to the registry, which goes on after the page.
+	registryTimeout = 10 * time.Second
+)
+
+var errDecodeTimeout = errors.New("the page had no time left to decode it")
+
+// openRegistry returns nil if no registry is configured, or if the console is not served.
+func openRegistry(config admin.Config) (*schemas.Registry, error) {
+	c := config.SchemaRegistry
+	if c == (admin.SchemaRegistry{}) || config.Listen == "" {
+		return nil, nil
+	}
+	registry, err := schemas.Open(schemas.Settings{
+		URL: c.URL, User: c.User, PasswordFile: c.PasswordFile, TokenFile: c.TokenFile, CA: c.CA, Certificate: c.Certificate, Key: c.Key,
+		Timeout: registryTimeout, Wait: schemaWait,
+	})
+	if err != nil {
+		return nil, fmt.Errorf("admin.schema_registry.%w", err)
+	}
+	return registry, nil
+}
+
+// decoder returns the decoder for one page, which is nil without a registry. ctx has the
+// deadline of the page.
+func (c *Console) decoder(ctx context.Context) (browse.Decoder, context.CancelFunc) {
+	if c.registry == nil {
+		return nil, func() {}
+	}
+	ctx, cancel := context.WithDeadlineCause(ctx, pageStart(ctx).Add(decodeTimeout), errDecodeTimeout)
+	return func(data, header []byte) (*schemas.Decoded, error) { return c.registry.Decode(ctx, data, header) }, cancel
+}
+
+// pageStart returns when the request arrived, which may be long before it got a slot.
+func pageStart(ctx context.Context) time.Time {
+	deadline, _ := ctx.Deadline()
+	return deadline.Add(-pageTimeout)
+}

@@ -1,0 +1,119 @@
+package browse
+
+import (
+	"bytes"
+
+	"github.com/iggykafka/gateway/core/record"
+	"github.com/iggykafka/gateway/internal/schemas"
+)
+
+// Scope is the part of a record that a search looks at.
+type Scope string
+
+// The scopes.
+const (
+	Anywhere  Scope = "all"
+	InKeys    Scope = "keys"
+	InValues  Scope = "values"
+	InHeaders Scope = "headers"
+)
+
+// Search selects the records that contain a text, ignoring case. It looks at whole fields, both
+// raw and decoded, and at each header as NAME:VALUE. The zero value selects everything.
+type Search struct {
+	Text  string
+	Scope Scope
+}
+
+func (s Search) covers(scope Scope) bool { return s.Scope == Anywhere || s.Scope == scope }
+
+// Decoder converts a key or value to JSON; see [schemas.Registry.Decode].
+type Decoder func(data, header []byte) (*schemas.Decoded, error)
+
+// contents decodes, searches and copies the fields of records for one page.
+type contents struct {
+	query  *Query
+	spent  *budget
+	needle []byte // in lower case
+	// undecoded is the first reason why a field that was searched could not be decoded.
+	undecoded error
+}
+
+func newContents(q *Query, spent *budget) *contents {
+	return &contents{query: q, spent: spent, needle: bytes.ToLower([]byte(q.Search.Text))}
+}
+
+func (c *contents) searching() bool { return len(c.needle) > 0 }
+
+// copy fills in the entry's fields, and reports false if the search does not select the record.
+func (c *contents) copy(e *Entry, r *record.Record) bool {
+	key, value := wholeField{raw: r.Key, header: schemas.KeyHeader}, wholeField{raw: r.Value, header: schemas.ValueHeader}
+	if c.searching() && !c.inHeaders(r) && !c.inField(InKeys, &key, r) && !c.inField(InValues, &value, r) {
+		return false
+	}
+	limits := c.query.Limits
+	e.Key, e.Value, e.HeaderCount = c.shorten(&key, r, limits.Key), c.shorten(&value, r, limits.Value), r.Headers.Len()
+	for h := r.Headers; len(e.Headers) < limits.Headers && h.Next(); {
+		e.Headers = append(e.Headers, Header{newField(h.Name, limits.Header), newField(h.Value, limits.Header)})
+	}
+	return true
+}
+
+// wholeField is a key or value that is decoded when first needed.
+type wholeField struct {
+	raw    []byte
+	header string // the name of the header that can identify its schema
+
+	tried   bool
+	decoded *schemas.Decoded
+	err     error
+}
+
+func (c *contents) decode(f *wholeField, r *record.Record) {
+	if f.tried || c.query.Decode == nil {
+		return
+	}
+	var header []byte
+	for h := r.Headers; h.Next(); {
+		if string(h.Name) == f.header {
+			header = h.Value
+		}
+	}
+	f.tried = true
+	if f.decoded, f.err = c.query.Decode(f.raw, header); f.decoded != nil {
+		c.spent.bytes += len(f.decoded.JSON)
+	}
+}
+
+func (c *contents) shorten(f *wholeField, r *record.Record, limit int) Field {
+	field := newField(f.raw, limit)
+	switch c.decode(f, r); {
+	case f.err != nil:
+		field.Undecoded = f.err.Error()
+	case f.decoded != nil:
+		field.JSON, field.Schema = new(newField(f.decoded.JSON, limit)), f.decoded.Schema.String()
+	}
+	return field
+}
+
+func (c *contents) in(text []byte) bool { return bytes.Contains(bytes.ToLower(text), c.needle) }
+
+func (c *contents) inField(scope Scope, f *wholeField, r *record.Record) bool {
+	if !c.query.Search.covers(scope) {
+		return false
+	}
+	if c.decode(f, r); c.undecoded == nil {
+		c.undecoded = f.err
+	}
+	return f.decoded != nil && c.in(f.decoded.JSON) || c.in(f.raw)
+}
+
+func (c *contents) inHeaders(r *record.Record) bool {
+	var text []byte
+	for h := r.Headers; c.query.Search.covers(InHeaders) && h.Next(); {
+		if text = append(append(append(text[:0], h.Name...), ':'), h.Value...); c.in(text) {
+			return true
+		}
+	}
+	return false
+}
