@@ -91,6 +91,8 @@ import (
 	"github.com/iggykafka/gateway/handlers/pushtelemetry"
 	"github.com/iggykafka/gateway/handlers/saslauthenticate"
 	"github.com/iggykafka/gateway/handlers/saslhandshake"
+	"github.com/iggykafka/gateway/handlers/sharegroupdescribe"
+	"github.com/iggykafka/gateway/handlers/sharegroupheartbeat"
 	"github.com/iggykafka/gateway/handlers/syncgroup"
 	"github.com/iggykafka/gateway/handlers/txnoffsetcommit"
 	"github.com/iggykafka/gateway/handlers/unregisterbroker"
@@ -214,6 +216,8 @@ func Handlers(opts ...Option) fx.Option {
 		api{72, pushtelemetry.Module},
 		api{74, listconfigresources.Module},
 		api{75, describetopicpartitions.Module},
+		api{76, sharegroupheartbeat.Module},
+		api{77, sharegroupdescribe.Module},
 	)
 }
 

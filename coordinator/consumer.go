@@ -34,6 +34,14 @@ type Persistent interface {
 	PersistsGroups() bool
 }
 
+// Subscriptions is the optional capability to tell which topics a group reads. Callers
+// find it with [As].
+type Subscriptions interface {
+	// SubscribedTopics returns the sorted names of the topics that the members of a group
+	// read. It returns none for a classic group, whose subscriptions are in its metadata.
+	SubscribedTopics(ctx context.Context, group string) []string
+}
+
 // GroupSettings supplies settings that differ between groups. It is an optional
 // dependency of the built-in coordinators.
 type GroupSettings interface {

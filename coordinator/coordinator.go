@@ -25,6 +25,8 @@ package coordinator
 import (
 	"cmp"
 	"context"
+	"slices"
+	"strings"
 	"time"
 )
 
@@ -226,6 +228,14 @@ type Lister interface {
 type Filter struct {
 	States []string
 	Types  []string
+}
+
+// Accepts reports whether a group of a type and in a state passes the filter.
+func (f Filter) Accepts(groupType string, state State) bool {
+	accepts := func(values []string, value string) bool {
+		return len(values) == 0 || slices.ContainsFunc(values, func(s string) bool { return strings.EqualFold(strings.TrimSpace(s), value) })
+	}
+	return accepts(f.Types, groupType) && accepts(f.States, string(state))
 }
 
 // Listing is a group as ListGroups shows it.

@@ -10,6 +10,9 @@ import (
 // TypeShare is the type of a share group (KIP-932).
 const TypeShare = "share"
 
+// ShareAssignor is the name of the assignor of share groups.
+const ShareAssignor = "simple"
+
 // ShareGroups is the optional capability to keep the members of share groups. Callers
 // find it with [As]. Without it, the gateway does not advertise the share group APIs.
 type ShareGroups interface {

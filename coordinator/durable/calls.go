@@ -116,3 +116,9 @@ func (c *Coordinator) CheckFetch(ctx context.Context, group, memberID string, ep
 
 // PersistsGroups implements [coordinator.Persistent].
 func (c *Coordinator) PersistsGroups() bool { return true }
+
+// SubscribedTopics implements [coordinator.Subscriptions]. It waits until the groups are loaded.
+func (c *Coordinator) SubscribedTopics(ctx context.Context, group string) []string {
+	c.wait(ctx)
+	return c.host.SubscribedTopics(ctx, group)
+}

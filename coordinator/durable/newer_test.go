@@ -17,7 +17,7 @@ import (
 	"github.com/iggykafka/gateway/internal/format"
 )
 
-const newerState = "\x03newer"
+const newerState = "\x04newer"
 
 func TestNewerStateFailsStart(t *testing.T) {
 	t.Parallel()

@@ -96,7 +96,9 @@ func Restore(id string, cfg *coordinator.Config, state []byte, now time.Time) (*
 	if len(state) == 0 {
 		return g, nil
 	}
-	if err := format.GroupSnapshot.Check(state); err != nil {
+	untyped := format.GroupSnapshot
+	untyped.Latest = 2 // only package host reads the later versions, and nobody may discard them
+	if err := untyped.Check(state); err != nil {
 		return nil, err
 	}
 	r := &reader{rest: state}

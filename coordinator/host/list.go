@@ -3,7 +3,6 @@ package host
 import (
 	"cmp"
 	"context"
-	"maps"
 	"slices"
 	"sync/atomic"
 
@@ -51,30 +50,27 @@ func (l *listings) put(changes uint64, all []coordinator.Listing) {
 // List shows every group that passes the filter; see [coordinator.Lister]. Nothing
 // is ticked: reading must not open rebalances.
 func (c *Host) List(_ context.Context, f coordinator.Filter) []coordinator.Listing {
-	types := map[string]bool{coordinator.TypeClassic: true, coordinator.TypeConsumer: true}
-	for _, t := range groupTypes {
-		types[t.name] = true
-	}
-	known := len(types)
-	if maps.DeleteFunc(types, func(name string, _ bool) bool { return !accepts(f.Types, name) }); len(types) == 0 {
-		return nil
-	}
 	all, ok := c.listings.get()
 	if !ok {
 		all = c.list()
 	}
-	if len(f.States) == 0 && len(types) == known {
+	if len(f.States) == 0 && len(f.Types) == 0 {
 		return all
 	}
-	out := make([]coordinator.Listing, 0, len(all))
-	passes := map[coordinator.State]bool{} // a filter may be long: it is read once a state, not once a group
+	var out []coordinator.Listing
+	type kind struct {
+		groupType string
+		state     coordinator.State
+	}
+	passes := map[kind]bool{} // a filter may be long, so it is not read for every group
 	for _, l := range all {
-		pass, seen := passes[l.State]
-		if !seen {
-			pass = accepts(f.States, string(l.State))
-			passes[l.State] = pass
+		k := kind{l.GroupType(), l.State}
+		pass, known := passes[k]
+		if !known {
+			pass = f.Accepts(k.groupType, k.state)
+			passes[k] = pass
 		}
-		if pass && types[l.GroupType()] {
+		if pass {
 			out = append(out, l)
 		}
 	}

@@ -3,7 +3,6 @@ package host
 import (
 	"context"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/iggykafka/gateway/coordinator"
@@ -134,13 +133,6 @@ func (c *Host) sweep() {
 	})
 }
 
-// accepts reports that a filter lets a value pass.
-func accepts(filter []string, value string) bool {
-	return len(filter) == 0 || slices.ContainsFunc(filter, func(s string) bool {
-		return strings.EqualFold(strings.TrimSpace(s), value)
-	})
-}
-
 // distinct returns the ids in the order of their first appearance.
 func distinct(ids []string) []string {
 	seen := make(map[string]struct{}, len(ids))
@@ -162,6 +154,12 @@ func (c *Host) History(_ context.Context, id string) []coordinator.Rebalance {
 	}
 	defer e.mu.Unlock()
 	return e.machine.History()
+}
+
+// SubscribedTopics implements [coordinator.Subscriptions].
+func (c *Host) SubscribedTopics(_ context.Context, id string) (topics []string) {
+	c.InspectGroup(id, func(g Summary) { topics = g.SubscribedTopics() })
+	return topics
 }
 
 // Count counts over all groups; see [coordinator.Counter].

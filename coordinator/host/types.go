@@ -2,4 +2,6 @@ package host
 
 // groupTypes lists the types of groups other than classic and consumer groups, which
 // are one machine because they turn into each other.
-var groupTypes = []groupType{}
+var groupTypes = []groupType{
+	shareType,
+}

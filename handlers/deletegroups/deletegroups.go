@@ -3,7 +3,7 @@
 //
 // KIP-229 (v0); v3 has room for messages, which Kafka leaves empty. A group that
 // the coordinator has forgotten, or never knew, is there as long as it has
-// committed offsets, or pending ones in a transaction: those go then.
+// committed offsets, pending ones in a transaction, or share offsets: those go then.
 package deletegroups
 
 import (
@@ -27,8 +27,11 @@ const groupMemory = 128
 // not decode closes the connection: codes are per group, and an answer without
 // groups looks like success.
 func New(groups coordinator.Remover, offsets backend.Offsets) handler.Handler {
-	return handler.New(0, 3, shape, handler.CloseConnection, deleter{groups, offsets}.delete,
-		handler.Authorizes(check))
+	return deleter{groups: groups, offsets: offsets}.handler()
+}
+
+func (d deleter) handler() handler.Handler {
+	return handler.New(0, 3, shape, handler.CloseConnection, d.delete, handler.Authorizes(check))
 }
 
 var check = handler.Check{Operation: kmsg.ACLOperationDelete, Resource: kmsg.ACLResourceTypeGroup, Of: "each group",
@@ -37,6 +40,7 @@ var check = handler.Check{Operation: kmsg.ACLOperationDelete, Resource: kmsg.ACL
 type deleter struct {
 	groups  coordinator.Remover
 	offsets backend.Offsets
+	shares  coordinator.SharePartitions // nil if share groups are off
 }
 
 // delete answers each group once, in the order of the first mention.
@@ -73,6 +77,15 @@ func (d deleter) remove(ctx context.Context, group string) int16 {
 	code := d.groups.Remove(ctx, group)
 	if code != coordinator.None && code != coordinator.GroupIDNotFound {
 		return int16(code)
+	}
+	if d.shares != nil {
+		existed, err := d.shares.Delete(ctx, group)
+		if err != nil {
+			return errcode.Offsets(err)
+		}
+		if existed {
+			code = coordinator.None
+		}
 	}
 	hadPending, refusal := txnapi.From(ctx).DropPending(ctx, group, nil)
 	if refusal != 0 {

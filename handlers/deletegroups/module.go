@@ -8,7 +8,14 @@ import (
 	"github.com/iggykafka/gateway/core/handler"
 )
 
+type params struct {
+	fx.In
+	Groups coordinator.Coordinator
+	Store  backend.Backend
+	Shares coordinator.SharePartitions `optional:"true"`
+}
+
 // Module adds the handler to the gateway.
-var Module = fx.Module("deletegroups", fx.Provide(func(groups coordinator.Coordinator, b backend.Backend) handler.Out {
-	return handler.Out{Handler: New(groups, b)}
+var Module = fx.Module("deletegroups", fx.Provide(func(p params) handler.Out {
+	return handler.Out{Handler: deleter{p.Groups, p.Store, p.Shares}.handler()}
 }))

@@ -133,7 +133,7 @@ func message(version int16, id, groupType string, state coordinator.State) *stri
 	if version < notFoundSince || state != coordinator.Dead {
 		return nil
 	}
-	if groupType == coordinator.TypeConsumer {
+	if groupType != "" && groupType != coordinator.TypeClassic {
 		return new("Group " + id + " is not a classic group.")
 	}
 	return new("Group " + id + " not found.")

@@ -2,7 +2,7 @@
 // that the coordinator keeps, sorted by id.
 //
 // KIP-518 (v4) adds the state and a filter over it, KIP-848 (v5) the type,
-// "classic" or "consumer", and a filter over it. A filter that names
+// such as "classic" or "share", and a filter over it. A filter that names
 // a value not in use here matches nothing, and is no error. Listing expires
 // nothing: it names no group. Whether a group is listed that has only committed
 // offsets is the coordinator's choice: durable does, as Empty, memory does not.
@@ -17,28 +17,42 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/core/handler"
+	"github.com/iggykafka/gateway/internal/sharegroups"
 )
 
 // badRequest answers with INVALID_REQUEST, which every version has room for.
 var badRequest = handler.InvalidRequest(func(r *kmsg.ListGroupsResponse, code int16) { r.ErrorCode = code })
 
 // New returns the handler over the given coordinator.
-func New(groups coordinator.Lister) handler.Handler {
-	return handler.New(0, 5, shape, badRequest, lister{groups}.list, handler.Sized(size), handler.Authorizes(
+func New(groups coordinator.Lister) handler.Handler { return lister{groups: groups}.handler() }
+
+func (l lister) handler() handler.Handler {
+	return handler.New(0, 5, shape, badRequest, l.list, handler.Sized(size), handler.Authorizes(
 		handler.Check{Operation: kmsg.ACLOperationDescribe, Resource: kmsg.ACLResourceTypeCluster},
 		handler.Check{Operation: kmsg.ACLOperationDescribe, Resource: kmsg.ACLResourceTypeGroup, Of: "each group", When: "the previous check is denied"},
 	))
 }
 
-type lister struct{ groups coordinator.Lister }
+type lister struct {
+	groups coordinator.Lister
+	shares coordinator.SharePartitions // nil if share groups are off
+}
 
 // list relies on the codec: filters that a version does not have are empty.
 func (l lister) list(ctx context.Context, call handler.Call, req *kmsg.ListGroupsRequest) (*kmsg.ListGroupsResponse, error) {
-	found := l.groups.List(ctx, coordinator.Filter{States: req.StatesFilter, Types: req.TypesFilter})
+	found, err := sharegroups.List(ctx, l.groups, l.shares, coordinator.Filter{States: req.StatesFilter, Types: req.TypesFilter})
+	// The groups that have members can be listed without the backend, unless the client asks
+	// for share groups by their type.
+	if err != nil && len(req.TypesFilter) > 0 {
+		resp := kmsg.NewPtrListGroupsResponse()
+		resp.ErrorCode = kerr.CoordinatorNotAvailable.Code
+		return resp, nil
+	}
 	if !call.ShownCluster(ctx, kmsg.ACLOperationDescribe) {
 		found = shown(ctx, call, found)
 	}

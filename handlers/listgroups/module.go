@@ -7,7 +7,13 @@ import (
 	"github.com/iggykafka/gateway/core/handler"
 )
 
+type params struct {
+	fx.In
+	Groups coordinator.Coordinator
+	Shares coordinator.SharePartitions `optional:"true"`
+}
+
 // Module adds the handler to the gateway.
-var Module = fx.Module("listgroups", fx.Provide(func(groups coordinator.Coordinator) handler.Out {
-	return handler.Out{Handler: New(groups)}
+var Module = fx.Module("listgroups", fx.Provide(func(p params) handler.Out {
+	return handler.Out{Handler: lister{p.Groups, p.Shares}.handler()}
 }))

@@ -121,6 +121,10 @@ func (d deleter) look(ctx context.Context, call handler.Call, req *kmsg.OffsetDe
 	switch group := &found[0]; {
 	case group.Type == coordinator.TypeConsumer:
 		return d.consumerSubscriptions(ctx, call, req)
+	case group.Type == coordinator.TypeShare:
+		return nil, kerr.GroupIDNotFound.Code, nil
+	case group.Type != "" && group.Type != coordinator.TypeClassic:
+		return d.streamsSubscriptions(ctx, req)
 	case group.State == coordinator.Dead:
 		if found, code := txnapi.From(ctx).HasPending(req.Group); found || code != 0 {
 			return nil, code, nil

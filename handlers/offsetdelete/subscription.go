@@ -88,10 +88,24 @@ func (d deleter) consumerSubscriptions(ctx context.Context, call handler.Call, r
 	if found[0].Type == coordinator.TypeClassic { // it has just changed; the client retries
 		return nil, kerr.CoordinatorLoadInProgress.Code, nil
 	}
+	return among(found[0].Topics, req), 0, nil
+}
+
+// streamsSubscriptions is deleter.look for a streams group, which reads its source topics.
+func (d deleter) streamsSubscriptions(ctx context.Context, req *kmsg.OffsetDeleteRequest) (topics, int16, error) {
+	groups, ok := coordinator.As[coordinator.Subscriptions](d.groups)
+	if !ok { // a wrapper hides the capability
+		return nil, kerr.NonEmptyGroup.Code, nil
+	}
+	return among(groups.SubscribedTopics(ctx, req.Group), req), 0, nil
+}
+
+// among returns which topics of a request are in a sorted list.
+func among(names []string, req *kmsg.OffsetDeleteRequest) topics {
 	subscribed := make(topics, len(req.Topics))
 	for i := range req.Topics {
-		_, has := slices.BinarySearch(found[0].Topics, req.Topics[i].Topic)
+		_, has := slices.BinarySearch(names, req.Topics[i].Topic)
 		subscribed[req.Topics[i].Topic] = &has
 	}
-	return subscribed, 0, nil
+	return subscribed
 }

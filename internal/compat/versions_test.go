@@ -2,6 +2,7 @@ package compat_test
 
 import (
 	"bytes"
+	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -38,6 +39,14 @@ func TestEveryEmbeddedVersionHasAFixture(t *testing.T) {
 				snapshots = append(snapshots, int(value[1])) // after the version of its wrapper
 			}
 		}
+	}
+	// The durable coordinator's tests open the snapshots that no release has written yet.
+	unreleased, err := filepath.Glob("../../coordinator/durable/testdata/snapshots/*.bin")
+	require.NoError(t, err)
+	for _, path := range unreleased {
+		snapshot, err := os.ReadFile(path)
+		require.NoError(t, err)
+		snapshots = append(snapshots, int(snapshot[0]))
 	}
 	requireEveryVersion(t, format.EmbeddedLayout, layouts)
 	requireEveryVersion(t, format.GroupSnapshot, snapshots)

@@ -32,7 +32,7 @@ var (
 	EmbeddedValue    = Format{"embedded value", 1, firstByte}
 	JournalRecord    = Format{"journal record", 2, nil}
 	Offset           = Format{"committed offset", 1, firstByte}
-	GroupSnapshot    = Format{"group snapshot", 2, firstByte}
+	GroupSnapshot    = Format{"group snapshot", 3, firstByte}
 	TopicEntry       = Format{"topic entry", 1, textPrefix}
 	TopicConfigs     = Format{"topic configs", 1, textPrefix}
 	EpochHistory     = Format{"leader epoch history", 1, firstByte}

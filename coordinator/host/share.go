@@ -1,0 +1,81 @@
+package host
+
+import (
+	"context"
+	"time"
+
+	"github.com/iggykafka/gateway/coordinator"
+	"github.com/iggykafka/gateway/coordinator/group"
+	"github.com/iggykafka/gateway/coordinator/internal/machine"
+	"github.com/iggykafka/gateway/coordinator/internal/share"
+	"github.com/iggykafka/gateway/internal/groupconfig"
+)
+
+var _ coordinator.ShareGroups = (*Host)(nil)
+
+var shareType = groupType{
+	name:   coordinator.TypeShare,
+	create: func(id string, env machine.Env) machine.Machine { return share.New(id, env) },
+	restore: func(id string, env machine.Env, r *machine.Reader, now time.Time) machine.Machine {
+		return share.Restore(id, env, r, now)
+	},
+}
+
+// ShareHeartbeat implements [coordinator.ShareGroups].
+func (c *Host) ShareHeartbeat(ctx context.Context, r coordinator.ShareHeartbeatRequest) coordinator.ShareHeartbeatResult {
+	session, interval := c.timeouts(r.Group, groupconfig.ShareTimeouts)
+	h := share.Heartbeat{
+		Request: r, SessionTimeout: session, AssignmentInterval: groupconfig.ShareAssignmentInterval.In(groupconfig.Of(c.settings, r.Group)),
+	}
+	var response share.Response
+	outcome := share.Check(&c.cfg, r)
+	if outcome.Code == coordinator.None {
+		outcome = heartbeatAs(ctx, c, shareType, r.Group, r.Epoch, func(g *share.Group, now time.Time) machine.Outcome {
+			response = g.Heartbeat(now, h)
+			return response.Outcome
+		})
+	}
+	switch {
+	case outcome.Code != coordinator.None:
+		return coordinator.ShareHeartbeatResult{Code: outcome.Code, Message: outcome.Message}
+	case r.Epoch == coordinator.LeaveEpoch:
+		interval = 0
+	}
+	return coordinator.ShareHeartbeatResult{Epoch: response.Epoch, HeartbeatInterval: interval, Assignment: response.Assignment}
+}
+
+// DescribeShareGroups implements [coordinator.ShareGroups].
+func (c *Host) DescribeShareGroups(ctx context.Context, ids []string, b coordinator.Budget) ([]coordinator.ShareDescription, error) {
+	return describeAs(ctx, c, ids, b, (*share.Group).DescriptionSize, (*share.Group).Describe,
+		func(id, groupType string) coordinator.ShareDescription {
+			return coordinator.ShareDescription{Group: id, Type: groupType, State: coordinator.Dead}
+		})
+}
+
+// CheckShareGroupEmpty implements [coordinator.ShareGroups].
+func (c *Host) CheckShareGroupEmpty(ctx context.Context, id string, create bool) (coordinator.Code, string) {
+	if id == "" || len(id) > machine.MaxString {
+		return coordinator.InvalidGroupID, ""
+	}
+	epoch := coordinator.LeaveEpoch // with which no group is created
+	if create && c.keeper != nil {
+		epoch = coordinator.JoinEpoch
+	}
+	outcome := heartbeatAs(ctx, c, shareType, id, epoch, func(g *share.Group, now time.Time) machine.Outcome {
+		switch {
+		case !g.Idle():
+			return machine.Outcome{Code: coordinator.NonEmptyGroup}
+		case !g.EmptySince().IsZero():
+			return machine.Outcome{}
+		}
+		if code := g.Fits(group.Usage{}); code != coordinator.None {
+			return g.RefuseGrowth(code)
+		}
+		g.Create(now)
+		return machine.Outcome{Unsaved: true}
+	})
+	if outcome.Code == coordinator.UnknownMemberID { // groups without members are not kept
+		return coordinator.None, ""
+	}
+	return outcome.Code, outcome.Message
+}

@@ -1,0 +1,145 @@
+package share
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/iggykafka/gateway/coordinator"
+)
+
+// simpleAssign returns a target for each member, by the rules of Kafka's simple assignor.
+// If all members subscribe to the same topics, all partitions form one pool. Otherwise
+// each topic is a pool of its own, for the members that subscribe to it.
+func simpleAssign(members []*member, topics []coordinator.Topic) []assignment {
+	targets := make([]assignment, len(members))
+	subscribers := map[string][]int{}
+	uniform := true
+	for i, m := range members {
+		uniform = uniform && slices.Equal(m.topics, members[0].topics)
+		for _, name := range m.topics {
+			subscribers[name] = append(subscribers[name], i)
+		}
+	}
+	topics = slices.DeleteFunc(slices.Clone(topics), func(t coordinator.Topic) bool { return subscribers[t.Name] == nil || t.Partitions <= 0 })
+	perPool := 1
+	if uniform {
+		perPool = max(1, len(topics))
+	}
+	load := make([]int, len(members))
+	for some := range slices.Chunk(topics, perPool) {
+		p, indexes := newPool(some), subscribers[some[0].Name]
+		// Partitions that do not divide evenly go to those who have least from earlier pools.
+		slices.SortStableFunc(indexes, func(a, b int) int { return cmp.Compare(load[a], load[b]) })
+		previous := make([][]int, len(indexes))
+		for i, index := range indexes {
+			previous[i] = p.numbers(members[index].target)
+		}
+		for i, numbers := range distribute(p.size, previous) {
+			load[indexes[i]] += len(numbers)
+			targets[indexes[i]] = append(targets[indexes[i]], p.assignment(numbers)...)
+		}
+	}
+	return targets
+}
+
+// pool numbers the partitions of some topics from 0.
+type pool struct {
+	topics []coordinator.Topic
+	first  []int // the number of each topic's partition 0
+	size   int
+}
+
+func newPool(topics []coordinator.Topic) pool {
+	p := pool{topics: topics}
+	for _, t := range topics {
+		p.first = append(p.first, p.size)
+		p.size += int(t.Partitions)
+	}
+	return p
+}
+
+// numbers returns the numbers of an assignment's partitions that are in the pool.
+func (p pool) numbers(a assignment) (numbers []int) {
+	for i, t := range p.topics {
+		at, ok := slices.BinarySearchFunc(a, t.Name, func(tp coordinator.TopicPartitions, name string) int { return strings.Compare(tp.Name, name) })
+		if !ok || a[at].ID != t.ID {
+			continue
+		}
+		for _, index := range a[at].Partitions {
+			if index < t.Partitions {
+				numbers = append(numbers, p.first[i]+int(index))
+			}
+		}
+	}
+	return numbers
+}
+
+// assignment is the inverse of numbers. It sorts its argument.
+func (p pool) assignment(numbers []int) (a assignment) {
+	slices.Sort(numbers)
+	for _, n := range numbers {
+		i, exact := slices.BinarySearch(p.first, n)
+		if !exact {
+			i--
+		}
+		if t := p.topics[i]; len(a) == 0 || a[len(a)-1].Name != t.Name {
+			a = append(a, coordinator.TopicPartitions{ID: t.ID, Name: t.Name})
+		}
+		last := &a[len(a)-1]
+		last.Partitions = append(last.Partitions, int32(n-p.first[i])) // #nosec G115 -- below the topic's partition count
+	}
+	return a
+}
+
+// distribute returns the partitions of each member, given those that it had. Each partition
+// gets as few members as it takes for every member to have one. The members' counts differ
+// by one at most, and within that they keep what they had.
+func distribute(partitions int, previous [][]int) [][]int {
+	members := len(previous)
+	sharing := (members + partitions - 1) / partitions
+	quota, extras := sharing*partitions/members, sharing*partitions%members
+	out, sharers := make([][]int, members), make([]int, partitions)
+	give := func(m, p int) {
+		out[m] = append(out[m], p)
+		sharers[p]++
+	}
+	keep := func(m, limit int) {
+		for ; len(previous[m]) > 0 && len(out[m]) < limit; previous[m] = previous[m][1:] {
+			if p := previous[m][0]; sharers[p] < sharing {
+				give(m, p)
+			}
+		}
+	}
+	for m := range members {
+		keep(m, quota)
+	}
+	for m := 0; m < members && extras > 0; m++ {
+		if keep(m, quota+1); len(out[m]) > quota {
+			extras--
+		}
+	}
+
+	// The queue has a member once for each partition that it lacks, and deals them in turns.
+	var queue []int
+	for round := range quota + 1 {
+		for m := range members {
+			if len(out[m]) <= round && (round < quota || extras > 0) {
+				queue = append(queue, m)
+				extras -= round / quota
+			}
+		}
+	}
+	for p := range partitions {
+		for sharers[p] < sharing {
+			next := slices.IndexFunc(queue, func(m int) bool { return sharers[p] == 0 || !slices.Contains(out[m], p) })
+			if next < 0 { // all who lack a partition have this one
+				break
+			}
+			give(queue[next], p)
+			queue[next] = queue[0]
+			queue = queue[1:]
+		}
+	}
+	return out
+}

@@ -1,0 +1,217 @@
+// Package share is the state machine for the membership of a share group (KIP-932). The
+// scenario files in testdata show the rules at work.
+//
+// It has the epochs of package machine. Members share partitions, so none has to revoke
+// anything: each gets its whole target with its next heartbeat. Which records a member
+// holds is the business of the partitions' leaders, not of the coordinator.
+package share
+
+import (
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/iggykafka/gateway/coordinator"
+	"github.com/iggykafka/gateway/coordinator/group"
+	"github.com/iggykafka/gateway/coordinator/internal/machine"
+)
+
+// The memory of a group's parts in bytes, not counting their strings. Each is more than
+// the part takes in a snapshot or a description.
+const (
+	memberBytes    = 384
+	nameBytes      = 64
+	topicBytes     = 96
+	partitionBytes = 8
+)
+
+// Group is a share group.
+type Group struct {
+	machine.Core
+	members    []*member      // by member ID
+	subscribed map[string]int // the number of members that subscribe to each topic
+
+	topics     []coordinator.Topic // those that are subscribed to and exist, by name
+	catalog    uint64              // the version of the last catalog that was applied
+	unresolved bool                // a subscription is newer than that
+}
+
+var _ machine.Machine = (*Group)(nil)
+
+// profile is what a member's requests say about it.
+type profile struct {
+	id, rack             string
+	clientID, clientHost string
+	session              time.Duration
+	topics               []string // sorted; never modified
+}
+
+type member struct {
+	profile
+	machine.Member
+	// assigned is what the member was last told. Neither it nor target is ever modified.
+	assigned, target assignment
+}
+
+// assignment lists partitions by topic name and index.
+type assignment []coordinator.TopicPartitions
+
+// New returns a group without members.
+func New(id string, env machine.Env) *Group {
+	return &Group{Core: machine.NewCore(id, coordinator.TypeShare, env), subscribed: map[string]int{}}
+}
+
+func (p *profile) size() int64 {
+	n := memberBytes + len(p.id) + len(p.rack) + len(p.clientID) + len(p.clientHost)
+	for _, name := range p.topics {
+		n += nameBytes + len(name)
+	}
+	return int64(n)
+}
+
+func (a assignment) size() (n int64) {
+	for _, t := range a {
+		n += int64(topicBytes + len(t.Name) + partitionBytes*len(t.Partitions))
+	}
+	return n
+}
+
+func (a assignment) equal(b assignment) bool {
+	return slices.EqualFunc(a, b, func(x, y coordinator.TopicPartitions) bool {
+		return x.ID == y.ID && slices.Equal(x.Partitions, y.Partitions)
+	})
+}
+
+// assignmentsSize counts the target twice, so that a member never needs more capacity
+// to reach it.
+func assignmentsSize(assigned, target assignment) int64 {
+	return target.size() + max(assigned.size(), target.size())
+}
+
+func topicsSize(topics []coordinator.Topic) (n int64) {
+	for _, t := range topics {
+		n += int64(topicBytes + len(t.Name))
+	}
+	return n
+}
+
+func (g *Group) position(id string) (int, bool) {
+	return slices.BinarySearchFunc(g.members, id, func(m *member, id string) int { return strings.Compare(m.id, id) })
+}
+
+// find returns the member with an ID, or nil.
+func (g *Group) find(id string) *member {
+	if i, ok := g.position(id); ok {
+		return g.members[i]
+	}
+	return nil
+}
+
+func (g *Group) add(m *member) {
+	i, _ := g.position(m.id)
+	g.members = slices.Insert(g.members, i, m)
+	g.count(m, 1)
+}
+
+func (g *Group) remove(m *member) {
+	i, _ := g.position(m.id)
+	g.members = slices.Delete(g.members, i, i+1)
+	g.count(m, -1)
+	g.Move(&m.Member, coordinator.LeaveEpoch, machine.Settled)
+}
+
+// count adds a member to the group's sums (n = 1) or subtracts it (n = −1).
+func (g *Group) count(m *member, n int) {
+	g.Size += n
+	g.Bytes += int64(n) * (m.size() + assignmentsSize(m.assigned, m.target))
+	for _, name := range m.topics {
+		if g.subscribed[name] += n; g.subscribed[name] == 0 {
+			delete(g.subscribed, name)
+		}
+	}
+	g.unresolved = true
+}
+
+func (g *Group) setTopics(topics []coordinator.Topic) {
+	g.Bytes += topicsSize(topics) - topicsSize(g.topics)
+	g.topics = topics
+}
+
+// finish completes a step.
+func (g *Group) finish(now time.Time) {
+	if g.Idle() {
+		g.setTopics(nil)
+	}
+	g.Finish(now, func() string { return coordinator.ShareAssignor })
+}
+
+// Tick removes the members whose sessions have ended.
+func (g *Group) Tick(now time.Time) []group.Effect {
+	if !g.Due(now) {
+		return nil
+	}
+	reason := ""
+	for _, m := range slices.Clone(g.members) {
+		if why := g.Expired(&m.Member, now); why != "" {
+			reason = why
+			g.remove(m)
+		}
+	}
+	if reason != "" {
+		g.Bump(now, reason)
+	}
+	g.finish(now)
+	return nil
+}
+
+// Step refuses the classic protocol and offset commits.
+func (g *Group) Step(_ time.Time, e group.Event) []group.Effect { return machine.RefuseClassic(e) }
+
+// CheckFetch accepts everybody. As in Kafka, they find no committed offsets.
+func (g *Group) CheckFetch(string, int32) coordinator.Code { return coordinator.None }
+
+// SubscribedTopics implements [machine.Machine].
+func (g *Group) SubscribedTopics() []string { return slices.Sorted(maps.Keys(g.subscribed)) }
+
+// state returns one of the two states that Kafka reports.
+func (g *Group) state() coordinator.State {
+	if g.Idle() {
+		return coordinator.Empty
+	}
+	return coordinator.Stable
+}
+
+// Mark implements [machine.Machine].
+func (g *Group) Mark() group.Mark {
+	mark := g.Core.Mark()
+	mark.State = g.state()
+	return mark
+}
+
+// List implements [machine.Machine].
+func (g *Group) List() coordinator.Listing {
+	listing := g.Core.List()
+	listing.State = g.state()
+	return listing
+}
+
+// DescriptionSize is at least the size of what Describe returns.
+func (g *Group) DescriptionSize() int64 { return memberBytes + int64(len(g.ID)) + g.Bytes }
+
+// Describe returns the group as ShareGroupDescribe shows it.
+func (g *Group) Describe() coordinator.ShareDescription {
+	d := coordinator.ShareDescription{
+		Group: g.ID, Type: g.Type, State: g.state(), Epoch: g.Epoch, AssignmentEpoch: g.AssignmentEpoch,
+		Assignor: coordinator.ShareAssignor, Members: make([]coordinator.ShareMember, len(g.members)),
+	}
+	for i, m := range g.members {
+		d.Members[i] = coordinator.ShareMember{
+			MemberID: m.id, Epoch: m.Epoch, ClientID: m.clientID, ClientHost: m.clientHost, Topics: m.topics, Assignment: m.assigned,
+		}
+		if m.rack != "" {
+			d.Members[i].RackID = new(m.rack)
+		}
+	}
+	return d
+}

@@ -1,0 +1,238 @@
+package share
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/iggykafka/gateway/coordinator"
+	"github.com/iggykafka/gateway/coordinator/group"
+	"github.com/iggykafka/gateway/coordinator/internal/machine"
+)
+
+// Heartbeat is a ShareGroupHeartbeat request with the group's configs.
+type Heartbeat struct {
+	Request            coordinator.ShareHeartbeatRequest
+	SessionTimeout     time.Duration
+	AssignmentInterval time.Duration
+}
+
+// Response is the result of a heartbeat.
+type Response struct {
+	machine.Outcome
+	Epoch      int32
+	Assignment []coordinator.TopicPartitions // nil if it is unchanged
+}
+
+// Check rejects a heartbeat that no group would accept. It needs no group, so that none
+// is created for an invalid request. The messages are Kafka's.
+func Check(cfg *coordinator.Config, r coordinator.ShareHeartbeatRequest) machine.Outcome {
+	blank := func(s string) bool { return strings.TrimSpace(s) == "" }
+	size, longest := len(r.MemberID), len(r.MemberID)
+	if r.RackID != nil {
+		size, longest = size+len(*r.RackID), max(longest, len(*r.RackID))
+	}
+	for _, name := range r.Topics {
+		size, longest = size+len(name), max(longest, len(name))
+	}
+	switch {
+	case blank(r.MemberID):
+		return machine.Refuse(coordinator.InvalidRequest, "MemberId can't be empty.")
+	case blank(r.Group):
+		return machine.Refuse(coordinator.InvalidRequest, "GroupId can't be empty.")
+	case r.RackID != nil && blank(*r.RackID):
+		return machine.Refuse(coordinator.InvalidRequest, "RackId can't be empty.")
+	case r.Epoch == coordinator.JoinEpoch && len(r.Topics) == 0:
+		return machine.Refuse(coordinator.InvalidRequest, "SubscribedTopicNames must be set in first request.")
+	case r.Epoch < coordinator.LeaveEpoch:
+		return machine.Refuse(coordinator.InvalidRequest, "MemberEpoch is invalid.")
+	case len(r.Group) > machine.MaxString:
+		return machine.Refuse(coordinator.InvalidGroupID, "GroupId is longer than %d bytes.", machine.MaxString)
+	case longest > machine.MaxString:
+		return machine.Refuse(coordinator.InvalidRequest, "An ID or topic name is longer than %d bytes.", machine.MaxString)
+	case size > cfg.MaxMemberBytes:
+		return machine.Refuse(coordinator.InvalidRequest, "The member's IDs and subscription exceed groups.max_member_bytes (%d).", cfg.MaxMemberBytes)
+	}
+	return machine.Outcome{}
+}
+
+// Heartbeat applies a request that has passed [Check]. The caller has called Tick.
+func (g *Group) Heartbeat(now time.Time, h Heartbeat) Response {
+	defer g.finish(now)
+	r := h.Request
+	m := g.find(r.MemberID)
+	switch {
+	case r.Epoch == coordinator.JoinEpoch:
+	case m == nil:
+		return Response{Outcome: machine.UnknownMember(g.ID, r.MemberID)}
+	case r.Epoch == coordinator.LeaveEpoch:
+		g.remove(m)
+		g.Bump(now, "a member left")
+		return Response{Outcome: machine.Outcome{Unsaved: g.Env.Keep}, Epoch: r.Epoch}
+	case r.Epoch > m.Epoch:
+		return fenced("greater", r.Epoch, m.Epoch)
+	case r.Epoch != m.Epoch && r.Epoch != m.Previous: // unless the response with its epoch was lost
+		return fenced("smaller", r.Epoch, m.Epoch)
+	}
+
+	isNew := m == nil
+	m, reason, code := g.put(m, g.profileOf(m, h))
+	if code != coordinator.None {
+		return Response{Outcome: g.RefuseGrowth(code)}
+	}
+	g.Refresh(&m.Member, now.Add(m.session))
+	if g.resolve(r.Catalog) {
+		reason = cmp.Or(reason, "a subscribed topic changed")
+	}
+	if reason != "" {
+		g.Bump(now, reason)
+	}
+	// Only a new member learns that there is no capacity. The others keep their assignments.
+	if code := g.assign(now, h.AssignmentInterval); code != coordinator.None && isNew {
+		g.remove(m)
+		return Response{Outcome: g.RefuseGrowth(code)}
+	}
+
+	// A member that is behind has missed a response. So may one that sends all fields.
+	send := r.Epoch != m.Epoch || r.Topics != nil
+	if !g.IsReconciled(&m.Member) {
+		send = g.Reconcile(&m.Member, holdings{g, m}, 0, now) || send
+		m.Previous = r.Epoch
+	}
+	response := Response{Outcome: machine.Outcome{Unsaved: g.Awaits(&m.Member)}, Epoch: m.Epoch}
+	if send {
+		response.Assignment = append([]coordinator.TopicPartitions{}, m.assigned...)
+	}
+	return response
+}
+
+// Create makes a new group one that is saved although it has no members.
+func (g *Group) Create(now time.Time) {
+	g.Changed(nil)
+	g.finish(now)
+}
+
+func fenced(relation string, received, known int32) Response {
+	return Response{Outcome: machine.Refuse(coordinator.FencedMemberEpoch, "The share group member has a %s member epoch (%d) than the one known by "+
+		"the group coordinator (%d). The member must abandon all its partitions and rejoin.", relation, received, known)}
+}
+
+// profileOf returns the profile that a heartbeat gives a member, which is nil if it is new.
+func (g *Group) profileOf(m *member, h Heartbeat) profile {
+	r := h.Request
+	p := profile{id: r.MemberID}
+	if r.Epoch != coordinator.JoinEpoch {
+		p = m.profile
+	} else if g.Env.Config.RetainClientIdentity == coordinator.On {
+		p.clientID, p.clientHost = r.ClientID, r.ClientHost
+	}
+	if r.RackID != nil {
+		p.rack = *r.RackID
+	}
+	if r.Topics != nil {
+		p.topics = slices.Clone(slices.Compact(slices.Sorted(slices.Values(r.Topics))))
+	}
+	p.session = h.SessionTimeout
+	return p
+}
+
+// put gives m a new profile, or adds a member if m is nil. It returns the member, and why
+// the group needs a new assignment, if it does.
+func (g *Group) put(m *member, p profile) (_ *member, reason string, _ coordinator.Code) {
+	growth := group.Usage{Members: 1, Bytes: p.size()}
+	switch {
+	case m == nil:
+		reason = "a member joined"
+	case !slices.Equal(p.topics, m.topics):
+		reason = "a member changed its subscription"
+	case p.rack == m.rack && p.clientID == m.clientID && p.clientHost == m.clientHost && p.session == m.session:
+		return m, "", coordinator.None
+	}
+	if m != nil {
+		growth = group.Usage{Bytes: p.size() - m.size()}
+	}
+	if code := g.Fits(growth); code != coordinator.None {
+		return nil, "", code
+	}
+	if m == nil {
+		m = &member{profile: p}
+		g.add(m)
+	} else {
+		g.count(m, -1)
+		m.profile = p
+		g.count(m, 1)
+	}
+	g.Changed(&m.Member)
+	return m, reason, coordinator.None
+}
+
+// resolve applies a catalog, which may be nil, and reports whether a subscribed topic has
+// changed. If the topics do not fit in memory, a later heartbeat tries again.
+func (g *Group) resolve(catalog *coordinator.Catalog) (changed bool) {
+	// Concurrent requests may arrive with an older catalog.
+	if catalog == nil || catalog.Version < g.catalog || catalog.Version == g.catalog && !g.unresolved {
+		return false
+	}
+	var topics []coordinator.Topic
+	for _, name := range g.SubscribedTopics() {
+		if t, ok := catalog.Find(name); ok {
+			topics = append(topics, t)
+		}
+	}
+	if g.Fits(group.Usage{Bytes: topicsSize(topics) - topicsSize(g.topics)}) != coordinator.None {
+		return false
+	}
+	// The epoch has already grown for a topic that lost its last subscriber.
+	known := slices.DeleteFunc(slices.Clone(g.topics), func(t coordinator.Topic) bool { return g.subscribed[t.Name] == 0 })
+	g.catalog, g.unresolved = catalog.Version, false
+	g.setTopics(topics)
+	return !slices.Equal(topics, known)
+}
+
+// assign computes the target assignment if it is outdated and due. If it does not fit in
+// memory, the previous one stays.
+func (g *Group) assign(now time.Time, interval time.Duration) coordinator.Code {
+	if !g.AssignmentDue(now) {
+		return coordinator.None
+	}
+	targets := simpleAssign(g.members, g.topics)
+	var growth int64
+	for i, m := range g.members {
+		growth += assignmentsSize(m.assigned, targets[i]) - assignmentsSize(m.assigned, m.target)
+	}
+	if code := g.Fits(group.Usage{Bytes: growth}); code != coordinator.None {
+		g.AssignmentFailed(now)
+		return code
+	}
+	g.Bytes += growth
+	for i, m := range g.members {
+		m.target = targets[i]
+	}
+	partitions := 0
+	for _, t := range g.topics {
+		partitions += int(t.Partitions)
+	}
+	g.Assigned(now, partitions)
+	if interval > 0 {
+		g.DelayAssignment(now.Add(interval))
+	}
+	return coordinator.None
+}
+
+// holdings implements [machine.Holdings] for partitions that need no revocation.
+type holdings struct {
+	g *Group
+	m *member
+}
+
+func (holdings) Confirm() bool                   { return true }
+func (holdings) Revoke() (changed, pending bool) { return false, false }
+
+func (h holdings) Acquire(int32) (changed, waits bool) {
+	m := h.m
+	changed = !m.assigned.equal(m.target)
+	h.g.Bytes += assignmentsSize(m.target, m.target) - assignmentsSize(m.assigned, m.target)
+	m.assigned = m.target
+	return changed, false
+}

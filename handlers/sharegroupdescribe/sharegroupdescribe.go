@@ -1,0 +1,139 @@
+// Package sharegroupdescribe handles ShareGroupDescribe (key 77), version 1. It describes
+// the members of share groups and their assignments.
+//
+// KIP-932. Version 0 belonged to the early access release, and Kafka has removed it.
+package sharegroupdescribe
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/iggykafka/gateway/coordinator"
+	"github.com/iggykafka/gateway/core/handler"
+	"github.com/iggykafka/gateway/internal/sharegroups"
+)
+
+// groupMemory is what a group of the request takes in memory while it is worked on, and
+// at least what a refusal takes in the response besides the group's ID, in bytes.
+const groupMemory = 256
+
+const hiddenTopics = "The group has described topic(s) that the client is not authorized to describe."
+
+var checks = []handler.Check{
+	{Operation: kmsg.ACLOperationDescribe, Resource: kmsg.ACLResourceTypeGroup, Of: "each group", Code: kerr.GroupAuthorizationFailed.Code},
+	{Operation: kmsg.ACLOperationDescribe, Resource: kmsg.ACLResourceTypeTopic, Of: "each assigned topic", Code: kerr.TopicAuthorizationFailed.Code},
+	handler.AsksOperations(kmsg.ACLResourceTypeGroup, "each group"),
+}
+
+// New returns the handler. If groups is nil, the API is not advertised and every group
+// gets UNSUPPORTED_VERSION.
+func New(groups coordinator.ShareGroups, partitions coordinator.SharePartitions) handler.Handler {
+	return handler.New(1, 1, shape, handler.CloseConnection, describer{groups, partitions}.describe,
+		handler.Authorizes(checks...), handler.HiddenIf(groups == nil))
+}
+
+type describer struct {
+	groups     coordinator.ShareGroups
+	partitions coordinator.SharePartitions
+}
+
+func (d describer) describe(ctx context.Context, call handler.Call, req *kmsg.ShareGroupDescribeRequest) (*kmsg.ShareGroupDescribeResponse, error) {
+	if err := call.Reserve(ctx, int64(len(req.GroupIDs))*groupMemory); err != nil {
+		return nil, err
+	}
+	resp := kmsg.NewPtrShareGroupDescribeResponse()
+	var ids []string
+	seen := make(map[string]bool, len(req.GroupIDs))
+	for _, id := range req.GroupIDs { // refused groups come first, as in Kafka
+		switch {
+		case seen[id]:
+		case d.groups == nil:
+			resp.Groups = append(resp.Groups, refuse(id, kerr.UnsupportedVersion, nil))
+		case !call.Allowed(ctx, kmsg.ACLOperationDescribe, kmsg.ACLResourceTypeGroup, id):
+			resp.Groups = append(resp.Groups, refuse(id, kerr.GroupAuthorizationFailed, nil))
+		case id == "":
+			resp.Groups = append(resp.Groups, refuse(id, kerr.InvalidGroupID, nil))
+		default:
+			ids = append(ids, id)
+		}
+		seen[id] = true
+	}
+	if len(ids) == 0 {
+		return resp, nil
+	}
+	budget := coordinator.Budget{Limit: int64(call.MaxFrame), Reserve: call.Reserve}
+	for _, refused := range resp.Groups {
+		budget.Limit -= groupMemory + int64(len(refused.GroupID))
+	}
+	found, err := sharegroups.Describe(ctx, d.groups, d.partitions, ids, budget)
+	switch {
+	case errors.Is(err, sharegroups.ErrState):
+		for _, id := range ids {
+			resp.Groups = append(resp.Groups, refuse(id, kerr.CoordinatorNotAvailable, nil))
+		}
+	case errors.Is(err, coordinator.ErrTooLarge):
+		return nil, fmt.Errorf("ShareGroupDescribe response may exceed max_frame_size %d: %w", call.MaxFrame, err)
+	case err != nil:
+		return nil, err
+	}
+	allowed := map[string]bool{} // the authorizer is asked once for each topic
+	for i := range found {
+		switch from := &found[i]; {
+		case from.Type == "":
+			resp.Groups = append(resp.Groups, refuse(from.Group, kerr.GroupIDNotFound, new("Group "+from.Group+" not found.")))
+		case from.Type != coordinator.TypeShare:
+			resp.Groups = append(resp.Groups, refuse(from.Group, kerr.GroupIDNotFound, new("Group "+from.Group+" is not a share group.")))
+		case !allowsTopics(ctx, call, from, allowed):
+			resp.Groups = append(resp.Groups, refuse(from.Group, kerr.TopicAuthorizationFailed, new(hiddenTopics)))
+		default:
+			g := group(from)
+			if req.IncludeAuthorizedOperations {
+				g.AuthorizedOperations = call.Operations(ctx, kmsg.ACLResourceTypeGroup, g.GroupID)
+			}
+			resp.Groups = append(resp.Groups, g)
+		}
+	}
+	return resp, nil
+}
+
+// allowsTopics reports whether the caller may describe every topic in the assignments.
+func allowsTopics(ctx context.Context, call handler.Call, d *coordinator.ShareDescription, allowed map[string]bool) bool {
+	for _, m := range d.Members {
+		for _, t := range m.Assignment {
+			if _, known := allowed[t.Name]; !known {
+				allowed[t.Name] = call.Allowed(ctx, kmsg.ACLOperationDescribe, kmsg.ACLResourceTypeTopic, t.Name)
+			}
+			if !allowed[t.Name] {
+				return false
+			}
+		}
+	}
+	return true
+}
+
+func refuse(id string, code *kerr.Error, message *string) kmsg.ShareGroupDescribeResponseGroup {
+	g := kmsg.NewShareGroupDescribeResponseGroup()
+	g.GroupID, g.ErrorCode, g.ErrorMessage = id, code.Code, message
+	return g
+}
+
+func group(d *coordinator.ShareDescription) kmsg.ShareGroupDescribeResponseGroup {
+	g := kmsg.NewShareGroupDescribeResponseGroup()
+	g.GroupID, g.GroupState, g.GroupEpoch, g.AssignmentEpoch, g.Assignor = d.Group, string(d.State), d.Epoch, d.AssignmentEpoch, d.Assignor
+	g.Members = make([]kmsg.ShareGroupDescribeResponseGroupMember, len(d.Members))
+	for i, from := range d.Members {
+		topics := make([]kmsg.ShareGroupDescribeResponseGroupMemberAssignmentTopicPartition, len(from.Assignment))
+		for j, t := range from.Assignment {
+			topics[j].TopicID, topics[j].Topic, topics[j].Partitions = t.ID, t.Name, t.Partitions
+		}
+		g.Members[i] = kmsg.ShareGroupDescribeResponseGroupMember{
+			MemberID: from.MemberID, RackID: from.RackID, MemberEpoch: from.Epoch, ClientID: from.ClientID, ClientHost: from.ClientHost,
+			SubscribedTopicNames: from.Topics, Assignment: kmsg.ShareGroupDescribeResponseGroupMemberAssignment{TopicPartitions: topics},
+		}
+	}
+	return g
+}
