@@ -75,13 +75,18 @@ func (franzClient) consumer(_ context.Context, t *target, w workload, shares []s
 	return worker{close: cl.Close, run: func(ctx context.Context) error {
 		// The client starts to fetch as soon as it has partitions, so they are not part of the setup.
 		cl.AddConsumePartitions(map[string]map[int32]kgo.Offset{w.topic: from})
-		for read, want := int64(0), totalRecords(shares); read < want; {
-			fetches := cl.PollFetches(ctx)
-			if err := cmp.Or(fetches.Err(), ctx.Err()); err != nil {
-				return fmt.Errorf("consumed %d of %d records: %w", read, want, err)
-			}
-			read += int64(fetches.NumRecords())
-		}
-		return nil
+		return consumeRecords(ctx, cl, totalRecords(shares))
 	}}, nil
+}
+
+// consumeRecords returns when a client has received n records.
+func consumeRecords(ctx context.Context, cl *kgo.Client, n int64) error {
+	for read := int64(0); read < n; {
+		fetches := cl.PollFetches(ctx)
+		if err := cmp.Or(fetches.Err(), ctx.Err()); err != nil {
+			return fmt.Errorf("consumed %d of %d records: %w", read, n, err)
+		}
+		read += int64(fetches.NumRecords())
+	}
+	return nil
 }

@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"io"
 	"log"
-	"math"
 	"math/rand/v2"
 	"net/url"
 	"strings"
@@ -21,7 +20,7 @@ import (
 
 const iggyScheme = "iggy://"
 
-// iggyServer is an Iggy server under the load of its own Go SDK: what a gateway
+// iggyServer is an Iggy server under the load of a native client: what a gateway
 // in front of it is compared with.
 type iggyServer struct{ addr, user, password string }
 
@@ -43,6 +42,13 @@ func parseIggy(address string) (*iggyServer, error) {
 // dial returns a client that has logged in. Nobody closes the SDK's clients for
 // it: the caller does.
 func (s *iggyServer) dial() (*tcp.IggyTcpClient, error) {
+	protocol, err := s.detect()
+	if err != nil {
+		return nil, err
+	}
+	if _, old := protocol().(iggy08); !old {
+		return nil, fmt.Errorf("the Iggy server at %s is newer than 0.8, which Iggy's Go SDK requires; use -only throughput -client prepared", s.addr)
+	}
 	c, err := tcp.NewIggyTcpClient(tcp.WithServerAddress(s.addr))
 	if err != nil {
 		return nil, err
@@ -55,25 +61,21 @@ func (s *iggyServer) dial() (*tcp.IggyTcpClient, error) {
 
 const iggyStream = "bench"
 
-// topic makes a topic in the stream of this program.
+// topic creates a topic in the stream of this program.
 func (s *iggyServer) topic(partitions int) (name string, drop func(), err error) {
-	c, err := s.dial()
+	c, err := s.connect(1 << 10)
 	if err != nil {
 		return "", nil, err
 	}
-	stream := iggyName(iggyStream)
-	if _, err := c.GetStream(stream); err != nil {
-		if _, err := c.CreateStream(iggyStream); err != nil {
-			return "", nil, errors.Join(err, c.Close())
-		}
-	}
 	name = newTopicName()
-	_, err = c.CreateTopic(stream, name, uint32(partitions), iggcon.CompressionAlgorithmNone, iggcon.IggyExpiryNeverExpire, math.MaxUint64, nil)
+	if _, err = c.call(iggyCreateStream, appendIggyName(nil, iggyStream)); err == nil || errors.Is(err, errIggyStreamExists) {
+		_, err = c.call(iggyCreateTopic, c.protocol.newTopic(name, uint32(partitions)))
+	}
 	if err != nil {
-		return "", nil, errors.Join(err, c.Close())
+		return "", nil, errors.Join(fmt.Errorf("create an Iggy topic: %w", err), c.Close())
 	}
 	return name, func() {
-		_ = c.DeleteTopic(stream, iggyName(name))
+		_, _ = c.call(iggyDeleteTopic, appendIggyTopic(nil, name))
 		_ = c.Close()
 	}, nil
 }

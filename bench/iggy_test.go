@@ -14,7 +14,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
 )
 
-func iggyAddress(server *iggytest.Process) string {
+func iggyAddress(server iggytest.Addressed) string {
 	return fmt.Sprintf("iggy://%s:%s@%s", iggytest.Username, iggytest.Password, server.Address())
 }
 
@@ -45,4 +45,24 @@ func TestNative(t *testing.T) {
 	got := map[string]float64{}
 	require.NoError(t, native(t.Context(), target, o, func(figure, _ string, v float64) { got[figure] = v }))
 	require.Positive(t, got["native record to consumer p50"])
+}
+
+func TestPreparedClientSpeaksEachProtocol(t *testing.T) {
+	iggytest.EachOf(t, []iggytest.Version{iggytest.V08, iggytest.V09}, func(t *testing.T, start iggytest.Start) {
+		server := start(t)
+		target, err := newTarget("A", iggyAddress(server), "", cli.Connection{})
+		require.NoError(t, err)
+		o, w := defaults(), workload{size: 1000, batch: 5000}
+		for range 2 { // the second time, the stream exists
+			_, _, err = iggyThroughput(t.Context(), target, o, clientKinds[preparedBatches], w, 50)
+			require.NoError(t, err)
+		}
+		if iggytest.VersionOf(server) == iggytest.V09 {
+			_, _, err = iggyThroughput(t.Context(), target, o, clientKinds[libraryClient], w, 50)
+			require.ErrorContains(t, err, "-client prepared")
+		}
+		target.iggy.password = "wrong"
+		_, _, err = iggyThroughput(t.Context(), target, o, clientKinds[preparedBatches], w, 50)
+		require.ErrorContains(t, err, "authenticate to Iggy")
+	})
 }

@@ -2,131 +2,119 @@ package main
 
 import (
 	"context"
-	"encoding/binary"
+	"errors"
 	"fmt"
-	"net"
-	"slices"
+	"time"
 
 	iggcon "github.com/apache/iggy/foreign/go/contracts"
+	"golang.org/x/sync/errgroup"
 )
-
-// Command codes of Iggy's TCP protocol, version 0.8.
-const iggyLogin, iggyPoll, iggySend = 38, 100, 101
 
 // iggyPreparedClient is preparedClient in Iggy's own protocol. It shows the limit of the Iggy server.
 type iggyPreparedClient struct{}
 
-// iggyConn is an authenticated connection to an Iggy server.
-type iggyConn struct {
-	net.Conn
-	buffer receiveBuffer
+// iggyConns keep maxInFlight requests in flight together. Each partition uses only one of them.
+type iggyConns []*iggyConn
+
+func (s *iggyServer) connectAll(partitions, bufferSize int) (conns iggyConns, err error) {
+	for inFlight := 0; len(conns) == 0 || inFlight < maxInFlight && len(conns) < partitions; {
+		c, err := s.connect(bufferSize)
+		if err != nil {
+			conns.close()
+			return nil, err
+		}
+		conns, inFlight = append(conns, c), inFlight+c.protocol.window()
+	}
+	return conns, nil
 }
 
-func (s *iggyServer) dialPrepared(bufferSize int) (*iggyConn, error) {
-	nc, err := net.DialTimeout("tcp", s.addr, connectTimeout)
-	if err != nil {
-		return nil, err
+func (conns iggyConns) close() {
+	for _, c := range conns {
+		c.Close()
 	}
-	c := &iggyConn{Conn: nc, buffer: newReceiveBuffer(bufferSize)}
-	login := append([]byte{byte(len(s.user))}, s.user...)
-	login = append(append(login, byte(len(s.password))), s.password...)
-	if err = c.send(iggyLogin, login, make([]byte, 8)); err == nil { // no version and no context
-		_, err = c.receive()
-	}
-	if err != nil {
-		nc.Close()
-		return nil, fmt.Errorf("authenticate to Iggy: %w", err)
-	}
-	return c, nil
 }
 
-// send writes a command whose payload is head followed by body.
-func (c *iggyConn) send(code uint32, head, body []byte) error {
-	prefix := binary.LittleEndian.AppendUint32(nil, uint32(4+len(head)+len(body)))
-	frame := net.Buffers{append(binary.LittleEndian.AppendUint32(prefix, code), head...), body}
-	_, err := frame.WriteTo(c.Conn)
-	return err
+// iggyRequests describes the request for each batch of a workload.
+type iggyRequests struct {
+	command iggyCommand
+	body    func(span) (head, rest []byte)
+	check   func(s span, response []byte) error
 }
 
-// receive returns the payload of the next response. It is valid until the next call.
-func (c *iggyConn) receive() ([]byte, error) {
-	header, err := c.buffer.read(c, 8)
-	if err != nil {
-		return nil, err
+func (conns iggyConns) worker(w workload, shares []share, r iggyRequests) worker {
+	divided := make([][]share, len(conns))
+	for i, s := range shares {
+		divided[i%len(conns)] = append(divided[i%len(conns)], s)
 	}
-	if status := binary.LittleEndian.Uint32(header); status != 0 {
-		return nil, fmt.Errorf("the Iggy server returned error code %d", status)
-	}
-	return c.buffer.read(c, binary.LittleEndian.Uint32(header[4:]))
+	return worker{close: conns.close, run: func(ctx context.Context) error {
+		group, ctx := errgroup.WithContext(ctx)
+		for i, c := range conns {
+			group.Go(func() error { return r.run(ctx, c, w.spans(divided[i])) })
+		}
+		return group.Wait()
+	}}
 }
 
-// appendIggyTopic appends the identifiers of the stream and of a topic.
-func appendIggyTopic(b []byte, topic string) []byte {
-	for _, name := range []string{iggyStream, topic} {
-		b = append(append(b, byte(iggcon.StringId), byte(len(name))), name...)
+func (r iggyRequests) run(ctx context.Context, c *iggyConn, spans []span) error {
+	send := func(i int) error {
+		head, rest := r.body(spans[i])
+		return c.send(r.command, head, rest)
 	}
-	return b
-}
-
-// iggyMessages encodes the index and the messages of a send.
-func iggyMessages(n int, payload []byte) []byte {
-	const indexEntry = 16
-	header := iggcon.NewMessageHeader(iggcon.MessageID{}, uint32(len(payload)), 0)
-	message := append(header.ToBytes(), payload...)
-	index := make([]byte, n*indexEntry)
-	for i := range n {
-		binary.LittleEndian.PutUint32(index[i*indexEntry+4:], uint32((i+1)*len(message))) // where the message ends
+	receive := func(i int) error {
+		response, err := c.protocol.receive(c, r.command)
+		// A new partition of Iggy 0.9 is not ready at once.
+		for errors.Is(err, errIggyNotAccepted) && c.protocol.window() == 1 && wait(ctx, time.Millisecond) {
+			if err = send(i); err == nil {
+				response, err = c.protocol.receive(c, r.command)
+			}
+		}
+		if err != nil {
+			return err
+		}
+		return r.check(spans[i], response)
 	}
-	return append(index, slices.Repeat(message, n)...)
+	return pipeline(ctx, c, len(spans), c.protocol.window(), send, receive)
 }
 
 func (iggyPreparedClient) producer(_ context.Context, t *target, w workload, shares []share) (worker, error) {
-	c, err := t.iggy.dialPrepared(1 << 10)
+	conns, err := t.iggy.connectAll(len(shares), 1<<10)
 	if err != nil {
 		return worker{}, err
 	}
-	spans, payload := w.spans(shares), randomBytes(w.size)
-	encoded := map[int][]byte{} // by the number of messages
-	for _, s := range spans {
+	payload, encoded := randomBytes(w.size), map[int][]byte{} // by the number of messages
+	for _, s := range w.spans(shares) {
 		if encoded[s.records] == nil {
-			encoded[s.records] = iggyMessages(s.records, payload)
+			encoded[s.records] = conns[0].protocol.messages(s.records, payload)
 		}
 	}
-	le := binary.LittleEndian
-	send := func(i int) error {
-		head := appendIggyTopic(make([]byte, 4), w.topic)
-		head = le.AppendUint32(append(head, byte(iggcon.PartitionIdKind), 4), uint32(spans[i].partition))
-		head = le.AppendUint32(head, uint32(spans[i].records))
+	body := func(s span) (head, rest []byte) {
+		head = appendIggyTopic(make([]byte, 4), w.topic)
+		head = le.AppendUint32(append(head, byte(iggcon.PartitionIdKind), 4), uint32(s.partition))
+		head = le.AppendUint32(head, uint32(s.records))
 		le.PutUint32(head, uint32(len(head)-4))
-		return c.send(iggySend, head, encoded[spans[i].records])
+		return head, encoded[s.records]
 	}
-	receive := func(int) error {
-		_, err := c.receive()
-		return err
-	}
-	return worker{close: func() { c.Close() }, run: func(ctx context.Context) error { return pipeline(ctx, c, len(spans), send, receive) }}, nil
+	return conns.worker(w, shares, iggyRequests{iggySend, body, func(span, []byte) error { return nil }}), nil
 }
 
-// consumer pipelines its polls, because a poll asks for a number of messages and so the next offset is known.
+// consumer overlaps its polls, because a poll asks for a number of messages and so the next offset is known.
 func (iggyPreparedClient) consumer(_ context.Context, t *target, w workload, shares []share) (worker, error) {
-	c, err := t.iggy.dialPrepared(2 * w.batch)
+	conns, err := t.iggy.connectAll(len(shares), 2*w.batch)
 	if err != nil {
 		return worker{}, err
 	}
-	spans, le := w.spans(shares), binary.LittleEndian
-	send := func(i int) error {
+	body := func(s span) (head, rest []byte) {
 		b := le.AppendUint32([]byte{byte(iggcon.ConsumerKindSingle), byte(iggcon.NumericId), 4}, 0)
-		b = le.AppendUint32(append(appendIggyTopic(b, w.topic), 1), uint32(spans[i].partition))
-		b = le.AppendUint64(append(b, byte(iggcon.POLLING_OFFSET)), uint64(spans[i].offset))
-		return c.send(iggyPoll, le.AppendUint32(b, uint32(spans[i].records)), []byte{0}) // no auto-commit
+		b = le.AppendUint32(append(appendIggyTopic(b, w.topic), 1), uint32(s.partition))
+		b = le.AppendUint64(append(b, byte(iggcon.POLLING_OFFSET)), uint64(s.offset))
+		return append(le.AppendUint32(b, uint32(s.records)), 0), nil // no auto-commit
 	}
-	receive := func(i int) error {
+	check := func(s span, polled []byte) error {
 		const header = 16 // the partition, its current offset and the number of messages
-		polled, err := c.receive()
-		if s := spans[i]; err == nil && len(polled) != header+s.records*(iggcon.MessageHeaderSize+w.size) {
-			err = fmt.Errorf("a poll of %d messages at offset %d of partition %d returned %d bytes", s.records, s.offset, s.partition, len(polled))
+		if len(polled) < header+s.records*w.size || int(le.Uint32(polled[header-4:])) != s.records {
+			return fmt.Errorf("a poll of %d messages at offset %d of partition %d returned %d bytes", s.records, s.offset, s.partition, len(polled))
 		}
-		return err
+		return nil
 	}
-	return worker{close: func() { c.Close() }, run: func(ctx context.Context) error { return pipeline(ctx, c, len(spans), send, receive) }}, nil
+	return conns.worker(w, shares, iggyRequests{iggyPoll, body, check}), nil
 }

@@ -1,0 +1,71 @@
+package main
+
+import (
+	"fmt"
+	"io"
+	"strings"
+	"text/tabwriter"
+)
+
+// print writes the medians, and then each gateway's ratios.
+func (d dataPath) print(out io.Writer, rep *report) {
+	rows, values := rep.rows(), map[string]map[string][]float64{} // by figure and target
+	fmt.Fprintf(out, "\n%s, delay %v, medians of %d round(s)\n\n", d.iggy.shown, d.delay, d.rounds)
+	tab := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
+	defer tab.Flush()
+	targets := []string{gatewayName, baselineName, nativeName, kafkaName}
+	fmt.Fprintf(tab, "figure\tunit\t%s\tgateway/baseline\n", strings.Join(targets, "\t"))
+	for _, r := range rows {
+		values[r.Figure] = r.Values
+		fmt.Fprintf(tab, "%s\t%s", r.Figure, r.Unit)
+		for _, name := range targets {
+			if v, ok := r.Median[name]; ok {
+				fmt.Fprint(tab, "\t", short(v))
+			} else {
+				fmt.Fprint(tab, "\t–")
+			}
+		}
+		fmt.Fprintf(tab, "\t%s\n", ratioText(ratio(r.Values[gatewayName], r.Values[baselineName])))
+	}
+
+	fmt.Fprintf(tab, "\nratio\t%s\t%s\n", gatewayName, baselineName)
+	line := func(label string, of func(name string) *float64) {
+		if v := of(gatewayName); v != nil {
+			fmt.Fprintf(tab, "%s\t%s\t%s\n", label, ratioText(v), ratioText(of(baselineName)))
+		}
+	}
+	for _, r := range rows {
+		to := func(label string, reference []float64) {
+			line(r.Figure+label, func(name string) *float64 { return ratio(r.Values[name], reference) })
+		}
+		figure, isDelayed := strings.CutSuffix(r.Figure, delayed)
+		without := values[figure+undelayed]
+		switch {
+		case isDelayed && r.Unit == "ms":
+			line(figure+", round trips added by the delay", func(name string) *float64 { return d.roundTrips(r.Values[name], without[name]) })
+		case isDelayed:
+			line(figure+", with to without delay", func(name string) *float64 { return ratio(r.Values[name], without[name]) })
+		case r.Unit == "MB/s":
+			to(", to native prepared", values[strings.Replace(r.Figure, libraryClient, preparedBatches, 1)][nativeName])
+			to(", to Kafka", r.Values[kafkaName])
+		case strings.HasSuffix(r.Figure, serverRole+" CPU"):
+			to(", to Kafka", r.Values[kafkaName])
+		}
+	}
+}
+
+// roundTrips returns the median number of delays by which two times in milliseconds differ.
+func (d dataPath) roundTrips(with, without []float64) *float64 {
+	var added, delays []float64
+	for i := range min(len(with), len(without)) {
+		added, delays = append(added, with[i]-without[i]), append(delays, d.delay.Seconds()*1e3)
+	}
+	return ratio(added, delays)
+}
+
+func ratioText(r *float64) string {
+	if r == nil {
+		return "–"
+	}
+	return fmt.Sprintf("%.2f", *r)
+}

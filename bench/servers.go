@@ -1,0 +1,150 @@
+package main
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/iggykafka/gateway/internal/porttest"
+)
+
+// localServer is a process that bench has started, with a directory and a loopback port of its own.
+type localServer struct {
+	*target
+	cmd    *exec.Cmd
+	dir    string
+	port   *porttest.Port
+	exited chan struct{}
+}
+
+func newLocalServer(name, binary string) (*localServer, error) {
+	path, err := exec.LookPath(binary)
+	if err == nil {
+		path, err = filepath.Abs(path)
+	}
+	if err != nil {
+		return nil, err
+	}
+	s := &localServer{cmd: exec.Command(path)}
+	if s.port, err = porttest.Reserve(); err != nil {
+		return nil, err
+	}
+	if s.dir, err = os.MkdirTemp("", "bench-"); err != nil {
+		s.port.Release()
+		return nil, err
+	}
+	s.target = &target{name: name, addr: s.port.Address, shown: binary}
+	// In a group of its own it survives Ctrl-C, until bench has finished with it.
+	s.cmd.Dir, s.cmd.SysProcAttr = s.dir, &syscall.SysProcAttr{Setpgid: true}
+	return s, nil
+}
+
+// run starts the process and waits until ready succeeds. After an error, the server is stopped.
+func (s *localServer) run(ctx context.Context, ready func() error) error {
+	var output tailBuffer
+	s.cmd.Stdout, s.cmd.Stderr = &output, &output
+	err := s.cmd.Start()
+	if err == nil {
+		s.pid, s.exited = s.cmd.Process.Pid, make(chan struct{})
+		ctx, cancel := context.WithTimeout(ctx, time.Minute)
+		go func() {
+			defer close(s.exited)
+			defer cancel()
+			_ = s.cmd.Wait()
+		}()
+		for err = ready(); err != nil && wait(ctx, 20*time.Millisecond); {
+			err = ready()
+		}
+	}
+	if err != nil {
+		s.stop()
+		return fmt.Errorf("start %s: %w\n%s", s.shown, err, output)
+	}
+	return nil
+}
+
+// stop kills the process and deletes its data.
+func (s *localServer) stop() {
+	if s.exited != nil {
+		_ = s.cmd.Process.Kill()
+		<-s.exited
+	}
+	s.port.Release()
+	_ = os.RemoveAll(s.dir)
+}
+
+// tailBuffer keeps the end of what is written to it.
+type tailBuffer []byte
+
+func (b *tailBuffer) Write(p []byte) (int, error) {
+	const kept = 2 << 10
+	*b = append(*b, p...)
+	*b = (*b)[max(0, len(*b)-kept):]
+	return len(p), nil
+}
+
+// startIggy starts a server with one shard that writes each send before it acknowledges it. As
+// a target, it stands for the native client.
+func startIggy(ctx context.Context, binary string) (*localServer, error) {
+	s, err := newLocalServer(nativeName, binary)
+	if err != nil {
+		return nil, err
+	}
+	version, err := exec.CommandContext(ctx, s.cmd.Path, "--version").Output()
+	if err != nil {
+		s.stop()
+		return nil, fmt.Errorf("%s --version: %w", binary, err)
+	}
+	s.iggy = &iggyServer{addr: s.addr, user: "iggy", password: "iggy"}
+	system := []string{"PATH=" + s.dir, "LOGGING_FILE_ENABLED=false", "SHARDING_CPU_ALLOCATION=1"}
+	prefix := "IGGY_SYSTEM_"
+	if bytes.Contains(version, []byte(" 0.8.")) {
+		system = append(system, "PARTITION_MESSAGES_REQUIRED_TO_SAVE=1")
+	} else if system = append(system, "SHARDING_PIN_CORES=false"); !bytes.Contains(version, []byte("0.9.0-edge")) {
+		prefix = "IGGY_"
+	}
+	s.cmd.Env = []string{
+		"IGGY_ROOT_USERNAME=iggy", "IGGY_ROOT_PASSWORD=iggy", "IGGY_TCP_ADDRESS=" + s.addr,
+		"IGGY_HTTP_ENABLED=false", "IGGY_QUIC_ENABLED=false", "IGGY_WEBSOCKET_ENABLED=false",
+	}
+	for _, setting := range system {
+		s.cmd.Env = append(s.cmd.Env, prefix+setting)
+	}
+	s.shown = strings.TrimSpace(string(version))
+	return s, s.run(ctx, func() error {
+		c, err := s.iggy.connect(1 << 10)
+		if err != nil {
+			return err
+		}
+		return c.Close()
+	})
+}
+
+// startGateway starts a gateway with streams of its own on the Iggy server at an address.
+func startGateway(ctx context.Context, name, binary, iggy string) (*localServer, error) {
+	s, err := newLocalServer(name, binary)
+	if err != nil {
+		return nil, err
+	}
+	stream := newTopicName()
+	s.cmd.Args = append(s.cmd.Args, "--listen", s.addr, "--admin.listen", "", "--groups.initial_rebalance_delay", "0s",
+		"--storage.backend", "iggy", "--iggy.address", iggy, "--iggy.username", "iggy", "--iggy.password", "iggy",
+		"--iggy.stream", stream, "--iggy.internal_stream", stream+"-internal")
+	return s, s.run(ctx, func() error {
+		c, err := s.dial(ctx)
+		if err != nil {
+			return err
+		}
+		defer c.Close()
+		_, err = c.Call(kmsg.NewPtrApiVersionsRequest())
+		return err
+	})
+}
