@@ -149,15 +149,18 @@ func (c *conn) finish(y *yielded, err error) {
 	close(y.done)
 }
 
-// settle waits for the requests that have yielded, once the leader has stopped for a reason. They
-// get as long as a follower would give them. It returns the reason for closing the connection.
+// settle waits for the requests that have yielded, once the leader has stopped for a reason. If the
+// client has gone, they get as long as a follower would give them. It returns the reason for
+// closing the connection.
 func (c *conn) settle(reason error) error {
 	last := c.pipeline.last()
 	if last == nil {
 		return reason
 	}
-	giveUp := time.AfterFunc(lookAhead, c.cancel)
-	defer giveUp.Stop()
+	if c.gone(reason) {
+		giveUp := time.AfterFunc(lookAhead, c.cancel)
+		defer giveUp.Stop()
+	}
 	if err := last.Wait(); err != nil && !c.gone(err) {
 		return err
 	}

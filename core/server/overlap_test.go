@@ -191,6 +191,24 @@ func TestFailureAmongOverlappingRequests(t *testing.T) {
 	})
 }
 
+func TestBadRequestAfterOverlappingOnes(t *testing.T) {
+	t.Parallel()
+	for reason, bad := range map[string][]byte{"bad_frame": {0, 0, 0, 0}, "bad_header": {0, 0, 0, 1, 0}} {
+		synctest.Test(t, func(t *testing.T) {
+			g := newGated()
+			r := pipes(t, nil, handler.Overlapping(g))
+			c := r.pipe()
+			<-c.pipeline(-1, 1, 2)
+			c.sendRaw(bad)
+			g.end(nil, 2, 1)
+			c.stored(1, 1)
+			c.stored(2, 2)
+			c.expectClosed()
+			r.closed(reason, 1)
+		})
+	}
+}
+
 func TestOverlappingRequestsOutliveTheirClient(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
