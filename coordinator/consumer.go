@@ -42,6 +42,12 @@ type Subscriptions interface {
 	SubscribedTopics(ctx context.Context, group string) []string
 }
 
+// MemberCounter is the optional capability to count the members of a group of any type
+// without describing it. Callers find it with [As].
+type MemberCounter interface {
+	CountMembers(group string) int
+}
+
 // GroupSettings supplies settings that differ between groups. It is an optional
 // dependency of the built-in coordinators.
 type GroupSettings interface {

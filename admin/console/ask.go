@@ -89,17 +89,6 @@ func (e *ends) learn(ctx context.Context, ps []backend.Partition) error {
 	return err
 }
 
-// lag returns how many offsets lie between a committed one and the end of the log,
-// as Kafka's tools count; false when the partition is not there or was not asked
-// for.
-func (e *ends) lag(p backend.Partition, offset int64) (int64, bool) {
-	b := e.known[p]
-	if b == nil {
-		return 0, false
-	}
-	return max(b.End-offset, 0), true
-}
-
 // asked reports whether the partition is among those that were asked for.
 func (e *ends) asked(p backend.Partition) bool {
 	_, ok := e.known[p]

@@ -81,6 +81,8 @@ type Sources struct {
 	Mix     *Mix
 	// Security is shown on a page of its own.
 	Security Security
+	// Shares is nil if share groups are off.
+	Shares coordinator.SharePartitions
 	// Transactions is optional.
 	Transactions Transactions
 	// Sensitive is optional.

@@ -7,8 +7,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/google/uuid"
-
 	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/core/backend"
 )
@@ -18,7 +16,7 @@ type groupPage struct {
 	State                  coordinator.State
 	Type                   string
 	ProtocolType, Protocol string
-	Epoch, AssignmentEpoch int32 // of a consumer group; otherwise 0
+	Epoch, AssignmentEpoch int32 // 0 in a classic group
 	Members                int
 	MemberRows             []memberRow
 	MemberSort             sorting
@@ -37,7 +35,7 @@ type memberRow struct {
 	Topics           []string // subscribed to
 	Assigned         assigned
 
-	// Only in a consumer group.
+	// Not in a classic group.
 	Epoch   int32
 	Classic bool
 	Pattern string
@@ -47,13 +45,14 @@ type memberRow struct {
 type offsetRow struct {
 	Topic     string // "" when it is gone
 	Partition backend.Partition
-	Offset    int64
+	Offset    int64 // committed, or a share group's start offset; −1 for none
 	End       int64
 	Lag       int64
 	Known     bool // End and Lag are
 	Share     float64
 	Metadata  string
 	At        time.Time
+	shared    bool // Lag comes from the state of a share partition
 }
 
 var historyColumns = columns[coordinator.Rebalance]{
@@ -74,28 +73,35 @@ func (c *Console) group(ctx context.Context, r *http.Request) (any, error) {
 		return nil, &missing{"The URL has no group name."}
 	}
 	name := r.URL.Query().Get("name")
-	commits, err := c.Store.FetchOffsets(ctx, name, nil)
-	if err != nil {
-		return nil, err
-	}
 	found, err := c.Groups.Describe(ctx, []string{name}, coordinator.Bill{Limit: describeLimit, Price: heldBytes})
 	if err != nil {
 		return nil, err
 	}
 	p := groupPage{Name: name, State: coordinator.Dead}
-	if len(found) > 0 && found[0].Type == coordinator.TypeConsumer {
-		if err := c.consumerGroup(ctx, r, &p); err != nil {
-			return nil, err
-		}
-	} else if len(found) > 0 {
+	switch {
+	case len(found) == 0:
+	case found[0].Type == coordinator.TypeConsumer:
+		err = c.consumerGroup(ctx, r, &p)
+	case found[0].State == coordinator.Dead:
+		err = c.shareGroup(ctx, r, &p)
+	default:
 		d := found[0]
-		p.State, p.ProtocolType, p.Protocol, p.Members = d.State, d.ProtocolType, d.Protocol, len(d.Members)
+		p.State, p.Type, p.ProtocolType, p.Protocol, p.Members = d.State, coordinator.TypeClassic, d.ProtocolType, d.Protocol, len(d.Members)
 		p.MemberRows = memberRows(r, &p, d)
 	}
+	if err != nil {
+		return nil, err
+	}
+	topics, err := c.topicIndex(ctx)
+	if err != nil {
+		return nil, err
+	}
+	rows, err := c.positions(ctx, topics, name, p.Type)
 	switch {
+	case err != nil:
+		return nil, err
 	case p.State != coordinator.Dead:
-		p.Type = cmp.Or(p.Type, coordinator.TypeClassic)
-	case len(commits) == 0:
+	case len(rows) == 0:
 		return nil, &missing{"The group does not exist and has no committed offsets."}
 	default:
 		p.State = offsetsOnly
@@ -103,7 +109,7 @@ func (c *Console) group(ctx context.Context, r *http.Request) (any, error) {
 	p.History = slices.Clone(c.Groups.History(ctx, name))
 	slices.Reverse(p.History) // equal rows stay newest first
 	p.HistorySort = historyColumns.sortAll(r, sortable{section: "history", initial: "-completed"}, p.History)
-	return p, c.offsets(ctx, r, &p, commits)
+	return p, c.offsets(ctx, r, &p, rows)
 }
 
 // heldBytes prices what a description holds on to: slices of the group's own bytes
@@ -147,20 +153,8 @@ var offsetColumns = columns[offsetRow]{
 	"time":      func(a, b offsetRow) int { return a.At.Compare(b.At) },
 }
 
-// offsets adds what the group has committed.
-func (c *Console) offsets(ctx context.Context, r *http.Request, p *groupPage, commits map[backend.Partition]backend.CommittedOffset) error {
-	topics, err := c.Store.AllTopics(ctx)
-	if err != nil {
-		return err
-	}
-	names := make(map[uuid.UUID]string, len(topics))
-	for _, t := range topics {
-		names[t.ID] = t.Name
-	}
-	rows := make([]offsetRow, 0, len(commits))
-	for partition, commit := range commits {
-		rows = append(rows, offsetRow{Topic: names[partition.Topic], Partition: partition, Offset: commit.Offset, Metadata: commit.Metadata, At: commit.CommitTime})
-	}
+// offsets adds where the group stands in each partition.
+func (c *Console) offsets(ctx context.Context, r *http.Request, p *groupPage, rows []offsetRow) (err error) {
 	slices.SortFunc(rows, func(a, b offsetRow) int {
 		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition.Index, b.Partition.Index))
 	})
@@ -175,23 +169,7 @@ func (c *Console) offsets(ctx context.Context, r *http.Request, p *groupPage, co
 	if err != nil {
 		return err
 	}
-	p.Lag = sum(e, commits)
+	p.Lag = sum(e, rows)
 	setShares(len(p.Offsets), func(i int) (int64, *float64) { return p.Offsets[i].Lag, &p.Offsets[i].Share })
 	return nil
-}
-
-// loadEnds fills in the end offset and the lag of each row.
-func loadEnds(ctx context.Context, e *ends, rows []offsetRow) error {
-	partitions := make([]backend.Partition, len(rows))
-	for i := range rows {
-		partitions[i] = rows[i].Partition
-	}
-	err := e.learn(ctx, partitions)
-	for i := range rows {
-		row := &rows[i]
-		if row.Lag, row.Known = e.lag(row.Partition, row.Offset); row.Known {
-			row.End = e.known[row.Partition].End
-		}
-	}
-	return err
 }

@@ -3,14 +3,13 @@ package console
 import (
 	"context"
 	"errors"
-	"maps"
 	"math"
 	"net/http"
 	"slices"
 	"strings"
 
 	"github.com/iggykafka/gateway/coordinator"
-	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/internal/sharegroups"
 )
 
 type groupsPage struct {
@@ -29,15 +28,6 @@ type groupRow struct {
 	Members int
 	Lag     lag
 	Share   float64 // of the largest lag on the page
-}
-
-// lag is the sum of what a group has still to read.
-type lag struct {
-	Sum        int64
-	Partitions int // with a committed offset
-	// Left counts partitions that are not in the sum, because there are more of
-	// them than a page looks at.
-	Left int
 }
 
 var groupColumns = columns[groupRow]{
@@ -101,7 +91,11 @@ func (c *Console) allGroups(ctx context.Context) ([]coordinator.Listing, error) 
 	if err != nil {
 		return nil, err
 	}
-	all := slices.Clone(c.Groups.List(ctx, coordinator.Filter{}))
+	all, err := sharegroups.List(ctx, c.Groups, c.Shares, coordinator.Filter{})
+	if err != nil {
+		return nil, err
+	}
+	all = slices.Clone(all)
 	known := make(map[string]bool, len(all))
 	for _, l := range all {
 		known[l.Group] = true
@@ -142,37 +136,12 @@ func (c *Console) loadMembers(ctx context.Context, groups []groupRow) error {
 	if err != nil && !errors.Is(err, errPriced) {
 		return err
 	}
+	counter, _ := coordinator.As[coordinator.MemberCounter](c.Groups)
 	for i := range groups {
 		groups[i].Members = counts[groups[i].Group]
+		if t := groups[i].Listing.Type; t != "" && t != coordinator.TypeConsumer && counter != nil {
+			groups[i].Members = counter.CountMembers(groups[i].Group)
+		}
 	}
 	return nil
-}
-
-// loadLags sums up the lag of each group. It takes one group after the other, so that it holds
-// the offsets of one at a time.
-func (c *Console) loadLags(ctx context.Context, groups []groupRow, sorted bool) error {
-	e := newEnds(c.Store, sorted)
-	for i := range groups {
-		commits, err := c.Store.FetchOffsets(ctx, groups[i].Group, nil)
-		if err == nil {
-			err = e.learn(ctx, slices.Collect(maps.Keys(commits)))
-		}
-		if err != nil {
-			return err
-		}
-		groups[i].Lag = sum(e, commits)
-	}
-	return nil
-}
-
-func sum(e *ends, commits map[backend.Partition]backend.CommittedOffset) lag {
-	l := lag{Partitions: len(commits)}
-	for p, commit := range commits {
-		if n, ok := e.lag(p, commit.Offset); ok {
-			l.Sum += n
-		} else if !e.asked(p) {
-			l.Left++
-		}
-	}
-	return l
 }

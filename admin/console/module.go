@@ -48,7 +48,7 @@ var Module = fx.Module("console", fx.Provide(
 		m := NewMix(d, nil)
 		lc.Append(running(m))
 		pages, err := New(Sources{
-			Store: offsetsview.Stored(b), Groups: g, Catalog: c, Node: n, APIs: t.Specs(), Mix: m, Security: s.security(), Version: version(),
+			Store: offsetsview.Stored(b), Groups: g, Shares: opt.Shares, Catalog: c, Node: n, APIs: t.Specs(), Mix: m, Security: s.security(), Version: version(),
 			Transactions: Transactions{Coordinator: opt.Transactions, Topics: b}, Sensitive: s.sensitive(t), Log: opt.Log,
 		})
 		if err != nil {
@@ -61,8 +61,9 @@ var Module = fx.Module("console", fx.Provide(
 
 type optional struct {
 	fx.In
-	Transactions transaction.Coordinator `optional:"true"`
-	Log          *zap.Logger             `optional:"true"`
+	Transactions transaction.Coordinator     `optional:"true"`
+	Shares       coordinator.SharePartitions `optional:"true"`
+	Log          *zap.Logger                 `optional:"true"`
 }
 
 // secured is what secures the gateway; all of it may be missing.

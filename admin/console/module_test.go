@@ -40,7 +40,7 @@ func TestInAGateway(t *testing.T) {
 	require.Contains(t, page(t, url+"/console/groups"), "/console/group?name=readers")
 	group := page(t, url+"/console/group?name=readers")
 	require.Contains(t, group, `<span class="number">0–2</span>`, "the assignment")
-	require.Regexp(t, `lag in [12] partition`, group)
+	require.Regexp(t, `lag in 3 partitions`, group)
 	require.Contains(t, page(t, url+"/console/live"), "OffsetCommit")
 	require.Contains(t, page(t, url+"/console/apis"), "handlers/produce")
 }

@@ -139,9 +139,12 @@ func (c *Console) fromStore(ctx context.Context, p *overviewPage, groups map[coo
 		return err
 	}
 	all, err := c.allGroups(ctx)
+	if err == nil {
+		groups[coordinator.Empty] = 0 // the list also has the share groups that only the store knows
+	}
 	for _, l := range all {
-		if l.State == offsetsOnly {
-			groups[offsetsOnly]++
+		if l.State == offsetsOnly || l.State == coordinator.Empty {
+			groups[l.State]++
 		}
 	}
 	if err != nil {

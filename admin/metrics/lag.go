@@ -13,8 +13,10 @@ import (
 	dto "github.com/prometheus/client_model/go"
 	"github.com/prometheus/common/expfmt"
 
+	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/internal/escape"
+	"github.com/iggykafka/gateway/internal/sharegroups"
 )
 
 // maxName is the longest group name that is shown as a label, in bytes. Kafka
@@ -47,7 +49,7 @@ type lags struct {
 // lagsOf finds out how far every group is behind. It shows groups in the order of
 // their names, each as a whole or not at all, until max series are reached, an
 // error comes or ctx ends; the groups after that are counted as omitted.
-func lagsOf(ctx context.Context, s store, topics []backend.Topic, max int) (lags, error) {
+func lagsOf(ctx context.Context, s store, shares shares, topics []backend.Topic, max int) (lags, error) {
 	var out lags
 	if max == 0 {
 		return out, nil
@@ -55,6 +57,13 @@ func lagsOf(ctx context.Context, s store, topics []backend.Topic, max int) (lags
 	groups, err := s.OffsetGroups(ctx)
 	if err != nil {
 		return out, err
+	}
+	shareGroups, err := shares.list(ctx)
+	if err != nil {
+		return out, err
+	}
+	if len(shareGroups) > 0 {
+		groups = slices.Compact(slices.Sorted(slices.Values(slices.Concat(groups, shareGroups))))
 	}
 	look := look{store: s, names: make(map[uuid.UUID]string, len(topics)), ends: map[backend.Partition]int64{}}
 	for _, t := range topics {
@@ -65,7 +74,11 @@ func lagsOf(ctx context.Context, s store, topics []backend.Topic, max int) (lags
 			out.omitted++
 			continue
 		}
-		of, err := look.group(ctx, group)
+		lagOf := look.group
+		if _, isShare := slices.BinarySearch(shareGroups, group); isShare {
+			lagOf = shares.lags
+		}
+		of, err := lagOf(ctx, group)
 		if err != nil || len(out.series)+len(of) > max {
 			out.omitted += len(groups) - i
 			return out, err
@@ -104,10 +117,46 @@ func (l *look) group(ctx context.Context, group string) ([]lag, error) {
 		}
 		out = append(out, lag{group, topic, p.Index, max(0, end-c.Offset)})
 	}
-	slices.SortFunc(out, func(a, b lag) int {
-		return cmp.Or(cmp.Compare(a.topic, b.topic), cmp.Compare(a.partition, b.partition))
-	})
+	slices.SortFunc(out, byPartition)
 	return out, nil
+}
+
+func byPartition(a, b lag) int {
+	return cmp.Or(cmp.Compare(a.topic, b.topic), cmp.Compare(a.partition, b.partition))
+}
+
+// shares reads the lag of share groups. The zero value has none.
+type shares struct {
+	groups     coordinator.Lister
+	partitions coordinator.SharePartitions
+}
+
+// list returns the sorted IDs of the share groups.
+func (s shares) list(ctx context.Context) (ids []string, err error) {
+	if s.partitions == nil {
+		return nil, nil
+	}
+	// While groups load, a list waits. It is not needed as long as no share group has state.
+	if stored, err := s.partitions.Groups(ctx); len(stored) == 0 || err != nil {
+		return nil, err
+	}
+	listed, err := sharegroups.List(ctx, s.groups, s.partitions, coordinator.Filter{Types: []string{coordinator.TypeShare}})
+	for _, l := range listed {
+		ids = append(ids, l.Group)
+	}
+	return ids, err
+}
+
+// lags returns the lags of one group, by topic and partition.
+func (s shares) lags(ctx context.Context, group string) (out []lag, err error) {
+	offsets, err := s.partitions.Offsets(ctx, group)
+	for _, o := range offsets {
+		if o.Lag >= 0 {
+			out = append(out, lag{escape.Unique(group), escape.Unique(o.Topic), o.Partition, o.Lag})
+		}
+	}
+	slices.SortFunc(out, byPartition)
+	return out, err
 }
 
 func (l *look) end(ctx context.Context, p backend.Partition) (int64, error) {
@@ -136,7 +185,7 @@ type found struct {
 }
 
 // find looks at the store.
-func find(ctx context.Context, s store, seriesMax int) found {
+func find(ctx context.Context, s store, shares shares, seriesMax int) found {
 	f := found{at: time.Now()}
 	topics, err := s.AllTopics(ctx)
 	f.topics = len(topics)
@@ -148,7 +197,7 @@ func find(ctx context.Context, s store, seriesMax int) found {
 		f.dir = &dir
 	}
 	if err == nil {
-		f.lags, err = lagsOf(ctx, s, topics, seriesMax)
+		f.lags, err = lagsOf(ctx, s, shares, topics, seriesMax)
 	}
 	f.err, f.lags.text = err, textOf(f.lags.series)
 	f.took = time.Since(f.at)
@@ -184,7 +233,7 @@ func familyOf(lags []lag) *dto.MetricFamily {
 	}
 	return &dto.MetricFamily{
 		Name:   new(ns + "_consumer_lag_records"),
-		Help:   new("Consumer lag: the partition's log end offset minus the group's committed offset."),
+		Help:   new("Consumer lag: the partition's log end offset minus the group's committed offset; for a share group, the records still to be processed."),
 		Type:   dto.MetricType_GAUGE.Enum(),
 		Metric: metrics,
 	}

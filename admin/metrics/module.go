@@ -21,13 +21,15 @@ var Module = fx.Module("metrics", fx.Provide(provide))
 
 type optional struct {
 	fx.In
-	Transactions transaction.Coordinator `optional:"true"`
+	Transactions transaction.Coordinator     `optional:"true"`
+	Shares       coordinator.SharePartitions `optional:"true"`
 }
 
 // provide is called when the backend has been made, so its hook runs after that
 // of the backend at the start, and before it at the end.
 func provide(lc fx.Lifecycle, c Config, r *prometheus.Registry, groups coordinator.Coordinator, b backend.Backend, opt optional) (admin.Out, error) {
 	s := newStored(offsetsview.Stored(b), c)
+	s.shares = shares{groups, opt.Shares}
 	lc.Append(fx.Hook{
 		OnStart: func(context.Context) error { s.gate.Open(); return nil },
 		OnStop:  s.gate.Shut,

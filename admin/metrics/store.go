@@ -22,6 +22,7 @@ const patience = 2 * time.Second
 // stop of the store alone there is anything to show.
 type stored struct {
 	store  store
+	shares shares
 	config Config
 	gate   gate.Gate
 
@@ -113,7 +114,7 @@ func (s *stored) look() (found, int, bool) {
 	if s.last.at.IsZero() || time.Since(s.last.at) >= s.config.LagInterval {
 		ctx, cancel := context.WithTimeout(ctx, patience)
 		defer cancel()
-		s.last = find(ctx, s.store, s.config.LagSeriesMax)
+		s.last = find(ctx, s.store, s.shares, s.config.LagSeriesMax)
 		if s.last.err != nil {
 			s.failed++
 		}

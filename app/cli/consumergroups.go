@@ -1,88 +1,108 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
+// describeByType describes a group that DescribeGroups does not show. It returns nil if
+// the group does not exist.
+func describeByType(ctx context.Context, admin cluster, name string) (*groupFull, error) {
+	for _, try := range []func(context.Context, cluster, string) (*groupFull, error){describeConsumerGroup, describeShareGroup, describeStreamsGroup} {
+		if full, err := try(ctx, admin, name); full != nil || err != nil {
+			return full, err
+		}
+	}
+	return nil, nil
+}
+
+// serves is false if the cluster says that it lacks an API.
+func serves(ctx context.Context, admin cluster, api kmsg.Key) bool {
+	resp, err := kmsg.NewPtrApiVersionsRequest().RequestWith(ctx, admin.raw)
+	return err != nil || slices.ContainsFunc(resp.ApiKeys, func(k kmsg.ApiVersionsResponseApiKey) bool { return k.ApiKey == api.Int16() })
+}
+
+// hasOtherType reports whether an error means that a group is not of the type that an API describes.
+func hasOtherType(err error) bool {
+	return errors.Is(err, kerr.GroupIDNotFound) || errors.Is(err, kerr.UnsupportedVersion) || errors.Is(err, kerr.InvalidGroupID)
+}
+
 // describeConsumerGroup describes a group that uses the consumer group protocol
 // (KIP-848). It returns nil for any other group.
 func describeConsumerGroup(ctx context.Context, admin cluster, name string) (*groupFull, error) {
-	described, err := admin.DescribeConsumerGroups(ctx, name)
-	if err != nil {
-		if !denied(err) && !servesConsumerGroups(ctx, admin) {
-			return nil, nil
-		}
-		return nil, err
-	}
-	g := described[name]
-	if errors.Is(g.Err, kerr.GroupIDNotFound) || errors.Is(g.Err, kerr.UnsupportedVersion) || errors.Is(g.Err, kerr.InvalidGroupID) {
+	if !serves(ctx, admin, kmsg.ConsumerGroupDescribe) {
 		return nil, nil
 	}
-	if g.Err != nil {
-		return nil, g.Err
+	described, err := admin.DescribeConsumerGroups(ctx, name)
+	g := described[name]
+	if err = cmp.Or(err, g.Err); hasOtherType(err) {
+		return nil, nil
+	} else if err != nil {
+		return nil, err
 	}
+	full, err := withLag(ctx, admin, name, g.AssignedPartitions().Topics())
+	if err != nil {
+		return nil, err
+	}
+	full.State, full.ProtocolType, full.Protocol, full.Type, full.Epoch = g.State, "consumer", g.AssignorName, "consumer", g.Epoch
+	for _, m := range g.Members {
+		row := memberRow{Member: m.MemberID, Client: m.ClientID, Host: m.ClientHost, Assigned: partitionNames(m.Assignment)}
+		if m.InstanceID != nil {
+			row.Instance = *m.InstanceID
+		}
+		full.Members = append(full.Members, row)
+	}
+	full.nameOwners()
+	return full, nil
+}
+
+// withLag returns a group without members, and its lag in every partition of the topics
+// that it has committed in or is assigned.
+func withLag(ctx context.Context, admin cluster, name string, assigned []string) (*groupFull, error) {
 	committed, err := admin.FetchOffsets(ctx, name)
 	if err != nil {
 		return nil, err
 	}
 	var starts, ends kadm.ListedOffsets
-	if topics := append(committed.Partitions().Topics(), g.AssignedPartitions().Topics()...); len(topics) > 0 {
+	if topics := append(committed.Partitions().Topics(), assigned...); len(topics) > 0 {
 		if starts, ends, err = bounds(ctx, admin, slices.Compact(slices.Sorted(slices.Values(topics)))); err != nil {
 			return nil, err
 		}
 	}
+	ends.Each(func(end kadm.ListedOffset) {
+		if _, ok := committed.Lookup(end.Topic, end.Partition); !ok && end.Partition >= 0 {
+			committed.Add(kadm.OffsetResponse{Offset: kadm.Offset{Topic: end.Topic, Partition: end.Partition, At: -1}})
+		}
+	})
 	// kadm computes the lag of classic groups only, so it gets one without members.
-	full := describe(kadm.DescribedGroupLag{
-		Group: name, State: g.State, ProtocolType: "consumer", Protocol: g.AssignorName,
-		Lag: kadm.CalculateGroupLagWithStartOffsets(kadm.DescribedGroup{Group: name, State: "Empty"}, withUncommitted(committed, g), starts, ends),
-	})
-	full.Type, full.Epoch = "consumer", g.Epoch
-	addConsumers(&full, g.Members)
-	return &full, nil
+	return new(describe(kadm.DescribedGroupLag{
+		Group: name, Lag: kadm.CalculateGroupLagWithStartOffsets(kadm.DescribedGroup{Group: name, State: "Empty"}, committed, starts, ends),
+	})), nil
 }
 
-// servesConsumerGroups is false if the cluster says that it lacks ConsumerGroupDescribe.
-func servesConsumerGroups(ctx context.Context, admin cluster) bool {
-	resp, err := kmsg.NewPtrApiVersionsRequest().RequestWith(ctx, admin.raw)
-	return err != nil || slices.ContainsFunc(resp.ApiKeys, func(k kmsg.ApiVersionsResponseApiKey) bool {
-		return k.ApiKey == kmsg.ConsumerGroupDescribe.Int16()
-	})
-}
-
-// withUncommitted adds the assigned partitions that have no committed offset.
-func withUncommitted(committed kadm.OffsetResponses, g kadm.DescribedConsumerGroup) kadm.OffsetResponses {
-	g.AssignedPartitions().Each(func(topic string, partition int32) {
-		if _, ok := committed.Lookup(topic, partition); !ok {
-			committed.Add(kadm.OffsetResponse{Offset: kadm.Offset{Topic: topic, Partition: partition, At: -1}})
+// nameOwners adds to each partition the members that it is assigned to. Only a share group
+// has more than one.
+func (g *groupFull) nameOwners() {
+	owners := map[string][]string{}
+	for _, m := range g.Members {
+		for _, partition := range m.Assigned {
+			owners[partition] = append(owners[partition], m.Member)
 		}
-	})
-	return committed
-}
-
-// addConsumers adds the members, and names each partition's owner.
-func addConsumers(full *groupFull, members []kadm.ConsumerGroupMember) {
-	owners := map[string]string{}
-	for _, m := range members {
-		row := memberRow{Member: m.MemberID, Client: m.ClientID, Host: m.ClientHost, Assigned: partitionNames(m.Assignment)}
-		if m.InstanceID != nil {
-			row.Instance = *m.InstanceID
-		}
-		for _, partition := range row.Assigned {
-			owners[partition] = m.MemberID
-		}
-		full.Members = append(full.Members, row)
 	}
-	for i, l := range full.Offsets {
-		full.Offsets[i].Member = owners[fmt.Sprintf("%s/%d", l.Topic, l.Partition)]
+	for i, l := range g.Offsets {
+		g.Offsets[i].Member = strings.Join(owners[l.name()], ",")
 	}
 }
+
+func (l lagRow) name() string { return fmt.Sprintf("%s/%d", l.Topic, l.Partition) }
 
 func partitionNames(set kadm.TopicsSet) []string {
 	names := []string{}

@@ -9,6 +9,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/iggykafka/gateway/app"
+	"github.com/iggykafka/gateway/app/cli"
 	"github.com/iggykafka/gateway/app/gatewaytest"
 	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/coordinator/memory"
@@ -46,4 +48,14 @@ func TestDescribeWithAClassicOnlyCoordinator(t *testing.T) {
 	classicOnly := struct{ coordinator.Coordinator }{memory.New(coordinator.DefaultConfig())}
 	s := &scenario{addr: gatewaytest.Start(t, gatewaytest.Coordinator(classicOnly))}
 	require.Contains(t, s.run(t, []string{"groups", "describe", "g"}), "GROUP_ID_NOT_FOUND")
+}
+
+func TestEmptyListExplainsTheMemoryCoordinator(t *testing.T) {
+	t.Parallel()
+	for name, explains := range map[string]bool{"memory": true, "durable": false} {
+		addr := gatewaytest.Start(t, gatewaytest.Config(func(c *app.Config) { c.Groups.Coordinator = name }))
+		var out, notes strings.Builder
+		require.NoError(t, cli.RunWithInput(t.Context(), []string{"groups", "list", "--bootstrap", addr}, nil, nil, &out, &notes))
+		require.Equal(t, explains, strings.Contains(notes.String(), "stopped groups are not listed"), name)
+	}
 }

@@ -74,7 +74,7 @@ func planGroupDeletion(ctx context.Context, admin cluster, groups []string) (res
 	}
 	var d done
 	for _, group := range groups {
-		committed, err := admin.FetchOffsets(ctx, group)
+		committed, _, err := positions(ctx, admin, group)
 		offsets := len(committed.Sorted())
 		switch g, exists := listed[group]; {
 		case err != nil:

@@ -5,6 +5,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
+	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -13,7 +16,7 @@ import (
 )
 
 func groups(o *options) *cobra.Command {
-	return family("groups", "List, describe, reset and delete consumer groups",
+	return family("groups", "List, describe, reset and delete consumer, share and streams groups",
 		groupsList(o), groupsDescribe(o), groupsReset(o), groupsDelete(o), groupsForget(o))
 }
 
@@ -43,10 +46,28 @@ func groupsList(o *options) *cobra.Command {
 			for _, g := range found.Sorted() {
 				rows = append(rows, groupRow{g.Group, g.GroupType, g.ProtocolType, g.State})
 			}
+			if err == nil && len(rows) == 0 && forgetsGroups(ctx, admin) {
+				return annotated{rows, stoppedGroups}, nil
+			}
 			return rows, err
 		})}
 	c.Flags().StringSliceVar(&states, "state", nil, "list only groups in these states, such as Stable,Empty")
 	return c
+}
+
+const stoppedGroups = "stopped groups are not listed, because groups.coordinator is memory; groups describe GROUP shows their offsets"
+
+// forgetsGroups reports whether the gateway has the memory coordinator. That never expires
+// offsets, and so reports the longest retention that there is.
+func forgetsGroups(ctx context.Context, admin cluster) bool {
+	brokers, err := admin.ListBrokers(ctx)
+	if err != nil || len(brokers) == 0 {
+		return false
+	}
+	described, err := admin.DescribeBrokerConfigs(ctx, brokers[0].NodeID)
+	return err == nil && len(described) == 1 && slices.ContainsFunc(described[0].Configs, func(c kadm.Config) bool {
+		return c.Key == "offsets.retention.minutes" && c.MaybeValue() == strconv.Itoa(math.MaxInt32)
+	})
 }
 
 // groupFull is a group in full.
@@ -55,8 +76,8 @@ type groupFull struct {
 	State        string      `json:"state"`
 	ProtocolType string      `json:"protocol_type"`
 	Protocol     string      `json:"protocol"`
-	Type         string      `json:"type,omitempty"`  // "consumer"; empty for a classic group
-	Epoch        int32       `json:"epoch,omitempty"` // of a consumer group
+	Type         string      `json:"type,omitempty"`  // empty for a classic group
+	Epoch        int32       `json:"epoch,omitempty"` // not in a classic group
 	Members      []memberRow `json:"members"`
 	Offsets      []lagRow    `json:"offsets"`
 	Lag          int64       `json:"lag"` // of all partitions where it is known
@@ -67,7 +88,9 @@ type memberRow struct {
 	Instance string   `json:"instance,omitempty"`
 	Client   string   `json:"client"`
 	Host     string   `json:"host"`
-	Assigned []string `json:"assigned"` // topic/partition
+	Assigned []string `json:"assigned"`               // topic/partition
+	Active   []string `json:"active_tasks,omitempty"` // in a streams group
+	Standby  []string `json:"standby_tasks,omitempty"`
 }
 
 type lagRow struct {
@@ -98,10 +121,7 @@ func (all groupsFull) table(t *table) {
 		t.row("lag", g.Lag)
 		if len(g.Members) > 0 {
 			t.gap()
-			t.row("MEMBER", "INSTANCE", "CLIENT", "HOST", "ASSIGNED")
-			for _, m := range g.Members {
-				t.row(m.Member, m.Instance, m.Client, m.Host, strings.Join(m.Assigned, " "))
-			}
+			g.memberTable(t)
 		}
 		if len(g.Offsets) > 0 {
 			t.gap()
@@ -110,6 +130,19 @@ func (all groupsFull) table(t *table) {
 				t.row(l.Topic, l.Partition, number(l.Committed), number(l.Start), number(l.End), number(l.Lag), l.Member)
 			}
 		}
+	}
+}
+
+func (g *groupFull) memberTable(t *table) {
+	columns := 5
+	if g.Type == "streams" {
+		columns += 2
+	}
+	t.row([]any{"MEMBER", "INSTANCE", "CLIENT", "HOST", "ASSIGNED", "ACTIVE", "STANDBY"}[:columns]...)
+	for _, m := range g.Members {
+		t.row([]any{
+			m.Member, m.Instance, m.Client, m.Host, strings.Join(m.Assigned, " "), strings.Join(m.Active, " "), strings.Join(m.Standby, " "),
+		}[:columns]...)
 	}
 }
 
@@ -140,7 +173,7 @@ func groupsDescribe(o *options) *cobra.Command {
 		full, failed := groupsFull{}, error(nil)
 		for _, g := range lags.Sorted() {
 			if gone(g) {
-				switch found, err := describeConsumerGroup(ctx, admin, g.Group); {
+				switch found, err := describeByType(ctx, admin, g.Group); {
 				case found != nil:
 					full = append(full, *found)
 					continue
@@ -257,9 +290,12 @@ func groupsForget(o *options) *cobra.Command {
 			if len(from) == 0 {
 				return nil, UsageError{errors.New("groups forget needs --topic")}
 			}
-			committed, err := admin.FetchOffsets(ctx, args[0])
+			committed, share, err := positions(ctx, admin, args[0])
 			if err != nil {
 				return nil, err
+			}
+			if share && !slices.Equal(from, topicsOf(from)) {
+				return nil, fmt.Errorf("%s is a share group, whose offsets can be deleted only for whole topics", args[0])
 			}
 			chosen, err := choose(from, func(topic string) (partitions []int32) {
 				for p := range committed[topic] {
@@ -272,6 +308,9 @@ func groupsForget(o *options) *cobra.Command {
 			}
 			if dryRun {
 				return planOffsetDeletion(chosen, committed)
+			}
+			if share {
+				return forgetShareOffsets(ctx, admin, args[0], chosen.Topics())
 			}
 			answers, err := admin.DeleteOffsets(ctx, args[0], chosen)
 			if err != nil {

@@ -28,6 +28,14 @@ type moveRow struct {
 
 type moveRows []moveRow
 
+func (rows moveRows) offsets() kadm.Offsets {
+	offsets := kadm.Offsets{}
+	for _, m := range rows {
+		offsets.AddOffset(m.Topic, m.Partition, m.After, -1)
+	}
+	return offsets
+}
+
 func (rows moveRows) table(t *table) {
 	t.row("TOPIC", "PARTITION", "COMMITTED", "NEW", "STATE")
 	for _, r := range rows {
@@ -64,11 +72,17 @@ func groupsReset(o *options) *cobra.Command {
 		if c.Flags().Changed("by-duration") { // -1h and 1h both mean an hour ago
 			to.at = moment{time.Now().Add(-to.by.Abs())}
 		}
-		moves, err := plan(ctx, admin, c, args[0], from, to)
+		committed, share, err := positions(ctx, admin, args[0])
 		if err != nil {
 			return nil, err
 		}
-		if execute {
+		moves, err := plan(ctx, admin, c, args[0], committed, from, to)
+		if err != nil {
+			return nil, err
+		}
+		if execute && share {
+			err = alterShareOffsets(ctx, admin, args[0], moves)
+		} else if execute {
 			err = commit(ctx, admin, args[0], moves)
 		}
 		return to.at.annotate(moves), err
@@ -89,11 +103,7 @@ func groupsReset(o *options) *cobra.Command {
 }
 
 // plan says where each partition goes.
-func plan(ctx context.Context, admin cluster, c *cobra.Command, group string, from []string, to target) (moveRows, error) {
-	committed, err := admin.FetchOffsets(ctx, group)
-	if err != nil {
-		return nil, err
-	}
+func plan(ctx context.Context, admin cluster, c *cobra.Command, group string, committed kadm.OffsetResponses, from []string, to target) (moveRows, error) {
 	topics, err := concerned(ctx, admin, group, committed, from)
 	if err != nil {
 		return nil, err
@@ -178,11 +188,7 @@ func commit(ctx context.Context, admin cluster, group string, moves moveRows) er
 	if g := described[group]; len(g.Members) > 0 {
 		return hasMembers(group)
 	}
-	offsets := kadm.Offsets{}
-	for _, m := range moves {
-		offsets.AddOffset(m.Topic, m.Partition, m.After, -1)
-	}
-	answers, err := admin.CommitOffsets(ctx, group, offsets)
+	answers, err := admin.CommitOffsets(ctx, group, moves.offsets())
 	if err != nil {
 		return err
 	}

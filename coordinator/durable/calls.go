@@ -122,3 +122,6 @@ func (c *Coordinator) SubscribedTopics(ctx context.Context, group string) []stri
 	c.wait(ctx)
 	return c.host.SubscribedTopics(ctx, group)
 }
+
+// CountMembers implements [coordinator.MemberCounter].
+func (c *Coordinator) CountMembers(group string) int { return c.host.CountMembers(group) }

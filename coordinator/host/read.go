@@ -162,6 +162,18 @@ func (c *Host) SubscribedTopics(_ context.Context, id string) (topics []string) 
 	return topics
 }
 
+// CountMembers implements [coordinator.MemberCounter]. It includes pending member IDs.
+func (c *Host) CountMembers(id string) int {
+	e := c.lookup(id)
+	if e == nil {
+		return 0
+	}
+	c.expire(e)
+	mark := e.machine.Mark()
+	c.release(e, mark, group.Usage{}, nil)
+	return mark.Usage.Members
+}
+
 // Count counts over all groups; see [coordinator.Counter].
 func (c *Host) Count() coordinator.Counts { return c.totals.count() }
 

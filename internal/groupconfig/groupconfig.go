@@ -50,6 +50,17 @@ type Definition struct {
 	Check func(value string) error
 }
 
+// BrokerName returns the name under which Kafka reports the config's default.
+func (d Definition) BrokerName() string {
+	switch d.Name {
+	case StreamsAssignor.Name:
+		return "group.streams.assignors"
+	case ShareAutoOffsetReset.Name, ShareIsolationLevel.Name, ShareRenewEnabled.Name, DeadLetterTopic.Name, DeadLetterCopyRecord.Name:
+		return d.Name // they have no broker config
+	}
+	return "group." + d.Name
+}
+
 // Key is a config whose values are of type T.
 type Key[T any] struct {
 	Definition

@@ -57,7 +57,7 @@ func parseReset(text string) (Reset, error) {
 		}
 	}
 	return Reset{}, invalidValue(autoOffsetReset, text, "Invalid value `"+text+"` for configuration "+autoOffsetReset+
-		". The value must be either 'earliest', 'latest' or of the format 'by_duration:<PnDTnHnMn.nS.>'.")
+		". The value must be either 'earliest', 'latest' or of the format 'by_duration:<PnDTnHnMn.nS>'.")
 }
 
 // isoDuration is the syntax of java.time.Duration.

@@ -39,12 +39,13 @@ func List(ctx context.Context, groups coordinator.Lister, partitions coordinator
 	return slices.CompactFunc(found, func(a, b coordinator.Listing) bool { return a.Group == b.Group }), nil
 }
 
-// Describe is [coordinator.ShareGroups.DescribeShareGroups] with those groups.
+// Describe is [coordinator.ShareGroups.DescribeShareGroups] with those groups. partitions
+// may be nil.
 func Describe(
 	ctx context.Context, groups coordinator.ShareGroups, partitions coordinator.SharePartitions, ids []string, b coordinator.Budget,
 ) ([]coordinator.ShareDescription, error) {
 	found, err := groups.DescribeShareGroups(ctx, ids, b)
-	if err != nil || !slices.ContainsFunc(found, func(d coordinator.ShareDescription) bool { return d.Type == "" }) {
+	if err != nil || partitions == nil || !slices.ContainsFunc(found, func(d coordinator.ShareDescription) bool { return d.Type == "" }) {
 		return found, err
 	}
 	stored, err := partitions.Groups(ctx)

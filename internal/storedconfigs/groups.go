@@ -27,7 +27,7 @@ var groupConfigTypes = map[groupconfig.Type]kmsg.ConfigType{
 }
 
 func groupEntry(d groupconfig.Definition, broker settings.Broker) topicconfig.Entry {
-	e := topicadmin.StaticEntry(broker, "group."+d.Name)
+	e := topicadmin.StaticEntry(broker, d.BrokerName())
 	e.Name, e.Value, e.Type, e.Documentation = d.Name, d.Default, groupConfigTypes[d.Type], d.Documentation
 	e.Synonyms[0].Value = e.Value
 	return e

@@ -2,6 +2,7 @@ package machine
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/iggykafka/gateway/coordinator"
@@ -52,13 +53,13 @@ func (c *Core) RefuseGrowth(code coordinator.Code) Outcome {
 func RefuseClassic(event group.Event) []group.Effect {
 	switch e := event.(type) {
 	case group.Join:
-		return []group.Effect{{Call: e.Call, Join: coordinator.JoinResult{Code: coordinator.InconsistentGroupProtocol, MemberID: e.Request.MemberID}}}
+		return []group.Effect{{Call: e.Call, Join: coordinator.JoinResult{Code: coordinator.InconsistentGroupProtocol}}}
 	case group.Sync:
 		return []group.Effect{{Call: e.Call, Sync: coordinator.SyncResult{Code: coordinator.UnknownMemberID}}}
 	case group.Heartbeat:
 		return []group.Effect{{Call: e.Call, Code: coordinator.UnknownMemberID}}
 	case group.Leave:
-		return []group.Effect{{Call: e.Call, Code: coordinator.UnknownMemberID}}
+		return []group.Effect{{Call: e.Call, Codes: slices.Repeat([]coordinator.Code{coordinator.UnknownMemberID}, len(e.Identities))}}
 	case group.CheckCommit:
 		return []group.Effect{{Call: e.Call, Code: coordinator.GroupIDNotFound}}
 	}

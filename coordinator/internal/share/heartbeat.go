@@ -2,6 +2,7 @@ package share
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -25,11 +26,14 @@ type Response struct {
 	Assignment []coordinator.TopicPartitions // nil if it is unchanged
 }
 
+// maxMemberID is the length of a UUID as text.
+const maxMemberID = 36
+
 // Check rejects a heartbeat that no group would accept. It needs no group, so that none
 // is created for an invalid request. The messages are Kafka's.
 func Check(cfg *coordinator.Config, r coordinator.ShareHeartbeatRequest) machine.Outcome {
 	blank := func(s string) bool { return strings.TrimSpace(s) == "" }
-	size, longest := len(r.MemberID), len(r.MemberID)
+	size, longest := len(r.MemberID), 0
 	if r.RackID != nil {
 		size, longest = size+len(*r.RackID), max(longest, len(*r.RackID))
 	}
@@ -39,6 +43,8 @@ func Check(cfg *coordinator.Config, r coordinator.ShareHeartbeatRequest) machine
 	switch {
 	case blank(r.MemberID):
 		return machine.Refuse(coordinator.InvalidRequest, "MemberId can't be empty.")
+	case len(r.MemberID) > maxMemberID:
+		return machine.Refuse(coordinator.InvalidRequest, "MemberId is longer than %d bytes.", maxMemberID)
 	case blank(r.Group):
 		return machine.Refuse(coordinator.InvalidRequest, "GroupId can't be empty.")
 	case r.RackID != nil && blank(*r.RackID):
@@ -71,9 +77,9 @@ func (g *Group) Heartbeat(now time.Time, h Heartbeat) Response {
 		g.Bump(now, "a member left")
 		return Response{Outcome: machine.Outcome{Unsaved: g.Env.Keep}, Epoch: r.Epoch}
 	case r.Epoch > m.Epoch:
-		return fenced("greater", r.Epoch, m.Epoch)
+		return fenced("greater", r.Epoch, m.Epoch, "")
 	case r.Epoch != m.Epoch && r.Epoch != m.Previous: // unless the response with its epoch was lost
-		return fenced("smaller", r.Epoch, m.Epoch)
+		return fenced("smaller", r.Epoch, m.Epoch, fmt.Sprintf(", and it does not match the previous member epoch (%d)", m.Previous))
 	}
 
 	isNew := m == nil
@@ -113,9 +119,9 @@ func (g *Group) Create(now time.Time) {
 	g.finish(now)
 }
 
-func fenced(relation string, received, known int32) Response {
+func fenced(relation string, received, known int32, detail string) Response {
 	return Response{Outcome: machine.Refuse(coordinator.FencedMemberEpoch, "The share group member has a %s member epoch (%d) than the one known by "+
-		"the group coordinator (%d). The member must abandon all its partitions and rejoin.", relation, received, known)}
+		"the group coordinator (%d)%s. The member must abandon all its partitions and rejoin.", relation, received, known, detail)}
 }
 
 // profileOf returns the profile that a heartbeat gives a member, which is nil if it is new.

@@ -1,0 +1,31 @@
+package console
+
+import (
+	"context"
+	"net/http"
+
+	"github.com/iggykafka/gateway/coordinator"
+	"github.com/iggykafka/gateway/internal/sharegroups"
+)
+
+// shareGroup fills in the page of a share group, if the group is one.
+func (c *Console) shareGroup(ctx context.Context, r *http.Request, p *groupPage) error {
+	groups, ok := coordinator.As[coordinator.ShareGroups](c.Groups)
+	if !ok {
+		return nil
+	}
+	found, err := sharegroups.Describe(ctx, groups, c.Shares, []string{p.Name}, coordinator.Budget{Limit: describeLimit})
+	if err != nil || found[0].State == coordinator.Dead {
+		return err
+	}
+	d := found[0]
+	p.State, p.Type, p.ProtocolType, p.Protocol, p.Members = d.State, d.Type, d.Type, d.Assignor, len(d.Members)
+	p.Epoch, p.AssignmentEpoch = d.Epoch, d.AssignmentEpoch
+	identify := func(m coordinator.ShareMember) identity { return identity{m.ClientID, m.ClientHost, m.MemberID} }
+	for _, m := range pageOfMembers(r, p, d.Members, identify) {
+		p.MemberRows = append(p.MemberRows, memberRow{
+			ID: m.MemberID, Client: m.ClientID, Host: m.ClientHost, Epoch: m.Epoch, Topics: firstTopics(m.Topics), Assigned: summarize(m.Assignment),
+		})
+	}
+	return nil
+}

@@ -1,0 +1,151 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// findShareGroup returns a share group (KIP-932), or nil for any other group.
+func findShareGroup(ctx context.Context, admin cluster, name string) (*kadm.DescribedShareGroup, error) {
+	if !serves(ctx, admin, kmsg.ShareGroupDescribe) {
+		return nil, nil
+	}
+	described, err := admin.DescribeShareGroups(ctx, name)
+	if err != nil {
+		return nil, err
+	}
+	g := described[name]
+	if hasOtherType(g.Err) {
+		return nil, nil
+	}
+	return &g, g.Err
+}
+
+// describeShareGroup returns nil for a group of any other type. A partition's start offset
+// stands in for its committed offset.
+func describeShareGroup(ctx context.Context, admin cluster, name string) (*groupFull, error) {
+	g, err := findShareGroup(ctx, admin, name)
+	if g == nil || err != nil {
+		return nil, err
+	}
+	full := groupFull{
+		Group: name, State: g.GroupState, ProtocolType: "share", Protocol: g.Assignor, Type: "share", Epoch: g.GroupEpoch,
+		Members: []memberRow{}, Offsets: []lagRow{},
+	}
+	offsets, err := shareOffsets(ctx, admin, name)
+	if err != nil {
+		return nil, err
+	}
+	partitions := kadm.TopicsSet{}
+	for topic, some := range offsets {
+		partitions.Add(topic, slices.Collect(maps.Keys(some))...)
+	}
+	for _, m := range g.Members {
+		full.Members = append(full.Members, memberRow{Member: m.MemberID, Client: m.ClientID, Host: m.ClientHost, Assigned: partitionNames(m.Assignment)})
+		partitions.Merge(m.Assignment)
+	}
+	if len(partitions) == 0 {
+		return &full, nil
+	}
+	starts, ends, err := bounds(ctx, admin, partitions.Topics())
+	if err != nil {
+		return nil, err
+	}
+	for _, topic := range partitions.Sorted() {
+		for _, p := range topic.Partitions {
+			row := lagRow{Topic: topic.Topic, Partition: p, Committed: -1, Start: listedAt(starts, topic.Topic, p), End: listedAt(ends, topic.Topic, p), Lag: -1}
+			if o, ok := offsets[topic.Topic][p]; o.Err != nil {
+				row.Error = plain(o.Err).Error()
+			} else if ok {
+				row.Committed, row.Lag = o.StartOffset, o.Lag
+			}
+			full.Lag += max(row.Lag, 0)
+			full.Offsets = append(full.Offsets, row)
+		}
+	}
+	full.nameOwners()
+	return &full, nil
+}
+
+// listedAt returns a partition's offset, or −1 if it is unknown.
+func listedAt(offsets kadm.ListedOffsets, topic string, partition int32) int64 {
+	if o, ok := offsets.Lookup(topic, partition); ok && o.Err == nil {
+		return o.Offset
+	}
+	return -1
+}
+
+func shareOffsets(ctx context.Context, admin cluster, group string) (kadm.ShareOffsets, error) {
+	described, err := admin.DescribeShareGroupOffsets(ctx, group)
+	return described[group].Offsets, cmp.Or(err, described[group].Err)
+}
+
+// positions returns a group's committed offsets, or its start offsets if it is a share group.
+func positions(ctx context.Context, admin cluster, group string) (_ kadm.OffsetResponses, share bool, _ error) {
+	committed, err := admin.FetchOffsets(ctx, group)
+	if err != nil {
+		return nil, false, err
+	}
+	if g, err := findShareGroup(ctx, admin, group); g == nil || err != nil {
+		return committed, false, err
+	}
+	offsets, err := shareOffsets(ctx, admin, group)
+	if err != nil {
+		return nil, true, err
+	}
+	starts := kadm.OffsetResponses{}
+	for _, partitions := range offsets {
+		for _, o := range partitions {
+			if o.Err != nil {
+				return nil, true, fmt.Errorf("%s/%d: %w", o.Topic, o.Partition, plain(o.Err))
+			}
+			starts.Add(kadm.OffsetResponse{Offset: kadm.Offset{Topic: o.Topic, Partition: o.Partition, At: o.StartOffset}})
+		}
+	}
+	return starts, true, nil
+}
+
+// alterShareOffsets is commit for a share group.
+func alterShareOffsets(ctx context.Context, admin cluster, group string, moves moveRows) error {
+	answers, err := admin.AlterShareGroupOffsets(ctx, group, moves.offsets())
+	if errors.Is(err, kerr.NonEmptyGroup) {
+		return hasMembers(group)
+	} else if err != nil {
+		return err
+	}
+	var failed error
+	for i, m := range moves {
+		switch err, ok := answers[m.Topic][m.Partition]; {
+		case !ok:
+			failed = errors.Join(failed, fmt.Errorf("%s/%d: no answer", m.Topic, m.Partition))
+		case err != nil:
+			failed = errors.Join(failed, fmt.Errorf("%s/%d: %w", m.Topic, m.Partition, plain(err)))
+		default:
+			moves[i].Done = true
+		}
+	}
+	return failed
+}
+
+// forgetShareOffsets deletes a share group's offsets in whole topics.
+func forgetShareOffsets(ctx context.Context, admin cluster, group string, topics []string) (result, error) {
+	answers, err := admin.DeleteShareGroupOffsets(ctx, group, topics...)
+	if errors.Is(err, kerr.NonEmptyGroup) {
+		return nil, hasMembers(group)
+	} else if err != nil {
+		return nil, err
+	}
+	var d done
+	for _, topic := range slices.Sorted(maps.Keys(answers)) {
+		d.note(topic, "forgotten", answers[topic])
+	}
+	return d.outcome()
+}

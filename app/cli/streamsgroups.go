@@ -1,0 +1,96 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// describeStreamsGroup describes a streams group (KIP-1071). It returns nil for any other group.
+func describeStreamsGroup(ctx context.Context, admin cluster, name string) (*groupFull, error) {
+	if !serves(ctx, admin, kmsg.StreamsGroupDescribe) {
+		return nil, nil
+	}
+	req := kmsg.NewPtrStreamsGroupDescribeRequest()
+	req.Groups = []string{name}
+	resp, err := req.RequestWith(ctx, admin.raw)
+	if err != nil {
+		return nil, err
+	}
+	if len(resp.Groups) != 1 {
+		return nil, fmt.Errorf("the response describes %d groups instead of one", len(resp.Groups))
+	}
+	g := resp.Groups[0]
+	if err := kerr.ErrorForCode(g.ErrorCode); hasOtherType(err) {
+		return nil, nil
+	} else if err != nil {
+		return nil, err
+	}
+	sources := sourceTopics(g.Topology)
+	members, assigned := []memberRow{}, kadm.TopicsSet{}
+	for _, m := range g.Members {
+		partitions := kadm.TopicsSet{}
+		for _, tasks := range m.Assignment.ActiveTasks {
+			for _, topic := range sources[tasks.SubtopologyID] {
+				partitions.Add(topic, tasks.Partitions...)
+			}
+		}
+		assigned.Merge(partitions)
+		row := memberRow{
+			Member: m.MemberID, Client: m.ClientID, Host: m.ClientHost, Assigned: partitionNames(partitions),
+			Active: taskNames(m.Assignment.ActiveTasks), Standby: taskNames(m.Assignment.StandbyTasks),
+		}
+		if m.InstanceID != nil {
+			row.Instance = *m.InstanceID
+		}
+		members = append(members, row)
+	}
+	full, err := withLag(ctx, admin, name, assigned.Topics())
+	if err != nil {
+		return nil, err
+	}
+	full.State, full.ProtocolType, full.Type, full.Epoch, full.Members = g.State, "streams", "streams", g.Epoch, members
+	if g.AssignorName != nil {
+		full.Protocol = *g.AssignorName
+	}
+	// A subtopology has as many tasks as its largest topic has partitions.
+	exists := map[string]bool{}
+	for _, l := range full.Offsets {
+		exists[l.name()] = true
+	}
+	for i := range members {
+		members[i].Assigned = slices.DeleteFunc(members[i].Assigned, func(partition string) bool { return !exists[partition] })
+	}
+	full.nameOwners()
+	return full, nil
+}
+
+// sourceTopics returns the topics that each subtopology reads.
+func sourceTopics(topology *kmsg.StreamsGroupDescribeResponseGroupTopology) map[string][]string {
+	if topology == nil {
+		return nil
+	}
+	sources := map[string][]string{}
+	for _, s := range topology.Subtopologies {
+		topics := slices.Clone(s.SourceTopics)
+		for _, t := range s.RepartitionSourceTopics {
+			topics = append(topics, t.Topic)
+		}
+		sources[s.SubtopologyID] = topics
+	}
+	return sources
+}
+
+// taskNames returns tasks as Kafka Streams writes them, such as 0_3.
+func taskNames(all []kmsg.TaskIDs) (names []string) {
+	for _, tasks := range all {
+		for _, p := range tasks.Partitions {
+			names = append(names, fmt.Sprintf("%s_%d", tasks.SubtopologyID, p))
+		}
+	}
+	return names
+}

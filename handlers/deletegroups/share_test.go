@@ -1,0 +1,28 @@
+package deletegroups
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/iggykafka/gateway/coordinator"
+	"github.com/iggykafka/gateway/coordinator/memory"
+	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/backend/embedded/embeddedtest"
+	"github.com/iggykafka/gateway/core/errcode"
+	"github.com/iggykafka/gateway/internal/sharegroups/sharegroupstest"
+)
+
+func TestShareOffsetsGoWithTheirGroup(t *testing.T) {
+	groups := memory.New(coordinator.DefaultConfig())
+	require.Zero(t, groups.ShareHeartbeat(t.Context(), coordinator.ShareHeartbeatRequest{Group: "live", MemberID: "a", Topics: []string{"t"}}).Code)
+	shares := &sharegroupstest.Partitions{State: map[string][]coordinator.ShareOffset{"live": nil, "stopped": nil}, Err: backend.ErrUnavailable}
+	d := deleter{groups, embeddedtest.Open(t), shares}
+	require.Equal(t, errcode.Offsets(shares.Err), d.remove(t.Context(), "stopped"))
+	shares.Err = nil
+	require.Equal(t, kerr.NonEmptyGroup.Code, d.remove(t.Context(), "live"))
+	require.Zero(t, d.remove(t.Context(), "stopped"))
+	require.Equal(t, kerr.GroupIDNotFound.Code, d.remove(t.Context(), "stopped"))
+	require.Equal(t, map[string][]coordinator.ShareOffset{"live": nil}, shares.State)
+}
