@@ -210,12 +210,13 @@ iggy:
     server_name: ""
 
   connections:
-    # The number of connections used to write records (default 4). Partitions
-    # are distributed across them.
-    send: 4
+    # The maximum number of connections used to write records (default 16). Four
+    # are always open, and the others are opened when requests have to wait.
+    send: 16
 
-    # The number of connections used to read records (default 4).
-    poll: 4
+    # The maximum number of connections used to read records (default 16). Four
+    # are always open, and the others are opened when requests have to wait.
+    poll: 16
 
     # The number of connections used for topic management and all other requests
     # (default 2). Commits use a separate connection.

@@ -14,6 +14,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/backendtest"
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/pool"
 	"github.com/iggykafka/gateway/core/backend/iggy/journal"
 	"github.com/iggykafka/gateway/core/backend/iggy/message"
 	"github.com/iggykafka/gateway/core/topicconfig"
@@ -137,11 +138,11 @@ func (b *box) killServer() backend.Backend {
 	b.Helper()
 	c := b.store.server
 	const own = 1 // of the internal stream
-	all := b.cfg.Connections.Send + b.cfg.Connections.Poll + b.cfg.Connections.Admin + own
+	all := min(b.cfg.Connections.Send, pool.Permanent) + min(b.cfg.Connections.Poll, pool.Permanent) + b.cfg.Connections.Admin + own
 	// Those that were still being made would count for ones that the kill has cut.
 	require.Eventually(b, func() bool {
 		if peers := c.Capabilities().Peers; peers != nil {
-			return len(peers.Locals()) == all
+			return len(peers.Locals()) >= all
 		}
 		return c.Generation() >= uint64(all)
 	}, time.Minute, time.Millisecond)

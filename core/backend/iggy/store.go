@@ -69,6 +69,9 @@ const (
 	stateClosed
 )
 
+// maxPrefetches limits the polls ahead of readers. They share the cache, so more would be smaller.
+const maxPrefetches = 4
+
 // errLeaseLost is what Options.OnLost receives.
 var errLeaseLost = errors.New("iggy.internal_stream: the stream is lost: another gateway has taken it over, or its topics are missing or unreadable; if two gateways run, stop one or give each its own stream")
 
@@ -178,7 +181,7 @@ func (s *Store) assemble() {
 		SoleWriter: s.cfg.SoleWriter, AcceptTruncation: s.cfg.AcceptTruncation,
 		SendBytes: s.cfg.SendBytes, MaxReplyBytes: s.cfg.MaxReplyBytes,
 		Codec: s.cfg.codec(), ProducerCodec: s.cfg.FetchCompression == compressionProducer,
-		PollInterval: s.cfg.PollInterval, Prefetches: s.cfg.Connections.Poll,
+		PollInterval: s.cfg.PollInterval, Prefetches: min(s.cfg.Connections.Poll, maxPrefetches),
 		RequestTimeout: s.cfg.RequestTimeout, ProducerExpiration: s.opts.ProducerExpiration,
 	}, partition.Deps{
 		Server: s.leasedServer(), Catalog: s.catalog, Meta: s.meta, Cache: s.cache, Epochs: &s.epochs, Term: s.term,

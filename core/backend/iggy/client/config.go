@@ -62,10 +62,11 @@ type TLS struct {
 // Connections is the section "iggy.connections". Each connection has one
 // request in flight.
 type Connections struct {
-	// Send is the number of connections used to write records (default 4). Partitions
-	// are distributed across them.
+	// Send is the maximum number of connections used to write records (default 16). Four
+	// are always open, and the others are opened when requests have to wait.
 	Send int `koanf:"send"`
-	// Poll is the number of connections used to read records (default 4).
+	// Poll is the maximum number of connections used to read records (default 16). Four
+	// are always open, and the others are opened when requests have to wait.
 	Poll int `koanf:"poll"`
 	// Admin is the number of connections used for topic management and all other
 	// requests (default 2). Commits use a separate connection.
@@ -76,7 +77,7 @@ type Connections struct {
 func DefaultConfig() Config {
 	return Config{
 		Address: "127.0.0.1:8090", Username: "iggy", Password: "iggy",
-		Connections:    Connections{Send: 4, Poll: 4, Admin: 2},
+		Connections:    Connections{Send: 16, Poll: 16, Admin: 2},
 		RequestTimeout: 5 * time.Second, ConnectTimeout: 5 * time.Second, MaxBackoff: time.Second,
 		MaxReplyBytes: 128 << 20,
 	}

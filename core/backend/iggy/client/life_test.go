@@ -118,11 +118,11 @@ func TestNoStampede(t *testing.T) {
 		return false, true
 	})
 	cfg := small(f.address())
-	cfg.Connections = Connections{Send: 8, Poll: 8, Admin: 8}
+	cfg.Connections = Connections{Send: 4, Poll: 4, Admin: 4}
 	c := start(t, cfg)
-	require.Eventually(t, func() bool { return len(c.Locals()) == 24 }, soon, tick)
+	require.Eventually(t, func() bool { return len(c.Locals()) == 12 }, soon, tick)
 	f.cut()
-	require.Eventually(t, func() bool { return f.count(cmdLogin) >= 48 && len(c.Locals()) == 24 }, soon, tick)
+	require.Eventually(t, func() bool { return f.count(cmdLogin) >= 24 && len(c.Locals()) == 12 }, soon, tick)
 	require.EqualValues(t, 1, most.Load())
 }
 

@@ -32,6 +32,10 @@ const (
 	laneCount
 )
 
+// Permanent is the number of a lane's connections that are always open. The others are opened
+// when a request has to wait, because a login is costly for the server.
+const Permanent = 4
+
 // closeGrace is how long Close waits for requests in flight and for logouts.
 const closeGrace = time.Second
 
@@ -61,6 +65,7 @@ type Pool struct {
 
 	workers [laneCount][]*worker
 	queues  [laneCount]chan *call
+	demand  [laneCount]chan struct{} // wakes any of the lane's idle spare workers
 
 	loginPermit  chan struct{}
 	loginTimeout loginTimeout
@@ -87,10 +92,11 @@ func New(cfg driver.Config, protocol Protocol, opts Options) (*Pool, error) {
 	}
 	p.loginTimeout.fixed, p.diagnoses.Interval = cfg.Token != "", diagnoseInterval
 	for lane := range laneCount {
-		p.queues[lane] = make(chan *call)
+		p.queues[lane], p.demand[lane] = make(chan *call), make(chan struct{})
 		for i := range sizes[lane] {
 			p.workers[lane] = append(p.workers[lane], &worker{
 				pool: p, lane: lane, metrics: opts.Metrics.ofLane(lane), pinned: make(chan *call), first: i == 0,
+				spare: i >= Permanent, demand: make(chan struct{}),
 			})
 		}
 	}

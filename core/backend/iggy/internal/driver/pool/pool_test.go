@@ -192,3 +192,35 @@ func TestSeparateConnectionDelaysNothing(t *testing.T) {
 	require.Error(t, <-waited)
 	require.EqualValues(t, 3, p.opts.Generation.Load())
 }
+
+func TestSpareConnectionsOpenOnDemand(t *testing.T) {
+	t.Parallel()
+	s := newServer(t, "127.0.0.1:0")
+	cfg := config(s.Addr().String())
+	cfg.Connections.Send, cfg.Connections.Poll = Permanent+2, Permanent+1
+	p := newPool(t, cfg, zap.NewNop())
+	p.Start()
+	open := func(n int) {
+		t.Helper()
+		require.Eventually(t, func() bool { return len(p.Peers()) == 2*Permanent+1+n }, soon, tick)
+	}
+	open(0)
+
+	_, err := p.Do(t.Context(), Request{Frame: request('a'), Lane: Send, Slot: Permanent + 1})
+	require.NoError(t, err)
+	open(1)
+
+	var waiting sync.WaitGroup
+	for range Permanent + 1 { // the server never answers these
+		waiting.Go(func() { _, _ = p.Do(t.Context(), Request{Frame: request('w'), Lane: Poll}) })
+	}
+	require.Eventually(t, func() bool {
+		return len(slices.DeleteFunc(s.histories(), func(h string) bool { return h != "Rw" })) == Permanent+1
+	}, soon, tick)
+	open(2)
+
+	p.Disconnect()
+	waiting.Wait()
+	require.Eventually(t, func() bool { return p.opts.Generation.Load() == 2*(2*Permanent+1)+2 }, soon, tick)
+	open(0)
+}

@@ -113,9 +113,10 @@ func (p *Pool) try(ctx context.Context, c *call) error {
 
 // enqueue hands a call to a worker. It fails at once while the lane is closed.
 func (p *Pool) enqueue(ctx context.Context, c *call) error {
-	queue := p.queues[c.Lane]
+	queue, demand := p.queues[c.Lane], p.demand[c.Lane]
 	if workers := p.workers[c.Lane]; c.Slot != 0 && len(workers) > 0 {
-		queue = workers[c.Slot%uint64(len(workers))].pinned
+		w := workers[c.Slot%uint64(len(workers))]
+		queue, demand = w.pinned, w.demand
 	}
 	var timeout <-chan time.Time
 	for s := p.state.current(); s.open[c.Lane]; s = p.state.current() {
@@ -130,6 +131,10 @@ func (p *Pool) enqueue(ctx context.Context, c *call) error {
 		select {
 		case queue <- c:
 			return nil
+		case demand <- struct{}{}:
+			if c.Slot == 0 {
+				demand = nil // one more connection for each waiting request
+			}
 		case <-s.replaced:
 		case <-timeout:
 			return driver.Unavailable(ErrOverloaded)

@@ -32,6 +32,9 @@ type worker struct {
 	// first is true for one worker of each lane. The others connect only while every lane has a
 	// connection, so that the pool is up soon and an unreachable server gets few attempts.
 	first bool
+	// spare is true if the worker connects only on demand, also after it has lost a connection.
+	spare  bool
+	demand chan struct{}
 
 	session  Session // nil if the next connection needs a new one
 	failures int
@@ -39,7 +42,7 @@ type worker struct {
 
 func (w *worker) run(ctx context.Context) {
 	p := w.pool
-	for again := false; w.awaitPermit(ctx); again = true {
+	for again := false; w.awaitDemand(ctx) && w.awaitPermit(ctx); again = true {
 		if again {
 			w.metrics.redials.Inc()
 		}
@@ -68,6 +71,18 @@ func (w *worker) run(ctx context.Context) {
 		}
 		w.backOff(ctx, nil)
 	}
+}
+
+// awaitDemand waits until a spare worker is needed, or returns false when the pool is closed.
+func (w *worker) awaitDemand(ctx context.Context) bool {
+	if w.spare {
+		select {
+		case <-w.demand:
+		case <-w.pool.demand[w.lane]:
+		case <-ctx.Done():
+		}
+	}
+	return ctx.Err() == nil
 }
 
 // awaitPermit takes the login permit, or returns false when the pool is closed. Logins run one at
