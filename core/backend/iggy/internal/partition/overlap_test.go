@@ -4,6 +4,7 @@ import (
 	"sync"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	iggcon "github.com/apache/iggy/foreign/go/contracts"
 	"github.com/stretchr/testify/require"
@@ -141,5 +142,38 @@ func TestTailReadersShareOnePollOfNativeMessages(t *testing.T) {
 		readers.Wait()
 		f.tenReaders(1).Wait()
 		require.Equal(t, 1, f.pollsOfRecords(1))
+	})
+}
+
+func TestWriterGathersTheSuccessorsOfAnsweredBatches(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		f := newWriterFakes(t, 1)
+		require.Equal(t, stored(0), f.append(0, recordtest.Values("first")))
+		arrived, let := f.hold()
+		next := func() *appending { return f.overlap(recordtest.Values("x"), false) }
+		answer := func(call *appending) {
+			time.Sleep(4 * time.Millisecond)
+			let(1)
+			require.NoError(t, call.wait(t).Err)
+			synctest.Wait()
+		}
+		a := next()
+		require.Equal(t, 1, <-arrived)
+		b := next()
+		answer(a)
+		require.Empty(t, arrived, "b waits for the successor of a")
+		next()
+		synctest.Wait()
+		require.Len(t, arrived, 1, "and no longer")
+		require.Equal(t, 2, <-arrived)
+		answer(b)
+		d := next()
+		require.Equal(t, 1, <-arrived, "the wait for a second successor ends")
+		answer(d)
+		e := next()
+		synctest.Wait()
+		require.Len(t, arrived, 1, "a producer with one request in flight never waits")
+		answer(e)
 	})
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"sync"
+	"time"
 
 	"golang.org/x/sync/semaphore"
 
@@ -18,6 +19,12 @@ const (
 	// maxSendMessages and maxSendBatches limit one request, whatever its size.
 	maxSendMessages = 20_000
 	maxSendBatches  = 1_000
+	// After a send of at least minGatherSend, the writer gathers batches for 1/gatherShare of its
+	// duration, up to maxGather, or until gatherBytes are queued.
+	minGatherSend = time.Millisecond
+	gatherShare   = 4
+	maxGather     = 10 * time.Millisecond
+	gatherBytes   = 256 << 10
 )
 
 // queue is the work for a partition's writer. It starts the writer's goroutine when there
@@ -33,6 +40,7 @@ type queue struct {
 	queries []producerQuery
 	taken   int64 // batches that have ever left the queue for a request
 	running bool
+	pushed  chan struct{} // signals a new batch to gather; it has capacity 1
 	// rejecting is set while the outcome of a request is unknown. Nothing can be decided
 	// about later batches until then.
 	rejecting error
@@ -48,7 +56,7 @@ type producerResult struct {
 
 func newQueue(sendBytes int64, all *semaphore.Weighted, start func() bool) *queue {
 	capacity := max(2*queuedSends*sendBytes, 1) // a batch is held in both formats
-	return &queue{start: start, sendBytes: sendBytes, capacity: capacity, own: semaphore.NewWeighted(capacity), all: all}
+	return &queue{start: start, sendBytes: sendBytes, capacity: capacity, own: semaphore.NewWeighted(capacity), all: all, pushed: make(chan struct{}, 1)}
 }
 
 // tryReserve reserves n bytes for a batch, if they are free now. A batch that exceeds the
@@ -96,6 +104,10 @@ func (q *queue) push(b *pending) error {
 		return err
 	}
 	q.batches = append(q.batches, b)
+	select {
+	case q.pushed <- struct{}{}:
+	default:
+	}
 	return nil
 }
 
@@ -140,6 +152,33 @@ func (q *queue) withdrawQuery(query producerQuery) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.queries = slices.DeleteFunc(q.queries, func(other producerQuery) bool { return other == query })
+}
+
+// gather waits briefly for the successors of the batches that a send has just answered. A producer
+// with several requests in flight sends them at once. If the next send left without them, they
+// would wait for all of it, and each send would carry only half of that producer's requests.
+func (q *queue) gather(answered int, took time.Duration) {
+	queued, bytes := q.size()
+	expected := answered + queued
+	if expected < 2 || took < minGatherSend {
+		return
+	}
+	for limit := time.After(min(took/gatherShare, maxGather)); queued < expected && bytes < gatherBytes; queued, bytes = q.size() {
+		select {
+		case <-q.pushed:
+		case <-limit:
+			return
+		}
+	}
+}
+
+func (q *queue) size() (batches, bytes int) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	for _, b := range q.batches {
+		bytes += len(b.run.Bytes)
+	}
+	return len(q.batches), bytes
 }
 
 // take removes the batches of the next request, and all queries. If there are none of

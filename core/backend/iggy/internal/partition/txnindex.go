@@ -26,6 +26,8 @@ import (
 // itself therefore writes nothing to the journal. See txncheckpoint.go.
 
 // txnIndex is the transactional state of a partition.
+//
+// Invariant: the index has applied exactly the log before covered.
 type txnIndex struct {
 	*identity
 	bounds    *logBounds

@@ -15,10 +15,10 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/journal"
 )
 
-// suspension is for a server with driver.FailedWrites, which serves the messages of a failed send from memory, and
-// damages whatever is sent to that partition next. Such a partition is suspended: it
-// rejects writes, and readers do not see the unsaved messages. It resumes when the server
-// has dropped them, which takes a restart of the server.
+// suspension is for a server with driver.FailedWrites, which serves the messages of a failed
+// send from memory, and damages whatever is sent to that partition next. Such a partition is
+// suspended: it rejects writes, and readers do not see the unsaved messages. It resumes when
+// the server has dropped them, which takes a restart of the server.
 type suspension struct {
 	*identity
 	bounds *logBounds

@@ -73,6 +73,7 @@ func (w *writer) run(ctx context.Context) {
 			return
 		}
 		w.answer(ctx, queries)
+		began := time.Now()
 		// Each element is attempted as one request.
 		for todo := [][]*pending{batches}; len(todo) > 0; {
 			locked := w.gate.attempt.lock(ctx) == nil
@@ -86,6 +87,7 @@ func (w *writer) run(ctx context.Context) {
 			w.queue.release(b)
 		}
 		w.recovery.finishFence(ctx)
+		w.queue.gather(len(batches), time.Since(began))
 	}
 }
 
