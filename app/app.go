@@ -39,6 +39,7 @@ func Main(modules ...fx.Option) {
 	signal.Notify(signals, syscall.SIGTERM, os.Interrupt)
 	exitOnSecondSignal()
 	os.Exit(program{
+		name:    command.Program(os.Args[0]),
 		args:    os.Args[1:],
 		environ: os.Environ(),
 		in:      os.Stdin,
@@ -66,6 +67,7 @@ func exitOnSecondSignal() {
 
 // program is one run of the program, and all that it has of the world.
 type program struct {
+	name    string // of the binary, for help and completion; empty means the standard one
 	args    []string
 	environ []string
 	in      io.Reader

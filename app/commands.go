@@ -1,6 +1,7 @@
 package app
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -14,14 +15,14 @@ import (
 
 // commands returns the tree of all commands. Those that are Kafka clients come from package cli.
 func (p program) commands(ctx context.Context) *cobra.Command {
+	p.name = cmp.Or(p.name, command.DefaultProgram)
 	flags := newConfigFlags(p)
 	serve := func(p program, l loaded, _ []string) error { return p.serve(ctx, l) }
 	root := flags.command(&cobra.Command{
-		Use: "kafka-gateway",
+		Use: p.name,
 		Long: "kafka-gateway serves Kafka clients from Apache Iggy or an embedded store.\n\n" +
 			"Usage: kafka-gateway [COMMAND] [--config FILE] [--KEY VALUE]... | --version",
-		Annotations: map[string]string{command.Footer: `"kafka-gateway help COMMAND" shows the flags of a command.` + "\n" +
-			`"kafka-gateway help keys" describes every configuration key.`},
+		Annotations: map[string]string{command.Footer: `"kafka-gateway help COMMAND" shows its flags, and "help keys" the configuration.`},
 	}, serve)
 	root.SetIn(p.in)
 	root.SetOut(p.out)
@@ -45,6 +46,7 @@ func (p program) commands(ctx context.Context) *cobra.Command {
 			addOffsetFileCommands(ctx, c, flags)
 		}
 	}
+	command.RenameHelp(root)
 	root.InitDefaultCompletionCmd(p.args...)
 	addHelp(root, flags)
 	return root

@@ -62,6 +62,29 @@ func TestHelpOfEveryCommand(t *testing.T) {
 	}
 }
 
+func TestCustomBinaryUsesItsOwnName(t *testing.T) {
+	t.Parallel()
+	p := program{name: command.Program("/opt/bin/shopgate.exe")}
+	lines := []string{"--help", "launch", "completion bash", "completion zsh", "completion fish", "completion powershell", "completion bash --help"}
+	for _, family := range p.commands(t.Context()).Commands() {
+		for _, c := range append(slices.Clip(family.Commands()), family) {
+			if c.IsAvailableCommand() {
+				lines = append(lines, command.Name(c)+" --help")
+			}
+		}
+	}
+	for _, line := range lines {
+		var out strings.Builder
+		p.args, p.out, p.err = strings.Fields(line), &out, &out
+		p.run(t.Context())
+		require.Contains(t, out.String(), "shopgate ", line)
+		require.NotContains(t, out.String(), "kafka-gateway ", line)
+	}
+	for _, path := range []string{"", "/bin/my gateway", "$(x)"} {
+		require.Equal(t, "kafka-gateway", command.Program(path))
+	}
+}
+
 func TestDoctorPointsAtItsHelp(t *testing.T) {
 	t.Parallel()
 	got := execute("doctor", "--bootstrap-server", "127.0.0.1:1", "--user", "alice")

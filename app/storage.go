@@ -52,7 +52,7 @@ func (p program) maintainStorage(ctx context.Context, l loaded, action string, e
 		fmt.Fprintln(p.out, "No problems found.")
 		return nil
 	case action == "verify":
-		return fmt.Errorf("found %s: restore a backup, or run kafka-gateway storage repair to see what a repair would do", problems)
+		return fmt.Errorf("found %s: restore a backup, or run %s storage repair to see what a repair would do", problems, p.name)
 	case !execute:
 		fmt.Fprintln(p.out, "Nothing has been changed. Add --execute to carry out this plan.")
 		return nil

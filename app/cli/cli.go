@@ -1,6 +1,6 @@
 // Package cli is the part of the command line that talks to a running cluster: records,
-// topics, groups, offsets, ACLs, users and quotas. Its commands are ordinary Kafka clients,
-// so they work against the gateway and against any Kafka broker.
+// topics, groups, offsets, transactions, ACLs, users and quotas. Its commands are ordinary
+// Kafka clients, so they work against the gateway and against any Kafka broker.
 //
 // Each command prints a table for people, or with --json one JSON document for
 // programs. What the cluster refuses is an error and exit code 1; what it did of
@@ -47,7 +47,7 @@ func Run(ctx context.Context, args, environ []string, out, errs io.Writer) error
 }
 
 func run(ctx context.Context, args, environ []string, in io.Reader, out, errs io.Writer) error {
-	root := &cobra.Command{Use: "kafka-gateway", Short: "Manage a Kafka cluster", CompletionOptions: cobra.CompletionOptions{DisableDefaultCmd: true}}
+	root := &cobra.Command{Use: command.DefaultProgram, Short: "Manage a Kafka cluster", CompletionOptions: cobra.CompletionOptions{DisableDefaultCmd: true}}
 	root.SetHelpCommand(&cobra.Command{Hidden: true})
 	root.SetIn(in)
 	root.SetOut(out)
@@ -71,17 +71,18 @@ func Commands() []string {
 }
 
 func commands(o *options) []*cobra.Command {
-	return []*cobra.Command{topics(o), groups(o), offsets(o), produce(o), consume(o), acls(o), users(o), quotas(o), migration()}
+	return []*cobra.Command{topics(o), groups(o), offsets(o), transactions(o), produce(o), consume(o), acls(o), users(o), quotas(o), migration()}
 }
 
 // AddCommands adds this package's commands to the root of a tree. It also makes
 // --bootstrap-server and --brokers aliases of --bootstrap in the whole tree.
 func AddCommands(root *cobra.Command, environ []string) {
-	o := &options{}
+	o := &options{program: root.Name()}
 	for _, c := range commands(o) {
 		root.AddCommand(c)
 		for _, leaf := range append(slices.Clip(c.Commands()), c) {
-			leaf.ValidArgsFunction = cobra.NoFileCompletions
+			o.conditions.addTo(leaf)
+			o.addCompletion(leaf)
 		}
 		if c.Name() == "migrate" { // it has flags for two clusters
 			continue
@@ -126,6 +127,9 @@ func bootstrap(environ []string) []string {
 
 // options are the flags that all commands have.
 type options struct {
+	program    string // the binary's name, for hints
+	conditions conditions
+	regex      bool
 	bootstrap  []string
 	connection Connection
 	json       bool
@@ -164,7 +168,7 @@ func (o *options) do(ctx context.Context, work action, args []string) (result, e
 	for found == nil && notYet(err) && pause(ctx) {
 		found, err = work(ctx, admin, args)
 	}
-	return found, err
+	return o.conditions.apply(found, err)
 }
 
 // connect returns a client with the given options, within --timeout.

@@ -148,6 +148,16 @@ func (c cluster) UpdatePartitions(ctx context.Context, total int, topics ...stri
 	return made, about(err, topics...)
 }
 
+func (c cluster) ValidateAlterTopicConfigs(ctx context.Context, changes []kadm.AlterConfig, topics ...string) (kadm.AlterConfigsResponses, error) {
+	altered, err := c.Client.ValidateAlterTopicConfigs(ctx, changes, topics...)
+	return altered, about(err, topics...)
+}
+
+func (c cluster) ValidateUpdatePartitions(ctx context.Context, total int, topics ...string) (kadm.CreatePartitionsResponses, error) {
+	made, err := c.Client.ValidateUpdatePartitions(ctx, total, topics...)
+	return made, about(err, topics...)
+}
+
 func (c cluster) DeleteRecords(ctx context.Context, before kadm.Offsets) (kadm.DeleteRecordsResponses, error) {
 	deleted, err := c.Client.DeleteRecords(ctx, before)
 	return deleted, about(err, before.TopicsSet().Topics()...)

@@ -19,6 +19,7 @@ import (
 	saslplain "github.com/twmb/franz-go/pkg/sasl/plain"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
+	"github.com/iggykafka/gateway/app/internal/keystore"
 	"github.com/iggykafka/gateway/internal/config"
 	"github.com/iggykafka/gateway/internal/parse"
 	"github.com/iggykafka/gateway/internal/smallfile"
@@ -47,7 +48,7 @@ type Connection struct {
 // AddFlags adds the flags of a connection to a command.
 func (c *Connection) AddFlags(set *pflag.FlagSet) {
 	set.BoolVar(&c.TLS, "tls", false, "connect with TLS (implied by --ca and --cert)")
-	set.StringVar(&c.CA, "ca", "", "PEM `file` with the CA certificates to trust instead of the system's")
+	set.StringVar(&c.CA, "ca", "", "PEM or JKS `file` with the CA certificates to trust instead of the system's")
 	set.StringVar(&c.Certificate, "cert", "", "PEM `file` with the client certificate")
 	set.StringVar(&c.Key, "key", "", "PEM `file` with the client's private key, if it is not in the --cert file")
 	set.StringVar(&c.User, "user", "", "SASL user `name`; requires --password-file")
@@ -193,6 +194,8 @@ func (c Connection) secure(s *settled) error {
 	case c.Certificate != "":
 		pair, err := loadKeyPair(c.Certificate, c.Key)
 		switch {
+		case errors.Is(err, errKeystore):
+			return fmt.Errorf("--cert: %w", err)
 		case err != nil && c.Key == "":
 			return fmt.Errorf("--cert: %w; if its private key is in another file, pass that file with --key", err)
 		case err != nil:
@@ -221,6 +224,8 @@ func readFile(name string) ([]byte, error) {
 	return smallfile.Text(content), nil
 }
 
+var errKeystore = errors.New("is a keystore, not PEM; set ssl.keystore.location and ssl.keystore.password in --command-config")
+
 // loadKeyPair reads a certificate and its key. Without a key file, both are in one file.
 func loadKeyPair(certificateFile, keyFile string) (tls.Certificate, error) {
 	certificate, err := readFile(certificateFile)
@@ -231,13 +236,24 @@ func loadKeyPair(certificateFile, keyFile string) (tls.Certificate, error) {
 	if err != nil {
 		return tls.Certificate{}, err
 	}
+	if keystore.Is(certificate) {
+		return tls.Certificate{}, fmt.Errorf("%s %w", certificateFile, errKeystore)
+	}
 	return tls.X509KeyPair(smallfile.PEM(certificate), smallfile.PEM(key))
 }
 
-func pool(pem []byte) (*x509.CertPool, error) {
+// pool reads CA certificates: PEM, or a truststore that opens without a password.
+func pool(content []byte) (*x509.CertPool, error) {
+	if keystore.Is(content) {
+		p, err := keystore.Trusted(content, "")
+		if errors.Is(err, keystore.ErrPassword) {
+			err = errors.New("needs a password; set ssl.truststore.location and ssl.truststore.password in --command-config")
+		}
+		return p, err
+	}
 	p := x509.NewCertPool()
-	if !p.AppendCertsFromPEM(smallfile.PEM(pem)) {
-		return nil, errors.New(notPEM(pem))
+	if !p.AppendCertsFromPEM(smallfile.PEM(content)) {
+		return nil, errors.New(notPEM(content))
 	}
 	return p, nil
 }

@@ -49,6 +49,7 @@ func consume(o *options) *cobra.Command {
 	f.VarP(command.Value(&k.format, "string", parseFormat), "format", "f", "output format; --json is short for --format json")
 	f.BoolVar(&k.readCommitted, "read-committed", false, "skip the records of aborted and open transactions")
 	k.registry.add(f, "`URL` of a schema registry; Avro, Protobuf and JSON Schema records are printed as JSON")
+	o.addRegex(c)
 	c.MarkFlagsMutuallyExclusive("group", "partitions")
 	return c
 }
@@ -145,6 +146,10 @@ func (k *consumer) isolation() kgo.IsolationLevel {
 }
 
 func (k *consumer) assign(ctx context.Context, admin cluster, topics []string) (remaining, error) {
+	topics, err := k.topicNames(ctx, admin, topics)
+	if err != nil {
+		return nil, err
+	}
 	found, err := existing(ctx, admin, topics...)
 	if err != nil {
 		return nil, err

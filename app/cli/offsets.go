@@ -55,7 +55,7 @@ func (p *position) String() string { return cmp.Or(p.word, p.moment.String()) }
 func offsetsList(o *options) *cobra.Command {
 	at := position{word: "latest"}
 	c := &cobra.Command{Use: "list [TOPIC...]", Short: "List one offset per partition for the given topics, or for all topics", Args: cobra.ArbitraryArgs,
-		RunE: o.does(func(ctx context.Context, admin cluster, args []string) (result, error) {
+		RunE: o.does(o.onTopics(offsetRows{}, func(ctx context.Context, admin cluster, args []string) (result, error) {
 			found, err := existing(ctx, admin, args...)
 			if err != nil {
 				return nil, err
@@ -79,7 +79,8 @@ func offsetsList(o *options) *cobra.Command {
 				return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
 			})
 			return at.annotate(rows), failed
-		})}
+		}))}
+	o.addRegex(c)
 	c.Flags().Var(&at, "at", "offset to list: earliest, latest, max-timestamp, or a time ("+timeForms+")")
 	return c
 }

@@ -183,7 +183,7 @@ func (p *producer) checkTopic(ctx context.Context, admin cluster) (int, error) {
 	case err != nil && p.autoCreate:
 		return math.MaxInt, nil
 	case errors.Is(err, kerr.UnknownTopicOrPartition):
-		return 0, fmt.Errorf("topic %s does not exist; run kafka-gateway topics create %[1]s, or add --allow-auto-topic-creation", p.topic)
+		return 0, fmt.Errorf("topic %s does not exist; run %s topics create %[1]s, or add --allow-auto-topic-creation", p.topic, p.program)
 	case err == nil && int(p.partition) >= partitions:
 		return 0, fmt.Errorf("%s has no partition %d", p.topic, p.partition)
 	}

@@ -140,14 +140,14 @@ func TestStoresAreRecognizedByContent(t *testing.T) {
 	require.NoError(t, list(g.ca, "ssl.truststore.type=JKS"))
 	der := ssltest.NewAuthority(t).Issue(t, ssltest.Server()).Pair(t).Certificate[0]
 	for content, want := range map[string]string{
-		"\xfe\xed\xfe\xed\x00\x00\x00\x02": "is a Java keystore (JKS)",
-		"\x30\x82\x0a\x00\x02\x01\x03\x30": "is a PKCS12 store",
+		"\xfe\xed\xfe\xed\x00\x00\x00\x02": "is a damaged JKS store",
+		"\x30\x82\x0a\x00\x02\x01\x03\x30": "is a damaged PKCS12 store",
 		string(der):                        "is a DER certificate",
 		"":                                 "contains no PEM certificate",
 	} {
 		store := g.write(t, "store", content)
 		require.ErrorContains(t, list(store, ""), "ssl.truststore.location: "+store+" "+want)
-		_, err := execute(t, "topics", "list", "--ca", store)
+		_, err := execute(t, "topics", "list", "-b", g.ssl, "--ca", store)
 		require.ErrorContains(t, err, "--ca "+store+" "+want)
 	}
 }

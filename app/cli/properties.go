@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"crypto/tls"
 	"crypto/x509"
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"regexp"
@@ -14,6 +13,7 @@ import (
 
 	"github.com/magiconair/properties"
 
+	"github.com/iggykafka/gateway/app/internal/keystore"
 	"github.com/iggykafka/gateway/internal/parse"
 	"github.com/iggykafka/gateway/internal/smallfile"
 )
@@ -68,31 +68,12 @@ func readProperties(name string) (s settled, err error) {
 // tls is what the keys ssl.* say.
 func (p clientProperties) tls() (*tls.Config, error) {
 	c := &tls.Config{MinVersion: tls.VersionTLS12}
-	authorities, err := p.pem("ssl.truststore")
-	if err != nil {
+	var err error
+	if c.RootCAs, err = p.truststore(); err != nil {
 		return nil, err
 	}
-	if authorities != "" {
-		if c.RootCAs, err = pool([]byte(authorities)); err != nil {
-			return nil, fmt.Errorf("ssl.truststore %w", err)
-		}
-	}
-	own, err := p.pem("ssl.keystore")
-	if err != nil {
+	if c.Certificates, err = p.keystore(); err != nil {
 		return nil, err
-	}
-	if chain, key := p["ssl.keystore.certificate.chain"], p["ssl.keystore.key"]; chain != "" && key != "" {
-		own = chain + "\n" + key
-	}
-	if own != "" {
-		if p["ssl.key.password"] != "" {
-			return nil, errors.New("ssl.key.password: encrypted keys are not supported; decrypt the key, and restrict access to its file")
-		}
-		pair, err := tls.X509KeyPair(smallfile.PEM([]byte(own)), smallfile.PEM([]byte(own)))
-		if err != nil {
-			return nil, fmt.Errorf("ssl.keystore: %w", err)
-		}
-		c.Certificates = []tls.Certificate{pair}
 	}
 	if err := p.librdkafkaTLS(c); err != nil {
 		return nil, err
@@ -124,21 +105,73 @@ func (p clientProperties) librdkafkaTLS(c *tls.Config) error {
 	return nil
 }
 
-// pem returns the content of a store, or "" if there is none. The content shows whether it is
-// PEM, whatever the store's type says.
-func (p clientProperties) pem(store string) (string, error) {
-	location := p[store+".location"]
+// truststore returns nil if there is none.
+func (p clientProperties) truststore() (*x509.CertPool, error) {
+	content, err := p.store("ssl.truststore")
+	switch {
+	case err != nil || len(content) == 0:
+		return nil, err
+	case keystore.Is(content):
+		roots, err := keystore.Trusted(content, p["ssl.truststore.password"])
+		return roots, p.storeError("ssl.truststore", err)
+	}
+	roots, err := pool(content)
+	if err != nil {
+		return nil, fmt.Errorf("ssl.truststore %w", err)
+	}
+	return roots, nil
+}
+
+// keystore returns the client's certificate, if it has one.
+func (p clientProperties) keystore() ([]tls.Certificate, error) {
+	content, err := p.store("ssl.keystore")
+	if chain, key := p["ssl.keystore.certificate.chain"], p["ssl.keystore.key"]; chain != "" && key != "" {
+		content = []byte(chain + "\n" + key)
+	}
+	switch {
+	case err != nil || len(content) == 0:
+		return nil, err
+	case keystore.Is(content):
+		pair, err := keystore.KeyPair(content, p["ssl.keystore.password"], p["ssl.key.password"])
+		return []tls.Certificate{pair}, p.storeError("ssl.keystore", err)
+	case p["ssl.key.password"] != "":
+		return nil, errors.New("ssl.key.password: encrypted keys are not supported in PEM; use a PKCS12 keystore, or decrypt the key")
+	}
+	pair, err := tls.X509KeyPair(smallfile.PEM(content), smallfile.PEM(content))
+	if err != nil {
+		return nil, fmt.Errorf("ssl.keystore: %w", err)
+	}
+	return []tls.Certificate{pair}, nil
+}
+
+// store returns the content of a store, which is empty if there is none. The content shows
+// whether it is PEM, PKCS12 or JKS, whatever the store's type says.
+func (p clientProperties) store(name string) ([]byte, error) {
+	location := p[name+".location"]
 	if location == "" {
-		return p[store+".certificates"], nil
+		return []byte(p[name+".certificates"]), nil
 	}
 	content, err := readFile(location)
 	if err != nil {
-		return "", fmt.Errorf("%s.location: %w", store, err)
+		return nil, fmt.Errorf("%s.location: %w", name, err)
 	}
-	if !bytes.Contains(content, []byte("-----BEGIN ")) {
-		return "", fmt.Errorf("%s.location: %s %s", store, location, notPEM(content))
+	if !keystore.Is(content) && !bytes.Contains(content, []byte("-----BEGIN ")) {
+		return nil, p.storeError(name, errors.New(notPEM(content)))
 	}
-	return string(content), nil
+	return content, nil
+}
+
+// storeError names the store's file, and the property with the password that is wrong.
+func (p clientProperties) storeError(name string, err error) error {
+	switch {
+	case err == nil:
+		return nil
+	case errors.Is(err, keystore.ErrPassword):
+		err = fmt.Errorf("%w; check %s.password", err, name)
+	case errors.Is(err, keystore.ErrKeyPassword):
+		err = fmt.Errorf("%w; check ssl.key.password", err)
+	}
+	return fmt.Errorf("%s.location: %s %w", name, p[name+".location"], err)
 }
 
 // notPEM says what a file without PEM blocks is.
@@ -146,17 +179,8 @@ func notPEM(content []byte) string {
 	if _, err := x509.ParseCertificate(content); err == nil {
 		return "is a DER certificate, not PEM; convert it with openssl x509 -inform DER"
 	}
-	switch text := string(content); {
-	case strings.HasPrefix(text, "\xfe\xed\xfe\xed"), strings.HasPrefix(text, "\xce\xce\xce\xce"):
-		return "is a Java keystore (JKS), not PEM; convert it with keytool"
-	case pkcs12Start.MatchString(hex.EncodeToString(content[:min(len(content), 8)])):
-		return "is a PKCS12 store, not PEM; convert it with openssl pkcs12 -nodes"
-	}
-	return "contains no PEM certificate"
+	return "contains no PEM certificate, and is not a PKCS12 or JKS store"
 }
-
-// pkcs12Start matches, in hexadecimal, an ASN.1 sequence that begins with version 3.
-var pkcs12Start = regexp.MustCompile(`^30(80|81..|82....|83......)020103`)
 
 // withoutNames looks at who signed a certificate, and not at the host that it is
 // for: what an empty ssl.endpoint.identification.algorithm asks for.

@@ -46,10 +46,14 @@ var rights = map[string]string{
 	"migrate translate": "READ on the state topic",
 	"quotas list":       "DESCRIBE_CONFIGS on the cluster",
 	"quotas alter":      "ALTER_CONFIGS on the cluster",
+
+	"transactions list":     "DESCRIBE on each transactional ID to show",
+	"transactions describe": "DESCRIBE on the transactional ID",
+	"transactions abort":    "WRITE on the transactional ID",
 }
 
 // tableOfRights says where all rights are.
-const tableOfRights = "(see kafka-gateway apis --acl)"
+func (o *options) tableOfRights() string { return "(see " + o.program + " apis --acl)" }
 
 // nameOf returns a command's words, without the program's.
 func nameOf(c *cobra.Command) string { return command.Name(c) }
@@ -57,7 +61,7 @@ func nameOf(c *cobra.Command) string { return command.Name(c) }
 // refused adds to refusals, which name what was asked for, by which command, by whom,
 // and what it takes: what is missing is a right of that user.
 func (o *options) refused(c *cobra.Command, err error) error {
-	hint := fmt.Sprintf("%s ran as %s; it needs %s %s", nameOf(c), o.connection.who(), rights[nameOf(c)], tableOfRights)
+	hint := fmt.Sprintf("%s ran as %s; it needs %s %s", nameOf(c), o.connection.who(), rights[nameOf(c)], o.tableOfRights())
 	if strings.Contains(escape.Error(err).Error(), "\n") {
 		return errors.Join(err, errors.New(hint))
 	}
@@ -91,7 +95,7 @@ func (o *options) mention(w io.Writer, found result) {
 		return
 	}
 	if what := p.unseen(); what != "" {
-		fmt.Fprintln(w, "kafka-gateway: note:", Printable(fmt.Sprintf("%s; the command ran as %s %s", what, o.connection.who(), tableOfRights)))
+		fmt.Fprintln(w, "kafka-gateway: note:", Printable(fmt.Sprintf("%s; the command ran as %s %s", what, o.connection.who(), o.tableOfRights())))
 	}
 }
 

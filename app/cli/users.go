@@ -3,7 +3,6 @@ package cli
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 
 	"github.com/spf13/cobra"
@@ -51,7 +50,10 @@ func usersList(o *options) *cobra.Command {
 		})}
 }
 
-var errNoSuchUser = errors.New("the user does not exist")
+var (
+	errNoSuchUser = errors.New("the user does not exist")
+	errUserExists = errors.New("the user already exists; users update changes the password")
+)
 
 // credentialsOf returns a user's credentials, or errNoSuchUser.
 func credentialsOf(ctx context.Context, admin cluster, user string) ([]kadm.CredInfo, error) {
@@ -83,11 +85,12 @@ func passwordCommand(o *options, c *cobra.Command, verb string, choose func(cont
 	c.Long = c.Short + ".\nThe password is read from the terminal, or from the first line of standard input."
 	store := o.does(func(ctx context.Context, admin cluster, args []string) (result, error) {
 		user := args[0]
+		var d done
 		credentials, err := choose(ctx, admin, user)
 		if err != nil {
-			return nil, fmt.Errorf("%s: %w", user, plain(err))
+			d.note(user, verb, err)
+			return d.outcome()
 		}
-		var d done
 		for _, c := range credentials {
 			set := kadm.UpsertSCRAM{User: user, Mechanism: c.Mechanism, Iterations: c.Iterations, Password: password}
 			d.note(user+"/"+c.Mechanism.String(), verb, alterCredential(ctx, admin, user, nil, []kadm.UpsertSCRAM{set}))
@@ -112,7 +115,7 @@ func usersCreate(o *options) *cobra.Command {
 		func(ctx context.Context, admin cluster, user string) ([]kadm.CredInfo, error) {
 			switch _, err := credentialsOf(ctx, admin, user); {
 			case err == nil:
-				return nil, errors.New("the user already exists; users update changes the password")
+				return nil, errUserExists
 			case !errors.Is(err, errNoSuchUser):
 				return nil, err
 			}

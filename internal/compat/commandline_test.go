@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/iggykafka/gateway/internal/porttest"
 	"go.yaml.in/yaml/v3"
 )
 
@@ -115,6 +117,9 @@ var sampleValues = map[string]string{
 // recordFlags finds the commands through shell completion, and their flags in the help.
 // Configuration keys are flags too, and are in keysFile.
 func recordFlags(t *testing.T, p program, command ...string) (lines []string) {
+	if len(command) == 0 { // completion also asks the cluster for names; nothing listens at this address
+		p = p.withEnv("KAFKA_GATEWAY_BOOTSTRAP=" + porttest.Address(t))
+	}
 	for _, m := range completionLine.FindAllStringSubmatch(p.run(t, slices.Concat([]string{"__complete"}, command, []string{""})...), -1) {
 		if m[1] != "help" {
 			lines = append(lines, recordFlags(t, p, append(slices.Clone(command), m[1])...)...)

@@ -87,6 +87,7 @@ func (o *tour) embedded() {
 		"--authorization.authorizer=acls", "--authorization.super_users=User:ANONYMOUS", "--telemetry.metrics=*")
 	c := connect(o.t, s.address())
 	o.clusterCommands(c, s.address())
+	o.transactionCommands(s.address())
 	o.refusedClients(s, &tls.Config{RootCAs: ca.Pool(), ServerName: "127.0.0.1"})
 	o.pushTelemetry(c)
 	o.throttledClient(c)
@@ -189,6 +190,20 @@ func (o *tour) clusterCommands(c *client, address string) {
 	// The exit code depends on the machine, such as on its free disk space.
 	o.noteJSON("doctor", p.try(o.t, "doctor", "--json", "--bootstrap", address).stdout)
 	o.noteJSON("doctor", p.try(o.t, "doctor", "--json", "--bootstrap", porttest.Address(o.t)).stdout) // nothing listens there
+}
+
+// transactionCommands inspects and aborts an open transaction. Releases before 0.3.0 cannot.
+func (o *tour) transactionCommands(address string) {
+	if !strings.Contains(o.run(o.program, "help"), "transactions") {
+		return
+	}
+	producer := newKafkaClient(o.t, address, kgo.TransactionalID("payments"))
+	require.NoError(o.t, producer.BeginTransaction())
+	require.NoError(o.t, producer.ProduceSync(o.t.Context(), &kgo.Record{Topic: "records"}).FirstErr())
+	o.noteJSON("transactions list", o.run(o.program, "transactions list", "--bootstrap", address, "--json"))
+	for _, command := range []string{"transactions describe", "transactions abort"} {
+		o.noteJSON(command, o.run(o.program, command, "payments", "--bootstrap", address, "--json"))
+	}
 }
 
 // noteJSON notes the path and type of every field in a command's output.

@@ -1,0 +1,85 @@
+package cli
+
+import (
+	"context"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+)
+
+// completionTimeout limits how long a shell waits for names from the cluster.
+const completionTimeout = 2 * time.Second
+
+// lister returns the names of one kind of resource.
+type lister func(context.Context, cluster) ([]string, error)
+
+// listers are keyed by the placeholder in a command's usage line.
+var listers = map[string]lister{
+	"TOPIC": func(ctx context.Context, admin cluster) ([]string, error) {
+		found, err := admin.ListTopics(ctx)
+		return found.Names(), err
+	},
+	"GROUP": func(ctx context.Context, admin cluster) ([]string, error) {
+		found, err := admin.ListGroups(ctx)
+		return found.Groups(), err
+	},
+	"TRANSACTIONAL_ID": func(ctx context.Context, admin cluster) ([]string, error) {
+		found, err := admin.ListTransactions(ctx, nil, nil)
+		return found.TransactionalIDs(), err
+	},
+}
+
+// shellSafe matches the names that are offered. Any client can choose a group's name, and
+// completion scripts pass names through the shell's expansions.
+var shellSafe = regexp.MustCompile(`^[\pL\pN_.][\pL\pN_.@+/:-]*$`)
+
+// addCompletion completes a command's arguments, as its usage line names them, and its flags
+// --topic and --group.
+func (o *options) addCompletion(c *cobra.Command) {
+	c.ValidArgsFunction = cobra.NoFileCompletions
+	if words := strings.Fields(c.Use); len(words) > 1 && c.Name() != "create" {
+		placeholder, several := strings.CutSuffix(strings.Trim(words[1], "[]"), "...")
+		if list := listers[placeholder]; list != nil {
+			c.ValidArgsFunction = func(c *cobra.Command, args []string, prefix string) ([]string, cobra.ShellCompDirective) {
+				if len(args) > 0 && !several {
+					return nil, cobra.ShellCompDirectiveNoFileComp
+				}
+				return o.complete(c.Context(), list, prefix, args), cobra.ShellCompDirectiveNoFileComp
+			}
+		}
+	}
+	for placeholder, list := range listers {
+		flag := strings.ReplaceAll(strings.ToLower(placeholder), "_", "-")
+		// The only error is that the command has no such flag.
+		_ = c.RegisterFlagCompletionFunc(flag, func(c *cobra.Command, _ []string, prefix string) ([]string, cobra.ShellCompDirective) {
+			return o.complete(c.Context(), list, prefix, nil), cobra.ShellCompDirectiveNoFileComp
+		})
+	}
+}
+
+// complete returns the names with a prefix that are not given yet. It reports no errors, which
+// would garble the line that the user is typing.
+func (o *options) complete(ctx context.Context, list lister, prefix string, given []string) []string {
+	ctx, cancel := context.WithTimeout(ctx, min(o.timeout, completionTimeout))
+	defer cancel()
+	listed := make(chan []string, 1)
+	go func() { // a credentials file may be a pipe, and reading it ignores the context
+		var names []string
+		if admin, err := o.connect(ctx); err == nil {
+			names, _ = list(ctx, admin) // some brokers may have responded
+			admin.Close()
+		}
+		listed <- names
+	}()
+	select {
+	case names := <-listed:
+		return slices.DeleteFunc(names, func(name string) bool {
+			return !strings.HasPrefix(name, prefix) || !shellSafe.MatchString(name) || slices.Contains(given, name)
+		})
+	case <-ctx.Done():
+		return nil
+	}
+}

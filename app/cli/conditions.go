@@ -1,0 +1,51 @@
+package cli
+
+import (
+	"errors"
+	"slices"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kerr"
+)
+
+// conditions are the flags that turn one kind of failure into a result, so that a script can
+// run twice. They look at the cluster's response: checking first would race with other clients.
+type conditions struct{ ifExists, ifNotExists bool }
+
+// addTo adds the flag that a command has, if any.
+func (k *conditions) addTo(c *cobra.Command) {
+	switch nameOf(c) {
+	case "topics create", "users create":
+		c.Flags().BoolVar(&k.ifNotExists, "if-not-exists", false, "leave what already exists unchanged, instead of failing")
+	case "topics describe", "topics alter", "topics delete", "groups delete", "users delete":
+		c.Flags().BoolVar(&k.ifExists, "if-exists", false, "skip what does not exist, instead of failing")
+	}
+}
+
+// excuse returns the result that replaces an error, or "" if the error stands.
+func (k conditions) excuse(err error) string {
+	is := func(targets ...error) bool {
+		return slices.ContainsFunc(targets, func(target error) bool { return errors.Is(err, target) })
+	}
+	switch {
+	case k.ifExists && is(kerr.UnknownTopicOrPartition, kerr.GroupIDNotFound, errNoSuchUser):
+		return "does not exist"
+	case k.ifNotExists && is(kerr.TopicAlreadyExists, errUserExists):
+		return "already exists"
+	}
+	return ""
+}
+
+// apply rewrites what [done.outcome] returned. Anything else passes unchanged.
+func (k conditions) apply(found result, err error) (result, error) {
+	d, ok := found.(done)
+	if !ok || !slices.ContainsFunc(d, func(c change) bool { return k.excuse(c.err) != "" }) {
+		return found, err
+	}
+	for i, c := range d {
+		if result := k.excuse(c.err); result != "" {
+			d[i] = change{Name: c.Name, Result: result}
+		}
+	}
+	return slices.CompactFunc(d, func(a, b change) bool { return a.err == nil && a.Name == b.Name && a.Result == b.Result }).outcome()
+}

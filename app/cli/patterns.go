@@ -1,0 +1,93 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+
+	"github.com/spf13/cobra"
+)
+
+// addRegex adds the flag that makes a command's arguments patterns.
+func (o *options) addRegex(c *cobra.Command) {
+	c.Flags().BoolVarP(&o.regex, "regex", "r", false, "treat each argument as a regular expression that must match a whole name")
+}
+
+// matching returns the names that match any pattern as a whole, and the patterns without a match.
+func matching(patterns, names []string) (matched, unmatched []string, err error) {
+	for _, pattern := range patterns {
+		re, err := regexp.Compile(pattern)
+		if err != nil {
+			return nil, nil, UsageError{fmt.Errorf("--regex: %w", err)}
+		}
+		re.Longest()
+		before := len(matched)
+		for _, name := range names {
+			if re.FindString(name) == name {
+				matched = append(matched, name)
+			}
+		}
+		if len(matched) == before {
+			unmatched = append(unmatched, pattern)
+		}
+	}
+	slices.Sort(matched)
+	return slices.Compact(matched), unmatched, nil
+}
+
+// topicNames returns the topics that a command's arguments select. Patterns never select
+// internal topics. A pattern without a match is probably a mistake, so it is an error unless
+// --if-exists is set. Only then can arguments select nothing.
+func (o *options) topicNames(ctx context.Context, admin cluster, args []string) ([]string, error) {
+	if !o.regex || len(args) == 0 {
+		return args, nil
+	}
+	all, err := admin.ListTopics(ctx)
+	if err != nil {
+		return nil, err
+	}
+	matched, unmatched, err := matching(args, all.Names())
+	if len(unmatched) > 0 && !o.conditions.ifExists {
+		return nil, fmt.Errorf("no topic matches %s; a pattern must match a whole name, and .* stands for any characters", list(unmatched))
+	}
+	return matched, err
+}
+
+// onTopics runs an action on the selected topics. If patterns select none, it returns empty:
+// to kadm, an empty list means all topics.
+func (o *options) onTopics(empty result, work action) action {
+	return func(ctx context.Context, admin cluster, args []string) (result, error) {
+		topics, err := o.topicNames(ctx, admin, args)
+		switch {
+		case err != nil:
+			return nil, err
+		case len(topics) == 0 && len(args) > 0:
+			return empty, nil
+		}
+		return work(ctx, admin, topics)
+	}
+}
+
+// changesTopics makes c a command that changes topics. A pattern can match more than its author
+// expects, so with --regex the command only shows its plan unless --execute is set.
+func (o *options) changesTopics(c *cobra.Command, change func(ctx context.Context, admin cluster, topics []string, dryRun bool) (result, error)) {
+	var dryRun, execute bool
+	o.addRegex(c)
+	c.Flags().BoolVar(&dryRun, "dry-run", false, "show what would be done, and change nothing")
+	c.Flags().BoolVar(&execute, "execute", false, "with --regex, change the matching topics instead of listing them")
+	c.RunE = o.does(o.onTopics(done{}, func(ctx context.Context, admin cluster, topics []string) (result, error) {
+		switch {
+		case dryRun && execute:
+			return nil, UsageError{errors.New("--dry-run and --execute exclude each other")}
+		case dryRun || execute || !o.regex:
+			return change(ctx, admin, topics, dryRun)
+		}
+		planned, err := o.conditions.apply(change(ctx, admin, topics, true))
+		if planned == nil {
+			return nil, err
+		}
+		return annotated{planned, "nothing was changed; add --execute to apply this to the topics that match"}, err
+	}))
+}

@@ -1,0 +1,218 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/iggykafka/gateway/internal/parse"
+)
+
+// settings reads --set flags.
+func settings(set []string) (map[string]*string, error) {
+	configs := map[string]*string{}
+	for _, entry := range set {
+		name, value, found := strings.Cut(entry, "=")
+		if !found || name == "" {
+			return nil, UsageError{fmt.Errorf("--set %q: write NAME=VALUE", entry)}
+		}
+		value, err := withoutUnit(name, value)
+		if err != nil {
+			return nil, fmt.Errorf("--set %s: %w", name, err)
+		}
+		configs[name] = &value
+	}
+	return configs, nil
+}
+
+// withoutUnit converts a value such as 7d or 1GiB to the integer that a topic config takes.
+func withoutUnit(name, value string) (string, error) {
+	inMillis, inBytes := strings.HasSuffix(name, ".ms"), strings.HasSuffix(name, ".bytes")
+	if !inMillis && !inBytes || !strings.ContainsAny(value, "0123456789") {
+		return value, nil
+	}
+	n, err := parse.Int(value, 64)
+	switch {
+	case err == nil:
+	case inBytes:
+		n, err = parse.Size(value)
+	default:
+		var d time.Duration
+		d, err = parse.Duration(value)
+		n = d.Milliseconds()
+	}
+	return strconv.FormatInt(n, 10), err
+}
+
+func topicsCreate(o *options) *cobra.Command {
+	var (
+		partitions int32
+		replicas   int16
+		set        []string
+		dryRun     bool
+	)
+	c := &cobra.Command{Use: "create TOPIC...", Short: "Create topics", Args: named("topic"),
+		RunE: o.does(func(ctx context.Context, admin cluster, args []string) (result, error) {
+			configs, err := settings(set)
+			if err != nil {
+				return nil, err
+			}
+			create, word := admin.CreateTopics, "created"
+			if dryRun {
+				create, word = admin.ValidateCreateTopics, "could be created"
+			}
+			made, err := create(ctx, partitions, replicas, configs, args...)
+			if err != nil {
+				return nil, err
+			}
+			var d done
+			for _, topic := range made.Sorted() {
+				d.note(topic.Topic, word, because(topic.Err, topic.ErrMessage))
+			}
+			return d.outcome()
+		})}
+	c.Flags().Int32VarP(&partitions, "partitions", "p", -1, "number of partitions; -1 uses the cluster's default")
+	c.Flags().Int16VarP(&replicas, "replicas", "r", -1, "replication factor; -1 uses the cluster's default")
+	c.Flags().StringArrayVar(&set, "set", nil, "topic config to set, as NAME=VALUE; may be repeated")
+	c.Flags().BoolVar(&dryRun, "dry-run", false, "validate the request without creating topics")
+	return c
+}
+
+func topicsAlter(o *options) *cobra.Command {
+	var (
+		partitions int32
+		set, unset []string
+	)
+	c := &cobra.Command{Use: "alter TOPIC...", Short: "Change topic configs or add partitions", Args: named("topic")}
+	alter := func(ctx context.Context, admin cluster, args []string, dryRun bool) (result, error) {
+		values, err := settings(set)
+		if err != nil {
+			return nil, err
+		}
+		if len(values)+len(unset) == 0 && !c.Flags().Changed("partitions") {
+			return nil, UsageError{errors.New("topics alter needs --set, --unset or --partitions")}
+		}
+		var changes []kadm.AlterConfig
+		for _, name := range slices.Sorted(maps.Keys(values)) {
+			changes = append(changes, kadm.AlterConfig{Op: kadm.SetConfig, Name: name, Value: values[name]})
+		}
+		for _, name := range unset {
+			changes = append(changes, kadm.AlterConfig{Op: kadm.DeleteConfig, Name: name})
+		}
+		setConfigs, addPartitions, changed, has := admin.AlterTopicConfigs, admin.UpdatePartitions, "configs changed", "has"
+		if dryRun {
+			setConfigs, addPartitions, changed, has = admin.ValidateAlterTopicConfigs, admin.ValidateUpdatePartitions, "configs would be changed", "would have"
+		}
+		var d done
+		if len(changes) > 0 {
+			answers, err := setConfigs(ctx, changes, args...)
+			if err != nil {
+				return nil, err
+			}
+			for _, answer := range answers {
+				d.note(answer.Name, changed, because(answer.Err, answer.ErrMessage))
+			}
+		}
+		if c.Flags().Changed("partitions") {
+			answers, err := addPartitions(ctx, int(partitions), args...)
+			if err != nil {
+				return nil, err
+			}
+			for _, answer := range answers.Sorted() {
+				d.note(answer.Topic, fmt.Sprintf("%s %d partitions", has, partitions), because(answer.Err, answer.ErrMessage))
+			}
+		}
+		return d.outcome()
+	}
+	o.changesTopics(c, alter)
+	c.Flags().Int32VarP(&partitions, "partitions", "p", 0, "new total number of partitions")
+	c.Flags().StringArrayVar(&set, "set", nil, "topic config to set, as NAME=VALUE; may be repeated")
+	c.Flags().StringArrayVar(&unset, "unset", nil, "topic config to reset to its default; may be repeated")
+	return c
+}
+
+func topicsDelete(o *options) *cobra.Command {
+	c := &cobra.Command{Use: "delete TOPIC...", Short: "Delete topics with their records and committed offsets", Args: named("topic"),
+		Example: "  kafka-gateway topics delete orders --if-exists\n  kafka-gateway topics delete --regex 'test-.*' --execute"}
+	o.changesTopics(c, func(ctx context.Context, admin cluster, args []string, dryRun bool) (result, error) {
+		if dryRun {
+			return planTopicDeletion(ctx, admin, args)
+		}
+		answers, err := admin.DeleteTopics(ctx, args...)
+		if err != nil {
+			return nil, err
+		}
+		var d done
+		for _, answer := range answers.Sorted() {
+			d.note(answer.Topic, "deleted", because(answer.Err, answer.ErrMessage))
+		}
+		return d.outcome()
+	})
+	return c
+}
+
+func topicsTrim(o *options) *cobra.Command {
+	var (
+		partitions []int32
+		before     int64
+		dryRun     bool
+	)
+	c := &cobra.Command{Use: "trim TOPIC --before OFFSET", Short: "Delete the records before an offset", Args: one("topic")}
+	c.RunE = o.does(func(ctx context.Context, admin cluster, args []string) (result, error) {
+		if !c.Flags().Changed("before") {
+			return nil, UsageError{errors.New("topics trim needs --before")}
+		}
+		if len(partitions) == 0 {
+			found, err := existing(ctx, admin, args...)
+			if err != nil {
+				return nil, err
+			}
+			partitions = found[args[0]].Partitions.Numbers()
+		}
+		if dryRun {
+			return planTrim(ctx, admin, args[0], partitions, before)
+		}
+		trim := kadm.Offsets{}
+		for _, p := range partitions {
+			trim.AddOffset(args[0], p, before, -1)
+		}
+		answers, err := admin.DeleteRecords(ctx, trim)
+		if err != nil {
+			return nil, err
+		}
+		var ends kadm.ListedOffsets
+		if answers.Error() != nil {
+			ends, _ = admin.ListEndOffsets(ctx, args...) // they explain, and no more
+		}
+		var d done
+		for _, answer := range answers.Sorted() {
+			end, _ := ends.Lookup(answer.Topic, answer.Partition)
+			d.note(fmt.Sprintf("%s/%d", answer.Topic, answer.Partition), fmt.Sprintf("starts at offset %d", answer.LowWatermark), untrimmed(answer.Err, end))
+		}
+		return d.outcome()
+	})
+	c.Flags().Int32SliceVarP(&partitions, "partitions", "p", nil, "partitions to trim (default: all)")
+	c.Flags().Int64Var(&before, "before", 0, "first offset to keep; -1 deletes all records")
+	addDryRun(c, &dryRun)
+	return c
+}
+
+// untrimmed says why a partition was not trimmed, where the code does not.
+func untrimmed(err error, end kadm.ListedOffset) error {
+	switch {
+	case errors.Is(err, kerr.PolicyViolation):
+		return because(err, "a topic that is only compacted keeps its records; cleanup.policy must have delete")
+	case errors.Is(err, kerr.OffsetOutOfRange) && end.Topic != "" && end.Err == nil:
+		return because(err, fmt.Sprintf("not trimmed, since it ends at offset %d; -p names the partitions to trim, --before -1 is the end of each", end.Offset))
+	}
+	return err
+}

@@ -1,0 +1,213 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/dustin/go-humanize/english"
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/iggykafka/gateway/internal/parse"
+)
+
+func transactions(o *options) *cobra.Command {
+	return family("transactions", "List, describe and abort transactions",
+		transactionsList(o), transactionsDescribe(o), transactionsAbort(o))
+}
+
+// stateOngoing is the state of a transaction whose outcome is not decided.
+const stateOngoing = "Ongoing"
+
+var transactionStates = []string{"Empty", stateOngoing, "PrepareCommit", "PrepareAbort", "CompleteCommit", "CompleteAbort", "PrepareEpochFence", "Dead"}
+
+// transactionRow is a transactional ID in a list.
+type transactionRow struct {
+	ID          string `json:"transactional_id"`
+	State       string `json:"state"`
+	ProducerID  int64  `json:"producer_id"`
+	Coordinator int32  `json:"coordinator"`
+}
+
+type transactionRows []transactionRow
+
+func (rows transactionRows) table(t *table) {
+	t.row("TRANSACTIONAL-ID", "STATE", "PRODUCER-ID", "COORDINATOR")
+	for _, r := range rows {
+		t.row(r.ID, r.State, r.ProducerID, r.Coordinator)
+	}
+}
+
+func transactionsList(o *options) *cobra.Command {
+	var states []string
+	c := &cobra.Command{Use: "list", Short: "List transactional IDs and the state of their latest transaction", Args: none,
+		RunE: o.does(func(ctx context.Context, admin cluster, _ []string) (_ result, err error) {
+			for i := range states { // a broker lists nothing for a state that is misspelled
+				if states[i], err = parse.Enum(states[i], transactionStates...); err != nil {
+					return nil, UsageError{fmt.Errorf("--state: %w", err)}
+				}
+			}
+			found, err := admin.ListTransactions(ctx, nil, states)
+			if err != nil && len(found) == 0 {
+				return nil, plain(err)
+			}
+			rows := transactionRows{}
+			for _, x := range found.Sorted() {
+				rows = append(rows, transactionRow{x.TxnID, x.State, x.ProducerID, x.Coordinator})
+			}
+			return rows, err
+		})}
+	c.Flags().StringSliceVar(&states, "state", nil, "list only these states, such as Ongoing,PrepareCommit")
+	return c
+}
+
+// transactionFull is a transactional ID with its latest transaction.
+type transactionFull struct {
+	transactionRow
+	ProducerEpoch int16                  `json:"producer_epoch"`
+	TimeoutMillis int32                  `json:"timeout_ms"`
+	Started       int64                  `json:"start_timestamp"` // ms since the epoch; −1: there was no transaction
+	Partitions    []transactionPartition `json:"partitions"`
+}
+
+type transactionPartition struct {
+	Topic       string `json:"topic"`
+	Partition   int32  `json:"partition"`
+	FirstOffset int64  `json:"first_offset"` // −1: unknown, or nothing is written yet
+}
+
+type transactionsFull []transactionFull
+
+func (all transactionsFull) table(t *table) {
+	for i, x := range all {
+		if i > 0 {
+			t.gap()
+		}
+		var started moment
+		if x.Started >= 0 {
+			started.Time = time.UnixMilli(x.Started)
+		}
+		t.row("transactional-id", x.ID)
+		t.row("state", x.State)
+		t.row("producer-id", x.ProducerID)
+		t.row("producer-epoch", x.ProducerEpoch)
+		t.row("coordinator", x.Coordinator)
+		t.row("started", &started)
+		t.row("timeout", time.Duration(x.TimeoutMillis)*time.Millisecond)
+		if len(x.Partitions) > 0 {
+			t.gap()
+			t.row("TOPIC", "PARTITION", "FIRST-OFFSET")
+		}
+		for _, p := range x.Partitions {
+			t.row(p.Topic, p.Partition, number(p.FirstOffset))
+		}
+	}
+}
+
+func transactionsDescribe(o *options) *cobra.Command {
+	return &cobra.Command{
+		Use: "describe TRANSACTIONAL_ID...", Short: "Show the producer, start time and partitions of transactions", Args: named("transactional ID"),
+		Long: "Show the producer, start time and partitions of transactions.\n\n" +
+			"FIRST-OFFSET is the transaction's first record, where read_committed consumers wait.\n" +
+			`It requires READ permission on the topic and shows "-" without it.`,
+		RunE: o.does(func(ctx context.Context, admin cluster, ids []string) (result, error) {
+			all, failed := transactionsFull{}, error(nil)
+			for _, id := range slices.Compact(slices.Sorted(slices.Values(ids))) {
+				x, err := describeTransaction(ctx, admin, id)
+				if err != nil {
+					failed = errors.Join(failed, fmt.Errorf("%s: %w", id, err))
+					continue
+				}
+				all = append(all, transactionFull{
+					transactionRow{id, x.State, x.ProducerID, x.Coordinator},
+					x.ProducerEpoch, x.TimeoutMillis, x.StartTimestamp, transactionPartitions(ctx, admin, x),
+				})
+			}
+			if len(all) == 0 {
+				return nil, failed
+			}
+			return all, failed
+		})}
+}
+
+// describeTransaction asks for one ID, because kadm fails a whole request if one is denied.
+func describeTransaction(ctx context.Context, admin cluster, id string) (kadm.DescribedTransaction, error) {
+	for {
+		described, err := admin.DescribeTransactions(ctx, id)
+		var x kadm.DescribedTransaction
+		if err == nil {
+			x, err = described.On(id, func(x *kadm.DescribedTransaction) error { return x.Err })
+		}
+		if err = plain(err); !notYet(err) || !pause(ctx) {
+			return x, err
+		}
+	}
+}
+
+func transactionPartitions(ctx context.Context, admin cluster, x kadm.DescribedTransaction) []transactionPartition {
+	rows := []transactionPartition{}
+	for _, topic := range x.Topics.Sorted() {
+		var one kadm.TopicsSet
+		one.Add(topic.Topic, topic.Partitions...)
+		producers, _ := admin.DescribeProducers(ctx, one) // the offsets are optional
+		for _, p := range topic.Partitions {
+			row := transactionPartition{topic.Topic, p, -1}
+			if producer, ok := producers[topic.Topic].Partitions[p].ActiveProducers[x.ProducerID]; ok {
+				row.FirstOffset = producer.CurrentTxnStartOffset
+			}
+			rows = append(rows, row)
+		}
+	}
+	return rows
+}
+
+func transactionsAbort(o *options) *cobra.Command {
+	var dryRun bool
+	c := &cobra.Command{
+		Use: "abort TRANSACTIONAL_ID...", Short: "Abort open transactions and fence their producers", Args: named("transactional ID"),
+		Long: "Abort open transactions in all their partitions, and fence their producers, which must\n" +
+			"then be restarted. An ID without an open transaction is left alone. If the producer\n" +
+			"commits at the same moment, its commit may come first and then stands.",
+		RunE: o.does(func(ctx context.Context, admin cluster, ids []string) (result, error) {
+			var d done
+			for _, id := range slices.Compact(slices.Sorted(slices.Values(ids))) {
+				switch x, err := describeTransaction(ctx, admin, id); {
+				case err != nil:
+					d.note(id, "", err)
+				case x.State != stateOngoing:
+					d.note(id, "", fmt.Errorf("there is no transaction to abort: the state is %s", x.State))
+				case dryRun:
+					partitions := 0
+					x.Topics.Each(func(string, int32) { partitions++ })
+					d.note(id, "would be aborted in "+english.Plural(partitions, "partition", ""), nil)
+				default:
+					d.note(id, "aborted; its producer is fenced", fence(ctx, admin, x))
+				}
+			}
+			return d.outcome()
+		})}
+	c.Flags().BoolVar(&dryRun, "dry-run", false, "show what would be aborted, and change nothing")
+	return c
+}
+
+// fence takes over a transactional ID as a new producer does, which makes the coordinator abort
+// the open transaction. Writing markers directly would let the other partitions commit.
+func fence(ctx context.Context, admin cluster, x kadm.DescribedTransaction) error {
+	req := kmsg.NewPtrInitProducerIDRequest()
+	req.TransactionalID, req.TransactionTimeoutMillis = &x.TxnID, x.TimeoutMillis
+	for {
+		resp, err := req.RequestWith(ctx, admin.raw)
+		if err == nil {
+			err = kerr.ErrorForCode(resp.ErrorCode)
+		}
+		// Kafka returns CONCURRENT_TRANSACTIONS until it has written the markers.
+		if retry := errors.Is(err, kerr.ConcurrentTransactions) || notYet(err); !retry || !pause(ctx) {
+			return err
+		}
+	}
+}

@@ -1,0 +1,102 @@
+package keystore
+
+import (
+	"bytes"
+	"cmp"
+	"crypto"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"slices"
+
+	jks "github.com/pavlo-v-chernykh/keystore-go/v4"
+	"golang.org/x/text/encoding/charmap"
+)
+
+// trustedJKS returns what Java trusts: the trusted entries, and the certificate of each key.
+func trustedJKS(content []byte, password string) ([]*x509.Certificate, error) {
+	store, err := loadJKS(content, password)
+	if err != nil {
+		return nil, err
+	}
+	var trusted []jks.Certificate
+	for _, alias := range store.Aliases() {
+		if entry, err := store.GetTrustedCertificateEntry(alias); err == nil {
+			trusted = append(trusted, entry.Certificate)
+		} else if chain, err := store.GetPrivateKeyEntryCertificateChain(alias); err == nil && len(chain) > 0 {
+			trusted = append(trusted, chain[0])
+		}
+	}
+	certificates, err := parseAll(trusted)
+	if len(certificates) > 0 { // as in a PEM bundle, one certificate that Go rejects does not spoil the others
+		return certificates, nil
+	}
+	return nil, err
+}
+
+func keyJKS(content []byte, password, keyPassword string) (crypto.PrivateKey, []*x509.Certificate, error) {
+	store, err := loadJKS(content, password)
+	if err != nil {
+		return nil, nil, err
+	}
+	aliases := slices.DeleteFunc(store.Aliases(), func(alias string) bool { return !store.IsPrivateKeyEntry(alias) })
+	switch {
+	case len(aliases) == 0:
+		return nil, nil, errNoKey
+	case len(aliases) > 1:
+		return nil, nil, errSeveralKeys
+	}
+	secret, err := latin1(cmp.Or(keyPassword, password))
+	if err != nil {
+		return nil, nil, err
+	}
+	entry, err := store.GetPrivateKeyEntry(aliases[0], secret)
+	if err != nil {
+		return nil, nil, ErrKeyPassword
+	}
+	key, err := x509.ParsePKCS8PrivateKey(entry.PrivateKey)
+	if err != nil {
+		return nil, nil, fmt.Errorf("contains an unsupported private key: %w", err)
+	}
+	certificates, err := parseAll(entry.CertificateChain)
+	return key, certificates, err
+}
+
+// loadJKS reads a store. The password only verifies a checksum, which is skipped without one.
+func loadJKS(content []byte, password string) (jks.KeyStore, error) {
+	store := jks.New(jks.WithCaseExactAliases())
+	secret, err := latin1(password)
+	if err != nil {
+		return store, err
+	}
+	switch err := store.Load(bytes.NewReader(content), secret); {
+	case err == nil:
+	case err.Error() != "got invalid digest": // the last check, after all entries are read
+		return store, fmt.Errorf("is a damaged JKS store: %w", err)
+	case password != "":
+		return store, ErrPassword
+	}
+	return store, nil
+}
+
+// latin1 encodes a password for the library, which widens each byte to a Java char.
+func latin1(password string) ([]byte, error) {
+	encoded, err := charmap.ISO8859_1.NewEncoder().Bytes([]byte(password))
+	if err != nil {
+		return nil, errors.New("is a JKS store, whose password is limited to Latin-1 characters here")
+	}
+	return encoded, nil
+}
+
+// parseAll returns the valid certificates, and an error if there are others.
+func parseAll(entries []jks.Certificate) (certificates []*x509.Certificate, failed error) {
+	for _, entry := range entries {
+		c, err := x509.ParseCertificate(entry.Content)
+		if err != nil {
+			failed = fmt.Errorf("contains an invalid certificate: %w", err)
+			continue
+		}
+		certificates = append(certificates, c)
+	}
+	return certificates, failed
+}
