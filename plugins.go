@@ -93,6 +93,8 @@ import (
 	"github.com/iggykafka/gateway/handlers/saslhandshake"
 	"github.com/iggykafka/gateway/handlers/sharegroupdescribe"
 	"github.com/iggykafka/gateway/handlers/sharegroupheartbeat"
+	"github.com/iggykafka/gateway/handlers/streamsgroupdescribe"
+	"github.com/iggykafka/gateway/handlers/streamsgroupheartbeat"
 	"github.com/iggykafka/gateway/handlers/syncgroup"
 	"github.com/iggykafka/gateway/handlers/txnoffsetcommit"
 	"github.com/iggykafka/gateway/handlers/unregisterbroker"
@@ -218,6 +220,8 @@ func Handlers(opts ...Option) fx.Option {
 		api{75, describetopicpartitions.Module},
 		api{76, sharegroupheartbeat.Module},
 		api{77, sharegroupdescribe.Module},
+		api{88, streamsgroupheartbeat.Module},
+		api{89, streamsgroupdescribe.Module},
 	)
 }
 

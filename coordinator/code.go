@@ -37,6 +37,7 @@ const (
 	UnsupportedAssignor       Code = 112
 	StaleMemberEpoch          Code = 113
 	InvalidRegularExpression  Code = 128
+	StreamsInvalidTopology    Code = 130
 )
 
 var codeNames = map[Code]string{
@@ -50,7 +51,7 @@ var codeNames = map[Code]string{
 	UnknownServerError: "UNKNOWN_SERVER_ERROR", UnsupportedVersion: "UNSUPPORTED_VERSION",
 	FencedMemberEpoch: "FENCED_MEMBER_EPOCH", UnreleasedInstanceID: "UNRELEASED_INSTANCE_ID",
 	UnsupportedAssignor: "UNSUPPORTED_ASSIGNOR", StaleMemberEpoch: "STALE_MEMBER_EPOCH",
-	InvalidRegularExpression: "INVALID_REGULAR_EXPRESSION",
+	InvalidRegularExpression: "INVALID_REGULAR_EXPRESSION", StreamsInvalidTopology: "STREAMS_INVALID_TOPOLOGY",
 }
 
 // String returns Kafka's name of the code.

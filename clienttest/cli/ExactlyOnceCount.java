@@ -5,7 +5,10 @@ import org.apache.kafka.streams.errors.StreamsUncaughtExceptionHandler.StreamThr
 import org.apache.kafka.streams.kstream.*;
 import org.apache.kafka.streams.state.Stores;
 
-/** Counts the values of the topic "words" into "counts" with exactly_once_v2: bootstrap address, state directory. */
+/**
+ * Counts the values of the topic "words" into "counts" with exactly_once_v2. The arguments are the bootstrap address,
+ * the state directory and further configs as NAME=VALUE.
+ */
 public class ExactlyOnceCount {
     public static void main(String[] args) {
         Properties config = new Properties();
@@ -17,8 +20,13 @@ public class ExactlyOnceCount {
         config.put(StreamsConfig.DEFAULT_VALUE_SERDE_CLASS_CONFIG, Serdes.StringSerde.class);
         config.put(StreamsConfig.STATESTORE_CACHE_MAX_BYTES_CONFIG, 0); // every update is written
         config.put(StreamsConfig.topicPrefix("max.compaction.lag.ms"), "100");
-        config.put(StreamsConfig.consumerPrefix("session.timeout.ms"), 6000);
-        config.put(StreamsConfig.consumerPrefix("heartbeat.interval.ms"), 500);
+        for (int i = 2; i < args.length; i++) {
+            config.put(args[i].split("=")[0], args[i].split("=")[1]);
+        }
+        if (!config.containsKey(StreamsConfig.GROUP_PROTOCOL_CONFIG)) {
+            config.put(StreamsConfig.consumerPrefix("session.timeout.ms"), 6000);
+            config.put(StreamsConfig.consumerPrefix("heartbeat.interval.ms"), 500);
+        }
 
         StreamsBuilder builder = new StreamsBuilder();
         builder.<String, String>stream("words")
@@ -30,6 +38,7 @@ public class ExactlyOnceCount {
         KafkaStreams streams = new KafkaStreams(builder.build(), config);
         // A commit that arrives after the transaction has timed out is fatal for its thread.
         streams.setUncaughtExceptionHandler(e -> StreamThreadExceptionResponse.REPLACE_THREAD);
+        Runtime.getRuntime().addShutdownHook(new Thread(streams::close));
         streams.start();
     }
 }

@@ -24,6 +24,7 @@ public class Tools {
         Map.entry("kafka-log-dirs", List.of("org.apache.kafka.tools.LogDirsCommand", "kafka.admin.LogDirsCommand")),
         Map.entry("kafka-cluster", List.of("org.apache.kafka.tools.ClusterTool", "kafka.tools.ClusterTool")),
         Map.entry("kafka-features", List.of("org.apache.kafka.tools.FeatureCommand", "kafka.admin.FeatureCommand")),
+        Map.entry("kafka-streams-groups", List.of("org.apache.kafka.tools.streams.StreamsGroupCommand")),
         Map.entry("kafka-transactions", List.of("org.apache.kafka.tools.TransactionsCommand")),
         Map.entry("kafka-metadata-quorum", List.of("org.apache.kafka.tools.MetadataQuorumCommand")),
         Map.entry("kafka-reassign-partitions",

@@ -44,20 +44,25 @@ func TestAgainstKafka(t *testing.T) {
 
 	permitted := newAllowances(allowed)
 	for _, s := range streams {
-		t.Run(s.name, func(t *testing.T) {
-			for _, st := range s.steps() {
-				for v := st.min; v <= st.max; v++ {
-					name := fmt.Sprintf("%s/%s v%d", s.name, st.name, v)
-					ours := exchange(t, gateway, st, v)
-					found := compare(name, settled(t, kafka, st, v, name, ours, allowed, lag), ours, permitted)
-					for _, difference := range found {
-						t.Error(difference)
-					}
-				}
-			}
-		})
+		s.run(t, kafka, gateway, permitted)
 	}
 	permitted.reportUnused(t)
+	compareStreamsGroups(t, kafka)
+}
+
+func (s stream) run(t *testing.T, kafka, gateway *side, permitted *allowances) {
+	t.Run(s.name, func(t *testing.T) {
+		for _, st := range s.steps() {
+			for v := st.min; v <= st.max; v++ {
+				name := fmt.Sprintf("%s/%s v%d", s.name, st.name, v)
+				ours := exchange(t, gateway, st, v)
+				found := compare(name, settled(t, kafka, st, v, name, ours, permitted.list, lag), ours, permitted)
+				for _, difference := range found {
+					t.Error(difference)
+				}
+			}
+		}
+	})
 }
 
 func exchange(t *testing.T, s *side, st step, version int16) map[string]string {

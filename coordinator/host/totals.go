@@ -19,7 +19,7 @@ type totals struct {
 // states are those that a group can be in.
 var states = [...]coordinator.State{
 	coordinator.Empty, coordinator.PreparingRebalance, coordinator.CompletingRebalance, coordinator.Stable,
-	coordinator.Assigning, coordinator.Reconciling,
+	coordinator.Assigning, coordinator.Reconciling, coordinator.NotReady,
 }
 
 // reserve sets aside what a request may add, and returns what it got: all of it,

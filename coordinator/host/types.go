@@ -4,4 +4,5 @@ package host
 // are one machine because they turn into each other.
 var groupTypes = []groupType{
 	shareType,
+	streamsType,
 }

@@ -66,6 +66,10 @@ func assign(v reflect.Value, doc any, path string) error {
 			v.SetInt(n)
 			return nil
 		}
+		if n, err := x.Int64(); err == nil && n >= 0 && v.CanUint() {
+			v.SetUint(uint64(n))
+			return nil
+		}
 		if f, err := x.Float64(); err == nil && v.CanFloat() {
 			v.SetFloat(f)
 			return nil

@@ -23,6 +23,7 @@ import (
 	"github.com/iggykafka/gateway/core/settings"
 	"github.com/iggykafka/gateway/core/topicadmin"
 	"github.com/iggykafka/gateway/core/topicconfig"
+	"github.com/iggykafka/gateway/internal/topiccreate"
 )
 
 // New returns the handler.
@@ -52,17 +53,17 @@ func (c creator) create(ctx context.Context, call handler.Call, req *kmsg.Create
 	}
 	repeated := topicadmin.Repeated(names(req))
 	denied := refused(ctx, call, req, repeated)
-	if fault := c.checkRequest(req, func(name string) bool { return repeated[name] || denied[name] }); !fault.OK() {
+	check := checker{
+		Creator: topiccreate.New(c.topics, c.catalog, c.node, c.cfg), catalog: c.catalog,
+		call: call, validateOnly: req.ValidateOnly, strict: req.Version >= strictSince,
+	}
+	if fault := c.checkRequest(req, check.Creator, func(name string) bool { return repeated[name] || denied[name] }); !fault.OK() {
 		return refuseAll(req, fault), nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, time.Duration(req.TimeoutMillis)*time.Millisecond)
 	defer cancel()
 
 	resp := kmsg.NewPtrCreateTopicsResponse()
-	check := checker{
-		creator: c, call: call, validateOnly: req.ValidateOnly, strict: req.Version >= strictSince,
-		collisions: topicadmin.Collisions{Topics: c.topics},
-	}
 	answered := map[string]bool{}
 	for i := range req.Topics {
 		t := &req.Topics[i]
@@ -91,12 +92,12 @@ func names(req *kmsg.CreateTopicsRequest) func(yield func(string) bool) {
 
 // checkRequest finds what refuses the request as a whole, on account of the topics
 // that are not refused already.
-func (c creator) checkRequest(req *kmsg.CreateTopicsRequest, refused func(name string) bool) topicadmin.Fault {
+func (c creator) checkRequest(req *kmsg.CreateTopicsRequest, topics *topiccreate.Creator, refused func(name string) bool) topicadmin.Fault {
 	left, sum := false, int64(0)
 	for i := range req.Topics {
 		if t := &req.Topics[i]; !refused(t.Topic) {
 			left = true
-			sum += max(0, int64(c.partitions(t)))
+			sum += max(0, int64(topics.Partitions(t)))
 		}
 	}
 	switch {
@@ -111,33 +112,31 @@ func (c creator) checkRequest(req *kmsg.CreateTopicsRequest, refused func(name s
 	return topicadmin.Fault{}
 }
 
-// partitions returns the number of partitions that a topic would get.
-func (c creator) partitions(t *kmsg.CreateTopicsRequestTopic) int32 {
-	switch {
-	case len(t.ReplicaAssignment) > 0:
-		return int32(len(t.ReplicaAssignment)) // #nosec G115 -- below the number of entries in a frame
-	case t.NumPartitions == -1:
-		return c.cfg.DefaultPartitions
-	}
-	return t.NumPartitions
+// checker handles the topics of one request.
+type checker struct {
+	*topiccreate.Creator
+	catalog      *topicconfig.Catalog
+	call         handler.Call
+	validateOnly bool
+	strict       bool // see strictSince
 }
 
 // one checks one topic and, unless it is only to be validated, creates it.
 func (c *checker) one(ctx context.Context, t *kmsg.CreateTopicsRequestTopic) kmsg.CreateTopicsResponseTopic {
-	overrides, fault := c.topic(ctx, t)
+	overrides, fault := c.Check(ctx, t)
 	if !fault.OK() {
 		return refuse(t.Topic, fault)
 	}
-	wanted := backend.NewTopic{Name: t.Topic, Partitions: c.partitions(t), Overrides: overrides}
-	if !c.call.Change(int(wanted.Partitions), c.strict) { // in Kafka, also what is only validated
+	partitions := c.Partitions(t)
+	if !c.call.Change(int(partitions), c.strict) { // in Kafka, also what is only validated
 		return refuse(t.Topic, topicadmin.OverQuota)
 	}
 	if c.validateOnly {
-		return c.created(ctx, t, backend.Topic{Name: t.Topic, ID: uuid.New(), Partitions: wanted.Partitions, Overrides: overrides})
+		return c.created(ctx, t, backend.Topic{Name: t.Topic, ID: uuid.New(), Partitions: partitions, Overrides: overrides})
 	}
-	topic, err := c.topics.CreateTopic(backend.WithReplicationFactor(ctx, min(t.ReplicationFactor, c.replicas())), wanted)
-	if err != nil {
-		return refuse(t.Topic, failed(t.Topic, err))
+	topic, fault := c.Create(ctx, t, overrides)
+	if !fault.OK() {
+		return refuse(t.Topic, fault)
 	}
 	return c.created(ctx, t, topic)
 }
@@ -153,7 +152,7 @@ func (c *checker) created(ctx context.Context, t *kmsg.CreateTopicsRequestTopic,
 		answer.Configs = []kmsg.CreateTopicsResponseTopicConfig{}
 		return answer
 	}
-	answer.NumPartitions, answer.ReplicationFactor = topic.Partitions, c.factorOf(topic.ID, t.ReplicationFactor)
+	answer.NumPartitions, answer.ReplicationFactor = topic.Partitions, c.ReplicationFactor(topic.ID, t.ReplicationFactor)
 	entries := c.catalog.Entries(topic.Overrides)
 	answer.Configs = make([]kmsg.CreateTopicsResponseTopicConfig, len(entries))
 	for i := range entries {

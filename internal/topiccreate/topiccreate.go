@@ -1,4 +1,6 @@
-package createtopics
+// Package topiccreate validates and creates the topics that a client asks for, with
+// CreateTopics or in the topology of a streams group.
+package topiccreate
 
 import (
 	"context"
@@ -12,24 +14,48 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/iggykafka/gateway/core/backend"
-	"github.com/iggykafka/gateway/core/handler"
+	"github.com/iggykafka/gateway/core/settings"
 	"github.com/iggykafka/gateway/core/topicadmin"
+	"github.com/iggykafka/gateway/core/topicconfig"
 	"github.com/iggykafka/gateway/core/topicname"
 )
 
-// checker checks the topics of one request.
-type checker struct {
-	creator
-	call         handler.Call
-	validateOnly bool
-	strict       bool // see strictSince
+// Creator creates the topics of one request.
+type Creator struct {
+	topics  backend.Topics
+	catalog *topicconfig.Catalog
+	node    *settings.Node
+	cfg     settings.Topics
 	// collisions looks at the topics from before the request, as Kafka does:
 	// topics of one request may collide.
 	collisions topicadmin.Collisions
 }
 
-// topic checks one topic, the first fault counts, and returns its overrides.
-func (c *checker) topic(ctx context.Context, t *kmsg.CreateTopicsRequestTopic) (map[string]string, topicadmin.Fault) {
+// New returns a creator for one request.
+func New(topics backend.Topics, catalog *topicconfig.Catalog, node *settings.Node, cfg settings.Topics) *Creator {
+	return &Creator{topics: topics, catalog: catalog, node: node, cfg: cfg, collisions: topicadmin.Collisions{Topics: topics}}
+}
+
+// Create creates a topic, given the overrides that [Creator.Check] returned for it.
+func (c *Creator) Create(ctx context.Context, t *kmsg.CreateTopicsRequestTopic, overrides map[string]string) (backend.Topic, topicadmin.Fault) {
+	ctx = backend.WithReplicationFactor(ctx, min(t.ReplicationFactor, c.replicas()))
+	topic, err := c.topics.CreateTopic(ctx, backend.NewTopic{Name: t.Topic, Partitions: c.Partitions(t), Overrides: overrides})
+	return topic, failed(t.Topic, err)
+}
+
+// Partitions returns the number of partitions that a topic would get.
+func (c *Creator) Partitions(t *kmsg.CreateTopicsRequestTopic) int32 {
+	switch {
+	case len(t.ReplicaAssignment) > 0:
+		return int32(len(t.ReplicaAssignment)) // #nosec G115 -- below the number of entries in a frame
+	case t.NumPartitions == -1:
+		return c.cfg.DefaultPartitions
+	}
+	return t.NumPartitions
+}
+
+// Check returns the config overrides of a topic, or its first error.
+func (c *Creator) Check(ctx context.Context, t *kmsg.CreateTopicsRequestTopic) (map[string]string, topicadmin.Fault) {
 	if fault := topicadmin.Expired(ctx); !fault.OK() {
 		return nil, fault
 	}
@@ -46,7 +72,7 @@ func (c *checker) topic(ctx context.Context, t *kmsg.CreateTopicsRequestTopic) (
 	return overrides, c.counts(t)
 }
 
-func (c *checker) name(ctx context.Context, name string) topicadmin.Fault {
+func (c *Creator) name(ctx context.Context, name string) topicadmin.Fault {
 	if err := topicname.Check(name); err != nil {
 		return topicadmin.Refuse(kerr.InvalidTopicException, "%v", err)
 	}
@@ -71,7 +97,7 @@ func (c *checker) name(ctx context.Context, name string) topicadmin.Fault {
 
 // configs returns the configs as overrides. Of a config that is given twice the
 // last counts.
-func (c *checker) configs(t *kmsg.CreateTopicsRequestTopic) (map[string]string, topicadmin.Fault) {
+func (c *Creator) configs(t *kmsg.CreateTopicsRequestTopic) (map[string]string, topicadmin.Fault) {
 	overrides := make(map[string]string, len(t.Configs))
 	var nulls []string
 	for _, config := range t.Configs {
@@ -91,7 +117,7 @@ func (c *checker) configs(t *kmsg.CreateTopicsRequestTopic) (map[string]string, 
 }
 
 // assignment checks a manual assignment, which also gives the counts.
-func (c *checker) assignment(t *kmsg.CreateTopicsRequestTopic) topicadmin.Fault {
+func (c *Creator) assignment(t *kmsg.CreateTopicsRequestTopic) topicadmin.Fault {
 	switch {
 	case t.ReplicationFactor != -1:
 		return topicadmin.Refuse(kerr.InvalidRequest, "A manual partition assignment was specified, but replication factor was not set to -1.")
@@ -117,9 +143,9 @@ func (c *checker) assignment(t *kmsg.CreateTopicsRequestTopic) topicadmin.Fault 
 	return topicadmin.Fault{}
 }
 
-// factorOf returns the replication factor of a new topic. With validate_only, the backend does
+// ReplicationFactor returns the replication factor of a new topic. With validate_only, the backend does
 // not know the topic.
-func (c creator) factorOf(topic uuid.UUID, requested int16) int16 {
+func (c *Creator) ReplicationFactor(topic uuid.UUID, requested int16) int16 {
 	if r, ok := backend.As[backend.TopicReplication](c.topics); ok {
 		switch actual, perTopic := r.ReplicationFactor(topic); {
 		case actual > 0:
@@ -132,12 +158,12 @@ func (c creator) factorOf(topic uuid.UUID, requested int16) int16 {
 }
 
 // replicas returns how many copies of a partition the backend can store.
-func (c creator) replicas() int16 {
+func (c *Creator) replicas() int16 {
 	return int16(min(max(len(backend.StorageNodesOf(c.topics)), 1), math.MaxInt16)) // #nosec G115 -- clamped
 }
 
 // counts checks the numbers of partitions and replicas.
-func (c creator) counts(t *kmsg.CreateTopicsRequestTopic) topicadmin.Fault {
+func (c *Creator) counts(t *kmsg.CreateTopicsRequestTopic) topicadmin.Fault {
 	switch replicas := c.replicas(); {
 	case t.ReplicationFactor < -1 || t.ReplicationFactor == 0:
 		return topicadmin.Refuse(kerr.InvalidReplicationFactor, "Replication factor must be larger than 0, or -1 to use the default value.")

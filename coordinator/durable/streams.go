@@ -1,0 +1,27 @@
+package durable
+
+import (
+	"context"
+	"errors"
+
+	"github.com/iggykafka/gateway/coordinator"
+)
+
+var _ coordinator.StreamsGroups = (*Coordinator)(nil)
+
+// StreamsHeartbeat implements [coordinator.StreamsGroups].
+func (c *Coordinator) StreamsHeartbeat(ctx context.Context, r coordinator.StreamsHeartbeatRequest) coordinator.StreamsHeartbeatResult {
+	if !c.ready.Load() {
+		return coordinator.StreamsHeartbeatResult{Code: loading}
+	}
+	return c.host.StreamsHeartbeat(ctx, r)
+}
+
+// DescribeStreams implements [coordinator.StreamsGroups]. It waits until the groups are
+// loaded.
+func (c *Coordinator) DescribeStreams(ctx context.Context, ids []string, b coordinator.Budget) ([]coordinator.StreamsDescription, error) {
+	if !c.wait(ctx) {
+		return nil, errors.Join(errStopped, ctx.Err())
+	}
+	return c.host.DescribeStreams(ctx, ids, b)
+}

@@ -1,0 +1,59 @@
+package host
+
+import (
+	"context"
+	"time"
+
+	"github.com/iggykafka/gateway/coordinator"
+	"github.com/iggykafka/gateway/coordinator/internal/machine"
+	"github.com/iggykafka/gateway/coordinator/internal/streams"
+	"github.com/iggykafka/gateway/internal/groupconfig"
+)
+
+var _ coordinator.StreamsGroups = (*Host)(nil)
+
+var streamsType = groupType{
+	name:   coordinator.TypeStreams,
+	create: func(id string, env machine.Env) machine.Machine { return streams.New(id, env) },
+	restore: func(id string, env machine.Env, r *machine.Reader, now time.Time) machine.Machine {
+		return streams.Restore(id, env, r, now)
+	},
+	commitsOffsets: true,
+}
+
+// StreamsHeartbeat implements [coordinator.StreamsGroups].
+func (c *Host) StreamsHeartbeat(ctx context.Context, r coordinator.StreamsHeartbeatRequest) (result coordinator.StreamsHeartbeatResult) {
+	configs := groupconfig.Of(c.settings, r.Group)
+	session, interval := c.timeouts(r.Group, groupconfig.StreamsTimeouts)
+	settings := streams.Settings{
+		SessionTimeout:     session,
+		InitialDelay:       groupconfig.StreamsInitialRebalanceDelay.In(configs),
+		AssignmentInterval: groupconfig.StreamsAssignmentInterval.In(configs),
+		Standbys:           groupconfig.StreamsStandbyReplicas.In(configs),
+		Tags:               groupconfig.StreamsRackAwareTags.In(configs),
+	}
+	h, outcome := streams.Check(&c.cfg, r, settings)
+	if outcome.Code == coordinator.None {
+		outcome = heartbeatAs(ctx, c, streamsType, r.Group, r.Epoch, func(g *streams.Group, now time.Time) (outcome machine.Outcome) {
+			result, outcome = g.Heartbeat(now, h)
+			return outcome
+		})
+	}
+	switch {
+	case outcome.Code != coordinator.None:
+		return coordinator.StreamsHeartbeatResult{Code: outcome.Code, Message: outcome.Message}
+	case r.Epoch >= 0:
+		result.HeartbeatInterval = interval
+		result.TaskOffsetInterval = groupconfig.StreamsTaskOffsetInterval.In(configs)
+		result.AcceptableRecoveryLag = groupconfig.StreamsAcceptableRecoveryLag.In(configs)
+	}
+	return result
+}
+
+// DescribeStreams implements [coordinator.StreamsGroups].
+func (c *Host) DescribeStreams(ctx context.Context, ids []string, b coordinator.Budget) ([]coordinator.StreamsDescription, error) {
+	return describeAs(ctx, c, ids, b, (*streams.Group).DescriptionSize, (*streams.Group).Describe,
+		func(id, groupType string) coordinator.StreamsDescription {
+			return coordinator.StreamsDescription{Group: id, Type: groupType, State: coordinator.Dead}
+		})
+}

@@ -1,0 +1,144 @@
+package streams
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/iggykafka/gateway/coordinator"
+	"github.com/iggykafka/gateway/coordinator/internal/machine"
+	"github.com/iggykafka/gateway/coordinator/internal/streams/topology"
+)
+
+// Check rejects a heartbeat that no group would accept. It needs no group, so that none
+// is created or locked for an invalid request. The messages are Kafka's.
+func Check(cfg *coordinator.Config, r coordinator.StreamsHeartbeatRequest, s Settings) (Heartbeat, machine.Outcome) {
+	h := Heartbeat{Request: r, Settings: s}
+	if problem := malformed(r); problem != "" {
+		return h, machine.Refuse(coordinator.InvalidRequest, "%s", problem)
+	}
+	if len(r.Group) > machine.MaxString {
+		return h, machine.Refuse(coordinator.InvalidGroupID, "GroupId is longer than %d bytes.", machine.MaxString)
+	}
+	size, longest := measure(r)
+	switch {
+	case longest > machine.MaxString:
+		return h, machine.Refuse(coordinator.InvalidRequest, "An ID, name, tag or config is longer than %d bytes.", machine.MaxString)
+	case size > cfg.MaxMemberBytes:
+		return h, machine.Refuse(coordinator.InvalidRequest, "The member's metadata and topology exceed groups.max_member_bytes (%d).", cfg.MaxMemberBytes)
+	case r.Topology == nil:
+		return h, machine.Outcome{}
+	}
+	var err error
+	if h.topology, err = topology.New(*r.Topology); err != nil {
+		return h, machine.Refuse(coordinator.StreamsInvalidTopology, "%v", err)
+	}
+	return h, machine.Outcome{}
+}
+
+// malformed returns what is wrong with the fields of a request, or "".
+func malformed(r coordinator.StreamsHeartbeatRequest) string {
+	joins := r.Epoch == coordinator.JoinEpoch
+	switch {
+	case blank(&r.MemberID):
+		return "MemberId can't be empty."
+	case blank(&r.Group):
+		return "GroupId can't be empty."
+	case blank(r.InstanceID):
+		return "InstanceId can't be empty."
+	case blank(r.RackID):
+		return "RackId can't be empty."
+	case joins && r.RebalanceTimeout < 0:
+		return "RebalanceTimeoutMs must be provided in first request."
+	case joins && (r.Owned == nil || r.Owned.Active == nil || len(r.Owned.Active) > 0):
+		return "ActiveTasks must be empty when (re-)joining."
+	case joins && (r.Owned.Standby == nil || len(r.Owned.Standby) > 0):
+		return "StandbyTasks must be empty when (re-)joining."
+	case joins && (r.Owned.Warmup == nil || len(r.Owned.Warmup) > 0):
+		return "WarmupTasks must be empty when (re-)joining."
+	case joins && r.Topology == nil:
+		return "Topology must be non-null when (re-)joining."
+	case r.Epoch == coordinator.StaticLeaveEpoch && r.InstanceID == nil:
+		return "InstanceId can't be null."
+	case r.Epoch < coordinator.StaticLeaveEpoch:
+		return fmt.Sprintf("MemberEpoch is %d, but must be greater than or equal to -2.", r.Epoch)
+	case r.Owned != nil && (r.Owned.Active == nil || r.Owned.Standby == nil || r.Owned.Warmup == nil):
+		return "If one task-type is non-null, all must be non-null."
+	case !joins && r.Topology != nil:
+		return "Topology can only be provided when (re-)joining."
+	}
+	return ""
+}
+
+func blank(s *string) bool { return s != nil && strings.TrimSpace(*s) == "" }
+
+// measure returns the size of what a group may keep of a request, and the length of its
+// longest string.
+func measure(r coordinator.StreamsHeartbeatRequest) (size, longest int) {
+	add := func(texts ...string) {
+		for _, s := range texts {
+			size, longest = size+1+len(s), max(longest, len(s))
+		}
+	}
+	addPairs := func(pairs []coordinator.KeyValue) {
+		for _, pair := range pairs {
+			add(pair.Key, pair.Value)
+		}
+	}
+	add(r.MemberID, valueOr(r.InstanceID, ""), valueOr(r.RackID, ""), valueOr(r.ProcessID, ""), valueOr(r.Endpoint, coordinator.Endpoint{}).Host)
+	addPairs(r.Tags)
+	for _, offset := range slices.Concat(r.TaskOffsets, r.TaskEndOffsets) {
+		add(offset.Subtopology)
+	}
+	spec := valueOr(r.Topology, coordinator.Topology{})
+	add(spec.Topics()...)
+	for _, s := range spec.Subtopologies {
+		add(s.ID)
+		for _, group := range s.Copartitioned {
+			size++
+			add(group...)
+		}
+		for _, topic := range slices.Concat(s.RepartitionSources, s.Changelogs) {
+			addPairs(topic.Configs)
+		}
+	}
+	return size, longest
+}
+
+// checkTasks refuses tasks that the topology does not have. A member may still run
+// tasks of partitions that were deleted.
+func (p *plan) checkTasks(m *member, owned *coordinator.TaskAssignment) machine.Outcome {
+	if owned == nil || p.layout.Problem != nil {
+		return machine.Outcome{}
+	}
+	for _, list := range slices.Concat(owned.Active, owned.Standby, owned.Warmup) {
+		i, ok := p.topology.Index(list.Subtopology)
+		if !ok {
+			return machine.Refuse(coordinator.InvalidRequest, "Subtopology %s does not exist in the topology.", list.Subtopology)
+		}
+		for _, partition := range list.Partitions {
+			n := p.layout.Tasks[i]
+			if _, held := m.held[task{Subtopology: i, Partition: partition}]; !held && (partition < 0 || partition >= n) {
+				return machine.Refuse(coordinator.InvalidRequest,
+					"Task %d for subtopology %s is invalid. Number of tasks for this subtopology: %d", partition, list.Subtopology, n)
+			}
+		}
+	}
+	return machine.Outcome{}
+}
+
+// valueOr returns *p, or fallback if p is nil.
+func valueOr[T any](p *T, fallback T) T {
+	if p == nil {
+		return fallback
+	}
+	return *p
+}
+
+// optional returns nil for a zero value.
+func optional[T comparable](v T) *T {
+	if v == *new(T) {
+		return nil
+	}
+	return &v
+}

@@ -1,0 +1,106 @@
+package streams
+
+import (
+	"iter"
+	"slices"
+
+	"github.com/iggykafka/gateway/coordinator"
+	"github.com/iggykafka/gateway/coordinator/internal/streams/sticky"
+	"github.com/iggykafka/gateway/coordinator/internal/streams/topology"
+)
+
+// Describe returns the group as StreamsGroupDescribe shows it.
+func (g *Group) Describe() coordinator.StreamsDescription {
+	d := coordinator.StreamsDescription{
+		Group: g.ID, Type: g.Type, State: g.State(), Epoch: g.Epoch, AssignmentEpoch: g.AssignmentEpoch, Assignor: assignorName,
+		Topology: g.plan.layout.Topology,
+	}
+	for _, m := range g.members {
+		d.Members = append(d.Members, coordinator.StreamsMember{
+			MemberID: m.id, InstanceID: optional(m.instance), RackID: optional(m.rack), Epoch: m.Epoch,
+			ClientID: m.clientID, ClientHost: m.clientHost, TopologyEpoch: m.topologyEpoch, ProcessID: m.process,
+			Endpoint: optional(m.endpoint), Tags: m.tags, TaskOffsets: m.offsets, TaskEndOffsets: m.endOffsets,
+			Assignment: g.plan.export(m.assignment()), Target: g.plan.export(m.target),
+		})
+	}
+	return d
+}
+
+// The size of a description's parts in bytes, in memory and encoded, without their strings.
+const (
+	describedGroup  = 1024
+	describedMember = 1024
+	describedEntry  = 256
+	describedTask   = 40
+)
+
+// DescriptionSize returns an upper bound for the size of what Describe returns.
+func (g *Group) DescriptionSize() int64 {
+	spec := g.plan.topology.Spec()
+	entries, text := topology.Measure(spec)
+	longestID, tasks := 0, 0
+	for _, s := range spec.Subtopologies {
+		longestID = max(longestID, len(s.ID))
+	}
+	for _, m := range g.members {
+		n := len(m.held) + len(m.target.Active) + len(m.target.Standby)
+		lists := min(n, 4*len(spec.Subtopologies)) // two roles in two assignments
+		tasks, entries, text = tasks+n, entries+lists+m.pairs(), text+lists*longestID+m.text()
+	}
+	return int64(describedGroup + len(g.ID) + g.Size*describedMember + entries*describedEntry + tasks*describedTask + text)
+}
+
+// runs yields the partitions of each subtopology in a sorted list of tasks.
+func (p *plan) runs(tasks []task) iter.Seq2[coordinator.Subtopology, []int32] {
+	return func(yield func(coordinator.Subtopology, []int32) bool) {
+		var partitions []int32
+		for i, t := range tasks {
+			partitions = append(partitions, t.Partition)
+			if i+1 < len(tasks) && tasks[i+1].Subtopology == t.Subtopology {
+				continue
+			}
+			if !yield(p.topology.Spec().Subtopologies[t.Subtopology], partitions) {
+				return
+			}
+			partitions = nil
+		}
+	}
+}
+
+func (p *plan) export(a sticky.Assignment) coordinator.TaskAssignment {
+	list := func(tasks []task) (out []coordinator.Tasks) {
+		for s, partitions := range p.runs(tasks) {
+			out = append(out, coordinator.Tasks{Subtopology: s.ID, Partitions: partitions})
+		}
+		return out
+	}
+	return coordinator.TaskAssignment{Active: list(a.Active), Standby: list(a.Standby)}
+}
+
+// endpointPartitions returns where interactive queries find each partition's state. The
+// result is not nil.
+func (g *Group) endpointPartitions() []coordinator.EndpointPartitions {
+	list := make([]coordinator.EndpointPartitions, 0, g.endpoints)
+	for _, m := range g.members {
+		if m.hasEndpoint() {
+			a := m.assignment()
+			list = append(list, coordinator.EndpointPartitions{
+				Endpoint: m.endpoint, Active: g.plan.sourcePartitions(a.Active), Standby: g.plan.sourcePartitions(a.Standby),
+			})
+		}
+	}
+	return list
+}
+
+// sourcePartitions returns the partitions that sorted tasks read. A source topic may
+// have fewer partitions than its subtopology has tasks.
+func (p *plan) sourcePartitions(tasks []task) (list []coordinator.TopicPartitions) {
+	for s, partitions := range p.runs(tasks) {
+		for _, name := range topology.Inputs(s) {
+			if n, _ := slices.BinarySearch(partitions, p.topics[name].Partitions); n > 0 {
+				list = append(list, coordinator.TopicPartitions{Name: name, Partitions: partitions[:n:n]})
+			}
+		}
+	}
+	return list
+}

@@ -1,0 +1,246 @@
+package streams
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/iggykafka/gateway/coordinator"
+	"github.com/iggykafka/gateway/coordinator/group"
+	"github.com/iggykafka/gateway/coordinator/internal/machine"
+	"github.com/iggykafka/gateway/coordinator/internal/streams/topology"
+)
+
+// Settings holds a group's configs at the time of a heartbeat.
+type Settings struct {
+	SessionTimeout     time.Duration
+	InitialDelay       time.Duration // before the first assignment of a group that was empty
+	AssignmentInterval time.Duration // between two assignments
+	Standbys           int
+	Tags               []string // the client tags over which standby tasks are spread
+}
+
+// Heartbeat is a request that has passed [Check].
+type Heartbeat struct {
+	Request coordinator.StreamsHeartbeatRequest
+	Settings
+	topology *topology.Topology // of a request that joins
+}
+
+// Heartbeat applies a request. The result has neither the outcome's code nor the values
+// that come straight from the group's configs.
+func (g *Group) Heartbeat(now time.Time, h Heartbeat) (result coordinator.StreamsHeartbeatResult, _ machine.Outcome) {
+	g.Tick(now)
+	r := h.Request
+	m, owned, refusal := g.caller(r)
+	if refusal.Code != coordinator.None {
+		return result, refusal
+	}
+	if r.Epoch < 0 {
+		g.leave(now, m, r)
+		result.MemberID, result.Epoch = r.MemberID, r.Epoch
+		return result, machine.Outcome{Unsaved: g.Env.Keep}
+	}
+	if m, refusal = g.update(now, m, h); refusal.Code != coordinator.None {
+		return result, refusal
+	}
+	g.Refresh(&m.Member, now.Add(m.session))
+	g.noteShutdown(r)
+	delay := g.assign(now, h.AssignmentInterval)
+
+	// A member that is behind, or runs other tasks than it should, may have missed a response.
+	send := r.Epoch != m.Epoch
+	changed := r.Epoch == coordinator.JoinEpoch
+	if !g.IsReconciled(&m.Member) || changed {
+		before := m.Epoch
+		changed = g.Reconcile(&m.Member, holdings{g, m, owned}, m.rebalance, now) || changed
+		if m.Epoch != before {
+			m.Previous = r.Epoch
+		}
+	}
+	if changed && m.hasEndpoint() {
+		g.endpointsChanged()
+	}
+	g.finish(now)
+
+	result.MemberID, result.Epoch, result.EndpointEpoch = m.id, m.Epoch, g.endpointEpoch
+	result.Statuses, result.MissingTopics = g.statuses(m, delay), g.plan.layout.Missing
+	if send || changed || owned.differ(m) {
+		result.Assignment = new(g.plan.export(m.assignment()))
+	}
+	if r.EndpointEpoch != g.endpointEpoch || r.Epoch == coordinator.JoinEpoch && g.endpoints > 0 {
+		result.Endpoints = g.endpointPartitions()
+	}
+	return result, machine.Outcome{Unsaved: g.Awaits(&m.Member)}
+}
+
+// caller returns the member that sends a request or that the sender replaces, and the
+// tasks that it runs. The member is nil if it is new.
+func (g *Group) caller(r coordinator.StreamsHeartbeatRequest) (*member, claims, machine.Outcome) {
+	m, static := g.find(r.MemberID), g.byInstance[valueOr(r.InstanceID, "")]
+	switch joins := r.Epoch == coordinator.JoinEpoch; {
+	case joins && (static == nil || static == m):
+		return m, claims{}, machine.Outcome{}
+	case joins && m == nil && static.Epoch == coordinator.StaticLeaveEpoch:
+		return static, claims{}, machine.Outcome{}
+	case joins:
+		return nil, nil, machine.Refuse(coordinator.UnreleasedInstanceID,
+			"Static member %s with instance id %s cannot join the group because the instance id is owned by %s member.",
+			r.MemberID, static.instance, static.id)
+	case r.InstanceID != nil && static == nil:
+		return nil, nil, machine.Refuse(coordinator.UnknownMemberID, "Instance id %s is unknown.", *r.InstanceID)
+	case r.InstanceID != nil && static != m:
+		return nil, nil, machine.Refuse(coordinator.FencedInstanceID,
+			"Static member %s with instance id %s was fenced by member %s.", r.MemberID, static.instance, static.id)
+	case m == nil:
+		return nil, nil, machine.UnknownMember(g.ID, r.MemberID)
+	}
+	owned := g.claimsOf(r.Owned)
+	switch {
+	case r.Epoch < 0, r.Epoch == m.Epoch:
+	case r.Epoch > m.Epoch:
+		return nil, nil, fenced("greater", r.Epoch, m.Epoch)
+	case r.Epoch != m.Previous || !owned.within(m): // otherwise, only a response was lost
+		return nil, nil, fenced("smaller", r.Epoch, m.Epoch)
+	}
+	return m, owned, machine.Outcome{}
+}
+
+func fenced(relation string, received, known int32) machine.Outcome {
+	return machine.Refuse(coordinator.FencedMemberEpoch, "The streams group member has a %s member epoch (%d) than the one known by "+
+		"the group coordinator (%d). The member must abandon all its partitions and rejoin.", relation, received, known)
+}
+
+// update applies a heartbeat to the profile of m, which is nil for a new member, and to
+// the group's plan. A refusal changes nothing.
+func (g *Group) update(now time.Time, m *member, h Heartbeat) (*member, machine.Outcome) {
+	r := h.Request
+	switch {
+	case g.plan == nil && r.Catalog == nil:
+		return nil, machine.Refuse(coordinator.CoordinatorNotAvailable, "The topics cannot be read.")
+	case g.plan != nil && h.topology != nil && r.Topology.Epoch >= g.plan.topology.Spec().Epoch && !h.topology.Equal(g.plan.topology):
+		return nil, machine.Refuse(coordinator.InvalidRequest, "Topology updates are not supported yet.")
+	}
+	next, planReason := g.nextPlan(h)
+	p := g.profileOf(m, h)
+	growth, roster := group.Usage{Members: 1, Bytes: p.size()}, p.rosterSize()
+	if m != nil {
+		if refusal := next.checkTasks(m, r.Owned); refusal.Code != coordinator.None {
+			return nil, refusal
+		}
+		growth, roster = group.Usage{Bytes: p.size() - m.size()}, roster-m.rosterSize()
+	}
+	growth.Bytes += max(0, next.bytes-g.planBytes)
+	if roster > 0 && g.roster+roster > g.Env.Config.MaxRosterBytes {
+		return nil, g.RefuseGrowth(coordinator.GroupMaxSizeReached)
+	}
+	if code := g.Fits(growth); code != coordinator.None {
+		return nil, g.RefuseGrowth(code)
+	}
+
+	if g.Idle() {
+		g.initialDelay, g.assignedAt = now.Add(h.InitialDelay), time.Time{}
+	}
+	if r.Catalog != nil {
+		g.catalog = max(g.catalog, r.Catalog.Version)
+	}
+	if next != g.plan && g.endpoints > 0 {
+		g.endpointsChanged()
+	}
+	g.plan = next
+	g.chargePlan(max(g.planBytes, next.bytes))
+	m, reason := g.put(m, p)
+	if reason = cmp.Or(reason, planReason); reason != "" {
+		g.Bump(now, reason)
+	}
+	return m, machine.Outcome{}
+}
+
+// profileOf returns the profile that a heartbeat gives a member, which is nil if it is new.
+func (g *Group) profileOf(m *member, h Heartbeat) (p profile) {
+	r, cfg := h.Request, g.Env.Config
+	if r.Epoch != coordinator.JoinEpoch {
+		p = m.profile
+	} else {
+		p.id, p.instance, p.process, p.topologyEpoch = r.MemberID, valueOr(r.InstanceID, ""), valueOr(r.ProcessID, ""), r.Topology.Epoch
+		if cfg.RetainClientIdentity == coordinator.On {
+			p.clientID, p.clientHost = r.ClientID, r.ClientHost
+		}
+	}
+	p.rack, p.endpoint = valueOr(r.RackID, p.rack), valueOr(r.Endpoint, p.endpoint)
+	p.session = h.SessionTimeout
+	if r.RebalanceTimeout >= 0 {
+		p.rebalance = cmp.Or(r.RebalanceTimeout, p.session)
+		if cfg.MaxRebalanceTimeout > 0 {
+			p.rebalance = min(p.rebalance, cfg.MaxRebalanceTimeout)
+		}
+	}
+	if r.Tags != nil {
+		p.tags = topology.SortedByKey(r.Tags)
+	}
+	if r.TaskOffsets != nil {
+		p.offsets = sortedOffsets(r.TaskOffsets)
+	}
+	if r.TaskEndOffsets != nil {
+		p.endOffsets = sortedOffsets(r.TaskEndOffsets)
+	}
+	return p
+}
+
+func sortedOffsets(offsets []coordinator.TaskOffset) []coordinator.TaskOffset {
+	return slices.SortedFunc(slices.Values(offsets), func(a, b coordinator.TaskOffset) int {
+		return cmp.Or(cmp.Compare(a.Subtopology, b.Subtopology), cmp.Compare(a.Partition, b.Partition))
+	})
+}
+
+// leave removes a member. A static member that will return keeps its assignment until
+// its session ends.
+func (g *Group) leave(now time.Time, m *member, r coordinator.StreamsHeartbeatRequest) {
+	g.noteShutdown(r)
+	if r.Epoch == coordinator.StaticLeaveEpoch {
+		g.restart(m, r.Epoch)
+	} else {
+		g.remove(m)
+		g.Bump(now, "a member left")
+	}
+	g.finish(now)
+}
+
+// noteShutdown records the first request to stop. It lasts until the group is empty.
+func (g *Group) noteShutdown(r coordinator.StreamsHeartbeatRequest) {
+	if r.Shutdown && g.shutdownBy == "" {
+		const longest = 256 // the ID becomes part of a status
+		g.shutdownBy = strings.ToValidUTF8(r.MemberID[:min(len(r.MemberID), longest)], "?")
+		g.Changed(nil)
+	}
+}
+
+// statuses returns what a member should know, in Kafka's order and words.
+func (g *Group) statuses(m *member, delay string) (list []coordinator.StreamsStatus) {
+	add := func(code coordinator.StreamsStatusCode, format string, args ...any) {
+		list = append(list, coordinator.StreamsStatus{Code: code, Detail: fmt.Sprintf(format, args...)})
+	}
+	if epoch := g.plan.topology.Spec().Epoch; m.topologyEpoch < epoch {
+		add(coordinator.StaleTopology, "The member's topology epoch %d is behind the group's topology epoch %d.", m.topologyEpoch, epoch)
+	}
+	if delay != "" {
+		add(coordinator.AssignmentDelayed, "Assignment delayed due to the configured %s.", delay)
+	}
+	if problem := g.plan.layout.Problem; problem != nil {
+		list = append(list, *problem)
+	}
+	if g.shutdownBy != "" {
+		add(coordinator.ShutdownApplication, "Streams group member %s encountered a fatal error and requested a shutdown for the entire application.", g.shutdownBy)
+	}
+	missing := slices.DeleteFunc(slices.Clone(g.plan.tags), func(key string) bool {
+		_, ok := m.tag(key)
+		return ok
+	})
+	if len(missing) > 0 {
+		add(coordinator.MissingClientTags, "Missing required client tags for rack-aware standby assignment: [%.4096s]. "+
+			"Configure them via 'client.tag.<tagKey>' in your Streams config.", strings.Join(missing, ", "))
+	}
+	return list
+}

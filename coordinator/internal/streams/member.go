@@ -1,0 +1,156 @@
+package streams
+
+import (
+	"cmp"
+	"math"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/iggykafka/gateway/coordinator"
+	"github.com/iggykafka/gateway/coordinator/internal/machine"
+	"github.com/iggykafka/gateway/coordinator/internal/streams/sticky"
+)
+
+// profile is what a member's requests say about it.
+type profile struct {
+	identity
+	tags []coordinator.KeyValue // by key
+	// The offsets are only hints, and are not saved.
+	offsets, endOffsets []coordinator.TaskOffset
+}
+
+// identity is the comparable part of a profile.
+type identity struct {
+	id                   string
+	instance, rack       string // "" for none
+	clientID, clientHost string
+	process              string
+	endpoint             coordinator.Endpoint // zero for none
+	topologyEpoch        int32
+	session, rebalance   time.Duration
+}
+
+type member struct {
+	machine.Member
+	profile
+	held   map[task]holding
+	target sticky.Assignment
+}
+
+// text is the length of all strings in a profile.
+func (p *profile) text() int {
+	n := len(p.id) + len(p.instance) + len(p.rack) + len(p.clientID) + len(p.clientHost) + len(p.process) + len(p.endpoint.Host)
+	for _, tag := range p.tags {
+		n += len(tag.Key) + len(tag.Value)
+	}
+	for _, offsets := range [...][]coordinator.TaskOffset{p.offsets, p.endOffsets} {
+		for _, offset := range offsets {
+			n += len(offset.Subtopology)
+		}
+	}
+	return n
+}
+
+func (p *profile) pairs() int { return len(p.tags) + len(p.offsets) + len(p.endOffsets) }
+
+// size is the member's memory, without its tasks.
+func (p *profile) size() int64 { return int64(memberBytes + p.pairs()*pairBytes + p.text()) }
+
+// rosterSize is what the member counts towards groups.max_roster_bytes.
+func (p *profile) rosterSize() int64 { return int64(len(p.id) + len(p.instance)) }
+
+func (p *profile) hasEndpoint() bool { return p.endpoint != coordinator.Endpoint{} }
+
+func (p *profile) tag(key string) (value string, ok bool) {
+	i, ok := slices.BinarySearchFunc(p.tags, key, func(tag coordinator.KeyValue, key string) int { return cmp.Compare(tag.Key, key) })
+	if !ok {
+		return "", false
+	}
+	return p.tags[i].Value, true
+}
+
+func (g *Group) position(id string) (int, bool) {
+	return slices.BinarySearchFunc(g.members, id, func(m *member, id string) int { return strings.Compare(m.id, id) })
+}
+
+// find returns the member with an ID, or nil.
+func (g *Group) find(id string) *member {
+	if i, ok := g.position(id); ok {
+		return g.members[i]
+	}
+	return nil
+}
+
+// put gives m a new profile, or adds a member if m is nil. It returns the member, and
+// why the group needs a new assignment, if it does.
+func (g *Group) put(m *member, p profile) (_ *member, reason string) {
+	switch {
+	case m == nil:
+		m, reason = &member{held: map[task]holding{}}, "a member joined"
+	case m.identity == p.identity && slices.Equal(m.tags, p.tags):
+		g.Bytes += p.size() - m.size()
+		m.profile = p
+		return m, ""
+	default:
+		if m.id != p.id {
+			g.restart(m, coordinator.JoinEpoch)
+		}
+		if m.process != p.process || m.rack != p.rack || m.topologyEpoch != p.topologyEpoch || !slices.Equal(m.tags, p.tags) {
+			reason = "a member's metadata changed"
+		}
+		if m.endpoint != p.endpoint {
+			g.endpointsChanged()
+		}
+		g.unlist(m)
+	}
+	moved := m.process != p.process
+	m.profile = p
+	g.enlist(m)
+	if moved {
+		g.dropShared(m)
+	}
+	g.Changed(&m.Member)
+	return m, reason
+}
+
+// remove ends a membership and frees the member's tasks.
+func (g *Group) remove(m *member) {
+	g.unlist(m)
+	g.Move(&m.Member, coordinator.LeaveEpoch, machine.Settled)
+	for t := range m.held {
+		g.hold(m, t, holding{})
+	}
+	if m.hasEndpoint() {
+		g.endpointsChanged()
+	}
+}
+
+func (g *Group) enlist(m *member) {
+	i, _ := g.position(m.id)
+	g.members = slices.Insert(g.members, i, m)
+	if m.instance != "" {
+		g.byInstance[m.instance] = m
+	}
+	g.count(m, 1)
+}
+
+func (g *Group) unlist(m *member) {
+	i, _ := g.position(m.id)
+	g.members = slices.Delete(g.members, i, i+1)
+	delete(g.byInstance, m.instance)
+	g.count(m, -1)
+}
+
+// count adds a profile to the group's sums (n = 1) or subtracts it (n = −1).
+func (g *Group) count(m *member, n int) {
+	g.Size += n
+	g.Bytes += int64(n) * m.size()
+	g.roster += int64(n) * m.rosterSize()
+	if m.hasEndpoint() {
+		g.endpoints += n
+	}
+}
+
+// endpointsChanged makes every member fetch the list of endpoints again.
+func (g *Group) endpointsChanged() { g.endpointEpoch = g.endpointEpoch%math.MaxInt32 + 1 }

@@ -1,0 +1,60 @@
+package streams
+
+import (
+	"slices"
+	"time"
+
+	"github.com/iggykafka/gateway/coordinator"
+	"github.com/iggykafka/gateway/coordinator/group"
+	"github.com/iggykafka/gateway/coordinator/internal/machine"
+)
+
+// Step checks an offset commit, and refuses the requests of the classic protocol.
+func (g *Group) Step(now time.Time, event group.Event) []group.Effect {
+	g.Tick(now)
+	if e, ok := event.(group.CheckCommit); ok {
+		return []group.Effect{{Call: e.Call, Code: g.checkCommit(now, e.Request)}}
+	}
+	return machine.RefuseClassic(event)
+}
+
+// checkCommit reports whether offsets may be committed. A member with an older epoch may
+// commit the partitions of the active tasks that it has held since that epoch (KIP-1251).
+func (g *Group) checkCommit(now time.Time, r coordinator.HeartbeatRequest) coordinator.Code {
+	if r.Generation < 0 && g.Idle() {
+		g.Committed = now
+		return coordinator.None
+	}
+	m := g.find(r.MemberID)
+	switch {
+	case m == nil:
+		return coordinator.UnknownMemberID
+	case r.Commit != nil && r.Commit.ClassicOnly:
+		return coordinator.UnsupportedVersion
+	case r.Generation == m.Epoch:
+		return coordinator.None
+	case r.Generation > m.Epoch || r.Commit == nil:
+		return coordinator.StaleMemberEpoch
+	}
+	for _, p := range r.Commit.Partitions {
+		heldSince := func(subtopology int) bool {
+			h := m.held[task{Subtopology: subtopology, Partition: p.Index}]
+			return h.has(active) && h.epoch <= r.Generation
+		}
+		if !slices.ContainsFunc(g.plan.readers[p.Topic], heldSince) {
+			return coordinator.StaleMemberEpoch
+		}
+	}
+	return coordinator.None
+}
+
+// CheckFetch implements [machine.Machine].
+func (g *Group) CheckFetch(memberID string, epoch int32) coordinator.Code {
+	switch m := g.find(memberID); {
+	case m == nil:
+		return coordinator.UnknownMemberID
+	case epoch != m.Epoch:
+		return coordinator.StaleMemberEpoch
+	}
+	return coordinator.None
+}

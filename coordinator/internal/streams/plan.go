@@ -1,0 +1,115 @@
+package streams
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/google/uuid"
+
+	"github.com/iggykafka/gateway/coordinator"
+	"github.com/iggykafka/gateway/coordinator/internal/streams/sticky"
+	"github.com/iggykafka/gateway/coordinator/internal/streams/topology"
+)
+
+// plan is the input of an assignment besides the members. It is immutable.
+type plan struct {
+	topology *topology.Topology
+	topics   map[string]coordinator.Topic // of the topology, if they exist
+	standbys int
+	tags     []string // over which standby tasks are spread
+
+	layout  topology.Layout
+	readers map[uuid.UUID][]int // the subtopologies that read a topic
+	tasks   int
+	bytes   int64
+}
+
+func newPlan(t *topology.Topology, topics map[string]coordinator.Topic, standbys int, tags []string) *plan {
+	p := &plan{topology: t, topics: topics, standbys: standbys, tags: tags, readers: map[uuid.UUID][]int{}}
+	p.layout = t.Layout(func(name string) int32 { return topics[name].Partitions })
+	partitions := 0
+	for name, topic := range topics {
+		p.readers[topic.ID] = t.Readers(name)
+		partitions += len(t.Readers(name)) * int(topic.Partitions)
+	}
+	for _, n := range p.layout.Tasks {
+		p.tasks += int(n)
+	}
+	entries, text := topology.Measure(t.Spec())
+	for _, tag := range tags {
+		entries, text = entries+1, text+len(tag)
+	}
+	p.bytes = int64(entries*entryBytes+text) + int64(1+standbys)*(int64(p.tasks)*taskBytes+int64(partitions)*partitionBytes)
+	return p
+}
+
+// nextPlan returns the plan for a heartbeat's topics and settings, and what has changed.
+// If nothing has, that is the current plan.
+func (g *Group) nextPlan(h Heartbeat) (_ *plan, reason string) {
+	p, catalog := g.plan, h.Request.Catalog
+	if p == nil {
+		return newPlan(h.topology, findTopics(h.topology, catalog), h.Standbys, h.Tags), "a member joined"
+	}
+	if catalog != nil && catalog.Version > g.catalog {
+		if topics := findTopics(p.topology, catalog); !maps.Equal(topics, p.topics) {
+			return newPlan(p.topology, topics, h.Standbys, h.Tags), "a topic of the topology changed"
+		}
+	}
+	if h.Standbys != p.standbys || !slices.Equal(h.Tags, p.tags) {
+		return newPlan(p.topology, p.topics, h.Standbys, h.Tags), "the group's configs changed"
+	}
+	return p, ""
+}
+
+func findTopics(t *topology.Topology, catalog *coordinator.Catalog) map[string]coordinator.Topic {
+	topics := map[string]coordinator.Topic{}
+	for _, name := range t.Topics() {
+		if topic, ok := catalog.Find(name); ok {
+			topics[name] = topic
+		}
+	}
+	return topics
+}
+
+// assign computes the target assignment if it is outdated. If that is delayed, it
+// returns the name of the delay.
+func (g *Group) assign(now time.Time, interval time.Duration) (delay string) {
+	switch {
+	case g.Epoch == g.AssignmentEpoch:
+		return ""
+	case now.Before(g.initialDelay):
+		return "initial rebalance delay"
+	case now.Before(g.assignedAt.Add(interval)) || !g.AssignmentDue(now):
+		return "assignment interval"
+	}
+	p := g.plan
+	subtopologies := make([]sticky.Subtopology, len(p.layout.Tasks))
+	for i, n := range p.layout.Tasks {
+		subtopologies[i] = sticky.Subtopology{Tasks: n, Stateful: len(p.topology.Spec().Subtopologies[i].Changelogs) > 0}
+	}
+	members := make([]sticky.Member, len(g.members))
+	for i, m := range g.members {
+		members[i] = p.assignorInput(m)
+	}
+	for i, target := range sticky.Assign(members, subtopologies, p.standbys) {
+		g.members[i].target = target
+	}
+	g.assignedAt = now
+	g.Assigned(now, p.tasks)
+	return ""
+}
+
+func (p *plan) assignorInput(m *member) sticky.Member {
+	in := sticky.Member{Process: m.process, Previous: m.target}
+	for _, key := range p.tags {
+		value, _ := m.tag(key)
+		in.Tags = append(in.Tags, value)
+	}
+	for _, offset := range m.offsets {
+		if i, ok := p.topology.Index(offset.Subtopology); ok {
+			in.Stored = append(in.Stored, task{Subtopology: i, Partition: offset.Partition})
+		}
+	}
+	return in
+}

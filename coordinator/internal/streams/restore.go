@@ -1,0 +1,111 @@
+package streams
+
+import (
+	"math"
+	"time"
+
+	"github.com/google/uuid"
+
+	"github.com/iggykafka/gateway/coordinator"
+	"github.com/iggykafka/gateway/coordinator/internal/machine"
+	"github.com/iggykafka/gateway/coordinator/internal/streams/sticky"
+	"github.com/iggykafka/gateway/coordinator/internal/streams/topology"
+)
+
+// Restore reads what follows the type in a snapshot. The caller checks the reader's error.
+func Restore(id string, env machine.Env, from *machine.Reader, now time.Time) *Group {
+	g, r := New(id, env), reader{from}
+	g.ReadEpochs(from)
+	t, err := topology.New(r.topology())
+	if r.Require(err == nil, "the topology is invalid"); r.Err() != nil {
+		return g
+	}
+	topics := map[string]coordinator.Topic{}
+	for _, name := range t.Topics() {
+		if partitions := r.Int32(); partitions > 0 {
+			topicID, err := uuid.FromBytes(r.Bytes())
+			r.Require(err == nil, "a topic ID is malformed")
+			topics[name] = coordinator.Topic{Name: name, ID: topicID, Partitions: partitions}
+		}
+	}
+	g.plan = newPlan(t, topics, int(r.Number(math.MaxUint8)), r.Strings())
+	g.shutdownBy = r.Text()
+	for n := r.Count(); n > 0 && r.Err() == nil; n-- {
+		g.restoreMember(r, now)
+	}
+	g.chargePlan(max(g.plan.bytes, int64(len(g.holders))*taskBytes))
+	// Members may have seen endpoint epochs that were never saved. One that comes from
+	// the clock makes them all fetch the endpoints again.
+	g.endpointEpoch = int32(now.UnixMilli() & math.MaxInt32) // #nosec G115 -- masked
+	g.Restored(from)
+	return g
+}
+
+func (g *Group) restoreMember(r reader, now time.Time) {
+	m := &member{held: map[task]holding{}}
+	m.identity = identity{
+		id: r.Text(), instance: r.Text(), rack: r.Text(), clientID: r.Text(), clientHost: r.Text(), process: r.Text(),
+		endpoint:      coordinator.Endpoint{Host: r.Text(), Port: uint16(r.Number(math.MaxUint16))}, // #nosec G115 -- within the limit
+		topologyEpoch: r.signed(), session: r.millis(), rebalance: r.millis(),
+	}
+	m.tags = readList(r, r.pair)
+	m.ReadProgress(r.Reader)
+	subtopologies := len(g.plan.topology.Spec().Subtopologies)
+	m.target = sticky.Assignment{Active: r.tasks(subtopologies), Standby: r.tasks(subtopologies)}
+	for _, t := range r.tasks(subtopologies) {
+		h := holding{assigned: r.role(), revoking: r.role(), epoch: r.Int32()}
+		r.Require(h.assigned != h.revoking && (h.revoking == none || m.Progress == machine.Revoking), "a task has impossible roles")
+		r.Require(!g.blocked(m, t, standby) && !(h.has(active) && g.blocked(m, t, active)), "members share a task")
+		g.hold(m, t, h)
+	}
+	r.Require(g.Idle() || g.members[g.Size-1].id < m.id, "members are out of order")
+	r.Require(g.byInstance[m.instance] == nil, "members share an instance ID")
+	g.enlist(m)
+	g.Resume(&m.Member, m.session, m.rebalance, now)
+}
+
+type reader struct{ *machine.Reader }
+
+func (r reader) signed() int32 { return int32(r.Number(math.MaxUint32) - signedOffset) } // #nosec G115 -- within the limit
+func (r reader) role() role    { return role(r.Number(int64(standby))) }                 // #nosec G115 -- within the limit
+
+func (r reader) millis() time.Duration { return time.Duration(r.Int32()) * time.Millisecond }
+
+func (r reader) pair() coordinator.KeyValue {
+	return coordinator.KeyValue{Key: r.Text(), Value: r.Text()}
+}
+
+func readList[T any](r reader, read func() T) (list []T) {
+	for n := r.Count(); n > 0 && r.Err() == nil; n-- {
+		list = append(list, read())
+	}
+	return list
+}
+
+func (r reader) topology() coordinator.Topology {
+	return coordinator.Topology{Epoch: r.signed(), Subtopologies: readList(r, func() coordinator.Subtopology {
+		return coordinator.Subtopology{
+			ID: r.Text(), Sources: r.Strings(), RepartitionSinks: r.Strings(),
+			RepartitionSources: readList(r, r.internalTopic), Changelogs: readList(r, r.internalTopic),
+			Copartitioned: readList(r, r.Strings),
+		}
+	})}
+}
+
+func (r reader) internalTopic() coordinator.InternalTopic {
+	return coordinator.InternalTopic{
+		Name: r.Text(), Partitions: r.Int32(),
+		ReplicationFactor: int16(r.signed()), // #nosec G115 -- written from an int16
+		Configs:           readList(r, r.pair),
+	}
+}
+
+func (r reader) tasks(subtopologies int) []task {
+	previous := task{Subtopology: -1}
+	return readList(r, func() task {
+		t := task{Subtopology: int(r.Number(int64(subtopologies) - 1)), Partition: r.Int32()}
+		r.Require(sticky.Compare(previous, t) < 0, "tasks are out of order")
+		previous = t
+		return t
+	})
+}

@@ -1,0 +1,116 @@
+package streams
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/iggykafka/gateway/coordinator"
+	"github.com/iggykafka/gateway/coordinator/internal/machine"
+	"github.com/iggykafka/gateway/coordinator/internal/streams/sticky"
+)
+
+// Snapshot returns the state to save. This follows the header of [machine.TypedSnapshot]:
+//
+//	topology epoch   signed
+//	subtopologies    list of:
+//	  ID, source topics, repartition sink topics
+//	  repartition source topics, changelog topics   lists of:
+//	    name, partitions, replication factor (signed), configs (list of: key, value)
+//	  copartition groups   list of lists of topic names
+//	topics           for each topic that must exist, by name: partitions; unless 0, its ID
+//	standby replicas, tag keys
+//	shutdown         the ID of the member that asked for it, or ""
+//	members          list, by member ID, of:
+//	  member ID, instance ID, rack, client ID, client host, process ID, endpoint host
+//	  endpoint port, topology epoch (signed), session timeout, rebalance timeout (ms)
+//	  tags             list of: key, value
+//	  epoch + 2, previous epoch, progress
+//	  target active tasks, target standby tasks, held tasks
+//	                   lists, in order, of: subtopology index, partition
+//	  for each held task: assigned role, revoked role (0 none, 1 active, 2 standby), epoch
+//
+// A signed number is stored plus 2³¹.
+func (g *Group) Snapshot() []byte {
+	w := writer(g.AppendHeader(nil))
+	p := g.plan
+	w.topology(p.topology.Spec())
+	for _, name := range p.topology.Topics() {
+		topic := p.topics[name]
+		if w.number(int64(topic.Partitions)); topic.Partitions > 0 {
+			w.text(string(topic.ID[:]))
+		}
+	}
+	w.number(int64(p.standbys))
+	w.strings(p.tags)
+	w.text(g.shutdownBy)
+	writeList(&w, g.members, w.member)
+	return w
+}
+
+const signedOffset = 1 << 31
+
+type writer []byte
+
+func (w *writer) number(n int64)        { *w = machine.AppendNumber(*w, n) }
+func (w *writer) signed(n int32)        { w.number(int64(n) + signedOffset) }
+func (w *writer) text(s string)         { *w = machine.AppendString(*w, s) }
+func (w *writer) strings(list []string) { *w = machine.AppendStrings(*w, list) }
+
+func writeList[T any](w *writer, list []T, write func(T)) {
+	w.number(int64(len(list)))
+	for _, item := range list {
+		write(item)
+	}
+}
+
+func (w *writer) topology(t coordinator.Topology) {
+	w.signed(t.Epoch)
+	writeList(w, t.Subtopologies, func(s coordinator.Subtopology) {
+		w.text(s.ID)
+		w.strings(s.Sources)
+		w.strings(s.RepartitionSinks)
+		writeList(w, s.RepartitionSources, w.internalTopic)
+		writeList(w, s.Changelogs, w.internalTopic)
+		writeList(w, s.Copartitioned, w.strings)
+	})
+}
+
+func (w *writer) internalTopic(t coordinator.InternalTopic) {
+	w.text(t.Name)
+	w.number(int64(t.Partitions))
+	w.signed(int32(t.ReplicationFactor))
+	writeList(w, t.Configs, w.pair)
+}
+
+func (w *writer) pair(p coordinator.KeyValue) {
+	w.text(p.Key)
+	w.text(p.Value)
+}
+
+func (w *writer) task(t task) {
+	w.number(int64(t.Subtopology))
+	w.number(int64(t.Partition))
+}
+
+func (w *writer) member(m *member) {
+	for _, text := range [...]string{m.id, m.instance, m.rack, m.clientID, m.clientHost, m.process, m.endpoint.Host} {
+		w.text(text)
+	}
+	w.number(int64(m.endpoint.Port))
+	w.signed(m.topologyEpoch)
+	w.number(int64(m.session / time.Millisecond))
+	w.number(int64(m.rebalance / time.Millisecond))
+	writeList(w, m.tags, w.pair)
+	*w = m.AppendProgress(*w)
+	held := slices.SortedFunc(maps.Keys(m.held), sticky.Compare)
+	for _, tasks := range [...][]task{m.target.Active, m.target.Standby, held} {
+		writeList(w, tasks, w.task)
+	}
+	for _, t := range held {
+		h := m.held[t]
+		w.number(int64(h.assigned))
+		w.number(int64(h.revoking))
+		w.number(int64(h.epoch))
+	}
+}

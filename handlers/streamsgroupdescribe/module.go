@@ -1,0 +1,14 @@
+package streamsgroupdescribe
+
+import (
+	"go.uber.org/fx"
+
+	"github.com/iggykafka/gateway/coordinator"
+	"github.com/iggykafka/gateway/core/handler"
+)
+
+// Module adds the handler to the gateway.
+var Module = fx.Module("streamsgroupdescribe", fx.Provide(func(c coordinator.Coordinator) handler.Out {
+	groups, _ := coordinator.As[coordinator.StreamsGroups](c)
+	return handler.Out{Handler: New(groups)}
+}))

@@ -1,0 +1,67 @@
+package streamsgroupdescribe
+
+import (
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/iggykafka/gateway/coordinator"
+)
+
+// convert maps a list to one that is not null.
+func convert[From, To any](list []From, f func(From) To) []To {
+	out := make([]To, len(list))
+	for i, item := range list {
+		out[i] = f(item)
+	}
+	return out
+}
+
+func group(d *coordinator.StreamsDescription) kmsg.StreamsGroupDescribeResponseGroup {
+	g := kmsg.NewStreamsGroupDescribeResponseGroup()
+	g.Group, g.State, g.Epoch, g.AssignmentEpoch, g.AssignorName = d.Group, string(d.State), d.Epoch, d.AssignmentEpoch, &d.Assignor
+	g.Topology = &kmsg.StreamsGroupDescribeResponseGroupTopology{Epoch: d.Topology.Epoch, Subtopologies: convert(d.Topology.Subtopologies, subtopology)}
+	g.Members = convert(d.Members, member)
+	return g
+}
+
+func subtopology(s coordinator.Subtopology) kmsg.StreamsGroupDescribeResponseGroupTopologySubtopology {
+	return kmsg.StreamsGroupDescribeResponseGroupTopologySubtopology{
+		SubtopologyID: s.ID, SourceTopics: s.Sources, RepartitionSinkTopics: s.RepartitionSinks,
+		StateChangelogTopics: convert(s.Changelogs, topicInfo), RepartitionSourceTopics: convert(s.RepartitionSources, topicInfo),
+	}
+}
+
+func topicInfo(t coordinator.InternalTopic) kmsg.TopicInfo {
+	return kmsg.TopicInfo{
+		Topic: t.Name, NumPartitions: t.Partitions, ReplicationFactor: t.ReplicationFactor,
+		Configs: convert(t.Configs, func(c coordinator.KeyValue) kmsg.TopicInfoConfig {
+			return kmsg.TopicInfoConfig{Key: c.Key, Value: c.Value}
+		}),
+	}
+}
+
+func member(m coordinator.StreamsMember) kmsg.StreamsGroupDescribeResponseGroupMember {
+	out := kmsg.StreamsGroupDescribeResponseGroupMember{
+		MemberID: m.MemberID, MemberEpoch: m.Epoch, InstanceID: m.InstanceID, RackID: m.RackID,
+		ClientID: m.ClientID, ClientHost: m.ClientHost, TopologyEpoch: m.TopologyEpoch, ProcessID: m.ProcessID,
+		TaskOffsets: convert(m.TaskOffsets, taskOffset), TaskEndOffsets: convert(m.TaskEndOffsets, taskOffset),
+		Assignment: assignment(m.Assignment), TargetAssignment: assignment(m.Target),
+		ClientTags: convert(m.Tags, func(tag coordinator.KeyValue) kmsg.StreamsGroupDescribeResponseGroupMemberClientTag {
+			return kmsg.StreamsGroupDescribeResponseGroupMemberClientTag{Key: tag.Key, Value: tag.Value}
+		}),
+	}
+	if e := m.Endpoint; e != nil {
+		out.UserEndpoint = &kmsg.StreamsGroupDescribeResponseGroupMemberUserEndpoint{Host: e.Host, Port: e.Port}
+	}
+	return out
+}
+
+func taskOffset(o coordinator.TaskOffset) kmsg.TaskOffset {
+	return kmsg.TaskOffset{SubtopologyID: o.Subtopology, Partition: o.Partition, Offset: o.Offset}
+}
+
+func assignment(a coordinator.TaskAssignment) kmsg.StreamsAssignment {
+	ids := func(t coordinator.Tasks) kmsg.TaskIDs {
+		return kmsg.TaskIDs{SubtopologyID: t.Subtopology, Partitions: t.Partitions}
+	}
+	return kmsg.StreamsAssignment{ActiveTasks: convert(a.Active, ids), StandbyTasks: convert(a.Standby, ids), WarmupTasks: convert(a.Warmup, ids)}
+}

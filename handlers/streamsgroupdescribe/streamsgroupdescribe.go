@@ -1,0 +1,128 @@
+// Package streamsgroupdescribe handles StreamsGroupDescribe (key 89), versions 0 and 1.
+// It describes the topology, members and tasks of streams groups.
+//
+// KIP-1071; KIP-1331 and KIP-1357 (v1).
+package streamsgroupdescribe
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/iggykafka/gateway/coordinator"
+	"github.com/iggykafka/gateway/core/handler"
+)
+
+// groupMemory is the memory of a refused group in bytes, and refusalSize its encoded
+// size. Neither includes the group ID.
+const (
+	groupMemory = 512
+	refusalSize = 32
+)
+
+// descriptionNotStored is the status of a topology description that the broker does not have.
+const descriptionNotStored = 1
+
+const hiddenTopics = "The described group uses topics that the client is not authorized to describe."
+
+var checks = []handler.Check{
+	{Operation: kmsg.ACLOperationDescribe, Resource: kmsg.ACLResourceTypeGroup, Of: "each group", Code: kerr.GroupAuthorizationFailed.Code},
+	{Operation: kmsg.ACLOperationDescribe, Resource: kmsg.ACLResourceTypeTopic, Of: "each topic of a topology", Code: kerr.TopicAuthorizationFailed.Code},
+	handler.AsksOperations(kmsg.ACLResourceTypeGroup, "each group"),
+}
+
+// New returns the handler. If groups is nil, the API is not advertised and every group
+// gets UNSUPPORTED_VERSION.
+func New(groups coordinator.StreamsGroups) handler.Handler {
+	return handler.New(0, 1, shape, handler.CloseConnection, describer{groups}.describe,
+		handler.Authorizes(checks...), handler.HiddenIf(groups == nil))
+}
+
+type describer struct{ groups coordinator.StreamsGroups }
+
+func (d describer) describe(ctx context.Context, call handler.Call, req *kmsg.StreamsGroupDescribeRequest) (*kmsg.StreamsGroupDescribeResponse, error) {
+	if err := call.Reserve(ctx, int64(len(req.Groups))*groupMemory); err != nil {
+		return nil, err
+	}
+	resp := kmsg.NewPtrStreamsGroupDescribeResponse()
+	var ids []string
+	seen := make(map[string]bool, len(req.Groups))
+	for _, id := range req.Groups { // refused groups come first, as in Kafka
+		switch {
+		case seen[id]:
+		case d.groups == nil:
+			resp.Groups = append(resp.Groups, refuse(id, kerr.UnsupportedVersion, nil))
+		case !call.Allowed(ctx, kmsg.ACLOperationDescribe, kmsg.ACLResourceTypeGroup, id):
+			resp.Groups = append(resp.Groups, refuse(id, kerr.GroupAuthorizationFailed, nil))
+		case id == "":
+			resp.Groups = append(resp.Groups, refuse(id, kerr.InvalidGroupID, nil))
+		default:
+			ids = append(ids, id)
+		}
+		seen[id] = true
+	}
+	found, err := d.find(ctx, call, ids, resp.Groups)
+	if errors.Is(err, coordinator.ErrTooLarge) {
+		return nil, fmt.Errorf("StreamsGroupDescribe response for %d groups exceeds max_frame_size %d: %w", len(seen), call.MaxFrame, err)
+	}
+	if err != nil {
+		return nil, err
+	}
+	for i := range found {
+		resp.Groups = append(resp.Groups, result(ctx, call, req, &found[i]))
+	}
+	return resp, nil
+}
+
+// find describes groups within what the refused ones leave of a frame.
+func (d describer) find(ctx context.Context, call handler.Call, ids []string, refused []kmsg.StreamsGroupDescribeResponseGroup) ([]coordinator.StreamsDescription, error) {
+	left := int64(call.MaxFrame) - refusalSize // for the header
+	for i := range refused {
+		left -= refusalSize + int64(len(refused[i].Group))
+	}
+	switch {
+	case left < 0:
+		return nil, coordinator.ErrTooLarge
+	case len(ids) == 0:
+		return nil, nil
+	}
+	return d.groups.DescribeStreams(ctx, ids, coordinator.Budget{Limit: left, Reserve: call.Reserve})
+}
+
+func result(ctx context.Context, call handler.Call, req *kmsg.StreamsGroupDescribeRequest, d *coordinator.StreamsDescription) kmsg.StreamsGroupDescribeResponseGroup {
+	switch {
+	case d.Type == "":
+		return refuse(d.Group, kerr.GroupIDNotFound, new("Group "+d.Group+" not found."))
+	case d.State == coordinator.Dead:
+		return refuse(d.Group, kerr.GroupIDNotFound, new("Group "+d.Group+" is not a streams group."))
+	case !mayDescribe(ctx, call, d.Topology):
+		return refuse(d.Group, kerr.TopicAuthorizationFailed, new(hiddenTopics))
+	}
+	g := group(d)
+	if req.IncludeAuthorizedOperations {
+		g.AuthorizedOperations = call.Operations(ctx, kmsg.ACLResourceTypeGroup, g.Group)
+	}
+	if req.IncludeTopologyDescription {
+		g.TopologyDescriptionStatus = descriptionNotStored
+	}
+	return g
+}
+
+// mayDescribe reports whether the caller may describe every topic of a topology.
+func mayDescribe(ctx context.Context, call handler.Call, t coordinator.Topology) bool {
+	names := t.Topics()
+	slices.Sort(names)
+	return !slices.ContainsFunc(slices.Compact(names), func(name string) bool {
+		return !call.Allowed(ctx, kmsg.ACLOperationDescribe, kmsg.ACLResourceTypeTopic, name)
+	})
+}
+
+func refuse(id string, code *kerr.Error, message *string) kmsg.StreamsGroupDescribeResponseGroup {
+	g := kmsg.NewStreamsGroupDescribeResponseGroup()
+	g.Group, g.ErrorCode, g.ErrorMessage = id, code.Code, message
+	return g
+}

@@ -1,0 +1,85 @@
+package streamsgroupheartbeat
+
+import (
+	"math"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/iggykafka/gateway/coordinator"
+)
+
+// clientTagsSince is the first version whose clients know the status MISSING_CLIENT_TAGS.
+const clientTagsSince = 1
+
+func responseMemory(result *coordinator.StreamsHeartbeatResult) (n int64) {
+	add := func(name string, partitions []int32) {
+		n += int64(entryMemory + len(name) + len(partitions)*partitionMemory)
+	}
+	for _, status := range result.Statuses {
+		add(status.Detail, nil)
+	}
+	for _, topic := range result.MissingTopics {
+		add(topic.Name, nil)
+	}
+	if a := result.Assignment; a != nil {
+		for _, lists := range [...][]coordinator.Tasks{a.Active, a.Standby, a.Warmup} {
+			for _, list := range lists {
+				add(list.Subtopology, list.Partitions)
+			}
+		}
+	}
+	for _, e := range result.Endpoints {
+		add(e.Endpoint.Host, nil)
+		for _, topics := range [...][]coordinator.TopicPartitions{e.Active, e.Standby} {
+			for _, topic := range topics {
+				add(topic.Name, topic.Partitions)
+			}
+		}
+	}
+	return n
+}
+
+// response appends creationProblems to the status that reports missing internal topics.
+func response(version int16, result *coordinator.StreamsHeartbeatResult, creationProblems string) *kmsg.StreamsGroupHeartbeatResponse {
+	resp := kmsg.NewPtrStreamsGroupHeartbeatResponse()
+	resp.MemberID, resp.MemberEpoch, resp.EndpointInformationEpoch = result.MemberID, result.Epoch, result.EndpointEpoch
+	if result.Epoch >= 0 {
+		resp.HeartbeatIntervalMillis, resp.TaskOffsetIntervalMillis = millis(result.HeartbeatInterval), millis(result.TaskOffsetInterval)
+		resp.AcceptableRecoveryLag = result.AcceptableRecoveryLag
+	}
+	resp.Status = make([]kmsg.StreamsGroupHeartbeatResponseStatus, 0, len(result.Statuses))
+	for _, status := range result.Statuses {
+		if status.Code == coordinator.MissingInternalTopics {
+			status.Detail += creationProblems
+		}
+		if status.Code != coordinator.MissingClientTags || version >= clientTagsSince {
+			resp.Status = append(resp.Status, kmsg.StreamsGroupHeartbeatResponseStatus{StatusCode: int8(status.Code), StatusDetail: status.Detail})
+		}
+	}
+	if a := result.Assignment; a != nil {
+		resp.ActiveTasks, resp.StandbyTasks, resp.WarmupTasks = convertAll(a.Active, taskIDs), convertAll(a.Standby, taskIDs), convertAll(a.Warmup, taskIDs)
+	}
+	resp.PartitionsByUserEndpoint = convert(result.Endpoints, endpointPartitions)
+	return resp
+}
+
+func millis(d time.Duration) int32 {
+	return int32(min(d.Milliseconds(), math.MaxInt32)) // #nosec G115 -- capped
+}
+
+func taskIDs(t coordinator.Tasks) kmsg.TaskIDs {
+	return kmsg.TaskIDs{SubtopologyID: t.Subtopology, Partitions: t.Partitions}
+}
+
+func endpointPartitions(e coordinator.EndpointPartitions) kmsg.StreamsGroupHeartbeatResponsePartitionsByUserEndpoint {
+	type (
+		active  = kmsg.StreamsGroupHeartbeatResponsePartitionsByUserEndpointActivePartition
+		standby = kmsg.StreamsGroupHeartbeatResponsePartitionsByUserEndpointStandbyPartition
+	)
+	return kmsg.StreamsGroupHeartbeatResponsePartitionsByUserEndpoint{
+		UserEndpoint:      kmsg.Endpoint{Host: e.Endpoint.Host, Port: e.Endpoint.Port},
+		ActivePartitions:  convert(e.Active, func(t coordinator.TopicPartitions) active { return active{Topic: t.Name, Partitions: t.Partitions} }),
+		StandbyPartitions: convert(e.Standby, func(t coordinator.TopicPartitions) standby { return standby{Topic: t.Name, Partitions: t.Partitions} }),
+	}
+}

@@ -1,0 +1,111 @@
+package streamsgroupheartbeat
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/iggykafka/gateway/coordinator"
+	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/handler"
+	"github.com/iggykafka/gateway/core/settings"
+	"github.com/iggykafka/gateway/core/topicadmin"
+	"github.com/iggykafka/gateway/core/topicconfig"
+	"github.com/iggykafka/gateway/internal/topiccreate"
+)
+
+// A heartbeat must return well within the member's session. It starts no creation after
+// createPeriod, and leaves the other topics to the next heartbeat.
+const (
+	createPeriod  = 2 * time.Second
+	createTimeout = 10 * time.Second
+)
+
+// internalTopics creates repartition and changelog topics as CreateTopics would for the
+// same client.
+type internalTopics struct {
+	topics  backend.Topics
+	configs *topicconfig.Catalog
+	node    *settings.Node
+	cfg     settings.Topics
+}
+
+// create creates topics, and returns what to append to the status that reports them as
+// missing: "" unless something failed.
+func (it internalTopics) create(ctx context.Context, call handler.Call, missing []coordinator.InternalTopic) (problems string) {
+	if len(missing) == 0 {
+		return ""
+	}
+	began := time.Now()
+	ctx, cancel := context.WithTimeout(ctx, createTimeout)
+	defer cancel()
+	creator := topiccreate.New(it.topics, it.configs, it.node, it.cfg)
+	anyTopic := call.ShownCluster(ctx, kmsg.ACLOperationCreate)
+	var denied, failed []string
+	var partitions int64
+	for _, topic := range missing {
+		if time.Since(began) > createPeriod || partitions >= int64(it.cfg.MaxNewPartitions) {
+			break
+		}
+		if !anyTopic && !topicadmin.AllowedTopic(ctx, call, kmsg.ACLOperationCreate, topic.Name) {
+			denied = append(denied, topic.Name)
+			continue
+		}
+		switch fault := it.createOne(ctx, call, creator, topic); {
+		case fault.OK():
+			partitions += int64(topic.Partitions)
+		case fault.Code != kerr.TopicAlreadyExists.Code: // otherwise, another member was faster
+			failed = append(failed, fmt.Sprintf("%s (%s)", topic.Name, explain(fault)))
+		}
+	}
+	if denied != nil {
+		problems = "; Unauthorized to CREATE on topics " + firstThree(denied) + "."
+	}
+	if failed != nil {
+		problems += "; Creation failed: " + firstThree(failed) + "."
+	}
+	return problems
+}
+
+func (it internalTopics) createOne(ctx context.Context, call handler.Call, creator *topiccreate.Creator, topic coordinator.InternalTopic) topicadmin.Fault {
+	t := &kmsg.CreateTopicsRequestTopic{
+		Topic: topic.Name, NumPartitions: topic.Partitions, ReplicationFactor: cmp.Or(topic.ReplicationFactor, -1),
+		Configs: convert(topic.Configs, func(c coordinator.KeyValue) kmsg.CreateTopicsRequestTopicConfig {
+			return kmsg.CreateTopicsRequestTopicConfig{Name: c.Key, Value: &c.Value}
+		}),
+	}
+	overrides, fault := creator.Check(ctx, t)
+	switch {
+	case !fault.OK():
+		return fault
+	case int64(topic.Partitions) > int64(it.cfg.MaxNewPartitions):
+		return topicadmin.Refuse(kerr.PolicyViolation, "Excessively large number of partitions per request.")
+	case !call.Change(int(topic.Partitions), true):
+		return topicadmin.OverQuota
+	}
+	_, fault = creator.Create(ctx, t, overrides)
+	return fault
+}
+
+func explain(fault topicadmin.Fault) string {
+	switch {
+	case fault.Message != nil:
+		return *fault.Message
+	case fault.Code == kerr.NotController.Code: // the code that makes clients of CreateTopics retry
+		return "The storage backend is unavailable."
+	}
+	return kerr.TypedErrorForCode(fault.Code).Description
+}
+
+func firstThree(items []string) string {
+	const shown = 3
+	if len(items) <= shown {
+		return strings.Join(items, ", ")
+	}
+	return fmt.Sprintf("%s and %d more", strings.Join(items[:shown], ", "), len(items)-shown)
+}
