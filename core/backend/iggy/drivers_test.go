@@ -12,8 +12,6 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend/iggy/client"
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
-	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/standintest"
-	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/wiretest"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 )
 
@@ -21,24 +19,19 @@ import (
 func eachDriver(t *testing.T, test func(t *testing.T, d driver.Driver, at driver.Topic)) {
 	t.Parallel()
 	iggytest.EachVersion(t, func(t *testing.T, start iggytest.Start) {
-		d, at := startDriver(t, start(t))
+		cfg := DefaultConfig()
+		cfg.Address, cfg.Username, cfg.Password = start(t).Address(), iggytest.Username, iggytest.Password
+		cfg.RequestTimeout, cfg.ConnectTimeout, cfg.Connections = soon, soon, client.Connections{Send: 2, Poll: 2, Admin: 1}
+		d, err := dial(t.Context(), cfg, Options{Log: zap.NewNop()})
+		require.NoError(t, err)
+		require.NoError(t, d.Start(t.Context()))
+		defer d.Close()
+		at := driver.Topic{Stream: "s", Name: "t"}
+		_, err = d.EnsureStream(t.Context(), at.Stream)
+		require.NoError(t, err)
+		require.NoError(t, d.CreateTopic(t.Context(), at, driver.TopicSettings{Partitions: 20, Retention: driver.KeepAll, SegmentSize: 1}))
 		test(t, d, at)
 	})
-}
-
-func startDriver(t *testing.T, server iggytest.Addressed) (driver.Driver, driver.Topic) {
-	cfg := DefaultConfig()
-	cfg.Address, cfg.Username, cfg.Password = server.Address(), iggytest.Username, iggytest.Password
-	cfg.RequestTimeout, cfg.ConnectTimeout, cfg.Connections = soon, soon, client.Connections{Send: 2, Poll: 2, Admin: 1}
-	d, err := dial(t.Context(), cfg, Options{Log: zap.NewNop()})
-	require.NoError(t, err)
-	require.NoError(t, d.Start(t.Context()))
-	t.Cleanup(d.Close)
-	at := driver.Topic{Stream: "s", Name: "t"}
-	_, err = d.EnsureStream(t.Context(), at.Stream)
-	require.NoError(t, err)
-	require.NoError(t, d.CreateTopic(t.Context(), at, driver.TopicSettings{Partitions: 20, Retention: driver.KeepAll, SegmentSize: 1}))
-	return d, at
 }
 
 func TestDriversDeleteStreams(t *testing.T) {
@@ -71,74 +64,4 @@ func TestDriversServeManyPartitions(t *testing.T) {
 			require.Equal(t, fmt.Sprint("b", id), string(messages[0].Payload)+string(messages[1].Payload))
 		}
 	})
-}
-
-// expecting returns a run with a message for each ID.
-func expecting(d driver.Driver, offset uint64, ids ...byte) *driver.Run {
-	run := driver.NewRun(d.Capabilities().Layout)
-	for _, id := range ids {
-		run.Append(&iggcon.IggyMessage{Header: iggcon.MessageHeader{Id: iggcon.MessageID{id}}, Payload: []byte("p")})
-	}
-	run.Expect(offset)
-	return run
-}
-
-// A right expectation yields the offset on every server. A wrong one never yields a wrong offset.
-func TestDriversConfirmAnExpectedOffset(t *testing.T) {
-	eachDriver(t, func(t *testing.T, d driver.Driver, at driver.Topic) {
-		for i, send := range []struct {
-			expected uint64
-			ids      []byte
-			base     uint64
-		}{
-			{0, []byte{1}, 0},
-			{1, []byte{2, 3}, 1},
-			{1, []byte{2, 3}, 3}, // an earlier copy is at the expected offset
-			{4, []byte{4}, 5},    // another message is
-			{9, []byte{5}, 6},    // the log is shorter
-			{7, []byte{6}, 7},
-		} {
-			receipt, err := d.Send(t.Context(), at, 0, expecting(d, send.expected, send.ids...))
-			require.NoError(t, err)
-			if receipt.HasOffset || send.expected == send.base {
-				require.Equal(t, driver.Receipt{BaseOffset: send.base, HasOffset: true}, receipt, "send %d", i)
-			}
-		}
-	})
-}
-
-// The poll that follows a send on Iggy 0.8 does not change the send's outcome.
-func TestFailedReadBackLeavesASendAcknowledged(t *testing.T) {
-	t.Parallel()
-	for name, fault := range map[string]standintest.Fault{
-		"refused":  {Code: wiretest.PollMessages, Kind: standintest.Refuse, Status: uint32(ierror.UnauthorizedCode)},
-		"cut":      {Code: wiretest.PollMessages, Kind: standintest.CutBefore},
-		"cut late": {Code: wiretest.PollMessages, Kind: standintest.CutWithin, Bytes: 30},
-	} {
-		t.Run(name, func(t *testing.T) {
-			server := iggytest.StandIn(t, iggytest.At(iggytest.V08))
-			d, at := startDriver(t, server)
-			server.Inject(fault)
-			receipt, err := d.Send(t.Context(), at, 0, expecting(d, 0, 1))
-			require.NoError(t, err)
-			require.False(t, receipt.HasOffset)
-		})
-	}
-}
-
-// The response to that poll is not taken for the response to the next request.
-func TestRejectedSendKeepsItsConnectionInStep(t *testing.T) {
-	t.Parallel()
-	server := iggytest.StandIn(t, iggytest.At(iggytest.V08))
-	d, at := startDriver(t, server)
-	torn := d.Capabilities().TornWrites
-	_, connection, err := torn.SendOn(t.Context(), 0, at, 0, expecting(d, 0, 1))
-	require.NoError(t, err)
-	server.Inject(standintest.Fault{Code: wiretest.SendMessages, Kind: standintest.Refuse, Status: uint32(ierror.UnauthorizedCode)})
-	receipt, _, err := torn.SendOn(t.Context(), connection, at, 0, expecting(d, 0, 1))
-	require.Equal(t, ierror.UnauthorizedCode, driver.Code(err))
-	require.False(t, receipt.HasOffset)
-	receipt, _, err = torn.SendOn(t.Context(), connection, at, 0, expecting(d, 1, 2))
-	require.NoError(t, err)
-	require.Equal(t, driver.Receipt{BaseOffset: 1, HasOffset: true}, receipt)
 }

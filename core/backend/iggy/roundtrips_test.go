@@ -80,7 +80,7 @@ type countedSends struct {
 	trips *roundTrips
 }
 
-func (c countedSends) SendOn(ctx context.Context, connection uint64, t driver.Topic, partition uint32, runs ...*driver.Run) (driver.Receipt, uint64, error) {
+func (c countedSends) SendOn(ctx context.Context, connection uint64, t driver.Topic, partition uint32, runs ...*driver.Run) (uint64, error) {
 	defer c.trips.begin()()
 	return c.TornWrites.SendOn(ctx, connection, t, partition, runs...)
 }
@@ -128,9 +128,13 @@ func TestRoundTrips(t *testing.T) {
 			sequence++
 		}
 
-		require.Equal(t, 1, trips.of(nothing, produce), "produce")
+		send := 1
+		if trips.Capabilities().TornWrites != nil {
+			send = 2 // Iggy 0.8 returns no offset, so a poll follows
+		}
+		require.Equal(t, send, trips.of(nothing, produce), "produce")
 		require.Zero(t, trips.of(produce, fetch), "tail fetch")
-		require.Equal(t, 2, trips.of(nothing, transaction), "a transaction's batch and marker")
-		require.Equal(t, 1, trips.of(nothing, commit), "offset commit")
+		require.Equal(t, 2*send, trips.of(nothing, transaction), "a transaction's batch and marker")
+		require.Equal(t, send, trips.of(nothing, commit), "offset commit")
 	})
 }

@@ -82,7 +82,7 @@ func (c *Client) Send(ctx context.Context, t Topic, partition uint32, messages [
 func (c *Client) SendBy(ctx context.Context, connection uint64, t Topic, partition uint32, messages []iggcon.IggyMessage) (uint64, error) {
 	run := driver.Encode(v08.Layout{}, messages)
 	defer run.Release()
-	_, used, err := c.driver.SendOn(ctx, connection, t.internal(), partition, run)
+	used, err := c.driver.SendOn(ctx, connection, t.internal(), partition, run)
 	return used, asLost(err)
 }
 

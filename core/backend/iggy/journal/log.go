@@ -65,7 +65,7 @@ type topicLog struct {
 	tail iggcon.MessageID
 	// limit bounds the messages of the next poll.
 	limit uint64
-	// found is the last offset whose message began a poll response, or that a receipt confirmed.
+	// found is the last offset whose message was at the beginning of an answer.
 	found uint64
 	// skipping says that the offsets from hole up to next were left out.
 	skipping bool
@@ -133,12 +133,7 @@ func (l *topicLog) send(ctx context.Context, owner uuid.UUID, es []*entry) (driv
 	}
 	run := driver.Encode(l.layout, messages)
 	defer run.Release()
-	run.Expect(l.next)
-	receipt, err := l.server.Send(ctx, l.at, 0, run)
-	if receipt.HasOffset && receipt.BaseOffset == l.next {
-		l.found = l.next
-	}
-	return receipt, err
+	return l.server.Send(ctx, l.at, 0, run)
 }
 
 // catchUp takes what has been added to the log. es are the entries on their way;

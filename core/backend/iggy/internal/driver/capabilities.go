@@ -129,9 +129,9 @@ type Segments interface {
 // verified. Later sends on that connection go to the same server process and are safe.
 type TornWrites interface {
 	// SendOn is Send on the connection with a number that an earlier call returned, or
-	// on any connection for 0. It also returns the number of the connection that it used, or
+	// on any connection for 0. It returns the number of the connection that it used, or
 	// ErrConnectionChanged.
-	SendOn(ctx context.Context, connection uint64, t Topic, partition uint32, runs ...*Run) (Receipt, uint64, error)
+	SendOn(ctx context.Context, connection uint64, t Topic, partition uint32, runs ...*Run) (uint64, error)
 	// Salvage looks for a message that polls by offset reject. logStart is the first
 	// offset of the log. It sends at most two polls.
 	Salvage(ctx context.Context, t Topic, partition uint32, offset, logStart uint64) (m iggcon.IggyMessage, found bool, err error)

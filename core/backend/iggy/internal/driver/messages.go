@@ -24,7 +24,7 @@ type Messages interface {
 type Receipt struct {
 	// BaseOffset is the offset of the first message, if HasOffset is true. Without it
 	// the caller has to find the messages by their ids. Iggy 0.8 never returns an
-	// offset, but see Run.Expect. Iggy 0.9.0 returns none for a send that it deduplicated.
+	// offset, and Iggy 0.9.0 returns none for a send that it deduplicated.
 	BaseOffset uint64
 	HasOffset  bool
 }

@@ -31,9 +31,6 @@ type Run struct {
 	// Entries has an element for each message.
 	Entries []RunEntry
 	layout  Layout
-
-	expected    uint64
-	hasExpected bool
 }
 
 // RunEntry describes a message of a Run.
@@ -72,7 +69,7 @@ func newRun(layout Layout, size int) *Run {
 	class, capacity := sizeClass(size)
 	if capacity <= maxPooled {
 		if r, ok := runs[class].Get().(*Run); ok {
-			*r = Run{Bytes: r.Bytes[:0], Entries: r.Entries[:0], layout: layout}
+			r.Bytes, r.Entries, r.layout = r.Bytes[:0], r.Entries[:0], layout
 			return r
 		}
 	}
@@ -137,14 +134,6 @@ func (r *Run) SetAppendTime(ms int64) {
 		start, r.Entries[i].Origin = e.End, micros
 	}
 }
-
-// Expect states the offset at which a send that begins with this run is probably stored. If the
-// server returns no offsets, the driver then reads the first message back within the same round
-// trip. The Receipt has the offset if that message is there and the log ends with the send.
-func (r *Run) Expect(offset uint64) { r.expected, r.hasExpected = offset, true }
-
-// Expected returns the offset that Expect was given.
-func (r *Run) Expected() (offset uint64, ok bool) { return r.expected, r.hasExpected }
 
 // ID returns the ID of message i.
 func (r *Run) ID(i int) iggcon.MessageID { return r.message(i).Header.Id }

@@ -47,7 +47,7 @@ func (wrapped) DeleteStream(context.Context, string) error { return errors.ErrUn
 // StreamNames fails too.
 func (wrapped) StreamNames(context.Context) ([]string, error) { return nil, errors.ErrUnsupported }
 
-func (w wrapped) SendOn(ctx context.Context, connection uint64, t driver.Topic, partition uint32, runs ...*driver.Run) (driver.Receipt, uint64, error) {
+func (w wrapped) SendOn(ctx context.Context, connection uint64, t driver.Topic, partition uint32, runs ...*driver.Run) (uint64, error) {
 	used, err := w.client.SendBy(ctx, connection, client.Topic{Stream: t.Stream, Name: t.Name}, partition, clientdriver.Messages(runs))
-	return driver.Receipt{}, used, w.WriteError(err)
+	return used, w.WriteError(err)
 }

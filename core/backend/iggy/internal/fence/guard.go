@@ -125,12 +125,12 @@ type guardedTornWrites struct {
 	guard guard
 }
 
-func (g guardedTornWrites) SendOn(ctx context.Context, connection uint64, t driver.Topic, partition uint32, runs ...*driver.Run) (receipt driver.Receipt, used uint64, err error) {
+func (g guardedTornWrites) SendOn(ctx context.Context, connection uint64, t driver.Topic, partition uint32, runs ...*driver.Run) (used uint64, err error) {
 	err = g.guard.send(ctx, func() (err error) {
-		receipt, used, err = g.TornWrites.SendOn(ctx, connection, t, partition, runs...)
+		used, err = g.TornWrites.SendOn(ctx, connection, t, partition, runs...)
 		return err
 	})
-	return receipt, used, err
+	return used, err
 }
 
 type guardedSegments struct {

@@ -18,9 +18,6 @@ import (
 // clients write too, the batch is searched for from that offset.
 const endRefreshAge = time.Second
 
-// maxReadBack is the size of the largest message that is read back to save a round trip.
-const maxReadBack = 32 << 10
-
 // writer sends a partition's queued batches. Its goroutine runs while there is work. This file
 // is the normal send, from top to bottom; recovery handles every other outcome.
 //
@@ -217,9 +214,6 @@ func (w *writer) store(ctx context.Context, r *request) (at placement, retry [][
 		at, err = w.recovery.sendVerified(ctx, r, w.send)
 		return at, nil, err
 	}
-	if first := r.batches[0].run; !w.trustsOffsets() && first.Entries[0].End <= maxReadBack {
-		first.Expect(uint64(r.base))
-	}
 	receipt, _, err := w.send(ctx, w.torn.verified, r.base, r)
 	if err != nil {
 		return w.recovery.afterError(ctx, r, err)
@@ -250,7 +244,7 @@ func (w *writer) send(ctx context.Context, connection uint64, base int64, r *req
 		}
 	}
 	if torn := w.env.caps.TornWrites; torn != nil {
-		receipt, used, err = torn.SendOn(ctx, connection, w.at, w.index, runs...)
+		used, err = torn.SendOn(ctx, connection, w.at, w.index, runs...)
 	} else {
 		receipt, err = w.env.Server.Send(ctx, w.at, w.index, runs...)
 	}
@@ -265,11 +259,6 @@ func (w *writer) send(ctx context.Context, connection uint64, base int64, r *req
 	return receipt, used, err
 }
 
-// trustsOffsets reports whether an acknowledged send can only be at the expected offset.
-func (w *writer) trustsOffsets() bool {
-	return w.env.cfg.SoleWriter && w.env.Term == nil && !w.env.caps.SparseOffsets
-}
-
 // locate finds the offsets of an acknowledged send. It polls if the server does not return them.
 func (w *writer) locate(ctx context.Context, r *request, receipt driver.Receipt) (at placement, err error) {
 	// An offset below the expected one means that the log has shrunk, which a poll reports.
@@ -277,7 +266,7 @@ func (w *writer) locate(ctx context.Context, r *request, receipt driver.Receipt)
 		return placement{base, base + r.count}, nil
 	}
 	expected := r.base + r.count
-	if w.trustsOffsets() && !receipt.HasOffset {
+	if w.env.cfg.SoleWriter && w.env.Term == nil && !receipt.HasOffset && !w.env.caps.SparseOffsets {
 		return placement{r.base, expected}, nil
 	}
 	err = w.recovery.resolve(ctx, nil, func() (err error) {

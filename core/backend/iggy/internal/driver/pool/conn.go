@@ -33,13 +33,12 @@ type Response struct {
 	Header, Body []byte
 	// Connection is the number of the connection that carried it. See Request.Connection.
 	Connection uint64
-	// FollowUp is the body of the response to Request.FollowUp, or nil if that failed.
-	FollowUp []byte
 }
 
 // Conn is a connection with at most one request in flight: servers reorder pipelined
-// requests, and a cluster drops some. Request.FollowUp is the exception. A goroutine reads
-// all the time, so an idle connection notices at once that the server has closed it.
+// requests, and a cluster drops some. Iggy 0.8 keeps their order, but by default uses Nagle's
+// algorithm, so a second response waits 40 ms for the delayed ACK of the first. A goroutine
+// reads all the time, so an idle connection notices at once that the server has closed it.
 type Conn struct {
 	socket   net.Conn
 	joined   *bufio.Writer // of socket; nil until it is needed
@@ -66,14 +65,12 @@ type exchange struct {
 	payload [][]byte
 	number  uint64
 	buf     []byte // optional memory for the response
-	// followUp is awaited next. Its frame is the last part of payload.
-	followUp *exchange
 }
 
 func newConn(socket net.Conn, protocol Protocol, session Session, maxReply int64) *Conn {
 	c := &Conn{
 		socket: socket, protocol: protocol, session: session, maxReply: maxReply, peer: socket.LocalAddr().String(),
-		responses: make(chan Response, 2), closed: make(chan struct{}), drained: make(chan struct{}),
+		responses: make(chan Response, 1), closed: make(chan struct{}), drained: make(chan struct{}),
 	}
 	go func() {
 		defer close(c.drained)
@@ -137,11 +134,6 @@ func (c *Conn) exchange(e *exchange) (Response, error) {
 			return Response{}, notSentError{c.cause}
 		}
 	}
-	return c.await()
-}
-
-// await returns the next response.
-func (c *Conn) await() (Response, error) {
 	select {
 	case r := <-c.responses:
 		return r, nil
@@ -210,12 +202,12 @@ func (c *Conn) deliver(in *bufio.Reader, e *exchange, raw []byte, header Header)
 		return readError(err)
 	}
 	// What came with the response must not be taken for the response to the next request.
-	if extra, _ := in.Peek(in.Buffered()); len(extra) > 0 && e.followUp == nil {
+	if extra, _ := in.Peek(in.Buffered()); len(extra) > 0 {
 		if err = c.protocol.Unsolicited(extra); err != nil {
 			c.close(err)
 		}
 	}
-	c.awaited.Store(e.followUp)
+	c.awaited.Store(nil)
 	c.responses <- Response{Status: header.Status, Header: bytes.Clone(raw), Body: body, Connection: c.number}
 	return err
 }

@@ -29,9 +29,6 @@ type Request struct {
 	Frame []byte
 	// Payload follows Frame on the wire, without being copied.
 	Payload [][]byte
-	// FollowUp is an optional second request, which must change nothing. It is written right after
-	// this one, to save a round trip. The server must execute a connection's requests in order.
-	FollowUp []byte
 	// Write is true if the request changes the server's state.
 	Write bool
 	// Name labels the request in metrics.

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"math/rand/v2"
-	"slices"
 	"time"
 
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
@@ -168,9 +167,6 @@ func (w *worker) answer(c *Conn, timer *watchdog, call *call) {
 // execute makes one round trip and classifies its result. After an error the connection is closed.
 func (w *worker) execute(c *Conn, timer *watchdog, r *Request) (Response, error) {
 	e := &exchange{frame: r.Frame, payload: r.Payload, number: w.session.Seal(r.Frame), buf: r.Buffer}
-	if r.FollowUp != nil {
-		e.payload, e.followUp = append(slices.Clip(e.payload), r.FollowUp), &exchange{number: w.session.Seal(r.FollowUp)}
-	}
 	response, err := w.roundTrip(c, timer, r, e)
 	verdict := Undecided
 	if err == nil {
@@ -178,8 +174,6 @@ func (w *worker) execute(c *Conn, timer *watchdog, r *Request) (Response, error)
 	}
 	if verdict != Answered {
 		c.close(err)
-	} else if e.followUp != nil {
-		response.FollowUp = w.awaitFollowUp(c, timer)
 	}
 	switch {
 	case verdict == Answered, verdict == AnsweredLast:
@@ -193,38 +187,6 @@ func (w *worker) execute(c *Conn, timer *watchdog, r *Request) (Response, error)
 		return Response{}, lost
 	}
 	return Response{}, driver.Unavailable(err)
-}
-
-// awaitFollowUp returns the body of a follow-up's response, or nil. A failure may close the
-// connection, but says nothing about the request before it.
-func (w *worker) awaitFollowUp(c *Conn, timer *watchdog) []byte {
-	start := w.pool.timeouts.now()
-	timer.arm(start)
-	response, err := c.await()
-	timer.disarm()
-	if err != nil {
-		w.noteFailure(start, err)
-		return nil
-	}
-	verdict, err := w.pool.protocol.Judge(&Request{}, response)
-	if verdict == Dropped {
-		w.session = nil
-	}
-	if verdict != Answered {
-		c.close(err)
-	}
-	if verdict != Answered || response.Status != 0 {
-		return nil
-	}
-	return response.Body
-}
-
-// noteFailure records a timeout of a request that began at start.
-func (w *worker) noteFailure(start time.Duration, err error) {
-	if errors.Is(err, transport.ErrTimeout) {
-		w.pool.opts.Metrics.timeouts.Inc()
-		w.pool.state.timedOut(start)
-	}
 }
 
 // roundTrip applies the request timeout, and records whether the server responds.
@@ -241,8 +203,9 @@ func (w *worker) roundTrip(c *Conn, timer *watchdog, r *Request, e *exchange) (R
 	p.opts.Metrics.Observe(r.Name, end-start)
 	if err == nil {
 		p.state.responded(end)
-	} else {
-		w.noteFailure(start, err)
+	} else if errors.Is(err, transport.ErrTimeout) {
+		p.opts.Metrics.timeouts.Inc()
+		p.state.timedOut(start)
 	}
 	return response, err
 }

@@ -23,7 +23,7 @@ type tornWrites struct{ pinnedMessages }
 // pinnedMessages can send on a given connection.
 type pinnedMessages interface {
 	driver.Messages
-	SendOn(ctx context.Context, connection uint64, t driver.Topic, partition uint32, runs ...*driver.Run) (driver.Receipt, uint64, error)
+	SendOn(ctx context.Context, connection uint64, t driver.Topic, partition uint32, runs ...*driver.Run) (uint64, error)
 }
 
 func (w tornWrites) Salvage(ctx context.Context, t driver.Topic, partition uint32, offset, logStart uint64) (m iggcon.IggyMessage, found bool, err error) {

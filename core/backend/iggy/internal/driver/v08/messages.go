@@ -24,49 +24,30 @@ func (d *Driver) lane(t driver.Topic, usual pool.Lane) pool.Lane {
 	return usual
 }
 
-// Send implements driver.Messages.
+// Send implements driver.Messages. The server does not return the offset.
 func (d *Driver) Send(ctx context.Context, t driver.Topic, partition uint32, runs ...*driver.Run) (driver.Receipt, error) {
-	receipt, _, err := d.SendOn(ctx, 0, t, partition, runs...)
-	return receipt, err
+	_, err := d.SendOn(ctx, 0, t, partition, runs...)
+	return driver.Receipt{}, err
 }
 
 // SendOn is that of driver.TornWrites. All sends to a partition use the same connection slot.
-func (d *Driver) SendOn(ctx context.Context, connection uint64, t driver.Topic, partition uint32, runs ...*driver.Run) (driver.Receipt, uint64, error) {
+func (d *Driver) SendOn(ctx context.Context, connection uint64, t driver.Topic, partition uint32, runs ...*driver.Run) (uint64, error) {
 	if err := checkNames(t.Stream, t.Name); err != nil {
-		return driver.Receipt{}, 0, err
+		return 0, err
 	}
 	if driver.Count(runs) == 0 {
-		return driver.Receipt{}, 0, ierror.ErrInvalidMessagesCount
+		return 0, ierror.ErrInvalidMessagesCount
 	}
 	buf := driver.SendBuffer()
 	defer buf.Release()
 	var payload [][]byte
 	buf.Bytes, payload = sendFrame(buf.Bytes, t, partition, runs)
 	slot := maphash.Comparable(d.seed, t)/2 + uint64(partition) + 1 // a topic's partitions take turns
-	var readBack []byte
-	expected, ok := runs[0].Expected()
-	if ok && len(runs[0].Entries) > 0 {
-		readBack = pollFrame(t, partition, iggcon.OffsetPollingStrategy(expected), 1)
-	}
 	response, err := d.do(ctx, pool.Request{
-		Frame: buf.Bytes, Payload: payload, FollowUp: readBack, Write: true, Name: pool.NameSend,
+		Frame: buf.Bytes, Payload: payload, Write: true, Name: pool.NameSend,
 		Lane: d.lane(t, pool.Send), Slot: slot, Connection: connection,
 	})
-	if response.FollowUp == nil || !storedAt(expected, runs, response.FollowUp) {
-		return driver.Receipt{}, response.Connection, err
-	}
-	return driver.Receipt{BaseOffset: expected, HasOffset: true}, response.Connection, nil
-}
-
-// storedAt reports whether the response to a poll shows that acknowledged runs are all that the
-// log has from an offset on. An earlier copy of the same messages would make the log longer.
-func storedAt(offset uint64, runs []*driver.Run, response []byte) bool {
-	polled, err := driver.Decoded(parsePolled(nil, response))
-	if err != nil || len(polled.Messages) == 0 {
-		return false
-	}
-	first := &polled.Messages[0].Header
-	return first.Offset == offset && first.Id == runs[0].ID(0) && polled.Current+1 == offset+uint64(driver.Count(runs))
+	return response.Connection, err
 }
 
 // Poll implements driver.Messages.
