@@ -13,8 +13,6 @@ type iggy08 struct{}
 
 const iggy08Header = 8
 
-func (iggy08) window() int { return maxInFlight }
-
 func (iggy08) header(c iggyCommand, size int) []byte {
 	return le.AppendUint32(le.AppendUint32(nil, uint32(4+size)), c.code)
 }

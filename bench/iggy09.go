@@ -27,14 +27,11 @@ const (
 
 func newIggy09() iggyProtocol { return &iggy09{client: randomBytes(16)} }
 
-// window is 1, because the server reorders or drops pipelined requests.
-func (*iggy09) window() int { return 1 }
-
 func (p *iggy09) header(c iggyCommand, size int) []byte {
 	if p.session != 0 {
 		p.request++
 	}
-	h := make([]byte, iggy09Header, 2*iggy09Header)
+	h := make([]byte, iggy09Header)
 	le.PutUint32(h[atSize:], uint32(iggy09Header+size))
 	h[atKind], h[atOperation] = kindRequest, c.operation
 	copy(h[atClient:], p.client)

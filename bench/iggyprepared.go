@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -13,17 +14,18 @@ import (
 // iggyPreparedClient is preparedClient in Iggy's own protocol. It shows the limit of the Iggy server.
 type iggyPreparedClient struct{}
 
-// iggyConns keep maxInFlight requests in flight together. Each partition uses only one of them.
+// iggyConns each have one request in flight, and a partition uses only one of them. Iggy 0.9 does not
+// take pipelined requests, and Iggy 0.8 holds their responses back with Nagle's algorithm.
 type iggyConns []*iggyConn
 
 func (s *iggyServer) connectAll(partitions, bufferSize int) (conns iggyConns, err error) {
-	for inFlight := 0; len(conns) == 0 || inFlight < maxInFlight && len(conns) < partitions; {
+	for range min(max(partitions, 1), maxInFlight) {
 		c, err := s.connect(bufferSize)
 		if err != nil {
 			conns.close()
 			return nil, err
 		}
-		conns, inFlight = append(conns, c), inFlight+c.protocol.window()
+		conns = append(conns, c)
 	}
 	return conns, nil
 }
@@ -56,24 +58,22 @@ func (conns iggyConns) worker(w workload, shares []share, r iggyRequests) worker
 }
 
 func (r iggyRequests) run(ctx context.Context, c *iggyConn, spans []span) error {
-	send := func(i int) error {
-		head, rest := r.body(spans[i])
-		return c.send(r.command, head, rest)
-	}
-	receive := func(i int) error {
-		response, err := c.protocol.receive(c, r.command)
+	defer context.AfterFunc(ctx, func() { c.Close() })()
+	for _, s := range spans {
+		head, rest := r.body(s)
+		response, err := c.call(r.command, head, rest)
 		// A new partition of Iggy 0.9 is not ready at once.
-		for errors.Is(err, errIggyNotAccepted) && c.protocol.window() == 1 && wait(ctx, time.Millisecond) {
-			if err = send(i); err == nil {
-				response, err = c.protocol.receive(c, r.command)
-			}
+		for errors.Is(err, errIggyNotAccepted) && wait(ctx, time.Millisecond) {
+			response, err = c.call(r.command, head, rest)
+		}
+		if err == nil {
+			err = r.check(s, response)
 		}
 		if err != nil {
-			return err
+			return cmp.Or(ctx.Err(), err)
 		}
-		return r.check(spans[i], response)
 	}
-	return pipeline(ctx, c, len(spans), c.protocol.window(), send, receive)
+	return nil
 }
 
 func (iggyPreparedClient) producer(_ context.Context, t *target, w workload, shares []share) (worker, error) {
@@ -97,7 +97,6 @@ func (iggyPreparedClient) producer(_ context.Context, t *target, w workload, sha
 	return conns.worker(w, shares, iggyRequests{iggySend, body, func(span, []byte) error { return nil }}), nil
 }
 
-// consumer overlaps its polls, because a poll asks for a number of messages and so the next offset is known.
 func (iggyPreparedClient) consumer(_ context.Context, t *target, w workload, shares []share) (worker, error) {
 	conns, err := t.iggy.connectAll(len(shares), 2*w.batch)
 	if err != nil {

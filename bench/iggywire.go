@@ -50,8 +50,6 @@ func (s iggyStatus) Error() string {
 
 // iggyProtocol is what differs between server versions. A value belongs to one connection.
 type iggyProtocol interface {
-	// window is the number of requests that a connection may have in flight.
-	window() int
 	// header returns what precedes a request body of that size.
 	header(c iggyCommand, size int) []byte
 	// receive returns the body of the next response. It is valid until the next call.
@@ -120,19 +118,17 @@ func (s *iggyServer) connect(bufferSize int) (*iggyConn, error) {
 	return c, nil
 }
 
-// send writes a request whose body is head followed by rest. Its response has retryTimeout to arrive.
-func (c *iggyConn) send(command iggyCommand, head, rest []byte) error {
+// call sends a request whose body consists of parts, and returns the body of its response.
+func (c *iggyConn) call(command iggyCommand, parts ...[]byte) ([]byte, error) {
 	if err := c.SetDeadline(time.Now().Add(retryTimeout)); err != nil {
-		return err
+		return nil, err
 	}
-	frame := net.Buffers{append(c.protocol.header(command, len(head)+len(rest)), head...), rest}
-	_, err := frame.WriteTo(c.Conn)
-	return err
-}
-
-// call sends a request and returns the body of its response.
-func (c *iggyConn) call(command iggyCommand, body []byte) ([]byte, error) {
-	if err := c.send(command, body, nil); err != nil {
+	size := 0
+	for _, part := range parts {
+		size += len(part)
+	}
+	frame := append(net.Buffers{c.protocol.header(command, size)}, parts...)
+	if _, err := frame.WriteTo(c.Conn); err != nil {
 		return nil, err
 	}
 	return c.protocol.receive(c, command)

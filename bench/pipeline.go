@@ -11,12 +11,12 @@ import (
 const maxInFlight = 5
 
 // pipeline sends the requests 0 to n−1 and receives their responses in order, with up to
-// window requests unanswered. An error or the end of ctx closes the connection.
-func pipeline(ctx context.Context, c net.Conn, n, window int, send, receive func(i int) error) error {
+// maxInFlight requests unanswered. An error or the end of ctx closes the connection.
+func pipeline(ctx context.Context, c net.Conn, n int, send, receive func(i int) error) error {
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
 	defer context.AfterFunc(ctx, func() { c.Close() })()
-	inFlight := make(chan struct{}, window)
+	inFlight := make(chan struct{}, maxInFlight)
 	var sender sync.WaitGroup
 	sender.Go(func() {
 		for i := range n {

@@ -123,7 +123,7 @@ func (c *preparedConn) produce(ctx context.Context, w workload, batches []partit
 		}
 		return nil
 	}
-	if err := pipeline(ctx, c, len(requests), maxInFlight, send, receive); err != nil {
+	if err := pipeline(ctx, c, len(requests), send, receive); err != nil {
 		return nil, err
 	}
 	return failed, failure
