@@ -40,6 +40,11 @@ type memberRow struct {
 	Classic bool
 	Pattern string
 	Target  *assigned // nil if it equals Assigned
+
+	// Only in a streams group.
+	Process     string
+	Tasks       *tasks
+	TargetTasks *tasks // nil if it equals Tasks
 }
 
 type offsetRow struct {
@@ -82,6 +87,8 @@ func (c *Console) group(ctx context.Context, r *http.Request) (any, error) {
 	case len(found) == 0:
 	case found[0].Type == coordinator.TypeConsumer:
 		err = c.consumerGroup(ctx, r, &p)
+	case found[0].Type == coordinator.TypeStreams:
+		err = c.streamsGroup(ctx, r, &p)
 	case found[0].State == coordinator.Dead:
 		err = c.shareGroup(ctx, r, &p)
 	default:

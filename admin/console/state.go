@@ -13,7 +13,7 @@ const offsetsOnly coordinator.State = "NoMembers"
 // states are what can be filtered by, in the order in which they are listed.
 var states = []coordinator.State{
 	coordinator.Stable, coordinator.PreparingRebalance, coordinator.CompletingRebalance, coordinator.Assigning, coordinator.Reconciling,
-	coordinator.Empty, offsetsOnly,
+	coordinator.NotReady, coordinator.Empty, offsetsOnly,
 }
 
 // stateWords are states as people read them.
@@ -23,6 +23,7 @@ var stateWords = map[coordinator.State]string{
 	coordinator.CompletingRebalance: "Completing rebalance",
 	coordinator.Assigning:           "Assigning",
 	coordinator.Reconciling:         "Reconciling",
+	coordinator.NotReady:            "Not ready",
 	coordinator.Empty:               "Empty",
 	coordinator.Dead:                "Dead",
 	offsetsOnly:                     "No members",

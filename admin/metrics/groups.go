@@ -32,7 +32,7 @@ func describe(name, help string, labels ...string) *prometheus.Desc {
 // states are shown also when no group is in them.
 var states = []coordinator.State{
 	coordinator.Empty, coordinator.PreparingRebalance, coordinator.CompletingRebalance, coordinator.Stable,
-	coordinator.Assigning, coordinator.Reconciling,
+	coordinator.Assigning, coordinator.Reconciling, coordinator.NotReady,
 }
 
 // Describe implements prometheus.Collector.

@@ -213,6 +213,7 @@ kafka_gateway_group_rebalances_total 9
 kafka_gateway_groups{state="Assigning"} 0
 kafka_gateway_groups{state="CompletingRebalance"} 0
 kafka_gateway_groups{state="Empty"} 0
+kafka_gateway_groups{state="NotReady"} 0
 kafka_gateway_groups{state="PreparingRebalance"} 0
 kafka_gateway_groups{state="Reconciling"} 0
 kafka_gateway_groups{state="Stable"} 2

@@ -253,7 +253,7 @@ func connect(ctx context.Context, addresses []string, how Connection, wrapConn f
 	}
 	client, err := kgo.NewClient(slices.Concat(try.options(wrapConn), []kgo.Opt{
 		kgo.SeedBrokers(addresses...), kgo.ClientID(clientID), kgo.RequestRetries(3), kgo.RetryTimeout(5 * time.Second),
-		kgo.DialTimeout(dialTimeout), kgo.MetadataMinAge(100 * time.Millisecond),
+		kgo.DialTimeout(dialTimeout), kgo.MetadataMinAge(100 * time.Millisecond), kgo.MaxVersions(withStreamsGroups()),
 	}, opts)...)
 	if err != nil {
 		return nil, UsageError{err}

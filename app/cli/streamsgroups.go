@@ -8,16 +8,29 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/kversion"
 )
+
+// withStreamsGroups returns franz-go's default versions, and StreamsGroupDescribe. franz-go can
+// encode that request, but neither permits nor routes it.
+func withStreamsGroups() *kversion.Versions {
+	versions := kversion.Stable()
+	versions.SetMaxKeyVersion(kmsg.StreamsGroupDescribe.Int16(), kmsg.NewPtrStreamsGroupDescribeRequest().MaxVersion())
+	return versions
+}
 
 // describeStreamsGroup describes a streams group (KIP-1071). It returns nil for any other group.
 func describeStreamsGroup(ctx context.Context, admin cluster, name string) (*groupFull, error) {
 	if !serves(ctx, admin, kmsg.StreamsGroupDescribe) {
 		return nil, nil
 	}
+	found := admin.FindGroupCoordinators(ctx, name)[name]
+	if found.Err != nil {
+		return nil, found.Err
+	}
 	req := kmsg.NewPtrStreamsGroupDescribeRequest()
 	req.Groups = []string{name}
-	resp, err := req.RequestWith(ctx, admin.raw)
+	resp, err := req.RequestWith(ctx, admin.raw.Broker(int(found.NodeID)))
 	if err != nil {
 		return nil, err
 	}

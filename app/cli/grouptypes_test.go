@@ -1,0 +1,123 @@
+package cli_test
+
+import (
+	"fmt"
+	"io"
+	"net/http"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/iggykafka/gateway/app"
+	"github.com/iggykafka/gateway/app/gatewaytest"
+)
+
+// groupFixture has the topic "orders", with 5 and 2 records in its two partitions.
+type groupFixture struct {
+	*scenario
+	t      *testing.T
+	client *kgo.Client
+	admin  string
+}
+
+func newGroupFixture(t *testing.T, coordinatorName string) *groupFixture {
+	f := &groupFixture{t: t}
+	f.scenario = &scenario{addr: gatewaytest.Start(t, gatewaytest.Admin(&f.admin), gatewaytest.Config(func(c *app.Config) {
+		c.Groups.Coordinator, c.Groups.RetainClientIdentity = coordinatorName, "false"
+		c.Groups.ConsumerSessionTimeout = time.Hour
+	}))}
+	f.words("topics create orders --partitions 2")
+	f.produce(t, "orders", 0, 5)
+	f.produce(t, "orders", 1, 2)
+	var err error
+	f.client, err = kgo.NewClient(kgo.SeedBrokers(f.addr), kgo.MaxVersions(nil)) // the default lacks streams groups
+	require.NoError(t, err)
+	t.Cleanup(f.client.Close)
+	return f
+}
+
+// words runs a command and returns its output with single spaces.
+func (f *groupFixture) words(line string) string {
+	return strings.Join(strings.Fields(f.run(f.t, strings.Fields(line))), " ")
+}
+
+// page returns a page of the admin listener, with single spaces in place of its tags.
+func (f *groupFixture) page(path string) string {
+	req, err := http.NewRequestWithContext(f.t.Context(), http.MethodGet, f.admin+path, nil)
+	require.NoError(f.t, err)
+	req.Close = true
+	resp, err := http.DefaultClient.Do(req)
+	require.NoError(f.t, err)
+	defer resp.Body.Close()
+	body, err := io.ReadAll(resp.Body)
+	require.NoError(f.t, err)
+	return strings.Join(strings.Fields(regexp.MustCompile(`<[^>]*>`).ReplaceAllString(string(body), " ")), " ")
+}
+
+// requireLag checks that the command and both console pages agree.
+func (f *groupFixture) requireLag(group, state string, lag int) {
+	f.t.Helper()
+	require.Contains(f.t, f.words("groups describe "+group), fmt.Sprintf(" lag %d ", lag))
+	require.Contains(f.t, f.page("/console/group?name="+group), fmt.Sprintf(" %d lag in ", lag))
+	require.Contains(f.t, f.page("/console/groups"), fmt.Sprintf(" %s %s %d ", group, state, lag))
+}
+
+func TestConsoleLagAgreesWithDescribe(t *testing.T) {
+	t.Parallel()
+	f := newGroupFixture(t, "memory")
+	f.words("groups reset stopped --topic orders:0 --to-offset 4 --execute")
+	f.requireLag("stopped", "No members", 3)
+
+	_, err := (&kmsg.ConsumerGroupHeartbeatRequest{
+		Group: "modern", MemberID: "a", SubscribedTopicNames: []string{"orders"}, Topics: []kmsg.ConsumerGroupHeartbeatRequestTopic{},
+	}).RequestWith(t.Context(), f.client)
+	require.NoError(t, err)
+	f.requireLag("modern", "Stable", 7)
+
+	classic, err := kgo.NewClient(kgo.SeedBrokers(f.addr), kgo.ConsumerGroup("classic"), kgo.ConsumeTopics("orders"), kgo.DisableAutoCommit())
+	require.NoError(t, err)
+	defer classic.Close()
+	require.NoError(t, classic.PollRecords(t.Context(), 1).Err())
+	f.requireLag("classic", "Stable", 7)
+}
+
+func TestStreamsGroup(t *testing.T) {
+	t.Parallel()
+	f := newGroupFixture(t, "memory")
+	f.words("groups reset app --topic orders:0 --to-offset 4 --execute")
+	configured, err := (&kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
+		ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: "app",
+		Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: "streams.initial.rebalance.delay.ms", Value: new("0")}},
+	}}}).RequestWith(t.Context(), f.client)
+	require.NoError(t, err)
+	require.Zero(t, configured.Resources[0].ErrorCode)
+	for group, source := range map[string]string{"app": "orders", "waiting": "missing"} {
+		join := kmsg.NewPtrStreamsGroupHeartbeatRequest()
+		join.Group, join.MemberID, join.ProcessID, join.RebalanceTimeoutMillis = group, "a", new("p"), 60_000
+		join.ActiveTasks, join.StandbyTasks, join.WarmupTasks = []kmsg.TaskIDs{}, []kmsg.TaskIDs{}, []kmsg.TaskIDs{}
+		join.Topology = &kmsg.StreamsGroupHeartbeatRequestTopology{Subtopologies: []kmsg.StreamsGroupHeartbeatRequestTopologySubtopology{
+			{SubtopologyID: "0", SourceTopics: []string{source}},
+		}}
+		joined, err := join.RequestWith(t.Context(), f.client.SeedBrokers()[0])
+		require.NoError(t, err)
+		require.Zero(t, joined.ErrorCode)
+	}
+
+	require.Equal(t, "GROUP TYPE PROTOCOL STATE app streams streams Stable waiting streams streams NotReady", f.words("groups list"))
+	require.Contains(t, f.words("groups describe app"), "MEMBER INSTANCE CLIENT HOST ASSIGNED ACTIVE STANDBY a - - - orders/0 orders/1 0_0 0_1 - "+
+		"TOPIC PARTITION COMMITTED START END LAG MEMBER orders 0 4 0 5 1 a orders 1 - 0 2 2 a")
+	require.Contains(t, f.words("groups describe waiting"), "state NotReady")
+	f.requireLag("app", "Stable", 3)
+	require.Contains(t, f.page("/console/groups"), "app Stable 3 1 streams waiting Not ready")
+	require.Contains(t, f.page("/console/group?name=app"), "process p orders Active tasks: 0: 0–1")
+	require.Contains(t, f.page("/metrics"), `kafka_gateway_groups{state="NotReady"} 1`)
+	require.Contains(t, f.page("/metrics"), `kafka_gateway_consumer_lag_records{group="app",partition="0",topic="orders"} 1`)
+	require.Contains(t, f.words("groups reset app --to-latest --execute"), "has members")
+	require.Contains(t, f.words("groups forget app --topic orders"), "GROUP_SUBSCRIBED_TO_TOPIC")
+	require.Contains(t, f.words("groups delete app"), "NON_EMPTY_GROUP")
+}
