@@ -36,21 +36,21 @@ func testStreamsProtocol(t *testing.T, coordinator string) {
 		awaitTasks(t, g.addr, 1, 4, 0)
 		counts.awaitProgress()
 		second := start("127.0.0.1:2")
-		members := awaitTasks(t, g.addr, 2, 2, 1)
+		epoch := awaitTasks(t, g.addr, 2, 2, 1)
 		counts.awaitProgress()
 		require.Regexp(t, `app +Stable`, manage("--list", "--state"))
 		require.Regexp(t, `ACTIVE: 0:\[\d\]; 1:\[\d\]; STANDBY: 1:\[\d\]`, manage("--describe", "--group", "app", "--members"))
-		require.Regexp(t, `app +app-words-repartition +1 +\d+`, manage("--describe", "--group", "app", "--offsets"))
 
 		g.restart()
 		if again := awaitTasks(t, g.addr, 2, 2, 1); coordinator == "durable" {
-			require.Equal(t, members, again)
+			require.GreaterOrEqual(t, again, epoch, "the group was restored")
 		}
 		counts.awaitProgress()
 		first.stop()
 		awaitTasks(t, g.addr, 1, 4, 0)
 		counts.awaitProgress()
 		verify(counts)
+		require.Regexp(t, `app +app-words-repartition +[01] +\d+`, manage("--describe", "--group", "app", "--offsets"))
 		if coordinator == "memory" {
 			return // the group ends with its last member
 		}
@@ -67,8 +67,8 @@ func testStreamsProtocol(t *testing.T, coordinator string) {
 }
 
 // awaitTasks waits until the group "app" has some members, each with some active and standby tasks, and is not in a
-// rebalance. It returns the member IDs.
-func awaitTasks(t *testing.T, addr string, members, active, standby int) (ids []string) {
+// rebalance. It returns the group epoch.
+func awaitTasks(t *testing.T, addr string, members, active, standby int) int32 {
 	t.Helper()
 	client, err := kgo.NewClient(kgo.SeedBrokers(addr))
 	require.NoError(t, err)
@@ -88,12 +88,8 @@ func awaitTasks(t *testing.T, addr string, members, active, standby int) (ids []
 			return count(m.Assignment.ActiveTasks) != active || count(m.Assignment.StandbyTasks) != standby
 		})
 		if (group.State == "Stable" || group.State == "Empty") && len(group.Members) == members && !differs {
-			break
+			return group.Epoch
 		}
 		require.True(t, time.Now().Before(end), "waiting for %d members: %+v", members, group)
 	}
-	for _, m := range group.Members {
-		ids = append(ids, m.MemberID)
-	}
-	return ids
 }

@@ -4,6 +4,7 @@ package oracle
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -106,7 +107,9 @@ func sortStreamsGroups(_ *side, resp kmsg.Response) {
 	groups := resp.(*kmsg.StreamsGroupDescribeResponse).Groups
 	slices.SortFunc(groups, func(a, b kmsg.StreamsGroupDescribeResponseGroup) int { return cmp.Compare(a.Group, b.Group) })
 	for _, g := range groups {
-		slices.SortFunc(g.Members, func(a, b kmsg.StreamsGroupDescribeResponseGroupMember) int { return cmp.Compare(a.MemberID, b.MemberID) })
+		slices.SortFunc(g.Members, func(a, b kmsg.StreamsGroupDescribeResponseGroupMember) int {
+			return cmp.Compare(a.MemberID, b.MemberID)
+		})
 	}
 }
 
@@ -211,7 +214,7 @@ func taskSteps() []step {
 		}}}, nil)
 	}
 	deleteGroup := &kmsg.DeleteGroupsRequest{Groups: []string{group}}
-	return []step{
+	return slices.Concat([]step{
 		beatStep("a joins", join("a")),
 		beatStep("a confirms", changed(running(group, "a", 2, both, nil), func(r *streamsBeat) {
 			r.TaskOffsets, r.TaskEndOffsets = []kmsg.TaskOffset{{SubtopologyID: "0", Offset: 5}}, []kmsg.TaskOffset{{SubtopologyID: "0", Offset: 9}}
@@ -229,6 +232,7 @@ func taskSteps() []step {
 		commit("with an old version", 8, "a", 3, 0),
 		commit("as an unknown member", 9, "c", 3, 0),
 		commit("from outside", 9, "", -1, 0),
+	}, transactionalCommitSteps(group), []step{
 		fetch("as a member", "a", 3), fetch("with an old epoch", "a", 2), fetch("as an unknown member", "c", 3),
 		beatStep("future epoch", running(group, "a", 4, first, second)),
 		beatStep("previous epoch with a revoked task", running(group, "a", 2, both, nil)),
@@ -255,7 +259,29 @@ func taskSteps() []step {
 		beatStep("c leaves", running(group, "c", -1, nil, nil)),
 		once("delete", 2, deleteGroup, nil),
 		describeStreams("a deleted group", group),
+	})
+}
+
+// transactionalCommitSteps expects that the member "a" has the epoch 3, and has kept only
+// partition 0 since epoch 2.
+func transactionalCommitSteps(group string) []step {
+	x := &txnScript{name: "streams-transaction"}
+	x.init(5, -1, 60_000)
+	for _, c := range []struct {
+		member           string
+		epoch, partition int32
+	}{{"a", 3, 0}, {"a", 2, 0}, {"a", 2, 1}, {"a", 4, 0}, {"c", 3, 0}, {"", -1, 0}} {
+		x.step(fmt.Sprint("offsets ", c), 5, func(id int64) kmsg.Request {
+			return &kmsg.TxnOffsetCommitRequest{
+				TransactionalID: x.name, ProducerID: id, Group: group, MemberID: c.member, Generation: c.epoch,
+				Topics: []kmsg.TxnOffsetCommitRequestTopic{
+					{Topic: "sg-two", Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{{Partition: c.partition, Offset: 2, LeaderEpoch: -1}}},
+				},
+			}
+		})
 	}
+	x.end(5, 0, true)
+	return x.steps
 }
 
 func staticStreamsSteps() []step {

@@ -67,7 +67,7 @@ func assign(v reflect.Value, doc any, path string) error {
 			return nil
 		}
 		if n, err := x.Int64(); err == nil && n >= 0 && v.CanUint() {
-			v.SetUint(uint64(n))
+			v.SetUint(uint64(n)) // #nosec G115 -- not negative
 			return nil
 		}
 		if f, err := x.Float64(); err == nil && v.CanFloat() {
