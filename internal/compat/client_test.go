@@ -34,7 +34,7 @@ func connect(t *testing.T, address string) *client {
 
 func newKafkaClient(t *testing.T, address string, opts ...kgo.Opt) *kgo.Client {
 	t.Helper()
-	c, err := kgo.NewClient(append(opts, kgo.SeedBrokers(address), kgo.MetadataMinAge(10*time.Millisecond))...)
+	c, err := kgo.NewClient(append(opts, kgo.SeedBrokers(address), kgo.MetadataMinAge(10*time.Millisecond), kgo.DisableClientMetrics())...)
 	require.NoError(t, err)
 	t.Cleanup(c.Close)
 	return c

@@ -21,6 +21,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
+	common "go.opentelemetry.io/proto/otlp/common/v1"
 	otlp "go.opentelemetry.io/proto/otlp/metrics/v1"
 	"google.golang.org/protobuf/proto"
 
@@ -261,16 +262,27 @@ func (o *tour) refusedClients(s *server, config *tls.Config) {
 	require.Error(t, err)
 }
 
-// pushTelemetry pushes a client metric (KIP-714), which the gateway renames and labels.
+// pushTelemetry pushes client metrics (KIP-714), which the gateway renames and labels. They include
+// those of franz-go, whose own pushes come at random times and have only what it has just measured.
 func (o *tour) pushTelemetry(c *client) {
 	subscription := call[*kmsg.GetTelemetrySubscriptionsResponse](c, &kmsg.GetTelemetrySubscriptionsRequest{})
 	c.requireNoError(subscription.ErrorCode)
-	metric := &otlp.Metric{
-		Name: "org.apache.kafka.producer.connection.count",
-		Data: &otlp.Metric_Gauge{Gauge: &otlp.Gauge{DataPoints: []*otlp.NumberDataPoint{{Value: &otlp.NumberDataPoint_AsInt{AsInt: 1}}}}},
+	one := func(attributes ...*common.KeyValue) []*otlp.NumberDataPoint {
+		return []*otlp.NumberDataPoint{{Attributes: attributes, Value: &otlp.NumberDataPoint_AsInt{AsInt: 1}}}
+	}
+	gauge := func(name string, attributes ...*common.KeyValue) *otlp.Metric {
+		return &otlp.Metric{Name: name, Data: &otlp.Metric_Gauge{Gauge: &otlp.Gauge{DataPoints: one(attributes...)}}}
+	}
+	node := &common.KeyValue{Key: "node_id", Value: &common.AnyValue{Value: &common.AnyValue_IntValue{IntValue: 1}}}
+	pushed := []*otlp.Metric{gauge("org.apache.kafka.producer.connection.count")}
+	for _, prefix := range []string{"org.apache.kafka.producer.", "org.apache.kafka.consumer."} {
+		total := &otlp.Sum{IsMonotonic: true, AggregationTemporality: otlp.AggregationTemporality_AGGREGATION_TEMPORALITY_CUMULATIVE, DataPoints: one()}
+		pushed = append(pushed,
+			&otlp.Metric{Name: prefix + "connection.creation.total", Data: &otlp.Metric_Sum{Sum: total}}, gauge(prefix+"connection.creation.rate"),
+			gauge(prefix+"node.request.latency.avg", node), gauge(prefix+"node.request.latency.max", node))
 	}
 	metrics, err := proto.Marshal(&otlp.MetricsData{
-		ResourceMetrics: []*otlp.ResourceMetrics{{ScopeMetrics: []*otlp.ScopeMetrics{{Metrics: []*otlp.Metric{metric}}}}},
+		ResourceMetrics: []*otlp.ResourceMetrics{{ScopeMetrics: []*otlp.ScopeMetrics{{Metrics: pushed}}}},
 	})
 	require.NoError(o.t, err)
 	c.requireNoError(call[*kmsg.PushTelemetryResponse](c, &kmsg.PushTelemetryRequest{
