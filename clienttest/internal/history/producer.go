@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/iggykafka/gateway/internal/txntest"
 )
 
 const (
@@ -118,7 +120,7 @@ func (p *producer) transact(client *kgo.Client, commit bool) bool {
 		return client.EndTransaction(ctx, kgo.TryAbort) == nil
 	}
 	transaction.Outcome = Undecided
-	if client.EndTransaction(ctx, kgo.TryCommit) != nil {
+	if txntest.EndTransaction(ctx, client, p.topic, true) != nil {
 		return false
 	}
 	transaction.Outcome = Committed

@@ -9,6 +9,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/iggykafka/gateway/internal/txntest"
 )
 
 // slowCopier is a copier with the worst timing: it has a transaction open through every fault.
@@ -74,7 +76,7 @@ func (c slowCopier) copy(ctx context.Context, m *member, index int, stall func()
 		stall()
 		err = sendOffsets(ctx, client, commit)
 	}
-	return errors.Join(err, client.EndTransaction(ctx, err == nil))
+	return errors.Join(err, txntest.EndTransaction(ctx, client, c.output.name, err == nil))
 }
 
 // read returns records from the committed offsets on, and the offsets that follow them.

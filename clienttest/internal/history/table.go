@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/iggykafka/gateway/internal/txntest"
 )
 
 const (
@@ -104,7 +106,7 @@ func (tb *table) write(ctx context.Context, client *kgo.Client, commit bool) err
 	outcome := Aborted
 	err := client.ProduceSync(ctx, records...).FirstErr()
 	if err == nil {
-		err = client.EndTransaction(ctx, kgo.TransactionEndTry(commit))
+		err = txntest.EndTransaction(ctx, client, tb.topic.name, commit)
 		if commit && err == nil {
 			outcome = Committed
 		} else if commit {
