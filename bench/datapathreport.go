@@ -10,6 +10,9 @@ import (
 // print writes the medians, and then each gateway's ratios.
 func (d dataPath) print(out io.Writer, rep *report) {
 	rows, values := rep.rows(), map[string]map[string][]float64{} // by figure and target
+	if len(rows) == 0 {
+		return
+	}
 	fmt.Fprintf(out, "\n%s, delay %v, medians of %d round(s)\n\n", d.iggy.shown, d.delay, d.rounds)
 	tab := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	defer tab.Flush()
