@@ -63,9 +63,6 @@ func (c *Converter) Convert(ctx context.Context, b record.Batch, limits Limits) 
 	return c.messages, nil
 }
 
-// Envelopes returns how many messages of the last Convert have an envelope as their payload.
-func (c *Converter) Envelopes() int { return c.envelopes }
-
 // Reset invalidates the messages, and drops all references to their batch.
 func (c *Converter) Reset() {
 	clear(c.messages)

@@ -22,11 +22,13 @@ import (
 
 var layouts = []driver.Layout{v08.Layout{}, codec.Layout{}}
 
+// envelopeHeader ends the user headers of a message that has an envelope.
+const envelopeHeader = "\x02\x0e\x00\x00\x00kafka.envelope\x01\x01\x00\x00\x00\x01"
+
 // requireSameRun compares the direct conversion of a batch with FromBatch, WithWriterEpoch and
 // driver.Encode, which is how released gateways made their requests.
 func requireSameRun(t require.TestingT, layout driver.Layout, b record.Batch, limits message.Limits, w message.Writer) {
-	var converter message.Converter
-	messages, wantErr := converter.Convert(context.Background(), b, limits)
+	messages, wantErr := message.FromBatch(context.Background(), nil, b, limits)
 	source := b
 	source.Bytes = bytes.Clone(b.Bytes)
 	got, envelopes, err := driver.EncodeBatch(context.Background(), layout, source, limits)
@@ -37,7 +39,12 @@ func requireSameRun(t require.TestingT, layout driver.Layout, b record.Batch, li
 	require.NoError(t, err)
 	defer got.Release()
 	clear(source.Bytes) // the run must not alias it
-	require.Equal(t, converter.Envelopes(), envelopes)
+	for i := range messages {
+		if bytes.HasSuffix(messages[i].UserHeaders, []byte(envelopeHeader)) {
+			envelopes--
+		}
+	}
+	require.Zero(t, envelopes, "the count of envelopes is wrong")
 	require.Len(t, got.Entries, len(messages))
 
 	if _, marker := b.Marker(); marker || b.ProducerID < 0 {
