@@ -45,6 +45,7 @@ import (
 	"github.com/iggykafka/gateway/handlers/alterconfigs"
 	"github.com/iggykafka/gateway/handlers/alterpartitionassignments"
 	"github.com/iggykafka/gateway/handlers/alterreplicalogdirs"
+	"github.com/iggykafka/gateway/handlers/altersharegroupoffsets"
 	"github.com/iggykafka/gateway/handlers/alteruserscramcredentials"
 	"github.com/iggykafka/gateway/handlers/apiversions"
 	"github.com/iggykafka/gateway/handlers/consumergroupdescribe"
@@ -55,6 +56,7 @@ import (
 	"github.com/iggykafka/gateway/handlers/deleteacls"
 	"github.com/iggykafka/gateway/handlers/deletegroups"
 	"github.com/iggykafka/gateway/handlers/deleterecords"
+	"github.com/iggykafka/gateway/handlers/deletesharegroupoffsets"
 	"github.com/iggykafka/gateway/handlers/deletetopics"
 	"github.com/iggykafka/gateway/handlers/describeacls"
 	"github.com/iggykafka/gateway/handlers/describeclientquotas"
@@ -64,6 +66,7 @@ import (
 	"github.com/iggykafka/gateway/handlers/describelogdirs"
 	"github.com/iggykafka/gateway/handlers/describeproducers"
 	"github.com/iggykafka/gateway/handlers/describequorum"
+	"github.com/iggykafka/gateway/handlers/describesharegroupoffsets"
 	"github.com/iggykafka/gateway/handlers/describetopicpartitions"
 	"github.com/iggykafka/gateway/handlers/describetransactions"
 	"github.com/iggykafka/gateway/handlers/describeuserscramcredentials"
@@ -91,6 +94,8 @@ import (
 	"github.com/iggykafka/gateway/handlers/pushtelemetry"
 	"github.com/iggykafka/gateway/handlers/saslauthenticate"
 	"github.com/iggykafka/gateway/handlers/saslhandshake"
+	"github.com/iggykafka/gateway/handlers/shareacknowledge"
+	"github.com/iggykafka/gateway/handlers/sharefetch"
 	"github.com/iggykafka/gateway/handlers/sharegroupdescribe"
 	"github.com/iggykafka/gateway/handlers/sharegroupheartbeat"
 	"github.com/iggykafka/gateway/handlers/streamsgroupdescribe"
@@ -101,6 +106,7 @@ import (
 	"github.com/iggykafka/gateway/handlers/updatefeatures"
 	"github.com/iggykafka/gateway/handlers/writetxnmarkers"
 	"github.com/iggykafka/gateway/internal/offsetsview"
+	"github.com/iggykafka/gateway/internal/share"
 	"github.com/iggykafka/gateway/internal/storedconfigs"
 	"github.com/iggykafka/gateway/internal/transactions"
 	"github.com/iggykafka/gateway/plugin/jsonschema"
@@ -140,7 +146,7 @@ func Admin() fx.Option {
 // handlers. It includes the transaction coordinator, which works with any group
 // coordinator and with any backend that has backend.Transactions.
 func Core() fx.Option {
-	return fx.Options(server.Module, dispatch.Module, telemetry.Module, storedconfigs.Module, transactions.Module, Security())
+	return fx.Options(server.Module, dispatch.Module, telemetry.Module, storedconfigs.Module, transactions.Module, share.Module, Security())
 }
 
 // Security says who may connect, who they are and what they may do: protocols of
@@ -220,8 +226,13 @@ func Handlers(opts ...Option) fx.Option {
 		api{75, describetopicpartitions.Module},
 		api{76, sharegroupheartbeat.Module},
 		api{77, sharegroupdescribe.Module},
+		api{78, sharefetch.Module},
+		api{79, shareacknowledge.Module},
 		api{88, streamsgroupheartbeat.Module},
 		api{89, streamsgroupdescribe.Module},
+		api{90, describesharegroupoffsets.Module},
+		api{91, altersharegroupoffsets.Module},
+		api{92, deletesharegroupoffsets.Module},
 	)
 }
 

@@ -38,6 +38,7 @@ type editor struct {
 	// record is what the function sees. It is a copy, so that comparing it with the original
 	// also finds changes made in place.
 	record  Record
+	offset  int64 // of record
 	copied  []byte
 	headers []Header
 	encoded record.Headers
@@ -100,7 +101,7 @@ func (e *editor) edit(
 		if err := e.load(ctx, b, r); err != nil {
 			return 0, err
 		}
-		e.record.Topic, e.record.Partition = topic, partition
+		e.record.Topic, e.record.Partition, e.offset = topic, partition, b.BaseOffset+int64(r.OffsetDelta)
 		err := e.fn(ctx, e.call, &e.record)
 		if err == nil {
 			return e.store(b, r), nil

@@ -36,7 +36,8 @@ type Filter struct {
 	// the topic. A rejection fails the record's whole batch with INVALID_RECORD.
 	Produce func(ctx context.Context, call handler.Call, r *Record) error
 	// Fetch is called for each record before it is sent to a consumer. A rejected record is
-	// left out. The stored record never changes.
+	// left out. The stored record never changes. In a share group, a rejection counts as one
+	// delivery, and the record is offered again.
 	Fetch func(ctx context.Context, call handler.Call, r *Record) error
 }
 
@@ -119,13 +120,14 @@ func rejectedRecords(metrics prometheus.Registerer) (*prometheus.CounterVec, err
 	return counter, err
 }
 
-// wrap puts the filter around the handlers of Produce and Fetch, as ordinary middleware.
+// wrap puts the filter around the handlers of Produce, Fetch and ShareFetch, as ordinary middleware.
 func (f *filter) wrap(next handler.Handler) handler.Handler {
 	if f.Produce != nil {
 		next = Around(f.produce).wrap(f.plugin, next)
 	}
 	if f.Fetch != nil {
 		next = Around(f.fetch).wrap(f.plugin, next)
+		next = Around(f.shareFetch).wrap(f.plugin, next)
 	}
 	return next
 }
@@ -143,8 +145,12 @@ func (f *filter) match(ctx context.Context, version int16, name string, id [16]b
 		}
 		name = topic.Name
 	}
-	return name, slices.ContainsFunc(f.Topics, func(pattern string) bool {
-		ok, _ := path.Match(pattern, name) // the patterns are valid
+	return name, f.covers(name), nil
+}
+
+func (f *filter) covers(topic string) bool {
+	return slices.ContainsFunc(f.Topics, func(pattern string) bool {
+		ok, _ := path.Match(pattern, topic) // the patterns are valid
 		return ok
-	}), nil
+	})
 }

@@ -33,6 +33,13 @@ type Capability int
 // A decorator's Append must pass its context and each backend.Append.Follows on, in one call.
 const Concurrent Capability = 1
 
+// ShareGroups declares that a plugin's middleware for Fetch hides or changes nothing, or does the
+// same for ShareFetch. Without it, such middleware turns share groups off, because their members
+// would bypass it. A [Filter] covers both APIs and needs no declaration.
+//
+// A handler that replaces Fetch makes the same declaration with a method AllowShareGroups().
+const ShareGroups Capability = 2
+
 // New returns a plugin, for app.Main or gatewaytest.Start. The name must be unique, and
 // consists of lowercase letters, digits and underscores. Each part is one of these:
 //
@@ -42,7 +49,7 @@ const Concurrent Capability = 1
 //   - Any other constructor, as for fx.Provide. It may return a handler.Out, for example,
 //     or state that other parts share.
 //   - An fx.Option, such as pluginconfig.Section.
-//   - [Concurrent].
+//   - [Concurrent] or [ShareGroups].
 //
 // Constructors and decorators also run when a gateway is only inspected, so they may run
 // more than once. They should leave connections and goroutines to the hooks of an fx.Lifecycle.
@@ -50,7 +57,7 @@ func New(name string, parts ...any) fx.Option {
 	if !validName.MatchString(name) {
 		return fx.Error(fmt.Errorf("plugin %q: a name must start with a lowercase letter, followed by lowercase letters, digits or underscores", name))
 	}
-	p := owner{name: name, concurrent: slices.Contains(parts, any(Concurrent))}
+	p := owner{name: name, concurrent: slices.Contains(parts, any(Concurrent)), shareGroups: slices.Contains(parts, any(ShareGroups))}
 	options := make([]fx.Option, len(parts))
 	for i, part := range parts {
 		var err error
@@ -63,14 +70,15 @@ func New(name string, parts ...any) fx.Option {
 
 // owner is the plugin that a part belongs to.
 type owner struct {
-	name       string
-	concurrent bool
+	name        string
+	concurrent  bool
+	shareGroups bool
 }
 
 // link returns the plugin's link around handlers.
 func (p owner) link(wrap func(next handler.Handler) handler.Handler) chain.Link[handler.Handler] {
 	link := chain.NewLink(p.name, wrap)
-	link.Concurrent = p.concurrent
+	link.Concurrent, link.ShareGroups = p.concurrent, p.shareGroups
 	return link
 }
 
@@ -85,7 +93,7 @@ var linkers = map[reflect.Type]func(p owner, tag string) fx.Option{
 
 // wire returns the option for one part of a plugin.
 func wire(p owner, index int, part any) (fx.Option, error) {
-	if part == Concurrent {
+	if part == Concurrent || part == ShareGroups {
 		return fx.Options(), nil
 	}
 	if option, ok := part.(fx.Option); ok {
@@ -144,7 +152,9 @@ func linkFilter(p owner, tag string) fx.Option {
 		f Filter, topics backend.Backend, log *zap.Logger, metrics prometheus.Registerer,
 	) (chain.Link[handler.Handler], error) {
 		filter, err := newFilter(p.name, f, topics, log, metrics)
-		return p.link(filter.wrap), err
+		link := p.link(filter.wrap)
+		link.ShareGroups, link.Filters = true, filter.covers
+		return link, err
 	})
 }
 

@@ -24,6 +24,8 @@ public class Tools {
         Map.entry("kafka-log-dirs", List.of("org.apache.kafka.tools.LogDirsCommand", "kafka.admin.LogDirsCommand")),
         Map.entry("kafka-cluster", List.of("org.apache.kafka.tools.ClusterTool", "kafka.tools.ClusterTool")),
         Map.entry("kafka-features", List.of("org.apache.kafka.tools.FeatureCommand", "kafka.admin.FeatureCommand")),
+        Map.entry("kafka-share-groups", List.of("org.apache.kafka.tools.consumer.group.ShareGroupCommand")),
+        Map.entry("kafka-console-share-consumer", List.of("org.apache.kafka.tools.consumer.ConsoleShareConsumer")),
         Map.entry("kafka-streams-groups", List.of("org.apache.kafka.tools.streams.StreamsGroupCommand")),
         Map.entry("kafka-transactions", List.of("org.apache.kafka.tools.TransactionsCommand")),
         Map.entry("kafka-metadata-quorum", List.of("org.apache.kafka.tools.MetadataQuorumCommand")),

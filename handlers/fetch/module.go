@@ -9,11 +9,12 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/settings"
+	"github.com/iggykafka/gateway/internal/share"
 )
 
 // Module adds the handler to the gateway. It registers the metrics of fetch sessions if a
 // prometheus.Registerer is provided.
-var Module = fx.Module("fetch", fx.Provide(provide))
+var Module = fx.Module("fetch", fx.Provide(provide), fx.Supply(share.BuiltinFetch{Present: true}))
 
 type params struct {
 	fx.In

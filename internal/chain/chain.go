@@ -15,6 +15,10 @@ type Link[T any] struct {
 	Wrap   func(next T) T
 	// Concurrent is set if the plugin allows concurrent calls for one connection.
 	Concurrent bool
+	// ShareGroups is set if share groups may be on although the link wraps Fetch.
+	ShareGroups bool
+	// Filters reports whether the link's record filter covers a topic. It is nil without a filter.
+	Filters func(topic string) bool
 
 	position int64
 }

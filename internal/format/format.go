@@ -43,6 +43,7 @@ var (
 	Credential       = Format{"SCRAM credential", 1, textPrefix}
 	Transaction      = Format{"transaction state", 1, firstByte}
 	TransactionIndex = Format{"transaction index", 1, firstByte}
+	SharePartition   = Format{"share partition", 1, firstByte}
 	OffsetExport     = Format{"offset export", 1, nil}
 	MigrationState   = Format{"migration state", 1, firstByte}
 )

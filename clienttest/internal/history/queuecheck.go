@@ -1,0 +1,71 @@
+package history
+
+import "fmt"
+
+// The anomalies of a queue.
+const (
+	// Unprocessed is a record that was neither accepted nor reached its delivery limit.
+	Unprocessed Kind = "unprocessed"
+	// Redelivered is a delivery after a confirmed acceptance, or beyond the limit.
+	Redelivered Kind = "redelivered"
+	// Misdelivered is a delivery of something that the log does not have, such as an aborted record.
+	Misdelivered Kind = "misdelivered"
+)
+
+// Delivery is a record that a member acquired, by a request that began at Start.
+type Delivery struct {
+	Record
+	Count int16
+	Start int64
+}
+
+// Acceptance is an attempt to accept a record, by a request that ended at End.
+type Acceptance struct {
+	Position
+	Confirmed bool
+	End       int64
+}
+
+// QueueHistory is everything that the members of a Queue observed.
+type QueueHistory struct {
+	Limit       int16
+	Deliveries  []Delivery
+	Acceptances []Acceptance
+	// DeadLetters prove that records reached the limit, even if a fault hid their last delivery.
+	DeadLetters []Record
+	Log         []Record
+}
+
+// Check returns the anomalies of the history.
+func (h QueueHistory) Check() (anomalies []Anomaly) {
+	report := func(kind Kind, format string, args ...any) {
+		anomalies = append(anomalies, Anomaly{kind, fmt.Sprintf(format, args...)})
+	}
+	accepted, confirmed, dead := map[Position]bool{}, map[Position]int64{}, map[Value]bool{}
+	for _, a := range h.Acceptances {
+		accepted[a.Position] = true
+		if earlier, ok := confirmed[a.Position]; a.Confirmed && (!ok || a.End < earlier) {
+			confirmed[a.Position] = a.End
+		}
+	}
+	for _, r := range h.DeadLetters {
+		dead[r.Value] = true
+	}
+	stored := map[Record]bool{}
+	for _, r := range h.Log {
+		if stored[r] = true; !accepted[r.Position] && !dead[r.Value] {
+			report(Unprocessed, "%v was not accepted and has no dead letter", r)
+		}
+	}
+	for _, d := range h.Deliveries {
+		switch end, ok := confirmed[d.Position]; {
+		case ok && d.Start > end:
+			report(Redelivered, "%v came back after its acceptance was confirmed", d.Record)
+		case d.Count > h.Limit:
+			report(Redelivered, "%v was delivered %d times", d.Record, d.Count)
+		case !stored[d.Record] && d.Producer >= 0: // readLog's last records have no producer
+			report(Misdelivered, "%v is not in the log", d.Record)
+		}
+	}
+	return anomalies
+}

@@ -1,0 +1,68 @@
+// Package altersharegroupoffsets handles AlterShareGroupOffsets (key 91), version 0: it sets the
+// start offsets of a share group that has no members (KIP-932).
+package altersharegroupoffsets
+
+import (
+	"context"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/handler"
+	"github.com/iggykafka/gateway/internal/shareapi"
+)
+
+// entryMemory is what a topic or partition takes while it is worked on and in the response, in bytes.
+const entryMemory = 512
+
+func newHandler(offsets shareapi.Offsets) handler.Handler {
+	badRequest := handler.InvalidRequest(func(r *kmsg.AlterShareGroupOffsetsResponse, code int16) { r.ErrorCode = code })
+	return handler.New(0, 0, shape, badRequest, alterer{offsets}.alter, handler.HiddenIf(offsets.Service == nil), shareapi.ChangeChecks(kmsg.ACLOperationRead))
+}
+
+type alterer struct{ shareapi.Offsets }
+
+func (a alterer) alter(ctx context.Context, call handler.Call, req *kmsg.AlterShareGroupOffsetsRequest) (*kmsg.AlterShareGroupOffsetsResponse, error) {
+	entries := len(req.Topics)
+	for _, t := range req.Topics {
+		entries += len(t.Partitions)
+	}
+	if err := call.Reserve(ctx, entryMemory*int64(entries)); err != nil {
+		return nil, err
+	}
+	resp := kmsg.NewPtrAlterShareGroupOffsetsResponse()
+	if err := a.Admit(ctx, call, kmsg.ACLOperationRead, req.GroupID, true); err != nil {
+		resp.ErrorCode, resp.ErrorMessage = shareapi.OffsetsCode(err)
+		return resp, nil
+	}
+	for _, t := range req.Topics {
+		resp.Topics = append(resp.Topics, a.alterTopic(ctx, call, req.GroupID, t))
+	}
+	return resp, nil
+}
+
+func (a alterer) alterTopic(ctx context.Context, call handler.Call, group string, t kmsg.AlterShareGroupOffsetsRequestTopic) kmsg.AlterShareGroupOffsetsResponseTopic {
+	topic, lookupErr := a.Topic(ctx, call, t.Topic)
+	starts := map[int32]int64{}
+	for _, p := range t.Partitions {
+		if p.Partition >= 0 && p.Partition < topic.Partitions {
+			starts[p.Partition] = p.StartOffset
+		}
+	}
+	var resetErr error
+	if lookupErr == nil && len(starts) > 0 {
+		resetErr = a.Service.Reset(ctx, group, topic, starts)
+	}
+	result := kmsg.AlterShareGroupOffsetsResponseTopic{Topic: t.Topic, TopicID: topic.ID}
+	for _, p := range t.Partitions {
+		err := resetErr
+		if _, exists := starts[p.Partition]; lookupErr != nil {
+			err = lookupErr
+		} else if !exists {
+			err = backend.ErrUnknownPartition
+		}
+		code, message := shareapi.OffsetsCode(err)
+		result.Partitions = append(result.Partitions, kmsg.AlterShareGroupOffsetsResponseTopicPartition{Partition: p.Partition, ErrorCode: code, ErrorMessage: message})
+	}
+	return result
+}

@@ -1,0 +1,16 @@
+package altersharegroupoffsets
+
+import (
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/iggykafka/gateway/core/guard"
+)
+
+// shape is the request schema for all supported versions.
+var shape = guard.Body(0,
+	guard.String(), // group
+	guard.Array[kmsg.AlterShareGroupOffsetsRequestTopic](
+		guard.String(),
+		guard.Array[kmsg.AlterShareGroupOffsetsRequestTopicPartition](guard.Int32(), guard.Int64()),
+	),
+)

@@ -1,0 +1,51 @@
+// Package deletesharegroupoffsets handles DeleteShareGroupOffsets (key 92), version 0: it removes
+// what a share group without members has stored about some topics (KIP-932).
+package deletesharegroupoffsets
+
+import (
+	"context"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/iggykafka/gateway/core/handler"
+	"github.com/iggykafka/gateway/internal/shareapi"
+)
+
+// topicMemory is what a topic takes in the response, in bytes.
+const topicMemory = 512
+
+var errNoOffsets = shareapi.Refuse(kerr.UnknownTopicOrPartition, "the group has no offsets for this topic")
+
+func newHandler(offsets shareapi.Offsets) handler.Handler {
+	badRequest := handler.InvalidRequest(func(r *kmsg.DeleteShareGroupOffsetsResponse, code int16) { r.ErrorCode = code })
+	return handler.New(0, 0, shape, badRequest, deleter{offsets}.delete, handler.HiddenIf(offsets.Service == nil), shareapi.ChangeChecks(kmsg.ACLOperationDelete))
+}
+
+type deleter struct{ shareapi.Offsets }
+
+func (d deleter) delete(ctx context.Context, call handler.Call, req *kmsg.DeleteShareGroupOffsetsRequest) (*kmsg.DeleteShareGroupOffsetsResponse, error) {
+	if err := call.Reserve(ctx, topicMemory*int64(len(req.Topics))); err != nil {
+		return nil, err
+	}
+	resp := kmsg.NewPtrDeleteShareGroupOffsetsResponse()
+	if err := d.Admit(ctx, call, kmsg.ACLOperationDelete, req.GroupID, false); err != nil {
+		resp.ErrorCode, resp.ErrorMessage = shareapi.OffsetsCode(err)
+		return resp, nil
+	}
+	for _, t := range req.Topics {
+		result := kmsg.DeleteShareGroupOffsetsResponseTopic{Topic: t.Topic}
+		topic, err := d.Topic(ctx, call, t.Topic)
+		if err == nil {
+			var existed bool
+			if existed, err = d.Service.DeleteTopic(ctx, req.GroupID, topic.ID); existed {
+				result.TopicID = topic.ID
+			} else {
+				err = errNoOffsets
+			}
+		}
+		result.ErrorCode, result.ErrorMessage = shareapi.OffsetsCode(err)
+		resp.Topics = append(resp.Topics, result)
+	}
+	return resp, nil
+}

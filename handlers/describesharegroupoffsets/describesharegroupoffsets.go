@@ -1,0 +1,114 @@
+// Package describesharegroupoffsets handles DescribeShareGroupOffsets (key 90), versions 0 and 1:
+// it returns the start offsets of share groups (KIP-932), and from version 1 their lag (KIP-1226).
+package describesharegroupoffsets
+
+import (
+	"context"
+	"errors"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/handler"
+	"github.com/iggykafka/gateway/internal/share"
+	"github.com/iggykafka/gateway/internal/shareapi"
+)
+
+// entryMemory is what a group, topic or partition takes in the response, in bytes.
+const entryMemory = 384
+
+type (
+	topicRequest = kmsg.DescribeShareGroupOffsetsRequestGroupTopic
+	topicResult  = kmsg.DescribeShareGroupOffsetsResponseGroupTopic
+)
+
+func newHandler(service *share.Service, topics backend.Topics) handler.Handler {
+	return handler.New(0, 1, shape, handler.CloseConnection, describer{service, topics}.describe, handler.HiddenIf(service == nil), handler.Authorizes(
+		handler.Check{Operation: kmsg.ACLOperationDescribe, Resource: kmsg.ACLResourceTypeGroup, Of: "each group", Code: kerr.GroupAuthorizationFailed.Code},
+		handler.Check{
+			Operation: kmsg.ACLOperationDescribe, Resource: kmsg.ACLResourceTypeTopic, Of: "each topic",
+			Code: kerr.TopicAuthorizationFailed.Code, When: "the request names topics",
+		},
+		handler.Check{Operation: kmsg.ACLOperationDescribe, Resource: kmsg.ACLResourceTypeTopic, Of: "each topic", When: "the request asks for all topics"},
+	))
+}
+
+type describer struct {
+	service *share.Service // nil if share groups are off
+	topics  backend.Topics
+}
+
+func (d describer) describe(ctx context.Context, call handler.Call, req *kmsg.DescribeShareGroupOffsetsRequest) (*kmsg.DescribeShareGroupOffsetsResponse, error) {
+	if err := call.Reserve(ctx, entryMemory*int64(len(req.Groups))); err != nil {
+		return nil, err
+	}
+	resp := kmsg.NewPtrDescribeShareGroupOffsetsResponse()
+	for _, g := range req.Groups {
+		result := kmsg.DescribeShareGroupOffsetsResponseGroup{GroupID: g.GroupID}
+		topics, err := d.topicsOf(ctx, call, g)
+		result.ErrorCode, result.ErrorMessage = shareapi.OffsetsCode(err)
+		entries := len(topics)
+		for _, t := range topics {
+			entries += len(t.Partitions)
+		}
+		if err := errors.Join(call.Reserve(ctx, entryMemory*int64(entries)), ctx.Err()); err != nil {
+			return nil, err
+		}
+		for _, t := range topics {
+			allowed := g.Topics == nil || call.Allowed(ctx, kmsg.ACLOperationDescribe, kmsg.ACLResourceTypeTopic, t.Topic)
+			result.Topics = append(result.Topics, d.describeTopic(ctx, g.GroupID, t, allowed))
+		}
+		resp.Groups = append(resp.Groups, result)
+	}
+	return resp, nil
+}
+
+// topicsOf returns the partitions to describe for a group.
+func (d describer) topicsOf(ctx context.Context, call handler.Call, g kmsg.DescribeShareGroupOffsetsRequestGroup) ([]topicRequest, error) {
+	switch {
+	case d.service == nil:
+		return nil, shareapi.ErrOff
+	case !call.Allowed(ctx, kmsg.ACLOperationDescribe, kmsg.ACLResourceTypeGroup, g.GroupID):
+		return nil, kerr.GroupAuthorizationFailed
+	case g.Topics != nil:
+		return g.Topics, nil
+	}
+	offsets, err := d.service.Offsets(ctx, g.GroupID)
+	var topics []topicRequest
+	shown := false
+	for i, o := range offsets {
+		if i == 0 || offsets[i-1].Topic != o.Topic {
+			if shown = call.Shown(ctx, kmsg.ACLOperationDescribe, kmsg.ACLResourceTypeTopic, o.Topic); shown {
+				topics = append(topics, topicRequest{Topic: o.Topic})
+			}
+		}
+		if shown {
+			last := &topics[len(topics)-1]
+			last.Partitions = append(last.Partitions, o.Partition)
+		}
+	}
+	return topics, err
+}
+
+func (d describer) describeTopic(ctx context.Context, group string, t topicRequest, allowed bool) topicResult {
+	topic, lookupErr := backend.Topic{}, error(kerr.TopicAuthorizationFailed)
+	if allowed {
+		topic, lookupErr = d.topics.Topic(ctx, t.Topic)
+	}
+	result := topicResult{Topic: t.Topic, TopicID: topic.ID}
+	for _, index := range t.Partitions {
+		position, err := share.Position{Start: -1, Lag: -1}, lookupErr
+		if err == nil {
+			position, err = d.service.Position(ctx, group, backend.Partition{Topic: topic.ID, Index: index})
+		}
+		p := kmsg.DescribeShareGroupOffsetsResponseGroupTopicPartition{
+			Partition: index, StartOffset: position.Start, LeaderEpoch: position.LeaderEpoch, Lag: position.Lag,
+		}
+		if !errors.Is(err, backend.ErrUnknownTopic) { // as in Kafka, it only has no offsets
+			p.ErrorCode, p.ErrorMessage = shareapi.OffsetsCode(err)
+		}
+		result.Partitions = append(result.Partitions, p)
+	}
+	return result
+}

@@ -1,0 +1,73 @@
+// Package shareacknowledge handles ShareAcknowledge (key 79), versions 1 and 2: it acknowledges
+// records that a member of a share group has acquired (KIP-932).
+//
+// Version 2 adds the renewal of locks (KIP-1222).
+package shareacknowledge
+
+import (
+	"context"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/handler"
+	"github.com/iggykafka/gateway/internal/share"
+	"github.com/iggykafka/gateway/internal/shareapi"
+)
+
+// entryMemory is what a topic or partition takes while it is worked on and in the response, in bytes.
+const entryMemory = 512
+
+func newHandler(service *share.Service, topics backend.Topics) handler.Handler {
+	badRequest := handler.InvalidRequest(func(r *kmsg.ShareAcknowledgeResponse, code int16) { r.ErrorCode = code })
+	return handler.New(1, 2, shape, badRequest, acknowledger{service, topics}.acknowledge, handler.HiddenIf(service == nil), shareapi.ConsumeChecks)
+}
+
+type acknowledger struct {
+	service *share.Service // nil if share groups are off
+	topics  backend.Topics
+}
+
+func (a acknowledger) acknowledge(ctx context.Context, call handler.Call, req *kmsg.ShareAcknowledgeRequest) (*kmsg.ShareAcknowledgeResponse, error) {
+	entries := len(req.Topics)
+	for _, t := range req.Topics {
+		entries += len(t.Partitions)
+	}
+	if err := call.Reserve(ctx, entryMemory*int64(entries)); err != nil {
+		return nil, err
+	}
+	resp := kmsg.NewPtrShareAcknowledgeResponse()
+	member, err := shareapi.Admit(ctx, call, a.service, req.GroupID, req.MemberID)
+	if err == nil {
+		_, err = a.service.Sessions.Continue(member, req.ShareSessionEpoch, nil, nil)
+	}
+	if err != nil {
+		resp.ErrorCode, resp.ErrorMessage = shareapi.Code(err)
+		return resp, nil
+	}
+
+	// All partitions are acknowledged before the first wait, so that they can share a commit.
+	acks := shareapi.Acknowledger{Service: a.service, Member: member, Readable: shareapi.NewReadable(call, a.topics), Renews: req.IsRenewAck}
+	var pending []shareapi.Acknowledgement
+	for _, t := range req.Topics {
+		for _, p := range t.Partitions {
+			pending = append(pending, shareapi.Acknowledge(ctx, acks, backend.Partition{Topic: t.TopicID, Index: p.Partition}, p.AcknowledgementBatches))
+		}
+	}
+	if req.ShareSessionEpoch == share.CloseEpoch {
+		a.service.Sessions.Close(member)
+	}
+	for _, t := range req.Topics {
+		topic := kmsg.ShareAcknowledgeResponseTopic{TopicID: t.TopicID}
+		for _, p := range t.Partitions {
+			result := kmsg.ShareAcknowledgeResponseTopicPartition{Partition: p.Partition}
+			if result.ErrorCode, result.ErrorMessage = shareapi.Code(pending[0].Wait(ctx)); shareapi.NeedsLeader(result.ErrorCode) {
+				result.CurrentLeader.LeaderID, result.CurrentLeader.LeaderEpoch = -1, -1
+			}
+			topic.Partitions, pending = append(topic.Partitions, result), pending[1:]
+		}
+		resp.Topics = append(resp.Topics, topic)
+	}
+	resp.AcquisitionLockTimeoutMillis = shareapi.Millis(a.service.LockDuration(member.Group))
+	return resp, nil
+}

@@ -1,0 +1,66 @@
+package sharefetch
+
+import (
+	"github.com/google/uuid"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/internal/share"
+	"github.com/iggykafka/gateway/internal/shareapi"
+)
+
+// response lists each partition once, in the order of its first result.
+type response struct {
+	topics      []kmsg.ShareFetchResponseTopic
+	topicAt     map[uuid.UUID]int
+	partitionAt map[backend.Partition]int
+}
+
+func newResponse() *response {
+	return &response{topicAt: map[uuid.UUID]int{}, partitionAt: map[backend.Partition]int{}}
+}
+
+// partition returns a partition's entry, which is valid until the next call.
+func (r *response) partition(id backend.Partition) *kmsg.ShareFetchResponseTopicPartition {
+	if _, ok := r.topicAt[id.Topic]; !ok {
+		r.topicAt[id.Topic] = len(r.topics)
+		r.topics = append(r.topics, kmsg.ShareFetchResponseTopic{TopicID: id.Topic})
+	}
+	t := &r.topics[r.topicAt[id.Topic]]
+	if _, ok := r.partitionAt[id]; !ok {
+		r.partitionAt[id] = len(t.Partitions)
+		t.Partitions = append(t.Partitions, kmsg.ShareFetchResponseTopicPartition{Partition: id.Index, Records: []byte{}})
+	}
+	return &t.Partitions[r.partitionAt[id]]
+}
+
+func (r *response) addFetched(fetched []share.Fetched) {
+	for _, f := range fetched {
+		if f.Err != nil {
+			shareapi.FailFetch(r.partition(f.Partition), f.Err)
+		} else if len(f.Acquired) > 0 {
+			p := r.partition(f.Partition)
+			p.Records, p.AcquiredRecords = f.Records, shareapi.EncodeAcquired(f.Acquired)
+		}
+	}
+}
+
+// addAcknowledged keeps the first error of a partition that a request names twice.
+func (r *response) addAcknowledged(id backend.Partition, err error) {
+	p := r.partition(id)
+	if p.AcknowledgeErrorCode == 0 {
+		p.AcknowledgeErrorCode, p.AcknowledgeErrorMessage = shareapi.Code(err)
+	}
+	if shareapi.NeedsLeader(p.AcknowledgeErrorCode) {
+		p.CurrentLeader.LeaderID, p.CurrentLeader.LeaderEpoch = -1, -1
+	}
+}
+
+// records names the records of a response.
+func records(resp *kmsg.ShareFetchResponse, each func(*[]byte)) {
+	for _, t := range resp.Topics {
+		for i := range t.Partitions {
+			each(&t.Partitions[i].Records)
+		}
+	}
+}

@@ -1,0 +1,191 @@
+// Package sharefetch handles ShareFetch (key 78), versions 1 and 2: it acknowledges records and
+// acquires more for a member of a share group (KIP-932).
+//
+// Version 2 adds the acquire mode (KIP-1206) and the renewal of locks (KIP-1222).
+package sharefetch
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/handler"
+	"github.com/iggykafka/gateway/core/security"
+	"github.com/iggykafka/gateway/core/settings"
+	"github.com/iggykafka/gateway/internal/share"
+	"github.com/iggykafka/gateway/internal/share/window"
+	"github.com/iggykafka/gateway/internal/shareapi"
+)
+
+// The acquire modes.
+const (
+	batchOptimized = 0
+	recordLimit    = 1
+)
+
+// partitionMemory is what a partition takes while it is worked on and in the response, in bytes.
+const partitionMemory = 768
+
+func newHandler(service *share.Service, topics backend.Topics, limits settings.Fetch) handler.Handler {
+	f := fetcher{service, topics, limits}
+	badRequest := handler.InvalidRequest(func(r *kmsg.ShareFetchResponse, code int16) { r.ErrorCode = code })
+	return handler.New(1, 2, shape, badRequest, f.fetch, handler.HiddenIf(service == nil), shareapi.ConsumeChecks,
+		handler.Sized(shareapi.FetchResponseSize), handler.Parts(records), handler.Uses(security.FetchedBytes), handler.Outermost(f.deliver))
+}
+
+type fetcher struct {
+	service *share.Service // nil if share groups are off
+	topics  backend.Topics
+	limits  settings.Fetch
+}
+
+// deliver releases the acquired records that middleware has removed from the response.
+func (f fetcher) deliver(ctx context.Context, call handler.Call, req *kmsg.ShareFetchRequest, next handler.Handler) (kmsg.Response, error) {
+	ctx, delivery := share.BeginDelivery(ctx)
+	resp, err := next.Handle(ctx, call, req)
+	if final, ok := resp.(*kmsg.ShareFetchResponse); ok && err == nil {
+		f.service.Finish(delivery, sent(final))
+	} else {
+		f.service.Abandon(delivery)
+	}
+	return resp, err
+}
+
+func sent(resp *kmsg.ShareFetchResponse) map[backend.Partition][]window.Range {
+	ranges := map[backend.Partition][]window.Range{}
+	for _, t := range resp.Topics {
+		for _, p := range t.Partitions {
+			id := backend.Partition{Topic: t.TopicID, Index: p.Partition}
+			for _, a := range p.AcquiredRecords {
+				ranges[id] = append(ranges[id], window.Range{First: a.FirstOffset, Last: a.LastOffset})
+			}
+		}
+	}
+	return ranges
+}
+
+func (f fetcher) fetch(ctx context.Context, call handler.Call, req *kmsg.ShareFetchRequest) (*kmsg.ShareFetchResponse, error) {
+	resp, delivery := kmsg.NewPtrShareFetchResponse(), share.DeliveryOf(ctx)
+	named := namedPartitions(req)
+	member, err := shareapi.Admit(ctx, call, f.service, req.GroupID, req.MemberID)
+	var session []backend.Partition
+	if err == nil {
+		session, err = f.session(delivery.Connection(), member, req, named)
+	}
+	if err != nil {
+		resp.ErrorCode, resp.ErrorMessage = shareapi.Code(err)
+		return resp, nil
+	}
+	if req.ShareSessionEpoch == share.CloseEpoch {
+		defer f.service.Sessions.Close(member)
+	}
+	if err := call.Reserve(ctx, partitionMemory*int64(len(session)+len(named))); err != nil {
+		return nil, err
+	}
+	readable := shareapi.NewReadable(call, f.topics)
+	acks := acknowledge(ctx, shareapi.Acknowledger{Service: f.service, Member: member, Readable: readable, Renews: req.IsRenewAck}, req)
+	if req.IsRenewAck { // the member is still busy with its records
+		session = nil
+	}
+
+	// The acknowledgements are stored while the records are read.
+	out := newResponse()
+	var wanted []backend.Partition
+	for _, p := range session {
+		if err := readable.Check(ctx, p); err != nil {
+			shareapi.FailFetch(out.partition(p), err)
+			continue
+		}
+		if wanted = append(wanted, p); req.ShareSessionEpoch == share.OpenEpoch {
+			out.partition(p)
+		}
+	}
+	if len(wanted) > 0 {
+		fetched, err := f.service.Fetch(ctx, call, f.request(call, member, req, wanted, len(session)+len(named)))
+		if err != nil {
+			return nil, err
+		}
+		delivery.Acquired(member, fetched)
+		out.addFetched(fetched)
+	}
+	for _, a := range acks {
+		out.addAcknowledged(a.partition, a.Wait(ctx))
+	}
+	resp.AcquisitionLockTimeoutMillis, resp.Topics = shareapi.Millis(f.service.LockDuration(member.Group)), out.topics
+	return resp, nil
+}
+
+// session validates a request, and returns the partitions of its session.
+func (f fetcher) session(conn context.Context, m share.Member, req *kmsg.ShareFetchRequest, named []backend.Partition) ([]backend.Partition, error) {
+	switch {
+	case req.ShareAcquireMode != batchOptimized && req.ShareAcquireMode != recordLimit:
+		return nil, shareapi.Refuse(kerr.InvalidRequest, "unknown acquire mode %d", req.ShareAcquireMode)
+	case req.IsRenewAck && (req.MaxBytes != 0 || req.MinBytes != 0 || req.MaxRecords != 0 || req.MaxWaitMillis != 0):
+		return nil, shareapi.Refuse(kerr.InvalidRequest, "MaxBytes, MinBytes, MaxRecords and MaxWaitMs must be 0 in a request that renews locks")
+	case req.ShareSessionEpoch == share.OpenEpoch && hasAcks(req):
+		return nil, shareapi.Refuse(kerr.InvalidRequest, "a request that opens a share session cannot acknowledge records")
+	case req.ShareSessionEpoch == share.OpenEpoch:
+		return f.service.Sessions.Open(conn, m, named)
+	}
+	var forget []backend.Partition
+	for _, t := range req.ForgottenTopicsData {
+		for _, index := range t.Partitions {
+			forget = append(forget, backend.Partition{Topic: t.TopicID, Index: index})
+		}
+	}
+	return f.service.Sessions.Continue(m, req.ShareSessionEpoch, named, forget)
+}
+
+// request applies the gateway's limits. Each epoch starts at another partition, so that none starves.
+func (f fetcher) request(call handler.Call, m share.Member, req *kmsg.ShareFetchRequest, wanted []backend.Partition, listed int) share.FetchRequest {
+	maxBytes := min(int(min(req.MaxBytes, f.limits.MaxBytes)), call.MaxBytes())
+	if call.MaxFrame > 0 { // the smallest record may need a range that is three times its size
+		maxBytes = min(maxBytes, (call.MaxFrame-shareapi.PartitionSize*(listed+1))/4)
+	}
+	first := int(req.ShareSessionEpoch) % len(wanted)
+	return share.FetchRequest{
+		Member: m, Partitions: slices.Concat(wanted[first:], wanted[:first]),
+		MinBytes: int64(req.MinBytes), MaxBytes: int64(max(maxBytes, 0)),
+		MaxWait:    min(time.Duration(req.MaxWaitMillis)*time.Millisecond, f.limits.MaxWait),
+		MaxRecords: int64(req.MaxRecords), RangeSize: int64(req.BatchSize), Exact: req.ShareAcquireMode == recordLimit,
+	}
+}
+
+func namedPartitions(req *kmsg.ShareFetchRequest) (named []backend.Partition) {
+	for _, t := range req.Topics {
+		for _, p := range t.Partitions {
+			named = append(named, backend.Partition{Topic: t.TopicID, Index: p.Partition})
+		}
+	}
+	return named
+}
+
+func hasAcks(req *kmsg.ShareFetchRequest) bool {
+	return slices.ContainsFunc(req.Topics, func(t kmsg.ShareFetchRequestTopic) bool {
+		return slices.ContainsFunc(t.Partitions, func(p kmsg.ShareFetchRequestTopicPartition) bool { return len(p.AcknowledgementBatches) > 0 })
+	})
+}
+
+type acknowledgement struct {
+	shareapi.Acknowledgement
+	partition backend.Partition
+}
+
+// acknowledge applies a request's acknowledgements. As in Kafka, a request that has any gets a
+// result for every partition that it names.
+func acknowledge(ctx context.Context, a shareapi.Acknowledger, req *kmsg.ShareFetchRequest) (acks []acknowledgement) {
+	if !hasAcks(req) {
+		return nil
+	}
+	for _, t := range req.Topics {
+		for _, p := range t.Partitions {
+			id := backend.Partition{Topic: t.TopicID, Index: p.Partition}
+			acks = append(acks, acknowledgement{shareapi.Acknowledge(ctx, a, id, p.AcknowledgementBatches), id})
+		}
+	}
+	return acks
+}

@@ -1,0 +1,181 @@
+package window
+
+import (
+	"errors"
+	"math"
+	"time"
+)
+
+const (
+	maxDeliveries = math.MaxInt16
+	// withheldPause is how long a withheld record is left to the other members.
+	withheldPause = time.Second
+)
+
+// AckType is what a member has done with a record. The values are the protocol's.
+type AckType int8
+
+// The acknowledgement types.
+const (
+	Gap AckType = iota // the offset has no record
+	Accept
+	Release
+	Reject
+	Renew
+)
+
+// Ack acknowledges a range.
+type Ack struct {
+	Range
+	Type AckType
+}
+
+// The errors of Acknowledge.
+var (
+	ErrNothingInFlight = errors.New("no record of the partition is in flight")
+	ErrNotDelivered    = errors.New("the offset is beyond the records that have been delivered")
+	ErrNotAcquired     = errors.New("the record is not acquired: its lock has expired, or it has been acknowledged")
+	ErrNotOwner        = errors.New("another member has acquired the record")
+	ErrRenewDisabled   = errors.New("share.renew.acknowledge.enable is false for the group")
+)
+
+// Acknowledge applies all acknowledgements or none. They are ascending and disjoint. As in Kafka,
+// those below the start are ignored: retention may have overtaken the member.
+func (w *Window) Acknowledge(cfg Config, member string, now time.Time, acks []Ack) error {
+	for _, a := range acks {
+		if err := w.check(cfg, member, a); err != nil {
+			return err
+		}
+	}
+	for _, a := range acks {
+		w.update(a.Range, func(s *status) {
+			switch a.Type {
+			case Gap, Accept:
+				*s = status{state: done}
+			case Release:
+				s.release(cfg)
+			case Reject:
+				s.fail(cfg, rejected)
+			case Renew:
+				s.until = now.Add(cfg.LockDuration)
+			}
+		})
+	}
+	w.normalize()
+	return nil
+}
+
+func (w *Window) check(cfg Config, member string, a Ack) error {
+	switch {
+	case a.Last < w.start:
+		return nil
+	case len(w.spans) == 0:
+		return ErrNothingInFlight
+	case a.Last >= w.end():
+		return ErrNotDelivered
+	case a.Type == Renew && !cfg.Renew:
+		return ErrRenewDisabled
+	}
+	for i := w.find(a.First); i < len(w.spans) && w.spans[i].First <= a.Last; i++ {
+		if w.spans[i].state != acquired {
+			return ErrNotAcquired
+		}
+		if w.spans[i].member != member {
+			return ErrNotOwner
+		}
+	}
+	return nil
+}
+
+func (s *status) heldBy(member string) bool { return s.state == acquired && s.member == member }
+
+func (s *status) release(cfg Config) {
+	if s.deliveries >= cfg.DeliveryLimit {
+		s.fail(cfg, exhausted)
+		return
+	}
+	*s = status{deliveries: s.deliveries}
+}
+
+func (s *status) fail(cfg Config, why state) {
+	if cfg.DeadLetter {
+		*s = status{state: why, deliveries: s.deliveries}
+		return
+	}
+	*s = status{state: done}
+}
+
+// Expire releases the locks that have timed out, and reports whether there were any.
+func (w *Window) Expire(cfg Config, now time.Time) bool {
+	return w.releaseIf(cfg, func(s *status) bool { return s.state == acquired && !now.Before(s.until) })
+}
+
+// ReleaseAll releases the locks of a member, and reports whether there were any.
+func (w *Window) ReleaseAll(cfg Config, member string) bool {
+	return w.releaseIf(cfg, func(s *status) bool { return s.heldBy(member) })
+}
+
+func (w *Window) releaseIf(cfg Config, matches func(*status) bool) (released bool) {
+	for i := range w.spans {
+		if s := &w.spans[i].status; matches(s) {
+			s.release(cfg)
+			released = true
+		}
+	}
+	if released {
+		w.normalize()
+	}
+	return released
+}
+
+// Withhold releases records that a member has acquired but may not see. The delivery counts.
+func (w *Window) Withhold(cfg Config, member string, now time.Time, ranges []Delivered) {
+	w.takeBack(member, ranges, func(s *status) {
+		if s.release(cfg); s.state == available {
+			s.member, s.until = member, now.Add(withheldPause)
+		}
+	})
+}
+
+// Undo releases records that a member has acquired but was not sent. The delivery does not count.
+func (w *Window) Undo(member string, ranges []Delivered) {
+	w.takeBack(member, ranges, func(s *status) { *s = status{deliveries: s.deliveries - 1} })
+}
+
+func (w *Window) takeBack(member string, ranges []Delivered, change func(*status)) {
+	for _, d := range ranges {
+		w.update(d.Range, func(s *status) {
+			if s.heldBy(member) && s.deliveries == d.Count {
+				change(s)
+			}
+		})
+	}
+	w.normalize()
+}
+
+// DeadLetter is a range that awaits the dead-letter topic.
+type DeadLetter struct {
+	Delivered
+	// Rejected is false if the records have reached the delivery limit.
+	Rejected bool
+}
+
+// DeadLetters returns the ranges that await the dead-letter topic, in ascending order.
+func (w *Window) DeadLetters() (letters []DeadLetter) {
+	for _, s := range w.spans {
+		if s.state == rejected || s.state == exhausted {
+			letters = append(letters, DeadLetter{Delivered{s.Range, s.deliveries}, s.state == rejected})
+		}
+	}
+	return letters
+}
+
+// DeadLettered finishes the offsets in r that await the dead-letter topic.
+func (w *Window) DeadLettered(r Range) {
+	w.update(r, func(s *status) {
+		if s.state == rejected || s.state == exhausted {
+			*s = status{state: done}
+		}
+	})
+	w.normalize()
+}

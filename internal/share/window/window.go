@@ -1,0 +1,156 @@
+// Package window is the state machine of one share partition (KIP-932): which records of a
+// partition a share group has finished, which are locked by a member, and how often each has been
+// delivered. It does no I/O and reads no clock.
+//
+//	          Acquire                 accept, gap
+//	available ───────▶ acquired ────────────────────────────────────────▶ done
+//	    ▲               │   │   reject, or the delivery limit              ▲
+//	    └───────────────┘   └──────────────────────────────▶ dead letter ──┘
+//	 release, lock timeout
+//
+// State is kept for ranges of offsets, never for batches: a backend may return the same records
+// in different batches each time.
+package window
+
+import (
+	"slices"
+	"sort"
+	"time"
+)
+
+// Config holds the group configs that the state machine obeys. They may change between calls.
+type Config struct {
+	LockDuration  time.Duration
+	DeliveryLimit int16
+	// MaxLocks limits the records that have been delivered and are not done.
+	MaxLocks int64
+	// Renew allows members to renew locks.
+	Renew bool
+	// DeadLetter keeps records that fail until [Window.DeadLettered] is called for them.
+	DeadLetter bool
+}
+
+// state values are stored, except for acquired.
+type state uint8
+
+const (
+	available state = iota
+	done
+	rejected  // awaits the dead-letter topic
+	exhausted // awaits the dead-letter topic
+	acquired
+)
+
+// status is what all offsets of a span have in common.
+type status struct {
+	state      state
+	deliveries int16
+	// member holds the lock of an acquired span. An available span was withheld from it.
+	member string
+	// until is when the lock expires, or when a withheld span is offered to member again.
+	until time.Time
+}
+
+type span struct {
+	Range
+	status
+}
+
+// Window is a share partition. All offsets below its start are done, and no offset from its end on
+// has been delivered. It is not safe for concurrent use.
+type Window struct {
+	start int64
+	// spans cover the offsets from start to the end without holes. Between calls, neighbors differ
+	// in status, the first is not done, and the last has been delivered or is done.
+	spans []span
+	// inFlight counts the offsets of spans that are not done.
+	inFlight int64
+}
+
+// New returns a window that delivers from an offset on.
+func New(start int64) *Window { return &Window{start: start} }
+
+// Start returns the first offset that is not done.
+func (w *Window) Start() int64 { return w.start }
+
+// InFlight returns the number of offsets in the window that are not done.
+func (w *Window) InFlight() int64 { return w.inFlight }
+
+// Lag returns the number of offsets below the log end offset that are not done.
+func (w *Window) Lag(logEnd int64) int64 { return max(logEnd-w.end(), 0) + w.inFlight }
+
+func (w *Window) end() int64 {
+	if len(w.spans) == 0 {
+		return w.start
+	}
+	return w.spans[len(w.spans)-1].Last + 1
+}
+
+// Advance gives up the offsets below the log start offset. It reports whether there were any.
+func (w *Window) Advance(logStart int64) bool {
+	if logStart <= w.start {
+		return false
+	}
+	w.spans, w.start = slices.Delete(w.spans, 0, w.split(logStart)), logStart
+	w.normalize()
+	return true
+}
+
+// Truncate forgets the offsets from an offset on, because the log will assign them again.
+func (w *Window) Truncate(offset int64) {
+	at := w.split(offset)
+	w.spans, w.start = slices.Delete(w.spans, at, len(w.spans)), min(w.start, offset)
+	w.normalize()
+}
+
+// find returns the index of the first span that ends at or after an offset.
+func (w *Window) find(offset int64) int {
+	return sort.Search(len(w.spans), func(i int) bool { return w.spans[i].Last >= offset })
+}
+
+// split makes a span begin at an offset, and returns the number of spans below the offset.
+func (w *Window) split(offset int64) int {
+	i := w.find(offset)
+	if i == len(w.spans) || w.spans[i].First >= offset {
+		return i
+	}
+	w.spans = slices.Insert(w.spans, i, w.spans[i])
+	w.spans[i].Last, w.spans[i+1].First = offset-1, offset
+	return i + 1
+}
+
+// update calls change for the part of each span that lies in r. The caller normalizes.
+func (w *Window) update(r Range, change func(*status)) {
+	if r = r.Intersect(Range{w.start, w.end() - 1}); r.Len() == 0 {
+		return
+	}
+	from := w.split(r.First)
+	for i, to := from, w.split(r.Last+1); i < to; i++ {
+		change(&w.spans[i].status)
+	}
+}
+
+// normalize restores the invariants of the fields.
+func (w *Window) normalize() {
+	kept := w.spans[:0]
+	for _, s := range w.spans {
+		switch last := len(kept) - 1; {
+		case last < 0 && s.state == done:
+			w.start = s.Last + 1
+		case last >= 0 && kept[last].status == s.status:
+			kept[last].Last = s.Last
+		default:
+			kept = append(kept, s)
+		}
+	}
+	if last := len(kept) - 1; last >= 0 && kept[last].status == (status{}) {
+		kept = kept[:last]
+	}
+	clear(w.spans[len(kept):])
+	w.spans, w.inFlight = kept, 0
+	for _, s := range kept {
+		if s.state != done {
+			w.inFlight += s.Len()
+		}
+	}
+}
