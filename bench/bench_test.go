@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
 
+	"github.com/iggykafka/gateway/app"
 	"github.com/iggykafka/gateway/app/gatewaytest"
 )
 
@@ -36,6 +37,7 @@ func TestMeasurements(t *testing.T) {
 		"kept":         {"20 groups to Empty", "ListGroups of 25 groups p99", "DescribeGroups of 25 groups p50", "OffsetFetch of 25 groups p50", "DeleteGroups of 25 groups"},
 		"rebalance":    {"3 members to Stable"},
 		"transactions": {"transactions", "transaction p99"},
+		"queue":        {"queue 100 B", "queue 64 KiB"},
 		"idle":         {"each idle connection"},
 		"flood":        {"3 clients alone p99", "3 clients in the flood p99", "newcomers in the flood p99", "p99 in the flood to p99 alone", "p99 in the flood to p99 beside one", "connections: reset"},
 	}
@@ -47,7 +49,9 @@ func TestMeasurements(t *testing.T) {
 			continue // need a program of their own; see TestStartup and TestIggy
 		}
 		t.Run(m.name, func(t *testing.T) {
-			on := &target{name: "A", addr: gatewaytest.Start(t)}
+			on := &target{name: "A", addr: gatewaytest.Start(t, gatewaytest.Config(func(c *app.Config) {
+				c.Groups.ConsumerHeartbeatInterval = 100 * time.Millisecond
+			}))}
 			on.find()
 			if m.name == "flood" {
 				o.beside = &target{name: "beside", addr: gatewaytest.Start(t)}

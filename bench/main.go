@@ -100,7 +100,7 @@ func run(ctx context.Context, args []string) error {
 		fmt.Fprintf(flags.Output(), "usage: bench [flags] ADDRESS [ADDRESS [ADDRESS]]\n       bench datapath [flags]\n\nmeasurements: %s\n\n", strings.Join(names(), " "))
 		flags.PrintDefaults()
 	}
-	only := flags.String("only", "", "comma-separated measurements to run (default: all except sparse, readback, transactions, converge, flood, native and startup)")
+	only := flags.String("only", "", "comma-separated measurements to run (default: all except sparse, readback, transactions, queue, converge, flood, native and startup)")
 	jsonFile := flags.String("json", "", "also write the results to this file as JSON")
 	startA := flags.String("start-a", "", "command that starts server A, for startup, kept and flood")
 	startB := flags.String("start-b", "", "command that starts server B")

@@ -33,6 +33,7 @@ func measurements() []measurement {
 		{name: "readback", run: readBack, optIn: true},
 		{name: "cleaning", run: cleaning},
 		{name: "transactions", run: transactions, optIn: true},
+		{name: "queue", run: queue, optIn: true},
 		{name: "roundtrip", run: roundTrip},
 		{name: "groups", run: manyGroups},
 		{name: "kept", run: keptGroups, cold: true},
