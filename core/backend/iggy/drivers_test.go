@@ -15,6 +15,21 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 )
 
+// createTopic creates a topic and its stream. Iggy 0.9 may leave a change undecided that meets a
+// login or a logout, so it retries.
+func createTopic(t *testing.T, d driver.Driver, at driver.Topic, settings driver.TopicSettings) {
+	t.Helper()
+	require.NoError(t, retry(t.Context(), func() error {
+		if _, err := d.EnsureStream(t.Context(), at.Stream); err != nil {
+			return err
+		}
+		if _, err := d.Topic(t.Context(), at); !driver.IsMissing(err) {
+			return err
+		}
+		return d.CreateTopic(t.Context(), at, settings)
+	}))
+}
+
 // eachDriver runs a test with the driver of every version. The stream has a topic with 20 partitions.
 func eachDriver(t *testing.T, test func(t *testing.T, d driver.Driver, at driver.Topic)) {
 	t.Parallel()
@@ -27,9 +42,7 @@ func eachDriver(t *testing.T, test func(t *testing.T, d driver.Driver, at driver
 		require.NoError(t, d.Start(t.Context()))
 		defer d.Close()
 		at := driver.Topic{Stream: "s", Name: "t"}
-		_, err = d.EnsureStream(t.Context(), at.Stream)
-		require.NoError(t, err)
-		require.NoError(t, d.CreateTopic(t.Context(), at, driver.TopicSettings{Partitions: 20, Retention: driver.KeepAll, SegmentSize: 1}))
+		createTopic(t, d, at, driver.TopicSettings{Partitions: 20, Retention: driver.KeepAll, SegmentSize: 1})
 		test(t, d, at)
 	})
 }

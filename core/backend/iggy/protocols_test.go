@@ -103,14 +103,7 @@ func TestDurabilityOfTopics(t *testing.T) {
 		require.Len(t, advice, untested)
 
 		unsafe := driver.TopicSettings{Partitions: 1, Retention: driver.KeepAll, Durability: driver.DurabilityBuffered}
-		// The server may leave a change undecided that meets a login or a logout, such as those of Inspect.
-		require.NoError(t, retry(t.Context(), func() error {
-			at := driver.Topic{Stream: "kafka", Name: "unsafe"}
-			if _, err := b.store.server.Topic(t.Context(), at); !driver.IsMissing(err) {
-				return err
-			}
-			return b.store.server.CreateTopic(t.Context(), at, unsafe)
-		}))
+		createTopic(t, b.store.server, driver.Topic{Stream: "kafka", Name: "unsafe"}, unsafe)
 		advice, err = Inspect(t.Context(), b.cfg, false, nil)
 		require.NoError(t, err)
 		advice = advice[untested:]
