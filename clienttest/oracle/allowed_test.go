@@ -24,6 +24,13 @@ var allowed = []allowance{
 	{`Offsets/commit as a member of nothing .*`, `.*ErrorCode`, `22|69`, `25`, "groups do not outlive the gateway: 25 makes their members join again"},
 	{`Groups/describe with operations .*`, `.*AuthorizedOperations`, `3400`, `-2147483648`, "operations of groups are computed where there is an authorizer"},
 
+	// Share groups and group configs.
+	{`ShareMembers/(no|long) member ID v1`, `ErrorMessage`, `null`, `"MemberId .*`, "says what is wrong"},
+	{`ShareMembers/unknown group v1`, `Error(Code|Message)`, `69|"Share group .*`, `25|"Group .*`, "groups do not outlive the gateway: 25 makes their members join again"},
+	{`ShareMembers/set share.record.lock.duration.ms=60001 v1`, `.*ErrorMessage`, `".* 15000 to .*`, `".* 1000 to .*`, "locks may be as short as a second"},
+	{`ShareMembers/default of .*assignment.interval.ms v4`, `.*Value`, `"1000"`, `"0"`, "only large groups wait between assignments"},
+	{`ShareMembers/default of .*(offload|recovery|warmup|task.offset).*`, `Resources.0..Configs.*`, `null|absent`, `.*`, "Kafka does not list internal configs"},
+
 	// Tools.
 	{`Tools/subscribe.*`, `DeltaTemporality`, `true`, `false`, "Prometheus counts in totals, and a lost push loses nothing"},
 	{`Tools/last push again v0`, `ErrorCode`, `0`, `42`, "a client that has ended stays so; in Kafka a push that is refused makes it come back"},

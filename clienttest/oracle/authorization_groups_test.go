@@ -151,5 +151,5 @@ func groupSubjects() []subject {
 		{name: "LeaveGroup", min: 0, max: 5, build: func(_ *side, v int16) kmsg.Request { return leave(v, "auth-group", "nobody", "no one") }, grants: grants},
 		{name: "DescribeGroups", min: 0, max: 6, build: describe("auth-other", "auth-group", "auth-none", "other"), capture: sortGroups, grants: grants},
 		{name: "ListGroups", min: 0, max: 5, build: func(*side, int16) kmsg.Request { return kmsg.NewPtrListGroupsRequest() }, capture: groupsOf("auth-"), grants: grants},
-	}}, consumerSubject(), streamsGroupSubject()}
+	}}, consumerSubject(), shareMemberSubject(), streamsGroupSubject()}
 }

@@ -26,6 +26,7 @@ var streams = []stream{
 	{"Users", userSteps},
 	{"Delete", deleteSteps},
 	{"Transactions", transactionProtocolSteps},
+	{"ShareMembers", shareMemberSteps},
 }
 
 // keysOf keeps the rows of the keys that the gateway serves: a broker has more.
