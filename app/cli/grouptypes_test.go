@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -120,4 +121,43 @@ func TestStreamsGroup(t *testing.T) {
 	require.Contains(t, f.words("groups reset app --to-latest --execute"), "has members")
 	require.Contains(t, f.words("groups forget app --topic orders"), "GROUP_SUBSCRIBED_TO_TOPIC")
 	require.Contains(t, f.words("groups delete app"), "NON_EMPTY_GROUP")
+}
+
+func TestShareGroup(t *testing.T) {
+	t.Parallel()
+	for _, name := range []string{"memory", "durable"} {
+		t.Run(name, func(t *testing.T) {
+			f := newGroupFixture(t, name)
+			offsets := kadm.Offsets{}
+			offsets.AddOffset("orders", 0, 1, -1)
+			_, err := kadm.NewClient(f.client).AlterShareGroupOffsets(t.Context(), "queue", offsets)
+			require.NoError(t, err)
+			require.Equal(t, "GROUP TYPE PROTOCOL STATE queue share share Empty", f.words("groups list"))
+			require.Contains(t, f.words("groups reset queue --shift-by 2 --execute"), "orders 0 1 3 reset")
+			f.requireLag("queue", "Empty", 2)
+			require.Contains(t, f.page("/metrics"), `kafka_gateway_consumer_lag_records{group="queue",partition="0",topic="orders"} 2`)
+
+			heartbeat := func(epoch int32) {
+				resp, err := (&kmsg.ShareGroupHeartbeatRequest{
+					GroupID: "queue", MemberID: "a", MemberEpoch: epoch, SubscribedTopicNames: []string{"orders"},
+				}).RequestWith(t.Context(), f.client)
+				require.NoError(t, err)
+				require.Zero(t, resp.ErrorCode)
+			}
+			heartbeat(0)
+			require.Contains(t, f.words("groups describe --all"), "lag 2 MEMBER INSTANCE CLIENT HOST ASSIGNED a - - - orders/0 orders/1 "+
+				"TOPIC PARTITION COMMITTED START END LAG MEMBER orders 0 3 0 5 2 a orders 1 - 0 2 - a")
+			require.Contains(t, f.page("/console/groups"), "queue Stable 2 1 share")
+			require.Contains(t, f.page("/console/group?name=queue"), "2 partitions orders 0–1 Share offsets")
+			require.Contains(t, f.words("groups reset queue --to-latest --execute"), "has members")
+			require.Contains(t, f.words("groups forget queue --topic orders"), "has members")
+			require.Contains(t, f.words("groups delete queue"), "NON_EMPTY_GROUP")
+
+			heartbeat(-1)
+			require.Contains(t, f.words("groups forget queue --topic orders:0"), "only for whole topics")
+			require.Contains(t, f.words("groups delete queue --dry-run"), "1 committed offset")
+			require.Contains(t, f.words("groups delete queue"), "queue deleted")
+			require.Contains(t, f.words("groups describe queue"), "GROUP_ID_NOT_FOUND")
+		})
+	}
 }
