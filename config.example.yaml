@@ -388,11 +388,11 @@ groups:
   # removed (default 5m).
   new_member_join_timeout: 5m
 
-  # How long a member that uses the consumer group protocol (KIP-848) stays in
+  # How long a member of a consumer (KIP-848), share or streams group stays in
   # its group without a heartbeat (default 45s; 0: the default).
   consumer_session_timeout: 45s
 
-  # How often members that use the consumer group protocol send heartbeats
+  # How often members of consumer, share and streams groups send heartbeats
   # (default 5s; 0: the default).
   consumer_heartbeat_interval: 5s
 
@@ -415,8 +415,8 @@ groups:
 
   # The maximum combined size of the instance ID, protocol names and metadata in
   # one JoinGroup request, and the maximum size of one assignment (default
-  # 1MiB). It also limits the IDs and subscription in a ConsumerGroupHeartbeat
-  # request.
+  # 1MiB). It also limits the IDs and subscription in the heartbeats of the
+  # other group protocols.
   max_member_bytes: 1MiB
 
   # The maximum combined size of one group's member IDs, instance IDs and each

@@ -31,11 +31,11 @@ type Config struct {
 	// NewMemberJoinTimeout is how long a new member may wait for its first join to
 	// complete before it is removed (default 5m).
 	NewMemberJoinTimeout time.Duration `koanf:"new_member_join_timeout"`
-	// ConsumerSessionTimeout is how long a member that uses the consumer group protocol
-	// (KIP-848) stays in its group without a heartbeat (default 45s; 0: the default).
+	// ConsumerSessionTimeout is how long a member of a consumer (KIP-848), share or
+	// streams group stays in its group without a heartbeat (default 45s; 0: the default).
 	ConsumerSessionTimeout time.Duration `koanf:"consumer_session_timeout"`
-	// ConsumerHeartbeatInterval is how often members that use the consumer group
-	// protocol send heartbeats (default 5s; 0: the default).
+	// ConsumerHeartbeatInterval is how often members of consumer, share and streams
+	// groups send heartbeats (default 5s; 0: the default).
 	ConsumerHeartbeatInterval time.Duration `koanf:"consumer_heartbeat_interval"`
 	// ConsumerAssignor is the assignor of a consumer group whose members request none:
 	// uniform, range or a plugin's (default uniform).
@@ -53,8 +53,8 @@ type Config struct {
 	MaxProtocols int `koanf:"max_protocols"`
 	// MaxMemberBytes is the maximum combined size of the instance ID, protocol names
 	// and metadata in one JoinGroup request, and the maximum size of one assignment
-	// (default 1MiB). It also limits the IDs and subscription in a ConsumerGroupHeartbeat
-	// request.
+	// (default 1MiB). It also limits the IDs and subscription in the heartbeats of the
+	// other group protocols.
 	MaxMemberBytes int `koanf:"max_member_bytes"`
 	// MaxRosterBytes is the maximum combined size of one group's member IDs, instance
 	// IDs and each member's largest metadata (default 64MiB). The durable coordinator
