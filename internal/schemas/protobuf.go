@@ -84,7 +84,16 @@ func (s protobufSchema) decode(payload []byte) (text []byte, name string, err er
 	return text, string(descriptor.FullName()), err
 }
 
-func (s protobufSchema) toJSON(descriptor protoreflect.MessageDescriptor, payload []byte) ([]byte, error) {
+// recoverConversion turns a panic of protojson into an error. That library recognizes well-known
+// types by name and assumes their fields, but a schema can define such a name differently.
+func recoverConversion(err *error) {
+	if cause := recover(); cause != nil {
+		*err = fmt.Errorf("cannot convert this schema; does it redefine a type of google.protobuf? (%.100s)", fmt.Sprint(cause))
+	}
+}
+
+func (s protobufSchema) toJSON(descriptor protoreflect.MessageDescriptor, payload []byte) (_ []byte, err error) {
+	defer recoverConversion(&err)
 	reader := protobufReader{types: s.types, longest: map[protoreflect.FullName]int{}}
 	message, err := reader.unmarshal(descriptor, payload, 0)
 	if err != nil {
@@ -108,7 +117,8 @@ func (s protobufSchema) encoder(name string) (encodeFunc, error) {
 	}
 	prefix, err := wire.AppendEncode(nil, 0, indexes)
 	prefix = bytes.TrimPrefix(prefix, make([]byte, 5)) // the caller writes the ID
-	return func(dst, text []byte) ([]byte, error) {
+	return func(dst, text []byte) (_ []byte, err error) {
+		defer recoverConversion(&err)
 		message := dynamicpb.NewMessage(descriptor)
 		if err := (protojson.UnmarshalOptions{Resolver: s.types}).Unmarshal(text, message); err != nil {
 			return nil, err

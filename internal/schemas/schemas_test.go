@@ -170,6 +170,52 @@ func TestEncodingErrors(t *testing.T) {
 	}
 }
 
+// The library panics if a message has the name of a well-known type, but other fields.
+func TestRedefinedWellKnownTypes(t *testing.T) {
+	for name, text := range map[string]string{"Timestamp": `"2026-01-31T12:00:00Z"`, "Any": `{"@type":"/google.protobuf.Any","value":{}}`, "StringValue": `"a"`} {
+		s, err := newProtobuf(t.Context(), `syntax = "proto3"; package google.protobuf; message `+name+` { int32 other = 3; }`, nil)
+		require.NoError(t, err)
+		_, _, err = s.decode([]byte{0})
+		require.ErrorContains(t, err, "cannot convert this schema", name)
+		encode, err := s.encoder("")
+		require.NoError(t, err)
+		_, err = encode(nil, []byte(text))
+		require.ErrorContains(t, err, "cannot convert this schema", name)
+	}
+}
+
+// Encoding what was decoded gives the same bytes, also where a value fits several types.
+func TestAvroKeepsBranchesAndExtremes(t *testing.T) {
+	long := func(n int64) []byte { return binary.AppendVarint(nil, n) }
+	logical := func(kind, name string) string { return fmt.Sprintf(`{"type":%q,"logicalType":%q}`, kind, name) }
+	for schema, payload := range map[string][]byte{
+		`["int","long"]`:     {2, 2},
+		`["double","float"]`: {2, 0, 0, 0x80, 0x3f},
+		`["string","bytes"]`: {2, 2, 'a'},
+		`["string",{"type":"enum","name":"E","symbols":["a"]}]`:                               {2, 0},
+		`[{"type":"record","name":"A","fields":[]},{"type":"record","name":"B","fields":[]}]`: {2},
+		`["null",{"type":"map","values":"string"}]`:                                           append([]byte{2, 2, 6}, "map\x02a\x00"...),
+		`["null",{"type":"record","name":"A","fields":[{"name":"A","type":"int"}]}]`:          {2, 2},
+		`["string",` + logical("long", "timestamp-millis") + `]`:                              {2, 2},
+		logical("long", "timestamp-millis"):                                                   long(math.MaxInt64),
+		logical("long", "timestamp-micros"):                                                   long(math.MinInt64),
+		logical("int", "date"):                                                                long(math.MaxInt32),
+		logical("string", "uuid"):                                                             append(long(36), "6BA7B810-9DAD-11D1-80B4-00C04FD430C8"...),
+	} {
+		t.Run(schema, func(t *testing.T) {
+			s, err := newAvro(schema, nil)
+			require.NoError(t, err)
+			text, _, err := s.decode(payload)
+			require.NoError(t, err)
+			encode, err := s.encoder("")
+			require.NoError(t, err)
+			again, err := encode(nil, text)
+			require.NoError(t, err, string(text))
+			require.Equal(t, payload, again, string(text))
+		})
+	}
+}
+
 // Small records that describe huge values fail before they are built.
 func TestLimits(t *testing.T) {
 	doubling := `{"type":"record","name":"R0","fields":[]}`
