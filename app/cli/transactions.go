@@ -21,10 +21,15 @@ func transactions(o *options) *cobra.Command {
 		transactionsList(o), transactionsDescribe(o), transactionsAbort(o))
 }
 
-// stateOngoing is the state of a transaction whose outcome is not decided.
-const stateOngoing = "Ongoing"
+// The states that abort tells apart.
+const (
+	stateEmpty          = "Empty"   // the producer has not begun a transaction
+	stateOngoing        = "Ongoing" // the outcome is not decided
+	statePrepareCommit  = "PrepareCommit"
+	stateCompleteCommit = "CompleteCommit"
+)
 
-var transactionStates = []string{"Empty", stateOngoing, "PrepareCommit", "PrepareAbort", "CompleteCommit", "CompleteAbort", "PrepareEpochFence", "Dead"}
+var transactionStates = []string{stateEmpty, stateOngoing, statePrepareCommit, "PrepareAbort", stateCompleteCommit, "CompleteAbort", "PrepareEpochFence", "Dead"}
 
 // transactionRow is a transactional ID in a list.
 type transactionRow struct {
@@ -186,7 +191,8 @@ func transactionsAbort(o *options) *cobra.Command {
 					x.Topics.Each(func(string, int32) { partitions++ })
 					d.note(id, "would be aborted in "+english.Plural(partitions, "partition", ""), nil)
 				default:
-					d.note(id, "aborted; its producer is fenced", fence(ctx, admin, x))
+					outcome, err := fence(ctx, admin, x)
+					d.note(id, outcome, err)
 				}
 			}
 			return d.outcome()
@@ -197,7 +203,10 @@ func transactionsAbort(o *options) *cobra.Command {
 
 // fence takes over a transactional ID as a new producer does, which makes the coordinator abort
 // the open transaction. Writing markers directly would let the other partitions commit.
-func fence(ctx context.Context, admin cluster, x kadm.DescribedTransaction) error {
+//
+// Before a retry it looks at the ID again: a fenced application often restarts at once, and its
+// next transaction must not be aborted too.
+func fence(ctx context.Context, admin cluster, x kadm.DescribedTransaction) (outcome string, err error) {
 	req := kmsg.NewPtrInitProducerIDRequest()
 	req.TransactionalID, req.TransactionTimeoutMillis = &x.TxnID, x.TimeoutMillis
 	for {
@@ -207,7 +216,15 @@ func fence(ctx context.Context, admin cluster, x kadm.DescribedTransaction) erro
 		}
 		// Kafka returns CONCURRENT_TRANSACTIONS until it has written the markers.
 		if retry := errors.Is(err, kerr.ConcurrentTransactions) || notYet(err); !retry || !pause(ctx) {
-			return err
+			return "aborted; its producer is fenced", err
+		}
+		switch now, err := describeTransaction(ctx, admin, x.TxnID); {
+		case err != nil:
+			return "", err
+		case now.State == stateEmpty, now.StartTimestamp > x.StartTimestamp:
+			return "ended; the ID is in use again, and its current producer is left alone", nil
+		case now.State == statePrepareCommit, now.State == stateCompleteCommit:
+			return "", errors.New("the producer committed first")
 		}
 	}
 }

@@ -1,14 +1,20 @@
 package cli_test
 
 import (
+	"context"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/iggykafka/gateway/app/gatewaytest"
+	"github.com/iggykafka/gateway/core/handler"
+	"github.com/iggykafka/gateway/plugin"
 )
 
 func TestTransactions(t *testing.T) {
@@ -52,4 +58,56 @@ func TestTransactions(t *testing.T) {
 	require.NotContains(t, run("transactions list"), "missing", "abort must not create an ID")
 	write(healthy, "again")
 	require.NoError(t, healthy.EndTransaction(t.Context(), kgo.TryCommit), "an idle producer is not fenced")
+}
+
+// The coordinator can ask abort to retry, and the transaction can end in the meantime.
+func TestAbortRetriesOnlyForTheSameTransaction(t *testing.T) {
+	t.Parallel()
+	type response = *kmsg.InitProducerIDResponse
+	var meanwhile atomic.Pointer[func() error]
+	busyOnce := plugin.Around(func(ctx context.Context, _ handler.Call, req *kmsg.InitProducerIDRequest, next plugin.Next[response]) (response, error) {
+		act := meanwhile.Swap(nil)
+		if act == nil {
+			return next(ctx)
+		}
+		resp := req.ResponseKind().(response)
+		resp.ErrorCode = kerr.ConcurrentTransactions.Code
+		return resp, (*act)()
+	})
+	s := &scenario{addr: gatewaytest.Start(t, plugin.New("busy", busyOnce))}
+	mustExecute(t, "topics create orders -b "+s.addr)
+	producer := func(id string) *kgo.Client {
+		client, err := kgo.NewClient(kgo.SeedBrokers(s.addr), kgo.TransactionalID(id), kgo.TransactionTimeout(10*time.Minute))
+		require.NoError(t, err)
+		t.Cleanup(client.Close)
+		return client
+	}
+	write := func(client *kgo.Client) error {
+		if err := client.BeginTransaction(); err != nil {
+			return err
+		}
+		return client.ProduceSync(t.Context(), &kgo.Record{Topic: "orders"}).FirstErr()
+	}
+	commit := func(client *kgo.Client) error { return client.EndTransaction(t.Context(), kgo.TryCommit) }
+	abort := func(id string, client *kgo.Client, act func() error) string {
+		require.NoError(t, write(client))
+		meanwhile.Store(&act)
+		return s.run(t, []string{"transactions", "abort", id})
+	}
+
+	stuck := producer("stuck")
+	require.Contains(t, abort("stuck", stuck, func() error { return nil }), "aborted; its producer is fenced")
+	require.Error(t, commit(stuck))
+
+	successor := producer("restarted")
+	out := abort("restarted", producer("restarted"), func() error {
+		time.Sleep(2 * time.Millisecond) // start times are in milliseconds
+		return write(successor)
+	})
+	require.NoError(t, commit(successor))
+	require.Contains(t, out, "the ID is in use again")
+
+	slow := producer("slow")
+	require.Contains(t, abort("slow", slow, func() error { return commit(slow) }), "error: slow: the producer committed first")
+	require.NoError(t, write(slow))
 }
