@@ -14,7 +14,7 @@ import (
 )
 
 // subjects is what TestAuthorization goes through.
-var subjects = slices.Concat(recordSubjects(), offsetSubjects(), groupSubjects(), topicSubjects(), toolSubjects, userSubjects(), quotaSubjects, []subject{transactionSubject()})
+var subjects = slices.Concat(recordSubjects(), offsetSubjects(), groupSubjects(), topicSubjects(), toolSubjects, userSubjects(), quotaSubjects, []subject{transactionSubject(), sharePartitionSubject()})
 
 // allowedUnderGrants lists the differences of TestAuthorization, as allowed does.
 var allowedUnderGrants = []allowance{

@@ -5,6 +5,7 @@ package oracle
 import (
 	"context"
 	"fmt"
+	"reflect"
 	"strings"
 	"testing"
 	"time"
@@ -17,7 +18,7 @@ import (
 )
 
 const (
-	shareGroup, shareTopic, shareLetters = "oracle-share", "oracle-jobs", "dlq.oracle"
+	shareGroup, shareTopic, shareLetters = "oracle-queue", "oracle-jobs", "dlq.oracle"
 	memberA, memberB                     = "AAAAAAAAAAAAAAAAAAAAAQ", "AAAAAAAAAAAAAAAAAAAAAg"
 )
 
@@ -174,9 +175,10 @@ func shareSteps() (steps []step) {
 	add("eventually a dead letter", 12, func(s *side) kmsg.Request { return fetch(s, shareLetters, 0, 0) })
 	describe("eventually the lag")
 	acquire("fetch the released record", memberA, 9, 1, 1)
-	acquire("fetch the rest", memberA, 10, 4, 1) // so the next fetch waits for Kafka's background release
+	acquire("fetch the rest of a batch", memberA, 10, 1, 1)
+	acquire("fetch the last batch", memberA, 11, 3, 0) // so the next fetch waits for Kafka's background release
 	acknowledge("close", memberB, -1, acks(3, 3, accept))
-	acquire("fetch the closed session's record", memberA, 11, 1, 1)
+	acquire("fetch the closed session's record", memberA, 12, 1, 1)
 	describe("describe an unknown topic", kmsg.DescribeShareGroupOffsetsRequestGroupTopic{Topic: "oracle-nobody", Partitions: []int32{0}})
 	alter("alter with members", shareTopic)
 	remove("delete with members", shareGroup, shareTopic)
@@ -191,4 +193,76 @@ func shareSteps() (steps []step) {
 	remove("delete", shareGroup, shareTopic)
 	describe("describe after delete")
 	return steps
+}
+
+// sharePartitionSubject is the APIs of share partitions. Its requests name topics or partitions that do
+// not exist, so they change nothing.
+func sharePartitionSubject() subject {
+	const group, topic, partition = "auth-queue", "queue-a", 9
+	prepare := func(*side) []kmsg.Request {
+		create := createTopics(newTopic(topic, 1))
+		create.Version = 7
+		return []kmsg.Request{create, &kmsg.AlterShareGroupOffsetsRequest{GroupID: group, Topics: []kmsg.AlterShareGroupOffsetsRequestTopic{
+			{Topic: topic, Partitions: make([]kmsg.AlterShareGroupOffsetsRequestTopicPartition, 1)},
+		}}}
+	}
+	grants := func(onGroup, onTopic string) []string {
+		return []string{onGroup + " group " + group, onTopic + " topic " + topic, onGroup + " group " + group + ", " + onTopic + " topic *"}
+	}
+	hideMessages := func(_ *side, resp kmsg.Response) { clearMessages(reflect.ValueOf(resp).Elem()) }
+	open := func() *kmsg.ShareFetchRequest {
+		return &kmsg.ShareFetchRequest{Version: 1, GroupID: str(group), MemberID: str(memberA), MaxRecords: 1, BatchSize: 1}
+	}
+	questions := []question{
+		{name: "ShareFetch", min: 2, max: 2, grants: grants("read", "read"), build: func(s *side, _ int16) kmsg.Request {
+			r := open()
+			r.Topics = []kmsg.ShareFetchRequestTopic{{TopicID: s.id("id of " + topic), Partitions: []kmsg.ShareFetchRequestTopicPartition{{Partition: partition}}}}
+			return r
+		}},
+		{
+			name: "ShareAcknowledge", min: 2, max: 2, grants: grants("read", "read"),
+			before: func(*side, int16) []kmsg.Request { return []kmsg.Request{open()} },
+			build: func(s *side, _ int16) kmsg.Request {
+				return &kmsg.ShareAcknowledgeRequest{GroupID: str(group), MemberID: str(memberA), ShareSessionEpoch: 1, Topics: []kmsg.ShareAcknowledgeRequestTopic{
+					{TopicID: s.id("id of " + topic), Partitions: []kmsg.ShareAcknowledgeRequestTopicPartition{{Partition: partition}}},
+				}}
+			},
+		},
+		{name: "DescribeShareGroupOffsets", min: 1, max: 1, grants: grants("describe", "describe"), build: func(*side, int16) kmsg.Request {
+			return &kmsg.DescribeShareGroupOffsetsRequest{Groups: []kmsg.DescribeShareGroupOffsetsRequestGroup{
+				{GroupID: group, Topics: []kmsg.DescribeShareGroupOffsetsRequestGroupTopic{{Topic: "queue-none", Partitions: []int32{partition}}}},
+			}}
+		}},
+		{name: "AlterShareGroupOffsets", grants: grants("read", "read"), build: func(*side, int16) kmsg.Request {
+			return &kmsg.AlterShareGroupOffsetsRequest{GroupID: group, Topics: []kmsg.AlterShareGroupOffsetsRequestTopic{
+				{Topic: "queue-none", Partitions: []kmsg.AlterShareGroupOffsetsRequestTopicPartition{{Partition: partition}}},
+			}}
+		}},
+		{name: "DeleteShareGroupOffsets", grants: grants("delete", "read"), build: func(*side, int16) kmsg.Request {
+			return &kmsg.DeleteShareGroupOffsetsRequest{GroupID: group, Topics: []kmsg.DeleteShareGroupOffsetsRequestTopic{{Topic: "queue-none"}}}
+		}},
+	}
+	for i := range questions {
+		questions[i].capture = hideMessages
+	}
+	return subject{name: "SharePartitions", prepare: prepare, ask: questions}
+}
+
+// clearMessages removes the error messages of a response, which are the gateway's own.
+func clearMessages(v reflect.Value) {
+	switch v.Kind() {
+	case reflect.Slice:
+		for i := range v.Len() {
+			clearMessages(v.Index(i))
+		}
+	case reflect.Struct:
+		for i := range v.NumField() {
+			if strings.HasSuffix(v.Type().Field(i).Name, "ErrorMessage") {
+				v.Field(i).SetZero()
+			} else {
+				clearMessages(v.Field(i))
+			}
+		}
+	default:
+	}
 }
