@@ -77,3 +77,15 @@ func TestStreamsOfflineMigration(t *testing.T) {
 		}
 	})
 }
+
+// After a change from the memory coordinator, only the offsets of a running application
+// are left, as an empty classic group.
+func TestStreamsMemberRejoinsEmptyClassicGroup(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := startOn(t, &slowLedger{})
+		require.Equal(t, coordinator.None, c.CheckCommit(t.Context(), coordinator.HeartbeatRequest{Group: "g", Generation: -1}))
+		require.Equal(t, coordinator.UnknownMemberID, c.StreamsHeartbeat(t.Context(), streamsRequest("a", 7)).Code)
+		require.Equal(t, coordinator.None, c.StreamsHeartbeat(t.Context(), streamsRequest("a", 0)).Code)
+	})
+}

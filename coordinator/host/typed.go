@@ -167,12 +167,15 @@ func attemptAs[M machine.Machine](
 	before, now := e.machine.Mark(), c.clock.Now()
 	effects := e.machine.Tick(now)
 	var unused group.Usage
+	convertible := t.commitsOffsets && classicOf(e.machine) != nil && e.machine.Idle()
 	switch g, same := e.machine.(M); {
 	case same && !g.Empty():
 		outcome = step(g, now)
 	case !joins && e.machine.Empty():
 		outcome = c.missing(t, id, epoch)
-	case e.machine.Empty(), joins && t.commitsOffsets && classicOf(e.machine) != nil && e.machine.Idle():
+	case !joins && convertible: // only the group's offsets have survived a restart
+		outcome = noMembers(id)
+	case e.machine.Empty(), convertible:
 		created := t.create(id, c.machineEnv())
 		if outcome = step(created.(M), now); outcome.Code == coordinator.None {
 			before = e.replace(created, before)
@@ -195,11 +198,16 @@ func attemptAs[M machine.Machine](
 func (c *Host) missing(t groupType, id string, epoch int32) machine.Outcome {
 	switch {
 	case c.keeper == nil:
-		return machine.Refuse(coordinator.UnknownMemberID, "Group %s has no members.", id)
+		return noMembers(id)
 	case epoch < 0:
 		return machine.Refuse(coordinator.GroupIDNotFound, "Group %s not found.", id)
 	}
 	return machine.Refuse(coordinator.GroupIDNotFound, "%s%s group %s not found.", strings.ToUpper(t.name[:1]), t.name[1:], id)
+}
+
+// noMembers makes the sender of a heartbeat rejoin.
+func noMembers(id string) machine.Outcome {
+	return machine.Refuse(coordinator.UnknownMemberID, "Group %s has no members.", id)
 }
 
 // absentBytes is the size of a description of a group that has another type or does
