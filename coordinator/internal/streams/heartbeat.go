@@ -66,7 +66,11 @@ func (g *Group) Heartbeat(now time.Time, h Heartbeat) (result coordinator.Stream
 	g.finish(now)
 
 	result.MemberID, result.Epoch, result.EndpointEpoch = m.id, m.Epoch, g.endpointEpoch
-	result.Statuses, result.MissingTopics = g.statuses(m, delay), g.plan.layout.Missing
+	result.Statuses = g.statuses(m, delay)
+	// Topics are created with the member's permissions, which must not serve another topology.
+	if !g.isStale(m) {
+		result.MissingTopics = g.plan.layout.Missing
+	}
 	if send || changed || owned.differ(m) {
 		result.Assignment = new(g.plan.export(m.assignment()))
 	}
@@ -136,7 +140,12 @@ func (g *Group) update(now time.Time, m *member, h Heartbeat) (*member, machine.
 	if roster > 0 && g.roster+roster > g.Env.Config.MaxRosterBytes {
 		return nil, g.RefuseGrowth(coordinator.GroupMaxSizeReached)
 	}
-	if code := g.Fits(growth); code != coordinator.None {
+	code := g.Fits(growth)
+	if code != coordinator.None { // the offsets are only hints, and not worth the membership
+		growth.Bytes -= p.dropOffsets()
+		code = g.Fits(growth)
+	}
+	if code != coordinator.None {
 		return nil, g.RefuseGrowth(code)
 	}
 
@@ -217,13 +226,16 @@ func (g *Group) noteShutdown(r coordinator.StreamsHeartbeatRequest) {
 	}
 }
 
+// isStale reports whether a member has joined with an older topology than the group's.
+func (g *Group) isStale(m *member) bool { return m.topologyEpoch < g.plan.topology.Spec().Epoch }
+
 // statuses returns what a member should know, in Kafka's order and words.
 func (g *Group) statuses(m *member, delay string) (list []coordinator.StreamsStatus) {
 	add := func(code coordinator.StreamsStatusCode, format string, args ...any) {
 		list = append(list, coordinator.StreamsStatus{Code: code, Detail: fmt.Sprintf(format, args...)})
 	}
-	if epoch := g.plan.topology.Spec().Epoch; m.topologyEpoch < epoch {
-		add(coordinator.StaleTopology, "The member's topology epoch %d is behind the group's topology epoch %d.", m.topologyEpoch, epoch)
+	if g.isStale(m) {
+		add(coordinator.StaleTopology, "The member's topology epoch %d is behind the group's topology epoch %d.", m.topologyEpoch, g.plan.topology.Spec().Epoch)
 	}
 	if delay != "" {
 		add(coordinator.AssignmentDelayed, "Assignment delayed due to the configured %s.", delay)

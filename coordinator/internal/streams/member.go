@@ -57,6 +57,13 @@ func (p *profile) pairs() int { return len(p.tags) + len(p.offsets) + len(p.endO
 // size is the member's memory, without its tasks.
 func (p *profile) size() int64 { return int64(memberBytes + p.pairs()*pairBytes + p.text()) }
 
+// dropOffsets removes the task offsets, and returns the memory that they took.
+func (p *profile) dropOffsets() int64 {
+	before := p.size()
+	p.offsets, p.endOffsets = nil, nil
+	return before - p.size()
+}
+
 // rosterSize is what the member counts towards groups.max_roster_bytes.
 func (p *profile) rosterSize() int64 { return int64(len(p.id) + len(p.instance)) }
 
