@@ -194,13 +194,18 @@ func (f *fetch) fail(i int, err error) {
 // acquire reads a partition and locks records. If there is no memory for the first batch of the
 // response, it returns the size that it needs in buf.
 func (f *fetch) acquire(ctx context.Context, i int, buf []byte) (needed int, err error) {
-	p, log := f.partitions[i], f.service.log
+	p := f.partitions[i]
 	select {
 	case p.reading <- struct{}{}:
 		defer func() { <-p.reading }()
+		return f.read(ctx, i, buf)
 	case <-ctx.Done():
 		return 0, ctx.Err()
 	}
+}
+
+func (f *fetch) read(ctx context.Context, i int, buf []byte) (needed int, err error) {
+	p, log := f.partitions[i], f.service.log
 	visible, err := f.service.follow(ctx, p, f.cfg)
 	if err != nil {
 		f.fail(i, err)
@@ -211,7 +216,8 @@ func (f *fetch) acquire(ctx context.Context, i int, buf []byte) (needed int, err
 	if !ok || offset >= visible.LastStable {
 		return 0, nil
 	}
-	size := max(1, min(p.sizes.bytes(min(f.recordsLeft, f.cfg.MaxLocks)), f.bytesLeft))
+	maxBytes, size := p.sizes.bytes(min(f.recordsLeft, f.cfg.MaxLocks))
+	size = max(1, min(size, f.bytesLeft))
 	available, _, err := log.Available(ctx, p.Partition, offset, size)
 	if err != nil || available == 0 {
 		if err != nil {
@@ -219,12 +225,15 @@ func (f *fetch) acquire(ctx context.Context, i int, buf []byte) (needed int, err
 		}
 		return 0, nil
 	}
+	lent := buf
 	if f.borrowed = true; buf == nil {
 		if buf, err = f.memory.BufferUpTo(ctx, int(min(available, size))); err != nil {
 			return 0, err
 		}
 	}
-	data, _, err := log.Read(ctx, backend.Read{Partition: p.Partition, Offset: offset, MaxBytes: len(buf), Buf: buf[:len(buf):len(buf)], AtLeastOne: true})
+	data, _, err := log.Read(ctx, backend.Read{
+		Partition: p.Partition, Offset: offset, MaxBytes: int(min(maxBytes, int64(len(buf)))), Buf: buf[:len(buf):len(buf)], AtLeastOne: true,
+	})
 	if err != nil {
 		f.fail(i, err)
 		return 0, nil
@@ -247,7 +256,9 @@ func (f *fetch) acquire(ctx context.Context, i int, buf []byte) (needed int, err
 		f.fail(i, err)
 		return 0, nil
 	}
-	p.sizes.observe(batches)
+	if p.sizes.observe(batches) && visible.LastStable > batches[len(batches)-1].Last+1 {
+		return f.read(ctx, i, lent) // the first read of a partition only measures its records
+	}
 	f.lock(p, claim, batches, data, &f.results[i])
 	return 0, nil
 }

@@ -2,7 +2,6 @@ package share
 
 import (
 	"context"
-	"math"
 	"time"
 
 	"github.com/iggykafka/gateway/core/backend"
@@ -136,25 +135,24 @@ func (s *holeScanner) records(ctx context.Context, b record.Batch) []window.Rang
 // logs are read by. It follows the latest read.
 type sizeEstimate struct{ perOffset, largestBatch int64 }
 
-const (
-	firstRead = 1 << 20
-	minRead   = 64 << 10
-)
+const minRead = 4 << 10
 
-func (e sizeEstimate) bytes(records int64) int64 {
-	if e.perOffset == 0 {
-		return firstRead
-	}
-	n := max(min(records, math.MaxInt32)*e.perOffset, e.largestBatch, minRead)
-	return n + n/8
+// bytes returns how much to read for some records, and a buffer size that also fits a batch above
+// that. To read more would make a backend that builds its batches lock them all for one member.
+func (e sizeEstimate) bytes(records int64) (read, buffer int64) {
+	read = max(records*e.perOffset, minRead)
+	read += read / 8
+	return read, max(read, e.largestBatch+e.largestBatch/8)
 }
 
-func (e *sizeEstimate) observe(batches []storedBatch) {
+// observe reports whether the batches are the first that it has seen.
+func (e *sizeEstimate) observe(batches []storedBatch) (first bool) {
 	var bytes, offsets, largest int64
 	for _, b := range batches {
 		bytes, offsets, largest = bytes+int64(len(b.bytes)), offsets+b.Len(), max(largest, int64(len(b.bytes)))
 	}
 	if offsets > 0 {
-		e.perOffset, e.largestBatch = bytes/offsets+1, largest
+		first, e.perOffset, e.largestBatch = e.perOffset == 0, bytes/offsets+1, largest
 	}
+	return first
 }
