@@ -30,8 +30,9 @@ type Overlap interface {
 	// does not block. It keeps claims, whose meaning is up to the handler. Call.Login must not be
 	// used afterwards.
 	Yield(claims []uint64)
-	// Claimed reports whether a request that was still in progress when this one began has
-	// yielded with the claim. It may be called only before Yield.
+	// Claimed reports whether a request that was still being handled when this one began has
+	// yielded with the claim. A request whose response the client may have seen claims nothing.
+	// It may be called only before Yield.
 	Claimed(claim uint64) bool
 	// AwaitTurn waits until all earlier requests have ended, and returns how long that took.
 	AwaitTurn() time.Duration

@@ -191,6 +191,9 @@ func (c *conn) answer(t *turn) error {
 		}
 		return err
 	}
+	if t.yielded != nil {
+		t.yielded.handled.Store(true)
+	}
 	if c.caller.Session != nil && !c.known.Load() && c.caller.Session.LoggedIn() {
 		c.comesIn()
 	}
@@ -274,9 +277,12 @@ func (c *conn) mute(d time.Duration) bool {
 	return d > 0
 }
 
+// mutedFor is how long the connection stays muted; it is not positive if the connection may be read.
+func (c *conn) mutedFor() time.Duration { return time.Duration(c.mutedUntil.Load()) - c.age() }
+
 // unmuted waits until the connection may be read.
 func (c *conn) unmuted() {
-	left := time.Duration(c.mutedUntil.Load()) - c.age()
+	left := c.mutedFor()
 	if left <= 0 {
 		return
 	}

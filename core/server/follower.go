@@ -93,16 +93,20 @@ func (t *turn) Ended() bool {
 	return t.conn.pipeline.last().Ended()
 }
 
-// Wait implements guard.Before: it waits until the requests before have ended, and returns
-// how. That time is not the client's, who has its own from then on.
+// Wait implements guard.Before: it waits until the requests before have ended and any
+// throttling that they caused is over, and returns how they ended. That time does not count towards
+// the read timeout.
 func (t *turn) Wait() (err error) {
-	waits := !t.Ended()
+	waits := !t.Ended() || t.conn.mutedFor() > 0
 	if t.early {
 		err = <-t.conn.ended
 		t.conn.ended <- err // follow asks, too
 	}
 	if err == nil {
 		err = t.conn.pipeline.last().Wait()
+	}
+	if err == nil {
+		t.conn.unmuted()
 	}
 	if waits {
 		t.conn.readWithin(time.Now(), t.size)

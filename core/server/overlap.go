@@ -2,6 +2,7 @@ package server
 
 import (
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/iggykafka/gateway/core/handler"
@@ -18,9 +19,10 @@ import (
 
 // yielded is a request that has yielded. It implements guard.Before. A nil *yielded has ended.
 type yielded struct {
-	claims []uint64 // sorted
-	done   chan struct{}
-	err    error // closes the connection; valid once done is closed
+	claims  []uint64    // sorted; only the leader uses them
+	handled atomic.Bool // only the response is left to write
+	done    chan struct{}
+	err     error // closes the connection; valid once done is closed
 }
 
 // Ended reports whether the request and all before it have ended.
@@ -67,12 +69,23 @@ func (p *pipeline) shrink(n int) error {
 	return nil
 }
 
+// dropClaims removes the claims of the requests that have been handled. Their client may have read
+// the response, and reacted to it, before they end.
+func (p pipeline) dropClaims() {
+	for _, y := range p {
+		if y.handled.Load() {
+			y.claims = nil
+		}
+	}
+}
+
 // admit waits until a request that has been read may begin.
 func (c *conn) admit(t *turn) error {
 	if len(c.pipeline) > 0 {
 		if err := c.makeRoom(t); err != nil {
 			return err
 		}
+		c.pipeline.dropClaims()
 	}
 	if t.before = c.pipeline.last(); t.before != nil {
 		t.lease.ReadEarly(t.before)

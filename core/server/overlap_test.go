@@ -23,9 +23,10 @@ type gated struct {
 	handler.Handler
 	checks time.Duration // how long a request takes before it yields
 
-	mu    sync.Mutex
-	gates []chan error
-	sizes []int
+	mu      sync.Mutex
+	gates   []chan error
+	sizes   []int
+	claimed [][]uint64 // the claims that each request found; a request claims its number
 }
 
 func newGated() *gated { return &gated{Handler: metered{dispatchtest.Produce()}} }
@@ -35,14 +36,23 @@ func (g *gated) Handle(ctx context.Context, call handler.Call, req kmsg.Request)
 	received, gate := slices.Clone(records), make(chan error, 1)
 	g.mu.Lock()
 	g.gates, g.sizes = append(g.gates, gate), append(g.sizes, len(records))
+	number := uint64(len(g.gates))
+	var claimed []uint64
+	for claim := range number {
+		if call.Overlap != nil && call.Overlap.Claimed(claim) {
+			claimed = append(claimed, claim)
+		}
+	}
+	g.claimed = append(g.claimed, claimed)
 	g.mu.Unlock()
 	time.Sleep(g.checks)
 	if call.Overlap != nil {
-		call.Overlap.Yield(nil)
+		call.Overlap.Yield([]uint64{number})
 	}
 	if err := <-gate; err != nil {
 		return nil, err
 	}
+	call.AwaitTurn()
 	if !slices.Equal(received, records) {
 		return nil, errors.New("the request was overwritten")
 	}
@@ -293,5 +303,49 @@ func TestThrottlingEndsOverlap(t *testing.T) {
 			g.end(nil, n)
 			c.stored(int32(n), n)
 		}
+	})
+}
+
+// A client can react to a response before the goroutine that wrote it has ended the request.
+func TestClaimsEndBeforeTheResponseIsWritten(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		g := newGated()
+		c := pipes(t, nil, handler.Overlapping(g)).pipe()
+		<-c.pipeline(-1, 1, 2)
+		g.end(nil, 1, 2)
+		g.begun() // the first response is being written, and the second waits for that
+		c.sendRaw(frame(produceOf(3), 9, 3))
+		g.end(nil, 3)
+		for n := 1; n <= 3; n++ {
+			c.stored(int32(n), n)
+		}
+		require.Equal(t, [][]uint64{nil, {1}, {2}}, g.claimed)
+	})
+}
+
+// The request that waited for memory is not read until the connection is unmuted.
+func TestMutedConnectionTakesNoMemoryAfterOverlap(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		const size = 1<<20 - 1000
+		g, q := newGated(), &quotas{}
+		q.throttle.Store(int64(time.Hour))
+		r := pipesWith(t, []Option{WithQuotas(producing{q})}, func(c *Config) {
+			c.MaxFrameSize, c.RequestMemory, c.MemoryBudget = 1<<20, 1<<20, 16<<20
+		}, handler.Overlapping(g))
+		c := r.pipe()
+		c.pipeline(-1, size, size, size, size)
+		for n := 1; n <= 3; n++ {
+			g.end(nil, n)
+			c.stored(int32(n), size)
+		}
+		require.Len(t, g.begun(), 3)
+		used := r.budget.Stats().Used
+		q.throttle.Store(0)
+		time.Sleep(time.Hour)
+		g.end(nil, 4)
+		c.stored(4, size)
+		require.Less(t, used, int64(size/2), "only the start of the fourth request was read early")
 	})
 }
