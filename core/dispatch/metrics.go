@@ -48,7 +48,7 @@ func newMetrics(reg prometheus.Registerer) (*metrics, error) {
 		duration: histograms("request_duration_seconds",
 			"Time from receiving a complete request to encoding its response, by API. Includes the time that Fetch waits for records and that JoinGroup and SyncGroup wait for other members.", waiting),
 		processing: histograms("request_processing_seconds",
-			"Time from receiving a complete request to encoding its response, by API. Excludes time spent waiting for records or for other group members.", working),
+			"Time from receiving a complete request to encoding its response, by API. Excludes time spent waiting for records, for other group members or for earlier requests on the connection.", working),
 		received: counters("request_bytes_total", "Bytes of requests with a supported version, by API.", "api"),
 		sent:     counters("response_bytes_total", "Bytes of responses, by API.", "api"),
 		codes: counters("response_errors_total",
