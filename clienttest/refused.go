@@ -14,6 +14,7 @@ import (
 
 	"github.com/iggykafka/gateway/app"
 	"github.com/iggykafka/gateway/app/gatewaytest"
+	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/plugin"
 )
@@ -43,21 +44,72 @@ func (s Storage) StartRefusing(t testing.TB) string {
 		if !first {
 			return next(ctx)
 		}
-		time.Sleep(200 * time.Millisecond) // the producer sends its next batches meanwhile
+		time.Sleep(refusalDelay)
 		return resp, nil
 	}
-	return gatewaytest.Start(t, s.Option(), plugin.New("outage", plugin.Around(refuse)),
+	return s.startWithOutage(t, plugin.Around(refuse))
+}
+
+// refusalDelay is how long a refusal takes. The producer sends its next batches meanwhile.
+const refusalDelay = 200 * time.Millisecond
+
+func (s Storage) startWithOutage(t testing.TB, parts ...any) string {
+	return gatewaytest.Start(t, s.Option(), plugin.New("outage", parts...),
 		gatewaytest.Config(func(c *app.Config) { c.Message.MaxBytes = 8 << 20 }))
+}
+
+// StartRefusingInStore is like [Storage.StartRefusing], but the store refuses, and requests overlap. The
+// next batches thus reach the store before the handler knows of the refusal.
+func (s Storage) StartRefusingInStore(t testing.TB) string {
+	return s.startWithOutage(t, plugin.Concurrent,
+		plugin.BackendDecorator(func(next backend.Backend) backend.Backend { return &refusingStore{Backend: next} }))
+}
+
+// refusingStore refuses the first append to each partition.
+type refusingStore struct {
+	backend.Backend
+	seen sync.Map // of backend.Partition
+}
+
+func (s *refusingStore) Append(ctx context.Context, batches []backend.Append) []backend.Appended {
+	first := false
+	for _, b := range batches {
+		_, again := s.seen.LoadOrStore(b.Partition, true)
+		first = first || !again
+	}
+	if !first {
+		return s.Backend.Append(ctx, batches)
+	}
+	backend.Queued(ctx)
+	time.Sleep(refusalDelay)
+	return slices.Repeat([]backend.Appended{{Err: backend.ErrUnavailable}}, len(batches))
 }
 
 // refusedScenario refuses a new producer's first batches while later ones are in flight. Each
 // record must be stored once, and in order.
 func refusedScenario(r *run) {
 	r.needOwnGateway()
-	r.connectTo(r.storage.Lasting(r.T).StartRefusing(r))
+	path := func(name string, start func(Storage, testing.TB) string) {
+		r.Run(name, func(t *testing.T) {
+			r := *r
+			r.T = t
+			r.connectTo(start(r.storage.Lasting(t), t))
+			produceThroughRefusals(&r)
+		})
+	}
+	path("serial", Storage.StartRefusing)
+	path("overlapping", Storage.StartRefusingInStore)
+}
+
+func produceThroughRefusals(r *run) {
 	name, sent := r.topic("refused"), records(start())
 	for i := range sent {
 		sent[i].Value = make([]byte, 4000) // several batches for each partition, with every library's defaults
+	}
+	// librdkafka sends a partition's next batch only while fewer than five of its records are in
+	// flight. Two of these do not fit in one batch, and some partition gets two.
+	for i := range 4 {
+		sent[i].Value = make([]byte, 600_000)
 	}
 	require.NoError(r, r.client.Produce(r.ctx, name, "none", sent), "produce")
 

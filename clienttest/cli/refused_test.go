@@ -23,9 +23,8 @@ func TestJavaRetriesRefusedBatches(t *testing.T) {
 	config := filepath.Join(t.TempDir(), "producer.properties")
 	require.NoError(t, os.WriteFile(config, []byte("retries=2147483647\nenable.idempotence=true\nbatch.size=200\n"), 0o600))
 	classPath := install(t, versions()[0])
-	clienttest.EachStorage(t, func(t *testing.T, s clienttest.Storage) {
+	produce := func(t *testing.T, addr string) {
 		const total = 500
-		addr := s.Lasting(t).StartRefusing(t)
 		o := clienttest.NewObserver(t, addr)
 		topic := o.NewTopic(t, "refused", 1)
 		producer := startProcess(t, classPath, "kafka-verifiable-producer", "--bootstrap-server", addr, "--topic", topic, "--acks", "-1",
@@ -37,6 +36,10 @@ func TestJavaRetriesRefusedBatches(t *testing.T) {
 		for i, record := range stored {
 			require.Equal(t, strconv.Itoa(i), string(record.Value))
 		}
+	}
+	clienttest.EachStorage(t, func(t *testing.T, s clienttest.Storage) {
+		t.Run("serial", func(t *testing.T) { produce(t, s.Lasting(t).StartRefusing(t)) })
+		t.Run("overlapping", func(t *testing.T) { produce(t, s.Lasting(t).StartRefusingInStore(t)) })
 	})
 }
 
