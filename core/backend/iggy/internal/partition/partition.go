@@ -130,10 +130,8 @@ func newMutex() mutex { return make(mutex, 1) }
 
 // lock takes a free lock even if ctx has ended.
 func (m mutex) lock(ctx context.Context) error {
-	select {
-	case m <- struct{}{}:
+	if m.tryLock() {
 		return nil
-	default:
 	}
 	backend.Waiting(ctx)
 	select {
@@ -144,7 +142,25 @@ func (m mutex) lock(ctx context.Context) error {
 	}
 }
 
+func (m mutex) tryLock() bool {
+	select {
+	case m <- struct{}{}:
+		return true
+	default:
+		return false
+	}
+}
+
 func (m mutex) unlock() { <-m }
+
+// await waits for the current holder, without keeping the lock.
+func (m mutex) await(ctx context.Context) error {
+	err := m.lock(ctx)
+	if err == nil {
+		m.unlock()
+	}
+	return err
+}
 
 // sleep returns false if ctx ends first.
 func sleep(ctx context.Context, d time.Duration) bool {

@@ -2,6 +2,7 @@ package partition
 
 import (
 	"context"
+	"encoding/binary"
 	"errors"
 	"slices"
 	"time"
@@ -43,7 +44,7 @@ func (p *Partition) Read(ctx context.Context, req backend.Read) ([]byte, backend
 		p.cache.DropBatchesBelow(r.compacted.End()) // they are served whole
 	}
 	err = r.run(ctx)
-	if r.polled && p.deleted() { // the messages may be those of a new topic of the same name
+	if p.deleted() { // the messages may be those of a new topic of the same name
 		return nil, backend.Bounds{}, backend.ErrUnknownTopic
 	}
 	r.prefetch()
@@ -55,6 +56,11 @@ func (p *Partition) Read(ctx context.Context, req backend.Read) ([]byte, backend
 	}
 	if len(r.out) == 0 {
 		return nil, bounds, err
+	}
+	if r.at > bounds.End { // a cached batch reaches past the end that this read began with
+		if bounds = p.CachedBounds(); r.at > bounds.End {
+			return nil, bounds, nil
+		}
 	}
 	r.out = p.gapBeforeUndecided(r.out, req.Offset)
 	if len(r.history) > 0 {
@@ -90,8 +96,11 @@ func (r *reader) run(ctx context.Context) error {
 	for r.skipHidden(); r.at < r.end && (r.room() > 0 || r.needsOne()); r.skipHidden() {
 		cached, nextCached := r.find(ctx)
 		if cached {
-			from := r.at
-			if r.out, r.at = r.p.cache.AppendBatches(r.out, from, r.end, r.room(), r.needsOne()); r.at > from {
+			if out, next := r.p.cache.AppendBatches(r.out, r.at, r.end, r.room(), r.needsOne()); next > r.at {
+				if r.repeats(out[len(r.out):]) {
+					break
+				}
+				r.out, r.at = out, next
 				continue
 			}
 			if cached, _ = r.p.cache.Find(r.at); cached {
@@ -115,6 +124,12 @@ func (r *reader) run(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// repeats reports whether cached batches begin with offsets that the read already has. Another
+// reader may have built them with other boundaries.
+func (r *reader) repeats(batches []byte) bool {
+	return len(r.out) > 0 && int64(binary.BigEndian.Uint64(batches)) < r.at // #nosec G115 -- a base offset
 }
 
 // find looks for the next offset in the cache. If a send in flight may be about to put it
@@ -187,10 +202,11 @@ func (r *reader) readMessages(ctx context.Context, until int64) (more bool, err 
 			return false, nil
 		}
 		if share = r.atTail(until, count); share {
-			if err := p.tailing.lock(ctx); err != nil {
+			if share = p.tailing.tryLock(); share {
+				defer p.tailing.unlock()
+			} else if err := p.tailing.await(ctx); err != nil { // one poll only: it may cache nothing
 				return false, err
 			}
-			defer p.tailing.unlock()
 			if cached, _ := p.cache.Find(r.at); cached {
 				return true, nil // another reader has polled them meanwhile
 			}
@@ -328,13 +344,14 @@ func (p *Partition) keepPolled(before pollStart, polled driver.Polled, cost int6
 	}
 }
 
-// keepBuilt caches a copy of batches for other readers, on the terms of keepPolled.
+// keepBuilt caches a copy of batches for other readers, on the terms of keepPolled. It keeps
+// nothing of a deleted partition.
 func (p *Partition) keepBuilt(before pollStart, batches []byte) {
 	for b, rest, err := record.Parse(batches); err == nil && len(b.Bytes) <= maxSharedBytes; b, rest, err = record.Parse(rest) {
 		b.Bytes = slices.Clone(b.Bytes)
 		p.cache.InsertBatch(b)
 	}
-	if p.bounds.truncationCount() != before.truncations {
+	if p.bounds.truncationCount() != before.truncations || p.deleted() {
 		p.cache.Clear()
 	}
 }

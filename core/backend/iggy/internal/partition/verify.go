@@ -156,7 +156,7 @@ func (v *verifiedSend) check(ctx context.Context, unanswered *driver.Unanswered)
 		case bounds.Start > v.from: // retention was faster
 			stored.base, stored.count = v.from, len(v.messages)
 		case !misses.Add(time.Now(), missLimit):
-			return fmt.Errorf("%s: a message cannot be read back yet", backend.ErrUnavailable)
+			return fmt.Errorf("%w: a message cannot be read back yet", backend.ErrUnavailable)
 		}
 		return nil
 	})

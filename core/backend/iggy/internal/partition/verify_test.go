@@ -277,6 +277,22 @@ func TestMisread(t *testing.T) {
 	})
 }
 
+func TestMessageThatCannotBeReadBackYetIsUnavailable(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		f := newWriterFakes(t, 1)
+		require.Equal(t, stored(0), f.append(0, by(1, 0, "a")))
+		f.records.change(0, func(l *fakeLog) { l.misread = true })
+		v := verifiedSend{s: f.part(0).writer.recovery, messages: toMessages(t, by(1, 1, "b").Batch(t)), from: 1}
+		f.records.add(0, 1, v.messages...)
+		ctx, cancel := context.WithTimeout(t.Context(), missDuration/2)
+		defer cancel()
+		_, err := v.check(ctx, nil)
+		require.ErrorIs(t, err, backend.ErrOutcomeUnknown)
+		require.ErrorIs(t, err, backend.ErrUnavailable)
+	})
+}
+
 // A server that is slow to show what it has taken is waited for.
 func TestSlowToShow(t *testing.T) {
 	t.Parallel()
