@@ -6,10 +6,12 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"strconv"
 	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+	"golang.org/x/sync/singleflight"
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
@@ -53,19 +55,37 @@ func (s *Store) leasedServer() driver.Driver {
 type connectedLease struct {
 	meta       *metastore.Store
 	generation func() uint64
-	confirmed  atomic.Uint64 // the generation before the last such write
+	confirmed  atomic.Uint64      // the generation before the last such write
+	confirming singleflight.Group // by generation
 }
 
 // Current implements fence.Lease.
 func (l *connectedLease) Current(ctx context.Context) error {
-	if generation := l.generation(); generation != l.confirmed.Load() {
-		term, _ := l.meta.Get(metastore.KeyTerm) // writing it again changes nothing
-		if err := l.meta.CommitInTime(ctx, journal.Change{Key: metastore.KeyTerm, Value: term}); err != nil {
+	if generation := l.generation(); generation > l.confirmed.Load() {
+		if err := l.confirm(ctx, generation); err != nil {
 			return err
 		}
-		l.confirmed.Store(generation)
 	}
 	return l.meta.Current(ctx)
+}
+
+// confirm writes to the journal, once for all callers that have seen a generation.
+func (l *connectedLease) confirm(ctx context.Context, generation uint64) error {
+	done := l.confirming.DoChan(strconv.FormatUint(generation, 10), func() (any, error) {
+		term, _ := l.meta.Get(metastore.KeyTerm) // writing it again changes nothing
+		err := l.meta.CommitInTime(context.WithoutCancel(ctx), journal.Change{Key: metastore.KeyTerm, Value: term})
+		if err == nil {
+			l.confirmed.Store(generation)
+		}
+		return nil, err
+	})
+	backend.Waiting(ctx)
+	select {
+	case result := <-done:
+		return result.Err
+	case <-ctx.Done():
+		return ctx.Err()
+	}
 }
 
 // beginTerm stores the number of this owner, if it or a predecessor uses writer epochs.

@@ -142,10 +142,11 @@ func (s *Store) open(ctx context.Context) (err error) {
 	if err := retry(ctx, func() error { _, err := s.server.EnsureStream(ctx, s.names.DefaultStream()); return err }); err != nil {
 		return fmt.Errorf("iggy.stream: %s: %w", s.names.DefaultStream(), err)
 	}
+	sends, _ := s.server.Capabilities().Peers.(driver.SendGate)
 	s.journal, err = s.opts.openJournal(ctx, s.guard.Protect(s.server), journal.Options{
 		Stream: s.cfg.InternalStream, Log: s.log, AcceptLoss: s.cfg.AcceptTruncation, Patience: s.opts.journalPatience,
 		Unsaved: &s.guard.JournalUnsaved, Fsync: s.cfg.Durability == durabilityFsync,
-		LeaseTime: s.timedLease(), Standby: s.cfg.Standby, Follower: &s.follower,
+		LeaseTime: s.timedLease(), Standby: s.cfg.Standby, Follower: &s.follower, Sends: sends,
 	})
 	if err != nil {
 		return fmt.Errorf("iggy.internal_stream: %w", err)
@@ -170,9 +171,11 @@ func (s *Store) open(ctx context.Context) (err error) {
 
 // assemble builds the parts that depend on the server and the journal.
 func (s *Store) assemble() {
+	server, connections := s.leasedServer(), s.cfg.Connections
 	s.catalog = catalog.New(catalog.Deps{
-		Server: s.leasedServer(), Meta: s.meta, Names: s.names, Configs: s.configs,
+		Server: server, Meta: s.meta, Names: s.names, Configs: s.configs,
 		Guard: s.guard, Tasks: s.tasks, Log: s.log, Durability: s.cfg.durability(), Term: s.term,
+		Connections: connections.Send + connections.Poll + connections.Admin,
 	})
 	s.producerIDs = metastore.NewProducerIDs(s.meta)
 	s.groups = metastore.NewGroups(s.meta, s.catalog, s.opts.maxJournalBytes)
@@ -184,7 +187,7 @@ func (s *Store) assemble() {
 		PollInterval: s.cfg.PollInterval, Prefetches: min(s.cfg.Connections.Poll, maxPrefetches),
 		RequestTimeout: s.cfg.RequestTimeout, ProducerExpiration: s.opts.ProducerExpiration,
 	}, partition.Deps{
-		Server: s.leasedServer(), Catalog: s.catalog, Meta: s.meta, Cache: s.cache, Epochs: &s.epochs, Term: s.term,
+		Server: server, Catalog: s.catalog, Meta: s.meta, Cache: s.cache, Epochs: &s.epochs, Term: s.term,
 		Guard: s.guard, Tasks: s.tasks, Log: s.log, Now: s.opts.Now, Generation: s.server.Generation, ProducerIDs: s.producerIDs,
 		FailedReads: s.failedReads,
 	})

@@ -34,7 +34,6 @@ func configFor(address string) Config {
 	cfg := DefaultConfig()
 	cfg.Address, cfg.Username, cfg.Password = address, iggytest.Username, iggytest.Password
 	cfg.RequestTimeout, cfg.ConnectTimeout = time.Hour, time.Hour
-	cfg.Connections.Send, cfg.Connections.Poll = pool.Permanent, pool.Permanent // so that tests can count them
 	return cfg
 }
 

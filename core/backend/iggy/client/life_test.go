@@ -118,11 +118,11 @@ func TestNoStampede(t *testing.T) {
 		return false, true
 	})
 	cfg := small(f.address())
-	cfg.Connections = Connections{Send: 4, Poll: 4, Admin: 4}
+	cfg.Connections = Connections{Send: 4, Poll: 4, Admin: 16}
 	c := start(t, cfg)
-	require.Eventually(t, func() bool { return len(c.Locals()) == 12 }, soon, tick)
+	require.Eventually(t, func() bool { return len(c.Locals()) == 24 }, soon, tick)
 	f.cut()
-	require.Eventually(t, func() bool { return f.count(cmdLogin) >= 24 && len(c.Locals()) == 12 }, soon, tick)
+	require.Eventually(t, func() bool { return f.count(cmdLogin) >= 48 && len(c.Locals()) == 24 }, soon, tick)
 	require.EqualValues(t, 1, most.Load())
 }
 
@@ -158,6 +158,30 @@ func TestOneWriterPerPartition(t *testing.T) {
 		}
 	}
 	require.Len(t, all, 4)
+}
+
+// Sends use the open connections while the server accepts no more logins.
+func TestSendsNeedNoSpareLogin(t *testing.T) {
+	t.Parallel()
+	var refusing atomic.Bool
+	f := newFake(t, func(_ *fake, conn net.Conn, code uint32, _ []byte) (bool, bool) {
+		if code == cmdLogin && refusing.Load() {
+			_ = conn.Close()
+			return true, false
+		}
+		return false, true
+	})
+	cfg := small(f.address())
+	cfg.Connections.Send = 16
+	c := start(t, cfg)
+	require.Eventually(t, func() bool { return len(c.Locals()) == 6 }, soon, tick)
+	refusing.Store(true)
+	ctx, cancel := context.WithTimeout(t.Context(), soon)
+	defer cancel()
+	for partition := uint32(0); partition < 16 || f.count(cmdLogin) == 6; partition++ {
+		require.NoError(t, c.Send(ctx, anywhere, partition, messages(1)))
+	}
+	require.Len(t, c.Locals(), 6)
 }
 
 // Close ends requests that wait for a silent server, and leaves nothing behind.

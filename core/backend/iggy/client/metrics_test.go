@@ -10,6 +10,7 @@ import (
 	"go.uber.org/zap/zaptest"
 
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/pool"
 )
 
 // total sums up the series of a counter or gauge.
@@ -62,7 +63,7 @@ func TestMetricsOfThePool(t *testing.T) {
 		t.Cleanup(c.Close)
 		require.Len(t, family(t, reg, "request_duration_seconds", "operation"), 16)
 		require.NoError(t, c.Start(t.Context()))
-		for lane, want := range map[string]int{"send": cfg.Connections.Send, "poll": cfg.Connections.Poll, "admin": cfg.Connections.Admin} {
+		for lane, want := range map[string]int{"send": pool.Permanent, "poll": pool.Permanent, "admin": cfg.Connections.Admin} {
 			require.Eventually(t, func() bool {
 				return family(t, reg, "connections", "lane")[lane].GetGauge().GetValue() == float64(want)
 			}, soon, tick, lane)
@@ -81,7 +82,7 @@ func TestMetricsOfThePool(t *testing.T) {
 		}, soon, tick)
 		c.Kill()
 		require.Eventually(t, func() bool {
-			return family(t, reg, "redials_total", "lane")["poll"].GetCounter().GetValue() >= float64(cfg.Connections.Poll)
+			return family(t, reg, "redials_total", "lane")["poll"].GetCounter().GetValue() >= pool.Permanent
 		}, soon, tick)
 		c.Close()
 		left, err := reg.Gather()

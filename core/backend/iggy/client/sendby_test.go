@@ -14,7 +14,9 @@ import (
 // What is to go by one connection goes by no other.
 func TestSendBy(t *testing.T) {
 	each(t, func(t *testing.T, server iggytest.Server) {
-		c := start(t, configFor(server.Address()))
+		cfg := configFor(server.Address())
+		cfg.Connections.Send = 4 // with more, a partition moves to its own connection once that is open
+		c := start(t, cfg)
 		topic := topicWith(t, c, 1)
 		by, err := c.SendBy(t.Context(), 0, topic, 0, messages(1))
 		require.NoError(t, err)

@@ -305,6 +305,7 @@ func settle(t *testing.T, server iggytest.Server) {
 	// A server with two shards can list a connection forever, and Settle then waits
 	// for two request timeouts.
 	cfg.RequestTimeout, cfg.MaxBackoff = soon/4, 20*time.Millisecond
+	cfg.Connections.Send = 4 // no spare ones: each round waits for all connections
 	c := start(t, cfg)
 	topic := topicWith(t, c, 4)
 	executed := 0

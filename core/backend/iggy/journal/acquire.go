@@ -254,6 +254,7 @@ func (j *Journal) await(ctx context.Context, l *topicLog) error {
 // owner that has written meanwhile stays the owner.
 func (j *Journal) claim(ctx context.Context, l *topicLog) error {
 	s := l.state
+	j.sends().HoldSends() // the claim names the connections so far, and renewals name the others
 	rec := record{kind: kindClaim, after: s.last, lease: j.lease(ctx)}
 	if s.last == none {
 		rec.kind, rec.number = kindBegin, generationOf(l.at.Name)

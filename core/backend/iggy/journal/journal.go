@@ -36,6 +36,9 @@ type View interface {
 
 // Options say how a journal is kept. Only Stream has to be set.
 type Options struct {
+	// Sends, if set, is told which connections an untimed lease names. The journal's own
+	// requests must not depend on it.
+	Sends driver.SendGate
 	// Stream holds the journal's topics and nothing else; it is made when
 	// missing.
 	Stream string

@@ -58,9 +58,12 @@ func (j *Journal) lease(ctx context.Context) Lease {
 	j.own.unasked, j.own.at = driver.IsUnreachable(err), time.Now()
 	j.own.listed = nil
 	for _, a := range j.own.local {
-		if err == nil && slices.Contains(clients, a) && len(j.own.listed) < maxAddresses {
+		if err == nil && slices.Contains(clients, a) {
 			j.own.listed = append(j.own.listed, a)
 		}
+	}
+	if len(j.own.listed) > maxAddresses {
+		j.own.listed = nil // the end of only some connections would prove nothing
 	}
 	return Lease{
 		Host: j.opts.Host, PID: j.opts.PID, Since: j.since, addresses: j.own.listed,
@@ -111,12 +114,13 @@ func (j *Journal) departed(ctx context.Context, owner Lease) bool {
 }
 
 // renewDue reports whether a sign of life is due: in time, when the last one could
-// not name our connections, and when none of those is left that it named.
+// not name our connections, when none of those is left that it named, and when
+// sends wait for it to name a new one.
 func (j *Journal) renewDue() bool {
 	if j.opts.LeaseTime > 0 {
 		return longAgo(*j.confirmed.Load(), j.opts.Renew)
 	}
-	if time.Since(j.wrote) >= j.opts.Renew {
+	if time.Since(j.wrote) >= j.opts.Renew || j.sends().SendsHeld() {
 		return true
 	}
 	if j.own.unasked {
@@ -128,8 +132,29 @@ func (j *Journal) renewDue() bool {
 }
 
 func (j *Journal) renew(ctx context.Context) error {
-	return j.write(ctx, newEntry(record{kind: kindRenew, lease: j.lease(ctx)}))
+	lease := j.lease(ctx)
+	covered := j.own.local // a lease without addresses covers them too: it ends only by time
+	err := j.write(ctx, newEntry(record{kind: kindRenew, lease: lease}))
+	if err == nil {
+		j.sends().AllowSends(covered)
+	}
+	return err
 }
+
+// sends returns the gate for connections that the lease does not name yet. A timed lease needs none.
+func (j *Journal) sends() driver.SendGate {
+	if j.opts.Sends == nil || j.opts.LeaseTime > 0 {
+		return noGate{}
+	}
+	return j.opts.Sends
+}
+
+type noGate struct{}
+
+func (noGate) HoldSends()               {}
+func (noGate) SendsHeld() bool          { return false }
+func (noGate) AllowSends([]string)      {}
+func (noGate) Changed() <-chan struct{} { return nil }
 
 // keepLease renews a timed lease in a log, outside the loop's own renewals.
 func (j *Journal) keepLease(ctx context.Context, l *topicLog) error {

@@ -16,6 +16,11 @@ func (j *Journal) run() {
 	defer close(j.done)
 	ticker := time.NewTicker(j.opts.Renew / 5)
 	defer ticker.Stop()
+	connected := j.sends().Changed()
+	if j.sends().SendsHeld() { // since the claim
+		for j.step(j.live) {
+		}
+	}
 	for {
 		select {
 		case <-j.closing:
@@ -25,6 +30,8 @@ func (j *Journal) run() {
 			return
 		case <-j.wake:
 		case <-ticker.C:
+		case <-connected:
+			connected = j.sends().Changed()
 		}
 		for j.step(j.live) {
 		}

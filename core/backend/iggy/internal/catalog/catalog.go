@@ -50,6 +50,8 @@ type Deps struct {
 	Durability driver.Durability
 	// Term, if set, fences new topics against the late writes of deleted ones.
 	Term *fence.Term
+	// Connections is how many connections Server may open.
+	Connections int
 }
 
 // Partitions is the owner of the topics' partitions.

@@ -61,6 +61,25 @@ func TestTopicsKeepTheirIDsWhenTheServerRestartsDuringALook(t *testing.T) {
 	require.Equal(t, topic.ID, got.ID)
 }
 
+// Each connection of a large pool may open during another attempt.
+func TestRefreshOutlastsTheOpeningOfAllConnections(t *testing.T) {
+	t.Parallel()
+	f := newFakes(t)
+	f.deps.Connections = 34
+	f.server.Native(t, "kafka", "t", 1, iggcon.IggyExpiryNeverExpire, driver.Unlimited)
+	left := f.deps.Connections
+	var connect func()
+	connect = func() {
+		f.server.Restart()
+		if left--; left > 0 {
+			f.server.Set(func() { f.server.Listed = connect })
+		}
+	}
+	f.server.Set(func() { f.server.Listed = connect })
+	_, err := f.find("t")
+	require.NoError(t, err)
+}
+
 // While the server is away, nothing is guessed about its run.
 func TestTopicsMadeAgainBeforeTheServerCanBeAsked(t *testing.T) {
 	t.Parallel()

@@ -17,8 +17,8 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/journal"
 )
 
-// maxSurveys limits how often a refresh starts over because of new connections. After a
-// start, they are made one after another.
+// maxSurveys limits how often a refresh starts over because of new connections, beyond
+// once for each of Deps.Connections, which are opened one after another.
 const maxSurveys = 20
 
 // survey is the topics that the server has now.
@@ -73,7 +73,7 @@ func (c *Catalog) refreshLocked(ctx context.Context) error {
 // topic's created_at, and the server's run id. They are from the same process if no
 // connection was made meanwhile. Otherwise the survey starts over.
 func (c *Catalog) survey(ctx context.Context) (*survey, error) {
-	for range maxSurveys {
+	for range maxSurveys + c.deps.Connections {
 		generation := c.deps.Server.Generation()
 		s, err := c.list(ctx)
 		if err != nil {

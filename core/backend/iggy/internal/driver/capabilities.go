@@ -118,6 +118,20 @@ type Peers interface {
 	Clients(ctx context.Context) ([]string, error)
 }
 
+// SendGate is an optional interface of Peers. It keeps sends off a connection until the lease
+// names it, because a successor waits only for the connections that are named. It does not
+// affect Options.PriorityStream.
+type SendGate interface {
+	// HoldSends makes each connection that is opened from now on wait for AllowSends.
+	HoldSends()
+	// SendsHeld reports whether a connection is waiting.
+	SendsHeld() bool
+	// AllowSends releases the connections with the given addresses, from Peers.Locals.
+	AllowSends(locals []string)
+	// Changed is that of Driver.
+	Changed() <-chan struct{}
+}
+
 // Segments frees disk space on a server that can do so without harming the log.
 type Segments interface {
 	// DeleteSegments deletes up to count of a partition's oldest sealed segments.

@@ -32,8 +32,8 @@ const (
 	laneCount
 )
 
-// Permanent is the number of a lane's connections that are always open. The others are opened
-// when a request has to wait, because a login is costly for the server.
+// Permanent is the number of connections that are always open in the lanes Send and Poll. The
+// others are opened when they are needed, because a login is costly for the server.
 const Permanent = 4
 
 // closeGrace is how long Close waits for requests in flight and for logouts.
@@ -96,7 +96,7 @@ func New(cfg driver.Config, protocol Protocol, opts Options) (*Pool, error) {
 		for i := range sizes[lane] {
 			p.workers[lane] = append(p.workers[lane], &worker{
 				pool: p, lane: lane, metrics: opts.Metrics.ofLane(lane), pinned: make(chan *call), first: i == 0,
-				spare: i >= Permanent, demand: make(chan struct{}),
+				spare: i >= Permanent && lane != Admin, demand: make(chan struct{}),
 			})
 		}
 	}
@@ -151,6 +151,15 @@ func (p *Pool) Failure() error { return p.state.current().failure }
 
 // Peers returns the addresses by which the server lists the pool's connections.
 func (p *Pool) Peers() []string { return p.state.peers() }
+
+// HoldSends implements driver.SendGate.
+func (p *Pool) HoldSends() { p.state.holdSends() }
+
+// SendsHeld implements driver.SendGate.
+func (p *Pool) SendsHeld() bool { return p.state.sendsHeld() }
+
+// AllowSends implements driver.SendGate.
+func (p *Pool) AllowSends(peers []string) { p.state.allowSends(peers) }
 
 // Disconnect closes all connections at once. The pool opens new ones.
 func (p *Pool) Disconnect() { p.state.closeAll() }

@@ -206,8 +206,10 @@ func TestSpareConnectionsOpenOnDemand(t *testing.T) {
 	}
 	open(0)
 
-	_, err := p.Do(t.Context(), Request{Frame: request('a'), Lane: Send, Slot: Permanent + 1})
-	require.NoError(t, err)
+	require.Eventually(t, func() bool { // the slot moves to the new connection
+		response, err := p.Do(t.Context(), Request{Frame: request('a'), Lane: Send, Slot: Permanent + 1})
+		return err == nil && response.Connection == 2*Permanent+2
+	}, soon, tick)
 	open(1)
 
 	var waiting sync.WaitGroup
@@ -223,4 +225,29 @@ func TestSpareConnectionsOpenOnDemand(t *testing.T) {
 	waiting.Wait()
 	require.Eventually(t, func() bool { return p.opts.Generation.Load() == 2*(2*Permanent+1)+2 }, soon, tick)
 	open(0)
+}
+
+func TestHeldConnectionTakesNoSends(t *testing.T) {
+	p, _ := start(t)
+	old := p.Peers()
+	p.HoldSends()
+	require.False(t, p.SendsHeld())
+	p.Disconnect()
+	require.Eventually(t, func() bool { return p.opts.Generation.Load() == 6 && p.Up() }, soon, tick)
+	p.AllowSends(slices.DeleteFunc(old, func(peer string) bool { return slices.Contains(p.Peers(), peer) }))
+	require.True(t, p.SendsHeld())
+
+	for slot := range uint64(2) {
+		ctx, cancel := context.WithTimeout(t.Context(), 20*time.Millisecond)
+		_, err := p.Do(ctx, Request{Frame: request('a'), Lane: Send, Slot: slot, Write: true})
+		cancel()
+		require.ErrorIs(t, err, context.DeadlineExceeded)
+	}
+	_, err := p.Do(t.Context(), Request{Frame: request('a'), Lane: Poll})
+	require.NoError(t, err)
+
+	p.AllowSends(p.Peers())
+	require.False(t, p.SendsHeld())
+	_, err = p.Do(t.Context(), Request{Frame: request('a'), Lane: Send, Write: true})
+	require.NoError(t, err)
 }

@@ -35,10 +35,11 @@ type Request struct {
 	Name Name
 
 	Lane Lane
-	// Slot, unless it is 0, picks one of the lane's connection slots. Equal values pick the same.
+	// Slot, unless it is 0, picks one of the lane's connection slots. Equal values pick the same,
+	// but a permanent slot stands in for a spare one that is not ready.
 	Slot uint64
 	// Connection, unless it is 0, is the Response.Connection of an earlier request with the same
-	// Slot. If that connection is closed, the request fails with driver.ErrConnectionChanged.
+	// Slot. If the slot has another one by now, the request fails with driver.ErrConnectionChanged.
 	Connection uint64
 
 	// Buffer is optional memory for the response. Do not reuse it after an error.
@@ -111,12 +112,11 @@ func (p *Pool) try(ctx context.Context, c *call) error {
 // enqueue hands a call to a worker. It fails at once while the lane is closed.
 func (p *Pool) enqueue(ctx context.Context, c *call) error {
 	queue, demand := p.queues[c.Lane], p.demand[c.Lane]
-	if workers := p.workers[c.Lane]; c.Slot != 0 && len(workers) > 0 {
-		w := workers[c.Slot%uint64(len(workers))]
-		queue, demand = w.pinned, w.demand
-	}
 	var timeout <-chan time.Time
 	for s := p.state.current(); s.open[c.Lane]; s = p.state.current() {
+		if c.Slot != 0 {
+			queue, demand = p.pick(c.Lane, c.Slot).pinned, nil
+		}
 		if timeout == nil {
 			select {
 			case queue <- c:
@@ -129,9 +129,7 @@ func (p *Pool) enqueue(ctx context.Context, c *call) error {
 		case queue <- c:
 			return nil
 		case demand <- struct{}{}:
-			if c.Slot == 0 {
-				demand = nil // one more connection for each waiting request
-			}
+			demand = nil // one more connection for each waiting request
 		case <-s.replaced:
 		case <-timeout:
 			return driver.Unavailable(ErrOverloaded)
@@ -140,4 +138,19 @@ func (p *Pool) enqueue(ctx context.Context, c *call) error {
 		}
 	}
 	return driver.Unavailable(ErrUnreachable)
+}
+
+// pick returns the worker for a slot. No request waits for a spare connection, whose login may
+// fail: pick asks for it, and returns a permanent worker meanwhile.
+func (p *Pool) pick(lane Lane, slot uint64) *worker {
+	workers := p.workers[lane]
+	w := workers[slot%uint64(len(workers))]
+	if !w.spare || w.ready.Load() {
+		return w
+	}
+	select {
+	case w.demand <- struct{}{}:
+	default: // it is already connecting
+	}
+	return workers[slot%Permanent]
 }

@@ -1,6 +1,7 @@
 package pool
 
 import (
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -40,6 +41,8 @@ type state struct {
 
 	mu        sync.Mutex
 	conns     map[*Conn]Lane
+	holding   bool                    // new connections of the lane Send are held
+	held      map[*Conn]chan struct{} // closed when the connection may take requests
 	failure   error
 	wasUp     bool
 	closed    bool
@@ -48,7 +51,7 @@ type state struct {
 }
 
 func newState(sizes [laneCount]int, generation *atomic.Uint64, log *zap.Logger) *state {
-	s := &state{sizes: sizes, generation: generation, log: log, remindEvery: time.Minute, conns: map[*Conn]Lane{}}
+	s := &state{sizes: sizes, generation: generation, log: log, remindEvery: time.Minute, conns: map[*Conn]Lane{}, held: map[*Conn]chan struct{}{}}
 	s.latest.Store(&snapshot{replaced: make(chan struct{}), changed: make(chan struct{})})
 	return s
 }
@@ -93,18 +96,54 @@ func (s *state) update(cause error, change func()) {
 
 func (s *state) downtime() time.Duration { return time.Since(s.downSince).Round(time.Second) }
 
-// add numbers a new connection and puts it into the pool.
-func (s *state) add(lane Lane, c *Conn, at time.Duration) {
+// add numbers a new connection and puts it into the pool. The connection may take requests
+// once the returned channel is closed.
+func (s *state) add(lane Lane, c *Conn, at time.Duration) <-chan struct{} {
+	allowed := make(chan struct{})
 	s.lastResponse.Store(int64(at))
 	s.update(nil, func() {
 		c.number = s.generation.Add(1)
 		s.conns[c], s.failure = lane, nil
 		s.silent.Store(false)
+		if s.holding && lane == Send {
+			s.held[c] = allowed
+		} else {
+			close(allowed)
+		}
 	})
+	return allowed
+}
+
+func (s *state) holdSends() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.holding = true
+}
+
+func (s *state) sendsHeld() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return len(s.held) > 0
+}
+
+func (s *state) allowSends(peers []string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for c, allowed := range s.held {
+		if slices.Contains(peers, c.peer) {
+			close(allowed)
+			delete(s.held, c)
+		}
+	}
 }
 
 // remove takes a closed connection out of the pool.
-func (s *state) remove(c *Conn) { s.update(c.cause, func() { delete(s.conns, c) }) }
+func (s *state) remove(c *Conn) {
+	s.update(c.cause, func() {
+		delete(s.conns, c)
+		delete(s.held, c)
+	})
+}
 
 // failed records that an attempt to connect has failed.
 func (s *state) failed(err error) {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"math/rand/v2"
+	"sync/atomic"
 	"time"
 
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
@@ -34,6 +35,8 @@ type worker struct {
 	// spare is true if the worker connects only on demand, also after it has lost a connection.
 	spare  bool
 	demand chan struct{}
+	// ready is true while the worker has a connection that takes requests.
+	ready atomic.Bool
 
 	session  Session // nil if the next connection needs a new one
 	failures int
@@ -58,10 +61,11 @@ func (w *worker) run(ctx context.Context) {
 		}
 		opened := p.timeouts.now()
 		w.metrics.connections.Inc()
-		p.state.add(w.lane, c, opened)
+		allowed := p.state.add(w.lane, c, opened)
 		<-p.loginPermit
 
-		w.serve(ctx, c)
+		w.serve(ctx, c, allowed)
+		w.ready.Store(false)
 		c.shutdown()
 		w.metrics.connections.Dec()
 		p.state.remove(c)
@@ -124,17 +128,22 @@ func (w *worker) backOff(ctx context.Context, failure error) {
 	}
 }
 
-// serve executes calls until the connection or the pool is closed.
-func (w *worker) serve(ctx context.Context, c *Conn) {
+// serve executes calls until the connection or the pool is closed. Until allowed is closed, it
+// only pings.
+func (w *worker) serve(ctx context.Context, c *Conn, allowed <-chan struct{}) {
 	p := w.pool
 	timer := newWatchdog(p.timeouts, &p.state.silent, c)
 	pings := time.NewTicker(pingInterval)
 	defer pings.Stop()
+	var shared, pinned chan *call
 	for !c.isClosed() && ctx.Err() == nil {
 		select {
-		case call := <-p.queues[w.lane]:
+		case <-allowed:
+			allowed, shared, pinned = nil, p.queues[w.lane], w.pinned
+			w.ready.Store(true)
+		case call := <-shared:
 			w.answer(c, timer, call)
-		case call := <-w.pinned:
+		case call := <-pinned:
 			w.answer(c, timer, call)
 		case <-pings.C:
 			_, _ = w.execute(c, timer, &Request{Frame: p.protocol.Ping(), Name: NamePing})

@@ -30,7 +30,7 @@ func (d *Driver) Send(ctx context.Context, t driver.Topic, partition uint32, run
 	return driver.Receipt{}, err
 }
 
-// SendOn is that of driver.TornWrites. All sends to a partition use the same connection slot.
+// SendOn is that of driver.TornWrites. The partition selects the connection slot.
 func (d *Driver) SendOn(ctx context.Context, connection uint64, t driver.Topic, partition uint32, runs ...*driver.Run) (uint64, error) {
 	if err := checkNames(t.Stream, t.Name); err != nil {
 		return 0, err

@@ -121,6 +121,15 @@ func (d *Driver) Stats(ctx context.Context) (*iggcon.Stats, error) {
 // Locals implements driver.Peers.
 func (d *Driver) Locals() []string { return d.pool.Peers() }
 
+// HoldSends implements driver.SendGate.
+func (d *Driver) HoldSends() { d.pool.HoldSends() }
+
+// SendsHeld implements driver.SendGate.
+func (d *Driver) SendsHeld() bool { return d.pool.SendsHeld() }
+
+// AllowSends implements driver.SendGate.
+func (d *Driver) AllowSends(locals []string) { d.pool.AllowSends(locals) }
+
 // Clients implements driver.Peers.
 func (d *Driver) Clients(ctx context.Context) ([]string, error) {
 	clients, err := call(ctx, d, read(pool.NameGetClients, newRequest(codeGetClients)), serialization.DeserializeClients, nil)

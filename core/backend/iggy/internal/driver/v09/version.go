@@ -49,6 +49,15 @@ func (server09) recoverChange(_ context.Context, _ node.Request, _ *pool.LostErr
 // Locals implements driver.Peers.
 func (d server09) Locals() []string { return d.nodes.Nodes()[0].Peers() }
 
+// HoldSends implements driver.SendGate.
+func (d server09) HoldSends() { d.nodes.Nodes()[0].HoldSends() }
+
+// SendsHeld implements driver.SendGate.
+func (d server09) SendsHeld() bool { return d.nodes.Nodes()[0].SendsHeld() }
+
+// AllowSends implements driver.SendGate.
+func (d server09) AllowSends(locals []string) { d.nodes.Nodes()[0].AllowSends(locals) }
+
 // Clients implements driver.Peers.
 func (d server09) Clients(ctx context.Context) ([]string, error) {
 	return d.clientsAt(ctx, metadata)
