@@ -37,6 +37,9 @@ const Concurrent Capability = 1
 // same for ShareFetch. Without it, such middleware turns share groups off, because their members
 // would bypass it. A [Filter] covers both APIs and needs no declaration.
 //
+// A dead letter can copy a stored record to a topic named "dlq.*". So the middleware must also
+// hide in those topics whatever it hides in any other: the gateway checks that only for filters.
+//
 // A handler that replaces Fetch makes the same declaration with a method AllowShareGroups().
 const ShareGroups Capability = 2
 

@@ -16,6 +16,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/dispatch"
 	"github.com/iggykafka/gateway/core/handler"
+	"github.com/iggykafka/gateway/core/record"
 	"github.com/iggykafka/gateway/core/settings"
 	"github.com/iggykafka/gateway/handlers/fetch"
 	"github.com/iggykafka/gateway/plugin"
@@ -63,8 +64,34 @@ func TestFilterAppliesToShareGroups(t *testing.T) {
 	require.NoError(t, err)
 	require.Zero(t, altered.Resources[0].ErrorCode)
 
-	require.Equal(t, []string{"a! x1", "b! x1"}, pollShared(t, addr, "guest", 2))
-	require.Equal(t, []string{"secret! x2"}, pollShared(t, addr, "trusted", 1))
+	// The guest fetches once: a consumer would use up the deliveries of the secret while it runs.
+	metadata, err := (&kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: new("jobs")}}}).RequestWith(t.Context(), client)
+	require.NoError(t, err)
+	guest := newClient(t, addr, kgo.ClientID("guest"))
+	fetched, err := (&kmsg.ShareFetchRequest{
+		GroupID: new("workers"), MemberID: new("guest"), MaxBytes: 1 << 20, MaxRecords: 10, BatchSize: 10,
+		Topics: []kmsg.ShareFetchRequestTopic{{TopicID: metadata.Topics[0].TopicID, Partitions: []kmsg.ShareFetchRequestTopicPartition{{}}}},
+	}).RequestWith(t.Context(), guest.SeedBrokers()[0])
+	require.NoError(t, err)
+	require.Zero(t, fetched.ErrorCode)
+	got := fetched.Topics[0].Partitions[0]
+	require.Equal(t, []kmsg.ShareFetchResponseTopicPartitionAcquiredRecord{
+		{FirstOffset: 0, LastOffset: 0, DeliveryCount: 1}, {FirstOffset: 2, LastOffset: 2, DeliveryCount: 1},
+	}, got.AcquiredRecords)
+	var seen []string
+	for rest := got.Records; len(rest) > 0; {
+		var batch record.Batch
+		batch, rest, err = record.Parse(rest)
+		require.NoError(t, err)
+		require.NoError(t, batch.Read(t.Context(), 1<<20, func(r *record.Record) error {
+			seen = append(seen, string(r.Value))
+			return nil
+		}))
+	}
+	require.Equal(t, []string{"a!", "b!"}, seen)
+	guest.Close()
+
+	require.ElementsMatch(t, []string{"a! x2", "secret! x2", "b! x2"}, pollShared(t, addr, "trusted", 3))
 }
 
 type shareAware struct{ handler.Handler }

@@ -40,7 +40,7 @@ func (d deleter) delete(ctx context.Context, call handler.Call, req *kmsg.Delete
 			var existed bool
 			if existed, err = d.Service.DeleteTopic(ctx, req.GroupID, topic.ID); existed {
 				result.TopicID = topic.ID
-			} else {
+			} else if err == nil {
 				err = errNoOffsets
 			}
 		}

@@ -140,13 +140,13 @@ func (f fetcher) session(conn context.Context, m share.Member, req *kmsg.ShareFe
 	return f.service.Sessions.Continue(m, req.ShareSessionEpoch, named, forget)
 }
 
-// request applies the gateway's limits. Each epoch starts at another partition, so that none starves.
+// request applies the gateway's limits. Each fetch starts at another partition, so that none starves.
 func (f fetcher) request(call handler.Call, m share.Member, req *kmsg.ShareFetchRequest, wanted []backend.Partition, listed int) share.FetchRequest {
 	maxBytes := min(int(min(req.MaxBytes, f.limits.MaxBytes)), call.MaxBytes())
 	if call.MaxFrame > 0 { // the smallest record may need a range that is three times its size
 		maxBytes = min(maxBytes, (call.MaxFrame-shareapi.PartitionSize*(listed+1))/4)
 	}
-	first := int(req.ShareSessionEpoch) % len(wanted)
+	first := f.service.Sessions.NextTurn(m) % len(wanted)
 	return share.FetchRequest{
 		Member: m, Partitions: slices.Concat(wanted[first:], wanted[:first]),
 		MinBytes: int64(req.MinBytes), MaxBytes: int64(max(maxBytes, 0)),

@@ -14,6 +14,9 @@ import (
 	"github.com/iggykafka/gateway/internal/share/window"
 )
 
+// originalPatience is how long a dead letter waits for a record that cannot be read.
+const originalPatience = 30 * time.Second
+
 // deadLetters moves the records that have failed to their groups' dead-letter topics (KIP-1191).
 // A record is done only after its dead letter is stored, so a crash may repeat one but loses none.
 type deadLetters struct {
@@ -23,6 +26,7 @@ type deadLetters struct {
 	log      *zap.Logger
 	refusals rate.Sometimes
 	failures rate.Sometimes
+	patience time.Duration
 	wake     chan struct{}
 
 	mu      sync.Mutex
@@ -31,7 +35,7 @@ type deadLetters struct {
 
 func newDeadLetters(d Deps, saver *saver) *deadLetters {
 	return &deadLetters{
-		writer: letterWriter{d.Store, d.Filters}, config: d.Config, saver: saver, log: d.Log,
+		writer: letterWriter{d.Store, d.Filters, d.Log}, config: d.Config, saver: saver, log: d.Log, patience: originalPatience,
 		refusals: rate.Sometimes{Interval: time.Minute}, failures: rate.Sometimes{Interval: time.Minute},
 		wake: make(chan struct{}, 1), pending: map[*partition]struct{}{},
 	}
@@ -85,7 +89,8 @@ func (d *deadLetters) move(ctx context.Context, p *partition) bool {
 		return true
 	}
 	cfg := d.config(p.group)
-	last, err := d.writer.write(ctx, p.key, cfg, letters)
+	overdue := !p.lettersFailing.IsZero() && time.Since(p.lettersFailing) >= d.patience
+	last, err := d.writer.write(ctx, p.key, cfg, letters, overdue)
 	fields := []zap.Field{zap.String("group", p.group), zap.String("dead_letter_topic", cfg.DeadLetterTopic), zap.Error(err)}
 	switch {
 	case errors.Is(err, errRefused):
@@ -96,8 +101,12 @@ func (d *deadLetters) move(ctx context.Context, p *partition) bool {
 		if ctx.Err() == nil {
 			d.failures.Do(func() { d.log.Warn("cannot write to a dead-letter topic; retrying", fields...) })
 		}
+		if p.lettersFailing.IsZero() {
+			p.lettersFailing = time.Now()
+		}
 		return false
 	}
+	p.lettersFailing = time.Time{}
 	p.change(func(w *window.Window) bool {
 		for _, l := range letters {
 			w.DeadLettered(window.Range{First: l.First, Last: min(l.Last, last)})

@@ -10,6 +10,9 @@ import (
 	"github.com/iggykafka/gateway/internal/share/window"
 )
 
+// locksAtStateLimit is how many records a partition delivers at a time beyond maxStoredBytes.
+const locksAtStateLimit = 16
+
 // FetchRequest asks for records of any of some partitions.
 type FetchRequest struct {
 	Member
@@ -175,8 +178,11 @@ func (f *fetch) claim() *window.Claim {
 func (f *fetch) next(p *partition, c *window.Claim) (offset int64, ok bool) {
 	f.service.change(p, func(w *window.Window) bool {
 		expired := w.Expire(c.Config, c.Now)
-		if !f.service.saver.fits(0) && w.InFlight() > 0 {
-			c.MaxLocks = 0 // the state may only shrink
+		if !f.service.saver.fits(0) {
+			c.MaxLocks, c.Exact = min(c.MaxLocks, locksAtStateLimit), true
+			if w.InFlight() > 0 {
+				c.MaxLocks = 0 // the state may only shrink
+			}
 		}
 		offset, ok = w.Next(c)
 		return expired
@@ -206,6 +212,7 @@ func (f *fetch) acquire(ctx context.Context, i int, buf []byte) (needed int, err
 
 func (f *fetch) read(ctx context.Context, i int, buf []byte) (needed int, err error) {
 	p, log := f.partitions[i], f.service.log
+	epoch := log.leaderEpoch(p.Partition)
 	visible, err := f.service.follow(ctx, p, f.cfg)
 	if err != nil {
 		f.fail(i, err)
@@ -258,6 +265,9 @@ func (f *fetch) read(ctx context.Context, i int, buf []byte) (needed int, err er
 	}
 	if p.sizes.observe(batches) && visible.LastStable > batches[len(batches)-1].Last+1 {
 		return f.read(ctx, i, lent) // the first read of a partition only measures its records
+	}
+	if log.leaderEpoch(p.Partition) != epoch {
+		return 0, nil // the window must follow the log first, or it would forget these records later
 	}
 	f.lock(p, claim, batches, data, &f.results[i])
 	return 0, nil

@@ -10,6 +10,8 @@ import (
 	"strings"
 	"time"
 
+	"go.uber.org/zap"
+
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/record"
 	"github.com/iggykafka/gateway/internal/share/window"
@@ -33,19 +35,26 @@ var errRefused = errors.New("dead-lettering refused")
 type letterWriter struct {
 	store   Store
 	filters []Filter
+	log     *zap.Logger
 }
 
 // write appends one batch with the first of some dead letters, and returns the last offset in it.
-func (w letterWriter) write(ctx context.Context, k key, cfg Config, letters []window.DeadLetter) (last int64, err error) {
+// If they are overdue and the originals cannot be read, it writes the first range without them.
+func (w letterWriter) write(ctx context.Context, k key, cfg Config, letters []window.DeadLetter, overdue bool) (last int64, err error) {
 	source, target, err := w.topics(ctx, k, cfg.DeadLetterTopic)
 	if err != nil {
 		return 0, err
 	}
 	b := letterBatch{key: k, topic: source.Name, limit: int(target.Config.MaxMessageBytes), upTo: letters[len(letters)-1].Last}
+	var unread error
 	if cfg.CopyRecords {
-		if err := b.readOriginals(ctx, w.store, letters); err != nil {
-			return 0, err
+		unread = b.readOriginals(ctx, w.store, letters)
+	}
+	if unread != nil {
+		if !overdue || ctx.Err() != nil {
+			return 0, unread
 		}
+		b.upTo = letters[0].Last
 	}
 	err = w.append(ctx, k, target, b.build(letters))
 	if errors.Is(err, backend.ErrTooLarge) && len(b.originals) > 0 { // for the store, if not for the topic
@@ -54,6 +63,10 @@ func (w letterWriter) write(ctx context.Context, k key, cfg Config, letters []wi
 	}
 	if errors.Is(err, backend.ErrTooLarge) || errors.Is(err, backend.ErrInternalTopic) {
 		err = fmt.Errorf("%w: %w", errRefused, err)
+	}
+	if err == nil && unread != nil {
+		w.log.Warn("dead letters have no key and value, because their records cannot be read", zap.String("group", k.group),
+			zap.String("topic", source.Name), zap.Int32("partition", k.Index), zap.Int64("offset", letters[0].First), zap.Error(unread))
 	}
 	return b.last, err
 }

@@ -112,8 +112,6 @@ func (s *Service) delete(ctx context.Context, group string, topics ...uuid.UUID)
 	for _, topic := range topics {
 		keys = append(keys, s.partitions.removeTopic(group, topic)...)
 	}
-	if len(keys) == 0 {
-		return false, nil
-	}
-	return true, s.saver.save(keys...).Wait(ctx)
+	// Even without keys, an earlier deletion may not be stored yet.
+	return len(keys) > 0, s.saver.save(keys...).Wait(ctx)
 }

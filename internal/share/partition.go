@@ -8,6 +8,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/google/uuid"
 
@@ -46,6 +47,9 @@ type partition struct {
 	// in vain. It guards sizes.
 	reading chan struct{}
 	sizes   sizeEstimate
+
+	// lettersFailing is since when its dead letters cannot be written. deadLetters.run owns it.
+	lettersFailing time.Time
 
 	mu     sync.Mutex
 	window *window.Window

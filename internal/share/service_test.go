@@ -29,11 +29,22 @@ import (
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 // flakyStore can fail to store entries, and can pretend that its logs lost their tail.
+// beforeRead can act on a read, or fail it.
 type flakyStore struct {
 	backend.Backend
 	backend.LeaderEpochs
-	down   atomic.Bool
-	lostAt atomic.Int64
+	down       atomic.Bool
+	lostAt     atomic.Int64
+	beforeRead func() error
+}
+
+func (s *flakyStore) Read(ctx context.Context, r backend.Read) ([]byte, backend.Bounds, error) {
+	if s.beforeRead != nil {
+		if err := s.beforeRead(); err != nil {
+			return nil, backend.Bounds{}, err
+		}
+	}
+	return s.Backend.Read(ctx, r)
 }
 
 func (s *flakyStore) ChangeEntries(ctx context.Context, kind string, changes map[string][]byte) error {
@@ -136,6 +147,12 @@ func TestLocksEndByTimeoutAndWithTheConnection(t *testing.T) {
 	f.acquires("[{{0 0} 2}]")
 
 	f = newFixture(t, nil)
+	f.deps.Config = func(string) Config {
+		cfg := ConfigOf(nil)
+		cfg.LockDuration = time.Hour
+		return cfg
+	}
+	f.restart()
 	conn, disconnect := context.WithCancel(t.Context())
 	_, err := f.Sessions.Open(conn, member, nil)
 	require.NoError(t, err)
@@ -171,6 +188,53 @@ func TestFollowsTheLog(t *testing.T) {
 	require.Empty(t, stored)
 }
 
+func TestNothingIsAcquiredUnderAnOldEpoch(t *testing.T) {
+	f := newFixture(t, nil)
+	f.produce("a")
+	f.acquires("[{{0 0} 1}]")
+	f.produce("b")
+	f.store.beforeRead = func() error {
+		f.store.lostAt.Store(1)
+		return nil
+	}
+	require.Empty(t, f.fetch(0).Acquired)
+	f.acquires("[{{1 1} 1}]")
+	require.NoError(t, f.ack(1, 1, window.Accept))
+	require.Empty(t, f.fetch(0).Acquired)
+}
+
+func TestDeletionFailsUntilItIsStored(t *testing.T) {
+	f := newFixture(t, nil)
+	f.store.down.Store(true)
+	for range 2 {
+		_, err := f.Delete(t.Context(), member.Group)
+		require.ErrorIs(t, err, backend.ErrUnavailable)
+	}
+}
+
+func TestOneConnectionCannotTakeAllSessions(t *testing.T) {
+	sessions := newSessions(func(Member) {})
+	for i := range 100 {
+		_, err := sessions.Open(t.Context(), Member{"g", fmt.Sprint(i)}, nil)
+		require.NoError(t, err)
+	}
+	_, err := sessions.Open(t.Context(), member, nil)
+	require.ErrorIs(t, err, kerr.ShareSessionLimitReached)
+	sessions.Close(Member{"g", "0"})
+	_, err = sessions.Open(t.Context(), member, nil)
+	require.NoError(t, err)
+
+	other, disconnect := context.WithCancel(t.Context())
+	defer disconnect()
+	_, err = sessions.Open(other, Member{strings.Repeat("g", 4<<20), "m"}, nil)
+	require.ErrorIs(t, err, kerr.ShareSessionLimitReached)
+	large := Member{strings.Repeat("g", 4<<20-1), "m"}
+	_, err = sessions.Open(other, large, nil)
+	require.NoError(t, err)
+	_, err = sessions.Continue(large, 1, []backend.Partition{{}}, nil)
+	require.ErrorIs(t, err, kerr.ShareSessionLimitReached)
+}
+
 func TestDescribeFindsCompactedOffsets(t *testing.T) {
 	var b record.Builder
 	b.Begin(nil, record.Start{BaseOffset: 10})
@@ -190,6 +254,9 @@ func TestStateLimit(t *testing.T) {
 	require.Empty(t, f.fetch(0).Acquired)
 	require.NoError(t, f.ack(0, 0, window.Accept))
 	f.acquires("[{{1 1} 1}]")
+	require.NoError(t, f.ack(1, 1, window.Accept))
+	f.produce(make([]string, 50)...)
+	f.acquires("[{{2 17} 1}]")
 	f.jobs = f.createTopic("other", nil)
 	require.ErrorIs(t, f.fetch(0).Err, ErrStateLimit)
 }
@@ -236,6 +303,24 @@ func TestDeadLetters(t *testing.T) {
 			require.Equal(t, test.want, got)
 		})
 	}
+}
+
+func TestUnreadableOriginalDoesNotStallDeadLetters(t *testing.T) {
+	f := newFixture(t, groupconfig.Values{"errors.deadletterqueue.topic.name": "dlq.jobs", "errors.deadletterqueue.copy.record.enable": "true"})
+	letters := f.createTopic("dlq.jobs", map[string]string{deadLetterEnable: "true"})
+	f.produce("a")
+	f.acquires("[{{0 0} 1}]")
+	var reads atomic.Int32
+	f.letters.patience, f.store.beforeRead = 0, func() error {
+		reads.Add(1)
+		return backend.ErrUnreadable
+	}
+	require.NoError(t, f.ack(0, 0, window.Reject))
+	require.Eventually(t, func() bool {
+		bounds, _ := f.store.Bounds(t.Context(), letters)
+		return bounds.End == 1
+	}, time.Minute, time.Millisecond)
+	require.EqualValues(t, 2, reads.Load(), "the first failure is retried")
 }
 
 // The fixture is the name and the value of an entry in format 1. It must never change.

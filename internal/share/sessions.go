@@ -17,25 +17,38 @@ const (
 	CloseEpoch = -1
 )
 
-const (
-	maxSessions = 10_000
-	// maxSessionBytes bounds the names and partitions of all sessions.
-	maxSessionBytes = 64 << 20
-	partitionBytes  = 20
+const partitionBytes = 20
+
+// usage counts sessions, and the bytes of their names and partitions.
+type usage struct{ sessions, bytes int }
+
+var (
+	gatewayLimit    = usage{10_000, 64 << 20}
+	connectionLimit = usage{100, 4 << 20}
 )
+
+func (u usage) plus(v usage) usage { return usage{u.sessions + v.sessions, u.bytes + v.bytes} }
+
+func (u usage) exceeds(limit usage) bool { return u.sessions > limit.sessions || u.bytes > limit.bytes }
+
+// connection identifies a connection by the Done channel of its context.
+type connection <-chan struct{}
 
 // Sessions holds the share sessions. A session remembers which partitions a member fetches, and
 // orders its requests. The errors are *kerr.Error.
 type Sessions struct {
 	closed func(Member)
 
-	mu    sync.Mutex
-	open  map[Member]*session
-	bytes int
+	mu           sync.Mutex
+	open         map[Member]*session
+	total        usage
+	byConnection map[connection]usage
 }
 
 type session struct {
+	conn  connection
 	epoch int32 // of the next request
+	turn  int32 // of the next fetch
 	// partitions is replaced, never modified.
 	partitions []backend.Partition
 	// unbind stops watching the connection.
@@ -43,7 +56,7 @@ type session struct {
 }
 
 func newSessions(closed func(Member)) *Sessions {
-	return &Sessions{closed: closed, open: map[Member]*session{}}
+	return &Sessions{closed: closed, open: map[Member]*session{}, byConnection: map[connection]usage{}}
 }
 
 func sessionBytes(m Member, partitions int) int {
@@ -53,15 +66,15 @@ func sessionBytes(m Member, partitions int) int {
 // Open starts a session that is closed when conn ends, and returns its partitions. It replaces an
 // earlier session of the member, whose locks it keeps.
 func (s *Sessions) Open(conn context.Context, m Member, partitions []backend.Partition) ([]backend.Partition, error) {
-	opened := &session{epoch: 1, partitions: merge(nil, partitions, nil)}
+	opened := &session{conn: conn.Done(), epoch: 1, partitions: merge(nil, partitions, nil)}
 	size := sessionBytes(m, len(opened.partitions))
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.remove(m)
-	if len(s.open) >= maxSessions || s.bytes+size > maxSessionBytes {
+	if !s.charge(opened.conn, usage{1, size}) {
 		return nil, kerr.ShareSessionLimitReached
 	}
-	s.open[m], s.bytes = opened, s.bytes+size
+	s.open[m] = opened
 	opened.unbind = context.AfterFunc(conn, func() { s.closeIf(m, func(present *session) bool { return present == opened }) })
 	return opened.partitions, nil
 }
@@ -84,11 +97,38 @@ func (s *Sessions) Continue(m Member, epoch int32, add, forget []backend.Partiti
 	}
 	partitions := merge(present.partitions, add, forget)
 	growth := partitionBytes * (len(partitions) - len(present.partitions))
-	if s.bytes+growth > maxSessionBytes {
+	if !s.charge(present.conn, usage{bytes: growth}) {
 		return nil, kerr.ShareSessionLimitReached
 	}
-	present.partitions, present.epoch, s.bytes = partitions, epoch%math.MaxInt32+1, s.bytes+growth
+	present.partitions, present.epoch = partitions, epoch%math.MaxInt32+1
 	return partitions, nil
+}
+
+// NextTurn counts a fetch, and returns the number of the session's earlier ones. The epoch cannot
+// tell: acknowledgements and renewals advance it too.
+func (s *Sessions) NextTurn(m Member) int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	present := s.open[m]
+	if present == nil {
+		return 0
+	}
+	turn := present.turn
+	present.turn = (turn + 1) % math.MaxInt32
+	return int(turn)
+}
+
+// charge changes the usage of a connection, unless that exceeds a limit.
+func (s *Sessions) charge(conn connection, change usage) bool {
+	total, own := s.total.plus(change), s.byConnection[conn].plus(change)
+	if total.exceeds(gatewayLimit) || own.exceeds(connectionLimit) {
+		return false
+	}
+	s.total, s.byConnection[conn] = total, own
+	if own.sessions == 0 {
+		delete(s.byConnection, conn)
+	}
+	return true
 }
 
 // Close ends a member's session.
@@ -106,7 +146,7 @@ func (s *Sessions) closeIf(m Member, matches func(*session) bool) {
 func (s *Sessions) remove(m Member) {
 	if present := s.open[m]; present != nil {
 		present.unbind()
-		s.bytes -= sessionBytes(m, len(present.partitions))
+		s.charge(present.conn, usage{-1, -sessionBytes(m, len(present.partitions))})
 		delete(s.open, m)
 	}
 }

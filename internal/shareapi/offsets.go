@@ -33,7 +33,7 @@ func (o Offsets) Admit(ctx context.Context, call handler.Call, op kmsg.ACLOperat
 		return ErrOff
 	case !call.Allowed(ctx, op, kmsg.ACLResourceTypeGroup, group):
 		return kerr.GroupAuthorizationFailed
-	case group == "":
+	case group == "" || len(group) > maxGroupID:
 		return kerr.InvalidGroupID
 	}
 	switch code, message := o.Groups.CheckShareGroupEmpty(ctx, group, create); {

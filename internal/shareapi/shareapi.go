@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"strings"
 
 	"github.com/google/uuid"
@@ -20,8 +21,13 @@ import (
 	"github.com/iggykafka/gateway/internal/share/window"
 )
 
-// maxMemberID is the length of a UUID, as in Kafka.
-const maxMemberID = 36
+const (
+	// maxGroupID is the longest string of the APIs that are not flexible, such as ListGroups v0.
+	// It also keeps the state of a share partition far below backend.MaxEntries.
+	maxGroupID = math.MaxInt16
+	// maxMemberID is the length of a UUID, as in Kafka.
+	maxMemberID = 36
+)
 
 // ErrOff refuses every request while share groups are off.
 var ErrOff = Refuse(kerr.UnsupportedVersion, "share groups are off in this gateway")
@@ -81,6 +87,8 @@ func Admit(ctx context.Context, call handler.Call, service *share.Service, group
 		return share.Member{}, ErrOff
 	case group == nil || strings.TrimSpace(*group) == "":
 		return share.Member{}, Refuse(kerr.InvalidRequest, "the group ID must not be empty")
+	case len(*group) > maxGroupID:
+		return share.Member{}, Refuse(kerr.InvalidRequest, "the group ID must have at most %d bytes", maxGroupID)
 	case !call.Allowed(ctx, kmsg.ACLOperationRead, kmsg.ACLResourceTypeGroup, *group):
 		return share.Member{}, kerr.GroupAuthorizationFailed
 	case member == nil || *member == "" || len(*member) > maxMemberID:

@@ -31,17 +31,17 @@ type Batch struct {
 // acquire nothing until another member acknowledges records.
 func (w *Window) Next(c *Claim) (offset int64, ok bool) {
 	for _, s := range w.spans {
-		if w.offers(c, s.status) {
+		if s.offeredTo(c) {
 			return s.First, true
 		}
 	}
 	return w.end(), w.inFlight < c.MaxLocks
 }
 
-// offers reports whether a claim may acquire a span. Withheld records are left to the other
-// members for a while, unless that holds up the partition.
-func (w *Window) offers(c *Claim, s status) bool {
-	return s.state == available && (s.member != c.Member || !c.Now.Before(s.until) || w.inFlight >= c.MaxLocks)
+// offeredTo reports whether a claim may acquire a span. Withheld records are left to the other
+// members for a while.
+func (s *status) offeredTo(c *Claim) bool {
+	return s.state == available && !s.pause.excludes(c.Member, c.Now)
 }
 
 // Acquire locks the available records of a batch, and finishes its offsets without records. It
@@ -98,12 +98,13 @@ type acquisition struct {
 func (a *acquisition) takeAvailable(r Range) {
 	for i := a.find(r.First); i < len(a.spans) && a.spans[i].First <= r.Last && a.quota > 0; i++ {
 		s := a.spans[i]
-		if !a.offers(a.claim, s.status) {
+		if !s.offeredTo(a.claim) {
 			continue
 		}
 		a.throttle(s.status)
 		if part := s.Intersect(r).head(a.quota); part.Len() > 0 {
 			lock := a.lock(part, s.deliveries)
+			lock.pause = s.pause
 			a.update(part, func(s *status) { *s = lock })
 			i = a.find(part.Last)
 		}
@@ -124,7 +125,7 @@ func (a *acquisition) throttle(s status) {
 	limit := a.claim.DeliveryLimit
 	threshold := max(2, limit-limit/2)
 	switch {
-	case s.deliveries < threshold || s.member != "": // a withheld record has harmed no consumer
+	case s.deliveries < threshold || s.pause.members != "": // a withheld record has harmed no consumer
 		return
 	case s.deliveries >= limit-1 && len(a.claim.Acquired) > 0:
 		a.quota = 0
@@ -149,5 +150,5 @@ func (a *acquisition) lock(r Range, deliveries int16) status {
 	c.Records = max(c.Records-r.Len(), 0)
 	a.quota -= r.Len()
 	a.locked = true
-	return status{acquired, deliveries, c.Member, c.Now.Add(c.LockDuration)}
+	return status{state: acquired, deliveries: deliveries, member: c.Member, until: c.Now.Add(c.LockDuration)}
 }

@@ -6,11 +6,7 @@ import (
 	"time"
 )
 
-const (
-	maxDeliveries = math.MaxInt16
-	// withheldPause is how long a withheld record is left to the other members.
-	withheldPause = time.Second
-)
+const maxDeliveries = math.MaxInt16
 
 // AckType is what a member has done with a record. The values are the protocol's.
 type AckType int8
@@ -131,15 +127,16 @@ func (w *Window) releaseIf(cfg Config, matches func(*status) bool) (released boo
 // Withhold releases records that a member has acquired but may not see. The delivery counts.
 func (w *Window) Withhold(cfg Config, member string, now time.Time, ranges []Delivered) {
 	w.takeBack(member, ranges, func(s *status) {
+		earlier := s.pause
 		if s.release(cfg); s.state == available {
-			s.member, s.until = member, now.Add(withheldPause)
+			s.pause = earlier.with(member, now)
 		}
 	})
 }
 
 // Undo releases records that a member has acquired but was not sent. The delivery does not count.
 func (w *Window) Undo(member string, ranges []Delivered) {
-	w.takeBack(member, ranges, func(s *status) { *s = status{deliveries: s.deliveries - 1} })
+	w.takeBack(member, ranges, func(s *status) { *s = status{deliveries: s.deliveries - 1, pause: s.pause} })
 }
 
 func (w *Window) takeBack(member string, ranges []Delivered, change func(*status)) {

@@ -45,10 +45,10 @@ const (
 type status struct {
 	state      state
 	deliveries int16
-	// member holds the lock of an acquired span. An available span was withheld from it.
+	// member holds the lock of an acquired span, which expires at until.
 	member string
-	// until is when the lock expires, or when a withheld span is offered to member again.
-	until time.Time
+	until  time.Time
+	pause  pause
 }
 
 type span struct {
@@ -86,14 +86,24 @@ func (w *Window) end() int64 {
 	return w.spans[len(w.spans)-1].Last + 1
 }
 
-// Advance gives up the offsets below the log start offset. It reports whether there were any.
+// Advance gives up the offsets below the log start offset, except for those that await the
+// dead-letter topic. It reports whether there were any.
 func (w *Window) Advance(logStart int64) bool {
 	if logStart <= w.start {
 		return false
 	}
-	w.spans, w.start = slices.Delete(w.spans, 0, w.split(logStart)), logStart
+	end := w.end()
+	changed := end < logStart
+	if changed {
+		w.spans = append(w.spans, span{Range{end, logStart - 1}, status{state: done}})
+	}
+	w.update(Range{w.start, logStart - 1}, func(s *status) {
+		if s.state == available || s.state == acquired {
+			*s, changed = status{state: done}, true
+		}
+	})
 	w.normalize()
-	return true
+	return changed
 }
 
 // Truncate forgets the offsets from an offset on, because the log will assign them again.

@@ -18,6 +18,9 @@ func (w *Window) String() string {
 	text := fmt.Sprint("start ", w.start)
 	for _, s := range w.spans {
 		name := [...]string{"available", "done", "rejected", "exhausted", "acquired"}[s.state]
+		if s.state == available && s.pause.members != "" {
+			name = "withheld"
+		}
 		text += strings.TrimRight(fmt.Sprintf("\n%d-%d %s x%d %s", s.First, s.Last, name, s.deliveries, s.member), " ")
 	}
 	return text
@@ -181,4 +184,35 @@ func FuzzRestore(f *testing.F) {
 			require.Equal(t, w.String(), again.String())
 		}
 	})
+}
+
+func TestWithheldRecordsPauseForEveryRefusedMember(t *testing.T) {
+	for _, maxLocks := range []int64{1, 10} {
+		w, now := New(0), time.Unix(0, 0)
+		cfg := Config{LockDuration: time.Minute, DeliveryLimit: 5, MaxLocks: maxLocks}
+		acquire := func(member string) []Delivered {
+			c := Claim{Config: cfg, Member: member, Now: now, Records: 1}
+			w.Acquire(&c, Batch{Range{0, 0}, []Range{{0, 0}}})
+			return c.Acquired
+		}
+		w.Withhold(cfg, "a", now, acquire("a"))
+		w.Withhold(cfg, "b", now, acquire("b"))
+		w.Undo("c", acquire("c"))
+		require.Empty(t, acquire("a"))
+		require.Empty(t, acquire("b"))
+		now = now.Add(withheldPause)
+		w.Withhold(cfg, "a", now, acquire("a"))
+		require.Equal(t, []Delivered{{Range{0, 0}, 4}}, acquire("b"))
+	}
+}
+
+func TestAdvanceKeepsDeadLetters(t *testing.T) {
+	w, c := New(0), Claim{Config: Config{MaxLocks: 10, DeadLetter: true}, Member: "a", Records: 3}
+	w.Acquire(&c, Batch{Range{0, 2}, []Range{{0, 2}}})
+	require.NoError(t, w.Acknowledge(c.Config, "a", c.Now, []Ack{{Range{1, 1}, Reject}}))
+	require.True(t, w.Advance(8))
+	require.False(t, w.Advance(8))
+	require.Equal(t, "start 1\n1-1 rejected x1\n2-7 done x0", w.String())
+	w.DeadLettered(Range{1, 1})
+	require.Equal(t, "start 8", w.String())
 }
