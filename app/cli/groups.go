@@ -16,7 +16,7 @@ import (
 )
 
 func groups(o *options) *cobra.Command {
-	return family("groups", "List, describe, reset and delete consumer, share and streams groups",
+	return family("groups", "List, describe, reset and delete groups",
 		groupsList(o), groupsDescribe(o), groupsReset(o), groupsDelete(o), groupsForget(o))
 }
 
