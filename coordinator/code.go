@@ -5,14 +5,14 @@ import (
 	"fmt"
 )
 
-// ErrTooLarge: the answer would be larger than the caller allows.
+// ErrTooLarge means that the requested descriptions exceed the caller's size limit.
 var ErrTooLarge = errors.New("response exceeds the size limit")
 
-// Code is a Kafka error code, 0 when all is well. It is a value of the group
-// protocol, so it is kept here by number rather than as a Go error.
+// Code is a Kafka error code, where 0 means success. Codes are a normal part of the group
+// protocol, so they are returned as values rather than as Go errors.
 type Code int16
 
-// The codes that a coordinator answers.
+// These are the error codes that a coordinator returns.
 const (
 	UnknownServerError        Code = -1
 	None                      Code = 0
@@ -54,7 +54,7 @@ var codeNames = map[Code]string{
 	InvalidRegularExpression: "INVALID_REGULAR_EXPRESSION", StreamsInvalidTopology: "STREAMS_INVALID_TOPOLOGY",
 }
 
-// String returns Kafka's name of the code.
+// String returns Kafka's name for the code, or "code N" if the code is not listed here.
 func (c Code) String() string {
 	if name, ok := codeNames[c]; ok {
 		return name

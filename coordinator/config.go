@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// Config is the section "groups". Every limit counts over what is stored, so a
-// zero is not "no limit" but refused at start-up, except where said.
+// Config is the "groups" section of the configuration. Its limits apply to stored state.
+// Unless a field says otherwise, zero does not mean unlimited and is rejected at startup.
 type Config struct {
 	// Coordinator selects the group coordinator (default memory). With "memory", a
 	// group is deleted when its last member leaves or the gateway stops; its committed
@@ -78,17 +78,18 @@ type Config struct {
 	OffsetsCheckInterval time.Duration `koanf:"offsets_check_interval"`
 }
 
-// Switch is on, off, or as the coordinator has it by itself.
+// Switch is a boolean setting with a third value, [Auto], which leaves the choice to the
+// coordinator.
 type Switch string
 
-// The positions of a Switch.
+// These are the values of a Switch.
 const (
 	Auto Switch = "auto"
 	On   Switch = "true"
 	Off  Switch = "false"
 )
 
-// Or returns the position of a switch that may be on Auto, or not set.
+// Or returns auto if s is [Auto] or empty, and s otherwise.
 func (s Switch) Or(auto Switch) Switch {
 	if s == Auto || s == "" {
 		return auto
@@ -96,7 +97,7 @@ func (s Switch) Or(auto Switch) Switch {
 	return s
 }
 
-// DefaultConfig returns the defaults.
+// DefaultConfig returns the default configuration.
 func DefaultConfig() Config {
 	return Config{
 		MinSessionTimeout:     6 * time.Second,
@@ -117,8 +118,8 @@ func DefaultConfig() Config {
 	}.WithDefaults()
 }
 
-// WithDefaults returns c with the defaults in place of the consumer group settings
-// that are zero.
+// WithDefaults returns a copy of c in which the consumer group settings that are zero have
+// their default values.
 func (c Config) WithDefaults() Config {
 	c.ConsumerSessionTimeout = cmp.Or(c.ConsumerSessionTimeout, 45*time.Second)
 	c.ConsumerHeartbeatInterval = cmp.Or(c.ConsumerHeartbeatInterval, 5*time.Second)
@@ -126,8 +127,8 @@ func (c Config) WithDefaults() Config {
 	return c
 }
 
-// Validate returns every fault of the configuration, each with the full name of
-// its key; nil if there is none.
+// Validate returns one error for each problem in the configuration, or nil if there is
+// none. Each error includes the full name of the configuration key.
 func (c Config) Validate() []error {
 	var faults []error
 	fault := func(key, format string, args ...any) {

@@ -13,43 +13,48 @@ import (
 // (KIP-848). Callers find it with [As]. Without it, the gateway does not advertise
 // ConsumerGroupHeartbeat and ConsumerGroupDescribe.
 //
-// Such a coordinator also checks member epochs in CheckCommit, and admits classic
-// members to consumer groups in Join.
+// A coordinator with this capability also checks member epochs in CheckCommit, and admits
+// classic members to consumer groups in Join.
 type ConsumerGroups interface {
-	// ConsumerHeartbeat joins, updates or removes a member and returns its
-	// assignment. It may wait for the group's state to be saved. If ctx ends first,
-	// the result's code is NotCoordinator.
+	// ConsumerHeartbeat adds, updates or removes a member and returns its assignment. It
+	// may wait for the group's state to be saved. If ctx is done first, the result's code
+	// is NotCoordinator.
 	ConsumerHeartbeat(ctx context.Context, r ConsumerHeartbeatRequest) ConsumerHeartbeatResult
-	// DescribeConsumers is [Describer.Describe] for consumer groups, with the same
-	// order and errors.
+	// DescribeConsumers is like [Describer.Describe] for consumer groups. It has the same
+	// result order and errors.
 	DescribeConsumers(ctx context.Context, ids []string, b ConsumerBill) ([]ConsumerDescription, error)
-	// CheckFetch reports whether a member may fetch committed offsets. Only consumer
-	// groups check the member and its epoch.
+	// CheckFetch returns None if a member may fetch committed offsets, and otherwise the
+	// error code for the fetch. Only consumer groups and streams groups check the member
+	// and its epoch.
 	CheckFetch(ctx context.Context, group, memberID string, epoch int32) Code
 }
 
-// Persistent is the optional capability of a coordinator whose groups outlive their
-// members and the process, as Kafka's do. Callers find it with [As].
+// Persistent is the optional capability of a coordinator whose groups survive the departure
+// of their last member and a restart, as Kafka's do. Callers find it with [As].
 type Persistent interface {
+	// PersistsGroups reports whether groups are persisted. Returning false is equivalent to
+	// not having the capability.
 	PersistsGroups() bool
 }
 
-// Subscriptions is the optional capability to tell which topics a group reads. Callers
+// Subscriptions is the optional capability to report which topics a group consumes. Callers
 // find it with [As].
 type Subscriptions interface {
-	// SubscribedTopics returns the sorted names of the topics that the members of a group
-	// read. It returns none for a classic group, whose subscriptions are in its metadata.
+	// SubscribedTopics returns the sorted names of the topics that a group's members
+	// subscribe to. It returns none for a classic group, whose subscriptions are in its
+	// members' metadata.
 	SubscribedTopics(ctx context.Context, group string) []string
 }
 
 // MemberCounter is the optional capability to count the members of a group of any type
 // without describing it. Callers find it with [As].
 type MemberCounter interface {
+	// CountMembers returns the number of members, or 0 if the group does not exist.
 	CountMembers(group string) int
 }
 
-// GroupSettings supplies settings that differ between groups. It is an optional
-// dependency of the built-in coordinators.
+// GroupSettings supplies per-group settings. It is an optional dependency of the built-in
+// coordinators.
 type GroupSettings interface {
 	// ConsumerTimeouts returns the session timeout and the heartbeat interval of a
 	// consumer group. Zero selects the value in [Config]. It is called for every
@@ -60,7 +65,7 @@ type GroupSettings interface {
 // TypeConsumer is the type of a group that uses the consumer group protocol.
 const TypeConsumer = "consumer"
 
-// The states of a consumer group besides Empty, Stable and Dead.
+// A consumer group has these states in addition to Empty, Stable and Dead.
 const (
 	// Assigning means that the target assignment is older than the group epoch.
 	Assigning State = "Assigning"
@@ -68,41 +73,41 @@ const (
 	Reconciling State = "Reconciling"
 )
 
-// The member epochs with a special meaning.
+// These member epochs have a special meaning in a heartbeat request.
 const (
 	JoinEpoch        int32 = 0
 	LeaveEpoch       int32 = -1
-	StaticLeaveEpoch int32 = -2 // a static member leaves and will return
+	StaticLeaveEpoch int32 = -2 // a static member leaves temporarily
 )
 
-// ConsumerHeartbeatRequest is one heartbeat. A nil field means "unchanged", except
-// in a request that joins.
+// ConsumerHeartbeatRequest holds the parameters of a ConsumerGroupHeartbeat request. Except
+// in a join request, a nil field means that the value is unchanged.
 type ConsumerHeartbeatRequest struct {
 	Group string
-	// MemberID may be empty in a request that joins. The coordinator then creates one.
+	// MemberID may be empty in a join request. The coordinator then generates one.
 	MemberID         string
 	Epoch            int32
 	InstanceID       *string
 	RackID           *string
 	ClientID         string
 	ClientHost       string
-	RebalanceTimeout time.Duration // negative: unchanged
+	RebalanceTimeout time.Duration // negative if unchanged
 	Topics           []string
-	Pattern          *string // a regular expression; "" for none
+	Pattern          *string // a regular expression, or "" for none
 	Assignor         *string
 	Owned            []TopicPartitions // the partitions that the member consumes
 
-	// Catalog lists the cluster's topics. It is nil while they cannot be read; the
-	// group then continues with the topics that it knows.
+	// Catalog lists the cluster's topics. It is nil if they cannot be read at the moment,
+	// in which case the group uses the topics that it already knows.
 	Catalog *Catalog
-	// Match returns the sorted names of the topics in Catalog that match a pattern
-	// and that the member may see. An error means that the pattern is invalid. The
-	// coordinator holds no lock while it calls Match. Nil matches nothing.
+	// Match returns the sorted names of the topics in Catalog that match a pattern and that
+	// the member is authorized to see. It returns an error if the pattern is invalid. The
+	// coordinator holds no lock while it calls Match. If Match is nil, no topic matches.
 	Match func(pattern string) ([]string, error)
 }
 
-// ConsumerHeartbeatResult is the response to a heartbeat. With a code other than
-// None, only Message is set.
+// ConsumerHeartbeatResult is the result of a ConsumerHeartbeat. If Code is not None, the
+// only other field that is set is Message.
 type ConsumerHeartbeatResult struct {
 	Code              Code
 	Message           string
@@ -113,7 +118,7 @@ type ConsumerHeartbeatResult struct {
 	Assignment []TopicPartitions
 }
 
-// TopicPartitions lists partitions of one topic. Requests leave out the name.
+// TopicPartitions lists partitions of one topic. Name is not set in requests.
 type TopicPartitions struct {
 	ID         uuid.UUID
 	Name       string
@@ -131,7 +136,7 @@ type Commit struct {
 	// Partitions lets a member with an older epoch commit offsets of partitions that
 	// it has owned since that epoch (KIP-1251).
 	Partitions []Partition
-	// ClassicOnly marks a request whose version predates member epochs.
+	// ClassicOnly is set if the request's version predates member epochs.
 	ClassicOnly bool
 }
 
@@ -144,12 +149,12 @@ type Topic struct {
 
 // Catalog is an immutable list of all topics.
 type Catalog struct {
-	// Version is positive and grows whenever Topics changes.
+	// Version is positive and increases whenever Topics changes.
 	Version uint64
 	Topics  []Topic // sorted by name
 }
 
-// Find returns the topic with a name.
+// Find returns the topic with the given name, and reports whether it exists.
 func (c *Catalog) Find(name string) (Topic, bool) {
 	i, ok := slices.BinarySearchFunc(c.Topics, name, func(t Topic, name string) int { return strings.Compare(t.Name, name) })
 	if !ok {
@@ -172,23 +177,23 @@ type ConsumerLengths struct {
 	State    State
 	Assignor string
 	Members  int
-	// Strings sums all strings of all members, including topic names. Arrays sums
-	// their lists of subscribed topics, assigned topics and partitions.
+	// Strings is the total of all members' strings, including topic names. Arrays is the
+	// total of their lists of subscribed topics, assigned topics and partitions.
 	Strings, Arrays Sum
 	// Topics and Partitions count the entries of all current and target assignments.
 	Topics, Partitions int
 }
 
-// ConsumerDescription describes a consumer group. Any other group has the state
-// Dead, and only Group and Type are set.
+// ConsumerDescription describes a consumer group. If the group has another type or does not
+// exist, State is Dead and only Group and Type are set.
 type ConsumerDescription struct {
 	Group           string
-	Type            string // "" if the group does not exist
+	Type            string // empty if the group does not exist
 	State           State
 	Epoch           int32
 	AssignmentEpoch int32
 	Assignor        string
-	Members         []ConsumerMember // by member ID
+	Members         []ConsumerMember // sorted by member ID
 	// Topics holds the sorted names of all subscribed topics, including those that a
 	// pattern matches.
 	Topics []string
@@ -200,7 +205,7 @@ type ConsumerMember struct {
 	InstanceID *string
 	RackID     *string
 	Epoch      int32
-	ClientID   string // "" unless client identities are retained
+	ClientID   string // empty unless Config.RetainClientIdentity is in effect
 	ClientHost string
 	Topics     []string
 	Pattern    string

@@ -1,25 +1,26 @@
-// Package coordinator is the contract of the group coordinator: what
-// stands behind JoinGroup, SyncGroup, Heartbeat, LeaveGroup, DescribeGroups,
-// ListGroups, DeleteGroups and the group check of OffsetCommit. The consumer group
-// protocol (KIP-848) is the optional capability [ConsumerGroups]; the other types of
-// groups have capabilities of their own.
+// Package coordinator defines the interface of the group coordinator, which implements
+// JoinGroup, SyncGroup, Heartbeat, LeaveGroup, DescribeGroups, ListGroups, DeleteGroups and
+// the membership check of OffsetCommit. The consumer group protocol (KIP-848), share groups
+// and streams groups are the optional capabilities [ConsumerGroups], [ShareGroups] and
+// [StreamsGroups].
 //
-// Values in, values out: there is no wire type, no connection and no version
-// number here, only what the versions of the protocol mean to the group.
+// The interface uses plain values. It has no wire types, connections or API versions. Where
+// a request's version affects the group, the handler passes that effect as a field, such as
+// [JoinRequest.RequireMemberID].
+//
+// All methods are safe for concurrent use. Every implementation must pass
+// coordinatortest.Conform.
 //
 // # Errors
 //
-// A refusal that the client is told is a [Code] in the result. A Go error is
-// returned only where its method says so, and means that there is no answer:
-// whoever called closes the connection.
+// An error that is reported to the client is a [Code] in the result. A method returns a Go
+// error only in the cases that it documents. A Go error means that no response can be sent,
+// so the caller closes the connection.
 //
 // # Ownership
 //
-// A coordinator copies what it keeps of its arguments. What it returns must not
-// be modified: results share memory with the group.
-//
-// All methods are safe for concurrent use. Every implementation passes
-// coordinatortest.Conform.
+// A coordinator copies any part of its arguments that it retains. Callers must not modify
+// results, because they share memory with the group's state.
 package coordinator
 
 import (
@@ -30,7 +31,8 @@ import (
 	"time"
 )
 
-// Coordinator is the whole contract. A handler asks for the part it needs.
+// Coordinator combines the interfaces that every coordinator must implement. A handler
+// depends only on those that it needs.
 type Coordinator interface {
 	Joiner
 	Syncer
@@ -44,33 +46,36 @@ type Coordinator interface {
 	Counter
 }
 
-// Joiner answers JoinGroup.
+// Joiner implements JoinGroup.
 type Joiner interface {
-	// Join admits, renews or refuses a member. It waits until the group's join
-	// is complete. When ctx ends before, the member stays (its session clock
-	// runs again), a newcomer that does not know its id yet is removed, and the
-	// result's code is NotCoordinator.
+	// Join adds a member to a group, lets an existing member rejoin, or rejects the
+	// request. It blocks until the join phase of the rebalance is complete.
+	//
+	// If ctx is done first, the result's code is NotCoordinator. The member stays in the
+	// group and its session timeout starts again. However, a new dynamic member that has
+	// not yet received its ID is removed.
 	Join(ctx context.Context, r JoinRequest) JoinResult
 }
 
-// JoinRequest is what a member joins with.
+// JoinRequest holds the parameters of a JoinGroup request.
 type JoinRequest struct {
 	Group      string
-	MemberID   string  // "" for a newcomer
+	MemberID   string  // empty for a new member
 	InstanceID *string // non-nil for a static member (KIP-345)
-	ClientID   string  // prefix of a generated member id
+	ClientID   string  // used as the prefix of a generated member ID
 	ClientHost string
-	// SessionTimeout is refused when out of the configured range. A
-	// RebalanceTimeout that is not positive reads as the session timeout.
+	// SessionTimeout must be within the configured range, or the join fails with
+	// InvalidSessionTimeout. If RebalanceTimeout is not positive, the session timeout is
+	// used in its place.
 	SessionTimeout   time.Duration
 	RebalanceTimeout time.Duration
 	ProtocolType     string
 	Protocols        []Protocol // in the member's order of preference
-	// RequireMemberID sends a dynamic newcomer away with an id to join again
-	// with (KIP-394): JoinGroup v4+.
+	// RequireMemberID is set for JoinGroup v4 and later (KIP-394). A new dynamic member
+	// then receives MemberIDRequired and a member ID, with which it must join again.
 	RequireMemberID bool
-	// CanSkipAssignment: the caller understands JoinResult.SkipAssignment
-	// (KIP-814): JoinGroup v9+.
+	// CanSkipAssignment is set for JoinGroup v9 and later, whose clients understand
+	// [JoinResult.SkipAssignment] (KIP-814).
 	CanSkipAssignment bool
 }
 
@@ -80,55 +85,57 @@ type Protocol struct {
 	Metadata []byte
 }
 
-// JoinResult answers a Join. With a code other than None only MemberID is set.
+// JoinResult is the result of a Join. If Code is not None, the only other field that is set
+// is MemberID.
 type JoinResult struct {
 	Code         Code
 	Generation   int32
 	ProtocolType string
-	Protocol     string // the selected one
+	Protocol     string // the protocol selected for the group
 	LeaderID     string
-	// MemberID is the caller's id: as asked, or the generated one, or "" for a
-	// caller that was removed while it waited.
+	// MemberID is the member ID from the request, or the one generated for a new member. It
+	// is empty if the member was removed while it waited.
 	MemberID string
 	// SkipAssignment tells the leader that it need not compute an assignment.
 	SkipAssignment bool
-	Members        []JoinedMember // for the leader only, by member id
+	Members        []JoinedMember // sent only to the leader, sorted by member ID
 }
 
-// JoinedMember is a member as its leader sees it.
+// JoinedMember describes a member to the group's leader.
 type JoinedMember struct {
 	MemberID   string
 	InstanceID *string
-	Metadata   []byte // of the selected protocol
+	Metadata   []byte // the member's metadata for the selected protocol
 }
 
-// Syncer answers SyncGroup.
+// Syncer implements SyncGroup.
 type Syncer interface {
-	// Sync hands in the leader's assignments, or waits for one's own. When ctx
-	// ends before, the result's code is NotCoordinator.
+	// Sync returns the member's assignment. The leader's call supplies the assignments of
+	// all members, and the other members' calls block until it has done so. If ctx is done
+	// first, the result's code is NotCoordinator.
 	Sync(ctx context.Context, r SyncRequest) SyncResult
 }
 
-// SyncRequest is what a member syncs with.
+// SyncRequest holds the parameters of a SyncGroup request.
 type SyncRequest struct {
 	Group      string
 	MemberID   string
 	InstanceID *string
 	Generation int32
-	// ProtocolType and Protocol are compared with the group's unless nil
-	// (SyncGroup below v5 has neither).
+	// ProtocolType and Protocol must match the group's unless they are nil. They are nil
+	// before SyncGroup v5.
 	ProtocolType *string
 	Protocol     *string
-	Assignments  []Assignment // the leader's
+	Assignments  []Assignment // set only by the leader
 }
 
-// Assignment is what the leader gives to one member.
+// Assignment is the leader's assignment for one member.
 type Assignment struct {
 	MemberID string
 	Data     []byte
 }
 
-// SyncResult answers a Sync. With a code other than None nothing else is set.
+// SyncResult is the result of a Sync. If Code is not None, no other field is set.
 type SyncResult struct {
 	Code         Code
 	ProtocolType string
@@ -136,14 +143,14 @@ type SyncResult struct {
 	Assignment   []byte
 }
 
-// Heartbeater answers Heartbeat.
+// Heartbeater implements Heartbeat.
 type Heartbeater interface {
-	// Heartbeat refreshes the member's session. RebalanceInProgress tells a
-	// member of a group that is preparing a rebalance to join again.
+	// Heartbeat renews the member's session. It returns RebalanceInProgress if the group is
+	// preparing a rebalance, which tells the member to join again.
 	Heartbeat(ctx context.Context, r HeartbeatRequest) Code
 }
 
-// HeartbeatRequest names a member and the generation it believes in.
+// HeartbeatRequest identifies a member and the generation that it considers current.
 type HeartbeatRequest struct {
 	Group      string
 	MemberID   string
@@ -153,84 +160,94 @@ type HeartbeatRequest struct {
 	Commit *Commit
 }
 
-// Leaver answers LeaveGroup.
+// Leaver implements LeaveGroup.
 type Leaver interface {
-	// Leave removes members in order. A code other than None refuses the whole
-	// request; else there is one code for each identity, in order.
+	// Leave removes the given members, in order. If the first result is not None, the whole
+	// request was rejected. Otherwise, the second result has one code for each identity, in
+	// the same order.
 	Leave(ctx context.Context, group string, identities []Identity) (Code, []Code)
 }
 
-// Identity names a member by its id, by its instance id, or by both.
+// Identity identifies a member by its member ID, its instance ID or both.
 type Identity struct {
 	MemberID   string
 	InstanceID *string
 }
 
-// CommitChecker answers the group check of OffsetCommit.
+// CommitChecker implements the membership check of OffsetCommit.
 type CommitChecker interface {
-	// CheckCommit reports whether the member may commit now, and refreshes its
-	// session if so. A negative generation with no member id and no instance id
-	// is a commit from outside the group.
+	// CheckCommit returns None and renews the member's session if the member may commit
+	// offsets now. Otherwise, it returns the error code for the commit. A request with a
+	// negative generation, no member ID and no instance ID is a commit by a client outside
+	// the group.
 	CheckCommit(ctx context.Context, r HeartbeatRequest) Code
 }
 
-// Describer answers DescribeGroups.
+// Describer implements DescribeGroups.
 type Describer interface {
-	// Describe ticks each distinct id once, prices all of them, and only then
-	// copies. Results are in the order of each id's first appearance. It fails
-	// with ErrTooLarge, copying nothing, when the answer is above b.Limit; an
-	// error of b.Reserve is returned as it is.
+	// Describe returns one description for each distinct ID, in order of first appearance.
+	// It first applies each group's expired timeouts and computes its size with b.Price. It
+	// copies the descriptions only if their total size is within b.Limit.
+	//
+	// Describe returns ErrTooLarge and no descriptions if the total exceeds b.Limit, even
+	// if that is because a group grew during the call. It returns an error from b.Reserve
+	// unchanged. A coordinator that is still loading its groups waits, and returns an error
+	// if ctx is done or the coordinator stops first.
 	Describe(ctx context.Context, ids []string, b Bill) ([]Description, error)
 }
 
-// Bill prices an answer before it is built.
+// Bill tells Describe how to compute and limit the size of a response before it is built.
 type Bill struct {
-	// Limit is the largest sum of prices that may be answered.
+	// Limit is the maximum total size in bytes, as computed by Price.
 	Limit int64
-	// Price says what one group adds to the answer, in bytes.
+	// Price returns the number of bytes that one group adds to the response.
 	Price func(Lengths) int64
-	// Reserve is called once with the sum, before anything is copied. Nil
-	// reserves nothing.
+	// Reserve is called once with the total size, before anything is copied, so that the
+	// caller can reserve memory. It may be nil.
 	Reserve func(ctx context.Context, sum int64) error
 }
 
-// Description is a group as DescribeGroups shows it. A group that is not there
-// has the state Dead and nothing else but its id. So has a group of another type
-// than classic, and Type.
+// Description describes a group for DescribeGroups. For a group that does not exist, State
+// is Dead and only Group is set. A group that is not a classic group is described in the
+// same way, except that Type is also set.
 type Description struct {
 	Group        string
 	State        State
 	ProtocolType string
-	Protocol     string // the selected one, in every state
-	Members      []MemberDescription
-	Type         string // "" for a classic group, and for one that is not there
+	// Protocol is the selected protocol. The memory coordinator reports it in every state.
+	// The durable coordinator reports it, and the members' metadata, only while the group
+	// is Stable.
+	Protocol string
+	Members  []MemberDescription
+	Type     string // empty for a classic group and for a group that does not exist
 }
 
-// MemberDescription is a member as DescribeGroups shows it.
+// MemberDescription describes a member for DescribeGroups.
 type MemberDescription struct {
 	MemberID   string
 	InstanceID *string
-	ClientID   string // "" unless client identities are retained
+	ClientID   string // empty unless Config.RetainClientIdentity is in effect
 	ClientHost string
-	Metadata   []byte // of the selected protocol; empty if there is none
+	Metadata   []byte // for the selected protocol; empty if there is none
 	Assignment []byte
 }
 
-// Lister answers ListGroups.
+// Lister implements ListGroups.
 type Lister interface {
-	// List returns every group that passes the filter, sorted by id. It ticks
-	// nothing, so it may show groups whose members have all expired.
+	// List returns the groups that match the filter, sorted by ID. It does not apply
+	// expired timeouts, so it may include groups whose members have all expired.
 	List(ctx context.Context, f Filter) []Listing
 }
 
-// Filter selects groups. An empty list lets everything pass; else one entry
-// must equal the group's value, trimmed and without regard to case.
+// Filter selects groups by state and type. An empty list matches every group. Otherwise,
+// one of the list's entries must equal the group's value, ignoring case and surrounding
+// whitespace.
 type Filter struct {
 	States []string
 	Types  []string
 }
 
-// Accepts reports whether a group of a type and in a state passes the filter.
+// Accepts reports whether a group with the given type and state matches the filter.
 func (f Filter) Accepts(groupType string, state State) bool {
 	accepts := func(values []string, value string) bool {
 		return len(values) == 0 || slices.ContainsFunc(values, func(s string) bool { return strings.EqualFold(strings.TrimSpace(s), value) })
@@ -238,69 +255,70 @@ func (f Filter) Accepts(groupType string, state State) bool {
 	return accepts(f.Types, groupType) && accepts(f.States, string(state))
 }
 
-// Listing is a group as ListGroups shows it.
+// Listing describes a group for ListGroups.
 type Listing struct {
 	Group        string
 	ProtocolType string
 	State        State
-	Type         string // "" for a classic group
+	Type         string // empty for a classic group
 }
 
 // GroupType returns the group's type, such as TypeClassic or TypeConsumer.
 func (l Listing) GroupType() string { return cmp.Or(l.Type, TypeClassic) }
 
-// Remover answers DeleteGroups.
+// Remover implements DeleteGroups.
 type Remover interface {
-	// Remove forgets a group without members. NonEmptyGroup: it has members, or
-	// ids that it handed out; GroupIDNotFound: the coordinator knows none of that
-	// name. The caller deletes the group's committed offsets afterwards.
+	// Remove deletes a group that has no members. It returns NonEmptyGroup if the group has
+	// members or pending member IDs, and GroupIDNotFound if the coordinator does not know
+	// the group. The caller deletes the group's committed offsets afterwards.
 	Remove(ctx context.Context, group string) Code
 }
 
-// Historian tells what a group went through. It is there for people: nothing
-// depends on it, and it is gone with the process.
+// Historian reports a group's recent rebalances. The history is only for diagnostics: no
+// behavior depends on it, and it is lost on restart.
 type Historian interface {
-	// History returns the group's last rebalances, oldest first, at most
-	// HistoryLength; none for a group that is not there.
+	// History returns the group's most recent rebalances, oldest first, up to
+	// HistoryLength. It returns none if the group does not exist.
 	History(ctx context.Context, group string) []Rebalance
 }
 
-// HistoryLength is how many rebalances of a group are remembered.
+// HistoryLength is the number of rebalances that are kept for each group.
 const HistoryLength = 16
 
-// Rebalance is one that is complete.
+// Rebalance describes a completed rebalance.
 type Rebalance struct {
-	// Began is when it was opened, and Completed when the members got the new
-	// generation.
+	// Began is the time at which the rebalance started. Completed is the time at which the
+	// members received the new generation.
 	Began, Completed time.Time
 	Generation       int32
 	Members          int
 	Protocol         string
-	// Reason is what opened it, in words for people.
+	// Reason is a human-readable description of what triggered the rebalance.
 	Reason string
 }
 
-// Counter counts over all groups. It is cheap: it looks at no group.
+// Counter reports totals across all groups.
 type Counter interface {
+	// Count returns the current totals. It is cheap, because it does not visit any group.
 	Count() Counts
 }
 
-// Counts is the state of a coordinator in numbers.
+// Counts holds a coordinator's totals.
 type Counts struct {
-	Groups     map[State]int // a state with no group may be left out
+	Groups     map[State]int // a state without groups may be omitted
 	Members    int
-	Bytes      int64  // of everything that groups keep in memory
-	Rebalances uint64 // completed since the start
+	Bytes      int64  // memory used by the state of all groups
+	Rebalances uint64 // rebalances completed since startup
 }
 
 // TypeClassic is the type of a group that uses the classic protocol.
 const TypeClassic = "classic"
 
-// State is the phase of a group, in Kafka's words.
+// State is the state of a group, with the name that Kafka uses.
 type State string
 
-// The states. Dead is only the word for "no such group". A coordinator that
-// forgets a group with its last member has no Empty ones.
+// These are the states of a classic group. Dead only means that the group does not exist. A
+// coordinator that deletes a group when its last member leaves has no Empty groups.
 const (
 	Empty               State = "Empty"
 	PreparingRebalance  State = "PreparingRebalance"

@@ -5,23 +5,24 @@ import (
 	"time"
 )
 
-// Ledger is where a coordinator keeps what must outlive the process. A backend is
-// one. Its errors are its own; whoever calls tells failure from success only.
+// Ledger stores the group state that must survive a restart. Every backend implements it.
+// Its errors are specific to the implementation, so callers distinguish only between
+// success and failure.
 type Ledger interface {
-	// EachGroup calls each once for every group that has a saved state, committed
-	// offsets or both, in order of their names; state is nil where none was saved.
-	// It stops at the first error of each and returns it.
+	// EachGroup calls each once for every group that has saved state, committed offsets or
+	// both, in order of group name. state is nil for a group without saved state. If each
+	// returns an error, EachGroup stops and returns that error.
 	EachGroup(ctx context.Context, each func(group string, state []byte) error) error
-	// SaveGroup stores the state of a group in place of what was stored; nil
-	// forgets it. After a crash the old state is there or the new one. A state is
-	// not longer than MaxSavedState.
+	// SaveGroup replaces a group's saved state, or deletes it if state is nil. The write is
+	// atomic: after a crash, either the old state or the new one is stored. state must not
+	// be longer than MaxSavedState.
 	SaveGroup(ctx context.Context, group string, state []byte) error
-	// ExpireOffsets removes the group's committed offsets that were committed
-	// before a time, but for those of topics that keep holds on to (nil: none),
-	// and returns how many offsets the group has left.
+	// ExpireOffsets deletes the group's offsets that were committed before the given time,
+	// and returns how many offsets the group has left. It skips the topics for which keep
+	// returns true; a nil keep skips none.
 	ExpireOffsets(ctx context.Context, group string, before time.Time, keep func(topic string) bool) (left int, err error)
 }
 
-// MaxSavedState is the longest state of a group, in bytes. Groups that are kept do
-// not grow beyond it.
+// MaxSavedState is the maximum size in bytes of a group's saved state. A coordinator that
+// saves its groups does not let them grow beyond it.
 const MaxSavedState = 16 << 20

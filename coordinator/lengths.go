@@ -2,8 +2,8 @@ package coordinator
 
 import "math/bits"
 
-// Lengths is what is needed to price a group before it is copied: the lengths
-// of its strings, and for each field of its members the sums over all members.
+// Lengths holds what is needed to compute the encoded size of a [Description] before it is
+// built: the group's own strings and, for each member field, the total over all members.
 type Lengths struct {
 	Group        string
 	State        State
@@ -11,34 +11,34 @@ type Lengths struct {
 	Protocol     string
 	Members      int
 	MemberIDs    Sum
-	InstanceIDs  Sum // null counts
+	InstanceIDs  Sum // includes null instance IDs
 	ClientIDs    Sum
 	ClientHosts  Sum
-	Metadata     Sum // of the selected protocol
+	Metadata     Sum // for the selected protocol
 	Assignments  Sum
 	Type         string // as in Description
 }
 
-// Sum adds up one field of several members, for either way in which Kafka
-// writes lengths: a fixed-width prefix a value, or a varint of length+1.
+// Sum accumulates the size of one field over several members. It supports both of Kafka's
+// length encodings: a fixed-width prefix, and the compact encoding's varint of length+1.
 type Sum struct {
-	Count    int   // values, nulls included
-	Bytes    int64 // of the values themselves
-	Prefixes int64 // of their varint prefixes; a null has one byte
+	Count    int   // number of values, including nulls
+	Bytes    int64 // total size of the values, without prefixes
+	Prefixes int64 // total size of the varint prefixes; a null takes one byte
 }
 
-// Add adds a value of n bytes, times times; times is −1 to take one away. A
-// null is n = −1.
+// Add adds a value of n bytes the given number of times. Pass -1 as n for a null value, and
+// -1 as times to remove a value.
 func (s *Sum) Add(n int, times int) {
 	s.Count += times
 	s.Bytes += int64(times * max(n, 0))
 	s.Prefixes += int64(times * uvarintLen(uint32(n+1)))
 }
 
-// Legacy returns the size with fixed-width prefixes of the given bytes each.
+// Legacy returns the encoded size with a length prefix of width bytes for each value.
 func (s Sum) Legacy(width int) int64 { return int64(s.Count*width) + s.Bytes }
 
-// Compact returns the size with varint prefixes.
+// Compact returns the encoded size with varint length prefixes.
 func (s Sum) Compact() int64 { return s.Prefixes + s.Bytes }
 
 // uvarintLen returns the length of an unsigned varint: 1 byte for each 7 bits.

@@ -10,34 +10,34 @@ import (
 // TypeShare is the type of a share group (KIP-932).
 const TypeShare = "share"
 
-// ShareAssignor is the name of the assignor of share groups.
+// ShareAssignor is the name of the assignor that share groups use.
 const ShareAssignor = "simple"
 
-// ShareGroups is the optional capability to keep the members of share groups. Callers
+// ShareGroups is the optional capability to manage the membership of share groups. Callers
 // find it with [As]. Without it, the gateway does not advertise the share group APIs.
 type ShareGroups interface {
-	// ShareHeartbeat joins, updates or removes a member and returns its assignment. It
-	// may wait for the group's state to be saved. If ctx ends first, the result's code
-	// is NotCoordinator.
+	// ShareHeartbeat adds, updates or removes a member and returns its assignment. It may
+	// wait for the group's state to be saved. If ctx is done first, the result's code is
+	// NotCoordinator.
 	ShareHeartbeat(ctx context.Context, r ShareHeartbeatRequest) ShareHeartbeatResult
-	// DescribeShareGroups is [Describer.Describe] for share groups, with the same order
-	// and errors.
+	// DescribeShareGroups is like [Describer.Describe] for share groups. It has the same
+	// result order and errors.
 	DescribeShareGroups(ctx context.Context, ids []string, b Budget) ([]ShareDescription, error)
 	// CheckShareGroupEmpty returns None if a group's share offsets may be changed,
-	// NonEmptyGroup if it has members, and GroupIDNotFound if it has another type. A
-	// [Persistent] coordinator also returns GroupIDNotFound for a group that does not
-	// exist, unless create is true: then it creates the group.
+	// NonEmptyGroup if the group has members, and GroupIDNotFound if it has another type.
+	// If the group does not exist, a [Persistent] coordinator creates it if create is true,
+	// and otherwise returns GroupIDNotFound. Other coordinators return None in that case.
 	CheckShareGroupEmpty(ctx context.Context, group string, create bool) (code Code, message string)
 }
 
-// SharePartitions is the state of the partitions of all share groups. Like committed
-// offsets, it is kept apart from the coordinator and may outlive a group. It is an
-// optional dependency of handlers and tools; without it, share groups are off.
-// Its errors are the backend's.
+// SharePartitions gives access to the per-partition state of all share groups. Like
+// committed offsets, that state is stored outside the coordinator and may outlive a group.
+// SharePartitions is an optional dependency of handlers and tools. Without it, share groups
+// are disabled. Its methods return the errors of package backend.
 type SharePartitions interface {
 	// Groups returns the sorted IDs of the groups that have state.
 	Groups(ctx context.Context) ([]string, error)
-	// Offsets returns the partitions of a group that have state.
+	// Offsets returns the group's progress in each partition for which it has state.
 	Offsets(ctx context.Context, group string) ([]ShareOffset, error)
 	// Delete removes the state of a group, and reports whether it had any.
 	Delete(ctx context.Context, group string) (existed bool, err error)
@@ -48,12 +48,12 @@ type ShareOffset struct {
 	Topic       string
 	TopicID     uuid.UUID
 	Partition   int32
-	StartOffset int64 // −1 if it is not known
-	Lag         int64 // the records that are still to be processed; −1 if that is not known
+	StartOffset int64 // -1 if unknown
+	Lag         int64 // number of records still to be processed, or -1 if unknown
 }
 
-// ShareHeartbeatRequest is one heartbeat. A nil field means "unchanged", except in a
-// request that joins.
+// ShareHeartbeatRequest holds the parameters of a ShareGroupHeartbeat request. Except in a
+// join request, a nil field means that the value is unchanged.
 type ShareHeartbeatRequest struct {
 	Group      string
 	MemberID   string
@@ -62,13 +62,13 @@ type ShareHeartbeatRequest struct {
 	ClientID   string
 	ClientHost string
 	Topics     []string
-	// Catalog lists the cluster's topics. It is nil while they cannot be read; the
-	// group then continues with the topics that it knows.
+	// Catalog lists the cluster's topics. It is nil if they cannot be read at the moment,
+	// in which case the group uses the topics that it already knows.
 	Catalog *Catalog
 }
 
-// ShareHeartbeatResult is the response to a heartbeat. With a code other than None,
-// only Message is set.
+// ShareHeartbeatResult is the result of a ShareHeartbeat. If Code is not None, the only
+// other field that is set is Message.
 type ShareHeartbeatResult struct {
 	Code              Code
 	Message           string
@@ -78,24 +78,25 @@ type ShareHeartbeatResult struct {
 	Assignment []TopicPartitions
 }
 
-// Budget limits the size of descriptions. The coordinator estimates that size: it is
-// at least what they take in memory, and what they take in a response.
+// Budget limits the total size of descriptions, in bytes. The coordinator estimates that
+// size. The estimate is an upper bound on both their size in memory and their encoded size
+// in a response.
 type Budget struct {
 	Limit int64
 	// Reserve is called once with the estimate, before anything is copied. It may be nil.
 	Reserve func(ctx context.Context, size int64) error
 }
 
-// ShareDescription describes a share group. Any other group has the state Dead, and
-// only Group and Type are set.
+// ShareDescription describes a share group. If the group has another type or does not
+// exist, State is Dead and only Group and Type are set.
 type ShareDescription struct {
 	Group           string
-	Type            string // "" if the group does not exist
+	Type            string // empty if the group does not exist
 	State           State  // Empty, Stable or Dead
 	Epoch           int32
 	AssignmentEpoch int32
 	Assignor        string
-	Members         []ShareMember // by member ID
+	Members         []ShareMember // sorted by member ID
 }
 
 // ShareMember describes a member of a share group.
@@ -103,7 +104,7 @@ type ShareMember struct {
 	MemberID   string
 	RackID     *string
 	Epoch      int32
-	ClientID   string // "" unless client identities are retained
+	ClientID   string // empty unless Config.RetainClientIdentity is in effect
 	ClientHost string
 	Topics     []string
 	Assignment []TopicPartitions

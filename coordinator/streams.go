@@ -16,15 +16,16 @@ const NotReady State = "NotReady"
 // (KIP-1071). Callers find it with [As]. Without it, the gateway does not advertise
 // StreamsGroupHeartbeat and StreamsGroupDescribe.
 //
-// Such a coordinator also checks the epochs of streams members in CheckCommit and
-// [ConsumerGroups.CheckFetch]. Callers must not change the slices in its results.
+// A coordinator with this capability also checks the epochs of streams members in
+// CheckCommit and [ConsumerGroups.CheckFetch]. Callers must not modify the slices in its
+// results.
 type StreamsGroups interface {
-	// StreamsHeartbeat joins, updates or removes a member and returns its tasks. It may
-	// wait for the group's state to be saved. If ctx ends first, the result's code is
+	// StreamsHeartbeat adds, updates or removes a member and returns its tasks. It may wait
+	// for the group's state to be saved. If ctx is done first, the result's code is
 	// NotCoordinator.
 	StreamsHeartbeat(ctx context.Context, r StreamsHeartbeatRequest) StreamsHeartbeatResult
-	// DescribeStreams is [Describer.Describe] for streams groups, with the same order
-	// and errors.
+	// DescribeStreams is like [Describer.Describe] for streams groups. It has the same
+	// result order and errors.
 	DescribeStreams(ctx context.Context, ids []string, b Budget) ([]StreamsDescription, error)
 }
 
@@ -50,8 +51,8 @@ type Subtopology struct {
 // InternalTopic is a topic that the gateway creates for an application.
 type InternalTopic struct {
 	Name              string
-	Partitions        int32 // 0: derived from the source topics
-	ReplicationFactor int16 // 0 or −1: the default
+	Partitions        int32 // 0 to derive the count from the source topics
+	ReplicationFactor int16 // 0 or -1 for the default
 	Configs           []KeyValue
 }
 
@@ -75,7 +76,7 @@ type TaskOffset struct {
 	Offset      int64
 }
 
-// Endpoint is where an application serves interactive queries.
+// Endpoint is the address at which an application serves interactive queries.
 type Endpoint struct {
 	Host string
 	Port uint16
@@ -87,10 +88,10 @@ type EndpointPartitions struct {
 	Active, Standby []TopicPartitions
 }
 
-// StreamsStatusCode identifies a condition that a member should know about.
+// StreamsStatusCode identifies a condition of the group that is reported to a member.
 type StreamsStatusCode int8
 
-// The status codes, with the numbers of the protocol.
+// These status codes have the same values as in the Kafka protocol.
 const (
 	StaleTopology StreamsStatusCode = iota
 	MissingSourceTopics
@@ -101,14 +102,14 @@ const (
 	MissingClientTags
 )
 
-// StreamsStatus is a condition with its explanation.
+// StreamsStatus is a status code with a human-readable explanation.
 type StreamsStatus struct {
 	Code   StreamsStatusCode
 	Detail string
 }
 
-// StreamsHeartbeatRequest is one heartbeat. A nil field means "unchanged", except in
-// a request that joins.
+// StreamsHeartbeatRequest holds the parameters of a StreamsGroupHeartbeat request. Except
+// in a join request, a nil field means that the value is unchanged.
 type StreamsHeartbeatRequest struct {
 	Group            string
 	MemberID         string
@@ -117,14 +118,14 @@ type StreamsHeartbeatRequest struct {
 	RackID           *string
 	ClientID         string
 	ClientHost       string
-	RebalanceTimeout time.Duration // negative: unchanged
-	Topology         *Topology     // only in a request that joins
+	RebalanceTimeout time.Duration // negative if unchanged
+	Topology         *Topology     // set only in a join request
 	Owned            *TaskAssignment
 	// ProcessID is shared by the members that run in one instance of the application.
-	// It counts only in a request that joins.
+	// It is read only from a join request.
 	ProcessID *string
 	Endpoint  *Endpoint
-	// EndpointEpoch is that of the last result that the member has seen.
+	// EndpointEpoch is the endpoint epoch from the last result that the member received.
 	EndpointEpoch  int32
 	Tags           []KeyValue
 	TaskOffsets    []TaskOffset
@@ -132,13 +133,13 @@ type StreamsHeartbeatRequest struct {
 	// Shutdown asks all members to stop.
 	Shutdown bool
 
-	// Catalog lists the cluster's topics. It is nil while they cannot be read; the
-	// group then continues with the topics that it knows.
+	// Catalog lists the cluster's topics. It is nil if they cannot be read at the moment,
+	// in which case the group uses the topics that it already knows.
 	Catalog *Catalog
 }
 
-// StreamsHeartbeatResult is the response to a heartbeat. With a code other than None,
-// only Message is set.
+// StreamsHeartbeatResult is the result of a StreamsHeartbeat. If Code is not None, the only
+// other field that is set is Message.
 type StreamsHeartbeatResult struct {
 	Code                  Code
 	Message               string
@@ -157,18 +158,19 @@ type StreamsHeartbeatResult struct {
 	MissingTopics []InternalTopic
 }
 
-// StreamsDescription describes a streams group. Any other group has the state Dead,
-// and only Group and Type are set.
+// StreamsDescription describes a streams group. If the group has another type or does not
+// exist, State is Dead and only Group and Type are set.
 type StreamsDescription struct {
 	Group           string
-	Type            string // "" if the group does not exist
+	Type            string // empty if the group does not exist
 	State           State
 	Epoch           int32
 	AssignmentEpoch int32
 	Assignor        string
-	// Topology has the partition counts of its internal topics once they are all known.
+	// Topology includes the partition counts of its internal topics once all of them are
+	// known.
 	Topology Topology
-	Members  []StreamsMember // by member ID
+	Members  []StreamsMember // sorted by member ID
 }
 
 // StreamsMember describes a member of a streams group.
@@ -177,7 +179,7 @@ type StreamsMember struct {
 	InstanceID     *string
 	RackID         *string
 	Epoch          int32
-	ClientID       string // "" unless client identities are retained
+	ClientID       string // empty unless Config.RetainClientIdentity is in effect
 	ClientHost     string
 	TopologyEpoch  int32
 	ProcessID      string

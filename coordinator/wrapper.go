@@ -6,12 +6,13 @@ type Wrapper interface {
 	Unwrap() Coordinator
 }
 
-// As returns the first coordinator in c's chain of wrappers that is a T, starting with
-// c itself. It is how callers look up an optional capability. A wrapper overrides a
-// capability by implementing it.
+// As returns the first coordinator in c's chain of wrappers that implements T, starting
+// with c itself. Use it to look up an optional capability. A wrapper overrides a capability
+// by implementing it.
 //
-// c is a Coordinator, or any of the narrower interfaces that a handler takes. As with
-// errors.As, a wrapper whose Unwrap method returns []Coordinator is searched depth-first.
+// c may be a [Coordinator] or any of the narrower interfaces that a handler takes. As with
+// errors.As, a wrapper whose Unwrap method returns a slice of coordinators is searched
+// depth-first.
 func As[T any](c any) (found T, ok bool) {
 	if found, ok = c.(T); ok {
 		return found, true

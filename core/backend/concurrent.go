@@ -2,27 +2,30 @@ package backend
 
 import "context"
 
-// Concurrency says which calls for one client connection may be in progress at the same time.
-// The zero value allows none: the calls come one after another.
+// Concurrency describes which calls for one client connection may run at the same time.
+// With the zero value, the calls are made one at a time.
 type Concurrency struct {
-	// Appends lets Produce requests overlap. Append then calls [Queued] before it waits, and
-	// honors [Append.Follows].
+	// Appends allows Produce requests to overlap. If it is set, Logs.Append must call
+	// [Queued] before it waits, and must honor [Append.Follows].
 	Appends bool
-	// Reads is how many partitions a request may read at once, with the methods of [Logs],
-	// [Transactions] and [LeaderEpochs] that change nothing. Those call [Waiting] before they wait.
+	// Reads is the number of partitions that one request may read concurrently. It applies
+	// to the read-only methods of [Logs], [Transactions] and [LeaderEpochs], which must
+	// then call [Waiting] before they wait.
 	Reads int
 }
 
-// Concurrent is the optional capability to serve several calls for one connection at once.
-// Unlike other capabilities, it is not found through wrappers: each must opt in, usually by
-// returning the [ConcurrencyOf] what it wraps.
+// Concurrent is the optional capability to serve concurrent calls for one connection.
+// Unlike other capabilities, it is not looked up through wrappers. Each wrapper must opt
+// in, usually by returning the result of [ConcurrencyOf] for the backend that it wraps.
 type Concurrent interface {
-	// Concurrency returns the zero value unless self is the receiver. A type that embeds the
-	// receiver inherits this method, but has not opted in.
+	// Concurrency returns the concurrency that the receiver supports. It must return the
+	// zero value unless self is the receiver, because a type that embeds the receiver
+	// inherits this method without having opted in.
 	Concurrency(self Logs) Concurrency
 }
 
-// ConcurrencyOf returns what logs has opted in to.
+// ConcurrencyOf returns the concurrency that logs has opted in to, or the zero value if it
+// has not opted in.
 func ConcurrencyOf(logs Logs) Concurrency {
 	if c, ok := logs.(Concurrent); ok {
 		return c.Concurrency(logs)
@@ -35,31 +38,34 @@ type (
 	waitingKey struct{}
 )
 
-// WithQueued returns a context for one call of Append, in which [Queued] calls queued.
+// WithQueued returns a context for one call to Logs.Append. Calling [Queued] with that
+// context calls queued.
 func WithQueued(ctx context.Context, queued func()) context.Context {
 	return context.WithValue(ctx, queuedKey{}, queued)
 }
 
-// Queued tells the caller of Append that every batch has been refused or has its place in its
-// partition's order, and that only the wait for the results remains. The connection's next Append
-// may begin from then on.
+// Queued notifies the caller of Logs.Append that every batch has been either rejected or
+// queued in order for its partition, so that Append only has to wait for the results. The
+// connection's next Append may then begin.
 //
-// Append calls it at most once, on its own goroutine, and not if it has nothing to wait for.
-// It does not block.
+// Append calls Queued at most once, from the goroutine on which Append was called. It does
+// not call Queued if it has nothing to wait for. Queued does not block.
 func Queued(ctx context.Context) {
 	if queued, ok := ctx.Value(queuedKey{}).(func()); ok {
 		queued()
 	}
 }
 
-// WithWaiting returns a context in which [Waiting] calls waiting.
+// WithWaiting returns a context for reads. Calling [Waiting] with that context calls
+// waiting.
 func WithWaiting(ctx context.Context, waiting func()) context.Context {
 	return context.WithValue(ctx, waitingKey{}, waiting)
 }
 
-// Waiting tells the caller of a read that the call is about to wait for a server, so that the
-// caller can turn to other partitions meanwhile. Calls that are served from memory thus cost no
-// goroutine. It does not block, and may be called at any time, repeatedly and from any goroutine.
+// Waiting notifies the caller of a read that the read is about to wait for a server, so
+// that the caller can read other partitions in the meantime. A read that is served from
+// memory therefore needs no extra goroutine. Waiting does not block. It may be called at
+// any time, repeatedly and from any goroutine.
 func Waiting(ctx context.Context) {
 	if waiting, ok := ctx.Value(waitingKey{}).(func()); ok {
 		waiting()

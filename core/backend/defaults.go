@@ -9,11 +9,16 @@ import (
 // TopicDefaults is the optional capability to store dynamic topic defaults, such as
 // log.retention.ms. Without it, clients cannot change broker configs.
 //
-// The backend passes the defaults to its topicconfig.Catalog with Adopt. At startup it does so
-// before it applies retention: a built-in default could otherwise delete records.
+// The backend passes the defaults to the Adopt method of its topicconfig.Catalog. At
+// startup, it must do so before it applies retention, because a built-in default could
+// otherwise delete records.
 type TopicDefaults interface {
-	// AlterTopicDefaults replaces the defaults by what change returns for the present ones, and
-	// applies them to existing topics. Changes happen one after another. change must not modify
-	// its argument; its error is returned as it is. topicconfig.Error, *ConfigError.
+	// AlterTopicDefaults calls change with the current defaults, replaces them with the
+	// result and applies them to existing topics. Calls are serialized. change must not
+	// modify its argument.
+	//
+	// If change returns an error, AlterTopicDefaults returns it unchanged. It returns a
+	// topicconfig.Error if the new defaults are invalid, and a *ConfigError if the backend
+	// cannot honor them.
 	AlterTopicDefaults(ctx context.Context, change func(present topicconfig.Defaults) (topicconfig.Defaults, error)) error
 }

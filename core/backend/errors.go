@@ -5,40 +5,57 @@ import (
 	"fmt"
 )
 
-// The errors of a backend; each method says which it returns.
+// These are the errors that a backend returns, possibly wrapped.
 var (
-	ErrUnknownTopic     = errors.New("unknown topic")
+	// ErrUnknownTopic means that no topic has the given name or ID.
+	ErrUnknownTopic = errors.New("unknown topic")
+	// ErrUnknownPartition means that the topic exists but has no partition with the given
+	// index.
 	ErrUnknownPartition = errors.New("unknown partition")
-	ErrTopicExists      = errors.New("topic already exists")
-	ErrTooManyTopics    = errors.New("topic or partition limit reached")
-	ErrPartitionCount   = errors.New("the number of partitions can only be raised")
+	// ErrTopicExists means that a topic cannot be created because its name is in use.
+	ErrTopicExists = errors.New("topic already exists")
+	// ErrTooManyTopics means that the backend's limit on topics or partitions would be
+	// exceeded.
+	ErrTooManyTopics = errors.New("topic or partition limit reached")
+	// ErrPartitionCount means that the requested partition count is invalid, such as one
+	// that is not greater than the topic's current count.
+	ErrPartitionCount = errors.New("the number of partitions can only be raised")
+	// ErrOffsetOutOfRange means that an offset is outside the bounds of the log.
 	ErrOffsetOutOfRange = errors.New("offset out of range")
-	// ErrOutOfOrderSequence: an idempotent producer's batch neither follows its
-	// last one nor repeats one of its last five.
+	// ErrOutOfOrderSequence means that an idempotent producer's batch neither follows the
+	// producer's last batch nor repeats one of its last five. It is also returned if the
+	// first batch of a new epoch does not start at sequence 0.
 	ErrOutOfOrderSequence = errors.New("out of order sequence number")
-	// ErrInvalidProducerEpoch: a batch of an epoch that a newer one replaced.
+	// ErrInvalidProducerEpoch means that a newer epoch has fenced the producer epoch of a
+	// batch or marker.
 	ErrInvalidProducerEpoch = errors.New("invalid producer epoch")
-	// ErrTooLarge: a record, or what a batch holds once it is decompressed, is more
-	// than the store takes.
+	// ErrTooLarge means that a write exceeds one of the backend's size limits. For an
+	// append, the limit may apply to a record or to the decompressed batch. Committed
+	// offsets, group state and entries have limits of their own.
 	ErrTooLarge = errors.New("too large")
-	// ErrUnavailable: the store cannot be reached; surely nothing was written.
+	// ErrUnavailable means that the storage cannot be reached. Nothing was written.
 	ErrUnavailable = errors.New("backend unavailable")
-	// ErrUnreadable means that a log has records that the store cannot read at the moment. It
-	// comes with ErrUnavailable. Consumers wait before those records.
+	// ErrUnreadable means that a log has records that the backend cannot read at the
+	// moment. An error that matches it also matches ErrUnavailable. Consumers wait at those
+	// records instead of skipping them.
 	ErrUnreadable = errors.New("stored records cannot be read")
-	// ErrOutcomeUnknown: the store went away in the middle; the data may or may
-	// not have been written.
+	// ErrOutcomeUnknown means that the storage became unreachable during a write. The data
+	// may or may not have been written.
 	ErrOutcomeUnknown = errors.New("outcome unknown")
-	// ErrInternalTopic: the topic is internal, or its name is reserved for one.
+	// ErrInternalTopic means that a write targets an internal topic, or a name that is
+	// reserved for one.
 	ErrInternalTopic = errors.New("internal topics cannot be created, changed or deleted")
-	// ErrStorage: the disk of the embedded store failed.
+	// ErrStorage means that the storage has failed: for example, a disk is full or returned
+	// an I/O error, or stored data is corrupt or lost.
 	ErrStorage = errors.New("storage error")
 )
 
-// ConfigError refuses one topic config.
+// ConfigError reports that the backend rejects a topic config. Name is the name of the
+// config, and Reason explains the rejection.
 type ConfigError struct {
 	Name   string
 	Reason string
 }
 
+// Error returns the name of the config and the reason.
 func (e *ConfigError) Error() string { return fmt.Sprintf("config %s: %s", e.Name, e.Reason) }

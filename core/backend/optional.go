@@ -12,15 +12,15 @@ type Wrapper interface {
 	Unwrap() Backend
 }
 
-// As returns the first backend in b's chain of wrappers that is a T, starting with
-// b itself. It is how callers look up an optional capability:
+// As returns the first backend in b's chain of wrappers that implements T, starting with b
+// itself. Use it to look up an optional capability:
 //
 //	if epochs, ok := backend.As[backend.LeaderEpochs](b); ok { ... }
 //
-// A wrapper overrides a capability by implementing it. b is a Backend, or any of
-// the narrower interfaces that a handler takes.
+// A wrapper overrides a capability by implementing it. b may be a [Backend] or any of the
+// narrower interfaces that a handler takes.
 //
-// As with errors.As, a wrapper whose Unwrap method returns []Backend is searched
+// As with errors.As, a wrapper whose Unwrap method returns a slice of backends is searched
 // depth-first.
 func As[T any](b any) (found T, ok bool) {
 	if found, ok = b.(T); ok {
@@ -39,16 +39,17 @@ func As[T any](b any) (found T, ok bool) {
 	return found, ok
 }
 
-// Health is the optional capability of a backend that can be open and yet unable
-// to serve.
+// Health is the optional capability to report that a backend is open but cannot serve
+// requests.
 type Health interface {
-	// Healthy returns nil, or the reason why the backend cannot serve now. It may
-	// be called before startup and after shutdown, and returns when ctx ends.
+	// Healthy returns nil if the backend can serve requests now, and otherwise the reason
+	// why it cannot. It may be called before startup and after shutdown. It must return
+	// when ctx is done.
 	Healthy(ctx context.Context) error
 }
 
-// Healthy returns what b's [Health] reports. A backend without that capability is
-// healthy while it is open.
+// Healthy returns the result of b's [Health] check. A backend without that capability is
+// healthy if its ClusterID method succeeds.
 func Healthy(ctx context.Context, b Backend) error {
 	if h, ok := As[Health](b); ok {
 		return h.Healthy(ctx)
@@ -63,9 +64,10 @@ func Healthy(ctx context.Context, b Backend) error {
 //
 // A session watches each of its partitions separately, and also between fetches.
 type WatchCallbacks interface {
-	// OnChange makes the backend call changed whenever it signals grown, the channel that
-	// Logs.Watch returned for p alone. The calls end when that watch is stopped. Besides the
-	// events of Watch, the backend should signal a new log start offset and a failed partition.
+	// OnChange registers changed to be called whenever the backend signals grown. grown is
+	// a channel that Logs.Watch returned for the single partition p. The calls end when
+	// that watch is stopped. In addition to the events of Watch, the backend should signal
+	// when the log start offset changes and when the partition fails.
 	//
 	// OnChange returns false if grown is not the backend's own channel for p, as when a
 	// wrapper implements Watch itself. It does no I/O.
@@ -74,32 +76,33 @@ type WatchCallbacks interface {
 	OnChange(p Partition, grown <-chan struct{}, changed func()) bool
 }
 
-// LeaderEpochs is the optional capability to tell consumers where a log diverged
-// from what they have read (KIP-101, KIP-320). Without it, every epoch is 0.
+// LeaderEpochs is the optional capability that lets consumers detect where a log has
+// diverged from what they have read (KIP-101, KIP-320). Without it, every leader epoch is
+// 0.
 //
-// Every record belongs to the epoch in which it was appended, and Read returns
-// batches with that epoch. A backend raises the epoch whenever offsets that it
-// has served may be assigned again, as after a restore or a lost tail. The new
-// epoch is higher than any that it has served, even from data that is now lost:
-// clients ignore metadata with a lower epoch than they know.
+// Every record belongs to the epoch in which it was appended, and Logs.Read returns batches
+// with that epoch. A backend must increase the epoch whenever offsets that it has served
+// may be assigned again, for example after a restore or the loss of a log's tail. The new
+// epoch must be higher than every epoch that it has served, including those of lost data,
+// because clients ignore metadata with a lower epoch than they have seen.
 type LeaderEpochs interface {
-	// LeaderEpoch returns the current epoch of all partitions of a topic. It is 0
-	// for a new or unknown topic. It does no I/O.
+	// LeaderEpoch returns a topic's current epoch, which all of its partitions share. It
+	// returns 0 for a new or unknown topic. It does no I/O.
 	LeaderEpoch(topic uuid.UUID) int32
-	// EpochAt returns the epoch of the first record at or after an offset, or the
-	// current epoch if there is none. Errors as Read.
+	// EpochAt returns the epoch of the first record at or after offset, or the current
+	// epoch if there is no such record. It returns the same errors as Logs.Read.
 	EpochAt(ctx context.Context, p Partition, offset int64) (int32, error)
-	// EpochEnd returns where the records of an epoch and of all earlier epochs
-	// end. Errors as Bounds.
+	// EpochEnd returns where the records of the given epoch and all earlier epochs end. It
+	// returns the same errors as Logs.Bounds.
 	EpochEnd(ctx context.Context, p Partition, epoch int32) (EpochEnd, error)
 }
 
-// EpochEnd is the result of LeaderEpochs.EpochEnd.
+// EpochEnd is the result of [LeaderEpochs.EpochEnd].
 type EpochEnd struct {
 	// Epoch is the highest epoch, up to the requested one, that is current or has
 	// records in the log. If there is none, it is the requested epoch.
 	Epoch int32
-	// Offset is that of the first record of a later epoch, or the log end offset.
-	// It is not below the log start offset.
+	// Offset is the offset of the first record of a later epoch, or the log end offset if
+	// there is no such record. It is never below the log start offset.
 	Offset int64
 }

@@ -7,11 +7,11 @@ import (
 )
 
 // Replication is the optional capability of a backend that stores partitions on a storage
-// cluster: on all of its nodes, unless it also has [TopicReplication]. Kafka clients still
-// see one broker: the gateway.
+// cluster. Every node stores every partition, unless the backend also implements
+// [TopicReplication]. Kafka clients still see a single broker, the gateway.
 type Replication interface {
-	// StorageNodes returns the nodes as the backend last saw them. It returns none if
-	// the storage is not a cluster, or before startup. It does no I/O.
+	// StorageNodes returns the last known state of the nodes. It returns no nodes before
+	// startup, or if the storage is not a cluster. It does no I/O.
 	StorageNodes() StorageNodes
 }
 
@@ -25,11 +25,11 @@ type StorageNode struct {
 	Leader bool
 }
 
-// StorageNodes are all nodes of a storage cluster.
+// StorageNodes lists all nodes of a storage cluster.
 type StorageNodes []StorageNode
 
-// StorageNodesOf returns what b's [Replication] reports, or nil without that capability.
-// b is as for [As].
+// StorageNodesOf returns the nodes that b's [Replication] reports, or nil if b does not
+// have that capability. b may be any value that [As] accepts.
 func StorageNodesOf(b any) StorageNodes {
 	if r, ok := As[Replication](b); ok {
 		return r.StorageNodes()
@@ -37,8 +37,8 @@ func StorageNodesOf(b any) StorageNodes {
 	return nil
 }
 
-// Quorum returns how many nodes a write needs. As in Iggy, that is half of them, rounded up,
-// but at most three, and both of two.
+// Quorum returns the number of nodes that must acknowledge a write. As in Iggy, that is
+// half of the nodes, rounded up, and at most three. A cluster of two nodes needs both.
 func (nodes StorageNodes) Quorum() int {
 	if len(nodes) <= 2 {
 		return max(len(nodes), 1)
@@ -46,13 +46,13 @@ func (nodes StorageNodes) Quorum() int {
 	return min((len(nodes)+1)/2, 3)
 }
 
-// ElectionQuorum returns how many nodes it takes to replace a leader. Every such set has a
-// node in common with every write's.
+// ElectionQuorum returns the number of nodes needed to elect a new leader. Every election
+// quorum shares at least one node with every write quorum.
 func (nodes StorageNodes) ElectionQuorum() int {
 	return max(len(nodes)-nodes.Quorum()+1, nodes.Quorum())
 }
 
-// Reachable returns how many nodes respond.
+// Reachable returns the number of nodes that respond to the gateway.
 func (nodes StorageNodes) Reachable() (count int) {
 	for _, n := range nodes {
 		if n.Reachable {
@@ -62,7 +62,8 @@ func (nodes StorageNodes) Reachable() (count int) {
 	return count
 }
 
-// HasQuorum reports whether enough nodes respond, and agree on a leader that responds too.
+// HasQuorum reports whether enough nodes are reachable for a write, and the cluster has a
+// reachable leader.
 func (nodes StorageNodes) HasQuorum() bool {
 	for _, n := range nodes {
 		if n.Leader && n.Reachable {
@@ -72,17 +73,18 @@ func (nodes StorageNodes) HasQuorum() bool {
 	return false
 }
 
-// TopicReplication is the optional capability to store a topic on only some nodes of a storage
-// cluster. CreateTopic takes their number from [RequestedReplicationFactor].
+// TopicReplication is the optional capability to store a topic on a subset of a storage
+// cluster's nodes. CreateTopic gets the number of nodes from [RequestedReplicationFactor].
 type TopicReplication interface {
-	// ReplicationFactor returns how many nodes store each partition of a topic, or 0 for an
-	// unknown topic. perTopic is false if the present storage gives topics no choice. It does
-	// no I/O.
+	// ReplicationFactor returns the number of nodes that store each partition of a topic,
+	// or 0 for an unknown topic. perTopic is false if the storage in use does not support
+	// per-topic replication factors. ReplicationFactor does no I/O.
 	ReplicationFactor(topic uuid.UUID) (factor int16, perTopic bool)
 }
 
-// ReplicasOf returns a function for the length of a topic's replica list in responses. That is
-// what b's [TopicReplication] reports, and otherwise 1. b is as for [As].
+// ReplicasOf returns a function that gives the length of a topic's replica list in
+// responses. The length is the factor that b's [TopicReplication] reports, or 1 if it
+// reports none or b does not have that capability. b may be any value that [As] accepts.
 func ReplicasOf(b any) func(topic uuid.UUID) int {
 	r, ok := As[TopicReplication](b)
 	return func(topic uuid.UUID) int {
@@ -96,13 +98,15 @@ func ReplicasOf(b any) func(topic uuid.UUID) int {
 
 type replicationFactorKey struct{}
 
-// WithReplicationFactor returns the context for a CreateTopic that asks for a replication
-// factor. The context carries it so that the call still passes through every decorator.
+// WithReplicationFactor returns a context that requests a replication factor from
+// CreateTopic. A context value is used so that the call still passes through every
+// decorator.
 func WithReplicationFactor(ctx context.Context, factor int16) context.Context {
 	return context.WithValue(ctx, replicationFactorKey{}, factor)
 }
 
-// RequestedReplicationFactor returns the factor that a CreateTopic asks for, or 0 for all nodes.
+// RequestedReplicationFactor returns the replication factor that ctx requests from
+// CreateTopic. It returns 0 if the topic is to be stored on all nodes.
 func RequestedReplicationFactor(ctx context.Context) int16 {
 	factor, _ := ctx.Value(replicationFactorKey{}).(int16)
 	return max(factor, 0)

@@ -6,12 +6,12 @@ import (
 	"github.com/iggykafka/gateway/core/record"
 )
 
-// Committed prepares the result of Logs.Read for a read_committed consumer. It returns
-// the leading batches that are decided, and the aborted transactions that the consumer
-// must skip in them.
+// Committed prepares the result of Logs.Read for a read_committed consumer. It returns the
+// leading batches that are below the last stable offset, and the aborted transactions whose
+// records the consumer must skip in those batches.
 //
-// Take the snapshot before the read. Retention or compaction may otherwise have removed
-// a transaction from Aborted after its records were read.
+// Call [Transactions.Stable] before the read. Otherwise, retention or compaction could
+// remove a transaction from Aborted after its records were read.
 func (s Stable) Committed(batches []byte) (decided []byte, aborted []AbortedTransaction) {
 	find := s.AbortFinder()
 	// skipping holds the offset of the marker at which the consumer stops skipping a
@@ -27,7 +27,8 @@ func (s Stable) Committed(batches []byte) (decided []byte, aborted []AbortedTran
 		if b.Transactional() {
 			marker, skipped := skipping[b.ProducerID]
 			if skipped && b.BaseOffset > marker {
-				// The log has lost the marker. Only a new response ends the skipping.
+				// The marker is missing from the log. The consumer stops skipping only when
+				// it gets a new response.
 				break
 			}
 			if b.Control() {

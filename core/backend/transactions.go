@@ -6,12 +6,12 @@ import (
 	"time"
 )
 
-// The errors of [Transactions].
+// These errors are specific to [Transactions].
 var (
-	// ErrInvalidTxnState reports a batch that does not fit the state of its producer's
+	// ErrInvalidTxnState means that a batch conflicts with the state of its producer's
 	// transaction in the partition.
 	ErrInvalidTxnState = errors.New("invalid transaction state")
-	// ErrCoordinatorFenced reports a marker with a lower coordinator epoch than the
+	// ErrCoordinatorFenced means that a marker has a lower coordinator epoch than the
 	// producer's last marker.
 	ErrCoordinatorFenced = errors.New("transaction coordinator fenced")
 )
@@ -20,9 +20,9 @@ var (
 // Its conformance tests are part of backendtest.Conform.
 //
 // Records still pass through Logs.Append and Logs.Read, so a [Wrapper] sees them all.
-// A transactional batch opens its producer's transaction in the partition, and a
-// marker ends it. Read returns both with their attributes, producer id and producer
-// epoch. Logs.Watch fires whenever the last stable offset moves.
+// A transactional batch opens its producer's transaction in the partition, and a marker
+// ends it. Read returns both with their attributes, producer ID and producer epoch.
+// Logs.Watch signals whenever the last stable offset advances.
 //
 // To append a transactional batch:
 //
@@ -31,30 +31,35 @@ var (
 //     part of the producer's ongoing transaction.
 //  3. Call Append with the guard.
 //
-// Append fails with ErrInvalidTxnState if a marker of the producer was written after
-// step 1. A late write therefore neither joins the next transaction nor opens one that
-// no coordinator would end. While a transaction is open, Append also refuses its
-// producer's non-transactional batches and those of a later epoch.
+// Append fails with ErrInvalidTxnState if a marker for the producer was written after step
+// 1. A delayed write therefore cannot join the next transaction, or open one that no
+// coordinator would end. While a transaction is open, Append also rejects its producer's
+// non-transactional batches and batches with a later epoch.
 //
-// The coordinator keeps its own state in [Entries].
+// The transaction coordinator stores its own state in [Entries].
 //
-// Methods that take a partition return ErrUnknownTopic and ErrUnknownPartition.
+// Methods that take a partition return ErrUnknownTopic or ErrUnknownPartition if it does
+// not exist.
 type Transactions interface {
-	// GuardAppend returns the guard for one transactional batch. It writes nothing.
-	// ErrInvalidProducerEpoch if the partition knows a later epoch of the producer.
+	// GuardAppend returns the guard for one transactional batch. It writes nothing. It
+	// returns ErrInvalidProducerEpoch if the partition knows a later epoch of the producer.
 	GuardAppend(ctx context.Context, w TransactionalWrite) (Guard, error)
-	// WriteMarkers appends each marker to its partition, in order with the batches of
-	// Append and as durably. Results are in the order of the arguments. A marker that
-	// finds no open transaction takes an offset and ends nothing, so it is safe to repeat
-	// one. Errors as Appended.Err, and ErrCoordinatorFenced.
+	// WriteMarkers appends each marker to its partition and returns one result for each, in
+	// the same order. Markers have the same ordering and durability as the batches of
+	// Logs.Append. If the producer has no open transaction, the marker uses an offset and
+	// ends nothing, so it is safe to retry a marker.
+	//
+	// A result is nil, one of the errors listed for [Appended.Err], or ErrCoordinatorFenced
+	// if the producer's last marker had a higher coordinator epoch.
 	WriteMarkers(ctx context.Context, markers []Marker) []error
-	// Stable returns what a read_committed consumer may see of a partition. It is called
-	// for every partition of every fetch, and must be cheap.
+	// Stable returns the part of a partition that a read_committed consumer may see. It is
+	// called for every partition of every fetch, so it must be cheap.
 	Stable(ctx context.Context, p Partition) (Stable, error)
-	// TransactionalProducers returns the producers that have an open transaction or a
-	// remembered marker in a partition, by id.
+	// TransactionalProducers returns the producers for which a partition has an open
+	// transaction or still remembers a marker, sorted by ID.
 	TransactionalProducers(ctx context.Context, p Partition) ([]TransactionalProducer, error)
-	// OpenTransactions returns the open transactions of all partitions, in no order.
+	// OpenTransactions returns the open transactions of all partitions, in no particular
+	// order.
 	OpenTransactions(ctx context.Context) ([]TransactionalProducer, error)
 }
 
@@ -69,17 +74,18 @@ type TransactionalWrite struct {
 	EpochPerTransaction bool
 }
 
-// Guard allows one transactional batch to be appended until its producer's next
-// marker. The zero value allows none.
+// Guard permits one transactional batch to be appended. It is valid until the producer's
+// next marker. The zero value permits no batch.
 type Guard struct {
-	// Open reports that the producer has an open transaction of this epoch in the
-	// partition, so the coordinator need not be asked.
+	// Open reports that the producer already has an open transaction with this epoch in the
+	// partition, so the caller does not need to ask the coordinator.
 	Open bool
-	// Token has a meaning only to the backend that returned it.
+	// Token is opaque to everything but the backend that returned it.
 	Token uint64
-	// Skipped is set by the caller. It is the number of sequences right before the batch that were
-	// rejected in earlier transactions, and that the producer did not use again. A backend that
-	// ignores it refuses the batch, as Kafka does, and the producer has to abort once more.
+	// Skipped is set by the caller. It counts the sequence numbers immediately before the
+	// batch that were rejected in earlier transactions and that the producer did not reuse.
+	// A backend that ignores Skipped rejects the batch, as Kafka does, and the producer has
+	// to abort again.
 	Skipped int32
 }
 
@@ -88,21 +94,25 @@ type Marker struct {
 	Partition  Partition
 	ProducerID int64
 	// ProducerEpoch becomes the producer's epoch in the partition, which fences batches
-	// of earlier epochs. An epoch below the current one is ErrInvalidProducerEpoch.
+	// with earlier epochs. If it is below the current epoch, the marker fails with
+	// ErrInvalidProducerEpoch.
 	ProducerEpoch int16
-	// CoordinatorEpoch must not be below that of the producer's last marker.
+	// CoordinatorEpoch must not be below the coordinator epoch of the producer's last
+	// marker. Otherwise, the marker fails with ErrCoordinatorFenced.
 	CoordinatorEpoch int32
-	// Commit is false for an abort. A commit aborts a transaction whose epoch is more than
-	// one below its own: that is an earlier transaction, which has lost its marker.
+	// Commit is true for a commit and false for an abort. If the open transaction's epoch
+	// is more than one below the marker's, even a commit marker aborts it, because it is an
+	// earlier transaction whose own marker was lost.
 	Commit bool
-	// EpochPerTransaction is set for transaction version 2, in which a marker has a
-	// higher epoch than the transaction that it ends. An open transaction of the marker's
-	// own epoch is then the next one: it stays open, and the result is
-	// ErrInvalidProducerEpoch (KIP-1228). The highest epoch, 32767, is exempt.
+	// EpochPerTransaction is set for transaction version 2, in which a marker has a higher
+	// epoch than the transaction that it ends. An open transaction with the marker's own
+	// epoch is therefore the producer's next transaction. It stays open, and the marker
+	// fails with ErrInvalidProducerEpoch (KIP-1228). This check does not apply to the
+	// highest epoch, 32767.
 	EpochPerTransaction bool
 }
 
-// Stable is a snapshot of the decided part of a partition.
+// Stable is a snapshot of a partition's last stable offset and aborted transactions.
 type Stable struct {
 	Bounds
 	// LastStable is the first offset of the oldest open transaction, or End if there is
@@ -118,8 +128,8 @@ type AbortedTransaction struct {
 	ProducerID   int64
 	FirstOffset  int64
 	MarkerOffset int64
-	// LastStable is the last stable offset right after the marker. No transaction that is
-	// aborted later starts below it, which bounds a search.
+	// LastStable is the last stable offset immediately after the marker. No transaction
+	// that is aborted later starts below it, so a search can stop early.
 	LastStable int64
 }
 
@@ -128,11 +138,12 @@ type TransactionalProducer struct {
 	Partition     Partition
 	ProducerID    int64
 	ProducerEpoch int16
-	// CoordinatorEpoch is that of the producer's last marker, or −1.
+	// CoordinatorEpoch is the coordinator epoch of the producer's last marker, or -1 if
+	// there is none.
 	CoordinatorEpoch int32
-	// FirstOffset is where the open transaction starts, or −1 if there is none.
+	// FirstOffset is the first offset of the open transaction, or -1 if there is none.
 	FirstOffset int64
-	// Since is when the open transaction's first batch was appended, or else the last
-	// marker.
+	// Since is the time at which the open transaction's first batch was appended. If no
+	// transaction is open, it is the time of the last marker.
 	Since time.Time
 }

@@ -8,105 +8,109 @@ import (
 	"github.com/iggykafka/gateway/core/security"
 )
 
-// Listener is one address that clients connect to.
+// Listener describes an endpoint that clients connect to.
 type Listener struct {
 	// Name is the listener's name in the configuration.
 	Name string
-	// Protocol is how it secures connections: "PLAINTEXT", "SASL_SSL".
+	// Protocol is the listener's security protocol, such as "PLAINTEXT" or "SASL_SSL".
 	Protocol string
-	// Host and Port are where its clients are told to connect to.
+	// Host and Port are the address that is advertised to the listener's clients.
 	Host string
 	Port int32
 }
 
-// Access decides what one caller may do.
+// Access authorizes the operations of one caller.
 type Access interface {
-	// Authorize reports whether the caller may do op on the resource. A denial is
-	// audited unless quiet.
+	// Authorize reports whether the caller may perform op on the resource. A denial is
+	// audited unless quiet is true.
 	Authorize(ctx context.Context, op kmsg.ACLOperation, on security.Resource, quiet bool) bool
-	// AuthorizeAny is Authorize for at least one resource of a type.
+	// AuthorizeAny reports whether the caller may perform op on at least one resource of
+	// the given type.
 	AuthorizeAny(ctx context.Context, op kmsg.ACLOperation, on kmsg.ACLResourceType) bool
 }
 
-// Login is the SASL login of one connection (KIP-43, KIP-152, KIP-368).
+// Login is the SASL authentication session of one connection (KIP-43, KIP-152, KIP-368).
 type Login interface {
-	// Versions notes that ApiVersions is answered without an error: before a login
-	// that may happen once.
+	// Versions records that an ApiVersions request has succeeded. Only one may succeed
+	// before the client authenticates.
 	Versions()
-	// Handshake answers SaslHandshake: the mechanisms that the listener has, and
-	// the code. After version 0 bare tokens follow, after version 1 the key
-	// SaslAuthenticate.
+	// Handshake handles a SaslHandshake request. It returns the listener's mechanisms and a
+	// Kafka error code. After version 0, the client sends raw SASL tokens. After version 1,
+	// it sends them in SaslAuthenticate requests.
 	Handshake(version int16, mechanism string) (mechanisms []string, code int16)
-	// Authenticate answers a token of the client.
+	// Authenticate processes one SASL token from the client.
 	Authenticate(ctx context.Context, token []byte) Authenticated
 }
 
-// Authenticated is the answer to one token.
+// Authenticated is the result of processing one SASL token.
 type Authenticated struct {
 	Code    int16
-	Message string // for the client, with a code
-	Token   []byte // the server's; never nil without a code
-	// Lifetime is how long the login is good for, once it is complete; zero has no
-	// end.
-	Lifetime int64 // ms
-	// Err closes the connection in place of any answer: the token was no part of a
-	// login, or nobody could tell whether it is right, which must not look as if it
-	// were wrong.
+	Message string // error message for the client, if Code is not 0
+	Token   []byte // the server's token; never nil if Code is 0
+	// Lifetime is how long the session is valid once authentication is complete. Zero means
+	// that it does not expire.
+	Lifetime int64 // milliseconds
+	// Err, if not nil, closes the connection without a response. It is set if the token was
+	// not part of an authentication exchange, or if the credentials could not be verified.
+	// The latter must not look to the client like invalid credentials.
 	Err error
 }
 
-// Check is something that a handler asks an authorizer. Declared checks are the
-// table of what each key needs; a handler that asks anything else fails its
-// conformance.
+// Check declares an authorization check that a handler makes. Together, the declared checks
+// document the permissions that each API requires. A handler that makes an undeclared check
+// fails its conformance tests.
 type Check struct {
 	Operation kmsg.ACLOperation
 	Resource  kmsg.ACLResourceType
-	// Of names the resources that are asked about: "each topic", "the group".
-	// Empty for the cluster.
+	// Of describes the resources that are checked, such as "each topic" or "the group". It
+	// is empty for the cluster.
 	Of string
-	// Code is what a refusal answers; 0 where what is refused is left out.
+	// Code is the Kafka error code for a denial. It is 0 if denied resources are omitted
+	// from the response instead.
 	Code int16
-	// When says in which cases the check is made, as "by replicas"; empty for
-	// always. "or else" begins a check that is made when the one before it fails,
-	// of which one must hold.
+	// When describes the condition under which the check is made, such as "by replicas". It
+	// is empty if the check is always made. A value that starts with "or else" marks an
+	// alternative: the check is made if the previous one fails, and one of the two must
+	// pass.
 	When string
-	// Any marks AllowedAny.
+	// Any is true for a check that is made with [Call.AllowedAny].
 	Any bool
 }
 
-// Allowed reports whether the caller may do op on a resource. A denial is audited,
-// so it is asked only where a refusal will be told to the client; see Shown.
+// Allowed reports whether the caller may perform op on a resource. A denial is audited, so
+// use Allowed only if the denial will be reported to the client. Otherwise, use
+// [Call.Shown].
 func (c Call) Allowed(ctx context.Context, op kmsg.ACLOperation, on kmsg.ACLResourceType, name string) bool {
 	return c.Access == nil || c.Access.Authorize(ctx, op, security.Resource{Type: on, Name: name}, false)
 }
 
-// AllowedCluster is Allowed for the cluster.
+// AllowedCluster is like [Call.Allowed] for the cluster resource.
 func (c Call) AllowedCluster(ctx context.Context, op kmsg.ACLOperation) bool {
 	return c.Access == nil || c.Access.Authorize(ctx, op, security.Cluster, false)
 }
 
-// Shown is Allowed without an audit: for what is silently left out of an answer,
-// and for the first of two checks of which one must hold.
+// Shown is like [Call.Allowed], but does not audit a denial. Use it for resources that are
+// silently omitted from a response, and for the first of two alternative checks.
 func (c Call) Shown(ctx context.Context, op kmsg.ACLOperation, on kmsg.ACLResourceType, name string) bool {
 	return c.Access == nil || c.Access.Authorize(ctx, op, security.Resource{Type: on, Name: name}, true)
 }
 
-// ShownCluster is Shown for the cluster.
+// ShownCluster is like [Call.Shown] for the cluster resource.
 func (c Call) ShownCluster(ctx context.Context, op kmsg.ACLOperation) bool {
 	return c.Access == nil || c.Access.Authorize(ctx, op, security.Cluster, true)
 }
 
-// AllowedAny reports whether the caller may do op on at least one resource of a
-// type. A denial is audited.
+// AllowedAny reports whether the caller may perform op on at least one resource of the
+// given type. A denial is audited.
 func (c Call) AllowedAny(ctx context.Context, op kmsg.ACLOperation, on kmsg.ACLResourceType) bool {
 	return c.Access == nil || c.Access.AuthorizeAny(ctx, op, on)
 }
 
-// OmittedOperations stands in answers whose client did not ask for authorized
-// operations (KIP-430).
+// OmittedOperations is the value of a response's authorized operations field if the client
+// did not request them (KIP-430).
 const OmittedOperations = -1 << 31
 
-// operations lists what can be done to each type of resource, in Kafka's order.
+// operations lists the operations that apply to each resource type, in Kafka's order.
 var operations = map[kmsg.ACLResourceType][]kmsg.ACLOperation{
 	kmsg.ACLResourceTypeTopic: {
 		kmsg.ACLOperationRead, kmsg.ACLOperationWrite, kmsg.ACLOperationCreate, kmsg.ACLOperationDelete, kmsg.ACLOperationAlter,
@@ -122,8 +126,8 @@ var operations = map[kmsg.ACLResourceType][]kmsg.ACLOperation{
 	},
 }
 
-// Operations returns the authorized operations of the caller on a resource, as the
-// bit set of KIP-430: bit n for the operation with the number n. Nothing is
+// Operations returns the operations that the caller may perform on a resource, as the bit
+// set of KIP-430: bit n is set if the operation with code n is allowed. Denials are not
 // audited.
 func (c Call) Operations(ctx context.Context, on kmsg.ACLResourceType, name string) int32 {
 	var set int32

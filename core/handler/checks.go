@@ -8,17 +8,18 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// ChecksHeader heads the columns of [Check.Row].
+// ChecksHeader holds the column headings for [Check.Row].
 var ChecksHeader = []string{"operation", "on", "refusal", "when"}
 
-// AsksOperations is the check of a handler that fills in authorized operations
-// with [Call.Operations]: every operation is asked for, and no refusal is told.
+// AsksOperations returns the check to declare for a handler that reports authorized
+// operations with [Call.Operations]. Such a handler checks every operation and returns no
+// error for a denial.
 func AsksOperations(on kmsg.ACLResourceType, of string) Check {
 	return Check{Operation: kmsg.ACLOperationAny, Resource: on, Of: of, When: "authorized operations are asked for"}
 }
 
-// Row describes the check in the columns of ChecksHeader: "WRITE", "topic: each
-// topic", "TOPIC_AUTHORIZATION_FAILED (29)", "always".
+// Row formats the check as a table row with the columns of [ChecksHeader], for example
+// "WRITE", "topic: each topic", "TOPIC_AUTHORIZATION_FAILED (29)" and "always".
 func (c Check) Row() []string {
 	on := strings.ToLower(strings.ReplaceAll(c.Resource.String(), "_", " "))
 	if c.Any {

@@ -5,16 +5,18 @@ import "context"
 // ElasticMemory is an optional interface of [Memory], for responses that may contain less
 // than the client asked for, such as the records of a Fetch. Such responses share at most
 // half of the memory budget, so clients that do not read them cannot block other requests.
-// A handler returns any error as it is, which closes the connection.
+// A handler must return any error from these methods unchanged, which closes the
+// connection.
 type ElasticMemory interface {
-	// BufferUpTo is like [Memory.Buffer], but does not wait. When memory is scarce, it
-	// lends fewer than n bytes, or none.
+	// BufferUpTo is like [Memory.Buffer], but does not wait. If memory is scarce, it
+	// returns fewer than n bytes, or none.
 	BufferUpTo(ctx context.Context, n int) ([]byte, error)
 	// TryReserve is like [Memory.Reserve], but does not wait. It reports whether it
 	// charged the bytes.
 	TryReserve(ctx context.Context, bytes int64) (bool, error)
-	// AwaitBuffer takes back everything that this interface has lent or charged, then
-	// waits for a buffer of n bytes. It returns nil if none becomes available in time.
+	// AwaitBuffer releases all buffers and reservations obtained through this interface,
+	// and then waits for a buffer of n bytes. It returns a nil buffer if none becomes
+	// available in time.
 	AwaitBuffer(ctx context.Context, n int) ([]byte, error)
 }
 

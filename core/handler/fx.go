@@ -2,22 +2,23 @@ package handler
 
 import "go.uber.org/fx"
 
-// Out is what a handler's fx module returns: it adds the handler to the table.
+// Out is the result type of a handler's fx constructor. It adds the handler to the
+// dispatcher's table.
 type Out struct {
 	fx.Out
 	Handler Handler `group:"gateway.handlers"`
 }
 
-// Replacement takes a key over from the handler that serves it. A replacement
-// for a key nobody serves, and a second one for the same key, stop the start.
-// To wrap a handler instead, use plugin.Around.
+// Replacement is the result type of an fx constructor that replaces the existing handler of
+// an API. The gateway does not start if the API has no handler to replace, or has more than
+// one replacement. To wrap a handler instead, use plugin.Around.
 type Replacement struct {
 	fx.Out
 	Handler Handler `group:"gateway.replacements"`
 }
 
-// In is what the dispatcher's table is built from. The order of a value group
-// is random; the table sorts.
+// In collects the handlers and replacements from which the dispatcher builds its table. fx
+// supplies them in random order, and the table sorts them.
 type In struct {
 	fx.In
 	Handlers     []Handler `group:"gateway.handlers"`

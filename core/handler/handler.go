@@ -1,35 +1,37 @@
-// Package handler is the contract between the gateway and the code that
-// answers one Kafka API key.
+// Package handler defines the interface between the gateway and the code that handles one
+// Kafka API.
 //
 // # Errors
 //
-// A handler has two ways to fail, and they mean different things to a client:
+// A handler can fail in two ways, which have different effects on the client:
 //
-//   - A Kafka error is data. It is a code inside the response, in the place
-//     the key's layout has for it, and the connection stays open.
-//   - A Go error closes the connection without a byte. It is for answers that
-//     must not or cannot be given: a reply above the frame limit, a broken
-//     invariant. The server logs it once; the handler does not log it. One that
-//     a client causes as often as it likes is a [Refusal].
+//   - A Kafka error is part of the response. The handler puts the error code in the field
+//     that the API defines for it, and the connection stays open.
+//   - A Go error closes the connection without a response. Return one if a response cannot
+//     or must not be sent, for example because it would exceed the frame size limit or an
+//     invariant is broken. The server logs the error once, so the handler should not log
+//     it. Use a [Refusal] for an error that a client can cause at will.
 //
-// A response of nil together with a nil error means that no reply is due. Only
-// Produce with acks=0 may do that: on every other key the client would wait
-// for ever, and the answers to its later requests would be taken for this one.
+// A nil response with a nil error means that no response is sent. This is allowed only for
+// Produce with acks=0. For any other request, the client would wait forever, or mistake the
+// response to a later request for this one.
 //
 // # What a handler may rely on
 //
-// The request passed to Handle has been checked by the handler's own
-// [guard.Shape] and decoded at a version within its [Range]. Its []byte fields
-// alias the frame: they are valid until Handle returns, and the handler may
-// write to them; who keeps bytes longer clones them. Strings are copies. The
-// context ends when the client goes away. Handle is called from many
-// goroutines at once, but never twice at once for one connection unless the
-// handler is [Overlapping].
+// Before Handle is called, the request has been validated against the handler's
+// [guard.Shape] and decoded at a version within its [Range]. The request's byte slices
+// point into the request frame. The handler may modify them, but they are valid only until
+// Handle returns, so it must copy any bytes that it retains. Strings are already copies.
+//
+// The context is canceled when the client disconnects. Handle is called concurrently for
+// different connections. Calls for one connection are made one at a time, unless the
+// handler opts in with [Overlapping].
 //
 // # What a handler must not do
 //
-// Set the version of its response (the dispatcher does), start goroutines that
-// outlive Handle, or reach for the connection: nothing here leads to it.
+// A handler must not set the version of its response, because the dispatcher does that. It
+// must not start goroutines that outlive Handle. It must not access the connection, which
+// this package does not expose.
 package handler
 
 import (
@@ -42,123 +44,134 @@ import (
 	"github.com/iggykafka/gateway/core/security"
 )
 
-// Handler answers the requests of one API key. [New] makes one from a typed
-// function; nothing outside this package has reason to implement it otherwise,
-// except a wrapper that embeds one.
+// Handler handles the requests of one API. Use [New] to create one from a typed function.
+// The only reason to implement the interface directly is to write a wrapper that embeds
+// another Handler.
 type Handler interface {
-	// Spec describes the handler. It must return the same value at every call.
+	// Spec describes the handler. It must return the same value on every call.
 	Spec() Spec
-	// NewRequest returns an empty request of the handler's key.
+	// NewRequest returns an empty request for the handler's API.
 	NewRequest() kmsg.Request
-	// Handle answers one request; see the package comment for its duties. The
-	// response must be of the type that the request's ResponseKind gives.
+	// Handle handles one request, under the rules in the package documentation. The
+	// response must have the type that the request's ResponseKind method returns.
 	Handle(context.Context, Call, kmsg.Request) (kmsg.Response, error)
 }
 
-// Range is a span of versions of one API key, both ends included.
+// Range is an inclusive range of versions of the API with the given key.
 type Range struct{ Key, Min, Max int16 }
 
-// Contains reports whether version lies in the range.
+// Contains reports whether version is within the range.
 func (r Range) Contains(version int16) bool { return r.Min <= version && version <= r.Max }
 
-// Spec is what the dispatcher and ApiVersions need to know of a handler.
+// Spec describes a handler to the dispatcher and to the ApiVersions handler.
 type Spec struct {
-	// Range holds the versions that the handler answers.
+	// Range holds the API key and the versions that the handler supports.
 	Range
-	// AdvertisedMin is the lowest version that ApiVersions shows. It differs
-	// from Min only for Produce, where some clients read a minimum above 0 as
-	// "no compression"; a version below Min is still refused.
+	// AdvertisedMin is the lowest version that ApiVersions advertises. Among the built-in
+	// handlers, it differs from Min only for Produce, because some clients disable
+	// compression if the minimum is above 0. Versions below Min are still rejected.
 	AdvertisedMin int16
-	// Hidden leaves the key out of ApiVersions, though it is answered: for keys
-	// that clients had better not ask for on their own, as the gateway is
-	// configured.
+	// Hidden omits the API from ApiVersions. Its requests are still handled. Use it for an
+	// API that clients should not choose by themselves with the gateway's current
+	// configuration.
 	Hidden bool
-	// ShownWhile advertises a hidden key whenever it returns true. It may be nil, and is called
-	// for every request, so it must be cheap.
+	// ShownWhile, if not nil, makes ApiVersions advertise a hidden API whenever it returns
+	// true. It is called for every request, so it must be cheap.
 	ShownWhile func() bool
-	// Shape describes the request body of every served version. Bodies are
-	// checked against it before they are decoded.
+	// Shape is the schema of the request body in every supported version. A body is
+	// validated against it before it is decoded.
 	Shape guard.Shape
-	// BadRequest says what a body gets that does not fit Shape, or does not
-	// decode. The zero Policy is refused at start-up: every handler chooses.
+	// BadRequest determines what happens if a body does not match Shape or cannot be
+	// decoded. Every handler must set it: the gateway does not start with the zero Policy.
 	BadRequest Policy
-	// Unsupported answers a version outside Range, as ApiVersions must so that
-	// clients can negotiate. The response is sent at the version it carries.
-	// Nil closes the connection, as Kafka does.
+	// Unsupported returns the response to a request whose version is outside Range.
+	// ApiVersions needs this so that clients can negotiate a version. The response is
+	// encoded at the version that is set on it. If Unsupported is nil, the gateway closes
+	// the connection, as Kafka does.
 	Unsupported func(Call) kmsg.Response
-	// EncodedSize estimates the encoded length in bytes of a response, for keys
-	// whose answers are long: a buffer of that size is taken at once in place of one
-	// that grows. Parts count by what the response holds in their place then. Nil suits
-	// every other key.
+	// EncodedSize estimates the encoded size of a response in bytes, so that the dispatcher
+	// can allocate the buffer once instead of growing it. When it is called, large Parts
+	// may have been replaced by placeholders; it should count what the response holds at
+	// that time. It may be nil, and is useful only for APIs with large responses.
 	EncodedSize func(kmsg.Response) int
-	// Parts names the large parts of a response, such as records: byte fields that
-	// its version has, in the order in which they are encoded. Where they are large
-	// the answer is sent from where they lie, in place of a copy of them. Nil suits
-	// every other key.
+	// Parts calls each for the byte fields of a response that may be large, such as record
+	// batches. It must visit only fields that exist in the response's version, in the order
+	// in which they are encoded. Large parts are sent from their own memory instead of
+	// being copied. It may be nil, and is useful only for APIs with such fields.
 	Parts func(resp kmsg.Response, each func(part *[]byte))
-	// BeforeLogin serves the key to clients that have yet to log in, where the
-	// listener asks for it. All other keys close the connection then.
+	// BeforeLogin allows the API to be used before authentication on a listener that
+	// requires it. A request for any other API closes an unauthenticated connection.
 	BeforeLogin bool
-	// Checks lists what the handler asks of [Call.Allowed] and its kin.
+	// Checks declares the authorization checks that the handler makes with [Call.Allowed]
+	// and the related methods.
 	Checks []Check
-	// Uses is the quota that the key's bytes count for, if any: of the request for
-	// security.ProducedBytes, of the answer for security.FetchedBytes.
+	// Uses selects the byte quota, if any, that the API is charged to. The size of the
+	// request counts toward security.ProducedBytes, and the size of the response toward
+	// security.FetchedBytes.
 	Uses security.QuotaKind
-	// Throttled makes, of an answer to a client that is over a quota, the one that is
-	// sent in its place; its bytes are not charged then. It may change its argument.
-	// Nil sends the answer as it is.
+	// Throttled is called with the response to a client that has exceeded a quota, and
+	// returns the response to send instead. The original response's bytes are then not
+	// charged. Throttled may modify its argument. If it is nil, the original response is
+	// sent.
 	Throttled func(kmsg.Response) kmsg.Response
 	// Received is called with each request as the client sent it, before any middleware.
 	// The request is handled with the context that it returns. It may be nil.
 	Received func(context.Context, kmsg.Request) context.Context
-	// Outermost runs around all middleware and calls next, so it sees each request as the client
-	// sent it and each response as the client gets it. It may be nil.
+	// Outermost wraps all middleware and must call next to run it. It therefore sees each
+	// request as the client sent it and each response as the client receives it. It may be
+	// nil.
 	Outermost func(ctx context.Context, call Call, req kmsg.Request, next Handler) (kmsg.Response, error)
-	// Unmetered frees the key from quotas.
+	// Unmetered exempts the API from quotas.
 	Unmetered bool
-	// Origin names the function that answers, for start-up errors.
+	// Origin is the name of the handler's function. It appears in startup errors.
 	Origin string
 }
 
-// Advertised returns the range that ApiVersions shows for the handler.
+// Advertised returns the version range that ApiVersions advertises for the handler.
 func (s Spec) Advertised() Range { return Range{s.Key, s.AdvertisedMin, s.Max} }
 
-// Call holds the facts about one request that are not in its body. It is
-// passed by value and offers no way back to the connection.
+// Call holds the information about a request that is not in its body. It is passed by value
+// and gives no access to the connection.
 type Call struct {
-	// ClientID is the header's client id; null and absent read as "".
+	// ClientID is the client ID from the request header. It is empty if the ID is null or
+	// absent.
 	ClientID string
-	// Host is the peer's address as Kafka writes it: "/10.0.0.7".
+	// Host is the client's IP address in Kafka's format, such as "/10.0.0.7".
 	Host string
-	// Peer is what else is known of the connection's client. It may be nil.
+	// Peer holds further details of the client. It may be nil.
 	Peer *Peer
-	// Principal is who asks: security.Anonymous where nobody has to log in.
+	// Principal is the authenticated user. It is security.Anonymous if the listener does
+	// not require authentication.
 	Principal security.Principal
-	// Listener is where the request came in.
+	// Listener is the listener that received the request.
 	Listener Listener
-	// Access decides what the caller may do; see Allowed. Nil allows everything,
-	// as a gateway without an authorizer does.
+	// Access authorizes the caller's operations; see [Call.Allowed]. If it is nil, as in a
+	// gateway without an authorizer, every operation is allowed.
 	Access Access
-	// Account is what quotas leave to the caller; see Change and MaxBytes. Nil bounds
-	// nothing, as a gateway without quotas does.
+	// Account applies the caller's quotas; see [Call.Change] and [Call.MaxBytes]. If it is
+	// nil, as in a gateway without quotas, no limits apply.
 	Account Account
-	// Login is the login of the connection. Nil where the listener has none.
+	// Login is the connection's SASL session. It is nil if the listener does not use SASL.
 	Login Login
-	// MaxFrame is the largest reply in bytes, its 4-byte length prefix not
-	// counted. Above it the connection closes, so an answer whose size depends
-	// on stored state is priced before it is built.
+	// MaxFrame is the maximum size of a response in bytes, excluding its 4-byte length
+	// prefix. A larger response closes the connection. If the size of a response depends on
+	// stored state, the handler should compute it before building the response.
 	MaxFrame int
-	// APIs lists what ApiVersions answers: one row a key, sorted by key.
+	// APIs lists the version ranges that ApiVersions advertises, one for each API, sorted
+	// by key.
 	APIs []Range
-	// Memory charges the process-wide budget for what the call holds until its
-	// answer is written. Nil charges nothing, which is what tests want.
+	// Memory charges the memory that the call holds to the process-wide budget, until the
+	// response is written. If it is nil, nothing is charged, which is convenient in tests.
 	Memory Memory
-	// Served is the handler that the dispatcher has for the API, with any dispatch.Middleware
-	// but without plugins. By it, a handler can tell that it is wrapped. It may be nil.
+	// Served is the handler that the dispatcher has for the API, including any
+	// dispatch.Middleware but excluding plugins. A handler can use it to detect that it is
+	// wrapped. It may be nil.
 	Served Handler
-	// Drain ends when the gateway shuts down. Nil never ends.
+	// Drain is canceled when the gateway starts to shut down. If it is nil, the call is
+	// never notified of a shutdown.
 	Drain context.Context
-	// Waited adds up how long the call was parked; see Park. Nil adds up nothing.
+	// Waited accumulates the time that the call has spent waiting; see [Call.Park]. It may
+	// be nil.
 	Waited *time.Duration
 	// Overlap lets the connection's next request begin before this one ends. It is nil unless
 	// the handler is [Overlapping] and all middleware around it has opted in too.
@@ -173,21 +186,23 @@ type Peer struct {
 	SoftwareName, SoftwareVersion string
 }
 
-// Memory is the part of the memory budget that one request holds.
+// Memory is one request's share of the process-wide memory budget.
 type Memory interface {
-	// Reserve charges bytes until the response is encoded; from then on, the
-	// request holds no more than that response occupies. Reserve waits for a
-	// while when the budget is spent, and then fails; the handler returns that
-	// error as it is, which closes the connection.
+	// Reserve charges bytes to the budget until the response is encoded. After that, the
+	// request is charged for no more than the encoded response occupies. If the budget is
+	// exhausted, Reserve waits for a limited time and then returns an error. The handler
+	// must return that error unchanged, which closes the connection.
 	Reserve(ctx context.Context, bytes int64) error
-	// Buffer lends a slice of n bytes, with whatever contents, until the
-	// answer to the request is written. It is for large parts of a response, which
-	// would be garbage otherwise. It reserves 2n bytes at once: what is lent may
-	// take up to twice as much, and small parts are copied into the answer.
+	// Buffer returns a pooled slice of n bytes with arbitrary contents, which is valid
+	// until the response is written. Use it for large parts of a response, to avoid
+	// creating garbage. It reserves 2n bytes, because the pooled buffer may be up to twice
+	// as large as requested and small parts are copied into the encoded response. It waits
+	// and fails as Reserve does.
 	Buffer(ctx context.Context, n int) ([]byte, error)
 }
 
-// Reserve charges bytes to the call's memory budget; see [Memory].
+// Reserve charges bytes to the memory budget; see [Memory.Reserve]. It does nothing if
+// c.Memory is nil.
 func (c Call) Reserve(ctx context.Context, bytes int64) error {
 	if c.Memory == nil {
 		return nil
@@ -195,7 +210,8 @@ func (c Call) Reserve(ctx context.Context, bytes int64) error {
 	return c.Memory.Reserve(ctx, bytes)
 }
 
-// Buffer lends n bytes for a part of the response; see [Memory].
+// Buffer returns n bytes for a part of the response; see [Memory.Buffer]. It allocates them
+// if c.Memory is nil.
 func (c Call) Buffer(ctx context.Context, n int) ([]byte, error) {
 	if c.Memory == nil {
 		return make([]byte, n), nil
@@ -203,11 +219,12 @@ func (c Call) Buffer(ctx context.Context, n int) ([]byte, error) {
 	return c.Memory.Buffer(ctx, n)
 }
 
-// Park returns a context for a wait: it ends with ctx, and also as soon as the
-// gateway starts to shut down, so that whoever waits answers instead of holding
-// up the drain. Work that must be finished keeps using ctx. The function ends the
-// wait; until then the time counts as waited. It is called once, before Handle
-// returns.
+// Park returns a context to use while the handler waits, as in a long poll. The context is
+// canceled when ctx is, and also when the gateway starts to shut down, so that the handler
+// responds instead of delaying the shutdown. Work that must complete should keep using ctx.
+//
+// The returned function ends the wait and adds its duration to c.Waited. Call it exactly
+// once, before Handle returns.
 func (c Call) Park(ctx context.Context) (context.Context, context.CancelFunc) {
 	began := time.Now()
 	ctx, cancel := context.WithCancel(ctx)

@@ -11,8 +11,8 @@ import (
 	"github.com/iggykafka/gateway/core/security"
 )
 
-// Req ties a request type to its response by kmsg's own RequestWith method, so
-// that a function which answers a request with the response of another key
+// Req is a type constraint that ties a request type to its response type through kmsg's
+// RequestWith method. A function that returns the response of a different API therefore
 // does not compile.
 type Req[T any, R kmsg.Response] interface {
 	*T
@@ -20,25 +20,26 @@ type Req[T any, R kmsg.Response] interface {
 	RequestWith(context.Context, kmsg.Requestor) (R, error)
 }
 
-// Option changes the Spec of a handler under construction.
+// Option modifies the [Spec] of a handler that [New] creates.
 type Option func(*Spec)
 
-// AdvertiseFrom makes ApiVersions show the range as starting at min.
+// AdvertiseFrom sets the lowest version that ApiVersions advertises; see
+// [Spec.AdvertisedMin].
 func AdvertiseFrom(min int16) Option { return func(s *Spec) { s.AdvertisedMin = min } }
 
-// HiddenIf leaves the key out of ApiVersions if hidden; see [Spec.Hidden].
+// HiddenIf omits the API from ApiVersions if hidden is true; see [Spec.Hidden].
 func HiddenIf(hidden bool) Option { return func(s *Spec) { s.Hidden = hidden } }
 
-// ShownWhile advertises a hidden key whenever shown returns true; see [Spec.ShownWhile].
+// ShownWhile advertises a hidden API whenever shown returns true; see [Spec.ShownWhile].
 func ShownWhile(shown func() bool) Option { return func(s *Spec) { s.ShownWhile = shown } }
 
-// Unsupported answers versions outside the handler's range; see
+// Unsupported sets the function that responds to versions outside the handler's range; see
 // [Spec.Unsupported].
 func Unsupported(answer func(Call) kmsg.Response) Option {
 	return func(s *Spec) { s.Unsupported = answer }
 }
 
-// Sized tells the size of a response before it is encoded; see
+// Sized sets the function that estimates the encoded size of a response; see
 // [Spec.EncodedSize].
 func Sized[R kmsg.Response](size func(R) int) Option {
 	return func(s *Spec) {
@@ -46,31 +47,31 @@ func Sized[R kmsg.Response](size func(R) int) Option {
 	}
 }
 
-// Parts names the large parts of a response; see [Spec.Parts].
+// Parts sets the function that lists the large byte fields of a response; see [Spec.Parts].
 func Parts[R kmsg.Response](parts func(resp R, each func(part *[]byte))) Option {
 	return func(s *Spec) {
 		s.Parts = func(resp kmsg.Response, each func(*[]byte)) { parts(resp.(R), each) }
 	}
 }
 
-// BeforeLogin serves the key before a login; see [Spec.BeforeLogin].
+// BeforeLogin allows the API to be used before authentication; see [Spec.BeforeLogin].
 func BeforeLogin() Option { return func(s *Spec) { s.BeforeLogin = true } }
 
-// Authorizes declares the checks of the handler; see [Check].
+// Authorizes declares the handler's authorization checks; see [Check].
 func Authorizes(checks ...Check) Option { return func(s *Spec) { s.Checks = checks } }
 
-// Uses declares the quota that the key's bytes count for; see [Spec.Uses].
+// Uses selects the byte quota that the API is charged to; see [Spec.Uses].
 func Uses(kind security.QuotaKind) Option { return func(s *Spec) { s.Uses = kind } }
 
-// WhenThrottled tells what to send in place of an answer whose client is over a
-// quota; see [Spec.Throttled].
+// WhenThrottled sets the function that replaces the response to a client that has exceeded
+// a quota; see [Spec.Throttled].
 func WhenThrottled[R kmsg.Response](instead func(R) R) Option {
 	return func(s *Spec) {
 		s.Throttled = func(resp kmsg.Response) kmsg.Response { return instead(resp.(R)) }
 	}
 }
 
-// WhenReceived shows the handler each request before middleware can change it; see
+// WhenReceived sets a function that sees each request before middleware can change it; see
 // [Spec.Received].
 func WhenReceived[Q kmsg.Request](note func(context.Context, Q) context.Context) Option {
 	return func(s *Spec) {
@@ -78,7 +79,8 @@ func WhenReceived[Q kmsg.Request](note func(context.Context, Q) context.Context)
 	}
 }
 
-// Outermost runs around the handler and all of its middleware; see [Spec.Outermost].
+// Outermost sets a function that wraps the handler and all of its middleware; see
+// [Spec.Outermost].
 func Outermost[Q kmsg.Request](around func(context.Context, Call, Q, Handler) (kmsg.Response, error)) Option {
 	return func(s *Spec) {
 		s.Outermost = func(ctx context.Context, call Call, req kmsg.Request, next Handler) (kmsg.Response, error) {
@@ -87,17 +89,18 @@ func Outermost[Q kmsg.Request](around func(context.Context, Call, Q, Handler) (k
 	}
 }
 
-// Unmetered frees the key from quotas, as Kafka does with logins.
+// Unmetered exempts the API from quotas, as Kafka does for authentication requests.
 func Unmetered() Option { return func(s *Spec) { s.Unmetered = true } }
 
-// New makes a Handler from a typed function. The key is read from the request
-// type and all type arguments are inferred:
+// New creates a [Handler] from a typed function. The API key comes from the request type,
+// and all type arguments are inferred:
 //
 //	handler.New(0, 6, shape, handler.CloseConnection, d.describe)
 //
-// The versions min to max are those that fn answers; shape describes their
-// request bodies. Nothing is checked here: the dispatcher's table checks all
-// handlers together at start-up and reports every fault at once.
+// fn handles the versions from min to max, inclusive. shape is the schema of their request
+// bodies, and bad is the policy for malformed ones. New does not validate its arguments.
+// The dispatcher validates all handlers together at startup and reports every error at
+// once.
 func New[T any, R kmsg.Response, P Req[T, R]](
 	min, max int16, shape guard.Shape, bad Policy,
 	fn func(context.Context, Call, P) (R, error), opts ...Option,
@@ -115,8 +118,8 @@ func New[T any, R kmsg.Response, P Req[T, R]](
 	return typed[T, R, P]{spec: spec, fn: fn}
 }
 
-// typed adapts a typed function to Handler. The assertion in Handle is the only
-// one in the gateway: handlers never assert a type.
+// typed adapts a typed function to Handler. Its Handle method asserts the request's type,
+// so that handler functions do not have to.
 type typed[T any, R kmsg.Response, P Req[T, R]] struct {
 	spec Spec
 	fn   func(context.Context, Call, P) (R, error)
@@ -127,18 +130,18 @@ func (h typed[T, R, P]) NewRequest() kmsg.Request { return P(new(T)) }
 
 func (h typed[T, R, P]) Handle(ctx context.Context, call Call, req kmsg.Request) (kmsg.Response, error) {
 	resp, err := h.fn(ctx, call, req.(P))
-	// A nil *Response inside the interface would look like an answer.
+	// A nil pointer in a non-nil interface would be mistaken for a response.
 	if err != nil || reflect.ValueOf(resp).IsNil() {
 		return nil, err
 	}
 	return resp, nil
 }
 
-// NilFunction is the Origin of a handler that was made without a function. The
-// table refuses it.
+// NilFunction is the [Spec.Origin] of a handler that was created with a nil function. The
+// dispatcher rejects such a handler at startup.
 const NilFunction = "nil function"
 
-// nameOf returns the name of a function as stack traces write it.
+// nameOf returns the name of a function as it appears in stack traces.
 func nameOf(fn any) string {
 	v := reflect.ValueOf(fn)
 	if v.IsNil() {

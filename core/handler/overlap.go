@@ -2,16 +2,17 @@ package handler
 
 import "time"
 
-// MaxOverlap is how many requests of one connection may be in progress at once. It is the number
-// that an idempotent producer keeps in flight.
+// MaxOverlap is the maximum number of requests that may be in progress on one connection.
+// It equals the number of requests that an idempotent producer keeps in flight.
 const MaxOverlap = 5
 
-// Overlapping opts a handler in to overlapping requests: its calls get a [Call.Overlap], unless
-// some middleware has not opted in. A type that embeds the result has not opted in. A wrapper opts
-// in only if [Overlaps] reports that what it wraps has.
+// Overlapping returns a handler that has opted in to overlapping requests. Its calls
+// receive a [Call.Overlap], provided that all middleware around it has opted in too. A type
+// that embeds the result does not inherit the opt-in. A wrapper should opt in only if
+// [Overlaps] is true for the handler that it wraps.
 func Overlapping(h Handler) Handler { return &overlapping{h} }
 
-// Overlaps reports whether h is a result of [Overlapping].
+// Overlaps reports whether h was returned by [Overlapping].
 func Overlaps(h Handler) bool {
 	_, ok := h.(*overlapping)
 	return ok
@@ -19,27 +20,33 @@ func Overlaps(h Handler) bool {
 
 type overlapping struct{ Handler }
 
-// Overlap is a request's place among those that are in progress on its connection.
+// Overlap coordinates a request with the other requests in progress on its connection. An
+// overlapping request has three phases:
 //
-// Such a request has three phases. Until it yields, it runs alone, except for earlier requests
-// that have yielded. Then it waits, beside the others. After AwaitTurn, all earlier requests have
-// been answered. A request that does not yield is answered before the next one begins, and a
-// request for an API that does not overlap begins only when all earlier ones have been answered.
+//   - Until it calls Yield, the only other requests in progress are earlier ones that have
+//     yielded.
+//   - After Yield, it waits for its result concurrently with other requests.
+//   - After AwaitTurn returns, the responses to all earlier requests have been sent.
+//
+// If a request does not yield, its response is sent before the next request begins. A
+// request for an API that does not overlap begins only after all earlier responses have
+// been sent.
 type Overlap interface {
-	// Yield lets the next request begin. It is called at most once, before Handle returns, and
-	// does not block. It keeps claims, whose meaning is up to the handler. Call.Login must not be
-	// used afterwards.
+	// Yield allows the next request to begin. It does not block. Call it at most once,
+	// before Handle returns, and do not use Call.Login afterwards. Yield retains claims,
+	// which later requests can test with Claimed. The handler defines their meaning.
 	Yield(claims []uint64)
-	// Claimed reports whether a request that was still being handled when this one began has
-	// yielded with the claim. A request whose response the client may have seen claims nothing.
-	// It may be called only before Yield.
+	// Claimed reports whether an earlier request yielded with the given claim and was still
+	// being handled when this request began. A request whose response the client may
+	// already have received holds no claims. Claimed may be called only before Yield.
 	Claimed(claim uint64) bool
-	// AwaitTurn waits until all earlier requests have ended, and returns how long that took.
+	// AwaitTurn waits until all earlier requests have completed, and returns how long it
+	// waited.
 	AwaitTurn() time.Duration
 }
 
-// AwaitTurn waits until the connection's earlier requests have ended; see [Overlap]. The time
-// counts as waited.
+// AwaitTurn waits until the connection's earlier requests have completed, and adds the time
+// to c.Waited; see [Overlap]. It returns immediately if c.Overlap is nil.
 func (c Call) AwaitTurn() {
 	if c.Overlap == nil {
 		return

@@ -7,25 +7,25 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// Policy says what a request body gets that does not decode: nothing but a
-// closed connection ([CloseConnection]), or an answer in the requested version
-// that carries INVALID_REQUEST ([InvalidRequest]).
+// Policy determines how the gateway handles a request body that cannot be decoded. It
+// either closes the connection ([CloseConnection]) or responds with INVALID_REQUEST in the
+// requested version ([InvalidRequest]).
 //
-// The rule of the house: answer only when every served version of the key has
-// a top-level error code. Elsewhere an answer without entries would look like
-// success. The zero Policy means that nobody chose, and is refused at start-up.
+// Use InvalidRequest only if every supported version of the API has a top-level error code.
+// Otherwise, the empty response would look like a success. The zero Policy is invalid, and
+// the gateway does not start if a handler has it.
 type Policy struct {
 	name     string
 	response reflect.Type
 	set      func(kmsg.Response, int16)
 }
 
-// CloseConnection closes the connection without a byte, as Kafka does.
+// CloseConnection closes the connection without a response, as Kafka does.
 var CloseConnection = Policy{name: "close"}
 
-// InvalidRequest answers with an empty response in which set has placed the
-// given code (42, INVALID_REQUEST); the connection stays open. set may also
-// fill fields whose empty value would mislead, such as a producer id of 0.
+// InvalidRequest returns a policy that sends an error response and keeps the connection
+// open. set receives an empty response and must store code (42, INVALID_REQUEST) in it. set
+// may also fill in fields whose zero value would be misleading, such as a producer ID of 0.
 func InvalidRequest[R kmsg.Response](set func(resp R, code int16)) Policy {
 	return Policy{
 		name:     "INVALID_REQUEST",
@@ -42,17 +42,17 @@ func (p Policy) String() string {
 	return p.name
 }
 
-// Chosen reports whether p is one of the two policies.
+// Chosen reports whether p is a valid policy rather than the zero value.
 func (p Policy) Chosen() bool { return p.name != "" }
 
-// Fits reports whether p can answer requests of the type of req. It is false
-// for an InvalidRequest policy that was written for another key's response.
+// Fits reports whether p can be used for requests of req's type. It returns false for an
+// InvalidRequest policy that was written for the response of another API.
 func (p Policy) Fits(req kmsg.Request) bool {
 	return p.response == nil || p.response == reflect.TypeOf(req.ResponseKind())
 }
 
-// Answer returns the reply to req, whose body did not decode, or nil when the
-// connection is to be closed.
+// Answer returns the response to req, whose body could not be decoded. It returns nil if
+// the connection should be closed instead.
 func (p Policy) Answer(req kmsg.Request) kmsg.Response {
 	if p.set == nil {
 		return nil

@@ -2,26 +2,29 @@ package handler
 
 import "math"
 
-// Account is what quotas leave to one caller.
+// Account applies the quotas of one caller.
 type Account interface {
-	// Change charges the creation or deletion of partitions. With strict it may
-	// refuse, and charges nothing then.
+	// Change charges the creation or deletion of partitions to the quota. If strict is true
+	// and the quota is exceeded, it charges nothing and returns false.
 	Change(partitions int, strict bool) (ok bool)
-	// MaxBytes is the largest answer that the caller may have at once.
+	// MaxBytes returns the size of the largest single response that the caller's quota
+	// allows.
 	MaxBytes() int
 }
 
-// Change charges partitions that are about to be created or deleted to the
-// caller's quota (KIP-599). Clients whose version of a key knows the code
-// THROTTLING_QUOTA_EXCEEDED are refused when they are over it: they are strict. All
-// others are throttled. Where it is false, nothing may be changed.
+// Change charges partitions that are about to be created or deleted to the caller's quota
+// (KIP-599). If it returns false, the handler must not make the change.
+//
+// Set strict if the request's version supports THROTTLING_QUOTA_EXCEEDED. Change then
+// returns false when the caller is over its quota. Without strict, it always returns true,
+// and the caller is throttled instead.
 func (c Call) Change(partitions int, strict bool) (ok bool) {
 	return c.Account == nil || c.Account.Change(partitions, strict)
 }
 
-// MaxBytes is how many bytes of records the answer may have so that the caller's
-// quota lets it pass at all: more than fits into the quota's window would be held
-// back again and again.
+// MaxBytes returns the maximum number of record bytes that a response may contain under the
+// caller's quota. A larger response would never fit into the quota window, and would be
+// throttled on every retry. Without a quota, MaxBytes returns math.MaxInt.
 func (c Call) MaxBytes() int {
 	if c.Account == nil {
 		return math.MaxInt

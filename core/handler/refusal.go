@@ -1,13 +1,12 @@
 package handler
 
-// Refusal is a Go error that is the client's own doing: its request was refused, and
-// there is no answer that could say so, as to a Produce with acks=0. It closes the
-// connection like every other, but is nothing that an operator has to look at: the log
-// tells of it at debug.
+// Refusal wraps an error that the client caused and that no response can report, such as a
+// rejected Produce request with acks=0. Like any other Go error, it closes the connection.
+// It needs no attention from an operator, so the server logs it at debug level.
 type Refusal struct{ Err error }
 
-// Error is the cause's.
+// Error returns the message of the wrapped error.
 func (r *Refusal) Error() string { return r.Err.Error() }
 
-// Unwrap returns the cause.
+// Unwrap returns the wrapped error.
 func (r *Refusal) Unwrap() error { return r.Err }
