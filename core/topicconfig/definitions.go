@@ -66,7 +66,7 @@ func kafka44() []Definition {
 		define("delete.retention.ms", int64s, "86400000", atLeast(0), "log.cleaner.delete.retention.ms").
 			effective("Time that delete markers of a compacted topic are kept after the compaction that found them."),
 		define("errors.deadletterqueue.group.enable", boolean, "false", nil, "").
-			shown("Whether share groups may use the topic for undeliverable records."),
+			effective("Whether share groups may use the topic for undeliverable records."),
 		define("file.delete.delay.ms", int64s, "60000", atLeast(0), "log.segment.delete.delay.ms").
 			shown("Time to wait before a file is deleted."),
 		define("flush.messages", int64s, forever, atLeast(1), "log.flush.interval.messages").
