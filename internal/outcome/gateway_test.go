@@ -83,7 +83,8 @@ func TestTheTruthWins(t *testing.T) {
 			addr := gatewaytest.Start(t, gatewaytest.Iggy(server.Address(), "kafka"), gatewaytest.Config(func(c *app.Config) {
 				c.Authorization.Authorizer, c.Authorization.SuperUsers = "acls", []string{"User:ANONYMOUS"}
 			}))
-			client, err := kgo.NewClient(kgo.SeedBrokers(addr))
+			// Retries of a change that is refused behind a stuck lease renewal would use up the timeout.
+			client, err := kgo.NewClient(kgo.SeedBrokers(addr), kgo.RequestRetries(0))
 			require.NoError(t, err)
 			t.Cleanup(client.Close)
 			ctx, cancel := context.WithTimeout(t.Context(), patience)
