@@ -14,6 +14,21 @@ func (s *Store) DeleteTopic(_ context.Context, id uuid.UUID) error {
 }
 
 func (s *Store) deleteTopic(t *topic) error {
+	if err := s.retireTopic(t); err != nil {
+		return err
+	}
+	if err := s.removeFiles(t.id); err != nil {
+		s.log.Warn("cannot delete the files of a deleted topic; will retry at the next start",
+			zap.String("topic", t.name), zap.String("dir", t.dir), cause(err))
+	}
+	return nil
+}
+
+// retireTopic removes a topic's keys and closes its partitions. A checkpoint in between would
+// write keys again.
+func (s *Store) retireTopic(t *topic) error {
+	s.saving.Lock()
+	defer s.saving.Unlock()
 	s.committing.Lock()
 	err := s.forgetTopic(t)
 	if err == nil {
@@ -38,10 +53,6 @@ func (s *Store) deleteTopic(t *topic) error {
 		p.watchers.Wake()
 		p.mu.Unlock()
 		p.w.Unlock()
-	}
-	if err := s.removeFiles(t.id); err != nil {
-		s.log.Warn("cannot delete the files of a deleted topic; will retry at the next start",
-			zap.String("topic", t.name), zap.String("dir", t.dir), cause(err))
 	}
 	return nil
 }

@@ -69,7 +69,7 @@ type Store struct {
 	counter func(quit <-chan struct{}) (int64, error)
 
 	// saving is held from the making of a checkpoint until it is written. Who
-	// also takes a partition's w takes saving first.
+	// also takes committing or a partition's w takes saving first.
 	saving sync.Mutex
 
 	// Semaphores for the partitions being flushed and the batches being recompressed.
