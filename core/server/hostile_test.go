@@ -167,6 +167,9 @@ func TestIdleCost(t *testing.T) {
 			far, err := ln.Accept()
 			require.NoError(t, err)
 			pairs = append(pairs, near, far)
+			// As dial does. A cleanup keeps a call stack of several hundred bytes.
+			t.Cleanup(func() { near.Close() })
+			t.Cleanup(func() { far.Close() })
 		}
 		defer func() {
 			for _, c := range pairs {
