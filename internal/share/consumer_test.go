@@ -19,8 +19,8 @@ import (
 )
 
 const (
-	patience = 45 * time.Second // less than the lock duration, so that no expiry ends a stall
-	pause    = 50 * time.Millisecond
+	pollTimeout = 45 * time.Second // less than the lock duration, so that no expiry ends a stall
+	pause       = 50 * time.Millisecond
 )
 
 func TestCompactionDoesNotStallConsumers(t *testing.T) {
@@ -222,7 +222,7 @@ func (q *queue) storedOffsets(end int64) (offsets []int64) {
 
 func (q *queue) await(what string, done func() bool) {
 	q.t.Helper()
-	for deadline := time.Now().Add(patience); !done(); time.Sleep(pause) {
+	for deadline := time.Now().Add(pollTimeout); !done(); time.Sleep(pause) {
 		require.True(q.t, time.Now().Before(deadline), "timed out waiting for %s", what)
 	}
 }
@@ -271,7 +271,7 @@ func (c *consumer) poll(wait time.Duration) []*kgo.Record {
 
 // acquire polls once, because another poll would accept the records.
 func (c *consumer) acquire(n int) []*kgo.Record {
-	records := c.poll(patience)
+	records := c.poll(pollTimeout)
 	require.Len(c.queue.t, records, n)
 	return records
 }

@@ -14,20 +14,20 @@ import (
 	"github.com/iggykafka/gateway/internal/share/window"
 )
 
-// originalPatience is how long a dead letter waits for a record that cannot be read.
-const originalPatience = 30 * time.Second
+// originalTimeout is how long a dead letter waits for a record that cannot be read.
+const originalTimeout = 30 * time.Second
 
 // deadLetters moves the records that have failed to their groups' dead-letter topics (KIP-1191).
 // A record is done only after its dead letter is stored, so a crash may repeat one but loses none.
 type deadLetters struct {
-	writer   letterWriter
-	config   func(group string) Config
-	saver    *saver
-	log      *zap.Logger
-	refusals rate.Sometimes
-	failures rate.Sometimes
-	patience time.Duration
-	wake     chan struct{}
+	writer      letterWriter
+	config      func(group string) Config
+	saver       *saver
+	log         *zap.Logger
+	refusals    rate.Sometimes
+	failures    rate.Sometimes
+	readTimeout time.Duration
+	wake        chan struct{}
 
 	mu      sync.Mutex
 	pending map[*partition]struct{}
@@ -35,7 +35,7 @@ type deadLetters struct {
 
 func newDeadLetters(d Deps, saver *saver) *deadLetters {
 	return &deadLetters{
-		writer: letterWriter{d.Store, d.Filters, d.Log}, config: d.Config, saver: saver, log: d.Log, patience: originalPatience,
+		writer: letterWriter{d.Store, d.Filters, d.Log}, config: d.Config, saver: saver, log: d.Log, readTimeout: originalTimeout,
 		refusals: rate.Sometimes{Interval: time.Minute}, failures: rate.Sometimes{Interval: time.Minute},
 		wake: make(chan struct{}, 1), pending: map[*partition]struct{}{},
 	}
@@ -89,7 +89,7 @@ func (d *deadLetters) move(ctx context.Context, p *partition) bool {
 		return true
 	}
 	cfg := d.config(p.group)
-	overdue := !p.lettersFailing.IsZero() && time.Since(p.lettersFailing) >= d.patience
+	overdue := !p.lettersFailing.IsZero() && time.Since(p.lettersFailing) >= d.readTimeout
 	last, err := d.writer.write(ctx, p.key, cfg, letters, overdue)
 	fields := []zap.Field{zap.String("group", p.group), zap.String("dead_letter_topic", cfg.DeadLetterTopic), zap.Error(err)}
 	switch {

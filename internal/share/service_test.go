@@ -311,7 +311,7 @@ func TestUnreadableOriginalDoesNotStallDeadLetters(t *testing.T) {
 	f.produce("a")
 	f.acquires("[{{0 0} 1}]")
 	var reads atomic.Int32
-	f.letters.patience, f.store.beforeRead = 0, func() error {
+	f.letters.readTimeout, f.store.beforeRead = 0, func() error {
 		reads.Add(1)
 		return backend.ErrUnreadable
 	}
