@@ -14,7 +14,7 @@ import (
 
 	"github.com/iggykafka/gateway/app/cli"
 	"github.com/iggykafka/gateway/app/gatewaytest"
-	"github.com/iggykafka/gateway/internal/processtest"
+	"github.com/iggykafka/gateway/internal/test/processtest"
 )
 
 // These tests check the documentation against the code.

@@ -34,7 +34,7 @@ var notForSecurity = []string{modulePath + "/core/server/...", modulePath + "/co
 
 // schemaLibraries are large, and a program that uses only the gateway's lower packages does without them.
 var schemaLibraries = []string{
-	modulePath + "/internal/schemas/...", "github.com/twmb/avro/...", "github.com/twmb/franz-go/pkg/sr/...", "github.com/bufbuild/protocompile/...",
+	modulePath + "/internal/feature/schemas/...", "github.com/twmb/avro/...", "github.com/twmb/franz-go/pkg/sr/...", "github.com/bufbuild/protocompile/...",
 }
 
 // forbidden lists what the packages of a room, its folders included, must not

@@ -11,7 +11,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy"
 	"github.com/iggykafka/gateway/core/settings"
 	"github.com/iggykafka/gateway/core/topicconfig"
-	"github.com/iggykafka/gateway/internal/storedconfigs"
+	"github.com/iggykafka/gateway/internal/feature/storedconfigs"
 )
 
 // broker returns the configs of this node as DescribeConfigs shows them: under

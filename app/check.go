@@ -9,8 +9,8 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend/chosen"
 	"github.com/iggykafka/gateway/core/server"
-	"github.com/iggykafka/gateway/internal/config"
-	"github.com/iggykafka/gateway/internal/parse"
+	"github.com/iggykafka/gateway/internal/util/config"
+	"github.com/iggykafka/gateway/internal/util/parse"
 )
 
 // bounds are the least and the largest value of a number, in its own unit:

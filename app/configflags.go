@@ -7,7 +7,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/iggykafka/gateway/app/internal/command"
-	"github.com/iggykafka/gateway/internal/config"
+	"github.com/iggykafka/gateway/internal/util/config"
 )
 
 // configFlags are --config and one flag for each configuration key. The keys' values are

@@ -17,7 +17,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/iggykafka/gateway/internal/config"
+	"github.com/iggykafka/gateway/internal/util/config"
 )
 
 var update = flag.Bool("update", false, "regenerate the generated files")

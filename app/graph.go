@@ -15,7 +15,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy"
 	"github.com/iggykafka/gateway/core/settings"
 	"github.com/iggykafka/gateway/core/topicconfig"
-	"github.com/iggykafka/gateway/internal/wiring"
+	"github.com/iggykafka/gateway/internal/util/wiring"
 )
 
 // Options gives the modules of a gateway what they ask for: each its section of

@@ -8,7 +8,7 @@ import (
 	"go.uber.org/fx"
 
 	"github.com/iggykafka/gateway/app/internal/resources"
-	"github.com/iggykafka/gateway/internal/config"
+	"github.com/iggykafka/gateway/internal/util/config"
 )
 
 // Faults lists the problems of a configuration, one line each. A line names the key, the

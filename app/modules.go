@@ -6,8 +6,8 @@ import (
 	"go.uber.org/fx"
 	"go.uber.org/zap"
 
-	"github.com/iggykafka/gateway/internal/choice"
-	"github.com/iggykafka/gateway/internal/config"
+	"github.com/iggykafka/gateway/internal/util/choice"
+	"github.com/iggykafka/gateway/internal/util/config"
 )
 
 // inspect builds the graph of the modules with the default configuration and passes some of

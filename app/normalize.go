@@ -7,8 +7,8 @@ import (
 	"github.com/iggykafka/gateway/admin"
 	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/core/backend/chosen"
-	"github.com/iggykafka/gateway/internal/config"
-	"github.com/iggykafka/gateway/internal/parse"
+	"github.com/iggykafka/gateway/internal/util/config"
+	"github.com/iggykafka/gateway/internal/util/parse"
 )
 
 // ownChoices are the valid values of the keys for which no module lists them.

@@ -14,7 +14,7 @@ import (
 
 	"github.com/iggykafka/gateway/app/internal/terminal"
 	"github.com/iggykafka/gateway/core/security"
-	"github.com/iggykafka/gateway/internal/parse"
+	"github.com/iggykafka/gateway/internal/util/parse"
 	"github.com/iggykafka/gateway/security/users"
 )
 

@@ -15,7 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl"
 
 	"github.com/iggykafka/gateway/app/cli"
-	"github.com/iggykafka/gateway/internal/rawclient"
+	"github.com/iggykafka/gateway/internal/test/rawclient"
 )
 
 // access is how a target is talked to. The zero value is in the clear, as nobody.

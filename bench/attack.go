@@ -17,7 +17,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/iggykafka/gateway/internal/rawclient"
+	"github.com/iggykafka/gateway/internal/test/rawclient"
 )
 
 // The attackers of the measurement flood: connections that open, stall at one of the points at which a client can, and reset, each

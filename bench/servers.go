@@ -13,7 +13,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/iggykafka/gateway/internal/porttest"
+	"github.com/iggykafka/gateway/internal/test/porttest"
 )
 
 // localServer is a process that bench has started, with a directory and a loopback port of its own.

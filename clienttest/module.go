@@ -7,7 +7,7 @@ import (
 	"github.com/iggykafka/gateway/coordinator/transaction"
 	"github.com/iggykafka/gateway/coordinator/transaction/host"
 	"github.com/iggykafka/gateway/core/backend"
-	"github.com/iggykafka/gateway/internal/transactions"
+	"github.com/iggykafka/gateway/internal/feature/transactions"
 )
 
 // transactionsOn gives a gateway a transaction coordinator that reaches the backend through store.

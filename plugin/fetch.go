@@ -13,7 +13,7 @@ import (
 	"github.com/iggykafka/gateway/core/errcode"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/record"
-	"github.com/iggykafka/gateway/internal/gapmarker"
+	"github.com/iggykafka/gateway/internal/common/gapmarker"
 )
 
 // fetch filters the batches of a response.

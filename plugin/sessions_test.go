@@ -24,7 +24,7 @@ import (
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/settings"
 	"github.com/iggykafka/gateway/handlers/fetch"
-	"github.com/iggykafka/gateway/internal/rawclient"
+	"github.com/iggykafka/gateway/internal/test/rawclient"
 	"github.com/iggykafka/gateway/plugin"
 )
 

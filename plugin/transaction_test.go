@@ -11,7 +11,7 @@ import (
 	"github.com/iggykafka/gateway/app/gatewaytest"
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/record/recordtest"
-	"github.com/iggykafka/gateway/internal/txntest"
+	"github.com/iggykafka/gateway/internal/test/txntest"
 	"github.com/iggykafka/gateway/plugin"
 )
 

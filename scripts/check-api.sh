@@ -10,7 +10,7 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 
 apidiff=golang.org/x/exp/cmd/apidiff@v0.0.0-20260908205506-85c1c2202aba
-releases=internal/compat/testdata
+releases=internal/test/compat/testdata
 
 case "$#:${1:-}" in
 0: | 2:--record) ;;

@@ -10,7 +10,7 @@ import (
 	"github.com/dustin/go-humanize"
 
 	"github.com/iggykafka/gateway/coordinator"
-	"github.com/iggykafka/gateway/internal/escape"
+	"github.com/iggykafka/gateway/internal/util/escape"
 )
 
 // functions are what templates call.

@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/iggykafka/gateway/coordinator"
-	"github.com/iggykafka/gateway/internal/sharegroups"
+	"github.com/iggykafka/gateway/internal/common/sharegroups"
 )
 
 type groupsPage struct {

@@ -15,7 +15,7 @@ import (
 	"github.com/iggykafka/gateway/admin/internal/browse"
 	"github.com/iggykafka/gateway/admin/internal/payload"
 	"github.com/iggykafka/gateway/core/backend"
-	"github.com/iggykafka/gateway/internal/parse"
+	"github.com/iggykafka/gateway/internal/util/parse"
 )
 
 // maxMerged is the most partitions that the message browser reads for one page.

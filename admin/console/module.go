@@ -21,7 +21,7 @@ import (
 	"github.com/iggykafka/gateway/core/server"
 	"github.com/iggykafka/gateway/core/settings"
 	"github.com/iggykafka/gateway/core/topicconfig"
-	"github.com/iggykafka/gateway/internal/offsetsview"
+	"github.com/iggykafka/gateway/internal/feature/offsetsview"
 	"github.com/iggykafka/gateway/security/authorizer"
 	"github.com/iggykafka/gateway/security/quotas"
 	"github.com/iggykafka/gateway/security/ssl"

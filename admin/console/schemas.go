@@ -8,7 +8,7 @@ import (
 
 	"github.com/iggykafka/gateway/admin"
 	"github.com/iggykafka/gateway/admin/internal/browse"
-	"github.com/iggykafka/gateway/internal/schemas"
+	"github.com/iggykafka/gateway/internal/feature/schemas"
 )
 
 const (

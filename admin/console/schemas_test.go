@@ -14,7 +14,7 @@ import (
 	"github.com/iggykafka/gateway/admin"
 	"github.com/iggykafka/gateway/app"
 	"github.com/iggykafka/gateway/app/gatewaytest"
-	"github.com/iggykafka/gateway/internal/schemas/schemastest"
+	"github.com/iggykafka/gateway/internal/feature/schemas/schemastest"
 )
 
 // runWithRegistry starts a gateway whose topic "shop" has records of each kind of schema.

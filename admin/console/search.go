@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/iggykafka/gateway/admin/internal/browse"
-	"github.com/iggykafka/gateway/internal/parse"
+	"github.com/iggykafka/gateway/internal/util/parse"
 )
 
 const (

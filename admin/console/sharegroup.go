@@ -5,7 +5,7 @@ import (
 	"net/http"
 
 	"github.com/iggykafka/gateway/coordinator"
-	"github.com/iggykafka/gateway/internal/sharegroups"
+	"github.com/iggykafka/gateway/internal/common/sharegroups"
 )
 
 // shareGroup fills in the page of a share group, if the group is one.

@@ -15,8 +15,8 @@ import (
 
 	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/core/backend"
-	"github.com/iggykafka/gateway/internal/escape"
-	"github.com/iggykafka/gateway/internal/sharegroups"
+	"github.com/iggykafka/gateway/internal/common/sharegroups"
+	"github.com/iggykafka/gateway/internal/util/escape"
 )
 
 // maxName is the longest group name that is shown as a label, in bytes. Kafka

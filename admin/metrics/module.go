@@ -11,7 +11,7 @@ import (
 	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/coordinator/transaction"
 	"github.com/iggykafka/gateway/core/backend"
-	"github.com/iggykafka/gateway/internal/offsetsview"
+	"github.com/iggykafka/gateway/internal/feature/offsetsview"
 )
 
 // Module provides /metrics, and registers what is measured of groups and of the

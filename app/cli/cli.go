@@ -26,8 +26,8 @@ import (
 
 	"github.com/iggykafka/gateway/app/internal/command"
 	"github.com/iggykafka/gateway/app/internal/terminal"
-	"github.com/iggykafka/gateway/internal/escape"
-	"github.com/iggykafka/gateway/internal/parse"
+	"github.com/iggykafka/gateway/internal/util/escape"
+	"github.com/iggykafka/gateway/internal/util/parse"
 )
 
 // BootstrapVar is the environment variable that names the cluster where no flag

@@ -20,9 +20,9 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
 	"github.com/iggykafka/gateway/app/internal/keystore"
-	"github.com/iggykafka/gateway/internal/config"
-	"github.com/iggykafka/gateway/internal/parse"
-	"github.com/iggykafka/gateway/internal/smallfile"
+	"github.com/iggykafka/gateway/internal/util/config"
+	"github.com/iggykafka/gateway/internal/util/parse"
+	"github.com/iggykafka/gateway/internal/util/smallfile"
 	"github.com/iggykafka/gateway/security/ssl"
 )
 

@@ -13,7 +13,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/iggykafka/gateway/internal/parse"
+	"github.com/iggykafka/gateway/internal/util/parse"
 )
 
 const doubtNoValue = `has no "value", so it is written as a tombstone; "value":null states that explicitly`

@@ -18,7 +18,7 @@ import (
 	"github.com/iggykafka/gateway/app/internal/command"
 	"github.com/iggykafka/gateway/app/internal/terminal"
 	"github.com/iggykafka/gateway/core/topicname"
-	"github.com/iggykafka/gateway/internal/migrate"
+	"github.com/iggykafka/gateway/internal/feature/migrate"
 )
 
 const (

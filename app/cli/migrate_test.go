@@ -12,8 +12,8 @@ import (
 
 	"github.com/iggykafka/gateway/app/cli"
 	"github.com/iggykafka/gateway/app/gatewaytest"
-	"github.com/iggykafka/gateway/internal/migrate/migratetest"
-	"github.com/iggykafka/gateway/internal/porttest"
+	"github.com/iggykafka/gateway/internal/feature/migrate/migratetest"
+	"github.com/iggykafka/gateway/internal/test/porttest"
 )
 
 func migrateLine(t *testing.T, line, input string) (string, error) {

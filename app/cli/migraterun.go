@@ -11,8 +11,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/iggykafka/gateway/app/internal/command"
-	"github.com/iggykafka/gateway/internal/migrate"
-	"github.com/iggykafka/gateway/internal/parse"
+	"github.com/iggykafka/gateway/internal/feature/migrate"
+	"github.com/iggykafka/gateway/internal/util/parse"
 )
 
 func migrateRun(o *migrateOptions) *cobra.Command {

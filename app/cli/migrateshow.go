@@ -8,7 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/iggykafka/gateway/internal/migrate"
+	"github.com/iggykafka/gateway/internal/feature/migrate"
 )
 
 func migratePlan(o *migrateOptions) *cobra.Command {

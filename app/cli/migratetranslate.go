@@ -15,8 +15,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/iggykafka/gateway/app/internal/terminal"
-	"github.com/iggykafka/gateway/internal/migrate"
-	"github.com/iggykafka/gateway/internal/smallfile"
+	"github.com/iggykafka/gateway/internal/feature/migrate"
+	"github.com/iggykafka/gateway/internal/util/smallfile"
 )
 
 func migrateTranslate(o *migrateOptions) *cobra.Command {

@@ -4,7 +4,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/iggykafka/gateway/internal/parse"
+	"github.com/iggykafka/gateway/internal/util/parse"
 )
 
 // timeForms describes the values of a moment for help.

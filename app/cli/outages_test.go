@@ -10,7 +10,7 @@ import (
 	"github.com/iggykafka/gateway/app"
 	"github.com/iggykafka/gateway/app/cli"
 	"github.com/iggykafka/gateway/app/gatewaytest"
-	"github.com/iggykafka/gateway/internal/porttest"
+	"github.com/iggykafka/gateway/internal/test/porttest"
 )
 
 // lines passes on each write.

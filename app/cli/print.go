@@ -19,7 +19,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/iggykafka/gateway/app/internal/command"
-	"github.com/iggykafka/gateway/internal/escape"
+	"github.com/iggykafka/gateway/internal/util/escape"
 )
 
 // result is what a command found: the value itself is its JSON, and it can write

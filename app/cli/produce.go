@@ -15,7 +15,7 @@ import (
 
 	"github.com/iggykafka/gateway/app/internal/command"
 	"github.com/iggykafka/gateway/app/internal/terminal"
-	"github.com/iggykafka/gateway/internal/parse"
+	"github.com/iggykafka/gateway/internal/util/parse"
 )
 
 // producer is one run of the command produce.

@@ -14,8 +14,8 @@ import (
 	"github.com/magiconair/properties"
 
 	"github.com/iggykafka/gateway/app/internal/keystore"
-	"github.com/iggykafka/gateway/internal/parse"
-	"github.com/iggykafka/gateway/internal/smallfile"
+	"github.com/iggykafka/gateway/internal/util/parse"
+	"github.com/iggykafka/gateway/internal/util/smallfile"
 )
 
 // clientProperties are the settings of a Java client or of librdkafka.

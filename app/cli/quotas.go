@@ -14,7 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/iggykafka/gateway/internal/parse"
+	"github.com/iggykafka/gateway/internal/util/parse"
 )
 
 func quotas(o *options) *cobra.Command {

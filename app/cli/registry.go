@@ -9,8 +9,8 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"github.com/iggykafka/gateway/internal/config"
-	"github.com/iggykafka/gateway/internal/schemas"
+	"github.com/iggykafka/gateway/internal/feature/schemas"
+	"github.com/iggykafka/gateway/internal/util/config"
 )
 
 // schemaWait is how long consume waits for a schema before it prints records undecoded.

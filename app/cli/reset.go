@@ -14,7 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/iggykafka/gateway/internal/parse"
+	"github.com/iggykafka/gateway/internal/util/parse"
 )
 
 // moveRow is what a reset does to a partition.

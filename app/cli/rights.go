@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/iggykafka/gateway/app/internal/command"
-	"github.com/iggykafka/gateway/internal/escape"
+	"github.com/iggykafka/gateway/internal/util/escape"
 )
 
 // rights are what commands take, by their names: Kafka's operations, and on what.

@@ -8,7 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/iggykafka/gateway/internal/schemas"
+	"github.com/iggykafka/gateway/internal/feature/schemas"
 )
 
 // decoding is what consume --json reports about the schemas of a record.

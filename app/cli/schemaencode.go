@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/pflag"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/iggykafka/gateway/internal/schemas"
+	"github.com/iggykafka/gateway/internal/feature/schemas"
 )
 
 // schemaEncoder converts the JSON keys and values that produce reads.

@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/iggykafka/gateway/internal/parse"
+	"github.com/iggykafka/gateway/internal/util/parse"
 )
 
 const spanHelp = `--offset applies to each partition:

@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/iggykafka/gateway/internal/porttest"
+	"github.com/iggykafka/gateway/internal/test/porttest"
 )
 
 // durably launches a gateway that keeps groups, on a folder and an address.

@@ -18,7 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/iggykafka/gateway/clienttest"
-	"github.com/iggykafka/gateway/internal/porttest"
+	"github.com/iggykafka/gateway/internal/test/porttest"
 )
 
 // TestConnect copies a file to a topic with a distributed Connect worker. The worker and

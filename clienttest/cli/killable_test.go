@@ -13,8 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/iggykafka/gateway/clienttest"
-	"github.com/iggykafka/gateway/internal/porttest"
-	"github.com/iggykafka/gateway/internal/processtest"
+	"github.com/iggykafka/gateway/internal/test/porttest"
+	"github.com/iggykafka/gateway/internal/test/processtest"
 )
 
 // killable is a gateway process that a test kills and starts again.

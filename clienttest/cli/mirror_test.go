@@ -17,7 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/iggykafka/gateway/clienttest"
-	"github.com/iggykafka/gateway/internal/porttest"
+	"github.com/iggykafka/gateway/internal/test/porttest"
 )
 
 // TestMirrorMaker copies a topic, a compacted topic and a group from a real Kafka.

@@ -14,8 +14,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/iggykafka/gateway/clienttest"
-	"github.com/iggykafka/gateway/internal/porttest"
-	"github.com/iggykafka/gateway/internal/processtest"
+	"github.com/iggykafka/gateway/internal/test/porttest"
+	"github.com/iggykafka/gateway/internal/test/processtest"
 )
 
 // TestKill kills the gateway in the middle of the work of a Java producer and a Java consumer, and starts it again

@@ -10,8 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/iggykafka/gateway/clienttest"
-	"github.com/iggykafka/gateway/internal/porttest"
-	"github.com/iggykafka/gateway/internal/processtest"
+	"github.com/iggykafka/gateway/internal/test/porttest"
+	"github.com/iggykafka/gateway/internal/test/processtest"
 )
 
 // TestStoppedGroup stops a Java consumer and kills the gateway. With groups.coordinator: durable the tools find its group

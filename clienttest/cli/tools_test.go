@@ -18,7 +18,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/iggykafka/gateway/clienttest"
-	"github.com/iggykafka/gateway/internal/outputtest"
+	"github.com/iggykafka/gateway/internal/test/outputtest"
 )
 
 // install fetches the tools of one version of Kafka and returns their class path.

@@ -15,7 +15,7 @@ import (
 
 	"github.com/iggykafka/gateway/clienttest"
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
-	"github.com/iggykafka/gateway/internal/outputtest"
+	"github.com/iggykafka/gateway/internal/test/outputtest"
 )
 
 // These tests back the table of clients in docs/high-availability.md. They share their

@@ -13,7 +13,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/standintest"
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/wiretest"
-	"github.com/iggykafka/gateway/internal/processtest"
+	"github.com/iggykafka/gateway/internal/test/processtest"
 )
 
 func requireRole(t *testing.T, p *process, role string, ready int) {

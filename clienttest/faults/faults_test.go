@@ -11,7 +11,7 @@ import (
 	"github.com/iggykafka/gateway"
 	"github.com/iggykafka/gateway/app"
 	"github.com/iggykafka/gateway/clienttest"
-	"github.com/iggykafka/gateway/internal/processtest"
+	"github.com/iggykafka/gateway/internal/test/processtest"
 )
 
 func TestMain(m *testing.M) {

@@ -4,8 +4,8 @@ import (
 	"testing"
 
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
-	"github.com/iggykafka/gateway/internal/porttest"
-	"github.com/iggykafka/gateway/internal/processtest"
+	"github.com/iggykafka/gateway/internal/test/porttest"
+	"github.com/iggykafka/gateway/internal/test/processtest"
 )
 
 // process is a gateway over an Iggy server. It keeps its address across restarts.

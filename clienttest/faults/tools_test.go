@@ -17,7 +17,7 @@ import (
 	"github.com/iggykafka/gateway/clienttest"
 	"github.com/iggykafka/gateway/core/backend/iggy/client"
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
-	"github.com/iggykafka/gateway/internal/porttest"
+	"github.com/iggykafka/gateway/internal/test/porttest"
 )
 
 // What the topic of TestToolsOutliveKills has.

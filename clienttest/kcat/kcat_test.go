@@ -21,7 +21,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/iggykafka/gateway/clienttest"
-	"github.com/iggykafka/gateway/internal/outputtest"
+	"github.com/iggykafka/gateway/internal/test/outputtest"
 )
 
 func TestMain(m *testing.M) { clienttest.Main(m) }

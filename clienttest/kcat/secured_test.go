@@ -11,7 +11,7 @@ import (
 
 	"github.com/iggykafka/gateway/clienttest"
 	"github.com/iggykafka/gateway/clienttest/secured"
-	"github.com/iggykafka/gateway/internal/outputtest"
+	"github.com/iggykafka/gateway/internal/test/outputtest"
 )
 
 // TestSecured logs in in each way, and is refused in each way.

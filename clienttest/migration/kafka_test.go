@@ -13,9 +13,9 @@ import (
 
 	"github.com/iggykafka/gateway/clienttest"
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
-	"github.com/iggykafka/gateway/internal/migrate"
-	"github.com/iggykafka/gateway/internal/migrate/migratetest"
-	"github.com/iggykafka/gateway/internal/porttest"
+	"github.com/iggykafka/gateway/internal/feature/migrate"
+	"github.com/iggykafka/gateway/internal/feature/migrate/migratetest"
+	"github.com/iggykafka/gateway/internal/test/porttest"
 )
 
 // TestKafka moves from Kafka 4.4 to each backend, and from the last of them back to Kafka.

@@ -14,10 +14,10 @@ import (
 	"github.com/iggykafka/gateway/app"
 	"github.com/iggykafka/gateway/clienttest"
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
-	"github.com/iggykafka/gateway/internal/migrate"
-	"github.com/iggykafka/gateway/internal/migrate/migratetest"
-	"github.com/iggykafka/gateway/internal/porttest"
-	"github.com/iggykafka/gateway/internal/processtest"
+	"github.com/iggykafka/gateway/internal/feature/migrate"
+	"github.com/iggykafka/gateway/internal/feature/migrate/migratetest"
+	"github.com/iggykafka/gateway/internal/test/porttest"
+	"github.com/iggykafka/gateway/internal/test/processtest"
 )
 
 func TestMain(m *testing.M) {

@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/iggykafka/gateway/core/record/recordtest"
-	"github.com/iggykafka/gateway/internal/rawclient"
+	"github.com/iggykafka/gateway/internal/test/rawclient"
 )
 
 // With the default windows, both servers allow a burst of ten seconds of quota, and

@@ -22,7 +22,7 @@ import (
 	"github.com/iggykafka/gateway/app/gatewaytest"
 	"github.com/iggykafka/gateway/core/security"
 	gateway "github.com/iggykafka/gateway/core/server"
-	"github.com/iggykafka/gateway/internal/rawclient"
+	"github.com/iggykafka/gateway/internal/test/rawclient"
 )
 
 // scramLogin is a login whose messages are changed on their way.

@@ -17,8 +17,8 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/iggykafka/gateway/clienttest"
-	"github.com/iggykafka/gateway/internal/porttest"
-	"github.com/iggykafka/gateway/internal/rawclient"
+	"github.com/iggykafka/gateway/internal/test/porttest"
+	"github.com/iggykafka/gateway/internal/test/rawclient"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

@@ -17,7 +17,7 @@ import (
 	"github.com/iggykafka/gateway/coordinator/transaction"
 	"github.com/iggykafka/gateway/coordinator/transaction/host"
 	"github.com/iggykafka/gateway/core/backend"
-	"github.com/iggykafka/gateway/internal/transactions"
+	"github.com/iggykafka/gateway/internal/feature/transactions"
 )
 
 // writesOfCommit counts the decision, two markers, the offsets and the completion. An abort has no offsets to write.

@@ -9,7 +9,7 @@ import (
 
 	"github.com/iggykafka/gateway/clienttest"
 	"github.com/iggykafka/gateway/core/record/recordtest"
-	"github.com/iggykafka/gateway/internal/rawclient"
+	"github.com/iggykafka/gateway/internal/test/rawclient"
 )
 
 func TestMain(m *testing.M) { clienttest.Main(m) }

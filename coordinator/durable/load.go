@@ -8,7 +8,7 @@ import (
 
 	"go.uber.org/zap"
 
-	"github.com/iggykafka/gateway/internal/format"
+	"github.com/iggykafka/gateway/internal/common/format"
 )
 
 // Pauses between two tries to load: each is twice the one before.

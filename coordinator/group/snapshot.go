@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/iggykafka/gateway/coordinator"
-	"github.com/iggykafka/gateway/internal/format"
+	"github.com/iggykafka/gateway/internal/common/format"
 )
 
 // The saved state of a group, version 1. Numbers are unsigned varints, strings

@@ -8,7 +8,7 @@ import (
 	"github.com/iggykafka/gateway/coordinator/group"
 	"github.com/iggykafka/gateway/coordinator/internal/machine"
 	"github.com/iggykafka/gateway/coordinator/internal/share"
-	"github.com/iggykafka/gateway/internal/groupconfig"
+	"github.com/iggykafka/gateway/internal/common/groupconfig"
 )
 
 var _ coordinator.ShareGroups = (*Host)(nil)

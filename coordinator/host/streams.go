@@ -7,7 +7,7 @@ import (
 	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/coordinator/internal/machine"
 	"github.com/iggykafka/gateway/coordinator/internal/streams"
-	"github.com/iggykafka/gateway/internal/groupconfig"
+	"github.com/iggykafka/gateway/internal/common/groupconfig"
 )
 
 var _ coordinator.StreamsGroups = (*Host)(nil)

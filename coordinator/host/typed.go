@@ -12,8 +12,8 @@ import (
 	"github.com/iggykafka/gateway/coordinator/consumer"
 	"github.com/iggykafka/gateway/coordinator/group"
 	"github.com/iggykafka/gateway/coordinator/internal/machine"
-	"github.com/iggykafka/gateway/internal/format"
-	"github.com/iggykafka/gateway/internal/groupconfig"
+	"github.com/iggykafka/gateway/internal/common/format"
+	"github.com/iggykafka/gateway/internal/common/groupconfig"
 )
 
 // groupType is a type of group with a protocol of its own.

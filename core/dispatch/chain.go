@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/iggykafka/gateway/core/handler"
-	"github.com/iggykafka/gateway/internal/chain"
+	"github.com/iggykafka/gateway/internal/util/chain"
 )
 
 // Chain returns the names of the plugins and the [Middleware] functions around the

@@ -10,7 +10,7 @@ import (
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/security"
 	"github.com/iggykafka/gateway/core/tracing"
-	"github.com/iggykafka/gateway/internal/chain"
+	"github.com/iggykafka/gateway/internal/util/chain"
 )
 
 // Wrap is what a module returns to put a [Middleware] around every handler. Several

@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/iggykafka/gateway/core/handler"
-	"github.com/iggykafka/gateway/internal/chain"
+	"github.com/iggykafka/gateway/internal/util/chain"
 )
 
 // Middleware wraps the handler of every key, for what concerns them all, such

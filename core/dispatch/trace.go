@@ -8,7 +8,7 @@ import (
 	"go.opentelemetry.io/otel/trace"
 
 	"github.com/iggykafka/gateway/core/wire"
-	"github.com/iggykafka/gateway/internal/escape"
+	"github.com/iggykafka/gateway/internal/util/escape"
 )
 
 // begin begins the span of a request; nil where requests are not traced.

@@ -14,7 +14,7 @@ import (
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/security"
 	"github.com/iggykafka/gateway/core/settings"
-	"github.com/iggykafka/gateway/internal/choice"
+	"github.com/iggykafka/gateway/internal/util/choice"
 )
 
 // The protocols that the server itself has.

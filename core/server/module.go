@@ -9,7 +9,7 @@ import (
 	"github.com/iggykafka/gateway/core/guard"
 	"github.com/iggykafka/gateway/core/security"
 	"github.com/iggykafka/gateway/core/settings"
-	"github.com/iggykafka/gateway/internal/choice"
+	"github.com/iggykafka/gateway/internal/util/choice"
 )
 
 // ProtocolOut is what adds a protocol to those that listeners may name.

@@ -10,7 +10,7 @@ import (
 	"github.com/google/uuid"
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/iggykafka/gateway/internal/escape"
+	"github.com/iggykafka/gateway/internal/util/escape"
 )
 
 const (

@@ -12,7 +12,7 @@ import (
 
 	"github.com/iggykafka/gateway/coordinator/transaction"
 	"github.com/iggykafka/gateway/core/handler"
-	"github.com/iggykafka/gateway/internal/txnapi"
+	"github.com/iggykafka/gateway/internal/common/txnapi"
 )
 
 // The first versions that know PRODUCER_FENCED and TRANSACTION_ABORTABLE.

@@ -9,7 +9,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/handler"
-	"github.com/iggykafka/gateway/internal/shareapi"
+	"github.com/iggykafka/gateway/internal/feature/share/shareapi"
 )
 
 // entryMemory is what a topic or partition takes while it is worked on and in the response, in bytes.

@@ -6,8 +6,8 @@ import (
 	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/handler"
-	"github.com/iggykafka/gateway/internal/share"
-	"github.com/iggykafka/gateway/internal/shareapi"
+	"github.com/iggykafka/gateway/internal/feature/share"
+	"github.com/iggykafka/gateway/internal/feature/share/shareapi"
 )
 
 // Module adds the handler to the gateway. It is hidden while share groups are off.

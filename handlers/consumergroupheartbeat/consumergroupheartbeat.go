@@ -17,7 +17,7 @@ import (
 	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/handler"
-	"github.com/iggykafka/gateway/internal/topiccatalog"
+	"github.com/iggykafka/gateway/internal/common/topiccatalog"
 )
 
 // clientIDsSince is the first version in which a member must bring its own ID.

@@ -23,7 +23,7 @@ import (
 	"github.com/iggykafka/gateway/core/settings"
 	"github.com/iggykafka/gateway/core/topicadmin"
 	"github.com/iggykafka/gateway/core/topicconfig"
-	"github.com/iggykafka/gateway/internal/topiccreate"
+	"github.com/iggykafka/gateway/internal/common/topiccreate"
 )
 
 // New returns the handler.

@@ -11,7 +11,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/embedded/embeddedtest"
 	"github.com/iggykafka/gateway/core/errcode"
-	"github.com/iggykafka/gateway/internal/sharegroups/sharegroupstest"
+	"github.com/iggykafka/gateway/internal/common/sharegroups/sharegroupstest"
 )
 
 func TestShareOffsetsGoWithTheirGroup(t *testing.T) {

@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/iggykafka/gateway/core/handler"
-	"github.com/iggykafka/gateway/internal/shareapi"
+	"github.com/iggykafka/gateway/internal/feature/share/shareapi"
 )
 
 // topicMemory is what a topic takes in the response, in bytes.

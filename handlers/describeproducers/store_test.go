@@ -12,7 +12,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/embedded/embeddedtest"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/record/recordtest"
-	"github.com/iggykafka/gateway/internal/txntest"
+	"github.com/iggykafka/gateway/internal/test/txntest"
 )
 
 // A producer is shown with the sequence number of its last record.

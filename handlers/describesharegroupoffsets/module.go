@@ -5,7 +5,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/handler"
-	"github.com/iggykafka/gateway/internal/share"
+	"github.com/iggykafka/gateway/internal/feature/share"
 )
 
 // Module adds the handler to the gateway. It is hidden while share groups are off.

@@ -23,7 +23,7 @@ import (
 	"github.com/iggykafka/gateway/core/settings"
 	"github.com/iggykafka/gateway/core/topicadmin"
 	"github.com/iggykafka/gateway/core/topicname"
-	"github.com/iggykafka/gateway/internal/leaderepoch"
+	"github.com/iggykafka/gateway/internal/common/leaderepoch"
 )
 
 // New returns the handler.

@@ -20,7 +20,7 @@ import (
 	"github.com/iggykafka/gateway/core/encoded"
 	"github.com/iggykafka/gateway/core/errcode"
 	"github.com/iggykafka/gateway/core/handler"
-	"github.com/iggykafka/gateway/internal/txnapi"
+	"github.com/iggykafka/gateway/internal/common/txnapi"
 )
 
 // New returns the handler. It uses the transaction coordinator of the gateway that runs it.

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/iggykafka/gateway/core/backend"
-	"github.com/iggykafka/gateway/internal/fanout"
+	"github.com/iggykafka/gateway/internal/common/fanout"
 )
 
 // pause is the least time between two looks at the logs of a request that

@@ -9,7 +9,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/errcode"
 	"github.com/iggykafka/gateway/core/record"
-	"github.com/iggykafka/gateway/internal/leaderepoch"
+	"github.com/iggykafka/gateway/internal/common/leaderepoch"
 )
 
 // epochs are the leader epochs of the store.

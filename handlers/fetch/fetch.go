@@ -27,8 +27,8 @@ import (
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/security"
 	"github.com/iggykafka/gateway/core/settings"
-	"github.com/iggykafka/gateway/internal/filerange/rangelog"
-	"github.com/iggykafka/gateway/internal/txnapi"
+	"github.com/iggykafka/gateway/internal/common/rangelog"
+	"github.com/iggykafka/gateway/internal/common/txnapi"
 )
 
 // Store is what the handler needs of a backend.

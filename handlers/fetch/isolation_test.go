@@ -12,7 +12,7 @@ import (
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/handlertest"
 	"github.com/iggykafka/gateway/core/record/recordtest"
-	"github.com/iggykafka/gateway/internal/txntest"
+	"github.com/iggykafka/gateway/internal/test/txntest"
 )
 
 func transactionalLog(t *testing.T) (backend.Backend, backend.Partition) {

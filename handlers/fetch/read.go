@@ -6,8 +6,8 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/handler"
-	"github.com/iggykafka/gateway/internal/fanout"
-	"github.com/iggykafka/gateway/internal/gapmarker"
+	"github.com/iggykafka/gateway/internal/common/fanout"
+	"github.com/iggykafka/gateway/internal/common/gapmarker"
 )
 
 // read fills the entries with as many records as the memory budget can spare. It

@@ -17,7 +17,7 @@ import (
 	"github.com/iggykafka/gateway/coordinator/transaction"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/settings"
-	"github.com/iggykafka/gateway/internal/txnapi"
+	"github.com/iggykafka/gateway/internal/common/txnapi"
 )
 
 // several is the first version that names a list of keys (KIP-699).

@@ -17,7 +17,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/errcode"
 	"github.com/iggykafka/gateway/core/handler"
-	"github.com/iggykafka/gateway/internal/txnapi"
+	"github.com/iggykafka/gateway/internal/common/txnapi"
 )
 
 // none stands for a producer id or epoch that is not there.

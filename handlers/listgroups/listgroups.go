@@ -22,7 +22,7 @@ import (
 
 	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/core/handler"
-	"github.com/iggykafka/gateway/internal/sharegroups"
+	"github.com/iggykafka/gateway/internal/common/sharegroups"
 )
 
 // badRequest answers with INVALID_REQUEST, which every version has room for.

@@ -10,7 +10,7 @@ import (
 	"github.com/iggykafka/gateway/coordinator/memory"
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/handler"
-	"github.com/iggykafka/gateway/internal/sharegroups/sharegroupstest"
+	"github.com/iggykafka/gateway/internal/common/sharegroups/sharegroupstest"
 )
 
 func TestStoppedShareGroups(t *testing.T) {

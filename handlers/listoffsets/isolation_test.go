@@ -11,7 +11,7 @@ import (
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/record/recordtest"
 	"github.com/iggykafka/gateway/handlers/listoffsets"
-	"github.com/iggykafka/gateway/internal/txntest"
+	"github.com/iggykafka/gateway/internal/test/txntest"
 )
 
 func TestIsolationLevels(t *testing.T) {

@@ -21,9 +21,9 @@ import (
 	"github.com/iggykafka/gateway/core/errcode"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/topicadmin"
-	"github.com/iggykafka/gateway/internal/fanout"
-	"github.com/iggykafka/gateway/internal/leaderepoch"
-	"github.com/iggykafka/gateway/internal/txnapi"
+	"github.com/iggykafka/gateway/internal/common/fanout"
+	"github.com/iggykafka/gateway/internal/common/leaderepoch"
+	"github.com/iggykafka/gateway/internal/common/txnapi"
 )
 
 // Store is what the handler needs of a backend.

@@ -37,7 +37,7 @@ import (
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/security"
 	"github.com/iggykafka/gateway/core/settings"
-	"github.com/iggykafka/gateway/internal/leaderepoch"
+	"github.com/iggykafka/gateway/internal/common/leaderepoch"
 )
 
 // New returns the handler.

@@ -23,8 +23,8 @@ import (
 	"github.com/iggykafka/gateway/core/record"
 	"github.com/iggykafka/gateway/core/record/recordtest"
 	"github.com/iggykafka/gateway/handlers/produce"
-	"github.com/iggykafka/gateway/internal/transactions"
-	"github.com/iggykafka/gateway/internal/transactions/transactionstest"
+	"github.com/iggykafka/gateway/internal/feature/transactions"
+	"github.com/iggykafka/gateway/internal/feature/transactions/transactionstest"
 )
 
 var producerTime = time.UnixMilli(recordtest.Time + 1_000_000)

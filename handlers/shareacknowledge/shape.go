@@ -4,7 +4,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/iggykafka/gateway/core/guard"
-	"github.com/iggykafka/gateway/internal/shareapi"
+	"github.com/iggykafka/gateway/internal/feature/share/shareapi"
 )
 
 // shape is the request schema for all supported versions.

@@ -5,8 +5,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/iggykafka/gateway/core/backend"
-	"github.com/iggykafka/gateway/internal/share"
-	"github.com/iggykafka/gateway/internal/shareapi"
+	"github.com/iggykafka/gateway/internal/feature/share"
+	"github.com/iggykafka/gateway/internal/feature/share/shareapi"
 )
 
 // response lists each partition once, in the order of its first result.

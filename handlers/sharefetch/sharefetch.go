@@ -16,9 +16,9 @@ import (
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/security"
 	"github.com/iggykafka/gateway/core/settings"
-	"github.com/iggykafka/gateway/internal/share"
-	"github.com/iggykafka/gateway/internal/share/window"
-	"github.com/iggykafka/gateway/internal/shareapi"
+	"github.com/iggykafka/gateway/internal/feature/share"
+	"github.com/iggykafka/gateway/internal/feature/share/shareapi"
+	"github.com/iggykafka/gateway/internal/feature/share/window"
 )
 
 // The acquire modes.

@@ -5,7 +5,7 @@ import (
 
 	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/core/handler"
-	"github.com/iggykafka/gateway/internal/sharegroups"
+	"github.com/iggykafka/gateway/internal/common/sharegroups"
 )
 
 type params struct {

@@ -14,7 +14,7 @@ import (
 
 	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/core/handler"
-	"github.com/iggykafka/gateway/internal/sharegroups"
+	"github.com/iggykafka/gateway/internal/common/sharegroups"
 )
 
 // groupMemory is what a group of the request takes in memory while it is worked on, and

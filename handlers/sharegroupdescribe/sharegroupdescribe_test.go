@@ -16,7 +16,7 @@ import (
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/handlertest"
 	"github.com/iggykafka/gateway/handlers/sharegroupdescribe"
-	"github.com/iggykafka/gateway/internal/sharegroups/sharegroupstest"
+	"github.com/iggykafka/gateway/internal/common/sharegroups/sharegroupstest"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

@@ -15,7 +15,7 @@ import (
 	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/handler"
-	"github.com/iggykafka/gateway/internal/topiccatalog"
+	"github.com/iggykafka/gateway/internal/common/topiccatalog"
 )
 
 // topicMemory is what one topic of a subscription or an assignment takes in memory, and

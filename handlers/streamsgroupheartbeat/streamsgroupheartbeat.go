@@ -21,7 +21,7 @@ import (
 	"github.com/iggykafka/gateway/core/topicadmin"
 	"github.com/iggykafka/gateway/core/topicconfig"
 	"github.com/iggykafka/gateway/core/topicname"
-	"github.com/iggykafka/gateway/internal/topiccatalog"
+	"github.com/iggykafka/gateway/internal/common/topiccatalog"
 )
 
 var badRequest = handler.InvalidRequest(func(r *kmsg.StreamsGroupHeartbeatResponse, code int16) {

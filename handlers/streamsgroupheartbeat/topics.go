@@ -16,7 +16,7 @@ import (
 	"github.com/iggykafka/gateway/core/settings"
 	"github.com/iggykafka/gateway/core/topicadmin"
 	"github.com/iggykafka/gateway/core/topicconfig"
-	"github.com/iggykafka/gateway/internal/topiccreate"
+	"github.com/iggykafka/gateway/internal/common/topiccreate"
 )
 
 // A heartbeat must return well within the member's session. It starts no creation after

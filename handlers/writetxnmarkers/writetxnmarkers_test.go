@@ -13,7 +13,7 @@ import (
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/handlertest"
 	"github.com/iggykafka/gateway/handlers/writetxnmarkers"
-	"github.com/iggykafka/gateway/internal/txntest"
+	"github.com/iggykafka/gateway/internal/test/txntest"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

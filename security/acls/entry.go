@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/iggykafka/gateway/core/security"
-	"github.com/iggykafka/gateway/internal/format"
+	"github.com/iggykafka/gateway/internal/common/format"
 )
 
 // kind is the kind of the backend's entries that hold ACLs.

@@ -19,7 +19,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/iggykafka/gateway/core/security"
-	"github.com/iggykafka/gateway/internal/choice"
+	"github.com/iggykafka/gateway/internal/util/choice"
 )
 
 // Candidate is an authorizer that authorization.authorizer may name.

@@ -4,7 +4,7 @@ import (
 	"go.uber.org/fx"
 
 	"github.com/iggykafka/gateway/core/security"
-	"github.com/iggykafka/gateway/internal/choice"
+	"github.com/iggykafka/gateway/internal/util/choice"
 )
 
 // Out is what adds a candidate to the list.

@@ -13,7 +13,7 @@
 //     second begin, and on how many wait. Those that failed are slowed down before that,
 //     by address (sasl.failure_delay).
 //
-// internal/proven says what is remembered of a password. Nothing is remembered of
+// internal/util/proven says what is remembered of a password. Nothing is remembered of
 // passwords that were wrong, so a new password is good at once. The old one is good until it is forgotten, at the latest after CacheTime, or as
 // soon as the new one was used. So it is with a user that was deleted or made inactive.
 // Connections that are open stay open; sasl.max_reauth bounds that.
@@ -32,7 +32,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/client"
 	"github.com/iggykafka/gateway/core/sasl"
 	"github.com/iggykafka/gateway/core/security"
-	"github.com/iggykafka/gateway/internal/proven"
+	"github.com/iggykafka/gateway/internal/util/proven"
 	"github.com/iggykafka/gateway/security/plain"
 )
 

@@ -11,7 +11,7 @@ import (
 	"os"
 	"time"
 
-	"github.com/iggykafka/gateway/internal/smallfile"
+	"github.com/iggykafka/gateway/internal/util/smallfile"
 )
 
 // file is a key set in a file, which is read when it has changed.

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/iggykafka/gateway/internal/choice"
+	"github.com/iggykafka/gateway/internal/util/choice"
 )
 
 // Candidate is what sasl.plain.passwords may name.

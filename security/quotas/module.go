@@ -10,7 +10,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/security"
-	"github.com/iggykafka/gateway/internal/choice"
+	"github.com/iggykafka/gateway/internal/util/choice"
 )
 
 // Candidate keeps quotas, if quotas.keeper names it. One that also implements

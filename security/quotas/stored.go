@@ -6,7 +6,7 @@ import (
 	"math"
 
 	"github.com/iggykafka/gateway/core/security"
-	"github.com/iggykafka/gateway/internal/format"
+	"github.com/iggykafka/gateway/internal/common/format"
 )
 
 // kind is the kind of the backend's entries: one for each entity, whose name is the

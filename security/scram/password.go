@@ -6,7 +6,7 @@ import (
 	"crypto/subtle"
 
 	"github.com/iggykafka/gateway/core/security"
-	"github.com/iggykafka/gateway/internal/proven"
+	"github.com/iggykafka/gateway/internal/util/proven"
 )
 
 // Passwords checks passwords that clients send as they are (by PLAIN) against SCRAM

@@ -12,7 +12,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/iggykafka/gateway/core/server"
-	"github.com/iggykafka/gateway/internal/filewatch"
+	"github.com/iggykafka/gateway/internal/util/filewatch"
 	"github.com/iggykafka/gateway/security/ssl/ssltest"
 )
 

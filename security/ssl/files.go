@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/iggykafka/gateway/core/permissions"
-	"github.com/iggykafka/gateway/internal/smallfile"
+	"github.com/iggykafka/gateway/internal/util/smallfile"
 )
 
 // maxFile bounds a PEM file, in bytes: hundreds of authorities.

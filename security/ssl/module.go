@@ -7,7 +7,7 @@ import (
 	"go.uber.org/fx"
 
 	"github.com/iggykafka/gateway/core/server"
-	words "github.com/iggykafka/gateway/internal/choice"
+	words "github.com/iggykafka/gateway/internal/util/choice"
 )
 
 // Module adds the protocols SSL and SASL_SSL to those that listeners may name. It

@@ -7,7 +7,7 @@ import (
 
 	"go.uber.org/zap"
 
-	"github.com/iggykafka/gateway/internal/filewatch"
+	"github.com/iggykafka/gateway/internal/util/filewatch"
 )
 
 const (

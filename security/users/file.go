@@ -14,8 +14,8 @@ import (
 
 	"github.com/iggykafka/gateway/core/permissions"
 	"github.com/iggykafka/gateway/core/security"
-	"github.com/iggykafka/gateway/internal/filewatch"
-	"github.com/iggykafka/gateway/internal/smallfile"
+	"github.com/iggykafka/gateway/internal/util/filewatch"
+	"github.com/iggykafka/gateway/internal/util/smallfile"
 )
 
 // maxFile is the largest users file, in bytes: about 100,000 users.

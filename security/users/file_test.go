@@ -14,7 +14,7 @@ import (
 	"go.uber.org/zap/zaptest/observer"
 
 	"github.com/iggykafka/gateway/core/security"
-	"github.com/iggykafka/gateway/internal/filewatch"
+	"github.com/iggykafka/gateway/internal/util/filewatch"
 )
 
 // Where the system tells of no change the file is looked at once a minute: it is read when

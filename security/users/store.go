@@ -15,9 +15,9 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/security"
-	"github.com/iggykafka/gateway/internal/filewatch"
-	"github.com/iggykafka/gateway/internal/format"
-	"github.com/iggykafka/gateway/internal/outcome"
+	"github.com/iggykafka/gateway/internal/common/format"
+	"github.com/iggykafka/gateway/internal/common/outcome"
+	"github.com/iggykafka/gateway/internal/util/filewatch"
 )
 
 // kind is what the backend calls the entries.

@@ -4,7 +4,7 @@ import (
 	"bytes"
 
 	"github.com/iggykafka/gateway/core/record"
-	"github.com/iggykafka/gateway/internal/schemas"
+	"github.com/iggykafka/gateway/internal/feature/schemas"
 )
 
 // Scope is the part of a record that a search looks at.

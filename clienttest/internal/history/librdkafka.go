@@ -14,7 +14,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/iggykafka/gateway/internal/outputtest"
+	"github.com/iggykafka/gateway/internal/test/outputtest"
 )
 
 // librdkafkaCopier is the index of the copier in each group that librdkafka runs.

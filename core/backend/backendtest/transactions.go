@@ -13,7 +13,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/record"
 	"github.com/iggykafka/gateway/core/record/recordtest"
-	"github.com/iggykafka/gateway/internal/txntest"
+	"github.com/iggykafka/gateway/internal/test/txntest"
 )
 
 // txns returns the backend's optional transactions, or skips the test.

@@ -11,9 +11,9 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy"
 	"github.com/iggykafka/gateway/core/backend/measured"
 	"github.com/iggykafka/gateway/core/tracing"
-	"github.com/iggykafka/gateway/internal/chain"
-	"github.com/iggykafka/gateway/internal/choice"
-	"github.com/iggykafka/gateway/internal/offsetsview"
+	"github.com/iggykafka/gateway/internal/feature/offsetsview"
+	"github.com/iggykafka/gateway/internal/util/chain"
+	"github.com/iggykafka/gateway/internal/util/choice"
 )
 
 // Candidate is an additional backend that storage.backend may name.

@@ -12,7 +12,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs/atomicfs"
 	"github.com/google/uuid"
 
-	"github.com/iggykafka/gateway/internal/format"
+	"github.com/iggykafka/gateway/internal/common/format"
 )
 
 // The checks in this file find metadata that a newer version has written. They

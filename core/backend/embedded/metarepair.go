@@ -15,7 +15,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/iggykafka/gateway/core/backend/embedded/internal/pebblefile"
-	"github.com/iggykafka/gateway/internal/format"
+	"github.com/iggykafka/gateway/internal/common/format"
 )
 
 const (

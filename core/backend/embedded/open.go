@@ -12,7 +12,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"go.uber.org/zap"
 
-	"github.com/iggykafka/gateway/internal/format"
+	"github.com/iggykafka/gateway/internal/common/format"
 )
 
 const (

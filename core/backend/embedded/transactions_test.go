@@ -10,7 +10,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/embedded"
 	"github.com/iggykafka/gateway/core/record/recordtest"
-	"github.com/iggykafka/gateway/internal/txntest"
+	"github.com/iggykafka/gateway/internal/test/txntest"
 )
 
 // transact appends a transactional batch.

@@ -5,7 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 
-	"github.com/iggykafka/gateway/internal/format"
+	"github.com/iggykafka/gateway/internal/common/format"
 )
 
 // Values are a version byte, then fixed fields, big-endian. A value of another

@@ -23,7 +23,7 @@ import (
 	"github.com/iggykafka/gateway/core/record/recordtest"
 	"github.com/iggykafka/gateway/core/settings"
 	"github.com/iggykafka/gateway/handlers/fetch"
-	"github.com/iggykafka/gateway/internal/txntest"
+	"github.com/iggykafka/gateway/internal/test/txntest"
 )
 
 const sessionPartitions = 100

@@ -10,7 +10,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/embedded/embeddedtest"
 	"github.com/iggykafka/gateway/core/backend/measured"
 	"github.com/iggykafka/gateway/core/record/recordtest"
-	"github.com/iggykafka/gateway/internal/txntest"
+	"github.com/iggykafka/gateway/internal/test/txntest"
 )
 
 func TestTransactionsPassThrough(t *testing.T) {

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/iggykafka/gateway/core/backend"
-	"github.com/iggykafka/gateway/internal/smallfile"
+	"github.com/iggykafka/gateway/internal/util/smallfile"
 )
 
 const (

@@ -26,8 +26,8 @@ import (
 	"unicode/utf8"
 
 	"github.com/iggykafka/gateway/core/backend"
-	"github.com/iggykafka/gateway/internal/format"
-	"github.com/iggykafka/gateway/internal/parse"
+	"github.com/iggykafka/gateway/internal/common/format"
+	"github.com/iggykafka/gateway/internal/util/parse"
 )
 
 // Store is what is needed of a backend.

@@ -13,7 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/iggykafka/gateway/internal/rawclient"
+	"github.com/iggykafka/gateway/internal/test/rawclient"
 )
 
 // flowPatience bounds one answer.

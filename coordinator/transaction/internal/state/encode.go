@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/iggykafka/gateway/coordinator/transaction"
-	"github.com/iggykafka/gateway/internal/format"
+	"github.com/iggykafka/gateway/internal/common/format"
 )
 
 // The stored form of a state. Numbers are signed varints, strings and lists start with

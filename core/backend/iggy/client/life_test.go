@@ -17,7 +17,7 @@ import (
 	"go.uber.org/zap/zaptest/observer"
 
 	"github.com/iggykafka/gateway/core/backend"
-	"github.com/iggykafka/gateway/internal/porttest"
+	"github.com/iggykafka/gateway/internal/test/porttest"
 )
 
 func TestStartRefused(t *testing.T) {

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/iggykafka/gateway/internal/porttest"
+	"github.com/iggykafka/gateway/internal/test/porttest"
 )
 
 // advertisedHost is where a real node's clients connect. A link there forwards to the

@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/wiretest"
-	"github.com/iggykafka/gateway/internal/porttest"
+	"github.com/iggykafka/gateway/internal/test/porttest"
 )
 
 const (

@@ -10,7 +10,7 @@ import (
 	"runtime"
 	"testing"
 
-	"github.com/iggykafka/gateway/internal/porttest"
+	"github.com/iggykafka/gateway/internal/test/porttest"
 )
 
 // Absent is why a test that needs the real server is skipped.

@@ -13,7 +13,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/message"
 	"github.com/iggykafka/gateway/core/record"
 	"github.com/iggykafka/gateway/core/record/recordtest"
-	"github.com/iggykafka/gateway/internal/alloctest"
+	"github.com/iggykafka/gateway/internal/test/alloctest"
 )
 
 // mixed returns a batch whose records take turns at every layout of a message.

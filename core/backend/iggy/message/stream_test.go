@@ -17,7 +17,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/message"
 	"github.com/iggykafka/gateway/core/record"
 	"github.com/iggykafka/gateway/core/record/recordtest"
-	"github.com/iggykafka/gateway/internal/alloctest"
+	"github.com/iggykafka/gateway/internal/test/alloctest"
 )
 
 var layouts = []driver.Layout{v08.Layout{}, codec.Layout{}}

@@ -11,7 +11,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/producerstate"
 	"github.com/iggykafka/gateway/core/record"
 	"github.com/iggykafka/gateway/core/record/recordtest"
-	"github.com/iggykafka/gateway/internal/txntest"
+	"github.com/iggykafka/gateway/internal/test/txntest"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

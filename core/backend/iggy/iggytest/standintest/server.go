@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/iggykafka/gateway/internal/porttest"
+	"github.com/iggykafka/gateway/internal/test/porttest"
 )
 
 // Options say how a server is.

@@ -14,7 +14,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/catalog"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
-	"github.com/iggykafka/gateway/internal/smallfile"
+	"github.com/iggykafka/gateway/internal/util/smallfile"
 )
 
 const maxTopicMapBytes = 16 << 20

@@ -6,7 +6,7 @@ import (
 	"math"
 	"sort"
 
-	"github.com/iggykafka/gateway/internal/format"
+	"github.com/iggykafka/gateway/internal/common/format"
 )
 
 // State is the result of compacting one partition: the offsets that Kafka clients no

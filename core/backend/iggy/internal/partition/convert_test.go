@@ -9,7 +9,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/record"
 	"github.com/iggykafka/gateway/core/record/recordtest"
-	"github.com/iggykafka/gateway/internal/alloctest"
+	"github.com/iggykafka/gateway/internal/test/alloctest"
 )
 
 func keyed(t *testing.T, n int, value string) record.Batch {

@@ -14,7 +14,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/gaps"
 	"github.com/iggykafka/gateway/core/backend/iggy/message"
 	"github.com/iggykafka/gateway/core/record"
-	"github.com/iggykafka/gateway/internal/leaderepoch"
+	"github.com/iggykafka/gateway/internal/common/leaderepoch"
 )
 
 const (

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/standintest"
-	"github.com/iggykafka/gateway/internal/porttest"
+	"github.com/iggykafka/gateway/internal/test/porttest"
 )
 
 const (

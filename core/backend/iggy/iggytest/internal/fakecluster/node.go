@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/iggykafka/gateway/internal/porttest"
+	"github.com/iggykafka/gateway/internal/test/porttest"
 )
 
 // Node is a node of a Cluster. The cluster's mu guards its state.

@@ -16,7 +16,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/v09/frame"
-	"github.com/iggykafka/gateway/internal/smallfile"
+	"github.com/iggykafka/gateway/internal/util/smallfile"
 )
 
 // Dialer connects to one server.

@@ -13,7 +13,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
-	"github.com/iggykafka/gateway/internal/alloctest"
+	"github.com/iggykafka/gateway/internal/test/alloctest"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

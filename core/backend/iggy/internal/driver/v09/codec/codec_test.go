@@ -14,7 +14,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/v09/frame"
-	"github.com/iggykafka/gateway/internal/alloctest"
+	"github.com/iggykafka/gateway/internal/test/alloctest"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

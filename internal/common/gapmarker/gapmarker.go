@@ -1,0 +1,98 @@
+// Package gapmarker lets consumers pass offsets that have no record for them.
+//
+// A batch without records covers such offsets, but is not enough for every client: librdkafka
+// moves its position only to the offset after a record, and KafkaJS fetches the batch again
+// without end. All clients pass a transaction marker. A gap marker is a commit marker without
+// a producer, at the last offset of the gap. It exists only in Fetch responses.
+package gapmarker
+
+import (
+	"context"
+	"math"
+
+	"github.com/iggykafka/gateway/core/record"
+	"github.com/iggykafka/gateway/internal/common/leaderepoch"
+)
+
+// Usable reports whether a Fetch response of a version may have gap markers. Some clients of
+// earlier versions, such as kafka-go's Reader, show markers to the application as records.
+func Usable(fetchVersion int16) bool { return fetchVersion >= 11 }
+
+// Append appends the marker for a gap that ends with the last offset of b.
+func Append(dst []byte, b record.Batch) []byte {
+	at := len(dst)
+	dst = record.Marker{ProducerID: -1, ProducerEpoch: -1, Commit: true}.AppendBatch(dst, b.LastOffset(), -1)
+	leaderepoch.Stamp(dst[at:], func(record.Batch) int32 { return b.LeaderEpoch })
+	return dst
+}
+
+// Leading returns the gap markers at the start of batches.
+func Leading(batches []byte) []byte {
+	end := 0
+	for end < len(batches) {
+		b, _, err := record.Parse(batches[end:])
+		if err != nil || !b.Control() || b.ProducerID >= 0 {
+			break
+		}
+		end += len(b.Bytes)
+	}
+	return batches[:end]
+}
+
+// AppendPlaceholder appends batches that cover the offsets from first to last, for a consumer that
+// asked for first and cannot get a marker. It is one batch, unless there are more than 2^31 offsets.
+//
+// The batch has one record, at the offset before first. Consumers drop it, as they do whenever a
+// batch begins before the offset that they asked for, and continue after the batch. kafka-go would
+// not continue after a batch without records. There is no offset before 0, so that batch is empty.
+func AppendPlaceholder(dst []byte, first, last int64) []byte {
+	var b record.Builder
+	for first <= last {
+		base := max(first-1, 0)
+		end := min(last, base+math.MaxInt32)
+		b.Begin(dst, record.Start{BaseOffset: base, BaseTimestamp: -1})
+		if base < first {
+			b.Add(&record.Record{})
+		}
+		dst = b.Finish(int32(end - base)) // #nosec G115 -- end is at most base+math.MaxInt32
+		first = end + 1
+	}
+	return dst
+}
+
+// For returns what to send in place of batches that cover offsets from an offset on, but have no
+// record there: a marker, or else a placeholder. It returns nil for any other batches.
+func For(ctx context.Context, fetchVersion int16, batches []byte, offset int64) []byte {
+	var last record.Batch
+	for rest := batches; len(rest) > 0; {
+		var err error
+		if last, rest, err = record.Parse(rest); err != nil || !lacksRecords(ctx, last, offset) {
+			return nil
+		}
+	}
+	switch {
+	case len(batches) == 0 || last.LastOffset() < offset:
+		return nil
+	case Usable(fetchVersion):
+		return Append(nil, last)
+	}
+	placeholder := AppendPlaceholder(nil, offset, last.LastOffset())
+	leaderepoch.Stamp(placeholder, func(record.Batch) int32 { return last.LeaderEpoch })
+	return placeholder
+}
+
+// lacksRecords reports whether a batch is known to have no record at or after an offset.
+func lacksRecords(ctx context.Context, b record.Batch, offset int64) bool {
+	if b.Count == 0 {
+		return true
+	}
+	if b.BaseOffset >= offset || b.Count > b.LastOffsetDelta || b.Codec() != record.None || !b.ValidCRC() {
+		return false
+	}
+	found := false
+	err := b.Read(ctx, math.MaxInt32, func(r *record.Record) error {
+		found = found || b.BaseOffset+int64(r.OffsetDelta) >= offset
+		return nil
+	})
+	return err == nil && !found
+}

@@ -1,0 +1,239 @@
+package migrate
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/iggykafka/gateway/internal/feature/migrate/cluster"
+)
+
+type acl struct {
+	resource        kmsg.ACLResourceType
+	name            string
+	pattern         kmsg.ACLResourcePatternType
+	principal, host string
+	operation       kmsg.ACLOperation
+	permission      kmsg.ACLPermissionType
+}
+
+func (a acl) String() string {
+	return fmt.Sprintf("%v %s from %s to %v %v %v %s", a.permission, a.principal, a.host, a.operation, a.pattern, a.resource, a.name)
+}
+
+// missingACLs returns the ACLs that the target lacks. A migration never deletes any.
+func (m *Migration) missingACLs(ctx context.Context, s scope, f *findings) ([]acl, error) {
+	if m.options.SkipACLs {
+		return nil, nil
+	}
+	missing, err := m.compareACLs(ctx, s, f)
+	if err != nil && !fatal(ctx, err) {
+		f.add(Error, "ACLs", "they cannot be copied: %v; --skip-acls leaves them out", err)
+		return nil, nil
+	}
+	return missing, err
+}
+
+func (m *Migration) compareACLs(ctx context.Context, s scope, f *findings) ([]acl, error) {
+	wanted, err := describeACLs(ctx, m.source)
+	if errors.Is(err, kerr.SecurityDisabled) {
+		return nil, nil
+	}
+	if wanted = slices.DeleteFunc(wanted, s.excludes); err != nil || len(wanted) == 0 {
+		return nil, err
+	}
+	present, err := describeACLs(ctx, m.target)
+	if errors.Is(err, kerr.SecurityDisabled) {
+		f.add(Warning, "ACLs", "%d are not copied, because the target has no authorizer: every client may do everything there", len(wanted))
+		return nil, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	only := map[acl]bool{} // on the target
+	for _, a := range slices.DeleteFunc(present, s.excludes) {
+		only[a] = true
+	}
+	wanted = slices.DeleteFunc(wanted, func(a acl) bool {
+		defer delete(only, a)
+		return only[a]
+	})
+	if len(only) > 0 {
+		f.add(Warning, "ACLs", "the target keeps %d that the source does not have", len(only))
+	}
+	return wanted, nil
+}
+
+// excludes reports whether an ACL names exactly one topic or group, which is not selected.
+func (s scope) excludes(a acl) bool {
+	if a.pattern != kmsg.ACLResourcePatternTypeLiteral || a.name == "*" {
+		return false
+	}
+	return a.resource == kmsg.ACLResourceTypeTopic && !selected(s.Topics, s.ExcludeTopics, a.name) && s.earlier[a.name] == nil ||
+		a.resource == kmsg.ACLResourceTypeGroup && !s.group(a.name)
+}
+
+func describeACLs(ctx context.Context, c *cluster.Cluster) (all []acl, err error) {
+	req := kmsg.NewPtrDescribeACLsRequest()
+	req.ResourceType, req.ResourcePatternType = kmsg.ACLResourceTypeAny, kmsg.ACLResourcePatternTypeAny
+	req.Operation, req.PermissionType = kmsg.ACLOperationAny, kmsg.ACLPermissionTypeAny
+	err = c.Retry(ctx, func() error {
+		resp, err := req.RequestWith(ctx, c.Client)
+		if unsupported(err) {
+			return kerr.SecurityDisabled
+		}
+		if err != nil {
+			return err
+		}
+		for _, r := range resp.Resources {
+			for _, a := range r.ACLs {
+				all = append(all, acl{r.ResourceType, r.ResourceName, r.ResourcePatternType, a.Principal, a.Host, a.Operation, a.PermissionType})
+			}
+		}
+		return cluster.Refusal(resp.ErrorCode, resp.ErrorMessage)
+	})
+	return all, err
+}
+
+// unsupported reports whether a broker does not serve an API. kgo does not export that error.
+func unsupported(err error) bool {
+	return err != nil && strings.Contains(err.Error(), "broker is too old")
+}
+
+// missingQuotas returns the quotas that the target lacks, one in each entry, so that a refusal concerns one.
+func (m *Migration) missingQuotas(ctx context.Context, f *findings) ([]kadm.AlterClientQuotaEntry, error) {
+	if m.options.SkipQuotas {
+		return nil, nil
+	}
+	missing, err := m.compareQuotas(ctx)
+	if err != nil && !fatal(ctx, err) {
+		f.add(Error, "quotas", "they cannot be copied: %v; --skip-quotas leaves them out", err)
+		return nil, nil
+	}
+	return missing, err
+}
+
+func (m *Migration) compareQuotas(ctx context.Context) (missing []kadm.AlterClientQuotaEntry, err error) {
+	wanted, err := describeQuotas(ctx, m.source)
+	if unsupported(err) {
+		return nil, nil
+	}
+	if err != nil || len(wanted) == 0 {
+		return nil, err
+	}
+	present, err := describeQuotas(ctx, m.target)
+	if err != nil {
+		return nil, err
+	}
+	values := map[string]kadm.ClientQuotaValues{}
+	for _, q := range present {
+		values[q.Entity.String()] = q.Values
+	}
+	for _, q := range wanted {
+		for _, v := range q.Values {
+			if !slices.Contains(values[q.Entity.String()], v) {
+				missing = append(missing, kadm.AlterClientQuotaEntry{Entity: q.Entity, Ops: []kadm.AlterClientQuotaOp{{Key: v.Key, Value: v.Value}}})
+			}
+		}
+	}
+	return missing, nil
+}
+
+func describeQuotas(ctx context.Context, c *cluster.Cluster) (all kadm.DescribedClientQuotas, err error) {
+	err = c.Retry(ctx, func() (err error) {
+		all, err = c.Admin.DescribeClientQuotas(ctx, false, nil)
+		return err
+	})
+	for _, q := range all {
+		slices.SortFunc(q.Entity, func(a, b kadm.ClientQuotaEntityComponent) int { return strings.Compare(a.Type, b.Type) })
+	}
+	return all, err
+}
+
+// copyACLs gives the target the ACLs that it lacks, and counts them.
+func (m *Migration) copyACLs(ctx context.Context, s scope, f *findings) (added int, err error) {
+	missing, err := m.missingACLs(ctx, s, f)
+	// Denials first, so that neither an interruption nor a refusal leaves more allowed than on the source.
+	denies := func(a acl) bool { return a.permission == kmsg.ACLPermissionTypeDeny }
+	denials := slices.DeleteFunc(slices.Clone(missing), func(a acl) bool { return !denies(a) })
+	for _, acls := range [][]acl{denials, slices.DeleteFunc(missing, denies)} {
+		for chunk := range slices.Chunk(acls, aclsPerRequest) {
+			created, err := m.createACLs(ctx, chunk, f)
+			if added += created; fatal(ctx, err) {
+				return added, err
+			} else if err != nil {
+				f.add(Error, "ACLs", "they cannot be copied: %v", err)
+				return added, nil
+			}
+		}
+		if added < len(denials) {
+			f.add(Error, "ACLs", "no ALLOW ACL is copied, because a DENY ACL is refused")
+			break
+		}
+	}
+	return added, err
+}
+
+const aclsPerRequest = 1000
+
+func (m *Migration) createACLs(ctx context.Context, acls []acl, f *findings) (created int, err error) {
+	req := kmsg.NewPtrCreateACLsRequest()
+	for _, a := range acls {
+		req.Creations = append(req.Creations, kmsg.CreateACLsRequestCreation{
+			ResourceType: a.resource, ResourceName: a.name, ResourcePatternType: a.pattern,
+			Principal: a.principal, Host: a.host, Operation: a.operation, PermissionType: a.permission,
+		})
+	}
+	err = m.target.Retry(ctx, func() error {
+		resp, err := req.RequestWith(ctx, m.target.Client)
+		if err != nil {
+			return err
+		}
+		created = 0
+		for i, r := range resp.Results[:min(len(resp.Results), len(acls))] {
+			switch err := cluster.Refusal(r.ErrorCode, r.ErrorMessage); {
+			case cluster.Temporary(err), errors.Is(err, kerr.ClusterAuthorizationFailed):
+				return err
+			case err != nil:
+				f.add(Error, "ACLs", "%v is refused: %v; --skip-acls leaves ACLs out", acls[i], err)
+			default:
+				created++
+			}
+		}
+		return nil
+	})
+	return created, err
+}
+
+// copyQuotas sets or validates the quotas that the target lacks, and counts those that it accepts.
+func (m *Migration) copyQuotas(ctx context.Context,
+	alter func(context.Context, []kadm.AlterClientQuotaEntry) (kadm.AlteredClientQuotas, error), f *findings,
+) (accepted int, err error) {
+	quotas, err := m.missingQuotas(ctx, f)
+	if err != nil {
+		return 0, err
+	}
+	for _, q := range quotas {
+		switch err := m.target.Retry(ctx, func() error {
+			altered, err := alter(ctx, []kadm.AlterClientQuotaEntry{q})
+			if err != nil || len(altered) == 0 {
+				return err
+			}
+			return refusal(altered[0].Err, altered[0].ErrMessage)
+		}); {
+		case fatal(ctx, err):
+			return accepted, err
+		case err != nil:
+			f.add(Warning, "quotas", "%s of %v is not copied: %v", q.Ops[0].Key, q.Entity, err)
+		default:
+			accepted++
+		}
+	}
+	return accepted, nil
+}

@@ -1,0 +1,281 @@
+package migrate
+
+import (
+	"cmp"
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/iggykafka/gateway/internal/feature/migrate/cluster"
+	"github.com/iggykafka/gateway/internal/feature/migrate/state"
+)
+
+// group is a consumer group with offsets for the selected topics.
+type group struct {
+	name string
+	// onSource and onTarget say that it has members there.
+	onSource, onTarget bool
+	// moved says that it has an offset on the target that no run has written.
+	moved   bool
+	offsets []groupOffset
+	// others are the topics for which it has offsets that are not selected.
+	others []string
+}
+
+// groupOffset is a group's position in a partition.
+type groupOffset struct {
+	partition cluster.Partition
+	source    kadm.Offset
+	target    kadm.Offset // At is -1 if there is none
+	// translated is the source's offset on the target, or -1 if the copy has not reached it.
+	translated int64
+	beyondEnd  bool // of the source's log
+	begun      bool // the partition is being copied
+	given      bool // a run has committed an offset for the group here
+}
+
+func (o groupOffset) inSync() bool { return o.translated >= 0 && o.target.At == o.translated }
+
+func (g *group) subject() string { return "group " + g.name }
+
+// active reports whether the group is in use on the target, so that its offsets there are its own.
+func (g *group) active() bool { return g.onTarget || g.moved }
+
+// waitingFor names an offset that the copy has not reached, or is empty.
+func (g *group) waitingFor() string {
+	for _, o := range g.offsets {
+		switch {
+		case o.beyondEnd:
+			return fmt.Sprintf("its offset %d is beyond the end of %s on the source; reset it there", o.source.At, o.partition)
+		case o.translated < 0:
+			return fmt.Sprintf("the copy of %s has not reached its offset %d", o.partition, o.source.At)
+		}
+	}
+	return ""
+}
+
+// groups finds the source's groups and translates their offsets.
+type groups struct {
+	*Migration
+	findings *findings
+
+	seen     map[string]bool // in __consumer_offsets
+	position cluster.Read    // in __consumer_offsets
+	// known are the translations of the last read, most of which are needed again.
+	known map[sourceOffset]int64
+}
+
+type sourceOffset struct {
+	partition *state.Partition
+	offset    int64
+}
+
+func (m *Migration) newGroups(f *findings) *groups {
+	return &groups{Migration: m, findings: f, seen: map[string]bool{}}
+}
+
+// read returns the selected groups by name.
+func (gs *groups) read(ctx context.Context, s *survey) ([]*group, error) {
+	onSource, err := listGroups(ctx, gs.source)
+	if err != nil {
+		return nil, err
+	}
+	names, err := gs.names(ctx, s, onSource)
+	if err != nil {
+		return nil, err
+	}
+	from, err := gs.fetchOffsets(ctx, gs.source, names)
+	if err != nil {
+		return nil, err
+	}
+	topics := map[string]*topic{}
+	for _, t := range s.topics {
+		topics[t.name] = t
+	}
+	names = slices.DeleteFunc(names, func(name string) bool {
+		return !slices.ContainsFunc(from[name].Partitions().Topics(), func(t string) bool { return topics[t] != nil })
+	})
+	if len(names) == 0 {
+		return nil, nil
+	}
+	onTarget, err := listGroups(ctx, gs.target)
+	if err != nil {
+		return nil, err
+	}
+	to, err := gs.fetchOffsets(ctx, gs.target, names)
+	if err != nil {
+		return nil, err
+	}
+	if gs.log != nil { // a run that is going on may have made those commits
+		if err := gs.log.Refresh(ctx); err != nil {
+			return nil, err
+		}
+	}
+	var all []*group
+	for _, name := range names {
+		if committed, readable := to[name]; readable {
+			g := &group{name: name, onSource: hasMembers(onSource[name]), onTarget: hasMembers(onTarget[name])}
+			g.compare(s, topics, from[name], committed)
+			all = append(all, g)
+		}
+	}
+	return all, gs.translateAll(ctx, topics, all)
+}
+
+func (g *group) compare(s *survey, topics map[string]*topic, from, to kadm.OffsetResponses) {
+	for _, o := range from.Sorted() {
+		p := cluster.Partition{Topic: o.Topic, Index: o.Partition}
+		if topics[p.Topic] == nil {
+			if s.source.Topics[p.Topic].Name != "" && !slices.Contains(g.others, p.Topic) {
+				g.others = append(g.others, p.Topic)
+			}
+			continue
+		}
+		target, exists := to.Lookup(p.Topic, p.Index)
+		if !exists {
+			target.At = -1
+		}
+		copied := topics[p.Topic].partition(p)
+		// An active group may have committed since the survey.
+		g.offsets = append(g.offsets, groupOffset{
+			partition: p, source: o.Offset, target: target.Offset, translated: -1,
+			beyondEnd: !g.onSource && o.At > s.from[p].End, begun: copied != nil, given: copied != nil && copied.Committed(g.name),
+		})
+	}
+	to.Each(func(o kadm.OffsetResponse) {
+		if t := topics[o.Topic]; t != nil {
+			p := t.partition(cluster.Partition{Topic: o.Topic, Index: o.Partition})
+			g.moved = g.moved || p == nil || !p.Wrote(g.name, o.At)
+		}
+	})
+}
+
+func (gs *groups) translateAll(ctx context.Context, topics map[string]*topic, all []*group) error {
+	known := map[sourceOffset]int64{}
+	for _, g := range all {
+		for i := range g.offsets {
+			o := &g.offsets[i]
+			key := sourceOffset{topics[o.partition.Topic].partition(o.partition), o.source.At}
+			if key.partition == nil {
+				continue
+			}
+			translated, ok := gs.known[key]
+			if !ok {
+				var err error
+				if translated, ok, err = gs.log.Translate(ctx, o.partition, o.source.At); err != nil {
+					return err
+				}
+			}
+			if ok {
+				o.translated = translated
+			}
+			if ok && translated < key.partition.End { // the next record may follow a gap
+				known[key] = translated
+			}
+		}
+	}
+	gs.known = known
+	return nil
+}
+
+func listGroups(ctx context.Context, c *cluster.Cluster) (listed kadm.ListedGroups, err error) {
+	err = c.Retry(ctx, func() (err error) {
+		listed, err = c.Admin.ListGroups(ctx)
+		return err
+	})
+	return listed, err
+}
+
+// hasMembers is false on brokers before Kafka 2.6. They still refuse commits for a group with members.
+func hasMembers(g kadm.ListedGroup) bool {
+	return g.State != "" && g.State != "Empty" && g.State != "Dead"
+}
+
+// names returns the groups that are listed, in __consumer_offsets or named in full.
+func (gs *groups) names(ctx context.Context, s *survey, listed kadm.ListedGroups) ([]string, error) {
+	if err := gs.scanOffsetsTopic(ctx, s.source.Topics[offsetsTopic]); fatal(ctx, err) {
+		return nil, err
+	} else if err != nil {
+		gs.findings.add(Warning, "groups", "%s cannot be read, so groups without members may be missed; name them with --groups: %v", offsetsTopic, errors.Unwrap(err))
+	}
+	names := slices.Collect(maps.Keys(gs.seen))
+	for name, g := range listed {
+		if !strings.EqualFold(g.GroupType, "share") {
+			names = append(names, name)
+		} else if s.scope.group(name) {
+			gs.findings.add(Warning, "group "+name, "share groups are not copied")
+		}
+	}
+	for _, pattern := range s.scope.Groups {
+		if !strings.Contains(pattern, "*") {
+			names = append(names, pattern)
+		}
+	}
+	slices.Sort(names)
+	return slices.DeleteFunc(slices.Compact(names), func(name string) bool { return !s.scope.group(name) }), nil
+}
+
+const offsetsTopic = "__consumer_offsets"
+
+// scanOffsetsTopic finds the groups that a gateway with the memory coordinator does not list. Its
+// __consumer_offsets has one partition. Kafka's has many and can be large, but Kafka lists all groups.
+func (gs *groups) scanOffsetsTopic(ctx context.Context, topic cluster.Topic) error {
+	if len(topic.Leaders) != 1 {
+		return nil
+	}
+	gs.position.Partition = topic.Partitions()[0]
+	bounds, err := gs.source.Bounds(ctx, topic.Partitions())
+	if err != nil {
+		return err
+	}
+	b := bounds[gs.position.Partition]
+	if gs.position.Offset < b.Start || gs.position.Offset > b.End {
+		gs.position.Offset = b.Start
+	}
+	if err := gs.source.Scan(ctx, gs.position, b.End, cluster.Uncommitted, func(r *cluster.Record) bool {
+		var key kmsg.OffsetCommitKey
+		if len(r.Key) >= 2 && binary.BigEndian.Uint16(r.Key) <= 1 && key.ReadFrom(r.Key) == nil {
+			gs.seen[key.Group] = true
+		}
+		return true
+	}); err != nil {
+		return err
+	}
+	gs.position.Offset = b.End
+	return nil
+}
+
+// groupsPerRequest bounds the size of OffsetFetch responses.
+const groupsPerRequest = 200
+
+// fetchOffsets returns the committed offsets of groups. It reports and omits those that are refused.
+func (gs *groups) fetchOffsets(ctx context.Context, c *cluster.Cluster, names []string) (map[string]kadm.OffsetResponses, error) {
+	all := map[string]kadm.OffsetResponses{}
+	for chunk := range slices.Chunk(names, groupsPerRequest) {
+		if err := c.Retry(ctx, func() error {
+			for name, got := range c.Admin.FetchManyOffsets(ctx, chunk...) {
+				switch err := cmp.Or(got.Err, got.Fetched.Error()); {
+				case err == nil || errors.Is(err, kerr.GroupIDNotFound):
+					got.Fetched.DeleteFunc(func(o kadm.OffsetResponse) bool { return o.At < 0 })
+					all[name] = got.Fetched
+				case cluster.Temporary(err) || ctx.Err() != nil:
+					return err
+				default:
+					gs.findings.update(c.Name, Finding{Error, "group " + name, fmt.Sprintf("its offsets on the %s cannot be read: %v", c.Name, err)})
+				}
+			}
+			return nil
+		}); err != nil {
+			return nil, err
+		}
+	}
+	return all, nil
+}

@@ -1,0 +1,259 @@
+package migrate
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/iggykafka/gateway/core/topicconfig"
+	"github.com/iggykafka/gateway/internal/feature/migrate/cluster"
+)
+
+// Plan is what a run would do.
+type Plan struct {
+	Topics []PlannedTopic `json:"topics"`
+	Groups []PlannedGroup `json:"groups"`
+	// ACLs and Quotas count those that the target lacks.
+	ACLs     int       `json:"acls"`
+	Quotas   int       `json:"quotas"`
+	Findings []Finding `json:"findings"`
+}
+
+// PlannedTopic is a topic of the source.
+type PlannedTopic struct {
+	Name string `json:"name"`
+	// Action is "create", "fill" for an empty topic, "resume" or "blocked".
+	Action     string `json:"action"`
+	Partitions int    `json:"partitions"`
+	// Offsets is an upper limit of the records that are left to copy.
+	Offsets int64 `json:"offsets"`
+	// Bytes is the size of one replica on the source, or -1 if that is unknown.
+	Bytes int64 `json:"bytes"`
+	// Configs are the target's overrides after finish.
+	Configs map[string]string `json:"configs"`
+}
+
+// PlannedGroup is a group of the source.
+type PlannedGroup struct {
+	Name string `json:"name"`
+	// Action is "copy", or "leave" for a group that is active on the target.
+	Action     string `json:"action"`
+	Partitions int    `json:"partitions"`
+	// Lag is the group's lag on the source.
+	Lag int64 `json:"lag"`
+}
+
+// planner adds up a Plan.
+type planner struct {
+	*Migration
+	survey   *survey
+	profile  *profile
+	catalog  *topicconfig.Catalog
+	scanAll  bool
+	findings findings
+}
+
+// Plan changes nothing. It reads the records of topics that admit larger ones than the target
+// does, and with scanAll those of all topics.
+func (m *Migration) Plan(ctx context.Context, scanAll bool) (plan *Plan, err error) {
+	p := planner{Migration: m, scanAll: scanAll}
+	if p.survey, err = m.survey(ctx, m.givenScope()); err != nil {
+		return nil, err
+	}
+	if p.profile, err = m.profile(ctx, p.survey.target); err != nil {
+		return nil, err
+	}
+	if p.catalog, err = topicconfig.NewCatalog(nil); err != nil {
+		return nil, err
+	}
+	p.survey.report(&p.findings)
+	plan = &Plan{Topics: []PlannedTopic{}, Groups: []PlannedGroup{}}
+	for _, step := range []func(context.Context, *Plan) error{p.topics, p.groups, p.access, p.users} {
+		if err := step(ctx, plan); err != nil {
+			return nil, err
+		}
+	}
+	plan.Findings = p.findings.sorted()
+	return plan, nil
+}
+
+func (p *planner) topics(ctx context.Context, plan *Plan) error {
+	sizes := sizesOf(ctx, p.source, nil)
+	for _, t := range p.survey.topics {
+		planned := PlannedTopic{Name: t.name, Action: "resume", Partitions: len(t.source.Leaders), Offsets: p.survey.lag(t), Configs: configs{}}
+		for _, name := range t.source.Partitions() {
+			if size, known := sizes[name]; known && planned.Bytes >= 0 {
+				planned.Bytes += size
+			} else {
+				planned.Bytes = -1
+			}
+		}
+		switch {
+		case t.obstacle != "":
+			planned.Action = "blocked"
+		case !t.exists():
+			planned.Action = "create"
+		case t.state == nil:
+			planned.Action = "fill"
+		}
+		if err := p.check(ctx, t, &planned); fatal(ctx, err) {
+			return err
+		} else if err != nil {
+			planned.Action = "blocked"
+			p.findings.add(Error, t.name, "%v", err)
+		}
+		plan.Topics = append(plan.Topics, planned)
+	}
+	for name, t := range p.survey.source.Topics {
+		if strings.HasPrefix(name, systemPrefix) && !t.Internal && name != DefaultStateTopic && name != p.options.StateTopic &&
+			!p.survey.scope.topic(t) && selected(p.survey.scope.Topics, p.survey.scope.ExcludeTopics, name) {
+			p.findings.add(Warning, name, "not copied, because its name begins with %s; name it in --topics to copy it", systemPrefix)
+		}
+	}
+	if p.profile.iggy && len(plan.Topics) > 0 {
+		p.findings.add(Warning, "topics", "Iggy stores records uncompressed, and retention.ms counts from the time of the copy")
+	}
+	return nil
+}
+
+func (p *planner) check(ctx context.Context, t *topic, planned *PlannedTopic) error {
+	if t.obstacle != "" {
+		return nil
+	}
+	c, err := p.configsOf(ctx, p.profile, t.name, &p.findings)
+	if err != nil {
+		return err
+	}
+	planned.Configs = c.final
+	if !t.exists() {
+		if err := p.target.Retry(ctx, func() error {
+			_, err := p.profile.validate(ctx, t.name, planned.Partitions, c.copying)
+			return err
+		}); err != nil {
+			return err
+		}
+	}
+	if n := len(t.target.Leaders); n > planned.Partitions {
+		p.findings.add(Warning, t.name, "the target topic has %d partitions, not %d, so producers will map keys to other partitions", n, planned.Partitions)
+	}
+	if limit := c.effective.cleanup().bytes; limit >= 0 && (p.profile.iggy || planned.Bytes/int64(max(1, planned.Partitions)) > limit) {
+		p.findings.add(Warning, t.name, "the records may take more than retention.bytes=%d on the target; finish then refuses until you raise it on the source", limit)
+	}
+	if p.survey.inTransaction(t) {
+		p.findings.add(Warning, t.name, "a transaction is open; the records from its start on are copied once it has ended")
+	}
+	if idle := slices.DeleteFunc(slices.Sorted(maps.Keys(c.final)), p.takesEffect); len(idle) > 0 {
+		p.findings.add(Warning, t.name, "stored, but without effect on the target: %s", strings.Join(idle, ", "))
+	}
+	if admitted, _ := strconv.Atoi(c.effective[maxMessageBytes]); p.scanAll || admitted > p.recordLimit() {
+		return p.scan(ctx, t)
+	}
+	return nil
+}
+
+func (p *planner) takesEffect(config string) bool {
+	if p.profile.iggy && config == "compression.type" {
+		return false
+	}
+	definition, known := p.catalog.Lookup(config)
+	return !p.profile.gateway || !known || definition.Effective
+}
+
+// iggyRecordLimit is the largest payload of an Iggy message.
+const iggyRecordLimit = 64_000_000
+
+func (p *planner) recordLimit() int {
+	limit := p.profile.requestLimit - requestOverhead
+	if p.profile.iggy {
+		return min(limit, iggyRecordLimit)
+	}
+	return limit
+}
+
+// scan reads what is left to copy of a topic, and reports the records that the target cannot keep as they are.
+func (p *planner) scan(ctx context.Context, t *topic) error {
+	for _, name := range t.source.Partitions() {
+		var oversized, first, untimed int64
+		read := cluster.Read{Ref: t.sourceRef(name), Offset: p.survey.from[name].Start}
+		if copied := t.partition(name); copied != nil {
+			read.Offset = max(read.Offset, copied.Next)
+		}
+		if err := p.source.Scan(ctx, read, p.survey.from[name].Stable, cluster.Committed, func(r *cluster.Record) bool {
+			if r.Size() > p.recordLimit() {
+				if oversized++; oversized == 1 {
+					first = r.Offset
+				}
+			}
+			if r.Timestamp < 0 {
+				untimed++
+			}
+			return true
+		}); err != nil {
+			return err
+		}
+		if oversized > 0 {
+			p.findings.add(Error, name.String(), "%d records exceed the target's limit of %d bytes, the first at offset %d", oversized, p.recordLimit(), first)
+		}
+		if untimed > 0 && p.profile.iggy {
+			p.findings.add(Warning, name.String(), "%d records have no timestamp; Iggy gives them the time of the copy", untimed)
+		}
+	}
+	return nil
+}
+
+func (p *planner) groups(ctx context.Context, plan *Plan) error {
+	all, err := p.newGroups(&p.findings).read(ctx, p.survey)
+	var names []string
+	for _, g := range all {
+		planned := PlannedGroup{Name: g.name, Action: "copy", Partitions: len(g.offsets)}
+		for _, o := range g.offsets {
+			b := p.survey.from[o.partition]
+			if planned.Lag += max(0, b.End-max(b.Start, o.source.At)); o.beyondEnd {
+				p.findings.add(Warning, g.subject(), "its offset %d is beyond the end of %s, and cannot be translated", o.source.At, o.partition)
+			}
+		}
+		if g.active() {
+			planned.Action = "leave"
+			p.findings.add(Warning, g.subject(), "it is active on the target, so its offsets there are left alone")
+		}
+		if len(g.others) > 0 {
+			p.findings.add(Warning, g.subject(), "it also has offsets for topics that are not selected: %s", strings.Join(g.others, ", "))
+		}
+		plan.Groups, names = append(plan.Groups, planned), append(names, g.name)
+	}
+	for _, pattern := range unmatched(p.survey.scope.Groups, names) {
+		p.findings.add(Warning, "groups", "%q matches no group with offsets for the selected topics", pattern)
+	}
+	return err
+}
+
+func (p *planner) access(ctx context.Context, plan *Plan) error {
+	missing, err := p.missingACLs(ctx, p.survey.scope, &p.findings)
+	if err != nil {
+		return err
+	}
+	plan.ACLs = len(missing)
+	plan.Quotas, err = p.copyQuotas(ctx, p.target.Admin.ValidateAlterClientQuotas, &p.findings)
+	return err
+}
+
+// users reports the SCRAM users that the target lacks. No broker reveals their credentials.
+func (p *planner) users(ctx context.Context, _ *Plan) error {
+	wanted, err := p.source.Admin.DescribeUserSCRAMs(ctx)
+	if err != nil && !unsupported(err) {
+		p.findings.add(Warning, "users", "SCRAM users are not copied, and the source does not list them: %v", err)
+	}
+	present, _ := p.target.Admin.DescribeUserSCRAMs(ctx)
+	var missing []string
+	for name := range wanted {
+		if len(present[name].CredInfos) == 0 {
+			missing = append(missing, name)
+		}
+	}
+	if slices.Sort(missing); len(missing) > 0 {
+		p.findings.add(Warning, "users", "SCRAM passwords cannot be read; create these users on the target: %s", strings.Join(missing, ", "))
+	}
+	return ctx.Err()
+}

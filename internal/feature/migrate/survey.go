@@ -1,0 +1,148 @@
+package migrate
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/iggykafka/gateway/internal/feature/migrate/cluster"
+	"github.com/iggykafka/gateway/internal/feature/migrate/state"
+)
+
+// survey is the selected topics on both sides at about one moment.
+//
+// The target's bounds are older than the state, so the state announces every record of a run that
+// is within them. The source's bounds are newer than the state, so the copy is not beyond them.
+type survey struct {
+	scope          scope
+	began          time.Time
+	source, target cluster.Metadata
+	topics         []*topic // by name
+	from, to       map[cluster.Partition]cluster.Bounds
+	// gone are the topics of earlier runs that the source no longer has.
+	gone []string
+}
+
+// topic is a source topic and its counterpart.
+type topic struct {
+	name           string
+	source, target cluster.Topic // the target's is zero if it does not exist
+	// state is nil if the target topic is not a copy.
+	state *state.Topic
+	// obstacle says why the topic cannot be copied.
+	obstacle string
+}
+
+func (t *topic) exists() bool { return t.target.Name != "" }
+
+// partition returns the state of a partition, or nil.
+func (t *topic) partition(p cluster.Partition) *state.Partition {
+	if t.state == nil || t.obstacle != "" {
+		return nil
+	}
+	return t.state.Partitions[p.Index]
+}
+
+func (t *topic) sourceRef(p cluster.Partition) cluster.Ref {
+	return cluster.Ref{Partition: p, ID: t.source.ID}
+}
+func (t *topic) targetRef(p cluster.Partition) cluster.Ref {
+	return cluster.Ref{Partition: p, ID: t.target.ID}
+}
+
+func (m *Migration) survey(ctx context.Context, scope scope) (s *survey, err error) {
+	s = &survey{scope: scope, began: time.Now()}
+	if s.source, s.target, err = m.open(ctx); err != nil {
+		return nil, err
+	}
+	var from, to []cluster.Partition
+	for _, name := range slices.Sorted(maps.Keys(s.source.Topics)) {
+		if t := (&topic{name: name, source: s.source.Topics[name], target: s.target.Topics[name]}); scope.topic(t.source) {
+			s.topics = append(s.topics, t)
+			from, to = append(from, t.source.Partitions()...), append(to, t.target.Partitions()...)
+		}
+	}
+	if s.to, err = m.target.Bounds(ctx, to); err != nil {
+		return nil, err
+	}
+	if err := m.readState(ctx, s.target); err != nil {
+		return nil, err
+	}
+	if s.from, err = m.source.Bounds(ctx, from); err != nil {
+		return nil, err
+	}
+	for _, t := range s.topics {
+		if known := m.state().Topics[t.name]; known != nil && t.exists() && known.Target == t.target.ID {
+			t.state = known
+		}
+		t.obstacle = s.obstacle(t)
+	}
+	for _, name := range slices.Sorted(maps.Keys(m.state().Topics)) {
+		if s.source.Topics[name].Name == "" && s.target.Topics[name].Name != "" && scope.topic(cluster.Topic{Name: name}) {
+			s.gone = append(s.gone, name)
+		}
+	}
+	return s, nil
+}
+
+const startOver = "delete the topic on the target to copy it again"
+
+func (s *survey) obstacle(t *topic) string {
+	if t.state != nil {
+		if t.state.Source != t.source.ID {
+			return "the source topic was deleted and recreated; " + startOver
+		}
+		return ""
+	}
+	var held int64
+	for _, p := range t.target.Partitions() {
+		held += s.to[p].End - s.to[p].Start
+	}
+	if held > 0 {
+		return fmt.Sprintf("the target topic already holds data (%d offsets); delete it there, or exclude it", held)
+	}
+	return ""
+}
+
+// lag returns the number of source offsets that are still to be copied, up to the log end offset.
+func (s *survey) lag(t *topic) (lag int64) {
+	for _, p := range t.source.Partitions() {
+		next := s.from[p].Start
+		if copied := t.partition(p); copied != nil {
+			next = max(next, copied.Next)
+		}
+		lag += max(0, s.from[p].End-next)
+	}
+	return lag
+}
+
+// complete reports whether the copy of every partition has reached the source's log end offset.
+func (s *survey) complete(t *topic) bool {
+	return !slices.ContainsFunc(t.source.Partitions(), func(name cluster.Partition) bool {
+		p := t.partition(name)
+		return p == nil || p.Next < s.from[name].End
+	})
+}
+
+// inTransaction reports whether a transaction is open in a topic of the source.
+func (s *survey) inTransaction(t *topic) bool {
+	return slices.ContainsFunc(t.source.Partitions(), func(p cluster.Partition) bool { return s.from[p].Stable < s.from[p].End })
+}
+
+// report adds what the survey itself has found.
+func (s *survey) report(f *findings) {
+	var names []string
+	for _, t := range s.topics {
+		if names = append(names, t.name); t.obstacle != "" {
+			f.update("obstacle", Finding{Error, t.name, t.obstacle})
+		}
+	}
+	for _, pattern := range unmatched(s.scope.Topics, append(names, s.gone...)) {
+		f.add(Warning, "topics", "%q matches no topic that can be copied", pattern)
+	}
+	for _, name := range s.gone {
+		f.add(Warning, name, "the source no longer has this topic; unless it was finished, its copy has no retention or compaction")
+	}
+}

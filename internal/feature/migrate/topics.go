@@ -1,0 +1,89 @@
+package migrate
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/iggykafka/gateway/internal/feature/migrate/cluster"
+)
+
+// These functions change topics on the target. They retry, and succeed if the change was already made.
+
+// createTopic reports whether it is certain that the topic has the given partitions and configs.
+func (m *Migration) createTopic(ctx context.Context, name string, partitions int, c configs) (created bool, err error) {
+	err = m.target.Retry(ctx, func() error {
+		responses, err := m.target.Admin.CreateTopics(ctx, int32(partitions&math.MaxInt32), m.options.ReplicationFactor, c.pointers(), name)
+		if err != nil || errors.Is(responses[name].Err, kerr.TopicAlreadyExists) {
+			return err
+		}
+		created = responses[name].Err == nil
+		return refusal(responses[name].Err, responses[name].ErrMessage)
+	})
+	return created, err
+}
+
+func (m *Migration) growTopic(ctx context.Context, name string, partitions int) error {
+	return m.target.Retry(ctx, func() error {
+		grown, err := m.target.Admin.UpdatePartitions(ctx, partitions, name)
+		if err != nil {
+			return err
+		}
+		if errors.Is(grown[name].Err, kerr.InvalidPartitions) {
+			if target, err := m.target.Metadata(ctx); err != nil || len(target.Topics[name].Leaders) >= partitions {
+				return err
+			}
+		}
+		return refusal(grown[name].Err, grown[name].ErrMessage)
+	})
+}
+
+func (m *Migration) alterTopic(ctx context.Context, name string, changes []kadm.AlterConfig) error {
+	return m.target.Retry(ctx, func() error {
+		responses, err := m.target.Admin.AlterTopicConfigs(ctx, changes, name)
+		if err != nil {
+			return err
+		}
+		altered, err := responses.On(name, nil)
+		if err != nil {
+			return err
+		}
+		return refusal(altered.Err, altered.ErrMessage)
+	})
+}
+
+// awaitTopics returns the target's metadata once it shows topics with at least the given partitions.
+func (m *Migration) awaitTopics(ctx context.Context, partitions map[string]int) (target cluster.Metadata, err error) {
+	err = m.target.Retry(ctx, func() error {
+		if target, err = m.target.Metadata(ctx); err != nil {
+			return err
+		}
+		for name, n := range partitions {
+			if len(target.Topics[name].Leaders) < n {
+				return fmt.Errorf("the new partitions of %s do not appear: %w", name, cluster.ErrAgain)
+			}
+		}
+		return nil
+	})
+	return target, err
+}
+
+// createState creates the state topic if it is missing, and reads it.
+func (m *Migration) createState(ctx context.Context) error {
+	if m.log != nil {
+		return nil
+	}
+	name := m.options.StateTopic
+	if _, err := m.createTopic(ctx, name, 1, configs{cleanupPolicy: "delete", "retention.ms": "-1", "retention.bytes": "-1"}); err != nil {
+		return fmt.Errorf("creating the state topic %s: %w", name, err)
+	}
+	target, err := m.awaitTopics(ctx, map[string]int{name: 1})
+	if err != nil {
+		return err
+	}
+	return m.readState(ctx, target)
+}

@@ -1,0 +1,51 @@
+package migrate
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/iggykafka/gateway/internal/feature/migrate/cluster"
+)
+
+// Translation is a position on both sides: the offset of the next record to read.
+type Translation struct {
+	Topic     string `json:"topic"`
+	Partition int32  `json:"partition"`
+	Source    int64  `json:"source"`
+	Target    int64  `json:"target"`
+}
+
+// Translate sets the target offsets. It needs only the target, and fails unless all can be translated.
+func (m *Migration) Translate(ctx context.Context, offsets []Translation) error {
+	target, err := m.target.Metadata(ctx)
+	if err != nil {
+		return err
+	}
+	if err := m.readState(ctx, target); err != nil {
+		return err
+	}
+	if err := m.requireStarted(); err != nil {
+		return err
+	}
+	for i, o := range offsets {
+		name := cluster.Partition{Topic: o.Topic, Index: o.Partition}
+		p := m.state().Partition(name)
+		if p == nil {
+			return fmt.Errorf("%s is not part of the migration", name)
+		}
+		if t, exists := target.Topics[o.Topic]; !exists || t.ID != m.state().Topics[o.Topic].Target {
+			return fmt.Errorf("the copy of %s was deleted", o.Topic)
+		}
+		if offsets[i].Target = o.Source; o.Source < 0 { // the latest or the earliest
+			continue
+		}
+		var reached bool
+		if offsets[i].Target, reached, err = m.log.Translate(ctx, name, o.Source); err != nil {
+			return err
+		}
+		if !reached {
+			return fmt.Errorf("the copy of %s has not reached offset %d; it is at %d", name, o.Source, p.Next)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,363 @@
+package migrate
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"golang.org/x/time/rate"
+
+	"github.com/iggykafka/gateway/internal/feature/migrate/cluster"
+	"github.com/iggykafka/gateway/internal/feature/migrate/state"
+)
+
+// job is the copy of one partition. One worker at a time uses it.
+type job struct {
+	source, target cluster.Ref
+	state          *state.Partition
+	// goal is the source's last stable offset when the run first saw the partition.
+	goal int64
+	// checked is the target's log end offset when its tail was last read.
+	checked int64
+	// reported is the number of deleted offsets that the run has reported.
+	reported int64
+	// stopped says why the partition is not copied any more.
+	stopped error
+	// confirmed says that the source was checked for truncation, and that no fetch has failed since.
+	confirmed bool
+	// resending says that a batch has failed, and will be sent again.
+	resending bool
+	// cleanup is the source's.
+	cleanup    cleanup
+	tombstones tombstoneClock
+
+	chunk  *cluster.Chunk // fetched, and not yet sent
+	outage cluster.Outage // since the last progress
+}
+
+func (j *job) stop(err error) { j.stopped, j.chunk = err, nil }
+
+// abandon stops the job, and returns the entry that keeps later runs from resuming it.
+func (j *job) abandon(err error) state.Entry {
+	j.stop(err)
+	return &state.Stop{Partition: j.source.Partition, Reason: err.Error()}
+}
+
+func (j *job) stalled() error {
+	return fmt.Errorf("%s at offset %d: %w", j.source.Partition, j.state.Next, cluster.ErrStalled)
+}
+
+// tolerate stops the job unless err is temporary and within the timeout.
+func (j *job) tolerate(c *cluster.Cluster, err error) {
+	if err := c.Tolerate(&j.outage, err); err != nil {
+		j.stop(err)
+	}
+}
+
+// worker copies partitions over its own connections. It holds one fetch response and one produce
+// request at a time.
+type worker struct {
+	source, target *cluster.Cluster
+	log            *state.Log
+	batcher        batcher
+	limiter        *rate.Limiter // nil: no limit
+	progress       *Progress
+	follow         bool
+	turn           int // the job that the next fetch begins with
+}
+
+// idlePause is the time between fetches of partitions that are caught up or failing. It also
+// limits how fast the state topic grows while a run follows the source.
+const idlePause = 500 * time.Millisecond
+
+// copy works on jobs until the deadline. Unless it follows the source, it returns when they have
+// reached their goals. An error ends the run; one that concerns a partition stops its job.
+func (w *worker) copy(ctx context.Context, jobs []*job, deadline time.Time) error {
+	defer func(all []*job) {
+		for _, j := range all {
+			j.chunk = nil
+		}
+	}(slices.Clone(jobs))
+	for idle := false; ; {
+		jobs = slices.DeleteFunc(jobs, func(j *job) bool { return j.stopped != nil || !w.follow && j.state.Next >= j.goal })
+		if len(jobs) == 0 {
+			return nil
+		}
+		if idle {
+			if err := cluster.Sleep(ctx, min(idlePause, time.Until(deadline))); err != nil {
+				return err
+			}
+		}
+		behind, err := w.fetch(ctx, jobs)
+		for err == nil && slices.ContainsFunc(jobs, func(j *job) bool { return j.chunk != nil }) {
+			if err = w.round(ctx, jobs); w.limiter != nil && time.Now().After(deadline) {
+				break
+			}
+		}
+		if err != nil || time.Now().After(deadline) {
+			return err
+		}
+		idle = !slices.ContainsFunc(behind, func(b backlog) bool { return b.advanced() })
+	}
+}
+
+// backlog is a job for which the source had records from one offset to another.
+type backlog struct {
+	job       *job
+	from, end int64
+}
+
+// advanced reports whether the job has made progress and more records are waiting.
+func (b backlog) advanced() bool { return b.from < b.job.state.Next && b.job.state.Next < b.end }
+
+// fetch gives the jobs new chunks.
+func (w *worker) fetch(ctx context.Context, jobs []*job) (behind []backlog, err error) {
+	w.turn %= len(jobs)
+	jobs = slices.Concat(jobs[w.turn:], jobs[:w.turn])
+	reads := make([]cluster.Read, len(jobs))
+	for i, j := range jobs {
+		reads[i] = cluster.Read{Ref: j.source, Offset: j.state.Next}
+	}
+	results := w.source.Fetch(ctx, reads, cluster.Committed, w.batcher.roundBytes)
+	if ctx.Err() != nil {
+		return nil, ctx.Err()
+	}
+	var outOfRange, starved []*job
+	served := 0
+	for i, got := range results {
+		j := jobs[i]
+		if got.Err != nil {
+			j.confirmed = false
+		} else if err := j.confirm(ctx, w.source, w.log, got.Chunk.End); err != nil {
+			return nil, err
+		}
+		switch {
+		case j.stopped != nil:
+		case errors.Is(got.Err, kerr.OffsetOutOfRange):
+			outOfRange = append(outOfRange, j)
+		case got.Err != nil:
+			j.tolerate(w.source, got.Err)
+		case !got.Chunk.Empty():
+			j.chunk, served = got.Chunk, i+1
+			behind = append(behind, backlog{j, j.state.Next, got.Chunk.End})
+		case j.state.Next < max(got.Chunk.End, j.goal):
+			starved = append(starved, j)
+		default:
+			j.outage = cluster.Outage{}
+		}
+	}
+	w.turn += served
+	for _, j := range starved {
+		if served > 0 { // other partitions may have filled the response
+			behind = append(behind, backlog{j, -1, j.state.Next + 1})
+		} else {
+			j.tolerate(w.source, j.stalled())
+		}
+	}
+	skipped, err := w.skipDeleted(ctx, outOfRange)
+	return append(behind, skipped...), err
+}
+
+// skipDeleted moves jobs whose next offset the source no longer has to its log start offset.
+func (w *worker) skipDeleted(ctx context.Context, jobs []*job) (behind []backlog, err error) {
+	if len(jobs) == 0 {
+		return nil, nil
+	}
+	bounds, err := w.source.Bounds(ctx, partitionsOf(jobs))
+	if err != nil {
+		return nil, err
+	}
+	var entries []state.Entry
+	for _, j := range jobs {
+		switch b, exists := bounds[j.source.Partition]; {
+		case b.Start > j.state.Next:
+			entries = append(entries, &state.Skip{Partition: j.source.Partition, Next: b.Start, Deleted: true})
+			behind = append(behind, backlog{j, j.state.Next, b.Stable})
+			w.progress.Remaining.Add(j.state.Next - b.Start)
+		case exists && b.End < j.state.Next:
+			entries = append(entries, j.abandon(errSourceTruncated(b.End, j.state.Next)))
+		default:
+			j.tolerate(w.source, fmt.Errorf("offset %d is out of range: %w", j.state.Next, cluster.ErrAgain))
+		}
+	}
+	return behind, w.log.Append(ctx, entries...)
+}
+
+func partitionsOf(jobs []*job) []cluster.Partition {
+	partitions := make([]cluster.Partition, len(jobs))
+	for i, j := range jobs {
+		partitions[i] = j.source.Partition
+	}
+	return partitions
+}
+
+// send is a batch on its way to the target.
+type send struct {
+	job *job
+	batch
+	err error // of the last attempt
+}
+
+// round takes one batch from each chunk, as far as a request holds them, and copies these.
+func (w *worker) round(ctx context.Context, jobs []*job) error {
+	var (
+		sends   []*send
+		entries []state.Entry
+	)
+	w.batcher.reset()
+	before := positionOf(jobs)
+	for _, j := range jobs {
+		if j.chunk == nil || w.batcher.full() {
+			continue
+		}
+		switch b, err := w.batcher.next(ctx, j.chunk, j.state); {
+		case err != nil:
+			j.chunk = nil
+			j.tolerate(w.source, err)
+		case b.bytes != nil:
+			if sends = append(sends, &send{job: j, batch: b}); !j.state.Announced(b.Batch) {
+				entries = append(entries, j.passing(b.Next-j.state.Next-b.Count())...)
+				entries = append(entries, &state.Intent{Partition: j.source.Partition, Batch: b.Batch})
+			}
+		case j.chunk.Next > j.state.Next:
+			entries = append(entries, j.passing(j.chunk.Next-j.state.Next)...)
+			entries = append(entries, &state.Skip{Partition: j.source.Partition, Next: j.chunk.Next})
+			j.outage = cluster.Outage{}
+		case j.chunk.Empty():
+			j.tolerate(w.source, j.stalled())
+		}
+	}
+	if err := w.throttle(ctx, w.batcher.used); err != nil {
+		return err
+	}
+	if err := w.log.Append(ctx, entries...); err != nil {
+		return err
+	}
+	if err := w.deliver(ctx, sends); err != nil {
+		return err
+	}
+	for _, j := range jobs {
+		// The positions differ if the batch was not stored, or an earlier run's in its place.
+		if j.chunk != nil && (j.chunk.Empty() || j.chunk.Next != j.state.Next) {
+			j.chunk = nil
+		}
+	}
+	w.progress.Remaining.Add(before - positionOf(jobs))
+	return nil
+}
+
+func positionOf(jobs []*job) (sum int64) {
+	for _, j := range jobs {
+		sum += j.state.Next
+	}
+	return sum
+}
+
+func (w *worker) throttle(ctx context.Context, bytes int) error {
+	for w.limiter != nil && bytes > 0 {
+		n := min(bytes, w.limiter.Burst())
+		if err := cluster.Sleep(ctx, w.limiter.ReserveN(time.Now(), n).Delay()); err != nil {
+			return err
+		}
+		bytes -= n
+	}
+	return nil
+}
+
+// deliver sends announced batches once, and stores the outcomes. A batch that was not stored stays
+// pending, and the next fetch brings it again, so a failing partition does not hold up the others.
+func (w *worker) deliver(ctx context.Context, sends []*send) error {
+	if len(sends) == 0 {
+		return nil
+	}
+	doubtful, err := w.produce(ctx, sends)
+	if err != nil || len(doubtful) == 0 {
+		return err
+	}
+	return w.resolve(ctx, doubtful)
+}
+
+// produce sends batches once, and returns those whose response does not tell what was stored.
+func (w *worker) produce(ctx context.Context, sends []*send) (doubtful []*send, err error) {
+	writes := make([]cluster.Write, len(sends))
+	for i, s := range sends {
+		writes[i] = cluster.Write{Ref: s.job.target, Batch: s.bytes}
+	}
+	results := w.target.Produce(ctx, writes)
+	if ctx.Err() != nil {
+		return nil, ctx.Err()
+	}
+	var entries []state.Entry
+	for i, got := range results {
+		s, j := sends[i], sends[i].job
+		switch s.err = got.Err; {
+		case got.Err == nil && got.Base == j.state.End && len(j.state.Pending) == 1:
+			entries = append(entries, w.count(s, &state.Copied{Partition: j.target.Partition, Batch: s.Batch, Base: got.Base}))
+		case errors.Is(got.Err, cluster.ErrNoTopic), errors.Is(got.Err, kerr.UnknownTopicID), errors.Is(got.Err, kerr.UnknownTopicOrPartition):
+			j.tolerate(w.target, got.Err) // the next survey finds out what has become of the topic
+		case got.Err == nil, cluster.Temporary(got.Err), sequenceTaken(got.Err):
+			// Success leaves a doubt if the offsets have a gap, or if the target may have taken
+			// the batch for a retry of another pending one.
+			doubtful = append(doubtful, s)
+		default:
+			j.stop(fmt.Errorf("the target refuses the records from source offset %d on: %w", s.Runs[0].Offset, got.Err))
+		}
+	}
+	return doubtful, w.log.Append(ctx, entries...)
+}
+
+func sequenceTaken(err error) bool {
+	return errors.Is(err, kerr.OutOfOrderSequenceNumber) || errors.Is(err, kerr.DuplicateSequenceNumber)
+}
+
+// resolve reads what the target has stored.
+func (w *worker) resolve(ctx context.Context, sends []*send) error {
+	var jobs []*job
+	for _, s := range sends {
+		jobs = append(jobs, s.job)
+	}
+	bounds, err := w.target.Bounds(ctx, partitionsOf(jobs))
+	if err != nil {
+		return err
+	}
+	var entries []state.Entry
+	for _, s := range sends {
+		j := s.job
+		b, exists := bounds[j.target.Partition]
+		if !exists {
+			continue
+		}
+		t, err := readTail(ctx, w.target, j.target, j.state, b.End)
+		switch {
+		case fatal(ctx, err):
+			return err
+		case err != nil:
+			j.stop(err)
+		case t.copied != nil:
+			if entries = append(entries, w.count(s, t.copied)); t.problem != nil {
+				j.stop(t.problem)
+			}
+		case t.problem != nil && !(errors.Is(t.problem, errForeign) && cluster.Temporary(s.err)):
+			// After a crash, Iggy 0.8 can show a part of the batch until it is sent again.
+			j.stop(t.problem)
+		default:
+			if !cluster.Temporary(s.err) { // a batch may be stored, and not yet visible
+				s.err = fmt.Errorf("an earlier batch for %s does not appear in its log: %w", j.target.Partition, cluster.ErrAgain)
+			}
+			j.resending = true
+			j.tolerate(w.target, s.err)
+		}
+	}
+	return w.log.Append(ctx, entries...)
+}
+
+// count notes the progress of a copied batch.
+func (w *worker) count(s *send, copied *state.Copied) state.Entry {
+	s.job.outage, s.job.resending = cluster.Outage{}, false
+	w.progress.Records.Add(copied.Batch.Count())
+	w.progress.Bytes.Add(int64(s.size))
+	return copied
+}

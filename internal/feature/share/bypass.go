@@ -1,0 +1,40 @@
+package share
+
+import (
+	"fmt"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/iggykafka/gateway/core/handler"
+	"github.com/iggykafka/gateway/internal/util/chain"
+)
+
+// bypassed lists the code around or in place of Fetch that has not opted in to share groups. It
+// may have been written to hide records, when Fetch was the only way to read them.
+func bypassed(builtinFetch bool, replacements []handler.Handler, middleware int, links []chain.Link[handler.Handler]) (reasons []string) {
+	if !builtinFetch {
+		reasons = append(reasons, "the gateway's own Fetch handler is left out")
+	}
+	for _, h := range replacements {
+		if _, allows := h.(interface{ AllowShareGroups() }); h != nil && !allows && h.Spec().Key == kmsg.Fetch.Int16() {
+			reasons = append(reasons, fmt.Sprintf("the handler %T replaces Fetch and has no method AllowShareGroups()", h))
+		}
+	}
+	if middleware > 0 {
+		reasons = append(reasons, "a dispatch.Middleware wraps Fetch; use plugin.AroundAll with plugin.ShareGroups")
+	}
+	var probe handler.Handler = &fetchProbe{}
+	for _, link := range chain.InnermostFirst(links) {
+		if !link.ShareGroups && link.Wrap(probe) != probe {
+			reasons = append(reasons, fmt.Sprintf("plugin %q wraps Fetch and lacks the part plugin.ShareGroups", link.Plugin))
+		}
+	}
+	return reasons
+}
+
+// fetchProbe stands for the Fetch handler, to find the links that wrap it.
+type fetchProbe struct{ handler.Handler }
+
+func (*fetchProbe) Spec() handler.Spec {
+	return handler.Spec{Range: handler.Range{Key: kmsg.Fetch.Int16()}}
+}

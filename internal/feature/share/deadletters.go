@@ -1,0 +1,118 @@
+package share
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"go.uber.org/zap"
+	"golang.org/x/time/rate"
+
+	"github.com/iggykafka/gateway/internal/feature/share/window"
+)
+
+// originalTimeout is how long a dead letter waits for a record that cannot be read.
+const originalTimeout = 30 * time.Second
+
+// deadLetters moves the records that have failed to their groups' dead-letter topics (KIP-1191).
+// A record is done only after its dead letter is stored, so a crash may repeat one but loses none.
+type deadLetters struct {
+	writer      letterWriter
+	config      func(group string) Config
+	saver       *saver
+	log         *zap.Logger
+	refusals    rate.Sometimes
+	failures    rate.Sometimes
+	readTimeout time.Duration
+	wake        chan struct{}
+
+	mu      sync.Mutex
+	pending map[*partition]struct{}
+}
+
+func newDeadLetters(d Deps, saver *saver) *deadLetters {
+	return &deadLetters{
+		writer: letterWriter{d.Store, d.Filters, d.Log}, config: d.Config, saver: saver, log: d.Log, readTimeout: originalTimeout,
+		refusals: rate.Sometimes{Interval: time.Minute}, failures: rate.Sometimes{Interval: time.Minute},
+		wake: make(chan struct{}, 1), pending: map[*partition]struct{}{},
+	}
+}
+
+func lettersOf(p *partition) (letters []window.DeadLetter) {
+	p.with(func(w *window.Window) { letters = w.DeadLetters() })
+	return letters
+}
+
+// notice queues a partition if it has dead letters.
+func (d *deadLetters) notice(p *partition) {
+	if len(lettersOf(p)) == 0 {
+		return
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.pending[p] = struct{}{}
+	signal(d.wake)
+}
+
+func (d *deadLetters) run(ctx context.Context) {
+	for ctx.Err() == nil {
+		select {
+		case <-d.wake:
+		case <-ctx.Done():
+		}
+		d.mu.Lock()
+		partitions := slices.Collect(maps.Keys(d.pending))
+		clear(d.pending)
+		d.mu.Unlock()
+
+		progressed := len(partitions) == 0
+		for _, p := range partitions {
+			progressed = d.move(ctx, p) || progressed
+			d.notice(p)
+		}
+		if !progressed {
+			select {
+			case <-time.After(retryPause):
+			case <-ctx.Done():
+			}
+		}
+	}
+}
+
+// move writes some of a partition's dead letters, and reports whether it finished any.
+func (d *deadLetters) move(ctx context.Context, p *partition) bool {
+	letters := lettersOf(p)
+	if len(letters) == 0 {
+		return true
+	}
+	cfg := d.config(p.group)
+	overdue := !p.lettersFailing.IsZero() && time.Since(p.lettersFailing) >= d.readTimeout
+	last, err := d.writer.write(ctx, p.key, cfg, letters, overdue)
+	fields := []zap.Field{zap.String("group", p.group), zap.String("dead_letter_topic", cfg.DeadLetterTopic), zap.Error(err)}
+	switch {
+	case errors.Is(err, errRefused):
+		// As in Kafka, a wrong configuration does not stop the group. The records stay in their topic.
+		d.refusals.Do(func() { d.log.Warn("failed records of a share group are archived without a dead letter", fields...) })
+		last = letters[len(letters)-1].Last
+	case err != nil:
+		if ctx.Err() == nil {
+			d.failures.Do(func() { d.log.Warn("cannot write to a dead-letter topic; retrying", fields...) })
+		}
+		if p.lettersFailing.IsZero() {
+			p.lettersFailing = time.Now()
+		}
+		return false
+	}
+	p.lettersFailing = time.Time{}
+	p.change(func(w *window.Window) bool {
+		for _, l := range letters {
+			w.DeadLettered(window.Range{First: l.First, Last: min(l.Last, last)})
+		}
+		return true
+	})
+	d.saver.save(p.key)
+	return true
+}

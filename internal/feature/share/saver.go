@@ -1,0 +1,173 @@
+package share
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"go.uber.org/zap"
+	"golang.org/x/time/rate"
+
+	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/internal/common/format"
+)
+
+const (
+	// maxStoredBytes bounds the state of all share partitions. It is an eighth of the size at which
+	// the Iggy backend's journal refuses new committed offsets.
+	maxStoredBytes = 32 << 20
+	// retryPause is the time between attempts after the store has failed.
+	retryPause = 250 * time.Millisecond
+)
+
+// ErrStateLimit refuses a new share partition.
+var ErrStateLimit = fmt.Errorf("the state of all share groups has reached %d MiB; delete unused share groups", maxStoredBytes>>20)
+
+var errStopped = fmt.Errorf("%w: the gateway is shutting down", backend.ErrOutcomeUnknown)
+
+// Commit is one write to the store, which all changes since the previous write share.
+type Commit struct {
+	done chan struct{}
+	err  error
+}
+
+func newCommit() *Commit { return &Commit{done: make(chan struct{})} }
+
+func (c *Commit) finish(err error) {
+	c.err = err
+	close(c.done)
+}
+
+// Wait returns nil once the changes are stored. After an error they remain in effect, and are
+// stored later unless the gateway stops first. A nil Commit has nothing to wait for.
+func (c *Commit) Wait(ctx context.Context) error {
+	if c == nil {
+		return nil
+	}
+	select {
+	case <-c.done:
+		return c.err
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+// saver writes changed share partitions, one write at a time. However many members acknowledge,
+// they take one place in the store's queue.
+type saver struct {
+	store    backend.Entries
+	encode   func(key) []byte
+	log      *zap.Logger
+	warnings rate.Sometimes
+	wake     chan struct{}
+	limit    int64
+
+	sizes map[key]int // owned by run
+	total atomic.Int64
+
+	mu      sync.Mutex
+	dirty   map[key]struct{}
+	next    *Commit
+	stopped bool
+}
+
+func newSaver(store backend.Entries, encode func(key) []byte, log *zap.Logger) *saver {
+	return &saver{
+		store: store, encode: encode, log: log, warnings: rate.Sometimes{Interval: time.Minute}, limit: maxStoredBytes,
+		wake: make(chan struct{}, 1), sizes: map[key]int{}, dirty: map[key]struct{}{}, next: newCommit(),
+	}
+}
+
+// loaded accounts for a stored value, or for its removal if it is nil.
+func (s *saver) loaded(k key, value []byte) {
+	s.total.Add(-int64(s.sizes[k]))
+	if delete(s.sizes, k); value != nil {
+		s.sizes[k] = storedSize(k, len(value))
+		s.total.Add(int64(s.sizes[k]))
+	}
+}
+
+// storedSize estimates the bytes of an entry. The constant covers the rest of its name.
+func storedSize(k key, value int) int { return 64 + len(k.group) + value }
+
+// fits reports whether the stored state may grow by some bytes.
+func (s *saver) fits(bytes int) bool { return s.total.Load()+int64(bytes) <= s.limit }
+
+// save returns the commit that will store the present state of some keys.
+func (s *saver) save(keys ...key) *Commit {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if !s.stopped {
+		for _, k := range keys {
+			s.dirty[k] = struct{}{}
+		}
+		signal(s.wake)
+	}
+	return s.next
+}
+
+func (s *saver) run(ctx context.Context) {
+	defer func() {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.stopped = true
+		s.next.finish(errStopped)
+	}()
+	for failed := false; ; {
+		select {
+		case <-s.wake:
+		case <-ctx.Done():
+			return
+		}
+		s.mu.Lock()
+		keys, commit := s.dirty, s.next
+		s.dirty, s.next = map[key]struct{}{}, newCommit()
+		s.mu.Unlock()
+
+		err := s.write(ctx, keys, failed)
+		commit.finish(err)
+		if failed = err != nil; failed {
+			s.retry(ctx, keys, err)
+		}
+	}
+}
+
+func (s *saver) retry(ctx context.Context, keys map[key]struct{}, cause error) {
+	select {
+	case <-time.After(retryPause):
+	case <-ctx.Done():
+		return
+	}
+	s.warnings.Do(func() { s.log.Warn("cannot store the state of share groups; retrying", zap.Error(cause)) })
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	maps.Copy(s.dirty, keys)
+	signal(s.wake)
+}
+
+func (s *saver) write(ctx context.Context, keys map[key]struct{}, afterFailure bool) error {
+	if afterFailure { // the failed write must not arrive after this one
+		if err := s.store.ChangeEntries(ctx, format.KindSharePartition, nil); err != nil {
+			return err
+		}
+	}
+	changes, size := map[string][]byte{}, 0
+	for k := range keys {
+		name, value := k.name(), s.encode(k)
+		if size += len(name) + len(value); size > backend.MaxEntries {
+			if err := s.store.ChangeEntries(ctx, format.KindSharePartition, changes); err != nil {
+				return err
+			}
+			changes, size = map[string][]byte{}, len(name)+len(value)
+		}
+		changes[name] = value
+		s.loaded(k, value)
+	}
+	if len(changes) == 0 {
+		return nil
+	}
+	return s.store.ChangeEntries(ctx, format.KindSharePartition, changes)
+}

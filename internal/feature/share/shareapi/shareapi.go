@@ -1,0 +1,135 @@
+// Package shareapi holds what the handlers of share partitions have in common: validation,
+// authorization and error codes.
+package shareapi
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"strings"
+
+	"github.com/google/uuid"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/errcode"
+	"github.com/iggykafka/gateway/core/handler"
+	"github.com/iggykafka/gateway/core/record"
+	"github.com/iggykafka/gateway/internal/feature/share"
+	"github.com/iggykafka/gateway/internal/feature/share/window"
+)
+
+const (
+	// maxGroupID is the longest string of the APIs that are not flexible, such as ListGroups v0.
+	// It also keeps the state of a share partition far below backend.MaxEntries.
+	maxGroupID = math.MaxInt16
+	// maxMemberID is the length of a UUID, as in Kafka.
+	maxMemberID = 36
+)
+
+// ErrOff refuses every request while share groups are off.
+var ErrOff = Refuse(kerr.UnsupportedVersion, "share groups are off in this gateway")
+
+// ConsumeChecks are the ACL checks of ShareFetch and ShareAcknowledge.
+var ConsumeChecks = handler.Authorizes(
+	handler.Check{Operation: kmsg.ACLOperationRead, Resource: kmsg.ACLResourceTypeGroup, Of: "the group", Code: kerr.GroupAuthorizationFailed.Code},
+	handler.Check{Operation: kmsg.ACLOperationRead, Resource: kmsg.ACLResourceTypeTopic, Of: "each topic", Code: kerr.TopicAuthorizationFailed.Code},
+)
+
+type refusal struct {
+	code    int16
+	message string
+}
+
+func (r refusal) Error() string { return r.message }
+
+// Refuse returns an error for which [Code] returns a code and a message.
+func Refuse(code *kerr.Error, format string, args ...any) error {
+	return refusal{code.Code, fmt.Sprintf(format, args...)}
+}
+
+// Code returns the code and the message for an error about records; 0 and nil for nil.
+func Code(err error) (int16, *string) { return codeOf(err, errcode.Fetch) }
+
+// OffsetsCode is [Code] for an error about share group offsets.
+func OffsetsCode(err error) (int16, *string) { return codeOf(err, errcode.Offsets) }
+
+func codeOf(err error, ofBackend func(error) int16) (int16, *string) {
+	if err == nil {
+		return 0, nil
+	}
+	if r, ok := errors.AsType[refusal](err); ok {
+		return r.code, &r.message
+	}
+	if known, ok := errors.AsType[*kerr.Error](err); ok {
+		return known.Code, new(known.Description)
+	}
+	switch {
+	case errors.Is(err, window.ErrNotDelivered):
+		return kerr.InvalidRequest.Code, new(err.Error())
+	case errors.Is(err, window.ErrNothingInFlight), errors.Is(err, window.ErrNotAcquired),
+		errors.Is(err, window.ErrNotOwner), errors.Is(err, window.ErrRenewDisabled):
+		return kerr.InvalidRecordState.Code, new(err.Error())
+	case errors.Is(err, share.ErrStateLimit):
+		return kerr.PolicyViolation.Code, new(err.Error())
+	case errors.Is(err, record.ErrInvalid), errors.Is(err, record.ErrCorrupt):
+		return codeOf(kerr.CorruptMessage, nil)
+	}
+	return codeOf(kerr.TypedErrorForCode(ofBackend(err)), nil) // a backend's text is not for clients
+}
+
+// Admit returns the member that sends a ShareFetch or ShareAcknowledge request. service may be nil.
+func Admit(ctx context.Context, call handler.Call, service *share.Service, group, member *string) (share.Member, error) {
+	switch {
+	case service == nil:
+		return share.Member{}, ErrOff
+	case group == nil || strings.TrimSpace(*group) == "":
+		return share.Member{}, Refuse(kerr.InvalidRequest, "the group ID must not be empty")
+	case len(*group) > maxGroupID:
+		return share.Member{}, Refuse(kerr.InvalidRequest, "the group ID must have at most %d bytes", maxGroupID)
+	case !call.Allowed(ctx, kmsg.ACLOperationRead, kmsg.ACLResourceTypeGroup, *group):
+		return share.Member{}, kerr.GroupAuthorizationFailed
+	case member == nil || *member == "" || len(*member) > maxMemberID:
+		return share.Member{}, Refuse(kerr.InvalidRequest, "the member ID must have 1 to %d characters", maxMemberID)
+	}
+	return share.Member{Group: *group, ID: *member}, nil
+}
+
+// Readable checks the partitions of one request. It looks up and authorizes each topic once.
+type Readable struct {
+	call   handler.Call
+	store  backend.Topics
+	topics map[uuid.UUID]checkedTopic
+}
+
+type checkedTopic struct {
+	partitions int32
+	err        error
+}
+
+// NewReadable returns the checks for a request.
+func NewReadable(call handler.Call, store backend.Topics) *Readable {
+	return &Readable{call, store, map[uuid.UUID]checkedTopic{}}
+}
+
+// Check returns nil if a partition exists and the caller may read it.
+func (r *Readable) Check(ctx context.Context, p backend.Partition) error {
+	checked, ok := r.topics[p.Topic]
+	if !ok {
+		topic, err := r.store.TopicByID(ctx, p.Topic)
+		switch {
+		case errors.Is(err, backend.ErrUnknownTopic):
+			err = kerr.UnknownTopicID
+		case err == nil && !r.call.Allowed(ctx, kmsg.ACLOperationRead, kmsg.ACLResourceTypeTopic, topic.Name):
+			err = kerr.TopicAuthorizationFailed
+		}
+		checked = checkedTopic{topic.Partitions, err}
+		r.topics[p.Topic] = checked
+	}
+	if checked.err == nil && (p.Index < 0 || p.Index >= checked.partitions) {
+		return kerr.UnknownTopicOrPartition
+	}
+	return checked.err
+}

@@ -1,0 +1,51 @@
+package transactions
+
+import (
+	"go.uber.org/fx"
+	"go.uber.org/zap"
+
+	"github.com/iggykafka/gateway/coordinator"
+	"github.com/iggykafka/gateway/coordinator/transaction"
+	"github.com/iggykafka/gateway/coordinator/transaction/host"
+	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/dispatch"
+	"github.com/iggykafka/gateway/internal/common/txnapi"
+)
+
+// Module provides the transaction.Coordinator. It is nil if the backend cannot store
+// transactions. Module also attaches a [txnapi.Gateway] to every request.
+var Module = fx.Module("transactions", fx.Provide(provide, attach))
+
+type gatewayParams struct {
+	fx.In
+	Coordinator transaction.Coordinator
+	Backend     backend.Backend         `optional:"true"`
+	Groups      coordinator.Coordinator `optional:"true"`
+}
+
+func attach(p gatewayParams) dispatch.Values {
+	logs, _ := backend.As[backend.Transactions](p.Backend)
+	groups, _ := coordinator.As[coordinator.ConsumerGroups](p.Groups)
+	return (&txnapi.Gateway{Coordinator: p.Coordinator, Groups: groups, Topics: p.Backend, Logs: logs}).Attach
+}
+
+type params struct {
+	fx.In
+	Config    transaction.Config `optional:"true"`
+	Backend   backend.Backend    `optional:"true"`
+	Log       *zap.Logger
+	Lifecycle fx.Lifecycle
+}
+
+func provide(p params) transaction.Coordinator {
+	store, ok := NewStore(p.Backend)
+	if !ok {
+		return nil
+	}
+	if p.Config == (transaction.Config{}) {
+		p.Config = transaction.DefaultConfig()
+	}
+	h := host.New(p.Config, store, p.Log.Named("transactions"))
+	p.Lifecycle.Append(fx.StartStopHook(h.Start, h.Stop))
+	return h
+}

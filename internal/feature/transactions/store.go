@@ -1,0 +1,189 @@
+// Package transactions connects the transaction coordinator to the storage backend.
+// Neither may import the other.
+package transactions
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync/atomic"
+
+	"github.com/iggykafka/gateway/coordinator/transaction"
+	"github.com/iggykafka/gateway/coordinator/transaction/host"
+	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/internal/common/format"
+)
+
+// store implements host.Store on a backend.
+type store struct {
+	backend backend.Backend
+	logs    backend.Transactions
+	// failedSaves counts the saves that failed, and settledSaves those of them whose
+	// outcome is known.
+	failedSaves, settledSaves atomic.Uint64
+}
+
+// NewStore returns the coordinator's view of a backend, or false if the backend cannot
+// store transactions.
+func NewStore(b backend.Backend) (host.Store, bool) {
+	logs, ok := backend.As[backend.Transactions](b)
+	if !ok {
+		return nil, false
+	}
+	return &store{backend: b, logs: logs}, true
+}
+
+func (s *store) Load(ctx context.Context) (map[string][]byte, error) {
+	return s.backend.Entries(ctx, format.KindTransaction)
+}
+
+// Save first waits for the outcome of failed saves, so that none of them can overwrite
+// this one later.
+func (s *store) Save(ctx context.Context, id string, state []byte) error {
+	if failed := s.failedSaves.Load(); failed != s.settledSaves.Load() {
+		if err := s.backend.ChangeEntries(ctx, format.KindTransaction, nil); err != nil {
+			return err
+		}
+		s.settledSaves.Store(failed)
+	}
+	err := s.backend.ChangeEntries(ctx, format.KindTransaction, map[string][]byte{id: state})
+	if err != nil {
+		s.failedSaves.Add(1)
+	}
+	return err
+}
+
+func (s *store) NewProducerID(ctx context.Context) (int64, error) {
+	return s.backend.NewProducerID(ctx)
+}
+
+func (s *store) WriteMarkers(ctx context.Context, m host.Marker, partitions []transaction.Partition) (failed []transaction.Partition, first error) {
+	markers := make([]backend.Marker, len(partitions))
+	for i, p := range partitions {
+		markers[i] = backend.Marker{
+			Partition: backend.Partition(p), ProducerID: m.Producer.ID, ProducerEpoch: m.Producer.Epoch,
+			Commit: m.Commit, EpochPerTransaction: m.Bumped,
+		}
+	}
+	for i, err := range s.logs.WriteMarkers(ctx, markers) {
+		if errors.Is(err, backend.ErrCoordinatorFenced) {
+			err = s.writeWithLatestEpoch(ctx, markers[i])
+		}
+		switch {
+		case err == nil, errors.Is(err, backend.ErrInvalidProducerEpoch):
+		case errors.Is(err, backend.ErrUnknownTopic), errors.Is(err, backend.ErrUnknownPartition):
+		default:
+			failed, first = append(failed, partitions[i]), cmp.Or(first, err)
+		}
+	}
+	return failed, first
+}
+
+// writeWithLatestEpoch repeats a marker with the coordinator epoch of the producer's last
+// one. There is only one coordinator, so a higher epoch can only come from an operator's
+// WriteTxnMarkers request, and it must not leave later transactions open.
+func (s *store) writeWithLatestEpoch(ctx context.Context, m backend.Marker) error {
+	producers, err := s.logs.TransactionalProducers(ctx, m.Partition)
+	if err != nil {
+		return err
+	}
+	for _, p := range producers {
+		if p.ProducerID == m.ProducerID {
+			m.CoordinatorEpoch = p.CoordinatorEpoch
+		}
+	}
+	return s.logs.WriteMarkers(ctx, []backend.Marker{m})[0]
+}
+
+func (s *store) OpenTransactions(ctx context.Context) ([]host.OpenTransaction, error) {
+	producers, err := s.logs.OpenTransactions(ctx)
+	open := make([]host.OpenTransaction, len(producers))
+	for i, p := range producers {
+		open[i] = host.OpenTransaction{
+			Partition: transaction.Partition(p.Partition),
+			Producer:  transaction.Producer{ID: p.ProducerID, Epoch: p.ProducerEpoch},
+		}
+	}
+	return open, err
+}
+
+func (s *store) StillOpen(ctx context.Context, t host.OpenTransaction) (bool, error) {
+	producers, err := s.producers(ctx, backend.Partition(t.Partition))
+	return slices.ContainsFunc(producers, func(p backend.TransactionalProducer) bool {
+		return p.FirstOffset >= 0 && p.ProducerID == t.Producer.ID && p.ProducerEpoch == t.Producer.Epoch
+	}), err
+}
+
+// producers returns none for a partition that is deleted or offline.
+func (s *store) producers(ctx context.Context, p backend.Partition) ([]backend.TransactionalProducer, error) {
+	producers, err := s.logs.TransactionalProducers(ctx, p)
+	if errors.Is(err, backend.ErrUnknownTopic) || errors.Is(err, backend.ErrUnknownPartition) || errors.Is(err, backend.ErrStorage) {
+		return nil, nil
+	}
+	return producers, err
+}
+
+func (s *store) HighestEpochs(ctx context.Context) (map[int64]int16, error) {
+	topics, err := s.backend.AllTopics(ctx)
+	if err != nil {
+		return nil, err
+	}
+	epochs := map[int64]int16{}
+	for _, topic := range topics {
+		for index := range topic.Partitions {
+			producers, err := s.producers(ctx, backend.Partition{Topic: topic.ID, Index: index})
+			if err != nil {
+				return nil, err
+			}
+			for _, p := range producers {
+				epochs[p.ProducerID] = max(epochs[p.ProducerID], p.ProducerEpoch)
+			}
+		}
+	}
+	return epochs, nil
+}
+
+func (s *store) FetchOffsets(ctx context.Context, group string, partitions []transaction.Partition) ([]host.CommittedOffset, error) {
+	wanted := make([]backend.Partition, len(partitions))
+	for i, p := range partitions {
+		wanted[i] = backend.Partition(p)
+	}
+	found, err := s.backend.FetchOffsets(ctx, group, wanted)
+	offsets := make([]host.CommittedOffset, 0, len(found))
+	for p, o := range found {
+		offsets = append(offsets, host.CommittedOffset{
+			Offset: transaction.Offset{Partition: transaction.Partition(p), Offset: o.Offset, LeaderEpoch: o.LeaderEpoch, Metadata: o.Metadata},
+			Time:   o.CommitTime,
+		})
+	}
+	return offsets, err
+}
+
+func (s *store) AdmitOffsets(ctx context.Context, group string, offsets []host.CommittedOffset) error {
+	limit, ok := backend.As[backend.OffsetLimit](s.backend)
+	if !ok {
+		return nil
+	}
+	err := limit.AdmitOffsets(ctx, group, toCommits(offsets))
+	if errors.Is(err, backend.ErrTooLarge) {
+		return fmt.Errorf("%w: %w", host.ErrOffsetLimit, err)
+	}
+	return err
+}
+
+func (s *store) CommitOffsets(ctx context.Context, group string, offsets []host.CommittedOffset) error {
+	return s.backend.CommitOffsets(backend.WithAdmittedOffsets(ctx), group, toCommits(offsets))
+}
+
+func toCommits(offsets []host.CommittedOffset) []backend.Commit {
+	commits := make([]backend.Commit, len(offsets))
+	for i, o := range offsets {
+		commits[i] = backend.Commit{
+			Partition:       backend.Partition(o.Partition),
+			CommittedOffset: backend.CommittedOffset{Offset: o.Offset.Offset, LeaderEpoch: o.LeaderEpoch, Metadata: o.Metadata, CommitTime: o.Time},
+		}
+	}
+	return commits
+}

@@ -1,0 +1,108 @@
+package compat_test
+
+import (
+	"maps"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
+	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/wiretest"
+	"github.com/iggykafka/gateway/core/backend/iggy/journal"
+	"github.com/iggykafka/gateway/internal/common/format"
+	"github.com/iggykafka/gateway/internal/test/porttest"
+)
+
+const iggyFixture = "testdata/9732b88/iggy-0.8"
+
+// changeJournal commits changes to the journal and returns all of its values.
+func changeJournal(t *testing.T, c journal.Client, changes ...journal.Change) map[string][]byte {
+	j, err := journal.Open(t.Context(), c, journal.Options{Stream: internalStream, Patience: timeout})
+	require.NoError(t, err)
+	defer func() { require.NoError(t, j.Close()) }()
+	require.NoError(t, j.Commit(t.Context(), changes))
+	return maps.Collect(j.Scan(""))
+}
+
+func TestNewerIggyMetadata(t *testing.T) {
+	t.Parallel()
+	refusesNewerValues(t, iggyFixture, []newerCase{
+		{"topic entry", "t/", newerText(format.TopicEntry), `entry of topic \d+ in stream "kafka"`},
+		{"topic configs", "c/", newerText(format.TopicConfigs), "configs of topic [0-9a-f-]{36}"},
+		{"pending topic configs", "p/", newerText(format.TopicConfigs), `configs of topic "unfinished"`},
+		{"offset", "o/", newerByte(format.Offset, 0), `committed offset of group "offsets-only"`},
+		{"ACL", "v/acl\x00", newerText(format.ACL), `ACL "[0-9a-f]{64}"`},
+		{"quota", "v/quota\x00", newerText(format.Quota), `quota .*alice`},
+		{"SCRAM credential", "v/scram\x00SCRAM-SHA-256", newerText(format.Credential), `"SCRAM-SHA-256/alice"`},
+		{groupSnapshot, "g/", newerByte(format.GroupSnapshot, 0), `group "static"`},
+	})
+}
+
+// The first release has none of these keys.
+func TestNewerIggyPartitionState(t *testing.T) {
+	t.Parallel()
+	refusesNewerValues(t, "testdata/f83319a/iggy-0.8-standby", []newerCase{
+		{"transaction index", "i/", newerByte(format.TransactionIndex, 0), `key "i/`},
+		{"writer fences", "w/", newerByte(format.WriterFences, 0), `key "w/`},
+		{"epoch history", "h/", newerByte(format.EpochHistory, 0), `key "h/`},
+		{"retention marker", "r/", newerByte(format.RetentionMarker, 0), `key "r/`},
+		{"compaction state", "k/", newerByte(format.CompactionState, 0), `key "k/`},
+	})
+}
+
+func refusesNewerValues(t *testing.T, fixture string, cases []newerCase) {
+	// A start normally removes this key: it belongs to a topic that was never created.
+	pending := journal.Change{Key: "p/" + dataStream + "\x00unfinished", Value: []byte(`{"retention.ms":"-1"}`)}
+	onBothServers(t, fixture, func(t *testing.T, server iggytest.Server) {
+		iggy, records := connectIggy(t, server), dumpStreams(t, server, dataStream)
+		for _, c := range cases {
+			t.Run(c.name, func(t *testing.T) {
+				if c.name == groupSnapshot { // found after the backend has finished its own start
+					current().serve(t, iggyFlags(server)...).stop(t)
+				} else {
+					changeJournal(t, iggy, pending)
+				}
+				original := changeJournal(t, iggy)
+				key, value := c.apply(t, original)
+				before := changeJournal(t, iggy, journal.Change{Key: key, Value: value})
+				defer changeJournal(t, iggy, journal.Change{Key: key, Value: original[key]})
+
+				requireRefusal(t, c.object, c.flags(iggyFlags(server)))
+				after := changeJournal(t, iggy)
+				if c.name == groupSnapshot {
+					after["epoch"] = before["epoch"] // every start raises it
+				}
+				require.Equal(t, before, after)
+			})
+		}
+		require.Equal(t, records, dumpStreams(t, server, dataStream))
+	})
+}
+
+func TestNewerJournalRecord(t *testing.T) {
+	t.Parallel()
+	onBothServers(t, iggyFixture, func(t *testing.T, server iggytest.Server) {
+		payload := append([]byte("KGJ"), byte(format.JournalRecord.Latest+1))
+		sendNative(t, server, internalStream, "state-1", wiretest.Message{Payload: payload})
+		before := dumpStreams(t, server, dataStream, internalStream)
+		requireRefusal(t, `topic state-1, offset \d+`, iggyFlags(server))
+		require.Equal(t, before, dumpStreams(t, server, dataStream, internalStream))
+	})
+}
+
+// Any native client can write the header kafka.v, so it must not stop the gateway.
+func TestNewerMessageIsSkippedAndCounted(t *testing.T) {
+	t.Parallel()
+	onBothServers(t, iggyFixture, func(t *testing.T, server iggytest.Server) {
+		sendNative(t, server, dataStream, "native",
+			wiretest.Message{Payload: []byte("newer"), Headers: userHeader("kafka.v", []byte{200})},
+			wiretest.Message{Payload: []byte("after")})
+		admin := porttest.Address(t)
+		s := current().serve(t, append(iggyFlags(server), "--admin.listen="+admin)...)
+		records := connect(t, s.address()).fetch("native", 0, 3)
+		require.Len(t, records, 1)
+		require.Equal(t, int64(4), records[0].Offset)
+		require.Equal(t, "after", string(records[0].Value))
+		require.Contains(t, get(t, admin, "/metrics").body, "\nkafka_gateway_iggy_unreadable_messages_total 1\n")
+	})
+}
