@@ -1,0 +1,179 @@
+package peer
+
+import (
+	"context"
+	"crypto/ed25519"
+	"crypto/hmac"
+	"crypto/rand"
+	"crypto/sha256"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"time"
+
+	"go.uber.org/zap"
+)
+
+// The challenge is keying material that both sides export from their TLS session, and a proof is
+// its HMAC under the secret. Whoever relays between two sessions has two different challenges,
+// so the certificate needs no verification. The dialer sends its proof first. The listener
+// responds with its own, or with zeros if the dialer's is wrong.
+const (
+	exporterLabel = "EXPORTER-kafka-gateway-peer-1"
+	roleDialer    = "dialer"
+	roleListener  = "listener"
+
+	handshakeTimeout = 10 * time.Second
+	// maxHandshakes limits the connections that have not been authenticated yet.
+	maxHandshakes = 256
+	acceptBackoff = 100 * time.Millisecond
+)
+
+// ErrSecret means that the other side has another secret.
+var ErrSecret = errors.New("the gateways have different secrets")
+
+func newCertificate() (tls.Certificate, error) {
+	public, private, err := ed25519.GenerateKey(nil)
+	if err != nil {
+		return tls.Certificate{}, err
+	}
+	var template x509.Certificate
+	der, err := x509.CreateCertificate(rand.Reader, &template, &template, public, private)
+	return tls.Certificate{Certificate: [][]byte{der}, PrivateKey: private}, err
+}
+
+// conn is a connection that ends with its node. It hides the TLS connection from package http.
+type conn struct {
+	net.Conn
+	tcp    net.Conn
+	unbind func() bool
+}
+
+// Close sends no TLS alert, which would wait for a peer that does not read.
+func (c conn) Close() error {
+	c.unbind()
+	return c.tcp.Close()
+}
+
+// authenticate runs the handshake for one role. It closes the connection if that fails.
+func (n *Node) authenticate(session *tls.Conn, role string) (net.Conn, error) {
+	tcp := session.NetConn()
+	c := conn{session, tcp, context.AfterFunc(n.live, func() { _ = tcp.Close() })}
+	_ = tcp.SetDeadline(time.Now().Add(handshakeTimeout))
+	if err := n.exchangeProofs(session, role); err != nil {
+		_ = c.Close()
+		return nil, err
+	}
+	_ = tcp.SetDeadline(time.Time{})
+	return c, nil
+}
+
+func (n *Node) exchangeProofs(session *tls.Conn, role string) error {
+	if err := session.Handshake(); err != nil {
+		return err
+	}
+	state := session.ConnectionState()
+	challenge, err := state.ExportKeyingMaterial(exporterLabel, nil, sha256.Size)
+	if err != nil {
+		return err
+	}
+	proof := func(role string) []byte {
+		mac := hmac.New(sha256.New, n.secret)
+		mac.Write(challenge)
+		mac.Write([]byte(role))
+		return mac.Sum(nil)
+	}
+	verify := func(role string) error {
+		received := make([]byte, sha256.Size)
+		if _, err := io.ReadFull(session, received); err != nil {
+			return err
+		}
+		if !hmac.Equal(received, proof(role)) {
+			return ErrSecret
+		}
+		return nil
+	}
+	if role == roleDialer {
+		if _, err := session.Write(proof(roleDialer)); err != nil {
+			return err
+		}
+		return verify(roleListener)
+	}
+	if err := verify(roleDialer); err != nil {
+		_, _ = session.Write(make([]byte, sha256.Size))
+		return err
+	}
+	_, err = session.Write(proof(roleListener))
+	return err
+}
+
+func (n *Node) dial(ctx context.Context, network, address string) (net.Conn, error) {
+	ctx, cancel := n.bind(ctx)
+	defer cancel()
+	tcp, err := (&net.Dialer{Timeout: handshakeTimeout}).DialContext(ctx, network, address)
+	if err != nil {
+		return nil, err
+	}
+	config := &tls.Config{MinVersion: tls.VersionTLS13, InsecureSkipVerify: true} // #nosec G402 -- the proofs authenticate the session
+	c, err := n.authenticate(tls.Client(tcp, config), roleDialer)
+	if err != nil {
+		return nil, fmt.Errorf("authenticate: %w", err)
+	}
+	return c, nil
+}
+
+// listener returns only authenticated connections.
+type listener struct {
+	net.Listener
+	node          *Node
+	tls           *tls.Config
+	authenticated chan net.Conn
+}
+
+func (l *listener) Accept() (net.Conn, error) {
+	select {
+	case c := <-l.authenticated:
+		return c, nil
+	case <-l.node.live.Done():
+		return nil, net.ErrClosed
+	}
+}
+
+// acceptAll authenticates connections until the listener is closed.
+func (l *listener) acceptAll() {
+	handshakes := make(chan struct{}, maxHandshakes)
+	for {
+		tcp, err := l.Listener.Accept()
+		if errors.Is(err, net.ErrClosed) {
+			return
+		}
+		if err != nil { // out of file descriptors, for example
+			time.Sleep(acceptBackoff)
+			continue
+		}
+		handshakes <- struct{}{}
+		l.node.tasks.Go(func() {
+			l.admit(tcp)
+			<-handshakes
+		})
+	}
+}
+
+func (l *listener) admit(tcp net.Conn) {
+	c, err := l.node.authenticate(tls.Server(tcp, l.tls), roleListener)
+	if err != nil {
+		level := zap.DebugLevel
+		if errors.Is(err, ErrSecret) {
+			level = zap.WarnLevel
+		}
+		l.node.log.Log(level, "refused a connection to the listener for gateways", zap.Stringer("from", tcp.RemoteAddr()), zap.Error(err))
+		return
+	}
+	select {
+	case l.authenticated <- c:
+	case <-l.node.live.Done():
+	}
+}

@@ -1,0 +1,46 @@
+// Package roles tells the parts of a gateway what it is responsible for, when it is one of
+// several active gateways.
+//
+// A gateway joins as a member. Partitions come and go. It may become the controller, and
+// then stays it. If it loses its lease, the program stops all its parts and builds new ones.
+package roles
+
+import (
+	"context"
+
+	"github.com/iggykafka/gateway/core/backend"
+)
+
+// Roles is a capability of the backend; see [Of]. Register callbacks before Announce.
+type Roles interface {
+	backend.Gateways
+
+	// Announce lists the gateway as a broker, and lets it take partitions and run the
+	// OnPromotion callbacks. Call it once, when the gateway accepts clients.
+	Announce(ctx context.Context, endpoints []backend.Endpoint) error
+	// Leave hands all partitions over to other gateways, and returns when they have them.
+	Leave(ctx context.Context) error
+
+	// OnPromotion registers start to be called when this gateway has become the controller.
+	// Callbacks run in the order of their registration, and Membership names the controller
+	// after the last. An error makes the gateway give up its lease.
+	OnPromotion(start func(context.Context) error)
+	// OnRelease registers release to be called before partitions move to another gateway.
+	// Leader no longer names this gateway, but it can still store their state.
+	OnRelease(release func(context.Context, []backend.Partition))
+	// OnEntries registers changed to be called after entries of a kind have changed, through
+	// any gateway. It must not block. Several changes may cause one call.
+	OnEntries(kind string, changed func())
+	// Sync returns when this gateway has every change that the controller had stored at the
+	// time of the call, and has called the OnEntries callbacks for them.
+	Sync(ctx context.Context) error
+
+	// PeerAddress returns the address of a gateway for package peer, or "" if it is no member.
+	PeerAddress(node int32) string
+}
+
+// Of returns the roles of a backend, or nil if the gateway is the only active one. b may be nil.
+func Of(b backend.Backend) Roles {
+	r, _ := backend.As[Roles](b)
+	return r
+}
