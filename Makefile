@@ -109,7 +109,7 @@ lint: .cache/gosec ## gofmt, go vet, staticcheck and gosec, on the tests of all 
 	@set -e; for example in $(EXAMPLES); do (cd $$example && $(GO) vet ./...); done
 	$(GO) run $(STATICCHECK) -tags clients,stress,rust ./...
 
-generate: ## regenerate config.example.yaml and the --help text
+generate: ## regenerate config.example.yaml, the --help text and the tables of docs/reference.md
 	$(GO) generate ./...
 
 tidy: ## go mod tidy, here and in the examples

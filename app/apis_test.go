@@ -2,7 +2,6 @@ package app
 
 import (
 	"bytes"
-	"os"
 	"strings"
 	"testing"
 
@@ -10,6 +9,7 @@ import (
 	"go.uber.org/fx"
 
 	"github.com/iggykafka/gateway"
+	"github.com/iggykafka/gateway/internal/test/generated"
 )
 
 func TestAPIsWithChecks(t *testing.T) {
@@ -29,23 +29,9 @@ func TestAPIsWithChecks(t *testing.T) {
 
 // The table of checks in docs/authorization.md is that of the handlers.
 func TestGeneratedChecks(t *testing.T) {
-	const file, begin, end = "../docs/authorization.md", "<!-- checks, written by go generate ./app -->\n", "<!-- end of checks -->\n"
 	config, err := load("", nil, nil)
 	require.NoError(t, err)
 	table, err := tableOf(config, []fx.Option{gateway.Plugins()})
 	require.NoError(t, err)
-	var want strings.Builder
-	for i, row := range checkRows(table) {
-		want.WriteString("| " + strings.Join(row, " | ") + " |\n")
-		if i == 0 {
-			want.WriteString(strings.Repeat("| --- ", len(row)) + "|\n")
-		}
-	}
-	text, err := os.ReadFile(file)
-	require.NoError(t, err)
-	before, rest, found := strings.Cut(string(text), begin)
-	require.True(t, found, "%s has no line %q", file, begin)
-	_, after, found := strings.Cut(rest, end)
-	require.True(t, found, "%s has no line %q", file, end)
-	upToDate(t, file, []byte(before+begin+want.String()+end+after))
+	generated.Part(t, "../docs/authorization.md", "checks", generated.Table(checkRows(table)))
 }

@@ -2,12 +2,10 @@ package app
 
 import (
 	"bytes"
-	"flag"
 	"fmt"
 	"go/ast"
 	"go/parser"
 	"go/token"
-	"os"
 	"path/filepath"
 	"reflect"
 	"regexp"
@@ -17,32 +15,21 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/iggykafka/gateway/internal/test/generated"
 	"github.com/iggykafka/gateway/internal/util/config"
 )
-
-var update = flag.Bool("update", false, "regenerate the generated files")
 
 // The texts of the keys and the example file are made from the source; this
 // test makes them, or finds them outdated.
 func TestGenerated(t *testing.T) {
 	var docs bytes.Buffer
 	collect(t, &docs, "", reflect.TypeFor[Config]())
-	upToDate(t, "config_docs.txt", docs.Bytes())
+	generated.File(t, "config_docs.txt", docs.String())
 
 	docFile = docs.String()
 	var yaml bytes.Buffer
 	writeExample(&yaml, *defaults())
-	upToDate(t, "../config.example.yaml", yaml.Bytes())
-}
-
-func upToDate(t *testing.T, file string, want []byte) {
-	t.Helper()
-	if *update {
-		require.NoError(t, os.WriteFile(file, want, 0o644))
-	}
-	have, err := os.ReadFile(file)
-	require.NoError(t, err)
-	require.Equal(t, string(want), string(have), "%s is outdated: run go generate ./app", file)
+	generated.File(t, "../config.example.yaml", yaml.String())
 }
 
 // collect writes "key text" for each key of a section, from the comments at

@@ -22,8 +22,6 @@ Write durations as 500ms, 30s, 24h or 7d, and sizes in bytes or as 64KiB, 1.5GiB
 Zero is invalid unless the key's description gives it a meaning. An unknown key prevents
 startup. NAME is a name that you choose: --listeners.external.listen adds a listener
 named external.
-
-Keys:
 `
 
 const exampleIntroduction = `# Configuration for kafka-gateway: every key with its default value.
@@ -38,8 +36,7 @@ const exampleIntroduction = `# Configuration for kafka-gateway: every key with i
 func addHelp(root *cobra.Command, flags *configFlags) {
 	keys := &cobra.Command{Use: "keys", Short: "Describe every configuration key"}
 	keys.SetHelpFunc(func(c *cobra.Command, _ []string) {
-		fmt.Fprint(c.OutOrStdout(), keysIntroduction)
-		config.WriteReference(c.OutOrStdout(), flags.defaults.tree().Reference())
+		writeKeys(c.OutOrStdout(), groupKeys(flags.defaults.tree().Reference()))
 	})
 	help := &cobra.Command{
 		Use: "help [COMMAND]", Short: "Show the help of a command",
@@ -68,6 +65,15 @@ func addHelp(root *cobra.Command, flags *configFlags) {
 			c.Args, c.Run = command.NeedsSubcommand, func(*cobra.Command, []string) {}
 		}
 	}
+}
+
+func writeKeys(w io.Writer, keys keyGroups) {
+	fmt.Fprint(w, keysIntroduction, "\nCommon keys:\n")
+	config.WriteReference(w, keys.common)
+	fmt.Fprint(w, "\nOther keys:\n")
+	config.WriteReference(w, keys.other)
+	fmt.Fprint(w, "\nAdvanced keys, which rarely need a change:\n")
+	config.WriteReference(w, keys.advanced)
 }
 
 // helpFirst turns "help topics create --partitions 3" into "topics create --partitions 3

@@ -5,7 +5,6 @@ import (
 	"maps"
 	"os"
 	"regexp"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -145,26 +144,4 @@ func samplesOf(name string, f *dto.MetricFamily) []string {
 		return []string{name + "_bucket", name + "_sum", name + "_count"}
 	}
 	return []string{name}
-}
-
-// docs/operations.md tells what every metric means, and of none that is not there.
-func TestEveryMetricIsExplained(t *testing.T) {
-	t.Parallel()
-	page, err := os.ReadFile("../../docs/operations.md")
-	require.NoError(t, err)
-	iggy, err := os.ReadFile("../../docs/iggy.md")
-	require.NoError(t, err)
-	var missing []string
-	families := scrape(t, busy(t))
-	for _, name := range slices.Sorted(maps.Keys(families)) {
-		short, ofGateway := strings.CutPrefix(name, "kafka_gateway_")
-		switch {
-		case !ofGateway:
-		case strings.HasPrefix(short, "iggy_"):
-			require.Contains(t, string(iggy), "`"+strings.TrimPrefix(short, "iggy_")+"`")
-		case !strings.Contains(string(page), "`"+short+"`"):
-			missing = append(missing, short)
-		}
-	}
-	require.Empty(t, missing, "docs/operations.md does not name them")
 }

@@ -61,7 +61,7 @@ func WriteExample(w io.Writer, keys []Key) {
 		for _, line := range wrap(k.description(), 78-len(indent(depth))) {
 			fmt.Fprintf(w, "%s# %s\n", indent(depth), line)
 		}
-		if k.Secret && k.ofPlugin() {
+		if k.Secret && k.OfPlugin() {
 			fmt.Fprintf(w, "%s# %s: \"\"\n", indent(depth), path[depth])
 		} else {
 			fmt.Fprintf(w, "%s%s: %s\n", indent(depth), path[depth], k.yaml())
@@ -69,11 +69,12 @@ func WriteExample(w io.Writer, keys []Key) {
 	}
 }
 
-func (k Key) ofPlugin() bool { return strings.HasPrefix(k.Name, pluginSection+".") }
+// OfPlugin reports whether a plugin declares the key.
+func (k Key) OfPlugin() bool { return strings.HasPrefix(k.Name, pluginSection+".") }
 
 // description is the key's help. The help of the gateway's own keys states the default.
 func (k Key) description() string {
-	if !k.ofPlugin() || k.Secret {
+	if !k.OfPlugin() || k.Secret {
 		return k.Help
 	}
 	return fmt.Sprintf("%s (default %s).", strings.TrimSuffix(k.Help, "."), k.shown())

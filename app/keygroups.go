@@ -1,0 +1,55 @@
+package app
+
+import (
+	"path"
+	"slices"
+
+	"github.com/iggykafka/gateway/internal/util/config"
+)
+
+// commonKeys are the keys that most users need, in the order in which they are shown.
+var commonKeys = []string{
+	"listen", "advertise", "protocol", "storage.backend", "storage.dir", "storage.sync",
+	"iggy.address", "iggy.username", "iggy.password", "iggy.durability",
+	"groups.coordinator", "topics.auto_create", "topics.default_partitions",
+	"tls.certificate", "tls.key", "authorization.authorizer", "authorization.super_users", "admin.listen", "log.level",
+}
+
+// advancedKeys match the keys that tune internals or repeat another key for one backend or listener.
+var advancedKeys = []string{
+	"*_timeout", "mechanisms", "budget_wait", "request_memory", "describe_partitions_max", "fetch.*", "offsets.*", "producer.*",
+	"listeners.NAME.c*", "listeners.NAME.key", "listeners.NAME.m*",
+	"storage.open_files", "storage.retention_interval", "*.compaction.*",
+	"iggy.connections.*", "iggy.max_*", "iggy.protocol", "iggy.send_bytes", "iggy.poll_interval", "iggy.accept_truncation",
+	"topics.max_new_partitions", "groups.max_*", "groups.*_interval", "groups.retain_client_identity", "transactions.max_*",
+	"admin.schema_registry.c*", "admin.schema_registry.key", "metrics.lag_interval", "telemetry.max_*", "tls.expiry_warning",
+	"sasl.max_token_size", "sasl.max_logins*", "sasl.*failure_delay", "sasl.max_credentials", "sasl.iggy.*",
+	"sasl.oauthbearer.allow_*", "sasl.oauthbearer.jwks_refresh", "sasl.oauthbearer.clock_skew", "sasl.oauthbearer.scope_claim",
+	"authorization.max_acls", "authorization.*_time", "quotas.window*", "quotas.max_*", "audit.rate*",
+}
+
+// keyGroups holds each key once, by how many users need it.
+type keyGroups struct{ common, other, advanced []config.Key }
+
+func groupKeys(keys []config.Key) keyGroups {
+	var groups keyGroups
+	for _, k := range keys {
+		switch {
+		case slices.Contains(commonKeys, k.Name):
+			groups.common = append(groups.common, k)
+		case !k.OfPlugin() && slices.ContainsFunc(advancedKeys, func(pattern string) bool { return matchesKey(pattern, k) }):
+			groups.advanced = append(groups.advanced, k)
+		default:
+			groups.other = append(groups.other, k)
+		}
+	}
+	slices.SortFunc(groups.common, func(a, b config.Key) int {
+		return slices.Index(commonKeys, a.Name) - slices.Index(commonKeys, b.Name)
+	})
+	return groups
+}
+
+func matchesKey(pattern string, k config.Key) bool {
+	matched, err := path.Match(pattern, k.Name)
+	return matched && err == nil
+}

@@ -1,0 +1,86 @@
+package app
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+	"github.com/stretchr/testify/require"
+
+	"github.com/iggykafka/gateway/app/internal/command"
+	"github.com/iggykafka/gateway/internal/test/generated"
+	"github.com/iggykafka/gateway/internal/util/config"
+)
+
+const referencePage = "../docs/reference.md"
+
+// This runs after TestGenerated, which refreshes the keys' texts.
+func TestGeneratedReferenceOfKeys(t *testing.T) {
+	groups := groupKeys(defaults().tree().Reference())
+	generated.Part(t, referencePage, "common keys", keyTable(groups.common))
+	generated.Part(t, referencePage, "other keys", keyTable(groups.other))
+
+	var list strings.Builder
+	for _, k := range groups.advanced {
+		fmt.Fprintf(&list, "`%s`", k.Name)
+		if k.String() != "" {
+			fmt.Fprintf(&list, " (%s)", k)
+		}
+		list.WriteString(",\n")
+	}
+	generated.Part(t, referencePage, "advanced keys", strings.TrimSuffix(list.String(), ",\n")+".\n")
+}
+
+var endOfSummary = regexp.MustCompile(` \(default|\. `)
+
+func keyTable(keys []config.Key) string {
+	rows := [][]string{{"Key", "Default", "Meaning"}}
+	for _, k := range keys {
+		rows = append(rows, []string{"`" + k.Name + "`", k.String(), strings.ReplaceAll(endOfSummary.Split(k.Help, 2)[0], "*", `\*`)})
+	}
+	return generated.Table(rows)
+}
+
+func TestGeneratedReferenceOfCommands(t *testing.T) {
+	rows := [][]string{{"Command", "Purpose", "Flags"}}
+	shared := []string{"config", "bootstrap", "json", "timeout", "tls", "ca", "cert", "key", "user", "password-file", "mechanism", "token-file", "command-config"}
+	var visit func(*cobra.Command)
+	visit = func(c *cobra.Command) {
+		if c.HasSubCommands() && c.Name() != "completion" {
+			for _, sub := range c.Commands() {
+				if sub.IsAvailableCommand() {
+					visit(sub)
+				}
+			}
+			return
+		}
+		var flags []string
+		c.LocalNonPersistentFlags().VisitAll(func(f *pflag.Flag) {
+			if !f.Hidden && !slices.Contains(shared, f.Name) {
+				flags = append(flags, "`--"+f.Name+"`")
+			}
+		})
+		usage := command.Name(c) + strings.TrimPrefix(c.Use, c.Name())
+		rows = append(rows, []string{"`" + usage + "`", c.Short, strings.Join(flags, " ")})
+	}
+	visit(program{}.commands(t.Context()))
+	generated.Part(t, referencePage, "commands", generated.Table(rows))
+}
+
+func TestKeyGroupsNameRealKeys(t *testing.T) {
+	t.Parallel()
+	keys := defaults().tree().Reference()
+	for _, pattern := range slices.Concat(commonKeys, advancedKeys) {
+		require.True(t, slices.ContainsFunc(keys, func(k config.Key) bool { return matchesKey(pattern, k) }), "no key matches %s", pattern)
+	}
+}
+
+func TestHelpKeysBeginsWithCommonKeys(t *testing.T) {
+	t.Parallel()
+	require.Regexp(t, `(?s)\nCommon keys:\n  --listen .*\n  --storage\.dir .*\nOther keys:\n.*\n  --iggy\.stream .*\nAdvanced keys.*\n  --iggy\.send_bytes `,
+		execute("help", "keys").out)
+}
