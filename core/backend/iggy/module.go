@@ -29,6 +29,7 @@ type Params struct {
 	Log        *zap.Logger
 	Metrics    prometheus.Registerer `optional:"true"`
 	Options    Options               `optional:"true"`
+	ScaleOut   *ScaleOutOptions      `optional:"true"`
 }
 
 // Provide is Module's constructor.
@@ -39,6 +40,9 @@ func Provide(p Params) *Store {
 	}
 	if opts.Metrics == nil {
 		opts.Metrics = p.Metrics
+	}
+	if opts.ScaleOut == nil {
+		opts.ScaleOut = p.ScaleOut
 	}
 	if opts.OnLost == nil {
 		opts.OnLost = func(error) { _ = p.Shutdowner.Shutdown(fx.ExitCode(1)) }

@@ -37,6 +37,9 @@ type Options struct {
 	// cannot be used any more: the store serves nothing then, and the program should
 	// end. Nil does nothing.
 	OnLost func(error)
+	// ScaleOut makes the store one of several active gateways, and implies Config.Standby.
+	// Nil means that it is the only active one.
+	ScaleOut *ScaleOutOptions
 
 	// The rest is for tests.
 

@@ -91,6 +91,9 @@ func (s *Store) Start(ctx context.Context) error {
 	if err := s.cfg.Validate(); err != nil {
 		return err
 	}
+	if s.opts.ScaleOut != nil {
+		return errors.New("the Iggy backend does not support several active gateways")
+	}
 	began := time.Now()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
