@@ -1,0 +1,27 @@
+package backend
+
+import "context"
+
+// LossRecovery is the optional capability of a backend that stops serving a partition whose log
+// has lost acknowledged records, because their offsets would go to other records. Both methods
+// return the same errors as Logs.Bounds, except for the error that reports the loss.
+type LossRecovery interface {
+	// PendingLoss returns the loss that keeps a partition from being served, or the zero Loss.
+	PendingLoss(ctx context.Context, p Partition) (Loss, error)
+	// AcceptLoss serves a partition again from where its log now ends, and returns the loss that
+	// it has accepted. It returns the zero Loss, and changes nothing, if there is none. The
+	// consent covers one loss and ends with the call, even if the call fails. principal is who
+	// gave it, for the backend's log.
+	AcceptLoss(ctx context.Context, p Partition, principal string) (Loss, error)
+}
+
+// Loss is the range of offsets whose records a log has lost. It is empty if From equals To.
+type Loss struct {
+	// From is the first lost offset. The log continues there.
+	From int64
+	// To is the log end offset that the log is known to have reached. It may have been higher.
+	To int64
+}
+
+// Empty reports whether nothing was lost.
+func (l Loss) Empty() bool { return l.To <= l.From }
