@@ -1,3 +1,5 @@
+//lint:file-ignore SA1019 the deprecated constructors are under test
+
 package transactions
 
 import (

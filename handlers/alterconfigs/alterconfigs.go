@@ -18,14 +18,18 @@ import (
 	"github.com/iggykafka/gateway/core/topicconfig"
 )
 
-// New returns a handler that changes only topic configs.
-func New(topics backend.Topics, catalog *topicconfig.Catalog, node *settings.Node) handler.Handler {
-	return NewWithStored(topics, catalog, node, nil)
+// Params are the dependencies of the handler. Later releases may add fields.
+type Params struct {
+	Topics  backend.Topics
+	Catalog *topicconfig.Catalog
+	Node    *settings.Node
+	// Stored has the dynamic configs of brokers, groups and client metrics. It may be nil.
+	Stored topicadmin.StoredConfigs
 }
 
-// NewWithStored returns a handler that also changes the configs in stored, which may be nil.
-func NewWithStored(topics backend.Topics, catalog *topicconfig.Catalog, node *settings.Node, stored topicadmin.StoredConfigs) handler.Handler {
-	a := topicadmin.Alterer{Topics: topics, Catalog: catalog, Node: node.ID, Stored: stored, Replace: true}
+// NewHandler returns the handler.
+func NewHandler(p Params) handler.Handler {
+	a := topicadmin.Alterer{Topics: p.Topics, Catalog: p.Catalog, Node: p.Node.ID, Stored: p.Stored, Replace: true}
 	return handler.New(0, 2, shape, handler.CloseConnection, server{a}.alter,
 		handler.Authorizes(topicadmin.ConfigChecks(kmsg.ACLOperationAlterConfigs)...))
 }

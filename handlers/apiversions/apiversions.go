@@ -27,13 +27,17 @@ import (
 
 const minVersion, maxVersion = 0, 5
 
-// New returns the handler for a cluster that reports no features.
-func New(c *cluster.Cluster) handler.Handler { return NewWithFeatures(c, nil) }
+// Params are the dependencies of the handler. Later releases may add fields.
+type Params struct {
+	Cluster *cluster.Cluster
+	// Features are the features of the cluster, if it has any.
+	Features []feature.Feature
+}
 
-// NewWithFeatures returns the handler for a cluster with the given features.
-func NewWithFeatures(c *cluster.Cluster, features []feature.Feature) handler.Handler {
+// NewHandler returns the handler.
+func NewHandler(p Params) handler.Handler {
 	bad := handler.InvalidRequest(func(r *kmsg.ApiVersionsResponse, code int16) { r.ErrorCode = code })
-	return handler.New(minVersion, maxVersion, shape, bad, server{c, features}.apiVersions,
+	return handler.New(minVersion, maxVersion, shape, bad, server{p.Cluster, p.Features}.apiVersions,
 		handler.Unsupported(unsupported), handler.BeforeLogin())
 }
 

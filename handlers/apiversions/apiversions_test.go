@@ -21,7 +21,7 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 func open(t testing.TB) (handler.Handler, *admintest.Topics) {
 	s := admintest.New(t)
-	return New(cluster.New(s, admintest.Node())), s
+	return NewHandler(Params{Cluster: cluster.New(s, admintest.Node())}), s
 }
 
 func TestConform(t *testing.T)  { admintest.Conform(t, open) }
@@ -41,9 +41,9 @@ func TestScenarios(t *testing.T) {
 
 func TestFeatures(t *testing.T) {
 	t.Parallel()
-	h := NewWithFeatures(cluster.New(admintest.New(t), admintest.Node()), []feature.Feature{
+	h := NewHandler(Params{Cluster: cluster.New(admintest.New(t), admintest.Node()), Features: []feature.Feature{
 		{Name: "disabled", Max: 1}, {Name: "from.one", Min: 1, Max: 3, Level: 2}, {Name: "from.zero", Max: 2, Level: 2},
-	})
+	}})
 	supported := []kmsg.ApiVersionsResponseSupportedFeature{
 		{Name: "disabled", MaxVersion: 1}, {Name: "from.one", MinVersion: 1, MaxVersion: 3}, {Name: "from.zero", MaxVersion: 2},
 	}

@@ -13,5 +13,5 @@ import (
 // Module serves ApiVersions.
 var Module = fx.Module("apiversions", fx.Provide(func(b backend.Backend, node *settings.Node, in feature.In) (handler.Out, error) {
 	features, err := feature.List(in.Features)
-	return handler.Out{Handler: NewWithFeatures(cluster.New(b, node), features)}, err
+	return handler.Out{Handler: NewHandler(Params{Cluster: cluster.New(b, node), Features: features})}, err
 }))

@@ -29,16 +29,19 @@ import (
 	"github.com/iggykafka/gateway/core/topicname"
 )
 
-// New returns a handler for topic configs and static broker configs.
-func New(topics backend.Topics, catalog *topicconfig.Catalog, node *settings.Node, broker settings.Broker) handler.Handler {
-	return NewWithStored(topics, catalog, node, broker, nil)
+// Params are the dependencies of the handler. Later releases may add fields.
+type Params struct {
+	Topics  backend.Topics
+	Catalog *topicconfig.Catalog
+	Node    *settings.Node
+	Broker  settings.Broker
+	// Stored has the dynamic configs of brokers, groups and client metrics. It may be nil.
+	Stored topicadmin.StoredConfigs
 }
 
-// NewWithStored returns a handler that also describes the configs in stored, which may be nil.
-func NewWithStored(
-	topics backend.Topics, catalog *topicconfig.Catalog, node *settings.Node, broker settings.Broker, stored topicadmin.StoredConfigs,
-) handler.Handler {
-	return handler.New(1, 4, shape, handler.CloseConnection, server{topics, catalog, node, broker, stored}.describe,
+// NewHandler returns the handler.
+func NewHandler(p Params) handler.Handler {
+	return handler.New(1, 4, shape, handler.CloseConnection, server{p.Topics, p.Catalog, p.Node, p.Broker, p.Stored}.describe,
 		handler.Authorizes(topicadmin.ConfigChecks(kmsg.ACLOperationDescribeConfigs)...))
 }
 

@@ -13,7 +13,7 @@ import (
 // Module serves DescribeConfigs.
 var Module = fx.Module("describeconfigs", fx.Provide(
 	func(b backend.Backend, catalog *topicconfig.Catalog, node *settings.Node, broker settings.Broker, o optional) handler.Out {
-		return handler.Out{Handler: NewWithStored(b, catalog, node, broker, o.Stored)}
+		return handler.Out{Handler: NewHandler(Params{Topics: b, Catalog: catalog, Node: node, Broker: broker, Stored: o.Stored})}
 	}))
 
 type optional struct {

@@ -23,13 +23,20 @@ import (
 	"github.com/iggykafka/gateway/internal/common/txnapi"
 )
 
-// New returns the handler. It uses the transaction coordinator of the gateway that runs it.
-func New() handler.Handler { return NewTransactional(nil, nil) }
+// Params are the dependencies of the handler. Later releases may add fields.
+type Params struct {
+	// Transactions may be nil. No transactional ID is then found.
+	Transactions transaction.Describer
+	// Topics is required with Transactions.
+	Topics backend.Topics
+}
 
-// NewTransactional returns the handler for a coordinator, which may be nil. A malformed
-// request closes the connection, because there is no top-level error code.
-func NewTransactional(txns transaction.Describer, topics backend.Topics) handler.Handler {
-	return handler.New(0, 0, shape, handler.CloseConnection, describer{txns, topics}.describe, handler.Authorizes(
+// NewHandler returns the handler. A malformed request closes the connection, because there
+// is no top-level error code.
+func NewHandler(p Params) handler.Handler { return newHandler(p, txnapi.None) }
+
+func newHandler(p Params, fallback txnapi.Fallback) handler.Handler {
+	return handler.New(0, 0, shape, handler.CloseConnection, describer{p.Transactions, p.Topics, fallback}.describe, handler.Authorizes(
 		handler.Check{
 			Operation: kmsg.ACLOperationDescribe, Resource: kmsg.ACLResourceTypeTransactionalId, Of: "each id",
 			Code: kerr.TransactionalIDAuthorizationFailed.Code,
@@ -39,8 +46,9 @@ func NewTransactional(txns transaction.Describer, topics backend.Topics) handler
 }
 
 type describer struct {
-	txns   transaction.Describer
-	topics backend.Topics
+	txns     transaction.Describer
+	topics   backend.Topics
+	fallback txnapi.Fallback
 }
 
 type (
@@ -52,7 +60,7 @@ type (
 // before the size of the response is checked.
 func (d describer) describe(ctx context.Context, call handler.Call, req *kmsg.DescribeTransactionsRequest) (*kmsg.DescribeTransactionsResponse, error) {
 	if d.txns == nil {
-		gateway := txnapi.From(ctx)
+		gateway := d.fallback(ctx)
 		d.txns, d.topics = gateway.Coordinator, gateway.Topics
 	}
 	if err := call.Reserve(ctx, int64(len(req.TransactionalIDs))*stateMemory); err != nil {

@@ -16,5 +16,5 @@ type params struct {
 
 // Module adds the handler to the gateway.
 var Module = fx.Module("describetransactions", fx.Provide(func(p params) handler.Out {
-	return handler.Out{Handler: NewTransactional(p.Transactions, p.Backend)}
+	return handler.Out{Handler: NewHandler(Params{Transactions: p.Transactions, Topics: p.Backend})}
 }))

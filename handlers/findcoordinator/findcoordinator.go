@@ -33,14 +33,19 @@ const (
 	typeShare       = 2
 )
 
-// New returns the handler for the given node. It refuses transactional IDs if the gateway
-// that runs it has no transaction coordinator.
-func New(node *settings.Node) handler.Handler { return NewTransactional(node, nil) }
+// Params are the dependencies of the handler. Later releases may add fields.
+type Params struct {
+	Node *settings.Node
+	// Transactions may be nil. The handler then refuses transactional IDs.
+	Transactions transaction.Coordinator
+}
 
-// NewTransactional returns the handler. If txns is nil, it is like [New]. A
-// body that does not decode closes the connection: from v4 on codes are per key.
-func NewTransactional(node *settings.Node, txns transaction.Coordinator) handler.Handler {
-	return handler.New(0, 6, shape, handler.CloseConnection, finder{node, txns != nil}.find, handler.Authorizes(
+// NewHandler returns the handler. A body that does not decode closes the connection: from
+// v4 on codes are per key.
+func NewHandler(p Params) handler.Handler { return newHandler(p, txnapi.None) }
+
+func newHandler(p Params, fallback txnapi.Fallback) handler.Handler {
+	return handler.New(0, 6, shape, handler.CloseConnection, finder{p.Node, p.Transactions != nil, fallback}.find, handler.Authorizes(
 		handler.Check{
 			Operation: kmsg.ACLOperationDescribe, Resource: kmsg.ACLResourceTypeGroup, Of: "each key",
 			Code: kerr.GroupAuthorizationFailed.Code, When: "the keys are groups",
@@ -59,11 +64,12 @@ func NewTransactional(node *settings.Node, txns transaction.Coordinator) handler
 type finder struct {
 	node         *settings.Node
 	transactions bool
+	fallback     txnapi.Fallback
 }
 
 func (f finder) find(ctx context.Context, call handler.Call, req *kmsg.FindCoordinatorRequest) (*kmsg.FindCoordinatorResponse, error) {
 	resp := kmsg.NewPtrFindCoordinatorResponse()
-	f.transactions = f.transactions || txnapi.From(ctx).Coordinator != nil
+	f.transactions = f.transactions || f.fallback(ctx).Coordinator != nil
 	answer := f.answer(call.Listener, req.CoordinatorType)
 	all := denialOfAll(ctx, call, req)
 	if req.Version < several {

@@ -16,5 +16,5 @@ type params struct {
 
 // Module adds the handler to the gateway.
 var Module = fx.Module("findcoordinator", fx.Provide(func(p params) handler.Out {
-	return handler.Out{Handler: NewTransactional(p.Node, p.Transactions)}
+	return handler.Out{Handler: NewHandler(Params{Node: p.Node, Transactions: p.Transactions})}
 }))

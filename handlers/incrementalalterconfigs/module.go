@@ -13,7 +13,7 @@ import (
 // Module serves IncrementalAlterConfigs.
 var Module = fx.Module("incrementalalterconfigs", fx.Provide(
 	func(b backend.Backend, catalog *topicconfig.Catalog, node *settings.Node, o optional) handler.Out {
-		return handler.Out{Handler: NewWithStored(b, catalog, node, o.Stored)}
+		return handler.Out{Handler: NewHandler(Params{Topics: b, Catalog: catalog, Node: node, Stored: o.Stored})}
 	}))
 
 type optional struct {

@@ -26,13 +26,19 @@ const none = -1
 // producerFenced is the first version that knows PRODUCER_FENCED.
 const producerFenced = 4
 
-// New returns the handler. It uses the transaction coordinator of the gateway that runs it.
-func New(ids backend.Producers) handler.Handler { return NewTransactional(ids, nil) }
+// Params are the dependencies of the handler. Later releases may add fields.
+type Params struct {
+	Producers backend.Producers
+	// Transactions may be nil. The handler then refuses transactional IDs.
+	Transactions transaction.Coordinator
+}
 
-// NewTransactional returns the handler. If txns is nil, it is like [New].
-func NewTransactional(ids backend.Producers, txns transaction.Coordinator) handler.Handler {
+// NewHandler returns the handler.
+func NewHandler(p Params) handler.Handler { return newHandler(p, txnapi.None) }
+
+func newHandler(p Params, fallback txnapi.Fallback) handler.Handler {
 	bad := handler.InvalidRequest(refuse)
-	return handler.New(0, 5, shape, bad, producers{ids, txns}.init, handler.Authorizes(
+	return handler.New(0, 5, shape, bad, producers{p.Producers, p.Transactions, fallback}.init, handler.Authorizes(
 		handler.Check{
 			Operation: kmsg.ACLOperationWrite, Resource: kmsg.ACLResourceTypeTransactionalId, Of: "the transactional id",
 			Code: kerr.TransactionalIDAuthorizationFailed.Code, When: "the request has a transactional id",
@@ -54,12 +60,13 @@ func refuse(resp *kmsg.InitProducerIDResponse, code int16) {
 }
 
 type producers struct {
-	ids  backend.Producers
-	txns transaction.Coordinator
+	ids      backend.Producers
+	txns     transaction.Coordinator
+	fallback txnapi.Fallback
 }
 
 func (p producers) init(ctx context.Context, call handler.Call, req *kmsg.InitProducerIDRequest) (*kmsg.InitProducerIDResponse, error) {
-	p.txns = cmp.Or(p.txns, txnapi.From(ctx).Coordinator)
+	p.txns = cmp.Or(p.txns, p.fallback(ctx).Coordinator)
 	resp := kmsg.NewPtrInitProducerIDResponse()
 	switch id := req.TransactionalID; {
 	case id != nil && !call.Allowed(ctx, kmsg.ACLOperationWrite, kmsg.ACLResourceTypeTransactionalId, *id):

@@ -16,5 +16,5 @@ type params struct {
 
 // Module adds the handler to the gateway.
 var Module = fx.Module("initproducerid", fx.Provide(func(p params) handler.Out {
-	return handler.Out{Handler: NewTransactional(p.Backend, p.Transactions)}
+	return handler.Out{Handler: NewHandler(Params{Producers: p.Backend, Transactions: p.Transactions})}
 }))

@@ -37,14 +37,17 @@ const (
 // all are the types that Kafka knows. There are no broker loggers here.
 var all = []int8{brokerLogger, broker, topic, clientMetrics, group}
 
-// New returns a handler that lists the broker and the topics.
-func New(topics backend.Topics, node *settings.Node) handler.Handler {
-	return NewWithStored(topics, node, nil)
+// Params are the dependencies of the handler. Later releases may add fields.
+type Params struct {
+	Topics backend.Topics
+	Node   *settings.Node
+	// Stored has the dynamic configs of brokers, groups and client metrics. It may be nil.
+	Stored topicadmin.StoredConfigs
 }
 
-// NewWithStored returns a handler that also lists the resources in stored, which may be nil.
-func NewWithStored(topics backend.Topics, node *settings.Node, stored topicadmin.StoredConfigs) handler.Handler {
-	return handler.New(0, 1, shape, badRequest, lister{topics, node, stored}.list,
+// NewHandler returns the handler.
+func NewHandler(p Params) handler.Handler {
+	return handler.New(0, 1, shape, badRequest, lister{p.Topics, p.Node, p.Stored}.list,
 		handler.Authorizes(topicadmin.ClusterCheck(kmsg.ACLOperationDescribeConfigs)))
 }
 

@@ -11,7 +11,7 @@ import (
 
 // Module adds the handler to the gateway.
 var Module = fx.Module("listconfigresources", fx.Provide(func(b backend.Backend, node *settings.Node, o optional) handler.Out {
-	return handler.Out{Handler: NewWithStored(b, node, o.Stored)}
+	return handler.Out{Handler: NewHandler(Params{Topics: b, Node: node, Stored: o.Stored})}
 }))
 
 type optional struct {

@@ -25,16 +25,24 @@ var badRequest = handler.InvalidRequest(func(r *kmsg.ListTransactionsResponse, c
 // listingMemory is what a listed ID takes in memory, beside its encoded form.
 const listingMemory = int64(unsafe.Sizeof(transaction.Description{}) + unsafe.Sizeof(kmsg.ListTransactionsResponseTransactionState{}))
 
-// New returns the handler. It uses the transaction coordinator of the gateway that runs it.
-func New() handler.Handler { return NewTransactional(nil) }
+// Params are the dependencies of the handler. Later releases may add fields.
+type Params struct {
+	// Transactions may be nil. The list is then empty.
+	Transactions transaction.Describer
+}
 
-// NewTransactional returns the handler for a coordinator. If that is nil, it is like [New].
-func NewTransactional(txns transaction.Describer) handler.Handler {
-	return handler.New(0, 2, shape, badRequest, lister{txns}.list, handler.Authorizes(
+// NewHandler returns the handler.
+func NewHandler(p Params) handler.Handler { return newHandler(p, txnapi.None) }
+
+func newHandler(p Params, fallback txnapi.Fallback) handler.Handler {
+	return handler.New(0, 2, shape, badRequest, lister{p.Transactions, fallback}.list, handler.Authorizes(
 		handler.Check{Operation: kmsg.ACLOperationDescribe, Resource: kmsg.ACLResourceTypeTransactionalId, Of: "each id"}))
 }
 
-type lister struct{ txns transaction.Describer }
+type lister struct {
+	txns     transaction.Describer
+	fallback txnapi.Fallback
+}
 
 func (l lister) list(ctx context.Context, call handler.Call, req *kmsg.ListTransactionsRequest) (*kmsg.ListTransactionsResponse, error) {
 	resp := kmsg.NewPtrListTransactionsResponse()
@@ -47,7 +55,7 @@ func (l lister) list(ctx context.Context, call handler.Call, req *kmsg.ListTrans
 		return resp, nil
 	}
 	resp.UnknownStateFilters = unknownStates(req.StateFilters)
-	if l.txns = cmp.Or[transaction.Describer](l.txns, txnapi.From(ctx).Coordinator); l.txns == nil {
+	if l.txns = cmp.Or[transaction.Describer](l.txns, l.fallback(ctx).Coordinator); l.txns == nil {
 		return resp, nil
 	}
 	all, code := l.txns.List(ctx)

@@ -14,5 +14,5 @@ type params struct {
 
 // Module adds the handler to the gateway.
 var Module = fx.Module("listtransactions", fx.Provide(func(p params) handler.Out {
-	return handler.Out{Handler: NewTransactional(p.Transactions)}
+	return handler.Out{Handler: NewHandler(Params{Transactions: p.Transactions})}
 }))

@@ -14,9 +14,10 @@ import (
 	"github.com/iggykafka/gateway/handlers/offsetfetch"
 )
 
-func fetchGroup(t *testing.T, c offsetfetch.Coordinators, stable bool, g kmsg.OffsetFetchRequestGroup) kmsg.OffsetFetchResponseGroup {
+func fetchGroup(t *testing.T, c offsetfetch.Params, stable bool, g kmsg.OffsetFetchRequestGroup) kmsg.OffsetFetchResponseGroup {
 	req := &kmsg.OffsetFetchRequest{Version: 9, RequireStable: stable, Groups: []kmsg.OffsetFetchRequestGroup{g}}
-	resp, err := offsetfetch.NewCoordinated(newStore(), c).Handle(t.Context(), handler.Call{MaxFrame: 1 << 20}, req)
+	c.Store = newStore()
+	resp, err := offsetfetch.NewHandler(c).Handle(t.Context(), handler.Call{MaxFrame: 1 << 20}, req)
 	require.NoError(t, err)
 	return resp.(*kmsg.OffsetFetchResponse).Groups[0]
 }
@@ -28,7 +29,7 @@ func TestMemberEpochs(t *testing.T) {
 	}).Epoch
 	code := func(group string, member *string, epoch int32) error {
 		g := kmsg.OffsetFetchRequestGroup{Group: group, MemberID: member, MemberEpoch: epoch}
-		return kerr.ErrorForCode(fetchGroup(t, offsetfetch.Coordinators{Groups: groups}, false, g).ErrorCode)
+		return kerr.ErrorForCode(fetchGroup(t, offsetfetch.Params{Groups: groups}, false, g).ErrorCode)
 	}
 	require.NoError(t, code("g", new("a"), epoch))
 	require.NoError(t, code("g", nil, -1), "an admin client")
@@ -50,7 +51,7 @@ func TestRequireStable(t *testing.T) {
 		code   int16
 	}
 	fetch := func(stable bool, topics []kmsg.OffsetFetchRequestGroupTopic) (out []result) {
-		g := fetchGroup(t, offsetfetch.Coordinators{Transactions: pending{}}, stable, kmsg.OffsetFetchRequestGroup{Group: "g", Topics: topics})
+		g := fetchGroup(t, offsetfetch.Params{Transactions: pending{}}, stable, kmsg.OffsetFetchRequestGroup{Group: "g", Topics: topics})
 		for _, p := range g.Topics[len(g.Topics)-1].Partitions {
 			out = append(out, result{p.Offset, p.ErrorCode})
 		}
@@ -62,6 +63,6 @@ func TestRequireStable(t *testing.T) {
 	require.Equal(t, []result{unstable, unstable, {12, 0}}, fetch(true, named))
 	require.Equal(t, []result{unstable, {12, 0}}, fetch(true, nil))
 
-	loading := offsetfetch.Coordinators{Transactions: pending{transaction.CoordinatorLoadInProgress}}
+	loading := offsetfetch.Params{Transactions: pending{transaction.CoordinatorLoadInProgress}}
 	require.Equal(t, kerr.CoordinatorLoadInProgress.Code, fetchGroup(t, loading, true, kmsg.OffsetFetchRequestGroup{Group: "g"}).ErrorCode)
 }

@@ -19,5 +19,5 @@ type params struct {
 // Module adds the handler to the gateway.
 var Module = fx.Module("offsetfetch", fx.Provide(func(p params) handler.Out {
 	groups, _ := coordinator.As[coordinator.ConsumerGroups](p.Groups)
-	return handler.Out{Handler: NewCoordinated(p.Store, Coordinators{Groups: groups, Transactions: p.Transactions})}
+	return handler.Out{Handler: NewHandler(Params{Store: p.Store, Groups: groups, Transactions: p.Transactions})}
 }))

@@ -46,23 +46,22 @@ type Store interface {
 	backend.Offsets
 }
 
-// Coordinators are what the handler asks before it reads offsets. For each that is nil, it
-// asks the coordinator of the gateway that runs it.
-type Coordinators struct {
-	// Groups checks the epochs of members of consumer groups.
+// Params are the dependencies of the handler. Later releases may add fields.
+type Params struct {
+	Store Store
+	// Groups checks the epochs of members of consumer groups. It may be nil.
 	Groups coordinator.ConsumerGroups
-	// Transactions knows the offsets that require_stable must wait for.
+	// Transactions knows the offsets that require_stable must wait for. It may be nil only if
+	// the gateway has no transaction coordinator.
 	Transactions transaction.PendingOffsets
 }
 
-// New is NewCoordinated with the zero Coordinators.
-func New(store Store) handler.Handler { return NewCoordinated(store, Coordinators{}) }
+// NewHandler returns the handler. A body that does not decode closes the connection: not
+// every version has a top-level code, and a partition that is left out resets a consumer.
+func NewHandler(p Params) handler.Handler { return newHandler(p, txnapi.None) }
 
-// NewCoordinated returns the handler over the given store. A body that does not decode
-// closes the connection: not every version has a top-level code, and a
-// partition that is left out resets a consumer.
-func NewCoordinated(store Store, c Coordinators) handler.Handler {
-	return handler.New(1, 10, shape, handler.CloseConnection, fetcher{store, c}.fetch, handler.Authorizes(
+func newHandler(p Params, fallback txnapi.Fallback) handler.Handler {
+	return handler.New(1, 10, shape, handler.CloseConnection, fetcher{p, fallback}.fetch, handler.Authorizes(
 		handler.Check{
 			Operation: kmsg.ACLOperationDescribe, Resource: kmsg.ACLResourceTypeGroup, Of: "each group",
 			Code: kerr.GroupAuthorizationFailed.Code,
@@ -79,15 +78,15 @@ func NewCoordinated(store Store, c Coordinators) handler.Handler {
 }
 
 type fetcher struct {
-	store        Store
-	coordinators Coordinators
+	Params
+	fallback txnapi.Fallback
 }
 
 func (f fetcher) fetch(ctx context.Context, call handler.Call, req *kmsg.OffsetFetchRequest) (*kmsg.OffsetFetchResponse, error) {
-	gateway := txnapi.From(ctx)
-	q := query{store: f.store, call: call, version: req.Version, groups: cmp.Or(f.coordinators.Groups, gateway.Groups)}
+	gateway := f.fallback(ctx)
+	q := query{store: f.Store, call: call, version: req.Version, groups: cmp.Or(f.Groups, gateway.Groups)}
 	if req.RequireStable {
-		q.transactions = cmp.Or[transaction.PendingOffsets](f.coordinators.Transactions, gateway.Coordinator)
+		q.transactions = cmp.Or[transaction.PendingOffsets](f.Transactions, gateway.Coordinator)
 	}
 	resp := kmsg.NewPtrOffsetFetchResponse()
 	if req.Version < manyGroups {

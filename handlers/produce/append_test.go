@@ -82,7 +82,7 @@ func TestAcksZero(t *testing.T) {
 				}
 				return backend.Appended{}
 			}
-			resp, err := produce.New(f).Handle(context.Background(), handler.Call{}, c.req)
+			resp, err := produce.NewHandler(produce.Params{Store: f}).Handle(context.Background(), handler.Call{}, c.req)
 			require.Nil(t, resp)
 			if c.failed == "" {
 				require.NoError(t, err)
@@ -116,7 +116,7 @@ func deadline(t *testing.T) {
 		ctx, cancel := context.WithCancel(context.Background())
 		cancel()
 		before := time.Now()
-		resp, err := produce.New(f).Handle(ctx, handler.Call{}, req)
+		resp, err := produce.NewHandler(produce.Params{Store: f}).Handle(ctx, handler.Call{}, req)
 		require.NoError(t, err)
 		require.Zero(t, resp.(*kmsg.ProduceResponse).Topics[0].Partitions[0].ErrorCode)
 		at, ok := f.ctx.Deadline()
@@ -132,12 +132,12 @@ func TestDecodersAreCharged(t *testing.T) {
 	var charged handlertest.Charges
 	req := request(9, 1, topic("plain", part(0, plain), part(1, bytes.Clone(gzip.Bytes))),
 		topic("small", part(0, bytes.Clone(gzip.Bytes))), topic("stamped", part(0, zstd.Bytes), part(1, bytes.Clone(gzip.Bytes))))
-	_, err := produce.New(store()).Handle(context.Background(), handler.Call{Memory: &charged}, req)
+	_, err := produce.NewHandler(produce.Params{Store: store()}).Handle(context.Background(), handler.Call{Memory: &charged}, req)
 	require.NoError(t, err)
 	require.Equal(t, handlertest.Charges{gzip.DecoderMemory(), zstd.DecoderMemory() - gzip.DecoderMemory()}, charged)
 
 	f := store()
-	handlertest.Spent(t, produce.New(f), req)
+	handlertest.Spent(t, produce.NewHandler(produce.Params{Store: f}), req)
 	require.Empty(t, f.appended)
 }
 

@@ -1,8 +1,6 @@
 package produce
 
 import (
-	"cmp"
-
 	"go.uber.org/fx"
 
 	"github.com/iggykafka/gateway/coordinator/transaction"
@@ -20,6 +18,5 @@ type params struct {
 
 // Module adds the handler to the gateway.
 var Module = fx.Module("produce", fx.Provide(func(p params) handler.Out {
-	refused := newRefusals(cmp.Or(p.Producer.IDExpiration, defaultProducerExpiration))
-	return handler.Out{Handler: newHandler(p.Backend, p.Transactions, refused)}
+	return handler.Out{Handler: NewHandler(Params{Store: p.Backend, Transactions: p.Transactions, ProducerExpiration: p.Producer.IDExpiration})}
 }))

@@ -15,6 +15,7 @@
 package produce
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -47,19 +48,26 @@ const longest = 30 * time.Second
 // defaultProducerExpiration is the default of producer.id_expiration.
 const defaultProducerExpiration = 24 * time.Hour
 
-// New returns the handler. It uses the transaction coordinator of the gateway that runs it.
-func New(store Store) handler.Handler { return NewTransactional(store, nil) }
-
-// NewTransactional returns the handler. If txns is nil, it is like [New]. It refuses
-// transactions if the store lacks backend.Transactions.
-func NewTransactional(store Store, txns transaction.Coordinator) handler.Handler {
-	return newHandler(store, txns, newRefusals(defaultProducerExpiration))
+// Params are the dependencies of the handler. Later releases may add fields.
+type Params struct {
+	Store Store
+	// Transactions may be nil. The handler then refuses transactions, as it does if Store
+	// lacks backend.Transactions.
+	Transactions transaction.Coordinator
+	// ProducerExpiration is producer.id_expiration. Zero means its default.
+	ProducerExpiration time.Duration
 }
 
-func newHandler(store Store, txns transaction.Coordinator, refused *refusals) handler.Handler {
-	p := producer{store: store, order: order{refusals: refused, logs: store}}
+// NewHandler returns the handler.
+func NewHandler(p Params) handler.Handler {
+	return newHandler(p, txnapi.None, newRefusals(cmp.Or(p.ProducerExpiration, defaultProducerExpiration)))
+}
+
+func newHandler(params Params, fallback txnapi.Fallback, refused *refusals) handler.Handler {
+	store := params.Store
+	p := producer{store: store, fallback: fallback, order: order{refusals: refused, logs: store}}
 	if logs, ok := backend.As[backend.Transactions](store); ok {
-		p.txns = transactions{txns, logs}
+		p.txns = transactions{params.Transactions, logs}
 	}
 	var self handler.Handler
 	outermost := func(ctx context.Context, call handler.Call, req *kmsg.ProduceRequest, next handler.Handler) (kmsg.Response, error) {
@@ -94,9 +102,10 @@ var checks = []handler.Check{
 }
 
 type producer struct {
-	store Store
-	txns  transactions
-	order order
+	store    Store
+	txns     transactions
+	order    order
+	fallback txnapi.Fallback
 }
 
 func (p producer) produce(ctx context.Context, call handler.Call, req *kmsg.ProduceRequest) (*kmsg.ProduceResponse, error) {
@@ -110,7 +119,7 @@ func (p producer) produce(ctx context.Context, call handler.Call, req *kmsg.Prod
 	defer cancel()
 
 	if p.txns.coordinator == nil && p.txns.logs != nil {
-		p.txns.coordinator = txnapi.From(ctx).Coordinator
+		p.txns.coordinator = p.fallback(ctx).Coordinator
 	}
 	r := plan(req)
 	c := checker{store: p.store, call: call, req: req, now: time.Now().UnixMilli(), listed: maxRejected}

@@ -52,10 +52,10 @@ func TestTransactionEndsBetweenVerificationAndAppend(t *testing.T) {
 	producer, _ := txns.Init(t.Context(), transaction.InitRequest{ID: "a", Timeout: time.Minute, Current: transaction.NoProducer()})
 	require.Zero(t, txns.Add(t.Context(), transaction.AddRequest{ID: "a", Producer: producer, Partitions: []transaction.Partition{{Topic: created.ID}}}))
 
-	h := produce.NewTransactional(s, scripted{decide: func() transaction.Code {
+	h := produce.NewHandler(produce.Params{Store: s, Transactions: scripted{decide: func() transaction.Code {
 		_, code := txns.End(t.Context(), transaction.EndRequest{ID: "a", Producer: producer})
 		return code
-	}})
+	}}})
 	require.Equal(t, []error{kerr.InvalidTxnState}, produceIn(t, h, request(9, -1, topic("t", part(0, transactionalBatch(producer))))))
 	open, err := s.OpenTransactions(t.Context())
 	require.NoError(t, err)
@@ -79,7 +79,7 @@ func TestCoordinatorErrors(t *testing.T) {
 		{12, transaction.ProducerFenced, kerr.InvalidProducerEpoch},
 		{12, transaction.None, nil},
 	} {
-		h := produce.NewTransactional(s, scripted{decide: func() transaction.Code { return c.code }})
+		h := produce.NewHandler(produce.Params{Store: s, Transactions: scripted{decide: func() transaction.Code { return c.code }}})
 		got := produceIn(t, h, request(c.version, -1, topic("t", part(0, first), part(1, second))))
 		require.Equal(t, []error{c.want, kerr.InvalidProducerIDMapping}, got, "%+v", c)
 	}

@@ -11,5 +11,5 @@ import (
 // Module adds the handler to the gateway.
 var Module = fx.Module("updatefeatures", fx.Provide(func(node *settings.Node, in feature.In) (handler.Out, error) {
 	features, err := feature.List(in.Features)
-	return handler.Out{Handler: NewWithFeatures(node, features)}, err
+	return handler.Out{Handler: NewHandler(Params{Node: node, Features: features})}, err
 }))

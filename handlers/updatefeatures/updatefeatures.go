@@ -32,12 +32,16 @@ const (
 // memory beside the request: twice in each of reason, message and encoded answer.
 const messageCopies = 6
 
-// New returns the handler for a cluster that has no features.
-func New(node *settings.Node) handler.Handler { return NewWithFeatures(node, nil) }
+// Params are the dependencies of the handler. Later releases may add fields.
+type Params struct {
+	Node *settings.Node
+	// Features are the features of the cluster, if it has any.
+	Features []feature.Feature
+}
 
-// NewWithFeatures returns the handler for a cluster with the given features.
-func NewWithFeatures(node *settings.Node, features []feature.Feature) handler.Handler {
-	return handler.New(0, 2, shape, badRequest, updater{node, features}.update,
+// NewHandler returns the handler.
+func NewHandler(p Params) handler.Handler {
+	return handler.New(0, 2, shape, badRequest, updater{p.Node, p.Features}.update,
 		handler.Authorizes(topicadmin.ClusterCheck(kmsg.ACLOperationAlter)))
 }
 

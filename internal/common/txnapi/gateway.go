@@ -37,6 +37,13 @@ func From(ctx context.Context) Gateway {
 	return Gateway{}
 }
 
+// Fallback finds the Gateway that supplies what a handler's constructor was not given.
+// Deprecated constructors pass [From], and the others [None].
+type Fallback func(context.Context) Gateway
+
+// None is the Fallback of a handler that uses only its parameters.
+func None(context.Context) Gateway { return Gateway{} }
+
 // DropPending is transaction.Coordinator.DropPending, if the gateway has a coordinator.
 func (g Gateway) DropPending(ctx context.Context, group string, partitions []transaction.Partition) (dropped bool, code int16) {
 	if g.Coordinator == nil {

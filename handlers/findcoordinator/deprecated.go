@@ -1,0 +1,21 @@
+package findcoordinator
+
+import (
+	"github.com/iggykafka/gateway/coordinator/transaction"
+	"github.com/iggykafka/gateway/core/handler"
+	"github.com/iggykafka/gateway/core/settings"
+	"github.com/iggykafka/gateway/internal/common/txnapi"
+)
+
+// New returns the handler for the given node. It refuses transactional IDs if the gateway
+// that runs it has no transaction coordinator.
+//
+// Deprecated: Use [NewHandler].
+func New(node *settings.Node) handler.Handler { return NewTransactional(node, nil) }
+
+// NewTransactional returns the handler. If txns is nil, it is like [New].
+//
+// Deprecated: Use [NewHandler].
+func NewTransactional(node *settings.Node, txns transaction.Coordinator) handler.Handler {
+	return newHandler(Params{Node: node, Transactions: txns}, txnapi.From)
+}

@@ -1,0 +1,31 @@
+package offsetfetch
+
+import (
+	"github.com/iggykafka/gateway/coordinator"
+	"github.com/iggykafka/gateway/coordinator/transaction"
+	"github.com/iggykafka/gateway/core/handler"
+	"github.com/iggykafka/gateway/internal/common/txnapi"
+)
+
+// Coordinators are what the handler asks before it reads offsets. For each that is nil, it
+// asks the coordinator of the gateway that runs it.
+//
+// Deprecated: Use [Params].
+type Coordinators struct {
+	// Groups checks the epochs of members of consumer groups.
+	Groups coordinator.ConsumerGroups
+	// Transactions knows the offsets that require_stable must wait for.
+	Transactions transaction.PendingOffsets
+}
+
+// New is NewCoordinated with the zero Coordinators.
+//
+// Deprecated: Use [NewHandler].
+func New(store Store) handler.Handler { return NewCoordinated(store, Coordinators{}) }
+
+// NewCoordinated returns the handler over the given store.
+//
+// Deprecated: Use [NewHandler].
+func NewCoordinated(store Store, c Coordinators) handler.Handler {
+	return newHandler(Params{Store: store, Groups: c.Groups, Transactions: c.Transactions}, txnapi.From)
+}

@@ -1,0 +1,20 @@
+package produce
+
+import (
+	"github.com/iggykafka/gateway/coordinator/transaction"
+	"github.com/iggykafka/gateway/core/handler"
+	"github.com/iggykafka/gateway/internal/common/txnapi"
+)
+
+// New returns the handler. It uses the transaction coordinator of the gateway that runs it.
+//
+// Deprecated: Use [NewHandler].
+func New(store Store) handler.Handler { return NewTransactional(store, nil) }
+
+// NewTransactional returns the handler. If txns is nil, it is like [New]. It refuses
+// transactions if the store lacks backend.Transactions.
+//
+// Deprecated: Use [NewHandler].
+func NewTransactional(store Store, txns transaction.Coordinator) handler.Handler {
+	return newHandler(Params{Store: store, Transactions: txns}, txnapi.From, newRefusals(defaultProducerExpiration))
+}
