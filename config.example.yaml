@@ -303,7 +303,8 @@ iggy:
   # records (default false). With true, the gateway serves partitions that now
   # end before the last offset it saw, and starts even if the internal stream
   # has lost records. With false, such partitions reject all requests, and a
-  # loss in the internal stream prevents startup.
+  # loss in the internal stream prevents startup. For a partition, prefer the
+  # command topics accept-loss, which accepts one loss and needs no restart.
   accept_truncation: false
 
   compaction:

@@ -47,6 +47,8 @@ var rights = map[string]string{
 	"quotas list":       "DESCRIBE_CONFIGS on the cluster",
 	"quotas alter":      "ALTER_CONFIGS on the cluster",
 
+	"topics accept-loss": "DESCRIBE on the topic, and ALTER on the cluster",
+
 	"transactions list":     "DESCRIBE on each transactional ID to show",
 	"transactions describe": "DESCRIBE on the transactional ID",
 	"transactions abort":    "WRITE on the transactional ID",

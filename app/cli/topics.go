@@ -19,7 +19,7 @@ import (
 
 func topics(o *options) *cobra.Command {
 	return family("topics", "List, describe, create, alter, delete and trim topics",
-		topicsList(o), topicsDescribe(o), topicsCreate(o), topicsAlter(o), topicsDelete(o), topicsTrim(o))
+		topicsList(o), topicsDescribe(o), topicsCreate(o), topicsAlter(o), topicsDelete(o), topicsTrim(o), topicsAcceptLoss(o))
 }
 
 // topicRow is a topic in a list.

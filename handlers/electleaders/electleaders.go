@@ -2,8 +2,8 @@
 // it makes preferred replicas lead again. v1 (KIP-460) adds unclean elections
 // and a top-level code, v2 is flexible.
 //
-// The one broker leads every partition, so there is nothing to elect: a partition
-// that is named is told so, and when all are asked for, by null, none is listed.
+// The gateway has no replicas to elect. An unclean election is Kafka's consent to lose data,
+// so one that names a partition accepts its loss of records; see [backend.LossRecovery].
 package electleaders
 
 import (
@@ -23,7 +23,8 @@ import (
 // New returns the handler. A body that does not decode closes the connection:
 // v0 has no top-level error code.
 func New(topics backend.Topics) handler.Handler {
-	return handler.New(0, 2, shape, handler.CloseConnection, elector{topics}.elect,
+	losses, _ := backend.As[backend.LossRecovery](topics)
+	return handler.New(0, 2, shape, handler.CloseConnection, elector{topics, losses}.elect,
 		handler.Authorizes(topicadmin.ClusterCheck(kmsg.ACLOperationAlter)))
 }
 
@@ -33,10 +34,13 @@ const (
 	unclean   = 1
 )
 
-// notNeeded is the answer about every partition that is there.
+// notNeeded is the result for a partition that exists and has lost nothing.
 var notNeeded = topicadmin.Refuse(kerr.ElectionNotNeeded, "Leader election not needed for topic partition.")
 
-type elector struct{ topics backend.Topics }
+type elector struct {
+	topics backend.Topics
+	losses backend.LossRecovery // nil if the backend has none
+}
 
 func (e elector) elect(ctx context.Context, call handler.Call, req *kmsg.ElectLeadersRequest) (*kmsg.ElectLeadersResponse, error) {
 	if err := call.Reserve(ctx, topicadmin.Cost(names(req.Topics))); err != nil {
@@ -55,7 +59,7 @@ func (e elector) elect(ctx context.Context, call handler.Call, req *kmsg.ElectLe
 	case asked == nil:
 		return e.all(ctx, call, req.Version)
 	}
-	return e.named(ctx, req.Topics)
+	return e.named(ctx, call, req)
 }
 
 // names yields the name of each topic and, again, for each of its partitions.
@@ -79,10 +83,19 @@ func refuse(asked []kmsg.ElectLeadersRequestTopic, fault topicadmin.Fault) *kmsg
 }
 
 // named answers for each partition of the request, repeats too.
-func (e elector) named(ctx context.Context, asked []kmsg.ElectLeadersRequestTopic) (*kmsg.ElectLeadersResponse, error) {
+func (e elector) named(ctx context.Context, call handler.Call, req *kmsg.ElectLeadersRequest) (*kmsg.ElectLeadersResponse, error) {
 	topics := topicadmin.NewFinder(e.topics)
-	resp := answer(asked, func(topic string, index int32) topicadmin.Fault {
-		switch _, _, err := topics.Partition(ctx, topic, index); {
+	resp := answer(req.Topics, func(topic string, index int32) topicadmin.Fault {
+		p, _, err := topics.Partition(ctx, topic, index)
+		result := notNeeded
+		switch {
+		case err != nil || e.losses == nil:
+		case req.Version >= 1 && req.ElectionType == unclean:
+			result, err = e.acceptLoss(ctx, call, p)
+		default:
+			result, err = e.reportLoss(ctx, p)
+		}
+		switch {
 		case errors.Is(err, backend.ErrUnknownTopic):
 			return topicadmin.Refuse(kerr.UnknownTopicOrPartition, "No such topic as %s", topic)
 		case errors.Is(err, backend.ErrUnknownPartition):
@@ -90,13 +103,35 @@ func (e elector) named(ctx context.Context, asked []kmsg.ElectLeadersRequestTopi
 		case err != nil:
 			return topicadmin.Failed(err)
 		}
-		return notNeeded
+		return result
 	})
 	return resp, ctx.Err()
 }
 
-// all lists every topic, and no partition, because none needs an election. A
-// backend that fails closes the connection at v0, which has no room to say so.
+// reportLoss is the preferred election, which changes nothing.
+func (e elector) reportLoss(ctx context.Context, p backend.Partition) (topicadmin.Fault, error) {
+	loss, err := e.losses.PendingLoss(ctx, p)
+	if err != nil || loss.Empty() {
+		return notNeeded, err
+	}
+	return topicadmin.Refuse(kerr.PreferredLeaderNotAvailable, "%s", describe(loss)), nil
+}
+
+// acceptLoss is the unclean election. Its success has a message too.
+func (e elector) acceptLoss(ctx context.Context, call handler.Call, p backend.Partition) (topicadmin.Fault, error) {
+	loss, err := e.losses.AcceptLoss(ctx, p, call.Principal.String())
+	if err != nil || loss.Empty() {
+		return notNeeded, err
+	}
+	return topicadmin.Fault{Message: new(describe(loss))}, nil
+}
+
+func describe(loss backend.Loss) string {
+	return fmt.Sprintf("the records at offsets %d to %d are lost, and new records get offsets from %d on", loss.From, loss.To-1, loss.From)
+}
+
+// all lists every topic, and no partition: a loss is accepted only for a partition that is
+// named. A backend that fails closes the connection at v0, which has no error code for that.
 func (e elector) all(ctx context.Context, call handler.Call, version int16) (*kmsg.ElectLeadersResponse, error) {
 	topics, err := e.topics.AllTopics(ctx)
 	switch {

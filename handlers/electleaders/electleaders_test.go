@@ -55,7 +55,7 @@ func TestFailing(t *testing.T) {
 	t.Parallel()
 	h, s := open(t)
 	admintest.Failing(t, s.Topics, h, request, codes)
-	since1 := handler.New(1, 2, shape, handler.CloseConnection, elector{s}.elect)
+	since1 := handler.New(1, 2, shape, handler.CloseConnection, elector{topics: s}.elect)
 	admintest.Failing(t, s.Topics, since1, all, codes)
 	s.Before = func(string) error { return backend.ErrUnavailable }
 	_, err := h.Handle(t.Context(), handler.Call{MaxFrame: 1 << 20}, all(0))

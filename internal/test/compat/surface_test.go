@@ -153,6 +153,7 @@ func (o *tour) clusterCommands(c *client, address string) {
 	run("topics alter", "spare", "--partitions", "2")
 	run("topics trim", "orders", "--before", "1")
 	run("topics describe", "orders")
+	run("topics accept-loss", "orders", "--partition", "0", "--execute")
 	run("topics list")
 	run("topics delete", "spare")
 	run("offsets list", "orders")

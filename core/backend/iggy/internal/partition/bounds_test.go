@@ -105,7 +105,7 @@ func TestTruncatedLogIsRefused(t *testing.T) {
 			for range 2 {
 				_, err := f.Bounds(t.Context(), f.id(0))
 				require.ErrorIs(t, err, backend.ErrStorage)
-				require.ErrorContains(t, err, "accept_truncation")
+				require.ErrorContains(t, err, "topics accept-loss")
 				_, _, err = f.Read(t.Context(), backend.Read{Partition: f.id(0), MaxBytes: 100})
 				require.ErrorIs(t, err, backend.ErrStorage)
 				_, err = f.FindTime(t.Context(), f.id(0), 0)

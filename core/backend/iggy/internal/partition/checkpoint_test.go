@@ -37,7 +37,7 @@ func TestEnds(t *testing.T) {
 	require.NoError(t, at(0).log.loss.checkEnd(t.Context(), 5))
 	err := at(0).log.loss.checkEnd(t.Context(), 3)
 	require.ErrorIs(t, err, backend.ErrStorage)
-	for _, part := range []string{"partition 0 of topic t", "offset 3", "reached 5", "iggy.accept_truncation"} {
+	for _, part := range []string{"partition 0 of topic t", "offset 3", "reached 5", "topics accept-loss t --partition 0"} {
 		require.ErrorContains(t, err, part)
 	}
 

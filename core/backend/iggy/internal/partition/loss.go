@@ -18,7 +18,7 @@ import (
 // lossRecovery handles a log that has lost records: it was truncated, or recreated.
 //
 // Invariant: an offset that a client has seen never gets another record, unless the operator has
-// set iggy.accept_truncation. Until then, every use of the partition fails.
+// accepted that loss or set iggy.accept_truncation. Until then, every use of the partition fails.
 type lossRecovery struct {
 	*identity
 	bounds        *logBounds
@@ -35,7 +35,7 @@ type lossRecovery struct {
 func (r *lossRecovery) handleTruncation(ctx context.Context, before pollStart, end int64) error {
 	r.bounds.truncating.Lock()
 	defer r.bounds.truncating.Unlock()
-	if r.env.cfg.AcceptTruncation {
+	if r.env.cfg.AcceptTruncation || consentFor(ctx, r.id) != nil {
 		if err := r.env.checkpointing.Acquire(ctx, 1); err != nil {
 			return errors.Join(backend.ErrUnavailable, err)
 		}
@@ -70,17 +70,85 @@ func (r *lossRecovery) checkEnd(ctx context.Context, end int64) error {
 	if end >= known {
 		return nil
 	}
-	if !r.env.cfg.AcceptTruncation {
-		return fmt.Errorf("%w: partition %d of topic %s ends at offset %d in Iggy but had reached %d: records were lost, or all had expired when Iggy restarted; "+
-			"the gateway does not reuse their offsets; set iggy.accept_truncation to continue at %d, or, if all had expired, recreate the topic, because Iggy does not recover from that",
-			backend.ErrStorage, r.id.Index, r.at.Name, end, known, end)
+	loss, fields := backend.Loss{From: end, To: known}, r.fields(zap.Int64("end", end), zap.Int64("had_reached", known))
+	switch consent := consentFor(ctx, r.id); {
+	case consent != nil:
+		consent.usedFor = loss
+		r.env.Log.Warn("a partition has lost records; their offsets are reused because an operator has accepted the loss",
+			append(fields, zap.String("principal", consent.principal))...)
+	case r.env.cfg.AcceptTruncation:
+		r.env.Log.Warn("a partition has lost records; their offsets are reused because iggy.accept_truncation is set", fields...)
+	default:
+		return r.refusal(loss)
 	}
-	r.env.Log.Warn("a partition has lost records; their offsets are reused because iggy.accept_truncation is set",
-		r.fields(zap.Int64("end", end), zap.Int64("had_reached", known))...)
 	r.bounds.checkpoint.rewind(end)
 	r.bounds.checkpoint.saved.Store(end)
 	// Nothing that hides offsets may apply to the records that will get them.
 	return r.env.Meta.Commit(ctx, slices.Concat(r.hidden.truncate(end), r.txns.invalidation(), []journal.Change{r.endChange(end)}))
+}
+
+// lossError is the backend.ErrStorage of a partition whose loss has not been accepted.
+type lossError struct {
+	error
+	loss backend.Loss
+}
+
+func (e lossError) Unwrap() error { return e.error }
+
+func (r *lossRecovery) refusal(loss backend.Loss) error {
+	name := "TOPIC"
+	if t := r.Topic(); t != nil {
+		name = t.Info.Name // the name in Iggy may differ
+	}
+	return lossError{loss: loss, error: fmt.Errorf(
+		"%w: partition %d of topic %s ends at offset %d in Iggy but had reached %d: records were lost, or all had expired when Iggy restarted; "+
+			"the gateway does not reuse their offsets; run `kafka-gateway topics accept-loss %s --partition %d` to continue at %d, "+
+			"or, if all had expired, recreate the topic, because Iggy does not recover from that",
+		backend.ErrStorage, r.id.Index, r.at.Name, loss.From, loss.To, name, r.id.Index, loss.From)}
+}
+
+// consent is an operator's permission to accept one loss of one partition. It travels in the
+// context of AcceptLoss, so no other caller's poll can use it, and it ends with that call.
+type consent struct {
+	principal string
+	usedFor   backend.Loss
+}
+
+type consentKey struct{ backend.Partition }
+
+// consentFor returns the unused consent that ctx carries for a partition, or nil.
+func consentFor(ctx context.Context, id backend.Partition) *consent {
+	if c, ok := ctx.Value(consentKey{id}).(*consent); ok && c.usedFor.Empty() {
+		return c
+	}
+	return nil
+}
+
+// PendingLoss implements backend.LossRecovery.
+func (l *Logs) PendingLoss(ctx context.Context, id backend.Partition) (backend.Loss, error) {
+	p, err := l.Get(ctx, id)
+	if err == nil {
+		_, err = p.Bounds(ctx)
+	}
+	if refused, ok := errors.AsType[lossError](err); ok {
+		return refused.loss, nil
+	}
+	return backend.Loss{}, err
+}
+
+// AcceptLoss implements backend.LossRecovery. It polls the log, so records that have come back
+// since the loss was seen are kept.
+func (l *Logs) AcceptLoss(ctx context.Context, id backend.Partition, principal string) (backend.Loss, error) {
+	given := &consent{principal: principal}
+	ctx = context.WithValue(ctx, consentKey{id}, given)
+	p, err := l.Get(ctx, id) // the poll for a first fence may already use the consent
+	if err == nil {
+		_, err = p.log.probe(ctx)
+	}
+	if err != nil {
+		return backend.Loss{}, err
+	}
+	return given.usedFor, nil
 }
 
 // fenceReaders raises the topic's epoch if clients may have seen offsets at or after end,

@@ -1,0 +1,106 @@
+package cli_test
+
+import (
+	"bytes"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/iggykafka/gateway/app/gatewaytest"
+	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
+)
+
+// lossy returns a function that makes the server lose the last two records of orders/0. A real
+// server gets back the files that the partition has now.
+func lossy(t *testing.T, server iggytest.Server, containing string) (lose func()) {
+	process, ok := server.(*iggytest.Process)
+	if !ok {
+		return func() {
+			server.Stop()
+			require.NoError(t, server.(*iggytest.Standin).Lose("shop", "orders", 0, 2))
+			server.Start()
+		}
+	}
+	server.Stop()
+	defer server.Start()
+	logs, err := filepath.Glob(filepath.Join(process.Data(), "streams/*/topics/*/partitions/*/*.log"))
+	require.NoError(t, err)
+	var dir string
+	for _, name := range logs {
+		content, err := os.ReadFile(name)
+		require.NoError(t, err)
+		if bytes.Contains(content, []byte(containing)) {
+			dir = filepath.Dir(name)
+		}
+	}
+	require.NotEmpty(t, dir)
+	saved := t.TempDir()
+	require.NoError(t, os.CopyFS(saved, os.DirFS(dir)))
+	return func() {
+		server.Stop()
+		require.NoError(t, os.RemoveAll(dir))
+		require.NoError(t, os.CopyFS(dir, os.DirFS(saved)))
+		server.Start()
+	}
+}
+
+func TestAcceptLoss(t *testing.T) {
+	t.Parallel()
+	iggytest.Only(t, iggytest.V08)
+	iggytest.Each(t, func(t *testing.T, start iggytest.Start) {
+		server := start(t)
+		addr := gatewaytest.Start(t, gatewaytest.Iggy(server.Address(), "shop"))
+		try := func(input, command string) (string, error) {
+			out, err := executeWithInput(t, input, append(strings.Fields(command), "-b", addr)...)
+			return strings.Join(strings.Fields(out), " "), err
+		}
+		run := func(input, command string) string {
+			out, err := try(input, command)
+			require.NoError(t, err, command)
+			return out
+		}
+		const (
+			accept    = "topics accept-loss orders -p 0"
+			lost      = "served again: the records at offsets 2 to 3 are lost, and new records get offsets from 2 on"
+			unchanged = "has no loss to accept; nothing was changed"
+		)
+		await := func(want string) { // the gateway reconnects first
+			require.EventuallyWithT(t, func(c *assert.CollectT) {
+				out, err := try("", accept)
+				require.NoError(c, err)
+				require.Equal(c, want, out)
+			}, time.Minute, 50*time.Millisecond)
+		}
+		run("", "topics create orders -p 2")
+		run("survivor-1\nsurvivor-2\n", "produce orders -p 0")
+		lose := lossy(t, server, "survivor-1")
+		await("orders/0 " + unchanged)
+		require.Equal(t, "orders/0 "+unchanged, run("", accept+" --execute"))
+
+		for round := range 2 { // no consent is left for the next loss
+			run(fmt.Sprintf("c%d\nd%d\n", round, round), "produce orders -p 0")
+			require.Equal(t, fmt.Sprintf("survivor-1 survivor-2 c%d d%d", round, round), run("", "consume orders -p 0 --offset 0:end"))
+			lose()
+			await("orders/0 would be " + lost)
+			require.Equal(t, "orders/1 "+unchanged, run("", "topics accept-loss orders -p 1 --execute"))
+			require.Equal(t, "orders/0 is "+lost, run("", accept+" --execute"))
+			require.Equal(t, "orders/0 "+unchanged, run("", accept+" --execute"))
+		}
+
+		for command, want := range map[string]string{
+			"topics accept-loss orders --execute":       "needs --partition",
+			"topics accept-loss orders -p 2 --execute":  "orders/2: UNKNOWN_TOPIC_OR_PARTITION",
+			"topics accept-loss orders -p -1 --execute": "orders/-1: UNKNOWN_TOPIC_OR_PARTITION",
+			"topics accept-loss missing -p 0 --execute": "missing/0: UNKNOWN_TOPIC_OR_PARTITION",
+		} {
+			_, err := try("", command)
+			require.ErrorContains(t, err, want, command)
+		}
+	})
+}
