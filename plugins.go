@@ -28,11 +28,9 @@ import (
 	"github.com/iggykafka/gateway/admin/health"
 	"github.com/iggykafka/gateway/admin/metrics"
 	"github.com/iggykafka/gateway/admin/profiles"
-	"github.com/iggykafka/gateway/coordinator"
 	chosencoordinator "github.com/iggykafka/gateway/coordinator/chosen"
 	"github.com/iggykafka/gateway/coordinator/durable"
 	"github.com/iggykafka/gateway/coordinator/memory"
-	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/chosen"
 	"github.com/iggykafka/gateway/core/dispatch"
 	"github.com/iggykafka/gateway/core/sasl"
@@ -105,6 +103,7 @@ import (
 	"github.com/iggykafka/gateway/handlers/unregisterbroker"
 	"github.com/iggykafka/gateway/handlers/updatefeatures"
 	"github.com/iggykafka/gateway/handlers/writetxnmarkers"
+	"github.com/iggykafka/gateway/internal/feature/coordinators"
 	"github.com/iggykafka/gateway/internal/feature/offsetsview"
 	"github.com/iggykafka/gateway/internal/feature/share"
 	"github.com/iggykafka/gateway/internal/feature/storedconfigs"
@@ -146,7 +145,7 @@ func Admin() fx.Option {
 // handlers. It includes the transaction coordinator, which works with any group
 // coordinator and with any backend that has backend.Transactions.
 func Core() fx.Option {
-	return fx.Options(server.Module, dispatch.Module, telemetry.Module, storedconfigs.Module, transactions.Module, share.Module, Security())
+	return fx.Options(server.Module, dispatch.Module, telemetry.Module, storedconfigs.Module, coordinators.Module, transactions.Module, share.Module, Security())
 }
 
 // Security says who may connect, who they are and what they may do: protocols of
@@ -242,14 +241,11 @@ func Handlers(opts ...Option) fx.Option {
 // coordinator.Coordinator, such as memory.Module, may stand in the place of this
 // list; exactly one may be there.
 func Coordinator() fx.Option {
-	return fx.Options(chosencoordinator.Module, fx.Provide(ledger),
+	return fx.Options(chosencoordinator.Module, fx.Provide(coordinators.Ledger),
 		memory.Candidate,
 		durable.Candidate,
 	)
 }
-
-// ledger is the backend, as coordinators see it.
-func ledger(b backend.Backend) coordinator.Ledger { return b }
 
 // Backend keeps topics, records and committed offsets where storage.backend
 // says: in files, in memory, or in an Apache Iggy server. Another one is a module

@@ -57,8 +57,8 @@ func (c *Coordinator) CheckCommit(ctx context.Context, r coordinator.HeartbeatRe
 // Describe shows groups; see [coordinator.Describer]. It waits until they are
 // loaded.
 func (c *Coordinator) Describe(ctx context.Context, ids []string, b coordinator.Bill) ([]coordinator.Description, error) {
-	if !c.wait(ctx) {
-		return nil, errors.Join(errStopped, ctx.Err())
+	if err := c.wait(ctx); err != nil {
+		return nil, err
 	}
 	return c.host.Describe(ctx, ids, b)
 }
@@ -66,7 +66,7 @@ func (c *Coordinator) Describe(ctx context.Context, ids []string, b coordinator.
 // List shows every group that passes the filter; see [coordinator.Lister]. It
 // waits until they are loaded; when ctx ends before, there is nobody to tell.
 func (c *Coordinator) List(ctx context.Context, f coordinator.Filter) []coordinator.Listing {
-	if !c.wait(ctx) {
+	if c.wait(ctx) != nil {
 		return nil
 	}
 	return c.host.List(ctx, f)
@@ -100,8 +100,8 @@ func (c *Coordinator) ConsumerHeartbeat(ctx context.Context, r coordinator.Consu
 // DescribeConsumers implements [coordinator.ConsumerGroups]. It waits until the groups
 // are loaded.
 func (c *Coordinator) DescribeConsumers(ctx context.Context, ids []string, b coordinator.ConsumerBill) ([]coordinator.ConsumerDescription, error) {
-	if !c.wait(ctx) {
-		return nil, errors.Join(errStopped, ctx.Err())
+	if err := c.wait(ctx); err != nil {
+		return nil, err
 	}
 	return c.host.DescribeConsumers(ctx, ids, b)
 }
@@ -119,7 +119,7 @@ func (c *Coordinator) PersistsGroups() bool { return true }
 
 // SubscribedTopics implements [coordinator.Subscriptions]. It waits until the groups are loaded.
 func (c *Coordinator) SubscribedTopics(ctx context.Context, group string) []string {
-	c.wait(ctx)
+	_ = c.wait(ctx) // without groups, the host knows no topics
 	return c.host.SubscribedTopics(ctx, group)
 }
 

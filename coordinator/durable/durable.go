@@ -42,6 +42,10 @@ type Coordinator struct {
 	// has returned.
 	shutDown func()
 
+	// elsewhere is set until the promotion of a gateway that is one of several. It may never come,
+	// so nobody waits for it.
+	elsewhere atomic.Bool
+
 	ready  atomic.Bool
 	why    atomic.Pointer[string] // the last try to load failed
 	failed atomic.Bool            // the last save; the next that fail are not logged
@@ -83,9 +87,9 @@ func (c *Coordinator) save(ctx context.Context, group string, state []byte) erro
 	return err
 }
 
-// Healthy tells why there are no groups yet; nil when they are loaded.
+// Healthy tells why there are no groups yet; nil when they are loaded, or are another gateway's.
 func (c *Coordinator) Healthy(context.Context) error {
-	if c.ready.Load() {
+	if c.ready.Load() || c.elsewhere.Load() {
 		return nil
 	}
 	if why := c.why.Load(); why != nil {
@@ -103,6 +107,7 @@ const startPatience = 10 * time.Second
 // ledger is away for now can serve what needs no groups, so the only error is a
 // group that a newer version has saved.
 func (c *Coordinator) Start(ctx context.Context) error {
+	c.elsewhere.Store(false)
 	tried := make(chan error, 1)
 	c.tasks.Go(func() { c.run(tried) })
 	patience, cancel := context.WithTimeout(ctx, startPatience)

@@ -8,6 +8,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/internal/common/format"
 )
 
@@ -86,19 +87,19 @@ func (c *Coordinator) loadOnce() (n int, err error) {
 	return n, nil
 }
 
-// wait waits for the groups. It reports false when ctx ends before.
-func (c *Coordinator) wait(ctx context.Context) bool {
-	select {
-	case <-c.loaded:
-		return true
-	default:
+// wait waits for the groups. It fails if they are another gateway's, or ctx ends before.
+func (c *Coordinator) wait(ctx context.Context) error {
+	switch {
+	case c.ready.Load():
+		return nil
+	case c.elsewhere.Load():
+		return coordinator.ErrNotCoordinator
 	}
 	select {
 	case <-c.loaded:
-		return true
+		return nil
 	case <-ctx.Done():
-		return false
 	case <-c.ctx.Done():
-		return false
 	}
+	return errors.Join(errStopped, ctx.Err())
 }

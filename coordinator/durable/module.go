@@ -18,6 +18,8 @@ type Params struct {
 	Lifecycle fx.Lifecycle
 	// Shutdowner ends the program when a group turns out to be in a newer format.
 	Shutdowner fx.Shutdowner
+	// Promotion delays the start if several gateways are active.
+	Promotion coordinator.Promotion `optional:"true"`
 }
 
 // Module provides the durable coordinator, whatever groups.coordinator says. It
@@ -42,6 +44,11 @@ var Candidate = fx.Provide(func(p Params, plugins host.Plugins) (chosen.Out, err
 func provide(p Params, options []host.Option) coordinator.Coordinator {
 	c := New(p.Config, p.Ledger, p.Log.Named("groups"), options...)
 	c.shutDown = func() { _ = p.Shutdowner.Shutdown(fx.ExitCode(1)) }
-	p.Lifecycle.Append(fx.StartStopHook(c.Start, c.Stop))
+	if p.Promotion == nil {
+		p.Lifecycle.Append(fx.StartStopHook(c.Start, c.Stop))
+	} else {
+		c.elsewhere.Store(true)
+		p.Promotion.Run(c.Start, c.Stop)
+	}
 	return c
 }

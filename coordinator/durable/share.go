@@ -2,7 +2,6 @@ package durable
 
 import (
 	"context"
-	"errors"
 
 	"github.com/iggykafka/gateway/coordinator"
 )
@@ -20,8 +19,8 @@ func (c *Coordinator) ShareHeartbeat(ctx context.Context, r coordinator.ShareHea
 // DescribeShareGroups implements [coordinator.ShareGroups]. It waits until the groups are
 // loaded.
 func (c *Coordinator) DescribeShareGroups(ctx context.Context, ids []string, b coordinator.Budget) ([]coordinator.ShareDescription, error) {
-	if !c.wait(ctx) {
-		return nil, errors.Join(errStopped, ctx.Err())
+	if err := c.wait(ctx); err != nil {
+		return nil, err
 	}
 	return c.host.DescribeShareGroups(ctx, ids, b)
 }

@@ -13,6 +13,9 @@ const (
 	// CoordinatorNotAvailable reports a storage failure, after which the request may still
 	// take effect, or a limit that all transactions share. The request is safe to retry.
 	CoordinatorNotAvailable Code = 15
+	// NotCoordinator reports that the gateway is one of several, and not their controller. Add
+	// and Verify never return it, because they work on every gateway.
+	NotCoordinator Code = 16
 	// UnknownMemberID reports offsets that may be stale; see OffsetsRequest.VolatileGroup.
 	UnknownMemberID Code = 25
 	// InvalidCommitOffsetSize reports that the store has no room for more committed offsets.
@@ -35,6 +38,7 @@ var codeNames = map[Code]string{
 	None:                      "NONE",
 	CoordinatorLoadInProgress: "COORDINATOR_LOAD_IN_PROGRESS",
 	CoordinatorNotAvailable:   "COORDINATOR_NOT_AVAILABLE",
+	NotCoordinator:            "NOT_COORDINATOR",
 	UnknownMemberID:           "UNKNOWN_MEMBER_ID",
 	InvalidCommitOffsetSize:   "INVALID_COMMIT_OFFSET_SIZE",
 	InvalidRequest:            "INVALID_REQUEST",

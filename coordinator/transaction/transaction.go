@@ -54,7 +54,8 @@ type Describer interface {
 // PendingOffsets tells OffsetFetch which committed offsets may be about to change.
 type PendingOffsets interface {
 	// Pending returns the partitions for which an unfinished transaction holds an offset of
-	// the group. It does no I/O. The only refusal is CoordinatorLoadInProgress.
+	// the group. It does no I/O. The only refusals are CoordinatorLoadInProgress and
+	// NotCoordinator.
 	//
 	// Call it before reading the committed offsets. In the other order, a transaction
 	// could complete between the two calls, and a stale offset would pass as stable.

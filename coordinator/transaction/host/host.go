@@ -105,17 +105,38 @@ func (h *Host) Start(ctx context.Context) error {
 	return nil
 }
 
+// TakeOver is Start for a store whose partitions are on other gateways. It waits for none of
+// them: orphaned transactions are ended in the background, while requests are served.
+func (h *Host) TakeOver(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, lifecycleTimeout)
+	defer cancel()
+	err := h.load(ctx)
+	if errors.Is(err, format.ErrNewer) {
+		return err
+	}
+	h.loaded.Store(err == nil)
+	h.tasks.Go(func() {
+		h.retryRecovery(h.attemptRecovery())
+		h.repair()
+	})
+	return nil
+}
+
+func (h *Host) attemptRecovery() error {
+	ctx, cancel := context.WithTimeout(h.ctx, operationTimeout)
+	defer cancel()
+	return h.recover(ctx)
+}
+
 func (h *Host) retryRecovery(err error) {
-	for err != nil {
+	for err != nil && h.ctx.Err() == nil {
 		h.log.Warn("cannot recover transactions yet; retrying", zap.Error(err))
 		select {
 		case <-h.ctx.Done():
 			return
 		case <-time.After(retryInterval):
 		}
-		ctx, cancel := context.WithTimeout(h.ctx, operationTimeout)
-		err = h.recover(ctx)
-		cancel()
+		err = h.attemptRecovery()
 	}
 }
 

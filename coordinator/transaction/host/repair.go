@@ -24,9 +24,7 @@ func (h *Host) repair() {
 		select {
 		case <-h.ctx.Done():
 		case <-time.After(repairInterval):
-			ctx, cancel := context.WithTimeout(h.ctx, operationTimeout)
-			h.warnOfRepair(h.endOrphans(ctx))
-			cancel()
+			h.warnOfRepair(h.attemptRecovery())
 		}
 	}
 }

@@ -4,14 +4,15 @@ import "fmt"
 
 // The kinds of backend.Entries that the gateway itself stores.
 const (
-	KindACL            = "acl"
-	KindBrokerConfigs  = "broker-configs"
-	KindClientMetrics  = "client-metrics"
-	KindGroupConfigs   = "group-configs"
-	KindQuota          = "quota"
-	KindSCRAM          = "scram"
-	KindSharePartition = "share-partition"
-	KindTransaction    = "transaction"
+	KindACL              = "acl"
+	KindBrokerConfigs    = "broker-configs"
+	KindClientMetrics    = "client-metrics"
+	KindCoordinatorEpoch = "coordinator-epoch"
+	KindGroupConfigs     = "group-configs"
+	KindQuota            = "quota"
+	KindSCRAM            = "scram"
+	KindSharePartition   = "share-partition"
+	KindTransaction      = "transaction"
 )
 
 // SCRAMSecret names the one entry of KindSCRAM that is not a credential. Its
@@ -21,7 +22,7 @@ const SCRAMSecret = "fakes"
 var entryFormats = map[string]Format{
 	KindACL: ACL, KindQuota: Quota, KindSCRAM: Credential, KindTransaction: Transaction,
 	KindBrokerConfigs: Configs, KindClientMetrics: Configs, KindGroupConfigs: Configs,
-	KindSharePartition: SharePartition,
+	KindSharePartition: SharePartition, KindCoordinatorEpoch: Transaction,
 }
 
 // CheckEntry checks a value of backend.Entries and names the entry in its error.

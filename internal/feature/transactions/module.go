@@ -9,6 +9,8 @@ import (
 	"github.com/iggykafka/gateway/coordinator/transaction/host"
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/dispatch"
+	"github.com/iggykafka/gateway/internal/common/peer"
+	"github.com/iggykafka/gateway/internal/common/roles"
 	"github.com/iggykafka/gateway/internal/common/txnapi"
 )
 
@@ -31,8 +33,10 @@ func attach(p gatewayParams) dispatch.Values {
 
 type params struct {
 	fx.In
-	Config    transaction.Config `optional:"true"`
-	Backend   backend.Backend    `optional:"true"`
+	Config    transaction.Config    `optional:"true"`
+	Backend   backend.Backend       `optional:"true"`
+	Promotion coordinator.Promotion `optional:"true"`
+	Peers     *peer.Node            `optional:"true"`
 	Log       *zap.Logger
 	Lifecycle fx.Lifecycle
 }
@@ -46,6 +50,10 @@ func provide(p params) transaction.Coordinator {
 		p.Config = transaction.DefaultConfig()
 	}
 	h := host.New(p.Config, store, p.Log.Named("transactions"))
-	p.Lifecycle.Append(fx.StartStopHook(h.Start, h.Stop))
-	return h
+	if p.Promotion == nil {
+		p.Lifecycle.Append(fx.StartStopHook(h.Start, h.Stop))
+		return h
+	}
+	p.Promotion.Run(h.TakeOver, h.Stop)
+	return newForwarder(h, roles.Of(p.Backend), p.Peers)
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/iggykafka/gateway/coordinator/transaction/host"
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/internal/common/format"
+	"github.com/iggykafka/gateway/internal/common/roles"
 )
 
 // store implements host.Store on a backend.
@@ -32,23 +33,31 @@ func NewStore(b backend.Backend) (host.Store, bool) {
 	if !ok {
 		return nil, false
 	}
-	return &store{backend: b, logs: logs}, true
+	s := &store{backend: b, logs: logs}
+	if r := roles.Of(b); r != nil {
+		return newRemoteStore(s, r), true
+	}
+	return s, true
 }
 
 func (s *store) Load(ctx context.Context) (map[string][]byte, error) {
 	return s.backend.Entries(ctx, format.KindTransaction)
 }
 
-// Save first waits for the outcome of failed saves, so that none of them can overwrite
-// this one later.
 func (s *store) Save(ctx context.Context, id string, state []byte) error {
+	return s.save(ctx, format.KindTransaction, id, state)
+}
+
+// save first waits for the outcome of failed saves, so that none of them can overwrite
+// this one later.
+func (s *store) save(ctx context.Context, kind, name string, value []byte) error {
 	if failed := s.failedSaves.Load(); failed != s.settledSaves.Load() {
-		if err := s.backend.ChangeEntries(ctx, format.KindTransaction, nil); err != nil {
+		if err := s.backend.ChangeEntries(ctx, kind, nil); err != nil {
 			return err
 		}
 		s.settledSaves.Store(failed)
 	}
-	err := s.backend.ChangeEntries(ctx, format.KindTransaction, map[string][]byte{id: state})
+	err := s.backend.ChangeEntries(ctx, kind, map[string][]byte{name: value})
 	if err != nil {
 		s.failedSaves.Add(1)
 	}
@@ -60,41 +69,57 @@ func (s *store) NewProducerID(ctx context.Context) (int64, error) {
 }
 
 func (s *store) WriteMarkers(ctx context.Context, m host.Marker, partitions []transaction.Partition) (failed []transaction.Partition, first error) {
-	markers := make([]backend.Marker, len(partitions))
-	for i, p := range partitions {
-		markers[i] = backend.Marker{
-			Partition: backend.Partition(p), ProducerID: m.Producer.ID, ProducerEpoch: m.Producer.Epoch,
-			Commit: m.Commit, EpochPerTransaction: m.Bumped,
-		}
-	}
+	markers := toMarkers(m, partitions, 0)
 	for i, err := range s.logs.WriteMarkers(ctx, markers) {
 		if errors.Is(err, backend.ErrCoordinatorFenced) {
 			err = s.writeWithLatestEpoch(ctx, markers[i])
 		}
-		switch {
-		case err == nil, errors.Is(err, backend.ErrInvalidProducerEpoch):
-		case errors.Is(err, backend.ErrUnknownTopic), errors.Is(err, backend.ErrUnknownPartition):
-		default:
+		if !marked(err) && !unknown(err) {
 			failed, first = append(failed, partitions[i]), cmp.Or(first, err)
 		}
 	}
 	return failed, first
 }
 
-// writeWithLatestEpoch repeats a marker with the coordinator epoch of the producer's last
-// one. There is only one coordinator, so a higher epoch can only come from an operator's
-// WriteTxnMarkers request, and it must not leave later transactions open.
-func (s *store) writeWithLatestEpoch(ctx context.Context, m backend.Marker) error {
-	producers, err := s.logs.TransactionalProducers(ctx, m.Partition)
-	if err != nil {
-		return err
-	}
-	for _, p := range producers {
-		if p.ProducerID == m.ProducerID {
-			m.CoordinatorEpoch = p.CoordinatorEpoch
+func toMarkers(m host.Marker, partitions []transaction.Partition, coordinatorEpoch int32) []backend.Marker {
+	markers := make([]backend.Marker, len(partitions))
+	for i, p := range partitions {
+		markers[i] = backend.Marker{
+			Partition: backend.Partition(p), ProducerID: m.Producer.ID, ProducerEpoch: m.Producer.Epoch,
+			CoordinatorEpoch: coordinatorEpoch, Commit: m.Commit, EpochPerTransaction: m.Bumped,
 		}
 	}
+	return markers
+}
+
+// marked reports whether a partition has taken a marker, or a later one of the producer.
+func marked(err error) bool { return err == nil || errors.Is(err, backend.ErrInvalidProducerEpoch) }
+
+// unknown reports whether a partition was not found.
+func unknown(err error) bool {
+	return errors.Is(err, backend.ErrUnknownTopic) || errors.Is(err, backend.ErrUnknownPartition)
+}
+
+// writeWithLatestEpoch repeats a marker with the coordinator epoch of the producer's last
+// one. There is only one coordinator, so a higher epoch can only come from an operator's
+// WriteTxnMarkers request or from a time with several gateways, and it must not leave later
+// transactions open.
+func (s *store) writeWithLatestEpoch(ctx context.Context, m backend.Marker) (err error) {
+	if m.CoordinatorEpoch, err = s.latestEpoch(ctx, m); err != nil {
+		return err
+	}
 	return s.logs.WriteMarkers(ctx, []backend.Marker{m})[0]
+}
+
+// latestEpoch returns the coordinator epoch of the last marker of m's producer and partition.
+func (s *store) latestEpoch(ctx context.Context, m backend.Marker) (int32, error) {
+	producers, err := s.logs.TransactionalProducers(ctx, m.Partition)
+	for _, p := range producers {
+		if p.ProducerID == m.ProducerID {
+			return p.CoordinatorEpoch, err
+		}
+	}
+	return m.CoordinatorEpoch, err
 }
 
 func (s *store) OpenTransactions(ctx context.Context) ([]host.OpenTransaction, error) {
@@ -119,7 +144,7 @@ func (s *store) StillOpen(ctx context.Context, t host.OpenTransaction) (bool, er
 // producers returns none for a partition that is deleted or offline.
 func (s *store) producers(ctx context.Context, p backend.Partition) ([]backend.TransactionalProducer, error) {
 	producers, err := s.logs.TransactionalProducers(ctx, p)
-	if errors.Is(err, backend.ErrUnknownTopic) || errors.Is(err, backend.ErrUnknownPartition) || errors.Is(err, backend.ErrStorage) {
+	if unknown(err) || errors.Is(err, backend.ErrStorage) {
 		return nil, nil
 	}
 	return producers, err

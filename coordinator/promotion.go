@@ -1,0 +1,22 @@
+package coordinator
+
+import (
+	"context"
+	"errors"
+)
+
+// ErrNotCoordinator means that another gateway hosts the groups, or that none does yet.
+var ErrNotCoordinator = errors.New("this gateway is not the coordinator")
+
+// Promotion runs a coordinator on the controller, the one of several active gateways that
+// hosts all groups. It is nil if the gateway is the only active one.
+//
+// A coordinator that loads state or works in the background takes a Promotion from fx, as an
+// optional dependency, and uses it in place of lifecycle hooks. Until the promotion, no client
+// request reaches a coordinator, and its [Ledger] refuses every call.
+type Promotion interface {
+	// Run has start called when this gateway becomes the controller, which it then stays. An
+	// error makes it give up that role. If start was called, stop is called after it has
+	// returned, when the gateway stops. Call Run from a constructor.
+	Run(start, stop func(context.Context) error)
+}

@@ -1,0 +1,49 @@
+package coordinators
+
+import (
+	"context"
+	"sync/atomic"
+	"time"
+
+	"github.com/iggykafka/gateway/coordinator"
+	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/internal/common/roles"
+)
+
+// Ledger returns the backend as group coordinators see it. With several active gateways, it
+// returns backend.ErrNotController until the promotion. The backend would send the calls to the
+// controller, so a coordinator that ignores [coordinator.Promotion] could load groups that are
+// outdated by its turn, or expire the offsets of a group whose members it does not know.
+func Ledger(b backend.Backend) coordinator.Ledger {
+	r := roles.Of(b)
+	if r == nil {
+		return b
+	}
+	return ledger{b, promoted(r)}
+}
+
+type ledger struct {
+	store    coordinator.Ledger
+	promoted *atomic.Bool
+}
+
+func (l ledger) EachGroup(ctx context.Context, each func(group string, state []byte) error) error {
+	if !l.promoted.Load() {
+		return backend.ErrNotController
+	}
+	return l.store.EachGroup(ctx, each)
+}
+
+func (l ledger) SaveGroup(ctx context.Context, group string, state []byte) error {
+	if !l.promoted.Load() {
+		return backend.ErrNotController
+	}
+	return l.store.SaveGroup(ctx, group, state)
+}
+
+func (l ledger) ExpireOffsets(ctx context.Context, group string, before time.Time, keep func(topic string) bool) (int, error) {
+	if !l.promoted.Load() {
+		return 0, backend.ErrNotController
+	}
+	return l.store.ExpireOffsets(ctx, group, before, keep)
+}

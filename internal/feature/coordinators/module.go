@@ -1,0 +1,43 @@
+// Package coordinators confines the group and transaction coordinators to the controller, when
+// several gateways are active. It starts them at the promotion, and until then keeps client
+// requests from them and them from the store.
+package coordinators
+
+import (
+	"context"
+
+	"go.uber.org/fx"
+
+	"github.com/iggykafka/gateway/coordinator"
+	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/handler"
+	"github.com/iggykafka/gateway/internal/common/roles"
+	"github.com/iggykafka/gateway/internal/util/chain"
+)
+
+// Module provides the coordinator.Promotion, and wraps the handlers of the coordinators' APIs.
+// It does neither if the gateway is the only active one.
+var Module = fx.Module("coordinators", fx.Provide(provide))
+
+type params struct {
+	fx.In
+	Backend   backend.Backend `optional:"true"`
+	Lifecycle fx.Lifecycle
+}
+
+type results struct {
+	fx.Out
+	Promotion coordinator.Promotion
+	Links     []chain.Link[handler.Handler] `group:"gateway.links,flatten"`
+}
+
+func provide(p params) results {
+	r := roles.Of(p.Backend)
+	if r == nil {
+		return results{}
+	}
+	// The link has no position, so it is the outermost: no plugin sees a misdirected request.
+	link := chain.Link[handler.Handler]{Plugin: "coordinators", Wrap: newGate(r).wrap, Concurrent: true, ShareGroups: true}
+	onStop := func(stop func(context.Context) error) { p.Lifecycle.Append(fx.StopHook(stop)) }
+	return results{Promotion: promotion{r, onStop}, Links: []chain.Link[handler.Handler]{link}}
+}

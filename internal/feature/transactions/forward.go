@@ -1,0 +1,152 @@
+package transactions
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/iggykafka/gateway/coordinator/transaction"
+	"github.com/iggykafka/gateway/coordinator/transaction/host"
+	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/internal/common/peer"
+	"github.com/iggykafka/gateway/internal/common/roles"
+)
+
+// peerTimeout bounds a call that another gateway serves. It is well below the clients' request
+// timeout, so that a gateway that hangs costs them a retriable error and not their connection.
+const peerTimeout = 5 * time.Second
+
+const (
+	addMethod    peer.Method[transaction.AddRequest, transaction.Code] = "transactions.Add"
+	verifyMethod peer.Method[verifyRequest, []transaction.Code]        = "transactions.Verify"
+)
+
+type verifyRequest struct {
+	ID         string
+	Producer   transaction.Producer
+	Partitions []transaction.Partition
+}
+
+// forwarder is the transaction coordinator of one of several active gateways. On the controller,
+// it is the host. Elsewhere it sends the two calls that Produce makes to the controller, and
+// refuses the rest with NotCoordinator.
+type forwarder struct {
+	host  *host.Host
+	roles roles.Roles
+	peers *peer.Node // nil: no other gateway can be reached
+}
+
+var (
+	_ transaction.Coordinator   = (*forwarder)(nil)
+	_ transaction.ExpiryCounter = (*forwarder)(nil)
+)
+
+func newForwarder(h *host.Host, r roles.Roles, peers *peer.Node) *forwarder {
+	f := &forwarder{h, r, peers}
+	if peers != nil {
+		addMethod.Handle(peers, f.addHere)
+		verifyMethod.Handle(peers, f.verifyHere)
+	}
+	return f
+}
+
+func (f *forwarder) Add(ctx context.Context, r transaction.AddRequest) transaction.Code {
+	code, err := onController(ctx, f, addMethod, f.addHere, r)
+	if err != nil {
+		return transaction.CoordinatorNotAvailable
+	}
+	return code
+}
+
+func (f *forwarder) Verify(ctx context.Context, id string, p transaction.Producer, partitions []transaction.Partition) []transaction.Code {
+	codes, err := onController(ctx, f, verifyMethod, f.verifyHere, verifyRequest{id, p, partitions})
+	if err != nil || len(codes) != len(partitions) {
+		return slices.Repeat([]transaction.Code{transaction.CoordinatorNotAvailable}, len(partitions))
+	}
+	return codes
+}
+
+func (f *forwarder) addHere(ctx context.Context, r transaction.AddRequest) (transaction.Code, error) {
+	return f.host.Add(ctx, r), f.stillController()
+}
+
+func (f *forwarder) verifyHere(ctx context.Context, r verifyRequest) ([]transaction.Code, error) {
+	return f.host.Verify(ctx, r.ID, r.Producer, r.Partitions), f.stillController()
+}
+
+// stillController is checked after the host has responded. It may do so from memory, which is
+// outdated if the gateway has lost its lease.
+func (f *forwarder) stillController() error {
+	if !roles.IsController(f.roles) {
+		return backend.ErrNotController
+	}
+	return nil
+}
+
+// onController calls a method on the controller. here is its handler on this gateway.
+func onController[Request, Response any](
+	ctx context.Context, f *forwarder, method peer.Method[Request, Response], here func(context.Context, Request) (Response, error), r Request,
+) (none Response, _ error) {
+	m := f.roles.Membership()
+	if m.Controller == m.Self {
+		return here(ctx, r)
+	}
+	address := f.roles.PeerAddress(m.Controller)
+	if f.peers == nil || address == "" {
+		return none, backend.ErrNotController
+	}
+	ctx, cancel := context.WithTimeout(ctx, peerTimeout)
+	defer cancel()
+	return method.Call(ctx, f.peers, address, r)
+}
+
+func (f *forwarder) Init(ctx context.Context, r transaction.InitRequest) (transaction.Producer, transaction.Code) {
+	if !roles.IsController(f.roles) {
+		return transaction.NoProducer(), transaction.NotCoordinator
+	}
+	return f.host.Init(ctx, r)
+}
+
+func (f *forwarder) CommitOffsets(ctx context.Context, r transaction.OffsetsRequest) transaction.Code {
+	if !roles.IsController(f.roles) {
+		return transaction.NotCoordinator
+	}
+	return f.host.CommitOffsets(ctx, r)
+}
+
+func (f *forwarder) DropPending(ctx context.Context, group string, partitions []transaction.Partition) (bool, transaction.Code) {
+	if !roles.IsController(f.roles) {
+		return false, transaction.NotCoordinator
+	}
+	return f.host.DropPending(ctx, group, partitions)
+}
+
+func (f *forwarder) End(ctx context.Context, r transaction.EndRequest) (transaction.Producer, transaction.Code) {
+	if !roles.IsController(f.roles) {
+		return transaction.NoProducer(), transaction.NotCoordinator
+	}
+	return f.host.End(ctx, r)
+}
+
+func (f *forwarder) Describe(ctx context.Context, id string) (transaction.Description, transaction.Code) {
+	if !roles.IsController(f.roles) {
+		return transaction.Description{}, transaction.NotCoordinator
+	}
+	return f.host.Describe(ctx, id)
+}
+
+func (f *forwarder) List(ctx context.Context) ([]transaction.Description, transaction.Code) {
+	if !roles.IsController(f.roles) {
+		return nil, transaction.NotCoordinator
+	}
+	return f.host.List(ctx)
+}
+
+func (f *forwarder) Pending(group string) (map[transaction.Partition]bool, transaction.Code) {
+	if !roles.IsController(f.roles) {
+		return nil, transaction.NotCoordinator
+	}
+	return f.host.Pending(group)
+}
+
+func (f *forwarder) ExpiredEarly() uint64 { return f.host.ExpiredEarly() }

@@ -1,0 +1,105 @@
+package transactions
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/iggykafka/gateway/coordinator/transaction"
+	"github.com/iggykafka/gateway/coordinator/transaction/host"
+	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/internal/common/roles"
+)
+
+// remoteStore is the store of a controller, whose partitions other gateways lead. A leader may
+// hang, may lag behind the controller's topics, and may get a call long after it was given up.
+type remoteStore struct {
+	*store
+	roles roles.Roles
+	epoch *coordinatorEpoch
+}
+
+func newRemoteStore(s *store, r roles.Roles) *remoteStore {
+	s.logs = boundedLogs{s.logs}
+	return &remoteStore{s, r, newCoordinatorEpoch(s, r)}
+}
+
+func (s *remoteStore) WriteMarkers(ctx context.Context, m host.Marker, partitions []transaction.Partition) (failed []transaction.Partition, first error) {
+	epoch, err := s.epoch.current(ctx)
+	if err != nil {
+		return partitions, err
+	}
+	markers := toMarkers(m, partitions, epoch)
+	for i, err := range s.write(ctx, markers) {
+		if errors.Is(err, backend.ErrCoordinatorFenced) {
+			err = s.overtake(ctx, markers[i])
+		}
+		if !marked(err) && (!unknown(err) || !s.deleted(ctx, markers[i].Partition)) {
+			failed, first = append(failed, partitions[i]), cmp.Or(first, err)
+		}
+	}
+	return failed, first
+}
+
+// write retires the epoch of every marker that may still arrive.
+func (s *remoteStore) write(ctx context.Context, markers []backend.Marker) []error {
+	errs := s.logs.WriteMarkers(ctx, markers)
+	for i, err := range errs {
+		refused := unknown(err) || errors.Is(err, backend.ErrUnavailable) || errors.Is(err, backend.ErrCoordinatorFenced)
+		if !marked(err) && !refused || errors.Is(err, backend.ErrOutcomeUnknown) {
+			s.epoch.retire(markers[i].CoordinatorEpoch)
+		}
+	}
+	return errs
+}
+
+// overtake repeats a marker that was fenced. The higher epoch is that of a later controller, or
+// of an operator's WriteTxnMarkers request. Only in the second case can this one raise its own.
+func (s *remoteStore) overtake(ctx context.Context, m backend.Marker) error {
+	latest, err := s.latestEpoch(ctx, m)
+	if err != nil {
+		return err
+	}
+	if m.CoordinatorEpoch, err = s.epoch.raise(ctx, latest); err != nil {
+		return err
+	}
+	return s.write(ctx, []backend.Marker{m})[0]
+}
+
+// deleted reports whether a partition certainly does not exist.
+func (s *remoteStore) deleted(ctx context.Context, p backend.Partition) bool {
+	if s.roles.Sync(ctx) != nil {
+		return false
+	}
+	topic, err := s.backend.TopicByID(ctx, p.Topic)
+	return errors.Is(err, backend.ErrUnknownTopic) || err == nil && p.Index >= topic.Partitions
+}
+
+// StillOpen decides that a transaction is ended as an orphan. To a controller that has been
+// replaced without noticing, its successor's live transactions look like orphans, and no marker
+// has fenced it in their partitions yet. So it proves its role with a write, after it has looked.
+func (s *remoteStore) StillOpen(ctx context.Context, t host.OpenTransaction) (bool, error) {
+	if open, err := s.store.StillOpen(ctx, t); err != nil || !open {
+		return false, err
+	}
+	if _, err := s.epoch.raise(ctx, 0); err != nil {
+		return false, fmt.Errorf("confirm that this gateway is the controller: %w", err)
+	}
+	return true, nil
+}
+
+// boundedLogs keeps a leader that hangs from holding an ID's lock and a background worker for long.
+type boundedLogs struct{ backend.Transactions }
+
+func (l boundedLogs) WriteMarkers(ctx context.Context, markers []backend.Marker) []error {
+	ctx, cancel := context.WithTimeout(ctx, peerTimeout)
+	defer cancel()
+	return l.Transactions.WriteMarkers(ctx, markers)
+}
+
+func (l boundedLogs) TransactionalProducers(ctx context.Context, p backend.Partition) ([]backend.TransactionalProducer, error) {
+	ctx, cancel := context.WithTimeout(ctx, peerTimeout)
+	defer cancel()
+	return l.Transactions.TransactionalProducers(ctx, p)
+}
