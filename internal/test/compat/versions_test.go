@@ -66,5 +66,13 @@ func TestEveryJournalVersionHasAFixture(t *testing.T) {
 			}
 		}
 	}
+	// The journal's tests decode the records that no release has written yet.
+	unreleased, err := filepath.Glob("../../../core/backend/iggy/journal/testdata/records/*.bin")
+	require.NoError(t, err)
+	for _, path := range unreleased {
+		record, err := os.ReadFile(path)
+		require.NoError(t, err)
+		versions = append(versions, int(record[len("KGJ")]))
+	}
 	requireEveryVersion(t, format.JournalRecord, versions)
 }

@@ -83,7 +83,7 @@ func (j *Journal) attempt(ctx context.Context) error {
 		if l.state.lost != lost {
 			return errMoved // a new replay shows whether the records are lost for good
 		}
-		j.log, j.extended = l, l.state.extended
+		j.log, j.inherited = l, max(j.inherited, l.state.version)
 		claimed := time.Now()
 		if err := j.claim(ctx, l); err != nil {
 			return err

@@ -8,9 +8,9 @@ import (
 
 // decoder takes a body apart. After the first fault it gives zeros.
 type decoder struct {
-	left     []byte
-	failed   bool
-	extended bool // the record has version 2
+	left    []byte
+	failed  bool
+	version byte // of the record
 }
 
 func (d *decoder) bytes(n uint64) []byte {
@@ -99,9 +99,12 @@ func (l Lease) append(b []byte) []byte {
 	for _, a := range l.addresses {
 		b = appendString(b, a)
 	}
-	if l.extended {
+	if l.version >= extendedVersion {
 		// Rounded up, so that nobody waits less than the owner assumes.
 		b = binary.AppendUvarint(b, uint64((l.duration+time.Millisecond-1)/time.Millisecond))
+	}
+	if l.version >= peerVersion {
+		b = appendString(b, l.PeerAddress)
 	}
 	return b
 }
@@ -118,8 +121,12 @@ func (d *decoder) lease() Lease {
 	for range min(d.count(1), maxAddresses) {
 		l.addresses = append(l.addresses, d.string())
 	}
-	if l.extended = d.extended; l.extended {
+	if d.version >= extendedVersion {
+		l.version = d.version
 		l.duration = time.Duration(min(d.uvarint(), math.MaxInt32)) * time.Millisecond
+	}
+	if d.version >= peerVersion {
+		l.PeerAddress = d.string()
 	}
 	return l
 }

@@ -78,6 +78,9 @@ type Options struct {
 	Standby bool
 	// Follower, if set, receives the progress of a standby.
 	Follower *Follower
+	// PeerAddress, if set, is where other active gateways reach this one. It is stored in the
+	// lease, which raises the journal's format to version 3 for good. It needs Standby.
+	PeerAddress string
 }
 
 const (
@@ -133,7 +136,7 @@ type Journal struct {
 	// the log. The rest may look released, but that gateway is about to repair it.
 	leasedUntil time.Time
 	short       bool // the server has lost the end of the log
-	extended    bool // leases are written in record version 2
+	inherited   byte // the highest version of an earlier owner's lease
 }
 
 // commit is a call of Commit.
@@ -184,6 +187,15 @@ func (j *Journal) Get(key string) ([]byte, bool) { return j.content.get(key) }
 func (j *Journal) Scan(prefix string) iter.Seq2[string, []byte] {
 	return func(yield func(string, []byte) bool) { scan(j.content.moment(), prefix)(yield) }
 }
+
+// Holder returns the random ID under which this gateway holds the lease; see Follower.Holder.
+func (j *Journal) Holder() uuid.UUID { return j.id }
+
+// Watch passes the whole content to changed, and then every commit as it becomes visible, in
+// order and before its caller returns. That includes commits whose outcome was unknown, and those
+// that a repair of the log finds. changed must be quick, and must neither use the journal nor
+// modify its argument. It replaces an earlier function, and nil ends the calls.
+func (j *Journal) Watch(changed func([]Change)) { j.content.watch(changed) }
 
 // Size returns the bytes of all keys and values, which are in memory.
 func (j *Journal) Size() int64 {

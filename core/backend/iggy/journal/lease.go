@@ -16,11 +16,13 @@ type Lease struct {
 	Host  string
 	PID   int
 	Since time.Time
+	// PeerAddress is the owner's Options.PeerAddress.
+	PeerAddress string
 	// addresses are the owner's ends of its connections, as the server lists
 	// them; empty when the owner could not find that out.
 	addresses []string
-	// extended is true if the lease is stored in record version 2, which has its duration.
-	extended bool
+	// version is the record version that the lease is stored in, or 0 for the first.
+	version byte
 	// duration is the owner's Options.LeaseTime, or 0 for an untimed lease.
 	duration time.Duration
 }
@@ -67,8 +69,20 @@ func (j *Journal) lease(ctx context.Context) Lease {
 	}
 	return Lease{
 		Host: j.opts.Host, PID: j.opts.PID, Since: j.since, addresses: j.own.listed,
-		extended: j.extended || j.opts.LeaseTime > 0, duration: j.opts.LeaseTime,
+		version: j.leaseVersion(), duration: j.opts.LeaseTime, PeerAddress: j.opts.PeerAddress,
 	}
+}
+
+// leaseVersion returns the record version that this owner needs, or a higher one that the
+// journal has had. A gateway that has to refuse the journal once has to refuse it for good.
+func (j *Journal) leaseVersion() byte {
+	switch {
+	case j.opts.PeerAddress != "":
+		return peerVersion
+	case j.opts.LeaseTime > 0:
+		return max(j.inherited, extendedVersion)
+	}
+	return j.inherited
 }
 
 // expiry returns how long an owner has to be silent before another gateway may claim its lease.

@@ -19,6 +19,9 @@ const (
 	// extendedVersion is for records whose lease has a duration. Gateways that would not
 	// respect that duration or the writer fences refuse it.
 	extendedVersion = 2
+	// peerVersion is for records whose lease also has a peer address. Gateways that would not
+	// wait for the leases of other active gateways refuse it.
+	peerVersion = 3
 	// headerSize: magic 3, version 1, CRC 4, kind 1, owner 16, seq 8, acked 8.
 	headerSize = 41
 	crcAt      = 4
@@ -113,11 +116,7 @@ func (r *record) appendBody(b []byte) []byte {
 func (r *record) encode() []byte {
 	b := make([]byte, 0, headerSize+len(r.changes)+64)
 	b = append(b, magic...)
-	version := byte(recordVersion)
-	if r.lease.extended {
-		version = extendedVersion
-	}
-	b = append(b, version, 0, 0, 0, 0, byte(r.kind))
+	b = append(b, max(recordVersion, r.lease.version), 0, 0, 0, 0, byte(r.kind))
 	b = append(b, r.owner[:]...)
 	b = binary.LittleEndian.AppendUint64(b, r.seq)
 	b = binary.LittleEndian.AppendUint64(b, r.acked)
@@ -150,9 +149,9 @@ func decode(payload []byte) (record, error) {
 		seq:   binary.LittleEndian.Uint64(payload[25:]),
 		acked: binary.LittleEndian.Uint64(payload[33:]),
 	}
-	d := decoder{left: payload[headerSize:], extended: version == extendedVersion}
+	d := decoder{left: payload[headerSize:], version: version}
 	r.body(&d)
-	if d.failed || len(d.left) > 0 || d.extended != r.lease.extended {
+	if d.failed || len(d.left) > 0 || version != max(recordVersion, r.lease.version) {
 		return record{}, errDamaged
 	}
 	return r, nil

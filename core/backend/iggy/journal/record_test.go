@@ -92,7 +92,7 @@ func FuzzDecode(f *testing.F) {
 		if mend && len(payload) >= headerSize {
 			payload = append([]byte(nil), payload...)
 			copy(payload, magic)
-			payload[3] = min(max(payload[3], recordVersion), extendedVersion)
+			payload[3] = min(max(payload[3], recordVersion), peerVersion)
 			sum := checksum(payload)
 			payload[4], payload[5], payload[6], payload[7] = byte(sum), byte(sum>>8), byte(sum>>16), byte(sum>>24)
 		}

@@ -7,10 +7,12 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/google/uuid"
 	"go.uber.org/zap"
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/notify"
 )
 
 // followInterval is the time between two polls of a standby.
@@ -21,12 +23,16 @@ var errResync = errors.New("the standby has to read the journal again")
 
 // Follower reports the progress of a standby while Open waits. The zero value is ready to
 // use, and it is safe for concurrent use.
-type Follower struct{ last atomic.Pointer[sighting] }
+type Follower struct {
+	last     atomic.Pointer[sighting]
+	replaced notify.Signal
+}
 
 // sighting is a successful poll of the journal.
 type sighting struct {
-	owner Lease
-	at    time.Time
+	holder uuid.UUID
+	owner  Lease
+	at     time.Time
 }
 
 // Owner returns the active gateway. ok is false unless the standby has read the journal to
@@ -39,13 +45,23 @@ func (f *Follower) Owner(within time.Duration) (owner Lease, ok bool) {
 	return last.owner, true
 }
 
+// Holder returns the Journal.Holder and the peer address of the last owner that the standby has
+// seen, or zero values. replaced is closed when it has seen another.
+func (f *Follower) Holder() (id uuid.UUID, peerAddress string, replaced <-chan struct{}) {
+	replaced = f.replaced.Next()
+	if last := f.last.Load(); last != nil {
+		return last.holder, last.owner.PeerAddress, replaced
+	}
+	return uuid.Nil, "", replaced
+}
+
 // standBy follows the log until its lease is released or has expired. The lease time counts
 // from when the owner's last record was read, which is after the owner sent it.
 func (j *Journal) standBy(ctx context.Context, l *topicLog) error {
 	s, skips := l.state, l.skips
 	heard, polled := time.Now(), time.Now()
 	for s.last != none && !s.released && polled.Sub(heard) < j.expiry(s.lease) || polled.Before(j.leasedUntil) {
-		j.noteOwner(s.lease, polled)
+		j.noteOwner(s.owner, s.lease, polled)
 		if err := sleep(ctx, followInterval); err != nil {
 			return err
 		}
@@ -76,9 +92,15 @@ func (j *Journal) standBy(ctx context.Context, l *topicLog) error {
 }
 
 // noteOwner records a successful poll, and logs a new owner.
-func (j *Journal) noteOwner(owner Lease, at time.Time) {
-	last := j.opts.Follower.last.Swap(&sighting{owner, at})
-	if last == nil || last.owner.Host != owner.Host || last.owner.PID != owner.PID {
+func (j *Journal) noteOwner(holder uuid.UUID, owner Lease, at time.Time) {
+	last := j.opts.Follower.last.Swap(&sighting{holder, owner, at})
+	if last != nil && last.holder == holder {
+		return
+	}
+	j.opts.Follower.replaced.Notify()
+	if j.opts.PeerAddress != "" && owner.PeerAddress != "" {
+		j.opts.Log.Info("found the controller", zap.String("host", owner.Host), zap.Int("pid", owner.PID), zap.String("address", owner.PeerAddress))
+	} else if last == nil || last.owner.PeerAddress != "" || last.owner.Host != owner.Host || last.owner.PID != owner.PID {
 		j.opts.Log.Info("standing by: another gateway is active", zap.String("host", owner.Host), zap.Int("pid", owner.PID),
 			zap.Duration("lease_time", j.expiry(owner)))
 	}

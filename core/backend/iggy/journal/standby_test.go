@@ -179,7 +179,7 @@ func TestRecordVersionMarksTimedLeases(t *testing.T) {
 
 func TestStoredFormatOfTimedLease(t *testing.T) {
 	t.Parallel()
-	r := record{kind: kindRenew, seq: 2, acked: 1, lease: Lease{Host: "h", PID: 7, Since: time.UnixMilli(1).UTC(), extended: true, duration: 10 * time.Second}}
+	r := record{kind: kindRenew, seq: 2, acked: 1, lease: Lease{Host: "h", PID: 7, Since: time.UnixMilli(1).UTC(), version: extendedVersion, duration: 10 * time.Second}}
 	stored, err := hex.DecodeString("4b474a026ff693030300000000000000000000000000000000020000000000000001000000000000000168070200904e")
 	require.NoError(t, err)
 	require.Equal(t, stored, r.encode())

@@ -18,7 +18,7 @@ type state struct {
 	owners   []uuid.UUID // all that there were, the present one last
 	lease    Lease
 	released bool
-	extended bool   // some lease was stored in record version 2
+	version  byte   // the highest of any lease
 	last     uint64 // the offset of the last valid record, or none
 
 	number   uint64 // of the generation
@@ -106,7 +106,7 @@ func (s *state) claim(offset uint64, r *record) bool {
 func (s *state) own(offset uint64, r *record) {
 	s.owner, s.lease, s.released, s.last = r.owner, r.lease, false, offset
 	s.owners = append(s.owners, r.owner)
-	s.extended = s.extended || r.lease.extended
+	s.version = max(s.version, r.lease.version)
 	s.seq = r.seq
 	clear(s.missing) // nobody was told that they were stored
 }

@@ -37,9 +37,10 @@ func sum(t *tree) uint32 {
 
 // live is a tree and the bytes of its keys and values.
 type live struct {
-	mu    sync.RWMutex
-	tree  *tree
-	bytes int64
+	mu      sync.RWMutex
+	tree    *tree
+	bytes   int64
+	watcher func([]Change) // may be nil
 }
 
 func newLive() *live { return &live{tree: newTree()} }
@@ -49,8 +50,12 @@ func newLive() *live { return &live{tree: newTree()} }
 func (l *live) apply(list []byte) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	var applied []Change
 	each(list, func(key, value []byte) {
 		c := Change{Key: string(key), Value: bytes.Clone(value)}
+		if l.watcher != nil {
+			applied = append(applied, c)
+		}
 		var old Change
 		if c.Value == nil {
 			old, _ = l.tree.Delete(c)
@@ -60,6 +65,24 @@ func (l *live) apply(list []byte) {
 		}
 		l.bytes -= pairSize(old)
 	})
+	if len(applied) > 0 {
+		l.watcher(applied)
+	}
+}
+
+// watch sets the watcher, and passes it all pairs.
+func (l *live) watch(watcher func([]Change)) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.watcher = watcher; watcher == nil {
+		return
+	}
+	all := make([]Change, 0, l.tree.Len())
+	l.tree.Ascend(func(c Change) bool {
+		all = append(all, c)
+		return true
+	})
+	watcher(all)
 }
 
 // size returns the number of pairs and the bytes of their keys and values.

@@ -10,9 +10,9 @@ import (
 	"github.com/iggykafka/gateway/internal/common/format"
 )
 
-// checkFormat returns an error that names the value if a newer version has written it.
+// CheckFormat returns an error that names the value if a newer version has written it.
 // Group states are opaque here. The coordinator that saved them checks them.
-func checkFormat(key string, value []byte) error {
+func CheckFormat(key string, value []byte) error {
 	kind, rest, _ := strings.Cut(key, "/")
 	switch kind + "/" {
 	case KeyTopic:
@@ -53,6 +53,14 @@ func checkFormat(key string, value []byte) error {
 		}
 	case KeyTransactions:
 		if err := format.TransactionIndex.Check(value); err != nil {
+			return fmt.Errorf("key %q: %w", key, err)
+		}
+	case KeyMember:
+		if err := format.Member.Check(value); err != nil {
+			return fmt.Errorf("key %q: %w", key, err)
+		}
+	case KeyAssignment:
+		if err := format.Assignment.Check(value); err != nil {
 			return fmt.Errorf("key %q: %w", key, err)
 		}
 	case KeyEntry:

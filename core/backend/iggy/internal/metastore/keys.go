@@ -2,12 +2,15 @@ package metastore
 
 import (
 	"encoding/binary"
+	"slices"
 	"strings"
 
 	"github.com/google/uuid"
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/core/backend/iggy/journal"
+	"github.com/iggykafka/gateway/internal/common/format"
 )
 
 // The journal's keys and key prefixes. Each comment has the rest of the key, and the value.
@@ -22,6 +25,7 @@ const (
 	KeyOffset    = "o/"        // group, topic, partition → committed offset
 	KeyGroup     = "g/"        // group → its state
 	KeyEntry     = "v/"        // kind, 0, name → value of backend.Entries
+	KeyMember    = "m/"        // node id → one of several active gateways
 
 	KeyConfigs     = "c/" // topic → config overrides
 	KeyManaged     = "r/" // topic → version byte; the gateway applies its cleanup.policy
@@ -35,6 +39,7 @@ const (
 	KeyDiscarded   = "x/" // topic, partition → discarded offset ranges
 	KeyFences      = "w/" // topic, partition → writer fences; topic → those of partitions without their own
 	KeyHistory     = "h/" // topic, partition → leader epoch history
+	KeyAssignment  = "b/" // topic, partition → the gateway that leads it
 
 	KeyTransactions = "i/" // topic, partition → TransactionCheckpoint
 	KeyAborted      = "a/" // topic, partition, first offset → producer id and marker offset
@@ -46,7 +51,7 @@ const (
 
 // topicPrefixes are the prefixes that a topic id follows. All keys under them are removed
 // with their topic.
-var topicPrefixes = []string{KeyConfigs, KeyManaged, KeyEnvelopes, KeyCompacted, KeyEnd, KeyIncarnation, KeyStart, KeySkew, KeyDiscarded, KeyFences, KeyHistory, KeyFailedSend, KeyAborted, KeyTransactions}
+var topicPrefixes = []string{KeyConfigs, KeyManaged, KeyEnvelopes, KeyCompacted, KeyEnd, KeyIncarnation, KeyStart, KeySkew, KeyDiscarded, KeyFences, KeyHistory, KeyFailedSend, KeyAborted, KeyTransactions, KeyAssignment}
 
 // TopicKey returns the key of a topic's value. It is also the prefix of its PartitionKeys.
 func TopicKey(prefix string, id uuid.UUID) string { return prefix + string(id[:]) }
@@ -54,6 +59,36 @@ func TopicKey(prefix string, id uuid.UUID) string { return prefix + string(id[:]
 // PartitionKey returns the key of a partition's value.
 func PartitionKey(prefix string, p backend.Partition) string {
 	return string(binary.BigEndian.AppendUint32([]byte(TopicKey(prefix, p.Topic)), uint32(p.Index)))
+}
+
+// SplitTopicKey returns the topic that a key is removed with, and its partition, whose Index is
+// -1 for a key of the whole topic. ok is false for other keys, and for committed offsets.
+func SplitTopicKey(key string) (p backend.Partition, ok bool) {
+	const prefix, id = len(KeyEnd), len(uuid.UUID{})
+	if len(key) < prefix+id || !slices.Contains(topicPrefixes, key[:prefix]) {
+		return p, false
+	}
+	p = backend.Partition{Topic: uuid.UUID([]byte(key[prefix : prefix+id])), Index: -1}
+	if index := key[prefix+id:]; len(index) >= 4 {
+		p.Index = int32(binary.BigEndian.Uint32([]byte(index[:4]))) // #nosec G115 -- reverses PartitionKey
+	}
+	return p, true
+}
+
+// TopicKeys returns the keys that SplitTopicKey attributes to a topic.
+func TopicKeys(view journal.View, id uuid.UUID) (keys []string) {
+	for _, prefix := range topicPrefixes {
+		for key := range view.Scan(TopicKey(prefix, id)) {
+			keys = append(keys, key)
+		}
+	}
+	return keys
+}
+
+// Mirrored reports whether all active gateways need a key, and not only the controller.
+func Mirrored(key string) bool {
+	return !strings.HasPrefix(key, KeyOffset) && !strings.HasPrefix(key, KeyGroup) &&
+		!strings.HasPrefix(key, KeyEntry+format.KindTransaction+"\x00")
 }
 
 // PendingKey holds a topic's configs from before its creation until it has a TopicEntry.

@@ -53,7 +53,7 @@ type Store struct {
 // value is changed. timeout limits the commits that clients wait for.
 func Open(j Journal, timeout time.Duration) (*Store, error) {
 	for key, value := range j.Scan("") {
-		if err := checkFormat(key, value); err != nil {
+		if err := CheckFormat(key, value); err != nil {
 			return nil, err
 		}
 	}

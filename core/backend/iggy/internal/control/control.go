@@ -1,0 +1,206 @@
+// Package control is the controller of several active gateways. It runs in the gateway that owns
+// the journal, grants leases to the members (package member), assigns partitions to them, and
+// keeps their mirrors of the journal up to date.
+//
+// # Leases
+//
+// A member counts its lease from before its request, and ends it a tenth early. The controller
+// counts from the arrival, and responds only if it still owns the journal afterwards. A new
+// controller assumes that every stored member has just got a lease, except for its predecessor,
+// whose only lease was that of the journal. Whoever is removed has therefore stopped serving.
+//
+// # Assignments
+//
+// A partition is free when its leader has released it or has been removed. Only a free partition
+// is assigned, with a higher term and leader epoch, so it never has two leaders. Every change is
+// decided within Journal.Amend, from what the journal shows. A commit with an unknown outcome or a
+// failover in the middle of a move thus needs no recovery, and a deposed controller changes nothing.
+//
+// # Delayed calls
+//
+// A call names the journal's holder, so only one controller accepts it. Calls that change the
+// journal have a sequence number, which is checked within the same Amend. Once a call has been
+// accepted, the member's earlier ones are in the journal or never will be. A member can change
+// only the keys of its own partitions.
+//
+// # Mirrors
+//
+// A member loads a snapshot from each new controller, and then fetches commits in order. Responses
+// carry a position, which the member awaits: it reads its own writes, and uses a lease only with a
+// current mirror. A snapshot is served only within the journal's lease, so no mirror goes back.
+//
+// # A journal that loses its end
+//
+// A controller that survives the restart of Iggy writes the journal again from memory. Otherwise
+// its successor may start from an earlier state. A member that has seen a higher term than the
+// successor inherited is refused, and gives up its lease. To find out before it uses the restarted
+// server, a member confirms its lease after each new connection.
+package control
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/google/uuid"
+	"go.uber.org/zap"
+
+	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/control/protocol"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/tasks"
+	"github.com/iggykafka/gateway/core/backend/iggy/journal"
+	"github.com/iggykafka/gateway/internal/common/peer"
+)
+
+// retryInterval is the time after which a change of the journal that has failed is tried again.
+const retryInterval = 100 * time.Millisecond
+
+// Config describes the gateway that is the controller.
+type Config struct {
+	NodeID int32
+	// Incarnation is that of the gateway's member, which must have been promoted.
+	Incarnation uuid.UUID
+	LeaseTime   time.Duration
+}
+
+// Journal is what the controller needs of a *journal.Journal.
+type Journal interface {
+	metastore.Journal
+	Holder() uuid.UUID
+	Watch(func([]journal.Change))
+}
+
+// Deps is what a Controller uses.
+type Deps struct {
+	Journal Journal
+	Peers   *peer.Node
+	Log     *zap.Logger
+	// Now is the clock of leader epochs. Leases do not use it.
+	Now func() time.Time
+}
+
+// Controller serves the members. It is safe for concurrent use.
+type Controller struct {
+	cfg Config
+	Deps
+	tasks    *tasks.Group
+	feed     *feed
+	topics   *topicSet
+	sessions *sessions
+	assigner *assigner
+	// inheritedTerm is the highest term in the journal at the takeover.
+	inheritedTerm uint32
+}
+
+// Start takes over from the previous controller, and serves members until Stop. Their leases are
+// running out, so call it as soon as the journal is open. From then on, only the controller may
+// write metastore.KeyTerm and metastore.KeyEpoch.
+func Start(ctx context.Context, cfg Config, deps Deps) (*Controller, error) {
+	if err := checkRecords(deps.Journal); err != nil {
+		return nil, err
+	}
+	inherited, err := readCounters(deps.Journal)
+	if err != nil {
+		return nil, err
+	}
+	if deps.Now == nil {
+		deps.Now = time.Now
+	}
+	c := &Controller{
+		cfg: cfg, Deps: deps, tasks: tasks.New(), feed: newFeed(), topics: newTopicSet(),
+		sessions: newSessions(protocol.ReadMembers(deps.Journal)), inheritedTerm: inherited.term,
+	}
+	c.assigner = newAssigner(deps, c.feed, c.topics)
+	if err := retry(ctx, c.Journal, func() error { return c.takeOver(ctx) }); err != nil {
+		c.tasks.Stop()
+		return nil, err
+	}
+	c.Journal.Watch(c.observe)
+	c.tasks.Go(c.assigner.run)
+	c.tasks.Go(c.expireLeases)
+	c.serve()
+	return c, nil
+}
+
+// observe is called for each commit, before the journal decides the next Amend.
+func (c *Controller) observe(changes []journal.Change) {
+	topics := c.topics.apply(changes)
+	if leadership := c.feed.append(changes); leadership || topics {
+		c.assigner.wake()
+	}
+}
+
+// SetTopics sets the number of partitions of each topic. It returns when the new ones are
+// assigned, if any member takes partitions. After an error the controller keeps trying.
+//
+// A topic counts only while the journal has its metastore.TopicEntry. Its assignments go away with
+// that entry, so an outdated argument removes nothing.
+func (c *Controller) SetTopics(ctx context.Context, partitions map[uuid.UUID]int32) error {
+	return c.assigner.setTopics(ctx, partitions)
+}
+
+// NewTerm returns a term above all earlier ones, and below those of all later assignments.
+func (c *Controller) NewTerm(ctx context.Context) (uint32, error) {
+	var term uint32
+	err := amend(ctx, c.Journal, func() ([]journal.Change, error) {
+		last, err := protocol.ReadTerm(c.Journal)
+		term = last + 1
+		return []journal.Change{setTerm(term)}, err
+	})
+	if err != nil {
+		return 0, err
+	}
+	return term, nil
+}
+
+// Ready makes Membership.Controller name this gateway, which must have joined.
+func (c *Controller) Ready(ctx context.Context) error {
+	return retry(ctx, c.Journal, func() error {
+		return amend(ctx, c.Journal, func() ([]journal.Change, error) {
+			m, ok := protocol.ReadMember(c.Journal, c.cfg.NodeID)
+			if !ok || m.Incarnation != c.cfg.Incarnation {
+				return nil, errNotJoined
+			}
+			m.Ready = true
+			return []journal.Change{m.Set()}, nil
+		})
+	})
+}
+
+// Stop ends the controller's work. The journal stays open.
+func (c *Controller) Stop() {
+	c.tasks.Stop()
+	c.Journal.Watch(nil)
+}
+
+// accept returns an error unless a call is meant for this controller.
+func (c *Controller) accept(h protocol.Header) error {
+	if h.Controller != c.Journal.Holder() && h.Controller != c.cfg.Incarnation || c.tasks.Context().Err() != nil {
+		return backend.ErrNotController
+	}
+	return nil
+}
+
+// position returns the latest position, if no successor can have changed the journal before the call.
+func (c *Controller) position(ctx context.Context) (protocol.Position, error) {
+	if err := c.Journal.Current(ctx); err != nil {
+		return 0, fmt.Errorf("%w: %v", backend.ErrNotController, err)
+	}
+	_, position := c.feed.latest()
+	return position, nil
+}
+
+func (c *Controller) serve() {
+	protocol.Join.Handle(c.Peers, c.join)
+	protocol.Renew.Handle(c.Peers, c.renew)
+	protocol.Announce.Handle(c.Peers, c.announce)
+	protocol.Leave.Handle(c.Peers, c.leave)
+	protocol.Quit.Handle(c.Peers, c.quit)
+	protocol.Commit.Handle(c.Peers, c.commit)
+	protocol.Released.Handle(c.Peers, c.released)
+	protocol.RaiseEpoch.Handle(c.Peers, c.raiseEpoch)
+	protocol.Sync.Handle(c.Peers, c.sync)
+	protocol.Snapshot.Handle(c.Peers, c.snapshot)
+	protocol.Fetch.Handle(c.Peers, c.fetch)
+}

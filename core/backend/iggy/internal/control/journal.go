@@ -1,0 +1,94 @@
+package control
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/control/protocol"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/epochs"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
+	"github.com/iggykafka/gateway/core/backend/iggy/journal"
+)
+
+// amend is Journal.Amend for a decision that can fail. After an error of the journal, decide may
+// still be running, so the caller must not read what it writes.
+func amend(ctx context.Context, j metastore.Journal, decide func() ([]journal.Change, error)) error {
+	var refused error
+	err := j.Amend(ctx, func() (changes []journal.Change) {
+		if changes, refused = decide(); refused != nil {
+			return nil
+		}
+		return changes
+	})
+	if err != nil {
+		return err
+	}
+	return refused
+}
+
+// retry repeats an idempotent change while the journal may recover.
+func retry(ctx context.Context, j metastore.Journal, change func() error) error {
+	for {
+		err := change()
+		if !errors.Is(err, backend.ErrUnavailable) && !errors.Is(err, backend.ErrOutcomeUnknown) {
+			return err
+		}
+		select {
+		case <-time.After(retryInterval):
+		case <-j.Lost():
+			return err
+		case <-ctx.Done():
+			return err
+		}
+	}
+}
+
+// checkRecords returns an error unless all members and assignments can be read.
+func checkRecords(view journal.View) error {
+	for _, prefix := range []string{metastore.KeyMember, metastore.KeyAssignment} {
+		for key, value := range view.Scan(prefix) {
+			if err := protocol.Check(key, value); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// counters is the highest term and leader epoch of any partition, with or without assignments.
+type counters struct {
+	term  uint32
+	epoch int32
+}
+
+func readCounters(view journal.View) (c counters, err error) {
+	if value, ok := view.Get(metastore.KeyEpoch); ok {
+		history, err := epochs.DecodeHistory(value)
+		if err != nil {
+			return c, protocol.Corrupt(metastore.KeyEpoch)
+		}
+		c.epoch = history.Latest().Epoch
+	}
+	c.term, err = protocol.ReadTerm(view)
+	return c, err
+}
+
+// changes returns the changes that store the counters.
+func (c counters) changes() []journal.Change {
+	if c.epoch == 0 { // a history cannot hold it
+		return []journal.Change{setTerm(c.term)}
+	}
+	return []journal.Change{setTerm(c.term), {Key: metastore.KeyEpoch, Value: epochs.History{{Epoch: c.epoch}}.Encode()}}
+}
+
+func setTerm(term uint32) journal.Change { return metastore.SetNumber(metastore.KeyTerm, int64(term)) }
+
+// raiseTerm makes the stored term at least the given one. It always writes.
+func raiseTerm(ctx context.Context, j metastore.Journal, term uint32) error {
+	return amend(ctx, j, func() ([]journal.Change, error) {
+		stored, err := protocol.ReadTerm(j)
+		return []journal.Change{setTerm(max(stored, term))}, err
+	})
+}

@@ -1,0 +1,218 @@
+package control
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/control/protocol"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/tasks"
+	"github.com/iggykafka/gateway/core/backend/iggy/journal"
+	"github.com/iggykafka/gateway/internal/common/peer"
+)
+
+// maxExpiryDelay bounds how long a member stays listed after its lease.
+const maxExpiryDelay = 250 * time.Millisecond
+
+var errNotJoined = errors.New("the controller's own gateway is not a member")
+
+// takeOver removes the previous controller, whose lease has ended with that of the journal, and
+// records that the same holds for this one.
+func (c *Controller) takeOver(ctx context.Context) error {
+	members := protocol.ReadMembers(c.Journal)
+	var changes []journal.Change
+	for _, m := range members {
+		if m.Incarnation == c.cfg.Incarnation {
+			m.Promoted = true
+			changes = append(changes, m.Set())
+		} else if m.Promoted {
+			changes = append(changes, m.Remove())
+		}
+	}
+	if err := c.Journal.Commit(ctx, changes); err != nil {
+		return err
+	}
+	c.Log.Info("this gateway is the controller", zap.Int32("node_id", c.cfg.NodeID), zap.Int("members", len(protocol.ReadMembers(c.Journal))))
+	return nil
+}
+
+// caller returns the member that has made a call.
+func (c *Controller) caller(h protocol.Header) (protocol.Member, error) {
+	if err := c.accept(h); err != nil {
+		return protocol.Member{}, err
+	}
+	m, ok := protocol.ReadMember(c.Journal, h.Node)
+	if !ok || m.Incarnation != h.Incarnation || c.sessions.get(h.Incarnation).ended {
+		return m, protocol.ErrNotMember
+	}
+	return m, nil
+}
+
+// ordered makes the changes of an ordered call.
+func (c *Controller) ordered(ctx context.Context, h protocol.Header, decide func() ([]journal.Change, error)) (protocol.Position, error) {
+	if err := c.accept(h); err != nil {
+		return 0, err
+	}
+	err := amend(ctx, c.Journal, func() ([]journal.Change, error) {
+		if err := c.sessions.order(h); err != nil {
+			return nil, err
+		}
+		return decide()
+	})
+	if err != nil {
+		return 0, err
+	}
+	position, err := c.position(ctx)
+	if err != nil {
+		return 0, fmt.Errorf("%w: %v", backend.ErrOutcomeUnknown, err)
+	}
+	return position, nil
+}
+
+// orderedByMember is ordered for a call that only members may make.
+func (c *Controller) orderedByMember(ctx context.Context, h protocol.Header, decide func(protocol.Member) ([]journal.Change, error)) (protocol.Position, error) {
+	return c.ordered(ctx, h, func() ([]journal.Change, error) {
+		m, err := c.caller(h)
+		if err != nil {
+			return nil, err
+		}
+		return decide(m)
+	})
+}
+
+func (c *Controller) join(ctx context.Context, r protocol.JoinRequest) (protocol.Position, error) {
+	joining := protocol.Member{
+		Node: r.Node, Incarnation: r.Incarnation, Address: r.Address, Lease: r.Lease, Promoted: r.Incarnation == c.cfg.Incarnation,
+	}
+	record := joining.Set()
+	if protocol.Check(record.Key, record.Value) != nil {
+		return 0, fmt.Errorf("cannot join with node_id %d and a lease of %v", r.Node, r.Lease)
+	}
+	position, err := c.ordered(ctx, r.Header, func() ([]journal.Change, error) {
+		stored, taken := protocol.ReadMember(c.Journal, r.Node)
+		switch {
+		case !taken:
+			// An incarnation joins again only if it has never used a lease.
+			return []journal.Change{record}, c.sessions.with(r.Incarnation, func(s *session) error {
+				s.granted, s.ended = time.Now(), false
+				return nil
+			})
+		case stored.Incarnation == r.Incarnation:
+			return nil, c.sessions.grant(r.Incarnation)
+		}
+		return nil, c.contest(joining, stored)
+	})
+	if err == nil {
+		c.Log.Info("a gateway has joined", zap.Int32("node_id", r.Node), zap.String("address", r.Address))
+	}
+	return position, err
+}
+
+// contest returns why a gateway cannot join under a member's node id. The member counts as
+// running if it renews its lease well after the first attempt, because the last renewal of a
+// process that was killed can arrive late.
+func (c *Controller) contest(joining, m protocol.Member) error {
+	granted := c.sessions.get(m.Incarnation).granted
+	return c.sessions.with(joining.Incarnation, func(s *session) error {
+		if s.contested.IsZero() {
+			s.contested = time.Now()
+		}
+		running := m.Promoted || granted.Sub(s.contested) > min(m.Lease, joining.Lease)/4
+		if running && !m.Leaving {
+			return fmt.Errorf("%w: %d is used by the gateway at %s; give each gateway its own", protocol.ErrDuplicate, m.Node, m.Address)
+		}
+		return protocol.ErrNodeBusy
+	})
+}
+
+func (c *Controller) renew(ctx context.Context, r protocol.RenewRequest) (protocol.Position, error) {
+	if _, err := c.caller(r.Header); err != nil {
+		return 0, err
+	}
+	if err := c.sessions.grant(r.Incarnation); err != nil {
+		return 0, err
+	}
+	if r.Confirm {
+		if err := raiseTerm(ctx, c.Journal, 0); err != nil {
+			return 0, err
+		}
+	}
+	return c.position(ctx)
+}
+
+// announce also assigns the free partitions, so that the first gateway starts with all of them.
+func (c *Controller) announce(ctx context.Context, r protocol.AnnounceRequest) (protocol.Position, error) {
+	_, err := c.orderedByMember(ctx, r.Header, func(m protocol.Member) ([]journal.Change, error) {
+		m.Announced, m.Endpoints = true, r.Endpoints
+		return []journal.Change{m.Set()}, nil
+	})
+	if err == nil {
+		err = c.assigner.round(ctx)
+	}
+	if err != nil {
+		return 0, err
+	}
+	return c.position(ctx)
+}
+
+func (c *Controller) leave(ctx context.Context, h protocol.Header) (protocol.Position, error) {
+	position, err := c.orderedByMember(ctx, h, func(m protocol.Member) ([]journal.Change, error) {
+		m.Leaving = true
+		return []journal.Change{m.Set()}, nil
+	})
+	if err == nil {
+		c.Log.Info("a gateway is handing over its partitions", zap.Int32("node_id", h.Node))
+	}
+	return position, err
+}
+
+func (c *Controller) quit(ctx context.Context, h protocol.Header) (peer.Empty, error) {
+	if err := c.accept(h); err != nil {
+		return peer.Empty{}, err
+	}
+	_, err := c.caller(h)
+	if err == nil {
+		c.Log.Info("a gateway has left", zap.Int32("node_id", h.Node))
+	}
+	// Within the Amend, so that it cannot come between the steps of a delayed Join.
+	return peer.Empty{}, c.Journal.Amend(ctx, func() []journal.Change {
+		_ = c.sessions.with(h.Incarnation, func(s *session) error {
+			*s = session{sequence: math.MaxUint64, ended: true}
+			return nil
+		})
+		return c.removals()
+	})
+}
+
+// removals returns the changes that remove the members whose sessions have ended.
+func (c *Controller) removals() (changes []journal.Change) {
+	for _, m := range protocol.ReadMembers(c.Journal) {
+		if c.sessions.get(m.Incarnation).ended {
+			changes = append(changes, m.Remove())
+		}
+	}
+	return changes
+}
+
+// expireLeases removes the members that have not renewed their leases.
+func (c *Controller) expireLeases(ctx context.Context) {
+	tasks.Every(ctx, min(c.cfg.LeaseTime/20, maxExpiryDelay), func() bool {
+		due := false
+		content, _ := c.feed.latest()
+		for _, m := range protocol.ReadMembers(content) {
+			if !m.Promoted && c.sessions.expire(m) {
+				c.Log.Warn("the lease of a gateway has expired; its partitions move", zap.Int32("node_id", m.Node), zap.Duration("lease", m.Lease))
+			}
+			due = due || c.sessions.get(m.Incarnation).ended
+		}
+		if due {
+			_ = c.Journal.Amend(ctx, c.removals) // the next round tries again
+		}
+		return true
+	})
+}

@@ -1,0 +1,69 @@
+package control
+
+import (
+	"context"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/control/protocol"
+)
+
+func (c *Controller) sync(ctx context.Context, h protocol.Header) (protocol.Position, error) {
+	if _, err := c.caller(h); err != nil {
+		return 0, err
+	}
+	return c.position(ctx)
+}
+
+func (c *Controller) snapshot(ctx context.Context, r protocol.SnapshotRequest) (page protocol.SnapshotResponse, err error) {
+	if err := c.accept(r.Header); err != nil {
+		return page, err
+	}
+	if _, err := c.position(ctx); err != nil {
+		return page, err
+	}
+	if r.InheritedTerm > c.inheritedTerm {
+		c.Log.Warn("the journal has lost assignments that a gateway has seen; that gateway has to join again", zap.Int32("node_id", r.Node),
+			zap.Uint32("term", r.InheritedTerm), zap.Uint32("stored_term", c.inheritedTerm))
+		if err := raiseTerm(ctx, c.Journal, r.InheritedTerm); err != nil {
+			return page, err
+		}
+		return page, protocol.ErrAhead
+	}
+	if _, err := c.caller(r.Header); err != nil {
+		return page, err
+	}
+	err = c.sessions.with(r.Incarnation, func(s *session) error {
+		if r.From == "" {
+			s.snapshot, s.snapshotAt = c.feed.latest()
+		} else if s.snapshot == nil || s.snapshotAt != r.Position {
+			return protocol.ErrBehind
+		}
+		page.Position = s.snapshotAt
+		if page.Pairs, page.Next = s.snapshot.Page(r.From, responseBytes); page.Next == "" {
+			s.snapshot = nil
+		}
+		return nil
+	})
+	return page, err
+}
+
+func (c *Controller) fetch(ctx context.Context, r protocol.FetchRequest) (none protocol.FetchResponse, _ error) {
+	if _, err := c.caller(r.Header); err != nil {
+		return none, err
+	}
+	grown := c.feed.grown.Next()
+	if response, err := c.feed.after(r.After); err != nil || response.Position > r.After {
+		return response, err
+	}
+	select {
+	case <-grown:
+	case <-time.After(r.Wait):
+	case <-ctx.Done():
+	case <-c.tasks.Context().Done():
+		return none, backend.ErrNotController
+	}
+	return c.feed.after(r.After)
+}

@@ -1,0 +1,52 @@
+package control
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/control/protocol"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
+	"github.com/iggykafka/gateway/core/backend/iggy/journal"
+)
+
+// Retire makes the owner of a journal the only active gateway. It waits until the leases of all
+// stored members have run out, and removes the members and their assignments. The journal renews
+// its own lease meanwhile. If there are neither members nor assignments, Retire does no I/O.
+func Retire(ctx context.Context, j metastore.Journal, log *zap.Logger) error {
+	if err := checkRecords(j); err != nil {
+		return err
+	}
+	var wait time.Duration
+	for _, m := range protocol.ReadMembers(j) {
+		if !m.Promoted {
+			wait = max(wait, m.Lease)
+		}
+	}
+	if wait > 0 {
+		log.Info("scale-out is disabled: waiting until the leases of the other gateways have expired", zap.Duration("wait", wait))
+		select {
+		case <-time.After(wait):
+		case <-j.Lost():
+			return fmt.Errorf("%w: the journal was lost before the leases of the other gateways had expired", backend.ErrUnavailable)
+		case <-ctx.Done():
+			return fmt.Errorf("%w: %w", backend.ErrUnavailable, ctx.Err())
+		}
+	}
+	var changes []journal.Change
+	for _, prefix := range []string{metastore.KeyMember, metastore.KeyAssignment} {
+		for key := range j.Scan(prefix) {
+			changes = append(changes, journal.Change{Key: key})
+		}
+	}
+	for batch := range slices.Chunk(changes, metastore.MaxChanges) {
+		if err := retry(ctx, j, func() error { return j.Commit(ctx, batch) }); err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,93 @@
+package control
+
+import (
+	"sync"
+	"time"
+
+	"github.com/google/uuid"
+
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/control/protocol"
+)
+
+// sessions is what the controller remembers of each incarnation, beyond the journal. A session
+// outlives its member, to refuse delayed calls.
+type sessions struct {
+	mu  sync.Mutex
+	all map[uuid.UUID]*session
+}
+
+type session struct {
+	// sequence is that of the last ordered call.
+	sequence uint64
+	// granted is no earlier than the start of any lease of the incarnation.
+	granted time.Time
+	// ended is true if it gets no further lease and may be removed.
+	ended bool
+	// contested is when it first tried to join under the node id of another member.
+	contested time.Time
+	// snapshot is being loaded by the member, or is nil.
+	snapshot   *protocol.Content
+	snapshotAt protocol.Position
+}
+
+// newSessions assumes that the previous controller has just granted all members a lease.
+func newSessions(members []protocol.Member) *sessions {
+	s := &sessions{all: map[uuid.UUID]*session{}}
+	for _, m := range members {
+		s.all[m.Incarnation] = &session{granted: time.Now()}
+	}
+	return s
+}
+
+// with calls f with exclusive access to an incarnation's session, and returns its error.
+func (s *sessions) with(incarnation uuid.UUID, f func(*session) error) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.all[incarnation] == nil {
+		s.all[incarnation] = &session{}
+	}
+	return f(s.all[incarnation])
+}
+
+// get returns a copy of a session.
+func (s *sessions) get(incarnation uuid.UUID) session {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if found := s.all[incarnation]; found != nil {
+		return *found
+	}
+	return session{}
+}
+
+// order accepts an ordered call, unless a later one has been accepted.
+func (s *sessions) order(h protocol.Header) error {
+	return s.with(h.Incarnation, func(s *session) error {
+		if h.Sequence <= s.sequence {
+			return protocol.ErrOvertaken
+		}
+		s.sequence = h.Sequence
+		return nil
+	})
+}
+
+// grant records a new lease, unless the session has ended.
+func (s *sessions) grant(incarnation uuid.UUID) error {
+	return s.with(incarnation, func(s *session) error {
+		if s.ended {
+			return protocol.ErrNotMember
+		}
+		s.granted = time.Now()
+		return nil
+	})
+}
+
+// expire ends the session of a member whose lease has run out, and reports whether this call did.
+func (s *sessions) expire(m protocol.Member) (expired bool) {
+	_ = s.with(m.Incarnation, func(s *session) error {
+		if expired = !s.ended && time.Since(s.granted) >= m.Lease; expired {
+			s.ended, s.snapshot = true, nil
+		}
+		return nil
+	})
+	return expired
+}

@@ -1,0 +1,125 @@
+package member
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/control/protocol"
+	"github.com/iggykafka/gateway/internal/common/peer"
+)
+
+var errNoController = fmt.Errorf("%w: there is no controller at the moment", backend.ErrUnavailable)
+
+// client calls the controller, and waits for the mirror to show the results.
+type client struct {
+	self    protocol.Header
+	peers   *peer.Node
+	timeout time.Duration // of one call
+	lease   *lease
+	locator *locator
+	mirror  *mirror
+}
+
+func (c *client) header(to *controller) protocol.Header {
+	h := c.self
+	h.Controller = to.id
+	return h
+}
+
+// send makes one call. It gives up when the controller has a successor or the lease has ended.
+func send[Request, Response any](ctx context.Context, c *client, to *controller, method peer.Method[Request, Response], request Request) (Response, error) {
+	if err := c.lease.check(); err != nil {
+		var none Response
+		return none, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, c.timeout)
+	defer cancel()
+	defer context.AfterFunc(to.live, cancel)()
+	defer context.AfterFunc(c.lease.live, cancel)()
+	response, err := method.Call(ctx, c.peers, to.address, request)
+	if (errors.Is(err, protocol.ErrNotMember) || errors.Is(err, protocol.ErrAhead)) && c.lease.requested.Load() != nil {
+		c.lease.end(err)
+	}
+	return response, err
+}
+
+// source returns the controller if the mirror follows it, and nil otherwise. Only that
+// controller's positions mean something to the mirror.
+func (c *client) source() *controller {
+	if to := c.locator.current(); to != nil && to.id == c.mirror.published.Load().source {
+		return to
+	}
+	return nil
+}
+
+// connected waits briefly for a source.
+func (c *client) connected(ctx context.Context) (to *controller, err error) {
+	ctx, cancel := context.WithTimeoutCause(ctx, controllerWait, errNoController)
+	defer cancel()
+	err = c.until(ctx, func() bool {
+		to = c.source()
+		return to != nil
+	})
+	return to, err
+}
+
+// await returns when the mirror has reached a position of a source. The snapshot of a successor
+// has everything that the source has stored.
+func (c *client) await(ctx context.Context, from *controller, position protocol.Position) error {
+	ctx, cancel := context.WithTimeout(ctx, c.timeout)
+	defer cancel()
+	return c.until(ctx, func() bool {
+		at := c.mirror.published.Load()
+		return at.source != from.id || at.position >= position
+	})
+}
+
+// until waits for a condition on the mirror. Its error matches backend.ErrUnavailable.
+func (c *client) until(ctx context.Context, done func() bool) error {
+	for {
+		advanced := c.mirror.advanced.Next()
+		if err := c.lease.check(); err != nil || done() {
+			return err
+		}
+		select {
+		case <-advanced:
+		case <-c.lease.live.Done():
+		case <-ctx.Done():
+			return fmt.Errorf("%w: waiting for the controller: %w", backend.ErrUnavailable, context.Cause(ctx))
+		}
+	}
+}
+
+// pause waits before another attempt. It returns an error if there should be none.
+func (c *client) pause(ctx context.Context) error {
+	select {
+	case <-time.After(retryInterval):
+	case <-c.lease.live.Done():
+	case <-ctx.Done():
+		return fmt.Errorf("%w: %w", backend.ErrUnavailable, ctx.Err())
+	}
+	return c.lease.check()
+}
+
+func retriable(err error) bool {
+	return (errors.Is(err, backend.ErrUnavailable) || errors.Is(err, backend.ErrOutcomeUnknown)) && !errors.Is(err, backend.ErrNotLeader)
+}
+
+// unavailable converts the error of a call that changes nothing, whatever its outcome.
+func unavailable(err error) error {
+	if !errors.Is(err, backend.ErrOutcomeUnknown) {
+		return err
+	}
+	return fmt.Errorf("%w: %v", backend.ErrUnavailable, err)
+}
+
+// unknown converts the error of a change that may be in the journal without being in the mirror.
+func unknown(err error) error {
+	if err == nil {
+		return nil
+	}
+	return fmt.Errorf("%w: %v", backend.ErrOutcomeUnknown, err)
+}

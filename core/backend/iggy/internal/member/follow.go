@@ -1,0 +1,135 @@
+package member
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/control/protocol"
+)
+
+var errNotFollowing = fmt.Errorf("%w: the gateway cannot read the journal from Iggy", backend.ErrUnavailable)
+
+// follow keeps the mirror up to date. After Join, nothing else changes the mirror.
+func (m *Member) follow(ctx context.Context) {
+	for ctx.Err() == nil {
+		err := m.advance(ctx)
+		if err != nil && !retriable(err) {
+			m.lease.end(err) // the mirror cannot take a value
+		}
+		if err != nil && m.client.pause(ctx) != nil {
+			return
+		}
+	}
+}
+
+func (m *Member) advance(ctx context.Context) error {
+	to, at := m.client.locator.current(), m.mirror.published.Load()
+	switch {
+	case to == nil:
+		return errNoController
+	case to.id != at.source:
+		return m.loadSnapshot(ctx, to)
+	}
+	request := protocol.FetchRequest{Header: m.client.header(to), After: at.position, Wait: m.client.timeout / 2}
+	response, err := send(ctx, m.client, to, protocol.Fetch, request)
+	switch {
+	case errors.Is(err, protocol.ErrBehind):
+		return m.loadSnapshot(ctx, to)
+	case err != nil || response.Position == at.position:
+		return err
+	}
+	return m.mirror.apply(response)
+}
+
+func (m *Member) loadSnapshot(ctx context.Context, from *controller) (err error) {
+	request := protocol.SnapshotRequest{Header: m.client.header(from)}
+	if m.lease.requested.Load() != nil && from.id != m.mirror.published.Load().source {
+		if request.InheritedTerm, err = protocol.ReadTerm(m.mirror); err != nil {
+			return err
+		}
+	}
+	content := protocol.NewBuilder()
+	for {
+		page, err := send(ctx, m.client, from, protocol.Snapshot, request)
+		if err == nil {
+			err = check(page.Pairs)
+		}
+		if err != nil {
+			return err
+		}
+		content.Apply(page.Pairs)
+		if page.Next == "" {
+			m.mirror.replace(content, cursor{from.id, page.Position})
+			return nil
+		}
+		request.From, request.Position = page.Next, page.Position
+	}
+}
+
+// keepLease renews the lease until it ends or the member is promoted.
+func (m *Member) keepLease(ctx context.Context) {
+	for wait := m.cfg.LeaseTime / 10; ; {
+		select {
+		case <-time.After(wait):
+		case <-ctx.Done():
+			return
+		}
+		if m.lease.promoted() || m.lease.check() != nil {
+			return
+		}
+		attempt, cancel := context.WithTimeout(ctx, m.cfg.LeaseTime/2)
+		err := m.renew(attempt, false)
+		cancel()
+		m.failures.report(err)
+		if wait = m.cfg.LeaseTime / 10; err != nil {
+			wait = min(wait, retryInterval)
+		}
+	}
+}
+
+// renew extends the lease once the mirror is as recent as the grant. A member that is cut off
+// from Iggy does not ask, so that its partitions move.
+func (m *Member) renew(ctx context.Context, confirm bool) error {
+	to, err := m.client.connected(ctx)
+	if err != nil {
+		return err
+	}
+	if !m.client.locator.following() {
+		return errNotFollowing
+	}
+	requested := time.Now()
+	position, err := send(ctx, m.client, to, protocol.Renew, protocol.RenewRequest{Header: m.client.header(to), Confirm: confirm})
+	if err == nil {
+		err = m.client.await(ctx, to, position)
+	}
+	if err != nil {
+		return unavailable(err)
+	}
+	return m.lease.extend(requested)
+}
+
+// failures logs why the member gets no lease, once that has lasted for an interval. Shorter
+// failures are normal while a controller starts. Join uses it first, and then keepLease.
+type failures struct {
+	log      *zap.Logger
+	interval time.Duration
+	due      time.Time // of the next line; zero after a success
+}
+
+// report takes the result of an attempt.
+func (f *failures) report(err error) {
+	switch now := time.Now(); {
+	case err == nil:
+		f.due = time.Time{}
+	case f.due.IsZero():
+		f.due = now.Add(f.interval)
+	case now.After(f.due):
+		f.due = now.Add(10 * f.interval)
+		f.log.Warn("cannot get a lease from the controller; trying again", zap.Error(err))
+	}
+}

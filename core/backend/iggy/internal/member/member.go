@@ -1,0 +1,239 @@
+// Package member is one of several active gateways, as the controller sees it. A member holds a
+// lease, mirrors the journal, and learns from that mirror which partitions it leads. Package
+// control describes the protocol.
+//
+// A member is one incarnation. Once its lease has ended, it is lost for good.
+package member
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/google/uuid"
+	"go.uber.org/zap"
+
+	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/control/protocol"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/tasks"
+	"github.com/iggykafka/gateway/internal/common/peer"
+)
+
+const (
+	// leaseFactor times Config.LeaseTime is a member's lease, which thus outlasts a failover.
+	leaseFactor = 2
+	// retryInterval is the time between two attempts to reach the controller.
+	retryInterval = 50 * time.Millisecond
+	// controllerWait is how long a call that is not retried waits for a controller.
+	controllerWait = time.Second
+)
+
+// Config describes the gateway.
+type Config struct {
+	NodeID int32
+	// LeaseTime is that of the journal.
+	LeaseTime time.Duration
+}
+
+// Deps is what a Member uses.
+type Deps struct {
+	Peers *peer.Node
+	// Follower belongs to the gateway's own attempt to open the journal.
+	Follower Follower
+	Log      *zap.Logger
+	// Changed is called, without overlap, after the mirror has applied changes and View shows
+	// them; keys is nil after a snapshot. Commit and Sync return after it. It must not block.
+	Changed func(keys []string)
+}
+
+// Member is safe for concurrent use.
+type Member struct {
+	cfg      Config
+	log      *zap.Logger
+	tasks    *tasks.Group
+	lease    *lease
+	mirror   *mirror
+	client   *client
+	writer   *writer
+	failures failures
+}
+
+// New returns a new incarnation, which does nothing before Join or Promote.
+func New(cfg Config, deps Deps) *Member {
+	self := protocol.Header{Node: cfg.NodeID, Incarnation: uuid.New()}
+	m := &Member{cfg: cfg, log: deps.Log, tasks: tasks.New(), lease: newLease(leaseFactor*cfg.LeaseTime, deps.Log), mirror: newMirror(self, deps.Changed)}
+	m.client = &client{
+		self: self, peers: deps.Peers, timeout: cfg.LeaseTime, lease: m.lease, mirror: m.mirror,
+		locator: newLocator(deps.Follower, cfg.LeaseTime),
+	}
+	m.writer = newWriter(m.client)
+	m.failures = failures{log: deps.Log, interval: cfg.LeaseTime / 2}
+	return m
+}
+
+// Incarnation returns the member's random ID.
+func (m *Member) Incarnation() uuid.UUID { return m.client.self.Incarnation }
+
+// Journal returns the mirror. Its Current checks the member's lease without I/O, and Lost is
+// closed when that has ended. Commits go to the controller, and may change the keys of only those
+// partitions that the member leads. Amend is atomic only among the changes of this member.
+func (m *Member) Journal() metastore.Journal { return mirrorJournal{m.mirror, m.lease, m.writer} }
+
+// View returns the members and assignments. It is the same pointer until one of them changes.
+func (m *Member) View() *View { return m.mirror.state.Load().view }
+
+// Join waits for a controller, which may be this gateway, for a lease and for the mirror. It then
+// keeps both up to date in the background. Call it once. A duplicate node id is an error that
+// matches protocol.ErrDuplicate.
+func (m *Member) Join(ctx context.Context) error {
+	m.tasks.Go(m.client.locator.run)
+	for waiting := false; ; {
+		err := m.tryJoin(ctx)
+		if err == nil {
+			m.failures.report(nil)
+			break
+		}
+		if errors.Is(err, protocol.ErrNodeBusy) && !waiting {
+			waiting = true
+			m.log.Info("waiting until the lease of an earlier gateway with this node_id has expired", zap.Int32("node_id", m.cfg.NodeID))
+		}
+		if errors.Is(err, peer.ErrSecret) || !retriable(err) {
+			return fmt.Errorf("join the other gateways: %w", err)
+		}
+		if !errors.Is(err, errNoController) && !errors.Is(err, protocol.ErrNodeBusy) { // a standby waits without limit
+			m.failures.report(err)
+		}
+		if cause := m.client.pause(ctx); cause != nil {
+			return fmt.Errorf("join the other gateways: %w; last attempt: %v", cause, err)
+		}
+	}
+	m.tasks.Go(m.writer.run)
+	m.tasks.Go(m.follow)
+	m.tasks.Go(m.keepLease)
+	m.tasks.Go(m.lease.watch)
+	return nil
+}
+
+func (m *Member) tryJoin(ctx context.Context) error {
+	to := m.client.locator.current()
+	if to == nil || !m.client.locator.following() {
+		return errNoController
+	}
+	header, requested := m.writer.next(to), time.Now()
+	_, err := send(ctx, m.client, to, protocol.Join, protocol.JoinRequest{Header: header, Address: m.client.peers.Address(), Lease: m.lease.duration})
+	if err == nil {
+		err = m.loadSnapshot(ctx, to)
+	}
+	if err != nil {
+		return err
+	}
+	return m.lease.begin(requested)
+}
+
+// Promote makes the journal's lease the member's only one, and sends all calls to the gateway's
+// own controller. Call it before control.Start, and before, during or after Join.
+func (m *Member) Promote(own metastore.Journal) {
+	m.lease.promote(own)
+	m.client.locator.promote(m.Incarnation(), m.client.peers.Address())
+	m.tasks.Go(func(ctx context.Context) {
+		select {
+		case <-own.Lost():
+			m.lease.end(errJournalLost)
+		case <-ctx.Done():
+		}
+	})
+}
+
+// Announce lists the gateway as a broker, and lets it take partitions. Like Released, RaiseEpoch
+// and Leave, it tries until ctx or the lease ends, and View shows the result when it returns.
+func (m *Member) Announce(ctx context.Context, endpoints []backend.Endpoint) error {
+	endpoints = slices.Clone(endpoints)
+	return insist(ctx, m.writer, protocol.Announce, func(h protocol.Header) protocol.AnnounceRequest {
+		return protocol.AnnounceRequest{Header: h, Endpoints: endpoints}
+	})
+}
+
+// Released reports that partitions have stopped. It ignores those that View does not show as
+// releasing. Afterwards, no earlier commit of this member can reach the journal any more.
+func (m *Member) Released(ctx context.Context, partitions []backend.Partition) error {
+	own := m.View().Own()
+	for batch := range slices.Chunk(partitions, metastore.MaxChanges) {
+		terms := map[backend.Partition]uint32{}
+		for _, p := range batch {
+			if a := own[p]; a.Releasing {
+				terms[p] = a.Term
+			}
+		}
+		if err := m.changePartitions(ctx, protocol.Released, terms); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// RaiseEpoch gives one of the member's partitions a higher leader epoch, in the same term.
+func (m *Member) RaiseEpoch(ctx context.Context, p backend.Partition) error {
+	a, ok := m.View().Own()[p]
+	if !ok {
+		return backend.ErrNotLeader
+	}
+	return m.changePartitions(ctx, protocol.RaiseEpoch, map[backend.Partition]uint32{p: a.Term})
+}
+
+func (m *Member) changePartitions(ctx context.Context, method peer.Method[protocol.PartitionsRequest, protocol.Position], terms map[backend.Partition]uint32) error {
+	return insist(ctx, m.writer, method, func(h protocol.Header) protocol.PartitionsRequest {
+		return protocol.PartitionsRequest{Header: h, Terms: terms}
+	})
+}
+
+// Confirm renews the lease now, from a controller that proves with a write that it owns the
+// journal. Call it after a new connection to Iggy, which may have lost the end of the journal.
+func (m *Member) Confirm(ctx context.Context) error { return m.renew(ctx, true) }
+
+// Sync returns when the mirror has every change that the controller had stored at the time of the call.
+func (m *Member) Sync(ctx context.Context) error {
+	to, err := m.client.connected(ctx)
+	if err != nil {
+		return err
+	}
+	position, err := send(ctx, m.client, to, protocol.Sync, m.client.header(to))
+	if err == nil {
+		err = m.client.await(ctx, to, position)
+	}
+	return unavailable(err)
+}
+
+// Leave makes the controller move all of the member's partitions. It returns when the member has
+// released them, and other gateways lead them if there are any.
+func (m *Member) Leave(ctx context.Context) error {
+	if err := insist(ctx, m.writer, protocol.Leave, func(h protocol.Header) protocol.Header { return h }); err != nil {
+		return err
+	}
+	return m.client.until(ctx, func() bool { return m.View().handedOver() })
+}
+
+// Close ends the lease. It tries briefly to tell the controller, so that nobody waits for the
+// lease to run out.
+func (m *Member) Close(ctx context.Context) {
+	m.lease.end(errClosed)
+	defer m.tasks.Stop()
+	if m.writer.sequence.Load() == 0 {
+		return // it has never asked to join
+	}
+	ctx, cancel := context.WithTimeout(ctx, controllerWait)
+	defer cancel()
+	quit := func() (again bool) {
+		to := m.client.locator.current()
+		if to == nil {
+			return false
+		}
+		_, err := protocol.Quit.Call(ctx, m.client.peers, to.address, m.client.header(to))
+		return err != nil && !m.lease.promoted() // a successor removes a controller at once
+	}
+	if quit() {
+		tasks.Every(ctx, retryInterval, quit)
+	}
+}

@@ -1,0 +1,61 @@
+// Package placement decides which gateway leads each partition.
+//
+// In a placement, the numbers of partitions of any two gateways differ by at most one, both in
+// total and within each topic. Of all such placements, Place returns one with the fewest moves.
+//
+// With k gateways, each gets n/k of a topic's n partitions, and n%k of them get one extra. The
+// only choice is who gets the extras, which is a minimum-cost flow problem (extras.go).
+package placement
+
+import "slices"
+
+// None is the leader of a partition that has none.
+const None = -1
+
+// Place returns the leaders that partitions should have, given those that they have. Both are
+// indexed by topic and partition. Gateways are numbered from 0, and any other leader counts as
+// None. The result is deterministic, and all None if there is no gateway.
+func Place(gateways int, current [][]int) [][]int {
+	placed := make([][]int, len(current))
+	if gateways == 0 {
+		for t, leaders := range current {
+			placed[t] = slices.Repeat([]int{None}, len(leaders))
+		}
+		return placed
+	}
+	extras := chooseExtras(gateways, current)
+	extras.balance()
+	quota := make([]int, gateways)
+	for t, leaders := range current {
+		for g := range quota {
+			quota[g] = len(leaders) / gateways
+			if extras.of(t, g).taken {
+				quota[g]++
+			}
+		}
+		placed[t] = fill(leaders, quota)
+	}
+	return placed
+}
+
+// fill keeps a topic's leaders within their quotas, and deals out the other partitions in turn.
+func fill(leaders, quota []int) []int {
+	placed := slices.Clone(leaders)
+	for i, g := range placed {
+		if 0 <= g && g < len(quota) && quota[g] > 0 {
+			quota[g]--
+		} else {
+			placed[i] = None
+		}
+	}
+	next := 0
+	for i := range placed {
+		for ; placed[i] == None; next = (next + 1) % len(quota) {
+			if quota[next] > 0 {
+				quota[next]--
+				placed[i] = next
+			}
+		}
+	}
+	return placed
+}

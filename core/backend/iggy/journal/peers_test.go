@@ -1,0 +1,79 @@
+package journal
+
+import (
+	"os"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+)
+
+func peerAt(address string) func(*Options) {
+	return func(o *Options) {
+		standby(o)
+		o.PeerAddress = address
+	}
+}
+
+func TestStoredFormatOfPeerLease(t *testing.T) {
+	t.Parallel()
+	r := record{kind: kindRenew, seq: 2, acked: 1, lease: Lease{
+		Host: "h", PID: 7, Since: time.UnixMilli(1).UTC(), version: peerVersion, duration: 10 * time.Second, PeerAddress: "127.0.0.1:9095",
+	}}
+	stored, err := os.ReadFile("testdata/records/renew-v3.bin")
+	require.NoError(t, err)
+	require.Equal(t, stored, r.encode())
+	decoded, err := decode(stored)
+	require.NoError(t, err)
+	require.Equal(t, r, decoded)
+}
+
+// Record version 3 appears with the first peer address, and outlives the mode and its generation.
+func TestRecordVersionMarksSeveralGateways(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := newFakeServer()
+		first := func() byte { return s.only().messages[0].Payload[len(magic)] }
+		cut := func(change func(*Options)) {
+			before := s.names()
+			j := open(t, s.connect(), change, func(o *Options) { o.FloorRecords = 5 })
+			time.Sleep(time.Minute)
+			require.NoError(t, j.Close())
+			require.NotContains(t, s.names(), before[0])
+		}
+		reopen(t, s)
+		cut(standby)
+		require.EqualValues(t, extendedVersion, first())
+		reopen(t, s, peerAt("a:1"))
+		cut(standby)
+		require.EqualValues(t, peerVersion, first())
+		cut(func(*Options) {})
+		require.EqualValues(t, peerVersion, first())
+	})
+}
+
+func TestFollowerNamesTheHolder(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := newFakeServer()
+		first := open(t, s.connect(), peerAt("a:1"))
+		second := standBy(t, s.connect(), standby)
+		time.Sleep(followInterval / 2) // so that second polls before the observer
+		var follower Follower
+		_, _, replaced := follower.Holder()
+		standBy(t, s.connect(), peerAt("c:1"), func(o *Options) { o.Follower = &follower })
+		<-replaced
+		id, address, replaced := follower.Holder()
+		require.Equal(t, first.Holder(), id)
+		require.Equal(t, "a:1", address)
+
+		require.NoError(t, first.Close())
+		next := <-second
+		defer next.Close()
+		<-replaced
+		id, address, _ = follower.Holder()
+		require.Equal(t, next.Holder(), id)
+		require.Empty(t, address, "the new holder is the only active gateway")
+	})
+}
