@@ -61,8 +61,7 @@ func anchors(page string) []string {
 func TestGoBlocksComeFromTestedCode(t *testing.T) {
 	for page, folders := range map[string][]string{
 		"README.md":             {"examples"},
-		"docs/extending.md":     {"examples", "admin", "plugin"},
-		"docs/plugins.md":       {"examples", "plugin"},
+		"docs/plugins.md":       {"examples", "admin", "plugin"},
 		"coordinator/README.md": {"coordinator"},
 	} {
 		var source strings.Builder
@@ -95,10 +94,10 @@ func TestReadmeListsEveryPage(t *testing.T) {
 	}
 }
 
-// The package map covers every top-level directory and every directory of core.
+// The package map covers every top-level directory and every directory of core and internal.
 func TestArchitectureListsEveryPackage(t *testing.T) {
 	table := section(t, "docs/architecture.md", "Packages")
-	for _, pattern := range []string{"[a-z]*", "core/*"} {
+	for _, pattern := range []string{"[a-z]*", "core/*", "internal/*"} {
 		folders, err := filepath.Glob(pattern)
 		require.NoError(t, err)
 		for _, folder := range folders {
@@ -169,7 +168,7 @@ func indentedLines(text string) []string {
 }
 
 var (
-	commandLine = regexp.MustCompile("(?m)(?:`|^    )kafka-gateway (-*[a-z]+)(?: ([a-z]+))?")
+	commandLine = regexp.MustCompile("(?m)(?:`|^    )kafka-gateway (-*[a-z]+)(?: ([a-z][a-z-]*))?")
 	// configBlock is an indented or fenced block that begins with a section.
 	configBlock = regexp.MustCompile(`(?m)^( *)(?:storage|iggy|groups|admin|metrics|tracing|telemetry|listeners|tls|sasl|authorization|quotas|audit|plugins):\n(?:(?:[ ]+[^\n]*|)\n)+`)
 )
@@ -179,7 +178,10 @@ func operatorPages(t *testing.T) []string {
 	t.Helper()
 	pages, err := filepath.Glob("docs/*.md")
 	require.NoError(t, err)
-	return append(pages, "README.md", "CONTRIBUTING.md", "CHANGELOG.md", "coordinator/README.md", "clienttest/README.md", "bench/README.md")
+	return append(pages, "README.md", "CONTRIBUTING.md", "CHANGELOG.md", "coordinator/README.md", "clienttest/README.md", "bench/README.md",
+		"bench/measurements.md", "clienttest/cli/README.md", "admin/console/README.md", "security/README.md", "security/authorizer/README.md",
+		"core/backend/iggy/README.md", "core/backend/embedded/README.md", "core/server/README.md", "coordinator/transaction/README.md",
+		"internal/common/format/README.md", "internal/feature/migrate/README.md", "internal/feature/offsetsview/README.md")
 }
 
 func TestPagesNameRealMakeTargets(t *testing.T) {

@@ -27,11 +27,11 @@ func TestAPIsWithChecks(t *testing.T) {
 	require.NoDirExists(t, "data", "nothing was started")
 }
 
-// The table of checks in docs/authorization.md is that of the handlers.
+// The table of checks in security/authorizer/README.md is that of the handlers.
 func TestGeneratedChecks(t *testing.T) {
 	config, err := load("", nil, nil)
 	require.NoError(t, err)
 	table, err := tableOf(config, []fx.Option{gateway.Plugins()})
 	require.NoError(t, err)
-	generated.Part(t, "../docs/authorization.md", "checks", generated.Table(checkRows(table)))
+	generated.Part(t, "../security/authorizer/README.md", "checks", generated.Table(checkRows(table)))
 }

@@ -345,7 +345,7 @@ func TestPictures(t *testing.T) {
 	if os.Getenv("KAFKA_GATEWAY_UPDATE_SCREENSHOTS") != "" {
 		takePictures(t)
 	}
-	text, err := os.ReadFile(pictures + ".md")
+	text, err := os.ReadFile("README.md")
 	require.NoError(t, err)
 	for _, p := range demoPages {
 		for _, width := range []string{"1280", "400"} {
@@ -353,7 +353,7 @@ func TestPictures(t *testing.T) {
 			file, err := os.Stat(filepath.Join(pictures, name))
 			require.NoError(t, err)
 			require.LessOrEqual(t, file.Size(), int64(150<<10), name)
-			require.True(t, strings.Contains(string(text), "console/"+name), "docs/console.md shows no %s", name)
+			require.True(t, strings.Contains(string(text), "console/"+name), "README.md shows no %s", name)
 		}
 	}
 }

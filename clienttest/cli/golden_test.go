@@ -7,7 +7,7 @@
 //	go test ./clienttest/cli -run Tools/Differences -rewrite
 //	go test ./clienttest/cli -run TestToolsPage -update
 //
-// The second line writes the files that show what a gateway knowingly does otherwise. The third writes docs/tools.md.
+// The second line writes the files that show what a gateway knowingly does otherwise. The third writes README.md.
 package cli
 
 import (
@@ -42,7 +42,7 @@ func TestMain(m *testing.M) { clienttest.Main(m) }
 //	                    the topic
 //	stop                stops them and waits until the group has no members
 //
-// With storage=NAME a command is for gateways with that storage alone, and for Kafka; reason=(TEXT) says, for docs/tools.md,
+// With storage=NAME a command is for gateways with that storage alone, and for Kafka; reason=(TEXT) says, for README.md,
 // why a gateway does otherwise. The output of a command is its standard output, normalised, what it complains of on
 // standard error, each line after "! ", and its exit code unless that is 0. Above it stands the command, as in a terminal.
 //

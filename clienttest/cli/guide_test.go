@@ -43,7 +43,7 @@ func TestSecurityPages(t *testing.T) {
 		return running
 	}
 	steps := section(t, "../../docs/security.md", "## Secure a gateway", "## Threat model")
-	clients := section(t, "../../docs/listeners.md", "### Issue a client certificate", "### Principal mapping")
+	clients := section(t, "../../docs/security.md", "### Issue a client certificate", "### Principal mapping")
 	config := block(t, steps, "yaml")
 	mutual := strings.TrimPrefix(block(t, clients, "yaml"), "listeners:\n")
 	services, mapping, found := strings.Cut(mutual, "tls:\n")

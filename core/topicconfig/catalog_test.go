@@ -164,7 +164,7 @@ func TestResolveFlushAndCompression(t *testing.T) {
 	}
 }
 
-// The table in the docs lists every config, and agrees with its definition.
+// The docs list every config, in the table or as one without effect, as its definition says.
 func TestDocsListEveryConfig(t *testing.T) {
 	t.Parallel()
 	page, err := os.ReadFile("../../docs/compatibility.md")
@@ -179,7 +179,11 @@ func TestDocsListEveryConfig(t *testing.T) {
 	for _, row := range regexp.MustCompile("(?m)^\\| `(.+?)` \\| (Yes|No) \\| (Yes|Partly|No) \\|").FindAllStringSubmatch(section, -1) {
 		got = append(got, fmt.Sprint(row[1], " ", row[2] != "No", " ", row[3] != "No"))
 	}
-	require.Equal(t, want, got)
+	_, ineffective, _ := strings.Cut(section, "These have no effect:")
+	for _, name := range regexp.MustCompile("`(.+?)`").FindAllStringSubmatch(ineffective, -1) {
+		got = append(got, name[1]+" false false")
+	}
+	require.ElementsMatch(t, want, got)
 }
 
 // Blanks do not count for a number, and are kept and shown all the same.

@@ -3,7 +3,7 @@
 //
 // Every decoder calls its format's check first. A value in a newer format is not
 // corrupt: the gateway must refuse to start and leave the value as it is.
-// docs/upgrading.md describes the formats and how to add a version.
+// README.md describes the formats and how to add a version.
 package format
 
 import (

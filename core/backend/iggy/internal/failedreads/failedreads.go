@@ -51,7 +51,7 @@ func (r *Recorder) Record(t driver.Topic, id uint32, from iggcon.PollingStrategy
 	if from.Kind == iggcon.POLLING_OFFSET {
 		offset = zap.Uint64("offset", from.Value)
 	}
-	r.log.Error("the Iggy server fails to read stored messages, so their readers wait; see the server's log, and \"Failed reads\" in docs/iggy-recovery.md",
+	r.log.Error("the Iggy server fails to read stored messages, so their readers wait; see the server's log, and \"Failed reads\" in docs/operations.md",
 		zap.String("stream", t.Stream), zap.String("topic", t.Name), zap.Uint32("partition", id), offset)
 }
 

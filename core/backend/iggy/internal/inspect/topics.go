@@ -30,7 +30,7 @@ func (i Inspector) CheckTopics(ctx context.Context) {
 	}
 	i.noteUnmanaged(found.unmanaged)
 	if found.hidden != nil {
-		i.note("records that compaction, retention or DeleteRecords hide from Kafka clients are still on Iggy's disk and visible to native clients; docs/iggy-retention.md says when they are deleted",
+		i.note("records that compaction, retention or DeleteRecords hide from Kafka clients are still on Iggy's disk and visible to native clients; docs/iggy.md says when they are deleted",
 			zap.String("hidden", strings.Join(found.hidden, ", ")))
 	}
 	if found.enveloped != nil {

@@ -94,7 +94,7 @@ func (t *tornWrites) findsLastMessage(ctx context.Context, last int64) (bool, er
 func (t *tornWrites) markMisindexed(offset int64) error {
 	t.misindexed = true
 	t.env.Log.Error("the Iggy server cannot find the messages that it stores in a segment, because it was killed or its disk was full when it wrote the first one; "+
-		"the partition rejects writes; repair the segment as docs/iggy-recovery.md describes, or copy the readable records and recreate the topic",
+		"the partition rejects writes; repair the segment as docs/operations.md describes, or copy the readable records and recreate the topic",
 		t.fields(zap.Int64("offset", offset))...)
 	return errMisindexed
 }
