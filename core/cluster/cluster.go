@@ -1,11 +1,12 @@
 // Package cluster holds what several handlers tell clients about the cluster:
-// its id and its only broker.
+// its id and its brokers.
 package cluster
 
 import (
 	"context"
 	"sync/atomic"
 
+	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/settings"
 )
 
@@ -14,8 +15,8 @@ type IDs interface {
 	ClusterID(context.Context) (string, error)
 }
 
-// Cluster is one broker, which is its own controller. It is safe for
-// concurrent use.
+// Cluster is the cluster of a gateway. Without [backend.Gateways], the gateway is its only
+// broker and its controller. It is safe for concurrent use.
 type Cluster struct {
 	Node *settings.Node
 	ids  IDs
@@ -24,6 +25,12 @@ type Cluster struct {
 
 // New returns the cluster of a node, whose id ids keeps.
 func New(ids IDs, node *settings.Node) *Cluster { return &Cluster{Node: node, ids: ids} }
+
+// Gateways returns that capability of the backend that New was given, or nil.
+func (c *Cluster) Gateways() backend.Gateways {
+	gateways, _ := backend.As[backend.Gateways](c.ids)
+	return gateways
+}
 
 // ID returns the cluster's id. It never changes, so the backend is asked until
 // it has answered once; its error is returned as it is.

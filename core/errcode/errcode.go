@@ -27,8 +27,11 @@ func Fetch(err error) int16 {
 
 // Offsets is the code of an error about committed offsets; 0 for nil.
 func Offsets(err error) int16 {
-	if errors.Is(err, backend.ErrTooLarge) {
+	switch {
+	case errors.Is(err, backend.ErrTooLarge):
 		return kerr.InvalidCommitOffsetSize.Code
+	case errors.Is(err, backend.ErrNotController): // the client must look for the coordinator again
+		return kerr.NotCoordinator.Code
 	}
 	return code(err, kerr.CoordinatorLoadInProgress, kerr.CoordinatorLoadInProgress, kerr.CoordinatorLoadInProgress)
 }
@@ -42,6 +45,9 @@ func Topics(err error) int16 {
 // AlterReplicaLogDirs; 0 for nil. A store that cannot be reached reads as a
 // directory that is offline.
 func Disk(err error) int16 {
+	if errors.Is(err, backend.ErrNotLeader) {
+		return kerr.ReplicaNotAvailable.Code
+	}
 	return code(err, kerr.KafkaStorageError, kerr.KafkaStorageError, kerr.KafkaStorageError)
 }
 

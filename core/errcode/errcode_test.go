@@ -22,6 +22,8 @@ func TestCodes(t *testing.T) {
 	}{
 		{nil, 0, 0, 0, 0},
 		{backend.ErrUnavailable, 6, 6, 14, 41},
+		{backend.ErrNotLeader, 6, 6, 14, 41},
+		{backend.ErrNotController, 6, 6, 16, 41},
 		{backend.ErrOutcomeUnknown, 7, 6, 14, 7},
 		{context.DeadlineExceeded, 7, 6, 14, 7},
 		{context.Canceled, 7, 6, 14, 7},
@@ -55,7 +57,7 @@ func TestCodes(t *testing.T) {
 func TestDisk(t *testing.T) {
 	for err, want := range map[error]int16{
 		nil: 0, backend.ErrUnavailable: 56, backend.ErrOutcomeUnknown: 56, context.DeadlineExceeded: 56, backend.ErrStorage: 56,
-		errors.New("nobody foresaw this"): -1, backend.ErrUnknownPartition: 3,
+		errors.New("nobody foresaw this"): -1, backend.ErrUnknownPartition: 3, backend.ErrNotLeader: 9,
 	} {
 		require.Equal(t, want, Disk(err), "%v", err)
 	}

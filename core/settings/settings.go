@@ -61,7 +61,7 @@ type Broker struct {
 	Defaults map[string]string
 }
 
-// Node is this gateway as clients see it: the only broker of its cluster.
+// Node is this gateway as clients see it: a broker of its cluster.
 type Node struct {
 	// ID is the node id (default 1; key node_id).
 	ID        int32

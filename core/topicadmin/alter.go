@@ -13,6 +13,7 @@ import (
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/topicconfig"
 	"github.com/iggykafka/gateway/core/topicname"
+	"github.com/iggykafka/gateway/internal/common/topology"
 )
 
 // Resource is what AlterConfigs (33) and IncrementalAlterConfigs (44) want to
@@ -34,7 +35,8 @@ type Config struct {
 type Alterer struct {
 	Topics  backend.Topics
 	Catalog *topicconfig.Catalog
-	// Node is the id of the only broker.
+	// Node is the id of this gateway. The ids of the other live gateways are accepted too,
+	// because they forward their requests, and all share one set of dynamic configs.
 	Node int32
 	// Replace makes keys that are not named return to their default (33);
 	// otherwise they stay (44).
@@ -157,7 +159,7 @@ func (a Alterer) alterBroker(ctx context.Context, r Resource, validateOnly bool)
 		switch {
 		case err != nil:
 			return Refuse(kerr.InvalidRequest, "Node id must be an integer, but it is: %s", r.Name)
-		case int32(id) != a.Node:
+		case !topology.IsBroker(topology.GatewaysOf(a.Topics), a.Node, int32(id)):
 			return Refuse(kerr.InvalidRequest, "Unexpected broker id, expected %d, but received %s", a.Node, r.Name)
 		}
 	}

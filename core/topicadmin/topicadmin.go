@@ -20,6 +20,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/errcode"
 	"github.com/iggykafka/gateway/core/security"
+	"github.com/iggykafka/gateway/internal/common/topology"
 )
 
 // Fault is the outcome for one topic or resource of a request.
@@ -88,9 +89,12 @@ func Repeated[K comparable](keys iter.Seq[K]) map[K]bool {
 	return seen
 }
 
-// CheckReplicas checks one replica list of a manual assignment. There is one
-// broker, so the list must be just that one (INVALID_REPLICA_ASSIGNMENT, 39).
-func CheckReplicas(node int32, replicas []int32) Fault {
+// CheckReplicas checks one replica list of a manual assignment for a cluster of one
+// broker. The list must be just that one (INVALID_REPLICA_ASSIGNMENT, 39).
+func CheckReplicas(node int32, replicas []int32) Fault { return checkBrokers(nil, node, replicas) }
+
+// checkBrokers checks that a replica list names brokers, each once. gateways may be nil.
+func checkBrokers(gateways backend.Gateways, node int32, replicas []int32) Fault {
 	if len(replicas) == 0 {
 		return Refuse(kerr.InvalidReplicaAssignment, "The manual partition assignment includes an empty replica list.")
 	}
@@ -98,9 +102,9 @@ func CheckReplicas(node int32, replicas []int32) Fault {
 	// before one that is there twice.
 	for i, sorted := 0, slices.Sorted(slices.Values(replicas)); i < len(sorted); i++ {
 		switch r := sorted[i]; {
-		case r != node:
+		case !topology.IsBroker(gateways, node, r):
 			return Refuse(kerr.InvalidReplicaAssignment, "The manual partition assignment includes broker %d, but no such broker is registered.", r)
-		case i > 0: // so is the one before
+		case i > 0 && r == sorted[i-1]:
 			return Refuse(kerr.InvalidReplicaAssignment, "The manual partition assignment includes the broker %d more than once.", r)
 		}
 	}

@@ -3,7 +3,7 @@
 // partitions to other brokers, or ends such a move. v1 (KIP-860) lets the sender
 // forbid a change of the replication factor.
 //
-// There is one broker, which has every partition: to move one there is done at
+// Only the controller moves partitions: to move one to its leader is done at
 // once, to move it elsewhere is refused, and no move is ever under way.
 package alterpartitionassignments
 
@@ -102,7 +102,8 @@ func names(req *kmsg.AlterPartitionAssignmentsRequest) func(yield func(string) b
 // asks for the broker that has the partition. A change of the replication factor
 // cannot come this far.
 func (m mover) one(ctx context.Context, topics *topicadmin.Finder, topic string, p *kmsg.AlterPartitionAssignmentsRequestTopicPartition) topicadmin.Fault {
-	switch _, _, err := topics.Partition(ctx, topic, p.Partition); {
+	id, _, err := topics.Partition(ctx, topic, p.Partition)
+	switch {
 	case errors.Is(err, backend.ErrUnknownTopic):
 		return topicadmin.Refuse(kerr.UnknownTopicOrPartition, "Unable to find a topic named %s.", topic)
 	case errors.Is(err, backend.ErrUnknownPartition):
@@ -112,5 +113,5 @@ func (m mover) one(ctx context.Context, topics *topicadmin.Finder, topic string,
 	case p.Replicas == nil:
 		return topicadmin.Fault{Code: kerr.NoReassignmentInProgress.Code}
 	}
-	return topicadmin.CheckReplicas(m.node.ID, p.Replicas)
+	return topicadmin.CheckReassignment(m.topics, m.node.ID, id, p.Replicas)
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/iggykafka/gateway/core/errcode"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/topicadmin"
+	"github.com/iggykafka/gateway/internal/common/topology"
 )
 
 // Store is what the handler needs of a backend.
@@ -24,11 +25,14 @@ type Store interface {
 
 // New returns the handler.
 func New(store Store) handler.Handler {
-	return handler.New(1, 2, shape, handler.CloseConnection, mover{store}.move,
+	return handler.New(1, 2, shape, handler.CloseConnection, mover{store, topology.LeadersOf(store)}.move,
 		handler.Authorizes(topicadmin.ClusterCheck(kmsg.ACLOperationAlter)))
 }
 
-type mover struct{ store Store }
+type mover struct {
+	store   Store
+	leaders topology.Leaders
+}
 
 func (m mover) move(ctx context.Context, call handler.Call, req *kmsg.AlterReplicaLogDirsRequest) (*kmsg.AlterReplicaLogDirsResponse, error) {
 	if err := call.Reserve(ctx, cost(req)); err != nil {
@@ -52,8 +56,11 @@ func (m mover) move(ctx context.Context, call handler.Call, req *kmsg.AlterRepli
 				case d.Dir != dir.Path:
 					out.ErrorCode = kerr.LogDirNotFound.Code
 				default:
-					_, _, unknown := topics.Partition(ctx, t.Topic, index)
-					out.ErrorCode = errcode.Disk(unknown)
+					p, _, absent := topics.Partition(ctx, t.Topic, index)
+					if absent == nil {
+						absent = m.leaders.Check(p)
+					}
+					out.ErrorCode = errcode.Disk(absent)
 				}
 			}
 		}

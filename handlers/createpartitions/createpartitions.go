@@ -155,7 +155,7 @@ func (g grower) check(t *kmsg.CreatePartitionsRequestTopic, present int32) topic
 			"Attempted to add %d additional partition(s), but only %d assignment(s) were specified.", t.Count-present, len(t.Assignment))
 	}
 	for _, a := range t.Assignment {
-		if fault := topicadmin.CheckNewReplicas(g.node.ID, a.Replicas, g.cfg); !fault.OK() {
+		if fault := topicadmin.CheckAssignment(g.topics, g.node.ID, a.Replicas, g.cfg); !fault.OK() {
 			return fault
 		}
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/iggykafka/gateway/core/errcode"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/topicadmin"
+	"github.com/iggykafka/gateway/internal/common/topology"
 )
 
 // Store is what the handler needs of a backend.
@@ -27,7 +28,7 @@ type Store interface {
 
 // New returns the handler.
 func New(store Store) handler.Handler {
-	return handler.New(0, 2, shape, handler.CloseConnection, deleter{store}.delete,
+	return handler.New(0, 2, shape, handler.CloseConnection, deleter{store, topology.LeadersOf(store)}.delete,
 		handler.Authorizes(topicadmin.TopicCheck(kmsg.ACLOperationDelete)))
 }
 
@@ -38,7 +39,10 @@ const (
 	none = -1
 )
 
-type deleter struct{ store Store }
+type deleter struct {
+	store   Store
+	leaders topology.Leaders
+}
 
 func (d deleter) delete(ctx context.Context, call handler.Call, req *kmsg.DeleteRecordsRequest) (*kmsg.DeleteRecordsResponse, error) {
 	if err := call.Reserve(ctx, cost(req)); err != nil {
@@ -115,6 +119,9 @@ func (d deleter) one(ctx context.Context, topics *topicadmin.Finder, topic strin
 		return none, errcode.Log(err)
 	}
 	p, found, err := topics.Partition(ctx, topic, index)
+	if err == nil {
+		err = d.leaders.Check(p)
+	}
 	switch {
 	case err != nil:
 		return none, errcode.Log(err)

@@ -1,9 +1,9 @@
 // Package describecluster answers DescribeCluster (key 60), versions 0 to 2: the
-// cluster's id and its only broker, which is its own controller.
+// cluster's id, its brokers and its controller.
 //
 // Version 0 is KIP-700, version 1 adds the kind of endpoint (KIP-919), of which
 // only brokers are served, and version 2 whether a broker is fenced (KIP-1073),
-// which this one never is.
+// which none ever is.
 package describecluster
 
 import (
@@ -17,6 +17,7 @@ import (
 	"github.com/iggykafka/gateway/core/errcode"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/security"
+	"github.com/iggykafka/gateway/internal/common/topology"
 )
 
 // The kinds of endpoint of KIP-919.
@@ -65,10 +66,11 @@ func (d describer) describe(ctx context.Context, call handler.Call, req *kmsg.De
 		refuse(resp, errcode.Topics(err))
 		return resp, nil
 	}
-	broker := kmsg.NewDescribeClusterResponseBroker()
-	broker.NodeID = d.cluster.Node.ID
-	broker.Host, broker.Port = call.Listener.Host, call.Listener.Port
-	resp.ClusterID, resp.ControllerID, resp.Brokers = id, broker.NodeID, append(resp.Brokers, broker)
+	c := topology.Snapshot(d.cluster.Gateways(), d.cluster.Node.ID, call.Listener)
+	for _, b := range c.Brokers {
+		resp.Brokers = append(resp.Brokers, kmsg.DescribeClusterResponseBroker{NodeID: b.ID, Host: b.Host, Port: b.Port})
+	}
+	resp.ClusterID, resp.ControllerID = id, c.AdminTarget()
 	resp.ClusterAuthorizedOperations = handler.OmittedOperations
 	if req.IncludeClusterAuthorizedOperations {
 		resp.ClusterAuthorizedOperations = operations(ctx, call)

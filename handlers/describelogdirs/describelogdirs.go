@@ -4,7 +4,8 @@
 // volume (KIP-827), v5 whether a directory takes no more partitions (KIP-1066),
 // which never is so.
 //
-// There is one directory. Null topics ask for all; what is not there is left out.
+// There is one directory. Null topics ask for all; what is not there is left out, and so
+// are the partitions that other gateways lead.
 //
 // # Size
 //
@@ -25,6 +26,7 @@ import (
 	"github.com/iggykafka/gateway/core/errcode"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/topicadmin"
+	"github.com/iggykafka/gateway/internal/common/topology"
 )
 
 // Store is what the handler needs of a backend.
@@ -36,11 +38,14 @@ type Store interface {
 // New returns the handler. A body that does not decode closes the connection:
 // below v3 there is no top-level error code.
 func New(store Store) handler.Handler {
-	return handler.New(1, 5, shape, handler.CloseConnection, describer{store}.describe,
+	return handler.New(1, 5, shape, handler.CloseConnection, describer{store, topology.LeadersOf(store)}.describe,
 		handler.Authorizes(topicadmin.ClusterCheck(kmsg.ACLOperationDescribe)))
 }
 
-type describer struct{ store Store }
+type describer struct {
+	store   Store
+	leaders topology.Leaders
+}
 
 // entry is a topic of the answer, and the partitions to show, sorted.
 type entry struct {
@@ -54,6 +59,14 @@ func (e *entry) count() int {
 		return int(e.topic.Partitions)
 	}
 	return len(e.partitions)
+}
+
+// index returns the i-th partition to show.
+func (e *entry) index(i int) int32 {
+	if e.partitions == nil {
+		return int32(i) // #nosec G115 -- below the number of partitions
+	}
+	return e.partitions[i]
 }
 
 func (d describer) describe(ctx context.Context, call handler.Call, req *kmsg.DescribeLogDirsRequest) (*kmsg.DescribeLogDirsResponse, error) {
@@ -73,6 +86,9 @@ func (d describer) describe(ctx context.Context, call handler.Call, req *kmsg.De
 	entries, err := d.entries(ctx, req.Topics)
 	if err != nil {
 		return answer(ctx, out, err)
+	}
+	if d.leaders.Several() {
+		entries = d.led(entries)
 	}
 	size := price(req.Version, dir.Path, entries)
 	if size > int64(call.MaxFrame) {
@@ -136,17 +152,27 @@ func (d describer) entries(ctx context.Context, asked []kmsg.DescribeLogDirsRequ
 	return entries, nil
 }
 
+// led reduces entries to the partitions that this gateway leads.
+func (d describer) led(entries []entry) []entry {
+	for i := range entries {
+		e, own := &entries[i], []int32{}
+		for j := range e.count() {
+			if index := e.index(j); d.leaders.Check(backend.Partition{Topic: e.topic.ID, Index: index}) == nil {
+				own = append(own, index)
+			}
+		}
+		e.partitions = own
+	}
+	return slices.DeleteFunc(entries, func(e entry) bool { return e.count() == 0 })
+}
+
 // show is the answer about one topic. Partitions that came or went since the
 // topic was looked up are left out.
 func show(e *entry, sizes []int64) kmsg.DescribeLogDirsResponseDirTopic {
 	out := kmsg.DescribeLogDirsResponseDirTopic{Topic: e.topic.Name}
 	out.Partitions = make([]kmsg.DescribeLogDirsResponseDirTopicPartition, 0, e.count())
 	for i := range e.count() {
-		index := int32(i)
-		if e.partitions != nil {
-			index = e.partitions[i]
-		}
-		if int(index) < len(sizes) {
+		if index := e.index(i); int(index) < len(sizes) {
 			out.Partitions = append(out.Partitions, kmsg.DescribeLogDirsResponseDirTopicPartition{Partition: index, Size: sizes[index]})
 		}
 	}

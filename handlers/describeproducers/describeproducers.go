@@ -25,6 +25,7 @@ import (
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/topicadmin"
 	"github.com/iggykafka/gateway/core/topicname"
+	"github.com/iggykafka/gateway/internal/common/topology"
 )
 
 // Store is what the handler needs of a backend.
@@ -38,7 +39,8 @@ func New(store Store) handler.Handler {
 	check := topicadmin.TopicCheck(kmsg.ACLOperationRead)
 	check.When = "the name is legal"
 	txns, _ := backend.As[backend.Transactions](store)
-	return handler.New(0, 0, shape, handler.CloseConnection, describer{store, txns}.describe, handler.Authorizes(check))
+	d := describer{store, topology.LeadersOf(store), txns}
+	return handler.New(0, 0, shape, handler.CloseConnection, d.describe, handler.Authorizes(check))
 }
 
 // none is the coordinator epoch and the transaction start offset of a producer without
@@ -53,8 +55,9 @@ const (
 )
 
 type describer struct {
-	store Store
-	txns  backend.Transactions // nil if the store has none
+	store   Store
+	leaders topology.Leaders
+	txns    backend.Transactions // nil if the store has none
 }
 
 func (d describer) describe(ctx context.Context, call handler.Call, req *kmsg.DescribeProducersRequest) (*kmsg.DescribeProducersResponse, error) {
@@ -158,6 +161,9 @@ type producer = kmsg.DescribeProducersResponseTopicPartitionActiveProducer
 
 // producers returns the producers of a partition, by id.
 func (d describer) producers(ctx context.Context, p backend.Partition) ([]producer, error) {
+	if err := d.leaders.Check(p); err != nil {
+		return nil, err
+	}
 	states, err := d.store.DescribeProducers(ctx, p)
 	if err != nil {
 		return nil, err

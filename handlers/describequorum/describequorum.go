@@ -1,5 +1,6 @@
 // Package describequorum answers DescribeQuorum (key 55), versions 0 to 2: who
-// votes about the metadata of the cluster. That is this node alone.
+// votes about the metadata of the cluster. The gateways are shown as the voters, and the
+// controller as their leader.
 //
 // KIP-595 (v0), KIP-836 (v1: times), KIP-853 (v2: messages, directories, nodes).
 package describequorum
@@ -13,10 +14,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/encoded"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/settings"
 	"github.com/iggykafka/gateway/core/topicadmin"
+	"github.com/iggykafka/gateway/internal/common/topology"
 )
 
 const (
@@ -29,16 +32,25 @@ const (
 // badRequest answers with INVALID_REQUEST, which every version has room for.
 var badRequest = handler.InvalidRequest(func(r *kmsg.DescribeQuorumResponse, code int16) { r.ErrorCode = code })
 
-// New returns the handler. now is the clock, time.Now.
-func New(node *settings.Node, now func() time.Time) handler.Handler {
-	return handler.New(0, 2, shape, badRequest, describer{node, now}.describe,
+// Params are the dependencies of the handler. Later releases may add fields.
+type Params struct {
+	Node *settings.Node
+	// Gateways is the capability of the backend. It is nil if the gateway is the only one.
+	Gateways backend.Gateways
+	// Now is the clock. The default is time.Now.
+	Now func() time.Time
+}
+
+// NewHandler returns the handler.
+func NewHandler(p Params) handler.Handler {
+	if p.Now == nil {
+		p.Now = time.Now
+	}
+	return handler.New(0, 2, shape, badRequest, describer(p).describe,
 		handler.Authorizes(topicadmin.ClusterCheck(kmsg.ACLOperationDescribe)))
 }
 
-type describer struct {
-	node *settings.Node
-	now  func() time.Time
-}
+type describer Params
 
 func (d describer) describe(ctx context.Context, call handler.Call, req *kmsg.DescribeQuorumRequest) (*kmsg.DescribeQuorumResponse, error) {
 	resp := kmsg.NewPtrDescribeQuorumResponse()
@@ -71,26 +83,34 @@ func isQuorum(req *kmsg.DescribeQuorumRequest) bool {
 		len(req.Topics[0].Partitions) == 1 && req.Topics[0].Partitions[0].Partition == 0
 }
 
-// fill describes a quorum of one voter, its leader. Nothing was ever decided, so
-// the log is empty, and the leader is as far as it. Its address is the one that
-// the client knows, under the name that Kafka gives to such a listener.
+// fill describes the quorum. Nothing was ever decided, so the log is empty, and every voter
+// has caught up. Addresses are those of the client's listener, under the name that Kafka
+// gives to such a listener.
 func (d describer) fill(resp *kmsg.DescribeQuorumResponse, at handler.Listener) {
-	voter := kmsg.NewDescribeQuorumResponseTopicPartitionReplicaState()
-	now := d.now().UnixMilli()
-	voter.ReplicaID, voter.LastFetchTimestamp, voter.LastCaughtUpTimestamp = d.node.ID, now, now
-
+	c, now := topology.Snapshot(d.Gateways, d.Node.ID, at), d.Now().UnixMilli()
 	p := kmsg.NewDescribeQuorumResponseTopicPartition()
-	p.LeaderID, p.CurrentVoters = d.node.ID, append(p.CurrentVoters, voter)
-	p.ErrorMessage = resp.ErrorMessage
+	p.LeaderID, p.ErrorMessage = c.Controller, resp.ErrorMessage
+	addVoter := func(id int32) {
+		voter := kmsg.NewDescribeQuorumResponseTopicPartitionReplicaState()
+		voter.ReplicaID, voter.LastFetchTimestamp, voter.LastCaughtUpTimestamp = id, now, now
+		p.CurrentVoters = append(p.CurrentVoters, voter)
+	}
+	for _, b := range c.Brokers {
+		addVoter(b.ID)
+		l := kmsg.NewDescribeQuorumResponseNodeListener()
+		l.Name, l.Host, l.Port = at.Protocol, b.Host, uint16(b.Port) // #nosec G115 -- a port
+		n := kmsg.NewDescribeQuorumResponseNode()
+		n.NodeID, n.Listeners = b.ID, append(n.Listeners, l)
+		resp.Nodes = append(resp.Nodes, n)
+	}
+	if c.Controller == backend.NoGateway {
+		p.ErrorCode, p.ErrorMessage = kerr.NotLeaderForPartition.Code, new("There is no controller at the moment.")
+	} else if _, listed := c.Broker(c.Controller); !listed {
+		addVoter(c.Controller) // kafka-metadata-quorum looks for the leader among the voters
+	}
 	t := kmsg.NewDescribeQuorumResponseTopic()
 	t.Topic, t.Partitions = metadataTopic, append(t.Partitions, p)
 	resp.Topics = append(resp.Topics, t)
-
-	l := kmsg.NewDescribeQuorumResponseNodeListener()
-	l.Name, l.Host, l.Port = at.Protocol, at.Host, uint16(at.Port) // #nosec G115 -- a port
-	n := kmsg.NewDescribeQuorumResponseNode()
-	n.NodeID, n.Listeners = d.node.ID, append(n.Listeners, l)
-	resp.Nodes = append(resp.Nodes, n)
 }
 
 // refuse answers every partition with UNKNOWN_TOPIC_OR_PARTITION.

@@ -24,12 +24,13 @@ import (
 	"github.com/iggykafka/gateway/core/topicadmin"
 	"github.com/iggykafka/gateway/core/topicname"
 	"github.com/iggykafka/gateway/internal/common/leaderepoch"
+	"github.com/iggykafka/gateway/internal/common/topology"
 )
 
 // New returns the handler.
 func New(topics backend.Topics, node *settings.Node, cfg settings.Describe) handler.Handler {
-	return handler.New(0, 0, shape, handler.CloseConnection, describer{topics, leaderepoch.Current(topics), backend.ReplicasOf(topics), node, cfg.PartitionsMax}.describe,
-		handler.Authorizes(checks()...))
+	d := describer{topics, topology.GatewaysOf(topics), leaderepoch.Current(topics), backend.ReplicasOf(topics), node, cfg.PartitionsMax}
+	return handler.New(0, 0, shape, handler.CloseConnection, d.describe, handler.Authorizes(checks()...))
 }
 
 // checks: a topic that is named is refused, of all those are listed that may be
@@ -45,6 +46,7 @@ func checks() []handler.Check {
 
 type describer struct {
 	topics     backend.Topics
+	gateways   backend.Gateways // nil if this gateway is the only one
 	epochOf    func(topic uuid.UUID) int32
 	replicasOf func(topic uuid.UUID) int
 	node       *settings.Node
@@ -66,6 +68,7 @@ func (d describer) describe(ctx context.Context, call handler.Call, req *kmsg.De
 		}
 		return p.resp, nil
 	}
+	p.cluster = topology.Snapshot(d.gateways, d.node.ID, call.Listener)
 	if req.Cursor != nil {
 		p.cursor = *req.Cursor
 	}
@@ -104,10 +107,11 @@ func cursorFits(req *kmsg.DescribeTopicPartitionsRequest) bool {
 // page is an answer that is being filled.
 type page struct {
 	describer
-	call   handler.Call
-	resp   *kmsg.DescribeTopicPartitionsResponse
-	left   int32 // partitions that still fit
-	cursor kmsg.DescribeTopicPartitionsRequestCursor
+	call    handler.Call
+	cluster topology.Cluster
+	resp    *kmsg.DescribeTopicPartitionsResponse
+	left    int32 // partitions that still fit
+	cursor  kmsg.DescribeTopicPartitionsRequestCursor
 }
 
 // named fills the page with the named topics, which are sorted. Those that may not
@@ -182,14 +186,17 @@ func (p *page) fill(ctx context.Context, topic backend.Topic) bool {
 	answer := p.add(topic.Name, topic, 0)
 	answer.AuthorizedOperations = p.operations(ctx, topic.Name)
 	answer.Partitions = make([]kmsg.DescribeTopicPartitionsResponseTopicPartition, n)
-	replicas, none := slices.Repeat([]int32{p.node.ID}, p.replicasOf(topic.ID)), []int32{}
-	epoch := p.epochOf(topic.ID)
-	for i := range answer.Partitions {
+	copies, none := p.replicasOf(topic.ID), []int32{}
+	at := p.cluster.Place(backend.Leader{ID: p.node.ID, Epoch: p.epochOf(topic.ID)}, copies)
+	for i := range n {
+		if p.gateways != nil {
+			at = p.cluster.Place(p.gateways.Leader(backend.Partition{Topic: topic.ID, Index: first + i}), copies)
+		}
 		to := &answer.Partitions[i]
 		to.Default()
-		to.Partition, to.LeaderID, to.LeaderEpoch = first+int32(i), p.node.ID, epoch
-		to.Replicas, to.ISR = replicas, replicas
-		to.EligibleLeaderReplicas, to.LastKnownELR, to.OfflineReplicas = none, none, none
+		to.ErrorCode, to.Partition, to.LeaderID, to.LeaderEpoch = at.Code, first+i, at.Leader, at.Epoch
+		to.Replicas, to.ISR, to.OfflineReplicas = at.Replicas, at.Replicas, at.Offline
+		to.EligibleLeaderReplicas, to.LastKnownELR = none, none
 	}
 	p.left -= n
 	if first+n < topic.Partitions {

@@ -135,6 +135,10 @@ func (w *work) countLive(ctx context.Context, e *entry) {
 
 // count sets how many bytes can be read of a partition.
 func (w *work) count(ctx context.Context, e *entry) (err error) {
+	// The backend signals the watchers of a partition that moves away, so this ends a wait.
+	if err := w.leaders.Check(e.partition); err != nil {
+		return err
+	}
 	// A batch is returned even where the limits say 0, so one byte is
 	// always worth knowing about.
 	e.available, e.bounds, err = w.store.Available(ctx, e.partition, e.ask.FetchOffset, int64(max(1, e.limit())))

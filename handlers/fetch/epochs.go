@@ -32,16 +32,31 @@ func (e epochs) conceal(batches []byte) {
 	}
 }
 
-// leader is a topic and its leader epoch when the request arrived.
+// leader is a topic and its leader epoch when the request arrived. With several gateways,
+// each partition has an epoch of its own instead.
 type leader struct {
 	topic uuid.UUID
 	epoch int32
 }
 
-// checkEpochs compares the epochs that the client sent with the log's. As in Kafka,
-// a negative epoch is not checked.
+// currentEpoch returns the leader epoch of an entry's partition, if this gateway leads it.
+func (w *work) currentEpoch(e *entry) (int32, error) {
+	if w.leaders.Several() {
+		return w.leaders.Epoch(e.partition)
+	}
+	return w.topics[e.topic].leader.epoch, nil
+}
+
+// checkEpochs checks that this gateway is the leader, and compares the epochs that the
+// client sent with the log's. As in Kafka, a negative epoch is not checked.
 func (w *work) checkEpochs(ctx context.Context, e *entry) {
-	current, last := w.topics[e.topic].leader.epoch, e.ask.LastFetchedEpoch
+	current, err := w.currentEpoch(e)
+	if err != nil {
+		w.fail(e, err)
+		return
+	}
+	last := e.ask.LastFetchedEpoch
+	e.epoch = current
 	e.code = errcode.LeaderEpoch(max(e.ask.CurrentLeaderEpoch, -1), current)
 	switch {
 	case e.code != 0:
@@ -80,16 +95,43 @@ func (w *work) findDivergence(ctx context.Context, e *entry) error {
 // served. A fetch is often what makes a backend notice a truncation, and its result
 // is then from the new log.
 func (w *work) recheckEpochs() {
+	if w.leaders.Several() {
+		w.recheckLeaders()
+		return
+	}
 	for topic := range w.topics {
 		if l := w.topics[topic].leader; w.epochs.LeaderEpoch(l.topic) <= l.epoch {
 			continue
 		}
 		for i := range w.entries {
-			e := &w.entries[i]
-			fromLog := e.code == 0 || e.code == kerr.OffsetOutOfRange.Code
-			if e.topic == topic && fromLog && e.ask.CurrentLeaderEpoch >= 0 {
-				e.code = kerr.FencedLeaderEpoch.Code
+			if e := &w.entries[i]; e.topic == topic && e.fromLog() {
+				e.fence()
 			}
 		}
+	}
+}
+
+// recheckLeaders is recheckEpochs for several gateways, where a partition can also move away.
+func (w *work) recheckLeaders() {
+	for i := range w.entries {
+		e := &w.entries[i]
+		if !e.fromLog() {
+			continue
+		}
+		if epoch, err := w.leaders.Epoch(e.partition); err != nil {
+			w.fail(e, err)
+		} else if epoch > e.epoch {
+			e.fence()
+		}
+	}
+}
+
+// fromLog reports whether an entry's outcome depends on what the log holds.
+func (e *entry) fromLog() bool { return e.code == 0 || e.code == kerr.OffsetOutOfRange.Code }
+
+// fence reports a higher leader epoch to a client that has sent one.
+func (e *entry) fence() {
+	if e.ask.CurrentLeaderEpoch >= 0 {
+		e.code = kerr.FencedLeaderEpoch.Code
 	}
 }

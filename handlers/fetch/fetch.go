@@ -4,8 +4,8 @@
 // Versions 4–18 are served. v5 brings the log start offset (KIP-107), v7 the
 // session fields (KIP-227), v9 the leader epoch (KIP-320), v11 the rack
 // (KIP-392), v12 the flexible layout, v13 topic ids (KIP-516), v15 the replica
-// state (KIP-903). The leader hints of v16 (KIP-951) are never sent, and the
-// fields of v17 and v18 concern replicas only.
+// state (KIP-903). From v16 on, a gateway that does not lead a partition names the one
+// that does (KIP-951). The fields of v17 and v18 concern replicas only.
 //
 // A fetch session (KIP-227) lets a client send and receive only the partitions that
 // changed; see session and cache.
@@ -28,6 +28,7 @@ import (
 	"github.com/iggykafka/gateway/core/security"
 	"github.com/iggykafka/gateway/core/settings"
 	"github.com/iggykafka/gateway/internal/common/rangelog"
+	"github.com/iggykafka/gateway/internal/common/topology"
 	"github.com/iggykafka/gateway/internal/common/txnapi"
 )
 
@@ -45,6 +46,7 @@ func New(store Store, limits settings.Fetch) handler.Handler {
 func newHandler(store Store, limits settings.Fetch, sessions *cache) handler.Handler {
 	f := fetcher{self: new(fetchHandler), store: store, epochs: newEpochs(store), limits: limits, sessions: sessions}
 	f.txns, _ = backend.As[backend.Transactions](store)
+	f.leaders = topology.LeadersOf(store)
 	f.readers = backend.ConcurrencyOf(store).Reads
 	f.callbacks, _ = backend.As[backend.WatchCallbacks](store)
 	f.self.Handler = f.handler()
@@ -88,6 +90,7 @@ type fetcher struct {
 	ranges    rangelog.Reader        // nil if records are copied
 	readers   int                    // how many partitions may be read at once
 	epochs    epochs
+	leaders   topology.Leaders
 	limits    settings.Fetch
 	sessions  *cache
 }
@@ -125,7 +128,7 @@ func (w *work) serve(ctx context.Context) (*kmsg.FetchResponse, error) {
 	if odd && slices.ContainsFunc(w.entries, func(e entry) bool { return e.code == 0 }) {
 		resp.ErrorCode = kerr.InvalidRequest.Code
 		w.failAll(kerr.InvalidRequest.Code)
-		resp.Topics = w.response()
+		w.respond(resp)
 		return resp, nil
 	}
 	w.minBytes = min(int64(w.req.MinBytes), int64(w.sizeLimit()))
@@ -152,7 +155,7 @@ func (w *work) serve(ctx context.Context) (*kmsg.FetchResponse, error) {
 	if w.session != nil {
 		w.settle(isIncremental(w.req))
 	}
-	resp.Topics = w.response()
+	w.respond(resp)
 	return resp, nil
 }
 
@@ -187,6 +190,9 @@ func records(resp *kmsg.FetchResponse, each func(*[]byte)) {
 // what it holds of records and aborted transactions.
 func size(resp *kmsg.FetchResponse) int {
 	n := 1 << 10
+	for i := range resp.Brokers {
+		n += 16 + len(resp.Brokers[i].Host)
+	}
 	for _, t := range resp.Topics {
 		n += perTopic + len(t.Topic)
 		for i := range t.Partitions {

@@ -51,6 +51,7 @@ type entry struct {
 	ask       position
 	cached    *sessionPartition // nil without a session
 	partition backend.Partition
+	epoch     int32 // its leader epoch when the entry was resolved
 
 	code      int16
 	available int64 // bytes that can be read, as far as they were counted
@@ -163,7 +164,7 @@ func (w *work) resolve(ctx context.Context, from int) {
 			w.fail(e, t.err)
 		case e.ask.Partition < 0 || e.ask.Partition >= t.partitions:
 			w.fail(e, backend.ErrUnknownPartition)
-		case broker: // there is no other broker
+		case broker: // no gateway has followers
 			e.code, w.failed = kerr.NotLeaderForPartition.Code, true
 		default:
 			w.checkEpochs(ctx, e)
@@ -213,7 +214,7 @@ const perResponse, perTopic, perPartition = 32, 32, 64
 
 // overhead is what an answer takes beside its records and aborted transactions, at most.
 func (w *work) overhead() int {
-	n := perResponse + len(w.entries)*perPartition
+	n := perResponse + len(w.entries)*perPartition + w.leaders.HintsSize(w.call.Listener.Name)
 	for i := range w.entries {
 		if w.startsTopic(i) {
 			n += perTopic + len(w.topics[w.entries[i].topic].key.name)
@@ -235,8 +236,12 @@ func (w *work) offsets(e *entry) offsets {
 	return offsets{e.bounds.Start, w.lastStable(e), e.bounds.End}
 }
 
-// response makes the topics of the answer.
-func (w *work) response() []kmsg.FetchResponseTopic {
+// hintsVersion is the first version with node endpoints (KIP-951).
+const hintsVersion = 16
+
+// respond adds the entries to the response.
+func (w *work) respond(resp *kmsg.FetchResponse) {
+	hints := w.leaders.Hints(w.call.Listener.Name)
 	out := make([]kmsg.FetchResponseTopic, 0, len(w.topics))
 	for i := range w.entries {
 		e := &w.entries[i]
@@ -257,6 +262,10 @@ func (w *work) response() []kmsg.FetchResponseTopic {
 			if d := e.diverging; d != nil {
 				p.DivergingEpoch.Epoch, p.DivergingEpoch.EndOffset = d.Epoch, d.Offset
 			}
+		} else if w.req.Version >= hintsVersion {
+			if leader, ok := hints.For(e.partition, e.code); ok {
+				p.CurrentLeader.LeaderID, p.CurrentLeader.LeaderEpoch = leader.ID, leader.Epoch
+			}
 		}
 		// Kafka answers [] for partitions it does not know or show, whatever the level.
 		unknown := e.code == kerr.UnknownTopicOrPartition.Code || e.code == kerr.UnknownTopicID.Code ||
@@ -267,5 +276,8 @@ func (w *work) response() []kmsg.FetchResponseTopic {
 		t := &out[len(out)-1]
 		t.Partitions = append(t.Partitions, p)
 	}
-	return out
+	resp.Topics = out
+	for _, b := range hints.Brokers {
+		resp.Brokers = append(resp.Brokers, kmsg.FetchResponseBroker{NodeID: b.ID, Host: b.Host, Port: b.Port})
+	}
 }

@@ -1,10 +1,9 @@
 // Package findcoordinator answers FindCoordinator (key 10), versions 0 to 6:
-// which node coordinates a group or a transactional ID. There is one node, so it
-// is always this one.
+// which node coordinates a group or a transactional ID. That is always the controller.
 //
 // KIP-98 (v1) adds the type of the key and an error text, KIP-699 (v4) several
-// keys in one request with a code each. Share groups (type 2, KIP-932, v6) and other
-// types are refused with INVALID_REQUEST.
+// keys in one request with a code each. Share partitions (type 2, KIP-932, v6) have a
+// coordinator only among several gateways. Other types are refused with INVALID_REQUEST.
 package findcoordinator
 
 import (
@@ -15,8 +14,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/iggykafka/gateway/coordinator/transaction"
+	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/settings"
+	"github.com/iggykafka/gateway/internal/common/topology"
 	"github.com/iggykafka/gateway/internal/common/txnapi"
 )
 
@@ -38,6 +39,8 @@ type Params struct {
 	Node *settings.Node
 	// Transactions may be nil. The handler then refuses transactional IDs.
 	Transactions transaction.Coordinator
+	// Gateways is the capability of the backend. It is nil if the gateway is the only one.
+	Gateways backend.Gateways
 }
 
 // NewHandler returns the handler. A body that does not decode closes the connection: from
@@ -45,7 +48,7 @@ type Params struct {
 func NewHandler(p Params) handler.Handler { return newHandler(p, txnapi.None) }
 
 func newHandler(p Params, fallback txnapi.Fallback) handler.Handler {
-	return handler.New(0, 6, shape, handler.CloseConnection, finder{p.Node, p.Transactions != nil, fallback}.find, handler.Authorizes(
+	return handler.New(0, 6, shape, handler.CloseConnection, finder{p.Node, p.Gateways, p.Transactions != nil, fallback}.find, handler.Authorizes(
 		handler.Check{
 			Operation: kmsg.ACLOperationDescribe, Resource: kmsg.ACLResourceTypeGroup, Of: "each key",
 			Code: kerr.GroupAuthorizationFailed.Code, When: "the keys are groups",
@@ -63,14 +66,19 @@ func newHandler(p Params, fallback txnapi.Fallback) handler.Handler {
 
 type finder struct {
 	node         *settings.Node
+	gateways     backend.Gateways
 	transactions bool
 	fallback     txnapi.Fallback
 }
 
 func (f finder) find(ctx context.Context, call handler.Call, req *kmsg.FindCoordinatorRequest) (*kmsg.FindCoordinatorResponse, error) {
 	resp := kmsg.NewPtrFindCoordinatorResponse()
-	f.transactions = f.transactions || f.fallback(ctx).Coordinator != nil
-	answer := f.answer(call.Listener, req.CoordinatorType)
+	gateway := f.fallback(ctx)
+	f.transactions = f.transactions || gateway.Coordinator != nil
+	if f.gateways == nil {
+		f.gateways = topology.GatewaysOf(gateway.Topics)
+	}
+	answer := f.answer(call.Listener, req.Version, req.CoordinatorType)
 	all := denialOfAll(ctx, call, req)
 	if req.Version < several {
 		if denied := cmp.Or(all, denial(ctx, call, req.CoordinatorType, req.CoordinatorKey)); denied != nil {
@@ -145,21 +153,24 @@ func denialOfAll(ctx context.Context, call handler.Call, req *kmsg.FindCoordinat
 const entryMemory = 128
 
 // answer is the entry for any key of a type.
-func (f finder) answer(at handler.Listener, keyType int8) kmsg.FindCoordinatorResponseCoordinator {
-	entry := kmsg.NewFindCoordinatorResponseCoordinator()
-	if keyType == typeGroup || keyType == typeTransaction && f.transactions {
-		entry.NodeID = f.node.ID
-		entry.Host, entry.Port = at.Host, at.Port
-		entry.ErrorMessage = kmsg.StringPtr("")
-		return entry
-	}
-	entry.NodeID, entry.Port = -1, -1
-	refusal, text := kerr.InvalidRequest, "Only consumer groups and transactional IDs (key types 0 and 1) have a coordinator here."
-	if keyType == typeTransaction {
+func (f finder) answer(at handler.Listener, version int16, keyType int8) kmsg.FindCoordinatorResponseCoordinator {
+	switch {
+	case keyType == typeTransaction && !f.transactions:
 		// Of all codes this alone makes every stock client give up at once;
 		// after others some ask again until the caller's timeout.
-		refusal, text = kerr.TransactionalIDAuthorizationFailed, "Transactions are not supported."
+		return refusal(kerr.TransactionalIDAuthorizationFailed, "Transactions are not supported.")
+	case keyType == typeGroup, keyType == typeTransaction, keyType == typeShare && version >= shareGroups && f.gateways != nil:
+	default:
+		return refusal(kerr.InvalidRequest, "Only consumer groups and transactional IDs (key types 0 and 1) have a coordinator here.")
 	}
-	entry.ErrorCode, entry.ErrorMessage = refusal.Code, &text
-	return entry
+	c := topology.Snapshot(f.gateways, f.node.ID, at)
+	b, reachable := c.Broker(c.Controller)
+	if !reachable {
+		return refusal(kerr.CoordinatorNotAvailable, "The coordinator is not available.")
+	}
+	return kmsg.FindCoordinatorResponseCoordinator{NodeID: b.ID, Host: b.Host, Port: b.Port, ErrorMessage: new(string)}
+}
+
+func refusal(code *kerr.Error, text string) kmsg.FindCoordinatorResponseCoordinator {
+	return kmsg.FindCoordinatorResponseCoordinator{NodeID: -1, Port: -1, ErrorCode: code.Code, ErrorMessage: &text}
 }

@@ -8,6 +8,7 @@ package initproducerid
 import (
 	"cmp"
 	"context"
+	"errors"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -89,6 +90,9 @@ func (p producers) init(ctx context.Context, call handler.Call, req *kmsg.InitPr
 		return p.initTransactional(ctx, req), nil
 	}
 	id, err := p.ids.NewProducerID(ctx)
+	if errors.Is(err, backend.ErrNotController) {
+		err = backend.ErrUnavailable // this producer has no coordinator to look for after NOT_COORDINATOR
+	}
 	if err != nil {
 		refuse(resp, errcode.Offsets(err))
 		return resp, nil

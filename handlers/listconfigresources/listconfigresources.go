@@ -20,6 +20,7 @@ import (
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/settings"
 	"github.com/iggykafka/gateway/core/topicadmin"
+	"github.com/iggykafka/gateway/internal/common/topology"
 )
 
 // badRequest answers with INVALID_REQUEST, which every version has room for.
@@ -82,7 +83,7 @@ func (l lister) list(ctx context.Context, call handler.Call, req *kmsg.ListConfi
 		if !slices.Contains(types, t) {
 			continue
 		}
-		names, err := l.names(ctx, t)
+		names, err := l.names(ctx, call.Listener, t)
 		if err != nil {
 			resp.ErrorCode = errcode.Topics(err)
 			return resp, nil
@@ -103,10 +104,13 @@ func (l lister) list(ctx context.Context, call handler.Call, req *kmsg.ListConfi
 }
 
 // names returns the resources of one type.
-func (l lister) names(ctx context.Context, kind int8) (names []string, err error) {
+func (l lister) names(ctx context.Context, at handler.Listener, kind int8) (names []string, err error) {
 	switch {
 	case kind == broker:
-		return []string{strconv.Itoa(int(l.node.ID))}, nil
+		for _, b := range topology.Snapshot(topology.GatewaysOf(l.topics), l.node.ID, at).Brokers {
+			names = append(names, strconv.Itoa(int(b.ID)))
+		}
+		return names, nil
 	case kind == topic:
 		topics, err := l.topics.AllTopics(ctx)
 		for i := range topics {

@@ -23,6 +23,7 @@ import (
 	"github.com/iggykafka/gateway/core/topicadmin"
 	"github.com/iggykafka/gateway/internal/common/fanout"
 	"github.com/iggykafka/gateway/internal/common/leaderepoch"
+	"github.com/iggykafka/gateway/internal/common/topology"
 	"github.com/iggykafka/gateway/internal/common/txnapi"
 )
 
@@ -35,7 +36,7 @@ type Store interface {
 // New returns the handler.
 func New(store Store) handler.Handler {
 	txns, _ := backend.As[backend.Transactions](store)
-	l := lister{store, txns, leaderepoch.Of(store), backend.ConcurrencyOf(store).Reads}
+	l := lister{store, txns, topology.LeadersOf(store), leaderepoch.Of(store), backend.ConcurrencyOf(store).Reads}
 	return handler.New(1, 11, shape, handler.CloseConnection, l.list,
 		handler.Authorizes(topicadmin.TopicCheck(kmsg.ACLOperationDescribe)))
 }
@@ -59,6 +60,7 @@ const (
 type lister struct {
 	store   Store
 	txns    txnapi.StableReader // nil if the store has none
+	leaders topology.Leaders
 	epochs  backend.LeaderEpochs
 	readers int // how many partitions may be read at once
 }
@@ -174,7 +176,10 @@ func (l lister) answer(
 	ctx context.Context, id backend.Partition, isolation int8, p *kmsg.ListOffsetsRequestTopicPartition,
 ) kmsg.ListOffsetsResponseTopicPartition {
 	out := none(p.Partition)
-	epoch := l.epochs.LeaderEpoch(id.Topic)
+	epoch, err := l.leaders.Epoch(id)
+	if out.ErrorCode = errcode.Log(err); err != nil {
+		return out
+	}
 	if out.ErrorCode = errcode.LeaderEpoch(p.CurrentLeaderEpoch, epoch); out.ErrorCode != 0 {
 		return out
 	}

@@ -1,8 +1,8 @@
-// Package metadata answers Metadata (key 3), versions 0 to 13: the broker, and
+// Package metadata answers Metadata (key 3), versions 0 to 13: the brokers, and
 // the topics a client asks for with their partitions.
 //
 // A null list of topics asks for all (at version 0 an empty one does); an empty
-// one asks for the broker alone. A topic that is named twice is answered once,
+// one asks for the brokers alone. A topic that is named twice is answered once,
 // in the order of the first mention. Version 4 adds the flag that allows to
 // create missing topics (KIP-361), version 8 authorized operations (KIP-430),
 // version 10 topic ids in answers (KIP-516), version 12 requests by id, and
@@ -26,7 +26,6 @@ package metadata
 import (
 	"context"
 	"fmt"
-	"slices"
 
 	"github.com/google/uuid"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -38,11 +37,13 @@ import (
 	"github.com/iggykafka/gateway/core/security"
 	"github.com/iggykafka/gateway/core/settings"
 	"github.com/iggykafka/gateway/internal/common/leaderepoch"
+	"github.com/iggykafka/gateway/internal/common/topology"
 )
 
 // New returns the handler.
 func New(topics backend.Topics, c *cluster.Cluster, cfg settings.Topics) handler.Handler {
-	return handler.New(0, 13, shape, handler.CloseConnection, server{topics, leaderepoch.Current(topics), backend.ReplicasOf(topics), c, cfg}.metadata, handler.Authorizes(checks...))
+	s := server{topics, c.Gateways(), leaderepoch.Current(topics), backend.ReplicasOf(topics), c, cfg}
+	return handler.New(0, 13, shape, handler.CloseConnection, s.metadata, handler.Authorizes(checks...))
 }
 
 // checks are what is asked of an authorizer.
@@ -73,6 +74,7 @@ var checks = []handler.Check{
 
 type server struct {
 	topics     backend.Topics
+	gateways   backend.Gateways // nil if this gateway is the only one
 	epochOf    func(topic uuid.UUID) int32
 	replicasOf func(topic uuid.UUID) int
 	cluster    *cluster.Cluster
@@ -89,7 +91,8 @@ type entry struct {
 	leadership
 }
 
-// leadership is what all partitions of a topic have in common.
+// leadership is what all partitions of a topic have in common. With several gateways, each
+// partition has an epoch of its own instead.
 type leadership struct {
 	epoch    int32
 	replicas int
@@ -102,7 +105,7 @@ func (e *entry) shown() bool {
 }
 
 func (s server) metadata(ctx context.Context, call handler.Call, req *kmsg.MetadataRequest) (*kmsg.MetadataResponse, error) {
-	p := plan{version: req.Version, host: call.Listener.Host, port: call.Listener.Port}
+	p := plan{version: req.Version, several: s.gateways != nil}
 	if id, err := s.cluster.ID(ctx); err == nil {
 		p.clusterID = &id // nullable, so a client can do without
 	}
@@ -124,6 +127,7 @@ func (s server) metadata(ctx context.Context, call handler.Call, req *kmsg.Metad
 		e.leadership = leadership{s.epochOf(e.id), s.replicasOf(e.id)}
 	}
 
+	p.cluster = topology.Snapshot(s.gateways, s.cluster.Node.ID, call.Listener)
 	price := p.price()
 	if price > int64(call.MaxFrame) {
 		return nil, fmt.Errorf("the Metadata response for %d topics (%d bytes) exceeds max_frame_size %d", len(p.topics), price, call.MaxFrame)
@@ -147,15 +151,13 @@ func (s server) all(ctx context.Context, call handler.Call) ([]entry, error) {
 	return entries, err
 }
 
-// build turns a plan into the response. The topics with the same leadership share one
-// list of partitions.
+// build turns a plan into the response.
 func (s server) build(ctx context.Context, call handler.Call, req *kmsg.MetadataRequest, p plan) *kmsg.MetadataResponse {
-	node := s.cluster.Node
 	resp := kmsg.NewPtrMetadataResponse()
-	broker := kmsg.NewMetadataResponseBroker()
-	broker.NodeID, broker.Host, broker.Port = node.ID, p.host, p.port
-	resp.Brokers = []kmsg.MetadataResponseBroker{broker}
-	resp.ClusterID, resp.ControllerID = p.clusterID, node.ID
+	for _, b := range p.cluster.Brokers {
+		resp.Brokers = append(resp.Brokers, kmsg.MetadataResponseBroker{NodeID: b.ID, Host: b.Host, Port: b.Port})
+	}
+	resp.ClusterID, resp.ControllerID = p.clusterID, p.cluster.AdminTarget()
 	if req.IncludeClusterAuthorizedOperations {
 		resp.AuthorizedOperations = 0
 		if call.AllowedCluster(ctx, kmsg.ACLOperationDescribe) {
@@ -163,33 +165,21 @@ func (s server) build(ctx context.Context, call handler.Call, req *kmsg.Metadata
 		}
 	}
 
-	partitions := map[leadership][]kmsg.MetadataResponseTopicPartition{}
-	for l, n := range p.longest() {
-		partitions[l] = partitionsOf(node.ID, l, n)
+	var partitionsOf func(*entry) []partition
+	if p.several {
+		partitionsOf = spreadPartitions(&p, s.gateways)
+	} else {
+		partitionsOf = ownPartitions(&p, s.cluster.Node.ID)
 	}
 	resp.Topics = make([]kmsg.MetadataResponseTopic, len(p.topics))
 	for i := range p.topics {
 		e, t := &p.topics[i], &resp.Topics[i]
 		t.Default()
 		t.ErrorCode, t.Topic, t.TopicID, t.IsInternal = e.code, e.name, e.id, e.internal
-		t.Partitions = partitions[e.leadership][:e.partitions:e.partitions]
+		t.Partitions = partitionsOf(e)
 		if req.IncludeTopicAuthorizedOperations && e.shown() {
 			t.AuthorizedOperations = call.Operations(ctx, kmsg.ACLResourceTypeTopic, *e.name)
 		}
 	}
 	return resp
-}
-
-// partitionsOf returns partitions 0 to n−1, with the node as their leader and as
-// each replica.
-func partitionsOf(node int32, l leadership, n int32) []kmsg.MetadataResponseTopicPartition {
-	replicas := slices.Repeat([]int32{node}, l.replicas)
-	partitions := make([]kmsg.MetadataResponseTopicPartition, n)
-	for i := range partitions {
-		p := &partitions[i]
-		p.Default()
-		p.Partition, p.Leader, p.LeaderEpoch = int32(i), node, l.epoch
-		p.Replicas, p.ISR = replicas, replicas
-	}
-	return partitions
 }

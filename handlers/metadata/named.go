@@ -162,7 +162,7 @@ func (s server) create(ctx context.Context, name *string, c *creation) entry {
 		t, err = s.topics.Topic(ctx, *name)
 	}
 	switch {
-	case errors.Is(err, backend.ErrOutcomeUnknown):
+	case errors.Is(err, backend.ErrOutcomeUnknown), errors.Is(err, backend.ErrNotController):
 		return refused(kerr.LeaderNotAvailable.Code) // perhaps it is there soon
 	case err != nil:
 		return refused(errcode.Topics(err))

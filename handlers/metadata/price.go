@@ -6,25 +6,32 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/iggykafka/gateway/core/encoded"
+	"github.com/iggykafka/gateway/internal/common/topology"
 )
 
 // plan is what an answer holds, before it is built.
 type plan struct {
 	version   int16
-	host      string
-	port      int32
+	cluster   topology.Cluster
+	several   bool // gateways
 	clusterID *string
 	topics    []entry
 }
 
 // price returns the length of the answer in bytes, with its header and without
-// the length prefix of the frame.
+// the length prefix of the frame. With several gateways it is an upper bound, because
+// leaders change.
 func (p *plan) price() int64 {
 	v, l := p.version, encoded.At(p.version, 9)
-	sum := l.Header() + l.Array(1) + 4 + l.String(len(p.host)) + 4 + l.Tags() // one broker
+	sum := l.Header() + l.Array(len(p.cluster.Brokers))
+	for _, b := range p.cluster.Brokers {
+		sum += 4 + l.String(len(b.Host)) + 4 + l.Tags()
+		if v >= 1 {
+			sum += l.Null() // its rack
+		}
+	}
 	if v >= 1 {
-		sum += l.Null() // its rack
-		sum += 4        // controller
+		sum += 4 // controller
 	}
 	if v >= 2 {
 		sum += l.NullableString(p.clusterID)
@@ -62,6 +69,9 @@ func (p *plan) priceTopics(l encoded.Layout) int64 {
 			sum += l.NullableString(t.name)
 		}
 		sum += l.Array(int(t.partitions)) + int64(t.partitions)*pricePartition(p.version, l, t.replicas)
+		if p.several {
+			sum += 4 * int64(t.partitions) // an offline replica
+		}
 	}
 	return sum
 }
@@ -82,12 +92,19 @@ func pricePartition(version int16, l encoded.Layout, replicas int) int64 {
 // memory returns the memory in bytes that the answer takes before it is
 // encoded.
 func (p *plan) memory() int64 {
-	partitions := int64(0)
-	for _, n := range p.longest() {
-		partitions += int64(n)
+	const perPartition = int64(unsafe.Sizeof(partition{}))
+	sum := int64(len(p.topics)) * int64(unsafe.Sizeof(entry{})+unsafe.Sizeof(kmsg.MetadataResponseTopic{}))
+	if !p.several {
+		for _, n := range p.longest() {
+			sum += int64(n) * perPartition
+		}
+		return sum
 	}
-	return int64(len(p.topics))*int64(unsafe.Sizeof(entry{})+unsafe.Sizeof(kmsg.MetadataResponseTopic{})) +
-		partitions*int64(unsafe.Sizeof(kmsg.MetadataResponseTopicPartition{}))
+	for i := range p.topics {
+		t := &p.topics[i]
+		sum += int64(t.partitions) * (perPartition + 4*int64(t.replicas+1))
+	}
+	return sum
 }
 
 // longest returns the highest partition count among the topics of each leadership.

@@ -14,6 +14,7 @@ import (
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/topicadmin"
 	"github.com/iggykafka/gateway/internal/common/leaderepoch"
+	"github.com/iggykafka/gateway/internal/common/topology"
 )
 
 // Store is what the handler needs of a backend.
@@ -24,7 +25,8 @@ type Store interface {
 
 // New returns the handler.
 func New(store Store) handler.Handler {
-	return handler.New(2, 4, shape, handler.CloseConnection, finder{store, leaderepoch.Of(store)}.find, handler.Authorizes(checks()...))
+	f := finder{store, topology.LeadersOf(store), leaderepoch.Of(store)}
+	return handler.New(2, 4, shape, handler.CloseConnection, f.find, handler.Authorizes(checks()...))
 }
 
 // none stands for no leader epoch.
@@ -40,8 +42,9 @@ func checks() []handler.Check {
 }
 
 type finder struct {
-	store  Store
-	epochs backend.LeaderEpochs
+	store   Store
+	leaders topology.Leaders
+	epochs  backend.LeaderEpochs
 }
 
 func (f finder) find(ctx context.Context, call handler.Call, req *kmsg.OffsetForLeaderEpochRequest) (*kmsg.OffsetForLeaderEpochResponse, error) {
@@ -94,7 +97,10 @@ func (f finder) one(ctx context.Context, topics *topicadmin.Finder, topic string
 		out.ErrorCode = errcode.Log(err)
 		return out
 	}
-	current := f.epochs.LeaderEpoch(id.Topic)
+	current, err := f.leaders.Epoch(id)
+	if out.ErrorCode = errcode.Log(err); err != nil {
+		return out
+	}
 	out.ErrorCode = errcode.LeaderEpoch(p.CurrentLeaderEpoch, current)
 	if out.ErrorCode != 0 || p.LeaderEpoch > current || p.LeaderEpoch == none {
 		return out

@@ -14,6 +14,7 @@ import (
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/record"
 	"github.com/iggykafka/gateway/core/topicconfig"
+	"github.com/iggykafka/gateway/internal/common/topology"
 )
 
 // maxRejected is how many bad records the answer to one request lists; each
@@ -25,12 +26,13 @@ const zstdVersion = 7
 
 // checker checks the partitions of one request.
 type checker struct {
-	store  Store
-	call   handler.Call
-	req    *kmsg.ProduceRequest
-	now    int64 // ms since the epoch
-	listed int   // bad records that may still be listed
-	held   int64 // memory for decoders that the request was charged for
+	store   Store
+	leaders topology.Leaders
+	call    handler.Call
+	req     *kmsg.ProduceRequest
+	now     int64 // ms since the epoch
+	listed  int   // bad records that may still be listed
+	held    int64 // memory for decoders that the request was charged for
 
 	// refusal, unless empty, is why the request may not use a transaction. It applies to
 	// every partition.
@@ -83,12 +85,13 @@ func (c *checker) check(ctx context.Context, e *entry) (record.Batch, error) {
 	return batch, nil
 }
 
-// find looks the topic up.
+// find looks the topic up, and checks that this gateway leads the partition.
 func (c *checker) find(ctx context.Context, e *entry) (topicconfig.Config, bool) {
 	if c.of != e.topic {
 		c.of = e.topic
 		c.lookUp(ctx, e.topic)
 	}
+	e.id = c.topic.ID
 	switch {
 	case c.denied:
 		e.code = kerr.TopicAuthorizationFailed.Code
@@ -96,8 +99,10 @@ func (c *checker) find(ctx context.Context, e *entry) (topicconfig.Config, bool)
 		e.code = topicCode(c.req.Version, c.err, errcode.Log(c.err))
 	case e.index < 0 || e.index >= c.topic.Partitions:
 		e.code = kerr.UnknownTopicOrPartition.Code
+	default:
+		e.appended.Err = c.leaders.Check(e.partition())
+		e.code = errcode.Log(e.appended.Err)
 	}
-	e.id = c.topic.ID
 	return c.topic.Config, e.code == 0
 }
 

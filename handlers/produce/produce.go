@@ -9,7 +9,8 @@
 // A batch goes to the backend as it was sent, still compressed. The backend handles
 // idempotent producers (KIP-98). The first transactional batch for a partition is
 // verified with the transaction coordinator; from v12 on, it adds the partition to the
-// transaction (KIP-890). The leader hints of v10 (KIP-951) are never sent.
+// transaction (KIP-890). From v10 on, a gateway that does not lead a partition names the
+// one that does (KIP-951).
 //
 // Requests of one connection overlap while they wait for a store that has opted in.
 package produce
@@ -33,6 +34,7 @@ import (
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/record"
 	"github.com/iggykafka/gateway/core/security"
+	"github.com/iggykafka/gateway/internal/common/topology"
 	"github.com/iggykafka/gateway/internal/common/txnapi"
 )
 
@@ -44,6 +46,9 @@ type Store interface {
 
 // longest is the time that an append may take whatever the producer asks for.
 const longest = 30 * time.Second
+
+// hintsVersion is the first version with leader hints (KIP-951).
+const hintsVersion = 10
 
 // defaultProducerExpiration is the default of producer.id_expiration.
 const defaultProducerExpiration = 24 * time.Hour
@@ -65,7 +70,7 @@ func NewHandler(p Params) handler.Handler {
 
 func newHandler(params Params, fallback txnapi.Fallback, refused *refusals) handler.Handler {
 	store := params.Store
-	p := producer{store: store, fallback: fallback, order: order{refusals: refused, logs: store}}
+	p := producer{store: store, leaders: topology.LeadersOf(store), fallback: fallback, order: order{refusals: refused, logs: store}}
 	if logs, ok := backend.As[backend.Transactions](store); ok {
 		p.txns = transactions{params.Transactions, logs}
 	}
@@ -102,6 +107,7 @@ var checks = []handler.Check{
 }
 
 type producer struct {
+	leaders  topology.Leaders
 	store    Store
 	txns     transactions
 	order    order
@@ -122,7 +128,7 @@ func (p producer) produce(ctx context.Context, call handler.Call, req *kmsg.Prod
 		p.txns.coordinator = p.fallback(ctx).Coordinator
 	}
 	r := plan(req)
-	c := checker{store: p.store, call: call, req: req, now: time.Now().UnixMilli(), listed: maxRejected}
+	c := checker{store: p.store, leaders: p.leaders, call: call, req: req, now: time.Now().UnixMilli(), listed: maxRejected}
 	c.refusal = p.txns.refusal(ctx, call, req, &r)
 	for i := range r.entries {
 		var err error
@@ -140,7 +146,11 @@ func (p producer) produce(ctx context.Context, call handler.Call, req *kmsg.Prod
 	if req.Acks == 0 {
 		return nil, r.firstFailure()
 	}
-	resp := r.response()
+	var hints topology.Hints
+	if req.Version >= hintsVersion {
+		hints = p.leaders.Hints(call.Listener.Name)
+	}
+	resp := r.response(hints)
 	if hasErrors(resp) || p.order.concerns(r.entries) {
 		if err := p.order.note(p.order.batches(call.Principal, req), resp); err != nil {
 			return nil, err
@@ -241,7 +251,7 @@ func plan(req *kmsg.ProduceRequest) work {
 }
 
 // response makes the answer. It is called once.
-func (w *work) response() *kmsg.ProduceResponse {
+func (w *work) response(hints topology.Hints) *kmsg.ProduceResponse {
 	for i := range w.entries {
 		e := &w.entries[i]
 		p := kmsg.NewProduceResponseTopicPartition()
@@ -249,6 +259,8 @@ func (w *work) response() *kmsg.ProduceResponse {
 		p.BaseOffset, p.LogAppendTime, p.LogStartOffset = -1, -1, -1
 		if e.code == 0 {
 			p.BaseOffset, p.LogAppendTime, p.LogStartOffset = e.appended.BaseOffset, e.appended.AppendTime, e.appended.LogStart
+		} else if leader, ok := hints.For(e.partition(), e.code); ok {
+			p.CurrentLeader.LeaderID, p.CurrentLeader.LeaderEpoch = leader.ID, leader.Epoch
 		}
 		if e.message != "" {
 			p.ErrorMessage = kmsg.StringPtr(e.message)
@@ -258,6 +270,9 @@ func (w *work) response() *kmsg.ProduceResponse {
 	}
 	resp := kmsg.NewPtrProduceResponse()
 	resp.Topics = w.topics
+	for _, b := range hints.Brokers {
+		resp.Brokers = append(resp.Brokers, kmsg.ProduceResponseBroker{NodeID: b.ID, Host: b.Host, Port: b.Port})
+	}
 	return resp
 }
 
@@ -275,7 +290,7 @@ func (w *work) firstFailure() error {
 	for i := range w.entries {
 		switch e := &w.entries[i]; {
 		case e.code == 0:
-		case slices.Contains(faults, e.code):
+		case slices.Contains(faults, e.code) && !errors.Is(e.appended.Err, backend.ErrNotLeader):
 			return e.failure()
 		case refusal == nil:
 			refusal = &handler.Refusal{Err: e.failure()}

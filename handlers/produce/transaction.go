@@ -108,7 +108,7 @@ func (t transactions) verify(ctx context.Context, req *kmsg.ProduceRequest, prod
 func (e *entry) refuse(version int16, code transaction.Code) {
 	e.code = txnapi.Errors{TransactionAbortable: version >= abortableVersion}.Code(code)
 	switch {
-	case code == transaction.CoordinatorLoadInProgress, code == transaction.CoordinatorNotAvailable,
+	case code == transaction.CoordinatorLoadInProgress, code == transaction.CoordinatorNotAvailable, code == transaction.NotCoordinator,
 		code == transaction.ConcurrentTransactions && version < addsVersion:
 		e.fail(kerr.NotEnoughReplicas, "Cannot verify that the partition is part of the transaction: %v.", code)
 	case code == transaction.TransactionAbortable:

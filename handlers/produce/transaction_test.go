@@ -76,6 +76,7 @@ func TestCoordinatorErrors(t *testing.T) {
 		{12, transaction.ConcurrentTransactions, kerr.ConcurrentTransactions},
 		{12, transaction.CoordinatorLoadInProgress, kerr.NotEnoughReplicas},
 		{12, transaction.CoordinatorNotAvailable, kerr.NotEnoughReplicas},
+		{12, transaction.NotCoordinator, kerr.NotEnoughReplicas},
 		{12, transaction.ProducerFenced, kerr.InvalidProducerEpoch},
 		{12, transaction.None, nil},
 	} {

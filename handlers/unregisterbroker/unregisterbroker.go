@@ -1,6 +1,6 @@
 // Package unregisterbroker answers UnregisterBroker (key 64), version 0
 // (KIP-631): it removes a broker that is gone for ever from the cluster.
-// The one broker that there is answers the request, so nothing is ever removed.
+// A gateway leaves the cluster by itself when it stops, so nothing is ever removed.
 package unregisterbroker
 
 import (
@@ -9,28 +9,40 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/settings"
 	"github.com/iggykafka/gateway/core/topicadmin"
+	"github.com/iggykafka/gateway/internal/common/topology"
 )
 
 // badRequest answers with INVALID_REQUEST at the top level.
 var badRequest = handler.InvalidRequest(func(r *kmsg.UnregisterBrokerResponse, code int16) { r.ErrorCode = code })
 
-// New returns the handler.
-func New(node *settings.Node) handler.Handler {
-	return handler.New(0, 0, shape, badRequest, unregisterer{node}.unregister,
+// Params are the dependencies of the handler. Later releases may add fields.
+type Params struct {
+	Node *settings.Node
+	// Gateways is the capability of the backend. It is nil if the gateway is the only one.
+	Gateways backend.Gateways
+}
+
+// NewHandler returns the handler.
+func NewHandler(p Params) handler.Handler {
+	return handler.New(0, 0, shape, badRequest, unregisterer(p).unregister,
 		handler.Authorizes(topicadmin.ClusterCheck(kmsg.ACLOperationAlter)))
 }
 
-type unregisterer struct{ node *settings.Node }
+type unregisterer Params
 
 func (u unregisterer) unregister(ctx context.Context, call handler.Call, req *kmsg.UnregisterBrokerRequest) (*kmsg.UnregisterBrokerResponse, error) {
 	fault := topicadmin.AllowedCluster(ctx, call, kmsg.ACLOperationAlter)
 	switch {
 	case !fault.OK():
-	case req.BrokerID != u.node.ID:
+	case !topology.IsBroker(u.Gateways, u.Node.ID, req.BrokerID):
 		fault = topicadmin.Refuse(kerr.BrokerIDNotRegistered, "Broker ID %d is not currently registered", req.BrokerID)
+	case u.Gateways != nil:
+		fault = topicadmin.Refuse(kerr.PolicyViolation,
+			"Broker %d cannot be unregistered. A gateway leaves the cluster when it stops or its lease expires.", req.BrokerID)
 	default:
 		fault = topicadmin.Refuse(kerr.PolicyViolation,
 			"Broker %d is this gateway, the only broker in the cluster, and cannot be unregistered.", req.BrokerID)

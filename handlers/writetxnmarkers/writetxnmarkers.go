@@ -15,6 +15,7 @@ import (
 	"github.com/iggykafka/gateway/core/errcode"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/topicadmin"
+	"github.com/iggykafka/gateway/internal/common/topology"
 )
 
 // New returns the handler. ApiVersions leaves it out if the store does not have
@@ -23,7 +24,7 @@ func New(store backend.Topics) handler.Handler {
 	txns, capable := backend.As[backend.Transactions](store)
 	operator, broker := topicadmin.ClusterCheck(kmsg.ACLOperationAlter), topicadmin.ClusterCheck(kmsg.ACLOperationClusterAction)
 	broker.When = "the previous check is denied"
-	return handler.New(1, 2, shape, handler.CloseConnection, writer{store, txns}.write,
+	return handler.New(1, 2, shape, handler.CloseConnection, writer{store, topology.LeadersOf(store), txns}.write,
 		handler.Authorizes(operator, broker), handler.HiddenIf(!capable))
 }
 
@@ -36,8 +37,9 @@ const markerCost = 512
 const epochPerTransaction = 2
 
 type writer struct {
-	topics backend.Topics
-	txns   backend.Transactions // nil if the store has none
+	topics  backend.Topics
+	leaders topology.Leaders
+	txns    backend.Transactions // nil if the store has none
 }
 
 func (w writer) write(ctx context.Context, call handler.Call, req *kmsg.WriteTxnMarkersRequest) (*kmsg.WriteTxnMarkersResponse, error) {
@@ -62,6 +64,9 @@ func (w writer) write(ctx context.Context, call handler.Call, req *kmsg.WriteTxn
 			for j := range t.Partitions {
 				result := &t.Partitions[j]
 				p, _, err := topics.Partition(ctx, t.Topic, result.Partition)
+				if err == nil {
+					err = w.leaders.Check(p)
+				}
 				if err != nil {
 					result.ErrorCode = errcode.Log(err)
 					continue

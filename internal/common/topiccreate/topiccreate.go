@@ -18,6 +18,7 @@ import (
 	"github.com/iggykafka/gateway/core/topicadmin"
 	"github.com/iggykafka/gateway/core/topicconfig"
 	"github.com/iggykafka/gateway/core/topicname"
+	"github.com/iggykafka/gateway/internal/common/topology"
 )
 
 // Creator creates the topics of one request.
@@ -126,7 +127,7 @@ func (c *Creator) assignment(t *kmsg.CreateTopicsRequestTopic) topicadmin.Fault 
 	}
 	indexes := make([]int32, 0, len(t.ReplicaAssignment))
 	for _, a := range t.ReplicaAssignment {
-		if fault := topicadmin.CheckNewReplicas(c.node.ID, a.Replicas, c.cfg); !fault.OK() {
+		if fault := topicadmin.CheckAssignment(c.topics, c.node.ID, a.Replicas, c.cfg); !fault.OK() {
 			return fault
 		}
 		indexes = append(indexes, a.Partition)
@@ -174,6 +175,10 @@ func (c *Creator) counts(t *kmsg.CreateTopicsRequestTopic) topicadmin.Fault {
 		return topicadmin.Refuse(kerr.InvalidReplicationFactor,
 			"Unable to replicate the partition %d time(s): The target replication factor of %[1]d cannot be reached because the storage cluster has only %d nodes. %s",
 			t.ReplicationFactor, replicas, topicadmin.ReplicationHint)
+	case t.ReplicationFactor > replicas && topology.GatewaysOf(c.topics) != nil:
+		return topicadmin.Refuse(kerr.InvalidReplicationFactor,
+			"Unable to replicate the partition %d time(s): Gateways store no replicas, and the storage cluster has only 1 node. %s",
+			t.ReplicationFactor, topicadmin.ReplicationHint)
 	case t.ReplicationFactor > replicas:
 		return topicadmin.Refuse(kerr.InvalidReplicationFactor,
 			"Unable to replicate the partition %d time(s): The target replication factor of %[1]d cannot be reached because only 1 broker(s) are registered. %s",

@@ -1,0 +1,15 @@
+package describequorum
+
+import (
+	"time"
+
+	"github.com/iggykafka/gateway/core/handler"
+	"github.com/iggykafka/gateway/core/settings"
+)
+
+// New returns the handler for a gateway that is the only one.
+//
+// Deprecated: Use [NewHandler].
+func New(node *settings.Node, now func() time.Time) handler.Handler {
+	return NewHandler(Params{Node: node, Now: now})
+}

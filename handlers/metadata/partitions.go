@@ -1,0 +1,50 @@
+package metadata
+
+import (
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/iggykafka/gateway/core/backend"
+)
+
+type partition = kmsg.MetadataResponseTopicPartition
+
+// listenerErrors is the first version that knows LISTENER_NOT_FOUND.
+const listenerErrors = 6
+
+// ownPartitions lists the partitions of topics for the only gateway, which is their leader and
+// each of their replicas. The topics with the same leadership share one list.
+func ownPartitions(p *plan, node int32) func(*entry) []partition {
+	lists := map[leadership][]partition{}
+	for l, n := range p.longest() {
+		replicas, list := slices.Repeat([]int32{node}, l.replicas), make([]partition, n)
+		for i := range n {
+			to := &list[i]
+			to.Default()
+			to.Partition, to.Leader, to.LeaderEpoch = i, node, l.epoch
+			to.Replicas, to.ISR = replicas, replicas
+		}
+		lists[l] = list
+	}
+	return func(e *entry) []partition { return lists[e.leadership][:e.partitions:e.partitions] }
+}
+
+// spreadPartitions lists the partitions of topics that several gateways lead.
+func spreadPartitions(p *plan, gateways backend.Gateways) func(*entry) []partition {
+	return func(e *entry) []partition {
+		list := make([]partition, e.partitions)
+		for i := range e.partitions {
+			at := p.cluster.Place(gateways.Leader(backend.Partition{Topic: e.id, Index: i}), e.replicas)
+			if at.Code != 0 && p.version < listenerErrors {
+				at.Code = kerr.LeaderNotAvailable.Code
+			}
+			list[i] = partition{
+				ErrorCode: at.Code, Partition: i, Leader: at.Leader, LeaderEpoch: at.Epoch,
+				Replicas: at.Replicas, ISR: at.Replicas, OfflineReplicas: at.Offline,
+			}
+		}
+		return list
+	}
+}

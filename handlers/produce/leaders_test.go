@@ -1,0 +1,66 @@
+package produce_test
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/backend/backendtest"
+	"github.com/iggykafka/gateway/core/handler"
+	"github.com/iggykafka/gateway/core/record/recordtest"
+	"github.com/iggykafka/gateway/handlers/produce"
+)
+
+func TestOnlyTheLeaderAppends(t *testing.T) {
+	f := new(fake)
+	id := f.topic("a", nil)
+	g := backendtest.NewGateways(1, backendtest.Gateway(1, "default"), backendtest.Gateway(2, "default"))
+	g.SetLeader(backend.Partition{Topic: id, Index: 0}, backend.Leader{ID: 1, Epoch: 3})
+	g.SetLeader(backend.Partition{Topic: id, Index: 1}, backend.Leader{ID: 2, Epoch: 5})
+	h, call := produce.NewHandler(produce.Params{Store: g.Wrap(f)}), handler.Call{Listener: handler.Listener{Name: "default"}}
+	both := func(version, acks int16) *kmsg.ProduceRequest {
+		return request(version, acks, topic("a", part(0, recordtest.Values("v").Bytes()), part(1, recordtest.Values("v").Bytes())))
+	}
+	type result struct {
+		code          int16
+		leader, epoch int32
+	}
+	send := func(version int16) (out []result, brokers []kmsg.ProduceResponseBroker) {
+		handled, err := h.Handle(t.Context(), call, both(version, -1))
+		require.NoError(t, err)
+		resp := handled.(*kmsg.ProduceResponse)
+		for _, p := range resp.Topics[0].Partitions {
+			out = append(out, result{p.ErrorCode, p.CurrentLeader.LeaderID, p.CurrentLeader.LeaderEpoch})
+		}
+		return out, resp.Brokers
+	}
+	notLeader := kerr.NotLeaderForPartition.Code
+
+	results, brokers := send(10)
+	require.Equal(t, []result{{0, -1, -1}, {notLeader, 2, 5}}, results)
+	require.Equal(t, []kmsg.ProduceResponseBroker{{NodeID: 2, Host: "gateway-2", Port: 9092}}, brokers)
+	require.Len(t, f.appended[0], 1)
+
+	results, brokers = send(9)
+	require.Equal(t, []result{{0, -1, -1}, {notLeader, -1, -1}}, results)
+	require.Empty(t, brokers)
+
+	_, err := h.Handle(t.Context(), call, both(10, 0))
+	require.ErrorIs(t, err, backend.ErrNotLeader, "acks=0 closes the connection")
+	require.ErrorAs(t, err, new(*handler.Refusal))
+
+	f.answer = func(backend.Append) backend.Appended { return backend.Appended{Err: backend.ErrUnavailable} }
+	results, _ = send(10)
+	require.Equal(t, result{notLeader, -1, -1}, results[0], "a gateway does not send the client to itself")
+
+	f.answer = func(a backend.Append) backend.Appended {
+		g.SetLeader(a.Partition, backend.Leader{ID: 2, Epoch: 4})
+		return backend.Appended{Err: backend.ErrNotLeader}
+	}
+	results, brokers = send(10)
+	require.Equal(t, []result{{notLeader, 2, 4}, {notLeader, 2, 5}}, results, "a move during the append")
+	require.Len(t, brokers, 1)
+}

@@ -1,0 +1,11 @@
+package unregisterbroker
+
+import (
+	"github.com/iggykafka/gateway/core/handler"
+	"github.com/iggykafka/gateway/core/settings"
+)
+
+// New returns the handler for a gateway that is the only one.
+//
+// Deprecated: Use [NewHandler].
+func New(node *settings.Node) handler.Handler { return NewHandler(Params{Node: node}) }
