@@ -13,8 +13,8 @@ const (
 	// CoordinatorNotAvailable reports a storage failure, after which the request may still
 	// take effect, or a limit that all transactions share. The request is safe to retry.
 	CoordinatorNotAvailable Code = 15
-	// NotCoordinator reports that the gateway is one of several, and not their controller. Add
-	// and Verify never return it, because they work on every gateway.
+	// NotCoordinator reports that the gateway is one of several, and not their controller. Add,
+	// Verify and Describe never return it, because they work on every gateway.
 	NotCoordinator Code = 16
 	// UnknownMemberID reports offsets that may be stale; see OffsetsRequest.VolatileGroup.
 	UnknownMemberID Code = 25

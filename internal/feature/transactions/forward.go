@@ -17,8 +17,9 @@ import (
 const peerTimeout = 5 * time.Second
 
 const (
-	addMethod    peer.Method[transaction.AddRequest, transaction.Code] = "transactions.Add"
-	verifyMethod peer.Method[verifyRequest, []transaction.Code]        = "transactions.Verify"
+	addMethod      peer.Method[transaction.AddRequest, transaction.Code] = "transactions.Add"
+	verifyMethod   peer.Method[verifyRequest, []transaction.Code]        = "transactions.Verify"
+	describeMethod peer.Method[string, description]                      = "transactions.Describe"
 )
 
 type verifyRequest struct {
@@ -27,8 +28,15 @@ type verifyRequest struct {
 	Partitions []transaction.Partition
 }
 
+type description struct {
+	Description transaction.Description
+	Code        transaction.Code
+	// Age is the time since Description.Started, by the controller's clock.
+	Age time.Duration
+}
+
 // forwarder is the transaction coordinator of one of several active gateways. On the controller,
-// it is the host. Elsewhere it sends the two calls that Produce makes to the controller, and
+// it is the host. Elsewhere it sends the three calls that Produce makes to the controller, and
 // refuses the rest with NotCoordinator.
 type forwarder struct {
 	host  *host.Host
@@ -46,6 +54,7 @@ func newForwarder(h *host.Host, r roles.Roles, peers *peer.Node) *forwarder {
 	if peers != nil {
 		addMethod.Handle(peers, f.addHere)
 		verifyMethod.Handle(peers, f.verifyHere)
+		describeMethod.Handle(peers, f.describeHere)
 	}
 	return f
 }
@@ -64,6 +73,28 @@ func (f *forwarder) Verify(ctx context.Context, id string, p transaction.Produce
 		return slices.Repeat([]transaction.Code{transaction.CoordinatorNotAvailable}, len(partitions))
 	}
 	return codes
+}
+
+// Describe converts Started to this gateway's clock, with which Produce compares it. The result
+// errs on the early side.
+func (f *forwarder) Describe(ctx context.Context, id string) (transaction.Description, transaction.Code) {
+	if roles.IsController(f.roles) {
+		return f.host.Describe(ctx, id)
+	}
+	asked := time.Now()
+	d, err := onController(ctx, f, describeMethod, f.describeHere, id)
+	if err != nil {
+		return transaction.Description{}, transaction.CoordinatorNotAvailable
+	}
+	if !d.Description.Started.IsZero() {
+		d.Description.Started = asked.Add(-d.Age)
+	}
+	return d.Description, d.Code
+}
+
+func (f *forwarder) describeHere(ctx context.Context, id string) (description, error) {
+	d, code := f.host.Describe(ctx, id)
+	return description{d, code, time.Since(d.Started)}, f.stillController()
 }
 
 func (f *forwarder) addHere(ctx context.Context, r transaction.AddRequest) (transaction.Code, error) {
@@ -126,13 +157,6 @@ func (f *forwarder) End(ctx context.Context, r transaction.EndRequest) (transact
 		return transaction.NoProducer(), transaction.NotCoordinator
 	}
 	return f.host.End(ctx, r)
-}
-
-func (f *forwarder) Describe(ctx context.Context, id string) (transaction.Description, transaction.Code) {
-	if !roles.IsController(f.roles) {
-		return transaction.Description{}, transaction.NotCoordinator
-	}
-	return f.host.Describe(ctx, id)
 }
 
 func (f *forwarder) List(ctx context.Context) ([]transaction.Description, transaction.Code) {

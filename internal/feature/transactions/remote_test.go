@@ -196,6 +196,11 @@ func TestMemberForwardsWhatProduceNeeds(t *testing.T) {
 	require.Zero(t, member.Add(ctx, add))
 	require.Equal(t, []transaction.Code{transaction.None}, member.Verify(ctx, "a", producer, d.partitions))
 	d.produce(producer, 0)
+	described, code := member.Describe(ctx, "a")
+	require.Zero(t, code)
+	original, _ := controller.Describe(ctx, "a")
+	require.Equal(t, d.partitions, described.Partitions)
+	require.WithinRange(t, described.Started, original.Started.Add(-time.Minute), original.Started)
 
 	d.RemoveController()
 	require.Equal(t, transaction.CoordinatorNotAvailable, member.Add(ctx, add))
