@@ -26,7 +26,8 @@ type Config struct {
 }
 
 // List is the ACLs of the gateway: a security.Authorizer and a security.ACLs. It is
-// safe for concurrent use. Until it is loaded it allows nothing.
+// safe for concurrent use. Until it is loaded it allows nothing, nor while it cannot load a
+// change that was made through another gateway.
 type List struct {
 	config  Config
 	entries backend.Entries
@@ -34,9 +35,8 @@ type List struct {
 	// index is what questions are answered by; nil before the list is loaded.
 	index atomic.Pointer[index]
 
-	// outcomes has the list read anew after a change whose outcome is not known.
+	// outcomes reloads the list. Whoever changes the list holds its lock, storage included.
 	outcomes *outcome.Reader
-	changing sync.Mutex // held by whoever changes the list, storage included
 	mu       sync.RWMutex
 	acls     map[security.ACL]struct{} // by mu
 }
@@ -44,7 +44,7 @@ type List struct {
 // New returns a list that is not loaded yet.
 func New(entries backend.Entries, config Config) *List {
 	l := &List{config: config, entries: entries, acls: map[security.ACL]struct{}{}}
-	l.outcomes = outcome.New(entries, kind, l.Load)
+	l.outcomes = outcome.New(entries, kind, l.load)
 	return l
 }
 
@@ -53,9 +53,9 @@ func (l *List) Close() { l.outcomes.Close() }
 
 // Load reads the stored ACLs. One that cannot be read is an error, since nobody knows
 // what it denied.
-func (l *List) Load(ctx context.Context) error {
-	l.changing.Lock()
-	defer l.changing.Unlock()
+func (l *List) Load(ctx context.Context) error { return l.outcomes.Load(ctx) }
+
+func (l *List) load(ctx context.Context) error {
 	stored, err := l.entries.Entries(ctx, kind)
 	if err != nil {
 		return fmt.Errorf("read the ACLs: %w", err)
@@ -87,10 +87,18 @@ func (l *List) Len() int {
 	return len(l.acls)
 }
 
+// current returns the index, or nil if nothing may be allowed.
+func (l *List) current(ctx context.Context) *index {
+	if l.outcomes.Await(ctx) != nil || ctx.Err() != nil {
+		return nil
+	}
+	return l.index.Load()
+}
+
 // Authorize implements security.Authorizer.
 func (l *List) Authorize(ctx context.Context, who security.Requester, op kmsg.ACLOperation, on security.Resource) bool {
-	ix := l.index.Load()
-	if ix == nil || ctx.Err() != nil {
+	ix := l.current(ctx)
+	if ix == nil {
 		return false
 	}
 	c := client{principal: who.Principal, host: who.Host}
@@ -99,8 +107,8 @@ func (l *List) Authorize(ctx context.Context, who security.Requester, op kmsg.AC
 
 // AuthorizeAny implements security.Authorizer.
 func (l *List) AuthorizeAny(ctx context.Context, who security.Requester, op kmsg.ACLOperation, on kmsg.ACLResourceType) bool {
-	ix := l.index.Load()
-	if ix == nil || ctx.Err() != nil {
+	ix := l.current(ctx)
+	if ix == nil {
 		return false
 	}
 	c := client{principal: who.Principal, host: who.Host}
@@ -109,6 +117,9 @@ func (l *List) AuthorizeAny(ctx context.Context, who security.Requester, op kmsg
 
 // DescribeACLs implements security.ACLs.
 func (l *List) DescribeACLs(ctx context.Context, filter security.ACLFilter) ([]security.ACL, error) {
+	if err := l.outcomes.Await(ctx); err != nil {
+		return nil, err
+	}
 	return l.chosen(filter), ctx.Err()
 }
 
@@ -129,8 +140,10 @@ func (l *List) chosen(filter security.ACLFilter) []security.ACL {
 // CreateACLs implements security.ACLs. When there would be too many, none of the new
 // ones is created.
 func (l *List) CreateACLs(ctx context.Context, acls []security.ACL) []error {
-	l.changing.Lock()
-	defer l.changing.Unlock()
+	if err := l.outcomes.Lock(ctx); err != nil {
+		return slices.Repeat([]error{err}, len(acls))
+	}
+	defer l.outcomes.Unlock()
 	errs := make([]error, len(acls))
 	added := map[security.ACL]struct{}{}
 	for i, acl := range acls {
@@ -161,8 +174,10 @@ func (l *List) CreateACLs(ctx context.Context, acls []security.ACL) []error {
 // before the call. Where storage fails, every filter that chose something fails, and
 // may be asked for again: what is left is what was not deleted.
 func (l *List) DeleteACLs(ctx context.Context, filters []security.ACLFilter) []security.DeletedACLs {
-	l.changing.Lock()
-	defer l.changing.Unlock()
+	if err := l.outcomes.Lock(ctx); err != nil {
+		return slices.Repeat([]security.DeletedACLs{{Err: err}}, len(filters))
+	}
+	defer l.outcomes.Unlock()
 	results := make([]security.DeletedACLs, len(filters))
 	removed := map[security.ACL]struct{}{}
 	for i, filter := range filters {
@@ -187,7 +202,7 @@ func (l *List) DeleteACLs(ctx context.Context, filters []security.ACLFilter) []s
 // change stores that ACLs are added or removed, and then puts it in force. The
 // changes are stored in pieces as large as storage takes; after an error, those that
 // were stored before it are in force, and where it leaves open what was stored, that is
-// as soon as it is known. It is called with l.changing held.
+// as soon as it is known. It is called with the lock of l.outcomes held.
 func (l *List) change(ctx context.Context, acls map[security.ACL]struct{}, remove bool) error {
 	if len(acls) == 0 {
 		return nil

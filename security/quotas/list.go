@@ -15,7 +15,10 @@ import (
 
 // DescribeQuotas implements security.QuotaList. The maps of the entries are shared:
 // read only.
-func (q *Quotas) DescribeQuotas(_ context.Context, filters []security.QuotaFilter, strict bool) ([]security.QuotaEntry, error) {
+func (q *Quotas) DescribeQuotas(ctx context.Context, filters []security.QuotaFilter, strict bool) ([]security.QuotaEntry, error) {
+	if err := q.outcomes.Await(ctx); err != nil {
+		return nil, err
+	}
 	var chosen []security.QuotaEntry
 	q.mu.RLock()
 	for _, e := range q.list {
@@ -76,9 +79,11 @@ func compare(a, b security.QuotaEntity) int {
 // there may be is refused. After an error that leaves open what was stored, that is in
 // force as soon as it is known.
 func (q *Quotas) AlterQuotas(ctx context.Context, changes []security.QuotaChange, validateOnly bool) []error {
+	if err := q.outcomes.Lock(ctx); err != nil {
+		return slices.Repeat([]error{err}, len(changes))
+	}
+	defer q.outcomes.Unlock()
 	errs := make([]error, len(changes))
-	q.changing.Lock()
-	defer q.changing.Unlock()
 	list := maps.Clone(q.list)
 	if list == nil {
 		list = map[string]security.QuotaEntry{}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	"go.uber.org/fx"
+	"go.uber.org/zap"
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/security"
@@ -44,10 +45,14 @@ type storedParams struct {
 	Lifecycle fx.Lifecycle
 	Backend   backend.Backend
 	Metrics   prometheus.Registerer `optional:"true"`
+	Log       *zap.Logger           `optional:"true"`
 }
 
 func (p storedParams) make() (*Quotas, error) {
 	q := New(p.Backend, orDefault(p.Config))
+	if p.Log != nil {
+		q.outcomes.Log = p.Log.Named("quotas")
+	}
 	p.Lifecycle.Append(fx.StartStopHook(func(ctx context.Context) error { return q.Load(ctx) }, q.Close))
 	if p.Metrics == nil {
 		return q, nil

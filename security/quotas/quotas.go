@@ -25,9 +25,8 @@ type Quotas struct {
 	index    atomic.Pointer[index]
 	accounts *accounts
 
-	// outcomes has the list read anew after a change whose outcome is not known.
+	// outcomes reloads the list. Whoever changes the list holds its lock, storage included.
 	outcomes *outcome.Reader
-	changing sync.Mutex // held by whoever changes the list, storage included
 	mu       sync.RWMutex
 	list     map[string]security.QuotaEntry // by name of the stored entry; by mu
 }
@@ -37,7 +36,7 @@ func New(entries backend.Entries, c Config) *Quotas {
 	w := windows{c.Windows, c.WindowSize}
 	q := &Quotas{config: c, entries: entries, epoch: time.Now(), windows: w, accounts: newAccounts(w, c.MaxAccounts)}
 	q.index.Store(newIndex(nil, c))
-	q.outcomes = outcome.New(entries, kind, q.Load)
+	q.outcomes = outcome.New(entries, kind, q.load)
 	return q
 }
 
@@ -46,9 +45,9 @@ func (q *Quotas) Close() { q.outcomes.Close() }
 
 // Load reads the stored quotas. One that cannot be read is an error, since nobody
 // knows whom it bounded.
-func (q *Quotas) Load(ctx context.Context) error {
-	q.changing.Lock()
-	defer q.changing.Unlock()
+func (q *Quotas) Load(ctx context.Context) error { return q.outcomes.Load(ctx) }
+
+func (q *Quotas) load(ctx context.Context) error {
 	stored, err := q.entries.Entries(ctx, kind)
 	if err != nil {
 		return fmt.Errorf("read the quotas: %w", err)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/rand"
 	"slices"
+	"time"
 
 	"go.uber.org/zap"
 
@@ -43,6 +44,18 @@ func (s *Store) newFakes(changes map[string][]byte) []byte {
 	rand.Read(secret) // it never fails
 	changes[fakesEntry] = secret
 	return secret
+}
+
+// shareFakes makes the secret when the gateway becomes the controller, so that gateways which
+// start together do not each store their own. It does so without users too, because another
+// gateway may have a users file. After a failure, the next change of a credential stores one.
+func (s *Store) shareFakes(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
+	defer cancel()
+	if err := s.AlterScramCredentials(ctx, nil); err != nil {
+		s.log.Warn("cannot store the secret for fake SCRAM challenges; a client that compares the challenges of two gateways can learn which users exist", zap.Error(err))
+	}
+	return nil
 }
 
 // keepFakes makes the secret for users who are there already.

@@ -17,6 +17,7 @@ import (
 	"github.com/iggykafka/gateway/core/security"
 	"github.com/iggykafka/gateway/internal/common/format"
 	"github.com/iggykafka/gateway/internal/common/outcome"
+	"github.com/iggykafka/gateway/internal/common/roles"
 	"github.com/iggykafka/gateway/internal/util/filewatch"
 )
 
@@ -36,8 +37,8 @@ type Store struct {
 	fault string           // why it could not be read then, as it was told
 	told  time.Time        // of that fault
 
-	outcomes *outcome.Reader // reads stored anew after a change whose outcome is not known
-	changing chan struct{}   // holds a token while a change is made: one at a time
+	outcomes *outcome.Reader // reloads stored; its lock is held during a change
+	shared   bool            // several gateways are active
 
 	mu     sync.RWMutex
 	stored map[id]security.ScramCredential // of the backend
@@ -53,10 +54,14 @@ type Store struct {
 func New(c Config, entries backend.Entries, log *zap.Logger) *Store {
 	s := &Store{
 		entries: entries, file: c.UsersFile, most: c.MaxCredentials, log: log,
-		changing: make(chan struct{}, 1),
-		stored:   map[id]security.ScramCredential{}, shapes: shapes{},
+		stored: map[id]security.ScramCredential{}, shapes: shapes{},
 	}
 	s.outcomes = outcome.New(entries, kind, s.load)
+	s.outcomes.Log = log
+	if r, ok := backend.As[roles.Roles](entries); ok {
+		s.shared = true
+		r.OnPromotion(s.shareFakes)
+	}
 	return s
 }
 
@@ -65,10 +70,12 @@ func New(c Config, entries backend.Entries, log *zap.Logger) *Store {
 // entry of the store that cannot be read is logged and left alone: its user cannot
 // log in until the credential is set again. An entry in a newer format stops the start.
 func (s *Store) Start(ctx context.Context) error {
-	if err := s.load(ctx); err != nil {
+	if err := s.outcomes.Load(ctx); err != nil {
 		return fmt.Errorf("users: reading the stored credentials: %w", err)
 	}
-	s.keepFakes(ctx)
+	if !s.shared {
+		s.keepFakes(ctx)
+	}
 	if s.file == "" {
 		return nil
 	}
@@ -86,12 +93,6 @@ func (s *Store) Stop() {
 
 // load reads what is stored, in place of what was known of it.
 func (s *Store) load(ctx context.Context) error {
-	select {
-	case s.changing <- struct{}{}:
-		defer func() { <-s.changing }()
-	case <-ctx.Done():
-		return ctx.Err()
-	}
 	found, err := s.entries.Entries(ctx, kind)
 	if err != nil {
 		return err
@@ -147,8 +148,10 @@ func (s *Store) put(key id, c *security.ScramCredential) {
 	}
 }
 
-// ScramCredential implements security.ScramCredentials.
+// ScramCredential implements security.ScramCredentials. While a change through another gateway
+// cannot be loaded, it finds only the users of the file.
 func (s *Store) ScramCredential(user string, mechanism int8) (security.ScramCredential, bool) {
+	current := s.outcomes.Await(context.Background()) == nil
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	key := id{user, mechanism}
@@ -156,12 +159,18 @@ func (s *Store) ScramCredential(user string, mechanism int8) (security.ScramCred
 		c, ok := s.fixed[key]
 		return c, ok
 	}
+	if !current {
+		return security.ScramCredential{}, false
+	}
 	c, ok := s.stored[key]
 	return c, ok
 }
 
 // ScramUsers implements security.ScramCredentials.
-func (s *Store) ScramUsers(context.Context) ([]security.ScramUser, error) {
+func (s *Store) ScramUsers(ctx context.Context) ([]security.ScramUser, error) {
+	if err := s.outcomes.Await(ctx); err != nil {
+		return nil, err
+	}
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	keys := make([]id, 0, len(s.stored)+len(s.fixed))
@@ -191,12 +200,10 @@ func (s *Store) ScramUsers(context.Context) ([]security.ScramUser, error) {
 // AlterScramCredentials implements security.ScramCredentials. After an error that leaves
 // open what was stored, that is in force as soon as it is known.
 func (s *Store) AlterScramCredentials(ctx context.Context, changes []security.ScramChange) error {
-	select {
-	case s.changing <- struct{}{}:
-		defer func() { <-s.changing }()
-	case <-ctx.Done():
-		return ctx.Err()
+	if err := s.outcomes.Lock(ctx); err != nil {
+		return err
 	}
+	defer s.outcomes.Unlock()
 	values := make(map[string][]byte, len(changes))
 	for _, change := range changes {
 		if err := s.check(change); err != nil {

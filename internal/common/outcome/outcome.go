@@ -1,116 +1,148 @@
-// Package outcome has whoever keeps entries of a backend in memory read them anew after
-// a change of which nobody knows whether it was stored.
+// Package outcome keeps a copy in memory of the backend's entries of one kind current. It reloads
+// them in two cases:
 //
-// A change over a server that does not answer in time ends with
-// backend.ErrOutcomeUnknown. What the client is told (REQUEST_TIMED_OUT) leaves it
-// open, but the server has stored the change or it has not, and after a restart that
-// would count. So it counts as soon as the server answers again, as well.
+//   - A change has ended with backend.ErrOutcomeUnknown. The client gets REQUEST_TIMED_OUT, but if
+//     the server has stored the change, it would count after a restart. So it counts as soon as the
+//     server responds again.
+//   - Several gateways are active, and the entries have changed through any of them.
 package outcome
 
 import (
 	"context"
 	"errors"
-	"sync"
+	"sync/atomic"
 	"time"
 
+	"go.uber.org/zap"
+	"golang.org/x/sync/semaphore"
+
 	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/internal/common/roles"
 )
 
-const (
-	// again is how long after an attempt that failed the next one begins.
-	again = time.Second
-	// patience bounds one attempt.
-	patience = 10 * time.Second
-)
+// attemptTimeout bounds one attempt to reload.
+const attemptTimeout = 10 * time.Second
 
-// Reader reads the entries of one kind anew when that is due. It is safe for
-// concurrent use.
+// Reader reloads the entries of one kind when that is due, and orders that with the changes that
+// their owner makes. It is safe for concurrent use.
 type Reader struct {
+	// Log gets the reloads that fail. Set it before Load.
+	Log *zap.Logger
+
 	entries backend.Entries
+	roles   roles.Roles // nil if the gateway is the only active one
 	kind    string
 	load    func(context.Context) error
 
-	life context.Context
-	end  context.CancelFunc
-	work sync.WaitGroup
-
-	mu      sync.Mutex
-	due     bool // a change has ended in the dark since the last look
-	looking bool // a goroutine is at it
+	changing  *semaphore.Weighted // held during a load or a change, storage included
+	started   atomic.Bool
+	freshness *freshness
+	// Resolving an outcome needs the controller, and must not hold up the changes of others.
+	resolver, follower *task
 }
 
-// New returns a Reader that calls load, which reads all entries of the kind and has
-// them count in place of those before, with no change of its owner in between. Close
-// ends it.
+// New returns a Reader. load reads all entries of the kind and replaces the owner's copy. It is
+// called with the lock held. Close ends the Reader.
 func New(entries backend.Entries, kind string, load func(context.Context) error) *Reader {
-	r := &Reader{entries: entries, kind: kind, load: load}
-	r.life, r.end = context.WithCancel(context.Background())
+	r := &Reader{Log: zap.NewNop(), entries: entries, kind: kind, load: load, changing: semaphore.NewWeighted(1), freshness: newFreshness()}
+	r.resolver, r.follower = newTask(r.resolve), newTask(r.follow)
+	if r.roles, _ = backend.As[roles.Roles](entries); r.roles != nil {
+		r.roles.OnEntries(kind, r.changed)
+	}
 	return r
 }
 
-// Ended hears how a change has ended. Where that is open, entries are read anew once it
-// is known what became of the change, at the latest some seconds after the server
-// answers again.
+// Load reads the entries now. The first call starts following other gateways' changes.
+func (r *Reader) Load(ctx context.Context) error {
+	if err := r.acquire(ctx); err != nil {
+		return err
+	}
+	defer r.changing.Release(1)
+	r.started.Store(true)
+	return r.freshness.refresh(ctx, r.load)
+}
+
+// Lock begins a change. Once it has returned nil, the owner's copy has all that other gateways
+// had stored at the time of the call, and no load runs until Unlock.
+func (r *Reader) Lock(ctx context.Context) error {
+	if r.roles != nil {
+		ctx, cancel := context.WithTimeout(ctx, attemptTimeout)
+		defer cancel()
+		if err := r.roles.Sync(ctx); err != nil {
+			return err
+		}
+	}
+	return r.lockCurrent(ctx)
+}
+
+func (r *Reader) lockCurrent(ctx context.Context) (err error) {
+	if err := r.acquire(ctx); err != nil {
+		return err
+	}
+	if r.freshness.stale() {
+		if err = r.freshness.refresh(ctx, r.load); err != nil {
+			r.Unlock()
+		}
+	}
+	return err
+}
+
+// acquire uses ctx only if it has to wait.
+func (r *Reader) acquire(ctx context.Context) error {
+	if r.changing.TryAcquire(1) {
+		return nil
+	}
+	return r.changing.Acquire(ctx, 1)
+}
+
+// Unlock ends a change.
+func (r *Reader) Unlock() { r.changing.Release(1) }
+
+// Await returns nil when the owner's copy has every change that has reached this gateway, which is
+// at once unless a reload is under way. It returns [ErrStale] once a change has waited for
+// [MaxStale]. Call it before reading the copy, and never with the lock held.
+func (r *Reader) Await(ctx context.Context) error {
+	return r.freshness.await(ctx, r.follower.ctx.Done())
+}
+
+// Ended takes the result of a change. If the change may have been stored, the entries are reloaded
+// once that is known, at the latest some seconds after the server responds again.
 func (r *Reader) Ended(err error) {
-	if !open(err) {
-		return
+	if errors.Is(err, backend.ErrOutcomeUnknown) || errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled) {
+		r.resolver.request()
 	}
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.due = true
-	if r.looking || r.life.Err() != nil {
-		return
-	}
-	r.looking = true
-	r.work.Go(r.run)
 }
 
-// open reports whether the change may have been stored; see package backend.
-func open(err error) bool {
-	return errors.Is(err, backend.ErrOutcomeUnknown) || errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled)
-}
-
-// Close ends what is due, and waits for it.
+// Close ends the reloads, and waits for them.
 func (r *Reader) Close() {
-	r.mu.Lock()
-	r.end()
-	r.mu.Unlock()
-	r.work.Wait()
+	r.resolver.stop()
+	r.follower.stop()
 }
 
-func (r *Reader) run() {
-	for r.next() {
-		if r.read() == nil {
-			continue
-		}
-		r.mu.Lock()
-		r.due = true
-		r.mu.Unlock()
-		pause := time.NewTimer(again)
-		select {
-		case <-pause.C:
-		case <-r.life.Done():
-			pause.Stop()
-		}
-	}
-}
-
-// next reports whether there is something to do, and takes it on.
-func (r *Reader) next() bool {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.looking = r.due && r.life.Err() == nil
-	r.due = false
-	return r.looking
-}
-
-// read waits until the backend knows what became of the changes, and loads. A change
-// that begins meanwhile either is among what is loaded, or is heard of by Ended.
-func (r *Reader) read() error {
-	ctx, cancel := context.WithTimeout(r.life, patience)
-	defer cancel()
+// resolve waits until the backend knows what became of the changes, and loads. A change that
+// begins meanwhile is either among what is loaded, or is reported to Ended.
+func (r *Reader) resolve(ctx context.Context) error {
 	if err := r.entries.ChangeEntries(ctx, r.kind, nil); err != nil {
 		return err
 	}
-	return r.load(ctx)
+	return r.Load(ctx)
+}
+
+// changed cannot load by itself: a change of this gateway holds the lock and waits for it.
+func (r *Reader) changed() {
+	r.freshness.invalidate()
+	if r.started.Load() {
+		r.follower.request()
+	}
+}
+
+func (r *Reader) follow(ctx context.Context) error {
+	err := r.lockCurrent(ctx)
+	if err == nil {
+		r.Unlock()
+	} else if r.follower.ctx.Err() == nil {
+		r.Log.Error("cannot reload entries that have changed; retrying. Outdated ACLs and credentials deny access after "+MaxStale.String(),
+			zap.String("kind", r.kind), zap.Error(err))
+	}
+	return err
 }

@@ -85,12 +85,12 @@ func TestAgain(t *testing.T) {
 		for range 10 {
 			r.Ended(backend.ErrOutcomeUnknown)
 		}
-		time.Sleep(10*again + again/2)
+		time.Sleep(10*retryInterval + retryInterval/2)
 		synctest.Wait()
 		require.EqualValues(t, 11, s.asked.Load())
 		require.Zero(t, loads.Load())
 		s.err.Store(nil)
-		time.Sleep(again)
+		time.Sleep(retryInterval)
 		require.EqualValues(t, 1, loads.Load())
 		time.Sleep(time.Hour)
 		synctest.Wait()
@@ -132,7 +132,7 @@ func TestEnd(t *testing.T) {
 		s := &store{hold: make(chan struct{})}
 		r, loads := reader(s)
 		r.Ended(backend.ErrOutcomeUnknown)
-		time.Sleep(patience + again + again/2)
+		time.Sleep(attemptTimeout + retryInterval + retryInterval/2)
 		require.EqualValues(t, 2, s.asked.Load())
 		r.Close()
 		require.Zero(t, loads.Load())

@@ -2,6 +2,7 @@ package storedconfigs
 
 import (
 	"go.uber.org/fx"
+	"go.uber.org/zap"
 
 	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/core/backend"
@@ -24,13 +25,14 @@ type params struct {
 	Broker    settings.Broker      `optional:"true"`
 	Topics    settings.Topics      `optional:"true"`
 	Groups    coordinator.Config   `optional:"true"`
+	Log       *zap.Logger          `optional:"true"`
 }
 
 func provide(p params) (topicadmin.StoredConfigs, coordinator.GroupSettings) {
 	if p.Backend == nil || p.Catalog == nil || p.Telemetry == nil {
 		return nil, nil
 	}
-	s := New(Deps{Backend: p.Backend, Catalog: p.Catalog, Broker: p.Broker, Topics: p.Topics, Groups: p.Groups, Telemetry: p.Telemetry})
+	s := New(Deps{Backend: p.Backend, Catalog: p.Catalog, Broker: p.Broker, Topics: p.Topics, Groups: p.Groups, Telemetry: p.Telemetry, Log: p.Log})
 	p.Lifecycle.Append(fx.StartStopHook(s.Load, s.Close))
 	return s, s
 }

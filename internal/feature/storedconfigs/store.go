@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+	"go.uber.org/zap"
 
 	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/core/backend"
@@ -25,6 +26,7 @@ type Deps struct {
 	Topics    settings.Topics
 	Groups    coordinator.Config
 	Telemetry *telemetry.Store
+	Log       *zap.Logger // may be nil
 }
 
 // Store implements topicadmin.StoredConfigs and coordinator.GroupSettings. It is safe for
@@ -38,7 +40,7 @@ type Store struct {
 // New returns an empty store. Load fills it.
 func New(d Deps) *Store {
 	defaults, _ := backend.As[backend.TopicDefaults](d.Backend)
-	return &Store{
+	s := &Store{
 		broker: broker{d.Catalog, defaults, d.Topics},
 		groups: d.Groups,
 		tables: map[kmsg.ConfigResourceType]*table{
@@ -46,12 +48,18 @@ func New(d Deps) *Store {
 			kmsg.ConfigResourceTypeClientMetrics: newTable(d.Backend, metricsSchema(d.Telemetry)),
 		},
 	}
+	if d.Log != nil {
+		for _, t := range s.tables {
+			t.outcome.Log = d.Log.Named("configs")
+		}
+	}
+	return s
 }
 
 // Load reads the stored configs. The backend has already loaded the topic defaults.
 func (s *Store) Load(ctx context.Context) error {
 	for _, t := range s.tables {
-		if err := t.load(ctx); err != nil {
+		if err := t.outcome.Load(ctx); err != nil {
 			return err
 		}
 	}
@@ -74,7 +82,7 @@ func (s *Store) Describe(kind kmsg.ConfigResourceType, name string) ([]topicconf
 	case name == "":
 		return nil, topicadmin.Refuse(kerr.InvalidRequest, "%s name must not be empty", t.noun)
 	}
-	return t.describe(name), topicadmin.Fault{}
+	return t.describe(name)
 }
 
 // Alter implements topicadmin.StoredConfigs.

@@ -11,7 +11,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
-	"golang.org/x/sync/semaphore"
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/topicadmin"
@@ -61,21 +60,33 @@ func (s *schema) lookup(name string) (topicconfig.Definition, bool) {
 type table struct {
 	schema
 	entries backend.Entries
-	outcome *outcome.Reader
-	writing *semaphore.Weighted
+	outcome *outcome.Reader                    // its lock is held during a change
 	all     atomic.Pointer[map[string]configs] // replaced, never modified
 }
 
 func newTable(entries backend.Entries, s schema) *table {
-	t := &table{schema: s, entries: entries, writing: semaphore.NewWeighted(1)}
+	t := &table{schema: s, entries: entries}
 	t.outcome = outcome.New(entries, s.kind, t.load)
 	t.all.Store(&map[string]configs{})
 	return t
 }
 
-func (t *table) get(name string) configs { return (*t.all.Load())[name] }
+// current returns all resources. If a change cannot be loaded, the earlier configs stay in force,
+// and the error says so.
+func (t *table) current() (map[string]configs, error) {
+	err := t.outcome.Await(context.Background())
+	return *t.all.Load(), err
+}
 
-func (t *table) names() []string { return slices.Sorted(maps.Keys(*t.all.Load())) }
+func (t *table) get(name string) configs {
+	all, _ := t.current()
+	return all[name]
+}
+
+func (t *table) names() []string {
+	all, _ := t.current()
+	return slices.Sorted(maps.Keys(all))
+}
 
 func (t *table) publish(all map[string]configs) {
 	t.all.Store(&all)
@@ -85,10 +96,6 @@ func (t *table) publish(all map[string]configs) {
 }
 
 func (t *table) load(ctx context.Context) error {
-	if err := t.writing.Acquire(ctx, 1); err != nil {
-		return err
-	}
-	defer t.writing.Release(1)
 	stored, err := t.entries.Entries(ctx, t.kind)
 	if err != nil {
 		return fmt.Errorf("read the stored %s: %w", t.kind, err)
@@ -108,8 +115,12 @@ func (t *table) load(ctx context.Context) error {
 	return nil
 }
 
-func (t *table) describe(name string) []topicconfig.Entry {
-	entries, set := slices.Clone(t.defaults), t.get(name)
+func (t *table) describe(name string) ([]topicconfig.Entry, topicadmin.Fault) {
+	all, err := t.current()
+	if err != nil {
+		return nil, topicadmin.Failed(err)
+	}
+	entries, set := slices.Clone(t.defaults), all[name]
 	for i := range entries {
 		e := &entries[i]
 		if value, ok := set[e.Name]; ok {
@@ -117,7 +128,7 @@ func (t *table) describe(name string) []topicconfig.Entry {
 			e.Synonyms = append([]topicconfig.Synonym{{Name: e.Name, Value: value, Source: t.source}}, e.Synonyms...)
 		}
 	}
-	return entries
+	return entries, topicadmin.Fault{}
 }
 
 func (t *table) alter(ctx context.Context, e topicadmin.Edit) topicadmin.Fault {
@@ -127,10 +138,10 @@ func (t *table) alter(ctx context.Context, e topicadmin.Edit) topicadmin.Fault {
 	case len(e.Name) > maxName:
 		return topicadmin.Refuse(kerr.InvalidRequest, "%s name must not be longer than %d bytes to have configs", t.noun, maxName)
 	}
-	if err := t.writing.Acquire(ctx, 1); err != nil {
+	if err := t.outcome.Lock(ctx); err != nil {
 		return topicadmin.Failed(err)
 	}
-	defer t.writing.Release(1)
+	defer t.outcome.Unlock()
 	all := *t.all.Load()
 	next, fault := t.apply(all[e.Name], e)
 	switch {
@@ -168,7 +179,7 @@ func (t *table) apply(present configs, e topicadmin.Edit) (configs, topicadmin.F
 	return next, t.validate(next)
 }
 
-// store writes a resource, or deletes it if it has no configs; writing is held.
+// store writes a resource, or deletes it if it has no configs; the lock is held.
 func (t *table) store(ctx context.Context, name string, c configs) (err error) {
 	all := maps.Clone(*t.all.Load())
 	delete(all, name)
