@@ -11,7 +11,6 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy"
 	"github.com/iggykafka/gateway/core/backend/measured"
 	"github.com/iggykafka/gateway/core/tracing"
-	"github.com/iggykafka/gateway/internal/feature/offsetsview"
 	"github.com/iggykafka/gateway/internal/util/chain"
 	"github.com/iggykafka/gateway/internal/util/choice"
 )
@@ -48,9 +47,9 @@ type params struct {
 	Iggy       iggy.Params
 	Listed     listed
 	Decorators chain.In[backend.Backend]
-	View       offsetsview.Wrap      `optional:"true"`
-	Metrics    prometheus.Registerer `optional:"true"`
-	Tracer     *tracing.Tracer       `optional:"true"`
+	Outermost  chain.Outermost[backend.Backend] `optional:"true"`
+	Metrics    prometheus.Registerer            `optional:"true"`
+	Tracer     *tracing.Tracer                  `optional:"true"`
 }
 
 type results struct {
@@ -77,8 +76,8 @@ func provide(p params) (results, error) {
 		}
 	}
 	b, err = chain.Decorate(b, p.Decorators.Links)
-	if err == nil && p.View != nil {
-		b = p.View(b) // outermost, so that decorators see only stored topics
+	if err == nil && p.Outermost != nil {
+		b = p.Outermost(b)
 	}
 	return results{Backend: b, Iggy: store}, err
 }
@@ -94,7 +93,7 @@ func (p params) choose() (backend.Backend, error) {
 	case Memory:
 		return embedded.ProvideInMemory(p.Embedded), nil
 	case Iggy:
-		return iggy.Provide(p.Iggy), nil
+		return iggy.BackendOf(iggy.Provide(p.Iggy)), nil
 	}
 	b, err := candidate.Make()
 	if err != nil {

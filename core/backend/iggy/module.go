@@ -8,6 +8,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/backend/internal/routed"
 	"github.com/iggykafka/gateway/core/topicconfig"
 	"github.com/iggykafka/gateway/internal/common/leaderepoch"
 )
@@ -17,7 +18,18 @@ import (
 // Metrics are registered where a prometheus.Registerer is provided. When another
 // gateway takes the internal stream over, it ends the program with exit code 1.
 // Options may be provided to set what Config does not.
-var Module = fx.Module("iggy", fx.Provide(Provide, func(s *Store) backend.Backend { return s }))
+var Module = fx.Module("iggy", fx.Provide(Provide, BackendOf))
+
+// BackendOf returns the backend for a store. Among several active gateways, it sends the calls that
+// the store refuses to the gateway that serves them, and serves theirs. Call it once, before Start.
+func BackendOf(s *Store) backend.Backend {
+	r := s.Roles()
+	if r == nil {
+		return s
+	}
+	// The other gateway may wait for one request to Iggy before it makes its own.
+	return routed.New(s, r, s.opts.ScaleOut.Peers, 2*s.cfg.RequestTimeout)
+}
 
 // Params is what the module asks for.
 type Params struct {

@@ -7,13 +7,11 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/internal/util/chain"
 )
 
-// Wrap adds the view to a backend whose lifecycle hooks have been appended.
-type Wrap func(backend.Backend) backend.Backend
-
-// Module provides Wrap, which the module that chooses the backend applies.
-var Module = fx.Module("offsetsview", fx.Provide(func(life fx.Lifecycle, logger *zap.Logger) Wrap {
+// Module adds the view outside the decorators of the chosen backend, so that they see only stored topics.
+var Module = fx.Module("offsetsview", fx.Provide(func(life fx.Lifecycle, logger *zap.Logger) chain.Outermost[backend.Backend] {
 	return func(inner backend.Backend) backend.Backend {
 		v := New(inner, logger.Named("storage"), time.Now)
 		life.Append(fx.StartHook(v.Start))

@@ -24,6 +24,9 @@ func (v *View) open(ctx context.Context, p backend.Partition, offset int64) (sta
 	if p.Index != 0 {
 		return state{}, backend.ErrUnknownPartition
 	}
+	if !v.leads() {
+		return state{}, backend.ErrNotLeader
+	}
 	for attempt := 0; ; attempt++ {
 		s := v.log.open()
 		switch {

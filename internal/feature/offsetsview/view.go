@@ -40,6 +40,7 @@ type View struct {
 	backend.Backend
 	logger       *zap.Logger
 	capabilities []backend.Backend
+	gateways     backend.Gateways // nil for a single gateway
 
 	log        log
 	positions  positions
@@ -59,7 +60,7 @@ func New(inner backend.Backend, logger *zap.Logger, now func() time.Time) *View 
 		log:       log{now: now, segmentBytes: defaultSegmentBytes},
 		positions: positions{byGroup: map[string]backend.CommittedOffset{}},
 	}
-	v.capabilities = append(v.overrides(), inner)
+	v.capabilities = slices.Concat(v.overrides(), v.joinGateways(), []backend.Backend{inner})
 	return v
 }
 
@@ -73,8 +74,9 @@ func Stored(b backend.Backend) backend.Backend {
 
 // Start looks at what the opened backend holds. It ignores errors: later requests find the same.
 func (v *View) Start(ctx context.Context) {
-	if groups, _ := v.Backend.OffsetGroups(ctx); len(groups) > 0 {
-		v.listed.Store(true)
+	if !v.listed.Load() {
+		groups, _ := v.Backend.OffsetGroups(ctx)
+		v.listed.CompareAndSwap(false, len(groups) > 0)
 	}
 	topics, _ := v.Backend.AllTopics(ctx)
 	for i := range topics {

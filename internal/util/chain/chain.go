@@ -48,3 +48,6 @@ func Decorate[T any](inner T, links []Link[T]) (T, error) {
 	}
 	return inner, nil
 }
+
+// Outermost wraps a T outside all links. The module that provides T applies it.
+type Outermost[T any] func(T) T

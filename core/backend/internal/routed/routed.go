@@ -1,0 +1,71 @@
+// Package routed makes the store of one of several active gateways work like the store of a
+// single one. It sends a call about a partition to the partition's leader, and a call about
+// metadata to the controller.
+//
+// A call goes to the local store first, so a leader pays nothing for the routing. It travels only
+// if the store refuses it with backend.ErrNotLeader or backend.ErrNotController. The other gateway
+// serves it from its own bare store, so no call travels twice.
+package routed
+
+import (
+	"sync/atomic"
+	"time"
+
+	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/internal/common/peer"
+	"github.com/iggykafka/gateway/internal/common/roles"
+)
+
+// Store is a backend that serves only what its gateway is responsible for. It refuses any other
+// call before it has an effect.
+type Store interface {
+	backend.Backend
+	backend.Transactions
+	backend.LeaderEpochs
+	backend.TopicDefaults
+	backend.OffsetLimit
+}
+
+// Backend is a Store with routing. It also has the capabilities backend.Gateways and roles.Roles.
+type Backend struct {
+	Store
+	roles.Roles
+	peers   *peer.Node
+	timeout time.Duration
+
+	offsetsChanged atomic.Pointer[func()]
+}
+
+// New wraps a store, and serves the calls of other gateways on peers. timeout bounds each call
+// to another gateway.
+func New(store Store, r roles.Roles, peers *peer.Node, timeout time.Duration) *Backend {
+	b := &Backend{Store: store, Roles: r, peers: peers, timeout: timeout}
+	b.serveLogs()
+	b.serveTransactions()
+	b.serveTopics()
+	b.serveGroups()
+	return b
+}
+
+// Unwrap implements backend.Wrapper.
+func (b *Backend) Unwrap() backend.Backend { return b.Store }
+
+// Concurrency implements backend.Concurrent.
+func (b *Backend) Concurrency(self backend.Logs) backend.Concurrency {
+	if own, _ := self.(*Backend); own != b {
+		return backend.Concurrency{}
+	}
+	return backend.ConcurrencyOf(b.Store)
+}
+
+// OnRemoteOffsetChange sets a function to call after another gateway may have changed committed
+// offsets in the local store. Wrappers of this backend do not see such a change.
+func (b *Backend) OnRemoteOffsetChange(changed func()) { b.offsetsChanged.Store(&changed) }
+
+// leads reports whether this gateway is the leader of a partition.
+func (b *Backend) leads(p backend.Partition) bool { return b.Leader(p).ID == b.Membership().Self }
+
+// isRemote reports whether a node ID is that of another gateway.
+func (b *Backend) isRemote(node int32) bool {
+	return node != backend.NoGateway && node != b.Membership().Self
+}

@@ -1,0 +1,163 @@
+package routed
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"time"
+
+	"github.com/google/uuid"
+
+	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/topicconfig"
+	"github.com/iggykafka/gateway/internal/common/peer"
+)
+
+const (
+	// syncTimeout bounds the wait for a change to reach this gateway.
+	syncTimeout = 5 * time.Second
+	// maxSwaps bounds the attempts to change configs that others keep changing.
+	maxSwaps = 100
+)
+
+type newTopic struct {
+	Topic             backend.NewTopic
+	ReplicationFactor int16
+}
+
+type growth struct {
+	Topic uuid.UUID
+	Total int32
+}
+
+// swap replaces configs if they are still Old. Unless Replace is set, it only reads them.
+type swap[Configs any] struct {
+	Topic    uuid.UUID // zero for the topic defaults
+	Replace  bool
+	Old, New Configs
+}
+
+type swapped[Configs any] struct {
+	Replaced bool
+	Present  Configs // if they were not replaced
+	Invalid  topicconfig.Error
+}
+
+var (
+	createTopic = newMethod("CreateTopic", writes, func(s Store, ctx context.Context, r newTopic) (backend.Topic, error) {
+		return s.CreateTopic(backend.WithReplicationFactor(ctx, r.ReplicationFactor), r.Topic)
+	})
+	deleteTopic = newMethod("DeleteTopic", writesOffsets, func(s Store, ctx context.Context, id uuid.UUID) (peer.Empty, error) {
+		return peer.Empty{}, s.DeleteTopic(ctx, id)
+	})
+	growTopic = newMethod("GrowTopic", writes, func(s Store, ctx context.Context, r growth) (peer.Empty, error) {
+		return peer.Empty{}, s.GrowTopic(ctx, r.Topic, r.Total)
+	})
+	swapOverrides = newMethod("SwapOverrides", writes, func(s Store, ctx context.Context, r swap[map[string]string]) (swapped[map[string]string], error) {
+		return r.apply(maps.Equal, func(change func(map[string]string) (map[string]string, error)) error {
+			return s.AlterTopic(ctx, r.Topic, change)
+		})
+	})
+	swapDefaults = newMethod("SwapDefaults", writes, func(s Store, ctx context.Context, r swap[topicconfig.Defaults]) (swapped[topicconfig.Defaults], error) {
+		return r.apply(topicconfig.Defaults.Equal, func(change func(topicconfig.Defaults) (topicconfig.Defaults, error)) error {
+			return s.AlterTopicDefaults(ctx, change)
+		})
+	})
+)
+
+func (b *Backend) serveTopics() {
+	createTopic.serveAsController(b)
+	deleteTopic.serveAsController(b)
+	growTopic.serveAsController(b)
+	swapOverrides.serveAsController(b)
+	swapDefaults.serveAsController(b)
+}
+
+// CreateTopic implements backend.Topics.
+func (b *Backend) CreateTopic(ctx context.Context, t backend.NewTopic) (backend.Topic, error) {
+	created, err := createTopic.onController(ctx, b, newTopic{t, backend.RequestedReplicationFactor(ctx)})
+	return created, b.synced(ctx, err)
+}
+
+// DeleteTopic implements backend.Topics.
+func (b *Backend) DeleteTopic(ctx context.Context, id uuid.UUID) error {
+	_, err := deleteTopic.onController(ctx, b, id)
+	return b.synced(ctx, err)
+}
+
+// GrowTopic implements backend.Topics.
+func (b *Backend) GrowTopic(ctx context.Context, id uuid.UUID, total int32) error {
+	_, err := growTopic.onController(ctx, b, growth{id, total})
+	return b.synced(ctx, err)
+}
+
+// AlterTopic implements backend.Topics. It may call change more than once.
+func (b *Backend) AlterTopic(ctx context.Context, id uuid.UUID, change func(map[string]string) (map[string]string, error)) error {
+	err := b.Store.AlterTopic(ctx, id, change)
+	if refused(err) {
+		err = compareAndSwap(ctx, b, swapOverrides, id, change)
+	}
+	return b.synced(ctx, err)
+}
+
+// AlterTopicDefaults implements backend.TopicDefaults. It may call change more than once.
+func (b *Backend) AlterTopicDefaults(ctx context.Context, change func(topicconfig.Defaults) (topicconfig.Defaults, error)) error {
+	err := b.Store.AlterTopicDefaults(ctx, change)
+	if refused(err) {
+		err = compareAndSwap(ctx, b, swapDefaults, uuid.Nil, change)
+	}
+	return b.synced(ctx, err)
+}
+
+// synced returns the result of a change once this gateway has the state that the controller
+// based it on. If the controller is lost meanwhile, the result still holds.
+func (b *Backend) synced(ctx context.Context, result error) error {
+	if !errors.Is(result, backend.ErrUnavailable) && !errors.Is(result, backend.ErrOutcomeUnknown) {
+		ctx, cancel := context.WithTimeout(ctx, syncTimeout)
+		defer cancel()
+		_ = b.Sync(ctx)
+	}
+	return result
+}
+
+// compareAndSwap applies change to the controller's configs, until nobody has changed them in between.
+func compareAndSwap[Configs any](
+	ctx context.Context, b *Backend, m *method[swap[Configs], swapped[Configs]], topic uuid.UUID, change func(Configs) (Configs, error),
+) error {
+	request := swap[Configs]{Topic: topic}
+	for range maxSwaps {
+		response, err := m.onController(ctx, b, request)
+		switch {
+		case !request.Replace && errors.Is(err, backend.ErrOutcomeUnknown):
+			return fmt.Errorf("%w: %s", backend.ErrUnavailable, err.Error())
+		case err != nil || response.Replaced:
+			return err
+		case response.Invalid != "":
+			return response.Invalid
+		}
+		request.Replace, request.Old = true, response.Present
+		if request.New, err = change(response.Present); err != nil {
+			return err
+		}
+	}
+	return fmt.Errorf("%w: the configs keep changing", backend.ErrUnavailable)
+}
+
+// apply makes the swap with one of the store's methods that take a callback.
+func (s swap[Configs]) apply(equal func(a, b Configs) bool, alter func(func(Configs) (Configs, error)) error) (swapped[Configs], error) {
+	var result swapped[Configs]
+	keep := errors.New("keep the configs")
+	err := alter(func(present Configs) (Configs, error) {
+		if !s.Replace || !equal(present, s.Old) {
+			result.Present = present
+			return present, keep
+		}
+		return s.New, nil
+	})
+	if errors.Is(err, keep) || errors.As(err, &result.Invalid) {
+		return result, nil
+	}
+	result.Replaced = err == nil
+	return result, err
+}

@@ -1,0 +1,58 @@
+package offsetsview
+
+import (
+	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/internal/common/roles"
+)
+
+// Among several active gateways, the controller leads the view, because commits pass through it.
+
+// remoteChanges is a backend whose offsets can change without a call to this view.
+type remoteChanges interface{ OnRemoteOffsetChange(changed func()) }
+
+// joinGateways returns the overrides that name the view's leader.
+func (v *View) joinGateways() (overrides []backend.Backend) {
+	var ok bool
+	if v.gateways, ok = backend.As[backend.Gateways](v.Backend); !ok {
+		return nil
+	}
+	v.listed.Store(true) // only the controller sees the first commit, and all must list the same topics
+	if changes, ok := backend.As[remoteChanges](v.Backend); ok {
+		changes.OnRemoteOffsetChange(v.log.reset)
+	}
+	overrides = append(overrides, gateways{v, v.gateways})
+	if inner := roles.Of(v.Backend); inner != nil {
+		overrides = append(overrides, gatewayRoles{v, inner})
+	}
+	return overrides
+}
+
+// leads reports whether this gateway serves the view's partition.
+func (v *View) leads() bool {
+	if v.gateways == nil {
+		return true
+	}
+	m := v.gateways.Membership()
+	return m.Controller == m.Self
+}
+
+func leader(inner backend.Gateways, p backend.Partition) backend.Leader {
+	if p == partition {
+		return backend.Leader{ID: inner.Membership().Controller}
+	}
+	return inner.Leader(p)
+}
+
+type gateways struct {
+	backend.Backend
+	backend.Gateways
+}
+
+func (g gateways) Leader(p backend.Partition) backend.Leader { return leader(g.Gateways, p) }
+
+type gatewayRoles struct {
+	backend.Backend
+	roles.Roles
+}
+
+func (g gatewayRoles) Leader(p backend.Partition) backend.Leader { return leader(g.Roles, p) }
