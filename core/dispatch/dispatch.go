@@ -42,6 +42,7 @@ type Dispatcher struct {
 	audit      security.Audit
 	quotas     security.Quotas
 	values     Values
+	forwarder  Forwarder
 }
 
 // Values adds values to the context of every request. The standard gateway provides it
@@ -217,10 +218,25 @@ func (d *Dispatcher) answer(
 	return answer, err
 }
 
-// respond checks, decodes and handles a request.
+// respond decodes a request, and forwards or handles it.
 func (d *Dispatcher) respond(
 	ctx context.Context, r *route, from *Caller, req kmsg.Request, body []byte,
 ) (kmsg.Response, error) {
+	if refusal, err := d.decode(ctx, r, from, req, body); refusal != nil || err != nil {
+		return refusal, err
+	}
+	if r.forwarded {
+		if resp, err := d.forward(ctx, from, req, body); resp != nil || err != nil {
+			return resp, err
+		}
+	}
+	return d.handle(ctx, r, from, d.call(from, r.spec.Key), req)
+}
+
+// decode checks a body and reads it into req. It returns a response or an error if it cannot.
+func (d *Dispatcher) decode(
+	ctx context.Context, r *route, from *Caller, req kmsg.Request, body []byte,
+) (refusal kmsg.Response, err error) {
 	found, err := r.spec.Shape.Check(req.GetVersion(), body, d.limits.RequestMemory)
 	if err != nil {
 		return r.refuse(req, err)
@@ -231,13 +247,17 @@ func (d *Dispatcher) respond(
 	if err := req.ReadFrom(body); err != nil {
 		return r.refuse(req, err)
 	}
+	return nil, nil
+}
+
+// handle passes a request to its middleware and its handler.
+func (d *Dispatcher) handle(ctx context.Context, r *route, from *Caller, call handler.Call, req kmsg.Request) (kmsg.Response, error) {
 	if d.values != nil {
 		ctx = d.values(ctx)
 	}
 	if r.spec.Received != nil {
 		ctx = r.spec.Received(ctx, req)
 	}
-	call := d.call(from, r.spec.Key)
 	call.Served, call.Overlap = r.served, r.overlapOf(from)
 	if r.spec.Outermost != nil {
 		return r.spec.Outermost(ctx, call, req, r.handlerFor(from))

@@ -80,6 +80,7 @@ func newMetrics(reg prometheus.Registerer) (*metrics, error) {
 type route struct {
 	entry
 	name        string
+	forwarded   bool // the dispatcher's Forwarder gets its requests
 	codes       codes
 	metrics     *metrics
 	unsupported prometheus.Counter

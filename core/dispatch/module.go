@@ -40,6 +40,8 @@ type dispatcherIn struct {
 	// Without quotas nothing is bounded.
 	Quotas security.Quotas `optional:"true"`
 	Values Values          `optional:"true"`
+	// Without a forwarder this gateway handles every request.
+	Forwarder Forwarder `optional:"true"`
 }
 
 // Module provides *Table and *Dispatcher from the handlers of the graph,
@@ -52,6 +54,6 @@ var Module = fx.Module("dispatch", fx.Provide(
 	},
 	func(in dispatcherIn) (*Dispatcher, error) {
 		return New(in.Table, in.Limits, in.Metrics, WithTracer(in.Tracer), WithAuthorizer(in.Authorizer, in.Audit),
-			WithQuotas(in.Quotas), func(d *Dispatcher) { d.values = in.Values })
+			WithQuotas(in.Quotas), WithForwarder(in.Forwarder), func(d *Dispatcher) { d.values = in.Values })
 	},
 ))

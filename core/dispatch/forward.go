@@ -1,0 +1,106 @@
+package dispatch
+
+import (
+	"context"
+	"fmt"
+	"math"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/iggykafka/gateway/core/guard"
+	"github.com/iggykafka/gateway/core/handler"
+	"github.com/iggykafka/gateway/core/security"
+	"github.com/iggykafka/gateway/core/wire"
+)
+
+// Forwarder has another gateway handle some requests. It gets them before any middleware. The
+// dispatcher that received a request still measures it and applies the client's quotas.
+type Forwarder interface {
+	// Forwards reports whether Forward is to be called for an API. Its result never changes.
+	Forwards(key int16) bool
+	// Forward returns the response to req, whose encoded form is raw. It returns nil and no error
+	// if this gateway is to handle the request. An error closes the connection. call.Account is
+	// nil unless the client has a quota of partition changes.
+	Forward(ctx context.Context, call handler.Call, req kmsg.Request, raw Forwarded) (kmsg.Response, error)
+}
+
+// Forwarded is a request with all that handlers, authorizers and the audit log know of its client.
+type Forwarded struct {
+	Key, Version int16
+	Body         []byte
+
+	ClientID  string
+	Host      string
+	Peer      *handler.Peer
+	Principal security.Principal
+	Listener  handler.Listener
+}
+
+// WithForwarder passes requests to f. A nil f forwards none.
+func WithForwarder(f Forwarder) Option {
+	return func(d *Dispatcher) {
+		d.forwarder = f
+		for key, r := range d.routes {
+			r.forwarded = f != nil && f.Forwards(key)
+		}
+	}
+}
+
+func (d *Dispatcher) forward(ctx context.Context, from *Caller, req kmsg.Request, body []byte) (kmsg.Response, error) {
+	call := d.call(from, req.Key())
+	if a := &from.account; a.quotas != nil && math.IsInf(a.quotas.Most(a.who, security.PartitionChanges), 1) {
+		call.Account = nil
+	}
+	return d.forwarder.Forward(ctx, call, req, Forwarded{
+		Key: req.Key(), Version: req.GetVersion(), Body: body,
+		ClientID: call.ClientID, Host: call.Host, Peer: call.Peer, Principal: call.Principal, Listener: call.Listener,
+	})
+}
+
+// DispatchForwarded handles a request from another gateway's [Forwarder], and returns the body of
+// the response. It believes what f says of the client, so f must come from an authenticated
+// gateway. account applies the client's quotas, and may be nil. The memory is charged to lease.
+//
+// The error is an *Error and means that the client's connection has to close.
+func (d *Dispatcher) DispatchForwarded(ctx context.Context, f Forwarded, account handler.Account, lease *guard.Lease) (body []byte, err error) {
+	head := wire.Header{Key: f.Key, Version: f.Version}
+	from := &Caller{Host: f.Host, Peer: f.Peer, Listener: f.Listener, Principal: f.Principal, clientID: f.ClientID}
+	from.memory.lease, from.memory.pool = lease, new(wire.Pool)
+	r := d.routes[f.Key]
+	switch {
+	case r == nil || !r.forwarded:
+		return nil, from.fail(head, UnknownKey, ErrUnknownKey)
+	case !r.spec.Contains(f.Version):
+		return nil, from.fail(head, UnsupportedVersion, ErrUnsupportedVersion)
+	}
+	defer func() {
+		if p := recover(); p != nil {
+			d.metrics.panics.Inc()
+			body, err = nil, from.panicked(head, p)
+		}
+		from.memory.takeBack()
+	}()
+	resp, err := d.respondToForwarded(ctx, r, from, f, account)
+	switch {
+	case err != nil:
+		return nil, from.fail(head, reasonOf(err), err)
+	case resp == nil || resp.Key() != f.Key:
+		return nil, from.fail(head, HandlerFailed, fmt.Errorf("%w, or none", errWrongResponse))
+	}
+	resp.SetVersion(f.Version)
+	return resp.AppendTo(nil), nil
+}
+
+func (d *Dispatcher) respondToForwarded(ctx context.Context, r *route, from *Caller, f Forwarded, account handler.Account) (kmsg.Response, error) {
+	if err := from.memory.Reserve(ctx, int64(len(f.Body))); err != nil {
+		return nil, err
+	}
+	req := r.NewRequest()
+	req.SetVersion(f.Version)
+	if refusal, err := d.decode(ctx, r, from, req, f.Body); refusal != nil || err != nil {
+		return refusal, err
+	}
+	call := d.call(from, f.Key)
+	call.Account = account
+	return d.handle(ctx, r, from, call, req)
+}
