@@ -130,8 +130,8 @@ listeners:
     # # wait.
     # connection_rate: 0
 
-# The broker ID of the gateway, which is the only broker that clients see
-# (default 1).
+# The broker ID of the gateway (default 1). With scale_out.enabled, each gateway
+# needs its own.
 node_id: 1
 
 # The maximum number of partitions in one DescribeTopicPartitions response
@@ -321,6 +321,27 @@ iggy:
     # The maximum number of bytes per second that compaction reads from Iggy
     # (default 64MiB; 0: unlimited).
     rate_bytes: 64MiB
+
+scale_out:
+  # Makes this one of several active gateways that share the partitions of the
+  # same Iggy streams (default false). Each needs its own node_id and advertised
+  # address.
+  enabled: false
+
+  # The file with the secret by which the gateways authenticate each other
+  # (default "": none). It must be the same on all of them, and have at least 32
+  # bytes.
+  secret_file: ""
+
+  # The address to listen on for other gateways, as host:port (default "": the
+  # host of the first Kafka listener, and a free port). Its connections always
+  # use TLS.
+  listen: ""
+
+  # The address that other gateways connect to, as host or host:port (default
+  # "": the address that is bound, or, if that is a wildcard address, its port
+  # and the advertised host of the first Kafka listener).
+  advertise: ""
 
 topics:
   # Lets a Metadata request create a topic that does not exist (default true).

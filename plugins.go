@@ -105,6 +105,7 @@ import (
 	"github.com/iggykafka/gateway/handlers/writetxnmarkers"
 	"github.com/iggykafka/gateway/internal/feature/coordinators"
 	"github.com/iggykafka/gateway/internal/feature/offsetsview"
+	"github.com/iggykafka/gateway/internal/feature/scaleout"
 	"github.com/iggykafka/gateway/internal/feature/share"
 	"github.com/iggykafka/gateway/internal/feature/storedconfigs"
 	"github.com/iggykafka/gateway/internal/feature/transactions"
@@ -143,9 +144,10 @@ func Admin() fx.Option {
 
 // Core takes requests in and answers out: listener, connections, the table of
 // handlers. It includes the transaction coordinator, which works with any group
-// coordinator and with any backend that has backend.Transactions.
+// coordinator and with any backend that has backend.Transactions, and
+// what the scale_out section needs.
 func Core() fx.Option {
-	return fx.Options(server.Module, dispatch.Module, telemetry.Module, storedconfigs.Module, coordinators.Module, transactions.Module, share.Module, Security())
+	return fx.Options(server.Module, dispatch.Module, telemetry.Module, storedconfigs.Module, coordinators.Module, transactions.Module, share.Module, scaleout.Module, Security())
 }
 
 // Security says who may connect, who they are and what they may do: protocols of

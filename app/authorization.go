@@ -69,6 +69,9 @@ func (l loaded) warnOfUnused(log *zap.Logger) {
 	if l.TLS != was.TLS && !slices.ContainsFunc(all, encrypted) {
 		log.Warn("the tls section is not used: give a listener the protocol SASL_SSL or SSL")
 	}
+	if !l.ScaleOut.Enabled && l.ScaleOut != was.ScaleOut {
+		log.Warn("the scale_out section is not used: set scale_out.enabled to true")
+	}
 	l.warnOfClientCA(log)
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend/chosen"
 	"github.com/iggykafka/gateway/core/server"
+	"github.com/iggykafka/gateway/internal/feature/scaleout"
 	"github.com/iggykafka/gateway/internal/util/config"
 	"github.com/iggykafka/gateway/internal/util/parse"
 )
@@ -86,6 +87,7 @@ func (l *loaded) check(choices map[string][]string, r *config.Report) {
 		}
 	}
 	l.checkAuthorization(r.Reject)
+	l.checkScaleOut(choices, r)
 	for _, at := range l.Server.All() {
 		if !r.Rejected("admin.listen") && server.OnePort(l.Admin.Listen, at.Listen) {
 			r.Reject("admin.listen", "%q uses the same port as %slisten, %q; the admin listener needs its own port", l.Admin.Listen, at.Section, at.Listen)
@@ -98,6 +100,23 @@ func (l *loaded) check(choices map[string][]string, r *config.Report) {
 	if need := l.fetchMemory(); !r.Rejected("memory_budget") && l.Server.MemoryBudget < need {
 		r.Reject("memory_budget", "%d is below twice fetch.max_bytes, %d, so a full Fetch response would never fit; raise it or lower fetch.max_bytes",
 			l.Server.MemoryBudget, need)
+	}
+}
+
+// checkScaleOut reports what keeps an enabled scale_out section from working with the others.
+func (l *loaded) checkScaleOut(choices map[string][]string, r *config.Report) {
+	if !l.ScaleOut.Enabled {
+		return
+	}
+	// A program whose backend module ignores storage.backend is checked when it is built.
+	if choices["storage.backend"] != nil && l.Storage.Backend != string(chosen.Iggy) {
+		r.RejectLines(scaleout.ErrBackend)
+	}
+	admin := server.NamedListener{Section: "admin.", ListenerConfig: server.ListenerConfig{Listen: l.Admin.Listen}}
+	for _, at := range append(l.Server.All(), admin) {
+		if !r.Rejected("scale_out.listen") && server.OnePort(l.ScaleOut.Listen, at.Listen) {
+			r.Reject("scale_out.listen", "%q uses the same port as %slisten, %q; the listener for gateways needs its own port", l.ScaleOut.Listen, at.Section, at.Listen)
+		}
 	}
 }
 

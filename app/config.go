@@ -16,6 +16,7 @@ import (
 	"github.com/iggykafka/gateway/core/settings"
 	"github.com/iggykafka/gateway/core/telemetry"
 	"github.com/iggykafka/gateway/core/tracing"
+	"github.com/iggykafka/gateway/internal/feature/scaleout"
 	"github.com/iggykafka/gateway/security/audit"
 	"github.com/iggykafka/gateway/security/authorizer"
 	"github.com/iggykafka/gateway/security/iggyusers"
@@ -34,8 +35,8 @@ type Config struct {
 	// Server holds the keys about connections and requests; they have no
 	// section.
 	Server server.Config `koanf:",squash"`
-	// NodeID is the broker ID of the gateway, which is the only broker that clients
-	// see (default 1).
+	// NodeID is the broker ID of the gateway (default 1). With scale_out.enabled, each
+	// gateway needs its own.
 	NodeID int32 `koanf:"node_id"`
 	// DescribePartitionsMax is the maximum number of partitions in one
 	// DescribeTopicPartitions response (default 2000).
@@ -43,6 +44,7 @@ type Config struct {
 
 	Storage  Storage            `koanf:"storage"`
 	Iggy     iggy.Config        `koanf:"iggy"`
+	ScaleOut scaleout.Config    `koanf:"scale_out"`
 	Topics   settings.Topics    `koanf:"topics"`
 	Message  Message            `koanf:"message"`
 	Producer Producer           `koanf:"producer"`

@@ -160,6 +160,7 @@ func (l loaded) files() (all []doctor.File) {
 	add("admin.schema_registry.token_file", registry.TokenFile, true)
 	add("admin.schema_registry.certificate", registry.Certificate, registry.Key == "")
 	add("admin.schema_registry.key", registry.Key, true)
+	add("scale_out.secret_file", l.ScaleOut.SecretFile, true)
 	add("sasl.users_file", l.SASL.Users.UsersFile, true)
 	if !strings.Contains(l.SASL.OAuthBearer.JWKS, "://") {
 		add("sasl.oauthbearer.jwks", l.SASL.OAuthBearer.JWKS, false)

@@ -15,6 +15,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy"
 	"github.com/iggykafka/gateway/core/settings"
 	"github.com/iggykafka/gateway/core/topicconfig"
+	"github.com/iggykafka/gateway/internal/feature/scaleout"
 	"github.com/iggykafka/gateway/internal/util/wiring"
 )
 
@@ -64,6 +65,7 @@ func (l loaded) options(log *zap.Logger) fx.Option {
 			l.broker,
 			l.store,
 		),
+		scaleout.Options(c.ScaleOut),
 	)
 }
 

@@ -73,6 +73,8 @@ func normalizeAddresses(keys []config.Key, r *config.Report) {
 			schemes, advice = []string{values[protocol], "tcp"}, "set the security protocol in "+protocol+", which is now "+values[protocol]
 		case "admin.listen":
 			schemes, advice = []string{"http", "tcp"}, "note that the admin listener serves plain HTTP"
+		case "scale_out.listen", "scale_out.advertise":
+			schemes, advice = []string{"tcp"}, "note that gateways always use TLS between them"
 		case "iggy.address":
 			schemes, advice = []string{"tcp", "iggy", "iggy+tcp"}, "use the address of the server's TCP listener"
 		default:

@@ -121,7 +121,7 @@ func (p program) withStore(ctx context.Context, l loaded, work func(context.Cont
 	defer closeLog()
 	l.warnOfOtherBackend(log)
 	l.Admin.Listen = ""
-	l.Iggy.Standby = false // a command reports an active gateway, and does not wait for its end
+	l.Iggy.Standby, l.ScaleOut.Enabled = false, false // a command reports an active gateway, and does not wait for its end
 	failed := make(chan struct{}, 1)
 	var store backend.Backend
 	app, err := l.build(log,

@@ -14,6 +14,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy"
 	"github.com/iggykafka/gateway/core/security"
 	"github.com/iggykafka/gateway/core/server"
+	"github.com/iggykafka/gateway/internal/feature/scaleout"
 )
 
 // stopGrace is what the gateway gets beyond the drain time to close its files.
@@ -41,13 +42,22 @@ func (p program) serve(ctx context.Context, l loaded) error {
 	if err != nil {
 		return err
 	}
-	if g.iggy != nil && l.Iggy.Standby {
+	if g.iggy != nil && (l.Iggy.Standby || l.ScaleOut.Enabled) {
 		return p.serveWithStandbys(ctx, l, log, g)
 	}
 	if err := p.start(ctx, g.app); err != nil {
 		return l.cause(err)
 	}
-	return errors.Join(p.serveClients(ctx, l, log, g), p.stop(g.app, l.Server.ShutdownDrain+stopGrace))
+	return errors.Join(p.serveClients(ctx, l, log, g), p.stop(g.app, l.shutdownTimeout()))
+}
+
+// shutdownTimeout bounds a graceful shutdown.
+func (l loaded) shutdownTimeout() time.Duration {
+	timeout := l.Server.ShutdownDrain + stopGrace
+	if l.ScaleOut.Enabled {
+		timeout += scaleout.HandoverTime
+	}
+	return timeout
 }
 
 // graph is a gateway that can be started once.

@@ -10,10 +10,13 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy"
+	"github.com/iggykafka/gateway/internal/common/peer"
 )
 
 // restartDelay is the pause after a takeover that failed because Iggy was unreachable.
 const restartDelay = time.Second
+
+var errWrongSecret = errors.New("scale_out.secret_file: the controller has another secret; give every gateway a copy of the same file")
 
 // serveWithStandbys alternates between standing by and serving. Each term has a graph of its
 // own, so a gateway that loses its lease keeps no connection and no cached state.
@@ -39,9 +42,11 @@ func (p program) serveTerm(ctx context.Context, l loaded, log *zap.Logger, g *gr
 	stopping, err := p.standBy(ctx, log, g)
 	switch {
 	case stopping && err == nil:
-		return false, p.stop(g.app, l.Server.ShutdownDrain+stopGrace)
+		return false, p.stop(g.app, l.shutdownTimeout())
 	case stopping && errors.Is(err, iggy.ErrWithdrawn):
 		return false, nil
+	case errors.Is(err, peer.ErrSecret):
+		return false, l.cause(errWrongSecret)
 	case !stopping && err != nil && (g.iggy.LeaseLost() || errors.Is(err, backend.ErrUnavailable) || errors.Is(err, backend.ErrOutcomeUnknown)):
 		time.Sleep(restartDelay)
 		return true, cause(err)
@@ -50,7 +55,7 @@ func (p program) serveTerm(ctx context.Context, l loaded, log *zap.Logger, g *gr
 	}
 	if !g.iggy.LeaseLost() { // a slow start can outlast the lease
 		if err = p.serveClients(ctx, l, log, g); err == nil || !g.iggy.LeaseLost() {
-			return false, errors.Join(err, p.stop(g.app, l.Server.ShutdownDrain+stopGrace))
+			return false, errors.Join(err, p.stop(g.app, l.shutdownTimeout()))
 		}
 	}
 	if err := g.abandon(log, stopGrace+3*l.Iggy.RequestTimeout); err != nil {
