@@ -34,7 +34,7 @@ func (f *found) chooseFiles() {
 			exists[id.base], f.substitute[id.base], f.compacted[id.base] = true, true, id.generation
 			delete(f.obsolete, id)
 		case id.generation != f.compacted[id.base]:
-			f.p.store.stray(f.file(id), "ignoring a segment file whose compaction generation does not match the metadata")
+			f.p.dir.stray(f.file(id), "ignoring a segment file whose compaction generation does not match the metadata")
 			continue
 		}
 		f.files = append(f.files, id.base)
@@ -52,7 +52,7 @@ func (f *found) named() []int64 {
 }
 
 func (f *found) file(id segmentID) string {
-	return f.p.store.fs.PathJoin(f.p.topic.dir, segmentFile(f.p.index, id.base, id.generation))
+	return f.p.fs.PathJoin(f.p.topic.dir, segmentFile(f.p.index, id.base, id.generation))
 }
 
 // path returns the file of the segment with a base offset.

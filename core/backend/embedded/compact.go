@@ -58,12 +58,17 @@ func (c Compaction) validate() error {
 
 // compactor is the goroutine that compacts.
 type compactor struct {
-	store *Store
-	told  time.Time // when a failure was last logged
+	*logStorage
+	topics   *topicTable
+	replacer *segmentReplacer
+	limits   Compaction
+	keyLimit int // how many keys a pass knows at a time
+
+	told time.Time // when a failure was last logged
 }
 
 func (c *compactor) run(ctx context.Context) {
-	tick := time.NewTicker(c.store.cfg.Compaction.Interval)
+	tick := time.NewTicker(c.limits.Interval)
 	defer tick.Stop()
 	for {
 		select {
@@ -78,31 +83,25 @@ func (c *compactor) run(ctx context.Context) {
 // round compacts all partitions that need it, the dirtiest first. An error of one
 // does not stop the others.
 func (c *compactor) round(ctx context.Context) {
-	s := c.store
-	s.mu.RLock()
-	topics := make([]*topic, 0, len(s.byID))
-	for _, t := range s.byID {
-		if t.info.Load().Config.Compact {
-			topics = append(topics, t)
-		}
-	}
-	s.mu.RUnlock()
 	var all []dirt
-	for _, t := range topics {
+	for _, t := range c.topics.all() {
 		cfg := t.info.Load().Config
+		if !cfg.Compact {
+			continue
+		}
 		for _, p := range *t.partitions.Load() {
 			c.tell(p, p.rollStale(cfg))
-			if d, ok := p.dirt(cfg, s.ms()); ok {
+			if d, ok := p.dirt(cfg, c.clock.ms()); ok {
 				all = append(all, d)
 			}
 		}
 	}
 	slices.SortStableFunc(all, func(a, b dirt) int { return cmp.Compare(b.ratio, a.ratio) })
 	for _, d := range all {
-		if ctx.Err() != nil || s.keeper.room() != nil {
+		if ctx.Err() != nil || c.disk.room() != nil {
 			return
 		}
-		c.tell(d.p, d.p.compact(ctx, d))
+		c.tell(d.p, c.compact(ctx, d))
 	}
 }
 
@@ -120,10 +119,10 @@ func (c *compactor) tell(p *partition, err error) {
 	case gone, errors.Is(err, context.Canceled), errors.Is(err, errGone):
 	case errors.Is(err, errDamaged), errors.Is(err, errTorn), errors.Is(err, record.ErrInvalid):
 		p.uncompactable = true
-		c.store.log.Error("compaction disabled for partition: corrupt or invalid batch; reads continue", at...)
+		c.log.Error("compaction disabled for partition: corrupt or invalid batch; reads continue", at...)
 	case time.Since(c.told) >= time.Minute:
 		c.told = time.Now()
-		c.store.log.Warn("compaction failed; will retry", at...)
+		c.log.Warn("compaction failed; will retry", at...)
 	}
 }
 
@@ -192,14 +191,14 @@ func (p *partition) rollStale(cfg topicconfig.Config) error {
 	defer p.w.Unlock()
 	p.mu.Lock()
 	g, unusable := p.last(), p.usable()
-	stale := unusable == nil && g != nil && g.size > 0 && p.store.ms()-g.created >= cfg.MaxCompactionLagMs
+	stale := unusable == nil && g != nil && g.size > 0 && p.clock.ms()-g.created >= cfg.MaxCompactionLagMs
 	p.mu.Unlock()
 	if !stale {
 		return nil
 	}
-	if _, err := p.roll(p.store.ms()); err != nil {
+	if _, err := p.roll(p.clock.ms()); err != nil {
 		return err
 	}
-	p.store.keeper.note(p, 0)
+	p.checkpoints.note(p, 0)
 	return nil
 }

@@ -33,7 +33,7 @@ func (c *rewriter) indexBatch(ctx context.Context, b record.Batch) error {
 	if b.LastOffset() < c.from || b.Control() {
 		return nil
 	}
-	limit, outcome := int32(min(c.p.store.cfg.Compaction.Memory, math.MaxInt32)), c.outcome(b)
+	limit, outcome := int32(min(c.memory, math.MaxInt32)), c.outcome(b)
 	return b.Read(ctx, limit, func(r *record.Record) error {
 		if !c.pass.Index(describe(b, r, outcome)) {
 			return errPassEnded

@@ -7,7 +7,7 @@ import (
 )
 
 // loadCompacted reads which segments compaction wrote, and how far it has come.
-func (s *Store) loadCompacted(each func(kind byte, size int, fn func(f *found, key, value []byte) error) error) error {
+func loadCompacted(each func(kind byte, size int, fn func(f *found, key, value []byte) error) error) error {
 	err := each(keyCompacted, numberKeySize, func(f *found, key, value []byte) error {
 		v, err := decodeCompacted(value)
 		base := lastNumber(key)

@@ -16,45 +16,45 @@ import (
 // takes that note away and writes theirs. So a start finds one or the other, whenever
 // the last run ended, and removes what is not in use.
 
+// segmentReplacer puts rewritten segments into a log, for compaction and for Repair.
+type segmentReplacer struct {
+	*logStorage
+	topics *topicTable
+}
+
 // announce writes the note that a file is to be removed.
-func (p *partition) announce(g *segment) error {
-	if err := p.store.meta.raiseLayout(layoutCompacted); err != nil {
+func (r *segmentReplacer) announce(p *partition, g *segment) error {
+	if err := r.meta.raiseLayout(layoutCompacted); err != nil {
 		return err
 	}
-	return p.change(func(b *pebble.Batch) error {
+	return r.change(p, func(b *pebble.Batch) error {
 		return b.Set(droppedKey(p.topic.id, p.index, g.base, g.generation), nil, nil)
 	})
 }
 
 // change commits to the disk what fn adds to a batch, unless the topic has been
 // deleted.
-func (p *partition) change(fn func(b *pebble.Batch) error) error {
-	s := p.store
-	s.committing.RLock() // no key may outlive the topic
-	defer s.committing.RUnlock()
-	if _, err := s.topicByID(p.topic.id); err != nil {
+func (r *segmentReplacer) change(p *partition, fn func(b *pebble.Batch) error) error {
+	r.topics.committing.RLock() // no key may outlive the topic
+	defer r.topics.committing.RUnlock()
+	if _, err := r.topics.get(p.topic.id); err != nil {
 		return errGone
 	}
-	b := s.meta.db.NewBatch()
+	b := r.meta.db.NewBatch()
 	if err := fn(b); err != nil {
 		return fmt.Errorf("%w: %w", backend.ErrStorage, err)
 	}
-	return s.meta.commit(b, durable)
-}
-
-// discard removes a file that has not become part of the log.
-func (p *partition) discard(g *segment) {
-	p.remove(g)
+	return r.meta.commit(b, durable)
 }
 
 // remove removes files of which there are notes that they are of no use.
-func (p *partition) remove(old ...*segment) {
+func (r *segmentReplacer) remove(p *partition, old ...*segment) {
 	notes := map[string][]byte{}
 	for _, g := range old {
 		notes[g.name] = droppedKey(p.topic.id, p.index, g.base, g.generation)
 	}
-	if err := p.store.removeDropped(notes); err != nil {
-		p.store.log.Warn("cannot delete segment files replaced by compaction; will retry at the next start",
+	if err := r.remover.removeDropped(notes); err != nil {
+		r.log.Warn("cannot delete segment files replaced by compaction; will retry at the next start",
 			zap.String("topic", p.topic.name), zap.Int32("partition", p.index), cause(err))
 	}
 }
@@ -62,17 +62,16 @@ func (p *partition) remove(old ...*segment) {
 // replace puts a segment, which is on the disk, in the place of a group. Readers that
 // have begun with the old files end with them. errGone when the group is no longer
 // part of the log.
-func (p *partition) replace(group []*segment, g *segment) error {
-	s := p.store
-	s.saving.Lock() // nobody else takes segments away
-	defer s.saving.Unlock()
+func (r *segmentReplacer) replace(p *partition, group []*segment, g *segment) error {
+	r.checkpoints.saving.Lock() // nobody else takes segments away
+	defer r.checkpoints.saving.Unlock()
 	p.mu.Lock()
 	at := p.position(group)
 	p.mu.Unlock()
 	if at < 0 {
 		return errGone
 	}
-	if err := p.change(func(b *pebble.Batch) error { return p.exchange(b, group, g) }); err != nil {
+	if err := r.change(p, func(b *pebble.Batch) error { return r.exchange(p, b, group, g) }); err != nil {
 		return err
 	}
 	p.w.Lock() // for moments: writers look at the segments too
@@ -81,9 +80,9 @@ func (p *partition) replace(group []*segment, g *segment) error {
 	p.mu.Unlock()
 	p.w.Unlock()
 	for _, old := range group {
-		s.files.drop(&old.slot)
+		r.files.drop(&old.slot)
 	}
-	p.remove(group...)
+	r.remove(p, group...)
 	return nil
 }
 
@@ -99,9 +98,9 @@ func (p *partition) position(group []*segment) int {
 
 // exchange adds to a batch all that a start must know of the new segment, and nothing
 // of the old ones but that their files are to be removed.
-func (p *partition) exchange(b *pebble.Batch, group []*segment, g *segment) error {
+func (r *segmentReplacer) exchange(p *partition, b *pebble.Batch, group []*segment, g *segment) error {
 	id, last := p.topic.id, group[len(group)-1]
-	err := p.store.meta.clear(b, numberKey(keyIndex, id, p.index, g.base), numberKey(keyIndex, id, p.index, last.next))
+	err := r.meta.clear(b, numberKey(keyIndex, id, p.index, g.base), numberKey(keyIndex, id, p.index, last.next))
 	for _, old := range group {
 		err = errors.Join(err,
 			b.Delete(numberKey(keySegment, id, p.index, old.base), nil),
@@ -119,7 +118,7 @@ func (p *partition) exchange(b *pebble.Batch, group []*segment, g *segment) erro
 // swap changes what readers find; w and mu are held.
 func (p *partition) swap(at int, group []*segment, g *segment) {
 	if at < 0 { // the topic has been deleted since
-		p.store.files.drop(&g.slot)
+		p.files.drop(&g.slot)
 		return
 	}
 	g.pending, g.sealed, g.stored = nil, true, true

@@ -15,11 +15,11 @@ func (c *rewriter) syncMarkers() error {
 		return nil
 	}
 	for _, g := range c.markersIn {
-		if err := c.p.store.syncSegment(g); err != nil {
+		if err := c.files.sync(g); err != nil {
 			return err
 		}
 	}
-	return c.p.store.syncTopicDir(c.p.topic.dir)
+	return syncTopicDir(c.fs, c.p.topic.dir)
 }
 
 // outcome returns how a batch's transaction ended. A pass reads nothing undecided.
@@ -66,5 +66,5 @@ func (c *rewriter) shrinkAbortIndex() {
 	p.mu.Lock()
 	p.txns.Compacted(&c.markers)
 	p.mu.Unlock()
-	p.store.keeper.note(p, 0)
+	c.checkpoints.note(p, 0)
 }

@@ -21,6 +21,10 @@ import (
 // on, so that a tombstone never goes before what it deletes.
 type rewriter struct {
 	dirt
+	*logStorage
+	replacer *segmentReplacer
+	memory   int64 // Compaction.Memory
+
 	now       int64           // ms since the epoch
 	producers map[int64]int64 // producer id → base offset of its last batch
 	pass      *compaction.Pass
@@ -39,30 +43,32 @@ type rewriter struct {
 
 // compact rewrites what the dirt names. Where it ends early, all is as good as
 // before, and the next one begins anew.
-func (p *partition) compact(ctx context.Context, d dirt) error {
+func (c *compactor) compact(ctx context.Context, d dirt) error {
+	p := d.p
 	began, all := time.Now(), d.segments[len(d.segments)-1].next
-	c := &rewriter{
-		dirt: d, now: p.store.ms(),
-		pass:     compaction.NewPass(d.from, all, p.store.keyLimit),
-		throttle: compaction.NewThrottle(p.store.cfg.Compaction.Rate),
+	w := &rewriter{
+		dirt: d, logStorage: c.logStorage, replacer: c.replacer, memory: c.limits.Memory,
+		now:      c.clock.ms(),
+		pass:     compaction.NewPass(d.from, all, c.keyLimit),
+		throttle: compaction.NewThrottle(c.limits.Rate),
 	}
 	var before, after int64
-	if err := c.prepare(); err != nil {
+	if err := w.prepare(); err != nil {
 		return err
 	}
-	if err := c.index(ctx); err != nil {
+	if err := w.index(ctx); err != nil {
 		return err
 	}
-	if c.pass.End() < all {
-		p.store.log.Info("partition's record keys exceed storage.compaction.memory; compacting in several passes",
+	if w.pass.End() < all {
+		c.log.Info("partition's record keys exceed storage.compaction.memory; compacting in several passes",
 			zap.String("topic", p.topic.name), zap.Int32("partition", p.index),
-			zap.Int64("from", c.from), zap.Int64("to", c.pass.End()), zap.Int64("of", all))
+			zap.Int64("from", w.from), zap.Int64("to", w.pass.End()), zap.Int64("of", all))
 	}
-	c.findAborted = c.stable.AbortFinder()
-	for rest := c.segments; len(rest) > 0 && rest[0].base < c.pass.End(); {
-		group := c.group(rest)
+	w.findAborted = w.stable.AbortFinder()
+	for rest := w.segments; len(rest) > 0 && rest[0].base < w.pass.End(); {
+		group := w.group(rest)
 		rest = rest[len(group):]
-		g, err := c.rewrite(ctx, group)
+		g, err := w.rewrite(ctx, group)
 		if err != nil {
 			return err
 		}
@@ -71,17 +77,17 @@ func (p *partition) compact(ctx context.Context, d dirt) error {
 		}
 		after += g.size
 	}
-	c.shrinkAbortIndex()
-	b := p.store.meta.db.NewBatch()
-	if err := p.setClean(b, c.pass.End()); err != nil {
+	w.shrinkAbortIndex()
+	b := c.meta.db.NewBatch()
+	if err := p.setClean(b, w.pass.End()); err != nil {
 		return err
 	}
-	if err := p.store.meta.commit(b, behind); err != nil {
+	if err := c.meta.commit(b, behind); err != nil {
 		return err
 	}
-	p.clean = c.pass.End()
-	p.store.log.Debug("compacted", zap.String("topic", p.topic.name), zap.Int32("partition", p.index),
-		zap.Int64("to", c.pass.End()), zap.Int("keys", c.pass.Keys()), zap.Int64("bytes_before", before),
+	p.clean = w.pass.End()
+	c.log.Debug("compacted", zap.String("topic", p.topic.name), zap.Int32("partition", p.index),
+		zap.Int64("to", w.pass.End()), zap.Int("keys", w.pass.Keys()), zap.Int64("bytes_before", before),
 		zap.Int64("bytes_after", after), zap.Duration("took", time.Since(began)))
 	return nil
 }
@@ -89,7 +95,7 @@ func (p *partition) compact(ctx context.Context, d dirt) error {
 // prepare brings the segments to the disk, and all that is known of them and of
 // producers into the metadata, so that a start relies on both.
 func (c *rewriter) prepare() error {
-	p, s := c.p, c.p.store
+	p := c.p
 	for _, g := range c.segments {
 		p.mu.Lock()
 		done := g.next <= p.durable
@@ -97,7 +103,7 @@ func (c *rewriter) prepare() error {
 		if done {
 			continue
 		}
-		if err := errors.Join(s.syncSegment(g), s.syncTopicDir(p.topic.dir)); err != nil {
+		if err := errors.Join(c.files.sync(g), syncTopicDir(c.fs, p.topic.dir)); err != nil {
 			return err
 		}
 		p.mu.Lock()
@@ -107,8 +113,8 @@ func (c *rewriter) prepare() error {
 	if err := c.syncMarkers(); err != nil {
 		return err
 	}
-	s.saving.Lock()
-	defer s.saving.Unlock()
+	c.checkpoints.saving.Lock()
+	defer c.checkpoints.saving.Unlock()
 	p.w.Lock()
 	defer p.w.Unlock()
 	if p.gone {
@@ -117,8 +123,8 @@ func (c *rewriter) prepare() error {
 	if err := p.loadProducers(); err != nil {
 		return err
 	}
-	c.producers = p.producers.lastBatches(c.now, s.opts.ProducerExpiration.Milliseconds())
-	b := s.meta.db.NewBatch()
+	c.producers = p.producers.lastBatches(c.now, c.producerExpiration)
+	b := c.meta.db.NewBatch()
 	saved, err := p.saveHeld(b, false)
 	if err == nil && saved == nil {
 		err = errGone
@@ -126,7 +132,7 @@ func (c *rewriter) prepare() error {
 	if err != nil {
 		return err
 	}
-	if err := s.meta.commit(b, behind); err != nil {
+	if err := c.meta.commit(b, behind); err != nil {
 		return err
 	}
 	saved()
@@ -146,7 +152,7 @@ func (c *rewriter) group(rest []*segment) []*segment {
 
 // each reads the batches of a segment in order and checks them.
 func (c *rewriter) each(ctx context.Context, g *segment, fn func(b record.Batch, last bool) error) error {
-	h, err := c.p.store.files.acquire(&g.slot, g.name, false)
+	h, err := c.files.acquire(&g.slot, g.name, false)
 	if err != nil {
 		return err
 	}
@@ -177,24 +183,24 @@ func (c *rewriter) rewrite(ctx context.Context, group []*segment) (*segment, err
 	c.out = &segment{
 		base: first.base, generation: first.generation + 1, next: first.base, maxTime: -1, shownTime: -1, created: last.created,
 	}
-	c.out.name = p.store.fs.PathJoin(p.topic.dir, segmentFile(p.index, c.out.base, c.out.generation))
+	c.out.name = c.fs.PathJoin(p.topic.dir, segmentFile(p.index, c.out.base, c.out.generation))
 	c.changed = len(group) > 1
 	if err := c.roomFor(group); err != nil {
 		return nil, err
 	}
-	if err := p.announce(c.out); err != nil {
+	if err := c.replacer.announce(p, c.out); err != nil {
 		return nil, err
 	}
 	if err := c.write(ctx, group); err != nil {
-		p.discard(c.out)
+		c.replacer.remove(p, c.out)
 		return nil, err
 	}
 	if !c.changed {
-		p.discard(c.out)
+		c.replacer.remove(p, c.out)
 		return first, nil
 	}
-	if err := p.replace(group, c.out); err != nil {
-		p.discard(c.out)
+	if err := c.replacer.replace(p, group, c.out); err != nil {
+		c.replacer.remove(p, c.out)
 		return nil, err
 	}
 	return c.out, nil
@@ -206,7 +212,7 @@ func (c *rewriter) roomFor(group []*segment) error {
 	for _, g := range group {
 		size += uint64(g.size)
 	}
-	usage, err := c.p.store.fs.GetDiskUsage(c.p.store.dir)
+	usage, err := c.fs.GetDiskUsage(c.dir.path)
 	if err == nil && usage.AvailBytes < size+roomNeeded {
 		return fmt.Errorf("not enough disk space to copy %d bytes of segments", size)
 	}
@@ -219,7 +225,7 @@ const syncStep = 1 << 20
 
 // write makes the new segment's file and brings it to the disk.
 func (c *rewriter) write(ctx context.Context, group []*segment) error {
-	file, err := c.p.store.fs.Create(c.out.name, vfs.WriteCategoryUnspecified)
+	file, err := c.fs.Create(c.out.name, vfs.WriteCategoryUnspecified)
 	if err != nil {
 		return err
 	}
@@ -237,7 +243,7 @@ func (c *rewriter) write(ctx context.Context, group []*segment) error {
 	if err == nil {
 		err = file.Sync()
 	}
-	return errors.Join(err, file.Close(), syncDir(c.p.store.fs, c.p.topic.dir))
+	return errors.Join(err, file.Close(), syncDir(c.fs, c.p.topic.dir))
 }
 
 // copy writes what is left of a batch. The last one of a segment stays, if only as a
@@ -254,7 +260,7 @@ func (c *rewriter) copy(ctx context.Context, b record.Batch, last bool) error {
 	horizon, known := b.DeleteHorizon()
 	known = known && b.BaseOffset < c.from // else its producer has set it
 	tombstones := false
-	kept, err := c.retain.Select(ctx, b, int(min(c.p.store.cfg.Compaction.Memory, math.MaxInt32)), func(r *record.Record) bool {
+	kept, err := c.retain.Select(ctx, b, int(min(c.memory, math.MaxInt32)), func(r *record.Record) bool {
 		if b.BaseOffset+int64(r.OffsetDelta) < c.start {
 			return false // DeleteRecords
 		}

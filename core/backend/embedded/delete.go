@@ -1,24 +1,18 @@
 package embedded
 
 import (
-	"context"
-
 	"github.com/google/uuid"
 	"go.uber.org/zap"
 )
 
-// DeleteTopic implements backend.Topics. Once the keys are gone, so is the
-// topic; its files follow, now or at the next start.
-func (s *Store) DeleteTopic(_ context.Context, id uuid.UUID) error {
-	return s.changeTopic(id, s.deleteTopic)
-}
+func (a *topicAdmin) delete(id uuid.UUID) error { return a.changeTopic(id, a.deleteTopic) }
 
-func (s *Store) deleteTopic(t *topic) error {
-	if err := s.retireTopic(t); err != nil {
+func (a *topicAdmin) deleteTopic(t *topic) error {
+	if err := a.retireTopic(t); err != nil {
 		return err
 	}
-	if err := s.removeFiles(t.id); err != nil {
-		s.log.Warn("cannot delete the files of a deleted topic; will retry at the next start",
+	if err := a.remover.removeTopic(t.id); err != nil {
+		a.log.Warn("cannot delete the files of a deleted topic; will retry at the next start",
 			zap.String("topic", t.name), zap.String("dir", t.dir), cause(err))
 	}
 	return nil
@@ -26,29 +20,25 @@ func (s *Store) deleteTopic(t *topic) error {
 
 // retireTopic removes a topic's keys and closes its partitions. A checkpoint in between would
 // write keys again.
-func (s *Store) retireTopic(t *topic) error {
-	s.saving.Lock()
-	defer s.saving.Unlock()
-	s.committing.Lock()
-	err := s.forgetTopic(t)
+func (a *topicAdmin) retireTopic(t *topic) error {
+	a.checkpoints.saving.Lock()
+	defer a.checkpoints.saving.Unlock()
+	a.topics.committing.Lock()
+	err := a.forgetTopic(t)
 	if err == nil {
-		s.mu.Lock()
-		delete(s.byName, t.name)
-		delete(s.byID, t.id)
-		s.sorted = nil
-		s.mu.Unlock()
+		a.topics.remove(t)
 	}
-	s.committing.Unlock()
+	a.topics.committing.Unlock()
 	if err != nil {
 		return err
 	}
-	s.partitions -= len(*t.partitions.Load())
+	a.partitions -= len(*t.partitions.Load())
 	for _, p := range *t.partitions.Load() {
 		p.w.Lock() // an append that has begun ends first
 		p.mu.Lock()
 		p.gone = true
 		for _, g := range p.segments {
-			s.files.drop(&g.slot)
+			a.files.drop(&g.slot)
 		}
 		p.watchers.Wake()
 		p.mu.Unlock()
@@ -58,8 +48,8 @@ func (s *Store) retireTopic(t *topic) error {
 }
 
 // forgetTopic removes all keys of a topic in one step.
-func (s *Store) forgetTopic(t *topic) error {
-	b := s.meta.db.NewBatch()
+func (a *topicAdmin) forgetTopic(t *topic) error {
+	b := a.meta.db.NewBatch()
 	if err := b.Set(topicKey(keyDoomed, t.id), nil, nil); err != nil {
 		return err
 	}
@@ -68,37 +58,16 @@ func (s *Store) forgetTopic(t *topic) error {
 	}
 	for _, kind := range []byte{keyState, keyStart, keySegment, keyCompacted, keyClean, keyDropped, keyIndex, keyProducer, keyTransactions, keyAborted} {
 		prefix := topicKey(kind, t.id)
-		if err := s.meta.clear(b, prefix, prefixEnd(prefix)); err != nil {
+		if err := a.meta.clear(b, prefix, prefixEnd(prefix)); err != nil {
 			return err
 		}
 	}
-	err := s.eachGroup(func(group string) error {
+	err := eachOffsetGroup(a.meta, func(group string) error {
 		prefix := append(groupKey(group), t.id[:]...)
-		return s.meta.scan(prefix, func(key, _ []byte) error { return b.Delete(key, nil) })
+		return a.meta.scan(prefix, func(key, _ []byte) error { return b.Delete(key, nil) })
 	})
 	if err != nil {
 		return err
 	}
-	return s.meta.commit(b, durable)
-}
-
-// removeFiles removes the directory of a deleted topic, and the note that it is
-// to be removed.
-func (s *Store) removeFiles(id uuid.UUID) error {
-	if err := s.meta.failure(); err != nil {
-		return err // the deletion may not have reached the disk
-	}
-	defer s.hurryIfFull()
-	dir := s.fs.PathJoin(s.dir, topicsDir)
-	if err := s.fs.RemoveAll(s.fs.PathJoin(dir, id.String())); err != nil {
-		return err
-	}
-	if err := syncDir(s.fs, dir); err != nil {
-		return err
-	}
-	b := s.meta.db.NewBatch()
-	if err := b.Delete(topicKey(keyDoomed, id), nil); err != nil {
-		return err
-	}
-	return s.meta.commit(b, behind)
+	return a.meta.commit(b, durable)
 }

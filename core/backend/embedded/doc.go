@@ -34,6 +34,18 @@
 // starts that DeleteRecords has set (a segment goes when all of it lies below), and
 // of the files that compaction has put in the place of others.
 //
+// # Structure
+//
+// Store only manages the life cycle and passes calls on; parts.go builds the rest, and no part
+// refers back to it. Locks are taken in this order: Store.life, topicAdmin.mu,
+// checkpointer.saving, topicTable.committing, and then a partition's w and mu.
+//
+//	metadata    meta, metaOpener, topicTable, topicAdmin, offsetStore, groupStore, entryStore
+//	logs        partition, flusher, timeSearch, files, checkpointer
+//	disk space  dataDir, space, diskGuard, retention, fileRemover
+//	compaction  compactor, rewriter, segmentReplacer
+//	recovery    loader, recovery, metaRepair
+//
 // # Compaction
 //
 // Topics with "compact" in their cleanup.policy are compacted as by Kafka's cleaner:

@@ -2,42 +2,38 @@ package embedded
 
 import (
 	"bytes"
-	"context"
 	"fmt"
 
 	"github.com/iggykafka/gateway/core/backend"
 )
 
-// Entries implements backend.Entries.
-func (s *Store) Entries(_ context.Context, kind string) (map[string][]byte, error) {
-	if err := s.enter(); err != nil {
-		return nil, err
-	}
-	defer s.life.RUnlock()
+// entryStore keeps the entries of backend.Entries in the metadata.
+type entryStore struct {
+	meta *meta
+	disk *diskGuard
+}
+
+func (e entryStore) all(kind string) (map[string][]byte, error) {
 	found := map[string][]byte{}
 	prefix := entryKey(kind, "")
-	return found, s.meta.scan(prefix, func(key, value []byte) error {
+	return found, e.meta.scan(prefix, func(key, value []byte) error {
 		found[string(key[len(prefix):])] = bytes.Clone(value)
 		return nil
 	})
 }
 
-// ChangeEntries implements backend.Entries.
-func (s *Store) ChangeEntries(_ context.Context, kind string, changes map[string][]byte) error {
-	if err := s.enter(); err != nil {
-		return err
-	}
-	defer s.life.RUnlock()
+// change applies all changes or none. A nil value deletes its entry.
+func (e entryStore) change(kind string, changes map[string][]byte) error {
 	if err := backend.CheckEntries(kind, changes); err != nil {
 		return err
 	}
-	b := s.meta.db.NewBatch()
+	b := e.meta.db.NewBatch()
 	for name, value := range changes {
 		key := entryKey(kind, name)
 		var err error
 		if value == nil {
 			err = b.Delete(key, nil)
-		} else if err = s.keeper.roomForMetadata(); err != nil {
+		} else if err = e.disk.roomForMetadata(); err != nil {
 			return err
 		} else {
 			err = b.Set(key, value, nil)
@@ -46,5 +42,5 @@ func (s *Store) ChangeEntries(_ context.Context, kind string, changes map[string
 			return fmt.Errorf("%w: %w", backend.ErrStorage, err)
 		}
 	}
-	return s.meta.commit(b, acknowledged)
+	return e.meta.commit(b, acknowledged)
 }

@@ -6,8 +6,6 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/google/uuid"
-
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/record"
 	"github.com/iggykafka/gateway/internal/common/leaderepoch"
@@ -21,74 +19,28 @@ import (
 // appended, and epochs never fall along a log. So the history always agrees with
 // the records, and retention trims it. A lookup is a binary search over offsets.
 
-var _ backend.LeaderEpochs = (*Store)(nil)
-
 // beginEpoch starts a new epoch at the end of every log. It runs after each recovery,
 // also when a running store is reopened. A full disk may not have taken the last epoch.
-func (s *Store) beginEpoch() error {
-	if len(s.byID) == 0 {
+func (i *identity) beginEpoch(m *meta, topics []*topic, now clock) error {
+	if len(topics) == 0 {
 		return nil
 	}
 	var previous int64
-	v, err := s.meta.get(plainKey(keyEpoch))
+	v, err := m.get(plainKey(keyEpoch))
 	if err == nil && v != nil {
 		err = numbers(v, &previous)
 	}
 	if err != nil {
 		return fmt.Errorf("leader epoch: %w", err)
 	}
-	s.epoch = leaderepoch.Next(max(int32(previous), s.epoch), s.opts.Now())
-	for _, t := range s.byID {
-		t.epoch = s.epoch
+	i.epoch = leaderepoch.Next(max(int32(previous), i.epoch), now())
+	for _, t := range topics {
+		t.epoch = i.epoch
 		for _, p := range *t.partitions.Load() {
 			p.epochStart = p.next
 		}
 	}
-	return s.meta.set(plainKey(keyEpoch), appendNumbers(nil, int64(s.epoch)), durable)
-}
-
-// LeaderEpoch implements backend.LeaderEpochs.
-func (s *Store) LeaderEpoch(id uuid.UUID) int32 {
-	if s.enter() != nil {
-		return 0
-	}
-	defer s.life.RUnlock()
-	t, err := s.topicByID(id)
-	if err != nil {
-		return 0
-	}
-	return t.epoch
-}
-
-// EpochAt implements backend.LeaderEpochs.
-func (s *Store) EpochAt(_ context.Context, id backend.Partition, offset int64) (int32, error) {
-	if err := s.enter(); err != nil {
-		return -1, err
-	}
-	defer s.life.RUnlock()
-	p, err := s.partition(id)
-	if err != nil {
-		return -1, err
-	}
-	return p.epochAt(offset)
-}
-
-// EpochEnd implements backend.LeaderEpochs.
-func (s *Store) EpochEnd(ctx context.Context, id backend.Partition, epoch int32) (backend.EpochEnd, error) {
-	if err := s.enter(); err != nil {
-		return backend.EpochEnd{}, err
-	}
-	defer s.life.RUnlock()
-	p, err := s.partition(id)
-	if err != nil {
-		return backend.EpochEnd{}, err
-	}
-	for {
-		end, err := p.epochEnd(ctx, epoch)
-		if !errors.Is(err, backend.ErrOffsetOutOfRange) { // else retention moved the log start
-			return end, err
-		}
-	}
+	return m.set(plainKey(keyEpoch), appendNumbers(nil, int64(i.epoch)), durable)
 }
 
 // epochCache holds the results of lookups in the part of a log that earlier epochs
@@ -230,7 +182,7 @@ func (p *partition) batchFrom(offset int64) (header, error) {
 
 // headerAt reads the header of the batch at a position of a segment.
 func (p *partition) headerAt(g *segment, pos int64) (header, error) {
-	file, err := p.store.files.acquire(&g.slot, g.name, false)
+	file, err := p.files.acquire(&g.slot, g.name, false)
 	if err != nil {
 		return header{}, p.readError(g, pos, err)
 	}

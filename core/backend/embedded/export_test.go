@@ -17,7 +17,12 @@ func (s *Store) whileUp(work func() error) error {
 
 // Compact compacts now what needs it.
 func (s *Store) Compact() {
-	_ = s.whileUp(func() error { (&compactor{store: s}).round(context.Background()); return nil })
+	_ = s.whileUp(func() error {
+		k := s.keeper.compactor
+		c := &compactor{logStorage: k.logStorage, topics: k.topics, replacer: k.replacer, limits: k.limits, keyLimit: s.keyLimit}
+		c.round(context.Background())
+		return nil
+	})
 }
 
 // Reopen does now what the supervisor does after a failure.
@@ -27,14 +32,14 @@ func (s *Store) Reopen() error { return s.reopen(context.Background()) }
 func (s *Store) LimitKeys(n int) { s.keyLimit = n }
 
 // Retain applies retention now.
-func (s *Store) Retain() { _ = s.whileUp(func() error { s.retain(); return nil }) }
+func (s *Store) Retain() { _ = s.whileUp(func() error { s.retention.apply(); return nil }) }
 
 // Tick does now what the keeper does at its next turn.
 func (s *Store) Tick() error {
 	return s.whileUp(func() error {
-		s.keeper.look()
-		s.keeper.settleFull()
-		return s.checkpoint(s.keeper.takeDirty(), false)
+		s.disk.look()
+		s.checkpoints.settleFull()
+		return s.checkpoints.save(s.checkpoints.takeDirty(), false)
 	})
 }
 
@@ -47,21 +52,21 @@ func (s *Store) OpenFiles() int {
 
 // SegmentFiles returns the names of the files that a partition's log is in.
 func (s *Store) SegmentFiles(id backend.Partition) (names []string) {
-	p, err := s.partition(id)
+	p, err := s.topics.partition(id)
 	if err != nil {
 		return nil
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for _, g := range p.segments {
-		names = append(names, s.fs.PathBase(g.name))
+		names = append(names, s.dir.fs.PathBase(g.name))
 	}
 	return names
 }
 
 // Active returns the base offset of the segment that is written to.
 func (s *Store) Active(id backend.Partition) int64 {
-	p, err := s.partition(id)
+	p, err := s.topics.partition(id)
 	if err != nil {
 		return -1
 	}

@@ -16,24 +16,27 @@ func (s *Store) Starts() (n int) {
 }
 
 // LimitOffsets bounds the committed offsets, in bytes. Before anything is committed.
-func (s *Store) LimitOffsets(bytes int64) { s.offsets = newOffsetRoom(bytes) }
+func (s *Store) LimitOffsets(bytes int64) {
+	s.offsetRoom = newOffsetRoom(bytes)
+	s.offsets.room = s.offsetRoom
+}
 
 // OffsetBytes is the size of the committed offsets.
-func (s *Store) OffsetBytes() (int64, error) { return s.countOffsets(nil) }
+func (s *Store) OffsetBytes() (int64, error) { return s.offsets.countOffsets(nil) }
 
 // BeforeCount has each count of the committed offsets call a function first, which gets
 // a channel that is closed when the store is.
 func (s *Store) BeforeCount(wait func(quit <-chan struct{})) {
-	s.counter = func(quit <-chan struct{}) (int64, error) {
+	s.offsets.counter = func(quit <-chan struct{}) (int64, error) {
 		wait(quit)
-		return s.countOffsets(quit)
+		return s.offsets.countOffsets(quit)
 	}
 }
 
 // OffsetsCounted reports whether the committed offsets have been counted, and nobody
 // counts.
 func (s *Store) OffsetsCounted() bool {
-	s.offsets.mu.Lock()
-	defer s.offsets.mu.Unlock()
-	return s.offsets.counted >= 0 && !s.offsets.counting
+	s.offsetRoom.mu.Lock()
+	defer s.offsetRoom.mu.Unlock()
+	return s.offsetRoom.counted >= 0 && !s.offsetRoom.counting
 }

@@ -177,6 +177,16 @@ func (f *files) drop(s *slot) {
 	s.h = nil
 }
 
+// sync brings the records of a segment to the disk.
+func (f *files) sync(g *segment) error {
+	h, err := f.acquire(&g.slot, g.name, true)
+	if err != nil {
+		return err
+	}
+	defer h.release()
+	return fsyncError(h.SyncData())
+}
+
 // closeAll closes what is open; nobody uses a file any more.
 func (f *files) closeAll() error {
 	f.mu.Lock()

@@ -13,20 +13,15 @@ import (
 
 var notFound = backend.Found{Offset: -1, Timestamp: -1}
 
-// FindTime implements backend.Logs.
-func (s *Store) FindTime(ctx context.Context, id backend.Partition, ms int64) (backend.Found, error) {
-	if err := s.enter(); err != nil {
-		return notFound, err
-	}
-	defer s.life.RUnlock()
-	p, err := s.partition(id)
-	if err != nil {
-		return notFound, err
-	}
-	p.mu.Lock()
-	start := p.start
-	p.mu.Unlock()
-	return p.findTime(ctx, start, ms, func(b record.Batch) (backend.Found, bool, error) {
+// timeSearch looks up the records of a partition by timestamp. It changes nothing.
+type timeSearch struct{ p *partition }
+
+// first returns the first record whose timestamp is at least ms.
+func (ts timeSearch) first(ctx context.Context, ms int64) (backend.Found, error) {
+	ts.p.mu.Lock()
+	start := ts.p.start
+	ts.p.mu.Unlock()
+	return ts.findTime(ctx, start, ms, func(b record.Batch) (backend.Found, bool, error) {
 		delta, at, ok, err := record.FindTimeFrom(b, below(b, start), ms)
 		return backend.Found{Offset: b.BaseOffset + int64(delta), Timestamp: at}, ok, err
 	})
@@ -37,16 +32,16 @@ func below(b record.Batch, start int64) int32 { return int32(max(0, start-b.Base
 
 // findTime asks look about every batch whose largest timestamp is at least ms,
 // from the one at the log start on, until it has found what it wants.
-func (p *partition) findTime(ctx context.Context, start, ms int64, look func(record.Batch) (backend.Found, bool, error)) (backend.Found, error) {
-	p.mu.Lock()
-	end := p.next
-	p.mu.Unlock()
+func (ts timeSearch) findTime(ctx context.Context, start, ms int64, look func(record.Batch) (backend.Found, bool, error)) (backend.Found, error) {
+	ts.p.mu.Lock()
+	end := ts.p.next
+	ts.p.mu.Unlock()
 	for at := start; ; {
-		g, next, err := p.behind(at)
+		g, next, err := ts.behind(at)
 		if err != nil || g == nil || g.base >= end {
 			return notFound, err
 		}
-		found, ok, err := p.findInSegment(ctx, g, start, ms, look)
+		found, ok, err := ts.findInSegment(ctx, g, start, ms, look)
 		if errors.Is(err, errGone) {
 			continue // retention has taken it since, or compaction has another
 		}
@@ -59,36 +54,36 @@ func (p *partition) findTime(ctx context.Context, start, ms int64, look func(rec
 
 // behind returns the first segment with offsets at or behind one, and the offset
 // that is behind it.
-func (p *partition) behind(offset int64) (g *segment, next int64, err error) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	i := sort.Search(len(p.segments), func(i int) bool { return p.segments[i].next > offset })
-	if err := p.usable(); err != nil || i == len(p.segments) {
+func (ts timeSearch) behind(offset int64) (g *segment, next int64, err error) {
+	ts.p.mu.Lock()
+	defer ts.p.mu.Unlock()
+	i := sort.Search(len(ts.p.segments), func(i int) bool { return ts.p.segments[i].next > offset })
+	if err := ts.p.usable(); err != nil || i == len(ts.p.segments) {
 		return nil, 0, err
 	}
-	g = p.segments[i]
+	g = ts.p.segments[i]
 	return g, g.next, nil
 }
 
-func (p *partition) findInSegment(ctx context.Context, g *segment, start, ms int64, look func(record.Batch) (backend.Found, bool, error)) (backend.Found, bool, error) {
-	p.mu.Lock()
+func (ts timeSearch) findInSegment(ctx context.Context, g *segment, start, ms int64, look func(record.Batch) (backend.Found, bool, error)) (backend.Found, bool, error) {
+	ts.p.mu.Lock()
 	latest, limit, next, pending := g.shownTime, g.visible, g.next, slices.Clone(g.pending)
-	p.mu.Unlock()
+	ts.p.mu.Unlock()
 	if limit == 0 || latest < ms {
 		return notFound, false, nil
 	}
-	from, err := p.before(g.id(), next, ms, pending)
+	from, err := ts.before(g.id(), next, ms, pending)
 	if err != nil {
 		return notFound, false, err
 	}
 	if start > g.base {
-		first, err := p.entryBefore(g, start)
+		first, err := ts.p.entryBefore(g, start)
 		if err != nil {
 			return notFound, false, err
 		}
 		from = max(from, first)
 	}
-	w, err := p.walker(g, from, limit)
+	w, err := ts.p.walker(g, from, limit)
 	if err != nil {
 		return notFound, false, err
 	}
@@ -113,7 +108,7 @@ func (p *partition) findInSegment(ctx context.Context, g *segment, start, ms int
 		}
 		found, ok, err := look(b)
 		if err != nil {
-			return notFound, false, p.readError(g, w.pos-h.size, err)
+			return notFound, false, ts.p.readError(g, w.pos-h.size, err)
 		}
 		if ok {
 			return found, true, nil
@@ -126,10 +121,10 @@ var errEnough = errors.New("enough")
 
 // before returns the position of the last index entry of a segment before which
 // all timestamps are below ms.
-func (p *partition) before(of segmentID, next, ms int64, pending []entry) (int64, error) {
+func (ts timeSearch) before(of segmentID, next, ms int64, pending []entry) (int64, error) {
 	var pos int64
-	err := p.store.meta.scanRange(
-		numberKey(keyIndex, p.topic.id, p.index, of.base), numberKey(keyIndex, p.topic.id, p.index, next),
+	err := ts.p.meta.scanRange(
+		numberKey(keyIndex, ts.p.topic.id, ts.p.index, of.base), numberKey(keyIndex, ts.p.topic.id, ts.p.index, next),
 		func(key, value []byte) error {
 			found, e, err := decodeIndex(key, value)
 			if err == nil && (e.maxTime >= ms || found != of) {

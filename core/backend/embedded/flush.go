@@ -26,6 +26,8 @@ const flushRetryMs = 1000
 
 // flusher schedules the syncs of a partition. They advance partition.durable.
 type flusher struct {
+	p *partition
+
 	// The partition's w guards these.
 	requested int64     // records below this offset are synced, or about to be
 	deadline  time.Time // of the flush.ms timer; zero if none runs
@@ -37,7 +39,7 @@ type flusher struct {
 // ensureFlusher returns the partition's flusher; w is held.
 func (p *partition) ensureFlusher() *flusher {
 	if p.flusher == nil {
-		p.flusher = &flusher{}
+		p.flusher = &flusher{p: p}
 	}
 	return p.flusher
 }
@@ -54,7 +56,7 @@ func (p *partition) needsFlush() *pendingSync {
 		f.requested = p.next
 	}
 	if cfg.FlushMs > 0 && p.next > f.requested {
-		p.flushAfter(cfg.FlushMs)
+		f.after(cfg.FlushMs)
 	}
 	if cfg.FlushMessages == 0 {
 		return nil
@@ -68,28 +70,27 @@ func (p *partition) needsFlush() *pendingSync {
 	return &pendingSync{p: p, offset: f.requested}
 }
 
-// flushAfter starts a timer for a flush, unless an earlier one runs; w is held.
-func (p *partition) flushAfter(ms int64) {
-	f, k := p.ensureFlusher(), &p.store.keeper
+// after starts a timer for a flush, unless an earlier one runs; w is held.
+func (f *flusher) after(ms int64) {
 	wait := time.Duration(min(ms, math.MaxInt64/int64(time.Millisecond))) * time.Millisecond
 	deadline := time.Now().Add(wait)
 	if !f.deadline.IsZero() && !deadline.Before(f.deadline) {
 		return
 	}
 	f.deadline = deadline
-	k.wg.Go(func() {
+	f.p.tasks.Go(func() {
 		select {
-		case <-k.quit:
+		case <-f.p.tasks.quit:
 			return // a graceful shutdown syncs everything
 		case <-time.After(wait):
 		}
-		p.flushOnTimer(deadline)
+		f.onTimer(deadline)
 	})
 }
 
-// flushOnTimer does the flush that was due at a deadline.
-func (p *partition) flushOnTimer(deadline time.Time) {
-	f := p.flusher
+// onTimer does the flush that was due at a deadline.
+func (f *flusher) onTimer(deadline time.Time) {
+	p := f.p
 	p.w.Lock()
 	if !f.deadline.Equal(deadline) { // an earlier timer has replaced this one
 		p.w.Unlock()
@@ -99,7 +100,7 @@ func (p *partition) flushOnTimer(deadline time.Time) {
 	offset := f.requested
 	p.w.Unlock()
 
-	err := p.flush(offset) // an error has been logged
+	err := f.flush(offset) // an error has been logged
 
 	p.w.Lock()
 	defer p.w.Unlock()
@@ -107,25 +108,9 @@ func (p *partition) flushOnTimer(deadline time.Time) {
 	online := p.usable() == nil
 	p.mu.Unlock()
 	if err == nil {
-		p.store.keeper.note(p, 0) // the next checkpoint records how much is synced
+		p.checkpoints.note(p, 0) // the next checkpoint records how much is synced
 	} else if online {
-		p.flushAfter(flushRetryMs)
-	}
-}
-
-// scheduleFlushes applies flush.ms to the unsynced records that a topic has already,
-// after a recovery or a change of its configs.
-func (s *Store) scheduleFlushes(t *topic) {
-	ms := t.info.Load().Config.FlushMs
-	if ms == 0 || s.cfg.Sync {
-		return
-	}
-	for _, p := range *t.partitions.Load() {
-		p.w.Lock()
-		if p.unsynced {
-			p.flushAfter(ms)
-		}
-		p.w.Unlock()
+		f.after(flushRetryMs)
 	}
 }
 
@@ -135,7 +120,7 @@ func awaitFlushes(flushes []*pendingSync) {
 		return
 	}
 	flush := func(w *pendingSync) {
-		if err := w.p.flush(w.offset); err != nil {
+		if err := w.p.flusher.flush(w.offset); err != nil {
 			// The batch was written, and may be there after a restart.
 			*w.result = refused(fmt.Errorf("%w: %w", backend.ErrOutcomeUnknown, err))
 		}
@@ -149,8 +134,8 @@ func awaitFlushes(flushes []*pendingSync) {
 }
 
 // flush returns when the records below an offset are on disk.
-func (p *partition) flush(offset int64) error {
-	f, s := p.flusher, p.store
+func (f *flusher) flush(offset int64) error {
+	p := f.p
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	p.mu.Lock()
@@ -159,8 +144,8 @@ func (p *partition) flush(offset int64) error {
 	if done {
 		return nil
 	}
-	s.flushing <- struct{}{}
-	defer func() { <-s.flushing }()
+	p.flushing <- struct{}{}
+	defer func() { <-p.flushing }()
 
 	p.mu.Lock()
 	next, err := p.next, p.usable()
@@ -170,16 +155,16 @@ func (p *partition) flush(offset int64) error {
 		return err
 	}
 	for _, g := range segments {
-		if failed := s.syncSegment(g); !errors.Is(failed, errGone) { // else deleted or compacted
+		if failed := p.files.sync(g); !errors.Is(failed, errGone) { // else deleted or compacted
 			err = errors.Join(err, failed)
 		}
 	}
 	last := segments[len(segments)-1]
 	if err == nil && f.named != last {
-		err = s.syncTopicDir(p.topic.dir)
+		err = syncTopicDir(p.fs, p.topic.dir)
 	}
 	if err != nil {
-		return p.flushFailed(err)
+		return f.failed(err)
 	}
 	f.named = last
 	p.mu.Lock()
@@ -188,18 +173,19 @@ func (p *partition) flush(offset int64) error {
 	return nil
 }
 
-// flushFailed takes the partition offline after a failed fsync. After any other
+// failed takes the partition offline after a failed fsync. After any other
 // error, such as a file that cannot be opened, the next flush tries again.
-func (p *partition) flushFailed(err error) error {
+func (f *flusher) failed(err error) error {
+	p := f.p
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.gone {
 		return backend.ErrUnknownTopic
 	}
 	if !errors.Is(err, errFsync) {
-		return p.store.diskError(fmt.Errorf("flush %s: %w", p.name(), err))
+		return p.disk.writeError(fmt.Errorf("flush %s: %w", p.name(), err))
 	}
-	p.store.log.Error("cannot flush a partition to disk; the partition is offline until the gateway restarts",
+	p.log.Error("cannot flush a partition to disk; the partition is offline until the gateway restarts",
 		zap.String("topic", p.topic.name), zap.Int32("partition", p.index), cause(err))
 	p.fail(err)
 	return p.usable()

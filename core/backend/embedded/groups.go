@@ -1,7 +1,6 @@
 package embedded
 
 import (
-	"context"
 	"errors"
 	"fmt"
 
@@ -17,66 +16,41 @@ const (
 	groupsPageBytes = 1 << 20
 )
 
+// groupStore keeps the states of groups in the metadata.
+type groupStore struct {
+	meta *meta
+	disk *diskGuard
+}
+
 // savedGroup is a group as EachGroup tells of it.
 type savedGroup struct {
 	name  string
 	state []byte // nil: none was saved
 }
 
-// SaveGroup implements backend.Groups.
-func (s *Store) SaveGroup(_ context.Context, group string, state []byte) error {
-	if err := s.enter(); err != nil {
-		return err
-	}
-	defer s.life.RUnlock()
+// save stores a group's state, or deletes it if that is nil.
+func (gs groupStore) save(group string, state []byte) error {
 	if state == nil {
-		b := s.meta.db.NewBatch()
+		b := gs.meta.db.NewBatch()
 		if err := b.Delete(groupStateKey(group), nil); err != nil {
 			return fmt.Errorf("%w: %w", backend.ErrStorage, err)
 		}
-		return s.meta.commit(b, acknowledged)
+		return gs.meta.commit(b, acknowledged)
 	}
 	if len(state) > backend.MaxGroupState {
 		return fmt.Errorf("%w: the state of group %q has %d bytes", backend.ErrTooLarge, group, len(state))
 	}
-	if err := s.keeper.roomForMetadata(); err != nil {
+	if err := gs.disk.roomForMetadata(); err != nil {
 		return err
 	}
 	value := append(make([]byte, 0, 1+len(state)), valueVersion)
-	return s.meta.set(groupStateKey(group), append(value, state...), acknowledged)
+	return gs.meta.set(groupStateKey(group), append(value, state...), acknowledged)
 }
 
-// EachGroup implements backend.Groups. It reads a page at a time and holds
-// nothing while it calls each, which may call the store.
-func (s *Store) EachGroup(ctx context.Context, each func(group string, state []byte) error) error {
-	for from := ""; ; {
-		page, err := s.groupsFrom(from)
-		if err != nil {
-			return err
-		}
-		for _, g := range page {
-			if err := ctx.Err(); err != nil {
-				return err
-			}
-			if err := each(g.name, g.state); err != nil {
-				return err
-			}
-			from = g.name + "\x00" // the next name that there can be
-		}
-		if len(page) == 0 {
-			return nil
-		}
-	}
-}
-
-// groupsFrom returns the first groups whose names are at or behind from. Saved
+// page returns the first groups whose names are at or behind from. Saved
 // states and committed offsets are those of one moment.
-func (s *Store) groupsFrom(from string) (page []savedGroup, err error) {
-	if err := s.enter(); err != nil {
-		return nil, err
-	}
-	defer s.life.RUnlock()
-	snapshot := s.meta.db.NewSnapshot()
+func (gs groupStore) page(from string) (page []savedGroup, err error) {
+	snapshot := gs.meta.db.NewSnapshot()
 	defer snapshot.Close()
 	states, err := snapshot.NewIter(&pebble.IterOptions{
 		LowerBound: groupStateKey(from), UpperBound: plainKey(keyGroup + 1),

@@ -2,7 +2,6 @@ package embedded
 
 import (
 	"cmp"
-	"context"
 	"encoding/base64"
 	"encoding/binary"
 	"errors"
@@ -23,27 +22,23 @@ type producerIDs struct {
 	next, end int64 // equal: a block must be reserved
 }
 
-// NewProducerID implements backend.Producers.
-func (s *Store) NewProducerID(context.Context) (int64, error) {
-	if err := s.enter(); err != nil {
-		return -1, err
-	}
-	defer s.life.RUnlock()
-	s.ids.mu.Lock()
-	defer s.ids.mu.Unlock()
-	if s.ids.next == s.ids.end {
-		if err := s.reserveIDs(); err != nil {
+// take returns an ID that has never been returned.
+func (ids *producerIDs) take(m *meta) (int64, error) {
+	ids.mu.Lock()
+	defer ids.mu.Unlock()
+	if ids.next == ids.end {
+		if err := ids.reserve(m); err != nil {
 			return -1, err
 		}
 	}
-	id := s.ids.next
-	s.ids.next++
+	id := ids.next
+	ids.next++
 	return id, nil
 }
 
-// reserveIDs takes the next block for this store, for ever.
-func (s *Store) reserveIDs() error {
-	v, err := s.meta.get(plainKey(keyProducers))
+// reserve takes the next block for this store, for ever.
+func (ids *producerIDs) reserve(m *meta) error {
+	v, err := m.get(plainKey(keyProducers))
 	if err != nil {
 		return err
 	}
@@ -55,24 +50,30 @@ func (s *Store) reserveIDs() error {
 		first = int64(binary.BigEndian.Uint64(v))
 	}
 	end := binary.BigEndian.AppendUint64(nil, uint64(first+idBlock))
-	if err := s.meta.set(plainKey(keyProducers), end, durable); err != nil {
+	if err := m.set(plainKey(keyProducers), end, durable); err != nil {
 		return err
 	}
-	s.ids.next, s.ids.end = first, first+idBlock
+	ids.next, ids.end = first, first+idBlock
 	return nil
 }
 
+// identity is what clients recognize a store and its history by. It outlasts a reopening.
+type identity struct {
+	cluster string
+	epoch   int32 // leader epoch of the topics that existed at the start
+}
+
 // loadCluster reads the cluster id, or makes one.
-func (s *Store) loadCluster() error {
-	v, err := s.meta.get(plainKey(keyCluster))
+func (i *identity) loadCluster(m *meta) error {
+	v, err := m.get(plainKey(keyCluster))
 	if err != nil || v != nil {
-		s.cluster = string(v)
+		i.cluster = string(v)
 		return err
 	}
 	id := uuid.New()
-	s.cluster = base64.RawURLEncoding.EncodeToString(id[:])
-	err = s.meta.set(plainKey(keyCluster), []byte(s.cluster), durable)
-	if failure := s.meta.failure(); !errors.Is(failure, errDetached) { // that of a dry run
+	i.cluster = base64.RawURLEncoding.EncodeToString(id[:])
+	err = m.set(plainKey(keyCluster), []byte(i.cluster), durable)
+	if failure := m.failure(); !errors.Is(failure, errDetached) { // that of a dry run
 		err = cmp.Or(err, failure)
 	}
 	return err

@@ -5,39 +5,44 @@ import (
 	"errors"
 
 	"github.com/google/uuid"
-	"go.uber.org/zap"
 
 	"github.com/iggykafka/gateway/core/backend"
 )
 
-// loadTopics reads the topics and removes what is left of deleted ones.
-func (s *Store) loadTopics() error {
-	var doomed []uuid.UUID
-	err := s.meta.scan(plainKey(keyDoomed), func(key, _ []byte) error {
-		if len(key) != 17 {
-			return errValue
-		}
-		doomed = append(doomed, uuid.UUID(key[1:]))
-		return nil
-	})
+// loader is one recovery of a store whose metadata is open. It leaves each partition to a recovery.
+type loader struct {
+	*logStorage
+	topics   *topicTable
+	admin    *topicAdmin
+	identity *identity
+	bootID   func() string
+
+	// unrecovered: after a power failure, recovery could not read some partition.
+	unrecovered bool
+}
+
+// loadAll reads the topics and brings their partitions to the state of their files. If the
+// metadata cannot be written, it does so in memory only.
+func (l *loader) loadAll(ctx context.Context) error {
+	l.meta.recovering.Store(true)
+	defer l.meta.recovering.Store(false)
+	last, err := l.meta.lastRun()
 	if err != nil {
-		return err
+		return l.dir.unreadable(err)
 	}
-	for _, id := range doomed {
-		if err := s.removeFiles(id); err != nil {
-			s.log.Warn("files of a deleted topic cannot be removed", zap.Stringer("id", id), cause(err))
-		}
+	if err := errors.Join(l.identity.loadCluster(l.meta), l.admin.loadDefaults(), l.admin.loadTopics()); err != nil {
+		return l.dir.unreadable(err)
 	}
-	return s.meta.scan(plainKey(keyTopic), func(key, value []byte) error {
-		v, err := decodeTopic(value)
-		if err != nil || len(key) != 17 || v.Partitions < 1 {
-			return errors.Join(errValue, err)
-		}
-		t := s.newTopic(uuid.UUID(key[1:]), v)
-		s.byName[t.name], s.byID[t.id] = t, t
-		s.partitions += int(v.Partitions)
-		return nil
-	})
+	if err := l.load(ctx, last); err != nil {
+		return l.dir.unreadable(err)
+	}
+	if err := l.identity.beginEpoch(l.meta, l.topics.all(), l.clock); err != nil {
+		return l.dir.unreadable(err)
+	}
+	if l.unrecovered {
+		return l.meta.noteRun(run{})
+	}
+	return l.meta.noteRun(run{Boot: l.bootID()})
 }
 
 // found is what the metadata and the directory say about a partition.
@@ -60,7 +65,7 @@ type found struct {
 }
 
 // load brings all partitions to the state of their files.
-func (s *Store) load(ctx context.Context, last run) error {
+func (l *loader) load(ctx context.Context, last run) error {
 	all := map[backend.Partition]*found{}
 	at := func(t *topic, index int32) *found {
 		ps := *t.partitions.Load()
@@ -75,12 +80,12 @@ func (s *Store) load(ctx context.Context, last run) error {
 		return all[id]
 	}
 	each := func(kind byte, size int, fn func(f *found, key, value []byte) error) error {
-		return s.meta.scan(plainKey(kind), func(key, value []byte) error {
+		return l.meta.scan(plainKey(kind), func(key, value []byte) error {
 			if len(key) != size && (kind != keyDropped || len(key) != size+4) {
 				return errValue
 			}
 			id, index := splitPartition(key)
-			t := s.byID[id]
+			t, _ := l.topics.get(id)
 			if t == nil {
 				return nil
 			}
@@ -113,7 +118,7 @@ func (s *Store) load(ctx context.Context, last run) error {
 	if err != nil {
 		return err
 	}
-	if err := errors.Join(s.loadCompacted(each), loadTransactions(each)); err != nil {
+	if err := errors.Join(loadCompacted(each), loadTransactions(each)); err != nil {
 		return err
 	}
 	err = each(keyDropped, numberKeySize, func(f *found, key, _ []byte) error {
@@ -124,12 +129,12 @@ func (s *Store) load(ctx context.Context, last run) error {
 	if err != nil {
 		return err
 	}
-	if err := s.listFiles(at); err != nil {
+	if err := l.listFiles(at); err != nil {
 		return err
 	}
-	if s.cfg.Sync && !last.Clean && s.meta.failure() == nil {
+	if l.syncWrites && !last.Clean && l.meta.failure() == nil {
 		// The last run may have died between creating a topic's directory and syncing it.
-		if err := syncDir(s.fs, s.fs.PathJoin(s.dir, topicsDir)); err != nil {
+		if err := syncDir(l.fs, l.fs.PathJoin(l.dir.path, topicsDir)); err != nil {
 			return err
 		}
 	}
@@ -140,29 +145,29 @@ func (s *Store) load(ctx context.Context, last run) error {
 			dropped[f.file(id)] = droppedKey(f.p.topic.id, f.p.index, id.base, id.generation)
 		}
 	}
-	if err := s.removeDropped(dropped); err != nil {
-		s.log.Warn("cannot delete obsolete segment files; will retry at the next start", cause(err))
+	if err := l.remover.removeDropped(dropped); err != nil {
+		l.log.Warn("cannot delete obsolete segment files; will retry at the next start", cause(err))
 	}
-	return s.recoverAll(ctx, all, last)
+	return l.recoverAll(ctx, all, last)
 }
 
 // listFiles finds the segment files of all topics.
-func (s *Store) listFiles(at func(*topic, int32) *found) error {
-	dirs, err := s.fs.List(s.fs.PathJoin(s.dir, topicsDir))
+func (l *loader) listFiles(at func(*topic, int32) *found) error {
+	dirs, err := l.fs.List(l.fs.PathJoin(l.dir.path, topicsDir))
 	if err != nil {
 		return err
 	}
 	for _, name := range dirs {
 		id, err := uuid.Parse(name)
-		t := s.byID[id]
+		t, _ := l.topics.get(id)
 		if err != nil || t == nil {
-			if doomed, _ := s.meta.get(topicKey(keyDoomed, id)); doomed == nil {
-				s.stray(s.fs.PathJoin(s.dir, topicsDir, name), "ignoring a directory that belongs to no topic")
+			if doomed, _ := l.meta.get(topicKey(keyDoomed, id)); doomed == nil {
+				l.dir.stray(l.fs.PathJoin(l.dir.path, topicsDir, name), "ignoring a directory that belongs to no topic")
 			}
 			continue
 		}
 		t.made.Store(true)
-		names, err := s.fs.List(t.dir)
+		names, err := l.fs.List(t.dir)
 		if err != nil {
 			return err
 		}
@@ -174,7 +179,7 @@ func (s *Store) listFiles(at func(*topic, int32) *found) error {
 			if f := at(t, index); f != nil {
 				f.present = append(f.present, segmentID{base, generation})
 			} else {
-				s.stray(s.fs.PathJoin(t.dir, name), "ignoring a segment file that belongs to no partition")
+				l.dir.stray(l.fs.PathJoin(t.dir, name), "ignoring a segment file that belongs to no partition")
 			}
 		}
 	}

@@ -1,7 +1,6 @@
 package embedded
 
 import (
-	"context"
 	"fmt"
 	"sort"
 
@@ -10,22 +9,17 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 )
 
-// DeleteRecords implements backend.Logs. The new start is written before the
-// answer; files that lie below it whole go at once, or with the next retention.
-func (s *Store) DeleteRecords(_ context.Context, id backend.Partition, before int64) (int64, error) {
-	if err := s.enter(); err != nil {
-		return -1, err
-	}
-	defer s.life.RUnlock()
-	p, start, moved, err := s.moveStart(id, before)
+// deleteRecords moves the log start, and drops the segments below it.
+func (r *retention) deleteRecords(id backend.Partition, before int64) (int64, error) {
+	p, start, moved, err := r.moveStart(id, before)
 	if err != nil {
 		return -1, err
 	}
 	if !moved {
 		return start, nil
 	}
-	if err := p.dropBelow(); err != nil {
-		s.log.Warn("cannot delete the segment files of deleted records; retention will retry", zap.String("topic", p.topic.name),
+	if err := r.dropBelow(p); err != nil {
+		r.log.Warn("cannot delete the segment files of deleted records; retention will retry", zap.String("topic", p.topic.name),
 			zap.Int32("partition", p.index), cause(err))
 	}
 	return start, nil
@@ -33,10 +27,10 @@ func (s *Store) DeleteRecords(_ context.Context, id backend.Partition, before in
 
 // moveStart moves the start of a log, durably, and returns where it is; moved is
 // false when it was there already.
-func (s *Store) moveStart(id backend.Partition, before int64) (_ *partition, start int64, moved bool, _ error) {
-	s.committing.RLock() // the key must not outlive the topic
-	defer s.committing.RUnlock()
-	p, err := s.partition(id)
+func (r *retention) moveStart(id backend.Partition, before int64) (_ *partition, start int64, moved bool, _ error) {
+	r.topics.committing.RLock() // the key must not outlive the topic
+	defer r.topics.committing.RUnlock()
+	p, err := r.topics.partition(id)
 	if err != nil {
 		return nil, 0, false, err
 	}
@@ -53,14 +47,14 @@ func (s *Store) moveStart(id backend.Partition, before int64) (_ *partition, sta
 	case before <= bounds.Start:
 		return p, bounds.Start, false, nil
 	}
-	if err := s.meta.set(partitionKey(keyStart, p.topic.id, p.index), encodeStart(before), acknowledged); err != nil {
+	if err := r.meta.set(partitionKey(keyStart, p.topic.id, p.index), encodeStart(before), acknowledged); err != nil {
 		return nil, 0, false, err
 	}
 	p.mu.Lock()
 	p.start = before
 	p.watchers.Wake() // who waits below it learns that it is gone
 	p.mu.Unlock()
-	s.keeper.note(p, 0)
+	r.checkpoints.note(p, 0)
 	return p, before, true, nil
 }
 
@@ -71,9 +65,9 @@ func decodeStart(b []byte) (offset int64, err error) {
 }
 
 // dropBelow drops the segments that lie below the log start.
-func (p *partition) dropBelow() error {
-	p.store.saving.Lock()
-	defer p.store.saving.Unlock()
+func (r *retention) dropBelow(p *partition) error {
+	r.checkpoints.saving.Lock()
+	defer r.checkpoints.saving.Unlock()
 	p.w.Lock()
 	defer p.w.Unlock()
 	p.mu.Lock()

@@ -9,23 +9,15 @@ import (
 	"github.com/iggykafka/gateway/core/record"
 )
 
-// FindMaxTime implements backend.Logs.
-func (s *Store) FindMaxTime(ctx context.Context, id backend.Partition) (backend.Found, error) {
-	if err := s.enter(); err != nil {
-		return notFound, err
-	}
-	defer s.life.RUnlock()
-	p, err := s.partition(id)
-	if err != nil {
-		return notFound, err
-	}
-	start, latest, err := p.latest(ctx)
+// newest returns the first record with the largest timestamp.
+func (ts timeSearch) newest(ctx context.Context) (backend.Found, error) {
+	start, latest, err := ts.latest(ctx)
 	if err != nil {
 		return notFound, err
 	}
 	// The first batch with that time holds the record, so the search ends there,
 	// unless its records with that time were deleted or compacted away.
-	return p.findTime(ctx, start, latest, func(b record.Batch) (backend.Found, bool, error) {
+	return ts.findTime(ctx, start, latest, func(b record.Batch) (backend.Found, bool, error) {
 		if from := below(b, start); from > 0 {
 			delta, at, ok, err := record.MaxTimeFrom(b, from)
 			return backend.Found{Offset: b.BaseOffset + int64(delta), Timestamp: at}, ok && at >= latest, err
@@ -36,26 +28,26 @@ func (s *Store) FindMaxTime(ctx context.Context, id backend.Partition) (backend.
 }
 
 // latest returns the start of the log and the largest timestamp from there on.
-func (p *partition) latest(ctx context.Context) (start, latest int64, err error) {
+func (ts timeSearch) latest(ctx context.Context) (start, latest int64, err error) {
 	for {
 		var first *segment // the start lies inside it
 		latest = -1
-		p.mu.Lock()
-		start, err = p.start, p.usable()
-		for _, g := range p.segments {
+		ts.p.mu.Lock()
+		start, err = ts.p.start, ts.p.usable()
+		for _, g := range ts.p.segments {
 			switch {
-			case p.passed(g):
+			case ts.p.passed(g):
 			case g.base < start:
 				first = g
 			default:
 				latest = max(latest, g.shownTime)
 			}
 		}
-		p.mu.Unlock()
+		ts.p.mu.Unlock()
 		if err != nil || first == nil {
 			return start, latest, err
 		}
-		at, err := p.latestIn(ctx, first, start)
+		at, err := ts.latestIn(ctx, first, start)
 		if errors.Is(err, errGone) {
 			continue // it has been dropped, or compaction has another
 		}
@@ -64,19 +56,19 @@ func (p *partition) latest(ctx context.Context) (start, latest int64, err error)
 }
 
 // latestIn returns the largest timestamp of a segment at or behind the log start.
-func (p *partition) latestIn(ctx context.Context, g *segment, start int64) (int64, error) {
-	latest, done, err := p.latestLies(g, start)
+func (ts timeSearch) latestIn(ctx context.Context, g *segment, start int64) (int64, error) {
+	latest, done, err := ts.latestLies(g, start)
 	if err != nil || done {
 		return latest, err
 	}
-	from, err := p.entryBefore(g, start)
+	from, err := ts.p.entryBefore(g, start)
 	if err != nil {
 		return -1, err
 	}
-	p.mu.Lock()
+	ts.p.mu.Lock()
 	limit := g.visible
-	p.mu.Unlock()
-	w, err := p.walker(g, from, limit)
+	ts.p.mu.Unlock()
+	w, err := ts.p.walker(g, from, limit)
 	if err != nil {
 		return -1, err
 	}
@@ -97,7 +89,7 @@ func (p *partition) latestIn(ctx context.Context, g *segment, start int64) (int6
 			continue
 		}
 		if h.base < start {
-			if h.maxTime, err = p.latestOf(w, h, start); err != nil {
+			if h.maxTime, err = ts.latestOf(w, h, start); err != nil {
 				return -1, err
 			}
 		}
@@ -108,15 +100,15 @@ func (p *partition) latestIn(ctx context.Context, g *segment, start int64) (int6
 // latestLies asks the last entry of a segment's index: where no timestamp before
 // it is the largest of the segment, and it lies behind the start, nothing needs to
 // be read.
-func (p *partition) latestLies(g *segment, start int64) (latest int64, behind bool, err error) {
-	p.mu.Lock()
+func (ts timeSearch) latestLies(g *segment, start int64) (latest int64, behind bool, err error) {
+	ts.p.mu.Lock()
 	latest = g.shownTime
 	next, pending := g.next, g.pending
-	p.mu.Unlock()
+	ts.p.mu.Unlock()
 	var e entry
 	if len(pending) > 0 {
 		e = pending[len(pending)-1]
-	} else if e, err = p.storedEntry(g.id(), next); err != nil {
+	} else if e, err = ts.p.storedEntry(g.id(), next); err != nil {
 		return -1, false, err
 	}
 	return latest, e.offset >= start && e.maxTime < latest, nil
@@ -124,14 +116,14 @@ func (p *partition) latestLies(g *segment, start int64) (latest int64, behind bo
 
 // latestOf returns the largest timestamp of the records at or behind the start in
 // the batch that holds it.
-func (p *partition) latestOf(w *walker, h header, start int64) (int64, error) {
+func (ts timeSearch) latestOf(w *walker, h header, start int64) (int64, error) {
 	b, err := w.batch(h)
 	if err != nil {
 		return -1, err
 	}
 	_, at, ok, err := record.MaxTimeFrom(b, below(b, start))
 	if err != nil {
-		return -1, p.readError(w.g, w.pos-h.size, err)
+		return -1, ts.p.readError(w.g, w.pos-h.size, err)
 	}
 	if !ok {
 		return -1, nil

@@ -291,6 +291,12 @@ func (m *meta) close() (err error) {
 	return err
 }
 
+// abandon closes pebble without changing anything more on the disk.
+func (m *meta) abandon() {
+	m.disk.detached.Store(true)
+	m.close()
+}
+
 // metaLogger keeps pebble from ending the process.
 type metaLogger struct{ m *meta }
 

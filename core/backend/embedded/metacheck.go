@@ -17,15 +17,76 @@ import (
 
 var errEmpty = errors.New("store is empty")
 
+// metaOpener opens the metadata of a data directory, unless opening it would lose anything.
+type metaOpener struct {
+	*dataDir
+	bootID         func() string
+	sync, volatile bool
+}
+
+// open checks the metadata, and then opens or creates it.
+func (o metaOpener) open() (*meta, error) {
+	dir := o.fs.PathJoin(o.path, metaDir)
+	gap, err := o.checkMeta(dir)
+	if err != nil {
+		return nil, o.unreadable(err)
+	}
+	if gap != nil {
+		if err := o.keepTornLog(dir, gap); err != nil {
+			return nil, o.refusal(err)
+		}
+	}
+	o.space.reclaimLogs(dir)
+	how := written
+	switch {
+	case o.volatile:
+		how = volatile
+	case o.sync:
+		how = synced
+	}
+	m, err := openMeta(dir, o.fs, how, o.log, o.space.releaseBallast)
+	if err != nil {
+		return nil, o.unreadable(err)
+	}
+	if err := o.initialize(m); err != nil {
+		m.abandon()
+		return nil, err
+	}
+	return m, nil
+}
+
+// initialize checks the layout version, or stores the first one.
+func (o metaOpener) initialize(m *meta) error {
+	v, err := m.get(plainKey(keyFormat))
+	if err != nil {
+		return o.unreadable(err)
+	}
+	if v == nil {
+		// The directories themselves must outlive a loss of power.
+		err := errors.Join(syncDir(o.fs, o.path), syncDir(o.fs, o.fs.PathDir(o.path)))
+		if err == nil {
+			err = m.raiseLayout(layoutFirst)
+		}
+		if err != nil {
+			return o.refusal(err)
+		}
+		return nil
+	}
+	if err := checkLayout(v); err != nil {
+		return o.unreadable(err)
+	}
+	return nil
+}
+
 // checkMeta returns an error if the metadata is damaged, lost or in a newer format.
 // It changes nothing, whereas Pebble would drop what it cannot read and delete the
 // files. A gap that it returns is one that a power failure explains.
-func (s *Store) checkMeta(dir string) (*pebblefile.Gap, error) {
-	topics, err := s.fs.List(s.fs.PathJoin(s.dir, topicsDir))
+func (o metaOpener) checkMeta(dir string) (*pebblefile.Gap, error) {
+	topics, err := o.fs.List(o.fs.PathJoin(o.path, topicsDir))
 	if err != nil {
 		return nil, err
 	}
-	names, err := s.fs.List(dir)
+	names, err := o.fs.List(dir)
 	missing := errors.Is(err, fs.ErrNotExist)
 	switch {
 	case missing && len(topics) > 0:
@@ -35,7 +96,7 @@ func (s *Store) checkMeta(dir string) (*pebblefile.Gap, error) {
 	case err != nil:
 		return nil, err
 	}
-	gap, err := s.inspectMeta(s.fs, dir)
+	gap, err := o.inspectMeta(o.fs, dir)
 	switch {
 	case !errors.Is(err, errEmpty):
 		return gap, err
@@ -47,7 +108,7 @@ func (s *Store) checkMeta(dir string) (*pebblefile.Gap, error) {
 	return nil, nil // its creation was interrupted
 }
 
-func (s *Store) inspectMeta(files vfs.FS, dir string) (_ *pebblefile.Gap, err error) {
+func (o metaOpener) inspectMeta(files vfs.FS, dir string) (_ *pebblefile.Gap, err error) {
 	if err := checkPebbleFormat(files, dir); err != nil {
 		return nil, err
 	}
@@ -62,7 +123,7 @@ func (s *Store) inspectMeta(files vfs.FS, dir string) (_ *pebblefile.Gap, err er
 	if !found.Exists {
 		return nil, errEmpty
 	}
-	m, err := openMeta(dir, files, readOnly, s.log, s.space.releaseBallast)
+	m, err := openMeta(dir, files, readOnly, o.log, o.space.releaseBallast)
 	if err != nil {
 		return nil, err
 	}
@@ -71,21 +132,17 @@ func (s *Store) inspectMeta(files vfs.FS, dir string) (_ *pebblefile.Gap, err er
 	if err != nil {
 		return nil, err
 	}
-	if gap := findings.Gap; gap != nil && (s.sameBoot(last) || closedCleanly(gap)) {
+	if gap := findings.Gap; gap != nil && (last.inBoot(o.bootID()) || closedCleanly(gap)) {
 		return nil, gap.Err()
 	}
 	if err := m.checkFormats(); err != nil {
 		return nil, err
 	}
-	if findings.NoLog && !last.Clean && !s.opts.Volatile {
+	if findings.NoLog && !last.Clean && !o.volatile {
 		return nil, errors.New("its write-ahead log is missing")
 	}
 	return findings.Gap, nil
 }
-
-// sameBoot reports whether the operating system has run on since a run of the
-// store, so that every byte written to a file is still in it.
-func (s *Store) sameBoot(last run) bool { return last.Boot != "" && last.Boot == s.opts.BootID() }
 
 // closedCleanly reports whether the log goes on behind a gap to a clean shutdown.
 func closedCleanly(gap *pebblefile.Gap) bool {
@@ -94,10 +151,10 @@ func closedCleanly(gap *pebblefile.Gap) bool {
 }
 
 // keepTornLog keeps a write-ahead log with a gap, which Pebble is about to delete.
-func (s *Store) keepTornLog(dir string, gap *pebblefile.Gap) error {
-	kept, err := s.keepInQuarantine(s.fs.PathJoin(dir, gap.File))
+func (o metaOpener) keepTornLog(dir string, gap *pebblefile.Gap) error {
+	kept, err := o.keepInQuarantine(o.fs.PathJoin(dir, gap.File))
 	if err == nil {
-		s.log.Warn("the metadata log was torn by a power failure: ignoring changes that had not been synced",
+		o.log.Warn("the metadata log was torn by a power failure: ignoring changes that had not been synced",
 			zap.String("copy", kept), zap.Int("byte", gap.Offset))
 	}
 	return err

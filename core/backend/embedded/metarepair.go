@@ -26,48 +26,51 @@ const (
 	lostProducerIDs = 1 << 32
 )
 
-// planMetaRepair checks the metadata. If it is damaged, it reports that and returns
+// metaRepair corrects or rebuilds the metadata of a store that is not open.
+type metaRepair struct{ metaOpener }
+
+// plan checks the metadata. If it is damaged, it reports that and returns
 // a repaired copy of its directory, in memory; otherwise nil.
-func (s *Store) planMetaRepair() (vfs.FS, error) {
-	dir := s.fs.PathJoin(s.dir, metaDir)
-	damage := s.readAllMeta(s.fs)
+func (r metaRepair) plan() (vfs.FS, error) {
+	dir := r.fs.PathJoin(r.path, metaDir)
+	damage := r.readAllMeta(r.fs)
 	switch {
 	case damage == nil:
 		return nil, nil
 	case errors.Is(damage, format.ErrNewer), errors.Is(damage, fs.ErrPermission), errors.Is(damage, syscall.EIO):
-		return nil, s.unreadable(damage)
+		return nil, r.unreadable(damage)
 	}
 	source := dir
-	if replacement := s.fs.PathJoin(s.dir, newMetaDir); !exists(s.fs, dir) && exists(s.fs, replacement) {
+	if replacement := r.fs.PathJoin(r.path, newMetaDir); !exists(r.fs, dir) && exists(r.fs, replacement) {
 		source = replacement // a repair was interrupted
 	}
 	problem := Problem{Path: dir, Description: oneLine{damage}.Error()}
-	repaired, err := s.correctMeta(source)
+	repaired, err := r.correctMeta(source)
 	if err != nil {
 		return nil, err
 	}
-	if problem.Action = "correct the flipped bits, which loses nothing"; s.readAllMeta(repaired) != nil {
+	if problem.Action = "correct the flipped bits, which loses nothing"; r.readAllMeta(repaired) != nil {
 		problem.Action = "rebuild it from the entries that are intact; topics, offsets, ACLs and users may lose changes"
-		if repaired, err = s.rebuildMeta(source); err != nil {
+		if repaired, err = r.rebuildMeta(source); err != nil {
 			return nil, err
 		}
 	}
 	problem.Action += "; keep the original in " + quarantineDir
-	s.report(problem)
+	r.report(problem)
 	return repaired, nil
 }
 
 // readAllMeta checks the metadata in a file system as a start does, and then reads the index too.
-func (s *Store) readAllMeta(files vfs.FS) error {
-	dir := s.fs.PathJoin(s.dir, metaDir)
-	if files == s.fs {
-		if _, err := s.checkMeta(dir); err != nil {
+func (r metaRepair) readAllMeta(files vfs.FS) error {
+	dir := r.fs.PathJoin(r.path, metaDir)
+	if files == r.fs {
+		if _, err := r.checkMeta(dir); err != nil {
 			return err
 		}
-	} else if _, err := s.inspectMeta(files, dir); err != nil {
+	} else if _, err := r.inspectMeta(files, dir); err != nil {
 		return err
 	}
-	m, err := openMeta(dir, files, dryRun, s.log, s.space.releaseBallast)
+	m, err := openMeta(dir, files, dryRun, r.log, r.space.releaseBallast)
 	if err != nil {
 		return err
 	}
@@ -75,12 +78,12 @@ func (s *Store) readAllMeta(files vfs.FS) error {
 }
 
 // correctMeta returns a copy of the metadata in which flipped bits are corrected.
-func (s *Store) correctMeta(source string) (vfs.FS, error) {
-	mem, dir := vfs.NewMem(), s.fs.PathJoin(s.dir, metaDir)
-	if !exists(s.fs, source) {
+func (r metaRepair) correctMeta(source string) (vfs.FS, error) {
+	mem, dir := vfs.NewMem(), r.fs.PathJoin(r.path, metaDir)
+	if !exists(r.fs, source) {
 		return mem, nil
 	}
-	if err := copyDir(s.fs, source, mem, dir); err != nil {
+	if err := copyDir(r.fs, source, mem, dir); err != nil {
 		return nil, err
 	}
 	corrected, err := pebblefile.Corrections(mem, dir)
@@ -93,8 +96,8 @@ func (s *Store) correctMeta(source string) (vfs.FS, error) {
 // rebuildMeta returns new metadata with the intact entries of the old one. It leaves
 // out what describes segments, which recovery then reads from the files: a stale
 // description could have the wrong file deleted.
-func (s *Store) rebuildMeta(source string) (vfs.FS, error) {
-	values, err := pebblefile.Salvage(s.fs, source)
+func (r metaRepair) rebuildMeta(source string) (vfs.FS, error) {
+	values, err := pebblefile.Salvage(r.fs, source)
 	if err != nil {
 		return nil, err
 	}
@@ -116,12 +119,12 @@ func (s *Store) rebuildMeta(source string) (vfs.FS, error) {
 	layout, _ := strconv.Atoi(string(values[string(plainKey(keyFormat))]))
 	values[string(plainKey(keyFormat))] = encodeLayout(max(layout, layoutCompacted))
 	// Recovery must not take zeroed sectors for the end of a log.
-	values[string(plainKey(keyRun))] = run{Boot: s.opts.BootID()}.encode()
-	if err := s.adoptDirectories(values); err != nil {
+	values[string(plainKey(keyRun))] = run{Boot: r.bootID()}.encode()
+	if err := r.adoptDirectories(values); err != nil {
 		return nil, err
 	}
 	mem := vfs.NewMem()
-	m, err := openMeta(s.fs.PathJoin(s.dir, metaDir), mem, written, zap.NewNop(), func() bool { return false })
+	m, err := openMeta(r.fs.PathJoin(r.path, metaDir), mem, written, zap.NewNop(), func() bool { return false })
 	if err != nil {
 		return nil, err
 	}
@@ -142,13 +145,13 @@ func keepLogStart(values map[string][]byte, stateKey []byte) {
 
 // adoptDirectories makes sure that every segment file belongs to a partition. A topic
 // whose entry is lost gets a new name and keeps its records for ever.
-func (s *Store) adoptDirectories(values map[string][]byte) error {
-	root := s.fs.PathJoin(s.dir, topicsDir)
-	dirs, err := s.fs.List(root)
+func (r metaRepair) adoptDirectories(values map[string][]byte) error {
+	root := r.fs.PathJoin(r.path, topicsDir)
+	dirs, err := r.fs.List(root)
 	if err != nil {
 		return err
 	}
-	if err := s.renameDuplicates(values); err != nil {
+	if err := r.renameDuplicates(values); err != nil {
 		return err
 	}
 	for _, name := range dirs {
@@ -156,13 +159,13 @@ func (s *Store) adoptDirectories(values map[string][]byte) error {
 		if _, deleted := values[string(topicKey(keyDoomed, id))]; err != nil || deleted {
 			continue
 		}
-		dir, key := s.fs.PathJoin(root, name), string(topicKey(keyTopic, id))
+		dir, key := r.fs.PathJoin(root, name), string(topicKey(keyTopic, id))
 		topic, err := decodeTopic(values[key])
 		if err != nil {
 			topic = topicValue{Name: recoveredName(id), Partitions: 1, Overrides: map[string]string{"retention.ms": "-1", "retention.bytes": "-1"}}
-			s.report(Problem{Path: dir, Description: "the name and configs of its topic are lost", Action: "serve its records as topic " + topic.Name})
+			r.report(Problem{Path: dir, Description: "the name and configs of its topic are lost", Action: "serve its records as topic " + topic.Name})
 		}
-		files, err := s.fs.List(dir)
+		files, err := r.fs.List(dir)
 		if err != nil {
 			return err
 		}
@@ -180,7 +183,7 @@ func (s *Store) adoptDirectories(values map[string][]byte) error {
 
 // renameDuplicates renames topics that share a name because the deletion of one is
 // lost. The one whose directory exists keeps it.
-func (s *Store) renameDuplicates(values map[string][]byte) error {
+func (r metaRepair) renameDuplicates(values map[string][]byte) error {
 	ids := map[string][]uuid.UUID{}
 	for _, key := range slices.Sorted(maps.Keys(values)) {
 		if topic, err := decodeTopic(values[key]); key[0] == keyTopic && len(key) == topicKeySize && err == nil {
@@ -188,8 +191,8 @@ func (s *Store) renameDuplicates(values map[string][]byte) error {
 		}
 	}
 	for name, ids := range ids {
-		dir := func(id uuid.UUID) string { return s.fs.PathJoin(s.dir, topicsDir, id.String()) }
-		keep := max(slices.IndexFunc(ids, func(id uuid.UUID) bool { return exists(s.fs, dir(id)) }), 0)
+		dir := func(id uuid.UUID) string { return r.fs.PathJoin(r.path, topicsDir, id.String()) }
+		keep := max(slices.IndexFunc(ids, func(id uuid.UUID) bool { return exists(r.fs, dir(id)) }), 0)
 		for _, id := range slices.Delete(ids, keep, keep+1) {
 			key := string(topicKey(keyTopic, id))
 			topic, err := decodeTopic(values[key])
@@ -199,7 +202,7 @@ func (s *Store) renameDuplicates(values map[string][]byte) error {
 			if err != nil {
 				return err
 			}
-			s.report(Problem{Path: dir(id), Description: fmt.Sprintf("another topic is also named %s", name), Action: "rename it to " + topic.Name})
+			r.report(Problem{Path: dir(id), Description: fmt.Sprintf("another topic is also named %s", name), Action: "rename it to " + topic.Name})
 		}
 	}
 	return nil
@@ -208,25 +211,25 @@ func (s *Store) renameDuplicates(values map[string][]byte) error {
 func recoveredName(id uuid.UUID) string { return "recovered-" + id.String() }
 
 // replaceMeta puts repaired metadata in the place of the damaged one.
-func (s *Store) replaceMeta(repaired vfs.FS) error {
-	dir, replacement := s.fs.PathJoin(s.dir, metaDir), s.fs.PathJoin(s.dir, newMetaDir)
-	if !exists(s.fs, dir) && exists(s.fs, replacement) { // complete, and the only copy
-		if err := s.fs.Rename(replacement, dir); err != nil {
+func (r metaRepair) replaceMeta(repaired vfs.FS) error {
+	dir, replacement := r.fs.PathJoin(r.path, metaDir), r.fs.PathJoin(r.path, newMetaDir)
+	if !exists(r.fs, dir) && exists(r.fs, replacement) { // complete, and the only copy
+		if err := r.fs.Rename(replacement, dir); err != nil {
 			return err
 		}
 	}
-	if err := s.fs.RemoveAll(replacement); err != nil {
+	if err := r.fs.RemoveAll(replacement); err != nil {
 		return err
 	}
-	if err := copyDir(repaired, dir, s.fs, replacement); err != nil {
+	if err := copyDir(repaired, dir, r.fs, replacement); err != nil {
 		return err
 	}
-	if exists(s.fs, dir) {
-		if err := s.quarantine.move(dir); err != nil {
+	if exists(r.fs, dir) {
+		if err := r.quarantine.move(dir); err != nil {
 			return err
 		}
 	}
-	return errors.Join(s.fs.Rename(replacement, dir), syncDir(s.fs, s.dir))
+	return errors.Join(r.fs.Rename(replacement, dir), syncDir(r.fs, r.path))
 }
 
 // copyDir copies the files of a directory and syncs them.

@@ -39,7 +39,7 @@ func Provide(p Params) backend.Backend {
 		opts.Log = p.Log.Named("storage")
 	}
 	s := New(p.Config, p.Catalog, opts)
-	p.Lifecycle.Append(fx.StopHook(func(ctx context.Context) { leaderepoch.Outlast(ctx, s.epoch, s.opts.Now()) }))
+	p.Lifecycle.Append(fx.StopHook(func(ctx context.Context) { leaderepoch.Outlast(ctx, s.identity.epoch, s.opts.Now()) }))
 	p.Lifecycle.Append(fx.StartStopHook(s.Start, s.Close))
 	return s
 }

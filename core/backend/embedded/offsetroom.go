@@ -120,8 +120,8 @@ func (r *offsetRoom) recount(count func() (int64, error)) error {
 
 // countOffsets returns the size of all committed offsets, in bytes; errEnough when quit
 // is closed.
-func (s *Store) countOffsets(quit <-chan struct{}) (size int64, err error) {
-	err = s.meta.scan(plainKey(keyOffset), func(key, value []byte) error {
+func (o *offsetStore) countOffsets(quit <-chan struct{}) (size int64, err error) {
+	err = o.meta.scan(plainKey(keyOffset), func(key, value []byte) error {
 		select {
 		case <-quit:
 			return errEnough
@@ -135,12 +135,12 @@ func (s *Store) countOffsets(quit <-chan struct{}) (size int64, err error) {
 
 // recountOffsets counts in the background; the keeper ends it. The caller has entered
 // the store.
-func (s *Store) recountOffsets() {
-	room := s.offsets
-	s.keeper.wg.Go(func() {
-		err := room.recount(func() (int64, error) { return s.counter(s.keeper.quit) })
+func (o *offsetStore) recountOffsets() {
+	room := o.room
+	o.tasks.Go(func() {
+		err := room.recount(func() (int64, error) { return o.counter(o.tasks.quit) })
 		if err != nil && !errors.Is(err, errEnough) {
-			s.log.Warn("cannot measure the size of committed offsets; will retry", cause(err))
+			o.log.Warn("cannot measure the size of committed offsets; will retry", cause(err))
 		}
 	})
 }
@@ -151,7 +151,7 @@ type offsetChange struct{ key, value []byte }
 // admit returns an error when there are offsets enough, and a commit makes them
 // more: by a partition that the group has committed nothing for, or by more metadata
 // than it had.
-func (s *Store) admit(ctx context.Context, changes []offsetChange) error {
+func (o *offsetStore) admit(ctx context.Context, changes []offsetChange) error {
 	var size int64
 	for _, c := range changes {
 		if c.value != nil {
@@ -161,31 +161,31 @@ func (s *Store) admit(ctx context.Context, changes []offsetChange) error {
 	if size == 0 {
 		return nil // who deletes needs no room
 	}
-	if err := s.keeper.roomForMetadata(); err != nil {
+	if err := o.disk.roomForMetadata(); err != nil {
 		return err
 	}
-	room, err := s.offsets.take(ctx, size, func() (int64, error) { return s.growth(changes) })
+	room, err := o.room.take(ctx, size, func() (int64, error) { return o.growth(changes) })
 	if err != nil {
 		return err
 	}
-	if s.offsets.due(!room) {
-		s.recountOffsets()
+	if o.room.due(!room) {
+		o.recountOffsets()
 	}
 	if !room {
 		return fmt.Errorf("%w: committed offsets have reached the limit of %d bytes, so commits for new groups or partitions "+
-			"or with longer metadata are rejected; delete unused groups", backend.ErrTooLarge, s.offsets.limit)
+			"or with longer metadata are rejected; delete unused groups", backend.ErrTooLarge, o.room.limit)
 	}
 	return nil
 }
 
 // growth returns by how much changes make the committed offsets more, in bytes. What
 // makes others less is left to the next count.
-func (s *Store) growth(changes []offsetChange) (more int64, err error) {
+func (o *offsetStore) growth(changes []offsetChange) (more int64, err error) {
 	for _, c := range changes {
 		if c.value == nil {
 			continue
 		}
-		before, err := s.meta.get(c.key)
+		before, err := o.meta.get(c.key)
 		if err != nil {
 			return 0, err
 		}

@@ -7,29 +7,39 @@ import (
 	"slices"
 
 	"github.com/cockroachdb/pebble/v2"
+	"go.uber.org/zap"
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/offsetvalue"
 )
 
-// CommitOffsets implements backend.Offsets. backend.ErrTooLarge for partitions that the
-// group has committed nothing for, and for longer metadata than it has, when there are
-// offsets enough.
-func (s *Store) CommitOffsets(ctx context.Context, group string, commits []backend.Commit) error {
-	if err := s.enter(); err != nil {
-		return err
-	}
-	defer s.life.RUnlock()
-	s.committing.RLock()
-	defer s.committing.RUnlock()
-	lock := s.groupLocks.of(group)
+// offsetStore keeps the committed offsets in the metadata.
+type offsetStore struct {
+	meta   *meta
+	topics *topicTable
+	disk   *diskGuard
+	tasks  *tasks
+	log    *zap.Logger
+
+	// groupLocks keep offsets of a group from expiring while they are committed.
+	// Who also takes topicTable.committing takes that first.
+	groupLocks *groupLocks
+	room       *offsetRoom
+	// counter counts the committed offsets, until quit is closed.
+	counter func(quit <-chan struct{}) (int64, error)
+}
+
+func (o *offsetStore) commit(ctx context.Context, group string, commits []backend.Commit) error {
+	o.topics.committing.RLock()
+	defer o.topics.committing.RUnlock()
+	lock := o.groupLocks.of(group)
 	lock.RLock()
 	defer lock.RUnlock()
-	changes := s.offsetChanges(group, commits)
-	if err := s.admit(ctx, changes); err != nil {
+	changes := o.offsetChanges(group, commits)
+	if err := o.admit(ctx, changes); err != nil {
 		return err
 	}
-	b := s.meta.db.NewBatch()
+	b := o.meta.db.NewBatch()
 	for _, c := range changes {
 		var err error
 		if c.value == nil {
@@ -41,25 +51,14 @@ func (s *Store) CommitOffsets(ctx context.Context, group string, commits []backe
 			return fmt.Errorf("%w: %w", backend.ErrStorage, err)
 		}
 	}
-	return s.meta.commit(b, acknowledged)
-}
-
-var _ backend.OffsetLimit = (*Store)(nil)
-
-// AdmitOffsets implements backend.OffsetLimit. The offsets take room until the next count.
-func (s *Store) AdmitOffsets(ctx context.Context, group string, commits []backend.Commit) error {
-	if err := s.enter(); err != nil {
-		return err
-	}
-	defer s.life.RUnlock()
-	return s.admit(ctx, s.offsetChanges(group, commits))
+	return o.meta.commit(b, acknowledged)
 }
 
 // offsetChanges encodes the commits whose partitions exist.
-func (s *Store) offsetChanges(group string, commits []backend.Commit) []offsetChange {
+func (o *offsetStore) offsetChanges(group string, commits []backend.Commit) []offsetChange {
 	changes := make([]offsetChange, 0, len(commits))
 	for _, c := range commits {
-		if _, err := s.partition(c.Partition); err != nil {
+		if _, err := o.topics.partition(c.Partition); err != nil {
 			continue
 		}
 		change := offsetChange{key: offsetKey(group, c.Partition)}
@@ -71,15 +70,11 @@ func (s *Store) offsetChanges(group string, commits []backend.Commit) []offsetCh
 	return changes
 }
 
-// FetchOffsets implements backend.Offsets.
-func (s *Store) FetchOffsets(_ context.Context, group string, ps []backend.Partition) (map[backend.Partition]backend.CommittedOffset, error) {
-	if err := s.enter(); err != nil {
-		return nil, err
-	}
-	defer s.life.RUnlock()
+// fetch returns a group's offsets of some partitions, or of all if ps is nil.
+func (o *offsetStore) fetch(group string, ps []backend.Partition) (map[backend.Partition]backend.CommittedOffset, error) {
 	found := map[backend.Partition]backend.CommittedOffset{}
 	if ps == nil {
-		return found, s.meta.scan(groupKey(group), func(key, value []byte) error {
+		return found, o.meta.scan(groupKey(group), func(key, value []byte) error {
 			_, p, ok := splitOffset(key)
 			if !ok {
 				return errValue
@@ -90,7 +85,7 @@ func (s *Store) FetchOffsets(_ context.Context, group string, ps []backend.Parti
 		})
 	}
 	for _, p := range ps {
-		v, err := s.meta.get(offsetKey(group, p))
+		v, err := o.meta.get(offsetKey(group, p))
 		if err != nil {
 			return nil, err
 		}
@@ -106,14 +101,10 @@ func (s *Store) FetchOffsets(_ context.Context, group string, ps []backend.Parti
 	return found, nil
 }
 
-// OffsetGroups implements backend.Offsets.
-func (s *Store) OffsetGroups(context.Context) ([]string, error) {
-	if err := s.enter(); err != nil {
-		return nil, err
-	}
-	defer s.life.RUnlock()
+// groups returns the sorted names of the groups with offsets.
+func (o *offsetStore) groups() ([]string, error) {
 	var groups []string
-	err := s.eachGroup(func(group string) error {
+	err := eachOffsetGroup(o.meta, func(group string) error {
 		groups = append(groups, group)
 		return nil
 	})
@@ -121,26 +112,21 @@ func (s *Store) OffsetGroups(context.Context) ([]string, error) {
 	return groups, err
 }
 
-// DeleteOffsets implements backend.Offsets.
-func (s *Store) DeleteOffsets(_ context.Context, group string) error {
-	if err := s.enter(); err != nil {
-		return err
-	}
-	defer s.life.RUnlock()
+func (o *offsetStore) delete(group string) error {
 	prefix := groupKey(group)
-	b := s.meta.db.NewBatch()
+	b := o.meta.db.NewBatch()
 	// Single deletes: groups have few offsets, and a range tombstone costs
 	// every later read.
-	if err := s.meta.scan(prefix, func(key, _ []byte) error { return b.Delete(key, nil) }); err != nil {
+	if err := o.meta.scan(prefix, func(key, _ []byte) error { return b.Delete(key, nil) }); err != nil {
 		return err
 	}
-	return s.meta.commit(b, acknowledged)
+	return o.meta.commit(b, acknowledged)
 }
 
-// eachGroup calls fn for every group with offsets, in no useful order. It looks
+// eachOffsetGroup calls fn for every group with offsets, in no useful order. It looks
 // at one key of each.
-func (s *Store) eachGroup(fn func(group string) error) error {
-	it, err := s.meta.db.NewIter(&pebble.IterOptions{
+func eachOffsetGroup(m *meta, fn func(group string) error) error {
+	it, err := m.db.NewIter(&pebble.IterOptions{
 		LowerBound: plainKey(keyOffset), UpperBound: plainKey(keyOffset + 1),
 	})
 	if err != nil {

@@ -1,7 +1,6 @@
 package embedded
 
 import (
-	"context"
 	"fmt"
 	"sort"
 	"sync"
@@ -14,7 +13,7 @@ import (
 // held by whoever writes, for the length of the write; mu guards what readers
 // look at and is only held for moments. Who takes both takes w first.
 type partition struct {
-	store *Store
+	*logStorage
 	topic *topic
 	index int32
 	// epochStart is the first offset of the topic's leader epoch; constant after the start.
@@ -23,7 +22,7 @@ type partition struct {
 	w         sync.Mutex
 	producers *producers    // nil until they are needed
 	flusher   *flusher      // nil until the topic has flush settings; never replaced
-	dirty     bool          // on the keeper's list for the next checkpoint
+	dirty     bool          // on the checkpointer's list for the next checkpoint
 	unsynced  bool          // written to since it was last known to be on the disk
 	torn      bool          // the last segment's file goes on behind its size: begin another
 	gone      bool          // the topic has been deleted; guarded by w and mu
@@ -114,57 +113,4 @@ func (p *partition) fail(err error) {
 		p.fault = fmt.Errorf("%w: topic %s partition %d: %w", backend.ErrStorage, p.topic.name, p.index, err)
 	}
 	p.watchers.Wake()
-}
-
-// Watch implements backend.Logs.
-func (s *Store) Watch(ps []backend.Partition) (<-chan struct{}, func()) {
-	w := watch.New()
-	if s.enter() != nil {
-		return w, func() {}
-	}
-	defer s.life.RUnlock()
-	var watched []*partition
-	for _, id := range ps {
-		p, err := s.partition(id)
-		if err != nil {
-			continue
-		}
-		p.watchers.Add(w)
-		p.mu.Lock()
-		if p.gone {
-			w.Wake()
-		}
-		p.mu.Unlock()
-		watched = append(watched, p)
-	}
-	return w, func() {
-		for _, p := range watched {
-			p.watchers.Remove(w)
-		}
-	}
-}
-
-// OnChange implements backend.WatchCallbacks.
-func (s *Store) OnChange(id backend.Partition, grown <-chan struct{}, changed func()) bool {
-	if s.enter() != nil {
-		return false
-	}
-	defer s.life.RUnlock()
-	p, err := s.partition(id)
-	return err == nil && p.watchers.OnWake(grown, changed)
-}
-
-// Bounds implements backend.Logs.
-func (s *Store) Bounds(_ context.Context, id backend.Partition) (backend.Bounds, error) {
-	if err := s.enter(); err != nil {
-		return backend.Bounds{}, err
-	}
-	defer s.life.RUnlock()
-	p, err := s.partition(id)
-	if err != nil {
-		return backend.Bounds{}, err
-	}
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.bounds(), p.usable()
 }

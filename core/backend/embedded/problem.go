@@ -2,6 +2,7 @@ package embedded
 
 import (
 	"fmt"
+	"strings"
 	"sync"
 
 	"go.uber.org/zap"
@@ -23,21 +24,16 @@ type problemList struct {
 	all []Problem
 }
 
-func (s *Store) report(p Problem) {
-	if s.problems == nil {
-		return
-	}
-	s.problems.mu.Lock()
-	defer s.problems.mu.Unlock()
-	s.problems.all = append(s.problems.all, p)
-}
-
-// stray notes a file or directory that the store leaves alone.
-func (s *Store) stray(path, message string) {
-	s.log.Warn(message, zap.String("path", path))
-	s.report(Problem{Path: path, Description: "it is not part of any topic's log", Action: "move it to " + quarantineDir, stray: true})
-}
-
 func (p *partition) problem(path, description, action string) Problem {
 	return Problem{Path: path, Description: fmt.Sprintf("%s: %s", p.name(), description), Action: action}
 }
+
+// oneLine is an error without line breaks in its text.
+type oneLine struct{ error }
+
+func (e oneLine) Error() string { return strings.Join(strings.Fields(e.error.Error()), " ") }
+func (e oneLine) Unwrap() error { return e.error }
+
+// cause is the log field of an error. zap.Error would print the stacks that
+// pebble's errors carry.
+func cause(err error) zap.Field { return zap.String("error", oneLine{err}.Error()) }

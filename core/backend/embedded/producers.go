@@ -1,7 +1,6 @@
 package embedded
 
 import (
-	"context"
 	"encoding/binary"
 	"errors"
 
@@ -81,7 +80,7 @@ func (p *partition) storedProducers() (*producers, error) {
 	ps := newProducers()
 	ps.Pinned = p.inTransaction
 	prefix := partitionKey(keyProducer, p.topic.id, p.index)
-	err := p.store.meta.scan(prefix, func(key, value []byte) error {
+	err := p.meta.scan(prefix, func(key, value []byte) error {
 		one, err := decodeProducer(lastNumber(key), value)
 		if err == nil {
 			ps.Put(one)
@@ -94,17 +93,8 @@ func (p *partition) storedProducers() (*producers, error) {
 	return ps, nil
 }
 
-// DescribeProducers implements backend.Logs. It does not keep what it had to read:
-// a tool may ask for all partitions.
-func (s *Store) DescribeProducers(_ context.Context, id backend.Partition) ([]backend.ProducerState, error) {
-	if err := s.enter(); err != nil {
-		return nil, err
-	}
-	defer s.life.RUnlock()
-	p, err := s.partition(id)
-	if err != nil {
-		return nil, err
-	}
+// describeProducers does not keep what it had to read: a tool may ask for all partitions.
+func (p *partition) describeProducers() (_ []backend.ProducerState, err error) {
 	p.w.Lock()
 	defer p.w.Unlock()
 	if err := p.checkUsable(); err != nil {
@@ -116,7 +106,7 @@ func (s *Store) DescribeProducers(_ context.Context, id backend.Partition) ([]ba
 			return nil, err
 		}
 	}
-	return ps.Describe(s.ms(), s.opts.ProducerExpiration.Milliseconds()), nil
+	return ps.Describe(p.clock.ms(), p.producerExpiration), nil
 }
 
 // lastBatches returns the base offset of the last batch of each producer that has

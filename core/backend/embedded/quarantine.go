@@ -42,16 +42,6 @@ func (q quarantine) linkOrCopy(from, to string) error {
 	return err
 }
 
-// keepInQuarantine is quarantine.keep for recovery, which may use the space of ballastFile.
-func (s *Store) keepInQuarantine(path string) (string, error) {
-	kept, err := s.quarantine.keep(path)
-	if vfs.IsNoSpaceError(err) {
-		s.space.releaseBallast() // the recovery of another partition may have done so just now
-		return s.quarantine.keep(path)
-	}
-	return kept, err
-}
-
 // move takes a file or directory out of the store.
 func (q quarantine) move(path string) error {
 	if _, err := q.put(path, q.fs.Rename); err != nil {

@@ -1,14 +1,12 @@
 package embedded
 
 import (
-	"context"
 	"encoding/binary"
 	"sync/atomic"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"go.uber.org/zap"
 
-	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/record"
 	"github.com/iggykafka/gateway/internal/common/rangelog"
 	"github.com/iggykafka/gateway/internal/util/filerange"
@@ -25,48 +23,32 @@ const (
 
 // ranges is the state of a store's file ranges. It outlasts a reopening of the store.
 type ranges struct {
+	log  *zap.Logger
 	open atomic.Int64
 	// disabled is set when a range could not be sent. Read reports why, to the client too.
 	disabled atomic.Bool
 }
 
-// RangeReader is for the gateway's Fetch handler, which sends large reads with sendfile.
-func (s *Store) RangeReader(self backend.Logs) rangelog.Reader {
-	// Another file system may store other bytes than it returns.
-	if own, _ := self.(*Store); own != s || s.fs != vfs.Default || !filerange.Supported {
-		return nil
-	}
-	return s.readRange
-}
-
-// readRange implements rangelog.Reader. It makes the checks of Read, and leaves everything
-// unusual to Read: damage, and batches whose CRC has to be verified.
-func (s *Store) readRange(_ context.Context, id backend.Partition, offset int64, maxBytes int) (b rangelog.Batches, ok bool) {
-	if maxBytes < minRange || s.ranges.disabled.Load() || s.enter() != nil {
-		return b, false
-	}
-	defer s.life.RUnlock()
-	p, err := s.partition(id)
-	if err != nil {
-		return b, false
-	}
+// read makes the checks of Read, and leaves everything unusual to Read: damage, and batches
+// whose CRC has to be verified.
+func (r *ranges) read(p *partition, offset int64, maxBytes int) (b rangelog.Batches, ok bool) {
 	at, bounds, err := p.seek(offset)
 	g := at.segment
 	if err != nil || g == nil || at.pos < g.inherited {
 		return b, false
 	}
-	h, err := s.files.acquire(&g.slot, g.name, false)
+	h, err := p.files.acquire(&g.slot, g.name, false)
 	if err != nil {
 		return b, false
 	}
 	defer h.release()
 	b, size := at.checkHeaders(h, offset, int64(maxBytes))
-	if size < minRange || !s.files.reserveRange() {
+	if size < minRange || !p.files.reserveRange() {
 		return b, false
 	}
-	b.Range, err = filerange.New(h.Fd(), at.pos, int(size), func(failure error) { s.rangeClosed(g, failure) })
+	b.Range, err = filerange.New(h.Fd(), at.pos, int(size), func(failure error) { r.closed(g, failure) })
 	if err != nil {
-		s.ranges.open.Add(-1)
+		r.open.Add(-1)
 		return b, false
 	}
 	p.goOn(g, b.LastOffset+1, at.pos+size)
@@ -112,9 +94,9 @@ func (f *files) reserveRange() bool {
 	return true
 }
 
-func (s *Store) rangeClosed(g *segment, failure error) {
-	s.ranges.open.Add(-1)
-	if failure != nil && s.ranges.disabled.CompareAndSwap(false, true) {
-		s.log.Warn("sendfile failed; fetches copy records until the next restart", zap.String("file", g.name), cause(failure))
+func (r *ranges) closed(g *segment, failure error) {
+	r.open.Add(-1)
+	if failure != nil && r.disabled.CompareAndSwap(false, true) {
+		r.log.Warn("sendfile failed; fetches copy records until the next restart", zap.String("file", g.name), cause(failure))
 	}
 }

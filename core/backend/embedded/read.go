@@ -2,7 +2,6 @@ package embedded
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"slices"
 
@@ -10,16 +9,8 @@ import (
 	"github.com/iggykafka/gateway/core/record"
 )
 
-// Read implements backend.Logs.
-func (s *Store) Read(_ context.Context, r backend.Read) ([]byte, backend.Bounds, error) {
-	if err := s.enter(); err != nil {
-		return nil, backend.Bounds{}, err
-	}
-	defer s.life.RUnlock()
-	p, err := s.partition(r.Partition)
-	if err != nil {
-		return nil, backend.Bounds{}, err
-	}
+// read returns whole batches from an offset on.
+func (p *partition) read(r backend.Read) ([]byte, backend.Bounds, error) {
 	for {
 		at, bounds, err := p.seek(r.Offset)
 		if err != nil || r.MaxBytes <= 0 && !r.AtLeastOne {
@@ -65,7 +56,7 @@ func (p *partition) readFrom(at place, r backend.Read) ([]byte, error) {
 // it returns the batches that precede it.
 func (p *partition) readBatches(at place, r backend.Read, checkCRC bool) ([]byte, error) {
 	g := at.segment
-	h, err := p.store.files.acquire(&g.slot, g.name, false)
+	h, err := p.files.acquire(&g.slot, g.name, false)
 	if err != nil {
 		return nil, err
 	}
@@ -128,16 +119,8 @@ func (p *partition) goOn(g *segment, offset, pos int64) {
 	p.remember(cursor{g, offset, pos})
 }
 
-// Available implements backend.Logs.
-func (s *Store) Available(_ context.Context, id backend.Partition, offset, most int64) (int64, backend.Bounds, error) {
-	if err := s.enter(); err != nil {
-		return 0, backend.Bounds{}, err
-	}
-	defer s.life.RUnlock()
-	p, err := s.partition(id)
-	if err != nil {
-		return 0, backend.Bounds{}, err
-	}
+// available returns how many bytes there are to read from an offset on, up to most.
+func (p *partition) available(offset, most int64) (int64, backend.Bounds, error) {
 	at, bounds, err := p.seek(offset)
 	if err != nil {
 		return 0, bounds, err

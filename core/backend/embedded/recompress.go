@@ -9,16 +9,19 @@ import (
 	"github.com/iggykafka/gateway/core/record"
 )
 
+// recompressor is a semaphore for the batches that are being recompressed.
+type recompressor chan struct{}
+
 // inTopicCodec returns a batch in the codec of the topic's compression.type: b
 // itself, or a copy. As in Kafka, max.message.bytes also applies to the copy.
-func (s *Store) inTopicCodec(ctx context.Context, t *topic, b *record.Batch) (*record.Batch, error) {
+func (r recompressor) inTopicCodec(ctx context.Context, t *topic, b *record.Batch) (*record.Batch, error) {
 	cfg := &t.info.Load().Config
 	if !cfg.Recompress || b.Codec() == cfg.Codec {
 		return b, nil
 	}
 	select {
-	case s.recompressing <- struct{}{}:
-		defer func() { <-s.recompressing }()
+	case r <- struct{}{}:
+		defer func() { <-r }()
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}

@@ -16,14 +16,13 @@ import (
 )
 
 // recoverAll brings every partition up to date and writes down what was found.
-func (s *Store) recoverAll(ctx context.Context, all map[backend.Partition]*found, last run) error {
-	sameBoot := s.sameBoot(last)
+func (l *loader) recoverAll(ctx context.Context, all map[backend.Partition]*found, last run) error {
+	sameBoot := last.inBoot(l.bootID())
 	var work errgroup.Group
 	work.SetLimit(max(2, runtime.NumCPU()))
 	var changed []*partition
-	s.unrecovered = false
 	for _, f := range all {
-		r := &recovery{found: f, store: s, clean: last.Clean, sameBoot: sameBoot}
+		r := &recovery{found: f, clean: last.Clean, sameBoot: sameBoot}
 		work.Go(func() error {
 			if err := ctx.Err(); err != nil {
 				return err
@@ -36,18 +35,17 @@ func (s *Store) recoverAll(ctx context.Context, all map[backend.Partition]*found
 	}
 	for _, f := range all {
 		// The next start must still suspect what this one could not read.
-		s.unrecovered = s.unrecovered || f.p.fault != nil && !sameBoot
+		l.unrecovered = l.unrecovered || f.p.fault != nil && !sameBoot
 		if f.p.dirty {
 			changed = append(changed, f.p)
 		}
 	}
-	return s.checkpoint(changed, false)
+	return l.checkpoints.save(changed, false)
 }
 
 // recovery brings one partition up to date.
 type recovery struct {
 	*found
-	store *Store
 	// clean: the last owner left the store in order.
 	clean bool
 	// sameBoot: the operating system has not stopped since, so that all that
@@ -103,7 +101,7 @@ func (r *recovery) run() error {
 	if err == nil {
 		return nil
 	}
-	r.store.log.Error("partition cannot be read and is offline: "+remedy(err),
+	r.p.log.Error("partition cannot be read and is offline: "+remedy(err),
 		zap.String("topic", p.topic.name), zap.Int32("partition", p.index), cause(err))
 	p.fail(err)
 	return nil
@@ -114,18 +112,18 @@ func (r *recovery) segments() error {
 	p := r.p
 	lengths := make([]int64, len(r.files))
 	for i, base := range r.files {
-		info, err := r.store.fs.Stat(r.path(base))
+		info, err := r.p.fs.Stat(r.path(base))
 		if err != nil {
 			return err
 		}
 		lengths[i] = info.Size()
 	}
 	for i, base := range r.files {
-		g := &segment{base: base, generation: r.compacted[base], name: r.path(base), next: base, maxTime: -1, shownTime: -1, created: p.store.ms()}
+		g := &segment{base: base, generation: r.compacted[base], name: r.path(base), next: base, maxTime: -1, shownTime: -1, created: p.clock.ms()}
 		prev := p.last()
 		overlaps := prev != nil && base < prev.next
 		if overlaps && prev.generation > 0 {
-			r.store.stray(g.name, "ignoring a segment file that compaction has replaced")
+			r.p.dir.stray(g.name, "ignoring a segment file that compaction has replaced")
 			continue
 		}
 		// An empty file does not end the segment before it: a failed roll can have left it.
@@ -192,39 +190,39 @@ func (r *recovery) segment(g *segment, length, following int64) error {
 // discard takes a file without records out of the log. The next segment may get
 // its name, so bytes that it has are kept under another.
 func (r *recovery) discard(g *segment, length int64) (err error) {
-	s := r.store
+	p := r.p
 	r.read = true
 	switch {
-	case s.meta.failure() != nil: // nothing is written
+	case p.meta.failure() != nil: // nothing is written
 		return nil
 	case length == 0:
-		err = s.fs.Remove(g.name)
+		err = p.fs.Remove(g.name)
 	default:
-		err = s.fs.Rename(g.name, unusedName(s.fs, g.name+".torn"))
+		err = p.fs.Rename(g.name, unusedName(p.fs, g.name+".torn"))
 	}
-	return errors.Join(err, syncDir(s.fs, r.p.topic.dir))
+	return errors.Join(err, syncDir(p.fs, p.topic.dir))
 }
 
 // sync takes over the segments that the last run may not have brought to the disk.
 func (r *recovery) sync() error {
-	p, s := r.p, r.store
+	p := r.p
 	p.unsynced = r.read || !r.clean && !r.state.synced
-	if !p.unsynced || len(p.segments) == 0 || s.meta.failure() != nil {
+	if !p.unsynced || len(p.segments) == 0 || p.meta.failure() != nil {
 		return nil
 	}
 	for _, g := range p.segments {
 		switch {
 		case g.next <= p.durable && g.stored:
-		case s.cfg.Sync: // readers see only what is on the disk
-			if err := s.syncSegment(g); err != nil {
+		case p.syncWrites: // readers see only what is on the disk
+			if err := p.files.sync(g); err != nil {
 				return err
 			}
 		case g.sealed:
-			s.keeper.sealed(p, g)
+			p.checkpoints.sealed(p, g)
 		}
 	}
-	if s.cfg.Sync {
-		return s.syncTopicDir(p.topic.dir)
+	if p.syncWrites {
+		return syncTopicDir(p.fs, p.topic.dir)
 	}
 	return nil
 }
@@ -262,18 +260,18 @@ func (r *recovery) finish() error {
 	}
 	p.producers.Cut(p.next)
 	// Entries behind what was known good may be of records that got lost.
-	b := p.store.meta.db.NewBatch()
+	b := p.meta.db.NewBatch()
 	from := r.state.next
 	if !r.known {
 		from = r.from
 	}
-	err = p.store.meta.clear(b, numberKey(keyIndex, p.topic.id, p.index, min(from, p.next)),
+	err = p.meta.clear(b, numberKey(keyIndex, p.topic.id, p.index, min(from, p.next)),
 		prefixEnd(partitionKey(keyIndex, p.topic.id, p.index)))
 	err = errors.Join(err, r.describeSegments(b), p.saveTransactions(b, false))
 	if err != nil {
 		return err
 	}
-	return p.store.meta.commit(b, behind)
+	return p.meta.commit(b, behind)
 }
 
 // describeSegments adds to a batch the changes for segments that are not as the
@@ -290,10 +288,10 @@ func (r *recovery) describeSegments(b *pebble.Batch) (err error) {
 		if r.substitute[g.base] {
 			p.clean = 0
 			err = errors.Join(err, p.setClean(b, 0), b.Delete(droppedKey(p.topic.id, p.index, g.base, g.generation), nil),
-				p.store.meta.clear(b, key(keyIndex, g.base), key(keyIndex, g.next)))
+				p.meta.clear(b, key(keyIndex, g.base), key(keyIndex, g.next)))
 		}
 		if g.generation > 0 && !g.stored {
-			err = errors.Join(err, p.store.meta.raiseLayout(layoutCompacted),
+			err = errors.Join(err, p.meta.raiseLayout(layoutCompacted),
 				b.Set(key(keyCompacted, g.base), compactedValue{g.value(), g.generation}.encode(), nil))
 		}
 	}
@@ -310,29 +308,29 @@ func (r *recovery) skip() error {
 	if len(old) == 0 {
 		return nil
 	}
-	if err := p.dropSegments(old); r.store.meta.failure() == nil {
+	if err := p.dropSegments(old); r.p.meta.failure() == nil {
 		return err
 	}
 	return nil // nothing is written, and the next start drops them
 }
 
 func (r *recovery) missing(base int64) {
-	r.store.report(r.p.problem(r.path(base), "the file is missing", "go on without its records"))
-	r.store.log.Warn("segment file is missing and its records are unavailable; restore the file and restart the gateway to recover them",
+	r.p.dir.report(r.p.problem(r.path(base), "the file is missing", "go on without its records"))
+	r.p.log.Warn("segment file is missing and its records are unavailable; restore the file and restart the gateway to recover them",
 		zap.String("topic", r.p.topic.name), zap.Int32("partition", r.p.index),
 		zap.String("file", r.path(base)))
 }
 
 func (r *recovery) hole(from, to int64) {
-	r.store.log.Warn("records are missing between two segments", zap.String("topic", r.p.topic.name),
+	r.p.log.Warn("records are missing between two segments", zap.String("topic", r.p.topic.name),
 		zap.Int32("partition", r.p.index), zap.Int64("from", from), zap.Int64("to", to))
 }
 
 // short notes that a file has lost its end, as in a copy taken while it was written to.
 func (r *recovery) short(g *segment, length int64) {
 	r.read = true
-	r.store.report(r.p.problem(g.name, fmt.Sprintf("the file has %d bytes instead of %d", length, g.size), "go on with the records that it has"))
-	r.store.log.Warn("segment file is shorter than recorded: serving the records that it has",
+	r.p.dir.report(r.p.problem(g.name, fmt.Sprintf("the file has %d bytes instead of %d", length, g.size), "go on with the records that it has"))
+	r.p.log.Warn("segment file is shorter than recorded: serving the records that it has",
 		zap.String("topic", r.p.topic.name), zap.Int32("partition", r.p.index),
 		zap.String("file", g.name), zap.Int64("bytes", length), zap.Int64("expected_bytes", g.size))
 }

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
-	"github.com/google/uuid"
 
 	"github.com/iggykafka/gateway/core/backend"
 )
@@ -17,9 +16,6 @@ const (
 	// reopening that fails, the interval doubles, up to reopenIntervalMax.
 	reopenInterval    = time.Second
 	reopenIntervalMax = 30 * time.Second
-
-	probeFile = "PROBE"
-	probeSize = 256 << 10
 )
 
 var (
@@ -54,7 +50,7 @@ func (s *Store) supervise(ctx context.Context) {
 		case <-time.After(interval):
 		}
 		err := s.Healthy(ctx)
-		if err == nil || errors.Is(err, errRemoved) || errors.Is(err, errMetaDamaged) || s.probe() != nil {
+		if err == nil || errors.Is(err, errRemoved) || errors.Is(err, errMetaDamaged) || s.dir.probe() != nil {
 			continue
 		}
 		if s.reopen(ctx) == nil {
@@ -63,19 +59,6 @@ func (s *Store) supervise(ctx context.Context) {
 			interval = min(2*interval, reopenIntervalMax)
 		}
 	}
-}
-
-// probe tests whether the data directory accepts a write.
-func (s *Store) probe() error {
-	if _, err := s.fs.Stat(s.fs.PathJoin(s.dir, lockFile)); err != nil {
-		return err
-	}
-	name := s.fs.PathJoin(s.dir, probeFile)
-	err := errors.Join(writeFile(s.fs, name, make([]byte, probeSize)), s.fs.Remove(name))
-	if vfs.IsNoSpaceError(err) {
-		s.space.releaseBallast() // for the next probe
-	}
-	return err
 }
 
 // reopen discards the state in memory and recovers it from the files, as a start
@@ -88,19 +71,18 @@ func (s *Store) reopen(ctx context.Context) error {
 		s.keeper.stop()
 		_ = errors.Join(s.files.closeAll(), s.meta.close()) // the failure has been logged
 	}
-	for _, t := range s.byID {
+	for _, t := range s.topics.all() {
 		for _, p := range *t.partitions.Load() {
 			p.watchers.Wake() // nothing is appended to these partitions any more
 		}
 	}
-	s.byName, s.byID, s.sorted, s.partitions = map[string]*topic{}, map[uuid.UUID]*topic{}, nil, 0
-	s.meta, s.keeper = nil, keeper{}
+	s.meta = nil
 	if s.reopenErr = s.recoverState(ctx); s.reopenErr != nil {
 		s.closeFiles()
 		s.log.Error("cannot reopen the store; will retry", cause(s.reopenErr))
 		return s.reopenErr
 	}
-	s.keeper.start(s)
+	s.keeper.start()
 	s.up = true
 	err := s.meta.failure()
 	if err == nil {

@@ -19,10 +19,10 @@ func Repair(ctx context.Context, cfg Config, opts Options) (Report, error) {
 		return Report{}, err
 	}
 	defer s.abandon()
-	q := s.quarantine
-	repaired, err := s.planMetaRepair()
+	q, metadata := s.dir.quarantine, metaRepair{s.metaOpener()}
+	repaired, err := metadata.plan()
 	if repaired != nil {
-		err = s.replaceMeta(repaired)
+		err = metadata.replaceMeta(repaired)
 	}
 	if err == nil {
 		err = s.recoverState(ctx)
@@ -33,60 +33,59 @@ func Repair(ctx context.Context, cfg Config, opts Options) (Report, error) {
 	if err != nil {
 		return Report{}, err
 	}
-	for _, p := range s.problems.all {
+	for _, p := range s.dir.problems.all {
 		if p.stray {
 			if err := q.move(p.Path); err != nil {
 				return Report{}, err
 			}
 		}
 	}
-	s.keeper.store = s // it does not run: nothing is to be deleted or compacted
-	report, err := s.checkSegments(ctx, func(p *partition, g *segment) error { return p.repair(ctx, g) })
+	// The keeper does not run: nothing is to be deleted or compacted.
+	report, err := checkSegments(ctx, s.dir, s.topics.all(), func(p *partition, g *segment) error { return s.replacer.repair(ctx, p, g) })
 	if err != nil {
 		return Report{}, err
 	}
-	if exists(s.fs, q.dir) {
+	if exists(s.dir.fs, q.dir) {
 		report.Quarantine = q.dir
 	}
-	err = errors.Join(s.settle(), s.files.closeAll(), s.meta.close())
+	err = s.shutDown()
 	s.meta = nil
 	return report, err
 }
 
 // repair replaces a segment by its intact batches, in the way of a compaction.
-func (p *partition) repair(ctx context.Context, g *segment) error {
-	s := p.store
+func (r *segmentReplacer) repair(ctx context.Context, p *partition, g *segment) error {
 	if g == p.last() { // only a segment with a successor can be replaced
-		if _, err := p.roll(s.ms()); err != nil {
+		if _, err := p.roll(r.clock.ms()); err != nil {
 			return err
 		}
 	}
-	s.keeper.note(p, 0)
-	if err := s.checkpoint([]*partition{p}, false); err != nil {
+	r.checkpoints.note(p, 0)
+	if err := r.checkpoints.save([]*partition{p}, false); err != nil {
 		return err
 	}
-	if _, err := s.quarantine.keep(g.name); err != nil {
+	if _, err := r.dir.quarantine.keep(g.name); err != nil {
 		return err
 	}
 	out := &segment{base: g.base, generation: g.generation + 1, next: g.base, maxTime: -1, shownTime: -1, created: g.created}
-	out.name = s.fs.PathJoin(p.topic.dir, segmentFile(p.index, out.base, out.generation))
-	if err := p.announce(out); err != nil {
+	out.name = r.fs.PathJoin(p.topic.dir, segmentFile(p.index, out.base, out.generation))
+	if err := r.announce(p, out); err != nil {
 		return err
 	}
-	file, err := s.fs.Create(out.name, vfs.WriteCategoryUnspecified)
+	file, err := r.fs.Create(out.name, vfs.WriteCategoryUnspecified)
 	if err != nil {
 		return err
 	}
-	err = p.copyIntact(ctx, g, out, bufio.NewWriter(file))
-	if err := errors.Join(err, file.Sync(), file.Close(), s.syncTopicDir(p.topic.dir)); err != nil {
+	err = copyIntact(ctx, p, g, out, bufio.NewWriter(file))
+	if err := errors.Join(err, file.Sync(), file.Close(), syncTopicDir(r.fs, p.topic.dir)); err != nil {
 		return err
 	}
-	return p.replace([]*segment{g}, out)
+	return r.replace(p, []*segment{g}, out)
 }
 
 // copyIntact writes the intact batches of g. If the last ones are lost, empty
 // batches take their offsets, so that the segment ends where it did.
-func (p *partition) copyIntact(ctx context.Context, g, out *segment, w *bufio.Writer) error {
+func copyIntact(ctx context.Context, p *partition, g, out *segment, w *bufio.Writer) error {
 	var epoch int32
 	put := func(b *record.Batch) error {
 		out.addBatch(b)

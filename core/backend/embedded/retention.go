@@ -1,10 +1,8 @@
 package embedded
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
-	"io/fs"
 
 	"go.uber.org/zap"
 
@@ -12,23 +10,25 @@ import (
 	"github.com/iggykafka/gateway/core/topicconfig"
 )
 
-// retain drops what the topics' retention lets go, and forgets idle producers.
-func (s *Store) retain() {
-	if s.meta.failure() != nil {
+// retention removes records from the front of the logs: those that the topics' configs let go,
+// and those that a client deletes.
+type retention struct {
+	*logStorage
+	topics *topicTable
+}
+
+// apply drops what the topics' retention lets go, and forgets idle producers.
+func (r *retention) apply() {
+	if r.meta.failure() != nil {
 		return
 	}
-	s.mu.RLock()
-	topics := make([]*topic, 0, len(s.byID))
-	for _, t := range s.byID {
-		topics = append(topics, t)
-	}
-	s.mu.RUnlock()
-	now := s.ms()
+	topics := r.topics.all()
+	now := r.clock.ms()
 	for _, t := range topics {
 		cfg := t.info.Load().Config
 		for _, p := range *t.partitions.Load() {
-			if err := p.retain(cfg, now); err != nil {
-				s.log.Warn("retention failed; will retry", zap.String("topic", t.name),
+			if err := r.retain(p, cfg, now); err != nil {
+				r.log.Warn("retention failed; will retry", zap.String("topic", t.name),
 					zap.Int32("partition", p.index), cause(err))
 			}
 		}
@@ -37,23 +37,23 @@ func (s *Store) retain() {
 
 // retain drops whole segments from the front of the log, the present one
 // included when all of it has had its time or lies below the log start.
-func (p *partition) retain(cfg topicconfig.Config, now int64) error {
-	p.store.saving.Lock()
-	defer p.store.saving.Unlock()
+func (r *retention) retain(p *partition, cfg topicconfig.Config, now int64) error {
+	r.checkpoints.saving.Lock()
+	defer r.checkpoints.saving.Unlock()
 	p.w.Lock()
 	defer p.w.Unlock()
 	if p.producers != nil && p.producers.Len() > 0 {
-		p.producers.Expire(now, p.store.opts.ProducerExpiration.Milliseconds())
+		p.producers.Expire(now, r.producerExpiration)
 		if len(p.producers.forgotten) > 0 {
-			p.store.keeper.note(p, 0)
+			r.checkpoints.note(p, 0)
 		}
 	}
-	p.expireTransactional(now, p.store.opts.ProducerExpiration.Milliseconds())
+	p.expireTransactional(now, r.producerExpiration)
 	p.mu.Lock()
 	old := p.cutFront(p.expired(cfg, now))
 	p.mu.Unlock()
 	if len(old) == 0 {
-		return p.store.removeDropped(p.undeleted)
+		return r.remover.removeDropped(p.undeleted)
 	}
 	return p.dropSegments(old)
 }
@@ -87,11 +87,11 @@ func (p *partition) expired(cfg topicconfig.Config, now int64) int {
 // part of the log: first from the metadata, so that a crash leaves files too
 // many, never too few, and a note of those; w is held.
 func (p *partition) dropSegments(old []*segment) error {
-	s, id := p.store, p.topic.id
+	id := p.topic.id
 	for _, g := range old {
-		s.files.drop(&g.slot)
+		p.files.drop(&g.slot)
 	}
-	b := s.meta.db.NewBatch()
+	b := p.meta.db.NewBatch()
 	var err error
 	// The log may start inside the first segment that stays.
 	end := old[len(old)-1].next
@@ -99,7 +99,7 @@ func (p *partition) dropSegments(old []*segment) error {
 		err = errors.Join(err, b.Set(droppedKey(id, p.index, g.base, g.generation), nil, nil))
 	}
 	for _, kind := range []byte{keySegment, keyCompacted, keyIndex} {
-		err = errors.Join(err, s.meta.clear(b,
+		err = errors.Join(err, p.meta.clear(b,
 			numberKey(kind, id, p.index, old[0].base), numberKey(kind, id, p.index, end)))
 	}
 	var saved func()
@@ -108,10 +108,10 @@ func (p *partition) dropSegments(old []*segment) error {
 	}
 	if err != nil {
 		// The metadata still has segments that the log has lost.
-		s.meta.fail(err)
+		p.meta.fail(err)
 		return fmt.Errorf("%w: %w", backend.ErrStorage, err)
 	}
-	if err := s.meta.commit(b, durable); err != nil {
+	if err := p.meta.commit(b, durable); err != nil {
 		return err
 	}
 	saved()
@@ -121,47 +121,5 @@ func (p *partition) dropSegments(old []*segment) error {
 	for _, g := range old {
 		p.undeleted[g.name] = droppedKey(id, p.index, g.base, g.generation)
 	}
-	return s.removeDropped(p.undeleted)
-}
-
-// removeDropped removes the files of dropped segments, and then the notes, given
-// by the files' names, that they are to be removed. The files are surely gone
-// by then: one that came back after a loss of power would be taken for records.
-// It leaves in notes what has to be tried again.
-func (s *Store) removeDropped(notes map[string][]byte) error {
-	if len(notes) == 0 {
-		return nil
-	}
-	// After a failed commit, the metadata on disk may still need these files.
-	if err := s.meta.failure(); err != nil {
-		return err
-	}
-	var removed []string
-	var failed error
-	dirs, freed := map[string]bool{}, false
-	for name := range notes {
-		err := s.fs.Remove(name)
-		if err != nil && !errors.Is(err, fs.ErrNotExist) {
-			failed = err
-			continue
-		}
-		removed, freed = append(removed, name), freed || err == nil
-		dirs[s.fs.PathDir(name)] = true
-	}
-	if freed { // otherwise a retry on a full disk would cause the next one at once
-		defer s.hurryIfFull()
-	}
-	for dir := range dirs {
-		if err := syncDir(s.fs, dir); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return err
-		}
-	}
-	b := s.meta.db.NewBatch()
-	for _, name := range removed {
-		if err := b.Delete(notes[name], nil); err != nil {
-			return err
-		}
-		delete(notes, name)
-	}
-	return cmp.Or(s.meta.commit(b, behind), failed)
+	return p.remover.removeDropped(p.undeleted)
 }

@@ -16,7 +16,7 @@ import (
 // that a power failure has lost. Otherwise they are damage and stay part of the
 // segment: reading their offsets fails, and all others are served.
 func (r *recovery) scan(g *segment, length, following int64) error {
-	file, err := r.store.fs.Open(g.name)
+	file, err := r.p.fs.Open(g.name)
 	if err != nil {
 		return err
 	}
@@ -78,7 +78,7 @@ func (r *recovery) add(g *segment, b *record.Batch) error {
 	if err := r.p.loadProducers(); err != nil {
 		return err
 	}
-	r.p.producers.Add(b, r.store.ms(), r.store.opts.ProducerExpiration.Milliseconds())
+	r.p.producers.Add(b, r.p.clock.ms(), r.p.producerExpiration)
 	return nil
 }
 
@@ -86,7 +86,7 @@ func (r *recovery) add(g *segment, b *record.Batch) error {
 // go into another. lost says that a power failure explains them, and intactFollows
 // that the file has intact batches behind them.
 func (r *recovery) cut(g *segment, length int64, bad *damage, lost, intactFollows bool) error {
-	s := r.store
+	p := r.p
 	r.read = true
 	// The metadata has the size of a sealed segment, so no later start takes the
 	// bytes behind it for records.
@@ -96,26 +96,26 @@ func (r *recovery) cut(g *segment, length int64, bad *damage, lost, intactFollow
 		zap.Int64("offset", bad.first), zap.Int64("byte", g.size), zap.Int64("bytes", length-g.size), cause(bad.cause),
 	}
 	if !intactFollows && (lost || errors.Is(bad.cause, errTorn)) {
-		s.log.Warn("ignoring an incomplete record batch at the end of a segment, left by an interrupted write", fields...)
+		p.log.Warn("ignoring an incomplete record batch at the end of a segment, left by an interrupted write", fields...)
 		return nil
 	}
-	s.report(r.p.problem(g.name, bad.String(), "end the segment before these bytes; keep the original in "+quarantineDir))
-	if s.meta.failure() == nil { // else nothing is written or deleted, and the next recovery is here again
-		kept, err := s.keepInQuarantine(g.name)
+	p.dir.report(r.p.problem(g.name, bad.String(), "end the segment before these bytes; keep the original in "+quarantineDir))
+	if p.meta.failure() == nil { // else nothing is written or deleted, and the next recovery is here again
+		kept, err := p.dir.keepInQuarantine(g.name)
 		fields = append(fields, zap.String("copy", kept), zap.NamedError("copy_error", err))
 		// Once the cut is stored, retention can delete the only copy of the intact batches.
 		if intactFollows && err != nil {
 			if !vfs.IsNoSpaceError(err) {
 				return err
 			}
-			s.meta.fail(err) // the store serves reads, and reopens when there is space
+			p.meta.fail(err) // the store serves reads, and reopens when there is space
 		}
 	}
 	if intactFollows {
-		s.log.Error("a segment has lost pages that were not known to be synced: the intact batches behind them are not served",
+		p.log.Error("a segment has lost pages that were not known to be synced: the intact batches behind them are not served",
 			append(fields, zap.Int64("intact_offset", bad.next), zap.Int64("intact_byte", bad.to))...)
 	} else {
-		s.log.Error("the end of a segment file is damaged: serving the records before it", fields...)
+		p.log.Error("the end of a segment file is damaged: serving the records before it", fields...)
 	}
 	return nil
 }

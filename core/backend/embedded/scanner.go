@@ -166,7 +166,7 @@ func (p *partition) locate(at place, offset int64) (int64, error) {
 	if err != nil {
 		return 0, err
 	}
-	h, err := p.store.files.acquire(&g.slot, g.name, false)
+	h, err := p.files.acquire(&g.slot, g.name, false)
 	if err != nil {
 		return 0, p.readError(g, from.pos, err)
 	}

@@ -112,7 +112,7 @@ func (p *partition) cursor(g *segment, offset int64) *cursor {
 // storedEntry returns the last index entry of a segment at or before an offset
 // that pebble has; its zero value stands for the beginning of the segment.
 func (p *partition) storedEntry(of segmentID, offset int64) (entry, error) {
-	it, err := p.store.meta.db.NewIter(&pebble.IterOptions{
+	it, err := p.meta.db.NewIter(&pebble.IterOptions{
 		LowerBound: numberKey(keyIndex, p.topic.id, p.index, of.base),
 		UpperBound: numberKey(keyIndex, p.topic.id, p.index, offset+1),
 	})
@@ -171,7 +171,7 @@ func (p *partition) readError(g *segment, pos int64, err error) error {
 		return err
 	}
 	if g.told.CompareAndSwap(false, true) {
-		p.store.log.Error("segment file cannot be read: check the disk, then restore the file from a backup or run kafka-gateway storage repair",
+		p.log.Error("segment file cannot be read: check the disk, then restore the file from a backup or run kafka-gateway storage repair",
 			zap.String("topic", p.topic.name), zap.Int32("partition", p.index), zap.String("file", g.name),
 			zap.Int64("byte", pos), cause(err))
 	}

@@ -32,7 +32,7 @@ func (p *partition) needsSync(g *segment) *pendingSync {
 	switch {
 	case g == nil:
 		return nil
-	case !p.store.cfg.Sync:
+	case !p.syncWrites:
 		return p.needsFlush()
 	}
 	return &pendingSync{p: p, g: g, size: g.size}
@@ -40,8 +40,8 @@ func (p *partition) needsSync(g *segment) *pendingSync {
 
 // awaitSyncs waits for all of them. Every partition gets its sync going before
 // the first is waited for.
-func (s *Store) awaitSyncs(ctx context.Context, syncs []*pendingSync) {
-	if !s.cfg.Sync {
+func awaitSyncs(ctx context.Context, syncs []*pendingSync, syncWrites bool) {
+	if !syncWrites {
 		awaitFlushes(syncs)
 		return
 	}
@@ -95,14 +95,14 @@ func (p *partition) startSync(g *segment, size int64) *syncRun {
 		p.syncing = run
 		// What is written from now on is for the next sync.
 		written := g.value()
-		p.store.keeper.wg.Go(func() { p.runSync(g, written, run) })
+		p.tasks.Go(func() { p.runSync(g, written, run) })
 	}
 	return p.syncing
 }
 
 // runSync brings a segment to the disk and shows its records to readers.
 func (p *partition) runSync(g *segment, written segmentValue, run *syncRun) {
-	err := p.store.syncSegment(g)
+	err := p.files.sync(g)
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	defer close(run.done)
@@ -112,13 +112,13 @@ func (p *partition) runSync(g *segment, written segmentValue, run *syncRun) {
 		return
 	}
 	if err != nil && !errors.Is(err, errFsync) {
-		run.openErr = p.store.diskError(fmt.Errorf("sync %s: %w", p.name(), err))
+		run.openErr = p.disk.writeError(fmt.Errorf("sync %s: %w", p.name(), err))
 		return
 	}
 	if err != nil {
 		// What the disk has is unknown now, and a second sync may falsely
 		// succeed: the files are read again at the next start.
-		p.store.log.Error("cannot sync a segment file to disk; the partition is offline until the gateway restarts",
+		p.log.Error("cannot sync a segment file to disk; the partition is offline until the gateway restarts",
 			zap.String("topic", p.topic.name), zap.Int32("partition", p.index), zap.String("file", g.name), cause(err))
 		p.fail(err)
 		return
@@ -126,13 +126,4 @@ func (p *partition) runSync(g *segment, written segmentValue, run *syncRun) {
 	g.show(written.size, written.maxTime)
 	p.end = max(p.end, written.next)
 	p.watchers.Wake()
-}
-
-func (s *Store) syncSegment(g *segment) error {
-	h, err := s.files.acquire(&g.slot, g.name, true)
-	if err != nil {
-		return err
-	}
-	defer h.release()
-	return fsyncError(h.SyncData())
 }

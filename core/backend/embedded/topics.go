@@ -1,13 +1,13 @@
 package embedded
 
 import (
-	"context"
-	"fmt"
 	"maps"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 
+	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/google/uuid"
 
 	"github.com/iggykafka/gateway/core/backend"
@@ -28,195 +28,169 @@ type topic struct {
 	partitions atomic.Pointer[[]*partition]
 }
 
-func (s *Store) newTopic(id uuid.UUID, v topicValue) *topic {
-	t := &topic{name: v.Name, id: id, dir: s.fs.PathJoin(s.dir, topicsDir, id.String())}
+func (t *topic) makeDir(files vfs.FS, sync bool) error {
+	if err := files.MkdirAll(t.dir, dirMode); err != nil {
+		return err
+	}
+	if sync {
+		if err := syncDir(files, files.PathDir(t.dir)); err != nil {
+			return err
+		}
+	}
+	t.made.Store(true)
+	return nil
+}
+
+// sizes returns the bytes of batches in each partition.
+func (t *topic) sizes() []int64 {
+	ps := *t.partitions.Load()
+	sizes := make([]int64, len(ps))
+	for i, p := range ps {
+		p.mu.Lock()
+		for _, g := range p.segments {
+			sizes[i] += g.size
+		}
+		p.mu.Unlock()
+	}
+	return sizes
+}
+
+// topicTable is the topics in memory.
+type topicTable struct {
+	*logStorage // for new partitions
+	configs     Resolver
+
+	// committing keeps a topic from being deleted while keys of it are written, such as
+	// committed offsets. Writers hold it shared.
+	committing sync.RWMutex
+
+	// mu guards the maps; the topics themselves change by their own rules.
+	mu     sync.RWMutex
+	byName map[string]*topic
+	byID   map[uuid.UUID]*topic
+	sorted []backend.Topic // what list returns; nil when it must be built
+}
+
+func newTopicTable(storage *logStorage, configs Resolver) *topicTable {
+	return &topicTable{logStorage: storage, configs: configs, byName: map[string]*topic{}, byID: map[uuid.UUID]*topic{}}
+}
+
+// partition finds a partition by its name.
+func (tt *topicTable) partition(id backend.Partition) (*partition, error) {
+	t, err := tt.get(id.Topic)
+	if err != nil {
+		return nil, err
+	}
+	ps := *t.partitions.Load()
+	if id.Index < 0 || int(id.Index) >= len(ps) {
+		return nil, backend.ErrUnknownPartition
+	}
+	return ps[id.Index], nil
+}
+
+func (tt *topicTable) get(id uuid.UUID) (*topic, error) {
+	tt.mu.RLock()
+	t := tt.byID[id]
+	tt.mu.RUnlock()
+	if t == nil {
+		return nil, backend.ErrUnknownTopic
+	}
+	return t, nil
+}
+
+// named returns the topic with a name, or nil.
+func (tt *topicTable) named(name string) *topic {
+	tt.mu.RLock()
+	defer tt.mu.RUnlock()
+	return tt.byName[name]
+}
+
+// all returns the topics that exist now, in no order.
+func (tt *topicTable) all() []*topic {
+	tt.mu.RLock()
+	defer tt.mu.RUnlock()
+	return slices.AppendSeq(make([]*topic, 0, len(tt.byID)), maps.Values(tt.byID))
+}
+
+// list describes all topics, sorted by name.
+func (tt *topicTable) list() []backend.Topic {
+	tt.mu.RLock()
+	sorted := tt.sorted
+	tt.mu.RUnlock()
+	if sorted != nil {
+		return slices.Clone(sorted)
+	}
+	tt.mu.Lock()
+	defer tt.mu.Unlock()
+	sorted = make([]backend.Topic, 0, len(tt.byID))
+	for _, t := range tt.byID {
+		sorted = append(sorted, *t.info.Load())
+	}
+	slices.SortFunc(sorted, func(a, b backend.Topic) int { return strings.Compare(a.Name, b.Name) })
+	tt.sorted = sorted
+	return slices.Clone(sorted)
+}
+
+func (tt *topicTable) add(t *topic) {
+	tt.mu.Lock()
+	defer tt.mu.Unlock()
+	tt.byName[t.name], tt.byID[t.id], tt.sorted = t, t, nil
+}
+
+func (tt *topicTable) remove(t *topic) {
+	tt.mu.Lock()
+	defer tt.mu.Unlock()
+	delete(tt.byName, t.name)
+	delete(tt.byID, t.id)
+	tt.sorted = nil
+}
+
+func (tt *topicTable) newTopic(id uuid.UUID, v topicValue) *topic {
+	t := &topic{name: v.Name, id: id, dir: tt.fs.PathJoin(tt.dir.path, topicsDir, id.String())}
 	t.partitions.Store(&[]*partition{})
-	s.grow(t, v.Partitions)
-	s.describe(t, v)
+	tt.grow(t, v.Partitions)
+	tt.describe(t, v)
 	return t
 }
 
 // describe publishes what callers see of the topic.
-func (s *Store) describe(t *topic, v topicValue) {
+func (tt *topicTable) describe(t *topic, v topicValue) {
 	t.info.Store(&backend.Topic{
 		Name: t.name, ID: t.id, Partitions: v.Partitions,
-		Overrides: v.Overrides, Config: s.configs.Resolve(v.Overrides),
+		Overrides: v.Overrides, Config: tt.configs.Resolve(v.Overrides),
 	})
 }
 
 // grow adds empty partitions.
-func (s *Store) grow(t *topic, total int32) {
+func (tt *topicTable) grow(t *topic, total int32) {
 	ps := slices.Clone(*t.partitions.Load())
 	more := make([]partition, int(total)-len(ps))
 	for i := range more {
-		more[i] = partition{store: s, topic: t, index: int32(len(ps))}
+		more[i] = partition{logStorage: tt.logStorage, topic: t, index: int32(len(ps))}
 		ps = append(ps, &more[i])
 	}
 	t.partitions.Store(&ps)
 }
 
-func (s *Store) storeTopic(t *topic, v topicValue) error {
-	b, err := v.encode()
-	if err != nil {
-		return fmt.Errorf("topic %s: %w", v.Name, err)
-	}
-	return s.meta.set(topicKey(keyTopic, t.id), b, durable)
+func (tt *topicTable) republish(t *topic, v topicValue) {
+	tt.describe(t, v)
+	tt.mu.Lock()
+	defer tt.mu.Unlock()
+	tt.sorted = nil
 }
 
-// Topic implements backend.Topics.
-func (s *Store) Topic(_ context.Context, name string) (backend.Topic, error) {
-	if err := s.enter(); err != nil {
-		return backend.Topic{}, err
+// scheduleFlushes applies flush.ms to the unsynced records that a topic has already,
+// after a recovery or a change of its configs.
+func (tt *topicTable) scheduleFlushes(t *topic) {
+	ms := t.info.Load().Config.FlushMs
+	if ms == 0 || tt.syncWrites {
+		return
 	}
-	defer s.life.RUnlock()
-	s.mu.RLock()
-	t := s.byName[name]
-	s.mu.RUnlock()
-	if t == nil {
-		return backend.Topic{}, backend.ErrUnknownTopic
-	}
-	return *t.info.Load(), nil
-}
-
-// TopicByID implements backend.Topics.
-func (s *Store) TopicByID(_ context.Context, id uuid.UUID) (backend.Topic, error) {
-	if err := s.enter(); err != nil {
-		return backend.Topic{}, err
-	}
-	defer s.life.RUnlock()
-	t, err := s.topicByID(id)
-	if err != nil {
-		return backend.Topic{}, err
-	}
-	return *t.info.Load(), nil
-}
-
-// AllTopics implements backend.Topics.
-func (s *Store) AllTopics(context.Context) ([]backend.Topic, error) {
-	if err := s.enter(); err != nil {
-		return nil, err
-	}
-	defer s.life.RUnlock()
-	s.mu.RLock()
-	sorted := s.sorted
-	s.mu.RUnlock()
-	if sorted != nil {
-		return slices.Clone(sorted), nil
-	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	sorted = make([]backend.Topic, 0, len(s.byID))
-	for _, t := range s.byID {
-		sorted = append(sorted, *t.info.Load())
-	}
-	slices.SortFunc(sorted, func(a, b backend.Topic) int { return strings.Compare(a.Name, b.Name) })
-	s.sorted = sorted
-	return slices.Clone(sorted), nil
-}
-
-// CreateTopic implements backend.Topics.
-func (s *Store) CreateTopic(_ context.Context, n backend.NewTopic) (backend.Topic, error) {
-	if err := s.enter(); err != nil {
-		return backend.Topic{}, err
-	}
-	defer s.life.RUnlock()
-	s.admin.Lock()
-	defer s.admin.Unlock()
-	s.mu.RLock()
-	present := s.byName[n.Name]
-	s.mu.RUnlock()
-	if present != nil {
-		return backend.Topic{}, backend.ErrTopicExists
-	}
-	if n.Partitions < 1 {
-		return backend.Topic{}, backend.ErrPartitionCount
-	}
-	if err := s.mayGrow(n.Partitions); err != nil {
-		return backend.Topic{}, err
-	}
-	v := topicValue{Name: n.Name, Partitions: n.Partitions, Overrides: maps.Clone(n.Overrides)}
-	t := s.newTopic(uuid.New(), v)
-	if err := s.storeTopic(t, v); err != nil {
-		return backend.Topic{}, err
-	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.byName[t.name], s.byID[t.id], s.sorted = t, t, nil
-	s.partitions += int(n.Partitions)
-	return *t.info.Load(), nil
-}
-
-// mayGrow returns why there cannot be so many more partitions; admin is held.
-func (s *Store) mayGrow(more int32) error {
-	if s.partitions+int(more) > partitionsMax {
-		return fmt.Errorf("%w: the limit is %d partitions across all topics", backend.ErrTooManyTopics, partitionsMax)
-	}
-	return s.keeper.room()
-}
-
-// changeTopic runs change while no topic is created, changed or deleted elsewhere.
-func (s *Store) changeTopic(id uuid.UUID, change func(*topic) error) error {
-	if err := s.enter(); err != nil {
-		return err
-	}
-	defer s.life.RUnlock()
-	s.admin.Lock()
-	defer s.admin.Unlock()
-	t, err := s.topicByID(id)
-	if err != nil {
-		return err
-	}
-	return change(t)
-}
-
-// GrowTopic implements backend.Topics.
-func (s *Store) GrowTopic(_ context.Context, id uuid.UUID, total int32) error {
-	return s.changeTopic(id, func(t *topic) error {
-		info := t.info.Load()
-		if total <= info.Partitions {
-			return backend.ErrPartitionCount
+	for _, p := range *t.partitions.Load() {
+		p.w.Lock()
+		if p.unsynced {
+			p.ensureFlusher().after(ms)
 		}
-		if err := s.mayGrow(total - info.Partitions); err != nil {
-			return err
-		}
-		v := topicValue{Name: t.name, Partitions: total, Overrides: info.Overrides}
-		if err := s.storeTopic(t, v); err != nil {
-			return err
-		}
-		// Partitions first: nobody may be told of one that cannot be found.
-		s.grow(t, total)
-		s.partitions += int(total - info.Partitions)
-		s.republish(t, v)
-		return nil
-	})
-}
-
-// AlterTopic implements backend.Topics.
-func (s *Store) AlterTopic(_ context.Context, id uuid.UUID, change func(map[string]string) (map[string]string, error)) error {
-	return s.changeTopic(id, func(t *topic) error {
-		info := t.info.Load()
-		overrides, err := change(info.Overrides)
-		if err != nil {
-			return err
-		}
-		if maps.Equal(overrides, info.Overrides) {
-			return nil
-		}
-		// It is accepted on a full disk, because it may lower the retention.
-		defer s.hurryIfFull()
-		v := topicValue{Name: t.name, Partitions: info.Partitions, Overrides: maps.Clone(overrides)}
-		if err := s.storeTopic(t, v); err != nil {
-			return err
-		}
-		s.republish(t, v)
-		s.scheduleFlushes(t)
-		return nil
-	})
-}
-
-func (s *Store) republish(t *topic, v topicValue) {
-	s.describe(t, v)
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.sorted = nil
+		p.w.Unlock()
+	}
 }

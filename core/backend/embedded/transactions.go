@@ -1,16 +1,10 @@
 package embedded
 
 import (
-	"context"
-	"maps"
-	"slices"
-
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/internal/txnindex"
 	"github.com/iggykafka/gateway/core/record"
 )
-
-var _ backend.Transactions = (*Store)(nil)
 
 // transactions is the transactional state of a partition. Changing it takes both of the
 // partition's locks; reading it takes either.
@@ -60,16 +54,7 @@ func (p *partition) id() backend.Partition {
 	return backend.Partition{Topic: p.topic.id, Index: p.index}
 }
 
-// GuardAppend implements backend.Transactions.
-func (s *Store) GuardAppend(_ context.Context, w backend.TransactionalWrite) (backend.Guard, error) {
-	if err := s.enter(); err != nil {
-		return backend.Guard{}, err
-	}
-	defer s.life.RUnlock()
-	p, err := s.partition(w.Partition)
-	if err != nil {
-		return backend.Guard{}, err
-	}
+func (p *partition) guardAppend(w backend.TransactionalWrite) (backend.Guard, error) {
 	p.w.Lock()
 	defer p.w.Unlock()
 	p.mu.Lock()
@@ -77,30 +62,7 @@ func (s *Store) GuardAppend(_ context.Context, w backend.TransactionalWrite) (ba
 	if err := p.usable(); err != nil {
 		return backend.Guard{}, err
 	}
-	return p.ensureTransactions().Guard(w, s.ms())
-}
-
-// WriteMarkers implements backend.Transactions. Markers may use the disk space that
-// records leave to metadata, so that transactions can end on a full disk.
-func (s *Store) WriteMarkers(ctx context.Context, markers []backend.Marker) []error {
-	results := s.appendAll(ctx, len(markers), func(i int) (backend.Appended, *pendingSync) {
-		p, err := s.partition(markers[i].Partition)
-		if err == nil {
-			err = ctx.Err()
-		}
-		if err == nil {
-			err = s.keeper.roomForMetadata()
-		}
-		if err != nil {
-			return refused(err), nil
-		}
-		return p.appendMarker(markers[i])
-	})
-	errs := make([]error, len(results))
-	for i := range results {
-		errs[i] = results[i].Err
-	}
-	return errs
+	return p.ensureTransactions().Guard(w, p.clock.ms())
 }
 
 // appendMarker writes one marker. It returns the sync to wait for, if any.
@@ -110,7 +72,7 @@ func (p *partition) appendMarker(m backend.Marker) (backend.Appended, *pendingSy
 	if err := p.checkUsable(); err != nil {
 		return refused(err), nil
 	}
-	now := p.store.ms()
+	now := p.clock.ms()
 	b, err := p.txnIndex().CheckMarker(m, now)
 	if err != nil {
 		return refused(err), nil
@@ -127,61 +89,6 @@ func (p *partition) expireTransactional(now, expiration int64) {
 	expired := p.txns.Expire(now, expiration)
 	p.mu.Unlock()
 	if expired && p.txns.logged() {
-		p.store.keeper.note(p, 0)
+		p.checkpoints.note(p, 0)
 	}
-}
-
-// Stable implements backend.Transactions.
-func (s *Store) Stable(_ context.Context, id backend.Partition) (stable backend.Stable, err error) {
-	err = s.inspect(id, func(p *partition) { stable = p.stable() })
-	return stable, err
-}
-
-// TransactionalProducers implements backend.Transactions.
-func (s *Store) TransactionalProducers(_ context.Context, id backend.Partition) (all []backend.TransactionalProducer, err error) {
-	err = s.inspect(id, func(p *partition) {
-		all = p.txnIndex().Describe(id, s.ms(), s.opts.ProducerExpiration.Milliseconds())
-	})
-	return all, err
-}
-
-// inspect calls read with the mu of a usable partition held.
-func (s *Store) inspect(id backend.Partition, read func(*partition)) error {
-	if err := s.enter(); err != nil {
-		return err
-	}
-	defer s.life.RUnlock()
-	p, err := s.partition(id)
-	if err != nil {
-		return err
-	}
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if err := p.usable(); err != nil {
-		return err
-	}
-	read(p)
-	return nil
-}
-
-// OpenTransactions implements backend.Transactions. It leaves out offline partitions.
-func (s *Store) OpenTransactions(context.Context) ([]backend.TransactionalProducer, error) {
-	if err := s.enter(); err != nil {
-		return nil, err
-	}
-	defer s.life.RUnlock()
-	s.mu.RLock()
-	topics := slices.Collect(maps.Values(s.byID))
-	s.mu.RUnlock()
-	var all []backend.TransactionalProducer
-	for _, t := range topics {
-		for _, p := range *t.partitions.Load() {
-			p.mu.Lock()
-			if p.usable() == nil {
-				all = append(all, p.txnIndex().Open(p.id())...)
-			}
-			p.mu.Unlock()
-		}
-	}
-	return all, nil
 }

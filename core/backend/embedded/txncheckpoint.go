@@ -68,7 +68,7 @@ func (p *partition) saveTransactions(b *pebble.Batch, synced bool) error {
 // keeps about one later point for each segment that is not on disk yet. w and mu are held.
 func (p *partition) advanceRewind(synced bool) rewindPoint {
 	t, durable := p.txns, p.durable
-	if synced || p.store.cfg.Sync {
+	if synced || p.syncWrites {
 		durable = p.end
 	}
 	last, g := t.rewinds[len(t.rewinds)-1], p.last()
@@ -115,29 +115,30 @@ func (r *recovery) transactions() (changed bool, _ error) {
 	if saved == nil {
 		return false, nil
 	}
-	if err := p.store.meta.raiseLayout(layoutTransactions); err != nil {
+	if err := p.meta.raiseLayout(layoutTransactions); err != nil {
 		return false, err
 	}
 	index, err := txnindex.Restore(saved.producers, saved.aborted)
 	if err != nil {
 		return false, err
 	}
-	rewind, now := rewindPoint{saved.rewind.end, min(saved.rewind.from, p.next)}, p.store.ms()
+	rewind, now := rewindPoint{saved.rewind.end, min(saved.rewind.from, p.next)}, p.clock.ms()
 	whole := p.next < rewind.end || p.start < saved.trimmed || len(r.substitute) > 0
 	if whole {
 		rewind = rewindPoint{from: p.start}
 	}
 	if whole || p.next < saved.next {
-		err = index.Rebuild(p.next, now, func(apply func(*record.Batch)) error { return p.replay(rewind.from, apply) })
+		err = index.Rebuild(p.next, now, func(apply func(*record.Batch)) error { return r.replay(rewind.from, apply) })
 	} else {
-		err = p.replay(saved.next, func(b *record.Batch) { index.Apply(b, now) })
+		err = r.replay(saved.next, func(b *record.Batch) { index.Apply(b, now) })
 	}
 	p.txns = &transactions{Index: index, trimmed: saved.trimmed, rewinds: []rewindPoint{rewind}}
 	return whole || p.next != saved.next, err
 }
 
 // replay passes the intact batches that end at or after an offset to apply, in order.
-func (p *partition) replay(from int64, apply func(*record.Batch)) error {
+func (r *recovery) replay(from int64, apply func(*record.Batch)) error {
+	p := r.p
 	for _, g := range p.segments[p.find(from):] {
 		if g.next <= from {
 			continue

@@ -33,21 +33,22 @@ func Verify(ctx context.Context, cfg Config, opts Options) (Report, error) {
 		return Report{}, err
 	}
 	defer s.abandon()
-	files, err := s.planMetaRepair()
+	files, err := metaRepair{s.metaOpener()}.plan()
 	if err != nil {
 		return Report{}, err
 	}
 	if files == nil {
-		files = s.fs
+		files = s.dir.fs
 	}
 	// Recovery runs in memory, on the metadata as a repair would leave it.
-	if s.meta, err = openMeta(s.fs.PathJoin(s.dir, metaDir), files, dryRun, s.log, s.space.releaseBallast); err != nil {
-		return Report{}, s.unreadable(err)
+	m, err := openMeta(s.dir.fs.PathJoin(s.dir.path, metaDir), files, dryRun, s.log, s.dir.space.releaseBallast)
+	if err != nil {
+		return Report{}, s.dir.unreadable(err)
 	}
-	if err := s.loadAll(ctx); err != nil {
+	if err := s.load(ctx, m); err != nil {
 		return Report{}, err
 	}
-	return s.checkSegments(ctx, func(*partition, *segment) error { return nil })
+	return checkSegments(ctx, s.dir, s.topics.all(), func(*partition, *segment) error { return nil })
 }
 
 // noConfigs is the Resolver of a store that applies neither retention nor compaction.
@@ -62,17 +63,18 @@ func lockOffline(cfg Config, opts Options) (*Store, error) {
 	}
 	cfg.Sync, opts.Log = false, zap.NewNop()
 	s := New(cfg, noConfigs{}, opts)
-	s.problems, s.files = &problemList{}, &files{fs: s.fs, limit: cfg.OpenFiles, ranges: &s.ranges}
-	if _, err := s.fs.Stat(s.fs.PathJoin(s.dir, topicsDir)); errors.Is(err, fs.ErrNotExist) && !exists(s.fs, s.fs.PathJoin(s.dir, metaDir)) {
+	d := s.dir
+	d.problems = &problemList{}
+	if _, err := d.fs.Stat(d.fs.PathJoin(d.path, topicsDir)); errors.Is(err, fs.ErrNotExist) && !exists(d.fs, d.fs.PathJoin(d.path, metaDir)) {
 		return nil, fmt.Errorf("storage.dir %s contains no store", cfg.Dir)
 	}
-	return s, s.takeDir()
+	return s, d.take()
 }
 
 // checkSegments reads every batch, and calls damaged for segments with invalid ones.
-func (s *Store) checkSegments(ctx context.Context, damaged func(*partition, *segment) error) (Report, error) {
-	report := Report{Topics: len(s.byID)}
-	for _, t := range s.byID {
+func checkSegments(ctx context.Context, dir *dataDir, topics []*topic, damaged func(*partition, *segment) error) (Report, error) {
+	report := Report{Topics: len(topics)}
+	for _, t := range topics {
 		for _, p := range *t.partitions.Load() {
 			if p.fault != nil {
 				return Report{}, p.fault
@@ -85,7 +87,7 @@ func (s *Store) checkSegments(ctx context.Context, damaged func(*partition, *seg
 					return nil
 				}, func(bad *damage) {
 					found = true
-					s.report(p.problem(g.name, bad.String(), "rewrite the segment without these offsets; keep the original in "+quarantineDir))
+					dir.report(p.problem(g.name, bad.String(), "rewrite the segment without these offsets; keep the original in "+quarantineDir))
 				})
 				if err == nil && found {
 					err = damaged(p, g)
@@ -96,7 +98,7 @@ func (s *Store) checkSegments(ctx context.Context, damaged func(*partition, *seg
 			}
 		}
 	}
-	report.Problems = s.problems.all
+	report.Problems = dir.problems.all
 	slices.SortStableFunc(report.Problems, func(a, b Problem) int { return cmp.Compare(a.Path, b.Path) })
 	return report, nil
 }
@@ -108,7 +110,7 @@ func (p *partition) scanSegment(ctx context.Context, g *segment, intact func(*re
 
 // scanSegmentFrom is scanSegment from an index entry on.
 func (p *partition) scanSegmentFrom(ctx context.Context, g *segment, from entry, intact func(*record.Batch) error, damaged func(*damage)) error {
-	file, err := p.store.fs.Open(g.name)
+	file, err := p.fs.Open(g.name)
 	if err != nil {
 		return err
 	}

@@ -27,7 +27,7 @@ var walkBuffers = sync.Pool{New: func() any { return new([walkStep]byte) }}
 
 // walker begins at a position where a batch begins. The caller closes it.
 func (p *partition) walker(g *segment, from, limit int64) (*walker, error) {
-	h, err := p.store.files.acquire(&g.slot, g.name, false)
+	h, err := p.files.acquire(&g.slot, g.name, false)
 	if err != nil {
 		return nil, p.readError(g, from, err)
 	}

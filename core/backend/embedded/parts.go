@@ -1,0 +1,82 @@
+package embedded
+
+import (
+	"context"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+	"go.uber.org/zap"
+)
+
+// clock is Options.Now.
+type clock func() time.Time
+
+func (c clock) ms() int64 { return c().UnixMilli() }
+
+// logStorage is what a log is stored with. All partitions share it, and so do the parts that
+// change their files. It is immutable, and leads neither to the Store nor to the topic table.
+type logStorage struct {
+	dir         *dataDir
+	fs          vfs.FS
+	meta        *meta
+	files       *files
+	disk        *diskGuard
+	remover     *fileRemover
+	checkpoints *checkpointer
+	tasks       *tasks
+	flushing    chan struct{} // a semaphore for the partitions that are being flushed
+	log         *zap.Logger
+	clock       clock
+
+	syncWrites         bool  // Config.Sync
+	producerExpiration int64 // in ms
+}
+
+// parts are the components of an open store. They all depend on the open metadata, so a
+// reopening replaces them together.
+type parts struct {
+	meta        *meta // nil after a failed recovery
+	files       *files
+	disk        *diskGuard
+	checkpoints *checkpointer
+	topics      *topicTable
+	admin       *topicAdmin
+	offsets     *offsetStore
+	groups      groupStore
+	entries     entryStore
+	retention   *retention
+	replacer    *segmentReplacer
+	keeper      *keeper
+}
+
+// load builds the parts over the open metadata, from the bottom up, and recovers their state.
+func (s *Store) load(ctx context.Context, m *meta) error {
+	dir, wake := s.dir, make(signal, 1)
+	files := &files{fs: dir.fs, limit: s.cfg.OpenFiles, ranges: &s.ranges}
+	disk := &diskGuard{dir: dir, meta: m, wake: wake}
+	checkpoints := &checkpointer{dir: dir, meta: m, files: files, wake: wake, syncWrites: s.cfg.Sync}
+	tasks := &tasks{quit: make(chan struct{})}
+	storage := &logStorage{
+		dir: dir, fs: dir.fs, meta: m, files: files, disk: disk, checkpoints: checkpoints, tasks: tasks,
+		remover:  &fileRemover{fs: dir.fs, root: dir.path, meta: m, disk: disk},
+		flushing: make(chan struct{}, concurrentFlushes), log: s.log, clock: s.opts.Now,
+		syncWrites: s.cfg.Sync, producerExpiration: s.opts.ProducerExpiration.Milliseconds(),
+	}
+	topics := newTopicTable(storage, s.configs)
+	s.parts = parts{
+		meta: m, files: files, disk: disk, checkpoints: checkpoints, topics: topics,
+		admin:     &topicAdmin{logStorage: storage, topics: topics, configs: s.configs},
+		offsets:   &offsetStore{meta: m, topics: topics, disk: disk, tasks: tasks, log: s.log, groupLocks: newGroupLocks(), room: s.offsetRoom},
+		groups:    groupStore{meta: m, disk: disk},
+		entries:   entryStore{meta: m, disk: disk},
+		retention: &retention{logStorage: storage, topics: topics},
+		replacer:  &segmentReplacer{logStorage: storage, topics: topics},
+	}
+	s.offsets.counter = s.offsets.countOffsets
+	s.keeper = &keeper{
+		meta: m, disk: disk, checkpoints: checkpoints, retention: s.retention, topics: topics, tasks: tasks,
+		compactor: &compactor{logStorage: storage, topics: topics, replacer: s.replacer, limits: s.cfg.Compaction, keyLimit: s.keyLimit},
+		log:       s.log, retentionInterval: s.cfg.RetentionInterval, wake: wake,
+	}
+	return (&loader{logStorage: storage, topics: topics, admin: s.admin, identity: &s.identity, bootID: s.opts.BootID}).loadAll(ctx)
+}

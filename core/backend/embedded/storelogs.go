@@ -1,0 +1,326 @@
+package embedded
+
+import (
+	"context"
+	"errors"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+	"github.com/google/uuid"
+
+	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/backend/watch"
+	"github.com/iggykafka/gateway/core/record"
+	"github.com/iggykafka/gateway/internal/common/rangelog"
+	"github.com/iggykafka/gateway/internal/util/filerange"
+)
+
+var (
+	_ backend.LeaderEpochs = (*Store)(nil)
+	_ backend.Transactions = (*Store)(nil)
+)
+
+// Append implements backend.Logs.
+func (s *Store) Append(ctx context.Context, batches []backend.Append) []backend.Appended {
+	return s.appendAll(ctx, len(batches), func(i int) (backend.Appended, *pendingSync) {
+		a := &batches[i]
+		p, err := s.topics.partition(a.Partition)
+		if err == nil {
+			err = ctx.Err()
+		}
+		if err == nil {
+			err = s.disk.room()
+		}
+		var batch *record.Batch
+		if err == nil {
+			batch, err = s.recompressor.inTopicCodec(ctx, p.topic, &a.Batch)
+		}
+		if err != nil {
+			return refused(err), nil
+		}
+		return p.append(batch, a.Guard, a.Follows)
+	})
+}
+
+// Concurrency implements backend.Concurrent. Appends overlap while they wait for the disk.
+func (s *Store) Concurrency(self backend.Logs) backend.Concurrency {
+	own, _ := self.(*Store)
+	return backend.Concurrency{Appends: own == s}
+}
+
+// appendAll calls write for each of n batches. All are written first, then all wait
+// for the disk together, if at all.
+func (s *Store) appendAll(ctx context.Context, n int, write func(i int) (backend.Appended, *pendingSync)) []backend.Appended {
+	out := make([]backend.Appended, n)
+	if err := s.enter(); err != nil {
+		for i := range out {
+			out[i] = refused(err)
+		}
+		return out
+	}
+	defer s.life.RUnlock()
+	var syncs []*pendingSync
+	for i := range out {
+		var wait *pendingSync
+		if out[i], wait = write(i); wait != nil {
+			wait.result = &out[i]
+			syncs = append(syncs, wait)
+		}
+	}
+	if len(syncs) > 0 {
+		backend.Queued(ctx)
+	}
+	awaitSyncs(ctx, syncs, s.cfg.Sync)
+	return out
+}
+
+// Read implements backend.Logs.
+func (s *Store) Read(_ context.Context, r backend.Read) ([]byte, backend.Bounds, error) {
+	p, err := s.enterPartition(r.Partition)
+	if err != nil {
+		return nil, backend.Bounds{}, err
+	}
+	defer s.life.RUnlock()
+	return p.read(r)
+}
+
+// Available implements backend.Logs.
+func (s *Store) Available(_ context.Context, id backend.Partition, offset, most int64) (int64, backend.Bounds, error) {
+	p, err := s.enterPartition(id)
+	if err != nil {
+		return 0, backend.Bounds{}, err
+	}
+	defer s.life.RUnlock()
+	return p.available(offset, most)
+}
+
+// RangeReader is for the gateway's Fetch handler, which sends large reads with sendfile.
+func (s *Store) RangeReader(self backend.Logs) rangelog.Reader {
+	// Another file system may store other bytes than it returns.
+	if own, _ := self.(*Store); own != s || s.dir.fs != vfs.Default || !filerange.Supported {
+		return nil
+	}
+	return s.readRange
+}
+
+// readRange implements rangelog.Reader.
+func (s *Store) readRange(_ context.Context, id backend.Partition, offset int64, maxBytes int) (b rangelog.Batches, ok bool) {
+	if maxBytes < minRange || s.ranges.disabled.Load() || s.enter() != nil {
+		return b, false
+	}
+	defer s.life.RUnlock()
+	p, err := s.topics.partition(id)
+	if err != nil {
+		return b, false
+	}
+	return s.ranges.read(p, offset, maxBytes)
+}
+
+// Watch implements backend.Logs.
+func (s *Store) Watch(ps []backend.Partition) (<-chan struct{}, func()) {
+	w := watch.New()
+	if s.enter() != nil {
+		return w, func() {}
+	}
+	defer s.life.RUnlock()
+	var watched []*partition
+	for _, id := range ps {
+		p, err := s.topics.partition(id)
+		if err != nil {
+			continue
+		}
+		p.watchers.Add(w)
+		p.mu.Lock()
+		if p.gone {
+			w.Wake()
+		}
+		p.mu.Unlock()
+		watched = append(watched, p)
+	}
+	return w, func() {
+		for _, p := range watched {
+			p.watchers.Remove(w)
+		}
+	}
+}
+
+// OnChange implements backend.WatchCallbacks.
+func (s *Store) OnChange(id backend.Partition, grown <-chan struct{}, changed func()) bool {
+	if s.enter() != nil {
+		return false
+	}
+	defer s.life.RUnlock()
+	p, err := s.topics.partition(id)
+	return err == nil && p.watchers.OnWake(grown, changed)
+}
+
+// Bounds implements backend.Logs.
+func (s *Store) Bounds(_ context.Context, id backend.Partition) (backend.Bounds, error) {
+	p, err := s.enterPartition(id)
+	if err != nil {
+		return backend.Bounds{}, err
+	}
+	defer s.life.RUnlock()
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.bounds(), p.usable()
+}
+
+// FindTime implements backend.Logs.
+func (s *Store) FindTime(ctx context.Context, id backend.Partition, ms int64) (backend.Found, error) {
+	p, err := s.enterPartition(id)
+	if err != nil {
+		return notFound, err
+	}
+	defer s.life.RUnlock()
+	return timeSearch{p}.first(ctx, ms)
+}
+
+// FindMaxTime implements backend.Logs.
+func (s *Store) FindMaxTime(ctx context.Context, id backend.Partition) (backend.Found, error) {
+	p, err := s.enterPartition(id)
+	if err != nil {
+		return notFound, err
+	}
+	defer s.life.RUnlock()
+	return timeSearch{p}.newest(ctx)
+}
+
+// DescribeProducers implements backend.Logs.
+func (s *Store) DescribeProducers(_ context.Context, id backend.Partition) ([]backend.ProducerState, error) {
+	p, err := s.enterPartition(id)
+	if err != nil {
+		return nil, err
+	}
+	defer s.life.RUnlock()
+	return p.describeProducers()
+}
+
+// LeaderEpoch implements backend.LeaderEpochs.
+func (s *Store) LeaderEpoch(id uuid.UUID) int32 {
+	if s.enter() != nil {
+		return 0
+	}
+	defer s.life.RUnlock()
+	t, err := s.topics.get(id)
+	if err != nil {
+		return 0
+	}
+	return t.epoch
+}
+
+// EpochAt implements backend.LeaderEpochs.
+func (s *Store) EpochAt(_ context.Context, id backend.Partition, offset int64) (int32, error) {
+	p, err := s.enterPartition(id)
+	if err != nil {
+		return -1, err
+	}
+	defer s.life.RUnlock()
+	return p.epochAt(offset)
+}
+
+// EpochEnd implements backend.LeaderEpochs.
+func (s *Store) EpochEnd(ctx context.Context, id backend.Partition, epoch int32) (backend.EpochEnd, error) {
+	p, err := s.enterPartition(id)
+	if err != nil {
+		return backend.EpochEnd{}, err
+	}
+	defer s.life.RUnlock()
+	for {
+		end, err := p.epochEnd(ctx, epoch)
+		if !errors.Is(err, backend.ErrOffsetOutOfRange) { // else retention moved the log start
+			return end, err
+		}
+	}
+}
+
+// GuardAppend implements backend.Transactions.
+func (s *Store) GuardAppend(_ context.Context, w backend.TransactionalWrite) (backend.Guard, error) {
+	p, err := s.enterPartition(w.Partition)
+	if err != nil {
+		return backend.Guard{}, err
+	}
+	defer s.life.RUnlock()
+	return p.guardAppend(w)
+}
+
+// WriteMarkers implements backend.Transactions. Markers may use the disk space that
+// records leave to metadata, so that transactions can end on a full disk.
+func (s *Store) WriteMarkers(ctx context.Context, markers []backend.Marker) []error {
+	results := s.appendAll(ctx, len(markers), func(i int) (backend.Appended, *pendingSync) {
+		p, err := s.topics.partition(markers[i].Partition)
+		if err == nil {
+			err = ctx.Err()
+		}
+		if err == nil {
+			err = s.disk.roomForMetadata()
+		}
+		if err != nil {
+			return refused(err), nil
+		}
+		return p.appendMarker(markers[i])
+	})
+	errs := make([]error, len(results))
+	for i := range results {
+		errs[i] = results[i].Err
+	}
+	return errs
+}
+
+// Stable implements backend.Transactions.
+func (s *Store) Stable(_ context.Context, id backend.Partition) (stable backend.Stable, err error) {
+	err = s.inspect(id, func(p *partition) { stable = p.stable() })
+	return stable, err
+}
+
+// TransactionalProducers implements backend.Transactions.
+func (s *Store) TransactionalProducers(_ context.Context, id backend.Partition) (all []backend.TransactionalProducer, err error) {
+	err = s.inspect(id, func(p *partition) {
+		all = p.txnIndex().Describe(id, p.clock.ms(), p.producerExpiration)
+	})
+	return all, err
+}
+
+// inspect calls read with the mu of a usable partition held.
+func (s *Store) inspect(id backend.Partition, read func(*partition)) error {
+	p, err := s.enterPartition(id)
+	if err != nil {
+		return err
+	}
+	defer s.life.RUnlock()
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if err := p.usable(); err != nil {
+		return err
+	}
+	read(p)
+	return nil
+}
+
+// OpenTransactions implements backend.Transactions. It leaves out offline partitions.
+func (s *Store) OpenTransactions(context.Context) ([]backend.TransactionalProducer, error) {
+	if err := s.enter(); err != nil {
+		return nil, err
+	}
+	defer s.life.RUnlock()
+	var all []backend.TransactionalProducer
+	for _, t := range s.topics.all() {
+		for _, p := range *t.partitions.Load() {
+			p.mu.Lock()
+			if p.usable() == nil {
+				all = append(all, p.txnIndex().Open(p.id())...)
+			}
+			p.mu.Unlock()
+		}
+	}
+	return all, nil
+}
+
+// DeleteRecords implements backend.Logs. The new start is written before the
+// answer; files that lie below it whole go at once, or with the next retention.
+func (s *Store) DeleteRecords(_ context.Context, id backend.Partition, before int64) (int64, error) {
+	if err := s.enter(); err != nil {
+		return -1, err
+	}
+	defer s.life.RUnlock()
+	return s.retention.deleteRecords(id, before)
+}

@@ -1,0 +1,145 @@
+package embedded
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"sync"
+
+	"github.com/google/uuid"
+	"go.uber.org/zap"
+
+	"github.com/iggykafka/gateway/core/backend"
+)
+
+// topicAdmin creates, changes and deletes topics, one at a time. It stores each change before
+// the table shows it.
+type topicAdmin struct {
+	*logStorage
+	topics  *topicTable
+	configs Resolver
+
+	mu         sync.Mutex // held during a change
+	partitions int        // of all topics
+}
+
+// loadTopics reads the topics and removes what is left of deleted ones.
+func (a *topicAdmin) loadTopics() error {
+	var doomed []uuid.UUID
+	err := a.meta.scan(plainKey(keyDoomed), func(key, _ []byte) error {
+		if len(key) != 17 {
+			return errValue
+		}
+		doomed = append(doomed, uuid.UUID(key[1:]))
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	for _, id := range doomed {
+		if err := a.remover.removeTopic(id); err != nil {
+			a.log.Warn("files of a deleted topic cannot be removed", zap.Stringer("id", id), cause(err))
+		}
+	}
+	return a.meta.scan(plainKey(keyTopic), func(key, value []byte) error {
+		v, err := decodeTopic(value)
+		if err != nil || len(key) != 17 || v.Partitions < 1 {
+			return errors.Join(errValue, err)
+		}
+		a.topics.add(a.topics.newTopic(uuid.UUID(key[1:]), v))
+		a.partitions += int(v.Partitions)
+		return nil
+	})
+}
+
+func (a *topicAdmin) create(n backend.NewTopic) (backend.Topic, error) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.topics.named(n.Name) != nil {
+		return backend.Topic{}, backend.ErrTopicExists
+	}
+	if n.Partitions < 1 {
+		return backend.Topic{}, backend.ErrPartitionCount
+	}
+	if err := a.mayGrow(n.Partitions); err != nil {
+		return backend.Topic{}, err
+	}
+	v := topicValue{Name: n.Name, Partitions: n.Partitions, Overrides: maps.Clone(n.Overrides)}
+	t := a.topics.newTopic(uuid.New(), v)
+	if err := a.storeTopic(t, v); err != nil {
+		return backend.Topic{}, err
+	}
+	a.topics.add(t)
+	a.partitions += int(n.Partitions)
+	return *t.info.Load(), nil
+}
+
+// mayGrow returns why there cannot be so many more partitions; mu is held.
+func (a *topicAdmin) mayGrow(more int32) error {
+	if a.partitions+int(more) > partitionsMax {
+		return fmt.Errorf("%w: the limit is %d partitions across all topics", backend.ErrTooManyTopics, partitionsMax)
+	}
+	return a.disk.room()
+}
+
+func (a *topicAdmin) storeTopic(t *topic, v topicValue) error {
+	b, err := v.encode()
+	if err != nil {
+		return fmt.Errorf("topic %s: %w", v.Name, err)
+	}
+	return a.meta.set(topicKey(keyTopic, t.id), b, durable)
+}
+
+// changeTopic runs change while no topic is created, changed or deleted elsewhere.
+func (a *topicAdmin) changeTopic(id uuid.UUID, change func(*topic) error) error {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	t, err := a.topics.get(id)
+	if err != nil {
+		return err
+	}
+	return change(t)
+}
+
+func (a *topicAdmin) addPartitions(id uuid.UUID, total int32) error {
+	return a.changeTopic(id, func(t *topic) error {
+		info := t.info.Load()
+		if total <= info.Partitions {
+			return backend.ErrPartitionCount
+		}
+		if err := a.mayGrow(total - info.Partitions); err != nil {
+			return err
+		}
+		v := topicValue{Name: t.name, Partitions: total, Overrides: info.Overrides}
+		if err := a.storeTopic(t, v); err != nil {
+			return err
+		}
+		// Partitions first: nobody may be told of one that cannot be found.
+		a.topics.grow(t, total)
+		a.partitions += int(total - info.Partitions)
+		a.topics.republish(t, v)
+		return nil
+	})
+}
+
+func (a *topicAdmin) alter(id uuid.UUID, change func(map[string]string) (map[string]string, error)) error {
+	return a.changeTopic(id, func(t *topic) error {
+		info := t.info.Load()
+		overrides, err := change(info.Overrides)
+		if err != nil {
+			return err
+		}
+		if maps.Equal(overrides, info.Overrides) {
+			return nil
+		}
+		// It is accepted on a full disk, because it may lower the retention.
+		defer a.disk.hurryIfFull()
+		v := topicValue{Name: t.name, Partitions: info.Partitions, Overrides: maps.Clone(overrides)}
+		if err := a.storeTopic(t, v); err != nil {
+			return err
+		}
+		a.topics.republish(t, v)
+		a.topics.scheduleFlushes(t)
+		return nil
+	})
+}
