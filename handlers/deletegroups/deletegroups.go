@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/iggykafka/gateway/coordinator"
+	"github.com/iggykafka/gateway/coordinator/transaction"
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/errcode"
 	"github.com/iggykafka/gateway/core/handler"
@@ -23,11 +24,28 @@ import (
 // in the answer, in bytes.
 const groupMemory = 128
 
-// New returns the handler over the given coordinator and store. A body that does
-// not decode closes the connection: codes are per group, and an answer without
-// groups looks like success.
+// Params are the dependencies of the handler. Later releases may add fields.
+type Params struct {
+	Groups  coordinator.Remover
+	Offsets backend.Offsets
+	// Shares is nil if share groups are off.
+	Shares coordinator.SharePartitions
+	// Transactions holds the pending offsets, which are deleted too. It may be nil only if the
+	// gateway has no transaction coordinator.
+	Transactions transaction.Coordinator
+}
+
+// NewHandler returns the handler. A body that does not decode closes the connection: codes are
+// per group, and a response without groups looks like success.
+func NewHandler(p Params) handler.Handler {
+	return deleter{p.Groups, p.Offsets, p.Shares, txnapi.Only(p.Transactions)}.handler()
+}
+
+// New returns a handler that asks the transaction coordinator of the gateway that runs it.
+//
+// Deprecated: Use [NewHandler].
 func New(groups coordinator.Remover, offsets backend.Offsets) handler.Handler {
-	return deleter{groups: groups, offsets: offsets}.handler()
+	return deleter{groups, offsets, nil, txnapi.From}.handler()
 }
 
 func (d deleter) handler() handler.Handler {
@@ -41,6 +59,7 @@ type deleter struct {
 	groups  coordinator.Remover
 	offsets backend.Offsets
 	shares  coordinator.SharePartitions // nil if share groups are off
+	gateway txnapi.Fallback
 }
 
 // delete answers each group once, in the order of the first mention.
@@ -87,7 +106,7 @@ func (d deleter) remove(ctx context.Context, group string) int16 {
 			code = coordinator.None
 		}
 	}
-	hadPending, refusal := txnapi.From(ctx).DropPending(ctx, group, nil)
+	hadPending, refusal := d.gateway(ctx).DropPending(ctx, group, nil)
 	if refusal != 0 {
 		return refusal
 	}

@@ -12,13 +12,14 @@ import (
 	"github.com/iggykafka/gateway/core/backend/embedded/embeddedtest"
 	"github.com/iggykafka/gateway/core/errcode"
 	"github.com/iggykafka/gateway/internal/common/sharegroups/sharegroupstest"
+	"github.com/iggykafka/gateway/internal/common/txnapi"
 )
 
 func TestShareOffsetsGoWithTheirGroup(t *testing.T) {
 	groups := memory.New(coordinator.DefaultConfig())
 	require.Zero(t, groups.ShareHeartbeat(t.Context(), coordinator.ShareHeartbeatRequest{Group: "live", MemberID: "a", Topics: []string{"t"}}).Code)
 	shares := &sharegroupstest.Partitions{State: map[string][]coordinator.ShareOffset{"live": nil, "stopped": nil}, Err: backend.ErrUnavailable}
-	d := deleter{groups, embeddedtest.Open(t), shares}
+	d := deleter{groups, embeddedtest.Open(t), shares, txnapi.None}
 	require.Equal(t, errcode.Offsets(shares.Err), d.remove(t.Context(), "stopped"))
 	shares.Err = nil
 	require.Equal(t, kerr.NonEmptyGroup.Code, d.remove(t.Context(), "live"))

@@ -4,11 +4,19 @@ import (
 	"go.uber.org/fx"
 
 	"github.com/iggykafka/gateway/coordinator"
+	"github.com/iggykafka/gateway/coordinator/transaction"
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/handler"
 )
 
+type params struct {
+	fx.In
+	Groups       coordinator.Coordinator
+	Store        backend.Backend
+	Transactions transaction.Coordinator `optional:"true"`
+}
+
 // Module adds the handler to the gateway.
-var Module = fx.Module("offsetdelete", fx.Provide(func(groups coordinator.Coordinator, b backend.Backend) handler.Out {
-	return handler.Out{Handler: New(groups, b)}
+var Module = fx.Module("offsetdelete", fx.Provide(func(p params) handler.Out {
+	return handler.Out{Handler: NewHandler(Params{Groups: p.Groups, Store: p.Store, Transactions: p.Transactions})}
 }))

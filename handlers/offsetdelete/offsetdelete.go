@@ -45,9 +45,29 @@ type Store interface {
 	backend.Offsets
 }
 
-// New returns the handler over the given coordinator and store.
+// Params are the dependencies of the handler. Later releases may add fields.
+type Params struct {
+	Groups coordinator.Describer
+	Store  Store
+	// Transactions holds the pending offsets, which are deleted too. It may be nil only if the
+	// gateway has no transaction coordinator.
+	Transactions transaction.Coordinator
+}
+
+// NewHandler returns the handler.
+func NewHandler(p Params) handler.Handler {
+	return deleter{p.Groups, p.Store, txnapi.Only(p.Transactions)}.handler()
+}
+
+// New returns a handler that asks the transaction coordinator of the gateway that runs it.
+//
+// Deprecated: Use [NewHandler].
 func New(groups coordinator.Describer, store Store) handler.Handler {
-	return handler.New(0, 0, shape, badRequest, deleter{groups, store}.delete, handler.Authorizes(checks...))
+	return deleter{groups, store, txnapi.From}.handler()
+}
+
+func (d deleter) handler() handler.Handler {
+	return handler.New(0, 0, shape, badRequest, d.delete, handler.Authorizes(checks...))
 }
 
 var checks = []handler.Check{
@@ -56,8 +76,9 @@ var checks = []handler.Check{
 }
 
 type deleter struct {
-	groups coordinator.Describer
-	store  Store
+	groups  coordinator.Describer
+	store   Store
+	gateway txnapi.Fallback
 }
 
 // delete looks at the group first: a code at the top level leaves the topics out.
@@ -93,7 +114,7 @@ func (d deleter) remove(ctx context.Context, group string, commits []backend.Com
 	for i := range commits {
 		partitions[i] = transaction.Partition(commits[i].Partition)
 	}
-	if _, code := txnapi.From(ctx).DropPending(ctx, group, partitions); code != 0 {
+	if _, code := d.gateway(ctx).DropPending(ctx, group, partitions); code != 0 {
 		return code
 	}
 	return errcode.Offsets(d.store.CommitOffsets(ctx, group, commits))
@@ -126,7 +147,7 @@ func (d deleter) look(ctx context.Context, call handler.Call, req *kmsg.OffsetDe
 	case group.Type != "" && group.Type != coordinator.TypeClassic:
 		return d.streamsSubscriptions(ctx, req)
 	case group.State == coordinator.Dead:
-		if found, code := txnapi.From(ctx).HasPending(req.Group); found || code != 0 {
+		if found, code := d.gateway(ctx).HasPending(req.Group); found || code != 0 {
 			return nil, code, nil
 		}
 		committed, err := d.store.FetchOffsets(ctx, req.Group, nil)

@@ -38,11 +38,16 @@ func From(ctx context.Context) Gateway {
 }
 
 // Fallback finds the Gateway that supplies what a handler's constructor was not given.
-// Deprecated constructors pass [From], and the others [None].
+// Deprecated constructors pass [From], and the others [None] or [Only].
 type Fallback func(context.Context) Gateway
 
 // None is the Fallback of a handler that uses only its parameters.
 func None(context.Context) Gateway { return Gateway{} }
+
+// Only returns the Fallback of a handler that needs just the coordinator of its parameters.
+func Only(c transaction.Coordinator) Fallback {
+	return func(context.Context) Gateway { return Gateway{Coordinator: c} }
+}
 
 // DropPending is transaction.Coordinator.DropPending, if the gateway has a coordinator.
 func (g Gateway) DropPending(ctx context.Context, group string, partitions []transaction.Partition) (dropped bool, code int16) {
