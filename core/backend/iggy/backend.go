@@ -10,9 +10,12 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/catalog"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition"
 	"github.com/iggykafka/gateway/core/backend/watch"
+	"github.com/iggykafka/gateway/internal/common/format"
 )
 
 var (
@@ -31,10 +34,11 @@ func (s *Store) ClusterID(context.Context) (string, error) {
 
 // NewProducerID implements backend.Producers.
 func (s *Store) NewProducerID(ctx context.Context) (int64, error) {
-	if err := s.serving(); err != nil {
+	o, err := s.owning()
+	if err != nil {
 		return -1, err
 	}
-	return s.producerIDs.Next(ctx)
+	return o.producerIDs.Next(ctx)
 }
 
 // Topic implements backend.Topics.
@@ -62,35 +66,27 @@ func (s *Store) AllTopics(ctx context.Context) ([]backend.Topic, error) {
 }
 
 // CreateTopic implements backend.Topics.
-func (s *Store) CreateTopic(ctx context.Context, n backend.NewTopic) (backend.Topic, error) {
-	if err := s.serving(); err != nil {
-		return backend.Topic{}, err
-	}
-	return s.catalog.CreateTopic(ctx, n)
+func (s *Store) CreateTopic(ctx context.Context, n backend.NewTopic) (created backend.Topic, err error) {
+	err = s.changeTopics(ctx, func(c *catalog.Catalog) (err error) {
+		created, err = c.CreateTopic(ctx, n)
+		return err
+	})
+	return created, err
 }
 
 // DeleteTopic implements backend.Topics.
 func (s *Store) DeleteTopic(ctx context.Context, id uuid.UUID) error {
-	if err := s.serving(); err != nil {
-		return err
-	}
-	return s.catalog.DeleteTopic(ctx, id)
+	return s.changeTopics(ctx, func(c *catalog.Catalog) error { return c.DeleteTopic(ctx, id) })
 }
 
 // GrowTopic implements backend.Topics.
 func (s *Store) GrowTopic(ctx context.Context, id uuid.UUID, total int32) error {
-	if err := s.serving(); err != nil {
-		return err
-	}
-	return s.catalog.GrowTopic(ctx, id, total)
+	return s.changeTopics(ctx, func(c *catalog.Catalog) error { return c.GrowTopic(ctx, id, total) })
 }
 
 // AlterTopic implements backend.Topics.
 func (s *Store) AlterTopic(ctx context.Context, id uuid.UUID, change func(map[string]string) (map[string]string, error)) error {
-	if err := s.serving(); err != nil {
-		return err
-	}
-	return s.catalog.AlterTopic(ctx, id, change)
+	return s.changeTopics(ctx, func(c *catalog.Catalog) error { return c.AlterTopic(ctx, id, change) })
 }
 
 func (s *Store) partition(ctx context.Context, id backend.Partition) (*partition.Partition, error) {
@@ -197,7 +193,8 @@ func (s *Store) DescribeProducers(ctx context.Context, id backend.Partition) ([]
 	return p.DescribeProducers(ctx)
 }
 
-// LeaderEpoch implements backend.LeaderEpochs.
+// LeaderEpoch implements backend.LeaderEpochs. Among several gateways it is 0, because each
+// partition has its own epoch.
 func (s *Store) LeaderEpoch(topic uuid.UUID) int32 { return s.epochs.Of(topic) }
 
 // EpochAt implements backend.LeaderEpochs.
@@ -220,58 +217,65 @@ func (s *Store) EpochEnd(ctx context.Context, id backend.Partition, epoch int32)
 
 // CommitOffsets implements backend.Offsets.
 func (s *Store) CommitOffsets(ctx context.Context, group string, commits []backend.Commit) error {
-	if err := s.serving(); err != nil {
+	o, err := s.owning()
+	if err != nil {
 		return err
 	}
-	return s.groups.CommitOffsets(ctx, group, commits)
+	return o.groups.CommitOffsets(ctx, group, commits)
 }
 
 // FetchOffsets implements backend.Offsets.
 func (s *Store) FetchOffsets(ctx context.Context, group string, ps []backend.Partition) (map[backend.Partition]backend.CommittedOffset, error) {
-	if err := s.serving(); err != nil {
+	o, err := s.owning()
+	if err != nil {
 		return nil, err
 	}
-	return s.groups.FetchOffsets(ctx, group, ps)
+	return o.groups.FetchOffsets(ctx, group, ps)
 }
 
 // OffsetGroups implements backend.Offsets.
 func (s *Store) OffsetGroups(context.Context) ([]string, error) {
-	if err := s.serving(); err != nil {
+	o, err := s.owning()
+	if err != nil {
 		return nil, err
 	}
-	return s.groups.OffsetGroups(), nil
+	return o.groups.OffsetGroups(), nil
 }
 
 // DeleteOffsets implements backend.Offsets.
 func (s *Store) DeleteOffsets(ctx context.Context, group string) error {
-	if err := s.serving(); err != nil {
+	o, err := s.owning()
+	if err != nil {
 		return err
 	}
-	return s.groups.DeleteOffsets(ctx, group)
+	return o.groups.DeleteOffsets(ctx, group)
 }
 
 // EachGroup implements backend.Groups.
 func (s *Store) EachGroup(ctx context.Context, each func(group string, state []byte) error) error {
-	if err := s.serving(); err != nil {
+	o, err := s.owning()
+	if err != nil {
 		return err
 	}
-	return s.groups.EachGroup(ctx, each)
+	return o.groups.EachGroup(ctx, each)
 }
 
 // SaveGroup implements backend.Groups.
 func (s *Store) SaveGroup(ctx context.Context, group string, state []byte) error {
-	if err := s.serving(); err != nil {
+	o, err := s.owning()
+	if err != nil {
 		return err
 	}
-	return s.groups.SaveGroup(ctx, group, state)
+	return o.groups.SaveGroup(ctx, group, state)
 }
 
 // ExpireOffsets implements backend.Groups.
 func (s *Store) ExpireOffsets(ctx context.Context, group string, before time.Time, keep func(topic string) bool) (left int, err error) {
-	if err := s.serving(); err != nil {
+	o, err := s.owning()
+	if err != nil {
 		return 0, err
 	}
-	return s.groups.ExpireOffsets(ctx, group, before, keep)
+	return o.groups.ExpireOffsets(ctx, group, before, keep)
 }
 
 // Entries implements backend.Entries. It reads from memory, also after Close.
@@ -279,7 +283,11 @@ func (s *Store) Entries(_ context.Context, kind string) (map[string][]byte, erro
 	if s.state.Load() == stateNew || s.meta == nil {
 		return nil, backend.ErrUnavailable
 	}
-	return s.meta.Entries(kind), nil
+	meta, err := s.entriesOf(kind)
+	if err != nil {
+		return nil, err
+	}
+	return meta.Entries(kind), nil
 }
 
 // ChangeEntries implements backend.Entries.
@@ -287,7 +295,22 @@ func (s *Store) ChangeEntries(ctx context.Context, kind string, changes map[stri
 	if err := s.serving(); err != nil {
 		return err
 	}
-	return s.meta.ChangeEntries(ctx, kind, changes)
+	meta, err := s.entriesOf(kind)
+	if err != nil {
+		return err
+	}
+	return meta.ChangeEntries(ctx, kind, changes)
+}
+
+// entriesOf returns where the entries of a kind are. The mirror lacks those of transactions.
+func (s *Store) entriesOf(kind string) (*metastore.Store, error) {
+	if kind != format.KindTransaction {
+		return s.meta, nil
+	}
+	if o := s.owner.Load(); o != nil {
+		return o.meta, nil
+	}
+	return nil, backend.ErrNotController
 }
 
 // Sizes implements backend.Disk.

@@ -79,7 +79,7 @@ func (s *Store) readyForCleanup(ctx context.Context) bool {
 		return false
 	}
 	for t := range s.logs.Topics() {
-		if t.Managed {
+		if t.Managed && len(t.Partitions) > 0 {
 			return s.catalog.Refresh(ctx, time.Now()) == nil
 		}
 	}
@@ -119,13 +119,17 @@ func (s *Store) retain(ctx context.Context, e *retention.Enforcer) {
 	}
 	var topics []retention.Topic
 	for t := range s.logs.Topics() {
+		if len(t.Partitions) == 0 {
+			continue
+		}
 		topic := retention.Topic{
-			ID: t.Info.ID, Name: t.Info.Name, Limits: t.Limits(),
+			Partitions: make([]retention.Log, t.Info.Partitions),
+			ID:         t.Info.ID, Name: t.Info.Name, Limits: t.Limits(),
 			Usage: func(ctx context.Context) ([]retention.Usage, error) { return s.catalog.Usage(ctx, t.Topic) },
 		}
 		topic.Messages, topic.Bytes = t.Totals()
 		for _, p := range t.Partitions {
-			topic.Partitions = append(topic.Partitions, p.ForRetention())
+			topic.Partitions[p.ID().Index] = p.ForRetention()
 		}
 		topics = append(topics, topic)
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/catalog"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/retention"
 	"github.com/iggykafka/gateway/core/topicconfig"
 )
@@ -15,8 +16,5 @@ var _ backend.TopicDefaults = (*Store)(nil)
 
 // AlterTopicDefaults implements backend.TopicDefaults.
 func (s *Store) AlterTopicDefaults(ctx context.Context, change func(topicconfig.Defaults) (topicconfig.Defaults, error)) error {
-	if err := s.serving(); err != nil {
-		return err
-	}
-	return s.catalog.AlterTopicDefaults(ctx, change)
+	return s.changeTopics(ctx, func(c *catalog.Catalog) error { return c.AlterTopicDefaults(ctx, change) })
 }

@@ -20,6 +20,8 @@
 //	internal/diskguard   stops writes after the server failed to write to its disk
 //	internal/inspect     checks of the server's configuration
 //	internal/selftest    checks of the server's behavior, in a scratch stream
+//	internal/member      a gateway's lease and its mirror of the journal, among several active ones
+//	internal/control     the controller's leases and assignments
 //	internal/tasks       background goroutines
 //
 //	client    the exported facade of the driver for Iggy 0.8
@@ -29,6 +31,12 @@
 //
 // A server's faults are described where the code guards against them. Package iggytest
 // checks those descriptions against real servers.
+//
+// # Several active gateways
+//
+// With [ScaleOutOptions], gateway.go joins the other gateways and implements the roles. leader.go
+// serves the topics and the assigned partitions from the mirror. controller.go takes over what only
+// the holder of the journal does, if the gateway gets the journal.
 //
 // # Guarantees
 //

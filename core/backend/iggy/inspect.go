@@ -38,24 +38,27 @@ func newInspector(cfg Config, names catalog.Names, server driver.Driver, report 
 	}
 }
 
-// checkServer logs the findings about the server after a start.
-func (s *Store) checkServer(running context.Context) {
+// checkServer logs the findings about the server after a start. o is nil on a gateway that does not
+// hold the journal, which leaves out the checks that write or that concern topics.
+func (e *environment) checkServer(running context.Context, o *owner) {
 	ctx, cancel := context.WithTimeout(running, inspect.Timeout)
 	defer cancel()
-	i := newInspector(s.cfg, s.names, s.guard.Protect(s.server), func(f inspect.Finding) {
+	i := newInspector(e.cfg, e.names, e.guard.Protect(e.server), func(f inspect.Finding) {
 		switch {
 		case running.Err() != nil: // the check was interrupted by Close
 		case f.Serious:
-			s.log.Warn(f.Text, f.Fields...)
+			e.log.Warn(f.Text, f.Fields...)
 		default:
-			s.log.Info(f.Text, f.Fields...)
+			e.log.Info(f.Text, f.Fields...)
 		}
 	})
 	i.CheckServer(ctx)
 	i.CheckCluster()
 	i.CheckAddress(ctx)
-	i.CheckRetention(s.catalog.Cached())
-	i.CheckDurability(ctx)
+	if o != nil {
+		i.CheckRetention(o.catalog.Cached())
+		i.CheckDurability(ctx)
+	}
 }
 
 // Inspect checks the server of a configuration as a start does, and reports the records that

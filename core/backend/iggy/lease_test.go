@@ -39,7 +39,7 @@ func TestOneWriteConfirmsTheLeaseForAllCallers(t *testing.T) {
 		meta, err := metastore.Open(j, soon)
 		require.NoError(t, err)
 		var generation atomic.Uint64
-		lease := &connectedLease{meta: meta, generation: generation.Load}
+		lease := journalLease(meta, generation.Load)
 		for range 2 {
 			generation.Add(1)
 			var callers sync.WaitGroup

@@ -8,6 +8,8 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/epochs"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
 	"github.com/iggykafka/gateway/core/backend/internal/routed"
 	"github.com/iggykafka/gateway/core/topicconfig"
 	"github.com/iggykafka/gateway/internal/common/leaderepoch"
@@ -60,7 +62,17 @@ func Provide(p Params) *Store {
 		opts.OnLost = func(error) { _ = p.Shutdowner.Shutdown(fx.ExitCode(1)) }
 	}
 	s := New(p.Config, p.Catalog, opts)
-	p.Lifecycle.Append(fx.StopHook(func(ctx context.Context) { leaderepoch.Outlast(ctx, s.epochs.Highest(), s.opts.Now()) }))
+	p.Lifecycle.Append(fx.StopHook(func(ctx context.Context) { leaderepoch.Outlast(ctx, highestEpoch(s), s.opts.Now()) }))
 	p.Lifecycle.Append(fx.StartStopHook(s.Start, s.Close))
 	return s
+}
+
+// highestEpoch returns the highest leader epoch that clients may have seen.
+func highestEpoch(s *Store) int32 {
+	if s.gateway == nil || s.meta == nil {
+		return s.epochs.Highest()
+	}
+	stored, _ := s.meta.Get(metastore.KeyEpoch)
+	history, _ := epochs.DecodeHistory(stored) // without one, all epochs are 0
+	return history.Latest().Epoch
 }

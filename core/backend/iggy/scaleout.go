@@ -1,11 +1,22 @@
 package iggy
 
 import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/google/uuid"
+
+	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/catalog"
 	"github.com/iggykafka/gateway/internal/common/peer"
 	"github.com/iggykafka/gateway/internal/common/roles"
 )
 
-// ScaleOutOptions make the store one of several active gateways.
+// ScaleOutOptions make the store one of several active gateways. It then serves only the
+// partitions that it leads, and returns backend.ErrNotLeader for the others. Unless it is the
+// controller, it returns backend.ErrNotController for topic changes, producer ids, offsets, group
+// states and the entries of transactions.
 type ScaleOutOptions struct {
 	// NodeID is the gateway's Kafka node ID. No other gateway may have it.
 	NodeID int32
@@ -14,4 +25,59 @@ type ScaleOutOptions struct {
 }
 
 // Roles returns what the gateway is responsible for. It is nil without Options.ScaleOut.
-func (s *Store) Roles() roles.Roles { return nil }
+func (s *Store) Roles() roles.Roles {
+	if s.gateway == nil {
+		return nil
+	}
+	return s.gateway
+}
+
+// The calls between stores. Packages member and control have their own.
+const (
+	// refreshCall is catalog.Catalog.ForMirror on the controller.
+	refreshCall peer.Method[refreshRequest, catalog.Statistics] = "iggy.RefreshTopics"
+	// drainCall returns when a leader has no send in flight to a topic that is being deleted.
+	drainCall peer.Method[uuid.UUID, peer.Empty] = "iggy.DrainTopic"
+)
+
+type refreshRequest struct{ WithTotals bool }
+
+// retryInterval is the pause before a gateway calls a controller again that was not there.
+const retryInterval = 50 * time.Millisecond
+
+// unavailable returns the error of a call that has changed nothing, whatever became of it.
+func unavailable(err error) error {
+	if err == nil {
+		return nil
+	}
+	return fmt.Errorf("%w: %v", backend.ErrUnavailable, err)
+}
+
+// pause returns false if ctx ends first.
+func pause(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-ctx.Done():
+		return false
+	case <-time.After(d):
+		return true
+	}
+}
+
+// await returns nil when done is closed, or the cause of ctx.
+func await(ctx context.Context, done <-chan struct{}) error {
+	select {
+	case <-done:
+		return nil
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+}
+
+func closed(done <-chan struct{}) bool {
+	select {
+	case <-done:
+		return true
+	default:
+		return false
+	}
+}

@@ -34,28 +34,37 @@ func (c Config) leaseTime() time.Duration { return cmp.Or(c.LeaseTime, defaultLe
 
 // timedLease returns the lease time if writes can arrive late and have to be fenced: beside
 // standbys, in a cluster, and with Iggy 0.10. Otherwise it returns 0.
-func (s *Store) timedLease() time.Duration {
-	if s.cfg.Standby || s.server.Capabilities().Unordered() {
-		return s.cfg.leaseTime()
+func (e *environment) timedLease() time.Duration {
+	if e.cfg.Standby || e.server.Capabilities().Unordered() {
+		return e.cfg.leaseTime()
 	}
 	return 0
 }
 
-// leasedServer returns the server for everything but the journal.
-func (s *Store) leasedServer() driver.Driver {
-	if s.timedLease() == 0 {
-		return s.server
+// leasedServer returns the server for everything but the journal, which the gateway holds.
+func (e *environment) leasedServer(meta *metastore.Store) driver.Driver {
+	if e.timedLease() == 0 {
+		return e.server
 	}
-	return fence.Guard(s.server, &connectedLease{meta: s.meta, generation: s.server.Generation})
+	return fence.Guard(e.server, journalLease(meta, e.server.Generation))
 }
 
-// connectedLease is the journal's lease, which it confirms with a write after each new
+// journalLease returns the lease of a journal that the gateway holds.
+func journalLease(meta *metastore.Store, generation func() uint64) *connectedLease {
+	prove := func(ctx context.Context) error {
+		return meta.CommitInTime(ctx, journal.Change{Key: metastore.KeyProbe})
+	}
+	return &connectedLease{lease: meta, prove: prove, generation: generation}
+}
+
+// connectedLease is a lease that has to be proved, by a write to the journal, after each new
 // connection. A server that has restarted may have lost the claim, and then another gateway
 // can take over at once.
 type connectedLease struct {
-	meta       *metastore.Store
+	lease      fence.Lease
+	prove      func(context.Context) error
 	generation func() uint64
-	confirmed  atomic.Uint64      // the generation before the last such write
+	confirmed  atomic.Uint64      // the generation before the last proof
 	confirming singleflight.Group // by generation
 }
 
@@ -66,14 +75,13 @@ func (l *connectedLease) Current(ctx context.Context) error {
 			return err
 		}
 	}
-	return l.meta.Current(ctx)
+	return l.lease.Current(ctx)
 }
 
-// confirm writes to the journal, once for all callers that have seen a generation.
+// confirm proves the lease, once for all callers that have seen a generation.
 func (l *connectedLease) confirm(ctx context.Context, generation uint64) error {
 	done := l.confirming.DoChan(strconv.FormatUint(generation, 10), func() (any, error) {
-		term, _ := l.meta.Get(metastore.KeyTerm) // writing it again changes nothing
-		err := l.meta.CommitInTime(context.WithoutCancel(ctx), journal.Change{Key: metastore.KeyTerm, Value: term})
+		err := l.prove(context.WithoutCancel(ctx))
 		if err == nil {
 			l.confirmed.Store(generation)
 		}
@@ -88,18 +96,18 @@ func (l *connectedLease) confirm(ctx context.Context, generation uint64) error {
 	}
 }
 
-// beginTerm stores the number of this owner, if it or a predecessor uses writer epochs.
-func (s *Store) beginTerm(ctx context.Context) error {
-	last, err := s.meta.Number(metastore.KeyTerm)
+// beginTerm stores the number of this owner, if it or a predecessor uses writer epochs. Otherwise
+// it returns nil.
+func (e *environment) beginTerm(ctx context.Context, meta *metastore.Store, clusterID string) (*fence.Term, error) {
+	last, err := meta.Number(metastore.KeyTerm)
 	switch {
-	case err != nil || last == 0 && s.timedLease() == 0:
-		return err
+	case err != nil || last == 0 && e.timedLease() == 0:
+		return nil, err
 	case last < 0 || last >= math.MaxUint32:
-		return fmt.Errorf("%w: journal key %q is corrupt", backend.ErrStorage, metastore.KeyTerm)
+		return nil, fmt.Errorf("%w: journal key %q is corrupt", backend.ErrStorage, metastore.KeyTerm)
 	}
-	s.term = fence.NewTerm(s.clusterID, uint32(last+1), s.timedLease() > 0)
-	return retry(ctx, func() error {
-		return s.meta.Commit(ctx, []journal.Change{metastore.SetNumber(metastore.KeyTerm, last+1)})
+	return fence.NewTerm(clusterID, uint32(last+1), e.timedLease() > 0), retry(ctx, func() error {
+		return meta.Commit(ctx, []journal.Change{metastore.SetNumber(metastore.KeyTerm, last+1)})
 	})
 }
 
@@ -111,15 +119,7 @@ func (s *Store) Withdraw() { s.withdraw() }
 // With Config.Standby, the program can close it and start a new store, which stands by.
 func (s *Store) LeaseLost() bool {
 	lost := s.lost.Load()
-	if lost == nil {
-		return false
-	}
-	select {
-	case <-*lost:
-		return true
-	default:
-		return false
-	}
+	return lost != nil && closed(*lost)
 }
 
 // Following reports whether the store is a standby that keeps up with the journal. It stays
@@ -129,7 +129,7 @@ func (s *Store) Following() bool {
 		return false
 	}
 	_, following := s.follower.Owner(s.cfg.leaseTime())
-	return following || s.lost.Load() != nil && !s.LeaseLost()
+	return following || s.gateway != nil && s.gateway.controller.acquired() || s.lost.Load() != nil && !s.LeaseLost()
 }
 
 // notStarted explains why Start has not returned yet.

@@ -13,53 +13,53 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/iggykafka/gateway/core/backend"
-	"github.com/iggykafka/gateway/core/backend/iggy/internal/batchcache"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/catalog"
-	"github.com/iggykafka/gateway/core/backend/iggy/internal/diskguard"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/control"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/epochs"
-	"github.com/iggykafka/gateway/core/backend/iggy/internal/failedreads"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/fence"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition"
-	"github.com/iggykafka/gateway/core/backend/iggy/internal/tasks"
-	"github.com/iggykafka/gateway/core/backend/iggy/journal"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/retention"
 )
 
 // Store is the backend.
 type Store struct {
-	cfg     Config
-	configs Resolver
-	opts    Options
-	log     *zap.Logger
+	*environment
+	gateway *gateway // nil if this is the only active one
+	epochs  epochs.Topics
 
-	tasks       *tasks.Group
-	guard       *diskguard.Guard
-	failedReads *failedreads.Recorder
-	epochs      epochs.Topics
+	// Start sets these. They may be used once state is not stateNew. Among several gateways,
+	// they are those of the member.
+	journal   metastore.Journal
+	meta      *metastore.Store
+	clusterID string
+	catalog   topicReader
+	logs      *partition.Logs
+	term      *fence.Term // nil without writer epochs, and if each partition has its own
 
-	// Start sets these. They may be used once state is not stateNew.
-	names       catalog.Names
-	server      driver.Driver
-	journal     metastore.Journal
-	meta        *metastore.Store
-	clusterID   string
-	producerIDs *metastore.ProducerIDs
-	groups      *metastore.Groups
-	catalog     *catalog.Catalog
-	cache       *batchcache.Cache
-	logs        *partition.Logs
-	term        *fence.Term // nil without writer epochs
-
-	follower  journal.Follower
+	owner     atomic.Pointer[owner]           // nil until the gateway holds the journal
 	lost      atomic.Pointer[<-chan struct{}] // of the journal, once it is open
 	withdrawn context.Context
 	withdraw  context.CancelFunc
 
 	state     atomic.Int32
 	leaseLost atomic.Bool
-	cluster   atomic.Pointer[driver.Cluster] // nil unless the server is one
 	closeOnce sync.Once
+}
+
+// topicReader is a *catalog.Catalog or a *catalog.Mirror.
+type topicReader interface {
+	Topic(ctx context.Context, name string) (backend.Topic, error)
+	TopicByID(context.Context, uuid.UUID) (backend.Topic, error)
+	AllTopics(context.Context) ([]backend.Topic, error)
+	Cached() []*catalog.Topic
+	Recent(context.Context) ([]*catalog.Topic, error)
+	Refresh(ctx context.Context, notBefore time.Time) error
+	ReplicationFactor(uuid.UUID) (factor int16, perTopic bool)
+	Sizes(context.Context, uuid.UUID) ([]int64, error)
+	Usage(context.Context, *catalog.Topic) ([]retention.Usage, error)
+	DeletableSegmentSize(*catalog.Topic) int64
 }
 
 // The states of a store. It serves requests only in stateUp, and only while it has the lease.
@@ -69,30 +69,35 @@ const (
 	stateClosed
 )
 
-// maxPrefetches limits the polls ahead of readers. They share the cache, so more would be smaller.
-const maxPrefetches = 4
-
 // errLeaseLost is what Options.OnLost receives.
 var errLeaseLost = errors.New("iggy.internal_stream: the stream is lost: another gateway has taken it over, or its topics are missing or unreadable; if two gateways run, stop one or give each its own stream")
 
+// lossError returns why a store has lost its lease. g may be nil.
+func lossError(g *gateway) error {
+	if g != nil {
+		return context.Cause(g.alive)
+	}
+	return errLeaseLost
+}
+
 // New returns a store that does not connect until Start.
 func New(cfg Config, configs Resolver, opts Options) *Store {
-	opts = opts.withDefaults()
-	s := &Store{cfg: cfg, configs: configs, opts: opts, log: opts.Log, tasks: tasks.New()}
+	cfg.Standby = cfg.Standby || opts.ScaleOut != nil
+	s := &Store{environment: newEnvironment(cfg, configs, opts.withDefaults())}
 	s.withdrawn, s.withdraw = context.WithCancel(context.Background())
-	s.guard, s.failedReads = diskguard.New(s.log, s.tasks), failedreads.New(s.log)
+	if opts.ScaleOut != nil {
+		s.gateway = newGateway(s.environment, s.owner.Store)
+	}
 	return s
 }
 
 // Start connects, takes ownership of the internal stream and reads the topics. Its error is
 // one line that names the cause and the remedy. With Config.Standby it waits, without limit,
-// until the active gateway has stopped or failed.
+// until the active gateway has stopped or failed. With Options.ScaleOut it waits until the gateway
+// is a member, which takes a holder of the internal stream that has that option too.
 func (s *Store) Start(ctx context.Context) error {
 	if err := s.cfg.Validate(); err != nil {
 		return err
-	}
-	if s.opts.ScaleOut != nil {
-		return errors.New("the Iggy backend does not support several active gateways")
 	}
 	began := time.Now()
 	ctx, cancel := context.WithCancel(ctx)
@@ -120,7 +125,7 @@ func (s *Store) Start(ctx context.Context) error {
 		s.startCleanup()
 	}
 	if !s.opts.skipChecks {
-		s.tasks.Go(s.checkServer)
+		s.tasks.Go(func(ctx context.Context) { s.checkServer(ctx, s.owner.Load()) })
 	}
 	return nil
 }
@@ -132,26 +137,40 @@ func (s *Store) open(ctx context.Context) (err error) {
 	if err := s.registerRole(); err != nil {
 		return err
 	}
-	if s.server, err = s.opts.dial(ctx, s.cfg, s.opts); err != nil {
+	if err := s.connect(ctx); err != nil {
 		return err
 	}
-	s.server = s.failedReads.Watch(s.server)
-	if err := s.server.Start(ctx); err != nil {
-		return err
+	if s.gateway != nil {
+		err = s.join(ctx)
+	} else {
+		err = s.takeOver(ctx)
 	}
-	if cluster := s.server.Capabilities().Cluster; cluster != nil {
-		s.cluster.Store(&cluster)
-	}
-	if err := retry(ctx, func() error { _, err := s.server.EnsureStream(ctx, s.names.DefaultStream()); return err }); err != nil {
-		return fmt.Errorf("iggy.stream: %s: %w", s.names.DefaultStream(), err)
-	}
-	sends, _ := s.server.Capabilities().Peers.(driver.SendGate)
-	s.journal, err = s.opts.openJournal(ctx, s.guard.Protect(s.server), journal.Options{
-		Stream: s.cfg.InternalStream, Log: s.log, AcceptLoss: s.cfg.AcceptTruncation, Patience: s.opts.journalPatience,
-		Unsaved: &s.guard.JournalUnsaved, Fsync: s.cfg.Durability == durabilityFsync,
-		LeaseTime: s.timedLease(), Standby: s.cfg.Standby, Follower: &s.follower, Sends: sends,
-	})
 	if err != nil {
+		return err
+	}
+	if err := s.registerMetrics(); err != nil {
+		return fmt.Errorf("metrics of the Iggy backend: %w", err)
+	}
+	return nil
+}
+
+// join makes the store one of several active gateways.
+func (s *Store) join(ctx context.Context) error {
+	s.journal = leases{s.gateway.member.Journal(), s.gateway}
+	err := s.gateway.join(ctx)
+	if err == nil || errors.Is(err, errMembershipLost) {
+		s.lost.Store(new(s.journal.Lost()))
+	}
+	if err == nil {
+		l := s.gateway.leader
+		s.meta, s.clusterID, s.catalog, s.logs = l.meta, l.clusterID, l.topics, l.logs.Logs
+	}
+	return err
+}
+
+// takeOver makes the store the only active gateway.
+func (s *Store) takeOver(ctx context.Context) (err error) {
+	if s.journal, err = s.opts.openJournal(ctx, s.guard.Protect(s.server), s.journalOptions()); err != nil {
 		return fmt.Errorf("iggy.internal_stream: %w", err)
 	}
 	s.lost.Store(new(s.journal.Lost()))
@@ -159,48 +178,38 @@ func (s *Store) open(ctx context.Context) (err error) {
 		return s.journalError(err)
 	}
 	_, usedBefore := s.meta.Get(metastore.KeyCluster)
+	if err := control.Retire(ctx, s.journal, s.log); err != nil {
+		return s.journalError(err)
+	}
+	if err := retry(ctx, func() error { return catalog.Unpublish(ctx, s.meta) }); err != nil {
+		return s.journalError(err)
+	}
 	if err := retry(ctx, func() (err error) { s.clusterID, err = s.meta.ClusterID(ctx); return err }); err != nil {
 		return s.journalError(err)
 	}
-	if err := s.beginTerm(ctx); err != nil {
+	if s.term, err = s.beginTerm(ctx, s.meta, s.clusterID); err != nil {
 		return s.journalError(err)
-	}
-	s.assemble()
-	if err := s.registerMetrics(); err != nil {
-		return fmt.Errorf("metrics of the Iggy backend: %w", err)
 	}
 	return s.load(ctx, usedBefore)
 }
 
-// assemble builds the parts that depend on the server and the journal.
-func (s *Store) assemble() {
-	server, connections := s.leasedServer(), s.cfg.Connections
-	s.catalog = catalog.New(catalog.Deps{
-		Server: server, Meta: s.meta, Names: s.names, Configs: s.configs,
-		Guard: s.guard, Tasks: s.tasks, Log: s.log, Durability: s.cfg.durability(), Term: s.term,
-		Connections: connections.Send + connections.Poll + connections.Admin,
-	})
-	s.producerIDs = metastore.NewProducerIDs(s.meta)
-	s.groups = metastore.NewGroups(s.meta, s.catalog, s.opts.maxJournalBytes)
-	s.cache = batchcache.New(s.cfg.CacheBytes)
-	s.logs = partition.New(partition.Config{
-		SoleWriter: s.cfg.SoleWriter, AcceptTruncation: s.cfg.AcceptTruncation,
-		SendBytes: s.cfg.SendBytes, MaxReplyBytes: s.cfg.MaxReplyBytes,
-		Codec: s.cfg.codec(), ProducerCodec: s.cfg.FetchCompression == compressionProducer,
-		PollInterval: s.cfg.PollInterval, Prefetches: min(s.cfg.Connections.Poll, maxPrefetches),
-		RequestTimeout: s.cfg.RequestTimeout, ProducerExpiration: s.opts.ProducerExpiration,
-	}, partition.Deps{
-		Server: server, Catalog: s.catalog, Meta: s.meta, Cache: s.cache, Epochs: &s.epochs, Term: s.term,
-		Guard: s.guard, Tasks: s.tasks, Log: s.log, Now: s.opts.Now, Generation: s.server.Generation, ProducerIDs: s.producerIDs,
-		FailedReads: s.failedReads,
-	})
-}
-
-// load reads the topics, and begins a new leader epoch if the journal was used before.
+// load builds the parts of the only active gateway and reads the topics. It begins a new leader
+// epoch if the journal was used before.
 func (s *Store) load(ctx context.Context, usedBefore bool) error {
+	var newEpoch func(context.Context) (fence.Epoch, error)
+	if s.term != nil {
+		newEpoch = func(context.Context) (fence.Epoch, error) { return s.term.Next(), nil }
+	}
+	server := s.leasedServer(s.meta)
+	o := s.newOwner(server, s.meta, s.configs, newEpoch)
+	deps := s.partitionDeps(server, s.meta, o.catalog)
+	deps.Epochs, deps.Term, deps.ProducerIDs = &s.epochs, s.term, o.producerIDs
+	s.catalog, s.logs = o.catalog, partition.New(s.partitionConfig(), deps)
+	s.owner.Store(o)
+
 	var topics []uuid.UUID
-	if err := retry(ctx, func() (err error) { topics, err = s.catalog.Load(ctx, s.logs); return err }); err != nil {
-		return fmt.Errorf("iggy.stream: %s: %w", s.names.DefaultStream(), err)
+	if err := retry(ctx, func() (err error) { topics, err = o.catalog.Load(ctx, s.logs); return err }); err != nil {
+		return s.streamError(err)
 	}
 	if err := retry(ctx, func() error { return s.logs.RestoreSuspensions(ctx) }); err != nil || !usedBefore {
 		return err
@@ -209,10 +218,6 @@ func (s *Store) load(ctx context.Context, usedBefore bool) error {
 		return s.journalError(err)
 	}
 	return nil
-}
-
-func (s *Store) journalError(err error) error {
-	return fmt.Errorf("iggy.internal_stream: %s: %w", s.cfg.InternalStream, err)
 }
 
 // retry repeats an idempotent step of the start while it fails because the server is slow
@@ -245,10 +250,13 @@ func (s *Store) abort() {
 }
 
 // Close shuts down gracefully: it stores the log end offsets, releases the lease and closes
-// all connections. Calls in flight return backend.ErrUnavailable or backend.ErrOutcomeUnknown.
+// all connections. One of several gateways first hands its partitions over. Calls in flight return backend.ErrUnavailable or backend.ErrOutcomeUnknown.
 func (s *Store) Close() error {
 	var err error
 	s.closeOnce.Do(func() {
+		if s.gateway != nil && s.state.Load() == stateUp {
+			s.gateway.handOver()
+		}
 		if !s.state.CompareAndSwap(stateUp, stateClosed) {
 			s.abort()
 			return
@@ -256,7 +264,8 @@ func (s *Store) Close() error {
 		disconnect := sync.OnceFunc(s.server.Close)
 		defer disconnect()
 		lost := func() bool { return s.leaseLost.Load() || s.cfg.Standby && s.LeaseLost() }
-		if lost() {
+		// A controller that has given up still releases the journal.
+		if lost() && (s.gateway == nil || !s.gateway.controller.holds()) {
 			disconnect() // No response counts any more, and a write in flight would wait for its own.
 		}
 		s.tasks.Stop()
@@ -284,15 +293,40 @@ func (s *Store) serving() error {
 	return nil
 }
 
+// owning is serving for the calls that only the holder of the journal serves.
+func (s *Store) owning() (*owner, error) {
+	if err := s.serving(); err != nil {
+		return nil, err
+	}
+	if o := s.owner.Load(); o != nil {
+		return o, nil
+	}
+	return nil, backend.ErrNotController
+}
+
+// changeTopics makes a change in the owner's catalog, and returns when this gateway shows it.
+func (s *Store) changeTopics(ctx context.Context, change func(*catalog.Catalog) error) error {
+	o, err := s.owning()
+	if err != nil {
+		return err
+	}
+	if err = change(o.catalog); s.gateway != nil {
+		_ = s.gateway.Sync(ctx) // the change is made, and shows a little later
+	}
+	return err
+}
+
 // watchLease stops serving when the lease is lost. Close still has to release everything.
 func (s *Store) watchLease(ctx context.Context) {
 	select {
 	case <-ctx.Done():
 	case <-s.journal.Lost():
 		s.leaseLost.Store(true)
-		s.log.Error("the internal stream is lost, as the previous line explains; the gateway serves no more requests",
-			zap.String("stream", s.cfg.InternalStream))
-		s.opts.OnLost(errLeaseLost)
+		if s.gateway == nil { // otherwise the reason has been logged
+			s.log.Error("the internal stream is lost, as the previous line explains; the gateway serves no more requests",
+				zap.String("stream", s.cfg.InternalStream))
+		}
+		s.opts.OnLost(lossError(s.gateway))
 	}
 }
 
@@ -305,7 +339,7 @@ func (s *Store) Healthy(context.Context) error {
 	case s.state.Load() == stateNew:
 		return s.notStarted()
 	case s.leaseLost.Load():
-		return errLeaseLost
+		return lossError(s.gateway)
 	case err != nil:
 		return err
 	case !s.server.Up() && s.cluster.Load() != nil:

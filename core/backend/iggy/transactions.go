@@ -14,10 +14,11 @@ var (
 
 // AdmitOffsets implements backend.OffsetLimit.
 func (s *Store) AdmitOffsets(ctx context.Context, group string, commits []backend.Commit) error {
-	if err := s.serving(); err != nil {
+	o, err := s.owning()
+	if err != nil {
 		return err
 	}
-	return s.groups.AdmitOffsets(ctx, group, commits)
+	return o.groups.AdmitOffsets(ctx, group, commits)
 }
 
 // GuardAppend implements backend.Transactions.
@@ -59,6 +60,9 @@ func (s *Store) TransactionalProducers(ctx context.Context, id backend.Partition
 func (s *Store) OpenTransactions(ctx context.Context) ([]backend.TransactionalProducer, error) {
 	if err := s.serving(); err != nil {
 		return nil, err
+	}
+	if s.gateway != nil {
+		return s.gateway.leader.openTransactions(ctx)
 	}
 	return s.logs.OpenTransactions(ctx)
 }

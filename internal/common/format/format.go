@@ -35,6 +35,7 @@ var (
 	GroupSnapshot    = Format{"group snapshot", 3, firstByte}
 	TopicEntry       = Format{"topic entry", 1, textPrefix}
 	TopicConfigs     = Format{"topic configs", 1, textPrefix}
+	TopicDescription = Format{"topic description", 1, textPrefix}
 	EpochHistory     = Format{"leader epoch history", 1, firstByte}
 	WriterFences     = Format{"writer fences", 1, firstByte}
 	ACL              = Format{"ACL", 1, textPrefix}

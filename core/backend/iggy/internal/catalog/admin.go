@@ -65,8 +65,12 @@ func (c *Catalog) CreateTopic(ctx context.Context, n backend.NewTopic) (backend.
 	}
 	pending := metastore.SetPending(at, n.Overrides)
 	announcement := []journal.Change{pending}
-	if c.deps.Term != nil {
-		announcement = append(announcement, metastore.SetNumber(metastore.KeyCreation, int64(c.deps.Term.Next())))
+	if c.deps.NewEpoch != nil {
+		epoch, err := c.deps.NewEpoch(ctx)
+		if err != nil {
+			return none, err
+		}
+		announcement = append(announcement, metastore.SetNumber(metastore.KeyCreation, int64(epoch)))
 	}
 	if err := c.deps.Meta.Commit(ctx, announcement); err != nil {
 		return none, err

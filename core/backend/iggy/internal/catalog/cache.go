@@ -57,10 +57,10 @@ func (c *cache) get(id uuid.UUID) *Topic {
 	return c.ids[id]
 }
 
-func (c *cache) byID(id uuid.UUID) (t *Topic, invalidated time.Time, stale bool) {
+func (c *cache) byID(id uuid.UUID) (t *Topic, invalidated time.Time, age time.Duration) {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
-	return c.ids[id], c.invalidated[id], time.Since(c.refreshed) > maxAge
+	return c.ids[id], c.invalidated[id], time.Since(c.refreshed)
 }
 
 func (c *cache) byName(name string) *Topic {

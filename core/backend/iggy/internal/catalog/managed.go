@@ -65,7 +65,7 @@ func (t *Topic) Limits() retention.Limits {
 // DeletableSegmentSize returns the topic's segment size if the gateway may delete its
 // segments, and 0 otherwise. Segments are deleted by count, which is not safe while the
 // server's cleaner deletes them too.
-func (c *Catalog) DeletableSegmentSize(t *Topic) int64 {
+func (c *Reader) DeletableSegmentSize(t *Topic) int64 {
 	if !t.Managed || c.caps.Segments == nil || c.caps.StaleReads || !sameRetention(t.Retention, driver.KeepAll) {
 		return 0
 	}
@@ -87,7 +87,7 @@ func (t *Topic) Totals() (messages, bytes int64) {
 }
 
 // Usage asks the server what it stores of each partition.
-func (c *Catalog) Usage(ctx context.Context, t *Topic) ([]retention.Usage, error) {
+func (c *Reader) Usage(ctx context.Context, t *Topic) ([]retention.Usage, error) {
 	details, err := c.details(ctx, t)
 	if err != nil {
 		return nil, err

@@ -65,6 +65,11 @@ func (c *Catalog) refreshLocked(ctx context.Context) error {
 		c.partitions.Update(topics)
 		c.cache.replace(topics)
 	}
+	if publisher, ok := c.partitions.(*Publisher); ok {
+		if err := publisher.publish(ctx); err != nil {
+			return err
+		}
+	}
 	c.cache.confirm(began, s.counts)
 	return c.removeDeleted(ctx, s.listings)
 }

@@ -19,7 +19,7 @@ const sizesAge = time.Second
 
 // Sizes returns the bytes that each partition takes in Iggy, including records that only
 // Kafka clients no longer see. A partition that the server is still loading has 0.
-func (c *Catalog) Sizes(ctx context.Context, id uuid.UUID) ([]int64, error) {
+func (c *Reader) Sizes(ctx context.Context, id uuid.UUID) ([]int64, error) {
 	t, err := c.lookup(ctx, id)
 	if err != nil {
 		return nil, err
@@ -51,8 +51,8 @@ func (c *Catalog) Sizes(ctx context.Context, id uuid.UUID) ([]int64, error) {
 }
 
 // details asks the server about a topic's partitions.
-func (c *Catalog) details(ctx context.Context, t *Topic) (driver.TopicDetails, error) {
-	details, err := c.deps.Server.Topic(ctx, t.At)
+func (c *Reader) details(ctx context.Context, t *Topic) (driver.TopicDetails, error) {
+	details, err := c.server.Topic(ctx, t.At)
 	switch {
 	case driver.IsMissing(err):
 		c.Invalidate(t.Info.ID)

@@ -45,7 +45,7 @@ type Extent struct {
 	MeanSize int64
 }
 
-// Log is one partition.
+// Log is one partition. It must be comparable.
 type Log interface {
 	// Extent may return old values. It should do no I/O once it has any, because it is
 	// called for idle partitions too.
@@ -130,6 +130,7 @@ type Cleaner struct {
 
 // notes is what the cleaner remembers of a partition between rounds, to avoid I/O.
 type notes struct {
+	log     Log // it is another one if the partition has been with another gateway
 	oldest  oldestDirty
 	retryAt time.Time // of a pass whose state was too large
 	reclaim reclaim
@@ -153,8 +154,8 @@ func (c *Cleaner) Round(ctx context.Context, partitions []Partition) {
 			continue
 		}
 		n := known[p.ID]
-		if n == nil {
-			n = &notes{}
+		if n == nil || n.log != p.Log {
+			n = &notes{log: p.Log}
 		}
 		c.notes[p.ID] = n
 		limit := min(max(free+stateSize(before), stateSize(before), minStateBytes), maxStateBytes)

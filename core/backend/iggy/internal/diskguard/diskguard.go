@@ -32,6 +32,8 @@ var ErrUnsaved = fmt.Errorf("%w: the Iggy server failed to write to its disk; fr
 type Guard struct {
 	// JournalUnsaved is for journal.Options.Unsaved.
 	JournalUnsaved atomic.Bool
+	// ControllerUnsaved is TopicsUnsaved of the controller, among several active gateways.
+	ControllerUnsaved atomic.Bool
 
 	log           *zap.Logger
 	tasks         *tasks.Group
@@ -56,7 +58,9 @@ func (g *Guard) Failed() bool {
 // TopicsUnsaved reports whether the server has failed to save a topic change.
 func (g *Guard) TopicsUnsaved() bool { return g.topicsUnsaved.Load() }
 
-func (g *Guard) allStopped() bool { return g.topicsUnsaved.Load() || g.JournalUnsaved.Load() }
+func (g *Guard) allStopped() bool {
+	return g.topicsUnsaved.Load() || g.JournalUnsaved.Load() || g.ControllerUnsaved.Load()
+}
 
 // Rejects reports whether nothing may be sent to a partition.
 func (g *Guard) Rejects(p backend.Partition) bool { return g.allStopped() || g.Suspended(p) }

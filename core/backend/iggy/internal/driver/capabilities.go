@@ -45,6 +45,7 @@ type Capabilities struct {
 
 	Cluster      Cluster
 	Barrier      Barrier
+	Cache        Cache
 	Incarnations Incarnations
 	Arrivals     Arrivals
 	Peers        Peers
@@ -71,6 +72,12 @@ type Barrier interface {
 	// that any client had acknowledged before the call. A poll that is still short then
 	// proves that the log has lost messages.
 	Sync(ctx context.Context, t Topic, partition uint32) error
+}
+
+// Cache is for a driver that remembers what a log held, until its own requests show a change.
+type Cache interface {
+	// Invalidate says that another gateway may have written to a partition. It sends no request.
+	Invalidate(t Topic, partition uint32)
 }
 
 // Incarnations is for a server that numbers the lives of a partition. For a Topic whose Created

@@ -25,6 +25,11 @@ func CheckFormat(key string, value []byte) error {
 			id, _ := uuid.FromBytes([]byte(rest))
 			return fmt.Errorf("configs of topic %s: %w", id, err)
 		}
+	case KeyDescription:
+		if err := format.TopicDescription.Check(value); err != nil {
+			id, _ := uuid.FromBytes([]byte(rest))
+			return fmt.Errorf("description of topic %s: %w", id, err)
+		}
 	case KeyPending:
 		if err := format.TopicConfigs.Check(value); err != nil {
 			stream, name, _ := strings.Cut(rest, "\x00")

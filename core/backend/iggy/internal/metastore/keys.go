@@ -20,6 +20,8 @@ const (
 	KeyEpoch     = "epoch"     // → highest leader epoch, as a history of one entry
 	KeyTerm      = "term"      // → number of the latest owner that set writer fences
 	KeyCreation  = "creation"  // → writer epoch in which a topic was last created
+	KeyUnsaved   = "unsaved"   // → the byte 1; the controller has found that Iggy failed to save a topic change
+	KeyProbe     = "probe"     // never set; its deletion is a write that changes nothing
 	KeyTopic     = "t/"        // stream, 0, topic id in Iggy → TopicEntry
 	KeyPending   = "p/"        // stream, 0, name in Iggy → configs of a topic that is being created
 	KeyOffset    = "o/"        // group, topic, partition → committed offset
@@ -27,6 +29,7 @@ const (
 	KeyEntry     = "v/"        // kind, 0, name → value of backend.Entries
 	KeyMember    = "m/"        // node id → one of several active gateways
 
+	KeyDescription = "d/" // topic → the topic as the controller last saw it, for several active gateways
 	KeyConfigs     = "c/" // topic → config overrides
 	KeyManaged     = "r/" // topic → version byte; the gateway applies its cleanup.policy
 	KeyEnvelopes   = "n/" // topic → the byte 1; a record was stored in an envelope
@@ -51,7 +54,7 @@ const (
 
 // topicPrefixes are the prefixes that a topic id follows. All keys under them are removed
 // with their topic.
-var topicPrefixes = []string{KeyConfigs, KeyManaged, KeyEnvelopes, KeyCompacted, KeyEnd, KeyIncarnation, KeyStart, KeySkew, KeyDiscarded, KeyFences, KeyHistory, KeyFailedSend, KeyAborted, KeyTransactions, KeyAssignment}
+var topicPrefixes = []string{KeyDescription, KeyConfigs, KeyManaged, KeyEnvelopes, KeyCompacted, KeyEnd, KeyIncarnation, KeyStart, KeySkew, KeyDiscarded, KeyFences, KeyHistory, KeyFailedSend, KeyAborted, KeyTransactions, KeyAssignment}
 
 // TopicKey returns the key of a topic's value. It is also the prefix of its PartitionKeys.
 func TopicKey(prefix string, id uuid.UUID) string { return prefix + string(id[:]) }

@@ -60,6 +60,9 @@ func Open(j Journal, timeout time.Duration) (*Store, error) {
 	return &Store{Journal: j, timeout: timeout}, nil
 }
 
+// Through returns a store that reaches the same journal through j.
+func (s *Store) Through(j Journal) *Store { return &Store{Journal: j, timeout: s.timeout} }
+
 // WithTimeout limits a context to the time that a client may wait for a commit.
 func (s *Store) WithTimeout(ctx context.Context) (context.Context, context.CancelFunc) {
 	return context.WithTimeout(ctx, s.timeout)

@@ -125,7 +125,7 @@ func (l *Logs) convert(ctx context.Context, b *pending, maxRecordBytes int32) (e
 		return err
 	}
 	defer l.env.converting.Release(1)
-	limits := message.Limits{MaxRecordBytes: maxRecordBytes, MaxBytes: maxBatchBytes, WriterEpoch: l.env.Term.Stamps()}
+	limits := message.Limits{MaxRecordBytes: maxRecordBytes, MaxBytes: maxBatchBytes, WriterEpoch: l.stamps}
 	if b.run, b.envelopes, err = driver.EncodeBatch(ctx, l.env.caps.Layout, b.batch, limits); errors.Is(err, message.ErrTooLarge) {
 		err = fmt.Errorf("%w: %w", backend.ErrTooLarge, err)
 	}

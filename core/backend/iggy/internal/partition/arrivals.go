@@ -34,9 +34,6 @@ func (t *topicStats) Ends() map[uint32]uint64 {
 
 // Arrived implements driver.Watcher. It marks the end, so that the next reader polls for it.
 func (t *topicStats) Arrived(partition uint32, end uint64) bool {
-	partitions := t.partitions()
-	if int64(partition) >= int64(len(partitions)) || end > math.MaxInt64 {
-		return false
-	}
-	return partitions[partition].bounds.noteArrival(int64(end))
+	p := find(t.partitions(), int64(partition))
+	return p != nil && end <= math.MaxInt64 && p.bounds.noteArrival(int64(end))
 }

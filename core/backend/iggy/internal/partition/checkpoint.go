@@ -2,6 +2,7 @@ package partition
 
 import (
 	"context"
+	"iter"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -56,27 +57,29 @@ func (l *Logs) CheckpointEvery(ctx context.Context, interval time.Duration) {
 		})
 	})
 	tasks.Every(ctx, interval, func() bool {
-		l.saveEnds(ctx, func(c *checkpoint) int64 { return c.previous.Load() })
+		l.saveEnds(ctx, l.all(), func(c *checkpoint) int64 { return c.previous.Load() })
 		return true
 	})
 }
 
 // Checkpoint stores the latest log end offsets and transaction indexes.
-func (l *Logs) Checkpoint(ctx context.Context) {
-	l.saveEnds(ctx, func(c *checkpoint) int64 { return c.seen.Load() })
-	l.eachTransactional(func(p *Partition) { p.txns.save(ctx) })
+func (l *Logs) Checkpoint(ctx context.Context) { l.saveAll(ctx, l.all()) }
+
+func (l *Logs) saveAll(ctx context.Context, partitions iter.Seq[*Partition]) {
+	l.saveEnds(ctx, partitions, func(c *checkpoint) int64 { return c.seen.Load() })
+	l.eachTransactional(partitions, func(p *Partition) { p.txns.save(ctx) })
 }
 
 // saveEnds stores the ends and the epoch histories that the journal lacks. After an error,
 // the next call tries again.
-func (l *Logs) saveEnds(ctx context.Context, endOf func(*checkpoint) int64) {
+func (l *Logs) saveEnds(ctx context.Context, partitions iter.Seq[*Partition], endOf func(*checkpoint) int64) {
 	if l.env.checkpointing.Acquire(ctx, 1) != nil {
 		return
 	}
 	defer l.env.checkpointing.Release(1)
 	var changes []journal.Change
 	var confirmations []func()
-	for p := range l.all() {
+	for p := range partitions {
 		end := endOf(&p.bounds.checkpoint)
 		if end > p.bounds.checkpoint.saved.Load() {
 			changes = append(changes, p.endChange(end))
@@ -93,7 +96,7 @@ func (l *Logs) saveEnds(ctx context.Context, endOf func(*checkpoint) int64) {
 			confirm()
 		}
 	}
-	for p := range l.all() {
+	for p := range partitions {
 		p.bounds.checkpoint.previous.Store(p.bounds.checkpoint.seen.Load())
 	}
 }

@@ -99,8 +99,8 @@ func (l cleanerLog) DeleteSegment(ctx context.Context) error {
 		return err
 	}
 	defer p.writer.gate.attempt.unlock()
-	if p.deleted() {
-		return backend.ErrUnknownTopic
+	if err := p.notServed(); err != nil {
+		return err
 	}
 	return p.env.caps.Segments.DeleteSegments(ctx, p.at, p.index, 1)
 }

@@ -19,4 +19,7 @@
 //
 // A write enters in append.go and waits in queue.go. A read enters in read.go. poller.go and
 // stats.go find the changes that the gateway did not make.
+//
+// One of several active gateways has [Assigned] logs. Each of their partitions lives within a
+// tenure (tenure.go).
 package partition

@@ -31,9 +31,10 @@ const (
 // choice of a fence until the journal has it.
 type fencer struct {
 	*identity
-	bounds *logBounds
-	hidden *hiddenOffsets
-	log    *storedLog
+	bounds     *logBounds
+	hidden     *hiddenOffsets
+	log        *storedLog
+	suspension suspension
 
 	ready atomic.Bool // the latest fence is of this term
 	// due is true if an unanswered send can still add messages that count. It belongs to the writer.
@@ -83,6 +84,11 @@ func (f *fencer) addFence(ctx context.Context, another bool) error {
 // planFence chooses the next fence, and stops the log end offset there. Until the fence is
 // stored, nobody can tell whether a later message is void.
 func (f *fencer) planFence(ctx context.Context) error {
+	if f.env.tenure != nil && !f.ready.Load() { // for a single gateway, the start has done it
+		if err := f.suspension.restore(ctx); err != nil {
+			return notSent(err)
+		}
+	}
 	// The first fence must not lie below what a predecessor has acknowledged.
 	if barrier := f.env.caps.Barrier; barrier != nil && !f.ready.Load() {
 		if err := barrier.Sync(ctx, f.at, f.index); err != nil {

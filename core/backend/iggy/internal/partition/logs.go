@@ -1,6 +1,7 @@
 package partition
 
 import (
+	"cmp"
 	"context"
 	"iter"
 	"maps"
@@ -19,7 +20,6 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/catalog"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/diskguard"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
-	"github.com/iggykafka/gateway/core/backend/iggy/internal/epochs"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/failedreads"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/fence"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
@@ -58,13 +58,19 @@ type Catalog interface {
 	TopicCount(stream string) int
 }
 
+// Epochs holds the leader epochs. *epochs.Topics has one for each topic.
+type Epochs interface {
+	Of(topic uuid.UUID) int32
+	Raise(ctx context.Context, meta *metastore.Store, now time.Time, topic uuid.UUID) error
+}
+
 // Deps are the dependencies of Logs.
 type Deps struct {
 	Server  driver.Storage
 	Catalog Catalog
 	Meta    *metastore.Store
 	Cache   *batchcache.Cache
-	Epochs  *epochs.Topics
+	Epochs  Epochs
 	Guard   *diskguard.Guard
 	Tasks   *tasks.Group
 	Log     *zap.Logger
@@ -80,12 +86,17 @@ type Deps struct {
 	ProducerIDs *metastore.ProducerIDs
 }
 
-// shared is what all partitions have in common.
+// shared is what all partitions have in common. One with a tenure has a copy, with its own Deps.
 type shared struct {
 	Deps
-	cfg  Config
-	caps driver.Capabilities
+	cfg    Config
+	caps   driver.Capabilities
+	tenure *tenure // nil if the gateway is the only active one
+	*resources
+}
 
+// resources are what the partitions of a gateway compete for, and what they count together.
+type resources struct {
 	poller *poller
 
 	buffers  batchcache.Pool
@@ -107,6 +118,7 @@ type shared struct {
 // Topic is a topic with its partitions. It is immutable; a change replaces it.
 type Topic struct {
 	*catalog.Topic
+	// Partitions has those that the gateway serves, by index.
 	Partitions []*Partition
 	stats      *topicStats
 }
@@ -115,13 +127,14 @@ type Topic struct {
 // concurrent use.
 type Logs struct {
 	env    *shared
+	stamps bool // messages carry their writer's epoch
 	topics atomic.Pointer[map[uuid.UUID]*Topic]
 }
 
 // New returns Logs without topics. The catalog adds them with Update.
 func New(cfg Config, deps Deps) *Logs {
-	env := &shared{
-		Deps: deps, cfg: cfg, caps: deps.Server.Capabilities(),
+	env := &shared{Deps: deps, cfg: cfg, caps: deps.Server.Capabilities()}
+	env.resources = &resources{
 		queued:        semaphore.NewWeighted(maxQueuedBytes),
 		converting:    semaphore.NewWeighted(int64(runtime.GOMAXPROCS(0))),
 		rebuilding:    semaphore.NewWeighted(maxRebuilds),
@@ -129,7 +142,7 @@ func New(cfg Config, deps Deps) *Logs {
 		checkpointing: semaphore.NewWeighted(1),
 	}
 	env.poller = newPoller(env)
-	l := &Logs{env: env}
+	l := &Logs{env: env, stamps: deps.Term.Stamps()}
 	l.topics.Store(new(map[uuid.UUID]*Topic))
 	return l
 }
@@ -137,18 +150,34 @@ func New(cfg Config, deps Deps) *Logs {
 // Update implements catalog.Partitions. A partition lives as long as its topic has the
 // same id and the same name in Iggy.
 func (l *Logs) Update(topics []*catalog.Topic) {
+	l.update(topics, func(id backend.Partition, old *Partition, stats *topicStats) *Partition {
+		if old != nil {
+			return old
+		}
+		return newPartition(l.env, id, stats)
+	})
+}
+
+// openFunc returns the partition to serve: old, a new one, or nil for none. old may be nil.
+type openFunc func(id backend.Partition, old *Partition, stats *topicStats) *Partition
+
+// update replaces the topics, and closes the partitions that they no longer have. Calls must not overlap.
+func (l *Logs) update(topics []*catalog.Topic, open openFunc) {
 	previous := *l.topics.Load()
 	next := make(map[uuid.UUID]*Topic, len(topics))
 	for _, described := range topics {
-		id, count := described.Info.ID, int(described.Info.Partitions)
+		id := described.Info.ID
 		t := &Topic{Topic: described}
+		var existing []*Partition
 		if old := previous[id]; old != nil && old.At == t.At {
-			t.Partitions, t.stats = slices.Clone(old.Partitions[:min(len(old.Partitions), count)]), old.stats
+			existing, t.stats = old.Partitions, old.stats
 		} else {
 			t.stats = &topicStats{env: l.env, at: t.At}
 		}
-		for i := len(t.Partitions); i < count; i++ {
-			t.Partitions = append(t.Partitions, newPartition(l.env, backend.Partition{Topic: id, Index: int32(i)}, t.stats))
+		for i := range described.Info.Partitions {
+			if p := open(backend.Partition{Topic: id, Index: i}, find(existing, int64(i)), t.stats); p != nil {
+				t.Partitions = append(t.Partitions, p)
+			}
 		}
 		for _, p := range t.Partitions {
 			p.topic.Store(t)
@@ -159,9 +188,10 @@ func (l *Logs) Update(topics []*catalog.Topic) {
 	l.topics.Store(&next)
 	for id, old := range previous {
 		old.stats.topic.CompareAndSwap(old, nil)
+		t := next[id]
 		for _, p := range old.Partitions {
-			if p.topic.Load() != next[id] {
-				p.remove()
+			if p.topic.Load() != t {
+				p.close(t == nil || t.At != old.At || p.id.Index >= t.Info.Partitions)
 			}
 		}
 	}
@@ -189,18 +219,48 @@ func (l *Logs) Get(ctx context.Context, id backend.Partition) (*Partition, error
 	if err := l.env.Catalog.CheckPartition(ctx, id); err != nil {
 		return nil, err
 	}
-	switch t := (*l.topics.Load())[id.Topic]; {
+	t := (*l.topics.Load())[id.Topic]
+	switch {
 	case t == nil:
 		return nil, backend.ErrUnknownTopic
-	case int(id.Index) >= len(t.Partitions):
+	case id.Index >= t.Info.Partitions:
 		return nil, backend.ErrUnknownPartition
-	default:
-		p := t.Partitions[id.Index]
-		if err := p.fencer.fencePredecessors(ctx); err != nil {
-			return nil, err
-		}
-		return p, nil
 	}
+	p := find(t.Partitions, int64(id.Index))
+	if p == nil {
+		return nil, backend.ErrNotLeader
+	}
+	if err := p.notServed(); err != nil {
+		return nil, err
+	}
+	if err := p.fencer.fencePredecessors(ctx); err != nil {
+		return nil, cmp.Or(p.notServed(), err)
+	}
+	return p, nil
+}
+
+// find returns a partition, or nil if the logs do not have it.
+func (l *Logs) find(id backend.Partition) *Partition {
+	if t := (*l.topics.Load())[id.Topic]; t != nil {
+		return find(t.Partitions, int64(id.Index))
+	}
+	return nil
+}
+
+// find returns the one of a Topic's partitions that has an index, or nil.
+func find(partitions []*Partition, index int64) *Partition {
+	if i, ok := search(partitions, index); ok {
+		return partitions[i]
+	}
+	return nil
+}
+
+// search is find, but returns the position.
+func search(partitions []*Partition, index int64) (int, bool) {
+	if 0 <= index && index < int64(len(partitions)) && int64(partitions[index].index) == index {
+		return int(index), true
+	}
+	return slices.BinarySearchFunc(partitions, index, func(p *Partition, index int64) int { return cmp.Compare(int64(p.index), index) })
 }
 
 // Skipped returns the number of messages that readers skip because they cannot be read.

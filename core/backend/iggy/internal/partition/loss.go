@@ -44,8 +44,8 @@ func (r *lossRecovery) handleTruncation(ctx context.Context, before pollStart, e
 	if r.bounds.truncationCount() != before.truncations {
 		return errTruncatedMeanwhile
 	}
-	if r.deleted() { // the poll has reached a new topic of the same name
-		return backend.ErrUnknownTopic
+	if err := r.notServed(); err != nil { // the poll may have reached a new topic of the same name
+		return err
 	}
 	r.bounds.checkpoint.observe(before.floor)
 	err := r.checkEnd(ctx, end)

@@ -3,6 +3,7 @@ package partition
 import (
 	"context"
 	"errors"
+	"fmt"
 	"sync/atomic"
 	"time"
 
@@ -58,16 +59,24 @@ func newPartition(env *shared, id backend.Partition, stats *topicStats) *Partiti
 	p.log = &storedLog{identity: who, bounds: p.bounds, hidden: p.hidden, sizes: p.sizes, loss: loss}
 	damage := &readRecovery{identity: who, bounds: p.bounds, hidden: p.hidden, log: p.log}
 	p.scanner = &scanner{identity: who, hidden: p.hidden, sizes: p.sizes, log: p.log, damage: damage}
-	p.fencer = &fencer{identity: who, bounds: p.bounds, hidden: p.hidden, log: p.log, busy: newMutex()}
+	p.fencer = &fencer{identity: who, bounds: p.bounds, hidden: p.hidden, log: p.log, busy: newMutex(), suspension: suspension{who, p.bounds}}
 	p.fencer.ready.Store(env.Term == nil)
 	p.writer = newWriter(p)
 	who.loadIncarnation()
 	return p
 }
 
-// remove marks the partition as deleted.
-func (p *Partition) remove() {
-	p.topic.Store(nil)
+// close ends a partition that was deleted, or that this gateway no longer leads.
+func (p *Partition) close(deleted bool) {
+	cause := backend.ErrNotLeader
+	if deleted {
+		cause = backend.ErrUnknownTopic
+		p.topic.Store(nil)
+	}
+	if t := p.env.tenure; t != nil {
+		p.refuse(cause)
+		t.end()
+	}
 	p.env.Guard.Resume(p.id)
 	p.forgetRecords()
 }
@@ -98,6 +107,20 @@ func (p *identity) ID() backend.Partition { return p.id }
 func (p *identity) Topic() *Topic { return p.topic.Load() }
 
 func (p *identity) deleted() bool { return p.topic.Load() == nil }
+
+// errDeleting is for a topic whose name may already mean a new one.
+var errDeleting = fmt.Errorf("%w: the topic is being deleted", backend.ErrUnavailable)
+
+// notServed returns why the partition serves no request, or nil.
+func (p *identity) notServed() error {
+	switch t := p.topic.Load(); {
+	case t == nil:
+		return backend.ErrUnknownTopic
+	case t.Deleting:
+		return errDeleting
+	}
+	return p.env.tenure.refused()
+}
 
 func (p *identity) logAppendTime() bool {
 	t := p.Topic()

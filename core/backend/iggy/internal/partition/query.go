@@ -1,6 +1,7 @@
 package partition
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -57,7 +58,7 @@ func (p *Partition) boundsFor(ctx context.Context, offset int64) (backend.Bounds
 		_, err = p.log.refreshEnd(ctx)
 	}
 	if err != nil {
-		return backend.Bounds{}, err
+		return backend.Bounds{}, cmp.Or(p.env.tenure.refused(), err)
 	}
 	b, _, _, err = p.bounds.freshness(offset)
 	return b, err

@@ -44,6 +44,7 @@ type queue struct {
 	// rejecting is set while the outcome of a request is unknown. Nothing can be decided
 	// about later batches until then.
 	rejecting error
+	closed    bool // rejecting stays set
 }
 
 // producerQuery asks the writer for its producers. It has capacity 1.
@@ -210,7 +211,9 @@ func (q *queue) take() (batches []*pending, queries []producerQuery) {
 func (q *queue) reject(cause error) {
 	q.mu.Lock()
 	batches, queries := q.batches, q.queries
-	q.batches, q.queries, q.rejecting = nil, nil, cause
+	if q.batches, q.queries = nil, nil; !q.closed {
+		q.rejecting = cause
+	}
 	q.mu.Unlock()
 	for _, query := range queries {
 		query <- producerResult{err: cause}
@@ -224,7 +227,17 @@ func (q *queue) reject(cause error) {
 func (q *queue) accept() {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	q.rejecting = nil
+	if !q.closed {
+		q.rejecting = nil
+	}
+}
+
+// close is reject for good.
+func (q *queue) close(cause error) {
+	q.mu.Lock()
+	q.rejecting, q.closed = cause, true
+	q.mu.Unlock()
+	q.reject(cause)
 }
 
 // rejection returns why the queue accepts nothing, or nil.

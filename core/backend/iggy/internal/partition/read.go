@@ -44,8 +44,8 @@ func (p *Partition) Read(ctx context.Context, req backend.Read) ([]byte, backend
 		p.cache.DropBatchesBelow(r.compacted.End()) // they are served whole
 	}
 	err = r.run(ctx)
-	if p.deleted() { // the messages may be those of a new topic of the same name
-		return nil, backend.Bounds{}, backend.ErrUnknownTopic
+	if err := p.notServed(); err != nil { // the messages may be those of a new topic of the same name
+		return nil, backend.Bounds{}, err
 	}
 	r.prefetch()
 	if errors.Is(err, backend.ErrOffsetOutOfRange) {
@@ -351,7 +351,7 @@ func (p *Partition) keepBuilt(before pollStart, batches []byte) {
 		b.Bytes = slices.Clone(b.Bytes)
 		p.cache.InsertBatch(b)
 	}
-	if p.bounds.truncationCount() != before.truncations || p.deleted() {
+	if p.bounds.truncationCount() != before.truncations || p.notServed() != nil {
 		p.cache.Clear()
 	}
 }

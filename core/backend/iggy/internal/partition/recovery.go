@@ -25,6 +25,9 @@ const (
 // errUnresolved rejects batches while the outcome of an earlier send is unknown.
 var errUnresolved = fmt.Errorf("%w: the outcome of an earlier request is not known yet", backend.ErrUnavailable)
 
+// errMovedDuringSend must not match backend.ErrNotLeader, which says that nothing was stored.
+var errMovedDuringSend = fmt.Errorf("%w: the gateway gave the partition up during the send", backend.ErrOutcomeUnknown)
+
 // sendRecovery handles the sends that are not simply acknowledged. It belongs to the writer's
 // goroutine.
 //
@@ -176,6 +179,9 @@ func (s *sendRecovery) resolve(ctx context.Context, unanswered *driver.Unanswere
 			}
 		}
 		if !sleep(ctx, backoff) {
+			if s.env.tenure.refused() != nil {
+				return errMovedDuringSend
+			}
 			return fmt.Errorf("%w: %w", backend.ErrOutcomeUnknown, err)
 		}
 	}

@@ -140,10 +140,11 @@ func (p *Partition) seedSizes(ctx context.Context) {
 	}
 	for _, d := range details.Partitions {
 		// Zeros mean nothing: the server may not have loaded the partition yet.
-		if int(d.Id) >= len(t.Partitions) || d.MessagesCount == 0 || d.SizeBytes == 0 {
+		q := find(t.Partitions, int64(d.Id))
+		if q == nil || d.MessagesCount == 0 || d.SizeBytes == 0 {
 			continue
 		}
-		if q := t.Partitions[d.Id]; q == p || q.sizes.markSeeded() {
+		if q == p || q.sizes.markSeeded() {
 			q.sizes.raise(float64(d.SizeBytes) / float64(d.MessagesCount))
 		}
 	}

@@ -55,7 +55,9 @@ type topicStats struct {
 	// described is the topic in the last description, and listed in the last response of any kind.
 	described, listed iggcon.Topic
 	generation        uint64 // of the driver, before the description
-	reports           []report
+	// reports has one element for each of reported.
+	reports  []report
+	reported []*Partition
 	// settled is true if no partition is waiting for a poll.
 	settled bool
 	// unexplained is true if a report is. The topic is then described in every check.
@@ -159,7 +161,7 @@ func (t *topicStats) confirm(began time.Time) {
 // explains reports whether a listed topic has only gained messages that the gateway knows of.
 func (t *topicStats) explains(listed *iggcon.Topic, partitions []*Partition) bool {
 	switch {
-	case t.unexplained, len(t.reports) != len(partitions), t.generation != t.env.Generation():
+	case t.unexplained, !slices.Equal(t.reported, partitions), t.generation != t.env.Generation():
 		return false
 	case *listed == t.listed:
 		return true
@@ -189,15 +191,16 @@ func (t *topicStats) describe(ctx context.Context, partitions []*Partition) (nat
 	}
 	reports := slices.Repeat([]report{{unexplained: true}}, len(partitions))
 	for i := range details.Partitions {
-		if d := &details.Partitions[i]; int64(d.Id) < int64(len(reports)) {
-			reports[d.Id] = reportOf(d, known[d.Id])
+		d := &details.Partitions[i]
+		if j, ok := search(partitions, int64(d.Id)); ok {
+			reports[j] = reportOf(d, known[j])
 		}
 	}
 	t.unexplained = false
 	for i, p := range partitions {
 		r, previous := &reports[i], report{removed: -1}
-		if i < len(t.reports) {
-			previous = t.reports[i]
+		if j, ok := search(t.reported, int64(p.index)); ok && t.reported[j] == p {
+			previous = t.reports[j]
 		}
 		// A node of a cluster may lag behind, but it does not go back.
 		if r.end < known[i] && (!t.env.caps.StaleReads || r.end < previous.end) {
@@ -207,6 +210,7 @@ func (t *topicStats) describe(ctx context.Context, partitions []*Partition) (nat
 		native = p.bounds.noteChange(previous, *r) || native
 	}
 	t.described, t.listed, t.generation, t.reports = details.Topic, details.Topic, generation, reports
+	t.reported = partitions
 	t.reconcile(partitions)
 	t.confirm(began)
 	return native, nil

@@ -121,15 +121,16 @@ func (f *fakes) start() {
 	if f.terms++; f.fenced {
 		term = fence.NewTerm("cluster", f.terms, true)
 	}
+	leaderEpochs := &epochs.Topics{}
 	logs := New(f.cfg.Config, Deps{
-		Server: server, Catalog: topics, Meta: meta, Cache: batchcache.New(f.cfg.CacheBytes), Epochs: &epochs.Topics{},
+		Server: server, Catalog: topics, Meta: meta, Cache: batchcache.New(f.cfg.CacheBytes), Epochs: leaderEpochs,
 		Guard: guard, Tasks: running, Log: f.opts.Log, Now: f.opts.Now, Generation: server.Generation, Term: term,
 		FailedReads: failedreads.New(f.opts.Log),
 	})
 	f.Store = &Store{Logs: logs, Catalog: topics, Groups: metastore.NewGroups(meta, topics, metastore.DefaultMaxBytes)}
 	ids, err := topics.Load(context.Background(), logs)
 	require.NoError(f, err)
-	require.NoError(f, logs.env.Epochs.Begin(context.Background(), meta, f.opts.Now(), ids))
+	require.NoError(f, leaderEpochs.Begin(context.Background(), meta, f.opts.Now(), ids))
 	interval := f.opts.checkpointInterval
 	running.Go(func(ctx context.Context) { logs.CheckpointEvery(ctx, interval) })
 }

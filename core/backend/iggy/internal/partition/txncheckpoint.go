@@ -3,6 +3,7 @@ package partition
 import (
 	"cmp"
 	"context"
+	"iter"
 	"slices"
 	"time"
 
@@ -185,7 +186,7 @@ func (t *txnIndex) deactivateIfQuiet() {
 
 // checkpointTransactions shrinks and stores the transaction indexes.
 func (l *Logs) checkpointTransactions(ctx context.Context) {
-	l.eachTransactional(func(p *Partition) {
+	l.eachTransactional(l.all(), func(p *Partition) {
 		l.refreshTransactions(ctx, p)
 		p.txns.save(ctx)
 	})
@@ -206,11 +207,11 @@ func (l *Logs) Aborted() (n int64) {
 
 // eachTransactional expires idle producers in every index, and calls do, concurrently, for the
 // partitions that have a checkpoint.
-func (l *Logs) eachTransactional(do func(*Partition)) {
+func (l *Logs) eachTransactional(partitions iter.Seq[*Partition], do func(*Partition)) {
 	var workers errgroup.Group
 	workers.SetLimit(checkpointWorkers)
 	now, expiration := l.env.Now().UnixMilli(), l.env.cfg.ProducerExpiration.Milliseconds()
-	for p := range l.all() {
+	for p := range partitions {
 		t := p.txns
 		t.mu.Lock()
 		t.saved.stale = t.index.Expire(now, expiration) || t.saved.stale

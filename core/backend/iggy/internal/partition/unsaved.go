@@ -57,7 +57,7 @@ func (s suspension) suspend(from int64, known driver.FailedSend) {
 		s.fields(zap.Int64("offset", from))...)
 	s.bounds.freezeEndAt(from)
 	s.env.Guard.Suspend(s.id)
-	if s.deleted() { // remove may have run before Suspend
+	if s.deleted() || s.env.tenure.refused() != nil { // close may have run before Suspend
 		s.env.Guard.Resume(s.id)
 	}
 	s.env.Tasks.Go(func(ctx context.Context) {
@@ -88,21 +88,29 @@ func (s suspension) tryResume(ctx context.Context, known driver.FailedSend) bool
 // be repeated after an error.
 func (l *Logs) RestoreSuspensions(ctx context.Context) error {
 	for p := range l.all() {
-		key := p.key(metastore.KeyFailedSend)
-		value, ok := l.env.Meta.Get(key)
-		if !ok || l.env.Guard.Suspended(p.id) {
-			continue
+		if err := p.fencer.suspension.restore(ctx); err != nil {
+			return err
 		}
-		known, s := decodeFailedSend(value), suspension{p.identity, p.bounds}
-		from, unsaved, err := s.findUnsaved(ctx, known)
-		if unsaved {
-			s.suspend(from, known)
-		} else if err == nil {
-			err = l.env.Meta.Set(ctx, key, nil)
-		}
-		if err != nil {
-			return fmt.Errorf("check partition %d of %s after a failed write: %w", p.index, p.at.Name, err)
-		}
+	}
+	return nil
+}
+
+// restore checks the partition if the previous gateway left it suspended.
+func (s suspension) restore(ctx context.Context) error {
+	key := s.key(metastore.KeyFailedSend)
+	value, ok := s.env.Meta.Get(key)
+	if !ok || s.env.Guard.Suspended(s.id) {
+		return nil
+	}
+	known := decodeFailedSend(value)
+	from, unsaved, err := s.findUnsaved(ctx, known)
+	if unsaved {
+		s.suspend(from, known)
+	} else if err == nil {
+		err = s.env.Meta.Set(ctx, key, nil)
+	}
+	if err != nil {
+		return fmt.Errorf("check partition %d of %s after a failed write: %w", s.index, s.at.Name, err)
 	}
 	return nil
 }

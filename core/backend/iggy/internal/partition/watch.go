@@ -2,6 +2,7 @@ package partition
 
 import (
 	"context"
+	"errors"
 	"sync"
 	"time"
 
@@ -22,11 +23,14 @@ func (l *Logs) Watch(ids []backend.Partition) (<-chan struct{}, func()) {
 	watched := make([]*Partition, 0, len(ids))
 	for _, id := range ids {
 		p, err := l.Get(ctx, id)
+		if errors.Is(err, backend.ErrNotLeader) { // since the caller's read
+			w.Wake()
+		}
 		if err != nil {
 			continue
 		}
 		p.watchers.Add(w)
-		if p.deleted() { // since the lookup
+		if p.notServed() != nil { // since the lookup
 			w.Wake()
 		}
 		l.env.poller.follow(p.stats)
@@ -41,6 +45,6 @@ func (l *Logs) Watch(ids []backend.Partition) (<-chan struct{}, func()) {
 
 // OnChange implements backend.WatchCallbacks.
 func (l *Logs) OnChange(id backend.Partition, grown <-chan struct{}, changed func()) bool {
-	t := (*l.topics.Load())[id.Topic]
-	return t != nil && id.Index >= 0 && int(id.Index) < len(t.Partitions) && t.Partitions[id.Index].watchers.OnWake(grown, changed)
+	p := l.find(id)
+	return p != nil && p.watchers.OnWake(grown, changed)
 }

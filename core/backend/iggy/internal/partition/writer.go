@@ -140,11 +140,11 @@ func (w *writer) attempt(ctx context.Context, batches []*pending) (retry [][]*pe
 // there. The end of its log reveals that, and the result is backend.ErrOutcomeUnknown or
 // backend.ErrStorage.
 func (w *writer) prepare(ctx context.Context, batches []*pending) error {
-	switch {
+	switch refusal := w.notServed(); {
+	case refusal != nil:
+		return refusal
 	case ctx.Err() != nil:
 		return backend.ErrUnavailable
-	case w.deleted():
-		return backend.ErrUnknownTopic
 	case w.torn.misindexed && len(batches) > 0:
 		return errMisindexed
 	case w.env.Guard.Rejects(w.id):
@@ -232,9 +232,9 @@ func (w *writer) send(ctx context.Context, connection uint64, base int64, r *req
 	if !w.gate.beginSend() {
 		return receipt, 0, fmt.Errorf("%w: topic %s is being deleted", backend.ErrUnavailable, w.at.Name)
 	}
-	if w.deleted() { // the preparation took longer than the deletion waited
+	if err := w.notServed(); err != nil { // the preparation took longer than the deletion or the release waited
 		w.gate.endSend()
-		return receipt, 0, backend.ErrUnknownTopic
+		return receipt, 0, err
 	}
 	w.bounds.freezeEnd(w.env.caps.FailedWrites != nil)
 	runs := make([]*driver.Run, len(r.batches))

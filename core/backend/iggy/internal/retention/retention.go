@@ -56,7 +56,8 @@ type Topic struct {
 	// an idle topic needs no request of its own.
 	Messages, Bytes int64
 	// Usage asks the server about each partition.
-	Usage      func(ctx context.Context) ([]Usage, error)
+	Usage func(ctx context.Context) ([]Usage, error)
+	// Partitions has nil for those that another gateway leads.
 	Partitions []Log
 }
 
@@ -113,7 +114,7 @@ func (e *Enforcer) Round(ctx context.Context, topics []Topic) {
 		e.report(ctx, t, state.refresh(ctx, t))
 		now := e.now().UnixMilli()
 		for i, p := range state.partitions[:min(len(state.partitions), len(t.Partitions))] {
-			if p.due(t.Limits, now) {
+			if t.Partitions[i] != nil && p.due(t.Limits, now) {
 				group.Go(func() error {
 					e.report(ctx, t, p.enforce(ctx, t.Partitions[i], t.Limits, now, &budget))
 					return nil

@@ -13,12 +13,19 @@ type Group struct {
 	cancel  context.CancelFunc
 	mu      sync.Mutex // keeps Go from starting a goroutine during Stop
 	running sync.WaitGroup
+	parent  *Group // runs the goroutines of a subgroup
 }
 
 // New returns a group that accepts goroutines until Stop.
 func New() *Group {
 	ctx, cancel := context.WithCancel(context.Background())
 	return &Group{ctx: ctx, cancel: cancel}
+}
+
+// Subgroup returns a group that ends with g, or earlier. Only the Stop of g waits for its goroutines.
+func (g *Group) Subgroup() *Group {
+	ctx, cancel := context.WithCancel(g.ctx)
+	return &Group{ctx: ctx, cancel: cancel, parent: g}
 }
 
 // Context returns the context that Stop cancels.
@@ -30,6 +37,9 @@ func (g *Group) Go(f func(context.Context)) bool {
 	defer g.mu.Unlock()
 	if g.ctx.Err() != nil {
 		return false
+	}
+	if g.parent != nil {
+		return g.parent.Go(func(context.Context) { f(g.ctx) })
 	}
 	g.running.Go(func() { f(g.ctx) })
 	return true

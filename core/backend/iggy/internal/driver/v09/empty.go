@@ -78,6 +78,9 @@ func (d *Driver) describePartition(ctx context.Context, p partition) (codec.Topi
 	return codec.Topic{}, logSize{}, ierror.ErrPartitionNotFound
 }
 
+// Invalidate implements driver.Cache.
+func (d *Driver) Invalidate(t driver.Topic, id uint32) { d.emptyLogs.written(partition{t, id}) }
+
 // emptyLogs caches the statistics of the logs whose polls are often empty, so that an
 // idle partition costs no extra requests. If a native client has written since, a failed
 // read passes for a poll that came just before that write, which is harmless. The zero

@@ -1,0 +1,122 @@
+package iggy
+
+import (
+	"context"
+	"fmt"
+	"sync/atomic"
+
+	"go.uber.org/zap"
+
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/batchcache"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/catalog"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/diskguard"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/failedreads"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/fence"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/tasks"
+	"github.com/iggykafka/gateway/core/backend/iggy/journal"
+)
+
+// maxPrefetches limits the polls ahead of readers. They share the cache, so more would be smaller.
+const maxPrefetches = 4
+
+// environment is what a store has in every role: its settings, its goroutines and its server.
+type environment struct {
+	cfg     Config
+	configs Resolver
+	opts    Options
+	log     *zap.Logger
+
+	tasks       *tasks.Group
+	guard       *diskguard.Guard
+	failedReads *failedreads.Recorder
+	cache       *batchcache.Cache
+	follower    journal.Follower
+
+	// connect sets these.
+	names   catalog.Names
+	server  driver.Driver
+	cluster atomic.Pointer[driver.Cluster] // nil unless the server is one
+}
+
+func newEnvironment(cfg Config, configs Resolver, opts Options) *environment {
+	e := &environment{cfg: cfg, configs: configs, opts: opts, log: opts.Log, tasks: tasks.New(), cache: batchcache.New(cfg.CacheBytes)}
+	e.guard, e.failedReads = diskguard.New(e.log, e.tasks), failedreads.New(e.log)
+	return e
+}
+
+// connect starts the driver, and creates the default stream.
+func (e *environment) connect(ctx context.Context) (err error) {
+	if e.server, err = e.opts.dial(ctx, e.cfg, e.opts); err != nil {
+		return err
+	}
+	e.server = e.failedReads.Watch(e.server)
+	if err := e.server.Start(ctx); err != nil {
+		return err
+	}
+	if cluster := e.server.Capabilities().Cluster; cluster != nil {
+		e.cluster.Store(&cluster)
+	}
+	if err := retry(ctx, func() error { _, err := e.server.EnsureStream(ctx, e.names.DefaultStream()); return err }); err != nil {
+		return e.streamError(err)
+	}
+	return nil
+}
+
+func (e *environment) journalOptions() journal.Options {
+	sends, _ := e.server.Capabilities().Peers.(driver.SendGate)
+	return journal.Options{
+		Stream: e.cfg.InternalStream, Log: e.log, AcceptLoss: e.cfg.AcceptTruncation, Patience: e.opts.journalPatience,
+		Unsaved: &e.guard.JournalUnsaved, Fsync: e.cfg.Durability == durabilityFsync,
+		LeaseTime: e.timedLease(), Standby: e.cfg.Standby, Follower: &e.follower, Sends: sends,
+	}
+}
+
+func (e *environment) partitionConfig() partition.Config {
+	return partition.Config{
+		SoleWriter: e.cfg.SoleWriter, AcceptTruncation: e.cfg.AcceptTruncation,
+		SendBytes: e.cfg.SendBytes, MaxReplyBytes: e.cfg.MaxReplyBytes,
+		Codec: e.cfg.codec(), ProducerCodec: e.cfg.FetchCompression == compressionProducer,
+		PollInterval: e.cfg.PollInterval, Prefetches: min(e.cfg.Connections.Poll, maxPrefetches),
+		RequestTimeout: e.cfg.RequestTimeout, ProducerExpiration: e.opts.ProducerExpiration,
+	}
+}
+
+func (e *environment) partitionDeps(server driver.Driver, meta *metastore.Store, topics partition.Catalog) partition.Deps {
+	return partition.Deps{
+		Server: server, Catalog: topics, Meta: meta, Cache: e.cache,
+		Guard: e.guard, Tasks: e.tasks, Log: e.log, Now: e.opts.Now, Generation: e.server.Generation, FailedReads: e.failedReads,
+	}
+}
+
+// owner is what only the holder of the journal has: the only active gateway, or the controller.
+type owner struct {
+	meta        *metastore.Store
+	catalog     *catalog.Catalog
+	groups      *metastore.Groups
+	producerIDs *metastore.ProducerIDs
+}
+
+// newOwner returns an owner whose catalog is not loaded. newEpoch is that of catalog.Deps.
+func (e *environment) newOwner(server driver.Driver, meta *metastore.Store, configs Resolver, newEpoch func(context.Context) (fence.Epoch, error)) *owner {
+	connections := e.cfg.Connections
+	topics := catalog.New(catalog.Deps{
+		Server: server, Meta: meta, Names: e.names, Configs: configs,
+		Guard: e.guard, Tasks: e.tasks, Log: e.log, Durability: e.cfg.durability(), NewEpoch: newEpoch,
+		Connections: connections.Send + connections.Poll + connections.Admin,
+	})
+	return &owner{
+		meta: meta, catalog: topics,
+		groups: metastore.NewGroups(meta, topics, e.opts.maxJournalBytes), producerIDs: metastore.NewProducerIDs(meta),
+	}
+}
+
+func (e *environment) journalError(err error) error {
+	return fmt.Errorf("iggy.internal_stream: %s: %w", e.cfg.InternalStream, err)
+}
+
+func (e *environment) streamError(err error) error {
+	return fmt.Errorf("iggy.stream: %s: %w", e.names.DefaultStream(), err)
+}

@@ -1,0 +1,295 @@
+package iggy
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	"github.com/google/uuid"
+	"go.uber.org/zap"
+
+	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/catalog"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/member"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
+	"github.com/iggykafka/gateway/internal/common/peer"
+	"github.com/iggykafka/gateway/internal/common/roles"
+)
+
+// gateway is the life of a store among several active gateways. It joins as a member, and stands
+// by for the journal meanwhile. leader is its member side, and controller its side as the holder
+// of the journal.
+type gateway struct {
+	*environment
+	peers      *peer.Node
+	member     *member.Member
+	leader     *leader
+	controller *controller
+
+	// alive ends when a lease is lost, or the gateway cannot continue for another reason.
+	alive context.Context
+	lose  context.CancelCauseFunc
+
+	announced chan struct{}
+	leaving   atomic.Bool
+
+	mu          sync.Mutex
+	onPromotion []func(context.Context) error
+	onEntries   map[string][]func()
+}
+
+var _ roles.Roles = (*gateway)(nil)
+
+// newGateway returns a gateway that has not joined. promoted gets what it owns as the controller.
+func newGateway(e *environment, promoted func(*owner)) *gateway {
+	opts := e.opts.ScaleOut
+	g := &gateway{environment: e, peers: opts.Peers, announced: make(chan struct{}), onEntries: map[string][]func(){}}
+	g.alive, g.lose = context.WithCancelCause(context.Background())
+	g.member = member.New(member.Config{NodeID: opts.NodeID, LeaseTime: e.cfg.leaseTime()},
+		member.Deps{Peers: g.peers, Follower: &e.follower, Log: e.log, Changed: g.changed})
+	g.leader = newLeader(e, g.member, g.refreshTopics)
+	g.controller = newController(e, g.member, promoted)
+	return g
+}
+
+// join returns when the gateway is a member, and has the controller's current topics.
+func (g *gateway) join(ctx context.Context) error {
+	ctx, cancel := g.whileAlive(ctx)
+	defer cancel()
+	refreshCall.Handle(g.peers, g.controller.refreshTopics)
+	drainCall.Handle(g.peers, g.drain)
+	g.tasks.Go(func(ctx context.Context) {
+		if err := g.standBy(ctx); ctx.Err() == nil {
+			g.fail(err)
+		}
+	})
+	g.tasks.Go(func(ctx context.Context) {
+		if await(ctx, g.member.Journal().Lost()) == nil { // it includes the journal's lease
+			g.lose(errMembershipLost)
+		}
+	})
+	err := g.member.Join(ctx)
+	if err == nil {
+		err = g.leader.start(ctx)
+	}
+	if err != nil && g.alive.Err() != nil {
+		return context.Cause(g.alive)
+	}
+	return err
+}
+
+var errMembershipLost = fmt.Errorf("%w: the gateway's lease has ended", backend.ErrUnavailable)
+
+// whileAlive returns a context that also ends with the gateway's leases, and with the store.
+func (g *gateway) whileAlive(ctx context.Context) (context.Context, func()) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	lost := context.AfterFunc(g.alive, func() { cancel(errMembershipLost) })
+	stopped := context.AfterFunc(g.tasks.Context(), func() { cancel(backend.ErrUnavailable) })
+	return ctx, func() {
+		lost()
+		stopped()
+		cancel(nil)
+	}
+}
+
+// fail gives the leases up. The program then closes the store.
+func (g *gateway) fail(cause error) {
+	if g.alive.Err() == nil && !errors.Is(cause, errMembershipLost) && g.leader.started() { // otherwise Start returns it
+		g.log.Error("the gateway cannot continue", zap.Error(cause))
+	}
+	g.lose(cause)
+}
+
+// standBy waits for the journal, and then is the controller. It returns why it cannot continue.
+func (g *gateway) standBy(ctx context.Context) error {
+	ctx, cancel := g.whileAlive(ctx)
+	defer cancel()
+	if err := g.controller.acquire(ctx); err != nil {
+		return err
+	}
+	if err := g.controller.start(ctx); err != nil {
+		return err
+	}
+	g.tasks.Go(g.controller.followIggy)
+	if err := await(ctx, g.announced); err != nil {
+		return err
+	}
+	if err := g.startCoordinators(ctx); err != nil {
+		return fmt.Errorf("become the controller: %w", err)
+	}
+	<-ctx.Done()
+	return context.Cause(ctx)
+}
+
+// startCoordinators runs the OnPromotion callbacks, and has the gateway named as the controller.
+func (g *gateway) startCoordinators(ctx context.Context) error {
+	if err := retry(ctx, func() error { return g.member.Sync(ctx) }); err != nil {
+		return err
+	}
+	g.mu.Lock()
+	callbacks := slices.Clone(g.onPromotion)
+	g.mu.Unlock()
+	for _, start := range callbacks {
+		if g.leaving.Load() { // the program is stopping them. The gateway only lets partitions move.
+			return nil
+		}
+		if err := start(ctx); err != nil {
+			return err
+		}
+	}
+	return g.controller.becomeReady(ctx)
+}
+
+// changed is member.Deps.Changed.
+func (g *gateway) changed(keys []string) {
+	if err := g.leader.apply(keys); err != nil {
+		g.fail(err)
+	}
+	kinds := map[string]bool{}
+	for _, key := range keys {
+		if kind, ok := metastore.EntryKind(key); ok {
+			kinds[kind] = true
+		}
+	}
+	var callbacks []func()
+	g.mu.Lock()
+	for kind, registered := range g.onEntries {
+		if keys == nil || kinds[kind] {
+			callbacks = append(callbacks, registered...)
+		}
+	}
+	g.mu.Unlock()
+	for _, changed := range callbacks {
+		changed()
+	}
+}
+
+// refreshTopics is catalog.MirrorDeps.Refresh.
+func (g *gateway) refreshTopics(ctx context.Context, withTotals bool) (catalog.Statistics, error) {
+	ctx, cancel := context.WithTimeout(ctx, min(g.cfg.RequestTimeout, g.cfg.leaseTime()))
+	defer cancel()
+	_, address, _ := g.follower.Holder()
+	if g.controller.acquired() {
+		address = g.peers.Address()
+	} else if address == "" {
+		return catalog.Statistics{}, fmt.Errorf("%w: there is no controller", backend.ErrUnavailable)
+	}
+	statistics, err := refreshCall.Call(ctx, g.peers, address, refreshRequest{withTotals})
+	if err == nil {
+		err = g.member.Sync(ctx)
+	}
+	return statistics, unavailable(err)
+}
+
+// drain handles drainCall.
+func (g *gateway) drain(ctx context.Context, topic uuid.UUID) (peer.Empty, error) {
+	if !g.leader.started() {
+		return peer.Empty{}, backend.ErrUnavailable
+	}
+	if err := g.member.Sync(ctx); err != nil {
+		return peer.Empty{}, err
+	}
+	return peer.Empty{}, g.leader.logs.Drain(ctx, topic)
+}
+
+// Membership implements roles.Roles. It names this gateway as the controller only while that holds
+// the journal. The journal may still name a former process with the same node ID.
+func (g *gateway) Membership() backend.Membership {
+	m := g.leader.currentView().Membership()
+	if m.Controller == m.Self && (g.alive.Err() != nil || !g.controller.current()) {
+		m.Controller = backend.NoGateway
+	}
+	return m
+}
+
+// Leader implements roles.Roles.
+func (g *gateway) Leader(p backend.Partition) backend.Leader { return g.leader.currentView().Leader(p) }
+
+// PeerAddress implements roles.Roles.
+func (g *gateway) PeerAddress(node int32) string { return g.leader.currentView().PeerAddress(node) }
+
+// Sync implements roles.Roles.
+func (g *gateway) Sync(ctx context.Context) error { return g.member.Sync(ctx) }
+
+// Announce implements roles.Roles. On the holder of the journal it also waits for the coordinators.
+func (g *gateway) Announce(ctx context.Context, endpoints []backend.Endpoint) error {
+	ctx, cancel := g.whileAlive(ctx)
+	defer cancel()
+	err := g.member.Announce(ctx, endpoints)
+	if err == nil {
+		close(g.announced)
+		if g.controller.acquired() {
+			err = await(ctx, g.controller.ready)
+		}
+	}
+	if err != nil && g.alive.Err() != nil {
+		return context.Cause(g.alive)
+	}
+	return err
+}
+
+// Leave implements roles.Roles.
+func (g *gateway) Leave(ctx context.Context) error {
+	g.leaving.Store(true)
+	if !closed(g.announced) {
+		return nil
+	}
+	ctx, cancel := g.whileAlive(ctx)
+	defer cancel()
+	return g.member.Leave(ctx)
+}
+
+// OnPromotion implements roles.Roles.
+func (g *gateway) OnPromotion(start func(context.Context) error) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.onPromotion = append(g.onPromotion, start)
+}
+
+// OnRelease implements roles.Roles.
+func (g *gateway) OnRelease(release func(context.Context, []backend.Partition)) {
+	g.leader.onRelease(release)
+}
+
+// OnEntries implements roles.Roles.
+func (g *gateway) OnEntries(kind string, changed func()) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.onEntries[kind] = append(g.onEntries[kind], changed)
+}
+
+// handOver is Leave for a program that closes the store without it.
+func (g *gateway) handOver() {
+	if g.leaving.Load() || g.alive.Err() != nil {
+		return
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), min(g.cfg.RequestTimeout, g.cfg.leaseTime()))
+	defer cancel()
+	if err := g.Leave(ctx); err != nil {
+		g.log.Warn("the gateway stops before it has handed all partitions over", zap.Error(err))
+	}
+}
+
+// leases is the Store's journal among several gateways: the mirror, which ends with either lease.
+type leases struct {
+	metastore.Journal
+	gateway *gateway
+}
+
+func (l leases) Lost() <-chan struct{} { return l.gateway.alive.Done() }
+
+func (l leases) Current(ctx context.Context) error {
+	if l.gateway.alive.Err() != nil {
+		return errMembershipLost
+	}
+	return l.Journal.Current(ctx)
+}
+
+// Close ends the member's lease, and then releases the journal. The store's tasks have stopped.
+func (l leases) Close() error {
+	l.gateway.member.Close(context.Background())
+	return l.gateway.controller.close()
+}

@@ -1,0 +1,138 @@
+package catalog
+
+import (
+	"bytes"
+	"context"
+	"math"
+	"strings"
+	"time"
+
+	"github.com/google/uuid"
+
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/diskguard"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/tasks"
+	"github.com/iggykafka/gateway/core/backend/internal/topicdefaults"
+)
+
+// Statistics are what the controller's last refresh has found, besides the topics. They change too
+// often for the journal.
+type Statistics struct {
+	// Counts has the number of topics in each stream.
+	Counts map[string]int
+	// Totals has the messages and bytes of each topic, if they were requested.
+	Totals map[uuid.UUID][2]int64
+}
+
+// ForMirror is the controller's side of MirrorDeps.Refresh.
+func (c *Catalog) ForMirror(ctx context.Context, withTotals bool) (Statistics, error) {
+	if err := c.Refresh(ctx, time.Now().Add(-missAge)); err != nil {
+		return Statistics{}, err
+	}
+	s := Statistics{Counts: map[string]int{}}
+	for _, stream := range c.deps.Names.Streams() {
+		s.Counts[stream] = c.cache.count(stream)
+	}
+	if withTotals {
+		s.Totals = map[uuid.UUID][2]int64{}
+		for _, t := range c.cache.all() {
+			messages, bytes := t.Totals()
+			s.Totals[t.Info.ID] = [2]int64{messages, bytes}
+		}
+	}
+	return s, nil
+}
+
+// MirrorDeps are the dependencies of a Mirror.
+type MirrorDeps struct {
+	// Server is asked only for sizes.
+	Server  driver.Driver
+	Meta    *metastore.Store
+	Configs Resolver
+	Guard   *diskguard.Guard
+	Tasks   *tasks.Group
+	// Refresh calls ForMirror on the controller, and then waits until Load has been called for
+	// everything that the controller has published.
+	Refresh func(ctx context.Context, withTotals bool) (Statistics, error)
+}
+
+// Mirror is the topics that the controller has published. It writes nothing. A known topic is
+// served from memory, also while there is no controller. An unknown one counts as missing only
+// after the controller has confirmed that.
+type Mirror struct {
+	*Reader
+	deps MirrorDeps
+	// loaded has the descriptions of the cached topics. It belongs to Load.
+	loaded map[uuid.UUID][]byte
+}
+
+// NewMirror returns a mirror without topics.
+func NewMirror(deps MirrorDeps) *Mirror {
+	m := &Mirror{deps: deps}
+	m.Reader = newReader(deps.Server, deps.Tasks, func(ctx context.Context) error {
+		began := time.Now()
+		s, err := deps.Refresh(ctx, false)
+		if err == nil {
+			m.cache.confirm(began, s.Counts)
+		}
+		return err
+	})
+	// Changes arrive by themselves, but another gateway may have seen one a moment ago.
+	m.maxAge, m.missAge = math.MaxInt64, 0
+	return m
+}
+
+// Refresh brings the topics and their totals up to date.
+func (m *Mirror) Refresh(ctx context.Context, _ time.Time) error {
+	began := time.Now()
+	s, err := m.deps.Refresh(ctx, true)
+	if err != nil {
+		return err
+	}
+	m.cache.confirm(began, s.Counts)
+	for id, sums := range s.Totals {
+		if t := m.cache.get(id); t != nil {
+			t.totals.Store(&totals{messages: sums[0], bytes: sums[1]})
+		}
+	}
+	return nil
+}
+
+// Recent returns the topics from memory. The caller must not modify the slice.
+func (m *Mirror) Recent(context.Context) ([]*Topic, error) { return m.cache.all(), nil }
+
+// Concerns reports whether the change of a journal key calls for Load.
+func (m *Mirror) Concerns(key string) bool {
+	kind, _ := metastore.EntryKind(key)
+	return kind == topicdefaults.Kind || key == metastore.KeyUnsaved || strings.HasPrefix(key, metastore.KeyDescription)
+}
+
+// Load reads the topics and the topic defaults from the journal. It passes the topics to update just
+// before lookups see them. It does no I/O, and calls must not overlap.
+func (m *Mirror) Load(update func([]*Topic)) error {
+	_, unsaved := m.deps.Meta.Get(metastore.KeyUnsaved)
+	m.deps.Guard.ControllerUnsaved.Store(unsaved)
+	defaults, _ := m.deps.Meta.Entry(topicdefaults.Kind, topicdefaults.Name)
+	newDefaults, err := topicdefaults.Load(m.deps.Configs, defaults)
+	if err != nil {
+		return err
+	}
+	topics, loaded := make([]*Topic, 0, len(m.loaded)), make(map[uuid.UUID][]byte, len(m.loaded))
+	for id, value := range descriptions(m.deps.Meta) {
+		t := m.cache.get(id)
+		if old := t; newDefaults || !bytes.Equal(value, m.loaded[id]) {
+			if t, err = decodeDescription(id, value, m.deps.Configs); err != nil {
+				return err
+			}
+			if old != nil {
+				t.totals = old.totals
+			}
+		}
+		topics, loaded[id] = append(topics, t), value
+	}
+	m.loaded = loaded
+	update(topics)
+	m.cache.replace(topics)
+	return nil
+}

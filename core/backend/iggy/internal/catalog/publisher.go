@@ -1,0 +1,194 @@
+package catalog
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"sync"
+
+	"github.com/google/uuid"
+	"golang.org/x/sync/semaphore"
+
+	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/diskguard"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
+	"github.com/iggykafka/gateway/core/backend/iggy/journal"
+)
+
+// Leaders are the gateways that serve the partitions of a Publisher's topics.
+type Leaders interface {
+	// SetTopics takes the number of partitions of each topic, and gives every partition a leader.
+	SetTopics(context.Context, map[uuid.UUID]int32) error
+	// Quiesce returns when a topic's leaders have seen what is published, and have no send to it in flight.
+	Quiesce(ctx context.Context, topic backend.Topic) error
+}
+
+// Publisher is the Partitions of the controller's Catalog. It stores the topics for the Mirror of
+// every gateway, as a part of each refresh.
+type Publisher struct {
+	meta    *metastore.Store
+	guard   *diskguard.Guard
+	leaders Leaders
+
+	mu       sync.Mutex
+	topics   map[uuid.UUID]*Topic
+	deleting map[uuid.UUID]int // calls of Quiesce that are not released
+	version  int               // counts the changes of both
+
+	// publishing guards the rest.
+	publishing *semaphore.Weighted
+	stored     int // the version that the journal has, or -1
+	assigned   int // the version that the leaders have, or -1
+}
+
+// NewPublisher returns a publisher that replaces what the journal has.
+func NewPublisher(meta *metastore.Store, guard *diskguard.Guard, leaders Leaders) *Publisher {
+	return &Publisher{
+		meta: meta, guard: guard, leaders: leaders, deleting: map[uuid.UUID]int{},
+		publishing: semaphore.NewWeighted(1), stored: -1, assigned: -1,
+	}
+}
+
+// Update implements Partitions.
+func (p *Publisher) Update(topics []*Topic) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.topics = make(map[uuid.UUID]*Topic, len(topics))
+	for _, t := range topics {
+		p.topics[t.Info.ID] = t
+	}
+	p.version++
+}
+
+// Quiesce implements Partitions. The journal says that the topic is being deleted, so that holds
+// for later leaders too, and ends with this controller.
+func (p *Publisher) Quiesce(ctx context.Context, id uuid.UUID) (release func(), err error) {
+	t := p.addDeleters(id, 1)
+	release = func() {
+		p.addDeleters(id, -1)
+		_ = p.locked(ctx, p.store) // otherwise the next refresh does it
+	}
+	if t == nil {
+		err = backend.ErrUnknownTopic
+	} else if err = p.locked(ctx, p.store); err == nil {
+		err = p.leaders.Quiesce(ctx, t.Info)
+	}
+	if err != nil {
+		release()
+		return nil, unchanged(err)
+	}
+	return release, nil
+}
+
+// unchanged returns the error of a step that comes before a topic is changed.
+func unchanged(err error) error {
+	if errors.Is(err, backend.ErrOutcomeUnknown) {
+		return fmt.Errorf("%w: %v", backend.ErrUnavailable, err)
+	}
+	return err
+}
+
+func (p *Publisher) addDeleters(id uuid.UUID, n int) *Topic {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.deleting[id] += n; p.deleting[id] == 0 {
+		delete(p.deleting, id)
+	}
+	p.version++
+	return p.topics[id]
+}
+
+func (p *Publisher) locked(ctx context.Context, do func(context.Context) error) error {
+	if err := p.publishing.Acquire(ctx, 1); err != nil {
+		return err
+	}
+	defer p.publishing.Release(1)
+	return do(ctx)
+}
+
+// publish stores the topics, and has their partitions assigned.
+func (p *Publisher) publish(ctx context.Context) error {
+	return p.locked(ctx, func(ctx context.Context) error {
+		if err := p.store(ctx); err != nil {
+			return err
+		}
+		topics, _, version := p.snapshot()
+		if version == p.assigned {
+			return nil
+		}
+		counts := make(map[uuid.UUID]int32, len(topics))
+		for id, t := range topics {
+			counts[id] = t.Info.Partitions
+		}
+		if err := p.leaders.SetTopics(ctx, counts); err != nil {
+			return err
+		}
+		p.assigned = version
+		return nil
+	})
+}
+
+func (p *Publisher) snapshot() (topics map[uuid.UUID]*Topic, deleting map[uuid.UUID]int, version int) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.topics, maps.Clone(p.deleting), p.version
+}
+
+// store writes what the journal lacks; publishing is held.
+func (p *Publisher) store(ctx context.Context) error {
+	if p.stored < 0 { // a commit that has failed may still be stored
+		if err := p.meta.Amend(ctx, func() []journal.Change { return nil }); err != nil {
+			return err
+		}
+	}
+	changes := p.unsavedChange() // first, because a topic that Iggy has not saved must get no records
+	topics, deleting, version := p.snapshot()
+	if version != p.stored {
+		changes = append(changes, p.descriptionChanges(topics, deleting)...)
+	}
+	if err := p.meta.CommitAll(ctx, changes); err != nil {
+		p.stored = -1
+		return err
+	}
+	p.stored = version
+	return nil
+}
+
+func (p *Publisher) unsavedChange() []journal.Change {
+	switch _, stored := p.meta.Get(metastore.KeyUnsaved); {
+	case stored == p.guard.TopicsUnsaved():
+		return nil
+	case stored:
+		return []journal.Change{{Key: metastore.KeyUnsaved}}
+	}
+	return []journal.Change{{Key: metastore.KeyUnsaved, Value: []byte{1}}}
+}
+
+// descriptionChanges has the deletions first, because a new topic may have the name of an old one.
+func (p *Publisher) descriptionChanges(topics map[uuid.UUID]*Topic, deleting map[uuid.UUID]int) (changes []journal.Change) {
+	for id := range descriptions(p.meta) {
+		if topics[id] == nil {
+			changes = append(changes, journal.Change{Key: metastore.TopicKey(metastore.KeyDescription, id)})
+		}
+	}
+	for id, t := range topics {
+		key, value := metastore.TopicKey(metastore.KeyDescription, id), encodeDescription(t, deleting[id] > 0)
+		if stored, _ := p.meta.Get(key); !bytes.Equal(stored, value) {
+			changes = append(changes, journal.Change{Key: key, Value: value})
+		}
+	}
+	return changes
+}
+
+// Unpublish removes what a Publisher has stored, for a gateway that is the only active one.
+func Unpublish(ctx context.Context, meta *metastore.Store) error {
+	var changes []journal.Change
+	for _, prefix := range []string{metastore.KeyDescription, metastore.KeyUnsaved} {
+		for key := range meta.Scan(prefix) {
+			changes = append(changes, journal.Change{Key: key})
+		}
+	}
+	return meta.CommitAll(ctx, changes)
+}

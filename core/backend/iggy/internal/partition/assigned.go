@@ -1,0 +1,179 @@
+package partition
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/google/uuid"
+
+	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/catalog"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/fence"
+)
+
+// releaseWait is how long Release waits for the sends in flight. The outcome of a slower one is
+// unknown to its producer, and the next leader's fence decides it.
+const releaseWait = time.Second
+
+// Assignment makes this gateway the leader of a partition.
+type Assignment struct {
+	// Term is the number of its fence.Term.
+	Term uint32
+	// Epoch is the leader epoch.
+	Epoch int32
+	// Releasing is true if the partition is about to move. It is then served only if it already is.
+	Releasing bool
+}
+
+// AssignedDeps are what Assigned needs besides Deps.
+type AssignedDeps struct {
+	// Server is Deps.Server, which must be a fence.Guard.
+	Server    driver.Driver
+	ClusterID string
+	// RaiseEpoch returns when Set has been called with a higher epoch of the partition.
+	RaiseEpoch func(context.Context, backend.Partition) error
+}
+
+// Assigned is the Logs of one of several gateways. They have only the partitions that it leads.
+// A partition that it acquires is built from the journal, as after a start.
+type Assigned struct {
+	*Logs
+	deps     AssignedDeps
+	acquired chan struct{} // has capacity 1
+
+	mu    sync.Mutex
+	known []*catalog.Topic
+	held  map[backend.Partition]*holding
+}
+
+// holding is an assignment, with what outlives a Partition if its topic is renamed in Iggy.
+type holding struct {
+	Assignment
+	term     *fence.Term
+	released bool
+}
+
+// NewAssigned returns logs without partitions. deps has no Term, Epochs or ProducerIDs: the first
+// two are per partition, and any producer may have written through another gateway.
+func NewAssigned(cfg Config, deps Deps, more AssignedDeps) *Assigned {
+	logs := New(cfg, deps)
+	logs.stamps = true
+	return &Assigned{Logs: logs, deps: more, acquired: make(chan struct{}, 1)}
+}
+
+// Set replaces the topics and the assignments. A partition that is in neither any more stops at
+// once. Set does no I/O.
+func (a *Assigned) Set(topics []*catalog.Topic, assignments map[backend.Partition]Assignment) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	held := make(map[backend.Partition]*holding, len(assignments))
+	for id, assignment := range assignments {
+		h := a.held[id]
+		if h == nil || h.Term != assignment.Term {
+			h = &holding{term: fence.NewTerm(a.deps.ClusterID, assignment.Term, true)}
+		}
+		h.Assignment, held[id] = assignment, h
+	}
+	a.known, a.held = slices.Clone(topics), held
+	a.update(a.known, a.open)
+}
+
+// open is the openFunc of Assigned; mu is held.
+func (a *Assigned) open(id backend.Partition, old *Partition, stats *topicStats) *Partition {
+	h := a.held[id]
+	switch {
+	case h == nil || h.released:
+		return nil
+	case old != nil && old.env.Term == h.term:
+		old.env.tenure.epoch.Store(h.Epoch)
+		return old
+	case h.Releasing:
+		return nil
+	}
+	t := &tenure{term: h.term, tasks: a.env.Tasks.Subgroup(), raiseEpoch: func(ctx context.Context) error { return a.deps.RaiseEpoch(ctx, id) }}
+	t.epoch.Store(h.Epoch)
+	p := newPartition(t.within(a.env, a.deps.Server), id, stats)
+	if cache := a.env.caps.Cache; cache != nil {
+		cache.Invalidate(p.at, p.index)
+	}
+	select {
+	case a.acquired <- struct{}{}:
+	default:
+	}
+	return p
+}
+
+// FenceAcquired fences partitions as they are acquired, until ctx ends.
+func (a *Assigned) FenceAcquired(ctx context.Context) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-a.acquired:
+			a.mu.Lock() // Set has published them
+			//lint:ignore SA2001 the lock is a barrier
+			a.mu.Unlock()
+			a.FenceAll(ctx)
+		}
+	}
+}
+
+// Release stops partitions for the rest of their assignments, and stores what their next leaders
+// should know. When it returns, they acknowledge nothing and change nothing, unless ctx has ended.
+func (a *Assigned) Release(ctx context.Context, ids []backend.Partition) {
+	var partitions []*Partition
+	for _, id := range ids {
+		if p := a.find(id); p != nil {
+			p.refuse(backend.ErrNotLeader)
+			partitions = append(partitions, p)
+		}
+	}
+	waiting, cancel := context.WithTimeout(ctx, releaseWait)
+	defer cancel()
+	for _, p := range partitions {
+		_ = p.writer.gate.attempt.await(waiting)
+	}
+	a.checkpoint(ctx, partitions)
+
+	a.mu.Lock()
+	for _, id := range ids {
+		if h := a.held[id]; h != nil && h.Releasing {
+			h.released = true
+		}
+	}
+	a.update(a.known, a.open)
+	a.mu.Unlock()
+	for _, p := range partitions {
+		p.env.tenure.await()
+	}
+	if a.env.checkpointing.Acquire(ctx, 1) == nil { // a checkpoint of all partitions may include them
+		a.env.checkpointing.Release(1)
+	}
+}
+
+// checkpoint is Checkpoint for some partitions. Without it, the next leader reads more of the log.
+func (a *Assigned) checkpoint(ctx context.Context, partitions []*Partition) {
+	ctx, cancel := a.env.Meta.WithTimeout(ctx)
+	defer cancel()
+	a.saveAll(ctx, slices.Values(partitions))
+}
+
+// Drain returns when no send to a topic is in flight. It is for a topic that is being deleted,
+// which gets no new ones.
+func (a *Assigned) Drain(ctx context.Context, topic uuid.UUID) error {
+	release, err := a.Quiesce(ctx, topic)
+	if err == nil {
+		release()
+	}
+	return err
+}
+
+// refuse fails the queued batches and all later requests of a partition that has a tenure.
+func (p *Partition) refuse(cause error) {
+	p.env.tenure.refuse(cause)
+	p.writer.queue.close(p.env.tenure.refused())
+	p.watchers.Wake()
+}

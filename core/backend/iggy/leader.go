@@ -1,0 +1,242 @@
+package iggy
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/catalog"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/fence"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/member"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/tasks"
+)
+
+// totalsInterval is the longest time between two requests for the topics' totals, which metrics need.
+const totalsInterval = 15 * time.Second
+
+// leader is the member side of a gateway. It keeps the topics and the partitions that it leads in
+// step with the mirror, and is the same on the controller.
+type leader struct {
+	*environment
+	member  *member.Member
+	refresh func(ctx context.Context, withTotals bool) (catalog.Statistics, error)
+
+	// start sets these. They may be used once view is set.
+	meta      *metastore.Store
+	clusterID string
+	topics    *catalog.Mirror
+	logs      *partition.Assigned
+
+	// view is the one that logs have. Nobody hears of an assignment before that.
+	view atomic.Pointer[member.View]
+	// run is the driver.RunID of the server when the lease was last proved.
+	run atomic.Pointer[string]
+	// moved tells handOver of new assignments. It has capacity 1.
+	moved chan struct{}
+
+	mu        sync.Mutex // guards the rest, and is held while changes are applied
+	assigned  map[backend.Partition]partition.Assignment
+	revoked   []backend.Partition // taken away without a release, and not reported yet
+	callbacks []func(context.Context, []backend.Partition)
+}
+
+func newLeader(e *environment, m *member.Member, refresh func(context.Context, bool) (catalog.Statistics, error)) *leader {
+	return &leader{environment: e, member: m, refresh: refresh, moved: make(chan struct{}, 1)}
+}
+
+func (l *leader) started() bool { return l.view.Load() != nil }
+
+func (l *leader) currentView() *member.View {
+	if view := l.view.Load(); view != nil {
+		return view
+	}
+	return l.member.View()
+}
+
+// start builds the parts on the mirror of a member that has joined.
+func (l *leader) start(ctx context.Context) error {
+	lease := &connectedLease{lease: l.member.Journal(), prove: l.proveLease, generation: l.server.Generation}
+	if err := l.assemble(fence.Guard(l.server, lease)); err != nil {
+		return l.journalError(err)
+	}
+	// The controller may not have read the topics yet.
+	for {
+		err := l.topics.Refresh(ctx, time.Now())
+		if err == nil {
+			err = unavailable(lease.Current(ctx))
+		}
+		if err == nil {
+			break
+		}
+		if !errors.Is(err, backend.ErrUnavailable) || !pause(ctx, retryInterval) {
+			return l.streamError(err)
+		}
+	}
+	l.tasks.Go(l.logs.FenceAcquired)
+	l.tasks.Go(l.handOver)
+	l.tasks.Go(func(ctx context.Context) {
+		tasks.Every(ctx, totalsInterval, func() bool {
+			_ = l.topics.Refresh(ctx, time.Now()) // the old totals stay
+			return true
+		})
+	})
+	return nil
+}
+
+func (l *leader) assemble(server driver.Driver) (err error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.meta, err = metastore.Open(l.member.Journal(), l.opts.commitTimeout); err != nil {
+		return err
+	}
+	id, _ := l.meta.Get(metastore.KeyCluster) // the controller stores it before it admits members
+	l.clusterID = string(id)
+	l.topics = catalog.NewMirror(catalog.MirrorDeps{
+		Server: server, Meta: l.meta, Configs: l.configs, Guard: l.guard, Tasks: l.tasks, Refresh: l.refresh,
+	})
+	l.logs = partition.NewAssigned(l.partitionConfig(), l.partitionDeps(server, l.meta, l.topics),
+		partition.AssignedDeps{Server: server, ClusterID: l.clusterID, RaiseEpoch: l.member.RaiseEpoch})
+	return l.applyLocked(true)
+}
+
+// proveLease is called after a new connection to Iggy. A server that has restarted may have lost
+// the end of the journal, with this gateway's assignments. The controller then has to confirm
+// that they still hold. The same server process has lost nothing, so partitions do not wait for a
+// controller that is being replaced.
+func (l *leader) proveLease(ctx context.Context) error {
+	run, err := driver.RunID(ctx, l.server)
+	if last := l.run.Load(); err != nil || run != "" && last != nil && *last == run {
+		return err
+	}
+	if err := l.member.Confirm(ctx); err != nil {
+		return err
+	}
+	l.run.Store(&run)
+	return nil
+}
+
+// apply follows the changes of some keys in the mirror, or of any if keys is nil. It does no I/O.
+func (l *leader) apply(keys []string) error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if !l.started() {
+		return nil
+	}
+	return l.applyLocked(keys == nil || slices.ContainsFunc(keys, l.topics.Concerns))
+}
+
+func (l *leader) applyLocked(topicsChanged bool) (err error) {
+	view := l.member.View()
+	viewChanged := view != l.view.Load()
+	if viewChanged {
+		l.reassign(view.Own())
+	}
+	set := func(topics []*catalog.Topic) { l.logs.Set(topics, l.assigned) }
+	if topicsChanged {
+		err = l.topics.Load(set)
+	} else if viewChanged {
+		set(l.topics.Cached())
+	}
+	if viewChanged && err == nil {
+		l.view.Store(view)
+		select {
+		case l.moved <- struct{}{}:
+		default:
+		}
+	}
+	return err
+}
+
+// reassign replaces the assignments; mu is held.
+func (l *leader) reassign(own map[backend.Partition]member.Assignment) {
+	for id, old := range l.assigned {
+		if !old.Releasing && own[id].Term != old.Term {
+			l.revoked = append(l.revoked, id)
+		}
+	}
+	l.assigned = make(map[backend.Partition]partition.Assignment, len(own))
+	for id, a := range own {
+		l.assigned[id] = partition.Assignment{Term: a.Term, Epoch: a.Epoch, Releasing: a.Releasing}
+	}
+}
+
+func (l *leader) onRelease(release func(context.Context, []backend.Partition)) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.callbacks = append(l.callbacks, release)
+}
+
+// handOver releases the partitions that the controller asks for, until ctx ends.
+func (l *leader) handOver(ctx context.Context) {
+	stopped := map[backend.Partition]uint32{} // by term, while the controller may not know
+	var again <-chan time.Time
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-l.moved:
+		case <-again:
+		}
+		releasing, revoked := l.outgoing()
+		var all, fresh []backend.Partition
+		for id, term := range releasing {
+			if all = append(all, id); stopped[id] != term {
+				fresh = append(fresh, id)
+			}
+		}
+		l.notify(ctx, append(revoked, fresh...))
+		if len(fresh) > 0 {
+			l.logs.Release(ctx, fresh)
+		}
+		if stopped, again = releasing, nil; len(all) > 0 && ctx.Err() == nil && l.member.Released(ctx, all) != nil {
+			again = time.After(retryInterval)
+		}
+	}
+}
+
+// outgoing returns the terms of the partitions to release. It also takes the revoked ones, except
+// for those of deleted topics.
+func (l *leader) outgoing() (releasing map[backend.Partition]uint32, revoked []backend.Partition) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	releasing = map[backend.Partition]uint32{}
+	for id, a := range l.assigned {
+		if a.Releasing {
+			releasing[id] = a.Term
+		}
+	}
+	revoked, l.revoked = l.revoked, nil
+	return releasing, slices.DeleteFunc(revoked, func(id backend.Partition) bool {
+		_, exists := l.topics.TopicOf(id)
+		return !exists
+	})
+}
+
+// notify runs the OnRelease callbacks.
+func (l *leader) notify(ctx context.Context, ids []backend.Partition) {
+	if len(ids) == 0 {
+		return
+	}
+	l.mu.Lock()
+	callbacks := slices.Clone(l.callbacks)
+	l.mu.Unlock()
+	for _, release := range callbacks {
+		release(ctx, slices.Clone(ids))
+	}
+}
+
+// openTransactions is backend.Transactions.OpenTransactions for every partition that the
+// controller has assigned to this gateway by now.
+func (l *leader) openTransactions(ctx context.Context) ([]backend.TransactionalProducer, error) {
+	if err := l.member.Sync(ctx); err != nil {
+		return nil, err
+	}
+	return l.logs.OpenTransactions(ctx)
+}
