@@ -34,6 +34,8 @@ type environment struct {
 	failedReads *failedreads.Recorder
 	cache       *batchcache.Cache
 	follower    journal.Follower
+	withdrawn   context.Context
+	withdraw    context.CancelFunc
 
 	// connect sets these.
 	names   catalog.Names
@@ -43,6 +45,7 @@ type environment struct {
 
 func newEnvironment(cfg Config, configs Resolver, opts Options) *environment {
 	e := &environment{cfg: cfg, configs: configs, opts: opts, log: opts.Log, tasks: tasks.New(), cache: batchcache.New(cfg.CacheBytes)}
+	e.withdrawn, e.withdraw = context.WithCancel(context.Background())
 	e.guard, e.failedReads = diskguard.New(e.log, e.tasks), failedreads.New(e.log)
 	return e
 }

@@ -218,6 +218,7 @@ func (g *gateway) Sync(ctx context.Context) error { return g.member.Sync(ctx) }
 func (g *gateway) Announce(ctx context.Context, endpoints []backend.Endpoint) error {
 	ctx, cancel := g.whileAlive(ctx)
 	defer cancel()
+	defer context.AfterFunc(g.withdrawn, cancel)()
 	err := g.member.Announce(ctx, endpoints)
 	if err == nil {
 		close(g.announced)
@@ -225,7 +226,10 @@ func (g *gateway) Announce(ctx context.Context, endpoints []backend.Endpoint) er
 			err = await(ctx, g.controller.ready)
 		}
 	}
-	if err != nil && g.alive.Err() != nil {
+	switch {
+	case err != nil && g.withdrawn.Err() != nil:
+		return ErrWithdrawn
+	case err != nil && g.alive.Err() != nil:
 		return context.Cause(g.alive)
 	}
 	return err

@@ -236,7 +236,7 @@ func (l *leader) notify(ctx context.Context, ids []backend.Partition) {
 // controller has assigned to this gateway by now.
 func (l *leader) openTransactions(ctx context.Context) ([]backend.TransactionalProducer, error) {
 	if err := l.member.Sync(ctx); err != nil {
-		return nil, err
+		return nil, unavailable(err)
 	}
 	return l.logs.OpenTransactions(ctx)
 }

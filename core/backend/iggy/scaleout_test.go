@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 	"strconv"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -12,11 +13,14 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+	"go.uber.org/zap"
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/control/protocol"
 	"github.com/iggykafka/gateway/core/record"
 	"github.com/iggykafka/gateway/internal/common/format"
+	"github.com/iggykafka/gateway/internal/common/peer"
 	"github.com/iggykafka/gateway/internal/test/txntest"
 )
 
@@ -286,6 +290,34 @@ func TestMemberWithoutAControllerLosesItsLease(t *testing.T) {
 	woken(t, b.lost)
 	require.True(t, b.store.LeaseLost())
 	require.Error(t, b.store.Healthy(t.Context()))
+}
+
+func TestRefusedGatewayDoesNotTryAgain(t *testing.T) {
+	f := fakeFleet(t)
+	f.add(1)
+	stranger, err := peer.New([]byte(strings.Repeat("x", peer.MinSecret)), zap.NewNop())
+	require.NoError(t, err)
+	defer stranger.Close()
+	require.NoError(t, stranger.Listen("127.0.0.1:0", nil))
+	for want, n := range map[error]*node{
+		protocol.ErrDuplicate: f.prepare(1),
+		peer.ErrSecret:        f.prepare(2, func(opts *Options) { opts.ScaleOut.Peers = stranger }),
+	} {
+		require.ErrorIs(t, n.store.Start(f.limited()), want)
+		require.False(t, n.store.LeaseLost())
+	}
+}
+
+func TestWithdrawEndsAnnounce(t *testing.T) {
+	f := fakeFleet(t)
+	n := f.prepare(1)
+	n.OnPromotion(func(ctx context.Context) error {
+		n.store.Withdraw()
+		<-ctx.Done()
+		return ctx.Err()
+	})
+	require.NoError(t, n.store.Start(f.limited()))
+	require.ErrorIs(t, n.Announce(f.limited(), nil), ErrWithdrawn)
 }
 
 func TestFailedPromotionGivesTheLeasesUp(t *testing.T) {

@@ -112,7 +112,7 @@ func (e *environment) beginTerm(ctx context.Context, meta *metastore.Store, clus
 }
 
 // Withdraw makes Start return ErrWithdrawn, unless it has already succeeded. It lets a
-// standby, whose Start waits without limit, shut down gracefully.
+// standby, whose Start waits without limit, shut down gracefully. It also ends Roles.Announce.
 func (s *Store) Withdraw() { s.withdraw() }
 
 // LeaseLost reports whether the store had the lease and has lost it. It serves nothing then.

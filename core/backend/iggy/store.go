@@ -38,10 +38,8 @@ type Store struct {
 	logs      *partition.Logs
 	term      *fence.Term // nil without writer epochs, and if each partition has its own
 
-	owner     atomic.Pointer[owner]           // nil until the gateway holds the journal
-	lost      atomic.Pointer[<-chan struct{}] // of the journal, once it is open
-	withdrawn context.Context
-	withdraw  context.CancelFunc
+	owner atomic.Pointer[owner]           // nil until the gateway holds the journal
+	lost  atomic.Pointer[<-chan struct{}] // of the journal, once it is open
 
 	state     atomic.Int32
 	leaseLost atomic.Bool
@@ -84,7 +82,6 @@ func lossError(g *gateway) error {
 func New(cfg Config, configs Resolver, opts Options) *Store {
 	cfg.Standby = cfg.Standby || opts.ScaleOut != nil
 	s := &Store{environment: newEnvironment(cfg, configs, opts.withDefaults())}
-	s.withdrawn, s.withdraw = context.WithCancel(context.Background())
 	if opts.ScaleOut != nil {
 		s.gateway = newGateway(s.environment, s.owner.Store)
 	}
