@@ -37,6 +37,10 @@ var schemaLibraries = []string{
 	modulePath + "/internal/feature/schemas/...", "github.com/twmb/avro/...", "github.com/twmb/franz-go/pkg/sr/...", "github.com/bufbuild/protocompile/...",
 }
 
+var features = []string{modulePath + "/internal/feature/..."}
+
+const featuresAreOnTop = "a feature builds on this package; move what both need to internal/common"
+
 // forbidden lists what the packages of a room, its folders included, must not
 // import. A path that ends in "..." stands for the folder and all below it.
 var forbidden = []struct {
@@ -70,6 +74,11 @@ var forbidden = []struct {
 		"a handler depends on contracts, not on who fulfils them"},
 	{"coordinator", []string{modulePath, modulePath + "/app/...", modulePath + "/core/...", modulePath + "/security/...", modulePath + "/handlers/...", "github.com/twmb/franz-go/...", "net", "net/..."},
 		"the coordinator knows values alone"},
+	{"core", features, featuresAreOnTop},
+	{"coordinator", features, featuresAreOnTop},
+	{"security", features, featuresAreOnTop},
+	{"internal/common", features, featuresAreOnTop},
+	{"internal/util", features, featuresAreOnTop},
 	{"core", schemaLibraries, "only the command line and the console decode records"},
 	{"handlers", schemaLibraries, "only the command line and the console decode records"},
 	{"coordinator", schemaLibraries, "only the command line and the console decode records"},
@@ -104,6 +113,33 @@ func TestImportsPointOneWay(t *testing.T) {
 			if strings.HasPrefix(imported, "go.uber.org/fx") {
 				require.Truef(t, slices.ContainsFunc(mayImportFX, func(pattern string) bool { return matchesFile(pattern, file) }),
 					"%s imports fx: wiring belongs into module.go", file)
+			}
+		}
+	}
+}
+
+func TestUtilKnowsNothingOfTheGateway(t *testing.T) {
+	for _, file := range goFiles(t) {
+		if !within(file, "internal/util") || strings.HasSuffix(file, "_test.go") {
+			continue
+		}
+		for _, imported := range importsOf(t, file) {
+			if within(imported, modulePath) && !within(imported, modulePath+"/internal/util") {
+				t.Errorf("%s imports %s: a helper that needs the gateway belongs in internal/common", file, imported)
+			}
+		}
+	}
+}
+
+func TestOnlyTestsImportTestSupport(t *testing.T) {
+	for _, file := range goFiles(t) {
+		// A package below one whose name ends in "test", such as clienttest, is test support too.
+		if strings.HasSuffix(file, "_test.go") || strings.Contains(file, "test/") || within(file, "bench") {
+			continue
+		}
+		for _, imported := range importsOf(t, file) {
+			if within(imported, modulePath+"/internal/test") {
+				t.Errorf("%s imports %s: only tests, their support packages and bench may", file, imported)
 			}
 		}
 	}
