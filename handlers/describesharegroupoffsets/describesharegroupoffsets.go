@@ -5,6 +5,7 @@ package describesharegroupoffsets
 import (
 	"context"
 	"errors"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -97,16 +98,22 @@ func (d describer) describeTopic(ctx context.Context, group string, t topicReque
 		topic, lookupErr = d.topics.Topic(ctx, t.Topic)
 	}
 	result := topicResult{Topic: t.Topic, TopicID: topic.ID}
-	for _, index := range t.Partitions {
-		position, err := share.Position{Start: -1, Lag: -1}, lookupErr
-		if err == nil {
-			position, err = d.service.Position(ctx, group, backend.Partition{Topic: topic.ID, Index: index})
-		}
+	ids := make([]backend.Partition, len(t.Partitions))
+	for i, index := range t.Partitions {
+		ids[i] = backend.Partition{Topic: topic.ID, Index: index}
+	}
+	var positions []share.Position
+	if lookupErr == nil {
+		positions = d.service.Positions(ctx, group, ids...)
+	} else {
+		positions = slices.Repeat([]share.Position{share.NoPosition(lookupErr)}, len(ids))
+	}
+	for i, position := range positions {
 		p := kmsg.DescribeShareGroupOffsetsResponseGroupTopicPartition{
-			Partition: index, StartOffset: position.Start, LeaderEpoch: position.LeaderEpoch, Lag: position.Lag,
+			Partition: ids[i].Index, StartOffset: position.Start, LeaderEpoch: position.LeaderEpoch, Lag: position.Lag,
 		}
-		if !errors.Is(err, backend.ErrUnknownTopic) { // as in Kafka, it only has no offsets
-			p.ErrorCode, p.ErrorMessage = shareapi.OffsetsCode(err)
+		if !errors.Is(position.Err, backend.ErrUnknownTopic) { // as in Kafka, it only has no offsets
+			p.ErrorCode, p.ErrorMessage = shareapi.OffsetsCode(position.Err)
 		}
 		result.Partitions = append(result.Partitions, p)
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/handler"
+	"github.com/iggykafka/gateway/internal/common/topology"
 	"github.com/iggykafka/gateway/internal/feature/share"
 	"github.com/iggykafka/gateway/internal/feature/share/shareapi"
 )
@@ -20,12 +21,14 @@ const entryMemory = 512
 
 func newHandler(service *share.Service, topics backend.Topics) handler.Handler {
 	badRequest := handler.InvalidRequest(func(r *kmsg.ShareAcknowledgeResponse, code int16) { r.ErrorCode = code })
-	return handler.New(1, 2, shape, badRequest, acknowledger{service, topics}.acknowledge, handler.HiddenIf(service == nil), shareapi.ConsumeChecks)
+	a := acknowledger{service, topics, topology.LeadersOf(topics)}
+	return handler.New(1, 2, shape, badRequest, a.acknowledge, handler.HiddenIf(service == nil), shareapi.ConsumeChecks)
 }
 
 type acknowledger struct {
 	service *share.Service // nil if share groups are off
 	topics  backend.Topics
+	leaders topology.Leaders
 }
 
 func (a acknowledger) acknowledge(ctx context.Context, call handler.Call, req *kmsg.ShareAcknowledgeRequest) (*kmsg.ShareAcknowledgeResponse, error) {
@@ -68,6 +71,22 @@ func (a acknowledger) acknowledge(ctx context.Context, call handler.Call, req *k
 		}
 		resp.Topics = append(resp.Topics, topic)
 	}
+	nameLeaders(resp, a.leaders.Hints(call.Listener.Name))
 	resp.AcquisitionLockTimeoutMillis = shareapi.Millis(a.service.LockDuration(member.Group))
 	return resp, nil
+}
+
+// nameLeaders tells the member where the partitions are that this gateway does not lead.
+func nameLeaders(resp *kmsg.ShareAcknowledgeResponse, hints topology.Hints) {
+	for _, t := range resp.Topics {
+		for i := range t.Partitions {
+			p := &t.Partitions[i]
+			if leader, ok := hints.For(backend.Partition{Topic: t.TopicID, Index: p.Partition}, p.ErrorCode); ok {
+				p.CurrentLeader.LeaderID, p.CurrentLeader.LeaderEpoch = leader.ID, leader.Epoch
+			}
+		}
+	}
+	for _, b := range hints.Brokers {
+		resp.NodeEndpoints = append(resp.NodeEndpoints, kmsg.ShareAcknowledgeResponseNodeEndpoint{NodeID: b.ID, Host: b.Host, Port: b.Port})
+	}
 }

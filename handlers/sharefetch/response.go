@@ -5,6 +5,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/internal/common/topology"
 	"github.com/iggykafka/gateway/internal/feature/share"
 	"github.com/iggykafka/gateway/internal/feature/share/shareapi"
 )
@@ -53,6 +54,23 @@ func (r *response) addAcknowledged(id backend.Partition, err error) {
 	}
 	if shareapi.NeedsLeader(p.AcknowledgeErrorCode) {
 		p.CurrentLeader.LeaderID, p.CurrentLeader.LeaderEpoch = -1, -1
+	}
+}
+
+// nameLeaders tells the member where the partitions are that this gateway does not lead.
+func nameLeaders(resp *kmsg.ShareFetchResponse, hints topology.Hints) {
+	for _, t := range resp.Topics {
+		for i := range t.Partitions {
+			p := &t.Partitions[i]
+			for _, code := range [...]int16{p.ErrorCode, p.AcknowledgeErrorCode} {
+				if leader, ok := hints.For(backend.Partition{Topic: t.TopicID, Index: p.Partition}, code); ok {
+					p.CurrentLeader.LeaderID, p.CurrentLeader.LeaderEpoch = leader.ID, leader.Epoch
+				}
+			}
+		}
+	}
+	for _, b := range hints.Brokers {
+		resp.NodeEndpoints = append(resp.NodeEndpoints, kmsg.ShareFetchResponseNodeEndpoint{NodeID: b.ID, Host: b.Host, Port: b.Port})
 	}
 }
 

@@ -16,6 +16,7 @@ import (
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/security"
 	"github.com/iggykafka/gateway/core/settings"
+	"github.com/iggykafka/gateway/internal/common/topology"
 	"github.com/iggykafka/gateway/internal/feature/share"
 	"github.com/iggykafka/gateway/internal/feature/share/shareapi"
 	"github.com/iggykafka/gateway/internal/feature/share/window"
@@ -31,7 +32,7 @@ const (
 const partitionMemory = 768
 
 func newHandler(service *share.Service, topics backend.Topics, limits settings.Fetch) handler.Handler {
-	f := fetcher{service, topics, limits}
+	f := fetcher{service, topics, topology.LeadersOf(topics), limits}
 	badRequest := handler.InvalidRequest(func(r *kmsg.ShareFetchResponse, code int16) { r.ErrorCode = code })
 	return handler.New(1, 2, shape, badRequest, f.fetch, handler.HiddenIf(service == nil), shareapi.ConsumeChecks,
 		handler.Sized(shareapi.FetchResponseSize), handler.Parts(records), handler.Uses(security.FetchedBytes), handler.Outermost(f.deliver))
@@ -40,6 +41,7 @@ func newHandler(service *share.Service, topics backend.Topics, limits settings.F
 type fetcher struct {
 	service *share.Service // nil if share groups are off
 	topics  backend.Topics
+	leaders topology.Leaders
 	limits  settings.Fetch
 }
 
@@ -116,6 +118,7 @@ func (f fetcher) fetch(ctx context.Context, call handler.Call, req *kmsg.ShareFe
 		out.addAcknowledged(a.partition, a.Wait(ctx))
 	}
 	resp.AcquisitionLockTimeoutMillis, resp.Topics = shareapi.Millis(f.service.LockDuration(member.Group)), out.topics
+	nameLeaders(resp, f.leaders.Hints(call.Listener.Name))
 	return resp, nil
 }
 
@@ -144,7 +147,7 @@ func (f fetcher) session(conn context.Context, m share.Member, req *kmsg.ShareFe
 func (f fetcher) request(call handler.Call, m share.Member, req *kmsg.ShareFetchRequest, wanted []backend.Partition, listed int) share.FetchRequest {
 	maxBytes := min(int(min(req.MaxBytes, f.limits.MaxBytes)), call.MaxBytes())
 	if call.MaxFrame > 0 { // the smallest record may need a range that is three times its size
-		maxBytes = min(maxBytes, (call.MaxFrame-shareapi.PartitionSize*(listed+1))/4)
+		maxBytes = min(maxBytes, (call.MaxFrame-f.leaders.HintsSize(call.Listener.Name)-shareapi.PartitionSize*(listed+1))/4)
 	}
 	first := f.service.Sessions.NextTurn(m) % len(wanted)
 	return share.FetchRequest{

@@ -53,3 +53,28 @@ func TestPartitionsTakeTurns(t *testing.T) {
 		require.Equal(t, i%2, req.Partitions[0].Index)
 	}
 }
+
+func TestMovedPartitionNamesItsLeader(t *testing.T) {
+	e, move := sharetest.OpenLeader(t)
+	req := &kmsg.ShareFetchRequest{
+		Version: 1, GroupID: new("g"), MemberID: new("m"), MaxBytes: 1 << 20, MaxRecords: 100,
+		Topics: []kmsg.ShareFetchRequestTopic{{TopicID: sharetest.Partition.Topic, Partitions: make([]kmsg.ShareFetchRequestTopicPartition, 1)}},
+	}
+	fetch := func() *kmsg.ShareFetchResponse {
+		resp, err := open(e).Handle(t.Context(), handler.Call{}, req)
+		require.NoError(t, err)
+		return resp.(*kmsg.ShareFetchResponse)
+	}
+	resp := fetch()
+	require.NotEmpty(t, resp.Topics[0].Partitions[0].AcquiredRecords)
+	require.Empty(t, resp.NodeEndpoints)
+
+	move()
+	req.ShareSessionEpoch++
+	req.Topics[0].Partitions[0].AcknowledgementBatches = []kmsg.ShareFetchRequestTopicPartitionAcknowledgementBatch{{AcknowledgeTypes: []int8{1}}}
+	resp = fetch()
+	p := resp.Topics[0].Partitions[0]
+	require.Equal(t, []int16{kerr.NotLeaderForPartition.Code, kerr.NotLeaderForPartition.Code}, []int16{p.ErrorCode, p.AcknowledgeErrorCode})
+	require.Equal(t, []int32{2, 1}, []int32{p.CurrentLeader.LeaderID, p.CurrentLeader.LeaderEpoch})
+	require.Equal(t, []kmsg.ShareFetchResponseNodeEndpoint{{NodeID: 2, Host: "two", Port: 9092}}, resp.NodeEndpoints)
+}

@@ -18,11 +18,13 @@ import (
 const originalTimeout = 30 * time.Second
 
 // deadLetters moves the records that have failed to their groups' dead-letter topics (KIP-1191).
-// A record is done only after its dead letter is stored, so a crash may repeat one but loses none.
+// A record is done only after its dead letter is stored, so a crash or a change of leader may
+// repeat one but loses none.
 type deadLetters struct {
 	writer      letterWriter
 	config      func(group string) Config
 	saver       *saver
+	leadership  *leadership
 	log         *zap.Logger
 	refusals    rate.Sometimes
 	failures    rate.Sometimes
@@ -33,16 +35,19 @@ type deadLetters struct {
 	pending map[*partition]struct{}
 }
 
-func newDeadLetters(d Deps, saver *saver) *deadLetters {
+func newDeadLetters(d Deps, saver *saver, leadership *leadership) *deadLetters {
 	return &deadLetters{
-		writer: letterWriter{d.Store, d.Filters, d.Log}, config: d.Config, saver: saver, log: d.Log, readTimeout: originalTimeout,
-		refusals: rate.Sometimes{Interval: time.Minute}, failures: rate.Sometimes{Interval: time.Minute},
+		writer: letterWriter{d.Store, d.Filters, d.Log}, config: d.Config, saver: saver, leadership: leadership, log: d.Log,
+		readTimeout: originalTimeout,
+		refusals:    rate.Sometimes{Interval: time.Minute}, failures: rate.Sometimes{Interval: time.Minute},
 		wake: make(chan struct{}, 1), pending: map[*partition]struct{}{},
 	}
 }
 
 func lettersOf(p *partition) (letters []window.DeadLetter) {
-	p.with(func(w *window.Window) { letters = w.DeadLetters() })
+	if !p.closed.Load() {
+		p.with(func(w *window.Window) { letters = w.DeadLetters() })
+	}
 	return letters
 }
 
@@ -88,6 +93,9 @@ func (d *deadLetters) move(ctx context.Context, p *partition) bool {
 	if len(letters) == 0 {
 		return true
 	}
+	if !d.leadership.serves(p.Partition) {
+		return false
+	}
 	cfg := d.config(p.group)
 	overdue := !p.lettersFailing.IsZero() && time.Since(p.lettersFailing) >= d.readTimeout
 	last, err := d.writer.write(ctx, p.key, cfg, letters, overdue)
@@ -111,8 +119,8 @@ func (d *deadLetters) move(ctx context.Context, p *partition) bool {
 		for _, l := range letters {
 			w.DeadLettered(window.Range{First: l.First, Last: min(l.Last, last)})
 		}
+		d.saver.save(p.key)
 		return true
 	})
-	d.saver.save(p.key)
 	return true
 }

@@ -47,7 +47,7 @@ func (s *Service) Fetch(ctx context.Context, call handler.Call, req FetchRequest
 	for i, id := range req.Partitions {
 		f.results[i].Partition = id
 	}
-	f.partitions = s.open(ctx, req.Group, f.cfg, f.results)
+	f.partitions = s.open(ctx, req.Group, f.cfg, req.Partitions, f.results)
 	if err := errors.Join(f.run(ctx, call), ctx.Err()); err != nil {
 		for _, r := range f.results {
 			s.undo(req.Member, r.Partition, r.Acquired)
@@ -128,6 +128,7 @@ func (f *fetch) watch() (grown, changed <-chan struct{}, unwatch func()) {
 
 // attempt visits the partitions once, and reports whether the response is due.
 func (f *fetch) attempt(ctx context.Context, last bool) (finished bool, err error) {
+	last = f.failMoved() || last
 	if f.borrowed || !last && f.req.MinBytes > 1 && !f.hasMinBytes(ctx) {
 		return f.borrowed && last, nil
 	}
@@ -149,6 +150,18 @@ func (f *fetch) attempt(ctx context.Context, last bool) (finished bool, err erro
 		live = live || f.partitions[i] != nil
 	}
 	return last || f.progressed || !live && len(f.partitions) > 0, nil
+}
+
+// failMoved ends the fetch of the partitions that this gateway has stopped serving. It reports
+// whether the member has to look for a leader, which it should not wait for.
+func (f *fetch) failMoved() (moved bool) {
+	for i, p := range f.partitions {
+		if p != nil && (p.closed.Load() || !f.service.leadership.serves(p.Partition)) {
+			f.fail(i, backend.ErrNotLeader)
+		}
+		moved = moved || errors.Is(f.results[i].Err, backend.ErrNotLeader)
+	}
+	return moved
 }
 
 // hasMinBytes also reports true after an error, which acquire then meets again.
@@ -275,12 +288,13 @@ func (f *fetch) read(ctx context.Context, i int, buf []byte) (needed int, err er
 
 // lock acquires records of batches, which lie in data, and keeps the batches that have any.
 func (f *fetch) lock(p *partition, claim *window.Claim, batches []storedBatch, data []byte, result *Fetched) {
-	var (
-		kept    [][]byte
-		skipped bool
-	)
+	var kept [][]byte
 	claim.Now = time.Now() // the read may have been slow
 	p.with(func(w *window.Window) {
+		if p.closed.Load() { // another gateway may be delivering these records
+			result.Err = backend.ErrNotLeader
+			return
+		}
 		start := w.Start()
 		before, _ := w.Next(claim)
 		for _, b := range batches {
@@ -289,11 +303,11 @@ func (f *fetch) lock(p *partition, claim *window.Claim, batches []storedBatch, d
 			}
 		}
 		after, _ := w.Next(claim)
-		f.progressed, skipped = f.progressed || len(kept) > 0 || after > before, w.Start() > start
+		f.progressed = f.progressed || len(kept) > 0 || after > before
+		if w.Start() > start {
+			f.service.saver.save(p.key)
+		}
 	})
-	if skipped {
-		f.service.saver.save(p.key)
-	}
 	size := 0
 	for _, batch := range kept {
 		if &batch[0] != &data[size] {

@@ -16,17 +16,21 @@ const maxScannedRecord = 1 << 20
 // partitionLog is a backend's logs with defaults for the capabilities that it lacks.
 type partitionLog struct {
 	backend.Logs
-	txns   backend.Transactions // may be nil
-	epochs backend.LeaderEpochs // may be nil
+	txns     backend.Transactions // may be nil
+	epochs   backend.LeaderEpochs // may be nil
+	gateways backend.Gateways     // may be nil
 }
 
-func newPartitionLog(logs backend.Logs) partitionLog {
+func newPartitionLog(logs backend.Logs, gateways backend.Gateways) partitionLog {
 	txns, _ := backend.As[backend.Transactions](logs)
 	epochs, _ := backend.As[backend.LeaderEpochs](logs)
-	return partitionLog{logs, txns, epochs}
+	return partitionLog{logs, txns, epochs, gateways}
 }
 
 func (l partitionLog) leaderEpoch(p backend.Partition) int32 {
+	if l.gateways != nil {
+		return l.gateways.Leader(p).Epoch
+	}
 	if l.epochs == nil {
 		return 0
 	}

@@ -9,6 +9,8 @@ import (
 	"github.com/iggykafka/gateway/core/dispatch"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/internal/common/groupconfig"
+	"github.com/iggykafka/gateway/internal/common/peer"
+	"github.com/iggykafka/gateway/internal/common/roles"
 	"github.com/iggykafka/gateway/internal/util/chain"
 )
 
@@ -26,6 +28,7 @@ type params struct {
 	Backend     backend.Backend           `optional:"true"`
 	Coordinator coordinator.Coordinator   `optional:"true"`
 	Settings    coordinator.GroupSettings `optional:"true"`
+	Peers       *peer.Node                `optional:"true"`
 
 	Fetch        BuiltinFetch          `optional:"true"`
 	Replacements []handler.Handler     `group:"gateway.replacements"`
@@ -44,7 +47,10 @@ func provide(p params) (*Service, coordinator.SharePartitions) {
 		}))
 		return nil, nil
 	}
-	deps := Deps{Store: p.Backend, Log: log, Config: func(group string) Config { return ConfigOf(groupconfig.Of(p.Settings, group)) }}
+	deps := Deps{
+		Store: p.Backend, Log: log, Roles: roles.Of(p.Backend), Peers: p.Peers,
+		Config: func(group string) Config { return ConfigOf(groupconfig.Of(p.Settings, group)) },
+	}
 	for _, link := range p.Plugins.Links {
 		if link.Filters != nil {
 			deps.Filters = append(deps.Filters, link.Filters)

@@ -9,55 +9,83 @@ import (
 
 	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/core/backend"
-	"github.com/iggykafka/gateway/internal/feature/share/window"
 )
 
-// Position is how far a group has come in a partition. Start and Lag are -1 if it has not begun.
+// directory reaches all share partitions of a deployment. It is *local for the only active
+// gateway, and otherwise *cluster.
+type directory interface {
+	groups(ctx context.Context) ([]string, error)
+	partitionsOf(ctx context.Context, group string) ([]backend.Partition, error)
+	// topicSize returns how many partitions a topic had when a group began to read it, or how many
+	// it has if the group has not begun.
+	topicSize(ctx context.Context, group string, topic backend.Topic) (int32, error)
+	positions(ctx context.Context, group string, ids []backend.Partition) []Position
+	reset(ctx context.Context, r resetRequest) error
+	// delete removes a group's state for the topics that match.
+	delete(ctx context.Context, group string, matches func(topic uuid.UUID) bool) (existed bool, err error)
+	// sweep removes the state of deleted topics.
+	sweep(ctx context.Context) error
+}
+
+// resetRequest sets start offsets. A negative one removes its share partition.
+type resetRequest struct {
+	Group  string
+	Starts map[backend.Partition]int64
+	// TopicSize is partition.topicSize for those that are new.
+	TopicSize int32
+}
+
+// Position is how far a group has come in a partition. Start and Lag are -1 if it has not begun,
+// or if they are unknown because of Err.
 type Position struct {
 	Start, Lag  int64
 	LeaderEpoch int32
+	Err         error
 }
 
-// Position returns a group's position in a partition.
-func (s *Service) Position(ctx context.Context, group string, id backend.Partition) (Position, error) {
-	position := Position{Start: -1, Lag: -1}
-	p := s.partitions.get(key{group, id})
-	if p == nil {
-		return position, nil
-	}
-	visible, err := s.follow(ctx, p, Config{})
-	p.with(func(w *window.Window) {
-		position.Start, position.LeaderEpoch = w.Start(), p.leaderEpoch
-		if err == nil {
-			position.Lag = w.Lag(visible.End)
-		}
-	})
-	return position, err
+// NoPosition returns the position of a group that has not begun if err is nil, and otherwise an
+// unknown one.
+func NoPosition(err error) Position { return Position{Start: -1, Lag: -1, Err: err} }
+
+// Positions returns a group's position in each of some partitions.
+func (s *Service) Positions(ctx context.Context, group string, ids ...backend.Partition) []Position {
+	return s.directory.positions(ctx, group, ids)
 }
 
 // Groups implements coordinator.SharePartitions.
-func (s *Service) Groups(context.Context) ([]string, error) {
-	names := s.partitions.groupNames()
+func (s *Service) Groups(ctx context.Context) ([]string, error) {
+	names, err := s.directory.groups(ctx)
 	slices.Sort(names)
-	return names, nil
+	return names, err
 }
 
 // Offsets implements coordinator.SharePartitions. The result is sorted, and has a lag of -1 where
-// the log is unavailable.
+// the log is unavailable. It fails if a partition's leader cannot be reached.
 func (s *Service) Offsets(ctx context.Context, group string) ([]coordinator.ShareOffset, error) {
-	var offsets []coordinator.ShareOffset
-	for _, p := range s.partitions.ofGroup(group) {
-		topic, err := s.store.TopicByID(ctx, p.Topic)
+	ids, err := s.directory.partitionsOf(ctx, group)
+	if err != nil || len(ids) == 0 {
+		return nil, err
+	}
+	var (
+		offsets  []coordinator.ShareOffset
+		existing []backend.Partition
+	)
+	for _, id := range ids {
+		topic, err := s.store.TopicByID(ctx, id.Topic)
 		if isGone(err) {
 			continue
 		}
 		if err != nil {
 			return nil, err
 		}
-		position, _ := s.Position(ctx, group, p.Partition)
-		offsets = append(offsets, coordinator.ShareOffset{
-			Topic: topic.Name, TopicID: topic.ID, Partition: p.Index, StartOffset: position.Start, Lag: position.Lag,
-		})
+		existing = append(existing, id)
+		offsets = append(offsets, coordinator.ShareOffset{Topic: topic.Name, TopicID: topic.ID, Partition: id.Index})
+	}
+	for i, position := range s.Positions(ctx, group, existing...) {
+		if position.Start < 0 && position.Err != nil {
+			return nil, position.Err
+		}
+		offsets[i].StartOffset, offsets[i].Lag = position.Start, position.Lag
 	}
 	slices.SortFunc(offsets, func(a, b coordinator.ShareOffset) int {
 		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
@@ -68,50 +96,23 @@ func (s *Service) Offsets(ctx context.Context, group string) ([]coordinator.Shar
 // Reset makes a group start again at an offset of each of some partitions of a topic, and forgets
 // what is in flight there. After a negative offset, share.auto.offset.reset applies again.
 func (s *Service) Reset(ctx context.Context, group string, topic backend.Topic, starts map[int32]int64) error {
-	var (
-		keys   []key
-		growth int
-	)
+	size, err := s.directory.topicSize(ctx, group, topic)
+	if err != nil {
+		return err
+	}
+	r := resetRequest{Group: group, TopicSize: size, Starts: make(map[backend.Partition]int64, len(starts))}
 	for index, start := range starts {
-		k := key{group, backend.Partition{Topic: topic.ID, Index: index}}
-		if keys = append(keys, k); start >= 0 && s.partitions.get(k) == nil {
-			growth += storedSize(k, headerSize)
-		}
+		r.Starts[backend.Partition{Topic: topic.ID, Index: index}] = start
 	}
-	if growth > 0 && !s.saver.fits(growth) {
-		return ErrStateLimit
-	}
-	size := s.partitions.topicSize(group, topic.ID, topic.Partitions)
-	for _, k := range keys {
-		start, epoch := starts[k.Index], s.log.leaderEpoch(k.Partition)
-		if start < 0 {
-			s.partitions.remove(k)
-			continue
-		}
-		p := s.partitions.add(newPartition(k, size, epoch, window.New(start)))
-		p.change(func(w *window.Window) bool {
-			*w, p.leaderEpoch = *window.New(start), epoch
-			return true
-		})
-	}
-	return s.saver.save(keys...).Wait(ctx)
+	return s.directory.reset(ctx, r)
 }
 
 // DeleteTopic forgets a group's state for one topic, and reports whether there was any.
 func (s *Service) DeleteTopic(ctx context.Context, group string, topic uuid.UUID) (existed bool, err error) {
-	return s.delete(ctx, group, topic)
+	return s.directory.delete(ctx, group, func(id uuid.UUID) bool { return id == topic })
 }
 
 // Delete implements coordinator.SharePartitions.
 func (s *Service) Delete(ctx context.Context, group string) (existed bool, err error) {
-	return s.delete(ctx, group, s.partitions.topicsOf(group)...)
-}
-
-func (s *Service) delete(ctx context.Context, group string, topics ...uuid.UUID) (existed bool, err error) {
-	var keys []key
-	for _, topic := range topics {
-		keys = append(keys, s.partitions.removeTopic(group, topic)...)
-	}
-	// Even without keys, an earlier deletion may not be stored yet.
-	return len(keys) > 0, s.saver.save(keys...).Wait(ctx)
+	return s.directory.delete(ctx, group, func(uuid.UUID) bool { return true })
 }

@@ -10,7 +10,8 @@ import (
 
 // open returns a group's share partitions, and creates those that it reads for the first time. It
 // sets the error of each result for which it returns nil.
-func (s *Service) open(ctx context.Context, group string, cfg Config, results []Fetched) []*partition {
+func (s *Service) open(ctx context.Context, group string, cfg Config, ids []backend.Partition, results []Fetched) []*partition {
+	loadErr := s.handover.load(ctx, ids)
 	opened := make([]*partition, len(results))
 	var (
 		unstored []key
@@ -18,7 +19,10 @@ func (s *Service) open(ctx context.Context, group string, cfg Config, results []
 	)
 	for i := range results {
 		k := key{group, results[i].Partition}
-		if opened[i] = s.partitions.get(k); opened[i] == nil {
+		var err error
+		if opened[i], err = s.find(k); err != nil {
+			results[i].Err = s.explain(k.Partition, err, loadErr)
+		} else if opened[i] == nil {
 			growth += storedSize(k, headerSize)
 			opened[i], results[i].Err = s.create(ctx, k, cfg, growth)
 		}
@@ -42,6 +46,14 @@ func (s *Service) open(ctx context.Context, group string, cfg Config, results []
 	return opened
 }
 
+// explain replaces the error of find with that of the preceding load, if that is its cause.
+func (s *Service) explain(id backend.Partition, findErr, loadErr error) error {
+	if findErr != nil && loadErr != nil && s.leadership.awaitsLoad(id) {
+		return loadErr
+	}
+	return findErr
+}
+
 func (s *Service) create(ctx context.Context, k key, cfg Config, growth int) (*partition, error) {
 	if !s.saver.fits(growth) {
 		return nil, ErrStateLimit
@@ -50,15 +62,20 @@ func (s *Service) create(ctx context.Context, k key, cfg Config, growth int) (*p
 	if err != nil {
 		return nil, err
 	}
+	size, err := s.directory.topicSize(ctx, k.group, topic)
+	if err != nil {
+		return nil, err
+	}
 	// A partition that was added while the group read the topic has only records that are new to it.
-	size := s.partitions.topicSize(k.group, k.Topic, topic.Partitions)
 	cfg.Earliest = cfg.Earliest || k.Index >= size
 	epoch := s.log.leaderEpoch(k.Partition)
 	start, err := s.log.startOffset(ctx, k.Partition, cfg)
 	if err != nil {
 		return nil, err
 	}
-	return s.partitions.add(newPartition(k, size, epoch, window.New(start))), nil
+	var p *partition
+	err = s.leadership.whileServing([]backend.Partition{k.Partition}, func() { p = s.partitions.add(newPartition(k, size, epoch, window.New(start))) })
+	return p, err
 }
 
 // follow adapts a share partition to records that its log has lost at either end, and returns the

@@ -26,6 +26,13 @@ type key struct {
 // name is the key in backend.Entries. The partition comes first: the state belongs to it.
 func (k key) name() string { return fmt.Sprintf("%s/%d/%s", k.Topic, k.Index, k.group) }
 
+func appendKeys(keys []key, group string, ids []backend.Partition) []key {
+	for _, id := range ids {
+		keys = append(keys, key{group, id})
+	}
+	return keys
+}
+
 func parseKey(name string) (k key, ok bool) {
 	topic, rest, _ := strings.Cut(name, "/")
 	index, group, ok := strings.Cut(rest, "/")
@@ -42,6 +49,10 @@ type partition struct {
 	// stored is set once the start offset is stored. Before that, a crash could move it past
 	// records that have been delivered.
 	stored atomic.Bool
+
+	// closed is set, with mu held, when this gateway gives the partition up. The window then stays
+	// as it is.
+	closed atomic.Bool
 
 	// reading is a semaphore for the fetch that reads the log. Others would read the same records
 	// in vain. It guards sizes.
@@ -72,16 +83,24 @@ func (p *partition) with(fn func(*window.Window)) {
 	fn(p.window)
 }
 
-// change runs a transition, and wakes the waiting fetches if it reports a change.
+// change runs a transition, and wakes the waiting fetches if it reports a change. It does nothing
+// once the partition is closed.
 func (p *partition) change(transition func(*window.Window) bool) (changed bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if changed = transition(p.window); changed {
+	if changed = !p.closed.Load() && transition(p.window); changed {
 		for wake := range p.waiters {
 			signal(wake)
 		}
 	}
 	return changed
+}
+
+func (p *partition) close() {
+	p.change(func(*window.Window) bool {
+		p.closed.Store(true)
+		return true
+	})
 }
 
 func (p *partition) watch(wake chan<- struct{}) {

@@ -6,6 +6,8 @@ import (
 	"sync"
 
 	"github.com/google/uuid"
+
+	"github.com/iggykafka/gateway/core/backend"
 )
 
 // registry holds the share partitions by group, topic and index. It has no empty maps.
@@ -96,6 +98,14 @@ func (r *registry) ofGroup(group string) (all []*partition) {
 		all = slices.AppendSeq(all, maps.Values(topic))
 	}
 	return all
+}
+
+// ofLogs returns the share partitions of all groups in some partitions.
+func (r *registry) ofLogs(ids map[backend.Partition]bool) (found []*partition) {
+	for _, group := range r.groupNames() {
+		found = append(found, slices.DeleteFunc(r.ofGroup(group), func(p *partition) bool { return !ids[p.Partition] })...)
+	}
+	return found
 }
 
 // encode returns the value to store for a key: nil if the partition has been removed.

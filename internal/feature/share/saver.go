@@ -1,8 +1,11 @@
 package share
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
+	"iter"
 	"maps"
 	"sync"
 	"sync/atomic"
@@ -28,6 +31,9 @@ var ErrStateLimit = fmt.Errorf("the state of all share groups has reached %d MiB
 
 var errStopped = fmt.Errorf("%w: the gateway is shutting down", backend.ErrOutcomeUnknown)
 
+// errMoved fails a commit that has stored all its changes but those of partitions that have moved.
+var errMoved = fmt.Errorf("a share partition has moved: %w", backend.ErrNotLeader)
+
 // Commit is one write to the store, which all changes since the previous write share.
 type Commit struct {
 	done chan struct{}
@@ -42,7 +48,8 @@ func (c *Commit) finish(err error) {
 }
 
 // Wait returns nil once the changes are stored. After an error they remain in effect, and are
-// stored later unless the gateway stops first. A nil Commit has nothing to wait for.
+// stored later unless the gateway stops or the partition moves first. A nil Commit has
+// nothing to wait for.
 func (c *Commit) Wait(ctx context.Context) error {
 	if c == nil {
 		return nil
@@ -59,22 +66,22 @@ func (c *Commit) Wait(ctx context.Context) error {
 // they take one place in the store's queue.
 type saver struct {
 	store    backend.Entries
-	encode   func(key) []byte
+	encode   func(key) (value []byte, ok bool)
 	log      *zap.Logger
 	warnings rate.Sometimes
 	wake     chan struct{}
 	limit    int64
 
-	sizes map[key]int // owned by run
 	total atomic.Int64
 
 	mu      sync.Mutex
+	sizes   map[key]int
 	dirty   map[key]struct{}
 	next    *Commit
 	stopped bool
 }
 
-func newSaver(store backend.Entries, encode func(key) []byte, log *zap.Logger) *saver {
+func newSaver(store backend.Entries, encode func(key) ([]byte, bool), log *zap.Logger) *saver {
 	return &saver{
 		store: store, encode: encode, log: log, warnings: rate.Sometimes{Interval: time.Minute}, limit: maxStoredBytes,
 		wake: make(chan struct{}, 1), sizes: map[key]int{}, dirty: map[key]struct{}{}, next: newCommit(),
@@ -83,11 +90,25 @@ func newSaver(store backend.Entries, encode func(key) []byte, log *zap.Logger) *
 
 // loaded accounts for a stored value, or for its removal if it is nil.
 func (s *saver) loaded(k key, value []byte) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	s.total.Add(-int64(s.sizes[k]))
 	if delete(s.sizes, k); value != nil {
 		s.sizes[k] = storedSize(k, len(value))
 		s.total.Add(int64(s.sizes[k]))
 	}
+}
+
+// recount replaces the sizes of all stored values.
+func (s *saver) recount(sizes map[key]int) {
+	sizes, total := maps.Clone(sizes), 0
+	for _, size := range sizes {
+		total += size
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.sizes = sizes
+	s.total.Store(int64(total))
 }
 
 // storedSize estimates the bytes of an entry. The constant covers the rest of its name.
@@ -107,6 +128,14 @@ func (s *saver) save(keys ...key) *Commit {
 		signal(s.wake)
 	}
 	return s.next
+}
+
+// settle returns nil once each earlier change is either stored or will never be.
+func (s *saver) settle(ctx context.Context) error {
+	if err := s.save().Wait(ctx); !errors.Is(err, errMoved) {
+		return err
+	}
+	return nil
 }
 
 func (s *saver) run(ctx context.Context) {
@@ -129,7 +158,7 @@ func (s *saver) run(ctx context.Context) {
 
 		err := s.write(ctx, keys, failed)
 		commit.finish(err)
-		if failed = err != nil; failed {
+		if failed = err != nil && !errors.Is(err, errMoved); failed {
 			s.retry(ctx, keys, err)
 		}
 	}
@@ -154,20 +183,37 @@ func (s *saver) write(ctx context.Context, keys map[key]struct{}, afterFailure b
 			return err
 		}
 	}
+	var moved error
+	err := writeEntries(ctx, s.store, func(yield func(key, []byte) bool) {
+		for k := range keys {
+			value, ok := s.encode(k)
+			if !ok {
+				moved = errMoved
+				continue
+			}
+			if s.loaded(k, value); !yield(k, value) {
+				return
+			}
+		}
+	})
+	return cmp.Or(err, moved)
+}
+
+// writeEntries stores values, and deletes those that are nil, in as few calls as it can.
+func writeEntries(ctx context.Context, store backend.Entries, values iter.Seq2[key, []byte]) error {
 	changes, size := map[string][]byte{}, 0
-	for k := range keys {
-		name, value := k.name(), s.encode(k)
+	for k, value := range values {
+		name := k.name()
 		if size += len(name) + len(value); size > backend.MaxEntries {
-			if err := s.store.ChangeEntries(ctx, format.KindSharePartition, changes); err != nil {
+			if err := store.ChangeEntries(ctx, format.KindSharePartition, changes); err != nil {
 				return err
 			}
 			changes, size = map[string][]byte{}, len(name)+len(value)
 		}
 		changes[name] = value
-		s.loaded(k, value)
 	}
 	if len(changes) == 0 {
 		return nil
 	}
-	return s.store.ChangeEntries(ctx, format.KindSharePartition, changes)
+	return store.ChangeEntries(ctx, format.KindSharePartition, changes)
 }

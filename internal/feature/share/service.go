@@ -7,19 +7,28 @@
 //
 // An acknowledgement takes effect in memory at once, and is confirmed when it is stored. A crash
 // therefore only brings back records whose acknowledgement was not confirmed.
+//
+// Among several active gateways, a share partition is in the memory of its partition's leader
+// alone, which also runs its timers and writes its dead letters. It moves through the store
+// (handover.go), without its locks. Requests about offsets reach it from the controller (cluster.go).
 package share
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"sync"
 	"time"
 
+	"github.com/google/uuid"
 	"go.uber.org/zap"
+	"golang.org/x/time/rate"
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/internal/common/format"
+	"github.com/iggykafka/gateway/internal/common/peer"
+	"github.com/iggykafka/gateway/internal/common/roles"
 	"github.com/iggykafka/gateway/internal/feature/share/window"
 )
 
@@ -47,6 +56,9 @@ type Deps struct {
 	Config  func(group string) Config
 	Filters []Filter
 	Log     *zap.Logger
+	// Roles and Peers are nil if this gateway is the only active one.
+	Roles roles.Roles
+	Peers *peer.Node
 }
 
 // Member identifies a member of a share group.
@@ -63,22 +75,64 @@ type Service struct {
 	partitions *registry
 	saver      *saver
 	letters    *deadLetters
+	leadership *leadership
+	handover   *handover
+	directory  directory
+	surveyor   *surveyor // nil if this gateway is the only one
 
-	stop    context.CancelFunc
-	workers sync.WaitGroup
+	logger   *zap.Logger
+	warnings rate.Sometimes
+	stop     context.CancelFunc
+	workers  sync.WaitGroup
 }
 
 // New returns a service that Start makes ready.
 func New(d Deps) *Service {
-	s := &Service{store: d.Store, config: d.Config, log: newPartitionLog(d.Store), partitions: newRegistry(), stop: func() {}}
+	s := &Service{
+		store: d.Store, config: d.Config, log: newPartitionLog(d.Store, d.Roles), partitions: newRegistry(), leadership: newLeadership(d.Roles),
+		logger: d.Log, warnings: rate.Sometimes{Interval: time.Minute}, stop: func() {},
+	}
 	s.Sessions = newSessions(s.releaseAll)
-	s.saver = newSaver(d.Store, s.partitions.encode, d.Log)
-	s.letters = newDeadLetters(d, s.saver)
+	s.saver = newSaver(d.Store, s.encode, d.Log)
+	s.letters = newDeadLetters(d, s.saver, s.leadership)
+	s.handover = &handover{store: d.Store, leadership: s.leadership, partitions: s.partitions, saver: s.saver, letters: s.letters}
+	if s.directory = (&local{s}); d.Roles != nil {
+		s.joinCluster(d.Roles, d.Peers)
+	}
 	return s
 }
 
-// Start loads the stored state.
+func (s *Service) joinCluster(r roles.Roles, node *peer.Node) {
+	indexer := &indexer{store: s.store}
+	s.directory = &cluster{store: s.store, roles: r, indexer: indexer, leaders: &leaders{r, node, moveTimeout}}
+	s.surveyor = &surveyor{indexer: indexer, handover: s.handover, saver: s.saver}
+	r.OnEntries(format.KindSharePartition, indexer.entriesChanged)
+	r.OnRelease(s.handover.release)
+	if node != nil {
+		serve(node, &local{s})
+	}
+}
+
+// Start loads the stored state. One of several gateways loads each partition when it leads it.
 func (s *Service) Start(ctx context.Context) error {
+	if s.surveyor == nil {
+		if err := s.loadAll(ctx); err != nil {
+			return err
+		}
+	}
+	life, stop := context.WithCancel(context.WithoutCancel(ctx))
+	s.stop = stop
+	s.workers.Go(func() { s.saver.run(life) })
+	s.workers.Go(func() { s.letters.run(life) })
+	s.workers.Go(func() { every(life, tick, s.expireLocks) })
+	s.workers.Go(func() { every(life, sweepInterval, func() { s.dropDeletedTopics(life) }) })
+	if s.surveyor != nil {
+		s.workers.Go(func() { every(life, tick, func() { s.warn(life, s.surveyor.surveyIfDue(life)) }) })
+	}
+	return nil
+}
+
+func (s *Service) loadAll(ctx context.Context) error {
 	entries, err := s.store.Entries(ctx, format.KindSharePartition)
 	if err != nil {
 		return fmt.Errorf("load share partitions: %w", err)
@@ -92,13 +146,14 @@ func (s *Service) Start(ctx context.Context) error {
 		s.saver.loaded(p.key, value)
 		s.letters.notice(p)
 	}
-	life, stop := context.WithCancel(context.WithoutCancel(ctx))
-	s.stop = stop
-	s.workers.Go(func() { s.saver.run(life) })
-	s.workers.Go(func() { s.letters.run(life) })
-	s.workers.Go(func() { every(life, tick, s.expireLocks) })
-	s.workers.Go(func() { every(life, sweepInterval, func() { s.dropDeletedTopics(life) }) })
 	return nil
+}
+
+// warn logs the failure of periodic work.
+func (s *Service) warn(ctx context.Context, err error) {
+	if err != nil && ctx.Err() == nil {
+		s.warnings.Do(func() { s.logger.Warn("cannot maintain the state of share groups; retrying", zap.Error(err)) })
+	}
 }
 
 // Stop ends the background work. Every confirmed acknowledgement is stored already.
@@ -123,10 +178,14 @@ func every(ctx context.Context, interval time.Duration, do func()) {
 // Acknowledge applies a member's acknowledgements for one partition, all or none. They may be
 // confirmed to the member once the commit has succeeded.
 func (s *Service) Acknowledge(m Member, id backend.Partition, acks []window.Ack) (commit *Commit, err error) {
-	p := s.partitions.get(key{m.Group, id})
-	if p == nil {
-		return nil, backend.ErrUnknownPartition
+	p, err := s.find(key{m.Group, id})
+	switch {
+	case err != nil && s.leadership.awaitsLoad(id): // the locks were those of an earlier leader
+		return nil, window.ErrNotAcquired
+	case p == nil:
+		return nil, cmp.Or(err, backend.ErrUnknownPartition)
 	}
+	err = backend.ErrNotLeader // unless the transition runs
 	cfg, now := s.config(m.Group).Config, time.Now()
 	commit = s.change(p, func(w *window.Window) bool {
 		expired := w.Expire(cfg, now)
@@ -136,13 +195,33 @@ func (s *Service) Acknowledge(m Member, id backend.Partition, acks []window.Ack)
 	return commit, err
 }
 
-// change runs a transition. If that reports a change, it returns the commit that will store it.
-func (s *Service) change(p *partition, transition func(*window.Window) bool) *Commit {
-	if !p.change(transition) {
-		return nil
+// find returns a share partition, or nil if its group has not begun to read it. The error is
+// backend.ErrNotLeader.
+func (s *Service) find(k key) (p *partition, err error) {
+	err = s.leadership.whileServing([]backend.Partition{k.Partition}, func() { p = s.partitions.get(k) })
+	return p, err
+}
+
+// change runs a transition, unless the partition has moved. If the transition reports a change,
+// it returns the commit that will store it.
+func (s *Service) change(p *partition, transition func(*window.Window) bool) (commit *Commit) {
+	changed := s.leadership.serves(p.Partition) && p.change(func(w *window.Window) bool {
+		if transition(w) {
+			commit = s.saver.save(p.key) // with the lock, so that it precedes a release
+		}
+		return commit != nil
+	})
+	if changed {
+		s.letters.notice(p)
 	}
-	s.letters.notice(p)
-	return s.saver.save(p.key)
+	return commit
+}
+
+// encode returns the value to store for a key, which is nil if its share partition has been
+// removed. ok is false if this gateway must not store it.
+func (s *Service) encode(k key) (value []byte, ok bool) {
+	ok = s.leadership.whileStorable(k.Partition, func() { value = s.partitions.encode(k) })
+	return value, ok
 }
 
 func (s *Service) releaseAll(m Member) {
@@ -163,11 +242,20 @@ func (s *Service) expireLocks() {
 }
 
 func (s *Service) dropDeletedTopics(ctx context.Context) {
-	for _, group := range s.partitions.groupNames() {
-		for _, topic := range s.partitions.topicsOf(group) {
-			if _, err := s.store.TopicByID(ctx, topic); errors.Is(err, backend.ErrUnknownTopic) {
-				s.saver.save(s.partitions.removeTopic(group, topic)...)
-			}
+	gone := deletedTopics(ctx, s.store)
+	s.handover.discard(func(id backend.Partition) bool { return gone(id.Topic) })
+	s.warn(ctx, s.directory.sweep(ctx))
+}
+
+// deletedTopics returns a function that reports whether a topic is known to be deleted. It looks
+// up each topic once.
+func deletedTopics(ctx context.Context, topics backend.Topics) func(uuid.UUID) bool {
+	known := map[uuid.UUID]bool{}
+	return func(id uuid.UUID) bool {
+		if _, ok := known[id]; !ok {
+			_, err := topics.TopicByID(ctx, id)
+			known[id] = errors.Is(err, backend.ErrUnknownTopic)
 		}
+		return known[id]
 	}
 }

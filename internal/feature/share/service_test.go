@@ -280,8 +280,7 @@ func TestDeadLetters(t *testing.T) {
 			f.acquires("[{{0 1} 1}]")
 			require.NoError(t, f.ack(0, 1, window.Reject))
 			require.Eventually(t, func() bool {
-				position, _ := f.Position(t.Context(), member.Group, f.jobs)
-				return position.Start == 2
+				return f.Positions(t.Context(), member.Group, f.jobs)[0].Start == 2
 			}, time.Minute, time.Millisecond)
 
 			data, _, err := f.store.Read(t.Context(), backend.Read{Partition: letters, MaxBytes: 1 << 20})

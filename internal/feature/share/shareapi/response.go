@@ -16,11 +16,16 @@ const (
 	PartitionSize = 256
 	// AcquiredSize is the size of one acquired range.
 	AcquiredSize = 19
+	// endpointSize is the size of a node endpoint without its host.
+	endpointSize = 16
 )
 
 // FetchResponseSize estimates the length of an encoded response.
 func FetchResponseSize(resp *kmsg.ShareFetchResponse) int {
 	n := PartitionSize
+	for _, e := range resp.NodeEndpoints {
+		n += endpointSize + len(e.Host)
+	}
 	for _, t := range resp.Topics {
 		for i := range t.Partitions {
 			n += PartitionSize + len(t.Partitions[i].Records) + AcquiredSize*len(t.Partitions[i].AcquiredRecords)
@@ -36,8 +41,8 @@ func FailFetch(p *kmsg.ShareFetchResponseTopicPartition, err error) {
 	}
 }
 
-// NeedsLeader reports whether clients read the current leader after a code. It must then say
-// that the leader is unknown.
+// NeedsLeader reports whether clients read the current leader after a code. It must then name
+// the leader, or say that it is unknown.
 func NeedsLeader(code int16) bool { return code == kerr.NotLeaderForPartition.Code }
 
 // EncodeAcquired converts ranges for a response.

@@ -19,6 +19,8 @@ import (
 	"github.com/iggykafka/gateway/core/handlertest"
 	"github.com/iggykafka/gateway/core/record/recordtest"
 	"github.com/iggykafka/gateway/internal/common/groupconfig"
+	"github.com/iggykafka/gateway/internal/common/roles"
+	"github.com/iggykafka/gateway/internal/common/roles/rolestest"
 	"github.com/iggykafka/gateway/internal/feature/share"
 	"github.com/iggykafka/gateway/internal/feature/share/shareapi"
 )
@@ -30,7 +32,9 @@ var Partition = backend.Partition{Topic: uuid.UUID{3: 1}}
 type Env struct{ shareapi.Offsets }
 
 // Open starts a service that stops when the test ends.
-func Open(t testing.TB) Env {
+func Open(t testing.TB) Env { return open(t, nil) }
+
+func open(t testing.TB, r roles.Roles) Env {
 	b := embeddedtest.Open(t)
 	topic, err := b.CreateTopic(t.Context(), backend.NewTopic{Name: "jobs", Partitions: 1})
 	require.NoError(t, err)
@@ -40,10 +44,29 @@ func Open(t testing.TB) Env {
 	}
 	store := fixedID{b, topic.ID}
 	cfg := share.ConfigOf(groupconfig.Values{"share.auto.offset.reset": "earliest"})
-	s := share.New(share.Deps{Store: store, Log: zap.NewNop(), Config: func(string) share.Config { return cfg }})
+	s := share.New(share.Deps{Store: store, Log: zap.NewNop(), Roles: r, Config: func(string) share.Config { return cfg }})
 	require.NoError(t, s.Start(t.Context()))
 	t.Cleanup(s.Stop)
-	return Env{shareapi.Offsets{Service: s, Groups: groups{}, Topics: store}}
+	e := Env{shareapi.Offsets{Service: s, Groups: groups{}, Topics: store}}
+	if r != nil {
+		e.Topics = amongGateways{store, r}
+	}
+	return e
+}
+
+type amongGateways struct {
+	backend.Topics
+	backend.Gateways
+}
+
+// OpenLeader starts the service of gateway 1, which leads Partition. move hands the partition to
+// gateway 2 in epoch 1. Its listener "" has the address two:9092.
+func OpenLeader(t testing.TB) (e Env, move func()) {
+	var c rolestest.Cluster
+	e = open(t, c.Join(1, ""))
+	require.NoError(t, c.Join(2, "").Announce(t.Context(), []backend.Endpoint{{Host: "two", Port: 9092}}))
+	c.Move(t.Context(), 1, Partition)
+	return e, func() { c.Move(t.Context(), 2, Partition) }
 }
 
 var recordBytes = regexp.MustCompile(`(?m)^(\s*Records: )"[^"].*$`)
@@ -64,8 +87,8 @@ func (e Env) Scenario(h handler.Handler) handlertest.Env {
 				return fmt.Sprint(fetched[0].Acquired)
 			},
 			"offsets": func(t *testing.T, _ *datadriven.TestData) string {
-				position, err := e.Service.Position(t.Context(), "g", Partition)
-				require.NoError(t, err)
+				position := e.Service.Positions(t.Context(), "g", Partition)[0]
+				require.NoError(t, position.Err)
 				return fmt.Sprintf("start %d, lag %d", position.Start, position.Lag)
 			},
 		},

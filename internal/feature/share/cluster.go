@@ -1,0 +1,140 @@
+package share
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+
+	"github.com/google/uuid"
+
+	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/internal/common/roles"
+)
+
+// cluster is the directory of one of several active gateways. The store says which share
+// partitions exist. Only their leaders read and change them, so no later write undoes a change.
+type cluster struct {
+	store   Store
+	roles   roles.Roles
+	indexer *indexer
+	leaders *leaders
+}
+
+// stored returns an index that has what any gateway had stored at the time of the call.
+func (c *cluster) stored(ctx context.Context, get func(context.Context) (*index, error)) (*index, error) {
+	if err := c.roles.Sync(ctx); err != nil {
+		return nil, err
+	}
+	return get(ctx)
+}
+
+func (c *cluster) groups(ctx context.Context) ([]string, error) {
+	x, err := c.stored(ctx, c.indexer.recent)
+	if err != nil {
+		return nil, err
+	}
+	return slices.Collect(maps.Keys(x.groups)), nil
+}
+
+func (c *cluster) partitionsOf(ctx context.Context, group string) (ids []backend.Partition, err error) {
+	x, err := c.stored(ctx, c.indexer.recent)
+	if err != nil {
+		return nil, err
+	}
+	for _, topic := range x.groups[group] {
+		ids = append(ids, topic.partitions...)
+	}
+	return ids, nil
+}
+
+func (c *cluster) topicSize(ctx context.Context, group string, topic backend.Topic) (int32, error) {
+	x, err := c.indexer.recent(ctx)
+	if err != nil {
+		return 0, err
+	}
+	return x.topicSize(group, topic), nil
+}
+
+func (c *cluster) positions(ctx context.Context, group string, ids []backend.Partition) []Position {
+	x, err := c.stored(ctx, c.indexer.recent)
+	var found map[backend.Partition]Position
+	if err == nil {
+		found = c.leaders.positions(ctx, group, slices.DeleteFunc(slices.Clone(ids), func(id backend.Partition) bool { return !x.has(key{group, id}) }))
+	}
+	positions := make([]Position, len(ids))
+	for i, id := range ids {
+		var begun bool
+		if positions[i], begun = found[id]; !begun {
+			positions[i] = NoPosition(err)
+		}
+	}
+	return positions
+}
+
+func (c *cluster) reset(ctx context.Context, r resetRequest) error {
+	defer c.indexer.expire()
+	return c.leaders.reset(ctx, r)
+}
+
+func (c *cluster) delete(ctx context.Context, group string, matches func(uuid.UUID) bool) (existed bool, err error) {
+	x, err := c.stored(ctx, c.indexer.current)
+	if err != nil {
+		return false, err
+	}
+	var (
+		r         = resetRequest{Group: group, Starts: map[backend.Partition]int64{}}
+		abandoned []key
+	)
+	for id, indexed := range x.groups[group] {
+		if !matches(id) {
+			continue
+		}
+		topic, err := c.store.TopicByID(ctx, id)
+		if isGone(err) {
+			abandoned = appendKeys(abandoned, group, indexed.partitions)
+		} else if err != nil {
+			return false, err
+		}
+		// This includes partitions whose first write a leader is still retrying.
+		for index := range topic.Partitions {
+			r.Starts[backend.Partition{Topic: id, Index: index}] = -1
+		}
+		existed = true
+	}
+	if !existed {
+		return false, nil
+	}
+	return true, errors.Join(c.deleteEntries(ctx, abandoned), c.reset(ctx, r))
+}
+
+// sweep removes the entries of deleted topics. They have no leader, so the controller does it.
+func (c *cluster) sweep(ctx context.Context) error {
+	if !roles.IsController(c.roles) {
+		return nil
+	}
+	x, err := c.indexer.current(ctx)
+	if err != nil {
+		return err
+	}
+	var abandoned []key
+	gone := deletedTopics(ctx, c.store)
+	for group, topics := range x.groups {
+		for id, topic := range topics {
+			if gone(id) {
+				abandoned = appendKeys(abandoned, group, topic.partitions)
+			}
+		}
+	}
+	return c.deleteEntries(ctx, abandoned)
+}
+
+func (c *cluster) deleteEntries(ctx context.Context, keys []key) error {
+	return writeEntries(ctx, c.store, func(yield func(key, []byte) bool) {
+		for _, k := range keys {
+			if !yield(k, nil) {
+				return
+			}
+		}
+	})
+}
