@@ -1,18 +1,32 @@
 package app
 
 import (
+	"bufio"
+	"context"
+	"fmt"
+	"io"
+	"strings"
+	"sync"
 	"testing"
 
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 	"go.uber.org/fx"
 	"go.uber.org/zap"
 
 	"github.com/iggykafka/gateway"
+	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/embedded"
+	"github.com/iggykafka/gateway/core/backend/iggy"
+	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
 	"github.com/iggykafka/gateway/core/dispatch"
+	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/server"
 	"github.com/iggykafka/gateway/internal/common/peer/peertest"
 	"github.com/iggykafka/gateway/internal/feature/scaleout"
+	"github.com/iggykafka/gateway/internal/test/rawclient"
+	"github.com/iggykafka/gateway/plugin"
 )
 
 func TestSectionScaleOut(t *testing.T) {
@@ -33,4 +47,84 @@ func TestScaleOutNeedsItsModules(t *testing.T) {
 	require.ErrorIs(t, err, scaleout.ErrBackend)
 	_, err = l.build(zap.NewNop(), fx.Options(server.Module, dispatch.Module), gateway.Backend())
 	require.ErrorContains(t, err, "composed without gateway.Core()")
+
+	l.Storage.Backend = "iggy"
+	_, err = l.build(zap.NewNop(), gateway.Plugins(), fx.Decorate(func(b backend.Backend) backend.Backend { return struct{ backend.Backend }{b} }))
+	require.ErrorContains(t, err, "a decorator hides")
+}
+
+// activeGateway returns the program of one of several gateways on an Iggy server.
+func activeGateway(t *testing.T, iggyAddress string, node int, secret string, modules ...fx.Option) program {
+	return program{modules: modules, args: []string{
+		"--admin.listen=", "--listen=127.0.0.1:0", "--log.level=error", fmt.Sprint("--node_id=", node),
+		"--storage.backend=iggy", "--iggy.address=" + iggyAddress, "--iggy.password=" + iggytest.Password, "--iggy.request_timeout=1m",
+		"--scale_out.enabled=true", "--scale_out.secret_file=" + write(t, secret),
+	}}
+}
+
+// dialProgram runs a gateway until the end of the test, and connects to it.
+func dialProgram(t *testing.T, p program) *rawclient.Conn {
+	reader, writer := io.Pipe()
+	p.out, p.err = writer, t.Output()
+	var running sync.WaitGroup
+	t.Cleanup(running.Wait)
+	running.Go(func() {
+		defer writer.Close()
+		if code := p.run(t.Context()); code != exitOK {
+			t.Errorf("exit code %d", code)
+		}
+	})
+	out := bufio.NewReader(reader)
+	ready, err := out.ReadString('\n')
+	require.NoError(t, err)
+	running.Go(func() { _, _ = out.WriteTo(io.Discard) })
+	conn, err := rawclient.Dial(strings.TrimSpace(ready[strings.LastIndex(ready, " "):]), "admin")
+	require.NoError(t, err)
+	t.Cleanup(func() { _ = conn.Close() })
+	return conn
+}
+
+func TestThreeActiveGateways(t *testing.T) {
+	t.Parallel()
+	address := iggytest.StandIn(t).Address()
+	seen := make(chan string, 100)
+	recorder := func(node int) fx.Option {
+		return plugin.New("recorder", plugin.Around(func(
+			ctx context.Context, call handler.Call, req *kmsg.CreateTopicsRequest, next plugin.Next[*kmsg.CreateTopicsResponse],
+		) (*kmsg.CreateTopicsResponse, error) {
+			seen <- fmt.Sprintf("gateway %d: %s creates %s", node, call.ClientID, req.Topics[0].Topic)
+			return next(ctx)
+		}))
+	}
+	composed := fx.Options(gateway.Core(), gateway.Handlers(), gateway.Coordinator(), iggy.Module)
+	for i, modules := range []fx.Option{gateway.Plugins(), gateway.Plugins(), composed} {
+		conn := dialProgram(t, activeGateway(t, address, i+1, peertest.Secret, modules, recorder(i+1)))
+		name := fmt.Sprint("topic-", i+1)
+		create := &kmsg.CreateTopicsRequest{Version: 7, TimeoutMillis: 60_000, Topics: []kmsg.CreateTopicsRequestTopic{{Topic: name, NumPartitions: 3, ReplicationFactor: 1}}}
+		code := kerr.NotController.Code
+		for code == kerr.NotController.Code { // until the first gateway has started its coordinators
+			resp, err := conn.Call(create)
+			require.NoError(t, err)
+			code = resp.(*kmsg.CreateTopicsResponse).Topics[0].ErrorCode
+		}
+		require.Zero(t, code)
+		require.Equal(t, "gateway 1: admin creates "+name, <-seen)
+		require.Empty(t, seen)
+
+		resp, err := conn.Call(&kmsg.MetadataRequest{Version: 12, Topics: []kmsg.MetadataRequestTopic{{Topic: &name}}})
+		require.NoError(t, err)
+		metadata := resp.(*kmsg.MetadataResponse)
+		require.Len(t, metadata.Brokers, i+1)
+		require.Len(t, metadata.Topics[0].Partitions, 3, "the gateway has the change when it responds")
+	}
+
+	for want, p := range map[string]program{
+		"node_id: another running gateway has the same node_id":    activeGateway(t, address, 2, peertest.Secret, gateway.Plugins()),
+		"scale_out.secret_file: the controller has another secret": activeGateway(t, address, 4, peertest.Secret+"!", gateway.Plugins()),
+	} {
+		var out strings.Builder
+		p.out, p.err = &out, &out
+		require.Equal(t, exitFailed, p.run(t.Context()))
+		require.Regexp(t, "^kafka-gateway: "+want+".*\n$", out.String())
+	}
 }

@@ -62,6 +62,7 @@ type forwarderParams struct {
 	fx.In
 	Peers   *peer.Node
 	Backend backend.Backend `optional:"true"`
+	Store   *iggy.Store     `optional:"true"`
 }
 
 func provideForwarder(p forwarderParams) (dispatch.Forwarder, error) {
@@ -69,10 +70,13 @@ func provideForwarder(p forwarderParams) (dispatch.Forwarder, error) {
 		return nil, nil
 	}
 	r := roles.Of(p.Backend)
-	if r == nil {
-		return nil, ErrBackend
+	switch {
+	case r != nil:
+		return newForwarder(r, p.Peers), nil
+	case p.Store != nil:
+		return nil, errors.New("scale_out.enabled: a decorator hides the capabilities of the Iggy backend; give it the Unwrap method of backend.Wrapper")
 	}
-	return newForwarder(r, p.Peers), nil
+	return nil, ErrBackend
 }
 
 type joinParams struct {
