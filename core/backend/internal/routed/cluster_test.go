@@ -217,3 +217,11 @@ func (bystander) SaveGroup(context.Context, string, []byte) error { return backe
 func (bystander) ExpireOffsets(context.Context, string, time.Time, func(string) bool) (int, error) {
 	return 0, backend.ErrNotController
 }
+
+func (bystander) Entries(context.Context, string) (map[string][]byte, error) {
+	return nil, backend.ErrNotController
+}
+
+func (bystander) ChangeEntries(context.Context, string, map[string][]byte) error {
+	return backend.ErrNotController
+}

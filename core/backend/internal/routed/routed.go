@@ -44,6 +44,7 @@ func New(store Store, r roles.Roles, peers *peer.Node, timeout time.Duration) *B
 	b.serveTransactions()
 	b.serveTopics()
 	b.serveGroups()
+	b.serveEntries()
 	return b
 }
 
