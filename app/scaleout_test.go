@@ -10,7 +10,6 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"go.uber.org/fx"
 	"go.uber.org/zap"
@@ -101,17 +100,13 @@ func TestThreeActiveGateways(t *testing.T) {
 		conn := dialProgram(t, activeGateway(t, address, i+1, peertest.Secret, modules, recorder(i+1)))
 		name := fmt.Sprint("topic-", i+1)
 		create := &kmsg.CreateTopicsRequest{Version: 7, TimeoutMillis: 60_000, Topics: []kmsg.CreateTopicsRequestTopic{{Topic: name, NumPartitions: 3, ReplicationFactor: 1}}}
-		code := kerr.NotController.Code
-		for code == kerr.NotController.Code { // until the first gateway has started its coordinators
-			resp, err := conn.Call(create)
-			require.NoError(t, err)
-			code = resp.(*kmsg.CreateTopicsResponse).Topics[0].ErrorCode
-		}
-		require.Zero(t, code)
+		resp, err := conn.Call(create)
+		require.NoError(t, err)
+		require.Zero(t, resp.(*kmsg.CreateTopicsResponse).Topics[0].ErrorCode)
 		require.Equal(t, "gateway 1: admin creates "+name, <-seen)
 		require.Empty(t, seen)
 
-		resp, err := conn.Call(&kmsg.MetadataRequest{Version: 12, Topics: []kmsg.MetadataRequestTopic{{Topic: &name}}})
+		resp, err = conn.Call(&kmsg.MetadataRequest{Version: 12, Topics: []kmsg.MetadataRequestTopic{{Topic: &name}}})
 		require.NoError(t, err)
 		metadata := resp.(*kmsg.MetadataResponse)
 		require.Len(t, metadata.Brokers, i+1)
@@ -119,8 +114,8 @@ func TestThreeActiveGateways(t *testing.T) {
 	}
 
 	for want, p := range map[string]program{
-		"node_id: another running gateway has the same node_id":    activeGateway(t, address, 2, peertest.Secret, gateway.Plugins()),
-		"scale_out.secret_file: the controller has another secret": activeGateway(t, address, 4, peertest.Secret+"!", gateway.Plugins()),
+		"join the other gateways: another running gateway has the same node_id": activeGateway(t, address, 1, peertest.Secret, gateway.Plugins()),
+		"scale_out.secret_file: the controller has another secret":              activeGateway(t, address, 4, peertest.Secret+"!", gateway.Plugins()),
 	} {
 		var out strings.Builder
 		p.out, p.err = &out, &out

@@ -65,6 +65,20 @@ type unlimited struct{ *embedded.Store }
 
 func (unlimited) AdmitOffsets(context.Context, string, []backend.Commit) error { return nil }
 
+// lost is the loss of every partition. Only alice may accept it.
+var lost = backend.Loss{From: 5, To: 7}
+
+func (unlimited) PendingLoss(context.Context, backend.Partition) (backend.Loss, error) {
+	return lost, nil
+}
+
+func (unlimited) AcceptLoss(_ context.Context, _ backend.Partition, principal string) (backend.Loss, error) {
+	if principal != "User:alice" {
+		return backend.Loss{}, nil
+	}
+	return lost, nil
+}
+
 type fakeRoles struct {
 	*rolestest.Gateway
 	cluster *cluster

@@ -6,20 +6,9 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 )
 
-// A store without backend.LossRecovery withholds no partition, so it has no loss.
 var (
-	pendingLoss = newMethod("PendingLoss", reads, func(s Store, ctx context.Context, p backend.Partition) (backend.Loss, error) {
-		if recovery, ok := s.(backend.LossRecovery); ok {
-			return recovery.PendingLoss(ctx, p)
-		}
-		return backend.Loss{}, nil
-	})
-	acceptLoss = newMethod("AcceptLoss", writes, func(s Store, ctx context.Context, r at[string]) (backend.Loss, error) {
-		if recovery, ok := s.(backend.LossRecovery); ok {
-			return recovery.AcceptLoss(ctx, r.Partition, r.Value)
-		}
-		return backend.Loss{}, nil
-	})
+	pendingLoss = newMethod("PendingLoss", reads, Store.PendingLoss)
+	acceptLoss  = newMethod("AcceptLoss", writes, unpack(Store.AcceptLoss))
 )
 
 // PendingLoss implements backend.LossRecovery.

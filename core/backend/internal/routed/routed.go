@@ -24,6 +24,7 @@ type Store interface {
 	backend.LeaderEpochs
 	backend.TopicDefaults
 	backend.OffsetLimit
+	backend.LossRecovery
 }
 
 // Backend is a Store with routing. It also has the capabilities backend.Gateways and roles.Roles.

@@ -181,6 +181,19 @@ func TestOpenTransactionsAreCompleteOrAnError(t *testing.T) {
 	require.ErrorContains(t, err, "orders-0 has no leader")
 }
 
+func TestLossIsAcceptedOnTheLeader(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t)
+	p := c.partitions(t, 1)[0]
+	c.join(t, 0, c.store())
+	g := c.join(t, 1, bystander{c.store()})
+	pending, err := g.PendingLoss(t.Context(), p)
+	require.NoError(t, err)
+	accepted, err := g.AcceptLoss(t.Context(), p, "User:alice")
+	require.NoError(t, err)
+	require.Equal(t, []backend.Loss{lost, lost}, []backend.Loss{pending, accepted})
+}
+
 func TestWatch(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t)
