@@ -235,7 +235,3 @@ func (bystander) ExpireOffsets(context.Context, string, time.Time, func(string) 
 func (bystander) Entries(context.Context, string) (map[string][]byte, error) {
 	return nil, backend.ErrNotController
 }
-
-func (bystander) ChangeEntries(context.Context, string, map[string][]byte) error {
-	return backend.ErrNotController
-}

@@ -45,7 +45,7 @@ func New(store Store, r roles.Roles, peers *peer.Node, timeout time.Duration) *B
 	b.serveTransactions()
 	b.serveTopics()
 	b.serveGroups()
-	b.serveEntries()
+	entries.serveAsController(b)
 	return b
 }
 
