@@ -77,3 +77,43 @@ func TestFollowerNamesTheHolder(t *testing.T) {
 		require.Empty(t, address, "the new holder is the only active gateway")
 	})
 }
+
+// A watcher that applies what it gets has the journal's content, whatever the server does.
+func TestWatchFollowsTheContent(t *testing.T) {
+	t.Parallel()
+	for keep := range 8 {
+		synctest.Test(t, func(t *testing.T) {
+			s := newFakeServer()
+			c := s.connect()
+			j := open(t, c)
+			commit := func(changes ...Change) { require.NoError(t, j.Commit(t.Context(), changes)) }
+			commit(Change{"before", []byte("1")}, Change{"deleted", []byte("1")})
+			watched := map[string]string{}
+			j.Watch(func(changes []Change) {
+				for _, c := range changes {
+					if watched[c.Key] = string(c.Value); c.Value == nil {
+						delete(watched, c.Key)
+					}
+				}
+			})
+			for i := range 12 {
+				if topic := s.only(); i == 8 {
+					topic.messages = topic.messages[:keep]
+				}
+				next := []fault{ok, lostAfter, lostLate}[i%3]
+				c.mu.Lock()
+				c.fault = func(int, string) (f fault) {
+					f, next = next, ok
+					return f
+				}
+				c.mu.Unlock()
+				commit(Change{"n", []byte{byte(i)}}, Change{Key: "deleted"}, Change{"empty", []byte{}})
+				require.Equal(t, all(j), watched)
+			}
+			j.Watch(nil)
+			commit(Change{"after", []byte("1")})
+			require.NotContains(t, watched, "after")
+			require.NoError(t, j.Close())
+		})
+	}
+}

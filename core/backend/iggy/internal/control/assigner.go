@@ -20,7 +20,7 @@ import (
 )
 
 // errOutdated means that the journal has changed since a step was planned.
-var errOutdated = errors.New("the plan is outdated")
+var errOutdated = fmt.Errorf("%w: the placement of partitions is outdated", backend.ErrUnavailable)
 
 // assigner carries out plans. It works only after a member, an assignment or a topic has changed.
 type assigner struct {
@@ -87,16 +87,18 @@ func (a *assigner) round(ctx context.Context) error {
 		return fmt.Errorf("%w: %w", backend.ErrUnavailable, ctx.Err())
 	}
 	defer func() { <-a.turn }()
-	counts, err := a.counts.Load(), errOutdated
-	for errors.Is(err, errOutdated) {
-		content, _ := a.feed.latest()
-		err = a.take(ctx, plan(content, *counts, a.topics.exists))
+	for {
+		counts := a.counts.Load()
+		content, position := a.feed.latest()
+		err := a.take(ctx, plan(content, *counts, a.topics.exists))
+		if err == nil {
+			a.assigned.Store(counts)
+			return a.sweep(ctx)
+		}
+		if !errors.Is(err, errOutdated) || a.feed.end() == position {
+			return err
+		}
 	}
-	if err != nil {
-		return err
-	}
-	a.assigned.Store(counts)
-	return a.sweep(ctx)
 }
 
 // take takes steps, in commits of limited size.

@@ -35,7 +35,7 @@ func (c *Controller) commit(ctx context.Context, r protocol.CommitRequest) (prot
 func (c *Controller) permitted(m protocol.Member, commit []protocol.Change) ([]journal.Change, error) {
 	changes := make([]journal.Change, 0, len(commit))
 	for _, change := range commit {
-		if key := change.Key; protocol.IsLeadership(key) || key == metastore.KeyTerm || key == metastore.KeyEpoch {
+		if key := change.Key; protocol.IsLeadership(key) || key == metastore.KeyTerm || key == metastore.KeyEpoch || key == metastore.KeyRevision {
 			return nil, fmt.Errorf("%w: only the controller changes journal key %q", backend.ErrNotController, key)
 		}
 		p, ofTopic := metastore.SplitTopicKey(change.Key)

@@ -32,9 +32,9 @@
 // # A journal that loses its end
 //
 // A controller that survives the restart of Iggy writes the journal again from memory. Otherwise
-// its successor may start from an earlier state. A member that has seen a higher term than the
-// successor inherited is refused, and gives up its lease. To find out before it uses the restarted
-// server, a member confirms its lease after each new connection.
+// its successor may start from an earlier state. A member that has seen more (protocol.Progress) than
+// the successor inherited is refused, and gives up its lease. To find out before it uses the
+// restarted server, a member confirms its lease after each new connection.
 package control
 
 import (
@@ -89,8 +89,8 @@ type Controller struct {
 	topics   *topicSet
 	sessions *sessions
 	assigner *assigner
-	// inheritedTerm is the highest term in the journal at the takeover.
-	inheritedTerm uint32
+	// inherited is the journal's progress at the takeover.
+	inherited protocol.Progress
 }
 
 // Start takes over from the previous controller, and serves members until Stop. Their leases are
@@ -100,7 +100,10 @@ func Start(ctx context.Context, cfg Config, deps Deps) (*Controller, error) {
 	if err := checkRecords(deps.Journal); err != nil {
 		return nil, err
 	}
-	inherited, err := readCounters(deps.Journal)
+	if _, err := readCounters(deps.Journal); err != nil {
+		return nil, err
+	}
+	inherited, err := protocol.ReadProgress(deps.Journal)
 	if err != nil {
 		return nil, err
 	}
@@ -109,7 +112,7 @@ func Start(ctx context.Context, cfg Config, deps Deps) (*Controller, error) {
 	}
 	c := &Controller{
 		cfg: cfg, Deps: deps, tasks: tasks.New(), feed: newFeed(), topics: newTopicSet(),
-		sessions: newSessions(protocol.ReadMembers(deps.Journal)), inheritedTerm: inherited.term,
+		sessions: newSessions(protocol.ReadMembers(deps.Journal)), inherited: inherited,
 	}
 	c.assigner = newAssigner(deps, c.feed, c.topics)
 	if err := retry(ctx, c.Journal, func() error { return c.takeOver(ctx) }); err != nil {
@@ -137,6 +140,9 @@ func (c *Controller) observe(changes []journal.Change) {
 // A topic counts only while the journal has its metastore.TopicEntry. Its assignments go away with
 // that entry, so an outdated argument removes nothing.
 func (c *Controller) SetTopics(ctx context.Context, partitions map[uuid.UUID]int32) error {
+	if c.tasks.Context().Err() != nil {
+		return backend.ErrNotController
+	}
 	return c.assigner.setTopics(ctx, partitions)
 }
 
@@ -187,8 +193,7 @@ func (c *Controller) position(ctx context.Context) (protocol.Position, error) {
 	if err := c.Journal.Current(ctx); err != nil {
 		return 0, fmt.Errorf("%w: %v", backend.ErrNotController, err)
 	}
-	_, position := c.feed.latest()
-	return position, nil
+	return c.feed.end(), nil
 }
 
 func (c *Controller) serve() {

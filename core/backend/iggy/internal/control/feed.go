@@ -54,6 +54,12 @@ func (f *feed) append(commit []journal.Change) (leadership bool) {
 	return leadership
 }
 
+func (f *feed) end() protocol.Position {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.position
+}
+
 func (f *feed) latest() (*protocol.Content, protocol.Position) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

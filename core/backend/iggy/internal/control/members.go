@@ -11,6 +11,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/control/protocol"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/tasks"
 	"github.com/iggykafka/gateway/core/backend/iggy/journal"
 	"github.com/iggykafka/gateway/internal/common/peer"
@@ -62,7 +63,12 @@ func (c *Controller) ordered(ctx context.Context, h protocol.Header, decide func
 		if err := c.sessions.order(h); err != nil {
 			return nil, err
 		}
-		return decide()
+		changes, err := decide()
+		if err != nil || len(changes) == 0 {
+			return nil, err
+		}
+		revision, err := metastore.ReadNumber(c.Journal, metastore.KeyRevision)
+		return append(changes, metastore.SetNumber(metastore.KeyRevision, revision+1)), err
 	})
 	if err != nil {
 		return 0, err

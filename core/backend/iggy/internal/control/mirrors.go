@@ -24,10 +24,9 @@ func (c *Controller) snapshot(ctx context.Context, r protocol.SnapshotRequest) (
 	if _, err := c.position(ctx); err != nil {
 		return page, err
 	}
-	if r.InheritedTerm > c.inheritedTerm {
-		c.Log.Warn("the journal has lost assignments that a gateway has seen; that gateway has to join again", zap.Int32("node_id", r.Node),
-			zap.Uint32("term", r.InheritedTerm), zap.Uint32("stored_term", c.inheritedTerm))
-		if err := raiseTerm(ctx, c.Journal, r.InheritedTerm); err != nil {
+	if r.Seen.Exceeds(c.inherited) {
+		c.Log.Warn("the journal has lost changes that a gateway has seen; that gateway has to join again", zap.Int32("node_id", r.Node))
+		if err := raiseTerm(ctx, c.Journal, r.Seen.Term); err != nil {
 			return page, err
 		}
 		return page, protocol.ErrAhead
@@ -55,15 +54,18 @@ func (c *Controller) fetch(ctx context.Context, r protocol.FetchRequest) (none p
 		return none, err
 	}
 	grown := c.feed.grown.Next()
-	if response, err := c.feed.after(r.After); err != nil || response.Position > r.After {
-		return response, err
+	if c.feed.end() == r.After {
+		select {
+		case <-grown:
+		case <-time.After(r.Wait):
+		case <-ctx.Done():
+		case <-c.tasks.Context().Done():
+			return none, backend.ErrNotController
+		}
 	}
-	select {
-	case <-grown:
-	case <-time.After(r.Wait):
-	case <-ctx.Done():
-	case <-c.tasks.Context().Done():
-		return none, backend.ErrNotController
+	response, err := c.feed.after(r.After)
+	if _, deposed := c.position(ctx); deposed != nil { // its journal may have read the successor's commits
+		return none, deposed
 	}
-	return c.feed.after(r.After)
+	return response, err
 }

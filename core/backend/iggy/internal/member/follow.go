@@ -49,7 +49,7 @@ func (m *Member) advance(ctx context.Context) error {
 func (m *Member) loadSnapshot(ctx context.Context, from *controller) (err error) {
 	request := protocol.SnapshotRequest{Header: m.client.header(from)}
 	if m.lease.requested.Load() != nil && from.id != m.mirror.published.Load().source {
-		if request.InheritedTerm, err = protocol.ReadTerm(m.mirror); err != nil {
+		if request.Seen, err = protocol.ReadProgress(m.mirror); err != nil {
 			return err
 		}
 	}

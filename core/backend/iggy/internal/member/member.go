@@ -86,8 +86,8 @@ func (m *Member) Journal() metastore.Journal { return mirrorJournal{m.mirror, m.
 func (m *Member) View() *View { return m.mirror.state.Load().view }
 
 // Join waits for a controller, which may be this gateway, for a lease and for the mirror. It then
-// keeps both up to date in the background. Call it once. A duplicate node id is an error that
-// matches protocol.ErrDuplicate.
+// keeps both up to date in the background. Call it once. It gives up on protocol.ErrDuplicate,
+// on peer.ErrSecret, and on values that this version cannot read.
 func (m *Member) Join(ctx context.Context) error {
 	m.tasks.Go(m.client.locator.run)
 	for waiting := false; ; {
@@ -223,7 +223,7 @@ func (m *Member) Close(ctx context.Context) {
 	if m.writer.sequence.Load() == 0 {
 		return // it has never asked to join
 	}
-	ctx, cancel := context.WithTimeout(ctx, controllerWait)
+	ctx, cancel := context.WithTimeout(ctx, max(controllerWait, m.cfg.LeaseTime/10))
 	defer cancel()
 	quit := func() (again bool) {
 		to := m.client.locator.current()

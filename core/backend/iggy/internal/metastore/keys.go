@@ -22,6 +22,7 @@ const (
 	KeyCreation  = "creation"  // → writer epoch in which a topic was last created
 	KeyUnsaved   = "unsaved"   // → the byte 1; the controller has found that Iggy failed to save a topic change
 	KeyProbe     = "probe"     // never set; its deletion is a write that changes nothing
+	KeyRevision  = "revision"  // → number of the commits that the controller has made for members
 	KeyTopic     = "t/"        // stream, 0, topic id in Iggy → TopicEntry
 	KeyPending   = "p/"        // stream, 0, name in Iggy → configs of a topic that is being created
 	KeyOffset    = "o/"        // group, topic, partition → committed offset

@@ -47,7 +47,7 @@ const (
 // The controller's refusals. A call that is meant for another controller gets backend.ErrNotController.
 var (
 	ErrNotMember = fmt.Errorf("%w: the controller does not list this gateway as a member", backend.ErrUnavailable)
-	ErrAhead     = fmt.Errorf("%w: the journal has lost assignments that this gateway has seen", backend.ErrUnavailable)
+	ErrAhead     = fmt.Errorf("%w: the journal has lost changes that this gateway has seen", backend.ErrUnavailable)
 	ErrOvertaken = fmt.Errorf("%w: a later call of the gateway came first", backend.ErrUnavailable)
 	ErrBehind    = fmt.Errorf("%w: the mirror needs a new snapshot", backend.ErrUnavailable)
 	ErrNodeBusy  = fmt.Errorf("%w: an earlier gateway with this node_id still has a lease", backend.ErrUnavailable)
@@ -115,8 +115,8 @@ type SnapshotRequest struct {
 	// Position is that page's.
 	From     string
 	Position Position
-	// InheritedTerm is the highest term that the caller has seen through earlier controllers.
-	InheritedTerm uint32
+	// Seen is how far the caller has followed earlier controllers.
+	Seen Progress
 }
 
 // SnapshotResponse is the response of Snapshot.

@@ -178,3 +178,24 @@ func ReadTerm(view journal.View) (uint32, error) {
 	}
 	return uint32(term), nil
 }
+
+// Progress tells whether a journal has lost its end. Term rises with each assignment and each
+// request to release one, and Revision with each change that a member makes.
+type Progress struct {
+	Term     uint32
+	Revision int64
+}
+
+// ReadProgress returns the progress of a journal or mirror.
+func ReadProgress(view journal.View) (p Progress, err error) {
+	if p.Term, err = ReadTerm(view); err != nil {
+		return p, err
+	}
+	p.Revision, err = metastore.ReadNumber(view, metastore.KeyRevision)
+	return p, err
+}
+
+// Exceeds reports whether p has a change that other lacks.
+func (p Progress) Exceeds(other Progress) bool {
+	return p.Term > other.Term || p.Revision > other.Revision
+}
