@@ -21,7 +21,8 @@ const NoGateway int32 = -1
 // controller when it has to. That costs a round trip, so a handler that serves records should
 // send the client to the leader instead.
 //
-// The methods do no I/O.
+// The backend signals a partition's watchers after Leader has stopped naming this gateway. The
+// methods do no I/O.
 type Gateways interface {
 	// Membership returns the gateways as this one last heard of them.
 	Membership() Membership
