@@ -2,7 +2,6 @@ package iggy
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"sync"
@@ -32,6 +31,10 @@ type gateway struct {
 	// alive ends when a lease is lost, or the gateway cannot continue for another reason.
 	alive context.Context
 	lose  context.CancelCauseFunc
+	// lost ends with it, and tells the program to join again. An error of the start does not end it,
+	// because the next start would fail too.
+	lost       context.Context
+	reportLoss context.CancelFunc
 
 	announced chan struct{}
 	leaving   atomic.Bool
@@ -48,6 +51,7 @@ func newGateway(e *environment, promoted func(*owner)) *gateway {
 	opts := e.opts.ScaleOut
 	g := &gateway{environment: e, peers: opts.Peers, announced: make(chan struct{}), onEntries: map[string][]func(){}}
 	g.alive, g.lose = context.WithCancelCause(context.Background())
+	g.lost, g.reportLoss = context.WithCancel(context.Background())
 	g.member = member.New(member.Config{NodeID: opts.NodeID, LeaseTime: e.cfg.leaseTime()},
 		member.Deps{Peers: g.peers, Follower: &e.follower, Log: e.log, Changed: g.changed})
 	g.leader = newLeader(e, g.member, g.refreshTopics)
@@ -69,6 +73,7 @@ func (g *gateway) join(ctx context.Context) error {
 	g.tasks.Go(func(ctx context.Context) {
 		if await(ctx, g.member.Journal().Lost()) == nil { // it includes the journal's lease
 			g.lose(errMembershipLost)
+			g.reportLoss()
 		}
 	})
 	err := g.member.Join(ctx)
@@ -97,7 +102,7 @@ func (g *gateway) whileAlive(ctx context.Context) (context.Context, func()) {
 
 // fail gives the leases up. The program then closes the store.
 func (g *gateway) fail(cause error) {
-	if g.alive.Err() == nil && !errors.Is(cause, errMembershipLost) && g.leader.started() { // otherwise Start returns it
+	if g.alive.Err() == nil && closed(g.announced) { // otherwise Start or Announce returns it
 		g.log.Error("the gateway cannot continue", zap.Error(cause))
 	}
 	g.lose(cause)
@@ -227,9 +232,11 @@ func (g *gateway) Announce(ctx context.Context, endpoints []backend.Endpoint) er
 		}
 	}
 	switch {
-	case err != nil && g.withdrawn.Err() != nil:
+	case err == nil:
+		context.AfterFunc(g.alive, g.reportLoss)
+	case g.withdrawn.Err() != nil:
 		return ErrWithdrawn
-	case err != nil && g.alive.Err() != nil:
+	case g.alive.Err() != nil:
 		return context.Cause(g.alive)
 	}
 	return err
@@ -283,7 +290,7 @@ type leases struct {
 	gateway *gateway
 }
 
-func (l leases) Lost() <-chan struct{} { return l.gateway.alive.Done() }
+func (l leases) Lost() <-chan struct{} { return l.gateway.lost.Done() }
 
 func (l leases) Current(ctx context.Context) error {
 	if l.gateway.alive.Err() != nil {

@@ -110,36 +110,55 @@ func TestEntriesChangeThroughEveryGateway(t *testing.T) {
 }
 
 // Producers keep writing while a gateway joins, and while the controller hands everything over.
-func TestPartitionsMoveUnderLoad(t *testing.T) {
-	eachFleet(t, func(t *testing.T, f *fleet) {
-		a, b := f.add(1), f.prepare(2)
-		partitions := f.createOn(a, "t", 4)
-		stores, written := []*Store{a.store, b.store}, make([][]string, len(partitions))
-		ctx, stop := context.WithCancel(t.Context())
-		var producers sync.WaitGroup
-		defer producers.Wait()
-		defer stop()
-		for i, p := range partitions {
-			producers.Go(func() {
-				for sequence := int32(0); pause(ctx, 5*time.Millisecond); sequence++ {
-					value := strconv.Itoa(int(sequence))
-					if !assert.NoError(t, produce(t, stores, p, by(1, sequence, value)).Err) {
-						return
-					}
-					written[i] = append(written[i], value)
-				}
-			})
-		}
-		f.start(b)
-		f.balanced(partitions)
-		a.close()
-		f.controllerIs(b)
-		stop()
-		producers.Wait()
-		for i, p := range partitions {
-			require.Equal(t, written[i], f.leaderOf(p).readValues(p))
-		}
+func TestPartitionsMoveUnderLoad(t *testing.T) { eachFleet(t, moveUnderLoad) }
+
+func TestPartitionsMoveOnACluster(t *testing.T) {
+	t.Parallel()
+	iggytest.EachCluster(t, func(t *testing.T, c iggytest.Cluster) { moveUnderLoad(t, newFleet(t, seeds{address: c.Address()})) })
+	t.Run("0.10", func(t *testing.T) {
+		moveUnderLoad(t, newFleet(t, seeds{address: iggytest.FakeClusterAt(t, iggytest.V010).Address()}))
 	})
+}
+
+func moveUnderLoad(t *testing.T, f *fleet) {
+	a, b := f.add(1), f.prepare(2)
+	partitions := f.createOn(a, "t", 4)
+	stores, written := []*Store{a.store, b.store}, make([][]string, len(partitions))
+	ctx, stop := context.WithCancel(t.Context())
+	acknowledged := make([]atomic.Int32, len(partitions))
+	var producers sync.WaitGroup
+	defer producers.Wait()
+	defer stop()
+	for i, p := range partitions {
+		producers.Go(func() {
+			for sequence := int32(0); pause(ctx, 5*time.Millisecond); sequence++ {
+				value := strconv.Itoa(int(sequence))
+				if !assert.NoError(t, produce(t, stores, p, by(1, sequence, value)).Err) {
+					return
+				}
+				written[i] = append(written[i], value)
+				acknowledged[i].Add(1)
+			}
+		})
+	}
+	flowing := func() {
+		for i := range acknowledged {
+			before := acknowledged[i].Load()
+			f.eventually(func() bool { return acknowledged[i].Load() > before }, "a partition takes no records")
+		}
+	}
+	flowing()
+	f.start(b)
+	f.balanced(partitions)
+	flowing()
+	a.close()
+	f.controllerIs(b)
+	flowing()
+	stop()
+	producers.Wait()
+	for i, p := range partitions {
+		require.Equal(t, written[i], f.leaderOf(p).readValues(p))
+	}
 }
 
 func TestMoveKeepsProducersTransactionsAndEpochs(t *testing.T) {
@@ -232,18 +251,6 @@ func TestReleaseDoesNotWaitForASlowSend(t *testing.T) {
 	}
 }
 
-func TestPartitionsOfAKilledMemberMove(t *testing.T) {
-	f := fakeFleet(t, shortLease)
-	a, b := f.add(1), f.add(2)
-	partitions := f.createOn(a, "t", 2)
-	f.balanced(partitions)
-	p := b.leads(partitions)[0]
-	b.insistOn(p, by(1, 0, "a"))
-	b.kill()
-	require.True(t, f.leaderOf(p).appendTo(p, by(1, 0, "a"), soon).Duplicate)
-	require.Equal(t, []string{"a"}, a.readValues(p))
-}
-
 func TestMemberServesWhileItReplacesTheController(t *testing.T) {
 	t.Parallel()
 	iggytest.EachOf(t, []iggytest.Version{iggytest.V08, iggytest.V09}, func(t *testing.T, start iggytest.Start) {
@@ -290,6 +297,8 @@ func TestMemberWithoutAControllerLosesItsLease(t *testing.T) {
 	woken(t, b.lost)
 	require.True(t, b.store.LeaseLost())
 	require.Error(t, b.store.Healthy(t.Context()))
+	require.True(t, a.appendTo(p, by(1, 0, "a"), soon).Duplicate)
+	require.Equal(t, []string{"a"}, a.readValues(p))
 }
 
 func TestRefusedGatewayDoesNotTryAgain(t *testing.T) {
@@ -318,6 +327,17 @@ func TestWithdrawEndsAnnounce(t *testing.T) {
 	})
 	require.NoError(t, n.store.Start(f.limited()))
 	require.ErrorIs(t, n.Announce(f.limited(), nil), ErrWithdrawn)
+}
+
+func TestFailedPromotionAtTheStartIsFinal(t *testing.T) {
+	f, failure := fakeFleet(t), errors.New("no coordinator")
+	n := f.prepare(1)
+	n.OnPromotion(func(context.Context) error { return failure })
+	require.NoError(t, n.store.Start(f.limited()))
+	require.ErrorIs(t, n.Announce(f.limited(), nil), failure)
+	require.Error(t, n.store.Healthy(t.Context()))
+	require.NoError(t, n.store.Close())
+	require.False(t, n.store.LeaseLost())
 }
 
 func TestFailedPromotionGivesTheLeasesUp(t *testing.T) {

@@ -10,6 +10,8 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
+	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/standintest"
+	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/wiretest"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/diskguard"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
@@ -117,12 +119,12 @@ func TestLateWriteOfAMemberToARecreatedTopic(t *testing.T) {
 	a, b := f.add(1), f.add(2)
 	at := driver.Topic{Stream: f.cfg.Stream, Name: "t"}
 	p := f.createOn(a, "t", 1)[0]
-	require.NoError(t, b.Leave(f.limited())) // the partition may get a later term than its creation
+	require.NoError(t, a.Leave(f.limited())) // the partition gets a later term than its creation
 	f.leaderOf(p).insistOn(p, by(1, 0, "old"))
 	late := a.lastMessage(at)
 	late.Header.Checksum, late.Header.Offset, late.Header.Timestamp = 0, 0, 0 // as it was sent
 	require.NoError(t, a.store.DeleteTopic(t.Context(), p.Topic))
-	require.NoError(t, a.Leave(f.limited())) // no leader fences the new topic before the write
+	require.NoError(t, b.Leave(f.limited())) // no leader fences the new topic before the write
 	p = f.createOn(a, "t", 1)[0]
 	a.native(at, late, native("native", 1))
 	f.add(3)
@@ -181,6 +183,23 @@ func TestTruncationRaisesTheEpochOfOnePartition(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, backend.EpochEnd{Epoch: before.Epoch, Offset: 2}, end)
 	require.Equal(t, []string{"a", "b", "c"}, b.readValues(p))
+}
+
+// The driver remembers that a log is empty, which the writes of another gateway must end.
+func TestFailedReadAfterAMoveIsNoLoss(t *testing.T) {
+	t.Parallel()
+	server := iggytest.StandIn(t, iggytest.At(iggytest.V09))
+	f := newFleet(t, server, func(cfg *Config) { cfg.AcceptTruncation = true })
+	a, b := f.add(1), f.add(2)
+	partitions := f.createOn(a, "t", 2)
+	f.balanced(partitions)
+	p := b.leads(partitions)[0]
+	require.Empty(t, a.readValues(a.leads(partitions)[0]))
+	b.insistOn(p, by(1, 0, "a", "b"))
+	server.Inject(standintest.Fault{Code: wiretest.PollMessages, Stream: f.cfg.Stream, Topic: "t", Kind: standintest.FailedRead})
+	require.NoError(t, b.Leave(f.limited()))
+	require.EqualValues(t, 2, a.insistOn(p, by(1, 2, "c")))
+	require.Equal(t, []string{"a", "b", "c"}, a.readValues(p))
 }
 
 // A restarted server may have lost the assignments, which only the controller can rule out.

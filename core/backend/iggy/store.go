@@ -154,15 +154,13 @@ func (s *Store) open(ctx context.Context) (err error) {
 // join makes the store one of several active gateways.
 func (s *Store) join(ctx context.Context) error {
 	s.journal = leases{s.gateway.member.Journal(), s.gateway}
-	err := s.gateway.join(ctx)
-	if err == nil || errors.Is(err, errMembershipLost) {
-		s.lost.Store(new(s.journal.Lost()))
+	if err := s.gateway.join(ctx); err != nil {
+		return err
 	}
-	if err == nil {
-		l := s.gateway.leader
-		s.meta, s.clusterID, s.catalog, s.logs = l.meta, l.clusterID, l.topics, l.logs.Logs
-	}
-	return err
+	s.lost.Store(new(s.journal.Lost()))
+	l := s.gateway.leader
+	s.meta, s.clusterID, s.catalog, s.logs = l.meta, l.clusterID, l.topics, l.logs.Logs
+	return nil
 }
 
 // takeOver makes the store the only active gateway.

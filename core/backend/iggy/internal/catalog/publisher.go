@@ -38,9 +38,11 @@ type Publisher struct {
 	version  int               // counts the changes of both
 
 	// publishing guards the rest.
-	publishing *semaphore.Weighted
-	stored     int // the version that the journal has, or -1
-	assigned   int // the version that the leaders have, or -1
+	publishing     *semaphore.Weighted
+	stored         int // the version that the journal has, or -1
+	storedTopics   map[uuid.UUID]*Topic
+	storedDeleting map[uuid.UUID]int
+	assigned       int // the version that the leaders have, or -1
 }
 
 // NewPublisher returns a publisher that replaces what the journal has.
@@ -152,7 +154,7 @@ func (p *Publisher) store(ctx context.Context) error {
 		p.stored = -1
 		return err
 	}
-	p.stored = version
+	p.stored, p.storedTopics, p.storedDeleting = version, topics, deleting
 	return nil
 }
 
@@ -168,12 +170,18 @@ func (p *Publisher) unsavedChange() []journal.Change {
 
 // descriptionChanges has the deletions first, because a new topic may have the name of an old one.
 func (p *Publisher) descriptionChanges(topics map[uuid.UUID]*Topic, deleting map[uuid.UUID]int) (changes []journal.Change) {
+	same := func(id uuid.UUID) bool {
+		return p.stored >= 0 && p.storedTopics[id] == topics[id] && p.storedDeleting[id] == deleting[id]
+	}
 	for id := range descriptions(p.meta) {
 		if topics[id] == nil {
 			changes = append(changes, journal.Change{Key: metastore.TopicKey(metastore.KeyDescription, id)})
 		}
 	}
 	for id, t := range topics {
+		if same(id) { // spares the encoding
+			continue
+		}
 		key, value := metastore.TopicKey(metastore.KeyDescription, id), encodeDescription(t, deleting[id] > 0)
 		if stored, _ := p.meta.Get(key); !bytes.Equal(stored, value) {
 			changes = append(changes, journal.Change{Key: key, Value: value})
