@@ -3,6 +3,7 @@ package iggy
 import (
 	"context"
 	"errors"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -11,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"go.uber.org/zap"
@@ -18,6 +20,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/control/protocol"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
 	"github.com/iggykafka/gateway/core/record"
 	"github.com/iggykafka/gateway/internal/common/format"
 	"github.com/iggykafka/gateway/internal/common/peer"
@@ -85,6 +88,24 @@ func TestOnlyTheControllerChangesMetadata(t *testing.T) {
 	}
 }
 
+func TestMemberIsActive(t *testing.T) {
+	f, registry := fakeFleet(t), prometheus.NewRegistry()
+	f.add(1)
+	b := f.add(2, func(opts *Options) { opts.Metrics = registry })
+	require.False(t, b.store.Following())
+	families, err := registry.Gather()
+	require.NoError(t, err)
+	values := map[string]float64{}
+	for _, family := range families {
+		for _, metric := range family.GetMetric() {
+			if family.GetName() == "kafka_gateway_role" {
+				values[metric.GetLabel()[0].GetValue()] = metric.GetGauge().GetValue()
+			}
+		}
+	}
+	require.Equal(t, map[string]float64{"active": 1, "standby": 0}, values)
+}
+
 func TestEntriesChangeThroughEveryGateway(t *testing.T) {
 	f := fakeFleet(t)
 	nodes := []*node{f.add(1), f.add(2)}
@@ -109,7 +130,7 @@ func TestEntriesChangeThroughEveryGateway(t *testing.T) {
 	}
 }
 
-// Producers keep writing while a gateway joins, and while the controller hands everything over.
+// Producers keep writing while gateways join, and while the controller hands everything over.
 func TestPartitionsMoveUnderLoad(t *testing.T) { eachFleet(t, moveUnderLoad) }
 
 func TestPartitionsMoveOnACluster(t *testing.T) {
@@ -121,9 +142,9 @@ func TestPartitionsMoveOnACluster(t *testing.T) {
 }
 
 func moveUnderLoad(t *testing.T, f *fleet) {
-	a, b := f.add(1), f.prepare(2)
-	partitions := f.createOn(a, "t", 4)
-	stores, written := []*Store{a.store, b.store}, make([][]string, len(partitions))
+	a, b, c := f.add(1), f.prepare(2), f.prepare(3)
+	partitions := f.createOn(a, "t", 6)
+	stores, written := []*Store{a.store, b.store, c.store}, make([][]string, len(partitions))
 	ctx, stop := context.WithCancel(t.Context())
 	acknowledged := make([]atomic.Int32, len(partitions))
 	var producers sync.WaitGroup
@@ -149,10 +170,15 @@ func moveUnderLoad(t *testing.T, f *fleet) {
 	}
 	flowing()
 	f.start(b)
+	f.start(c)
 	f.balanced(partitions)
 	flowing()
 	a.close()
-	f.controllerIs(b)
+	f.eventually(func() bool {
+		controller := b.Membership().Controller
+		return controller > a.id && controller == c.Membership().Controller
+	}, "there is no new controller")
+	f.balanced(partitions)
 	flowing()
 	stop()
 	producers.Wait()
@@ -384,6 +410,7 @@ func TestScaleOutIsTurnedOnAndOff(t *testing.T) {
 		single.open()
 		single.insistOn(p, by(1, 2, "after"))
 		require.Equal(t, []string{"before", "during", "after"}, single.readValues(p))
+		require.Empty(t, maps.Collect(single.store.meta.Scan(metastore.KeyDescription)))
 		epochs = append(epochs, single.store.LeaderEpoch(p.Topic))
 		require.Len(t, slices.Compact(epochs), 3)
 		require.IsIncreasing(t, epochs)
