@@ -139,9 +139,8 @@ func (s *Store) AlterTopicDefaults(_ context.Context, change func(topicconfig.De
 	return s.admin.alterDefaults(change)
 }
 
-// CommitOffsets implements backend.Offsets. backend.ErrTooLarge for partitions that the
-// group has committed nothing for, and for longer metadata than it has, when there are
-// offsets enough.
+// CommitOffsets implements backend.Offsets. At the limit on committed offsets, it returns
+// backend.ErrTooLarge for a partition that is new to the group, and for longer metadata.
 func (s *Store) CommitOffsets(ctx context.Context, group string, commits []backend.Commit) error {
 	if err := s.enter(); err != nil {
 		return err
