@@ -42,6 +42,7 @@ func NewHandler(p Params) handler.Handler {
 }
 
 // New returns a handler that asks the transaction coordinator of the gateway that runs it.
+// It does not delete the start offsets of share groups.
 //
 // Deprecated: Use [NewHandler].
 func New(groups coordinator.Remover, offsets backend.Offsets) handler.Handler {
