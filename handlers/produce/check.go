@@ -99,8 +99,8 @@ func (c *checker) find(ctx context.Context, e *entry) (topicconfig.Config, bool)
 		e.code = topicCode(c.req.Version, c.err, errcode.Log(c.err))
 	case e.index < 0 || e.index >= c.topic.Partitions:
 		e.code = kerr.UnknownTopicOrPartition.Code
-	default:
-		e.appended.Err = c.leaders.Check(e.partition())
+	case c.leaders.Several():
+		e.epoch, e.appended.Err = c.leaders.Epoch(e.partition())
 		e.code = errcode.Log(e.appended.Err)
 	}
 	return c.topic.Config, e.code == 0

@@ -7,8 +7,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/iggykafka/gateway/coordinator/transaction"
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/backendtest"
+	"github.com/iggykafka/gateway/core/backend/embedded/embeddedtest"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/record/recordtest"
 	"github.com/iggykafka/gateway/handlers/produce"
@@ -63,4 +65,27 @@ func TestOnlyTheLeaderAppends(t *testing.T) {
 	results, brokers = send(10)
 	require.Equal(t, []result{{notLeader, 2, 4}, {notLeader, 2, 5}}, results, "a move during the append")
 	require.Len(t, brokers, 1)
+}
+
+// The new leader does not know the guard, and INVALID_TXN_STATE is fatal to a producer.
+func TestPartitionMovesDuringTheVerification(t *testing.T) {
+	s := embeddedtest.Open(t)
+	created, err := s.CreateTopic(t.Context(), backend.NewTopic{Name: "t", Partitions: 1})
+	require.NoError(t, err)
+	p, before := backend.Partition{Topic: created.ID}, backend.Leader{ID: 1, Epoch: 3}
+	g := backendtest.NewGateways(1, backendtest.Gateway(1), backendtest.Gateway(2))
+	for after, want := range map[backend.Leader]error{
+		before:            kerr.InvalidTxnState,
+		{ID: 2, Epoch: 4}: kerr.NotLeaderForPartition,
+		{ID: 1, Epoch: 5}: kerr.NotLeaderForPartition,
+	} {
+		g.SetLeader(p, before)
+		h := produce.NewHandler(produce.Params{Store: g.Wrap(s), Transactions: scripted{decide: func() transaction.Code {
+			g.SetLeader(p, after)
+			require.NoError(t, s.WriteMarkers(t.Context(), []backend.Marker{{Partition: p, ProducerID: 1}})[0], "it invalidates the guard")
+			return transaction.None
+		}}})
+		got := produceIn(t, h, request(9, -1, topic("t", part(0, transactionalBatch(transaction.Producer{ID: 1})))))
+		require.Equal(t, []error{want}, got, "%+v", after)
+	}
 }

@@ -174,9 +174,22 @@ func (p producer) append(ctx context.Context, version int16, entries []entry) {
 	for i := range entries {
 		if e := &entries[i]; e.code == 0 {
 			e.appended, results = results[0], results[1:]
+			// Only the leader that gave out a guard knows it. The producer has done nothing wrong.
+			if errors.Is(e.appended.Err, backend.ErrInvalidTxnState) && p.moved(e) {
+				e.appended.Err = backend.ErrNotLeader
+			}
 			e.code = topicCode(version, e.appended.Err, errcode.Log(e.appended.Err))
 		}
 	}
+}
+
+// moved reports whether an entry's partition has had a change of leader since it was checked.
+func (p producer) moved(e *entry) bool {
+	if !p.leaders.Several() {
+		return false
+	}
+	epoch, err := p.leaders.Epoch(e.partition())
+	return err != nil || epoch != e.epoch
 }
 
 // topicCode is code, or what clients that name topics by id expect in place of
@@ -195,6 +208,7 @@ type entry struct {
 	index   int32
 	records []byte
 	id      uuid.UUID // of the topic, once found
+	epoch   int32     // the leader epoch, if several gateways are active
 	batch   record.Batch
 	guard   backend.Guard // of a transactional batch
 	skipped int32         // see backend.Guard.Skipped
