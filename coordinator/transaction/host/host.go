@@ -56,6 +56,8 @@ type Host struct {
 	table   *table
 	pending pendingOffsets
 	loaded  atomic.Bool
+	// mayHaveOrphans is set from TakeOver until all partitions have been searched for orphans.
+	mayHaveOrphans atomic.Bool
 	// expiredEarly counts the IDs that makeRoom has removed.
 	expiredEarly atomic.Uint64
 	// started is when the states were loaded. It is set before loaded.
@@ -106,7 +108,8 @@ func (h *Host) Start(ctx context.Context) error {
 }
 
 // TakeOver is Start for a store whose partitions are on other gateways. It waits for none of
-// them: orphaned transactions are ended in the background, while requests are served.
+// them: orphaned transactions are ended in the background, while requests are served. Until that
+// is done, Add checks the partitions that it adds.
 func (h *Host) TakeOver(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, lifecycleTimeout)
 	defer cancel()
@@ -114,9 +117,11 @@ func (h *Host) TakeOver(ctx context.Context) error {
 	if errors.Is(err, format.ErrNewer) {
 		return err
 	}
+	h.mayHaveOrphans.Store(true)
 	h.loaded.Store(err == nil)
 	h.tasks.Go(func() {
 		h.retryRecovery(h.attemptRecovery())
+		h.mayHaveOrphans.Store(h.ctx.Err() != nil)
 		h.repair()
 	})
 	return nil

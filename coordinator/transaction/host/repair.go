@@ -111,6 +111,25 @@ func (h *Host) endIfOrphan(ctx context.Context, id string, t OpenTransaction) er
 		return err
 	}
 	defer h.release(e)
+	return h.endOrphan(ctx, e, t)
+}
+
+// endOrphansBeforeAdd keeps the records of an orphan with the producer's epoch from becoming part
+// of its next transaction. The entry is locked.
+func (h *Host) endOrphansBeforeAdd(ctx context.Context, e *entry, r transaction.AddRequest) error {
+	if !h.mayHaveOrphans.Load() {
+		return nil
+	}
+	for _, p := range r.Partitions {
+		if err := h.endOrphan(ctx, e, OpenTransaction{Partition: p, Producer: r.Producer}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// endOrphan ends a transaction if it is open, and the locked entry does not account for it.
+func (h *Host) endOrphan(ctx context.Context, e *entry, t OpenTransaction) error {
 	marker, orphan := e.state.Load().Orphan(t.Producer, t.Partition)
 	if !orphan {
 		return nil

@@ -5,8 +5,10 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"go.uber.org/zap"
 
 	"github.com/iggykafka/gateway/coordinator/transaction"
+	"github.com/iggykafka/gateway/coordinator/transaction/host"
 )
 
 func TestOrphanIsEndedWithoutARestart(t *testing.T) {
@@ -51,5 +53,20 @@ func TestStateBehindAPartitionIsRemoved(t *testing.T) {
 		require.False(f, f.pending())
 		require.NotEqual(f, f.producer.ID, f.mustInit(id).ID)
 		require.Equal(f, other.ID, f.mustInit("other").ID)
+	})
+}
+
+func TestOrphanDoesNotJoinTheNextTransactionAfterATakeOver(t *testing.T) {
+	run(t, func(f *fixture) {
+		require.NoError(f, f.host.Stop(f.Context()))
+		f.store.Append(p0, f.producer) // the state that had the partition was lost
+		f.store.Fail("open")           // another partition has no leader
+		f.host = host.New(f.cfg, f.store, zap.NewNop())
+		require.NoError(f, f.host.TakeOver(f.Context()))
+		defer func() { require.NoError(f, f.host.Stop(f.Context())) }()
+		f.ok(f.write(p0))
+		f.ok(f.write(p0, p1))
+		f.ok(f.end(true, false))
+		require.Equal(f, []string{"rArrC", "rC"}, []string{f.log(p0), f.log(p1)})
 	})
 }

@@ -53,7 +53,13 @@ func (h *Host) Init(ctx context.Context, r transaction.InitRequest) (transaction
 func (h *Host) Add(ctx context.Context, r transaction.AddRequest) transaction.Code {
 	return h.serve(ctx, r.ID, func(ctx context.Context, e *entry) transaction.Code {
 		next, code := e.state.Load().Add(time.Now(), r)
-		return cmp.Or(code, h.advance(ctx, e, next))
+		if code != transaction.None {
+			return code
+		}
+		if err := h.endOrphansBeforeAdd(ctx, e, r); err != nil {
+			return h.unavailable(ctx, e, err)
+		}
+		return h.advance(ctx, e, next)
 	})
 }
 
