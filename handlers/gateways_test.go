@@ -112,8 +112,10 @@ func TestDescribeTopicPartitions(t *testing.T) {
 	b, _ := threeGateways(t)
 	h := describetopicpartitions.New(b, node, settings.Describe{PartitionsMax: 10})
 	resp := ask[*kmsg.DescribeTopicPartitionsResponse](t, h, 0, `{"Topics": [{"Topic": "a"}], "ResponsePartitionLimit": 10}`)
+	codes := []int16{0, 0, kerr.ListenerNotFound.Code, kerr.LeaderNotAvailable.Code} // only Metadata has them
 	require.Equal(t, placements, each(resp.Topics[0].Partitions, func(p kmsg.DescribeTopicPartitionsResponseTopicPartition) string {
-		return fmt.Sprintf(placement, p.ErrorCode, p.LeaderID, p.LeaderEpoch, p.Replicas, p.ISR, p.OfflineReplicas)
+		require.Zero(t, p.ErrorCode)
+		return fmt.Sprintf(placement, codes[p.Partition], p.LeaderID, p.LeaderEpoch, p.Replicas, p.ISR, p.OfflineReplicas)
 	}))
 }
 

@@ -194,7 +194,8 @@ func (p *page) fill(ctx context.Context, topic backend.Topic) bool {
 		}
 		to := &answer.Partitions[i]
 		to.Default()
-		to.ErrorCode, to.Partition, to.LeaderID, to.LeaderEpoch = at.Code, first+i, at.Leader, at.Epoch
+		// Unlike in Metadata, Kafka sets no error code for a partition without a leader.
+		to.Partition, to.LeaderID, to.LeaderEpoch = first+i, at.Leader, at.Epoch
 		to.Replicas, to.ISR, to.OfflineReplicas = at.Replicas, at.Replicas, at.Offline
 		to.EligibleLeaderReplicas, to.LastKnownELR = none, none
 	}
