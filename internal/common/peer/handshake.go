@@ -12,6 +12,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"sync/atomic"
 	"time"
 
 	"go.uber.org/zap"
@@ -142,10 +143,12 @@ func (l *listener) Accept() (net.Conn, error) {
 	}
 }
 
-// acceptAll authenticates connections until the listener is closed.
+// acceptAll authenticates connections until the listener is closed. Each new connection displaces
+// the one that came maxHandshakes before it, if that is still unauthenticated. So idle connections
+// cannot keep a gateway out.
 func (l *listener) acceptAll() {
-	handshakes := make(chan struct{}, maxHandshakes)
-	for {
+	var handshakes [maxHandshakes]atomic.Pointer[net.Conn]
+	for i := 0; ; i = (i + 1) % maxHandshakes {
 		tcp, err := l.Listener.Accept()
 		if errors.Is(err, net.ErrClosed) {
 			return
@@ -154,16 +157,18 @@ func (l *listener) acceptAll() {
 			time.Sleep(acceptBackoff)
 			continue
 		}
-		handshakes <- struct{}{}
-		l.node.tasks.Go(func() {
-			l.admit(tcp)
-			<-handshakes
-		})
+		slot := &handshakes[i]
+		if oldest := slot.Swap(&tcp); oldest != nil {
+			_ = (*oldest).Close()
+		}
+		l.node.tasks.Go(func() { l.admit(tcp, func() { slot.CompareAndSwap(&tcp, nil) }) })
 	}
 }
 
-func (l *listener) admit(tcp net.Conn) {
+// admit calls ended after the handshake.
+func (l *listener) admit(tcp net.Conn, ended func()) {
 	c, err := l.node.authenticate(tls.Server(tcp, l.tls), roleListener)
+	ended()
 	if err != nil {
 		level := zap.DebugLevel
 		if errors.Is(err, ErrSecret) {

@@ -127,3 +127,15 @@ func TestRelayIsRefused(t *testing.T) {
 	_, err = ping.Call(t.Context(), peertest.Start(t), relay.Addr().String(), peer.Empty{})
 	require.ErrorIs(t, err, peer.ErrSecret)
 }
+
+func TestIdleConnectionsDoNotKeepAGatewayOut(t *testing.T) {
+	a, b := peertest.Start(t), peertest.Start(t)
+	echo.Handle(b, func(_ context.Context, in []byte) ([]byte, error) { return in, nil })
+	for range 600 { // more than twice the limit of handshakes, so their timeout does not help
+		idle, err := net.Dial("tcp", b.Address())
+		require.NoError(t, err)
+		t.Cleanup(func() { _ = idle.Close() })
+	}
+	_, err := echo.Call(t.Context(), a, b.Address(), []byte("x"))
+	require.NoError(t, err)
+}
