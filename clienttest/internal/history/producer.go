@@ -19,9 +19,12 @@ const (
 	abortEvery      = 4
 )
 
+// AnyKeyPrefix begins every KeyPrefix.
+const AnyKeyPrefix = "partition-"
+
 // KeyPrefix begins the key of every record in a partition. A proxy can tell by it which partition
 // a request or a response is about, whatever the protocol.
-func KeyPrefix(partition int32) string { return fmt.Sprintf("partition-%d:", partition) }
+func KeyPrefix(partition int32) string { return fmt.Sprintf("%s%d:", AnyKeyPrefix, partition) }
 
 // key returns a record's key, which is not a part of any other.
 func key(partition int32, v Value) []byte { return fmt.Appendf(nil, "%s%v;", KeyPrefix(partition), v) }

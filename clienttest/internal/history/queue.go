@@ -43,9 +43,11 @@ func (w *Workload) StartQueue(t testing.TB) *Queue {
 	ctx, stop := context.WithCancel(context.Background())
 	q.stop = stop
 	t.Cleanup(q.shutDown)
-	w.recorder.expect(q.group)
+	for partition := range int32(partitions) {
+		w.recorder.expect(q.acceptor(partition))
+	}
 	for i := range consumers {
-		m := &queueMember{queue: q, id: fmt.Sprint("member-", i), client: w.newClient()}
+		m := &queueMember{queue: q, id: fmt.Sprint("member-", i), client: w.newClient(), sessions: map[int32]*queueSession{}}
 		q.members.Go(func() { m.run(ctx) })
 	}
 	w.AwaitProgress(t)
@@ -112,41 +114,67 @@ func (q *Queue) record(add func(*QueueHistory)) {
 	add(&q.history)
 }
 
+// acceptor is the name under which a partition reports progress.
+func (q *Queue) acceptor(partition int32) string {
+	return fmt.Sprint(q.group, " in partition ", partition)
+}
+
 type queueMember struct {
+	queue    *Queue
+	id       string
+	client   *kgo.Client
+	sessions map[int32]*queueSession // by node ID
+}
+
+// run visits the leaders in turn.
+func (m *queueMember) run(ctx context.Context) {
+	defer m.client.Close()
+	w := m.queue.workload
+	for w.recorder.rest(ctx, pause) {
+		leaders, _ := w.input.leaders(ctx, m.client) // The next round asks again.
+		led := map[int32][]int32{}
+		for partition, leader := range leaders {
+			led[leader] = append(led[leader], partition)
+		}
+		for leader, partitions := range led {
+			if m.sessions[leader] == nil {
+				m.sessions[leader] = &queueSession{queue: m.queue, member: m.id, broker: m.client.Broker(int(leader))}
+			}
+			m.sessions[leader].consume(ctx, partitions)
+		}
+	}
+}
+
+// queueSession is a member's share session with one broker.
+type queueSession struct {
 	queue  *Queue
-	id     string
-	client *kgo.Client
+	member string
+	broker *kgo.Broker
 	epoch  int32
 }
 
-func (m *queueMember) run(ctx context.Context) {
-	defer m.client.Close()
-	for ctx.Err() == nil {
-		deliveries, err := m.fetch(ctx)
-		if err == nil && len(deliveries) > 0 {
-			err = m.acknowledge(ctx, deliveries)
-		}
-		if err != nil {
-			m.epoch = 0
-		}
-		if err != nil || len(deliveries) == 0 {
-			m.queue.workload.recorder.rest(ctx, pause)
-		}
+func (s *queueSession) consume(ctx context.Context, partitions []int32) {
+	deliveries, err := s.fetch(ctx, partitions)
+	if err == nil && len(deliveries) > 0 {
+		err = s.acknowledge(ctx, deliveries)
+	}
+	if err != nil {
+		s.epoch = 0
 	}
 }
 
-func (m *queueMember) fetch(ctx context.Context) (deliveries []Delivery, _ error) {
-	w := m.queue.workload
+func (s *queueSession) fetch(ctx context.Context, partitions []int32) (deliveries []Delivery, _ error) {
+	w := s.queue.workload
 	request := kmsg.NewPtrShareFetchRequest()
-	request.GroupID, request.MemberID, request.ShareSessionEpoch = &m.queue.group, &m.id, m.epoch
-	request.MaxWaitMillis, request.MaxRecords, request.ShareAcquireMode = int32(longPause.Milliseconds()), 200, int8(m.epoch/2%2) // #nosec G115 -- small numbers
+	request.GroupID, request.MemberID, request.ShareSessionEpoch = &s.queue.group, &s.member, s.epoch
+	request.MaxWaitMillis, request.MaxRecords, request.ShareAcquireMode = int32(longPause.Milliseconds()), 200, int8(s.epoch/2%2) // #nosec G115 -- small numbers
 	request.Topics = []kmsg.ShareFetchRequestTopic{{TopicID: w.input.id}}
-	for partition := range int32(partitions) {
+	for _, partition := range partitions {
 		request.Topics[0].Partitions = append(request.Topics[0].Partitions, kmsg.ShareFetchRequestTopicPartition{Partition: partition})
 	}
 	start := w.recorder.now()
-	response, err := request.RequestWith(ctx, m.client)
-	if m.epoch++; err != nil {
+	response, err := request.RequestWith(ctx, s.broker)
+	if s.epoch++; err != nil {
 		return nil, err
 	}
 	for _, t := range response.Topics {
@@ -162,15 +190,15 @@ func (m *queueMember) fetch(ctx context.Context) (deliveries []Delivery, _ error
 			}
 		}
 	}
-	m.queue.record(func(h *QueueHistory) { h.Deliveries = append(h.Deliveries, deliveries...) })
+	s.queue.record(func(h *QueueHistory) { h.Deliveries = append(h.Deliveries, deliveries...) })
 	return deliveries, kerr.ErrorForCode(response.ErrorCode)
 }
 
 func accepts(d Delivery) bool { return d.Sequence%50 != 7 && (d.Sequence%10 != 3 || d.Count > 1) }
 
-func (m *queueMember) acknowledge(ctx context.Context, deliveries []Delivery) error {
+func (s *queueSession) acknowledge(ctx context.Context, deliveries []Delivery) error {
 	const accept, release = 1, 2
-	w := m.queue.workload
+	w := s.queue.workload
 	acks := make([]kmsg.ShareAcknowledgeRequestTopicPartition, partitions)
 	for partition := range int32(partitions) {
 		acks[partition].Partition = partition
@@ -182,13 +210,14 @@ func (m *queueMember) acknowledge(ctx context.Context, deliveries []Delivery) er
 		}
 		acks[d.Partition].AcknowledgementBatches = append(acks[d.Partition].AcknowledgementBatches, batch)
 	}
+	acks = slices.DeleteFunc(acks, func(p kmsg.ShareAcknowledgeRequestTopicPartition) bool { return len(p.AcknowledgementBatches) == 0 })
 	request := kmsg.ShareAcknowledgeRequest{
-		GroupID: &m.queue.group, MemberID: &m.id, ShareSessionEpoch: m.epoch,
+		GroupID: &s.queue.group, MemberID: &s.member, ShareSessionEpoch: s.epoch,
 		Topics: []kmsg.ShareAcknowledgeRequestTopic{{TopicID: w.input.id, Partitions: acks}},
 	}
 	start := w.recorder.now()
-	response, err := request.RequestWith(ctx, m.client)
-	m.epoch++
+	response, err := request.RequestWith(ctx, s.broker)
+	s.epoch++
 	end, confirmed := w.recorder.now(), map[int32]bool{}
 	if err == nil {
 		err = kerr.ErrorForCode(response.ErrorCode)
@@ -198,15 +227,17 @@ func (m *queueMember) acknowledge(ctx context.Context, deliveries []Delivery) er
 			}
 		}
 	}
-	m.queue.record(func(h *QueueHistory) {
+	s.queue.record(func(h *QueueHistory) {
 		for _, d := range deliveries {
 			if accepts(d) {
 				h.Acceptances = append(h.Acceptances, Acceptance{d.Position, confirmed[d.Partition], end})
 			}
 		}
 	})
-	if confirmed[deliveries[0].Partition] {
-		w.recorder.addProgress(m.queue.group, start)
+	for partition, ok := range confirmed {
+		if ok {
+			w.recorder.addProgress(s.queue.acceptor(partition), start)
+		}
 	}
 	return err
 }

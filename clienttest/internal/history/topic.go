@@ -35,6 +35,22 @@ func (w *Workload) createTopic(t testing.TB, name string, partitions int32, conf
 	return created
 }
 
+// leaders returns the node ID of each partition's leader, or -1 if it has none.
+func (tp topic) leaders(ctx context.Context, client *kgo.Client) (map[int32]int32, error) {
+	response, err := client.RequestCachedMetadata(ctx, &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: &tp.name}}}, longPause)
+	if err != nil {
+		return nil, err
+	}
+	if len(response.Topics) != 1 || len(response.Topics[0].Partitions) == 0 {
+		return nil, errors.New("the metadata lacks the topic")
+	}
+	leaders := map[int32]int32{}
+	for _, p := range response.Topics[0].Partitions {
+		leaders[p.Partition] = p.Leader
+	}
+	return leaders, nil
+}
+
 // fetch reads committed records with one request. Unlike a consumer of franz-go, it reveals the
 // reader's next position, which also passes markers and offsets without a record.
 func (tp topic) fetch(ctx context.Context, client *kgo.Client, from Position) (fetched kgo.FetchPartition, next int64, err error) {
@@ -43,7 +59,11 @@ func (tp topic) fetch(ctx context.Context, client *kgo.Client, from Position) (f
 	request := kmsg.NewPtrFetchRequest()
 	request.IsolationLevel, request.MinBytes, request.MaxWaitMillis = 1, 1, int32(longPause.Milliseconds())
 	request.Topics = []kmsg.FetchRequestTopic{{Topic: tp.name, TopicID: tp.id, Partitions: []kmsg.FetchRequestTopicPartition{partition}}}
-	response, err := request.RequestWith(ctx, client)
+	leaders, err := tp.leaders(ctx, client)
+	if err != nil {
+		return fetched, from.Offset, err
+	}
+	response, err := request.RequestWith(ctx, client.Broker(int(leaders[from.Partition])))
 	if err != nil {
 		return fetched, from.Offset, err
 	}

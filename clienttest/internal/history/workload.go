@@ -129,6 +129,16 @@ func (w *Workload) AwaitProgress(t testing.TB) {
 	require.NoError(t, w.ProgressWithin(t, recoveryTimeout))
 }
 
+// AwaitWrites waits until every partition has acknowledged a new record. Use it while a coordinator is paused,
+// which its clients take more than a minute to give up on.
+func (w *Workload) AwaitWrites(t testing.TB) {
+	t.Helper()
+	since := w.recorder.now()
+	for partition := range int32(partitions) {
+		require.Eventually(t, func() bool { return w.recorder.storedSince(partition, since) }, recoveryTimeout, pause, "a write to partition %d", partition)
+	}
+}
+
 // ProgressWithin is AwaitProgress for a fault that may stop the clients until it is healed.
 // It returns an error after a timeout.
 func (w *Workload) ProgressWithin(t testing.TB, timeout time.Duration) error {
