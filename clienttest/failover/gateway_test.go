@@ -45,7 +45,11 @@ func startStandby(t *testing.T, iggy string, lease time.Duration, flags ...strin
 
 // startGateway starts a gateway, and does not wait for it.
 func startGateway(t *testing.T, flags ...string) *process {
-	p := &process{t: t, addr: porttest.Address(t), admin: porttest.Address(t)}
+	return startGatewayAt(t, porttest.Address(t), flags...)
+}
+
+func startGatewayAt(t *testing.T, addr string, flags ...string) *process {
+	p := &process{t: t, addr: addr, admin: porttest.Address(t)}
 	p.Process = program().Start(t, slices.Concat([]string{
 		"--listen", p.addr, "--admin.listen", p.admin, "--groups.coordinator=durable", "--groups.initial_rebalance_delay=0s",
 	}, flags)...)

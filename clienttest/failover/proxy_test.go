@@ -5,6 +5,7 @@ import (
 	"io"
 	"net"
 	"sync"
+	"sync/atomic"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -42,7 +43,9 @@ type cutter struct {
 
 // delay keeps data from the target, even if its sender has closed the connection.
 type delay struct {
-	text    []byte        // what is delayed contains it
+	text    []byte // what is delayed contains it
+	single  bool   // only the first connection with such data is delayed
+	taken   atomic.Bool
 	caught  chan struct{} // closed once data is waiting
 	catch   func()
 	release chan struct{}
@@ -178,8 +181,13 @@ func (p *proxy) cuts(at moment, data []byte) bool {
 
 // hold delays the data that contains a text, and what follows it on its connection, until
 // deliver. The empty text delays everything. The channel is closed once data is waiting.
-func (p *proxy) hold(text string) <-chan struct{} {
-	d := &delay{text: []byte(text), caught: make(chan struct{}), release: make(chan struct{})}
+func (p *proxy) hold(text string) <-chan struct{} { return p.start(&delay{text: []byte(text)}) }
+
+// holdOne is hold for the next connection that carries data, and no other.
+func (p *proxy) holdOne() <-chan struct{} { return p.start(&delay{single: true}) }
+
+func (p *proxy) start(d *delay) <-chan struct{} {
+	d.caught, d.release = make(chan struct{}), make(chan struct{})
 	d.catch = sync.OnceFunc(func() { close(d.caught) })
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -200,7 +208,7 @@ func (p *proxy) wait(data []byte) {
 	p.mu.Lock()
 	d := p.delay
 	p.mu.Unlock()
-	if d != nil && bytes.Contains(data, d.text) {
+	if d != nil && bytes.Contains(data, d.text) && !(d.single && d.taken.Swap(true)) {
 		d.catch()
 		<-d.release
 	}

@@ -10,10 +10,11 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
 )
 
-// scene is a pair of gateways, or a lone one, under the workload of the history checker.
+// scene is a pair of gateways, a lone one or several active ones, under the workload of the history checker.
 type scene struct {
 	pair
 	lone     *process        // replaces the pair
+	several  *deployment     // replaces the pair
 	server   iggytest.Server // nil for a cluster and for the embedded store
 	links    [2]*proxy       // between each gateway and that server
 	workload *history.Workload
@@ -78,6 +79,9 @@ func (s *scene) bootstrap() []string {
 	if s.lone != nil {
 		return []string{s.lone.addr}
 	}
+	if s.several != nil {
+		return s.several.brokers()
+	}
 	return s.brokers()
 }
 
@@ -103,12 +107,16 @@ func (s *scene) run(f fault) history.Stalls {
 	return s.workload.TakeStalls()
 }
 
-// active waits for the gateway that serves clients, and for its standby.
+// active waits for the gateway that serves clients, and for its standby. Of several active
+// gateways, it waits for all and returns the controller.
 func (s *scene) active() *process {
 	s.t.Helper()
 	if s.lone != nil {
 		s.lone.awaitActive()
 		return s.lone
+	}
+	if s.several != nil {
+		return s.several.controller().process
 	}
 	active, _ := s.roles()
 	return active
