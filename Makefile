@@ -21,7 +21,7 @@ export RAPID_SEED ?= 1
 packages-with = $(sort $(dir $(shell grep -lE '$(1)' $(filter %_test.go,$(SOURCES)))))
 
 .DEFAULT_GOAL := help
-.PHONY: help build dist run test test-race test-clients test-iggy test-rust test-stress test-compat lint generate tidy fuzz bench clean
+.PHONY: help build dist run test test-race test-clients test-iggy test-rust test-stress test-scale-out test-compat lint generate tidy fuzz bench clean
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## /{printf "  make %-13s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -72,6 +72,8 @@ test-iggy: ## tests against the real Iggy servers that IGGY_SERVER (0.8), IGGY_S
 	$(if $(IGGY_0_10),IGGY_TEST_VERSION=0.10 IGGY_SERVER=no-iggy-server IGGY_SERVER_0_9= IGGY_SERVER_0_10=$(IGGY_0_10) $(TEST) $(IGGY_PACKAGES))
 	CI=true IGGY_SERVER=$(or $(IGGY_0_8),no-iggy-server) IGGY_SERVER_0_9=$(IGGY_0_9) IGGY_SERVER_0_10=$(IGGY_0_10) \
 		$(TEST) -tags clients -run '^Test(Streams|Connect|MirrorMaker|PythonClient)' ./clienttest/cli ./clienttest/native
+	KAFKA_GATEWAY_TEST_GATEWAYS=3 IGGY_SERVER=$(or $(IGGY_0_8),no-iggy-server) IGGY_SERVER_0_9=$(IGGY_0_9) IGGY_SERVER_0_10=$(IGGY_0_10) \
+		$(TEST) -run '^Test(Franz|Transactions|Admin)$$/^iggy' ./clienttest/franz
 
 IGGY_PACKAGES = $(shell $(GO) list -f '{{.ImportPath}} {{.TestImports}} {{.XTestImports}}' ./... | \
 	grep -E '/iggytest[] ]|/clienttest[] ]' | cut -d ' ' -f 1)
@@ -82,6 +84,11 @@ test-rust: ## Apache's Rust client against the fake of Iggy 0.10, and through th
 
 test-stress: ## kill loops, floods and soak tests; uses the real Iggy servers that are named
 	$(TEST) -p 1 -timeout 2h -tags stress,clients -run '^TestStress' $(call packages-with,^//go:build .*stress)
+
+# Clients bootstrap from a gateway that is not the controller.
+test-scale-out: ## the client tests against three gateways, on the fake server and the real ones that are named
+	CI=true KAFKA_GATEWAY_TEST_GATEWAYS=3 $(TEST) -p 1 -timeout 2h -tags stress,clients \
+		$(addprefix ./clienttest/,franz sarama kafkago confluent python javascript kcat cli)
 
 test-compat: ## compare the exported Go API with the last release
 	scripts/check-api.sh

@@ -14,7 +14,6 @@ import (
 
 	"github.com/iggykafka/gateway/app"
 	"github.com/iggykafka/gateway/app/gatewaytest"
-	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/plugin"
 )
@@ -43,22 +42,22 @@ func (s Storage) EachHiddenTail(t *testing.T, test func(t *testing.T, h HiddenTa
 			}
 			return nil
 		}})
-		test(t, newHiddenTail(t, nil, s.Lasting(t).Option(), hide))
+		test(t, s.Lasting(t).newHiddenTail(t, nil, hide))
 	})
 	t.Run("compaction", func(t *testing.T) {
-		storage := s.Lasting(t).Option()
+		storage := s.Lasting(t)
 		if s.Name != iggy {
-			storage = gatewaytest.Iggy(iggytest.StandIn(t).Address(), "hidden")
+			storage = fakeStorage(t)
 		}
 		compact, short := "compact", "1"
 		configs := map[string]*string{"cleanup.policy": &compact, "segment.ms": &short, "max.compaction.lag.ms": &short, "delete.retention.ms": &short}
-		test(t, newHiddenTail(t, configs, storage, gatewaytest.Config(func(c *app.Config) { c.Iggy.Compaction.Interval = 100 * time.Millisecond })))
+		test(t, storage.newHiddenTail(t, configs, gatewaytest.Config(func(c *app.Config) { c.Iggy.Compaction.Interval = 100 * time.Millisecond })))
 	})
 }
 
-func newHiddenTail(t *testing.T, configs map[string]*string, opts ...gatewaytest.Option) HiddenTail {
+func (s Storage) newHiddenTail(t *testing.T, configs map[string]*string, opts ...gatewaytest.Option) HiddenTail {
 	h := HiddenTail{Topic: Unique(t, "hidden"), Ends: Offsets{0: hiddenCount, 1: 1 + hiddenCount, 2: 1}, fetches: new(fetchLog)}
-	h.Addr = gatewaytest.Start(t, append([]gatewaytest.Option{plugin.New("fetches", plugin.Around(h.fetches.note))}, opts...)...)
+	h.Addr = s.startWith(t, append([]gatewaytest.Option{plugin.New("fetches", plugin.Around(h.fetches.note))}, opts...)...)
 	o := NewObserver(t, h.Addr)
 	_, err := o.Admin.CreateTopic(t.Context(), 3, 1, configs, h.Topic)
 	require.NoError(t, err)

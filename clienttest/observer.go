@@ -61,6 +61,17 @@ func (o Observer) AwaitPartitions(t testing.TB, topic string, count int) {
 	Await(t, "the partitions of "+topic, func() bool { return o.Partitions(t, topic) == count })
 }
 
+// Leaders returns the node ID of the leader of each of a topic's partitions.
+func (o Observer) Leaders(t testing.TB, topic string) (leaders []int32) {
+	details, err := o.Admin.ListTopics(t.Context(), topic)
+	require.NoError(t, err)
+	for _, p := range details[topic].Partitions.Sorted() {
+		require.NoError(t, p.Err)
+		leaders = append(leaders, p.Leader)
+	}
+	return leaders
+}
+
 // Committed returns the offsets that the group has committed for the topic.
 func (o Observer) Committed(t testing.TB, group, topic string) Offsets {
 	all, err := o.Admin.FetchOffsets(t.Context(), group)

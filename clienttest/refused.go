@@ -54,7 +54,7 @@ func (s Storage) StartRefusing(t testing.TB) string {
 const refusalDelay = 200 * time.Millisecond
 
 func (s Storage) startWithOutage(t testing.TB, parts ...any) string {
-	return gatewaytest.Start(t, s.Option(), plugin.New("outage", parts...),
+	return s.startWith(t, plugin.New("outage", parts...),
 		gatewaytest.Config(func(c *app.Config) { c.Message.MaxBytes = 8 << 20 }))
 }
 

@@ -8,6 +8,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/iggykafka/gateway/app"
+	"github.com/iggykafka/gateway/clienttest/internal/several"
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
 )
 
@@ -25,14 +26,21 @@ type Storage struct {
 	folder string
 	// address, token and stream are for an Iggy server.
 	address, token, stream string
+	// others are the addresses of the gateways that run beside the one that a test knows; see package several.
+	others []string
 }
 
 // EachStorage runs a test, as subtests and at the same time, for each place that a gateway can keep records in:
 // the embedded store, in memory, and a real Iggy server of each version. A subtest without its server is skipped.
+// Several gateways cannot share the embedded store, so they get a fake Iggy server in its place.
 func EachStorage(t *testing.T, test func(t *testing.T, s Storage)) {
-	t.Run(embedded, func(t *testing.T) {
+	name := embedded
+	if several.Count(t) > 1 {
+		name = "fake"
+	}
+	t.Run(name, func(t *testing.T) {
 		t.Parallel()
-		test(t, Storage{Name: embedded})
+		test(t, localStorage(t))
 	})
 	for _, version := range []iggytest.Version{iggytest.V08, iggytest.V09, iggytest.V010} {
 		t.Run(iggy+"-"+string(version), func(t *testing.T) {
@@ -42,20 +50,37 @@ func EachStorage(t *testing.T, test func(t *testing.T, s Storage)) {
 	}
 }
 
+// localStorage returns a storage that needs no real server.
+func localStorage(t testing.TB) Storage {
+	if several.Count(t) == 1 {
+		return Storage{Name: embedded}
+	}
+	return fakeStorage(t)
+}
+
+func fakeStorage(t testing.TB) Storage {
+	server := iggytest.StandIn(t)
+	return Storage{Name: iggy, address: server.Address(), token: iggytest.Token(t, server), stream: "kafka", others: several.Reserve(t)}
+}
+
 // IggyStorage returns new streams in the package's shared real server of a version, or skips the test.
 func IggyStorage(t *testing.T, version iggytest.Version) Storage {
 	server := iggytest.SharedAt(t, version)
-	return Storage{Name: iggy, address: server.Address(), token: iggytest.Token(t, server), stream: server.Stream()}
+	return Storage{Name: iggy, address: server.Address(), token: iggytest.Token(t, server), stream: server.Stream(), others: several.Reserve(t)}
 }
 
 // KeepsBatches says that record batches are stored as their producers made them, compression and producer id
 // included. In Iggy a record is a message, and batches are made of messages when they are asked for.
 func (s Storage) KeepsBatches() bool { return s.Name != iggy }
 
+// Others returns the addresses of the gateways that run beside the one that a test knows, in the order of their
+// node IDs. There are none unless KAFKA_GATEWAY_TEST_GATEWAYS asks for them.
+func (s Storage) Others() []string { return s.others }
+
 // Lasting returns the same kind of storage, empty, in a place that outlives the gateway.
 func (s Storage) Lasting(t *testing.T) Storage {
 	if s.Name == iggy {
-		s.stream = iggytest.UniqueStream(t)
+		s.stream, s.others = iggytest.UniqueStream(t), several.Reserve(t)
 	} else {
 		s.folder = t.TempDir()
 	}

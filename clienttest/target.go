@@ -6,6 +6,7 @@ import (
 
 	"github.com/iggykafka/gateway/app"
 	"github.com/iggykafka/gateway/app/gatewaytest"
+	"github.com/iggykafka/gateway/clienttest/internal/several"
 )
 
 // addressVar names the variable that points the tests at a running broker.
@@ -28,7 +29,7 @@ func Address(t testing.TB) string {
 	if addr, ok := Broker(); ok {
 		return addr
 	}
-	return Storage{Name: embedded}.Start(t)
+	return localStorage(t).Start(t)
 }
 
 // Broker returns the address that KAFKA_GATEWAY_TEST_ADDR names, if it is set.
@@ -41,11 +42,16 @@ func Broker() (string, bool) {
 // members, as Kafka always does. Each change may set more.
 func (s Storage) Start(t testing.TB, changes ...func(*app.Config)) string {
 	t.Helper()
-	return gatewaytest.Start(t, gatewaytest.Config(func(c *app.Config) {
+	return s.startWith(t, gatewaytest.Config(func(c *app.Config) {
 		c.Groups.RetainClientIdentity = "true"
-		s.configure(c)
 		for _, change := range changes {
 			change(c)
 		}
 	}))
+}
+
+// startWith runs a gateway and the others beside it, and returns its address.
+func (s Storage) startWith(t testing.TB, opts ...gatewaytest.Option) string {
+	t.Helper()
+	return several.Start(t, s.others, append([]gatewaytest.Option{s.Option()}, opts...)...)
 }

@@ -190,7 +190,7 @@ func (g *golden) do(t *testing.T, d *datadriven.TestData) string {
 	case "run":
 		var out strings.Builder
 		for _, line := range lines {
-			text := g.command(line, "", only)
+			text := asOneBroker(t, line, g.command(line, "", only), d.Expected)
 			fmt.Fprintf(&out, "$ %s\n%s", line, text)
 		}
 		return out.String()

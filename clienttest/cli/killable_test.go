@@ -31,12 +31,8 @@ func eachKillable(t *testing.T, coordinator string, test func(*testing.T, killab
 	clienttest.EachStorage(t, func(t *testing.T, storage clienttest.Storage) {
 		storage = storage.Lasting(t)
 		g := killable{addr: porttest.Address(t)}
-		p := startGateway(t, program, storage, g.addr, append(flags, "--groups.coordinator="+coordinator, "--storage.compaction.interval=500ms")...)
-		g.restart = func() {
-			p.Kill()
-			p.Start()
-			p.AwaitReady()
-		}
+		g.restart = startGateway(t, program, storage, g.addr,
+			append(flags, "--groups.coordinator="+coordinator, "--storage.compaction.interval=500ms")...).restart
 		g.Observer = clienttest.NewObserver(t, g.addr)
 		g.NeedTransactions(t)
 		test(t, g)

@@ -7,7 +7,6 @@ import (
 	"encoding/json"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 
@@ -55,10 +54,7 @@ func kill(t *testing.T, classPath string, program processtest.Program, storage c
 	producer := startProcess(t, classPath, "kafka-verifiable-producer", "--bootstrap-server", addr, "--topic", "orders", "--acks", "-1",
 		"--max-messages", "20000", "--throughput", "4000", "--command-config", config)
 	clienttest.Await(t, "a quarter of the records to be consumed", func() bool { return strings.Count(consumer.String(), `"record_data"`) > total/4 })
-	gateway.Kill()
-	gateway.Start()
-	gateway.AwaitReady()
-	defer gateway.Kill()
+	gateway.restart()
 
 	producer.wait()
 	acknowledged := count(t, producer.String(), func(e event) bool { return e.Name == "producer_send_success" })
@@ -81,11 +77,4 @@ func kill(t *testing.T, classPath string, program processtest.Program, storage c
 		}
 		return len(seen) == total
 	})
-}
-
-// startGateway starts the program, and returns when it is ready.
-func startGateway(t *testing.T, program processtest.Program, storage clienttest.Storage, listen string, flags ...string) *processtest.Process {
-	p := program.Start(t, slices.Concat(storage.Flags(), flags, []string{"--listen", listen, "--admin.listen=", "--groups.initial_rebalance_delay", "0s"})...)
-	p.AwaitReady()
-	return p
 }

@@ -23,22 +23,20 @@ func TestStoppedGroup(t *testing.T) {
 	classPath := install(t, versions()[0])
 	program := processtest.Build(t)
 	clienttest.EachStorage(t, func(t *testing.T, s clienttest.Storage) {
-		stopped := stoppedGroup{T: t, tools: startTools(t, classPath), program: program, storage: s.Lasting(t), addr: porttest.Address(t)}
+		stopped := stoppedGroup{T: t, tools: startTools(t, classPath), addr: porttest.Address(t)}
+		stopped.gateway = startGateway(t, program, s.Lasting(t), stopped.addr, "--groups.coordinator", "durable")
 		stopped.test(classPath)
 	})
 }
 
 type stoppedGroup struct {
 	*testing.T
-	tools   *tools
-	program processtest.Program
-	storage clienttest.Storage
-	addr    string
-	kill    func()
+	tools *tools
+	addr  string
+	*gateway
 }
 
 func (s *stoppedGroup) test(classPath string) {
-	s.restart()
 	s.tools.ok("", "kafka-topics", "--bootstrap-server", s.addr, "--create", "--topic", "orders")
 	s.produce("a", "b", "c")
 	// It commits what it has printed when it ends.
@@ -49,7 +47,7 @@ func (s *stoppedGroup) test(classPath string) {
 	for range 2 { // before and after a kill
 		require.Equal(s, "billing Empty", s.group("--list", "--state"))
 		require.Equal(s, "billing orders 0 3 5 2 - - -", s.group("--describe", "--group", "billing"))
-		require.Equal(s, "billing "+s.addr+" (1) - Empty 0", s.group("--describe", "--group", "billing", "--state"))
+		require.Equal(s, "billing "+s.coordinator()+" - Empty 0", s.group("--describe", "--group", "billing", "--state"))
 		require.Equal(s, "billing orders 0 2", s.group("--reset-offsets", "--group", "billing", "--topic", "orders", "--to-offset", "2", "--execute"))
 		require.Equal(s, "billing orders 0 2 5 3 - - -", s.group("--describe", "--group", "billing"))
 		s.restart()
@@ -61,14 +59,6 @@ func (s *stoppedGroup) test(classPath string) {
 	require.Empty(s, s.group("--list"))
 	s.restart()
 	require.Empty(s, s.group("--list"))
-}
-
-// restart kills the gateway, if there is one, and starts it on the same storage and port.
-func (s *stoppedGroup) restart() {
-	if s.kill != nil {
-		s.kill()
-	}
-	s.kill = startGateway(s.T, s.program, s.storage, s.addr, "--groups.coordinator", "durable").Kill
 }
 
 func (s *stoppedGroup) produce(values ...string) {

@@ -27,6 +27,7 @@ func TestAdmin(t *testing.T) {
 		for range 3 {
 			require.NoError(t, producer.ProduceSync(ctx, kgo.StringRecord("value")).FirstErr())
 		}
+		leaders := observer.Leaders(t, topic)
 		both, absent := kadm.TopicsSet{topic: {0: {}, 1: {}}}, kadm.TopicsSet{topic + "-absent": {0: {}}}
 
 		t.Run("DeleteRecords", func(t *testing.T) {
@@ -64,11 +65,11 @@ func TestAdmin(t *testing.T) {
 		t.Run("DescribeLogDirs", func(t *testing.T) {
 			dirs, err := admin.DescribeAllLogDirs(ctx, both)
 			require.NoError(t, err)
-			require.NoError(t, dirs[1].Error())
-			full, ok := dirs[1].LookupPartition(topic, 0)
+			require.NoError(t, dirs[leaders[0]].Error())
+			full, ok := dirs[leaders[0]].LookupPartition(topic, 0)
 			require.True(t, ok)
 			require.Positive(t, full.Size)
-			_, ok = dirs[1].LookupPartition(topic, 1)
+			_, ok = dirs[leaders[1]].LookupPartition(topic, 1)
 			require.True(t, ok)
 		})
 
@@ -86,7 +87,7 @@ func TestAdmin(t *testing.T) {
 
 		t.Run("PartitionReassignments", func(t *testing.T) {
 			var here, away kadm.AlterPartitionAssignmentsReq
-			here.Assign(topic, 0, []int32{1})
+			here.Assign(topic, 0, leaders[:1])
 			away.Assign(topic, 0, []int32{7})
 			altered, err := admin.AlterPartitionAssignments(ctx, here)
 			require.NoError(t, err)

@@ -43,8 +43,9 @@ func TestStoredConfigsTakeEffectAndSurviveARestart(t *testing.T) {
 			for _, c := range broker[0].Configs {
 				values[c.Key] = c.MaybeValue()
 			}
+			first := append(slices.Clone(s.Others()), addr)[0] // the address of broker 1
 			require.Subset(t, values, map[string]string{
-				"message.max.bytes": "2000", "listeners": "PLAINTEXT://" + addr, "advertised.listeners": "PLAINTEXT://" + addr,
+				"message.max.bytes": "2000", "listeners": "PLAINTEXT://" + first, "advertised.listeners": "PLAINTEXT://" + first,
 			})
 
 			heartbeat := kmsg.NewPtrConsumerGroupHeartbeatRequest()

@@ -154,8 +154,11 @@ func metadata(t *testing.T, b broker) {
 		} `json:"topics"`
 	}
 	require.NoError(t, json.Unmarshal([]byte(b.kcat(t, "", "-L", "-J", "-t", b.topic)), &listed))
-	require.Len(t, listed.Brokers, 1)
-	require.Equal(t, b.addr, listed.Brokers[0].Name)
+	var addresses []string
+	for _, broker := range listed.Brokers {
+		addresses = append(addresses, broker.Name)
+	}
+	require.ElementsMatch(t, append([]string{b.addr}, b.storage.Others()...), addresses)
 	require.Len(t, listed.Topics, 1)
 	require.Equal(t, b.topic, listed.Topics[0].Topic)
 	require.Len(t, listed.Topics[0].Partitions, 3)

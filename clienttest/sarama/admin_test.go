@@ -1,6 +1,7 @@
 package sarama
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/IBM/sarama"
@@ -32,6 +33,8 @@ func TestAdmin(t *testing.T) {
 			require.NoError(t, err)
 		}
 
+		leaders := observer.Leaders(t, topic)
+
 		t.Run("DeleteRecords", func(t *testing.T) {
 			require.NoError(t, admin.DeleteRecords(topic, map[int32]int64{0: 2}))
 			starts, err := observer.Admin.ListStartOffsets(t.Context(), topic)
@@ -41,15 +44,19 @@ func TestAdmin(t *testing.T) {
 		})
 
 		t.Run("DescribeLogDirs", func(t *testing.T) {
-			dirs, err := admin.DescribeLogDirs([]int32{1})
+			brokers := slices.Compact(slices.Clone(leaders))
+			dirs, err := admin.DescribeLogDirs(brokers)
 			require.NoError(t, err)
-			require.Len(t, dirs[1], 1)
-			require.Equal(t, sarama.ErrNoError, dirs[1][0].ErrorCode)
 			sizes := map[int32]int64{}
-			for _, described := range dirs[1][0].Topics {
-				for _, partition := range described.Partitions {
-					if described.Topic == topic {
-						sizes[partition.PartitionID] = partition.Size
+			for _, broker := range brokers {
+				require.Len(t, dirs[broker], 1)
+				require.Equal(t, sarama.ErrNoError, dirs[broker][0].ErrorCode)
+				for _, described := range dirs[broker][0].Topics {
+					for _, partition := range described.Partitions {
+						if described.Topic == topic {
+							require.Equal(t, leaders[partition.PartitionID], broker)
+							sizes[partition.PartitionID] = partition.Size
+						}
 					}
 				}
 			}
@@ -66,8 +73,8 @@ func TestAdmin(t *testing.T) {
 		})
 
 		t.Run("PartitionReassignments", func(t *testing.T) {
-			require.NoError(t, admin.AlterPartitionReassignments(topic, [][]int32{{1}, {1}}))
-			require.Error(t, admin.AlterPartitionReassignments(topic, [][]int32{{7}, {1}}), "there is no broker 7")
+			require.NoError(t, admin.AlterPartitionReassignments(topic, [][]int32{{leaders[0]}, {leaders[1]}}))
+			require.Error(t, admin.AlterPartitionReassignments(topic, [][]int32{{7}, {leaders[1]}}), "there is no broker 7")
 			listed, err := admin.ListPartitionReassignments(topic, []int32{0, 1})
 			require.NoError(t, err)
 			require.Empty(t, listed)

@@ -11,10 +11,14 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/iggykafka/gateway/app"
 	"github.com/iggykafka/gateway/app/gatewaytest"
+	"github.com/iggykafka/gateway/clienttest/internal/several"
+	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
 	"github.com/iggykafka/gateway/core/server"
+	"github.com/iggykafka/gateway/security/plain"
 	"github.com/iggykafka/gateway/security/ssl/ssltest"
 )
 
@@ -83,7 +87,11 @@ func prepare(t testing.TB) *Server {
 
 func (s *Server) startGateway(t testing.TB, reauth time.Duration) {
 	t.Helper()
-	s.Open = gatewaytest.Start(t,
+	others, storage := several.Reserve(t), gatewaytest.Config(func(*app.Config) {})
+	if len(others) > 0 {
+		storage = gatewaytest.Iggy(iggytest.StandIn(t).Address(), "kafka")
+	}
+	s.Open = several.Start(t, others, storage,
 		gatewaytest.Listener("sasl", server.ListenerConfig{Protocol: "SASL_SSL"}, &s.sasl),
 		gatewaytest.Listener("ssl", server.ListenerConfig{Protocol: "SSL", ClientAuth: "required", ClientCA: s.ca}, &s.ssl),
 		gatewaytest.Listener("plainonly", server.ListenerConfig{Protocol: "SASL_SSL", Mechanisms: []string{Plain}}, &s.plainOnly),
@@ -93,7 +101,7 @@ func (s *Server) startGateway(t testing.TB, reauth time.Duration) {
 			c.Groups.RetainClientIdentity = "true"
 			c.TLS.Certificate, c.TLS.PrincipalMappingRules = s.server, rules
 			c.SASL.OAuthBearer.JWKS, c.SASL.OAuthBearer.Issuer, c.SASL.OAuthBearer.Audience = s.tokens.jwks, issuerName, []string{audience}
-			c.SASL.Logins.MaxReauth = reauth
+			c.SASL.Logins.MaxReauth, c.SASL.Plain.Passwords = reauth, plain.Scram
 			// All come from one address here; growing delays would make the others wait that fail beside.
 			c.SASL.Logins.FailureDelay, c.SASL.Logins.MaxFailureDelay = time.Millisecond, time.Millisecond
 			c.Authorization.Authorizer, c.Authorization.SuperUsers = "acls", superUsers()
@@ -105,9 +113,10 @@ func superUsers() []string { return []string{"User:ANONYMOUS", "User:" + Alice} 
 // makeUsers gives Alice and Mallory their passwords.
 func (s *Server) makeUsers(t testing.TB) {
 	t.Helper()
-	admin, err := kadm.NewOptClient(kgo.SeedBrokers(s.Open))
+	client, err := kgo.NewClient(kgo.SeedBrokers(s.Open))
 	require.NoError(t, err)
-	defer admin.Close()
+	defer client.Close()
+	admin := kadm.NewClient(client)
 	for _, mechanism := range []kadm.ScramMechanism{kadm.ScramSha256, kadm.ScramSha512} {
 		var users []kadm.UpsertSCRAM
 		for _, name := range []string{Alice, Mallory} {
@@ -116,6 +125,14 @@ func (s *Server) makeUsers(t testing.TB) {
 		altered, err := admin.AlterUserSCRAMs(t.Context(), nil, users) // a user may be in a request once
 		require.NoError(t, err)
 		require.NoError(t, altered.Error())
+	}
+	brokers, err := admin.ListBrokers(t.Context())
+	require.NoError(t, err)
+	for _, b := range brokers {
+		require.Eventually(t, func() bool {
+			described, err := kmsg.NewPtrDescribeUserSCRAMCredentialsRequest().RequestWith(t.Context(), client.Broker(int(b.NodeID)))
+			return err == nil && len(described.Results) == 2 && len(described.Results[0].CredentialInfos) == 2 && len(described.Results[1].CredentialInfos) == 2
+		}, time.Minute, 10*time.Millisecond, "the users on broker %d", b.NodeID)
 	}
 }
 
