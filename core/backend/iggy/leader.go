@@ -132,26 +132,28 @@ func (l *leader) apply(keys []string) error {
 	return l.applyLocked(keys == nil || slices.ContainsFunc(keys, l.topics.Concerns))
 }
 
-func (l *leader) applyLocked(topicsChanged bool) (err error) {
+func (l *leader) applyLocked(topicsChanged bool) error {
 	view := l.member.View()
 	viewChanged := view != l.view.Load()
+	// The leaders show after the logs have their partitions, and before lookups see a new topic.
+	set := func(topics []*catalog.Topic) {
+		l.logs.Set(topics, l.assigned)
+		l.view.Store(view)
+	}
 	if viewChanged {
 		l.reassign(view.Own())
-	}
-	set := func(topics []*catalog.Topic) { l.logs.Set(topics, l.assigned) }
-	if topicsChanged {
-		err = l.topics.Load(set)
-	} else if viewChanged {
-		set(l.topics.Cached())
-	}
-	if viewChanged && err == nil {
-		l.view.Store(view)
 		select {
-		case l.moved <- struct{}{}:
+		case l.moved <- struct{}{}: // handOver waits for mu
 		default:
 		}
 	}
-	return err
+	if topicsChanged {
+		return l.topics.Load(set)
+	}
+	if viewChanged {
+		set(l.topics.Cached())
+	}
+	return nil
 }
 
 // reassign replaces the assignments; mu is held.

@@ -2,7 +2,10 @@ package iggy
 
 import (
 	"context"
+	"strconv"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
 
 	"github.com/google/uuid"
@@ -56,6 +59,31 @@ func TestMemberShowsTheControllersTopics(t *testing.T) {
 			require.NotContains(t, key, string(p.Topic[:]))
 		}
 	})
+}
+
+func TestNewPartitionsAppearWithTheirLeaders(t *testing.T) {
+	f := fakeFleet(t)
+	a, b := f.add(1), f.add(2)
+	var leaderless atomic.Bool
+	b.OnEntries("test", func() { // it runs between two changes of the mirror
+		for _, topic := range b.store.catalog.Cached() {
+			if b.Leader(backend.Partition{Topic: topic.Info.ID, Index: topic.Info.Partitions - 1}).ID == backend.NoGateway {
+				leaderless.Store(true)
+			}
+		}
+	})
+	ctx, stop := context.WithCancel(t.Context())
+	var changes sync.WaitGroup
+	changes.Go(func() {
+		for a.store.ChangeEntries(ctx, "test", map[string][]byte{"name": {1}}) == nil && ctx.Err() == nil {
+		}
+	})
+	defer changes.Wait()
+	defer stop()
+	for i := range 10 {
+		require.NoError(t, a.store.GrowTopic(ctx, f.createOn(a, strconv.Itoa(i), 1)[0].Topic, 2))
+	}
+	require.False(t, leaderless.Load())
 }
 
 func TestNativeTopicsAndRecordsReachMembers(t *testing.T) {

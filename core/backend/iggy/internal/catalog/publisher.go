@@ -42,14 +42,13 @@ type Publisher struct {
 	stored         int // the version that the journal has, or -1
 	storedTopics   map[uuid.UUID]*Topic
 	storedDeleting map[uuid.UUID]int
-	assigned       int // the version that the leaders have, or -1
 }
 
 // NewPublisher returns a publisher that replaces what the journal has.
 func NewPublisher(meta *metastore.Store, guard *diskguard.Guard, leaders Leaders) *Publisher {
 	return &Publisher{
 		meta: meta, guard: guard, leaders: leaders, deleting: map[uuid.UUID]int{},
-		publishing: semaphore.NewWeighted(1), stored: -1, assigned: -1,
+		publishing: semaphore.NewWeighted(1), stored: -1,
 	}
 }
 
@@ -70,11 +69,11 @@ func (p *Publisher) Quiesce(ctx context.Context, id uuid.UUID) (release func(), 
 	t := p.addDeleters(id, 1)
 	release = func() {
 		p.addDeleters(id, -1)
-		_ = p.locked(ctx, p.store) // otherwise the next refresh does it
+		_ = p.publish(ctx) // otherwise the next refresh does it
 	}
 	if t == nil {
 		err = backend.ErrUnknownTopic
-	} else if err = p.locked(ctx, p.store); err == nil {
+	} else if err = p.publish(ctx); err == nil {
 		err = p.leaders.Quiesce(ctx, t.Info)
 	}
 	if err != nil {
@@ -102,24 +101,15 @@ func (p *Publisher) addDeleters(id uuid.UUID, n int) *Topic {
 	return p.topics[id]
 }
 
-func (p *Publisher) locked(ctx context.Context, do func(context.Context) error) error {
+// publish has the partitions assigned, and then stores the topics. Some clients fail for good if
+// they see a new partition without a leader.
+func (p *Publisher) publish(ctx context.Context) error {
 	if err := p.publishing.Acquire(ctx, 1); err != nil {
 		return err
 	}
 	defer p.publishing.Release(1)
-	return do(ctx)
-}
-
-// publish stores the topics, and has their partitions assigned.
-func (p *Publisher) publish(ctx context.Context) error {
-	return p.locked(ctx, func(ctx context.Context) error {
-		if err := p.store(ctx); err != nil {
-			return err
-		}
-		topics, _, version := p.snapshot()
-		if version == p.assigned {
-			return nil
-		}
+	topics, deleting, version := p.snapshot()
+	if version != p.stored {
 		counts := make(map[uuid.UUID]int32, len(topics))
 		for id, t := range topics {
 			counts[id] = t.Info.Partitions
@@ -127,9 +117,8 @@ func (p *Publisher) publish(ctx context.Context) error {
 		if err := p.leaders.SetTopics(ctx, counts); err != nil {
 			return err
 		}
-		p.assigned = version
-		return nil
-	})
+	}
+	return p.store(ctx, topics, deleting, version)
 }
 
 func (p *Publisher) snapshot() (topics map[uuid.UUID]*Topic, deleting map[uuid.UUID]int, version int) {
@@ -139,14 +128,13 @@ func (p *Publisher) snapshot() (topics map[uuid.UUID]*Topic, deleting map[uuid.U
 }
 
 // store writes what the journal lacks; publishing is held.
-func (p *Publisher) store(ctx context.Context) error {
+func (p *Publisher) store(ctx context.Context, topics map[uuid.UUID]*Topic, deleting map[uuid.UUID]int, version int) error {
 	if p.stored < 0 { // a commit that has failed may still be stored
 		if err := p.meta.Amend(ctx, func() []journal.Change { return nil }); err != nil {
 			return err
 		}
 	}
 	changes := p.unsavedChange() // first, because a topic that Iggy has not saved must get no records
-	topics, deleting, version := p.snapshot()
 	if version != p.stored {
 		changes = append(changes, p.descriptionChanges(topics, deleting)...)
 	}
