@@ -6,6 +6,7 @@
 //	go run ./bench -only throughput -ca ca.pem -user u -password-file p 127.0.0.1:9092 ssl://127.0.0.1:9093 sasl_ssl://127.0.0.1:9094
 //	go run ./bench -only throughput -scrape http://127.0.0.1:9644/metrics 127.0.0.1:9092
 //	go run ./bench datapath -iggy iggy-server -gateway bin/kafka-gateway -kafka 127.0.0.1:19092
+//	go run ./bench scaleout -iggy iggy-server -gateway bin/kafka-gateway
 //
 // With two or three addresses every measurement alternates between them, round by
 // round, and the table shows the medians and the median of the ratios A/B and A/C taken
@@ -94,10 +95,13 @@ func run(ctx context.Context, args []string) error {
 	if len(args) > 0 && args[0] == dataPathCommand {
 		return runDataPath(ctx, args[1:], os.Stdout)
 	}
+	if len(args) > 0 && args[0] == scaleOutCommand {
+		return runScaleOut(ctx, args[1:], os.Stdout)
+	}
 	o := defaults()
 	flags := flag.NewFlagSet("bench", flag.ContinueOnError)
 	flags.Usage = func() {
-		fmt.Fprintf(flags.Output(), "usage: bench [flags] ADDRESS [ADDRESS [ADDRESS]]\n       bench datapath [flags]\n\nmeasurements: %s\n\n", strings.Join(names(), " "))
+		fmt.Fprintf(flags.Output(), "usage: bench [flags] ADDRESS [ADDRESS [ADDRESS]]\n       bench datapath [flags]\n       bench scaleout [flags]\n\nmeasurements: %s\n\n", strings.Join(names(), " "))
 		flags.PrintDefaults()
 	}
 	only := flags.String("only", "", "comma-separated measurements to run (default: all except sparse, readback, transactions, queue, converge, flood, native and startup)")

@@ -2,8 +2,10 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"fmt"
+	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -23,6 +25,7 @@ type localServer struct {
 	dir    string
 	port   *porttest.Port
 	exited chan struct{}
+	log    io.Writer // gets a copy of the output, unless it is nil
 }
 
 func newLocalServer(name, binary string) (*localServer, error) {
@@ -50,7 +53,8 @@ func newLocalServer(name, binary string) (*localServer, error) {
 // run starts the process and waits until ready succeeds. After an error, the server is stopped.
 func (s *localServer) run(ctx context.Context, ready func() error) error {
 	var output tailBuffer
-	s.cmd.Stdout, s.cmd.Stderr = &output, &output
+	s.cmd.Stdout = io.MultiWriter(&output, cmp.Or(s.log, io.Discard))
+	s.cmd.Stderr = s.cmd.Stdout
 	err := s.cmd.Start()
 	if err == nil {
 		s.pid, s.exited = s.cmd.Process.Pid, make(chan struct{})
@@ -134,11 +138,18 @@ func startGateway(ctx context.Context, name, binary, iggy string) (*localServer,
 	if err != nil {
 		return nil, err
 	}
-	stream := newTopicName()
+	return s, s.runGateway(ctx, iggy, newTopicName())
+}
+
+// internalStream returns the name of the stream with the journal of the gateways on a stream.
+func internalStream(stream string) string { return stream + "-internal" }
+
+// runGateway is run for a gateway.
+func (s *localServer) runGateway(ctx context.Context, iggy, stream string) error {
 	s.cmd.Args = append(s.cmd.Args, "--listen", s.addr, "--admin.listen", "", "--groups.initial_rebalance_delay", "0s",
 		"--storage.backend", "iggy", "--iggy.address", iggy, "--iggy.username", "iggy", "--iggy.password", "iggy",
-		"--iggy.stream", stream, "--iggy.internal_stream", stream+"-internal")
-	return s, s.run(ctx, func() error {
+		"--iggy.stream", stream, "--iggy.internal_stream", internalStream(stream))
+	return s.run(ctx, func() error {
 		c, err := s.dial(ctx)
 		if err != nil {
 			return err

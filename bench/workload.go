@@ -18,8 +18,9 @@ type workload struct {
 	acks  int16
 
 	// Only franz-go supports these.
-	codec kgo.CompressionCodec
-	value func(i int64) []byte // nil: size random bytes
+	codec       kgo.CompressionCodec
+	value       func(i int64) []byte // nil: size random bytes
+	partitioner kgo.Partitioner      // nil: sticky
 }
 
 // client is one way to produce and consume a workload. Its methods do the setup that is not to be measured.
