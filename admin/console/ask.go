@@ -3,9 +3,11 @@ package console
 import (
 	"context"
 	"errors"
+	"time"
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/iggykafka/gateway/admin/internal/leaders"
 	"github.com/iggykafka/gateway/core/backend"
 )
 
@@ -51,12 +53,15 @@ func each(ctx context.Context, n int, ask func(ctx context.Context, i int) error
 type ends struct {
 	store Store
 	limit int
-	known map[backend.Partition]*backend.Bounds // nil: it is not there
+	known map[backend.Partition]*backend.Bounds // nil: it is not there, or unreachable
+	// unreachable has the partitions whose leader has not responded.
+	unreachable map[backend.Partition]bool
+	deadline    time.Time // for all leaders, from the first call on
 }
 
 // newEnds returns ends for a page. sorted says that the page's order depends on them.
 func newEnds(s Store, sorted bool) *ends {
-	e := &ends{store: s, limit: maxBounds, known: map[backend.Partition]*backend.Bounds{}}
+	e := &ends{store: s, limit: maxBounds, known: map[backend.Partition]*backend.Bounds{}, unreachable: map[backend.Partition]bool{}}
 	if sorted {
 		e.limit = maxSortedBounds
 	}
@@ -72,6 +77,9 @@ func (e *ends) learn(ctx context.Context, ps []backend.Partition) error {
 			e.known[p] = nil
 			fresh = append(fresh, p)
 		}
+	}
+	if gateways := leaders.Of(e.store); gateways != nil {
+		return e.learnFromLeaders(ctx, gateways, fresh)
 	}
 	found := make([]*backend.Bounds, len(fresh))
 	err := each(ctx, len(fresh), func(ctx context.Context, i int) error {
@@ -89,8 +97,28 @@ func (e *ends) learn(ctx context.Context, ps []backend.Partition) error {
 	return err
 }
 
-// asked reports whether the partition is among those that were asked for.
+// learnFromLeaders does not fail for a leader that does not respond.
+func (e *ends) learnFromLeaders(ctx context.Context, gateways backend.Gateways, ps []backend.Partition) error {
+	if e.deadline.IsZero() {
+		e.deadline = time.Now().Add(peerTimeout)
+	}
+	bounded, cancel := context.WithDeadline(ctx, e.deadline)
+	defer cancel()
+	for i, found := range leaders.AskBounds(bounded, gateways, e.store, ps) {
+		switch {
+		case found.Err == nil:
+			e.known[ps[i]] = &found.Bounds
+		case leaders.Unreachable(found.Err):
+			e.unreachable[ps[i]] = true
+		case !gone(found.Err):
+			return found.Err
+		}
+	}
+	return ctx.Err()
+}
+
+// asked reports whether the partition was asked for, and there was a response.
 func (e *ends) asked(p backend.Partition) bool {
 	_, ok := e.known[p]
-	return ok
+	return ok && !e.unreachable[p]
 }

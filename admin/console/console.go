@@ -28,6 +28,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/iggykafka/gateway/admin/internal/browse"
+	"github.com/iggykafka/gateway/admin/internal/leaders"
 	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/handler"
@@ -101,6 +102,9 @@ type Console struct {
 	views    *views
 	mux      *http.ServeMux
 	registry *schemas.Registry // nil: records are not decoded
+	// These are nil if this gateway is the only active one.
+	gateways backend.Gateways
+	leaders  *browse.Leaders
 }
 
 // New returns the pages. They are served under [Root].
@@ -112,7 +116,7 @@ func New(s Sources) (*Console, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := &Console{Sources: s, views: v, mux: http.NewServeMux()}
+	c := &Console{Sources: s, views: v, mux: http.NewServeMux(), gateways: leaders.Of(s.Store)}
 	slots, readers := make(semaphore, pagesAtOnce), make(semaphore, readersAtOnce)
 	c.mux.Handle("GET "+Root+"{$}", c.page("overview", slots, c.overview))
 	c.mux.Handle("GET "+Root+"topics", c.page("topics", slots, c.topics))
@@ -120,9 +124,9 @@ func New(s Sources) (*Console, error) {
 	c.mux.Handle("GET "+Root+"messages", c.page("messages", readers, c.sensitive("Record contents", c.messages)))
 	c.mux.Handle("GET "+Root+"message", c.page("message", readers, c.sensitive("Record contents", c.message)))
 	c.mux.Handle("GET "+Root+"download", c.page("message", readers, c.sensitive("Record contents", c.download)))
-	c.mux.Handle("GET "+Root+"groups", c.page("groups", slots, c.groups))
-	c.mux.Handle("GET "+Root+"group", c.page("group", slots, c.group))
-	c.mux.Handle("GET "+Root+"transactions", c.page("transactions", slots, c.transactions))
+	c.mux.Handle("GET "+Root+"groups", c.page("groups", slots, c.coordinated("Groups", c.groups)))
+	c.mux.Handle("GET "+Root+"group", c.page("group", slots, c.coordinated("Groups", c.group)))
+	c.mux.Handle("GET "+Root+"transactions", c.page("transactions", slots, c.coordinated("Transactions", c.transactions)))
 	c.mux.Handle("GET "+Root+"live", c.page("live", nil, c.live))
 	c.mux.Handle("GET "+Root+"live/part", c.page("live-part", nil, c.live))
 	c.mux.Handle("GET "+Root+"security", c.page("security", slots, c.security))
@@ -209,6 +213,8 @@ func (c *Console) render(r *http.Request, view string, data any, buildErr error)
 	shown, status := view, http.StatusOK
 	if off, ok := errors.AsType[*pageOff](buildErr); ok {
 		shown, status, data = "off", http.StatusForbidden, offPage{off, view, r.URL.Query().Get("name")}
+	} else if elsewhere, ok := errors.AsType[*elsewherePage](buildErr); ok {
+		shown, data = "elsewhere", elsewhere
 	} else if buildErr != nil {
 		var f failure
 		if f, status = explain(buildErr); status == 0 {
@@ -245,6 +251,10 @@ func explain(err error) (failure, int) {
 		return failure{Title: "Refused", Text: "The gateway does not return these records to an anonymous consumer.", Detail: err.Error()}, http.StatusForbidden
 	case errors.As(err, new(*browse.HandlerError)):
 		return failure{Title: "Fetch failed", Text: "The Fetch handler or one of its plugins failed. See the gateway's log for the reason."}, http.StatusInternalServerError
+	case errors.Is(err, backend.ErrNotLeader):
+		return failure{
+			Title: "Leader unavailable", Text: "A partition has no leader, or its leader is not responding. Another gateway will take it over.", Detail: err.Error(),
+		}, http.StatusServiceUnavailable
 	case errors.Is(err, context.Canceled):
 		return failure{}, 0
 	case errors.Is(err, context.DeadlineExceeded):

@@ -17,7 +17,7 @@ type lag struct {
 	Sum        int64
 	Partitions int
 	// Left counts partitions that are not in the sum, because there are more of
-	// them than a page looks at.
+	// them than a page looks at, or their leader has not responded.
 	Left int
 }
 

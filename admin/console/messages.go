@@ -130,7 +130,7 @@ func (c *Console) browse(ctx context.Context, t backend.Topic, plan func() (brow
 	}
 	for range 3 {
 		if q, err = plan(); err == nil {
-			page, err = browse.Read(ctx, browse.Consumer{Handler: c.Sensitive.Fetch, Topic: t}, q)
+			page, err = browse.Read(ctx, browse.Consumer{Handler: c.Sensitive.Fetch, Topic: t, Leaders: c.leaders}, q)
 		}
 		if !errors.Is(err, backend.ErrOffsetOutOfRange) {
 			break

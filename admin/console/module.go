@@ -13,6 +13,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/iggykafka/gateway/admin"
+	"github.com/iggykafka/gateway/admin/internal/browse"
 	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/coordinator/transaction"
 	"github.com/iggykafka/gateway/core/backend"
@@ -21,6 +22,8 @@ import (
 	"github.com/iggykafka/gateway/core/server"
 	"github.com/iggykafka/gateway/core/settings"
 	"github.com/iggykafka/gateway/core/topicconfig"
+	"github.com/iggykafka/gateway/internal/common/peer"
+	"github.com/iggykafka/gateway/internal/common/roles"
 	"github.com/iggykafka/gateway/internal/feature/offsetsview"
 	"github.com/iggykafka/gateway/security/authorizer"
 	"github.com/iggykafka/gateway/security/quotas"
@@ -55,6 +58,9 @@ var Module = fx.Module("console", fx.Provide(
 			return admin.Out{}, err
 		}
 		pages.registry = registry
+		if r, fetch := roles.Of(b), pages.Sensitive.Fetch; r != nil && opt.Peers != nil && fetch != nil {
+			pages.leaders = browse.NewLeaders(r, opt.Peers, fetch)
+		}
 		return admin.Out{Route: admin.Route{Pattern: "GET " + Root, Handler: pages}}, nil
 	},
 ))
@@ -63,6 +69,7 @@ type optional struct {
 	fx.In
 	Transactions transaction.Coordinator     `optional:"true"`
 	Shares       coordinator.SharePartitions `optional:"true"`
+	Peers        *peer.Node                  `optional:"true"`
 	Log          *zap.Logger                 `optional:"true"`
 }
 

@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/iggykafka/gateway/admin/internal/leaders"
 	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/core/backend"
 )
@@ -31,6 +32,9 @@ type overviewPage struct {
 	Go         string
 	Dir        backend.LogDir
 	Nodes      backend.StorageNodes // of a storage cluster
+	Gateways   *gatewayTable        // nil if this is the only active one
+	Elsewhere  *onController        // nil if the groups are here
+	led        map[int32]int
 	Topics     int
 	Partitions int64
 	// Away says why the store does not answer; "" when it does.
@@ -81,7 +85,7 @@ var nodeColumns = columns[backend.StorageNode]{
 
 // overview still shows what the gateway itself knows when the store is away.
 func (c *Console) overview(ctx context.Context, r *http.Request) (any, error) {
-	p := overviewPage{NodeID: c.Node.ID, Version: c.Version, Go: runtime.Version(), Mix: c.Mix.recent(), APIs: len(c.APIs)}
+	p := overviewPage{NodeID: c.Node.ID, Version: c.Version, Go: runtime.Version(), Mix: c.Mix.recent(), APIs: len(c.APIs), Elsewhere: c.elsewhere()}
 	p.Nodes = slices.Clone(backend.StorageNodesOf(c.Store))
 	p.NodeSort = nodeColumns.sortAll(r, sortable{section: "storage", initial: "name"}, p.Nodes)
 	if host, port := c.Node.Address(); port >= 0 {
@@ -109,6 +113,9 @@ func (c *Console) overview(ctx context.Context, r *http.Request) (any, error) {
 			f, _ := explain(err)
 			p.Away = f.Title + ": " + err.Error()
 		}
+	}
+	if c.gateways != nil {
+		p.Gateways = newGatewayTable(r, c.gateways.Membership(), p.led)
 	}
 	for _, s := range states {
 		if s != offsetsOnly || p.Away == "" {
@@ -138,7 +145,13 @@ func (c *Console) fromStore(ctx context.Context, p *overviewPage, groups map[coo
 	if err != nil {
 		return err
 	}
-	all, err := c.allGroups(ctx)
+	if c.gateways != nil {
+		p.led = leaders.Count(c.gateways, topics)
+	}
+	var all []coordinator.Listing
+	if p.Elsewhere == nil {
+		all, err = c.allGroups(ctx)
+	}
 	if err == nil {
 		groups[coordinator.Empty] = 0 // the list also has the share groups that only the store knows
 	}

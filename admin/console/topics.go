@@ -150,12 +150,15 @@ type topicPage struct {
 	Groups           []string
 	MoreGroups       int // found, and not listed
 	Asked, AllGroups int
+	// Several is set if gateways share the partitions, and GroupsUnknown if their controller has not responded.
+	Several, GroupsUnknown bool
 }
 
 type partitionRow struct {
 	Index             int32
 	Start, End, Bytes int64
-	Gone              bool
+	Leader            int32 // or backend.NoGateway
+	Gone, Unreachable bool
 	Share             float64 // of the largest shown
 }
 
@@ -167,6 +170,7 @@ type configRow struct {
 var (
 	partitionColumns = columns[partitionRow]{
 		"partition": by(func(p partitionRow) int32 { return p.Index }),
+		"leader":    by(func(p partitionRow) int32 { return p.Leader }),
 		"start":     by(func(p partitionRow) int64 { return p.Start }),
 		"end":       by(func(p partitionRow) int64 { return p.End }),
 		"size":      by(func(p partitionRow) int64 { return p.Bytes }),
@@ -182,7 +186,7 @@ func (c *Console) topic(ctx context.Context, r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	p := topicPage{Name: t.Name, ID: base64.RawURLEncoding.EncodeToString(t.ID[:]), Partitions: t.Partitions, Configs: c.configs(t)}
+	p := topicPage{Name: t.Name, ID: base64.RawURLEncoding.EncodeToString(t.ID[:]), Partitions: t.Partitions, Configs: c.configs(t), Several: c.gateways != nil}
 	if iggy, ok := backend.As[interface {
 		IggyTopic(string) (stream, name string)
 	}](c.Store); ok {
@@ -196,6 +200,9 @@ func (c *Console) topic(ctx context.Context, r *http.Request) (any, error) {
 	rows := make([]partitionRow, t.Partitions)
 	for i := range t.Partitions {
 		rows[i] = partitionRow{Index: i, Bytes: -1}
+		if p.Several {
+			rows[i].Leader = c.gateways.Leader(backend.Partition{Topic: t.ID, Index: i}).ID
+		}
 		if int(i) < len(sizes) {
 			rows[i].Bytes = sizes[i]
 			p.Bytes += sizes[i]
@@ -204,13 +211,7 @@ func (c *Console) topic(ctx context.Context, r *http.Request) (any, error) {
 	p.Sort = partitionColumns.requested(r, sortable{page: "page", section: "partitions", initial: "partition"})
 	p.Pager = paged(r, "partitions", "page", len(rows), longPageSize)
 	p.Rows, err = sortedPage(rows, partitionColumns, p.Sort, p.Pager, p.Sort.Column == "start" || p.Sort.Column == "end", func(rows []partitionRow) error {
-		return each(ctx, len(rows), func(ctx context.Context, i int) error {
-			bounds, err := c.Store.Bounds(ctx, backend.Partition{Topic: t.ID, Index: rows[i].Index})
-			if rows[i].Start, rows[i].End, rows[i].Gone = bounds.Start, bounds.End, gone(err); rows[i].Gone {
-				return nil
-			}
-			return err
-		})
+		return c.loadBounds(ctx, t, rows)
 	})
 	if err != nil {
 		return nil, err
@@ -221,7 +222,26 @@ func (c *Console) topic(ctx context.Context, r *http.Request) (any, error) {
 		p.Records += row.End - row.Start
 	}
 	setShares(len(p.Rows), func(i int) (int64, *float64) { return p.Rows[i].Bytes, &p.Rows[i].Share })
-	return p, c.committed(ctx, &p, shown)
+	p.GroupsUnknown, err = c.fromPeers(ctx, func(ctx context.Context) error { return c.committed(ctx, &p, shown) })
+	return p, err
+}
+
+func (c *Console) loadBounds(ctx context.Context, t backend.Topic, rows []partitionRow) error {
+	partitions := make([]backend.Partition, len(rows))
+	for i, row := range rows {
+		partitions[i] = backend.Partition{Topic: t.ID, Index: row.Index}
+	}
+	e := newEnds(c.Store, true)
+	e.limit = len(rows)
+	err := e.learn(ctx, partitions)
+	for i, p := range partitions {
+		if bounds := e.known[p]; bounds != nil {
+			rows[i].Start, rows[i].End = bounds.Start, bounds.End
+		} else {
+			rows[i].Unreachable, rows[i].Gone = e.unreachable[p], !e.unreachable[p]
+		}
+	}
+	return err
 }
 
 // committed finds the groups that have committed on the partitions, as far as

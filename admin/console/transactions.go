@@ -28,6 +28,8 @@ type transactionsPage struct {
 	Partitions     []unstable.Partition
 	PartitionSort  sorting
 	PartitionPager pager
+	// PartitionsUnknown is set if the leader of some partition has not responded.
+	PartitionsUnknown bool
 }
 
 var (
@@ -57,7 +59,11 @@ func (c *Console) transactions(ctx context.Context, r *http.Request) (any, error
 	if code != transaction.None {
 		return nil, fmt.Errorf("%w: list transactions: %v", backend.ErrUnavailable, code)
 	}
-	partitions, err := unstable.Find(ctx, c.Transactions.Topics)
+	var partitions []unstable.Partition
+	unknown, err := c.fromPeers(ctx, func(ctx context.Context) (err error) {
+		partitions, err = unstable.Find(ctx, c.Transactions.Topics)
+		return err
+	})
 	if err != nil {
 		return nil, err
 	}
@@ -68,7 +74,7 @@ func (c *Console) transactions(ctx context.Context, r *http.Request) (any, error
 		}
 	}
 	page := transactionsPage{
-		Supported: true, IDs: len(all),
+		Supported: true, IDs: len(all), PartitionsUnknown: unknown,
 		OpenSort:       transactionColumns.sortAll(r, sortable{page: "page", initial: "started"}, open),
 		PartitionSort:  unstableColumns.sortAll(r, sortable{page: "partitions", section: "stable", initial: "-lag"}, partitions),
 		OpenPager:      paged(r, "transactions", "page", len(open), pageSize),

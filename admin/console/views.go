@@ -46,7 +46,7 @@ func newViews(now func() time.Time) (*views, error) {
 	}
 	for _, name := range []string{
 		"overview", "topics", "topic", "groups", "group", "transactions", "live",
-		"messages", "message", "security", "acls", "users", "quotas", "apis", "failure", "off",
+		"messages", "message", "security", "acls", "users", "quotas", "apis", "failure", "off", "elsewhere",
 	} {
 		t, err := frame.Clone()
 		if err == nil {

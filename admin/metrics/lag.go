@@ -13,6 +13,7 @@ import (
 	dto "github.com/prometheus/client_model/go"
 	"github.com/prometheus/common/expfmt"
 
+	"github.com/iggykafka/gateway/admin/internal/leaders"
 	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/internal/common/sharegroups"
@@ -48,7 +49,8 @@ type lags struct {
 
 // lagsOf finds out how far every group is behind. It shows groups in the order of
 // their names, each as a whole or not at all, until max series are reached, an
-// error comes or ctx ends; the groups after that are counted as omitted.
+// error comes or ctx ends; the groups after that are counted as omitted. With several
+// gateways, a leader that does not respond omits only the groups of its partitions.
 func lagsOf(ctx context.Context, s store, shares shares, topics []backend.Topic, max int) (lags, error) {
 	var out lags
 	if max == 0 {
@@ -65,6 +67,13 @@ func lagsOf(ctx context.Context, s store, shares shares, topics []backend.Topic,
 	if len(shareGroups) > 0 {
 		groups = slices.Compact(slices.Sorted(slices.Values(slices.Concat(groups, shareGroups))))
 	}
+	gateways := leaders.Of(s)
+	if gateways != nil {
+		if s, err = prefetch(ctx, gateways, s, groups, max); err != nil {
+			return lags{omitted: len(groups)}, err
+		}
+	}
+	var unreachable error
 	look := look{store: s, names: make(map[uuid.UUID]string, len(topics)), ends: map[backend.Partition]int64{}}
 	for _, t := range topics {
 		look.names[t.ID] = escape.Unique(t.Name)
@@ -79,13 +88,17 @@ func lagsOf(ctx context.Context, s store, shares shares, topics []backend.Topic,
 			lagOf = shares.lags
 		}
 		of, err := lagOf(ctx, group)
+		if gateways != nil && leaders.Unreachable(err) && ctx.Err() == nil {
+			out.omitted, unreachable = out.omitted+1, err
+			continue
+		}
 		if err != nil || len(out.series)+len(of) > max {
 			out.omitted += len(groups) - i
-			return out, err
+			return out, cmp.Or(err, unreachable)
 		}
 		out.series = append(out.series, of...)
 	}
-	return out, nil
+	return out, unreachable
 }
 
 // look is one look at all groups. Partitions are asked for their ends once.
@@ -176,8 +189,10 @@ func (l *look) end(ctx context.Context, p backend.Partition) (int64, error) {
 
 // found is what one look at the store found.
 type found struct {
-	at                 time.Time
-	took               time.Duration
+	at   time.Time
+	took time.Duration
+	// cluster is false on a gateway that leaves topics, partitions and lags to the controller.
+	cluster            bool
 	topics, partitions int
 	lags               lags
 	dir                *backend.LogDir // nil where it is not known
@@ -186,7 +201,7 @@ type found struct {
 
 // find looks at the store.
 func find(ctx context.Context, s store, shares shares, seriesMax int) found {
-	f := found{at: time.Now()}
+	f := found{at: time.Now(), cluster: leaders.IsController(leaders.Of(s))}
 	topics, err := s.AllTopics(ctx)
 	f.topics = len(topics)
 	for _, t := range topics {
@@ -196,7 +211,7 @@ func find(ctx context.Context, s store, shares shares, seriesMax int) found {
 	if dir, err := s.LogDir(ctx); err == nil {
 		f.dir = &dir
 	}
-	if err == nil {
+	if err == nil && f.cluster {
 		f.lags, err = lagsOf(ctx, s, shares, topics, seriesMax)
 	}
 	f.err, f.lags.text = err, textOf(f.lags.series)

@@ -8,6 +8,7 @@ import (
 	"go.uber.org/fx"
 
 	"github.com/iggykafka/gateway/admin"
+	"github.com/iggykafka/gateway/admin/internal/leaders"
 	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/coordinator/transaction"
 	"github.com/iggykafka/gateway/core/backend"
@@ -38,6 +39,9 @@ func provide(lc fx.Lifecycle, c Config, r *prometheus.Registry, groups coordinat
 	err := errors.Join(r.Register(s), r.Register(newGroups(groups)))
 	if opt.Transactions != nil {
 		err = errors.Join(err, r.Register(newTransactions(opt.Transactions, b, &s.gate)))
+	}
+	if gateways := leaders.Of(b); gateways != nil {
+		err = errors.Join(err, r.Register(newScaleOut(gateways, s.store, &s.gate)))
 	}
 	return out, err
 }

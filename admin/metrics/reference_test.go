@@ -71,7 +71,7 @@ type metric struct {
 // registries starts gateways that together have every collector. A feature that registers
 // metrics only when it is enabled must be enabled in one of them.
 func registries(t *testing.T) []*prometheus.Registry {
-	var secured, onIggy *prometheus.Registry
+	var secured, onIggy, scaledOut *prometheus.Registry
 	pass := func(context.Context, handler.Call, *plugin.Record) error { return nil }
 	own := ssltest.NewAuthority(t).Issue(t, ssltest.Server()).Write(t, t.TempDir())
 	gatewaytest.Start(t, fx.Populate(&secured), gatewaytest.Admin(new(string)), gatewaytest.ACLs(),
@@ -85,7 +85,8 @@ func registries(t *testing.T) []*prometheus.Registry {
 	require.NoError(t, err)
 	defer client.Close()
 	require.NoError(t, client.ProduceSync(t.Context(), &kgo.Record{Topic: "orders"}).FirstErr(), "the store is open")
-	return []*prometheus.Registry{secured, onIggy}
+	gatewaytest.Start(t, fx.Populate(&scaledOut), gatewaytest.Iggy(iggytest.StandIn(t).Address(), "orders"), scaleOut(t, 1))
+	return []*prometheus.Registry{secured, onIggy, scaledOut}
 }
 
 func descriptions(registry *prometheus.Registry) (all []*prometheus.Desc) {

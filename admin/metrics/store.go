@@ -41,7 +41,7 @@ func newStored(s store, c Config) *stored {
 		total:      describe("log_dir_bytes", "Total size of the volume that holds the logs, if known."),
 		usable:     describe("log_dir_usable_bytes", "Free space on the volume that holds the logs, if known."),
 		omitted: describe("consumer_lag_omitted_groups",
-			"Groups whose lag is omitted because metrics.lag_series_max was reached, the scan timed out, or the name exceeds 256 bytes."),
+			"Groups whose lag is omitted because metrics.lag_series_max was reached, the scan timed out, a leader did not respond, or the name exceeds 256 bytes."),
 		took:   describe("store_look_duration_seconds", "Duration of the last scan of topics and committed offsets for metrics."),
 		errors: describe("store_look_errors_total", "Scans of topics and committed offsets that failed or timed out."),
 	}
@@ -62,15 +62,17 @@ func (s *stored) Collect(out chan<- prometheus.Metric) {
 	}
 	out <- prometheus.MustNewConstMetric(s.errors, prometheus.CounterValue, float64(failed))
 	out <- gauge(s.took, f.took.Seconds())
-	out <- gauge(s.topics, float64(f.topics))
-	out <- gauge(s.partitions, float64(f.partitions))
+	if f.cluster {
+		out <- gauge(s.topics, float64(f.topics))
+		out <- gauge(s.partitions, float64(f.partitions))
+		out <- gauge(s.omitted, float64(f.lags.omitted))
+	}
 	if f.dir != nil && f.dir.Total >= 0 {
 		out <- gauge(s.total, float64(f.dir.Total))
 	}
 	if f.dir != nil && f.dir.Usable >= 0 {
 		out <- gauge(s.usable, float64(f.dir.Usable))
 	}
-	out <- gauge(s.omitted, float64(f.lags.omitted))
 }
 
 // gatherer returns what a registry has, this collector included, and the lags of

@@ -57,7 +57,7 @@ func (t *transactions) Collect(out chan<- prometheus.Metric) {
 	if all, code := t.coordinator.List(ctx); code == transaction.None {
 		t.collectStates(out, all)
 	}
-	if partitions, err := unstable.Find(ctx, t.topics); err == nil {
+	if partitions, err := unstable.FindLed(ctx, t.topics); err == nil {
 		lags := map[string]int64{}
 		for _, p := range partitions {
 			lags[p.Topic] += p.Lag()

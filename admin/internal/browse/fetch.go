@@ -1,6 +1,7 @@
 package browse
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,6 +13,7 @@ import (
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/record"
 	"github.com/iggykafka/gateway/core/security"
+	"github.com/iggykafka/gateway/internal/common/peer"
 )
 
 const (
@@ -31,41 +33,65 @@ var ErrRefused = errors.New("the Fetch request was refused")
 type Consumer struct {
 	Handler handler.Handler
 	Topic   backend.Topic
+	// Leaders is nil if this gateway is the only active one.
+	Leaders *Leaders
 }
 
 // Fetch implements Fetcher.
-func (c Consumer) Fetch(ctx context.Context, partition int32, offset int64, maxBytes int32) ([]byte, error) {
+func (c Consumer) Fetch(ctx context.Context, partition int32, offset int64, maxBytes int32) (_ []byte, err error) {
+	req := request{c.Topic.Name, backend.Partition{Topic: c.Topic.ID, Index: partition}, offset, maxBytes}
+	var resp response
+	if c.Leaders == nil {
+		resp = req.serve(ctx, c.Handler)
+	} else if resp, err = c.Leaders.fetch(ctx, req); err != nil {
+		return nil, err
+	}
+	switch {
+	case resp.Failure != nil:
+		return nil, cmp.Or[error](ctx.Err(), &HandlerError{resp.Failure.Err()})
+	case resp.Code != 0:
+		return nil, errorOf(ctx, resp.Code)
+	}
+	return resp.Batches, nil
+}
+
+// request is a fetch of one partition. It and its response can travel between gateways.
+type request struct {
+	Topic     string
+	Partition backend.Partition
+	Offset    int64
+	MaxBytes  int32
+}
+
+type response struct {
+	Batches []byte
+	Code    int16
+	Failure *peer.Error // of the handler
+}
+
+func (r request) serve(ctx context.Context, fetch handler.Handler) response {
 	p := kmsg.NewFetchRequestTopicPartition()
-	p.Partition, p.FetchOffset, p.PartitionMaxBytes = partition, offset, maxBytes
+	p.Partition, p.FetchOffset, p.PartitionMaxBytes = r.Partition.Index, r.Offset, r.MaxBytes
 	req := kmsg.NewPtrFetchRequest()
-	spec := c.Handler.Spec()
-	req.Version, req.ReplicaID, req.MaxBytes = max(spec.Min, min(fetchVersion, spec.Max)), -1, maxBytes
-	req.Topics = []kmsg.FetchRequestTopic{{Topic: c.Topic.Name, TopicID: c.Topic.ID, Partitions: []kmsg.FetchRequestTopicPartition{p}}}
+	spec := fetch.Spec()
+	req.Version, req.ReplicaID, req.MaxBytes = max(spec.Min, min(fetchVersion, spec.Max)), -1, r.MaxBytes
+	req.Topics = []kmsg.FetchRequestTopic{{Topic: r.Topic, TopicID: r.Partition.Topic, Partitions: []kmsg.FetchRequestTopicPartition{p}}}
 	call := handler.Call{
 		ClientID: caller, Host: "/0.0.0.0", Principal: security.Anonymous,
-		Listener: handler.Listener{Name: caller, Protocol: "PLAINTEXT"}, Access: readOnly(c.Topic.Name),
+		Listener: handler.Listener{Name: caller, Protocol: "PLAINTEXT"}, Access: readOnly(r.Topic),
 	}
-	untyped, err := c.Handler.Handle(ctx, call, req)
-	if err != nil {
-		if ctx.Err() != nil {
-			return nil, ctx.Err()
-		}
-		return nil, &HandlerError{err}
-	}
+	untyped, err := fetch.Handle(ctx, call, req)
 	resp, _ := untyped.(*kmsg.FetchResponse)
 	switch {
+	case err != nil:
+		return response{Failure: peer.NewError(err)}
 	case resp == nil:
-		return nil, nil
-	case resp.ErrorCode != 0:
-		return nil, errorOf(ctx, resp.ErrorCode)
-	case len(resp.Topics) == 0 || len(resp.Topics[0].Partitions) == 0:
-		return nil, nil
+		return response{}
+	case resp.ErrorCode != 0 || len(resp.Topics) == 0 || len(resp.Topics[0].Partitions) == 0:
+		return response{Code: resp.ErrorCode}
 	}
 	result := &resp.Topics[0].Partitions[0]
-	if result.ErrorCode != 0 {
-		return nil, errorOf(ctx, result.ErrorCode)
-	}
-	return result.RecordBatches, nil
+	return response{Batches: result.RecordBatches, Code: result.ErrorCode}
 }
 
 // HandlerError is a failure that would close a client's connection. Its message leaves out the

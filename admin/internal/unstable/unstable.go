@@ -54,3 +54,15 @@ func Find(ctx context.Context, topics backend.Topics) ([]Partition, error) {
 	})
 	return found, nil
 }
+
+// FindLed is Find for the partitions that this gateway leads. It calls no other gateway.
+func FindLed(ctx context.Context, topics backend.Topics) ([]Partition, error) {
+	// The wrapper that adds the gateways is the one that routes calls to them.
+	if router, ok := backend.As[interface {
+		backend.Gateways
+		backend.Wrapper
+	}](topics); ok {
+		topics = router.Unwrap()
+	}
+	return Find(ctx, topics)
+}

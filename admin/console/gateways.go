@@ -1,0 +1,109 @@
+package console
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"net/http"
+	"strconv"
+	"time"
+
+	"github.com/iggykafka/gateway/admin/internal/leaders"
+	"github.com/iggykafka/gateway/core/backend"
+)
+
+// peerTimeout is how long a page waits for other gateways before it shows what it has. A page
+// may do so twice within pageTimeout.
+const peerTimeout = 2 * time.Second
+
+// gatewayTable is the overview's list of several active gateways.
+type gatewayTable struct {
+	Rows []gatewayRow
+	Sort sorting
+	// Counted is false if the topics are not known.
+	Counted    bool
+	Leaderless int
+}
+
+type gatewayRow struct {
+	ID               int32
+	Self, Controller bool
+	Leaving          bool
+	Listeners        []shownListener
+	Partitions       int
+}
+
+var gatewayColumns = columns[gatewayRow]{
+	"id":         by(func(g gatewayRow) int32 { return g.ID }),
+	"partitions": by(func(g gatewayRow) int { return g.Partitions }),
+}
+
+// newGatewayTable takes the result of leaders.Count, or nil.
+func newGatewayTable(r *http.Request, m backend.Membership, led map[int32]int) *gatewayTable {
+	t := &gatewayTable{Counted: led != nil, Leaderless: led[backend.NoGateway]}
+	for _, g := range m.Gateways {
+		row := gatewayRow{ID: g.ID, Self: g.ID == m.Self, Controller: g.ID == m.Controller, Leaving: g.Leaving, Partitions: led[g.ID]}
+		for _, e := range g.Endpoints {
+			row.Listeners = append(row.Listeners, shownListener{Name: e.Listener, Address: addressOf(e)})
+		}
+		t.Rows = append(t.Rows, row)
+	}
+	t.Sort = gatewayColumns.sortAll(r, sortable{section: "gateways", initial: "id"}, t.Rows)
+	return t
+}
+
+func addressOf(e backend.Endpoint) string { return net.JoinHostPort(e.Host, strconv.Itoa(int(e.Port))) }
+
+// onController says where groups and transactions are, if this gateway does not have them.
+type onController struct {
+	ID      int32 // or backend.NoGateway
+	Address string
+}
+
+// elsewhere returns nil if this gateway hosts the coordinators.
+func (c *Console) elsewhere() *onController {
+	if c.gateways == nil {
+		return nil
+	}
+	m := c.gateways.Membership()
+	if m.Controller == m.Self {
+		return nil
+	}
+	at := &onController{ID: m.Controller}
+	if g, ok := m.Gateway(m.Controller); ok && len(g.Endpoints) > 0 {
+		at.Address = addressOf(g.Endpoints[0])
+	}
+	return at
+}
+
+// elsewherePage replaces a page that only the controller can show.
+type elsewherePage struct {
+	*onController
+	What string
+}
+
+func (p *elsewherePage) Error() string { return fmt.Sprintf("%s are on gateway %d", p.What, p.ID) }
+
+// coordinated wraps a page that needs the coordinators.
+func (c *Console) coordinated(what string, build builder) builder {
+	return func(ctx context.Context, r *http.Request) (any, error) {
+		if at := c.elsewhere(); at != nil {
+			return nil, &elsewherePage{at, what}
+		}
+		return build(ctx, r)
+	}
+}
+
+// fromPeers calls ask, and reports whether it has failed only because another gateway did not
+// respond in time. The page then goes on without the result.
+func (c *Console) fromPeers(ctx context.Context, ask func(context.Context) error) (unreachable bool, err error) {
+	if c.gateways == nil {
+		return false, ask(ctx)
+	}
+	bounded, cancel := context.WithTimeout(ctx, peerTimeout)
+	defer cancel()
+	if err = ask(bounded); leaders.Unreachable(err) && ctx.Err() == nil {
+		return true, nil
+	}
+	return false, err
+}

@@ -1,0 +1,66 @@
+package metrics
+
+import (
+	"context"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/iggykafka/gateway/admin/internal/gate"
+	"github.com/iggykafka/gateway/admin/internal/leaders"
+	"github.com/iggykafka/gateway/core/backend"
+)
+
+// scaleOut reports the place of this gateway among several. As in Kafka, only the controller
+// reports figures of the whole cluster, so that sums over all gateways are right.
+type scaleOut struct {
+	gateways backend.Gateways
+	store    store
+	running  *gate.Gate
+
+	controller, members, led, leaderless *prometheus.Desc
+}
+
+func newScaleOut(g backend.Gateways, s store, running *gate.Gate) *scaleOut {
+	return &scaleOut{
+		gateways: g, store: s, running: running,
+		controller: describe("scale_out_controller", "1 on the controller, 0 on the other active gateways. Present with scale_out.enabled."),
+		members:    describe("scale_out_gateways", "Active gateways that accept clients. Only the controller reports it."),
+		led:        describe("scale_out_led_partitions", "Partitions that this gateway leads."),
+		leaderless: describe("scale_out_leaderless_partitions", "Partitions without a leader. Only the controller reports it."),
+	}
+}
+
+// Describe implements prometheus.Collector.
+func (s *scaleOut) Describe(out chan<- *prometheus.Desc) {
+	for _, d := range []*prometheus.Desc{s.controller, s.members, s.led, s.leaderless} {
+		out <- d
+	}
+}
+
+// Collect implements prometheus.Collector.
+func (s *scaleOut) Collect(out chan<- prometheus.Metric) {
+	ctx, leave, ok := s.running.Enter(context.Background())
+	if !ok {
+		return
+	}
+	defer leave()
+	m := s.gateways.Membership()
+	isController := m.Controller == m.Self
+	if isController {
+		out <- gauge(s.controller, 1)
+		out <- gauge(s.members, float64(len(m.Gateways)))
+	} else {
+		out <- gauge(s.controller, 0)
+	}
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	topics, err := s.store.AllTopics(ctx)
+	if err != nil {
+		return
+	}
+	counts := leaders.Count(s.gateways, topics)
+	out <- gauge(s.led, float64(counts[m.Self]))
+	if isController {
+		out <- gauge(s.leaderless, float64(counts[backend.NoGateway]))
+	}
+}
