@@ -115,7 +115,7 @@ func (l loaded) setup(bootstrap []string) doctor.Setup {
 		Files:          l.files(),
 	}
 	if l.Storage.Backend == string(chosen.Iggy) {
-		s.Backend, s.Standby = l.inspectIggy, l.Iggy.Standby
+		s.Backend, s.Standby = l.inspectIggy, l.Iggy.Standby || l.ScaleOut.Enabled
 	}
 	return s
 }

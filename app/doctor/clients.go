@@ -7,8 +7,9 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
-	"strconv"
+	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/dustin/go-humanize"
@@ -41,9 +42,14 @@ func (s Setup) clients(ctx context.Context) []Finding {
 		return []Finding{found("reachable", Fail, "the cluster does not answer Metadata: "+err.Error(), "look at its log")}
 	}
 	findings := []Finding{ok("reachable", "%s answers; cluster %s, %s", strings.Join(s.Bootstrap, ", "), *meta.ClusterID, english.Plural(len(meta.Topics), "topic", ""))}
-	for _, broker := range meta.Brokers {
-		findings = append(findings, s.advertised(ctx, *meta.ClusterID, broker))
+	// All at once, so that dead gateways do not use up the time of the others.
+	advertised := make([]Finding, len(meta.Brokers))
+	var checks sync.WaitGroup
+	for i, broker := range meta.Brokers {
+		checks.Go(func() { advertised[i] = s.advertised(ctx, *meta.ClusterID, broker) })
 	}
+	checks.Wait()
+	findings = slices.Concat(findings, advertised, sharedAddresses(meta.Brokers), leaders(meta))
 	admin := kadm.NewClient(client)
 	iggy := s.Local && s.Storage == "iggy"
 	if s.asksInVain() {
@@ -88,7 +94,7 @@ func names(meta *kmsg.MetadataResponse) (topics []string) {
 // advertised looks whether the address that a broker tells leads to its cluster.
 func (s Setup) advertised(ctx context.Context, cluster string, broker kmsg.MetadataResponseBroker) Finding {
 	const check, remedy = "advertised", "set advertise to a host:port that every client can reach"
-	address := net.JoinHostPort(broker.Host, strconv.Itoa(int(broker.Port)))
+	address := brokerAddress(broker)
 	ip, _ := netip.ParseAddr(broker.Host)
 	if ip.IsUnspecified() {
 		return found(check, Fail, fmt.Sprintf("clients are sent to %s, which is not a usable address", address), remedy)
