@@ -70,7 +70,7 @@ func TestHelmConfiguration(t *testing.T) {
 	require.True(t, found)
 	defaults, _, _ = strings.Cut(defaults, "{{- end }}")
 	defaults = regexp.MustCompile(`\{\{.*\}\}`).ReplaceAllString(defaults, "example.com:9092") // all of them are addresses
-	deployment := deployFile(t, templates+"deployment.yaml")
+	deployment := deployFile(t, templates+"workload.yaml")
 	var environ []string
 	for _, name := range regexp.MustCompile(`KAFKA_GATEWAY_\w+`).FindAllString(deployment, -1) {
 		environ = append(environ, name+"=secret")

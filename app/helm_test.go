@@ -10,6 +10,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"go.yaml.in/yaml/v3"
+
+	"github.com/iggykafka/gateway"
 )
 
 // manifest has the fields of the chart's objects that depend on its values.
@@ -19,11 +21,22 @@ type manifest struct {
 	Spec struct {
 		PublishNotReadyAddresses bool `yaml:"publishNotReadyAddresses"`
 		Ports                    []manifestPort
-		Ingress                  []struct{ Ports []manifestPort }
-		Template                 struct {
+		ServiceName              string `yaml:"serviceName"`
+		Ingress                  []struct {
+			Ports []manifestPort
+			From  []struct {
+				PodSelector map[string]map[string]string `yaml:"podSelector"`
+			}
+		}
+		Template struct {
 			Spec struct {
 				GracePeriod int `yaml:"terminationGracePeriodSeconds"`
 				Containers  []struct {
+					Args         []string
+					VolumeMounts []struct {
+						Name      string
+						MountPath string `yaml:"mountPath"`
+					} `yaml:"volumeMounts"`
 					Env   []struct{ Name string }
 					Ports []manifestPort
 				}
@@ -54,8 +67,8 @@ func helmTemplate(t *testing.T, values string) ([]byte, error) {
 		"--namespace=default", "--set=image=gateway:1", "--values="+write(t, values)).CombinedOutput()
 }
 
-// renderChart returns the chart's objects by kind, and the configuration that its pods get.
-func renderChart(t *testing.T, values string) (map[string]manifest, loaded) {
+// renderObjects returns the chart's objects by kind.
+func renderObjects(t *testing.T, values string) map[string]manifest {
 	output, err := helmTemplate(t, values)
 	require.NoError(t, err, "%s", output)
 	objects := map[string]manifest{}
@@ -68,6 +81,12 @@ func renderChart(t *testing.T, values string) (map[string]manifest, loaded) {
 		require.NoError(t, err)
 		objects[m.Kind] = m
 	}
+	return objects
+}
+
+// renderChart also returns the configuration that the pods of the Deployment get.
+func renderChart(t *testing.T, values string) (map[string]manifest, loaded) {
+	objects := renderObjects(t, values)
 	var environ []string
 	for _, variable := range objects["Deployment"].Spec.Template.Spec.Containers[0].Env {
 		environ = append(environ, variable.Name+"=secret")
@@ -116,6 +135,50 @@ func TestHelmGracePeriodFollowsTheDrain(t *testing.T) {
 	}
 }
 
+const helmScaleOut = helmIggy + "scaleOut: {enabled: true, secret: gateways}\n"
+
+func TestHelmScaleOut(t *testing.T) {
+	t.Parallel()
+	objects := renderObjects(t, helmScaleOut+"config: {listeners.external: {listen: ':9094', advertise: 'kafka-$(POD_INDEX).example.com'}}")
+	require.NotContains(t, objects, "Deployment")
+	require.Contains(t, objects, "PodDisruptionBudget")
+	require.Equal(t, "kafka", objects["StatefulSet"].Spec.ServiceName)
+	require.True(t, objects["Service"].Spec.PublishNotReadyAddresses)
+	pod := objects["StatefulSet"].Spec.Template.Spec
+	container := pod.Containers[0]
+	require.Equal(t, "admin:9644 kafka:9092 kafka-9094:9094 peer:9645", showPorts(container.Ports))
+	ingress := objects["NetworkPolicy"].Spec.Ingress
+	require.Equal(t, []string{":9092 :9094", ":9645"}, []string{showPorts(ingress[0].Ports), showPorts(ingress[1].Ports)})
+	require.Equal(t, "kafka", ingress[1].From[0].PodSelector["matchLabels"]["app.kubernetes.io/instance"])
+
+	// What Kubernetes does for the first pod.
+	config := objects["ConfigMap"].Data["config.yaml"]
+	require.Contains(t, config, "secret_file: "+container.VolumeMounts[1].MountPath+"/secret\n")
+	args := strings.Join(container.Args, " ")
+	for _, v := range container.Env {
+		args = strings.ReplaceAll(args, "$("+v.Name+")", map[string]string{"POD_NAME": "kafka-0", "POD_INDEX": "0", "POD_IP": "10.0.0.7"}[v.Name])
+	}
+	flags := map[string]string{"scale_out.secret_file": write(t, strings.Repeat("s", 32))}
+	for arg := range strings.FieldsSeq(args) {
+		key, value, _ := strings.Cut(strings.TrimPrefix(arg, "--"), "=")
+		flags[key] = value
+	}
+	l, err := load(write(t, config), nil, flags, gateway.Plugins())
+	require.NoError(t, err)
+	require.True(t, l.ScaleOut.Enabled)
+	require.Zero(t, l.NodeID)
+	require.Equal(t, []string{"kafka-0.kafka.default.svc.cluster.local", "kafka-0.example.com", "10.0.0.7"},
+		[]string{l.Server.Advertise, l.Server.Listeners["external"].Advertise, l.ScaleOut.Advertise})
+	require.Greater(t, float64(pod.GracePeriod), l.shutdownTimeout().Seconds())
+}
+
+// An upgrade with --reuse-values has no section scaleOut.
+func TestHelmWithoutTheScaleOutSection(t *testing.T) {
+	t.Parallel()
+	_, l := renderChart(t, helmIggy+"scaleOut: null")
+	require.False(t, l.ScaleOut.Enabled)
+}
+
 func TestHelmRejectsValuesThatCannotWork(t *testing.T) {
 	t.Parallel()
 	for values, want := range map[string]string{
@@ -125,6 +188,11 @@ func TestHelmRejectsValuesThatCannotWork(t *testing.T) {
 		helmIggy + "config: {admin: {listen: ''}}":                     "config.admin.listen needs a fixed port",
 		helmIggy + "config: {listen: '0.0.0.0:0'}":                     "config.listen needs a fixed port",
 		helmIggy + "config: {listen: ''}":                              "config has no Kafka listener",
+		helmIggy + "scaleOut: {enabled: true}":                         "set scaleOut.secret",
+		helmIggy + "config: {scale_out.enabled: true}":                 "set scaleOut.enabled",
+		helmScaleOut + "config: {advertise: example.com}":              "config.advertise must differ between pods",
+		helmScaleOut + "config: {node_id: 3}":                          "remove config.node_id",
+		helmScaleOut + "config: {scale_out.listen: ':0'}":              "config.scale_out.listen needs a fixed port",
 	} {
 		output, err := helmTemplate(t, values)
 		require.Error(t, err, values)

@@ -1,5 +1,5 @@
 apiVersion: v2
 name: kafka-gateway
-description: An active and a standby Iggy Kafka Gateway in front of an Apache Iggy server or cluster
+description: Iggy Kafka Gateways, several active ones or one with standbys, in front of an Apache Iggy server or cluster
 type: application
 version: 0.2.0

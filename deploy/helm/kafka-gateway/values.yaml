@@ -2,8 +2,16 @@
 image: ""
 imagePullSecrets: []
 
-# One gateway is active. The others are standbys.
+# One gateway is active and the others are standbys, unless scaleOut is enabled.
 replicas: 2
+
+# Makes all gateways active, as a StatefulSet. Needs Kubernetes 1.28 or later. A pod's node_id is its
+# index, and clients reach it at POD.RELEASE.NAMESPACE.svc. Any advertise key that you set in
+# config must differ between pods, by $(POD_NAME) or $(POD_INDEX): kafka-$(POD_INDEX).example.com.
+scaleOut:
+  enabled: false
+  # A Secret with at least 32 random bytes in the key "secret". Required if enabled.
+  secret: ""
 
 iggy:
   # The Iggy server as host:port, or a list of the nodes of a cluster. Required.
@@ -15,7 +23,8 @@ iggy:
 
 # Any keys of config.example.yaml. They override the chart's own. Keep secrets out of
 # this section, because it becomes a ConfigMap. The ports and the termination grace period
-# follow listen, listeners, admin.listen and shutdown_drain, so set those here and not in env.
+# follow listen, listeners, admin.listen, scale_out.listen and shutdown_drain, so set those here
+# and not in env.
 config: {}
 
 # More environment variables, volumes and mounts, for example for TLS certificates.

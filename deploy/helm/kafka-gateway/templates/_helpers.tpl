@@ -7,6 +7,11 @@ app.kubernetes.io/instance: {{ .Release.Name }}
 {{ .Release.Name }}.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}
 {{- end }}
 
+{{/* Not empty if all gateways are active. Values that an upgrade reuses may lack the section. */}}
+{{- define "gateway.scaleOut" -}}
+{{- if (.Values.scaleOut).enabled }}true{{ end }}
+{{- end }}
+
 {{- define "gateway.defaults" -}}
 listen: 0.0.0.0:9092
 advertise: {{ include "gateway.host" . }}
@@ -24,16 +29,54 @@ log:
   format: json
 {{- end }}
 
+{{- define "gateway.scaleOutDefaults" -}}
+advertise: $(POD_NAME).{{ include "gateway.host" . }}
+scale_out:
+  enabled: true
+  secret_file: /run/kafka-gateway/secret
+  listen: 0.0.0.0:9645
+  # Unlike its name, a pod's IP address works as soon as it starts.
+  advertise: $(POD_IP)
+{{- end }}
+
 {{/* The gateway's configuration. A key such as "admin.listen" is merged into its section. */}}
 {{- define "gateway.config" -}}
 {{- $config := include "gateway.defaults" . | fromYaml }}
+{{- if include "gateway.scaleOut" . }}
+  {{- $config = include "gateway.scaleOutDefaults" . | fromYaml | mergeOverwrite $config }}
+{{- end }}
 {{- range $key, $value := deepCopy .Values.config }}
   {{- range splitList "." $key | reverse }}
     {{- $value = dict . $value }}
   {{- end }}
   {{- $config = mergeOverwrite $config $value }}
 {{- end }}
+{{- if and ($config.scale_out).enabled (not (include "gateway.scaleOut" .)) }}
+  {{- fail "set scaleOut.enabled instead of config.scale_out.enabled" }}
+{{- end }}
 {{- toYaml $config }}
+{{- end }}
+
+{{/* The keys that differ between active gateways, as flags, in which Kubernetes expands variables. */}}
+{{- define "gateway.podFlags" -}}
+{{- $config := include "gateway.config" . | fromYaml }}
+{{- if hasKey $config "node_id" }}
+  {{- fail "remove config.node_id: with scaleOut, it is the index of the pod" }}
+{{- end }}
+{{- $addresses := dict "scale_out.advertise" $config.scale_out.advertise }}
+{{- if $config.listen }}
+  {{- $_ := set $addresses "advertise" $config.advertise }}
+{{- end }}
+{{- range $name, $listener := $config.listeners }}
+  {{- $_ := set $addresses (printf "listeners.%s.advertise" $name) $listener.advertise }}
+{{- end -}}
+- --node_id=$(POD_INDEX)
+{{- range $key, $address := $addresses }}
+  {{- if not (toString $address | contains "$(") }}
+    {{- fail (printf "with scaleOut, config.%s must differ between pods; put $(POD_NAME) or $(POD_INDEX) in it" $key) }}
+  {{- end }}
+- {{ printf "--%s=%s" $key $address | quote }}
+{{- end }}
 {{- end }}
 
 {{/* The port of a listener, from a list of its configuration key and its address. */}}
@@ -54,11 +97,19 @@ kafka-{{ $port }}: {{ $port }}
 {{- end }}
 {{- end }}
 
-{{/* The seconds that a shutdown may take: shutdown_drain, 5 s to close files, and a margin of 5 s. */}}
+{{/* The port on which active gateways reach each other. */}}
+{{- define "gateway.peerPort" -}}
+{{- include "gateway.port" (list "scale_out.listen" (include "gateway.config" . | fromYaml).scale_out.listen) }}
+{{- end }}
+
+{{/*
+The seconds that a shutdown may take: shutdown_drain, 5 s to close files, a margin of 5 s, and with
+scaleOut 13 s to hand the partitions over.
+*/}}
 {{- define "gateway.gracePeriod" -}}
 {{- $drain := (include "gateway.config" . | fromYaml).shutdown_drain | toString | lower }}
 {{- $units := dict "ms" 0.001 "milli" 0.001 "s" 1 "m" 60 "h" 3600 "d" 86400 "w" 604800 }}
-{{- $seconds := 10 }}
+{{- $seconds := include "gateway.scaleOut" . | empty | ternary 10 23 }}
 {{- range regexFindAll "[0-9.]+ *(ms|milli|[smhdw])" $drain -1 }}
   {{- $seconds = regexFind "[a-z]+" . | get $units | mulf (regexFind "[0-9.]+" .) | addf $seconds }}
 {{- end }}

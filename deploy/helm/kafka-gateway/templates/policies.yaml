@@ -23,6 +23,12 @@ spec:
         {{- range or (omit (include "gateway.ports" . | fromYaml) "admin") (fail "config has no Kafka listener; set listen or listeners") }}
         - port: {{ . }}
         {{- end }}
+    {{- if include "gateway.scaleOut" . }}
+    - ports: [{port: {{ include "gateway.peerPort" . }}}]
+      from:
+        - podSelector:
+            matchLabels: {{- include "gateway.labels" . | nindent 14 }}
+    {{- end }}
     {{- with .Values.adminPeers }}
     - ports: [{port: admin}]
       from: {{ toJson . }}

@@ -1,14 +1,21 @@
+{{- $scaleOut := include "gateway.scaleOut" . -}}
 apiVersion: apps/v1
-kind: Deployment
+kind: {{ if $scaleOut }}StatefulSet{{ else }}Deployment{{ end }}
 metadata:
   name: {{ .Release.Name }}
   labels: {{- include "gateway.labels" . | nindent 4 }}
 spec:
   replicas: {{ .Values.replicas }}
-  # A new standby gets time to read the journal before an old gateway stops.
+  # A new gateway gets time to read the journal, or to take partitions, before an old one stops.
   minReadySeconds: 10
+  {{- if $scaleOut }}
+  serviceName: {{ .Release.Name }}
+  # No pod waits for another to start. Updates still replace one pod at a time.
+  podManagementPolicy: Parallel
+  {{- else }}
   strategy:
     rollingUpdate: {maxSurge: 1, maxUnavailable: 0}
+  {{- end }}
   selector:
     matchLabels: {{- include "gateway.labels" . | nindent 6 }}
   template:
@@ -36,7 +43,18 @@ spec:
       containers:
         - name: gateway
           image: {{ required "set image to the image that you built from deploy/Dockerfile" .Values.image | quote }}
+          {{- if $scaleOut }}
+          args: {{- include "gateway.podFlags" . | nindent 12 }}
+          {{- end }}
           env:
+            {{- if $scaleOut }}
+            - name: POD_NAME
+              valueFrom: {fieldRef: {fieldPath: metadata.name}}
+            - name: POD_INDEX
+              valueFrom: {fieldRef: {fieldPath: "metadata.labels['apps.kubernetes.io/pod-index']"}}
+            - name: POD_IP
+              valueFrom: {fieldRef: {fieldPath: status.podIP}}
+            {{- end }}
             {{- with .Values.iggy }}
             {{- if eq (empty .credentialsSecret) (empty .tokenSecret) }}
             {{- fail "set either iggy.credentialsSecret to a Secret with a username and a password, or iggy.tokenSecret to a Secret with a token" }}
@@ -57,6 +75,9 @@ spec:
             {{- range $name, $port := include "gateway.ports" . | fromYaml }}
             - {name: {{ $name }}, containerPort: {{ $port }}}
             {{- end }}
+            {{- if $scaleOut }}
+            - {name: peer, containerPort: {{ include "gateway.peerPort" . }}}
+            {{- end }}
           livenessProbe:
             httpGet: {path: /livez, port: admin}
             timeoutSeconds: 5
@@ -73,12 +94,22 @@ spec:
             capabilities: {drop: [ALL]}
           volumeMounts:
             - {name: config, mountPath: /etc/kafka-gateway, readOnly: true}
+            {{- if $scaleOut }}
+            - {name: scale-out, mountPath: /run/kafka-gateway, readOnly: true}
+            {{- end }}
             {{- range .Values.volumeMounts }}
             - {{ toJson . }}
             {{- end }}
       volumes:
         - name: config
           configMap: {name: {{ .Release.Name }}}
+        {{- if $scaleOut }}
+        - name: scale-out
+          secret:
+            secretName: {{ required "set scaleOut.secret to a Secret with at least 32 random bytes in the key secret" .Values.scaleOut.secret | quote }}
+            items: [{key: secret, path: secret}]
+            defaultMode: 288 # 0440, with the group of fsGroup
+        {{- end }}
         {{- range .Values.volumes }}
         - {{ toJson . }}
         {{- end }}
