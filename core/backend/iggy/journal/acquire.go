@@ -86,6 +86,9 @@ func (j *Journal) attempt(ctx context.Context) error {
 		j.log, j.inherited = l, max(j.inherited, l.state.version)
 		claimed := time.Now()
 		if err := j.claim(ctx, l); err != nil {
+			if j.opts.PeerAddress != "" && errors.As(err, new(*OwnedError)) { // a member's lease cannot wait for the replay
+				j.noteOwner(l.state.owner, l.state.lease, claimed)
+			}
 			return err
 		}
 		j.confirmed.Store(&claimed)

@@ -78,6 +78,38 @@ func TestFollowerNamesTheHolder(t *testing.T) {
 	})
 }
 
+// A member has to renew its lease with the winner, however long it takes to read the journal again.
+func TestLoserOfAClaimNamesTheWinnerAtOnce(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := newFakeServer()
+		first := open(t, s.connect(), peerAt("a:1"))
+		slow, claiming, overtaken, claimed := s.connect(), make(chan struct{}), make(chan struct{}), false
+		slow.fault = func(_ int, op string) fault {
+			if op == "send" && !claimed {
+				claimed = true
+				close(claiming)
+				<-overtaken
+			}
+			if op == "stream" && claimed { // the first request of a replay
+				return before
+			}
+			return ok
+		}
+		var follower Follower
+		standBy(t, slow, peerAt("b:1"), func(o *Options) { o.Follower = &follower })
+		require.NoError(t, first.Close())
+		<-claiming
+		winner := open(t, s.connect(), peerAt("c:1"))
+		defer winner.Close()
+		close(overtaken)
+		synctest.Wait()
+		id, address, _ := follower.Holder()
+		require.Equal(t, "c:1", address)
+		require.Equal(t, winner.Holder(), id)
+	})
+}
+
 // A watcher that applies what it gets has the journal's content, whatever the server does.
 func TestWatchFollowsTheContent(t *testing.T) {
 	t.Parallel()
