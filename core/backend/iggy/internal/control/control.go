@@ -193,6 +193,9 @@ func (c *Controller) position(ctx context.Context) (protocol.Position, error) {
 	if err := c.Journal.Current(ctx); err != nil {
 		return 0, fmt.Errorf("%w: %v", backend.ErrNotController, err)
 	}
+	if c.tasks.Context().Err() != nil { // the feed may lack the last commits
+		return 0, backend.ErrNotController
+	}
 	return c.feed.end(), nil
 }
 

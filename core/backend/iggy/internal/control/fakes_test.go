@@ -33,6 +33,8 @@ type fakeJournal struct {
 	// unknown makes every other write report an unknown outcome. Half of those are stored.
 	unknown atomic.Bool
 	writes  atomic.Int64
+	// sending is called once, between the decision of the next write and its effect.
+	sending atomic.Pointer[func()]
 
 	turn    sync.Mutex
 	builder *protocol.Builder
@@ -99,6 +101,11 @@ func (j *fakeJournal) Amend(ctx context.Context, decide func() []journal.Change)
 	}
 	if j.deposed.Load() {
 		return errDeposed
+	}
+	if sending := j.sending.Swap(nil); sending != nil {
+		j.turn.Unlock()
+		(*sending)()
+		j.turn.Lock()
 	}
 	if n := j.writes.Add(1); j.unknown.Load() && n%2 == 0 {
 		if err = backend.ErrOutcomeUnknown; n%4 == 0 {

@@ -63,6 +63,15 @@ func TestConcurrentCommitsAndAmendments(t *testing.T) {
 	require.ErrorIs(t, b.set(t.Context(), metastore.KeyTerm, "12345678"), backend.ErrNotController)
 }
 
+// The mirror never gets such a commit from that controller, so its caller could not read it.
+func TestControllerStopsDuringACommit(t *testing.T) {
+	c, _ := newCluster(t)
+	b := c.add(1)
+	c.journal.sending.Store(new(c.controller.Stop))
+	require.ErrorIs(t, b.set(t.Context(), "key", "v"), backend.ErrOutcomeUnknown)
+	require.Equal(t, "v", get(c.journal, "key"))
+}
+
 func TestDelayedCommit(t *testing.T) {
 	c, _ := newCluster(t)
 	b, d := c.add(1), c.add(2)
