@@ -21,7 +21,8 @@
 //	internal/inspect     checks of the server's configuration
 //	internal/selftest    checks of the server's behavior, in a scratch stream
 //	internal/member      a gateway's lease and its mirror of the journal, among several active ones
-//	internal/control     the controller's leases and assignments
+//	internal/control     the controller's leases and assignments; protocol has the calls and records
+//	internal/placement   which gateway should lead each partition
 //	internal/tasks       background goroutines
 //
 //	client    the exported facade of the driver for Iggy 0.8
