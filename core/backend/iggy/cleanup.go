@@ -97,6 +97,9 @@ func (s *Store) compact(ctx context.Context, c *cleaner.Cleaner) {
 			continue
 		}
 		for _, p := range t.Partitions {
+			if !p.Maintainable() {
+				continue
+			}
 			partitions = append(partitions, cleaner.Partition{
 				ID: p.ID(), Topic: t.Info.Name, Log: p.ForCleaner(),
 				Settings: func() cleaner.Settings {
@@ -129,7 +132,9 @@ func (s *Store) retain(ctx context.Context, e *retention.Enforcer) {
 		}
 		topic.Messages, topic.Bytes = t.Totals()
 		for _, p := range t.Partitions {
-			topic.Partitions[p.ID().Index] = p.ForRetention()
+			if p.Maintainable() {
+				topic.Partitions[p.ID().Index] = p.ForRetention()
+			}
 		}
 		topics = append(topics, topic)
 	}

@@ -9,15 +9,18 @@ import (
 const pageSize = 4096
 
 // FillDisk makes every send fail that does not fit in the last page of its segment.
-func (s *Server) FillDisk() { s.setFull(true) }
+func (s *Server) FillDisk() { s.setFull(true, "") }
+
+// FillDiskExcept is FillDisk for server 0.8, except that the sends to one stream always fit.
+func (s *Server) FillDiskExcept(stream string) { s.setFull(true, stream) }
 
 // FreeDisk undoes FillDisk.
-func (s *Server) FreeDisk() { s.setFull(false) }
+func (s *Server) FreeDisk() { s.setFull(false, "") }
 
-func (s *Server) setFull(full bool) {
+func (s *Server) setFull(full bool, spared string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.full = full
+	s.full, s.spared = full, spared
 }
 
 // failedWrites is what failed sends leave in a partition until the next start.

@@ -160,7 +160,7 @@ func checkMessage(m []byte) (uint64, uint32) {
 
 // append executes a send.
 func (s *Server) append(r *send) uint32 {
-	_, t, status := s.find(r.stream, r.topic)
+	stream, t, status := s.find(r.stream, r.topic)
 	if status != 0 {
 		return status
 	}
@@ -168,7 +168,7 @@ func (s *Server) append(r *send) uint32 {
 	if p == nil {
 		return errPartitionNotFound
 	}
-	return p.write(r.messages, uint64(time.Now().UnixMicro()), s.options.SegmentSize, s.full)
+	return p.write(r.messages, uint64(time.Now().UnixMicro()), s.options.SegmentSize, s.full && stream.name != s.spared)
 }
 
 func randomID() (id [16]byte) {

@@ -57,6 +57,7 @@ type Server struct {
 	life   *life         // nil while it does not run
 	gate   chan struct{} // not nil while it is paused; closed when it goes on
 	full   bool          // the disk
+	spared string        // the stream for which it is never full
 	store
 	state010
 }

@@ -171,6 +171,12 @@ func (a *Assigned) Drain(ctx context.Context, topic uuid.UUID) error {
 	return err
 }
 
+// Maintainable reports whether retention and compaction may use a partition. One of several
+// gateways has to fence it first: an earlier poll could show an end that is stale or unsaved.
+func (p *Partition) Maintainable() bool {
+	return p.env.tenure == nil || p.fencer.ready.Load() && p.notServed() == nil
+}
+
 // refuse fails the queued batches and all later requests of a partition that has a tenure.
 func (p *Partition) refuse(cause error) {
 	p.env.tenure.refuse(cause)

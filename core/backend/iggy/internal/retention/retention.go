@@ -57,7 +57,7 @@ type Topic struct {
 	Messages, Bytes int64
 	// Usage asks the server about each partition.
 	Usage func(ctx context.Context) ([]Usage, error)
-	// Partitions has nil for those that another gateway leads.
+	// Partitions has nil for those that this gateway does not serve.
 	Partitions []Log
 }
 
