@@ -256,7 +256,7 @@ func TestSuspensionMovesWithItsPartition(t *testing.T) {
 	f.balanced(partitions)
 	p := b.leads(partitions)[0]
 	b.insistOn(p, by(1, 0, "a", "b"))
-	server.FillDisk()
+	server.FillDiskExcept(f.cfg.InternalStream)
 	failed := by(1, 2, strings.Repeat("x", 10_000))
 	require.ErrorIs(t, b.appendTo(p, failed, soon).Err, diskguard.ErrUnsaved)
 	server.FreeDisk()
