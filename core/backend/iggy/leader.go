@@ -136,16 +136,17 @@ func (l *leader) applyLocked(topicsChanged bool) error {
 	view := l.member.View()
 	viewChanged := view != l.view.Load()
 	// The leaders show after the logs have their partitions, and before lookups see a new topic.
+	// If Load fails, handOver must not see a release that the logs do not know of.
 	set := func(topics []*catalog.Topic) {
+		if viewChanged {
+			l.reassign(view.Own())
+			select {
+			case l.moved <- struct{}{}: // handOver waits for mu
+			default:
+			}
+		}
 		l.logs.Set(topics, l.assigned)
 		l.view.Store(view)
-	}
-	if viewChanged {
-		l.reassign(view.Own())
-		select {
-		case l.moved <- struct{}{}: // handOver waits for mu
-		default:
-		}
 	}
 	if topicsChanged {
 		return l.topics.Load(set)
