@@ -48,7 +48,7 @@ func (s *scaleOut) limits(ctx context.Context, _ string, put sink) error {
 		return err
 	}
 	begin := l.now()
-	if l.topic, err = freshTopic(ctx, l.bootstrap(), s.partitions); err != nil {
+	if l.topic, err = createTopic(ctx, l.bootstrap(), s.partitions, (*topic).resize); err != nil {
 		return err
 	}
 	l.topic.client.Close()
@@ -79,6 +79,9 @@ func (l *largeDeployment) now() moment { return moment{time.Now(), l.cpu()} }
 // settle reports the time from begin until the partitions are balanced, and until they are writable.
 func (l *largeDeployment) settle(ctx context.Context, event string, begin moment) error {
 	now, err := l.awaitBalance(ctx)
+	for err == nil && len(now.leaders) < l.topic.partitions { // the gateway has not heard of them yet
+		now, err = l.awaitBalance(ctx)
+	}
 	if err != nil {
 		return err
 	}

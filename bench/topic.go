@@ -33,6 +33,11 @@ func newTopicName() string {
 // freshTopic creates a topic and waits until all its partitions have leaders. A broker
 // responds before that, and then loses what is sent with acks=0.
 func freshTopic(ctx context.Context, t *target, partitions int) (*topic, error) {
+	return createTopic(ctx, t, partitions, (*topic).grow)
+}
+
+// createTopic creates a topic in as many steps as it takes, with grow or resize.
+func createTopic(ctx context.Context, t *target, partitions int, step func(*topic, context.Context, int) error) (*topic, error) {
 	cl, err := t.client(kgo.MetadataMinAge(10 * time.Millisecond))
 	if err != nil {
 		return nil, err
@@ -40,7 +45,7 @@ func freshTopic(ctx context.Context, t *target, partitions int) (*topic, error) 
 	created := &topic{name: newTopicName(), client: cl, admin: kadm.NewClient(cl)}
 	created.admin.SetTimeoutMillis(int32(retryTimeout.Milliseconds()))
 	for created.partitions < partitions {
-		if err := created.grow(ctx, min(partitions, created.partitions+partitionsPerRequest)); err != nil {
+		if err := step(created, ctx, min(partitions, created.partitions+partitionsPerRequest)); err != nil {
 			created.drop(ctx)
 			return nil, fmt.Errorf("create a topic with %d partitions: %w", partitions, err)
 		}
@@ -48,8 +53,17 @@ func freshTopic(ctx context.Context, t *target, partitions int) (*topic, error) 
 	return created, nil
 }
 
-// grow creates the topic, or adds partitions to it.
+// grow resizes the topic, and waits until every partition responds.
 func (t *topic) grow(ctx context.Context, partitions int) error {
+	if err := t.resize(ctx, partitions); err != nil {
+		return err
+	}
+	_, err := t.ends(ctx)
+	return err
+}
+
+// resize creates the topic, or adds partitions to it.
+func (t *topic) resize(ctx context.Context, partitions int) error {
 	timedOut := false
 	err := retry(ctx, func() (err error) {
 		if t.partitions == 0 {
@@ -65,11 +79,9 @@ func (t *topic) grow(ctx context.Context, partitions int) error {
 		timedOut = timedOut || errors.Is(err, kerr.RequestTimedOut)
 		return err
 	})
-	if err != nil {
-		return err
+	if err == nil {
+		t.partitions = partitions
 	}
-	t.partitions = partitions
-	_, err = t.ends(ctx)
 	return err
 }
 
