@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -241,6 +242,9 @@ func (m *journalMeter) newRecords() (n uint64, err error) {
 	}
 	m.bytes = 0
 	for _, t := range topics {
+		if !strings.HasPrefix(t.Name, "state-") { // the stream has other topics too
+			continue
+		}
 		n, m.bytes = n+t.MessagesCount-m.records[t.Name], m.bytes+t.Size
 		m.records[t.Name] = t.MessagesCount
 	}
