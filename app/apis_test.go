@@ -9,7 +9,7 @@ import (
 	"go.uber.org/fx"
 
 	"github.com/iggykafka/gateway"
-	"github.com/iggykafka/gateway/internal/test/generated"
+	"github.com/iggykafka/gateway/internal/test/generatedtest"
 )
 
 func TestAPIsWithChecks(t *testing.T) {
@@ -33,5 +33,5 @@ func TestGeneratedChecks(t *testing.T) {
 	require.NoError(t, err)
 	table, err := tableOf(config, []fx.Option{gateway.Plugins()})
 	require.NoError(t, err)
-	generated.Part(t, "../security/authorizer/README.md", "checks", generated.Table(checkRows(table)))
+	generatedtest.Part(t, "../security/authorizer/README.md", "checks", generatedtest.Table(checkRows(table)))
 }

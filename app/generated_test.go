@@ -15,7 +15,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/iggykafka/gateway/internal/test/generated"
+	"github.com/iggykafka/gateway/internal/test/generatedtest"
 	"github.com/iggykafka/gateway/internal/util/config"
 )
 
@@ -24,12 +24,12 @@ import (
 func TestGenerated(t *testing.T) {
 	var docs bytes.Buffer
 	collect(t, &docs, "", reflect.TypeFor[Config]())
-	generated.File(t, "config_docs.txt", docs.String())
+	generatedtest.File(t, "config_docs.txt", docs.String())
 
 	docFile = docs.String()
 	var yaml bytes.Buffer
 	writeExample(&yaml, *defaults())
-	generated.File(t, "../config.example.yaml", yaml.String())
+	generatedtest.File(t, "../config.example.yaml", yaml.String())
 }
 
 // collect writes "key text" for each key of a section, from the comments at

@@ -12,7 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/iggykafka/gateway/app/internal/command"
-	"github.com/iggykafka/gateway/internal/test/generated"
+	"github.com/iggykafka/gateway/internal/test/generatedtest"
 	"github.com/iggykafka/gateway/internal/util/config"
 )
 
@@ -21,8 +21,8 @@ const referencePage = "../docs/reference.md"
 // This runs after TestGenerated, which refreshes the keys' texts.
 func TestGeneratedReferenceOfKeys(t *testing.T) {
 	groups := groupKeys(defaults().tree().Reference())
-	generated.Part(t, referencePage, "common keys", keyTable(groups.common))
-	generated.Part(t, referencePage, "other keys", keyTable(groups.other))
+	generatedtest.Part(t, referencePage, "common keys", keyTable(groups.common))
+	generatedtest.Part(t, referencePage, "other keys", keyTable(groups.other))
 
 	var list strings.Builder
 	for _, k := range groups.advanced {
@@ -32,7 +32,7 @@ func TestGeneratedReferenceOfKeys(t *testing.T) {
 		}
 		list.WriteString(",\n")
 	}
-	generated.Part(t, referencePage, "advanced keys", strings.TrimSuffix(list.String(), ",\n")+".\n")
+	generatedtest.Part(t, referencePage, "advanced keys", strings.TrimSuffix(list.String(), ",\n")+".\n")
 }
 
 var endOfSummary = regexp.MustCompile(` \(default|\. `)
@@ -42,7 +42,7 @@ func keyTable(keys []config.Key) string {
 	for _, k := range keys {
 		rows = append(rows, []string{"`" + k.Name + "`", k.String(), strings.ReplaceAll(endOfSummary.Split(k.Help, 2)[0], "*", `\*`)})
 	}
-	return generated.Table(rows)
+	return generatedtest.Table(rows)
 }
 
 func TestGeneratedReferenceOfCommands(t *testing.T) {
@@ -68,7 +68,7 @@ func TestGeneratedReferenceOfCommands(t *testing.T) {
 		rows = append(rows, []string{"`" + usage + "`", c.Short, strings.Join(flags, " ")})
 	}
 	visit(program{}.commands(t.Context()))
-	generated.Part(t, referencePage, "commands", generated.Table(rows))
+	generatedtest.Part(t, referencePage, "commands", generatedtest.Table(rows))
 }
 
 func TestKeyGroupsNameRealKeys(t *testing.T) {

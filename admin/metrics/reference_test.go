@@ -20,7 +20,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/server"
-	"github.com/iggykafka/gateway/internal/test/generated"
+	"github.com/iggykafka/gateway/internal/test/generatedtest"
 	"github.com/iggykafka/gateway/plugin"
 	"github.com/iggykafka/gateway/security/ssl/ssltest"
 )
@@ -60,7 +60,7 @@ func TestGeneratedReferenceOfMetrics(t *testing.T) {
 		}
 		rows = append(rows, []string{"`" + series + "`", m.help})
 	}
-	generated.Part(t, "../../docs/reference.md", "metrics", generated.Table(rows))
+	generatedtest.Part(t, "../../docs/reference.md", "metrics", generatedtest.Table(rows))
 }
 
 type metric struct {

@@ -50,6 +50,9 @@ func (s *Store) newFakes(changes map[string][]byte) []byte {
 // start together do not each store their own. It does so without users too, because another
 // gateway may have a users file. After a failure, the next change of a credential stores one.
 func (s *Store) shareFakes(ctx context.Context) error {
+	if s.ScramFakeSecret() != nil {
+		return nil
+	}
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
 	if err := s.AlterScramCredentials(ctx, nil); err != nil {

@@ -45,10 +45,11 @@ func (s *remoteStore) WriteMarkers(ctx context.Context, m host.Marker, partition
 // write retires the epoch of every marker that may still arrive.
 func (s *remoteStore) write(ctx context.Context, markers []backend.Marker) []error {
 	errs := s.logs.WriteMarkers(ctx, markers)
-	for i, err := range errs {
+	for i, m := range markers {
+		err := errs[i]
 		refused := unknown(err) || errors.Is(err, backend.ErrUnavailable) || errors.Is(err, backend.ErrCoordinatorFenced)
 		if !marked(err) && !refused || errors.Is(err, backend.ErrOutcomeUnknown) {
-			s.epoch.retire(markers[i].CoordinatorEpoch)
+			s.epoch.retire(m.CoordinatorEpoch)
 		}
 	}
 	return errs

@@ -1,7 +1,7 @@
-// Package generated keeps generated files, and generated parts of Markdown pages, in step with
+// Package generatedtest keeps generated files, and generated parts of Markdown pages, in step with
 // the code. A test computes the text. With the flag -update it is written; without the flag,
 // stale text fails the test.
-package generated
+package generatedtest
 
 import (
 	"flag"
