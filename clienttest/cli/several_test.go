@@ -44,7 +44,7 @@ func asOneBroker(t *testing.T, command, output, expected string) string {
 	text, err := os.ReadFile(filepath.Join("testdata", "several.txt"))
 	require.NoError(t, err)
 	if want, differs := transcript(string(text))[command]; differs {
-		assert.Equal(t, want, output, command)
+		assert.ElementsMatch(t, strings.Split(want, "\n"), strings.Split(output, "\n"), command) // brokers come in any order
 		return transcript(expected)[command]
 	}
 	return ledByOne.ReplaceAllString(output, "Leader: 1 Replicas: 1 Isr: 1 ")
