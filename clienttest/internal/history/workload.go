@@ -3,6 +3,7 @@ package history
 import (
 	"context"
 	"fmt"
+	"runtime/pprof"
 	"strings"
 	"sync"
 	"testing"
@@ -126,7 +127,10 @@ func (w *Workload) StartProducers() {
 // committed a new offset for every partition. Call it to let clients recover from a fault.
 func (w *Workload) AwaitProgress(t testing.TB) {
 	t.Helper()
-	require.NoError(t, w.ProgressWithin(t, recoveryTimeout))
+	if err := w.ProgressWithin(t, recoveryTimeout); err != nil {
+		_ = pprof.Lookup("goroutine").WriteTo(t.Output(), 1) // shows where the clients wait
+		t.Fatal(err)
+	}
 }
 
 // AwaitWrites waits until every partition has acknowledged a new record. Use it while a coordinator is paused,
