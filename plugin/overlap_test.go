@@ -53,7 +53,7 @@ func TestProduceOverlapsOnlyIfEveryLayerOptsIn(t *testing.T) {
 		}}}
 	}
 	ownHandler := func(b backend.Backend) handler.Replacement {
-		return handler.Replacement{Handler: struct{ handler.Handler }{produceapi.New(b)}}
+		return handler.Replacement{Handler: struct{ handler.Handler }{produceapi.NewHandler(produceapi.Params{Store: b})}}
 	}
 	type options = []gatewaytest.Option
 	for name, test := range map[string]struct {
@@ -192,8 +192,8 @@ func TestNoBatchOvertakesARefusedOneInProgress(t *testing.T) {
 			if middleware == nil {
 				p.store.outage <- struct{}{}
 			}
-			outOfOrder := kerr.OutOfOrderSequenceNumber
-			require.Equal(t, []error{kerr.NotLeaderForPartition, outOfOrder, outOfOrder}, p.overlap(topics, 0, 1, 2))
+			postponed := kerr.NotEnoughReplicas
+			require.Equal(t, []error{kerr.NotLeaderForPartition, postponed, postponed}, p.overlap(topics, 0, 1, 2))
 			require.Equal(t, make([]error, 5), p.overlap(topics, 0, 1, 2, 3, 4), "the retries")
 		})
 	}

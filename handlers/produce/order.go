@@ -22,6 +22,10 @@ import (
 // first batch gets a retriable error and the next one in flight is stored, the first can never
 // be stored, and librdkafka reports it as delivered. So no batch may overtake a refused one.
 //
+// A batch that is out of order only for that reason gets a retriable error too. After
+// OUT_OF_ORDER_SEQUENCE_NUMBER, librdkafka raises its epoch for all partitions, and every batch
+// whose outcome it does not know is then stored a second time.
+//
 // The reverse holds after a transaction in which a batch was rejected for good. librdkafka and
 // Sarama abort it and continue with the next sequence, so the partition has to accept that gap.
 //
@@ -102,7 +106,8 @@ func (o order) observe(
 	return resp, err
 }
 
-// note updates the table with the results of batches. An error closes the connection.
+// note updates the table with the results of batches, and makes the errors of those that have to
+// wait for an earlier one retriable. An error closes the connection.
 func (o order) note(batches []sent, resp *kmsg.ProduceResponse) error {
 	type partition struct {
 		topic   string
@@ -118,12 +123,25 @@ func (o order) note(batches []sent, resp *kmsg.ProduceResponse) error {
 	for _, t := range resp.Topics {
 		for i := range t.Partitions {
 			p := &t.Partitions[i]
-			if b := byPartition[partition{t.Topic, t.TopicID, p.Partition}]; b != nil && !o.noteResult(b, p.ErrorCode) {
+			b := byPartition[partition{t.Topic, t.TopicID, p.Partition}]
+			if b == nil {
+				continue
+			}
+			if p.ErrorCode == kerr.OutOfOrderSequenceNumber.Code && o.postpone(b) {
+				p.ErrorCode, p.ErrorMessage = kerr.NotEnoughReplicas.Code, kmsg.StringPtr("An earlier batch was not stored, and must be sent again first.")
+			}
+			if !o.noteResult(b, p.ErrorCode) {
 				err = &handler.Refusal{Err: errTooManyRefusals}
 			}
 		}
 	}
 	return err
+}
+
+// postpone is [unstored.postpone] for a batch.
+func (o order) postpone(b *sent) (postponed bool) {
+	o.refusals.update(b.key, func(u *unstored) { postponed = u.postpone(b.span) })
+	return postponed
 }
 
 // noteResult reports false if the table has no space for a batch that must be sent again.

@@ -56,7 +56,7 @@ func TestNoBatchOvertakesARefusedOne(t *testing.T) {
 		return step{epoch, sequence, backend.ErrUnavailable, kerr.NotLeaderForPartition}
 	}
 	blocked := func(epoch int16, sequence int32) step {
-		return step{epoch, sequence, nil, kerr.OutOfOrderSequenceNumber}
+		return step{epoch, sequence, nil, kerr.NotEnoughReplicas}
 	}
 	stored := func(epoch int16, sequence int32) step { return step{epoch, sequence, nil, nil} }
 	for name, steps := range map[string][]step{
@@ -67,6 +67,7 @@ func TestNoBatchOvertakesARefusedOne(t *testing.T) {
 		"across the wraparound":      {refused(0, math.MaxInt32), blocked(0, 0)},
 		"after an unknown outcome":   {{0, 0, backend.ErrOutcomeUnknown, kerr.RequestTimedOut}, blocked(0, 1)},
 		"after a storage error":      {{0, 0, backend.ErrStorage, kerr.KafkaStorageError}, blocked(0, 1)},
+		"the producer has given up":  {refused(0, 0), blocked(0, 1), blocked(0, 2), {0, 1, nil, kerr.OutOfOrderSequenceNumber}},
 		"not after a final error":    {refused(0, 0), {0, 0, backend.ErrTooLarge, kerr.MessageTooLarge}, stored(0, 1)},
 	} {
 		s := newFlaky()
@@ -90,9 +91,28 @@ func TestRefusalConcernsOnlyAnUnknownProducer(t *testing.T) {
 	s.describeErr = backend.ErrUnavailable
 	require.Equal(t, kerr.NotLeaderForPartition, sendAs(t, h, "a", 7, 0, 1))
 	s.describeErr = nil
-	require.Equal(t, kerr.OutOfOrderSequenceNumber, sendAs(t, h, "a", 7, 0, 1))
+	require.Equal(t, kerr.NotEnoughReplicas, sendAs(t, h, "a", 7, 0, 1))
 	s.known = []backend.ProducerState{{ID: 7, LastSequence: 8}}
 	require.NoError(t, sendAs(t, h, "a", 7, 0, 9), "the refused batch was a late copy")
+}
+
+// OUT_OF_ORDER_SEQUENCE_NUMBER would make librdkafka duplicate the unanswered batches of other partitions.
+func TestKnownProducerRetriesBehindARefusedBatch(t *testing.T) {
+	s := newFlaky()
+	s.known = []backend.ProducerState{{ID: 7}}
+	h := produce.NewHandler(produce.Params{Store: s})
+	send := func(sequence int32, store error) error {
+		s.err = store
+		return sendAs(t, h, "a", 7, 0, sequence)
+	}
+	require.Equal(t, kerr.OutOfOrderSequenceNumber, send(2, backend.ErrOutOfOrderSequence), "nothing explains the gap")
+	// Another gateway stores sequences 1 to 8 after the first two failures.
+	for _, first := range []int32{1, 1, 9, 9} {
+		require.Equal(t, kerr.NotLeaderForPartition, send(first, backend.ErrNotLeader))
+		require.Equal(t, kerr.NotEnoughReplicas, send(first+1, backend.ErrOutOfOrderSequence))
+		require.Equal(t, kerr.NotEnoughReplicas, send(first+2, backend.ErrOutOfOrderSequence))
+	}
+	require.Equal(t, kerr.OutOfOrderSequenceNumber, send(10, backend.ErrOutOfOrderSequence), "the producer has given sequence 9 up")
 }
 
 func TestRefusalsAreBounded(t *testing.T) {
@@ -105,13 +125,13 @@ func TestRefusalsAreBounded(t *testing.T) {
 			require.Equal(t, kerr.NotLeaderForPartition, sendAs(t, h, "a", id, 0, 0))
 		}
 		require.ErrorAs(t, sendAs(t, h, "a", 2, 0, 0), new(*handler.Refusal), "a full table closes the connection")
-		require.Equal(t, kerr.OutOfOrderSequenceNumber, sendAs(t, h, "a", 0, 0, 1), "and forgets nobody")
+		require.Equal(t, kerr.NotEnoughReplicas, sendAs(t, h, "a", 0, 0, 1), "and forgets nobody")
 
 		time.Sleep(6 * time.Minute)
 		require.Equal(t, kerr.NotLeaderForPartition, sendAs(t, h, "a", 2, 0, 0))
 		s.err = nil
 		time.Sleep(time.Hour)
-		require.Equal(t, kerr.OutOfOrderSequenceNumber, sendAs(t, h, "a", 2, 0, 1))
+		require.Equal(t, kerr.NotEnoughReplicas, sendAs(t, h, "a", 2, 0, 1))
 		time.Sleep(time.Second)
 		require.NoError(t, sendAs(t, h, "a", 2, 0, 1), "the producer has expired")
 	})

@@ -8,7 +8,7 @@ import (
 )
 
 const (
-	// maxRefusals bounds the table, at about 180 bytes for each entry.
+	// maxRefusals bounds the table, at about 200 bytes for each entry.
 	maxRefusals = 100_000
 	// A full table gives up entries of this age. Their producers' requests in flight have
 	// long been handled, because an append takes at most [longest].
@@ -57,6 +57,8 @@ func (r refusal) exists() bool { return !r.at.IsZero() }
 type unstored struct {
 	// retry is the lowest batch that got a retriable error.
 	retry refusal
+	// postponed is the highest batch that has been told to wait, since an earlier one last failed.
+	postponed span
 	// rejected is the latest run of transactional batches that got an error that is not retriable.
 	rejected refusal
 }
@@ -78,8 +80,20 @@ func (u *unstored) stored(s span) {
 // mustRetry notes a retriable error.
 func (u *unstored) mustRetry(s span, now time.Time) {
 	if !u.retry.exists() || s.epoch >= u.retry.epoch && !s.after(u.retry.span) {
-		u.retry = refusal{s, now}
+		u.retry, u.postponed = refusal{s, now}, s
+	} else if u.postponed.after(s) { // another gateway may have stored the lowest meanwhile
+		u.postponed = s
 	}
+}
+
+// postpone reports whether a batch that is out of order should wait for the retry of an earlier
+// one. It does so once: a producer that repeats it without that retry has given the earlier one up.
+func (u *unstored) postpone(s span) bool {
+	if !u.retry.exists() || !s.after(u.postponed) {
+		return false
+	}
+	u.postponed = s
+	return true
 }
 
 // abandoned notes that a batch will not be sent again.

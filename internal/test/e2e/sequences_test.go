@@ -110,7 +110,7 @@ func TestNoBatchOvertakesOneThatMiddlewareRefused(t *testing.T) {
 	t.Parallel()
 	eachSequencer(t, nil, func(_ *testing.T, s sequencer) {
 		s.send(0, "a", kerr.NotEnoughReplicas)
-		s.send(1, "b", kerr.OutOfOrderSequenceNumber)
+		s.send(1, "b", kerr.NotEnoughReplicas)
 		s.send(0, "a", nil)
 		s.send(1, "b", nil)
 
@@ -124,7 +124,7 @@ func TestRefusedBatchDoesNotFailTheNextTransaction(t *testing.T) {
 	eachSequencer(t, new("id"), func(_ *testing.T, s sequencer) {
 		s.aborted(func() {
 			s.send(0, "a", kerr.NotEnoughReplicas)
-			s.send(1, "b", kerr.OutOfOrderSequenceNumber)
+			s.send(1, "b", kerr.NotEnoughReplicas)
 		})
 		s.aborted(func() {
 			s.send(2, "c", nil)
@@ -139,7 +139,7 @@ func TestRefusedBatchDoesNotFailTheNextTransaction(t *testing.T) {
 		})
 		s.aborted(func() { // this time the producer uses the rejected sequence again
 			s.send(6, "f", kerr.NotEnoughReplicas)
-			s.send(7, "g", kerr.OutOfOrderSequenceNumber)
+			s.send(7, "g", kerr.NotEnoughReplicas)
 			s.send(6, "f", nil)
 			s.send(7, "g", kerr.NotEnoughReplicas)
 		})

@@ -32,7 +32,7 @@ func TestLeaseCountsFromItsRequest(t *testing.T) {
 
 		time.Sleep(13*time.Second - 1)
 		require.NoError(t, l.current(t.Context()))
-		time.Sleep(1)
+		time.Sleep(time.Nanosecond)
 		require.ErrorIs(t, l.extend(time.Now()), backend.ErrUnavailable, "90% have passed")
 		require.ErrorIs(t, l.current(t.Context()), backend.ErrUnavailable)
 	})

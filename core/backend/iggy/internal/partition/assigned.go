@@ -114,7 +114,6 @@ func (a *Assigned) FenceAcquired(ctx context.Context) {
 			return
 		case <-a.acquired:
 			a.mu.Lock() // Set has published them
-			//lint:ignore SA2001 the lock is a barrier
 			a.mu.Unlock()
 			a.FenceAll(ctx)
 		}
