@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/iggykafka/gateway/clienttest"
+	"github.com/iggykafka/gateway/clienttest/internal/several"
 )
 
 func TestPlatformatic(t *testing.T) {
@@ -23,6 +24,9 @@ func platformatic(t *testing.T) clienttest.Traits {
 	traits := clienttest.Traits{Lacks: map[string]string{}}
 	if !nodeHasZstd(t) {
 		traits.Lacks["zstd"] = "it takes zstd from Node.js, which has it since 22.15"
+	}
+	if several.Count(t) > 1 {
+		traits.Lacks["restart"] = "it repeats a fetch at the former leader, and then ends the stream with an error"
 	}
 	return traits
 }
