@@ -3,6 +3,7 @@ package clienttest
 import (
 	"io"
 	"log"
+	"strings"
 	"testing"
 
 	"go.uber.org/goleak"
@@ -27,7 +28,8 @@ type Storage struct {
 	// address, token and stream are for an Iggy server.
 	address, token, stream string
 	// others are the addresses of the gateways that run beside the one that a test knows; see package several.
-	others []string
+	// They are separated by spaces, which keeps Storage comparable.
+	others string
 }
 
 // EachStorage runs a test, as subtests and at the same time, for each place that a gateway can keep records in:
@@ -60,13 +62,13 @@ func localStorage(t testing.TB) Storage {
 
 func fakeStorage(t testing.TB) Storage {
 	server := iggytest.StandIn(t)
-	return Storage{Name: iggy, address: server.Address(), token: iggytest.Token(t, server), stream: "kafka", others: several.Reserve(t)}
+	return Storage{Name: iggy, address: server.Address(), token: iggytest.Token(t, server), stream: "kafka", others: reserveOthers(t)}
 }
 
 // IggyStorage returns new streams in the package's shared real server of a version, or skips the test.
 func IggyStorage(t *testing.T, version iggytest.Version) Storage {
 	server := iggytest.SharedAt(t, version)
-	return Storage{Name: iggy, address: server.Address(), token: iggytest.Token(t, server), stream: server.Stream(), others: several.Reserve(t)}
+	return Storage{Name: iggy, address: server.Address(), token: iggytest.Token(t, server), stream: server.Stream(), others: reserveOthers(t)}
 }
 
 // KeepsBatches says that record batches are stored as their producers made them, compression and producer id
@@ -75,12 +77,14 @@ func (s Storage) KeepsBatches() bool { return s.Name != iggy }
 
 // Others returns the addresses of the gateways that run beside the one that a test knows, in the order of their
 // node IDs. There are none unless KAFKA_GATEWAY_TEST_GATEWAYS asks for them.
-func (s Storage) Others() []string { return s.others }
+func (s Storage) Others() []string { return strings.Fields(s.others) }
+
+func reserveOthers(t testing.TB) string { return strings.Join(several.Reserve(t), " ") }
 
 // Lasting returns the same kind of storage, empty, in a place that outlives the gateway.
 func (s Storage) Lasting(t *testing.T) Storage {
 	if s.Name == iggy {
-		s.stream, s.others = iggytest.UniqueStream(t), several.Reserve(t)
+		s.stream, s.others = iggytest.UniqueStream(t), reserveOthers(t)
 	} else {
 		s.folder = t.TempDir()
 	}

@@ -53,5 +53,5 @@ func (s Storage) Start(t testing.TB, changes ...func(*app.Config)) string {
 // startWith runs a gateway and the others beside it, and returns its address.
 func (s Storage) startWith(t testing.TB, opts ...gatewaytest.Option) string {
 	t.Helper()
-	return several.Start(t, s.others, append([]gatewaytest.Option{s.Option()}, opts...)...)
+	return several.Start(t, s.Others(), append([]gatewaytest.Option{s.Option()}, opts...)...)
 }

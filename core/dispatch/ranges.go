@@ -4,7 +4,7 @@ import (
 	"encoding/binary"
 
 	"github.com/iggykafka/gateway/core/handler"
-	"github.com/iggykafka/gateway/internal/util/filerange"
+	"github.com/iggykafka/gateway/internal/filerange"
 )
 
 // rangeHandler is a handler with a variant whose responses may refer to files.

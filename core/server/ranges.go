@@ -4,7 +4,7 @@ import (
 	"net"
 
 	"github.com/iggykafka/gateway/core/dispatch"
-	"github.com/iggykafka/gateway/internal/util/filerange"
+	"github.com/iggykafka/gateway/internal/filerange"
 )
 
 // sendsRanges reports whether the kernel can send parts of files to the connection.

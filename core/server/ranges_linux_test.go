@@ -11,7 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/iggykafka/gateway/core/guard"
-	"github.com/iggykafka/gateway/internal/util/filerange"
+	"github.com/iggykafka/gateway/internal/filerange"
 )
 
 // rangeSocket returns a socket, its client, and a range that exceeds their buffers.

@@ -27,9 +27,9 @@ import (
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/security"
 	"github.com/iggykafka/gateway/core/settings"
-	"github.com/iggykafka/gateway/internal/common/rangelog"
 	"github.com/iggykafka/gateway/internal/common/topology"
 	"github.com/iggykafka/gateway/internal/common/txnapi"
+	"github.com/iggykafka/gateway/internal/filerange/rangelog"
 )
 
 // Store is what the handler needs of a backend.

@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/iggykafka/gateway/core/handler"
-	"github.com/iggykafka/gateway/internal/util/filerange"
+	"github.com/iggykafka/gateway/internal/filerange"
 )
 
 // WithRanges is for the dispatcher, which uses the result on plaintext connections.

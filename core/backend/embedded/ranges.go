@@ -8,8 +8,8 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/iggykafka/gateway/core/record"
-	"github.com/iggykafka/gateway/internal/common/rangelog"
-	"github.com/iggykafka/gateway/internal/util/filerange"
+	"github.com/iggykafka/gateway/internal/filerange"
+	"github.com/iggykafka/gateway/internal/filerange/rangelog"
 )
 
 const (

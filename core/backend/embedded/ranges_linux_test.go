@@ -14,8 +14,8 @@ import (
 	"github.com/iggykafka/gateway/core/backend/embedded"
 	"github.com/iggykafka/gateway/core/backend/embedded/embeddedtest"
 	"github.com/iggykafka/gateway/core/record/recordtest"
-	"github.com/iggykafka/gateway/internal/common/rangelog"
-	"github.com/iggykafka/gateway/internal/util/filerange"
+	"github.com/iggykafka/gateway/internal/filerange"
+	"github.com/iggykafka/gateway/internal/filerange/rangelog"
 )
 
 // rangeStore is a store on disk with one topic. Partition 0 has ten batches of two records.

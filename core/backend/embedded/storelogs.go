@@ -10,8 +10,8 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/watch"
 	"github.com/iggykafka/gateway/core/record"
-	"github.com/iggykafka/gateway/internal/common/rangelog"
-	"github.com/iggykafka/gateway/internal/util/filerange"
+	"github.com/iggykafka/gateway/internal/filerange"
+	"github.com/iggykafka/gateway/internal/filerange/rangelog"
 )
 
 var (

@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/iggykafka/gateway/core/backend"
-	"github.com/iggykafka/gateway/internal/common/rangelog"
+	"github.com/iggykafka/gateway/internal/filerange/rangelog"
 )
 
 // RangeReader is for the gateway's Fetch handler. A range is measured as a Read.

@@ -2,7 +2,7 @@ package offsetsview
 
 import (
 	"github.com/iggykafka/gateway/core/backend"
-	"github.com/iggykafka/gateway/internal/common/rangelog"
+	"github.com/iggykafka/gateway/internal/filerange/rangelog"
 )
 
 // RangeReader implements rangelog.Provider. The inner backend does not know the view's

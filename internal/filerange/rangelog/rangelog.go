@@ -7,7 +7,7 @@ import (
 	"context"
 
 	"github.com/iggykafka/gateway/core/backend"
-	"github.com/iggykafka/gateway/internal/util/filerange"
+	"github.com/iggykafka/gateway/internal/filerange"
 )
 
 // Batches are whole record batches in a file. The receiver closes the range.
