@@ -52,7 +52,7 @@ func (s *scaleOut) Collect(out chan<- prometheus.Metric) {
 	} else {
 		out <- gauge(s.controller, 0)
 	}
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
 	defer cancel()
 	topics, err := s.store.AllTopics(ctx)
 	if err != nil {

@@ -171,7 +171,7 @@ func storeThatHangs(t *testing.T) {
 	s := opened(f, DefaultConfig())
 	began := time.Now()
 	require.Equal(t, []string{"a/0/orders 99"}, scrape(t, s, "consumer_lag_records"))
-	require.Equal(t, patience, time.Since(began))
+	require.Equal(t, storeTimeout, time.Since(began))
 	require.Equal(t, []string{"1"}, scrape(t, s, "consumer_lag_omitted_groups"))
 	require.Equal(t, []string{"1"}, scrape(t, s, "store_look_errors_total"))
 	require.Equal(t, []string{"1000"}, scrape(t, s, "log_dir_bytes"))

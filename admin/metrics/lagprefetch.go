@@ -10,7 +10,7 @@ import (
 )
 
 // leaderTimeout leaves a part of a scan's time for what follows the log ends.
-const leaderTimeout = patience * 3 / 4
+const leaderTimeout = storeTimeout * 3 / 4
 
 // prefetched is a store that has read the offsets of groups, and the bounds of their partitions
 // from all leaders at once.

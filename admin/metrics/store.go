@@ -13,9 +13,9 @@ import (
 	"github.com/iggykafka/gateway/admin/internal/gate"
 )
 
-// patience bounds one look at the store: an Iggy server may be far away. What it
+// storeTimeout bounds one look at the store: an Iggy server may be far away. What it
 // has not found by then is left out.
-const patience = 2 * time.Second
+const storeTimeout = 2 * time.Second
 
 // stored shows what only a look at the store tells: topics, the place on its
 // disk, and lag. Scrapes within the interval share one look. Between start and
@@ -114,7 +114,7 @@ func (s *stored) look() (found, int, bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.last.at.IsZero() || time.Since(s.last.at) >= s.config.LagInterval {
-		ctx, cancel := context.WithTimeout(ctx, patience)
+		ctx, cancel := context.WithTimeout(ctx, storeTimeout)
 		defer cancel()
 		s.last = find(ctx, s.store, s.shares, s.config.LagSeriesMax)
 		if s.last.err != nil {

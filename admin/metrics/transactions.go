@@ -52,7 +52,7 @@ func (t *transactions) Collect(out chan<- prometheus.Metric) {
 		return
 	}
 	defer leave()
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
 	defer cancel()
 	if all, code := t.coordinator.List(ctx); code == transaction.None {
 		t.collectStates(out, all)

@@ -330,13 +330,13 @@ func TestMemberWithoutAControllerLosesItsLease(t *testing.T) {
 func TestRefusedGatewayDoesNotTryAgain(t *testing.T) {
 	f := fakeFleet(t)
 	f.add(1)
-	stranger, err := peer.New([]byte(strings.Repeat("x", peer.MinSecret)), zap.NewNop())
+	otherSecret, err := peer.New([]byte(strings.Repeat("x", peer.MinSecret)), zap.NewNop())
 	require.NoError(t, err)
-	defer stranger.Close()
-	require.NoError(t, stranger.Listen("127.0.0.1:0", nil))
+	defer otherSecret.Close()
+	require.NoError(t, otherSecret.Listen("127.0.0.1:0", nil))
 	for want, n := range map[error]*node{
 		protocol.ErrDuplicate: f.prepare(1),
-		peer.ErrSecret:        f.prepare(2, func(opts *Options) { opts.ScaleOut.Peers = stranger }),
+		peer.ErrSecret:        f.prepare(2, func(opts *Options) { opts.ScaleOut.Peers = otherSecret }),
 	} {
 		require.ErrorIs(t, n.store.Start(f.limited()), want)
 		require.False(t, n.store.LeaseLost())

@@ -94,10 +94,10 @@ func TestShortSecret(t *testing.T) {
 }
 
 func TestOtherSecretIsRefused(t *testing.T) {
-	stranger, err := peer.New([]byte(strings.Repeat("x", peer.MinSecret)), zap.NewNop())
+	otherSecret, err := peer.New([]byte(strings.Repeat("x", peer.MinSecret)), zap.NewNop())
 	require.NoError(t, err)
-	defer stranger.Close()
-	_, err = ping.Call(t.Context(), stranger, guarded(t).Address(), peer.Empty{})
+	defer otherSecret.Close()
+	_, err = ping.Call(t.Context(), otherSecret, guarded(t).Address(), peer.Empty{})
 	require.ErrorIs(t, err, peer.ErrSecret)
 	require.ErrorIs(t, err, peer.ErrNotSent)
 }
