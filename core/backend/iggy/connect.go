@@ -13,7 +13,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/clientdriver"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/detect"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/v08"
-	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/v09"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/vsr"
 )
 
 // protocolAuto is the default of iggy.protocol. An empty value means the same.
@@ -36,7 +36,7 @@ func dial(ctx context.Context, cfg Config, opts Options) (d driver.Driver, err e
 	deps := driver.Options{Log: opts.Log, Metrics: opts.Metrics, PriorityStream: cfg.InternalStream, Protocol: protocol}
 	switch addresses := cfg.Addresses(); {
 	case protocol != driver.Protocol08:
-		d, err = v09.New(cfg.Config, deps)
+		d, err = vsr.New(cfg.Config, deps)
 	case len(addresses) != 1:
 		err = &driver.ConfigError{Key: "iggy.address", Cause: errors.New("there are no clusters of Iggy 0.8, so give only one address")}
 	default:

@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
-	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/internal/v09test"
+	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/internal/vsrtest"
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/wiretest"
 )
 
@@ -24,7 +24,7 @@ func agree010(t *testing.T, test func(t *testing.T, server iggytest.Server)) {
 }
 
 func dial010(t *testing.T, server iggytest.Addressed) peer09 {
-	return peer09{t, v09test.NewConnAt(dial(t, server.Address()), v09test.Protocol010)}
+	return peer09{t, vsrtest.NewConnAt(dial(t, server.Address()), vsrtest.Protocol010)}
 }
 
 func login010(t *testing.T, server iggytest.Addressed) peer09 {
@@ -34,34 +34,34 @@ func login010(t *testing.T, server iggytest.Addressed) peer09 {
 }
 
 // withTopic logs in, and creates and routes the topic s/t.
-func withTopic(t *testing.T, server iggytest.Addressed, options v09test.Options) peer09 {
+func withTopic(t *testing.T, server iggytest.Addressed, options vsrtest.Options) peer09 {
 	p := login010(t, server)
 	require.Zero(t, p.createTopic("t", options).Status)
 	require.Len(t, p.route(0).Body, 25)
 	return p
 }
 
-func (p peer09) must(reply v09test.Reply, err error) v09test.Reply {
+func (p peer09) must(reply vsrtest.Reply, err error) vsrtest.Reply {
 	p.t.Helper()
 	require.NoError(p.t, err)
 	return reply
 }
 
-func (p peer09) route(partition uint32) v09test.Reply {
+func (p peer09) route(partition uint32) vsrtest.Reply {
 	p.t.Helper()
 	return p.must(p.Route(le.AppendUint32(names("s", "t"), partition)))
 }
 
 // rebind attaches a new connection to the session.
-func (p peer09) rebind(server iggytest.Addressed) (peer09, v09test.Reply) {
+func (p peer09) rebind(server iggytest.Addressed) (peer09, vsrtest.Reply) {
 	p.t.Helper()
 	other := dial010(p.t, server)
 	return other, p.must(other.Bind(p.Conn))
 }
 
-func (p peer09) trySend(partition uint32) v09test.Reply {
+func (p peer09) trySend(partition uint32) vsrtest.Reply {
 	p.t.Helper()
-	return p.call(wiretest.SendMessages, v09test.SendBody("s", "t", partition, messages("x")...))
+	return p.call(wiretest.SendMessages, vsrtest.SendBody("s", "t", partition, messages("x")...))
 }
 
 func pollFrom(offset uint64) []byte {
@@ -74,10 +74,10 @@ func waitingPoll(offset uint64, wait time.Duration, maxBytes uint32) []byte {
 }
 
 // offsets returns those of the messages in the reply to a poll.
-func (p peer09) offsets(reply v09test.Reply) (offsets []uint64) {
+func (p peer09) offsets(reply vsrtest.Reply) (offsets []uint64) {
 	p.t.Helper()
 	require.Zero(p.t, reply.Status)
-	found, err := v09test.ParseBatches(reply.Body[40:])
+	found, err := vsrtest.ParseBatches(reply.Body[40:])
 	require.NoError(p.t, err)
 	for _, m := range found {
 		offsets = append(offsets, m.Offset)
@@ -85,13 +85,13 @@ func (p peer09) offsets(reply v09test.Reply) (offsets []uint64) {
 	return offsets
 }
 
-var persisted = v09test.Options{v09test.Durability: v09test.Text("persisted")}
+var persisted = vsrtest.Options{vsrtest.Durability: vsrtest.Text("persisted")}
 
 func TestAgree010AcceptsOneProtocol(t *testing.T) {
 	agree010(t, func(t *testing.T, server iggytest.Server) {
-		for _, protocol := range []uint32{1, v09test.Protocol, v09test.Protocol010 - 1, v09test.Protocol010 + 1} {
+		for _, protocol := range []uint32{1, vsrtest.Protocol, vsrtest.Protocol010 - 1, vsrtest.Protocol010 + 1} {
 			p := dial010(t, server)
-			want := v09test.Reply{Evicted: v09test.IncompatibleProtocol, MinProtocol: v09test.Protocol010, MaxProtocol: v09test.Protocol010}
+			want := vsrtest.Reply{Evicted: vsrtest.IncompatibleProtocol, MinProtocol: vsrtest.Protocol010, MaxProtocol: vsrtest.Protocol010}
 			require.Equal(t, want, p.must(p.Register(protocol)))
 		}
 	})
@@ -151,23 +151,23 @@ func TestAgree010RecreatedPartitionHasAnotherIncarnation(t *testing.T) {
 func TestAgree010WaitingPoll(t *testing.T) {
 	agree010(t, func(t *testing.T, server iggytest.Server) {
 		p := withTopic(t, server, nil)
-		require.Empty(t, p.offsets(p.call(v09test.WaitingPoll, waitingPoll(0, time.Millisecond, 1<<20))))
+		require.Empty(t, p.offsets(p.call(vsrtest.WaitingPoll, waitingPoll(0, time.Millisecond, 1<<20))))
 
-		canceled, waiting := p.Next(v09test.WaitingPoll, waitingPoll(0, time.Minute, 1<<20)), p.Next(v09test.WaitingPoll, waitingPoll(0, time.Minute, 1<<20))
-		cancel := v09test.Request{Client: canceled.Client, Session: canceled.Session, Number: canceled.Number, Code: v09test.CancelWait}
+		canceled, waiting := p.Next(vsrtest.WaitingPoll, waitingPoll(0, time.Minute, 1<<20)), p.Next(vsrtest.WaitingPoll, waitingPoll(0, time.Minute, 1<<20))
+		cancel := vsrtest.Request{Client: canceled.Client, Session: canceled.Session, Number: canceled.Number, Code: vsrtest.CancelWait}
 		_, err := p.Write(slices.Concat(canceled.Bytes(), waiting.Bytes(), cancel.Bytes()))
 		require.NoError(t, err)
 		require.Zero(t, p.call(wiretest.Ping, nil).Status, "a waiting poll does not hold up its connection")
 		writer, _ := p.rebind(server)
 		large := strings.Repeat("x", 1000)
 		writer.send(large, large, large)
-		require.Equal(t, []uint64{0, 1, 2}, p.offsets(p.must(v09test.ReadReply(p, waiting))))
+		require.Equal(t, []uint64{0, 1, 2}, p.offsets(p.must(vsrtest.ReadReply(p, waiting))))
 
 		const two = 40 + 256 + 2*1048
-		require.Equal(t, []uint64{1, 2}, p.offsets(p.call(v09test.WaitingPoll, waitingPoll(1, 0, two))))
-		require.Equal(t, []uint64{1}, p.offsets(p.call(v09test.WaitingPoll, waitingPoll(1, 0, two-1))))
-		require.Equal(t, []uint64{1}, p.offsets(p.call(v09test.WaitingPoll, waitingPoll(1, 0, 344))))
-		require.NotZero(t, p.call(v09test.WaitingPoll, waitingPoll(1, 0, 343)).Status)
+		require.Equal(t, []uint64{1, 2}, p.offsets(p.call(vsrtest.WaitingPoll, waitingPoll(1, 0, two))))
+		require.Equal(t, []uint64{1}, p.offsets(p.call(vsrtest.WaitingPoll, waitingPoll(1, 0, two-1))))
+		require.Equal(t, []uint64{1}, p.offsets(p.call(vsrtest.WaitingPoll, waitingPoll(1, 0, 344))))
+		require.NotZero(t, p.call(vsrtest.WaitingPoll, waitingPoll(1, 0, 343)).Status)
 	})
 }
 
@@ -181,13 +181,13 @@ func TestAgree010FetchHasAStatusForEachPartition(t *testing.T) {
 			body = le.AppendUint64(append(le.AppendUint32(body, partition), wiretest.ByOffset), 1)
 			body = le.AppendUint64(le.AppendUint64(le.AppendUint32(body, 1<<20), p.Last.Incarnation), 0)
 		}
-		reply := p.call(v09test.Fetch, body).Body
+		reply := p.call(vsrtest.Fetch, body).Body
 		require.EqualValues(t, 2, le.Uint32(reply))
 		served, missing := reply[4:], reply[4+56:]
 		require.Zero(t, le.Uint32(served[4:]))
 		require.EqualValues(t, 2, le.Uint64(served[44:]), "next offset")
 		require.EqualValues(t, 3007, le.Uint32(missing[4:]))
-		found, err := v09test.ParseBatches(missing[56:])
+		found, err := vsrtest.ParseBatches(missing[56:])
 		require.NoError(t, err)
 		require.Len(t, found, 1)
 		require.Equal(t, "b", string(found[0].Payload))
@@ -202,7 +202,7 @@ func TestAgree010ProducerSections(t *testing.T) {
 			sequence, status uint32
 			base             uint64
 		}{{1, 2, 94, 0}, {1, 0, 0, 0}, {1, 2, 0, 2}, {1, 0, 0, 0}, {1, 5, 92, 0}, {2, 0, 0, 4}, {1, 4, 93, 0}} {
-			batch := v09test.Batch{Producer: &v09test.Producer{ID: 7, Epoch: step.epoch, Sequence: step.sequence}}
+			batch := vsrtest.Batch{Producer: &vsrtest.Producer{ID: 7, Epoch: step.epoch, Sequence: step.sequence}}
 			reply := p.call(wiretest.SendMessages, batch.Append(wiretest.SendRaw("s", "t", 0, 2, nil, nil), messages("a", "b")))
 			require.Equal(t, step.status, reply.Status, "%+v", step)
 			if step.status == 0 {
@@ -211,22 +211,22 @@ func TestAgree010ProducerSections(t *testing.T) {
 		}
 		reply := p.call(wiretest.PollMessages, pollFrom(3))
 		require.Equal(t, []uint64{3, 4, 5}, p.offsets(reply))
-		require.Equal(t, &v09test.Producer{ID: 7, Epoch: 1, Sequence: 2}, v09test.ProducerOf(reply.Body[40:]))
+		require.Equal(t, &vsrtest.Producer{ID: 7, Epoch: 1, Sequence: 2}, vsrtest.ProducerOf(reply.Body[40:]))
 	})
 }
 
 func TestAgree010TopicOptions(t *testing.T) {
 	agree010(t, func(t *testing.T, server iggytest.Server) {
-		p := withTopic(t, server, v09test.Options{v09test.ResizePolicy: v09test.Text("fixed")})
-		update := func(o v09test.Options) uint32 {
-			return p.call(v09test.UpdateResource, o.Append(slices.Concat([]byte{1}, names("s", "t"), []byte{0}))).Status
+		p := withTopic(t, server, vsrtest.Options{vsrtest.ResizePolicy: vsrtest.Text("fixed")})
+		update := func(o vsrtest.Options) uint32 {
+			return p.call(vsrtest.UpdateResource, o.Append(slices.Concat([]byte{1}, names("s", "t"), []byte{0}))).Status
 		}
-		require.Zero(t, update(v09test.Options{v09test.Expiry: v09test.Uint64(60e6)}))
+		require.Zero(t, update(vsrtest.Options{vsrtest.Expiry: vsrtest.Uint64(60e6)}))
 		require.EqualValues(t, 4103, update(persisted))
-		require.EqualValues(t, 4041, update(v09test.Options{v09test.Fsync: v09test.Bool(true)}))
+		require.EqualValues(t, 4041, update(vsrtest.Options{vsrtest.Fsync: vsrtest.Bool(true)}))
 		require.EqualValues(t, 3, update(nil))
 		require.EqualValues(t, 2023, p.call(wiretest.CreatePartitions, le.AppendUint32(names("s", "t"), 1)).Status)
-		require.NotZero(t, p.createTopic("wide", v09test.Options{v09test.ReplicationFactor: v09test.Uint32(2)}).Status)
+		require.NotZero(t, p.createTopic("wide", vsrtest.Options{vsrtest.ReplicationFactor: vsrtest.Uint32(2)}).Status)
 	})
 }
 
@@ -246,8 +246,8 @@ func TestAgree010Permissions(t *testing.T) {
 		require.EqualValues(t, 41, p.call(wiretest.GetStats, nil).Status)
 		require.EqualValues(t, 41, p.call(wiretest.DeleteTopic, names("s", "t")).Status)
 
-		deactivate := v09test.Options{"status": v09test.Text("inactive")}.Append(slices.Concat([]byte{3}, names("reader"), []byte{0}))
-		require.Zero(t, root.call(v09test.UpdateResource, deactivate).Status)
+		deactivate := vsrtest.Options{"status": vsrtest.Text("inactive")}.Append(slices.Concat([]byte{3}, names("reader"), []byte{0}))
+		require.Zero(t, root.call(vsrtest.UpdateResource, deactivate).Status)
 		_, bound := p.rebind(server)
 		require.EqualValues(t, 40, bound.Status)
 	})
@@ -264,13 +264,13 @@ func TestAgree010TLS(t *testing.T) {
 func TestAgree010ExternalOffsetNeedsAGroupButNoMessage(t *testing.T) {
 	agree010(t, func(t *testing.T, server iggytest.Server) {
 		p := withTopic(t, server, nil)
-		store := func(kind byte) v09test.Reply {
+		store := func(kind byte) vsrtest.Reply {
 			const named, quorum = 1, 1
-			return p.call(v09test.StoreConsumerOffset, slices.Concat([]byte{kind}, names("g", "s", "t"), []byte{named}, make([]byte, 4+8), []byte{quorum}))
+			return p.call(vsrtest.StoreConsumerOffset, slices.Concat([]byte{kind}, names("g", "s", "t"), []byte{named}, make([]byte, 4+8), []byte{quorum}))
 		}
 		require.EqualValues(t, 4100, store(1).Status)
 		require.NotZero(t, store(3).Status)
-		require.Zero(t, p.call(v09test.CreateGroup, wiretest.String8(names("s", "t"), "g")).Status)
+		require.Zero(t, p.call(vsrtest.CreateGroup, wiretest.String8(names("s", "t"), "g")).Status)
 		stored := store(3)
 		require.Zero(t, stored.Status)
 		require.True(t, stored.Final)

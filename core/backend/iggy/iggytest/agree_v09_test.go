@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
-	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/internal/v09test"
+	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/internal/vsrtest"
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/wiretest"
 )
 
@@ -18,7 +18,7 @@ import (
 
 type peer09 struct {
 	t *testing.T
-	*v09test.Conn
+	*vsrtest.Conn
 }
 
 func agree09(t *testing.T, test func(t *testing.T, server iggytest.Server), opts ...iggytest.Option) {
@@ -26,7 +26,7 @@ func agree09(t *testing.T, test func(t *testing.T, server iggytest.Server), opts
 }
 
 func dial09(t *testing.T, server iggytest.Server) peer09 {
-	return peer09{t, v09test.NewConn(dial(t, server.Address()))}
+	return peer09{t, vsrtest.NewConn(dial(t, server.Address()))}
 }
 
 func login09(t *testing.T, server iggytest.Server) peer09 {
@@ -35,14 +35,14 @@ func login09(t *testing.T, server iggytest.Server) peer09 {
 	return p
 }
 
-func (p peer09) call(code uint32, body []byte) v09test.Reply {
+func (p peer09) call(code uint32, body []byte) vsrtest.Reply {
 	p.t.Helper()
 	reply, err := p.Call(code, body)
 	require.NoError(p.t, err)
 	return reply
 }
 
-func (p peer09) createTopic(name string, options v09test.Options) v09test.Reply {
+func (p peer09) createTopic(name string, options vsrtest.Options) vsrtest.Reply {
 	p.t.Helper()
 	p.call(wiretest.CreateStream, wiretest.String8(nil, "s"))
 	return p.call(wiretest.CreateTopic, options.Append(wiretest.String8(append(names("s"), 1, 0, 0, 0), name)))
@@ -51,12 +51,12 @@ func (p peer09) createTopic(name string, options v09test.Options) v09test.Reply 
 // send returns the base offset.
 func (p peer09) send(payloads ...string) uint64 {
 	p.t.Helper()
-	reply := p.call(wiretest.SendMessages, v09test.SendBody("s", "t", 0, messages(payloads...)...))
+	reply := p.call(wiretest.SendMessages, vsrtest.SendBody("s", "t", 0, messages(payloads...)...))
 	require.Len(p.t, reply.Body, 24)
 	return binary.LittleEndian.Uint64(reply.Body[16:])
 }
 
-var saveAll = v09test.Options{v09test.SaveAfter: v09test.Uint32(1)}
+var saveAll = vsrtest.Options{vsrtest.SaveAfter: vsrtest.Uint32(1)}
 
 func TestAgree09Session(t *testing.T) {
 	agree09(t, func(t *testing.T, server iggytest.Server) {
@@ -64,13 +64,13 @@ func TestAgree09Session(t *testing.T) {
 		require.Zero(t, p.call(wiretest.Ping, nil).Status)
 		require.EqualValues(t, 40, p.call(wiretest.GetStats, nil).Status)
 		p.Last.Session = 1
-		require.EqualValues(t, v09test.NoSession, p.call(wiretest.CreateStream, wiretest.String8(nil, "s")).Evicted)
+		require.EqualValues(t, vsrtest.NoSession, p.call(wiretest.CreateStream, wiretest.String8(nil, "s")).Evicted)
 
 		reply, err := dial09(t, server).Register(1)
 		require.NoError(t, err)
-		require.Equal(t, v09test.Reply{Evicted: v09test.IncompatibleProtocol, MinProtocol: v09test.Protocol, MaxProtocol: v09test.Protocol}, reply)
-		for reason, credentials := range map[uint8][]string{v09test.InvalidCredentials: {iggytest.Username, "wrong"}, v09test.InvalidToken: {"wrong"}} {
-			reply, err = dial09(t, server).Register(v09test.Protocol, credentials...)
+		require.Equal(t, vsrtest.Reply{Evicted: vsrtest.IncompatibleProtocol, MinProtocol: vsrtest.Protocol, MaxProtocol: vsrtest.Protocol}, reply)
+		for reason, credentials := range map[uint8][]string{vsrtest.InvalidCredentials: {iggytest.Username, "wrong"}, vsrtest.InvalidToken: {"wrong"}} {
+			reply, err = dial09(t, server).Register(vsrtest.Protocol, credentials...)
 			require.NoError(t, err)
 			require.Equal(t, reason, reply.Evicted)
 		}
@@ -80,16 +80,16 @@ func TestAgree09Session(t *testing.T) {
 func TestAgree09TopicOptions(t *testing.T) {
 	agree09(t, func(t *testing.T, server iggytest.Server) {
 		p := login09(t, server)
-		for status, options := range map[uint32]v09test.Options{
-			4041: {"unknown": v09test.Text("x")},
-			4042: {v09test.SegmentSize: v09test.Uint64(1<<20 - 512)},
-			1019: {v09test.MaxSize: v09test.Uint64(1 << 20)},
+		for status, options := range map[uint32]vsrtest.Options{
+			4041: {"unknown": vsrtest.Text("x")},
+			4042: {vsrtest.SegmentSize: vsrtest.Uint64(1<<20 - 512)},
+			1019: {vsrtest.MaxSize: vsrtest.Uint64(1 << 20)},
 		} {
-			require.Equal(t, v09test.Reply{Status: status, Body: []byte{}}, p.createTopic("t", options))
+			require.Equal(t, vsrtest.Reply{Status: status, Body: []byte{}}, p.createTopic("t", options))
 		}
 		created := describe(p.createTopic("t", nil).Body)
-		require.Equal(t, v09test.Reply{Status: 2013, Committed: true}, p.createTopic("t", nil))
-		for status, options := range map[uint32]v09test.Options{4041: saveAll, 1019: {v09test.MaxSize: v09test.Uint64(1 << 20)}} {
+		require.Equal(t, vsrtest.Reply{Status: 2013, Committed: true}, p.createTopic("t", nil))
+		for status, options := range map[uint32]vsrtest.Options{4041: saveAll, 1019: {vsrtest.MaxSize: vsrtest.Uint64(1 << 20)}} {
 			require.Equal(t, status, p.call(wiretest.UpdateTopic, options.Append(wiretest.String8(names("s", "t"), "t"))).Status)
 		}
 		require.Empty(t, p.call(wiretest.GetTopic, names("s", "missing")).Body)
@@ -110,14 +110,14 @@ func TestAgree09Send(t *testing.T) {
 		p.createTopic("t", saveAll)
 		require.EqualValues(t, 0, p.send("a", "b"))
 		require.EqualValues(t, 2, p.send("c"))
-		require.EqualValues(t, 20, p.call(wiretest.SendMessages, v09test.SendBody("s", "t", 1, messages("x")...)).Status)
+		require.EqualValues(t, 20, p.call(wiretest.SendMessages, vsrtest.SendBody("s", "t", 1, messages("x")...)).Status)
 		barrier := append(wiretest.Name([]byte{1}, "nobody"), append(names("s", "t"), 1, 0, 0, 0, 0, 1)...)
-		require.EqualValues(t, 3021, p.call(v09test.DeleteConsumerOffset, barrier).Status)
+		require.EqualValues(t, 3021, p.call(vsrtest.DeleteConsumerOffset, barrier).Status)
 
 		// A wrong checksum gets no reply, so the next reply is that to the next send.
 		damaged := p.Last
 		damaged.Number++
-		damaged.Code, damaged.Body = wiretest.SendMessages, v09test.SendBody("s", "t", 0, messages("x")...)
+		damaged.Code, damaged.Body = wiretest.SendMessages, vsrtest.SendBody("s", "t", 0, messages("x")...)
 		damaged.Body[len(damaged.Body)-1]++
 		_, err := p.Write(damaged.Bytes())
 		require.NoError(t, err)
@@ -133,7 +133,7 @@ func TestAgree09FullDiskHangsTheServer(t *testing.T) {
 		p.send("saved")
 		server.(iggytest.DiskServer).FillDisk()
 		require.NoError(t, p.SetReadDeadline(time.Now().Add(time.Second)))
-		_, err := p.Call(wiretest.SendMessages, v09test.SendBody("s", "t", 0, wiretest.Message{Payload: make([]byte, 10_000)}))
+		_, err := p.Call(wiretest.SendMessages, vsrtest.SendBody("s", "t", 0, wiretest.Message{Payload: make([]byte, 10_000)}))
 		require.ErrorIs(t, err, os.ErrDeadlineExceeded)
 		server.Kill()
 		server.(iggytest.DiskServer).FreeDisk()
@@ -149,12 +149,12 @@ func TestAgree09FullDiskHangsTheServer(t *testing.T) {
 func TestFakeRelease(t *testing.T) {
 	server := iggytest.StandIn(t, iggytest.At(iggytest.V09Release))
 	p := login09(t, server)
-	require.EqualValues(t, 4041, p.createTopic("t", v09test.Options{v09test.Fsync: v09test.Bool(true)}).Status)
-	require.Zero(t, p.createTopic("t", v09test.Options{v09test.Durability: v09test.Text("persisted")}).Status)
+	require.EqualValues(t, 4041, p.createTopic("t", vsrtest.Options{vsrtest.Fsync: vsrtest.Bool(true)}).Status)
+	require.Zero(t, p.createTopic("t", vsrtest.Options{vsrtest.Durability: vsrtest.Text("persisted")}).Status)
 	p.send("a")
 	duplicate, err := p.Exchange(p.Last)
 	require.NoError(t, err)
-	require.Equal(t, v09test.Reply{Body: []byte{}}, duplicate)
+	require.Equal(t, vsrtest.Reply{Body: []byte{}}, duplicate)
 
 	server.Kill()
 	server.Start()
@@ -183,7 +183,7 @@ func TestAgree09CorruptBatchEndsAPoll(t *testing.T) {
 func TestFakeReleaseLogNeverEndsWithAGap(t *testing.T) {
 	server := iggytest.StandIn(t, iggytest.At(iggytest.V09Release))
 	p := login09(t, server)
-	p.createTopic("t", v09test.Options{v09test.SaveAfter: v09test.Uint32(2)})
+	p.createTopic("t", vsrtest.Options{vsrtest.SaveAfter: vsrtest.Uint32(2)})
 	p.send("a", "b")
 	for range 2 {
 		server.Kill()
@@ -197,7 +197,7 @@ func TestFakeReleaseClusterKeepsOnlyPersistedTopics(t *testing.T) {
 	for next, durability := range map[uint64]string{1: "replicated", 2: "persisted"} {
 		server := iggytest.FakeClusterAt(t, iggytest.V09Release).Storage
 		p := login09(t, server)
-		p.createTopic("t", v09test.Options{v09test.SaveAfter: v09test.Uint32(1), v09test.Durability: v09test.Text(durability)})
+		p.createTopic("t", vsrtest.Options{vsrtest.SaveAfter: vsrtest.Uint32(1), vsrtest.Durability: vsrtest.Text(durability)})
 		p.send("a")
 		p.send("b")
 		server.Kill()

@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
-	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/internal/v09test"
+	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/internal/vsrtest"
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/standintest"
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/wiretest"
 )
@@ -18,7 +18,7 @@ func fake010(t *testing.T, opts ...iggytest.Option) *iggytest.Standin {
 
 func TestFake010WithAnotherProtocol(t *testing.T) {
 	p := dial010(t, fake010(t, iggytest.Protocol(0, 12, 3)))
-	require.EqualValues(t, 12<<10|3, p.must(p.Register(v09test.Protocol010)).MinProtocol)
+	require.EqualValues(t, 12<<10|3, p.must(p.Register(vsrtest.Protocol010)).MinProtocol)
 }
 
 func TestFake010SessionsExpire(t *testing.T) {
@@ -26,7 +26,7 @@ func TestFake010SessionsExpire(t *testing.T) {
 	p := login010(t, server)
 	require.Equal(t, 1, server.Sessions())
 	server.ExpireSessions()
-	require.EqualValues(t, v09test.StaleClient, p.call(wiretest.GetStats, nil).Evicted)
+	require.EqualValues(t, vsrtest.StaleClient, p.call(wiretest.GetStats, nil).Evicted)
 	_, bound := p.rebind(server)
 	require.EqualValues(t, 40, bound.Status)
 
@@ -77,7 +77,7 @@ func TestFake010FailedReads(t *testing.T) {
 		p.send("corrupted")
 		repair := server.Corrupt("corrupted")
 		require.Equal(t, []uint64{0}, p.offsets(p.call(wiretest.PollMessages, pollFrom(0))))
-		reply := p.call(v09test.WaitingPoll, waitingPoll(1, time.Minute, 1<<20))
+		reply := p.call(vsrtest.WaitingPoll, waitingPoll(1, time.Minute, 1<<20))
 		if require.Equal(t, status, reply.Status); status == 0 {
 			require.Empty(t, p.offsets(reply))
 			require.EqualValues(t, 1, le.Uint64(reply.Body[4:]), "current offset")
@@ -93,7 +93,7 @@ func cluster010(t *testing.T, factor uint32) (*iggytest.FakeNodes, []peer09) {
 	cluster.AwaitHealthy()
 	admin := login010(t, cluster.Nodes()[0])
 	admin.call(wiretest.CreateStream, wiretest.String8(nil, "s"))
-	options := v09test.Options{v09test.ReplicationFactor: v09test.Uint32(factor)}
+	options := vsrtest.Options{vsrtest.ReplicationFactor: vsrtest.Uint32(factor)}
 	created := admin.call(wiretest.CreateTopic, options.Append(wiretest.String8(le.AppendUint32(names("s"), 3), "t")))
 	require.Zero(t, created.Status)
 	var peers []peer09
@@ -152,7 +152,7 @@ func TestFake010DelayedSend(t *testing.T) {
 	p := peers[0]
 	p.route(0)
 	_, commit := cluster.DelaySend("t")
-	_, err := p.Call(wiretest.SendMessages, v09test.SendBody("s", "t", 0, messages("late")...))
+	_, err := p.Call(wiretest.SendMessages, vsrtest.SendBody("s", "t", 0, messages("late")...))
 	require.Error(t, err)
 	p, _ = p.rebind(cluster.Nodes()[0])
 	require.Empty(t, p.offsets(p.call(wiretest.PollMessages, pollFrom(0))))

@@ -10,7 +10,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/internal/v09test"
+	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/internal/vsrtest"
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/wiretest"
 )
 
@@ -77,8 +77,8 @@ func (r *ReleaseRelay) serve(ctx context.Context, client net.Conn) {
 	}
 	defer func() { _ = socket.Close() }()
 	defer context.AfterFunc(ctx, func() { _, _ = client.Close(), socket.Close() })()
-	for server := v09test.NewConn(socket); ; {
-		request, err := v09test.ReadRequest(client)
+	for server := vsrtest.NewConn(socket); ; {
+		request, err := vsrtest.ReadRequest(client)
 		if err != nil {
 			return
 		}
@@ -103,7 +103,7 @@ const (
 	partitionCurrentAt, partitionLength = 16, 40
 )
 
-func (r *ReleaseRelay) exchange(server *v09test.Conn, request v09test.Request) (v09test.Reply, error) {
+func (r *ReleaseRelay) exchange(server *vsrtest.Conn, request vsrtest.Request) (vsrtest.Reply, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	at, rest := addressee(request)
@@ -123,8 +123,8 @@ func (r *ReleaseRelay) exchange(server *v09test.Conn, request v09test.Request) (
 		return reply, err
 	}
 	switch body := reply.Body; request.Code {
-	case v09test.DescribeOptions:
-		reply.Body = bytes.Replace(body, wiretest.String8(nil, v09test.Fsync), wiretest.String8(nil, v09test.Durability), 1)
+	case vsrtest.DescribeOptions:
+		reply.Body = bytes.Replace(body, wiretest.String8(nil, vsrtest.Fsync), wiretest.String8(nil, vsrtest.Durability), 1)
 	case wiretest.SendMessages:
 		r.jumps.sent(at, le.Uint64(body[sentBaseAt:]))
 		if r.jumps[at].show(body[sentBaseAt:]); r.WithholdOffsets.Load() {
@@ -157,7 +157,7 @@ type logName struct {
 }
 
 // addressee returns what a request names, and the rest of its body.
-func addressee(request v09test.Request) (at logName, rest []byte) {
+func addressee(request vsrtest.Request) (at logName, rest []byte) {
 	rest = request.Body
 	identifier := func() (name string) {
 		name, rest = string(rest[2:2+int(rest[1])]), rest[2+int(rest[1]):]
@@ -183,11 +183,11 @@ func addressee(request v09test.Request) (at logName, rest []byte) {
 
 // toPrerelease translates the options of a new topic.
 func toPrerelease(block []byte) []byte {
-	options, _ := v09test.ParseOptions(block)
-	if options[v09test.Durability] == v09test.Text("persisted") {
-		options[v09test.Fsync], options[v09test.SaveAfter] = v09test.Bool(true), v09test.Uint32(1)
+	options, _ := vsrtest.ParseOptions(block)
+	if options[vsrtest.Durability] == vsrtest.Text("persisted") {
+		options[vsrtest.Fsync], options[vsrtest.SaveAfter] = vsrtest.Bool(true), vsrtest.Uint32(1)
 	}
-	delete(options, v09test.Durability)
+	delete(options, vsrtest.Durability)
 	return options.Append(nil)
 }
 
@@ -197,12 +197,12 @@ func appendReleaseTopic(to, body []byte) (translated, rest []byte) {
 	to, rest = append(to, body[:end]...), body[end:]
 	for range 2 { // the explicit options, and the defaults
 		length := le.Uint32(rest)
-		options, _ := v09test.ParseOptions(rest[4 : 4+length])
-		if fsync, ok := options[v09test.Fsync]; ok {
-			if options[v09test.Durability] = v09test.Text("replicated"); fsync == v09test.Bool(true) {
-				options[v09test.Durability] = v09test.Text("persisted")
+		options, _ := vsrtest.ParseOptions(rest[4 : 4+length])
+		if fsync, ok := options[vsrtest.Fsync]; ok {
+			if options[vsrtest.Durability] = vsrtest.Text("replicated"); fsync == vsrtest.Bool(true) {
+				options[vsrtest.Durability] = vsrtest.Text("persisted")
 			}
-			delete(options, v09test.Fsync)
+			delete(options, vsrtest.Fsync)
 		}
 		block := options.Append(nil)
 		to, rest = append(le.AppendUint32(to, uint32(len(block))), block...), rest[4+length:] // #nosec G115 -- a few options

@@ -15,7 +15,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/internal/v09test"
+	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/internal/vsrtest"
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/wiretest"
 )
 
@@ -66,7 +66,7 @@ type nativeClients struct {
 // nativeConn is a connection to one node, which is opened again after an error.
 type nativeConn struct {
 	address, token string
-	conn           *v09test.Conn
+	conn           *vsrtest.Conn
 }
 
 func (n *nativeClients) connect(node int) *nativeConn {
@@ -80,8 +80,8 @@ func (c *nativeConn) call(code uint32, body []byte) ([]byte, error) {
 		if err != nil {
 			return nil, err
 		}
-		c.conn = v09test.NewConn(socket)
-		if reply, err := c.conn.Register(v09test.Protocol, c.token); err != nil || reply.Status != 0 || reply.Evicted != 0 {
+		c.conn = vsrtest.NewConn(socket)
+		if reply, err := c.conn.Register(vsrtest.Protocol, c.token); err != nil || reply.Status != 0 || reply.Evicted != 0 {
 			c.close()
 			return nil, errors.Join(errors.New("login failed"), err)
 		}
@@ -108,7 +108,7 @@ func (c *nativeConn) close() {
 
 func (n *nativeClients) createTopic(t *testing.T) {
 	topic := wiretest.String8(binary.LittleEndian.AppendUint32(wiretest.Name(nil, "s"), replicaPartitions), "t")
-	topic = v09test.Options{v09test.SaveAfter: v09test.Uint32(1)}.Append(topic)
+	topic = vsrtest.Options{vsrtest.SaveAfter: vsrtest.Uint32(1)}.Append(topic)
 	roster{t: t}.await("creates no topic", func() error {
 		leader := n.connect(n.cluster.Leader())
 		defer leader.close()
@@ -155,7 +155,7 @@ func (n *nativeClients) write(ctx context.Context, partition uint32) {
 			batch[i].Payload = fmt.Append(nil, number)
 			binary.LittleEndian.PutUint64(batch[i].ID[:], uint64(number))
 		}
-		if _, err := conns[node].call(wiretest.SendMessages, v09test.SendBody("s", "t", partition, batch...)); err != nil {
+		if _, err := conns[node].call(wiretest.SendMessages, vsrtest.SendBody("s", "t", partition, batch...)); err != nil {
 			node = (node + 1) % clusterSize
 		} else {
 			n.acknowledged.Add(1)
@@ -197,7 +197,7 @@ func (n *nativeClients) read(t *testing.T, node int, partition uint32) (log []wi
 		const prefix = 16 // partition, current offset, count
 		polled, err := conn.call(wiretest.PollMessages, wiretest.PollBody("s", "t", partition, wiretest.ByOffset, 0, 1<<20))
 		if err == nil {
-			log, err = v09test.ParseBatches(polled[prefix:])
+			log, err = vsrtest.ParseBatches(polled[prefix:])
 		}
 		return err
 	})

@@ -7,7 +7,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/internal/v09test"
+	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/internal/vsrtest"
 )
 
 // SDKAddress returns an address at which the Go SDK and package wiretest can use a
@@ -55,17 +55,17 @@ func bridge(ctx context.Context, client net.Conn, address string, o options) {
 	if config := o.client(); config != nil {
 		server = tls.Client(socket, config)
 	}
-	_ = v09test.Bridge(client, o.version.newConn(server), o.topicOptions())
+	_ = vsrtest.Bridge(client, o.version.newConn(server), o.topicOptions())
 }
 
 // topicOptions replaces the settings that server 0.8 has in its configuration.
-func (o options) topicOptions() v09test.Options {
-	options := v09test.Options{}
+func (o options) topicOptions() vsrtest.Options {
+	options := vsrtest.Options{}
 	if !o.lossy {
-		options[v09test.SaveAfter] = v09test.Uint32(1)
+		options[vsrtest.SaveAfter] = vsrtest.Uint32(1)
 	}
 	if o.segment != 0 {
-		options[v09test.SegmentSize] = v09test.Uint64(o.segment)
+		options[vsrtest.SegmentSize] = vsrtest.Uint64(o.segment)
 	}
 	return options
 }

@@ -9,7 +9,7 @@ import (
 
 	"github.com/google/uuid"
 
-	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/internal/v09test"
+	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/internal/vsrtest"
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/wiretest"
 )
 
@@ -49,7 +49,7 @@ func createToken(address string, v Version, name string, timeout time.Duration) 
 		return "", err
 	}
 	request := binary.LittleEndian.AppendUint64(wiretest.String8(nil, name), math.MaxUint64)
-	var reply v09test.Reply
+	var reply vsrtest.Reply
 	if v == V08 {
 		if reply.Status, err = socket.Login(Username, Password); err == nil && reply.Status == 0 {
 			reply.Status, reply.Body, err = socket.Call(wiretest.CreateToken, request)

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/internal/v09test"
+	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/internal/vsrtest"
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/standintest"
 )
 
@@ -38,11 +38,11 @@ func Protocol(major, minor, patch uint32) Option {
 }
 
 // newConn wraps a socket to a server of version 0.9 or later.
-func (v Version) newConn(socket net.Conn) *v09test.Conn {
+func (v Version) newConn(socket net.Conn) *vsrtest.Conn {
 	if v == V010 {
-		return v09test.NewConnAt(socket, v09test.Protocol010)
+		return vsrtest.NewConnAt(socket, vsrtest.Protocol010)
 	}
-	return v09test.NewConn(socket)
+	return vsrtest.NewConn(socket)
 }
 
 // DefaultVersion is the version of a server that is started without At: the value of

@@ -7,7 +7,7 @@ import (
 	"net"
 	"sync"
 
-	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/internal/v09test"
+	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/internal/vsrtest"
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/wiretest"
 )
 
@@ -39,7 +39,7 @@ type request struct {
 	body   []byte
 	status uint32           // what it is refused with, when it could not be read
 	send   *send            // of a send
-	frame  *v09test.Request // nil with server 0.8
+	frame  *vsrtest.Request // nil with server 0.8
 	polls  *polls           // of a poll or a fetch of server 0.10
 }
 

@@ -1,7 +1,7 @@
 package standintest
 
 import (
-	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/internal/v09test"
+	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/internal/vsrtest"
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/wiretest"
 )
 
@@ -88,20 +88,20 @@ func (r *request) identifiers() (stream, topic identifier) {
 			return stream, topic
 		}
 		return r.send.stream, r.send.topic
-	case v09test.UpdateResource:
+	case vsrtest.UpdateResource:
 		switch body.u8() {
 		case scopeTopic:
 			return body.identifier(), body.identifier()
 		case scopeStream:
 			stream = body.identifier()
 		}
-	case wiretest.PollMessages, v09test.WaitingPoll, v09test.Fetch,
-		v09test.GetConsumerOffset, v09test.StoreConsumerOffset, v09test.DeleteConsumerOffset:
+	case wiretest.PollMessages, vsrtest.WaitingPoll, vsrtest.Fetch,
+		vsrtest.GetConsumerOffset, vsrtest.StoreConsumerOffset, vsrtest.DeleteConsumerOffset:
 		body.u8()
 		body.identifier()
 		fallthrough
 	case wiretest.GetTopic, wiretest.UpdateTopic, wiretest.DeleteTopic, wiretest.CreatePartitions, wiretest.DeletePartitions,
-		v09test.DeleteSegments, v09test.GetRoute, v09test.GetGroups, v09test.CreateGroup:
+		vsrtest.DeleteSegments, vsrtest.GetRoute, vsrtest.GetGroups, vsrtest.CreateGroup:
 		stream = body.identifier()
 		topic = body.identifier()
 	case wiretest.GetStream, wiretest.UpdateStream, wiretest.DeleteStream, wiretest.GetTopics:

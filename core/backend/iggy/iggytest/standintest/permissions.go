@@ -3,7 +3,7 @@ package standintest
 import (
 	"slices"
 
-	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/internal/v09test"
+	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/internal/vsrtest"
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/wiretest"
 )
 
@@ -37,11 +37,11 @@ var needs = map[uint32][]right{
 	wiretest.GetStats: {readServers}, wiretest.GetClients: {readServers},
 	wiretest.GetStream: {readStreams}, wiretest.GetStreams: {readStreams},
 	wiretest.CreateStream: {manageStreams}, wiretest.UpdateStream: {manageStreams}, wiretest.DeleteStream: {manageStreams},
-	wiretest.GetTopic: {readTopics}, wiretest.GetTopics: {readTopics}, v09test.GetGroups: {readTopics}, v09test.CreateGroup: {readTopics},
+	wiretest.GetTopic: {readTopics}, wiretest.GetTopics: {readTopics}, vsrtest.GetGroups: {readTopics}, vsrtest.CreateGroup: {readTopics},
 	wiretest.CreateTopic: {manageTopics}, wiretest.UpdateTopic: {manageTopics}, wiretest.DeleteTopic: {manageTopics},
-	wiretest.CreatePartitions: {manageTopics}, wiretest.DeletePartitions: {manageTopics}, v09test.DeleteSegments: {manageTopics},
-	wiretest.SendMessages: {sendMessages}, wiretest.PollMessages: {pollMessages}, v09test.GetRoute: {pollMessages, sendMessages},
-	v09test.GetConsumerOffset: {pollMessages}, v09test.StoreConsumerOffset: {pollMessages}, v09test.DeleteConsumerOffset: {pollMessages},
+	wiretest.CreatePartitions: {manageTopics}, wiretest.DeletePartitions: {manageTopics}, vsrtest.DeleteSegments: {manageTopics},
+	wiretest.SendMessages: {sendMessages}, wiretest.PollMessages: {pollMessages}, vsrtest.GetRoute: {pollMessages, sendMessages},
+	vsrtest.GetConsumerOffset: {pollMessages}, vsrtest.StoreConsumerOffset: {pollMessages}, vsrtest.DeleteConsumerOffset: {pollMessages},
 }
 
 // permits reports whether server 0.10 lets a connection's user make a request.

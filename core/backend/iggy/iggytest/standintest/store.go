@@ -3,7 +3,7 @@ package standintest
 import (
 	"time"
 
-	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/internal/v09test"
+	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/internal/vsrtest"
 )
 
 // store is the state of a server. The server's mu is held in all of its methods.
@@ -41,7 +41,7 @@ type topic struct {
 	next        int // the partition of the next balanced send
 	// explicit and derived are the options of server 0.9: those that a client has set, and
 	// the defaults for the others. They are nil with server 0.8.
-	explicit, derived v09test.Options
+	explicit, derived vsrtest.Options
 	// createdOp is the position of its creation in the metadata log of server 0.10, or 0.
 	createdOp uint64
 	// groups are the consumer groups of server 0.10, by id.

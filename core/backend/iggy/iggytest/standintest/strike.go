@@ -5,7 +5,7 @@ import (
 	"math"
 	"time"
 
-	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/internal/v09test"
+	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/internal/vsrtest"
 )
 
 // The methods here are what a fault does to the request that it hits; those of a
@@ -66,7 +66,7 @@ func (i *Injected) write(c *conn, reply []byte) bool {
 		_, _ = c.Write(reply[:min(len(reply), i.fault.Bytes)])
 		return false
 	case i.is(WrongLength) && c.server.is09():
-		binary.LittleEndian.PutUint32(reply[v09test.SizeAt:], v09test.HeaderSize+min(i.fault.Length, math.MaxUint32-v09test.HeaderSize))
+		binary.LittleEndian.PutUint32(reply[vsrtest.SizeAt:], vsrtest.HeaderSize+min(i.fault.Length, math.MaxUint32-vsrtest.HeaderSize))
 	case i.is(WrongLength):
 		binary.LittleEndian.PutUint32(reply[4:], i.fault.Length)
 	case i.is(Drip):

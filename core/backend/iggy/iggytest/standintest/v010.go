@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/internal/v09test"
+	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/internal/vsrtest"
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/wiretest"
 )
 
@@ -57,11 +57,11 @@ func handlers010() map[uint32]handler {
 		delete(all, code)
 	}
 	maps.Copy(all, map[uint32]handler{
-		v09test.DescribeOptions:     {false, (*Server).describeOptions010},
-		v09test.UpdateResource:      {false, (*Server).updateResource},
-		v09test.CreateGroup:         {false, (*Server).createGroup},
-		v09test.GetGroups:           {false, (*Server).getGroups},
-		v09test.GetRoute:            {false, (*Server).getRoute},
+		vsrtest.DescribeOptions:     {false, (*Server).describeOptions010},
+		vsrtest.UpdateResource:      {false, (*Server).updateResource},
+		vsrtest.CreateGroup:         {false, (*Server).createGroup},
+		vsrtest.GetGroups:           {false, (*Server).getGroups},
+		vsrtest.GetRoute:            {false, (*Server).getRoute},
 		wiretest.GetClusterMetadata: {false, (*Server).getClusterMetadata010},
 		wiretest.GetTopic:           {false, (*Server).getTopic010},
 		wiretest.CreateTopic:        {false, (*Server).createTopic010},
@@ -80,7 +80,7 @@ func (r *request) formerCode() uint32 {
 	switch {
 	case r.polls != nil:
 		return wiretest.PollMessages
-	case r.code == v09test.UpdateResource && len(r.body) > 0 && r.body[0] >= scopeTopic && r.body[0] <= scopeUser:
+	case r.code == vsrtest.UpdateResource && len(r.body) > 0 && r.body[0] >= scopeTopic && r.body[0] <= scopeUser:
 		return retired[r.body[0]-scopeTopic]
 	}
 	return r.code
@@ -95,19 +95,19 @@ func (s *Server) Violations() []string {
 }
 
 // violation records a broken rule, and returns the refusal.
-func (s *Server) violation(r *request, rule string) *v09test.Reply {
+func (s *Server) violation(r *request, rule string) *vsrtest.Reply {
 	if v := fmt.Sprintf("code %d: %s", r.code, rule); !slices.Contains(s.violations, v) {
 		s.violations = append(s.violations, v)
 	}
 	return refusal(errInvalidCommand)
 }
 
-func refusal(status uint32) *v09test.Reply { return &v09test.Reply{Status: status} }
-func eviction(reason uint8) *v09test.Reply { return &v09test.Reply{Evicted: reason} }
+func refusal(status uint32) *vsrtest.Reply { return &vsrtest.Reply{Status: status} }
+func eviction(reason uint8) *vsrtest.Reply { return &vsrtest.Reply{Evicted: reason} }
 
 // respond010 is respond09 for server 0.10.
 func (s *Server) respond010(c *conn, r *request, hit *Injected) []byte {
-	reply := &v09test.Reply{}
+	reply := &vsrtest.Reply{}
 	switch {
 	case hit.status() == errLifecycleBusy && isMetadataWrite(r.code):
 		// This refusal is committed: the same request gets it again.
@@ -119,7 +119,7 @@ func (s *Server) respond010(c *conn, r *request, hit *Injected) []byte {
 	if reply == nil {
 		return nil
 	}
-	c.evicted = reply.Evicted != 0 && r.code != v09test.Register // a refused login can be tried again
+	c.evicted = reply.Evicted != 0 && r.code != vsrtest.Register // a refused login can be tried again
 	if !reply.Final {
 		reply.Commit = c.applied
 	}
@@ -127,13 +127,13 @@ func (s *Server) respond010(c *conn, r *request, hit *Injected) []byte {
 }
 
 func isMetadataWrite(code uint32) bool {
-	return v09test.IsWrite(code) && !v09test.IsPartitionWrite(code) && code != v09test.Register && code != wiretest.LogoutUser
+	return vsrtest.IsWrite(code) && !vsrtest.IsPartitionWrite(code) && code != vsrtest.Register && code != wiretest.LogoutUser
 }
 
 // execute010 returns nil if the client gets no reply.
-func (s *Server) execute010(c *conn, r *request, hit *Injected) *v09test.Reply {
-	f, write := r.frame, v09test.IsWrite(r.code)
-	numbered := write && r.code != v09test.Register
+func (s *Server) execute010(c *conn, r *request, hit *Injected) *vsrtest.Reply {
+	f, write := r.frame, vsrtest.IsWrite(r.code)
+	numbered := write && r.code != vsrtest.Register
 	if f.Client == [16]byte{} || write && ((f.Session != 0) != numbered || (f.Number != 0) != numbered) {
 		s.violation(r, "no client id, or a session or request number that the operation does not allow")
 		return nil
@@ -141,12 +141,12 @@ func (s *Server) execute010(c *conn, r *request, hit *Injected) *v09test.Reply {
 	switch {
 	case r.code == wiretest.Ping:
 		s.sessions.touch(c.session)
-		return &v09test.Reply{}
+		return &vsrtest.Reply{}
 	case r.code == wiretest.LoginUser, r.code == wiretest.LoginWithToken:
-		return eviction(v09test.MalformedLogin)
+		return eviction(vsrtest.MalformedLogin)
 	case slices.Contains(retired, r.code):
-		return eviction(v09test.InvalidOperation)
-	case r.code == v09test.Register, r.code == v09test.BindSession:
+		return eviction(vsrtest.InvalidOperation)
+	case r.code == vsrtest.Register, r.code == vsrtest.BindSession:
 		return s.openSession(c, r)
 	}
 	if refusal := s.admit(c, r); refusal != nil {
@@ -163,16 +163,16 @@ func (s *Server) execute010(c *conn, r *request, hit *Injected) *v09test.Reply {
 		return s.writePartition(c, r)
 	case r.polls != nil:
 		return s.poll010(c, r, hit)
-	case r.code == v09test.GetConsumerOffset:
+	case r.code == vsrtest.GetConsumerOffset:
 		return s.getConsumerOffset(c, r)
 	}
 	status, body := s.execute(c, r)
-	return &v09test.Reply{Status: status, Body: body}
+	return &vsrtest.Reply{Status: status, Body: body}
 }
 
 // checkHeader returns the refusal of a header that the manual does not allow.
-func (s *Server) checkHeader(r *request) *v09test.Reply {
-	if stamped := v09test.IsWrite(r.code) && !v09test.IsPartitionWrite(r.code); stamped == (r.frame.Stamp == [16]byte{}) {
+func (s *Server) checkHeader(r *request) *vsrtest.Reply {
+	if stamped := vsrtest.IsWrite(r.code) && !vsrtest.IsPartitionWrite(r.code); stamped == (r.frame.Stamp == [16]byte{}) {
 		return s.violation(r, "exactly the session and metadata writes have a stamp")
 	}
 	if !r.frame.Canonical() {
@@ -182,13 +182,13 @@ func (s *Server) checkHeader(r *request) *v09test.Reply {
 }
 
 // admit returns the refusal of a request that needs a session, or nil.
-func (s *Server) admit(c *conn, r *request) *v09test.Reply {
-	write := v09test.IsWrite(r.code)
+func (s *Server) admit(c *conn, r *request) *vsrtest.Reply {
+	write := vsrtest.IsWrite(r.code)
 	switch live := s.sessions.touch(c.session); {
 	case !live && c.session != nil && c.session.expired:
-		return eviction(v09test.StaleClient)
+		return eviction(vsrtest.StaleClient)
 	case !live && write:
-		return eviction(v09test.NoSession)
+		return eviction(vsrtest.NoSession)
 	case !live:
 		return refusal(errUnauthenticated)
 	case write && (r.frame.Client != c.session.client || r.frame.Session != c.session.epoch):
@@ -201,15 +201,15 @@ func (s *Server) admit(c *conn, r *request) *v09test.Reply {
 
 // rewritten holds the operations with which the server confirms some writes.
 var rewritten = map[uint32]uint8{
-	wiretest.CreateTopic: 64, wiretest.CreatePartitions: 65, v09test.DeleteSegments: 68,
+	wiretest.CreateTopic: 64, wiretest.CreatePartitions: 65, vsrtest.DeleteSegments: 68,
 	wiretest.UpdateStream: 72, wiretest.UpdateTopic: 73, wiretest.UpdateUser: 74,
 }
 
-func (s *Server) writeMetadata(c *conn, r *request) *v09test.Reply {
+func (s *Server) writeMetadata(c *conn, r *request) *vsrtest.Reply {
 	nodes := s.nodes()
 	switch {
 	case c.node != anyNode && !nodes[c.node].Leads:
-		return &v09test.Reply{Status: errNotPrimary, Committed: true}
+		return &vsrtest.Reply{Status: errNotPrimary, Committed: true}
 	case !canCommit(nodes, c.node, everyNode(nodes)):
 		return nil
 	}
@@ -217,7 +217,7 @@ func (s *Server) writeMetadata(c *conn, r *request) *v09test.Reply {
 		return earlier
 	}
 	c.applied = s.log.commit(c.node)
-	reply := v09test.Reply{Status: errUnauthorized, Commit: c.applied}
+	reply := vsrtest.Reply{Status: errUnauthorized, Commit: c.applied}
 	if s.permits(c, r) {
 		reply.Status, reply.Body = s.execute(c, r)
 	}

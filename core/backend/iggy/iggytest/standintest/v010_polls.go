@@ -4,14 +4,14 @@ import (
 	"math"
 	"time"
 
-	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/internal/v09test"
+	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/internal/vsrtest"
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/wiretest"
 )
 
 // Limits of waiting polls: those of the protocol, then the server's defaults.
 const (
 	pollPrefix                       = 40
-	minPollBytes                     = pollPrefix + v09test.HeaderSize + 48
+	minPollBytes                     = pollPrefix + vsrtest.HeaderSize + 48
 	maxWait, maxTimeout, replyMargin = 600_000_000, 630_000_000, 1_000_000 // µs
 
 	longestWait       = 30 * time.Second
@@ -34,7 +34,7 @@ type polls struct {
 
 type target struct {
 	pollRequest
-	context  v09test.Context
+	context  vsrtest.Context
 	maxBytes uint64
 }
 
@@ -42,16 +42,16 @@ type target struct {
 func parsePolls(r *request) *polls {
 	body, p := &reader{rest: r.body}, &polls{maxBytes: math.MaxUint64}
 	switch r.code {
-	case wiretest.PollMessages, v09test.WaitingPoll:
+	case wiretest.PollMessages, vsrtest.WaitingPoll:
 		t := target{pollRequest: body.poll(), context: r.frame.Context}
-		if p.count = t.count; r.code == v09test.WaitingPoll {
+		if p.count = t.count; r.code == vsrtest.WaitingPoll {
 			wait, minCount, maxBytes, timeout := body.u64(), body.u32(), body.u32(), body.u64()
 			p.setLimits(wait, timeout, minCount, maxBytes, wait > 0)
 			p.maxBytes -= pollPrefix
 		}
 		t.maxBytes = p.maxBytes
 		p.targets = []target{t}
-	case v09test.Fetch:
+	case vsrtest.Fetch:
 		p.parseFetch(body)
 	default:
 		return nil
@@ -89,7 +89,7 @@ func (p *polls) parseFetch(body *reader) {
 	}
 	for range min(n, maxPartitions) {
 		t.partition, t.kind, t.value, t.maxBytes = body.u32(), body.u8(), body.u64(), uint64(body.u32())
-		t.context = v09test.Context{Incarnation: body.u64(), Owner: body.u64()}
+		t.context = vsrtest.Context{Incarnation: body.u64(), Owner: body.u64()}
 		if seen[t.partition] || t.kind != wiretest.ByOffset && t.kind != wiretest.FromNext || t.maxBytes < minPollBytes || t.maxBytes > uint64(maxBytes) {
 			p.malformed = "invalid target"
 		}
@@ -114,7 +114,7 @@ type section struct {
 	status        uint32
 	current, next uint64
 	count         uint32
-	context       v09test.Context
+	context       vsrtest.Context
 	records       []byte
 }
 
@@ -159,7 +159,7 @@ func (p *partition) fitting(messages [][]byte, maxBytes uint64) [][]byte {
 	var size uint64
 	for i, m := range messages {
 		if size += sizeInBatch(m); i == 0 || p.batches[offsetIn(m)].base == offsetIn(m) {
-			size += v09test.HeaderSize
+			size += vsrtest.HeaderSize
 		}
 		if size > maxBytes {
 			return messages[:i]
@@ -177,12 +177,12 @@ func (p *partition) encodeBatches(messages [][]byte) (records []byte) {
 		for ; len(messages) > 0 && p.batches[offsetIn(messages[0])] == b; messages = messages[1:] {
 			slice = append(slice, wiretest.Messages(messages[0])[0])
 		}
-		records = v09test.Batch{Skipped: int(first - b.base), Producer: b.producer}.Append(records, slice)
+		records = vsrtest.Batch{Skipped: int(first - b.base), Producer: b.producer}.Append(records, slice)
 	}
 	return records
 }
 
-func (s *Server) poll010(c *conn, r *request, hit *Injected) *v09test.Reply {
+func (s *Server) poll010(c *conn, r *request, hit *Injected) *vsrtest.Reply {
 	p := r.polls
 	switch {
 	case p.malformed != "":
@@ -193,7 +193,7 @@ func (s *Server) poll010(c *conn, r *request, hit *Injected) *v09test.Reply {
 		return refusal(errNotAccepted)
 	case p.canceled():
 		return nil
-	case r.code == v09test.Fetch:
+	case r.code == vsrtest.Fetch:
 		return s.fetch(c, p, hit)
 	}
 	result := s.read(c, p.targets[0], p.count, p.maxBytes, true, hit)
@@ -204,12 +204,12 @@ func (s *Server) poll010(c *conn, r *request, hit *Injected) *v09test.Reply {
 	w.u32(p.targets[0].partition)
 	w.u64(result.current)
 	w.u32(result.count)
-	return &v09test.Reply{Body: append(result.context.Append(w), result.records...)}
+	return &vsrtest.Reply{Body: append(result.context.Append(w), result.records...)}
 }
 
 // fetch leaves out the targets for which the limits leave no room. Only the first message of
 // the reply may exceed a byte limit.
-func (s *Server) fetch(c *conn, p *polls, hit *Injected) *v09test.Reply {
+func (s *Server) fetch(c *conn, p *polls, hit *Injected) *vsrtest.Reply {
 	if _, _, _, status := s.findPartition(c, p.targets[0].stream, p.targets[0].topic, 0); status != 0 && status != errPartitionNotFound {
 		return refusal(status)
 	}
@@ -232,5 +232,5 @@ func (s *Server) fetch(c *conn, p *polls, hit *Injected) *v09test.Reply {
 	}
 	var w writer
 	w.u32(sections)
-	return &v09test.Reply{Body: append(append(w, table...), records...)}
+	return &vsrtest.Reply{Body: append(append(w, table...), records...)}
 }

@@ -3,7 +3,7 @@ package standintest
 import (
 	"time"
 
-	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/internal/v09test"
+	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/internal/vsrtest"
 )
 
 // session outlives its connections, and restarts of the server.
@@ -89,7 +89,7 @@ func (s *Server) endSessionsOfLockedOutUsers() {
 const secretSize = 32
 
 // openSession handles a registration or a bind.
-func (s *Server) openSession(c *conn, r *request) *v09test.Reply {
+func (s *Server) openSession(c *conn, r *request) *vsrtest.Reply {
 	body := &reader{rest: r.body}
 	if refusal := s.checkVersion(body); refusal.Evicted != 0 {
 		return &refusal
@@ -98,7 +98,7 @@ func (s *Server) openSession(c *conn, r *request) *v09test.Reply {
 		return refusal
 	}
 	find := s.register010
-	if r.code == v09test.BindSession {
+	if r.code == vsrtest.BindSession {
 		find = s.bind
 	}
 	session, refusal := find(c, r, body)
@@ -106,14 +106,14 @@ func (s *Server) openSession(c *conn, r *request) *v09test.Reply {
 		return refusal
 	}
 	c.session, c.user, session.lastSeen = session, session.user.id, time.Now()
-	return &v09test.Reply{Body: s.describeSession(c.user, session.epoch), Final: r.code == v09test.Register, Commit: session.epoch}
+	return &vsrtest.Reply{Body: s.describeSession(c.user, session.epoch), Final: r.code == vsrtest.Register, Commit: session.epoch}
 }
 
 // register010 finds the same session for a repeated registration.
-func (s *Server) register010(c *conn, r *request, body *reader) (*session, *v09test.Reply) {
+func (s *Server) register010(c *conn, r *request, body *reader) (*session, *vsrtest.Reply) {
 	secret := string(body.take(secretSize))
 	if body.failed != 0 {
-		return nil, eviction(v09test.MalformedLogin)
+		return nil, eviction(vsrtest.MalformedLogin)
 	}
 	u, reason := s.authenticate(body)
 	known := s.sessions.byClient[r.frame.Client]
@@ -132,7 +132,7 @@ func (s *Server) register010(c *conn, r *request, body *reader) (*session, *v09t
 }
 
 // bind accepts the session number 0 from a client whose registration got no reply.
-func (s *Server) bind(c *conn, r *request, body *reader) (*session, *v09test.Reply) {
+func (s *Server) bind(c *conn, r *request, body *reader) (*session, *vsrtest.Reply) {
 	client, epoch, position, secret := body.take(16), body.u64(), body.u64(), string(body.take(secretSize))
 	if body.failed != 0 {
 		return nil, s.violation(r, "truncated body")
@@ -147,14 +147,14 @@ func (s *Server) bind(c *conn, r *request, body *reader) (*session, *v09test.Rep
 	return known, nil
 }
 
-func (s *Server) logout010(c *conn) *v09test.Reply {
+func (s *Server) logout010(c *conn) *vsrtest.Reply {
 	if !s.reachesLeader(c) {
 		return refusal(errNotAccepted)
 	}
 	s.sessions.end(c.session)
 	c.session, c.user = nil, noUser
 	s.notify()
-	return &v09test.Reply{Final: true, Commit: s.log.commit(c.node)}
+	return &vsrtest.Reply{Final: true, Commit: s.log.commit(c.node)}
 }
 
 // keptReceipts is the number of replies that the server keeps for a session in each log.
@@ -166,12 +166,12 @@ type receipts []receipt
 type receipt struct {
 	number uint64
 	code   uint32
-	reply  v09test.Reply
+	reply  vsrtest.Reply
 }
 
 // lookUp returns the reply to a request that must not be executed, or nil for a new one.
 // The body does not matter: a reused number gets the earlier result.
-func (all receipts) lookUp(r *request) *v09test.Reply {
+func (all receipts) lookUp(r *request) *vsrtest.Reply {
 	if len(all) == 0 || r.frame.Number > all[len(all)-1].number {
 		return nil
 	}
@@ -187,6 +187,6 @@ func (all receipts) lookUp(r *request) *v09test.Reply {
 	return refusal(errRequestTooOld)
 }
 
-func (all *receipts) add(r *request, reply v09test.Reply) {
+func (all *receipts) add(r *request, reply vsrtest.Reply) {
 	*all = append((*all)[max(0, len(*all)-keptReceipts+1):], receipt{r.frame.Number, r.code, reply})
 }

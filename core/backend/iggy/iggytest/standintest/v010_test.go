@@ -9,21 +9,21 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/internal/v09test"
+	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/internal/vsrtest"
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/wiretest"
 )
 
 // FuzzRequests010 checks that the fake answers any body with a frame, or not at all.
 func FuzzRequests010(f *testing.F) {
 	le, topic := binary.LittleEndian, wiretest.Name(wiretest.Name(nil, "s"), "t")
-	poll, send := wiretest.PollBody("s", "t", 0, wiretest.ByOffset, 0, 9), v09test.SendBody("s", "t", 0, wiretest.Message{Payload: []byte("x")})
+	poll, send := wiretest.PollBody("s", "t", 0, wiretest.ByOffset, 0, 9), vsrtest.SendBody("s", "t", 0, wiretest.Message{Payload: []byte("x")})
 	f.Add(uint16(wiretest.SendMessages), send)
-	f.Add(uint16(v09test.WaitingPoll), le.AppendUint64(le.AppendUint32(le.AppendUint32(le.AppendUint64(poll, 0), 1), 344), 1))
-	f.Add(uint16(v09test.Fetch), poll)
-	f.Add(uint16(v09test.StoreConsumerOffset), poll)
-	f.Add(uint16(v09test.GetRoute), le.AppendUint32(topic, 0))
-	f.Add(uint16(v09test.BindSession), append(le.AppendUint32(nil, v09test.Protocol010), 1, 'a', 1, 'b'))
-	f.Add(uint16(v09test.UpdateResource), v09test.Options{keyName: v09test.Text("u")}.Append(slices.Concat([]byte{scopeTopic}, topic, []byte{0})))
+	f.Add(uint16(vsrtest.WaitingPoll), le.AppendUint64(le.AppendUint32(le.AppendUint32(le.AppendUint64(poll, 0), 1), 344), 1))
+	f.Add(uint16(vsrtest.Fetch), poll)
+	f.Add(uint16(vsrtest.StoreConsumerOffset), poll)
+	f.Add(uint16(vsrtest.GetRoute), le.AppendUint32(topic, 0))
+	f.Add(uint16(vsrtest.BindSession), append(le.AppendUint32(nil, vsrtest.Protocol010), 1, 'a', 1, 'b'))
+	f.Add(uint16(vsrtest.UpdateResource), vsrtest.Options{keyName: vsrtest.Text("u")}.Append(slices.Concat([]byte{scopeTopic}, topic, []byte{0})))
 
 	f.Fuzz(func(t *testing.T, code uint16, body []byte) {
 		s, err := New(Options{Build: Build010})
@@ -32,16 +32,16 @@ func FuzzRequests010(f *testing.F) {
 		session := &session{client: [16]byte{1}, epoch: 1, user: s.users.get(rootUser)}
 		s.sessions.byClient[session.client] = session
 		s.sessions.restarted()
-		client := v09test.NewConnAt(nil, v09test.Protocol010)
+		client := vsrtest.NewConnAt(nil, vsrtest.Protocol010)
 		client.Last.Client, client.Last.Session, client.Last.Incarnation = session.client, session.epoch, 2
 		c := &conn{server: s, conn010: conn010{node: anyNode, session: session}}
-		call := func(code uint32, body []byte) (reply v09test.Reply) {
+		call := func(code uint32, body []byte) (reply vsrtest.Reply) {
 			c.Conn = frames{reader: bytes.NewReader(client.Next(code, body).Bytes())}
 			r, err := c.read()
 			require.NoError(t, err)
 			r.polls = parsePolls(r)
 			if frame := s.respond(c, r, nil); frame != nil {
-				reply, err = v09test.ReadReply(bytes.NewReader(frame), client.Last)
+				reply, err = vsrtest.ReadReply(bytes.NewReader(frame), client.Last)
 				require.NoError(t, err)
 			}
 			return reply

@@ -4,7 +4,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/internal/v09test"
+	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/internal/vsrtest"
 )
 
 // Scopes of options.
@@ -26,24 +26,24 @@ var fields = map[uint8][]string{scopeTopic: {keyName}, scopeStream: {keyName}, s
 
 // choices holds the values of the options that are text.
 var choices = map[string][]string{
-	v09test.Compression:          {"none", "gzip"},
-	v09test.Durability:           {"replicated", "persisted"},
+	vsrtest.Compression:          {"none", "gzip"},
+	vsrtest.Durability:           {"replicated", "persisted"},
 	"consumer_offset_durability": {"replicated", "persisted"},
-	v09test.ResizePolicy:         {"mutable", "fixed"},
+	vsrtest.ResizePolicy:         {"mutable", "fixed"},
 }
 
-func isUpdatable(key string) bool { return key == v09test.Expiry || key == v09test.MaxSize }
+func isUpdatable(key string) bool { return key == vsrtest.Expiry || key == vsrtest.MaxSize }
 
 // checkOption010 checks the value of a known topic option.
-func (s *Server) checkOption010(key string, v v09test.Value) uint32 {
+func (s *Server) checkOption010(key string, v vsrtest.Value) uint32 {
 	const maxFactor, maxSaveAfter = 32, 1 << 24
 	switch n := v.Number(); {
 	case choices[key] != nil && !slices.Contains(choices[key], v.Bytes),
 		choices[key] == nil && len(v.Bytes) != len(s.defaultOptions()[key].Bytes),
-		key == v09test.SaveAfter && (n == 0 || n > maxSaveAfter),
-		key == v09test.ReplicationFactor && (n == 0 || n > maxFactor):
+		key == vsrtest.SaveAfter && (n == 0 || n > maxSaveAfter),
+		key == vsrtest.ReplicationFactor && (n == 0 || n > maxFactor):
 		return errInvalidOption
-	case key == v09test.ReplicationFactor && n > uint64(len(s.nodes())):
+	case key == vsrtest.ReplicationFactor && n > uint64(len(s.nodes())):
 		return errInvalidReplication
 	}
 	return 0
@@ -51,7 +51,7 @@ func (s *Server) checkOption010(key string, v v09test.Value) uint32 {
 
 func (s *Server) describeOptions010(_ *conn, body *reader) (uint32, []byte) {
 	const updatable, resettable = 1, 2
-	scope, defaults := body.u8(), v09test.Options{}
+	scope, defaults := body.u8(), vsrtest.Options{}
 	if fields[scope] == nil {
 		return errInvalidCommand, nil
 	}
@@ -59,7 +59,7 @@ func (s *Server) describeOptions010(_ *conn, body *reader) (uint32, []byte) {
 		defaults = s.defaultOptions()
 	}
 	for _, key := range fields[scope] {
-		defaults[key] = v09test.Text("")
+		defaults[key] = vsrtest.Text("")
 	}
 	var w writer
 	w.u32(uint32(len(defaults)))
@@ -79,7 +79,7 @@ func (s *Server) describeOptions010(_ *conn, body *reader) (uint32, []byte) {
 	return 0, w
 }
 
-func (t *topic) replicationFactor() int { return int(t.option(v09test.ReplicationFactor).Number()) }
+func (t *topic) replicationFactor() int { return int(t.option(vsrtest.ReplicationFactor).Number()) }
 
 func (s *Server) createTopic010(c *conn, body *reader) (uint32, []byte) {
 	t, status := s.addTopic(body)
@@ -96,7 +96,7 @@ func resizing(resize func(*Server, *conn, *reader) (uint32, []byte)) func(*Serve
 	return func(s *Server, c *conn, body *reader) (uint32, []byte) {
 		ahead := *body
 		_, t, status := s.find(ahead.identifier(), ahead.identifier())
-		if status == 0 && t.option(v09test.ResizePolicy).Bytes == "fixed" {
+		if status == 0 && t.option(vsrtest.ResizePolicy).Bytes == "fixed" {
 			return errResizeDisabled, nil
 		}
 		if status, _ = resize(s, c, body); status == 0 {
@@ -156,7 +156,7 @@ func (s *Server) describeTopic010(c *conn, t *topic) []byte {
 
 // patch is the change that an UpdateResource asks for.
 type patch struct {
-	set   v09test.Options
+	set   vsrtest.Options
 	reset []string
 }
 
@@ -165,7 +165,7 @@ func (r *reader) patch(scope uint8) (p patch, status uint32) {
 		p.reset = append(p.reset, r.name())
 	}
 	var ok bool
-	p.set, ok = v09test.ParseOptions(r.rest)
+	p.set, ok = vsrtest.ParseOptions(r.rest)
 	keys := slices.Sorted(slices.Values(slices.AppendSeq(slices.Clone(p.reset), maps.Keys(p.set))))
 	if !ok || r.failed != 0 || len(keys) == 0 || len(keys) != len(slices.Compact(slices.Clone(keys))) {
 		return p, errInvalidCommand
@@ -175,7 +175,7 @@ func (r *reader) patch(scope uint8) (p patch, status uint32) {
 		switch isField := slices.Contains(fields[scope], key); {
 		case isField && !set:
 			return p, errNotResettable
-		case isField && (value != v09test.Text(value.Bytes) || value.Bytes == "" || len(value.Bytes) > 255):
+		case isField && (value != vsrtest.Text(value.Bytes) || value.Bytes == "" || len(value.Bytes) > 255):
 			return p, errInvalidOption
 		case !isField && scope != scopeTopic:
 			return p, errUnsupportedOption
@@ -229,13 +229,13 @@ func (s *Server) patchTopic(streamID, topicID identifier, p patch) uint32 {
 		}
 	}
 	set, status := s.readOptions(&reader{rest: p.set.Append(nil)})
-	size, resized := set[v09test.MaxSize]
+	size, resized := set[vsrtest.MaxSize]
 	switch other := st.topicNamed(name); {
 	case status != 0:
 		return status
 	case len(set)+len(p.reset) == 0 && !renames:
 		return errInvalidCommand // 0 stands for no change
-	case resized && size.Number() < t.option(v09test.SegmentSize).Number():
+	case resized && size.Number() < t.option(vsrtest.SegmentSize).Number():
 		return errInvalidTopicSize
 	case other != nil && other != t:
 		return errTopicExists

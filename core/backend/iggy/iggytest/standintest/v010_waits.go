@@ -4,7 +4,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/internal/v09test"
+	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/internal/vsrtest"
 )
 
 // lagCheck is how often a waiting poll checks whether a node of a cluster has caught up.
@@ -20,7 +20,7 @@ type waits struct {
 // divert handles a request that must not hold up the connection, and reports whether it did.
 func (c *conn) divert(r *request) bool {
 	w := &c.waits
-	if r.code == v09test.CancelWait {
+	if r.code == vsrtest.CancelWait {
 		w.cancel(func(_ *polls, number uint64) bool { return number == r.frame.Number })
 		return true
 	}

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"sort"
 
-	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/internal/v09test"
+	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/internal/vsrtest"
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/wiretest"
 )
 
@@ -38,11 +38,11 @@ type partition010 struct {
 type storedBatch struct {
 	base     uint64
 	count    uint32
-	producer *v09test.Producer
+	producer *vsrtest.Producer
 }
 
-func (p *partition) context(c *conn) v09test.Context {
-	return v09test.Context{Incarnation: p.incarnation, MetadataOp: c.applied}
+func (p *partition) context(c *conn) vsrtest.Context {
+	return vsrtest.Context{Incarnation: p.incarnation, MetadataOp: c.applied}
 }
 
 // seenAt returns the partition with the messages that a node has applied.
@@ -85,7 +85,7 @@ func (s *Server) findPartition(c *conn, streamID, topicID identifier, id uint32)
 }
 
 // checkContext returns the status with which a node refuses a request for a partition.
-func (s *Server) checkContext(c *conn, p *partition, context v09test.Context) uint32 {
+func (s *Server) checkContext(c *conn, p *partition, context vsrtest.Context) uint32 {
 	switch _, primary := p.seenBy(s.nodes(), c.node); {
 	case context.Incarnation != p.incarnation:
 		return errOtherIncarnation
@@ -113,10 +113,10 @@ func parseOffsetRequest(r *request) (o offsetRequest, status uint32) {
 	if o.partition = body.u32(); !named {
 		o.partition = 0
 	}
-	if r.code == v09test.StoreConsumerOffset {
+	if r.code == vsrtest.StoreConsumerOffset {
 		o.offset = body.u64()
 	}
-	badAck := r.code != v09test.GetConsumerOffset && body.u8() > 1
+	badAck := r.code != vsrtest.GetConsumerOffset && body.u8() > 1
 	switch {
 	case body.failed != 0, badAck, o.consumer.kind < singleConsumer, o.consumer.kind > externalGroup:
 		return o, errInvalidCommand
@@ -126,7 +126,7 @@ func parseOffsetRequest(r *request) (o offsetRequest, status uint32) {
 	return o, 0
 }
 
-func (s *Server) getConsumerOffset(c *conn, r *request) *v09test.Reply {
+func (s *Server) getConsumerOffset(c *conn, r *request) *vsrtest.Reply {
 	o, status := parseOffsetRequest(r)
 	if status != 0 {
 		return refusal(status)
@@ -148,17 +148,17 @@ func (s *Server) getConsumerOffset(c *conn, r *request) *v09test.Reply {
 		w.u64(p.current())
 		w.u64(stored)
 	}
-	return &v09test.Reply{Body: w}
+	return &vsrtest.Reply{Body: w}
 }
 
 // writePartition executes a send, or stores or deletes a consumer offset.
-func (s *Server) writePartition(c *conn, r *request) *v09test.Reply {
+func (s *Server) writePartition(c *conn, r *request) *vsrtest.Reply {
 	var o offsetRequest
 	var status uint32
 	switch {
 	case r.code != wiretest.SendMessages:
 		o, status = parseOffsetRequest(r)
-	case r.send == nil || !v09test.IsSendable(r.send.batch):
+	case r.send == nil || !vsrtest.IsSendable(r.send.batch):
 		return s.violation(r, "malformed batch")
 	default:
 		o.partition, status = s.partitionOf(r.send)
@@ -187,7 +187,7 @@ func (s *Server) writePartition(c *conn, r *request) *v09test.Reply {
 
 	// A position in a partition's log says nothing about the metadata log, so it is far ahead.
 	p.commits++
-	reply := v09test.Reply{Final: true, Commit: 1<<32 + p.commits}
+	reply := vsrtest.Reply{Final: true, Commit: 1<<32 + p.commits}
 	if r.code == wiretest.SendMessages {
 		var base uint64
 		var hangs bool
@@ -202,14 +202,14 @@ func (s *Server) writePartition(c *conn, r *request) *v09test.Reply {
 		return refusal(status)
 	}
 	own.add(r, reply)
-	p.receipts[c.session], p.committer, p.persisted = own, c.node, t.option(v09test.Durability).Bytes == "persisted"
+	p.receipts[c.session], p.committer, p.persisted = own, c.node, t.option(vsrtest.Durability).Bytes == "persisted"
 	s.notify()
 	return &reply
 }
 
 // partitionOf chooses the partition of a send.
 func (s *Server) partitionOf(r *send) (id, status uint32) {
-	if r.kind != partitionID && v09test.ProducerOf(r.batch) != nil {
+	if r.kind != partitionID && vsrtest.ProducerOf(r.batch) != nil {
 		return 0, errPartitionRequired
 	}
 	if _, t, status := s.find(r.stream, r.topic); status == 0 {
@@ -234,9 +234,9 @@ func (p *partition) admitWriter(all sessions) bool {
 func (p *partition) writeOffset(code uint32, o offsetRequest) uint32 {
 	_, exists := p.offsets[o.consumer]
 	switch {
-	case code == v09test.DeleteConsumerOffset && !exists:
+	case code == vsrtest.DeleteConsumerOffset && !exists:
 		return errConsumerOffsetNotFound
-	case code == v09test.DeleteConsumerOffset:
+	case code == vsrtest.DeleteConsumerOffset:
 		delete(p.offsets, o.consumer)
 	case o.consumer.kind != externalGroup && o.offset >= p.next:
 		return errInvalidOffset
@@ -247,7 +247,7 @@ func (p *partition) writeOffset(code uint32, o offsetRequest) uint32 {
 }
 
 func (s *Server) send010(t *topic, p *partition, r *send) (base uint64, status uint32, hangs bool) {
-	b := &storedBatch{count: uint32(len(r.messages)), producer: v09test.ProducerOf(r.batch)}
+	b := &storedBatch{count: uint32(len(r.messages)), producer: vsrtest.ProducerOf(r.batch)}
 	if b.producer != nil {
 		earlier, status := checkSequence(p.producers[b.producer.ID], b)
 		if earlier != nil {

@@ -5,7 +5,7 @@ import (
 	"encoding/binary"
 	"maps"
 
-	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/internal/v09test"
+	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/internal/vsrtest"
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/wiretest"
 )
 
@@ -34,9 +34,9 @@ func (s *Server) is010() bool { return s.options.Build == Build010 }
 // protocol is the version that the server accepts.
 func (s *Server) protocol() uint32 {
 	if s.is010() {
-		return cmp.Or(s.options.Protocol, v09test.Protocol010)
+		return cmp.Or(s.options.Protocol, vsrtest.Protocol010)
 	}
-	return cmp.Or(s.options.Protocol, v09test.Protocol)
+	return cmp.Or(s.options.Protocol, vsrtest.Protocol)
 }
 
 // handlers09 are those of server 0.8, except where the behavior has changed.
@@ -45,9 +45,9 @@ func handlers09() map[uint32]handler {
 	delete(all, wiretest.LoginUser)
 	delete(all, wiretest.LoginWithToken)
 	maps.Copy(all, map[uint32]handler{
-		v09test.DescribeOptions:      {false, (*Server).describeOptions},
-		v09test.DeleteSegments:       {false, (*Server).deleteSegments},
-		v09test.DeleteConsumerOffset: {false, (*Server).deleteConsumerOffset},
+		vsrtest.DescribeOptions:      {false, (*Server).describeOptions},
+		vsrtest.DeleteSegments:       {false, (*Server).deleteSegments},
+		vsrtest.DeleteConsumerOffset: {false, (*Server).deleteConsumerOffset},
 		wiretest.CreateTopic:         {false, (*Server).createTopic09},
 		wiretest.UpdateTopic:         {false, (*Server).updateTopic09},
 		wiretest.PollMessages:        {false, (*Server).poll09},
@@ -56,7 +56,7 @@ func handlers09() map[uint32]handler {
 }
 
 func (c *conn) read09() (*request, error) {
-	f, err := v09test.ReadRequest(c)
+	f, err := vsrtest.ReadRequest(c)
 	if err != nil {
 		return nil, err
 	}
@@ -70,13 +70,13 @@ func (c *conn) read09() (*request, error) {
 // respond09 executes a request unless a fault prevents it, and returns the bytes to
 // send. The server's mu is held.
 func (s *Server) respond09(c *conn, r *request, hit *Injected) []byte {
-	var reply v09test.Reply
+	var reply vsrtest.Reply
 	switch {
 	case !hit.executes():
-	case r.code == v09test.Register:
+	case r.code == vsrtest.Register:
 		reply = s.register(c, &reader{rest: r.body})
-	case c.user == noUser && v09test.IsWrite(r.code):
-		reply.Evicted = v09test.NoSession
+	case c.user == noUser && vsrtest.IsWrite(r.code):
+		reply.Evicted = vsrtest.NoSession
 	case r.code == wiretest.SendMessages && r.send == nil:
 		return nil // the server drops a malformed send
 	case r.code == wiretest.SendMessages:
@@ -99,15 +99,15 @@ func (s *Server) respond09(c *conn, r *request, hit *Injected) []byte {
 }
 
 // encode returns the frames with which a request is answered.
-func (i *Injected) encode(reply v09test.Reply, r *request) []byte {
+func (i *Injected) encode(reply vsrtest.Reply, r *request) []byte {
 	switch {
 	case i.status() != 0:
-		reply = v09test.Reply{Status: i.status()}
+		reply = vsrtest.Reply{Status: i.status()}
 	case i.is(NoOffset):
 		reply.Body = nil
 	case i.is(Misdelivered):
-		other := v09test.Request{Code: wiretest.SendMessages, Number: r.frame.Number + 1<<32}
-		stray := v09test.Reply{Body: confirmation(0, 0, 0, 1<<40)}.Bytes(other)
+		other := vsrtest.Request{Code: wiretest.SendMessages, Number: r.frame.Number + 1<<32}
+		stray := vsrtest.Reply{Body: confirmation(0, 0, 0, 1<<40)}.Bytes(other)
 		return append(stray, reply.Bytes(*r.frame)...)
 	}
 	return reply.Bytes(*r.frame)
@@ -123,28 +123,28 @@ func checkedBeforeCommit(status uint32) bool {
 	return false
 }
 
-func (s *Server) register(c *conn, body *reader) v09test.Reply {
+func (s *Server) register(c *conn, body *reader) vsrtest.Reply {
 	if refusal := s.checkVersion(body); refusal.Evicted != 0 {
 		return refusal
 	}
 	u, reason := s.authenticate(body)
 	if reason != 0 {
-		return v09test.Reply{Evicted: reason}
+		return vsrtest.Reply{Evicted: reason}
 	}
 	c.user = u.id
-	return v09test.Reply{Body: s.describeSession(u.id, uint64(c.id))}
+	return vsrtest.Reply{Body: s.describeSession(u.id, uint64(c.id))}
 }
 
 // checkVersion reads the beginning of a login. Only server 0.10 compares the patch level.
-func (s *Server) checkVersion(body *reader) (refusal v09test.Reply) {
+func (s *Server) checkVersion(body *reader) (refusal vsrtest.Reply) {
 	accepted, version := s.protocol(), body.u32()
 	body.name() // of the client
 	body.name() // its version
 	switch {
 	case body.failed != 0:
-		refusal.Evicted = v09test.MalformedLogin
+		refusal.Evicted = vsrtest.MalformedLogin
 	case version>>10 != accepted>>10, s.is010() && version != accepted:
-		refusal = v09test.Reply{Evicted: v09test.IncompatibleProtocol, MinProtocol: accepted, MaxProtocol: accepted}
+		refusal = vsrtest.Reply{Evicted: vsrtest.IncompatibleProtocol, MinProtocol: accepted, MaxProtocol: accepted}
 	}
 	return refusal
 }
@@ -156,15 +156,15 @@ func (s *Server) authenticate(body *reader) (u *user, reason uint8) {
 	if len(body.rest) == 4 && binary.LittleEndian.Uint32(body.rest) == 0 {
 		t, ok := s.tokens[first]
 		if u = s.users.get(t.user); !ok || t.expired() || u == nil {
-			return nil, v09test.InvalidToken
+			return nil, vsrtest.InvalidToken
 		}
 		if u.status == inactive {
-			return nil, v09test.UserInactive
+			return nil, vsrtest.UserInactive
 		}
 		return u, 0
 	}
 	if u = s.userNamed(first); u == nil || u.status == inactive || u.password != body.string8() {
-		return nil, v09test.InvalidCredentials
+		return nil, vsrtest.InvalidCredentials
 	}
 	return u, 0
 }

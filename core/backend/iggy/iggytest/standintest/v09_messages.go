@@ -8,7 +8,7 @@ import (
 	"sort"
 	"time"
 
-	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/internal/v09test"
+	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/internal/vsrtest"
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/wiretest"
 )
 
@@ -36,7 +36,7 @@ type state09 struct {
 func parseSend09(b []byte) *send {
 	body := &reader{rest: b}
 	s, count, status := parseMetadata(body.take(int(body.u32())))
-	messages, err := v09test.ParseBatches(body.rest)
+	messages, err := vsrtest.ParseBatches(body.rest)
 	if status != 0 || err != nil || count == 0 || len(messages) != int(count) {
 		return nil
 	}
@@ -75,7 +75,7 @@ func (s *Server) send09(r *request) (status uint32, reply []byte, hangs bool) {
 
 // appendBatch returns the offset of the first message.
 func (s *Server) appendBatch(t *topic, p *partition, messages [][]byte) (base uint64, hangs bool) {
-	size := uint64(v09test.HeaderSize)
+	size := uint64(vsrtest.HeaderSize)
 	for _, m := range messages {
 		size += sizeInBatch(m)
 	}
@@ -94,12 +94,12 @@ func (s *Server) appendBatch(t *topic, p *partition, messages [][]byte) (base ui
 	if s.options.Build >= Build09Release && !s.options.Clustered && p.next > p.reserved {
 		p.reserved = p.next + reservedOffsets
 	}
-	full := p.last().bytes >= t.option(v09test.SegmentSize).Number()
+	full := p.last().bytes >= t.option(vsrtest.SegmentSize).Number()
 	p.unsaved += len(messages)
-	if full || uint64(p.unsaved) >= t.option(v09test.SaveAfter).Number() || t.option(v09test.Durability).Bytes == "persisted" {
+	if full || uint64(p.unsaved) >= t.option(vsrtest.SaveAfter).Number() || t.option(vsrtest.Durability).Bytes == "persisted" {
 		p.unsaved = 0
 	}
-	if s.options.Clustered && t.option(v09test.Durability).Bytes == "replicated" {
+	if s.options.Clustered && t.option(vsrtest.Durability).Bytes == "replicated" {
 		p.unsaved = max(p.unsaved, len(messages)) // in a segment, but not in a write-ahead log
 	}
 	if full {
@@ -118,7 +118,7 @@ func (t *topic) indexOf(p *partition) (index uint32) {
 	return index
 }
 
-func (p *partition) isDuplicate(r *v09test.Request) bool {
+func (p *partition) isDuplicate(r *vsrtest.Request) bool {
 	if r.Number <= p.lastRequest[r.Client] {
 		return true
 	}
@@ -169,7 +169,7 @@ func (s *Server) poll09(_ *conn, body *reader) (uint32, []byte) {
 		m := wiretest.Messages(stored)[0]
 		if n := len(batch); n > 0 && (m.Timestamp != batch[0].Timestamp || m.Offset != batch[n-1].Offset+1 ||
 			max(highest, m.Origin)-min(lowest, m.Origin) > math.MaxUint32) {
-			w, batch = v09test.AppendBatch(w, batch), batch[:0]
+			w, batch = vsrtest.AppendBatch(w, batch), batch[:0]
 		}
 		if len(batch) == 0 {
 			lowest, highest = m.Origin, m.Origin
@@ -177,7 +177,7 @@ func (s *Server) poll09(_ *conn, body *reader) (uint32, []byte) {
 		batch, lowest, highest = append(batch, m), min(lowest, m.Origin), max(highest, m.Origin)
 	}
 	if len(batch) > 0 {
-		w = v09test.AppendBatch(w, batch)
+		w = vsrtest.AppendBatch(w, batch)
 	}
 	return 0, w
 }

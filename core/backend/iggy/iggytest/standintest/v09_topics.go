@@ -5,7 +5,7 @@ import (
 	"math"
 	"slices"
 
-	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/internal/v09test"
+	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/internal/vsrtest"
 )
 
 const (
@@ -14,24 +14,24 @@ const (
 )
 
 // defaultOptions returns every topic option that the server knows.
-func (s *Server) defaultOptions() v09test.Options {
-	o := v09test.Options{
-		v09test.Compression: v09test.Text("none"),
-		v09test.Expiry:      v09test.Uint64(math.MaxUint64),
-		v09test.MaxSize:     v09test.Uint64(math.MaxUint64),
-		v09test.SegmentSize: v09test.Uint64(defaultSegmentSize),
-		v09test.SaveAfter:   v09test.Uint32(1024),
+func (s *Server) defaultOptions() vsrtest.Options {
+	o := vsrtest.Options{
+		vsrtest.Compression: vsrtest.Text("none"),
+		vsrtest.Expiry:      vsrtest.Uint64(math.MaxUint64),
+		vsrtest.MaxSize:     vsrtest.Uint64(math.MaxUint64),
+		vsrtest.SegmentSize: vsrtest.Uint64(defaultSegmentSize),
+		vsrtest.SaveAfter:   vsrtest.Uint32(1024),
 
-		"size_of_messages_required_to_save": v09test.Uint64(1 << 20),
-		"preallocate_segments":              v09test.Bool(false),
+		"size_of_messages_required_to_save": vsrtest.Uint64(1 << 20),
+		"preallocate_segments":              vsrtest.Bool(false),
 	}
 	if s.options.Build == Build09Prerelease {
-		o[v09test.Fsync] = v09test.Bool(false)
+		o[vsrtest.Fsync] = vsrtest.Bool(false)
 	} else {
-		o[v09test.Durability], o["consumer_offset_durability"] = v09test.Text("replicated"), v09test.Text("replicated")
+		o[vsrtest.Durability], o["consumer_offset_durability"] = vsrtest.Text("replicated"), vsrtest.Text("replicated")
 	}
 	if s.is010() {
-		o[v09test.ResizePolicy], o[v09test.ReplicationFactor] = v09test.Text("mutable"), v09test.Uint32(uint32(len(s.nodes())))
+		o[vsrtest.ResizePolicy], o[vsrtest.ReplicationFactor] = vsrtest.Text("mutable"), vsrtest.Uint32(uint32(len(s.nodes())))
 	}
 	return o
 }
@@ -50,8 +50,8 @@ func (s *Server) describeOptions(*conn, *reader) (uint32, []byte) {
 }
 
 // readOptions reads the rest of a body. A number that is 0 stands for the default.
-func (s *Server) readOptions(body *reader) (v09test.Options, uint32) {
-	options, ok := v09test.ParseOptions(body.rest)
+func (s *Server) readOptions(body *reader) (vsrtest.Options, uint32) {
+	options, ok := vsrtest.ParseOptions(body.rest)
 	if !ok || body.failed != 0 {
 		return nil, errInvalidCommand
 	}
@@ -62,7 +62,7 @@ func (s *Server) readOptions(body *reader) (v09test.Options, uint32) {
 			return nil, errUnsupportedOption
 		case value.Kind != known.Kind:
 			return nil, errInvalidOption
-		case value == v09test.Uint64(0):
+		case value == vsrtest.Uint64(0):
 			delete(options, key)
 		case s.is010():
 			if status := s.checkOption010(key, value); status != 0 {
@@ -74,7 +74,7 @@ func (s *Server) readOptions(body *reader) (v09test.Options, uint32) {
 }
 
 // option returns the effective value of one of a topic's options.
-func (t *topic) option(key string) v09test.Value {
+func (t *topic) option(key string) vsrtest.Value {
 	if v, ok := t.explicit[key]; ok {
 		return v
 	}
@@ -82,14 +82,14 @@ func (t *topic) option(key string) v09test.Value {
 }
 
 // setOptions merges options into a topic's.
-func (t *topic) setOptions(options v09test.Options) {
+func (t *topic) setOptions(options vsrtest.Options) {
 	const none, gzip = 1, 2
 	for key, value := range options {
 		t.explicit[key] = value
 		delete(t.derived, key)
 	}
-	t.expiry, t.maxSize, t.compression = t.option(v09test.Expiry).Number(), t.option(v09test.MaxSize).Number(), none
-	if t.option(v09test.Compression).Bytes == "gzip" {
+	t.expiry, t.maxSize, t.compression = t.option(vsrtest.Expiry).Number(), t.option(vsrtest.MaxSize).Number(), none
+	if t.option(vsrtest.Compression).Bytes == "gzip" {
 		t.compression = gzip
 	}
 }
@@ -110,9 +110,9 @@ func (s *Server) addTopic(body *reader) (*topic, uint32) {
 	if status != 0 {
 		return nil, status
 	}
-	t := &topic{name: name, created: stamp(), explicit: v09test.Options{}, derived: s.defaultOptions()}
+	t := &topic{name: name, created: stamp(), explicit: vsrtest.Options{}, derived: s.defaultOptions()}
 	t.setOptions(options)
-	st, segmentSize := s.stream(at), t.option(v09test.SegmentSize).Number()
+	st, segmentSize := s.stream(at), t.option(vsrtest.SegmentSize).Number()
 	switch {
 	case segmentSize < minSegmentSize || segmentSize > defaultSegmentSize || segmentSize%512 != 0:
 		return nil, errInvalidOption
@@ -139,7 +139,7 @@ func (s *Server) updateTopic09(_ *conn, body *reader) (uint32, []byte) {
 		return status, nil
 	}
 	for key := range options {
-		if key != v09test.Compression && key != v09test.Expiry && key != v09test.MaxSize {
+		if key != vsrtest.Compression && key != vsrtest.Expiry && key != vsrtest.MaxSize {
 			return errUnsupportedOption, nil
 		}
 	}
@@ -147,7 +147,7 @@ func (s *Server) updateTopic09(_ *conn, body *reader) (uint32, []byte) {
 	if status != 0 {
 		return status, nil
 	}
-	if size, ok := options[v09test.MaxSize]; ok && size.Number() < t.option(v09test.SegmentSize).Number() {
+	if size, ok := options[vsrtest.MaxSize]; ok && size.Number() < t.option(vsrtest.SegmentSize).Number() {
 		return errInvalidTopicSize, nil
 	}
 	if other := st.topicNamed(name); other != nil && other != t {

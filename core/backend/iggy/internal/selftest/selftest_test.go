@@ -14,7 +14,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/standintest"
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/wiretest"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
-	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/v09"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/vsr"
 )
 
 func TestMain(m *testing.M) { iggytest.Main(m) }
@@ -56,7 +56,7 @@ func connectTo(t *testing.T, v iggytest.Version, protocol driver.Protocol) (*spy
 	cfg := client.DefaultConfig()
 	cfg.Address, cfg.Username, cfg.Password = server.Address(), iggytest.Username, iggytest.Password
 	cfg.RequestTimeout, cfg.ConnectTimeout = time.Minute, time.Minute
-	d, err := v09.New(cfg, driver.Options{Protocol: protocol})
+	d, err := vsr.New(cfg, driver.Options{Protocol: protocol})
 	require.NoError(t, err)
 	t.Cleanup(d.Close)
 	require.NoError(t, d.Start(t.Context()))

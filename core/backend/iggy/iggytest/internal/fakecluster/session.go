@@ -4,7 +4,7 @@ import (
 	"net"
 	"sync"
 
-	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/internal/v09test"
+	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/internal/vsrtest"
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/wiretest"
 )
 
@@ -21,7 +21,7 @@ type session struct {
 	node   *Node
 	client net.Conn
 	// These need the cluster's mu.
-	storage *v09test.Conn
+	storage *vsrtest.Conn
 	closed  bool
 }
 
@@ -43,7 +43,7 @@ func (s *session) serve() {
 		}
 	}()
 	for {
-		request, err := v09test.ReadRequest(s.client)
+		request, err := vsrtest.ReadRequest(s.client)
 		if err != nil {
 			return
 		}
@@ -57,7 +57,7 @@ func (s *session) serve() {
 
 // handle returns nil if the client gets no reply. The cluster handles one request at a
 // time, so its history has the order of the server's.
-func (s *session) handle(r v09test.Request) *v09test.Reply {
+func (s *session) handle(r vsrtest.Request) *vsrtest.Reply {
 	n, c := s.node, s.node.cluster
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -68,28 +68,28 @@ func (s *session) handle(r v09test.Request) *v09test.Reply {
 	switch {
 	case s.closed:
 		return nil
-	case r.Code == v09test.Register:
+	case r.Code == vsrtest.Register:
 		if !n.connected() || !c.hasQuorum() || !c.leader.connected() {
-			return &v09test.Reply{Status: notAccepted}
+			return &vsrtest.Reply{Status: notAccepted}
 		}
 		return s.forward(r)
-	case r.Code == wiretest.SendMessages, r.Code == v09test.StoreConsumerOffset, r.Code == v09test.DeleteConsumerOffset:
+	case r.Code == wiretest.SendMessages, r.Code == vsrtest.StoreConsumerOffset, r.Code == vsrtest.DeleteConsumerOffset:
 		return s.writePartition(r)
-	case v09test.IsWrite(r.Code):
+	case vsrtest.IsWrite(r.Code):
 		return s.writeMetadata(r)
 	}
 	return s.read(r)
 }
 
 // forward passes a request to the server. If that fails, it closes the session.
-func (s *session) forward(r v09test.Request) *v09test.Reply {
+func (s *session) forward(r vsrtest.Request) *vsrtest.Reply {
 	if s.storage == nil {
 		socket, err := net.Dial("tcp", s.node.cluster.storage)
 		if err != nil {
 			s.close()
 			return nil
 		}
-		s.storage = v09test.NewConn(socket)
+		s.storage = vsrtest.NewConn(socket)
 	}
 	reply, err := s.storage.Exchange(r)
 	if err != nil {
@@ -101,24 +101,24 @@ func (s *session) forward(r v09test.Request) *v09test.Reply {
 
 // admit reports whether the node can commit a write for which holder is responsible. If
 // not, it returns the refusal. A node that accepts a write without a quorum stays silent.
-func (s *session) admit(holder *Node, heldBefore bool) (refusal *v09test.Reply, ok bool) {
+func (s *session) admit(holder *Node, heldBefore bool) (refusal *vsrtest.Reply, ok bool) {
 	switch n := s.node; {
 	case n.cutOff && heldBefore, n == holder && !n.cluster.hasQuorum():
 		return nil, false
 	case n.cutOff, n != holder:
-		return &v09test.Reply{Status: notAccepted}, false
+		return &vsrtest.Reply{Status: notAccepted}, false
 	}
 	return nil, true
 }
 
-func (s *session) writeMetadata(r v09test.Request) *v09test.Reply {
+func (s *session) writeMetadata(r vsrtest.Request) *vsrtest.Reply {
 	n, h := s.node, &s.node.cluster.history
 	if refusal, ok := s.admit(n.cluster.leader, n.wasLeader); !ok {
 		return refusal
 	}
 	h.revisions = h.revisions.with(h.revisions.latest()+1, n)
 	if r.Code == wiretest.DeleteToken {
-		return &v09test.Reply{Status: resourceNotFound, Committed: true} // the fake server keeps all tokens
+		return &vsrtest.Reply{Status: resourceNotFound, Committed: true} // the fake server keeps all tokens
 	}
 	reply := s.forward(r)
 	if r.Code == wiretest.CreateTopic && reply != nil && reply.Status == 0 {
@@ -127,21 +127,21 @@ func (s *session) writeMetadata(r v09test.Request) *v09test.Reply {
 	return reply
 }
 
-func (s *session) writePartition(r v09test.Request) *v09test.Reply {
+func (s *session) writePartition(r vsrtest.Request) *vsrtest.Reply {
 	n, c, p := s.node, s.node.cluster, target(r)
 	if !c.history.hasTopic(n, p) && n != c.primary {
-		return &v09test.Reply{Status: resourceNotFound}
+		return &vsrtest.Reply{Status: resourceNotFound}
 	}
-	if r.Code == v09test.StoreConsumerOffset {
+	if r.Code == vsrtest.StoreConsumerOffset {
 		// The server checks the offset before it checks whether it is the primary.
 		first := s.poll(r, p, wiretest.PollBody(p.stream, p.topic, p.id, wiretest.ByOffset, 0, 1))
 		switch {
 		case first == nil:
 			return nil
 		case first.Status != 0:
-			return &v09test.Reply{Status: resourceNotFound}
+			return &vsrtest.Reply{Status: resourceNotFound}
 		case isEmptyLog(first.Body):
-			return &v09test.Reply{Status: invalidOffset}
+			return &vsrtest.Reply{Status: invalidOffset}
 		}
 	}
 	if refusal, ok := s.admit(c.primary, n.wasPrimary); !ok {
@@ -151,7 +151,7 @@ func (s *session) writePartition(r v09test.Request) *v09test.Reply {
 		if ends := c.history.ends[p]; len(ends) > 0 {
 			c.history.ends[p] = ends.with(ends.latest(), n)
 		}
-		return &v09test.Reply{}
+		return &vsrtest.Reply{}
 	}
 	if d := c.delayed; d != nil && d.topic == p.topic {
 		c.delayed, d.request, d.storage, s.storage = nil, r, s.storage, nil
@@ -165,7 +165,7 @@ func (s *session) writePartition(r v09test.Request) *v09test.Reply {
 }
 
 // recordSend adds a send that the primary has committed to the history. It needs mu.
-func (c *Cluster) recordSend(r v09test.Request, reply *v09test.Reply) {
+func (c *Cluster) recordSend(r vsrtest.Request, reply *vsrtest.Reply) {
 	if reply == nil {
 		return
 	}
@@ -174,11 +174,11 @@ func (c *Cluster) recordSend(r v09test.Request, reply *v09test.Reply) {
 	}
 }
 
-func (s *session) read(r v09test.Request) *v09test.Reply {
+func (s *session) read(r vsrtest.Request) *vsrtest.Reply {
 	n, c := s.node, s.node.cluster
 	if r.Code == wiretest.PollMessages {
 		if !c.history.hasTopic(n, target(r)) {
-			return &v09test.Reply{Status: topicNotFound}
+			return &vsrtest.Reply{Status: topicNotFound}
 		}
 		return s.poll(r, target(r), r.Body)
 	}
@@ -210,7 +210,7 @@ func (s *session) read(r v09test.Request) *v09test.Reply {
 }
 
 // poll reads the part of a log that the node has applied, in the session of request r.
-func (s *session) poll(r v09test.Request, p partition, body []byte) *v09test.Reply {
+func (s *session) poll(r vsrtest.Request, p partition, body []byte) *vsrtest.Reply {
 	r.Code, r.Body = wiretest.PollMessages, body
 	reply := s.forward(r)
 	if end, stale := s.node.cluster.history.ends[p].seenBy(s.node); stale && reply != nil && reply.Status == 0 {
@@ -223,8 +223,8 @@ func (s *session) poll(r v09test.Request, p partition, body []byte) *v09test.Rep
 type delayedSend struct {
 	topic   string
 	taken   chan struct{}
-	request v09test.Request
-	storage *v09test.Conn
+	request vsrtest.Request
+	storage *vsrtest.Conn
 }
 
 // DelaySend holds back the next send to a topic until commit is called. See

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"net/netip"
 
-	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/internal/v09test"
+	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/internal/vsrtest"
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/wiretest"
 )
 
@@ -32,12 +32,12 @@ func (r *reader) identifier() string {
 }
 
 // target returns the partition that a request names. What it does not name is zero.
-func target(request v09test.Request) partition {
+func target(request vsrtest.Request) partition {
 	r := reader(request.Body)
 	switch request.Code {
 	case wiretest.SendMessages:
 		r.u32() // length
-	case wiretest.PollMessages, v09test.StoreConsumerOffset, v09test.DeleteConsumerOffset:
+	case wiretest.PollMessages, vsrtest.StoreConsumerOffset, vsrtest.DeleteConsumerOffset:
 		r.take(1) // kind of consumer
 		r.identifier()
 	}
@@ -70,11 +70,11 @@ func isEmptyLog(polled []byte) bool { return len(polled) == pollPrefix && le.Uin
 
 // limitPoll rewrites a poll response for a log that ends at an offset.
 func limitPoll(polled []byte, end uint64) []byte {
-	messages, _ := v09test.ParseBatches(polled[pollPrefix:])
+	messages, _ := vsrtest.ParseBatches(polled[pollPrefix:])
 	limited, count := polled[:pollPrefix:pollPrefix], uint32(0)
 	for i, m := range messages {
 		if m.Offset < end {
-			limited, count = v09test.AppendBatch(limited, messages[i:i+1]), count+1
+			limited, count = vsrtest.AppendBatch(limited, messages[i:i+1]), count+1
 		}
 	}
 	le.PutUint64(limited[4:], max(end, 1)-1)

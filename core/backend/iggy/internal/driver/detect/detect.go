@@ -11,9 +11,9 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/client"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/transport"
-	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/v09/codec"
-	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/v09/frame"
-	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/v09/node"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/vsr/codec"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/vsr/frame"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/vsr/node"
 )
 
 // Protocol makes one attempt, which cfg.ConnectTimeout limits. After a failure it takes

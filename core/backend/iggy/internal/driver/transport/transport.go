@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
-	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/v09/frame"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/vsr/frame"
 	"github.com/iggykafka/gateway/internal/util/smallfile"
 )
 

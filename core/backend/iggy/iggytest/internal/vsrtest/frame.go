@@ -1,0 +1,268 @@
+// Package vsrtest speaks Iggy's protocols 0.11 and 0.12 for tests, as a client and for the
+// fake server. It shares no code with the gateway's drivers, so each checks the other.
+//
+// Requests are identified by their codes in package wiretest.
+package vsrtest
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/binary"
+	"fmt"
+	"io"
+
+	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/wiretest"
+)
+
+var le = binary.LittleEndian
+
+// Codes of the requests that package wiretest does not have.
+const (
+	DescribeOptions      = 13
+	Register             = 40
+	StoreConsumerOffset  = 121
+	DeleteConsumerOffset = 122
+	DeleteSegments       = 503
+)
+
+// Codes of the requests of server 0.10.
+const (
+	BindSession       = 15
+	UpdateResource    = 16
+	GetRoute          = 105
+	WaitingPoll       = 106
+	CancelWait        = 108
+	Fetch             = 109
+	GetConsumerOffset = 120
+	GetGroups         = 601
+	CreateGroup       = 602
+)
+
+// Protocol versions.
+const (
+	Protocol    = 11 << 10   // 0.11.0, of server 0.9
+	Protocol010 = 12<<10 | 2 // 0.12.2, of server 0.10
+)
+
+// Sizes and positions in a frame.
+const (
+	HeaderSize = 256
+	SizeAt     = 48
+	kindAt     = 60
+)
+
+// Kinds of frames.
+const (
+	kindRequest  = 5
+	kindReply    = 8
+	kindEviction = 13
+)
+
+// Reasons for an eviction.
+const (
+	NoSession            = 1
+	InvalidOperation     = 4
+	InvalidCredentials   = 9
+	InvalidToken         = 10
+	UserInactive         = 11
+	StaleClient          = 13
+	IncompatibleProtocol = 14
+	MalformedLogin       = 15
+)
+
+// read is the operation of every request that is not in operations.
+const read = 2
+
+var operations = map[uint32]uint8{
+	Register: 1, wiretest.LogoutUser: 3,
+	wiretest.CreateStream: 128, wiretest.UpdateStream: 129, wiretest.DeleteStream: 130,
+	wiretest.CreateTopic: 132, wiretest.UpdateTopic: 133, wiretest.DeleteTopic: 134,
+	wiretest.CreatePartitions: 136, wiretest.DeletePartitions: 137, DeleteSegments: 138,
+	wiretest.CreateUser: 141, wiretest.UpdateUser: 142, wiretest.DeleteUser: 143, wiretest.ChangePassword: 144,
+	wiretest.UpdatePermissions: 145, wiretest.CreateToken: 146, wiretest.DeleteToken: 147, UpdateResource: 150,
+	CreateGroup:           139,
+	wiretest.SendMessages: 160, StoreConsumerOffset: 161, DeleteConsumerOffset: 162,
+}
+
+// IsWrite reports whether a request is replicated.
+func IsWrite(code uint32) bool { return operations[code] != 0 }
+
+// IsPartitionWrite reports whether a partition orders a request, and not the metadata log.
+func IsPartitionWrite(code uint32) bool { return operations[code] >= operations[wiretest.SendMessages] }
+
+// hasResult reports whether the body of a reply starts with a list of errors.
+func hasResult(code uint32) bool {
+	return IsWrite(code) && code != wiretest.SendMessages && code != wiretest.LogoutUser
+}
+
+// Request is a request frame.
+type Request struct {
+	Client          [16]byte
+	Session, Number uint64
+	Code            uint32
+	Body            []byte
+
+	// Stamp identifies a write that is not a partition's. It and the context are zero in
+	// protocol 0.11.
+	Stamp [16]byte
+	Context
+
+	header []byte // as it was read
+}
+
+// Context names a partition's history, and the metadata that a node needs to know of it.
+type Context struct{ Incarnation, Owner, MetadataOp uint64 }
+
+// Append appends the three numbers.
+func (c Context) Append(to []byte) []byte {
+	return le.AppendUint64(le.AppendUint64(le.AppendUint64(to, c.Incarnation), c.Owner), c.MetadataOp)
+}
+
+// Canonical reports whether a request that was read has the operation of its code, and
+// zeros in all reserved bytes of its header.
+func (r Request) Canonical() bool {
+	const timestampAt = 160
+	size, header := len(r.Body), bytes.Clone(r.header)
+	clear(header[timestampAt : timestampAt+8])
+	r.Body = nil
+	want := r.Bytes()
+	le.PutUint32(want[SizeAt:], uint32(HeaderSize+size))
+	return bytes.Equal(header, want)
+}
+
+func newFrame(kind uint8, body ...[]byte) []byte {
+	b := bytes.Join(append([][]byte{make([]byte, HeaderSize)}, body...), nil)
+	le.PutUint32(b[SizeAt:], uint32(len(b)))
+	b[kindAt] = kind
+	return b
+}
+
+// readFrame allocates memory only as the bytes arrive.
+func readFrame(r io.Reader, maxSize uint32) (header, body []byte, err error) {
+	header = make([]byte, HeaderSize)
+	if _, err := io.ReadFull(r, header); err != nil {
+		return nil, nil, err
+	}
+	size := le.Uint32(header[SizeAt:])
+	if size < HeaderSize || size > maxSize {
+		return nil, nil, fmt.Errorf("frame of %d bytes", size)
+	}
+	var b bytes.Buffer
+	b.Grow(int(min(size, 1<<20)) + bytes.MinRead)
+	_, err = io.CopyN(&b, r, int64(size-HeaderSize))
+	return header, b.Bytes(), err
+}
+
+// Bytes encodes the frame.
+func (r Request) Bytes() []byte {
+	b := newFrame(kindRequest, r.Body)
+	copy(b[128:], r.Client[:])
+	copy(b[144:], r.Stamp[:])
+	copy(b[200:], r.Context.Append(nil))
+	le.PutUint64(b[168:], r.Number)
+	le.PutUint64(b[184:], r.Session)
+	if b[176] = operations[r.Code]; b[176] == 0 {
+		b[176] = read
+		le.PutUint32(b[196:], r.Code)
+	}
+	return b
+}
+
+// ReadRequest reads a frame of at most 64 MiB, as the server does.
+func ReadRequest(from io.Reader) (Request, error) {
+	h, body, err := readFrame(from, 64<<20)
+	if err != nil {
+		return Request{}, err
+	}
+	if h[kindAt] != kindRequest {
+		return Request{}, fmt.Errorf("frame of kind %d", h[kindAt])
+	}
+	r := Request{Client: [16]byte(h[128:]), Number: le.Uint64(h[168:]), Session: le.Uint64(h[184:]), Code: le.Uint32(h[196:]), Body: body}
+	r.Stamp, r.Context, r.header = [16]byte(h[144:]), Context{le.Uint64(h[200:]), le.Uint64(h[208:]), le.Uint64(h[216:])}, h
+	for code, operation := range operations {
+		if operation == h[176] {
+			r.Code = code
+		}
+	}
+	return r, nil
+}
+
+// Reply is a reply frame or an eviction.
+type Reply struct {
+	// Status is the error code, whether the header or the body carries it.
+	Status uint32
+	// Committed is true if the body carries it.
+	Committed bool
+	// Body excludes the list of errors.
+	Body []byte
+
+	// Final is the marker of protocol 0.12 for a committed result.
+	Final bool
+	// Commit is the node's position in the metadata log, or that of a write in its log.
+	Commit uint64
+	// Operation, unless it is 0, is the one into which the server has rewritten the request.
+	Operation uint8
+
+	// Evicted is the reason of an eviction, or 0.
+	Evicted uint8
+	// MinProtocol and MaxProtocol go with IncompatibleProtocol.
+	MinProtocol, MaxProtocol uint32
+}
+
+// Bytes encodes the reply to a request.
+func (r Reply) Bytes(to Request) []byte {
+	if r.Evicted != 0 {
+		b := newFrame(kindEviction)
+		copy(b[128:], to.Client[:])
+		le.PutUint32(b[144:], r.MaxProtocol)
+		le.PutUint32(b[148:], r.MinProtocol)
+		b[255] = r.Evicted
+		return b
+	}
+	var b []byte
+	switch {
+	case r.Status != 0 && r.Committed && hasResult(to.Code):
+		b = newFrame(kindReply, le.AppendUint32([]byte{1, 0, 0, 0, 0, 0, 0, 0}, r.Status))
+	case r.Status != 0:
+		b = newFrame(kindReply)
+		le.PutUint32(b[216:], r.Status)
+	case hasResult(to.Code):
+		b = newFrame(kindReply, make([]byte, 4), r.Body)
+	default:
+		b = newFrame(kindReply, r.Body)
+	}
+	le.PutUint64(b[200:], to.Number)
+	b[208] = cmp.Or(r.Operation, operations[to.Code], read)
+	copy(b[128:], to.Stamp[:])
+	le.PutUint64(b[184:], r.Commit)
+	le.PutUint64(b[224:], to.Incarnation)
+	if r.Final {
+		// Other replies may carry the connection's id in place of the client's.
+		copy(b[160:], to.Client[:])
+		le.PutUint64(b[176:], r.Commit)
+		b[220] = 1
+	}
+	return b
+}
+
+// ReadReply reads the reply to a request.
+func ReadReply(from io.Reader, to Request) (Reply, error) {
+	h, body, err := readFrame(from, wiretest.MaxReply)
+	switch {
+	case err != nil:
+		return Reply{}, err
+	case h[kindAt] == kindEviction:
+		return Reply{Evicted: h[255], MaxProtocol: le.Uint32(h[144:]), MinProtocol: le.Uint32(h[148:])}, nil
+	case h[kindAt] != kindReply || le.Uint64(h[200:]) != to.Number:
+		return Reply{}, fmt.Errorf("frame of kind %d for request %d, not %d", h[kindAt], le.Uint64(h[200:]), to.Number)
+	}
+	r := Reply{Status: le.Uint32(h[216:]), Body: body, Final: h[220] == 1, Commit: le.Uint64(h[184:])}
+	switch {
+	case r.Status != 0 || !hasResult(to.Code):
+	case le.Uint32(body) != 0:
+		r.Status, r.Committed, r.Body = le.Uint32(body[8:]), true, nil
+	default:
+		r.Body = body[4:]
+	}
+	return r, nil
+}

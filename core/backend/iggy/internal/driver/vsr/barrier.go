@@ -1,0 +1,223 @@
+package vsr
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"time"
+
+	iggcon "github.com/apache/iggy/foreign/go/contracts"
+	ierror "github.com/apache/iggy/foreign/go/errors"
+
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/pool"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/vsr/cluster"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/vsr/codec"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/vsr/node"
+)
+
+// Every node of a cluster answers polls from what it has applied, and none checks that it
+// is up to date. The driver therefore remembers each log's highest end, and never returns
+// a poll that shows less. To learn the true end it sends a barrier: a write that a quorum
+// must commit, after which the primary has applied all earlier ones. The only such write
+// that adds no message is storing a consumer offset.
+
+// electionTimeouts is the time, in request timeouts, within which a cluster is assumed to
+// replace a lost primary. The default is 20 s, and a default cluster needs up to 16 s.
+const electionTimeouts = 4
+
+var (
+	errStale       = errors.New("no reachable node of the Iggy cluster has caught up with the partition")
+	errMaybeEmpty  = errors.New("a partition looks empty, but an unreachable node of the Iggy cluster may have acknowledged its first message")
+	errNoCommitter = errors.New("no node of the Iggy cluster commits writes to the partition")
+)
+
+// pollReplicated is Poll for a cluster.
+func (d *Driver) pollReplicated(ctx context.Context, p partition, from iggcon.PollingStrategy, count uint32) (driver.PolledRun, error) {
+	log := d.logs.get(p)
+	for synced := false; ; synced = true {
+		known := log.knownEnd()
+		polled, err := d.pollChecked(ctx, p, from, count)
+		switch {
+		case isMissingPartition(err):
+			// The node may not have applied the creation yet.
+			if _, _, err := d.describePartition(ctx, p); err != nil {
+				return driver.PolledRun{}, err
+			}
+		case errors.Is(err, driver.ErrFailedRead) && !synced && d.dialect == codec.V010:
+			// A new primary may not have applied the messages that its statistics count.
+		case err != nil:
+			return driver.PolledRun{}, err
+		case polled.Count > 0 || polled.Current > 0:
+			if polled.Current+1 >= known {
+				log.raise(polled.Current + 1)
+				return polled, nil
+			}
+			polled.Release()
+		case known == 0, known == 1 && (count == 0 || !covers(from, 0)):
+			return polled, nil // a current offset of 0 means no message or one
+		}
+		if synced {
+			return driver.PolledRun{}, driver.Unavailable(errStale)
+		}
+		if err := d.sync(ctx, p); err != nil {
+			return driver.PolledRun{}, err
+		}
+	}
+}
+
+func isMissingPartition(err error) bool {
+	return driver.IsMissing(err) || driver.Code(err) == ierror.PartitionNotFoundCode
+}
+
+// Sync implements driver.Barrier.
+func (d *Driver) Sync(ctx context.Context, t driver.Topic, id uint32) error {
+	if err := checkNames(t.Stream, t.Name); err != nil {
+		return err
+	}
+	d.lists.invalidate() // the caller is about to take over from another writer
+	return d.sync(ctx, partition{t, id})
+}
+
+// sync sets a log's known end to the true one. It waits for an election for up to the
+// request timeout.
+func (d *Driver) sync(ctx context.Context, p partition) error {
+	log := d.logs.get(p)
+	select {
+	case log.barrier <- struct{}{}:
+		defer func() { <-log.barrier }()
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	for retries := d.newRetries(); ; {
+		if !d.nodes.Up() {
+			return driver.Unavailable(errNoQuorum)
+		}
+		before := log.knownEnd()
+		end, err := d.version.committedEnd(ctx, p, log)
+		if err == nil {
+			log.confirm(before, end)
+			d.emptyLogs.written(p)
+			return nil
+		}
+		if errors.As(err, new(*driver.Recreated)) {
+			return nil // no poll succeeds until the caller has dealt with that
+		}
+		if !errors.Is(err, errNoCommitter) {
+			return err
+		}
+		if err := retries.wait(ctx, err); err != nil {
+			return err
+		}
+	}
+}
+
+// committedEnd offers the barrier to each node once, and returns the log end offset.
+func (d server09) committedEnd(ctx context.Context, p partition, log *replicatedLog) (uint64, error) {
+	store := d.barrierRequest(p, codec.StoreConsumerOffset(barrierConsumer, p.topic.Stream, p.topic.Name, p.id, 0))
+	looksEmpty := false
+	for n := range d.nodes.Candidates(&log.route) {
+		switch _, err := d.attempt(ctx, n, p, store); {
+		case err == nil:
+			d.nodes.Prefer(&log.route, n)
+			if err := d.removeBarrier(ctx, n, p); err != nil {
+				return 0, err
+			}
+			end, err := d.endAt(ctx, n, p)
+			if isMissingPartition(err) { // the next attempt confirms that
+				err = driver.Unavailable(errNoCommitter)
+			}
+			return end, err
+		case driver.AsUnanswered(err) != nil:
+			d.nodes.Avoid(&log.route, n)
+		case driver.Code(err) == ierror.InvalidOffsetCode:
+			looksEmpty = true
+		case isMissingPartition(err):
+			if _, _, err := d.describePartition(ctx, p); err != nil {
+				return 0, err
+			}
+		case !driver.IsUnreachable(err):
+			return 0, err
+		}
+	}
+	if looksEmpty {
+		return 0, d.confirmNoMessages(ctx, p, log)
+	}
+	return 0, driver.Unavailable(errNoCommitter)
+}
+
+func (d *Driver) barrierRequest(p partition, r codec.Request) node.Request {
+	return node.Request{Request: r, Lane: d.lane(p.topic, pool.Send), Name: node.NameBarrier}
+}
+
+// removeBarrier deletes the barrier's offset, which would hold back retention. After a
+// failure the whole barrier is repeated, because the server panics if it commits two
+// deletions of one offset in a row. For that reason the offset also stays in the priority
+// stream, which several gateways read and which has no retention.
+func (d server09) removeBarrier(ctx context.Context, n *cluster.Node, p partition) error {
+	if p.topic.Stream == d.priorityStream {
+		return nil
+	}
+	request := d.barrierRequest(p, codec.DeleteConsumerOffset(barrierConsumer, p.topic.Stream, p.topic.Name, p.id))
+	if _, err := d.attempt(context.WithoutCancel(ctx), n, p, request); err != nil && driver.Code(err) == 0 {
+		return driver.Unavailable(errNoCommitter)
+	}
+	return nil
+}
+
+// endAt returns the end of a log that is not empty at a node.
+func (d server09) endAt(ctx context.Context, n *cluster.Node, p partition) (uint64, error) {
+	poll := codec.Poll(p.topic.Stream, p.topic.Name, p.id, iggcon.OffsetPollingStrategy(math.MaxUint64), 1)
+	body, err := d.attempt(ctx, n, p, node.Request{Request: poll, Lane: d.lane(p.topic, pool.Poll), Name: pool.NamePoll})
+	if err != nil {
+		return 0, err
+	}
+	polled, err := d.dialect.DecodePolled(nil, body)
+	if err != nil {
+		return 0, d.badReply(err)
+	}
+	if polled.Current > 0 {
+		return polled.Current + 1, nil
+	}
+	size, err := d.sizeAt(ctx, n, p) // a failed read also shows the current offset 0
+	return size.current + 1, err
+}
+
+// sizeAt returns one node's statistics of a log. They are zero if it lacks the partition.
+func (d *Driver) sizeAt(ctx context.Context, n *cluster.Node, p partition) (logSize, error) {
+	topic, err := d.describeAt(ctx, n, p.topic, 0)
+	stats, _ := statisticsOf(topic, p.id)
+	return logSize{stats.CurrentOffset, stats.MessagesCount}, err
+}
+
+// confirmNoMessages replaces the barrier for an empty log, in which no offset can be stored.
+// A node shows every send that it has acknowledged, so the log is empty if all nodes say so.
+// An unreachable node does not count once the others have had the time to replace it and
+// to apply its sends, or if it has been gone since before the topic was created.
+func (d server09) confirmNoMessages(ctx context.Context, p partition, log *replicatedLog) error {
+	began := time.Now()
+	var absent []*cluster.Node
+	for _, n := range d.nodes.Nodes() {
+		switch size, err := d.sizeAt(ctx, n, p); {
+		case driver.IsUnreachable(err):
+			absent = append(absent, n)
+		case err != nil && !driver.IsMissing(err):
+			return err
+		case size != logSize{}:
+			return driver.Unavailable(errNoCommitter)
+		}
+	}
+	witnesses := slices.DeleteFunc(slices.Clone(absent), func(n *cluster.Node) bool { return n.LastSeen().Before(log.created) && log.knownEnd() == 0 })
+	recent := slices.ContainsFunc(witnesses, func(n *cluster.Node) bool { return began.Sub(n.LastSeen()) < electionTimeouts*d.cfg.RequestTimeout })
+	// If enough nodes are absent to commit a send, too few are left to elect a primary.
+	if recent || len(witnesses) >= d.nodes.Status().Quorum() {
+		return driver.Unavailable(fmt.Errorf("%w: partition %d of topic %s", errMaybeEmpty, p.id, p.topic.Name))
+	}
+	if len(absent) > 0 { // without a quorum, no election has taken place
+		_, err := d.confirmLeader(ctx)
+		return err
+	}
+	return nil
+}

@@ -1,0 +1,135 @@
+// Package vsr is the driver for Iggy's Viewstamped Replication (VSR) protocol: version 0.11 of
+// Iggy 0.9, and 0.12.2 of Iggy 0.10. It also supports the prereleases of 0.9.0, whose topic options differ.
+//
+// The layers, from the bottom:
+//
+//   - frame: the 256-byte header.
+//   - codec: request and response bodies, in each server's dialect.
+//   - node: the connections and sessions of one server.
+//   - cluster: the nodes and their metadata leader.
+//   - This package: the driver's methods. Driver.exchange chooses the node for a request.
+//     barrier.go and leader.go guard against the stale reads of a cluster. version.go has what
+//     the two servers do differently.
+package vsr
+
+import (
+	"context"
+	"sync/atomic"
+	"time"
+
+	iggcon "github.com/apache/iggy/foreign/go/contracts"
+	"github.com/prometheus/client_golang/prometheus"
+	"go.uber.org/zap"
+	"golang.org/x/time/rate"
+
+	"github.com/iggykafka/gateway/core/backend/iggy/client"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/pool"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/vsr/cluster"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/vsr/codec"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/vsr/node"
+)
+
+// Driver is a driver.Driver for a single server or a cluster.
+type Driver struct {
+	cfg            client.Config
+	dialect        codec.Dialect
+	version        version
+	priorityStream string
+	log            *zap.Logger
+	registry       prometheus.Registerer
+	metrics        *pool.Metrics
+
+	nodes      *cluster.Cluster
+	leader     cluster.Route // of the metadata
+	logs       replicatedLogs
+	routes     routes
+	lists      topicLists
+	generation atomic.Uint64
+	emptyLogs  emptyLogs
+	readable   readablePartitions
+	// warnedUnlisted is set once the log has said that the user cannot list clients.
+	warnedUnlisted atomic.Bool
+	// storeFailures limits the log lines about failed sends.
+	storeFailures rate.Sometimes
+	// surprises limits the log lines about responses that the driver cannot interpret.
+	surprises rate.Sometimes
+	// waitFailures limits the log lines about failed waiting polls.
+	waitFailures rate.Sometimes
+}
+
+var _ driver.Driver = (*Driver)(nil)
+
+// New creates a driver for Iggy 0.9 or 0.10, and registers its metrics. It does not connect.
+func New(cfg client.Config, opts driver.Options) (*Driver, error) {
+	if err := cfg.Validate(); err != nil {
+		return nil, err
+	}
+	d := &Driver{cfg: cfg, priorityStream: opts.PriorityStream, log: opts.Log, registry: opts.Metrics}
+	if d.log == nil {
+		d.log = zap.NewNop()
+	}
+	d.dialect, d.version = codec.V09, server09{d}
+	if opts.Protocol == driver.Protocol010 {
+		d.dialect, d.version = codec.V010, server010{d}
+	}
+	d.storeFailures.Interval, d.waitFailures.Interval, d.surprises.Interval = time.Minute, time.Minute, 10*time.Second
+	d.metrics = node.NewMetrics(d.Up)
+	var err error
+	d.nodes, err = cluster.New(cfg, d.dialect, pool.Options{Log: d.log, Metrics: d.metrics, Generation: &d.generation, Priority: opts.PriorityStream != ""})
+	if err != nil {
+		return nil, err
+	}
+	if d.registry != nil {
+		if err := d.registry.Register(d.metrics); err != nil {
+			return nil, err
+		}
+	}
+	return d, nil
+}
+
+// Start implements driver.Driver.
+func (d *Driver) Start(ctx context.Context) error {
+	err := d.nodes.Start(ctx)
+	if err == nil && d.registry != nil && d.nodes.Replicated() {
+		err = d.registry.Register(d.nodes)
+	}
+	if err != nil {
+		d.Close()
+	}
+	return err
+}
+
+// Close implements driver.Driver.
+func (d *Driver) Close() {
+	d.nodes.Close()
+	if d.registry != nil {
+		d.registry.Unregister(d.metrics)
+		d.registry.Unregister(d.nodes)
+	}
+}
+
+// Up implements driver.Driver.
+func (d *Driver) Up() bool { return d.nodes.Up() }
+
+// Generation implements driver.Driver.
+func (d *Driver) Generation() uint64 { return d.generation.Load() }
+
+// pollBytes is the size of an efficient poll. The server reads 1 MiB at a time, or 5 MiB to
+// get a larger batch, and verifies every batch that a poll touches as a whole.
+const pollBytes = 8 << 20
+
+// Capabilities implements driver.Driver.
+func (d *Driver) Capabilities() driver.Capabilities {
+	caps := driver.Capabilities{Layout: codec.Layout{}, PollBytes: pollBytes, TopicDurability: true, SparseOffsets: true, Segments: d, Cache: d}
+	if d.nodes.Replicated() {
+		caps.StaleReads, caps.LateWrites, caps.Barrier, caps.Cluster = true, true, d, d.nodes
+	}
+	d.version.capabilities(&caps)
+	return caps
+}
+
+// Stats implements driver.Driver.
+func (d *Driver) Stats(ctx context.Context) (*iggcon.Stats, error) {
+	return query(ctx, d, pool.NameGetStats, codec.GetStats(), codec.DecodeStats)
+}

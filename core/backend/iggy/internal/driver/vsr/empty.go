@@ -1,0 +1,159 @@
+package vsr
+
+import (
+	"context"
+	"sync"
+
+	iggcon "github.com/apache/iggy/foreign/go/contracts"
+	ierror "github.com/apache/iggy/foreign/go/errors"
+
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/vsr/codec"
+)
+
+// A poll response cannot carry a read error. An overloaded server responds as for a log
+// that never had a message. After a disk error it responds with the true current offset
+// and no messages. Believing either would lose or duplicate records, so the driver checks
+// such responses against the partition's statistics.
+//
+// An offset gap never explains an empty response. The offsets that the 0.9.0 release skips
+// after a crash lie between two messages, and a poll into them returns the later one.
+
+// covers reports whether a poll must return a message if a log holds one at its current offset.
+func covers(from iggcon.PollingStrategy, current uint64) bool {
+	return from.Kind == iggcon.POLLING_FIRST || from.Kind == iggcon.POLLING_LAST ||
+		from.Kind == iggcon.POLLING_OFFSET && from.Value <= current
+}
+
+// logSize is what a partition's statistics say about its log.
+type logSize struct{ current, messages uint64 }
+
+// explains reports whether a log of this size can give an empty response. Statistics that lag
+// behind the response, as those of another node can, do not show that the log is empty.
+func (s logSize) explains(from iggcon.PollingStrategy, count uint32, current uint64) bool {
+	if current < s.current {
+		return false
+	}
+	return count == 0 || !covers(from, current) || s.messages == 0 && s.current == current
+}
+
+// confirmEmpty checks an empty response that may hide a failed read.
+func (d *Driver) confirmEmpty(ctx context.Context, p partition, from iggcon.PollingStrategy, count uint32, polled driver.PolledRun) (driver.PolledRun, error) {
+	generation := d.Generation()
+	size, ok, clock := d.emptyLogs.get(p, generation)
+	if ok && size.current == polled.Current && size.explains(from, count, polled.Current) {
+		return polled, nil
+	}
+	topic, size, err := d.describePartition(ctx, p)
+	if err != nil {
+		return driver.PolledRun{}, err
+	}
+	if d.onSomeNodes(topic) {
+		stats, err := server010{d}.statisticsAtPrimary(ctx, p)
+		if err != nil {
+			return driver.PolledRun{}, err
+		}
+		topic.Partitions, size = []iggcon.PartitionContract{stats}, logSize{stats.CurrentOffset, stats.MessagesCount}
+	}
+	d.emptyLogs.set(p.topic, topic.Partitions, generation, clock)
+	if size.explains(from, count, polled.Current) {
+		return polled, nil
+	}
+	// The messages may have arrived after the poll. A second poll has to see them.
+	polled, err = d.poll(ctx, p, from, count)
+	if err != nil || polled.Count > 0 || size.explains(from, count, polled.Current) {
+		return polled, err
+	}
+	return driver.PolledRun{}, driver.FailedRead(p.topic, p.id)
+}
+
+func (d *Driver) describePartition(ctx context.Context, p partition) (codec.Topic, logSize, error) {
+	topic, err := d.describe(ctx, p.topic)
+	if err != nil {
+		return codec.Topic{}, logSize{}, err
+	}
+	if stats, ok := statisticsOf(topic, p.id); ok {
+		return topic, logSize{stats.CurrentOffset, stats.MessagesCount}, nil
+	}
+	return codec.Topic{}, logSize{}, ierror.ErrPartitionNotFound
+}
+
+// Invalidate implements driver.Cache.
+func (d *Driver) Invalidate(t driver.Topic, id uint32) { d.emptyLogs.written(partition{t, id}) }
+
+// emptyLogs caches the statistics of the logs whose polls are often empty, so that an
+// idle partition costs no extra requests. If a native client has written since, a failed
+// read passes for a poll that came just before that write, which is harmless. The zero
+// value is ready to use.
+type emptyLogs struct {
+	mu sync.Mutex
+	// clock orders writes and requests for statistics.
+	clock  uint64
+	topics map[driver.Topic]map[uint32]emptyLog
+}
+
+type emptyLog struct {
+	size       logSize
+	generation uint64 // of the driver when size was read; 0 if size is unknown
+	writtenAt  uint64
+}
+
+// get returns a log's cached size. The clock is for a call of set after a miss.
+func (e *emptyLogs) get(p partition, generation uint64) (size logSize, ok bool, clock uint64) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	logs := e.topics[p.topic]
+	if logs == nil {
+		if e.topics == nil {
+			e.topics = map[driver.Topic]map[uint32]emptyLog{}
+		}
+		e.topics[p.topic] = map[uint32]emptyLog{} // from now on, writes are recorded
+	}
+	return logs[p.id].size, logs[p.id].generation == generation, e.clock
+}
+
+// set caches statistics that were requested at a clock value, except for the partitions
+// that were written since.
+func (e *emptyLogs) set(t driver.Topic, partitions []iggcon.PartitionContract, generation, clock uint64) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	logs := e.topics[t]
+	for _, stats := range partitions {
+		log := logs[stats.Id]
+		if logs != nil && log.writtenAt <= clock && (stats.CurrentOffset == 0 || stats.MessagesCount == 0) {
+			log.size, log.generation = logSize{stats.CurrentOffset, stats.MessagesCount}, generation
+			logs[stats.Id] = log
+		}
+	}
+}
+
+// written records that a log may have grown.
+func (e *emptyLogs) written(p partition) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.invalidate(p)
+}
+
+// observe records a poll response that may show a native client's write.
+func (e *emptyLogs) observe(p partition, polled driver.PolledRun) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	log := e.topics[p.topic][p.id]
+	if log.generation == 0 || polled.Current > log.size.current || log.size.messages == 0 && polled.Count > 0 {
+		e.invalidate(p)
+	}
+}
+
+func (e *emptyLogs) invalidate(p partition) {
+	if logs := e.topics[p.topic]; logs != nil {
+		e.clock++
+		logs[p.id] = emptyLog{writtenAt: e.clock}
+	}
+}
+
+// forget drops a topic that no longer exists.
+func (e *emptyLogs) forget(t driver.Topic) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	delete(e.topics, t)
+}

@@ -1,0 +1,270 @@
+package vsr
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	ierror "github.com/apache/iggy/foreign/go/errors"
+	"go.uber.org/zap"
+
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/pool"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/vsr/cluster"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/vsr/codec"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/vsr/frame"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/vsr/node"
+)
+
+// partition names a partition. The zero value stands for the server's metadata, which has
+// its own consensus group.
+type partition struct {
+	topic driver.Topic
+	id    uint32
+}
+
+var metadata partition
+
+const (
+	firstRetry = 5 * time.Millisecond
+	maxRetry   = 200 * time.Millisecond
+)
+
+var (
+	errNotAccepted = codec.StatusError(uint32(codec.NotAccepted))
+	errNoQuorum    = errors.New("no connection to a quorum of the Iggy cluster")
+)
+
+// refusedError means that a node did not accept a request, which another node or a later
+// attempt may. It hides the code: to callers, a code means a permanent rejection.
+type refusedError struct{}
+
+func (refusedError) Error() string { return errNotAccepted.Error() }
+
+// exchange sends a request that concerns a target, and returns the response's payload.
+// Errors are as package driver describes them.
+func (d *Driver) exchange(ctx context.Context, target partition, r node.Request) ([]byte, error) {
+	if target != metadata {
+		return d.version.exchangeWith(ctx, target, r)
+	}
+	payload, _, err := d.route(ctx, target, r)
+	return payload, err
+}
+
+// route is exchange, and also returns the node that responded. It offers the request to each
+// node in turn. While some node refuses it, as all do during an election, route starts over
+// for up to the request timeout. It never repeats a write that may have had an effect.
+func (d *Driver) route(ctx context.Context, target partition, r node.Request) ([]byte, *cluster.Node, error) {
+	route, writes := &d.leader, r.Command.Operation != frame.Read
+	if target != metadata && d.nodes.Replicated() {
+		route = &d.logs.get(target).route
+	}
+	for retries := d.newRetries(); ; {
+		if writes && d.nodes.Replicated() && !d.nodes.Up() {
+			// A primary without a quorum would accept the write and never answer.
+			return nil, nil, driver.Unavailable(errNoQuorum)
+		}
+		var refusal, missing, failure error
+		for n := range d.nodes.Candidates(route) {
+			payload, err := d.attempt(ctx, n, target, r)
+			switch {
+			case err == nil, target == metadata && driver.Code(err) != 0:
+				if writes {
+					d.nodes.Prefer(route, n)
+				}
+			case driver.AsUnanswered(err) != nil:
+				d.nodes.Avoid(route, n)
+			case errors.Is(err, refusedError{}):
+				refusal = err
+				continue
+			case writes && isMissingPartition(err): // this node may not have created it yet
+				missing = err
+				continue
+			case driver.IsUnreachable(err) && !driver.Withheld(err):
+				failure = err
+				continue
+			}
+			return payload, n, err
+		}
+		if refusal == nil {
+			return nil, nil, cmp.Or(missing, failure)
+		}
+		if err := retries.wait(ctx, refusal); err != nil {
+			return nil, nil, err
+		}
+	}
+}
+
+// attempt sends a request to one node.
+func (d *Driver) attempt(ctx context.Context, n *cluster.Node, target partition, r node.Request) ([]byte, error) {
+	response, err := n.Do(ctx, r)
+	if err != nil {
+		if lost, ok := errors.AsType[*pool.LostError](err); ok {
+			return nil, d.unanswered(target, lost)
+		}
+		return nil, err
+	}
+	return d.interpret(target, r, response)
+}
+
+// interpret returns the payload of a response, or its error as package driver describes it.
+func (d *Driver) interpret(target partition, r node.Request, response node.Response) ([]byte, error) {
+	payload, err := unwrap(r, response)
+	reads := r.Command.Operation == frame.Read
+	if d.dialect == codec.V010 {
+		if doubt := doubtOf(r, response, err); doubt != "" && reads {
+			return nil, driver.Unavailable(d.unexpected(doubt))
+		} else if doubt != "" {
+			return nil, d.unanswered(target, d.unexpected(doubt))
+		}
+	}
+	switch code := driver.Code(err); {
+	case err == nil:
+		return payload, nil
+	case code == codec.NotAccepted, code == codec.NotPrimary, code == codec.LifecycleBusy, code == codec.TooManyWaits:
+		return nil, driver.Unavailable(refusedError{})
+	case code == codec.NotCommitted && reads, code == codec.HistoryChanged && (reads || r.Name == node.NameDeleteSegments):
+		return nil, driver.Unavailable(errors.New(err.Error())) // without the code
+	case code == 0:
+		return nil, d.unanswered(target, d.unexpected(err.Error()))
+	case code == codec.NotCommitted, !reads && (code == codec.AlreadyApplied || code == codec.TooOld):
+		return nil, d.unanswered(target, err)
+	case r.Name == pool.NameSend && !rejectsSend(code):
+		// Callers send again without logging the error.
+		d.storeFailures.Do(func() { d.log.Error("the Iggy server fails to store messages; its own log says why", zap.Error(err)) })
+		return nil, d.unanswered(target, err)
+	}
+	return nil, err
+}
+
+// doubtOf returns why a response of server 0.10 does not prove what it says, or "". result is
+// the error that it states.
+func doubtOf(r node.Request, response node.Response, result error) string {
+	proven, incarnation := response.Commit()
+	switch {
+	case r.Command.Operation != frame.Read:
+		// The rejection of the metadata barrier is its purpose.
+		relied := result == nil || r.Name == node.NameBarrier && r.ChangesMetadata() && driver.Code(result) == ierror.ResourceNotFoundCode
+		if relied && !proven {
+			return "a write lacks the proof of its commit"
+		}
+		switch code := driver.Code(result); {
+		case code == ierror.UnauthenticatedCode, code == codec.HistoryChanged && r.Name != node.NameDeleteSegments,
+			code != 0 && !codec.Known(code) && !proven && r.ChangesMetadata():
+			return "the error of a write does not show that it had no effect: " + result.Error()
+		case result != nil, r.ChangesMetadata():
+			return ""
+		}
+	case r.Name == pool.NamePoll && result == nil:
+		incarnation, _ = codec.PolledIncarnation(response.Body) // 0 if it is cut off
+	default:
+		return ""
+	}
+	if want := r.Command.Context.Incarnation; incarnation != want {
+		return fmt.Sprintf("it is from incarnation %d of a partition instead of %d", incarnation, want)
+	}
+	return ""
+}
+
+// unexpected logs a response that the driver does not act on, and returns an error without a code.
+func (d *Driver) unexpected(reason string) error {
+	d.surprises.Do(func() {
+		d.log.Warn("the gateway ignores an unexpected response of the Iggy server, and will try again; if this lasts, run doctor --self-test", zap.String("reason", reason))
+	})
+	return errors.New("unexpected response of the Iggy server: " + reason)
+}
+
+// badReply is the error of a read whose response cannot be decoded.
+func (d *Driver) badReply(cause error) error {
+	_ = d.unexpected(cause.Error())
+	return driver.Unavailable(driver.BadReply(cause))
+}
+
+// retries paces the attempts of one request.
+type retries struct {
+	delay, limit time.Duration
+	since        time.Time // of the first wait
+}
+
+func (d *Driver) newRetries() retries { return retries{delay: firstRetry, limit: d.cfg.RequestTimeout} }
+
+// wait sleeps before the next attempt. It returns cause once the request timeout has passed.
+func (r *retries) wait(ctx context.Context, cause error) error {
+	if r.since.IsZero() {
+		r.since = time.Now()
+	} else if time.Since(r.since) >= r.limit {
+		return cause
+	}
+	delay := r.delay
+	r.delay = min(2*delay, maxRetry)
+	return sleep(ctx, delay)
+}
+
+func unwrap(r node.Request, response node.Response) ([]byte, error) {
+	if r.Command.Operation == frame.Read || r.Name == pool.NameSend {
+		return response.Body, codec.StatusError(response.Status)
+	}
+	return response.Result()
+}
+
+// rejectsSend reports whether a code proves that a send stored nothing. Any other code,
+// such as one about a disk, leaves the outcome open.
+func rejectsSend(code ierror.Code) bool {
+	switch code {
+	case ierror.InvalidCommandCode, ierror.InvalidFormatCode, ierror.FeatureUnavailableCode, ierror.InvalidIdentifierCode,
+		ierror.UnauthorizedCode, ierror.ResourceNotFoundCode, ierror.StreamIdNotFoundCode, ierror.TopicIdNotFoundCode,
+		ierror.PartitionNotFoundCode, ierror.TopicFullCode, ierror.InvalidMessagesCountCode, ierror.TooBigUserHeadersCode,
+		ierror.TooBigMessagePayloadCode, ierror.TooManyMessagesCode, ierror.EmptyMessagePayloadCode,
+		ierror.InvalidMessageChecksumCode, codec.OtherIncarnation:
+		return true
+	}
+	return false
+}
+
+// query reads metadata and decodes it.
+func query[T any](ctx context.Context, d *Driver, name pool.Name, r codec.Request, decode func([]byte) (T, error)) (T, error) {
+	return lookUp(ctx, d, name, r, decode, nil)
+}
+
+// lookUp is query for an object that may not exist. The server then sends an empty
+// response, and lookUp returns the error missing.
+func lookUp[T any](ctx context.Context, d *Driver, name pool.Name, r codec.Request, decode func([]byte) (T, error), missing error) (T, error) {
+	var zero T
+	request := node.Request{Request: r, Lane: pool.Admin, Name: name}
+	body, err := d.exchange(ctx, metadata, request)
+	if d.nodes.Replicated() && (driver.IsMissing(err) || err == nil && len(body) == 0 && missing != nil) {
+		body, err = d.readAtLeader(ctx, request)
+	}
+	switch {
+	case err != nil:
+		return zero, err
+	case len(body) == 0 && missing != nil:
+		return zero, missing
+	}
+	value, err := decode(body)
+	if err != nil {
+		return zero, d.badReply(err)
+	}
+	return value, nil
+}
+
+// checkNames rejects what the protocol cannot encode.
+func checkNames(names ...string) error {
+	for _, name := range names {
+		if name == "" || len(name) > codec.MaxName {
+			return fmt.Errorf("%w: a name must have 1 to %d bytes", ierror.ErrInvalidIdentifier, codec.MaxName)
+		}
+	}
+	return nil
+}
+
+func sleep(ctx context.Context, d time.Duration) error {
+	select {
+	case <-time.After(d):
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}

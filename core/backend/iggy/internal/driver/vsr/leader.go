@@ -1,0 +1,114 @@
+package vsr
+
+import (
+	"context"
+	"slices"
+	"sync"
+
+	iggcon "github.com/apache/iggy/foreign/go/contracts"
+	ierror "github.com/apache/iggy/foreign/go/errors"
+
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/pool"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/vsr/cluster"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/vsr/codec"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/vsr/node"
+)
+
+// Metadata reads can be stale too. The gateway deletes the committed offsets of a topic that
+// is gone, so a missing object or a changed list of topics counts only if it comes from a
+// node that has just committed a write. Other reads do not pay for that write.
+
+// barrierToken names a personal access token that does not exist.
+const barrierToken = "kafka-gateway-barrier" // #nosec G101 -- a name, not a secret
+
+// confirmLeader returns a node that has applied all metadata changes from before the call.
+// Only the leader accepts the deletion of a token, and it rejects it after the commit.
+func (d *Driver) confirmLeader(ctx context.Context) (*cluster.Node, error) {
+	_, leader, err := d.route(ctx, metadata, node.Request{Request: codec.DeleteToken(barrierToken), Lane: pool.Admin, Name: node.NameBarrier})
+	if u := driver.AsUnanswered(err); u != nil {
+		return nil, driver.Unavailable(u.Cause)
+	}
+	if err != nil && driver.Code(err) != ierror.ResourceNotFoundCode {
+		return nil, err
+	}
+	return leader, nil
+}
+
+// readAtLeader is exchange for a metadata read that must not be stale.
+func (d *Driver) readAtLeader(ctx context.Context, r node.Request) ([]byte, error) {
+	if !d.nodes.Replicated() {
+		return d.exchange(ctx, metadata, r)
+	}
+	leader, err := d.confirmLeader(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return d.attempt(ctx, leader, metadata, r)
+}
+
+// listTopics returns a stream's topics. In a cluster, they are never older than those of an
+// earlier call or than the driver's own changes.
+func (d *Driver) listTopics(ctx context.Context, stream string) ([]codec.Topic, error) {
+	topics, err := query(ctx, d, pool.NameGetTopics, codec.GetTopics(stream), d.dialect.DecodeTopics)
+	if err != nil || !d.nodes.Replicated() {
+		return topics, err
+	}
+	unchanged, version := d.lists.matches(stream, topics)
+	if unchanged {
+		return topics, nil
+	}
+	body, err := d.readAtLeader(ctx, node.Request{Request: codec.GetTopics(stream), Lane: pool.Admin, Name: pool.NameGetTopics})
+	if err != nil {
+		return nil, err
+	}
+	if topics, err = d.dialect.DecodeTopics(body); err != nil {
+		return nil, d.badReply(err)
+	}
+	d.lists.set(stream, topics, version)
+	return topics, nil
+}
+
+// topicLists holds each stream's last confirmed list of topics. The zero value is ready to use.
+type topicLists struct {
+	mu      sync.Mutex
+	version uint64 // counts invalidations
+	streams map[string][]iggcon.Topic
+}
+
+// withoutStatistics drops what changes with every message.
+func withoutStatistics(topics []codec.Topic) []iggcon.Topic {
+	list := make([]iggcon.Topic, len(topics))
+	for i, t := range topics {
+		list[i] = t.Topic
+		list[i].Size, list[i].MessagesCount = 0, 0
+	}
+	return list
+}
+
+// matches compares a list with the confirmed one. The version is for a call of set.
+func (l *topicLists) matches(stream string, topics []codec.Topic) (ok bool, version uint64) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	confirmed, ok := l.streams[stream]
+	return ok && slices.Equal(confirmed, withoutStatistics(topics)), l.version
+}
+
+func (l *topicLists) set(stream string, topics []codec.Topic, version uint64) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.streams == nil {
+		l.streams = map[string][]iggcon.Topic{}
+	}
+	if version == l.version {
+		l.streams[stream] = withoutStatistics(topics)
+	}
+}
+
+// invalidate makes the next list of every stream need a confirmation.
+func (l *topicLists) invalidate() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.version++
+	clear(l.streams)
+}

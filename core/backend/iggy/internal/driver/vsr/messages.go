@@ -1,0 +1,118 @@
+package vsr
+
+import (
+	"context"
+	"errors"
+
+	iggcon "github.com/apache/iggy/foreign/go/contracts"
+	ierror "github.com/apache/iggy/foreign/go/errors"
+
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/pool"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/vsr/codec"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/vsr/node"
+)
+
+// lane returns the lane for a topic's sends or polls.
+func (d *Driver) lane(t driver.Topic, usual pool.Lane) pool.Lane {
+	if t.Stream == d.priorityStream {
+		return pool.Priority
+	}
+	return usual
+}
+
+// Send implements driver.Messages.
+func (d *Driver) Send(ctx context.Context, t driver.Topic, id uint32, runs ...*driver.Run) (driver.Receipt, error) {
+	if err := checkNames(t.Stream, t.Name); err != nil {
+		return driver.Receipt{}, err
+	}
+	buf := driver.SendBuffer()
+	defer buf.Release()
+	request, err := codec.Send(buf.Bytes, t.Stream, t.Name, id, runs...)
+	if err != nil {
+		return driver.Receipt{}, err
+	}
+	buf.Bytes = request.Frame
+
+	p := partition{t, id}
+	var log *replicatedLog
+	var before uint64
+	if d.nodes.Replicated() {
+		log = d.logs.get(p)
+		before = log.knownEnd()
+	}
+	body, err := d.exchange(ctx, p, node.Request{Request: request, Lane: d.lane(t, pool.Send), Name: pool.NameSend})
+	d.emptyLogs.written(p)
+	if err != nil {
+		return driver.Receipt{}, d.explainMissing(ctx, p, err)
+	}
+	base, ok, err := codec.DecodeSent(body)
+	if err != nil {
+		return driver.Receipt{}, d.unanswered(p, driver.BadReply(err))
+	}
+	if log != nil {
+		if !ok { // the driver could not keep later polls from missing these messages
+			return driver.Receipt{}, d.unanswered(p, errors.New("the Iggy cluster confirmed a send without an offset"))
+		}
+		log.confirm(before, base+uint64(driver.Count(runs)))
+	}
+	if ok {
+		if err := d.readBack(ctx, p, base); err != nil {
+			return driver.Receipt{}, err
+		}
+	}
+	return driver.Receipt{BaseOffset: base, HasOffset: ok}, nil
+}
+
+// explainMissing replaces the one code that a send gets for a missing stream, topic or
+// partition.
+func (d *Driver) explainMissing(ctx context.Context, p partition, err error) error {
+	if driver.Code(err) != ierror.ResourceNotFoundCode {
+		return err
+	}
+	if _, _, err := d.describePartition(ctx, p); err != nil {
+		return err
+	}
+	return driver.Unavailable(errors.New("the partition was created during the send"))
+}
+
+// Poll implements driver.Messages.
+func (d *Driver) Poll(ctx context.Context, t driver.Topic, id uint32, from iggcon.PollingStrategy, count uint32) (driver.PolledRun, error) {
+	if err := checkNames(t.Stream, t.Name); err != nil {
+		return driver.PolledRun{}, err
+	}
+	if d.nodes.Replicated() {
+		return d.pollReplicated(ctx, partition{t, id}, from, count)
+	}
+	return d.pollChecked(ctx, partition{t, id}, from, count)
+}
+
+// pollChecked is a poll that does not take a failed read for an empty log.
+func (d *Driver) pollChecked(ctx context.Context, p partition, from iggcon.PollingStrategy, count uint32) (driver.PolledRun, error) {
+	polled, err := d.poll(ctx, p, from, count)
+	switch {
+	case driver.Unreadable(err), driver.Code(err) == ierror.CannotReadMessageCode: // readers would skip it, but this server has no torn writes
+		return driver.PolledRun{}, driver.FailedRead(p.topic, p.id)
+	case err != nil:
+		return driver.PolledRun{}, err
+	case polled.Count == 0 && (polled.Current == 0 || count > 0 && covers(from, polled.Current)):
+		return d.confirmEmpty(ctx, p, from, count, polled)
+	}
+	d.emptyLogs.observe(p, polled)
+	return polled, nil
+}
+
+func (d *Driver) poll(ctx context.Context, p partition, from iggcon.PollingStrategy, count uint32) (driver.PolledRun, error) {
+	request := node.Request{Request: codec.Poll(p.topic.Stream, p.topic.Name, p.id, from, count), Lane: d.lane(p.topic, pool.Poll), Name: pool.NamePoll}
+	buf := driver.PollBuffer(count)
+	request.Buffer = buf.Bytes
+	body, err := d.exchange(ctx, p, request)
+	if err != nil {
+		return driver.PolledRun{}, err
+	}
+	polled, err := d.dialect.DecodePolled(buf.Messages, body)
+	if err != nil {
+		return driver.PolledRun{}, d.badReply(err)
+	}
+	return polled.Keep(buf, body), nil
+}

@@ -1,0 +1,88 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/pool"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/vsr/codec"
+)
+
+// With server 0.10, the session of a lost write can be continued through any node.
+
+var errNotFinal = errors.New("the Iggy server does not prove that its result is final")
+
+// Repeat sends a lost metadata write again. If the server gives its final result, Repeat logs out
+// and returns that. work is as in Request. The error may be ErrSessionEnded.
+func (p *Pool) Repeat(ctx context.Context, lost *pool.LostError, work time.Duration) (final Response, err error) {
+	err = p.resume(ctx, lost, work, func(_ *session, c *pool.Conn) error {
+		response, err := c.Repeat(lost)
+		if err != nil {
+			return err
+		}
+		final = Response(response)
+		_, err = final.Result()
+		if proven, _ := final.Commit(); !proven || codec.Transient(driver.Code(err)) {
+			return errNotFinal
+		}
+		return nil
+	})
+	return final, err
+}
+
+// LogOut ends the session of a lost write. It returns nil if that has ended already.
+func (p *Pool) LogOut(ctx context.Context, lost *pool.LostError) error {
+	err := p.resume(ctx, lost, 0, func(s *session, c *pool.Conn) error { return s.logOut(c.RoundTrip) })
+	if errors.Is(err, ErrSessionEnded) {
+		return nil
+	}
+	return err
+}
+
+// resume calls f on a new connection in the session of a lost write.
+func (p *Pool) resume(ctx context.Context, lost *pool.LostError, work time.Duration, f func(*session, *pool.Conn) error) error {
+	pooled, ok := lost.Session.(*pooledSession)
+	if !ok || !pooled.resumable() {
+		return ErrSessionEnded
+	}
+	pooled.bindOnly = true
+	ctx, cancel := context.WithTimeout(ctx, p.cfg.RequestTimeout+work)
+	defer cancel()
+	return p.Use(ctx, pooled.session, func(c *pool.Conn) error { return f(pooled.session, c) })
+}
+
+// Abandoned is a write whose connection was closed without a logout, after its response.
+type Abandoned struct {
+	Response Response
+	Lost     *pool.LostError
+	// session is a copy, which still has its identity after a logout.
+	session session
+}
+
+// Abandon sends a metadata write in a session of its own, and leaves that session open.
+func (p *Pool) Abandon(ctx context.Context, r codec.Request) (a Abandoned, err error) {
+	s := &pooledSession{p.newSession(p.Credentials()), p.protocol}
+	err = p.Use(ctx, s, func(c *pool.Conn) error {
+		response, err := c.Abandon(sealed(p.dialect.Stamp(r)))
+		a.Response = Response(response)
+		return err
+	})
+	if !errors.As(err, &a.Lost) {
+		return Abandoned{}, err
+	}
+	a.session = *s.session
+	return a, nil
+}
+
+// Ended reports whether the server refuses to continue the session of an abandoned write.
+// Otherwise it logs out.
+func (p *Pool) Ended(ctx context.Context, a Abandoned) (bool, error) {
+	a.session.bindOnly = true
+	err := p.Use(ctx, &a.session, nil)
+	if errors.Is(err, ErrSessionEnded) {
+		return true, nil
+	}
+	return false, err
+}

@@ -1,0 +1,155 @@
+// Package node adapts the connection pool to Iggy 0.9 and 0.10. It supplies the framing and the
+// sessions.
+package node
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	ierror "github.com/apache/iggy/foreign/go/errors"
+
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/pool"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/vsr/codec"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/vsr/frame"
+)
+
+// The kinds of requests that server 0.8 does not have.
+const (
+	NameDescribeOptions pool.Name = "describe_options"
+	NameDeleteSegments  pool.Name = "delete_segments"
+	NameBarrier         pool.Name = "barrier"
+	NameGetCluster      pool.Name = "get_cluster_metadata"
+	NameGetRoute        pool.Name = "get_route"
+)
+
+// NewMetrics is pool.NewMetrics with those kinds.
+func NewMetrics(up func() bool) *pool.Metrics {
+	return pool.NewMetrics(up, NameDescribeOptions, NameDeleteSegments, NameBarrier, NameGetCluster, NameGetRoute)
+}
+
+// Pool is the connections to one server.
+type Pool struct {
+	*pool.Pool
+	protocol
+	waiter waiter
+}
+
+// New creates a pool for cfg.Address. It does not connect.
+func New(cfg driver.Config, dialect codec.Dialect, opts pool.Options) (*Pool, error) {
+	p := protocol{cfg, dialect}
+	opts.Diagnose = p.diagnose
+	connections, err := pool.New(cfg, p, opts)
+	return &Pool{Pool: connections, protocol: p, waiter: waiter{permits: make(chan struct{}, maxWaits)}}, err
+}
+
+// Close logs out and closes all connections.
+func (p *Pool) Close() {
+	var waiter sync.WaitGroup
+	waiter.Go(func() { p.waiter.close(p.Pool) })
+	p.Pool.Close()
+	waiter.Wait()
+}
+
+// Request is a request and how to send it. pool.Request describes the fields.
+type Request struct {
+	codec.Request
+	Lane   pool.Lane
+	Name   pool.Name
+	Buffer []byte
+	Work   time.Duration
+}
+
+// Do is pool.Pool.Do.
+func (p *Pool) Do(ctx context.Context, r Request) (Response, error) {
+	response, err := p.Pool.Do(ctx, pool.Request{
+		Frame: sealed(p.dialect.Stamp(r.Request)), Write: r.Command.Operation != frame.Read, Name: r.Name, Lane: r.Lane, Buffer: r.Buffer,
+		Payload: r.Payload, Work: r.Work, Async: true, // the server creates and deletes partitions after it has responded
+	})
+	return Response(response), err
+}
+
+// Login authenticates on a separate connection and logs out. The server replicates a
+// login like any metadata change. A refusal wraps a *frame.Eviction.
+func (p *Pool) Login(ctx context.Context, credentials codec.Credentials) error {
+	ctx, cancel := context.WithTimeout(ctx, p.cfg.ConnectTimeout)
+	defer cancel()
+	return p.Use(ctx, p.newSession(credentials), nil)
+}
+
+// sealed writes a request's header. The session adds the sender.
+func sealed(r codec.Request) []byte {
+	frame.Seal(r.Frame, r.Command, frame.Sender{}, r.Payload...)
+	return r.Frame
+}
+
+// Response is the server's response to a request.
+type Response pool.Response
+
+// Commit reports whether server 0.10 proves that the result is final, and the incarnation of the
+// partition that it applies to.
+func (r Response) Commit() (proven bool, incarnation uint64) {
+	reply, err := frame.ParseReply(r.Header)
+	return err == nil && reply.Committed && reply.Status == 0, reply.Incarnation
+}
+
+// Result returns the payload of a response to a write other than a send. The error is
+// the server's, or wraps driver.ErrBadReply.
+func (r Response) Result() ([]byte, error) {
+	if r.Status != 0 {
+		return nil, codec.StatusError(r.Status)
+	}
+	status, payload, err := codec.Result(r.Body)
+	if err != nil {
+		return nil, driver.BadReply(err)
+	}
+	return payload, codec.StatusError(status)
+}
+
+var errDropped = errors.New("the Iggy server has dropped the session")
+
+// protocol implements pool.Protocol.
+type protocol struct {
+	cfg     driver.Config
+	dialect codec.Dialect
+}
+
+func (protocol) HeaderSize() int { return frame.HeaderSize }
+
+func (protocol) ParseHeader(header []byte) (pool.Header, error) {
+	reply, err := frame.ParseReply(header)
+	switch {
+	case errors.Is(err, frame.ErrMalformed):
+		return pool.Header{}, driver.BadReply(err)
+	case err != nil:
+		return pool.Header{}, fmt.Errorf("the Iggy server ended the session: %w", err)
+	}
+	return pool.Header{Number: reply.Number, Status: reply.Status, BodySize: reply.BodySize}, nil
+}
+
+// Unsolicited skips the response. After a failover, a cluster can deliver one to the wrong connection.
+func (protocol) Unsolicited([]byte) error { return nil }
+
+func (p protocol) Judge(r *pool.Request, response pool.Response) (pool.Verdict, error) {
+	switch {
+	case ierror.Code(response.Status) != ierror.UnauthenticatedCode:
+		return pool.Answered, nil
+	case p.dialect == codec.V010 && r.Write: // the session may have ended after the write was admitted
+		return pool.Undecided, errDropped
+	}
+	return pool.Dropped, errDropped
+}
+
+func (protocol) Ping() []byte { return sealed(codec.Ping()) }
+
+func (p protocol) NewSession() pool.Session {
+	return &pooledSession{p.newSession(p.Credentials()), p}
+}
+
+// Credentials returns those of the pool's own connections.
+func (p protocol) Credentials() codec.Credentials {
+	return codec.Credentials{Username: p.cfg.Username, Password: p.cfg.Password, Token: p.cfg.Token}
+}

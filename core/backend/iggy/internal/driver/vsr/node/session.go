@@ -1,0 +1,204 @@
+package node
+
+import (
+	"context"
+	"crypto/rand"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"time"
+
+	ierror "github.com/apache/iggy/foreign/go/errors"
+
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/pool"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/transport"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/vsr/codec"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/vsr/frame"
+)
+
+// roundTripper seals and sends a request on some connection.
+type roundTripper func(request []byte) (pool.Response, error)
+
+// session implements pool.Session. Server 0.9 ends a session with its connection. A session of
+// server 0.10 lasts until its logout, or until it expires, and other connections can continue it.
+type session struct {
+	dialect     codec.Dialect
+	credentials codec.Credentials
+	sender      frame.Sender
+	secret      codec.BindSecret
+	// bindOnly is set once the session is kept only for the sake of a lost write.
+	bindOnly bool
+}
+
+func (p protocol) newSession(credentials codec.Credentials) *session {
+	return &session{dialect: p.dialect, credentials: credentials}
+}
+
+// resumable reports whether the server may still have the session.
+func (s *session) resumable() bool { return s.dialect == codec.V010 && s.sender.Session != 0 }
+
+func (s *session) Open(c *pool.Conn) (peer string, err error) { return "", s.open(c.RoundTrip) }
+
+func (s *session) open(roundTrip roundTripper) error {
+	if !s.resumable() && !s.bindOnly {
+		return s.register(roundTrip)
+	}
+	err := s.bind(roundTrip)
+	if err != nil && !s.bindOnly {
+		s.sender = frame.Sender{} // the next connection registers
+	}
+	return err
+}
+
+func (s *session) register(roundTrip roundTripper) error {
+	var random [16 + 8]byte
+	_, _ = rand.Read(random[:]) // never fails
+	_, _ = rand.Read(s.secret[:])
+	s.sender = frame.Sender{Client: [16]byte(random[:16])}
+	request := sealed(s.dialect.Register(s.secret, s.credentials))
+	response, err := roundTrip(request)
+	clear(request)
+	if err != nil {
+		return err
+	}
+	payload, err := Response(response).Result()
+	if err != nil {
+		return err
+	}
+	registered, err := codec.DecodeSession(payload)
+	if err != nil {
+		return driver.BadReply(err)
+	}
+	if s.dialect == codec.V010 && registered.Protocol != s.dialect.Version() {
+		return &frame.Eviction{Reason: frame.IncompatibleProtocol, Min: registered.Protocol, Max: registered.Protocol}
+	}
+	// With numbers from a random point between 2^61 and 2^62, a response that reaches the
+	// wrong connection matches no request there.
+	s.sender.Session, s.sender.Number = registered.ID, binary.LittleEndian.Uint64(random[16:])>>3|1<<61
+	return nil
+}
+
+// ErrSessionEnded means that the server no longer has a session, and admits none of its requests.
+var ErrSessionEnded = errors.New("the session with the Iggy server has ended")
+
+func (s *session) bind(roundTrip roundTripper) error {
+	if !s.resumable() {
+		return ErrSessionEnded
+	}
+	request := sealed(codec.Bind(s.sender, s.secret))
+	response, err := roundTrip(request)
+	clear(request)
+	if err == nil {
+		err = codec.StatusError(response.Status)
+	}
+	if eviction, ok := errors.AsType[*frame.Eviction](err); ok && eviction.EndsSession() || driver.Code(err) == ierror.UnauthenticatedCode {
+		s.sender = frame.Sender{}
+		return ErrSessionEnded
+	}
+	if err != nil {
+		return err
+	}
+	bound, err := codec.DecodeSession(response.Body)
+	if err == nil && bound.ID != s.sender.Session {
+		err = fmt.Errorf("session %d instead of %d", bound.ID, s.sender.Session)
+	}
+	return driver.BadReply(err)
+}
+
+func (s *session) Seal(request []byte) uint64 {
+	if s.sender.Session != 0 {
+		s.sender.Number++
+	}
+	frame.SetSender(request, s.sender)
+	return s.sender.Number
+}
+
+func (s *session) Close(c *pool.Conn) { _ = s.logOut(c.RoundTrip) } // otherwise it expires
+
+func (s *session) logOut(roundTrip roundTripper) error {
+	if !s.resumable() {
+		return nil
+	}
+	response, err := roundTrip(sealed(codec.Logout()))
+	if err == nil {
+		err = codec.StatusError(response.Status)
+	}
+	if err == nil {
+		s.sender = frame.Sender{}
+	}
+	return err
+}
+
+// pooledSession is a session with the gateway's own credentials.
+type pooledSession struct {
+	*session
+	protocol protocol
+}
+
+// Open also asks for the connection's address as the server sees it, which differs from the
+// local one behind address translation.
+func (s *pooledSession) Open(c *pool.Conn) (peer string, err error) {
+	if _, err := s.session.Open(c); err != nil {
+		return "", s.protocol.explain(err)
+	}
+	if s.dialect == codec.V010 { // nothing depends on its list of connections
+		return "", nil
+	}
+	response, err := c.RoundTrip(sealed(codec.GetMe()))
+	if err != nil || response.Status != 0 {
+		return "", err
+	}
+	peer, err = codec.DecodeMe(response.Body)
+	return peer, driver.BadReply(err)
+}
+
+// diagnose recognizes server 0.8, which leaves a login unanswered.
+func (p protocol) diagnose(ctx context.Context, dialer transport.Dialer, err error) error {
+	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+	if errors.Is(err, transport.ErrTimeout) && dialer.Ping08(ctx) == nil {
+		return &driver.ConfigError{Key: "iggy.protocol", Cause: fmt.Errorf("the server at %s is Iggy 0.8", p.cfg.Address)}
+	}
+	return err
+}
+
+// explain makes the failures of a login final that a retry cannot fix.
+func (p protocol) explain(err error) error {
+	if errors.Is(err, frame.ErrMalformed) {
+		return &driver.ConfigError{Key: "iggy.protocol", Cause: fmt.Errorf("the server at %s does not speak the protocol of Iggy 0.9 or 0.10", p.cfg.Address)}
+	}
+	eviction, ok := errors.AsType[*frame.Eviction](err)
+	if !ok {
+		return err
+	}
+	switch eviction.Reason {
+	case frame.IncompatibleProtocol:
+		found, err := ProtocolOf(p.cfg.Address, eviction)
+		if err != nil {
+			return err
+		}
+		return &driver.ConfigError{Key: "iggy.protocol", Cause: fmt.Errorf("the server at %s is Iggy %s", p.cfg.Address, found)}
+	case frame.MalformedLogin:
+		return &driver.UnsupportedError{Address: p.cfg.Address, Found: "a protocol with an unknown login"}
+	case frame.InvalidCredentials, frame.InvalidToken, frame.UserInactive:
+		key := "iggy.username, iggy.password"
+		if p.cfg.Token != "" {
+			key = "iggy.token"
+		}
+		return &driver.ConfigError{Key: key, Cause: fmt.Errorf("the Iggy server at %s refuses the login: %w", p.cfg.Address, eviction)}
+	}
+	return err
+}
+
+// ProtocolOf identifies a server by its refusal of a protocol version. The error is a
+// *driver.UnsupportedError.
+func ProtocolOf(address string, refusal *frame.Eviction) (driver.Protocol, error) {
+	switch dialect, ok := codec.DialectOf(refusal.Max); {
+	case !ok || refusal.Min > dialect.Version():
+		return "", &driver.UnsupportedError{Address: address, Found: "protocol " + refusal.Max.String()}
+	case dialect == codec.V010:
+		return driver.Protocol010, nil
+	}
+	return driver.Protocol09, nil
+}

@@ -1,0 +1,215 @@
+package node
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"io"
+	"net"
+	"sync"
+	"time"
+
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/pool"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/vsr/codec"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/vsr/frame"
+)
+
+const (
+	// maxWaits is below the server's default of 64 for a session, which abandoned waits also count against.
+	maxWaits = 56
+	// maxWaitBody is how much of a response is kept. That covers its table; messages follow.
+	maxWaitBody = 64 << 10
+	// redialInterval is the least time between two logins for waiting polls.
+	redialInterval = 2 * time.Second
+	// logoutTimeout limits the logout when the pool closes.
+	logoutTimeout = 2 * time.Second
+)
+
+// ErrNoWaiting means that a waiting poll was not sent, because of the driver's own limits.
+var ErrNoWaiting = errors.New("no capacity for a waiting poll")
+
+// Wait sends a waiting poll that takes up to the given time. All of a node's waiting polls share
+// one connection outside the pool, which the first one opens.
+func (p *Pool) Wait(ctx context.Context, r codec.Request, wait time.Duration) ([]codec.Waited, error) {
+	select {
+	case p.waiter.permits <- struct{}{}:
+		defer func() { <-p.waiter.permits }()
+	default:
+		return nil, ErrNoWaiting
+	}
+	c, err := p.waiter.connect(ctx, p)
+	if err != nil {
+		return nil, err
+	}
+	response, err := c.roundTrip(ctx, sealed(r), wait+codec.WaitMargin+p.cfg.RequestTimeout)
+	if err != nil {
+		return nil, err
+	}
+	if err := codec.StatusError(response.Status); err != nil {
+		if verdict, _ := p.Judge(&pool.Request{}, response); verdict != pool.Answered {
+			_ = c.socket.Close()
+		}
+		return nil, err
+	}
+	return codec.DecodeWaited(response.Body)
+}
+
+// waiter owns the connection for a node's waiting polls.
+type waiter struct {
+	permits chan struct{}
+
+	mu       sync.Mutex // held while it connects
+	conn     *sharedConn
+	dialedAt time.Time
+	closed   bool
+}
+
+func (w *waiter) connect(ctx context.Context, p *Pool) (*sharedConn, error) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.conn != nil && !w.conn.isClosed() {
+		return w.conn, nil
+	}
+	if w.closed || time.Since(w.dialedAt) < redialInterval {
+		return nil, ErrNoWaiting
+	}
+	defer func() { w.dialedAt = time.Now() }()
+	err := w.open(ctx, p)
+	if errors.Is(err, ErrSessionEnded) {
+		err = w.open(ctx, p)
+	}
+	return w.conn, err
+}
+
+// open replaces the connection, and continues its session if it has one.
+func (w *waiter) open(ctx context.Context, p *Pool) error {
+	socket, err := p.Dial(ctx)
+	if err != nil {
+		return err
+	}
+	c := &sharedConn{socket: socket, session: p.newSession(p.Credentials()), awaited: map[uint64]chan pool.Response{}, closed: make(chan struct{})}
+	if w.conn != nil {
+		c.session = w.conn.copySession()
+	}
+	w.conn = c
+	go c.read()
+	if err = c.session.open(c.within(ctx, p.cfg.ConnectTimeout)); err != nil {
+		c.shutdown()
+	}
+	return err
+}
+
+// close logs out on a new connection, because the shared one may be broken.
+func (w *waiter) close(p *pool.Pool) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.closed = true; w.conn == nil {
+		return
+	}
+	w.conn.shutdown()
+	if s := w.conn.copySession(); s.resumable() {
+		ctx, cancel := context.WithTimeout(context.Background(), logoutTimeout)
+		defer cancel()
+		_ = p.Use(ctx, s, nil) // otherwise it expires
+	}
+	w.conn = nil
+}
+
+// sharedConn has many reads in flight, and matches responses by their request numbers. It sends no
+// pings. Without waiting polls, the server ends its session.
+type sharedConn struct {
+	socket net.Conn
+	closed chan struct{} // closed when the reading goroutine has returned
+
+	writing sync.Mutex // guards the session once it is open
+	session *session
+
+	mu      sync.Mutex
+	awaited map[uint64]chan pool.Response
+}
+
+// copySession returns the session for another connection. Late requests may still use this one's.
+func (c *sharedConn) copySession() *session {
+	c.writing.Lock()
+	defer c.writing.Unlock()
+	return new(*c.session)
+}
+
+func (c *sharedConn) within(ctx context.Context, timeout time.Duration) roundTripper {
+	return func(request []byte) (pool.Response, error) { return c.roundTrip(ctx, request, timeout) }
+}
+
+// roundTrip closes the connection after the timeout. If ctx ends, it only abandons the request.
+func (c *sharedConn) roundTrip(ctx context.Context, request []byte, timeout time.Duration) (pool.Response, error) {
+	timer := time.AfterFunc(timeout, func() { _ = c.socket.Close() })
+	defer timer.Stop()
+	response := make(chan pool.Response, 1)
+	c.writing.Lock()
+	number := c.session.Seal(request)
+	c.mu.Lock()
+	c.awaited[number] = response
+	c.mu.Unlock()
+	_, err := c.socket.Write(request)
+	c.writing.Unlock()
+	defer c.take(number)
+	if err != nil {
+		_ = c.socket.Close()
+	}
+	select {
+	case r := <-response:
+		return r, nil
+	case <-c.closed:
+		return pool.Response{}, driver.Unavailable(net.ErrClosed)
+	case <-ctx.Done():
+		return pool.Response{}, ctx.Err()
+	}
+}
+
+// take removes and returns the channel for a response, or nil.
+func (c *sharedConn) take(number uint64) chan pool.Response {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	defer delete(c.awaited, number)
+	return c.awaited[number]
+}
+
+// read delivers responses until the connection fails.
+func (c *sharedConn) read() {
+	defer close(c.closed)
+	defer func() { _ = c.socket.Close() }()
+	for in := bufio.NewReader(c.socket); ; {
+		header := make([]byte, frame.HeaderSize)
+		if _, err := io.ReadFull(in, header); err != nil {
+			return
+		}
+		reply, err := frame.ParseReply(header)
+		if err != nil {
+			return
+		}
+		body := make([]byte, min(reply.BodySize, maxWaitBody))
+		if _, err := io.ReadFull(in, body); err != nil {
+			return
+		}
+		if response := c.take(reply.Number); response != nil {
+			response <- pool.Response{Status: reply.Status, Header: header, Body: body}
+		}
+		if _, err := io.CopyN(io.Discard, in, reply.BodySize-int64(len(body))); err != nil {
+			return
+		}
+	}
+}
+
+func (c *sharedConn) isClosed() bool {
+	select {
+	case <-c.closed:
+		return true
+	default:
+		return false
+	}
+}
+
+func (c *sharedConn) shutdown() {
+	_ = c.socket.Close()
+	<-c.closed
+}

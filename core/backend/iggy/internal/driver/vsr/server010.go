@@ -1,0 +1,202 @@
+package vsr
+
+import (
+	"context"
+	"errors"
+	"math"
+
+	iggcon "github.com/apache/iggy/foreign/go/contracts"
+	ierror "github.com/apache/iggy/foreign/go/errors"
+	"go.uber.org/zap"
+
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/pool"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/vsr/codec"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/vsr/node"
+)
+
+// server010 is the version for Iggy 0.10. It was written from Apache's manual and client crates,
+// and has not run against a server. So it believes a write only with the server's proof of its
+// commit, and never relies on the server to recognize a repeated send.
+type server010 struct{ *Driver }
+
+func (d server010) capabilities(caps *driver.Capabilities) {
+	caps.Protocol, caps.TopicReplicas, caps.LateWrites = driver.Protocol010, true, true
+	caps.Barrier, caps.Incarnations, caps.Arrivals, caps.Segments = d, d, d, d
+	caps.ExternalGroups, caps.Sessions = d, d
+}
+
+// DeleteSegments implements driver.Segments. The request names no incarnation, so that is checked first.
+func (d server010) DeleteSegments(ctx context.Context, t driver.Topic, id, count uint32) error {
+	if err := checkNames(t.Stream, t.Name); err != nil {
+		return err
+	}
+	if err := d.identify(ctx, d.routes.of(t), partition{t, id}, nil); err != nil {
+		return err
+	}
+	return d.Driver.DeleteSegments(ctx, t, id, count)
+}
+
+// awaitReplaced has nothing to wait for, because every request names an incarnation.
+func (d server010) awaitReplaced(_ context.Context, t driver.Topic, first, _ uint32) error {
+	if first == 0 {
+		d.forget(t)
+	}
+	return nil
+}
+
+// committedEnd reads the end at the node that has just handled a barrier.
+func (d server010) committedEnd(ctx context.Context, p partition, _ *replicatedLog) (uint64, error) {
+	r, err := d.sendBarrier(ctx, p)
+	switch {
+	case driver.AsUnanswered(err) != nil:
+		return 0, driver.Unavailable(errNoCommitter)
+	case driver.Unreadable(err): // to callers, the code would say that messages are lost
+		return 0, driver.Unavailable(d.unexpected("a barrier was rejected: " + err.Error()))
+	case err != nil:
+		return 0, err
+	}
+	end, err := d.endOf(ctx, p, r, math.MaxUint64)
+	if err == nil && end == 0 { // a current offset of 0 means no message or one
+		end, err = d.endOf(ctx, p, r, 0)
+	}
+	if err == nil && end == 0 { // or a failed read
+		var size logSize
+		if size, err = d.sizeAt(ctx, r.primary, p); size != (logSize{}) {
+			end = size.current + 1
+		}
+	}
+	if err != nil && ctx.Err() == nil {
+		return 0, driver.Unavailable(errNoCommitter)
+	}
+	return end, err
+}
+
+// sendBarrier stores an offset for an external group. Unlike a consumer's, that works in an empty
+// log, so the partition's own quorum answers, whichever nodes it consists of. The group has to
+// exist on the topic.
+//
+// A single server has no stale reads. Any write that follows its queued sends will do, even a
+// rejected one.
+func (d server010) sendBarrier(ctx context.Context, p partition) (*route, error) {
+	stream, topic := p.topic.Stream, p.topic.Name
+	if !d.nodes.Replicated() {
+		_, r, err := d.atPrimary(ctx, p, d.barrierRequest(p, codec.DeleteConsumerOffset(barrierConsumer, stream, topic, p.id)))
+		if r != nil && driver.Code(err) != 0 {
+			return r, nil
+		}
+		return r, err
+	}
+	_, r, err := d.atPrimary(ctx, p, d.barrierRequest(p, codec.StoreExternalOffset(barrierConsumer, stream, topic, p.id, 0)))
+	if code := driver.Code(err); code != ierror.ConsumerGroupIdNotFoundCode && code != ierror.ConsumerGroupNameNotFoundCode {
+		return r, err
+	}
+	create := node.Request{Request: codec.CreateConsumerGroup(stream, topic, barrierConsumer), Lane: pool.Admin, Name: node.NameBarrier}
+	if _, err := d.exchange(ctx, metadata, create); err != nil && driver.Code(err) != ierror.ConsumerGroupNameAlreadyExistsCode {
+		return nil, err
+	}
+	return nil, driver.Unavailable(errNoCommitter) // the caller tries again
+}
+
+// endOf returns the log end offset that a poll at one node shows.
+func (d server010) endOf(ctx context.Context, p partition, r *route, from uint64) (uint64, error) {
+	poll := codec.Poll(p.topic.Stream, p.topic.Name, p.id, iggcon.OffsetPollingStrategy(from), 1)
+	poll.Command.Context = r.Context
+	body, err := d.attempt(ctx, r.primary, p, node.Request{Request: poll, Lane: d.lane(p.topic, pool.Poll), Name: pool.NamePoll})
+	if err != nil {
+		return 0, err
+	}
+	polled, err := d.dialect.DecodePolled(nil, body)
+	if err != nil || polled.Current == 0 && polled.Count == 0 {
+		return 0, err
+	}
+	return polled.Current + 1, nil
+}
+
+// recoverChange continues the write's session and repeats the same bytes. The server executes
+// them at most once, and responds with the first result.
+func (d server010) recoverChange(ctx context.Context, r node.Request, lost *pool.LostError, unanswered error) error {
+	if r.Name == node.NameDeleteSegments { // if it were executed twice, it would delete live messages
+		return unanswered
+	}
+	for retries := d.newRetries(); ; {
+		for n := range d.nodes.Candidates(&d.leader) {
+			response, err := n.Repeat(ctx, lost, r.Work)
+			switch {
+			case errors.Is(err, node.ErrSessionEnded):
+				return unanswered
+			case err == nil:
+				if _, err = d.interpret(metadata, r, response); driver.AsUnanswered(err) != nil {
+					return unanswered
+				}
+				return err
+			}
+		}
+		if retries.wait(ctx, unanswered) != nil {
+			return unanswered
+		}
+	}
+}
+
+// RehearseRecovery implements driver.Sessions.
+func (d server010) RehearseRecovery(ctx context.Context, t driver.Topic) error {
+	if err := checkNames(t.Stream, t.Name); err != nil {
+		return err
+	}
+	leader, err := d.confirmLeader(ctx)
+	if err != nil {
+		return err
+	}
+	defer d.lists.invalidate()
+	r := node.Request{Request: codec.CreatePartitions(t.Stream, t.Name, 1), Name: pool.NameCreatePartitions, Work: workPerPartition}
+	abandoned, err := leader.Abandon(ctx, r.Request)
+	if err != nil {
+		return err
+	}
+	if _, err = d.interpret(metadata, r, abandoned.Response); err == nil {
+		err = d.recoverChange(ctx, r, abandoned.Lost, errors.New("a new connection does not get the result of the session's last request"))
+	}
+	ended, binding := leader.Ended(ctx, abandoned)
+	switch {
+	case err != nil:
+		return err
+	case binding == nil && !ended:
+		return errors.New("the session can be continued after its logout")
+	}
+	return binding
+}
+
+// settle ends the write's session, after which the server admits none of its requests, and then
+// sends a barrier behind whatever it has admitted. For sends that is only a courtesy: writer
+// epochs hide one that commits later all the same (see driver.Capabilities.LateWrites).
+func (d server010) settle(ctx context.Context, target partition, lost *pool.LostError) error {
+	barrier := func(ctx context.Context) error { return d.barrier(ctx, target) }
+	if err := untilReachable(ctx, barrier); err != nil || lost == nil {
+		return err
+	}
+	for retries := d.newRetries(); ; {
+		err := d.logOut(ctx, lost)
+		if err == nil || target != metadata {
+			break
+		}
+		if retries.wait(ctx, err) != nil {
+			d.log.Warn("the session of an unanswered request to the Iggy server does not end; going on without that", zap.Error(err))
+			break
+		}
+	}
+	return untilReachable(ctx, barrier)
+}
+
+// logOut ends the session of a lost write, through any node.
+func (d server010) logOut(ctx context.Context, lost *pool.LostError) error {
+	err := errNoQuorum
+	for n := range d.nodes.Candidates(&d.leader) {
+		if !n.Reachable() {
+			continue
+		}
+		if err = n.LogOut(ctx, lost); err == nil {
+			break
+		}
+	}
+	return err
+}

@@ -1,0 +1,184 @@
+package vsr
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	ierror "github.com/apache/iggy/foreign/go/errors"
+	"go.uber.org/zap"
+
+	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/pool"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/vsr/codec"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/vsr/node"
+)
+
+const (
+	// blindWait replaces the wait for a closed connection if the user cannot list clients.
+	blindWait = time.Second
+	// routingWait exceeds the 50 ms at which the server retries a request for a partition
+	// that it is still creating.
+	routingWait = 100 * time.Millisecond
+	// shardTimeout is how long the server waits for its shards when it lists clients.
+	shardTimeout = 3 * time.Second
+	// barrierConsumer is the consumer whose offset the barriers store or delete.
+	barrierConsumer = "kafka-gateway-barrier"
+)
+
+// unanswered describes a write with an unknown outcome. The cause is a *pool.LostError unless
+// the server has responded.
+func (d *Driver) unanswered(target partition, cause error) error {
+	lost, _ := errors.AsType[*pool.LostError](cause)
+	d.log.Debug("the outcome of a request to the Iggy server is unknown", zap.Error(cause))
+	return &driver.Unanswered{Cause: cause, Settle: func(ctx context.Context) error { return d.version.settle(ctx, target, lost) }}
+}
+
+// settle waits until a write has been executed or never will be. The server drops the
+// unread requests of a connection that it no longer lists. It may have queued the write
+// before, so settle then sends a barrier through the same queue.
+//
+// That suffices only for a single server.
+func (d server09) settle(ctx context.Context, target partition, lost *pool.LostError) error {
+	var peer string
+	if lost != nil {
+		peer = lost.Peer
+	}
+	if d.nodes.Replicated() {
+		return d.settleReplicated(ctx, target, peer)
+	}
+	if peer != "" {
+		if err := d.awaitDisconnect(ctx, target, peer); err != nil {
+			return err
+		}
+	}
+	if target == metadata {
+		return untilReachable(ctx, d.metadataBarrier)
+	}
+	defer d.emptyLogs.written(target)
+	barrier := func(ctx context.Context) error { return d.partitionBarrier(ctx, target) }
+	if err := untilReachable(ctx, barrier); err != nil {
+		return err
+	}
+	if err := sleep(ctx, routingWait); err != nil {
+		return err
+	}
+	return untilReachable(ctx, barrier)
+}
+
+// barrier returns nil once a write has been committed behind all that the target's primary had
+// admitted, or if no such write is possible.
+func (d *Driver) barrier(ctx context.Context, target partition) error {
+	if target == metadata {
+		defer d.lists.invalidate()
+		_, err := d.confirmLeader(ctx)
+		return err
+	}
+	if err := d.sync(ctx, target); driver.Code(err) == 0 && !errors.Is(err, errMaybeEmpty) {
+		return err
+	}
+	return nil
+}
+
+// settleReplicated is settle for a cluster. A first barrier finds the primary, the only node
+// that can still commit the write, and a second one follows whatever that node has read.
+// An empty log has no barrier, so a send can still commit later: writer epochs hide it.
+func (d server09) settleReplicated(ctx context.Context, target partition, peer string) error {
+	barrier := func(ctx context.Context) error { return d.barrier(ctx, target) }
+	if err := untilReachable(ctx, barrier); err != nil || peer == "" {
+		return err
+	}
+	if err := d.awaitDisconnect(ctx, target, peer); err != nil {
+		return err
+	}
+	return untilReachable(ctx, barrier)
+}
+
+// awaitDisconnect waits until a target's primary no longer lists a connection. A paused server
+// executes the requests in its socket buffer when it resumes, however late.
+func (d server09) awaitDisconnect(ctx context.Context, target partition, peer string) error {
+	var waited time.Duration
+	for delay := firstRetry; ; delay = min(2*delay, maxRetry) {
+		var clients []string
+		err := untilReachable(ctx, func(ctx context.Context) (err error) {
+			clients, err = d.clientsAt(ctx, target)
+			return err
+		})
+		switch {
+		case driver.Code(err) == ierror.UnauthorizedCode:
+			if !d.warnedUnlisted.Swap(true) {
+				d.log.Warn("the Iggy user may not list clients: after a lost request the gateway waits a fixed time instead; give it the global permission read_servers",
+					zap.Duration("wait", blindWait))
+			}
+			return sleep(ctx, blindWait)
+		case err != nil || !slices.Contains(clients, peer):
+			return err
+		case waited > 2*d.cfg.RequestTimeout:
+			d.log.Warn("the Iggy server still lists a connection that ended long ago; going on without it", zap.String("connection", peer))
+			return nil
+		}
+		if err := sleep(ctx, delay); err != nil {
+			return err
+		}
+		waited += delay
+	}
+}
+
+// clientsAt lists the connections of a target's likely primary. The server silently omits
+// those of a shard that is too slow, and such a shard may still execute their requests.
+// A list that took that long is therefore rejected.
+func (d server09) clientsAt(ctx context.Context, target partition) ([]string, error) {
+	began := time.Now()
+	body, err := d.exchange(ctx, target, node.Request{Request: codec.GetClients(), Lane: pool.Admin, Name: pool.NameGetClients})
+	if err != nil {
+		return nil, err
+	}
+	if time.Since(began) >= shardTimeout {
+		return nil, driver.Unavailable(errors.New("the Iggy server's list of clients may be incomplete"))
+	}
+	clients, err := codec.DecodeClients(body)
+	if err != nil {
+		return nil, d.badReply(err)
+	}
+	return clients, nil
+}
+
+// metadataBarrier logs in. That is a metadata write without a lasting effect or a required
+// permission.
+func (d server09) metadataBarrier(ctx context.Context) error {
+	server := d.nodes.Nodes()[0]
+	if err := server.Login(ctx, server.Credentials()); err != nil {
+		return driver.Unavailable(err)
+	}
+	return nil
+}
+
+// partitionBarrier deletes a consumer offset that does not exist. The partition rejects
+// that in order with its sends, and nothing is stored.
+func (d server09) partitionBarrier(ctx context.Context, p partition) error {
+	_, err := d.exchange(ctx, p, node.Request{
+		Request: codec.DeleteConsumerOffset(barrierConsumer, p.topic.Stream, p.topic.Name, p.id),
+		Lane:    d.lane(p.topic, pool.Send), Name: node.NameBarrier,
+	})
+	if u := driver.AsUnanswered(err); u != nil {
+		return driver.Unavailable(u.Cause)
+	}
+	if driver.Code(err) != 0 {
+		return nil
+	}
+	return err
+}
+
+// untilReachable repeats f while it fails with backend.ErrUnavailable.
+func untilReachable(ctx context.Context, f func(context.Context) error) error {
+	for delay := firstRetry; ; delay = min(2*delay, maxRetry) {
+		if err := f(ctx); !errors.Is(err, backend.ErrUnavailable) {
+			return err
+		}
+		if err := sleep(ctx, delay); err != nil {
+			return err
+		}
+	}
+}

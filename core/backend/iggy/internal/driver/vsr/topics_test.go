@@ -1,0 +1,89 @@
+package vsr
+
+import (
+	"fmt"
+	"testing"
+
+	ierror "github.com/apache/iggy/foreign/go/errors"
+	"github.com/stretchr/testify/require"
+
+	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
+	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/standintest"
+	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/wiretest"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/vsr/codec"
+)
+
+func TestTopics(t *testing.T) {
+	each(t, func(f fixture) {
+		ctx := f.Context()
+		err := f.CreateTopic(ctx, topic, driver.TopicSettings{Partitions: 1, Retention: driver.KeepAll})
+		require.Equal(f, ierror.TopicNameAlreadyExistsCode, driver.Code(err))
+		require.NoError(f, f.AddPartitions(ctx, topic, 2))
+		require.NoError(f, f.UpdateTopic(ctx, topic, driver.Retention{Expiry: 60_000_000, MaxSize: 1}))
+		f.send("a", "b")
+
+		details, err := f.Topic(ctx, topic)
+		require.NoError(f, err)
+		require.Len(f, details.Partitions, 4)
+		require.EqualValues(f, 1, details.Partitions[0].CurrentOffset)
+		require.EqualValues(f, 2, details.Partitions[0].MessagesCount)
+		require.EqualValues(f, 60_000_000, details.MessageExpiry)
+		require.EqualValues(f, minSegmentSize, details.SegmentSize)
+		require.EqualValues(f, minSegmentSize, details.MaxTopicSize, "raised to one segment")
+		listed, err := f.Topics(ctx, topic.Stream)
+		require.NoError(f, err)
+		require.Equal(f, []driver.TopicInfo{details.TopicInfo}, listed)
+
+		require.NoError(f, f.DeleteTopic(ctx, topic))
+		_, err = f.Topic(ctx, topic)
+		require.True(f, driver.IsMissing(err))
+		_, err = f.Stream(ctx, "missing")
+		require.True(f, driver.IsMissing(err))
+	})
+}
+
+func TestDurability(t *testing.T) {
+	each(t, func(f fixture) {
+		named := func(d driver.Durability) driver.Topic {
+			return driver.Topic{Stream: topic.Stream, Name: fmt.Sprint("d", d)}
+		}
+		survivors := map[driver.Durability]uint64{driver.DurabilityBuffered: 0, driver.DurabilityWritten: 1, driver.DurabilitySynced: 1}
+		for d := range survivors {
+			require.NoError(f, f.CreateTopic(f.Context(), named(d), driver.TopicSettings{Partitions: 1, Retention: driver.KeepAll, Durability: d}))
+			_, err := f.Send(f.Context(), named(d), 0, messages("a"))
+			require.NoError(f, err)
+		}
+		f.restart()
+		for d, want := range survivors {
+			details, err := f.Topic(f.Context(), named(d))
+			require.NoError(f, err)
+			require.Equal(f, d, details.Durability)
+			require.Equal(f, want, details.MessagesCount, "durability %d", d)
+		}
+	})
+}
+
+func TestUnknownOptionsNeverWeakenDurability(t *testing.T) {
+	_, err := createOptions(driver.TopicSettings{Durability: driver.DurabilitySynced}, []string{codec.OptionSaveAfter}, false)
+	require.ErrorIs(t, err, ierror.ErrFeatureUnavailable)
+	options, err := createOptions(driver.TopicSettings{Durability: driver.DurabilityWritten}, []string{codec.OptionDurability}, false)
+	require.NoError(t, err)
+	require.Contains(t, string(options), codec.Persisted)
+}
+
+func TestManyPartitions(t *testing.T) {
+	f, server := fake(t, iggytest.V09)
+	wide, settings := driver.Topic{Stream: topic.Stream, Name: "wide"}, driver.TopicSettings{Partitions: 2500, Retention: driver.KeepAll}
+
+	server.Inject(standintest.Fault{Code: wiretest.CreatePartitions, Kind: standintest.Refuse, Status: 41})
+	require.Equal(t, ierror.UnauthorizedCode, driver.Code(f.CreateTopic(t.Context(), wide, settings)))
+	_, err := f.Topic(t.Context(), wide)
+	require.True(t, driver.IsMissing(err), "an incomplete topic is deleted")
+
+	server.Inject(standintest.Fault{Code: wiretest.CreatePartitions, Kind: standintest.CutAfter})
+	require.NoError(t, f.CreateTopic(t.Context(), wide, settings))
+	details, err := f.Topic(t.Context(), wide)
+	require.NoError(t, err)
+	require.Len(t, details.Partitions, 2500, "a lost request that was executed is not repeated")
+}

@@ -1,0 +1,64 @@
+package vsr
+
+import (
+	"context"
+
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/pool"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/vsr/node"
+)
+
+// version is how servers 0.9 and 0.10 differ in behaviour. codec.Dialect has their bytes.
+type version interface {
+	// capabilities adds to those that both have.
+	capabilities(*driver.Capabilities)
+	// exchangeWith is Driver.exchange for a partition.
+	exchangeWith(ctx context.Context, p partition, r node.Request) ([]byte, error)
+	// committedEnd sends a barrier to a partition, and returns its log end offset.
+	committedEnd(ctx context.Context, p partition, log *replicatedLog) (uint64, error)
+	// recoverChange returns the result of a metadata write whose connection broke, if the
+	// server can still give it. Otherwise it returns unanswered.
+	recoverChange(ctx context.Context, r node.Request, lost *pool.LostError, unanswered error) error
+	// settle implements driver.Unanswered.Settle. lost is nil if the server has responded.
+	settle(ctx context.Context, target partition, lost *pool.LostError) error
+	// awaitReplaced waits until the new partitions from first to end-1 cannot be mistaken for
+	// those of a deleted topic.
+	awaitReplaced(ctx context.Context, t driver.Topic, first, end uint32) error
+}
+
+// server09 is the version for Iggy 0.9. It has no request for a partition's primary, so it
+// offers requests to each node in turn. A session ends with its connection.
+type server09 struct{ *Driver }
+
+func (d server09) capabilities(caps *driver.Capabilities) {
+	caps.Protocol, caps.TestedVersions = driver.Protocol09, []string{"0.9.0-edge.5"}
+	if !d.nodes.Replicated() { // each node of a cluster lists only its own clients
+		caps.Peers = d
+	}
+}
+
+func (d server09) exchangeWith(ctx context.Context, p partition, r node.Request) ([]byte, error) {
+	payload, _, err := d.route(ctx, p, r)
+	return payload, err
+}
+
+func (server09) recoverChange(_ context.Context, _ node.Request, _ *pool.LostError, unanswered error) error {
+	return unanswered
+}
+
+// Locals implements driver.Peers.
+func (d server09) Locals() []string { return d.nodes.Nodes()[0].Peers() }
+
+// HoldSends implements driver.SendGate.
+func (d server09) HoldSends() { d.nodes.Nodes()[0].HoldSends() }
+
+// SendsHeld implements driver.SendGate.
+func (d server09) SendsHeld() bool { return d.nodes.Nodes()[0].SendsHeld() }
+
+// AllowSends implements driver.SendGate.
+func (d server09) AllowSends(locals []string) { d.nodes.Nodes()[0].AllowSends(locals) }
+
+// Clients implements driver.Peers.
+func (d server09) Clients(ctx context.Context) ([]string, error) {
+	return d.clientsAt(ctx, metadata)
+}

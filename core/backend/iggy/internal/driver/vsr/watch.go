@@ -1,0 +1,130 @@
+package vsr
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/vsr/cluster"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/vsr/codec"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/vsr/node"
+)
+
+const (
+	// waitTime is how long the server holds a waiting poll. A partition that is new to the
+	// watcher joins the next one.
+	waitTime = time.Second
+	// newsInterval is the least time between two waiting polls, and quietInterval that after a
+	// poll which has brought no news.
+	newsInterval  = time.Millisecond
+	quietInterval = 100 * time.Millisecond
+)
+
+// Watch implements driver.Arrivals. Each node holds one waiting poll for the partitions that it
+// is the primary of.
+func (d server010) Watch(ctx context.Context, t driver.Topic, w driver.Watcher) {
+	var nodes sync.WaitGroup
+	for _, n := range d.nodes.Nodes() {
+		nodes.Go(func() { (&nodeWatch{d: d, node: n, topic: t, watcher: w, reported: map[uint32]uint64{}}).run(ctx) })
+	}
+	nodes.Wait()
+}
+
+// nodeWatch is the waiting polls of one topic at one node.
+type nodeWatch struct {
+	d       server010
+	node    *cluster.Node
+	topic   driver.Topic
+	watcher driver.Watcher
+	// reported are the ends that the watcher has been told, and may not have caught up with.
+	reported map[uint32]uint64
+}
+
+func (w *nodeWatch) run(ctx context.Context) {
+	for {
+		began := time.Now()
+		if sleep(ctx, w.wait(ctx)-time.Since(began)) != nil || ctx.Err() != nil {
+			return
+		}
+	}
+}
+
+// wait sends one waiting poll, and returns the least time from its start to the next one.
+func (w *nodeWatch) wait(ctx context.Context) time.Duration {
+	if !w.node.Reachable() {
+		return waitTime
+	}
+	topic := w.d.routes.of(w.topic)
+	var targets []codec.WaitTarget
+	used := map[uint32]*route{}
+	for id, end := range w.watcher.Ends() {
+		// Readers look up the routes. Without one, a partition is not being read.
+		known := topic.get(id)
+		if known.route == nil || known.route.primary != w.node || len(targets) == codec.MaxWaitTargets {
+			continue
+		}
+		if known.failed {
+			if _, err := w.d.routeOf(ctx, topic, partition{w.topic, id}); err != nil {
+				return waitTime
+			}
+			if known = topic.get(id); known.route == nil || known.route.primary != w.node {
+				continue
+			}
+		}
+		used[id] = known.route
+		targets = append(targets, codec.WaitTarget{Partition: id, Offset: max(end, w.reported[id]), Incarnation: known.incarnation})
+	}
+	if len(targets) == 0 {
+		return quietInterval
+	}
+	table, err := w.node.Wait(ctx, codec.Wait(w.topic.Stream, w.topic.Name, targets, waitTime), waitTime)
+	if code := driver.Code(err); code == codec.NotPrimary || code == codec.OtherIncarnation {
+		for id, r := range used { // the response does not say which
+			topic.fail(id, r)
+		}
+		return quietInterval
+	} else if err != nil {
+		if ctx.Err() == nil {
+			w.warn(err)
+		}
+		return waitTime
+	}
+	return w.report(table, topic, used)
+}
+
+// warn logs the failure of a waiting poll, unless that is part of normal operation.
+func (w *nodeWatch) warn(err error) {
+	if code := driver.Code(err); code == codec.NotPrimary || code == codec.OtherIncarnation || isMissingPartition(err) || errors.Is(err, node.ErrNoWaiting) {
+		return
+	}
+	w.d.waitFailures.Do(func() {
+		w.d.log.Warn("a waiting poll has failed, so native messages reach consumers only after iggy.poll_interval; if this lasts, run doctor --self-test",
+			zap.String("stream", w.topic.Stream), zap.String("topic", w.topic.Name), zap.Error(err))
+	})
+}
+
+func (w *nodeWatch) report(table []codec.Waited, topic *topicRoutes, used map[uint32]*route) time.Duration {
+	interval, quiet := quietInterval, true
+	for _, entry := range table {
+		switch r := used[entry.Partition]; {
+		case r == nil:
+		case entry.Status != 0:
+			topic.fail(entry.Partition, r)
+			w.warn(codec.StatusError(entry.Status))
+		case entry.Messages > 0:
+			quiet = false
+			w.reported[entry.Partition] = entry.Current + 1
+			if w.watcher.Arrived(entry.Partition, entry.Current+1) {
+				interval = newsInterval
+			}
+		}
+	}
+	if quiet { // in case a log has been truncated
+		clear(w.reported)
+	}
+	return interval
+}
