@@ -9,17 +9,19 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"github.com/iggykafka/gateway/internal/util/network"
 )
 
 // listen opens a listening socket. Its errors say what to do; key is the one that
 // names addr.
-func listen(ctx context.Context, key, addr string) (net.Listener, error) {
+func listen(ctx context.Context, on network.Network, key, addr string) (net.Listener, error) {
 	cfg := net.ListenConfig{KeepAliveConfig: net.KeepAliveConfig{
 		Enable: true, Idle: time.Minute, Interval: 15 * time.Second, Count: 4,
 	}}
 	// Kafka clients do not speak multipath TCP; its sockets only cost more.
 	cfg.SetMultipathTCP(false)
-	ln, err := cfg.Listen(ctx, "tcp", addr)
+	ln, err := network.Listen(ctx, on, &cfg, addr)
 	switch {
 	case err == nil:
 		return ln, nil

@@ -103,7 +103,7 @@ func (l *listener) open(ctx context.Context) error {
 			l.transport = transport
 		}
 	}
-	ln, err := listen(ctx, l.cfg.Section+"listen", l.cfg.Listen)
+	ln, err := listen(ctx, l.s.with.network, l.cfg.Section+"listen", l.cfg.Listen)
 	if err == nil {
 		l.take(ln)
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/iggykafka/gateway/core/security"
 	"github.com/iggykafka/gateway/core/settings"
 	"github.com/iggykafka/gateway/internal/util/choice"
+	"github.com/iggykafka/gateway/internal/util/network"
 )
 
 // ProtocolOut is what adds a protocol to those that listeners may name.
@@ -36,6 +37,7 @@ type in struct {
 	Logins     Logins          `optional:"true"`
 	Audit      security.Audit  `optional:"true"`
 	Quotas     security.Quotas `optional:"true"`
+	Network    network.Network `optional:"true"`
 	Turns      *security.Turns
 }
 
@@ -53,7 +55,8 @@ var Module = fx.Module("server",
 		},
 		func(i in) (*Server, error) {
 			s, err := New(i.Config, i.Dispatcher, i.Budget, i.Node, i.Log, i.Metrics,
-				WithProtocols(i.Listed.Protocols...), WithLogins(i.Logins), WithAudit(i.Audit), WithQuotas(i.Quotas), WithTurns(i.Turns))
+				WithProtocols(i.Listed.Protocols...), WithLogins(i.Logins), WithAudit(i.Audit), WithQuotas(i.Quotas), WithTurns(i.Turns),
+				func(w *collaborators) { w.network = i.Network })
 			if err != nil {
 				return nil, err
 			}

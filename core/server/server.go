@@ -41,6 +41,7 @@ import (
 	"github.com/iggykafka/gateway/core/security"
 	"github.com/iggykafka/gateway/core/settings"
 	"github.com/iggykafka/gateway/core/wire"
+	"github.com/iggykafka/gateway/internal/util/network"
 )
 
 const (
@@ -87,6 +88,7 @@ type collaborators struct {
 	audit     security.Audit
 	quotas    security.Quotas
 	turns     *security.Turns
+	network   network.Network
 }
 
 // Option gives a server something to work with.

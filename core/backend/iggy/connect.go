@@ -14,6 +14,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/detect"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/v08"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/vsr"
+	"github.com/iggykafka/gateway/internal/util/network"
 )
 
 // protocolAuto is the default of iggy.protocol. An empty value means the same.
@@ -29,11 +30,11 @@ const waitLogInterval = time.Minute
 func dial(ctx context.Context, cfg Config, opts Options) (d driver.Driver, err error) {
 	protocol := driver.Protocol(cfg.Protocol)
 	if protocol == "" || protocol == protocolAuto {
-		if protocol, err = awaitProtocol(ctx, cfg.Config, opts.Log); err != nil {
+		if protocol, err = awaitProtocol(ctx, cfg.Config, opts.network, opts.Log); err != nil {
 			return nil, err
 		}
 	}
-	deps := driver.Options{Log: opts.Log, Metrics: opts.Metrics, PriorityStream: cfg.InternalStream, Protocol: protocol}
+	deps := driver.Options{Log: opts.Log, Metrics: opts.Metrics, PriorityStream: cfg.InternalStream, Protocol: protocol, Network: opts.network}
 	switch addresses := cfg.Addresses(); {
 	case protocol != driver.Protocol08:
 		d, err = vsr.New(cfg.Config, deps)
@@ -53,11 +54,11 @@ func dial(ctx context.Context, cfg Config, opts Options) (d driver.Driver, err e
 
 // awaitProtocol detects the server's protocol. It waits for an unreachable server until
 // ctx ends, but not for one that is unsupported or misconfigured.
-func awaitProtocol(ctx context.Context, cfg client.Config, log *zap.Logger) (driver.Protocol, error) {
+func awaitProtocol(ctx context.Context, cfg client.Config, on network.Network, log *zap.Logger) (driver.Protocol, error) {
 	began, logged := time.Now(), time.Time{}
 	var cause error
 	for backoff := 20 * time.Millisecond; ; backoff = min(2*backoff, cfg.MaxBackoff) {
-		protocol, err := detect.Protocol(ctx, cfg)
+		protocol, err := detect.Protocol(ctx, on, cfg)
 		if err == nil || errors.As(err, new(*driver.UnsupportedError)) || errors.As(err, new(*driver.ConfigError)) {
 			return protocol, err
 		}

@@ -13,6 +13,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/internal/routed"
 	"github.com/iggykafka/gateway/core/topicconfig"
 	"github.com/iggykafka/gateway/internal/common/leaderepoch"
+	"github.com/iggykafka/gateway/internal/util/network"
 )
 
 // Module provides the Iggy backend, as it is and as a backend.Backend. It asks for Config, *topicconfig.Catalog and
@@ -44,11 +45,13 @@ type Params struct {
 	Metrics    prometheus.Registerer `optional:"true"`
 	Options    Options               `optional:"true"`
 	ScaleOut   *ScaleOutOptions      `optional:"true"`
+	Network    network.Network       `optional:"true"`
 }
 
 // Provide is Module's constructor.
 func Provide(p Params) *Store {
 	opts := p.Options
+	opts.network = p.Network
 	if opts.Log == nil {
 		opts.Log = p.Log.Named("iggy")
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition"
 	"github.com/iggykafka/gateway/core/backend/iggy/journal"
 	"github.com/iggykafka/gateway/core/topicconfig"
+	"github.com/iggykafka/gateway/internal/util/network"
 )
 
 // Resolver gives the effective values for a topic's config overrides;
@@ -43,6 +44,8 @@ type Options struct {
 
 	// The rest is for tests.
 
+	// network replaces the operating system's.
+	network network.Network
 	// skipChecks omits the checks of the server after the start.
 	skipChecks bool
 	// skipCleanup omits compaction and retention in the background.

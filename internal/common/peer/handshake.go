@@ -16,6 +16,8 @@ import (
 	"time"
 
 	"go.uber.org/zap"
+
+	"github.com/iggykafka/gateway/internal/util/network"
 )
 
 // The challenge is keying material that both sides export from their TLS session, and a proof is
@@ -111,10 +113,12 @@ func (n *Node) exchangeProofs(session *tls.Conn, role string) error {
 	return err
 }
 
-func (n *Node) dial(ctx context.Context, network, address string) (net.Conn, error) {
-	ctx, cancel := n.bind(ctx)
+func (n *Node) dial(ctx context.Context, _, address string) (net.Conn, error) {
+	ctx, unbind := n.bind(ctx)
+	defer unbind()
+	ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
 	defer cancel()
-	tcp, err := (&net.Dialer{Timeout: handshakeTimeout}).DialContext(ctx, network, address)
+	tcp, err := network.Dial(ctx, n.Network, new(net.Dialer), address)
 	if err != nil {
 		return nil, err
 	}

@@ -17,6 +17,8 @@ import (
 	"time"
 
 	"go.uber.org/zap"
+
+	"github.com/iggykafka/gateway/internal/util/network"
 )
 
 // MinSecret is the length of the shortest secret. Whoever poses as a listener gets one proof,
@@ -31,6 +33,9 @@ const (
 
 // Node is a gateway's end of all calls. It is safe for concurrent use.
 type Node struct {
+	// Network may be set before the first use.
+	Network network.Network
+
 	secret    []byte
 	log       *zap.Logger
 	transport *http.Transport
@@ -73,7 +78,7 @@ func (n *Node) Listen(address string, advertise func(*net.TCPAddr) string) error
 	if err != nil {
 		return err
 	}
-	tcp, err := net.Listen("tcp", address)
+	tcp, err := network.Listen(n.live, n.Network, new(net.ListenConfig), address)
 	if err != nil {
 		return err
 	}

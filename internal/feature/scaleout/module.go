@@ -14,6 +14,7 @@ import (
 	"github.com/iggykafka/gateway/core/settings"
 	"github.com/iggykafka/gateway/internal/common/peer"
 	"github.com/iggykafka/gateway/internal/common/roles"
+	"github.com/iggykafka/gateway/internal/util/network"
 )
 
 // Module provides *peer.Node, *iggy.ScaleOutOptions and dispatch.Forwarder, which are nil unless
@@ -35,7 +36,8 @@ func Options(c Config) fx.Option {
 type nodeParams struct {
 	fx.In
 	Lifecycle fx.Lifecycle
-	Config    Config `optional:"true"`
+	Config    Config          `optional:"true"`
+	Network   network.Network `optional:"true"`
 	Server    server.Config
 	Node      *settings.Node
 	Log       *zap.Logger
@@ -54,6 +56,7 @@ func provideNode(p nodeParams) (*peer.Node, *iggy.ScaleOutOptions, error) {
 	if err != nil {
 		return nil, nil, err
 	}
+	node.Network = p.Network
 	p.Lifecycle.Append(fx.StartStopHook(func() error { return listen(node, p.Config, p.Server.All()[0].ListenerConfig, log) }, node.Close))
 	return node, &iggy.ScaleOutOptions{NodeID: p.Node.ID, Peers: node}, nil
 }

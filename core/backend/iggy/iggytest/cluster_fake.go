@@ -28,8 +28,15 @@ func FakeCluster(t testing.TB) *FakeNodes {
 // its own members and primary, and Storage's own address acts as every primary.
 func FakeClusterAt(t testing.TB, v Version) *FakeNodes {
 	t.Helper()
-	storage := StandIn(t, At(v), func(o *options) { o.clustered = true })
-	cluster, err := fakecluster.New(storage.Address(), clusterSize)
+	return FakeClusterWith(t, At(v))
+}
+
+// FakeClusterWith is FakeClusterAt with options, which must include At.
+func FakeClusterWith(t testing.TB, opts ...Option) *FakeNodes {
+	t.Helper()
+	storage := StandIn(t, append(opts, func(o *options) { o.clustered = true })...)
+	v := storage.options.version
+	cluster, err := fakecluster.New(storage.options.network, storage.Address(), clusterSize)
 	if err != nil {
 		t.Fatal(err)
 	}

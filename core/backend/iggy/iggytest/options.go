@@ -3,6 +3,8 @@ package iggytest
 import (
 	"strings"
 	"time"
+
+	"github.com/iggykafka/gateway/internal/util/network"
 )
 
 // Option changes how a server runs.
@@ -21,6 +23,7 @@ type options struct {
 	protocol       uint32
 	readErrors     bool
 	sessionTimeout time.Duration
+	network        network.Network
 }
 
 // Env sets one more variable of the environment of a real server.
@@ -66,6 +69,11 @@ func ReadErrors() Option {
 // SessionTimeout sets how long a session of the fake of server 0.10 lasts without a request.
 func SessionTimeout(d time.Duration) Option {
 	return func(o *options) { o.sessionTimeout = d }
+}
+
+// On puts a fake server on a simulated network.
+func On(n network.Network) Option {
+	return func(o *options) { o.network = n }
 }
 
 func collect(opts []Option) options {

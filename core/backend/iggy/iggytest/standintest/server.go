@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/iggykafka/gateway/internal/test/porttest"
+	"github.com/iggykafka/gateway/internal/util/network"
 )
 
 // Options say how a server is.
@@ -37,6 +38,8 @@ type Options struct {
 	// ReadErrors makes server 0.10 refuse a poll that starts at a corrupt batch, with status
 	// 4011. Otherwise that poll is empty.
 	ReadErrors bool
+	// Network replaces the operating system's.
+	Network network.Network
 }
 
 const defaultSegmentSize = 1 << 30
@@ -44,7 +47,7 @@ const defaultSegmentSize = 1 << 30
 // Server is a stand-in. Its methods are safe for concurrent use.
 type Server struct {
 	options Options
-	port    *porttest.Port
+	port    porttest.Reservation
 	faults  faults
 
 	handlers map[uint32]handler
@@ -67,7 +70,7 @@ func New(o Options) (*Server, error) {
 	if o.SegmentSize == 0 {
 		o.SegmentSize = defaultSegmentSize
 	}
-	port, err := porttest.Reserve()
+	port, err := porttest.ReserveOn(o.Network)
 	if err != nil {
 		return nil, err
 	}
@@ -83,7 +86,7 @@ func New(o Options) (*Server, error) {
 }
 
 // Address is host:port, the same in every life.
-func (s *Server) Address() string { return s.port.Address }
+func (s *Server) Address() string { return s.port.String() }
 
 // Start has the server accept connections, over the state that it had.
 func (s *Server) Start() error {

@@ -23,6 +23,8 @@ import (
 	iggcon "github.com/apache/iggy/foreign/go/contracts"
 	"github.com/prometheus/client_golang/prometheus"
 	"go.uber.org/zap"
+
+	"github.com/iggykafka/gateway/internal/util/network"
 )
 
 // Driver is a client of one Iggy server or cluster. It routes requests, reconnects by
@@ -86,6 +88,8 @@ type Options struct {
 	PriorityStream string
 	// Protocol tells a driver of several protocols which to speak. The default is the oldest.
 	Protocol Protocol
+	// Network replaces the operating system's.
+	Network network.Network
 }
 
 // Protocol names a wire protocol by the server release line that speaks it.

@@ -13,6 +13,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/standintest"
 	"github.com/iggykafka/gateway/internal/test/porttest"
+	"github.com/iggykafka/gateway/internal/util/network"
 )
 
 const (
@@ -24,6 +25,7 @@ const (
 
 // Cluster is safe for concurrent use.
 type Cluster struct {
+	network  network.Network
 	storage  string
 	attached *standintest.Server // nil with server 0.9
 	nodes    []*Node
@@ -39,11 +41,11 @@ type Cluster struct {
 }
 
 // New creates a cluster whose nodes are not started. storage is the server's address.
-func New(storage string, size int) (*Cluster, error) {
-	c := &Cluster{storage: storage, history: newHistory()}
+func New(on network.Network, storage string, size int) (*Cluster, error) {
+	c := &Cluster{network: on, storage: storage, history: newHistory()}
 	c.changed = sync.NewCond(&c.mu)
 	for range size {
-		port, err := porttest.Reserve()
+		port, err := porttest.ReserveOn(on)
 		if err != nil {
 			c.Close()
 			return nil, err

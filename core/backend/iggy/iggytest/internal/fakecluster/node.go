@@ -12,7 +12,7 @@ import (
 // Node is a node of a Cluster. The cluster's mu guards its state.
 type Node struct {
 	cluster *Cluster
-	port    *porttest.Port
+	port    porttest.Reservation
 
 	listener       net.Listener // nil while the node is not running
 	sessions       map[*session]struct{}
@@ -26,7 +26,7 @@ type Node struct {
 }
 
 // Address is host:port.
-func (n *Node) Address() string { return n.port.Address }
+func (n *Node) Address() string { return n.port.String() }
 
 func (n *Node) connected() bool { return n.listener != nil && !n.paused && !n.cutOff }
 

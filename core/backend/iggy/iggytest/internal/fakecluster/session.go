@@ -1,11 +1,13 @@
 package fakecluster
 
 import (
+	"context"
 	"net"
 	"sync"
 
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/internal/vsrtest"
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/wiretest"
+	"github.com/iggykafka/gateway/internal/util/network"
 )
 
 // The server's statuses.
@@ -84,7 +86,7 @@ func (s *session) handle(r vsrtest.Request) *vsrtest.Reply {
 // forward passes a request to the server. If that fails, it closes the session.
 func (s *session) forward(r vsrtest.Request) *vsrtest.Reply {
 	if s.storage == nil {
-		socket, err := net.Dial("tcp", s.node.cluster.storage)
+		socket, err := network.Dial(context.Background(), s.node.cluster.network, new(net.Dialer), s.node.cluster.storage)
 		if err != nil {
 			s.close()
 			return nil

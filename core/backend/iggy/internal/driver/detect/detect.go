@@ -14,6 +14,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/vsr/codec"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/vsr/frame"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/vsr/node"
+	"github.com/iggykafka/gateway/internal/util/network"
 )
 
 // Protocol makes one attempt, which cfg.ConnectTimeout limits. After a failure it takes
@@ -21,14 +22,14 @@ import (
 // *driver.ConfigError is final. After any other error, the caller can try again.
 //
 // With several addresses, the first server that responds decides.
-func Protocol(ctx context.Context, cfg client.Config) (driver.Protocol, error) {
+func Protocol(ctx context.Context, on network.Network, cfg client.Config) (driver.Protocol, error) {
 	return transport.First(ctx, cfg.Addresses(), func(ctx context.Context, address string) (driver.Protocol, error) {
-		return protocolAt(ctx, address, cfg)
+		return protocolAt(ctx, on, address, cfg)
 	})
 }
 
-func protocolAt(ctx context.Context, address string, cfg client.Config) (driver.Protocol, error) {
-	dialer, err := transport.NewDialer(address, driver.TLS(cfg.TLS))
+func protocolAt(ctx context.Context, on network.Network, address string, cfg client.Config) (driver.Protocol, error) {
+	dialer, err := transport.NewDialer(on, address, driver.TLS(cfg.TLS))
 	if err != nil {
 		return "", err
 	}

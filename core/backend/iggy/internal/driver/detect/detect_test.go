@@ -34,7 +34,7 @@ func requireDetected(t *testing.T, server iggytest.Server, cfg client.Config) {
 	if v := iggytest.VersionOf(server); v == iggytest.V08 || v == iggytest.V010 {
 		want = driver.Protocol(v)
 	}
-	got, err := Protocol(t.Context(), cfg)
+	got, err := Protocol(t.Context(), nil, cfg)
 	require.NoError(t, err)
 	require.Equal(t, want, got)
 }
@@ -46,7 +46,7 @@ func requireConfigError(t *testing.T, cfg client.Config, text string) {
 	cfg.ConnectTimeout = 2 * time.Second
 	var err error
 	require.Eventually(t, func() bool {
-		_, err = Protocol(t.Context(), cfg)
+		_, err = Protocol(t.Context(), nil, cfg)
 		return transport.IsFinal(err)
 	}, time.Minute, time.Millisecond)
 	require.ErrorContains(t, err, text)
@@ -85,7 +85,7 @@ func TestOtherProtocolNumbersAreUnsupported(t *testing.T) {
 	t.Parallel()
 	for found, v := range map[string][3]uint32{"0.10.0": {0, 10, 0}, "0.12.0": {0, 12, 0}, "0.12.3": {0, 12, 3}, "1.12.2": {1, 12, 2}} {
 		server := iggytest.StandIn(t, iggytest.At(iggytest.V010), iggytest.Protocol(v[0], v[1], v[2]))
-		_, err := Protocol(t.Context(), config(server.Address()))
+		_, err := Protocol(t.Context(), nil, config(server.Address()))
 		require.True(t, transport.IsFinal(err))
 		require.EqualError(t, err, "iggy.address: the Iggy server at "+server.Address()+" is not supported: found protocol "+found+
 			"; supported are Iggy 0.8, Iggy 0.9 (protocol 0.11) and Iggy 0.10 (protocol 0.12.2)")
@@ -106,12 +106,12 @@ func TestUnreachableServerIsNotFinal(t *testing.T) {
 	cfg := config(server.Address())
 	cfg.ConnectTimeout = 200 * time.Millisecond
 	server.Pause()
-	_, err := Protocol(t.Context(), cfg)
+	_, err := Protocol(t.Context(), nil, cfg)
 	require.Error(t, err)
 	require.False(t, transport.IsFinal(err))
 
 	server.Kill()
-	_, err = Protocol(t.Context(), config(server.Address()))
+	_, err = Protocol(t.Context(), nil, config(server.Address()))
 	require.ErrorContains(t, err, "connection refused")
 	require.False(t, transport.IsFinal(err))
 }
@@ -130,6 +130,6 @@ func TestAnotherServiceIsUnsupported(t *testing.T) {
 			_ = c.Close()
 		}
 	})
-	_, err = Protocol(t.Context(), config(listener.Addr().String()))
+	_, err = Protocol(t.Context(), nil, config(listener.Addr().String()))
 	require.ErrorContains(t, err, "found an unknown protocol")
 }

@@ -16,6 +16,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/transport"
+	"github.com/iggykafka/gateway/internal/util/network"
 )
 
 // Lane is a group of connections for one kind of request, so that slow requests of one
@@ -43,6 +44,7 @@ const closeGrace = time.Second
 type Options struct {
 	Log     *zap.Logger
 	Metrics *Metrics
+	Network network.Network
 	// Generation is incremented for each new connection, before its first request.
 	Generation *atomic.Uint64
 	// Priority enables the lane of that name.
@@ -77,7 +79,7 @@ type Pool struct {
 
 // New creates a pool for cfg.Address. It does not connect.
 func New(cfg driver.Config, protocol Protocol, opts Options) (*Pool, error) {
-	dialer, err := transport.NewDialer(cfg.Address, cfg.TLS)
+	dialer, err := transport.NewDialer(opts.Network, cfg.Address, cfg.TLS)
 	if err != nil {
 		return nil, err
 	}

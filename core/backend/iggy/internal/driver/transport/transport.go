@@ -16,18 +16,20 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/vsr/frame"
+	"github.com/iggykafka/gateway/internal/util/network"
 	"github.com/iggykafka/gateway/internal/util/smallfile"
 )
 
 // Dialer connects to one server.
 type Dialer struct {
+	network network.Network
 	address string
 	tls     *tls.Config // nil for plaintext
 }
 
 // NewDialer reads the file of CA certificates.
-func NewDialer(address string, cfg driver.TLS) (Dialer, error) {
-	d := Dialer{address: address}
+func NewDialer(on network.Network, address string, cfg driver.TLS) (Dialer, error) {
+	d := Dialer{network: on, address: address}
 	if !cfg.Enabled {
 		return d, nil
 	}
@@ -66,7 +68,7 @@ func (c conn) Close() error { return c.socket.Close() }
 // rejected certificate is a *driver.ConfigError.
 func (d Dialer) Dial(ctx context.Context) (net.Conn, error) {
 	dialer := net.Dialer{KeepAliveConfig: net.KeepAliveConfig{Enable: true, Idle: 15 * time.Second, Interval: 5 * time.Second, Count: 3}}
-	socket, err := dialer.DialContext(ctx, "tcp", d.address)
+	socket, err := network.Dial(ctx, d.network, &dialer, d.address)
 	if err != nil || d.tls == nil {
 		return socket, err
 	}

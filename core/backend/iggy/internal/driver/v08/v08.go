@@ -51,7 +51,7 @@ func New(cfg driver.Config, opts driver.Options) (*Driver, error) {
 	d.metrics = pool.NewMetrics(d.Up)
 	var err error
 	d.pool, err = pool.New(cfg, protocol{cfg}, pool.Options{
-		Log: d.log, Metrics: d.metrics, Generation: &d.generation, Priority: opts.PriorityStream != "", LoginsBlock: true,
+		Log: d.log, Metrics: d.metrics, Network: opts.Network, Generation: &d.generation, Priority: opts.PriorityStream != "", LoginsBlock: true,
 	})
 	if err == nil && d.registry != nil {
 		err = d.registry.Register(d.metrics)

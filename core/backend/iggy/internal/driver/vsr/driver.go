@@ -76,7 +76,9 @@ func New(cfg client.Config, opts driver.Options) (*Driver, error) {
 	d.storeFailures.Interval, d.waitFailures.Interval, d.surprises.Interval = time.Minute, time.Minute, 10*time.Second
 	d.metrics = node.NewMetrics(d.Up)
 	var err error
-	d.nodes, err = cluster.New(cfg, d.dialect, pool.Options{Log: d.log, Metrics: d.metrics, Generation: &d.generation, Priority: opts.PriorityStream != ""})
+	d.nodes, err = cluster.New(cfg, d.dialect, pool.Options{
+		Log: d.log, Metrics: d.metrics, Network: opts.Network, Generation: &d.generation, Priority: opts.PriorityStream != "",
+	})
 	if err != nil {
 		return nil, err
 	}

@@ -1,0 +1,30 @@
+// Package network lets a simulation replace the operating system's TCP.
+package network
+
+import (
+	"context"
+	"net"
+)
+
+// Network opens TCP connections. A nil Network is the operating system's. Addresses are
+// *net.TCPAddr, and a failure to connect is a *net.OpError.
+type Network interface {
+	Dial(ctx context.Context, address string) (net.Conn, error)
+	Listen(address string) (net.Listener, error)
+}
+
+// Dial connects through n, or through system if n is nil. Only ctx limits the wait.
+func Dial(ctx context.Context, n Network, system *net.Dialer, address string) (net.Conn, error) {
+	if n != nil {
+		return n.Dial(ctx, address)
+	}
+	return system.DialContext(ctx, "tcp", address)
+}
+
+// Listen listens on n, or through system if n is nil.
+func Listen(ctx context.Context, n Network, system *net.ListenConfig, address string) (net.Listener, error) {
+	if n != nil {
+		return n.Listen(address)
+	}
+	return system.Listen(ctx, "tcp", address)
+}
