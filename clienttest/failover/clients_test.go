@@ -23,10 +23,21 @@ import (
 
 func TestLibrdkafka(t *testing.T) { testRelay(t, false, []string{python(t), "relay.py"}) }
 
-func TestHistoryWithLibrdkafka(t *testing.T) {
-	s := startAlone(t, iggytest.StandIn(t))
-	s.check(python(t), restartServer, restartGateway, refuseSends, killAndRestartGateway)
+func TestHistoryWithOtherClients(t *testing.T) {
+	t.Run("one gateway", func(t *testing.T) {
+		s := startAlone(t, iggytest.StandIn(t))
+		s.addOtherClients()
+		s.check(restartServer, restartGateway, refuseSends, killAndRestartGateway)
+	})
+	t.Run("three gateways", func(t *testing.T) {
+		s := startThree(t, iggytest.StandIn(t))
+		s.addOtherClients()
+		s.check(restartServer, terminateNode.ofMember(), killNode.ofController())
+	})
 }
+
+// addOtherClients adds librdkafka and Java to the workload.
+func (s *scene) addOtherClients() { s.python, s.java = python(s.t), java(s.t, "4.4") }
 
 // python returns an interpreter that has confluent-kafka.
 func python(t *testing.T) string {
@@ -39,11 +50,13 @@ func python(t *testing.T) string {
 }
 
 func TestJava(t *testing.T) {
-	t.Run("4.4", func(t *testing.T) { testRelay(t, false, java(t, "4.4")) })
-	t.Run("3.9 with rebootstrap", func(t *testing.T) { testRelay(t, false, java(t, "3.9"), "metadata.recovery.strategy=rebootstrap") })
-	t.Run("2.8 behind a load balancer", func(t *testing.T) { testRelay(t, true, java(t, "2.8")) })
+	relay := func(t *testing.T, version string) []string { return append(java(t, version), "Relay.java") }
+	t.Run("4.4", func(t *testing.T) { testRelay(t, false, relay(t, "4.4")) })
+	t.Run("3.9 with rebootstrap", func(t *testing.T) { testRelay(t, false, relay(t, "3.9"), "metadata.recovery.strategy=rebootstrap") })
+	t.Run("2.8 behind a load balancer", func(t *testing.T) { testRelay(t, true, relay(t, "2.8")) })
 }
 
+// java returns a command that takes a source file.
 func java(t *testing.T, version string) []string {
 	clienttest.NeedCommand(t, "java", "javac", "mvn")
 	pom := "pom-" + version + ".xml"
@@ -54,7 +67,7 @@ func java(t *testing.T, version string) []string {
 	})
 	return []string{
 		"java", "-Xmx256m", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn",
-		"-cp", filepath.Join(dir, "libs", "*"), "Relay.java",
+		"-cp", filepath.Join(dir, "libs", "*"),
 	}
 }
 

@@ -12,6 +12,7 @@ import (
 	"github.com/iggykafka/gateway/clienttest/internal/several"
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
 	"github.com/iggykafka/gateway/internal/test/porttest"
+	"github.com/iggykafka/gateway/internal/test/processtest"
 )
 
 // node is one of several gateways.
@@ -20,6 +21,7 @@ type node struct {
 	id       int32
 	listen   string
 	flags    []string
+	program  processtest.Program
 	iggy     *proxy // between it and the server
 	peers    *proxy // in front of its listener for other gateways
 }
@@ -43,7 +45,7 @@ func newDeployment(t *testing.T, server iggytest.Server, lease time.Duration) *d
 	common := slices.Concat(linkFlags(t, server), groupFlags, []string{"--iggy.standby=true", "--iggy.lease_time", lease.String()})
 	for id := int32(1); id <= 4; id++ {
 		peers := porttest.Address(t)
-		n := &node{id: id, listen: porttest.Address(t), iggy: newProxy(t, server.Address()), peers: newProxy(t, peers)}
+		n := &node{id: id, program: program(), listen: porttest.Address(t), iggy: newProxy(t, server.Address()), peers: newProxy(t, peers)}
 		n.flags = slices.Concat(iggyFlags(n.iggy.addr()), common, []string{
 			"--node_id", strconv.Itoa(int(id)), "--scale_out.enabled=true", "--scale_out.secret_file", d.secret,
 			"--scale_out.listen", peers, "--scale_out.advertise", n.peers.addr(),
@@ -65,7 +67,7 @@ func startDeployment(t *testing.T, server iggytest.Server, lease time.Duration, 
 func (d *deployment) start(nodes ...*node) {
 	for _, n := range nodes {
 		if n.process == nil {
-			n.process = startGatewayAt(d.t, n.listen, n.flags...)
+			n.process = startGatewayAt(d.t, n.program, n.listen, n.flags...)
 		} else {
 			n.Start()
 		}

@@ -4,7 +4,7 @@
 //
 // The stress tests inject KAFKA_GATEWAY_TEST_FAULTS faults (default 50), which they choose with
 // KAFKA_GATEWAY_TEST_SEED (default 1). They check the clients' history and log failover times.
-// The tag clients adds librdkafka. IGGY_TEST_VERSION selects a version of Iggy, and
+// The tag clients adds librdkafka and Java. IGGY_TEST_VERSION selects a version of Iggy, and
 // KAFKA_GATEWAY_TEST_BINARY another gateway:
 //
 //	IGGY_SERVER=... IGGY_SERVER_0_9=... go test -tags stress,clients -v -timeout 2h -run TestStress ./clienttest/failover

@@ -45,12 +45,12 @@ func startStandby(t *testing.T, iggy string, lease time.Duration, flags ...strin
 
 // startGateway starts a gateway, and does not wait for it.
 func startGateway(t *testing.T, flags ...string) *process {
-	return startGatewayAt(t, porttest.Address(t), flags...)
+	return startGatewayAt(t, program(), porttest.Address(t), flags...)
 }
 
-func startGatewayAt(t *testing.T, addr string, flags ...string) *process {
+func startGatewayAt(t *testing.T, program processtest.Program, addr string, flags ...string) *process {
 	p := &process{t: t, addr: addr, admin: porttest.Address(t)}
-	p.Process = program().Start(t, slices.Concat([]string{
+	p.Process = program.Start(t, slices.Concat([]string{
 		"--listen", p.addr, "--admin.listen", p.admin, "--groups.coordinator=durable", "--groups.initial_rebalance_delay=0s",
 	}, flags)...)
 	return p

@@ -17,7 +17,7 @@ func TestHistory(t *testing.T) {
 			if version == iggytest.V08 {
 				faults = []fault{killGateway, isolateGateway, terminateGateway}
 			}
-			startLinked(t, iggytest.StandIn(t, iggytest.At(version)), shortLease).check("", faults...)
+			startLinked(t, iggytest.StandIn(t, iggytest.At(version)), shortLease).check(faults...)
 		})
 	}
 }
@@ -30,7 +30,7 @@ func TestHistoryAlone(t *testing.T) {
 			t.Parallel()
 			server := iggytest.StandIn(t, iggytest.At(version))
 			faults := []fault{restartServer, restartGateway, refuseSends, loseAcks, loseRead}
-			startAlone(t, server).check("", append(faults, readFaults(server)...)...)
+			startAlone(t, server).check(append(faults, readFaults(server)...)...)
 		})
 	}
 }

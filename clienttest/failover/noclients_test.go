@@ -2,7 +2,5 @@
 
 package failover
 
-import "testing"
-
-// python leaves librdkafka out of the stress tests.
-func python(*testing.T) string { return "" }
+// addOtherClients leaves librdkafka and Java out of the stress tests.
+func (s *scene) addOtherClients() {}

@@ -18,8 +18,10 @@ type scene struct {
 	server   iggytest.Server // nil for a cluster and for the embedded store
 	links    [2]*proxy       // between each gateway and that server
 	workload *history.Workload
-	faults   int32 // injected so far
-	degraded bool  // a node of the cluster has not rejoined, so it can take no more faults
+	python   string   // adds librdkafka to the workload
+	java     []string // adds the Java clients
+	faults   int32    // injected so far
+	degraded bool     // a node of the cluster has not rejoined, so it can take no more faults
 }
 
 // groupFlags let the workload's groups with the consumer protocol recover as soon as its classic ones.
@@ -66,10 +68,10 @@ func startEmbedded(t *testing.T, flags ...string) *scene {
 	return startLone(t, append([]string{"--storage.dir", t.TempDir(), "--storage.compaction.interval=200ms"}, flags...)...)
 }
 
-// work starts the whole workload. With a Python interpreter, that includes librdkafka.
-func (s *scene) work(python string) {
+// work starts the whole workload.
+func (s *scene) work() {
 	s.workload = history.Start(s.t, history.Config{
-		Brokers: s.bootstrap(), Topic: topic, Transactions: true, Copiers: true, Compaction: true, Python: python,
+		Brokers: s.bootstrap(), Topic: topic, Transactions: true, Copiers: true, Compaction: true, Python: s.python, Java: s.java,
 	})
 }
 
@@ -86,9 +88,9 @@ func (s *scene) bootstrap() []string {
 }
 
 // check runs the workload through the faults, and checks its history.
-func (s *scene) check(python string, faults ...fault) {
+func (s *scene) check(faults ...fault) {
 	s.t.Helper()
-	s.work(python)
+	s.work()
 	for _, f := range faults {
 		s.run(f)
 	}

@@ -21,7 +21,7 @@ import (
 func TestHistoryOfSeveralGateways(t *testing.T) {
 	t.Parallel()
 	s := startThree(t, iggytest.StandIn(t))
-	s.check("", killNode.ofController(), pauseNode.ofMember())
+	s.check(killNode.ofController(), pauseNode.ofMember())
 	s.requireMoves()
 }
 

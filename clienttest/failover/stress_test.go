@@ -187,7 +187,8 @@ func (s *scene) seeded() *rand.Rand {
 // stress injects the faults in rounds, each in a new order, and checks the history.
 func (s *scene) stress(faults ...fault) {
 	random := s.seeded()
-	s.work(python(s.t))
+	s.addOtherClients()
+	s.work()
 	stalls := map[string][]history.Stalls{}
 	for i := 0; s.faults < faultCount(s.t) && !s.degraded; i++ {
 		if i%len(faults) == 0 {

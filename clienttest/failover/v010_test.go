@@ -44,7 +44,7 @@ func movingCluster(t *testing.T) *iggytest.FakeNodes {
 func TestHistoryOn010(t *testing.T) {
 	t.Parallel()
 	server := fake010(t, iggytest.StandIn(t, iggytest.At(iggytest.V010), iggytest.ReadErrors()))
-	startAlone(t, server).check("", killServer, loseAcks, delaySend(server), expireSessions(server), corruptRecord)
+	startAlone(t, server).check(killServer, loseAcks, delaySend(server), expireSessions(server), corruptRecord)
 }
 
 // TestHistoryWithMovingPrimaries is the short version of TestStressMovingPrimaries.
@@ -61,7 +61,7 @@ func TestHistoryWithMovingPrimaries(t *testing.T) {
 		}}
 	}
 	flags := append(iggyFlags(c.Address()), "--iggy.request_timeout=1s", "--iggy.lease_time", endlessLease.String())
-	startLone(t, append(flags, loneFlags...)...).check("", delaySend(c.Storage),
+	startLone(t, append(flags, loneFlags...)...).check(delaySend(c.Storage),
 		onLeader("kill -9", iggytest.Node.Kill, iggytest.Node.Start),
 		onLeader("cut off from its peers", iggytest.Node.CutOff, iggytest.Node.Rejoin))
 }

@@ -22,6 +22,7 @@ const (
 	PartialTransaction Kind = "partial transaction" // the log has only a part of a transaction
 	WrongTable         Kind = "wrong table"         // a compacted topic does not have the last committed value of a key
 	DeadEnd            Kind = "dead end"            // a reader cannot reach the high watermark
+	ClientFailed       Kind = "client failed"       // a producer or a transaction failed without a Reason
 )
 
 // Anomaly is an observation that Kafka's guarantees rule out.
@@ -53,6 +54,11 @@ func (h History) Check() []Anomaly {
 	c.checkCommits()
 	c.checkCopies()
 	c.checkRestores()
+	for _, f := range h.Failures {
+		if f.Reason() == "" {
+			c.report(ClientFailed, f.String())
+		}
+	}
 	return c.anomalies
 }
 

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"go.uber.org/goleak"
 )
 
@@ -20,6 +21,10 @@ func commit(offset, start, end int64, acknowledged bool) Commit {
 
 func read(offset, start, end int64) OffsetRead {
 	return OffsetRead{Position{0, offset}, Interval{start, end}}
+}
+
+func fails(f Failure) func(*History) {
+	return func(h *History) { h.Failures = append(h.Failures, f) }
 }
 
 // correct returns a history without anomalies. Producer 0 is idempotent, and its third
@@ -102,6 +107,13 @@ func TestCheck(t *testing.T) {
 		{"a deleted key returns", func(h *History) { h.Restores[1].Table["b"] = "2" }, []Kind{WrongTable}},
 		{"a slow reader misses a tombstone", func(h *History) { h.Restores[1].Table["b"], h.Restores[1].Slow = "2", true }, nil},
 		{"a reader stays before the high watermark", func(h *History) { h.Restores[1].Position = 9 }, []Kind{DeadEnd}},
+		{"an idempotent producer fails", fails(Failure{Step: Produce, Code: kerr.OutOfOrderSequenceNumber.Code}), []Kind{ClientFailed}},
+		{"a transaction fails before its timeout", fails(Failure{Step: Produce, Code: kerr.InvalidTxnState.Code, Age: 29, Timeout: 30}), []Kind{ClientFailed}},
+		{"a transaction has to abort", fails(Failure{Step: SendOffsets, Code: kerr.TransactionAbortable.Code, Timeout: 30}), []Kind{ClientFailed}},
+		{"a transaction times out", fails(Failure{Step: End, Code: kerr.ProducerFenced.Code, Age: 30, Timeout: 30}), nil},
+		{"a copier has lost its membership", fails(Failure{Step: SendOffsets, Code: kerr.UnknownMemberID.Code, Timeout: 30}), nil},
+		{"a client stops retrying its offsets", fails(Failure{Step: SendOffsets, GaveUp: true, Timeout: 30}), nil},
+		{"a client stops retrying a record", fails(Failure{Step: Produce, GaveUp: true, Timeout: 30}), []Kind{ClientFailed}},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			h := correct()

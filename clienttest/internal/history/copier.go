@@ -3,6 +3,7 @@ package history
 import (
 	"context"
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -12,10 +13,17 @@ import (
 )
 
 const (
-	// copiers is the size of each group.
-	copiers = 2
+	copyTimeout = time.Minute
 	// maxCopied limits the records in one transaction.
 	maxCopied = 2000
+)
+
+// The copiers of a group. franz-go takes the place of librdkafka if that is missing.
+const (
+	franzCopier = iota
+	librdkafkaCopier
+	javaCopier
+	copiers
 )
 
 // copyJob is a group that copies the input to the topic with the group's name.
@@ -37,7 +45,7 @@ func (j copyJob) group() string { return j.output.name }
 func (j copyJob) copier(index int) string { return fmt.Sprint(j.group(), "-copier-", index) }
 
 func (j copyJob) producerOptions(index int) []kgo.Opt {
-	return []kgo.Opt{kgo.TransactionalID(j.copier(index)), kgo.TransactionTimeout(time.Minute), kgo.DefaultProduceTopic(j.output.name)}
+	return []kgo.Opt{kgo.TransactionalID(j.copier(index)), kgo.TransactionTimeout(copyTimeout), kgo.DefaultProduceTopic(j.output.name)}
 }
 
 func (w *Workload) startCopiers() {
@@ -47,7 +55,7 @@ func (w *Workload) startCopiers() {
 			continue
 		}
 		for index := range copiers {
-			if index != librdkafkaCopier || w.config.Python == "" {
+			if index == franzCopier || index == librdkafkaCopier && w.config.Python == "" {
 				w.run(job.copier(index), func(ctx context.Context) { job.runSessions(ctx, w.clientOptions(), index) })
 			}
 		}
@@ -66,31 +74,33 @@ func (j copyJob) runSessions(ctx context.Context, options []kgo.Opt, index int) 
 			j.recorder.addError(err)
 			return
 		}
-		// This ends the previous session's transaction, whose offsets would block the group.
-		_, _, err = session.Client().ProducerID(ctx)
-		for j.recorder.rest(ctx, longPause) && err == nil {
-			err = j.copyOnce(ctx, session, j.copier(index))
+		// The offsets in the previous session's transaction would block the group.
+		for ok := j.recorder.initialize(ctx, j.copier(index), session.Client()); j.recorder.rest(ctx, longPause) && ok; {
+			ok = j.copyOnce(ctx, session, j.copier(index))
 		}
 		session.Close()
 	}
 }
 
-func (j copyJob) copyOnce(ctx context.Context, session *kgo.GroupTransactSession, name string) error {
+// copyOnce reports whether the session is still usable. After a rebalance, the session aborts without an error.
+func (j copyJob) copyOnce(ctx context.Context, session *kgo.GroupTransactSession, name string) bool {
 	records := session.PollRecords(ctx, maxCopied).Records()
 	if len(records) == 0 {
-		return nil
+		return true
 	}
-	start := j.recorder.now()
+	start, attempt := j.recorder.now(), j.recorder.attempt(ctx, name, copyTimeout)
 	defer closeWhenDone(ctx, session.Close)()
-	if err := session.Begin(); err != nil {
-		return err
+	if !attempt.ok(Produce, session.Begin()) || !attempt.ok(Produce, session.ProduceSync(ctx, copiesOf(records)...).FirstErr()) {
+		return false
 	}
-	stored := session.ProduceSync(ctx, copiesOf(records)...).FirstErr() == nil
-	committed, err := session.End(ctx, kgo.TransactionEndTry(stored))
+	committed, err := session.End(ctx, kgo.TryCommit)
 	if committed {
 		j.recorder.addProgress(name, start)
 	}
-	return err
+	if err != nil && strings.HasPrefix(err.Error(), "unable to commit transaction offsets") {
+		return attempt.ok(SendOffsets, err)
+	}
+	return attempt.ok(End, err)
 }
 
 func copiesOf(records []*kgo.Record) (copies []*kgo.Record) {

@@ -5,6 +5,9 @@
 // request and its result in a History. Every record has a unique value, so Check can
 // compare all observations with each other and with a final read of the topic. Further
 // clients copy that topic exactly once, and keep a table in a compacted topic.
+//
+// The check is strict about errors too: see Failure. Unless Config names another runtime, the
+// workload uses no process or file, and connects only with the dialer of Config.Options.
 package history
 
 import "fmt"
@@ -120,4 +123,5 @@ type History struct {
 	Copies   []Copy
 	Updates  []Update
 	Restores []Restore
+	Failures []Failure
 }

@@ -1,8 +1,4 @@
-"""The librdkafka clients of the workload. librdkafka.go defines the argument and the output.
-
-Each line of input is either the workload's clock or "start", which starts the new producers.
-The clients do nothing while the clock stands still, and stop at the end of the input.
-"""
+"""The librdkafka clients of the workload. script.go defines the argument, the input and the output."""
 
 import itertools
 import json
@@ -13,9 +9,9 @@ import time
 import traceback
 from concurrent.futures import ThreadPoolExecutor, TimeoutError
 
-from confluent_kafka import Consumer, KafkaException, Producer, TopicPartition
+from confluent_kafka import Consumer, KafkaError, KafkaException, Producer, TopicPartition
 
-PAUSE, WINDOW, MAX_QUEUED, TIMEOUT = 0.1, 5, 60, 10
+PAUSE, WINDOW, MAX_QUEUED, TIMEOUT, COPY_TIMEOUT = 0.1, 5, 60, 10, 60
 config = json.loads(sys.argv[1])
 common = {
     "bootstrap.servers": config["Brokers"], "socket.timeout.ms": 10000, "reconnect.backoff.max.ms": 200,
@@ -28,6 +24,22 @@ output_lock, tick = threading.Lock(), threading.Condition()
 def emit(**event):
     with output_lock:
         print(json.dumps(event), flush=True)
+
+
+def fail(client, step, error, **transaction):
+    if not stopped:
+        emit(Failure={"Client": client, "Step": step, "Code": max(error.code(), 0), "Detail": str(error), "GaveUp": error.retriable(), **transaction})
+
+
+def retry(call):
+    """Repeats a call of the transactional API while its error is retriable."""
+    while True:
+        try:
+            return call(TIMEOUT)
+        except KafkaException as e:
+            if stopped or not e.args[0].retriable():
+                raise
+            time.sleep(PAUSE)
 
 
 def rest():
@@ -58,8 +70,8 @@ class Sender:
                            "Offset": -1 if offset is None or offset < 0 else offset, "Acknowledged": error is None})
                 if error is None:
                     acknowledged()
-                elif not stopped:
-                    emit(Error=f"{self.name}: {error}")
+                else:
+                    fail(self.name, "produce", error)
 
             value = f"{self.id}/{sequence}"
             self.producer.produce(config["Topic"], value, f"{prefix}{value};", partition, on_delivery=delivered)
@@ -114,6 +126,8 @@ def send_offsets(producer, offsets, identity):
     worker = ThreadPoolExecutor(1)
     try:
         worker.submit(producer.send_offsets_to_transaction, offsets, identity, TIMEOUT).result(TIMEOUT)
+    except TimeoutError:
+        raise KafkaException(KafkaError(KafkaError._TIMED_OUT, "send_offsets_to_transaction did not return", retriable=True))
     finally:
         worker.shutdown(wait=False)
 
@@ -133,14 +147,14 @@ class Copier:
                          "max.poll.interval.ms": 10000}
         while rest():
             consumer = Consumer(common | settings)
-            producer = Producer(common | {"transactional.id": self.name, "transaction.timeout.ms": 60000})
+            producer = Producer(common | {"transactional.id": self.name, "transaction.timeout.ms": COPY_TIMEOUT * 1000})
             try:
-                producer.init_transactions(TIMEOUT)
+                retry(producer.init_transactions)
                 consumer.subscribe([config["Topic"]], on_revoke=self.forget, on_lost=self.forget)
-                while rest():
-                    self.copy(consumer, producer)
-            except (KafkaException, TimeoutError) as error:
-                print(self.name, "starts again:", repr(error), file=sys.stderr)
+                while rest() and self.copy(consumer, producer):
+                    pass
+            except KafkaException as e:
+                fail(self.name, "initialize", e.args[0])
             if not stopped:
                 consumer.close()
 
@@ -149,21 +163,29 @@ class Copier:
         self.messages = [m for m in self.messages if m.partition() not in revoked]
 
     def copy(self, consumer, producer):
+        """Returns whether the clients are still usable."""
         # The identity must be the one under which the records were read, so it comes first.
         start, identity, self.messages = now, consumer.consumer_group_metadata(), []
         while len(self.messages) < 2000 and (message := consumer.poll(0)) is not None:
             if not message.error():
                 self.messages.append(message)
         if not self.messages:
-            return
-        producer.begin_transaction()
-        offsets = {}
-        for m in self.messages:
-            producer.produce(self.group, m.value(), partition=m.partition())
-            offsets[m.partition()] = TopicPartition(m.topic(), m.partition(), m.offset() + 1)
-        send_offsets(producer, list(offsets.values()), identity)
-        producer.commit_transaction(TIMEOUT)
+            return True
+        step, began, offsets = "produce", time.monotonic(), {}
+        try:
+            producer.begin_transaction()
+            for m in self.messages:
+                producer.produce(self.group, m.value(), partition=m.partition())
+                offsets[m.partition()] = TopicPartition(m.topic(), m.partition(), m.offset() + 1)
+            step = "send offsets"
+            send_offsets(producer, list(offsets.values()), identity)
+            step = "end"
+            retry(producer.commit_transaction)
+        except KafkaException as e:
+            fail(self.name, step, e.args[0], Age=int((time.monotonic() - began) * 1e9), Timeout=COPY_TIMEOUT * 10**9)
+            return False
         emit(Progress={"Client": self.name, "Start": start})
+        return True
 
 
 def crash(failure):

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/iggykafka/gateway/core/record/recordtest"
@@ -35,9 +36,12 @@ type newcomer struct {
 	*producer
 	brokers   []string
 	partition int32
+	dial      dialFunc
 	// starts carries the function that the next producer calls once it has tried its first batch.
 	starts chan func()
 }
+
+type dialFunc = func(ctx context.Context, network, address string) (net.Conn, error)
 
 // batch has one record.
 type batch struct {
@@ -54,6 +58,7 @@ func (n *newcomer) start() {
 func (n *newcomer) run(ctx context.Context) {
 	client := n.newClient()
 	defer client.Close()
+	n.dial = client.OptValue(kgo.Dialer).(dialFunc)
 	for n.recorder.rest(ctx, longPause) {
 		id, err := kmsg.NewPtrInitProducerIDRequest().RequestWith(ctx, client)
 		if err != nil || id.ErrorCode != 0 {
@@ -91,8 +96,7 @@ func (n *newcomer) deliver(ctx context.Context, id *kmsg.InitProducerIDResponse,
 	for attempt := 0; len(pending) > 0 && ctx.Err() == nil; attempt++ {
 		acknowledged, err := n.sendWindow(ctx, n.brokers[attempt%len(n.brokers)], pending, tried)
 		pending = pending[acknowledged:]
-		if err != nil {
-			n.recorder.addError(fmt.Errorf("%s: %w", n.name, err))
+		if !n.recorder.attempt(ctx, n.name, 0).ok(Produce, err) {
 			break
 		}
 		if attempt >= len(n.brokers)-1 {
@@ -108,7 +112,9 @@ func (n *newcomer) deliver(ctx context.Context, id *kmsg.InitProducerIDResponse,
 // sendWindow sends each batch once, over one connection, and returns how many count as
 // acknowledged. An error is one that librdkafka cannot recover from.
 func (n *newcomer) sendWindow(ctx context.Context, broker string, batches []batch, tried func()) (acknowledged int, fatal error) {
-	conn, err := net.DialTimeout("tcp", broker, responseTimeout)
+	dialCtx, cancel := context.WithTimeout(ctx, responseTimeout)
+	defer cancel()
+	conn, err := n.dial(dialCtx, "tcp", broker)
 	if err != nil {
 		return 0, nil
 	}

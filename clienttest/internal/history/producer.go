@@ -1,14 +1,13 @@
 package history
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
-
-	"github.com/iggykafka/gateway/internal/test/txntest"
 )
 
 const (
@@ -17,6 +16,8 @@ const (
 
 	transactionSize = 10
 	abortEvery      = 4
+	// transactionTimeout is for clients without input. Copiers have copyTimeout.
+	transactionTimeout = 30 * time.Second
 )
 
 // AnyKeyPrefix begins every KeyPrefix.
@@ -62,7 +63,11 @@ func (p *producer) runIdempotent(ctx context.Context) {
 	client := p.newClient(kgo.StopProducerOnDataLossDetected())
 	defer client.Close()
 
-	for p.recorder.rest(ctx, pause) {
+	// The producer stops at its first failure, which the records behind it would only repeat.
+	running, stop := context.WithCancel(ctx)
+	defer stop()
+	defer p.recorder.addProgress(p.name, forever)
+	for p.recorder.rest(running, pause) {
 		if client.BufferedProduceRecords() >= maxInFlight {
 			continue
 		}
@@ -71,10 +76,10 @@ func (p *producer) runIdempotent(ctx context.Context) {
 			inFlight.Add(1)
 			p.send(client, func(err error) {
 				defer inFlight.Done()
-				if err == nil {
+				if p.recorder.attempt(running, p.name, 0).ok(Produce, err) {
 					p.recorder.addProgress(p.name, start)
-				} else if ctx.Err() == nil {
-					p.recorder.addError(fmt.Errorf("producer %d: %w", p.id, err))
+				} else {
+					stop()
 				}
 			})
 		}
@@ -88,8 +93,8 @@ func (p *producer) runIdempotent(ctx context.Context) {
 // client has the same transactional id, which ends the transaction of the old one.
 func (p *producer) runTransactional(ctx context.Context) {
 	for n := 0; ctx.Err() == nil; {
-		client := p.newClient(kgo.TransactionalID(fmt.Sprint(p.topic, "-", p.id)), kgo.TransactionTimeout(30*time.Second))
-		for ok := true; ok && p.recorder.rest(ctx, pause); n++ {
+		client := p.newClient(kgo.TransactionalID(fmt.Sprint(p.topic, "-", p.id)), kgo.TransactionTimeout(transactionTimeout))
+		for ok := p.recorder.initialize(ctx, p.name, client); p.recorder.rest(ctx, pause) && ok; n++ {
 			ok = p.transact(client, n%abortEvery != abortEvery-1)
 		}
 		client.Close()
@@ -102,7 +107,8 @@ func (p *producer) transact(client *kgo.Client, commit bool) bool {
 	ctx, cancel := context.WithTimeout(context.Background(), recoveryTimeout)
 	defer cancel()
 	defer closeWhenDone(ctx, client.Close)()
-	if client.BeginTransaction() != nil {
+	attempt := p.recorder.attempt(context.Background(), p.name, transactionTimeout)
+	if !attempt.ok(Produce, client.BeginTransaction()) {
 		return false
 	}
 	transaction := Transaction{Outcome: Aborted}
@@ -112,18 +118,18 @@ func (p *producer) transact(client *kgo.Client, commit bool) bool {
 	for range transactionSize {
 		transaction.Values = append(transaction.Values, p.send(client, func(err error) { results <- err }))
 	}
-	stored := true
+	var err error
 	for range transactionSize {
-		stored = <-results == nil && stored
+		err = cmp.Or(err, <-results)
 	}
-	if !stored {
+	if !attempt.ok(Produce, err) {
 		return false
 	}
 	if !commit {
-		return client.EndTransaction(ctx, kgo.TryAbort) == nil
+		return attempt.ok(End, client.EndTransaction(ctx, kgo.TryAbort))
 	}
 	transaction.Outcome = Undecided
-	if txntest.EndTransaction(ctx, client, p.topic, true) != nil {
+	if !attempt.ok(End, client.EndTransaction(ctx, kgo.TryCommit)) {
 		return false
 	}
 	transaction.Outcome = Committed

@@ -76,8 +76,8 @@ func (q *Queue) shutDown() {
 	q.members.Wait()
 }
 
-// Verify stops the workload, lets the group finish the topic, and fails the test if either history has an anomaly.
-func (q *Queue) Verify(t testing.TB) {
+// Stop stops the workload, lets the group finish the topic, and returns both histories.
+func (q *Queue) Stop(t testing.TB) (History, QueueHistory) {
 	t.Helper()
 	h := q.workload.Stop(t)
 	client := q.workload.newClient()
@@ -87,8 +87,15 @@ func (q *Queue) Verify(t testing.TB) {
 	q.history.Log, q.history.DeadLetters = h.Log, q.workload.readLog(t, q.letters)
 	t.Logf("%d records in the log, %d deliveries, %d acceptances, %d dead letters",
 		len(h.Log), len(q.history.Deliveries), len(q.history.Acceptances), len(q.history.DeadLetters))
-	require.Empty(t, slices.Concat(h.Check(), q.history.Check()))
 	require.NotEmpty(t, q.history.Acceptances)
+	return h, q.history
+}
+
+// Verify is Stop, and fails the test if either history has an anomaly.
+func (q *Queue) Verify(t testing.TB) {
+	t.Helper()
+	h, queue := q.Stop(t)
+	require.Empty(t, slices.Concat(h.Check(), queue.Check()))
 }
 
 func (q *Queue) finished(ctx context.Context, client *kgo.Client) error {

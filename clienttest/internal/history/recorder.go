@@ -8,6 +8,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 )
 
 // forever is the progress of a client that has finished.
@@ -15,6 +16,7 @@ const forever = math.MaxInt64
 
 // recorder collects a History from concurrent clients.
 type recorder struct {
+	pause time.Duration
 	clock atomic.Int64
 	idle  atomic.Bool // clients begin no new round
 	// awaited is when the test last began to wait for progress.
@@ -31,8 +33,8 @@ type recorder struct {
 	produceStall, commitStall stallTimer
 }
 
-func newRecorder() *recorder {
-	return &recorder{progress: map[string]int64{}}
+func newRecorder(pause time.Duration) *recorder {
+	return &recorder{pause: pause, progress: map[string]int64{}}
 }
 
 // now returns a time that is later than all that it returned before.
@@ -83,6 +85,13 @@ func (r *recorder) addRestore(restore Restore) {
 	defer r.mu.Unlock()
 	restore.Updates = len(r.history.Updates)
 	r.history.Restores = append(r.history.Restores, restore)
+}
+
+func (r *recorder) addFailure(failure Failure) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	failure.At = time.Now()
+	r.history.Failures = append(r.history.Failures, failure)
 }
 
 // addProgress notes that a client has completed work that began at start.

@@ -9,8 +9,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"github.com/iggykafka/gateway/internal/test/txntest"
 )
 
 // slowCopier is a copier with the worst timing: it has a transaction open through every fault.
@@ -25,7 +23,7 @@ func (c slowCopier) run(ctx context.Context) {
 	first := c.newMember()
 	defer first.disconnect()
 	for c.recorder.rest(ctx, pause) {
-		_ = c.copy(ctx, first, 0, func() { c.stall(ctx, first) }) // The next round starts at the committed offsets.
+		c.copy(ctx, first, 0, func() { c.stall(ctx, first) }) // The next round starts at the committed offsets.
 	}
 }
 
@@ -38,7 +36,7 @@ func (c slowCopier) stall(ctx context.Context, first *member) {
 		err := first.heartbeat(ctx)
 		if first.epoch == 0 {
 			second := c.newMember()
-			for c.copy(ctx, second, 1, func() {}) != nil && c.recorder.rest(ctx, longPause) {
+			for !c.copy(ctx, second, 1, func() {}) && c.recorder.rest(ctx, longPause) {
 			}
 			second.leave(ctx)
 			err = first.join(ctx)
@@ -49,34 +47,34 @@ func (c slowCopier) stall(ctx context.Context, first *member) {
 	}
 }
 
-// copy runs one transaction with a new producer. It calls stall before it sends the offsets.
-func (c slowCopier) copy(ctx context.Context, m *member, index int, stall func()) error {
+// copy runs one transaction with a new producer, and reports whether it committed. It calls stall
+// before it sends the offsets.
+func (c slowCopier) copy(ctx context.Context, m *member, index int, stall func()) bool {
 	client := c.newClient(c.producerOptions(index)...)
 	defer client.Close()
 	defer closeWhenDone(ctx, client.Close)()
-	id, epoch, err := client.ProducerID(ctx)
-	if err != nil {
-		return err
+	if !c.recorder.initialize(ctx, c.copier(index), client) || m.join(ctx) != nil {
+		return false
 	}
-	if err := m.join(ctx); err != nil {
-		return err
-	}
+	id, epoch, _ := client.ProducerID(ctx) // The client has it already.
 	commit := &kmsg.TxnOffsetCommitRequest{
 		TransactionalID: c.copier(index), ProducerID: id, ProducerEpoch: epoch, Group: c.group(), MemberID: m.id, Generation: m.epoch,
 	}
 	records, offsets, err := c.read(ctx, client)
 	if err != nil {
-		return err
+		return false
 	}
 	commit.Topics = []kmsg.TxnOffsetCommitRequestTopic{{Topic: c.input.name, TopicID: c.input.id, Partitions: offsets}}
-	if err := client.BeginTransaction(); err != nil {
-		return err
+	attempt := c.recorder.attempt(ctx, c.copier(index), copyTimeout)
+	if !attempt.ok(Produce, client.BeginTransaction()) || !attempt.ok(Produce, client.ProduceSync(ctx, copiesOf(records)...).FirstErr()) {
+		return false
 	}
-	if err = client.ProduceSync(ctx, copiesOf(records)...).FirstErr(); err == nil {
-		stall()
+	stall()
+	for err = sendOffsets(ctx, client, commit); retriable(err) && c.recorder.rest(ctx, longPause); {
 		err = sendOffsets(ctx, client, commit)
 	}
-	return errors.Join(err, txntest.EndTransaction(ctx, client, c.output.name, err == nil))
+	sent := attempt.ok(SendOffsets, err)
+	return attempt.ok(End, client.EndTransaction(ctx, kgo.TransactionEndTry(sent))) && sent
 }
 
 // read returns records from the committed offsets on, and the offsets that follow them.

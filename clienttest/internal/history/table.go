@@ -8,8 +8,6 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
-
-	"github.com/iggykafka/gateway/internal/test/txntest"
 )
 
 const (
@@ -41,13 +39,13 @@ type table struct {
 }
 
 func (tb *table) newWriter() *kgo.Client {
-	return tb.newClient(kgo.TransactionalID(tb.topic.name), kgo.TransactionTimeout(30*time.Second), kgo.DefaultProduceTopic(tb.topic.name))
+	return tb.newClient(kgo.TransactionalID(tb.topic.name), kgo.TransactionTimeout(transactionTimeout), kgo.DefaultProduceTopic(tb.topic.name))
 }
 
 func (tb *table) run(ctx context.Context) {
 	for n := 0; ctx.Err() == nil; {
 		client := tb.newWriter()
-		for ; tb.recorder.rest(ctx, longPause); n++ {
+		for ok := tb.recorder.initialize(ctx, tableName, client); tb.recorder.rest(ctx, longPause) && ok; n++ {
 			start := tb.recorder.now()
 			if tb.write(ctx, client, n%abortEvery != abortEvery-1) != nil {
 				break
@@ -68,6 +66,9 @@ func (tb *table) finish(t testing.TB) {
 	retry(t, func(ctx context.Context) error {
 		client := tb.newWriter()
 		defer client.Close()
+		if _, _, err := client.ProducerID(ctx); err != nil {
+			return err
+		}
 		return tb.write(ctx, client, true)
 	})
 	client := tb.newClient()
@@ -88,7 +89,8 @@ func (tb *table) finish(t testing.TB) {
 // write runs one transaction. After an error, the client has to be replaced.
 func (tb *table) write(ctx context.Context, client *kgo.Client, commit bool) error {
 	defer closeWhenDone(ctx, client.Close)()
-	if err := client.BeginTransaction(); err != nil {
+	attempt := tb.recorder.attempt(ctx, tableName, transactionTimeout)
+	if err := client.BeginTransaction(); !attempt.ok(Produce, err) {
 		return err
 	}
 	var updates []Update
@@ -105,9 +107,9 @@ func (tb *table) write(ctx context.Context, client *kgo.Client, commit bool) err
 	}
 	outcome := Aborted
 	err := client.ProduceSync(ctx, records...).FirstErr()
-	if err == nil {
-		err = txntest.EndTransaction(ctx, client, tb.topic.name, commit)
-		if commit && err == nil {
+	if attempt.ok(Produce, err) {
+		err = client.EndTransaction(ctx, kgo.TransactionEndTry(commit))
+		if attempt.ok(End, err) && commit {
 			outcome = Committed
 		} else if commit {
 			outcome = Undecided

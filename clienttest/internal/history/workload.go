@@ -43,7 +43,12 @@ type Config struct {
 	Compaction bool
 	// Python is an interpreter that has confluent-kafka. It adds librdkafka's producers and copiers.
 	Python string
-	// Options are added to those of every franz-go client.
+	// Java is a command that takes a source file, with the libraries of Kafka's tools on its class path.
+	// It adds Java's producers and copiers.
+	Java []string
+	// Pause is the shortest time between two rounds of a client. Raise it to lower the load.
+	Pause time.Duration
+	// Options are added to those of every franz-go client. Raw connections use their kgo.Dialer too.
 	Options []kgo.Opt
 }
 
@@ -66,7 +71,7 @@ type Workload struct {
 // Start creates the topics and starts the clients. It returns once all have made progress.
 func Start(t testing.TB, config Config) *Workload {
 	t.Helper()
-	w := &Workload{config: config, recorder: newRecorder()}
+	w := &Workload{config: config, recorder: newRecorder(config.Pause)}
 	w.ctx, w.stop = context.WithCancel(context.Background())
 	t.Cleanup(w.shutDown)
 	w.input = w.createTopic(t, config.Topic, partitions, nil)
@@ -81,6 +86,9 @@ func Start(t testing.TB, config Config) *Workload {
 	}
 	if config.Python != "" {
 		w.startLibrdkafka(t)
+	}
+	if config.Java != nil {
+		w.startJava(t)
 	}
 	if config.Copiers {
 		w.startCopiers()
@@ -174,12 +182,19 @@ func (w *Workload) Stop(t testing.TB) History {
 			w.restoreWithLibrdkafka(t)
 		}
 	}
-	h := w.recorder.history
+	h := w.History()
 	h.Log = w.readLog(t, w.input)
 	for _, job := range w.copies {
 		h.Copies = append(h.Copies, w.readCopy(t, job))
 	}
 	return h
+}
+
+// History returns what the clients have observed so far. It lacks the final reads, which Check needs.
+func (w *Workload) History() History {
+	w.recorder.mu.Lock()
+	defer w.recorder.mu.Unlock()
+	return w.recorder.history
 }
 
 // Verify stops the workload and fails the test if its history has an anomaly.
@@ -191,8 +206,8 @@ func (w *Workload) Verify(t testing.TB) {
 	for _, output := range h.Copies {
 		copied += len(output.Log)
 	}
-	t.Logf("%d sends, %d transactions, %d commits, %d records in the log, %d copied, %d restores, %d anomalies",
-		len(h.Sends), len(h.Transactions), len(h.Commits), len(h.Log), copied, len(h.Restores), len(anomalies))
+	t.Logf("%d sends, %d transactions, %d commits, %d records in the log, %d copied, %d restores, %d anomalies, failures by reason: %v",
+		len(h.Sends), len(h.Transactions), len(h.Commits), len(h.Log), copied, len(h.Restores), len(anomalies), h.countReasons())
 	shown := map[Kind]int{}
 	for _, anomaly := range anomalies {
 		if shown[anomaly.Kind]++; shown[anomaly.Kind] <= 10 {
@@ -222,8 +237,10 @@ func (w *Workload) clientOptions() []kgo.Opt {
 		kgo.UnknownTopicRetries(-1),
 		kgo.ProduceRequestTimeout(2 * time.Second),
 		kgo.RequestTimeoutOverhead(2 * time.Second),
+		kgo.AlwaysRetryEOF(),
 		kgo.DialTimeout(2 * time.Second),
 		kgo.MetadataMinAge(100 * time.Millisecond),
+		kgo.MetadataMaxAge(2 * time.Second), // Only Metadata tells franz-go that a standby has the coordinator's node ID.
 		kgo.RetryBackoffFn(func(int) time.Duration { return 100 * time.Millisecond }),
 		kgo.FetchMaxWait(200 * time.Millisecond),
 		kgo.FetchIsolationLevel(kgo.ReadCommitted()),
@@ -249,7 +266,7 @@ func decode(r *kgo.Record) Record {
 
 // rest pauses a client, and reports whether it should go on.
 func (r *recorder) rest(ctx context.Context, d time.Duration) bool {
-	time.Sleep(d)
+	time.Sleep(max(d, r.pause))
 	for r.idle.Load() {
 		time.Sleep(pause)
 	}

@@ -53,6 +53,22 @@ func TestCutConnectionsCauseNoAnomaly(t *testing.T) {
 	require.NotEmpty(t, h.OffsetReads)
 }
 
+func TestFencedProducerIsReported(t *testing.T) {
+	t.Parallel()
+	w := Start(t, Config{Brokers: []string{gatewaytest.Start(t)}, Topic: "fenced", Transactions: true})
+	rival := w.newClient(kgo.TransactionalID("fenced-1"))
+	defer rival.Close()
+	_, _, err := rival.ProducerID(t.Context())
+	require.NoError(t, err)
+
+	anomalies := w.Stop(t).Check()
+	require.NotEmpty(t, anomalies)
+	for _, anomaly := range anomalies {
+		require.Equal(t, ClientFailed, anomaly.Kind)
+		require.Contains(t, anomaly.Detail, "transactional producer 1")
+	}
+}
+
 func TestDeletedRecordIsReportedAsLost(t *testing.T) {
 	t.Parallel()
 	w := Start(t, Config{Brokers: []string{gatewaytest.Start(t)}, Topic: "trimmed"})

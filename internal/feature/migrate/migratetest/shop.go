@@ -10,8 +10,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
-
-	"github.com/iggykafka/gateway/internal/test/txntest"
 )
 
 // The topics and groups of FillShop.
@@ -54,7 +52,7 @@ func FillShop(t testing.TB, s *Side) {
 			require.NoError(t, client.ProduceSync(t.Context(), Numbered("payments", 0, 100*i+10*j, 3)...).FirstErr())
 		}
 		require.NoError(t, a.EndTransaction(t.Context(), i%3 != 0))
-		require.NoError(t, txntest.EndTransaction(t.Context(), b, "payments", (i+1)%3 != 0))
+		require.NoError(t, b.EndTransaction(t.Context(), (i+1)%3 != 0))
 	}
 	Await(t, "the markers", func() bool {
 		ends, err := s.Admin.ListCommittedOffsets(t.Context(), "payments")

@@ -7,8 +7,11 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"os"
 	"os/exec"
+	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -17,26 +20,29 @@ import (
 	"github.com/iggykafka/gateway/internal/test/outputtest"
 )
 
-// librdkafkaCopier is the index of the copier in each group that librdkafka runs.
-const librdkafkaCopier = 1
-
 //go:embed librdkafka.py
 var librdkafkaScript string
 
 //go:embed restore.py
 var restoreScript string
 
-// connectionFailures would fill librdkafka's log.
-var connectionFailures = regexp.MustCompile(`(?m)^.*\|FAIL\|.*\n`)
+//go:embed Workload.java
+var javaSource []byte
 
-// scriptConfig is the script's argument.
+// connectionFailures would fill a client's log.
+var connectionFailures = regexp.MustCompile(`(?m)^.*(\|FAIL\||NetworkClient).*\n`)
+
+// scriptConfig is the argument of a script, which runs the clients of another language.
+//
+// Each line of a script's input is either the workload's clock or "start", which starts the new
+// producers. The clients do nothing while the clock stands still, and stop at the end of the input.
 type scriptConfig struct {
 	Brokers, Topic string
 	// WarmUp is a topic where a new producer can get its id.
 	WarmUp string
 	// KeyPrefixes holds one for each partition.
 	KeyPrefixes []string
-	// The first producer runs all the time. The others start during faults.
+	// The first producer is idempotent. The others start during faults in librdkafka, and are transactional in Java.
 	Producers []scriptProducer
 	Copiers   []scriptCopier
 }
@@ -48,41 +54,64 @@ type scriptProducer struct {
 
 type scriptCopier struct{ Name, Group, Protocol string }
 
-// scriptEvent is a line of the script's output. One of its fields is set.
+// scriptEvent is a line of a script's output. One of its fields is set.
 type scriptEvent struct {
-	Send     *Send
-	Progress *struct {
+	Send        *Send
+	Transaction *Transaction
+	Failure     *Failure
+	Progress    *struct {
 		Client string
 		Start  int64
 	}
 	Started bool
-	Error   string
 }
 
-// startLibrdkafka runs librdkafka.py, which describes its commands.
 func (w *Workload) startLibrdkafka(t testing.TB) {
 	t.Helper()
-	config := scriptConfig{Brokers: strings.Join(w.config.Brokers, ","), Topic: w.input.name, Copiers: []scriptCopier{}}
+	config := w.newScriptConfig("librdkafka", 1+producers, librdkafkaCopier)
 	config.WarmUp = w.createTopic(t, w.input.name+"-warm-up", 1, nil).name
+	w.starters = append(w.starters, w.startScript(t, "librdkafka", config, w.config.Python, "-c", librdkafkaScript))
+}
+
+func (w *Workload) startJava(t testing.TB) {
+	t.Helper()
+	source := filepath.Join(t.TempDir(), "Workload.java")
+	require.NoError(t, os.WriteFile(source, javaSource, 0o600))
+	count := 1
+	if w.config.Transactions {
+		count += producers
+	}
+	w.startScript(t, "Java", w.newScriptConfig("Java", count, javaCopier), append(slices.Clip(w.config.Java), source)...)
+}
+
+// newScriptConfig names a script's producers and its copier in each group, and expects them to make progress.
+func (w *Workload) newScriptConfig(library string, producers, copier int) scriptConfig {
+	config := scriptConfig{Brokers: strings.Join(w.config.Brokers, ","), Topic: w.input.name, Copiers: []scriptCopier{}}
 	for partition := range int32(partitions) {
 		config.KeyPrefixes = append(config.KeyPrefixes, KeyPrefix(partition))
 	}
-	for range 1 + producers {
-		p := w.newProducer("librdkafka")
+	for range producers {
+		p := w.newProducer(library)
 		config.Producers = append(config.Producers, scriptProducer{p.name, p.id})
 		w.recorder.expect(p.name)
 	}
 	for _, job := range w.copies {
 		if job.kind != "slow" {
-			config.Copiers = append(config.Copiers, scriptCopier{job.copier(librdkafkaCopier), job.group(), job.kind})
-			w.recorder.expect(job.copier(librdkafkaCopier))
+			config.Copiers = append(config.Copiers, scriptCopier{job.copier(copier), job.group(), job.kind})
+			w.recorder.expect(job.copier(copier))
 		}
 	}
+	return config
+}
+
+// startScript returns a function that starts the script's new producers.
+func (w *Workload) startScript(t testing.TB, library string, config scriptConfig, command ...string) (startProducers func()) {
+	t.Helper()
 	argument, err := json.Marshal(config)
 	require.NoError(t, err)
 
 	var log outputtest.Buffer
-	cmd := exec.Command(w.config.Python, "-c", librdkafkaScript, string(argument))
+	cmd := exec.Command(command[0], append(command[1:], string(argument))...)
 	cmd.Stderr = &log
 	commands, err := cmd.StdinPipe()
 	require.NoError(t, err)
@@ -91,16 +120,12 @@ func (w *Workload) startLibrdkafka(t testing.TB) {
 	require.NoError(t, cmd.Start())
 	t.Cleanup(func() {
 		if output := connectionFailures.ReplaceAllString(log.String(), ""); t.Failed() {
-			t.Logf("the end of librdkafka's log:\n%s", output[max(0, len(output)-8<<10):])
+			t.Logf("the end of %s's log:\n%s", library, output[max(0, len(output)-8<<10):])
 		}
 	})
 
 	// A write fails only if the script has exited, which is reported below.
 	started := make(chan struct{})
-	w.starters = append(w.starters, func() {
-		_, _ = fmt.Fprintln(commands, "start")
-		<-started
-	})
 	w.clients.Go(func() {
 		defer commands.Close()
 		for w.recorder.rest(w.ctx, longPause) {
@@ -111,9 +136,13 @@ func (w *Workload) startLibrdkafka(t testing.TB) {
 		defer close(started)
 		w.recordEvents(events, started)
 		if err := cmd.Wait(); err != nil || w.ctx.Err() == nil {
-			w.recorder.addError(fmt.Errorf("librdkafka.py has exited: %v", err))
+			w.recorder.addError(fmt.Errorf("the %s script has exited: %v", library, err))
 		}
 	})
+	return func() {
+		_, _ = fmt.Fprintln(commands, "start")
+		<-started
+	}
 }
 
 func (w *Workload) recordEvents(events io.Reader, started chan<- struct{}) {
@@ -122,14 +151,16 @@ func (w *Workload) recordEvents(events io.Reader, started chan<- struct{}) {
 		switch err := json.Unmarshal(lines.Bytes(), &event); {
 		case event.Send != nil:
 			w.recorder.addSend(*event.Send)
+		case event.Transaction != nil:
+			w.recorder.addTransaction(*event.Transaction)
+		case event.Failure != nil:
+			w.recorder.addFailure(*event.Failure)
 		case event.Progress != nil:
 			w.recorder.addProgress(event.Progress.Client, event.Progress.Start)
 		case event.Started:
 			started <- struct{}{}
-		case err != nil:
-			w.recorder.addError(fmt.Errorf("librdkafka.py printed %q: %w", lines.Text(), err))
 		default:
-			w.recorder.addError(fmt.Errorf("librdkafka: %s", event.Error))
+			w.recorder.addError(fmt.Errorf("a script printed %q: %v", lines.Text(), err))
 		}
 	}
 }
