@@ -33,9 +33,9 @@ func flushOnIggy(ctx context.Context, admin *kadm.Client, topics []string) []Fin
 	}
 	slices.Sort(flushing)
 	return []Finding{found(check, Warn,
-		fmt.Sprintf("flush.messages and flush.ms have no effect with Iggy, except when a topic is created on Iggy 0.9, and are set on: %s", strings.Join(flushing, ", ")),
+		fmt.Sprintf("flush.messages and flush.ms have no effect with Iggy, except when a topic is created on Iggy 0.9 or later, and are set on: %s", strings.Join(flushing, ", ")),
 		"on Iggy 0.8, set system.partition.enforce_fsync = true and messages_required_to_save = 1 in the server; "+
-			"on Iggy 0.9, create the topics with these configs or with iggy.durability: fsync; then remove these topic configs")}
+			"on Iggy 0.9 or later, create the topics with these configs or with iggy.durability: fsync; then remove these topic configs")}
 }
 
 func asksForFlush(c kadm.Config) bool {

@@ -33,7 +33,7 @@ func TestFlushSettings(t *testing.T) {
 	}
 	require.Empty(t, warnings(t), "the embedded store honors them")
 	iggytest.Each(t, func(t *testing.T, start iggytest.Start) {
-		require.Equal(t, []string{"flush.messages and flush.ms have no effect with Iggy, except when a topic is created on Iggy 0.9, and are set on: audit, ledger"},
+		require.Equal(t, []string{"flush.messages and flush.ms have no effect with Iggy, except when a topic is created on Iggy 0.9 or later, and are set on: audit, ledger"},
 			warnings(t, gatewaytest.Iggy(start(t, iggytest.NoFsync()).Address(), "kafka")))
 	})
 }

@@ -64,6 +64,9 @@ func (o options) topicOptions() vsrtest.Options {
 	if !o.lossy {
 		options[vsrtest.SaveAfter] = vsrtest.Uint32(1)
 	}
+	if !o.lossy && o.version == V010 {
+		options[vsrtest.Durability] = vsrtest.Text("persisted")
+	}
 	if o.segment != 0 {
 		options[vsrtest.SegmentSize] = vsrtest.Uint64(o.segment)
 	}

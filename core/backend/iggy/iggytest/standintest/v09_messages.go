@@ -17,7 +17,7 @@ const reservedOffsets = 1 << 16
 
 // state09 is the part of a partition that only server 0.9 has.
 type state09 struct {
-	// unsaved is the number of messages at the end that are only in memory.
+	// unsaved is the number of messages at the end that a kill loses.
 	unsaved int
 	// reserved is the end of the block of offsets in use. After a kill, the log resumes there.
 	reserved uint64
@@ -96,7 +96,9 @@ func (s *Server) appendBatch(t *topic, p *partition, messages [][]byte) (base ui
 	}
 	full := p.last().bytes >= t.option(vsrtest.SegmentSize).Number()
 	p.unsaved += len(messages)
-	if full || uint64(p.unsaved) >= t.option(vsrtest.SaveAfter).Number() || t.option(vsrtest.Durability).Bytes == "persisted" {
+	// Server 0.10 cuts its segments back to the last sync when it starts.
+	written := full || uint64(p.unsaved) >= t.option(vsrtest.SaveAfter).Number()
+	if written && !s.is010() || t.option(vsrtest.Durability).Bytes == "persisted" {
 		p.unsaved = 0
 	}
 	if s.options.Clustered && t.option(vsrtest.Durability).Bytes == "replicated" {

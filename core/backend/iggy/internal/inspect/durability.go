@@ -51,8 +51,7 @@ func (i Inspector) CheckDurability(ctx context.Context) {
 func (i Inspector) checkTopicDurability(ctx context.Context) {
 	var buffered, unsynced []string
 	for _, stream := range i.Streams {
-		topics, _ := i.Server.Topics(ctx, stream) // a stream may not exist yet
-		for _, t := range topics {
+		for _, t := range i.topicsOf(ctx, stream) {
 			switch name := stream + "/" + t.Name; {
 			case t.Durability == driver.DurabilityBuffered:
 				buffered = append(buffered, name)
@@ -61,15 +60,37 @@ func (i Inspector) checkTopicDurability(ctx context.Context) {
 			}
 		}
 	}
-	const remedy = "; durability is fixed when a topic is created, so recreate them through the gateway"
+	const remedy = "; durability is fixed when a topic is created, so copy each to a new topic that the gateway creates"
 	if buffered != nil && i.nodes() != nil {
 		i.warn("some topics of the Iggy cluster lack durability=persisted (on a prerelease, messages_required_to_save=1): a restart of several nodes can lose their acknowledged records"+remedy, named(buffered)...)
 	} else if buffered != nil {
-		i.warn("Iggy acknowledges messages of some topics before it saves them: a kill of the server loses acknowledged records"+remedy, named(buffered)...)
+		i.warn("Iggy acknowledges messages of some topics before it saves them (on Iggy 0.10, of all without durability=persisted): a kill of the server loses acknowledged records"+remedy, named(buffered)...)
 	}
 	if unsynced != nil {
 		i.warn("iggy.durability is fsync, but some topics were created without it: a power loss can lose their acknowledged records"+remedy, named(unsynced)...)
 	}
+}
+
+// CheckJournal warns if a kill of the server can lose the end of the journal. A gateway need not
+// check that, because it rewrites such a journal when it becomes the owner.
+func (i Inspector) CheckJournal(ctx context.Context) {
+	if !i.Server.Capabilities().TopicDurability {
+		return
+	}
+	topics := i.topicsOf(ctx, i.InternalStream)
+	if len(topics) > 0 && !slices.ContainsFunc(topics, func(t driver.TopicInfo) bool { return t.Durability != driver.DurabilityBuffered }) {
+		i.warn("the internal stream is not durable: a kill of the server can lose committed offsets, configs, users and ACLs; replace all gateways with this version, which rewrites the stream when it starts",
+			zap.String("stream", i.InternalStream))
+	}
+}
+
+// topicsOf lists a stream's topics for a check of their durability. The stream may not exist yet.
+func (i Inspector) topicsOf(ctx context.Context, stream string) []driver.TopicInfo {
+	topics, err := i.Server.Topics(ctx, stream)
+	if err != nil && !driver.IsMissing(err) {
+		i.warn("the durability of a stream's topics could not be checked; run doctor again when the Iggy server responds", zap.String("stream", stream), zap.Error(err))
+	}
+	return topics
 }
 
 func named(topics []string) []zap.Field {

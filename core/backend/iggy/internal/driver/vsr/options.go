@@ -23,9 +23,15 @@ const (
 // server deletes only whole segments.
 const segmentsPerLimit = 4
 
+// needsPersisted reports whether the server recovers only the sends to persisted topics after a
+// crash, whatever it has written to its segments. Server 0.10 does so even without a cluster.
+// release is false for the prereleases of 0.9.0, which lack that option.
+func (d *Driver) needsPersisted(release bool) bool {
+	return d.dialect == codec.V010 || release && d.nodes.Replicated()
+}
+
 // createOptions returns a new topic's options, with keys from those that the server supports.
-// A cluster of the release keeps sends across the restart of several nodes only for persisted topics.
-func createOptions(s driver.TopicSettings, supported []string, replicated bool) (codec.Options, error) {
+func createOptions(s driver.TopicSettings, supported []string, needsPersisted bool) (codec.Options, error) {
 	limit := cmp.Or(s.MaxSize, driver.Unlimited)
 	segmentSize := cmp.Or(s.SegmentSize, limit/uint64(max(s.Partitions, 1))/segmentsPerLimit)
 	segmentSize = min(max(segmentSize, minSegmentSize), maxSegmentSize) / segmentSizeUnit * segmentSizeUnit
@@ -38,13 +44,12 @@ func createOptions(s driver.TopicSettings, supported []string, replicated bool) 
 	if canSave {
 		options = options.Uint32(codec.OptionSaveAfter, 1)
 	}
-	canPersist := slices.Contains(supported, codec.OptionDurability)
 	switch {
-	case canSave && s.Durability != driver.DurabilitySynced && (!replicated || !canPersist):
+	case canSave && s.Durability != driver.DurabilitySynced && !needsPersisted:
 		return options, nil
-	case canPersist:
+	case slices.Contains(supported, codec.OptionDurability):
 		return options.Text(codec.OptionDurability, codec.Persisted), nil
-	case canSave && slices.Contains(supported, codec.OptionFsync):
+	case canSave && !needsPersisted && slices.Contains(supported, codec.OptionFsync):
 		return options.True(codec.OptionFsync), nil
 	}
 	return nil, fmt.Errorf("%w: the Iggy server has no known topic option for durability, only %q", ierror.ErrFeatureUnavailable, supported)
@@ -60,19 +65,19 @@ func retentionOptions(r driver.Retention, minSize uint64) codec.Options {
 func (d *Driver) topicInfo(t codec.Topic) driver.TopicInfo {
 	return driver.TopicInfo{
 		Topic:       t.Topic,
-		Durability:  durability(t.Storage, d.nodes.Replicated()),
+		Durability:  durability(t.Storage, d.needsPersisted(t.Storage.Release)),
 		SegmentSize: t.Storage.SegmentSize,
 		Replicas:    int16(min(t.Storage.Replicas, math.MaxInt16)),
 		MinSize:     cmp.Or(t.Storage.SegmentSize, maxSegmentSize),
 	}
 }
 
-func durability(s codec.Storage, replicated bool) driver.Durability {
+func durability(s codec.Storage, needsPersisted bool) driver.Durability {
 	switch {
+	case needsPersisted && !s.Persisted:
+		return driver.DurabilityBuffered
 	case s.Persisted, s.SaveAfter == 1 && s.Fsync:
 		return driver.DurabilitySynced
-	case s.Release && replicated:
-		return driver.DurabilityBuffered
 	case s.SaveAfter == 1:
 		return driver.DurabilityWritten
 	case s.SaveAfter > 1:

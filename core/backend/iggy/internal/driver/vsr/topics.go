@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	iggcon "github.com/apache/iggy/foreign/go/contracts"
@@ -146,7 +147,7 @@ func (d *Driver) CreateTopic(ctx context.Context, t driver.Topic, s driver.Topic
 	if err != nil {
 		return err
 	}
-	options, err := createOptions(s, supported, d.nodes.Replicated())
+	options, err := createOptions(s, supported, d.needsPersisted(slices.Contains(supported, codec.OptionDurability)))
 	if err != nil {
 		return err
 	}

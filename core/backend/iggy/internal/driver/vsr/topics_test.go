@@ -11,6 +11,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/standintest"
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/wiretest"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/pool"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/vsr/codec"
 )
 
@@ -58,14 +59,29 @@ func TestDurability(t *testing.T) {
 		for d, want := range survivors {
 			details, err := f.Topic(f.Context(), named(d))
 			require.NoError(f, err)
+			if f.dialect == codec.V010 && d == driver.DurabilityWritten { // nothing less survives a kill there
+				d = driver.DurabilitySynced
+			}
 			require.Equal(f, d, details.Durability)
 			require.Equal(f, want, details.MessagesCount, "durability %d", d)
 		}
 	})
 }
 
+// Release 0.3.0 gave topics these options on server 0.10, and so does any release on 0.9.0.
+func TestWrittenTopicIsNotSafeOn010(t *testing.T) {
+	f, _ := fake(t, iggytest.V010)
+	old := driver.Topic{Stream: topic.Stream, Name: "old"}
+	require.NoError(t, f.change(t.Context(), pool.NameCreateTopic, codec.CreateTopic(old.Stream, old.Name, 1, codec.Options(nil).Uint32(codec.OptionSaveAfter, 1)), 1))
+	details, err := f.Topic(t.Context(), old)
+	require.NoError(t, err)
+	require.Equal(t, driver.DurabilityBuffered, details.Durability)
+}
+
 func TestUnknownOptionsNeverWeakenDurability(t *testing.T) {
 	_, err := createOptions(driver.TopicSettings{Durability: driver.DurabilitySynced}, []string{codec.OptionSaveAfter}, false)
+	require.ErrorIs(t, err, ierror.ErrFeatureUnavailable)
+	_, err = createOptions(driver.TopicSettings{Durability: driver.DurabilityWritten}, []string{codec.OptionSaveAfter, codec.OptionFsync}, true)
 	require.ErrorIs(t, err, ierror.ErrFeatureUnavailable)
 	options, err := createOptions(driver.TopicSettings{Durability: driver.DurabilityWritten}, []string{codec.OptionDurability}, false)
 	require.NoError(t, err)
