@@ -276,3 +276,18 @@ func TestAgree010ExternalOffsetNeedsAGroupButNoMessage(t *testing.T) {
 		require.True(t, stored.Final)
 	})
 }
+
+func TestAgree010DeletionTakesTwoSteps(t *testing.T) {
+	agree010(t, func(t *testing.T, server iggytest.Server) {
+		p := withTopic(t, server, nil)
+		request := p.Next(wiretest.DeleteTopic, names("s", "t"))
+		reply := p.must(p.Exchange(request))
+		require.EqualValues(t, 57, reply.Status)
+		require.False(t, reply.Final)
+		for end := time.Now().Add(time.Minute); reply.Status == 57 && time.Now().Before(end); time.Sleep(time.Millisecond) {
+			reply = p.must(p.Exchange(request))
+		}
+		require.Zero(t, reply.Status)
+		require.True(t, reply.Final)
+	})
+}

@@ -26,7 +26,8 @@ func TestFake010SessionsExpire(t *testing.T) {
 	p := login010(t, server)
 	require.Equal(t, 1, server.Sessions())
 	server.ExpireSessions()
-	require.EqualValues(t, vsrtest.StaleClient, p.call(wiretest.GetStats, nil).Evicted)
+	require.Equal(t, vsrtest.Reply{Body: []byte{}}, p.call(wiretest.Ping, nil), "a ping does not show it")
+	require.EqualValues(t, 40, p.call(wiretest.GetMe, nil).Status)
 	_, bound := p.rebind(server)
 	require.EqualValues(t, 40, bound.Status)
 
@@ -49,6 +50,19 @@ func TestFake010ForgetsReceipts(t *testing.T) {
 	server.Start()
 	again, _ := p.rebind(server)
 	require.Greater(t, le.Uint64(again.must(again.Exchange(p.Last)).Body[16:]), uint64(5), "a replicated topic stores a repeat after a crash")
+}
+
+func TestFake010KillLosesSendsThatWereNotSynced(t *testing.T) {
+	server := fake010(t)
+	p := withTopic(t, server, saveAll)
+	for _, end := range []func(){server.Stop, server.Kill} {
+		p.send("a")
+		p.send("b")
+		end()
+		server.Start()
+		p, _ = p.rebind(server)
+		require.Equal(t, []uint64{0, 1}, p.offsets(p.call(wiretest.PollMessages, pollFrom(0))))
+	}
 }
 
 func TestFake010CommitsTheRefusalOfABusyPartition(t *testing.T) {

@@ -21,6 +21,7 @@ type options struct {
 	clustered      bool
 	version        Version
 	protocol       uint32
+	oldestProtocol uint32
 	readErrors     bool
 	sessionTimeout time.Duration
 	network        network.Network

@@ -37,6 +37,11 @@ func Protocol(major, minor, patch uint32) Option {
 	return func(o *options) { o.protocol = major<<20 | minor<<10 | patch }
 }
 
+// OldestProtocol makes that fake accept all versions from the given one up to its own.
+func OldestProtocol(major, minor, patch uint32) Option {
+	return func(o *options) { o.oldestProtocol = major<<20 | minor<<10 | patch }
+}
+
 // newConn wraps a socket to a server of version 0.9 or later.
 func (v Version) newConn(socket net.Conn) *vsrtest.Conn {
 	if v == V010 {

@@ -45,6 +45,7 @@ const (
 
 // Statuses that only the fake of server 0.10 gives.
 const (
+	errNotCommitted         = 57
 	errNotAccepted          = 58
 	errFirstMessageTooLarge = 80
 	errRequestTooOld        = 85

@@ -32,6 +32,8 @@ type Options struct {
 	// Protocol, unless it is 0, replaces the version that server 0.9 or 0.10 accepts:
 	// major<<20 | minor<<10 | patch.
 	Protocol uint32
+	// OldestProtocol, unless it is 0, makes it accept all versions from there up to Protocol.
+	OldestProtocol uint32
 	// SessionTimeout is how long a session of server 0.10 lasts without a request; 0 is
 	// Iggy's default of 36 s.
 	SessionTimeout time.Duration

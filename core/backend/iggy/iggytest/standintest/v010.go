@@ -185,8 +185,6 @@ func (s *Server) checkHeader(r *request) *vsrtest.Reply {
 func (s *Server) admit(c *conn, r *request) *vsrtest.Reply {
 	write := vsrtest.IsWrite(r.code)
 	switch live := s.sessions.touch(c.session); {
-	case !live && c.session != nil && c.session.expired:
-		return eviction(vsrtest.StaleClient)
 	case !live && write:
 		return eviction(vsrtest.NoSession)
 	case !live:
@@ -204,6 +202,9 @@ var rewritten = map[uint32]uint8{
 	wiretest.CreateTopic: 64, wiretest.CreatePartitions: 65, vsrtest.DeleteSegments: 68,
 	wiretest.UpdateStream: 72, wiretest.UpdateTopic: 73, wiretest.UpdateUser: 74,
 }
+
+// deletions take two steps. Only a repetition of the request gets the result.
+var deletions = []uint32{wiretest.DeleteStream, wiretest.DeleteTopic, wiretest.DeletePartitions}
 
 func (s *Server) writeMetadata(c *conn, r *request) *vsrtest.Reply {
 	nodes := s.nodes()
@@ -232,5 +233,8 @@ func (s *Server) writeMetadata(c *conn, r *request) *vsrtest.Reply {
 	c.session.receipts.add(r, receipt)
 	s.endSessionsOfLockedOutUsers()
 	s.notify()
+	if reply.Status == 0 && slices.Contains(deletions, r.code) {
+		return &vsrtest.Reply{Status: errNotCommitted, Committed: true}
+	}
 	return &reply
 }

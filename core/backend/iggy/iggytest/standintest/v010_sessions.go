@@ -1,6 +1,7 @@
 package standintest
 
 import (
+	"slices"
 	"time"
 
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/internal/vsrtest"
@@ -8,32 +9,35 @@ import (
 
 // session outlives its connections, and restarts of the server.
 type session struct {
-	client         [16]byte
-	epoch          uint64 // the position of its registration in the metadata log
-	secret         string
-	user           *user
-	lastSeen       time.Time
-	ended, expired bool
-	receipts       receipts // of metadata writes
-	waiting        int      // polls
+	client   [16]byte
+	epoch    uint64 // the position of its registration in the metadata log
+	secret   string
+	user     *user
+	lastSeen time.Time
+	ended    bool
+	receipts receipts // of metadata writes
+	waiting  int      // polls
 }
 
 // sessions holds the sessions that have not ended.
 type sessions struct {
 	timeout  time.Duration
 	byClient map[[16]byte]*session
+	// retiring counts the ended sessions that still take capacity. They are retired one at a time.
+	retiring      int
+	retiringSince time.Time
 }
 
 // live reports whether there is a session, and ends it if it has timed out.
-func (t sessions) live(s *session) bool {
+func (t *sessions) live(s *session) bool {
 	if s != nil && !s.ended && time.Since(s.lastSeen) > t.timeout {
-		t.expire(s)
+		t.end(s)
 	}
 	return s != nil && !s.ended
 }
 
 // touch is live for a session from which a request has come.
-func (t sessions) touch(s *session) bool {
+func (t *sessions) touch(s *session) bool {
 	if !t.live(s) {
 		return false
 	}
@@ -41,18 +45,31 @@ func (t sessions) touch(s *session) bool {
 	return true
 }
 
-func (t sessions) end(s *session) {
+func (t *sessions) end(s *session) {
+	if t.retiring++; t.retiring == 1 {
+		t.retiringSince = time.Now()
+	}
 	s.ended = true
 	delete(t.byClient, s.client)
 }
 
-func (t sessions) expire(s *session) {
-	s.expired = true
-	t.end(s)
+const (
+	// maxSessions includes the ended ones that are not retired yet.
+	maxSessions = 8192
+	// retireTime is how long one partition takes to retire one session.
+	retireTime = time.Second / 1300
+)
+
+// full reports whether there is no capacity for another session.
+func (t *sessions) full(partitions int) bool {
+	for now, each := time.Now(), time.Duration(partitions)*retireTime; t.retiring > 0 && now.Sub(t.retiringSince) >= each; t.retiring-- {
+		t.retiringSince = t.retiringSince.Add(each)
+	}
+	return len(t.byClient)+t.retiring >= maxSessions
 }
 
 // restarted gives all clients the whole timeout to come back.
-func (t sessions) restarted() {
+func (t *sessions) restarted() {
 	for _, s := range t.byClient {
 		s.lastSeen = time.Now()
 	}
@@ -73,7 +90,7 @@ func (s *Server) ExpireSessions() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, session := range s.sessions.byClient {
-		s.sessions.expire(session)
+		s.sessions.end(session)
 		s.notify()
 	}
 }
@@ -121,6 +138,8 @@ func (s *Server) register010(c *conn, r *request, body *reader) (*session, *vsrt
 	case reason != 0:
 		return nil, eviction(reason)
 	case !s.reachesLeader(c):
+		return nil, refusal(errNotAccepted)
+	case !s.sessions.live(known) && s.sessions.full(len(slices.Collect(s.partitions))):
 		return nil, refusal(errNotAccepted)
 	case !s.sessions.live(known):
 		known = &session{client: r.frame.Client, epoch: s.log.commit(c.node), secret: secret, user: u}

@@ -6,6 +6,8 @@ import (
 	"net"
 	"slices"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -50,6 +52,22 @@ func FuzzRequests010(f *testing.F) {
 		call(wiretest.CreateTopic, wiretest.String8(le.AppendUint32(wiretest.Name(nil, "s"), 1), "t"))
 		require.True(t, call(wiretest.SendMessages, send).Final)
 		call(uint32(code), body)
+	})
+}
+
+func TestEndedSessionsTakeCapacityUntilTheyAreRetired(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const partitions = 1000
+		var table sessions
+		for range maxSessions {
+			require.False(t, table.full(partitions))
+			table.end(&session{})
+		}
+		require.True(t, table.full(partitions))
+		time.Sleep(time.Second)
+		require.False(t, table.full(partitions))
+		table.end(&session{})
+		require.True(t, table.full(partitions))
 	})
 }
 

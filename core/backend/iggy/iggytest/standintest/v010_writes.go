@@ -181,7 +181,7 @@ func (s *Server) writePartition(c *conn, r *request) *vsrtest.Reply {
 	if earlier := own.lookUp(r); earlier != nil {
 		return earlier
 	}
-	if own == nil && !p.admitWriter(s.sessions) {
+	if own == nil && !p.admitWriter(&s.sessions) {
 		return refusal(errNotAccepted)
 	}
 
@@ -221,7 +221,7 @@ func (s *Server) partitionOf(r *send) (id, status uint32) {
 }
 
 // admitWriter reports whether the partition can keep the receipts of another session.
-func (p *partition) admitWriter(all sessions) bool {
+func (p *partition) admitWriter(all *sessions) bool {
 	if p.receipts == nil {
 		p.receipts, p.batches, p.producers = map[*session]receipts{}, map[uint64]*storedBatch{}, map[uint64][]*storedBatch{}
 	}

@@ -31,7 +31,7 @@ func (s *Server) is09() bool { return s.options.Build != Build08 }
 
 func (s *Server) is010() bool { return s.options.Build == Build010 }
 
-// protocol is the version that the server accepts.
+// protocol is the newest version that the server accepts.
 func (s *Server) protocol() uint32 {
 	if s.is010() {
 		return cmp.Or(s.options.Protocol, vsrtest.Protocol010)
@@ -137,14 +137,14 @@ func (s *Server) register(c *conn, body *reader) vsrtest.Reply {
 
 // checkVersion reads the beginning of a login. Only server 0.10 compares the patch level.
 func (s *Server) checkVersion(body *reader) (refusal vsrtest.Reply) {
-	accepted, version := s.protocol(), body.u32()
+	oldest, newest, version := cmp.Or(s.options.OldestProtocol, s.protocol()), s.protocol(), body.u32()
 	body.name() // of the client
 	body.name() // its version
 	switch {
 	case body.failed != 0:
 		refusal.Evicted = vsrtest.MalformedLogin
-	case version>>10 != accepted>>10, s.is010() && version != accepted:
-		refusal = vsrtest.Reply{Evicted: vsrtest.IncompatibleProtocol, MinProtocol: accepted, MaxProtocol: accepted}
+	case version>>10 < oldest>>10, version>>10 > newest>>10, s.is010() && (version < oldest || version > newest):
+		refusal = vsrtest.Reply{Evicted: vsrtest.IncompatibleProtocol, MinProtocol: oldest, MaxProtocol: newest}
 	}
 	return refusal
 }

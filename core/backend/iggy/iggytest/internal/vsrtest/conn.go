@@ -4,6 +4,7 @@ import (
 	"crypto/rand"
 	"fmt"
 	"net"
+	"time"
 
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/wiretest"
 )
@@ -32,7 +33,18 @@ func NewConnAt(socket net.Conn, protocol uint32) *Conn {
 func (c *Conn) is010() bool { return c.Protocol>>10 > Protocol>>10 }
 
 // Call sends a request and reads the reply. A request for a partition has Last's context.
-func (c *Conn) Call(code uint32, body []byte) (Reply, error) { return c.Exchange(c.Next(code, body)) }
+// With server 0.10, it repeats a metadata write for up to ten seconds while that is not committed.
+func (c *Conn) Call(code uint32, body []byte) (Reply, error) {
+	const notCommitted, attempts = 57, 1000
+	r := c.Next(code, body)
+	for attempt := 1; ; attempt++ {
+		reply, err := c.Exchange(r)
+		if reply.Status != notCommitted || r.Stamp == [16]byte{} || attempt == attempts {
+			return reply, err
+		}
+		time.Sleep(10 * time.Millisecond)
+	}
+}
 
 // Next returns the session's next request.
 func (c *Conn) Next(code uint32, body []byte) Request {

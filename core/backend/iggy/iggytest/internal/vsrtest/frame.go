@@ -65,7 +65,6 @@ const (
 	InvalidCredentials   = 9
 	InvalidToken         = 10
 	UserInactive         = 11
-	StaleClient          = 13
 	IncompatibleProtocol = 14
 	MalformedLogin       = 15
 )

@@ -92,6 +92,23 @@ func TestOtherProtocolNumbersAreUnsupported(t *testing.T) {
 	}
 }
 
+func TestRangeOfProtocols(t *testing.T) {
+	t.Parallel()
+	detect := func(oldest, newest uint32) (driver.Protocol, error) {
+		server := iggytest.StandIn(t, iggytest.At(iggytest.V010), iggytest.OldestProtocol(0, 12, oldest), iggytest.Protocol(0, 12, newest))
+		return Protocol(t.Context(), nil, config(server.Address()))
+	}
+	for _, patches := range [][2]uint32{{0, 2}, {2, 3}, {1, 9}} {
+		got, err := detect(patches[0], patches[1])
+		require.NoError(t, err)
+		require.Equal(t, driver.Protocol010, got)
+	}
+	_, err := detect(0, 1)
+	require.ErrorContains(t, err, "found protocols 0.12.0 to 0.12.1;")
+	_, err = detect(3, 4)
+	require.ErrorContains(t, err, "found protocols 0.12.3 to 0.12.4;")
+}
+
 // The first eight bytes of server 0.9's response are the whole response of server 0.8.
 func TestSlowResponseIsNotTakenForTheOldProtocol(t *testing.T) {
 	t.Parallel()

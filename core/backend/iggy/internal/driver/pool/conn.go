@@ -33,6 +33,8 @@ type Response struct {
 	Header, Body []byte
 	// Connection is the number of the connection that carried it. See Request.Connection.
 	Connection uint64
+	// Repeated is true if an earlier response to the same request was Pending.
+	Repeated bool
 }
 
 // Conn is a connection with at most one request in flight: servers reorder pipelined

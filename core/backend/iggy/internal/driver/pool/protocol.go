@@ -41,7 +41,7 @@ type Header struct {
 	BodySize int64
 }
 
-// Verdict is the meaning of a response. Every verdict but Answered closes the connection.
+// Verdict is the meaning of a response. Every verdict but Answered and Pending closes the connection.
 type Verdict uint8
 
 const (
@@ -53,4 +53,7 @@ const (
 	Dropped
 	// Undecided means that the response tells as little as a lost one.
 	Undecided
+	// Pending means that the result is not final yet. The pool repeats the same bytes on the same
+	// connection, until the request timeout makes the request Undecided.
+	Pending
 )

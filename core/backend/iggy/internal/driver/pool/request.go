@@ -31,6 +31,8 @@ type Request struct {
 	Payload [][]byte
 	// Write is true if the request changes the server's state.
 	Write bool
+	// Repeatable is true if the server executes the write at most once, however often it is sent.
+	Repeatable bool
 	// Name labels the request in metrics.
 	Name Name
 

@@ -1,6 +1,7 @@
 package pool
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"math/rand/v2"
@@ -13,10 +14,13 @@ import (
 
 const (
 	firstBackoff = 20 * time.Millisecond
-	// refusedBackoff is the minimum delay after a refused login, which is costly for the server.
-	refusedBackoff = 5 * time.Second
+	// A refused login is costly for the server, so the next one waits longer. The first delay is
+	// short enough for a node of a cluster that only lags behind.
+	firstRefusedBackoff, refusedBackoff = 2 * time.Second, 5 * time.Second
 	// stableAfter is how long a connection must last to reset the backoff.
 	stableAfter = time.Second
+	// firstRepeat and maxRepeat limit the pause before a Pending request is repeated.
+	firstRepeat, maxRepeat = 2 * time.Millisecond, 200 * time.Millisecond
 	// pingInterval is the time between two pings of a connection, idle or not. A server that
 	// verifies heartbeats counts only pings, and by default drops a client after 6 s.
 	pingInterval = 2 * time.Second
@@ -114,7 +118,7 @@ func (w *worker) awaitPermit(ctx context.Context) bool {
 func (w *worker) backOff(ctx context.Context, failure error) {
 	delay := min(firstBackoff<<min(w.failures-1, 16), w.pool.cfg.MaxBackoff)
 	if transport.IsFinal(failure) {
-		delay = max(delay, refusedBackoff)
+		delay = max(delay, min(firstRefusedBackoff*time.Duration(w.failures), refusedBackoff))
 	}
 	timeout := time.After(delay/2 + rand.N(delay/2+1)) // #nosec G404 -- jitter
 	for s := w.pool.state.current(); failure == nil || s.failure != nil; s = w.pool.state.current() {
@@ -173,14 +177,10 @@ func (w *worker) answer(c *Conn, timer *watchdog, call *call) {
 	call.done <- err
 }
 
-// execute makes one round trip and classifies its result. After an error the connection is closed.
+// execute sends a request and classifies its result. After an error the connection is closed.
 func (w *worker) execute(c *Conn, timer *watchdog, r *Request) (Response, error) {
 	e := &exchange{frame: r.Frame, payload: r.Payload, number: w.session.Seal(r.Frame), buf: r.Buffer}
-	response, err := w.roundTrip(c, timer, r, e)
-	verdict := Undecided
-	if err == nil {
-		verdict, err = w.judge(r, response)
-	}
+	response, verdict, err := w.await(c, timer, r, e)
 	if verdict != Answered {
 		c.close(err)
 	}
@@ -196,6 +196,31 @@ func (w *worker) execute(c *Conn, timer *watchdog, r *Request) (Response, error)
 		return Response{}, lost
 	}
 	return Response{}, driver.Unavailable(err)
+}
+
+// await makes round trips until the verdict is not Pending.
+func (w *worker) await(c *Conn, timer *watchdog, r *Request, e *exchange) (Response, Verdict, error) {
+	timeouts := w.pool.timeouts
+	deadline := timeouts.now() + timeouts.request + r.Work
+	var pending error
+	for pause := firstRepeat; ; pause = min(2*pause, maxRepeat) {
+		response, err := w.roundTrip(c, timer, r, e)
+		if err != nil {
+			return Response{}, Undecided, cmp.Or(pending, err) // a repetition that was not sent proves nothing
+		}
+		response.Repeated = pending != nil
+		verdict, err := w.judge(r, response)
+		if verdict != Pending {
+			return response, verdict, err
+		}
+		if pending = err; timeouts.now() >= deadline {
+			return Response{}, Undecided, pending
+		}
+		select {
+		case <-time.After(pause):
+		case <-c.closed:
+		}
+	}
 }
 
 // roundTrip applies the request timeout, and records whether the server responds.

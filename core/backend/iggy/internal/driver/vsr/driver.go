@@ -48,6 +48,7 @@ type Driver struct {
 	generation atomic.Uint64
 	emptyLogs  emptyLogs
 	readable   readablePartitions
+	checks     sessionBudget // of passwords
 	// warnedUnlisted is set once the log has said that the user cannot list clients.
 	warnedUnlisted atomic.Bool
 	// storeFailures limits the log lines about failed sends.
@@ -72,6 +73,7 @@ func New(cfg client.Config, opts driver.Options) (*Driver, error) {
 	d.dialect, d.version = codec.V09, server09{d}
 	if opts.Protocol == driver.Protocol010 {
 		d.dialect, d.version = codec.V010, server010{d}
+		d.checks.limiter = rate.NewLimiter(sessionRate, sessionBurst)
 	}
 	d.storeFailures.Interval, d.waitFailures.Interval, d.surprises.Interval = time.Minute, time.Minute, 10*time.Second
 	d.metrics = node.NewMetrics(d.Up)

@@ -125,10 +125,12 @@ func (d *Driver) interpret(target partition, r node.Request, response node.Respo
 		return payload, nil
 	case code == codec.NotAccepted, code == codec.NotPrimary, code == codec.LifecycleBusy, code == codec.TooManyWaits:
 		return nil, driver.Unavailable(refusedError{})
-	case code == codec.NotCommitted && reads, code == codec.HistoryChanged && (reads || r.Name == node.NameDeleteSegments):
+	case (code == codec.NotCommitted || code == codec.ShardSilent) && reads, code == codec.HistoryChanged && (reads || r.Name == node.NameDeleteSegments):
 		return nil, driver.Unavailable(errors.New(err.Error())) // without the code
 	case code == 0:
 		return nil, d.unanswered(target, d.unexpected(err.Error()))
+	case code == codec.ShardSilent:
+		return nil, d.unanswered(target, errors.New(err.Error()))
 	case code == codec.NotCommitted, !reads && (code == codec.AlreadyApplied || code == codec.TooOld):
 		return nil, d.unanswered(target, err)
 	case r.Name == pool.NameSend && !rejectsSend(code):

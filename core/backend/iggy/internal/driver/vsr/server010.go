@@ -116,24 +116,43 @@ func (d server010) endOf(ctx context.Context, p partition, r *route, from uint64
 // recoverChange continues the write's session and repeats the same bytes. The server executes
 // them at most once, and responds with the first result.
 func (d server010) recoverChange(ctx context.Context, r node.Request, lost *pool.LostError, unanswered error) error {
-	if r.Name == node.NameDeleteSegments { // if it were executed twice, it would delete live messages
+	if !r.Repeatable() {
 		return unanswered
 	}
+	response, err := d.repeat(ctx, r, lost)
+	if err == nil {
+		if _, err = d.interpret(metadata, r, response); driver.AsUnanswered(err) == nil {
+			return err
+		}
+	}
+	if !errors.Is(err, node.ErrPending) && !errors.Is(lost, node.ErrPending) {
+		return unanswered
+	}
+	// A deletion that the server has accepted outlasts its session and any barrier.
+	return &driver.Unanswered{Cause: lost, Settle: func(ctx context.Context) error {
+		if _, err := d.repeat(ctx, r, lost); err != nil && !errors.Is(err, node.ErrSessionEnded) {
+			return driver.Unavailable(err)
+		}
+		return d.settle(ctx, metadata, lost)
+	}}
+}
+
+// repeat offers a lost write to each node until one has its final result, for up to the request
+// timeout. The error is node.ErrPending if any node has said so.
+func (d server010) repeat(ctx context.Context, r node.Request, lost *pool.LostError) (node.Response, error) {
+	var failure error
 	for retries := d.newRetries(); ; {
 		for n := range d.nodes.Candidates(&d.leader) {
 			response, err := n.Repeat(ctx, lost, r.Work)
-			switch {
-			case errors.Is(err, node.ErrSessionEnded):
-				return unanswered
-			case err == nil:
-				if _, err = d.interpret(metadata, r, response); driver.AsUnanswered(err) != nil {
-					return unanswered
-				}
-				return err
+			if err == nil || errors.Is(err, node.ErrSessionEnded) {
+				return response, err
+			}
+			if !errors.Is(failure, node.ErrPending) {
+				failure = err
 			}
 		}
-		if retries.wait(ctx, unanswered) != nil {
-			return unanswered
+		if retries.wait(ctx, failure) != nil {
+			return node.Response{}, failure
 		}
 	}
 }
@@ -153,7 +172,7 @@ func (d server010) RehearseRecovery(ctx context.Context, t driver.Topic) error {
 	if err != nil {
 		return err
 	}
-	if _, err = d.interpret(metadata, r, abandoned.Response); err == nil {
+	if _, err = d.interpret(metadata, r, abandoned.Response); err == nil || driver.Code(err) == codec.NotCommitted {
 		err = d.recoverChange(ctx, r, abandoned.Lost, errors.New("a new connection does not get the result of the session's last request"))
 	}
 	ended, binding := leader.Ended(ctx, abandoned)

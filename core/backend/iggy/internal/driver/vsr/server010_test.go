@@ -6,11 +6,13 @@ import (
 	"fmt"
 	"sync"
 	"testing"
+	"time"
 
 	iggcon "github.com/apache/iggy/foreign/go/contracts"
 	"github.com/stretchr/testify/require"
 	"go.uber.org/zap"
 	"go.uber.org/zap/zaptest/observer"
+	"golang.org/x/time/rate"
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
@@ -59,6 +61,102 @@ func TestExpiredSessionsAreReplaced(t *testing.T) {
 	server.ExpireSessions()
 	f.retry(func() error { _, err := f.Send(t.Context(), topic, 1, messages("b")); return err })
 	f.retry(func() error { return f.UpdateTopic(t.Context(), topic, driver.KeepAll) })
+}
+
+func TestIdleConnectionsNoticeExpiredSessions(t *testing.T) {
+	f, server := fake(t, iggytest.V010)
+	server.ExpireSessions()
+	require.Eventually(t, func() bool { return server.Sessions() == 3 && f.Up() && len(f.nodes.Nodes()[0].Peers()) == 3 }, patience, tick)
+	f.send("a")
+	require.Len(t, f.read(0), 1)
+	require.NoError(t, f.UpdateTopic(t.Context(), topic, driver.KeepAll))
+}
+
+func TestLaterServerThatAcceptsOurProtocol(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, iggytest.StandIn(t, iggytest.At(iggytest.V010), iggytest.OldestProtocol(0, 12, 2), iggytest.Protocol(0, 12, 3)))
+	require.Zero(t, f.send("a"))
+}
+
+func TestDeletionIsRepeatedOnItsConnection(t *testing.T) {
+	f, server := fake(t, iggytest.V010)
+	generation := f.Generation()
+	slow := server.Inject(standintest.Fault{Code: wiretest.DeleteTopic, Kind: standintest.RefuseAfter, Status: 57, Times: 3})
+	require.NoError(t, f.DeleteStream(t.Context(), topic.Stream))
+	require.Equal(t, 3, slow.Hits())
+	require.Equal(t, generation, f.Generation())
+	_, err := f.Stream(t.Context(), topic.Stream)
+	require.True(t, driver.IsMissing(err))
+	require.Empty(t, server.Violations())
+}
+
+// A new request would find no topic, and an error would deny a deletion that has happened.
+func TestFailedRepetitionDoesNotHideADeletion(t *testing.T) {
+	for _, fault := range []standintest.Fault{{Kind: standintest.CutBefore}, {Kind: standintest.Refuse, Status: 58}, {Kind: standintest.Refuse, Status: 41}} {
+		t.Run(fmt.Sprint(fault.Status), func(t *testing.T) {
+			f, server := fake(t, iggytest.V010)
+			fault.Code, fault.Nth = wiretest.DeleteTopic, 2
+			repetition := server.Inject(fault)
+			require.NoError(t, f.DeleteTopic(t.Context(), topic))
+			require.Equal(t, 1, repetition.Hits())
+		})
+	}
+}
+
+func TestDeletionIsNotSettledWhileItIsPending(t *testing.T) {
+	_, server := fake(t, iggytest.V010)
+	d, err := start(t, clusterConfig(server.Address(), 200*time.Millisecond), speaks010)
+	require.NoError(t, err)
+	f := fixture{T: t, Driver: d}
+	pending := server.Inject(standintest.Fault{Code: wiretest.DeleteTopic, Kind: standintest.Refuse, Status: 57, Times: -1})
+	require.Eventually(t, func() bool { // on a busy machine, a request can time out instead
+		err = f.DeleteTopic(t.Context(), topic)
+		return errors.Is(err, node.ErrPending)
+	}, patience, tick)
+	unanswered := driver.AsUnanswered(err)
+	require.Error(t, unanswered.Settle(t.Context()))
+	pending.Release()
+	f.retry(func() error { return unanswered.Settle(t.Context()) })
+	require.Eventually(t, func() bool { _, err := f.Topic(t.Context(), topic); return driver.IsMissing(err) }, patience, tick)
+}
+
+func TestDeletionOfSegmentsIsNeverRepeated(t *testing.T) {
+	const deleteSegments = 503
+	f, server := fake(t, iggytest.V010)
+	fault := server.Inject(standintest.Fault{Code: deleteSegments, Kind: standintest.RefuseAfter, Status: 57, Times: -1})
+	require.ErrorIs(t, f.Capabilities().Segments.DeleteSegments(t.Context(), topic, 0, 1), backend.ErrOutcomeUnknown)
+	require.Equal(t, 1, fault.Hits())
+}
+
+func TestSilentShardAndEndedSessionAreRetriable(t *testing.T) {
+	f, server := fake(t, iggytest.V010)
+	f.send("a")
+	for _, status := range []uint32{11001, 30} {
+		server.Inject(standintest.Fault{Code: wiretest.PollMessages, Kind: standintest.Refuse, Status: status})
+		f.retry(func() error { _, err := f.Poll(t.Context(), topic, 0, atEnd, 1); return err })
+		require.Eventually(t, f.Up, patience, tick)
+
+		server.Inject(standintest.Fault{Code: wiretest.SendMessages, Kind: standintest.RefuseAfter, Status: status})
+		_, err := f.Send(t.Context(), topic, 1, messages("b"))
+		require.ErrorIs(t, err, backend.ErrOutcomeUnknown, status)
+		require.Zero(t, driver.Code(err))
+		require.NoError(t, driver.AsUnanswered(err).Settle(t.Context()))
+	}
+}
+
+func TestPasswordChecksOpenFewSessions(t *testing.T) {
+	f, _ := fake(t, iggytest.V010)
+	require.EqualValues(t, 1, f.checks.limiter.Limit())
+	f.checks.limiter = rate.NewLimiter(rate.Every(time.Hour), 2)
+	for range 2 {
+		require.ErrorIs(t, f.CheckPassword(t.Context(), iggytest.Username, "wrong"), driver.ErrWrongPassword, "that costs nothing")
+		require.NoError(t, f.CheckPassword(t.Context(), iggytest.Username, iggytest.Password))
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Millisecond)
+	defer cancel()
+	err := f.CheckPassword(ctx, iggytest.Username, iggytest.Password)
+	require.ErrorIs(t, err, backend.ErrUnavailable)
+	require.ErrorContains(t, err, "too many password checks")
 }
 
 func TestLostMetadataWriteIsRepeatedAndExecutedOnce(t *testing.T) {

@@ -3,10 +3,12 @@ package vsr
 import (
 	"context"
 	"errors"
+	"fmt"
 	"strings"
 	"time"
 
 	iggcon "github.com/apache/iggy/foreign/go/contracts"
+	"golang.org/x/time/rate"
 
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/pool"
@@ -38,12 +40,19 @@ func (d *Driver) CheckPassword(ctx context.Context, name, password string) error
 	if !d.Up() {
 		return driver.Unavailable(errors.New("no connection to the Iggy server"))
 	}
-	start := time.Now()
-	err := d.login(ctx, codec.Credentials{Username: name, Password: password})
-	d.metrics.Observe(pool.NameCheckPassword, time.Since(start))
-	if err == nil {
-		return nil
+	if err := d.checks.wait(ctx); err != nil {
+		return driver.Unavailable(err)
 	}
+	server := d.nodes.Nodes()[0]
+	if d.nodes.Replicated() { // any other node may not know the current password yet
+		var err error
+		if server, err = d.confirmLeader(ctx); err != nil {
+			return driver.Unavailable(err)
+		}
+	}
+	start := time.Now()
+	err := server.Login(ctx, codec.Credentials{Username: name, Password: password})
+	d.metrics.Observe(pool.NameCheckPassword, time.Since(start))
 	if refusal, ok := errors.AsType[*frame.Eviction](err); ok {
 		switch refusal.Reason {
 		case frame.InvalidCredentials, frame.InvalidToken, frame.MalformedLogin:
@@ -52,21 +61,38 @@ func (d *Driver) CheckPassword(ctx context.Context, name, password string) error
 			return driver.ErrInactive
 		}
 	}
-	return driver.Unavailable(err)
+	d.checks.spend() // only a refusal proves that there was no session
+	if err != nil {
+		return driver.Unavailable(err)
+	}
+	return nil
 }
 
-// login tries the reachable nodes, the leader first, until one decides on the credentials.
-func (d *Driver) login(ctx context.Context, credentials codec.Credentials) error {
-	err := errNoQuorum
-	for n := range d.nodes.Candidates(&d.leader) {
-		if d.nodes.Replicated() && !n.Up() {
-			continue
-		}
-		if err = n.Login(ctx, credentials); err == nil || ctx.Err() != nil || errors.As(err, new(*frame.Eviction)) {
-			break
+// Server 0.10 keeps an ended session in a table of 8,192 until every partition has synced a write
+// that retires it. With 1,000 partitions that frees about 1.3 a second. A full table refuses all
+// logins, also the gateway's own.
+const (
+	sessionRate  = 1 // a second
+	sessionBurst = 1000
+)
+
+// sessionBudget limits the sessions that password checks open. A wrong password opens none, so it
+// cannot use up the budget. The zero value has no limit.
+type sessionBudget struct{ limiter *rate.Limiter }
+
+func (b sessionBudget) wait(ctx context.Context) error {
+	for b.limiter != nil && b.limiter.Tokens() < 1 {
+		if err := sleep(ctx, maxRetry); err != nil {
+			return fmt.Errorf("too many password checks for the session table of Iggy 0.10; raise sasl.iggy.cache_time, or use SCRAM: %w", err)
 		}
 	}
-	return err
+	return nil
+}
+
+func (b sessionBudget) spend() {
+	if b.limiter != nil {
+		b.limiter.Reserve() // concurrent checks can overdraw it
+	}
 }
 
 // isNumeric reports whether server 0.8 would read a name as a user ID. Such names are

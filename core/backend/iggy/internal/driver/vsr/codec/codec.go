@@ -24,13 +24,13 @@ const (
 	V010 Dialect = 12<<10 | 2
 )
 
-// DialectOf returns the dialect of a server, given the highest version that it accepts. Since
+// DialectOf returns the dialect of a server, given the range of versions that it accepts. Since
 // protocol 0.12, layouts change with the patch level too.
-func DialectOf(server frame.Version) (_ Dialect, ok bool) {
-	if server>>10 == V09.Version()>>10 {
-		return V09, true
+func DialectOf(oldest, newest frame.Version) (_ Dialect, ok bool) {
+	if newest>>10 == V09.Version()>>10 {
+		return V09, oldest <= V09.Version()
 	}
-	return V010, server == V010.Version()
+	return V010, oldest <= V010.Version() && V010.Version() <= newest
 }
 
 // Version returns the number that a login states.

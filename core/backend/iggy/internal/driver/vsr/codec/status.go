@@ -25,6 +25,8 @@ const (
 	TooManyWaits ierror.Code = 90
 	// HistoryChanged means that a partition was recreated while its segments were being deleted.
 	HistoryChanged ierror.Code = 3014
+	// ShardSilent means that the shard of a partition did not respond. The request may have had an effect.
+	ShardSilent ierror.Code = 11001
 )
 
 // Transient reports whether a code is no result: the same request may get another one later.
@@ -42,6 +44,7 @@ var newCodes = map[ierror.Code]string{
 	NotPrimary:       "node is not the primary",
 	TooManyWaits:     "too many waiting polls",
 	HistoryChanged:   "partition was recreated",
+	ShardSilent:      "a shard of the server did not respond",
 	2021:             "too many topics",
 	2022:             "the server's limit of partitions is reached; raise metadata.partitions_max",
 	2023:             "the topic's number of partitions is fixed",

@@ -5,17 +5,14 @@ import (
 	"errors"
 	"time"
 
-	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/pool"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/vsr/codec"
 )
 
 // With server 0.10, the session of a lost write can be continued through any node.
 
-var errNotFinal = errors.New("the Iggy server does not prove that its result is final")
-
 // Repeat sends a lost metadata write again. If the server gives its final result, Repeat logs out
-// and returns that. work is as in Request. The error may be ErrSessionEnded.
+// and returns that. work is as in Request. The error may be ErrSessionEnded or ErrPending.
 func (p *Pool) Repeat(ctx context.Context, lost *pool.LostError, work time.Duration) (final Response, err error) {
 	err = p.resume(ctx, lost, work, func(_ *session, c *pool.Conn) error {
 		response, err := c.Repeat(lost)
@@ -23,11 +20,7 @@ func (p *Pool) Repeat(ctx context.Context, lost *pool.LostError, work time.Durat
 			return err
 		}
 		final = Response(response)
-		_, err = final.Result()
-		if proven, _ := final.Commit(); !proven || codec.Transient(driver.Code(err)) {
-			return errNotFinal
-		}
-		return nil
+		return final.finality()
 	})
 	return final, err
 }

@@ -63,11 +63,16 @@ type Request struct {
 	Work   time.Duration
 }
 
+// Repeatable reports whether the driver relies on server 0.10 to execute a repeated request only
+// once. If a deletion of segments were executed twice, it would delete live messages.
+func (r Request) Repeatable() bool { return r.ChangesMetadata() && r.Name != NameDeleteSegments }
+
 // Do is pool.Pool.Do.
 func (p *Pool) Do(ctx context.Context, r Request) (Response, error) {
 	response, err := p.Pool.Do(ctx, pool.Request{
 		Frame: sealed(p.dialect.Stamp(r.Request)), Write: r.Command.Operation != frame.Read, Name: r.Name, Lane: r.Lane, Buffer: r.Buffer,
-		Payload: r.Payload, Work: r.Work, Async: true, // the server creates and deletes partitions after it has responded
+		Repeatable: p.dialect == codec.V010 && r.Repeatable(),
+		Payload:    r.Payload, Work: r.Work, Async: true, // the server creates and deletes partitions after it has responded
 	})
 	return Response(response), err
 }
@@ -109,6 +114,24 @@ func (r Response) Result() ([]byte, error) {
 	return payload, codec.StatusError(status)
 }
 
+// finality returns nil if a response of server 0.10 is the final result of a metadata write.
+func (r Response) finality() error {
+	_, err := r.Result()
+	switch proven, _ := r.Commit(); {
+	case driver.Code(err) == codec.NotCommitted:
+		return ErrPending
+	case !proven || codec.Transient(driver.Code(err)):
+		return errNotFinal
+	}
+	return nil
+}
+
+// ErrPending means that the server has accepted a metadata write, and may still complete it. That
+// is the first response to every deletion, which waits for the affected partitions.
+var ErrPending = errors.New("the Iggy server has not completed the request yet")
+
+var errNotFinal = errors.New("the Iggy server does not prove that its result is final")
+
 var errDropped = errors.New("the Iggy server has dropped the session")
 
 // protocol implements pool.Protocol.
@@ -134,16 +157,30 @@ func (protocol) ParseHeader(header []byte) (pool.Header, error) {
 func (protocol) Unsolicited([]byte) error { return nil }
 
 func (p protocol) Judge(r *pool.Request, response pool.Response) (pool.Verdict, error) {
-	switch {
-	case ierror.Code(response.Status) != ierror.UnauthenticatedCode:
-		return pool.Answered, nil
-	case p.dialect == codec.V010 && r.Write: // the session may have ended after the write was admitted
-		return pool.Undecided, errDropped
+	if code := ierror.Code(response.Status); code == ierror.UnauthenticatedCode || code == ierror.StaleClientCode {
+		if r.Write && (p.dialect == codec.V010 || code == ierror.StaleClientCode) { // the write may have been admitted first
+			return pool.Undecided, errDropped
+		}
+		return pool.Dropped, errDropped
 	}
-	return pool.Dropped, errDropped
+	if r.Repeatable {
+		switch err := Response(response).finality(); {
+		case errors.Is(err, ErrPending):
+			return pool.Pending, err
+		case err != nil && response.Repeated: // the refusal of a repetition does not undo the first request
+			return pool.Undecided, err
+		}
+	}
+	return pool.Answered, nil
 }
 
-func (protocol) Ping() []byte { return sealed(codec.Ping()) }
+// Ping needs the session with server 0.10, which still answers a plain ping after that has expired.
+func (p protocol) Ping() []byte {
+	if p.dialect == codec.V010 {
+		return sealed(codec.GetMe())
+	}
+	return sealed(codec.Ping())
+}
 
 func (p protocol) NewSession() pool.Session {
 	return &pooledSession{p.newSession(p.Credentials()), p}

@@ -70,7 +70,8 @@ func (s *session) register(roundTrip roundTripper) error {
 	if err != nil {
 		return driver.BadReply(err)
 	}
-	if s.dialect == codec.V010 && registered.Protocol != s.dialect.Version() {
+	// The server states its newest version. If that is later than ours, it has checked its range.
+	if s.dialect == codec.V010 && registered.Protocol < s.dialect.Version() {
 		return &frame.Eviction{Reason: frame.IncompatibleProtocol, Min: registered.Protocol, Max: registered.Protocol}
 	}
 	// With numbers from a random point between 2^61 and 2^62, a response that reaches the
@@ -186,16 +187,30 @@ func (p protocol) explain(err error) error {
 		if p.cfg.Token != "" {
 			key = "iggy.token"
 		}
-		return &driver.ConfigError{Key: key, Cause: fmt.Errorf("the Iggy server at %s refuses the login: %w", p.cfg.Address, eviction)}
+		return &driver.ConfigError{Key: key, Cause: &Refusal{At: time.Now(), address: p.cfg.Address, reason: eviction}}
 	}
 	return err
+}
+
+// Refusal means that a server has refused the gateway's credentials. A node of a cluster checks them
+// against the metadata that it has applied, so they may be valid all the same.
+type Refusal struct {
+	At      time.Time
+	address string
+	reason  *frame.Eviction
+}
+
+func (r *Refusal) Error() string {
+	return fmt.Sprintf("the Iggy server at %s refuses the login: %v", r.address, r.reason)
 }
 
 // ProtocolOf identifies a server by its refusal of a protocol version. The error is a
 // *driver.UnsupportedError.
 func ProtocolOf(address string, refusal *frame.Eviction) (driver.Protocol, error) {
-	switch dialect, ok := codec.DialectOf(refusal.Max); {
-	case !ok || refusal.Min > dialect.Version():
+	switch dialect, ok := codec.DialectOf(refusal.Min, refusal.Max); {
+	case !ok && refusal.Min != refusal.Max:
+		return "", &driver.UnsupportedError{Address: address, Found: fmt.Sprintf("protocols %s to %s", refusal.Min, refusal.Max)}
+	case !ok:
 		return "", &driver.UnsupportedError{Address: address, Found: "protocol " + refusal.Max.String()}
 	case dialect == codec.V010:
 		return driver.Protocol010, nil
