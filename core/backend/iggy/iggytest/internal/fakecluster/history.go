@@ -1,8 +1,12 @@
 package fakecluster
 
 import (
+	"bytes"
 	"slices"
 	"time"
+
+	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/internal/vsrtest"
+	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/wiretest"
 )
 
 // partition identifies a partition by the names in requests.
@@ -53,10 +57,12 @@ type history struct {
 	topics map[partition]int
 	// lists holds each stream's responses to GetTopics, by revision.
 	lists map[string]map[int][]byte
+	// secrets holds the revision that created each token or password.
+	secrets map[string]int
 }
 
 func newHistory() history {
-	return history{ends: map[partition]versions[uint64]{}, topics: map[partition]int{}, lists: map[string]map[int][]byte{}}
+	return history{ends: map[partition]versions[uint64]{}, topics: map[partition]int{}, lists: map[string]map[int][]byte{}, secrets: map[string]int{}}
 }
 
 // hasTopic reports whether a node has applied the creation of a partition's topic.
@@ -64,6 +70,28 @@ func (h *history) hasTopic(n *Node, p partition) bool {
 	revision, _ := h.revisions.seenBy(n)
 	return h.topics[partition{stream: p.stream, topic: p.topic}] <= revision ||
 		slices.ContainsFunc(h.ends[p], func(v version[uint64]) bool { return v.by == n })
+}
+
+// addSecret records the token or the password that a successful write has created, if any.
+func (h *history) addSecret(r vsrtest.Request, reply []byte) {
+	switch r.Code {
+	case wiretest.CreateToken:
+		h.secrets[string(reply)] = h.revisions.latest()
+	case wiretest.CreateUser:
+		password := r.Body[1+int(r.Body[0]):]
+		h.secrets[string(password[:1+int(password[0])])] = h.revisions.latest()
+	}
+}
+
+// hasSecret reports whether a node has applied the secret in a login. Only Lag hides one.
+func (h *history) hasSecret(n *Node, login []byte) bool {
+	seen, _ := h.revisions.seenBy(n)
+	for secret, revision := range h.secrets {
+		if revision > seen && !n.laggingSince.IsZero() && bytes.Contains(login, []byte(secret)) {
+			return false
+		}
+	}
+	return true
 }
 
 // topicList returns the response to GetTopics at a node, given the current one.

@@ -74,6 +74,9 @@ func (s *session) handle(r vsrtest.Request) *vsrtest.Reply {
 		if !n.connected() || !c.hasQuorum() || !c.leader.connected() {
 			return &vsrtest.Reply{Status: notAccepted}
 		}
+		if !c.history.hasSecret(n, r.Body) {
+			return &vsrtest.Reply{Evicted: vsrtest.InvalidCredentials}
+		}
 		return s.forward(r)
 	case r.Code == wiretest.SendMessages, r.Code == vsrtest.StoreConsumerOffset, r.Code == vsrtest.DeleteConsumerOffset:
 		return s.writePartition(r)
@@ -125,6 +128,9 @@ func (s *session) writeMetadata(r vsrtest.Request) *vsrtest.Reply {
 	reply := s.forward(r)
 	if r.Code == wiretest.CreateTopic && reply != nil && reply.Status == 0 {
 		h.created(createdTopic(r.Body))
+	}
+	if reply != nil && reply.Status == 0 && reply.Evicted == 0 {
+		h.addSecret(r, reply.Body)
 	}
 	return reply
 }

@@ -34,6 +34,9 @@ type Node struct {
 	dialect       codec.Dialect
 	// report is the node's latest response to the monitor.
 	report atomic.Pointer[report]
+	// firstRefusal is the first one that Start has seen.
+	firstRefusal atomic.Pointer[node.Refusal]
+	warning      sync.Once
 }
 
 // LastSeen returns when the node last responded to the monitor, or when the monitor started.
@@ -86,7 +89,7 @@ func (c *Cluster) Start(ctx context.Context) error {
 	for _, seed := range seeds {
 		seed.Start()
 	}
-	members, err := transport.First(ctx, seeds, discover)
+	members, err := transport.First(ctx, seeds, c.discover)
 	switch {
 	case err != nil && len(seeds) > 1 && !transport.IsFinal(err):
 		return fmt.Errorf("%w; a cluster accepts logins only while a quorum of its nodes runs", err)
@@ -104,9 +107,9 @@ func (c *Cluster) Start(ctx context.Context) error {
 }
 
 // discover waits for a seed, and returns the members that it lists.
-func discover(ctx context.Context, seed *Node) ([]codec.Member, error) {
+func (c *Cluster) discover(ctx context.Context, seed *Node) ([]codec.Member, error) {
 	for {
-		if err := seed.WaitUp(ctx); err != nil {
+		if err := c.awaitSeed(ctx, seed); err != nil {
 			return nil, err
 		}
 		members, err := seed.members(ctx)
@@ -176,7 +179,9 @@ func (c *Cluster) awaitNodes(ctx context.Context) error {
 				continue
 			}
 			failure := n.Failure()
-			if transport.IsFinal(failure) {
+			if n.refusal() != nil { // a seed has accepted the same credentials
+				c.reportRefusal(n)
+			} else if transport.IsFinal(failure) {
 				return failure
 			}
 			settled, missing = settled && failure != nil, append(missing, n.address)
