@@ -4,10 +4,13 @@ import (
 	"crypto/x509"
 	"os"
 	"path/filepath"
+	"slices"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
+	"software.sslmate.com/src/go-pkcs12"
 
 	"github.com/iggykafka/gateway/app/internal/keystore"
 )
@@ -50,6 +53,33 @@ func TestTrusted(t *testing.T) {
 		require.NoError(t, err, test)
 	}
 	require.False(t, keystore.Is(read(t, "ca.pem")))
+}
+
+// The names are those that the TrustManagerFactory of Java 17 accepts as issuers.
+func TestKeystoreAsTruststoreTrustsWhatJavaDoes(t *testing.T) {
+	t.Parallel()
+	_, alice, others, err := pkcs12.DecodeChain(read(t, "openssl-key.p12"), "secret")
+	require.NoError(t, err)
+	for file, names := range map[string][]string{
+		"openssl-key.p12":        {"alice"},
+		"openssl-legacy-key.p12": {"alice"},
+		"key-and-other.p12":      {"alice", "other"},
+		"leaf-and-ca.p12":        {"alice", "ca"},
+		"both.p12":               {"alice", "ca"},
+		"key.jks":                {"alice"},
+		"two-keys.jks":           {"alice"},
+	} {
+		want := x509.NewCertPool()
+		for _, c := range append(others, alice) {
+			if slices.Contains(names, c.Subject.CommonName) {
+				want.AddCert(c)
+			}
+		}
+		pool, err := keystore.Trusted(read(t, file), "secret")
+		if assert.NoError(t, err, file) {
+			assert.True(t, want.Equal(pool), file)
+		}
+	}
 }
 
 func TestKeyPair(t *testing.T) {

@@ -5,23 +5,56 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"software.sslmate.com/src/go-pkcs12"
 )
 
+// trustedAttribute is the object identifier with which Java marks a trusted certificate.
+const trustedAttribute = "2.16.840.1.113894.746875.1.1"
+
 // trustedPKCS12 also accepts a store with a private key, since one file often serves as both
-// keystore and truststore. The library does not tell its entries apart, so all are trusted.
+// keystore and truststore. Java trusts that key's certificate, but not its issuers.
 func trustedPKCS12(content []byte, password string) ([]*x509.Certificate, error) {
 	certificates, err := pkcs12.DecodeTrustStore(content, password)
 	if err == nil {
 		return certificates, nil
 	}
-	_, certificates, err = keyPKCS12(content, password)
+	key, certificates, err := keyPKCS12(content, password)
 	if errors.Is(err, errNoKey) { // Java finds no certificate in such a store either
 		return nil, errors.New("has certificates that are not marked as trusted; use them as PEM, or add them with keytool -importcert")
+	} else if err != nil {
+		return nil, err
 	}
-	return certificates, err
+	pair, err := chain(key, slices.Clone(certificates))
+	if err != nil {
+		return nil, err
+	}
+	trusted := []*x509.Certificate{pair.Leaf}
+	//lint:ignore SA1019 Only this function's error reveals that a store has a marked certificate.
+	if _, err := pkcs12.ToPEM(content, password); err != nil && strings.HasSuffix(err.Error(), trustedAttribute) {
+		trusted = append(trusted, marked(certificates, pair.Leaf)...)
+	}
+	return trusted, nil
+}
+
+// marked returns the certificates that must be the marked ones, in a store that has some. The
+// library does not say which they are. Java writes entry after entry, the key's with its whole chain,
+// so they are those outside the chain. One that may be either is left out.
+func marked(certificates []*x509.Certificate, leaf *x509.Certificate) (found []*x509.Certificate) {
+	var issued *x509.Certificate // the end of the chain, while it may continue
+	for _, c := range certificates {
+		if c.Equal(leaf) || issued != nil && !c.Equal(issued) && issued.Issuer.String() == c.Subject.String() {
+			issued = c
+		} else {
+			issued, found = nil, append(found, c)
+		}
+	}
+	if len(found) == 0 && !slices.ContainsFunc(certificates[1:], leaf.Equal) { // the chain ends before the last
+		return certificates[len(certificates)-1:]
+	}
+	return found
 }
 
 func keyPKCS12(content []byte, password string) (crypto.PrivateKey, []*x509.Certificate, error) {
@@ -31,7 +64,7 @@ func keyPKCS12(content []byte, password string) (crypto.PrivateKey, []*x509.Cert
 	}
 	switch {
 	case err == nil:
-		return key, append(others, first), nil
+		return key, slices.Insert(others, 0, first), nil
 	case errors.Is(err, pkcs12.ErrIncorrectPassword):
 		return nil, nil, ErrPassword
 	case strings.HasSuffix(err.Error(), "private key missing"):

@@ -36,3 +36,8 @@ cp key.jks two-keys.jks
 convert -destkeystore two-keys.jks -deststoretype JKS -destalias second
 cp both.p12 two-keys.p12
 convert -destkeystore two-keys.p12 -deststoretype PKCS12 -destalias second
+
+cp openssl-legacy-key.p12 key-and-other.p12
+keytool -importcert -noprompt -alias other -file "$work/other.pem" -keystore key-and-other.p12 -storepass secret
+export_p12 -name alice -in "$work/alice.pem" -inkey "$work/alice.key" -out leaf-and-ca.p12
+trust leaf-and-ca.p12 PKCS12
