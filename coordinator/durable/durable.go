@@ -38,6 +38,7 @@ type Coordinator struct {
 	ledger coordinator.Ledger
 	log    *zap.Logger
 	clock  host.Clock
+	shares atomic.Pointer[coordinator.SharePartitions] // nil if share groups are off
 	// shutDown asks the program to end. It covers a failure that comes after Start
 	// has returned.
 	shutDown func()

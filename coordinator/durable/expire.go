@@ -28,8 +28,9 @@ func (c *Coordinator) check() {
 // checkAll looks at every group once. No lock is held while the ledger works. It
 // gives up at the first failure: the next look will do.
 func (c *Coordinator) checkAll() {
+	hasShareOffsets := c.shareOffsets()
 	for _, id := range c.host.IDs() {
-		if err := c.checkGroup(id); err != nil {
+		if err := c.checkGroup(id, hasShareOffsets); err != nil {
 			if c.ctx.Err() == nil {
 				c.log.Warn("cannot check committed offsets for expiry; will retry in "+c.cfg.OffsetsCheckInterval.String(),
 					zap.String("group", id), zap.Error(err))
@@ -40,12 +41,13 @@ func (c *Coordinator) checkAll() {
 }
 
 // checkGroup removes the offsets of a group that are due, and the group itself if
-// it has neither members nor offsets.
-func (c *Coordinator) checkGroup(id string) error {
+// it has neither members nor offsets. Share offsets never expire. They keep an empty group only
+// for the retention time, and then stay without it.
+func (c *Coordinator) checkGroup(id string, hasShareOffsets func(id string) bool) error {
 	now := c.clock.Now()
 	var due due
 	c.host.InspectGroup(id, func(g host.Summary) { due = c.due(g, now) })
-	if !due.look {
+	if !due.look || due.share && now.Sub(due.since) < c.cfg.OffsetsRetention && hasShareOffsets(id) {
 		return nil
 	}
 	left, err := c.ledger.ExpireOffsets(c.ctx, id, due.before, due.keep)
@@ -67,6 +69,7 @@ type due struct {
 	before time.Time               // those committed earlier go
 	keep   func(topic string) bool // but for those of these topics
 	idle   bool                    // the group goes with the last of them
+	share  bool                    // it is an empty share group
 	since  time.Time               // it became empty
 }
 
@@ -87,13 +90,13 @@ type due struct {
 func (c *Coordinator) due(g host.Summary, now time.Time) due {
 	l := g.List()
 	switch {
-	case l.Type == coordinator.TypeShare: // it stays until it is deleted
 	case l.State == coordinator.Empty && g.Idle():
-		d := due{look: true, idle: true, since: g.EmptySince(), before: now.Add(-c.cfg.OffsetsRetention)}
+		d := due{look: true, idle: true, share: l.Type == coordinator.TypeShare, since: g.EmptySince(), before: now.Add(-c.cfg.OffsetsRetention)}
 		if l.ProtocolType != "" && d.since.After(d.before) {
 			d.before = time.Unix(0, 0) // only to learn whether there are any
 		}
 		return d
+	case l.Type == coordinator.TypeShare: // its members commit nothing
 	case l.GroupType() != coordinator.TypeClassic:
 		topics := g.SubscribedTopics()
 		return due{look: true, before: now.Add(-c.cfg.OffsetsRetention), keep: func(topic string) bool {

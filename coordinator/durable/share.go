@@ -2,11 +2,32 @@ package durable
 
 import (
 	"context"
+	"slices"
+	"sync"
 
 	"github.com/iggykafka/gateway/coordinator"
 )
 
 var _ coordinator.ShareGroups = (*Coordinator)(nil)
+
+// UseSharePartitions tells the coordinator where share offsets are, so that it can delete an empty
+// share group without any before the retention time has passed.
+func (c *Coordinator) UseSharePartitions(p coordinator.SharePartitions) { c.shares.Store(&p) }
+
+// shareOffsets returns a function that reports whether a group may have share offsets. It reads
+// them at most once.
+func (c *Coordinator) shareOffsets() func(group string) bool {
+	shares := c.shares.Load()
+	if shares == nil {
+		return func(string) bool { return true }
+	}
+	read := sync.OnceValues(func() ([]string, error) { return (*shares).Groups(c.ctx) })
+	return func(group string) bool {
+		groups, err := read()
+		_, found := slices.BinarySearch(groups, group)
+		return found || err != nil
+	}
+}
 
 // ShareHeartbeat implements [coordinator.ShareGroups].
 func (c *Coordinator) ShareHeartbeat(ctx context.Context, r coordinator.ShareHeartbeatRequest) coordinator.ShareHeartbeatResult {

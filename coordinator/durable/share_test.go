@@ -1,6 +1,7 @@
 package durable_test
 
 import (
+	"context"
 	"errors"
 	"os"
 	"testing"
@@ -63,7 +64,7 @@ func TestUnknownGroupTypeIsNewer(t *testing.T) {
 	require.NoError(t, c.Stop(t.Context()))
 }
 
-func TestShareGroupStaysUntilItIsDeleted(t *testing.T) {
+func TestEmptyShareGroupKeepsItsNameUntilItIsDeleted(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		ledger := &slowLedger{}
@@ -74,7 +75,7 @@ func TestShareGroupStaysUntilItIsDeleted(t *testing.T) {
 		require.EqualValues(t, 1, ledger.saves.Load(), "an ordinary heartbeat saves nothing")
 		require.Equal(t, coordinator.NonEmptyGroup, c.Remove(t.Context(), "g"))
 
-		time.Sleep(30 * 24 * time.Hour)
+		time.Sleep(quick().OffsetsRetention - time.Minute)
 		want := []coordinator.Listing{{Group: "g", ProtocolType: "share", State: coordinator.Empty, Type: "share"}}
 		require.Equal(t, want, c.List(t.Context(), coordinator.Filter{Types: []string{"Share"}}))
 		require.Equal(t, coordinator.GroupIDNotFound, c.ConsumerHeartbeat(t.Context(), consumerRequest("b", 0, 1)).Code)
@@ -86,6 +87,59 @@ func TestShareGroupStaysUntilItIsDeleted(t *testing.T) {
 		require.Equal(t, coordinator.GroupIDNotFound, c.ShareHeartbeat(t.Context(), shareRequest("a", joined.Epoch)).Code)
 		require.Zero(t, c.ConsumerHeartbeat(t.Context(), consumerRequest("b", 0, 1)).Code)
 	})
+}
+
+// storedShares lists the groups that have share offsets.
+type storedShares struct {
+	coordinator.SharePartitions
+	groups []string
+	err    error
+}
+
+func (s storedShares) Groups(context.Context) ([]string, error) { return s.groups, s.err }
+
+func TestEmptyGroupsMakeRoom(t *testing.T) {
+	t.Parallel()
+	for name, test := range map[string]struct {
+		shares   coordinator.SharePartitions
+		streams  bool
+		retained bool
+	}{
+		"streams group":           {streams: true},
+		"share group":             {shares: storedShares{groups: []string{"other"}}},
+		"with offsets":            {shares: storedShares{groups: []string{"g"}}, retained: true},
+		"with unreadable offsets": {shares: storedShares{err: errors.New("unavailable")}, retained: true},
+		"share groups are off":    {retained: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				cfg, ledger := quick(), &coordinatortest.Ledger{}
+				cfg.MaxGroups = 1
+				c := durable.New(cfg, ledger, zap.NewNop())
+				if test.shares != nil {
+					c.UseSharePartitions(test.shares)
+				}
+				require.NoError(t, c.Start(t.Context()))
+				defer func() { require.NoError(t, c.Stop(t.Context())) }()
+				if test.streams {
+					require.Zero(t, c.StreamsHeartbeat(t.Context(), streamsRequest("a", 0)).Code)
+				} else {
+					require.Zero(t, c.ShareHeartbeat(t.Context(), shareRequest("a", 0)).Code)
+				}
+				next := consumerRequest("b", 0, 1)
+				next.Group = "next"
+				require.Equal(t, coordinator.CoordinatorNotAvailable, c.ConsumerHeartbeat(t.Context(), next).Code)
+
+				if test.retained {
+					time.Sleep(cfg.OffsetsRetention + time.Second)
+					require.NotNil(t, ledger.State("g"), "the time counts from the end of the last session")
+				}
+				time.Sleep(cfg.OffsetsCheckInterval + time.Second)
+				require.Nil(t, ledger.State("g"))
+				require.Zero(t, c.ConsumerHeartbeat(t.Context(), next).Code)
+			})
+		})
+	}
 }
 
 func TestAlteringShareOffsetsCreatesTheGroup(t *testing.T) {

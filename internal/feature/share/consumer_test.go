@@ -12,9 +12,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+	"go.uber.org/fx"
 
 	"github.com/iggykafka/gateway/app"
 	"github.com/iggykafka/gateway/app/gatewaytest"
+	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
 )
 
@@ -127,6 +129,54 @@ func TestAcceptedRecordsStayAcceptedAfterRestart(t *testing.T) {
 		t.Run("after", func(t *testing.T) {
 			require.Equal(t, []int64{1, 3}, startQueue(t, storage).consumer("g").drain())
 		})
+	})
+}
+
+func TestOffsetsOutliveTheirExpiredGroup(t *testing.T) {
+	t.Parallel()
+	eachBackend(t, func(t *testing.T, storage gatewaytest.Option) {
+		var groups coordinator.Coordinator
+		q := startQueue(t, storage, fx.Populate(&groups), gatewaytest.Config(func(c *app.Config) {
+			c.Groups.Coordinator, c.Groups.OffsetsRetention, c.Groups.OffsetsCheckInterval = "durable", time.Millisecond, pause
+		}))
+		expire := func() {
+			q.await("the expiry", func() bool { return len(groups.List(t.Context(), coordinator.Filter{})) == 0 })
+			listed, err := q.admin.ListGroups(t.Context())
+			require.NoError(t, err)
+			require.Equal(t, "Empty", listed["g"].State)
+		}
+		q.createTopic()
+		q.produce(keyed("a")...)
+		first := q.join("g")
+		require.Equal(t, []int64{0}, first.drain())
+		first.client.Close()
+		q.produce(keyed("b")...)
+		expire()
+		second := q.consumer("g")
+		require.Equal(t, []int64{1}, second.drain())
+		second.client.Close()
+		expire()
+
+		remove := kmsg.DeleteShareGroupOffsetsRequest{GroupID: "g", Topics: []kmsg.DeleteShareGroupOffsetsRequestTopic{{Topic: "jobs"}}}
+		removed, err := remove.RequestWith(t.Context(), q.client)
+		require.NoError(t, err)
+		require.Zero(t, removed.ErrorCode)
+		require.Zero(t, removed.Topics[0].ErrorCode)
+	})
+}
+
+func TestEmptyGroupWithoutOffsetsExpiresAtOnce(t *testing.T) {
+	t.Parallel()
+	q := startQueue(t, gatewaytest.Config(func(c *app.Config) { c.Groups.Coordinator, c.Groups.OffsetsCheckInterval = "durable", pause }))
+	q.createTopic()
+	q.join("kept").client.Close()
+	created, err := (&kmsg.AlterShareGroupOffsetsRequest{GroupID: "unused"}).RequestWith(t.Context(), q.client)
+	require.NoError(t, err)
+	require.Zero(t, created.ErrorCode)
+	q.await("the expiry", func() bool {
+		listed, err := q.admin.ListGroups(t.Context())
+		require.NoError(t, err)
+		return slices.Equal([]string{"kept"}, listed.Groups())
 	})
 }
 

@@ -21,6 +21,11 @@ var Module = fx.Module("share", fx.Provide(provide))
 // BuiltinFetch is supplied by the module of the gateway's own Fetch handler.
 type BuiltinFetch struct{ Present bool }
 
+// sharePartitionsUser is a coordinator that expires empty groups.
+type sharePartitionsUser interface {
+	UseSharePartitions(coordinator.SharePartitions)
+}
+
 type params struct {
 	fx.In
 	Lifecycle   fx.Lifecycle
@@ -57,6 +62,10 @@ func provide(p params) (*Service, coordinator.SharePartitions) {
 		}
 	}
 	s := New(deps)
+	// The service depends on the coordinator, so fx cannot inject it there.
+	if c, ok := coordinator.As[sharePartitionsUser](p.Coordinator); ok {
+		c.UseSharePartitions(s)
+	}
 	p.Lifecycle.Append(fx.StartStopHook(s.Start, s.Stop))
 	return s, s
 }

@@ -2,6 +2,7 @@ package shareapi
 
 import (
 	"context"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -35,6 +36,13 @@ func (o Offsets) Admit(ctx context.Context, call handler.Call, op kmsg.ACLOperat
 		return kerr.GroupAuthorizationFailed
 	case group == "" || len(group) > maxGroupID:
 		return kerr.InvalidGroupID
+	}
+	if !create { // a group that has expired exists as long as it has offsets
+		stored, err := o.Service.Groups(ctx)
+		if err != nil {
+			return err
+		}
+		_, create = slices.BinarySearch(stored, group)
 	}
 	switch code, message := o.Groups.CheckShareGroupEmpty(ctx, group, create); {
 	case code == coordinator.None:
