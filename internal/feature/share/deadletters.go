@@ -3,8 +3,6 @@ package share
 import (
 	"context"
 	"errors"
-	"maps"
-	"slices"
 	"sync"
 	"time"
 
@@ -14,12 +12,17 @@ import (
 	"github.com/iggykafka/gateway/internal/feature/share/window"
 )
 
-// originalTimeout is how long a dead letter waits for a record that cannot be read.
-const originalTimeout = 30 * time.Second
+const (
+	// originalTimeout is how long a dead letter waits for a record that cannot be read.
+	originalTimeout = 30 * time.Second
+	// maxLetterWrites limits the concurrent writes of dead letters, for the sake of memory. One that
+	// takes longer than slowLetterWrite no longer counts, so that it cannot hold up the others.
+	maxLetterWrites, slowLetterWrite = 16, 250 * time.Millisecond
+)
 
 // deadLetters moves the records that have failed to their groups' dead-letter topics (KIP-1191).
 // A record is done only after its dead letter is stored, so a crash or a change of leader may
-// repeat one but loses none.
+// repeat one but loses none. Each share partition that has dead letters has its own goroutine.
 type deadLetters struct {
 	writer      letterWriter
 	config      func(group string) Config
@@ -29,10 +32,13 @@ type deadLetters struct {
 	refusals    rate.Sometimes
 	failures    rate.Sometimes
 	readTimeout time.Duration
+	permits     chan struct{}
 	wake        chan struct{}
 
-	mu      sync.Mutex
-	pending map[*partition]struct{}
+	mu sync.Mutex
+	// active has the partitions that are queued or have a goroutine.
+	active map[*partition]bool
+	queued []*partition
 }
 
 func newDeadLetters(d Deps, saver *saver, leadership *leadership) *deadLetters {
@@ -40,7 +46,7 @@ func newDeadLetters(d Deps, saver *saver, leadership *leadership) *deadLetters {
 		writer: letterWriter{d.Store, d.Filters, d.Log}, config: d.Config, saver: saver, leadership: leadership, log: d.Log,
 		readTimeout: originalTimeout,
 		refusals:    rate.Sometimes{Interval: time.Minute}, failures: rate.Sometimes{Interval: time.Minute},
-		wake: make(chan struct{}, 1), pending: map[*partition]struct{}{},
+		permits: make(chan struct{}, maxLetterWrites), wake: make(chan struct{}, 1), active: map[*partition]bool{},
 	}
 }
 
@@ -58,33 +64,47 @@ func (d *deadLetters) notice(p *partition) {
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.pending[p] = struct{}{}
-	signal(d.wake)
+	if !d.active[p] {
+		d.active[p], d.queued = true, append(d.queued, p)
+		signal(d.wake)
+	}
 }
 
 func (d *deadLetters) run(ctx context.Context) {
-	for ctx.Err() == nil {
+	var workers sync.WaitGroup
+	defer workers.Wait()
+	for {
 		select {
 		case <-d.wake:
 		case <-ctx.Done():
+			return
 		}
 		d.mu.Lock()
-		partitions := slices.Collect(maps.Keys(d.pending))
-		clear(d.pending)
-		d.mu.Unlock()
-
-		progressed := len(partitions) == 0
-		for _, p := range partitions {
-			progressed = d.move(ctx, p) || progressed
-			d.notice(p)
+		for _, p := range d.queued {
+			workers.Go(func() { d.work(ctx, p) })
 		}
-		if !progressed {
-			select {
-			case <-time.After(retryPause):
-			case <-ctx.Done():
-			}
+		d.queued = nil
+		d.mu.Unlock()
+	}
+}
+
+// work makes one attempt for a partition, and queues it again if it has more dead letters.
+func (d *deadLetters) work(ctx context.Context, p *partition) {
+	d.permits <- struct{}{}
+	release := sync.OnceFunc(func() { <-d.permits })
+	slow := time.AfterFunc(slowLetterWrite, release)
+	progressed := ctx.Err() == nil && d.move(ctx, p)
+	slow.Stop()
+	if release(); !progressed {
+		select {
+		case <-time.After(retryPause):
+		case <-ctx.Done():
 		}
 	}
+	d.mu.Lock()
+	delete(d.active, p)
+	d.mu.Unlock()
+	d.notice(p)
 }
 
 // move writes some of a partition's dead letters, and reports whether it finished any.

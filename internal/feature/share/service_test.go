@@ -322,6 +322,50 @@ func TestUnreadableOriginalDoesNotStallDeadLetters(t *testing.T) {
 	require.EqualValues(t, 2, reads.Load(), "the first failure is retried")
 }
 
+// stuckStore never completes an append to one topic.
+type stuckStore struct {
+	Store
+	topic   uuid.UUID
+	waiting atomic.Int32
+}
+
+func (s *stuckStore) Append(ctx context.Context, batches []backend.Append) []backend.Appended {
+	if batches[0].Partition.Topic != s.topic {
+		return s.Store.Append(ctx, batches)
+	}
+	s.waiting.Add(1)
+	<-ctx.Done()
+	return []backend.Appended{{Err: ctx.Err()}}
+}
+
+func TestStuckDeadLetterPartitionDelaysNoOther(t *testing.T) {
+	f := newFixture(t, nil)
+	enabled := map[string]string{deadLetterEnable: "true"}
+	store, healthy := &stuckStore{Store: f.store, topic: f.createTopic("dlq.stuck", enabled).Topic}, f.createTopic("dlq.healthy", enabled)
+	f.deps.Store, f.deps.Config = store, func(group string) Config {
+		return ConfigOf(groupconfig.Values{"share.auto.offset.reset": "earliest", "errors.deadletterqueue.topic.name": "dlq." + strings.TrimRight(group, "0123456789")})
+	}
+	f.restart()
+	f.produce("a")
+	reject := func(group string) {
+		m := Member{group, "m"}
+		_, err := f.Fetch(t.Context(), handler.Call{}, FetchRequest{Member: m, Partitions: []backend.Partition{f.jobs}, MaxBytes: 1 << 20, MaxRecords: 1})
+		require.NoError(t, err)
+		_, err = f.Acknowledge(m, f.jobs, []window.Ack{{Type: window.Reject}})
+		require.NoError(t, err)
+	}
+	for i := range 20 { // more than write at a time
+		reject(fmt.Sprint("stuck", i))
+	}
+	require.Eventually(t, func() bool { return store.waiting.Load() > 0 }, time.Minute, time.Millisecond)
+	reject("healthy")
+	require.Eventually(t, func() bool {
+		bounds, _ := f.store.Bounds(t.Context(), healthy)
+		return bounds.End == 1
+	}, time.Minute, time.Millisecond)
+	require.Zero(t, f.Positions(t.Context(), "stuck0", f.jobs)[0].Start, "a record is not done before its dead letter")
+}
+
 // The fixture is the name and the value of an entry in format 1. It must never change.
 func TestStoredFormat(t *testing.T) {
 	text, err := os.ReadFile("testdata/v1.txt")
