@@ -21,21 +21,15 @@ import (
 // A gap marker takes the consumer past rejected records at the end of a batch. In versions that
 // cannot have one, the batch keeps its offsets, as after compaction. Batches that no longer fit
 // the response are cut from the end of their partition, and the consumer fetches them again.
-func (f *filter) fetch(
-	ctx context.Context, call handler.Call, req *kmsg.FetchRequest, next Next[*kmsg.FetchResponse],
-) (*kmsg.FetchResponse, error) {
-	resp, err := next(ctx)
-	if err != nil {
-		return nil, err
-	}
+func (f *filter) fetch(ctx context.Context, call handler.Call, req *kmsg.FetchRequest, resp *kmsg.FetchResponse) error {
 	run := fetchRun{filter: f, call: call, req: req, resp: resp}
 	defer func() { run.editor.close() }()
 	for i := range resp.Topics {
 		if err := run.filterTopic(ctx, &resp.Topics[i]); err != nil {
-			return nil, err
+			return err
 		}
 	}
-	return resp, nil
+	return nil
 }
 
 // fetchRun is the state of filtering one response.
@@ -145,6 +139,12 @@ func (r *fetchRun) filterPartition(ctx context.Context, topic string, t *kmsg.Fe
 			if len(out.records) == 0 { // otherwise the next fetch starts at this batch
 				r.warn(topic, p.Partition, batch.BaseOffset, bad)
 				p.ErrorCode = kerr.CorruptMessage.Code
+			}
+			break
+		}
+		if unread, ok := errors.AsType[unreadOriginal](err); ok {
+			if len(out.records) == 0 {
+				p.ErrorCode = errcode.Fetch(unread.error)
 			}
 			break
 		}

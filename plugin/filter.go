@@ -37,7 +37,8 @@ type Filter struct {
 	Produce func(ctx context.Context, call handler.Call, r *Record) error
 	// Fetch is called for each record before it is sent to a consumer. A rejected record is
 	// left out. The stored record never changes. In a share group, a rejection counts as one
-	// delivery, and the record is offered again.
+	// delivery, and the record is offered again. For a dead letter of a filtered topic, it is also
+	// called for the original and the records near that, if the caller may read their topic.
 	Fetch func(ctx context.Context, call handler.Call, r *Record) error
 }
 
@@ -70,16 +71,16 @@ type rejection struct{ error }
 type filter struct {
 	Filter
 	plugin   string
-	topics   backend.Topics
+	store    backend.Backend
 	log      *zap.Logger
-	warnings rate.Sometimes
+	warnings *rate.Sometimes
 	rejected struct{ produce, fetch prometheus.Counter }
 }
 
 // validPattern refuses what can match no topic, such as most regular expressions.
 var validPattern = regexp.MustCompile(`^[a-zA-Z0-9._*?-]+$`)
 
-func newFilter(plugin string, f Filter, topics backend.Topics, log *zap.Logger, metrics prometheus.Registerer) (*filter, error) {
+func newFilter(plugin string, f Filter, store backend.Backend, log *zap.Logger, metrics prometheus.Registerer) (*filter, error) {
 	active := f.Produce != nil || f.Fetch != nil
 	switch {
 	case active && len(f.Topics) == 0:
@@ -92,7 +93,7 @@ func newFilter(plugin string, f Filter, topics backend.Topics, log *zap.Logger, 
 			return nil, fmt.Errorf("invalid topic pattern %q: use a topic name with the wildcards * and ?, not a regular expression", pattern)
 		}
 	}
-	created := &filter{Filter: f, plugin: plugin, topics: topics, log: log, warnings: rate.Sometimes{Interval: time.Minute}}
+	created := &filter{Filter: f, plugin: plugin, store: store, log: log, warnings: &rate.Sometimes{Interval: time.Minute}}
 	if !active {
 		return created, nil
 	}
@@ -126,8 +127,8 @@ func (f *filter) wrap(next handler.Handler) handler.Handler {
 		next = Around(f.produce).wrap(f.plugin, next)
 	}
 	if f.Fetch != nil {
-		next = Around(f.fetch).wrap(f.plugin, next)
-		next = Around(f.shareFetch).wrap(f.plugin, next)
+		next = Around(guarded(f, (*filter).fetch)).wrap(f.plugin, next)
+		next = Around(guarded(f, (*filter).shareFetch)).wrap(f.plugin, next)
 	}
 	return next
 }
@@ -139,7 +140,7 @@ const firstTopicIDVersion = 13
 // After an error, the topic's records must not pass.
 func (f *filter) match(ctx context.Context, version int16, name string, id [16]byte) (_ string, filtered bool, err error) {
 	if version >= firstTopicIDVersion {
-		topic, err := f.topics.TopicByID(ctx, id)
+		topic, err := f.store.TopicByID(ctx, id)
 		if err != nil {
 			return "", false, err
 		}

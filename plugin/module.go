@@ -152,9 +152,9 @@ func linkMiddleware(p owner, tag string) fx.Option {
 
 func linkFilter(p owner, tag string) fx.Option {
 	return provideLink(tag, func(
-		f Filter, topics backend.Backend, log *zap.Logger, metrics prometheus.Registerer,
+		f Filter, store backend.Backend, log *zap.Logger, metrics prometheus.Registerer,
 	) (chain.Link[handler.Handler], error) {
-		filter, err := newFilter(p.name, f, topics, log, metrics)
+		filter, err := newFilter(p.name, f, store, log, metrics)
 		link := p.link(filter.wrap)
 		link.ShareGroups, link.Filters = true, filter.covers
 		return link, err

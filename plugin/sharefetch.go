@@ -21,13 +21,7 @@ import (
 //
 // It removes rejected records from the acquired ranges too, or the member would acknowledge them
 // as gaps. The handler releases whatever the final response does not list.
-func (f *filter) shareFetch(
-	ctx context.Context, call handler.Call, req *kmsg.ShareFetchRequest, next Next[*kmsg.ShareFetchResponse],
-) (*kmsg.ShareFetchResponse, error) {
-	resp, err := next(ctx)
-	if err != nil {
-		return nil, err
-	}
+func (f *filter) shareFetch(ctx context.Context, call handler.Call, req *kmsg.ShareFetchRequest, resp *kmsg.ShareFetchResponse) error {
 	run := shareFetchRun{filter: f, call: call, delivery: share.DeliveryOf(ctx), editor: newEditor(ctx, call, f.Fetch)}
 	defer run.editor.close()
 	frame := math.MaxInt
@@ -37,10 +31,10 @@ func (f *filter) shareFetch(
 	run.spare = max(0, min(int(req.MaxBytes), call.MaxBytes(), frame)-shareapi.FetchResponseSize(resp))
 	for i := range resp.Topics {
 		if err := run.filterTopic(ctx, &resp.Topics[i]); err != nil {
-			return nil, err
+			return err
 		}
 	}
-	return resp, nil
+	return nil
 }
 
 // shareFetchRun is the state of filtering one response.
@@ -101,11 +95,12 @@ func (r *shareFetchRun) filterPartition(ctx context.Context, topic string, id ba
 			})
 		}
 		bad, isBad := errors.AsType[badBatch](err)
-		if err != nil && !isBad {
+		unread, isUnread := errors.AsType[unreadOriginal](err)
+		if err != nil && !isBad && !isUnread {
 			return err
 		}
 		added := false
-		if !isBad {
+		if err == nil {
 			first := !r.hasRecords && len(out.records) == 0
 			if added, err = out.add(ctx, r.call, batch.Bytes, edited, len(stored)+r.spare, first); err != nil {
 				return err
@@ -116,6 +111,9 @@ func (r *shareFetchRun) filterPartition(ctx context.Context, topic string, id ba
 			if isBad && len(out.records) == 0 { // it counts as delivered, so the group gets past it
 				r.warn(topic, p.Partition, batch.BaseOffset, bad)
 				p.ErrorCode, next = kerr.CorruptMessage.Code, batch.LastOffset()+1
+			}
+			if isUnread && len(out.records) == 0 {
+				shareapi.FailFetch(p, unread.error)
 			}
 			r.delivery.Postpone(id, next)
 			break

@@ -18,8 +18,10 @@ import (
 )
 
 const (
-	// deadLetterPrefix is Kafka's default for errors.deadletterqueue.topic.name.prefix.
-	deadLetterPrefix = "dlq."
+	// DeadLetterPrefix is Kafka's default for errors.deadletterqueue.topic.name.prefix.
+	DeadLetterPrefix = "dlq."
+	// DeadLetterHeader starts the names of a dead letter's headers.
+	DeadLetterHeader = "__dlq.errors."
 	// deadLetterEnable is the topic config by which a topic accepts dead letters.
 	deadLetterEnable = "errors.deadletterqueue.group.enable"
 	// letterBatchBytes is the size at which a batch of dead letters ends, and of a read of originals.
@@ -85,8 +87,8 @@ func (w letterWriter) topics(ctx context.Context, k key, name string) (source, t
 	refuse := func(reason string) (_, _ backend.Topic, _ error) {
 		return source, target, fmt.Errorf("%w: %s", errRefused, reason)
 	}
-	if !strings.HasPrefix(name, deadLetterPrefix) {
-		return refuse("the topic's name must start with " + strconv.Quote(deadLetterPrefix))
+	if !strings.HasPrefix(name, DeadLetterPrefix) {
+		return refuse("the topic's name must start with " + strconv.Quote(DeadLetterPrefix))
 	}
 	if source, err = w.store.TopicByID(ctx, k.Topic); isGone(err) {
 		return refuse("the source topic has been deleted")
@@ -185,7 +187,7 @@ func (b *letterBatch) build(letters []window.DeadLetter) []byte {
 
 // headers returns Kafka's headers. Programs match the messages, so they are Kafka's too.
 func (b *letterBatch) headers(l window.DeadLetter, offset int64) (h record.Headers) {
-	add := func(name, value string) { h.Append([]byte("__dlq.errors."+name), []byte(value)) }
+	add := func(name, value string) { h.Append([]byte(DeadLetterHeader+name), []byte(value)) }
 	add("topic", b.topic)
 	add("partition", strconv.Itoa(int(b.Index)))
 	add("offset", strconv.FormatInt(offset, 10))

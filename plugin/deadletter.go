@@ -1,0 +1,225 @@
+package plugin
+
+import (
+	"bytes"
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/handler"
+	"github.com/iggykafka/gateway/core/record"
+	"github.com/iggykafka/gateway/internal/feature/share"
+)
+
+const (
+	// originalBytes and originalOffsets bound one read of originals, which also serves the next letters.
+	originalBytes, originalOffsets = 16 << 10, 1024
+	// maxLetterHops is how many dead letters of dead letters are followed. Forged ones may form a cycle.
+	maxLetterHops = 3
+)
+
+// fetchFilters are the filters that a request has passed on its way to the handler, outermost first.
+type fetchFilters []*filter
+
+type fetchFiltersKey struct{}
+
+// guarded returns middleware that applies f to a response with apply. The innermost filter first
+// applies a letterGuard, because only it sees dead letters as they are stored.
+func guarded[Q kmsg.Request, R kmsg.Response](
+	f *filter, apply func(*filter, context.Context, handler.Call, Q, R) error,
+) func(context.Context, handler.Call, Q, Next[R]) (R, error) {
+	return func(ctx context.Context, call handler.Call, req Q, next Next[R]) (R, error) {
+		passed, ok := ctx.Value(fetchFiltersKey{}).(*fetchFilters)
+		if !ok {
+			passed = new(fetchFilters)
+			ctx = context.WithValue(ctx, fetchFiltersKey{}, passed)
+		}
+		*passed = append(*passed, f)
+		depth := len(*passed)
+		resp, err := next(ctx)
+		if err == nil && depth == len(*passed) {
+			guard := letterGuard{store: f.store, filters: *passed}
+			defer guard.close()
+			letters := *f
+			letters.Filter = Filter{Topics: []string{share.DeadLetterPrefix + "*"}, Fetch: guard.check}
+			err = apply(&letters, ctx, call, req, resp)
+		}
+		if err == nil {
+			err = apply(f, ctx, call, req, resp)
+		}
+		return resp, err
+	}
+}
+
+// apply passes a record through the filters of its topic, in the order of a response.
+func (filters fetchFilters) apply(ctx context.Context, call handler.Call, r *Record) error {
+	topic, partition := r.Topic, r.Partition
+	for _, f := range slices.Backward(filters) {
+		if r.Topic, r.Partition = topic, partition; f.covers(topic) {
+			if err := f.Fetch(ctx, call, r); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// letterGuard keeps one request from reading in a dead letter what filters withhold in its source.
+//
+// A letter copies a record's key and value, but not the topic, headers and timestamp that a filter
+// may decide on. So the guard filters the original too, and removes the copy unless the caller
+// would get the same key and value from both.
+type letterGuard struct {
+	store   backend.Backend
+	filters fetchFilters
+	hops    int
+
+	// The fields below are set at the first read of originals.
+	editor   *editor
+	inner    *letterGuard // for originals that are dead letters
+	reserved int
+	// visible has the digests of what the caller gets at some offsets of source. That of a rejected
+	// record is zero.
+	source  origin
+	visible map[int64]digest
+}
+
+// origin is the partition of a dead letter's original.
+type origin struct {
+	topic     string
+	partition int32
+}
+
+type digest [sha256.Size]byte
+
+func digestOf(r *Record) digest {
+	h := sha256.New()
+	_, _ = fmt.Fprintln(h, len(r.Key))
+	h.Write(r.Key)
+	h.Write(r.Value)
+	return digest(h.Sum(nil))
+}
+
+// unreadOriginal is a failure of the backend, for which the reader of a dead letter waits.
+type unreadOriginal struct{ error }
+
+func (g *letterGuard) close() {
+	if g.editor != nil {
+		g.editor.close()
+		g.inner.close()
+	}
+}
+
+// check is a filter function for dead-letter topics.
+func (g *letterGuard) check(ctx context.Context, call handler.Call, letter *Record) error {
+	source, offset := originOf(letter)
+	filtered := slices.ContainsFunc(g.filters, func(f *filter) bool { return f.covers(source.topic) })
+	if source.topic == "" || letter.Key == nil && letter.Value == nil || !filtered && !strings.HasPrefix(source.topic, share.DeadLetterPrefix) {
+		return nil
+	}
+	shown := letter.clone()
+	if err := g.filters.apply(ctx, call, shown); err != nil {
+		return err
+	}
+	if _, known := g.visible[offset]; !known || source != g.source {
+		if err := g.read(ctx, call, source, offset); err != nil {
+			return err
+		}
+	}
+	if g.visible[offset] != digestOf(shown) {
+		letter.Key, letter.Value = nil, nil
+	}
+	return nil
+}
+
+// read fills visible from an offset on. Originals that are gone, corrupt or forbidden are left out.
+func (g *letterGuard) read(ctx context.Context, call handler.Call, source origin, offset int64) error {
+	g.source, g.visible = source, map[int64]digest{}
+	if g.hops == maxLetterHops || !call.Shown(ctx, kmsg.ACLOperationRead, kmsg.ACLResourceTypeTopic, source.topic) {
+		return nil
+	}
+	var data []byte
+	topic, err := g.store.Topic(ctx, source.topic)
+	if err == nil {
+		id := backend.Partition{Topic: topic.ID, Index: source.partition}
+		data, _, err = g.store.Read(ctx, backend.Read{Partition: id, Offset: offset, MaxBytes: originalBytes, AtLeastOne: true})
+	}
+	switch {
+	case errors.Is(err, backend.ErrUnknownTopic), errors.Is(err, backend.ErrUnknownPartition), errors.Is(err, backend.ErrOffsetOutOfRange):
+		return nil
+	case err != nil:
+		return unreadOriginal{err}
+	case len(data) > g.reserved:
+		if err := call.Reserve(ctx, int64(len(data)-g.reserved)); err != nil {
+			return err
+		}
+		g.reserved = len(data)
+	}
+	if g.editor == nil {
+		g.editor, g.inner = newEditor(ctx, call, nil), &letterGuard{store: g.store, filters: g.filters, hops: g.hops + 1}
+	}
+	g.editor.fn = func(ctx context.Context, call handler.Call, r *Record) error {
+		if at := g.editor.offset; at < offset || at-offset >= originalOffsets {
+			return nil
+		}
+		return g.observe(ctx, call, r.clone())
+	}
+	for batch, rest, err := record.Parse(data); err == nil; batch, rest, err = record.Parse(rest) {
+		if batch.Control() {
+			continue
+		}
+		_, err := g.editor.edit(ctx, source.topic, source.partition, batch, nil)
+		if _, bad := errors.AsType[badBatch](err); err != nil && !bad {
+			return err
+		}
+	}
+	return nil
+}
+
+// observe adds the editor's current record to visible.
+func (g *letterGuard) observe(ctx context.Context, call handler.Call, original *Record) (err error) {
+	if strings.HasPrefix(original.Topic, share.DeadLetterPrefix) {
+		err = g.inner.check(ctx, call, original)
+	}
+	if err == nil {
+		err = g.filters.apply(ctx, call, original)
+	}
+	if _, rejected := errors.AsType[*rejection](err); rejected {
+		g.visible[g.editor.offset] = digest{}
+		return nil
+	}
+	g.visible[g.editor.offset] = digestOf(original)
+	return err
+}
+
+// originOf returns the record that a dead letter names. The topic is empty for any other record.
+func originOf(letter *Record) (source origin, offset int64) {
+	for _, h := range letter.Headers {
+		switch h.Key {
+		case share.DeadLetterHeader + "topic":
+			source.topic = string(h.Value)
+		case share.DeadLetterHeader + "partition":
+			index, _ := strconv.ParseUint(string(h.Value), 10, 31)
+			source.partition = int32(index) // #nosec G115 -- parsed as 31 bits
+		case share.DeadLetterHeader + "offset":
+			offset, _ = strconv.ParseInt(string(h.Value), 10, 64)
+		}
+	}
+	return source, offset
+}
+
+func (r *Record) clone() *Record {
+	c := *r
+	c.Key, c.Value, c.Headers = bytes.Clone(r.Key), bytes.Clone(r.Value), slices.Clone(r.Headers)
+	for i := range c.Headers {
+		c.Headers[i].Value = bytes.Clone(c.Headers[i].Value)
+	}
+	return &c
+}
