@@ -48,12 +48,15 @@ func (c *cluster) partitionsOf(ctx context.Context, group string) (ids []backend
 	return ids, nil
 }
 
-func (c *cluster) topicSize(ctx context.Context, group string, topic backend.Topic) (int32, error) {
+func (c *cluster) topicSize(ctx context.Context, group string, topic uuid.UUID, initial int32) (int32, error) {
 	x, err := c.indexer.recent(ctx)
-	if err != nil {
-		return 0, err
+	if err == nil && !x.groups[group][topic].readable { // another gateway may just have begun it
+		x, err = c.stored(ctx, c.indexer.current)
 	}
-	return x.topicSize(group, topic), nil
+	if err != nil || !x.groups[group][topic].readable {
+		return initial, err
+	}
+	return x.groups[group][topic].size, nil
 }
 
 func (c *cluster) positions(ctx context.Context, group string, ids []backend.Partition) []Position {

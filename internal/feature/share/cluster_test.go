@@ -249,6 +249,47 @@ func TestAddedPartitionIsReadFromItsStartOnAnyGateway(t *testing.T) {
 	require.Equal(t, "[{{0 0} 1}]", fmt.Sprint(added.fetch(0).Acquired))
 }
 
+// The results are those of Kafka 4.4.
+func TestOffsetsForSomePartitionsOfANewTopic(t *testing.T) {
+	const all, second, none = "[{{0 1} 1}]", "[{{1 1} 1}]", "[]"
+	for name, test := range map[string]struct {
+		starts map[int32]int64
+		want   []string
+	}{
+		"one":      {map[int32]int64{1: 1}, []string{all, second, all}},
+		"negative": {map[int32]int64{0: -1}, []string{none, all, all}},
+		"mixed":    {map[int32]int64{1: 1, 2: -1}, []string{all, second, none}},
+	} {
+		// leader returns a gateway that serves a partition.
+		check := func(t *testing.T, controller *fixture, leader func(backend.Partition) *fixture) {
+			topic, err := controller.store.CreateTopic(t.Context(), backend.NewTopic{Name: "new", Partitions: 3})
+			require.NoError(t, err)
+			var partitions []*fixture
+			for index := range topic.Partitions {
+				f := *leader(backend.Partition{Topic: topic.ID, Index: index})
+				f.jobs = backend.Partition{Topic: topic.ID, Index: index}
+				f.produce("a", "b")
+				partitions = append(partitions, &f)
+			}
+			require.NoError(t, controller.Reset(t.Context(), member.Group, topic, test.starts))
+			for i, f := range partitions {
+				require.Equal(t, test.want[i], fmt.Sprint(f.fetch(0).Acquired), "partition %d", i)
+			}
+		}
+		t.Run(name+" on one gateway", func(t *testing.T) {
+			f := newFixture(t, nil)
+			check(t, f, func(backend.Partition) *fixture { return f })
+		})
+		t.Run(name+" on several", func(t *testing.T) {
+			d := newDeployment(t, nil)
+			check(t, d.controller.fixture, func(id backend.Partition) *fixture {
+				d.Move(t.Context(), id.Index, id)
+				return []*gateway{d.controller, d.one, d.two}[id.Index].fixture
+			})
+		})
+	}
+}
+
 func TestControllerReachesTheLeaders(t *testing.T) {
 	d, ctx := newDeployment(t, nil), t.Context()
 	d.one.produce("a", "b", "c")

@@ -27,8 +27,9 @@ type index struct {
 }
 
 type indexedTopic struct {
-	// size is partition.topicSize, or 0 if no entry is readable.
+	// size is partition.topicSize, if any entry is readable.
 	size       int32
+	readable   bool
 	partitions []backend.Partition
 }
 
@@ -43,9 +44,9 @@ func newIndex(entries map[string][]byte) *index {
 			x.groups[k.group] = map[uuid.UUID]indexedTopic{}
 		}
 		topic := x.groups[k.group][k.Topic]
-		if topic.size == 0 {
+		if !topic.readable {
 			if p, err := decode(name, value); err == nil {
-				topic.size = p.topicSize
+				topic.size, topic.readable = p.topicSize, true
 			}
 		}
 		topic.partitions = append(topic.partitions, k.Partition)
@@ -57,14 +58,6 @@ func newIndex(entries map[string][]byte) *index {
 func (x *index) has(k key) bool {
 	_, ok := x.sizes[k]
 	return ok
-}
-
-// topicSize is registry.topicSize for the whole deployment.
-func (x *index) topicSize(group string, topic backend.Topic) int32 {
-	if size := x.groups[group][topic.ID].size; size > 0 {
-		return size
-	}
-	return topic.Partitions
 }
 
 // indexer builds an index when one is needed. Entries change with every acknowledgement, so a

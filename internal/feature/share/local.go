@@ -24,8 +24,8 @@ func (l *local) partitionsOf(_ context.Context, group string) (ids []backend.Par
 	return ids, nil
 }
 
-func (l *local) topicSize(_ context.Context, group string, topic backend.Topic) (int32, error) {
-	return l.partitions.topicSize(group, topic.ID, topic.Partitions), nil
+func (l *local) topicSize(_ context.Context, group string, topic uuid.UUID, initial int32) (int32, error) {
+	return l.partitions.topicSize(group, topic, initial), nil
 }
 
 func (l *local) positions(ctx context.Context, group string, ids []backend.Partition) []Position {

@@ -16,9 +16,8 @@ import (
 type directory interface {
 	groups(ctx context.Context) ([]string, error)
 	partitionsOf(ctx context.Context, group string) ([]backend.Partition, error)
-	// topicSize returns how many partitions a topic had when a group began to read it, or how many
-	// it has if the group has not begun.
-	topicSize(ctx context.Context, group string, topic backend.Topic) (int32, error)
+	// topicSize returns partition.topicSize of a group's topic, or initial if the group has not begun it.
+	topicSize(ctx context.Context, group string, topic uuid.UUID, initial int32) (int32, error)
 	positions(ctx context.Context, group string, ids []backend.Partition) []Position
 	reset(ctx context.Context, r resetRequest) error
 	// delete removes a group's state for the topics that match.
@@ -94,15 +93,26 @@ func (s *Service) Offsets(ctx context.Context, group string) ([]coordinator.Shar
 }
 
 // Reset makes a group start again at an offset of each of some partitions of a topic, and forgets
-// what is in flight there. After a negative offset, share.auto.offset.reset applies again.
+// what is in flight there. After a negative offset, share.auto.offset.reset applies again. As in
+// Kafka, a group that is new to the topic reads the other partitions from their first record.
 func (s *Service) Reset(ctx context.Context, group string, topic backend.Topic, starts map[int32]int64) error {
-	size, err := s.directory.topicSize(ctx, group, topic)
+	size := topic.Partitions
+	if len(starts) < int(size) {
+		size = 0
+	}
+	size, err := s.directory.topicSize(ctx, group, topic.ID, size)
 	if err != nil {
 		return err
 	}
 	r := resetRequest{Group: group, TopicSize: size, Starts: make(map[backend.Partition]int64, len(starts))}
 	for index, start := range starts {
-		r.Starts[backend.Partition{Topic: topic.ID, Index: index}] = start
+		id := backend.Partition{Topic: topic.ID, Index: index}
+		if start < 0 && index >= size { // without state, it would start at its first record
+			if start, err = s.log.startOffset(ctx, id, s.config(group)); err != nil {
+				return err
+			}
+		}
+		r.Starts[id] = start
 	}
 	return s.directory.reset(ctx, r)
 }

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 
+	"github.com/google/uuid"
+
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/internal/feature/share/window"
 )
@@ -16,6 +18,7 @@ func (s *Service) open(ctx context.Context, group string, cfg Config, ids []back
 	var (
 		unstored []key
 		growth   int
+		sizes    = map[uuid.UUID]int32{}
 	)
 	for i := range results {
 		k := key{group, results[i].Partition}
@@ -24,7 +27,7 @@ func (s *Service) open(ctx context.Context, group string, cfg Config, ids []back
 			results[i].Err = s.explain(k.Partition, err, loadErr)
 		} else if opened[i] == nil {
 			growth += storedSize(k, headerSize)
-			opened[i], results[i].Err = s.create(ctx, k, cfg, growth)
+			opened[i], results[i].Err = s.create(ctx, k, cfg, growth, sizes)
 		}
 		if opened[i] != nil && !opened[i].stored.Load() {
 			unstored = append(unstored, k)
@@ -54,7 +57,8 @@ func (s *Service) explain(id backend.Partition, findErr, loadErr error) error {
 	return findErr
 }
 
-func (s *Service) create(ctx context.Context, k key, cfg Config, growth int) (*partition, error) {
+// create adds a share partition. sizes caches partition.topicSize.
+func (s *Service) create(ctx context.Context, k key, cfg Config, growth int, sizes map[uuid.UUID]int32) (*partition, error) {
 	if !s.saver.fits(growth) {
 		return nil, ErrStateLimit
 	}
@@ -62,9 +66,12 @@ func (s *Service) create(ctx context.Context, k key, cfg Config, growth int) (*p
 	if err != nil {
 		return nil, err
 	}
-	size, err := s.directory.topicSize(ctx, k.group, topic)
-	if err != nil {
-		return nil, err
+	size, known := sizes[k.Topic]
+	if !known {
+		if size, err = s.directory.topicSize(ctx, k.group, k.Topic, topic.Partitions); err != nil {
+			return nil, err
+		}
+		sizes[k.Topic] = size
 	}
 	// A partition that was added while the group read the topic has only records that are new to it.
 	cfg.Earliest = cfg.Earliest || k.Index >= size

@@ -44,7 +44,8 @@ func parseKey(name string) (k key, ok bool) {
 // partition is a share partition in use.
 type partition struct {
 	key
-	// topicSize is how many partitions the topic had when the group began to read it.
+	// topicSize is how many partitions the topic had when the group began to read it, or 0 if it
+	// began with offsets for only some. Partitions from that index on start at their first record.
 	topicSize int32
 	// stored is set once the start offset is stored. Before that, a crash could move it past
 	// records that have been delivered.
@@ -59,7 +60,7 @@ type partition struct {
 	reading chan struct{}
 	sizes   sizeEstimate
 
-	// lettersFailing is since when its dead letters cannot be written. deadLetters.run owns it.
+	// lettersFailing is since when its dead letters cannot be written. deadLetters.work owns it.
 	lettersFailing time.Time
 
 	mu     sync.Mutex

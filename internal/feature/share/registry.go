@@ -43,15 +43,14 @@ func (r *registry) add(p *partition) *partition {
 	return topics[p.Topic][p.Index]
 }
 
-// topicSize returns how many partitions a topic had when a group began to read it, or present if
-// the group has not begun.
-func (r *registry) topicSize(group string, topic uuid.UUID, present int32) int32 {
+// topicSize is directory.topicSize for the partitions in memory.
+func (r *registry) topicSize(group string, topic uuid.UUID, initial int32) int32 {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
 	for _, p := range r.groups[group][topic] {
 		return p.topicSize
 	}
-	return present
+	return initial
 }
 
 func (r *registry) remove(k key) {
