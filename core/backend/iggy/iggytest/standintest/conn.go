@@ -54,7 +54,7 @@ func (c *conn) run() {
 		if err != nil {
 			return
 		}
-		if c.server.is010() && c.divert(r) {
+		if c.server.options.Build.is010() && c.divert(r) {
 			continue
 		}
 		c.work(true)
@@ -80,7 +80,7 @@ func (c *conn) working() bool {
 // read reads one request. Where Iggy refuses a request before it has read all
 // of it, so does this: what is left is then taken for the next request.
 func (c *conn) read() (*request, error) {
-	if c.server.is09() {
+	if c.server.options.Build.is09() {
 		return c.read09()
 	}
 	head, err := c.bytes(8)
@@ -141,10 +141,10 @@ func (c *conn) answer(r *request) bool {
 // respond executes a request unless a fault prevents it, and returns the bytes to send,
 // if any. The server's mu is held.
 func (s *Server) respond(c *conn, r *request, hit *Injected) []byte {
-	if s.is010() {
+	if s.options.Build.is010() {
 		return s.respond010(c, r, hit)
 	}
-	if s.is09() {
+	if s.options.Build.is09() {
 		return s.respond09(c, r, hit)
 	}
 	status, reply := hit.status(), []byte(nil)

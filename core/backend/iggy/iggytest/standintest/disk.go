@@ -3,24 +3,35 @@ package standintest
 import (
 	"encoding/binary"
 	"slices"
+	"sync"
 )
 
 // pageSize is the unit in which the disk is allocated.
 const pageSize = 4096
 
+// disk holds the streams, which survive the server's process, and damages them on demand.
+type disk struct {
+	mu      *sync.Mutex
+	options Options
+
+	streams slab[stream]
+	full    bool
+	spared  string // the stream for which it is never full
+}
+
 // FillDisk makes every send fail that does not fit in the last page of its segment.
-func (s *Server) FillDisk() { s.setFull(true, "") }
+func (d *disk) FillDisk() { d.setFull(true, "") }
 
 // FillDiskExcept is FillDisk for server 0.8, except that the sends to one stream always fit.
-func (s *Server) FillDiskExcept(stream string) { s.setFull(true, stream) }
+func (d *disk) FillDiskExcept(stream string) { d.setFull(true, stream) }
 
 // FreeDisk undoes FillDisk.
-func (s *Server) FreeDisk() { s.setFull(false, "") }
+func (d *disk) FreeDisk() { d.setFull(false, "") }
 
-func (s *Server) setFull(full bool, spared string) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.full, s.spared = full, spared
+func (d *disk) setFull(full bool, spared string) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.full, d.spared = full, spared
 }
 
 // failedWrites is what failed sends leave in a partition until the next start.
@@ -118,4 +129,17 @@ func checkPartial(partial []byte, messages [][]byte) uint32 {
 func isPartial(b []byte) bool {
 	length, status := checkMessage(b)
 	return status != 0 || length != uint64(len(b))
+}
+
+// ended applies the end of the process to the state. The server's mu is held.
+func (d *disk) ended(killed bool) {
+	for p := range d.partitions {
+		if d.options.Build.is09() {
+			p.ended09(killed)
+		}
+		if killed {
+			p.lose(d.options.LoseOnKill)
+			p.forgetLostWrites()
+		}
+	}
 }

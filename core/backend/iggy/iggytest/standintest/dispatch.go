@@ -10,41 +10,41 @@ import (
 type handler struct {
 	// anonymous says that it needs no login.
 	anonymous bool
-	answer    func(*Server, *conn, *reader) (status uint32, reply []byte)
+	answer    func(*conn, *reader) (status uint32, reply []byte)
 }
 
-// handlers are the codes that the stand-in knows, but for sends.
-func handlers() map[uint32]handler {
+// handlers08 are the codes that the stand-in knows, but for sends.
+func (s *Server) handlers08() map[uint32]handler {
 	return map[uint32]handler{
-		wiretest.Ping:               {true, func(*Server, *conn, *reader) (uint32, []byte) { return 0, nil }},
-		wiretest.LoginUser:          {true, (*Server).login},
-		wiretest.LoginWithToken:     {true, (*Server).loginWithToken},
-		wiretest.LogoutUser:         {false, (*Server).logout},
-		wiretest.GetUser:            {false, (*Server).getUser},
-		wiretest.GetUsers:           {false, (*Server).getUsers},
-		wiretest.CreateUser:         {false, (*Server).createUser},
-		wiretest.DeleteUser:         {false, (*Server).deleteUser},
-		wiretest.UpdateUser:         {false, (*Server).updateUser},
-		wiretest.UpdatePermissions:  {false, (*Server).updatePermissions},
-		wiretest.ChangePassword:     {false, (*Server).changePassword},
-		wiretest.CreateToken:        {false, (*Server).createToken},
-		wiretest.GetStats:           {false, (*Server).getStats},
-		wiretest.GetClusterMetadata: {false, (*Server).getClusterMetadata},
-		wiretest.GetMe:              {false, (*Server).getMe},
-		wiretest.GetClients:         {false, (*Server).getClients},
-		wiretest.GetStream:          {false, (*Server).getStream},
-		wiretest.GetStreams:         {false, (*Server).getStreams},
-		wiretest.CreateStream:       {false, (*Server).createStream},
-		wiretest.UpdateStream:       {false, (*Server).updateStream},
-		wiretest.DeleteStream:       {false, (*Server).deleteStream},
-		wiretest.GetTopic:           {false, (*Server).getTopic},
-		wiretest.GetTopics:          {false, (*Server).getTopics},
-		wiretest.CreateTopic:        {false, (*Server).createTopic},
-		wiretest.UpdateTopic:        {false, (*Server).updateTopic},
-		wiretest.DeleteTopic:        {false, (*Server).deleteTopic},
-		wiretest.CreatePartitions:   {false, (*Server).createPartitions},
-		wiretest.DeletePartitions:   {false, (*Server).deletePartitions},
-		wiretest.PollMessages:       {false, (*Server).poll},
+		wiretest.Ping:               {true, func(*conn, *reader) (uint32, []byte) { return 0, nil }},
+		wiretest.LoginUser:          {true, s.accounts.login},
+		wiretest.LoginWithToken:     {true, s.accounts.loginWithToken},
+		wiretest.LogoutUser:         {false, s.accounts.logout},
+		wiretest.GetUser:            {false, s.accounts.getUser},
+		wiretest.GetUsers:           {false, s.accounts.getUsers},
+		wiretest.CreateUser:         {false, s.accounts.createUser},
+		wiretest.DeleteUser:         {false, s.accounts.deleteUser},
+		wiretest.UpdateUser:         {false, s.accounts.updateUser},
+		wiretest.UpdatePermissions:  {false, s.accounts.updatePermissions},
+		wiretest.ChangePassword:     {false, s.accounts.changePassword},
+		wiretest.CreateToken:        {false, s.accounts.createToken},
+		wiretest.GetStats:           {false, s.getStats},
+		wiretest.GetClusterMetadata: {false, s.cluster.getClusterMetadata},
+		wiretest.GetMe:              {false, s.sessions.getMe},
+		wiretest.GetClients:         {false, s.sessions.getClients},
+		wiretest.GetStream:          {false, s.catalog.getStream},
+		wiretest.GetStreams:         {false, s.catalog.getStreams},
+		wiretest.CreateStream:       {false, s.catalog.createStream},
+		wiretest.UpdateStream:       {false, s.catalog.updateStream},
+		wiretest.DeleteStream:       {false, s.catalog.deleteStream},
+		wiretest.GetTopic:           {false, s.catalog.getTopic},
+		wiretest.GetTopics:          {false, s.catalog.getTopics},
+		wiretest.CreateTopic:        {false, s.catalog.createTopic},
+		wiretest.UpdateTopic:        {false, s.catalog.updateTopic},
+		wiretest.DeleteTopic:        {false, s.catalog.deleteTopic},
+		wiretest.CreatePartitions:   {false, s.catalog.createPartitions},
+		wiretest.DeletePartitions:   {false, s.catalog.deletePartitions},
+		wiretest.PollMessages:       {false, s.logs.poll},
 	}
 }
 
@@ -54,7 +54,7 @@ func (s *Server) execute(c *conn, r *request) (status uint32, reply []byte) {
 		return r.status, nil
 	}
 	if r.code == wiretest.SendMessages {
-		return s.append(r.send), nil
+		return s.logs.append(r.send), nil
 	}
 	h, ok := s.handlers[r.code]
 	if !ok {
@@ -65,7 +65,7 @@ func (s *Server) execute(c *conn, r *request) (status uint32, reply []byte) {
 		// Iggy takes the request apart first and refuses with what is wrong there.
 		return errUnauthenticated, nil
 	}
-	status, reply = h.answer(s, c, body)
+	status, reply = h.answer(c, body)
 	if body.failed != 0 {
 		return body.failed, nil
 	}

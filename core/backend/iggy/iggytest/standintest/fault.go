@@ -89,15 +89,15 @@ type Injected struct {
 }
 
 // Inject adds a fault. Of several that fit a request the oldest hits it.
-func (s *Server) Inject(f Fault) *Injected {
+func (all *faults) Inject(f Fault) *Injected {
 	f.Nth = max(f.Nth, 1)
 	if f.Times == 0 {
 		f.Times = 1
 	}
-	i := &Injected{fault: f, faults: &s.faults, struck: make(chan struct{}), gone: make(chan struct{})}
-	s.faults.mu.Lock()
-	defer s.faults.mu.Unlock()
-	s.faults.all = append(s.faults.all, i)
+	i := &Injected{fault: f, faults: all, struck: make(chan struct{}), gone: make(chan struct{})}
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	all.all = append(all.all, i)
 	return i
 }
 
@@ -125,8 +125,8 @@ func (i *Injected) Release() {
 
 // DelaySend injects Delayed for the next send to a topic. commit waits for that send, and
 // returns when the server has executed or refused it.
-func (s *Server) DelaySend(topic string) (taken <-chan struct{}, commit func()) {
-	i := s.Inject(Fault{Code: wiretest.SendMessages, Topic: topic, Kind: Delayed})
+func (all *faults) DelaySend(topic string) (taken <-chan struct{}, commit func()) {
+	i := all.Inject(Fault{Code: wiretest.SendMessages, Topic: topic, Kind: Delayed})
 	return i.struck, func() {
 		<-i.struck
 		i.Release()

@@ -1,6 +1,7 @@
 package standintest
 
 import (
+	"crypto/tls"
 	"net"
 	"sync"
 	"time"
@@ -101,4 +102,33 @@ func (l *life) disconnect() {
 		}
 		c.writing.Unlock()
 	}
+}
+
+// Serve takes over a connection that a node has accepted.
+func (s *Server) Serve(socket net.Conn, node int) {
+	if s.options.TLS != nil {
+		socket = tls.Server(socket, s.options.TLS)
+	}
+	if l := s.current(); l == nil || !l.serve(&conn{Conn: socket, life: l, server: s, conn010: conn010{node: node}}) {
+		_ = socket.Close()
+	}
+}
+
+// join lists a new connection among the clients; false when the server ended.
+func (s *Server) join(c *conn) bool {
+	if !s.lock(c.life) {
+		return false
+	}
+	defer s.mu.Unlock()
+	s.sessions.lastClient++
+	c.id, c.user = s.sessions.lastClient, noUser
+	s.sessions.clients[c.id] = c
+	return true
+}
+
+// leave takes it from the list, when the server has seen to all that it asked.
+func (s *Server) leave(c *conn) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	delete(s.sessions.clients, c.id)
 }

@@ -22,8 +22,8 @@ type StoredTopic struct {
 // Load adds a topic, and its stream if that is missing. Unlike requests, it keeps
 // the topic's ID and creation time and the messages' timestamps. Load the topics
 // of a stream in the order of their IDs.
-func (s *Server) Load(stored StoredTopic) error {
-	if s.is09() {
+func (d *disk) Load(stored StoredTopic) error {
+	if d.options.Build.is09() {
 		return errors.New("standintest: only server 0.8 loads a dump")
 	}
 	made := created{now: stored.CreatedAt, logged: stored.CreatedAt}
@@ -38,16 +38,16 @@ func (s *Server) Load(stored StoredTopic) error {
 			if size, status := checkMessage(m); status != 0 || size != uint64(len(m)) || offsetIn(m) != uint64(offset) {
 				return fmt.Errorf("standintest: %s/%s, partition %d: invalid message at offset %d", stored.Stream, stored.Name, i, offset)
 			}
-			t.partitions[i].take([][]byte{bytes.Clone(m)}, binary.LittleEndian.Uint64(m[timestampAt:]), s.options.SegmentSize)
+			t.partitions[i].take([][]byte{bytes.Clone(m)}, binary.LittleEndian.Uint64(m[timestampAt:]), d.options.SegmentSize)
 		}
 	}
 
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	st := s.streamNamed(stored.Stream)
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	st := d.streamNamed(stored.Stream)
 	if st == nil {
 		st = &stream{name: stored.Stream, created: made}
-		st.id = s.streams.add(st)
+		st.id = d.streams.add(st)
 	}
 	if st.topicNamed(t.name) != nil || int(t.id) < len(st.topics.entries) {
 		return fmt.Errorf("standintest: %s/%s: the name is taken, or ID %d is out of order", stored.Stream, stored.Name, t.id)

@@ -51,7 +51,7 @@ func (s *Server) permits(c *conn, r *request) bool {
 		return true
 	}
 	streamID, topicID := r.identifiers()
-	st := s.stream(streamID)
+	st := s.disk.stream(streamID)
 	var t *topic
 	if st != nil && r.code != wiretest.CreateTopic {
 		t = st.topic(topicID)

@@ -45,41 +45,6 @@ func (body *reader) poll() pollRequest {
 	return r
 }
 
-// poll answers with the partition, CurrentOffset, the number of messages and the
-// messages.
-func (s *Server) poll(_ *conn, body *reader) (uint32, []byte) {
-	r := body.poll()
-	if body.failed != 0 {
-		return body.failed, nil
-	}
-	_, t, status := s.find(r.stream, r.topic)
-	if status != 0 {
-		return status, nil
-	}
-	p := t.partition(r.partition)
-	if p == nil {
-		return errPartitionNotFound, nil
-	}
-	found, torn, status := p.poll(r)
-	if status != 0 {
-		return status, nil
-	}
-	if r.commit && len(found) > 0 {
-		p.offsets[r.consumer] = binary.LittleEndian.Uint64(found[len(found)-1][offsetAt:])
-	}
-	var w writer
-	w.u32(r.partition)
-	w.u64(p.current())
-	w.u32(uint32(len(found)))
-	for i, m := range found {
-		for _, garbage := range torn[i] {
-			w = append(w, garbage...)
-		}
-		w = append(w, m...)
-	}
-	return 0, w
-}
-
 // poll finds the messages of a poll, and by their places the bytes that precede
 // some of them.
 func (p *partition) poll(r pollRequest) (found [][]byte, torn map[int][][]byte, status uint32) {

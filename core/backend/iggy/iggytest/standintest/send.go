@@ -3,7 +3,6 @@ package standintest
 import (
 	"crypto/rand"
 	"encoding/binary"
-	"time"
 )
 
 // send is a send that has been read.
@@ -156,19 +155,6 @@ func checkMessage(m []byte) (uint64, uint32) {
 	default:
 		return length, 0
 	}
-}
-
-// append executes a send.
-func (s *Server) append(r *send) uint32 {
-	stream, t, status := s.find(r.stream, r.topic)
-	if status != 0 {
-		return status
-	}
-	p := t.pick(r)
-	if p == nil {
-		return errPartitionNotFound
-	}
-	return p.write(r.messages, uint64(time.Now().UnixMicro()), s.options.SegmentSize, s.full && stream.name != s.spared)
 }
 
 func randomID() (id [16]byte) {

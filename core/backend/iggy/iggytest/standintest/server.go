@@ -1,6 +1,7 @@
 package standintest
 
 import (
+	"cmp"
 	"crypto/tls"
 	"errors"
 	"sync"
@@ -48,23 +49,29 @@ const defaultSegmentSize = 1 << 30
 
 // Server is a stand-in. Its methods are safe for concurrent use.
 type Server struct {
-	options Options
-	port    porttest.Reservation
-	faults  faults
-
+	options  Options
+	port     porttest.Reservation
 	handlers map[uint32]handler
 
 	// lives is held while the server starts or ends.
 	lives sync.Mutex
 
+	// mu also guards the parts below, except the faults, so that each request is atomic. Their
+	// exported methods take it, and the others need it.
 	mu     sync.Mutex
 	starts uint32        // lives that have begun
 	life   *life         // nil while it does not run
 	gate   chan struct{} // not nil while it is paused; closed when it goes on
-	full   bool          // the disk
-	spared string        // the stream for which it is never full
-	store
-	state010
+
+	*disk
+	*sessions
+	*cluster
+	*catalog
+	*rules
+	faults
+	accounts *accounts
+	logs     *logs
+	changes  *changes
 }
 
 // New returns a server that does not run yet. Close ends it.
@@ -76,14 +83,26 @@ func New(o Options) (*Server, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &Server{options: o, port: port, handlers: handlers(), store: newStore()}
-	switch {
-	case s.is010():
-		s.handlers, s.state010 = handlers010(), newState010(o)
-	case s.is09():
-		s.handlers = handlers09()
+	s := &Server{options: o, port: port, changes: &changes{next: make(chan struct{})}}
+	s.disk = &disk{mu: &s.mu, options: o}
+	s.rules = &rules{mu: &s.mu}
+	s.accounts = &accounts{options: o, tokens: map[string]token{}}
+	s.accounts.users.add(&user{id: rootUser, name: o.Username, password: o.Password, status: active, permissions: rootPermissions, created: stamp().now})
+	s.cluster = &cluster{mu: &s.mu, options: o, address: s.Address(), disk: s.disk, changes: s.changes}
+	s.catalog = &catalog{mu: &s.mu, options: o, disk: s.disk, cluster: s.cluster, accounts: s.accounts}
+	s.sessions = &sessions{
+		mu: &s.mu, options: o, accounts: s.accounts, cluster: s.cluster, disk: s.disk, rules: s.rules, changes: s.changes, clients: map[uint32]*conn{},
+		sessionTable: sessionTable{timeout: cmp.Or(o.SessionTimeout, 36*time.Second), byClient: map[[16]byte]*session{}},
 	}
-	s.users.add(&user{id: rootUser, name: o.Username, password: o.Password, status: active, permissions: rootPermissions, created: stamp().now})
+	s.logs = &logs{options: o, disk: s.disk, cluster: s.cluster, sessions: s.sessions, rules: s.rules, changes: s.changes, hang: s.pause}
+	switch {
+	case o.Build.is010():
+		s.handlers = s.handlers010()
+	case o.Build.is09():
+		s.handlers = s.handlers09()
+	default:
+		s.handlers = s.handlers08()
+	}
 	return s, nil
 }
 
@@ -106,9 +125,9 @@ func (s *Server) Start() error {
 	}
 	l := newLife(s, listener)
 	s.mu.Lock()
-	s.dropExpiredTokens()
-	if !s.is09() {
-		s.restore()
+	s.accounts.dropExpiredTokens()
+	if !s.options.Build.is09() {
+		s.disk.restore()
 	}
 	s.sessions.restarted()
 	s.starts++
@@ -134,20 +153,7 @@ func (s *Server) Kill() {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.ended(true)
-}
-
-// ended applies the end of the process to the state. The server's mu is held.
-func (s *Server) ended(killed bool) {
-	for p := range s.partitions {
-		if s.is09() {
-			p.ended09(killed)
-		}
-		if killed {
-			p.lose(s.options.LoseOnKill)
-			p.forgetLostWrites()
-		}
-	}
+	s.disk.ended(true)
 }
 
 // Stop ends the server in order: clients are told that they are disconnected.
@@ -155,13 +161,13 @@ func (s *Server) Stop() {
 	s.lives.Lock()
 	defer s.lives.Unlock()
 	s.Resume()
-	if l := s.current(); l != nil && !s.is09() {
+	if l := s.current(); l != nil && !s.options.Build.is09() {
 		l.disconnect()
 	}
 	s.end()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.ended(false)
+	s.disk.ended(false)
 }
 
 // Close ends the server for good.
@@ -188,6 +194,10 @@ func (s *Server) end() *life {
 func (s *Server) Pause() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	s.pause()
+}
+
+func (s *Server) pause() {
 	if s.gate == nil {
 		s.gate = make(chan struct{})
 	}

@@ -6,19 +6,6 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/internal/vsrtest"
 )
 
-// store is the state of a server. The server's mu is held in all of its methods.
-type store struct {
-	streams    slab[stream]
-	clients    map[uint32]*conn
-	lastClient uint32
-	tokens     map[string]token // by the token itself
-	users      slab[user]
-}
-
-func newStore() store {
-	return store{clients: map[uint32]*conn{}, tokens: map[string]token{}}
-}
-
 type stream struct {
 	id      uint32
 	name    string
@@ -61,17 +48,9 @@ func stamp() created {
 	return created{now: now, logged: now + logDelay}
 }
 
-func (s *store) dropExpiredTokens() {
-	for secret, t := range s.tokens {
-		if t.expired() {
-			delete(s.tokens, secret)
-		}
-	}
-}
-
 // restore does what a start of server 0.8 does to the state.
-func (s *store) restore() {
-	for _, st := range s.streams.all() {
+func (d *disk) restore() {
+	for _, st := range d.streams.all() {
 		st.created.now = st.created.logged
 		for _, t := range st.topics.all() {
 			t.created.now = t.created.logged
@@ -85,8 +64,8 @@ func (s *store) restore() {
 }
 
 // partitions yields every partition.
-func (s *store) partitions(yield func(*partition) bool) {
-	for _, st := range s.streams.all() {
+func (d *disk) partitions(yield func(*partition) bool) {
+	for _, st := range d.streams.all() {
 		for _, t := range st.topics.all() {
 			for _, p := range t.partitions {
 				if !yield(p) {
@@ -137,15 +116,15 @@ func (s *slab[T]) all() []*T {
 	return all
 }
 
-func (s *store) stream(at identifier) *stream {
+func (d *disk) stream(at identifier) *stream {
 	if at.numeric {
-		return s.streams.get(at.number)
+		return d.streams.get(at.number)
 	}
-	return s.streamNamed(at.name)
+	return d.streamNamed(at.name)
 }
 
-func (s *store) streamNamed(name string) *stream {
-	for _, st := range s.streams.all() {
+func (d *disk) streamNamed(name string) *stream {
+	for _, st := range d.streams.all() {
 		if st.name == name {
 			return st
 		}
@@ -171,8 +150,8 @@ func (st *stream) topicNamed(name string) *topic {
 
 // find returns a stream and a topic of it, or the status that says which is
 // missing.
-func (s *store) find(streamID, topicID identifier) (*stream, *topic, uint32) {
-	st := s.stream(streamID)
+func (d *disk) find(streamID, topicID identifier) (*stream, *topic, uint32) {
+	st := d.stream(streamID)
 	if st == nil {
 		return nil, nil, errStreamNotFound
 	}
@@ -181,4 +160,18 @@ func (s *store) find(streamID, topicID identifier) (*stream, *topic, uint32) {
 		return nil, nil, errTopicNotFound
 	}
 	return st, t, 0
+}
+
+// findPartition looks a partition up in the metadata that a connection's node has applied.
+func (d *disk) findPartition(c *conn, streamID, topicID identifier, id uint32) (*stream, *topic, *partition, uint32) {
+	st, t, status := d.find(streamID, topicID)
+	switch {
+	case status != 0:
+		return nil, nil, nil, status
+	case c.misses(t):
+		return nil, nil, nil, errTopicNotFound
+	case t.partition(id) == nil || t.partition(id).incarnation > c.applied:
+		return nil, nil, nil, errPartitionNotFound
+	}
+	return st, t, t.partition(id), 0
 }

@@ -1,5 +1,16 @@
 package standintest
 
+import "sync"
+
+// catalog serves the requests for streams, topics and consumer groups.
+type catalog struct {
+	mu       *sync.Mutex
+	options  Options
+	disk     *disk
+	cluster  *cluster
+	accounts *accounts
+}
+
 func (st *stream) describe(w *writer) {
 	var size, messages uint64
 	topics := st.topics.all()
@@ -16,70 +27,70 @@ func (st *stream) describe(w *writer) {
 }
 
 // getStream answers with nothing for a stream that is not there.
-func (s *Server) getStream(_ *conn, body *reader) (uint32, []byte) {
-	st := s.stream(body.identifier())
+func (cat *catalog) getStream(_ *conn, body *reader) (uint32, []byte) {
+	st := cat.disk.stream(body.identifier())
 	if st == nil {
 		return 0, nil
 	}
 	var w writer
 	st.describe(&w)
-	s.noOptions(&w)
+	cat.options.Build.noOptions(&w)
 	for _, t := range st.topics.all() {
 		t.describe(&w)
 	}
 	return 0, w
 }
 
-func (s *Server) getStreams(*conn, *reader) (uint32, []byte) {
+func (cat *catalog) getStreams(*conn, *reader) (uint32, []byte) {
 	var w writer
-	for _, st := range s.streams.all() {
+	for _, st := range cat.disk.streams.all() {
 		st.describe(&w)
-		s.noOptions(&w)
+		cat.options.Build.noOptions(&w)
 	}
 	return 0, w
 }
 
-func (s *Server) createStream(_ *conn, body *reader) (uint32, []byte) {
+func (cat *catalog) createStream(_ *conn, body *reader) (uint32, []byte) {
 	name := body.name()
 	if body.failed != 0 {
 		return body.failed, nil
 	}
-	if s.streamNamed(name) != nil {
+	if cat.disk.streamNamed(name) != nil {
 		return errStreamExists, nil
 	}
 	st := &stream{name: name, created: stamp()}
-	st.id = s.streams.add(st)
+	st.id = cat.disk.streams.add(st)
 	var w writer
 	st.describe(&w)
-	s.noOptions(&w)
+	cat.options.Build.noOptions(&w)
 	return 0, w
 }
 
-func (s *Server) updateStream(_ *conn, body *reader) (uint32, []byte) {
+func (cat *catalog) updateStream(_ *conn, body *reader) (uint32, []byte) {
 	at, name := body.identifier(), body.name()
 	if body.failed != 0 {
 		return body.failed, nil
 	}
-	st := s.stream(at)
+	st := cat.disk.stream(at)
 	if st == nil {
 		return errStreamNotFound, nil
 	}
-	if other := s.streamNamed(name); other != nil && other != st {
+	if other := cat.disk.streamNamed(name); other != nil && other != st {
 		return errStreamExists, nil
 	}
 	st.name = name
 	return 0, nil
 }
 
-func (s *Server) deleteStream(_ *conn, body *reader) (uint32, []byte) {
+func (cat *catalog) deleteStream(_ *conn, body *reader) (uint32, []byte) {
 	at := body.identifier()
 	if body.failed != 0 {
 		return body.failed, nil
 	}
-	st := s.stream(at)
+	st := cat.disk.stream(at)
 	if st == nil {
 		return errStreamNotFound, nil
 	}
-	s.streams.remove(st.id)
+	cat.disk.streams.remove(st.id)
 	return 0, nil
 }

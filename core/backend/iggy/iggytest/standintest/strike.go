@@ -65,7 +65,7 @@ func (i *Injected) write(c *conn, reply []byte) bool {
 	case i.is(CutWithin):
 		_, _ = c.Write(reply[:min(len(reply), i.fault.Bytes)])
 		return false
-	case i.is(WrongLength) && c.server.is09():
+	case i.is(WrongLength) && c.server.options.Build.is09():
 		binary.LittleEndian.PutUint32(reply[vsrtest.SizeAt:], vsrtest.HeaderSize+min(i.fault.Length, math.MaxUint32-vsrtest.HeaderSize))
 	case i.is(WrongLength):
 		binary.LittleEndian.PutUint32(reply[4:], i.fault.Length)

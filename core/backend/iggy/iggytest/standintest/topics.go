@@ -60,8 +60,8 @@ func (t *topic) describeAll(w *writer, segments uint32) {
 }
 
 // getTopic answers with nothing for a topic, or a stream, that is not there.
-func (s *Server) getTopic(_ *conn, body *reader) (uint32, []byte) {
-	_, t, status := s.find(body.identifier(), body.identifier())
+func (cat *catalog) getTopic(_ *conn, body *reader) (uint32, []byte) {
+	_, t, status := cat.disk.find(body.identifier(), body.identifier())
 	if status != 0 {
 		return 0, nil
 	}
@@ -70,13 +70,13 @@ func (s *Server) getTopic(_ *conn, body *reader) (uint32, []byte) {
 	return 0, w
 }
 
-func (s *Server) getTopics(c *conn, body *reader) (uint32, []byte) {
+func (cat *catalog) getTopics(c *conn, body *reader) (uint32, []byte) {
 	var topics []*topic
-	if st := s.stream(body.identifier()); st != nil {
+	if st := cat.disk.stream(body.identifier()); st != nil {
 		topics = slices.DeleteFunc(st.topics.all(), c.misses)
 	}
 	var w writer
-	if s.is09() {
+	if cat.options.Build.is09() {
 		w.u32(uint32(len(topics)))
 	}
 	for _, t := range topics {
@@ -99,11 +99,11 @@ func (t *topic) settings(body *reader) (status uint32) {
 	return body.failed
 }
 
-func (s *Server) createTopic(_ *conn, body *reader) (uint32, []byte) {
+func (cat *catalog) createTopic(_ *conn, body *reader) (uint32, []byte) {
 	at, count := body.identifier(), body.u32()
 	t := &topic{created: stamp()}
 	status := t.settings(body)
-	st := s.stream(at)
+	st := cat.disk.stream(at)
 	switch {
 	case body.failed != 0:
 		return body.failed, nil
@@ -113,7 +113,7 @@ func (s *Server) createTopic(_ *conn, body *reader) (uint32, []byte) {
 		return status, nil
 	case st == nil:
 		return errStreamNotFound, nil
-	case t.maxSize != 0 && t.maxSize < s.options.SegmentSize:
+	case t.maxSize != 0 && t.maxSize < cat.options.SegmentSize:
 		return errInvalidTopicSize, nil
 	case st.topicNamed(t.name) != nil:
 		return errTopicExists, nil
@@ -143,13 +143,13 @@ func (t *topic) grow(n int, made created) {
 	}
 }
 
-func (s *Server) updateTopic(_ *conn, body *reader) (uint32, []byte) {
+func (cat *catalog) updateTopic(_ *conn, body *reader) (uint32, []byte) {
 	streamID, topicID := body.identifier(), body.identifier()
 	var read topic
 	if status := read.settings(body); status != 0 {
 		return status, nil
 	}
-	st, t, status := s.find(streamID, topicID)
+	st, t, status := cat.disk.find(streamID, topicID)
 	if status != 0 {
 		return status, nil
 	}
@@ -161,19 +161,19 @@ func (s *Server) updateTopic(_ *conn, body *reader) (uint32, []byte) {
 	return 0, nil
 }
 
-func (s *Server) deleteTopic(_ *conn, body *reader) (uint32, []byte) {
+func (cat *catalog) deleteTopic(_ *conn, body *reader) (uint32, []byte) {
 	streamID, topicID := body.identifier(), body.identifier()
 	if body.failed != 0 {
 		return body.failed, nil
 	}
-	st, t, status := s.find(streamID, topicID)
+	st, t, status := cat.disk.find(streamID, topicID)
 	if status == 0 {
 		st.topics.remove(t.id)
 	}
 	return status, nil
 }
 
-func (s *Server) createPartitions(_ *conn, body *reader) (uint32, []byte) {
+func (cat *catalog) createPartitions(_ *conn, body *reader) (uint32, []byte) {
 	streamID, topicID, count := body.identifier(), body.identifier(), body.u32()
 	if body.failed != 0 {
 		return body.failed, nil
@@ -181,22 +181,22 @@ func (s *Server) createPartitions(_ *conn, body *reader) (uint32, []byte) {
 	if count == 0 || count > maxPartitions {
 		return errTooManyPartitions, nil
 	}
-	_, t, status := s.find(streamID, topicID)
+	_, t, status := cat.disk.find(streamID, topicID)
 	if status == 0 {
 		t.grow(int(count), stamp())
 	}
 	return status, nil
 }
 
-func (s *Server) deletePartitions(_ *conn, body *reader) (uint32, []byte) {
+func (cat *catalog) deletePartitions(_ *conn, body *reader) (uint32, []byte) {
 	streamID, topicID, count := body.identifier(), body.identifier(), body.u32()
 	if body.failed != 0 {
 		return body.failed, nil
 	}
-	if count == 0 || s.is09() && count > maxPartitions {
+	if count == 0 || cat.options.Build.is09() && count > maxPartitions {
 		return errTooManyPartitions, nil
 	}
-	_, t, status := s.find(streamID, topicID)
+	_, t, status := cat.disk.find(streamID, topicID)
 	if status != 0 {
 		return status, nil
 	}

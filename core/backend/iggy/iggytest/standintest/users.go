@@ -10,6 +10,14 @@ const (
 	inactive = 2
 )
 
+// accounts holds users and their tokens. The server's mu is held in all of its methods.
+type accounts struct {
+	options Options
+
+	users  slab[user]
+	tokens map[string]token // by the token itself
+}
+
 // user is one that may log in. The first is the root user, who may do everything.
 type user struct {
 	id             uint32
@@ -31,8 +39,8 @@ const (
 )
 
 // may reports whether the user of a connection has one of some global permissions.
-func (s *Server) may(c *conn, permissions ...int) bool {
-	u := s.users.get(c.user)
+func (a *accounts) may(c *conn, permissions ...int) bool {
+	u := a.users.get(c.user)
 	for _, at := range permissions {
 		if u != nil && at < len(u.permissions) && u.permissions[at] == 1 {
 			return true
@@ -41,23 +49,23 @@ func (s *Server) may(c *conn, permissions ...int) bool {
 	return false
 }
 
-func (s *store) user(at identifier) *user {
+func (a *accounts) user(at identifier) *user {
 	if at.numeric {
-		return s.users.get(at.number)
+		return a.users.get(at.number)
 	}
-	return s.userNamed(at.name)
+	return a.userNamed(at.name)
 }
 
 // userAtLogin takes a name that is a number for that of a user, as the server does.
-func (s *store) userAtLogin(name string) *user {
+func (a *accounts) userAtLogin(name string) *user {
 	if number, err := strconv.ParseUint(strings.TrimPrefix(name, "+"), 10, 32); err == nil {
-		return s.users.get(uint32(number))
+		return a.users.get(uint32(number))
 	}
-	return s.userNamed(name)
+	return a.userNamed(name)
 }
 
-func (s *store) userNamed(name string) *user {
-	for _, u := range s.users.all() {
+func (a *accounts) userNamed(name string) *user {
+	for _, u := range a.users.all() {
 		if u.name == name {
 			return u
 		}
@@ -72,10 +80,10 @@ func (u *user) describe(w *writer) {
 	w.string8(u.name)
 }
 
-func (s *Server) describeUser(w *writer, u *user) {
+func (a *accounts) describeUser(w *writer, u *user) {
 	u.describe(w)
-	s.noOptions(w)
-	if u.permissions == nil && s.is09() {
+	a.options.Build.noOptions(w)
+	if u.permissions == nil && a.options.Build.is09() {
 		w.u32(0)
 		return
 	}
@@ -88,29 +96,29 @@ func (s *Server) describeUser(w *writer, u *user) {
 }
 
 // getUser answers with nothing for a user that is not there.
-func (s *Server) getUser(c *conn, body *reader) (uint32, []byte) {
-	u := s.user(body.identifier())
+func (a *accounts) getUser(c *conn, body *reader) (uint32, []byte) {
+	u := a.user(body.identifier())
 	switch {
 	case body.failed != 0:
 		return body.failed, nil
 	case u == nil:
 		return 0, nil
-	case u.id != c.user && !s.may(c, manageUsers, readUsers):
+	case u.id != c.user && !a.may(c, manageUsers, readUsers):
 		return errUnauthorized, nil
 	}
 	var w writer
-	s.describeUser(&w, u)
+	a.describeUser(&w, u)
 	return 0, w
 }
 
-func (s *Server) getUsers(c *conn, _ *reader) (uint32, []byte) {
-	if !s.may(c, manageUsers, readUsers) {
+func (a *accounts) getUsers(c *conn, _ *reader) (uint32, []byte) {
+	if !a.may(c, manageUsers, readUsers) {
 		return errUnauthorized, nil
 	}
 	var w writer
-	for _, u := range s.users.all() {
+	for _, u := range a.users.all() {
 		u.describe(&w)
-		s.noOptions(&w)
+		a.options.Build.noOptions(&w)
 	}
 	return 0, w
 }
@@ -123,29 +131,29 @@ func (r *reader) permissions() []byte {
 	return append([]byte{}, r.take(int(r.u32()))...)
 }
 
-func (s *Server) createUser(c *conn, body *reader) (uint32, []byte) {
+func (a *accounts) createUser(c *conn, body *reader) (uint32, []byte) {
 	u := &user{name: body.name(), password: body.string8(), status: body.u8(), permissions: body.permissions(), created: stamp().now}
 	switch {
 	case body.failed != 0:
 		return body.failed, nil
-	case !s.may(c, manageUsers):
+	case !a.may(c, manageUsers):
 		return errUnauthorized, nil
-	case s.userNamed(u.name) != nil:
+	case a.userNamed(u.name) != nil:
 		return errUserExists, nil
 	}
-	u.id = s.users.add(u)
+	u.id = a.users.add(u)
 	var w writer
-	s.describeUser(&w, u)
+	a.describeUser(&w, u)
 	return 0, w
 }
 
 // target of a change of a user, or the status that refuses it.
-func (s *Server) changeUser(c *conn, body *reader) (*user, uint32) {
-	u := s.user(body.identifier())
+func (a *accounts) changeUser(c *conn, body *reader) (*user, uint32) {
+	u := a.user(body.identifier())
 	switch {
 	case body.failed != 0:
 		return nil, body.failed
-	case !s.may(c, manageUsers):
+	case !a.may(c, manageUsers):
 		return nil, errUnauthorized
 	case u == nil:
 		return nil, errResourceNotFound
@@ -153,8 +161,8 @@ func (s *Server) changeUser(c *conn, body *reader) (*user, uint32) {
 	return u, 0
 }
 
-func (s *Server) updateUser(c *conn, body *reader) (uint32, []byte) {
-	u, status := s.changeUser(c, body)
+func (a *accounts) updateUser(c *conn, body *reader) (uint32, []byte) {
+	u, status := a.changeUser(c, body)
 	if status != 0 {
 		return status, nil
 	}
@@ -165,7 +173,7 @@ func (s *Server) updateUser(c *conn, body *reader) (uint32, []byte) {
 	if body.u8() == 1 {
 		now = body.u8()
 	}
-	if other := s.userNamed(name); other != nil && other != u {
+	if other := a.userNamed(name); other != nil && other != u {
 		return errUserExists, nil
 	}
 	if body.failed == 0 {
@@ -174,20 +182,20 @@ func (s *Server) updateUser(c *conn, body *reader) (uint32, []byte) {
 	return body.failed, nil
 }
 
-func (s *Server) deleteUser(c *conn, body *reader) (uint32, []byte) {
-	u, status := s.changeUser(c, body)
+func (a *accounts) deleteUser(c *conn, body *reader) (uint32, []byte) {
+	u, status := a.changeUser(c, body)
 	switch {
 	case status != 0:
 		return status, nil
 	case u.id == rootUser:
 		return errCannotDeleteUser, nil
 	}
-	s.users.remove(u.id)
+	a.users.remove(u.id)
 	return 0, nil
 }
 
-func (s *Server) updatePermissions(c *conn, body *reader) (uint32, []byte) {
-	u, status := s.changeUser(c, body)
+func (a *accounts) updatePermissions(c *conn, body *reader) (uint32, []byte) {
+	u, status := a.changeUser(c, body)
 	if status != 0 {
 		return status, nil
 	}
@@ -202,19 +210,41 @@ func (s *Server) updatePermissions(c *conn, body *reader) (uint32, []byte) {
 	return 0, nil
 }
 
-func (s *Server) changePassword(c *conn, body *reader) (uint32, []byte) {
+func (a *accounts) changePassword(c *conn, body *reader) (uint32, []byte) {
 	at, old, next := body.identifier(), body.string8(), body.string8()
-	u := s.user(at)
+	u := a.user(at)
 	switch {
 	case body.failed != 0:
 		return body.failed, nil
 	case u == nil:
 		return errResourceNotFound, nil
-	case u.id != c.user && !s.may(c, manageUsers):
+	case u.id != c.user && !a.may(c, manageUsers):
 		return errUnauthorized, nil
 	case u.password != old:
 		return errInvalidCredentials, nil
 	}
 	u.password = next
 	return 0, nil
+}
+
+func (a *accounts) patchUser(c *conn, id identifier, p patch) uint32 {
+	u := a.user(id)
+	switch {
+	case !a.may(c, manageUsers):
+		return errUnauthorized
+	case u == nil:
+		return errResourceNotFound
+	}
+	name := p.take(keyUsername, u.name)
+	status, valid := map[string]uint8{"": u.status, "active": active, "inactive": inactive}[p.take(keyStatus, "")]
+	switch other := a.userNamed(name); {
+	case !valid:
+		return errInvalidOption
+	case u.id == rootUser && status == inactive:
+		return errCannotModifyRoot
+	case other != nil && other != u:
+		return errUserExists
+	}
+	u.name, u.status = name, status
+	return 0
 }

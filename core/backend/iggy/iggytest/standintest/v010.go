@@ -1,41 +1,13 @@
 package standintest
 
 import (
-	"cmp"
-	"fmt"
 	"maps"
 	"slices"
 	"sync"
-	"time"
 
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/internal/vsrtest"
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/wiretest"
 )
-
-// state010 is the part of a server's state that only server 0.10 has.
-type state010 struct {
-	sessions sessions
-	log      metadataLog
-	// cluster returns the nodes. It is nil on a single server.
-	cluster func() []Node
-	// placed counts the partitions that have got members, and so spreads their primaries.
-	placed int
-	// changed is closed and replaced at every write, to end waiting polls.
-	changed    chan struct{}
-	violations []string
-}
-
-func newState010(o Options) state010 {
-	return state010{
-		sessions: sessions{timeout: cmp.Or(o.SessionTimeout, 36*time.Second), byClient: map[[16]byte]*session{}},
-		changed:  make(chan struct{}),
-	}
-}
-
-func (s *state010) notify() {
-	close(s.changed)
-	s.changed = make(chan struct{})
-}
 
 // conn010 is the part of a connection that only server 0.10 has.
 type conn010 struct {
@@ -51,23 +23,23 @@ type conn010 struct {
 
 // handlers010 are those of server 0.9, except where the behavior has changed. Requests for
 // sessions and for a partition's log need their frames, and have no handlers.
-func handlers010() map[uint32]handler {
-	all := handlers09()
+func (s *Server) handlers010() map[uint32]handler {
+	all := s.handlers09()
 	for _, code := range retired {
 		delete(all, code)
 	}
 	maps.Copy(all, map[uint32]handler{
-		vsrtest.DescribeOptions:     {false, (*Server).describeOptions010},
-		vsrtest.UpdateResource:      {false, (*Server).updateResource},
-		vsrtest.CreateGroup:         {false, (*Server).createGroup},
-		vsrtest.GetGroups:           {false, (*Server).getGroups},
-		vsrtest.GetRoute:            {false, (*Server).getRoute},
-		wiretest.GetClusterMetadata: {false, (*Server).getClusterMetadata010},
-		wiretest.GetTopic:           {false, (*Server).getTopic010},
-		wiretest.CreateTopic:        {false, (*Server).createTopic010},
-		wiretest.CreatePartitions:   {false, resizing((*Server).createPartitions)},
-		wiretest.DeletePartitions:   {false, resizing((*Server).deletePartitions)},
-		wiretest.DeleteToken:        {false, (*Server).deleteToken},
+		vsrtest.DescribeOptions:     {false, s.catalog.describeOptions010},
+		vsrtest.UpdateResource:      {false, s.catalog.updateResource},
+		vsrtest.CreateGroup:         {false, s.catalog.createGroup},
+		vsrtest.GetGroups:           {false, s.catalog.getGroups},
+		vsrtest.GetRoute:            {false, s.cluster.getRoute},
+		wiretest.GetClusterMetadata: {false, s.cluster.getClusterMetadata010},
+		wiretest.GetTopic:           {false, s.catalog.getTopic010},
+		wiretest.CreateTopic:        {false, s.catalog.createTopic010},
+		wiretest.CreatePartitions:   {false, s.catalog.resizing(s.catalog.createPartitions)},
+		wiretest.DeletePartitions:   {false, s.catalog.resizing(s.catalog.deletePartitions)},
+		wiretest.DeleteToken:        {false, s.accounts.deleteToken},
 	})
 	return all
 }
@@ -84,22 +56,6 @@ func (r *request) formerCode() uint32 {
 		return retired[r.body[0]-scopeTopic]
 	}
 	return r.code
-}
-
-// Violations describes the requests that broke a rule of protocol 0.12. The server has
-// dropped them, or refused them with status 3.
-func (s *Server) Violations() []string {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return slices.Clone(s.violations)
-}
-
-// violation records a broken rule, and returns the refusal.
-func (s *Server) violation(r *request, rule string) *vsrtest.Reply {
-	if v := fmt.Sprintf("code %d: %s", r.code, rule); !slices.Contains(s.violations, v) {
-		s.violations = append(s.violations, v)
-	}
-	return refusal(errInvalidCommand)
 }
 
 func refusal(status uint32) *vsrtest.Reply { return &vsrtest.Reply{Status: status} }
@@ -135,7 +91,7 @@ func (s *Server) execute010(c *conn, r *request, hit *Injected) *vsrtest.Reply {
 	f, write := r.frame, vsrtest.IsWrite(r.code)
 	numbered := write && r.code != vsrtest.Register
 	if f.Client == [16]byte{} || write && ((f.Session != 0) != numbered || (f.Number != 0) != numbered) {
-		s.violation(r, "no client id, or a session or request number that the operation does not allow")
+		s.rules.violation(r, "no client id, or a session or request number that the operation does not allow")
 		return nil
 	}
 	switch {
@@ -147,54 +103,27 @@ func (s *Server) execute010(c *conn, r *request, hit *Injected) *vsrtest.Reply {
 	case slices.Contains(retired, r.code):
 		return eviction(vsrtest.InvalidOperation)
 	case r.code == vsrtest.Register, r.code == vsrtest.BindSession:
-		return s.openSession(c, r)
+		return s.sessions.openSession(c, r)
 	}
-	if refusal := s.admit(c, r); refusal != nil {
+	if refusal := s.sessions.admit(c, r); refusal != nil {
 		return refusal
 	}
 	switch {
 	case r.code == wiretest.LogoutUser:
-		return s.logout010(c)
+		return s.sessions.logout010(c)
 	case isMetadataWrite(r.code):
 		return s.writeMetadata(c, r)
 	case !s.permits(c, r):
 		return refusal(errUnauthorized)
 	case write:
-		return s.writePartition(c, r)
+		return s.logs.writePartition(c, r)
 	case r.polls != nil:
-		return s.poll010(c, r, hit)
+		return s.logs.poll010(c, r, hit)
 	case r.code == vsrtest.GetConsumerOffset:
-		return s.getConsumerOffset(c, r)
+		return s.logs.getConsumerOffset(c, r)
 	}
 	status, body := s.execute(c, r)
 	return &vsrtest.Reply{Status: status, Body: body}
-}
-
-// checkHeader returns the refusal of a header that the manual does not allow.
-func (s *Server) checkHeader(r *request) *vsrtest.Reply {
-	if stamped := vsrtest.IsWrite(r.code) && !vsrtest.IsPartitionWrite(r.code); stamped == (r.frame.Stamp == [16]byte{}) {
-		return s.violation(r, "exactly the session and metadata writes have a stamp")
-	}
-	if !r.frame.Canonical() {
-		return s.violation(r, "wrong operation, or reserved header bytes that are not zero")
-	}
-	return nil
-}
-
-// admit returns the refusal of a request that needs a session, or nil.
-func (s *Server) admit(c *conn, r *request) *vsrtest.Reply {
-	write := vsrtest.IsWrite(r.code)
-	switch live := s.sessions.touch(c.session); {
-	case !live && write:
-		return eviction(vsrtest.NoSession)
-	case !live:
-		return refusal(errUnauthenticated)
-	case write && (r.frame.Client != c.session.client || r.frame.Session != c.session.epoch):
-		return s.violation(r, "the header does not name the connection's session")
-	case !s.catchUp(c, r.frame.MetadataOp):
-		return refusal(errNotAccepted)
-	}
-	return s.checkHeader(r)
 }
 
 // rewritten holds the operations with which the server confirms some writes.
@@ -207,7 +136,7 @@ var rewritten = map[uint32]uint8{
 var deletions = []uint32{wiretest.DeleteStream, wiretest.DeleteTopic, wiretest.DeletePartitions}
 
 func (s *Server) writeMetadata(c *conn, r *request) *vsrtest.Reply {
-	nodes := s.nodes()
+	nodes := s.cluster.nodes()
 	switch {
 	case c.node != anyNode && !nodes[c.node].Leads:
 		return &vsrtest.Reply{Status: errNotPrimary, Committed: true}
@@ -217,7 +146,7 @@ func (s *Server) writeMetadata(c *conn, r *request) *vsrtest.Reply {
 	if earlier := c.session.receipts.lookUp(r); earlier != nil {
 		return earlier
 	}
-	c.applied = s.log.commit(c.node)
+	c.applied = s.cluster.log.commit(c.node)
 	reply := vsrtest.Reply{Status: errUnauthorized, Commit: c.applied}
 	if s.permits(c, r) {
 		reply.Status, reply.Body = s.execute(c, r)
@@ -231,8 +160,8 @@ func (s *Server) writeMetadata(c *conn, r *request) *vsrtest.Reply {
 		receipt.Status, receipt.Body = errTokenAlreadyExists, nil // the server does not keep the token itself
 	}
 	c.session.receipts.add(r, receipt)
-	s.endSessionsOfLockedOutUsers()
-	s.notify()
+	s.sessions.endSessionsOfLockedOutUsers()
+	s.changes.notify()
 	if reply.Status == 0 && slices.Contains(deletions, r.code) {
 		return &vsrtest.Reply{Status: errNotCommitted, Committed: true}
 	}

@@ -15,9 +15,9 @@ func (t *topic) groupNamed(name string) int {
 	return slices.IndexFunc(t.groups, func(g consumerGroup) bool { return g.name == name })
 }
 
-func (s *Server) createGroup(_ *conn, body *reader) (uint32, []byte) {
+func (cat *catalog) createGroup(_ *conn, body *reader) (uint32, []byte) {
 	streamID, topicID, name := body.identifier(), body.identifier(), body.name()
-	_, t, status := s.find(streamID, topicID)
+	_, t, status := cat.disk.find(streamID, topicID)
 	switch {
 	case body.failed != 0:
 		return body.failed, nil
@@ -26,15 +26,15 @@ func (s *Server) createGroup(_ *conn, body *reader) (uint32, []byte) {
 	case t.groupNamed(name) >= 0:
 		return errGroupExists, nil
 	}
-	t.groups = append(t.groups, consumerGroup{name, s.log.end()})
+	t.groups = append(t.groups, consumerGroup{name, cat.cluster.log.end()})
 	var w writer
 	t.describeGroup(&w, len(t.groups)-1)
 	return 0, w
 }
 
 // getGroups lists nothing for a missing topic.
-func (s *Server) getGroups(c *conn, body *reader) (uint32, []byte) {
-	_, t, status := s.find(body.identifier(), body.identifier())
+func (cat *catalog) getGroups(c *conn, body *reader) (uint32, []byte) {
+	_, t, status := cat.disk.find(body.identifier(), body.identifier())
 	if status != 0 || c.misses(t) {
 		return 0, nil
 	}
@@ -63,15 +63,15 @@ type ExternalOffset struct {
 
 // StoreExternalOffset does what Apache's Kafka gateway does for a commit: it creates the consumer
 // group if necessary, and stores the offset.
-func (s *Server) StoreExternalOffset(o ExternalOffset) error {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	_, t, status := s.find(identifier{name: o.Stream}, identifier{name: o.Topic})
+func (cat *catalog) StoreExternalOffset(o ExternalOffset) error {
+	cat.mu.Lock()
+	defer cat.mu.Unlock()
+	_, t, status := cat.disk.find(identifier{name: o.Stream}, identifier{name: o.Topic})
 	if status != 0 || t.partition(o.Partition) == nil {
 		return fmt.Errorf("no partition %d in %s/%s", o.Partition, o.Stream, o.Topic)
 	}
 	if t.groupNamed(o.Group) < 0 {
-		t.groups = append(t.groups, consumerGroup{o.Group, s.log.end()})
+		t.groups = append(t.groups, consumerGroup{o.Group, cat.cluster.log.end()})
 	}
 	id := identifier{numeric: true, number: uint32(t.groupNamed(o.Group))}
 	t.partition(o.Partition).offsets[consumer{externalGroup, id}] = o.Offset

@@ -97,18 +97,6 @@ func (p *polls) parseFetch(body *reader) {
 	}
 }
 
-// locate returns a target's partition as the connection's node has it.
-func (s *Server) locate(c *conn, t target) (*partition, uint32) {
-	_, _, p, status := s.findPartition(c, t.stream, t.topic, t.partition)
-	switch {
-	case status != 0:
-		return nil, status
-	case t.consumer.kind == groupConsumer:
-		return nil, errGroupNotFound
-	}
-	return p.seenAt(s.nodes(), c.node), s.checkContext(c, p, t.context)
-}
-
 // section is the result for one target.
 type section struct {
 	status        uint32
@@ -120,8 +108,8 @@ type section struct {
 
 // read returns at most count messages in maxBytes. If progress is set, the first message
 // is returned whatever its size.
-func (s *Server) read(c *conn, t target, count uint32, maxBytes uint64, progress bool, hit *Injected) section {
-	p, status := s.locate(c, t)
+func (l *logs) read(c *conn, t target, count uint32, maxBytes uint64, progress bool, hit *Injected) section {
+	p, status := l.cluster.locate(c, t)
 	if status != 0 {
 		return section{status: status}
 	}
@@ -133,7 +121,7 @@ func (s *Server) read(c *conn, t target, count uint32, maxBytes uint64, progress
 		result.current, found = 0, nil
 	case hit.is(FailedDiskRead):
 		found = nil
-	case s.options.ReadErrors && count > 0 && len(stored) > 0 && len(found) == 0:
+	case l.options.ReadErrors && count > 0 && len(stored) > 0 && len(found) == 0:
 		return section{status: errCannotReadMessage}
 	}
 
@@ -182,11 +170,11 @@ func (p *partition) encodeBatches(messages [][]byte) (records []byte) {
 	return records
 }
 
-func (s *Server) poll010(c *conn, r *request, hit *Injected) *vsrtest.Reply {
+func (l *logs) poll010(c *conn, r *request, hit *Injected) *vsrtest.Reply {
 	p := r.polls
 	switch {
 	case p.malformed != "":
-		return s.violation(r, p.malformed)
+		return l.rules.violation(r, p.malformed)
 	case r.status != 0:
 		return refusal(r.status)
 	case p.canceled() && p.targets[0].commit:
@@ -194,9 +182,9 @@ func (s *Server) poll010(c *conn, r *request, hit *Injected) *vsrtest.Reply {
 	case p.canceled():
 		return nil
 	case r.code == vsrtest.Fetch:
-		return s.fetch(c, p, hit)
+		return l.fetch(c, p, hit)
 	}
-	result := s.read(c, p.targets[0], p.count, p.maxBytes, true, hit)
+	result := l.read(c, p.targets[0], p.count, p.maxBytes, true, hit)
 	if result.status != 0 {
 		return refusal(result.status)
 	}
@@ -209,15 +197,15 @@ func (s *Server) poll010(c *conn, r *request, hit *Injected) *vsrtest.Reply {
 
 // fetch leaves out the targets for which the limits leave no room. Only the first message of
 // the reply may exceed a byte limit.
-func (s *Server) fetch(c *conn, p *polls, hit *Injected) *vsrtest.Reply {
-	if _, _, _, status := s.findPartition(c, p.targets[0].stream, p.targets[0].topic, 0); status != 0 && status != errPartitionNotFound {
+func (l *logs) fetch(c *conn, p *polls, hit *Injected) *vsrtest.Reply {
+	if _, _, _, status := l.disk.findPartition(c, p.targets[0].stream, p.targets[0].topic, 0); status != 0 && status != errPartitionNotFound {
 		return refusal(status)
 	}
 	var table, records writer
 	sections, count := uint32(0), p.count
 	for _, t := range p.targets {
 		left := p.maxBytes - min(p.maxBytes, uint64(len(records)))
-		result := s.read(c, t, count, min(left, t.maxBytes), len(records) == 0, hit)
+		result := l.read(c, t, count, min(left, t.maxBytes), len(records) == 0, hit)
 		if result.status == 0 && count == 0 || result.status == errFirstMessageTooLarge && left < t.maxBytes {
 			continue
 		}

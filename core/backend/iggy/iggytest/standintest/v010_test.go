@@ -31,7 +31,7 @@ func FuzzRequests010(f *testing.F) {
 		s, err := New(Options{Build: Build010})
 		require.NoError(t, err)
 		defer s.Close()
-		session := &session{client: [16]byte{1}, epoch: 1, user: s.users.get(rootUser)}
+		session := &session{client: [16]byte{1}, epoch: 1, user: s.accounts.users.get(rootUser)}
 		s.sessions.byClient[session.client] = session
 		s.sessions.restarted()
 		client := vsrtest.NewConnAt(nil, vsrtest.Protocol010)
@@ -58,7 +58,7 @@ func FuzzRequests010(f *testing.F) {
 func TestEndedSessionsTakeCapacityUntilTheyAreRetired(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const partitions = 1000
-		var table sessions
+		var table sessionTable
 		for range maxSessions {
 			require.False(t, table.full(partitions))
 			table.end(&session{})

@@ -35,28 +35,28 @@ var choices = map[string][]string{
 func isUpdatable(key string) bool { return key == vsrtest.Expiry || key == vsrtest.MaxSize }
 
 // checkOption010 checks the value of a known topic option.
-func (s *Server) checkOption010(key string, v vsrtest.Value) uint32 {
+func (cat *catalog) checkOption010(key string, v vsrtest.Value) uint32 {
 	const maxFactor, maxSaveAfter = 32, 1 << 24
 	switch n := v.Number(); {
 	case choices[key] != nil && !slices.Contains(choices[key], v.Bytes),
-		choices[key] == nil && len(v.Bytes) != len(s.defaultOptions()[key].Bytes),
+		choices[key] == nil && len(v.Bytes) != len(cat.defaultOptions()[key].Bytes),
 		key == vsrtest.SaveAfter && (n == 0 || n > maxSaveAfter),
 		key == vsrtest.ReplicationFactor && (n == 0 || n > maxFactor):
 		return errInvalidOption
-	case key == vsrtest.ReplicationFactor && n > uint64(len(s.nodes())):
+	case key == vsrtest.ReplicationFactor && n > uint64(len(cat.cluster.nodes())):
 		return errInvalidReplication
 	}
 	return 0
 }
 
-func (s *Server) describeOptions010(_ *conn, body *reader) (uint32, []byte) {
+func (cat *catalog) describeOptions010(_ *conn, body *reader) (uint32, []byte) {
 	const updatable, resettable = 1, 2
 	scope, defaults := body.u8(), vsrtest.Options{}
 	if fields[scope] == nil {
 		return errInvalidCommand, nil
 	}
 	if scope == scopeTopic {
-		defaults = s.defaultOptions()
+		defaults = cat.defaultOptions()
 	}
 	for _, key := range fields[scope] {
 		defaults[key] = vsrtest.Text("")
@@ -81,37 +81,37 @@ func (s *Server) describeOptions010(_ *conn, body *reader) (uint32, []byte) {
 
 func (t *topic) replicationFactor() int { return int(t.option(vsrtest.ReplicationFactor).Number()) }
 
-func (s *Server) createTopic010(c *conn, body *reader) (uint32, []byte) {
-	t, status := s.addTopic(body)
+func (cat *catalog) createTopic010(c *conn, body *reader) (uint32, []byte) {
+	t, status := cat.addTopic(body)
 	if status != 0 {
 		return status, nil
 	}
-	t.createdOp = s.log.end()
-	s.place(t, t.replicationFactor())
-	return 0, s.describeTopic010(c, t)
+	t.createdOp = cat.cluster.log.end()
+	cat.cluster.place(t, t.replicationFactor())
+	return 0, cat.describeTopic010(c, t)
 }
 
 // resizing adds server 0.10's rules to a handler that adds or deletes partitions.
-func resizing(resize func(*Server, *conn, *reader) (uint32, []byte)) func(*Server, *conn, *reader) (uint32, []byte) {
-	return func(s *Server, c *conn, body *reader) (uint32, []byte) {
+func (cat *catalog) resizing(resize func(*conn, *reader) (uint32, []byte)) func(*conn, *reader) (uint32, []byte) {
+	return func(c *conn, body *reader) (uint32, []byte) {
 		ahead := *body
-		_, t, status := s.find(ahead.identifier(), ahead.identifier())
+		_, t, status := cat.disk.find(ahead.identifier(), ahead.identifier())
 		if status == 0 && t.option(vsrtest.ResizePolicy).Bytes == "fixed" {
 			return errResizeDisabled, nil
 		}
-		if status, _ = resize(s, c, body); status == 0 {
-			s.place(t, t.replicationFactor())
+		if status, _ = resize(c, body); status == 0 {
+			cat.cluster.place(t, t.replicationFactor())
 		}
 		return status, nil
 	}
 }
 
-func (s *Server) getTopic010(c *conn, body *reader) (uint32, []byte) {
-	_, t, status := s.find(body.identifier(), body.identifier())
+func (cat *catalog) getTopic010(c *conn, body *reader) (uint32, []byte) {
+	_, t, status := cat.disk.find(body.identifier(), body.identifier())
 	if status != 0 || c.misses(t) {
 		return 0, nil
 	}
-	return 0, s.describeTopic010(c, t)
+	return 0, cat.describeTopic010(c, t)
 }
 
 // storedAt returns a copy of the topic in which the partitions that a node does not store are
@@ -130,11 +130,11 @@ func (t *topic) storedAt(node int) *topic {
 	return &local
 }
 
-func (s *Server) describeTopic010(c *conn, t *topic) []byte {
+func (cat *catalog) describeTopic010(c *conn, t *topic) []byte {
 	var w writer
 	t = t.storedAt(c.node)
 	t.describe(&w)
-	nodes := s.nodes()
+	nodes := cat.cluster.nodes()
 	for id, p := range t.partitions {
 		seen := p.seenAt(nodes, c.node)
 		w.u32(uint32(id))
@@ -193,7 +193,7 @@ func (p patch) take(key, current string) string {
 	return current
 }
 
-func (s *Server) updateResource(c *conn, body *reader) (uint32, []byte) {
+func (cat *catalog) updateResource(c *conn, body *reader) (uint32, []byte) {
 	scope, id := body.u8(), body.identifier()
 	var topicID identifier
 	if scope == scopeTopic {
@@ -206,20 +206,20 @@ func (s *Server) updateResource(c *conn, body *reader) (uint32, []byte) {
 	case status != 0:
 		return status, nil
 	case scope == scopeTopic:
-		return s.patchTopic(id, topicID, p), nil
+		return cat.patchTopic(id, topicID, p), nil
 	case scope == scopeStream:
-		return s.patchStream(id, p), nil
+		return cat.patchStream(id, p), nil
 	}
-	return s.patchUser(c, id, p), nil
+	return cat.accounts.patchUser(c, id, p), nil
 }
 
-func (s *Server) patchTopic(streamID, topicID identifier, p patch) uint32 {
-	st, t, status := s.find(streamID, topicID)
+func (cat *catalog) patchTopic(streamID, topicID identifier, p patch) uint32 {
+	st, t, status := cat.disk.find(streamID, topicID)
 	if status != 0 {
 		return status
 	}
 	_, renames := p.set[keyName]
-	name, defaults := p.take(keyName, t.name), s.defaultOptions()
+	name, defaults := p.take(keyName, t.name), cat.defaultOptions()
 	for _, key := range slices.AppendSeq(slices.Clone(p.reset), maps.Keys(p.set)) {
 		if _, known := defaults[key]; !known {
 			return errUnsupportedOption
@@ -228,7 +228,7 @@ func (s *Server) patchTopic(streamID, topicID identifier, p patch) uint32 {
 			return errNotUpdatable
 		}
 	}
-	set, status := s.readOptions(&reader{rest: p.set.Append(nil)})
+	set, status := cat.readOptions(&reader{rest: p.set.Append(nil)})
 	size, resized := set[vsrtest.MaxSize]
 	switch other := st.topicNamed(name); {
 	case status != 0:
@@ -249,36 +249,14 @@ func (s *Server) patchTopic(streamID, topicID identifier, p patch) uint32 {
 	return 0
 }
 
-func (s *Server) patchStream(id identifier, p patch) uint32 {
-	st, name := s.stream(id), p.set[keyName].Bytes
-	switch other := s.streamNamed(name); {
+func (cat *catalog) patchStream(id identifier, p patch) uint32 {
+	st, name := cat.disk.stream(id), p.set[keyName].Bytes
+	switch other := cat.disk.streamNamed(name); {
 	case st == nil:
 		return errStreamNotFound
 	case other != nil && other != st:
 		return errStreamExists
 	}
 	st.name = name
-	return 0
-}
-
-func (s *Server) patchUser(c *conn, id identifier, p patch) uint32 {
-	u := s.user(id)
-	switch {
-	case !s.may(c, manageUsers):
-		return errUnauthorized
-	case u == nil:
-		return errResourceNotFound
-	}
-	name := p.take(keyUsername, u.name)
-	status, valid := map[string]uint8{"": u.status, "active": active, "inactive": inactive}[p.take(keyStatus, "")]
-	switch other := s.userNamed(name); {
-	case !valid:
-		return errInvalidOption
-	case u.id == rootUser && status == inactive:
-		return errCannotModifyRoot
-	case other != nil && other != u:
-		return errUserExists
-	}
-	u.name, u.status = name, status
 	return 0
 }

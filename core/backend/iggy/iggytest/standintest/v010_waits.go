@@ -69,21 +69,11 @@ func (p *polls) canceled() bool {
 	}
 }
 
-// Waiting returns the number of polls that wait for messages on server 0.10.
-func (s *Server) Waiting() (n int) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for _, session := range s.sessions.byClient {
-		n += session.waiting
-	}
-	return n
-}
-
 // await returns when a waiting poll has its messages or an error, or is over.
 func (s *Server) await(c *conn, r *request) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.admit(c, r) != nil || !s.permits(c, r) {
+	if s.sessions.admit(c, r) != nil || !s.permits(c, r) {
 		return
 	}
 	session := c.session
@@ -95,12 +85,12 @@ func (s *Server) await(c *conn, r *request) {
 	defer func() { session.waiting-- }()
 	timeout := time.NewTimer(r.polls.wait)
 	defer timeout.Stop()
-	for over := false; !over && !session.ended && !s.ready(c, r.polls); {
+	for over := false; !over && !session.ended && !s.logs.ready(c, r.polls); {
 		var lag <-chan time.Time
 		if c.node != anyNode {
 			lag = time.After(lagCheck)
 		}
-		changed := s.changed
+		changed := s.changes.next
 		s.mu.Unlock()
 		select {
 		case <-changed:
@@ -114,10 +104,10 @@ func (s *Server) await(c *conn, r *request) {
 	}
 }
 
-func (s *Server) ready(c *conn, p *polls) bool {
+func (l *logs) ready(c *conn, p *polls) bool {
 	available := 0
 	for _, t := range p.targets {
-		partition, status := s.locate(c, t)
+		partition, status := l.cluster.locate(c, t)
 		if status != 0 {
 			return true
 		}

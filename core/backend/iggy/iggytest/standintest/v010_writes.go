@@ -70,33 +70,6 @@ func (p *partition) forgetLostWrites() {
 	}
 }
 
-// findPartition looks a partition up in the metadata that a connection's node has applied.
-func (s *Server) findPartition(c *conn, streamID, topicID identifier, id uint32) (*stream, *topic, *partition, uint32) {
-	st, t, status := s.find(streamID, topicID)
-	switch {
-	case status != 0:
-		return nil, nil, nil, status
-	case c.misses(t):
-		return nil, nil, nil, errTopicNotFound
-	case t.partition(id) == nil || t.partition(id).incarnation > c.applied:
-		return nil, nil, nil, errPartitionNotFound
-	}
-	return st, t, t.partition(id), 0
-}
-
-// checkContext returns the status with which a node refuses a request for a partition.
-func (s *Server) checkContext(c *conn, p *partition, context vsrtest.Context) uint32 {
-	switch _, primary := p.seenBy(s.nodes(), c.node); {
-	case context.Incarnation != p.incarnation:
-		return errOtherIncarnation
-	case c.node != anyNode && c.node != primary:
-		return errNotPrimary
-	case context.Owner != 0:
-		return errPartitionNotOwned
-	}
-	return 0
-}
-
 // offsetRequest gets, stores or deletes a consumer offset.
 type offsetRequest struct {
 	consumer  consumer
@@ -126,18 +99,18 @@ func parseOffsetRequest(r *request) (o offsetRequest, status uint32) {
 	return o, 0
 }
 
-func (s *Server) getConsumerOffset(c *conn, r *request) *vsrtest.Reply {
+func (l *logs) getConsumerOffset(c *conn, r *request) *vsrtest.Reply {
 	o, status := parseOffsetRequest(r)
 	if status != 0 {
 		return refusal(status)
 	}
 	streamID, topicID := r.identifiers()
-	_, t, p, status := s.findPartition(c, streamID, topicID, o.partition)
+	_, t, p, status := l.disk.findPartition(c, streamID, topicID, o.partition)
 	if status == 0 {
 		status = t.resolve(c, &o.consumer)
 	}
 	if status == 0 {
-		status = s.checkContext(c, p, r.frame.Context)
+		status = l.cluster.checkContext(c, p, r.frame.Context)
 	}
 	if status != 0 {
 		return refusal(status)
@@ -152,36 +125,36 @@ func (s *Server) getConsumerOffset(c *conn, r *request) *vsrtest.Reply {
 }
 
 // writePartition executes a send, or stores or deletes a consumer offset.
-func (s *Server) writePartition(c *conn, r *request) *vsrtest.Reply {
+func (l *logs) writePartition(c *conn, r *request) *vsrtest.Reply {
 	var o offsetRequest
 	var status uint32
 	switch {
 	case r.code != wiretest.SendMessages:
 		o, status = parseOffsetRequest(r)
 	case r.send == nil || !vsrtest.IsSendable(r.send.batch):
-		return s.violation(r, "malformed batch")
+		return l.rules.violation(r, "malformed batch")
 	default:
-		o.partition, status = s.partitionOf(r.send)
+		o.partition, status = l.partitionOf(r.send)
 	}
 	if status != 0 {
 		return refusal(status)
 	}
 	streamID, topicID := r.identifiers()
-	st, t, p, status := s.findPartition(c, streamID, topicID, o.partition)
+	st, t, p, status := l.disk.findPartition(c, streamID, topicID, o.partition)
 	if status != 0 {
 		return refusal(errResourceNotFound)
 	}
-	if status := cmp.Or(t.resolve(c, &o.consumer), s.checkContext(c, p, r.frame.Context)); status != 0 {
+	if status := cmp.Or(t.resolve(c, &o.consumer), l.cluster.checkContext(c, p, r.frame.Context)); status != 0 {
 		return refusal(status)
 	}
-	if !canCommit(s.nodes(), c.node, p.members) {
+	if !canCommit(l.cluster.nodes(), c.node, p.members) {
 		return nil
 	}
 	own := p.receipts[c.session]
 	if earlier := own.lookUp(r); earlier != nil {
 		return earlier
 	}
-	if own == nil && !p.admitWriter(&s.sessions) {
+	if own == nil && !p.admitWriter(l.sessions) {
 		return refusal(errNotAccepted)
 	}
 
@@ -191,7 +164,7 @@ func (s *Server) writePartition(c *conn, r *request) *vsrtest.Reply {
 	if r.code == wiretest.SendMessages {
 		var base uint64
 		var hangs bool
-		if base, status, hangs = s.send010(t, p, r.send); hangs {
+		if base, status, hangs = l.send010(t, p, r.send); hangs {
 			return nil
 		}
 		reply.Body = confirmation(st.id, t.id, o.partition, base)
@@ -203,16 +176,16 @@ func (s *Server) writePartition(c *conn, r *request) *vsrtest.Reply {
 	}
 	own.add(r, reply)
 	p.receipts[c.session], p.committer, p.persisted = own, c.node, t.option(vsrtest.Durability).Bytes == "persisted"
-	s.notify()
+	l.changes.notify()
 	return &reply
 }
 
 // partitionOf chooses the partition of a send.
-func (s *Server) partitionOf(r *send) (id, status uint32) {
+func (l *logs) partitionOf(r *send) (id, status uint32) {
 	if r.kind != partitionID && vsrtest.ProducerOf(r.batch) != nil {
 		return 0, errPartitionRequired
 	}
-	if _, t, status := s.find(r.stream, r.topic); status == 0 {
+	if _, t, status := l.disk.find(r.stream, r.topic); status == 0 {
 		if p := t.pick(r); p != nil {
 			return t.indexOf(p), 0
 		}
@@ -246,7 +219,7 @@ func (p *partition) writeOffset(code uint32, o offsetRequest) uint32 {
 	return 0
 }
 
-func (s *Server) send010(t *topic, p *partition, r *send) (base uint64, status uint32, hangs bool) {
+func (l *logs) send010(t *topic, p *partition, r *send) (base uint64, status uint32, hangs bool) {
 	b := &storedBatch{count: uint32(len(r.messages)), producer: vsrtest.ProducerOf(r.batch)}
 	if b.producer != nil {
 		earlier, status := checkSequence(p.producers[b.producer.ID], b)
@@ -257,7 +230,7 @@ func (s *Server) send010(t *topic, p *partition, r *send) (base uint64, status u
 			return 0, status, false
 		}
 	}
-	if b.base, hangs = s.appendBatch(t, p, r.messages); hangs {
+	if b.base, hangs = l.appendBatch(t, p, r.messages); hangs {
 		return 0, 0, true
 	}
 	for i := range uint64(b.count) {

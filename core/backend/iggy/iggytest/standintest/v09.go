@@ -2,7 +2,6 @@ package standintest
 
 import (
 	"cmp"
-	"encoding/binary"
 	"maps"
 
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/internal/vsrtest"
@@ -27,30 +26,30 @@ const (
 var versions = map[Build]string{Build08: Version, Build09Prerelease: "0.9.0-edge.5", Build09Release: "0.9.0", Build010: "0.10.0"}
 
 // is09 includes server 0.10, which has the same frames and storage.
-func (s *Server) is09() bool { return s.options.Build != Build08 }
+func (b Build) is09() bool { return b != Build08 }
 
-func (s *Server) is010() bool { return s.options.Build == Build010 }
+func (b Build) is010() bool { return b == Build010 }
 
 // protocol is the newest version that the server accepts.
-func (s *Server) protocol() uint32 {
-	if s.is010() {
-		return cmp.Or(s.options.Protocol, vsrtest.Protocol010)
+func (o Options) protocol() uint32 {
+	if o.Build.is010() {
+		return cmp.Or(o.Protocol, vsrtest.Protocol010)
 	}
-	return cmp.Or(s.options.Protocol, vsrtest.Protocol)
+	return cmp.Or(o.Protocol, vsrtest.Protocol)
 }
 
 // handlers09 are those of server 0.8, except where the behavior has changed.
-func handlers09() map[uint32]handler {
-	all := handlers()
+func (s *Server) handlers09() map[uint32]handler {
+	all := s.handlers08()
 	delete(all, wiretest.LoginUser)
 	delete(all, wiretest.LoginWithToken)
 	maps.Copy(all, map[uint32]handler{
-		vsrtest.DescribeOptions:      {false, (*Server).describeOptions},
-		vsrtest.DeleteSegments:       {false, (*Server).deleteSegments},
-		vsrtest.DeleteConsumerOffset: {false, (*Server).deleteConsumerOffset},
-		wiretest.CreateTopic:         {false, (*Server).createTopic09},
-		wiretest.UpdateTopic:         {false, (*Server).updateTopic09},
-		wiretest.PollMessages:        {false, (*Server).poll09},
+		vsrtest.DescribeOptions:      {false, s.catalog.describeOptions},
+		vsrtest.DeleteSegments:       {false, s.logs.deleteSegments},
+		vsrtest.DeleteConsumerOffset: {false, s.logs.deleteConsumerOffset},
+		wiretest.CreateTopic:         {false, s.catalog.createTopic09},
+		wiretest.UpdateTopic:         {false, s.catalog.updateTopic09},
+		wiretest.PollMessages:        {false, s.logs.poll09},
 	})
 	return all
 }
@@ -74,14 +73,14 @@ func (s *Server) respond09(c *conn, r *request, hit *Injected) []byte {
 	switch {
 	case !hit.executes():
 	case r.code == vsrtest.Register:
-		reply = s.register(c, &reader{rest: r.body})
+		reply = s.sessions.register(c, &reader{rest: r.body})
 	case c.user == noUser && vsrtest.IsWrite(r.code):
 		reply.Evicted = vsrtest.NoSession
 	case r.code == wiretest.SendMessages && r.send == nil:
 		return nil // the server drops a malformed send
 	case r.code == wiretest.SendMessages:
 		var hangs bool
-		if reply.Status, reply.Body, hangs = s.send09(r); hangs {
+		if reply.Status, reply.Body, hangs = s.logs.send09(r); hangs {
 			return nil
 		}
 	default:
@@ -123,67 +122,35 @@ func checkedBeforeCommit(status uint32) bool {
 	return false
 }
 
-func (s *Server) register(c *conn, body *reader) vsrtest.Reply {
-	if refusal := s.checkVersion(body); refusal.Evicted != 0 {
-		return refusal
-	}
-	u, reason := s.authenticate(body)
-	if reason != 0 {
-		return vsrtest.Reply{Evicted: reason}
-	}
-	c.user = u.id
-	return vsrtest.Reply{Body: s.describeSession(u.id, uint64(c.id))}
-}
-
 // checkVersion reads the beginning of a login. Only server 0.10 compares the patch level.
-func (s *Server) checkVersion(body *reader) (refusal vsrtest.Reply) {
-	oldest, newest, version := cmp.Or(s.options.OldestProtocol, s.protocol()), s.protocol(), body.u32()
+func (o Options) checkVersion(body *reader) (refusal vsrtest.Reply) {
+	oldest, newest, version := cmp.Or(o.OldestProtocol, o.protocol()), o.protocol(), body.u32()
 	body.name() // of the client
 	body.name() // its version
 	switch {
 	case body.failed != 0:
 		refusal.Evicted = vsrtest.MalformedLogin
-	case version>>10 < oldest>>10, version>>10 > newest>>10, s.is010() && (version < oldest || version > newest):
+	case version>>10 < oldest>>10, version>>10 > newest>>10, o.Build.is010() && (version < oldest || version > newest):
 		refusal = vsrtest.Reply{Evicted: vsrtest.IncompatibleProtocol, MinProtocol: oldest, MaxProtocol: newest}
 	}
 	return refusal
 }
 
-// authenticate reads a token, or a username and a password. It returns the user or the
-// reason for an eviction.
-func (s *Server) authenticate(body *reader) (u *user, reason uint8) {
-	first := body.string8()
-	if len(body.rest) == 4 && binary.LittleEndian.Uint32(body.rest) == 0 {
-		t, ok := s.tokens[first]
-		if u = s.users.get(t.user); !ok || t.expired() || u == nil {
-			return nil, vsrtest.InvalidToken
-		}
-		if u.status == inactive {
-			return nil, vsrtest.UserInactive
-		}
-		return u, 0
-	}
-	if u = s.userNamed(first); u == nil || u.status == inactive || u.password != body.string8() {
-		return nil, vsrtest.InvalidCredentials
-	}
-	return u, 0
-}
-
-func (s *Server) describeSession(user uint32, session uint64) []byte {
+func (o Options) describeSession(user uint32, session uint64) []byte {
 	var w writer
 	w.u32(user)
 	w.u64(session)
-	w.u32(s.protocol())
-	w.string8(versions[s.options.Build])
+	w.u32(o.protocol())
+	w.string8(versions[o.Build])
 	return w
 }
 
 // noOptions ends the description of a stream or a user.
-func (s *Server) noOptions(w *writer) {
-	if s.is09() {
+func (b Build) noOptions(w *writer) {
+	if b.is09() {
 		w.u32(0)
 	}
-	if s.is010() {
+	if b.is010() {
 		w.u32(0) // derived options
 	}
 }

@@ -1,8 +1,6 @@
 package standintest
 
 import (
-	"bytes"
-	"fmt"
 	"math"
 	"slices"
 	"sort"
@@ -57,8 +55,8 @@ func confirmation(stream, topic, partition uint32, base uint64) []byte {
 }
 
 // send09 appends a batch. After a write to a full disk, the server hangs until it is killed.
-func (s *Server) send09(r *request) (status uint32, reply []byte, hangs bool) {
-	st, t, status := s.find(r.send.stream, r.send.topic)
+func (l *logs) send09(r *request) (status uint32, reply []byte, hangs bool) {
+	st, t, status := l.disk.find(r.send.stream, r.send.topic)
 	if status != 0 {
 		return errResourceNotFound, nil, false
 	}
@@ -66,24 +64,24 @@ func (s *Server) send09(r *request) (status uint32, reply []byte, hangs bool) {
 	if p == nil {
 		return errResourceNotFound, nil, false
 	}
-	if s.options.Build == Build09Release && p.isDuplicate(r.frame) {
+	if l.options.Build == Build09Release && p.isDuplicate(r.frame) {
 		return 0, nil, false
 	}
-	base, hangs := s.appendBatch(t, p, r.send.messages)
+	base, hangs := l.appendBatch(t, p, r.send.messages)
 	return 0, confirmation(st.id, t.id, t.indexOf(p), base), hangs
 }
 
 // appendBatch returns the offset of the first message.
-func (s *Server) appendBatch(t *topic, p *partition, messages [][]byte) (base uint64, hangs bool) {
+func (l *logs) appendBatch(t *topic, p *partition, messages [][]byte) (base uint64, hangs bool) {
 	size := uint64(vsrtest.HeaderSize)
 	for _, m := range messages {
 		size += sizeInBatch(m)
 	}
-	if s.full && size > -p.last().bytes%pageSize {
-		if s.options.Build == Build09Prerelease && !p.hasRemains && p.last().bytes%pageSize != 0 {
+	if l.disk.full && size > -p.last().bytes%pageSize {
+		if l.options.Build == Build09Prerelease && !p.hasRemains && p.last().bytes%pageSize != 0 {
 			p.unreadableFrom, p.hasRemains = p.next, true
 		}
-		s.gate = make(chan struct{})
+		l.hang()
 		return 0, true
 	}
 
@@ -91,17 +89,17 @@ func (s *Server) appendBatch(t *topic, p *partition, messages [][]byte) (base ui
 	base, bytesBefore := p.next, p.last().bytes
 	p.append(messages, uint64(time.Now().UnixMicro()), func() (id [16]byte) { return id })
 	p.last().bytes = bytesBefore + size
-	if s.options.Build >= Build09Release && !s.options.Clustered && p.next > p.reserved {
+	if l.options.Build >= Build09Release && !l.options.Clustered && p.next > p.reserved {
 		p.reserved = p.next + reservedOffsets
 	}
 	full := p.last().bytes >= t.option(vsrtest.SegmentSize).Number()
 	p.unsaved += len(messages)
 	// Server 0.10 cuts its segments back to the last sync when it starts.
 	written := full || uint64(p.unsaved) >= t.option(vsrtest.SaveAfter).Number()
-	if written && !s.is010() || t.option(vsrtest.Durability).Bytes == "persisted" {
+	if written && !l.options.Build.is010() || t.option(vsrtest.Durability).Bytes == "persisted" {
 		p.unsaved = 0
 	}
-	if s.options.Clustered && t.option(vsrtest.Durability).Bytes == "replicated" {
+	if l.options.Clustered && t.option(vsrtest.Durability).Bytes == "replicated" {
 		p.unsaved = max(p.unsaved, len(messages)) // in a segment, but not in a write-ahead log
 	}
 	if full {
@@ -143,12 +141,12 @@ func (p *partition) ended09(killed bool) {
 	p.unsaved = 0
 }
 
-func (s *Server) poll09(_ *conn, body *reader) (uint32, []byte) {
+func (l *logs) poll09(_ *conn, body *reader) (uint32, []byte) {
 	r := body.poll()
 	if body.failed != 0 {
 		return body.failed, nil
 	}
-	_, t, status := s.find(r.stream, r.topic)
+	_, t, status := l.disk.find(r.stream, r.topic)
 	if status != 0 {
 		return status, nil
 	}
@@ -207,33 +205,6 @@ func (p *partition) readable(found [][]byte, count uint32) [][]byte {
 	return found
 }
 
-// Corrupt gives a wrong checksum to the batch of server 0.9 or 0.10 that has the first message with
-// a text. Until repair is called, a poll returns only the messages before that batch, with
-// status 0 and the true current offset.
-func (s *Server) Corrupt(text string) (repair func(), err error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for p := range s.partitions {
-		i := slices.IndexFunc(p.messages, func(m []byte) bool { return bytes.Contains(m[headerSize:], []byte(text)) })
-		if i < 0 {
-			continue
-		}
-		var batch []uint64
-		for j, m := range p.messages {
-			if p.time(j) == p.time(i) {
-				batch = append(batch, offsetIn(m))
-			}
-		}
-		p.setCorrupt(batch, true)
-		return func() {
-			s.mu.Lock()
-			defer s.mu.Unlock()
-			p.setCorrupt(batch, false)
-		}, nil
-	}
-	return nil, fmt.Errorf("standintest: no message contains %q", text)
-}
-
 func (p *partition) setCorrupt(offsets []uint64, corrupt bool) {
 	if p.corrupt == nil {
 		p.corrupt = map[uint64]bool{}
@@ -241,4 +212,32 @@ func (p *partition) setCorrupt(offsets []uint64, corrupt bool) {
 	for _, offset := range offsets {
 		p.corrupt[offset] = corrupt
 	}
+}
+
+func (l *logs) deleteSegments(_ *conn, body *reader) (uint32, []byte) {
+	streamID, topicID, id, count := body.identifier(), body.identifier(), body.u32(), body.u32()
+	_, t, status := l.disk.find(streamID, topicID)
+	if status != 0 {
+		return status, nil
+	}
+	p := t.partition(id)
+	if p == nil {
+		return errPartitionNotFound, nil
+	}
+	if n := min(int(count), len(p.segments)-1); p.segments[n].start <= 1 {
+		return 0, nil // the server reads "up to offset 0" as "nothing"
+	}
+	for ; count > 0 && len(p.segments) > 1; count-- {
+		for _, m := range p.messages[:p.segments[0].entries] {
+			p.drop(m)
+		}
+		p.messages, p.segments = p.messages[p.segments[0].entries:], p.segments[1:]
+		p.first = p.segments[0].start
+	}
+	return 0, nil
+}
+
+// deleteConsumerOffset finds none, because the fake has no request that stores one.
+func (l *logs) deleteConsumerOffset(*conn, *reader) (uint32, []byte) {
+	return errConsumerOffsetNotFound, nil
 }

@@ -14,7 +14,7 @@ const (
 )
 
 // defaultOptions returns every topic option that the server knows.
-func (s *Server) defaultOptions() vsrtest.Options {
+func (cat *catalog) defaultOptions() vsrtest.Options {
 	o := vsrtest.Options{
 		vsrtest.Compression: vsrtest.Text("none"),
 		vsrtest.Expiry:      vsrtest.Uint64(math.MaxUint64),
@@ -25,19 +25,19 @@ func (s *Server) defaultOptions() vsrtest.Options {
 		"size_of_messages_required_to_save": vsrtest.Uint64(1 << 20),
 		"preallocate_segments":              vsrtest.Bool(false),
 	}
-	if s.options.Build == Build09Prerelease {
+	if cat.options.Build == Build09Prerelease {
 		o[vsrtest.Fsync] = vsrtest.Bool(false)
 	} else {
 		o[vsrtest.Durability], o["consumer_offset_durability"] = vsrtest.Text("replicated"), vsrtest.Text("replicated")
 	}
-	if s.is010() {
-		o[vsrtest.ResizePolicy], o[vsrtest.ReplicationFactor] = vsrtest.Text("mutable"), vsrtest.Uint32(uint32(len(s.nodes())))
+	if cat.options.Build.is010() {
+		o[vsrtest.ResizePolicy], o[vsrtest.ReplicationFactor] = vsrtest.Text("mutable"), vsrtest.Uint32(uint32(len(cat.cluster.nodes())))
 	}
 	return o
 }
 
-func (s *Server) describeOptions(*conn, *reader) (uint32, []byte) {
-	defaults := s.defaultOptions()
+func (cat *catalog) describeOptions(*conn, *reader) (uint32, []byte) {
+	defaults := cat.defaultOptions()
 	var w writer
 	w.u32(uint32(len(defaults)))
 	for _, key := range slices.Sorted(maps.Keys(defaults)) {
@@ -50,12 +50,12 @@ func (s *Server) describeOptions(*conn, *reader) (uint32, []byte) {
 }
 
 // readOptions reads the rest of a body. A number that is 0 stands for the default.
-func (s *Server) readOptions(body *reader) (vsrtest.Options, uint32) {
+func (cat *catalog) readOptions(body *reader) (vsrtest.Options, uint32) {
 	options, ok := vsrtest.ParseOptions(body.rest)
 	if !ok || body.failed != 0 {
 		return nil, errInvalidCommand
 	}
-	defaults := s.defaultOptions()
+	defaults := cat.defaultOptions()
 	for key, value := range options {
 		switch known, ok := defaults[key]; {
 		case !ok:
@@ -64,8 +64,8 @@ func (s *Server) readOptions(body *reader) (vsrtest.Options, uint32) {
 			return nil, errInvalidOption
 		case value == vsrtest.Uint64(0):
 			delete(options, key)
-		case s.is010():
-			if status := s.checkOption010(key, value); status != 0 {
+		case cat.options.Build.is010():
+			if status := cat.checkOption010(key, value); status != 0 {
 				return nil, status
 			}
 		}
@@ -94,8 +94,8 @@ func (t *topic) setOptions(options vsrtest.Options) {
 	}
 }
 
-func (s *Server) createTopic09(_ *conn, body *reader) (uint32, []byte) {
-	t, status := s.addTopic(body)
+func (cat *catalog) createTopic09(_ *conn, body *reader) (uint32, []byte) {
+	t, status := cat.addTopic(body)
 	if status != 0 {
 		return status, nil
 	}
@@ -104,15 +104,15 @@ func (s *Server) createTopic09(_ *conn, body *reader) (uint32, []byte) {
 	return 0, w
 }
 
-func (s *Server) addTopic(body *reader) (*topic, uint32) {
+func (cat *catalog) addTopic(body *reader) (*topic, uint32) {
 	at, count, name := body.identifier(), body.u32(), body.name()
-	options, status := s.readOptions(body)
+	options, status := cat.readOptions(body)
 	if status != 0 {
 		return nil, status
 	}
-	t := &topic{name: name, created: stamp(), explicit: vsrtest.Options{}, derived: s.defaultOptions()}
+	t := &topic{name: name, created: stamp(), explicit: vsrtest.Options{}, derived: cat.defaultOptions()}
 	t.setOptions(options)
-	st, segmentSize := s.stream(at), t.option(vsrtest.SegmentSize).Number()
+	st, segmentSize := cat.disk.stream(at), t.option(vsrtest.SegmentSize).Number()
 	switch {
 	case segmentSize < minSegmentSize || segmentSize > defaultSegmentSize || segmentSize%512 != 0:
 		return nil, errInvalidOption
@@ -132,9 +132,9 @@ func (s *Server) addTopic(body *reader) (*topic, uint32) {
 	return t, 0
 }
 
-func (s *Server) updateTopic09(_ *conn, body *reader) (uint32, []byte) {
+func (cat *catalog) updateTopic09(_ *conn, body *reader) (uint32, []byte) {
 	streamID, topicID, name := body.identifier(), body.identifier(), body.name()
-	options, status := s.readOptions(body)
+	options, status := cat.readOptions(body)
 	if status != 0 {
 		return status, nil
 	}
@@ -143,7 +143,7 @@ func (s *Server) updateTopic09(_ *conn, body *reader) (uint32, []byte) {
 			return errUnsupportedOption, nil
 		}
 	}
-	st, t, status := s.find(streamID, topicID)
+	st, t, status := cat.disk.find(streamID, topicID)
 	if status != 0 {
 		return status, nil
 	}
@@ -156,32 +156,4 @@ func (s *Server) updateTopic09(_ *conn, body *reader) (uint32, []byte) {
 	t.name = name
 	t.setOptions(options)
 	return 0, nil
-}
-
-func (s *Server) deleteSegments(_ *conn, body *reader) (uint32, []byte) {
-	streamID, topicID, id, count := body.identifier(), body.identifier(), body.u32(), body.u32()
-	_, t, status := s.find(streamID, topicID)
-	if status != 0 {
-		return status, nil
-	}
-	p := t.partition(id)
-	if p == nil {
-		return errPartitionNotFound, nil
-	}
-	if n := min(int(count), len(p.segments)-1); p.segments[n].start <= 1 {
-		return 0, nil // the server reads "up to offset 0" as "nothing"
-	}
-	for ; count > 0 && len(p.segments) > 1; count-- {
-		for _, m := range p.messages[:p.segments[0].entries] {
-			p.drop(m)
-		}
-		p.messages, p.segments = p.messages[p.segments[0].entries:], p.segments[1:]
-		p.first = p.segments[0].start
-	}
-	return 0, nil
-}
-
-// deleteConsumerOffset finds none, because the fake has no request that stores one.
-func (s *Server) deleteConsumerOffset(*conn, *reader) (uint32, []byte) {
-	return errConsumerOffsetNotFound, nil
 }

@@ -1,13 +1,14 @@
 package standintest
 
 import (
-	"crypto/tls"
 	"encoding/binary"
 	"fmt"
-	"net"
 	"net/netip"
 	"slices"
+	"sync"
 	"time"
+
+	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/internal/vsrtest"
 )
 
 // anyNode is the node of a connection to the server's own address. It is the leader and
@@ -27,28 +28,34 @@ type Node struct {
 	Horizon time.Time
 }
 
+// cluster holds the metadata log of server 0.10, and decides what each node stores, leads and
+// has applied. A single server is a cluster of one node.
+type cluster struct {
+	mu      *sync.Mutex
+	options Options
+	address string // of the server itself
+	disk    *disk
+	changes *changes
+
+	// list returns the nodes. It is nil on a single server.
+	list func() []Node
+	log  metadataLog
+	// placed counts the partitions that have got members, and so spreads their primaries.
+	placed int
+}
+
 // SetNodes makes server 0.10 act as a cluster. A node's index is its replica id.
-func (s *Server) SetNodes(nodes func() []Node) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.cluster = nodes
+func (cl *cluster) SetNodes(nodes func() []Node) {
+	cl.mu.Lock()
+	defer cl.mu.Unlock()
+	cl.list = nodes
 }
 
-// Serve takes over a connection that a node has accepted.
-func (s *Server) Serve(socket net.Conn, node int) {
-	if s.options.TLS != nil {
-		socket = tls.Server(socket, s.options.TLS)
+func (cl *cluster) nodes() []Node {
+	if cl.list == nil {
+		return []Node{{Address: cl.address, Connected: true, Leads: true}}
 	}
-	if l := s.current(); l == nil || !l.serve(&conn{Conn: socket, life: l, server: s, conn010: conn010{node: node}}) {
-		_ = socket.Close()
-	}
-}
-
-func (s *Server) nodes() []Node {
-	if s.cluster == nil {
-		return []Node{{Address: s.Address(), Connected: true, Leads: true}}
-	}
-	return s.cluster()
+	return cl.list()
 }
 
 func everyNode(nodes []Node) []int {
@@ -74,8 +81,8 @@ func canCommit(nodes []Node, primary int, members []int) bool {
 }
 
 // reachesLeader reports whether a node can forward a login or a logout.
-func (s *Server) reachesLeader(c *conn) bool {
-	nodes := s.nodes()
+func (cl *cluster) reachesLeader(c *conn) bool {
+	nodes := cl.nodes()
 	return c.node == anyNode ||
 		canCommit(nodes, c.node, everyNode(nodes)) && slices.ContainsFunc(nodes, func(n Node) bool { return n.Leads && n.Connected })
 }
@@ -104,14 +111,14 @@ func (l *metadataLog) advance(node int, to uint64) uint64 {
 
 // catchUp sets the metadata that a request sees, and reports whether that includes the
 // position which the request demands.
-func (s *Server) catchUp(c *conn, position uint64) bool {
-	if c.applied = s.log.end(); c.node != anyNode {
-		n := s.nodes()[c.node]
-		reached, _ := slices.BinarySearchFunc(s.log.times, n.Horizon, time.Time.Compare)
-		if n.Connected && position <= s.log.end() {
-			s.log.advance(c.node, position)
+func (cl *cluster) catchUp(c *conn, position uint64) bool {
+	if c.applied = cl.log.end(); c.node != anyNode {
+		n := cl.nodes()[c.node]
+		reached, _ := slices.BinarySearchFunc(cl.log.times, n.Horizon, time.Time.Compare)
+		if n.Connected && position <= cl.log.end() {
+			cl.log.advance(c.node, position)
 		}
-		c.applied = s.log.advance(c.node, uint64(reached))
+		c.applied = cl.log.advance(c.node, uint64(reached))
 	}
 	return position <= c.applied
 }
@@ -127,17 +134,17 @@ type group struct {
 }
 
 // place gives an incarnation and members to a topic's new partitions.
-func (s *Server) place(t *topic, factor int) {
-	size := len(s.nodes())
+func (cl *cluster) place(t *topic, factor int) {
+	size := len(cl.nodes())
 	for _, p := range t.partitions {
 		if p.incarnation != 0 {
 			continue
 		}
-		p.incarnation, p.views = s.log.end(), []time.Time{{}}
+		p.incarnation, p.views = cl.log.end(), []time.Time{{}}
 		for i := range factor {
-			p.members = append(p.members, (s.placed+i)%size)
+			p.members = append(p.members, (cl.placed+i)%size)
 		}
-		s.placed++
+		cl.placed++
 	}
 }
 
@@ -169,34 +176,34 @@ func (g *group) seenBy(nodes []Node, node int) (view, primary int) {
 }
 
 // MovePrimaries moves the primary of each partition of server 0.10 to its next connected member.
-func (s *Server) MovePrimaries() { s.movePrimaries(anyMember) }
+func (cl *cluster) MovePrimaries() { cl.movePrimaries(anyMember) }
 
 // SetPrimaries makes a node of server 0.10 the primary of all partitions that it stores.
-func (s *Server) SetPrimaries(node int) { s.movePrimaries(func(n int) bool { return n == node }) }
+func (cl *cluster) SetPrimaries(node int) { cl.movePrimaries(func(n int) bool { return n == node }) }
 
-func (s *Server) movePrimaries(suits func(node int) bool) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if !s.is010() {
+func (cl *cluster) movePrimaries(suits func(node int) bool) {
+	cl.mu.Lock()
+	defer cl.mu.Unlock()
+	if !cl.options.Build.is010() {
 		return
 	}
-	nodes := s.nodes()
-	for p := range s.partitions {
+	nodes := cl.nodes()
+	for p := range cl.disk.partitions {
 		p.move(nodes, suits)
 	}
-	s.notify()
+	cl.changes.notify()
 }
 
 // getRoute answers from the node's copy of the partition, so a node without one refuses.
-func (s *Server) getRoute(c *conn, body *reader) (uint32, []byte) {
-	_, t, p, status := s.findPartition(c, body.identifier(), body.identifier(), body.u32())
+func (cl *cluster) getRoute(c *conn, body *reader) (uint32, []byte) {
+	_, t, p, status := cl.disk.findPartition(c, body.identifier(), body.identifier(), body.u32())
 	if status != 0 {
 		return status, nil
 	}
 	if c.node != anyNode && !slices.Contains(p.members, c.node) {
 		return errNotAccepted, nil
 	}
-	view, primary := p.seenBy(s.nodes(), c.node)
+	view, primary := p.seenBy(cl.nodes(), c.node)
 	var w writer
 	w.u64(p.incarnation)
 	w.u64(c.applied)
@@ -207,10 +214,10 @@ func (s *Server) getRoute(c *conn, body *reader) (uint32, []byte) {
 }
 
 // getClusterMetadata010 lists the nodes backwards, because a position is not a replica id.
-func (s *Server) getClusterMetadata010(c *conn, _ *reader) (uint32, []byte) {
+func (cl *cluster) getClusterMetadata010(c *conn, _ *reader) (uint32, []byte) {
 	const leader, follower, healthy = 0, 1, 0
-	nodes, name := s.nodes(), "iggy-cluster"
-	if s.cluster == nil {
+	nodes, name := cl.nodes(), "iggy-cluster"
+	if cl.list == nil {
 		name = "single-node"
 	}
 	leads := slices.IndexFunc(nodes, func(n Node) bool { return n.Leads && n.Connected })
@@ -234,4 +241,48 @@ func (s *Server) getClusterMetadata010(c *conn, _ *reader) (uint32, []byte) {
 		w = append(binary.LittleEndian.AppendUint16(w, at.Port()), 0, 0, 0, 0, 0, 0, role, healthy) // three other ports
 	}
 	return 0, w
+}
+
+// getClusterMetadata describes a cluster of one node, its leader.
+func (cl *cluster) getClusterMetadata(*conn, *reader) (uint32, []byte) {
+	// What the server would listen on if it spoke more than TCP.
+	const quic, http, websocket = 8080, 3000, 8092
+	const leader, healthy = 0, 0
+	at := netip.MustParseAddrPort(cl.address)
+	var w writer
+	w.string32("single-node")
+	w.u32(1)
+	w.string32("iggy-node")
+	w.string32(at.Addr().String())
+	for _, port := range []uint16{at.Port(), quic, http, websocket} {
+		w = binary.LittleEndian.AppendUint16(w, port)
+	}
+	w.u8(leader)
+	w.u8(healthy)
+	return 0, w
+}
+
+// checkContext returns the status with which a node refuses a request for a partition.
+func (cl *cluster) checkContext(c *conn, p *partition, context vsrtest.Context) uint32 {
+	switch _, primary := p.seenBy(cl.nodes(), c.node); {
+	case context.Incarnation != p.incarnation:
+		return errOtherIncarnation
+	case c.node != anyNode && c.node != primary:
+		return errNotPrimary
+	case context.Owner != 0:
+		return errPartitionNotOwned
+	}
+	return 0
+}
+
+// locate returns a target's partition as the connection's node has it.
+func (cl *cluster) locate(c *conn, t target) (*partition, uint32) {
+	_, _, p, status := cl.disk.findPartition(c, t.stream, t.topic, t.partition)
+	switch {
+	case status != 0:
+		return nil, status
+	case t.consumer.kind == groupConsumer:
+		return nil, errGroupNotFound
+	}
+	return p.seenAt(cl.nodes(), c.node), cl.checkContext(c, p, t.context)
 }

@@ -2,7 +2,10 @@ package standintest
 
 import (
 	"crypto/rand"
+	"encoding/binary"
 	"time"
+
+	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/internal/vsrtest"
 )
 
 const (
@@ -21,26 +24,7 @@ type token struct {
 
 func (t token) expired() bool { return !t.expires.IsZero() && time.Now().After(t.expires) }
 
-// join lists a new connection among the clients; false when the server ended.
-func (s *Server) join(c *conn) bool {
-	if !s.lock(c.life) {
-		return false
-	}
-	defer s.mu.Unlock()
-	s.lastClient++
-	c.id, c.user = s.lastClient, noUser
-	s.clients[c.id] = c
-	return true
-}
-
-// leave takes it from the list, when the server has seen to all that it asked.
-func (s *Server) leave(c *conn) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	delete(s.clients, c.id)
-}
-
-func (s *Server) login(c *conn, body *reader) (uint32, []byte) {
+func (a *accounts) login(c *conn, body *reader) (uint32, []byte) {
 	username, password := body.name(), body.string8()
 	body.take(int(body.u32())) // version
 	body.take(int(body.u32())) // context
@@ -52,7 +36,7 @@ func (s *Server) login(c *conn, body *reader) (uint32, []byte) {
 	case len(password) < minPassword || len(password) > maxPassword:
 		return errInvalidPassword, nil
 	}
-	switch u := s.userAtLogin(username); {
+	switch u := a.userAtLogin(username); {
 	case u == nil:
 		return errInvalidCredentials, nil
 	case u.status == inactive:
@@ -60,19 +44,19 @@ func (s *Server) login(c *conn, body *reader) (uint32, []byte) {
 	case u.password != password:
 		return errInvalidCredentials, nil
 	default:
-		return s.welcome(c, u.id)
+		return a.welcome(c, u.id)
 	}
 }
 
-func (s *Server) welcome(c *conn, user uint32) (uint32, []byte) {
+func (a *accounts) welcome(c *conn, user uint32) (uint32, []byte) {
 	c.user = user
 	var w writer
 	w.u32(c.user)
 	return 0, w
 }
 
-func (s *Server) loginWithToken(c *conn, body *reader) (uint32, []byte) {
-	t, ok := s.tokens[body.string8()]
+func (a *accounts) loginWithToken(c *conn, body *reader) (uint32, []byte) {
+	t, ok := a.tokens[body.string8()]
 	switch {
 	case body.failed != 0:
 		return body.failed, nil
@@ -81,20 +65,20 @@ func (s *Server) loginWithToken(c *conn, body *reader) (uint32, []byte) {
 	case t.expired():
 		return errTokenExpired, nil
 	}
-	return s.welcome(c, t.user)
+	return a.welcome(c, t.user)
 }
 
-func (s *Server) logout(c *conn, _ *reader) (uint32, []byte) {
+func (a *accounts) logout(c *conn, _ *reader) (uint32, []byte) {
 	c.user = noUser
 	return 0, nil
 }
 
-func (s *Server) createToken(c *conn, body *reader) (uint32, []byte) {
+func (a *accounts) createToken(c *conn, body *reader) (uint32, []byte) {
 	name, expiry := body.name(), body.u64()
 	if body.failed != 0 {
 		return body.failed, nil
 	}
-	for _, t := range s.tokens {
+	for _, t := range a.tokens {
 		if t.name == name && t.user == c.user {
 			return errTokenAlreadyExists, nil
 		}
@@ -104,35 +88,21 @@ func (s *Server) createToken(c *conn, body *reader) (uint32, []byte) {
 		made.expires = time.Now().Add(time.Duration(expiry) * time.Microsecond)
 	}
 	secret := rand.Text()
-	s.tokens[secret] = made
+	a.tokens[secret] = made
 	var w writer
 	w.string8(secret)
 	return 0, w
 }
 
-func (s *Server) deleteToken(c *conn, body *reader) (uint32, []byte) {
+func (a *accounts) deleteToken(c *conn, body *reader) (uint32, []byte) {
 	name := body.name()
-	for secret, t := range s.tokens {
+	for secret, t := range a.tokens {
 		if t.name == name && t.user == c.user {
-			delete(s.tokens, secret)
+			delete(a.tokens, secret)
 			return 0, nil
 		}
 	}
 	return errResourceNotFound, nil
-}
-
-func (s *Server) getMe(c *conn, _ *reader) (uint32, []byte) {
-	var w writer
-	c.describe(&w)
-	return 0, w
-}
-
-func (s *Server) getClients(*conn, *reader) (uint32, []byte) {
-	var w writer
-	for _, c := range s.clients {
-		c.describe(&w)
-	}
-	return 0, w
 }
 
 func (c *conn) describe(w *writer) {
@@ -142,4 +112,32 @@ func (c *conn) describe(w *writer) {
 	w.u8(tcp)
 	w.string32(c.RemoteAddr().String())
 	w.u32(0) // consumer groups
+}
+
+func (a *accounts) dropExpiredTokens() {
+	for secret, t := range a.tokens {
+		if t.expired() {
+			delete(a.tokens, secret)
+		}
+	}
+}
+
+// authenticate reads a token, or a username and a password. It returns the user or the
+// reason for an eviction.
+func (a *accounts) authenticate(body *reader) (u *user, reason uint8) {
+	first := body.string8()
+	if len(body.rest) == 4 && binary.LittleEndian.Uint32(body.rest) == 0 {
+		t, ok := a.tokens[first]
+		if u = a.users.get(t.user); !ok || t.expired() || u == nil {
+			return nil, vsrtest.InvalidToken
+		}
+		if u.status == inactive {
+			return nil, vsrtest.UserInactive
+		}
+		return u, 0
+	}
+	if u = a.userNamed(first); u == nil || u.status == inactive || u.password != body.string8() {
+		return nil, vsrtest.InvalidCredentials
+	}
+	return u, 0
 }

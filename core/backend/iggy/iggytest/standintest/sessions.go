@@ -2,6 +2,7 @@ package standintest
 
 import (
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/internal/vsrtest"
@@ -19,8 +20,23 @@ type session struct {
 	waiting  int      // polls
 }
 
-// sessions holds the sessions that have not ended.
+// sessions opens and ends sessions, and lists the connections.
 type sessions struct {
+	mu       *sync.Mutex
+	options  Options
+	accounts *accounts
+	cluster  *cluster
+	disk     *disk
+	rules    *rules
+	changes  *changes
+
+	clients    map[uint32]*conn
+	lastClient uint32
+	sessionTable
+}
+
+// sessionTable holds the sessions of server 0.10 that have not ended.
+type sessionTable struct {
 	timeout  time.Duration
 	byClient map[[16]byte]*session
 	// retiring counts the ended sessions that still take capacity. They are retired one at a time.
@@ -29,7 +45,7 @@ type sessions struct {
 }
 
 // live reports whether there is a session, and ends it if it has timed out.
-func (t *sessions) live(s *session) bool {
+func (t *sessionTable) live(s *session) bool {
 	if s != nil && !s.ended && time.Since(s.lastSeen) > t.timeout {
 		t.end(s)
 	}
@@ -37,7 +53,7 @@ func (t *sessions) live(s *session) bool {
 }
 
 // touch is live for a session from which a request has come.
-func (t *sessions) touch(s *session) bool {
+func (t *sessionTable) touch(s *session) bool {
 	if !t.live(s) {
 		return false
 	}
@@ -45,7 +61,7 @@ func (t *sessions) touch(s *session) bool {
 	return true
 }
 
-func (t *sessions) end(s *session) {
+func (t *sessionTable) end(s *session) {
 	if t.retiring++; t.retiring == 1 {
 		t.retiringSince = time.Now()
 	}
@@ -61,7 +77,7 @@ const (
 )
 
 // full reports whether there is no capacity for another session.
-func (t *sessions) full(partitions int) bool {
+func (t *sessionTable) full(partitions int) bool {
 	for now, each := time.Now(), time.Duration(partitions)*retireTime; t.retiring > 0 && now.Sub(t.retiringSince) >= each; t.retiring-- {
 		t.retiringSince = t.retiringSince.Add(each)
 	}
@@ -69,36 +85,36 @@ func (t *sessions) full(partitions int) bool {
 }
 
 // restarted gives all clients the whole timeout to come back.
-func (t *sessions) restarted() {
+func (t *sessionTable) restarted() {
 	for _, s := range t.byClient {
 		s.lastSeen = time.Now()
 	}
 }
 
 // Sessions returns the number of sessions that server 0.10 holds.
-func (s *Server) Sessions() int {
+func (s *sessions) Sessions() int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for _, session := range s.sessions.byClient {
-		s.sessions.live(session)
+	for _, session := range s.byClient {
+		s.live(session)
 	}
-	return len(s.sessions.byClient)
+	return len(s.byClient)
 }
 
 // ExpireSessions makes all sessions of server 0.10 time out.
-func (s *Server) ExpireSessions() {
+func (s *sessions) ExpireSessions() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for _, session := range s.sessions.byClient {
-		s.sessions.end(session)
-		s.notify()
+	for _, session := range s.byClient {
+		s.end(session)
+		s.changes.notify()
 	}
 }
 
-func (s *Server) endSessionsOfLockedOutUsers() {
-	for _, session := range s.sessions.byClient {
-		if u := session.user; u.status == inactive || s.users.get(u.id) != u {
-			s.sessions.end(session)
+func (s *sessions) endSessionsOfLockedOutUsers() {
+	for _, session := range s.byClient {
+		if u := session.user; u.status == inactive || s.accounts.users.get(u.id) != u {
+			s.end(session)
 		}
 	}
 }
@@ -106,12 +122,12 @@ func (s *Server) endSessionsOfLockedOutUsers() {
 const secretSize = 32
 
 // openSession handles a registration or a bind.
-func (s *Server) openSession(c *conn, r *request) *vsrtest.Reply {
+func (s *sessions) openSession(c *conn, r *request) *vsrtest.Reply {
 	body := &reader{rest: r.body}
-	if refusal := s.checkVersion(body); refusal.Evicted != 0 {
+	if refusal := s.options.checkVersion(body); refusal.Evicted != 0 {
 		return &refusal
 	}
-	if refusal := s.checkHeader(r); refusal != nil {
+	if refusal := s.rules.checkHeader(r); refusal != nil {
 		return refusal
 	}
 	find := s.register010
@@ -123,27 +139,27 @@ func (s *Server) openSession(c *conn, r *request) *vsrtest.Reply {
 		return refusal
 	}
 	c.session, c.user, session.lastSeen = session, session.user.id, time.Now()
-	return &vsrtest.Reply{Body: s.describeSession(c.user, session.epoch), Final: r.code == vsrtest.Register, Commit: session.epoch}
+	return &vsrtest.Reply{Body: s.options.describeSession(c.user, session.epoch), Final: r.code == vsrtest.Register, Commit: session.epoch}
 }
 
 // register010 finds the same session for a repeated registration.
-func (s *Server) register010(c *conn, r *request, body *reader) (*session, *vsrtest.Reply) {
+func (s *sessions) register010(c *conn, r *request, body *reader) (*session, *vsrtest.Reply) {
 	secret := string(body.take(secretSize))
 	if body.failed != 0 {
 		return nil, eviction(vsrtest.MalformedLogin)
 	}
-	u, reason := s.authenticate(body)
-	known := s.sessions.byClient[r.frame.Client]
+	u, reason := s.accounts.authenticate(body)
+	known := s.byClient[r.frame.Client]
 	switch {
 	case reason != 0:
 		return nil, eviction(reason)
-	case !s.reachesLeader(c):
+	case !s.cluster.reachesLeader(c):
 		return nil, refusal(errNotAccepted)
-	case !s.sessions.live(known) && s.sessions.full(len(slices.Collect(s.partitions))):
+	case !s.live(known) && s.full(len(slices.Collect(s.disk.partitions))):
 		return nil, refusal(errNotAccepted)
-	case !s.sessions.live(known):
-		known = &session{client: r.frame.Client, epoch: s.log.commit(c.node), secret: secret, user: u}
-		s.sessions.byClient[known.client] = known
+	case !s.live(known):
+		known = &session{client: r.frame.Client, epoch: s.cluster.log.commit(c.node), secret: secret, user: u}
+		s.byClient[known.client] = known
 	case known.secret != secret || known.user != u:
 		return nil, refusal(errUnauthenticated)
 	}
@@ -151,29 +167,29 @@ func (s *Server) register010(c *conn, r *request, body *reader) (*session, *vsrt
 }
 
 // bind accepts the session number 0 from a client whose registration got no reply.
-func (s *Server) bind(c *conn, r *request, body *reader) (*session, *vsrtest.Reply) {
+func (s *sessions) bind(c *conn, r *request, body *reader) (*session, *vsrtest.Reply) {
 	client, epoch, position, secret := body.take(16), body.u64(), body.u64(), string(body.take(secretSize))
 	if body.failed != 0 {
-		return nil, s.violation(r, "truncated body")
+		return nil, s.rules.violation(r, "truncated body")
 	}
-	known := s.sessions.byClient[[16]byte(client)]
+	known := s.byClient[[16]byte(client)]
 	switch {
-	case !s.sessions.live(known), known.secret != secret, epoch != 0 && epoch != known.epoch:
+	case !s.live(known), known.secret != secret, epoch != 0 && epoch != known.epoch:
 		return nil, refusal(errUnauthenticated)
-	case !s.catchUp(c, max(position, known.epoch)):
+	case !s.cluster.catchUp(c, max(position, known.epoch)):
 		return nil, refusal(errNotAccepted)
 	}
 	return known, nil
 }
 
-func (s *Server) logout010(c *conn) *vsrtest.Reply {
-	if !s.reachesLeader(c) {
+func (s *sessions) logout010(c *conn) *vsrtest.Reply {
+	if !s.cluster.reachesLeader(c) {
 		return refusal(errNotAccepted)
 	}
-	s.sessions.end(c.session)
+	s.end(c.session)
 	c.session, c.user = nil, noUser
-	s.notify()
-	return &vsrtest.Reply{Final: true, Commit: s.log.commit(c.node)}
+	s.changes.notify()
+	return &vsrtest.Reply{Final: true, Commit: s.cluster.log.commit(c.node)}
 }
 
 // keptReceipts is the number of replies that the server keeps for a session in each log.
@@ -208,4 +224,56 @@ func (all receipts) lookUp(r *request) *vsrtest.Reply {
 
 func (all *receipts) add(r *request, reply vsrtest.Reply) {
 	*all = append((*all)[max(0, len(*all)-keptReceipts+1):], receipt{r.frame.Number, r.code, reply})
+}
+
+// Waiting returns the number of polls that wait for messages on server 0.10.
+func (s *sessions) Waiting() (n int) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, session := range s.byClient {
+		n += session.waiting
+	}
+	return n
+}
+
+// admit returns the refusal of a request that needs a session, or nil.
+func (s *sessions) admit(c *conn, r *request) *vsrtest.Reply {
+	write := vsrtest.IsWrite(r.code)
+	switch live := s.touch(c.session); {
+	case !live && write:
+		return eviction(vsrtest.NoSession)
+	case !live:
+		return refusal(errUnauthenticated)
+	case write && (r.frame.Client != c.session.client || r.frame.Session != c.session.epoch):
+		return s.rules.violation(r, "the header does not name the connection's session")
+	case !s.cluster.catchUp(c, r.frame.MetadataOp):
+		return refusal(errNotAccepted)
+	}
+	return s.rules.checkHeader(r)
+}
+
+func (s *sessions) register(c *conn, body *reader) vsrtest.Reply {
+	if refusal := s.options.checkVersion(body); refusal.Evicted != 0 {
+		return refusal
+	}
+	u, reason := s.accounts.authenticate(body)
+	if reason != 0 {
+		return vsrtest.Reply{Evicted: reason}
+	}
+	c.user = u.id
+	return vsrtest.Reply{Body: s.options.describeSession(u.id, uint64(c.id))}
+}
+
+func (s *sessions) getMe(c *conn, _ *reader) (uint32, []byte) {
+	var w writer
+	c.describe(&w)
+	return 0, w
+}
+
+func (s *sessions) getClients(*conn, *reader) (uint32, []byte) {
+	var w writer
+	for _, c := range s.clients {
+		c.describe(&w)
+	}
+	return 0, w
 }
