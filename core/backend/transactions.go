@@ -31,9 +31,11 @@ var (
 //     part of the producer's ongoing transaction.
 //  3. Call Append with the guard.
 //
-// Append fails with ErrInvalidTxnState if a marker for the producer was written after step
+// Append fails with ErrInvalidTxnState if a marker has ended the batch's transaction since step
 // 1. A delayed write therefore cannot join the next transaction, or open one that no
-// coordinator would end. While a transaction is open, Append also rejects its producer's
+// coordinator would end. A late marker of an earlier transaction should leave the guard valid.
+// If the backend has merely lost the guard, the error should also match ErrUnavailable, so that
+// the producer retries. While a transaction is open, Append also rejects its producer's
 // non-transactional batches and batches with a later epoch.
 //
 // The transaction coordinator stores its own state in [Entries].
@@ -74,8 +76,8 @@ type TransactionalWrite struct {
 	EpochPerTransaction bool
 }
 
-// Guard permits one transactional batch to be appended. It is valid until the producer's
-// next marker. The zero value permits no batch.
+// Guard permits one transactional batch to be appended. It is valid until the marker
+// of its transaction. The zero value permits no batch.
 type Guard struct {
 	// Open reports that the producer already has an open transaction with this epoch in the
 	// partition, so the caller does not need to ask the coordinator.

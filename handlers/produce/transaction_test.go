@@ -85,3 +85,54 @@ func TestCoordinatorErrors(t *testing.T) {
 		require.Equal(t, []error{c.want, kerr.InvalidProducerIDMapping}, got, "%+v", c)
 	}
 }
+
+// The coordinator completes the last transaction while it adds the partition to the next one.
+func TestLateMarkerLeavesTheNextTransactionAlone(t *testing.T) {
+	for name, c := range map[string]struct {
+		marker backend.Marker
+		want   error
+	}{
+		"of the last transaction":     {backend.Marker{ProducerEpoch: 5, EpochPerTransaction: true}, nil},
+		"of an orphan":                {backend.Marker{ProducerEpoch: 4}, nil},
+		"of this transaction":         {backend.Marker{ProducerEpoch: 6, EpochPerTransaction: true}, kerr.InvalidProducerEpoch},
+		"of this one, without a bump": {backend.Marker{ProducerEpoch: 5}, kerr.InvalidTxnState},
+	} {
+		s := embeddedtest.Open(t)
+		created, err := s.CreateTopic(t.Context(), backend.NewTopic{Name: "t", Partitions: 1})
+		require.NoError(t, err)
+		c.marker.Partition, c.marker.ProducerID = backend.Partition{Topic: created.ID}, 1
+		h := produce.NewHandler(produce.Params{Store: s, Transactions: scripted{decide: func() transaction.Code {
+			require.NoError(t, s.WriteMarkers(t.Context(), []backend.Marker{c.marker})[0])
+			return transaction.None
+		}}})
+		got := produceIn(t, h, request(12, -1, topic("t", part(0, transactionalBatch(transaction.Producer{ID: 1, Epoch: 5})))))
+		require.Equal(t, []error{c.want}, got, name)
+	}
+}
+
+// reloaded hands out guards that the partition does not know, as if it had been reloaded since.
+type reloaded struct {
+	backend.Backend
+	backend.Transactions
+}
+
+func TestLostGuardIsRetriable(t *testing.T) {
+	s := embeddedtest.Open(t)
+	created, err := s.CreateTopic(t.Context(), backend.NewTopic{Name: "t", Partitions: 2})
+	require.NoError(t, err)
+	h := produce.NewHandler(produce.Params{
+		Store: reloaded{s, guardsOf{s, backend.Partition{Topic: created.ID, Index: 1}}}, Transactions: scripted{decide: func() transaction.Code { return transaction.None }},
+	})
+	got := produceIn(t, h, request(12, -1, topic("t", part(0, transactionalBatch(transaction.Producer{ID: 1})))))
+	require.Equal(t, []error{kerr.NotLeaderForPartition}, got)
+}
+
+type guardsOf struct {
+	backend.Transactions
+	partition backend.Partition
+}
+
+func (g guardsOf) GuardAppend(ctx context.Context, w backend.TransactionalWrite) (backend.Guard, error) {
+	w.Partition = g.partition
+	return g.Transactions.GuardAppend(ctx, w)
+}

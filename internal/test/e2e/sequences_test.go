@@ -146,3 +146,22 @@ func TestRefusedBatchDoesNotFailTheNextTransaction(t *testing.T) {
 		s.aborted(func() { s.send(8, "h", nil) })
 	})
 }
+
+// The open transaction has only the old topic, so no marker ever reaches the new one.
+func TestTransactionsAfterTheirTopicWasRecreated(t *testing.T) {
+	t.Parallel()
+	eachSequencer(t, new("a"), func(t *testing.T, s sequencer) {
+		s.aborted(func() {
+			s.send(0, "before", nil)
+			admin := kadm.NewClient(s.client)
+			_, err := admin.DeleteTopic(t.Context(), "tenant.t")
+			require.NoError(t, err)
+			_, err = admin.CreateTopic(t.Context(), 1, 1, nil, "tenant.t")
+			require.NoError(t, err)
+			s.send(1, "refused", kerr.InvalidTxnState)
+			s.send(2, "refused", kerr.InvalidTxnState)
+		})
+		s.aborted(func() { s.send(3, "stored", nil) })
+		s.aborted(func() { s.send(4, "stored", nil) })
+	})
+}

@@ -74,7 +74,7 @@ func (x *Index) setAborted(all []backend.AbortedTransaction) {
 func (x *Index) Rebuild(end, now int64, scan func(apply func(*record.Batch)) error) error {
 	x.forget(func(a backend.AbortedTransaction) bool { return a.MarkerOffset >= end })
 	known := x.aborted
-	x.producers, x.open, x.aborted = nil, nil, nil
+	x.producers, x.open, x.aborted, x.instance = nil, nil, nil, 0
 	find := backend.Stable{Aborted: known}.AbortFinder()
 	err := scan(func(b *record.Batch) {
 		if _, aborted := find(b.ProducerID, b.BaseOffset); b.Control() || !aborted {

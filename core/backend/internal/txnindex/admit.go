@@ -9,13 +9,36 @@ import (
 	"github.com/iggykafka/gateway/core/record"
 )
 
-// guard is shared by all writes of a producer between two of its markers. It is never
-// stored: a restart or a reload invalidates it.
+// errGuardLost is no fault of the producer, whose retry gets a new guard.
+var errGuardLost = fmt.Errorf("%w: %w: the partition has been reloaded since the batch was verified", backend.ErrInvalidTxnState, backend.ErrUnavailable)
+
+// guard is shared by all writes of a producer's transaction. It is never stored: a restart or
+// a reload invalidates it.
 type guard struct {
-	token uint64 // 0: no guard has been handed out
-	epoch int16
+	token uint64 // 0: no guard has been handed out. The upper half is Index.instance.
+	epoch int16  // the highest that was announced
+	// minEpoch excludes the writes of transactions that have ended since the token was handed out.
+	minEpoch int16
 	// firstSequence is the lowest sequence that was announced in the epoch.
 	firstSequence int32
+}
+
+// afterMarker returns what remains of a guard. The first write of a transaction can take its guard
+// before the last transaction's marker arrives. That marker has a lower epoch, or the same one if
+// it is bumped; see backend.Marker.EpochPerTransaction.
+func (g guard) afterMarker(epoch int16, bumped bool) guard {
+	if g.epoch > epoch || g.epoch == epoch && bumped {
+		g.minEpoch = g.epoch
+		return g
+	}
+	return guard{}
+}
+
+func (x *Index) newToken() uint64 {
+	if x.instance == 0 {
+		x.instance = rand.Uint32() | 1 // #nosec G404 -- tokens must differ, and are no secrets
+	}
+	return uint64(x.instance)<<32 | uint64(rand.Uint32()) // #nosec G404 -- the same
 }
 
 // Guard implements backend.Transactions.GuardAppend.
@@ -33,7 +56,7 @@ func (x *Index) Guard(w backend.TransactionalWrite, now int64) (backend.Guard, e
 	}
 	switch g := &p.guard; {
 	case g.token == 0:
-		*g = guard{rand.Uint64() | 1, w.ProducerEpoch, sequence} // #nosec G404 -- tokens must differ, and are no secrets
+		*g = guard{token: x.newToken(), epoch: w.ProducerEpoch, firstSequence: sequence}
 	case w.ProducerEpoch > g.epoch:
 		g.epoch, g.firstSequence = w.ProducerEpoch, sequence
 	case w.ProducerEpoch == g.epoch:
@@ -73,9 +96,11 @@ func (x *Index) Admit(b *record.Batch, g backend.Guard, sequenced bool) error {
 			backend.ErrInvalidTxnState, p.id, p.epoch, p.first)
 	case !b.Transactional():
 		return nil
-	case p == nil || g.Token == 0 || g.Token != p.guard.token:
+	case g.Token != 0 && (p == nil || g.Token>>32 != uint64(x.instance)):
+		return errGuardLost
+	case g.Token == 0 || g.Token != p.guard.token || b.ProducerEpoch < p.guard.minEpoch:
 		return fmt.Errorf("%w: the batch is not part of an ongoing transaction", backend.ErrInvalidTxnState)
-	case !sequenced && !p.isOpen() && b.ProducerEpoch == p.guard.epoch && b.BaseSequence > p.guard.firstSequence:
+	case !sequenced && !p.isOpen() && b.ProducerEpoch == p.guard.epoch && b.BaseSequence-g.Skipped > p.guard.firstSequence:
 		// An unknown producer may start at any sequence. This batch must still not overtake
 		// an earlier one that the coordinator refused with a retriable error.
 		return fmt.Errorf("%w: expected %d, got %d", backend.ErrOutOfOrderSequence, p.guard.firstSequence, b.BaseSequence)
@@ -96,6 +121,7 @@ func (x *Index) CheckMarker(m backend.Marker, now int64) (record.Batch, error) {
 	case m.CoordinatorEpoch < p.coordinatorEpoch:
 		return record.Batch{}, fmt.Errorf("%w: epoch %d is below %d", backend.ErrCoordinatorFenced, m.CoordinatorEpoch, p.coordinatorEpoch)
 	}
+	x.producer(m.ProducerID, now).bumped = m.EpochPerTransaction
 	return record.Marker{
 		ProducerID: m.ProducerID, ProducerEpoch: m.ProducerEpoch, CoordinatorEpoch: m.CoordinatorEpoch, Commit: m.Commit,
 	}.Batch(now), nil

@@ -40,6 +40,8 @@ type Index struct {
 	// changed holds the elements that were added to aborted since the last call of
 	// TakeChanges, and nil for those that were removed, by first offset.
 	changed map[int64]*backend.AbortedTransaction
+	// instance tells this index's guards from those of an earlier one. It is 0 before the first.
+	instance uint32
 }
 
 type producer struct {
@@ -49,6 +51,8 @@ type producer struct {
 	first            int64 // offset of the open transaction
 	since            int64 // time of the open transaction, or else of the last marker or guard
 	guard            guard
+	// bumped is EpochPerTransaction of the marker that is being written. The log does not hold it.
+	bumped bool
 }
 
 func (p *producer) isOpen() bool { return p != nil && p.first != none }
@@ -65,7 +69,8 @@ func (x *Index) Apply(b *record.Batch, now int64) {
 			// A commit raises the epoch by at most one. A higher one is of a later transaction,
 			// so the log has lost the marker of the open one.
 			x.end(p, m.Commit && int(m.ProducerEpoch) <= int(p.epoch)+1, b.BaseOffset)
-			p.epoch, p.coordinatorEpoch, p.since, p.guard = m.ProducerEpoch, m.CoordinatorEpoch, now, guard{}
+			p.epoch, p.coordinatorEpoch, p.since = m.ProducerEpoch, m.CoordinatorEpoch, now
+			p.guard, p.bumped = p.guard.afterMarker(m.ProducerEpoch, p.bumped), false
 		}
 		return
 	}

@@ -108,3 +108,14 @@ func FuzzRestore(f *testing.F) {
 		}
 	})
 }
+
+func TestGuardThatOutlastsAMarkerAdmitsOnlyTheNextTransaction(t *testing.T) {
+	var x txnindex.Index
+	delayed, err := x.Guard(backend.TransactionalWrite{ProducerID: 1, ProducerEpoch: 4}, 0)
+	require.NoError(t, err)
+	next, err := x.Guard(backend.TransactionalWrite{ProducerID: 1, ProducerEpoch: 5}, 0)
+	require.NoError(t, err)
+	x.Apply(marker(0, 1, 4, false), 0)
+	require.ErrorIs(t, x.Admit(data(t, 1, 1, 4, "delayed"), delayed, false), backend.ErrInvalidTxnState)
+	require.NoError(t, x.Admit(data(t, 1, 1, 5, "next"), next, false))
+}
