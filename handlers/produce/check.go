@@ -100,8 +100,10 @@ func (c *checker) find(ctx context.Context, e *entry) (topicconfig.Config, bool)
 	case e.index < 0 || e.index >= c.topic.Partitions:
 		e.code = kerr.UnknownTopicOrPartition.Code
 	case c.leaders.Several():
-		e.epoch, e.appended.Err = c.leaders.Epoch(e.partition())
-		e.code = errcode.Log(e.appended.Err)
+		epoch, err := c.leaders.Epoch(e.partition())
+		if e.code, e.appended.Err = errcode.Log(err), err; err == nil {
+			e.tenure = tenureOf(epoch)
+		}
 	}
 	return c.topic.Config, e.code == 0
 }

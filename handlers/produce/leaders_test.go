@@ -89,3 +89,32 @@ func TestPartitionMovesDuringTheVerification(t *testing.T) {
 		require.Equal(t, []error{want}, got, "%+v", after)
 	}
 }
+
+// The partition cannot tell: it searches only the end of its log for a producer.
+func TestAnotherLeaderMayHaveStoredARefusedBatch(t *testing.T) {
+	here, elsewhere, back := backend.Leader{ID: 1, Epoch: 3}, backend.Leader{ID: 2, Epoch: 4}, backend.Leader{ID: 1, Epoch: 5}
+	for name, c := range map[string]struct {
+		refusedUnder, next backend.Leader
+		want               error
+	}{
+		"refused by a follower":        {elsewhere, back, nil},
+		"refused by an earlier leader": {here, back, nil},
+		"refused by this leader":       {here, here, kerr.OutOfOrderSequenceNumber},
+	} {
+		s := newFlaky()
+		found, err := s.Topic(t.Context(), "plain")
+		require.NoError(t, err)
+		p, g := backend.Partition{Topic: found.ID}, backendtest.NewGateways(1, backendtest.Gateway(1), backendtest.Gateway(2))
+		h := produce.NewHandler(produce.Params{Store: g.Wrap(s)})
+		for range 2 { // the second time, the producer still had the first batch
+			g.SetLeader(p, c.refusedUnder)
+			s.err = backend.ErrUnavailable
+			require.Equal(t, kerr.NotLeaderForPartition, sendAs(t, h, "a", 7, 0, 0), name)
+			g.SetLeader(p, c.next)
+			s.err = nil
+			require.Equal(t, kerr.NotEnoughReplicas, sendAs(t, h, "a", 7, 0, 1), "%s: it may have been in flight", name)
+			require.Equal(t, kerr.NotEnoughReplicas, sendAs(t, h, "a", 7, 0, 2), name)
+		}
+		require.Equal(t, c.want, sendAs(t, h, "a", 7, 0, 1), name)
+	}
+}

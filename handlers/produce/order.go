@@ -138,6 +138,20 @@ func (o order) note(batches []sent, resp *kmsg.ProduceResponse) error {
 	return err
 }
 
+// noteTenures follows note, and records under which leadership the batches were refused.
+func (o order) noteTenures(principal security.Principal, entries []entry) {
+	for i := range entries {
+		if e := &entries[i]; e.tenure != 0 && e.batch.ProducerID >= 0 && retriable(e.code) {
+			key := sequenceKey{o.scope(principal, e.topic.Topic, e.topic.TopicID), e.index, e.batch.ProducerID}
+			o.refusals.update(key, func(u *unstored) {
+				if u.retry.span == spanOf(e.batch) {
+					u.tenure = e.tenure
+				}
+			})
+		}
+	}
+}
+
 // postpone is [unstored.postpone] for a batch.
 func (o order) postpone(b *sent) (postponed bool) {
 	o.refusals.update(b.key, func(u *unstored) { postponed = u.postpone(b.span) })
@@ -253,7 +267,7 @@ const maxLookalikes = 64
 func (o order) enforceKey(ctx context.Context, req *kmsg.ProduceRequest, txns transaction.Describer, key sequenceKey, e *entry) {
 	u, batch := o.refusals.get(key), spanOf(e.batch)
 	ofEarlierTransaction := func(r refusal) bool { return e.batch.Transactional() && beganAfter(ctx, req, txns, r.at) }
-	if u.retry.exists() && batch.after(u.retry.span) {
+	if u.retry.exists() && batch.after(u.retry.span) && !u.retriedElsewhere(batch, e.tenure) {
 		if !ofEarlierTransaction(u.retry) {
 			o.refuseIfUnknown(ctx, req.Version, e, u.retry)
 			return

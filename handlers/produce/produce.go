@@ -155,6 +155,7 @@ func (p producer) produce(ctx context.Context, call handler.Call, req *kmsg.Prod
 		if err := p.order.note(p.order.batches(call.Principal, req), resp); err != nil {
 			return nil, err
 		}
+		p.order.noteTenures(call.Principal, r.entries)
 	}
 	return resp, nil
 }
@@ -174,8 +175,8 @@ func (p producer) append(ctx context.Context, version int16, entries []entry) {
 	for i := range entries {
 		if e := &entries[i]; e.code == 0 {
 			e.appended, results = results[0], results[1:]
-			// Only the leader that gave out a guard knows it. The producer has done nothing wrong.
-			if errors.Is(e.appended.Err, backend.ErrInvalidTxnState) && p.moved(e) {
+			// A guard is lost when its partition moves or is reloaded. The producer has done nothing wrong.
+			if err := e.appended.Err; errors.Is(err, backend.ErrInvalidTxnState) && (errors.Is(err, backend.ErrUnavailable) || p.moved(e)) {
 				e.appended.Err = backend.ErrNotLeader
 			}
 			e.code = topicCode(version, e.appended.Err, errcode.Log(e.appended.Err))
@@ -189,7 +190,7 @@ func (p producer) moved(e *entry) bool {
 		return false
 	}
 	epoch, err := p.leaders.Epoch(e.partition())
-	return err != nil || epoch != e.epoch
+	return err != nil || tenureOf(epoch) != e.tenure
 }
 
 // topicCode is code, or what clients that name topics by id expect in place of
@@ -208,7 +209,7 @@ type entry struct {
 	index   int32
 	records []byte
 	id      uuid.UUID // of the topic, once found
-	epoch   int32     // the leader epoch, if several gateways are active
+	tenure  tenure    // if several gateways are active, and this one leads the partition
 	batch   record.Batch
 	guard   backend.Guard // of a transactional batch
 	skipped int32         // see backend.Guard.Skipped

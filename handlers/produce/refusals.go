@@ -53,8 +53,15 @@ type refusal struct {
 
 func (r refusal) exists() bool { return !r.at.IsZero() }
 
+// tenure identifies a time in which one of several gateways leads a partition. The zero value is none.
+type tenure int64
+
+func tenureOf(leaderEpoch int32) tenure { return tenure(leaderEpoch) + 1 }
+
 // unstored is what a partition has not stored of one producer.
 type unstored struct {
+	// tenure, if set, began before retry was refused. While it lasts, no other gateway can store that batch.
+	tenure tenure
 	// retry is the lowest batch that got a retriable error.
 	retry refusal
 	// postponed is the highest batch that has been told to wait, since an earlier one last failed.
@@ -94,6 +101,12 @@ func (u *unstored) postpone(s span) bool {
 	}
 	u.postponed = s
 	return true
+}
+
+// retriedElsewhere reports whether a later batch shows that another leader has stored the refused
+// one. A producer that is told to wait sends its lowest batch first, so it no longer has that one.
+func (u *unstored) retriedElsewhere(s span, current tenure) bool {
+	return current != 0 && current != u.tenure && !s.after(u.postponed)
 }
 
 // abandoned notes that a batch will not be sent again.
