@@ -87,7 +87,8 @@ type WatchCallbacks interface {
 // because clients ignore metadata with a lower epoch than they have seen.
 type LeaderEpochs interface {
 	// LeaderEpoch returns a topic's current epoch, which all of its partitions share. It
-	// returns 0 for a new or unknown topic. It does no I/O.
+	// returns 0 for an unknown topic. It does no I/O. A new topic's epoch should not be below
+	// that of an earlier topic with its name, because librdkafka remembers epochs by name.
 	LeaderEpoch(topic uuid.UUID) int32
 	// EpochAt returns the epoch of the first record at or after offset, or the current
 	// epoch if there is no such record. It returns the same errors as Logs.Read.

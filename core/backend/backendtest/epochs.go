@@ -81,7 +81,9 @@ func freshEpoch(h *harness) {
 	require.ErrorIs(h, err, backend.ErrUnknownPartition)
 	if h.Reopen != nil {
 		h.Backend = h.Reopen()
-		require.Zero(h, h.epochs().LeaderEpoch(h.log("later").Topic), "a topic created after a restart")
+		later := h.log("later")
+		h.requireEpochs(later, nil)
+		h.requireEpochs(later, h.storeInEpoch(later, 2, nil))
 	}
 }
 

@@ -13,7 +13,8 @@ import (
 
 // Every start raises the leader epoch of all topics, because a start cannot tell
 // whether the directory was restored, repaired or lost its tail. That costs one
-// write, however many partitions there are.
+// write, however many partitions there are. A new topic gets the same epoch, because
+// clients may remember that of a deleted topic with its name.
 //
 // The segments are the epoch history: each batch has the epoch in which it was
 // appended, and epochs never fall along a log. So the history always agrees with
@@ -22,9 +23,6 @@ import (
 // beginEpoch starts a new epoch at the end of every log. It runs after each recovery,
 // also when a running store is reopened. A full disk may not have taken the last epoch.
 func (i *identity) beginEpoch(m *meta, topics []*topic, now clock) error {
-	if len(topics) == 0 {
-		return nil
-	}
 	var previous int64
 	v, err := m.get(plainKey(keyEpoch))
 	if err == nil && v != nil {
@@ -32,6 +30,9 @@ func (i *identity) beginEpoch(m *meta, topics []*topic, now clock) error {
 	}
 	if err != nil {
 		return fmt.Errorf("leader epoch: %w", err)
+	}
+	if len(topics) == 0 && previous == 0 && i.epoch == 0 {
+		return nil
 	}
 	i.epoch = leaderepoch.Next(max(int32(previous), i.epoch), now())
 	for _, t := range topics {

@@ -60,7 +60,7 @@ func (ids *producerIDs) reserve(m *meta) error {
 // identity is what clients recognize a store and its history by. It outlasts a reopening.
 type identity struct {
 	cluster string
-	epoch   int32 // leader epoch of the topics that existed at the start
+	epoch   int32 // leader epoch of all topics
 }
 
 // loadCluster reads the cluster id, or makes one.

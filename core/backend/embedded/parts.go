@@ -65,7 +65,7 @@ func (s *Store) load(ctx context.Context, m *meta) error {
 	topics := newTopicTable(storage, s.configs)
 	s.parts = parts{
 		meta: m, files: files, disk: disk, checkpoints: checkpoints, topics: topics,
-		admin:     &topicAdmin{logStorage: storage, topics: topics, configs: s.configs},
+		admin:     &topicAdmin{logStorage: storage, topics: topics, configs: s.configs, identity: &s.identity},
 		offsets:   &offsetStore{meta: m, topics: topics, disk: disk, tasks: tasks, log: s.log, groupLocks: newGroupLocks(), room: s.offsetRoom},
 		groups:    groupStore{meta: m, disk: disk},
 		entries:   entryStore{meta: m, disk: disk},

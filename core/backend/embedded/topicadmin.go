@@ -16,8 +16,9 @@ import (
 // the table shows it.
 type topicAdmin struct {
 	*logStorage
-	topics  *topicTable
-	configs Resolver
+	topics   *topicTable
+	configs  Resolver
+	identity *identity
 
 	mu         sync.Mutex // held during a change
 	partitions int        // of all topics
@@ -66,6 +67,7 @@ func (a *topicAdmin) create(n backend.NewTopic) (backend.Topic, error) {
 	}
 	v := topicValue{Name: n.Name, Partitions: n.Partitions, Overrides: maps.Clone(n.Overrides)}
 	t := a.topics.newTopic(uuid.New(), v)
+	t.epoch = a.identity.epoch
 	if err := a.storeTopic(t, v); err != nil {
 		return backend.Topic{}, err
 	}

@@ -203,7 +203,7 @@ func (s *Store) load(ctx context.Context, usedBefore bool) error {
 	s.owner.Store(o)
 
 	var topics []uuid.UUID
-	if err := retry(ctx, func() (err error) { topics, err = o.catalog.Load(ctx, s.logs); return err }); err != nil {
+	if err := retry(ctx, func() (err error) { topics, err = o.catalog.Load(ctx, logsWithEpochs{s.logs, &s.epochs}); return err }); err != nil {
 		return s.streamError(err)
 	}
 	if err := retry(ctx, func() error { return s.logs.RestoreSuspensions(ctx) }); err != nil || !usedBefore {
@@ -213,6 +213,21 @@ func (s *Store) load(ctx context.Context, usedBefore bool) error {
 		return s.journalError(err)
 	}
 	return nil
+}
+
+// logsWithEpochs gives new topics their leader epoch along with their partitions.
+type logsWithEpochs struct {
+	*partition.Logs
+	epochs *epochs.Topics
+}
+
+func (l logsWithEpochs) Update(topics []*catalog.Topic) {
+	ids := make([]uuid.UUID, len(topics))
+	for i, t := range topics {
+		ids[i] = t.Info.ID
+	}
+	l.epochs.Set(ids)
+	l.Logs.Update(topics)
 }
 
 // retry repeats an idempotent step of the start while it fails because the server is slow

@@ -124,6 +124,41 @@ func TestConsumerDetectsARestore(t *testing.T) {
 	}
 }
 
+// librdkafka ignores the metadata of a topic whose epoch is below the last one under that name.
+func TestEpochOfARecreatedTopicNeverGoesBack(t *testing.T) {
+	t.Parallel()
+	for name, open := range map[string]func(*testing.T) *site{"embedded": embeddedSite, "iggy": func(t *testing.T) *site {
+		return &site{t: t, address: porttest.Address(t), storage: gatewaytest.Iggy(iggytest.StandIn(t).Address(), "kafka")}
+	}} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			s, seen := open(t), int32(0)
+			use := func(t *testing.T) {
+				client := s.client(t, kgo.DefaultProduceTopic("t"), kgo.AllowAutoTopicCreation(), kgo.RecordPartitioner(kgo.ManualPartitioner()))
+				produceValues(t, client, "a")
+				c := newEpochClient(t, client)
+				epoch := c.topic.Partitions[0].LeaderEpoch
+				require.GreaterOrEqual(t, epoch, seen)
+				require.Contains(t, c.batchEpochs(0, epoch, -1), epoch)
+				seen = epoch
+			}
+			remove := func(t *testing.T, client *kgo.Client) {
+				_, err := kadm.NewClient(client).DeleteTopic(t.Context(), "t")
+				require.NoError(t, err)
+			}
+			s.run("fresh", func(t *testing.T, _ *kgo.Client) { use(t) })
+			s.run("recreated after a restart", func(t *testing.T, client *kgo.Client) {
+				use(t)
+				require.Positive(t, seen)
+				remove(t, client)
+				use(t)
+				remove(t, client)
+			})
+			s.run("deleted before a restart", func(t *testing.T, _ *kgo.Client) { use(t) })
+		})
+	}
+}
+
 // epochClient sends the requests that carry epochs, for partition 0 of topic t.
 type epochClient struct {
 	*testing.T
@@ -225,7 +260,7 @@ func TestEpochsInResponses(t *testing.T) {
 		require.NoError(t, err)
 		all, err := kmsg.NewPtrMetadataRequest().RequestWith(t.Context(), c.broker)
 		require.NoError(t, err)
-		require.Equal(t, []int32{0, epoch}, []int32{all.Topics[0].Partitions[1].LeaderEpoch, all.Topics[1].Partitions[0].LeaderEpoch})
+		require.Equal(t, []int32{epoch, epoch}, []int32{all.Topics[0].Partitions[1].LeaderEpoch, all.Topics[1].Partitions[0].LeaderEpoch})
 	})
 	s.run("behind a wrapper without Unwrap", func(t *testing.T, client *kgo.Client) {
 		c := newEpochClient(t, client)

@@ -152,7 +152,8 @@ func (a *assigner) decide(steps []step) ([]journal.Change, error) {
 		case led || !members[s.to].Eligible():
 			return nil, errOutdated
 		default:
-			next = protocol.Assignment{Node: members[s.to].Node, Incarnation: s.to, Term: after.term}
+			// Clients may remember the epochs of a deleted topic with the same name.
+			next = protocol.Assignment{Node: members[s.to].Node, Incarnation: s.to, Term: after.term, Epoch: before.epoch}
 			if assigned {
 				next.Epoch = leaderepoch.Next(s.from.Epoch, now)
 			} else if a.topics.isInherited(s.partition.Topic) {

@@ -162,7 +162,7 @@ func TestTermsAndEpochsContinue(t *testing.T) {
 	before := a.View().Own()
 	require.Greater(t, before[old].Term, term)
 	require.EqualValues(t, epoch+1, before[old].Epoch)
-	require.Zero(t, before[created].Epoch)
+	require.GreaterOrEqual(t, before[created].Epoch, int32(epoch), "a deleted topic may have had its name")
 
 	require.NoError(t, a.RaiseEpoch(t.Context(), old))
 	require.Equal(t, before[old].Term, a.View().Own()[old].Term)

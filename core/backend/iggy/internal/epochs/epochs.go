@@ -2,7 +2,8 @@
 //
 // Every start raises the epoch of all topics, because a start cannot tell whether the
 // server was restored or has lost a tail. A truncation that is accepted while the gateway
-// runs raises the epoch of its topic.
+// runs raises the epoch of its topic. A new topic starts at the highest epoch, because clients
+// may remember that of a deleted topic with its name.
 //
 // Iggy's messages have no epoch, so the journal holds a History for each partition. A
 // partition enters the current epoch at the first log end offset that the server reports,
@@ -46,18 +47,33 @@ func (t *Topics) Highest() int32 {
 	return t.highest
 }
 
+// Set replaces the list of topics, before clients see it.
+func (t *Topics) Set(topics []uuid.UUID) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	byTopic := make(map[uuid.UUID]int32, len(topics))
+	for _, id := range topics {
+		epoch, known := t.byTopic[id]
+		if !known {
+			epoch = t.highest
+		}
+		byTopic[id] = epoch
+	}
+	t.byTopic = byTopic
+}
+
 // Begin moves topics above every stored epoch. A gateway calls it when it takes over an
 // internal stream that was in use before.
 func (t *Topics) Begin(ctx context.Context, meta *metastore.Store, now time.Time, topics []uuid.UUID) error {
-	if len(topics) == 0 {
-		return nil
-	}
 	var stored History
 	if b, ok := meta.Get(metastore.KeyEpoch); ok {
 		var err error
 		if stored, err = DecodeHistory(b); err != nil {
 			return fmt.Errorf("%w: journal key %q: %w", backend.ErrStorage, metastore.KeyEpoch, err)
 		}
+	}
+	if len(topics) == 0 && len(stored) == 0 {
+		return nil
 	}
 	return t.raise(ctx, meta, leaderepoch.Next(stored.Latest().Epoch, now), topics)
 }
