@@ -87,7 +87,7 @@ func (j *Journal) attempt(ctx context.Context) error {
 		claimed := time.Now()
 		if err := j.claim(ctx, l); err != nil {
 			if j.opts.PeerAddress != "" && errors.As(err, new(*OwnedError)) { // a member's lease cannot wait for the replay
-				j.noteOwner(l.state.owner, l.state.lease, claimed)
+				j.noteOwner(l.state, claimed)
 			}
 			return err
 		}

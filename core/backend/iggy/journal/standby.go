@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"iter"
 	"sync/atomic"
 	"time"
 
@@ -30,9 +31,10 @@ type Follower struct {
 
 // sighting is a successful poll of the journal.
 type sighting struct {
-	holder uuid.UUID
-	owner  Lease
-	at     time.Time
+	holder  uuid.UUID
+	owner   Lease
+	at      time.Time
+	content *live
 }
 
 // Owner returns the active gateway. ok is false unless the standby has read the journal to
@@ -43,6 +45,15 @@ func (f *Follower) Owner(within time.Duration) (owner Lease, ok bool) {
 		return Lease{}, false
 	}
 	return last.owner, true
+}
+
+// Scan returns the pairs with a prefix, and a time up to which they include every change. That
+// time is zero before the standby has read the journal.
+func (f *Follower) Scan(prefix string) (iter.Seq2[string, []byte], time.Time) {
+	if last := f.last.Load(); last != nil && last.content != nil {
+		return scan(last.content.moment(), prefix), last.at
+	}
+	return scan(newTree(), prefix), time.Time{}
 }
 
 // Holder returns the Journal.Holder and the peer address of the last owner that the standby has
@@ -61,7 +72,7 @@ func (j *Journal) standBy(ctx context.Context, l *topicLog) error {
 	s, skips := l.state, l.skips
 	heard, polled := time.Now(), time.Now()
 	for s.last != none && !s.released && polled.Sub(heard) < j.expiry(s.lease) || polled.Before(j.leasedUntil) {
-		j.noteOwner(s.owner, s.lease, polled)
+		j.noteOwner(s, polled)
 		if err := sleep(ctx, followInterval); err != nil {
 			return err
 		}
@@ -92,8 +103,9 @@ func (j *Journal) standBy(ctx context.Context, l *topicLog) error {
 }
 
 // noteOwner records a successful poll, and logs a new owner.
-func (j *Journal) noteOwner(holder uuid.UUID, owner Lease, at time.Time) {
-	last := j.opts.Follower.last.Swap(&sighting{holder, owner, at})
+func (j *Journal) noteOwner(s *state, at time.Time) {
+	holder, owner := s.owner, s.lease
+	last := j.opts.Follower.last.Swap(&sighting{holder, owner, at, s.content})
 	if last != nil && last.holder == holder {
 		return
 	}

@@ -148,6 +148,10 @@ func (f *fakeFollower) Owner(time.Duration) (journal.Lease, bool) {
 	return journal.Lease{}, !f.cutOff.Load()
 }
 
+func (f *fakeFollower) Scan(prefix string) (iter.Seq2[string, []byte], time.Time) {
+	return new(journal.Follower).Scan(prefix)
+}
+
 // fault handles a call in place of the controller. deliver passes it on, at any later time too.
 type fault func(ctx context.Context, method string, deliver func(context.Context) error) error
 

@@ -2,6 +2,7 @@ package member
 
 import (
 	"context"
+	"iter"
 	"sync"
 	"time"
 
@@ -14,6 +15,7 @@ import (
 type Follower interface {
 	Holder() (id uuid.UUID, peerAddress string, replaced <-chan struct{})
 	Owner(within time.Duration) (journal.Lease, bool)
+	Scan(prefix string) (iter.Seq2[string, []byte], time.Time)
 }
 
 // controller is a holder of the journal that has a peer address.

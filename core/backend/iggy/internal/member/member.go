@@ -114,6 +114,7 @@ func (m *Member) Join(ctx context.Context) error {
 	m.tasks.Go(m.follow)
 	m.tasks.Go(m.keepLease)
 	m.tasks.Go(m.lease.watch)
+	m.tasks.Go((&accessWatch{lease: m.lease, mirror: m.mirror, follower: m.client.locator.follower}).run)
 	return nil
 }
 

@@ -99,6 +99,9 @@ func Mirrored(key string) bool {
 // A topic that is created just before a crash therefore keeps its configs.
 func PendingKey(t driver.Topic) string { return KeyPending + t.Stream + "\x00" + t.Name }
 
+// EntryPrefix returns the prefix of the entries of a kind.
+func EntryPrefix(kind string) string { return entryKey(kind, "") }
+
 func entryKey(kind, name string) string { return KeyEntry + kind + "\x00" + name }
 
 // In a key, groupEnd follows the name of a group, and zeroByte stands for a zero byte in

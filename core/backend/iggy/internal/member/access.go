@@ -1,0 +1,71 @@
+package member
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"maps"
+	"time"
+
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/tasks"
+	"github.com/iggykafka/gateway/core/backend/iggy/journal"
+	"github.com/iggykafka/gateway/internal/common/format"
+	"github.com/iggykafka/gateway/internal/common/outcome"
+)
+
+const accessInterval = outcome.MaxStale / 40
+
+var errAccessOutdated = errors.New("its ACLs or users may be outdated, and it cannot reach the controller")
+
+// accessWatch ends the lease of a member that may have missed a change of the ACLs or users for
+// outcome.MaxStale. Its clients then reconnect to other gateways. A denial would be fatal to them.
+//
+// A renewal proves that the mirror is current. While there is no controller, so does the journal
+// in Iggy, and the member keeps serving.
+type accessWatch struct {
+	lease    *lease
+	mirror   journal.View
+	follower Follower
+
+	current time.Time // the mirror had all changes until then
+}
+
+func (w *accessWatch) run(ctx context.Context) {
+	tasks.Every(ctx, accessInterval, func() bool {
+		if w.lease.promoted() {
+			return false
+		}
+		if w.outdated() {
+			w.lease.end(errAccessOutdated)
+		}
+		return w.lease.check() == nil
+	})
+}
+
+func (w *accessWatch) outdated() bool {
+	w.advance(*w.lease.requested.Load())
+	if time.Since(w.current) < outcome.MaxStale/4 {
+		return false
+	}
+	used, same, read := false, true, time.Now()
+	for _, kind := range []string{format.KindACL, format.KindSCRAM} {
+		prefix := metastore.EntryPrefix(kind)
+		pairs, at := w.follower.Scan(prefix)
+		stored, mirrored := maps.Collect(pairs), maps.Collect(w.mirror.Scan(prefix))
+		used, same = used || len(stored)+len(mirrored) > 0, same && maps.EqualFunc(stored, mirrored, bytes.Equal)
+		if at.Before(read) {
+			read = at
+		}
+	}
+	if same {
+		w.advance(read)
+	}
+	return used && time.Since(w.current) >= outcome.MaxStale-accessInterval
+}
+
+func (w *accessWatch) advance(to time.Time) {
+	if to.After(w.current) {
+		w.current = to
+	}
+}
