@@ -216,7 +216,7 @@ func (c *Catalog) DeleteTopic(ctx context.Context, id uuid.UUID) error {
 
 // GrowTopic implements backend.Topics. It raises the size limit first, because a topic
 // that briefly keeps too much loses nothing.
-func (c *Catalog) GrowTopic(ctx context.Context, id uuid.UUID, total int32) error {
+func (c *Catalog) GrowTopic(ctx context.Context, id uuid.UUID, total int32) (err error) {
 	t, err := c.beginChangeOf(ctx, id)
 	if err != nil {
 		return err
@@ -225,9 +225,11 @@ func (c *Catalog) GrowTopic(ctx context.Context, id uuid.UUID, total int32) erro
 	if total <= t.Info.Partitions {
 		return backend.ErrPartitionCount
 	}
+	retention := c.changeRetention()
+	defer func() { err = retention.end(ctx, err) }()
 	// Size 0 is Iggy's "server default", which must not become a limit of 0 bytes.
 	if size := t.clamp(retentionOf(t.Info.Config, total)).MaxSize; size != t.Retention.MaxSize && t.Retention.MaxSize != 0 {
-		if err := c.setRetention(ctx, t, driver.Retention{Expiry: t.Retention.Expiry, MaxSize: size}); err != nil {
+		if err := retention.set(ctx, t, driver.Retention{Expiry: t.Retention.Expiry, MaxSize: size}); err != nil {
 			return err
 		}
 	}
@@ -242,7 +244,7 @@ func (c *Catalog) GrowTopic(ctx context.Context, id uuid.UUID, total int32) erro
 }
 
 // AlterTopic implements backend.Topics. It changes Iggy first, because Iggy may reject the change.
-func (c *Catalog) AlterTopic(ctx context.Context, id uuid.UUID, change func(map[string]string) (map[string]string, error)) error {
+func (c *Catalog) AlterTopic(ctx context.Context, id uuid.UUID, change func(map[string]string) (map[string]string, error)) (err error) {
 	t, err := c.beginChangeOf(ctx, id)
 	if err != nil {
 		return err
@@ -253,8 +255,10 @@ func (c *Catalog) AlterTopic(ctx context.Context, id uuid.UUID, change func(map[
 		return err
 	}
 	wanted := t.clamp(retentionOf(c.deps.Configs.Resolve(overrides), t.Info.Partitions))
+	retention := c.changeRetention()
+	defer func() { err = retention.end(ctx, err) }()
 	if !sameRetention(wanted, t.Retention) {
-		if err := c.setRetention(ctx, t, wanted); err != nil {
+		if err := retention.set(ctx, t, wanted); err != nil {
 			return err
 		}
 	}
@@ -274,15 +278,6 @@ func (c *Catalog) AlterTopic(ctx context.Context, id uuid.UUID, change func(map[
 		return fmt.Errorf("%w: Iggy does not show the requested retention for topic %s", backend.ErrOutcomeUnknown, t.Info.Name)
 	}
 	return err
-}
-
-// setRetention updates the topic in Iggy. After an unanswered request it can return nil
-// although nothing changed.
-func (c *Catalog) setRetention(ctx context.Context, t *Topic, r driver.Retention) error {
-	if err := driver.Settled(ctx, c.deps.Server.UpdateTopic(ctx, t.At, r)); err != nil {
-		return c.changeError(t.Info.Name, err)
-	}
-	return nil
 }
 
 // reread returns a topic after a change; admin is held.

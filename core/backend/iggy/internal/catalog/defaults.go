@@ -27,9 +27,9 @@ func (c *Catalog) loadDefaults() error {
 // AlterTopicDefaults implements backend.TopicDefaults.
 //
 // A topic that is not managed keeps the retention that it has in Iggy, which then shows as an
-// override. The others are changed in Iggy first. If that fails midway, the changed topics show
+// override. The others are changed in Iggy first. If the outcome is unknown, some may show
 // their new retention as an override, and repeating the request completes the change.
-func (c *Catalog) AlterTopicDefaults(ctx context.Context, change func(topicconfig.Defaults) (topicconfig.Defaults, error)) error {
+func (c *Catalog) AlterTopicDefaults(ctx context.Context, change func(topicconfig.Defaults) (topicconfig.Defaults, error)) (err error) {
 	if err := c.beginChange(ctx); err != nil {
 		return err
 	}
@@ -38,7 +38,8 @@ func (c *Catalog) AlterTopicDefaults(ctx context.Context, change func(topicconfi
 	if err != nil {
 		return err
 	}
-	updated := map[driver.Topic]driver.Retention{}
+	retention := c.changeRetention()
+	defer func() { err = retention.end(ctx, err) }()
 	for _, t := range c.cache.all() {
 		wanted := retentionOf(next.Resolve(t.Info.Overrides), t.Info.Partitions)
 		if !t.Managed || sameRetention(wanted, retentionOf(t.Info.Config, t.Info.Partitions)) {
@@ -47,13 +48,11 @@ func (c *Catalog) AlterTopicDefaults(ctx context.Context, change func(topicconfi
 		if t.Retention.MaxSize == 0 {
 			wanted.MaxSize = driver.Unlimited // Iggy's "server default" shows as retention.bytes=0, which would keep nothing
 		}
-		wanted = t.clamp(wanted)
-		if err := c.setRetention(ctx, t, wanted); err != nil && !errors.Is(err, backend.ErrUnknownTopic) {
+		if err := retention.set(ctx, t, t.clamp(wanted)); err != nil && !errors.Is(err, backend.ErrUnknownTopic) {
 			return err
 		}
-		updated[t.At] = wanted
 	}
-	if err := c.confirmRetention(ctx, updated); err != nil {
+	if err := retention.confirm(ctx); err != nil {
 		return err
 	}
 	if err := c.deps.Meta.ChangeEntries(ctx, topicdefaults.Kind, map[string][]byte{topicdefaults.Name: value}); err != nil {
@@ -61,21 +60,6 @@ func (c *Catalog) AlterTopicDefaults(ctx context.Context, change func(topicconfi
 	}
 	if err := c.refreshLocked(ctx); err != nil {
 		return fmt.Errorf("%w: %w", backend.ErrOutcomeUnknown, err)
-	}
-	return nil
-}
-
-// confirmRetention checks that Iggy has applied the updates, since setRetention cannot tell
-// after an unanswered request. It publishes nothing: the defaults are still the old ones.
-func (c *Catalog) confirmRetention(ctx context.Context, updated map[driver.Topic]driver.Retention) error {
-	s, err := c.list(ctx)
-	if err != nil {
-		return fmt.Errorf("%w: %w", backend.ErrOutcomeUnknown, err)
-	}
-	for _, l := range s.listings {
-		if wanted, ok := updated[l.At]; ok && !sameRetention(l.Retention, wanted) {
-			return fmt.Errorf("%w: Iggy does not show the requested retention for topic %s", backend.ErrOutcomeUnknown, l.name)
-		}
 	}
 	return nil
 }

@@ -202,10 +202,8 @@ func (g *Groups) ExpireOffsets(ctx context.Context, group string, before time.Ti
 	}
 	ctx, cancel := g.store.WithTimeout(ctx)
 	defer cancel()
-	for chunk := range chunks(expired) {
-		if err := g.deleteUnchanged(ctx, chunk); err != nil {
-			return 0, err
-		}
+	if err := inChunks(expired, func(chunk []journal.Change) error { return g.deleteUnchanged(ctx, chunk) }); err != nil {
+		return 0, err
 	}
 	_, left, err = g.findExpired(group, time.Time{}, nil)
 	return left, err

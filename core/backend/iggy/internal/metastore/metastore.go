@@ -82,10 +82,19 @@ func (s *Store) Set(ctx context.Context, key string, value []byte) error {
 
 // CommitAll makes any number of changes in order, but not atomically.
 func (s *Store) CommitAll(ctx context.Context, changes []journal.Change) error {
+	return inChunks(changes, func(chunk []journal.Change) error { return s.Commit(ctx, chunk) })
+}
+
+// inChunks commits changes a chunk at a time. Only the first chunk can fail with a definite error.
+func inChunks(changes []journal.Change, commit func([]journal.Change) error) error {
+	begun := false
 	for chunk := range chunks(changes) {
-		if err := s.Commit(ctx, chunk); err != nil {
+		if err := commit(chunk); err != nil && begun {
+			return fmt.Errorf("%w: only some changes were made: %v", backend.ErrOutcomeUnknown, err)
+		} else if err != nil {
 			return err
 		}
+		begun = true
 	}
 	return nil
 }
