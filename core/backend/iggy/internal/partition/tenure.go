@@ -36,11 +36,8 @@ type tenure struct {
 // within returns the environment of the tenure's partition.
 func (t *tenure) within(env *shared, server driver.Driver) *shared {
 	own := *env
-	if env.caps.Barrier != nil {
-		server = tenureServer{server, t}
-	}
 	own.tenure, own.Term, own.Epochs, own.Tasks = t, t.term, t, t.tasks
-	own.Server, own.Meta = fence.Guard(server, t), env.Meta.Through(tenureJournal{env.Meta.Journal, t})
+	own.Server, own.Meta = fence.Guard(tenureServer{server, t, env.caps.Barrier != nil}, t), env.Meta.Through(tenureJournal{env.Meta.Journal, t})
 	own.caps = own.Server.Capabilities()
 	return &own
 }
@@ -62,7 +59,7 @@ func (t *tenure) refused() error {
 // end follows refuse. It does not wait.
 func (t *tenure) end() { t.tasks.Stop() }
 
-// await follows end. It returns when no commit and no barrier is in flight.
+// await follows end. It returns when no commit, barrier or deletion of segments is in flight.
 func (t *tenure) await() {
 	t.busy.Lock()
 	//lint:ignore SA2001 the lock is a barrier
@@ -126,14 +123,20 @@ func (j tenureJournal) Current(ctx context.Context) error {
 	return j.Journal.Current(ctx)
 }
 
-// tenureServer keeps the barriers of two leaders apart, including those within a poll. A barrier
-// stores and deletes a consumer offset, and Iggy 0.9 panics at two deletions in a row.
+// tenureServer keeps two leaders' barriers apart, and their deletions of segments. A barrier
+// stores and deletes a consumer offset, and Iggy 0.9 panics at two deletions in a row. Segments
+// are deleted by count, so a late request would take one that the next leader needs.
 type tenureServer struct {
 	driver.Driver
 	tenure *tenure
+	// barriers is true if the server has them. A poll may then include one.
+	barriers bool
 }
 
 func (s tenureServer) Poll(ctx context.Context, t driver.Topic, partition uint32, from iggcon.PollingStrategy, count uint32) (polled driver.PolledRun, err error) {
+	if !s.barriers {
+		return s.Driver.Poll(ctx, t, partition, from, count)
+	}
 	err = s.tenure.during(ctx, func(ctx context.Context) (err error) {
 		polled, err = s.Driver.Poll(ctx, t, partition, from, count)
 		return err
@@ -146,8 +149,25 @@ func (s tenureServer) Poll(ctx context.Context, t driver.Topic, partition uint32
 
 func (s tenureServer) Capabilities() driver.Capabilities {
 	caps := s.Driver.Capabilities()
-	caps.Barrier = tenureBarrier{caps.Barrier, s.tenure}
+	if caps.Barrier != nil {
+		caps.Barrier = tenureBarrier{caps.Barrier, s.tenure}
+	}
+	if caps.Segments != nil {
+		caps.Segments = tenureSegments{caps.Segments, s.tenure}
+	}
 	return caps
+}
+
+type tenureSegments struct {
+	driver.Segments
+	tenure *tenure
+}
+
+// DeleteSegments outlasts the tenure, because a canceled request may still be executed.
+func (s tenureSegments) DeleteSegments(ctx context.Context, t driver.Topic, partition, count uint32) error {
+	return s.tenure.during(ctx, func(context.Context) error {
+		return driver.Settled(ctx, s.Segments.DeleteSegments(ctx, t, partition, count))
+	})
 }
 
 type tenureBarrier struct {
