@@ -29,7 +29,11 @@ type Answer struct {
 	sent   [][]byte     // pieces of text, and parts between them
 	size   int
 	parts  [][]byte // taken out of the response while it is encoded
+	last   bool
 }
+
+// Last reports whether the connection has to close after this response.
+func (a *Answer) Last() bool { return a.last }
 
 // Size returns the length in bytes.
 func (a *Answer) Size() int { return a.size }
@@ -72,7 +76,7 @@ func emptied(list [][]byte) [][]byte {
 // newAnswer begins the answer to a caller's request.
 func (c *Caller) newAnswer(pool *wire.Pool) *Answer {
 	a := &c.answer
-	a.pool, a.memory, a.text = pool, &c.memory, nil
+	a.pool, a.memory, a.text, a.last = pool, &c.memory, nil, false
 	return a
 }
 
@@ -106,8 +110,9 @@ func newMark() (m mark) {
 	return m
 }
 
-// write encodes a response, in place of what was encoded before.
-func (a *Answer) write(r *route, m *mark, head wire.Header, resp kmsg.Response) {
+// write encodes a response, in place of what was encoded before. It reports false if a field is
+// too long for the response's version.
+func (a *Answer) write(r *route, m *mark, head wire.Header, resp kmsg.Response) bool {
 	a.takeOut(r, m, resp)
 	if a.text == nil {
 		size := 0
@@ -118,8 +123,11 @@ func (a *Answer) write(r *route, m *mark, head wire.Header, resp kmsg.Response) 
 	}
 	b := wire.AppendResponseHeader(a.text.B[:0], head.Key, resp.IsFlexible(), head.CorrelationID)
 	b = resp.AppendTo(b)
-	a.text.B = b
 	a.putBack(r, m, resp)
+	if b == nil {
+		return false
+	}
+	a.text.B = b
 
 	a.sent = a.sent[:0]
 	from := 0
@@ -143,6 +151,7 @@ func (a *Answer) write(r *route, m *mark, head wire.Header, resp kmsg.Response) 
 		a.sent = append(a.sent, b[from:])
 	}
 	a.finish()
+	return true
 }
 
 // takeOut takes the parts out of a response, if that is worth it, and leaves marks.

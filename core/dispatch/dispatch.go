@@ -305,7 +305,11 @@ func (d *Dispatcher) encode(
 	}
 	r.codes.find(resp, &from.request.codes)
 	answer := from.newAnswer(pool)
-	answer.write(r, &d.mark, head, resp)
+	if !answer.write(r, &d.mark, head, resp) {
+		answer.Release()
+		return nil, from.fail(head, AnswerTooLarge, errFieldTooLong)
+	}
+	answer.last = r.spec.ClosesAfter != nil && r.spec.ClosesAfter(resp)
 	if n := answer.payload(); n > d.limits.MaxFrame {
 		answer.Release()
 		return nil, from.fail(head, AnswerTooLarge, fmt.Errorf("%w: %d bytes, %d allowed",

@@ -31,6 +31,7 @@ var (
 	ErrUnsupportedVersion = errors.New("unsupported API version")
 	ErrAnswerTooLarge     = errors.New("response exceeds max_frame_size")
 	ErrPanic              = errors.New("panic")
+	errFieldTooLong       = errors.New("a field of the response is too long for its version")
 	errWrongResponse      = errors.New("handler returned a response for another API key")
 )
 

@@ -88,7 +88,10 @@ func (d *Dispatcher) DispatchForwarded(ctx context.Context, f Forwarded, account
 		return nil, from.fail(head, HandlerFailed, fmt.Errorf("%w, or none", errWrongResponse))
 	}
 	resp.SetVersion(f.Version)
-	return resp.AppendTo(nil), nil
+	if body = resp.AppendTo(nil); body == nil {
+		return nil, from.fail(head, AnswerTooLarge, errFieldTooLong)
+	}
+	return body, nil
 }
 
 func (d *Dispatcher) respondToForwarded(ctx context.Context, r *route, from *Caller, f Forwarded, account handler.Account) (kmsg.Response, error) {

@@ -121,6 +121,9 @@ type Spec struct {
 	// request as the client sent it and each response as the client receives it. It may be
 	// nil.
 	Outermost func(ctx context.Context, call Call, req kmsg.Request, next Handler) (kmsg.Response, error)
+	// ClosesAfter reports whether the gateway closes the connection once it has sent a
+	// response. It may be nil.
+	ClosesAfter func(kmsg.Response) bool
 	// Unmetered exempts the API from quotas.
 	Unmetered bool
 	// Origin is the name of the handler's function. It appears in startup errors.

@@ -57,6 +57,9 @@ func Parts[R kmsg.Response](parts func(resp R, each func(part *[]byte))) Option 
 // BeforeLogin allows the API to be used before authentication; see [Spec.BeforeLogin].
 func BeforeLogin() Option { return func(s *Spec) { s.BeforeLogin = true } }
 
+// ClosesAfter makes some responses the last of their connection; see [Spec.ClosesAfter].
+func ClosesAfter(last func(kmsg.Response) bool) Option { return func(s *Spec) { s.ClosesAfter = last } }
+
 // Authorizes declares the handler's authorization checks; see [Check].
 func Authorizes(checks ...Check) Option { return func(s *Spec) { s.Checks = checks } }
 

@@ -38,7 +38,14 @@ type Params struct {
 func NewHandler(p Params) handler.Handler {
 	bad := handler.InvalidRequest(func(r *kmsg.ApiVersionsResponse, code int16) { r.ErrorCode = code })
 	return handler.New(minVersion, maxVersion, shape, bad, server{p.Cluster, p.Features}.apiVersions,
-		handler.Unsupported(unsupported), handler.BeforeLogin())
+		handler.Unsupported(unsupported), handler.BeforeLogin(), handler.ClosesAfter(misdirected))
+}
+
+// misdirected reports whether the client has reached another node than it meant to. The Java
+// client would keep such a connection to its coordinator, and never use it again.
+func misdirected(resp kmsg.Response) bool {
+	versions, ok := resp.(*kmsg.ApiVersionsResponse)
+	return ok && versions.ErrorCode == kerr.RebootstrapRequired.Code
 }
 
 // unsupported answers a version outside the range. It carries version 0.

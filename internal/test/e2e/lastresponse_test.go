@@ -1,0 +1,49 @@
+package e2e
+
+import (
+	"context"
+	"io"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/iggykafka/gateway/app/gatewaytest"
+	"github.com/iggykafka/gateway/core/handler"
+	"github.com/iggykafka/gateway/internal/test/rawclient"
+	"github.com/iggykafka/gateway/plugin"
+)
+
+func dialRaw(t *testing.T, addr string) *rawclient.Conn {
+	c, err := rawclient.Dial(addr, "test")
+	require.NoError(t, err)
+	t.Cleanup(func() { _ = c.Close() })
+	require.NoError(t, c.SetDeadline(time.Now().Add(time.Minute)))
+	return c
+}
+
+func TestConnectionClosesAfterRebootstrapRequired(t *testing.T) {
+	t.Parallel()
+	c := dialRaw(t, gatewaytest.Start(t))
+	req := &kmsg.ApiVersionsRequest{Version: 5, ClientSoftwareName: "a", ClientSoftwareVersion: "1", NodeID: 77}
+	for _, want := range []*kerr.Error{kerr.InvalidRequest, kerr.RebootstrapRequired} {
+		resp, err := c.Call(req)
+		require.NoError(t, err)
+		require.Equal(t, want.Code, resp.(*kmsg.ApiVersionsResponse).ErrorCode)
+		req.ClusterID = new("another")
+	}
+	_, err := c.ReadFrame()
+	require.ErrorIs(t, err, io.EOF)
+}
+
+func TestResponseThatCannotBeEncodedClosesTheConnection(t *testing.T) {
+	t.Parallel()
+	overlong := plugin.Around(func(context.Context, handler.Call, *kmsg.ListGroupsRequest, plugin.Next[*kmsg.ListGroupsResponse]) (*kmsg.ListGroupsResponse, error) {
+		return &kmsg.ListGroupsResponse{Groups: []kmsg.ListGroupsResponseGroup{{Group: strings.Repeat("g", 1<<15)}}}, nil
+	})
+	_, err := dialRaw(t, gatewaytest.Start(t, plugin.New("overlong", overlong))).Call(&kmsg.ListGroupsRequest{})
+	require.ErrorIs(t, err, io.EOF)
+}
