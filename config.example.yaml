@@ -87,6 +87,14 @@ budget_wait: 5s
 # request is treated as malformed.
 request_memory: 64MiB
 
+proxy_protocol:
+  # Lists the IP addresses and CIDR networks of proxies that may start a
+  # connection with a PROXY protocol header, version 1 or 2 (default "": none).
+  # ACLs, connection limits and the audit log then use the client address in the
+  # header, so these hosts can claim any address. It applies to every Kafka
+  # listener without a list of its own.
+  trusted: []
+
 listeners:
   # NAME:
     # # The address to listen on, as host:port (default "": none; every listener
@@ -129,6 +137,12 @@ listeners:
     # # with an equal burst size (default 0: unlimited). Further connections
     # # wait.
     # connection_rate: 0
+
+    # proxy_protocol:
+      # # Lists the IP addresses and CIDR networks of proxies that may send a
+      # # PROXY protocol header to this listener (default "": use
+      # # proxy_protocol.trusted).
+      # trusted: []
 
 # The broker ID of the gateway (default 1). With scale_out.enabled, each gateway
 # needs its own.

@@ -83,6 +83,8 @@ type Config struct {
 	// RequestMemory is the maximum size of one request body after decoding (default
 	// 64MiB). A larger request is treated as malformed.
 	RequestMemory int64 `koanf:"request_memory"`
+	// ProxyProtocol configures the PROXY protocol.
+	ProxyProtocol ProxyProtocolConfig `koanf:"proxy_protocol"`
 	// Listeners holds additional listeners by name.
 	Listeners map[string]ListenerConfig `koanf:"listeners"`
 }
@@ -116,6 +118,9 @@ func (c Config) Validate() error {
 	fault := func(format string, args ...any) { errs = append(errs, fmt.Errorf(format, args...)) }
 
 	c.checkListeners(fault)
+	if _, err := parseNetworks(c.ProxyProtocol.Trusted); err != nil {
+		fault("proxy_protocol.trusted: %w", err)
+	}
 	if c.MaxFrameSize < minFrameSize || int64(c.MaxFrameSize) > math.MaxInt32 {
 		fault("max_frame_size: %d is outside %d to %d bytes", c.MaxFrameSize, minFrameSize, math.MaxInt32)
 	}

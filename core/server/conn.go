@@ -58,7 +58,8 @@ type conn struct {
 	watch watch
 	ended chan error // from the old leader: how its request ended
 
-	from netip.Addr // as it counts for the limits
+	proxied bool       // the peer is a trusted proxy
+	from    netip.Addr // as it counts for the limits; changes only under the server's mu
 	// Guarded by the server's mu.
 	address *address
 	silent  *place // among the listener's silent; nil once the first request has come
@@ -74,16 +75,21 @@ func (c *conn) begin() {
 	c.nc = &c.socket
 	c.ended = make(chan error, 1)
 	c.caller = dispatch.Caller{
-		Host: kafkaHost(c.socket.RemoteAddr()), Drain: c.s.drain,
-		Listener: c.listener.at, Principal: security.Anonymous, SendsRanges: c.sendsRanges(),
+		Drain: c.s.drain, Listener: c.listener.at, Principal: security.Anonymous, SendsRanges: c.sendsRanges(),
 	}
-	if tcp, ok := c.socket.RemoteAddr().(*net.TCPAddr); ok {
-		c.caller.Peer = &handler.Peer{Port: tcp.Port}
-	}
+	c.setCallerAddress()
 	c.nextCaller = &c.caller
 	c.ctx, c.cancel = context.WithCancel(c.s.base)
 	c.watch.timer = time.AfterFunc(time.Hour, c.look)
 	c.watch.timer.Stop()
+}
+
+// setCallerAddress sets the address that handlers, ACLs and the audit log see.
+func (c *conn) setCallerAddress() {
+	c.caller.Host = kafkaHost(c.socket.RemoteAddr())
+	if tcp, ok := c.socket.RemoteAddr().(*net.TCPAddr); ok {
+		c.caller.Peer = &handler.Peer{Port: tcp.Port}
+	}
 }
 
 // turn is what one request holds.
@@ -108,7 +114,14 @@ func (c *conn) age() time.Duration { return time.Since(c.opened) }
 
 // lead secures the connection, reads the first request and goes on from there.
 func (c *conn) lead() {
-	if err := c.secure(); err != nil {
+	var err error
+	if c.proxied {
+		err = c.identify()
+	}
+	if err == nil {
+		err = c.secure()
+	}
+	if err != nil {
 		c.end(err)
 		return
 	}
@@ -410,6 +423,8 @@ func (c *conn) end(err error) {
 	err = c.settle(err)
 	if c.displaced.Load() {
 		err = errDisplaced
+	} else if c.socket.strayHeader && !c.known.Load() {
+		err = errUntrustedProxy // it has failed as a TLS record or a frame
 	}
 	c.judge(err)
 	c.hangUp()

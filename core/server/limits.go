@@ -52,7 +52,7 @@ type places struct {
 // take gives a connection a place. A full house makes room for it where it can; the
 // connection that has to go is returned.
 func (p *places) take(c *conn) (leaver *conn, err error) {
-	if from := p.addresses[c.from]; from != nil && p.each > 0 && from.open >= p.each {
+	if !c.proxied && p.full(c.from) {
 		return nil, errAddressFull
 	}
 	if l := c.listener; l.cfg.MaxConnections > 0 && l.places >= l.cfg.MaxConnections {
@@ -67,7 +67,33 @@ func (p *places) take(c *conn) (leaver *conn, err error) {
 	if leaver != nil {
 		p.leave(leaver)
 	}
-	from := p.addresses[c.from] // not before: the leaver's may have gone
+	p.enter(c)
+	return leaver, nil
+}
+
+// full reports whether an address has reached max_connections_per_address.
+func (p *places) full(from netip.Addr) bool {
+	a := p.addresses[from]
+	return a != nil && p.each > 0 && a.open >= p.each
+}
+
+// identify moves a proxied connection to the address of its client.
+func (p *places) identify(c *conn, client netip.Addr) error {
+	switch {
+	case c.address == nil: // it has been evicted, and ends soon
+	case p.full(client):
+		return errAddressFull
+	default:
+		p.leave(c)
+		c.from = client
+		p.enter(c)
+	}
+	return nil
+}
+
+// enter counts a connection as open and pending.
+func (p *places) enter(c *conn) {
+	from := p.addresses[c.from]
 	if from == nil {
 		from = &address{}
 		p.addresses[c.from] = from
@@ -77,7 +103,6 @@ func (p *places) take(c *conn) (leaver *conn, err error) {
 	c.listener.places++
 	c.address = from
 	c.listener.silent.add(c)
-	return leaver, nil
 }
 
 // leave gives a connection's place back. A second time does nothing.
@@ -142,6 +167,21 @@ func (r *rates) take(from netip.Addr, limit float64) bool {
 		limiter.SetLimit(rate.Limit(limit))
 	}
 	return limiter.Allow()
+}
+
+// takeRate counts a new connection against connection_creation_rate. Its arguments are the
+// results of remote.
+func (s *Server) takeRate(exact, counted netip.Addr) error {
+	limit := s.rates.limit(exact)
+	if limit <= 0 {
+		return nil
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if !s.rates.take(counted, limit) {
+		return errAddressRate
+	}
+	return nil
 }
 
 // remote returns a peer's address, and what it counts as ([security.SourceOf]).

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"net/netip"
 	"slices"
 	"time"
 
@@ -32,6 +33,7 @@ type listener struct {
 	ln        net.Listener
 	at        handler.Listener
 	rate      *rate.Limiter // nil: any
+	proxies   networks      // may send a PROXY header
 
 	// Guarded by the server's mu.
 	places int
@@ -84,8 +86,13 @@ func (s *Server) choose() error {
 		if found && p.Open == nil {
 			errs = append(errs, cfg.notSecured())
 		}
+		trusted := cfg.ProxyProtocol.Trusted
+		if len(trusted) == 0 {
+			trusted = s.cfg.ProxyProtocol.Trusted
+		}
+		proxies, _ := parseNetworks(trusted) // Validate reports the error
 		s.listeners = append(s.listeners, &listener{
-			s: s, cfg: cfg, protocol: p, rate: newRate(cfg.ConnectionRate, 1), silent: newSilent(),
+			s: s, cfg: cfg, protocol: p, rate: newRate(cfg.ConnectionRate, 1), proxies: proxies, silent: newSilent(),
 		})
 	}
 	return errors.Join(errs...)
@@ -211,20 +218,19 @@ func (s *Server) pause(d time.Duration) bool {
 func (l *listener) admit(nc net.Conn) {
 	s := l.s
 	exact, counted := remote(nc)
-	if limit := s.rates.limit(exact); limit > 0 {
-		s.mu.Lock()
-		within := s.rates.take(counted, limit)
-		s.mu.Unlock()
-		if !within {
-			l.refuse(nc, errAddressRate)
-			return
-		}
+	proxied := l.proxies.contains(exact)
+	if proxied {
+		counted = netip.Addr{} // until conn.identify knows the client
+	} else if err := s.takeRate(exact, counted); err != nil {
+		l.refuse(nc, err)
+		return
 	}
 	if !l.pace() {
 		nc.Close()
 		return
 	}
 	c := newConn(l, nc, counted)
+	c.proxied = proxied
 	s.mu.Lock()
 	if s.draining.Load() {
 		s.mu.Unlock()
@@ -273,16 +279,21 @@ func (l *listener) refuse(nc net.Conn, why error) {
 		tcp.SetLinger(0) // nothing of it stays behind
 	}
 	nc.Close()
+	l.reportRefusal(nc.RemoteAddr(), why)
+}
+
+// reportRefusal counts, audits and logs a connection that a limit has rejected.
+func (l *listener) reportRefusal(client net.Addr, why error) {
 	s := l.s
 	s.metrics.refused.WithLabelValues(why.Error()).Inc()
-	l.tellAudit(kafkaHost(nc.RemoteAddr()), why)
+	l.tellAudit(kafkaHost(client), why)
 	s.mu.Lock()
 	tell := onceAMinute(&s.toldFull)
 	open := len(s.conns)
 	s.mu.Unlock()
 	if tell {
 		s.log.Warn("connections are refused: "+why.Error()+" is reached",
-			zap.String("listener", l.cfg.Name), zap.Stringer("client", nc.RemoteAddr()), zap.Int("connections", open))
+			zap.String("listener", l.cfg.Name), zap.Stringer("client", client), zap.Int("connections", open))
 	}
 }
 

@@ -46,6 +46,8 @@ type ListenerConfig struct {
 	// listener, with an equal burst size (default 0: unlimited). Further connections
 	// wait.
 	ConnectionRate float64 `koanf:"connection_rate"`
+	// ProxyProtocol configures the PROXY protocol on this listener.
+	ProxyProtocol ListenerProxyProtocolConfig `koanf:"proxy_protocol"`
 }
 
 // Default returns a listener as it is before its section says anything.
@@ -126,6 +128,9 @@ func (l NamedListener) check(fault func(format string, args ...any)) {
 		fault("%smax_connections: %d is negative", l.Section, l.MaxConnections)
 	}
 	checkRate(fault, l.Section+"connection_rate", l.ConnectionRate)
+	if _, err := parseNetworks(l.ProxyProtocol.Trusted); err != nil {
+		fault("%sproxy_protocol.trusted: %w", l.Section, err)
+	}
 }
 
 func checkRate(fault func(format string, args ...any), key string, rate float64) {

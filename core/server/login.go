@@ -76,7 +76,7 @@ func (c *conn) tellAudit(err error) {
 	if c.known.Load() {
 		return
 	}
-	for _, told := range []error{errInsecure, errFirstRequestTimeout, wire.ErrFrameSize} {
+	for _, told := range []error{errProxyHeader, errInsecure, errFirstRequestTimeout, wire.ErrFrameSize} {
 		if errors.Is(err, told) {
 			c.listener.tellAudit(c.caller.Host, err)
 			return

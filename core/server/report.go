@@ -35,6 +35,8 @@ const (
 	ioError      dispatch.Reason = "io_error"
 	displaced    dispatch.Reason = "displaced"
 	insecure     dispatch.Reason = "handshake"
+	proxyHeader  dispatch.Reason = "proxy_header"
+	addressLimit dispatch.Reason = "address_limit"
 )
 
 var timeouts = []struct {
@@ -89,6 +91,10 @@ func (c *conn) reason(err error) (dispatch.Reason, zapcore.Level) {
 		return dispatch.LoginRefused, zapcore.DebugLevel
 	case errors.Is(err, errDisplaced):
 		return displaced, zapcore.DebugLevel
+	case errors.Is(err, errProxyHeader):
+		return proxyHeader, zapcore.DebugLevel
+	case errors.Is(err, errAddressFull), errors.Is(err, errAddressRate):
+		return addressLimit, zapcore.DebugLevel
 	case errors.Is(err, errInsecure):
 		return insecure, zapcore.DebugLevel
 	case errors.Is(err, wire.ErrFrameSize):

@@ -21,6 +21,11 @@ type socket struct {
 	net.Conn
 	turn *turnstile // while the transport is agreed on, else nil
 
+	client *net.TCPAddr // from a PROXY header; nil if the peer is the client
+	unread []byte       // what was read in search of a PROXY header, and is not part of it
+	// started is set by the first bytes of the client, and strayHeader if those are a PROXY header.
+	started, strayHeader bool
+
 	readBy    time.Time // when reads fail, set by their caller
 	readArmed time.Time // what the socket was told
 	reading   progress  // extends readBy
@@ -62,12 +67,29 @@ func (s *socket) Read(p []byte) (int, error) {
 	return n, err
 }
 
-func (s *socket) read(p []byte) (int, error) {
+func (s *socket) read(p []byte) (n int, err error) {
 	s.takeBuffer()
-	if s.ahead.buffer != nil {
-		return s.fromAhead(p)
+	switch {
+	case len(s.unread) > 0:
+		n = copy(p, s.unread)
+		s.unread = s.unread[n:]
+	case s.ahead.buffer != nil:
+		n, err = s.fromAhead(p)
+	default:
+		n, err = s.notAhead(p)
 	}
-	return s.notAhead(p)
+	if !s.started && n > 0 {
+		s.started, s.strayHeader = true, startsWithProxyHeader(p[:n])
+	}
+	return n, err
+}
+
+// RemoteAddr returns the address of the client, also behind a trusted proxy.
+func (s *socket) RemoteAddr() net.Addr {
+	if s.client != nil {
+		return s.client
+	}
+	return s.Conn.RemoteAddr()
 }
 
 func (s *socket) fromConn(p []byte) (int, error) {
