@@ -211,7 +211,9 @@ func (c *conn) answer(t *turn) error {
 		c.comesIn()
 	}
 	if answer != nil {
-		err = c.send(answer, &t.lease)
+		if err = c.send(answer, &t.lease); err == nil && answer.Last() {
+			err = errLastResponse
+		}
 		answer.Release()
 	}
 	switch {

@@ -162,7 +162,7 @@ func (c *conn) judge(err error) {
 	}
 	var failed *dispatch.Error
 	switch {
-	case c.s.draining.Load(), c.failedWithinLimit(), errors.Is(err, guard.ErrBudget),
+	case c.s.draining.Load(), c.failedWithinLimit(), errors.Is(err, guard.ErrBudget), errors.Is(err, errLastResponse),
 		errors.Is(err, security.ErrUnavailable), errors.Is(err, context.DeadlineExceeded):
 		c.opening.Void()
 	case errors.As(err, &failed):

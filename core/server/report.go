@@ -24,6 +24,7 @@ var (
 	errShutdown            = errors.New("gateway is shutting down")
 	errLoginRefused        = errors.New("authentication failed")
 	errDisplaced           = errors.New("silent connection evicted for a new client: max_connections reached")
+	errLastResponse        = errors.New("the response is the last of its connection")
 	errInsecure            = errors.New("cannot secure the connection")
 )
 
@@ -89,6 +90,8 @@ func (c *conn) reason(err error) (dispatch.Reason, zapcore.Level) {
 	switch {
 	case errors.Is(err, errLoginRefused):
 		return dispatch.LoginRefused, zapcore.DebugLevel
+	case errors.Is(err, errLastResponse):
+		return dispatch.Refused, zapcore.DebugLevel
 	case errors.Is(err, errDisplaced):
 		return displaced, zapcore.DebugLevel
 	case errors.Is(err, errProxyHeader):
