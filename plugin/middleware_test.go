@@ -135,10 +135,18 @@ func TestFailingMiddlewareClosesOneConnection(t *testing.T) {
 		"response too large": {
 			func(ctx context.Context, _ kmsg.Request, next plugin.Next[kmsg.Response]) (kmsg.Response, error) {
 				resp, err := next(ctx)
-				resp.(response).Groups[0].Protocol = strings.Repeat("x", 2<<20)
+				resp.(response).Groups[0].Members = []kmsg.DescribeGroupsResponseGroupMember{{ProtocolMetadata: make([]byte, 2<<20)}}
 				return resp, err
 			},
 			"response exceeds max_frame_size",
+		},
+		"string too long": {
+			func(ctx context.Context, _ kmsg.Request, next plugin.Next[kmsg.Response]) (kmsg.Response, error) {
+				resp, err := next(ctx)
+				resp.(response).Groups[0].Protocol = strings.Repeat("x", 1<<15)
+				return resp, err
+			},
+			"a field of the response is too long",
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

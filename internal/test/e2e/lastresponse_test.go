@@ -1,9 +1,7 @@
 package e2e
 
 import (
-	"context"
 	"io"
-	"strings"
 	"testing"
 	"time"
 
@@ -12,9 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/iggykafka/gateway/app/gatewaytest"
-	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/internal/test/rawclient"
-	"github.com/iggykafka/gateway/plugin"
 )
 
 func dialRaw(t *testing.T, addr string) *rawclient.Conn {
@@ -36,14 +32,5 @@ func TestConnectionClosesAfterRebootstrapRequired(t *testing.T) {
 		req.ClusterID = new("another")
 	}
 	_, err := c.ReadFrame()
-	require.ErrorIs(t, err, io.EOF)
-}
-
-func TestResponseThatCannotBeEncodedClosesTheConnection(t *testing.T) {
-	t.Parallel()
-	overlong := plugin.Around(func(context.Context, handler.Call, *kmsg.ListGroupsRequest, plugin.Next[*kmsg.ListGroupsResponse]) (*kmsg.ListGroupsResponse, error) {
-		return &kmsg.ListGroupsResponse{Groups: []kmsg.ListGroupsResponseGroup{{Group: strings.Repeat("g", 1<<15)}}}, nil
-	})
-	_, err := dialRaw(t, gatewaytest.Start(t, plugin.New("overlong", overlong))).Call(&kmsg.ListGroupsRequest{})
 	require.ErrorIs(t, err, io.EOF)
 }
