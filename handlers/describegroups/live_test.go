@@ -46,7 +46,11 @@ func ask[R kmsg.Response](l live, h handler.Handler, version int16, req kmsg.Req
 	req.SetVersion(version)
 	decoded := h.NewRequest()
 	decoded.SetVersion(version)
-	require.NoError(l.t, decoded.ReadFrom(req.AppendTo(nil)))
+	if body := req.AppendTo(nil); body != nil {
+		require.NoError(l.t, decoded.ReadFrom(body))
+	} else {
+		decoded = req // kmsg decodes strings of more than 32,767 bytes, but does not encode them
+	}
 	call := handler.Call{ClientID: "app", Host: "/10.0.0.7", MaxFrame: 100 << 20}
 	resp, err := h.Handle(l.t.Context(), call, decoded)
 	require.NoError(l.t, err)
