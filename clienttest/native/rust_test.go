@@ -118,7 +118,7 @@ func TestRustSessions(t *testing.T) {
 	require.Equal(t, 1, server.Sessions())
 
 	server.ExpireSessions()
-	// The request that meets the eviction fails, unless a heartbeat came first.
+	// The first request without a session may fail.
 	require.Contains(t, []string{"error 57", "[[0]]"}, r.begin("describe u")())
 	r.expect("describe u", "[[0]]")
 	r.expect("logout", "ok")

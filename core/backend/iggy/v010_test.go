@@ -10,9 +10,11 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"go.uber.org/zap"
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
+	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/standintest"
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/wiretest"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/record/recordtest"
@@ -113,6 +115,74 @@ func TestRecreatedPartitionIsNotMistakenForTheOldOne(t *testing.T) {
 		require.Equal(t, []string{"a", "b"}, values(b.consume(id, 0, 1<<20)))
 		b.cfg.AcceptTruncation = false
 	}
+}
+
+func TestDefaultsSurviveAKillOf010(t *testing.T) {
+	t.Parallel()
+	b, _ := newBox010(t, func(c *Config) { c.CacheBytes = 0 })
+	p := backend.Partition{Topic: b.makeTopic(1).ID}
+	b.insistOn(p, by(1, 0, "a"))
+	require.NoError(t, b.store.CommitOffsets(t.Context(), "g", []backend.Commit{{Partition: p, CommittedOffset: backend.CommittedOffset{Offset: 1}}}))
+	b.crashServer()
+	require.Equal(t, []string{"a"}, b.readValues(p))
+	committed, err := b.store.FetchOffsets(t.Context(), "g", []backend.Partition{p})
+	require.NoError(t, err)
+	require.EqualValues(t, 1, committed[p].Offset)
+	require.NoError(t, b.store.DeleteTopic(t.Context(), p.Topic))
+}
+
+// unsynced creates topics without durability=persisted and takes them for safe, as release 0.3.0 does.
+type unsynced struct{ driver.Driver }
+
+func (d unsynced) CreateTopic(ctx context.Context, t driver.Topic, s driver.TopicSettings) error {
+	s.Durability = driver.DurabilityBuffered
+	return d.Driver.CreateTopic(ctx, t, s)
+}
+
+func (d unsynced) Topics(ctx context.Context, stream string) ([]driver.TopicInfo, error) {
+	topics, err := d.Driver.Topics(ctx, stream)
+	for i := range topics {
+		topics[i].Durability = driver.DurabilityWritten
+	}
+	return topics, err
+}
+
+func TestUpgradeOn010RewritesTheJournalAndNamesUnsafeTopics(t *testing.T) {
+	t.Parallel()
+	b, server := newBox010(t)
+	b.cfg.InternalStream = "earlier"
+	b.wrap(func(d driver.Driver) driver.Driver { return unsynced{d} })
+	p := backend.Partition{Topic: b.create("old").Topic}
+	require.NoError(t, b.store.CommitOffsets(t.Context(), "g", []backend.Commit{{Partition: p, CommittedOffset: backend.CommittedOffset{Metadata: "kept"}}}))
+	warnings := func() (texts string, fields []zap.Field) {
+		advice, err := Inspect(t.Context(), b.cfg, false, nil)
+		require.NoError(t, err)
+		for _, a := range advice {
+			if a.Serious {
+				texts, fields = texts+a.Text+"\n", append(fields, a.Fields...)
+			}
+		}
+		return texts, fields
+	}
+	texts, _ := warnings()
+	require.Contains(t, texts, "the internal stream is not durable")
+
+	b.wrap(func(d driver.Driver) driver.Driver { return d })
+	b.create("new")
+	texts, fields := warnings()
+	require.NotContains(t, texts, "the internal stream is not durable")
+	require.Contains(t, texts, "a kill of the server loses acknowledged records")
+	require.Contains(t, fields, zap.Strings("topics", []string{"kafka/old"}))
+
+	b.crashServer()
+	committed, err := b.store.FetchOffsets(t.Context(), "g", []backend.Partition{p})
+	require.NoError(t, err)
+	require.Equal(t, "kept", committed[p].Metadata)
+
+	b.close()
+	server.Inject(standintest.Fault{Code: wiretest.GetTopics, Kind: standintest.Refuse, Status: 41, Times: -1})
+	texts, _ = warnings()
+	require.Contains(t, texts, "the durability of a stream's topics could not be checked")
 }
 
 func TestReplicationFactorReachesIggy(t *testing.T) {

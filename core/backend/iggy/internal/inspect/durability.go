@@ -71,9 +71,9 @@ func (i Inspector) checkTopicDurability(ctx context.Context) {
 	}
 }
 
-// CheckJournal warns if a kill of the server can lose the end of the journal. A gateway need not
+// checkJournal warns if a kill of the server can lose the end of the journal. A gateway need not
 // check that, because it rewrites such a journal when it becomes the owner.
-func (i Inspector) CheckJournal(ctx context.Context) {
+func (i Inspector) checkJournal(ctx context.Context) {
 	if !i.Server.Capabilities().TopicDurability {
 		return
 	}

@@ -21,7 +21,9 @@ type survey struct{ unmanaged, hidden, enveloped []string }
 // CheckTopics names the topics whose retention and compaction the gateway does not apply, and
 // those that look different to native clients: Iggy stores records that Kafka clients do not
 // see, or envelopes. It reads the journal, so it is for use outside the gateway that owns it.
+// It also checks the durability of the journal's own topic.
 func (i Inspector) CheckTopics(ctx context.Context) {
+	i.checkJournal(ctx)
 	found, err := i.surveyTopics(ctx)
 	switch {
 	case errors.Is(err, journal.ErrNoJournal):
