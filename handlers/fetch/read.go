@@ -155,6 +155,10 @@ func (w *work) accept(ctx context.Context, s *space, r *reading) (needed int, er
 		case !reserved:
 			return len(records), nil
 		}
+		// A response above the quota's burst would be withheld on every retry.
+		if burst := w.call.MaxBytes(); len(records) > burst {
+			records = split(ctx, s.memory, records, e.ask.FetchOffset, burst/2)
+		}
 	}
 	w.epochs.conceal(records)
 	e.records, e.bounds = records, r.bounds

@@ -1,0 +1,49 @@
+package fetch
+
+import (
+	"cmp"
+	"context"
+	"errors"
+
+	"github.com/iggykafka/gateway/core/handler"
+	"github.com/iggykafka/gateway/core/record"
+)
+
+// maxSplitBytes limits the decompressed size of a batch that is split.
+const maxSplitBytes = 64 << 20
+
+var errNoMemory = errors.New("the memory budget is exhausted")
+
+// split returns a batch with the records of another from an offset on, up to about limit bytes and at
+// least one. It returns the original if that cannot be decoded, or if there is no memory to do so.
+func split(ctx context.Context, memory handler.ElasticMemory, batch []byte, offset int64, limit int) []byte {
+	b, _, err := record.Parse(batch)
+	if err != nil {
+		return batch
+	}
+	var reserved int64
+	rewriter := record.Rewriter{Limit: maxSplitBytes, Shorten: true, Reserve: func(total int64) error {
+		if total > reserved {
+			if ok, err := memory.TryReserve(ctx, total-reserved); !ok {
+				return cmp.Or(err, errNoMemory)
+			}
+			reserved = total
+		}
+		return nil
+	}}
+	size := 0
+	part, err := rewriter.Rewrite(ctx, b, func(r *record.Record) (record.Edit, error) {
+		if b.BaseOffset+int64(r.OffsetDelta) < offset {
+			return record.Removed, nil
+		}
+		first := size == 0
+		if size += record.RecordSize(r); !first && size > limit {
+			return record.Removed, nil
+		}
+		return record.Unchanged, nil
+	})
+	if err != nil || part == nil {
+		return batch
+	}
+	return part
+}

@@ -1,0 +1,44 @@
+package fetch_test
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/backend/backendtest"
+	"github.com/iggykafka/gateway/core/handler"
+	"github.com/iggykafka/gateway/core/handlertest"
+	"github.com/iggykafka/gateway/core/record"
+	"github.com/iggykafka/gateway/core/record/recordtest"
+)
+
+func TestBatchAboveTheQuotaIsSplit(t *testing.T) {
+	var values []string
+	for i := range 300 {
+		values = append(values, fmt.Sprint("value ", i*i*7919))
+	}
+	const burst = 600
+	for _, codec := range []record.Codec{record.None, record.Zstd} {
+		s, p := transactionalLog(t)
+		sent := recordtest.Values(values...).Compressed(codec).Batch(t)
+		require.Greater(t, len(sent.Bytes), burst)
+		require.NoError(t, s.Append(t.Context(), []backend.Append{{Partition: p, Batch: sent}})[0].Err)
+		var read []string
+		for len(read) < len(values) {
+			call := handler.Call{Account: &handlertest.Account{Most: burst}}
+			part := answerTo(t, t.Context(), call, s, request(ask{"a", 0, int64(len(read)), mib})).Topics[0].Partitions[0].RecordBatches
+			require.LessOrEqual(t, len(part), burst)
+			b, _, err := record.Parse(part)
+			require.NoError(t, err)
+			require.True(t, b.ValidCRC())
+			for _, r := range backendtest.Records(t, part) {
+				require.EqualValues(t, len(read), r.Offset)
+				read = append(read, string(r.Value))
+			}
+			require.EqualValues(t, len(read)-1, b.LastOffset(), "a consumer goes on after the batch's last offset")
+		}
+		require.Equal(t, values, read)
+	}
+}
