@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"regexp"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -23,7 +24,7 @@ import (
 
 const (
 	migrateReads  = "READ and DESCRIBE_CONFIGS on the topics, and DESCRIBE on the groups and on the cluster"
-	migrateWrites = migrateReads + "; on the target also CREATE, ALTER, ALTER_CONFIGS and WRITE on the topics, and READ on the groups"
+	migrateWrites = migrateReads + "; on the target also CREATE, ALTER, ALTER_CONFIGS and WRITE on the topics, and READ on the groups (migrate plan names what is missing)"
 )
 
 // migrateOptions are the flags that all subcommands of migrate have.
@@ -43,7 +44,7 @@ func migration() *cobra.Command {
 	c.Example = "  kafka-gateway migrate plan --from kafka:9092 --to gateway:9092\n" +
 		"  kafka-gateway migrate run --from kafka:9092 --to gateway:9092 --follow\n" +
 		"  # Stop the clients.\n" +
-		"  kafka-gateway migrate status --from kafka:9092 --to gateway:9092\n" +
+		"  kafka-gateway migrate status --from kafka:9092 --to gateway:9092 --ready-for finish\n" +
 		"  kafka-gateway migrate finish --from kafka:9092 --to gateway:9092\n" +
 		"  # Start the clients with the gateway's address."
 	flags := c.PersistentFlags()
@@ -132,10 +133,36 @@ func (d display) say(format string, args ...any) {
 	fmt.Fprintln(d.errs, "kafka-gateway:", Printable(fmt.Sprintf(format, args...)))
 }
 
+// tidyLists removes spaces and empty items from the lists. Only a group's name can contain a space.
+func (o *migrateOptions) tidyLists() {
+	s := &o.Selection
+	for _, items := range []*[]string{&o.from.addresses, &o.to.addresses, &s.Topics, &s.ExcludeTopics} {
+		*items = strings.Fields(strings.Join(*items, " "))
+	}
+	for _, items := range []*[]string{&s.Groups, &s.ExcludeGroups} {
+		for i, item := range *items {
+			(*items)[i] = strings.TrimSpace(item)
+		}
+		*items = slices.DeleteFunc(*items, func(item string) bool { return item == "" })
+	}
+}
+
+// user returns the side's user in the form of migrate.Options.TargetUser.
+func (s *side) user() string {
+	settled, _ := s.connection.settle() // connect has reported any error
+	if settled.user == "" && (settled.login != nil || settled.tls != nil && len(settled.tls.Certificates) > 0) {
+		return "*"
+	}
+	return settled.user
+}
+
 // do connects to the sides, runs the action and prints its result.
 func (o *migrateOptions) do(c *cobra.Command, activity string, work migrateAction) error {
 	needsSource := c.Name() != "translate"
+	o.tidyLists()
 	switch {
+	case c.Flags().Changed("topics") && len(o.Selection.Topics) == 0, c.Flags().Changed("groups") && len(o.Selection.Groups) == 0:
+		return UsageError{errors.New("--topics and --groups must not be empty; leave them out for the default")}
 	case needsSource && (len(o.from.addresses) == 0 || len(o.to.addresses) == 0):
 		return UsageError{fmt.Errorf("%s needs --from and --to", nameOf(c))}
 	case len(o.to.addresses) == 0:
@@ -174,6 +201,7 @@ func (o *migrateOptions) connectAndDo(c *cobra.Command, needsSource bool, d disp
 	}
 	defer target.Close()
 	options := o.Options
+	options.TargetUser = o.to.user()
 	if follow, _ := c.Flags().GetBool("follow"); follow && !c.Flags().Changed("timeout") {
 		options.Timeout = 0
 	}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/iggykafka/gateway/app/cli"
 	"github.com/iggykafka/gateway/app/gatewaytest"
+	"github.com/iggykafka/gateway/internal/feature/migrate"
 	"github.com/iggykafka/gateway/internal/feature/migrate/migratetest"
 	"github.com/iggykafka/gateway/internal/test/porttest"
 )
@@ -34,17 +35,23 @@ func TestMigrate(t *testing.T) {
 	for _, step := range []struct{ line, input, out, err string }{
 		{line: "plan", out: "billing  copy    1           3\n\nA run would copy up to 6 records"},
 		{line: "status --observe 0 --check", out: "orders  no    not started  0       6", err: "not safe"},
+		{line: "status --observe 0 --ready-for consumers", err: "not ready for consumers: the group billing"},
 		{line: "verify", err: "no migration has been started"},
 		{line: "run --rate 1MB", out: "records     6 copied"},
 		{line: "status --observe 0 --check", out: "It is safe to switch all clients."},
 		{line: "verify", out: "orders  6      0          0        0      0\n\nNo differences."},
+		{line: "status --observe 0 --ready-for finish", out: `Run "migrate finish" before`},
+		{line: "status --observe 0 --ready-for producers", err: `the topic orders is in the state "copied"`},
+		{line: "verify --exclude-topics typo", out: `the exclusion "typo" matches no topic`},
+		{line: "plan --state-topic __other", out: "orders  blocked", err: "a run would not copy everything"},
 		{line: "verify --topics typo", err: `"typo" matches no topic`},
 		{line: "translate orders:0:7 orders/0=10", out: "orders  0          7       3\norders  0          10      6\n"},
 		{line: "translate", input: `{"orders": {"0": 7}}`, out: `{"orders":{"0":3}}`},
 		{line: `translate {"orders":{"0":-2}}`, out: `{"orders":{"0":-2}}`},
 		{line: "translate orders:0:11", err: "has not reached offset 11"},
 		{line: "translate orders:1:0", err: "orders/1 is not part of the migration"},
-		{line: "finish", out: "finished  orders"},
+		{line: "finish --observe 0", out: "finished  orders"},
+		{line: "status --observe 0 --ready-for producers"},
 	} {
 		out, err := migrateLine(t, step.line+sides, step.input)
 		require.Contains(t, out, step.out, step.line)
@@ -63,6 +70,29 @@ func TestMigrate(t *testing.T) {
 	out, err := migrateLine(t, "verify"+sides, "")
 	require.EqualError(t, err, "the target differs from the source")
 	require.Contains(t, out, "orders: partition 0: source offset 10 has not been copied yet")
+}
+
+func TestMigrateListsWithSpaces(t *testing.T) {
+	t.Parallel()
+	source := migratetest.Connect(t, gatewaytest.Start(t))
+	for _, topic := range []string{"a", "b", "c"} {
+		source.Create(t, topic, 1)
+		source.Commit(t, "reads "+topic, topic, 0, 0)
+	}
+	run := func(flags ...string) (string, error) {
+		var out bytes.Buffer
+		args := append([]string{"migrate", "run", "--json", "--from", source.Addr + ", " + source.Addr, "--to", gatewaytest.Start(t)}, flags...)
+		err := cli.RunWithInput(t.Context(), args, nil, strings.NewReader(""), &out, &bytes.Buffer{})
+		return out.String(), err
+	}
+	out, err := run("--topics", "a, b c,", "--exclude-topics", " c", "--groups", "reads a , reads b")
+	require.NoError(t, err)
+	var summary migrate.Summary
+	require.NoError(t, json.Unmarshal([]byte(out), &summary))
+	require.Equal(t, [2]int{2, 2}, [2]int{summary.Topics, summary.Groups})
+	require.Len(t, summary.Findings, 1, "only c matches nothing that is selected")
+	_, err = run("--topics", " ")
+	require.ErrorContains(t, err, "must not be empty")
 }
 
 func TestMigrateWithOtherCredentialsOnEachSide(t *testing.T) {

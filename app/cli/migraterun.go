@@ -44,6 +44,7 @@ func migrateFinish(o *migrateOptions) *cobra.Command {
 		},
 	}
 	o.addRunFlags(c, &run, "those of the runs")
+	addObserve(c, &run.Observe)
 	return c
 }
 

@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/iggykafka/gateway/app/internal/command"
 	"github.com/iggykafka/gateway/internal/feature/migrate"
 )
 
@@ -16,7 +17,7 @@ func migratePlan(o *migrateOptions) *cobra.Command {
 	c := &cobra.Command{
 		Use: "plan", Short: "List what a run would copy, and what will not fit", Args: none,
 		Long: "List what a run would copy, and everything that will not fit or will behave differently\n" +
-			"on the target. This changes nothing.",
+			"on the target. This changes nothing, and exits with 1 if it finds an error.",
 		Example: "  kafka-gateway migrate plan --from kafka:9092 --to gateway:9092 --topics 'shop.*'",
 		RunE: func(c *cobra.Command, _ []string) error {
 			return o.do(c, "planning", func(ctx context.Context, m *migrate.Migration, _ display) (result, error) {
@@ -24,7 +25,10 @@ func migratePlan(o *migrateOptions) *cobra.Command {
 				if err != nil {
 					return nil, err
 				}
-				return migratePlanned{plan}, nil
+				if migrate.HasErrors(plan.Findings) {
+					err = errors.New("a run would not copy everything; see the errors in the plan")
+				}
+				return migratePlanned{plan}, err
 			})
 		},
 	}
@@ -37,11 +41,11 @@ func migratePlan(o *migrateOptions) *cobra.Command {
 type migratePlanned struct{ *migrate.Plan }
 
 func (p migratePlanned) table(t *table) {
-	var offsets, bytes int64
-	t.row("TOPIC", "ACTION", "PARTITIONS", "OFFSETS", "SIZE")
+	var offsets, bytes, targetBytes int64
+	t.row("TOPIC", "ACTION", "PARTITIONS", "OFFSETS", "SIZE", "SIZE ON TARGET")
 	for _, topic := range p.Topics {
-		if t.row(topic.Name, topic.Action, topic.Partitions, topic.Offsets, byteSize(topic.Bytes)); topic.Action != "blocked" {
-			offsets, bytes = offsets+topic.Offsets, bytes+max(0, topic.Bytes)
+		if t.row(topic.Name, topic.Action, topic.Partitions, topic.Offsets, byteSize(topic.Bytes), byteSize(topic.TargetBytes)); topic.Action != "blocked" {
+			offsets, bytes, targetBytes = offsets+topic.Offsets, bytes+max(0, topic.Bytes), targetBytes+topic.TargetBytes
 		}
 	}
 	if len(p.Groups) > 0 {
@@ -53,8 +57,8 @@ func (p migratePlanned) table(t *table) {
 	}
 	showFindings(t, p.Findings)
 	t.gap()
-	t.row(fmt.Sprintf("A run would copy up to %s from %s of logs, %s and %s.",
-		counted(offsets, "record"), byteSize(bytes), counted(p.ACLs, "ACL"), counted(p.Quotas, "quota")))
+	t.row(fmt.Sprintf("A run would copy up to %s from %s of logs, %s and %s. The records would take about %s on the target.",
+		counted(offsets, "record"), byteSize(bytes), counted(p.ACLs, "ACL"), counted(p.Quotas, "quota"), byteSize(targetBytes)))
 }
 
 func showFindings(t *table, findings []migrate.Finding) {
@@ -69,17 +73,23 @@ func showFindings(t *table, findings []migrate.Finding) {
 func migrateStatus(o *migrateOptions) *cobra.Command {
 	var watch time.Duration
 	var check bool
+	var step string
 	c := &cobra.Command{
 		Use: "status", Short: "Say for each topic and group whether clients can switch", Args: none,
 		Long: "Say whether it is safe to switch each topic's producers and each group's consumers to the\n" +
 			"target. This changes nothing, and can be used beside a run.",
+		Example: "  kafka-gateway migrate status --from kafka:9092 --to gateway:9092 --ready-for consumers --groups billing",
 		RunE: func(c *cobra.Command, _ []string) error {
 			return o.do(c, "comparing", func(ctx context.Context, m *migrate.Migration, _ display) (result, error) {
 				status, err := m.Status(ctx, watch)
 				if err != nil {
 					return nil, err
 				}
-				if check && !status.Safe {
+				if step != "" {
+					if err = status.Ready(step); err != nil {
+						err = fmt.Errorf("not ready for %s: %w", step, err)
+					}
+				} else if check && !status.Safe {
 					err = errors.New("it is not safe to switch all clients")
 				}
 				return migrateState{status}, err
@@ -87,9 +97,15 @@ func migrateStatus(o *migrateOptions) *cobra.Command {
 		},
 	}
 	o.addSelection(c, "those of the runs")
-	c.Flags().DurationVar(&watch, "observe", 2*time.Second, "how long to watch the source for producers that still write")
+	addObserve(c, &watch)
+	c.Flags().Var(command.Enum(&step, migrate.StepConsumers, migrate.StepFinish, migrate.StepProducers), "ready-for",
+		"exit with 1 unless this `step` is safe: consumers (switch the groups), finish, or producers (start them on the target)")
 	c.Flags().BoolVar(&check, "check", false, "exit with 1 unless everything is safe to switch")
 	return c
+}
+
+func addObserve(c *cobra.Command, watch *time.Duration) {
+	c.Flags().DurationVar(watch, "observe", 2*time.Second, "how long to watch the source for clients that still write")
 }
 
 type migrateState struct{ *migrate.Status }
@@ -108,10 +124,18 @@ func (s migrateState) table(t *table) {
 		t.row(g.Name, word[g.Safe], g.State, g.Detail)
 	}
 	showFindings(t, s.Findings)
-	if t.gap(); s.Safe {
-		t.row("It is safe to switch all clients.")
-	} else {
+	switch t.gap(); {
+	case !s.Safe:
 		t.row("Switch only the clients whose topics or groups are safe.")
+	case s.Unselected > 0:
+		t.row(fmt.Sprintf("It is safe to switch the clients of these topics. The source has %s more.", counted(s.Unselected, "topic")))
+	case len(s.Findings) > 0:
+		t.row("It is safe to switch all clients, once you have dealt with the warnings.")
+	default:
+		t.row("It is safe to switch all clients.")
+	}
+	if s.Safe && s.Ready(migrate.StepProducers) != nil {
+		t.row(`Run "migrate finish" before you start producers on the target.`)
 	}
 }
 
@@ -141,6 +165,7 @@ func (v migrateVerified) table(t *table) {
 	for _, topic := range v.Topics {
 		t.row(topic.Name, topic.Equal, topic.Different, topic.Removed, topic.Newer, topic.SourceOnly)
 	}
+	showFindings(t, v.Findings)
 	t.gap()
 	for _, topic := range v.Topics {
 		if topic.SourceOnly > 0 {

@@ -3,6 +3,7 @@
 package migration
 
 import (
+	"encoding/json"
 	"fmt"
 	"os"
 	"os/exec"
@@ -16,6 +17,7 @@ import (
 	"github.com/iggykafka/gateway/internal/feature/migrate"
 	"github.com/iggykafka/gateway/internal/feature/migrate/migratetest"
 	"github.com/iggykafka/gateway/internal/test/porttest"
+	"github.com/iggykafka/gateway/internal/test/processtest"
 )
 
 // TestKafka moves from Kafka 4.4 to each backend, and from the last of them back to Kafka.
@@ -34,7 +36,11 @@ func TestKafka(t *testing.T) {
 	}))
 	t.Run("and back", func(t *testing.T) {
 		back := move{t: t, source: embedded, target: kafka}
-		for _, topic := range do[migrate.Plan](back, "plan").Topics {
+		out, err := processtest.Self().Command(t, back.args("plan", "--json")...).Output()
+		require.EqualError(t, err, "exit status 1")
+		var plan migrate.Plan
+		require.NoError(t, json.Unmarshal(out, &plan))
+		for _, topic := range plan.Topics {
 			require.Equal(t, "blocked", topic.Action, "the old topics hold data")
 			kafka.Delete(t, topic.Name)
 		}

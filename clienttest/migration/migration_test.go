@@ -127,6 +127,7 @@ func (m move) conclude() {
 		return m.target.Configs(m.t, "prices")["cleanup.policy"] == "compact" && m.target.Configs(m.t, "orders")["retention.ms"] == "259200000"
 	})
 	do[migrate.Status](m, "status", "--check", "--observe", "0s")
+	do[migrate.Status](m, "status", "--ready-for", "producers", "--observe", "0s")
 	require.True(m.t, do[migrate.Verification](m, "verify").Equal)
 }
 

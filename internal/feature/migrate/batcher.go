@@ -40,13 +40,13 @@ type batcher struct {
 	blocked bool // a record did not fit into this round
 }
 
-// newBatcher returns a batcher for a target's largest request, and a rate in bytes per second or zero.
-func newBatcher(requestLimit int, rate int64) batcher {
+// newBatcher returns a batcher for a size of batches, a target's largest request, and a rate in bytes per second or zero.
+func newBatcher(batchBytes, requestLimit int, rate int64) batcher {
 	round := min(maxRoundBytes, requestLimit/2)
 	if rate > 0 {
 		round = int(min(int64(round), max(rate/(2*workers), 1<<10)))
 	}
-	return batcher{batchBytes: min(maxBatchBytes, round), roundBytes: round, requestLimit: requestLimit}
+	return batcher{batchBytes: min(batchBytes, round), roundBytes: round, requestLimit: requestLimit}
 }
 
 // reset begins a request, and invalidates the batches of the last one.

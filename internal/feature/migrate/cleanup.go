@@ -33,11 +33,7 @@ func (c configs) cleanup() cleanup {
 
 func cleanupOf(ctx context.Context, c *cluster.Cluster, topic string) (cleanup, error) {
 	described, err := describeConfigs(ctx, c, topic)
-	values := configs{}
-	for _, config := range described.Configs {
-		values[config.Key] = config.MaybeValue()
-	}
-	return values.cleanup(), err
+	return valuesOf(described).cleanup(), err
 }
 
 // sizesOf returns the largest replica of some partitions, or of all for nil, as far as the cluster tells.

@@ -19,6 +19,14 @@ import (
 // configs are topic configs by name.
 type configs map[string]string
 
+func valuesOf(described kadm.ResourceConfig) configs {
+	values := configs{}
+	for _, c := range described.Configs {
+		values[c.Key] = c.MaybeValue()
+	}
+	return values
+}
+
 func (c configs) pointers() map[string]*string {
 	pointers := make(map[string]*string, len(c))
 	for name, value := range c {
@@ -53,6 +61,7 @@ type profile struct {
 	gateway      bool
 	iggy         bool
 	requestLimit int
+	freeBytes    int64               // of the first broker; 0 if unknown
 	defaults     configs             // of a new topic; empty if unknown
 	refusals     map[[2]string]error // by name and value; nil if accepted
 }
@@ -75,10 +84,7 @@ func (p *profile) readBroker(ctx context.Context, broker int32) error {
 	if err != nil || len(described) == 0 {
 		return err
 	}
-	values := configs{}
-	for _, c := range described[0].Configs {
-		values[c.Key] = c.MaybeValue()
-	}
+	values := valuesOf(described[0])
 	if limit, err := strconv.Atoi(values["socket.request.max.bytes"]); err == nil && limit > 0 {
 		p.requestLimit = limit
 		p.gateway = values["num.network.threads"] == "" // every Kafka broker has both
@@ -88,8 +94,8 @@ func (p *profile) readBroker(ctx context.Context, broker int32) error {
 
 func (p *profile) readStorage(ctx context.Context, broker int32) error {
 	dirs, err := p.target.Admin.DescribeBrokerLogDirs(ctx, broker, kadm.TopicsSet{p.probe: {0: {}}})
-	for dir := range dirs {
-		p.iggy = p.iggy || strings.HasPrefix(dir, "iggy://")
+	for name, dir := range dirs {
+		p.iggy, p.freeBytes = p.iggy || strings.HasPrefix(name, "iggy://"), p.freeBytes+max(0, dir.UsableBytes)
 	}
 	return err
 }
@@ -155,7 +161,7 @@ type topicConfigs struct {
 func (p *profile) configsFor(ctx context.Context, source kadm.ResourceConfig, f *findings) (topicConfigs, error) {
 	t := topicConfigs{effective: configs{}, final: configs{}}
 	for _, c := range source.Configs {
-		if c.Value == nil || strings.HasSuffix(c.Key, ".replication.throttled.replicas") { // those name the source's brokers
+		if c.Value == nil || namesBrokers(c.Key) {
 			continue
 		}
 		t.effective[c.Key] = *c.Value
@@ -187,21 +193,32 @@ func (p *profile) configsFor(ctx context.Context, source kadm.ResourceConfig, f 
 	return t, nil
 }
 
-// changes returns what gives a topic the wanted overrides, and removes the other held ones.
-func (t topicConfigs) changes(wanted configs) (changes []kadm.AlterConfig) {
-	for _, name := range slices.Sorted(maps.Keys(t.copying)) {
-		if value, set := wanted[name]; set {
-			changes = append(changes, kadm.AlterConfig{Op: kadm.SetConfig, Name: name, Value: &value})
-		} else {
-			changes = append(changes, kadm.AlterConfig{Op: kadm.DeleteConfig, Name: name})
+// setConfigs gives a target topic the wanted overrides, and removes all others.
+func (m *Migration) setConfigs(ctx context.Context, topic string, wanted configs) error {
+	present, err := describeConfigs(ctx, m.target, topic)
+	if err != nil {
+		return err
+	}
+	var changes []kadm.AlterConfig
+	for _, c := range present.Configs {
+		if _, set := wanted[c.Key]; !set && c.Source == kmsg.ConfigSourceDynamicTopicConfig && !namesBrokers(c.Key) {
+			changes = append(changes, kadm.AlterConfig{Op: kadm.DeleteConfig, Name: c.Key})
 		}
 	}
-	return changes
+	for _, name := range slices.Sorted(maps.Keys(wanted)) {
+		changes = append(changes, kadm.AlterConfig{Op: kadm.SetConfig, Name: name, Value: new(wanted[name])})
+	}
+	return m.alterTopic(ctx, topic, changes)
+}
+
+// namesBrokers reports whether a config belongs to one cluster.
+func namesBrokers(config string) bool {
+	return strings.HasSuffix(config, ".replication.throttled.replicas")
 }
 
 // describeConfigs returns a topic's configs. It retries.
 func describeConfigs(ctx context.Context, c *cluster.Cluster, name string) (config kadm.ResourceConfig, err error) {
-	err = c.Retry(ctx, func() error {
+	err = c.RetryTopic(ctx, name, func() error {
 		described, err := c.Admin.DescribeTopicConfigs(ctx, name)
 		if err == nil {
 			config, err = described.On(name, nil)

@@ -18,9 +18,12 @@ import (
 	"github.com/iggykafka/gateway/internal/feature/migrate/state"
 )
 
-// group is a consumer group with offsets for the selected topics.
+// group is a consumer, streams or share group with offsets for the selected topics.
 type group struct {
-	name string
+	name    string
+	streams bool
+	// share is nil unless it is a share group, whose offsets are its start offsets.
+	share *shareGroup
 	// onSource and onTarget say that it has members there.
 	onSource, onTarget bool
 	// moved says that it has an offset on the target that no run has written.
@@ -44,13 +47,18 @@ type groupOffset struct {
 
 func (o groupOffset) inSync() bool { return o.translated >= 0 && o.target.At == o.translated }
 
-func (g *group) subject() string { return "group " + g.name }
+const groupPrefix = "group "
+
+func (g *group) subject() string { return groupPrefix + g.name }
 
 // active reports whether the group is in use on the target, so that its offsets there are its own.
 func (g *group) active() bool { return g.onTarget || g.moved }
 
 // waitingFor names an offset that the copy has not reached, or is empty.
 func (g *group) waitingFor() string {
+	if g.share != nil && g.share.unplaced != "" {
+		return fmt.Sprintf("the source reports no start offset for %s, which has records; reset its offsets there", g.share.unplaced)
+	}
 	for _, o := range g.offsets {
 		switch {
 		case o.beyondEnd:
@@ -66,6 +74,10 @@ func (g *group) waitingFor() string {
 type groups struct {
 	*Migration
 	findings *findings
+
+	// The source's groups and the patterns without a group, by the last read.
+	listed    kadm.ListedGroups
+	unmatched []string
 
 	seen     map[string]bool // in __consumer_offsets
 	position cluster.Read    // in __consumer_offsets
@@ -83,12 +95,11 @@ func (m *Migration) newGroups(f *findings) *groups {
 }
 
 // read returns the selected groups by name.
-func (gs *groups) read(ctx context.Context, s *survey) ([]*group, error) {
-	onSource, err := listGroups(ctx, gs.source)
-	if err != nil {
+func (gs *groups) read(ctx context.Context, s *survey) (all []*group, err error) {
+	if gs.listed, err = listGroups(ctx, gs.source); err != nil {
 		return nil, err
 	}
-	names, err := gs.names(ctx, s, onSource)
+	names, err := gs.names(ctx, s)
 	if err != nil {
 		return nil, err
 	}
@@ -101,16 +112,29 @@ func (gs *groups) read(ctx context.Context, s *survey) ([]*group, error) {
 		topics[t.name] = t
 	}
 	names = slices.DeleteFunc(names, func(name string) bool {
-		return !slices.ContainsFunc(from[name].Partitions().Topics(), func(t string) bool { return topics[t] != nil })
+		offsets, readable := from[name]
+		if readable && len(offsets) == 0 && isShare(gs.listed[name]) {
+			return false // its configs decide where it starts
+		}
+		return !slices.ContainsFunc(offsets.Partitions().Topics(), func(t string) bool { return topics[t] != nil })
 	})
-	if len(names) == 0 {
+	if gs.unmatched = unmatched(s.scope.Groups, names); len(names) == 0 {
 		return nil, nil
 	}
-	onTarget, err := listGroups(ctx, gs.target)
+	listed, err := listGroups(ctx, gs.target)
 	if err != nil {
 		return nil, err
 	}
 	to, err := gs.fetchOffsets(ctx, gs.target, names)
+	if err != nil {
+		return nil, err
+	}
+	names = slices.DeleteFunc(names, func(name string) bool { _, readable := to[name]; return !readable })
+	onSource, err := withMembers(ctx, gs.source, gs.listed, names)
+	if err != nil {
+		return nil, err
+	}
+	onTarget, err := withMembers(ctx, gs.target, listed, names)
 	if err != nil {
 		return nil, err
 	}
@@ -119,15 +143,25 @@ func (gs *groups) read(ctx context.Context, s *survey) ([]*group, error) {
 			return nil, err
 		}
 	}
-	var all []*group
 	for _, name := range names {
-		if committed, readable := to[name]; readable {
-			g := &group{name: name, onSource: hasMembers(onSource[name]), onTarget: hasMembers(onTarget[name])}
-			g.compare(s, topics, from[name], committed)
-			all = append(all, g)
+		g := &group{name: name, onSource: onSource[name], onTarget: onTarget[name]}
+		if isShare(gs.listed[name]) {
+			if g.share, err = gs.readShareGroup(ctx, name); err != nil {
+				return nil, err
+			}
 		}
+		g.compare(s, topics, from[name], to[name])
+		g.streams = isStreams(s, gs.listed[name], g)
+		all = append(all, g)
 	}
 	return all, gs.translateAll(ctx, topics, all)
+}
+
+// reportUnmatched reports the patterns for which the last read has found no group.
+func (gs *groups) reportUnmatched(severity Severity) {
+	for _, pattern := range gs.unmatched {
+		gs.findings.add(severity, "groups", "%q matches no group with offsets for the selected topics", pattern)
+	}
 }
 
 func (g *group) compare(s *survey, topics map[string]*topic, from, to kadm.OffsetResponses) {
@@ -136,6 +170,12 @@ func (g *group) compare(s *survey, topics map[string]*topic, from, to kadm.Offse
 		if topics[p.Topic] == nil {
 			if s.source.Topics[p.Topic].Name != "" && !slices.Contains(g.others, p.Topic) {
 				g.others = append(g.others, p.Topic)
+			}
+			continue
+		}
+		if o.At < 0 { // only a share group has such offsets
+			if !g.share.fromEarliest && s.from[p].Start < s.from[p].End {
+				g.share.unplaced = p.String()
 			}
 			continue
 		}
@@ -194,25 +234,42 @@ func listGroups(ctx context.Context, c *cluster.Cluster) (listed kadm.ListedGrou
 	return listed, err
 }
 
-// hasMembers is false on brokers before Kafka 2.6. They still refuse commits for a group with members.
-func hasMembers(g kadm.ListedGroup) bool {
-	return g.State != "" && g.State != "Empty" && g.State != "Dead"
+// withMembers reports which of the named groups have members.
+func withMembers(ctx context.Context, c *cluster.Cluster, listed kadm.ListedGroups, names []string) (map[string]bool, error) {
+	inUse := func(state string) bool { return state != "Empty" && state != "Dead" }
+	found := map[string]bool{}
+	var unknown []string // brokers before Kafka 2.6 list no states
+	for _, name := range names {
+		if g, exists := listed[name]; g.State != "" {
+			found[name] = inUse(g.State)
+		} else if exists {
+			unknown = append(unknown, name)
+		}
+	}
+	for chunk := range slices.Chunk(unknown, groupsPerRequest) {
+		if err := c.Retry(ctx, func() error {
+			described, err := c.Admin.DescribeGroups(ctx, chunk...)
+			for _, name := range chunk {
+				found[name] = inUse(described[name].State)
+			}
+			return cmp.Or(err, described.Error())
+		}); err != nil {
+			return nil, err
+		}
+	}
+	return found, nil
 }
 
-// names returns the groups that are listed, in __consumer_offsets or named in full.
-func (gs *groups) names(ctx context.Context, s *survey, listed kadm.ListedGroups) ([]string, error) {
+// names returns the selected groups that are listed, in __consumer_offsets or named in full.
+func (gs *groups) names(ctx context.Context, s *survey) ([]string, error) {
 	if err := gs.scanOffsetsTopic(ctx, s.source.Topics[offsetsTopic]); fatal(ctx, err) {
 		return nil, err
 	} else if err != nil {
 		gs.findings.add(Warning, "groups", "%s cannot be read, so groups without members may be missed; name them with --groups: %v", offsetsTopic, errors.Unwrap(err))
 	}
-	names := slices.Collect(maps.Keys(gs.seen))
-	for name, g := range listed {
-		if !strings.EqualFold(g.GroupType, "share") {
-			names = append(names, name)
-		} else if s.scope.group(name) {
-			gs.findings.add(Warning, "group "+name, "share groups are not copied")
-		}
+	names := slices.AppendSeq(gs.listed.Groups(), maps.Keys(gs.seen))
+	for _, pattern := range unmatched(s.scope.ExcludeGroups, names) {
+		gs.findings.add(Warning, "groups", "the exclusion %q matches no group", pattern)
 	}
 	for _, pattern := range s.scope.Groups {
 		if !strings.Contains(pattern, "*") {
@@ -259,20 +316,38 @@ const groupsPerRequest = 200
 // fetchOffsets returns the committed offsets of groups. It reports and omits those that are refused.
 func (gs *groups) fetchOffsets(ctx context.Context, c *cluster.Cluster, names []string) (map[string]kadm.OffsetResponses, error) {
 	all := map[string]kadm.OffsetResponses{}
-	for chunk := range slices.Chunk(names, groupsPerRequest) {
-		if err := c.Retry(ctx, func() error {
-			for name, got := range c.Admin.FetchManyOffsets(ctx, chunk...) {
-				switch err := cmp.Or(got.Err, got.Fetched.Error()); {
-				case err == nil || errors.Is(err, kerr.GroupIDNotFound):
-					got.Fetched.DeleteFunc(func(o kadm.OffsetResponse) bool { return o.At < 0 })
-					all[name] = got.Fetched
-				case cluster.Temporary(err) || ctx.Err() != nil:
-					return err
-				default:
-					gs.findings.update(c.Name, Finding{Error, "group " + name, fmt.Sprintf("its offsets on the %s cannot be read: %v", c.Name, err)})
-				}
+	accept := func(name string, offsets kadm.OffsetResponses, err error) error {
+		switch err = cmp.Or(err, offsets.Error()); {
+		case err == nil || errors.Is(err, kerr.GroupIDNotFound):
+			if c == gs.target || !isShare(gs.listed[name]) {
+				offsets.DeleteFunc(func(o kadm.OffsetResponse) bool { return o.At < 0 })
 			}
-			return nil
+			all[name] = offsets
+		case cluster.Temporary(err) || ctx.Err() != nil:
+			return err
+		default:
+			gs.findings.update(c.Name, Finding{Error, groupPrefix + name, fmt.Sprintf("its offsets on the %s cannot be read: %v; --exclude-groups leaves it out",
+				c.Name, needing(err, "DESCRIBE on the group"))})
+		}
+		return nil
+	}
+	var consumers []string
+	for _, name := range names {
+		if !isShare(gs.listed[name]) {
+			consumers = append(consumers, name)
+		} else if err := c.Retry(ctx, func() error {
+			offsets, err := startOffsets(ctx, c, name)
+			return accept(name, offsets, err)
+		}); err != nil {
+			return nil, err
+		}
+	}
+	for chunk := range slices.Chunk(consumers, groupsPerRequest) {
+		if err := c.Retry(ctx, func() (err error) {
+			for name, got := range c.Admin.FetchManyOffsets(ctx, chunk...) {
+				err = cmp.Or(accept(name, got.Fetched, got.Err), err)
+			}
+			return err
 		}); err != nil {
 			return nil, err
 		}

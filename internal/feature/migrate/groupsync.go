@@ -25,8 +25,8 @@ type groupSync struct {
 	ahead map[groupPartition]kadm.Offset
 
 	// The outcome of the last sync.
-	inSync  int
-	waiting []*group
+	last   []*group
+	inSync int
 }
 
 type groupPartition struct {
@@ -39,6 +39,7 @@ func (y *groupSync) sync(ctx context.Context, s *survey) error {
 	if err != nil {
 		return err
 	}
+	y.groups.reportUnmatched(Warning)
 	var (
 		announced, done []state.Entry
 		commits         = map[*group][]groupOffset{}
@@ -57,25 +58,23 @@ func (y *groupSync) sync(ctx context.Context, s *survey) error {
 	if err := y.groups.log.Append(ctx, announced...); err != nil {
 		return err
 	}
-	inSync, waiting := 0, []*group(nil)
-	for _, g := range slices.DeleteFunc(all, (*group).active) {
+	inSync := 0
+	for _, g := range slices.DeleteFunc(slices.Clone(all), (*group).active) {
 		switch err := y.commit(ctx, g, commits[g]); {
 		case fatal(ctx, err):
 			return err
-		case errors.Is(err, kerr.UnknownMemberID), errors.Is(err, kerr.IllegalGeneration), errors.Is(err, kerr.RebalanceInProgress):
+		case errors.Is(err, kerr.UnknownMemberID), errors.Is(err, kerr.IllegalGeneration), errors.Is(err, kerr.RebalanceInProgress), errors.Is(err, kerr.NonEmptyGroup):
 			y.leave(g)
 			continue
 		case err != nil:
 			y.groups.findings.update("commit", Finding{Error, g.subject(), fmt.Sprintf("its offsets cannot be committed: %v", err)})
 			continue
-		case g.waitingFor() != "":
-			waiting = append(waiting, g)
-		default:
+		case g.waitingFor() == "":
 			inSync++
 		}
 		done = append(done, commitEntries(g, commits[g], true)...)
 	}
-	y.ahead, y.inSync, y.waiting = ahead, inSync, waiting
+	y.ahead, y.inSync, y.last = ahead, inSync, all
 	return y.groups.log.Append(ctx, done...)
 }
 
@@ -117,7 +116,7 @@ func commitEntries(g *group, offsets []groupOffset, done bool) (entries []state.
 
 // commit commits as an admin tool does, which the target refuses while the group has members.
 func (y *groupSync) commit(ctx context.Context, g *group, due []groupOffset) error {
-	if len(due) == 0 {
+	if len(due) == 0 && g.share == nil {
 		return nil
 	}
 	var offsets kadm.Offsets
@@ -126,6 +125,9 @@ func (y *groupSync) commit(ctx context.Context, g *group, due []groupOffset) err
 		offsets.Add(kadm.Offset{Topic: o.partition.Topic, Partition: o.partition.Index, At: o.translated, LeaderEpoch: -1, Metadata: o.source.Metadata})
 	}
 	return y.groups.target.Retry(ctx, func() error {
+		if g.share != nil {
+			return copyShareGroup(ctx, y.groups.target, g, offsets)
+		}
 		committed, err := y.groups.target.Admin.CommitOffsets(ctx, g.name, offsets)
 		return cmp.Or(err, committed.Error())
 	})

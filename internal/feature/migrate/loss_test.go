@@ -237,6 +237,9 @@ func TestFailingPartitionDoesNotStallOthers(t *testing.T) {
 	p.source.Create(t, "later", 1)
 	p.source.Produce(t, migratetest.Numbered("later", 0, 0, 5)...)
 	migratetest.Await(t, "the other topic", func() bool { return p.status().Topics[0].Safe })
+	migratetest.Await(t, "the reason", func() bool {
+		return strings.Contains(p.status().Topics[1].Detail, "partition 0: the run is retrying: target: ")
+	})
 	on.Store(false)
 	migratetest.Await(t, "both topics", func() bool { return p.status().Safe })
 	stop()
@@ -271,4 +274,9 @@ func TestRefusedDenial(t *testing.T) {
 	require.NoError(t, err)
 	require.Contains(t, p.fail(), "no ALLOW ACL is copied")
 	require.Equal(t, 2, p.plan().ACLs)
+	require.ErrorContains(t, p.status().Ready(migrate.StepConsumers), "ACLs: the last run reported")
+	_, err = p.source.Admin.DeleteACLs(t.Context(), kadm.NewACLs().Allow().AllowHosts().Deny().DenyHosts().Topics("secrets").
+		ResourcePatternType(kadm.ACLPatternLiteral).Operations(kadm.OpRead))
+	require.NoError(t, err)
+	require.True(t, p.status().Safe, "nothing is missing any more")
 }

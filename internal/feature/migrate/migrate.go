@@ -12,8 +12,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
-	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -34,6 +32,8 @@ type Options struct {
 	Selection Selection
 	// SkipACLs and SkipQuotas leave those out.
 	SkipACLs, SkipQuotas bool
+	// TargetUser is the migration's user on the target: empty without authentication, and * if only the target knows it.
+	TargetUser string
 	// ReplicationFactor is that of new topics. Zero is the target's default.
 	ReplicationFactor int16
 	// Timeout is how long temporary errors are retried. Zero is no limit.
@@ -150,62 +150,6 @@ func (m *Migration) requireStarted() error {
 		return nil
 	}
 	return fmt.Errorf("%w: the target has no state in the topic %s", ErrNotStarted, m.options.StateTopic)
-}
-
-// Severity says whether a finding keeps something from being copied.
-type Severity string
-
-// The severities.
-const (
-	Warning Severity = "warning"
-	Error   Severity = "error"
-)
-
-// Finding is something that does not fit, or behaves differently on the target.
-type Finding struct {
-	Severity Severity `json:"severity"`
-	// Subject is a topic, a partition, a group or a kind of object.
-	Subject string `json:"subject"`
-	Message string `json:"message"`
-}
-
-// findings is a set of findings. The zero value is empty.
-type findings struct {
-	set map[findingKey]Finding
-	// added, unless nil, is called for each new finding.
-	added func(Finding)
-}
-
-type findingKey struct {
-	severity      Severity
-	subject, kind string
-}
-
-func (f *findings) add(severity Severity, subject, format string, args ...any) {
-	f.put(Finding{severity, subject, fmt.Sprintf(format, args...)})
-}
-
-func (f *findings) put(finding Finding) { f.update(finding.Message, finding) }
-
-// update replaces the subject's finding of a kind. It is for messages that change while a run goes on.
-func (f *findings) update(kind string, finding Finding) {
-	if f.set == nil {
-		f.set = map[findingKey]Finding{}
-	}
-	key := findingKey{finding.Severity, finding.Subject, kind}
-	_, known := f.set[key]
-	if f.set[key] = finding; !known && f.added != nil {
-		f.added(finding)
-	}
-}
-
-// sorted returns the errors first.
-func (f *findings) sorted() []Finding {
-	all := slices.AppendSeq([]Finding{}, maps.Values(f.set))
-	slices.SortFunc(all, func(a, b Finding) int {
-		return cmp.Or(cmp.Compare(a.Severity, b.Severity), cmp.Compare(a.Subject, b.Subject), cmp.Compare(a.Message, b.Message))
-	})
-	return all
 }
 
 // fatal reports whether an error ends the operation, rather than the work on one object.

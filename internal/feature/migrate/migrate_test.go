@@ -164,16 +164,22 @@ func TestOpenTransaction(t *testing.T) {
 	require.NoError(t, client.BeginTransaction())
 	require.NoError(t, client.ProduceSync(t.Context(), migratetest.Numbered("orders", 0, 10, 5)...).FirstErr())
 	p.source.Commit(t, "uncommitted", "orders", 0, 12)
-	summary := p.run()
+	summary, err := p.try()
+	require.ErrorIs(t, err, migrate.ErrIncomplete)
 	require.EqualValues(t, 10, summary.Records)
+	require.Contains(t, text(summary.Findings), "error: orders/0: a transaction is open on the source, so the 5 offsets from 10 on cannot be read")
+	verified, err := p.verify()
+	require.ErrorIs(t, err, migrate.ErrDifferent)
+	require.Contains(t, verified.Topics[0].Examples[0], "a transaction is open")
 	require.Contains(t, text(summary.Findings), "has not reached its offset 12")
 	require.EqualValues(t, -1, p.target.Committed(t, "uncommitted", "orders", 0).At)
 	require.Equal(t, "a transaction is open on the source", p.status().Topics[0].Detail)
-	summary, err := p.finish()
+	summary, err = p.finish()
 	require.ErrorIs(t, err, migrate.ErrIncomplete)
 	require.Empty(t, summary.Finished)
 
 	require.NoError(t, client.EndTransaction(t.Context(), kgo.TryCommit))
+	require.Equal(t, "copying", p.status().Topics[0].State, "the transaction no longer counts")
 	_, err = p.finish()
 	require.NoError(t, err)
 	migratetest.RequireCopy(t, p.source, p.target, "orders", "uncommitted")
@@ -321,6 +327,14 @@ func TestOversizedRecord(t *testing.T) {
 		"warning: videos: stored, but without effect on the target: preallocate", text(p.plan().Findings))
 	require.Contains(t, p.fail(), "source: the record at offset 1 takes")
 	require.Len(t, p.target.Read(t, "videos")[0], 1)
+	status := p.status().Topics[0]
+	require.Equal(t, "stopped", status.State)
+	require.Contains(t, status.Detail, "partition 0: the last run reported: source: the record at offset 1 takes")
+
+	p.source.Trim(t, "videos", 0, 2)
+	p.run()
+	p.source.Produce(t, migratetest.Numbered("videos", 0, 3, 1)...)
+	require.Equal(t, "copying", p.status().Topics[0].State, "the problem is withdrawn")
 }
 
 func TestSelection(t *testing.T) {
@@ -340,6 +354,19 @@ func TestSelection(t *testing.T) {
 	status := p.status()
 	require.True(t, status.Safe, "status covers what the runs have selected")
 	require.Len(t, status.Topics, 1)
+	require.Equal(t, 2, status.Unselected)
+
+	p.options.Selection = migrate.Selection{ExcludeTopics: []string{"tpyo"}, Groups: []string{"billing", "nobody"}, ExcludeGroups: []string{"none*"}}
+	summary = p.mustFinish()
+	require.Equal(t, []string{"shop.a"}, summary.Finished, "an exclusion narrows what the runs have selected")
+	for _, want := range []string{`the exclusion "tpyo" matches no topic`, `"nobody" matches no group`, `the exclusion "none*" matches no group`} {
+		require.Contains(t, text(summary.Findings), want)
+	}
+
+	p.options.Selection = migrate.Selection{ExcludeTopics: []string{"*"}}
+	require.False(t, p.status().Safe)
+	_, err := p.verify()
+	require.ErrorContains(t, err, "no topic of the source is selected")
 }
 
 func TestWrongSides(t *testing.T) {

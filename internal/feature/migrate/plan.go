@@ -31,6 +31,8 @@ type PlannedTopic struct {
 	Offsets int64 `json:"offsets"`
 	// Bytes is the size of one replica on the source, or -1 if that is unknown.
 	Bytes int64 `json:"bytes"`
+	// TargetBytes estimates what the records that are left to copy will take in one replica on the target. It is -1 for a blocked topic.
+	TargetBytes int64 `json:"target_bytes"`
 	// Configs are the target's overrides after finish.
 	Configs map[string]string `json:"configs"`
 }
@@ -52,13 +54,14 @@ type planner struct {
 	profile  *profile
 	catalog  *topicconfig.Catalog
 	scanAll  bool
+	denied   map[string]bool // topics for which a permission is missing
 	findings findings
 }
 
 // Plan changes nothing. It reads the records of topics that admit larger ones than the target
 // does, and with scanAll those of all topics.
 func (m *Migration) Plan(ctx context.Context, scanAll bool) (plan *Plan, err error) {
-	p := planner{Migration: m, scanAll: scanAll}
+	p := planner{Migration: m, scanAll: scanAll, denied: map[string]bool{}}
 	if p.survey, err = m.survey(ctx, m.givenScope()); err != nil {
 		return nil, err
 	}
@@ -70,7 +73,7 @@ func (m *Migration) Plan(ctx context.Context, scanAll bool) (plan *Plan, err err
 	}
 	p.survey.report(&p.findings)
 	plan = &Plan{Topics: []PlannedTopic{}, Groups: []PlannedGroup{}}
-	for _, step := range []func(context.Context, *Plan) error{p.topics, p.groups, p.access, p.users} {
+	for _, step := range []func(context.Context, *Plan) error{p.topicPermissions, p.topics, p.applications, p.groups, p.access, p.clusterPermissions, p.users} {
 		if err := step(ctx, plan); err != nil {
 			return nil, err
 		}
@@ -80,9 +83,9 @@ func (m *Migration) Plan(ctx context.Context, scanAll bool) (plan *Plan, err err
 }
 
 func (p *planner) topics(ctx context.Context, plan *Plan) error {
-	sizes := sizesOf(ctx, p.source, nil)
+	sizes, needed := sizesOf(ctx, p.source, nil), int64(0)
 	for _, t := range p.survey.topics {
-		planned := PlannedTopic{Name: t.name, Action: "resume", Partitions: len(t.source.Leaders), Offsets: p.survey.lag(t), Configs: configs{}}
+		planned := PlannedTopic{Name: t.name, Action: "resume", Partitions: len(t.source.Leaders), Offsets: p.survey.lag(t), TargetBytes: -1, Configs: configs{}}
 		for _, name := range t.source.Partitions() {
 			if size, known := sizes[name]; known && planned.Bytes >= 0 {
 				planned.Bytes += size
@@ -91,7 +94,7 @@ func (p *planner) topics(ctx context.Context, plan *Plan) error {
 			}
 		}
 		switch {
-		case t.obstacle != "":
+		case t.obstacle != "" || p.denied[t.name]:
 			planned.Action = "blocked"
 		case !t.exists():
 			planned.Action = "create"
@@ -104,7 +107,10 @@ func (p *planner) topics(ctx context.Context, plan *Plan) error {
 			planned.Action = "blocked"
 			p.findings.add(Error, t.name, "%v", err)
 		}
-		plan.Topics = append(plan.Topics, planned)
+		plan.Topics, needed = append(plan.Topics, planned), needed+max(0, planned.TargetBytes)
+	}
+	if free := p.profile.freeBytes; p.profile.brokers == 1 && free > 0 && needed > free {
+		p.findings.add(Warning, "topics", "they will take about %d bytes, but the target has only %d free", needed, free)
 	}
 	for name, t := range p.survey.source.Topics {
 		if strings.HasPrefix(name, systemPrefix) && !t.Internal && name != DefaultStateTopic && name != p.options.StateTopic &&
@@ -119,7 +125,7 @@ func (p *planner) topics(ctx context.Context, plan *Plan) error {
 }
 
 func (p *planner) check(ctx context.Context, t *topic, planned *PlannedTopic) error {
-	if t.obstacle != "" {
+	if planned.Action == "blocked" {
 		return nil
 	}
 	c, err := p.configsOf(ctx, p.profile, t.name, &p.findings)
@@ -135,6 +141,11 @@ func (p *planner) check(ctx context.Context, t *topic, planned *PlannedTopic) er
 			return err
 		}
 	}
+	size, err := p.estimate(ctx, t)
+	if err != nil {
+		return err
+	}
+	planned.TargetBytes = size
 	if n := len(t.target.Leaders); n > planned.Partitions {
 		p.findings.add(Warning, t.name, "the target topic has %d partitions, not %d, so producers will map keys to other partitions", n, planned.Partitions)
 	}
@@ -176,10 +187,7 @@ func (p *planner) recordLimit() int {
 func (p *planner) scan(ctx context.Context, t *topic) error {
 	for _, name := range t.source.Partitions() {
 		var oversized, first, untimed int64
-		read := cluster.Read{Ref: t.sourceRef(name), Offset: p.survey.from[name].Start}
-		if copied := t.partition(name); copied != nil {
-			read.Offset = max(read.Offset, copied.Next)
-		}
+		read := cluster.Read{Ref: t.sourceRef(name), Offset: p.survey.next(t, name)}
 		if err := p.source.Scan(ctx, read, p.survey.from[name].Stable, cluster.Committed, func(r *cluster.Record) bool {
 			if r.Size() > p.recordLimit() {
 				if oversized++; oversized == 1 {
@@ -203,9 +211,22 @@ func (p *planner) scan(ctx context.Context, t *topic) error {
 	return nil
 }
 
+func (p *planner) applications(ctx context.Context, _ *Plan) error {
+	connect, err := p.connectTopics(ctx, p.survey)
+	for _, name := range connect {
+		p.findings.add(Warning, name, connectAdvice)
+	}
+	return err
+}
+
 func (p *planner) groups(ctx context.Context, plan *Plan) error {
-	all, err := p.newGroups(&p.findings).read(ctx, p.survey)
-	var names []string
+	gs := p.newGroups(&p.findings)
+	all, err := gs.read(ctx, p.survey)
+	if err != nil {
+		return err
+	}
+	gs.reportUnmatched(Warning)
+	reportStreams(p.survey, all, &p.findings)
 	for _, g := range all {
 		planned := PlannedGroup{Name: g.name, Action: "copy", Partitions: len(g.offsets)}
 		for _, o := range g.offsets {
@@ -217,16 +238,18 @@ func (p *planner) groups(ctx context.Context, plan *Plan) error {
 		if g.active() {
 			planned.Action = "leave"
 			p.findings.add(Warning, g.subject(), "it is active on the target, so its offsets there are left alone")
+		} else if err := p.groupPermissions(ctx, g); err != nil {
+			return err
+		}
+		if g.share != nil && g.share.unplaced != "" {
+			p.findings.add(Warning, g.subject(), "%s", g.waitingFor())
 		}
 		if len(g.others) > 0 {
 			p.findings.add(Warning, g.subject(), "it also has offsets for topics that are not selected: %s", strings.Join(g.others, ", "))
 		}
-		plan.Groups, names = append(plan.Groups, planned), append(names, g.name)
+		plan.Groups = append(plan.Groups, planned)
 	}
-	for _, pattern := range unmatched(p.survey.scope.Groups, names) {
-		p.findings.add(Warning, "groups", "%q matches no group with offsets for the selected topics", pattern)
-	}
-	return err
+	return nil
 }
 
 func (p *planner) access(ctx context.Context, plan *Plan) error {
@@ -235,7 +258,14 @@ func (p *planner) access(ctx context.Context, plan *Plan) error {
 		return err
 	}
 	plan.ACLs = len(missing)
-	plan.Quotas, err = p.copyQuotas(ctx, p.target.Admin.ValidateAlterClientQuotas, &p.findings)
+	quotas, err := p.missingQuotas(ctx, &p.findings)
+	if err != nil {
+		return err
+	}
+	if plan.Quotas, err = p.alterQuotas(ctx, p.target.Admin.ValidateAlterClientQuotas, quotas, &p.findings); err != nil {
+		return err
+	}
+	_, err = p.batchLimit(ctx, &p.findings)
 	return err
 }
 

@@ -20,13 +20,14 @@ type preparer struct {
 
 	configured map[string]bool    // topics that this run has given their configs
 	created    map[string]bool    // topics that this run has created, and not yet adopted
-	failed     map[string]bool    // topics that this run has given up
+	failed     map[string]bool    // topics with an error since prepare last began
 	cleanups   map[string]cleanup // of the source's topics
 	jobs       map[*state.Partition]*job
 }
 
 // prepare surveys both sides, creates what is missing, and returns the jobs of the topics that are open.
 func (p *preparer) prepare(ctx context.Context, scope scope) (s *survey, jobs []*job, err error) {
+	clear(p.failed)
 	if s, err = p.survey(ctx, scope); err != nil {
 		return nil, nil, err
 	}
@@ -61,7 +62,7 @@ func (p *preparer) waiting(s *survey) bool {
 	})
 }
 
-// each calls do for the topics that can be copied. An error that concerns only a topic gives it up.
+// each calls do for the topics that can be copied. An error that concerns only a topic leaves it out from then on.
 func (p *preparer) each(ctx context.Context, s *survey, do func(*topic) error) error {
 	for _, t := range s.topics {
 		if t.obstacle != "" || p.failed[t.name] {
@@ -71,7 +72,7 @@ func (p *preparer) each(ctx context.Context, s *survey, do func(*topic) error) e
 			return err
 		} else if err != nil {
 			p.failed[t.name] = true
-			p.findings.add(Error, t.name, "%v", err)
+			p.findings.update("failed", Finding{Error, t.name, err.Error()})
 		}
 	}
 	return nil
@@ -112,7 +113,7 @@ func (p *preparer) shape(ctx context.Context, t *topic, grown map[string]int) er
 func (p *preparer) hold(ctx context.Context, t *topic) error {
 	c, err := p.configsOf(ctx, p.profile, t.name, p.findings)
 	if err == nil {
-		err = p.alterTopic(ctx, t.name, c.changes(c.copying))
+		err = p.setConfigs(ctx, t.name, c.copying)
 	}
 	if err != nil {
 		return fmt.Errorf("the configs cannot be set: %w", err)
@@ -169,9 +170,10 @@ func (p *preparer) resume(ctx context.Context, s *survey, t *topic) (jobs []*job
 		}
 		j := p.jobs[copied]
 		if j == nil {
-			j = &job{source: t.sourceRef(name), target: t.targetRef(name), state: copied, goal: s.from[name].Stable, checked: -1}
+			j = &job{source: t.sourceRef(name), target: t.targetRef(name), state: copied, end: s.from[name].End, checked: -1}
 			j.cleanup, p.jobs[copied] = p.cleanups[t.name], j
 		}
+		j.aim(s)
 		if err := p.reconcile(ctx, s, j); err != nil {
 			return nil, err
 		}

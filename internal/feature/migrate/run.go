@@ -1,7 +1,6 @@
 package migrate
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -25,6 +24,8 @@ type RunOptions struct {
 	Rate int64
 	// Interval is the time between checks for new topics, partitions and committed offsets (default 2s).
 	Interval time.Duration
+	// Observe is how long Finish watches the source for producers that still write.
+	Observe time.Duration
 	// Progress, unless nil, is kept up to date.
 	Progress *Progress
 	// Found, unless nil, gets each finding when it is made.
@@ -77,8 +78,15 @@ type run struct {
 	preparer *preparer
 	groups   *groupSync
 	workers  []*worker
-	last     *survey
 	summary  Summary
+
+	// The outcome of the last refresh.
+	last    *survey
+	jobs    []*job
+	missing cluster.Outage // of topics that the target does not show yet
+	// caughtUp says that the run has at some time copied all that it can of what the source held at its start.
+	caughtUp                 bool
+	aclsCopied, quotasCopied bool
 }
 
 // Run copies until it has reached what the source held at its start. With Follow, it goes on until
@@ -112,7 +120,7 @@ func (r *run) do(ctx context.Context) (*Summary, error) {
 		err = nil
 	}
 	r.summarize(time.Since(began))
-	if err == nil && slices.ContainsFunc(r.summary.Findings, func(f Finding) bool { return f.Severity == Error }) {
+	if err == nil && HasErrors(r.summary.Findings) {
 		err = ErrIncomplete
 	}
 	return &r.summary, err
@@ -161,11 +169,15 @@ func (r *run) start(ctx context.Context) error {
 		cleanups: map[string]cleanup{}, jobs: map[*state.Partition]*job{},
 	}
 	r.groups = &groupSync{groups: r.newGroups(&r.findings)}
-	return r.addWorkers(profile)
+	return r.addWorkers(ctx, profile)
 }
 
-func (r *run) addWorkers(profile *profile) (err error) {
-	batcher := newBatcher(profile.requestLimit, r.Rate)
+func (r *run) addWorkers(ctx context.Context, profile *profile) error {
+	batchBytes, err := r.batchLimit(ctx, &r.findings)
+	if err != nil {
+		return err
+	}
+	batcher := newBatcher(batchBytes, profile.requestLimit, r.Rate)
 	var limiter *rate.Limiter
 	if r.Rate > 0 {
 		limiter = rate.NewLimiter(rate.Limit(r.Rate), batcher.roundBytes)
@@ -183,54 +195,69 @@ func (r *run) addWorkers(profile *profile) (err error) {
 	return nil
 }
 
-// copyAccess comes after the records, because quotas would slow the copy down. The ACLs come last,
-// because they can take permissions from the run.
-func (r *run) copyAccess(ctx context.Context) (err error) {
-	if r.summary.Quotas, err = r.copyQuotas(ctx, r.target.Admin.AlterClientQuotas, &r.findings); err != nil {
-		return err
+// copyAccess copies the quotas and then the ACLs, which can take permissions from the run. It repeats what has failed.
+func (r *run) copyAccess(ctx context.Context, caughtUp bool) error {
+	if caughtUp && !r.finishing && !r.quotasCopied {
+		if err := r.addQuotas(ctx); err != nil {
+			return err
+		}
+	}
+	// With Follow, some consumers may switch long before all topics have caught up.
+	if r.aclsCopied && r.caughtUp == caughtUp || !caughtUp && !r.Follow {
+		return nil
 	}
 	added, err := r.copyACLs(ctx, r.scope, &r.findings)
-	r.summary.ACLs += added
+	r.summary.ACLs, r.aclsCopied = r.summary.ACLs+added, !r.findings.failed(aclSubject)
 	return err
 }
 
-func (r *run) copy(ctx context.Context) (err error) {
-	if r.Follow { // some consumers may switch long before all topics have caught up
-		if r.summary.ACLs, err = r.copyACLs(ctx, r.scope, &r.findings); err != nil {
-			return err
-		}
-	}
-	var missing cluster.Outage
-	for accessCopied := false; ; {
+func (r *run) addQuotas(ctx context.Context) error {
+	added, err := r.copyQuotas(ctx, r.last.source, &r.findings)
+	r.summary.Quotas, r.quotasCopied = r.summary.Quotas+added, !r.findings.failed(quotaSubject)
+	return err
+}
+
+func (r *run) copy(ctx context.Context) error {
+	for {
 		began := time.Now()
-		s, jobs, err := r.preparer.prepare(ctx, r.scope)
-		if err != nil {
+		if err := r.findings.recheck(func() error { return r.refresh(ctx) }); err != nil {
 			return err
 		}
-		r.last = s
-		r.reportJobs(s, jobs)
-		if err := r.groups.sync(ctx, s); err != nil {
+		if err := r.storeProblems(ctx, r.jobs); err != nil || r.caughtUp && !r.Follow {
 			return err
-		}
-		if r.preparer.waiting(s) {
-			if err := cmp.Or(r.target.Tolerate(&missing, cluster.ErrNoTopic), cluster.Sleep(ctx, idlePause)); err != nil {
-				return err
-			}
-		} else if missing = (cluster.Outage{}); !slices.ContainsFunc(jobs, func(j *job) bool { return j.stopped == nil && j.state.Next < j.goal }) {
-			if !accessCopied {
-				if err := r.copyAccess(ctx); err != nil {
-					return err
-				}
-			}
-			if accessCopied = true; !r.Follow {
-				return nil
-			}
 		}
 		// Spend most of the time on records, however many topics and groups there are.
-		if err := r.copyRecords(ctx, jobs, time.Now().Add(max(r.Interval, min(5*time.Since(began), 15*r.Interval)))); err != nil {
+		if err := r.copyRecords(ctx, r.jobs, time.Now().Add(max(r.Interval, min(5*time.Since(began), 15*r.Interval)))); err != nil {
 			return err
 		}
 	}
+}
+
+// refresh does everything but copy records, and finds each error that still exists.
+func (r *run) refresh(ctx context.Context) error {
+	s, jobs, err := r.preparer.prepare(ctx, r.scope)
+	if err != nil {
+		return err
+	}
+	r.last, r.jobs = s, jobs
+	r.reportJobs(s, jobs)
+	if err := r.groups.sync(ctx, s); err != nil {
+		return err
+	}
+	waiting := r.preparer.waiting(s)
+	if !waiting {
+		r.missing = cluster.Outage{}
+	} else if err := r.target.Tolerate(&r.missing, cluster.ErrNoTopic); err != nil {
+		return err
+	}
+	copying := slices.ContainsFunc(jobs, func(j *job) bool { return j.stopped == nil && j.state.Next < j.goal })
+	waiting = waiting || !copying && slices.ContainsFunc(jobs, func(j *job) bool { return j.stopped == nil && j.state.Next < j.end && !j.heldUp(s) })
+	caughtUp := r.caughtUp || !copying && !waiting
+	err = r.copyAccess(ctx, caughtUp)
+	if r.caughtUp = caughtUp; err != nil || !waiting {
+		return err
+	}
+	return cluster.Sleep(ctx, idlePause)
 }
 
 func (r *run) copyRecords(ctx context.Context, jobs []*job, deadline time.Time) error {
@@ -256,7 +283,7 @@ func (r *run) copyRecords(ctx context.Context, jobs []*job, deadline time.Time) 
 	return group.Wait()
 }
 
-// reportJobs reports stopped partitions and deleted records, and corrects the estimate of what remains.
+// reportJobs reports stopped partitions, open transactions and deleted records, and corrects the estimate of what remains.
 func (r *run) reportJobs(s *survey, jobs []*job) {
 	var remaining int64
 	for _, j := range jobs {
@@ -271,6 +298,12 @@ func (r *run) reportJobs(s *survey, jobs []*job) {
 			r.findings.add(Warning, name.String(), staleKeys)
 		}
 		switch j.reported = j.state.Deleted; {
+		case j.stopped == nil && j.heldUp(s) && (r.Follow || j.state.Next < j.end):
+			severity := Error
+			if r.Follow { // it copies the rest later
+				severity = Warning
+			}
+			r.findings.update(evident, Finding{severity, name.String(), openTransaction(s.from[name])})
 		case j.stopped == nil:
 			remaining += max(0, end-j.state.Next)
 		case r.finishing && errors.Is(j.stopped, errForeign) && j.state.Next >= s.from[name].End:
@@ -282,48 +315,17 @@ func (r *run) reportJobs(s *survey, jobs []*job) {
 	r.Progress.Remaining.Store(remaining)
 }
 
-// finish applies the source's configs to the topics that are complete.
-func (r *run) finish(ctx context.Context) error {
-	s := r.last
-	return r.preparer.each(ctx, s, func(t *topic) error {
-		if t.state != nil && t.state.Applied { // its configs may have been changed on purpose since
-			return nil
-		}
-		for _, name := range t.source.Partitions() {
-			if j := r.preparer.jobs[t.partition(name)]; j != nil && j.stopped != nil && (!errors.Is(j.stopped, errForeign) || !s.complete(t)) {
-				return errors.New("not finished: a partition is stopped")
-			}
-		}
-		switch {
-		case s.inTransaction(t):
-			return errors.New("not finished: a transaction is open on the source")
-		case !s.complete(t):
-			return errors.New("not finished: the source is still receiving records; stop its producers first")
-		}
-		c, err := r.configsOf(ctx, r.preparer.profile, t.name, &r.findings)
-		if err == nil {
-			err = r.checkRetention(ctx, s, t, c.effective.cleanup(), &r.findings)
-		}
-		if err != nil {
-			return fmt.Errorf("not finished: %w", err)
-		}
-		// The entry comes first, so that no run copies to a topic with the source's configs.
-		if err := r.log.Append(ctx, &state.Finish{Topic: t.name, Finished: true}); err != nil {
-			return err
-		}
-		if err := r.alterTopic(ctx, t.name, c.changes(c.final)); err != nil {
-			return fmt.Errorf("the source's configs cannot be set: %w", err)
-		}
-		r.summary.Finished = append(r.summary.Finished, t.name)
-		return r.log.Append(ctx, &state.Finish{Topic: t.name, Finished: true, Applied: true})
-	})
-}
-
 func (r *run) summarize(elapsed time.Duration) {
 	s := &r.summary
 	s.Records, s.Bytes, s.Seconds, s.Groups = r.Progress.Records.Load(), r.Progress.Bytes.Load(), elapsed.Seconds(), r.groups.inSync
-	for _, g := range r.groups.waiting {
-		r.findings.add(Warning, g.subject(), "%s", g.waitingFor())
+	for _, g := range r.groups.last {
+		switch why := g.waitingFor(); {
+		case g.active() || why == "":
+		case r.finishing: // no run will follow
+			r.findings.add(Error, g.subject(), "%s", why)
+		default:
+			r.findings.add(Warning, g.subject(), "%s", why)
+		}
 	}
 	if r.findings.added = nil; r.last != nil { // reportJobs has passed the deletions on
 		for _, t := range r.last.topics {
@@ -348,6 +350,10 @@ func reportDeleted(t *topic, f *findings) (deleted int64) {
 		}
 	}
 	return deleted
+}
+
+func openTransaction(b cluster.Bounds) string {
+	return fmt.Sprintf("a transaction is open on the source, so the %d offsets from %d on cannot be read until it ends", b.End-b.Stable, b.Stable)
 }
 
 func deletion(name cluster.Partition, p *state.Partition) Finding {

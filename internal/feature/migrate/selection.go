@@ -1,7 +1,9 @@
 package migrate
 
 import (
+	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -25,14 +27,16 @@ func (m *Migration) givenScope() scope {
 	return scope{Selection: m.options.Selection, stateTopic: m.options.StateTopic}
 }
 
-// runsScope is what the options select, or else what the runs have selected.
+// runsScope is what the options select, or else what the runs have selected. Exclusions alone narrow that.
 func (m *Migration) runsScope() scope {
 	s, last := m.givenScope(), m.state().Claim.Selection
-	if len(s.Topics)+len(s.ExcludeTopics) == 0 {
-		s.Topics, s.ExcludeTopics, s.earlier = last.Topics, last.ExcludeTopics, m.state().Topics
+	if len(s.Topics) == 0 {
+		s.earlier = maps.Clone(m.state().Topics)
+		maps.DeleteFunc(s.earlier, func(name string, _ *state.Topic) bool { return !selected(nil, s.ExcludeTopics, name) })
+		s.Topics, s.ExcludeTopics = last.Topics, slices.Concat(s.ExcludeTopics, last.ExcludeTopics)
 	}
-	if len(s.Groups)+len(s.ExcludeGroups) == 0 {
-		s.Groups, s.ExcludeGroups = last.Groups, last.ExcludeGroups
+	if len(s.Groups) == 0 {
+		s.Groups, s.ExcludeGroups = last.Groups, slices.Concat(s.ExcludeGroups, last.ExcludeGroups)
 	}
 	return s
 }
@@ -89,6 +93,9 @@ func (m *Migration) requireTopics(source cluster.Metadata) error {
 	}
 	return nil
 }
+
+// errNoTopics keeps status and verify from approving of nothing.
+var errNoTopics = errors.New("no topic of the source is selected; a topic without the permission DESCRIBE is invisible")
 
 // unmatched returns the patterns that match none of the names.
 func unmatched(patterns, names []string) []string {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/iggykafka/gateway/internal/feature/migrate/cluster"
+	"github.com/iggykafka/gateway/internal/feature/migrate/state"
 )
 
 // Status says whether clients can switch to the target.
@@ -18,6 +19,38 @@ type Status struct {
 	Topics   []TopicStatus `json:"topics"`
 	Groups   []GroupStatus `json:"groups"`
 	Findings []Finding     `json:"findings"`
+	// Unselected counts the source's topics that the status does not cover.
+	Unselected int `json:"unselected_topics"`
+}
+
+// The steps of a cut-over that Status.Ready knows.
+const (
+	StepConsumers = "consumers"
+	StepFinish    = "finish"
+	StepProducers = "producers"
+)
+
+// Ready returns nil if it is safe to switch the consumers, to finish, or to start the producers on the target.
+func (s *Status) Ready(step string) error {
+	topics := map[string]bool{}
+	for _, t := range s.Topics {
+		topics[t.Name] = true
+		complete := t.State == "finished" || step == StepFinish && (t.State == "copied" || t.State == "finishing")
+		if step != StepConsumers && !complete {
+			return fmt.Errorf("the topic %s is in the state %q", t.Name, t.State)
+		}
+	}
+	for _, g := range s.Groups {
+		if step != StepFinish && (!g.Safe || g.needsFinish) {
+			return fmt.Errorf("the group %s is in the state %q: %s", g.Name, g.State, g.Detail)
+		}
+	}
+	for _, f := range s.Findings {
+		if f.Severity == Error && !topics[f.Subject] { // a topic's error shows in its state, and in those of its groups
+			return fmt.Errorf("%s: %s", f.Subject, f.Message)
+		}
+	}
+	return nil
 }
 
 // TopicStatus says whether a topic's producers can switch.
@@ -41,6 +74,9 @@ type GroupStatus struct {
 	Safe    bool           `json:"safe"`
 	Detail  string         `json:"detail"`
 	Offsets []OffsetStatus `json:"offsets"`
+
+	// needsFinish says that it is a Kafka Streams application, and that a topic is unfinished.
+	needsFinish bool
 }
 
 // OffsetStatus is a group's position in a partition. An offset that is not there is -1.
@@ -52,7 +88,7 @@ type OffsetStatus struct {
 	Target     int64  `json:"target"`
 }
 
-// Status changes nothing. It watches the source for a while, to find producers that still write.
+// Status changes nothing. It watches the source for a while, to find clients that still write or commit.
 func (m *Migration) Status(ctx context.Context, watch time.Duration) (*Status, error) {
 	if _, _, err := m.open(ctx); err != nil {
 		return nil, err
@@ -64,6 +100,13 @@ func (m *Migration) Status(ctx context.Context, watch time.Duration) (*Status, e
 	if err := m.requireTopics(before.source); err != nil {
 		return nil, err
 	}
+	gs := m.newGroups(&findings{})
+	var earlier []*group
+	if watch > 0 {
+		if earlier, err = gs.read(ctx, before); err != nil {
+			return nil, err
+		}
+	}
 	if err := cluster.Sleep(ctx, watch); err != nil {
 		return nil, err
 	}
@@ -72,48 +115,111 @@ func (m *Migration) Status(ctx context.Context, watch time.Duration) (*Status, e
 		return nil, err
 	}
 	var f findings
+	gs.findings = &f
+	groups, err := gs.read(ctx, s)
+	if err != nil {
+		return nil, err
+	}
+	status := &Status{Topics: []TopicStatus{}, Groups: []GroupStatus{}}
+	a, err := m.assessTopics(ctx, before, s, gs, status)
+	if err != nil {
+		return nil, err
+	}
+	markCommitting(groups, earlier)
+	for _, g := range groups {
+		status.Groups = append(status.Groups, a.groupStatus(g))
+	}
+	if err := m.reportAccess(ctx, s.scope, &f); err != nil {
+		return nil, err
+	}
 	s.report(&f)
-	status := &Status{Safe: true, Topics: []TopicStatus{}, Groups: []GroupStatus{}}
-	losses := losses{topics: map[string]string{}, starts: map[cluster.Partition]int64{}}
+	reportStreams(s, groups, &f)
+	if len(m.options.Selection.Groups) > 0 {
+		gs.reportUnmatched(Error)
+	} else {
+		gs.reportUnmatched(Warning)
+	}
+	if len(s.topics) == 0 {
+		f.add(Error, "topics", "%v", errNoTopics)
+	}
+	for _, t := range s.source.Topics {
+		if !s.scope.topic(t) && (scope{stateTopic: s.scope.stateTopic}).topic(t) {
+			status.Unselected++
+		}
+	}
+	status.Findings = f.sorted()
+	status.Safe = !HasErrors(status.Findings) && !slices.ContainsFunc(status.Topics, func(t TopicStatus) bool { return !t.Safe }) &&
+		!slices.ContainsFunc(status.Groups, func(g GroupStatus) bool { return !g.Safe })
+	return status, nil
+}
+
+// assessTopics adds the topics to a status, and returns what they mean for the groups.
+func (m *Migration) assessTopics(ctx context.Context, before, s *survey, gs *groups, status *Status) (*assessment, error) {
+	connect, err := m.connectTopics(ctx, s)
+	if err != nil {
+		return nil, err
+	}
+	workers, err := gs.connectWorkers(ctx, s.scope)
+	if err != nil {
+		return nil, err
+	}
+	a := &assessment{state: m.state(), connect: connect, faulty: map[string]string{}, starts: map[cluster.Partition]int64{}}
 	for _, t := range s.topics {
 		topic, err := m.topicStatus(ctx, before, s, t)
 		if err != nil {
 			return nil, err
 		}
-		if topic.State == "stopped" || topic.State == "stale" {
-			losses.topics[t.name] = topic.State
+		switch {
+		case topic.State == "stopped" || topic.State == "stale":
+			a.faulty[t.name] = topic.State
+		case !topic.Safe || !slices.Contains(connect, t.name):
+		case workers != "":
+			topic.State, topic.Safe, topic.Detail = "live", false, "the Connect workers of the group "+workers+" still run on the source"
+		case topic.State != "finished":
+			topic.Safe, topic.Detail = false, connectAdvice
 		}
-		if err := m.findExpired(ctx, s, t, losses.starts); err != nil {
+		if err := m.findExpired(ctx, s, t, a.starts); err != nil {
 			return nil, err
 		}
-		topic.Deleted = reportDeleted(t, &f)
-		status.Topics, status.Safe = append(status.Topics, topic), status.Safe && topic.Safe
+		topic.Deleted = reportDeleted(t, gs.findings)
+		status.Topics = append(status.Topics, topic)
 	}
-	groups, err := m.newGroups(&f).read(ctx, s)
-	if err != nil {
-		return nil, err
+	return a, nil
+}
+
+// reportAccess reports ACLs that the target lacks, and a run's errors about ACLs and quotas that still have an effect.
+func (m *Migration) reportAccess(ctx context.Context, s scope, f *findings) error {
+	var now findings
+	acls, err := m.missingACLs(ctx, s, &now)
+	if p, stored := m.state().Problems[aclSubject]; stored && (len(acls) > 0 || now.failed(aclSubject)) {
+		f.add(Error, aclSubject, "%s", reported(p))
+	} else if len(acls) > 0 {
+		f.add(Warning, aclSubject, "the target lacks %d of the source's; a run without --skip-acls copies them", len(acls))
 	}
-	var names []string
-	for _, g := range groups {
-		names = append(names, g.name)
-		group := g.status()
-		if loss := losses.of(g); loss != "" && group.Safe {
-			group.State, group.Safe, group.Detail = "incomplete", false, loss
-		}
-		status.Groups, status.Safe = append(status.Groups, group), status.Safe && group.Safe
+	p, stored := m.state().Problems[quotaSubject]
+	if err != nil || !stored {
+		return err
 	}
-	for _, pattern := range unmatched(m.options.Selection.Groups, names) {
-		f.add(Error, "groups", "%q matches no group with offsets for the selected topics", pattern)
+	quotas, err := m.missingQuotas(ctx, &now)
+	if len(quotas) > 0 || now.failed(quotaSubject) {
+		f.add(Error, quotaSubject, "%s", reported(p))
 	}
-	status.Findings = f.sorted()
-	status.Safe = status.Safe && !slices.ContainsFunc(status.Findings, func(f Finding) bool { return f.Severity == Error })
-	return status, nil
+	return err
+}
+
+// reported describes a stored problem.
+func reported(p state.Problem) string {
+	if p.Temporary {
+		return "the run is retrying: " + p.Message
+	}
+	return "the last run reported: " + strings.TrimPrefix(p.Message, "stopped: ")
 }
 
 func (m *Migration) topicStatus(ctx context.Context, before, s *survey, t *topic) (TopicStatus, error) {
 	status := TopicStatus{Name: t.name, Lag: s.lag(t)}
 	var (
 		problem     error
+		retrying    string
 		live, stale bool
 	)
 	for _, name := range t.source.Partitions() {
@@ -131,16 +237,28 @@ func (m *Migration) topicStatus(ctx context.Context, before, s *survey, t *topic
 		if found != nil && problem == nil && !(t.state.Finished && s.complete(t) && errors.Is(found, errForeign)) {
 			problem = fmt.Errorf("partition %d: %w", name.Index, found)
 		}
+		switch stored, exists := m.state().Problems[name.String()]; {
+		case !exists || p.Next >= s.from[name].Stable:
+		case stored.Temporary:
+			retrying = fmt.Sprintf("partition %d: %s", name.Index, reported(stored))
+		case problem == nil:
+			problem = fmt.Errorf("partition %d: %s", name.Index, reported(stored))
+		}
 	}
+	stored, failed := m.state().Problems[t.name]
 	switch {
 	case t.obstacle != "":
 		status.State, status.Detail = "blocked", t.obstacle
-	case t.state == nil:
-		status.State = "not started"
 	case problem != nil:
 		status.State, status.Detail = "stopped", problem.Error()
+	case failed && !s.complete(t):
+		status.State, status.Detail = "blocked", reported(stored)
+	case t.state == nil:
+		status.State = "not started"
 	case stale:
 		status.State, status.Detail = "stale", staleKeys
+	case retrying != "":
+		status.State, status.Detail = "copying", retrying
 	case live:
 		status.State, status.Detail = "live", "producers still write to the source"
 	case s.inTransaction(t):
@@ -181,56 +299,4 @@ func (m *Migration) problemOf(ctx context.Context, s *survey, t *topic, name clu
 	}
 	found, err := readTail(ctx, m.target, t.targetRef(name), p, end)
 	return found.problem, err
-}
-
-// losses is what keeps consumers from reading on the target what they would read on the source.
-type losses struct {
-	// topics has the states of the topics whose copy is faulty.
-	topics map[string]string
-	// starts has the target's log start offset where it has deleted records that the source still has.
-	starts map[cluster.Partition]int64
-}
-
-// of describes a loss that concerns a group, or is empty.
-func (l losses) of(g *group) string {
-	for _, o := range g.offsets {
-		if state := l.topics[o.partition.Topic]; state != "" {
-			return fmt.Sprintf("the topic %s is %s", o.partition.Topic, state)
-		}
-		if start, expired := l.starts[o.partition]; expired && o.target.At < start {
-			return fmt.Sprintf("the target has deleted records of %s that it has yet to read, and that the source still has", o.partition)
-		}
-	}
-	return ""
-}
-
-func (g *group) status() GroupStatus {
-	status := GroupStatus{Name: g.name}
-	var differs, earlier, early bool
-	for _, o := range g.offsets {
-		status.Offsets = append(status.Offsets, OffsetStatus{o.partition.Topic, o.partition.Index, o.source.At, o.translated, o.target.At})
-		differs, earlier = differs || !o.inSync(), earlier || o.translated < 0 || o.target.At < o.translated
-		early = early || !o.given
-	}
-	switch {
-	case g.active() && g.onSource:
-		status.State, status.Detail = "active on target", "it has members on the source too"
-	case g.active() && earlier:
-		status.State, status.Detail = "active on target", "it is behind its offsets on the source; delete it on the target to get those"
-	case g.active() && early:
-		status.State, status.Detail = "active on target", "it started before its offsets were copied, and may have skipped records; delete it on the target to get those"
-	case g.active():
-		status.State, status.Safe = "active on target", true
-	case g.onSource:
-		status.State, status.Detail = "active on source", "stop its consumers first"
-	case g.waitingFor() != "":
-		status.State, status.Detail = "waiting", g.waitingFor()
-	case differs:
-		status.State, status.Detail = "behind", "a run has yet to commit its latest offsets"
-	default:
-		if status.State, status.Safe = "copied", true; len(g.others) > 0 {
-			status.Detail = "it also has offsets for topics that are not selected: " + strings.Join(g.others, ", ")
-		}
-	}
-	return status
 }

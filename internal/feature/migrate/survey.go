@@ -109,13 +109,17 @@ func (s *survey) obstacle(t *topic) string {
 // lag returns the number of source offsets that are still to be copied, up to the log end offset.
 func (s *survey) lag(t *topic) (lag int64) {
 	for _, p := range t.source.Partitions() {
-		next := s.from[p].Start
-		if copied := t.partition(p); copied != nil {
-			next = max(next, copied.Next)
-		}
-		lag += max(0, s.from[p].End-next)
+		lag += max(0, s.from[p].End-s.next(t, p))
 	}
 	return lag
+}
+
+// next returns the first source offset of a partition that is still to be copied.
+func (s *survey) next(t *topic, p cluster.Partition) int64 {
+	if copied := t.partition(p); copied != nil {
+		return max(s.from[p].Start, copied.Next)
+	}
+	return s.from[p].Start
 }
 
 // complete reports whether the copy of every partition has reached the source's log end offset.
@@ -133,14 +137,25 @@ func (s *survey) inTransaction(t *topic) bool {
 
 // report adds what the survey itself has found.
 func (s *survey) report(f *findings) {
-	var names []string
 	for _, t := range s.topics {
-		if names = append(names, t.name); t.obstacle != "" {
-			f.update("obstacle", Finding{Error, t.name, t.obstacle})
+		if t.obstacle != "" {
+			f.update(evident, Finding{Error, t.name, t.obstacle})
 		}
 	}
-	for _, pattern := range unmatched(s.scope.Topics, append(names, s.gone...)) {
+	s.warn(f)
+}
+
+// warn reports patterns that match nothing, and topics that are gone.
+func (s *survey) warn(f *findings) {
+	names := slices.Clone(s.gone)
+	for _, t := range s.topics {
+		names = append(names, t.name)
+	}
+	for _, pattern := range unmatched(s.scope.Topics, names) {
 		f.add(Warning, "topics", "%q matches no topic that can be copied", pattern)
+	}
+	for _, pattern := range unmatched(s.scope.ExcludeTopics, slices.AppendSeq(names, maps.Keys(s.source.Topics))) {
+		f.add(Warning, "topics", "the exclusion %q matches no topic", pattern)
 	}
 	for _, name := range s.gone {
 		f.add(Warning, name, "the source no longer has this topic; unless it was finished, its copy has no retention or compaction")

@@ -28,7 +28,7 @@ func (m *Migration) createTopic(ctx context.Context, name string, partitions int
 }
 
 func (m *Migration) growTopic(ctx context.Context, name string, partitions int) error {
-	return m.target.Retry(ctx, func() error {
+	return m.target.RetryTopic(ctx, name, func() error {
 		grown, err := m.target.Admin.UpdatePartitions(ctx, partitions, name)
 		if err != nil {
 			return err
@@ -43,7 +43,7 @@ func (m *Migration) growTopic(ctx context.Context, name string, partitions int) 
 }
 
 func (m *Migration) alterTopic(ctx context.Context, name string, changes []kadm.AlterConfig) error {
-	return m.target.Retry(ctx, func() error {
+	return m.target.RetryTopic(ctx, name, func() error {
 		responses, err := m.target.Admin.AlterTopicConfigs(ctx, changes, name)
 		if err != nil {
 			return err

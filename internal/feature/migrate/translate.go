@@ -36,6 +36,9 @@ func (m *Migration) Translate(ctx context.Context, offsets []Translation) error 
 		if t, exists := target.Topics[o.Topic]; !exists || t.ID != m.state().Topics[o.Topic].Target {
 			return fmt.Errorf("the copy of %s was deleted", o.Topic)
 		}
+		if p.Stopped != "" {
+			return fmt.Errorf("the offsets of %s cannot be trusted: %s", name, p.Stopped)
+		}
 		if offsets[i].Target = o.Source; o.Source < 0 { // the latest or the earliest
 			continue
 		}

@@ -15,8 +15,9 @@ import (
 
 // Verification is the result of comparing both sides.
 type Verification struct {
-	Equal  bool            `json:"equal"`
-	Topics []VerifiedTopic `json:"topics"`
+	Equal    bool            `json:"equal"`
+	Topics   []VerifiedTopic `json:"topics"`
+	Findings []Finding       `json:"findings"`
 }
 
 // VerifiedTopic counts a topic's records.
@@ -63,15 +64,21 @@ func (m *Migration) Verify(ctx context.Context, compared *atomic.Int64) (*Verifi
 	if err := m.requireTopics(s.source); err != nil {
 		return nil, err
 	}
+	if len(s.topics) == 0 {
+		return nil, errNoTopics
+	}
+	var f findings
+	s.warn(&f)
 	result := &Verification{Equal: true, Topics: []VerifiedTopic{}}
 	for _, t := range s.topics {
 		verified, err := m.verifyTopic(ctx, s, t, compared)
 		if err != nil {
 			return nil, err
 		}
+		reportDeleted(t, &f)
 		result.Topics, result.Equal = append(result.Topics, verified), result.Equal && verified.Different == 0
 	}
-	if !result.Equal {
+	if result.Findings = f.sorted(); !result.Equal {
 		return result, ErrDifferent
 	}
 	return result, nil
@@ -99,6 +106,9 @@ func (m *Migration) verifyTopic(ctx context.Context, s *survey, t *topic, compar
 		}
 		if p.Stale {
 			v.differ("partition %d: %s", name.Index, staleKeys)
+		}
+		if from := s.from[name]; from.Stable < from.End {
+			v.differ("partition %d: %s", name.Index, openTransaction(from))
 		}
 		// The survey's end of the target can be older than the state.
 		now, err := m.target.Bounds(ctx, []cluster.Partition{name})

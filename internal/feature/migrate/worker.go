@@ -18,8 +18,13 @@ import (
 type job struct {
 	source, target cluster.Ref
 	state          *state.Partition
-	// goal is the source's last stable offset when the run first saw the partition.
-	goal int64
+	// end is the source's log end offset when the run first saw the partition. goal is as much of that as is stable.
+	end, goal int64
+	// blocked is the source's last stable offset while a transaction is open there, and since when.
+	blocked struct {
+		offset int64
+		since  time.Time
+	}
 	// checked is the target's log end offset when its tail was last read.
 	checked int64
 	// reported is the number of deleted offsets that the run has reported.
@@ -36,6 +41,26 @@ type job struct {
 
 	chunk  *cluster.Chunk // fetched, and not yet sent
 	outage cluster.Outage // since the last progress
+}
+
+// aim sets the job's goal, which rises as transactions end.
+func (j *job) aim(s *survey) {
+	from := s.from[j.source.Partition]
+	j.end = min(j.end, from.End)
+	j.goal = max(j.goal, min(j.end, from.Stable))
+	if from.Stable == from.End {
+		j.blocked.since = time.Time{}
+	} else if j.blocked.since.IsZero() || j.blocked.offset != from.Stable {
+		j.blocked.offset, j.blocked.since = from.Stable, s.began
+	}
+}
+
+// transactionWait is how long a transaction may be open before it is reported.
+const transactionWait = 3 * time.Second
+
+// heldUp reports whether the job had reached a transaction that stays open by the time of a survey.
+func (j *job) heldUp(s *survey) bool {
+	return !j.blocked.since.IsZero() && j.state.Next >= j.blocked.offset && s.began.Sub(j.blocked.since) > transactionWait
 }
 
 func (j *job) stop(err error) { j.stopped, j.chunk = err, nil }
@@ -126,10 +151,12 @@ func (w *worker) fetch(ctx context.Context, jobs []*job) (behind []backlog, err 
 		return nil, ctx.Err()
 	}
 	var outOfRange, starved []*job
-	served := 0
+	served, throttled := 0, 0
 	for i, got := range results {
 		j := jobs[i]
-		if got.Err != nil {
+		if errors.Is(got.Err, cluster.ErrThrottled) {
+			throttled = 1
+		} else if got.Err != nil {
 			j.confirmed = false
 		} else if err := j.confirm(ctx, w.source, w.log, got.Chunk.End); err != nil {
 			return nil, err
@@ -149,7 +176,7 @@ func (w *worker) fetch(ctx context.Context, jobs []*job) (behind []backlog, err 
 			j.outage = cluster.Outage{}
 		}
 	}
-	w.turn += served
+	w.turn += max(served, throttled) // the first partition's batch may be above the quota
 	for _, j := range starved {
 		if served > 0 { // other partitions may have filled the response
 			behind = append(behind, backlog{j, -1, j.state.Next + 1})

@@ -10,7 +10,6 @@ import (
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/iggykafka/gateway/core/record"
@@ -91,7 +90,7 @@ func (c *Chunk) Each(ctx context.Context, visit func(*Record) bool) error {
 		case errors.Is(err, errDeclined):
 			return nil
 		case err != nil:
-			return fmt.Errorf("the batch at offset %d cannot be read: %w", c.Next, err)
+			return fmt.Errorf("the batch at offset %d (message format %d) cannot be read: %w", c.Next, raw[atMagic], err)
 		}
 		c.batches = c.batches[len(raw):]
 	}
@@ -156,26 +155,6 @@ func (c *Chunk) hidden(b record.Batch) bool {
 		delete(c.aborting, b.ProducerID)
 	}
 	return b.Control() || b.Transactional() && c.aborting[b.ProducerID]
-}
-
-// readMessageSet reads the formats before Kafka 0.11, which old logs can still hold.
-func (c *Chunk) readMessageSet(_ context.Context, raw []byte, visit func(*Record) bool) error {
-	p, next := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{Offset: c.Next},
-		&kmsg.FetchResponseTopicPartition{RecordBatches: raw}, kgo.DefaultDecompressor(), nil)
-	if p.Err != nil {
-		return p.Err
-	}
-	for _, r := range p.Records {
-		out := Record{Offset: r.Offset, Timestamp: -1, Key: r.Key, Value: r.Value, Codec: record.Codec(r.Attrs.CompressionType())}
-		if raw[atMagic] == 1 {
-			out.Timestamp = r.Timestamp.UnixMilli()
-		}
-		if err := c.offer(&out, visit); err != nil {
-			return err
-		}
-	}
-	c.Next = max(c.Next, next)
-	return nil
 }
 
 func (c *Chunk) offer(r *Record, visit func(*Record) bool) error {

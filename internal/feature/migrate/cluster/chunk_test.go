@@ -1,8 +1,6 @@
 package cluster
 
 import (
-	"encoding/binary"
-	"hash/crc32"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -20,9 +18,7 @@ func mixedLog() (log []byte) {
 		(&kmsg.MessageV0{Offset: 0, Value: []byte("v0")}).AppendTo(nil),
 		(&kmsg.MessageV1{Offset: 1, Magic: 1, Timestamp: 11, Value: []byte("v1")}).AppendTo(nil),
 	} {
-		binary.BigEndian.PutUint32(message[atLength:], uint32(len(message)-logPrefix))
-		binary.BigEndian.PutUint32(message[logPrefix:], crc32.ChecksumIEEE(message[atMagic:]))
-		log = append(log, message...)
+		log = append(log, sealed(message)...)
 	}
 	var b record.Builder
 	b.Begin(log, record.Start{BaseOffset: 2, BaseTimestamp: 20})
@@ -63,6 +59,7 @@ func TestChunkRefusesACorruptBatch(t *testing.T) {
 
 func FuzzChunk(f *testing.F) {
 	f.Add(mixedLog())
+	f.Add(oldLZ4(f, func([]byte) {}))
 	f.Fuzz(func(t *testing.T, log []byte) {
 		last := int64(-1)
 		_ = newChunk(&kmsg.FetchResponseTopicPartition{RecordBatches: log}, 0, Committed).Each(t.Context(), func(r *Record) bool {

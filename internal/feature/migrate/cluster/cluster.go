@@ -13,6 +13,7 @@ import (
 	"net"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -77,6 +78,10 @@ type Cluster struct {
 	Admin  *kadm.Client
 
 	topics map[string]Topic
+	// halvings is how often the size of fetches is halved, to fit a quota.
+	halvings int
+	// served is when a fetch of this Cluster or a clone last returned records, in Unix nanoseconds.
+	served *atomic.Int64
 }
 
 // maxResponse admits the largest record that the gateway stores by default.
@@ -88,11 +93,19 @@ func New(like *kgo.Client, o Options) (*Cluster, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Cluster{Options: o, Client: client, Admin: kadm.NewClient(client), topics: map[string]Topic{}}, nil
+	c := &Cluster{Options: o, Client: client, Admin: kadm.NewClient(client), topics: map[string]Topic{}, served: new(atomic.Int64)}
+	c.served.Store(time.Now().UnixNano())
+	return c, nil
 }
 
 // Clone returns a Cluster for another goroutine.
-func (c *Cluster) Clone() (*Cluster, error) { return New(c.Client, c.Options) }
+func (c *Cluster) Clone() (*Cluster, error) {
+	clone, err := New(c.Client, c.Options)
+	if err == nil {
+		clone.served = c.served
+	}
+	return clone, err
+}
 
 // Close closes the connections.
 func (c *Cluster) Close() { c.Client.Close() }
@@ -131,9 +144,24 @@ func (e *TimeoutError) Error() string {
 }
 
 // Outage times a series of temporary errors. The zero value has seen none.
-type Outage struct{ since, reported time.Time }
+type Outage struct {
+	since, reported time.Time
+	last            error
+}
 
-const reportEvery = 5 * time.Second
+// Lasting returns the last error of an outage that has lasted for some seconds, or nil.
+func (o Outage) Lasting() error {
+	if time.Since(o.since) < reportEvery {
+		return nil
+	}
+	return o.last
+}
+
+const (
+	reportEvery = 5 * time.Second
+	// quotaWindow is well above the time for which brokers count a fetch against a quota by default.
+	quotaWindow = 30 * time.Second
+)
 
 // Tolerate returns nil if err is temporary and the outage is within the timeout.
 func (c *Cluster) Tolerate(o *Outage, err error) error {
@@ -142,14 +170,19 @@ func (c *Cluster) Tolerate(o *Outage, err error) error {
 	}
 	now := time.Now()
 	if o.since.IsZero() {
-		*o = Outage{now, now}
+		o.since, o.reported = now, now
+	}
+	o.last = fmt.Errorf("%s: %w", c.Name, err)
+	// Clones share a quota, so throttling is no outage while any of them gets records.
+	if used := time.Unix(0, c.served.Load()).Add(quotaWindow); errors.Is(err, ErrThrottled) && used.After(o.since) {
+		o.since = used
 	}
 	if c.Timeout > 0 && now.Sub(o.since) > c.Timeout {
 		return fmt.Errorf("%s: %w", c.Name, &TimeoutError{c.Timeout, err})
 	}
 	if c.Waiting != nil && now.Sub(o.reported) > reportEvery {
 		o.reported = now
-		c.Waiting(fmt.Errorf("%s: %w", c.Name, err))
+		c.Waiting(o.last)
 	}
 	return nil
 }
@@ -170,6 +203,19 @@ func (c *Cluster) Retry(ctx context.Context, try func() error) error {
 			return err
 		}
 	}
+}
+
+// RetryTopic is Retry for a request about a topic. It ends if the topic has been deleted.
+func (c *Cluster) RetryTopic(ctx context.Context, name string, try func() error) error {
+	return c.Retry(ctx, func() error {
+		err := try()
+		if errors.Is(err, kerr.UnknownTopicOrPartition) {
+			if m, failed := c.metadata(ctx, nil); failed == nil && m.Topics[name].Name == "" {
+				return fmt.Errorf("the topic %s was deleted", name)
+			}
+		}
+		return err
+	})
 }
 
 // Sleep waits, and returns the error of ctx if that ends first.

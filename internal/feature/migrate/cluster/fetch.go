@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -30,6 +31,11 @@ type Fetched struct {
 	Err   error
 }
 
+// ErrThrottled is about a fetch that a quota has left empty.
+var ErrThrottled = fmt.Errorf("a quota throttles the migration; raise its consumer_byte_rate if that lasts: %w", ErrAgain)
+
+const maxHalvings = 10
+
 // Fetch reads about limit bytes in all, without waiting for new records. Earlier reads go first,
 // so later ones may get an empty chunk although their partitions have records.
 func (c *Cluster) Fetch(ctx context.Context, reads []Read, isolation Isolation, limit int) []Fetched {
@@ -41,7 +47,7 @@ func (c *Cluster) Fetch(ctx context.Context, reads []Read, isolation Isolation, 
 	for leader, indexes := range byLeader {
 		req, at := kmsg.NewPtrFetchRequest(), positions{}
 		req.IsolationLevel, req.SessionEpoch = int8(isolation), -1
-		req.MaxBytes = int32(max(limit/len(byLeader), 1)) // #nosec G115 -- callers ask for a few MiB
+		req.MaxBytes = int32(max(limit>>c.halvings/len(byLeader), 1)) // #nosec G115 -- callers ask for a few MiB
 		for _, i := range indexes {
 			topic := c.topics[refs[i].Topic]
 			if n := len(req.Topics); n == 0 || req.Topics[n-1].Topic != topic.Name {
@@ -57,7 +63,7 @@ func (c *Cluster) Fetch(ctx context.Context, reads []Read, isolation Isolation, 
 		}
 		resp, err := req.RequestWith(ctx, c.Client.Broker(int(leader)))
 		if err == nil {
-			err = kerr.ErrorForCode(resp.ErrorCode)
+			err = c.pace(resp)
 		}
 		if err != nil {
 			for _, i := range indexes {
@@ -69,31 +75,69 @@ func (c *Cluster) Fetch(ctx context.Context, reads []Read, isolation Isolation, 
 			for _, p := range t.Partitions {
 				if i, ok := at[responseKey{t.Topic, t.TopicID, p.Partition}]; ok {
 					results[i] = Fetched{newChunk(&p, reads[i].Offset, isolation), kerr.ErrorForCode(p.ErrorCode)}
-					ref := refs[i]
 					results[i].Chunk.fetch = func(ctx context.Context, offset int64) Fetched {
-						return c.Fetch(ctx, []Read{{ref, offset}}, isolation, scanBytes)[0]
+						return c.fetchWithinQuota(ctx, Read{refs[i], offset}, isolation)
+					}
+					if len(p.RecordBatches) > 0 {
+						c.served.Store(time.Now().UnixNano())
 					}
 				}
 			}
 		}
 	}
 	for i, r := range results {
-		if r.Err != nil {
+		if r.Err != nil && !errors.Is(r.Err, ErrThrottled) {
 			delete(c.topics, refs[i].Topic)
 		}
 	}
 	return results
 }
 
-// scanBytes is the size of one fetch of Scan.
-const scanBytes = 1 << 20
+// pace returns the error of a whole response, and adapts the size of fetches. A broker withholds a
+// response that would exceed the quota, so smaller ones get through sooner.
+func (c *Cluster) pace(resp *kmsg.FetchResponse) error {
+	if resp.ErrorCode == 0 && resp.ThrottleMillis > 0 && len(resp.Topics) == 0 {
+		c.halvings = min(c.halvings+2, maxHalvings)
+		return ErrThrottled
+	}
+	c.halvings = max(c.halvings-1, 0)
+	return kerr.ErrorForCode(resp.ErrorCode)
+}
+
+// fetchWithinQuota repeats a fetch for as long as it is throttled.
+func (c *Cluster) fetchWithinQuota(ctx context.Context, read Read, isolation Isolation) (got Fetched) {
+	if err := c.Retry(ctx, func() error {
+		if got = c.Fetch(ctx, []Read{read}, isolation, scanBytes)[0]; errors.Is(got.Err, ErrThrottled) {
+			return got.Err
+		}
+		return nil
+	}); err != nil {
+		got.Err = err
+	}
+	return got
+}
+
+// The sizes of one fetch of Scan and of Sample.
+const (
+	scanBytes   = 1 << 20
+	sampleBytes = 64 << 10
+)
 
 // Scan calls visit for the records from an offset to end, exclusive, until it returns false.
 // It skips offsets that were deleted, and retries.
 func (c *Cluster) Scan(ctx context.Context, from Read, end int64, isolation Isolation, visit func(*Record) bool) error {
+	return c.scan(ctx, from, end, isolation, scanBytes, visit)
+}
+
+// Sample is Scan for a caller that wants only a few committed records.
+func (c *Cluster) Sample(ctx context.Context, from Read, end int64, visit func(*Record) bool) error {
+	return c.scan(ctx, from, end, Committed, sampleBytes, visit)
+}
+
+func (c *Cluster) scan(ctx context.Context, from Read, end int64, isolation Isolation, limit int, visit func(*Record) bool) error {
 	for more := true; more && from.Offset < end; {
 		if err := c.Retry(ctx, func() error {
-			chunk, err := c.fetchOrSkip(ctx, from, isolation)
+			chunk, err := c.fetchOrSkip(ctx, from, isolation, limit)
 			if err != nil {
 				return err
 			}
@@ -117,8 +161,8 @@ func (c *Cluster) Scan(ctx context.Context, from Read, end int64, isolation Isol
 var ErrStalled = fmt.Errorf("a fetch returns nothing, although the log goes on: %w", ErrAgain)
 
 // fetchOrSkip returns an empty chunk at the log start offset if the read's offset was deleted.
-func (c *Cluster) fetchOrSkip(ctx context.Context, read Read, isolation Isolation) (*Chunk, error) {
-	got := c.Fetch(ctx, []Read{read}, isolation, scanBytes)[0]
+func (c *Cluster) fetchOrSkip(ctx context.Context, read Read, isolation Isolation, limit int) (*Chunk, error) {
+	got := c.Fetch(ctx, []Read{read}, isolation, limit)[0]
 	if errors.Is(got.Err, kerr.OffsetOutOfRange) {
 		starts, err := c.listOffsets(ctx, []Partition{read.Partition}, -2, 0)
 		if err != nil {

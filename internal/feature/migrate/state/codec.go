@@ -11,19 +11,19 @@ import (
 
 // A record of the state topic has the key recordKey. Its value is the format's version (one byte),
 // the generation of the run that wrote it, and entries: each a kind (one byte) and its fields.
-// Integers and lengths are zigzag varints.
-const (
-	recordKey = "kafka-gateway migrate"
-	version   = 1
-)
+// Integers and lengths are zigzag varints. Version 2 adds Problem, and only records with one have it.
+const recordKey = "kafka-gateway migrate"
 
 var errMalformed = errors.New("malformed entry")
 
 // encode returns a record's value with as many entries as fill about limit bytes, and the other entries.
 func encode(generation int64, entries []Entry, limit int) (value []byte, rest []Entry) {
-	c := codec{data: []byte{version}}
+	c := codec{data: []byte{1}}
 	c.int(&generation)
 	for len(entries) > 0 && len(c.data) < limit {
+		if _, ok := entries[0].(*Problem); ok {
+			c.data[0] = 2
+		}
 		c.data = append(c.data, entries[0].kind())
 		entries[0].fields(&c)
 		entries = entries[1:]
@@ -35,7 +35,7 @@ func decode(value []byte) (generation int64, entries []Entry, err error) {
 	if err := format.MigrationState.Check(value); err != nil {
 		return 0, nil, err
 	}
-	if len(value) == 0 || value[0] != version {
+	if len(value) == 0 || value[0] == 0 {
 		return 0, nil, errMalformed
 	}
 	c := codec{data: value[1:], decoding: true}

@@ -18,7 +18,7 @@ type Entry interface {
 
 // newEntry returns an empty entry of a kind, or nil. The numbers are stored.
 func newEntry(kind byte) Entry {
-	for _, e := range []Entry{&Claim{}, &Adopt{}, &Begin{}, &Intent{}, &Copied{}, &Skip{}, &Finish{}, &Commit{}, &Stop{}, &CaughtUp{}, &Stale{}} {
+	for _, e := range []Entry{&Claim{}, &Adopt{}, &Begin{}, &Intent{}, &Copied{}, &Skip{}, &Finish{}, &Commit{}, &Stop{}, &CaughtUp{}, &Stale{}, &Problem{}} {
 		if e.kind() == kind {
 			return e
 		}
@@ -185,6 +185,23 @@ type Stale struct{ Partition cluster.Partition }
 
 func (*Stale) kind() byte        { return 11 }
 func (e *Stale) fields(c *codec) { c.partition(&e.Partition) }
+
+// Problem is what keeps a run from copying something. It is for status: no run depends on it.
+type Problem struct {
+	// Subject is a topic, a partition, a group or a kind of object.
+	Subject string
+	// Message is empty once the problem has gone.
+	Message string
+	// Temporary says that the run has not given up.
+	Temporary bool
+}
+
+func (*Problem) kind() byte { return 12 }
+func (e *Problem) fields(c *codec) {
+	c.string(&e.Subject)
+	c.string(&e.Message)
+	c.bool(&e.Temporary)
+}
 
 // Run is consecutive source offsets.
 type Run struct{ Offset, Count int64 }

@@ -29,6 +29,8 @@ type State struct {
 	// Claim is that of the latest run.
 	Claim  Claim
 	Topics map[string]*Topic
+	// Problems are those that no run has withdrawn, by subject.
+	Problems map[string]Problem
 
 	claimed position // where Claim is; generation 0 before the first run
 }
@@ -202,6 +204,16 @@ func (e *CaughtUp) apply(s *State, _ position) error {
 
 func (e *Stale) apply(s *State, _ position) error {
 	return s.update(e.Partition, func(p *Partition) { p.Stale = true })
+}
+
+func (e *Problem) apply(s *State, _ position) error {
+	if s.Problems == nil {
+		s.Problems = map[string]Problem{}
+	}
+	if s.Problems[e.Subject] = *e; e.Message == "" {
+		delete(s.Problems, e.Subject)
+	}
+	return nil
 }
 
 func (e *Intent) apply(s *State, _ position) error {

@@ -43,8 +43,8 @@ var history = []struct {
 	{2, []Entry{&CaughtUp{orders, 2000}, &Stale{orders}, &Stop{orders, "truncated"}}},
 }
 
-func fixture(t testing.TB) (values [][]byte) {
-	text, err := os.ReadFile("testdata/v1.hex")
+func fixture(t testing.TB, version string) (values [][]byte) {
+	text, err := os.ReadFile("testdata/" + version + ".hex")
 	require.NoError(t, err)
 	for line := range strings.FieldsSeq(string(text)) {
 		value, err := hex.DecodeString(line)
@@ -57,7 +57,7 @@ func fixture(t testing.TB) (values [][]byte) {
 // The fixture holds the values of a state topic, one in each line. It must never change.
 func TestVersion1(t *testing.T) {
 	var s State
-	values := fixture(t)
+	values := fixture(t, "v1")
 	require.Len(t, values, len(history))
 	for i, value := range values {
 		generation, entries, err := decode(value)
@@ -78,9 +78,22 @@ func TestVersion1(t *testing.T) {
 	require.Equal(t, "truncated", p.Stopped)
 }
 
+// The fixture continues that of version 1. It must never change.
+func TestVersion2(t *testing.T) {
+	var s State
+	for i, value := range append(fixture(t, "v1"), fixture(t, "v2")...) {
+		require.NoError(t, s.fold(int64(i), value))
+		generation, entries, err := decode(value)
+		require.NoError(t, err)
+		written, _ := encode(generation, entries, maxRecord)
+		require.Equal(t, value, written)
+	}
+	require.Equal(t, map[string]Problem{"orders/2": {"orders/2", "no leader", true}}, s.Problems)
+}
+
 func TestDamagedState(t *testing.T) {
-	values := fixture(t)
-	require.ErrorIs(t, new(State).fold(0, []byte{version + 1}), format.ErrNewer)
+	values := fixture(t, "v1")
+	require.ErrorIs(t, new(State).fold(0, []byte{3}), format.ErrNewer)
 	require.ErrorIs(t, new(State).fold(0, values[0][:9]), errMalformed)
 	require.ErrorContains(t, new(State).fold(0, values[1]), "the beginning of run 1 is missing")
 }
@@ -113,7 +126,7 @@ func TestOffsetMapIsBounded(t *testing.T) {
 }
 
 func FuzzDecode(f *testing.F) {
-	for _, value := range fixture(f) {
+	for _, value := range append(fixture(f, "v1"), fixture(f, "v2")...) {
 		f.Add(value)
 	}
 	f.Fuzz(func(t *testing.T, value []byte) {

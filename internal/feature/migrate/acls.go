@@ -7,12 +7,13 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/iggykafka/gateway/internal/feature/migrate/cluster"
 )
+
+const aclSubject = "ACLs"
 
 type acl struct {
 	resource        kmsg.ACLResourceType
@@ -34,7 +35,7 @@ func (m *Migration) missingACLs(ctx context.Context, s scope, f *findings) ([]ac
 	}
 	missing, err := m.compareACLs(ctx, s, f)
 	if err != nil && !fatal(ctx, err) {
-		f.add(Error, "ACLs", "they cannot be copied: %v; --skip-acls leaves them out", err)
+		f.add(Error, aclSubject, "they cannot be copied: %v; --skip-acls leaves them out", needing(err, "DESCRIBE on the cluster"))
 		return nil, nil
 	}
 	return missing, err
@@ -50,7 +51,7 @@ func (m *Migration) compareACLs(ctx context.Context, s scope, f *findings) ([]ac
 	}
 	present, err := describeACLs(ctx, m.target)
 	if errors.Is(err, kerr.SecurityDisabled) {
-		f.add(Warning, "ACLs", "%d are not copied, because the target has no authorizer: every client may do everything there", len(wanted))
+		f.add(Warning, aclSubject, "%d are not copied, because the target has no authorizer: every client may do everything there", len(wanted))
 		return nil, nil
 	}
 	if err != nil {
@@ -65,7 +66,7 @@ func (m *Migration) compareACLs(ctx context.Context, s scope, f *findings) ([]ac
 		return only[a]
 	})
 	if len(only) > 0 {
-		f.add(Warning, "ACLs", "the target keeps %d that the source does not have", len(only))
+		f.add(Warning, aclSubject, "the target keeps %d that the source does not have", len(only))
 	}
 	return wanted, nil
 }
@@ -101,59 +102,9 @@ func describeACLs(ctx context.Context, c *cluster.Cluster) (all []acl, err error
 	return all, err
 }
 
-// unsupported reports whether a broker does not serve an API. kgo does not export that error.
+// unsupported reports whether a broker does not serve an API. kgo does not export those errors.
 func unsupported(err error) bool {
-	return err != nil && strings.Contains(err.Error(), "broker is too old")
-}
-
-// missingQuotas returns the quotas that the target lacks, one in each entry, so that a refusal concerns one.
-func (m *Migration) missingQuotas(ctx context.Context, f *findings) ([]kadm.AlterClientQuotaEntry, error) {
-	if m.options.SkipQuotas {
-		return nil, nil
-	}
-	missing, err := m.compareQuotas(ctx)
-	if err != nil && !fatal(ctx, err) {
-		f.add(Error, "quotas", "they cannot be copied: %v; --skip-quotas leaves them out", err)
-		return nil, nil
-	}
-	return missing, err
-}
-
-func (m *Migration) compareQuotas(ctx context.Context) (missing []kadm.AlterClientQuotaEntry, err error) {
-	wanted, err := describeQuotas(ctx, m.source)
-	if unsupported(err) {
-		return nil, nil
-	}
-	if err != nil || len(wanted) == 0 {
-		return nil, err
-	}
-	present, err := describeQuotas(ctx, m.target)
-	if err != nil {
-		return nil, err
-	}
-	values := map[string]kadm.ClientQuotaValues{}
-	for _, q := range present {
-		values[q.Entity.String()] = q.Values
-	}
-	for _, q := range wanted {
-		for _, v := range q.Values {
-			if !slices.Contains(values[q.Entity.String()], v) {
-				missing = append(missing, kadm.AlterClientQuotaEntry{Entity: q.Entity, Ops: []kadm.AlterClientQuotaOp{{Key: v.Key, Value: v.Value}}})
-			}
-		}
-	}
-	return missing, nil
-}
-
-func describeQuotas(ctx context.Context, c *cluster.Cluster) (all kadm.DescribedClientQuotas, err error) {
-	err = c.Retry(ctx, func() (err error) {
-		all, err = c.Admin.DescribeClientQuotas(ctx, false, nil)
-		return err
-	})
-	for _, q := range all {
-		slices.SortFunc(q.Entity, func(a, b kadm.ClientQuotaEntityComponent) int { return strings.Compare(a.Type, b.Type) })
-	}
-	return all, err
+	return err != nil && (strings.Contains(err.Error(), "broker is too old") || strings.Contains(err.Error(), "request key is unknown"))
 }
 
 // copyACLs gives the target the ACLs that it lacks, and counts them.
@@ -168,12 +119,12 @@ func (m *Migration) copyACLs(ctx context.Context, s scope, f *findings) (added i
 			if added += created; fatal(ctx, err) {
 				return added, err
 			} else if err != nil {
-				f.add(Error, "ACLs", "they cannot be copied: %v", err)
+				f.add(Error, aclSubject, "they cannot be copied: %v", needing(err, "ALTER on the cluster"))
 				return added, nil
 			}
 		}
 		if added < len(denials) {
-			f.add(Error, "ACLs", "no ALLOW ACL is copied, because a DENY ACL is refused")
+			f.add(Error, aclSubject, "no ALLOW ACL is copied, because a DENY ACL is refused")
 			break
 		}
 	}
@@ -201,7 +152,7 @@ func (m *Migration) createACLs(ctx context.Context, acls []acl, f *findings) (cr
 			case cluster.Temporary(err), errors.Is(err, kerr.ClusterAuthorizationFailed):
 				return err
 			case err != nil:
-				f.add(Error, "ACLs", "%v is refused: %v; --skip-acls leaves ACLs out", acls[i], err)
+				f.add(Error, aclSubject, "%v is refused: %v; --skip-acls leaves ACLs out", acls[i], err)
 			default:
 				created++
 			}
@@ -209,31 +160,4 @@ func (m *Migration) createACLs(ctx context.Context, acls []acl, f *findings) (cr
 		return nil
 	})
 	return created, err
-}
-
-// copyQuotas sets or validates the quotas that the target lacks, and counts those that it accepts.
-func (m *Migration) copyQuotas(ctx context.Context,
-	alter func(context.Context, []kadm.AlterClientQuotaEntry) (kadm.AlteredClientQuotas, error), f *findings,
-) (accepted int, err error) {
-	quotas, err := m.missingQuotas(ctx, f)
-	if err != nil {
-		return 0, err
-	}
-	for _, q := range quotas {
-		switch err := m.target.Retry(ctx, func() error {
-			altered, err := alter(ctx, []kadm.AlterClientQuotaEntry{q})
-			if err != nil || len(altered) == 0 {
-				return err
-			}
-			return refusal(altered[0].Err, altered[0].ErrMessage)
-		}); {
-		case fatal(ctx, err):
-			return accepted, err
-		case err != nil:
-			f.add(Warning, "quotas", "%s of %v is not copied: %v", q.Ops[0].Key, q.Entity, err)
-		default:
-			accepted++
-		}
-	}
-	return accepted, nil
 }

@@ -1,0 +1,146 @@
+package migrate
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/iggykafka/gateway/internal/feature/migrate/cluster"
+)
+
+func denied(err error) bool {
+	return errors.Is(err, kerr.ClusterAuthorizationFailed) || errors.Is(err, kerr.TopicAuthorizationFailed) || errors.Is(err, kerr.GroupAuthorizationFailed)
+}
+
+// needing names the permission that a denial is about.
+func needing(err error, permission string) error {
+	if denied(err) {
+		return fmt.Errorf("missing permission %s: %w", permission, err)
+	}
+	return err
+}
+
+// operations is a set of authorized operations (KIP-430).
+type operations int32
+
+// unknownOperations comes from brokers before Kafka 2.3.
+const unknownOperations operations = math.MinInt32
+
+// lacks returns the names of the needed operations that are known to be denied.
+func (o operations) lacks(needed ...kmsg.ACLOperation) (names []string) {
+	for _, op := range needed {
+		if o != unknownOperations && o&(1<<op) == 0 {
+			names = append(names, op.String())
+		}
+	}
+	return names
+}
+
+// topicOperations returns what the migration may do with topics, which need not exist.
+func topicOperations(ctx context.Context, c *cluster.Cluster, names []string) (map[string]operations, error) {
+	all := map[string]operations{}
+	for chunk := range slices.Chunk(names, topicsPerRequest) {
+		req := kmsg.NewPtrMetadataRequest()
+		req.IncludeTopicAuthorizedOperations = true
+		for _, name := range chunk {
+			req.Topics, all[name] = append(req.Topics, kmsg.MetadataRequestTopic{Topic: &name}), unknownOperations
+		}
+		if err := c.Retry(ctx, func() error {
+			resp, err := req.RequestWith(ctx, c.Client)
+			if err != nil {
+				return err
+			}
+			for _, t := range resp.Topics {
+				if t.ErrorCode == kerr.TopicAuthorizationFailed.Code {
+					t.AuthorizedOperations = 0
+				}
+				if t.Topic != nil {
+					all[*t.Topic] = operations(t.AuthorizedOperations)
+				}
+			}
+			return nil
+		}); err != nil {
+			return nil, err
+		}
+	}
+	return all, nil
+}
+
+// topicPermissions reports what a run or finish would be denied on each topic.
+func (p *planner) topicPermissions(ctx context.Context, _ *Plan) error {
+	var names []string
+	for _, t := range p.survey.topics {
+		names = append(names, t.name)
+	}
+	onSource, err := topicOperations(ctx, p.source, names)
+	if err != nil {
+		return err
+	}
+	names = append(names, p.options.StateTopic)
+	onTarget, err := topicOperations(ctx, p.target, names)
+	if err != nil {
+		return err
+	}
+	for _, name := range names {
+		allowed := onTarget[name]
+		missing := allowed.lacks(kmsg.ACLOperationRead, kmsg.ACLOperationWrite)
+		if name != p.options.StateTopic {
+			p.reportMissing(name, p.source, onSource[name].lacks(kmsg.ACLOperationRead, kmsg.ACLOperationDescribeConfigs))
+			missing = append(missing, allowed.lacks(kmsg.ACLOperationDescribeConfigs, kmsg.ACLOperationAlterConfigs)...)
+		}
+		existing, exists := p.survey.target.Topics[name]
+		if create := allowed.lacks(kmsg.ACLOperationCreate); !exists && len(create) > 0 {
+			if _, err := p.profile.validate(ctx, name, 1, nil); denied(err) { // CREATE on the cluster would do too
+				missing = append(missing, create...)
+			}
+		} else if exists && len(existing.Leaders) < len(p.survey.source.Topics[name].Leaders) {
+			missing = append(missing, allowed.lacks(kmsg.ACLOperationAlter)...)
+		}
+		p.reportMissing(name, p.target, missing)
+	}
+	return nil
+}
+
+func (p *planner) reportMissing(subject string, side *cluster.Cluster, missing []string) {
+	if len(missing) > 0 {
+		p.denied[subject] = true
+		p.findings.add(Error, subject, "missing permissions on the %s: %s", side.Name, strings.Join(missing, ", "))
+	}
+}
+
+// groupPermissions checks for READ on the target's group. That may not exist yet, so only a request
+// that needs READ tells: a heartbeat of no member, which changes nothing.
+func (p *planner) groupPermissions(ctx context.Context, g *group) error {
+	req := kmsg.NewPtrHeartbeatRequest()
+	req.Group, req.MemberID = g.name, "kafka-gateway-migrate-plan"
+	resp, err := req.RequestWith(ctx, p.target.Client)
+	if denied(err) || err == nil && denied(kerr.ErrorForCode(resp.ErrorCode)) {
+		p.reportMissing(g.subject(), p.target, []string{"READ"})
+	}
+	return ctx.Err()
+}
+
+// clusterPermissions reports the permissions on the clusters whose lack no other check reveals.
+func (p *planner) clusterPermissions(ctx context.Context, plan *Plan) error {
+	allowed := func(c *cluster.Cluster) operations {
+		req := kmsg.NewPtrDescribeClusterRequest()
+		req.IncludeClusterAuthorizedOperations = true
+		if resp, err := req.RequestWith(ctx, c.Client); err == nil && resp.ErrorCode == 0 {
+			return operations(resp.ClusterAuthorizedOperations)
+		}
+		return unknownOperations
+	}
+	if len(allowed(p.source).lacks(kmsg.ACLOperationDescribe)) > 0 {
+		p.findings.add(Warning, "cluster", "missing permission on the source: DESCRIBE; groups that the user may not describe are invisible, and not copied")
+	}
+	if plan.ACLs > 0 {
+		p.reportMissing("cluster", p.target, allowed(p.target).lacks(kmsg.ACLOperationAlter))
+	}
+	return ctx.Err()
+}
