@@ -8,11 +8,11 @@ import (
 	"path"
 	"runtime"
 	"slices"
-	"strings"
 
 	"github.com/santhosh-tekuri/jsonschema/v6"
 
 	"github.com/iggykafka/gateway/core/handler"
+	"github.com/iggykafka/gateway/internal/util/jsondoc"
 	"github.com/iggykafka/gateway/plugin"
 )
 
@@ -79,7 +79,7 @@ func (v *validator) validate(ctx context.Context, _ handler.Call, r *plugin.Reco
 	if i := slices.IndexFunc(v.rules, func(rule rule) bool { return framed && !rule.framed && rule.covers(r.Topic) }); i >= 0 {
 		return plugin.Reject("invalid value: it has a schema registry prefix, but rule %s does not set framed", v.rules[i].name)
 	}
-	doc, err := parse(text)
+	doc, err := jsondoc.Parse(text)
 	if err != nil {
 		return plugin.Reject("invalid value: %v", err)
 	}
@@ -88,7 +88,7 @@ func (v *validator) validate(ctx context.Context, _ handler.Call, r *plugin.Reco
 			continue
 		}
 		if err := rule.schema.Validate(doc); err != nil {
-			return plugin.Reject("value does not match schema %s: %s", rule.name, describe(err))
+			return plugin.Reject("value does not match schema %s: %s", rule.name, jsondoc.Describe(err))
 		}
 	}
 	return nil
@@ -102,26 +102,4 @@ func unframe(value []byte) (text []byte, framed bool) {
 		return value, false
 	}
 	return value[prefix:], true
-}
-
-// describe returns the first few violations of a validation error, in one line. It leaves out
-// the library's summary, which would show the schema's path to clients.
-func describe(err error) string {
-	root, ok := errors.AsType[*jsonschema.ValidationError](err)
-	if !ok {
-		return err.Error()
-	}
-	const most = 3
-	var found []string
-	var visit func(*jsonschema.ValidationError)
-	visit = func(e *jsonschema.ValidationError) {
-		if len(e.Causes) == 0 && len(found) < most {
-			found = append(found, strings.TrimPrefix(e.Error(), "at '': "))
-		}
-		for _, cause := range e.Causes {
-			visit(cause)
-		}
-	}
-	visit(root)
-	return strings.Join(found, "; ")
 }

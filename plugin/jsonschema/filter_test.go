@@ -44,7 +44,7 @@ func TestValues(t *testing.T) {
 		{"orders", "{\"id\": 1, \"note\": \"\xff\"}", "invalid value: not JSON: invalid UTF-8"},
 		{"prices", `1e999999999`, "invalid value: JSON number 1e999999999 is too long or has too large an exponent"},
 		{"prices", strings.Repeat("[", 100) + strings.Repeat("]", 100), "invalid value: JSON nested deeper than 64 levels"},
-		{"prices", "[" + strings.Repeat("0,", maxValues) + "0]", "invalid value: more than 100000 JSON values"},
+		{"prices", "[" + strings.Repeat("0,", 100_000) + "0]", "invalid value: more than 100000 JSON values"},
 		{"prices", strings.Repeat(" ", 1<<20) + "1", "invalid value: 1048577 bytes exceed plugins.jsonschema.max_value_bytes (1048576)"},
 	} {
 		err := filter.Produce(t.Context(), handler.Call{}, &plugin.Record{Topic: c.topic, Value: []byte(c.value)})

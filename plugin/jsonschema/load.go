@@ -16,6 +16,8 @@ import (
 	"golang.org/x/text/encoding"
 	"golang.org/x/text/encoding/unicode"
 	"golang.org/x/text/transform"
+
+	"github.com/iggykafka/gateway/internal/util/jsondoc"
 )
 
 // Limits on one schema, including the files that it refers to.
@@ -43,7 +45,7 @@ func compile(file string) (*jsonschema.Schema, error) {
 		if other, err := (jsonschema.FileLoader{}).ToFile(invalid.URL); err == nil {
 			file = other // possibly one that the schema refers to
 		}
-		return nil, fmt.Errorf("%s is not a valid JSON Schema: %s", file, describe(invalid.Err))
+		return nil, fmt.Errorf("%s is not a valid JSON Schema: %s", file, jsondoc.Describe(invalid.Err))
 	}
 	return schema, err
 }
@@ -67,7 +69,7 @@ func (l *loader) Load(location string) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	doc, err := parse(text)
+	doc, err := jsondoc.Parse(text)
 	if syntax, ok := errors.AsType[*json.SyntaxError](err); ok {
 		line := 1 + bytes.Count(text[:min(syntax.Offset, int64(len(text)))], []byte("\n"))
 		return nil, fmt.Errorf("%s, line %d: %w", file, line, err)

@@ -1,4 +1,5 @@
-package jsonschema
+// Package jsondoc prepares untrusted JSON for a JSON Schema validator, and describes the result.
+package jsondoc
 
 import (
 	"bytes"
@@ -21,8 +22,8 @@ const (
 	maxExponentDigits = 3
 )
 
-// parse returns the JSON document in text, if it is within the limits.
-func parse(text []byte) (any, error) {
+// Parse returns the JSON document in text, if it is within the limits.
+func Parse(text []byte) (any, error) {
 	if !utf8.Valid(text) {
 		return nil, errors.New("not JSON: invalid UTF-8")
 	}
@@ -67,4 +68,26 @@ func checkLimits(doc any, depth int, values *int) error {
 		}
 	}
 	return nil
+}
+
+// Describe returns the first few violations of a validation error, in one line. It leaves out
+// the library's summary, which would show the schema's path to clients.
+func Describe(err error) string {
+	root, ok := errors.AsType[*jsonschema.ValidationError](err)
+	if !ok {
+		return err.Error()
+	}
+	const most = 3
+	var found []string
+	var visit func(*jsonschema.ValidationError)
+	visit = func(e *jsonschema.ValidationError) {
+		if len(e.Causes) == 0 && len(found) < most {
+			found = append(found, strings.TrimPrefix(e.Error(), "at '': "))
+		}
+		for _, cause := range e.Causes {
+			visit(cause)
+		}
+	}
+	visit(root)
+	return strings.Join(found, "; ")
 }
