@@ -1,128 +1,154 @@
 package schemas
 
 import (
+	"cmp"
 	"fmt"
+	"math"
 	"slices"
+	"strconv"
 	"strings"
-
-	"github.com/twmb/avro"
-	"github.com/twmb/avro/atype"
 )
 
-// avroSchema is the codec of an Avro schema.
-type avroSchema struct {
-	schema *avro.Schema
-	root   *avroType
-}
-
-func newAvro(text string, references []source) (codec, error) {
-	var named avro.SchemaCache
-	lax := avro.WithLaxNames(nil) // registries accept names that the specification does not
-	for _, ref := range references {
-		if _, err := named.Parse(ref.text, lax); err != nil {
-			return nil, fmt.Errorf("%s: %w", ref.name, err)
-		}
-	}
-	schema, err := named.Parse(text, lax)
-	if err != nil {
-		return nil, err
-	}
-	root, err := avroTypes{}.resolve(schema.Root(), "")
-	return avroSchema{schema, root}, err
-}
-
-func (s avroSchema) decode(payload []byte) (text []byte, name string, err error) {
-	if s.root.kind != s.root.name {
-		name = s.root.name
-	}
-	text, err = avroToJSON(s.root, payload)
-	return text, name, err
-}
-
-func (s avroSchema) encoder(string) (encodeFunc, error) {
-	return func(dst, text []byte) ([]byte, error) {
-		if s.root.kind == atype.Bytes && s.root.logical == "" {
-			var data []byte
-			err := s.schema.DecodeJSON(text, &data)
-			return append(dst, data...), err
-		}
-		var value any
-		if err := s.schema.DecodeJSON(text, &value, avro.TaggedUnions(), avro.RejectUnknownKeys()); err != nil {
-			return nil, err
-		}
-		return s.schema.AppendEncode(dst, value)
-	}, nil
-}
-
-// avroType is a node of a schema in which names are resolved, so it may have cycles.
+// avroType is a node of a schema in which names are resolved, so it may have cycles. The root
+// is the schema's codec.
 type avroType struct {
 	kind    string
 	name    string // the full name, or the kind
-	logical string
-	// labels are the names of a record's fields, or the symbols of an enum.
-	labels []string
-	// children are the fields of a record, the branches of a union, or the element of an array or map.
-	children    []*avroType
-	size, scale int
+	logical string // empty if the annotation is not valid
+	symbols []string
+	fields  []avroField
+	// children are the branches of a union, or the element of an array or map.
+	children               []*avroType
+	size, precision, scale int
 	// tagged is set for a union whose values do not show their branch.
 	tagged bool
 }
 
-const avroUnion = "union"
+type avroField struct {
+	*avroType
+	label    string
+	aliases  []string
+	fallback *jsonNode // the default, which is checked only when it is needed
+}
 
-var avroPrimitives = []string{atype.Null, atype.Boolean, atype.Int, atype.Long, atype.Float, atype.Double, atype.Bytes, atype.String}
+// The logical types that are not read and written like their underlying type.
+const (
+	avroDecimal    = "decimal"
+	avroBigDecimal = "big-decimal"
+	avroUUID       = "uuid"
+)
 
-// avroTypes has the named types that have been defined so far.
-type avroTypes map[string]*avroType
+var avroPrimitives = []string{"null", "boolean", "int", "long", "float", "double", "bytes", "string"}
 
-func (named avroTypes) resolve(n *avro.SchemaNode, namespace string) (*avroType, error) {
-	t := &avroType{kind: n.Type, name: n.Type, labels: n.Symbols, size: n.Size, scale: n.Scale}
-	if n.OkLogicalType() {
-		t.logical = n.LogicalType
-	}
-	var children []*avro.SchemaNode
-	switch n.Type {
-	case atype.Record, atype.Error, atype.Enum, atype.Fixed:
-		t.name = fullName(n.Name, n.Namespace)
-		namespace, named[t.name] = t.name[:max(strings.LastIndexByte(t.name, '.'), 0)], t
-		if n.Type == atype.Record || n.Type == atype.Error {
-			t.kind, t.labels = atype.Record, nil
-			for i := range n.Fields {
-				t.labels, children = append(t.labels, n.Fields[i].Name), append(children, &n.Fields[i].Type)
-			}
-		}
-	case atype.Array:
-		children = append(children, n.Items)
-	case atype.Map:
-		children = append(children, n.Values)
-	case avroUnion:
-		for i := range n.Branches {
-			children = append(children, &n.Branches[i])
-		}
-		t.tagged = len(slices.DeleteFunc(slices.Clone(children), func(n *avro.SchemaNode) bool { return n.Type == atype.Null })) > 1
-	default:
-		if !slices.Contains(avroPrimitives, n.Type) {
-			return named.lookup(n.Type, namespace)
-		}
-	}
-	for _, child := range children {
-		resolved, err := named.resolve(child, namespace)
+// newAvro reads only what determines the encoding. Registries accept names, defaults and
+// annotations that the specification does not, and Avro libraries refuse such schemas.
+func newAvro(text string, references []source) (codec, error) {
+	p := avroParser{named: map[string]*avroType{}}
+	var root *avroType
+	for _, s := range append(slices.Clip(references), source{text: text}) {
+		node, err := parseJSON([]byte(s.text))
 		if err != nil {
 			return nil, err
 		}
-		t.children = append(t.children, resolved)
+		root = p.parse(node, "")
 	}
-	return t, nil
+	for _, use := range p.uses {
+		defined := cmp.Or(p.named[fullName(use.name, use.namespace)], p.named[fullName(use.name, "")])
+		if defined == nil {
+			return nil, fmt.Errorf("type %.100q is not defined", use.name)
+		}
+		*use.avroType = *defined
+	}
+	return root, nil
 }
 
-func (named avroTypes) lookup(name, namespace string) (*avroType, error) {
-	for _, candidate := range []string{fullName(name, namespace), fullName(name, "")} {
-		if t, ok := named[candidate]; ok {
-			return t, nil
-		}
-	}
-	return nil, fmt.Errorf("type %s is used before its definition", name)
+type avroParser struct {
+	named map[string]*avroType
+	uses  []avroUse
 }
+
+// avroUse is a type that is given by its name, whose definition may come later.
+type avroUse struct {
+	*avroType
+	namespace string
+}
+
+func (p *avroParser) parse(n jsonNode, namespace string) *avroType {
+	kind := cmp.Or(n.text(), n.get("type").text())
+	t := &avroType{kind: kind, name: kind}
+	switch {
+	case n.token == jsonArray:
+		t.kind, t.name = "union", "union"
+		for _, branch := range n.children {
+			t.children = append(t.children, p.parse(branch, namespace))
+		}
+		t.tagged = len(slices.DeleteFunc(slices.Clone(t.children), func(t *avroType) bool { return t.kind == "null" })) > 1
+	case slices.Contains(avroPrimitives, kind):
+	case n.get("type").children != nil:
+		return p.parse(n.get("type"), namespace)
+	case kind == "array" && n.token == jsonObject:
+		t.children = []*avroType{p.parse(n.get("items"), namespace)}
+	case kind == "map" && n.token == jsonObject:
+		t.children = []*avroType{p.parse(n.get("values"), namespace)}
+	case slices.Contains([]string{"record", "error", "enum", "fixed"}, kind) && n.token == jsonObject:
+		p.define(t, n, namespace)
+	default:
+		p.uses = append(p.uses, avroUse{t, namespace})
+	}
+	t.annotate(n)
+	return t
+}
+
+func (p *avroParser) define(t *avroType, n jsonNode, namespace string) {
+	if own, ok := n.get("namespace").token.(string); ok {
+		namespace = own
+	}
+	t.name, t.symbols, t.size = fullName(n.get("name").text(), namespace), n.get("symbols").texts(), attribute(n, "size")
+	p.named[t.name] = t
+	if t.kind == "error" {
+		t.kind = "record"
+	}
+	namespace = t.name[:max(strings.LastIndexByte(t.name, '.'), 0)]
+	for _, f := range n.get("fields").children {
+		field := avroField{avroType: p.parse(f.get("type"), namespace), label: f.get("name").text(), aliases: f.get("aliases").texts()}
+		if fallback, ok := f.lookup("default"); ok {
+			field.fallback = &fallback
+		}
+		t.fields = append(t.fields, field)
+	}
+}
+
+// annotate ignores an invalid logical type, as the specification requires.
+func (t *avroType) annotate(n jsonNode) {
+	valid, logical := true, n.get("logicalType").text()
+	switch logical {
+	case avroDecimal:
+		t.precision, t.scale = attribute(n, "precision"), attribute(n, "scale")
+		valid = t.precision > 0 && t.scale >= 0 && t.scale <= min(t.precision, maxDecimal) &&
+			(t.kind == "bytes" || t.kind == "fixed" && float64(t.precision) <= (8*float64(t.size)-1)*math.Log10(2))
+	case avroBigDecimal:
+		valid = t.kind == "bytes"
+	case avroUUID:
+		valid = t.kind == "string" || t.kind == "fixed" && t.size == 16
+	}
+	if valid {
+		t.logical = logical
+	}
+}
+
+// attribute returns an integer of a schema: 0 if it is missing, and -1 if it is something else.
+func attribute(n jsonNode, key string) int {
+	value, err := strconv.ParseInt(fmt.Sprint(cmp.Or[any](n.get(key).token, 0)), 10, 32)
+	if err != nil {
+		return -1
+	}
+	return int(value)
+}
+
+func (t *avroType) isDecimal() bool { return t.logical == avroDecimal || t.logical == avroBigDecimal }
+
+// isRaw reports whether serializers write a value of this root type without its length.
+func (t *avroType) isRaw() bool { return t.kind == "bytes" && !t.isDecimal() }
 
 func fullName(name, namespace string) string {
 	if namespace == "" || strings.Contains(name, ".") {

@@ -8,13 +8,20 @@ import (
 	"time"
 
 	"github.com/hashicorp/golang-lru/v2/simplelru"
+	"golang.org/x/time/rate"
 )
 
 const (
-	maxCachedSchemas = 1000
-	maxCachedBytes   = 16 << 20 // of sources
+	maxCachedSchemas  = 1000
+	maxCachedMembers  = 100_000
+	maxCachedFailures = 1000
+	maxCachedBytes    = 16 << 20 // of sources
 	// retryAfter is how long a failure is remembered.
 	retryAfter = 10 * time.Second
+	// recheckAfter replaces it for a schema that is not in a subject, and may be added at any time.
+	recheckAfter = time.Second
+	// lookupRate and lookupBurst limit the lookups for one subject, which producers cause.
+	lookupRate, lookupBurst = 20, 100
 	// probeWait replaces the usual wait while the registry is known to be failing.
 	probeWait = 250 * time.Millisecond
 )
@@ -30,10 +37,13 @@ type cache struct {
 	cancel  context.CancelFunc
 	loading sync.WaitGroup
 
-	mu        sync.Mutex
-	entries   *simplelru.LRU[schemaID, *entry]
-	bytes     int
-	outage    error // nil while the registry responds
+	mu      sync.Mutex
+	entries *simplelru.LRU[schemaID, *entry]
+	bytes   int
+	// attempts has the loads that are running or have failed, so they never evict a schema.
+	attempts  *simplelru.LRU[schemaID, *entry]
+	limiters  *simplelru.LRU[string, *rate.Limiter] // by subject
+	outage    error                                 // nil while the registry responds
 	nextProbe time.Time
 }
 
@@ -48,10 +58,12 @@ type entry struct {
 	retryAt time.Time // zero unless the load has failed
 }
 
-func newCache(load func(context.Context, schemaID) (compiled, error), wait time.Duration) *cache {
+func newCache(load func(context.Context, schemaID) (compiled, error), wait time.Duration, size int) *cache {
 	c := &cache{load: load, wait: wait}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
-	c.entries, _ = simplelru.NewLRU(maxCachedSchemas, func(_ schemaID, e *entry) { c.bytes -= e.size }) // the size is valid
+	c.entries, _ = simplelru.NewLRU(size, func(_ schemaID, e *entry) { c.bytes -= e.size }) // the sizes are valid
+	c.attempts, _ = simplelru.NewLRU[schemaID, *entry](maxCachedFailures, nil)
+	c.limiters, _ = simplelru.NewLRU[string, *rate.Limiter](maxCachedFailures, nil)
 	return c
 }
 
@@ -89,8 +101,11 @@ func (c *cache) get(ctx context.Context, id schemaID) (compiled, error) {
 func (c *cache) entry(id schemaID) (*entry, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	if e, ok := c.entries.Get(id); ok {
+		return e, nil
+	}
 	now, wait := time.Now(), c.wait
-	if e, ok := c.entries.Get(id); ok && (e.retryAt.IsZero() || now.Before(e.retryAt)) {
+	if e, ok := c.attempts.Get(id); ok && (e.retryAt.IsZero() || now.Before(e.retryAt)) {
 		return e, nil
 	}
 	switch {
@@ -98,11 +113,13 @@ func (c *cache) entry(id schemaID) (*entry, error) {
 		return nil, errors.New("the schema registry client is closed")
 	case c.outage != nil && now.Before(c.nextProbe):
 		return nil, c.outage
+	case id.subject != "" && !c.limiter(id.subject).Allow():
+		return nil, errors.New("too many unknown schemas have been looked up for the subject")
 	case c.outage != nil:
 		c.nextProbe, wait = now.Add(retryAfter), min(wait, probeWait)
 	}
 	e := &entry{done: make(chan struct{}), deadline: now.Add(wait)}
-	c.entries.Add(id, e)
+	c.attempts.Add(id, e)
 	c.loading.Go(func() {
 		loaded, err := c.load(c.ctx, id)
 		c.finish(id, e, loaded, err)
@@ -110,18 +127,31 @@ func (c *cache) entry(id schemaID) (*entry, error) {
 	return e, nil
 }
 
+func (c *cache) limiter(subject string) *rate.Limiter {
+	limiter, ok := c.limiters.Get(subject)
+	if !ok {
+		limiter = rate.NewLimiter(lookupRate, lookupBurst)
+		c.limiters.Add(subject, limiter)
+	}
+	return limiter
+}
+
 func (c *cache) finish(id schemaID, e *entry, loaded compiled, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	defer close(e.done)
 	e.compiled, e.err, c.outage = loaded, err, nil
-	if err != nil {
+	switch failure, isOutage := errors.AsType[outage](err); {
+	case isOutage:
 		e.retryAt = time.Now().Add(retryAfter)
-	}
-	if failure, ok := errors.AsType[outage](err); ok {
 		c.outage, c.nextProbe = failure, e.retryAt
-	}
-	if current, _ := c.entries.Peek(id); current == e {
+	case err != nil && id.subject != "":
+		e.retryAt = time.Now().Add(recheckAfter)
+	case err != nil:
+		e.retryAt = time.Now().Add(retryAfter)
+	case !c.entries.Contains(id):
+		c.attempts.Remove(id)
+		c.entries.Add(id, e)
 		for c.bytes += e.size; c.bytes > maxCachedBytes; {
 			c.entries.RemoveOldest()
 		}

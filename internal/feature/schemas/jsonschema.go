@@ -7,21 +7,55 @@ import (
 	"fmt"
 	"path"
 	"strings"
+	"sync"
 	"unicode/utf8"
 
 	"github.com/santhosh-tekuri/jsonschema/v6"
+
+	"github.com/iggykafka/gateway/internal/util/jsondoc"
 )
 
-// jsonSchema is the codec of a JSON Schema. Only encoding validates, so a record can be read even
-// if it does not match its schema, or if the schema has a pattern that Go does not support.
+// jsonSchema is the codec of a JSON Schema. Decoding does not validate, so a record can be read
+// even if it does not match its schema, or if the schema has a pattern that Go does not support.
 type jsonSchema struct {
 	text       string
 	references []source
+	compiled   func() (*jsonschema.Schema, error)
 }
 
-func (jsonSchema) decode(payload []byte) (text []byte, name string, err error) {
-	text, err = compactJSON(payload)
-	return text, "", err
+func newJSONSchema(text string, references []source) codec {
+	s := &jsonSchema{text: text, references: references}
+	s.compiled = sync.OnceValues(func() (*jsonschema.Schema, error) {
+		compiler := jsonschema.NewCompiler()
+		compiler.DefaultDraft(jsonschema.Draft7) // as in the registry
+		compiler.UseLoader(s)
+		schema, err := compiler.Compile(rootURL)
+		if err != nil {
+			return nil, fmt.Errorf("invalid JSON Schema: %.300s", oneLine(err))
+		}
+		return schema, nil
+	})
+	return s
+}
+
+func (*jsonSchema) decode(payload []byte) (d Decoded, err error) {
+	d.JSON, err = compactJSON(payload)
+	return d, err
+}
+
+func (s *jsonSchema) validate(payload []byte) error {
+	schema, err := s.compiled()
+	if err != nil {
+		return err
+	}
+	value, err := jsondoc.Parse(payload)
+	if err != nil {
+		return err
+	}
+	if err := schema.Validate(value); err != nil {
+		return errors.New(jsondoc.Describe(err))
+	}
+	return nil
 }
 
 func compactJSON(text []byte) ([]byte, error) {
@@ -38,13 +72,10 @@ func compactJSON(text []byte) ([]byte, error) {
 	return out.Bytes(), nil
 }
 
-func (s jsonSchema) encoder(string) (encodeFunc, error) {
-	compiler := jsonschema.NewCompiler()
-	compiler.DefaultDraft(jsonschema.Draft7) // as in the registry
-	compiler.UseLoader(s)
-	schema, err := compiler.Compile(rootURL)
+func (s *jsonSchema) encoder(string) (encodeFunc, error) {
+	schema, err := s.compiled()
 	if err != nil {
-		return nil, fmt.Errorf("invalid JSON Schema: %.300s", oneLine(err))
+		return nil, err
 	}
 	return func(dst, text []byte) ([]byte, error) {
 		text, err := compactJSON(text)
@@ -76,7 +107,7 @@ const rootURL = "registry:///(schema)"
 // Load implements jsonschema.URLLoader. A reference is named as its $ref is written, and the URL
 // is that name resolved against some $id, so the longest name that ends the URL is the match.
 // Nothing is loaded from files or from the network.
-func (s jsonSchema) Load(url string) (any, error) {
+func (s *jsonSchema) Load(url string) (any, error) {
 	text, longest := "", 0
 	if url == rootURL {
 		text, longest = s.text, len(url)

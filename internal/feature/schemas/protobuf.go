@@ -2,86 +2,109 @@ package schemas
 
 import (
 	"bytes"
-	"context"
-	"encoding/base64"
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
 	"strings"
 
-	"github.com/bufbuild/protocompile"
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/reflect/protoregistry"
-	"google.golang.org/protobuf/types/descriptorpb"
 	"google.golang.org/protobuf/types/dynamicpb"
 )
 
 // protobufSchema is the codec of a .proto file.
 type protobufSchema struct {
 	file  protoreflect.FileDescriptor
-	types *dynamicpb.Types // of the file and its imports, for extensions and Any
+	types protobufTypes
+	// hidesEntries is set if the registry shows maps without the messages for their entries.
+	hidesEntries bool
 }
 
-// rootFile names the schema itself, which has no name in the registry.
-const rootFile = "(schema)"
+// protobufTypes has the types of a file and its imports, for extensions and Any.
+type protobufTypes struct{ *dynamicpb.Types }
 
-func newProtobuf(ctx context.Context, text string, references []source) (codec, error) {
-	sources := append([]source{{rootFile, text}}, references...)
-	compiler := protocompile.Compiler{MaxParallelism: 1, Resolver: protocompile.ResolverFunc(func(name string) (protocompile.SearchResult, error) {
-		if i := slices.IndexFunc(sources, func(s source) bool { return s.name == name }); i >= 0 {
-			return protoSource(sources[i]), nil
-		}
-		return builtinProto(name)
-	})}
-	compiled, err := compiler.Compile(ctx, rootFile)
-	if err != nil {
-		return nil, err
+// FindMessageByURL also finds the well-known types, which a schema need not import for an Any.
+func (t protobufTypes) FindMessageByURL(url string) (protoreflect.MessageType, error) {
+	found, err := t.Types.FindMessageByURL(url)
+	if err != nil && strings.HasPrefix(url[strings.LastIndexByte(url, '/')+1:], "google.") {
+		return protoregistry.GlobalTypes.FindMessageByURL(url)
 	}
-	files := new(protoregistry.Files)
-	return protobufSchema{compiled[0], dynamicpb.NewTypes(files)}, register(files, compiled[0])
+	return found, err
 }
 
-// protoSource accepts both forms of a schema: text, and a descriptor in base64, which is what
-// some serializers register.
-func protoSource(s source) protocompile.SearchResult {
-	file := new(descriptorpb.FileDescriptorProto)
-	if data, err := base64.StdEncoding.DecodeString(s.text); err == nil && proto.Unmarshal(data, file) == nil {
-		file.Name = &s.name
-		return protocompile.SearchResult{Proto: file}
-	}
-	return protocompile.SearchResult{Source: strings.NewReader(s.text)}
-}
-
-func register(files *protoregistry.Files, file protoreflect.FileDescriptor) error {
-	if _, err := files.FindFileByPath(file.Path()); err == nil {
-		return nil
-	}
-	for i := range file.Imports().Len() {
-		if err := register(files, file.Imports().Get(i).FileDescriptor); err != nil {
-			return err
+// numbered returns the messages in the order that indexes refer to.
+func numbered(messages protoreflect.MessageDescriptors, skipEntries bool) (all []protoreflect.MessageDescriptor) {
+	for i := range messages.Len() {
+		if m := messages.Get(i); !skipEntries || !m.IsMapEntry() {
+			all = append(all, m)
 		}
 	}
-	return files.RegisterFile(file)
+	return all
 }
 
-func (s protobufSchema) decode(payload []byte) (text []byte, name string, err error) {
-	indexes, payload, err := wire.DecodeIndex(payload, maxDepth)
-	if err != nil {
-		return nil, "", errors.New("the message indexes are not valid")
-	}
-	var descriptor protoreflect.MessageDescriptor
+// at returns nil if the indexes select no message that a record can have.
+func (s protobufSchema) at(indexes []int, skipEntries bool) (m protoreflect.MessageDescriptor) {
 	messages := s.file.Messages()
 	for _, i := range indexes {
-		if i < 0 || i >= messages.Len() {
-			return nil, "", fmt.Errorf("the schema has no message with the indexes %v", indexes)
+		all := numbered(messages, skipEntries)
+		if i < 0 || i >= len(all) || all[i].IsMapEntry() {
+			return nil
 		}
-		descriptor = messages.Get(i)
-		messages = descriptor.Messages()
+		m, messages = all[i], all[i].Messages()
 	}
-	text, err = s.toJSON(descriptor, payload)
-	return text, string(descriptor.FullName()), err
+	return m
+}
+
+// read unmarshals a payload. Java's serializer numbers the messages that the schema's text
+// shows, and those for Go and Python also count map entries. The registry's form decides,
+// unless the record fits only the other numbering.
+func (s protobufSchema) read(payload []byte) (*protobufRecord, error) {
+	indexes, payload, err := wire.DecodeIndex(payload, maxDepth)
+	if err != nil {
+		return nil, errors.New("the message indexes are not valid")
+	}
+	usual, other := s.at(indexes, s.hidesEntries), s.at(indexes, !s.hidesEntries)
+	if usual = cmp.Or(usual, other); usual == nil {
+		return nil, fmt.Errorf("the schema has no message with the indexes %v", indexes)
+	}
+	r := readProtobuf(s.types, usual, payload)
+	if other != nil && other != usual && !r.fits() {
+		if second := readProtobuf(s.types, other, payload); second.fits() {
+			return second, nil
+		}
+	}
+	return r, nil
+}
+
+func (s protobufSchema) decode(payload []byte) (d Decoded, err error) {
+	defer recoverConversion(&err)
+	r, err := s.read(payload)
+	if err != nil {
+		return d, err
+	}
+	if d.Schema.Name = string(r.message.Descriptor().FullName()); r.err != nil {
+		return d, r.err
+	}
+	text, err := protojson.MarshalOptions{AllowPartial: true, UseProtoNames: true, Resolver: opaqueTypes{s.types}}.Marshal(r.message)
+	if err != nil {
+		return d, err
+	}
+	d.Incomplete = cmp.Or(r.invalid, r.unprintable, r.unknown)
+	d.JSON, err = compactJSON(text) // protojson adds spaces at random
+	return d, err
+}
+
+// validate accepts unknown fields, which a correct producer passes on.
+func (s protobufSchema) validate(payload []byte) (err error) {
+	defer recoverConversion(&err)
+	r, err := s.read(payload)
+	if err != nil {
+		return err
+	}
+	return cmp.Or(r.err, r.invalid, proto.CheckInitialized(r.message))
 }
 
 // recoverConversion turns a panic of protojson into an error. That library recognizes well-known
@@ -92,28 +115,19 @@ func recoverConversion(err *error) {
 	}
 }
 
-func (s protobufSchema) toJSON(descriptor protoreflect.MessageDescriptor, payload []byte) (_ []byte, err error) {
-	defer recoverConversion(&err)
-	reader := protobufReader{types: s.types, longest: map[protoreflect.FullName]int{}}
-	message, err := reader.unmarshal(descriptor, payload, 0)
-	if err != nil {
-		return nil, err
-	}
-	text, err := protojson.MarshalOptions{AllowPartial: true, UseProtoNames: true, Resolver: s.types}.Marshal(message)
-	if err != nil {
-		return nil, err
-	}
-	return compactJSON(text) // protojson adds spaces at random
-}
-
 func (s protobufSchema) encoder(name string) (encodeFunc, error) {
 	descriptor, err := s.find(name)
 	if err != nil {
 		return nil, err
 	}
 	var indexes []int
-	for d := protoreflect.Descriptor(descriptor); d.Parent() != nil; d = d.Parent() {
-		indexes = slices.Insert(indexes, 0, d.Index())
+	for m := descriptor; m != nil; {
+		siblings := s.file.Messages()
+		parent, nested := m.Parent().(protoreflect.MessageDescriptor)
+		if nested {
+			siblings = parent.Messages()
+		}
+		indexes, m = slices.Insert(indexes, 0, slices.Index(numbered(siblings, s.hidesEntries), m)), parent
 	}
 	prefix, err := wire.AppendEncode(nil, 0, indexes)
 	prefix = bytes.TrimPrefix(prefix, make([]byte, 5)) // the caller writes the ID
@@ -138,7 +152,7 @@ func (s protobufSchema) find(name string) (protoreflect.MessageDescriptor, error
 		return messages.Get(0), nil
 	}
 	for _, full := range []string{name, string(s.file.Package()) + "." + name} {
-		if t, err := s.types.FindMessageByName(protoreflect.FullName(full)); err == nil && t.Descriptor().ParentFile().Path() == rootFile {
+		if t, err := s.types.FindMessageByName(protoreflect.FullName(full)); err == nil && t.Descriptor().ParentFile() == s.file && !t.Descriptor().IsMapEntry() {
 			return t.Descriptor(), nil
 		}
 	}

@@ -1,13 +1,14 @@
 package schemas
 
 import (
-	"errors"
 	"strings"
 
-	"github.com/bufbuild/protocompile"
+	"google.golang.org/protobuf/reflect/protodesc"
 	"google.golang.org/protobuf/reflect/protoregistry"
+	"google.golang.org/protobuf/types/descriptorpb"
 
-	// These register the files of google/type. protocompile registers those of google/protobuf.
+	// These register the files of google/protobuf and google/type.
+	_ "github.com/bufbuild/protocompile"
 	_ "google.golang.org/genproto/googleapis/type/calendarperiod"
 	_ "google.golang.org/genproto/googleapis/type/color"
 	_ "google.golang.org/genproto/googleapis/type/date"
@@ -27,27 +28,18 @@ import (
 	_ "google.golang.org/genproto/googleapis/type/timeofday"
 )
 
-// builtinProto returns a file that registries have built in, so schemas import it without a reference.
-func builtinProto(name string) (protocompile.SearchResult, error) {
-	if text, ok := confluentProtos[name]; ok {
-		return protocompile.SearchResult{Source: strings.NewReader(`syntax = "proto3";` + text)}, nil
-	}
+// googleProto returns a file that registries have built in, so schemas import it without a
+// reference. It returns nil for other names.
+func googleProto(name string) *descriptorpb.FileDescriptorProto {
 	if file, err := protoregistry.GlobalFiles.FindFileByPath(name); err == nil && strings.HasPrefix(name, "google/") {
-		return protocompile.SearchResult{Desc: file}, nil
+		return protodesc.ToFileDescriptorProto(file)
 	}
-	return protocompile.SearchResult{}, errors.New("the schema has no reference for the import " + name)
+	return nil
 }
 
-var confluentProtos = map[string]string{
-	"confluent/type/decimal.proto": `package confluent.type; message Decimal { bytes value = 1; uint32 precision = 2; int32 scale = 3; }`,
-	"confluent/type/variant.proto": `package confluent.type; message Variant { bytes metadata = 1; bytes value = 2; }`,
-	"confluent/meta.proto": `package confluent;
-		import "google/protobuf/descriptor.proto";
-		message Meta { string doc = 1; map<string, string> params = 2; repeated string tags = 3; repeated Rule rules = 4; }
-		message Rule { string name = 1; string doc = 2; string expr = 3; string sql = 4; }
-		extend google.protobuf.FileOptions { Meta file_meta = 1088; }
-		extend google.protobuf.MessageOptions { Meta message_meta = 1088; }
-		extend google.protobuf.FieldOptions { Meta field_meta = 1088; }
-		extend google.protobuf.EnumOptions { Meta enum_meta = 1088; }
-		extend google.protobuf.EnumValueOptions { Meta enum_value_meta = 1088; }`,
+// confluentProtos are built in as well. confluent/meta.proto is not needed: it has only options.
+var confluentProtos = []source{
+	{"confluent/type/decimal.proto", `syntax = "proto3"; package confluent.type; message Decimal { bytes value = 1; uint32 precision = 2; int32 scale = 3; }`},
+	{"confluent/types/decimal.proto", `syntax = "proto3"; import public "confluent/type/decimal.proto";`},
+	{"confluent/type/variant.proto", `syntax = "proto3"; package confluent.type; message Variant { bytes metadata = 1; bytes value = 2; }`},
 }

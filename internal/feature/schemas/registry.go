@@ -24,6 +24,8 @@ type Registry struct {
 	client *sr.Client
 	http   *http.Client
 	cache  *cache
+	// members has an empty entry for each schema that is known to belong to a subject.
+	members *cache
 }
 
 // Open returns a client without connecting. Its errors are of type *SettingError.
@@ -48,13 +50,14 @@ func Open(s Settings) (*Registry, error) {
 	if r.client, err = sr.NewClient(sr.URLs(urls...), sr.HTTPClient(r.http), sr.UserAgent("kafka-gateway"), sr.PreReq(authenticate)); err != nil {
 		return nil, &SettingError{"url", err}
 	}
-	r.cache = newCache(r.load, s.Wait)
+	r.cache, r.members = newCache(r.load, s.Wait, maxCachedSchemas), newCache(r.checkMember, s.Wait, maxCachedMembers)
 	return r, nil
 }
 
 // Close cancels requests and closes connections.
 func (r *Registry) Close() {
 	r.cache.close()
+	r.members.close()
 	r.http.CloseIdleConnections()
 }
 
@@ -103,12 +106,12 @@ func (r *Registry) compile(ctx context.Context, schema sr.Schema) (c compiled, e
 	case sr.TypeAvro:
 		c.codec, err = newAvro(schema.Schema, refs.sources)
 	case sr.TypeProtobuf:
-		c.codec, err = newProtobuf(ctx, schema.Schema, refs.sources)
+		c.codec, err = newProtobuf(schema.Schema, refs.sources)
 	default:
-		c.codec = jsonSchema{schema.Schema, refs.sources}
+		c.codec = newJSONSchema(schema.Schema, refs.sources)
 	}
 	if err != nil {
-		return compiled{}, fmt.Errorf("invalid %s schema: %.300s", formatNames[schema.Type], err)
+		return compiled{}, refusal{fmt.Errorf("invalid %s schema: %.300s", formatNames[schema.Type], err)}
 	}
 	return c, nil
 }
@@ -123,14 +126,14 @@ type references struct {
 
 func (r *references) fetch(ctx context.Context, schema sr.Schema) error {
 	if r.size += len(schema.Schema); r.size > maxSchemaBytes {
-		return fmt.Errorf("the schema and its references exceed %d MiB", maxSchemaBytes>>20)
+		return refusal{fmt.Errorf("the schema and its references exceed %d MiB", maxSchemaBytes>>20)}
 	}
 	for _, ref := range schema.References {
 		if r.seen[ref.Name] {
 			continue
 		}
 		if r.seen[ref.Name] = true; len(r.seen) > maxReferences {
-			return fmt.Errorf("the schema has more than %d references", maxReferences)
+			return refusal{fmt.Errorf("the schema has more than %d references", maxReferences)}
 		}
 		// Old records still need the versions that have been soft-deleted.
 		found, err := r.client.SchemaByVersion(sr.WithParams(ctx, sr.ShowDeleted), ref.Subject, ref.Version)
@@ -145,6 +148,9 @@ func (r *references) fetch(ctx context.Context, schema sr.Schema) error {
 	return nil
 }
 
+// refusal is a failure that a retry would repeat.
+type refusal struct{ error }
+
 // outage is a failure that concerns the registry as a whole, and not one schema.
 type outage struct{ error }
 
@@ -158,7 +164,7 @@ func explain(err error) error {
 		switch {
 		case response.StatusCode == http.StatusUnauthorized:
 			return outage{fmt.Errorf("the schema registry responded with %s; check the credentials", status)}
-		case response.ErrorCode == 0:
+		case response.ErrorCode == 0, response.ErrorCode == http.StatusNotFound: // a missing schema has a code of its own
 			return outage{fmt.Errorf("the schema registry responded with %s; check its URL", status)}
 		case response.StatusCode >= http.StatusInternalServerError, response.StatusCode == http.StatusTooManyRequests:
 			return outage{fmt.Errorf("the schema registry responded with %s", status)}
@@ -166,7 +172,7 @@ func explain(err error) error {
 		return fmt.Errorf("the schema registry responded with %s: %.200s", status, response.Message)
 	}
 	if errors.As(err, new(*http.MaxBytesError)) {
-		return fmt.Errorf("the schema registry's response exceeds %d MiB", maxResponseBytes>>20)
+		return refusal{fmt.Errorf("the schema registry's response exceeds %d MiB", maxResponseBytes>>20)}
 	}
 	if request, ok := errors.AsType[*url.Error](err); ok {
 		return outage{fmt.Errorf("the schema registry is unreachable: %.300s", request.Err)}

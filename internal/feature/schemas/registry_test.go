@@ -122,7 +122,7 @@ func TestCache(t *testing.T) {
 				c := newCache(func(ctx context.Context, id schemaID) (compiled, error) {
 					loads.Add(1)
 					return load(ctx, id)
-				}, time.Second)
+				}, time.Second, maxCachedSchemas)
 				defer c.close()
 				run(t, func(id int) error {
 					_, err := c.get(t.Context(), schemaID{number: id})
@@ -172,10 +172,46 @@ func TestCache(t *testing.T) {
 		}
 		require.EqualValues(t, 2, loads.Load())
 	})
+	test("failures do not evict schemas", func(_ context.Context, id schemaID) (compiled, error) {
+		if id.number > 1 {
+			return compiled{}, errors.New("not found")
+		}
+		return compiled{}, nil
+	}, func(t *testing.T, get func(int) error) {
+		for id := 1; id <= 2*maxCachedSchemas; id++ {
+			require.Equal(t, id == 1, get(id) == nil)
+		}
+		require.NoError(t, get(1))
+		require.EqualValues(t, 2*maxCachedSchemas, loads.Load())
+	})
 	test("size is bounded", func(context.Context, schemaID) (compiled, error) {
 		return compiled{size: maxCachedBytes / 2}, nil
 	}, func(t *testing.T, get func(int) error) {
 		require.NoError(t, cmp.Or(get(1), get(2), get(3), get(2), get(1)))
 		require.EqualValues(t, 4, loads.Load())
+	})
+}
+
+func TestLookupsForASubjectAreBounded(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		loads := 0
+		c := newCache(func(context.Context, schemaID) (compiled, error) {
+			loads++
+			return compiled{}, errNotInSubject
+		}, time.Second, maxCachedMembers)
+		defer c.close()
+		get := func(id int, subject string) error {
+			_, err := c.get(t.Context(), schemaID{number: id, subject: subject})
+			return err
+		}
+		for id := range 10 * lookupBurst {
+			require.Equal(t, id < lookupBurst, errors.Is(get(id, "flooded"), errNotInSubject))
+		}
+		require.ErrorIs(t, get(0, "flooded"), errNotInSubject)
+		require.ErrorIs(t, get(0, "other"), errNotInSubject)
+		require.Equal(t, lookupBurst+1, loads)
+		time.Sleep(recheckAfter)
+		require.ErrorIs(t, get(0, "flooded"), errNotInSubject)
+		require.Equal(t, lookupBurst+2, loads, "the schema may have been registered since")
 	})
 }

@@ -1,6 +1,6 @@
 // Package schemas converts between JSON and the Avro, Protobuf and JSON Schema records of
-// Confluent's serializers, with the schemas of a Confluent-compatible registry. It only reads
-// from the registry.
+// Confluent's serializers, with the schemas of a Confluent-compatible registry. It also validates
+// such records. It only reads from the registry.
 //
 // # Wire format
 //
@@ -19,7 +19,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"unicode/utf8"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/sr"
 )
@@ -32,10 +32,13 @@ const (
 )
 
 var (
-	errTooLarge = fmt.Errorf("the decoded record exceeds %d MiB", maxOutput>>20)
-	errTooDeep  = fmt.Errorf("the record is nested deeper than %d levels", maxDepth)
-	errNotUTF8  = errors.New("the text is not UTF-8")
+	errInputTooLarge = fmt.Errorf("the record is larger than %d MiB", maxInput>>20)
+	errTooLarge      = fmt.Errorf("the decoded record exceeds %d MiB", maxOutput>>20)
+	errTooDeep       = fmt.Errorf("the record is nested deeper than %d levels", maxDepth)
+	errNotUTF8       = errors.New("the text is not UTF-8")
 )
+
+func notUTF8(field string) error { return fmt.Errorf("%s has bytes that are not UTF-8", field) }
 
 // The record headers that can identify a schema in the place of a prefix.
 const (
@@ -62,13 +65,15 @@ func (s Schema) String() string {
 	if s.Name != "" {
 		text += " " + s.Name
 	}
-	return fmt.Sprintf("%s, %v", text, schemaID{s.ID, s.GUID})
+	return fmt.Sprintf("%s, %v", text, schemaID{number: s.ID, guid: s.GUID})
 }
 
 // schemaID is how a record refers to its schema.
 type schemaID struct {
 	number int
 	guid   string
+	// subject is set in the question whether the schema is one of a subject's versions.
+	subject string
 }
 
 func (id schemaID) String() string {
@@ -80,11 +85,13 @@ func (id schemaID) String() string {
 
 // A codec converts the payloads of one schema. It is safe for concurrent use.
 type codec interface {
-	// decode returns the payload as compact JSON, and the name of its type.
-	decode(payload []byte) (text []byte, name string, err error)
-	// encoder returns a function that appends the payload for a JSON text. message selects a
-	// Protobuf message.
-	encoder(message string) (encodeFunc, error)
+	// decode returns the payload as compact JSON. Of the schema, it sets only the name.
+	decode(payload []byte) (Decoded, error)
+	// validate fails unless every consumer can read the payload with the schema.
+	validate(payload []byte) error
+	// encoder returns a function that appends the payload for a JSON text. name selects one of
+	// the schema's types, and may be empty.
+	encoder(name string) (encodeFunc, error)
 }
 
 type encodeFunc func(dst, text []byte) ([]byte, error)
@@ -93,6 +100,8 @@ type encodeFunc func(dst, text []byte) ([]byte, error)
 type Decoded struct {
 	JSON   []byte // valid UTF-8, on one line
 	Schema Schema
+	// Incomplete describes a field that JSON lacks or has altered. It is nil if there is none.
+	Incomplete error
 }
 
 // Decode converts a key or value to JSON. header is the value of the record's KeyHeader or
@@ -103,22 +112,27 @@ func (r *Registry) Decode(ctx context.Context, data, header []byte) (*Decoded, e
 		return nil, err
 	}
 	if len(data) > maxInput {
-		return nil, fmt.Errorf("%v: the record is larger than %d MiB", id, maxInput>>20)
+		return nil, fmt.Errorf("%v: %w", id, errInputTooLarge)
 	}
 	c, err := r.cache.get(ctx, id)
 	if err != nil {
 		return nil, fmt.Errorf("%v: %w", id, err)
 	}
-	if header != nil && c.format == sr.TypeProtobuf { // the message indexes follow the ID
-		_, _, indexes, _ := wire.DecodeIDOrGUID(header)
-		payload = append(indexes[:len(indexes):len(indexes)], payload...)
-	}
-	text, name, err := c.decode(payload)
-	schema := Schema{ID: id.number, GUID: id.guid, Type: formatNames[c.format], Name: name}
+	d, err := c.decode(c.withIndexes(payload, header))
+	d.Schema.ID, d.Schema.GUID, d.Schema.Type = id.number, id.guid, formatNames[c.format]
 	if err != nil {
-		return nil, fmt.Errorf("%v: %w", schema, err)
+		return nil, fmt.Errorf("%v: %w", d.Schema, err)
 	}
-	return &Decoded{JSON: text, Schema: schema}, nil
+	return &d, nil
+}
+
+// withIndexes moves Protobuf's message indexes from a header to the payload.
+func (c compiled) withIndexes(payload, header []byte) []byte {
+	if header == nil || c.format != sr.TypeProtobuf {
+		return payload
+	}
+	_, _, indexes, _ := wire.DecodeIDOrGUID(header)
+	return slices.Concat(indexes, payload)
 }
 
 var formatNames = map[sr.SchemaType]string{sr.TypeAvro: "Avro", sr.TypeProtobuf: "Protobuf", sr.TypeJSON: "JSON Schema"}
@@ -139,49 +153,4 @@ func unframe(data, header []byte) (id schemaID, payload []byte, err error) {
 		}
 	}
 	return id, payload, err
-}
-
-// Latest selects the newest version of a subject.
-const Latest = -1
-
-// An Encoder converts JSON to the keys or values of one schema.
-type Encoder struct {
-	schema Schema
-	encode encodeFunc
-}
-
-// Encoder returns the encoder for a version of a subject. message names a message of a Protobuf
-// schema; the default is the first one.
-func (r *Registry) Encoder(ctx context.Context, subject string, version int, message string) (*Encoder, error) {
-	found, err := r.client.SchemaByVersion(ctx, subject, version)
-	if err != nil {
-		return nil, explain(err)
-	}
-	c, err := r.compile(ctx, found.Schema)
-	if err != nil {
-		return nil, err
-	}
-	if message != "" && c.format != sr.TypeProtobuf {
-		return nil, fmt.Errorf("only Protobuf schemas have messages, but this one is %s", formatNames[c.format])
-	}
-	encode, err := c.encoder(message)
-	if err != nil {
-		return nil, err
-	}
-	return &Encoder{Schema{ID: found.ID, Type: formatNames[c.format]}, encode}, nil
-}
-
-// Encode returns the key or value, with its prefix. It fails unless the text matches the schema.
-func (e *Encoder) Encode(text []byte) ([]byte, error) {
-	if !utf8.Valid(text) {
-		return nil, errNotUTF8
-	}
-	data, err := wire.AppendEncode(nil, e.schema.ID, nil)
-	if err == nil {
-		data, err = e.encode(data, text)
-	}
-	if err != nil {
-		return nil, fmt.Errorf("%v: %w", e.schema, err)
-	}
-	return data, nil
 }

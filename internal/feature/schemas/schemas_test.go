@@ -12,6 +12,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/avro"
 	"github.com/twmb/franz-go/pkg/sr"
 	"github.com/twmb/franz-go/pkg/sr/srfake"
 	"go.uber.org/goleak"
@@ -71,6 +72,38 @@ func TestRecordsOfPythonSerializers(t *testing.T) {
 	}
 }
 
+// A real registry rewrites Python's descriptors as text, and chooses the IDs.
+func TestRecordsOfPythonSerializersAfterRegistration(t *testing.T) {
+	server := schemastest.Connect(t)
+	records, r := server.Seed(t), open(t, Settings{URL: server.URL})
+	for name, want := range map[string]string{"avro": avroOrder, "protobuf": protobufOrder, "protobuf-nested": protobufLine, "json": `{"id":1,"total":2.5}`} {
+		subject := server.Prefix + strings.TrimSuffix(name, "-nested") + "-value"
+		text, again := copier(t, r, subject)(t, records[name])
+		// Karapace turns a descriptor's map into a repeated message.
+		require.JSONEq(t, want, strings.Replace(text, `[{"key":"gift","value":"yes"}]`, `{"gift":"yes"}`, 1), name)
+		require.Equal(t, records[name], again, name)
+	}
+}
+
+// copier returns a function that validates and decodes a record, and encodes it as
+// consume --json | produce -f json does.
+func copier(t *testing.T, r *Registry, subject string) func(require.TestingT, []byte) (text string, again []byte) {
+	ctx := t.Context()
+	encoder, err := r.Encoder(ctx, subject, Latest, "")
+	require.NoError(t, err)
+	return func(t require.TestingT, data []byte) (string, []byte) {
+		check, err := r.Validator(ctx, subject, data, nil)
+		require.NoError(t, err)
+		require.NoError(t, check())
+		decoded, err := r.Decode(ctx, data, nil)
+		require.NoError(t, err)
+		require.NoError(t, decoded.Incomplete)
+		again, err := encoder.EncodeAs(decoded.JSON, decoded.Schema)
+		require.NoError(t, err, "%s", decoded.JSON)
+		return string(decoded.JSON), again
+	}
+}
+
 func TestUnusualSchemas(t *testing.T) {
 	fake := schemastest.Registry(t)
 	r := open(t, Settings{URL: fake.URL()})
@@ -119,14 +152,14 @@ func framed(id uint32, payload ...byte) []byte {
 
 func TestReasons(t *testing.T) {
 	fake := schemastest.Registry(t)
-	fake.SeedSchema("import", 1, 20, sr.Schema{Type: sr.TypeProtobuf, Schema: `syntax = "proto3"; import "other.proto";`})
+	fake.SeedSchema("import", 1, 20, sr.Schema{Type: sr.TypeProtobuf, Schema: `syntax = "proto3"; import "other.proto"; message M { Other o = 1; }`})
 	fake.SeedSchema("name", 1, 21, sr.Schema{Schema: `{"type":"array","items":"Missing"}`})
 	r, order := open(t, Settings{URL: fake.URL()}), schemastest.Records(t)["avro"].Data
 	for want, data := range map[string][]byte{
 		"schema 99: the schema registry responded with 404 Not Found": framed(99),
 		"Avro shop.Order, schema 3: the record ends early":            order[:20],
 		"2 bytes follow the record":                                   append(bytes.Clone(order), 1, 2),
-		"Avro, schema 4: the text is not UTF-8":                       framed(4, 2, 0xff),
+		"JSON Schema, schema 9: the text is not UTF-8":                framed(9, '"', 0xff, '"'),
 		"2 is not a valid union or enum index":                        framed(1, 4),
 		"the message indexes are not valid":                           framed(7),
 		"no message with the indexes [5]":                             framed(7, 2, 10),
@@ -173,9 +206,9 @@ func TestEncodingErrors(t *testing.T) {
 // The library panics if a message has the name of a well-known type, but other fields.
 func TestRedefinedWellKnownTypes(t *testing.T) {
 	for name, text := range map[string]string{"Timestamp": `"2026-01-31T12:00:00Z"`, "Any": `{"@type":"/google.protobuf.Any","value":{}}`, "StringValue": `"a"`} {
-		s, err := newProtobuf(t.Context(), `syntax = "proto3"; package google.protobuf; message `+name+` { int32 other = 3; }`, nil)
+		s, err := newProtobuf(`syntax = "proto3"; package google.protobuf; message `+name+` { int32 other = 3; }`, nil)
 		require.NoError(t, err)
-		_, _, err = s.decode([]byte{0})
+		_, err = s.decode([]byte{0})
 		require.ErrorContains(t, err, "cannot convert this schema", name)
 		encode, err := s.encoder("")
 		require.NoError(t, err)
@@ -205,7 +238,8 @@ func TestAvroKeepsBranchesAndExtremes(t *testing.T) {
 		t.Run(schema, func(t *testing.T) {
 			s, err := newAvro(schema, nil)
 			require.NoError(t, err)
-			text, _, err := s.decode(payload)
+			decoded, err := s.decode(payload)
+			text := decoded.JSON
 			require.NoError(t, err)
 			encode, err := s.encoder("")
 			require.NoError(t, err)
@@ -234,11 +268,11 @@ func TestLimits(t *testing.T) {
 	} {
 		s, err := newAvro(c.schema, nil)
 		require.NoError(t, err)
-		_, _, err = s.decode(c.payload)
+		_, err = s.decode(c.payload)
 		require.ErrorIs(t, err, c.want)
 	}
 
-	s, err := newProtobuf(t.Context(), `syntax = "proto3"; import "google/protobuf/any.proto";
+	s, err := newProtobuf(`syntax = "proto3"; import "google/protobuf/any.proto";
 		message M { repeated M list = 1; google.protobuf.Any any = 2; repeated int64 numbers = 3; }`, nil)
 	require.NoError(t, err)
 	field := func(number protowire.Number, value []byte) []byte {
@@ -256,27 +290,29 @@ func TestLimits(t *testing.T) {
 		{many, errTooLarge}, {field(3, make([]byte, 1<<20)), errTooLarge}, {nested, errTooDeep}, {nestedAny, errTooDeep},
 		{append(field(2, field(2, many)), field(2, typeURL)...), errTooLarge}, // the two parts are merged into one Any
 	} {
-		_, _, err := s.decode(append([]byte{0}, c.payload...))
+		_, err := s.decode(append([]byte{0}, c.payload...))
 		require.ErrorIs(t, err, c.want, i)
 	}
 }
 
-// The library reads the JSON back to the bytes that it wrote.
+// The JSON is encoded back to the bytes that an Avro library wrote.
 func TestAvroAgreesWithTheLibrary(t *testing.T) {
-	c, err := newAvro(`{"type":"record","name":"T","namespace":"a.b","fields":[
+	const schema = `{"type":"record","name":"T","namespace":"a.b","fields":[
 		{"name":"f","type":"float"}, {"name":"d","type":["null","double"]}, {"name":"s","type":"string"},
 		{"name":"id","type":{"type":"fixed","name":"U","size":16,"logicalType":"uuid"}},
 		{"name":"span","type":{"type":"fixed","name":"D","namespace":"","size":12,"logicalType":"duration"}},
 		{"name":"price","type":["null",{"type":"fixed","name":"P","size":4,"logicalType":"decimal","precision":9,"scale":3}]},
 		{"name":"day","type":["null",{"type":"int","logicalType":"date"}]},
 		{"name":"any","type":{"type":"array","items":["null","int",{"type":"long","logicalType":"timestamp-micros"},"bytes","U",
-			{"type":"record","name":"other.E","fields":[{"name":"t","type":["null","a.b.T"]}]}]}}]}`, nil)
+			{"type":"record","name":"other.E","fields":[{"name":"t","type":["null","a.b.T"]}]}]}}]}`
+	library := avro.MustParse(schema)
+	c, err := newAvro(schema, nil)
 	require.NoError(t, err)
 	encode, _ := c.encoder("")
 	rapid.Check(t, func(t *rapid.T) {
 		some := func(n int) []byte { return rapid.SliceOfN(rapid.Byte(), n, n).Draw(t, "bytes") }
 		number := rapid.Int32Range(-1e6, 1e6).Draw(t, "number")
-		payload, err := c.(avroSchema).schema.Encode(map[string]any{
+		payload, err := library.Encode(map[string]any{
 			"f": rapid.Float32().Draw(t, "f"), "s": rapid.String().Draw(t, "s"), "id": [16]byte(some(16)), "span": some(12),
 			"d":     rapid.OneOf(rapid.Float64(), rapid.Just(math.Inf(-1))).Draw(t, "d"),
 			"price": json.Number(fmt.Sprint(number, "e-3")), "day": number,
@@ -286,7 +322,8 @@ func TestAvroAgreesWithTheLibrary(t *testing.T) {
 			},
 		})
 		require.NoError(t, err)
-		text, _, err := c.decode(payload)
+		decoded, err := c.decode(payload)
+		text := decoded.JSON
 		require.NoError(t, err)
 		again, err := encode(nil, text)
 		require.NoError(t, err, string(text))
@@ -303,6 +340,9 @@ func FuzzDecode(f *testing.F) {
 	f.Fuzz(func(t *testing.T, data, header []byte) {
 		if len(header) == 0 {
 			header = nil
+		}
+		if check, err := r.Validator(t.Context(), "protobuf-value", data, header); err == nil {
+			_ = check()
 		}
 		if decoded, _ := r.Decode(t.Context(), data, header); decoded != nil {
 			require.True(t, json.Valid(decoded.JSON) && utf8.Valid(decoded.JSON) && !bytes.ContainsRune(decoded.JSON, '\n'), "%q", decoded.JSON)

@@ -1,67 +1,30 @@
 package schemas
 
 import (
+	"cmp"
+	"unicode/utf8"
+
 	"google.golang.org/protobuf/encoding/protowire"
-	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
-	"google.golang.org/protobuf/types/dynamicpb"
 )
 
 // valueCost is charged for each value besides its text. It limits a record to about 130,000
 // values, each of which can take several hundred bytes as a dynamic message.
 const valueCost = 64
 
-// protobufReader unmarshals one record within the limits. The library has no limit on size, and
-// none on the nesting of Any.
-type protobufReader struct {
-	types *dynamicpb.Types
+// protobufScanner checks the encoded messages of one record against the limits, before they are
+// allocated. The library has no limit on size, and none on the nesting of Any.
+type protobufScanner struct {
+	types protobufTypes
 	total int
 	// longest has the length of the longest name of each enum.
 	longest map[protoreflect.FullName]int
+	// replaced is the first string whose invalid bytes were overwritten, so that the library
+	// reads the other fields.
+	replaced protoreflect.FullName
 }
 
-// unmarshal charges for a message before it allocates it.
-func (r *protobufReader) unmarshal(descriptor protoreflect.MessageDescriptor, data []byte, depth int) (proto.Message, error) {
-	if err := r.message(descriptor, data, depth); err != nil {
-		return nil, err
-	}
-	m := dynamicpb.NewMessage(descriptor)
-	if err := (proto.UnmarshalOptions{AllowPartial: true, Resolver: r.types}).Unmarshal(data, m); err != nil {
-		return nil, err
-	}
-	return m, r.contents(m, depth)
-}
-
-// contents charges for what is packed in each Any, which the conversion to JSON unmarshals.
-func (r *protobufReader) contents(m protoreflect.Message, depth int) (err error) {
-	if fields := m.Descriptor().Fields(); m.Descriptor().FullName() == "google.protobuf.Any" && fields.ByNumber(1) != nil && fields.ByNumber(2) != nil {
-		data, _ := m.Get(fields.ByNumber(2)).Interface().([]byte)
-		if packed, unknown := r.types.FindMessageByURL(m.Get(fields.ByNumber(1)).String()); unknown == nil { // else the conversion fails
-			_, err = r.unmarshal(packed.Descriptor(), data, depth+1)
-		}
-		return err
-	}
-	var visit func(protoreflect.Value) bool
-	visit = func(value protoreflect.Value) bool {
-		switch v := value.Interface().(type) {
-		case protoreflect.Message:
-			err = r.contents(v, depth+1)
-		case protoreflect.Map:
-			v.Range(func(_ protoreflect.MapKey, value protoreflect.Value) bool { return visit(value) })
-		case protoreflect.List:
-			for i := 0; i < v.Len() && err == nil; i++ {
-				visit(v.Get(i))
-			}
-		}
-		return err == nil
-	}
-	m.Range(func(f protoreflect.FieldDescriptor, value protoreflect.Value) bool {
-		return f.Message() == nil || visit(value)
-	})
-	return err
-}
-
-func (r *protobufReader) add(cost int) error {
+func (r *protobufScanner) add(cost int) error {
 	if r.total += cost; r.total > maxOutput {
 		return errTooLarge
 	}
@@ -69,7 +32,7 @@ func (r *protobufReader) add(cost int) error {
 }
 
 // message charges for an encoded message.
-func (r *protobufReader) message(m protoreflect.MessageDescriptor, data []byte, depth int) error {
+func (r *protobufScanner) message(m protoreflect.MessageDescriptor, data []byte, depth int) error {
 	if depth > maxDepth {
 		return errTooDeep
 	}
@@ -100,7 +63,7 @@ func (r *protobufReader) message(m protoreflect.MessageDescriptor, data []byte, 
 }
 
 // field charges one occurrence of a field. value is nil for a number.
-func (r *protobufReader) field(m protoreflect.MessageDescriptor, number protowire.Number, value []byte, depth int) error {
+func (r *protobufScanner) field(m protoreflect.MessageDescriptor, number protowire.Number, value []byte, depth int) error {
 	f := m.Fields().ByNumber(number)
 	if f == nil {
 		extension, err := r.types.FindExtensionByNumber(m.FullName(), number)
@@ -120,14 +83,30 @@ func (r *protobufReader) field(m protoreflect.MessageDescriptor, number protowir
 	case protoreflect.MessageKind, protoreflect.GroupKind:
 		return r.message(f.Message(), value, depth+1)
 	case protoreflect.StringKind, protoreflect.BytesKind:
+		if f.Kind() == protoreflect.StringKind && !utf8.Valid(value) {
+			r.replace(f, value)
+		}
 		return r.add(len(value))
+	case protoreflect.FloatKind, protoreflect.DoubleKind:
+		return r.add(len(value) * valueCost / 16)
 	case protoreflect.EnumKind:
 		return r.add(each * min(len(value), maxOutput/each+1))
 	}
 	return r.add(len(value) * valueCost / 4) // packed numbers, each of at least one byte
 }
 
-func (r *protobufReader) longestName(e protoreflect.EnumDescriptor) int {
+func (r *protobufScanner) replace(f protoreflect.FieldDescriptor, text []byte) {
+	r.replaced = cmp.Or(r.replaced, f.FullName())
+	for len(text) > 0 {
+		char, size := utf8.DecodeRune(text)
+		if char == utf8.RuneError && size == 1 {
+			text[0] = '?'
+		}
+		text = text[size:]
+	}
+}
+
+func (r *protobufScanner) longestName(e protoreflect.EnumDescriptor) int {
 	longest, known := r.longest[e.FullName()]
 	if !known {
 		for i := range e.Values().Len() {

@@ -1,31 +1,53 @@
 package schemas
 
 import (
+	"bytes"
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
 	"math"
 	"strconv"
 	"unicode/utf8"
-
-	"github.com/twmb/avro"
-	"github.com/twmb/avro/atype"
 )
-
-// maxDecimal bounds the bytes and the scale of a decimal, whose conversion is not linear.
-const maxDecimal = 1000
 
 var errTruncated = errors.New("the record ends early")
 
-// avroToJSON writes Avro's JSON encoding, except that decimals are numbers, and that a union
-// has a tag only if it has several branches besides null. The library reads all of that back.
+// decode writes Avro's JSON encoding, except that decimals are numbers, and that a union has a
+// tag only if it has several branches besides null.
+func (t *avroType) decode(payload []byte) (d Decoded, err error) {
+	if t.kind != t.name {
+		d.Schema.Name = t.name
+	}
+	w := avroDecoder{in: payload, out: make([]byte, 0, 2*len(payload))}
+	d.JSON, err = w.root(t)
+	d.Incomplete = w.replaced
+	return d, err
+}
+
+func (t *avroType) validate(payload []byte) error {
+	w := avroDecoder{in: payload, validating: true}
+	_, err := w.root(t)
+	return err
+}
+
+// avroDecoder consumes binary Avro and appends JSON. After its first error it reads only zeros.
 //
-// The library's own decoder builds the whole value first and has no limit on its size: with
-// nested arrays of nulls, a kilobyte decodes to millions of values.
-func avroToJSON(t *avroType, payload []byte) ([]byte, error) {
-	w := avroWriter{in: payload}
-	if t.kind == atype.Bytes && t.logical == "" { // serializers omit the length of top-level bytes
-		w.bytes(t, payload)
+// Avro libraries build the whole value first and have no limit on its size: with nested arrays
+// of nulls, a kilobyte decodes to millions of values.
+type avroDecoder struct {
+	in, out []byte
+	err     error
+	// validating writes only enough to count toward the limit, and refuses values that only
+	// some libraries can read.
+	validating bool
+	field      string // the one that is being read
+	replaced   error  // about the first string that is not UTF-8
+}
+
+func (w *avroDecoder) root(t *avroType) ([]byte, error) {
+	if t.isRaw() {
+		w.bytes(t, w.in)
 		w.in = nil
 	} else {
 		w.value(t, 0)
@@ -41,19 +63,13 @@ func avroToJSON(t *avroType, payload []byte) ([]byte, error) {
 	return w.out, nil
 }
 
-// avroWriter consumes binary Avro and appends JSON. After its first error it reads only zeros.
-type avroWriter struct {
-	in, out []byte
-	err     error
-}
-
-func (w *avroWriter) fail(err error) {
+func (w *avroDecoder) fail(err error) {
 	if w.err == nil {
 		w.in, w.err = nil, err
 	}
 }
 
-func (w *avroWriter) long() int64 {
+func (w *avroDecoder) long() int64 {
 	n, size := binary.Varint(w.in)
 	if size <= 0 {
 		w.fail(errTruncated)
@@ -63,7 +79,7 @@ func (w *avroWriter) long() int64 {
 	return n
 }
 
-func (w *avroWriter) take(n int64) (data []byte, ok bool) {
+func (w *avroDecoder) take(n int64) (data []byte, ok bool) {
 	if n < 0 || n > int64(len(w.in)) {
 		w.fail(errTruncated)
 		return nil, false
@@ -73,48 +89,49 @@ func (w *avroWriter) take(n int64) (data []byte, ok bool) {
 }
 
 // index reads the number of a union's branch or an enum's symbol.
-func (w *avroWriter) index(count int) (i int64, ok bool) {
+func (w *avroDecoder) index(count int) (i int64, ok bool) {
 	if i = w.long(); i < 0 || i >= int64(count) {
 		w.fail(fmt.Errorf("%d is not a valid union or enum index", i))
 	}
 	return i, w.err == nil
 }
 
-func (w *avroWriter) write(text string) { w.out = append(w.out, text...) }
+func (w *avroDecoder) write(text string) { w.out = append(w.out, text...) }
 
-func (w *avroWriter) value(t *avroType, depth int) {
+func (w *avroDecoder) value(t *avroType, depth int) {
 	switch {
 	case depth > maxDepth:
 		w.fail(errTooDeep)
 	case len(w.out) > maxOutput:
 		w.fail(errTooLarge)
-	case t.kind == atype.Record:
+	case t.kind == "record":
 		w.record(t, depth)
-	case t.kind == atype.Array, t.kind == atype.Map:
+	case t.kind == "array", t.kind == "map":
 		w.blocks(t, depth)
-	case t.kind == avroUnion:
+	case t.kind == "union":
 		w.union(t, depth)
 	default:
 		w.scalar(t)
 	}
 }
 
-func (w *avroWriter) record(t *avroType, depth int) {
+func (w *avroDecoder) record(t *avroType, depth int) {
 	w.write("{")
-	for i := 0; i < len(t.children) && w.err == nil; i++ {
+	for i := 0; i < len(t.fields) && w.err == nil; i++ {
 		if i > 0 {
 			w.write(",")
 		}
-		w.text(t.labels[i])
+		w.field = t.fields[i].label
+		w.text(w.field)
 		w.write(":")
-		w.value(t.children[i], depth+1)
+		w.value(t.fields[i].avroType, depth+1)
 	}
 	w.write("}")
 }
 
-func (w *avroWriter) blocks(t *avroType, depth int) {
+func (w *avroDecoder) blocks(t *avroType, depth int) {
 	begin, end, separator := "[", "]", ""
-	if t.kind == atype.Map {
+	if t.kind == "map" {
 		begin, end = "{", "}"
 	}
 	w.write(begin)
@@ -125,7 +142,7 @@ func (w *avroWriter) blocks(t *avroType, depth int) {
 		}
 		for ; count > 0 && w.err == nil; count, separator = count-1, "," {
 			w.write(separator)
-			if t.kind == atype.Map {
+			if t.kind == "map" {
 				w.string()
 				w.write(":")
 			}
@@ -135,13 +152,13 @@ func (w *avroWriter) blocks(t *avroType, depth int) {
 	w.write(end)
 }
 
-func (w *avroWriter) union(t *avroType, depth int) {
+func (w *avroDecoder) union(t *avroType, depth int) {
 	i, ok := w.index(len(t.children))
 	if !ok {
 		return
 	}
 	branch := t.children[i]
-	if !t.tagged || branch.kind == atype.Null {
+	if !t.tagged || branch.kind == "null" {
 		w.value(branch, depth)
 		return
 	}
@@ -152,43 +169,47 @@ func (w *avroWriter) union(t *avroType, depth int) {
 	w.write("}")
 }
 
-func (w *avroWriter) scalar(t *avroType) {
+func (w *avroDecoder) scalar(t *avroType) {
 	switch t.kind {
-	case atype.Null:
+	case "null":
 		w.write("null")
-	case atype.Boolean:
+	case "boolean":
 		if data, ok := w.take(1); ok {
 			w.out = strconv.AppendBool(w.out, data[0] != 0)
+			w.require(data[0] <= 1, t)
 		}
-	case atype.Int, atype.Long:
-		w.out = strconv.AppendInt(w.out, w.long(), 10)
-	case atype.Float:
+	case "int", "long":
+		n := w.long()
+		w.out = strconv.AppendInt(w.out, n, 10)
+		w.require(t.kind == "long" || fitsInt(n), t)
+	case "float":
 		if data, ok := w.take(4); ok {
 			w.float(float64(math.Float32frombits(binary.LittleEndian.Uint32(data))), 32)
 		}
-	case atype.Double:
+	case "double":
 		if data, ok := w.take(8); ok {
 			w.float(math.Float64frombits(binary.LittleEndian.Uint64(data)), 64)
 		}
-	case atype.Enum:
-		if i, ok := w.index(len(t.labels)); ok {
-			w.text(t.labels[i])
+	case "enum":
+		if i, ok := w.index(len(t.symbols)); ok {
+			w.text(t.symbols[i])
 		}
-	case atype.String:
+	case "string":
 		w.string()
-	case atype.Bytes:
+	case "bytes":
 		if data, ok := w.take(w.long()); ok {
 			w.bytes(t, data)
 		}
-	case atype.Fixed:
+	case "fixed":
 		if data, ok := w.take(int64(t.size)); ok {
 			w.bytes(t, data)
 		}
 	}
 }
 
-func (w *avroWriter) float(f float64, bits int) {
+func (w *avroDecoder) float(f float64, bits int) {
 	switch abs := math.Abs(f); {
+	case w.validating:
 	case math.IsNaN(f):
 		w.text("NaN")
 	case math.IsInf(f, 1):
@@ -202,18 +223,33 @@ func (w *avroWriter) float(f float64, bits int) {
 	}
 }
 
-func (w *avroWriter) string() {
-	if data, _ := w.take(w.long()); utf8.Valid(data) {
-		w.text(string(data))
-	} else {
-		w.fail(errNotUTF8)
+func (w *avroDecoder) require(valid bool, t *avroType) {
+	if !valid && w.validating {
+		w.fail(fmt.Errorf("%s is not a valid %s", cmp.Or(w.field, "the value"), t.kind))
 	}
 }
 
-func (w *avroWriter) bytes(t *avroType, data []byte) {
-	if t.logical == atype.Decimal && len(data) <= maxDecimal && t.scale <= maxDecimal {
-		w.write(avro.RatFromBytes(data, t.scale).FloatString(t.scale))
+func (w *avroDecoder) string() {
+	data, _ := w.take(w.long())
+	if !utf8.Valid(data) {
+		data, w.replaced = bytes.ToValidUTF8(data, []byte("?")), cmp.Or(w.replaced, notUTF8(cmp.Or(w.field, "the value")))
+	}
+	if !w.validating {
+		w.text(string(data))
+	} else if w.replaced != nil {
+		w.fail(w.replaced)
+	}
+}
+
+func (w *avroDecoder) bytes(t *avroType, data []byte) {
+	if w.validating {
 		return
+	}
+	if t.isDecimal() {
+		if d, ok := t.readDecimal(data); ok {
+			w.write(d.String())
+			return
+		}
 	}
 	w.write(`"`)
 	for _, b := range data {
@@ -222,7 +258,10 @@ func (w *avroWriter) bytes(t *avroType, data []byte) {
 	w.write(`"`)
 }
 
-func (w *avroWriter) text(text string) {
+func (w *avroDecoder) text(text string) {
+	if w.validating {
+		return
+	}
 	w.write(`"`)
 	for i := range len(text) {
 		w.char(text[i], false)
@@ -231,7 +270,7 @@ func (w *avroWriter) text(text string) {
 }
 
 // char writes one byte of a JSON string.
-func (w *avroWriter) char(b byte, escape bool) {
+func (w *avroDecoder) char(b byte, escape bool) {
 	const hex = "0123456789abcdef"
 	switch {
 	case len(w.out) > maxOutput:

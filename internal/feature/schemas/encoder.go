@@ -1,0 +1,84 @@
+package schemas
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/twmb/franz-go/pkg/sr"
+)
+
+// Latest selects the newest version of a subject.
+const Latest = -1
+
+// ErrOtherType is the error of EncodeAs if the schema cannot keep the type.
+var ErrOtherType = errors.New("the type would change")
+
+// An Encoder converts JSON to the keys or values of one schema. It is not safe for concurrent use.
+type Encoder struct {
+	schema  Schema
+	codec   codec
+	message string
+	byName  map[string]encodeFunc
+}
+
+// Encoder returns the encoder for a version of a subject. message names a message of a Protobuf
+// schema; the default is the first one.
+func (r *Registry) Encoder(ctx context.Context, subject string, version int, message string) (*Encoder, error) {
+	found, err := r.client.SchemaByVersion(ctx, subject, version)
+	if err != nil {
+		return nil, explain(err)
+	}
+	c, err := r.compile(ctx, found.Schema)
+	if err != nil {
+		return nil, err
+	}
+	if message != "" && c.format != sr.TypeProtobuf {
+		return nil, fmt.Errorf("only Protobuf schemas have messages, but this one is %s", formatNames[c.format])
+	}
+	encode, err := c.encoder(message)
+	if err != nil {
+		return nil, err
+	}
+	if s, ok := c.codec.(protobufSchema); ok && message != "" {
+		found, _ := s.find(message) // the encoder has found it
+		message = string(found.FullName())
+	}
+	return &Encoder{Schema{ID: found.ID, Type: formatNames[c.format]}, c.codec, message, map[string]encodeFunc{"": encode}}, nil
+}
+
+// Encode returns the key or value, with its prefix. It fails unless the text matches the schema.
+func (e *Encoder) Encode(text []byte) ([]byte, error) { return e.EncodeAs(text, Schema{}) }
+
+// EncodeAs is Encode for a text that was decoded with a schema. It keeps that type, or fails.
+func (e *Encoder) EncodeAs(text []byte, source Schema) ([]byte, error) {
+	if !utf8.Valid(text) {
+		return nil, errNotUTF8
+	}
+	encode, err := e.choose(source)
+	if err != nil {
+		return nil, fmt.Errorf("%v: %w from %s: %w", e.schema, ErrOtherType, strings.TrimSpace(source.Type+" "+source.Name), err)
+	}
+	data, err := wire.AppendEncode(nil, e.schema.ID, nil)
+	if err == nil {
+		data, err = encode(data, text)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%v: %w", e.schema, err)
+	}
+	return data, nil
+}
+
+func (e *Encoder) choose(source Schema) (_ encodeFunc, err error) {
+	switch {
+	case source.Type != "" && source.Type != e.schema.Type:
+		return nil, fmt.Errorf("the schema is %s", e.schema.Type)
+	case source.Name != "" && e.message != "" && source.Name != e.message:
+		return nil, fmt.Errorf("the chosen message is %s", e.message)
+	case e.byName[source.Name] == nil:
+		e.byName[source.Name], err = e.codec.encoder(source.Name)
+	}
+	return e.byName[source.Name], err
+}
