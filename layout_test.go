@@ -37,6 +37,11 @@ var schemaLibraries = []string{
 	modulePath + "/internal/feature/schemas/...", "github.com/twmb/avro/...", "github.com/twmb/franz-go/pkg/sr/...", "github.com/bufbuild/protocompile/...",
 }
 
+const decodersAreOptional = "only the command line, the console and " + validationPlugin + " decode records"
+
+// validationPlugin is the one package in plugin that may import them.
+const validationPlugin = "plugin/schemaregistry"
+
 var features = []string{modulePath + "/internal/feature/..."}
 
 const featuresAreOnTop = "a feature builds on this package; move what both need to internal/common"
@@ -79,11 +84,11 @@ var forbidden = []struct {
 	{"security", features, featuresAreOnTop},
 	{"internal/common", features, featuresAreOnTop},
 	{"internal/util", features, featuresAreOnTop},
-	{"core", schemaLibraries, "only the command line and the console decode records"},
-	{"handlers", schemaLibraries, "only the command line and the console decode records"},
-	{"coordinator", schemaLibraries, "only the command line and the console decode records"},
-	{"security", schemaLibraries, "only the command line and the console decode records"},
-	{"plugin", schemaLibraries, "only the command line and the console decode records"},
+	{"core", schemaLibraries, decodersAreOptional},
+	{"handlers", schemaLibraries, decodersAreOptional},
+	{"coordinator", schemaLibraries, decodersAreOptional},
+	{"security", schemaLibraries, decodersAreOptional},
+	{"plugin", schemaLibraries, decodersAreOptional},
 	{"app", []string{modulePath + "/handlers/...", modulePath + "/coordinator/memory/...", modulePath + "/coordinator/durable/...", modulePath + "/coordinator/host/..."},
 		"the app takes the list of modules from outside"},
 }
@@ -99,7 +104,7 @@ func TestImportsPointOneWay(t *testing.T) {
 		folder := path.Dir(file)
 		for _, imported := range importsOf(t, file) {
 			for _, rule := range forbidden {
-				if !within(folder, rule.room) || strings.HasSuffix(folder, "test") {
+				if !within(folder, rule.room) || strings.HasSuffix(folder, "test") || folder == validationPlugin && rule.because == decodersAreOptional {
 					continue
 				}
 				for _, pattern := range rule.imports {

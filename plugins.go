@@ -110,6 +110,7 @@ import (
 	"github.com/iggykafka/gateway/internal/feature/storedconfigs"
 	"github.com/iggykafka/gateway/internal/feature/transactions"
 	"github.com/iggykafka/gateway/plugin/jsonschema"
+	"github.com/iggykafka/gateway/plugin/schemaregistry"
 	"github.com/iggykafka/gateway/security/acls"
 	"github.com/iggykafka/gateway/security/audit"
 	"github.com/iggykafka/gateway/security/authorizer"
@@ -125,7 +126,7 @@ import (
 
 // Plugins is the whole gateway.
 func Plugins(opts ...Option) fx.Option {
-	return fx.Options(Admin(), Core(), Handlers(opts...), Coordinator(), Backend(), jsonschema.Module)
+	return fx.Options(Admin(), Core(), Handlers(opts...), Coordinator(), Backend(), jsonschema.Module, schemaregistry.Module)
 }
 
 // Admin is the listener for those who run the gateway, and what it serves. It

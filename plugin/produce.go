@@ -2,6 +2,7 @@ package plugin
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -38,6 +39,13 @@ type failure struct {
 	message string
 	records []kmsg.ProduceResponseTopicPartitionErrorRecord
 }
+
+// Retry returns the error with which a [Filter] says that it cannot decide yet. On produce, the
+// record's batch fails with the retriable NOT_ENOUGH_REPLICAS and the formatted reason, and the
+// request's other partitions go on. On fetch, it closes the connection like any other error.
+func Retry(format string, args ...any) error { return &postponement{fmt.Errorf(format, args...)} }
+
+type postponement struct{ error }
 
 // produce filters the batches of a request before the handler sees them.
 //
@@ -173,6 +181,9 @@ func (r *produceRun) filterPartition(ctx context.Context, editor *editor, topic 
 	})
 	if bad, ok := errors.AsType[badBatch](err); ok {
 		return invalid(bad.error), nil
+	}
+	if later, ok := errors.AsType[*postponement](err); ok { // after a rejection, a retry is useless
+		return cmp.Or(failed, &failure{code: kerr.NotEnoughReplicas.Code, message: fmt.Sprintf("Plugin %s: %s", r.plugin, shorten(later))}), nil
 	}
 	if err != nil || failed != nil || edited == nil {
 		return failed, err

@@ -33,6 +33,7 @@ import (
 	"github.com/iggykafka/gateway/internal/util/chain"
 	"github.com/iggykafka/gateway/internal/util/wiring"
 	"github.com/iggykafka/gateway/plugin/jsonschema"
+	"github.com/iggykafka/gateway/plugin/schemaregistry"
 )
 
 // patience bounds start and stop: far more than either ever takes.
@@ -136,7 +137,7 @@ func Coordinator(c coordinator.Coordinator) fx.Option {
 		fx.Provide(func(decorators chain.In[coordinator.Coordinator]) (coordinator.Coordinator, error) {
 			return chain.Decorate(c, decorators.Links)
 		}))
-	return Plugins(gateway.Admin(), gateway.Core(), gateway.Handlers(), module, gateway.Backend(), jsonschema.Module)
+	return Plugins(gateway.Admin(), gateway.Core(), gateway.Handlers(), module, gateway.Backend(), jsonschema.Module, schemaregistry.Module)
 }
 
 // Admin starts the admin listener, too, which gateways of tests go without

@@ -1,0 +1,26 @@
+// Package schemaregistry is a plugin that validates produced record values against their Avro,
+// Protobuf or JSON schemas in a Confluent-compatible registry. It does nothing until
+// plugins.schemaregistry.topics is set.
+package schemaregistry
+
+import (
+	"go.uber.org/fx"
+	"go.uber.org/zap"
+
+	"github.com/iggykafka/gateway/core/pluginconfig"
+	"github.com/iggykafka/gateway/plugin"
+)
+
+// Module is the plugin. gateway.Plugins includes it.
+var Module = plugin.New("schemaregistry", plugin.Concurrent, pluginconfig.Section("schemaregistry", Settings{}),
+	func(s Settings, lifecycle fx.Lifecycle, log *zap.Logger) (plugin.Filter, error) {
+		if len(s.Topics) == 0 {
+			return plugin.Filter{}, nil
+		}
+		registry, err := s.open()
+		if err != nil {
+			return plugin.Filter{}, err
+		}
+		lifecycle.Append(fx.StopHook(registry.Close))
+		return plugin.Filter{Topics: s.Topics, Produce: newValidator(registry, log).validate}, nil
+	})
