@@ -3,6 +3,7 @@ package browse
 import (
 	"bytes"
 
+	"github.com/iggykafka/gateway/admin/internal/payload"
 	"github.com/iggykafka/gateway/core/record"
 	"github.com/iggykafka/gateway/internal/feature/schemas"
 )
@@ -19,7 +20,8 @@ const (
 )
 
 // Search selects the records that contain a text, ignoring case. It looks at whole fields, both
-// raw and decoded, and at each header as NAME:VALUE. The zero value selects everything.
+// raw and decoded, and at each header as NAME:VALUE, with and without JSON's escapes. The zero
+// value selects everything.
 type Search struct {
 	Text  string
 	Scope Scope
@@ -92,11 +94,26 @@ func (c *contents) shorten(f *wholeField, r *record.Record, limit int) Field {
 		field.Undecoded = f.err.Error()
 	case f.decoded != nil:
 		field.JSON, field.Schema = new(newField(f.decoded.JSON, limit)), f.decoded.Schema.String()
+		if f.decoded.Incomplete != nil {
+			field.Schema += "; " + f.decoded.Incomplete.Error()
+		}
 	}
 	return field
 }
 
-func (c *contents) in(text []byte) bool { return bytes.Contains(bytes.ToLower(text), c.needle) }
+// maxEscaping is how deeply JSON may be nested in JSON strings for a search to see through it.
+const maxEscaping = 3
+
+func (c *contents) in(text []byte) bool {
+	for level := 0; !bytes.Contains(bytes.ToLower(text), c.needle); level++ {
+		plain := payload.UnescapeJSON(text)
+		if level == maxEscaping || len(plain) == len(text) {
+			return false
+		}
+		text = plain
+	}
+	return true
+}
 
 func (c *contents) inField(scope Scope, f *wholeField, r *record.Record) bool {
 	if !c.query.Search.covers(scope) {

@@ -65,3 +65,18 @@ func TestSearchIsBoundedAndCoversAllPartitions(t *testing.T) {
 	require.Less(t, page.Next[0], int64(40))
 	require.Equal(t, []int64{1}, offsets(page.Entries, 1))
 }
+
+func TestSearchSeesThroughJSONEscapes(t *testing.T) {
+	t.Parallel()
+	tp := &topic{logs: []*log{{}}}
+	for _, value := range []string{`{"a":"K\u00F6ln \ud83d\ude00"}`, `{"a":"say \"hi\" to a\/b"}`, `{"a":"{\"b\":\"K\\u00f6ln\"}"}`, `C:\users\ud83d\`} {
+		tp.logs[0].add(t, record.None, []byte(value), 1, 0)
+	}
+	for text, want := range map[string][]int64{"KÖLN": {0, 2}, "😀": {0}, `"hi" to a/b`: {1}, `\u00f6`: {0, 2}, `c:\users`: {3}, "koln": {}} {
+		q := tp.query(false, 25)
+		q.Search = browse.Search{Text: text, Scope: browse.Anywhere}
+		page, err := browse.Read(t.Context(), tp, q)
+		require.NoError(t, err)
+		require.Equal(t, want, offsets(page.Entries, 0), text)
+	}
+}
