@@ -59,3 +59,20 @@ func TestEmptyListExplainsTheMemoryCoordinator(t *testing.T) {
 		require.Equal(t, explains, strings.Contains(notes.String(), "stopped groups are not listed"), name)
 	}
 }
+
+func TestDescribeAllCoversStoppedGroups(t *testing.T) {
+	t.Parallel()
+	for _, name := range []string{"memory", "durable"} {
+		s := &scenario{addr: gatewaytest.Start(t, gatewaytest.Config(func(c *app.Config) { c.Groups.Coordinator = name }))}
+		run := func(line string) string { return s.run(t, strings.Fields(line)) }
+		run("topics create orders")
+		s.produce(t, "orders", 0, 5)
+		for _, group := range []string{"a", "b", "deleted"} {
+			run("groups reset " + group + " --topic orders --to-offset 2 --execute")
+		}
+		run("groups describe --all") // from now on, deletions leave tombstones
+		run("groups delete deleted")
+		require.Equal(t, run("groups describe a b"), run("groups describe --all"), name)
+		require.Contains(t, run("groups describe --all --json"), `"lag": 3`, name)
+	}
+}

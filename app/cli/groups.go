@@ -5,14 +5,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/iggykafka/gateway/internal/util/parse"
 )
 
 func groups(o *options) *cobra.Command {
@@ -37,37 +37,29 @@ func (rows groupRows) table(t *table) {
 	}
 }
 
+var groupStates = []string{"Unknown", "PreparingRebalance", "CompletingRebalance", "Stable", "Dead", "Empty", "Assigning", "Reconciling", "NotReady"}
+
 func groupsList(o *options) *cobra.Command {
 	var states []string
 	c := &cobra.Command{Use: "list", Short: "List all groups", Args: none,
-		RunE: o.does(func(ctx context.Context, admin cluster, _ []string) (result, error) {
+		RunE: o.does(func(ctx context.Context, admin cluster, _ []string) (_ result, err error) {
+			for i := range states { // a broker lists nothing for a state that is misspelled
+				if states[i], err = parse.Enum(states[i], groupStates...); err != nil {
+					return nil, UsageError{fmt.Errorf("--state: %w", err)}
+				}
+			}
 			found, err := admin.ListGroups(ctx, states...)
 			rows := groupRows{}
 			for _, g := range found.Sorted() {
 				rows = append(rows, groupRow{g.Group, g.GroupType, g.ProtocolType, g.State})
 			}
-			if err == nil && len(rows) == 0 && forgetsGroups(ctx, admin) {
-				return annotated{rows, stoppedGroups}, nil
+			if forgets, _ := forgetsGroups(ctx, admin); forgets && (len(states) == 0 || slices.Contains(states, "Empty")) {
+				return annotated{rows, stoppedGroups}, err
 			}
 			return rows, err
 		})}
 	c.Flags().StringSliceVar(&states, "state", nil, "list only groups in these states, such as Stable,Empty")
 	return c
-}
-
-const stoppedGroups = "stopped groups are not listed, because groups.coordinator is memory; groups describe GROUP shows their offsets"
-
-// forgetsGroups reports whether the gateway has the memory coordinator. That never expires
-// offsets, and so reports the longest retention that there is.
-func forgetsGroups(ctx context.Context, admin cluster) bool {
-	brokers, err := admin.ListBrokers(ctx)
-	if err != nil || len(brokers) == 0 {
-		return false
-	}
-	described, err := admin.DescribeBrokerConfigs(ctx, brokers[0].NodeID)
-	return err == nil && len(described) == 1 && slices.ContainsFunc(described[0].Configs, func(c kadm.Config) bool {
-		return c.Key == "offsets.retention.minutes" && c.MaybeValue() == strconv.Itoa(math.MaxInt32)
-	})
 }
 
 // groupFull is a group in full.
@@ -102,6 +94,12 @@ type lagRow struct {
 	Lag       int64  `json:"lag"`       // −1: unknown
 	Member    string `json:"member,omitempty"`
 	Error     string `json:"error,omitempty"`
+	failed    bool   // the partition exists, and its lag is unknown
+}
+
+func (l *lagRow) setError(err error) {
+	l.Error = plain(err).Error()
+	l.failed = errors.As(err, new(*kerr.Error)) && !errors.Is(err, kerr.UnknownTopicOrPartition) && !errors.Is(err, kerr.UnknownTopicID)
 }
 
 type groupsFull []groupFull
@@ -157,42 +155,47 @@ func groupsDescribe(o *options) *cobra.Command {
 	}
 	c.RunE = o.does(func(ctx context.Context, admin cluster, args []string) (result, error) {
 		if all {
-			found, err := admin.ListGroups(ctx)
-			if err != nil {
-				return nil, err
-			}
-			if len(found) == 0 {
-				return groupsFull{}, nil
-			}
-			args = found.Groups()
+			return o.describeAllGroups(ctx, admin)
 		}
-		lags, err := admin.Lag(ctx, args...)
-		if err != nil {
-			return nil, err
-		}
-		full, failed := groupsFull{}, error(nil)
-		for _, g := range lags.Sorted() {
-			if gone(g) {
-				switch found, err := describeByType(ctx, admin, g.Group); {
-				case found != nil:
-					full = append(full, *found)
-					continue
-				case err != nil:
-					g.DescribeErr = err
-				default:
-					g = leftBehind(ctx, admin, g)
-				}
-			}
-			if err := cmp.Or(g.DescribeErr, g.FetchErr); err != nil {
-				failed = errors.Join(failed, fmt.Errorf("%s: %w", g.Group, plain(err)))
-				continue
-			}
-			full = append(full, describe(g))
-		}
-		return full, failed
+		return describeGroups(ctx, admin, args)
 	})
-	c.Flags().BoolVar(&all, "all", false, "describe all groups")
+	c.Flags().BoolVar(&all, "all", false, "describe all groups, including stopped ones")
 	return c
+}
+
+func describeGroups(ctx context.Context, admin cluster, names []string) (result, error) {
+	if len(names) == 0 { // to kadm, that means all groups
+		return groupsFull{}, nil
+	}
+	lags, err := admin.Lag(ctx, names...)
+	if err != nil {
+		return nil, err
+	}
+	full, failed := groupsFull{}, error(nil)
+	for _, g := range lags.Sorted() {
+		if gone(g) {
+			switch found, err := describeByType(ctx, admin, g.Group); {
+			case found != nil:
+				full = append(full, *found)
+				continue
+			case err != nil:
+				g.DescribeErr = err
+			default:
+				g = leftBehind(ctx, admin, g)
+			}
+		}
+		if err := cmp.Or(g.DescribeErr, g.FetchErr); err != nil {
+			failed = errors.Join(failed, fmt.Errorf("%s: %w", g.Group, plain(err)))
+			continue
+		}
+		full = append(full, describe(g))
+	}
+	for _, g := range full {
+		if i := slices.IndexFunc(g.Offsets, func(l lagRow) bool { return l.failed }); i >= 0 {
+			failed = errors.Join(failed, fmt.Errorf("%s: the lag is incomplete: %s: %s", g.Group, g.Offsets[i].name(), g.Offsets[i].Error))
+		}
+	}
+	return full, failed
 }
 
 // gone reports that the coordinator has no classic group of that name.
@@ -206,7 +209,7 @@ func gone(g kadm.DescribedGroupLag) bool {
 func leftBehind(ctx context.Context, admin cluster, g kadm.DescribedGroupLag) kadm.DescribedGroupLag {
 	committed, err := admin.FetchOffsets(ctx, g.Group)
 	if err != nil || len(committed) == 0 {
-		g.DescribeErr, g.FetchErr = kerr.GroupIDNotFound, err
+		g.DescribeErr = cmp.Or[error](err, kerr.GroupIDNotFound)
 		return g
 	}
 	starts, ends, err := bounds(ctx, admin, committed.Partitions().Topics())
@@ -253,7 +256,7 @@ func describe(g kadm.DescribedGroupLag) groupFull {
 			row.Member = l.Member.MemberID
 		}
 		if l.Err != nil {
-			row.Error = plain(l.Err).Error()
+			row.setError(l.Err)
 		}
 		full.Lag += max(l.Lag, 0)
 		full.Offsets = append(full.Offsets, row)
@@ -322,7 +325,10 @@ func groupsForget(o *options) *cobra.Command {
 					d.note(topic.Topic, "nothing was committed", nil)
 				}
 				for _, p := range topic.Partitions {
-					failed, _ := answers.Lookup(topic.Topic, p)
+					failed, answered := answers.Lookup(topic.Topic, p)
+					if !answered {
+						failed = errors.New("no response")
+					}
 					d.note(fmt.Sprintf("%s/%d", topic.Topic, p), "forgotten", failed)
 				}
 			}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/iggykafka/gateway/internal/feature/schemas"
 	"github.com/iggykafka/gateway/internal/util/smallfile"
 )
 
@@ -37,8 +38,14 @@ type inputRecord struct {
 	location
 	// doubt describes what the reader found that the user may not have meant.
 	doubt string
-	// decodedKey and decodedValue are set if the input says that consume has decoded the field.
-	decodedKey, decodedValue bool
+	// keyOrigin and valueOrigin are what the input says about decoding the field with a schema.
+	keyOrigin, valueOrigin origin
+}
+
+// origin is the inverse of [decoding] for one field.
+type origin struct {
+	schema           *schemas.Schema // nil unless the field was decoded
+	failure, warning string
 }
 
 func newInputRecord(number int) *inputRecord {

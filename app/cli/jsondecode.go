@@ -2,32 +2,50 @@ package cli
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/base64"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
+	"unicode/utf8"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+	"golang.org/x/text/encoding/charmap"
 
+	"github.com/iggykafka/gateway/internal/feature/schemas"
 	"github.com/iggykafka/gateway/internal/util/parse"
 )
 
 const doubtNoValue = `has no "value", so it is written as a tombstone; "value":null states that explicitly`
 
+// kcatNames are the fields that kcat -J names differently.
+var kcatNames = map[string]string{"payload": "value", "payload_error": "value_error", "ts": "timestamp"}
+
+// kcatRecord matches a record of kcat -J, which copies binary data into its strings.
+var kcatRecord = regexp.MustCompile(`^\{"topic":"[^"]*","partition":\d+,"offset":\d+,"(tstype|broker)":`)
+
 // decodeRecord reads the fields of a jsonRecord. It works on tokens, because decoding into the
 // struct would drop a repeated field and would allocate any number of headers.
 func decodeRecord(text []byte, r *inputRecord) error {
+	d := recordDecoder{binary: !utf8.Valid(text) && kcatRecord.Match(text)}
+	if d.binary {
+		text, _ = charmap.ISO8859_1.NewDecoder().Bytes(text) // every byte is valid
+	}
 	if err := parse.CheckJSONEncoding(text); err != nil {
 		return fmt.Errorf("the JSON %w", err)
 	}
-	d := recordDecoder{json.NewDecoder(bytes.NewReader(text))}
+	d.Decoder = json.NewDecoder(bytes.NewReader(text))
 	d.UseNumber()
 	r.doubt = doubtNoValue
-	return d.object("a record", func(name string) error {
+	if _, err := d.token(); err != nil { // the opening brace
+		return err
+	}
+	return d.fields("a record", kcatNames, func(name string) error {
 		switch name {
 		case "topic":
 			return d.text(name, &r.Topic)
@@ -45,34 +63,48 @@ func decodeRecord(text []byte, r *inputRecord) error {
 		case "headers":
 			return d.headers(&r.Headers)
 		case "key_schema":
-			return d.present(&r.decodedKey)
+			return d.schema(name, &r.keyOrigin.schema)
 		case "value_schema":
-			return d.present(&r.decodedValue)
-		case "key_error", "value_error":
+			return d.schema(name, &r.valueOrigin.schema)
+		case "key_error":
+			return d.text(name, &r.keyOrigin.failure)
+		case "value_error":
+			return d.text(name, &r.valueOrigin.failure)
+		case "key_warning":
+			return d.text(name, &r.keyOrigin.warning)
+		case "value_warning":
+			return d.text(name, &r.valueOrigin.warning)
+		case "key_schema_id", "value_schema_id":
+			return fmt.Errorf("kcat has decoded the record (%s); run it without -s", name)
+		case "tstype":
 			return d.text(name, new(string))
+		case "broker":
+			return d.integer(name, 32, func(int64) {})
 		}
 		return fmt.Errorf("unknown field %.40q; a record has key, key_base64, value, value_base64, headers, timestamp and partition", name)
 	})
 }
 
 // recordDecoder reads the values of fields. A null leaves the destination unchanged.
-type recordDecoder struct{ *json.Decoder }
+type recordDecoder struct {
+	*json.Decoder
+	binary bool // each character of a string stands for one byte
+}
 
 func (d recordDecoder) token() (json.Token, error) {
 	token, err := d.Token()
 	if err != nil {
 		return nil, fmt.Errorf("%v; %s", err, expectedJSON) // not %w: io.EOF would end the input
 	}
+	if text, ok := token.(string); ok && d.binary {
+		return charmap.ISO8859_1.NewEncoder().String(text)
+	}
 	return token, nil
 }
 
-// object calls field with the name of each field, in lower case. That has to read the value.
-func (d recordDecoder) object(what string, field func(name string) error) error {
-	if token, err := d.token(); err != nil {
-		return err
-	} else if token != json.Delim('{') {
-		return fmt.Errorf("%s must be an object with a key and a value", what)
-	}
+// fields calls field with the name of each field of an open object, in lower case and after
+// renaming. That has to read the value.
+func (d recordDecoder) fields(what string, renamed map[string]string, field func(name string) error) error {
 	var seen []string
 	for {
 		token, err := d.token()
@@ -80,7 +112,7 @@ func (d recordDecoder) object(what string, field func(name string) error) error 
 		if !more {
 			return err
 		}
-		if name = strings.ToLower(name); slices.Contains(seen, name) {
+		if name = cmp.Or(renamed[strings.ToLower(name)], strings.ToLower(name)); slices.Contains(seen, name) {
 			return fmt.Errorf("%s has the field %q twice", what, name)
 		}
 		seen = append(seen, name)
@@ -98,13 +130,10 @@ func (d recordDecoder) optionalText(name string) (text string, present bool, err
 	return text, present, err
 }
 
-// present skips a value, and reports whether it is not null.
-func (d recordDecoder) present(dst *bool) error {
-	var value json.RawMessage
-	if err := d.Decode(&value); err != nil {
-		return fmt.Errorf("%v; %s", err, expectedJSON) // not %w, as in token
+func (d recordDecoder) schema(name string, dst **schemas.Schema) error {
+	if err := d.Decode(dst); err != nil {
+		return fmt.Errorf(`%q must be an object such as {"type":"Protobuf","name":"shop.Order"}`, name)
 	}
-	*dst = string(value) != "null"
 	return nil
 }
 
@@ -145,30 +174,44 @@ func (d recordDecoder) integer(name string, bits int, set func(int64)) error {
 	return nil
 }
 
+// headers reads an array of objects, or kcat's array of alternating names and values.
 func (d recordDecoder) headers(dst *[]kgo.RecordHeader) error {
+	const expected = `"headers" must be an array such as [{"key":"name","value":"text"}] or ["name","text"]`
 	if token, err := d.token(); token == nil {
 		return err
 	} else if token != json.Delim('[') {
-		return errors.New(`"headers" must be an array such as [{"key":"name","value":"text"}]`)
+		return errors.New(expected)
 	}
 	for d.More() {
 		if len(*dst) == maxInputHeaders {
 			return errTooManyHeaders
 		}
 		var h kgo.RecordHeader
-		if err := d.object("a header", func(name string) error {
-			switch name {
-			case "key":
-				return d.text(name, &h.Key)
-			case "value", "value_base64":
-				return d.data(name, &h.Value)
-			}
-			return fmt.Errorf("unknown field %.40q; a header has key, value and value_base64", name)
-		}); err != nil {
+		token, err := d.token()
+		switch key, flat := token.(string); {
+		case err != nil:
+		case flat && d.More():
+			h.Key, err = key, d.data("value", &h.Value)
+		case token == json.Delim('{'):
+			err = d.fields("a header", nil, func(name string) error { return d.headerField(name, &h) })
+		default:
+			err = errors.New("a header must be an object with a key and a value; " + expected)
+		}
+		if err != nil {
 			return err
 		}
 		*dst = append(*dst, h)
 	}
 	_, err := d.token()
 	return err
+}
+
+func (d recordDecoder) headerField(name string, h *kgo.RecordHeader) error {
+	switch name {
+	case "key":
+		return d.text(name, &h.Key)
+	case "value", "value_base64":
+		return d.data(name, &h.Value)
+	}
+	return fmt.Errorf("unknown field %.40q; a header has key, value and value_base64", name)
 }

@@ -92,7 +92,7 @@ func TestJSONInput(t *testing.T) {
 		`{"value":"a","value":"b"}`:           `a record has the field "value" twice`,
 		`{"key":"a","key_base64":"YQ=="}`:     `both "key" and "key_base64" are set`,
 		`{"value_base64":"?"}`:                `"value_base64": illegal base64`,
-		`{"payload":"a"}`:                     `unknown field "payload"`,
+		`{"content":"a"}`:                     `unknown field "content"`,
 		`{"headers":{"a":"b"}}`:               `"headers" must be an array`,
 		`{"headers":["a"]}`:                   "a header must be an object",
 		`{"partition":"1"}`:                   `"partition" must be an integer`,

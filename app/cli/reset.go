@@ -69,8 +69,11 @@ func groupsReset(o *options) *cobra.Command {
 		Args: one("group"),
 	}
 	c.RunE = o.does(func(ctx context.Context, admin cluster, args []string) (result, error) {
+		if c.Flags().Changed("to-earliest") != to.earliest || c.Flags().Changed("to-latest") != to.latest {
+			return nil, UsageError{errors.New("--to-earliest=false and --to-latest=false name no position")}
+		}
 		if c.Flags().Changed("by-duration") { // -1h and 1h both mean an hour ago
-			to.at = moment{time.Now().Add(-to.by.Abs())}
+			to.at = moment{time.UnixMilli(max(0, time.Now().Add(-to.by.Abs()).UnixMilli()))}
 		}
 		committed, share, err := positions(ctx, admin, args[0])
 		if err != nil {
@@ -119,22 +122,37 @@ func plan(ctx context.Context, admin cluster, c *cobra.Command, group string, co
 	moves := moveRows{}
 	for _, topic := range topics.Sorted() {
 		for _, p := range topic.Partitions {
-			start, end := starts[topic.Topic][p], ends[topic.Topic][p]
-			if err := cmp.Or(start.Err, end.Err); err != nil {
-				return nil, fmt.Errorf("%s/%d: %w", topic.Topic, p, plain(err))
+			start, startErr := offsetIn(starts, topic.Topic, p)
+			end, endErr := offsetIn(ends, topic.Topic, p)
+			if err := cmp.Or(startErr, endErr); err != nil {
+				return nil, err
 			}
 			move := moveRow{Topic: topic.Topic, Partition: p, Before: -1}
-			if at, ok := committed.Lookup(topic.Topic, p); ok {
+			if at, ok := committed.Lookup(topic.Topic, p); at.Err != nil {
+				return nil, fmt.Errorf("%s/%d: %w", topic.Topic, p, plain(at.Err))
+			} else if ok {
 				move.Before = at.At
 			}
 			if move.After, err = goal(move); err != nil {
 				return nil, err
 			}
-			move.After = min(max(move.After, start.Offset), end.Offset)
+			move.After = min(max(move.After, start), end)
 			moves = append(moves, move)
 		}
 	}
 	return moves, nil
+}
+
+// offsetIn returns −1 and an error for a partition that has failed or is not listed.
+func offsetIn(offsets kadm.ListedOffsets, topic string, partition int32) (int64, error) {
+	listed, ok := offsets.Lookup(topic, partition)
+	if !ok {
+		listed.Err = cmp.Or[error](offsets[topic][-1].Err, kerr.UnknownTopicOrPartition) // kadm lists a failed topic as -1
+	}
+	if listed.Err != nil {
+		return -1, fmt.Errorf("%s/%d: %w", topic, partition, plain(listed.Err))
+	}
+	return listed.Offset, nil
 }
 
 // concerned returns the partitions that are to be reset.
@@ -156,7 +174,7 @@ func concerned(ctx context.Context, admin cluster, group string, committed kadm.
 // resolve returns the function that says where a partition goes to.
 func (to target) resolve(ctx context.Context, admin cluster, c *cobra.Command, topics []string, starts, ends kadm.ListedOffsets) (func(moveRow) (int64, error), error) {
 	listed := func(offsets kadm.ListedOffsets) func(moveRow) (int64, error) {
-		return func(m moveRow) (int64, error) { return offsets[m.Topic][m.Partition].Offset, nil }
+		return func(m moveRow) (int64, error) { return offsetIn(offsets, m.Topic, m.Partition) }
 	}
 	switch flags := c.Flags(); {
 	case flags.Changed("to-earliest"):

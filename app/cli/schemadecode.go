@@ -13,10 +13,12 @@ import (
 
 // decoding is what consume --json reports about the schemas of a record.
 type decoding struct {
-	KeySchema   *schemas.Schema `json:"key_schema,omitempty"`
-	KeyError    string          `json:"key_error,omitempty"`
-	ValueSchema *schemas.Schema `json:"value_schema,omitempty"`
-	ValueError  string          `json:"value_error,omitempty"`
+	KeySchema    *schemas.Schema `json:"key_schema,omitempty"`
+	KeyError     string          `json:"key_error,omitempty"`
+	KeyWarning   string          `json:"key_warning,omitempty"`
+	ValueSchema  *schemas.Schema `json:"value_schema,omitempty"`
+	ValueError   string          `json:"value_error,omitempty"`
+	ValueWarning string          `json:"value_warning,omitempty"`
 }
 
 // maxDecodeWarnings bounds the warnings about a topic whose binary data only looks framed.
@@ -43,13 +45,13 @@ func (d *schemaDecoder) decode(ctx context.Context, r *kgo.Record) (*kgo.Record,
 	}
 	ctx, r = context.WithoutCancel(ctx), new(*r) // after Ctrl-C, the rest of the poll is still printed
 	if d.keys {
-		result.KeySchema, result.KeyError = d.field(ctx, r, "key", &r.Key, schemas.KeyHeader)
+		result.KeySchema, result.KeyError, result.KeyWarning = d.field(ctx, r, "key", &r.Key, schemas.KeyHeader)
 	}
-	result.ValueSchema, result.ValueError = d.field(ctx, r, "value", &r.Value, schemas.ValueHeader)
+	result.ValueSchema, result.ValueError, result.ValueWarning = d.field(ctx, r, "value", &r.Value, schemas.ValueHeader)
 	return r, result
 }
 
-func (d *schemaDecoder) field(ctx context.Context, r *kgo.Record, name string, data *[]byte, headerName string) (_ *schemas.Schema, reason string) {
+func (d *schemaDecoder) field(ctx context.Context, r *kgo.Record, name string, data *[]byte, headerName string) (_ *schemas.Schema, reason, warning string) {
 	var header []byte
 	for _, h := range r.Headers {
 		if h.Key == headerName {
@@ -58,22 +60,25 @@ func (d *schemaDecoder) field(ctx context.Context, r *kgo.Record, name string, d
 	}
 	switch decoded, err := d.registry.Decode(ctx, *data, header); {
 	case err != nil:
-		d.warn(r, name, err.Error())
-		return nil, err.Error()
+		d.warn(r, name+" is printed undecoded", err.Error())
+		return nil, err.Error(), ""
 	case decoded != nil:
-		*data = decoded.JSON
-		return &decoded.Schema, ""
+		if *data = decoded.JSON; decoded.Incomplete != nil {
+			warning = decoded.Incomplete.Error()
+			d.warn(r, name+" is not printed in full", warning)
+		}
+		return &decoded.Schema, "", warning
 	}
-	return nil, ""
+	return nil, "", ""
 }
 
-func (d *schemaDecoder) warn(r *kgo.Record, name, reason string) {
+func (d *schemaDecoder) warn(r *kgo.Record, what, reason string) {
 	if d.warned[reason] || len(d.warned) == maxDecodeWarnings {
 		return
 	}
 	d.warned[reason] = true
-	fmt.Fprintf(d.notes, "kafka-gateway: warning: %s/%d offset %d: the %s is printed undecoded: %s (reported once)\n",
-		Printable(r.Topic), r.Partition, r.Offset, name, Printable(reason))
+	fmt.Fprintf(d.notes, "kafka-gateway: warning: %s/%d offset %d: the %s: %s (reported once)\n",
+		Printable(r.Topic), r.Partition, r.Offset, what, Printable(reason))
 	if len(d.warned) == maxDecodeWarnings {
 		fmt.Fprintln(d.notes, "kafka-gateway: warning: further reasons are not reported; --json has the reason for each record")
 	}

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -35,7 +36,7 @@ func (e *schemaEncoder) addFlags(f *pflag.FlagSet) {
 	f.StringVar(&e.value.subject, "value-subject", "", "registry `subject` with the schema of values, or '' for none (default: TOPIC-value)")
 	for _, field := range []*fieldEncoder{&e.key, &e.value} {
 		f.IntVar(&field.version, field.name+"-version", 0, "version of --"+field.name+"-subject (default: the latest)")
-		f.StringVar(&field.message, field.name+"-message", "", "Protobuf `message` of "+field.name+"s (default: the schema's first)")
+		f.StringVar(&field.message, field.name+"-message", "", "Protobuf `message` of "+field.name+"s (default: the one that the input names, or the schema's first)")
 	}
 }
 
@@ -77,21 +78,28 @@ func (f *fieldEncoder) load(ctx context.Context, registry *schemas.Registry) (er
 }
 
 func (e *schemaEncoder) encode(r *inputRecord) error {
-	if err := e.key.encode(&r.Record, &r.Key, r.decodedKey); err != nil {
+	if err := e.key.encode(&r.Record, &r.Key, r.keyOrigin); err != nil {
 		return err
 	}
-	return e.value.encode(&r.Record, &r.Value, r.decodedValue)
+	return e.value.encode(&r.Record, &r.Value, r.valueOrigin)
 }
 
-// encode leaves null alone. decoded says that consume has replaced the field's bytes with JSON.
-func (f *fieldEncoder) encode(r *kgo.Record, data *[]byte, decoded bool) (err error) {
+// encode leaves null alone.
+func (f *fieldEncoder) encode(r *kgo.Record, data *[]byte, from origin) (err error) {
+	const copyRaw = "copy the bytes with consume and produce without --registry"
 	switch {
-	case f.encoder == nil && decoded:
-		return fmt.Errorf("the %s was decoded from a schema; encode it with --registry and --%[1]s-subject, or copy the bytes with consume without --registry", f.name)
+	case from.warning != "":
+		return fmt.Errorf("the %s was not decoded in full (%s); %s, or remove %[1]s_warning to accept that", f.name, from.warning, copyRaw)
+	case from.failure != "" && (f.encoder != nil || *data == nil): // kcat prints null for it
+		return fmt.Errorf("the %s could not be decoded (%s); %s", f.name, from.failure, copyRaw)
+	case f.encoder == nil && from.schema != nil:
+		return fmt.Errorf("the %s was decoded from a schema; encode it with --registry and --%[1]s-subject, or %s", f.name, copyRaw)
 	case f.encoder == nil || *data == nil:
 		return nil
 	}
-	if *data, err = f.encoder.Encode(*data); err != nil {
+	if *data, err = f.encoder.EncodeAs(*data, *cmp.Or(from.schema, &schemas.Schema{})); errors.Is(err, schemas.ErrOtherType) {
+		return fmt.Errorf("the %s does not match subject %s: %w; remove %[1]s_schema to convert it", f.name, f.subject, err)
+	} else if err != nil {
 		return fmt.Errorf("the %s does not match subject %s: %w", f.name, f.subject, err)
 	}
 	// Consumers would prefer the header of a copied record to the new prefix.

@@ -2,6 +2,7 @@ package cli_test
 
 import (
 	"bytes"
+	"io"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/sr"
 	"github.com/twmb/franz-go/pkg/sr/srfake"
 
 	"github.com/iggykafka/gateway/app/cli"
@@ -91,4 +93,57 @@ func TestRecordsWithSchemas(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, must("", "consume mixed -o :end"), out)
 	require.Contains(t, notes, "the schema registry is unreachable")
+}
+
+// A copy keeps each record's type and all of its fields, or stops.
+func TestCopyWithSchemas(t *testing.T) {
+	t.Parallel()
+	addr, server := gatewaytest.Start(t), schemastest.Connect(t)
+	run := func(input, line string) (string, error) {
+		var out bytes.Buffer
+		line = strings.NewReplacer("REGISTRY", "--registry "+server.URL, "@", server.Prefix).Replace(line)
+		err := cli.RunWithInput(t.Context(), append(strings.Fields(line), "-b", addr), nil, strings.NewReader(input), &out, io.Discard)
+		return out.String(), err
+	}
+	must := func(input, line string) string {
+		out, err := run(input, line)
+		require.NoError(t, err, line)
+		return out
+	}
+	// decoded stores the values in a new topic, and returns them as consume --json prints them.
+	decoded := func(topic string, prefix []byte, payloads ...string) string {
+		must("", "topics create "+topic)
+		for _, payload := range payloads {
+			must(string(prefix)+payload, "produce -f %v "+topic)
+		}
+		return must("", "consume -o :end --json REGISTRY "+topic)
+	}
+	record := func(name string) string {
+		return `{"type":"record","name":"` + name + `","fields":[{"name":"id","type":"string"}]}`
+	}
+	events := server.Register(t, "events", sr.Schema{Type: sr.TypeProtobuf, Schema: `syntax = "proto3"; message Placed { string id = 1; } message Cancelled { string id = 1; }`})
+	server.Register(t, "placed", sr.Schema{Schema: record("Placed")})
+	union := server.Register(t, "union", sr.Schema{Schema: "[" + record("Placed") + "," + record("Cancelled") + "]"})
+	protobuf := decoded("protobuf", events, "\x00\x0a\x01a", "\x02\x02\x0a\x01a")
+	avro := decoded("avro", server.Register(t, "cancelled", sr.Schema{Schema: record("Cancelled")}), "\x02a")
+	incomplete := decoded("unknown-field", events, "\x00\x0a\x01a\x10\x01")
+	require.Contains(t, incomplete, `"value_warning":"field 2 is left out: Placed does not define it"`)
+
+	must("", "topics create copy refused")
+	must(protobuf, "produce copy -f json REGISTRY --value-subject @events")
+	must(avro, "produce copy -f json REGISTRY --value-subject @union")
+	require.Equal(t, must("", "consume protobuf -o :end")+string(union)+"\x02\x02a\n", must("", "consume copy -o :end"))
+
+	_, cancelled, _ := strings.Cut(protobuf, "\n")
+	for _, c := range []struct{ input, flags, want string }{
+		{cancelled, "@events --value-message Placed", "the type would change from Protobuf Cancelled"},
+		{cancelled, "@cancelled", "the type would change from Protobuf Cancelled"},
+		{avro, "@placed", "the type would change from Avro Cancelled"},
+		{incomplete, "@events", "the value was not decoded in full (field 2 is left out"},
+		{`{"value":"{}","value_error":"unreachable"}`, "@events", "the value could not be decoded (unreachable)"},
+	} {
+		_, err := run(c.input, "produce refused -f json REGISTRY --value-subject "+c.flags)
+		require.ErrorContains(t, err, c.want)
+	}
+	require.Empty(t, must("", "consume refused -o :end"))
 }

@@ -61,9 +61,11 @@ func describeShareGroup(ctx context.Context, admin cluster, name string) (*group
 	}
 	for _, topic := range partitions.Sorted() {
 		for _, p := range topic.Partitions {
-			row := lagRow{Topic: topic.Topic, Partition: p, Committed: -1, Start: listedAt(starts, topic.Topic, p), End: listedAt(ends, topic.Topic, p), Lag: -1}
+			row := lagRow{Topic: topic.Topic, Partition: p, Committed: -1, Lag: -1}
+			row.Start, _ = offsetIn(starts, topic.Topic, p) // the lag does not depend on these
+			row.End, _ = offsetIn(ends, topic.Topic, p)
 			if o, ok := offsets[topic.Topic][p]; o.Err != nil {
-				row.Error = plain(o.Err).Error()
+				row.setError(o.Err)
 			} else if ok {
 				row.Committed, row.Lag = o.StartOffset, o.Lag
 			}
@@ -73,14 +75,6 @@ func describeShareGroup(ctx context.Context, admin cluster, name string) (*group
 	}
 	full.nameOwners()
 	return &full, nil
-}
-
-// listedAt returns a partition's offset, or −1 if it is unknown.
-func listedAt(offsets kadm.ListedOffsets, topic string, partition int32) int64 {
-	if o, ok := offsets.Lookup(topic, partition); ok && o.Err == nil {
-		return o.Offset
-	}
-	return -1
 }
 
 func shareOffsets(ctx context.Context, admin cluster, group string) (kadm.ShareOffsets, error) {

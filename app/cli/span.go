@@ -67,7 +67,9 @@ func (s *span) Set(text string) (err error) {
 	if s.n, err = parse.Int(text, 63); err != nil {
 		return fmt.Errorf("%q is not start, end, an offset, +N, -N or @TIME", s.text)
 	}
-	s.n = max(s.n, -s.n)
+	if s.n = max(s.n, -s.n); s.exact && s.stop < s.n {
+		return fmt.Errorf("the range ends at offset %d, before it starts at %d", s.stop, s.n)
+	}
 	return nil
 }
 

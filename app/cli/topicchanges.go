@@ -47,7 +47,9 @@ func withoutUnit(name, value string) (string, error) {
 		n, err = parse.Size(value)
 	default:
 		var d time.Duration
-		d, err = parse.Duration(value)
+		if d, err = parse.Duration(value); d%time.Millisecond != 0 {
+			err = fmt.Errorf("%q is not a whole number of milliseconds", value)
+		}
 		n = d.Milliseconds()
 	}
 	return strconv.FormatInt(n, 10), err

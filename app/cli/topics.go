@@ -197,7 +197,11 @@ func (all topicsFull) table(t *table) {
 		t.gap()
 		t.row("PARTITION", "LEADER", "REPLICAS", "START", "END", "RECORDS", "SIZE")
 		for _, p := range topic.Partitions {
-			t.row(p.Partition, p.Leader, strings.Trim(fmt.Sprint(p.Replicas), "[]"), p.Start, p.End, p.End-p.Start, size(p.Bytes))
+			records := p.End - p.Start
+			if min(p.Start, p.End) < 0 {
+				records = -1
+			}
+			t.row(p.Partition, p.Leader, strings.Trim(fmt.Sprint(p.Replicas), "[]"), number(p.Start), number(p.End), number(records), size(p.Bytes))
 		}
 	}
 }
@@ -261,13 +265,11 @@ func inFull(ctx context.Context, admin cluster, found kadm.TopicDetails) (topics
 	for _, topic := range found.Sorted() {
 		full := topicFull{Topic: topic.Topic, ID: base64.RawURLEncoding.EncodeToString(topic.ID[:]), Configs: map[string]string{}}
 		for _, p := range topic.Partitions.Sorted() {
-			row := partitionRow{Partition: p.Partition, Leader: p.Leader, Replicas: p.Replicas, Start: -1, End: -1, Bytes: -1}
-			if start, ok := starts.Lookup(topic.Topic, p.Partition); ok && start.Err == nil {
-				row.Start = start.Offset
-			}
-			if end, ok := ends.Lookup(topic.Topic, p.Partition); ok && end.Err == nil {
-				row.End = end.Offset
-			}
+			row := partitionRow{Partition: p.Partition, Leader: p.Leader, Replicas: p.Replicas, Bytes: -1}
+			var startErr, endErr error
+			row.Start, startErr = offsetIn(starts, topic.Topic, p.Partition)
+			row.End, endErr = offsetIn(ends, topic.Topic, p.Partition)
+			failed = errors.Join(failed, cmp.Or(startErr, endErr))
 			if bytes, ok := sizes[topic.Topic][p.Partition]; ok {
 				row.Bytes = bytes
 			}

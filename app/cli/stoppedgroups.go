@@ -1,0 +1,81 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"math"
+	"slices"
+	"strconv"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+const (
+	stoppedGroups = "stopped groups are not listed, because groups.coordinator is memory; groups describe --all shows their offsets"
+	offsetsTopic  = "__consumer_offsets"
+)
+
+// forgetsGroups reports whether the gateway has the memory coordinator. That never expires
+// offsets, and so reports the longest retention that there is.
+func forgetsGroups(ctx context.Context, admin cluster) (bool, error) {
+	brokers, err := admin.ListBrokers(ctx)
+	if err != nil || len(brokers) == 0 {
+		return false, err
+	}
+	described, err := admin.DescribeBrokerConfigs(ctx, brokers[0].NodeID)
+	if err != nil || len(described) != 1 {
+		return false, err
+	}
+	return slices.ContainsFunc(described[0].Configs, func(c kadm.Config) bool {
+		return c.Key == "offsets.retention.minutes" && c.MaybeValue() == strconv.Itoa(math.MaxInt32)
+	}), described[0].Err
+}
+
+func (o *options) describeAllGroups(ctx context.Context, admin cluster) (result, error) {
+	listed, err := admin.ListGroups(ctx)
+	if err != nil {
+		return nil, err
+	}
+	var stopped []string
+	forgets, unknown := forgetsGroups(ctx, admin)
+	if forgets {
+		if stopped, err = o.groupsWithOffsets(ctx, admin); err != nil {
+			err = fmt.Errorf("stopped groups are missing, because %s cannot be read: %w", offsetsTopic, plain(err))
+		}
+	}
+	found, failed := describeGroups(ctx, admin, slices.Compact(slices.Sorted(slices.Values(append(stopped, listed.Groups()...)))))
+	if found != nil && unknown != nil {
+		found = annotated{found, "stopped groups are missing if groups.coordinator is memory; finding that out needs DESCRIBE_CONFIGS on the cluster"}
+	}
+	return found, errors.Join(failed, err)
+}
+
+// groupsWithOffsets reads the names from the topic of committed offsets, with repetitions.
+func (o *options) groupsWithOffsets(ctx context.Context, admin cluster) (groups []string, _ error) {
+	k := &consumer{options: o, span: span{toEnd: true, stop: math.MaxInt64}}
+	left, err := k.assign(ctx, admin, []string{offsetsTopic})
+	if err != nil {
+		return nil, err
+	}
+	committed := map[string]string{} // the group, by record key
+	err = k.poll(ctx, admin, left, io.Discard, func(records []*kgo.Record) error {
+		for _, r := range records {
+			var key kmsg.OffsetCommitKey
+			if r.Value == nil {
+				delete(committed, string(r.Key))
+			} else if key.ReadFrom(r.Key) == nil && key.Version <= 1 {
+				committed[string(r.Key)] = key.Group
+			}
+		}
+		return nil
+	})
+	for _, group := range committed {
+		groups = append(groups, group)
+	}
+	return groups, cmp.Or(err, ctx.Err())
+}
