@@ -20,13 +20,11 @@ func CheckNewReplicas(node int32, replicas []int32, cfg settings.Topics) Fault {
 }
 
 // CheckAssignment is [CheckNewReplicas] for a cluster that may have several gateways. The
-// list may then name any one of them. The caller ignores it, because the controller places
-// partitions.
+// list may then name any one of them. The caller passes it on to a [Reassignment].
 func CheckAssignment(topics backend.Topics, node int32, replicas []int32, cfg settings.Topics) Fault {
 	fault := checkBrokers(topology.GatewaysOf(topics), node, replicas)
 	if fault.OK() && len(replicas) > 1 {
-		fault = Refuse(kerr.InvalidReplicaAssignment,
-			"The manual partition assignment includes %d brokers, but gateways store no replicas: one serves each partition.", len(replicas))
+		fault = noReplicas(replicas)
 	}
 	sorted := slices.Sorted(slices.Values(replicas))
 	switch valid := len(sorted) > 0 && sorted[0] >= 0 && len(slices.Compact(sorted)) == len(replicas); {
@@ -38,12 +36,27 @@ func CheckAssignment(topics backend.Topics, node int32, replicas []int32, cfg se
 	return fault
 }
 
-// CheckReassignment checks the target of a reassignment. Only one that changes nothing passes.
+// CheckReassignment checks the target of a reassignment, which must be one gateway. Unless the
+// backend is a [backend.Reassigner], that must be the leader.
 func CheckReassignment(topics backend.Topics, node int32, p backend.Partition, replicas []int32) Fault {
 	gateways := topology.GatewaysOf(topics)
-	fault := checkBrokers(gateways, node, replicas)
-	if fault.OK() && gateways != nil && (len(replicas) > 1 || replicas[0] != gateways.Leader(p).ID) {
-		return Refuse(kerr.InvalidReplicaAssignment, "Partitions cannot be reassigned manually: the controller balances them among the gateways.")
+	if fault := checkBrokers(gateways, node, replicas); !fault.OK() || gateways == nil {
+		return fault
 	}
-	return fault
+	_, moves := backend.As[backend.Reassigner](topics)
+	switch to, _ := gateways.Membership().Gateway(replicas[0]); {
+	case len(replicas) > 1:
+		return noReplicas(replicas)
+	case replicas[0] == gateways.Leader(p).ID:
+	case !moves:
+		return Refuse(kerr.InvalidReplicaAssignment, "Partitions cannot be reassigned manually: the controller balances them among the gateways.")
+	case to.Leaving:
+		return Refuse(kerr.InvalidReplicaAssignment, "The manual partition assignment includes broker %d, which is shutting down.", to.ID)
+	}
+	return Fault{}
+}
+
+func noReplicas(replicas []int32) Fault {
+	return Refuse(kerr.InvalidReplicaAssignment,
+		"The manual partition assignment includes %d brokers, but gateways store no replicas: one serves each partition.", len(replicas))
 }

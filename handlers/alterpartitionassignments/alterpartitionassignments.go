@@ -3,13 +3,14 @@
 // partitions to other brokers, or ends such a move. v1 (KIP-860) lets the sender
 // forbid a change of the replication factor.
 //
-// Only the controller moves partitions: to move one to its leader is done at
-// once, to move it elsewhere is refused, and no move is ever under way.
+// A partition moves to one of several active gateways without copying data. The
+// response waits for the new leader, so there is never a move to cancel.
 package alterpartitionassignments
 
 import (
 	"context"
 	"errors"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -54,18 +55,28 @@ func (m mover) move(ctx context.Context, call handler.Call, req *kmsg.AlterParti
 		return resp, nil
 	}
 	resp.AllowReplicationFactorChange = req.AllowReplicationFactorChange
-	topics := topicadmin.NewFinder(m.topics)
+	topics, leaders := topicadmin.NewFinder(m.topics), topicadmin.Reassignment{}
 	for i := range req.Topics {
 		t := &req.Topics[i]
 		out := kmsg.AlterPartitionAssignmentsResponseTopic{Topic: t.Topic}
 		for j := range t.Partitions {
 			p := &t.Partitions[j]
-			fault := m.one(ctx, topics, t.Topic, p)
+			fault := m.one(ctx, topics, t.Topic, p, leaders)
 			out.Partitions = append(out.Partitions, kmsg.AlterPartitionAssignmentsResponseTopicPartition{
 				Partition: p.Partition, ErrorCode: fault.Code, ErrorMessage: fault.Message,
 			})
 		}
 		resp.Topics = append(resp.Topics, out)
+	}
+	moving, cancel := context.WithTimeout(ctx, time.Duration(req.TimeoutMillis)*time.Millisecond)
+	defer cancel()
+	fault := leaders.Apply(moving, m.topics)
+	for _, t := range resp.Topics {
+		for i := range t.Partitions {
+			if p := &t.Partitions[i]; p.ErrorCode == 0 {
+				p.ErrorCode, p.ErrorMessage = fault.Code, fault.Message
+			}
+		}
 	}
 	return resp, ctx.Err()
 }
@@ -98,10 +109,8 @@ func names(req *kmsg.AlterPartitionAssignmentsRequest) func(yield func(string) b
 	}
 }
 
-// one answers one partition; the checks stand in Kafka's order. What passes them
-// asks for the broker that has the partition. A change of the replication factor
-// cannot come this far.
-func (m mover) one(ctx context.Context, topics *topicadmin.Finder, topic string, p *kmsg.AlterPartitionAssignmentsRequestTopicPartition) topicadmin.Fault {
+// one checks a partition in Kafka's order, and adds it to leaders if it passes.
+func (m mover) one(ctx context.Context, topics *topicadmin.Finder, topic string, p *kmsg.AlterPartitionAssignmentsRequestTopicPartition, leaders topicadmin.Reassignment) topicadmin.Fault {
 	id, _, err := topics.Partition(ctx, topic, p.Partition)
 	switch {
 	case errors.Is(err, backend.ErrUnknownTopic):
@@ -113,5 +122,9 @@ func (m mover) one(ctx context.Context, topics *topicadmin.Finder, topic string,
 	case p.Replicas == nil:
 		return topicadmin.Fault{Code: kerr.NoReassignmentInProgress.Code}
 	}
-	return topicadmin.CheckReassignment(m.topics, m.node.ID, id, p.Replicas)
+	fault := topicadmin.CheckReassignment(m.topics, m.node.ID, id, p.Replicas)
+	if fault.OK() {
+		leaders.Add(id, p.Replicas)
+	}
+	return fault
 }

@@ -136,7 +136,15 @@ func (g grower) one(ctx context.Context, call handler.Call, t *kmsg.CreatePartit
 	if errors.Is(err, backend.ErrPartitionCount) { // somebody else was faster
 		return topicadmin.Refuse(kerr.InvalidPartitions, "%v", backend.ErrPartitionCount)
 	}
-	return topicadmin.Failed(err)
+	if err != nil {
+		return topicadmin.Failed(err)
+	}
+	leaders, p := topicadmin.Reassignment{}, backend.Partition{Topic: f.topic.ID, Index: f.topic.Partitions}
+	for _, a := range t.Assignment {
+		leaders.Add(p, a.Replicas)
+		p.Index++
+	}
+	return leaders.Apply(ctx, g.topics)
 }
 
 // check compares what is asked for with the present number of partitions. A

@@ -1,6 +1,6 @@
 // Package listpartitionreassignments answers ListPartitionReassignments (key 46),
 // version 0 (KIP-455): the partitions that are on their way to other brokers.
-// There is one broker, so none is, whatever the request names.
+// A reassignment ends before its response, so the list is empty.
 package listpartitionreassignments
 
 import (

@@ -32,6 +32,14 @@ func (s *Store) Roles() roles.Roles {
 	return s.gateway
 }
 
+// Reassign implements backend.Reassigner. The only active gateway leads all partitions already.
+func (s *Store) Reassign(ctx context.Context, leaders map[backend.Partition]int32) error {
+	if err := s.serving(); err != nil || s.gateway == nil {
+		return err
+	}
+	return s.gateway.member.Pin(ctx, leaders)
+}
+
 // The calls between stores. Packages member and control have their own.
 const (
 	// refreshCall is catalog.Catalog.ForMirror on the controller.

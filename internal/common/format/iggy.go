@@ -7,8 +7,12 @@ var (
 	RetentionMarker = Format{"retention marker", 1, firstByte}
 )
 
+// Settings is the format of the settings that the gateways of a journal compare.
+var Settings = Format{"gateway settings", 1, textPrefix}
+
 // The formats of several active gateways. They are written only with journal record version 3.
 var (
 	Member     = Format{"gateway membership", 1, textPrefix}
 	Assignment = Format{"partition assignment", 1, firstByte}
+	Pin        = Format{"partition pin", 1, firstByte}
 )

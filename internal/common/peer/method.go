@@ -59,7 +59,7 @@ func (m Method[Request, Response]) Call(ctx context.Context, n *Node, address st
 		registered, _ := n.handlers.Load(string(m))
 		f, ok := registered.(handlerFunc[Request, Response])
 		if !ok || !n.begin() {
-			return result.Response, fmt.Errorf("%s: %w: %w", m, ErrNotSent, errNotServed)
+			return result.Response, fmt.Errorf("%s: %w: %w", m, ErrNotSent, ErrNotServed)
 		}
 		defer n.tasks.Done()
 		return f(ctx, request)
@@ -83,8 +83,9 @@ var (
 	// ErrNoResponse means that the handler may have run, or may run later. It matches
 	// backend.ErrOutcomeUnknown.
 	ErrNoResponse = fmt.Errorf("%w: the other gateway did not respond", backend.ErrOutcomeUnknown)
-
-	errNotServed = errors.New("it does not serve this call")
+	// ErrNotServed comes with ErrNotSent from a gateway that is starting or stopping, or whose
+	// release lacks the method.
+	ErrNotServed = errors.New("it does not serve this call")
 )
 
 func (n *Node) post(ctx context.Context, address, method string, body io.Reader, read func(io.Reader) error) error {
@@ -103,7 +104,7 @@ func (n *Node) post(ctx context.Context, address, method string, body io.Reader,
 	}
 	defer response.Body.Close()
 	if response.StatusCode == http.StatusNotFound {
-		return fmt.Errorf("%w: %w", ErrNotSent, errNotServed)
+		return fmt.Errorf("%w: %w", ErrNotSent, ErrNotServed)
 	}
 	if err := read(response.Body); err != nil {
 		return fmt.Errorf("%w: %w", ErrNoResponse, err)

@@ -41,7 +41,14 @@ func New(topics backend.Topics, catalog *topicconfig.Catalog, node *settings.Nod
 func (c *Creator) Create(ctx context.Context, t *kmsg.CreateTopicsRequestTopic, overrides map[string]string) (backend.Topic, topicadmin.Fault) {
 	ctx = backend.WithReplicationFactor(ctx, min(t.ReplicationFactor, c.replicas()))
 	topic, err := c.topics.CreateTopic(ctx, backend.NewTopic{Name: t.Topic, Partitions: c.Partitions(t), Overrides: overrides})
-	return topic, failed(t.Topic, err)
+	if err != nil {
+		return topic, failed(t.Topic, err)
+	}
+	leaders := topicadmin.Reassignment{}
+	for _, a := range t.ReplicaAssignment {
+		leaders.Add(backend.Partition{Topic: topic.ID, Index: a.Partition}, a.Replicas)
+	}
+	return topic, leaders.Apply(ctx, c.topics)
 }
 
 // Partitions returns the number of partitions that a topic would get.

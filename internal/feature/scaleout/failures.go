@@ -27,8 +27,8 @@ func (f *fault) set(code *int16, message **string) {
 
 // failures lists the APIs that are forwarded. Each has a function that fails a whole request.
 //
-// DeleteRecords and ElectLeaders work on partitions, so the backend routes them.
-// AlterPartitionAssignments and UnregisterBroker change nothing.
+// DeleteRecords, ElectLeaders and AlterPartitionAssignments work on partitions, so the backend
+// routes them. UnregisterBroker changes nothing.
 var failures = map[kmsg.Key]func(kmsg.Request, *fault) kmsg.Response{
 	kmsg.CreateTopics:              typed(failCreateTopics),
 	kmsg.DeleteTopics:              typed(failDeleteTopics),

@@ -93,7 +93,7 @@ func (a *assigner) round(ctx context.Context) error {
 		err := a.take(ctx, plan(content, *counts, a.topics.exists))
 		if err == nil {
 			a.assigned.Store(counts)
-			return a.sweep(ctx)
+			return errors.Join(a.sweep(ctx), a.dropPins(ctx))
 		}
 		if !errors.Is(err, errOutdated) || a.feed.end() == position {
 			return err

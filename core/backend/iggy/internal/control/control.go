@@ -16,6 +16,9 @@
 // decided within Journal.Amend, from what the journal shows. A commit with an unknown outcome or a
 // failover in the middle of a move thus needs no recovery, and a deposed controller changes nothing.
 //
+// A pin names the member that an operator has chosen for a partition. It only changes the plan, so
+// a pinned partition moves like any other.
+//
 // # Delayed calls
 //
 // A call names the journal's holder, so only one controller accepts it. Calls that change the
@@ -208,6 +211,7 @@ func (c *Controller) serve() {
 	protocol.Commit.Handle(c.Peers, c.commit)
 	protocol.Released.Handle(c.Peers, c.released)
 	protocol.RaiseEpoch.Handle(c.Peers, c.raiseEpoch)
+	protocol.Pin.Handle(c.Peers, c.pin)
 	protocol.Sync.Handle(c.Peers, c.sync)
 	protocol.Snapshot.Handle(c.Peers, c.snapshot)
 	protocol.Fetch.Handle(c.Peers, c.fetch)

@@ -177,6 +177,7 @@ func newLink(t *testing.T, to string) *link {
 	relay(l, protocol.Leave)
 	relay(l, protocol.Released)
 	relay(l, protocol.RaiseEpoch)
+	relay(l, protocol.Pin)
 	relay(l, protocol.Renew)
 	relay(l, protocol.Sync)
 	relay(l, protocol.Snapshot)

@@ -105,13 +105,16 @@ func (c *Controller) join(ctx context.Context, r protocol.JoinRequest) (protocol
 		case !taken:
 			// An incarnation joins again only if it has never used a lease.
 			return []journal.Change{record}, c.sessions.with(r.Incarnation, func(s *session) error {
-				s.granted, s.ended = time.Now(), false
+				s.granted, s.ended, s.contested = time.Now(), false, time.Time{}
 				return nil
 			})
 		case stored.Incarnation == r.Incarnation:
 			return nil, c.sessions.grant(r.Incarnation)
 		}
-		return nil, c.contest(joining, stored)
+		if c.outlives(stored, joining) {
+			return nil, fmt.Errorf("%w: %d is used by the gateway at %s; give each gateway its own", protocol.ErrDuplicate, stored.Node, stored.Address)
+		}
+		return nil, protocol.ErrNodeBusy
 	})
 	if err == nil {
 		c.Log.Info("a gateway has joined", zap.Int32("node_id", r.Node), zap.String("address", r.Address))
@@ -119,21 +122,19 @@ func (c *Controller) join(ctx context.Context, r protocol.JoinRequest) (protocol
 	return position, err
 }
 
-// contest returns why a gateway cannot join under a member's node id. The member counts as
-// running if it renews its lease well after the first attempt, because the last renewal of a
-// process that was killed can arrive late.
-func (c *Controller) contest(joining, m protocol.Member) error {
+// outlives reports whether a member is still running while another gateway asks for its node id or
+// address. It counts as running if it renews its lease well after the first attempt, because the
+// last renewal of a process that was killed can arrive late.
+func (c *Controller) outlives(m, joining protocol.Member) (running bool) {
 	granted := c.sessions.get(m.Incarnation).granted
-	return c.sessions.with(joining.Incarnation, func(s *session) error {
+	_ = c.sessions.with(joining.Incarnation, func(s *session) error {
 		if s.contested.IsZero() {
 			s.contested = time.Now()
 		}
-		running := m.Promoted || granted.Sub(s.contested) > min(m.Lease, joining.Lease)/4
-		if running && !m.Leaving {
-			return fmt.Errorf("%w: %d is used by the gateway at %s; give each gateway its own", protocol.ErrDuplicate, m.Node, m.Address)
-		}
-		return protocol.ErrNodeBusy
+		running = m.Promoted || granted.Sub(s.contested) > min(m.Lease, joining.Lease)/4
+		return nil
 	})
+	return running && !m.Leaving
 }
 
 func (c *Controller) renew(ctx context.Context, r protocol.RenewRequest) (protocol.Position, error) {
@@ -155,7 +156,7 @@ func (c *Controller) renew(ctx context.Context, r protocol.RenewRequest) (protoc
 func (c *Controller) announce(ctx context.Context, r protocol.AnnounceRequest) (protocol.Position, error) {
 	_, err := c.orderedByMember(ctx, r.Header, func(m protocol.Member) ([]journal.Change, error) {
 		m.Announced, m.Endpoints = true, r.Endpoints
-		return []journal.Change{m.Set()}, nil
+		return []journal.Change{m.Set()}, c.checkAddresses(m)
 	})
 	if err == nil {
 		err = c.assigner.round(ctx)

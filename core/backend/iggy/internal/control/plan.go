@@ -25,8 +25,8 @@ type step struct {
 	to uuid.UUID
 }
 
-// plan returns the steps toward an even placement that can be taken now. It covers the
-// partitions that are counted or have an assignment, of the topics that exist.
+// plan returns the steps toward an even placement that can be taken now. Pins come first. It covers
+// the partitions that are counted or have an assignment, of the topics that exist.
 func plan(view journal.View, counts map[uuid.UUID]int32, exists func(uuid.UUID) bool) (steps []step) {
 	all := protocol.ReadMembers(view)
 	members := protocol.ByIncarnation(all)
@@ -37,21 +37,29 @@ func plan(view journal.View, counts map[uuid.UUID]int32, exists func(uuid.UUID) 
 
 	releasing := map[uuid.UUID]int{}
 	current := make([][]int, len(ids))
+	gateway := func(incarnation uuid.UUID) int {
+		return slices.IndexFunc(eligible, func(m protocol.Member) bool { return m.Incarnation == incarnation })
+	}
+	pins := maps.Collect(protocol.Pins(view))
+	var pinned []placement.Slot
 	for t, id := range ids {
 		current[t] = slices.Repeat([]int{placement.None}, len(topics[id]))
 		for i, a := range topics[id] {
 			if a.Releasing {
 				releasing[a.Incarnation]++
-			} else if g := slices.IndexFunc(eligible, func(m protocol.Member) bool { return m.Incarnation == a.Incarnation }); g >= 0 {
+			} else if g := gateway(a.Incarnation); g >= 0 {
 				current[t][i] = g
+			}
+			if g := gateway(pins[backend.Partition{Topic: id, Index: int32(i)}]); g >= 0 { // #nosec G115 -- below an int32 count
+				current[t][i], pinned = g, append(pinned, placement.Slot{Topic: t, Index: i})
 			}
 		}
 	}
-	for t, leaders := range placement.Place(len(eligible), current) {
+	for t, leaders := range placement.Place(len(eligible), current, pinned...) {
 		for i, leader := range leaders {
 			s := step{partition: backend.Partition{Topic: ids[t], Index: int32(i)}, from: topics[ids[t]][i]} // #nosec G115 -- below an int32 count
 			_, led := members[s.from.Incarnation]
-			stays := leader != placement.None && leader == current[t][i]
+			stays := leader != placement.None && eligible[leader].Incarnation == s.from.Incarnation
 			switch {
 			case !led && leader != placement.None:
 				s.to = eligible[leader].Incarnation

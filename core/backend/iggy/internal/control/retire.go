@@ -38,7 +38,7 @@ func Retire(ctx context.Context, j metastore.Journal, log *zap.Logger) error {
 		}
 	}
 	var changes []journal.Change
-	for _, prefix := range []string{metastore.KeyMember, metastore.KeyAssignment} {
+	for _, prefix := range []string{metastore.KeyMember, metastore.KeyAssignment, metastore.KeyPin} {
 		for key := range j.Scan(prefix) {
 			changes = append(changes, journal.Change{Key: key})
 		}

@@ -23,7 +23,7 @@ type session struct {
 	granted time.Time
 	// ended is true if it gets no further lease and may be removed.
 	ended bool
-	// contested is when it first tried to join under the node id of another member.
+	// contested is when it first asked for the node id or an address of another member.
 	contested time.Time
 	// snapshot is being loaded by the member, or is nil.
 	snapshot   *protocol.Content

@@ -3,6 +3,7 @@ package member
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"sync/atomic"
 
@@ -83,7 +84,7 @@ func insist[Request any](ctx context.Context, w *writer, method peer.Method[Requ
 	}
 	for {
 		err := w.submit(ctx, &operation{alone: attempt})
-		if !retriable(err) {
+		if !retriable(err) || string(method) == string(protocol.Pin) && errors.Is(err, peer.ErrNotServed) { // as by an earlier release
 			return err
 		}
 		if cause := w.client.pause(ctx); cause != nil {

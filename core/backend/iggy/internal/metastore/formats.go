@@ -10,10 +10,29 @@ import (
 	"github.com/iggykafka/gateway/internal/common/format"
 )
 
+// formats has the values whose errors name only their key, by prefix.
+var formats = map[string]format.Format{
+	KeyEpoch + "/":  format.EpochHistory,
+	KeyHistory:      format.EpochHistory,
+	KeyFences:       format.WriterFences,
+	KeyManaged:      format.RetentionMarker,
+	KeyCompacted:    format.CompactionState,
+	KeyTransactions: format.TransactionIndex,
+	KeyMember:       format.Member,
+	KeyAssignment:   format.Assignment,
+	KeySettings:     format.Settings,
+	KeyPin:          format.Pin,
+}
+
 // CheckFormat returns an error that names the value if a newer version has written it.
 // Group states are opaque here. The coordinator that saved them checks them.
 func CheckFormat(key string, value []byte) error {
 	kind, rest, _ := strings.Cut(key, "/")
+	if f, ok := formats[kind+"/"]; ok {
+		if err := f.Check(value); err != nil {
+			return fmt.Errorf("key %q: %w", key, err)
+		}
+	}
 	switch kind + "/" {
 	case KeyTopic:
 		if err := format.TopicEntry.Check(value); err != nil {
@@ -39,34 +58,6 @@ func CheckFormat(key string, value []byte) error {
 		if err := format.Offset.Check(value); err != nil {
 			group, _, _ := splitOffsetKey(key)
 			return fmt.Errorf("committed offset of group %q: %w", group, err)
-		}
-	case KeyEpoch + "/", KeyHistory:
-		if err := format.EpochHistory.Check(value); err != nil {
-			return fmt.Errorf("key %q: %w", key, err)
-		}
-	case KeyFences:
-		if err := format.WriterFences.Check(value); err != nil {
-			return fmt.Errorf("key %q: %w", key, err)
-		}
-	case KeyManaged:
-		if err := format.RetentionMarker.Check(value); err != nil {
-			return fmt.Errorf("key %q: %w", key, err)
-		}
-	case KeyCompacted:
-		if err := format.CompactionState.Check(value); err != nil {
-			return fmt.Errorf("key %q: %w", key, err)
-		}
-	case KeyTransactions:
-		if err := format.TransactionIndex.Check(value); err != nil {
-			return fmt.Errorf("key %q: %w", key, err)
-		}
-	case KeyMember:
-		if err := format.Member.Check(value); err != nil {
-			return fmt.Errorf("key %q: %w", key, err)
-		}
-	case KeyAssignment:
-		if err := format.Assignment.Check(value); err != nil {
-			return fmt.Errorf("key %q: %w", key, err)
 		}
 	case KeyEntry:
 		entryKind, name, _ := strings.Cut(rest, "\x00")

@@ -29,6 +29,7 @@ const (
 	KeyGroup     = "g/"        // group → its state
 	KeyEntry     = "v/"        // kind, 0, name → value of backend.Entries
 	KeyMember    = "m/"        // node id → one of several active gateways
+	KeySettings  = "j/"        // node id in decimal, or nothing for the journal's holder → its settings
 
 	KeyDescription = "d/" // topic → the topic as the controller last saw it, for several active gateways
 	KeyConfigs     = "c/" // topic → config overrides
@@ -44,6 +45,7 @@ const (
 	KeyFences      = "w/" // topic, partition → writer fences; topic → those of partitions without their own
 	KeyHistory     = "h/" // topic, partition → leader epoch history
 	KeyAssignment  = "b/" // topic, partition → the gateway that leads it
+	KeyPin         = "q/" // topic, partition → the gateway that an operator has chosen to lead it
 
 	KeyTransactions = "i/" // topic, partition → TransactionCheckpoint
 	KeyAborted      = "a/" // topic, partition, first offset → producer id and marker offset
@@ -55,7 +57,7 @@ const (
 
 // topicPrefixes are the prefixes that a topic id follows. All keys under them are removed
 // with their topic.
-var topicPrefixes = []string{KeyDescription, KeyConfigs, KeyManaged, KeyEnvelopes, KeyCompacted, KeyEnd, KeyIncarnation, KeyStart, KeySkew, KeyDiscarded, KeyFences, KeyHistory, KeyFailedSend, KeyAborted, KeyTransactions, KeyAssignment}
+var topicPrefixes = []string{KeyDescription, KeyConfigs, KeyManaged, KeyEnvelopes, KeyCompacted, KeyEnd, KeyIncarnation, KeyStart, KeySkew, KeyDiscarded, KeyFences, KeyHistory, KeyFailedSend, KeyAborted, KeyTransactions, KeyAssignment, KeyPin}
 
 // TopicKey returns the key of a topic's value. It is also the prefix of its PartitionKeys.
 func TopicKey(prefix string, id uuid.UUID) string { return prefix + string(id[:]) }

@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"encoding/json"
 	"fmt"
+	"iter"
 	"strings"
 
 	"github.com/google/uuid"
@@ -49,6 +50,17 @@ func ReadTopicEntries(view journal.View) (map[Slot]TopicEntry, error) {
 		all[Slot{stream, binary.BigEndian.Uint32([]byte(number))}] = e
 	}
 	return all, nil
+}
+
+// TopicStreams yields the stream of each entry.
+func TopicStreams(view journal.View) iter.Seq[string] {
+	return func(yield func(string) bool) {
+		for key := range view.Scan(KeyTopic) {
+			if stream, _, ok := strings.Cut(key[len(KeyTopic):], "\x00"); ok && !yield(stream) {
+				return
+			}
+		}
+	}
 }
 
 // SetTopicEntry returns the change that stores an entry.

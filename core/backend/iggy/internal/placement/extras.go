@@ -5,10 +5,14 @@ import (
 	"slices"
 )
 
+// pinCost is what the move of a pinned partition counts as. It is never made, so a few real moves are better.
+const pinCost = 3
+
 // extra is the option of one gateway to lead one more partition of a topic than all do.
 type extra struct {
 	taken bool
-	// saves is 1 if the gateway already leads that many, so that taking it saves a move.
+	// saves is 1 if the gateway already leads that many, so that taking it saves a move. It is
+	// pinCost if that many are pinned to it.
 	saves int8
 }
 
@@ -17,15 +21,15 @@ type extras struct {
 	gateways int
 	all      []extra // by topic, then gateway
 	load     []int   // the number that each gateway has taken
-	// transfers has, for a pair of gateways and a cost of -1, 0 or 1 moves, the topics whose extra
-	// can pass from the first to the second. Outdated entries are dropped when they are found.
-	transfers [][3][]int
+	// transfers has, for a pair of gateways and a cost of -pinCost to pinCost moves, the topics whose
+	// extra can pass from the first to the second. Outdated entries are dropped when they are found.
+	transfers [][2*pinCost + 1][]int
 }
 
 func (e *extras) of(topic, gateway int) *extra { return &e.all[topic*e.gateways+gateway] }
 
 // chooseExtras makes the choice with the fewest moves. It uses the loads only to break ties.
-func chooseExtras(gateways int, current [][]int) *extras {
+func chooseExtras(gateways int, current, pins [][]int) *extras {
 	e := &extras{gateways: gateways, all: make([]extra, len(current)*gateways), load: make([]int, gateways)}
 	led, left := make([]int, gateways), make([]int, len(current))
 	for t, leaders := range current {
@@ -37,9 +41,15 @@ func chooseExtras(gateways int, current [][]int) *extras {
 				}
 			}
 		}
+		clear(led)
+		for _, i := range pins[t] {
+			if led[leaders[i]]++; led[leaders[i]] > len(leaders)/gateways {
+				e.of(t, leaders[i]).saves = pinCost
+			}
+		}
 		left[t] = len(leaders) % gateways
 	}
-	for _, saves := range []int8{1, 0} {
+	for _, saves := range []int8{pinCost, 1, 0} {
 		for t := range left {
 			for left[t] > 0 && e.take(t, saves) {
 				left[t]--
@@ -74,7 +84,7 @@ func (e *extras) balance() {
 	if slices.Min(e.load) >= low && slices.Max(e.load) <= high {
 		return
 	}
-	e.transfers = make([][3][]int, e.gateways*e.gateways)
+	e.transfers = make([][2*pinCost + 1][]int, e.gateways*e.gateways)
 	for i, x := range e.all {
 		if x.taken {
 			for to := range e.gateways {
@@ -93,7 +103,7 @@ func (e *extras) balance() {
 // offer lists a transfer, if it is possible.
 func (e *extras) offer(topic, from, to int) {
 	if a, b := e.of(topic, from), e.of(topic, to); a.taken && !b.taken {
-		topics := &e.transfers[from*e.gateways+to][a.saves-b.saves+1]
+		topics := &e.transfers[from*e.gateways+to][a.saves-b.saves+pinCost]
 		*topics = append(*topics, topic)
 	}
 }
@@ -105,7 +115,7 @@ func (e *extras) cheapest(from, to int) (topic, cost int, ok bool) {
 		for len(byCost[i]) > 0 {
 			last := len(byCost[i]) - 1
 			if t := byCost[i][last]; e.of(t, from).taken && !e.of(t, to).taken {
-				return t, i - 1, true
+				return t, i - pinCost, true
 			}
 			byCost[i] = byCost[i][:last]
 		}

@@ -5,6 +5,8 @@
 //
 // With k gateways, each gets n/k of a topic's n partitions, and n%k of them get one extra. The
 // only choice is who gets the extras, which is a minimum-cost flow problem (extras.go).
+//
+// A pinned partition counts toward the share of its leader, and stays there even beyond that share.
 package placement
 
 import "slices"
@@ -12,10 +14,14 @@ import "slices"
 // None is the leader of a partition that has none.
 const None = -1
 
+// Slot is a partition, by its indexes in the arguments of Place.
+type Slot struct{ Topic, Index int }
+
 // Place returns the leaders that partitions should have, given those that they have. Both are
 // indexed by topic and partition. Gateways are numbered from 0, and any other leader counts as
-// None. The result is deterministic, and all None if there is no gateway.
-func Place(gateways int, current [][]int) [][]int {
+// None. The result is deterministic, and all None if there is no gateway. Each pinned partition
+// must have a leader.
+func Place(gateways int, current [][]int, pinned ...Slot) [][]int {
 	placed := make([][]int, len(current))
 	if gateways == 0 {
 		for t, leaders := range current {
@@ -23,7 +29,11 @@ func Place(gateways int, current [][]int) [][]int {
 		}
 		return placed
 	}
-	extras := chooseExtras(gateways, current)
+	pins := make([][]int, len(current))
+	for _, s := range pinned {
+		pins[s.Topic] = append(pins[s.Topic], s.Index)
+	}
+	extras := chooseExtras(gateways, current, pins)
 	extras.balance()
 	quota := make([]int, gateways)
 	for t, leaders := range current {
@@ -33,19 +43,23 @@ func Place(gateways int, current [][]int) [][]int {
 				quota[g]++
 			}
 		}
-		placed[t] = fill(leaders, quota)
+		placed[t] = fill(leaders, pins[t], quota)
 	}
 	return placed
 }
 
-// fill keeps a topic's leaders within their quotas, and deals out the other partitions in turn.
-func fill(leaders, quota []int) []int {
-	placed := slices.Clone(leaders)
-	for i, g := range placed {
-		if 0 <= g && g < len(quota) && quota[g] > 0 {
+// fill keeps a topic's pinned leaders, and the others within their quotas. It deals out the
+// remaining partitions in turn.
+func fill(leaders, pins, quota []int) []int {
+	placed := slices.Repeat([]int{None}, len(leaders))
+	for _, i := range pins {
+		placed[i] = leaders[i]
+		quota[leaders[i]]--
+	}
+	for i, g := range leaders {
+		if placed[i] == None && 0 <= g && g < len(quota) && quota[g] > 0 {
+			placed[i] = g
 			quota[g]--
-		} else {
-			placed[i] = None
 		}
 	}
 	next := 0

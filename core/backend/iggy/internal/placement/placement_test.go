@@ -117,6 +117,43 @@ func TestPartialMovesConverge(t *testing.T) {
 	}
 }
 
+func TestPinsStayAndPlansConverge(t *testing.T) {
+	r := rand.New(rand.NewPCG(3, 3))
+	for range 1000 {
+		gateways := 1 + r.IntN(5)
+		current := random(r, gateways, 8, 8)
+		var pins []placement.Slot
+		for topic, leaders := range current {
+			for i, g := range leaders {
+				if 0 <= g && g < gateways && r.IntN(3) == 0 {
+					pins = append(pins, placement.Slot{Topic: topic, Index: i})
+				}
+			}
+		}
+		for plans := 0; ; plans++ {
+			placed := placement.Place(gateways, current, pins...)
+			require.Equal(t, len(slices.Concat(current...)), len(slices.DeleteFunc(slices.Concat(placed...), func(g int) bool { return g < 0 || g >= gateways })))
+			for _, s := range pins {
+				require.Equal(t, current[s.Topic][s.Index], placed[s.Topic][s.Index])
+			}
+			if changes(current, placed) == 0 {
+				break
+			}
+			require.Less(t, plans, 5, "%d gateways, pins %v: %v", gateways, pins, current)
+			current = placed
+		}
+	}
+}
+
+func TestOtherPartitionsMakeRoomForPins(t *testing.T) {
+	require.Equal(t, [][]int{{1, 1, 0, 0}}, placement.Place(2, [][]int{{0, 0, 0, 0}}, placement.Slot{Index: 2}, placement.Slot{Index: 3}))
+	require.Equal(t, [][]int{{0, 1, 0, 0}}, placement.Place(2, [][]int{{0, 0, 0, 0}}, placement.Slot{}, placement.Slot{Index: 2}, placement.Slot{Index: 3}))
+	for pinned := range 2 {
+		placed := placement.Place(2, [][]int{{0}, {0}}, placement.Slot{Topic: pinned})
+		require.Equal(t, []int{0, 1}, []int{placed[pinned][0], placed[1-pinned][0]})
+	}
+}
+
 func TestJoinsMoveOnlyTheNewShare(t *testing.T) {
 	const total = 10_000
 	for _, partitions := range []int{1, 100, total} {

@@ -46,12 +46,13 @@ const (
 
 // The controller's refusals. A call that is meant for another controller gets backend.ErrNotController.
 var (
-	ErrNotMember = fmt.Errorf("%w: the controller does not list this gateway as a member", backend.ErrUnavailable)
-	ErrAhead     = fmt.Errorf("%w: the journal has lost changes that this gateway has seen", backend.ErrUnavailable)
-	ErrOvertaken = fmt.Errorf("%w: a later call of the gateway came first", backend.ErrUnavailable)
-	ErrBehind    = fmt.Errorf("%w: the mirror needs a new snapshot", backend.ErrUnavailable)
-	ErrNodeBusy  = fmt.Errorf("%w: an earlier gateway with this node_id still has a lease", backend.ErrUnavailable)
-	ErrDuplicate = errors.New("another running gateway has the same node_id")
+	ErrNotMember   = fmt.Errorf("%w: the controller does not list this gateway as a member", backend.ErrUnavailable)
+	ErrAhead       = fmt.Errorf("%w: the journal has lost changes that this gateway has seen", backend.ErrUnavailable)
+	ErrOvertaken   = fmt.Errorf("%w: a later call of the gateway came first", backend.ErrUnavailable)
+	ErrBehind      = fmt.Errorf("%w: the mirror needs a new snapshot", backend.ErrUnavailable)
+	ErrNodeBusy    = fmt.Errorf("%w: an earlier gateway with this node_id still has a lease", backend.ErrUnavailable)
+	ErrAddressBusy = fmt.Errorf("%w: an earlier gateway with this address still has a lease", backend.ErrUnavailable)
+	ErrDuplicate   = errors.New("another running gateway has the same node_id")
 )
 
 // Header begins every request.

@@ -121,9 +121,9 @@ func Corrupt(key string) error {
 	return fmt.Errorf("%w: journal key %q is corrupt", backend.ErrStorage, key)
 }
 
-// IsLeadership reports whether a key is that of a member or of an assignment.
+// IsLeadership reports whether a key is that of a member, an assignment or a pin.
 func IsLeadership(key string) bool {
-	return strings.HasPrefix(key, metastore.KeyMember) || strings.HasPrefix(key, metastore.KeyAssignment)
+	return strings.HasPrefix(key, metastore.KeyMember) || strings.HasPrefix(key, metastore.KeyAssignment) || strings.HasPrefix(key, metastore.KeyPin)
 }
 
 // ReadMember returns the member that has a node id.
