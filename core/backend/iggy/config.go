@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/iggykafka/gateway/core/backend/iggy/client"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/agreement"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/catalog"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/record"
@@ -70,8 +71,13 @@ type Config struct {
 	// stream has lost records. With false, such partitions reject all requests, and a
 	// loss in the internal stream prevents startup. For a partition, prefer the command
 	// topics accept-loss, which accepts one loss and needs no restart.
-	AcceptTruncation bool       `koanf:"accept_truncation"`
-	Compaction       Compaction `koanf:"compaction"`
+	AcceptTruncation bool `koanf:"accept_truncation"`
+	// AcceptChanges lists the keys that you are changing on purpose, although all gateways
+	// must agree on them (default "": none). These are iggy.stream, iggy.sole_writer,
+	// groups.coordinator and authorization.authorizer. A change of iggy.stream also needs
+	// all other gateways stopped.
+	AcceptChanges string     `koanf:"accept_changes"`
+	Compaction    Compaction `koanf:"compaction"`
 }
 
 // DefaultConfig returns the defaults.
@@ -138,6 +144,9 @@ func (c Config) Validate() error {
 	fault(slices.Contains(compressions, c.FetchCompression), "fetch_compression", "%q is none of %s", c.FetchCompression, strings.Join(compressions, ", "))
 	fault(c.Protocol == "" || slices.Contains(protocols, c.Protocol), "protocol", "%q is none of %s", c.Protocol, strings.Join(protocols, ", "))
 	fault(c.Durability == "" || slices.Contains(durabilities, c.Durability), "durability", "%q is none of %s", c.Durability, strings.Join(durabilities, ", "))
+	for _, key := range c.acceptedChanges() {
+		fault(slices.Contains(agreement.Required, key), "accept_changes", "%q is none of %s", key, strings.Join(agreement.Required, ", "))
+	}
 	streamNames(c, fault)
 	if _, err := c.names(); err != nil {
 		faults = append(faults, err)

@@ -76,6 +76,9 @@ func (c *controller) start(ctx context.Context) error {
 	if err == nil {
 		err = retry(ctx, func() (err error) { c.clusterID, err = meta.ClusterID(ctx); return err })
 	}
+	if err == nil {
+		err = retry(ctx, func() error { return c.gate.StoreHolder(ctx, own, own.Holder()) })
+	}
 	if err != nil {
 		return c.journalError(err)
 	}

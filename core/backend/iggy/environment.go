@@ -7,6 +7,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/agreement"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/batchcache"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/catalog"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/diskguard"
@@ -39,6 +40,7 @@ type environment struct {
 
 	// connect sets these.
 	names   catalog.Names
+	gate    *agreement.Gate
 	server  driver.Driver
 	cluster atomic.Pointer[driver.Cluster] // nil unless the server is one
 }
@@ -73,7 +75,7 @@ func (e *environment) journalOptions() journal.Options {
 	return journal.Options{
 		Stream: e.cfg.InternalStream, Log: e.log, AcceptLoss: e.cfg.AcceptTruncation, Patience: e.opts.journalPatience,
 		Unsaved: &e.guard.JournalUnsaved, Fsync: e.cfg.Durability == durabilityFsync,
-		LeaseTime: e.timedLease(), Standby: e.cfg.Standby, Follower: &e.follower, Sends: sends,
+		LeaseTime: e.timedLease(), Standby: e.cfg.Standby, Follower: &e.follower, Sends: sends, Gate: e.gate,
 	}
 }
 

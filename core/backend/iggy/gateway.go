@@ -78,12 +78,26 @@ func (g *gateway) join(ctx context.Context) error {
 	})
 	err := g.member.Join(ctx)
 	if err == nil {
+		err = g.compareSettings(ctx)
+	}
+	if err == nil {
 		err = g.leader.start(ctx)
 	}
 	if err != nil && g.alive.Err() != nil {
 		return context.Cause(g.alive)
 	}
 	return err
+}
+
+// compareSettings checks a member that has joined against its controller, which is running then.
+func (g *gateway) compareSettings(ctx context.Context) error {
+	mirror := g.member.Journal()
+	holder, _, _ := g.follower.Holder()
+	if err := g.gate.Admit(mirror, holder); err != nil {
+		return err
+	}
+	_ = g.gate.StoreMember(ctx, mirror, g.opts.ScaleOut.NodeID, g.member.Incarnation()) // only doctor reads them
+	return nil
 }
 
 var errMembershipLost = fmt.Errorf("%w: the gateway's lease has ended", backend.ErrUnavailable)

@@ -70,6 +70,11 @@ func (e *environment) checkServer(running context.Context, o *owner) {
 // Checking passwords (sasl.plain.passwords: iggy) needs no permission, because each check
 // is a login of its own.
 func Inspect(ctx context.Context, cfg Config, users bool, log *zap.Logger) ([]Advice, error) {
+	return InspectDeployment(ctx, cfg, users, nil, log)
+}
+
+// InspectDeployment is Inspect for a gateway with Options.Shared.
+func InspectDeployment(ctx context.Context, cfg Config, users bool, shared *SharedSettings, log *zap.Logger) ([]Advice, error) {
 	ctx, cancel := context.WithTimeout(ctx, inspect.Timeout)
 	defer cancel()
 	server, err := connectOnce(ctx, cfg, log)
@@ -89,6 +94,7 @@ func Inspect(ctx context.Context, cfg Config, users bool, log *zap.Logger) ([]Ad
 	i.CheckDurability(ctx)
 	i.CheckTopics(ctx)
 	i.CheckStreams(ctx, names)
+	i.CheckSettings(ctx, newGate(cfg, names, shared, log))
 	return advice, nil
 }
 

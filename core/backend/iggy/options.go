@@ -38,6 +38,8 @@ type Options struct {
 	// cannot be used any more: the store serves nothing then, and the program should
 	// end. Nil does nothing.
 	OnLost func(error)
+	// Shared has further settings to compare with other gateways; nil means none.
+	Shared *SharedSettings
 	// ScaleOut makes the store one of several active gateways, and implies Config.Standby.
 	// Nil means that it is the only active one.
 	ScaleOut *ScaleOutOptions

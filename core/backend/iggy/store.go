@@ -13,6 +13,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/agreement"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/catalog"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/control"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
@@ -21,6 +22,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/retention"
+	"github.com/iggykafka/gateway/core/backend/iggy/journal"
 )
 
 // Store is the backend.
@@ -105,6 +107,9 @@ func (s *Store) Start(ctx context.Context) error {
 		if s.withdrawn.Err() != nil {
 			return ErrWithdrawn
 		}
+		if conflict, ok := errors.AsType[agreement.Conflict](err); ok {
+			return conflict
+		}
 		if driver.Code(err) == ierror.UnauthorizedCode {
 			return fmt.Errorf("%w; the gateway's user has to manage streams and topics, and to poll and send messages", err)
 		}
@@ -131,6 +136,7 @@ func (s *Store) open(ctx context.Context) (err error) {
 	if s.names, err = s.cfg.names(); err != nil {
 		return err
 	}
+	s.gate = newGate(s.cfg, s.names, s.opts.Shared, s.log)
 	if err := s.registerRole(); err != nil {
 		return err
 	}
@@ -171,6 +177,11 @@ func (s *Store) takeOver(ctx context.Context) (err error) {
 	s.lost.Store(new(s.journal.Lost()))
 	if s.meta, err = metastore.Open(s.journal, s.opts.commitTimeout); err != nil {
 		return s.journalError(err)
+	}
+	if own, ok := s.journal.(*journal.Journal); ok { // tests have others
+		if err := retry(ctx, func() error { return s.gate.StoreHolder(ctx, own, own.Holder()) }); err != nil {
+			return s.journalError(err)
+		}
 	}
 	_, usedBefore := s.meta.Get(metastore.KeyCluster)
 	if err := control.Retire(ctx, s.journal, s.log); err != nil {

@@ -32,7 +32,14 @@ type pluginName struct{}
 // Plugin returns the fx module of a plugin.
 func Plugin(name string, options ...fx.Option) fx.Option {
 	claim := fx.Provide(fx.Annotated{Name: name, Target: func() pluginName { return pluginName{} }})
-	return fx.Module(pluginPrefix+name, claim, fx.Options(options...))
+	listed := fx.Provide(fx.Annotated{Group: "gateway.plugin_names", Target: func() string { return name }})
+	return fx.Module(pluginPrefix+name, claim, listed, fx.Options(options...))
+}
+
+// Plugins is the parameter that receives the names of all plugins, in any order.
+type Plugins struct {
+	fx.In
+	Names []string `group:"gateway.plugin_names"`
 }
 
 // recorder notes which module each function belongs to.

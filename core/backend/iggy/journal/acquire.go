@@ -8,6 +8,7 @@ import (
 	"time"
 
 	ierror "github.com/apache/iggy/foreign/go/errors"
+	"github.com/google/uuid"
 	"go.uber.org/zap"
 
 	"github.com/iggykafka/gateway/core/backend"
@@ -40,7 +41,7 @@ func (j *Journal) acquire(ctx context.Context) error {
 			return nil
 		case j.opts.Standby && (errors.Is(err, errResync) || errors.As(err, &owned)):
 			moves, attempt = 0, 0
-		case errors.As(err, &owned), errors.Is(err, backend.ErrStorage), driver.Code(err) == ierror.UnauthorizedCode:
+		case errors.As(err, &owned), errors.As(err, new(refusal)), errors.Is(err, backend.ErrStorage), driver.Code(err) == ierror.UnauthorizedCode:
 			return err
 		case errors.Is(err, errMoved), errors.Is(err, errShort), errors.Is(err, errGone), errors.Is(err, errFenced), notFound(err):
 			if moves++; moves == maxMoves {
@@ -82,6 +83,9 @@ func (j *Journal) attempt(ctx context.Context) error {
 		}
 		if l.state.lost != lost {
 			return errMoved // a new replay shows whether the records are lost for good
+		}
+		if err := j.admit(l.state, uuid.Nil); err != nil {
+			return err
 		}
 		j.log, j.inherited = l, max(j.inherited, l.state.version)
 		claimed := time.Now()

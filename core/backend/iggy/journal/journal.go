@@ -81,6 +81,8 @@ type Options struct {
 	// PeerAddress, if set, is where other active gateways reach this one. It is stored in the
 	// lease, which raises the journal's format to version 3 for good. It needs Standby.
 	PeerAddress string
+	// Gate, if set, can refuse the journal because of its content.
+	Gate Gate
 }
 
 const (

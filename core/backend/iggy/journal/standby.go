@@ -71,6 +71,9 @@ func (f *Follower) Holder() (id uuid.UUID, peerAddress string, replaced <-chan s
 func (j *Journal) standBy(ctx context.Context, l *topicLog) error {
 	s, skips := l.state, l.skips
 	heard, polled := time.Now(), time.Now()
+	if err := j.admit(s, uuid.Nil); err != nil {
+		return err
+	}
 	for s.last != none && !s.released && polled.Sub(heard) < j.expiry(s.lease) || polled.Before(j.leasedUntil) {
 		j.noteOwner(s, polled)
 		if err := sleep(ctx, followInterval); err != nil {
@@ -93,6 +96,11 @@ func (j *Journal) standBy(ctx context.Context, l *topicLog) error {
 			polled = time.Now()
 		case errors.Is(err, errStale) && time.Since(polled) > j.opts.LeaseTime, !driver.IsUnreachable(err):
 			return fmt.Errorf("%w: %v", errResync, err)
+		}
+		if s.last != before && !s.released {
+			if err := j.admit(s, s.owner); err != nil {
+				return err
+			}
 		}
 	}
 	if s.last != none {
