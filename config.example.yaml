@@ -321,6 +321,12 @@ iggy:
   # command topics accept-loss, which accepts one loss and needs no restart.
   accept_truncation: false
 
+  # Lists the keys that you are changing on purpose, although all gateways must
+  # agree on them (default "": none). These are iggy.stream, iggy.sole_writer,
+  # groups.coordinator and authorization.authorizer. A change of iggy.stream
+  # also needs all other gateways stopped.
+  accept_changes: ""
+
   compaction:
     # The interval between checks for partitions that are due for compaction or
     # have segments to delete (default 15s; minimum 100ms).
@@ -346,6 +352,10 @@ scale_out:
   # (default "": none). It must be the same on all of them, and have at least 32
   # bytes.
   secret_file: ""
+
+  # The file with a secret that is accepted too, while a rolling restart
+  # replaces it with that of scale_out.secret_file (default "": none).
+  second_secret_file: ""
 
   # The address to listen on for other gateways, as host:port (default "": the
   # host of the first Kafka listener, and a free port). Its connections always

@@ -19,6 +19,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy"
 	"github.com/iggykafka/gateway/core/security"
 	"github.com/iggykafka/gateway/core/server"
+	"github.com/iggykafka/gateway/internal/util/smallfile"
 	"github.com/iggykafka/gateway/security/authorizer"
 	"github.com/iggykafka/gateway/security/iggypermissions"
 	"github.com/iggykafka/gateway/security/ssl"
@@ -50,6 +51,7 @@ gateway assumes. It writes to a scratch stream and removes it. No gateway needs 
 		if _, _, err := connection.Settle(); err != nil {
 			return err
 		}
+		l.shared = l.sharedSettings(p.modules)
 		setup := l.setup(bootstrap)
 		setup.Connection = connection
 		return p.examine(p.interruptible(ctx), l, setup, json)
@@ -68,6 +70,7 @@ func (p program) examine(ctx context.Context, l loaded, setup doctor.Setup, json
 	var report doctor.Report
 	if setup.Local {
 		report = append(l.otherBackendSettings(), apacheVariables(p.environ)...)
+		report = append(report, trailingBlanks(setup.Files)...)
 		_, err := tableOf(l, p.modules)
 		if files := errors.Join(l.SASL.Users.Check(), l.SASL.OAuthBearer.Check()); files != nil { // which only the start reads
 			err = errors.Join(err, l.cause(files))
@@ -77,6 +80,20 @@ func (p program) examine(ctx context.Context, l loaded, setup doctor.Setup, json
 	report = append(report, doctor.Examine(ctx, setup)...)
 	progress.Stop()
 	return p.printReport(report, json)
+}
+
+// trailingBlanks names the files of one secret that end in more than a line end.
+func trailingBlanks(files []doctor.File) (findings []doctor.Finding) {
+	for _, f := range files {
+		if !strings.HasSuffix(f.Key, "_file") || f.Key == "sasl.users_file" {
+			continue
+		}
+		content, _ := smallfile.Read(f.Path, 1<<20) // other checks report the error
+		if blanks := smallfile.TrailingBlanks(smallfile.Text(content)); blanks != "" {
+			findings = append(findings, doctor.Finding{Check: "files", Status: doctor.Warn, Text: fmt.Sprintf("%s: %s has %s", f.Key, f.Path, blanks), Remedy: "remove them"})
+		}
+	}
+	return findings
 }
 
 // printReport returns errReported if a check has failed.
@@ -161,6 +178,7 @@ func (l loaded) files() (all []doctor.File) {
 	add("admin.schema_registry.certificate", registry.Certificate, registry.Key == "")
 	add("admin.schema_registry.key", registry.Key, true)
 	add("scale_out.secret_file", l.ScaleOut.SecretFile, true)
+	add("scale_out.second_secret_file", l.ScaleOut.SecondSecretFile, true)
 	add("sasl.users_file", l.SASL.Users.UsersFile, true)
 	if !strings.Contains(l.SASL.OAuthBearer.JWKS, "://") {
 		add("sasl.oauthbearer.jwks", l.SASL.OAuthBearer.JWKS, false)
@@ -177,7 +195,8 @@ func (l loaded) files() (all []doctor.File) {
 
 // inspectIggy says what the Iggy server lets be seen of its settings.
 func (l loaded) inspectIggy(ctx context.Context) []doctor.Finding {
-	advice, err := iggy.Inspect(ctx, l.Iggy, l.Authorization.Authorizer == iggypermissions.Name, zap.NewNop())
+	l.Iggy.Standby = l.Iggy.Standby || l.ScaleOut.Enabled
+	advice, err := iggy.InspectDeployment(ctx, l.Iggy, l.Authorization.Authorizer == iggypermissions.Name, l.shared, zap.NewNop())
 	if err != nil {
 		return []doctor.Finding{{Check: "iggy", Status: doctor.Fail, Text: err.Error(), Remedy: "start the Iggy server (version 0.8, 0.9 or 0.10), or correct the iggy section of the configuration"}}
 	}

@@ -1,6 +1,7 @@
 package app
 
 import (
+	"cmp"
 	"fmt"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -46,6 +47,9 @@ func (l loaded) options(log *zap.Logger) fx.Option {
 	if c.Storage.Backend == string(chosen.Memory) {
 		c.Storage.Dir = "memory" // only a name now, for messages
 	}
+	if l.shared == nil && c.Storage.Backend == string(chosen.Iggy) {
+		l.shared = l.sharedSettings(nil)
+	}
 	return fx.Options(
 		fx.WithLogger(func() fxevent.Logger { return fxEvents(log) }),
 		fx.Supply(
@@ -54,7 +58,7 @@ func (l loaded) options(log *zap.Logger) fx.Option {
 			c.Topics, c.Fetch, c.Offsets, c.Authorization, c.Quotas, settings.Producer(c.Producer),
 			c.TLS, c.Audit,
 			c.SASL.Logins, c.SASL.Users, c.SASL.Plain, c.SASL.Iggy, c.SASL.OAuthBearer,
-			iggy.Options{ProducerExpiration: c.Producer.IDExpiration},
+			iggy.Options{ProducerExpiration: c.Producer.IDExpiration, Shared: l.shared},
 			settings.Describe{PartitionsMax: c.DescribePartitionsMax},
 			&settings.Node{ID: c.NodeID},
 		),
@@ -65,7 +69,7 @@ func (l loaded) options(log *zap.Logger) fx.Option {
 			l.broker,
 			l.store,
 		),
-		scaleout.Options(c.ScaleOut),
+		scaleout.Options(c.ScaleOut, cmp.Or(l.secrets, new(scaleout.Secrets))),
 	)
 }
 

@@ -172,6 +172,17 @@ func TestHelmScaleOut(t *testing.T) {
 	require.Greater(t, float64(pod.GracePeriod), l.shutdownTimeout().Seconds())
 }
 
+func TestHelmRotatesTheSecretAndScalesIn(t *testing.T) {
+	t.Parallel()
+	output, err := helmTemplate(t, helmIggy+"scaleOut: {enabled: true, secret: new, secondSecret: old}\nreplicas: 1\nconfig: {advertise: example.com}")
+	require.NoError(t, err, string(output))
+	for _, want := range []string{
+		"second_secret_file: /run/kafka-gateway-second/secret", "mountPath: /run/kafka-gateway-second,", `secretName: "old"`, `"--advertise=example.com"`,
+	} {
+		require.Contains(t, string(output), want)
+	}
+}
+
 // An upgrade with --reuse-values has no section scaleOut.
 func TestHelmWithoutTheScaleOutSection(t *testing.T) {
 	t.Parallel()

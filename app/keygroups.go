@@ -10,7 +10,7 @@ import (
 // commonKeys are the keys that most users need, in the order in which they are shown.
 var commonKeys = []string{
 	"listen", "advertise", "protocol", "storage.backend", "storage.dir", "storage.sync",
-	"iggy.address", "iggy.username", "iggy.password", "iggy.durability",
+	"iggy.address", "iggy.token", "iggy.username", "iggy.password", "iggy.durability",
 	"groups.coordinator", "topics.auto_create", "topics.default_partitions",
 	"tls.certificate", "tls.key", "authorization.authorizer", "authorization.super_users", "admin.listen", "log.level",
 }
@@ -20,7 +20,7 @@ var advancedKeys = []string{
 	"*_timeout", "mechanisms", "budget_wait", "request_memory", "describe_partitions_max", "fetch.*", "offsets.*", "producer.*",
 	"listeners.NAME.c*", "listeners.NAME.key", "listeners.NAME.m*",
 	"storage.open_files", "storage.retention_interval", "*.compaction.*",
-	"iggy.connections.*", "iggy.max_*", "iggy.protocol", "iggy.send_bytes", "iggy.poll_interval", "iggy.accept_truncation",
+	"iggy.connections.*", "iggy.max_*", "iggy.protocol", "iggy.send_bytes", "iggy.poll_interval", "iggy.accept_*",
 	"topics.max_new_partitions", "groups.max_*", "groups.*_interval", "groups.retain_client_identity", "transactions.max_*",
 	"admin.schema_registry.c*", "admin.schema_registry.key", "metrics.lag_interval", "telemetry.max_*", "tls.expiry_warning",
 	"sasl.max_token_size", "sasl.max_logins*", "sasl.*failure_delay", "sasl.max_credentials", "sasl.iggy.*",

@@ -8,6 +8,8 @@ import (
 	"go.uber.org/fx"
 
 	"github.com/iggykafka/gateway/app/internal/resources"
+	"github.com/iggykafka/gateway/core/backend/iggy"
+	"github.com/iggykafka/gateway/internal/feature/scaleout"
 	"github.com/iggykafka/gateway/internal/util/config"
 )
 
@@ -24,6 +26,10 @@ type loaded struct {
 	plugins config.Plugins
 	origin  map[string]string // by key; other keys have their default
 	limits  resources.Limits  // of the process
+
+	// These outlast the graphs of a running gateway. If they are nil, each graph gets new ones.
+	secrets *scaleout.Secrets
+	shared  *iggy.SharedSettings
 }
 
 // load reads the file, if one is named, the environment and the flags for a gateway that
@@ -80,7 +86,7 @@ func (l *loaded) tree() config.Tree {
 		k.Help = help[k.Pattern]
 		k.Size = k.Size || endsIn("_bytes", "_byte_rate", "_size", "memory", "budget")
 		k.Pairs = k.Name == "iggy.topic_map"
-		k.Joined = k.Name == "iggy.address" || k.Pairs
+		k.Joined = k.Name == "iggy.address" || k.Name == "iggy.accept_changes" || k.Pairs
 		k.Secret = k.Secret || endsIn(".password", ".token")
 		k.Path = k.Path || slices.Contains(pathKeys, k.Pattern)
 	}, l.plugins)

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"go.uber.org/fx"
 	"go.uber.org/zap"
@@ -122,4 +123,72 @@ func TestThreeActiveGateways(t *testing.T) {
 		require.Equal(t, exitFailed, p.run(t.Context()))
 		require.Regexp(t, "^kafka-gateway: "+want+".*\n$", out.String())
 	}
+}
+
+func TestMistakesAreRefused(t *testing.T) {
+	t.Parallel()
+	address := iggytest.StandIn(t).Address()
+	with := func(node int, flags ...string) program {
+		p := activeGateway(t, address, node, peertest.Secret, gateway.Plugins())
+		p.args = append(p.args, flags...)
+		return p
+	}
+	dialProgram(t, with(1, "--advertise=127.0.0.1:9"))
+	for flag, want := range map[string]string{
+		"--iggy.stream=staging":           `iggy.stream: is "staging" here, but "kafka" on the other gateways;`,
+		"--groups.coordinator=durable":    `groups.coordinator: is "durable" here, but "memory" on the other gateways;`,
+		"--authorization.authorizer=acls": `authorization.authorizer: is "acls" here, but "none" on the other gateways;`,
+		"--iggy.accept_changes=listen":    `iggy.accept_changes: "listen" is none of iggy.stream,`,
+		"--advertise=127.0.0.1:9":         "advertise: gateway 1 already advertises 127.0.0.1:9;",
+	} {
+		var out strings.Builder
+		p := with(2, flag)
+		p.out, p.err = &out, &out
+		require.NotEqual(t, exitOK, p.run(t.Context()))
+		require.Contains(t, out.String(), want)
+	}
+
+	var out strings.Builder
+	p := with(2, "--iggy.topic_map=a=b/c", "--listeners.second.listen=127.0.0.1:0", "--log.format=json", "--scale_out.second_secret_file="+write(t, peertest.Secret+" \n"))
+	p.args, p.modules, p.out, p.err = append([]string{"doctor"}, p.args...), append(p.modules, plugin.New("extra")), &out, &out
+	p.run(t.Context())
+	require.Contains(t, out.String(), `settings differ from those of gateway 1: iggy.topic_map is "a=b/c" here and "" there, `+
+		`listeners is "default,second" here and "default" there, plugins is "extra,jsonschema" here and "jsonschema" there`+"\n")
+	require.Regexp(t, `scale_out.second_secret_file: \S+ has trailing spaces`, out.String())
+}
+
+func TestClientsChooseLeaders(t *testing.T) {
+	t.Parallel()
+	address, name := iggytest.StandIn(t).Address(), "orders"
+	dialProgram(t, activeGateway(t, address, 1, peertest.Secret, gateway.Plugins()))
+	conn := dialProgram(t, activeGateway(t, address, 2, peertest.Secret, gateway.Plugins()))
+	call := func(req kmsg.Request) kmsg.Response {
+		resp, err := conn.Call(req)
+		require.NoError(t, err)
+		return resp
+	}
+	leaders := func() (ids []int32) {
+		for _, p := range call(&kmsg.MetadataRequest{Version: 12, Topics: []kmsg.MetadataRequestTopic{{Topic: &name}}}).(*kmsg.MetadataResponse).Topics[0].Partitions {
+			ids = append(ids, p.Leader)
+		}
+		return ids
+	}
+	call(&kmsg.CreateTopicsRequest{Version: 7, TimeoutMillis: 60_000, Topics: []kmsg.CreateTopicsRequestTopic{{
+		Topic: name, NumPartitions: -1, ReplicationFactor: -1,
+		ReplicaAssignment: []kmsg.CreateTopicsRequestTopicReplicaAssignment{{Partition: 1, Replicas: []int32{2}}, {Replicas: []int32{2}}},
+	}}})
+	require.Equal(t, []int32{2, 2}, leaders())
+	call(&kmsg.CreatePartitionsRequest{Version: 3, TimeoutMillis: 60_000, Topics: []kmsg.CreatePartitionsRequestTopic{{
+		Topic: name, Count: 4, Assignment: []kmsg.CreatePartitionsRequestTopicAssignment{{Replicas: []int32{1}}, {Replicas: []int32{2}}},
+	}}})
+	require.Equal(t, []int32{2, 2, 1, 2}, leaders())
+	moved := call(&kmsg.AlterPartitionAssignmentsRequest{TimeoutMillis: 60_000, Topics: []kmsg.AlterPartitionAssignmentsRequestTopic{{
+		Topic: name, Partitions: []kmsg.AlterPartitionAssignmentsRequestTopicPartition{
+			{Replicas: []int32{1}}, {Partition: 1, Replicas: []int32{1, 2}}, {Partition: 2, Replicas: []int32{2}}, {Partition: 3, Replicas: []int32{3}},
+		},
+	}}}).(*kmsg.AlterPartitionAssignmentsResponse)
+	for i, code := range []int16{0, kerr.InvalidReplicaAssignment.Code, 0, kerr.InvalidReplicaAssignment.Code} {
+		require.Equal(t, code, moved.Topics[0].Partitions[i].ErrorCode)
+	}
+	require.Equal(t, []int32{1, 2, 2, 2}, leaders())
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/iggykafka/gateway/app/internal/terminal"
 	"github.com/iggykafka/gateway/core/security"
 	"github.com/iggykafka/gateway/internal/util/parse"
+	"github.com/iggykafka/gateway/internal/util/smallfile"
 	"github.com/iggykafka/gateway/security/users"
 )
 
@@ -66,6 +67,9 @@ func (p program) writeCredentials(ctx context.Context, name string, mechanisms [
 	if prepared, err := stringprep.SASLprep.Prepare(password); err != nil || prepared != password {
 		p.complain(errors.New("clients normalize some characters of this password differently; " +
 			"an ASCII password works with all of them"))
+	}
+	if blanks := smallfile.TrailingBlanks([]byte(password)); blanks != "" {
+		p.complain(fmt.Errorf("the password has %s, which clients must send too", blanks))
 	}
 	for _, mechanism := range mechanisms {
 		line, err := scramLine(name, mechanism, iterations, password)

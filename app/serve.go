@@ -38,6 +38,9 @@ func (p program) serve(ctx context.Context, l loaded) error {
 	l.warnOfOtherBackend(log)
 	warn(log, apacheVariables(p.environ))
 	l.logLimits(log)
+	if l.Iggy.Standby || l.ScaleOut.Enabled {
+		l.secrets, l.shared = new(scaleout.Secrets), l.sharedSettings(p.modules)
+	}
 	g, err := p.buildGraph(l, log)
 	if err != nil {
 		return err

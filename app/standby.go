@@ -16,7 +16,9 @@ import (
 // restartDelay is the pause after a takeover that failed because Iggy was unreachable.
 const restartDelay = time.Second
 
-var errWrongSecret = errors.New("scale_out.secret_file: the controller has another secret; give every gateway a copy of the same file")
+var errLeaseLost = errors.New("the lease is lost")
+
+var errWrongSecret = errors.New("scale_out.secret_file: the controller has another secret; give every gateway a copy of the same file, or name the controller's in scale_out.second_secret_file")
 
 // serveWithStandbys alternates between standing by and serving. Each term has a graph of its
 // own, so a gateway that loses its lease keeps no connection and no cached state.
@@ -24,8 +26,13 @@ func (p program) serveWithStandbys(ctx context.Context, l loaded, log *zap.Logge
 	if l.Groups.Coordinator == "memory" {
 		log.Warn("consumer groups have to rejoin after every takeover; set groups.coordinator to durable to keep them")
 	}
-	for {
+	for served := false; ; {
 		again, err := p.serveTerm(ctx, l, log, g)
+		served = served || errors.Is(err, errLeaseLost)
+		if served && errors.Is(err, errWrongSecret) { // the next graph reads the file again
+			again = true
+			time.Sleep(restartDelay)
+		}
 		if !again {
 			return err
 		}
@@ -61,7 +68,7 @@ func (p program) serveTerm(ctx context.Context, l loaded, log *zap.Logger, g *gr
 	if err := g.abandon(log, stopGrace+3*l.Iggy.RequestTimeout); err != nil {
 		return false, err
 	}
-	return true, errors.New("the lease is lost")
+	return true, errLeaseLost
 }
 
 // standBy starts the graph, which returns once the gateway is active. stopping is true if a

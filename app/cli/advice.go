@@ -76,6 +76,8 @@ func advice(err error, remote bool, try *attempt) string {
 		return "the server's certificate must be replaced"
 	case remote:
 		return "the server may require a client certificate from a CA that it trusts: --cert and --key"
+	case errors.Is(err, kerr.SaslAuthenticationFailed) && try.blanks != "":
+		return try.blanks + "; remove them, and if that does not help, see the gateway's audit log"
 	case errors.Is(err, kerr.SaslAuthenticationFailed) && try.TokenFile != "":
 		return "the token was rejected; the gateway's audit log has the reason"
 	case errors.Is(err, kerr.SaslAuthenticationFailed):

@@ -138,6 +138,8 @@ type settled struct {
 	tls   *tls.Config // nil: in the clear
 	login sasl.Mechanism
 	user  string // of login, "" where only the server knows
+	// blanks names the trailing blanks of the password or token file, or is empty.
+	blanks string
 }
 
 func (c Connection) settle() (s settled, err error) {
@@ -265,11 +267,12 @@ func (c Connection) login(s *settled) error {
 		if c.User != "" || c.PasswordFile != "" || c.Mechanism != "" && !strings.EqualFold(c.Mechanism, mechanismOAuth) {
 			return errors.New("--token-file uses OAUTHBEARER, and excludes --user, --password-file or another --mechanism")
 		}
-		if _, err := firstLine("--token-file", c.TokenFile); err != nil {
+		var err error
+		if _, s.blanks, err = firstLine("--token-file", c.TokenFile); err != nil {
 			return err
 		}
 		s.login = oauth.Oauth(func(context.Context) (oauth.Auth, error) {
-			token, err := firstLine("--token-file", c.TokenFile)
+			token, _, err := firstLine("--token-file", c.TokenFile)
 			return oauth.Auth{Token: token}, err
 		})
 		s.user = ""
@@ -279,14 +282,14 @@ func (c Connection) login(s *settled) error {
 	case c.User == "" || c.PasswordFile == "":
 		return errors.New("SASL needs --user and --password-file, or --token-file")
 	}
-	password, err := firstLine("--password-file", c.PasswordFile)
+	password, blanks, err := firstLine("--password-file", c.PasswordFile)
 	if err != nil {
 		return err
 	}
 	if s.login, err = byPassword(cmp.Or(c.Mechanism, mechanismSHA512), c.User, password); err != nil {
 		return fmt.Errorf("--mechanism: %w", err)
 	}
-	s.user = c.User
+	s.user, s.blanks = c.User, blanks
 	return nil
 }
 
@@ -304,15 +307,19 @@ func byPassword(mechanism, user, password string) (sasl.Mechanism, error) {
 	return nil, err
 }
 
-// firstLine reads a file that holds one secret, which editors end by a new line.
-func firstLine(flag, name string) (string, error) {
+// firstLine reads a file that holds one secret, which editors end by a new line. Spaces may be
+// part of a password, so blanks names trailing ones for the case that it is rejected.
+func firstLine(flag, name string) (secret, blanks string, err error) {
 	content, err := readFile(name)
 	if err != nil {
-		return "", fmt.Errorf("%s: %w", flag, err)
+		return "", "", fmt.Errorf("%s: %w", flag, err)
 	}
 	secret, rest, _ := strings.Cut(strings.ReplaceAll(string(content), "\r", "\n"), "\n")
 	if secret == "" || strings.TrimSpace(rest) != "" {
-		return "", fmt.Errorf("%s: %s must contain exactly one line", flag, name)
+		return "", "", fmt.Errorf("%s: %s must contain exactly one line", flag, name)
 	}
-	return secret, nil
+	if found := smallfile.TrailingBlanks(content); found != "" {
+		blanks = fmt.Sprintf("%s %s has %s", flag, name, found)
+	}
+	return secret, blanks, nil
 }

@@ -65,7 +65,7 @@ func startGuarded(t *testing.T) guarded {
 func TestLogins(t *testing.T) {
 	t.Parallel()
 	g := startGuarded(t)
-	secret := g.write(t, "password", password+"\r\n \n")
+	secret, padded := g.write(t, "password", password+"\r\n \n"), g.write(t, "padded", password+" \n\n")
 	authorities, err := os.ReadFile(g.ca)
 	require.NoError(t, err)
 	certificate, err := os.ReadFile(g.client.Certificate)
@@ -107,6 +107,7 @@ func TestLogins(t *testing.T) {
 	for _, test := range []struct{ at, flags, want string }{
 		{g.saslSSL, "--ca " + g.ca + " --user alice --password-file " + wrong, "the gateway's audit log has the reason"},
 		{g.saslSSL, "--ca " + g.ca + " --token-file " + wrong, "(the listener offers PLAIN, SCRAM-SHA-256, SCRAM-SHA-512: --mechanism, with --user and --password-file)"},
+		{g.saslSSL, "--ca " + g.ca + " --user alice --password-file " + padded, padded + ` has trailing spaces and blank lines (" \n\n"); remove them`},
 		{g.saslSSL, "--ca " + g.ca, "(the listener may require SASL: --user and --password-file)"},
 		{g.saslSSL, "--user alice --password-file " + secret, "the listener may require TLS"},
 		{g.saslSSL, "", "the listener may require TLS, with --tls or --ca, or SASL"},

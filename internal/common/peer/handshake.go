@@ -23,7 +23,7 @@ import (
 // The challenge is keying material that both sides export from their TLS session, and a proof is
 // its HMAC under the secret. Whoever relays between two sessions has two different challenges,
 // so the certificate needs no verification. The dialer sends its proof first. The listener
-// responds with its own, or with zeros if the dialer's is wrong.
+// responds with its own under the same secret, or with zeros if it has no such secret.
 const (
 	exporterLabel = "EXPORTER-kafka-gateway-peer-1"
 	roleDialer    = "dialer"
@@ -62,11 +62,11 @@ func (c conn) Close() error {
 }
 
 // authenticate runs the handshake for one role. It closes the connection if that fails.
-func (n *Node) authenticate(session *tls.Conn, role string) (net.Conn, error) {
+func (n *Node) authenticate(session *tls.Conn, role string, secrets ...[]byte) (net.Conn, error) {
 	tcp := session.NetConn()
 	c := conn{session, tcp, context.AfterFunc(n.live, func() { _ = tcp.Close() })}
 	_ = tcp.SetDeadline(time.Now().Add(handshakeTimeout))
-	if err := n.exchangeProofs(session, role); err != nil {
+	if err := exchangeProofs(session, role, secrets); err != nil {
 		_ = c.Close()
 		return nil, err
 	}
@@ -74,7 +74,7 @@ func (n *Node) authenticate(session *tls.Conn, role string) (net.Conn, error) {
 	return c, nil
 }
 
-func (n *Node) exchangeProofs(session *tls.Conn, role string) error {
+func exchangeProofs(session *tls.Conn, role string, secrets [][]byte) error {
 	if err := session.Handshake(); err != nil {
 		return err
 	}
@@ -83,37 +83,51 @@ func (n *Node) exchangeProofs(session *tls.Conn, role string) error {
 	if err != nil {
 		return err
 	}
-	proof := func(role string) []byte {
-		mac := hmac.New(sha256.New, n.secret)
+	proof := func(secret []byte, role string) []byte {
+		mac := hmac.New(sha256.New, secret)
 		mac.Write(challenge)
 		mac.Write([]byte(role))
 		return mac.Sum(nil)
 	}
-	verify := func(role string) error {
+	// verify returns the secret that the other side has proved.
+	verify := func(role string) ([]byte, error) {
 		received := make([]byte, sha256.Size)
 		if _, err := io.ReadFull(session, received); err != nil {
-			return err
+			return nil, err
 		}
-		if !hmac.Equal(received, proof(role)) {
-			return ErrSecret
+		for _, secret := range secrets {
+			if hmac.Equal(received, proof(secret, role)) {
+				return secret, nil
+			}
 		}
-		return nil
+		return nil, ErrSecret
 	}
 	if role == roleDialer {
-		if _, err := session.Write(proof(roleDialer)); err != nil {
-			return err
+		if _, err = session.Write(proof(secrets[0], roleDialer)); err == nil {
+			_, err = verify(roleListener)
 		}
-		return verify(roleListener)
+		return err
 	}
-	if err := verify(roleDialer); err != nil {
+	secret, err := verify(roleDialer)
+	if err != nil {
 		_, _ = session.Write(make([]byte, sha256.Size))
 		return err
 	}
-	_, err = session.Write(proof(roleListener))
+	_, err = session.Write(proof(secret, roleListener))
 	return err
 }
 
-func (n *Node) dial(ctx context.Context, _, address string) (net.Conn, error) {
+// dial tries the secrets in turn. A session has room for one proof, so each takes a connection.
+func (n *Node) dial(ctx context.Context, _, address string) (c net.Conn, err error) {
+	for _, secret := range n.secrets {
+		if c, err = n.dialWith(ctx, address, secret); !errors.Is(err, ErrSecret) {
+			break
+		}
+	}
+	return c, err
+}
+
+func (n *Node) dialWith(ctx context.Context, address string, secret []byte) (net.Conn, error) {
 	ctx, unbind := n.bind(ctx)
 	defer unbind()
 	ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
@@ -123,7 +137,7 @@ func (n *Node) dial(ctx context.Context, _, address string) (net.Conn, error) {
 		return nil, err
 	}
 	config := &tls.Config{MinVersion: tls.VersionTLS13, InsecureSkipVerify: true} // #nosec G402 -- the proofs authenticate the session
-	c, err := n.authenticate(tls.Client(tcp, config), roleDialer)
+	c, err := n.authenticate(tls.Client(tcp, config), roleDialer, secret)
 	if err != nil {
 		return nil, fmt.Errorf("authenticate: %w", err)
 	}
@@ -171,7 +185,7 @@ func (l *listener) acceptAll() {
 
 // admit calls ended after the handshake.
 func (l *listener) admit(tcp net.Conn, ended func()) {
-	c, err := l.node.authenticate(tls.Server(tcp, l.tls), roleListener)
+	c, err := l.node.authenticate(tls.Server(tcp, l.tls), roleListener, l.node.secrets...)
 	ended()
 	if err != nil {
 		level := zap.DebugLevel

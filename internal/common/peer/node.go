@@ -36,7 +36,7 @@ type Node struct {
 	// Network may be set before the first use.
 	Network network.Network
 
-	secret    []byte
+	secrets   [][]byte
 	log       *zap.Logger
 	transport *http.Transport
 	server    *http.Server
@@ -50,12 +50,15 @@ type Node struct {
 	tasks sync.WaitGroup
 }
 
-// New returns a node that can call others. Listen lets it accept calls.
-func New(secret []byte, log *zap.Logger) (*Node, error) {
-	if len(secret) < MinSecret {
-		return nil, fmt.Errorf("the secret has %d bytes, and needs at least %d", len(secret), MinSecret)
+// New returns a node that can call others. Listen lets it accept calls. Two nodes can talk if
+// they have any secret in common.
+func New(secret []byte, log *zap.Logger, others ...[]byte) (*Node, error) {
+	n := &Node{secrets: append([][]byte{secret}, others...), log: log}
+	for _, secret := range n.secrets {
+		if len(secret) < MinSecret {
+			return nil, fmt.Errorf("the secret has %d bytes, and needs at least %d", len(secret), MinSecret)
+		}
 	}
-	n := &Node{secret: secret, log: log}
 	n.live, n.close = context.WithCancel(context.Background())
 	// HTTP gets connections that are encrypted already.
 	var protocols http.Protocols

@@ -102,6 +102,32 @@ func TestOtherSecretIsRefused(t *testing.T) {
 	require.ErrorIs(t, err, peer.ErrNotSent)
 }
 
+func TestOneCommonSecretIsEnough(t *testing.T) {
+	start := func(letters string) *peer.Node {
+		var secrets [][]byte
+		for _, letter := range []byte(letters) {
+			secrets = append(secrets, bytes.Repeat([]byte{letter}, peer.MinSecret))
+		}
+		n, err := peer.New(secrets[0], zap.NewNop(), secrets[1:]...)
+		require.NoError(t, err)
+		t.Cleanup(n.Close)
+		require.NoError(t, n.Listen("127.0.0.1:0", nil))
+		ping.Handle(n, func(context.Context, peer.Empty) (peer.Empty, error) { return peer.Empty{}, nil })
+		return n
+	}
+	nodes := map[string]*peer.Node{"a": start("a"), "ba": start("ba"), "b": start("b"), "cd": start("cd")}
+	for mine, from := range nodes {
+		for theirs, to := range nodes {
+			_, err := ping.Call(t.Context(), from, to.Address(), peer.Empty{})
+			if strings.ContainsAny(mine, theirs) {
+				require.NoError(t, err, "%s to %s", mine, theirs)
+			} else {
+				require.ErrorIs(t, err, peer.ErrSecret, "%s to %s", mine, theirs)
+			}
+		}
+	}
+}
+
 // A relay that ends TLS on both sides passes on a proof for the wrong session.
 func TestRelayIsRefused(t *testing.T) {
 	target := guarded(t)

@@ -4,7 +4,6 @@
 package scaleout
 
 import (
-	"bytes"
 	"cmp"
 	"errors"
 	"fmt"
@@ -13,9 +12,7 @@ import (
 	"strings"
 
 	"github.com/iggykafka/gateway/core/server"
-	"github.com/iggykafka/gateway/internal/common/peer"
 	"github.com/iggykafka/gateway/internal/util/parse"
-	"github.com/iggykafka/gateway/internal/util/smallfile"
 )
 
 // Config is the section "scale_out".
@@ -26,6 +23,9 @@ type Config struct {
 	// SecretFile is the file with the secret by which the gateways authenticate each other
 	// (default "": none). It must be the same on all of them, and have at least 32 bytes.
 	SecretFile string `koanf:"secret_file,path"`
+	// SecondSecretFile is the file with a secret that is accepted too, while a rolling restart
+	// replaces it with that of scale_out.secret_file (default "": none).
+	SecondSecretFile string `koanf:"second_secret_file,path"`
 	// Listen is the address to listen on for other gateways, as host:port (default "": the
 	// host of the first Kafka listener, and a free port). Its connections always use TLS.
 	Listen string `koanf:"listen"`
@@ -38,35 +38,13 @@ type Config struct {
 // ErrBackend means that the mode is enabled with a backend that gateways cannot share.
 var ErrBackend = errors.New("scale_out.enabled: several active gateways need the Iggy backend; set storage.backend to iggy")
 
-const (
-	maxSecretFile = 64 << 10
-	secretAdvice  = `create one with "openssl rand -base64 32", and give every gateway a copy`
-)
-
 // Validate reports every value that cannot work, one line each.
 func (c Config) Validate() error {
 	if !c.Enabled {
 		return nil
 	}
-	_, err := c.secret()
+	_, _, err := c.secrets()
 	return errors.Join(err, c.checkListen(), c.checkAdvertise())
-}
-
-// secret reads the secret, without the line end that editors and shells add.
-func (c Config) secret() ([]byte, error) {
-	if c.SecretFile == "" {
-		return nil, errors.New("scale_out.secret_file: is required with scale_out.enabled; " + secretAdvice)
-	}
-	content, err := smallfile.Read(c.SecretFile, maxSecretFile)
-	if err != nil {
-		return nil, fmt.Errorf("scale_out.secret_file: %s %w", c.SecretFile, err)
-	}
-	secret := bytes.TrimRight(smallfile.Text(content), "\r\n")
-	if len(secret) < peer.MinSecret {
-		return nil, fmt.Errorf("scale_out.secret_file: the secret in %s has %d bytes and needs at least %d; %s",
-			c.SecretFile, len(secret), peer.MinSecret, secretAdvice)
-	}
-	return secret, nil
 }
 
 func (c Config) checkListen() error {

@@ -1,6 +1,7 @@
 package scaleout
 
 import (
+	"fmt"
 	"net"
 	"os"
 	"path/filepath"
@@ -24,10 +25,48 @@ func secretFile(t *testing.T, content string) string {
 
 func TestSecretIgnoresWhatEditorsAdd(t *testing.T) {
 	for _, content := range []string{peertest.Secret, peertest.Secret + "\n", "\ufeff" + peertest.Secret + "\r\n"} {
-		secret, err := Config{SecretFile: secretFile(t, content)}.secret()
+		secrets, blanks, err := Config{SecretFile: secretFile(t, content)}.secrets()
 		require.NoError(t, err)
-		require.Equal(t, peertest.Secret, string(secret))
+		require.Equal(t, [][]byte{[]byte(peertest.Secret)}, secrets)
+		require.Empty(t, blanks)
 	}
+}
+
+// The first secret is the one that release 0.3.0 reads from the file.
+func TestSecretsOfOddFiles(t *testing.T) {
+	const s = peertest.Secret
+	for content, want := range map[string]struct {
+		secrets []string
+		blanks  string
+	}{
+		s + "\n" + s + "\n": {[]string{s + "\n" + s}, ""},
+		s + "\n\n":          {[]string{s}, `has trailing blank lines ("\n\n")`},
+		s + " \n":           {[]string{s + " ", s}, `has trailing spaces (" \n")`},
+		s + "\r\n \r\n":     {[]string{s + "\r\n ", s}, `has trailing blank lines ("\r\n \r\n")`},
+		s + "\t\n\n":        {[]string{s + "\t", s}, `has trailing spaces and blank lines ("\t\n\n")`},
+	} {
+		path := secretFile(t, content)
+		secrets, blanks, err := Config{SecretFile: path}.secrets()
+		require.NoError(t, err)
+		require.Equal(t, fmt.Sprintf("%q", want.secrets), fmt.Sprintf("%q", secrets))
+		require.Equal(t, want.blanks, strings.TrimPrefix(strings.Join(blanks, ""), "scale_out.secret_file: "+path+" "))
+	}
+}
+
+func TestSecretsOutlastTheirFiles(t *testing.T) {
+	c, kept := Config{SecretFile: secretFile(t, "short"), SecondSecretFile: secretFile(t, peertest.Secret+"2")}, new(Secrets)
+	loaded := func(content string) string {
+		require.NoError(t, os.WriteFile(c.SecretFile, []byte(content), 0o600))
+		secrets, err := kept.load(c)
+		require.NoError(t, err)
+		return strings.ReplaceAll(fmt.Sprintf("%s", secrets), peertest.Secret, "")
+	}
+	_, err := kept.load(c)
+	require.ErrorContains(t, err, "has 5 bytes")
+	require.Equal(t, "[1 2]", loaded(peertest.Secret+"1"))
+	require.NoError(t, os.Remove(c.SecondSecretFile))
+	require.Equal(t, "[1 2]", loaded(""))
+	require.Equal(t, "[1 2 3]", loaded(peertest.Secret+"3"))
 }
 
 func TestValidate(t *testing.T) {
@@ -37,6 +76,7 @@ func TestValidate(t *testing.T) {
 	for want, c := range map[string]Config{
 		"scale_out.secret_file: is required":            {},
 		"scale_out.secret_file: missing cannot be read": {SecretFile: "missing"},
+		"scale_out.second_secret_file: missing cannot":  {SecretFile: good, SecondSecretFile: "missing"},
 		"is a directory":                                 {SecretFile: t.TempDir()},
 		"has 31 bytes and needs at least 32":             {SecretFile: secretFile(t, strings.Repeat("s", 31)+"\n")},
 		`scale_out.listen: "gateway" is not host:port`:   {SecretFile: good, Listen: "gateway"},

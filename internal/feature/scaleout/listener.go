@@ -1,6 +1,7 @@
 package scaleout
 
 import (
+	"errors"
 	"fmt"
 	"net"
 
@@ -12,25 +13,34 @@ import (
 )
 
 // newNode returns the gateway's end of the calls between gateways. It does not listen yet.
-func newNode(c Config, log *zap.Logger) (*peer.Node, error) {
-	if err := c.Validate(); err != nil {
+func newNode(c Config, kept *Secrets, log *zap.Logger) (*peer.Node, error) {
+	secrets, err := kept.load(c)
+	if err := errors.Join(err, c.checkListen(), c.checkAdvertise()); err != nil {
 		return nil, err
 	}
-	secret, err := c.secret()
-	if err != nil {
-		return nil, err
+	return peer.New(secrets[0], log, secrets[1:]...)
+}
+
+// warnOfSecrets logs what is wrong with the secret files, short of making them unusable.
+func warnOfSecrets(c Config, log *zap.Logger) {
+	for _, file := range []string{c.SecretFile, c.SecondSecretFile} {
+		switch read, change := permissions.Others(file); {
+		case file == "":
+		case change:
+			log.Warn("secret file is world-writable, so any local user can pose as a gateway; remove that permission from the file and its directory (chmod o-w)", zap.String("file", file))
+		case read:
+			log.Warn("secret file is world-readable, so any local user can pose as a gateway; remove that permission (chmod o-r)", zap.String("file", file))
+		}
 	}
-	return peer.New(secret, log)
+	_, blanks, _ := c.secrets()
+	for _, found := range blanks {
+		log.Warn(found + "; remove them")
+	}
 }
 
 // listen opens the listener for other gateways.
 func listen(node *peer.Node, c Config, kafka server.ListenerConfig, log *zap.Logger) error {
-	switch read, change := permissions.Others(c.SecretFile); {
-	case change:
-		log.Warn("secret file is world-writable, so any local user can pose as a gateway; remove that permission from the file and its directory (chmod o-w)", zap.String("file", c.SecretFile))
-	case read:
-		log.Warn("secret file is world-readable, so any local user can pose as a gateway; remove that permission (chmod o-r)", zap.String("file", c.SecretFile))
-	}
+	warnOfSecrets(c, log)
 	var bound *net.TCPAddr
 	err := node.Listen(c.listenAddress(kafka), func(address *net.TCPAddr) string {
 		bound = address

@@ -26,11 +26,11 @@ var Module = fx.Module("scaleout", fx.Provide(provideNode, provideForwarder))
 //
 // It belongs at the top level, whose functions fx invokes after those of all modules. So the
 // gateway is announced after everything else has started, and leaves before anything stops.
-func Options(c Config) fx.Option {
+func Options(c Config, secrets *Secrets) fx.Option {
 	if !c.Enabled {
 		return fx.Options()
 	}
-	return fx.Options(fx.Supply(c), fx.Invoke(join))
+	return fx.Options(fx.Supply(c, secrets), fx.Invoke(join))
 }
 
 type nodeParams struct {
@@ -39,6 +39,7 @@ type nodeParams struct {
 	Config    Config          `optional:"true"`
 	Network   network.Network `optional:"true"`
 	Server    server.Config
+	Secrets   *Secrets `optional:"true"`
 	Node      *settings.Node
 	Log       *zap.Logger
 }
@@ -52,7 +53,7 @@ func provideNode(p nodeParams) (*peer.Node, *iggy.ScaleOutOptions, error) {
 		return nil, nil, err
 	}
 	log := p.Log.Named("scale_out")
-	node, err := newNode(p.Config, log)
+	node, err := newNode(p.Config, p.Secrets, log)
 	if err != nil {
 		return nil, nil, err
 	}

@@ -1,0 +1,67 @@
+package scaleout
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/iggykafka/gateway/internal/common/peer"
+	"github.com/iggykafka/gateway/internal/util/smallfile"
+)
+
+const (
+	maxSecretFile = 64 << 10
+	secretAdvice  = `create one with "openssl rand -base64 32", and give every gateway a copy`
+)
+
+// Secrets are the secrets that a process has read. They outlast its graphs, so that a gateway can
+// join again whatever has become of its files. The zero value has none.
+type Secrets struct{ known [][]byte }
+
+// load adds the secrets that the files have now, and returns all. Only the first call can fail.
+func (s *Secrets) load(c Config) ([][]byte, error) {
+	secrets, _, err := c.secrets()
+	if err != nil && s.known == nil {
+		return nil, err
+	}
+	for _, secret := range secrets {
+		if !slices.ContainsFunc(s.known, func(known []byte) bool { return bytes.Equal(known, secret) }) {
+			s.known = append(s.known, secret)
+		}
+	}
+	return s.known, nil
+}
+
+// secrets reads the files. A secret is a whole file, which may have several lines, without its
+// final line ends. Other trailing blanks count, as they do for release 0.3.0, but the secret
+// without them is accepted too. blanks has a sentence for each file that ends in any.
+func (c Config) secrets() (secrets [][]byte, blanks []string, err error) {
+	read := func(key, path string) error {
+		content, err := smallfile.Read(path, maxSecretFile)
+		if err != nil {
+			return fmt.Errorf("%s: %s %w", key, path, err)
+		}
+		content = smallfile.Text(content)
+		secret := bytes.TrimRight(content, "\r\n")
+		if len(secret) < peer.MinSecret {
+			return fmt.Errorf("%s: the secret in %s has %d bytes and needs at least %d; %s", key, path, len(secret), peer.MinSecret, secretAdvice)
+		}
+		secrets = append(secrets, secret)
+		if found := smallfile.TrailingBlanks(content); found != "" {
+			blanks = append(blanks, fmt.Sprintf("%s: %s has %s", key, path, found))
+		}
+		if trimmed := bytes.TrimRight(secret, smallfile.Blanks); len(trimmed) < len(secret) && len(trimmed) >= peer.MinSecret {
+			secrets = append(secrets, trimmed)
+		}
+		return nil
+	}
+	if c.SecretFile == "" {
+		return nil, nil, errors.New("scale_out.secret_file: is required with scale_out.enabled; " + secretAdvice)
+	}
+	err = read("scale_out.secret_file", c.SecretFile)
+	if c.SecondSecretFile != "" {
+		err = errors.Join(err, read("scale_out.second_secret_file", c.SecondSecretFile))
+	}
+	return secrets, blanks, err
+}
