@@ -12,12 +12,14 @@ scaleOut:
   enabled: false
   # A Secret with at least 32 random bytes in the key "secret". Required if enabled.
   secret: ""
+  # The previous Secret, which is accepted too while a rollout replaces it.
+  secondSecret: ""
 
 iggy:
   # The Iggy server as host:port, or a list of the nodes of a cluster. Required.
   address: ""
-  # Set one of these: a Secret with a personal access token in the key "token", or a Secret
-  # with the keys "username" and "password".
+  # Set one of these: a Secret with a personal access token in the key "token" (see
+  # docs/deployment.md), or a Secret with the keys "username" and "password".
   tokenSecret: ""
   credentialsSecret: ""
 

@@ -34,6 +34,9 @@ advertise: $(POD_NAME).{{ include "gateway.host" . }}
 scale_out:
   enabled: true
   secret_file: /run/kafka-gateway/secret
+  {{- if .Values.scaleOut.secondSecret }}
+  second_secret_file: /run/kafka-gateway-second/secret
+  {{- end }}
   listen: 0.0.0.0:9645
   # Unlike its name, a pod's IP address works as soon as it starts.
   advertise: $(POD_IP)
@@ -72,7 +75,7 @@ scale_out:
 {{- end -}}
 - --node_id=$(POD_INDEX)
 {{- range $key, $address := $addresses }}
-  {{- if not (toString $address | contains "$(") }}
+  {{- if not (or (toString $address | contains "$(") (and $address (eq (int $.Values.replicas) 1))) }}
     {{- fail (printf "with scaleOut, config.%s must differ between pods; put $(POD_NAME) or $(POD_INDEX) in it" $key) }}
   {{- end }}
 - {{ printf "--%s=%s" $key $address | quote }}

@@ -96,6 +96,9 @@ spec:
             - {name: config, mountPath: /etc/kafka-gateway, readOnly: true}
             {{- if $scaleOut }}
             - {name: scale-out, mountPath: /run/kafka-gateway, readOnly: true}
+            {{- if .Values.scaleOut.secondSecret }}
+            - {name: scale-out-second, mountPath: /run/kafka-gateway-second, readOnly: true}
+            {{- end }}
             {{- end }}
             {{- range .Values.volumeMounts }}
             - {{ toJson . }}
@@ -109,6 +112,10 @@ spec:
             secretName: {{ required "set scaleOut.secret to a Secret with at least 32 random bytes in the key secret" .Values.scaleOut.secret | quote }}
             items: [{key: secret, path: secret}]
             defaultMode: 288 # 0440, with the group of fsGroup
+        {{- with .Values.scaleOut.secondSecret }}
+        - name: scale-out-second
+          secret: {secretName: {{ quote . }}, items: [{key: secret, path: secret}], defaultMode: 288}
+        {{- end }}
         {{- end }}
         {{- range .Values.volumes }}
         - {{ toJson . }}
