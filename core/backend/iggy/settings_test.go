@@ -56,7 +56,7 @@ func TestRequiredSettingChangesByRollingRestart(t *testing.T) {
 	f.cfg.AcceptChanges = key
 	c := f.add(3, sharing(key, "acls"))
 	f.cfg.AcceptChanges = ""
-	advice, err := InspectDeployment(t.Context(), f.cfg, false, kept, zap.NewNop())
+	advice, err := InspectDeployment(t.Context(), f.cfg, false, &SharedSettings{Values: kept.Values}, zap.NewNop())
 	require.NoError(t, err)
 	require.True(t, slices.ContainsFunc(advice, func(a Advice) bool {
 		return a.Text == `settings differ from those of gateway 3: authorization.authorizer is "none" here and "acls" there; `+
