@@ -51,6 +51,10 @@ public class Workload {
         var input = new BufferedReader(new InputStreamReader(System.in));
         while (!stopped) {
             var line = input.readLine();
+            if ("start".equals(line)) {
+                emit("Started", true);
+                continue;
+            }
             synchronized (TICK) {
                 stopped = line == null;
                 now = stopped ? now : Long.parseLong(line);
@@ -88,8 +92,8 @@ public class Workload {
         }
     }
 
-    static synchronized void emit(String event, Map<String, Object> fields) {
-        System.out.println(JSON.valueToTree(Map.of(event, fields)));
+    static synchronized void emit(String event, Object value) {
+        System.out.println(JSON.valueToTree(Map.of(event, value)));
     }
 
     /** Reports the failures of a producer, or of one transaction if it has a timeout. */

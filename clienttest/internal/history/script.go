@@ -81,7 +81,8 @@ func (w *Workload) startJava(t testing.TB) {
 	if w.config.Transactions {
 		count += producers
 	}
-	w.startScript(t, "Java", w.newScriptConfig("Java", count, javaCopier), append(slices.Clip(w.config.Java), source)...)
+	start := w.startScript(t, "Java", w.newScriptConfig("Java", count, javaCopier), append(slices.Clip(w.config.Java), source)...)
+	start() // Java has no new producers, but responds once it has compiled the source.
 }
 
 // newScriptConfig names a script's producers and its copier in each group, and expects them to make progress.

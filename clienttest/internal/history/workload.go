@@ -80,15 +80,15 @@ func Start(t testing.TB, config Config) *Workload {
 	if config.Copiers {
 		w.copies = []copyJob{w.newCopyJob(t, "classic"), w.newCopyJob(t, "consumer"), w.newCopyJob(t, "slow")}
 	}
+	if config.Java != nil {
+		w.startJava(t)
+	}
 	if config.Compaction {
 		w.table = &table{topic: w.createTopic(t, config.Topic+"-compacted", 1, compacted), recorder: w.recorder, newClient: w.newClient}
 		w.run(tableName, w.table.run)
 	}
 	if config.Python != "" {
 		w.startLibrdkafka(t)
-	}
-	if config.Java != nil {
-		w.startJava(t)
 	}
 	if config.Copiers {
 		w.startCopiers()
