@@ -77,7 +77,7 @@ func commands(o *options) []*cobra.Command {
 // AddCommands adds this package's commands to the root of a tree. It also makes
 // --bootstrap-server and --brokers aliases of --bootstrap in the whole tree.
 func AddCommands(root *cobra.Command, environ []string) {
-	o := &options{program: root.Name()}
+	o := &options{program: root.Name(), fromEnv: bootstrapOf(environ)}
 	for _, c := range commands(o) {
 		root.AddCommand(c)
 		for _, leaf := range append(slices.Clip(c.Commands()), c) {
@@ -88,7 +88,7 @@ func AddCommands(root *cobra.Command, environ []string) {
 			continue
 		}
 		if !c.HasSubCommands() {
-			o.addFlags(c.PersistentFlags(), environ, "timeout for connecting and for each request")
+			o.addFlags(c.PersistentFlags(), "timeout for connecting and for each request")
 			continue
 		}
 		if singular := strings.TrimSuffix(c.Name(), "s"); singular != c.Name() {
@@ -98,7 +98,7 @@ func AddCommands(root *cobra.Command, environ []string) {
 		if c.Name() == "offsets" { // its other subcommands open the store and are not clients
 			flags = c.Commands()[0].Flags()
 		}
-		o.addFlags(flags, environ, "timeout for the whole command")
+		o.addFlags(flags, "timeout for the whole command")
 	}
 	root.SetGlobalNormalizationFunc(func(_ *pflag.FlagSet, name string) pflag.NormalizedName {
 		if name == "bootstrap-server" || name == "brokers" {
@@ -108,19 +108,36 @@ func AddCommands(root *cobra.Command, environ []string) {
 	})
 }
 
-func (o *options) addFlags(flags *pflag.FlagSet, environ []string, timeoutUsage string) {
-	flags.StringSliceVarP(&o.bootstrap, "bootstrap", "b", bootstrap(environ), "broker addresses (alias: --bootstrap-server); "+BootstrapVar+" overrides the default")
+func (o *options) addFlags(flags *pflag.FlagSet, timeoutUsage string) {
+	flags.StringSliceVarP(&o.bootstrap, "bootstrap", "b", nil,
+		"broker addresses (alias: --bootstrap-server; default: bootstrap.servers in --command-config, "+BootstrapVar+", or "+DefaultBootstrap+")")
 	flags.BoolVar(&o.json, "json", false, "print JSON")
 	flags.DurationVar(&o.timeout, "timeout", 30*time.Second, timeoutUsage)
 	o.connection.AddFlags(flags)
 }
 
-// bootstrap returns the default addresses.
-func bootstrap(environ []string) []string {
+// bootstrapOf returns nil if the environment names no cluster.
+func bootstrapOf(environ []string) []string {
 	for _, entry := range environ {
 		if value, ok := strings.CutPrefix(entry, BootstrapVar+"="); ok && value != "" {
 			return strings.Split(value, ",")
 		}
+	}
+	return nil
+}
+
+// addresses chooses the cluster. A file on the command line takes precedence over the environment.
+func (o *options) addresses(p clientProperties) []string {
+	switch named := p.brokers(); {
+	case o.bootstrap != nil:
+		return o.bootstrap
+	case named != nil:
+		if o.running != nil && o.fromEnv != nil && !slices.Equal(named, o.fromEnv) {
+			fmt.Fprintf(o.running.ErrOrStderr(), "kafka-gateway: warning: using %s from --command-config, not %s\n", Printable(list(named)), BootstrapVar)
+		}
+		return named
+	case o.fromEnv != nil:
+		return o.fromEnv
 	}
 	return []string{DefaultBootstrap}
 }
@@ -130,7 +147,9 @@ type options struct {
 	program    string // the binary's name, for hints
 	conditions conditions
 	regex      bool
-	bootstrap  []string
+	bootstrap  []string // nil unless the flag is given
+	fromEnv    []string
+	running    *cobra.Command // nil during completion
 	connection Connection
 	json       bool
 	timeout    time.Duration
@@ -144,6 +163,7 @@ type action func(ctx context.Context, admin cluster, args []string) (result, err
 // does returns a RunE that connects, runs the action within --timeout and prints its result.
 func (o *options) does(work action) func(*cobra.Command, []string) error {
 	return func(c *cobra.Command, args []string) error {
+		o.running = c
 		ctx, cancel := context.WithTimeout(c.Context(), o.timeout)
 		defer cancel()
 		progress := terminal.StartProgress(c.ErrOrStderr(), "waiting for the cluster")
@@ -178,7 +198,14 @@ func (o *options) connect(ctx context.Context, opts ...kgo.Opt) (cluster, error)
 	}
 	ctx, cancel := context.WithTimeout(ctx, o.timeout)
 	defer cancel()
-	client, err := connect(ctx, o.bootstrap, o.connection, o.wrapConn, opts...)
+	try, err := o.connection.try()
+	if err != nil {
+		return cluster{}, err
+	}
+	if o.running != nil && o.running.Parent() == o.running.Root() {
+		try.properties.warnAboutIgnored(o.running)
+	}
+	client, err := try.connect(ctx, o.addresses(try.properties), o.wrapConn, opts...)
 	if err != nil {
 		return cluster{}, err
 	}
@@ -248,10 +275,15 @@ func connect(ctx context.Context, addresses []string, how Connection, wrapConn f
 	if err != nil {
 		return nil, err
 	}
-	if addresses, err = seeds(addresses, try.tls != nil); err != nil {
+	return try.connect(ctx, addresses, wrapConn, opts...)
+}
+
+func (a *attempt) connect(ctx context.Context, addresses []string, wrapConn func(net.Conn) net.Conn, opts ...kgo.Opt) (*kgo.Client, error) {
+	addresses, err := seeds(addresses, a.tls != nil)
+	if err != nil {
 		return nil, UsageError{fmt.Errorf("--bootstrap: %w", err)}
 	}
-	client, err := kgo.NewClient(slices.Concat(try.options(wrapConn), []kgo.Opt{
+	client, err := kgo.NewClient(slices.Concat(a.options(wrapConn), []kgo.Opt{
 		kgo.SeedBrokers(addresses...), kgo.ClientID(clientID), kgo.RequestRetries(3), kgo.RetryTimeout(5 * time.Second),
 		kgo.DialTimeout(dialTimeout), kgo.MetadataMinAge(100 * time.Millisecond), kgo.MaxVersions(withStreamsGroups()),
 	}, opts)...)
@@ -263,9 +295,9 @@ func connect(ctx context.Context, addresses []string, how Connection, wrapConn f
 		if errors.Is(ctx.Err(), context.Canceled) {
 			return nil, errInterrupted
 		}
-		failed := unreachable(addresses, err, try)
+		failed := unreachable(addresses, err, a)
 		if errors.Is(err, kerr.UnsupportedSaslMechanism) {
-			failed.Advice = offers(offered(ctx, addresses, how))
+			failed.Advice = offers(offered(ctx, addresses, a.Connection))
 		}
 		return nil, failed
 	}

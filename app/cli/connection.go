@@ -135,6 +135,8 @@ func (c Connection) Settle() (*tls.Config, sasl.Mechanism, error) {
 
 // settled is what flags and properties come to.
 type settled struct {
+	properties clientProperties // nil without a file
+
 	tls   *tls.Config // nil: in the clear
 	login sasl.Mechanism
 	user  string // of login, "" where only the server knows

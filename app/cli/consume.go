@@ -55,6 +55,7 @@ func consume(o *options) *cobra.Command {
 }
 
 func (k *consumer) run(c *cobra.Command, topics []string) error {
+	k.running = c
 	switch {
 	case k.limit < 0:
 		return UsageError{errors.New("--num must not be negative")}

@@ -63,6 +63,7 @@ func produce(o *options) *cobra.Command {
 }
 
 func (p *producer) run(c *cobra.Command) error {
+	p.running = c
 	if err := p.checkFlags(c.Flags()); err != nil {
 		return UsageError{err}
 	}

@@ -12,6 +12,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/magiconair/properties"
+	"github.com/spf13/cobra"
 
 	"github.com/iggykafka/gateway/app/internal/keystore"
 	"github.com/iggykafka/gateway/internal/util/parse"
@@ -39,8 +40,29 @@ func parseProperties(content []byte) (clientProperties, error) {
 	return p, nil
 }
 
-// readProperties reads the security settings of a client's properties file. It ignores
-// other keys, as Kafka's tools do.
+// brokers returns nil if the properties name no cluster.
+func (p clientProperties) brokers() []string {
+	if list := cmp.Or(p["bootstrap.servers"], p["metadata.broker.list"]); list != "" { // the latter is librdkafka's
+		return strings.Fields(strings.ReplaceAll(list, ",", " "))
+	}
+	return nil
+}
+
+// flagsOfProperties are the properties that would change which records a command reads or
+// writes, but are not applied, and the flags that take their place.
+var flagsOfProperties = [][2]string{{"group.id", "group"}, {"isolation.level", "read-committed"}, {"schema.registry.url", "registry"}}
+
+// warnAboutIgnored names those of them that produce or consume has an unused flag for.
+func (p clientProperties) warnAboutIgnored(c *cobra.Command) {
+	for _, pair := range flagsOfProperties {
+		value, flag := p[pair[0]], c.Flags().Lookup(pair[1])
+		if value != "" && value != "read_uncommitted" && flag != nil && !flag.Changed {
+			fmt.Fprintf(c.ErrOrStderr(), "kafka-gateway: warning: %s in --command-config is ignored; use --%s\n", pair[0], pair[1])
+		}
+	}
+}
+
+// readProperties reads a client's properties file, and applies its security settings.
 func readProperties(name string) (s settled, err error) {
 	content, err := readFile(name)
 	if err != nil {
@@ -50,6 +72,7 @@ func readProperties(name string) (s settled, err error) {
 	if err != nil {
 		return s, err
 	}
+	s.properties = p
 	protocol, err := parse.Enum(cmp.Or(p["security.protocol"], "PLAINTEXT"), "PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL")
 	if err != nil {
 		return s, fmt.Errorf("security.protocol: %w", err)
