@@ -128,7 +128,7 @@ func (s migrateState) table(t *table) {
 	case !s.Safe:
 		t.row("Switch only the clients whose topics or groups are safe.")
 	case s.Unselected > 0:
-		t.row(fmt.Sprintf("It is safe to switch the clients of these topics. The source has %s more.", counted(s.Unselected, "topic")))
+		t.row(fmt.Sprintf("It is safe to switch the clients of these topics. Not selected: %s of the source.", counted(s.Unselected, "topic")))
 	case len(s.Findings) > 0:
 		t.row("It is safe to switch all clients, once you have dealt with the warnings.")
 	default:

@@ -365,6 +365,7 @@ func TestSelection(t *testing.T) {
 
 	p.options.Selection = migrate.Selection{ExcludeTopics: []string{"*"}}
 	require.False(t, p.status().Safe)
+	require.Contains(t, text(p.plan().Findings), "no topic of the source is selected")
 	_, err := p.verify()
 	require.ErrorContains(t, err, "no topic of the source is selected")
 }

@@ -60,7 +60,7 @@ func topicOperations(ctx context.Context, c *cluster.Cluster, names []string) (m
 				if t.ErrorCode == kerr.TopicAuthorizationFailed.Code {
 					t.AuthorizedOperations = 0
 				}
-				if t.Topic != nil {
+				if t.Topic != nil && t.ErrorCode != kerr.InvalidTopicException.Code {
 					all[*t.Topic] = operations(t.AuthorizedOperations)
 				}
 			}
@@ -78,9 +78,13 @@ func (p *planner) topicPermissions(ctx context.Context, _ *Plan) error {
 	for _, t := range p.survey.topics {
 		names = append(names, t.name)
 	}
-	onSource, err := topicOperations(ctx, p.source, names)
+	absent := slices.DeleteFunc(unmatched(p.survey.scope.Topics, names), func(pattern string) bool { return strings.Contains(pattern, "*") })
+	onSource, err := topicOperations(ctx, p.source, slices.Concat(names, absent))
 	if err != nil {
 		return err
+	}
+	for _, name := range absent {
+		p.reportMissing(name, p.source, onSource[name].lacks(kmsg.ACLOperationDescribe))
 	}
 	names = append(names, p.options.StateTopic)
 	onTarget, err := topicOperations(ctx, p.target, names)

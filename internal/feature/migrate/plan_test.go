@@ -28,8 +28,13 @@ func TestPlanNamesMissingPermissions(t *testing.T) {
 	deny(p.target, func(b *kadm.ACLBuilder) *kadm.ACLBuilder { return b.Topics("refunds") }, kadm.OpWrite, kadm.OpAlterConfigs, kadm.OpCreate)
 	deny(p.target, func(b *kadm.ACLBuilder) *kadm.ACLBuilder { return b.Groups("billing") }, kadm.OpRead)
 	deny(p.target, (*kadm.ACLBuilder).Clusters, kadm.OpCreate, kadm.OpAlterConfigs, kadm.OpAlter)
+	p.source.Create(t, "secrets", 1)
+	deny(p.source, func(b *kadm.ACLBuilder) *kadm.ACLBuilder { return b.Topics("secrets") }, kadm.OpAll)
+	p.options.Selection.Topics = []string{"orders", "refunds", "secrets", "typo"}
 	plan := p.plan()
+	require.NotContains(t, text(plan.Findings), "error: typo")
 	for _, want := range []string{
+		"error: secrets: missing permissions on the source: DESCRIBE\n",
 		"error: orders: missing permissions on the source: READ\n",
 		"error: refunds: missing permissions on the target: WRITE, ALTER_CONFIGS, CREATE\n",
 		"error: group billing: missing permissions on the target: READ\n",

@@ -132,15 +132,16 @@ func (m *Migration) Status(ctx context.Context, watch time.Duration) (*Status, e
 	if err := m.reportAccess(ctx, s.scope, &f); err != nil {
 		return nil, err
 	}
-	s.report(&f)
+	if len(s.topics) == 0 {
+		f.add(Error, "topics", "%v", errNoTopics)
+	} else {
+		s.report(&f)
+	}
 	reportStreams(s, groups, &f)
 	if len(m.options.Selection.Groups) > 0 {
 		gs.reportUnmatched(Error)
 	} else {
 		gs.reportUnmatched(Warning)
-	}
-	if len(s.topics) == 0 {
-		f.add(Error, "topics", "%v", errNoTopics)
 	}
 	for _, t := range s.source.Topics {
 		if !s.scope.topic(t) && (scope{stateTopic: s.scope.stateTopic}).topic(t) {

@@ -151,6 +151,9 @@ func (s *survey) warn(f *findings) {
 	for _, t := range s.topics {
 		names = append(names, t.name)
 	}
+	if len(names)+len(s.scope.Topics) == 0 {
+		f.add(Warning, "topics", "%v", errNoTopics)
+	}
 	for _, pattern := range unmatched(s.scope.Topics, names) {
 		f.add(Warning, "topics", "%q matches no topic that can be copied", pattern)
 	}
