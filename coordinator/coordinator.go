@@ -303,6 +303,20 @@ type Counter interface {
 	Count() Counts
 }
 
+// AbandonedFinder is the optional capability of a coordinator whose List and Count include groups
+// with expired sessions. Callers find it with [As].
+type AbandonedFinder interface {
+	// FindAbandoned returns, by ID, the groups whose sessions have all run out. It visits
+	// every group, and changes none.
+	FindAbandoned() map[string]Abandoned
+}
+
+// Abandoned is what Count includes for a group whose sessions have all run out.
+type Abandoned struct {
+	State   State
+	Members int
+}
+
 // Counts holds a coordinator's totals.
 type Counts struct {
 	Groups     map[State]int // a state without groups may be omitted

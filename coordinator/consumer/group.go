@@ -27,6 +27,7 @@ type either interface {
 	Step(now time.Time, e group.Event) []group.Effect
 	Tick(now time.Time) []group.Effect
 	Next() time.Time
+	AllExpired(now time.Time) bool
 	Mark() group.Mark
 	Idle() bool
 	List() coordinator.Listing
@@ -152,6 +153,9 @@ func (g *Group) Mark() group.Mark {
 
 // Next returns a time before which no timeout passes, or zero if there is none.
 func (g *Group) Next() time.Time { return g.current().Next() }
+
+// AllExpired reports whether Tick would leave no member. It changes nothing.
+func (g *Group) AllExpired(now time.Time) bool { return g.current().AllExpired(now) }
 
 // Parked returns the number of calls that wait for a response.
 func (g *Group) Parked() int {

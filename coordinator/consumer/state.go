@@ -70,6 +70,11 @@ func (s *state) finish(now time.Time) {
 	}
 }
 
+// AllExpired implements [machine.Machine].
+func (s *state) AllExpired(now time.Time) bool {
+	return !slices.ContainsFunc(s.members, func(m *member) bool { return m.Live(now) })
+}
+
 // Tick removes the members whose session or rebalance timeout has passed.
 func (s *state) Tick(now time.Time) []group.Effect {
 	if !s.Due(now) {

@@ -1,6 +1,7 @@
 package group
 
 import (
+	"slices"
 	"time"
 )
 
@@ -17,6 +18,17 @@ func (g *Group) tick(now time.Time) {
 		g.expire(now)
 	}
 	g.advance(now)
+}
+
+// AllExpired reports whether every member's session has run out. In a group without members, that
+// applies to its pending member IDs. It changes nothing.
+func (g *Group) AllExpired(now time.Time) bool {
+	for _, expiry := range g.pending {
+		if len(g.members) == 0 && !passed(expiry, now) {
+			return false
+		}
+	}
+	return !slices.ContainsFunc(g.members, func(m *member) bool { return !m.expired(now) })
 }
 
 // expire drops pending ids and members whose time is over, and makes due exact

@@ -177,6 +177,20 @@ func (c *Host) CountMembers(id string) int {
 // Count counts over all groups; see [coordinator.Counter].
 func (c *Host) Count() coordinator.Counts { return c.totals.count() }
 
+// FindAbandoned implements [coordinator.AbandonedFinder].
+func (c *Host) FindAbandoned() map[string]coordinator.Abandoned {
+	found, now := map[string]coordinator.Abandoned{}, c.clock.Now()
+	for _, e := range c.entries() {
+		e.mu.Lock()
+		if !e.gone && !e.machine.Idle() && e.machine.AllExpired(now) {
+			mark := e.machine.Mark()
+			found[e.id] = coordinator.Abandoned{State: mark.State, Members: mark.Usage.Members}
+		}
+		e.mu.Unlock()
+	}
+	return found
+}
+
 // IDs returns the ids of all groups, in no order.
 func (c *Host) IDs() []string {
 	c.mu.RLock()

@@ -27,6 +27,8 @@ type Machine interface {
 	Tick(now time.Time) []group.Effect
 	// Next returns a time before which no timeout passes, or zero if there is none.
 	Next() time.Time
+	// AllExpired reports whether Tick would leave no member. It changes nothing.
+	AllExpired(now time.Time) bool
 	// Parked returns the number of calls that wait for a response.
 	Parked() int
 

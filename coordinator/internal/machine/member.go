@@ -141,5 +141,10 @@ func (c *Core) Expired(m *Member, now time.Time) (reason string) {
 	return ""
 }
 
+// Live reports whether [Core.Expired] would let the member stay.
+func (m *Member) Live(now time.Time) bool {
+	return !Passed(m.sessionEnd, now) && !Passed(m.rebalanceEnd, now)
+}
+
 // Passed reports whether a deadline has come. Zero is no deadline.
 func Passed(deadline, now time.Time) bool { return !deadline.IsZero() && !now.Before(deadline) }

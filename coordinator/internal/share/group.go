@@ -146,6 +146,11 @@ func (g *Group) finish(now time.Time) {
 	g.Finish(now, func() string { return coordinator.ShareAssignor })
 }
 
+// AllExpired implements [machine.Machine].
+func (g *Group) AllExpired(now time.Time) bool {
+	return !slices.ContainsFunc(g.members, func(m *member) bool { return m.Live(now) })
+}
+
 // Tick removes the members whose sessions have ended.
 func (g *Group) Tick(now time.Time) []group.Effect {
 	if !g.Due(now) {

@@ -93,6 +93,11 @@ func (g *Group) List() coordinator.Listing {
 	return listing
 }
 
+// AllExpired implements [machine.Machine].
+func (g *Group) AllExpired(now time.Time) bool {
+	return !slices.ContainsFunc(g.members, func(m *member) bool { return m.Live(now) })
+}
+
 // Tick removes the members whose session or rebalance timeout has passed.
 func (g *Group) Tick(now time.Time) []group.Effect {
 	if !g.Due(now) {
