@@ -45,8 +45,8 @@ var (
 )
 
 // Every metric and every label that the dashboard asks for is one that a gateway
-// shows: one with the embedded store, one that has rejected clients, or one with
-// standbys, an Iggy cluster and an open transaction.
+// shows: one with the embedded store, one that has rejected clients, one with
+// standbys, an Iggy cluster and an open transaction, or a controller.
 func TestDashboard(t *testing.T) {
 	t.Parallel()
 	raw, err := os.ReadFile("../../docs/grafana/kafka-gateway.json")
@@ -110,7 +110,8 @@ func checkExpr(t *testing.T, panel, expr, text string, shown map[string]map[stri
 // known returns the names that gateways show, with the labels of each.
 func known(t *testing.T) map[string]map[string]bool {
 	out := map[string]map[string]bool{}
-	var url string
+	var url, controller string
+	gatewaytest.Start(t, gatewaytest.Admin(&controller), gatewaytest.Iggy(iggytest.StandIn(t).Address(), "orders"), scaleOut(t, 1))
 	addr := gatewaytest.Start(t, gatewaytest.Admin(&url), gatewaytest.Iggy(iggytest.FakeCluster(t).Address(), "orders"),
 		gatewaytest.Config(func(c *app.Config) { c.Iggy.Standby, c.Iggy.LeaseTime = true, time.Hour }))
 	client, err := kgo.NewClient(kgo.SeedBrokers(addr), kgo.AllowAutoTopicCreation(), kgo.TransactionalID("left open"))
@@ -118,7 +119,7 @@ func known(t *testing.T) map[string]map[string]bool {
 	defer client.Close()
 	require.NoError(t, client.BeginTransaction())
 	require.NoError(t, client.ProduceSync(t.Context(), &kgo.Record{Topic: "orders", Value: []byte("one")}).FirstErr())
-	for _, url := range []string{busy(t), guarded(t), url} {
+	for _, url := range []string{busy(t), guarded(t), url, controller} {
 		for name, f := range scrape(t, url) {
 			for _, sample := range samplesOf(name, f) {
 				if out[sample] == nil {

@@ -16,8 +16,9 @@ type scaleOut struct {
 	gateways backend.Gateways
 	store    store
 	running  *gate.Gate
+	moves    leaders.Moves
 
-	controller, members, led, leaderless *prometheus.Desc
+	controller, members, led, leaderless, moved *prometheus.Desc
 }
 
 func newScaleOut(g backend.Gateways, s store, running *gate.Gate) *scaleOut {
@@ -27,12 +28,14 @@ func newScaleOut(g backend.Gateways, s store, running *gate.Gate) *scaleOut {
 		members:    describe("scale_out_gateways", "Active gateways that accept clients. Only the controller reports it."),
 		led:        describe("scale_out_led_partitions", "Partitions that this gateway leads."),
 		leaderless: describe("scale_out_leaderless_partitions", "Partitions without a leader. Only the controller reports it."),
+		moved: describe("scale_out_partition_moves_total",
+			"Partitions that had another leader than at the previous scrape. Every gateway counts all partitions, so take the maximum instead of the sum."),
 	}
 }
 
 // Describe implements prometheus.Collector.
 func (s *scaleOut) Describe(out chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{s.controller, s.members, s.led, s.leaderless} {
+	for _, d := range []*prometheus.Desc{s.controller, s.members, s.led, s.leaderless, s.moved} {
 		out <- d
 	}
 }
@@ -58,6 +61,7 @@ func (s *scaleOut) Collect(out chan<- prometheus.Metric) {
 	if err != nil {
 		return
 	}
+	out <- prometheus.MustNewConstMetric(s.moved, prometheus.CounterValue, float64(s.moves.Observe(s.gateways, topics)))
 	counts := leaders.Count(s.gateways, topics)
 	out <- gauge(s.led, float64(counts[m.Self]))
 	if isController {

@@ -56,6 +56,19 @@ func TestClusterFiguresComeFromTheControllerAlone(t *testing.T) {
 	})
 }
 
+func TestMovesAreCounted(t *testing.T) {
+	t.Parallel()
+	s := newShared(2)
+	collector := newScaleOut(s, s, &opened(s, DefaultConfig()).gate)
+	for _, step := range []struct {
+		leader int32
+		moves  string
+	}{{backend.NoGateway, "0"}, {1, "0"}, {3, "1"}, {3, "1"}, {backend.NoGateway, "1"}, {3, "1"}, {backend.NoGateway, "1"}, {2, "2"}} {
+		s.SetLeader(backend.Partition{Topic: s.id, Index: 1}, backend.Leader{ID: step.leader})
+		require.Equal(t, []string{step.moves}, scrape(t, collector, "scale_out_partition_moves_total"), "%+v", step)
+	}
+}
+
 // One call after the other would take ten seconds for group b.
 func TestSilentLeaderOmitsOnlyItsGroups(t *testing.T) {
 	t.Parallel()
