@@ -518,9 +518,24 @@ log:
 admin:
   # The host:port of the admin HTTP listener, which serves metrics, health
   # checks and the web console (default 127.0.0.1:9644; "": disabled). Port 0
-  # picks a free port. The listener has no authentication, so bind it to an
-  # address that only operators can reach.
+  # picks a free port. Without admin.basic_auth, bind it to an address that only
+  # operators can reach.
   listen: "127.0.0.1:9644"
+
+  # The PEM file with a certificate chain that makes the admin listener serve
+  # HTTPS, also to probes and scrapers (default "": plain HTTP). It is reloaded
+  # when it changes.
+  certificate: ""
+
+  # The PEM file with the private key of admin.certificate (default "": the key
+  # is in the certificate's file).
+  key: ""
+
+  # Makes the console ask for the name and password of a Kafka user, and show
+  # only what the user's ACLs allow (default false). Health checks and metrics
+  # need no password. Set admin.certificate too, because browsers send the
+  # password with every request.
+  basic_auth: false
 
   # Serves Go runtime profiles at /debug/pprof/ on the admin listener (default
   # false). Profiling costs CPU time, and profiles reveal file names and
@@ -528,10 +543,10 @@ admin:
   pprof: false
 
   # Controls whether the console shows record contents, ACLs, users and quotas:
-  # true, false or auto (default auto: only if admin.listen is a loopback
-  # address and the gateway has neither authentication nor an authorizer). The
-  # admin listener does not check ACLs, so with true, anyone who can reach it
-  # can read every topic.
+  # true, false or auto (default auto: with admin.basic_auth, or if admin.listen
+  # is a loopback address and the gateway has neither authentication nor an
+  # authorizer). With true and without admin.basic_auth, anyone who can reach
+  # the admin listener can read every topic.
   sensitive_pages: auto
 
   schema_registry:

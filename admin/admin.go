@@ -29,7 +29,22 @@ type Route struct {
 	// Always serves the route also while the gateway starts and stops, when the
 	// store and the groups must not be asked. Others get 503 then.
 	Always bool
+	// Audience is who may use the route if admin.basic_auth is on. Only a route for
+	// [Everyone] is then served while the gateway starts and stops.
+	Audience Audience
 }
+
+// Audience is the set of clients that may use a route.
+type Audience int
+
+const (
+	// Operators are the authenticated users with ALTER on the cluster.
+	Operators Audience = iota
+	// Users are all authenticated users.
+	Users
+	// Everyone includes clients without a password, such as probes and scrapers.
+	Everyone
+)
 
 // Out is what a module provides to have its route served.
 type Out struct {

@@ -12,18 +12,30 @@ import (
 type Config struct {
 	// Listen is the host:port of the admin HTTP listener, which serves metrics, health
 	// checks and the web console (default 127.0.0.1:9644; "": disabled). Port 0 picks
-	// a free port. The listener has no authentication, so bind it to an address that
-	// only operators can reach.
+	// a free port. Without admin.basic_auth, bind it to an address that only operators
+	// can reach.
 	Listen string `koanf:"listen"`
+	// Certificate is the PEM file with a certificate chain that makes the admin listener
+	// serve HTTPS, also to probes and scrapers (default "": plain HTTP). It is reloaded
+	// when it changes.
+	Certificate string `koanf:"certificate,path"`
+	// Key is the PEM file with the private key of admin.certificate (default "": the key
+	// is in the certificate's file).
+	Key string `koanf:"key,path"`
+	// BasicAuth makes the console ask for the name and password of a Kafka user, and show
+	// only what the user's ACLs allow (default false). Health checks and metrics need no
+	// password. Set admin.certificate too, because browsers send the password with every
+	// request.
+	BasicAuth bool `koanf:"basic_auth"`
 	// Pprof serves Go runtime profiles at /debug/pprof/ on the admin listener (default
 	// false). Profiling costs CPU time, and profiles reveal file names and
 	// command-line flags.
 	Pprof bool `koanf:"pprof"`
 	// SensitivePages controls whether the console shows record contents, ACLs, users and
-	// quotas: true, false or auto (default auto: only if admin.listen is a loopback
-	// address and the gateway has neither authentication nor an authorizer). The admin
-	// listener does not check ACLs, so with true, anyone who can reach it can read every
-	// topic.
+	// quotas: true, false or auto (default auto: with admin.basic_auth, or if admin.listen
+	// is a loopback address and the gateway has neither authentication nor an authorizer).
+	// With true and without admin.basic_auth, anyone who can reach the admin listener can
+	// read every topic.
 	SensitivePages string `koanf:"sensitive_pages"`
 	// SchemaRegistry configures how the console decodes records.
 	SchemaRegistry SchemaRegistry `koanf:"schema_registry"`
@@ -72,6 +84,9 @@ func (c Config) Validate() error {
 	case "", SensitiveAuto, SensitiveOn, SensitiveOff:
 	default:
 		errs = append(errs, fmt.Errorf("admin.sensitive_pages: %q is not valid; use auto, true or false", c.SensitivePages))
+	}
+	if c.Key != "" && c.Certificate == "" {
+		errs = append(errs, errors.New("admin.key: has no effect without a certificate; set admin.certificate"))
 	}
 	if strings.Contains(c.SchemaRegistry.URL, "@") { // the console checks the rest, but only after the configuration can be printed
 		errs = append(errs, errors.New("admin.schema_registry.url: must not contain credentials; set user and password_file"))

@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"crypto/tls"
 	"net"
 	"net/http"
 	"sync"
@@ -37,6 +38,9 @@ func (c *crowd) changed(conn net.Conn, state http.ConnState) {
 		if len(c.conns) >= c.most {
 			oldest := c.oldest()
 			delete(c.conns, oldest)
+			if secured, ok := oldest.(*tls.Conn); ok {
+				oldest = secured.NetConn() // a TLS alert could wait for the client
+			}
 			oldest.Close() // which ends what the server does with it
 		}
 		c.conns[conn] = standing{since: time.Now()}

@@ -3,6 +3,7 @@ package admin
 import (
 	"cmp"
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"net"
@@ -42,6 +43,9 @@ type Listener struct {
 	log  *zap.Logger
 	mux  *http.ServeMux
 	gate gate.Gate
+	// Module sets these. Each is nil if it is not configured.
+	tls  *tls.Config
+	auth *basicAuth
 
 	addr   atomic.Pointer[net.TCPAddr]
 	server *http.Server
@@ -57,6 +61,9 @@ func New(cfg Config, log *zap.Logger) *Listener {
 // Mount adds the routes; it is called before Start, once. The error names every
 // pattern that is there twice, and what serves it.
 func (l *Listener) Mount(routes []Route) error {
+	if l.cfg.BasicAuth && l.auth == nil {
+		return errNoPasswords
+	}
 	slices.SortFunc(routes, func(a, b Route) int { // fx gives them in no order
 		return cmp.Or(cmp.Compare(a.Pattern, b.Pattern), cmp.Compare(nameOf(a.Handler), nameOf(b.Handler)))
 	})
@@ -83,8 +90,11 @@ func (l *Listener) handle(r Route) (err error) {
 			err = fmt.Errorf("the route %q of the admin listener (%s): %v", r.Pattern, nameOf(r.Handler), p)
 		}
 	}()
-	h := r.Handler
-	if !r.Always {
+	h, guarded := r.Handler, l.cfg.BasicAuth && r.Audience != Everyone
+	if guarded {
+		h = l.auth.guard(r.Audience, h)
+	}
+	if guarded || !r.Always { // users and ACLs are in the store
 		h = l.whileUsable(h)
 	}
 	l.mux.Handle(r.Pattern, h)
@@ -105,11 +115,17 @@ func (l *Listener) Start(ctx context.Context) error {
 	if l.cfg.Listen == "" {
 		return nil
 	}
+	if l.cfg.Certificate != "" && l.tls == nil {
+		return errors.New("admin.certificate: this gateway was built without TLS")
+	}
 	ln, err := (&net.ListenConfig{}).Listen(ctx, "tcp", l.cfg.Listen)
 	if err != nil {
 		return explain(l.cfg.Listen, err)
 	}
 	addr := ln.Addr().(*net.TCPAddr)
+	if l.tls != nil {
+		ln = tls.NewListener(ln, l.tls)
+	}
 	base, end := context.WithCancel(context.Background())
 	l.end, l.done = end, make(chan struct{})
 	l.server = &http.Server{
@@ -123,9 +139,13 @@ func (l *Listener) Start(ctx context.Context) error {
 		BaseContext:       func(net.Listener) context.Context { return base },
 		ErrorLog:          l.stdLog(),
 	}
-	if !addr.IP.IsLoopback() {
+	switch {
+	case addr.IP.IsLoopback():
+	case !l.cfg.BasicAuth:
 		l.log.Warn("the admin listener has no authentication and is not bound to the loopback interface: "+
-			"restrict access with a firewall or a network policy", zap.Stringer("address", addr))
+			"set admin.basic_auth, or restrict access with a firewall or a network policy", zap.Stringer("address", addr))
+	case l.tls == nil:
+		l.log.Warn("browsers send passwords to the admin listener in plaintext: set admin.certificate", zap.Stringer("address", addr))
 	}
 	l.addr.Store(addr)
 	l.log.Info("admin listener started", zap.String("url", l.URL()))
@@ -175,6 +195,9 @@ func (l *Listener) URL() string {
 	addr := l.addr.Load()
 	if addr == nil {
 		return ""
+	}
+	if l.tls != nil {
+		return "https://" + addr.String()
 	}
 	return "http://" + addr.String()
 }

@@ -129,6 +129,14 @@ func TestNotOnLoopback(t *testing.T) {
 	require.Contains(t, warnings[0].Message, "has no authentication")
 }
 
+// A listener that cannot protect its routes as configured does not serve them.
+func TestMissingProtectionStopsTheStart(t *testing.T) {
+	t.Parallel()
+	require.ErrorContains(t, admin.New(admin.Config{BasicAuth: true}, zap.NewNop()).Mount(nil), "admin.basic_auth: the gateway accepts no passwords")
+	require.ErrorContains(t, admin.New(admin.Config{Listen: "127.0.0.1:0", Certificate: "tls.crt"}, zap.NewNop()).Start(t.Context()), "admin.certificate: ")
+	require.ErrorContains(t, admin.Config{Key: "tls.key"}.Validate(), "admin.key: has no effect")
+}
+
 // A route is served between the start and the stop of what it depends on; the
 // stop ends its requests' contexts and waits for them.
 func TestRoutesWhileUsable(t *testing.T) {

@@ -63,8 +63,11 @@ func (l loaded) warnOfAuthorization(log *zap.Logger) {
 // warnOfUnused tells of sections that were filled in for listeners that do not exist.
 func (l loaded) warnOfUnused(log *zap.Logger) {
 	all, was := l.Server.All(), DefaultConfig()
-	if !reflect.DeepEqual(l.SASL, was.SASL) && !slices.ContainsFunc(all, l.asksForLogins) {
+	if !reflect.DeepEqual(l.SASL, was.SASL) && !l.Admin.BasicAuth && !slices.ContainsFunc(all, l.asksForLogins) {
 		log.Warn("the sasl section is not used: give a listener the protocol SASL_SSL or SASL_PLAINTEXT")
+	}
+	if l.Admin.Certificate != "" { // the admin listener uses these two
+		was.TLS.MinVersion, was.TLS.ExpiryWarning = l.TLS.MinVersion, l.TLS.ExpiryWarning
 	}
 	if l.TLS != was.TLS && !slices.ContainsFunc(all, encrypted) {
 		log.Warn("the tls section is not used: give a listener the protocol SASL_SSL or SSL")
@@ -85,7 +88,7 @@ func (l loaded) warnOfNobody(ctx context.Context, log *zap.Logger, users securit
 	default: // of an Iggy server, or of a module that has users of its own
 		elsewhere = true
 	}
-	if users == nil || elsewhere || !slices.ContainsFunc(l.Server.All(), l.asksForLogins) {
+	if users == nil || elsewhere || !l.Admin.BasicAuth && !slices.ContainsFunc(l.Server.All(), l.asksForLogins) {
 		return
 	}
 	if all, err := users.ScramUsers(ctx); err == nil && len(all) == 0 {

@@ -128,6 +128,8 @@ func (l loaded) setup(bootstrap []string) doctor.Setup {
 		Memory:         l.Server.MemoryBudget + l.Groups.MemoryBudget,
 		Forgets:        l.Groups.Coordinator == "memory",
 		Admin:          l.Admin.Listen,
+		AdminTLS:       l.Admin.Certificate != "",
+		BasicAuth:      l.Admin.BasicAuth,
 		SensitivePages: l.Admin.SensitivePages == admin.SensitiveOn,
 		Files:          l.files(),
 	}
@@ -172,6 +174,8 @@ func (l loaded) files() (all []doctor.File) {
 	if l.Storage.Backend == string(chosen.Embedded) {
 		add("storage.dir", l.Storage.Dir, true)
 	}
+	add("admin.certificate", l.Admin.Certificate, l.Admin.Key == "")
+	add("admin.key", l.Admin.Key, true)
 	registry := l.Admin.SchemaRegistry
 	add("admin.schema_registry.password_file", registry.PasswordFile, true)
 	add("admin.schema_registry.token_file", registry.TokenFile, true)

@@ -127,6 +127,15 @@ func TestHelmPortsFollowTheConfiguration(t *testing.T) {
 	}
 }
 
+func TestHelmProbesFollowTheAdminCertificate(t *testing.T) {
+	t.Parallel()
+	for config, scheme := range map[string]string{"{}": "HTTP", "{admin.certificate: /tls/tls.crt}": "HTTPS"} {
+		output, err := helmTemplate(t, helmIggy+"config: "+config)
+		require.NoError(t, err, "%s", output)
+		require.Equal(t, 2, strings.Count(string(output), "scheme: "+scheme+"}"), config)
+	}
+}
+
 func TestHelmGracePeriodFollowsTheDrain(t *testing.T) {
 	t.Parallel()
 	for drain, want := range map[string]int{"0": 10, "1m30s": 100, "1500ms": 12, "1.5 minutes": 100, "PT1H": 3610} {

@@ -72,7 +72,10 @@ func normalizeAddresses(keys []config.Key, r *config.Report) {
 			protocol := k.Name[:strings.LastIndex(k.Name, ".")+1] + "protocol"
 			schemes, advice = []string{values[protocol], "tcp"}, "set the security protocol in "+protocol+", which is now "+values[protocol]
 		case "admin.listen":
-			schemes, advice = []string{"http", "tcp"}, "note that the admin listener serves plain HTTP"
+			schemes, advice = []string{"http", "tcp"}, "note that the admin listener serves plain HTTP without admin.certificate"
+			if values["admin.certificate"] != "" {
+				schemes, advice = []string{"https", "tcp"}, "note that the admin listener serves HTTPS with admin.certificate"
+			}
 		case "scale_out.listen", "scale_out.advertise":
 			schemes, advice = []string{"tcp"}, "note that gateways always use TLS between them"
 		case "iggy.address":

@@ -12,6 +12,7 @@ import (
 	"github.com/dustin/go-humanize"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/iggykafka/gateway/admin/internal/viewer"
 	"github.com/iggykafka/gateway/core/security"
 )
 
@@ -41,6 +42,7 @@ type aclsPage struct {
 	Listed       bool // the authorizer has ACLs
 	SuperUsers   []string
 	AllowIfNoACL bool
+	ShowConfig   bool // the two fields above
 }
 
 var aclColumns = columns[security.ACL]{
@@ -56,6 +58,7 @@ var aclColumns = columns[security.ACL]{
 func (c *Console) acls(ctx context.Context, r *http.Request) (any, error) {
 	s := c.Sensitive
 	p := aclsPage{Authorizer: c.Security.Authorizer, Listed: s.ACLs != nil, SuperUsers: s.SuperUsers, AllowIfNoACL: s.AllowIfNoACL}
+	p.ShowConfig = viewer.May(ctx, describeConfigs, security.Cluster)
 	if !p.Listed {
 		return p, nil
 	}

@@ -25,10 +25,12 @@ import (
 	"time"
 
 	"github.com/google/uuid"
+	"github.com/twmb/franz-go/pkg/kmsg"
 	"go.uber.org/zap"
 
 	"github.com/iggykafka/gateway/admin/internal/browse"
 	"github.com/iggykafka/gateway/admin/internal/leaders"
+	"github.com/iggykafka/gateway/admin/internal/viewer"
 	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/handler"
@@ -118,22 +120,29 @@ func New(s Sources) (*Console, error) {
 	}
 	c := &Console{Sources: s, views: v, mux: http.NewServeMux(), gateways: leaders.Of(s.Store)}
 	slots, readers := make(semaphore, pagesAtOnce), make(semaphore, readersAtOnce)
-	c.mux.Handle("GET "+Root+"{$}", c.page("overview", slots, c.overview))
-	c.mux.Handle("GET "+Root+"topics", c.page("topics", slots, c.topics))
-	c.mux.Handle("GET "+Root+"topic", c.page("topic", slots, c.topic))
-	c.mux.Handle("GET "+Root+"messages", c.page("messages", readers, c.sensitive("Record contents", c.messages)))
-	c.mux.Handle("GET "+Root+"message", c.page("message", readers, c.sensitive("Record contents", c.message)))
-	c.mux.Handle("GET "+Root+"download", c.page("message", readers, c.sensitive("Record contents", c.download)))
-	c.mux.Handle("GET "+Root+"groups", c.page("groups", slots, c.coordinated("Groups", c.groups)))
-	c.mux.Handle("GET "+Root+"group", c.page("group", slots, c.coordinated("Groups", c.group)))
-	c.mux.Handle("GET "+Root+"transactions", c.page("transactions", slots, c.coordinated("Transactions", c.transactions)))
-	c.mux.Handle("GET "+Root+"live", c.page("live", nil, c.live))
-	c.mux.Handle("GET "+Root+"live/part", c.page("live-part", nil, c.live))
-	c.mux.Handle("GET "+Root+"security", c.page("security", slots, c.security))
-	c.mux.Handle("GET "+Root+"acls", c.page("acls", slots, c.sensitive("ACLs", c.acls)))
-	c.mux.Handle("GET "+Root+"users", c.page("users", slots, c.sensitive("Users", c.users)))
-	c.mux.Handle("GET "+Root+"quotas", c.page("quotas", slots, c.sensitive("Quotas", c.quotas)))
-	c.mux.Handle("GET "+Root+"apis", c.page("apis", nil, c.apis))
+	records := func(build builder) builder {
+		return c.sensitive("Record contents", requires(kmsg.Fetch, read, viewer.Topic, build))
+	}
+	ofGateway := func(build builder) builder { return requires(kmsg.DescribeCluster, describe, cluster, build) }
+	handle := func(path, view string, slots semaphore, build builder) {
+		c.mux.Handle("GET "+Root+path, c.page(view, slots, build))
+	}
+	handle("{$}", "overview", slots, c.overview)
+	handle("topics", "topics", slots, c.topics)
+	handle("topic", "topic", slots, requires(kmsg.Metadata, describe, viewer.Topic, c.topic))
+	handle("messages", "messages", readers, records(c.messages))
+	handle("message", "message", readers, records(c.message))
+	handle("download", "message", readers, records(c.download))
+	handle("groups", "groups", slots, c.coordinated("Groups", c.groups))
+	handle("group", "group", slots, c.coordinated("Groups", requires(kmsg.DescribeGroups, describe, viewer.Group, c.group)))
+	handle("transactions", "transactions", slots, c.coordinated("Transactions", c.transactions))
+	handle("live", "live", nil, ofGateway(c.live))
+	handle("live/part", "live-part", nil, ofGateway(c.live))
+	handle("security", "security", slots, ofGateway(c.security))
+	handle("acls", "acls", slots, c.sensitive("ACLs", requires(kmsg.DescribeACLs, describe, cluster, c.acls)))
+	handle("users", "users", slots, c.sensitive("Users", requires(kmsg.DescribeUserSCRAMCredentials, describe, cluster, c.users)))
+	handle("quotas", "quotas", slots, c.sensitive("Quotas", requires(kmsg.DescribeClientQuotas, describeConfigs, cluster, c.quotas)))
+	handle("apis", "apis", nil, ofGateway(c.apis))
 	c.mux.Handle("GET "+Root+"assets/{name}", http.HandlerFunc(asset))
 	c.mux.Handle("GET "+Root, c.page("", nil, func(context.Context, *http.Request) (any, error) {
 		return nil, &missing{"This page does not exist."}
@@ -212,7 +221,7 @@ func (c *Console) load(r *http.Request, view string, slots semaphore, build buil
 func (c *Console) render(r *http.Request, view string, data any, buildErr error) (response, error) {
 	shown, status := view, http.StatusOK
 	if off, ok := errors.AsType[*pageOff](buildErr); ok {
-		shown, status, data = "off", http.StatusForbidden, offPage{off, view, r.URL.Query().Get("name")}
+		shown, status, data = "off", http.StatusForbidden, offPage{off, view, r.URL.Query().Get("name"), viewer.From(r.Context()) != nil}
 	} else if elsewhere, ok := errors.AsType[*elsewherePage](buildErr); ok {
 		shown, data = "elsewhere", elsewhere
 	} else if buildErr != nil {
@@ -226,7 +235,7 @@ func (c *Console) render(r *http.Request, view string, data any, buildErr error)
 		status = withStatus.status()
 	}
 	var out bytes.Buffer
-	err := c.views.render(&out, shown, view, data)
+	err := c.views.render(&out, shown, view, viewer.From(r.Context()), data)
 	return response{status, http.Header{"Content-Type": {"text/html; charset=utf-8"}}, out.Bytes()}, err
 }
 
@@ -247,8 +256,10 @@ func explain(err error) (failure, int) {
 		return failure{Title: "Not found", Text: m.text}, http.StatusNotFound
 	case errors.Is(err, backend.ErrUnknownTopic), errors.Is(err, backend.ErrUnknownPartition):
 		return failure{Title: "Not found", Text: "The topic does not exist. It may have just been deleted."}, http.StatusNotFound
+	case errors.As(err, new(*viewer.Denied)):
+		return failure{Title: "Not authorized", Text: "Your ACLs do not allow this page.", Detail: err.Error()}, http.StatusForbidden
 	case errors.Is(err, browse.ErrRefused):
-		return failure{Title: "Refused", Text: "The gateway does not return these records to an anonymous consumer.", Detail: err.Error()}, http.StatusForbidden
+		return failure{Title: "Refused", Text: "The gateway does not return these records to the console.", Detail: err.Error()}, http.StatusForbidden
 	case errors.As(err, new(*browse.HandlerError)):
 		return failure{Title: "Fetch failed", Text: "The Fetch handler or one of its plugins failed. See the gateway's log for the reason."}, http.StatusInternalServerError
 	case errors.Is(err, backend.ErrNotLeader):

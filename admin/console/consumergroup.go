@@ -31,10 +31,10 @@ func (c *Console) consumerGroup(ctx context.Context, r *http.Request, p *groupPa
 	for _, m := range pageOfMembers(r, p, d.Members, identify) {
 		row := memberRow{
 			ID: m.MemberID, Client: m.ClientID, Host: m.ClientHost, Instance: m.InstanceID, Epoch: m.Epoch, Classic: m.Classic,
-			Topics: firstTopics(m.Topics), Pattern: m.Pattern, Assigned: summarize(m.Assignment),
+			Topics: firstTopics(ctx, m.Topics), Pattern: m.Pattern, Assigned: summarize(ctx, m.Assignment),
 		}
 		if !slices.EqualFunc(m.Assignment, m.Target, samePartitions) {
-			row.Target = new(summarize(m.Target))
+			row.Target = new(summarize(ctx, m.Target))
 		}
 		p.MemberRows = append(p.MemberRows, row)
 	}

@@ -2,13 +2,16 @@ package console
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/iggykafka/gateway/admin/internal/viewer"
 	"github.com/iggykafka/gateway/coordinator"
+	"github.com/iggykafka/gateway/core/security"
 )
 
 const (
@@ -37,7 +40,7 @@ type assignedTopic struct{ Name, Partitions string }
 
 // decode reads an assignment of the consumer protocol. Whatever does not decode
 // is shown as bytes.
-func decode(protocolType string, data []byte) assigned {
+func decode(ctx context.Context, protocolType string, data []byte) assigned {
 	var a kmsg.ConsumerMemberAssignment
 	switch {
 	case len(data) == 0:
@@ -50,11 +53,12 @@ func decode(protocolType string, data []byte) assigned {
 		topics[i] = coordinator.TopicPartitions{Name: t.Topic, Partitions: t.Partitions}
 	}
 	slices.SortFunc(topics, func(x, y coordinator.TopicPartitions) int { return cmp.Compare(x.Name, y.Name) })
-	return summarize(topics)
+	return summarize(ctx, topics)
 }
 
-// summarize shortens an assignment that is sorted by topic.
-func summarize(topics []coordinator.TopicPartitions) assigned {
+// summarize shortens an assignment that is sorted by topic, to topics that the user may describe.
+func summarize(ctx context.Context, topics []coordinator.TopicPartitions) assigned {
+	topics = viewer.Filter(ctx, topics, func(t coordinator.TopicPartitions) security.Resource { return viewer.Topic(t.Name) })
 	var out assigned
 	for i, t := range topics {
 		out.Partitions += len(t.Partitions)
@@ -67,17 +71,18 @@ func summarize(topics []coordinator.TopicPartitions) assigned {
 }
 
 // subscribed reads the topics that a member of the consumer protocol asked for.
-func subscribed(protocolType string, metadata []byte) []string {
+func subscribed(ctx context.Context, protocolType string, metadata []byte) []string {
 	var m kmsg.ConsumerMemberMetadata
 	if protocolType != consumerType || len(metadata) > longestDecoded || m.ReadFrom(metadata) != nil {
 		return nil
 	}
 	slices.Sort(m.Topics)
-	return firstTopics(m.Topics)
+	return firstTopics(ctx, m.Topics)
 }
 
-// firstTopics shortens a list of topics without modifying it.
-func firstTopics(topics []string) []string {
+// firstTopics returns the first topics that the user may describe. It does not modify the list.
+func firstTopics(ctx context.Context, topics []string) []string {
+	topics = viewer.Filter(ctx, topics, viewer.Topic)
 	if more := len(topics) - shownTopics; more > 0 {
 		return append(topics[:shownTopics:shownTopics], fmt.Sprintf("and %s", plural(more, "other", "others")))
 	}

@@ -94,7 +94,7 @@ func (c *Console) group(ctx context.Context, r *http.Request) (any, error) {
 	default:
 		d := found[0]
 		p.State, p.Type, p.ProtocolType, p.Protocol, p.Members = d.State, coordinator.TypeClassic, d.ProtocolType, d.Protocol, len(d.Members)
-		p.MemberRows = memberRows(r, &p, d)
+		p.MemberRows = memberRows(ctx, r, &p, d)
 	}
 	if err != nil {
 		return nil, err
@@ -139,13 +139,13 @@ func pageOfMembers[Member any](r *http.Request, p *groupPage, members []Member, 
 	return members[p.MemberPager.From:p.MemberPager.To]
 }
 
-func memberRows(r *http.Request, p *groupPage, d coordinator.Description) []memberRow {
+func memberRows(ctx context.Context, r *http.Request, p *groupPage, d coordinator.Description) []memberRow {
 	identify := func(m coordinator.MemberDescription) identity { return identity{m.ClientID, m.ClientHost, m.MemberID} }
 	var rows []memberRow
 	for _, m := range pageOfMembers(r, p, d.Members, identify) {
 		rows = append(rows, memberRow{
 			ID: m.MemberID, Client: m.ClientID, Host: m.ClientHost, Instance: m.InstanceID,
-			Topics: subscribed(d.ProtocolType, m.Metadata), Assigned: decode(d.ProtocolType, m.Assignment),
+			Topics: subscribed(ctx, d.ProtocolType, m.Metadata), Assigned: decode(ctx, d.ProtocolType, m.Assignment),
 		})
 	}
 	return rows

@@ -8,8 +8,10 @@ import (
 	"github.com/google/uuid"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/iggykafka/gateway/admin/internal/viewer"
 	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/security"
 )
 
 // lag is the sum of what a group has still to read.
@@ -38,11 +40,17 @@ func (c *Console) topicIndex(ctx context.Context) (topicIndex, error) {
 
 // positions returns where a group stands in each partition, in no order. As in the command
 // "groups describe", a partition without a committed offset is included if the group reads
-// its topic or has committed in it.
-func (c *Console) positions(ctx context.Context, topics topicIndex, group, groupType string) ([]offsetRow, error) {
+// its topic or has committed in it. Topics that the user may not describe are left out.
+func (c *Console) positions(ctx context.Context, topics topicIndex, group, groupType string) (rows []offsetRow, err error) {
 	if groupType == coordinator.TypeShare {
-		return c.sharePositions(ctx, group)
+		rows, err = c.sharePositions(ctx, group)
+	} else {
+		rows, err = c.committedPositions(ctx, topics, group, groupType)
 	}
+	return viewer.Filter(ctx, rows, func(o offsetRow) security.Resource { return viewer.Topic(o.Topic) }), err
+}
+
+func (c *Console) committedPositions(ctx context.Context, topics topicIndex, group, groupType string) ([]offsetRow, error) {
 	commits, err := c.Store.FetchOffsets(ctx, group, nil)
 	if err != nil {
 		return nil, err

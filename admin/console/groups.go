@@ -8,7 +8,10 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/iggykafka/gateway/admin/internal/livegroups"
+	"github.com/iggykafka/gateway/admin/internal/viewer"
 	"github.com/iggykafka/gateway/coordinator"
+	"github.com/iggykafka/gateway/core/security"
 	"github.com/iggykafka/gateway/internal/common/sharegroups"
 )
 
@@ -85,13 +88,13 @@ func (c *Console) groups(ctx context.Context, r *http.Request) (any, error) {
 }
 
 // allGroups returns the groups that the coordinator has, and those that have only
-// committed offsets, sorted by name.
+// committed offsets, sorted by name. It leaves out those that the user may not describe.
 func (c *Console) allGroups(ctx context.Context) ([]coordinator.Listing, error) {
 	committed, err := c.Store.OffsetGroups(ctx)
 	if err != nil {
 		return nil, err
 	}
-	all, err := sharegroups.List(ctx, c.Groups, c.Shares, coordinator.Filter{})
+	all, err := sharegroups.List(ctx, livegroups.Of(c.Groups), c.Shares, coordinator.Filter{})
 	if err != nil {
 		return nil, err
 	}
@@ -106,7 +109,7 @@ func (c *Console) allGroups(ctx context.Context) ([]coordinator.Listing, error) 
 		}
 	}
 	slices.SortFunc(all, func(a, b coordinator.Listing) int { return strings.Compare(a.Group, b.Group) })
-	return all, nil
+	return viewer.Filter(ctx, all, func(l coordinator.Listing) security.Resource { return viewer.Group(l.Group) }), nil
 }
 
 // errPriced ends a Describe after the prices, before anything is copied.

@@ -14,6 +14,7 @@ import (
 
 	"github.com/iggykafka/gateway/admin"
 	"github.com/iggykafka/gateway/admin/internal/browse"
+	"github.com/iggykafka/gateway/admin/internal/viewer"
 	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/coordinator/transaction"
 	"github.com/iggykafka/gateway/core/backend"
@@ -36,7 +37,7 @@ import (
 // *prometheus.Registry of the gateway.
 var Module = fx.Module("console", fx.Provide(
 	func() admin.Out {
-		return admin.Out{Route: admin.Route{Pattern: "GET /{$}", Handler: http.RedirectHandler(Root, http.StatusFound)}}
+		return admin.Out{Route: admin.Route{Pattern: "GET /{$}", Handler: http.RedirectHandler(Root, http.StatusFound), Audience: admin.Users}}
 	},
 	func(
 		lc fx.Lifecycle, b backend.Backend, g coordinator.Coordinator, c *topicconfig.Catalog, n *settings.Node,
@@ -59,9 +60,9 @@ var Module = fx.Module("console", fx.Provide(
 		}
 		pages.registry = registry
 		if r, fetch := roles.Of(b), pages.Sensitive.Fetch; r != nil && opt.Peers != nil && fetch != nil {
-			pages.leaders = browse.NewLeaders(r, opt.Peers, fetch)
+			pages.leaders = browse.NewLeaders(r, opt.Peers, fetch, viewer.Policy{Authorizer: s.Authorizer, Audit: s.Audit})
 		}
-		return admin.Out{Route: admin.Route{Pattern: "GET " + Root, Handler: pages}}, nil
+		return admin.Out{Route: admin.Route{Pattern: "GET " + Root, Handler: pages, Audience: admin.Users}}, nil
 	},
 ))
 
@@ -86,6 +87,7 @@ type secured struct {
 	TLS        ssl.Config                `optional:"true"`
 	SSL        *ssl.Protocols            `optional:"true"`
 	Authorizer security.Authorizer       `optional:"true"`
+	Audit      security.Audit            `optional:"true"`
 	ACLs       security.ACLs             `optional:"true"`
 	Users      security.ScramCredentials `optional:"true"`
 	QuotaList  security.QuotaList        `optional:"true"`
@@ -94,7 +96,7 @@ type secured struct {
 func (s secured) sensitive(t *dispatch.Table) Sensitive {
 	e := exposure{setting: s.Admin.SensitivePages, authorizer: s.Authorizer != nil, listeners: s.Server.All()}
 	if s.Listener != nil {
-		e.address = s.Listener.Addr
+		e.address, e.basicAuth = s.Listener.Addr, s.Admin.BasicAuth
 	}
 	if s.SSL != nil {
 		e.clientAuth = cmp.Or(s.TLS.ClientAuth, "none")

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/iggykafka/gateway/admin/internal/leaders"
+	"github.com/iggykafka/gateway/admin/internal/livegroups"
 	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/core/backend"
 )
@@ -24,6 +25,8 @@ const (
 )
 
 type overviewPage struct {
+	// Cluster is set if the user may describe the cluster. Others see only their topics and groups.
+	Cluster    bool
 	ClusterID  string
 	NodeID     int32
 	Address    string // "" before the gateway listens
@@ -86,7 +89,9 @@ var nodeColumns = columns[backend.StorageNode]{
 // overview still shows what the gateway itself knows when the store is away.
 func (c *Console) overview(ctx context.Context, r *http.Request) (any, error) {
 	p := overviewPage{NodeID: c.Node.ID, Version: c.Version, Go: runtime.Version(), Mix: c.Mix.recent(), APIs: len(c.APIs), Elsewhere: c.elsewhere()}
-	p.Nodes = slices.Clone(backend.StorageNodesOf(c.Store))
+	if p.Cluster = mayDescribeCluster(ctx); p.Cluster {
+		p.Nodes = slices.Clone(backend.StorageNodesOf(c.Store))
+	}
 	p.NodeSort = nodeColumns.sortAll(r, sortable{section: "storage", initial: "name"}, p.Nodes)
 	if host, port := c.Node.Address(); port >= 0 {
 		p.Address = net.JoinHostPort(host, strconv.Itoa(int(port)))
@@ -98,10 +103,12 @@ func (c *Console) overview(ctx context.Context, r *http.Request) (any, error) {
 		p.Mix.Rates = p.Mix.Rates[:shownKeys]
 	}
 	p.RateSort = rateColumns.sortAll(r, sortable{section: "mix", initial: "-five"}, p.Mix.Rates)
-	counts := c.Groups.Count()
+	counts := livegroups.Of(c.Groups).Count()
 	p.Members, p.GroupBytes, p.Rebalances = counts.Members, counts.Bytes, counts.Rebalances
 	shown := map[coordinator.State]int{}
-	maps.Copy(shown, counts.Groups)
+	if p.Cluster {
+		maps.Copy(shown, counts.Groups) // in case the store does not respond
+	}
 	asking, cancel := context.WithTimeout(ctx, overviewPatience)
 	defer cancel()
 	if err := c.fromStore(asking, &p, shown); err != nil {
@@ -114,7 +121,7 @@ func (c *Console) overview(ctx context.Context, r *http.Request) (any, error) {
 			p.Away = f.Title + ": " + err.Error()
 		}
 	}
-	if c.gateways != nil {
+	if c.gateways != nil && p.Cluster {
 		p.Gateways = newGatewayTable(r, c.gateways.Membership(), p.led)
 	}
 	for _, s := range states {
@@ -137,7 +144,7 @@ func (c *Console) fromStore(ctx context.Context, p *overviewPage, groups map[coo
 	if p.ClusterID, err = c.Store.ClusterID(ctx); err != nil {
 		return err
 	}
-	topics, err := c.Store.AllTopics(ctx)
+	topics, err := c.visibleTopics(ctx)
 	for _, t := range topics {
 		p.Topics++
 		p.Partitions += int64(t.Partitions)
@@ -152,16 +159,12 @@ func (c *Console) fromStore(ctx context.Context, p *overviewPage, groups map[coo
 	if p.Elsewhere == nil {
 		all, err = c.allGroups(ctx)
 	}
-	if err == nil {
-		groups[coordinator.Empty] = 0 // the list also has the share groups that only the store knows
-	}
-	for _, l := range all {
-		if l.State == offsetsOnly || l.State == coordinator.Empty {
-			groups[l.State]++
-		}
-	}
 	if err != nil {
 		return err
+	}
+	clear(groups)
+	for _, l := range all {
+		groups[l.State]++
 	}
 	// Last: an Iggy server is asked for it, the rest is known.
 	p.Dir, err = c.Store.LogDir(ctx)

@@ -52,8 +52,9 @@ func (p *pageOff) Error() string { return p.What + " are not shown" }
 // offPage is shown in the place of a page that is off.
 type offPage struct {
 	*pageOff
-	View  string
-	Topic string
+	View          string
+	Topic         string
+	Authenticated bool
 }
 
 // sensitive builds a page only if sensitive pages are on. what names the page's contents.
@@ -72,7 +73,8 @@ func (c *Console) sensitive(what string, build builder) builder {
 
 // exposure holds the facts that decide whether sensitive pages are on.
 type exposure struct {
-	setting string // admin.sensitive_pages
+	setting   string // admin.sensitive_pages
+	basicAuth bool
 	// address returns the admin listener's address. It is nil if there is no such listener.
 	address    func() net.Addr
 	authorizer bool
@@ -88,6 +90,9 @@ func (e exposure) reasons() (reasons []string) {
 		return nil
 	case admin.SensitiveOff:
 		return []string{"admin.sensitive_pages is false."}
+	}
+	if e.basicAuth {
+		return nil
 	}
 	if !e.onLoopback() {
 		reasons = append(reasons, "The admin listener is not bound to a loopback address.")

@@ -24,7 +24,7 @@ func (c *Console) shareGroup(ctx context.Context, r *http.Request, p *groupPage)
 	identify := func(m coordinator.ShareMember) identity { return identity{m.ClientID, m.ClientHost, m.MemberID} }
 	for _, m := range pageOfMembers(r, p, d.Members, identify) {
 		p.MemberRows = append(p.MemberRows, memberRow{
-			ID: m.MemberID, Client: m.ClientID, Host: m.ClientHost, Epoch: m.Epoch, Topics: firstTopics(m.Topics), Assigned: summarize(m.Assignment),
+			ID: m.MemberID, Client: m.ClientID, Host: m.ClientHost, Epoch: m.Epoch, Topics: firstTopics(ctx, m.Topics), Assigned: summarize(ctx, m.Assignment),
 		})
 	}
 	return nil

@@ -26,7 +26,7 @@ func (c *Console) streamsGroup(ctx context.Context, r *http.Request, p *groupPag
 	for _, s := range d.Topology.Subtopologies {
 		sources = append(sources, s.Sources...)
 	}
-	sources = firstTopics(slices.Compact(slices.Sorted(slices.Values(sources))))
+	sources = firstTopics(ctx, slices.Compact(slices.Sorted(slices.Values(sources))))
 	identify := func(m coordinator.StreamsMember) identity { return identity{m.ClientID, m.ClientHost, m.MemberID} }
 	for _, m := range pageOfMembers(r, p, d.Members, identify) {
 		row := memberRow{

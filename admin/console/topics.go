@@ -13,6 +13,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/iggykafka/gateway/admin/internal/viewer"
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/topicconfig"
 )
@@ -27,13 +28,22 @@ type topicsPage struct {
 
 type topicRow struct {
 	*backend.Topic
-	Bytes int64   // −1 if the topic was just deleted
+	Bytes int64   // −1 if the topic was just deleted, or the user may not see sizes
 	Share float64 // of the largest topic on the page
+	// hideConfig is set if the user may not see the topic's configs, not even by their order.
+	hideConfig bool
 }
 
-func (t *topicRow) Retention() string { return retention(t.Config) }
+func (t *topicRow) Retention() string { return t.show(retention) }
 
-func (t *topicRow) Cleanup() string { return cleanup(t.Config) }
+func (t *topicRow) Cleanup() string { return t.show(cleanup) }
+
+func (t *topicRow) show(format func(topicconfig.Config) string) string {
+	if t.hideConfig {
+		return "unknown"
+	}
+	return format(t.Config)
+}
 
 var topicColumns = columns[*topicRow]{
 	"name":       by(func(t *topicRow) string { return t.Name }),
@@ -48,14 +58,14 @@ var topicColumns = columns[*topicRow]{
 
 // limit returns a retention limit as a number that is largest if the limit does not apply.
 func (t *topicRow) limit(value int64) int64 {
-	if !t.Config.Delete || value < 0 {
+	if t.hideConfig || !t.Config.Delete || value < 0 {
 		return math.MaxInt64
 	}
 	return value
 }
 
 func (c *Console) topics(ctx context.Context, r *http.Request) (any, error) {
-	all, err := c.Store.AllTopics(ctx)
+	all, err := c.visibleTopics(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -63,7 +73,7 @@ func (c *Console) topics(ctx context.Context, r *http.Request) (any, error) {
 	var found []*topicRow
 	for i := range all {
 		if contains(all[i].Name, p.Name) {
-			found = append(found, &topicRow{Topic: &all[i]})
+			found = append(found, &topicRow{Topic: &all[i], hideConfig: !viewer.May(ctx, describeConfigs, viewer.Topic(all[i].Name))})
 		}
 	}
 	p.Sort = topicColumns.requested(r, sortable{page: "page", initial: "name"})
@@ -77,7 +87,7 @@ func (c *Console) topics(ctx context.Context, r *http.Request) (any, error) {
 
 func (c *Console) loadSize(ctx context.Context, t *topicRow) error {
 	sizes, err := c.Store.Sizes(ctx, t.ID)
-	if gone(err) {
+	if gone(err) || !mayDescribeCluster(ctx) {
 		t.Bytes = -1
 		return nil
 	}
@@ -186,16 +196,22 @@ func (c *Console) topic(ctx context.Context, r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	p := topicPage{Name: t.Name, ID: base64.RawURLEncoding.EncodeToString(t.ID[:]), Partitions: t.Partitions, Configs: c.configs(t), Several: c.gateways != nil}
-	if iggy, ok := backend.As[interface {
-		IggyTopic(string) (stream, name string)
-	}](c.Store); ok {
-		p.IggyStream, p.IggyTopic = iggy.IggyTopic(t.Name)
+	p := topicPage{Name: t.Name, ID: base64.RawURLEncoding.EncodeToString(t.ID[:]), Partitions: t.Partitions, Several: c.gateways != nil}
+	if viewer.May(ctx, describeConfigs, viewer.Topic(t.Name)) {
+		p.Configs = c.configs(t)
+		if iggy, ok := backend.As[interface {
+			IggyTopic(string) (stream, name string)
+		}](c.Store); ok {
+			p.IggyStream, p.IggyTopic = iggy.IggyTopic(t.Name)
+		}
 	}
 	p.ConfigSort = configColumns.sortAll(r, sortable{section: "configs", initial: "-source"}, p.Configs) // overrides first
 	sizes, err := c.Store.Sizes(ctx, t.ID)
 	if err != nil {
 		return nil, err
+	}
+	if !mayDescribeCluster(ctx) {
+		sizes, p.Bytes = nil, -1
 	}
 	rows := make([]partitionRow, t.Partitions)
 	for i := range t.Partitions {
@@ -251,6 +267,7 @@ func (c *Console) committed(ctx context.Context, p *topicPage, shown []backend.P
 	if err != nil {
 		return err
 	}
+	groups = viewer.Filter(ctx, groups, viewer.Group)
 	p.AllGroups = len(groups)
 	p.Asked = min(len(groups), maxLookups/max(len(shown), 1))
 	has := make([]bool, p.Asked)

@@ -6,9 +6,13 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/iggykafka/gateway/admin/internal/unstable"
+	"github.com/iggykafka/gateway/admin/internal/viewer"
 	"github.com/iggykafka/gateway/coordinator/transaction"
 	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/security"
 )
 
 // Transactions is where the Transactions page gets its data. The zero value is a gateway
@@ -67,10 +71,19 @@ func (c *Console) transactions(ctx context.Context, r *http.Request) (any, error
 	if err != nil {
 		return nil, err
 	}
+	partitions = viewer.Filter(ctx, partitions, func(p unstable.Partition) security.Resource { return viewer.Topic(p.Topic) })
+	all = viewer.Filter(ctx, all, func(d transaction.Description) security.Resource {
+		return security.Resource{Type: kmsg.ACLResourceTypeTransactionalId, Name: d.ID}
+	})
+	topics, err := c.topicIndex(ctx)
+	if err != nil {
+		return nil, err
+	}
 	var open []transaction.Description
-	for i := range all {
-		if all[i].State.Open() {
-			open = append(open, all[i])
+	for _, d := range all {
+		if d.State.Open() {
+			d.Partitions = viewer.Filter(ctx, d.Partitions, func(p transaction.Partition) security.Resource { return viewer.Topic(topics.byID[p.Topic].Name) })
+			open = append(open, d)
 		}
 	}
 	page := transactionsPage{

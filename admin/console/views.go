@@ -9,6 +9,8 @@ import (
 	"io"
 	"net/http"
 	"time"
+
+	"github.com/iggykafka/gateway/admin/internal/viewer"
 )
 
 //go:embed pages/*.html
@@ -64,14 +66,15 @@ func newViews(now func() time.Time) (*views, error) {
 type framed struct {
 	View string
 	At   time.Time
+	User *viewer.Viewer // nil without authentication
 	Page any
 }
 
 // render writes a page; live-part is the part of the live page that changes. The navigation
 // marks the requested view, which differs from the rendered one after an error.
-func (v *views) render(w io.Writer, view, requested string, data any) error {
+func (v *views) render(w io.Writer, view, requested string, user *viewer.Viewer, data any) error {
 	if view == "live-part" {
 		return v.byName["live"].ExecuteTemplate(w, "live-part", data)
 	}
-	return v.byName[view].ExecuteTemplate(w, "frame.html", framed{View: requested, At: v.now(), Page: data})
+	return v.byName[view].ExecuteTemplate(w, "frame.html", framed{View: requested, At: v.now(), User: user, Page: data})
 }

@@ -13,9 +13,9 @@ import (
 // backend.Backend and a coordinator.Coordinator.
 var Module = fx.Module("health", fx.Provide(
 	func() admin.Out {
-		return admin.Out{Route: admin.Route{Pattern: "GET /livez", Handler: Live(), Always: true}}
+		return admin.Out{Route: admin.Route{Pattern: "GET /livez", Handler: Live(), Always: true, Audience: admin.Everyone}}
 	},
 	func(s *server.Server, b backend.Backend, c coordinator.Coordinator) admin.Out {
-		return admin.Out{Route: admin.Route{Pattern: "GET /readyz", Handler: Ready(s, b, c), Always: true}}
+		return admin.Out{Route: admin.Route{Pattern: "GET /readyz", Handler: Ready(s, b, c), Always: true, Audience: admin.Everyone}}
 	},
 ))

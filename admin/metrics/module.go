@@ -9,6 +9,7 @@ import (
 
 	"github.com/iggykafka/gateway/admin"
 	"github.com/iggykafka/gateway/admin/internal/leaders"
+	"github.com/iggykafka/gateway/admin/internal/livegroups"
 	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/coordinator/transaction"
 	"github.com/iggykafka/gateway/core/backend"
@@ -35,8 +36,8 @@ func provide(lc fx.Lifecycle, c Config, r *prometheus.Registry, groups coordinat
 		OnStart: func(context.Context) error { s.gate.Open(); return nil },
 		OnStop:  s.gate.Shut,
 	})
-	out := admin.Out{Route: admin.Route{Pattern: "GET /metrics", Handler: handler(r, s), Always: true}}
-	err := errors.Join(r.Register(s), r.Register(newGroups(groups)))
+	out := admin.Out{Route: admin.Route{Pattern: "GET /metrics", Handler: handler(r, s), Always: true, Audience: admin.Everyone}}
+	err := errors.Join(r.Register(s), r.Register(newGroups(livegroups.Of(groups))))
 	if opt.Transactions != nil {
 		err = errors.Join(err, r.Register(newTransactions(opt.Transactions, b, &s.gate)))
 	}

@@ -56,6 +56,8 @@ type Setup struct {
 	OtherFiles int
 	// Admin is the address of the admin listener, as configured; "" for none.
 	Admin string
+	// AdminTLS is set if the admin listener serves HTTPS, and BasicAuth if it asks for passwords.
+	AdminTLS, BasicAuth bool
 	// SensitivePages is set if admin.sensitive_pages is true.
 	SensitivePages bool
 	// Files are those that others should not get at.

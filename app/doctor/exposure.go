@@ -117,6 +117,9 @@ func (s Setup) exposure() (findings []Finding) {
 	secured := s.Authorizer || slices.ContainsFunc(s.Listeners, Listener.canAuthenticate)
 	switch public := !loopback(host(s.Admin)); {
 	case s.Admin == "":
+	case s.BasicAuth && public && !s.AdminTLS:
+		warn(fmt.Sprintf("browsers send passwords to the console on %s without encryption", s.Admin), "set admin.certificate")
+	case s.BasicAuth:
 	case s.SensitivePages && public:
 		warn(fmt.Sprintf("the console on %s shows %s to anyone who can reach it", s.Admin, sensitive),
 			"set admin.sensitive_pages to auto, or admin.listen to a loopback address")
@@ -125,7 +128,7 @@ func (s Setup) exposure() (findings []Finding) {
 			"set admin.sensitive_pages to auto")
 	case public:
 		warn(fmt.Sprintf("the admin listener on %s shows names of topics, groups and clients without authentication", s.Admin),
-			"set admin.listen to a loopback or private address")
+			"set admin.basic_auth and admin.certificate, or admin.listen to a loopback or private address")
 	}
 	switch {
 	case findings != nil:

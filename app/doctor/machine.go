@@ -99,12 +99,7 @@ func (s Setup) clock(ctx context.Context) []Finding {
 	}
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
-	ask, err := http.NewRequestWithContext(ctx, http.MethodHead, "http://"+reachable(s.Admin)+"/livez", nil)
-	if err != nil {
-		return []Finding{found(check, Note, err.Error(), "")}
-	}
-	client := http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
-	answer, err := client.Do(ask)
+	answer, err := s.probe(ctx, "/livez")
 	if err != nil {
 		return []Finding{found(check, Note, "the admin listener does not answer, so clocks cannot be compared: "+err.Error(), "")}
 	}

@@ -69,5 +69,8 @@ func TestClock(t *testing.T) {
 	require.Equal(t, Warn, f.Status)
 	require.Regexp(t, "are (59s|1m0s|1m1s) apart", f.Text)
 	require.Equal(t, Note, Setup{}.clock(t.Context())[0].Status)
+	encrypted := httptest.NewTLSServer(http.NotFoundHandler())
+	defer encrypted.Close()
+	require.Equal(t, OK, Setup{Admin: encrypted.Listener.Addr().String(), AdminTLS: true}.clock(t.Context())[0].Status)
 	require.Equal(t, Note, Setup{Admin: "127.0.0.1:1"}.clock(t.Context())[0].Status)
 }

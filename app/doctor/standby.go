@@ -2,9 +2,25 @@ package doctor
 
 import (
 	"context"
+	"crypto/tls"
 	"io"
 	"net/http"
 )
+
+// probe requests a health check from the admin listener.
+func (s Setup) probe(ctx context.Context, path string) (*http.Response, error) {
+	scheme := "http://"
+	if s.AdminTLS {
+		scheme = "https://"
+	}
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, scheme+reachable(s.Admin)+path, nil)
+	if err != nil {
+		return nil, err
+	}
+	unverified := &tls.Config{InsecureSkipVerify: true} // #nosec G402 -- a probe sends no secret, and the certificate need not name the local address
+	client := http.Client{Transport: &http.Transport{DisableKeepAlives: true, TLSClientConfig: unverified}}
+	return client.Do(request)
+}
 
 // following reports whether the gateway on this machine is a standby that follows the active
 // one. It has no Kafka listener then, so only its admin listener can tell.
@@ -14,12 +30,7 @@ func (s Setup) following(ctx context.Context) bool {
 	}
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+reachable(s.Admin)+"/readyz?standby=ok", nil)
-	if err != nil {
-		return false
-	}
-	client := http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
-	response, err := client.Do(request)
+	response, err := s.probe(ctx, "/readyz?standby=ok")
 	if err != nil {
 		return false
 	}

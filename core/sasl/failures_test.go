@@ -2,6 +2,7 @@ package sasl_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 	"sync"
@@ -236,5 +237,31 @@ func TestWhatUsesFailureSlots(t *testing.T) {
 			require.False(t, g.attempt(sharedHost, "alice wrong", time.Minute).FailedWithinLimit())
 		}
 		require.Zero(t, g.delay(sharedHost, "alice"))
+	})
+}
+
+func TestVerifySharesTheLimitsOfSessions(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		cfg := sasl.DefaultConfig()
+		g := newGuessing(t, cfg, 0)
+		verify := func(token string) (security.Principal, error) {
+			return g.sasl.Verify(t.Context(), security.Requester{Host: sharedHost}, g.passwords, []byte(token))
+		}
+		_, err := verify("alice unavailable")
+		require.ErrorIs(t, err, sasl.ErrUnavailable)
+		for range 20 {
+			g.clients.Go(func() { g.attempt(sharedHost, "alice wrong", time.Minute) })
+			g.clients.Go(func() {
+				if _, err := verify("alice wrong"); !errors.As(err, new(*sasl.Refused)) {
+					t.Error(err)
+				}
+			})
+		}
+		time.Sleep(cfg.MaxFailureDelay / 2)
+		require.EqualValues(t, 32, g.guesses.Load())
+		who, err := verify("bob right")
+		require.NoError(t, err)
+		require.Equal(t, security.User("bob"), who)
 	})
 }

@@ -1,6 +1,7 @@
 package sasl
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -135,6 +136,20 @@ func (s *Sasl) Check(mechanisms []string) error {
 // connection tells.
 func (s *Sasl) Session(who security.Requester, mechanisms []string) dispatch.Session {
 	return &session{sasl: s, who: who, offered: s.offered(mechanisms)}
+}
+
+// Verify authenticates a client of another protocol, such as HTTP, with the limits, delays, metrics
+// and audit log of a session. m must need only one token. Wrong credentials return a *[Refused];
+// after any other error, it is not known whether they are right.
+func (s *Sasl) Verify(ctx context.Context, who security.Requester, m Mechanism, token []byte) (security.Principal, error) {
+	once := &session{sasl: s, who: who, stage: beforeToken, mechanism: m, exchange: m.Begin(who)}
+	switch result := once.Authenticate(ctx, token); {
+	case result.Err != nil:
+		return security.Anonymous, result.Err
+	case !once.LoggedIn():
+		return security.Anonymous, &Refused{Message: result.Message}
+	}
+	return once.Principal(), nil
 }
 
 func namesOf(mechanisms []Mechanism) []string {

@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"sync"
 	"sync/atomic"
@@ -70,6 +71,17 @@ func (p *Protocols) Open(l server.NamedListener) (server.Transport, error) {
 		return nil, errors.Join(err, t.Close())
 	}
 	return t, nil
+}
+
+// ServerConfig is like Open, for a server that performs its own handshakes. The configuration follows
+// changes of the files until the closer is closed.
+func (p *Protocols) ServerConfig(l server.NamedListener) (*tls.Config, io.Closer, error) {
+	opened, err := p.Open(l)
+	if err != nil {
+		return nil, nil, err
+	}
+	current := func(*tls.ClientHelloInfo) (*tls.Config, error) { return opened.(*transport).config(), nil }
+	return &tls.Config{MinVersion: tls.VersionTLS12, GetConfigForClient: current}, opened, nil
 }
 
 // identity is what listeners have in common that share a source, by whichever keys they

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/iggykafka/gateway/admin/internal/viewer"
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/record"
@@ -16,20 +17,15 @@ import (
 	"github.com/iggykafka/gateway/internal/common/peer"
 )
 
-const (
-	// caller is the client ID and the listener name of the requests. A dot is not valid in the
-	// name of a configured listener, so no plugin takes this for a listener that it trusts.
-	caller = "admin.console"
-	// fetchVersion is the last version that names topics, and so needs no lookup in a plugin.
-	fetchVersion = 12
-)
+// fetchVersion is the last version that names topics, and so needs no lookup in a plugin.
+const fetchVersion = 12
 
 // ErrRefused reports a Fetch response with an error that a retry will not cure.
 var ErrRefused = errors.New("the Fetch request was refused")
 
 // Consumer is a Fetcher that calls the Fetch handler as a client would, so the records pass
-// through the middleware and record filters of plugins. It is anonymous, belongs to no group,
-// and has no permission except to read its topic.
+// through the middleware and record filters of plugins. It belongs to no group, and acts as the
+// user of the context. Without one it is anonymous, and has no permission except to read its topic.
 type Consumer struct {
 	Handler handler.Handler
 	Topic   backend.Topic
@@ -77,8 +73,11 @@ func (r request) serve(ctx context.Context, fetch handler.Handler) response {
 	req.Version, req.ReplicaID, req.MaxBytes = max(spec.Min, min(fetchVersion, spec.Max)), -1, r.MaxBytes
 	req.Topics = []kmsg.FetchRequestTopic{{Topic: r.Topic, TopicID: r.Partition.Topic, Partitions: []kmsg.FetchRequestTopicPartition{p}}}
 	call := handler.Call{
-		ClientID: caller, Host: "/0.0.0.0", Principal: security.Anonymous,
-		Listener: handler.Listener{Name: caller, Protocol: "PLAINTEXT"}, Access: readOnly(r.Topic),
+		ClientID: viewer.Listener, Host: "/0.0.0.0", Principal: security.Anonymous,
+		Listener: handler.Listener{Name: viewer.Listener, Protocol: "PLAINTEXT"}, Access: readOnly(r.Topic),
+	}
+	if user := viewer.From(ctx); user != nil {
+		call.Host, call.Principal, call.Access = "/"+user.Who.Host, user.Who.Principal, user
 	}
 	untyped, err := fetch.Handle(ctx, call, req)
 	resp, _ := untyped.(*kmsg.FetchResponse)

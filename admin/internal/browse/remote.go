@@ -5,13 +5,25 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/iggykafka/gateway/admin/internal/viewer"
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/handler"
+	"github.com/iggykafka/gateway/core/security"
 	"github.com/iggykafka/gateway/internal/common/peer"
 	"github.com/iggykafka/gateway/internal/common/roles"
 )
 
-const remoteFetch peer.Method[request, response] = "console.Fetch"
+const (
+	remoteFetch peer.Method[request, response] = "console.Fetch"
+	// remoteUserFetch is a method of its own, so that a gateway of an earlier release fails it.
+	// That gateway would ignore a new field, and filter the records for an anonymous consumer.
+	remoteUserFetch peer.Method[userRequest, response] = "console.FetchAsUser"
+)
+
+type userRequest struct {
+	Request request
+	Who     security.Requester
+}
 
 // Leaders lets a Consumer read the partitions of other gateways. The leader's Fetch handler
 // and plugins serve the request, as they would a client's.
@@ -21,14 +33,21 @@ type Leaders struct {
 }
 
 // NewLeaders also serves the consumers of other gateways with a Fetch handler.
-func NewLeaders(r roles.Roles, peers *peer.Node, fetch handler.Handler) *Leaders {
+func NewLeaders(r roles.Roles, peers *peer.Node, fetch handler.Handler, policy viewer.Policy) *Leaders {
+	remoteUserFetch.Handle(peers, func(ctx context.Context, req userRequest) (response, error) {
+		return req.Request.serve(policy.With(ctx, req.Who), fetch), nil
+	})
 	remoteFetch.Handle(peers, func(ctx context.Context, req request) (response, error) { return req.serve(ctx, fetch), nil })
 	return &Leaders{r, peers}
 }
 
-func (l *Leaders) fetch(ctx context.Context, req request) (response, error) {
-	leader := l.roles.Leader(req.Partition).ID
-	resp, err := remoteFetch.Call(ctx, l.peers, l.roles.PeerAddress(leader), req)
+func (l *Leaders) fetch(ctx context.Context, req request) (resp response, err error) {
+	leader := l.roles.PeerAddress(l.roles.Leader(req.Partition).ID)
+	if user := viewer.From(ctx); user != nil {
+		resp, err = remoteUserFetch.Call(ctx, l.peers, leader, userRequest{req, user.Who})
+	} else {
+		resp, err = remoteFetch.Call(ctx, l.peers, leader, req)
+	}
 	if err != nil {
 		return resp, cmp.Or(ctx.Err(), fmt.Errorf("%w: partition %d: %s", backend.ErrNotLeader, req.Partition.Index, err.Error()))
 	}

@@ -38,7 +38,7 @@ resources:
   requests: {cpu: 250m, memory: 1Gi}
   limits: {memory: 2Gi}
 
-# The admin port has no authentication. A NetworkPolicy closes it to all but these peers,
+# The admin port has no authentication by default. A NetworkPolicy closes it to all but these peers,
 # for example: [{namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: monitoring}}}]
 adminPeers: []
 

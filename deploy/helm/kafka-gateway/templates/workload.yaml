@@ -1,4 +1,5 @@
 {{- $scaleOut := include "gateway.scaleOut" . -}}
+{{- $scheme := ternary "HTTP" "HTTPS" (empty (include "gateway.config" . | fromYaml).admin.certificate) -}}
 apiVersion: apps/v1
 kind: {{ if $scaleOut }}StatefulSet{{ else }}Deployment{{ end }}
 metadata:
@@ -79,12 +80,12 @@ spec:
             - {name: peer, containerPort: {{ include "gateway.peerPort" . }}}
             {{- end }}
           livenessProbe:
-            httpGet: {path: /livez, port: admin}
+            httpGet: {path: /livez, port: admin, scheme: {{ $scheme }}}
             timeoutSeconds: 5
           # A standby fails the plain /readyz, which would keep installs and rollouts from
           # finishing. With this parameter, a standby that can take over passes too.
           readinessProbe:
-            httpGet: {path: "/readyz?standby=ok", port: admin}
+            httpGet: {path: "/readyz?standby=ok", port: admin, scheme: {{ $scheme }}}
             periodSeconds: 2
             timeoutSeconds: 2
           resources: {{ toJson .Values.resources }}
