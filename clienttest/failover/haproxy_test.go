@@ -30,7 +30,7 @@ func TestHAProxy(t *testing.T) {
 	const clientIP, proxyIP = "127.0.0.1", "127.0.0.2"
 	names := []string{"kafka.localhost", "kafka-1.localhost", "kafka-2.localhost", "kafka-3.localhost"}
 	clienttest.NeedCommand(t, "haproxy")
-	env, programs := resolveToLoopback(t, names), map[string][]string{"java": append(java(t, "4.4"), "Relay.java"), "librdkafka": {python(t), "relay.py"}}
+	env, programs := resolveToLoopback(t, names), map[string][]string{"java": compiledRelay(t), "librdkafka": {python(t), "relay.py"}}
 
 	ca := ssltest.NewAuthority(t)
 	caFile, app := ca.Write(t, t.TempDir()), ca.Issue(t, ssltest.Client("app"))
@@ -87,6 +87,22 @@ func TestHAProxy(t *testing.T) {
 	d.stop(d.controller(), (*process).Kill)
 	d.settle()
 	awaitFlow()
+}
+
+// compiledRelay returns a command that runs Relay.java with only the client's libraries. It starts
+// much faster than the source file does.
+func compiledRelay(t *testing.T) []string {
+	command := java(t, "4.4")
+	classPath := &command[len(command)-1]
+	jars, _ := filepath.Glob(*classPath)
+	jars = slices.DeleteFunc(jars, func(jar string) bool {
+		return !strings.HasPrefix(filepath.Base(jar), "kafka-clients-") && !strings.HasPrefix(filepath.Base(jar), "slf4j-")
+	})
+	*classPath = strings.Join(jars, ":")
+	*classPath += ":" + clienttest.Install(t, "relay", []string{"Relay.java"}, func(dir string) {
+		clienttest.Command(t, dir, "javac", "-J-XX:TieredStopAtLevel=1", "-cp", *classPath, "Relay.java")
+	})
+	return append(command, "Relay")
 }
 
 // awaitGrowth waits for a new record in every partition, and returns the number of records.
