@@ -2,22 +2,22 @@ package server
 
 import "github.com/iggykafka/gateway/core/wire"
 
-// A transport such as TLS reads and writes records of 16 KiB, each by a system call
-// of its own, and each wakes the other side up. That costs more than to encrypt them.
-// So large requests and answers go through a buffer below the transport, in bulk.
+// A transport such as TLS makes one system call, and wakes the peer, for each 16 KiB
+// record. That costs more than the encryption, so large requests and responses use a
+// bulk buffer below the transport.
 const (
-	// oneRecord is what a transport writes at once by itself, in bytes.
+	// oneRecord is the most that a transport writes at once, in bytes.
 	oneRecord = 16 << 10
-	// bulkSize is the size of the buffers, in bytes. It is little enough to stay in a
-	// processor's own cache, and for a client to decrypt a part while the next one is
-	// encrypted; larger ones make nothing cheaper.
+	// bulkSize is the buffer size in bytes. It fits in a per-core cache, and lets a
+	// client decrypt one part while the next is encrypted. Larger buffers are no
+	// faster.
 	bulkSize = 256 << 10
-	// bulkBuffers is how many of them there are for all connections. Who finds none goes
-	// on without; slow clients can take them all, and then cost nothing but speed.
+	// bulkBuffers is the number of buffers for all connections. Without one, I/O is
+	// unbuffered, so slow clients that hold them all only cost throughput.
 	bulkBuffers = 128
 )
 
-// bulk lends the buffers.
+// bulk is a bounded pool of bulk buffers.
 type bulk struct {
 	pool  *wire.Pool
 	taken chan struct{}
@@ -25,8 +25,8 @@ type bulk struct {
 
 func newBulk(pool *wire.Pool) *bulk { return &bulk{pool, make(chan struct{}, bulkBuffers)} }
 
-// get returns a buffer for size bytes, or as many as there is room for; nil when all
-// buffers are taken.
+// get returns a buffer of size bytes, at most bulkSize, or nil if all buffers are in
+// use.
 func (b *bulk) get(size int) *wire.Buffer {
 	select {
 	case b.taken <- struct{}{}:
@@ -36,7 +36,7 @@ func (b *bulk) get(size int) *wire.Buffer {
 	}
 }
 
-// put takes a buffer back. Nil is allowed.
+// put releases a buffer, which may be nil.
 func (b *bulk) put(buffer *wire.Buffer) {
 	if buffer != nil {
 		b.pool.Put(buffer)
@@ -44,19 +44,19 @@ func (b *bulk) put(buffer *wire.Buffer) {
 	}
 }
 
-// ahead is what a socket has read beyond what it was asked for. One goroutine uses it.
+// ahead is a socket's read-ahead state. Only one goroutine uses it.
 type ahead struct {
-	on     bool         // what comes is read in bulk
-	left   int          // bytes that have to come before a buffer is taken
-	size   int          // what it is for
-	owner  *bulk        // of the buffer
-	buffer *wire.Buffer // nil: nothing
-	at     int          // what comes before has been handed on
+	on     bool         // read-ahead is enabled
+	left   int          // bytes to receive before taking a buffer
+	size   int          // expected request size
+	owner  *bulk        // the buffer's pool
+	buffer *wire.Buffer // nil if none is held
+	at     int          // offset of the first unread byte
 }
 
-// readAhead has the socket read in bulk, size bytes and what follows, if there is a
-// buffer for it. A client that only says how much it will send gets none: it has to
-// send as much first as a transport may keep in any case.
+// readAhead enables bulk reads for a request of size bytes, if a buffer is free.
+// Announcing a size is not enough to get one: the client must first send a full
+// record, which the transport would buffer anyway.
 func (s *socket) readAhead(b *bulk, size int) {
 	if s.ahead.buffer == nil {
 		s.ahead = ahead{owner: b, size: size, left: oneRecord}
@@ -64,14 +64,14 @@ func (s *socket) readAhead(b *bulk, size int) {
 	s.ahead.on = true
 }
 
-// readNoMore ends that. What is left is handed on first.
+// readNoMore disables read-ahead. Buffered bytes are still read first.
 func (s *socket) readNoMore() {
 	if s.ahead.on = false; s.ahead.buffer != nil && s.ahead.at == len(s.ahead.buffer.B) {
 		s.giveBack()
 	}
 }
 
-// giveBack gives the buffer back, whatever is in it.
+// giveBack releases the buffer and discards its contents.
 func (s *socket) giveBack() {
 	if s.ahead.buffer != nil {
 		s.ahead.owner.put(s.ahead.buffer)
@@ -79,7 +79,7 @@ func (s *socket) giveBack() {
 	}
 }
 
-// takeBuffer takes the buffer, if it is time for it and there is one.
+// takeBuffer takes a buffer, if one is due and available.
 func (s *socket) takeBuffer() {
 	a := &s.ahead
 	if !a.on || a.buffer != nil || a.left > 0 {
@@ -96,7 +96,7 @@ func (s *socket) notAhead(p []byte) (int, error) {
 	return n, err
 }
 
-// fromAhead reads from the buffer, which it fills when it is empty.
+// fromAhead reads from the buffer, and refills it when it is empty.
 func (s *socket) fromAhead(p []byte) (int, error) {
 	a := &s.ahead
 	if a.at == len(a.buffer.B) {

@@ -10,10 +10,9 @@ import (
 	"time"
 )
 
-// Config holds the keys of the configuration file's top level that concern
-// connections and requests. No zero means "without limit": every limit holds
-// against hostile clients, so those that are zero are refused, except where
-// said.
+// Config holds the top-level configuration keys for connections and requests.
+// The limits protect against hostile clients, so zero is invalid rather than
+// unlimited, unless a field says otherwise.
 type Config struct {
 	// Listen is the address to listen on, as host:port (default 127.0.0.1:9092). Port
 	// 0 picks a free port. The keys listen, advertise, protocol and mechanisms define
@@ -107,12 +106,12 @@ func DefaultConfig() Config {
 	}
 }
 
-// minFrameSize is the smallest max_frame_size: room for the answers without
-// which no client gets started.
+// minFrameSize is the minimum max_frame_size. It fits the responses that every
+// client needs to start.
 const minFrameSize = 1 << 10
 
-// Validate returns all faults of the configuration as one error, each with the
-// name of its key; nil when there is none.
+// Validate joins all configuration errors, each prefixed with its key. It
+// returns nil if there are none.
 func (c Config) Validate() error {
 	var errs []error
 	fault := func(format string, args ...any) { errs = append(errs, fmt.Errorf(format, args...)) }
@@ -158,7 +157,7 @@ func (c Config) Validate() error {
 	return errors.Join(errs...)
 }
 
-// maxHostName is the longest name that DNS has, in bytes.
+// maxHostName is the maximum length of a DNS name, in bytes.
 const maxHostName = 253
 
 // splitAddress parses host:port with a port of at least min.
@@ -194,7 +193,7 @@ func parseAdvertise(s string) (host string, port int, err error) {
 	return host, port, nil
 }
 
-// wildcard reports whether a host stands for all addresses of the machine.
+// wildcard reports whether host means all local addresses.
 func wildcard(host string) bool {
 	ip := net.ParseIP(host)
 	return host == "" || ip != nil && ip.IsUnspecified()

@@ -26,23 +26,23 @@ const (
 	closed = math.MinInt32 // closed by the shutdown; stays negative if requests are added
 )
 
-// conn is one connection. At any moment one goroutine, its leader, reads from
-// it. The leader works on what it reads; when that takes long, or is worth it, it
-// gets a follower, which leads from then on and hands the request that it reads to
-// nobody before the old leader has reported the end of its own. A request that
-// yields also passes the lead on; see overlap.go.
+// conn is one connection. Only one goroutine at a time, the leader, reads from it,
+// and handles the request that it reads. If a request is slow, or overlap pays
+// off, a follower starts and becomes the leader. It dispatches its request only
+// after the old leader has reported its result. A request that yields also hands
+// over leadership; see overlap.go.
 type conn struct {
 	s        *Server
 	listener *listener
 	socket   socket
-	nc       net.Conn // what is read and written: the socket, or the transport over it
+	nc       net.Conn // the socket, or the transport on top of it
 	in       *wire.Reader
 	caller   dispatch.Caller
 	// Only the leader uses these. nextCaller is caller until a request yields.
 	nextCaller *dispatch.Caller
 	pipeline   pipeline
 
-	// ctx ends when the client goes away or the server abandons it.
+	// ctx is canceled when the client disconnects or is abandoned.
 	ctx    context.Context
 	cancel context.CancelFunc
 
@@ -50,27 +50,27 @@ type conn struct {
 	idleSince  atomic.Int64 // nanoseconds since opened
 	mutedUntil atomic.Int64 // nanoseconds since opened
 	opened     time.Time
-	begun      bool              // the first request has come, and the client is logged in
-	known      atomic.Bool       // the same, as soon as anybody knows
-	opening    *security.Opening // nil: it costs nothing
+	begun      bool              // the first request has arrived and the client is authenticated
+	known      atomic.Bool       // like begun, but set by the first goroutine to notice
+	opening    *security.Opening // nil if no handshake permit was used
 	displaced  atomic.Bool
 
 	watch watch
-	ended chan error // from the old leader: how its request ended
+	ended chan error // the result of the old leader's request
 
 	proxied bool       // the peer is a trusted proxy
-	from    netip.Addr // as it counts for the limits; changes only under the server's mu
+	from    netip.Addr // the address used for limits; changes only under the server's mu
 	// Guarded by the server's mu.
 	address *address
-	silent  *place // among the listener's silent; nil once the first request has come
+	silent  *place // in the listener's silent lists; nil after the first request
 }
 
-// newConn returns a connection that begin makes ready.
+// newConn returns a connection. Call begin before using it.
 func newConn(l *listener, nc net.Conn, from netip.Addr) *conn {
 	return &conn{s: l.s, listener: l, socket: socket{Conn: nc, spare: l.s.cfg.WriteTimeout}, from: from, opened: time.Now()}
 }
 
-// begin makes what a connection needs once it has a place.
+// begin initializes a connection that has been given a slot.
 func (c *conn) begin() {
 	c.nc = &c.socket
 	c.ended = make(chan error, 1)
@@ -92,11 +92,11 @@ func (c *conn) setCallerAddress() {
 	}
 }
 
-// turn is what one request holds.
+// turn is the state of one request.
 type turn struct {
 	frame wire.Frame
 	lease guard.Lease
-	early bool // the one before may be in work still
+	early bool // the previous request may still be in flight
 	size  int  // in bytes
 	conn  *conn
 
@@ -112,7 +112,7 @@ func (t *turn) release() {
 // age is how long the connection has been open.
 func (c *conn) age() time.Duration { return time.Since(c.opened) }
 
-// lead secures the connection, reads the first request and goes on from there.
+// lead secures the connection and then serves its requests.
 func (c *conn) lead() {
 	var err error
 	if c.proxied {
@@ -128,7 +128,7 @@ func (c *conn) lead() {
 	c.readAndRun()
 }
 
-// readAndRun reads a request and goes on from there.
+// readAndRun reads a request and passes it to run.
 func (c *conn) readAndRun() {
 	t := &turn{conn: c}
 	if err := c.read(t); err != nil {
@@ -139,7 +139,7 @@ func (c *conn) readAndRun() {
 	c.run(t)
 }
 
-// run works on a request that has been read, and then on those that follow.
+// run handles a request that has been read, and then those that follow.
 func (c *conn) run(t *turn) {
 	for {
 		if err := c.admit(t); err != nil {
@@ -172,7 +172,7 @@ func (c *conn) run(t *turn) {
 	}
 }
 
-// work answers one request.
+// work handles one request and sends its response.
 func (c *conn) work(t *turn) error {
 	if c.state.Add(1) < 0 {
 		return errShutdown
@@ -183,7 +183,7 @@ func (c *conn) work(t *turn) error {
 	}
 	err := c.answer(t)
 	if err == nil && c.stranger() {
-		c.opening.Waits() // whoever reads may have begun to long ago
+		c.opening.Waits() // a follower may already be waiting in a read
 	}
 	c.idleSince.Store(int64(c.age()))
 	c.state.Add(-1)
@@ -219,13 +219,13 @@ func (c *conn) answer(t *turn) error {
 	switch {
 	case err != nil:
 		return err
-	case t.yielded != nil: // the session is the next request's, and the leader does the waiting
+	case t.yielded != nil: // the next request owns the session, and the leader does the waiting
 		c.mute(caller.Throttled())
 		return nil
 	case c.caller.Session != nil && c.caller.Session.Failed():
 		return errLoginRefused
 	}
-	// A client that used too much would otherwise hold the memory of others meanwhile.
+	// A throttled client must not hold budget memory while it waits.
 	t.lease.Release()
 	if c.mute(caller.Throttled()) {
 		c.unmuted()
@@ -233,7 +233,7 @@ func (c *conn) answer(t *turn) error {
 	return nil
 }
 
-// send writes an answer.
+// send writes a response.
 func (c *conn) send(answer *dispatch.Answer, lease *guard.Lease) error {
 	if err := c.ctx.Err(); err != nil {
 		return err
@@ -254,16 +254,16 @@ func (c *conn) send(answer *dispatch.Answer, lease *guard.Lease) error {
 		buffer = c.s.bulk.get(size)
 	}
 	if buffer == nil {
-		return timeout(c.encipher(answer.Pieces()), errWriteTimeout)
+		return timeout(c.writeRecords(answer.Pieces()), errWriteTimeout)
 	}
 	c.socket.hold(buffer)
-	err := errors.Join(c.encipher(answer.Pieces()), c.socket.release())
+	err := errors.Join(c.writeRecords(answer.Pieces()), c.socket.release())
 	c.s.bulk.put(buffer)
 	return timeout(err, errWriteTimeout)
 }
 
-// encipher writes to the transport, in records that are full.
-func (c *conn) encipher(pieces [][]byte) error {
+// writeRecords writes pieces to the transport in full records.
+func (c *conn) writeRecords(pieces [][]byte) error {
 	if len(pieces) == 1 {
 		_, err := c.nc.Write(pieces[0])
 		return err
@@ -282,9 +282,9 @@ func (c *conn) encipher(pieces [][]byte) error {
 	return w.Flush()
 }
 
-// mute leaves the client's requests unread for a time, because it is throttled
-// (KIP-219). The end of the connection ends that, if nothing came before it, and so
-// does a shutdown. It reports whether there is such a time.
+// mute delays a throttled client's next request by d (KIP-219). A shutdown ends the
+// delay, as does a disconnect with no request pending. It reports whether d is
+// positive.
 func (c *conn) mute(d time.Duration) bool {
 	if d > 0 {
 		c.mutedUntil.Store(int64(c.age() + d))
@@ -317,7 +317,7 @@ func (c *conn) read(t *turn) error {
 	}
 	c.unmuted()
 	t.lease = c.lease()
-	var began time.Time // of a request that is not all here yet
+	var began time.Time // set if the request has not fully arrived
 	if !c.in.Arrived(wire.PrefixSize) {
 		began = time.Now()
 		c.readWithin(began, 0)
@@ -363,8 +363,8 @@ func (c *conn) frame(t *turn, size int) (err error) {
 	return err
 }
 
-// await waits for the first byte of a request, without limit while another one
-// is in work.
+// await waits for a request's first byte, indefinitely while another is in
+// flight.
 func (c *conn) await() error {
 	c.socket.reading = progress{}
 	for {
@@ -389,8 +389,8 @@ func (c *conn) await() error {
 	}
 }
 
-// readWithin sets the time for the rest of a request of size bytes. The first
-// one has a limit of its own.
+// readWithin sets the read deadline for a request of size bytes. The first
+// request has its own deadline.
 func (c *conn) readWithin(began time.Time, size int) {
 	if c.begun {
 		c.socket.readBy = began.Add(c.s.cfg.ReadTimeout + perMiB(size))
@@ -404,29 +404,29 @@ func (c *conn) readFailed(err error) error {
 	return timeout(err, errReadTimeout)
 }
 
-// closeIdle ends the connection unless a request is in work.
+// closeIdle closes the connection unless a request is in flight.
 func (c *conn) closeIdle() {
 	if c.state.CompareAndSwap(idle, closed) {
 		c.socket.interrupt()
-		c.cancel() // what its transport waits for
+		c.cancel() // unblocks its transport
 	}
 }
 
-// displace ends the connection because another one needs its place.
+// displace evicts the connection to free its slot for another.
 func (c *conn) displace() {
 	c.displaced.Store(true)
 	c.socket.interrupt()
 	c.cancel()
 }
 
-// end closes the connection, for a reason. It is the last thing that its last
-// goroutine does.
+// end closes the connection because of err. It is the final call of the
+// connection's last goroutine.
 func (c *conn) end(err error) {
 	err = c.settle(err)
 	if c.displaced.Load() {
 		err = errDisplaced
 	} else if c.socket.strayHeader && !c.known.Load() {
-		err = errUntrustedProxy // it has failed as a TLS record or a frame
+		err = errUntrustedProxy // the header was rejected as a TLS record or a frame
 	}
 	c.judge(err)
 	c.hangUp()
@@ -435,26 +435,26 @@ func (c *conn) end(err error) {
 	c.s.forget(c)
 }
 
-// goodbye is how long a transport may take to say that the connection ends. A client
-// that takes no more bytes must not hold up anything.
-const goodbye = 100 * time.Millisecond
+// closeTimeout is how long a transport may take to send its close notification, so
+// that a client that has stopped reading cannot block the close.
+const closeTimeout = 100 * time.Millisecond
 
 // hangUp closes the connection.
 func (c *conn) hangUp() {
 	if c.nc != &c.socket {
-		c.socket.finishBy(time.Now().Add(goodbye))
+		c.socket.finishBy(time.Now().Add(closeTimeout))
 		c.nc.Close()
 	}
 	c.socket.Close()
 	c.socket.giveBack()
 }
 
-// perMiB is the time that transfers are given beyond their timeouts.
+// perMiB is the extra time for a transfer of size bytes: 1s per MiB.
 func perMiB(size int) time.Duration {
 	return time.Duration(size) * time.Second >> 20
 }
 
-// timeout names an expired deadline.
+// timeout replaces a deadline error with name.
 func timeout(err, name error) error {
 	if errors.Is(err, os.ErrDeadlineExceeded) {
 		return name

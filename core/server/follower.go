@@ -2,48 +2,47 @@ package server
 
 import "time"
 
-// While a request is in work its connection can be read: that the client has gone ends
-// a call that waits, and the next request is there when it is needed.
+// A connection can be read while a request is in flight. This detects a disconnect,
+// which cancels a waiting call, and prefetches the next request.
 
 const (
-	// lookAhead is how long a request may be in work before its connection is
-	// read on. Most never need to.
+	// lookAhead is how long a request may be in flight before a follower starts
+	// reading. Most finish sooner.
 	lookAhead = 20 * time.Millisecond
-	// throttledFor is how long a client counts as throttled after it was. What it sends
-	// is not wanted early.
+	// throttledFor is how long a client still counts as throttled after a delay. Its
+	// large requests are not read early.
 	throttledFor = time.Minute
 )
 
-// earlyMemory is how much of the memory budget, in bytes, is set aside for requests that
-// are read while the ones before them are in work. The rest has room for the largest one,
-// and for the largest answer, which is charged twice: more than there is is refused for good.
+// earlyMemory is the part of the memory budget, in bytes, for requests that are read while
+// earlier ones are in flight. The rest must fit the largest request and the largest response,
+// which is charged twice, because a larger reservation always fails.
 func earlyMemory(cfg Config) int64 {
 	frame := int64(cfg.MaxFrameSize)
 	return max(0, min(cfg.MemoryBudget/8, cfg.MemoryBudget-frame-max(frame, cfg.RequestMemory)))
 }
 
-// look starts a follower, when it is time.
+// look starts a follower if the current request is overdue.
 func (c *conn) look() {
 	if c.watch.looks(c.age) {
-		c.in.Detach() // the request in work may lie in the reader's buffer
+		c.in.Detach() // the in-flight request may be in the reader's buffer
 		c.follow(0)
 	}
 }
 
-// readsOn starts a follower at once, for a large request over a transport: the next one
-// is deciphered, by another processor, while this one is stored. In the clear there is
-// nothing to gain.
+// readsOn starts a follower immediately for a large encrypted request, so that another
+// CPU decrypts the next one while this one is stored. Plaintext connections gain
+// nothing from this.
 func (c *conn) readsOn(t *turn) {
-	// A frame of this size does not lie in the reader's buffer.
+	// A frame of this size is never in the reader's buffer.
 	if len(t.frame.Payload) > freeMemory && c.listener.transport != nil && c.known.Load() && c.watch.tells() {
 		go c.follow(lookAhead)
 	}
 }
 
-// follow leads on while another goroutine still works on a request. When there is no
-// next one, because the client has gone, nobody waits for the one in work any more. It
-// has a while left all the same: it may be all but answered, and the client have ended
-// its own side only.
+// follow reads the next request while another goroutine still handles one. If the read
+// fails, it cancels the in-flight request after the grace period left: the response
+// may be almost ready, and the client may only have half-closed the connection.
 func (c *conn) follow(left time.Duration) {
 	t := &turn{conn: c, early: true}
 	err := c.read(t)
@@ -64,7 +63,7 @@ func (c *conn) follow(left time.Duration) {
 	c.run(t)
 }
 
-// early prepares for a request that is read before its turn, if that is wanted.
+// early sets t up to be read early, or waits if it is large and throttled.
 func (c *conn) early(t *turn) error {
 	if t.size > freeMemory && c.throttledLately() && !t.Ended() {
 		return t.Wait()
@@ -85,7 +84,7 @@ func (t *turn) Ended() bool {
 	if t.early {
 		select {
 		case err := <-t.conn.ended:
-			t.conn.ended <- err // follow asks, too
+			t.conn.ended <- err // follow also receives it
 		default:
 			return false
 		}
@@ -93,14 +92,13 @@ func (t *turn) Ended() bool {
 	return t.conn.pipeline.last().Ended()
 }
 
-// Wait implements guard.Before: it waits until the requests before have ended and any
-// throttling that they caused is over, and returns how they ended. That time does not count towards
-// the read timeout.
+// Wait implements guard.Before: it waits for the earlier requests and any throttling that they
+// caused, and returns their error. That time does not count towards the read timeout.
 func (t *turn) Wait() (err error) {
 	waits := !t.Ended() || t.conn.mutedFor() > 0
 	if t.early {
 		err = <-t.conn.ended
-		t.conn.ended <- err // follow asks, too
+		t.conn.ended <- err // follow also receives it
 	}
 	if err == nil {
 		err = t.conn.pipeline.last().Wait()

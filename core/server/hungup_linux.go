@@ -7,8 +7,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// hungUp reports whether the other end of a connection has gone away, or sends no more,
-// whatever is left to read of it.
+// hungUp reports whether the peer has closed or half-closed the connection, even if
+// unread data remains.
 func hungUp(nc net.Conn) (gone bool) {
 	sc, ok := nc.(syscall.Conn)
 	if !ok {
@@ -23,5 +23,5 @@ func hungUp(nc net.Conn) (gone bool) {
 		_, err := unix.Poll(p, 0)
 		gone = err == nil && p[0].Revents&(unix.POLLRDHUP|unix.POLLHUP|unix.POLLERR) != 0
 	})
-	return gone || err != nil // which says that it is closed here
+	return gone || err != nil // an error means that it is closed locally
 }

@@ -4,5 +4,5 @@ package server
 
 import "net"
 
-// hungUp would report whether the other end of a connection has gone away.
+// hungUp cannot detect a closed peer on this platform.
 func hungUp(net.Conn) bool { return false }

@@ -14,21 +14,21 @@ import (
 )
 
 const (
-	// displaceAfter is how long a connection may be silent before another one may
-	// take its place, when all places are taken.
+	// displaceAfter is how long a connection may be silent before it can be
+	// evicted, when all slots are in use.
 	displaceAfter = 5 * time.Second
-	// leastCrowd is how many connections of one address have to be silent before they may
-	// lose their places sooner.
+	// leastCrowd is how many silent connections an address needs before they can be
+	// evicted sooner.
 	leastCrowd = 16
-	// ratedAddresses is how many addresses the rate of connections is known of, about
-	// 200 bytes each. One that is forgotten begins anew.
+	// ratedAddresses is how many addresses have their connection rate tracked, at
+	// about 200 bytes each. An evicted address starts over.
 	ratedAddresses = 16 << 10
-	// addressBurst is how many seconds' worth of connections an address may make at
-	// once: as many as Kafka's window of samples lets through.
+	// addressBurst is an address's burst size, in seconds' worth of connections. It
+	// matches what Kafka's sample window allows.
 	addressBurst = 10
 )
 
-// Why a connection is refused; the texts are labels of a metric.
+// Reasons to refuse a connection. The texts are metric labels.
 var (
 	errFull         = errors.New("max_connections")
 	errListenerFull = errors.New("listener_max_connections")
@@ -39,18 +39,18 @@ var (
 // address is what the connections of one address share.
 type address struct {
 	open      int             // connections
-	computing *security.Queue // in the turnstile; nil until one is asked for
+	computing *security.Queue // handshake queue; nil until first used
 }
 
-// places is who is connected. Its owner locks it.
+// places tracks the connection slots. The server's mu guards it.
 type places struct {
-	most, each int // 0: any number for an address
+	most, each int // total and per-address limits; each is 0 if unlimited
 	open       int
 	addresses  map[netip.Addr]*address // those with connections
 }
 
-// take gives a connection a place. A full house makes room for it where it can; the
-// connection that has to go is returned.
+// take gives a connection a slot. At a limit it frees one if it can, and returns
+// the connection to evict.
 func (p *places) take(c *conn) (leaver *conn, err error) {
 	if !c.proxied && p.full(c.from) {
 		return nil, errAddressFull
@@ -105,7 +105,7 @@ func (p *places) enter(c *conn) {
 	c.listener.silent.add(c)
 }
 
-// leave gives a connection's place back. A second time does nothing.
+// leave frees a connection's slot. It is idempotent.
 func (p *places) leave(c *conn) {
 	if c.address == nil {
 		return
@@ -119,11 +119,11 @@ func (p *places) leave(c *conn) {
 	p.spoke(c)
 }
 
-// spoke notes that a connection has made its first request.
+// spoke records that a connection has sent its first request.
 func (p *places) spoke(c *conn) { c.listener.silent.remove(c) }
 
-// newRate bounds connections a second, after burst seconds' worth of them at once.
-// Zero is any number: nil.
+// newRate limits connections per second, with a burst of burst seconds' worth. It
+// returns nil for zero, which is unlimited.
 func newRate(perSecond float64, burst float64) *rate.Limiter {
 	if perSecond == 0 {
 		return nil
@@ -135,7 +135,7 @@ func burstOf(perSecond, seconds float64) int {
 	return int(min(max(1, math.Ceil(perSecond*seconds)), math.MaxInt32))
 }
 
-// rates bounds how often each address connects. Its owner locks it.
+// rates limits connection rates per address. The server's mu guards it.
 type rates struct {
 	quotas security.Quotas // nil: none
 	known  *simplelru.LRU[netip.Addr, *rate.Limiter]
@@ -146,7 +146,7 @@ func newRates(quotas security.Quotas) *rates {
 	return &rates{quotas: quotas, known: known}
 }
 
-// limit returns how many connections a second an address may make; 0 is any number.
+// limit returns an address's allowed connections per second; 0 is unlimited.
 func (r *rates) limit(host netip.Addr) float64 {
 	if r.quotas == nil {
 		return 0
@@ -154,8 +154,8 @@ func (r *rates) limit(host netip.Addr) float64 {
 	return r.quotas.ConnectionRate(host.String())
 }
 
-// take counts a connection of an address against its limit, and reports whether it
-// is within.
+// take counts a connection against its address's limit, and reports whether it is
+// allowed.
 func (r *rates) take(from netip.Addr, limit float64) bool {
 	limiter, known := r.known.Get(from)
 	switch {
@@ -184,7 +184,7 @@ func (s *Server) takeRate(exact, counted netip.Addr) error {
 	return nil
 }
 
-// remote returns a peer's address, and what it counts as ([security.SourceOf]).
+// remote returns a peer's address, and the one used for limits ([security.SourceOf]).
 func remote(nc net.Conn) (exact, counted netip.Addr) {
 	tcp, ok := nc.RemoteAddr().(*net.TCPAddr)
 	if !ok {

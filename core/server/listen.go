@@ -13,13 +13,13 @@ import (
 	"github.com/iggykafka/gateway/internal/util/network"
 )
 
-// listen opens a listening socket. Its errors say what to do; key is the one that
-// names addr.
+// listen opens a listening socket. Its errors suggest a fix; key is the
+// configuration key of addr.
 func listen(ctx context.Context, on network.Network, key, addr string) (net.Listener, error) {
 	cfg := net.ListenConfig{KeepAliveConfig: net.KeepAliveConfig{
 		Enable: true, Idle: time.Minute, Interval: 15 * time.Second, Count: 4,
 	}}
-	// Kafka clients do not speak multipath TCP; its sockets only cost more.
+	// Kafka clients do not use multipath TCP, and its sockets cost more.
 	cfg.SetMultipathTCP(false)
 	ln, err := network.Listen(ctx, on, &cfg, addr)
 	switch {
@@ -37,8 +37,8 @@ func listen(ctx context.Context, on network.Network, key, addr string) (net.List
 	return nil, fmt.Errorf("%s: %w", key, err)
 }
 
-// advertised returns the address to tell clients: what the config says of it,
-// completed by what the listener got.
+// advertised returns the address for clients: the configured one, with missing
+// parts taken from the bound address.
 func advertised(config string, got *net.TCPAddr) (host string, port int32) {
 	host, port = got.IP.String(), int32(got.Port) // #nosec G115 -- a port
 	if h, p, err := parseAdvertise(config); config != "" && err == nil {
@@ -50,8 +50,8 @@ func advertised(config string, got *net.TCPAddr) (host string, port int32) {
 	return host, port
 }
 
-// kafkaHost writes a peer's address as Kafka does: a slash and the address, an
-// IPv6 one without abbreviation.
+// kafkaHost formats a peer's address as Kafka does: a slash and the IP address,
+// with IPv6 unabbreviated.
 func kafkaHost(addr net.Addr) string {
 	tcp, ok := addr.(*net.TCPAddr)
 	if !ok {

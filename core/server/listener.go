@@ -18,21 +18,21 @@ import (
 	"github.com/iggykafka/gateway/internal/util/choice"
 )
 
-// The protocols that the server itself has.
+// The built-in protocols.
 const (
 	Plaintext     = "PLAINTEXT"
 	SASLPlaintext = "SASL_PLAINTEXT"
 )
 
-// listener takes connections in at one address.
+// listener accepts connections on one address.
 type listener struct {
 	s         *Server
 	cfg       NamedListener
 	protocol  Protocol
-	transport Transport // nil: connections stay as they are
+	transport Transport // nil: plaintext
 	ln        net.Listener
 	at        handler.Listener
-	rate      *rate.Limiter // nil: any
+	rate      *rate.Limiter // nil: unlimited
 	proxies   networks      // may send a PROXY header
 
 	// Guarded by the server's mu.
@@ -40,7 +40,7 @@ type listener struct {
 	silent silent
 }
 
-// protocols returns those of the server, and others.
+// protocols returns the built-in protocols followed by others.
 func protocols(others []Protocol) []Protocol {
 	return append([]Protocol{{Name: Plaintext}, {Name: SASLPlaintext, Login: true}}, others...)
 }
@@ -55,8 +55,8 @@ func namesOf(protocols []Protocol) []string {
 	return slices.Compact(names)
 }
 
-// choose makes the listeners of the configuration. The error names every one whose
-// protocol or mechanisms this gateway does not have.
+// choose creates the configured listeners. The error names every listener whose
+// protocol or mechanisms are unavailable.
 func (s *Server) choose() error {
 	known := map[string]Protocol{}
 	var errs []error
@@ -117,11 +117,11 @@ func (l *listener) open(ctx context.Context) error {
 	return errors.Join(append(errs, err)...)
 }
 
-// ownKeys are those of a listener's keys that its transport looks at.
+// ownKeys are the listener keys that only a transport uses.
 var ownKeys = []string{"certificate", "key", "client_ca", "client_auth"}
 
-// notSecured names the keys of a listener without a transport that only a transport
-// looks at: whoever set them takes the listener for encrypted.
+// notSecured rejects transport keys on a listener without a transport: whoever set
+// them believes that the listener is encrypted.
 func (l NamedListener) notSecured() error {
 	var errs []error
 	for i, value := range []string{l.Certificate, l.Key, l.ClientCA, l.ClientAuth} {
@@ -133,14 +133,14 @@ func (l NamedListener) notSecured() error {
 	return errors.Join(errs...)
 }
 
-// take makes ln the socket to accept from.
+// take sets the listening socket.
 func (l *listener) take(ln net.Listener) {
 	l.ln = ln
 	host, port := advertised(l.cfg.Advertise, ln.Addr().(*net.TCPAddr))
 	l.at = handler.Listener{Name: l.cfg.Name, Protocol: l.cfg.Protocol, Host: host, Port: port}
 }
 
-// shown is the listener as others in the gateway see it.
+// shown describes the listener for other components.
 func (l *listener) shown() settings.Listener {
 	shown := settings.Listener{Name: l.at.Name, Protocol: l.at.Protocol, Host: l.at.Host, Port: l.at.Port}
 	if l.protocol.Login {
@@ -162,14 +162,14 @@ func (l *listener) close() {
 	}
 }
 
-// A listener takes no more than burst connections each breath, 16,000 a second, so that
-// those who connect in masses leave processors to those who are connected.
+// A listener accepts at most burst connections per burstInterval, 16,000 per second, so
+// that a connection flood leaves CPU time for connected clients.
 const (
-	burst  = 16
-	breath = time.Millisecond
+	burst         = 16
+	burstInterval = time.Millisecond
 )
 
-// accept takes connections until the listener is closed.
+// accept accepts connections until the listener is closed.
 func (l *listener) accept() {
 	defer l.s.running.Done()
 	const shortest, longest = 5 * time.Millisecond, time.Second
@@ -183,7 +183,7 @@ func (l *listener) accept() {
 			pause = 0
 			l.admit(nc)
 			if taken++; taken >= burst {
-				if left := breath - time.Since(began); left > 0 {
+				if left := burstInterval - time.Since(began); left > 0 {
 					time.Sleep(left) // much shorter than a shutdown takes
 				}
 				taken, began = 0, time.Now()
@@ -202,7 +202,7 @@ func (l *listener) accept() {
 	}
 }
 
-// pause waits, and reports whether the shutdown has not begun.
+// pause sleeps for d. It returns false if the shutdown begins first.
 func (s *Server) pause(d time.Duration) bool {
 	timer := time.NewTimer(d)
 	defer timer.Stop()
@@ -255,9 +255,9 @@ func (l *listener) admit(nc net.Conn) {
 	go c.lead()
 }
 
-// pace holds up the connections that come faster than they may, as Kafka does
-// (KIP-612): those behind wait in the system's queue. It reports whether the shutdown
-// has not begun.
+// pace delays connections that exceed the rate limit, as Kafka does (KIP-612). Later
+// ones wait in the kernel's backlog. It returns false if the shutdown begins
+// meanwhile.
 func (l *listener) pace() bool {
 	for _, r := range [...]*rate.Limiter{l.s.rate, l.rate} {
 		if r == nil {
@@ -273,10 +273,10 @@ func (l *listener) pace() bool {
 	return true
 }
 
-// refuse closes a connection for which there is no place.
+// refuse closes a connection that exceeds a limit.
 func (l *listener) refuse(nc net.Conn, why error) {
 	if tcp, ok := nc.(*net.TCPConn); ok {
-		tcp.SetLinger(0) // nothing of it stays behind
+		tcp.SetLinger(0) // reset it, so that the kernel keeps no state
 	}
 	nc.Close()
 	l.reportRefusal(nc.RemoteAddr(), why)
@@ -292,13 +292,12 @@ func (l *listener) reportRefusal(client net.Addr, why error) {
 	open := len(s.conns)
 	s.mu.Unlock()
 	if tell {
-		s.log.Warn("connections are refused: "+why.Error()+" is reached",
+		s.log.Warn("refusing connections: "+why.Error()+" reached",
 			zap.String("listener", l.cfg.Name), zap.Stringer("client", client), zap.Int("connections", open))
 	}
 }
 
-// onceAMinute reports whether something is to be told again, which was last told when
-// last says.
+// onceAMinute reports whether a minute has passed since last, and if so updates it.
 func onceAMinute(last *time.Time) bool {
 	if time.Since(*last) <= time.Minute {
 		return false
@@ -307,7 +306,7 @@ func onceAMinute(last *time.Time) bool {
 	return true
 }
 
-// tellAudit tells of a connection that is ended before its client is known. host has Kafka's slash.
+// tellAudit audits a connection closed before its client was identified. host starts with a slash.
 func (l *listener) tellAudit(host string, why error) {
 	if a := l.s.with.audit; a != nil {
 		a.ConnectionRefused(security.Requester{Principal: security.Anonymous, Host: host[1:], Listener: l.cfg.Name}, why)

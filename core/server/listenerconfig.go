@@ -9,8 +9,8 @@ import (
 	"strconv"
 )
 
-// DefaultListener is the name of the listener that keys without a section
-// describe: listen, advertise, protocol and mechanisms.
+// DefaultListener is the name of the listener defined by the top-level keys
+// listen, advertise, protocol and mechanisms.
 const DefaultListener = "default"
 
 // ListenerConfig is one listener, a section of "listeners" named after it.
@@ -50,20 +50,20 @@ type ListenerConfig struct {
 	ProxyProtocol ListenerProxyProtocolConfig `koanf:"proxy_protocol"`
 }
 
-// Default returns a listener as it is before its section says anything.
+// Default returns a listener's default settings.
 func (ListenerConfig) Default() ListenerConfig { return ListenerConfig{Protocol: Plaintext} }
 
-// NamedListener is a listener with the name that it has in the configuration.
+// NamedListener is a listener with its configured name.
 type NamedListener struct {
 	Name string
-	// Section goes before the names of its keys: "listeners.external.", or "" for
-	// the default listener.
+	// Section is the prefix of its keys: "listeners.external.", or "" for the
+	// default listener.
 	Section string
 	ListenerConfig
 }
 
-// All returns the listeners that the configuration describes: the default one,
-// if there is one, and then those of the section listeners by their names.
+// All returns the configured listeners: the default one, if any, and then those
+// of the listeners section, sorted by name.
 func (c Config) All() []NamedListener {
 	var all []NamedListener
 	if c.Listen != "" {
@@ -82,10 +82,10 @@ func (c Config) All() []NamedListener {
 	return all
 }
 
-// listenerNames are names that the environment can spell, too.
+// listenerNames matches names that also work in environment variables.
 var listenerNames = regexp.MustCompile(`^[a-z][a-z0-9_-]*$`)
 
-// checkListeners finds what is wrong with the listeners, alone and together.
+// checkListeners validates each listener and checks for conflicts.
 func (c Config) checkListeners(fault func(format string, args ...any)) {
 	all := c.All()
 	if len(all) == 0 {
@@ -104,7 +104,7 @@ func (c Config) checkListeners(fault func(format string, args ...any)) {
 	}
 }
 
-// check finds what is wrong with one listener.
+// check validates one listener.
 func (l NamedListener) check(fault func(format string, args ...any)) {
 	if !listenerNames.MatchString(l.Name) {
 		fault("%slisten: %q is not a valid listener name; use lower-case letters, digits, - and _, starting with a letter", l.Section, l.Name)
@@ -139,8 +139,8 @@ func checkRate(fault func(format string, args ...any), key string, rate float64)
 	}
 }
 
-// OnePort reports whether two addresses cannot both be listened on. Ports that
-// are picked never clash; names of hosts are compared as they are written.
+// OnePort reports whether two listen addresses conflict. Port 0 never
+// conflicts. Host names are compared without being resolved.
 func OnePort(a, b string) bool {
 	hostA, portA, errA := net.SplitHostPort(a)
 	hostB, portB, errB := net.SplitHostPort(b)

@@ -17,17 +17,17 @@ const (
 	// freeMemory is what each request may hold without being charged to the
 	// memory budget, in bytes.
 	freeMemory = 64 << 10
-	// freeBeforeLogin is the same of a client that has yet to make its first
-	// request, or to log in.
+	// freeBeforeLogin replaces freeMemory until a client has sent its first request
+	// and authenticated.
 	freeBeforeLogin = 8 << 10
-	// tokenHeader is what a frame before the login may hold beside the token, in
-	// bytes: the header with the client id, or what ApiVersions tells of the client.
+	// tokenHeader is the allowance in bytes, beyond the token, for a frame before
+	// authentication: the header with the client ID, or the client's details in ApiVersions.
 	tokenHeader = 4 << 10
 )
 
-// secure agrees with the client on the transport, and begins its login, where the
-// listener asks for them. Both have until first_request_timeout, together with the
-// first request.
+// secure runs the transport handshake and creates the SASL session, if the
+// listener requires them. The handshake, authentication and the first request
+// share first_request_timeout.
 func (c *conn) secure() error {
 	by := c.opened.Add(c.s.cfg.FirstRequestTimeout)
 	if t := c.listener.transport; t != nil {
@@ -59,7 +59,7 @@ func (c *conn) secure() error {
 	return nil
 }
 
-// notSecure says why there was no agreement on the transport.
+// notSecure classifies a handshake error.
 func (c *conn) notSecure(ctx context.Context, err error) error {
 	switch {
 	case errors.Is(ctx.Err(), context.DeadlineExceeded), c.firstRequestDue():
@@ -70,8 +70,8 @@ func (c *conn) notSecure(ctx context.Context, err error) error {
 	return fmt.Errorf("%w: %w", errInsecure, err)
 }
 
-// tellAudit tells of a connection that the server ended before its client was known. Of
-// what comes in a request its session tells.
+// tellAudit audits a connection that the server closed before its client was
+// identified. The session audits failures within requests.
 func (c *conn) tellAudit(err error) {
 	if c.known.Load() {
 		return
@@ -84,12 +84,12 @@ func (c *conn) tellAudit(err error) {
 	}
 }
 
-// turnstile returns the connection's way to the processors.
+// turnstile returns the connection's handshake limiter.
 func (s *Server) turnstile(ctx context.Context, c *conn) *turnstile {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	own := security.NewQueue(computingEach(s.computing))
-	if a := c.address; a != nil { // nil: it has been displaced, and ends soon
+	if a := c.address; a != nil { // nil: it has been evicted, and closes soon
 		if a.computing == nil {
 			a.computing = own
 		}
@@ -110,7 +110,7 @@ func (s *Server) turnstile(ctx context.Context, c *conn) *turnstile {
 	}
 }
 
-// tellSuspect logs, once a minute, who is a suspect.
+// tellSuspect logs a throttled address, at most once a minute.
 func (s *Server) tellSuspect(c *conn) {
 	s.mu.Lock()
 	tell := onceAMinute(&s.toldSuspect)
@@ -121,14 +121,14 @@ func (s *Server) tellSuspect(c *conn) {
 	}
 }
 
-// loggedIn notes that the client has logged in, if it has.
+// loggedIn calls begins once the client has authenticated.
 func (c *conn) loggedIn() {
 	if !c.begun && c.caller.Session != nil && c.caller.Session.LoggedIn() {
 		c.begins()
 	}
 }
 
-// begins notes that the client has made its first request, and logged in.
+// begins records that the client has sent its first request and authenticated.
 func (c *conn) begins() {
 	if c.begun {
 		return
@@ -138,8 +138,8 @@ func (c *conn) begins() {
 	c.comesIn()
 }
 
-// comesIn notes that the client is no stranger any more. Of a login that takes long the
-// reader learns with the next request only.
+// comesIn marks the client as identified. It is separate from begins because the reader
+// notices a slow authentication only with the next request.
 func (c *conn) comesIn() {
 	if c.known.Swap(true) {
 		return
@@ -152,10 +152,10 @@ func (c *conn) comesIn() {
 	}
 }
 
-// stranger reports whether its opening is not over.
+// stranger reports whether the client used a handshake permit and is not yet identified.
 func (c *conn) stranger() bool { return c.opening != nil && !c.known.Load() }
 
-// judge notes how the opening of a stranger ended.
+// judge records the outcome of such a client's connection attempt.
 func (c *conn) judge(err error) {
 	if !c.stranger() {
 		return
@@ -186,7 +186,7 @@ func (c *conn) failedWithinLimit() bool {
 	return ok && session.FailedWithinLimit()
 }
 
-// lease is what the next request holds of the memory budget.
+// lease returns a memory budget lease for the next request.
 func (c *conn) lease() guard.Lease {
 	if !c.begun {
 		return c.s.budget.LeaseAbove(freeBeforeLogin)
@@ -194,7 +194,7 @@ func (c *conn) lease() guard.Lease {
 	return c.s.budget.LeaseAbove(freeMemory)
 }
 
-// firstRequestDue reports whether the time for the first request is over.
+// firstRequestDue reports whether first_request_timeout has elapsed.
 func (c *conn) firstRequestDue() bool {
 	return c.age() >= c.s.cfg.FirstRequestTimeout
 }

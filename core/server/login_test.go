@@ -182,7 +182,7 @@ func TestGoodbyeDoesNotBlock(t *testing.T) {
 		c.greet("alice")
 		c.ask(quick(0), 4)
 		synctest.Wait()
-		require.Equal(t, stopped{after: goodbye}, <-r.stopping(context.Background()))
+		require.Equal(t, stopped{after: closeTimeout}, <-r.stopping(context.Background()))
 		r.closed("shutdown", 1)
 	})
 }

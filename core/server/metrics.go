@@ -8,7 +8,7 @@ import (
 	"github.com/iggykafka/gateway/core/guard"
 )
 
-// metrics are what the server counts.
+// metrics holds the server's counters.
 type metrics struct {
 	accepted  prometheus.Counter
 	refused   *prometheus.CounterVec
@@ -37,7 +37,7 @@ func newMetrics(reg prometheus.Registerer, s *Server) (*metrics, error) {
 		received: counter("received_bytes_total", "Bytes of all requests received, including those that reached no handler."),
 		sent:     counter("sent_bytes_total", "Bytes of all responses sent."),
 	}
-	// A counter that begins with its first event has no rate for it, and alerts do not see it.
+	// Start the counters at zero, or rates and alerts would miss their first event.
 	for _, limit := range []error{errFull, errListenerFull, errAddressFull, errAddressRate} {
 		m.refused.WithLabelValues(limit.Error())
 	}
@@ -56,7 +56,7 @@ func newMetrics(reg prometheus.Registerer, s *Server) (*metrics, error) {
 	return m, errors.Join(errs...)
 }
 
-// ofBudget shows the memory that requests in work hold together.
+// ofBudget returns the metrics of the memory budget.
 func ofBudget(stats func() guard.Stats) []prometheus.Collector {
 	const ns, sub = "kafka_gateway", "memory_budget"
 	gauge := func(name, help string, value func(guard.Stats) float64) prometheus.Collector {
@@ -81,7 +81,7 @@ func ofBudget(stats func() guard.Stats) []prometheus.Collector {
 	}
 }
 
-// ofListeners shows the open connections of each listener.
+// ofListeners collects the open connections of each listener.
 type ofListeners struct{ s *Server }
 
 var listenerConnections = prometheus.NewDesc("kafka_gateway_listener_connections",

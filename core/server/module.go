@@ -13,7 +13,7 @@ import (
 	"github.com/iggykafka/gateway/internal/util/network"
 )
 
-// ProtocolOut is what adds a protocol to those that listeners may name.
+// ProtocolOut registers a protocol that listeners can use.
 type ProtocolOut struct {
 	fx.Out
 	Protocol Protocol `group:"gateway.protocols"`
@@ -41,11 +41,11 @@ type in struct {
 	Turns      *security.Turns
 }
 
-// Module provides *Server, started and stopped with the application, and what
-// others share with it: *guard.Budget, dispatch.Limits and *security.Turns. It needs
-// a Config, a *dispatch.Dispatcher, a *settings.Node, a *zap.Logger and a
-// prometheus.Registerer. It works with the protocols of [ProtocolOut], and with
-// Logins, a security.Audit and security.Quotas where they are there.
+// Module provides *Server, started and stopped with the application, and the shared
+// *guard.Budget, dispatch.Limits and *security.Turns. It needs a Config, a
+// *dispatch.Dispatcher, a *settings.Node, a *zap.Logger and a prometheus.Registerer.
+// The protocols of [ProtocolOut], Logins, security.Audit and security.Quotas are
+// optional.
 var Module = fx.Module("server",
 	fx.Provide(
 		security.NewTurns,

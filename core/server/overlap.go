@@ -10,8 +10,8 @@ import (
 )
 
 // A request that yields (handler.Overlap) keeps its goroutine, its lease and its Caller, and
-// passes the lead of the connection on. It writes its response when the request before it has
-// ended, so the requests that have yielded end in order.
+// hands the connection to a new leader. It writes its response after the previous request has
+// ended, so requests that have yielded end in order.
 //
 // A request that begins while others are in progress charges the part of the memory budget that
 // is set aside for early requests. If that is spent, it waits for those others. So no request
@@ -94,8 +94,8 @@ func (c *conn) admit(t *turn) error {
 	return t.lease.OnTime(c.ctx)
 }
 
-// makeRoom waits for the requests that t may not overlap. A client that is being throttled has one
-// request in progress at a time, and none while it is muted.
+// makeRoom waits for the requests that t may not overlap. A throttled client has one request in
+// progress at a time, and none while it is muted.
 func (c *conn) makeRoom(t *turn) error {
 	if c.s.dispatch.Overlaps(t.frame.Payload) {
 		err := c.pipeline.shrink(handler.MaxOverlap - 1)
@@ -128,7 +128,7 @@ func (t *turn) Yield(claims []uint64) {
 		return
 	}
 	if wire.PrefixSize+t.size <= wire.ReadAhead {
-		c.in.Detach() // the request lies in the reader's buffer
+		c.in.Detach() // the request is in the reader's buffer
 	}
 	go c.readAndRun()
 }
@@ -151,7 +151,7 @@ func (t *turn) AwaitTurn() time.Duration {
 	return time.Since(began)
 }
 
-// finish ends a request that has yielded. The leader closes the connection if that is due.
+// finish ends a request that has yielded. The leader closes the connection if needed.
 func (c *conn) finish(y *yielded, err error) {
 	if err != nil {
 		c.socket.interrupt()
@@ -162,8 +162,8 @@ func (c *conn) finish(y *yielded, err error) {
 	close(y.done)
 }
 
-// settle waits for the requests that have yielded, once the leader has stopped for a reason. If the
-// client has gone, they get as long as a follower would give them. It returns the reason for
+// settle waits for the requests that have yielded, after the leader has stopped. If the client has
+// disconnected, they get the same grace period as with a follower. It returns the reason for
 // closing the connection.
 func (c *conn) settle(reason error) error {
 	last := c.pipeline.last()

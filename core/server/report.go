@@ -15,7 +15,7 @@ import (
 	"github.com/iggykafka/gateway/core/wire"
 )
 
-// Why the server itself closes a connection.
+// Reasons for the server to close a connection.
 var (
 	errFirstRequestTimeout = errors.New("no complete request within first_request_timeout")
 	errIdleTimeout         = errors.New("no request within idle_timeout")
@@ -28,7 +28,7 @@ var (
 	errInsecure            = errors.New("cannot secure the connection")
 )
 
-// The reasons that are not the dispatcher's.
+// Close reasons that the dispatcher does not define.
 const (
 	clientClosed dispatch.Reason = "client_closed"
 	badFrame     dispatch.Reason = "bad_frame"
@@ -50,8 +50,8 @@ var timeouts = []struct {
 	{errWriteTimeout, "write_timeout"},
 }
 
-// gone reports whether an error only says that the client went away, or that
-// the server did.
+// gone reports whether err only means that the client disconnected or the
+// server is shutting down.
 func (c *conn) gone(err error) bool {
 	switch {
 	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF),
@@ -64,7 +64,7 @@ func (c *conn) gone(err error) bool {
 	return false
 }
 
-// reason classifies what closes a connection, for a metric and the log.
+// reason classifies why a connection closed, for a metric and the log.
 func (c *conn) reason(err error) (dispatch.Reason, zapcore.Level) {
 	if c.gone(err) {
 		if c.s.draining.Load() {
@@ -108,8 +108,8 @@ func (c *conn) reason(err error) (dispatch.Reason, zapcore.Level) {
 	return ioError, zapcore.DebugLevel
 }
 
-// report logs and counts the end of a connection, in this order: who sees it
-// counted finds it logged, and told to the audit.
+// report audits, logs and then counts a closed connection, so that the records
+// exist once the metric changes.
 func (c *conn) report(err error) {
 	reason, level := c.reason(err)
 	defer c.s.metrics.closed.WithLabelValues(string(reason)).Inc()

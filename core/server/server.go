@@ -1,24 +1,24 @@
-// Package server listens for Kafka clients and runs their connections: it cuts
-// their bytes into frames, hands each to the dispatcher and writes the answer.
-// All goroutines of the request path belong to it.
+// Package server accepts Kafka clients and runs their connections: it reads
+// frames, passes each to the dispatcher and writes the response. It owns all
+// goroutines of the request path.
 //
 // # Connections
 //
-// A connection has one request in work at a time, and answers leave in the
-// order of their requests. One goroutine reads a request, works on it and
-// writes its answer. When that takes long, a second one reads on, one frame and
-// no further, so that the end of the connection is seen and ends the call's
-// context; it takes the connection over when the answer is written. So a
-// connection without a request in work costs one goroutine and a small buffer.
+// A connection has one request in flight at a time, and responses are sent in
+// request order. One goroutine reads a request, handles it and writes the
+// response. If that is slow, a second goroutine reads at most one frame ahead,
+// so that a disconnect cancels the call's context. It takes over the connection
+// once the response is written. An idle connection therefore costs one
+// goroutine and a small buffer.
 //
 // A request may also yield while it waits, as Produce does. The next one begins then, so
 // that up to handler.MaxOverlap are in progress.
 //
 // # Errors
 //
-// Whatever closes a connection is counted by its reason and logged once: at
-// debug when the client caused it, at warn when a handler or a limit did, at
-// error for a panic. A client that goes away is not logged.
+// Every closed connection is counted by reason and logged once: at debug level
+// if the client caused it, at warn if a handler or a limit did, and at error
+// for a panic. A client disconnect is not logged.
 package server
 
 import (
@@ -45,11 +45,11 @@ import (
 )
 
 const (
-	// endGrace is how long abandoned requests may take to notice.
+	// endGrace is how long canceled requests may take to return.
 	endGrace = time.Second
 )
 
-// Server is the listeners and their connections.
+// Server owns the listeners and their connections.
 type Server struct {
 	cfg      Config
 	dispatch *dispatch.Dispatcher
@@ -59,12 +59,12 @@ type Server struct {
 	metrics  *metrics
 	pool     wire.Pool
 	bulk     *bulk
-	records  sync.Pool // of a *bufio.Writer: one record of a transport
+	records  sync.Pool // *bufio.Writer, sized for one transport record
 	with     collaborators
 
 	listeners []*listener
-	rate      *rate.Limiter // of all listeners; nil: any
-	// computing is where connections wait to compute their transport.
+	rate      *rate.Limiter // across all listeners; nil: unlimited
+	// computing limits concurrent handshake computation.
 	computing *security.Turns
 	// drain ends when the shutdown begins, base when requests are abandoned.
 	drain, base          context.Context
@@ -81,7 +81,7 @@ type Server struct {
 	toldFull    time.Time
 }
 
-// collaborators are what a server works with where it is there.
+// collaborators are a server's optional dependencies.
 type collaborators struct {
 	protocols []Protocol
 	logins    Logins
@@ -91,7 +91,7 @@ type collaborators struct {
 	network   network.Network
 }
 
-// Option gives a server something to work with.
+// Option sets an optional dependency of a server.
 type Option func(*collaborators)
 
 // WithProtocols adds protocols to PLAINTEXT and SASL_PLAINTEXT.
@@ -99,21 +99,21 @@ func WithProtocols(p ...Protocol) Option {
 	return func(w *collaborators) { w.protocols = append(w.protocols, p...) }
 }
 
-// WithLogins logs clients in where a listener's protocol asks for it.
+// WithLogins authenticates clients on listeners whose protocol requires it.
 func WithLogins(l Logins) Option { return func(w *collaborators) { w.logins = l } }
 
-// WithAudit records the connections that are refused.
+// WithAudit audits refused connections.
 func WithAudit(a security.Audit) Option { return func(w *collaborators) { w.audit = a } }
 
-// WithQuotas bounds how often addresses connect by their quotas.
+// WithQuotas applies connection rate quotas per address.
 func WithQuotas(q security.Quotas) Option { return func(w *collaborators) { w.quotas = q } }
 
-// WithTurns has handshakes share their turns at the processors with others that
-// compute for strangers.
+// WithTurns shares the handshakes' CPU permits with other work for
+// unauthenticated clients.
 func WithTurns(t *security.Turns) Option { return func(w *collaborators) { w.turns = t } }
 
-// New returns a server that does nothing yet. A nil reg registers no metrics. The
-// error names every fault of the configuration.
+// New returns a server that is not started. A nil reg registers no metrics. The
+// error lists every configuration problem.
 func New(
 	cfg Config, d *dispatch.Dispatcher, budget *guard.Budget, node *settings.Node,
 	log *zap.Logger, reg prometheus.Registerer, opts ...Option,
@@ -145,9 +145,9 @@ func New(
 	return s, nil
 }
 
-// Start opens all listeners, tells the node the address that clients should use,
-// and begins to accept. It must be called once. The error names every listener that
-// cannot be opened, and what to do.
+// Start opens all listeners, gives the node the advertised address, and starts
+// accepting. It must be called once. The error names every listener that cannot be
+// opened, and suggests a fix.
 func (s *Server) Start(ctx context.Context) error {
 	var errs []error
 	for _, l := range s.listeners {
@@ -174,13 +174,13 @@ func (s *Server) Start(ctx context.Context) error {
 	return nil
 }
 
-// serve begins to accept from a listener.
+// serve starts a listener's accept loop.
 func (s *Server) serve(l *listener) {
 	s.running.Add(1)
 	go l.accept()
 }
 
-// Addr returns the address that the first listener has got; nil before Start.
+// Addr returns the first listener's bound address, or nil before Start.
 func (s *Server) Addr() net.Addr {
 	if s.listeners[0].ln == nil {
 		return nil
@@ -188,13 +188,13 @@ func (s *Server) Addr() net.Addr {
 	return s.listeners[0].ln.Addr()
 }
 
-// Bound is a listener that is open.
+// Bound describes an open listener.
 type Bound struct {
-	// Name and Protocol are those of the configuration.
+	// Name and Protocol are as configured.
 	Name, Protocol string
-	// Addr is what it listens on.
+	// Addr is the bound address.
 	Addr net.Addr
-	// Host and Port are what its clients are told to connect to.
+	// Host and Port are the advertised address.
 	Host string
 	Port int32
 }
@@ -210,11 +210,11 @@ func (s *Server) Bound() []Bound {
 	return bound
 }
 
-// Stop shuts down: no new connection is accepted, idle ones are closed, waiting
-// calls are told to answer, and what is in work goes on until shutdown_drain is
-// over or ctx ends. Then the rest is abandoned: its contexts end and its
-// connections close. The error says that requests went on even after that.
-// Stop before Start, and a second Stop, do nothing.
+// Stop shuts down gracefully. It stops accepting, closes idle connections and
+// tells waiting calls to respond. In-flight requests continue until
+// shutdown_drain elapses or ctx ends; then their contexts are canceled and
+// their connections closed. It returns an error if requests still run after
+// that. Stop before Start, and a second Stop, do nothing.
 func (s *Server) Stop(ctx context.Context) error {
 	if s.Addr() == nil || !s.draining.CompareAndSwap(false, true) {
 		return nil
@@ -249,7 +249,7 @@ func (s *Server) Stop(ctx context.Context) error {
 	return nil
 }
 
-// closeListeners ends what the listeners themselves run.
+// closeListeners closes the listeners and their transports.
 func (s *Server) closeListeners() {
 	for _, l := range s.listeners {
 		l.close()
@@ -265,7 +265,7 @@ func (s *Server) each(f func(*conn)) {
 	}
 }
 
-// wait reports whether ended is closed before d is over and before ctx ends.
+// wait reports whether ended is closed before d elapses or ctx ends.
 func (s *Server) wait(ctx context.Context, ended <-chan struct{}, d time.Duration) bool {
 	timer := time.NewTimer(d)
 	defer timer.Stop()
@@ -278,7 +278,7 @@ func (s *Server) wait(ctx context.Context, ended <-chan struct{}, d time.Duratio
 	return false
 }
 
-// forget removes a connection that has ended.
+// forget removes a closed connection.
 func (s *Server) forget(c *conn) {
 	s.mu.Lock()
 	delete(s.conns, c)

@@ -6,21 +6,21 @@ import (
 	"net/netip"
 )
 
-// silent is the connections of a listener that have made no request yet. The server's mu
-// guards it.
+// silent holds a listener's connections that have not sent a request yet. The server's
+// mu guards it.
 type silent struct {
-	all   *list.List // the oldest first
+	all   *list.List // oldest first
 	of    map[netip.Addr]*crowd
-	sized crowds // the same, the largest first
+	sized crowds // the same crowds, largest first
 }
 
-// crowd is the silent connections of one address, the oldest first.
+// crowd holds the silent connections of one address, oldest first.
 type crowd struct {
 	*list.List
-	at int // in crowds
+	at int // index in crowds
 }
 
-// crowds is a heap of container/heap.
+// crowds implements heap.Interface.
 type crowds []*crowd
 
 func (c crowds) Len() int           { return len(c) }
@@ -39,7 +39,7 @@ func (c *crowds) Pop() any {
 	return x
 }
 
-// place is where a connection is in the lists.
+// place is a connection's position in both lists.
 type place struct{ all, crowd *list.Element }
 
 func newSilent() silent { return silent{all: list.New(), of: map[netip.Addr]*crowd{}} }
@@ -55,7 +55,7 @@ func (s *silent) add(c *conn) {
 	heap.Fix(&s.sized, of.at)
 }
 
-// remove takes a connection out, if it is in.
+// remove removes a connection, if it is present.
 func (s *silent) remove(c *conn) {
 	if c.silent == nil {
 		return
@@ -72,7 +72,7 @@ func (s *silent) remove(c *conn) {
 	c.silent = nil
 }
 
-// count is how many there are of an address.
+// count returns an address's number of silent connections.
 func (s *silent) count(from netip.Addr) int {
 	if of := s.of[from]; of != nil {
 		return of.Len()
@@ -80,7 +80,7 @@ func (s *silent) count(from netip.Addr) int {
 	return 0
 }
 
-// most is how many there are of the address with the most.
+// most returns the size of the largest crowd.
 func (s *silent) most() int {
 	if len(s.sized) == 0 {
 		return 0
@@ -88,8 +88,7 @@ func (s *silent) most() int {
 	return s.sized[0].Len()
 }
 
-// longest returns the connection that has been silent for the longest time, if that is
-// long enough to lose its place; nil if there is none.
+// longest returns the oldest silent connection if it is old enough to evict, or nil.
 func (s *silent) longest() *conn {
 	first := s.all.Front()
 	if first == nil {
@@ -101,9 +100,9 @@ func (s *silent) longest() *conn {
 	return nil
 }
 
-// makesRoom returns the connection of the listener that has to go for one from an address;
-// nil if there is none. A few addresses that take all places, each for less than
-// displaceAfter, must not keep out the others: their crowds make room sooner.
+// makesRoom returns the listener's connection to evict for a new one from an address, or
+// nil. Large crowds are evicted sooner, so that a few addresses cannot lock out others by
+// filling all slots with connections younger than displaceAfter.
 func (l *listener) makesRoom(from netip.Addr) *conn {
 	if c := l.silent.longest(); c != nil {
 		return c
@@ -114,7 +113,7 @@ func (l *listener) makesRoom(from netip.Addr) *conn {
 	return l.silent.sized[0].Front().Value.(*conn)
 }
 
-// makesRoom is the same of all listeners.
+// makesRoom is listener.makesRoom across all listeners.
 func (s *Server) makesRoom(from netip.Addr) (leaver *conn) {
 	for _, l := range s.listeners {
 		if c := l.silent.longest(); c != nil && (leaver == nil || c.opened.Before(leaver.opened)) {

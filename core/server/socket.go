@@ -11,48 +11,47 @@ import (
 	"github.com/iggykafka/gateway/core/wire"
 )
 
-// socket reads and writes by deadlines that cost next to nothing: setting one
-// is dear, so the one set last is kept while it lies before the one that holds.
-// When it passes too early it is set again and the work goes on. It lies below the
-// transport, because crypto/tls gives a connection up after a write that timed out.
+// socket reads and writes with lazy deadlines. Setting a deadline is expensive, so
+// the last one is kept while it is earlier than the real one. If it fires early, it
+// is reset and the I/O continues. socket is below the transport because crypto/tls
+// fails permanently after a write timeout.
 //
 // One goroutine may read while another writes.
 type socket struct {
 	net.Conn
-	turn *turnstile // while the transport is agreed on, else nil
+	turn *turnstile // set only during the handshake
 
 	client *net.TCPAddr // from a PROXY header; nil if the peer is the client
-	unread []byte       // what was read in search of a PROXY header, and is not part of it
+	unread []byte       // bytes read while looking for a PROXY header that are not part of it
 	// started is set by the first bytes of the client, and strayHeader if those are a PROXY header.
 	started, strayHeader bool
 
-	readBy    time.Time // when reads fail, set by their caller
-	readArmed time.Time // what the socket was told
+	readBy    time.Time // the real read deadline, set by the caller
+	readArmed time.Time // the deadline set on Conn
 	reading   progress  // extends readBy
 	ahead     ahead
-	// interrupted makes reads fail, for good, and writes that are not timed.
+	// interrupted permanently fails reads, and writes that are not timed.
 	interrupted atomic.Bool
 
 	mu         sync.Mutex // held by writes
 	writeBy    time.Time
 	writeArmed time.Time
 	writing    progress // extends writeBy
-	// timed is whether writeBy has been set for what is written now. Else it is
-	// something that the transport has to say of its own, as crypto/tls answers
-	// requests for new keys, and may take this long.
+	// timed reports whether writeBy was set for the current write. Otherwise the
+	// transport is writing by itself, as crypto/tls does for a key update, and
+	// spare is the timeout.
 	timed  bool
 	spare  time.Duration
-	held   *wire.Buffer // what is not written yet; nil: all is written at once
-	broken error        // why writes fail, for good
-	// untaken is whether that is a client that does not read.
+	held   *wire.Buffer // buffered writes; nil: unbuffered
+	broken error        // permanent write error
+	// untaken is set if broken is a timeout: the client is not reading.
 	untaken atomic.Bool
 }
 
-// past is a deadline that is over.
+// past is an expired deadline.
 var past = time.Unix(1, 0)
 
-// Read reads what there is, waiting until readBy. Its error then is
-// os.ErrDeadlineExceeded.
+// Read waits for data until readBy, and then fails with os.ErrDeadlineExceeded.
 func (s *socket) Read(p []byte) (int, error) {
 	if s.turn == nil {
 		return s.read(p)
@@ -61,7 +60,7 @@ func (s *socket) Read(p []byte) (int, error) {
 	n, err := s.read(p)
 	if err == nil {
 		if err = s.turn.enter(); err != nil {
-			return 0, err // whoever has all it needs takes no notice of an error
+			return 0, err // a caller that gets enough bytes would ignore the error
 		}
 	}
 	return n, err
@@ -113,27 +112,26 @@ func (s *socket) fromConn(p []byte) (int, error) {
 
 func (s *socket) armRead() {
 	s.readArmed = s.readBy
-	s.Conn.SetReadDeadline(s.readBy) // fails on a closed socket only, as the read will
+	s.Conn.SetReadDeadline(s.readBy) // fails only on a closed socket, where the read fails too
 	if s.interrupted.Load() {
-		s.Conn.SetReadDeadline(past) // interrupt may have come before the line above
+		s.Conn.SetReadDeadline(past) // interrupt may have raced with the line above
 	}
 }
 
-// interrupt ends the read under way, and all that follow, with net.ErrClosed. It may
-// be called at any time. Unlike a close it lets an answer be written to its end, and the
-// transport say good-bye; only what the transport writes of its own, from within a read,
-// ends, too.
+// interrupt fails the current read, and all later ones, with net.ErrClosed. It may be
+// called at any time. Unlike Close, it lets a response finish and the transport send its
+// close notification. Only writes that the transport makes during a read fail too.
 func (s *socket) interrupt() {
 	s.interrupted.Store(true)
 	s.Conn.SetReadDeadline(past)
-	s.Conn.SetWriteDeadline(past) // a write that has time left sets its own again
+	s.Conn.SetWriteDeadline(past) // a write with time left resets its deadline
 }
 
-// Write writes p, or holds it back until release. It fails when the time that
-// finishBy has set, or its own, is over; its error then is os.ErrDeadlineExceeded.
+// Write writes p, or buffers it until release. It fails with os.ErrDeadlineExceeded
+// at the deadline from finishBy or, without one, after spare.
 func (s *socket) Write(p []byte) (n int, err error) {
 	if s.turn != nil {
-		s.turn.leave() // the client may not take it
+		s.turn.leave() // the write may block on the client
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -173,11 +171,11 @@ func (s *socket) write(p []byte) (n int, err error) {
 	}
 }
 
-// atOnce is how many pieces are written by one system call: for so many net.Conn keeps
-// room, 16 bytes each, until it is closed.
+// atOnce is the maximum number of pieces per system call. net.Conn retains 16 bytes
+// for each until it is closed.
 const atOnce = 64
 
-// writePieces writes pieces, of which nothing is left then. It fails as Write does.
+// writePieces writes and consumes pieces. It fails as Write does.
 func (s *socket) writePieces(pieces net.Buffers) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -193,7 +191,7 @@ func (s *socket) writePieces(pieces net.Buffers) error {
 		some := pieces[:min(len(pieces), atOnce)]
 		pieces = pieces[len(some):]
 		for {
-			n, err := some.WriteTo(s.Conn) // takes away what has been written
+			n, err := some.WriteTo(s.Conn) // consumes what it writes
 			s.writeBy = s.writing.extend(s.writeBy, int(n))
 			if err == nil {
 				break
@@ -206,15 +204,15 @@ func (s *socket) writePieces(pieces net.Buffers) error {
 	return nil
 }
 
-// beginWrite has the deadline that holds be at writeBy or before. The caller holds mu.
+// beginWrite arms a deadline no later than writeBy. The caller holds mu.
 func (s *socket) beginWrite() {
 	if s.writeArmed.IsZero() || s.writeArmed.After(s.writeBy) {
 		s.armWrite()
 	}
 }
 
-// goesOn reports whether a write that failed has time left, and gives it to it. The
-// caller holds mu.
+// goesOn reports whether a failed write has time left, and if so resets its
+// deadline. The caller holds mu.
 func (s *socket) goesOn(err error) bool {
 	late := errors.Is(err, os.ErrDeadlineExceeded)
 	if !late || !time.Now().Before(s.writeBy) || s.givenUp() {
@@ -230,14 +228,14 @@ func (s *socket) armWrite() {
 	s.writeArmed = s.writing.nextCheck(s.writeBy)
 	s.Conn.SetWriteDeadline(s.writeArmed)
 	if s.givenUp() {
-		s.Conn.SetWriteDeadline(past) // interrupt may have come before the line above
+		s.Conn.SetWriteDeadline(past) // interrupt may have raced with the line above
 	}
 }
 
-// givenUp reports whether nobody waits for what is written now. The caller holds mu.
+// givenUp reports whether the current write is abandoned. The caller holds mu.
 func (s *socket) givenUp() bool { return s.interrupted.Load() && !s.timed }
 
-// finishBy sets the time that writes may take, until finished.
+// finishBy sets the write deadline until finished is called.
 func (s *socket) finishBy(t time.Time) { s.finishByExtended(t, progress{}) }
 
 // finishByExtended is finishBy with a deadline that p extends.
@@ -250,21 +248,21 @@ func (s *socket) finishByExtended(t time.Time, p progress) {
 	}
 }
 
-// finished ends what finishBy began.
+// finished clears the deadline of finishBy.
 func (s *socket) finished() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.writing, s.timed = progress{}, false
 }
 
-// hold keeps what is written until the buffer is full.
+// hold buffers writes in b, which is flushed when full.
 func (s *socket) hold(b *wire.Buffer) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.held = b
 }
 
-// release writes what is held back, and ends that.
+// release flushes the buffer and stops buffering.
 func (s *socket) release() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -273,7 +271,7 @@ func (s *socket) release() error {
 	return s.broken
 }
 
-// flush writes what is held back. The caller holds mu.
+// flush writes the buffered bytes. The caller holds mu.
 func (s *socket) flush() {
 	if len(s.held.B) > 0 && s.broken == nil {
 		_, _ = s.write(s.held.B) // keeps its error in broken
@@ -281,8 +279,8 @@ func (s *socket) flush() {
 	s.held.B = s.held.B[:0]
 }
 
-// Close closes the connection. What a client has not taken in time is dropped: the
-// system would offer it for minutes, out of megabytes of its memory.
+// Close closes the connection. After a write timeout it discards unsent data,
+// which would otherwise hold megabytes of kernel memory for minutes.
 func (s *socket) Close() error {
 	if tcp, ok := s.Conn.(*net.TCPConn); ok && s.untaken.Load() {
 		tcp.SetLinger(0)
@@ -290,8 +288,8 @@ func (s *socket) Close() error {
 	return s.Conn.Close()
 }
 
-// SetDeadline does nothing, as do SetReadDeadline and SetWriteDeadline: the time
-// that a connection may take is the server's affair, not the transport's.
+// SetDeadline, SetReadDeadline and SetWriteDeadline do nothing: the server
+// controls deadlines, not the transport.
 func (s *socket) SetDeadline(time.Time) error      { return nil }
 func (s *socket) SetReadDeadline(time.Time) error  { return nil }
 func (s *socket) SetWriteDeadline(time.Time) error { return nil }

@@ -2,14 +2,14 @@ package server
 
 import "errors"
 
-// What Ready says.
+// Errors returned by Ready.
 var (
 	errNotListening = errors.New("gateway is not accepting connections yet")
 	errDraining     = errors.New("gateway is shutting down and no longer accepts connections")
 )
 
-// Ready returns nil while new connections are served, and else why they are not.
-// It may be called at any time.
+// Ready returns nil while the server accepts connections, and otherwise the
+// reason. It may be called at any time.
 func (s *Server) Ready() error {
 	switch {
 	case s.draining.Load():

@@ -8,33 +8,32 @@ import (
 	"github.com/iggykafka/gateway/core/security"
 )
 
-// Agreeing on a transport costs the processor far more than most requests do: a
-// millisecond for a signature by RSA. So only some may compute at once, and clients
-// that are past it keep the rest of the processors. Whoever waits for its client
-// does not count. An address has one place in the queue for each of its turns, so
-// that it gets no more of them by connecting more often; its connections wait for these
-// places among themselves. One that connects only to leave again takes its turns in the
-// lane of suspects. Who has left already when its turn comes costs none.
+// A handshake costs far more CPU than most requests: a millisecond for an RSA
+// signature. So computing one requires a permit (a turn), which leaves the other CPUs
+// to established clients. No permit is held while waiting for the client. An address
+// has one queue entry per permit that it may hold, so more connections gain it nothing;
+// they queue among themselves for those entries. An address that keeps abandoning
+// connections goes through the throttled queue (Suspects). A client that disconnects
+// while queued uses no permit.
 
-// computingEach is how many of the connections that compute their transport at once
-// may be of one address.
+// computingEach is the number of permits that one address may hold at once.
 func computingEach(all *security.Turns) int { return max(1, all.Most()/2) }
 
-// turnstile lets one connection compute in its turn.
+// turnstile acquires one connection's handshake permits.
 type turnstile struct {
 	ctx     context.Context
-	own     *security.Queue // of the address
+	own     *security.Queue // the address's queue
 	all     *security.Turns
 	opening *security.Opening
-	suspect func() bool // whether the address is one
-	gone    func() bool // whether the client has left
+	suspect func() bool // whether the address is throttled
+	gone    func() bool // whether the client has disconnected
 	inside  bool
-	inLane  bool // of suspects
-	turns   int  // so far
+	inLane  bool // it uses the throttled queue
+	turns   int  // permits acquired so far
 	began   time.Time
 }
 
-// enter waits for a turn.
+// enter waits for a permit.
 func (t *turnstile) enter() error {
 	if t.inside {
 		return nil
@@ -47,15 +46,15 @@ func (t *turnstile) enter() error {
 		t.own.Give(t.inLane)
 		return err
 	}
-	t.all.Yield() // in a flood one turn follows the other on the same thread
+	t.all.Yield() // in a flood, permits would run back to back on one thread
 	t.inside, t.began = true, time.Now()
 	t.turns++
 	return nil
 }
 
-// often is after how many turns a client goes last of its address. A handshake takes two or
-// three, and some more where a long chain comes in pieces; one that sends byte by byte has one
-// for each, and would go before all newcomers for as long as it likes.
+// often is the number of permits after which a client queues last within its address. A
+// handshake needs two or three, or a few more for a long certificate chain. A client that
+// sends single bytes needs one per byte, and could otherwise starve new connections.
 const often = 16
 
 func (t *turnstile) rank() security.Rank {
@@ -68,7 +67,7 @@ func (t *turnstile) rank() security.Rank {
 	return security.Often
 }
 
-// advance waits behind those of other addresses.
+// advance waits in the queue shared by all addresses.
 func (t *turnstile) advance() error {
 	if t.gone() {
 		return net.ErrClosed
@@ -89,7 +88,7 @@ func (t *turnstile) advance() error {
 	return err
 }
 
-// leave ends the turn, if there is one.
+// leave releases the permit, if one is held.
 func (t *turnstile) leave() {
 	if !t.inside {
 		return

@@ -63,7 +63,7 @@ func TestUnreadByTheTransport(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			r := pipesWith(t, []Option{new(answering).protocol()}, one, newParked().asks())
 			unread(r, ask)
-			require.LessOrEqual(t, (<-r.stopping(context.Background())).after, goodbye)
+			require.LessOrEqual(t, (<-r.stopping(context.Background())).after, closeTimeout)
 			r.closed("shutdown", 1)
 		})
 	}
@@ -76,7 +76,7 @@ func TestUnreadByTheTransport(t *testing.T) {
 		next.greet("alice")
 		next.ask(quick(0), 4)
 		r.closed("displaced", 1)
-		require.LessOrEqual(t, time.Since(began), goodbye+time.Second)
+		require.LessOrEqual(t, time.Since(began), closeTimeout+time.Second)
 		next.Close()
 	})
 }
@@ -106,7 +106,7 @@ func TestInterruptedAnswers(t *testing.T) {
 		require.Equal(t, answer, got)
 		require.NoError(t, <-written)
 
-		s.finishBy(time.Now().Add(goodbye))
+		s.finishBy(time.Now().Add(closeTimeout))
 		go func() { _, err := s.Write([]byte("adieu")); written <- err }()
 		_, err = io.ReadFull(near, got[:5])
 		require.NoError(t, err)

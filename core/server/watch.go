@@ -5,21 +5,21 @@ import (
 	"time"
 )
 
-// watch tells when a request has been in work for long. Its timer runs out every
-// lookAhead while there are requests, instead of being set and stopped for each: that
-// would have the runtime go through the timers of all connections every lookAhead.
+// watch detects a slow request. Its timer fires every lookAhead while there are
+// requests. Setting and stopping it for each request would make the runtime scan the
+// timers of all connections every lookAhead.
 type watch struct {
 	timer *time.Timer
-	// began is when the request in work began, in nanoseconds since opened and one; 0
-	// without one.
+	// began is the in-flight request's start time, in nanoseconds since opened plus
+	// one; 0 if there is none.
 	began atomic.Int64
-	armed atomic.Bool // the timer
+	armed atomic.Bool // the timer is set
 }
 
-// overdue is what began is from when a request has been in work for long.
+// overdue is the value of began once a request is marked as slow.
 const overdue = -1
 
-// begins notes that a request is in work from now on.
+// begins records the start of a request.
 func (w *watch) begins(now time.Duration) {
 	w.began.Store(int64(now) + 1)
 	if !w.armed.Swap(true) {
@@ -27,25 +27,25 @@ func (w *watch) begins(now time.Duration) {
 	}
 }
 
-// tells has the request in work count as one that has taken long, and reports whether it
-// did not before.
+// tells marks the in-flight request as overdue, and reports whether this call changed
+// it.
 func (w *watch) tells() bool {
 	began := w.began.Load()
 	return began > 0 && w.began.CompareAndSwap(began, overdue)
 }
 
-// ends notes that it is not any more, and reports whether it took long.
+// ends records the end of a request, and reports whether it was overdue.
 func (w *watch) ends() bool { return w.began.Swap(0) == overdue }
 
-// looks is what the timer calls. It reports whether the request in work has been so for
-// long, once for each.
+// looks is called by the timer. It returns true once for each request that becomes
+// overdue.
 func (w *watch) looks(now func() time.Duration) bool {
 	for {
 		began := w.began.Load()
-		if began <= 0 { // none, or it has been told of
+		if began <= 0 { // no request, or already reported
 			w.armed.Store(false)
-			// One may have begun just before, and have relied on the timer. Or it began just
-			// after, and the timer has run out again meanwhile.
+			// A request may have begun just before the store, relying on the timer. Or it
+			// began just after, and the timer has already fired again.
 			if w.began.Load() <= 0 || w.armed.Swap(true) {
 				return false
 			}
