@@ -10,19 +10,19 @@ import (
 	"golang.org/x/sync/semaphore"
 )
 
-// ErrBudget: the process-wide memory budget stayed spent for the whole wait, or
-// one request alone asked for more than all of it.
+// ErrBudget means that the process-wide memory budget stayed exhausted for the
+// whole wait, or that one request needs more than all of it.
 var ErrBudget = errors.New("memory budget exhausted")
 
-// Budget is the memory that all requests in work may hold together: large
-// frames, decoded bodies and priced answers. Requests that find it spent queue
-// in arrival order. A part of it is set aside for requests that are read before their
-// turn: requests in work never wait for memory of those, which wait for them.
-// Elastic reservations ([Lease.ReserveElastic]) may use at most half of the rest.
+// Budget limits the total memory of in-flight requests: large frames, decoded bodies
+// and estimated response sizes. When it is exhausted, requests queue in arrival
+// order. A part is set aside for requests that are read early, so that in-flight
+// requests never wait for memory held by requests that wait for them. Elastic
+// reservations ([Lease.ReserveElastic]) may use at most half of the rest.
 type Budget struct {
 	total   int64
 	wait    time.Duration
-	onTime  int64 // all but what is set aside
+	onTime  int64 // total minus the part for early requests
 	sem     *semaphore.Weighted
 	early   *semaphore.Weighted
 	elastic *elasticShare       // its memory is also charged to sem
@@ -34,15 +34,15 @@ type Budget struct {
 	waited         atomic.Int64 // nanoseconds
 }
 
-// Stats tells what a budget is used for.
+// Stats describes a budget's usage.
 type Stats struct {
 	Total, Used int64         // bytes
-	Waits       uint64        // reservations that found it spent
-	Waited      time.Duration // by all of them
-	Refused     uint64        // those that got nothing
+	Waits       uint64        // reservations that had to wait
+	Waited      time.Duration // their total wait time
+	Refused     uint64        // reservations that failed
 }
 
-// Stats returns the figures of this moment.
+// Stats returns the current usage.
 func (b *Budget) Stats() Stats {
 	return Stats{
 		Total: b.total, Used: b.used.Load(),
@@ -50,8 +50,8 @@ func (b *Budget) Stats() Stats {
 	}
 }
 
-// NewBudget returns a budget of total bytes, of which early bytes are set aside; a
-// request waits at most wait for its share.
+// NewBudget returns a budget of total bytes, of which early bytes are set aside
+// for early requests. wait limits how long a reservation waits.
 func NewBudget(total, early int64, wait time.Duration) *Budget {
 	onTime := total - early
 	return &Budget{
@@ -61,42 +61,42 @@ func NewBudget(total, early int64, wait time.Duration) *Budget {
 	}
 }
 
-// Lease returns an account for one request. It is not safe for concurrent use.
+// Lease returns a lease for one request. It is not safe for concurrent use.
 func (b *Budget) Lease() Lease { return Lease{budget: b} }
 
-// LeaseAbove returns an account whose first free bytes are not charged, so that
-// a small request never waits behind large ones.
+// LeaseAbove returns a lease whose first free bytes are not charged, so that a
+// small request never waits behind large ones.
 func (b *Budget) LeaseAbove(free int64) Lease { return Lease{budget: b, free: free, left: free} }
 
-// Lease is what one request holds of a Budget. The zero Lease charges nothing.
+// Lease is one request's share of a Budget. The zero Lease charges nothing.
 type Lease struct {
 	budget  *Budget
-	free    int64 // bytes that are not charged, and how many of them are left
+	free    int64 // uncharged allowance; left is its unused part
 	left    int64
 	held    int64
 	elastic int64 // the part of held that is charged to the elastic share
 	unread  int64 // the part of held that is charged to the allowance for unread responses
-	// before is the request that this one is read before the end of; nil: its turn has
-	// come. early is what it holds of the part set aside.
+	// before is the preceding in-flight request, or nil if this one is not early.
+	// early is what this one holds of the part set aside.
 	before Before
 	early  int64
 }
 
-// Before is the request in work while the next one of its connection is read.
+// Before is the in-flight request that precedes an early one on its connection.
 type Before interface {
 	// Ended reports whether it has ended.
 	Ended() bool
-	// Wait waits until it has. An error means that there is no next one.
+	// Wait waits for it to end. After an error, the next request must not run.
 	Wait() error
 }
 
-// ReadEarly makes the lease that of a request which is read while another one is in
-// work: it charges the part of the budget that is set aside. Where that is spent Reserve
-// waits for the one before, and charges the budget like others then.
+// ReadEarly marks the lease's request as read while another is in flight. It then
+// charges the part of the budget that is set aside. If that is exhausted, Reserve waits
+// for before and charges the main budget.
 func (l *Lease) ReadEarly(before Before) { l.before = before }
 
-// OnTime says that the turn of the request has come. What it holds counts like that of
-// others from now on; it waits for that, and fails, as Reserve does.
+// OnTime marks the request as no longer early, and moves its memory to the main
+// budget. It waits and fails as Reserve does.
 func (l *Lease) OnTime(ctx context.Context) error {
 	l.before = nil
 	if l.early == 0 {
@@ -115,9 +115,9 @@ func (l *Lease) releaseEarly(n int64) {
 	l.early -= n
 }
 
-// Reserve charges n more bytes to the lease. It waits for the budget's wait
-// time at most, or until ctx ends, and then fails with ErrBudget or the
-// context's error; what was held before stays held.
+// Reserve charges n more bytes to the lease. It fails with ErrBudget after the
+// budget's wait time, or with the context's error when ctx ends. Earlier
+// reservations stay held.
 func (l *Lease) Reserve(ctx context.Context, n int64) error {
 	b := l.budget
 	if b != nil && n > 0 {
@@ -143,7 +143,7 @@ func (l *Lease) Reserve(ctx context.Context, n int64) error {
 	return l.reserve(ctx, n)
 }
 
-// reserve charges n bytes to what is not set aside.
+// reserve charges n bytes to the main budget.
 func (l *Lease) reserve(ctx context.Context, n int64) error {
 	b := l.budget
 	switch {
@@ -173,13 +173,13 @@ func (l *Lease) reserve(ctx context.Context, n int64) error {
 	return nil
 }
 
-// hold books what has been acquired.
+// hold records n acquired bytes.
 func (l *Lease) hold(n int64) {
 	l.held += n
 	l.budget.used.Add(n)
 }
 
-// Held returns the bytes that the lease holds of the budget.
+// Held returns the bytes charged to the lease.
 func (l *Lease) Held() int64 { return l.held + l.early }
 
 // Sending reduces the lease to an encoded response that occupies n bytes. Only Release may
@@ -209,7 +209,7 @@ func (l *Lease) Sending(n int64) (fits bool) {
 // budget. Elastic memory and a response that fits its allowance do not count.
 func (l *Lease) Contended() bool { return l.held > l.elastic+l.unread && l.budget.queued.Load() > 0 }
 
-// Release gives everything back. The lease can be used again.
+// Release frees all of the lease's memory. The lease can be reused.
 func (l *Lease) Release() {
 	l.releaseElastic()
 	if l.unread > 0 {

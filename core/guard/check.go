@@ -6,16 +6,16 @@ import (
 	"fmt"
 )
 
-// What Check refuses. Every error it returns wraps one of the two.
+// Every error that Check returns wraps one of these.
 var (
-	// ErrMalformed: a field runs past the end of the body, a count cannot be
-	// paid by the bytes that follow it, or a null stands where none may.
+	// ErrMalformed: a field runs past the end of the body, a count is too large for
+	// the remaining bytes, or a non-nullable field is null.
 	ErrMalformed = errors.New("malformed request body")
 	// ErrTooCostly: decoding the body would take more memory than allowed.
 	ErrTooCostly = errors.New("request would decode to more memory than request_memory")
 )
 
-// Result is what a walk over a body found.
+// Result is the outcome of checking a body.
 type Result struct {
 	// Cost is the memory in bytes that decoding the body takes beyond the body
 	// itself.
@@ -25,9 +25,9 @@ type Result struct {
 	Rest int
 }
 
-// Check walks body, which is of the given version, and refuses it when it does
-// not fit the shape or when decoding it would cost more than limit bytes. It
-// allocates nothing unless it refuses.
+// Check walks a body of the given version. It rejects one that does not match
+// the schema or would need more than limit bytes to decode. It allocates only
+// on error.
 func (s Shape) Check(version int16, body []byte, limit int64) (Result, error) {
 	w := walk{body: body, version: version, flexible: version >= s.flexible, limit: limit}
 	if err := w.fields(s.fields, w.flexible); err != nil {
@@ -41,9 +41,9 @@ func (s Shape) Smallest(version int16) int {
 	return smallest(s.fields, version, version >= s.flexible, version >= s.flexible)
 }
 
-// The cost of strings and tags, as the codec and Go's allocator make them:
-// strings are copied into size classes, a nullable string is a pointer to a
-// 16-byte header, tags are kept in a map of byte slices.
+// Memory costs in the codec and Go's allocator: strings are copied into size
+// classes, a nullable string is a pointer to a 16-byte header, and tags are
+// kept in a map of byte slices.
 const (
 	allocStep    = 16
 	stringHeader = 16
@@ -53,7 +53,7 @@ const (
 )
 
 type walk struct {
-	body     []byte // what is left
+	body     []byte // unread bytes
 	version  int16
 	flexible bool
 	cost     int64
@@ -143,8 +143,8 @@ func (w *walk) array(f *Field) error {
 	}
 	tagged := w.flexible && f.tagged
 	least := int64(smallest(f.elem, w.version, w.flexible, tagged))
-	// The count is compared before anything is reserved or multiplied. An
-	// element without a byte of its own would make any count payable.
+	// Check the count before reserving or multiplying. Zero-length elements would
+	// let any count pass.
 	if least == 0 || n > int64(len(w.body))/least {
 		return fmt.Errorf("%w: %d array elements of at least %d bytes each do not fit in %d bytes", ErrMalformed, n, least, len(w.body))
 	}
@@ -185,8 +185,8 @@ func (w *walk) length(width int, f *Field) (int64, error) {
 	return n, nil
 }
 
-// uvarint reads an unsigned varint of at most 5 bytes and 32 bits, which is as
-// far as the codec reads.
+// uvarint reads an unsigned varint of at most 5 bytes and 32 bits, the codec's
+// limit.
 func (w *walk) uvarint() (uint32, error) {
 	u, n := binary.Uvarint(w.body)
 	if n <= 0 || n > binary.MaxVarintLen32 || u > 1<<32-1 {

@@ -1,32 +1,31 @@
-// Package guard checks raw request bodies before they are decoded, and keeps
-// the process-wide memory budget.
+// Package guard validates raw request bodies before they are decoded, and
+// manages the process-wide memory budget.
 //
-// A small legal frame can decode to far more memory than it holds: 64 KiB of
-// Metadata request become 6 MB of Go values. So each handler declares the
-// [Shape] of its request bodies, and [Shape.Check] walks a body by it, without
-// allocating, before the codec sees it: every count must be payable by the
-// bytes that follow it, and the memory that decoding will take is summed up
-// exactly, to be charged to the sender's account ([Budget]) or refused.
+// A small valid frame can decode to far more memory than its size: a 64 KiB
+// Metadata request becomes 6 MB of Go values. So each handler declares its
+// request schema as a [Shape], and [Shape.Check] walks a body without
+// allocating before the codec sees it. Every count must fit in the remaining
+// bytes. Check also computes the exact memory needed for decoding, which is
+// then charged to the [Budget] or refused.
 //
-// Check returns an error and never replies: what a refused body gets is the
-// handler's policy.
+// Check only returns an error. The handler's policy decides how to respond to a
+// rejected body.
 package guard
 
 import "reflect"
 
-// Shape describes the body of a request, field by field in wire order, at
-// every version. The zero Shape describes a body without fields that is never
-// flexible.
+// Shape is a request schema: the body's fields in wire order, at every version.
+// The zero Shape describes a body without fields that is never flexible.
 type Shape struct {
 	flexible int16
 	fields   []Field
 }
 
-// NeverFlexible is the flexibleFrom of a key whose layout predates KIP-482 at
-// every served version.
+// NeverFlexible is the flexibleFrom of an API whose layout predates KIP-482 at
+// every supported version.
 const NeverFlexible int16 = 1<<15 - 1
 
-// Body returns the shape of a request whose layout is flexible (KIP-482:
+// Body returns the schema of a request whose layout is flexible (KIP-482:
 // compact lengths and tag sections) from the given version on.
 func Body(flexibleFrom int16, fields ...Field) Shape {
 	return Shape{flexible: flexibleFrom, fields: fields}
@@ -111,9 +110,9 @@ func (f Field) Nullable() Field { return f.NullableSince(0) }
 
 func (f Field) at(version int16) bool { return f.since <= version && version <= f.until }
 
-// Arrays returns the smallest encoding in bytes of an element of each array
-// that the version has, in wire order, an array before those inside it. It is
-// for the test that compares shapes with the codec.
+// Arrays returns the minimum encoded element size, in bytes, of each array at a
+// version, in wire order with outer arrays first. It is for the test that
+// compares schemas with the codec.
 func (s Shape) Arrays(version int16) []int {
 	return arrays(nil, s.fields, version, version >= s.flexible)
 }
