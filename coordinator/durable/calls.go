@@ -7,10 +7,10 @@ import (
 	"github.com/iggykafka/gateway/coordinator"
 )
 
-// loading is what is answered until the groups are loaded.
+// loading is the error code returned until the groups are loaded.
 const loading = coordinator.CoordinatorLoadInProgress
 
-// errStopped: the answer will not come any more.
+// errStopped means that a call stopped waiting for the groups to load.
 var errStopped = errors.New("coordinator stopped before its groups were loaded")
 
 // Join admits, renews or refuses a member; see [coordinator.Joiner].
@@ -21,7 +21,7 @@ func (c *Coordinator) Join(ctx context.Context, r coordinator.JoinRequest) coord
 	return c.host.Join(ctx, r)
 }
 
-// Sync hands in assignments or waits for one; see [coordinator.Syncer].
+// Sync submits assignments or waits for one; see [coordinator.Syncer].
 func (c *Coordinator) Sync(ctx context.Context, r coordinator.SyncRequest) coordinator.SyncResult {
 	if !c.ready.Load() {
 		return coordinator.SyncResult{Code: loading}
@@ -30,7 +30,7 @@ func (c *Coordinator) Sync(ctx context.Context, r coordinator.SyncRequest) coord
 }
 
 // Heartbeat refreshes a session; see [coordinator.Heartbeater]. While groups are
-// being loaded it answers None, as Kafka does: the member need not do anything.
+// loading it returns None, as Kafka does: the member need not do anything.
 func (c *Coordinator) Heartbeat(ctx context.Context, r coordinator.HeartbeatRequest) coordinator.Code {
 	if !c.ready.Load() {
 		return coordinator.None
@@ -46,7 +46,7 @@ func (c *Coordinator) Leave(ctx context.Context, group string, identities []coor
 	return c.host.Leave(ctx, group, identities)
 }
 
-// CheckCommit is the group check of a commit; see [coordinator.CommitChecker].
+// CheckCommit validates a commit against its group; see [coordinator.CommitChecker].
 func (c *Coordinator) CheckCommit(ctx context.Context, r coordinator.HeartbeatRequest) coordinator.Code {
 	if !c.ready.Load() {
 		return loading
@@ -54,8 +54,8 @@ func (c *Coordinator) CheckCommit(ctx context.Context, r coordinator.HeartbeatRe
 	return c.host.CheckCommit(ctx, r)
 }
 
-// Describe shows groups; see [coordinator.Describer]. It waits until they are
-// loaded.
+// Describe describes groups; see [coordinator.Describer]. It waits until they
+// are loaded.
 func (c *Coordinator) Describe(ctx context.Context, ids []string, b coordinator.Bill) ([]coordinator.Description, error) {
 	if err := c.wait(ctx); err != nil {
 		return nil, err
@@ -63,8 +63,8 @@ func (c *Coordinator) Describe(ctx context.Context, ids []string, b coordinator.
 	return c.host.Describe(ctx, ids, b)
 }
 
-// List shows every group that passes the filter; see [coordinator.Lister]. It
-// waits until they are loaded; when ctx ends before, there is nobody to tell.
+// List returns the groups that match the filter; see [coordinator.Lister]. It
+// waits until they are loaded, and returns nil if ctx ends first.
 func (c *Coordinator) List(ctx context.Context, f coordinator.Filter) []coordinator.Listing {
 	if c.wait(ctx) != nil {
 		return nil
@@ -72,8 +72,8 @@ func (c *Coordinator) List(ctx context.Context, f coordinator.Filter) []coordina
 	return c.host.List(ctx, f)
 }
 
-// Remove forgets a group without members; see [coordinator.Remover]. None means
-// that its saved state is gone for good.
+// Remove deletes a group without members; see [coordinator.Remover]. None means
+// that its saved state is permanently deleted.
 func (c *Coordinator) Remove(ctx context.Context, group string) coordinator.Code {
 	if !c.ready.Load() {
 		return loading
@@ -86,7 +86,7 @@ func (c *Coordinator) History(ctx context.Context, group string) []coordinator.R
 	return c.host.History(ctx, group)
 }
 
-// Count counts over all groups; see [coordinator.Counter].
+// Count returns totals for all groups; see [coordinator.Counter].
 func (c *Coordinator) Count() coordinator.Counts { return c.host.Count() }
 
 // ConsumerHeartbeat implements [coordinator.ConsumerGroups].

@@ -1,21 +1,21 @@
 // Package durable is the [coordinator.Coordinator] whose groups outlive their
-// members and the process, as those of a Kafka 4.4 broker do. It is package host
-// with [host.Kept], and a [coordinator.Ledger] where groups are kept.
+// members and the process, as in a Kafka 4.4 broker. It combines package host,
+// using [host.Kept], with a [coordinator.Ledger] that stores the groups.
 //
 //   - A group without members is Empty, with its protocol type, for as long as it
-//     has committed offsets. Commits from outside make groups too.
-//   - Sessions and rebalances end on time, whether or not a request looks.
-//   - All members of a group that was Stable, static or not, are members after a
-//     restart, in the same generation and with a new session: consumers that run
-//     go on without a rebalance. Generations never go back.
-//   - Offsets expire (KIP-211), and a group without any goes.
+//     has committed offsets. Non-member commits also create groups.
+//   - Sessions and rebalances time out even if no request arrives.
+//   - All members of a Stable group, static or not, remain members after a
+//     restart, in the same generation and with a new session, so running
+//     consumers continue without a rebalance. Generations never decrease.
+//   - Offsets expire (KIP-211), and an empty group without any is deleted.
 //   - Client ids and hosts are retained unless the configuration says otherwise.
 //
 // # Loading
 //
-// [Coordinator.Start] reads all groups. Should the ledger be away, it goes on
-// trying; until groups are loaded, whoever asks gets COORDINATOR_LOAD_IN_PROGRESS,
-// and what has no such answer, Describe and List, waits.
+// [Coordinator.Start] loads all groups, and keeps retrying while the metadata
+// store is unreachable. Until then, requests get COORDINATOR_LOAD_IN_PROGRESS.
+// Describe and List cannot return that code, so they wait.
 package durable
 
 import (
@@ -31,7 +31,7 @@ import (
 	"github.com/iggykafka/gateway/coordinator/host"
 )
 
-// Coordinator keeps groups in a ledger. Make one with [New].
+// Coordinator persists groups in a metadata store. Create one with [New].
 type Coordinator struct {
 	cfg    coordinator.Config
 	host   *host.Host
@@ -39,20 +39,20 @@ type Coordinator struct {
 	log    *zap.Logger
 	clock  host.Clock
 	shares atomic.Pointer[coordinator.SharePartitions] // nil if share groups are off
-	// shutDown asks the program to end. It covers a failure that comes after Start
-	// has returned.
+	// shutDown asks the program to exit. It handles a failure after Start has
+	// returned.
 	shutDown func()
 
-	// elsewhere is set until the promotion of a gateway that is one of several. It may never come,
-	// so nobody waits for it.
+	// elsewhere is set while one of several gateways is not yet promoted. That may never happen,
+	// so calls do not wait for it.
 	elsewhere atomic.Bool
 
 	ready  atomic.Bool
-	why    atomic.Pointer[string] // the last try to load failed
-	failed atomic.Bool            // the last save; the next that fail are not logged
+	why    atomic.Pointer[string] // the last load error
+	failed atomic.Bool            // the last save failed; further failures are not logged
 	loaded chan struct{}          // closed when ready
 
-	ctx    context.Context // of what goes on in the background
+	ctx    context.Context // for background work
 	cancel context.CancelFunc
 	tasks  sync.WaitGroup
 }
@@ -74,7 +74,7 @@ func New(cfg coordinator.Config, ledger coordinator.Ledger, log *zap.Logger, opt
 	return c
 }
 
-// save stores the state of a group. Of saves that fail in a row the first is logged.
+// save stores a group's state. Only the first of consecutive failures is logged.
 func (c *Coordinator) save(ctx context.Context, group string, state []byte) error {
 	err := c.ledger.SaveGroup(ctx, group, state)
 	if failed := err != nil; c.failed.Swap(failed) != failed {
@@ -88,7 +88,7 @@ func (c *Coordinator) save(ctx context.Context, group string, state []byte) erro
 	return err
 }
 
-// Healthy tells why there are no groups yet; nil when they are loaded, or are another gateway's.
+// Healthy returns why groups are not loaded, or nil if they are, or are another gateway's.
 func (c *Coordinator) Healthy(context.Context) error {
 	if c.ready.Load() || c.elsewhere.Load() {
 		return nil
@@ -99,37 +99,37 @@ func (c *Coordinator) Healthy(context.Context) error {
 	return errors.New("groups are being loaded")
 }
 
-// startPatience is how long a start waits for the groups. They may come later.
-const startPatience = 10 * time.Second
+// startTimeout is how long Start waits for the groups. Loading continues after it.
+const startTimeout = 10 * time.Second
 
-// Start loads the groups, and sees to it from then on that time passes for them.
-// It returns when they are loaded, when the first try has failed, when that takes
-// long or when ctx ends; loading goes on in the background. A gateway whose
-// ledger is away for now can serve what needs no groups, so the only error is a
-// group that a newer version has saved.
+// Start loads the groups and starts their timers. It returns when they are
+// loaded, the first attempt fails, startTimeout elapses or ctx ends; loading
+// continues in the background. While the metadata store is unreachable, the
+// gateway can serve requests that need no groups, so the only error is a group
+// saved by a newer version.
 func (c *Coordinator) Start(ctx context.Context) error {
 	c.elsewhere.Store(false)
 	tried := make(chan error, 1)
 	c.tasks.Go(func() { c.run(tried) })
-	patience, cancel := context.WithTimeout(ctx, startPatience)
+	waiting, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
 	select {
 	case err := <-tried:
 		return err
-	case <-patience.Done():
+	case <-waiting.Done():
 		return nil
 	}
 }
 
-// run loads and then looks for expired offsets, until the coordinator is stopped.
+// run loads the groups and then expires offsets until the coordinator stops.
 func (c *Coordinator) run(tried chan<- error) {
 	if c.load(tried) {
 		c.check()
 	}
 }
 
-// Stop ends what goes on in the background and waits for saves under way, but not
-// longer than ctx lasts.
+// Stop stops background work and waits for in-flight saves, at most until ctx
+// ends.
 func (c *Coordinator) Stop(ctx context.Context) error {
 	c.cancel()
 	c.host.Close(ctx)
@@ -137,7 +137,7 @@ func (c *Coordinator) Stop(ctx context.Context) error {
 	return nil
 }
 
-// sleep waits, and reports false when the coordinator is stopped meanwhile.
+// sleep waits for d. It returns false if the coordinator stops first.
 func (c *Coordinator) sleep(d time.Duration) bool {
 	over := make(chan struct{})
 	stop := c.clock.AfterFunc(d, func() { close(over) })

@@ -14,19 +14,19 @@ import (
 // consumerProtocol is the protocol type whose metadata says what a member subscribes to.
 const consumerProtocol = "consumer"
 
-// commitGrace is how long after a commit from outside was let in its group is not
-// taken for one without offsets: the offset may still be on its way to the ledger.
+// commitGrace is how long a group is kept after a non-member's commit is accepted:
+// the offset may not have reached the metadata store yet.
 const commitGrace = time.Minute
 
-// check looks for offsets whose retention is over, every check interval.
+// check deletes expired offsets at every check interval.
 func (c *Coordinator) check() {
 	for c.sleep(c.cfg.OffsetsCheckInterval) {
 		c.checkAll()
 	}
 }
 
-// checkAll looks at every group once. No lock is held while the ledger works. It
-// gives up at the first failure: the next look will do.
+// checkAll checks every group once, holding no lock during metadata store calls.
+// It stops at the first failure; the next scan retries.
 func (c *Coordinator) checkAll() {
 	hasShareOffsets := c.shareOffsets()
 	for _, id := range c.host.IDs() {
@@ -40,9 +40,9 @@ func (c *Coordinator) checkAll() {
 	}
 }
 
-// checkGroup removes the offsets of a group that are due, and the group itself if
-// it has neither members nor offsets. Share offsets never expire. They keep an empty group only
-// for the retention time, and then stay without it.
+// checkGroup deletes a group's expired offsets, and the group itself if it has neither members
+// nor offsets. Share offsets never expire. They keep an empty group only for the retention
+// time, and then outlive it.
 func (c *Coordinator) checkGroup(id string, hasShareOffsets func(id string) bool) error {
 	now := c.clock.Now()
 	var due due
@@ -63,37 +63,36 @@ func (c *Coordinator) checkGroup(id string, hasShareOffsets func(id string) bool
 	return nil
 }
 
-// due is what a group's offsets are to be looked through for.
+// due describes which offsets of a group have expired.
 type due struct {
 	look   bool
-	before time.Time               // those committed earlier go
-	keep   func(topic string) bool // but for those of these topics
-	idle   bool                    // the group goes with the last of them
+	before time.Time               // offsets committed earlier expire
+	keep   func(topic string) bool // except those of these topics
+	idle   bool                    // delete the group with its last offset
 	share  bool                    // it is an empty share group
-	since  time.Time               // it became empty
+	since  time.Time               // when it became empty
 }
 
-// due says which offsets expire (KIP-211):
+// due selects the offsets that expire, one retention after their commit (KIP-211):
 //
-//	no members, protocol type known    each retention after its commit, but none
-//	                                   until retention after the last member went
-//	no members otherwise               each retention after its commit
-//	Stable, of consumers,              each retention after its commit, but for those of
-//	or a consumer or streams group     topics that a member subscribes to
-//	all others                         none
+//	empty, with a protocol type      all, once it has been empty for one retention
+//	empty, without one               all
+//	Stable classic consumer group,   those of topics that no member subscribes to
+//	or a consumer or streams group
+//	all others                       none
 //
-// Of a group without members Kafka takes all of them retention after the last one
-// went, also those that were stored since: by a reset, or, here, while another
-// coordinator had the group. They stay.
+// For an empty group, Kafka expires all offsets one retention after the last
+// member left, even those committed since by a reset or, here, under another
+// coordinator. The gateway keeps those.
 //
-// A member whose subscription cannot be read may subscribe to anything.
+// An unreadable subscription is assumed to include every topic.
 func (c *Coordinator) due(g host.Summary, now time.Time) due {
 	l := g.List()
 	switch {
 	case l.State == coordinator.Empty && g.Idle():
 		d := due{look: true, idle: true, share: l.Type == coordinator.TypeShare, since: g.EmptySince(), before: now.Add(-c.cfg.OffsetsRetention)}
 		if l.ProtocolType != "" && d.since.After(d.before) {
-			d.before = time.Unix(0, 0) // only to learn whether there are any
+			d.before = time.Unix(0, 0) // expire nothing; only count the offsets
 		}
 		return d
 	case l.Type == coordinator.TypeShare: // its members commit nothing

@@ -12,15 +12,15 @@ import (
 	"github.com/iggykafka/gateway/internal/common/format"
 )
 
-// Pauses between two tries to load: each is twice the one before.
+// The backoff between load attempts, which doubles each time.
 const (
 	firstPause   = 500 * time.Millisecond
 	longestPause = 5 * time.Second
 )
 
-// load takes in all groups, however often it has to try. It reports false when
-// the coordinator was stopped before, or a group is in a newer format. After the
-// first try the channel gets the error that Start has to return, or nil.
+// load loads all groups, retrying indefinitely. It returns false if the
+// coordinator stops first, or a group is in a newer format. After the first
+// attempt, tried receives Start's result.
 func (c *Coordinator) load(tried chan<- error) bool {
 	began := c.clock.Now()
 	for try := 0; ; try++ {
@@ -50,7 +50,7 @@ func (c *Coordinator) load(tried chan<- error) bool {
 		why := err.Error()
 		c.why.Store(&why)
 		pause := longestPause
-		if try < 4 { // 2⁴ × 500 ms is more than the longest
+		if try < 4 { // 2⁴ × 500 ms exceeds longestPause
 			pause = firstPause << try
 		}
 		if !c.sleep(pause) {
@@ -59,14 +59,14 @@ func (c *Coordinator) load(tried chan<- error) bool {
 	}
 }
 
-// giveUp ends loading for good. No group is served, so none is overwritten.
+// giveUp stops loading permanently. No group is served, so none is overwritten.
 func (c *Coordinator) giveUp(err error) {
 	c.why.Store(new(err.Error()))
 	c.log.Error("groups cannot be loaded", zap.Error(err))
 	c.shutDown()
 }
 
-// loadOnce is one try.
+// loadOnce makes one load attempt.
 func (c *Coordinator) loadOnce() (n int, err error) {
 	c.host.Reset()
 	err = c.ledger.EachGroup(c.ctx, func(group string, state []byte) error {
@@ -87,7 +87,7 @@ func (c *Coordinator) loadOnce() (n int, err error) {
 	return n, nil
 }
 
-// wait waits for the groups. It fails if they are another gateway's, or ctx ends before.
+// wait waits until the groups are loaded or ctx ends. It fails if they are another gateway's.
 func (c *Coordinator) wait(ctx context.Context) error {
 	switch {
 	case c.ready.Load():

@@ -9,21 +9,21 @@ import (
 	"github.com/iggykafka/gateway/coordinator/host"
 )
 
-// Params is what the coordinator is made of.
+// Params holds the coordinator's dependencies.
 type Params struct {
 	fx.In
 	Config    coordinator.Config
 	Ledger    coordinator.Ledger
 	Log       *zap.Logger
 	Lifecycle fx.Lifecycle
-	// Shutdowner ends the program when a group turns out to be in a newer format.
+	// Shutdowner stops the program if a group is in a newer format.
 	Shutdowner fx.Shutdowner
 	// Promotion delays the start if several gateways are active.
 	Promotion coordinator.Promotion `optional:"true"`
 }
 
-// Module provides the durable coordinator, whatever groups.coordinator says. It
-// needs a coordinator.Config, a coordinator.Ledger and a log.
+// Module provides the durable coordinator, regardless of groups.coordinator. It
+// needs a coordinator.Config, a coordinator.Ledger and a logger.
 var Module = fx.Module("durable", fx.Provide(func(p Params, plugins host.Plugins) (coordinator.Coordinator, error) {
 	options, err := plugins.Options(p.Config)
 	if err != nil {
@@ -32,7 +32,7 @@ var Module = fx.Module("durable", fx.Provide(func(p Params, plugins host.Plugins
 	return provide(p, options), nil
 }))
 
-// Candidate is the line of the durable coordinator in a list to choose from.
+// Candidate offers the durable coordinator as a choice for groups.coordinator.
 var Candidate = fx.Provide(func(p Params, plugins host.Plugins) (chosen.Out, error) {
 	options, err := plugins.Options(p.Config)
 	return chosen.Out{Candidate: chosen.Candidate{

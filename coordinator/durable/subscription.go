@@ -6,8 +6,8 @@ import (
 	"github.com/iggykafka/gateway/coordinator"
 )
 
-// subscribed returns the topics that members subscribe to; false if the
-// subscription of one of them cannot be read.
+// subscribed returns the topics that members subscribe to, or false if any
+// subscription cannot be parsed.
 func subscribed(members []coordinator.MemberDescription) (map[string]bool, bool) {
 	topics := map[string]bool{}
 	for _, m := range members {
@@ -24,9 +24,9 @@ func subscribed(members []coordinator.MemberDescription) (map[string]bool, bool)
 //	version                      int16
 //	topics                       int32 count, strings (int16 length)
 //	user data                    int32 length, −1 for null
-//	owned partitions      v1+    not looked at, nor is what follows
+//	owned partitions      v1+    ignored, as is the rest
 //
-// A later version begins like the one before (KIP-429), so any is read.
+// Later versions only append fields (KIP-429), so any version is accepted.
 func readSubscription(b []byte, topics map[string]bool) bool {
 	version, b, ok := int16At(b)
 	if !ok || version < 0 {
