@@ -16,21 +16,20 @@ import (
 )
 
 const (
-	// lookInterval is the time between two looks for the owner's signs of life.
+	// lookInterval is the time between polls for activity of the owner.
 	lookInterval = 250 * time.Millisecond
-	// tellAfter is how long it does so before the log says what it waits for.
+	// tellAfter is how long await waits before it logs the reason.
 	tellAfter = time.Second
-	// goneLooks is how often in a row the server must not list the owner.
+	// goneLooks is how many consecutive polls must show the owner disconnected.
 	goneLooks = 2
-	// maxMoves bounds how often a start begins anew because the generations
-	// changed below it.
+	// maxMoves limits how often acquire restarts because the generations changed.
 	maxMoves = 20
 )
 
-// errMoved: the generations are not what they were a moment ago.
-var errMoved = errors.New("the generations of the log change all the time")
+// errMoved means that the generations changed while they were being read.
+var errMoved = errors.New("the journal's generations keep changing")
 
-// acquire makes this gateway the owner and brings its memory up to date.
+// acquire makes this gateway the owner and loads the journal into memory.
 func (j *Journal) acquire(ctx context.Context) error {
 	moves := 0
 	for attempt := 0; ; attempt++ {
@@ -54,7 +53,7 @@ func (j *Journal) acquire(ctx context.Context) error {
 	}
 }
 
-// attempt is one try of acquire. Nothing is deleted before the lease is ours.
+// attempt is one try of acquire. Nothing is deleted before the lease is held.
 func (j *Journal) attempt(ctx context.Context) error {
 	if _, err := j.server.EnsureStream(ctx, j.opts.Stream); err != nil {
 		return err
@@ -116,7 +115,7 @@ func (j *Journal) attempt(ctx context.Context) error {
 	return nil
 }
 
-// durability is what a new generation gets.
+// durability returns the durability of a new generation.
 func (j *Journal) durability() driver.Durability {
 	if j.opts.Fsync {
 		return driver.DurabilitySynced
@@ -138,7 +137,7 @@ func (j *Journal) releaseClaim() {
 	}
 }
 
-// generations returns the numbers of those that are there, newest first.
+// generations returns the numbers of the existing generations, newest first.
 func (j *Journal) generations(ctx context.Context) ([]uint64, error) {
 	topics, err := j.server.Topics(ctx, j.opts.Stream)
 	if err != nil {
@@ -158,8 +157,8 @@ func (j *Journal) generations(ctx context.Context) ([]uint64, error) {
 	return numbers, nil
 }
 
-// find returns the log of the newest generation that has its mark, or of the one
-// that it was sealed in favour of.
+// find returns the log of the newest marked generation or, if that is sealed, of
+// its successor.
 func (j *Journal) find(ctx context.Context) (*topicLog, error) {
 	numbers, err := j.generations(ctx)
 	if err != nil {
@@ -176,7 +175,7 @@ func (j *Journal) find(ctx context.Context) (*topicLog, error) {
 		}
 		j.passed[n] = true
 		if n == 1 && len(numbers) == 1 && l.state.last == none {
-			return l, nil // made, and not begun
+			return l, nil // created, but still empty
 		}
 	}
 	if len(numbers) > 0 {
@@ -188,8 +187,8 @@ func (j *Journal) find(ctx context.Context) (*topicLog, error) {
 	return j.replay(ctx, 1)
 }
 
-// follow goes on to the generation that a sealed one names: a crash came between
-// the seal and the mark.
+// follow moves on to the successor of a sealed generation. That is needed after
+// a crash between the seal and the mark.
 func (j *Journal) follow(ctx context.Context, l *topicLog) (*topicLog, error) {
 	for l.state.sealed > l.state.number {
 		next, err := j.replay(ctx, l.state.sealed)
@@ -197,7 +196,7 @@ func (j *Journal) follow(ctx context.Context, l *topicLog) (*topicLog, error) {
 			return nil, err
 		}
 		if !next.state.complete {
-			return nil, fmt.Errorf("%w: topic %s ends in favour of %s, which is not complete", backend.ErrStorage, l.at.Name, next.at.Name)
+			return nil, fmt.Errorf("%w: topic %s was replaced by %s, which is incomplete", backend.ErrStorage, l.at.Name, next.at.Name)
 		}
 		l = next
 	}
@@ -220,8 +219,8 @@ func (j *Journal) create(ctx context.Context, number uint64) error {
 	return j.server.CreateTopic(ctx, driver.Topic{Stream: j.opts.Stream, Name: topicName(number)}, settings)
 }
 
-// await returns when the lease is free: given back, its owner no longer
-// connected, or silent for a TTL.
+// await returns when the lease is free: it was released, or its owner is
+// disconnected or has been silent for a TTL.
 func (j *Journal) await(ctx context.Context, l *topicLog) error {
 	s, start, gone, told := l.state, time.Now(), 0, false
 	for s.last != none && !s.released && time.Since(start) < j.expiry(s.lease) {
@@ -231,12 +230,12 @@ func (j *Journal) await(ctx context.Context, l *topicLog) error {
 			gone = 0
 		}
 		if gone == goneLooks {
-			j.opts.Log.Info("the former owner of the journal is not connected any more", zap.String("host", s.lease.Host), zap.Int("pid", s.lease.PID))
+			j.opts.Log.Info("the journal's previous owner has disconnected", zap.String("host", s.lease.Host), zap.Int("pid", s.lease.PID))
 			return nil
 		}
 		if !told && time.Since(start) >= tellAfter {
 			told = true
-			j.opts.Log.Info("waiting until it is certain that the former owner of the journal is gone", zap.String("host", s.lease.Host),
+			j.opts.Log.Info("waiting for the journal's previous owner to disconnect or time out", zap.String("host", s.lease.Host),
 				zap.Int("pid", s.lease.PID), zap.Duration("at_most", j.expiry(s.lease)))
 		}
 		if err := sleep(ctx, lookInterval); err != nil {
@@ -250,14 +249,14 @@ func (j *Journal) await(ctx context.Context, l *topicLog) error {
 		case s.sealed != 0:
 			return errMoved
 		case s.last != before && !s.released && !j.departed(ctx, s.lease):
-			// What a killed owner had on its way is no sign of life.
+			// A killed owner's in-flight write does not prove that it is alive.
 			return &OwnedError{j.opts.Stream, s.lease}
 		}
 	}
 	return nil
 }
 
-// claim writes the lease. Of several candidates the first in the log wins, and an
+// claim writes the lease. Among several candidates, the first in the log wins. An
 // owner that has written meanwhile stays the owner.
 func (j *Journal) claim(ctx context.Context, l *topicLog) error {
 	s := l.state
@@ -273,8 +272,8 @@ func (j *Journal) claim(ctx context.Context, l *topicLog) error {
 	return err
 }
 
-// newest makes sure that no generation has replaced l, and has all others
-// deleted.
+// newest checks that no generation has replaced l, and schedules all others for
+// deletion.
 func (j *Journal) newest(ctx context.Context, l *topicLog) error {
 	numbers, err := j.generations(ctx)
 	if err != nil {
@@ -283,7 +282,7 @@ func (j *Journal) newest(ctx context.Context, l *topicLog) error {
 	own := generationOf(l.at.Name)
 	for _, n := range numbers {
 		if n <= own || j.passed[n] {
-			continue // those passed can get no mark: the lease is ours
+			continue // passed generations cannot be marked while we hold the lease
 		}
 		other, err := j.replay(ctx, n)
 		if err != nil {

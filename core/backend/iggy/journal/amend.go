@@ -7,17 +7,17 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 )
 
-// Amend makes the changes that decide returns, in one step. decide is called once,
-// when every commit that came before is in View or never will be, and nothing comes
-// between it and its changes: so it can make a change depend on what is there. It
-// must only read from View, and be quick, as all commits wait for it. None is no
-// error. Errors are those of Commit; after one, decide may have been called.
+// Amend atomically applies the changes that decide returns, so they can depend on
+// the current content. decide is called once, when every earlier commit is in View
+// or never will be, and no commit comes between it and its changes. It must only
+// read from View, and be quick, because all commits wait for it. It may return no
+// changes. Errors are those of Commit; after one, decide may have been called.
 func (j *Journal) Amend(ctx context.Context, decide func() []Change) error {
 	return j.submit(ctx, &commit{entry: newEntry(record{kind: kindChanges}), decide: decide, done: make(chan struct{})})
 }
 
-// decided has an amendment say what it changes, and reports whether there is
-// anything to write; otherwise it is answered.
+// decided calls decide and reports whether there is anything to write. If not,
+// it completes the commit.
 func (c *commit) decided() bool {
 	changes := c.decide()
 	if len(changes) == 0 {
@@ -33,7 +33,7 @@ func (c *commit) decided() bool {
 	return true
 }
 
-// sizeOf returns at least what changes take in a record; backend.ErrTooLarge.
+// sizeOf returns an upper bound on the encoded size, or backend.ErrTooLarge.
 func sizeOf(changes []Change) (size int, err error) {
 	for _, c := range changes {
 		size += changeSize(c)

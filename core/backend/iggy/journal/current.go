@@ -9,11 +9,10 @@ import (
 // errExpired ends the journal of an owner that has standbys.
 var errExpired = errors.New("the lease expired before the gateway could renew it")
 
-// Current returns when the journal was certainly this gateway's a moment ago, and
-// costs nothing while that is known from what was last written. Who has stood still
-// for so long that another gateway may have taken over, as a process or a machine
-// that was paused, asks the log. With Options.Standby it loses the journal instead.
-// Errors are those of Commit.
+// Current confirms that this gateway owned the journal a moment ago. It is free
+// while the last write proves that. After a pause of the process or machine that is
+// long enough for a takeover, it checks by writing to the log; with
+// Options.Standby, the journal is lost instead. Errors are those of Commit.
 func (j *Journal) Current(ctx context.Context) error {
 	if j.leaseValid() {
 		return j.Err()
@@ -57,8 +56,8 @@ func (j *Journal) watchExpiry() {
 	}
 }
 
-// longAgo goes by both clocks: the one that is never set stands still while a machine
-// sleeps, and the other may be set back.
+// longAgo checks both clocks: the monotonic clock stops while a machine sleeps, and
+// the wall clock may be set back.
 func longAgo(t time.Time, d time.Duration) bool {
 	now := time.Now()
 	return now.Sub(t) >= d || now.Round(0).Sub(t.Round(0)) >= d

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// decoder takes a body apart. After the first fault it gives zeros.
+// decoder parses a record body. After the first error it returns zero values.
 type decoder struct {
 	left    []byte
 	failed  bool
@@ -62,7 +62,7 @@ func (d *decoder) count(size uint64) uint64 {
 	return n
 }
 
-// change reads one change; its value aliases what is read.
+// change reads one change. The result aliases the input.
 func (d *decoder) change() (key, value []byte) {
 	key = d.bytes(d.uvarint())
 	if size := d.uvarint(); size > 0 {
@@ -71,8 +71,8 @@ func (d *decoder) change() (key, value []byte) {
 	return key, value
 }
 
-// changes checks a list of changes and returns it as it is, so that it costs no
-// memory until it is applied.
+// changes validates a list of changes and returns it still encoded, so that it
+// needs no memory until it is applied.
 func (d *decoder) changes() []byte {
 	list := d.left
 	for range d.count(2) {
@@ -83,7 +83,7 @@ func (d *decoder) changes() []byte {
 	return list[:len(list)-len(d.left)]
 }
 
-// each goes through a list that has been checked.
+// each iterates over a validated list.
 func each(list []byte, do func(key, value []byte)) {
 	d := decoder{left: list}
 	for range d.count(2) {

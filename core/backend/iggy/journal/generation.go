@@ -15,17 +15,17 @@ import (
 )
 
 const (
-	// growth is how many times its content a log may be, beyond the floors.
+	// growth is the maximum ratio of log size to content size, above the floors.
 	growth = 4
-	// chunkSize is about how much of the content goes into one message.
+	// chunkSize is the approximate size of the content in one message.
 	chunkSize = 1 << 20
-	// retryAfter is the time until another attempt to cut the log, or to delete
+	// retryAfter is the delay before retrying a failed cut or a failed deletion of
 	// a generation.
 	retryAfter = 10 * time.Second
 )
 
-// cutDue reports whether the log is much longer than its content, has lost something
-// that was accepted as lost, can be read with difficulty alone, or is obsolete.
+// cutDue reports whether the log needs a cut: it is much larger than its content,
+// has an accepted loss, is misread (misread.go), or is obsolete.
 func (j *Journal) cutDue() bool {
 	if time.Now().Before(j.retryCut) {
 		return false
@@ -35,17 +35,17 @@ func (j *Journal) cutDue() bool {
 	return s.lost > 0 || j.log.misread || j.log.obsolete || s.bytes > j.opts.FloorBytes+growth*bytes || s.records > j.opts.FloorRecords+growth*pairs
 }
 
-// cut replaces the generation by a new one that begins with the content. The
-// steps, each of which is durable before the next:
+// cut compacts the log into a new generation that starts with the current
+// content. Each step is durable before the next:
 //
-//  1. the new topic gets the content and a record that says how much it is
-//  2. the old topic is sealed in favour of the new: from here on the new one is
-//     the truth, and nothing that is written to the old one counts
+//  1. the new topic gets the content, and a record of its size and checksum
+//  2. the old topic is sealed with the new one's number: the new one is now
+//     authoritative, and later writes to the old one are ignored
 //  3. the new topic gets its mark
 //  4. the old topic is deleted
 //
-// Commits wait meanwhile. After an error the old generation goes on, unless the
-// journal is lost.
+// Commits wait meanwhile. After an error the old generation stays in use,
+// unless the journal is lost.
 func (j *Journal) cut(ctx context.Context) error {
 	next, err := j.fill(ctx)
 	if err != nil {
@@ -77,19 +77,19 @@ func (j *Journal) cut(ctx context.Context) error {
 	}
 	old := j.log
 	j.adopt(next)
-	j.opts.Log.Info("journal cut", zap.String("stream", j.opts.Stream), zap.String("topic", next.at.Name),
+	j.opts.Log.Info("journal compacted", zap.String("stream", j.opts.Stream), zap.String("topic", next.at.Name),
 		zap.Int64("records_before", old.state.records), zap.Int64("records", next.state.records))
 	return nil
 }
 
-// adopt goes over to a generation.
+// adopt switches to a new generation.
 func (j *Journal) adopt(next *topicLog) {
 	j.discard(j.log)
 	next.state.content = j.content
 	j.log, j.short, j.wrote = next, false, time.Now()
 }
 
-// fill makes a new generation with the content and all but its mark.
+// fill creates a generation that has the content and lacks only its mark.
 func (j *Journal) fill(ctx context.Context) (*topicLog, error) {
 	next, err := j.begin(ctx)
 	if err != nil {
@@ -108,8 +108,8 @@ func (j *Journal) fill(ctx context.Context) (*topicLog, error) {
 	return next, nil
 }
 
-// begin makes the topic. Numbers are never used twice, so that a late request of
-// a former owner meets nothing that counts.
+// begin creates the topic. Numbers are never reused, so a former owner's late
+// request cannot affect a live generation.
 func (j *Journal) begin(ctx context.Context) (*topicLog, error) {
 	for {
 		j.highest++
@@ -156,29 +156,29 @@ func (j *Journal) copy(ctx context.Context, to *topicLog, content *tree) error {
 	return err
 }
 
-// discard has a generation deleted.
+// discard schedules a generation for deletion.
 func (j *Journal) discard(l *topicLog) {
 	j.garbage = append(j.garbage, generationOf(l.at.Name))
 }
 
-// collect deletes one generation that does not count.
+// collect deletes one discarded generation.
 func (j *Journal) collect(ctx context.Context) {
 	number := j.garbage[0]
 	err := j.server.DeleteTopic(ctx, driver.Topic{Stream: j.opts.Stream, Name: topicName(number)})
 	if err != nil && !notFound(err) {
 		j.retryDelete = time.Now().Add(retryAfter)
-		j.opts.Log.Warn("journal: an old generation could not be deleted yet", zap.String("topic", topicName(number)), zap.Error(err))
+		j.opts.Log.Warn("cannot delete an old journal generation; will retry", zap.String("topic", topicName(number)), zap.Error(err))
 		j.garbage = append(j.garbage[1:], number)
 		return
 	}
 	j.garbage = j.garbage[1:]
 }
 
-// heal is for a server that has lost the end of the log, as after a kill with
-// settings that do not write everything at once: memory has it still. The log is
-// read anew, for what of es is there, and replaced by a new generation.
+// heal repairs a log whose end the server has lost, as after a kill with
+// buffered writes. It rereads the log to find which of es are stored, and then
+// writes a new generation from memory, which still has everything.
 func (j *Journal) heal(ctx context.Context, es []*entry) error {
-	j.opts.Log.Warn("the server has lost the end of the gateway's log, which is written anew from memory",
+	j.opts.Log.Warn("the Iggy server has lost the end of the journal; rewriting it from memory",
 		zap.String("stream", j.opts.Stream), zap.String("topic", j.log.at.Name), zap.Uint64("end", j.log.next))
 	left := missing(es)
 	l, err := j.reread(ctx, j.log.at.Name, left)
@@ -197,7 +197,7 @@ func (j *Journal) heal(ctx context.Context, es []*entry) error {
 		return err
 	}
 	for _, e := range missing(left) {
-		e.payload = nil // it gets another number
+		e.payload = nil // it needs a new sequence number
 	}
 	l.state.content, l.state.owners = j.content, j.log.state.owners
 	if !l.state.owns(j.id) {
@@ -213,7 +213,7 @@ func (j *Journal) heal(ctx context.Context, es []*entry) error {
 	return nil
 }
 
-// reread reads a generation of ours once more. What it has of es is stored.
+// reread replays one of our generations, and marks the entries found as stored.
 func (j *Journal) reread(ctx context.Context, topic string, es []*entry) (*topicLog, error) {
 	l := newTopicLog(j.server, j.opts.Stream, generationOf(topic), j.opts.Log)
 	err := l.replay(ctx, func(id iggcon.MessageID, r *record) {
@@ -230,7 +230,7 @@ func (j *Journal) reread(ctx context.Context, topic string, es []*entry) (*topic
 	return l, err
 }
 
-// reclaim claims a log that has lost our claim.
+// reclaim claims the log again after the server has lost our claim.
 func (j *Journal) reclaim(ctx context.Context, l *topicLog) error {
 	err := j.claim(ctx, l)
 	owned := new(OwnedError)

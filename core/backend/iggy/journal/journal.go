@@ -1,6 +1,6 @@
-// Package journal keeps what the gateway itself owns in a topic of Iggy: a log of
-// changes to a sorted map of keys and values, replayed at start, cut by
-// generations, and owned by one gateway at a time through a lease.
+// Package journal stores the gateway's own metadata in an Iggy topic, as a log of
+// changes to a sorted key-value map. The log is replayed at startup, compacted
+// (cut) into new generations, and leased to one gateway at a time.
 package journal
 
 import (
@@ -26,41 +26,39 @@ type Change struct {
 	Value []byte
 }
 
-// View is what a Journal holds now.
+// View is the current content of a Journal.
 type View interface {
 	Get(key string) ([]byte, bool)
-	// Scan yields the pairs whose keys begin with prefix, in the order of their
-	// keys, as they were at one moment. Values must not be changed.
+	// Scan yields a snapshot of the pairs whose keys begin with prefix, in key
+	// order. Values must not be modified.
 	Scan(prefix string) iter.Seq2[string, []byte]
 }
 
-// Options say how a journal is kept. Only Stream has to be set.
+// Options configures a journal. Only Stream is required.
 type Options struct {
 	// Sends, if set, is told which connections an untimed lease names. The journal's own
 	// requests must not depend on it.
 	Sends driver.SendGate
-	// Stream holds the journal's topics and nothing else; it is made when
-	// missing.
+	// Stream holds only the journal's topics. It is created if missing.
 	Stream string
-	// Host and PID name this gateway to the one that is refused; the zero values
-	// mean those of the process.
+	// Host and PID identify this gateway to one that is refused the lease. They
+	// default to those of the process.
 	Host string
 	PID  int
 	// Log gets one line per event that an operator can act on; nil drops them.
 	Log *zap.Logger
-	// Renew is how long the owner may write nothing until it renews its lease (0
-	// means 5s), and TTL how long another start waits for a sign of life (0 means
-	// 15s); TTL must be well above Renew.
+	// Renew is the longest time without a write before the owner renews its lease
+	// (0 means 5s). TTL is how long another gateway waits for a write before taking
+	// over (0 means 15s), and must be well above Renew.
 	Renew, TTL time.Duration
-	// Patience is how long commits wait for a log that does not move before they
-	// are told that it is unavailable (0 means 1s).
+	// Patience is how long commits wait for a stalled log before they fail as
+	// unavailable (0 means 1s).
 	Patience time.Duration
-	// FloorBytes and FloorRecords are how long a log may be at least before it
-	// is cut; beyond them it may be four times its content (0 means 8 MiB and
-	// 20,000 records).
+	// FloorBytes and FloorRecords set when a log is cut: when it exceeds a floor
+	// plus four times its content (0 means 8 MiB and 20,000 records).
 	FloorBytes, FloorRecords int64
-	// AcceptLoss opens a log from which the server has lost acknowledged
-	// records, with what is left; otherwise that is an error.
+	// AcceptLoss opens a log even if the server has lost acknowledged records from
+	// it. Otherwise that is an error.
 	AcceptLoss bool
 	// Unsaved, if set, is true while the journal waits for a restart of the server
 	// because the server failed to write the log to its disk. That can happen in Open.
@@ -87,11 +85,11 @@ type Options struct {
 
 const (
 	maxGroupRecords = 1000
-	// maxGroupBytes bounds what one send carries, unless one record is larger.
+	// maxGroupBytes limits the size of one send, unless one record is larger.
 	maxGroupBytes = 4 << 20
-	// maxWaiting bounds the bytes of commits that wait for their turn.
+	// maxWaiting limits the bytes of queued commits.
 	maxWaiting = 64 << 20
-	// closeTimeout bounds an orderly end.
+	// closeTimeout limits a graceful shutdown.
 	closeTimeout = 3 * time.Second
 )
 
@@ -103,7 +101,7 @@ type Journal struct {
 	opts    Options
 	id      uuid.UUID // of this owner
 	content *live
-	live    context.Context // ends when the loop has to drop everything
+	live    context.Context // canceled to abort the loop
 	drop    context.CancelFunc
 	closing chan struct{}
 	done    chan struct{} // the loop has ended
@@ -113,22 +111,22 @@ type Journal struct {
 	mu      sync.Mutex
 	waiting []*commit
 	bytes   int64 // of waiting
-	stalled bool  // nothing has moved for the length of Patience
-	err     error // why it takes no more commits
+	stalled bool  // no progress for Options.Patience
+	err     error // why commits are rejected
 	closed  bool
 
-	// confirmed is a moment before something that we wrote got into the log: a start
-	// elsewhere waits for a TTL from then on.
+	// confirmed is a time just before our last successful write. Another gateway
+	// waits at least a TTL from then.
 	confirmed atomic.Pointer[time.Time]
 	opened    bool // Open has acquired the lease
 
-	// What follows belongs to Open, and then to the loop.
+	// Only Open, and then the loop, use the fields below.
 
 	log         *topicLog
 	since       time.Time
 	own         addresses
-	wrote       time.Time // the last sign of life
-	highest     uint64    // the highest generation that was ever seen
+	wrote       time.Time // the last successful write
+	highest     uint64    // the highest generation seen
 	passed      map[uint64]bool
 	lessDurable map[uint64]bool // generations that are less durable than a new one
 	garbage     []uint64        // generations to delete
@@ -144,17 +142,17 @@ type Journal struct {
 // commit is a call of Commit.
 type commit struct {
 	*entry
-	decide func() []Change // of an Amend, which says its changes when its turn comes
+	decide func() []Change // set by Amend; returns the changes when the commit is processed
 	done   chan struct{}
 	err    error // valid after done
-	taken  bool  // the loop has it
+	taken  bool  // the loop has dequeued it
 }
 
-// Open takes the journal over and replays it. While the server is away, or
+// Open acquires the journal and replays it. While the server is unreachable, or
 // another gateway may still own the journal, it waits until ctx ends.
 //
-// *OwnedError: another gateway owns it and lives. backend.ErrStorage: the log
-// cannot be read as it is, or (see Options.AcceptLoss) was cut by the server.
+// It returns *OwnedError if a live gateway owns the journal, and backend.ErrStorage
+// if the log is unreadable or truncated (see Options.AcceptLoss).
 func Open(ctx context.Context, c Client, opts Options) (*Journal, error) {
 	return OpenDriver(ctx, clientdriver.Wrap(c), opts)
 }
@@ -182,7 +180,7 @@ func OpenDriver(ctx context.Context, server driver.Storage, opts Options) (*Jour
 	return j, nil
 }
 
-// Get returns the value of a key. It must not be changed.
+// Get returns the value of a key. The value must not be modified.
 func (j *Journal) Get(key string) ([]byte, bool) { return j.content.get(key) }
 
 // Scan implements View.
@@ -205,25 +203,24 @@ func (j *Journal) Size() int64 {
 	return bytes
 }
 
-// Lost is closed when the journal has ended by itself: another gateway has taken
-// it over, or its log is gone. Err says why.
+// Lost is closed when the journal fails permanently: another gateway has taken
+// it over, or its log is gone. Err returns the reason.
 func (j *Journal) Lost() <-chan struct{} { return j.lost }
 
-// Err returns why the journal takes no more commits; nil while it does.
+// Err returns why the journal rejects commits, or nil if it accepts them.
 func (j *Journal) Err() error {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	return j.err
 }
 
-// Commit makes all changes in one step, in their order: when it returns nil they
-// are in the log, and after a crash there are all of them or none. Concurrent
-// calls share a send.
+// Commit applies the changes atomically and in order. When it returns nil they
+// are in the log, and a crash keeps all of them or none. Concurrent calls share
+// a send.
 //
-// backend.ErrTooLarge: the changes are above MaxCommit. backend.ErrUnavailable:
-// surely nothing was, or will be, written. backend.ErrOutcomeUnknown: ctx has ended before the journal could find out; it
-// goes on finding out, and View has the changes as soon as it is certain that the
-// log has them.
+// backend.ErrTooLarge: the changes exceed MaxCommit. backend.ErrUnavailable: nothing was or will be written.
+// backend.ErrOutcomeUnknown: ctx ended before the outcome was known. The journal keeps checking, and View shows the
+// changes once they are confirmed to be in the log.
 func (j *Journal) Commit(ctx context.Context, changes []Change) error {
 	if len(changes) == 0 {
 		return nil
@@ -237,7 +234,7 @@ func (j *Journal) Commit(ctx context.Context, changes []Change) error {
 	})
 }
 
-// submit has a commit made and waits for it.
+// submit queues a commit and waits for its result.
 func (j *Journal) submit(ctx context.Context, c *commit) error {
 	if j.expired() {
 		return j.Err()
@@ -261,9 +258,9 @@ func (j *Journal) enqueue(c *commit) error {
 	case j.err != nil:
 		return j.err
 	case j.stalled:
-		return fmt.Errorf("%w: the journal waits for the server", backend.ErrUnavailable)
+		return fmt.Errorf("%w: the journal is waiting for the Iggy server", backend.ErrUnavailable)
 	case j.bytes+size > maxWaiting && len(j.waiting) > 0:
-		return fmt.Errorf("%w: too much waits for the journal", backend.ErrUnavailable)
+		return fmt.Errorf("%w: the journal's write queue is full", backend.ErrUnavailable)
 	}
 	j.waiting = append(j.waiting, c)
 	j.bytes += size
@@ -274,7 +271,7 @@ func (j *Journal) enqueue(c *commit) error {
 	return nil
 }
 
-// abandon is for a caller that can wait no longer.
+// abandon handles a commit whose caller has stopped waiting.
 func (j *Journal) abandon(c *commit, cause error) error {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -296,8 +293,8 @@ func (j *Journal) abandon(c *commit, cause error) error {
 	return fmt.Errorf("%w: %w", backend.ErrUnavailable, cause)
 }
 
-// take gives the loop what one send carries. An amendment goes alone: it is decided
-// over what is stored.
+// take dequeues the commits for one send. An amendment goes alone, because it
+// depends on the stored content.
 func (j *Journal) take() []*commit {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -321,13 +318,13 @@ func (j *Journal) take() []*commit {
 	return group
 }
 
-// answer ends a call; j.mu may be held or not.
+// answer completes a commit. It may be called with or without j.mu.
 func (c *commit) answer(err error) {
 	c.err = err
 	close(c.done)
 }
 
-// refuseWaiting answers all that waits. j.mu is held.
+// refuseWaiting fails all queued commits. The caller holds j.mu.
 func (j *Journal) refuseWaiting(err error) {
 	for _, c := range j.waiting {
 		c.answer(err)
@@ -337,8 +334,8 @@ func (j *Journal) refuseWaiting(err error) {
 
 var errClosed = fmt.Errorf("%w: the journal is closed", backend.ErrUnavailable)
 
-// Close gives the lease back, after the commits that are on their way, and ends
-// everything. It takes at most a few seconds.
+// Close finishes in-flight commits, releases the lease and stops the journal.
+// It takes at most a few seconds.
 func (j *Journal) Close() error {
 	j.mu.Lock()
 	if !j.closed {
@@ -359,7 +356,7 @@ func (j *Journal) Close() error {
 	return nil
 }
 
-// lose ends the journal for good.
+// lose fails the journal permanently.
 func (j *Journal) lose(cause error) {
 	j.mu.Lock()
 	defer j.mu.Unlock()

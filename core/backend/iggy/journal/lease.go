@@ -11,15 +11,15 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 )
 
-// Lease says who owns a journal.
+// Lease identifies the owner of a journal.
 type Lease struct {
 	Host  string
 	PID   int
 	Since time.Time
 	// PeerAddress is the owner's Options.PeerAddress.
 	PeerAddress string
-	// addresses are the owner's ends of its connections, as the server lists
-	// them; empty when the owner could not find that out.
+	// addresses are the owner's connection addresses, as the server lists them;
+	// empty if the owner could not determine them.
 	addresses []string
 	// version is the record version that the lease is stored in, or 0 for the first.
 	version byte
@@ -27,7 +27,7 @@ type Lease struct {
 	duration time.Duration
 }
 
-// OwnedError refuses to open a journal that another gateway owns.
+// OwnedError reports that another gateway owns the journal.
 type OwnedError struct {
 	Stream string
 	Owner  Lease
@@ -38,22 +38,22 @@ func (e *OwnedError) Error() string {
 		e.Owner.PID, e.Owner.Host, e.Owner.Since.Format(time.RFC3339))
 }
 
-// addresses are our ends of the connections: all, and those that the server
-// lists under the same addresses. Behind a translation of addresses there are
-// none of the latter, and the lease ends by time alone.
+// addresses holds the local addresses of our connections, and those of them
+// that the server lists. Behind NAT it lists none, and the lease ends only by
+// time.
 type addresses struct {
 	local, listed []string
-	// unasked: the server was away when it was asked what it lists.
+	// unasked is set if the server was unreachable when its list was requested.
 	unasked bool
 	at      time.Time
 }
 
-// listPatience is how long a lease waits for the server's list: connections for
-// one kind of request may be there before those for another.
-const listPatience = 500 * time.Millisecond
+// listTimeout is how long lease waits for the server's client list: one
+// connection pool may connect before another.
+const listTimeout = 500 * time.Millisecond
 
-// lease says who we are. One that the server could not be asked about is good for
-// a TTL, whatever becomes of us: the next one follows soon.
+// lease describes this gateway. If the server cannot list our connections, the
+// lease lasts a full TTL even if we exit, so it is renewed soon.
 func (j *Journal) lease(ctx context.Context) Lease {
 	j.own.local = j.peers().Locals()
 	clients, err := j.listed(ctx)
@@ -65,7 +65,7 @@ func (j *Journal) lease(ctx context.Context) Lease {
 		}
 	}
 	if len(j.own.listed) > maxAddresses {
-		j.own.listed = nil // the end of only some connections would prove nothing
+		j.own.listed = nil // losing only some connections would prove nothing
 	}
 	return Lease{
 		Host: j.opts.Host, PID: j.opts.PID, Since: j.since, addresses: j.own.listed,
@@ -88,12 +88,12 @@ func (j *Journal) leaseVersion() byte {
 // expiry returns how long an owner has to be silent before another gateway may claim its lease.
 func (j *Journal) expiry(owner Lease) time.Duration { return cmp.Or(owner.duration, j.opts.TTL) }
 
-// listed asks for the server's list of clients, until it is there.
+// listed gets the server's client list, retrying for up to listTimeout.
 func (j *Journal) listed(ctx context.Context) ([]string, error) {
 	began := time.Now()
 	for attempt := 0; ; attempt++ {
 		clients, err := j.peers().Clients(ctx)
-		if !driver.IsUnreachable(err) || time.Since(began) >= listPatience || pause(ctx, attempt) != nil {
+		if !driver.IsUnreachable(err) || time.Since(began) >= listTimeout || pause(ctx, attempt) != nil {
 			return clients, err
 		}
 	}
@@ -112,7 +112,7 @@ type noPeers struct{}
 func (noPeers) Locals() []string                          { return nil }
 func (noPeers) Clients(context.Context) ([]string, error) { return nil, errors.ErrUnsupported }
 
-// departed reports that the server does not list the owner among its clients.
+// departed reports whether the server no longer lists the owner as a client.
 func (j *Journal) departed(ctx context.Context, owner Lease) bool {
 	if len(owner.addresses) == 0 {
 		return false
@@ -127,9 +127,9 @@ func (j *Journal) departed(ctx context.Context, owner Lease) bool {
 	})
 }
 
-// renewDue reports whether a sign of life is due: in time, when the last one could
-// not name our connections, when none of those is left that it named, and when
-// sends wait for it to name a new one.
+// renewDue reports whether to renew the lease: the interval has elapsed, the last
+// renewal could not name our connections, all that it named are gone, or sends are
+// waiting for it to name a new one.
 func (j *Journal) renewDue() bool {
 	if j.opts.LeaseTime > 0 {
 		return longAgo(*j.confirmed.Load(), j.opts.Renew)
@@ -180,8 +180,8 @@ func (j *Journal) keepLease(ctx context.Context, l *topicLog) error {
 	return err
 }
 
-// ours reports whether a log that was read anew is still ours, or of an owner
-// before us: then the server has lost our claim.
+// ours reports whether a replayed log belongs to us or to an earlier owner. In
+// the second case, the server has lost our claim.
 func (j *Journal) ours(s *state) bool {
 	return s.last == none || slices.Contains(j.log.state.owners, s.owner)
 }

@@ -19,7 +19,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 )
 
-// Client is what a Journal needs of a server.
+// Client is the server API that a Journal needs.
 type Client interface {
 	client.Data
 	client.Topics
@@ -27,25 +27,25 @@ type Client interface {
 }
 
 const (
-	// topicPrefix begins the names of the topics; a generation's number follows.
+	// topicPrefix is followed by a generation's number to form a topic name.
 	topicPrefix = "state-"
-	// replyTarget is about how much one poll of a replay asks for, in bytes.
+	// replyTarget is the target response size of a replay poll, in bytes.
 	replyTarget = 4 << 20
 	// maxPoll bounds the messages of one poll.
 	maxPoll = 4096
-	// firstPoll is how many messages are asked for while their size is unknown.
+	// firstPoll is how many messages are requested while their size is unknown.
 	firstPoll = 16
-	// emptyPolls is how often an offset that should be there is asked for.
+	// emptyPolls is how often an expected offset is polled before it is skipped.
 	emptyPolls = 5
-	// longRun is how many missing offsets in a row get all of those polls.
+	// longRun is how many consecutive missing offsets get all of those polls.
 	longRun = 3
 )
 
 var (
-	// errShort: the log ends before what was seen of it.
-	errShort = errors.New("the server has lost the end of the log")
-	// errGone: the topic is not there.
-	errGone = errors.New("the topic of the log is gone")
+	// errShort means that the log is shorter than it was.
+	errShort = errors.New("the Iggy server has lost the end of the journal")
+	// errGone means that the topic does not exist.
+	errGone = errors.New("the journal's topic is gone")
 )
 
 // topicLog is the log of one generation, read up to next.
@@ -65,13 +65,13 @@ type topicLog struct {
 	tail iggcon.MessageID
 	// limit bounds the messages of the next poll.
 	limit uint64
-	// found is the last offset whose message was at the beginning of an answer.
+	// found is the last offset that a poll from that offset returned.
 	found uint64
-	// skipping says that the offsets from hole up to next were left out.
+	// skipping is true if the offsets from hole up to next were skipped.
 	skipping bool
 	hole     uint64
-	skips    int // how often offsets were left out
-	// misread: messages are found beside others alone (misread.go).
+	skips    int // number of skips
+	// misread is true if messages can only be polled from an earlier offset (misread.go).
 	misread bool
 	// obsolete is true if a new generation should replace this one before the next commit.
 	obsolete bool
@@ -82,7 +82,7 @@ type topicLog struct {
 
 func topicName(number uint64) string { return topicPrefix + strconv.FormatUint(number, 10) }
 
-// generationOf returns the number in a topic's name, 0 when it is another topic.
+// generationOf returns the generation in a topic's name, or 0 for other topics.
 func generationOf(name string) uint64 {
 	digits, ok := strings.CutPrefix(name, topicPrefix)
 	n, err := strconv.ParseUint(digits, 10, 63)
@@ -99,11 +99,11 @@ func newTopicLog(server driver.Storage, stream string, number uint64, log *zap.L
 	}
 }
 
-// entry is a record on its way into a log.
+// entry is a record that is being written to a log.
 type entry struct {
 	rec     record
 	id      iggcon.MessageID
-	payload []byte // nil until it has a number
+	payload []byte // nil until it has a sequence number
 	stored  bool   // it is in the log, and valid
 }
 
@@ -119,7 +119,7 @@ func missing(es []*entry) []*entry {
 	return left
 }
 
-// send numbers the entries, in one request.
+// send assigns sequence numbers and sends the entries in one request.
 func (l *topicLog) send(ctx context.Context, owner uuid.UUID, es []*entry) (driver.Receipt, error) {
 	messages := make([]iggcon.IggyMessage, len(es))
 	now, first := uint64(time.Now().UnixMicro()), l.state.seq
@@ -136,8 +136,8 @@ func (l *topicLog) send(ctx context.Context, owner uuid.UUID, es []*entry) (driv
 	return l.server.Send(ctx, l.at, 0, run)
 }
 
-// catchUp takes what has been added to the log. es are the entries on their way;
-// sure says that the server has acknowledged all that are not stored.
+// catchUp reads the log's new records. es are the in-flight entries; sure means
+// that the server has acknowledged all of them that are not yet marked as stored.
 func (l *topicLog) catchUp(ctx context.Context, es []*entry, sure bool) error {
 	left := missing(es)
 	if sure {
@@ -152,7 +152,7 @@ func (l *topicLog) catchUp(ctx context.Context, es []*entry, sure bool) error {
 		return err
 	}
 	if end < l.next {
-		return fmt.Errorf("%w: topic %s ends at %d, and did at %d", errShort, l.at.Name, end, l.next)
+		return fmt.Errorf("%w: topic %s ends at offset %d, but had reached %d", errShort, l.at.Name, end, l.next)
 	}
 	if err := l.checkTail(ctx); err != nil {
 		return err
@@ -168,10 +168,9 @@ func (l *topicLog) catchUp(ctx context.Context, es []*entry, sure bool) error {
 	})
 }
 
-// alone reports that the entries, which the server has acknowledged, are all that
-// is new in the log. It reads the first of them: after a kill that came between
-// the writes of a message and of its index, the message that is sent next is
-// acknowledged and cannot be read.
+// alone reports whether the acknowledged entries are the only new records in the
+// log. It reads back the first: if the server was killed between writing a
+// message and its index entry, the next message is acknowledged but unreadable.
 func (l *topicLog) alone(ctx context.Context, es []*entry) (bool, error) {
 	p, err := l.poll(ctx, l.next, 1)
 	if err != nil {
@@ -184,8 +183,8 @@ func (l *topicLog) alone(ctx context.Context, es []*entry) (bool, error) {
 		p.Current+1 == l.next+uint64(len(es)), nil
 }
 
-// checkTail makes sure that the log still has the message before next: one that
-// was cut and has grown again has another one there.
+// checkTail checks that the log still has the same message before next. A log
+// that was truncated and has grown again has a different one.
 func (l *topicLog) checkTail(ctx context.Context) error {
 	if l.tail == (iggcon.MessageID{}) {
 		return nil
@@ -204,10 +203,10 @@ func (l *topicLog) checkTail(ctx context.Context) error {
 	case p.Messages[0].Header.Id == l.tail:
 		return nil
 	}
-	return fmt.Errorf("%w: topic %s has another message at %d", errShort, l.at.Name, l.next-1)
+	return fmt.Errorf("%w: topic %s has a different message at offset %d", errShort, l.at.Name, l.next-1)
 }
 
-// takeOwn takes entries that are known to be all that is new.
+// takeOwn applies entries that are known to be the only new records.
 func (l *topicLog) takeOwn(es []*entry) error {
 	for _, e := range es {
 		valid, err := l.state.apply(l.next, &e.rec)
@@ -227,7 +226,7 @@ func (l *topicLog) count(id iggcon.MessageID, bytes int) {
 	l.state.bytes += int64(bytes)
 }
 
-// end asks for the offset after the last message.
+// end polls for the log end offset.
 func (l *topicLog) end(ctx context.Context) (uint64, error) {
 	p, err := l.poll(ctx, math.MaxUint64, 1)
 	if err != nil || p.Current > 0 {
@@ -251,7 +250,7 @@ func (l *topicLog) poll(ctx context.Context, offset uint64, count uint64) (drive
 	return p, err
 }
 
-// read takes all messages before end and tells seen of the valid records.
+// read applies all messages before end, and calls seen for each valid record.
 func (l *topicLog) read(ctx context.Context, end uint64, seen func(iggcon.MessageID, *record)) error {
 	empty := 0
 	l.minEnd = max(l.minEnd, end)
@@ -283,7 +282,7 @@ func (l *topicLog) read(ctx context.Context, end uint64, seen func(iggcon.Messag
 			continue
 		}
 		empty++
-		last := empty >= l.patience(end)
+		last := empty >= l.pollLimit(end)
 		if l.misread || last {
 			there, err := l.aside(ctx, end, seen)
 			if err != nil {
@@ -295,7 +294,7 @@ func (l *topicLog) read(ctx context.Context, end uint64, seen func(iggcon.Messag
 			}
 		}
 		if last {
-			l.skip(l.next+1, errors.New("nothing there"))
+			l.skip(l.next+1, errors.New("no message at this offset"))
 			empty = 0
 		} else if err := pause(ctx, empty); err != nil {
 			return err
@@ -304,18 +303,18 @@ func (l *topicLog) read(ctx context.Context, end uint64, seen func(iggcon.Messag
 	return nil
 }
 
-// patience is how many empty answers there are until the offset at next is left out.
-// A long run of missing offsets, as a torn segment or failed writes leave, is not
-// waited for one by one. Its beginning and the end of the log are, so that a server
-// that is slow to show them has time, too.
-func (l *topicLog) patience(end uint64) int {
+// pollLimit returns how many empty polls it takes to skip the offset at next. Inside
+// a long run of missing offsets, as left by a torn segment or failed writes, one is
+// enough. The start of the run and the end of the log get all polls, in case the
+// server is just slow to show them.
+func (l *topicLog) pollLimit(end uint64) int {
 	if l.skipping && (l.misread || l.next-l.hole >= longRun) && l.next+1 < end {
 		return 1
 	}
 	return emptyPolls
 }
 
-// pass gets on where the message at next cannot be polled.
+// pass recovers or skips the message at next, which cannot be polled.
 func (l *topicLog) pass(ctx context.Context, end uint64, cause error, seen func(iggcon.MessageID, *record)) error {
 	there, err := l.aside(ctx, end, seen)
 	if err == nil && !there {
@@ -324,10 +323,9 @@ func (l *topicLog) pass(ctx context.Context, end uint64, cause error, seen func(
 	return err
 }
 
-// skip leaves out offsets. Whether something was stored there, the records tell
-// that follow.
+// skip skips offsets. Later records reveal whether anything was stored there.
 func (l *topicLog) skip(to uint64, cause error) {
-	l.log.Warn("log of the gateway: offsets cannot be read and are skipped", zap.String("topic", l.at.Name),
+	l.log.Warn("skipping unreadable offsets in the journal", zap.String("topic", l.at.Name),
 		zap.Uint64("from", l.next), zap.Uint64("before", to), zap.Error(cause))
 	l.skips++
 	if !l.skipping {
@@ -348,7 +346,7 @@ func (l *topicLog) takeAll(messages []iggcon.IggyMessage, end uint64, seen func(
 		}
 		if m.Header.Offset > l.next {
 			if !l.sparse {
-				l.skip(m.Header.Offset, errors.New("a gap"))
+				l.skip(m.Header.Offset, errors.New("gap in offsets"))
 			}
 			l.next = m.Header.Offset // the records' sequence numbers reveal a loss
 		}
@@ -365,7 +363,7 @@ func (l *topicLog) takeAll(messages []iggcon.IggyMessage, end uint64, seen func(
 func (l *topicLog) take(m *iggcon.IggyMessage, seen func(iggcon.MessageID, *record)) error {
 	r, err := decode(m.Payload)
 	if errors.Is(err, errForeign) {
-		l.log.Warn("log of the gateway: somebody else has written a message, which is ignored",
+		l.log.Warn("ignoring a message in the journal that no gateway wrote",
 			zap.String("topic", l.at.Name), zap.Uint64("offset", m.Header.Offset))
 		l.count(m.Header.Id, len(m.Payload))
 		return nil
@@ -397,7 +395,7 @@ func (l *topicLog) replay(ctx context.Context, seen func(iggcon.MessageID, *reco
 	return l.read(ctx, end, seen)
 }
 
-// notFound tells errors about a stream, topic or partition that is not there.
+// notFound reports whether err means a missing stream, topic or partition.
 func notFound(err error) bool {
 	switch driver.Code(err) {
 	case ierror.StreamIdNotFoundCode, ierror.StreamNameNotFoundCode, ierror.TopicIdNotFoundCode,
@@ -412,7 +410,7 @@ const (
 	maxPause = 500 * time.Millisecond
 )
 
-// pause waits before another attempt, longer each time.
+// pause sleeps with exponential backoff.
 func pause(ctx context.Context, attempt int) error {
 	return sleep(ctx, min(maxPause, minPause<<min(attempt, 10)))
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 )
 
-// run does all the work, one step after another.
+// run is the journal's loop. It does all work sequentially.
 func (j *Journal) run() {
 	defer close(j.done)
 	ticker := time.NewTicker(j.opts.Renew / 5)
@@ -38,7 +38,7 @@ func (j *Journal) run() {
 	}
 }
 
-// step does what is due and reports whether there is more to do at once.
+// step does any due work and reports whether to run again immediately.
 func (j *Journal) step(ctx context.Context) bool {
 	defer j.watch()()
 	if j.log.obsolete && !j.short && j.Err() == nil && j.cutDue() {
@@ -56,7 +56,7 @@ func (j *Journal) step(ctx context.Context) bool {
 	case j.cutDue():
 		j.tryCut(ctx)
 	case j.renewDue():
-		// Without a server nobody else can renew either: the lease stays.
+		// If the server is down, nobody else can claim the lease either.
 		_ = j.renew(ctx)
 	case len(j.garbage) > 0 && time.Now().After(j.retryDelete):
 		j.collect(ctx)
@@ -75,7 +75,7 @@ func (j *Journal) tryCut(ctx context.Context) {
 
 var errVoidable = errors.New("the journal ends with unreadable records, and has not been rewritten yet")
 
-// store writes a group and answers its callers.
+// store writes a group of commits and completes them.
 func (j *Journal) store(ctx context.Context, group []*commit) {
 	if j.log.voidable {
 		for _, c := range group {
@@ -110,8 +110,7 @@ func (j *Journal) store(ctx context.Context, group []*commit) {
 	}
 }
 
-// watch has waiting commits refused when the step takes long. What it returns
-// ends that.
+// watch rejects queued commits if the step stalls. Call its result to stop it.
 func (j *Journal) watch() func() {
 	over := false
 	timer := time.AfterFunc(j.opts.Patience, func() {
@@ -120,7 +119,7 @@ func (j *Journal) watch() func() {
 		if !over {
 			j.stalled = true
 			j.opts.Log.Warn("a journal write is waiting for the Iggy server; commits and other metadata changes are rejected until it completes", zap.String("stream", j.opts.Stream))
-			j.refuseWaiting(fmt.Errorf("%w: the journal waits for the server", backend.ErrUnavailable))
+			j.refuseWaiting(fmt.Errorf("%w: the journal is waiting for the Iggy server", backend.ErrUnavailable))
 		}
 	})
 	return func() {
@@ -134,7 +133,7 @@ func (j *Journal) watch() func() {
 	}
 }
 
-// finish writes what waits and gives the lease back.
+// finish writes the queued commits and releases the lease.
 func (j *Journal) finish() {
 	for {
 		group := j.take()

@@ -13,31 +13,30 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 )
 
-// A server that is killed between the writes of the first message of a segment and of
-// its index looks for every message that comes after it in the segment in the place of
-// the one before. Polls that begin behind that first message are refused or find
-// nothing. One that begins at it, or before the segment, shows it and all that follow:
-// so a log can be read on from a message that was found under its own offset, for long
-// enough to replace it by a new generation.
+// If a server is killed between writing a segment's first message and its index entry,
+// its index is off by one for the rest of that segment. Polls that start after the
+// first message fail or return nothing. A poll that starts at or before it returns it
+// and all that follow. So the log can still be read from a message that was found at
+// its own offset, for long enough to replace it with a new generation.
 
 const (
-	// unreadTries and unreadFor are how often, and for how long, all that a send has
-	// stored must be unreadable, although it is acknowledged, before the log is given
-	// up. After any other torn write that is so once.
+	// The log is abandoned when acknowledged sends stay entirely unreadable for
+	// unreadTries attempts and for unreadFor. After any other torn write, only one
+	// send is unreadable.
 	unreadTries = 5
 	unreadFor   = 5 * time.Second
 )
 
-// errMisread: the server acknowledges what nobody will ever read.
-var errMisread = fmt.Errorf("%w: the Iggy server was killed when it wrote a message, and cannot read what it has acknowledged since", backend.ErrStorage)
+// errMisread means that the server acknowledges messages that cannot be read.
+var errMisread = fmt.Errorf("%w: the Iggy server was killed during a write, and cannot read what it has acknowledged since", backend.ErrStorage)
 
-// unread counts sends in a row of which nothing can be read.
+// unread counts consecutive sends that are entirely unreadable.
 type unread struct {
 	tries int
 	since time.Time
 }
 
-// again notes one more, and returns errMisread when there were too many.
+// again counts one more, and returns errMisread once both limits are reached.
 func (u *unread) again(l *topicLog) error {
 	if u.tries++; u.tries == 1 {
 		u.since = time.Now()
@@ -48,14 +47,14 @@ func (u *unread) again(l *topicLog) error {
 	return fmt.Errorf("%w: stream %s, topic %s, before offset %d", errMisread, l.at.Stream, l.at.Name, l.next)
 }
 
-// around polls for the messages before an offset in the company of one that is found.
-// None is no error.
+// around polls for the messages before an offset, starting at l.found. An empty
+// result is not an error.
 func (l *topicLog) around(ctx context.Context, before uint64) ([]iggcon.IggyMessage, error) {
 	if before <= l.found || before-l.found > maxPoll {
 		return nil, nil
 	}
-	// A torn message has no entry in the index, and is not counted: this may show
-	// the message at before, too.
+	// A torn message has no index entry and is not counted, so this may also return
+	// the message at before.
 	p, err := l.poll(ctx, l.found, before-l.found)
 	if driver.Unreadable(err) || errors.Is(err, driver.ErrReplyTooLarge) {
 		err = nil
@@ -63,14 +62,14 @@ func (l *topicLog) around(ctx context.Context, before uint64) ([]iggcon.IggyMess
 	return p.Messages, err
 }
 
-// aside reads what cannot be polled from next on, and what was left out in front of it
-// when the server knew of nothing behind. It reports whether there was anything.
+// aside uses around to read the messages from next on, and any just before it that
+// were skipped while they ended the log. It reports whether it found any.
 func (l *topicLog) aside(ctx context.Context, end uint64, seen func(iggcon.MessageID, *record)) (bool, error) {
 	from := l.next
 	if l.skipping {
 		from = l.hole
 	}
-	// All of it, or without what comes after the next.
+	// Try the whole range, and then only as far as next.
 	for _, before := range []uint64{end, l.next} {
 		messages, err := l.around(ctx, before)
 		if err != nil {
@@ -81,7 +80,7 @@ func (l *topicLog) aside(ctx context.Context, end uint64, seen func(iggcon.Messa
 		}
 		if l.next = from; !l.misread {
 			l.misread = true
-			l.log.Warn("log of the gateway: the server was killed in the middle of a write, and does not find messages under their offsets; the log will be replaced",
+			l.log.Warn("the Iggy server was killed during a write, and cannot find journal messages by offset; the journal will be rewritten",
 				zap.String("topic", l.at.Name), zap.Uint64("from", from))
 		}
 		return true, l.takeAll(messages, end, seen)
@@ -89,7 +88,7 @@ func (l *topicLog) aside(ctx context.Context, end uint64, seen func(iggcon.Messa
 	return false, nil
 }
 
-// stillThere reports whether the message before next is shown in the company of others.
+// stillThere reports whether around returns the message before next.
 func (l *topicLog) stillThere(ctx context.Context) (bool, error) {
 	messages, err := l.around(ctx, l.next-1)
 	for i := range messages {

@@ -14,9 +14,9 @@ import (
 // ErrNoJournal is returned by Read if no gateway has used the stream yet.
 var ErrNoJournal = errors.New("the stream has no journal")
 
-// Read returns what the journal in a stream holds. It writes nothing and does not take
-// the lease, so it can run beside the owner. It may fail while the owner begins a new
-// generation. It is for the gateway's own tools.
+// Read returns the content of the journal in a stream. It writes nothing and does not
+// take the lease, so it can run beside the owner. It may fail while the owner starts a
+// new generation. It is for the gateway's own tools.
 func Read(ctx context.Context, server driver.Storage, stream string) (View, error) {
 	j := &Journal{server: server, opts: Options{Stream: stream}}
 	numbers, err := j.generations(ctx)

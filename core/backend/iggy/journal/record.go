@@ -28,11 +28,11 @@ const (
 	crcEnd     = 8
 )
 
-// MaxCommit bounds the encoded changes of one Commit, in bytes: they are one
-// message, and Iggy takes 64,000,000 bytes.
+// MaxCommit limits the encoded changes of one Commit, in bytes. They form one
+// message, and Iggy's limit is 64,000,000 bytes.
 const MaxCommit = 32 << 20
 
-// The bounds of what a lease may say of its owner.
+// Limits on a lease's description of its owner.
 const (
 	maxHost      = 255
 	maxAddresses = 64
@@ -43,50 +43,50 @@ type kind uint8
 const (
 	// kindBegin is the first record of a generation.
 	kindBegin kind = iota + 1
-	// kindClaim makes its writer the owner when nothing was written since the
-	// record that it has seen last.
+	// kindClaim makes its writer the owner, if nothing valid was written after the
+	// last record that it saw.
 	kindClaim
-	// kindRenew says that the owner lives.
+	// kindRenew renews the lease.
 	kindRenew
-	// kindRelease gives the lease back.
+	// kindRelease releases the lease.
 	kindRelease
-	// kindChanges is a transaction, or a piece of a generation's first content.
+	// kindChanges is a commit, or a chunk of a generation's initial content.
 	kindChanges
-	// kindComplete ends the first content.
+	// kindComplete ends the initial content.
 	kindComplete
 	// kindSeal ends a generation and names the next.
 	kindSeal
-	// kindMark says that the generation before was sealed in favour of this one.
+	// kindMark confirms that the previous generation's seal names this one.
 	kindMark
 	kindEnd // past the last
 )
 
-// none stands where an offset would be.
+// none means no offset.
 const none = math.MaxUint64
 
 var (
-	errForeign = errors.New("not a record of a gateway")
+	errForeign = errors.New("not a journal record")
 	errDamaged = errors.New("damaged record")
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// record is a record, decoded. Only the fields of its kind are set.
+// record is a decoded record. Only the fields of its kind are set.
 type record struct {
 	kind  kind
 	owner uuid.UUID
 	// seq counts the records of one owner in one generation, from 1.
 	seq uint64
-	// acked is the last seq up to which all are stored for certain.
+	// acked is the seq up to which all records are known to be stored.
 	acked uint64
 
 	lease    Lease  // begin, claim, renew
 	after    uint64 // claim: the offset of the last valid record, or none
 	number   uint64 // begin: of this generation; seal: of the next
-	previous uint64 // begin: the generation before, 0 for none
+	previous uint64 // begin: the previous generation, 0 for none
 	pairs    uint64 // complete: the number of pairs
 	sum      uint32 // complete: their checksum
-	changes  []byte // changes: the encoded list, checked
+	changes  []byte // changes: the encoded list, validated
 }
 
 // appendBody appends what follows the header.
@@ -125,13 +125,13 @@ func (r *record) encode() []byte {
 	return b
 }
 
-// checksum covers all but itself.
+// checksum covers the whole payload except the checksum field.
 func checksum(payload []byte) uint32 {
 	return crc32.Update(crc32.Checksum(payload[:crcAt], castagnoli), castagnoli, payload[crcEnd:])
 }
 
-// decode reads a payload: errForeign, format.ErrNewer, errDamaged. What it allocates
-// is bounded by the length of the payload.
+// decode parses a payload, or returns errForeign, format.ErrNewer or errDamaged. Its
+// allocations are bounded by the payload's length.
 func decode(payload []byte) (record, error) {
 	if len(payload) < len(magic)+1 || string(payload[:len(magic)]) != magic {
 		return record{}, errForeign
@@ -180,8 +180,8 @@ func (r *record) body(d *decoder) {
 	}
 }
 
-// appendChanges appends count, and per change length and key, and length + 1 and
-// value; a length of 0 deletes.
+// appendChanges appends a count and, for each change, the key's length, the key,
+// the value's length + 1 (0 for a deletion) and the value.
 func appendChanges(b []byte, changes []Change) []byte {
 	b = binary.AppendUvarint(b, uint64(len(changes)))
 	for _, c := range changes {
@@ -200,5 +200,5 @@ func appendString(b []byte, s string) []byte {
 	return append(binary.AppendUvarint(b, uint64(len(s))), s...)
 }
 
-// changeSize is at least what a change takes in a record.
+// changeSize is an upper bound on a change's encoded size.
 func changeSize(c Change) int { return len(c.Key) + len(c.Value) + 2*binary.MaxVarintLen32 }

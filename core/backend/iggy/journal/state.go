@@ -6,16 +6,16 @@ import (
 	"github.com/google/uuid"
 )
 
-// maxMissing bounds how many records may be looked for at once: those of one send,
-// as the next begins when all of one are found.
+// maxMissing limits the missing records that are tracked. One send's worth is
+// enough, because the next send starts only after all of them are found.
 const maxMissing = maxGroupRecords
 
-// state is what the records of one generation come to. It is the same for all
-// who read the same log: that is what makes one of two candidates the owner,
-// and a former owner's records void.
+// state is the result of applying one generation's records. All readers of a
+// log reach the same state, so they agree on which candidate is the owner and
+// ignore a former owner's records.
 type state struct {
 	owner    uuid.UUID
-	owners   []uuid.UUID // all that there were, the present one last
+	owners   []uuid.UUID // all owners so far, the current one last
 	lease    Lease
 	released bool
 	version  byte   // the highest of any lease
@@ -23,18 +23,18 @@ type state struct {
 
 	number   uint64 // of the generation
 	previous uint64
-	complete bool   // the first content is there
-	marked   bool   // and is the truth
+	complete bool   // the initial content is complete
+	marked   bool   // the generation is authoritative
 	sealed   uint64 // the next generation, 0 for none
 
-	// content is nil while the owner of a generation writes its first content:
-	// it has that already.
+	// content is nil while the owner writes a generation's initial content, which
+	// it already has in memory.
 	content *live
 
-	seq     uint64              // the highest of the owner
-	missing map[uint64]struct{} // those below that were not seen
-	lost    uint64              // those that were stored once and are not there
-	records int64               // in all, valid or not
+	seq     uint64              // the owner's highest sequence number
+	missing map[uint64]struct{} // lower ones not seen yet
+	lost    uint64              // acknowledged records that are missing
+	records int64               // total, valid or not
 	bytes   int64               // of their payloads
 }
 
@@ -42,8 +42,8 @@ func newState() *state {
 	return &state{last: none, content: newLive(), missing: map[uint64]struct{}{}}
 }
 
-// apply takes the next record of the log and reports whether it is valid. Only
-// an error is fatal: the log is not what its records say.
+// apply applies the next record and reports whether it is valid. An invalid
+// record is ignored; an error means that the log is corrupt.
 func (s *state) apply(offset uint64, r *record) (bool, error) {
 	switch {
 	case r.kind == kindBegin:
@@ -76,7 +76,7 @@ func (s *state) apply(offset uint64, r *record) (bool, error) {
 	return true, nil
 }
 
-// owns reports whether the records of this owner count.
+// owns reports whether owner holds the lease, so that its records are valid.
 func (s *state) owns(owner uuid.UUID) bool {
 	return s.last != none && s.owner == owner && !s.released
 }
@@ -93,8 +93,8 @@ func (s *state) begin(offset uint64, r *record) bool {
 	return true
 }
 
-// claim is valid when its writer has seen everything: an owner that lives, or
-// another candidate, came first otherwise.
+// claim accepts a claim whose writer saw the last valid record. Otherwise a
+// live owner or another candidate wrote first.
 func (s *state) claim(offset uint64, r *record) bool {
 	if s.sealed != 0 || s.last == none || r.after != s.last {
 		return false
@@ -108,15 +108,15 @@ func (s *state) own(offset uint64, r *record) {
 	s.owners = append(s.owners, r.owner)
 	s.version = max(s.version, r.lease.version)
 	s.seq = r.seq
-	clear(s.missing) // nobody was told that they were stored
+	clear(s.missing) // they were never acknowledged
 }
 
-// follows keeps account of the owner's sequence and reports whether the record
-// is a new one.
+// follows tracks the owner's sequence numbers and reports whether the record is
+// new.
 func (s *state) follows(r *record) bool {
 	if r.seq <= s.seq {
 		if _, missed := s.missing[r.seq]; !missed {
-			return false // the same once more
+			return false // a duplicate
 		}
 		delete(s.missing, r.seq)
 	} else {
@@ -138,17 +138,17 @@ func (s *state) follows(r *record) bool {
 	return true
 }
 
-// end checks the first content of a generation.
+// end verifies a generation's initial content.
 func (s *state) end(r *record) error {
 	s.complete = true
 	if s.content == nil {
 		return nil
 	}
 	if n := uint64(s.content.tree.Len()); n != r.pairs {
-		return fmt.Errorf("generation %d begins with %d pairs, and should with %d", s.number, n, r.pairs)
+		return fmt.Errorf("generation %d starts with %d pairs, expected %d", s.number, n, r.pairs)
 	}
 	if sum(s.content.tree) != r.sum {
-		return fmt.Errorf("generation %d begins with other pairs than were written", s.number)
+		return fmt.Errorf("generation %d: checksum mismatch in its initial content", s.number)
 	}
 	return nil
 }

@@ -11,8 +11,8 @@ import (
 	"github.com/google/btree"
 )
 
-// tree holds the live pairs in the order of their keys. A clone of it is a
-// moment that later changes leave alone.
+// tree holds the live pairs in key order. A clone is a snapshot that later
+// changes do not affect.
 type tree = btree.BTreeG[Change]
 
 func newTree() *tree {
@@ -35,7 +35,7 @@ func sum(t *tree) uint32 {
 	return sum
 }
 
-// live is a tree and the bytes of its keys and values.
+// live is a tree with the total size of its keys and values.
 type live struct {
 	mu      sync.RWMutex
 	tree    *tree
@@ -45,8 +45,8 @@ type live struct {
 
 func newLive() *live { return &live{tree: newTree()} }
 
-// apply changes the tree. It copies what it keeps, as a value often is a piece
-// of something large.
+// apply changes the tree. It copies what it keeps, because a value is often a
+// slice of a large buffer.
 func (l *live) apply(list []byte) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -99,7 +99,7 @@ func (l *live) get(key string) ([]byte, bool) {
 	return c.Value, found
 }
 
-// moment returns a tree that stays as it is.
+// moment returns a snapshot of the tree.
 func (l *live) moment() *tree {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -10,16 +10,15 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 )
 
-// errFenced: the log has another owner.
+// errFenced means that the log has another owner.
 var errFenced = errors.New("another gateway has taken it over")
 
-// append writes entries to a log of ours and returns when it is certain what
-// became of them: those that are in the log are stored, and all others surely are
-// not and never will be. Only the end of ctx leaves that open; it is
-// backend.ErrOutcomeUnknown then.
+// append writes entries to one of our logs and returns once their outcome is
+// known: those in the log are marked as stored, and the others never will be. If
+// ctx ends first, it returns backend.ErrOutcomeUnknown.
 //
 // backend.ErrUnavailable: none is in the log. errShort, errGone, errFenced,
-// errMisread, backend.ErrStorage: this log can be written no longer.
+// errMisread, backend.ErrStorage: this log can no longer be written.
 func (j *Journal) append(ctx context.Context, l *topicLog, es ...*entry) error {
 	seen := l.state.last
 	vain := unread{}
@@ -63,7 +62,7 @@ func (j *Journal) append(ctx context.Context, l *topicLog, es ...*entry) error {
 			}
 		}
 		if !errors.Is(err, backend.ErrUnavailable) || errors.Is(err, backend.ErrOutcomeUnknown) {
-			// Whatever the answer was, the log has the truth.
+			// Whatever the response was, the log decides what is stored.
 			if err := j.verify(ctx, l, es, err == nil, seen); err != nil {
 				return err
 			}
@@ -74,8 +73,8 @@ func (j *Journal) append(ctx context.Context, l *topicLog, es ...*entry) error {
 		} else if err := vain.again(l); err != nil {
 			return err
 		}
-		// A part of a group must be followed by the rest, whose numbers are taken;
-		// and what is acknowledged without being readable is written once more.
+		// Resend the rest of a partly stored group, whose sequence numbers are already
+		// assigned, and anything that was acknowledged but is unreadable.
 		if whole := len(left) == len(es); whole && !inDoubt && err != nil && !errors.Is(err, backend.ErrOutcomeUnknown) {
 			return unavailable(err)
 		}
@@ -94,7 +93,7 @@ func unavailable(err error) error {
 	return fmt.Errorf("%w: %w", backend.ErrUnavailable, err)
 }
 
-// unknown hides what the cause is: nothing else is certain.
+// unknown does not wrap its cause, so callers see only an unknown outcome.
 func unknown(err error) error { return fmt.Errorf("%w: %v", backend.ErrOutcomeUnknown, err) }
 
 // settle waits until the server has certainly finished with a request.
@@ -110,8 +109,8 @@ func (j *Journal) settle(ctx context.Context, lost *driver.Unanswered) error {
 	}
 }
 
-// verify reads what has come in until that succeeds. What somebody else has
-// written after seen makes void whatever we wrote or will write, a claim too.
+// verify retries catchUp until it succeeds. Another owner's record after seen
+// invalidates all of our later writes, including a claim.
 func (j *Journal) verify(ctx context.Context, l *topicLog, es []*entry, sure bool, seen uint64) error {
 	for attempt := 0; ; attempt++ {
 		err := l.catchUp(ctx, es, sure)
@@ -144,8 +143,8 @@ func (j *Journal) fenced(l *topicLog, seen uint64) error {
 	return fmt.Errorf("%w: process %d on host %s", errFenced, l.state.lease.PID, l.state.lease.Host)
 }
 
-// present asks whether the topic is there: a server that starts may not know it
-// yet.
+// present checks the topic list, because a starting server may wrongly report a
+// topic as missing.
 func (j *Journal) present(ctx context.Context, l *topicLog) error {
 	topics, err := j.server.Topics(ctx, l.at.Stream)
 	if err != nil && !notFound(err) {
@@ -159,14 +158,13 @@ func (j *Journal) present(ctx context.Context, l *topicLog) error {
 	return fmt.Errorf("%w: stream %s, topic %s", errGone, l.at.Stream, l.at.Name)
 }
 
-// final tells errors after which the log of this owner can be written no longer.
+// final reports whether err means that this owner can no longer write the log.
 func final(err error) bool {
 	return errors.Is(err, errGone) || errors.Is(err, errFenced) || errors.Is(err, backend.ErrStorage)
 }
 
-// write appends to the present generation, over the loss of its end: what the
-// server has forgotten is written anew from memory first. Without entries it does
-// that alone.
+// write appends to the current generation. If the server has lost the end of the
+// log, it first rewrites that from memory. Without entries, it only does that.
 func (j *Journal) write(ctx context.Context, es ...*entry) error {
 	began := time.Now()
 	for attempt := 0; ; attempt++ {
@@ -187,7 +185,7 @@ func (j *Journal) write(ctx context.Context, es ...*entry) error {
 		default:
 			return err
 		}
-		// What is in the log of es is only certain when this has succeeded.
+		// Which of es are in the log is known only after heal succeeds.
 		if err := j.heal(ctx, es); err != nil {
 			if j.isLost() {
 				return err
