@@ -1,18 +1,17 @@
-// Package admin is the gateway's second listener, for the people who run it:
-// metrics, health, profiles, and pages to look at. It speaks HTTP, is bound to
-// the loopback interface by default, and never shares a port with Kafka clients.
+// Package admin is the gateway's HTTP listener for operators: metrics, health
+// checks, profiles and the console. It binds to the loopback interface by
+// default, and never shares a port with Kafka clients.
 //
-// What it serves are plugins: a module provides an [Out], and the listener serves
-// its route.
+// Its routes are plugins: a module provides an [Out], and the listener serves its
+// route.
 //
 // # What a route may rely on
 //
-// Only GET and HEAD arrive, and with a listener on the loopback interface only
-// requests whose Host header names it, so that no page of another site can read
-// along by DNS rebinding. Responses carry strict security headers, which a
-// handler may set anew. A handler is called after what its module depends on has
-// started, and has returned before that is stopped: the request's context ends
-// then. A panic is logged, and answered with 500.
+// Only GET and HEAD requests arrive. On the loopback interface, the Host header
+// must name the listener, which blocks DNS rebinding. Responses carry strict
+// security headers, which a handler may override. A handler runs only after its
+// module's dependencies have started. Before they stop, its request's context is
+// canceled and it is waited for. A panic is logged and returns 500.
 package admin
 
 import (
@@ -21,13 +20,13 @@ import (
 	"go.uber.org/fx"
 )
 
-// Route is what the listener serves under a pattern of [http.ServeMux], such as
-// "GET /metrics". Two routes with one pattern stop the start.
+// Route is a handler for an [http.ServeMux] pattern, such as "GET /metrics". A
+// duplicate pattern fails the startup.
 type Route struct {
 	Pattern string
 	Handler http.Handler
-	// Always serves the route also while the gateway starts and stops, when the
-	// store and the groups must not be asked. Others get 503 then.
+	// Always serves the route even during startup and shutdown, when the store and
+	// the coordinator must not be called. Other routes return 503 then.
 	Always bool
 	// Audience is who may use the route if admin.basic_auth is on. Only a route for
 	// [Everyone] is then served while the gateway starts and stops.

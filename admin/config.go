@@ -76,8 +76,8 @@ const (
 // DefaultConfig returns the defaults.
 func DefaultConfig() Config { return Config{Listen: "127.0.0.1:9644", SensitivePages: SensitiveAuto} }
 
-// Validate returns what is wrong with the configuration, with the name of the
-// key; nil when nothing is.
+// Validate returns all configuration errors, each prefixed with its key, or
+// nil.
 func (c Config) Validate() error {
 	errs := []error{c.validateListen()}
 	switch c.SensitivePages {

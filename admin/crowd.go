@@ -8,10 +8,9 @@ import (
 	"time"
 )
 
-// crowd bounds the number of connections. One more takes the place of another:
-// of the one that has been idle for longest, or else of the one with the oldest
-// request. Whoever holds connections without end must not keep out those who ask
-// something short, such as whether the gateway lives.
+// crowd limits the number of connections. At the limit, a new one evicts the
+// longest-idle connection or else the one with the oldest request, so that
+// long-held connections cannot block short requests such as liveness probes.
 type crowd struct {
 	most int
 
@@ -19,7 +18,7 @@ type crowd struct {
 	conns map[net.Conn]standing
 }
 
-// standing is what a connection does, and since when.
+// standing is a connection's state, and when it began.
 type standing struct {
 	idle  bool
 	since time.Time
@@ -27,7 +26,7 @@ type standing struct {
 
 func newCrowd(most int) *crowd { return &crowd{most: most, conns: map[net.Conn]standing{}} }
 
-// changed follows a connection; it is an [http.Server]'s ConnState.
+// changed tracks a connection. It is an [http.Server]'s ConnState.
 func (c *crowd) changed(conn net.Conn, state http.ConnState) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -41,7 +40,7 @@ func (c *crowd) changed(conn net.Conn, state http.ConnState) {
 			if secured, ok := oldest.(*tls.Conn); ok {
 				oldest = secured.NetConn() // a TLS alert could wait for the client
 			}
-			oldest.Close() // which ends what the server does with it
+			oldest.Close() // this also ends its request
 		}
 		c.conns[conn] = standing{since: time.Now()}
 	case known:
@@ -49,7 +48,7 @@ func (c *crowd) changed(conn net.Conn, state http.ConnState) {
 	}
 }
 
-// oldest returns the connection that can be spared first.
+// oldest returns the connection to evict first.
 func (c *crowd) oldest() (oldest net.Conn) {
 	for conn, s := range c.conns {
 		o, found := c.conns[oldest]

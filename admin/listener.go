@@ -21,19 +21,19 @@ import (
 )
 
 const (
-	// headerTimeout is how long a request's headers may take, and its whole.
+	// headerTimeout limits reading a request, headers and body together.
 	headerTimeout = 5 * time.Second
-	// writeTimeout is how long an answer may take, from the end of the headers
-	// on. A handler that needs longer asks http.ResponseController for it.
+	// writeTimeout limits a response, counted from the end of the request's
+	// headers. A handler can extend it with http.ResponseController.
 	writeTimeout = time.Minute
 	// idleTimeout closes a connection without requests.
 	idleTimeout = time.Minute
-	// maxHeader is the most bytes of a request's headers.
+	// maxHeader is the maximum size of a request's headers, in bytes.
 	maxHeader = 16 << 10
-	// MaxConnections is how many connections the listener keeps; one more takes the place of another.
-	// Kafka clients need the files of the process, too.
+	// MaxConnections limits the listener's connections, to leave file descriptors for Kafka clients.
+	// At the limit, a new connection evicts another.
 	MaxConnections = 128
-	// endGrace is how long requests may take to end when the gateway stops.
+	// endGrace is how long requests may take to finish during shutdown.
 	endGrace = 2 * time.Second
 )
 
@@ -49,22 +49,22 @@ type Listener struct {
 
 	addr   atomic.Pointer[net.TCPAddr]
 	server *http.Server
-	end    context.CancelFunc // of all requests
-	done   chan struct{}      // closed when nothing is served any more
+	end    context.CancelFunc // cancels all requests
+	done   chan struct{}      // closed when serving has stopped
 }
 
-// New returns a listener that serves nothing yet.
+// New returns a listener that is not started.
 func New(cfg Config, log *zap.Logger) *Listener {
 	return &Listener{cfg: cfg, log: log.Named("admin"), mux: http.NewServeMux()}
 }
 
-// Mount adds the routes; it is called before Start, once. The error names every
-// pattern that is there twice, and what serves it.
+// Mount adds the routes. Call it once, before Start. The error names every
+// duplicate pattern and its handlers.
 func (l *Listener) Mount(routes []Route) error {
 	if l.cfg.BasicAuth && l.auth == nil {
 		return errNoPasswords
 	}
-	slices.SortFunc(routes, func(a, b Route) int { // fx gives them in no order
+	slices.SortFunc(routes, func(a, b Route) int { // fx provides them in random order
 		return cmp.Or(cmp.Compare(a.Pattern, b.Pattern), cmp.Compare(nameOf(a.Handler), nameOf(b.Handler)))
 	})
 	var errs []error
@@ -82,8 +82,8 @@ func (l *Listener) Mount(routes []Route) error {
 	return errors.Join(errs...)
 }
 
-// handle adds one route. What the mux panics with, for a pattern that it cannot
-// read or that overlaps with another one, is the error.
+// handle adds one route. If the mux panics on an invalid or conflicting
+// pattern, it returns that as an error.
 func (l *Listener) handle(r Route) (err error) {
 	defer func() {
 		if p := recover(); p != nil {
@@ -109,8 +109,8 @@ func nameOf(h http.Handler) string {
 	return fmt.Sprintf("%T", h)
 }
 
-// Start listens and begins to serve the routes that are served always. With no
-// address it does nothing.
+// Start listens and serves the routes marked Always. Without an address it does
+// nothing.
 func (l *Listener) Start(ctx context.Context) error {
 	if l.cfg.Listen == "" {
 		return nil
@@ -158,13 +158,13 @@ func (l *Listener) Start(ctx context.Context) error {
 	return nil
 }
 
-// Usable begins to serve the other routes: what they depend on has started.
+// Usable enables the other routes, once their dependencies have started.
 func (l *Listener) Usable() { l.gate.Open() }
 
-// Unusable ends them, and waits for requests in work.
+// Unusable disables them, and waits for in-flight requests.
 func (l *Listener) Unusable(ctx context.Context) error { return l.gate.Shut(ctx) }
 
-// Stop ends the listener and its connections.
+// Stop closes the listener and its connections.
 func (l *Listener) Stop(ctx context.Context) error {
 	if l.server == nil {
 		return nil
@@ -174,14 +174,14 @@ func (l *Listener) Stop(ctx context.Context) error {
 	l.end()
 	err := l.server.Shutdown(ctx)
 	if errors.Is(err, context.DeadlineExceeded) {
-		err = l.server.Close() // whoever reads that slowly does not hold up the end
+		err = l.server.Close() // a slow reader must not delay the shutdown
 	}
 	<-l.done
 	return err
 }
 
-// Addr returns the address that the listener got; nil before Start and when there
-// is none.
+// Addr returns the bound address, or nil before Start or if the listener is
+// disabled.
 func (l *Listener) Addr() net.Addr {
 	if addr := l.addr.Load(); addr != nil {
 		return addr
@@ -202,7 +202,7 @@ func (l *Listener) URL() string {
 	return "http://" + addr.String()
 }
 
-// explain says of a failure to listen what to do.
+// explain adds a suggested fix to a listen error.
 func explain(addr string, err error) error {
 	const none = ` (port 0 picks a free one, "" means none)`
 	switch {

@@ -16,13 +16,12 @@ import (
 	"github.com/iggykafka/gateway/security/ssl"
 )
 
-// Module provides *Listener and serves the routes of the graph. It asks for a
-// Config and a *zap.Logger. Where it comes first in the list of modules it is
-// the first to start and the last to stop, so that health can be asked for in
-// between, too.
+// Module provides *Listener and serves the routes in the fx graph. It needs a
+// Config and a *zap.Logger. If listed first, it starts first and stops last, so
+// that health checks also work during startup and shutdown.
 var Module = fx.Module("admin",
 	fx.Provide(fx.Annotate(provide, fx.ParamTags("", "", "", `optional:"true"`))),
-	// In two steps: what routes depend on starts after the listener.
+	// Two steps, so that the routes' dependencies start after the listener.
 	fx.Invoke(func(*Listener) {}),
 	fx.Invoke(mount),
 )
@@ -55,8 +54,8 @@ type routes struct {
 	Audit      security.Audit      `optional:"true"`
 }
 
-// mount is called when everything that the routes depend on has been made, so
-// its hook runs after theirs at the start, and before theirs at the end.
+// mount runs after the routes' dependencies are constructed, so its hook starts
+// after theirs and stops before them.
 func mount(lc fx.Lifecycle, l *Listener, in routes) error {
 	if l.cfg.BasicAuth && in.Sasl != nil {
 		if p := offeredPasswords(in.Sasl, in.Server.All(), in.Mechanisms, in.Users); len(p) > 0 {
@@ -73,10 +72,10 @@ func mount(lc fx.Lifecycle, l *Listener, in routes) error {
 	return nil
 }
 
-// stdLog takes what net/http has to say: mostly of clients that went away.
+// stdLog receives net/http's log messages, which are mostly client disconnects.
 func (l *Listener) stdLog() *stdlog.Logger {
 	std, err := zap.NewStdLogAt(l.log, zap.DebugLevel)
-	if err != nil { // of a level that does not exist
+	if err != nil { // only for an invalid level
 		return nil
 	}
 	return std

@@ -10,7 +10,7 @@ import (
 	"go.uber.org/zap"
 )
 
-// protect puts around all routes what concerns them all.
+// protect wraps all routes with security headers, request checks and panic recovery.
 func (l *Listener) protect(next http.Handler, loopback bool) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		setHeaders(w.Header())
@@ -28,9 +28,9 @@ func (l *Listener) protect(next http.Handler, loopback bool) http.Handler {
 	})
 }
 
-// setHeaders says that responses are for this origin alone: no frames, no other
-// site's scripts, nothing guessed. There is no CORS header, so that scripts of
-// other origins cannot read any.
+// setHeaders restricts responses to this origin: no framing, no foreign scripts
+// and no MIME sniffing. There is no CORS header, so other origins' scripts
+// cannot read them.
 func setHeaders(h http.Header) {
 	h.Set("Content-Security-Policy", "default-src 'self'; object-src 'none'; base-uri 'none'; form-action 'self'; frame-ancestors 'none'")
 	h.Set("Cross-Origin-Opener-Policy", "same-origin")
@@ -41,9 +41,9 @@ func setHeaders(h http.Header) {
 	h.Set("Cache-Control", "no-store")
 }
 
-// ours reports whether a Host header names a listener on the loopback interface:
-// localhost, a loopback address, or the name in admin.listen. With any other name
-// a page of that name's owner could read what is served here.
+// ours reports whether a Host header names a loopback listener: localhost, a
+// loopback address, or the name in admin.listen. Any other name could be a DNS
+// rebinding attack.
 func (l *Listener) ours(host string) bool {
 	if name, _, err := net.SplitHostPort(host); err == nil {
 		host = name
@@ -56,20 +56,20 @@ func (l *Listener) ours(host string) bool {
 	return strings.EqualFold(host, "localhost") || strings.EqualFold(host, configured)
 }
 
-// survive answers for a handler that panicked.
+// survive recovers from a handler's panic and returns 500.
 func (l *Listener) survive(w http.ResponseWriter, r *http.Request) {
 	p := recover()
 	if p == nil {
 		return
 	}
 	if p == http.ErrAbortHandler {
-		panic(p) // which net/http takes without a word
+		panic(p) // net/http handles it silently
 	}
 	l.log.Error("a page of the admin listener panicked", zap.String("path", r.URL.Path), zap.Any("panic", p), zap.ByteString("stack", debug.Stack()))
 	http.Error(w, "internal error; see the gateway's log", http.StatusInternalServerError)
 }
 
-// whileUsable serves a route between start and stop of what it depends on.
+// whileUsable serves a route only while its dependencies are running.
 func (l *Listener) whileUsable(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		ctx, leave, ok := l.gate.Enter(r.Context())

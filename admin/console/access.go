@@ -25,8 +25,8 @@ type list[Row any] struct {
 	Pager pager
 }
 
-// newList filters, sorts and cuts rows, which it modifies. names returns the text that the
-// filter looks at.
+// newList filters, sorts and paginates rows, which it modifies. names returns the text
+// that the filter matches.
 func newList[Row any](r *http.Request, what string, rows []Row, order columns[Row], initial string, names func(Row) string) list[Row] {
 	l := list[Row]{Name: strings.TrimSpace(r.URL.Query().Get("name")), All: len(rows)}
 	rows = slices.DeleteFunc(rows, func(row Row) bool { return !contains(names(row), l.Name) })

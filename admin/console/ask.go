@@ -12,22 +12,22 @@ import (
 )
 
 const (
-	// asksAtOnce is how many questions one page has open with the store.
+	// asksAtOnce is how many concurrent store calls one page makes.
 	asksAtOnce = 8
-	// maxBounds is how many partitions one page asks for their ends.
+	// maxBounds is the most partitions whose bounds one page reads.
 	maxBounds = 2000
 	// maxSortedBounds replaces maxBounds in a table that is sorted by lag, which has to know
 	// the lag of the rows on all its pages.
 	maxSortedBounds = 100_000
-	// maxLookups is how many committed offsets one page looks up to find who
-	// committed on a topic.
+	// maxLookups is the most committed offsets that one page reads to find a
+	// topic's groups.
 	maxLookups = 5_000
 	// shownGroups is how many groups the page of a topic lists.
 	shownGroups = 100
 )
 
-// gone reports whether an error means that what was asked for was deleted
-// meanwhile, which spoils one row and not the page.
+// gone reports whether an error means that the topic or partition was just
+// deleted. That affects one row, not the page.
 func gone(err error) bool {
 	return errors.Is(err, backend.ErrUnknownTopic) || errors.Is(err, backend.ErrUnknownPartition)
 }
@@ -48,12 +48,11 @@ func each(ctx context.Context, n int, ask func(ctx context.Context, i int) error
 	return ctx.Err()
 }
 
-// ends finds the bounds of logs for one page, each once, and no more than
-// limit.
+// ends reads and caches the bounds of at most limit partitions for one page.
 type ends struct {
 	store Store
 	limit int
-	known map[backend.Partition]*backend.Bounds // nil: it is not there, or unreachable
+	known map[backend.Partition]*backend.Bounds // nil: deleted or unreachable
 	// unreachable has the partitions whose leader has not responded.
 	unreachable map[backend.Partition]bool
 	deadline    time.Time // for all leaders, from the first call on
@@ -68,8 +67,8 @@ func newEnds(s Store, sorted bool) *ends {
 	return e
 }
 
-// learn asks for those of the partitions that are not known yet, as far as
-// the limit goes.
+// learn reads the bounds of the partitions that are not cached yet, up to the
+// limit.
 func (e *ends) learn(ctx context.Context, ps []backend.Partition) error {
 	var fresh []backend.Partition
 	for _, p := range ps {
@@ -117,7 +116,7 @@ func (e *ends) learnFromLeaders(ctx context.Context, gateways backend.Gateways, 
 	return ctx.Err()
 }
 
-// asked reports whether the partition was asked for, and there was a response.
+// asked reports whether the partition was queried, and there was a response.
 func (e *ends) asked(p backend.Partition) bool {
 	_, ok := e.known[p]
 	return ok && !e.unreachable[p]

@@ -2,18 +2,17 @@
 // their records, groups with their members and lag, request rates, security settings and the
 // supported APIs. The pages that show what ACLs protect can be off; see [Sensitive].
 //
-// Pages are rendered by the server and work without script; a little script
-// renews the live page, follows a topic and remembers the colour scheme. Everything comes from the
-// binary: no page asks another server for anything.
+// Pages are rendered by the server and work without JavaScript. A small script refreshes the live
+// page, follows a topic and remembers the colour scheme. All assets are embedded, so no page
+// contacts another server.
 //
 // # Bounds
 //
-// Names, client ids, metadata and assignments are written by clients, and are
-// taken for hostile: html/template escapes them, and characters that cannot be
-// seen are shown by their code. A page asks for at most pageTimeout, lists at most
-// pageSize rows, and looks at no more than maxBounds partitions (maxSortedBounds to
-// sort by them) and maxLookups committed offsets; where that leaves something out, the
-// page says so.
+// Names, client IDs, metadata and assignments come from clients and are untrusted:
+// html/template escapes them, and invisible characters are shown as escape codes. A
+// page loads for at most pageTimeout, lists at most pageSize rows, and reads at most
+// maxBounds partitions (maxSortedBounds to sort by them) and maxLookups committed
+// offsets. It says when a limit omits something.
 package console
 
 import (
@@ -39,18 +38,18 @@ import (
 	"github.com/iggykafka/gateway/internal/feature/schemas"
 )
 
-// Root is the path that all pages lie below.
+// Root is the path prefix of all pages.
 const Root = "/console/"
 
 const (
-	// pageTimeout is how long a page may take to ask the store and the groups.
+	// pageTimeout limits a page's calls to the store and the coordinator.
 	pageTimeout = 5 * time.Second
-	// pageSize is the number of rows of a table before it goes on on the next page.
+	// pageSize is the number of table rows per page.
 	pageSize = 50
-	// longPageSize is the same for members and partitions, which are short.
+	// longPageSize replaces it for members and partitions, whose rows are short.
 	longPageSize = 100
-	// pagesAtOnce is how many pages ask the store together: more wait, so that many
-	// windows cost no more than this.
+	// pagesAtOnce is how many pages may query the store concurrently. Others wait,
+	// so that many open windows add no load.
 	pagesAtOnce = 4
 )
 
@@ -74,7 +73,7 @@ type Groups interface {
 	coordinator.Counter
 }
 
-// Sources is where the pages take from what they show.
+// Sources holds the data sources of the pages.
 type Sources struct {
 	Store   Store
 	Groups  Groups
@@ -98,7 +97,7 @@ type Sources struct {
 	Now func() time.Time
 }
 
-// Console serves the pages. Make one with [New].
+// Console serves the pages. Create one with [New].
 type Console struct {
 	Sources
 	views    *views
@@ -150,8 +149,8 @@ func New(s Sources) (*Console, error) {
 	return c, nil
 }
 
-// contentSecurity lets a page have this origin's scripts and styles, in files,
-// and nothing else.
+// contentSecurity allows only this origin's script and style files, and no
+// inline code.
 const contentSecurity = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; " +
 	"form-action 'self'; base-uri 'none'; frame-ancestors 'none'"
 
@@ -163,12 +162,12 @@ func (c *Console) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	c.mux.ServeHTTP(w, r)
 }
 
-// missing says what is not there.
+// missing is an error that is shown as a 404 page.
 type missing struct{ text string }
 
 func (m *missing) Error() string { return m.text }
 
-// builder makes what a view shows.
+// builder loads the data for a view.
 type builder func(context.Context, *http.Request) (any, error)
 
 // semaphore limits how many pages are built and rendered at once. Nil means no limit.
@@ -239,16 +238,16 @@ func (c *Console) render(r *http.Request, view string, data any, buildErr error)
 	return response{status, http.Header{"Content-Type": {"text/html; charset=utf-8"}}, out.Bytes()}, err
 }
 
-// failure is what a page says in place of itself.
+// failure is the data of an error page.
 type failure struct {
 	Title  string
 	Text   string
 	Detail string
-	Again  string // the address that was asked for
+	Again  string // the requested URL
 }
 
-// explain turns an error into words, and into a status; 0 when nobody is there to
-// read them.
+// explain returns the error page and HTTP status for err. The status is 0 if the
+// request was canceled.
 func explain(err error) (failure, int) {
 	var m *missing
 	switch {

@@ -15,25 +15,25 @@ import (
 )
 
 const (
-	// consumerType is the protocol type whose bytes have a known layout.
+	// consumerType is the protocol type whose metadata the console can decode.
 	consumerType = "consumer"
-	// longestDecoded is how many bytes of one member are decoded: its structures
-	// take some forty times as much.
+	// longestDecoded is the size limit for decoding a member's data, which takes
+	// about forty times as much memory.
 	longestDecoded = 128 << 10
 	// shownTopics is how many topics of one member are listed.
 	shownTopics = 20
 	// shownRanges is how many ranges of partitions of one topic are listed.
 	shownRanges = 40
-	// shownBytes is how many bytes of something else are shown.
+	// shownBytes is how many bytes of undecodable data are shown.
 	shownBytes = 64
 )
 
-// assigned is what a member was given.
+// assigned is a member's assignment.
 type assigned struct {
 	Partitions int
 	Topics     []assignedTopic
 	More       int    // topics that are not listed
-	Raw        string // what cannot be decoded; then nothing else is set
+	Raw        string // undecodable data; if set, the other fields are not
 }
 
 type assignedTopic struct{ Name, Partitions string }
@@ -70,7 +70,7 @@ func summarize(ctx context.Context, topics []coordinator.TopicPartitions) assign
 	return out
 }
 
-// subscribed reads the topics that a member of the consumer protocol asked for.
+// subscribed decodes the topics of a consumer protocol subscription.
 func subscribed(ctx context.Context, protocolType string, metadata []byte) []string {
 	var m kmsg.ConsumerMemberMetadata
 	if protocolType != consumerType || len(metadata) > longestDecoded || m.ReadFrom(metadata) != nil {
@@ -89,7 +89,7 @@ func firstTopics(ctx context.Context, topics []string) []string {
 	return topics
 }
 
-// ranges writes partitions shortly: "0–3, 7".
+// ranges formats partitions as ranges: "0–3, 7".
 func ranges(ps []int32) string {
 	ps = slices.Sorted(slices.Values(ps))
 	var out []string
@@ -111,7 +111,7 @@ func ranges(ps []int32) string {
 	return strings.Join(out, ", ")
 }
 
-// raw shows bytes that nobody can read, in hexadecimal.
+// raw formats undecodable bytes in hexadecimal.
 func raw(data []byte) string {
 	if len(data) <= shownBytes {
 		return fmt.Sprintf("%s: % x", plural(len(data), "byte", "bytes"), data)

@@ -15,7 +15,7 @@ import (
 // downloadLimits keep a whole record, unless it has more headers than produce reads.
 var downloadLimits = browse.Limits{Key: math.MaxInt, Value: math.MaxInt, Headers: 100_000, Header: math.MaxInt}
 
-// attachment is what a builder returns to send a file in the place of a page. Its content type
+// attachment is what a builder returns to send a file instead of a page. Its content type
 // never depends on the record, so a browser does not interpret it.
 type attachment struct {
 	name string

@@ -13,7 +13,7 @@ import (
 	"github.com/iggykafka/gateway/internal/util/escape"
 )
 
-// functions are what templates call.
+// functions returns the template functions.
 func functions(now func() time.Time) template.FuncMap {
 	return template.FuncMap{
 		"count":      func(n any) string { return humanize.Comma(integer(n)) },
@@ -53,7 +53,7 @@ func integer(n any) int64 {
 	return 0
 }
 
-// plural writes a number and its noun: "1 group", "2 groups".
+// plural formats a number and its noun: "1 group", "2 groups".
 func plural(n any, one, many string) string {
 	if integer(n) == 1 {
 		return "1 " + one
@@ -61,7 +61,7 @@ func plural(n any, one, many string) string {
 	return humanize.Comma(integer(n)) + " " + many
 }
 
-// size writes bytes; a negative number is not known.
+// size formats a byte count; a negative one means unknown.
 func size(n int64) string {
 	if n < 0 {
 		return "unknown"
@@ -83,7 +83,7 @@ func perSecondText(r float64) string {
 	return humanize.Comma(int64(r + 0.5))
 }
 
-// tookText writes a time that something took; a negative one is not known.
+// tookText formats a duration; a negative one means unknown.
 func tookText(d time.Duration) string {
 	switch {
 	case d < 0:
@@ -98,10 +98,9 @@ func tookText(d time.Duration) string {
 	return fmt.Sprintf("%.1f s", d.Seconds())
 }
 
-// visible returns text of clients so that a reader sees what it is made of: what
-// has no shape, or changes the direction of what stands around it, and bytes that
-// are no UTF-8 are written as Go writes them, \u202e or \xff. Above longestText
-// runes it is cut.
+// visible makes text from clients safe to display. Invisible characters,
+// direction overrides and invalid UTF-8 become Go escapes, such as \u202e or
+// \xff. Text over longestText runes is truncated.
 func visible(s string) string {
 	runes := 0
 	for i := range s {
@@ -116,8 +115,8 @@ func visible(s string) string {
 // longestText is how many runes of one text a page shows.
 const longestText = 300
 
-// longestLink keeps addresses within what servers take for a request line. A name
-// that does not fit is shown without a link.
+// longestLink keeps URLs within servers' request line limits. A name that does
+// not fit is shown without a link.
 const longestLink = 8 << 10
 
 // link returns the address of a page about a name, "" if it would be too long. The

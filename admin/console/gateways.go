@@ -95,7 +95,7 @@ func (c *Console) coordinated(what string, build builder) builder {
 }
 
 // fromPeers calls ask, and reports whether it has failed only because another gateway did not
-// respond in time. The page then goes on without the result.
+// respond in time. The page then omits the result.
 func (c *Console) fromPeers(ctx context.Context, ask func(context.Context) error) (unreachable bool, err error) {
 	if c.gateways == nil {
 		return false, ask(ctx)

@@ -48,12 +48,12 @@ type memberRow struct {
 }
 
 type offsetRow struct {
-	Topic     string // "" when it is gone
+	Topic     string // "" if it was deleted
 	Partition backend.Partition
 	Offset    int64 // committed, or a share group's start offset; −1 for none
 	End       int64
 	Lag       int64
-	Known     bool // End and Lag are
+	Known     bool // End and Lag are valid
 	Share     float64
 	Metadata  string
 	At        time.Time
@@ -69,8 +69,8 @@ var historyColumns = columns[coordinator.Rebalance]{
 	"reason":     by(func(r coordinator.Rebalance) string { return r.Reason }),
 }
 
-// describeLimit is how many members and bytes of one group are held while its
-// page is made, in bytes.
+// describeLimit is the memory limit, in bytes, for one group's description
+// while its page is built.
 const describeLimit = 64 << 20
 
 func (c *Console) group(ctx context.Context, r *http.Request) (any, error) {
@@ -119,8 +119,8 @@ func (c *Console) group(ctx context.Context, r *http.Request) (any, error) {
 	return p, c.offsets(ctx, r, &p, rows)
 }
 
-// heldBytes prices what a description holds on to: slices of the group's own bytes
-// and the structures around them.
+// heldBytes estimates a description's memory. Its byte slices are shared with the
+// group, so only the structures count.
 func heldBytes(l coordinator.Lengths) int64 { return int64(l.Members) * 256 }
 
 // identity is what members are sorted by.
@@ -160,7 +160,7 @@ var offsetColumns = columns[offsetRow]{
 	"time":      func(a, b offsetRow) int { return a.At.Compare(b.At) },
 }
 
-// offsets adds where the group stands in each partition.
+// offsets adds the group's position in each partition.
 func (c *Console) offsets(ctx context.Context, r *http.Request, p *groupPage, rows []offsetRow) (err error) {
 	slices.SortFunc(rows, func(a, b offsetRow) int {
 		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition.Index, b.Partition.Index))

@@ -14,12 +14,12 @@ import (
 	"github.com/iggykafka/gateway/core/security"
 )
 
-// lag is the sum of what a group has still to read.
+// lag is a group's total lag.
 type lag struct {
 	Sum        int64
 	Partitions int
-	// Left counts partitions that are not in the sum, because there are more of
-	// them than a page looks at, or their leader has not responded.
+	// Left counts partitions that are not in the sum, because they exceed the
+	// page's limit or their leader has not responded.
 	Left int
 }
 
@@ -38,7 +38,7 @@ func (c *Console) topicIndex(ctx context.Context) (topicIndex, error) {
 	return index, err
 }
 
-// positions returns where a group stands in each partition, in no order. As in the command
+// positions returns a group's position in each partition, unordered. As in the command
 // "groups describe", a partition without a committed offset is included if the group reads
 // its topic or has committed in it. Topics that the user may not describe are left out.
 func (c *Console) positions(ctx context.Context, topics topicIndex, group, groupType string) (rows []offsetRow, err error) {
@@ -123,8 +123,8 @@ func (c *Console) topicsRead(ctx context.Context, group, groupType string) ([]st
 	return slices.Collect(maps.Keys(names)), nil
 }
 
-// loadLags sums up the lag of each group. It takes one group after the other, so that it holds
-// the offsets of one at a time.
+// loadLags sums the lag of each group. It works sequentially, so that only one group's offsets
+// are in memory.
 func (c *Console) loadLags(ctx context.Context, groups []groupRow, sorted bool) error {
 	topics, err := c.topicIndex(ctx)
 	if err != nil {

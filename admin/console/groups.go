@@ -112,11 +112,11 @@ func (c *Console) allGroups(ctx context.Context) ([]coordinator.Listing, error) 
 	return viewer.Filter(ctx, all, func(l coordinator.Listing) security.Resource { return viewer.Group(l.Group) }), nil
 }
 
-// errPriced ends a Describe after the prices, before anything is copied.
+// errPriced aborts a Describe after its size estimate, before anything is copied.
 var errPriced = errors.New("priced")
 
-// loadMembers counts the members of groups. It asks for the price of their
-// descriptions, not for the descriptions.
+// loadMembers counts the members of groups. It uses the size estimates of their
+// descriptions, and copies none.
 func (c *Console) loadMembers(ctx context.Context, groups []groupRow) error {
 	var ids []string
 	for _, l := range groups {

@@ -44,7 +44,7 @@ type messagesPage struct {
 	Summary, Note   string
 	Plugins         []string
 	Rows            []messageRow
-	Empty           string // shown in the place of rows
+	Empty           string // shown instead of rows
 	Limited, Merged bool
 	NewestFirst     bool
 	Older, Newer    string          // links; empty at the ends

@@ -11,17 +11,17 @@ import (
 )
 
 const (
-	// SampleEvery is the time between two looks at the counters.
+	// SampleEvery is the interval between samples of the counters.
 	SampleEvery = 5 * time.Second
-	// mixSamples are remembered: five minutes and the look before them.
+	// mixSamples is how many samples are kept: five minutes, plus one as a baseline.
 	mixSamples = int(5*time.Minute/SampleEvery) + 1
 )
 
-// Counter counts the requests of each key; [dispatch.Dispatcher] does.
+// Counter counts requests per API. [dispatch.Dispatcher] implements it.
 type Counter interface{ Counts() []dispatch.Count }
 
-// Mix remembers what was counted in the last minutes. What it keeps is bounded by
-// the number of keys.
+// Mix keeps the request counts of the last five minutes. Its memory is bounded by
+// the number of APIs.
 type Mix struct {
 	counter Counter
 	now     func() time.Time
@@ -30,13 +30,13 @@ type Mix struct {
 	samples []sample // oldest first
 }
 
-// sample is one look at the counters.
+// sample is a snapshot of the counters.
 type sample struct {
 	at     time.Time
 	counts map[int16]dispatch.Count
 }
 
-// NewMix returns a Mix that has looked once. A nil clock is the system's.
+// NewMix returns a Mix with its first sample. A nil now means time.Now.
 func NewMix(counter Counter, now func() time.Time) *Mix {
 	if now == nil {
 		now = time.Now
@@ -46,7 +46,7 @@ func NewMix(counter Counter, now func() time.Time) *Mix {
 	return m
 }
 
-// Run looks every SampleEvery until the end of ctx.
+// Run takes a sample every SampleEvery until ctx ends.
 func (m *Mix) Run(ctx context.Context) {
 	ticks := time.NewTicker(SampleEvery)
 	defer ticks.Stop()
@@ -60,7 +60,7 @@ func (m *Mix) Run(ctx context.Context) {
 	}
 }
 
-// Sample looks at the counters now.
+// Sample takes a sample of the counters.
 func (m *Mix) Sample() {
 	s := m.look()
 	m.mu.Lock()
@@ -78,31 +78,31 @@ func (m *Mix) look() sample {
 	return s
 }
 
-// rate is what happened of one key.
+// rate holds the request statistics of one API.
 type rate struct {
 	Key   int16
 	Name  string
-	Now   float64 // requests a second since the last look but one
+	Now   float64 // requests per second in the latest interval
 	One   float64 // over the last minute
-	Five  float64 // over all that is remembered
+	Five  float64 // over all samples
 	Share float64 // of Five, 0 to 1
-	// Mean is the processing time of a request of the last minute; negative when
-	// there was none.
+	// Mean is the mean processing time over the last minute; negative without
+	// requests.
 	Mean   time.Duration
-	Errors uint64 // remembered
+	Errors uint64 // over all samples
 	Total  uint64 // since the start
 	// Line has the rate of each interval, oldest first.
 	Line []float64
 }
 
-// mix is the requests of the last minutes.
+// mix holds the recent request rates.
 type mix struct {
-	Since time.Time // what is remembered begins here
+	Since time.Time // time of the oldest sample
 	At    time.Time
 	Rates []rate // by Five, the highest first
 	Now   float64
 	Five  float64
-	Line  []float64 // of all keys together
+	Line  []float64 // total of all APIs
 }
 
 // recent returns the rates until now.
@@ -110,8 +110,8 @@ func (m *Mix) recent() mix {
 	m.mu.Lock()
 	samples := slices.Clone(m.samples)
 	m.mu.Unlock()
-	// What is right now counts, too, but an interval too short for a rate is made
-	// part of the one before it.
+	// Include the current counts. If the last interval is too short for a rate,
+	// merge it into the previous one.
 	s := m.look()
 	if n := len(samples) - 1; n > 0 && s.at.Sub(samples[n].at) < time.Second {
 		samples = samples[:n]
@@ -148,7 +148,7 @@ func (m *Mix) recent() mix {
 	return out
 }
 
-// perSecond returns the requests a second of a key between two looks.
+// perSecond returns an API's request rate between two samples.
 func perSecond(from, to sample, key int16) float64 {
 	seconds := to.at.Sub(from.at).Seconds()
 	if seconds <= 0 {

@@ -31,10 +31,9 @@ import (
 	"github.com/iggykafka/gateway/security/ssl"
 )
 
-// Module provides the pages, and sends whoever asks the listener for nothing in
-// particular to them. It asks for the backend, the coordinator, the catalog of
-// topic configs, the node, the table and the dispatcher of requests, and the
-// *prometheus.Registry of the gateway.
+// Module provides the pages, and redirects / to them. It needs the backend, the
+// coordinator, the topic config catalog, the node, the dispatch table, the
+// dispatcher and the gateway's *prometheus.Registry.
 var Module = fx.Module("console", fx.Provide(
 	func() admin.Out {
 		return admin.Out{Route: admin.Route{Pattern: "GET /{$}", Handler: http.RedirectHandler(Root, http.StatusFound), Audience: admin.Users}}
@@ -74,7 +73,7 @@ type optional struct {
 	Log          *zap.Logger                 `optional:"true"`
 }
 
-// secured is what secures the gateway; all of it may be missing.
+// secured holds the security components, all of which are optional.
 type secured struct {
 	fx.In
 	Authorization authorizer.Config `optional:"true"`
@@ -130,7 +129,7 @@ func (s secured) security() Security {
 	return out
 }
 
-// running looks at the counters while the gateway runs.
+// running samples the counters while the gateway runs.
 func running(m *Mix) fx.Hook {
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan struct{})
@@ -145,7 +144,7 @@ func running(m *Mix) fx.Hook {
 	)
 }
 
-// version is that of the module this program was built from, or of its commit.
+// version returns the main module's version, or else its commit.
 func version() string {
 	info, ok := debug.ReadBuildInfo()
 	if !ok {

@@ -17,11 +17,11 @@ import (
 )
 
 const (
-	// shownKeys is how many keys the overview has.
+	// shownKeys is how many APIs the overview lists.
 	shownKeys = 8
-	// overviewPatience is how long it waits for the store, less than a page may take:
-	// what the gateway itself knows is shown also while a store is silent.
-	overviewPatience = time.Second
+	// overviewTimeout limits the wait for the store. It is below pageTimeout, so that
+	// the gateway's own data is shown even if the store hangs.
+	overviewTimeout = time.Second
 )
 
 type overviewPage struct {
@@ -40,7 +40,7 @@ type overviewPage struct {
 	led        map[int32]int
 	Topics     int
 	Partitions int64
-	// Away says why the store does not answer; "" when it does.
+	// Away is the reason why the store is unavailable, or "".
 	Away       string
 	States     []stateCount
 	Groups     int
@@ -56,7 +56,7 @@ type overviewPage struct {
 // shownListener is one of several listeners.
 type shownListener struct {
 	Name, Protocol, Address string
-	// On the page of security alone.
+	// Only on the security page.
 	Mechanisms  []string
 	Connections int64
 }
@@ -86,7 +86,7 @@ var nodeColumns = columns[backend.StorageNode]{
 	}),
 }
 
-// overview still shows what the gateway itself knows when the store is away.
+// overview shows the gateway's own data even if the store is unreachable.
 func (c *Console) overview(ctx context.Context, r *http.Request) (any, error) {
 	p := overviewPage{NodeID: c.Node.ID, Version: c.Version, Go: runtime.Version(), Mix: c.Mix.recent(), APIs: len(c.APIs), Elsewhere: c.elsewhere()}
 	if p.Cluster = mayDescribeCluster(ctx); p.Cluster {
@@ -109,13 +109,13 @@ func (c *Console) overview(ctx context.Context, r *http.Request) (any, error) {
 	if p.Cluster {
 		maps.Copy(shown, counts.Groups) // in case the store does not respond
 	}
-	asking, cancel := context.WithTimeout(ctx, overviewPatience)
+	asking, cancel := context.WithTimeout(ctx, overviewTimeout)
 	defer cancel()
 	if err := c.fromStore(asking, &p, shown); err != nil {
 		if ctx.Err() == context.Canceled {
 			return nil, ctx.Err()
 		}
-		p.Away = "The storage backend took longer than " + overviewPatience.String() + " to respond."
+		p.Away = "The storage backend took longer than " + overviewTimeout.String() + " to respond."
 		if asking.Err() == nil {
 			f, _ := explain(err)
 			p.Away = f.Title + ": " + err.Error()
@@ -139,7 +139,7 @@ func (c *Console) overview(ctx context.Context, r *http.Request) (any, error) {
 	return p, nil
 }
 
-// fromStore adds what the store knows, the groups with offsets only among it.
+// fromStore adds the store's data, including groups that only have offsets.
 func (c *Console) fromStore(ctx context.Context, p *overviewPage, groups map[coordinator.State]int) (err error) {
 	if p.ClusterID, err = c.Store.ClusterID(ctx); err != nil {
 		return err
@@ -166,7 +166,7 @@ func (c *Console) fromStore(ctx context.Context, p *overviewPage, groups map[coo
 	for _, l := range all {
 		groups[l.State]++
 	}
-	// Last: an Iggy server is asked for it, the rest is known.
+	// This comes last, because only it needs a request to an Iggy server.
 	p.Dir, err = c.Store.LogDir(ctx)
 	return err
 }

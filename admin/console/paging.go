@@ -11,15 +11,14 @@ import (
 type pager struct {
 	What          string // what is listed, for the label of the links
 	From, To, All int    // rows From+1 to To of All
-	Number, Last  int    // from 1 on
-	Previous      string // addresses; "" at the ends
+	Number, Last  int    // 1-based
+	Previous      string // URLs; "" at the ends
 	Next          string
 	First, End    string
 }
 
-// paged cuts a list of n rows by the number in a query parameter. Numbers that are
-// none, or beyond the list, are taken for the nearest page. Links keep all other
-// parameters.
+// paged selects the page of n rows that a query parameter names. An invalid or
+// out-of-range number selects the nearest page. Links keep all other parameters.
 func paged(r *http.Request, what, parameter string, n, size int) pager {
 	p := pager{What: what, All: n, Last: max((n+size-1)/size, 1)}
 	number, err := strconv.Atoi(r.URL.Query().Get(parameter))
@@ -46,7 +45,7 @@ func paged(r *http.Request, what, parameter string, n, size int) pager {
 	return p
 }
 
-// Words says what part is shown: "51–100 of 1,000 topics".
+// Words describes the rows shown: "51–100 of 1,000 topics".
 func (p pager) Words() string {
 	if p.Last == 1 {
 		return ""

@@ -25,7 +25,7 @@ var rateColumns = columns[rate]{
 	"total":  by(func(r rate) uint64 { return r.Total }),
 }
 
-// live shows the requests of the last minutes.
+// live shows the recent request rates.
 func (c *Console) live(_ context.Context, r *http.Request) (any, error) {
 	recent := c.Mix.recent()
 	p := livePage{recent, rateColumns.sortAll(r, sortable{initial: "-five"}, recent.Rates)}
@@ -51,7 +51,7 @@ type apiRow struct {
 	Total                                   uint64 // requests since the start
 }
 
-// apis shows the registry of keys, as "kafka-gateway apis" does.
+// apis lists the supported APIs, as "kafka-gateway apis" does.
 func (c *Console) apis(_ context.Context, r *http.Request) (any, error) {
 	totals := map[int16]uint64{}
 	for _, n := range c.Mix.counter.Counts() {
@@ -70,7 +70,7 @@ func (c *Console) apis(_ context.Context, r *http.Request) (any, error) {
 	return p, nil
 }
 
-// modulePath is the same for all functions of ours.
+// modulePath is the prefix of all of the gateway's function names.
 const modulePath = "github.com/iggykafka/gateway/"
 
 func versions(low, high int16) string {

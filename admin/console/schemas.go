@@ -16,7 +16,7 @@ const (
 	// records in all. Both leave time to show the records raw within pageTimeout.
 	schemaWait    = 2 * time.Second
 	decodeTimeout = 3500 * time.Millisecond
-	// registryTimeout bounds a request to the registry, which goes on after the page.
+	// registryTimeout bounds a request to the registry, which may outlive the page.
 	registryTimeout = 10 * time.Second
 )
 

@@ -13,12 +13,11 @@ import (
 	dto "github.com/prometheus/client_model/go"
 )
 
-// Security is what is shown of who may connect, who clients are and what they may
-// do. None of it is secret.
+// Security is the data of the security page. None of it is secret.
 type Security struct {
-	// Authorizer and Quotas are the names of those that decide; "" where there is none.
+	// Authorizer and Quotas name the authorizer and the quota manager; "" for none.
 	Authorizer, Quotas string
-	// Metrics are those of the gateway, which count what was refused.
+	// Metrics are the gateway's metrics, which count the refusals.
 	Metrics prometheus.Gatherer
 }
 
@@ -27,15 +26,15 @@ type securityPage struct {
 	Listeners    []shownListener
 	ListenerSort sorting
 	Certificates []shownCertificate
-	// Logins are those that were refused, by mechanism; Denied the operations, by
-	// API; Refused the connections, by the limit.
+	// Logins counts failed authentications by mechanism, Denied denied operations
+	// by API, and Refused refused connections by limit.
 	Logins, Denied, Refused []labelled
 	// Partial says that some metrics could not be collected.
 	Partial bool
 }
 
-// shownCertificate is one that listeners use. Failing says that its file was changed
-// and cannot be used as it is.
+// shownCertificate is a listener's certificate. Failing is set if its file has
+// changed and cannot be reloaded.
 type shownCertificate struct {
 	File    string
 	Ends    time.Time
@@ -63,7 +62,7 @@ var listenerColumns = columns[shownListener]{
 	"connections": by(func(l shownListener) int64 { return l.Connections }),
 }
 
-// security shows how listeners are secured, and what was refused.
+// security shows the listeners' security settings and the refusal counts.
 func (c *Console) security(_ context.Context, r *http.Request) (any, error) {
 	p := securityPage{Security: c.Security}
 	values := map[string][]*dto.Metric{}
@@ -97,8 +96,8 @@ func (c *Console) security(_ context.Context, r *http.Request) (any, error) {
 	return p, nil
 }
 
-// seriesOf returns the series of a metric that has one label, by its values; those
-// that are zero are not left out.
+// seriesOf returns the series of a single-label metric, sorted by label. It
+// includes those that are zero.
 func seriesOf(metrics []*dto.Metric) []labelled {
 	var all []labelled
 	for _, m := range metrics {

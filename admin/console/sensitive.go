@@ -49,7 +49,7 @@ type pageOff struct {
 
 func (p *pageOff) Error() string { return p.What + " are not shown" }
 
-// offPage is shown in the place of a page that is off.
+// offPage is shown instead of a page that is off.
 type offPage struct {
 	*pageOff
 	View          string
@@ -116,7 +116,7 @@ func (e exposure) reasons() (reasons []string) {
 	return reasons
 }
 
-// onLoopback looks at the bound address, as the listener's check of the Host header does.
+// onLoopback checks the bound address, as the listener's Host header check does.
 func (e exposure) onLoopback() bool {
 	if e.address == nil {
 		return false

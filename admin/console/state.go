@@ -10,13 +10,13 @@ import (
 // coordinator does not know and that has committed offsets.
 const offsetsOnly coordinator.State = "NoMembers"
 
-// states are what can be filtered by, in the order in which they are listed.
+// states are the filter choices, in display order.
 var states = []coordinator.State{
 	coordinator.Stable, coordinator.PreparingRebalance, coordinator.CompletingRebalance, coordinator.Assigning, coordinator.Reconciling,
 	coordinator.NotReady, coordinator.Empty, offsetsOnly,
 }
 
-// stateWords are states as people read them.
+// stateWords are the display names of the states.
 var stateWords = map[coordinator.State]string{
 	coordinator.Stable:              "Stable",
 	coordinator.PreparingRebalance:  "Preparing rebalance",
@@ -29,7 +29,7 @@ var stateWords = map[coordinator.State]string{
 	offsetsOnly:                     "No members",
 }
 
-// stateTag shows a state: in words, and by a class of the style sheet.
+// stateTag renders a state's display name with its CSS class.
 func stateTag(s coordinator.State) template.HTML {
 	words, ok := stateWords[s]
 	if !ok {

@@ -48,7 +48,7 @@ func summarizeTasks(a coordinator.TaskAssignment) *tasks {
 	return &tasks{Active: taskRanges(a.Active), Standby: taskRanges(a.Standby)}
 }
 
-// taskRanges writes the partitions of each subtopology shortly: "0: 0–3; 1: 2".
+// taskRanges formats the partitions of each subtopology: "0: 0–3; 1: 2".
 func taskRanges(all []coordinator.Tasks) string {
 	var out []string
 	for _, t := range all[:min(len(all), shownTopics)] {

@@ -7,15 +7,15 @@ import (
 	"strings"
 )
 
-// Drawings are made of numbers alone, never of text that clients wrote. They
-// repeat what stands beside them in words, so they are hidden from screen readers.
-// Colours are the style sheet's.
+// Charts contain only numbers, never text from clients. They repeat the text
+// beside them, so they are hidden from screen readers. The style sheet sets their
+// colours.
 const (
 	sparkWidth, sparkHeight = 120, 24
 	barWidth, barHeight     = 100, 8
 )
 
-// spark draws a line of values, the highest of which touches the top.
+// spark draws a sparkline, scaled to its highest value.
 func spark(values []float64) template.HTML {
 	if len(values) < 2 {
 		return ""
@@ -38,7 +38,7 @@ func spark(values []float64) template.HTML {
 		sparkWidth, sparkHeight, sparkWidth, sparkHeight, sparkHeight, line.String(), sparkWidth, sparkHeight, line.String()))
 }
 
-// bar draws a share, 0 to 1. What is not nothing can be seen.
+// bar draws a share from 0 to 1. A non-zero share is always visible.
 func bar(share float64) template.HTML {
 	width := min(max(share, 0), 1) * barWidth
 	if share > 0 {

@@ -20,7 +20,7 @@ import (
 
 type topicsPage struct {
 	Name   string // the filter
-	All    int    // topics there are
+	All    int    // topics before filtering
 	Topics []*topicRow
 	Sort   sorting
 	Pager  pager
@@ -97,12 +97,12 @@ func (c *Console) loadSize(ctx context.Context, t *topicRow) error {
 	return err
 }
 
-// contains is what a filter by name means.
+// contains is the name filter: a case-insensitive substring match.
 func contains(name, part string) bool {
 	return part == "" || strings.Contains(strings.ToLower(name), strings.ToLower(part))
 }
 
-// retention writes how long, and how much, a topic keeps.
+// retention formats a topic's time and size retention.
 func retention(c topicconfig.Config) string {
 	if !c.Delete {
 		return "unlimited"
@@ -120,7 +120,7 @@ func retention(c topicconfig.Config) string {
 	return strings.Join(limits, ", ")
 }
 
-// days writes a duration in its largest whole unit: "7 days", "90 minutes".
+// days formats a duration in its largest whole unit: "7 days", "90 minutes".
 func days(d time.Duration) string {
 	for _, u := range []struct {
 		of        time.Duration
@@ -155,8 +155,8 @@ type topicPage struct {
 	Pager                 pager
 	Configs               []configRow
 	ConfigSort            sorting
-	// Groups that have committed on the partitions shown. Of AllGroups groups
-	// Asked were looked at.
+	// Groups have committed on the partitions shown. Only Asked of AllGroups groups
+	// were checked.
 	Groups           []string
 	MoreGroups       int // found, and not listed
 	Asked, AllGroups int
@@ -260,8 +260,8 @@ func (c *Console) loadBounds(ctx context.Context, t backend.Topic, rows []partit
 	return err
 }
 
-// committed finds the groups that have committed on the partitions, as far as
-// maxLookups goes.
+// committed finds the groups that have committed on the partitions, within
+// maxLookups.
 func (c *Console) committed(ctx context.Context, p *topicPage, shown []backend.Partition) error {
 	groups, err := c.Store.OffsetGroups(ctx)
 	if err != nil {

@@ -19,7 +19,7 @@ var pages embed.FS
 //go:embed assets/*
 var assets embed.FS
 
-// asset serves an embedded file. Browsers ask each time whether it has changed.
+// asset serves an embedded file. Browsers revalidate it on every use.
 func asset(w http.ResponseWriter, r *http.Request) {
 	name := r.PathValue("name")
 	content, err := assets.ReadFile("assets/" + name)
@@ -62,7 +62,7 @@ func newViews(now func() time.Time) (*views, error) {
 	return v, nil
 }
 
-// framed is what the frame around a page needs.
+// framed is the data of the page layout.
 type framed struct {
 	View string
 	At   time.Time

@@ -1,5 +1,5 @@
-// Package health answers the questions of those who start and stop gateways:
-// /livez, whether the process works, and /readyz, whether it serves clients.
+// Package health serves the probes /livez (the process is responsive) and
+// /readyz (it serves clients).
 package health
 
 import (
@@ -14,15 +14,15 @@ import (
 	"github.com/iggykafka/gateway/core/server"
 )
 
-// patience bounds what one part may take to say how it is.
-const patience = 2 * time.Second
+// checkTimeout limits the readiness checks.
+const checkTimeout = 2 * time.Second
 
-// Healthier is what a backend or a coordinator may also be, where being there is
-// not enough to serve.
+// Healthier is an optional interface for a backend or coordinator that may be
+// running but unable to serve.
 type Healthier interface {
-	// Healthy returns nil or, in words for people, why the part cannot serve now.
-	// It may be called before the start and after the end, and does not block
-	// beyond the end of ctx.
+	// Healthy returns nil, or a readable reason why the component cannot serve now.
+	// It may be called before startup and after shutdown, and returns when ctx
+	// ends.
 	Healthy(ctx context.Context) error
 }
 
@@ -32,15 +32,15 @@ type Standby interface {
 	Following() bool
 }
 
-// Live answers 200 as long as the process answers anything.
+// Live returns 200 as long as the process is responsive.
 func Live() http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		answer(w, http.StatusOK, "alive")
 	})
 }
 
-// Ready answers 200 while clients are served, else 503 and a line for each part
-// that does not work. With the query standby=ok, a following [Standby] gets 200 too.
+// Ready returns 200 while clients are served, and otherwise 503 with a line for each
+// failing component. With the query standby=ok, a following [Standby] gets 200 too.
 func Ready(s *server.Server, b backend.Backend, c coordinator.Coordinator) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if standby, ok := backend.As[Standby](b); ok && r.URL.Query().Get("standby") == "ok" && standby.Following() {
@@ -55,9 +55,9 @@ func Ready(s *server.Server, b backend.Backend, c coordinator.Coordinator) http.
 	})
 }
 
-// check returns what does not work, a line each.
+// check returns one line for each failing component.
 func check(ctx context.Context, s *server.Server, b backend.Backend, c coordinator.Coordinator) []string {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
 	var faults []string
 	note := func(part string, err error) {

@@ -9,7 +9,7 @@ import (
 	"github.com/iggykafka/gateway/core/server"
 )
 
-// Module provides /livez and /readyz. It asks for a *server.Server, a
+// Module provides /livez and /readyz. It needs a *server.Server, a
 // backend.Backend and a coordinator.Coordinator.
 var Module = fx.Module("health", fx.Provide(
 	func() admin.Out {

@@ -2,8 +2,7 @@ package metrics
 
 import "time"
 
-// Config is the section "metrics": bounds for what /metrics of the admin
-// listener shows.
+// Config is the section "metrics": limits for /metrics on the admin listener.
 type Config struct {
 	// LagSeriesMax is the maximum number of consumer lag series (default 10000; 0: lag
 	// is not reported). A group has one series for each partition with a committed

@@ -10,7 +10,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 )
 
-// scaleOut reports the place of this gateway among several. As in Kafka, only the controller
+// scaleOut reports this gateway's role among several. As in Kafka, only the controller
 // reports figures of the whole cluster, so that sums over all gateways are right.
 type scaleOut struct {
 	gateways backend.Gateways

@@ -8,7 +8,7 @@ import (
 
 const ns = "kafka_gateway"
 
-// groups shows what the coordinator counts.
+// groups collects the coordinator's group counts.
 type groups struct {
 	counter coordinator.Counter
 	groups, members, bytes,
@@ -29,7 +29,7 @@ func describe(name, help string, labels ...string) *prometheus.Desc {
 	return prometheus.NewDesc(ns+"_"+name, help, labels, nil)
 }
 
-// states are shown also when no group is in them.
+// states are reported even when no group is in them.
 var states = []coordinator.State{
 	coordinator.Empty, coordinator.PreparingRebalance, coordinator.CompletingRebalance, coordinator.Stable,
 	coordinator.Assigning, coordinator.Reconciling, coordinator.NotReady,

@@ -1,5 +1,5 @@
-// Package metrics serves what the gateway measures, for Prometheus, and measures
-// what nobody counts in passing: groups, and how far consumers lag behind.
+// Package metrics serves the gateway's Prometheus metrics, and collects those
+// that the request path does not: groups and consumer lag.
 package metrics
 
 import (
@@ -11,17 +11,17 @@ import (
 	"github.com/prometheus/common/expfmt"
 )
 
-// scrapesAtOnce is how many scrapes of one format may run together: more get 503.
+// scrapesAtOnce limits concurrent scrapes per format. Further ones get 503.
 const scrapesAtOnce = 4
 
-// readPatience is how long a scraper may take to read its page. A slow one holds
-// a place that others want.
-const readPatience = 10 * time.Second
+// scrapeTimeout is how long a scraper may take to read its response. A slow one
+// holds a slot that others need.
+const scrapeTimeout = 10 * time.Second
 
-// handler serves what a registry gathers and the lags of its last look. Scrapes,
-// and what fails in them, are counted in the registry. A metric that cannot be
-// collected is left out: the others are served. Nothing is compressed, which would
-// cost more than all the rest.
+// handler serves a registry's metrics and the lags of the last scan. Scrapes and
+// their errors are counted in the registry. A metric that cannot be collected is
+// omitted, and the others are served. Responses are not compressed, because that
+// would cost more than all the rest.
 func handler(r *prometheus.Registry, s *stored) http.Handler {
 	serve := func(g prometheus.Gatherer) http.Handler {
 		return promhttp.HandlerFor(g, promhttp.HandlerOpts{
@@ -31,21 +31,21 @@ func handler(r *prometheus.Registry, s *stored) http.Handler {
 			DisableCompression:  true,
 		})
 	}
-	return timely(readPatience, promhttp.InstrumentMetricHandler(r, withLags{text: serve(r), other: serve(s.gatherer(r)), store: s}))
+	return timely(scrapeTimeout, promhttp.InstrumentMetricHandler(r, withLags{text: serve(r), other: serve(s.gatherer(r)), store: s}))
 }
 
-// timely ends an answer that its reader does not take in time.
-func timely(patience time.Duration, next http.Handler) http.Handler {
+// timely aborts a response that is not read within timeout.
+func timely(timeout time.Duration, next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		// An error says that there is no connection, as in tests: nobody is slow then.
-		_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(patience))
+		// This fails only without a connection, as in tests, where no deadline is needed.
+		_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(timeout))
 		next.ServeHTTP(w, r)
 	})
 }
 
-// withLags serves metrics in the format that is asked for. As text, which is what
-// nearly everybody asks for, lags are written once a look and not once a scrape:
-// ten thousand of them are most of the page.
+// withLags serves metrics in the requested format. For text, the usual one, lags
+// are encoded once per scan instead of once per scrape, because ten thousand of
+// them are most of the response.
 type withLags struct {
 	text  http.Handler // without lags
 	other http.Handler // with lags
@@ -64,7 +64,7 @@ func (h withLags) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// status remembers the code of an answer.
+// status records a response's status code.
 type status struct {
 	http.ResponseWriter
 	code int

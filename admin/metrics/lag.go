@@ -24,7 +24,7 @@ import (
 // lets a client choose one of 32 KiB.
 const maxName = 256
 
-// store is what is asked of the backend.
+// store is the part of the backend that a scan uses.
 type store interface {
 	AllTopics(context.Context) ([]backend.Topic, error)
 	OffsetGroups(context.Context) ([]string, error)
@@ -40,17 +40,17 @@ type lag struct {
 	records      int64
 }
 
-// lags are those of all groups, as far as they were found.
+// lags holds the lags that one scan found.
 type lags struct {
 	series  []lag
-	text    []byte // of the series
+	text    []byte // series in the text format
 	omitted int    // groups
 }
 
-// lagsOf finds out how far every group is behind. It shows groups in the order of
-// their names, each as a whole or not at all, until max series are reached, an
-// error comes or ctx ends; the groups after that are counted as omitted. With several
-// gateways, a leader that does not respond omits only the groups of its partitions.
+// lagsOf computes the lag of every group. It adds whole groups in name order until
+// max series are reached, an error occurs or ctx ends, and counts the remaining
+// groups as omitted. With several gateways, a leader that does not respond omits only
+// the groups of its partitions.
 func lagsOf(ctx context.Context, s store, shares shares, topics []backend.Topic, max int) (lags, error) {
 	var out lags
 	if max == 0 {
@@ -101,7 +101,7 @@ func lagsOf(ctx context.Context, s store, shares shares, topics []backend.Topic,
 	return out, unreachable
 }
 
-// look is one look at all groups. Partitions are asked for their ends once.
+// look is one scan of all groups. It reads each log end offset only once.
 type look struct {
 	store store
 	names map[uuid.UUID]string
@@ -118,7 +118,7 @@ func (l *look) group(ctx context.Context, group string) ([]lag, error) {
 	out := make([]lag, 0, len(committed))
 	for p, c := range committed {
 		topic, known := l.names[p.Topic]
-		if !known { // gone, or made since
+		if !known { // deleted, or created during the scan
 			continue
 		}
 		end, err := l.end(ctx, p)
@@ -187,7 +187,7 @@ func (l *look) end(ctx context.Context, p backend.Partition) (int64, error) {
 	return bounds.End, nil
 }
 
-// found is what one look at the store found.
+// found is the result of one scan of the store.
 type found struct {
 	at   time.Time
 	took time.Duration
@@ -195,11 +195,11 @@ type found struct {
 	cluster            bool
 	topics, partitions int
 	lags               lags
-	dir                *backend.LogDir // nil where it is not known
+	dir                *backend.LogDir // nil if unknown
 	err                error
 }
 
-// find looks at the store.
+// find scans the store.
 func find(ctx context.Context, s store, shares shares, seriesMax int) found {
 	f := found{at: time.Now(), cluster: leaders.IsController(leaders.Of(s))}
 	topics, err := s.AllTopics(ctx)
@@ -207,7 +207,7 @@ func find(ctx context.Context, s store, shares shares, seriesMax int) found {
 	for _, t := range topics {
 		f.partitions += int(t.Partitions)
 	}
-	// Before what may use up the time there is.
+	// This comes before the lags, which may use up the timeout.
 	if dir, err := s.LogDir(ctx); err == nil {
 		f.dir = &dir
 	}
@@ -219,7 +219,7 @@ func find(ctx context.Context, s store, shares shares, seriesMax int) found {
 	return f
 }
 
-// textOf writes the metric that shows lags.
+// textOf encodes the lag metric in the text format.
 func textOf(lags []lag) []byte {
 	family := familyOf(lags)
 	if family == nil {
@@ -228,13 +228,13 @@ func textOf(lags []lag) []byte {
 	var out bytes.Buffer
 	out.Grow(128 * len(lags))
 	if _, err := expfmt.MetricFamilyToText(&out, family); err != nil {
-		return nil // only of a writer that fails, or a family without a name
+		return nil // only for a failing writer or an unnamed family
 	}
 	return out.Bytes()
 }
 
-// familyOf makes the metric that shows lags; nil when there are none. At 10,000
-// series a registry would take longer to check and sort them than a look takes.
+// familyOf builds the lag metric, or returns nil without lags. It bypasses the
+// registry, which takes longer to check and sort 10,000 series than a scan takes.
 func familyOf(lags []lag) *dto.MetricFamily {
 	if len(lags) == 0 {
 		return nil

@@ -16,9 +16,9 @@ import (
 	"github.com/iggykafka/gateway/internal/feature/offsetsview"
 )
 
-// Module provides /metrics, and registers what is measured of groups and of the
-// store. It asks for a Config, a *prometheus.Registry, a coordinator.Coordinator
-// and a backend.Backend. With a transaction.Coordinator, it also reports transactions.
+// Module provides /metrics, and registers the group and store metrics. It needs a
+// Config, a *prometheus.Registry, a coordinator.Coordinator and a backend.Backend.
+// With a transaction.Coordinator, it also reports transactions.
 var Module = fx.Module("metrics", fx.Provide(provide))
 
 type optional struct {
@@ -27,8 +27,8 @@ type optional struct {
 	Shares       coordinator.SharePartitions `optional:"true"`
 }
 
-// provide is called when the backend has been made, so its hook runs after that
-// of the backend at the start, and before it at the end.
+// provide runs after the backend is constructed, so its hook starts after the
+// backend's and stops before it.
 func provide(lc fx.Lifecycle, c Config, r *prometheus.Registry, groups coordinator.Coordinator, b backend.Backend, opt optional) (admin.Out, error) {
 	s := newStored(offsetsview.Stored(b), c)
 	s.shares = shares{groups, opt.Shares}

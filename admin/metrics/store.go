@@ -13,13 +13,13 @@ import (
 	"github.com/iggykafka/gateway/admin/internal/gate"
 )
 
-// storeTimeout bounds one look at the store: an Iggy server may be far away. What it
-// has not found by then is left out.
+// storeTimeout limits one scan of the store, because an Iggy server may be slow.
+// Whatever is not read by then is omitted.
 const storeTimeout = 2 * time.Second
 
-// stored shows what only a look at the store tells: topics, the place on its
-// disk, and lag. Scrapes within the interval share one look. Between start and
-// stop of the store alone there is anything to show.
+// stored collects the metrics that need a scan of the store: topics, disk space
+// and lag. Scrapes within the interval share one scan. It reports nothing
+// unless the store is running.
 type stored struct {
 	store  store
 	shares shares
@@ -75,8 +75,8 @@ func (s *stored) Collect(out chan<- prometheus.Metric) {
 	}
 }
 
-// gatherer returns what a registry has, this collector included, and the lags of
-// its last look.
+// gatherer returns a registry's metrics, including this collector's, and the
+// lags of the last scan.
 func (s *stored) gatherer(r prometheus.Gatherer) prometheus.Gatherer {
 	return prometheus.GathererFunc(func() ([]*dto.MetricFamily, error) {
 		families, err := r.Gather()
@@ -88,10 +88,10 @@ func (s *stored) gatherer(r prometheus.Gatherer) prometheus.Gatherer {
 	})
 }
 
-// text returns the lags of the last look as Prometheus' text format has them.
+// text returns the lags of the last scan in the Prometheus text format.
 func (s *stored) text() []byte { return s.lags().text }
 
-// lags returns those of the last look; none while the store must not be asked.
+// lags returns the lags of the last scan, or none if the store is not running.
 func (s *stored) lags() lags {
 	_, leave, ok := s.gate.Enter(context.Background())
 	if !ok {
@@ -103,8 +103,8 @@ func (s *stored) lags() lags {
 	return s.last.lags
 }
 
-// look returns what was found lately, or looks anew. It reports false while the
-// store must not be asked.
+// look returns the cached scan, or runs a new one. It returns false if the
+// store is not running.
 func (s *stored) look() (found, int, bool) {
 	ctx, leave, ok := s.gate.Enter(context.Background())
 	if !ok {

@@ -1,5 +1,5 @@
-// Package profiles serves the profiles of the Go runtime, where admin.pprof is
-// on: /debug/pprof/ and what lies below it, for go tool pprof.
+// Package profiles serves Go runtime profiles under /debug/pprof/ for go tool
+// pprof, if admin.pprof is on.
 package profiles
 
 import (
@@ -11,7 +11,7 @@ import (
 	"github.com/iggykafka/gateway/admin"
 )
 
-// Module provides the routes. It asks for an admin.Config.
+// Module provides the routes. It needs an admin.Config.
 var Module = fx.Module("profiles", fx.Provide(
 	route("GET /debug/pprof/", pprof.Index),
 	route("GET /debug/pprof/cmdline", pprof.Cmdline),
@@ -20,11 +20,11 @@ var Module = fx.Module("profiles", fx.Provide(
 	route("GET /debug/pprof/trace", pprof.Trace),
 ))
 
-// route serves a profile always: a start or a stop that takes long is what one
-// wants to see.
+// route serves a profile even during startup and shutdown, so that a slow one
+// can be profiled.
 func route(pattern string, serve http.HandlerFunc) func(admin.Config) admin.Out {
 	return func(c admin.Config) admin.Out {
-		handler := serve // of this gateway: a process may have several
+		handler := serve // a copy, because a process may run several gateways
 		if !c.Pprof {
 			handler = off
 		}
@@ -32,7 +32,7 @@ func route(pattern string, serve http.HandlerFunc) func(admin.Config) admin.Out 
 	}
 }
 
-// off says why there are none.
+// off reports that profiling is disabled.
 func off(w http.ResponseWriter, _ *http.Request) {
 	http.Error(w, "profiling is disabled; set admin.pprof to true", http.StatusNotFound)
 }

@@ -126,7 +126,7 @@ func (c *cursor) fetchBackward(ctx context.Context) error {
 	return nil
 }
 
-// skip puts an entry in the place of an offset that cannot be fetched, and continues at next.
+// skip adds an entry for an offset that cannot be fetched, and continues at next.
 func (c *cursor) skip(offset, next int64, reason error) {
 	c.entries = []Entry{{Kind: Unreadable, Partition: c.Index, Offset: offset, LastOffset: offset, Timestamp: NoTimestamp, Reason: reason.Error()}}
 	c.fetched = next

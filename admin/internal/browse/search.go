@@ -8,7 +8,7 @@ import (
 	"github.com/iggykafka/gateway/internal/feature/schemas"
 )
 
-// Scope is the part of a record that a search looks at.
+// Scope is the part of a record that is searched.
 type Scope string
 
 // The scopes.

@@ -1,5 +1,5 @@
-// Package gate lets work in while something may be used, and waits for it to
-// leave before that is closed.
+// Package gate admits work while a resource is usable, and drains that work
+// before the resource is closed.
 package gate
 
 import (
@@ -7,24 +7,23 @@ import (
 	"sync"
 )
 
-// Gate is shut until Open, and for good after Shut. The zero Gate is ready for
-// use.
+// Gate admits work only between Open and Shut. The zero Gate is ready for use.
 type Gate struct {
 	mu     sync.Mutex
-	within context.Context // ends with Shut; nil while nothing is let in
+	within context.Context // canceled by Shut; nil while the gate is shut
 	end    context.CancelFunc
 	inside sync.WaitGroup
 }
 
-// Open lets work in.
+// Open starts admitting work.
 func (g *Gate) Open() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.within, g.end = context.WithCancel(context.Background())
 }
 
-// Shut lets nobody in any more, ends the contexts of the work inside, and waits
-// until it has left or ctx ends.
+// Shut stops admitting work, cancels the contexts of admitted work, and waits
+// until it has finished or ctx ends.
 func (g *Gate) Shut(ctx context.Context) error {
 	g.mu.Lock()
 	open := g.within != nil
@@ -44,9 +43,9 @@ func (g *Gate) Shut(ctx context.Context) error {
 	}
 }
 
-// Enter lets work in, with a context that also ends when the gate is shut. The
-// work calls leave when it is done. It reports false when the gate is shut;
-// then there is nothing to leave.
+// Enter admits work, and returns a context that is also canceled by Shut. Call
+// leave when the work is done. If the gate is shut, ok is false and leave is
+// nil.
 func (g *Gate) Enter(ctx context.Context) (_ context.Context, leave func(), ok bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()

@@ -1,4 +1,4 @@
-// Package leaders looks at partitions that several gateways share.
+// Package leaders queries partitions that several gateways share.
 package leaders
 
 import (
