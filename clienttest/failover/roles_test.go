@@ -58,7 +58,7 @@ func TestOutageLongerThanTheLease(t *testing.T) {
 	for _, g := range p.gateways {
 		await(t, "a gateway that waits for Iggy", func() bool {
 			status, body := g.get("/readyz?standby=ok")
-			return status == http.StatusServiceUnavailable && strings.Contains(body, "waits for the Iggy server")
+			return status == http.StatusServiceUnavailable && strings.Contains(body, "waiting for the Iggy server")
 		})
 	}
 	_, err := net.Dial("tcp", active.addr)

@@ -202,7 +202,7 @@ func TestStartWhileIggyIsAway(t *testing.T) {
 		}, patience, 10*time.Millisecond)
 		_, text := readiness(t, listen)
 		t.Log(text)
-		require.Contains(t, text, "store: it waits for the Iggy server at "+iggy.Address())
+		require.Contains(t, text, "store: waiting for the Iggy server at "+iggy.Address())
 		s.iggy.Start()
 		s.gateway.AwaitReady()
 		require.Eventually(t, func() bool { status, _ := readiness(t, listen); return status == http.StatusOK }, patience, 10*time.Millisecond)

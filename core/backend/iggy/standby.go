@@ -137,7 +137,7 @@ func (s *Store) notStarted() error {
 	if owner, ok := s.follower.Owner(s.cfg.leaseTime()); ok && s.lost.Load() == nil {
 		return fmt.Errorf("standby; the active gateway is process %d on host %s", owner.PID, owner.Host)
 	}
-	return fmt.Errorf("it waits for the Iggy server at %s, or reads what it keeps there", s.cfg.Address)
+	return fmt.Errorf("waiting for the Iggy server at %s, or loading metadata from it", s.cfg.Address)
 }
 
 // registerRole registers the role metric of a gateway with standbys, until the store is closed.
