@@ -36,8 +36,9 @@ type gateway struct {
 	lost       context.Context
 	reportLoss context.CancelFunc
 
-	announced chan struct{}
-	leaving   atomic.Bool
+	announcing atomic.Bool
+	announced  chan struct{}
+	leaving    atomic.Bool
 
 	mu          sync.Mutex
 	onPromotion []func(context.Context) error
@@ -238,8 +239,10 @@ func (g *gateway) Announce(ctx context.Context, endpoints []backend.Endpoint) er
 	ctx, cancel := g.whileAlive(ctx)
 	defer cancel()
 	defer context.AfterFunc(g.withdrawn, cancel)()
+	g.announcing.Store(true)
 	err := g.member.Announce(ctx, endpoints)
 	if err == nil {
+		g.announcing.Store(false)
 		close(g.announced)
 		if g.controller.acquired() {
 			err = await(ctx, g.controller.ready)

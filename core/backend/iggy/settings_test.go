@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.uber.org/zap"
 
+	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/agreement"
 )
 
@@ -84,4 +85,16 @@ func TestStandbyWithAnotherSettingIsRefused(t *testing.T) {
 
 	active.close()
 	require.NoError(t, f.prepare(2, asStandby).store.Start(f.limited()), "all gateways were stopped")
+}
+
+func TestGatewayIsNotReadyAtAnothersAddress(t *testing.T) {
+	f := fakeFleet(t, func(cfg *Config) { cfg.LeaseTime = maxLeaseTime }) // no renewal shows that the other one runs
+	f.add(1)
+	earlier, later, announced := f.add(2), f.prepare(3), make(chan error, 1)
+	require.NoError(t, later.store.Start(f.limited()))
+	go func() { announced <- later.Announce(f.limited(), []backend.Endpoint{{Host: "gateway", Port: 9002}}) }()
+	f.eventually(func() bool { return later.store.Healthy(t.Context()) != nil }, "it is ready")
+	earlier.close()
+	require.NoError(t, <-announced)
+	require.NoError(t, later.store.Healthy(t.Context()))
 }

@@ -363,6 +363,8 @@ func (s *Store) Healthy(context.Context) error {
 		return lossError(s.gateway)
 	case err != nil:
 		return err
+	case s.gateway != nil && s.gateway.announcing.Load():
+		return errors.New("the controller has not listed the gateway yet; another one may advertise the same address")
 	case !s.server.Up() && s.cluster.Load() != nil:
 		return fmt.Errorf("no connection to a quorum of the Iggy cluster at %s", s.cfg.Address)
 	case !s.server.Up():
