@@ -182,6 +182,11 @@ func TestClientsChooseLeaders(t *testing.T) {
 		Topic: name, Count: 4, Assignment: []kmsg.CreatePartitionsRequestTopicAssignment{{Replicas: []int32{1}}, {Replicas: []int32{2}}},
 	}}})
 	require.Equal(t, []int32{2, 2, 1, 2}, leaders())
+	throttled := call(&kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
+		ResourceType: kmsg.ConfigResourceTypeBroker, ResourceName: "2",
+		Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: "leader.replication.throttled.rate", Value: new("1000")}},
+	}}}).(*kmsg.IncrementalAlterConfigsResponse)
+	require.Zero(t, throttled.Resources[0].ErrorCode, "kafka-reassign-partitions --throttle")
 	moved := call(&kmsg.AlterPartitionAssignmentsRequest{TimeoutMillis: 60_000, Topics: []kmsg.AlterPartitionAssignmentsRequestTopic{{
 		Topic: name, Partitions: []kmsg.AlterPartitionAssignmentsRequestTopicPartition{
 			{Replicas: []int32{1}}, {Partition: 1, Replicas: []int32{1, 2}}, {Partition: 2, Replicas: []int32{2}}, {Partition: 3, Replicas: []int32{3}},

@@ -3,6 +3,7 @@ package topicadmin
 import (
 	"context"
 	"errors"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -151,6 +152,10 @@ func (a Alterer) alterStored(ctx context.Context, r Resource, validateOnly bool)
 	return a.Stored.Alter(ctx, Edit{Type: r.Type, Name: r.Name, Changes: r.changes(), Replace: a.Replace, ValidateOnly: validateOnly})
 }
 
+// throttles are the broker configs that kafka-reassign-partitions sets before a throttled move. A
+// move copies no data, so they are accepted and not stored.
+var throttles = []string{"leader.replication.throttled.rate", "follower.replication.throttled.rate", "replica.alter.log.dirs.io.max.bytes.per.second"}
+
 // alterBroker refuses the configs that are not dynamic. Deleting one succeeds, as it does for
 // any name in Kafka: kafka-reassign-partitions --verify ends with that.
 func (a Alterer) alterBroker(ctx context.Context, r Resource, validateOnly bool) Fault {
@@ -163,6 +168,7 @@ func (a Alterer) alterBroker(ctx context.Context, r Resource, validateOnly bool)
 			return Refuse(kerr.InvalidRequest, "Unexpected broker id, expected %d, but received %s", a.Node, r.Name)
 		}
 	}
+	r.Configs = slices.DeleteFunc(slices.Clone(r.Configs), func(c Config) bool { return slices.Contains(throttles, c.Name) })
 	var names []string
 	for _, c := range r.Configs {
 		if c.Op != kmsg.IncrementalAlterConfigOpDelete && (a.Stored == nil || !a.Stored.Dynamic(c.Name)) {
