@@ -22,8 +22,8 @@ type Config struct {
 	Protocol string `koanf:"protocol"`
 	// Durability is what acknowledged records survive in the topics that the gateway
 	// creates on Iggy 0.9: write for kill -9 of the server, or fsync for a power loss too
-	// (default write). It does not change existing topics. On Iggy 0.8 the server's own
-	// configuration decides.
+	// (default write). It does not change existing topics. Iggy 0.10 always gets fsync, and
+	// on Iggy 0.8 the server's own configuration decides.
 	Durability string `koanf:"durability"`
 	// Stream is the Iggy stream whose topics are visible to Kafka clients (default
 	// kafka). It is created if it does not exist.
