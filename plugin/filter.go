@@ -21,8 +21,8 @@ import (
 // Filter checks or changes the records of some topics. The zero value does nothing.
 //
 // Produce and Fetch return nil to pass the record on, with any changes that they have made
-// to it, or [Reject] to reject it. Any other error closes the connection, so that the client
-// retries and no record is lost. A function may see a record more than once, and should
+// to it, [Reject] to reject it, or [Retry]. Any other error closes the connection, so that the
+// client retries and no record is lost. A function may see a record more than once, and should
 // treat it the same way each time.
 //
 // The gateway handles compression, checksums and size limits. It preserves offsets,
