@@ -263,5 +263,6 @@ func TestVerifySharesTheLimitsOfSessions(t *testing.T) {
 		who, err := verify("bob right")
 		require.NoError(t, err)
 		require.Equal(t, security.User("bob"), who)
+		g.clients.Wait()
 	})
 }
