@@ -87,7 +87,7 @@ func (l *storedLog) pollError(err error) error {
 		l.invalidate()
 		return fmt.Errorf("%w: %w", gone, err)
 	}
-	if driver.Code(err) == 0 || driver.Unreadable(err) {
+	if driver.Code(err) == 0 || driver.Unreadable(err) || errors.Is(err, backend.ErrUnavailable) {
 		return err
 	}
 	if !l.denied.Swap(true) {
