@@ -19,6 +19,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/topicconfig"
 	"github.com/iggykafka/gateway/core/topicname"
+	"github.com/iggykafka/gateway/internal/util/iolock"
 )
 
 var (
@@ -45,7 +46,7 @@ type View struct {
 	log        log
 	positions  positions
 	indexing   *semaphore.Weighted
-	publishing [64]sync.Mutex // by group
+	publishing [64]iolock.Mutex // by group
 	seed       maphash.Seed
 	// listed is set once the topic would exist in Kafka: an offset has been committed, or a
 	// client has asked for the topic.

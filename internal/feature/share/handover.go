@@ -6,10 +6,10 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"sync"
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/internal/common/format"
+	"github.com/iggykafka/gateway/internal/util/iolock"
 )
 
 // handover brings share partitions into memory when this gateway gains their log partition, and
@@ -23,7 +23,7 @@ type handover struct {
 	letters    *deadLetters
 
 	// mu is held while tenures begin or end.
-	mu sync.Mutex
+	mu iolock.Mutex
 }
 
 // load makes this gateway serve those of some partitions that it leads. After an error it may

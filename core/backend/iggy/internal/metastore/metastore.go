@@ -9,11 +9,11 @@ import (
 	"encoding/binary"
 	"fmt"
 	"iter"
-	"sync"
 	"time"
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/journal"
+	"github.com/iggykafka/gateway/internal/util/iolock"
 )
 
 const (
@@ -46,7 +46,7 @@ type Store struct {
 	timeout time.Duration
 	// committing is held shared while offsets are committed. RemoveTopics uses it to
 	// wait for commits that began before a topic was deleted.
-	committing sync.RWMutex
+	committing iolock.Mutex
 }
 
 // Open checks that this version can read every value in the journal. Call it before any

@@ -8,6 +8,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
 	"github.com/iggykafka/gateway/core/backend/watch"
+	"github.com/iggykafka/gateway/internal/util/iolock"
 )
 
 const (
@@ -39,7 +40,7 @@ type logBounds struct {
 
 	// truncating is held while a truncation is handled, and by whoever stores state that a
 	// truncation resets. The lock order is truncating, txnIndex.mu, mu, epochHistory.mu.
-	truncating sync.Mutex
+	truncating iolock.Mutex
 
 	mu sync.Mutex
 	position

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"sync"
 
 	"go.uber.org/zap"
 
@@ -13,6 +12,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
 	"github.com/iggykafka/gateway/core/backend/iggy/journal"
+	"github.com/iggykafka/gateway/internal/util/iolock"
 )
 
 // lossRecovery handles a log that has lost records: it was truncated, or recreated.
@@ -26,7 +26,7 @@ type lossRecovery struct {
 	txns          *txnIndex
 	forgetRecords func() // drops what is cached about the log's content
 
-	recreating sync.Mutex // held while a new incarnation is handled, before logBounds.truncating
+	recreating iolock.Mutex // held while a new incarnation is handled, before logBounds.truncating
 }
 
 // handleTruncation handles a log that ends below an offset that it has reached. It acts

@@ -4,13 +4,13 @@ import (
 	"context"
 	"math"
 	"slices"
-	"sync"
 	"sync/atomic"
 	"time"
 
 	iggcon "github.com/apache/iggy/foreign/go/contracts"
 
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/internal/util/iolock"
 )
 
 // Iggy counts the messages of each topic and partition in memory. These statistics can confirm
@@ -51,7 +51,7 @@ type topicStats struct {
 	swept   bool // the next check must describe the topic
 
 	// mu is held during a check, and guards the rest.
-	mu sync.Mutex
+	mu iolock.Mutex
 	// described is the topic in the last description, and listed in the last response of any kind.
 	described, listed iggcon.Topic
 	generation        uint64 // of the driver, before the description

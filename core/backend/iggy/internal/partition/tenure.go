@@ -2,7 +2,6 @@ package partition
 
 import (
 	"context"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -14,6 +13,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/tasks"
 	"github.com/iggykafka/gateway/core/backend/iggy/journal"
+	"github.com/iggykafka/gateway/internal/util/iolock"
 )
 
 // tenure is the time in which one of several gateways leads a partition. The partition reaches
@@ -30,7 +30,7 @@ type tenure struct {
 	// refusal is set when the partition stops taking requests. The tenure ends a little later.
 	refusal atomic.Pointer[error]
 	// busy is held shared during the calls that the next leader must not overlap.
-	busy sync.RWMutex
+	busy iolock.Mutex
 }
 
 // within returns the environment of the tenure's partition.

@@ -13,6 +13,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/standintest"
 	"github.com/iggykafka/gateway/internal/test/porttest"
+	"github.com/iggykafka/gateway/internal/util/iolock"
 	"github.com/iggykafka/gateway/internal/util/network"
 )
 
@@ -31,7 +32,7 @@ type Cluster struct {
 	nodes    []*Node
 	running  sync.WaitGroup
 
-	mu sync.Mutex
+	mu iolock.Mutex
 	// changed is broadcast when a node resumes or is killed.
 	changed *sync.Cond
 	// leader commits metadata changes, and primary commits those of all partitions.

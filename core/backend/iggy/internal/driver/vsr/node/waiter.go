@@ -13,6 +13,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/pool"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/vsr/codec"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/vsr/frame"
+	"github.com/iggykafka/gateway/internal/util/iolock"
 )
 
 const (
@@ -59,7 +60,7 @@ func (p *Pool) Wait(ctx context.Context, r codec.Request, wait time.Duration) ([
 type waiter struct {
 	permits chan struct{}
 
-	mu       sync.Mutex // held while it connects
+	mu       iolock.Mutex // held while it connects
 	conn     *sharedConn
 	dialedAt time.Time
 	closed   bool
