@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	stdlog "log"
 	"strings"
 	"time"
@@ -11,6 +12,7 @@ import (
 	"go.uber.org/fx"
 	"go.uber.org/zap"
 
+	"github.com/iggykafka/gateway/app/internal/resources"
 	"github.com/iggykafka/gateway/core/backend/iggy"
 	"github.com/iggykafka/gateway/core/security"
 	"github.com/iggykafka/gateway/core/server"
@@ -38,6 +40,18 @@ func (p program) serve(ctx context.Context, l loaded) error {
 	l.warnOfOtherBackend(log)
 	warn(log, apacheVariables(p.environ))
 	l.logLimits(log)
+	return p.runGateway(ctx, l, log)
+}
+
+// Serve runs a gateway until ctx ends, and then shuts it down gracefully. Unlike an fx.App with
+// [Options], it rejoins as the program does after it has lost its lease. It leaves signals, the
+// standard log and the Go runtime alone, so one process can call it several times.
+func Serve(ctx context.Context, c Config, log *zap.Logger, modules ...fx.Option) error {
+	l := loaded{Config: c, limits: resources.Limits{OpenFiles: resources.OpenFiles()}}
+	return program{out: io.Discard, modules: modules}.runGateway(ctx, l, log)
+}
+
+func (p program) runGateway(ctx context.Context, l loaded, log *zap.Logger) error {
 	if l.Iggy.Standby || l.ScaleOut.Enabled {
 		l.secrets, l.shared = new(scaleout.Secrets), l.sharedSettings(p.modules)
 	}
