@@ -4,6 +4,8 @@ GO          ?= go
 STATICCHECK := honnef.co/go/tools/cmd/staticcheck@v0.8.2
 GOSEC       := github.com/securego/gosec/v2/cmd/gosec@v2.30.0
 FUZZTIME    ?= 10m
+SEEDS       ?= 200
+FIRST       ?= 1
 EXAMPLES    := $(patsubst %/go.mod,%,$(wildcard examples/*/go.mod))
 SOURCES      = $(shell find . -name '*.go' -not -path './.*' -not -path '*/node_modules/*')
 
@@ -21,7 +23,7 @@ export RAPID_SEED ?= 1
 packages-with = $(sort $(dir $(shell grep -lE '$(1)' $(filter %_test.go,$(SOURCES)))))
 
 .DEFAULT_GOAL := help
-.PHONY: help build dist run test test-race test-clients test-iggy test-rust test-stress test-scale-out test-compat lint generate tidy fuzz bench clean
+.PHONY: help build dist run test test-race test-clients test-iggy test-rust test-stress test-scale-out test-compat simulate lint generate tidy fuzz bench clean
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## /{printf "  make %-13s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -42,10 +44,12 @@ test test-race: override IGGY_SERVER_0_10 := no-iggy-server
 export IGGY_SERVER IGGY_SERVER_0_9 IGGY_SERVER_0_10
 
 # Without cgo, Go links the test binaries itself, which is much faster than the C linker.
-test test-iggy test-stress: export CGO_ENABLED := 0
+test test-iggy test-stress simulate: export CGO_ENABLED := 0
 
+# The tag synctests rebuilds franz-go and all that imports it, so only the simulations get it.
 test: ## unit, property, conformance and Go client tests, and the examples; needs only Go
 	$(TEST) ./...
+	$(TEST) -tags synctests $(call packages-with,^//go:build synctests)
 	@set -e; for example in $(EXAMPLES); do (cd $$example && $(TEST) ./...); done
 
 test-race: ## the same tests with the race detector; needs a C compiler
@@ -90,6 +94,10 @@ test-scale-out: ## the client tests against three gateways, on the fake server a
 	CI=true KAFKA_GATEWAY_TEST_GATEWAYS=3 $(TEST) -p 1 -timeout 2h -tags stress,clients \
 		$(addprefix ./clienttest/,franz sarama kafkago confluent python javascript kcat cli)
 
+simulate: ## run SEEDS seeds (default 200) of the simulator from FIRST on; failures are saved in .cache/simulation
+	$(GO) test -vet=off -tags synctests -c -o .cache/simulation/run ./clienttest/simulation
+	@.cache/simulation/run -test.run '^TestSeeds$$' -first $(FIRST) -seeds $(SEEDS) -save .cache/simulation $(SIMFLAGS)
+
 test-compat: ## compare the exported Go API with the last release
 	scripts/check-api.sh
 
@@ -112,9 +120,9 @@ GOSEC_FLAGS := -quiet -nosec-require-rules -nosec-require-justification -exclude
 lint: .cache/gosec ## gofmt, go vet, staticcheck and gosec, on the tests of all targets too
 	@unformatted=$$(gofmt -l $(SOURCES)); \
 	if [ -n "$$unformatted" ]; then echo "not formatted (run gofmt -w):"; echo "$$unformatted"; exit 1; fi
-	$(GO) vet -tags clients,stress,rust ./...
+	$(GO) vet -tags clients,stress,rust,synctests ./...
 	@set -e; for example in $(EXAMPLES); do (cd $$example && $(GO) vet ./...); done
-	$(GO) run $(STATICCHECK) -tags clients,stress,rust ./...
+	$(GO) run $(STATICCHECK) -tags clients,stress,rust,synctests ./...
 
 generate: ## regenerate config.example.yaml, the --help text and the tables of docs/reference.md
 	$(GO) generate ./...

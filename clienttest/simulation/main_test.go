@@ -1,0 +1,106 @@
+//go:build synctests
+
+package simulation
+
+import (
+	"bytes"
+	"flag"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"runtime"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"go.uber.org/goleak"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/iggykafka/gateway/internal/test/sim"
+)
+
+var (
+	first   = flag.Uint64("first", 1, "the first seed")
+	seeds   = flag.Uint64("seeds", 4, "the number of seeds")
+	workers = flag.Int("workers", runtime.GOMAXPROCS(0), "how many seeds run at once")
+	saveIn  = flag.String("save", "", "the directory for the logs and histories of failed seeds (default: a temporary one)")
+	debug   = flag.Bool("debug", false, "also log the clients, and the gateways at debug level")
+	child   = flag.Bool("child", false, "run the first seed in this process, and log to standard output")
+)
+
+const (
+	logFile     = "log"
+	historyFile = "history.json"
+)
+
+// totals counts what the seeds have done.
+var totals struct{ seeds, faults, failures, cpu atomic.Int64 }
+
+func TestMain(m *testing.M) {
+	goleak.VerifyTestMain(m, goleak.Cleanup(func(code int) {
+		if totals.seeds.Load() > 0 {
+			fmt.Printf("%d seeds, %d faults, %d failures in %v of CPU time\n",
+				totals.seeds.Load(), totals.faults.Load(), totals.failures.Load(), time.Duration(totals.cpu.Load()).Round(time.Second))
+		}
+		os.Exit(code)
+	}))
+}
+
+// TestSeeds runs each seed in a process of its own, so that a panic fails only that seed.
+func TestSeeds(t *testing.T) {
+	if *child {
+		sim.Run(t, func(t *testing.T) { simulate(t, *first, *saveIn) })
+		return
+	}
+	if *saveIn != "" {
+		require.NoError(t, os.MkdirAll(*saveIn, 0o750))
+	}
+	var running errgroup.Group
+	running.SetLimit(*workers)
+	for seed := *first; seed < *first+*seeds; seed++ {
+		running.Go(func() error { return runChild(t, seed) })
+	}
+	require.NoError(t, running.Wait())
+}
+
+// runChild fails the test if the seed fails. An error means that it could not be run or saved.
+func runChild(t *testing.T, seed uint64) error {
+	dir, err := os.MkdirTemp(*saveIn, fmt.Sprintf("seed-%d-", seed))
+	if err != nil {
+		return err
+	}
+	command := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^TestSeeds$", "-test.timeout=15m", "-child",
+		fmt.Sprint("-first=", seed), fmt.Sprint("-debug=", *debug), "-save="+dir)
+	command.Env = append(os.Environ(), "GOMAXPROCS=1", "GOGC=400")
+	log, err := command.CombinedOutput()
+	if command.ProcessState == nil {
+		return err
+	}
+	faults, cpu := bytes.Count(log, []byte(injected)), command.ProcessState.UserTime()+command.ProcessState.SystemTime()
+	totals.seeds.Add(1)
+	totals.faults.Add(int64(faults))
+	totals.cpu.Add(int64(cpu))
+	if err == nil {
+		if testing.Verbose() {
+			fmt.Printf("seed %d passed: %d faults in %v of CPU time\n", seed, faults, cpu.Round(time.Millisecond))
+		}
+		return os.RemoveAll(dir)
+	}
+	t.Fail()
+	totals.failures.Add(1)
+	fmt.Printf("seed %d failed, see %s\n%s\n", seed, dir, verdict(log))
+	return os.WriteFile(filepath.Join(dir, logFile), log, 0o600)
+}
+
+// verdict returns the beginning of the failure that ends a log.
+func verdict(log []byte) []byte {
+	for _, start := range []string{"--- FAIL", "panic: ", "fatal error: ", "goleak: "} {
+		if i := bytes.Index(log, []byte(start)); i >= 0 {
+			log = log[i:]
+			break
+		}
+	}
+	return log[:min(len(log), 1000)]
+}

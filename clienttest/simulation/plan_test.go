@@ -1,0 +1,51 @@
+//go:build synctests
+
+package simulation
+
+import (
+	"math/rand/v2"
+	"time"
+
+	"github.com/iggykafka/gateway/app"
+	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
+	"github.com/iggykafka/gateway/internal/test/sim"
+)
+
+// plan is the deployment and the workload that a seed chooses.
+type plan struct {
+	Mode            sim.Mode
+	Gateways        int
+	Iggy            iggytest.Version
+	Cluster         bool
+	Coordinator     string
+	Lease           time.Duration
+	CacheBytes      int64
+	Latency, Jitter time.Duration
+
+	Copiers, Compaction, Queue bool
+}
+
+func newPlan(random *rand.Rand) plan {
+	p := plan{
+		Mode:        pick(random, sim.Single, sim.Standby, sim.Active, sim.Active),
+		Iggy:        pick(random, iggytest.V08, iggytest.V09, iggytest.V09Release, iggytest.V010),
+		Coordinator: pick(random, "durable", "durable", "memory"),
+		Lease:       pick(random, 2*time.Second, 2*time.Second, 2*time.Second, 4*time.Second),
+		CacheBytes:  pick[int64](random, 0, 64<<20),
+		Latency:     pick(random, 100*time.Microsecond, time.Millisecond, 5*time.Millisecond),
+		Jitter:      pick(random, 0, time.Millisecond, 10*time.Millisecond),
+		Copiers:     random.IntN(2) == 0, Compaction: random.IntN(4) == 0, Queue: random.IntN(4) == 0,
+	}
+	p.Cluster = p.Iggy != iggytest.V08 && random.IntN(4) == 0
+	p.Gateways = map[sim.Mode]int{sim.Single: 1, sim.Standby: 2 + random.IntN(2), sim.Active: 2 + random.IntN(4)}[p.Mode]
+	return p
+}
+
+func (p plan) configure(c *app.Config) {
+	c.Iggy.LeaseTime, c.Iggy.RequestTimeout, c.Iggy.CacheBytes = p.Lease, p.Lease/2, p.CacheBytes // the default ratio
+	c.Iggy.Compaction.Interval, c.Iggy.PollInterval = time.Second, 500*time.Millisecond
+	c.Groups.Coordinator = p.Coordinator
+	c.Groups.ConsumerHeartbeatInterval, c.Groups.ConsumerSessionTimeout = 500*time.Millisecond, 6*time.Second
+}
+
+func pick[T any](random *rand.Rand, choices ...T) T { return choices[random.IntN(len(choices))] }

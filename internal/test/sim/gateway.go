@@ -1,0 +1,151 @@
+package sim
+
+import (
+	"context"
+	"fmt"
+	"net/netip"
+	"sync"
+	"sync/atomic"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"go.uber.org/zap"
+	"go.uber.org/zap/zapcore"
+
+	"github.com/iggykafka/gateway/app"
+	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/internal/common/roles"
+	"github.com/iggykafka/gateway/internal/test/rawclient"
+	"github.com/iggykafka/gateway/internal/test/simnet"
+)
+
+// Gateway is a machine that runs one gateway process at a time.
+type Gateway struct {
+	ID int32
+	IP netip.Addr
+	// Config is that of the next Start.
+	Config app.Config
+
+	deployment *Deployment
+	log        *zap.Logger
+	current    atomic.Pointer[process]
+	// processes includes killed ones, whose goroutines have to end too.
+	processes sync.WaitGroup
+}
+
+// process is one run of the program.
+type process struct {
+	*simnet.Process
+	terminate context.CancelFunc
+	killed    atomic.Bool
+	serving   atomic.Pointer[backend.Backend]
+	exited    chan struct{}
+	err       error // set before exited is closed
+}
+
+func newGateway(d *Deployment, id byte) *Gateway {
+	g := &Gateway{ID: int32(id), IP: netip.AddrFrom4([4]byte{10, 0, 1, id}), Config: d.config, deployment: d}
+	g.log = d.Log.Named(g.String())
+	g.Config.NodeID, g.Config.Server.Listen = g.ID, g.Address()
+	if d.spec.Configure != nil {
+		d.spec.Configure(&g.Config)
+	}
+	stopped := &process{Process: d.Network.Process(g.IP), terminate: func() {}, exited: make(chan struct{})}
+	close(stopped.exited)
+	g.current.Store(stopped)
+	return g
+}
+
+func (g *Gateway) String() string { return fmt.Sprint("gateway", g.ID) }
+
+// Address is that of the Kafka listener.
+func (g *Gateway) Address() string { return netip.AddrPortFrom(g.IP, 9092).String() }
+
+// Start starts a process unless one runs. It does not wait for it.
+func (g *Gateway) Start() {
+	if g.Running() {
+		return
+	}
+	ctx, terminate := context.WithCancel(context.Background())
+	p := &process{Process: g.deployment.Network.Process(g.IP), terminate: terminate, exited: make(chan struct{})}
+	g.current.Store(p)
+	config, log := g.Config, g.log.WithOptions(zap.IncreaseLevel(zap.LevelEnablerFunc(func(level zapcore.Level) bool {
+		return !p.killed.Load() && g.log.Core().Enabled(level)
+	})))
+	g.processes.Go(func() {
+		defer close(p.exited)
+		p.err = app.Serve(ctx, config, log, p.modules(g.deployment.spec.Modules))
+		log.Info("exited", zap.Error(p.err))
+		p.Kill()
+	})
+}
+
+// Terminate is SIGTERM. It does not wait for the process.
+func (g *Gateway) Terminate() { g.current.Load().terminate() }
+
+// Kill is kill -9. The goroutines of the process shut down unheard, without a network.
+func (g *Gateway) Kill() {
+	p := g.current.Load()
+	p.killed.Store(true)
+	p.Kill()
+	p.terminate()
+}
+
+// Pause is SIGSTOP as others see it; see [simnet.Process.Pause].
+func (g *Gateway) Pause() (resume func()) { return g.current.Load().Pause() }
+
+// Running reports whether a process has been started, and has neither exited nor been killed.
+func (g *Gateway) Running() bool {
+	p := g.current.Load()
+	select {
+	case <-p.exited:
+		return false
+	default:
+		return !p.killed.Load()
+	}
+}
+
+// Err returns the error with which the last process has exited, unless it was killed.
+func (g *Gateway) Err() error {
+	if p := g.current.Load(); !g.Running() && !p.killed.Load() {
+		return p.err
+	}
+	return nil
+}
+
+// Backend returns the backend as handlers see it, or nil unless the gateway serves clients.
+func (g *Gateway) Backend() backend.Backend {
+	if b := g.current.Load().serving.Load(); b != nil && g.Running() {
+		return *b
+	}
+	return nil
+}
+
+// Membership returns the gateway's view, if it serves clients. The only active gateway is its own controller.
+func (g *Gateway) Membership() (_ backend.Membership, serving bool) {
+	b := g.Backend()
+	if r := roles.Of(b); r != nil {
+		return r.Membership(), true
+	}
+	return backend.Membership{Self: g.ID, Controller: g.ID}, b != nil
+}
+
+// Call sends one request to this gateway, on a new connection from the clients' address.
+func (g *Gateway) Call(ctx context.Context, request kmsg.Request) (kmsg.Response, error) {
+	conn, err := g.deployment.Clients.Dial(ctx, g.Address())
+	if err != nil {
+		return nil, err
+	}
+	defer conn.Close()
+	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
+	return rawclient.New(conn, "sim").Call(request)
+}
+
+func (g *Gateway) state() string {
+	switch view, serving := g.Membership(); {
+	case serving:
+		return fmt.Sprintf("%v serves, with controller %d and %d brokers", g, view.Controller, len(view.Gateways))
+	case g.Running():
+		return fmt.Sprintf("%v waits", g)
+	}
+	return fmt.Sprintf("%v is down (error: %v)", g, g.Err())
+}
