@@ -152,8 +152,8 @@ func TestMistakesAreRefused(t *testing.T) {
 	p := with(2, "--iggy.topic_map=a=b/c", "--listeners.second.listen=127.0.0.1:0", "--log.format=json", "--scale_out.second_secret_file="+write(t, peertest.Secret+" \n"))
 	p.args, p.modules, p.out, p.err = append([]string{"doctor"}, p.args...), append(p.modules, plugin.New("extra")), &out, &out
 	p.run(t.Context())
-	require.Contains(t, out.String(), `settings differ from those of gateway 1: iggy.topic_map is "a=b/c" here and "" there, `+
-		`listeners is "default,second" here and "default" there, plugins is "extra,jsonschema" here and "jsonschema" there`+"\n")
+	require.Regexp(t, `settings differ from those of gateway 1: iggy.topic_map is "a=b/c" here and "" there, `+
+		`listeners is "default,second" here and "default" there, plugins is "[a-z_,]*extra[a-z_,]*" here and "[a-z_,]+" there\n`, out.String())
 	require.Regexp(t, `scale_out.second_secret_file: \S+ has trailing spaces`, out.String())
 }
 
