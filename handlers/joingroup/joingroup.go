@@ -13,6 +13,7 @@ package joingroup
 
 import (
 	"context"
+	"math"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -77,7 +78,9 @@ func (j joiner) join(ctx context.Context, call handler.Call, req *kmsg.JoinGroup
 func response(joined coordinator.JoinResult) *kmsg.JoinGroupResponse {
 	resp := kmsg.NewPtrJoinGroupResponse()
 	resp.ErrorCode = int16(joined.Code)
-	resp.MemberID = joined.MemberID
+	if len(joined.MemberID) <= math.MaxInt16 { // a longer one has been refused, and cannot be encoded
+		resp.MemberID = joined.MemberID
+	}
 	if joined.Code != coordinator.None {
 		return resp
 	}
