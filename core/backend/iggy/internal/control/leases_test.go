@@ -40,6 +40,14 @@ func TestPartitionsMoveAfterTheLease(t *testing.T) {
 	}
 }
 
+// Without renewals, a short outage of Iggy would end the lease of a member that has ACLs.
+func TestLongLeaseIsRenewedBeforeAccessRulesAreOutdated(t *testing.T) {
+	c, _ := newCluster(t)
+	renewal := delay(c.link, protocol.Renew)
+	c.join(c.create(1, time.Hour))
+	require.Eventually(t, func() bool { return len(renewal) > 0 }, timeout, tick)
+}
+
 func TestNoLeaseWithAStaleMirror(t *testing.T) {
 	c, _ := newCluster(t)
 	b := c.addMortal(1)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/control/protocol"
+	"github.com/iggykafka/gateway/internal/common/outcome"
 )
 
 var errNotFollowing = fmt.Errorf("%w: the gateway cannot read the journal from Iggy", backend.ErrUnavailable)
@@ -71,9 +72,11 @@ func (m *Member) loadSnapshot(ctx context.Context, from *controller) (err error)
 	}
 }
 
-// keepLease renews the lease until it ends or the member is promoted.
+// keepLease renews the lease until it ends or the member is promoted. However long the lease
+// is, renewals are frequent enough for accessWatch.
 func (m *Member) keepLease(ctx context.Context) {
-	for wait := m.cfg.LeaseTime / 10; ; {
+	interval := min(m.cfg.LeaseTime/10, outcome.MaxStale/2)
+	for wait := interval; ; {
 		select {
 		case <-time.After(wait):
 		case <-ctx.Done():
@@ -86,7 +89,7 @@ func (m *Member) keepLease(ctx context.Context) {
 		err := m.renew(attempt, false)
 		cancel()
 		m.failures.report(err)
-		if wait = m.cfg.LeaseTime / 10; err != nil {
+		if wait = interval; err != nil {
 			wait = min(wait, retryInterval)
 		}
 	}
