@@ -78,7 +78,7 @@ func migrateStatus(o *migrateOptions) *cobra.Command {
 		Use: "status", Short: "Say for each topic and group whether clients can switch", Args: none,
 		Long: "Say whether it is safe to switch each topic's producers and each group's consumers to the\n" +
 			"target. This changes nothing, and can be used beside a run.",
-		Example: "  kafka-gateway migrate status --from kafka:9092 --to gateway:9092 --ready-for consumers --groups billing",
+		Example: "  kafka-gateway migrate status --from kafka:9092 --to gateway:9092 --ready-for consumers",
 		RunE: func(c *cobra.Command, _ []string) error {
 			return o.do(c, "comparing", func(ctx context.Context, m *migrate.Migration, _ display) (result, error) {
 				status, err := m.Status(ctx, watch)
