@@ -14,7 +14,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/security"
-	"github.com/iggykafka/gateway/internal/common/outcome"
+	"github.com/iggykafka/gateway/internal/common/entrysync"
 )
 
 // Config says how a List answers.
@@ -36,7 +36,7 @@ type List struct {
 	index atomic.Pointer[index]
 
 	// outcomes reloads the list. Whoever changes the list holds its lock, storage included.
-	outcomes *outcome.Reader
+	outcomes *entrysync.Reader
 	mu       sync.RWMutex
 	acls     map[security.ACL]struct{} // by mu
 }
@@ -44,7 +44,7 @@ type List struct {
 // New returns a list that is not loaded yet.
 func New(entries backend.Entries, config Config) *List {
 	l := &List{config: config, entries: entries, acls: map[security.ACL]struct{}{}}
-	l.outcomes = outcome.New(entries, kind, l.load)
+	l.outcomes = entrysync.New(entries, kind, l.load)
 	return l
 }
 

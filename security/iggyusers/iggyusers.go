@@ -13,7 +13,7 @@
 //     second begin, and on how many wait. Those that failed are slowed down before that,
 //     by address (sasl.failure_delay).
 //
-// internal/util/proven says what is remembered of a password. Nothing is remembered of
+// internal/util/passwordcache says what is remembered of a password. Nothing is remembered of
 // passwords that were wrong, so a new password is good at once. The old one is good until it is forgotten, at the latest after CacheTime, or as
 // soon as the new one was used. So it is with a user that was deleted or made inactive.
 // Connections that are open stay open; sasl.max_reauth bounds that.
@@ -32,7 +32,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/client"
 	"github.com/iggykafka/gateway/core/sasl"
 	"github.com/iggykafka/gateway/core/security"
-	"github.com/iggykafka/gateway/internal/util/proven"
+	"github.com/iggykafka/gateway/internal/util/passwordcache"
 	"github.com/iggykafka/gateway/security/plain"
 )
 
@@ -64,7 +64,7 @@ var errBusy = errors.New("too many password checks are waiting for the Iggy serv
 type Passwords struct {
 	server Server
 	cfg    Config
-	known  *proven.Passwords[time.Time] // until when
+	known  *passwordcache.Passwords[time.Time] // until when
 
 	flights singleflight.Group
 	waiting chan struct{} // those that wait and those that are asked
@@ -82,7 +82,7 @@ type Passwords struct {
 // New returns the passwords of a server; Close ends it.
 func New(server Server, cfg Config) *Passwords {
 	p := &Passwords{
-		server: server, cfg: cfg, known: proven.New[time.Time](maxRemembered),
+		server: server, cfg: cfg, known: passwordcache.New[time.Time](maxRemembered),
 		waiting: make(chan struct{}, maxWaiting+cfg.MaxLogins), asking: make(chan struct{}, cfg.MaxLogins),
 		rate:  rate.NewLimiter(rate.Limit(cfg.LoginRate), max(1, cfg.LoginRate)),
 		least: leastRefusal,
@@ -115,7 +115,7 @@ func (p *Passwords) Verify(ctx context.Context, _ security.Requester, user, pass
 }
 
 // check has the server check a password. Concurrent checks of one password share a call.
-func (p *Passwords) check(ctx context.Context, began time.Time, user, password string, mark proven.Mark) error {
+func (p *Passwords) check(ctx context.Context, began time.Time, user, password string, mark passwordcache.Mark) error {
 	select {
 	case done := <-p.flights.DoChan(string(mark[:]), func() (any, error) { return nil, p.ask(user, password, mark) }):
 		return p.refusal(ctx, began, done.Err)
@@ -148,7 +148,7 @@ func (p *Passwords) refusal(ctx context.Context, began time.Time, err error) err
 }
 
 // remembers reports whether the password was right a short time ago.
-func (p *Passwords) remembers(user string, mark proven.Mark) bool {
+func (p *Passwords) remembers(user string, mark passwordcache.Mark) bool {
 	until, ok := p.known.Right(user, mark)
 	if ok && !time.Now().Before(until) {
 		p.known.Forget(user, mark)
@@ -158,7 +158,7 @@ func (p *Passwords) remembers(user string, mark proven.Mark) bool {
 }
 
 // ask asks the server, in its turn, and remembers what is right.
-func (p *Passwords) ask(user, password string, mark proven.Mark) error {
+func (p *Passwords) ask(user, password string, mark passwordcache.Mark) error {
 	if !p.begin() {
 		return context.Canceled
 	}
@@ -199,7 +199,7 @@ func (p *Passwords) begin() bool {
 
 // learn remembers a password that was right when it was asked for, and forgets what is
 // known of a user that may not log in.
-func (p *Passwords) learn(user string, mark proven.Mark, began time.Time, err error) {
+func (p *Passwords) learn(user string, mark passwordcache.Mark, began time.Time, err error) {
 	switch {
 	case err == nil && p.cfg.CacheTime > 0:
 		p.known.Remember(user, mark, began.Add(p.cfg.CacheTime))

@@ -10,7 +10,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/security"
-	"github.com/iggykafka/gateway/internal/common/outcome"
+	"github.com/iggykafka/gateway/internal/common/entrysync"
 )
 
 // Quotas are the quotas of the gateway: a security.Quotas and a security.QuotaList.
@@ -26,7 +26,7 @@ type Quotas struct {
 	accounts *accounts
 
 	// outcomes reloads the list. Whoever changes the list holds its lock, storage included.
-	outcomes *outcome.Reader
+	outcomes *entrysync.Reader
 	mu       sync.RWMutex
 	list     map[string]security.QuotaEntry // by name of the stored entry; by mu
 }
@@ -36,7 +36,7 @@ func New(entries backend.Entries, c Config) *Quotas {
 	w := windows{c.Windows, c.WindowSize}
 	q := &Quotas{config: c, entries: entries, epoch: time.Now(), windows: w, accounts: newAccounts(w, c.MaxAccounts)}
 	q.index.Store(newIndex(nil, c))
-	q.outcomes = outcome.New(entries, kind, q.load)
+	q.outcomes = entrysync.New(entries, kind, q.load)
 	return q
 }
 

@@ -6,7 +6,7 @@ import (
 	"crypto/subtle"
 
 	"github.com/iggykafka/gateway/core/security"
-	"github.com/iggykafka/gateway/internal/util/proven"
+	"github.com/iggykafka/gateway/internal/util/passwordcache"
 )
 
 // Passwords checks passwords that clients send as they are (by PLAIN) against SCRAM
@@ -19,7 +19,7 @@ import (
 type Passwords struct {
 	mechanisms []*Mechanism
 	turns      *security.Turns
-	known      *proven.Passwords[right]
+	known      *passwordcache.Passwords[right]
 }
 
 // maxRemembered is of how many users a password is remembered, some 300 bytes each.
@@ -37,7 +37,7 @@ func NewPasswords(users security.ScramCredentials, turns *security.Turns) *Passw
 	if turns == nil {
 		turns = security.NewTurns()
 	}
-	p := &Passwords{turns: turns, known: proven.New[right](maxRemembered)}
+	p := &Passwords{turns: turns, known: passwordcache.New[right](maxRemembered)}
 	for _, number := range security.ScramMechanisms {
 		p.mechanisms = append(p.mechanisms, New(number, users))
 	}
@@ -71,7 +71,7 @@ func (p *Passwords) Check(ctx context.Context, user, password string) (bool, err
 }
 
 // remembers reports whether a password was right, and still is.
-func (p *Passwords) remembers(user string, mark proven.Mark) bool {
+func (p *Passwords) remembers(user string, mark passwordcache.Mark) bool {
 	was, ok := p.known.Right(user, mark)
 	if !ok {
 		return false

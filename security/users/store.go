@@ -15,8 +15,8 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/security"
+	"github.com/iggykafka/gateway/internal/common/entrysync"
 	"github.com/iggykafka/gateway/internal/common/format"
-	"github.com/iggykafka/gateway/internal/common/outcome"
 	"github.com/iggykafka/gateway/internal/common/roles"
 	"github.com/iggykafka/gateway/internal/util/filewatch"
 )
@@ -37,8 +37,8 @@ type Store struct {
 	fault string           // why it could not be read then, as it was told
 	told  time.Time        // of that fault
 
-	outcomes *outcome.Reader // reloads stored; its lock is held during a change
-	shared   bool            // several gateways are active
+	outcomes *entrysync.Reader // reloads stored; its lock is held during a change
+	shared   bool              // several gateways are active
 
 	mu     sync.RWMutex
 	stored map[id]security.ScramCredential // of the backend
@@ -56,7 +56,7 @@ func New(c Config, entries backend.Entries, log *zap.Logger) *Store {
 		entries: entries, file: c.UsersFile, most: c.MaxCredentials, log: log,
 		stored: map[id]security.ScramCredential{}, shapes: shapes{},
 	}
-	s.outcomes = outcome.New(entries, kind, s.load)
+	s.outcomes = entrysync.New(entries, kind, s.load)
 	s.outcomes.Log = log
 	if r, ok := backend.As[roles.Roles](entries); ok {
 		s.shared = true

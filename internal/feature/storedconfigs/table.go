@@ -15,8 +15,8 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/topicadmin"
 	"github.com/iggykafka/gateway/core/topicconfig"
+	"github.com/iggykafka/gateway/internal/common/entrysync"
 	"github.com/iggykafka/gateway/internal/common/format"
-	"github.com/iggykafka/gateway/internal/common/outcome"
 )
 
 // The longest resource name and config value, in bytes.
@@ -60,13 +60,13 @@ func (s *schema) lookup(name string) (topicconfig.Definition, bool) {
 type table struct {
 	schema
 	entries backend.Entries
-	outcome *outcome.Reader                    // its lock is held during a change
+	outcome *entrysync.Reader                  // its lock is held during a change
 	all     atomic.Pointer[map[string]configs] // replaced, never modified
 }
 
 func newTable(entries backend.Entries, s schema) *table {
 	t := &table{schema: s, entries: entries}
-	t.outcome = outcome.New(entries, s.kind, t.load)
+	t.outcome = entrysync.New(entries, s.kind, t.load)
 	t.all.Store(&map[string]configs{})
 	return t
 }

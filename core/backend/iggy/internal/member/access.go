@@ -10,16 +10,16 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/tasks"
 	"github.com/iggykafka/gateway/core/backend/iggy/journal"
+	"github.com/iggykafka/gateway/internal/common/entrysync"
 	"github.com/iggykafka/gateway/internal/common/format"
-	"github.com/iggykafka/gateway/internal/common/outcome"
 )
 
-const accessInterval = outcome.MaxStale / 40
+const accessInterval = entrysync.MaxStale / 40
 
 var errAccessOutdated = errors.New("its ACLs or users may be outdated, and it cannot reach the controller")
 
 // accessWatch ends the lease of a member that may have missed a change of the ACLs or users for
-// outcome.MaxStale. Its clients then reconnect to other gateways. A denial would be fatal to them.
+// entrysync.MaxStale. Its clients then reconnect to other gateways. A denial would be fatal to them.
 //
 // A renewal proves that the mirror is current. While there is no controller, so does the journal
 // in Iggy, and the member keeps serving.
@@ -45,7 +45,7 @@ func (w *accessWatch) run(ctx context.Context) {
 
 func (w *accessWatch) outdated() bool {
 	w.advance(*w.lease.requested.Load())
-	if time.Since(w.current) < outcome.MaxStale/4 {
+	if time.Since(w.current) < entrysync.MaxStale/4 {
 		return false
 	}
 	used, same, read := false, true, time.Now()
@@ -61,7 +61,7 @@ func (w *accessWatch) outdated() bool {
 	if same {
 		w.advance(read)
 	}
-	return used && time.Since(w.current) >= outcome.MaxStale-accessInterval
+	return used && time.Since(w.current) >= entrysync.MaxStale-accessInterval
 }
 
 func (w *accessWatch) advance(to time.Time) {

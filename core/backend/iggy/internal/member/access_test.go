@@ -13,8 +13,8 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/faketest"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
 	"github.com/iggykafka/gateway/core/backend/iggy/journal"
+	"github.com/iggykafka/gateway/internal/common/entrysync"
 	"github.com/iggykafka/gateway/internal/common/format"
-	"github.com/iggykafka/gateway/internal/common/outcome"
 )
 
 // storedJournal is a follower that is always current, or never.
@@ -58,10 +58,10 @@ func TestMemberWithoutAControllerStopsBeforeItsAccessRulesAreOutdated(t *testing
 			defer cancel()
 			go (&accessWatch{lease: l, mirror: c.mirror, follower: c.stored}).run(ctx)
 			for range 3 {
-				time.Sleep(outcome.MaxStale - time.Second)
+				time.Sleep(entrysync.MaxStale - time.Second)
 				require.NoError(t, l.extend(time.Now()), "%s: a renewal proves that the mirror is current", name)
 			}
-			time.Sleep(outcome.MaxStale)
+			time.Sleep(entrysync.MaxStale)
 			require.Equal(t, c.stops, l.check() != nil, name)
 		})
 	}

@@ -1,4 +1,4 @@
-package proven
+package passwordcache
 
 import (
 	"fmt"

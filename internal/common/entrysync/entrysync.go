@@ -1,11 +1,11 @@
-// Package outcome keeps a copy in memory of the backend's entries of one kind current. It reloads
+// Package entrysync keeps a copy in memory of the backend's entries of one kind current. It reloads
 // them in two cases:
 //
 //   - A change has ended with backend.ErrOutcomeUnknown. The client gets REQUEST_TIMED_OUT, but if
 //     the server has stored the change, it would count after a restart. So it counts as soon as the
 //     server responds again.
 //   - Several gateways are active, and the entries have changed through any of them.
-package outcome
+package entrysync
 
 import (
 	"context"

@@ -1,4 +1,4 @@
-package outcome_test
+package entrysync_test
 
 import (
 	"context"
@@ -17,7 +17,7 @@ import (
 	"github.com/iggykafka/gateway/core/telemetry"
 	"github.com/iggykafka/gateway/core/topicadmin"
 	"github.com/iggykafka/gateway/core/topicconfig"
-	"github.com/iggykafka/gateway/internal/common/outcome"
+	"github.com/iggykafka/gateway/internal/common/entrysync"
 	"github.com/iggykafka/gateway/internal/common/roles/rolestest"
 	"github.com/iggykafka/gateway/internal/feature/storedconfigs"
 	"github.com/iggykafka/gateway/security/acls"
@@ -85,7 +85,7 @@ func TestACLsFollowOtherGatewaysOrDeny(t *testing.T) {
 		allow("b")
 		require.False(t, allowed("a"), "the change might have been a denial")
 		_, err := second.DescribeACLs(t.Context(), security.ACLFilter{})
-		require.ErrorIs(t, err, outcome.ErrStale)
+		require.ErrorIs(t, err, entrysync.ErrStale)
 
 		store.unreadable.Store(false)
 		time.Sleep(2 * time.Second)

@@ -1,12 +1,10 @@
-// Package proven remembers which passwords were right, for those who would have to pay
-// dearly to find it out again: a login at another server, or thousands of rounds of a hash.
+// Package passwordcache remembers correct passwords whose check is expensive: a login at another
+// server, or thousands of rounds of a hash.
 //
-// What is remembered of a password is its HMAC under a key that this process made and
-// nobody else has, compared in constant time. A slow hash, as for passwords on a disk, would
-// cost on each login what the memory is there to save, and protect from little: whoever can
-// read the memory of the process can read passwords as they come in. Nothing is remembered
-// of passwords that were wrong.
-package proven
+// It keeps a password's HMAC under a random key of this process, and compares it in constant time.
+// A slow hash would cost what the cache saves, and protect little: whoever can read the process's
+// memory can read passwords as they arrive. Wrong passwords are not cached.
+package passwordcache
 
 import (
 	"crypto/hmac"
