@@ -1,11 +1,11 @@
 // Package compat holds the tests that keep upgrades safe. It has no other code.
 //
 // Each directory in testdata is a recording of one release: its configuration
-// keys, commands, routes and metrics, the data that it stored, and what it
-// returned for that data. The tests run the current gateway as a process and
+// keys, commands, routes and metrics, the data that it stored, what it
+// returned for that data, and the calls between its gateways. The tests run the current gateway as a process and
 // compare it with every recording. A recording never changes.
 //
-// To record the working tree, or with -gateway another binary:
+// To record the working tree, or with -gateway and -source another release:
 //
 //	IGGY_SERVER=/path/to/iggy-server go test ./internal/test/compat -run TestRecord -record NAME
 //

@@ -88,13 +88,17 @@ var dynamicConfigs = []struct {
 
 func (c *client) populateDynamicConfigs() {
 	for _, d := range dynamicConfigs {
-		c.requireNoError(call[*kmsg.IncrementalAlterConfigsResponse](c, &kmsg.IncrementalAlterConfigsRequest{
-			Version: 1, Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
-				ResourceType: d.kind, ResourceName: d.resource,
-				Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: d.config, Value: &d.value}},
-			}},
-		}).Resources[0].ErrorCode)
+		c.setConfig(d.kind, d.resource, d.config, d.value)
 	}
+}
+
+func (c *client) setConfig(kind kmsg.ConfigResourceType, resource, config, value string) {
+	c.requireNoError(call[*kmsg.IncrementalAlterConfigsResponse](c, &kmsg.IncrementalAlterConfigsRequest{
+		Version: 1, Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
+			ResourceType: kind, ResourceName: resource,
+			Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: config, Value: &value}},
+		}},
+	}).Resources[0].ErrorCode)
 }
 
 func (o *observer) dynamicConfigs() {
@@ -136,8 +140,7 @@ func (o *observer) transactions() {
 
 // consumerGroup describes a group if it uses the consumer protocol.
 func (o *observer) consumerGroup(name string) (found bool) {
-	listed := call[*kmsg.ListGroupsResponse](o.client, &kmsg.ListGroupsRequest{Version: 5, TypesFilter: []string{"consumer"}})
-	if !slices.ContainsFunc(listed.Groups, func(g kmsg.ListGroupsResponseGroup) bool { return g.Group == name }) {
+	if !o.hasGroup("consumer", name) {
 		return false
 	}
 	group := call[*kmsg.ConsumerGroupDescribeResponse](o.client, &kmsg.ConsumerGroupDescribeRequest{Groups: []string{name}}).Groups[0]

@@ -50,6 +50,17 @@ func TestNewerIggyPartitionState(t *testing.T) {
 	})
 }
 
+// Release 0.3.0 added these keys.
+func TestNewerScaleOutAndShareState(t *testing.T) {
+	t.Parallel()
+	refusesNewerValues(t, "testdata/6c5973b8/iggy-0.9-scale-out", []newerCase{
+		{"membership", "m/", newerText(format.Member), `key "m/`},
+		{"assignment", "b/", newerByte(format.Assignment, 0), `key "b/`},
+		{"topic description", "d/", newerText(format.TopicDescription), "description of topic [0-9a-f-]{36}"},
+		{"share partition", "v/share-partition\x00", newerByte(format.SharePartition, 0), `share partition`},
+	})
+}
+
 func refusesNewerValues(t *testing.T, fixture string, cases []newerCase) {
 	// A start normally removes this key: it belongs to a topic that was never created.
 	pending := journal.Change{Key: "p/" + dataStream + "\x00unfinished", Value: []byte(`{"retention.ms":"-1"}`)}

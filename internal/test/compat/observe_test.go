@@ -32,6 +32,8 @@ func observe(t *testing.T, s *server) string {
 	require.NoError(t, err)
 	o.add("cluster %s", metadata.Cluster)
 	metadata.Topics.FilterInternal() // views, which store nothing
+	o.shareGroup()                   // These two come first, because their members' sessions are short.
+	o.streamsGroup()
 	o.transactions()
 	for _, topic := range metadata.Topics.Sorted() {
 		o.topic(topic)
@@ -139,6 +141,9 @@ func (o *observer) groups() {
 	listed, err := o.admin.ListGroups(o.t.Context())
 	require.NoError(o.t, err)
 	for _, name := range listed.Groups() {
+		if name == shareGroup || name == streamsGroup {
+			continue
+		}
 		if !o.consumerGroup(name) {
 			o.classicGroup(name)
 		}

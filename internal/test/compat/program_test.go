@@ -17,7 +17,7 @@ import (
 )
 
 // timeout bounds every process and every wait, so that a broken test ends.
-const timeout = 2 * time.Minute
+const timeout = 5 * time.Minute
 
 // program is a gateway binary, with the environment and input that it gets.
 type program struct {

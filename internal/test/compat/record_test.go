@@ -33,6 +33,10 @@ func TestRecord(t *testing.T) {
 		"iggy-0.8-standby":   recordIggyStandby,
 		"iggy-0.9":           recordIggy,
 		"iggy-0.9-standby":   recordIggyStandby,
+		"iggy-0.8-scale-out": recordIggyScaleOut,
+		"iggy-0.9-scale-out": recordIggyScaleOut,
+		"migration":          recordMigration,
+		"peers":              recordCalls,
 		"surface":            recordSurface,
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -86,8 +90,8 @@ func recordFeatures(t *testing.T, p program, fixture string) {
 }
 
 // populateFeatures runs a gateway twice and kills it the second time, so that some
-// transactions are in a checkpoint and some are only in the log.
-func populateFeatures(t *testing.T, p program, fixture string, storage []string) {
+// transactions are in a checkpoint and some are only in the log. It calls more last.
+func populateFeatures(t *testing.T, p program, fixture string, storage []string, more ...func(*server)) {
 	s := startPopulated(t, p, fixture, storage)
 	c := connect(t, s.address())
 	c.createTransactionTopic("transactions")
@@ -100,7 +104,12 @@ func populateFeatures(t *testing.T, p program, fixture string, storage []string)
 	c.populateCompacted()
 	c.populateTransactions(s.address())
 	c.populateConsumerGroups()
+	c.populateShareGroup()
+	c.populateStreamsGroup()
 	c.populateOpenTransaction(s.address())
+	for _, populate := range more {
+		populate(s)
+	}
 	s.kill()
 }
 

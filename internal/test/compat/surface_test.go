@@ -54,6 +54,7 @@ func takeTour(t *testing.T, p program) *tour {
 	o := &tour{t: t, program: p, seen: map[string]bool{}}
 	o.embedded()
 	o.iggy()
+	o.scaleOut()
 	o.offlineCommands()
 	o.migration()
 	return o
@@ -77,6 +78,25 @@ func (o *tour) iggy() {
 	c.produce("orders", 0, recordtest.Values("one"))
 }
 
+// scaleOut starts a controller. Releases before 0.3.0 cannot.
+func (o *tour) scaleOut() {
+	if strings.Contains(o.run(o.program, "config"), "scale_out") {
+		o.serve(scaleOutFlags(o.t, iggytest.StandIn(o.t), 1, "1h")...)
+	}
+}
+
+// groupTypes describes a share group and a streams group. Releases before 0.3.0 have neither.
+func (o *tour) groupTypes(c *client, address string) {
+	if !strings.Contains(o.run(o.program, "apis"), "ShareFetch") {
+		return
+	}
+	c.populateShareGroup()
+	c.populateStreamsGroup()
+	for _, group := range []string{shareGroup, streamsGroup} {
+		o.noteJSON("groups describe", o.run(o.program, "groups describe", group, "--bootstrap", address, "--json"))
+	}
+}
+
 func (o *tour) embedded() {
 	dir, ca := o.t.TempDir(), ssltest.NewAuthority(o.t)
 	own := ca.Issue(o.t, ssltest.Server()).Write(o.t, dir)
@@ -89,6 +109,7 @@ func (o *tour) embedded() {
 	c := connect(o.t, s.address())
 	o.clusterCommands(c, s.address())
 	o.transactionCommands(s.address())
+	o.groupTypes(c, s.address())
 	o.refusedClients(s, &tls.Config{RootCAs: ca.Pool(), ServerName: "127.0.0.1"})
 	o.pushTelemetry(c)
 	o.throttledClient(c)

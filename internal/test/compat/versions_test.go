@@ -2,7 +2,6 @@ package compat_test
 
 import (
 	"bytes"
-	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -40,14 +39,6 @@ func TestEveryEmbeddedVersionHasAFixture(t *testing.T) {
 			}
 		}
 	}
-	// The durable coordinator's tests open the snapshots that no release has written yet.
-	unreleased, err := filepath.Glob("../../../coordinator/durable/testdata/snapshots/*.bin")
-	require.NoError(t, err)
-	for _, path := range unreleased {
-		snapshot, err := os.ReadFile(path)
-		require.NoError(t, err)
-		snapshots = append(snapshots, int(snapshot[0]))
-	}
 	requireEveryVersion(t, format.EmbeddedLayout, layouts)
 	requireEveryVersion(t, format.GroupSnapshot, snapshots)
 }
@@ -65,14 +56,6 @@ func TestEveryJournalVersionHasAFixture(t *testing.T) {
 				}
 			}
 		}
-	}
-	// The journal's tests decode the records that no release has written yet.
-	unreleased, err := filepath.Glob("../../../core/backend/iggy/journal/testdata/records/*.bin")
-	require.NoError(t, err)
-	for _, path := range unreleased {
-		record, err := os.ReadFile(path)
-		require.NoError(t, err)
-		versions = append(versions, int(record[len("KGJ")]))
 	}
 	requireEveryVersion(t, format.JournalRecord, versions)
 }
