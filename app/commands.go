@@ -56,7 +56,7 @@ func (p program) commands(ctx context.Context) *cobra.Command {
 func addVersion(root *cobra.Command, flags *configFlags) {
 	c := &cobra.Command{
 		Use: "version", Short: "Print version and build information", Args: command.NoArgs,
-		Run: func(c *cobra.Command, _ []string) { writeVersion(c.OutOrStdout()) },
+		Run: func(c *cobra.Command, _ []string) { writeVersion(c.OutOrStdout(), readBuild()) },
 	}
 	flags.addTo(c)
 	c.Flags().Lookup("config").Hidden = true
@@ -64,7 +64,7 @@ func addVersion(root *cobra.Command, flags *configFlags) {
 	asked, serve := root.Flags().Bool("version", false, "print version and build information"), root.RunE
 	root.RunE = func(root *cobra.Command, args []string) error {
 		if *asked {
-			writeVersion(root.OutOrStdout())
+			writeVersion(root.OutOrStdout(), readBuild())
 			return nil
 		}
 		return serve(root, args)

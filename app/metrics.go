@@ -1,8 +1,6 @@
 package app
 
 import (
-	"runtime/debug"
-
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
 )
@@ -21,13 +19,11 @@ func newRegistry() *prometheus.Registry {
 
 // buildInfo is 1; its labels say what runs.
 func buildInfo() prometheus.Collector {
-	labels := prometheus.Labels{"version": buildVersion(), "revision": "unknown", "goversion": "unknown"}
-	if info, ok := debug.ReadBuildInfo(); ok {
-		labels["goversion"] = info.GoVersion
-		for _, s := range info.Settings {
-			if s.Key == "vcs.revision" {
-				labels["revision"] = s.Value
-			}
+	build := readBuild()
+	labels := prometheus.Labels{"version": buildVersion(build), "revision": "unknown", "goversion": build.GoVersion}
+	for _, s := range build.Settings {
+		if s.Key == "vcs.revision" {
+			labels["revision"] = s.Value
 		}
 	}
 	info := prometheus.NewGauge(prometheus.GaugeOpts{

@@ -6,6 +6,8 @@ import (
 	"io"
 	"runtime"
 	"runtime/debug"
+
+	"github.com/iggykafka/gateway/internal/common/release"
 )
 
 // version is set by release builds:
@@ -13,20 +15,24 @@ import (
 //	go build -ldflags "-X github.com/iggykafka/gateway/app.version=v1.2.3"
 var version string
 
-// buildVersion returns the version that the linker set, or else that of the main module.
-func buildVersion() string {
+// readBuild returns what the Go tool recorded about the build.
+func readBuild() *debug.BuildInfo {
 	if info, ok := debug.ReadBuildInfo(); ok {
-		return cmp.Or(version, info.Main.Version, "unknown")
+		return info
 	}
-	return cmp.Or(version, "unknown")
+	return &debug.BuildInfo{GoVersion: runtime.Version()}
 }
 
-// writeVersion prints the version and what the Go tool recorded about the build.
-func writeVersion(w io.Writer) {
-	fmt.Fprintf(w, "kafka-gateway %s\n%s\n", buildVersion(), runtime.Version())
-	info, ok := debug.ReadBuildInfo()
-	if !ok {
-		return
+// buildVersion returns the version that the linker set, or else that of the gateway's module.
+func buildVersion(info *debug.BuildInfo) string {
+	return cmp.Or(version, release.Version(info), "unknown")
+}
+
+// writeVersion prints the gateway's version, a custom binary's own, and the build's details.
+func writeVersion(w io.Writer, info *debug.BuildInfo) {
+	fmt.Fprintf(w, "kafka-gateway %s\n%s\n", buildVersion(info), info.GoVersion)
+	if main := info.Main; main.Path != "" && main.Path != release.Module {
+		fmt.Fprintf(w, "module %s %s\n", main.Path, main.Version)
 	}
 	for _, s := range info.Settings {
 		switch s.Key {

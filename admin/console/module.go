@@ -24,6 +24,7 @@ import (
 	"github.com/iggykafka/gateway/core/settings"
 	"github.com/iggykafka/gateway/core/topicconfig"
 	"github.com/iggykafka/gateway/internal/common/peer"
+	"github.com/iggykafka/gateway/internal/common/release"
 	"github.com/iggykafka/gateway/internal/common/roles"
 	"github.com/iggykafka/gateway/internal/feature/offsetsview"
 	"github.com/iggykafka/gateway/security/authorizer"
@@ -144,13 +145,13 @@ func running(m *Mix) fx.Hook {
 	)
 }
 
-// version returns the main module's version, or else its commit.
+// version returns the gateway's version, or else the commit of the build.
 func version() string {
 	info, ok := debug.ReadBuildInfo()
 	if !ok {
 		return "unknown"
 	}
-	v := info.Main.Version
+	v := release.Version(info)
 	for _, s := range info.Settings {
 		if s.Key == "vcs.revision" && (v == "" || v == "(devel)") {
 			return s.Value[:min(len(s.Value), 12)]

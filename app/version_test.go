@@ -1,0 +1,33 @@
+package app
+
+import (
+	"runtime/debug"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+
+	"github.com/iggykafka/gateway/internal/common/release"
+)
+
+func TestVersionNamesGatewayAndCustomBinary(t *testing.T) {
+	t.Parallel()
+	custom := func(replace *debug.Module) debug.BuildInfo {
+		return debug.BuildInfo{
+			Main: debug.Module{Path: "example.com/mine", Version: "v7.0.0"},
+			Deps: []*debug.Module{{Path: "go.uber.org/fx", Version: "v1.24.0"}, {Path: release.Module, Version: "v0.3.0", Replace: replace}},
+		}
+	}
+	for want, info := range map[string]debug.BuildInfo{
+		"kafka-gateway v0.3.0\ngo1.26\n":                                  {Main: debug.Module{Path: release.Module, Version: "v0.3.0"}},
+		"kafka-gateway unknown\ngo1.26\n":                                 {},
+		"kafka-gateway v0.3.0\ngo1.26\nmodule example.com/mine v7.0.0\n":  custom(nil),
+		"kafka-gateway v0.3.1\ngo1.26\nmodule example.com/mine v7.0.0\n":  custom(&debug.Module{Path: "example.com/fork", Version: "v0.3.1"}),
+		"kafka-gateway (devel)\ngo1.26\nmodule example.com/mine v7.0.0\n": custom(&debug.Module{Path: "../gateway"}),
+	} {
+		info.GoVersion = "go1.26"
+		var got strings.Builder
+		writeVersion(&got, &info)
+		assert.Equal(t, want, got.String())
+	}
+}
