@@ -116,7 +116,7 @@ func TestArchitectureListsEveryPackage(t *testing.T) {
 func TestExamplesAreShort(t *testing.T) {
 	modules, err := filepath.Glob("examples/*/go.mod")
 	require.NoError(t, err)
-	require.Len(t, modules, 8)
+	require.Len(t, modules, 9)
 	for _, module := range modules {
 		sources, err := filepath.Glob(filepath.Join(filepath.Dir(module), "*.go"))
 		require.NoError(t, err)

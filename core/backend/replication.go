@@ -8,7 +8,7 @@ import (
 
 // Replication is the optional capability of a backend that stores partitions on a storage
 // cluster. Every node stores every partition, unless the backend also implements
-// [TopicReplication]. Kafka clients still see a single broker, the gateway.
+// [TopicReplication]. Kafka clients see only gateways as brokers, never these nodes.
 type Replication interface {
 	// StorageNodes returns the last known state of the nodes. It returns no nodes before
 	// startup, or if the storage is not a cluster. It does no I/O.

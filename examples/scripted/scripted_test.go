@@ -16,7 +16,7 @@ import (
 // A consumer that is told of a rebalance by its heartbeat joins its group again.
 func TestConsumerJoinsAgain(t *testing.T) {
 	joins := make(chan coordinator.JoinRequest, 100)
-	addr := gatewaytest.Start(t, gatewaytest.Coordinator(&coordinatortest.Fake{
+	fake := &coordinatortest.Fake{
 		JoinFunc: func(_ context.Context, r coordinator.JoinRequest) coordinator.JoinResult {
 			joins <- r
 			p := r.Protocols[0]
@@ -26,13 +26,14 @@ func TestConsumerJoinsAgain(t *testing.T) {
 		SyncFunc: func(_ context.Context, r coordinator.SyncRequest) coordinator.SyncResult {
 			return coordinator.SyncResult{ProtocolType: *r.ProtocolType, Protocol: *r.Protocol, Assignment: r.Assignments[0].Data}
 		},
-		HeartbeatFunc: func(context.Context, coordinator.HeartbeatRequest) coordinator.Code {
-			return coordinator.RebalanceInProgress
-		},
 		LeaveFunc: func(context.Context, string, []coordinator.Identity) (coordinator.Code, []coordinator.Code) {
 			return coordinator.None, []coordinator.Code{coordinator.None}
 		},
-	}))
+	}
+	fake.HeartbeatFunc = func(context.Context, coordinator.HeartbeatRequest) coordinator.Code {
+		return coordinator.RebalanceInProgress
+	}
+	addr := gatewaytest.Start(t, gatewaytest.Coordinator(fake))
 	consumer, err := kgo.NewClient(kgo.SeedBrokers(addr), kgo.ConsumerGroup("orders"), kgo.ConsumeTopics("orders"),
 		kgo.AllowAutoTopicCreation(), kgo.HeartbeatInterval(10*time.Millisecond))
 	require.NoError(t, err)

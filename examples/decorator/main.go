@@ -1,4 +1,5 @@
-package plugin_test
+// Command decorator is a gateway that creates every topic with at least six partitions.
+package main
 
 import (
 	"context"
@@ -8,6 +9,8 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/plugin"
 )
+
+func main() { app.Main(gateway.Plugins(), partitions) }
 
 type sixPartitions struct{ backend.Backend }
 
@@ -19,8 +22,3 @@ func (b sixPartitions) CreateTopic(ctx context.Context, t backend.NewTopic) (bac
 var partitions = plugin.New("partitions", plugin.BackendDecorator(func(next backend.Backend) backend.Backend {
 	return sixPartitions{next}
 }))
-
-// This gateway creates every topic with at least six partitions.
-func ExampleBackendDecorator() {
-	app.Main(gateway.Plugins(), partitions)
-}
