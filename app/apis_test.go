@@ -27,11 +27,11 @@ func TestAPIsWithChecks(t *testing.T) {
 	require.NoDirExists(t, "data", "nothing was started")
 }
 
-// The table of checks in security/authorizer/README.md is that of the handlers.
+// A change to the permissions that a handler declares shows up in the golden file.
 func TestGeneratedChecks(t *testing.T) {
 	config, err := load("", nil, nil)
 	require.NoError(t, err)
 	table, err := tableOf(config, []fx.Option{gateway.Plugins()})
 	require.NoError(t, err)
-	generatedtest.Part(t, "../security/authorizer/README.md", "checks", generatedtest.Table(checkRows(table)))
+	generatedtest.Part(t, "testdata/acl-checks.md", "checks", generatedtest.Table(checkRows(table)))
 }
