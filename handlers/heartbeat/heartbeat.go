@@ -3,7 +3,7 @@
 // join again.
 //
 // KIP-345 (v3: instance ids). The heartbeats of KIP-848 and KIP-932 groups use
-// other keys and are not served.
+// other keys.
 package heartbeat
 
 import (
