@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"maps"
+	"sync/atomic"
 	"testing"
 
 	"github.com/google/uuid"
@@ -81,4 +82,25 @@ func TestPinAtAnEarlierRelease(t *testing.T) {
 	})
 	require.NoError(t, b.Pin(t.Context(), map[backend.Partition]int32{b.anyOwn(): b.id}))
 	require.ErrorIs(t, b.Pin(t.Context(), map[backend.Partition]int32{b.anyOwn(): a.id}), errors.ErrUnsupported)
+}
+
+// A controller that is stopping serves no call, and neither does a new process at its address.
+func TestPinWaitsForAnAbsentController(t *testing.T) {
+	c, a := newCluster(t)
+	b := c.add(1)
+	c.createTopic(2)
+	c.settle(a, b)
+	for _, to := range []int32{b.id, a.id} {
+		var attempts atomic.Int32
+		c.link.set(func(ctx context.Context, method string, deliver func(context.Context) error) error {
+			if method == string(protocol.Pin) && attempts.Add(1) == 1 || method == string(protocol.Sync) && attempts.Load() == 1 {
+				return errors.Join(peer.ErrNotSent, peer.ErrNotServed)
+			}
+			return deliver(ctx)
+		})
+		p := b.anyOwn()
+		require.NoError(t, b.Pin(t.Context(), map[backend.Partition]int32{p: to}))
+		pinned, _ := protocol.ReadMember(c.journal, to)
+		require.Equal(t, pinned.Incarnation, protocol.ReadPin(c.journal, p))
+	}
 }

@@ -3,14 +3,12 @@ package member
 import (
 	"context"
 	"errors"
-	"fmt"
 	"maps"
 	"slices"
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/control/protocol"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
-	"github.com/iggykafka/gateway/internal/common/peer"
 )
 
 // Pin implements backend.Reassigner.
@@ -26,14 +24,13 @@ func (m *Member) Pin(ctx context.Context, leaders map[backend.Partition]int32) e
 			return protocol.PinRequest{Header: h, Leaders: chosen}
 		})
 		switch {
-		case !errors.Is(err, peer.ErrNotServed):
+		case err == nil:
+		case !errors.Is(err, errors.ErrUnsupported):
+			return unknown(err)
 		case slices.ContainsFunc(partitions, elsewhere):
-			return fmt.Errorf("%w: the controller runs an earlier release", errors.ErrUnsupported)
+			return err
 		default:
 			return nil
-		}
-		if err != nil {
-			return unknown(err)
 		}
 	}
 	// A pin ends early with its topic or its gateway, or if another one replaces it.

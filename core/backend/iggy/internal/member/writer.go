@@ -75,16 +75,24 @@ func copyChanges(changes []journal.Change) []protocol.Change {
 	return copied
 }
 
-// insist makes an idempotent ordered call, and repeats it until the mirror shows its result.
+// insist makes an idempotent ordered call, and repeats it until the mirror shows its result. It
+// returns errors.ErrUnsupported if the controller's release does not have the method.
 func insist[Request any](ctx context.Context, w *writer, method peer.Method[Request, protocol.Position], request func(protocol.Header) Request) error {
 	attempt := func(running context.Context) error {
 		return w.call(running, func(to *controller) (protocol.Position, error) {
-			return send(running, w.client, to, method, request(w.next(to)))
+			position, err := send(running, w.client, to, method, request(w.next(to)))
+			if errors.Is(err, peer.ErrNotServed) {
+				// A controller that is stopping, or a new process at its address, does not serve Sync either.
+				if _, absent := send(running, w.client, to, protocol.Sync, w.client.header(to)); absent == nil {
+					err = fmt.Errorf("%w: the controller runs an earlier release", errors.ErrUnsupported)
+				}
+			}
+			return position, err
 		})
 	}
 	for {
 		err := w.submit(ctx, &operation{alone: attempt})
-		if !retriable(err) || string(method) == string(protocol.Pin) && errors.Is(err, peer.ErrNotServed) { // as by an earlier release
+		if !retriable(err) {
 			return err
 		}
 		if cause := w.client.pause(ctx); cause != nil {
