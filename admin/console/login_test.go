@@ -218,6 +218,26 @@ func TestUsersSeeWhatTheirACLsAllow(t *testing.T) {
 	}
 }
 
+func TestTransactionsCountOnlyVisibleGroups(t *testing.T) {
+	t.Parallel()
+	g := runWithLogin(t)
+	g.create(t, "orders", 1)
+	producer := g.connect(t, kgo.TransactionalID("payments"), kgo.TransactionTimeout(10*time.Minute))
+	require.NoError(t, producer.BeginTransaction())
+	require.NoError(t, producer.ProduceSync(t.Context(), &kgo.Record{Topic: "orders"}).FirstErr())
+	id, epoch, err := producer.ProducerID(t.Context())
+	require.NoError(t, err)
+	for _, group := range []string{"billing", "hidden-group"} {
+		added, err := (&kmsg.AddOffsetsToTxnRequest{TransactionalID: "payments", ProducerID: id, ProducerEpoch: epoch, Group: group}).RequestWith(t.Context(), producer)
+		require.NoError(t, err)
+		require.Zero(t, added.ErrorCode)
+	}
+	g.allow(t, "alice", kadm.NewACLs().Groups("billing").TransactionalIDs("payments"), kadm.OpDescribe)
+	for user, groups := range map[string]string{"alice": "1", "root": "2"} {
+		require.Equal(t, groups, matches(`<td class="number">(\d+)</td></tr>`, g.as(t, user, "/console/transactions", http.StatusOK))[0], user)
+	}
+}
+
 func TestSensitivePagesCanStayOffWithALogin(t *testing.T) {
 	t.Parallel()
 	g := runWithLogin(t, setting(admin.SensitiveOff))

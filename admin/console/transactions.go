@@ -83,6 +83,7 @@ func (c *Console) transactions(ctx context.Context, r *http.Request) (any, error
 	for _, d := range all {
 		if d.State.Open() {
 			d.Partitions = viewer.Filter(ctx, d.Partitions, func(p transaction.Partition) security.Resource { return viewer.Topic(topics.byID[p.Topic].Name) })
+			d.Groups = viewer.Filter(ctx, d.Groups, viewer.Group)
 			open = append(open, d)
 		}
 	}
