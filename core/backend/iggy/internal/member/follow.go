@@ -10,7 +10,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/control/protocol"
-	"github.com/iggykafka/gateway/internal/common/outcome"
+	"github.com/iggykafka/gateway/internal/common/entrysync"
 )
 
 var errNotFollowing = fmt.Errorf("%w: the gateway cannot read the journal from Iggy", backend.ErrUnavailable)
@@ -75,7 +75,7 @@ func (m *Member) loadSnapshot(ctx context.Context, from *controller) (err error)
 // keepLease renews the lease until it ends or the member is promoted. However long the lease
 // is, renewals are frequent enough for accessWatch.
 func (m *Member) keepLease(ctx context.Context) {
-	interval := min(m.cfg.LeaseTime/10, outcome.MaxStale/2)
+	interval := min(m.cfg.LeaseTime/10, entrysync.MaxStale/2)
 	for wait := interval; ; {
 		select {
 		case <-time.After(wait):
