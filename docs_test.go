@@ -179,7 +179,7 @@ func operatorPages(t *testing.T) []string {
 	pages, err := filepath.Glob("docs/*.md")
 	require.NoError(t, err)
 	return append(pages, "README.md", "CONTRIBUTING.md", "CHANGELOG.md", "coordinator/README.md", "clienttest/README.md", "bench/README.md",
-		"bench/measurements.md", "clienttest/cli/README.md", "admin/console/README.md", "security/README.md", 
+		"bench/measurements.md", "clienttest/cli/README.md", "admin/console/README.md", "security/README.md",
 		"core/backend/iggy/README.md", "core/backend/embedded/README.md", "core/server/README.md", "coordinator/transaction/README.md",
 		"internal/common/format/README.md", "internal/feature/migrate/README.md", "internal/feature/offsetsview/README.md")
 }
