@@ -142,11 +142,7 @@ func (w *work) accept(ctx context.Context, s *space, r *reading) (needed int, er
 	if w.committed {
 		records, e.aborted = e.stable.Committed(records)
 	}
-	if gap := gapmarker.For(ctx, w.req.Version, records, e.ask.FetchOffset); gap != nil {
-		if records, e.aborted = gap, nil; !s.first && len(gap) > min(e.limit(), s.left) {
-			records = nil
-		}
-	}
+	records = w.markGap(ctx, s, e, records)
 	// The first batch may be above the limits.
 	if more := len(records) - r.ask.MaxBytes; more > 0 {
 		switch reserved, err := s.memory.TryReserve(ctx, 2*int64(more)); {
@@ -157,13 +153,24 @@ func (w *work) accept(ctx context.Context, s *space, r *reading) (needed int, er
 		}
 		// A response above the quota's burst would be withheld on every retry.
 		if burst := w.call.MaxBytes(); len(records) > burst {
-			records = split(ctx, s.memory, records, e.ask.FetchOffset, burst/2)
+			// The rest of a compacted batch may have no records.
+			records = w.markGap(ctx, s, e, split(ctx, s.memory, records, e.ask.FetchOffset, burst/2))
 		}
 	}
 	w.epochs.conceal(records)
 	e.records, e.bounds = records, r.bounds
 	s.take(len(records))
 	return 0, nil
+}
+
+// markGap replaces batches that have no record for the entry with a gap marker.
+func (w *work) markGap(ctx context.Context, s *space, e *entry, records []byte) []byte {
+	if gap := gapmarker.For(ctx, w.req.Version, records, e.ask.FetchOffset); gap != nil {
+		if records, e.aborted = gap, nil; !s.first && len(gap) > min(e.limit(), s.left) {
+			records = nil
+		}
+	}
+	return records
 }
 
 // counted returns the bytes of records that the answer may hold, as far as they

@@ -42,3 +42,24 @@ func TestBatchAboveTheQuotaIsSplit(t *testing.T) {
 		require.Equal(t, values, read)
 	}
 }
+
+// Some clients never pass a batch without records.
+func TestCompactedEndOfASplitBatchIsAGapMarker(t *testing.T) {
+	const burst, kept, last = 600, 300, 309
+	var b record.Builder
+	b.Begin(nil, record.Start{Codec: record.Zstd})
+	for i := range int32(kept) {
+		b.Add(&record.Record{OffsetDelta: i, Value: fmt.Append(nil, "value ", i*i*7919)})
+	}
+	compacted, _, err := record.Parse(b.Finish(last))
+	require.NoError(t, err)
+	require.Greater(t, len(compacted.Bytes), burst)
+	s := store("a")
+	s.change("a", 0, func(l *partitionLog) { l.batches, l.bounds.End = []record.Batch{compacted}, last+1 })
+
+	call := handler.Call{Account: &handlertest.Account{Most: burst}}
+	marker, _, err := record.Parse(answerTo(t, t.Context(), call, s, request(ask{"a", 0, kept, mib})).Topics[0].Partitions[0].RecordBatches)
+	require.NoError(t, err)
+	require.True(t, marker.Control())
+	require.EqualValues(t, last, marker.BaseOffset)
+}
