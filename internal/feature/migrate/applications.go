@@ -37,6 +37,18 @@ func isStreams(s *survey, listed kadm.ListedGroup, g *group) bool {
 	})
 }
 
+// changelogsOf returns the changelog topics whose longest prefix among the groups is the given one.
+func changelogsOf(s *survey, listed kadm.ListedGroups, group string) (topics []string) {
+	for name := range s.source.Topics {
+		if strings.HasSuffix(name, "-changelog") && strings.HasPrefix(name, group+"-") &&
+			!slices.ContainsFunc(listed.Groups(), func(other string) bool { return len(other) > len(group) && strings.HasPrefix(name, other+"-") }) {
+			topics = append(topics, name)
+		}
+	}
+	slices.Sort(topics)
+	return topics
+}
+
 // reportStreams says how to move each Kafka Streams application. It reports the topics of one whose group is not among the given.
 func reportStreams(s *survey, groups []*group, f *findings) {
 	for _, g := range groups {

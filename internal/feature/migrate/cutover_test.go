@@ -70,6 +70,32 @@ func TestKafkaStreams(t *testing.T) {
 	require.Len(t, p.ready(), 3)
 }
 
+func TestKafkaStreamsWithoutItsChangelog(t *testing.T) {
+	p := orders(t)
+	for _, application := range []string{"counter", "counter-v2"} {
+		p.source.Create(t, application+"-totals-changelog", 1, "cleanup.policy=compact")
+		p.source.Commit(t, application, "orders", 0, 4)
+	}
+	member := p.source.NewClient(t, kgo.ConsumerGroup("counter-v2"), kgo.ConsumeTopics("orders"), kgo.DisableAutoCommit())
+	require.NotEmpty(t, member.PollRecords(t.Context(), 1).Records()) // so that the source lists the group
+	p.options.Selection = migrate.Selection{Topics: []string{"orders"}, Groups: []string{"counter"}}
+	p.run()
+	p.mustFinish()
+	require.ErrorContains(t, p.status().Ready(migrate.StepConsumers), "counter-totals-changelog, which no run has copied")
+	p.options.Selection.Topics = []string{"orders", "counter-totals-changelog"}
+	p.run()
+	p.mustFinish()
+	require.Len(t, p.ready(), 3)
+}
+
+func TestTopicWithTheNameOfAFindingsSubject(t *testing.T) {
+	p := orders(t)
+	p.source.Create(t, "groups", 1)
+	p.run()
+	p.options.Selection.Groups = []string{"biling"}
+	require.ErrorContains(t, p.status().Ready(migrate.StepConsumers), `"biling" matches no group`)
+}
+
 func TestKafkaConnect(t *testing.T) {
 	p := orders(t)
 	for _, topic := range []string{"connect-offsets", "etl.settings", "prices"} {

@@ -22,6 +22,8 @@ import (
 type group struct {
 	name    string
 	streams bool
+	// changelogs are the source's topics with its state, selected or not.
+	changelogs []string
 	// share is nil unless it is a share group, whose offsets are its start offsets.
 	share *shareGroup
 	// onSource and onTarget say that it has members there.
@@ -151,7 +153,7 @@ func (gs *groups) read(ctx context.Context, s *survey) (all []*group, err error)
 			}
 		}
 		g.compare(s, topics, from[name], to[name])
-		g.streams = isStreams(s, gs.listed[name], g)
+		g.streams, g.changelogs = isStreams(s, gs.listed[name], g), changelogsOf(s, gs.listed, name)
 		all = append(all, g)
 	}
 	return all, gs.translateAll(ctx, topics, all)

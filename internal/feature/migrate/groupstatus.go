@@ -66,6 +66,14 @@ func (a *assessment) unfinished(g *group, others []string) bool {
 
 // loss describes what keeps a group from reading on the target what it would read on the source, or is empty.
 func (a *assessment) loss(g *group) string {
+	for _, name := range g.changelogs {
+		if a.state.Topics[name] == nil {
+			return fmt.Sprintf("its state is in the topic %s, which no run has copied", name)
+		}
+		if state := a.faulty[name]; state != "" {
+			return fmt.Sprintf("the topic %s is %s", name, state)
+		}
+	}
 	for _, o := range g.offsets {
 		if state := a.faulty[o.partition.Topic]; state != "" {
 			return fmt.Sprintf("the topic %s is %s", o.partition.Topic, state)

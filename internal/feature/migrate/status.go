@@ -32,9 +32,9 @@ const (
 
 // Ready returns nil if it is safe to switch the consumers, to finish, or to start the producers on the target.
 func (s *Status) Ready(step string) error {
-	topics := map[string]bool{}
+	blocked := map[Finding]bool{}
 	for _, t := range s.Topics {
-		topics[t.Name] = true
+		blocked[Finding{Error, t.Name, t.Detail}] = true
 		complete := t.State == "finished" || step == StepFinish && (t.State == "copied" || t.State == "finishing")
 		if step != StepConsumers && !complete {
 			return fmt.Errorf("the topic %s is in the state %q", t.Name, t.State)
@@ -46,7 +46,7 @@ func (s *Status) Ready(step string) error {
 		}
 	}
 	for _, f := range s.Findings {
-		if f.Severity == Error && !topics[f.Subject] { // a topic's error shows in its state, and in those of its groups
+		if f.Severity == Error && !blocked[f] { // a topic's error shows in its state, and in those of its groups
 			return fmt.Errorf("%s: %s", f.Subject, f.Message)
 		}
 	}
