@@ -132,6 +132,8 @@ func TestAvroEncoding(t *testing.T) {
 		{`"type":{"type":"map","values":"int"}`, `{"v":{"b":1,"a":2}}`, `{"b":1,"a":2}`, ""},
 		{`"type":{"type":"map","values":"int"}`, `{"v":{"a":1,"a":2}}`, "", "twice"},
 		{`"type":["int","long"]`, `{"v":2147483648}`, `{"long":2147483648}`, ""},
+		{`"type":["double","long"]`, `{"v":9007199254740993}`, `{"long":9007199254740993}`, ""},
+		{`"type":["float","double"]`, `{"v":0.123456789012}`, `{"double":0.123456789012}`, ""},
 		{`"type":["string","null"],"default":null`, `{}`, `null`, ""},
 		{`"type":["null","string"]`, `{"v":{"string":"a"}}`, `"a"`, ""},
 		{twins, `{"v":{}}`, "", "fits x.A and x.B"},

@@ -180,10 +180,17 @@ func (t *avroType) branch(tag string) int {
 	return similar[0]
 }
 
-// untagged takes the first branch that fits a scalar, and the only one that fits an object.
+// untagged takes the first branch that fits a scalar, and the only one that fits an object. Types
+// that round come last, except in a default.
 func (e avroEncoder) untagged(t *avroType, n jsonNode) (data []byte, _ error) {
 	var fitting, reasons []string
-	for i, b := range t.children {
+	branches := slices.Clone(t.children)
+	if !e.inDefault {
+		rounding := func(b *avroType) int { return slices.Index([]string{"double", "float"}, b.kind) }
+		slices.SortStableFunc(branches, func(a, b *avroType) int { return cmp.Compare(rounding(a), rounding(b)) })
+	}
+	for _, b := range branches {
+		i := slices.Index(t.children, b)
 		switch encoded, err := e.value(binary.AppendVarint(nil, int64(i)), b, n); {
 		case err == nil && (n.token != jsonObject || e.inDefault):
 			return encoded, nil
