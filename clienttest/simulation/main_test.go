@@ -23,7 +23,7 @@ import (
 
 var (
 	first   = flag.Uint64("first", 1, "the first seed")
-	seeds   = flag.Uint64("seeds", 4, "the number of seeds")
+	seeds   = flag.Uint64("seeds", 3, "the number of seeds; the first three have one mode each")
 	workers = flag.Int("workers", runtime.GOMAXPROCS(0), "how many seeds run at once")
 	saveIn  = flag.String("save", "", "the directory for the logs and histories of failed seeds (default: a temporary one)")
 	debug   = flag.Bool("debug", false, "also log the clients, and the gateways at debug level")

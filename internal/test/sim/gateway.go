@@ -65,7 +65,7 @@ func (g *Gateway) Start() {
 	if g.Running() {
 		return
 	}
-	ctx, terminate := context.WithCancel(context.Background())
+	ctx, terminate := context.WithCancel(context.Background()) // #nosec G118 -- Terminate and Kill call it
 	p := &process{Process: g.deployment.Network.Process(g.IP), terminate: terminate, exited: make(chan struct{})}
 	g.current.Store(p)
 	config, log := g.Config, g.log.WithOptions(zap.IncreaseLevel(zap.LevelEnablerFunc(func(level zapcore.Level) bool {
