@@ -55,7 +55,7 @@ func (x *Index) Guard(w backend.TransactionalWrite, now int64) (backend.Guard, e
 		sequence = 0
 	}
 	switch g := &p.guard; {
-	case g.token == 0:
+	case g.token == 0, w.ProducerEpoch < g.minEpoch: // nobody has verified that higher epoch
 		*g = guard{token: x.newToken(), epoch: w.ProducerEpoch, firstSequence: sequence}
 	case w.ProducerEpoch > g.epoch:
 		g.epoch, g.firstSequence = w.ProducerEpoch, sequence
