@@ -17,6 +17,7 @@ import (
 
 	"github.com/google/uuid"
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/iggykafka/gateway/internal/test/rawclient"
@@ -76,6 +77,9 @@ func (s *side) ask(t *testing.T, req kmsg.Request, capture func(*side, kmsg.Resp
 		return map[string]string{"connection": "silent"}
 	}
 	require.NoErrorf(t, err, "%s", s.name)
+	if versions, ok := resp.(*kmsg.ApiVersionsResponse); ok && versions.ErrorCode == kerr.RebootstrapRequired.Code {
+		s.hangUp() // the gateway closes this connection, and Kafka leaves that to the client
+	}
 	if capture != nil {
 		capture(s, resp)
 	}

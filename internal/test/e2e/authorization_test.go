@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/iggykafka/gateway"
@@ -157,9 +158,11 @@ func (g *guarded) ask(req kmsg.Request) []byte {
 	}
 	id := strconv.Itoa(int(req.Key()))
 	resp, err := g.dial(id).Call(req)
-	if err != nil {
+	if versions, ok := resp.(*kmsg.ApiVersionsResponse); err != nil || ok && versions.ErrorCode == kerr.RebootstrapRequired.Code {
 		g.conns[id].Close()
 		delete(g.conns, id)
+	}
+	if err != nil {
 		return nil
 	}
 	return resp.AppendTo(nil)
