@@ -171,6 +171,8 @@ func (m *member) heartbeat(ctx context.Context) error {
 		}
 	case kerr.UnknownMemberID, kerr.FencedMemberEpoch, kerr.GroupIDNotFound:
 		m.epoch, m.owned = 0, nil
+	case kerr.NotCoordinator:
+		m.disconnect() // franz-go keeps its cached coordinator after this request's errors
 	}
 	return err
 }
