@@ -27,8 +27,10 @@ def emit(**event):
 
 
 def fail(client, step, error, **transaction):
+    # librdkafka does not retry a request that was waiting for a broker when Metadata dropped that broker.
+    gave_up = error.retriable() or error.name() == "_DESTROY_BROKER" and error.txn_requires_abort() and not error.fatal()
     if not stopped:
-        emit(Failure={"Client": client, "Step": step, "Code": max(error.code(), 0), "Detail": str(error), "GaveUp": error.retriable(), **transaction})
+        emit(Failure={"Client": client, "Step": step, "Code": max(error.code(), 0), "Detail": str(error), "GaveUp": gave_up, **transaction})
 
 
 def retry(call):
