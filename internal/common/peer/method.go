@@ -15,6 +15,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/internal/util/network"
 )
 
 // Method is the name of a call, with the types of its request and response.
@@ -95,7 +96,7 @@ func (n *Node) post(ctx context.Context, address, method string, body io.Reader,
 	if err != nil {
 		return fmt.Errorf("%w: %w", ErrNotSent, err)
 	}
-	response, err := n.transport.RoundTrip(request)
+	response, err := network.RoundTrip(n.Network, n.transport, request)
 	switch {
 	case err != nil && !connected.Load():
 		return fmt.Errorf("%w: %w", ErrNotSent, err)

@@ -4,6 +4,7 @@ package network
 import (
 	"context"
 	"net"
+	"net/http"
 )
 
 // Network opens TCP connections. A nil Network is the operating system's. Addresses are
@@ -27,4 +28,17 @@ func Listen(ctx context.Context, n Network, system *net.ListenConfig, address st
 		return n.Listen(address)
 	}
 	return system.Listen(ctx, "tcp", address)
+}
+
+// Interceptor is a Network that also sees the calls between gateways, which its connections encrypt.
+type Interceptor interface {
+	RoundTrip(next http.RoundTripper, r *http.Request) (*http.Response, error)
+}
+
+// RoundTrip sends a request through next, by way of n if that is an Interceptor.
+func RoundTrip(n Network, next http.RoundTripper, r *http.Request) (*http.Response, error) {
+	if i, ok := n.(Interceptor); ok {
+		return i.RoundTrip(next, r)
+	}
+	return next.RoundTrip(r)
 }
