@@ -3,10 +3,14 @@ package iggy
 import (
 	"context"
 	"errors"
+	"maps"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/google/uuid"
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/catalog"
@@ -42,13 +46,17 @@ type leader struct {
 	moved chan struct{}
 
 	mu        sync.Mutex // guards the rest, and is held while changes are applied
-	assigned  map[backend.Partition]partition.Assignment
-	revoked   []backend.Partition // taken away without a release, and not reported yet
+	assigned  map[uuid.UUID]map[int32]partition.Assignment
+	releasing map[backend.Partition]uint32 // the terms of the assignments that are releasing
+	revoked   []backend.Partition          // taken away without a release, and not reported yet
 	callbacks []func(context.Context, []backend.Partition)
 }
 
 func newLeader(e *environment, m *member.Member, refresh func(context.Context, bool) (catalog.Statistics, error)) *leader {
-	return &leader{environment: e, member: m, refresh: refresh, moved: make(chan struct{}, 1)}
+	return &leader{
+		environment: e, member: m, refresh: refresh, moved: make(chan struct{}, 1),
+		assigned: map[uuid.UUID]map[int32]partition.Assignment{}, releasing: map[backend.Partition]uint32{},
+	}
 }
 
 func (l *leader) started() bool { return l.view.Load() != nil }
@@ -103,7 +111,7 @@ func (l *leader) assemble(server driver.Driver) (err error) {
 	})
 	l.logs = partition.NewAssigned(l.partitionConfig(), l.partitionDeps(server, l.meta, l.topics),
 		partition.AssignedDeps{Server: server, ClusterID: l.clusterID, RaiseEpoch: l.member.RaiseEpoch})
-	return l.applyLocked(true)
+	return l.applyLocked(nil)
 }
 
 // proveLease is called after a new connection to Iggy. A server that has restarted may have lost
@@ -129,44 +137,58 @@ func (l *leader) apply(keys []string) error {
 	if !l.started() {
 		return nil
 	}
-	return l.applyLocked(keys == nil || slices.ContainsFunc(keys, l.topics.Concerns))
+	return l.applyLocked(keys)
 }
 
-func (l *leader) applyLocked(topicsChanged bool) error {
+// applyLocked works only on the topics that keys concern.
+func (l *leader) applyLocked(keys []string) error {
+	if slices.ContainsFunc(keys, func(key string) bool { return strings.HasPrefix(key, metastore.KeyMember) }) {
+		keys = nil
+	}
 	view := l.member.View()
-	viewChanged := view != l.view.Load()
 	// The leaders show after the logs have their partitions, and before lookups see a new topic.
 	// If Load fails, handOver must not see a release that the logs do not know of.
-	set := func(topics []*catalog.Topic) {
-		if viewChanged {
-			l.reassign(view.Own())
+	return l.topics.Load(keys, func(changed catalog.Changes) {
+		if keys == nil {
+			for topic := range l.assigned {
+				if changed[topic] == nil { // it may have gone before it had a description
+					changed[topic] = nil
+				}
+			}
+		}
+		for topic := range changed {
+			l.reassign(topic, view)
+		}
+		if len(changed) > 0 {
+			l.logs.Set(changed, l.assigned)
 			select {
 			case l.moved <- struct{}{}: // handOver waits for mu
 			default:
 			}
 		}
-		l.logs.Set(topics, l.assigned)
 		l.view.Store(view)
-	}
-	if topicsChanged {
-		return l.topics.Load(set)
-	}
-	if viewChanged {
-		set(l.topics.Cached())
-	}
-	return nil
+	})
 }
 
-// reassign replaces the assignments; mu is held.
-func (l *leader) reassign(own map[backend.Partition]member.Assignment) {
-	for id, old := range l.assigned {
-		if !old.Releasing && own[id].Term != old.Term {
+// reassign replaces the assignments of a topic; mu is held.
+func (l *leader) reassign(topic uuid.UUID, view *member.View) {
+	own := map[int32]partition.Assignment{}
+	for index, a := range view.OwnOf(topic) {
+		if own[index] = partition.Assignment(a); a.Releasing {
+			l.releasing[backend.Partition{Topic: topic, Index: index}] = a.Term
+		}
+	}
+	for index, old := range l.assigned[topic] {
+		id := backend.Partition{Topic: topic, Index: index}
+		if !own[index].Releasing {
+			delete(l.releasing, id)
+		}
+		if !old.Releasing && own[index].Term != old.Term {
 			l.revoked = append(l.revoked, id)
 		}
 	}
-	l.assigned = make(map[backend.Partition]partition.Assignment, len(own))
-	for id, a := range own {
-		l.assigned[id] = partition.Assignment{Term: a.Term, Epoch: a.Epoch, Releasing: a.Releasing}
+	if l.assigned[topic] = own; len(own) == 0 {
+		delete(l.assigned, topic)
 	}
 }
 
@@ -209,14 +231,8 @@ func (l *leader) handOver(ctx context.Context) {
 func (l *leader) outgoing() (releasing map[backend.Partition]uint32, revoked []backend.Partition) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	releasing = map[backend.Partition]uint32{}
-	for id, a := range l.assigned {
-		if a.Releasing {
-			releasing[id] = a.Term
-		}
-	}
 	revoked, l.revoked = l.revoked, nil
-	return releasing, slices.DeleteFunc(revoked, func(id backend.Partition) bool {
+	return maps.Clone(l.releasing), slices.DeleteFunc(revoked, func(id backend.Partition) bool {
 		_, exists := l.topics.TopicOf(id)
 		return !exists
 	})

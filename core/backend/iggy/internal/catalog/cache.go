@@ -17,7 +17,7 @@ type cache struct {
 	mu     sync.RWMutex
 	names  map[string]*Topic
 	ids    map[uuid.UUID]*Topic
-	sorted []*Topic
+	sorted []*Topic // nil after a change
 	// counts has the number of topics in each stream, including hidden ones.
 	counts map[string]int
 	// refreshed is when the last successful refresh began.
@@ -45,9 +45,13 @@ func (r *refresh) stillFails(generation uint64) bool {
 	return r != nil && r.err != nil && r.generation == generation && time.Since(r.ended) < missAge
 }
 
+// all returns the topics, sorted by name.
 func (c *cache) all() []*Topic {
-	c.mu.RLock()
-	defer c.mu.RUnlock()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.sorted == nil {
+		c.sorted = slices.SortedFunc(maps.Values(c.ids), func(a, b *Topic) int { return strings.Compare(a.Info.Name, b.Info.Name) })
+	}
 	return c.sorted
 }
 
@@ -122,16 +126,23 @@ func (c *cache) finish(r *refresh, err error) {
 	close(r.done)
 }
 
-// replace publishes new topics. It takes over the slice.
-func (c *cache) replace(topics []*Topic) {
-	names, ids := make(map[string]*Topic, len(topics)), make(map[uuid.UUID]*Topic, len(topics))
-	for _, t := range topics {
-		names[t.Info.Name], ids[t.Info.ID] = t, t
-	}
-	slices.SortFunc(topics, func(a, b *Topic) int { return strings.Compare(a.Info.Name, b.Info.Name) })
+// apply publishes changed topics. Calls must not overlap.
+func (c *cache) apply(changes Changes) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.names, c.ids, c.sorted = names, ids, topics
+	for id, t := range changes {
+		old := c.ids[id]
+		if old == t {
+			continue
+		}
+		c.sorted = nil
+		if delete(c.ids, id); old != nil && c.names[old.Info.Name] == old { // a new topic may have its name already
+			delete(c.names, old.Info.Name)
+		}
+		if t != nil {
+			c.names[t.Info.Name], c.ids[id] = t, t
+		}
+	}
 }
 
 // confirm records that the topics were current at the given time.

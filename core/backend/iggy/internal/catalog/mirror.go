@@ -3,7 +3,9 @@ package catalog
 import (
 	"bytes"
 	"context"
+	"maps"
 	"math"
+	"slices"
 	"strings"
 	"time"
 
@@ -69,7 +71,7 @@ type Mirror struct {
 
 // NewMirror returns a mirror without topics.
 func NewMirror(deps MirrorDeps) *Mirror {
-	m := &Mirror{deps: deps}
+	m := &Mirror{deps: deps, loaded: map[uuid.UUID][]byte{}}
 	m.Reader = newReader(deps.Server, deps.Tasks, func(ctx context.Context) error {
 		began := time.Now()
 		s, err := deps.Refresh(ctx, false)
@@ -102,26 +104,29 @@ func (m *Mirror) Refresh(ctx context.Context, _ time.Time) error {
 // Recent returns the topics from memory. The caller must not modify the slice.
 func (m *Mirror) Recent(context.Context) ([]*Topic, error) { return m.cache.all(), nil }
 
-// Concerns reports whether the change of a journal key calls for Load.
-func (m *Mirror) Concerns(key string) bool {
-	kind, _ := metastore.EntryKind(key)
-	return kind == topicdefaults.Kind || key == metastore.KeyUnsaved || strings.HasPrefix(key, metastore.KeyDescription)
-}
+// Changes has the topics that a change concerns, with nil for those that do not exist.
+type Changes map[uuid.UUID]*Topic
 
-// Load reads the topics and the topic defaults from the journal. It passes the topics to update just
-// before lookups see them. It does no I/O, and calls must not overlap.
-func (m *Mirror) Load(update func([]*Topic)) error {
+// Load follows changes of the journal's keys. It reads the topics whose description or assignments
+// are among them, or all topics if keys is nil. It passes them to update just before lookups see
+// them. It does no I/O, and calls must not overlap.
+func (m *Mirror) Load(keys []string, update func(Changes)) error {
 	_, unsaved := m.deps.Meta.Get(metastore.KeyUnsaved)
 	m.deps.Guard.ControllerUnsaved.Store(unsaved)
-	defaults, _ := m.deps.Meta.Entry(topicdefaults.Kind, topicdefaults.Name)
-	newDefaults, err := topicdefaults.Load(m.deps.Configs, defaults)
-	if err != nil {
-		return err
+	var newDefaults bool
+	var err error
+	if keys == nil || slices.Contains(keys, metastore.EntryPrefix(topicdefaults.Kind)+topicdefaults.Name) {
+		defaults, _ := m.deps.Meta.Entry(topicdefaults.Kind, topicdefaults.Name)
+		if newDefaults, err = topicdefaults.Load(m.deps.Configs, defaults); err != nil {
+			return err
+		}
 	}
-	topics, loaded := make([]*Topic, 0, len(m.loaded)), make(map[uuid.UUID][]byte, len(m.loaded))
-	for id, value := range descriptions(m.deps.Meta) {
+	stored, changes := m.read(keys, keys == nil || newDefaults), Changes{}
+	for id, value := range stored {
 		t := m.cache.get(id)
-		if old := t; newDefaults || !bytes.Equal(value, m.loaded[id]) {
+		if old := t; value == nil {
+			t = nil
+		} else if newDefaults || !bytes.Equal(value, m.loaded[id]) {
 			if t, err = decodeDescription(id, value, m.deps.Configs); err != nil {
 				return err
 			}
@@ -129,10 +134,36 @@ func (m *Mirror) Load(update func([]*Topic)) error {
 				t.totals = old.totals
 			}
 		}
-		topics, loaded[id] = append(topics, t), value
+		changes[id] = t
 	}
-	m.loaded = loaded
-	update(topics)
-	m.cache.replace(topics)
+	for id, value := range stored {
+		if m.loaded[id] = value; value == nil {
+			delete(m.loaded, id)
+		}
+	}
+	update(changes)
+	m.cache.apply(changes)
 	return nil
+}
+
+// read returns the descriptions of the topics that keys concern, or of all. A missing one is nil.
+func (m *Mirror) read(keys []string, all bool) map[uuid.UUID][]byte {
+	stored := map[uuid.UUID][]byte{}
+	for _, key := range keys {
+		if strings.HasPrefix(key, metastore.KeyDescription) || strings.HasPrefix(key, metastore.KeyAssignment) {
+			p, _ := metastore.SplitTopicKey(key)
+			stored[p.Topic], _ = m.deps.Meta.Get(metastore.TopicKey(metastore.KeyDescription, p.Topic))
+		}
+	}
+	if all {
+		for id := range m.loaded {
+			stored[id] = nil
+		}
+		for key := range m.deps.Meta.Scan(metastore.KeyAssignment) { // they precede a new topic's description
+			p, _ := metastore.SplitTopicKey(key)
+			stored[p.Topic] = nil
+		}
+		maps.Insert(stored, descriptions(m.deps.Meta))
+	}
+	return stored
 }

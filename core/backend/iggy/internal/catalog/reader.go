@@ -40,6 +40,7 @@ func newReader(server driver.Driver, tasks *tasks.Group, refresh func(context.Co
 	return &Reader{
 		server: server, caps: server.Capabilities(), tasks: tasks, refresh: refresh,
 		maxAge: maxAge, missAge: missAge, sizing: semaphore.NewWeighted(1),
+		cache: cache{names: map[string]*Topic{}, ids: map[uuid.UUID]*Topic{}},
 	}
 }
 

@@ -48,22 +48,29 @@ func (c *Catalog) refreshLocked(ctx context.Context) error {
 		}
 	}
 	topics := make([]*Topic, len(s.listings))
-	changed := len(topics) != len(c.cache.all())
+	changes := Changes{}
+	for _, e := range c.entries {
+		if c.cache.get(e.ID) != nil {
+			changes[e.ID] = nil
+		}
+	}
 	for i, l := range s.listings {
 		cached := c.cache.get(s.entries[i].ID)
 		if topics[i], err = c.update(cached, l, s.entries[i]); err != nil {
 			return err
 		}
-		changed = changed || topics[i] != cached
+		if changes[s.entries[i].ID] = topics[i]; topics[i] == cached {
+			delete(changes, cached.Info.ID)
+		}
 	}
 	for i, t := range topics {
 		t.totals.Store(&s.totals[i])
 	}
 	c.replaced = append(c.replaced, c.remember(s)...)
-	if changed {
+	if len(changes) > 0 {
 		c.warnOfFlushSettings(topics)
 		c.partitions.Update(topics)
-		c.cache.replace(topics)
+		c.cache.apply(changes)
 	}
 	if publisher, ok := c.partitions.(*Publisher); ok {
 		if err := publisher.publish(ctx); err != nil {

@@ -32,11 +32,13 @@ type assigner struct {
 	counts, assigned atomic.Pointer[map[uuid.UUID]int32]
 
 	turn    chan struct{} // a mutex for rounds, whose wait ends with a context
-	deleted []uuid.UUID   // topics to sweep
+	planner planner
+	deleted []uuid.UUID // topics to sweep
 }
 
 func newAssigner(deps Deps, feed *feed, topics *topicSet) *assigner {
 	a := &assigner{Deps: deps, feed: feed, topics: topics, due: make(chan struct{}, 1), turn: make(chan struct{}, 1)}
+	a.planner = planner{feed: feed, exists: topics.exists}
 	a.counts.Store(new(map[uuid.UUID]int32))
 	return a
 }
@@ -89,8 +91,8 @@ func (a *assigner) round(ctx context.Context) error {
 	defer func() { <-a.turn }()
 	for {
 		counts := a.counts.Load()
-		content, position := a.feed.latest()
-		err := a.take(ctx, plan(content, *counts, a.topics.exists))
+		steps, position := a.planner.plan(*counts)
+		err := a.take(ctx, steps)
 		if err == nil {
 			a.assigned.Store(counts)
 			return errors.Join(a.sweep(ctx), a.dropPins(ctx))

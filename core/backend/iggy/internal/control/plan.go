@@ -9,6 +9,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/control/protocol"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/placement"
 	"github.com/iggykafka/gateway/core/backend/iggy/journal"
 )
@@ -25,26 +26,96 @@ type step struct {
 	to uuid.UUID
 }
 
-// plan returns the steps toward an even placement that can be taken now. Pins come first. It covers
-// the partitions that are counted or have an assignment, of the topics that exist.
-func plan(view journal.View, counts map[uuid.UUID]int32, exists func(uuid.UUID) bool) (steps []step) {
+// planner plans the steps toward an even placement. It remembers which topics are where they
+// belong, and reads one of those again only if it changes, or if the others cannot be even without it.
+type planner struct {
+	feed   *feed
+	exists func(uuid.UUID) bool
+
+	// position and counts are those of the last plan.
+	position protocol.Position
+	counts   map[uuid.UUID]int32
+	// open has the topics to plan, and is nil for all. settled has the others, with the number of
+	// partitions that each eligible member leads. load is the sum of those.
+	open    map[uuid.UUID]bool
+	settled map[uuid.UUID][]int
+	load    []int
+}
+
+// plan returns the steps that can be taken now, and the position that they are based on. Pins come
+// first. It covers the partitions that are counted or have an assignment, of the topics that exist.
+func (p *planner) plan(counts map[uuid.UUID]int32) ([]step, protocol.Position) {
+	view, position := p.feed.latest()
+	p.catchUp(position, counts)
+	if p.open != nil {
+		if steps, even := p.place(view, false); even {
+			return steps, position
+		}
+	}
+	p.open, p.settled = map[uuid.UUID]bool{}, map[uuid.UUID][]int{}
+	for id := range counts {
+		p.open[id] = true
+	}
+	for partition := range protocol.Assignments(view) {
+		p.open[partition.Topic] = true
+	}
+	steps, _ := p.place(view, true)
+	return steps, position
+}
+
+// catchUp reopens the topics that have changed since the last plan, or all after a change of a member.
+func (p *planner) catchUp(position protocol.Position, counts map[uuid.UUID]int32) {
+	commits, err := p.feed.after(p.position)
+	if err != nil || commits.Position < position {
+		p.open = nil
+	}
+	for _, c := range commits.Changes {
+		if partition, ok := metastore.SplitTopicKey(c.Key); ok && protocol.IsLeadership(c.Key) {
+			p.reopen(partition.Topic)
+		} else if protocol.IsLeadership(c.Key) {
+			p.open = nil
+		} else if id := entryID(c.Journal()); id != uuid.Nil {
+			p.reopen(id)
+		}
+	}
+	for id, count := range counts {
+		if count != p.counts[id] {
+			p.reopen(id)
+		}
+	}
+	p.position, p.counts = position, counts
+}
+
+func (p *planner) reopen(id uuid.UUID) {
+	if p.open == nil {
+		return
+	}
+	for g, led := range p.settled[id] {
+		p.load[g] -= led
+	}
+	delete(p.settled, id)
+	p.open[id] = true
+}
+
+// place plans the open topics, which may be all.
+func (p *planner) place(view journal.View, allOpen bool) (steps []step, even bool) {
 	all := protocol.ReadMembers(view)
 	members := protocol.ByIncarnation(all)
 	eligible := slices.DeleteFunc(all, func(m protocol.Member) bool { return !m.Eligible() })
-	topics := readTopics(view, counts)
-	ids := slices.DeleteFunc(slices.Collect(maps.Keys(topics)), func(id uuid.UUID) bool { return !exists(id) })
-	slices.SortFunc(ids, func(a, b uuid.UUID) int { return bytes.Compare(a[:], b[:]) })
+	maps.DeleteFunc(p.open, func(id uuid.UUID, _ bool) bool { return !p.exists(id) })
+	ids := slices.SortedFunc(maps.Keys(p.open), func(a, b uuid.UUID) int { return bytes.Compare(a[:], b[:]) })
 
 	releasing := map[uuid.UUID]int{}
-	current := make([][]int, len(ids))
+	topics, current := make([][]protocol.Assignment, len(ids)), make([][]int, len(ids))
 	gateway := func(incarnation uuid.UUID) int {
 		return slices.IndexFunc(eligible, func(m protocol.Member) bool { return m.Incarnation == incarnation })
 	}
 	pins := maps.Collect(protocol.Pins(view))
 	var pinned []placement.Slot
 	for t, id := range ids {
-		current[t] = slices.Repeat([]int{placement.None}, len(topics[id]))
-		for i, a := range topics[id] {
+		topics[t] = readTopic(view, id, p.counts[id])
+		current[t] = slices.Repeat([]int{placement.None}, len(topics[t]))
+		for i, a := range topics[t] {
 			if a.Releasing {
 				releasing[a.Incarnation]++
 			} else if g := gateway(a.Incarnation); g >= 0 {
@@ -55,35 +126,54 @@ func plan(view journal.View, counts map[uuid.UUID]int32, exists func(uuid.UUID) 
 			}
 		}
 	}
-	for t, leaders := range placement.Place(len(eligible), current, pinned...) {
+	var placed [][]int
+	if allOpen {
+		placed, p.load = placement.Place(len(eligible), current, pinned...), make([]int, len(eligible))
+	} else if placed, even = placement.PlaceBeside(p.load, current, pinned...); !even {
+		return nil, false
+	}
+	for t, leaders := range placed {
+		staying := 0
 		for i, leader := range leaders {
-			s := step{partition: backend.Partition{Topic: ids[t], Index: int32(i)}, from: topics[ids[t]][i]} // #nosec G115 -- below an int32 count
+			s := step{partition: backend.Partition{Topic: ids[t], Index: int32(i)}, from: topics[t][i]} // #nosec G115 -- below an int32 count
 			_, led := members[s.from.Incarnation]
-			stays := leader != placement.None && eligible[leader].Incarnation == s.from.Incarnation
 			switch {
+			case s.from.Releasing && led:
+			case leader != placement.None && eligible[leader].Incarnation == s.from.Incarnation:
+				staying++
 			case !led && leader != placement.None:
 				s.to = eligible[leader].Incarnation
 				steps = append(steps, s)
-			case led && !stays && !s.from.Releasing && releasing[s.from.Incarnation] < maxReleasing:
+			case led && releasing[s.from.Incarnation] < maxReleasing:
 				releasing[s.from.Incarnation]++
 				steps = append(steps, s)
 			}
 		}
+		if staying == len(leaders) {
+			p.settle(ids[t], leaders)
+		}
 	}
-	return steps
+	return steps, true
 }
 
-// readTopics returns the assignments of each topic by partition, with zero values for new partitions.
-func readTopics(view journal.View, counts map[uuid.UUID]int32) map[uuid.UUID][]protocol.Assignment {
-	topics := make(map[uuid.UUID][]protocol.Assignment, len(counts))
-	for id, count := range counts {
-		topics[id] = make([]protocol.Assignment, max(count, 0))
+func (p *planner) settle(id uuid.UUID, leaders []int) {
+	led := make([]int, len(p.load))
+	for _, g := range leaders {
+		led[g]++
+		p.load[g]++
 	}
-	for p, a := range protocol.Assignments(view) {
-		if missing := int(p.Index) + 1 - len(topics[p.Topic]); missing > 0 {
-			topics[p.Topic] = append(topics[p.Topic], make([]protocol.Assignment, missing)...)
+	p.settled[id] = led
+	delete(p.open, id)
+}
+
+// readTopic returns a topic's assignments by partition, with zero values for new partitions.
+func readTopic(view journal.View, id uuid.UUID, count int32) []protocol.Assignment {
+	assignments := make([]protocol.Assignment, max(count, 0))
+	for p, a := range protocol.AssignmentsOf(view, id) {
+		if missing := int(p.Index) + 1 - len(assignments); missing > 0 {
+			assignments = append(assignments, make([]protocol.Assignment, missing)...)
 		}
-		topics[p.Topic][p.Index] = a
+		assignments[p.Index] = a
 	}
-	return topics
+	return assignments
 }

@@ -38,16 +38,23 @@ func (s *topicSet) apply(changes []journal.Change) (changed bool) {
 		if !strings.HasPrefix(c.Key, metastore.KeyTopic) {
 			continue
 		}
-		var entry metastore.TopicEntry
-		_ = json.Unmarshal(c.Value, &entry) // a deletion or a marker has no id
-		if entry.ID != s.byKey[c.Key] {
+		if id := entryID(c); id != s.byKey[c.Key] {
 			s.remove(c.Key)
-			s.add(c.Key, entry.ID)
+			s.add(c.Key, id)
 			changed = true
 		}
 	}
 	s.loaded = true
 	return changed
+}
+
+// entryID returns the id of the topic whose entry a change stores, or uuid.Nil.
+func entryID(c journal.Change) uuid.UUID {
+	var entry metastore.TopicEntry
+	if strings.HasPrefix(c.Key, metastore.KeyTopic) {
+		_ = json.Unmarshal(c.Value, &entry) // a deletion or a marker has no id
+	}
+	return entry.ID
 }
 
 func (s *topicSet) add(key string, id uuid.UUID) {

@@ -1,6 +1,7 @@
 package member
 
 import (
+	"iter"
 	"sync"
 
 	"github.com/google/uuid"
@@ -21,6 +22,7 @@ type Assignment struct {
 
 // View is the members and assignments at one moment. It and its results must not be modified.
 type View struct {
+	self       uuid.UUID
 	content    *protocol.Content
 	members    map[uuid.UUID]protocol.Member
 	membership backend.Membership
@@ -30,7 +32,7 @@ type View struct {
 func newView(self protocol.Header, content *protocol.Content) *View {
 	members := protocol.ReadMembers(content)
 	v := &View{
-		content: content, members: protocol.ByIncarnation(members),
+		self: self.Incarnation, content: content, members: protocol.ByIncarnation(members),
 		membership: backend.Membership{Self: self.Node, Controller: backend.NoGateway},
 	}
 	for _, m := range members {
@@ -80,6 +82,18 @@ func (v *View) PeerAddress(node int32) string {
 
 // Own returns the assignments of this incarnation.
 func (v *View) Own() map[backend.Partition]Assignment { return v.own() }
+
+// OwnOf yields the assignments of this incarnation in one topic, by partition index.
+func (v *View) OwnOf(topic uuid.UUID) iter.Seq2[int32, Assignment] {
+	return func(yield func(int32, Assignment) bool) {
+		_, isMember := v.members[v.self]
+		for p, a := range protocol.AssignmentsOf(v.content, topic) {
+			if isMember && a.Incarnation == v.self && !yield(p.Index, Assignment{a.Term, a.Epoch, a.Releasing}) {
+				return
+			}
+		}
+	}
+}
 
 // handedOver reports whether this member has no partition, and none is free that another could take.
 func (v *View) handedOver() bool {

@@ -117,7 +117,12 @@ func (s *Store) RemoveTopics(ctx context.Context, ids map[uuid.UUID]bool, slots 
 	s.committing.Lock()
 	//lint:ignore SA2001 the lock is a barrier
 	s.committing.Unlock()
-	changes := s.deletions(func(id uuid.UUID) bool { return ids[id] })
+	changes := s.offsetDeletions(func(id uuid.UUID) bool { return ids[id] })
+	for id := range ids {
+		for _, key := range TopicKeys(s, id) {
+			changes = append(changes, journal.Change{Key: key})
+		}
+	}
 	for _, slot := range slots { // last, because a retry finds the rest through them
 		changes = append(changes, journal.Change{Key: slot.key()})
 	}
@@ -135,21 +140,19 @@ func (s *Store) RemoveOrphans(ctx context.Context, existing []uuid.UUID) (int, e
 	for key := range s.Scan(KeyPending) {
 		changes = append(changes, journal.Change{Key: key})
 	}
-	changes = append(changes, s.deletions(func(id uuid.UUID) bool { return !exists[id] })...)
-	return len(changes), s.CommitAll(ctx, changes)
-}
-
-// deletions returns the changes that delete the keys of the selected topics.
-func (s *Store) deletions(selected func(uuid.UUID) bool) []journal.Change {
-	var changes []journal.Change
 	for _, prefix := range topicPrefixes {
 		for key := range s.Scan(prefix) {
-			id, err := uuid.FromBytes([]byte(key[len(prefix):min(len(key), len(prefix)+len(uuid.UUID{}))]))
-			if err != nil || selected(id) {
+			if p, ok := SplitTopicKey(key); !ok || !exists[p.Topic] {
 				changes = append(changes, journal.Change{Key: key})
 			}
 		}
 	}
+	changes = append(changes, s.offsetDeletions(func(id uuid.UUID) bool { return !exists[id] })...)
+	return len(changes), s.CommitAll(ctx, changes)
+}
+
+// offsetDeletions returns the changes that delete the committed offsets of the selected topics.
+func (s *Store) offsetDeletions(selected func(uuid.UUID) bool) (changes []journal.Change) {
 	for key := range s.Scan(KeyOffset) {
 		if _, p, ok := splitOffsetKey(key); !ok || selected(p.Topic) {
 			changes = append(changes, journal.Change{Key: key})

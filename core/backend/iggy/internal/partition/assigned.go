@@ -2,6 +2,8 @@ package partition
 
 import (
 	"context"
+	"iter"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -44,9 +46,10 @@ type Assigned struct {
 	deps     AssignedDeps
 	acquired chan struct{} // has capacity 1
 
-	mu    sync.Mutex
-	known []*catalog.Topic
-	held  map[backend.Partition]*holding
+	mu   sync.Mutex
+	held map[uuid.UUID]map[int32]*holding
+	// unfenced has the topics with partitions that FenceAcquired has not seen.
+	unfenced map[uuid.UUID]bool
 }
 
 // holding is an assignment, with what outlives a Partition if its topic is renamed in Iggy.
@@ -61,29 +64,33 @@ type holding struct {
 func NewAssigned(cfg Config, deps Deps, more AssignedDeps) *Assigned {
 	logs := New(cfg, deps)
 	logs.stamps = true
-	return &Assigned{Logs: logs, deps: more, acquired: make(chan struct{}, 1)}
+	return &Assigned{Logs: logs, deps: more, acquired: make(chan struct{}, 1), held: map[uuid.UUID]map[int32]*holding{}, unfenced: map[uuid.UUID]bool{}}
 }
 
-// Set replaces the topics and the assignments. A partition that is in neither any more stops at
-// once. Set does no I/O.
-func (a *Assigned) Set(topics []*catalog.Topic, assignments map[backend.Partition]Assignment) {
+// Set replaces some topics, and the assignments of those. A partition that is in neither any more
+// stops at once. Set does no I/O.
+func (a *Assigned) Set(changed catalog.Changes, assignments map[uuid.UUID]map[int32]Assignment) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	held := make(map[backend.Partition]*holding, len(assignments))
-	for id, assignment := range assignments {
-		h := a.held[id]
-		if h == nil || h.Term != assignment.Term {
-			h = &holding{term: fence.NewTerm(a.deps.ClusterID, assignment.Term, true)}
+	for topic := range changed {
+		held := make(map[int32]*holding, len(assignments[topic]))
+		for index, assignment := range assignments[topic] {
+			h := a.held[topic][index]
+			if h == nil || h.Term != assignment.Term {
+				h = &holding{term: fence.NewTerm(a.deps.ClusterID, assignment.Term, true)}
+			}
+			h.Assignment, held[index] = assignment, h
 		}
-		h.Assignment, held[id] = assignment, h
+		if a.held[topic] = held; len(held) == 0 {
+			delete(a.held, topic)
+		}
 	}
-	a.known, a.held = slices.Clone(topics), held
-	a.update(a.known, a.open)
+	a.update(changed, a.open)
 }
 
 // open is the openFunc of Assigned; mu is held.
 func (a *Assigned) open(id backend.Partition, old *Partition, stats *topicStats) *Partition {
-	h := a.held[id]
+	h := a.held[id.Topic][id.Index]
 	switch {
 	case h == nil || h.released:
 		return nil
@@ -99,6 +106,7 @@ func (a *Assigned) open(id backend.Partition, old *Partition, stats *topicStats)
 	if cache := a.env.caps.Cache; cache != nil {
 		cache.Invalidate(p.at, p.index)
 	}
+	a.unfenced[id.Topic] = true
 	select {
 	case a.acquired <- struct{}{}:
 	default:
@@ -113,10 +121,26 @@ func (a *Assigned) FenceAcquired(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-a.acquired:
-			a.mu.Lock() // Set has published them
-			a.mu.Unlock()
-			a.FenceAll(ctx)
+			fenceEach(ctx, a.acquisitions())
 		}
+	}
+}
+
+// acquisitions yields the partitions of the unfenced topics. Each pass adds those that are new.
+func (a *Assigned) acquisitions() iter.Seq[*Partition] {
+	ids := map[uuid.UUID]bool{}
+	return func(yield func(*Partition) bool) {
+		var partitions []*Partition
+		a.mu.Lock()
+		maps.Copy(ids, a.unfenced)
+		clear(a.unfenced)
+		for id := range ids {
+			if t := (*a.topics.Load())[id]; t != nil {
+				partitions = append(partitions, t.Partitions...)
+			}
+		}
+		a.mu.Unlock()
+		slices.Values(partitions)(yield)
 	}
 }
 
@@ -138,12 +162,16 @@ func (a *Assigned) Release(ctx context.Context, ids []backend.Partition) {
 	a.checkpoint(ctx, partitions)
 
 	a.mu.Lock()
+	changed := catalog.Changes{}
 	for _, id := range ids {
-		if h := a.held[id]; h != nil && h.Releasing {
+		if h := a.held[id.Topic][id.Index]; h != nil && h.Releasing {
 			h.released = true
 		}
+		if t := (*a.topics.Load())[id.Topic]; t != nil {
+			changed[id.Topic] = t.Topic
+		}
 	}
-	a.update(a.known, a.open)
+	a.update(changed, a.open)
 	a.mu.Unlock()
 	for _, p := range partitions {
 		p.env.tenure.await()

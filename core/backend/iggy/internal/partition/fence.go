@@ -3,6 +3,7 @@ package partition
 import (
 	"context"
 	"errors"
+	"iter"
 	"sync/atomic"
 
 	"golang.org/x/sync/errgroup"
@@ -119,11 +120,14 @@ func (f *fencer) fence(ctx context.Context) error {
 
 // FenceAll fences every partition, so that late writes are void in idle ones too. It returns
 // when all are done, are broken or are gone, or when ctx ends.
-func (l *Logs) FenceAll(ctx context.Context) {
+func (l *Logs) FenceAll(ctx context.Context) { fenceEach(ctx, l.all()) }
+
+// fenceEach goes through partitions again after each failure.
+func fenceEach(ctx context.Context, partitions iter.Seq[*Partition]) {
 	for backoff := minBackoff; ; backoff = min(2*backoff, maxBackoff) {
 		var workers errgroup.Group
 		workers.SetLimit(fenceWorkers)
-		for p := range l.all() {
+		for p := range partitions {
 			workers.Go(func() error {
 				if err := p.fencer.fencePredecessors(ctx); errors.Is(err, backend.ErrUnavailable) {
 					return err

@@ -143,14 +143,25 @@ func New(cfg Config, deps Deps) *Logs {
 	}
 	env.poller = newPoller(env)
 	l := &Logs{env: env, stamps: deps.Term.Stamps()}
-	l.topics.Store(new(map[uuid.UUID]*Topic))
+	l.topics.Store(&map[uuid.UUID]*Topic{})
 	return l
 }
 
 // Update implements catalog.Partitions. A partition lives as long as its topic has the
 // same id and the same name in Iggy.
 func (l *Logs) Update(topics []*catalog.Topic) {
-	l.update(topics, func(id backend.Partition, old *Partition, stats *topicStats) *Partition {
+	previous, changed := *l.topics.Load(), catalog.Changes{}
+	for id := range previous {
+		changed[id] = nil
+	}
+	for _, t := range topics {
+		if old := previous[t.Info.ID]; old != nil && old.Topic == t {
+			delete(changed, t.Info.ID)
+		} else {
+			changed[t.Info.ID] = t
+		}
+	}
+	l.update(changed, func(id backend.Partition, old *Partition, stats *topicStats) *Partition {
 		if old != nil {
 			return old
 		}
@@ -161,12 +172,15 @@ func (l *Logs) Update(topics []*catalog.Topic) {
 // openFunc returns the partition to serve: old, a new one, or nil for none. old may be nil.
 type openFunc func(id backend.Partition, old *Partition, stats *topicStats) *Partition
 
-// update replaces the topics, and closes the partitions that they no longer have. Calls must not overlap.
-func (l *Logs) update(topics []*catalog.Topic, open openFunc) {
+// update replaces some topics, and closes the partitions that they no longer have. Calls must not overlap.
+func (l *Logs) update(changed catalog.Changes, open openFunc) {
 	previous := *l.topics.Load()
-	next := make(map[uuid.UUID]*Topic, len(topics))
-	for _, described := range topics {
-		id := described.Info.ID
+	next := maps.Clone(previous)
+	for id, described := range changed {
+		if described == nil {
+			delete(next, id)
+			continue
+		}
 		t := &Topic{Topic: described}
 		var existing []*Partition
 		if old := previous[id]; old != nil && old.At == t.At {
@@ -186,7 +200,11 @@ func (l *Logs) update(topics []*catalog.Topic, open openFunc) {
 		next[id] = t
 	}
 	l.topics.Store(&next)
-	for id, old := range previous {
+	for id := range changed {
+		old := previous[id]
+		if old == nil {
+			continue
+		}
 		old.stats.topic.CompareAndSwap(old, nil)
 		t := next[id]
 		for _, p := range old.Partitions {

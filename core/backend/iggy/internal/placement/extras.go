@@ -29,8 +29,9 @@ type extras struct {
 func (e *extras) of(topic, gateway int) *extra { return &e.all[topic*e.gateways+gateway] }
 
 // chooseExtras makes the choice with the fewest moves. It uses the loads only to break ties.
-func chooseExtras(gateways int, current, pins [][]int) *extras {
-	e := &extras{gateways: gateways, all: make([]extra, len(current)*gateways), load: make([]int, gateways)}
+func chooseExtras(load []int, current, pins [][]int) *extras {
+	gateways := len(load)
+	e := &extras{gateways: gateways, all: make([]extra, len(current)*gateways), load: load}
 	led, left := make([]int, gateways), make([]int, len(current))
 	for t, leaders := range current {
 		clear(led)

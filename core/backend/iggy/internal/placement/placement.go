@@ -22,19 +22,33 @@ type Slot struct{ Topic, Index int }
 // None. The result is deterministic, and all None if there is no gateway. Each pinned partition
 // must have a leader.
 func Place(gateways int, current [][]int, pinned ...Slot) [][]int {
-	placed := make([][]int, len(current))
+	placed, _ := place(make([]int, gateways), current, pinned, true)
+	return placed
+}
+
+// PlaceBeside is Place for some of the topics. load has the number of partitions that each gateway
+// leads in the others, which stay. If even is false, that is not enough, and Place has to decide.
+func PlaceBeside(load []int, current [][]int, pinned ...Slot) (placed [][]int, even bool) {
+	return place(slices.Clone(load), current, pinned, false)
+}
+
+func place(load []int, current [][]int, pinned []Slot, balance bool) (placed [][]int, even bool) {
+	gateways := len(load)
+	placed = make([][]int, len(current))
 	if gateways == 0 {
 		for t, leaders := range current {
 			placed[t] = slices.Repeat([]int{None}, len(leaders))
 		}
-		return placed
+		return placed, true
 	}
 	pins := make([][]int, len(current))
 	for _, s := range pinned {
 		pins[s.Topic] = append(pins[s.Topic], s.Index)
 	}
-	extras := chooseExtras(gateways, current, pins)
-	extras.balance()
+	extras := chooseExtras(load, current, pins)
+	if balance {
+		extras.balance()
+	}
 	quota := make([]int, gateways)
 	for t, leaders := range current {
 		for g := range quota {
@@ -45,7 +59,7 @@ func Place(gateways int, current [][]int, pinned ...Slot) [][]int {
 		}
 		placed[t] = fill(leaders, pins[t], quota)
 	}
-	return placed
+	return placed, slices.Max(extras.load)-slices.Min(extras.load) <= 1
 }
 
 // fill keeps a topic's pinned leaders, and the others within their quotas. It deals out the

@@ -160,8 +160,17 @@ func ReadAssignment(view journal.View, p backend.Partition) (Assignment, bool) {
 
 // Assignments yields all assignments, sorted by topic and partition.
 func Assignments(view journal.View) iter.Seq2[backend.Partition, Assignment] {
+	return scanAssignments(view, metastore.KeyAssignment)
+}
+
+// AssignmentsOf yields the assignments of one topic.
+func AssignmentsOf(view journal.View, topic uuid.UUID) iter.Seq2[backend.Partition, Assignment] {
+	return scanAssignments(view, metastore.TopicKey(metastore.KeyAssignment, topic))
+}
+
+func scanAssignments(view journal.View, prefix string) iter.Seq2[backend.Partition, Assignment] {
 	return func(yield func(backend.Partition, Assignment) bool) {
-		for key, value := range view.Scan(metastore.KeyAssignment) {
+		for key, value := range view.Scan(prefix) {
 			p, _ := metastore.SplitTopicKey(key)
 			if a, ok := decodeAssignment(value); ok && !yield(p, a) {
 				return
