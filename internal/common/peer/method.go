@@ -69,7 +69,7 @@ func (m Method[Request, Response]) Call(ctx context.Context, n *Node, address st
 	if err := gob.NewEncoder(&body).Encode(&request); err != nil {
 		return result.Response, fmt.Errorf("%s: %w: %w", m, ErrNotSent, err)
 	}
-	err := n.post(ctx, address, string(m), &body, func(r io.Reader) error { return gob.NewDecoder(r).Decode(&result) })
+	err := n.post(ctx, address, string(m), &body, func(r io.Reader) error { return decode(r, &result) })
 	if err != nil {
 		var none Response
 		return none, fmt.Errorf("%s at %s: %w", m, address, err)
@@ -130,7 +130,7 @@ func (n *Node) serve(w http.ResponseWriter, r *http.Request) {
 
 func (f handlerFunc[Request, Response]) serve(ctx context.Context, body io.Reader, w io.Writer) error {
 	var request Request
-	if err := gob.NewDecoder(body).Decode(&request); err != nil {
+	if err := decode(body, &request); err != nil {
 		return err
 	}
 	response, err := f(ctx, request)
