@@ -113,11 +113,7 @@ func New(s Sources) (*Console, error) {
 	if s.Now == nil {
 		s.Now = time.Now
 	}
-	v, err := newViews(s.Now)
-	if err != nil {
-		return nil, err
-	}
-	c := &Console{Sources: s, views: v, mux: http.NewServeMux(), gateways: leaders.Of(s.Store)}
+	c := &Console{Sources: s, views: newViews(s.Now), mux: http.NewServeMux(), gateways: leaders.Of(s.Store)}
 	slots, readers := make(semaphore, pagesAtOnce), make(semaphore, readersAtOnce)
 	records := func(build builder) builder {
 		return c.sensitive("Record contents", requires(kmsg.Fetch, read, viewer.Topic, build))

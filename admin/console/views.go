@@ -8,6 +8,7 @@ import (
 	"html/template"
 	"io"
 	"net/http"
+	"sync"
 	"time"
 
 	"github.com/iggykafka/gateway/admin/internal/viewer"
@@ -34,14 +35,19 @@ func asset(w http.ResponseWriter, r *http.Request) {
 	http.ServeContent(w, r, name, time.Time{}, bytes.NewReader(content))
 }
 
-// views are the templates of the pages, by name.
+// views are the templates of the pages.
 type views struct {
-	now    func() time.Time
-	byName map[string]*template.Template
+	now func() time.Time
+	// byName parses them when the first page is requested.
+	byName func() (map[string]*template.Template, error)
 }
 
-func newViews(now func() time.Time) (*views, error) {
-	v := &views{now: now, byName: map[string]*template.Template{}}
+func newViews(now func() time.Time) *views {
+	return &views{now, sync.OnceValues(func() (map[string]*template.Template, error) { return parseViews(now) })}
+}
+
+func parseViews(now func() time.Time) (map[string]*template.Template, error) {
+	byName := map[string]*template.Template{}
 	frame, err := template.New("frame").Funcs(functions(now)).ParseFS(pages, "pages/frame.html", "pages/parts.html", "pages/records.html")
 	if err != nil {
 		return nil, err
@@ -52,14 +58,13 @@ func newViews(now func() time.Time) (*views, error) {
 	} {
 		t, err := frame.Clone()
 		if err == nil {
-			t, err = t.ParseFS(pages, "pages/"+name+".html")
+			byName[name], err = t.ParseFS(pages, "pages/"+name+".html")
 		}
 		if err != nil {
 			return nil, err
 		}
-		v.byName[name] = t
 	}
-	return v, nil
+	return byName, nil
 }
 
 // framed is the data of the page layout.
@@ -73,8 +78,12 @@ type framed struct {
 // render writes a page; live-part is the part of the live page that changes. The navigation
 // marks the requested view, which differs from the rendered one after an error.
 func (v *views) render(w io.Writer, view, requested string, user *viewer.Viewer, data any) error {
-	if view == "live-part" {
-		return v.byName["live"].ExecuteTemplate(w, "live-part", data)
+	byName, err := v.byName()
+	if err != nil {
+		return err
 	}
-	return v.byName[view].ExecuteTemplate(w, "frame.html", framed{View: requested, At: v.now(), User: user, Page: data})
+	if view == "live-part" {
+		return byName["live"].ExecuteTemplate(w, "live-part", data)
+	}
+	return byName[view].ExecuteTemplate(w, "frame.html", framed{View: requested, At: v.now(), User: user, Page: data})
 }
