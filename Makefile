@@ -11,10 +11,18 @@ SOURCES      = $(shell find . -name '*.go' -not -path './.*' -not -path '*/node_
 
 # Many tests wait for timers and sockets, so more packages run at once than there are cores.
 # `make lint` runs go vet. TESTFLAGS adds flags, for example TESTFLAGS=-count=1.
-TEST = $(GO) test -vet=off -p $(shell echo $$((2 * $$(getconf _NPROCESSORS_ONLN)))) -timeout 20m $(TESTFLAGS)
+TEST = $(GO) test -vet=off -toolexec 'env GOGC=400' -p $(shell echo $$((2 * $$(getconf _NPROCESSORS_ONLN)))) -timeout 20m $(TESTFLAGS)
 
 # With -trimpath, all checkouts share one build cache.
 export GOFLAGS := $(shell $(GO) env GOFLAGS) -trimpath
+
+# All checks, and the programs that tests build, have the same tags, so nothing is compiled twice.
+# synctests lets franz-go run in virtual time, and pebblegozstd spares compiling zstd's C code.
+TAGS := synctests,pebblegozstd
+test test-race test-clients test-iggy test-rust test-stress test-scale-out test-compat simulate lint: GOFLAGS += -tags=$(TAGS)
+
+# select names the tests that a target adds to `make test`.
+select = $(or $(shell $(GO) run ./internal/test/selecttests $(1)),$(error cannot select the tests))
 
 # Property tests draw the same cases in every run. RAPID_SEED=0 picks a random seed.
 export RAPID_SEED ?= 1
@@ -46,18 +54,16 @@ export IGGY_SERVER IGGY_SERVER_0_9 IGGY_SERVER_0_10
 # Without cgo, Go links the test binaries itself, which is much faster than the C linker.
 test test-iggy test-stress simulate: export CGO_ENABLED := 0
 
-# The tag synctests rebuilds franz-go and all that imports it, so only the simulations get it.
 test: ## unit, property, conformance and Go client tests, and the examples; needs only Go
 	$(TEST) ./...
-	$(TEST) -tags synctests $(call packages-with,^//go:build synctests)
 	@set -e; for example in $(EXAMPLES); do (cd $$example && $(TEST) ./...); done
 
 test-race: ## the same tests with the race detector; needs a C compiler
-	$(TEST) -race ./...
+	$(TEST) -race -ldflags=-linkmode=internal ./...
 
 # With CI=true a missing runtime fails its tests instead of skipping them.
 test-clients: ## other languages' clients, Kafka's tools, a browser; see scripts/install-test-clients.sh
-	CI=true $(TEST) -tags clients $(call packages-with,^//go:build clients)
+	CI=true $(TEST) -tags $(TAGS),clients $(call select,clients)
 
 # program returns the absolute path of a program, or nothing.
 program = $(abspath $(shell command -v '$(1)'))
@@ -65,37 +71,36 @@ IGGY_0_8 = $(call program,$(IGGY_SERVER))
 IGGY_0_9 = $(call program,$(IGGY_SERVER_0_9))
 IGGY_0_10 = $(call program,$(IGGY_SERVER_0_10))
 
-# The Go tests run once for each server. The Java applications use all servers in one run.
+# The Go tests run once for each server. `make test-clients` has the Java applications.
 test-iggy: ## tests against the real Iggy servers that IGGY_SERVER (0.8), IGGY_SERVER_0_9 and IGGY_SERVER_0_10 name
 	$(if $(IGGY_SERVER)$(IGGY_SERVER_0_9)$(IGGY_SERVER_0_10),,$(error set IGGY_SERVER to an iggy-server 0.8 binary, IGGY_SERVER_0_9 to a 0.9 binary, IGGY_SERVER_0_10 to a 0.10 binary, or several))
 	$(if $(IGGY_SERVER),$(if $(IGGY_0_8),,$(error IGGY_SERVER: $(IGGY_SERVER) is not a program)))
 	$(if $(IGGY_SERVER_0_9),$(if $(IGGY_0_9),,$(error IGGY_SERVER_0_9: $(IGGY_SERVER_0_9) is not a program)))
 	$(if $(IGGY_SERVER_0_10),$(if $(IGGY_0_10),,$(error IGGY_SERVER_0_10: $(IGGY_SERVER_0_10) is not a program)))
-	$(if $(IGGY_0_8),IGGY_TEST_VERSION=0.8 IGGY_SERVER=$(IGGY_0_8) IGGY_SERVER_0_9= IGGY_SERVER_0_10= $(TEST) $(IGGY_PACKAGES))
-	$(if $(IGGY_0_9),IGGY_TEST_VERSION=0.9 IGGY_SERVER=no-iggy-server IGGY_SERVER_0_9=$(IGGY_0_9) IGGY_SERVER_0_10= $(TEST) $(IGGY_PACKAGES))
-	$(if $(IGGY_0_10),IGGY_TEST_VERSION=0.10 IGGY_SERVER=no-iggy-server IGGY_SERVER_0_9= IGGY_SERVER_0_10=$(IGGY_0_10) $(TEST) $(IGGY_PACKAGES))
-	CI=true IGGY_SERVER=$(or $(IGGY_0_8),no-iggy-server) IGGY_SERVER_0_9=$(IGGY_0_9) IGGY_SERVER_0_10=$(IGGY_0_10) \
-		$(TEST) -tags clients -run '^Test(Streams|Connect|MirrorMaker|PythonClient)' ./clienttest/cli ./clienttest/native
+	$(if $(IGGY_0_8),IGGY_TEST_VERSION=0.8 IGGY_SERVER=$(IGGY_0_8) IGGY_SERVER_0_9= IGGY_SERVER_0_10= $(TEST) $(IGGY_TESTS))
+	$(if $(IGGY_0_9),IGGY_TEST_VERSION=0.9 IGGY_SERVER=no-iggy-server IGGY_SERVER_0_9=$(IGGY_0_9) IGGY_SERVER_0_10= $(TEST) $(IGGY_TESTS))
+	$(if $(IGGY_0_10),IGGY_TEST_VERSION=0.10 IGGY_SERVER=no-iggy-server IGGY_SERVER_0_9= IGGY_SERVER_0_10=$(IGGY_0_10) $(TEST) $(IGGY_TESTS))
 	KAFKA_GATEWAY_TEST_GATEWAYS=3 IGGY_SERVER=$(or $(IGGY_0_8),no-iggy-server) IGGY_SERVER_0_9=$(IGGY_0_9) IGGY_SERVER_0_10=$(IGGY_0_10) \
 		$(TEST) -run '^Test(Franz|Transactions|Admin)$$/^iggy' ./clienttest/franz
 
-IGGY_PACKAGES = $(shell $(GO) list -f '{{.ImportPath}} {{.TestImports}} {{.XTestImports}}' ./... | \
-	grep -E '/iggytest[] ]|/clienttest[] ]' | cut -d ' ' -f 1)
+# Their subtests for the fake server and the embedded store are part of `make test`.
+NOT_REAL := ^(stand-in|embedded)$$
+IGGY_TESTS = -skip '/$(NOT_REAL)|//$(NOT_REAL)|///$(NOT_REAL)' $(call select,iggy)
 
 # The first run builds about 250 crates into CARGO_TARGET_DIR, or .cache/rust-target.
 test-rust: ## Apache's Rust client against the fake of Iggy 0.10, and through the gateway; needs cargo
-	$(TEST) -timeout 1h -count=1 -tags rust -run '^TestRust' ./clienttest/native
+	$(TEST) -timeout 1h -count=1 -tags $(TAGS),rust -run '^TestRust' ./clienttest/native
 
 test-stress: ## kill loops, floods and soak tests; uses the real Iggy servers that are named
-	$(TEST) -p 1 -timeout 2h -tags stress,clients -run '^TestStress' $(call packages-with,^//go:build .*stress)
+	$(TEST) -p 1 -timeout 2h -tags $(TAGS),stress,clients -run '^TestStress' $(call packages-with,^//go:build .*stress)
 
 # Clients bootstrap from a gateway that is not the controller.
 test-scale-out: ## the client tests against three gateways, on the fake server and the real ones that are named
-	CI=true KAFKA_GATEWAY_TEST_GATEWAYS=3 $(TEST) -p 1 -timeout 2h -tags stress,clients \
+	CI=true KAFKA_GATEWAY_TEST_GATEWAYS=3 $(TEST) -p 1 -timeout 2h -tags $(TAGS),stress,clients \
 		$(addprefix ./clienttest/,franz sarama kafkago confluent python javascript kcat cli)
 
 simulate: ## run SEEDS seeds (default 200) of the simulator from FIRST on; failures are saved in .cache/simulation
-	$(GO) test -vet=off -tags synctests -c -o .cache/simulation/run ./clienttest/simulation
+	$(GO) test -vet=off -c -o .cache/simulation/run ./clienttest/simulation
 	@.cache/simulation/run -test.run '^TestSeeds$$' -first $(FIRST) -seeds $(SEEDS) -save .cache/simulation $(SIMFLAGS)
 
 test-compat: ## compare the exported Go API with the last release
@@ -120,9 +125,9 @@ GOSEC_FLAGS := -quiet -nosec-require-rules -nosec-require-justification -exclude
 lint: .cache/gosec ## gofmt, go vet, staticcheck and gosec, on the tests of all targets too
 	@unformatted=$$(gofmt -l $(SOURCES)); \
 	if [ -n "$$unformatted" ]; then echo "not formatted (run gofmt -w):"; echo "$$unformatted"; exit 1; fi
-	$(GO) vet -tags clients,stress,rust,synctests ./...
+	$(GO) vet -tags $(TAGS),clients,stress,rust ./...
 	@set -e; for example in $(EXAMPLES); do (cd $$example && $(GO) vet ./...); done
-	$(GO) run $(STATICCHECK) -tags clients,stress,rust,synctests ./...
+	$(GO) run $(STATICCHECK) -tags $(TAGS),clients,stress,rust ./...
 
 generate: ## regenerate config.example.yaml, the --help text and the tables of docs/reference.md
 	$(GO) generate ./...
