@@ -14,6 +14,8 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/reader"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/writer"
 	"github.com/iggykafka/gateway/core/backend/watch"
 	"github.com/iggykafka/gateway/internal/common/format"
 )
@@ -99,7 +101,7 @@ func (s *Store) partition(ctx context.Context, id backend.Partition) (*partition
 // Append implements backend.Logs.
 func (s *Store) Append(ctx context.Context, batches []backend.Append) []backend.Appended {
 	if err := s.serving(); err != nil {
-		return slices.Repeat([]backend.Appended{partition.NotAppended(err)}, len(batches))
+		return slices.Repeat([]backend.Appended{writer.NotAppended(err)}, len(batches))
 	}
 	return s.logs.Append(ctx, batches)
 }
@@ -160,7 +162,7 @@ func (s *Store) Bounds(ctx context.Context, id backend.Partition) (backend.Bound
 func (s *Store) FindTime(ctx context.Context, id backend.Partition, ms int64) (backend.Found, error) {
 	p, err := s.partition(ctx, id)
 	if err != nil {
-		return partition.NotFound, err
+		return reader.NotFound, err
 	}
 	return p.FindTime(ctx, ms)
 }
@@ -169,7 +171,7 @@ func (s *Store) FindTime(ctx context.Context, id backend.Partition, ms int64) (b
 func (s *Store) FindMaxTime(ctx context.Context, id backend.Partition) (backend.Found, error) {
 	p, err := s.partition(ctx, id)
 	if err != nil {
-		return partition.NotFound, err
+		return reader.NotFound, err
 	}
 	return p.FindMaxTime(ctx)
 }

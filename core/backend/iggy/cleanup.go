@@ -101,13 +101,13 @@ func (s *Store) compact(ctx context.Context, c *cleaner.Cleaner) {
 				continue
 			}
 			partitions = append(partitions, cleaner.Partition{
-				ID: p.ID(), Topic: t.Info.Name, Log: p.ForCleaner(),
+				ID: p.ID, Topic: t.Info.Name, Log: p.ForCleaner(),
 				Settings: func() cleaner.Settings {
 					now := p.Topic()
 					if now == nil {
 						return cleaner.Settings{}
 					}
-					return cleaner.Settings{Config: now.Info.Config, SegmentSize: s.catalog.DeletableSegmentSize(now.Topic)}
+					return cleaner.Settings{Config: now.Info.Config, SegmentSize: s.catalog.DeletableSegmentSize(now)}
 				},
 			})
 		}
@@ -133,7 +133,7 @@ func (s *Store) retain(ctx context.Context, e *retention.Enforcer) {
 		topic.Messages, topic.Bytes = t.Totals()
 		for _, p := range t.Partitions {
 			if p.Maintainable() {
-				topic.Partitions[p.ID().Index] = p.ForRetention()
+				topic.Partitions[p.ID.Index] = p.ForRetention()
 			}
 		}
 		topics = append(topics, topic)

@@ -10,7 +10,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
-	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/writer"
 	"github.com/iggykafka/gateway/core/backend/iggy/journal"
 	"github.com/iggykafka/gateway/core/topicconfig"
 	"github.com/iggykafka/gateway/internal/util/network"
@@ -85,7 +85,7 @@ func (o Options) withDefaults() Options {
 	}
 	o.ProducerExpiration = cmp.Or(o.ProducerExpiration, 24*time.Hour)
 	o.checkpointInterval = cmp.Or(o.checkpointInterval, 5*time.Second)
-	o.keepBytes = cmp.Or(o.keepBytes, partition.RebuildBytes)
+	o.keepBytes = cmp.Or(o.keepBytes, writer.RebuildBytes)
 	o.commitTimeout = cmp.Or(o.commitTimeout, 2*time.Second)
 	o.maxJournalBytes = cmp.Or(o.maxJournalBytes, metastore.DefaultMaxBytes)
 	return o

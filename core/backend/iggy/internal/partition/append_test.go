@@ -16,6 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/writer"
 	"github.com/iggykafka/gateway/core/backend/iggy/message"
 	"github.com/iggykafka/gateway/core/record"
 	"github.com/iggykafka/gateway/core/record/recordtest"
@@ -31,12 +32,12 @@ func TestAppend(t *testing.T) {
 		{Partition: f.id(0), Batch: recordtest.Values("d").Batch(t)},
 		{Partition: f.id(7), Batch: recordtest.Values("e").Batch(t)},
 	})
-	require.Equal(t, []backend.Appended{stored(0), stored(0), stored(2)}, out[:3])
+	require.Equal(t, []backend.Appended{storedAt(0), storedAt(0), storedAt(2)}, out[:3])
 	require.ErrorIs(t, out[3].Err, backend.ErrUnknownPartition)
 	require.Equal(t, []string{"a", "b", "d"}, f.values(0))
 	require.Equal(t, []string{"c"}, f.values(1))
 	f.freed(0)
-	require.EqualValues(t, 3, f.part(0).bounds.knownEnd())
+	require.EqualValues(t, 3, f.part(0).bounds.KnownEnd())
 }
 
 // What waits while a request is on its way goes in the next one, in order.
@@ -51,7 +52,7 @@ func TestMerge(t *testing.T) {
 	}
 	let(2)
 	for i, a := range all {
-		require.Equal(t, stored(int64(max(0, 2*i-1))), a.wait(t))
+		require.Equal(t, storedAt(int64(max(0, 2*i-1))), a.wait(t))
 	}
 	require.Equal(t, []int{1, 100}, f.writes.sent())
 	require.Len(t, f.values(0), 101)
@@ -70,7 +71,7 @@ func TestSendBytes(t *testing.T) {
 	}
 	let(100)
 	for i, a := range all {
-		require.Equal(t, stored(int64(i)), a.wait(t))
+		require.Equal(t, storedAt(int64(i)), a.wait(t))
 	}
 	require.Equal(t, []int{1, 2, 1, 1, 1}, f.writes.sent())
 }
@@ -91,9 +92,9 @@ func TestQueueIsBounded(t *testing.T) {
 	late := make(chan backend.Appended, 1)
 	go func() { late <- f.append(0, batch) }()
 	let(4)
-	require.Equal(t, stored(0), first.wait(t))
-	require.Equal(t, stored(1), second.wait(t))
-	require.Equal(t, stored(2), <-late)
+	require.Equal(t, storedAt(0), first.wait(t))
+	require.Equal(t, storedAt(1), second.wait(t))
+	require.Equal(t, storedAt(2), <-late)
 	huge := f.append(0, recordtest.Values(strings.Repeat("y", 100_000)))
 	require.NoError(t, huge.Err, "a batch above all room")
 	f.freed(0)
@@ -118,7 +119,7 @@ func TestCallersGo(t *testing.T) {
 	require.ErrorIs(t, got.Err, context.Canceled)
 	require.NotErrorIs(t, got.Err, backend.ErrOutcomeUnknown, "it will not be written")
 	let(10)
-	require.Equal(t, stored(1), stays.wait(t))
+	require.Equal(t, storedAt(1), stays.wait(t))
 	require.Equal(t, twice(0), f.append(0, by(1, 0, "a")))
 	require.Equal(t, []string{"a", "c"}, f.values(0))
 	f.freed(0)
@@ -149,7 +150,7 @@ func TestTooLarge(t *testing.T) {
 	t.Parallel()
 	f := newWriterFakes(t, 1)
 	bomb, value := recordtest.New(), make([]byte, 1<<20)
-	for range maxBatchBytes>>20 + 1 {
+	for range writer.MaxBatchBytes>>20 + 1 {
 		bomb.Records = append(bomb.Records, recordtest.Record{Value: value})
 	}
 	got := f.append(0, bomb.Compressed(record.Snappy))
@@ -163,16 +164,16 @@ func TestTooLarge(t *testing.T) {
 func TestNativesBetween(t *testing.T) {
 	t.Parallel()
 	f := newWriterFakes(t, 1)
-	require.Equal(t, stored(0), f.append(0, by(1, 0, "a")))
+	require.Equal(t, storedAt(0), f.append(0, by(1, 0, "a")))
 	f.writes.before, f.writes.after = []string{"n1", "n2"}, []string{"n3"}
-	require.Equal(t, stored(3), f.append(0, by(1, 1, "b", "c")))
+	require.Equal(t, storedAt(3), f.append(0, by(1, 1, "b", "c")))
 	f.writes.before, f.writes.after = nil, slices.Repeat([]string{"n"}, 12_000)
-	require.Equal(t, stored(6), f.append(0, recordtest.Values("d", "e")))
+	require.Equal(t, storedAt(6), f.append(0, recordtest.Values("d", "e")))
 	f.writes.after = nil
 	f.writes.before = slices.Repeat([]string{"n"}, 12_000)
-	require.Equal(t, stored(24_008), f.append(0, by(1, 3, "f")))
+	require.Equal(t, storedAt(24_008), f.append(0, by(1, 3, "f")))
 	require.Equal(t, twice(3), f.append(0, by(1, 1, "b", "c")))
-	require.EqualValues(t, 24_009, f.part(0).bounds.knownEnd())
+	require.EqualValues(t, 24_009, f.part(0).bounds.KnownEnd())
 }
 
 // With iggy.sole_writer nobody is asked.
@@ -181,17 +182,17 @@ func TestSoleWriter(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newWriterFakes(t, 1, soleReader)
 		f.records.add(0, 1, natives("before")...)
-		require.Equal(t, stored(1), f.append(0, recordtest.Values("a")))
+		require.Equal(t, storedAt(1), f.append(0, recordtest.Values("a")))
 		f.records.polls()
-		require.Equal(t, stored(2), f.append(0, recordtest.Values("b", "c")))
-		require.Equal(t, stored(4), f.append(0, by(7, 0, "d")))
+		require.Equal(t, storedAt(2), f.append(0, recordtest.Values("b", "c")))
+		require.Equal(t, storedAt(4), f.append(0, by(7, 0, "d")))
 		f.records.polls()
-		require.Equal(t, stored(5), f.append(0, by(7, 1, "e")))
+		require.Equal(t, storedAt(5), f.append(0, by(7, 1, "e")))
 		require.Empty(t, f.records.polls())
 		for _, fault := range []fault{lostWritten, lostUnwritten, lostLate} {
 			f.writes.fails(fault)
 			end := int64(len(f.values(0)))
-			require.Equal(t, stored(end), f.append(0, recordtest.Values("x")))
+			require.Equal(t, storedAt(end), f.append(0, recordtest.Values("x")))
 		}
 	})
 }
@@ -223,7 +224,7 @@ func TestLead(t *testing.T) {
 	require.Empty(t, f.values(0))
 	f.journal.Fail(nil)
 	require.NoError(t, f.append(0, far).Err)
-	require.GreaterOrEqual(t, f.part(0).skew.get(), int64(59*60*1000))
+	require.GreaterOrEqual(t, f.part(0).bounds.Skew.Get(), int64(59*60*1000))
 }
 
 // A gateway that may have been replaced while it stood still sends nothing, so that
@@ -262,12 +263,12 @@ func TestOneRefused(t *testing.T) {
 	follows := f.begin(0, by(2, 1, "after bad"))
 	b := f.begin(0, by(1, 1, "b"))
 	let(100)
-	require.Equal(t, stored(0), first.wait(t))
-	require.Equal(t, stored(1), a.wait(t))
+	require.Equal(t, storedAt(0), first.wait(t))
+	require.Equal(t, storedAt(1), a.wait(t))
 	require.ErrorIs(t, bad.wait(t).Err, backend.ErrTooLarge)
 	require.ErrorIs(t, again.wait(t).Err, backend.ErrTooLarge)
-	require.Equal(t, stored(2), follows.wait(t), "a producer that is unknown begins with any sequence")
-	require.Equal(t, stored(3), b.wait(t))
+	require.Equal(t, storedAt(2), follows.wait(t), "a producer that is unknown begins with any sequence")
+	require.Equal(t, storedAt(3), b.wait(t))
 	f.freed(0)
 }
 
@@ -303,7 +304,7 @@ func TestTopicGoes(t *testing.T) {
 	queued := f.begin(0, recordtest.Values("queued"))
 	f.goes()
 	let(2)
-	require.Equal(t, stored(0), first.wait(t))
+	require.Equal(t, storedAt(0), first.wait(t))
 	require.ErrorIs(t, queued.wait(t).Err, backend.ErrUnknownTopic)
 	require.Equal(t, []string{"first"}, f.values(0), "nothing goes to a topic of the same name")
 	require.ErrorIs(t, f.append(0, recordtest.Values("x")).Err, backend.ErrUnknownTopic)

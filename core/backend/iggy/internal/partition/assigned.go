@@ -62,9 +62,7 @@ type holding struct {
 // NewAssigned returns logs without partitions. deps has no Term, Epochs or ProducerIDs: the first
 // two are per partition, and any producer may have written through another gateway.
 func NewAssigned(cfg Config, deps Deps, more AssignedDeps) *Assigned {
-	logs := New(cfg, deps)
-	logs.stamps = true
-	return &Assigned{Logs: logs, deps: more, acquired: make(chan struct{}, 1), held: map[uuid.UUID]map[int32]*holding{}, unfenced: map[uuid.UUID]bool{}}
+	return &Assigned{Logs: New(cfg, deps), deps: more, acquired: make(chan struct{}, 1), held: map[uuid.UUID]map[int32]*holding{}, unfenced: map[uuid.UUID]bool{}}
 }
 
 // Set replaces some topics, and the assignments of those. A partition that is in neither any more
@@ -104,7 +102,7 @@ func (a *Assigned) open(id backend.Partition, old *Partition, stats *topicStats)
 	t.epoch.Store(h.Epoch)
 	p := newPartition(t.within(a.env, a.deps.Server), id, stats)
 	if cache := a.env.caps.Cache; cache != nil {
-		cache.Invalidate(p.at, p.index)
+		cache.Invalidate(p.At, p.Index)
 	}
 	a.unfenced[id.Topic] = true
 	select {
@@ -157,7 +155,7 @@ func (a *Assigned) Release(ctx context.Context, ids []backend.Partition) {
 	waiting, cancel := context.WithTimeout(ctx, releaseWait)
 	defer cancel()
 	for _, p := range partitions {
-		_ = p.writer.gate.attempt.await(waiting)
+		_ = p.gate.Attempt.Await(waiting)
 	}
 	a.checkpoint(ctx, partitions)
 
@@ -201,12 +199,12 @@ func (a *Assigned) Drain(ctx context.Context, topic uuid.UUID) error {
 // Maintainable reports whether retention and compaction may use a partition. One of several
 // gateways has to fence it first: an earlier poll could show an end that is stale or unsaved.
 func (p *Partition) Maintainable() bool {
-	return p.env.tenure == nil || p.fencer.ready.Load() && p.notServed() == nil
+	return p.env.tenure == nil || p.fencer.ready.Load() && p.NotServed() == nil
 }
 
 // refuse fails the queued batches and all later requests of a partition that has a tenure.
 func (p *Partition) refuse(cause error) {
 	p.env.tenure.refuse(cause)
-	p.writer.queue.close(p.env.tenure.refused())
-	p.watchers.Wake()
+	p.Writer.Close(p.env.tenure.refused())
+	p.bounds.Watchers.Wake()
 }

@@ -4,45 +4,18 @@ import (
 	"context"
 	"iter"
 	"sync"
-	"sync/atomic"
 	"time"
 
-	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
+	"go.uber.org/zap"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/bounds"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/tasks"
 	"github.com/iggykafka/gateway/core/backend/iggy/journal"
 )
 
-// checkpoint is the progress of a log end offset into the journal. Iggy can forget that
-// offset. A partition whose segments have all expired may restart at 0, and a server that
-// acknowledges before it saves loses the last messages when it is killed. Either way,
-// offsets would be assigned again to other records.
-type checkpoint struct {
-	seen     atomic.Int64 // the highest end that is certainly stored in Iggy
-	previous atomic.Int64 // seen, one interval earlier
-	saved    atomic.Int64 // what this process has written to the journal
-}
-
-// observe raises seen.
-func (c *checkpoint) observe(end int64) { raise(&c.seen, end) }
-
-// rewind lowers the end after an accepted truncation.
-func (c *checkpoint) rewind(end int64) {
-	c.seen.Store(end)
-	c.previous.Store(end)
-}
-
-// raise sets v to at least n.
-func raise(v *atomic.Int64, n int64) {
-	for {
-		if old := v.Load(); n <= old || v.CompareAndSwap(old, n) {
-			return
-		}
-	}
-}
-
-func (p *identity) endChange(end int64) journal.Change {
-	return metastore.SetNumber(p.key(metastore.KeyEnd), end)
-}
+// checkpointWorkers is the number of partitions whose checkpoints can share a journal write.
+const checkpointWorkers = 64
 
 // CheckpointEvery stores log end offsets at an interval, until ctx ends. It stores those of
 // one interval earlier. It also stores the transaction indexes, in another goroutine because
@@ -57,7 +30,7 @@ func (l *Logs) CheckpointEvery(ctx context.Context, interval time.Duration) {
 		})
 	})
 	tasks.Every(ctx, interval, func() bool {
-		l.saveEnds(ctx, l.all(), func(c *checkpoint) int64 { return c.previous.Load() })
+		l.saveEnds(ctx, l.all(), func(c *bounds.Checkpoint) int64 { return c.Previous.Load() })
 		return true
 	})
 }
@@ -66,13 +39,13 @@ func (l *Logs) CheckpointEvery(ctx context.Context, interval time.Duration) {
 func (l *Logs) Checkpoint(ctx context.Context) { l.saveAll(ctx, l.all()) }
 
 func (l *Logs) saveAll(ctx context.Context, partitions iter.Seq[*Partition]) {
-	l.saveEnds(ctx, partitions, func(c *checkpoint) int64 { return c.seen.Load() })
-	l.eachTransactional(partitions, func(p *Partition) { p.txns.save(ctx) })
+	l.saveEnds(ctx, partitions, func(c *bounds.Checkpoint) int64 { return c.Seen.Load() })
+	l.eachTransactional(partitions, func(p *Partition) { p.txns.Save(ctx) })
 }
 
 // saveEnds stores the ends and the epoch histories that the journal lacks. After an error,
 // the next call tries again.
-func (l *Logs) saveEnds(ctx context.Context, partitions iter.Seq[*Partition], endOf func(*checkpoint) int64) {
+func (l *Logs) saveEnds(ctx context.Context, partitions iter.Seq[*Partition], endOf func(*bounds.Checkpoint) int64) {
 	if l.env.checkpointing.Acquire(ctx, 1) != nil {
 		return
 	}
@@ -80,15 +53,15 @@ func (l *Logs) saveEnds(ctx context.Context, partitions iter.Seq[*Partition], en
 	var changes []journal.Change
 	var confirmations []func()
 	for p := range partitions {
-		end := endOf(&p.bounds.checkpoint)
-		if end > p.bounds.checkpoint.saved.Load() {
-			changes = append(changes, p.endChange(end))
-			changes = append(changes, p.unsavedIncarnation()...)
-			confirmations = append(confirmations, func() { p.bounds.checkpoint.saved.Store(end) })
+		end := endOf(&p.bounds.Checkpoint)
+		if end > p.bounds.Checkpoint.Saved.Load() {
+			changes = append(changes, p.bounds.EndChange(end))
+			changes = append(changes, p.loss.UnsavedIncarnation()...)
+			confirmations = append(confirmations, func() { p.bounds.Checkpoint.Saved.Store(end) })
 		}
-		if h := p.history.unsaved(p.bounds); h != nil && end > h.Latest().Offset {
-			changes = append(changes, p.history.change(h))
-			confirmations = append(confirmations, func() { p.history.markSaved(h) })
+		if h := p.bounds.History.Unsaved(p.bounds.Visible().Start); h != nil && end > h.Latest().Offset {
+			changes = append(changes, p.bounds.History.Change(h))
+			confirmations = append(confirmations, func() { p.bounds.History.MarkSaved(h) })
 		}
 	}
 	if l.env.Meta.CommitAll(ctx, changes) == nil {
@@ -97,6 +70,69 @@ func (l *Logs) saveEnds(ctx context.Context, partitions iter.Seq[*Partition], en
 		}
 	}
 	for p := range partitions {
-		p.bounds.checkpoint.previous.Store(p.bounds.checkpoint.seen.Load())
+		p.bounds.Checkpoint.Previous.Store(p.bounds.Checkpoint.Seen.Load())
 	}
+}
+
+// checkpointTransactions shrinks and stores the transaction indexes.
+func (l *Logs) checkpointTransactions(ctx context.Context) {
+	l.eachTransactional(l.all(), func(p *Partition) {
+		l.refreshTransactions(ctx, p)
+		p.txns.Save(ctx)
+	})
+	n, limit := l.Aborted(), l.env.txns.MaxAborted
+	if before := l.env.txns.Aborted.Swap(n); before < limit && n >= limit {
+		l.env.Log.Error("new transactions are rejected, because the logs hold too many aborted ones; shorten the retention of their topics, or delete records",
+			zap.Int64("aborted", n), zap.Int64("limit", limit))
+	}
+}
+
+// Aborted returns the number of aborted transactions in all indexes.
+func (l *Logs) Aborted() (n int64) {
+	for p := range l.all() {
+		n += int64(len(p.txns.Stable().Aborted))
+	}
+	return n
+}
+
+// eachTransactional expires idle producers in every index, and calls do, concurrently, for the
+// partitions that have a checkpoint.
+func (l *Logs) eachTransactional(partitions iter.Seq[*Partition], do func(*Partition)) {
+	var workers errgroup.Group
+	workers.SetLimit(checkpointWorkers)
+	for p := range partitions {
+		if p.txns.Expire() {
+			workers.Go(func() error {
+				do(p)
+				return nil
+			})
+		}
+	}
+	_ = workers.Wait() // always nil
+}
+
+// refreshTransactions follows the log and its start. After an error, the next checkpoint tries again.
+func (l *Logs) refreshTransactions(ctx context.Context, p *Partition) {
+	if !p.txns.NeedsRefresh() {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, l.env.cfg.RequestTimeout)
+	defer cancel()
+	if _, err := l.Get(ctx, p.ID); err != nil {
+		return
+	}
+	if _, err := p.Bounds(ctx); err == nil && p.txns.CatchUp(ctx, p.scanner) == nil {
+		p.txns.DeactivateIfQuiet()
+	}
+}
+
+// RestoreSuspensions checks the partitions that the previous gateway left suspended. It can
+// be repeated after an error.
+func (l *Logs) RestoreSuspensions(ctx context.Context) error {
+	for p := range l.all() {
+		if err := p.fencer.suspension.Restore(ctx); err != nil {
+			return err
+		}
+	}
+	return nil
 }

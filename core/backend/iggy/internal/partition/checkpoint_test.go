@@ -25,17 +25,17 @@ func TestEnds(t *testing.T) {
 		require.NoError(t, err)
 		return p
 	}
-	require.Zero(t, at(0).bounds.knownEnd())
-	at(0).bounds.checkpoint.observe(5)
-	at(0).bounds.checkpoint.observe(4)
-	require.EqualValues(t, 5, at(0).bounds.knownEnd())
+	require.Zero(t, at(0).bounds.KnownEnd())
+	at(0).bounds.Checkpoint.Observe(5)
+	at(0).bounds.Checkpoint.Observe(4)
+	require.EqualValues(t, 5, at(0).bounds.KnownEnd())
 	require.Eventually(t, func() bool { return f.journal.Keys(metastore.KeyEnd) == 1 }, time.Minute, time.Millisecond)
-	at(1).bounds.checkpoint.observe(7)
+	at(1).bounds.Checkpoint.Observe(7)
 	f.restart()
-	require.EqualValues(t, 5, at(0).bounds.knownEnd())
-	require.EqualValues(t, 7, at(1).bounds.knownEnd(), "the end of the store writes the last ones")
-	require.NoError(t, at(0).log.loss.checkEnd(t.Context(), 5))
-	err := at(0).log.loss.checkEnd(t.Context(), 3)
+	require.EqualValues(t, 5, at(0).bounds.KnownEnd())
+	require.EqualValues(t, 7, at(1).bounds.KnownEnd(), "the end of the store writes the last ones")
+	require.NoError(t, at(0).loss.CheckEnd(t.Context(), 5))
+	err := at(0).loss.CheckEnd(t.Context(), 3)
 	require.ErrorIs(t, err, backend.ErrStorage)
 	for _, part := range []string{"partition 0 of topic t", "offset 3", "reached 5", "topics accept-loss t --partition 0"} {
 		require.ErrorContains(t, err, part)
@@ -43,13 +43,13 @@ func TestEnds(t *testing.T) {
 
 	f.cfg.AcceptTruncation = true
 	f.restart()
-	require.NoError(t, at(0).log.loss.checkEnd(t.Context(), 3))
-	require.NoError(t, at(0).log.loss.checkEnd(t.Context(), 3))
+	require.NoError(t, at(0).loss.CheckEnd(t.Context(), 3))
+	require.NoError(t, at(0).loss.CheckEnd(t.Context(), 3))
 	require.Len(t, messages(f.logs, zapcore.WarnLevel), 1, "said once")
-	require.EqualValues(t, 3, at(0).bounds.knownEnd())
+	require.EqualValues(t, 3, at(0).bounds.KnownEnd())
 	f.cfg.AcceptTruncation = false
 	f.restart()
-	require.NoError(t, at(0).log.loss.checkEnd(t.Context(), 3), "the lower end has taken its place")
+	require.NoError(t, at(0).loss.CheckEnd(t.Context(), 3), "the lower end has taken its place")
 }
 
 // While the gateway runs too, and without the permission to ask for the server's
@@ -83,10 +83,10 @@ func TestTopicsMadeAgainByIggyClients(t *testing.T) {
 	first := f.create("t", 1)
 	p, err := f.partition(t.Context(), backend.Partition{Topic: first.ID})
 	require.NoError(t, err)
-	require.NoError(t, f.CommitOffsets(t.Context(), "g", []backend.Commit{{Partition: p.id, CommittedOffset: backend.CommittedOffset{Offset: 7}}}))
-	p.bounds.checkpoint.observe(9)
+	require.NoError(t, f.CommitOffsets(t.Context(), "g", []backend.Commit{{Partition: p.ID, CommittedOffset: backend.CommittedOffset{Offset: 7}}}))
+	p.bounds.Checkpoint.Observe(9)
 	f.Checkpoint(t.Context())
-	require.NoError(t, f.server.DeleteTopic(t.Context(), client.Topic{Stream: p.at.Stream, Name: p.at.Name}))
+	require.NoError(t, f.server.DeleteTopic(t.Context(), client.Topic{Stream: p.At.Stream, Name: p.At.Name}))
 	f.server.Native(t, "kafka", "t", 1, iggcon.IggyExpiryNeverExpire, driver.Unlimited)
 	second, err := f.find("t")
 	require.NoError(t, err)

@@ -40,7 +40,7 @@ func TestProducersAreDescribedFromTheLog(t *testing.T) {
 		f.records.polls()
 		require.Equal(t, want, f.described(0))
 		require.LessOrEqual(t, len(f.records.polls()), 1, "at most for the end of the log")
-		require.Equal(t, stored(3), f.append(0, by(7, 2, "c")))
+		require.Equal(t, storedAt(3), f.append(0, by(7, 2, "c")))
 		require.True(t, f.append(0, by(7, 2, "c")).Duplicate)
 		want[0].LastSequence = 2
 		require.Equal(t, want, f.described(0))
@@ -72,12 +72,8 @@ func TestDescribeWaitsForASend(t *testing.T) {
 	sending := f.begin(0, by(7, 1, "b"))
 	<-arrived
 	ctx, cancel := context.WithCancel(t.Context())
-	w := f.part(0).writer.queue
-	waiting := func() int {
-		w.mu.Lock()
-		defer w.mu.Unlock()
-		return len(w.queries)
-	}
+	w := f.part(0).queue
+	waiting := func() int { return w().queries }
 	gone := make(chan error, 1)
 	go func() {
 		_, err := f.DescribeProducers(ctx, f.id(0))
@@ -110,12 +106,8 @@ func TestDescribeWhileIggyIsAway(t *testing.T) {
 		_, err := f.DescribeProducers(t.Context(), f.id(0))
 		answer <- err
 	}()
-	w := f.part(0).writer.queue
-	require.Eventually(t, func() bool {
-		w.mu.Lock()
-		defer w.mu.Unlock()
-		return len(w.queries) == 1
-	}, soon, time.Millisecond)
+	w := f.part(0).queue
+	require.Eventually(t, func() bool { return w().queries == 1 }, soon, time.Millisecond)
 	f.records.fail(backend.ErrUnavailable)
 	let(1)
 	require.ErrorIs(t, <-answer, backend.ErrUnavailable, "those that waited")

@@ -2,12 +2,14 @@ package partition
 
 import (
 	"context"
+	"sync"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/gaps"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/recovery"
 	"github.com/iggykafka/gateway/core/backend/iggy/journal"
 	"github.com/iggykafka/gateway/core/record/recordtest"
 )
@@ -21,26 +23,26 @@ func TestVoidsAreForgotten(t *testing.T) {
 	voids := func() []gaps.Range {
 		ranges, err := gaps.Decode(f.journal.Pairs[metastore.PartitionKey(metastore.KeyDiscarded, f.id(0))])
 		require.NoError(t, err)
-		require.ElementsMatch(t, ranges, p.hidden.gaps.Discarded())
+		require.ElementsMatch(t, ranges, p.hidden.Gaps.Discarded())
 		return ranges
 	}
-	require.NoError(t, p.writer.recovery.discard(ctx, gaps.Range{First: 2, Next: 4}))
-	require.NoError(t, p.writer.recovery.discard(ctx, gaps.Range{First: 8, Next: 9}, gaps.Range{First: 4, Next: 5}))
+	require.NoError(t, p.sender().Discard(ctx, gaps.Range{First: 2, Next: 4}))
+	require.NoError(t, p.sender().Discard(ctx, gaps.Range{First: 8, Next: 9}, gaps.Range{First: 4, Next: 5}))
 	require.Equal(t, []gaps.Range{{First: 2, Next: 5}, {First: 8, Next: 9}}, voids())
-	p.bounds.mu.Lock()
-	p.bounds.start = 5
-	p.bounds.mu.Unlock()
-	require.NoError(t, p.writer.recovery.discard(ctx, gaps.Range{First: 10, Next: 12}))
+	field[sync.Mutex](p.bounds, "mu").Lock()
+	*field[int64](p.bounds, "pos.Start") = 5
+	field[sync.Mutex](p.bounds, "mu").Unlock()
+	require.NoError(t, p.sender().Discard(ctx, gaps.Range{First: 10, Next: 12}))
 	require.Equal(t, []gaps.Range{{First: 8, Next: 9}, {First: 10, Next: 12}}, voids())
-	require.NoError(t, f.journal.Commit(ctx, p.hidden.truncate(11)))
+	require.NoError(t, f.journal.Commit(ctx, p.hidden.Truncate(11)))
 	require.Equal(t, []gaps.Range{{First: 8, Next: 9}, {First: 10, Next: 11}}, voids())
-	require.Equal(t, []journal.Change{{Key: p.key(metastore.KeyCompacted)}}, p.hidden.truncate(11), "the ranges are not stored again")
-	require.NoError(t, f.journal.Commit(ctx, p.hidden.truncate(3)))
+	require.Equal(t, []journal.Change{{Key: p.Key(metastore.KeyCompacted)}}, p.hidden.Truncate(11), "the ranges are not stored again")
+	require.NoError(t, f.journal.Commit(ctx, p.hidden.Truncate(3)))
 	require.Empty(t, voids())
-	for i := range int64(maxDiscarded + 10) {
-		require.NoError(t, p.writer.recovery.discard(ctx, gaps.Range{First: 2*i + 20, Next: 2*i + 21}))
+	for i := range int64(recovery.MaxDiscarded + 10) {
+		require.NoError(t, p.sender().Discard(ctx, gaps.Range{First: 2*i + 20, Next: 2*i + 21}))
 	}
-	require.Len(t, voids(), maxDiscarded+10)
+	require.Len(t, voids(), recovery.MaxDiscarded+10)
 	require.Equal(t, 1, f.journal.Keys(metastore.KeyDiscarded))
 	require.NoError(t, f.DeleteTopic(ctx, f.topic.ID))
 	require.Zero(t, f.journal.Keys(metastore.KeyDiscarded))
@@ -50,7 +52,7 @@ func TestVoidsAreForgotten(t *testing.T) {
 func TestBrokenVoids(t *testing.T) {
 	t.Parallel()
 	f := newWriterFakes(t, 1, noCache)
-	require.Equal(t, stored(0), f.append(0, recordtest.Values("a")))
+	require.Equal(t, storedAt(0), f.append(0, recordtest.Values("a")))
 	f.journal.Pairs[metastore.PartitionKey(metastore.KeyDiscarded, f.id(0))] = []byte{0x80}
 	f.again()
 	require.Equal(t, map[int64]string{0: "a"}, f.consumed(0))

@@ -28,11 +28,11 @@ func TestAcceptedTruncationRaisesTheEpoch(t *testing.T) {
 	t.Parallel()
 	f := newLogToCut(t)
 	f.lose(0, 2)
-	_, err := f.part(0).log.refreshEnd(t.Context())
+	_, err := f.part(0).log.RefreshEnd(t.Context())
 	require.NoError(t, err)
 	raised := f.env.Epochs.Of(f.topic.ID)
 	require.Positive(t, raised)
-	require.Equal(t, stored(2), f.append(0, recordtest.Values("x", "y", "z")))
+	require.Equal(t, storedAt(2), f.append(0, recordtest.Values("x", "y", "z")))
 	require.Equal(t, backend.EpochEnd{Offset: 2}, f.epochEnd(0, 0))
 
 	f.again()
@@ -48,7 +48,7 @@ func TestTailLostWhileStopped(t *testing.T) {
 	f.again()
 	f.lose(0, 2)
 	epoch := f.env.Epochs.Of(f.topic.ID)
-	require.Equal(t, stored(2), f.append(0, recordtest.Values("x", "y", "z")))
+	require.Equal(t, storedAt(2), f.append(0, recordtest.Values("x", "y", "z")))
 	require.Equal(t, epoch, f.env.Epochs.Of(f.topic.ID))
 	require.Equal(t, backend.EpochEnd{Offset: 2}, f.epochEnd(0, 0))
 }
@@ -61,9 +61,9 @@ func TestOnlyGrownPartitionsStoreAHistory(t *testing.T) {
 		require.Equal(t, backend.EpochEnd{}, f.epochEnd(index, 0))
 	}
 	require.Zero(t, f.journal.Keys(metastore.KeyHistory))
-	require.Equal(t, stored(0), f.append(0, recordtest.Values("a")))
+	require.Equal(t, storedAt(0), f.append(0, recordtest.Values("a")))
 	require.Equal(t, 1, f.journal.Keys(metastore.KeyHistory), "stored before the write")
-	f.part(1).bounds.checkpoint.observe(7) // a native client has written
+	f.part(1).bounds.Checkpoint.Observe(7) // a native client has written
 	f.Checkpoint(t.Context())
 	require.Equal(t, 2, f.journal.Keys(metastore.KeyHistory))
 	require.NoError(t, f.DeleteTopic(t.Context(), f.topic.ID))

@@ -212,6 +212,6 @@ func (f *readerFakes) produce(index int32, b recordtest.Batch, micros uint64) re
 	ms := toMessages(f, batch)
 	batch.SetBaseOffset(f.records.add(uint32(index), micros, ms...))
 	batch.SetLeaderEpoch(0)
-	f.part(index).writer.publish([]record.Batch{batch}, batch.LastOffset()+1)
+	f.part(index).Publish([]record.Batch{batch}, batch.LastOffset()+1)
 	return batch
 }

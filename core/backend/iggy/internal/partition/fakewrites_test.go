@@ -9,11 +9,13 @@ import (
 
 	iggcon "github.com/apache/iggy/foreign/go/contracts"
 	"github.com/stretchr/testify/require"
+	"golang.org/x/sync/semaphore"
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/client"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/gaps"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/writer"
 	"github.com/iggykafka/gateway/core/backend/iggy/message"
 	"github.com/iggykafka/gateway/core/record/recordtest"
 )
@@ -261,29 +263,18 @@ func (f *writerFakes) begin(index int32, b recordtest.Batch) *appending {
 	ctx, cancel := context.WithCancel(context.Background())
 	f.Cleanup(cancel)
 	a := &appending{cancel: cancel, done: make(chan backend.Appended, 1)}
-	w := f.part(index).writer.queue
-	before := w.came()
+	w := f.part(index).queue
+	before := w().came
 	go func() { a.done <- f.appendBy(ctx, index, b) }()
-	require.Eventually(f, func() bool { return !a.waits() || w.came() > before }, soon, 100*time.Microsecond)
+	require.Eventually(f, func() bool { return !a.waits() || w().came > before }, soon, 100*time.Microsecond)
 	return a
-}
-
-// came counts the batches that were ever taken into the queue.
-func (w *queue) came() int64 {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	return w.taken + int64(len(w.batches))
 }
 
 // idle waits until the writer of a partition has nothing to do.
 func (f *writerFakes) idle(index int32) {
 	f.Helper()
-	w := f.part(index).writer.queue
-	require.Eventually(f, func() bool {
-		w.mu.Lock()
-		defer w.mu.Unlock()
-		return !w.running
-	}, soon, 100*time.Microsecond)
+	w := f.part(index).queue
+	require.Eventually(f, func() bool { return !w().running }, soon, 100*time.Microsecond)
 }
 
 // values returns what the log of a partition holds; "torn" stands for what cannot be
@@ -320,8 +311,8 @@ func (f *writerFakes) goes() {
 	require.NoError(f, f.Refresh(context.Background(), time.Now()))
 }
 
-// stored is the answer to a batch that was stored at an offset.
-func stored(offset int64) backend.Appended {
+// storedAt is the answer to a batch that was stored at an offset.
+func storedAt(offset int64) backend.Appended {
 	return backend.Appended{BaseOffset: offset, AppendTime: -1}
 }
 
@@ -334,9 +325,10 @@ func twice(offset int64) backend.Appended {
 func (f *writerFakes) freed(index int32) {
 	f.Helper()
 	f.idle(index)
-	require.True(f, f.env.queued.TryAcquire(maxQueuedBytes), "all is given back")
-	f.env.queued.Release(maxQueuedBytes)
-	q := f.part(index).writer.queue
-	require.True(f, q.own.TryAcquire(q.capacity))
-	q.own.Release(q.capacity)
+	require.True(f, (*field[*semaphore.Weighted](f.env.writers, "queued")).TryAcquire(writer.MaxQueuedBytes), "all is given back")
+	(*field[*semaphore.Weighted](f.env.writers, "queued")).Release(writer.MaxQueuedBytes)
+	w := f.part(index).Writer
+	own, capacity := *field[*semaphore.Weighted](w, "queue.own"), *field[int64](w, "queue.capacity")
+	require.True(f, own.TryAcquire(capacity))
+	own.Release(capacity)
 }

@@ -37,7 +37,7 @@ func (f *writerFakes) inTransit(b recordtest.Batch) (arrive func()) {
 // visible returns the values that consumers get.
 func (f *writerFakes) visible() (values []string) {
 	f.Helper()
-	_, err := f.part(0).log.refreshEnd(context.Background())
+	_, err := f.part(0).log.RefreshEnd(context.Background())
 	require.NoError(f, err)
 	for _, r := range f.consume(0, 0, 1<<20) {
 		values = append(values, string(r.Value))
@@ -62,7 +62,7 @@ func TestLateSendIsVoid(t *testing.T) {
 
 func testLateSend(t *testing.T, when string, takeover, sole bool) {
 	f := newWriterFakes(t, 1, withFences, func(f *fakes) { f.cfg.SoleWriter = sole })
-	require.Equal(t, stored(0), f.append(0, by(1, 0, "a")))
+	require.Equal(t, storedAt(0), f.append(0, by(1, 0, "a")))
 	arrive := f.inTransit(by(1, 1, "b", "c"))
 	if takeover {
 		f.again()
@@ -82,11 +82,11 @@ func testLateSend(t *testing.T, when string, takeover, sole bool) {
 	default:
 		want = 1
 	}
-	require.Equal(t, stored(want), f.append(0, by(1, 1, "b", "c")))
+	require.Equal(t, storedAt(want), f.append(0, by(1, 1, "b", "c")))
 	if when == "after the retry" {
 		arrive()
 	}
-	require.Equal(t, stored(5), f.append(0, by(1, 3, "d")))
+	require.Equal(t, storedAt(5), f.append(0, by(1, 3, "d")))
 	for range 3 {
 		require.Equal(t, []string{"a", "b", "c", "d"}, f.visible())
 		require.Equal(t, twice(want), f.append(0, by(1, 1, "b", "c")))
@@ -98,9 +98,9 @@ func testLateSend(t *testing.T, when string, takeover, sole bool) {
 func TestLateSendOfPausedOwner(t *testing.T) {
 	t.Parallel()
 	f := newWriterFakes(t, 1, withFences)
-	require.Equal(t, stored(0), f.append(0, by(1, 0, "a")))
+	require.Equal(t, storedAt(0), f.append(0, by(1, 0, "a")))
 	late := by(1, 1, "late")
-	messages := message.WithWriterEpoch(toMessages(t, late.Batch(t)), f.part(0).hidden.fenceList().Writer())
+	messages := message.WithWriterEpoch(toMessages(t, late.Batch(t)), f.part(0).hidden.FenceList().Writer())
 	f.again()
 	f.FenceAll(t.Context())
 	f.writes.write(0, messages)
@@ -113,7 +113,7 @@ func TestLateSendOfPausedOwner(t *testing.T) {
 		require.NotEqualValues(t, 1, found.Offset)
 		f.again()
 	}
-	require.Equal(t, stored(3), f.append(0, late))
+	require.Equal(t, storedAt(3), f.append(0, late))
 }
 
 // An unanswered send that was stored lies below its fence.
@@ -122,7 +122,7 @@ func TestStoredSendSurvivesItsFence(t *testing.T) {
 	f := newWriterFakes(t, 1, withFences)
 	f.writes.fails(lostWritten, fine, lostLate)
 	for i, value := range []string{"a", "b", "c"} {
-		require.Equal(t, stored(int64(i)), f.append(0, by(1, int32(i), value)))
+		require.Equal(t, storedAt(int64(i)), f.append(0, by(1, int32(i), value)))
 	}
 	f.again()
 	require.Equal(t, []string{"a", "b", "c"}, f.visible())
@@ -132,19 +132,19 @@ func TestStoredSendSurvivesItsFence(t *testing.T) {
 func TestEndStandsStillUntilTheFenceIsStored(t *testing.T) {
 	t.Parallel()
 	f := newWriterFakes(t, 1, withFences)
-	require.Equal(t, stored(0), f.append(0, by(1, 0, "a", "b")))
+	require.Equal(t, storedAt(0), f.append(0, by(1, 0, "a", "b")))
 	p := f.part(0)
 	f.journal.Before = func(changes []journal.Change) {
-		if changes[0].Key != p.key(metastore.KeyFences) {
+		if changes[0].Key != p.Key(metastore.KeyFences) {
 			return
 		}
 		f.records.add(0, uint64(time.Now().UnixMicro()), natives("native")...)
-		end, err := p.log.refreshEnd(t.Context())
+		end, err := p.log.RefreshEnd(t.Context())
 		require.NoError(t, err)
 		require.EqualValues(t, 2, end)
 	}
 	f.writes.fails(lostUnwritten)
-	require.Equal(t, stored(3), f.append(0, by(1, 2, "c")))
+	require.Equal(t, storedAt(3), f.append(0, by(1, 2, "c")))
 }
 
 func TestPartitionIsNotServedWithoutItsFence(t *testing.T) {
@@ -155,7 +155,7 @@ func TestPartitionIsNotServedWithoutItsFence(t *testing.T) {
 	require.ErrorIs(t, err, backend.ErrUnavailable)
 	require.ErrorIs(t, f.append(0, by(1, 0, "a")).Err, backend.ErrUnavailable)
 	f.journal.Fail(nil)
-	require.Equal(t, stored(0), f.append(0, by(1, 0, "a")))
+	require.Equal(t, storedAt(0), f.append(0, by(1, 0, "a")))
 
 	require.NoError(t, f.DeleteTopic(t.Context(), f.topic.ID))
 	require.Zero(t, f.journal.Keys(metastore.KeyFences))
@@ -169,7 +169,7 @@ func TestNoFencesWithoutTerm(t *testing.T) {
 		return nil
 	}
 	f.writes.fails(lostUnwritten)
-	require.Equal(t, stored(0), f.append(0, by(1, 0, "a")))
+	require.Equal(t, storedAt(0), f.append(0, by(1, 0, "a")))
 	require.Zero(t, f.journal.Keys(metastore.KeyFences))
 }
 
@@ -191,9 +191,9 @@ func TestFenceDoesNotTrustAnEmptyLog(t *testing.T) {
 			f := newWriterFakes(t, 1, withFences)
 			want := []string{"a", "b", "c", "d"}[:sent]
 			for i, value := range want {
-				require.Equal(t, stored(int64(i)), f.append(0, by(1, int32(i), value)))
+				require.Equal(t, storedAt(int64(i)), f.append(0, by(1, int32(i), value)))
 			}
-			require.LessOrEqual(t, len(f.part(0).hidden.fenceList().List), 3, "only the first two records cost a fence")
+			require.LessOrEqual(t, len(f.part(0).hidden.FenceList().List), 3, "only the first two records cost a fence")
 			f.crash()
 			var loaded fakeLog
 			f.records.change(0, func(l *fakeLog) { loaded, *l = *l, fakeLog{last: -1} })
@@ -208,8 +208,8 @@ func TestFenceDoesNotTrustAnEmptyLog(t *testing.T) {
 func TestFencesFollowAnAcceptedTruncation(t *testing.T) {
 	t.Parallel()
 	f := newWriterFakes(t, 1, withFences, func(f *fakes) { f.cfg.AcceptTruncation = true })
-	require.Equal(t, stored(0), f.append(0, by(1, 0, "a", "b", "c", "d", "e")))
-	late := message.WithWriterEpoch(toMessages(t, by(1, 5, "late").Batch(t)), f.part(0).hidden.fenceList().Writer())
+	require.Equal(t, storedAt(0), f.append(0, by(1, 0, "a", "b", "c", "d", "e")))
+	late := message.WithWriterEpoch(toMessages(t, by(1, 5, "late").Batch(t)), f.part(0).hidden.FenceList().Writer())
 	f.again()
 	f.FenceAll(t.Context())
 	f.records.change(0, func(l *fakeLog) { l.last = 2 })

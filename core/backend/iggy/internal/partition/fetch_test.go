@@ -143,9 +143,9 @@ func TestMissingOffsets(t *testing.T) {
 			got, _ := f.read(0, 50, manyBytes)
 			return len(got) == 40
 		}, soon, 10*time.Millisecond)
-		readable, until := f.part(0).hidden.gaps.After(0)
+		readable, until := f.part(0).hidden.Gaps.After(0)
 		require.Equal(t, []int64{0, 50}, []int64{readable, until})
-		readable, until = f.part(0).hidden.gaps.After(50)
+		readable, until = f.part(0).hidden.Gaps.After(50)
 		require.Equal(t, []int64{60, math.MaxInt64}, []int64{readable, until})
 		require.Len(t, f.consume(0, 0, manyBytes), 90)
 	})

@@ -3,11 +3,9 @@ package partition
 import (
 	"cmp"
 	"context"
+	"errors"
 	"iter"
 	"maps"
-	"runtime"
-	"slices"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -23,33 +21,17 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/failedreads"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/fence"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/bounds"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/part"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/reader"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/recovery"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/txn"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/writer"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/tasks"
-	"github.com/iggykafka/gateway/core/record"
 )
 
 // Config is the settings of all partitions.
-type Config struct {
-	// SoleWriter promises that no native client writes to the topics.
-	SoleWriter bool
-	// AcceptTruncation serves a log that has lost acknowledged records.
-	AcceptTruncation bool
-	// SendBytes is about the size limit of one send.
-	SendBytes int64
-	// MaxReplyBytes is the size limit of a poll's response.
-	MaxReplyBytes int64
-	// Codec compresses the batches that are built from polled messages.
-	Codec record.Codec
-	// ProducerCodec compresses them as their producers did instead, where that is known.
-	ProducerCodec bool
-	// PollInterval is the longest time between two checks for records of native clients.
-	PollInterval time.Duration
-	// Prefetches is the number of polls that may run before a reader asks for them.
-	Prefetches         int
-	RequestTimeout     time.Duration
-	ProducerExpiration time.Duration
-	// MaxAborted replaces the constant of that name, unless it is 0.
-	MaxAborted int64
-}
+type Config = part.Config
 
 // Catalog is what Logs needs of a *catalog.Catalog.
 type Catalog interface {
@@ -86,7 +68,7 @@ type Deps struct {
 	ProducerIDs *metastore.ProducerIDs
 }
 
-// shared is what all partitions have in common. One with a tenure has a copy, with its own Deps.
+// shared is what partitions are built from. One with a tenure has a copy, with its own Deps.
 type shared struct {
 	Deps
 	cfg    Config
@@ -97,22 +79,20 @@ type shared struct {
 
 // resources are what the partitions of a gateway compete for, and what they count together.
 type resources struct {
-	poller *poller
-
-	buffers  batchcache.Pool
-	batchers [2]sync.Pool // of *batcher; the second is for LogAppendTime
-
-	queued     *semaphore.Weighted // bytes in all queues
-	converting *semaphore.Weighted // batches whose messages are not counted in queued yet
-	rebuilding *semaphore.Weighted // logs that are read to recover producer state
-	prefetches *semaphore.Weighted
-	// checkpointing is held while end offsets are stored, and while a truncation is
-	// accepted. An end offset from before a truncation must not be stored after it.
-	checkpointing *semaphore.Weighted
+	poller        *bounds.Poller
+	readers       *reader.Shared
+	writers       *writer.Shared
+	txns          *txn.Settings
+	checkpointing *semaphore.Weighted // see recovery.Loss
 
 	skipped atomic.Int64 // messages that could not be read
 	resent  atomic.Int64 // batches that were sent again because of a torn write
-	aborted atomic.Int64 // transactions in all indexes, as of the last checkpoint
+}
+
+// topicStats is what the partitions of a topic share.
+type topicStats struct {
+	*bounds.Stats
+	envelopes writer.Envelopes
 }
 
 // Topic is a topic with its partitions. It is immutable; a change replaces it.
@@ -127,7 +107,6 @@ type Topic struct {
 // concurrent use.
 type Logs struct {
 	env    *shared
-	stamps bool // messages carry their writer's epoch
 	topics atomic.Pointer[map[uuid.UUID]*Topic]
 }
 
@@ -135,14 +114,16 @@ type Logs struct {
 func New(cfg Config, deps Deps) *Logs {
 	env := &shared{Deps: deps, cfg: cfg, caps: deps.Server.Capabilities()}
 	env.resources = &resources{
-		queued:        semaphore.NewWeighted(maxQueuedBytes),
-		converting:    semaphore.NewWeighted(int64(runtime.GOMAXPROCS(0))),
-		rebuilding:    semaphore.NewWeighted(maxRebuilds),
-		prefetches:    semaphore.NewWeighted(int64(max(1, cfg.Prefetches))),
+		poller: &bounds.Poller{
+			Source:   bounds.Source{Server: deps.Server, Generation: deps.Generation, StaleReads: env.caps.StaleReads, SoleWriter: cfg.SoleWriter},
+			Arrivals: env.caps.Arrivals, TopicCount: deps.Catalog.TopicCount, Tasks: deps.Tasks, Interval: cfg.PollInterval,
+		},
+		readers:       reader.NewShared(cfg, deps.Cache),
+		writers:       writer.NewShared(cfg, deps.Now),
+		txns:          &txn.Settings{Now: deps.Now, Expiration: cfg.ProducerExpiration, MaxAborted: cmp.Or(cfg.MaxAborted, txn.MaxAborted)},
 		checkpointing: semaphore.NewWeighted(1),
 	}
-	env.poller = newPoller(env)
-	l := &Logs{env: env, stamps: deps.Term.Stamps()}
+	l := &Logs{env: env}
 	l.topics.Store(&map[uuid.UUID]*Topic{})
 	return l
 }
@@ -186,17 +167,16 @@ func (l *Logs) update(changed catalog.Changes, open openFunc) {
 		if old := previous[id]; old != nil && old.At == t.At {
 			existing, t.stats = old.Partitions, old.stats
 		} else {
-			t.stats = &topicStats{env: l.env, at: t.At}
+			t.stats = &topicStats{Stats: l.env.poller.NewStats(t.At)}
 		}
+		var tracked []*bounds.Tracker
 		for i := range described.Info.Partitions {
 			if p := open(backend.Partition{Topic: id, Index: i}, find(existing, int64(i)), t.stats); p != nil {
-				t.Partitions = append(t.Partitions, p)
+				p.SetTopic(described)
+				t.Partitions, tracked = append(t.Partitions, p), append(tracked, p.bounds)
 			}
 		}
-		for _, p := range t.Partitions {
-			p.topic.Store(t)
-		}
-		t.stats.topic.Store(t)
+		t.stats.SetPartitions(tracked)
 		next[id] = t
 	}
 	l.topics.Store(&next)
@@ -205,11 +185,14 @@ func (l *Logs) update(changed catalog.Changes, open openFunc) {
 		if old == nil {
 			continue
 		}
-		old.stats.topic.CompareAndSwap(old, nil)
 		t := next[id]
+		gone := t == nil || t.At != old.At
+		if gone {
+			old.stats.SetPartitions(nil)
+		}
 		for _, p := range old.Partitions {
-			if p.topic.Load() != t {
-				p.close(t == nil || t.At != old.At || p.id.Index >= t.Info.Partitions)
+			if gone || find(t.Partitions, int64(p.Index)) != p {
+				p.close(gone || p.ID.Index >= t.Info.Partitions)
 			}
 		}
 	}
@@ -248,11 +231,11 @@ func (l *Logs) Get(ctx context.Context, id backend.Partition) (*Partition, error
 	if p == nil {
 		return nil, backend.ErrNotLeader
 	}
-	if err := p.notServed(); err != nil {
+	if err := p.NotServed(); err != nil {
 		return nil, err
 	}
-	if err := p.fencer.fencePredecessors(ctx); err != nil {
-		return nil, cmp.Or(p.notServed(), err)
+	if err := p.fencer.fence(ctx, false); err != nil {
+		return nil, cmp.Or(p.NotServed(), err)
 	}
 	return p, nil
 }
@@ -267,18 +250,10 @@ func (l *Logs) find(id backend.Partition) *Partition {
 
 // find returns the one of a Topic's partitions that has an index, or nil.
 func find(partitions []*Partition, index int64) *Partition {
-	if i, ok := search(partitions, index); ok {
+	if i, ok := part.Search(partitions, index); ok {
 		return partitions[i]
 	}
 	return nil
-}
-
-// search is find, but returns the position.
-func search(partitions []*Partition, index int64) (int, bool) {
-	if 0 <= index && index < int64(len(partitions)) && int64(partitions[index].index) == index {
-		return int(index), true
-	}
-	return slices.BinarySearchFunc(partitions, index, func(p *Partition, index int64) int { return cmp.Compare(int64(p.index), index) })
 }
 
 // Skipped returns the number of messages that readers skip because they cannot be read.
@@ -290,7 +265,7 @@ func (l *Logs) Resent() int64 { return l.env.resent.Load() }
 // Truncated returns the number of partitions that are not served because they lost records.
 func (l *Logs) Truncated() (n int64) {
 	for p := range l.all() {
-		if p.bounds.snapshot().loss != nil {
+		if p.bounds.Snapshot().Loss != nil {
 			n++
 		}
 	}
@@ -300,7 +275,50 @@ func (l *Logs) Truncated() (n int64) {
 // CompactionStateBytes returns the size of the lists of offsets that compaction hides.
 func (l *Logs) CompactionStateBytes() (n int64) {
 	for p := range l.all() {
-		n += int64(len(p.hidden.compacted.Load().Bytes()))
+		n += int64(len(p.hidden.Compacted.Load().Bytes()))
 	}
 	return n
+}
+
+// Append implements backend.Logs. Each batch waits in its partition's queue, and batches
+// that wait together are sent together. Each partition has its own writer, so all send at once.
+func (l *Logs) Append(ctx context.Context, batches []backend.Append) []backend.Appended {
+	return writer.Append(ctx, l.writerOf, batches, nil)
+}
+
+func (l *Logs) writerOf(ctx context.Context, id backend.Partition) (*writer.Writer, error) {
+	p, err := l.Get(ctx, id)
+	if err != nil {
+		return nil, err
+	}
+	return p.Writer, nil
+}
+
+// Envelopes returns the number of records that this process has stored in an envelope.
+func (t *Topic) Envelopes() int64 { return t.stats.envelopes.Count.Load() }
+
+// PendingLoss implements backend.LossRecovery.
+func (l *Logs) PendingLoss(ctx context.Context, id backend.Partition) (backend.Loss, error) {
+	p, err := l.Get(ctx, id)
+	if err == nil {
+		_, err = p.Bounds(ctx)
+	}
+	if refused, ok := errors.AsType[recovery.LossError](err); ok {
+		return refused.Loss, nil
+	}
+	return backend.Loss{}, err
+}
+
+// AcceptLoss implements backend.LossRecovery. It polls the log, so records that have come back
+// since the loss was seen are kept.
+func (l *Logs) AcceptLoss(ctx context.Context, id backend.Partition, principal string) (backend.Loss, error) {
+	ctx, accepted := recovery.WithConsent(ctx, id, principal)
+	p, err := l.Get(ctx, id) // the poll for a first fence may already use the consent
+	if err == nil {
+		_, err = p.log.Probe(ctx)
+	}
+	if err != nil {
+		return backend.Loss{}, err
+	}
+	return *accepted, nil
 }

@@ -20,10 +20,10 @@ func TestConsentCoversOneLoss(t *testing.T) {
 			require.NoError(t, err)
 			return loss
 		}
-		require.Equal(t, stored(0), f.append(0, recordtest.Values("a", "b")))
+		require.Equal(t, storedAt(0), f.append(0, recordtest.Values("a", "b")))
 		for range 2 {
 			require.Zero(t, accept(), "nothing is lost yet")
-			require.Equal(t, stored(2), f.append(0, recordtest.Values("c", "d")))
+			require.Equal(t, storedAt(2), f.append(0, recordtest.Values("c", "d")))
 			f.idle(0)
 			f.cutTo(2)
 			if restart { // the partition then has no fence
@@ -39,20 +39,20 @@ func TestConsentCoversOneLoss(t *testing.T) {
 		}
 		require.NotZero(t, f.logs.FilterField(zap.String("principal", "User:admin")).Len())
 		f.again()
-		require.Equal(t, stored(2), f.append(0, recordtest.Values("e")))
+		require.Equal(t, storedAt(2), f.append(0, recordtest.Values("e")))
 	}
 }
 
 func TestConsentEndsWithAFailedCall(t *testing.T) {
 	t.Parallel()
 	f := newWriterFakes(t, 1)
-	require.Equal(t, stored(0), f.append(0, recordtest.Values("a", "b", "c")))
+	require.Equal(t, storedAt(0), f.append(0, recordtest.Values("a", "b", "c")))
 	f.idle(0)
 	f.cutTo(2)
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	_, err := f.Logs.AcceptLoss(ctx, f.id(0), "User:admin")
 	require.Error(t, err)
-	_, err = f.part(0).log.probe(t.Context())
+	_, err = f.part(0).log.Probe(t.Context())
 	require.ErrorIs(t, err, backend.ErrStorage)
 }

@@ -227,7 +227,7 @@ func (m *producerModel) heal() {
 		case m.gate <- struct{}{}:
 		default:
 		}
-		return m.part(0).writer.queue.rejection() == nil
+		return m.part(0).queue().rejection == nil
 	}, soon, time.Millisecond)
 }
 

@@ -10,6 +10,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/bounds"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/part"
 	"github.com/iggykafka/gateway/core/record/recordtest"
 )
 
@@ -18,18 +20,18 @@ func TestCleanerNoticesThatALogIsRestored(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		f := newWriterFakes(t, 1, soleReader)
-		require.Equal(t, stored(0), f.append(0, recordtest.Values("a", "b", "c", "d")))
+		require.Equal(t, storedAt(0), f.append(0, recordtest.Values("a", "b", "c", "d")))
 		f.idle(0)
 		f.records.change(0, func(l *fakeLog) { l.last = 1 })
-		_, err := f.part(0).log.refreshEnd(t.Context())
+		_, err := f.part(0).log.RefreshEnd(t.Context())
 		require.ErrorIs(t, err, backend.ErrStorage)
 		log := f.part(0).ForCleaner()
-		time.Sleep(lossTTL)
+		time.Sleep(bounds.LossTTL)
 		_, err = log.Extent(t.Context())
 		require.ErrorIs(t, err, backend.ErrUnavailable)
 
 		f.records.change(0, func(l *fakeLog) { l.last = 3 })
-		time.Sleep(lossTTL)
+		time.Sleep(bounds.LossTTL)
 		extent, err := log.Extent(t.Context())
 		require.NoError(t, err)
 		require.EqualValues(t, 4, extent.End)
@@ -58,11 +60,11 @@ func TestRetryAfterARejectedPollIsADuplicate(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
 				f := newWriterFakes(t, 1)
-				require.Equal(t, stored(0), f.append(0, by(1, 0, "a")))
+				require.Equal(t, storedAt(0), f.append(0, by(1, 0, "a")))
 				f.writes.fails(next)
 				f.storeWithUnknownOutcome(by(1, 1, "b"))
 				require.Equal(t, twice(1), f.append(0, by(1, 1, "b")))
-				require.Equal(t, stored(2), f.append(0, by(1, 2, "c")))
+				require.Equal(t, storedAt(2), f.append(0, by(1, 2, "c")))
 			})
 		})
 	}
@@ -73,19 +75,19 @@ func TestFenceIsStoredAfterAnOutage(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		f := newWriterFakes(t, 1, withFences)
-		require.Equal(t, stored(0), f.append(0, by(1, 0, "a", "b")))
+		require.Equal(t, storedAt(0), f.append(0, by(1, 0, "a", "b")))
 		f.writes.fails(lostUnwritten)
 		f.storeWithUnknownOutcome(by(1, 2, "c"))
 		f.journal.Fail(backend.ErrUnavailable)
 		require.ErrorIs(t, f.append(0, by(1, 2, "c")).Err, backend.ErrUnavailable)
-		time.Sleep(maxBackoff)
+		time.Sleep(part.Backoff.Max)
 
 		f.journal.Fail(nil)
 		f.writes.write(0, natives("native"))
-		time.Sleep(maxBackoff)
+		time.Sleep(part.Backoff.Max)
 		synctest.Wait()
 		require.Equal(t, []string{"a", "b", "native"}, f.visible())
-		require.Equal(t, stored(3), f.append(0, by(1, 2, "c")))
+		require.Equal(t, storedAt(3), f.append(0, by(1, 2, "c")))
 	})
 }
 
@@ -94,14 +96,14 @@ func TestProducersAreForgottenAfterATruncationThatAReaderAccepted(t *testing.T) 
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		f := newWriterFakes(t, 1, func(f *fakes) { f.cfg.AcceptTruncation = true })
-		require.Equal(t, stored(0), f.append(0, by(1, 0, "a", "b")))
-		require.Equal(t, stored(2), f.append(0, by(1, 2, "lost")))
+		require.Equal(t, storedAt(0), f.append(0, by(1, 0, "a", "b")))
+		require.Equal(t, storedAt(2), f.append(0, by(1, 2, "lost")))
 		f.records.change(0, func(l *fakeLog) { l.last = 1 })
 		require.Equal(t, []string{"a", "b"}, f.visible())
 		f.writes.write(0, natives("native"))
 		require.Equal(t, []string{"a", "b", "native"}, f.visible())
 
-		require.Equal(t, stored(3), f.append(0, by(1, 2, "lost")))
+		require.Equal(t, storedAt(3), f.append(0, by(1, 2, "lost")))
 		require.Equal(t, twice(0), f.append(0, by(1, 0, "a", "b")))
 	})
 }

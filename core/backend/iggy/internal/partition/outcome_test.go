@@ -24,15 +24,15 @@ func TestLost(t *testing.T) {
 			t.Run(fmt.Sprint(name, " ", len(natives)), func(t *testing.T) {
 				t.Parallel()
 				f := newWriterFakes(t, 1)
-				require.Equal(t, stored(0), f.append(0, by(1, 0, "a")))
+				require.Equal(t, storedAt(0), f.append(0, by(1, 0, "a")))
 				f.writes.fails(faults...)
 				f.writes.before, f.writes.after = natives, natives
 				n := int64(len(natives))
-				require.Equal(t, stored(1+n), f.append(0, by(1, 1, "b", "c")))
+				require.Equal(t, storedAt(1+n), f.append(0, by(1, 1, "b", "c")))
 				require.Equal(t, twice(1+n), f.append(0, by(1, 1, "b", "c")))
 				f.writes.fails(faults...)
-				require.Equal(t, stored(3+3*n), f.append(0, recordtest.Values("d")))
-				require.Equal(t, stored(4+5*n), f.append(0, by(1, 3, "e")))
+				require.Equal(t, storedAt(3+3*n), f.append(0, recordtest.Values("d")))
+				require.Equal(t, storedAt(4+5*n), f.append(0, by(1, 3, "e")))
 				require.Len(t, f.values(0), int(5+6*n))
 				f.freed(0)
 			})
@@ -59,8 +59,8 @@ func TestUnsettled(t *testing.T) {
 		require.True(t, head.waits())
 		f.records.fail(nil)
 		let(100)
-		require.Equal(t, stored(0), head.wait(t))
-		require.Equal(t, stored(1), f.append(0, by(3, 0, "c")))
+		require.Equal(t, storedAt(0), head.wait(t))
+		require.Equal(t, storedAt(1), f.append(0, by(3, 0, "c")))
 		require.Equal(t, twice(0), f.append(0, by(1, 0, "a")))
 		require.Equal(t, []string{"a", "c"}, f.values(0))
 		f.freed(0)
@@ -71,7 +71,7 @@ func TestUnsettled(t *testing.T) {
 // known when it is sent again.
 func TestLostAndLeft(t *testing.T) {
 	t.Parallel()
-	for fault, want := range map[fault]backend.Appended{lostUnwritten: stored(0), lostWritten: twice(0), lostLate: twice(0)} {
+	for fault, want := range map[fault]backend.Appended{lostUnwritten: storedAt(0), lostWritten: twice(0), lostLate: twice(0)} {
 		f := newWriterFakes(t, 1)
 		arrived, let := f.hold()
 		f.writes.fails(fault)
@@ -79,7 +79,7 @@ func TestLostAndLeft(t *testing.T) {
 		<-arrived
 		f.records.fail(backend.ErrUnavailable)
 		let(1)
-		require.Eventually(t, func() bool { return f.part(0).writer.queue.rejection() != nil }, soon, time.Millisecond)
+		require.Eventually(t, func() bool { return f.part(0).queue().rejection != nil }, soon, time.Millisecond)
 		head.cancel()
 		got := head.wait(t)
 		require.ErrorIs(t, got.Err, backend.ErrOutcomeUnknown)
@@ -87,7 +87,7 @@ func TestLostAndLeft(t *testing.T) {
 		f.idle(0)
 		let(100)
 		require.Equal(t, want, f.append(0, by(1, 0, "a")))
-		require.Equal(t, stored(1), f.append(0, by(1, 1, "b")))
+		require.Equal(t, storedAt(1), f.append(0, by(1, 1, "b")))
 		require.Equal(t, []string{"a", "b"}, f.values(0))
 		f.freed(0)
 	}
@@ -98,27 +98,27 @@ func TestLostAndLeft(t *testing.T) {
 func TestLostAndPartlyLeft(t *testing.T) {
 	t.Parallel()
 	f := newWriterFakes(t, 1)
-	require.Equal(t, stored(0), f.append(0, by(1, 0, "zero")))
+	require.Equal(t, storedAt(0), f.append(0, by(1, 0, "zero")))
 	arrived, let := f.hold()
 	first := f.begin(0, recordtest.Values("first"))
 	<-arrived
 	left, follows := f.begin(0, by(1, 1, "a")), f.begin(0, by(1, 2, "b"))
 	other := f.begin(0, by(2, 0, "c"))
 	let(1)
-	require.Equal(t, stored(1), first.wait(t))
+	require.Equal(t, storedAt(1), first.wait(t))
 	<-arrived
 	f.writes.fails(lostUnwritten)
 	f.records.fail(backend.ErrUnavailable)
 	let(1)
-	require.Eventually(t, func() bool { return f.part(0).writer.queue.rejection() != nil }, soon, time.Millisecond)
+	require.Eventually(t, func() bool { return f.part(0).queue().rejection != nil }, soon, time.Millisecond)
 	left.cancel()
 	require.ErrorIs(t, left.wait(t).Err, backend.ErrOutcomeUnknown)
 	f.records.fail(nil)
 	let(100)
 	require.ErrorIs(t, follows.wait(t).Err, backend.ErrOutOfOrderSequence)
-	require.Equal(t, stored(2), other.wait(t))
-	require.Equal(t, stored(3), f.append(0, by(1, 1, "a")))
-	require.Equal(t, stored(4), f.append(0, by(1, 2, "b")))
+	require.Equal(t, storedAt(2), other.wait(t))
+	require.Equal(t, storedAt(3), f.append(0, by(1, 1, "a")))
+	require.Equal(t, storedAt(4), f.append(0, by(1, 2, "b")))
 	f.freed(0)
 }
 
@@ -126,15 +126,15 @@ func TestLostAndPartlyLeft(t *testing.T) {
 func TestStoredAndAway(t *testing.T) {
 	t.Parallel()
 	f := newWriterFakes(t, 1)
-	require.Equal(t, stored(0), f.append(0, by(1, 0, "a")))
+	require.Equal(t, storedAt(0), f.append(0, by(1, 0, "a")))
 	arrived, let := f.hold()
 	a := f.begin(0, by(1, 1, "b"))
 	<-arrived
 	f.records.fail(backend.ErrUnavailable)
 	let(1)
-	require.Eventually(t, func() bool { return f.part(0).writer.queue.rejection() != nil }, soon, time.Millisecond)
+	require.Eventually(t, func() bool { return f.part(0).queue().rejection != nil }, soon, time.Millisecond)
 	f.records.fail(nil)
-	require.Equal(t, stored(1), a.wait(t))
+	require.Equal(t, storedAt(1), a.wait(t))
 	require.Equal(t, []string{"a", "b"}, f.values(0))
 }
 
@@ -142,7 +142,7 @@ func TestStoredAndAway(t *testing.T) {
 func TestAway(t *testing.T) {
 	t.Parallel()
 	f := newWriterFakes(t, 1)
-	require.Equal(t, stored(0), f.append(0, by(1, 0, "a")))
+	require.Equal(t, storedAt(0), f.append(0, by(1, 0, "a")))
 	f.writes.setAway(true)
 	for range 3 {
 		require.ErrorIs(t, f.append(0, by(1, 1, "b")).Err, backend.ErrUnavailable)
@@ -151,7 +151,7 @@ func TestAway(t *testing.T) {
 		f.writes.setAway(false)
 		return f.append(0, by(1, 0, "a"))
 	}())
-	require.Equal(t, stored(1), f.append(0, by(1, 1, "b")))
+	require.Equal(t, storedAt(1), f.append(0, by(1, 1, "b")))
 	f.freed(0)
 }
 
@@ -162,7 +162,7 @@ func TestServerLosesRecords(t *testing.T) {
 	for _, accept := range []bool{false, true} {
 		f := newWriterFakes(t, 1, func(f *fakes) { f.cfg.AcceptTruncation = accept })
 		for i := range int32(5) {
-			require.Equal(t, stored(int64(i)), f.append(0, by(1, i, fmt.Sprint(i))))
+			require.Equal(t, storedAt(int64(i)), f.append(0, by(1, i, fmt.Sprint(i))))
 		}
 		f.writes.setAway(true)
 		require.ErrorIs(t, f.append(0, by(1, 5, "x")).Err, backend.ErrUnavailable)
@@ -175,7 +175,7 @@ func TestServerLosesRecords(t *testing.T) {
 			continue
 		}
 		require.ErrorIs(t, f.append(0, by(1, 5, "x")).Err, backend.ErrOutOfOrderSequence, "what is lost is not known")
-		require.Equal(t, stored(3), f.append(0, by(1, 3, "3 again")))
+		require.Equal(t, storedAt(3), f.append(0, by(1, 3, "3 again")))
 		require.Equal(t, twice(1), f.append(0, by(1, 1, "1")))
 	}
 }
@@ -186,21 +186,21 @@ func TestCloseUnsettled(t *testing.T) {
 	f := newWriterFakes(t, 1)
 	f.writes.fails(lostWritten)
 	f.records.fail(nil)
-	require.Equal(t, stored(0), f.append(0, by(1, 0, "a")))
+	require.Equal(t, storedAt(0), f.append(0, by(1, 0, "a")))
 	arrived, let := f.hold()
 	f.writes.fails(lostWritten)
 	a := f.begin(0, by(1, 1, "b"))
 	<-arrived
 	f.records.fail(backend.ErrUnavailable)
 	let(1)
-	require.Eventually(t, func() bool { return f.part(0).writer.queue.rejection() != nil }, soon, time.Millisecond)
+	require.Eventually(t, func() bool { return f.part(0).queue().rejection != nil }, soon, time.Millisecond)
 	require.NoError(t, f.Store.Close())
 	require.ErrorIs(t, a.wait(t).Err, backend.ErrOutcomeUnknown)
 	f.records.fail(nil)
 	f.again()
 	let(100)
 	require.Equal(t, twice(1), f.append(0, by(1, 1, "b")))
-	require.Equal(t, stored(2), f.append(0, by(1, 2, "c")))
+	require.Equal(t, storedAt(2), f.append(0, by(1, 2, "c")))
 }
 
 // The topic goes while it is not known what became of a request.
@@ -214,7 +214,7 @@ func TestTopicGoesUnsettled(t *testing.T) {
 		<-arrived
 		f.records.fail(backend.ErrUnavailable)
 		let(1)
-		require.Eventually(t, func() bool { return f.part(0).writer.queue.rejection() != nil }, soon, time.Millisecond)
+		require.Eventually(t, func() bool { return f.part(0).queue().rejection != nil }, soon, time.Millisecond)
 		require.NoError(t, f.DeleteTopic(context.Background(), f.topic.ID))
 		f.records.fail(nil)
 		require.ErrorIs(t, a.wait(t).Err, backend.ErrUnknownTopic)

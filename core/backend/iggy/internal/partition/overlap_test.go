@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/recovery"
 	"github.com/iggykafka/gateway/core/record/recordtest"
 )
 
@@ -32,7 +33,7 @@ func TestBatchesBehindOneThatFails(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
 				f := newWriterFakes(t, 1)
-				require.Equal(t, stored(0), f.append(0, recordtest.Values("first")))
+				require.Equal(t, storedAt(0), f.append(0, recordtest.Values("first")))
 				arrived, let := f.hold()
 				f.writes.fails(fault)
 				batches := []recordtest.Batch{by(1, 0, "a"), by(1, 1, "b"), by(1, 2, "c")}
@@ -51,7 +52,7 @@ func TestBatchesBehindOneThatFails(t *testing.T) {
 				case unavailable:
 					require.Equal(t, []error{backend.ErrUnavailable, backend.ErrOutOfOrderSequence, backend.ErrOutOfOrderSequence}, errs)
 				default:
-					require.Equal(t, []error{nil, errUnresolved, errUnresolved}, errs)
+					require.Equal(t, []error{nil, recovery.ErrUnresolved, recovery.ErrUnresolved}, errs)
 				}
 				for _, b := range batches {
 					require.NoError(t, f.append(0, b).Err)
@@ -77,7 +78,7 @@ func TestAppendSendsToAllPartitionsAtOnce(t *testing.T) {
 		require.Len(t, arrived, 20)
 		let(20)
 		for _, result := range <-done {
-			require.Equal(t, stored(0), result)
+			require.Equal(t, storedAt(0), result)
 		}
 	})
 }
@@ -111,17 +112,17 @@ func TestReadersWaitForTheSendInFlight(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		f := newWriterFakes(t, 1)
-		require.Equal(t, stored(0), f.append(0, recordtest.Values("a")))
+		require.Equal(t, storedAt(0), f.append(0, recordtest.Values("a")))
 		answer := make(chan struct{})
 		f.records.next(func() { <-answer }) // the writer's poll after its send
 		call := f.overlap(recordtest.Values("b"), false)
 		synctest.Wait()
-		require.NoError(t, f.part(0).log.pollEnd(t.Context()))
+		require.NoError(t, f.part(0).log.PollEnd(t.Context()))
 		f.records.polls()
 		readers := f.tenReaders(1)
 		close(answer)
 		readers.Wait()
-		require.Equal(t, stored(1), call.wait(t))
+		require.Equal(t, storedAt(1), call.wait(t))
 		require.Empty(t, f.records.polls())
 	})
 }
@@ -134,7 +135,7 @@ func TestTailReadersShareOnePollOfNativeMessages(t *testing.T) {
 		f.bounds(0)
 		f.read(0, 1, manyBytes) // at the end
 		f.records.add(0, 1, natives("b")...)
-		require.NoError(t, f.part(0).log.pollEnd(t.Context()))
+		require.NoError(t, f.part(0).log.PollEnd(t.Context()))
 		answer := make(chan struct{})
 		f.records.next(func() { <-answer })
 		readers := f.tenReaders(1)
@@ -149,7 +150,7 @@ func TestWriterGathersTheSuccessorsOfAnsweredBatches(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		f := newWriterFakes(t, 1)
-		require.Equal(t, stored(0), f.append(0, recordtest.Values("first")))
+		require.Equal(t, storedAt(0), f.append(0, recordtest.Values("first")))
 		arrived, let := f.hold()
 		next := func() *appending { return f.overlap(recordtest.Values("x"), false) }
 		answer := func(call *appending) {

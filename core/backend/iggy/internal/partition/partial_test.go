@@ -7,6 +7,7 @@ import (
 	"go.uber.org/zap/zapcore"
 
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/gaps"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/recovery"
 )
 
 // A gateway was killed between the two sends of a batch whose first message was torn:
@@ -15,7 +16,7 @@ import (
 func TestPartOfABatchIsDiscarded(t *testing.T) {
 	t.Parallel()
 	f := newWriterFakes(t, 1, noCache)
-	require.Equal(t, stored(0), f.append(0, by(1, 0, "a")))
+	require.Equal(t, storedAt(0), f.append(0, by(1, 0, "a")))
 	f.records.add(0, f.writes.micros(), toMessages(t, by(1, 1, "b", "c", "d").Batch(t))[1:]...)
 	f.again()
 	require.Error(t, f.append(0, by(1, 1, "x", "y", "z")).Err)
@@ -23,7 +24,7 @@ func TestPartOfABatchIsDiscarded(t *testing.T) {
 	require.Empty(t, messages(f.logs, zapcore.WarnLevel))
 
 	want := map[int64]string{0: "a", 3: "b", 4: "c", 5: "d"}
-	require.Equal(t, stored(3), f.append(0, by(1, 1, "b", "c", "d")))
+	require.Equal(t, storedAt(3), f.append(0, by(1, 1, "b", "c", "d")))
 	require.Len(t, messages(f.logs, zapcore.WarnLevel), 1)
 	var again []string
 	for _, r := range f.consume(0, 3, manyBytes) {
@@ -35,7 +36,7 @@ func TestPartOfABatchIsDiscarded(t *testing.T) {
 		require.Equal(t, twice(3), f.append(0, by(1, 1, "b", "c", "d")))
 		f.again()
 	}
-	require.Equal(t, stored(6), f.append(0, by(1, 4, "e")))
+	require.Equal(t, storedAt(6), f.append(0, by(1, 4, "e")))
 	f.freed(0)
 }
 
@@ -43,20 +44,20 @@ func TestPartOfABatchIsDiscarded(t *testing.T) {
 func TestDiscardedRangesStayHiddenBeyondTheLimit(t *testing.T) {
 	t.Parallel()
 	f := newWriterFakes(t, 1, noCache)
-	f.records.add(0, f.writes.micros(), natives(numbers(2*maxDiscarded+2)...)...)
+	f.records.add(0, f.writes.micros(), natives(numbers(2*recovery.MaxDiscarded+2)...)...)
 	var ranges []gaps.Range
-	for i := range int64(maxDiscarded + 1) {
+	for i := range int64(recovery.MaxDiscarded + 1) {
 		ranges = append(ranges, gaps.Range{First: 2 * i, Next: 2*i + 1})
 	}
-	require.NoError(t, f.part(0).writer.recovery.discard(t.Context(), ranges...))
+	require.NoError(t, f.part(0).sender().Discard(t.Context(), ranges...))
 	f.again()
 	consumed := f.consumed(0)
-	require.Len(t, consumed, maxDiscarded+1)
+	require.Len(t, consumed, recovery.MaxDiscarded+1)
 	require.NotContains(t, consumed, int64(0))
 
 	// A producer cannot add another range.
 	require.NoError(t, f.append(0, by(1, 0, "a")).Err)
 	require.Error(t, f.append(0, by(1, 0, "a", "b")).Err)
-	require.Equal(t, ranges, f.part(0).hidden.gaps.Discarded())
+	require.Equal(t, ranges, f.part(0).hidden.Gaps.Discarded())
 	require.Equal(t, 1, f.logs.FilterMessageSnippet("too many skipped ranges").Len())
 }

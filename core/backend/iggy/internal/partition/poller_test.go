@@ -14,8 +14,8 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/client"
-	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/faketest"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/bounds"
 	"github.com/iggykafka/gateway/core/backend/iggy/message"
 	"github.com/iggykafka/gateway/core/record/recordtest"
 )
@@ -155,18 +155,18 @@ func newConsumer(t *testing.T, topics int, partitions int32, prepare ...func(*fa
 
 func (c *consumer) part(i int) (*Partition, *fakeRecords) {
 	p := (*c.topics.Load())[c.ids[i].Topic].Partitions[c.ids[i].Index]
-	return p, c.iggy.records[p.at.Name]
+	return p, c.iggy.records[p.At.Name]
 }
 
 func (c *consumer) writeNatively(i int, values ...string) {
 	p, records := c.part(i)
-	records.add(p.index, 1, natives(values...)...)
+	records.add(p.Index, 1, natives(values...)...)
 }
 
 // produce stores a message and publishes it, as the writer does.
 func (c *consumer) produce(i int) {
 	p, records := c.part(i)
-	p.writer.publish(nil, records.add(p.index, 1, toMessages(c, recordtest.Values("x").Batch(c))...)+1)
+	p.Publish(nil, records.add(p.Index, 1, toMessages(c, recordtest.Values("x").Batch(c))...)+1)
 }
 
 func (c *consumer) look(i int) {
@@ -179,7 +179,7 @@ func (c *consumer) look(i int) {
 // run consumes for a while.
 func (c *consumer) run(d time.Duration) {
 	for end := time.Now().Add(d); time.Now().Before(end); {
-		time.Sleep(minPollInterval)
+		time.Sleep(bounds.MinPollInterval)
 		synctest.Wait()
 		c.mu.Lock()
 		woken := c.woken
@@ -227,7 +227,7 @@ func TestIdlePartitionsCostNoRequests(t *testing.T) {
 		}
 		requireCheap(t, c.iggy.take(), 10)
 
-		time.Sleep(2 * linger)
+		time.Sleep(2 * bounds.Linger)
 		c.iggy.take()
 		time.Sleep(time.Minute)
 		require.Zero(t, c.iggy.take(), "nobody reads")
@@ -245,7 +245,7 @@ func TestOwnWritesNeedNoDescription(t *testing.T) {
 			i := n * 7 % len(c.ids)
 			end := c.bounds[i].End
 			c.produce(i)
-			c.run(minPollInterval)
+			c.run(bounds.MinPollInterval)
 			require.Equal(t, end+1, c.bounds[i].End)
 		}
 		r := c.iggy.take()
@@ -277,42 +277,16 @@ func TestNativeWritesAppearWithinThePollInterval(t *testing.T) {
 	})
 }
 
-// partialLists marks the counts of topic t0 as partial.
-type partialLists struct{ driver.Storage }
-
-func (d partialLists) Topics(ctx context.Context, stream string) ([]driver.TopicInfo, error) {
-	topics, err := d.Storage.Topics(ctx, stream)
-	for i := range topics {
-		topics[i].PartialCounts = topics[i].Name == "t0"
-	}
-	return topics, err
-}
-
-func TestPartialCountsDoNotReplaceADescription(t *testing.T) {
-	t.Parallel()
-	f := newFakes(t)
-	var followed []*topicStats
-	for i := range 10 {
-		f.create(fmt.Sprint("t", i), 1)
-		followed = append(followed, &topicStats{})
-	}
-	o := newPoller(&shared{Deps: Deps{Server: partialLists{f.env.Server}, Catalog: f.Catalog}})
-	listed, err := o.list(t.Context(), "kafka", followed)
-	require.NoError(t, err)
-	require.Len(t, listed, 9)
-	require.NotContains(t, listed, "t0")
-}
-
 func TestMovedLogStartIsFound(t *testing.T) {
 	eachLayout(t, func(t *testing.T, c *consumer) {
 		p, records := c.part(2)
-		records.change(p.index, func(l *fakeLog) { l.first = 1 })
+		records.change(p.Index, func(l *fakeLog) { l.first = 1 })
 		c.run(pollInterval)
 		require.Equal(t, backend.Bounds{Start: 1, End: 2}, c.bounds[2])
 
 		_, err := c.DeleteRecords(t.Context(), c.ids[0], 2)
 		require.NoError(t, err)
-		c.run(minPollInterval)
+		c.run(bounds.MinPollInterval)
 		require.EqualValues(t, 2, c.bounds[0].Start)
 	})
 }
@@ -322,7 +296,7 @@ func TestLostRecordsAreFound(t *testing.T) {
 		// The totals are the same before and after.
 		c.produce(2)
 		p, records := c.part(2)
-		records.change(p.index, func(l *fakeLog) { delete(l.messages, 2); l.last = 1 })
+		records.change(p.Index, func(l *fakeLog) { delete(l.messages, 2); l.last = 1 })
 		c.server.Restart()
 		c.run(pollInterval)
 		require.ErrorIs(t, c.errs[2], backend.ErrStorage)
@@ -333,7 +307,7 @@ func TestSweepFindsWhatStatisticsHide(t *testing.T) {
 	eachLayout(t, func(t *testing.T, c *consumer) {
 		// A write and a deletion of equal size leave the totals unchanged.
 		p, records := c.part(2)
-		records.change(p.index, func(l *fakeLog) { delete(l.messages, 0); l.first = 1 })
+		records.change(p.Index, func(l *fakeLog) { delete(l.messages, 0); l.first = 1 })
 		c.writeNatively(1, "a")
 		c.run(5 * time.Second)
 		require.EqualValues(t, 1, c.bounds[1].End)
@@ -348,7 +322,7 @@ func TestSweepFindsWhatStatisticsHide(t *testing.T) {
 		})
 		c.writeNatively(1, "a")
 		for n := 0; n < 200 && c.bounds[1].End < 2; n++ {
-			c.run(sweepInterval)
+			c.run(bounds.SweepInterval)
 		}
 		require.EqualValues(t, 2, c.bounds[1].End)
 	})
@@ -369,7 +343,7 @@ func TestWrongStatisticsAreNotBelieved(t *testing.T) {
 				c.run(time.Second)
 				p, _ := c.part(0)
 				require.NoError(t, c.errs[0])
-				require.EqualValues(t, 2, p.bounds.knownEnd())
+				require.EqualValues(t, 2, p.bounds.KnownEnd())
 				c.writeNatively(0, "c")
 				c.run(pollInterval)
 				require.Equal(t, backend.Bounds{End: 3}, c.bounds[0])
@@ -449,6 +423,6 @@ func TestBoundsOfAllPartitionsShareADescription(t *testing.T) {
 		}
 		r := c.iggy.take()
 		require.Equal(t, 1, r.descriptions)
-		require.Equal(t, minMisses+1, r.polls)
+		require.Equal(t, bounds.MinMisses+1, r.polls)
 	})
 }

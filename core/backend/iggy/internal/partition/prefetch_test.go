@@ -10,6 +10,9 @@ import (
 	iggcon "github.com/apache/iggy/foreign/go/contracts"
 	"github.com/stretchr/testify/require"
 
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/bounds"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/reader"
 	"github.com/iggykafka/gateway/core/backend/iggy/message"
 )
 
@@ -43,7 +46,7 @@ func TestPollsAhead(t *testing.T) {
 		}
 		read()
 		f.records.polls()
-		require.Nil(t, f.part(0).prefetcher.done, "one read is not a row")
+		require.False(t, f.part(0).prefetching(), "one read is not a row")
 		for next < 80 {
 			read()
 			at := next
@@ -65,9 +68,7 @@ func TestNoPollsAheadWithoutCache(t *testing.T) {
 		got, _ := f.read(0, next, 1000)
 		next = got[len(got)-1].Offset + 1
 	}
-	f.part(0).prefetcher.mu.Lock()
-	defer f.part(0).prefetcher.mu.Unlock()
-	require.Nil(t, f.part(0).prefetcher.done)
+	require.False(t, f.part(0).prefetching())
 }
 
 // A poll ahead that fails, or finds nothing, harms nobody.
@@ -75,15 +76,15 @@ func TestPollAheadThatFails(t *testing.T) {
 	t.Parallel()
 	f := newReaderFakes(t, 1, soleReader)
 	f.records.add(0, 1, natives(numbers(100)...)...)
-	f.part(0).prefetch(50, 10)
-	f.part(0).prefetch(50, 10) // one is enough
-	f.part(0).prefetcher.await(t.Context(), 50)
+	f.part(0).Prefetch(50, 10)
+	f.part(0).Prefetch(50, 10) // one is enough
+	f.part(0).awaitPrefetch(t)
 	require.EqualValues(t, 60, f.part(0).cache.PolledEnd(50))
-	f.part(0).prefetch(1000, 10)
-	f.part(0).prefetcher.await(t.Context(), 1000)
+	f.part(0).Prefetch(1000, 10)
+	f.part(0).awaitPrefetch(t)
 	f.records.change(0, func(l *fakeLog) { l.torn[70] = true })
-	f.part(0).prefetch(65, 10)
-	f.part(0).prefetcher.await(t.Context(), 65)
+	f.part(0).Prefetch(65, 10)
+	f.part(0).awaitPrefetch(t)
 	require.EqualValues(t, 65, f.part(0).cache.PolledEnd(65))
 	require.Len(t, f.consume(0, 0, manyBytes), 99)
 }
@@ -91,14 +92,14 @@ func TestPollAheadThatFails(t *testing.T) {
 func TestPollsFillTheBatches(t *testing.T) {
 	t.Parallel()
 	p := newReaderFakes(t, 1, soleReader).part(0)
-	p.sizes.raise(200)
-	require.Equal(t, 500, p.countFor(100_000, pastEnd), "nothing is known about batches")
-	p.sizes.sampleBatched(message.Batched{Records: 10, Bytes: 1000})
-	require.Equal(t, 1000, p.countFor(100_000, pastEnd))
-	require.Equal(t, 7, p.countFor(100_000, 7))
-	p.sizes.raise(1 << 20)
-	require.Equal(t, fillBytes>>20, p.countFor(100_000, pastEnd), "large messages that compress well")
-	require.Equal(t, 50, p.countFor(50<<20, pastEnd))
+	p.bounds.Sizes.Raise(200)
+	require.Equal(t, 500, p.CountFor(100_000, bounds.PastEnd), "nothing is known about batches")
+	p.bounds.Sizes.SampleBatched(message.Batched{Records: 10, Bytes: 1000})
+	require.Equal(t, 1000, p.CountFor(100_000, bounds.PastEnd))
+	require.Equal(t, 7, p.CountFor(100_000, 7))
+	p.bounds.Sizes.Raise(1 << 20)
+	require.Equal(t, reader.FillBytes>>20, p.CountFor(100_000, bounds.PastEnd), "large messages that compress well")
+	require.Equal(t, 50, p.CountFor(50<<20, bounds.PastEnd))
 }
 
 // pollsOfReaders reads partitions in turn, as one consumer does, until each has reached its
@@ -130,8 +131,7 @@ func (f *readerFakes) pollsOfReaders(t *testing.T, partitions, messages, maxByte
 func TestOnePrefetchServesSeveralReads(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		f := newReaderFakes(t, 1, soleReader)
-		f.env.caps.PollBytes = 1 << 20
+		f := newReaderFakes(t, 1, soleReader, capable(func(c *driver.Capabilities) { c.PollBytes = 1 << 20 }))
 		polls, polled := f.pollsOfReaders(t, 1, 500, 100_000)
 		require.Less(t, polls, 10)
 		require.Less(t, polled, 520)
@@ -143,7 +143,7 @@ func TestPrefetchesFitTheCache(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		const partitions, messages = 30, 200
-		f := newReaderFakes(t, partitions, soleReader, func(f *fakes) { f.cfg.CacheBytes = minPrefetchBudget })
+		f := newReaderFakes(t, partitions, soleReader, func(f *fakes) { f.cfg.CacheBytes = reader.MinPrefetchBudget })
 		_, polled := f.pollsOfReaders(t, partitions, messages, 500_000)
 		require.Less(t, polled, partitions*messages*11/10)
 	})

@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/writer"
 	"github.com/iggykafka/gateway/core/backend/iggy/message"
 	"github.com/iggykafka/gateway/core/record/recordtest"
 )
@@ -23,7 +24,7 @@ import (
 func TestMergedProducers(t *testing.T) {
 	t.Parallel()
 	f := newWriterFakes(t, 1)
-	require.Equal(t, stored(0), f.append(0, by(1, 5, "a")))
+	require.Equal(t, storedAt(0), f.append(0, by(1, 5, "a")))
 	arrived, let := f.hold()
 	first := f.begin(0, recordtest.Values("first"))
 	<-arrived
@@ -50,7 +51,7 @@ func TestMergedProducers(t *testing.T) {
 	add(newer, 8, true, nil)
 	add(by(1, 5, "a"), 0, true, nil)
 	let(2)
-	require.Equal(t, stored(2), first.wait(t), "behind a native one")
+	require.Equal(t, storedAt(2), first.wait(t), "behind a native one")
 	for i, s := range steps {
 		got := s.a.wait(t)
 		if s.fail != nil {
@@ -85,11 +86,11 @@ func TestProducersAreFoundAgain(t *testing.T) {
 	require.ErrorIs(t, f.append(0, by(1, 18, "a", "b", "c")).Err, backend.ErrInvalidProducerEpoch)
 	require.ErrorIs(t, f.append(0, recordtest.Values("e").From(1, 1, 2)).Err, backend.ErrOutOfOrderSequence)
 	require.ErrorIs(t, f.append(0, by(3, math.MaxInt32, "w2", "w3")).Err, backend.ErrOutOfOrderSequence)
-	require.Equal(t, stored(end), f.append(0, by(3, 1, "w4")))
+	require.Equal(t, storedAt(end), f.append(0, by(3, 1, "w4")))
 	require.Equal(t, twice(end), f.append(0, by(3, 1, "w4")))
 	f.records.add(0, f.writes.micros(), natives("n", "n")...)
-	require.Equal(t, stored(end+3), f.append(0, recordtest.Values("e").From(1, 1, 1)))
-	require.Equal(t, stored(0), f.append(1, by(1, 40, "partitions know nothing of each other")))
+	require.Equal(t, storedAt(end+3), f.append(0, recordtest.Values("e").From(1, 1, 1)))
+	require.Equal(t, storedAt(0), f.append(1, by(1, 40, "partitions know nothing of each other")))
 }
 
 // The window of a restarted gateway is that of one that was not.
@@ -117,7 +118,7 @@ func TestForeignIDs(t *testing.T) {
 	m := native("x", 0)
 	m.Header.Id = message.NewID(1, 0, 7, true)
 	f.records.add(0, f.writes.micros(), m)
-	require.Equal(t, stored(1), f.append(0, by(1, 0, "a")))
+	require.Equal(t, storedAt(1), f.append(0, by(1, 0, "a")))
 }
 
 func TestIdleProducersExpire(t *testing.T) {
@@ -127,15 +128,15 @@ func TestIdleProducersExpire(t *testing.T) {
 		f.opts.Now = func() time.Time { return now }
 		f.cfg.ProducerExpiration = time.Hour
 	})
-	require.Equal(t, stored(0), f.append(0, by(1, 0, "a")))
+	require.Equal(t, storedAt(0), f.append(0, by(1, 0, "a")))
 	now = now.Add(30 * time.Minute)
-	require.Equal(t, stored(1), f.append(0, by(2, 0, "b")))
+	require.Equal(t, storedAt(1), f.append(0, by(2, 0, "b")))
 	now = now.Add(45 * time.Minute)
 	f.again()
 	require.Equal(t, twice(1), f.append(0, by(2, 0, "b")))
-	require.Equal(t, stored(2), f.append(0, by(1, 0, "a")), "forgotten")
+	require.Equal(t, storedAt(2), f.append(0, by(1, 0, "a")), "forgotten")
 	now = now.Add(2 * time.Hour)
-	require.Equal(t, stored(3), f.append(0, by(2, 7, "c")), "forgotten without a restart")
+	require.Equal(t, storedAt(3), f.append(0, by(2, 7, "c")), "forgotten without a restart")
 }
 
 // No more of a log is read than is named, from its end on, and the batch at the
@@ -152,20 +153,20 @@ func TestRebuildIsBounded(t *testing.T) {
 		f.again()
 		f.records.polls()
 		require.Equal(t, twice(13*each), f.append(0, by(13, 0, slices.Repeat([]string{value}, each)...)))
-		require.Equal(t, stored(14*each), f.append(0, by(14, 0, "unknown")))
+		require.Equal(t, storedAt(14*each), f.append(0, by(14, 0, "unknown")))
 		read := int64(0)
 		for _, a := range f.records.polls() {
 			if a.from.Kind == iggcon.POLLING_OFFSET && a.from.Value < 14*each {
 				read += int64(a.count)
 			}
 		}
-		require.Greater(t, read, int64(RebuildBytes/size))
-		require.Less(t, read, int64(2*RebuildBytes/size))
+		require.Greater(t, read, int64(writer.RebuildBytes/size))
+		require.Less(t, read, int64(2*writer.RebuildBytes/size))
 		p := f.part(0)
-		require.Less(t, p.writer.state.table.Len(), 12)
-		require.NotNil(t, p.writer.state.table.Get(13))
+		require.Less(t, p.producers().Len(), 12)
+		require.NotNil(t, p.producers().Get(13))
 		for i := range int64(14) {
-			if one := p.writer.state.table.Get(i); one != nil {
+			if one := p.producers().Get(i); one != nil {
 				require.EqualValues(t, each-1, one.Sent()[0].Last)
 				require.EqualValues(t, 0, one.Sent()[0].First, "whole")
 			}
@@ -177,25 +178,25 @@ func TestRebuildIsBounded(t *testing.T) {
 func TestRebuildOverUnreadable(t *testing.T) {
 	t.Parallel()
 	f := newWriterFakes(t, 1)
-	require.Equal(t, stored(0), f.append(0, by(1, 0, "a", "b", "c")))
+	require.Equal(t, storedAt(0), f.append(0, by(1, 0, "a", "b", "c")))
 	f.records.change(0, func(l *fakeLog) { l.torn[1] = true })
 	f.again()
 	require.Equal(t, twice(0), f.append(0, by(1, 0, "a", "b", "c")))
-	require.Equal(t, stored(3), f.append(0, by(1, 3, "d")))
+	require.Equal(t, storedAt(3), f.append(0, by(1, 3, "d")))
 }
 
 // A log that cannot be read refuses idempotent producers, and nobody else.
 func TestRebuildFails(t *testing.T) {
 	t.Parallel()
 	f := newWriterFakes(t, 1)
-	require.Equal(t, stored(0), f.append(0, by(1, 0, "a")))
+	require.Equal(t, storedAt(0), f.append(0, by(1, 0, "a")))
 	f.again()
-	require.Equal(t, stored(1), f.append(0, recordtest.Values("b")))
+	require.Equal(t, storedAt(1), f.append(0, recordtest.Values("b")))
 	f.records.fail(ierror.ErrUnauthorized)
 	require.Error(t, f.append(0, by(1, 1, "c")).Err)
 	f.records.fail(nil)
 	require.Equal(t, twice(0), f.append(0, by(1, 0, "a")))
-	require.Equal(t, stored(2), f.append(0, by(1, 1, "c")))
+	require.Equal(t, storedAt(2), f.append(0, by(1, 1, "c")))
 }
 
 // Many partitions at once.
@@ -212,7 +213,7 @@ func TestManyPartitions(t *testing.T) {
 			f.again()
 		}
 		for i, got := range f.Append(context.Background(), batches) {
-			require.Equal(t, stored(int64(round)), got, "partition %d", i)
+			require.Equal(t, storedAt(int64(round)), got, "partition %d", i)
 		}
 	}
 }

@@ -50,7 +50,7 @@ func TestCacheIsAheadOfTheEnd(t *testing.T) {
 	batch.SetBaseOffset(f.records.add(0, 1, ms...))
 	p.cache.AddBatches([]record.Batch{batch}, nil)
 	require.Len(t, f.consume(0, 0, manyBytes), 1)
-	p.writer.publish(nil, 2)
+	p.Publish(nil, 2)
 	require.Len(t, f.consume(0, 0, manyBytes), 2)
 }
 
@@ -60,12 +60,12 @@ func TestStartIsNotBehindTheEnd(t *testing.T) {
 	f := newReaderFakes(t, 1, soleReader)
 	f.records.add(0, 1, natives("a", "b")...)
 	f.bounds(0)
-	f.part(0).bounds.hold()
+	f.part(0).bounds.Hold()
 	f.records.add(0, 1, natives("c", "d")...)
 	f.records.change(0, func(l *fakeLog) { l.first = 4 })
 	f.part(0).expire()
 	require.Equal(t, backend.Bounds{Start: 2, End: 2}, f.bounds(0))
-	f.part(0).bounds.unhold()
+	f.part(0).bounds.Unhold()
 	require.Equal(t, backend.Bounds{Start: 4, End: 4}, f.bounds(0))
 }
 
@@ -75,7 +75,7 @@ func TestSendsEndBeforeTheirTopic(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		f := newWriterFakes(t, 1, soleReader)
-		require.Equal(t, stored(0), f.append(0, recordtest.Values("first")))
+		require.Equal(t, storedAt(0), f.append(0, recordtest.Values("first")))
 		arrived, let := f.hold()
 		old := f.begin(0, recordtest.Values("old"))
 		<-arrived
@@ -85,9 +85,9 @@ func TestSendsEndBeforeTheirTopic(t *testing.T) {
 			*l = fakeLog{last: -1, messages: map[int64]message.Message{}, torn: map[int64]bool{}}
 		})
 		f.topic = f.create("t", 1)
-		require.Equal(t, stored(0), f.append(0, recordtest.Values("n0")))
+		require.Equal(t, storedAt(0), f.append(0, recordtest.Values("n0")))
 		old.wait(t)
-		require.Equal(t, stored(1), f.append(0, recordtest.Values("n1")))
+		require.Equal(t, storedAt(1), f.append(0, recordtest.Values("n1")))
 		require.Equal(t, []string{"n0", "n1"}, f.values(0))
 	})
 }
@@ -101,7 +101,7 @@ func TestAnswerOfBeforeTheTruncation(t *testing.T) {
 	p := f.part(0)
 	f.records.next(func() {
 		f.records.change(0, func(l *fakeLog) { l.last = 1 })
-		_, err := p.log.refreshEnd(t.Context())
+		_, err := p.log.RefreshEnd(t.Context())
 		require.NoError(t, err)
 	})
 	p.expire()
@@ -116,7 +116,7 @@ func TestReadOfTopicMadeAgain(t *testing.T) {
 	f.records.add(0, 1, natives("a", "b", "c", "d")...)
 	f.bounds(0)
 	old, p := f.id(0), f.part(0)
-	p.sizes.seeded, p.sizes.bytes = true, 1<<20 // so that it takes two polls
+	p.assumeSize(1 << 20) // so that it takes two polls
 	f.records.next(func() {
 		require.NoError(t, f.DeleteTopic(t.Context(), f.topic.ID))
 		f.topic = f.create("t", 1)
@@ -133,14 +133,14 @@ func TestNoEndWhileSomethingIsOnItsWay(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		f := newWriterFakes(t, 1, soleReader, func(f *fakes) { f.cfg.RequestTimeout = time.Millisecond })
-		require.Equal(t, stored(0), f.append(0, recordtest.Values("first")))
+		require.Equal(t, storedAt(0), f.append(0, recordtest.Values("first")))
 		arrived, let := f.hold()
 		old := f.begin(0, recordtest.Values("old"))
 		<-arrived
 		require.ErrorIs(t, f.DeleteTopic(t.Context(), f.topic.ID), backend.ErrUnavailable)
 		let(10)
-		require.Equal(t, stored(1), old.wait(t))
-		require.Equal(t, stored(2), f.append(0, recordtest.Values("more")))
+		require.Equal(t, storedAt(1), old.wait(t))
+		require.Equal(t, storedAt(2), f.append(0, recordtest.Values("more")))
 		require.NoError(t, f.DeleteTopic(t.Context(), f.topic.ID))
 	})
 }
@@ -150,7 +150,7 @@ func TestEndOfTopicHoldsNobodyUp(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		f := newWriterFakes(t, 1, soleReader)
-		require.Equal(t, stored(0), f.append(0, recordtest.Values("first")))
+		require.Equal(t, storedAt(0), f.append(0, recordtest.Values("first")))
 		arrived, let := f.hold()
 		f.begin(0, recordtest.Values("old"))
 		<-arrived
@@ -184,16 +184,16 @@ func TestEndOfTopicIsForAllPartitions(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const n = 64
 		f := newWriterFakes(t, n, soleReader, func(f *fakes) { f.cfg.RequestTimeout = time.Millisecond })
-		require.Equal(t, stored(0), f.append(0, recordtest.Values("first")))
+		require.Equal(t, storedAt(0), f.append(0, recordtest.Values("first")))
 		f.records.fail(backend.ErrUnavailable)
 		f.writes.fails(lostUnwritten)
 		old := f.begin(0, recordtest.Values("old"))
-		all := slices.Clone(f.part(0).Topic().Partitions)
-		require.Eventually(t, func() bool { return all[0].writer.queue.rejection() != nil }, soon, time.Millisecond)
+		all := slices.Clone((*f.topics.Load())[f.topic.ID].Partitions)
+		require.Eventually(t, func() bool { return all[0].queue().rejection != nil }, soon, time.Millisecond)
 		held := 0
 		f.wire.Admin = &deleteHook{f.server, func() {
 			for _, p := range all {
-				held += len(p.writer.gate.attempt)
+				held += len(p.gate.Attempt)
 			}
 		}}
 		require.NoError(t, f.DeleteTopic(t.Context(), f.topic.ID))
@@ -213,14 +213,14 @@ func TestAnswerOfAfterTheTruncation(t *testing.T) {
 	p := f.part(0)
 	f.records.change(0, func(l *fakeLog) { l.last = 1 })
 	f.records.next(func() {
-		_, err := p.log.refreshEnd(t.Context())
+		_, err := p.log.RefreshEnd(t.Context())
 		require.NoError(t, err)
 		f.produce(0, recordtest.Values("C", "D"), 1)
 		start, err := f.DeleteRecords(t.Context(), f.id(0), 3)
 		require.NoError(t, err)
 		require.EqualValues(t, 3, start)
 	})
-	_, err := p.log.refreshEnd(t.Context())
+	_, err := p.log.RefreshEnd(t.Context())
 	require.NoError(t, err)
 	require.Equal(t, backend.Bounds{Start: 3, End: 4}, f.bounds(0))
 	require.Len(t, messages(f.logs, zapcore.WarnLevel), 1)
@@ -236,11 +236,11 @@ func TestAnswerOfBeforeTheTruncationOfLongLog(t *testing.T) {
 	f.records.add(0, 1, natives("e", "f", "g")...)
 	f.records.next(func() {
 		f.records.change(0, func(l *fakeLog) { l.last = 1 })
-		_, err := p.log.refreshEnd(t.Context())
+		_, err := p.log.RefreshEnd(t.Context())
 		require.NoError(t, err)
 		f.produce(0, recordtest.Values("C", "D"), 1)
 	})
-	end, err := p.log.refreshEnd(t.Context())
+	end, err := p.log.RefreshEnd(t.Context())
 	require.NoError(t, err)
 	require.EqualValues(t, 4, end)
 	require.Equal(t, backend.Bounds{End: 4}, f.bounds(0))
@@ -254,10 +254,10 @@ func TestRestOfBeforeTheTruncation(t *testing.T) {
 	f.records.add(0, 1, natives(long+"a", long+"b", long+"c", long+"d")...)
 	f.bounds(0)
 	p := f.part(0)
-	p.sizes.seeded, p.sizes.bytes = true, 100 // so that one poll brings more than is read
+	p.assumeSize(100) // so that one poll brings more than is read
 	f.records.next(func() {
 		f.records.change(0, func(l *fakeLog) { l.last = 1 })
-		_, err := p.log.refreshEnd(t.Context())
+		_, err := p.log.RefreshEnd(t.Context())
 		require.NoError(t, err)
 	})
 	_, _, err := f.Read(t.Context(), backend.Read{Partition: f.id(0), MaxBytes: 1500, AtLeastOne: true})

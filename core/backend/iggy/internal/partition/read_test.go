@@ -5,8 +5,10 @@ import (
 	"context"
 	"fmt"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	iggcon "github.com/apache/iggy/foreign/go/contracts"
 	"github.com/stretchr/testify/require"
@@ -269,9 +271,9 @@ func TestCacheMakesNoDifference(t *testing.T) {
 
 // expire makes what is known of the ends too old.
 func (p *Partition) expire() {
-	p.bounds.mu.Lock()
-	defer p.bounds.mu.Unlock()
-	p.bounds.startAt, p.bounds.endAt = p.bounds.startAt.Add(-1e12), p.bounds.endAt.Add(-1e12)
+	field[sync.Mutex](p.bounds, "mu").Lock()
+	defer field[sync.Mutex](p.bounds, "mu").Unlock()
+	*field[time.Time](p.bounds, "pos.StartAt"), *field[time.Time](p.bounds, "pos.endAt") = field[time.Time](p.bounds, "pos.StartAt").Add(-1e12), field[time.Time](p.bounds, "pos.endAt").Add(-1e12)
 }
 
 // What is cached of a topic goes with it.

@@ -10,6 +10,8 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/recovery"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/writer"
 	"github.com/iggykafka/gateway/core/backend/producerstate"
 	"github.com/iggykafka/gateway/core/record/recordtest"
 )
@@ -25,15 +27,15 @@ func tailBatch(n int32) recordtest.Batch {
 // has restarted, and has stored a seventh after reading only the end of the log.
 func newUnreadTail(t *testing.T) *writerFakes {
 	f := newWriterFakes(t, 1)
-	require.Equal(t, stored(0), f.append(0, by(1, 0, "idle")))
+	require.Equal(t, storedAt(0), f.append(0, by(1, 0, "idle")))
 	for n := range int32(7) {
 		if n == 6 {
 			f.again()
 		}
-		require.Equal(t, stored(1+int64(n)*tailBatchSize), f.append(0, tailBatch(n)))
+		require.Equal(t, storedAt(1+int64(n)*tailBatchSize), f.append(0, tailBatch(n)))
 	}
 	f.idle(0)
-	require.Equal(t, 1, f.part(0).writer.state.table.Len())
+	require.Equal(t, 1, f.part(0).producers().Len())
 	return f
 }
 
@@ -62,13 +64,13 @@ func TestUnreadTail(t *testing.T) {
 			require.Equal(t, twice(0), f.append(0, by(1, 0, "idle")))
 		},
 		"a full table": func(t *testing.T, f *writerFakes) {
-			w := f.part(0).writer
+			w := f.part(0)
 			for id := range int64(producerstate.Max - 1) {
-				w.state.table.Put(producerstate.NewProducer(100+id, 0, f.opts.Now().UnixMilli(), producerstate.Sent{}))
+				w.producers().Put(producerstate.NewProducer(100+id, 0, f.opts.Now().UnixMilli(), producerstate.Sent{}))
 			}
 			require.NoError(t, f.append(0, tailBatch(7)).Err)
 			f.idle(0)
-			require.True(t, w.state.tail.done, "the tail is read before a producer can be evicted")
+			require.True(t, *field[bool](w.Writer, "state.tail.done"), "the tail is read before a producer can be evicted")
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -86,14 +88,14 @@ func TestNewProducerIsFoundAfterAReset(t *testing.T) {
 		ids := metastore.NewProducerIDs(f.env.Meta)
 		f.env.ProducerIDs = ids
 		f.topic = f.create("other", 1)
-		w := f.part(0).writer
-		require.True(t, w.state.inherited)
+		w := f.part(0)
+		require.True(t, *field[bool](w.Writer, "state.inherited"))
 		id, err := ids.Next(t.Context())
 		require.NoError(t, err)
-		require.Equal(t, stored(0), f.append(0, by(id, 0, "a")))
+		require.Equal(t, storedAt(0), f.append(0, by(id, 0, "a")))
 		f.idle(0)
-		w.state.reset()
+		(*field[recovery.State](w.sender(), "state")).Reset()
 		require.Equal(t, twice(0), f.append(0, by(id, 0, "a")))
-		require.False(t, newWriter(f.part(0)).state.inherited, "a topic that appears later may have been renamed")
+		require.False(t, *field[bool](writer.New(w.Writer.Deps), "state.inherited"), "a topic that appears later may have been renamed")
 	})
 }

@@ -11,15 +11,17 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/gaps"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/bounds"
 )
 
-// gapWidth takes 40 polls to cross in chunks of scanMessages.
-const gapWidth = 40 * scanMessages
+// gapWidth takes 40 polls to cross in chunks of bounds.ScanMessages.
+const gapWidth = 40 * bounds.ScanMessages
+
+var sparse = capable(func(c *driver.Capabilities) { *c = driver.Capabilities{SparseOffsets: true} })
 
 // newSparseLog has a producer's batch at 0, a wide gap, and a native message after it.
 func newSparseLog(t *testing.T) *readerFakes {
-	f := newReaderFakes(t, 1, soleReader, noCache)
-	f.env.caps = driver.Capabilities{SparseOffsets: true}
+	f := newReaderFakes(t, 1, soleReader, noCache, sparse)
 	now := uint64(time.Now().UnixMicro())
 	f.records.add(0, now, toMessages(t, by(7, 0, "a", "b").Batch(t))...)
 	f.records.change(0, func(l *fakeLog) { l.last += gapWidth })
@@ -63,12 +65,11 @@ func TestWideGap(t *testing.T) {
 // A node that lags behind does not make a log count as truncated.
 func TestStaleReadIsNoTruncation(t *testing.T) {
 	t.Parallel()
-	f := newReaderFakes(t, 1, func(f *fakes) { f.cfg.AcceptTruncation = true })
-	f.env.caps.StaleReads = true
+	f := newReaderFakes(t, 1, func(f *fakes) { f.cfg.AcceptTruncation = true }, capable(func(c *driver.Capabilities) { c.StaleReads = true }))
 	f.records.add(0, 1, natives(numbers(10)...)...)
 	f.bounds(0)
 	f.records.change(0, func(l *fakeLog) { l.last = 4 })
-	_, err := f.part(0).log.refreshEnd(t.Context())
+	_, err := f.part(0).log.RefreshEnd(t.Context())
 	require.ErrorIs(t, err, backend.ErrUnavailable)
 	require.Equal(t, backend.Bounds{End: 10}, f.part(0).CachedBounds())
 }
@@ -76,15 +77,14 @@ func TestStaleReadIsNoTruncation(t *testing.T) {
 // A prefetch counts messages, so an unknown gap takes it past the offsets that it was meant for.
 func TestPrefetchAcrossGapOmitsDiscardedRecords(t *testing.T) {
 	t.Parallel()
-	f := newReaderFakes(t, 1, soleReader)
-	f.env.caps = driver.Capabilities{SparseOffsets: true}
+	f := newReaderFakes(t, 1, soleReader, sparse)
 	f.records.add(0, 1, natives("a", "b")...)
 	f.records.change(0, func(l *fakeLog) { l.last += 8 })
 	f.records.add(0, 2, natives("first copy", "second copy")...)
 	p := f.part(0)
-	p.hidden.gaps.Discard(0, gaps.Range{First: 10, Next: 11})
-	p.prefetch(0, 10)
-	p.prefetcher.await(t.Context(), 0)
+	p.hidden.Gaps.Discard(0, gaps.Range{First: 10, Next: 11})
+	p.Prefetch(0, 10)
+	p.awaitPrefetch(t)
 	require.Positive(t, p.cache.PolledEnd(0))
 	require.Equal(t, []int64{0, 1, 11}, offsets(f.consume(0, 0, manyBytes)))
 }

@@ -15,11 +15,13 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/batchcache"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/catalog"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/diskguard"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/epochs"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/failedreads"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/faketest"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/fence"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/reader"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/tasks"
 	"github.com/iggykafka/gateway/core/topicconfig"
 )
@@ -63,10 +65,23 @@ type fakes struct {
 	cfg     testConfig
 	opts    testOptions
 	logs    *observer.ObservedLogs
-	fenced  bool   // each start begins a term
-	terms   uint32 // so far
+	fenced  bool                       // each start begins a term
+	terms   uint32                     // so far
+	caps    func(*driver.Capabilities) // may change those of the server
 	*Store
 }
+
+func capable(change func(*driver.Capabilities)) func(*fakes) {
+	return func(f *fakes) { f.caps = change }
+}
+
+// withCaps is a server with other capabilities.
+type withCaps struct {
+	driver.Driver
+	caps driver.Capabilities
+}
+
+func (s withCaps) Capabilities() driver.Capabilities { return s.caps }
 
 // newFakes starts a store after prepare has changed the fakes.
 func newFakes(t testing.TB, prepare ...func(*fakes)) *fakes {
@@ -122,8 +137,12 @@ func (f *fakes) start() {
 		term = fence.NewTerm("cluster", f.terms, true)
 	}
 	leaderEpochs := &epochs.Topics{}
+	caps := server.Capabilities()
+	if f.caps != nil {
+		f.caps(&caps)
+	}
 	logs := New(f.cfg.Config, Deps{
-		Server: server, Catalog: topics, Meta: meta, Cache: batchcache.New(f.cfg.CacheBytes), Epochs: leaderEpochs,
+		Server: withCaps{server, caps}, Catalog: topics, Meta: meta, Cache: batchcache.New(f.cfg.CacheBytes), Epochs: leaderEpochs,
 		Guard: guard, Tasks: running, Log: f.opts.Log, Now: f.opts.Now, Generation: server.Generation, Term: term,
 		FailedReads: failedreads.New(f.opts.Log),
 	})
@@ -185,7 +204,7 @@ func (s *Store) Bounds(ctx context.Context, id backend.Partition) (backend.Bound
 func (s *Store) FindTime(ctx context.Context, id backend.Partition, ms int64) (backend.Found, error) {
 	p, err := s.partition(ctx, id)
 	if err != nil {
-		return NotFound, err
+		return reader.NotFound, err
 	}
 	return p.FindTime(ctx, ms)
 }
@@ -193,7 +212,7 @@ func (s *Store) FindTime(ctx context.Context, id backend.Partition, ms int64) (b
 func (s *Store) FindMaxTime(ctx context.Context, id backend.Partition) (backend.Found, error) {
 	p, err := s.partition(ctx, id)
 	if err != nil {
-		return NotFound, err
+		return reader.NotFound, err
 	}
 	return p.FindMaxTime(ctx)
 }

@@ -23,7 +23,7 @@ func newTailed(t *testing.T) (*readerFakes, *Partition) {
 func cacheShared(t *testing.T, p *Partition, base int64, values ...string) {
 	batch := recordtest.Values(values...).Batch(t)
 	batch.SetBaseOffset(base)
-	p.keepBuilt(p.bounds.beginPoll(), batch.Bytes)
+	p.KeepBuilt(p.bounds.BeginPoll(), batch.Bytes)
 }
 
 func TestSharedBatchRepeatsNoOffsetOfARead(t *testing.T) {

@@ -9,6 +9,8 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/bounds"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/reader"
 	"github.com/iggykafka/gateway/core/backend/iggy/message"
 )
 
@@ -33,7 +35,7 @@ func TestTimesAgainstAScan(t *testing.T) {
 			now += rapid.Int64Range(0, 20_000).Draw(rt, "later")
 			for range rapid.IntRange(1, 8).Draw(rt, "records") {
 				// At most as far ahead as is assumed, and as late as can be.
-				carries := now + rapid.Int64Range(-200_000, assumedSkew).Draw(rt, "carries")
+				carries := now + rapid.Int64Range(-200_000, bounds.AssumedSkew).Draw(rt, "carries")
 				all = append(all, logged{now, carries})
 			}
 		}
@@ -49,13 +51,13 @@ func TestTimesAgainstAScan(t *testing.T) {
 			l.late = uint64(rapid.Int64Range(0, 100_000_000).Draw(rt, "late"))
 		})
 		ask := rapid.Int64Range(700_000, now+20_000).Draw(rt, "ms")
-		want, most := NotFound, NotFound
+		want, most := reader.NotFound, reader.NotFound
 		for i, l := range all {
 			if torn[int64(i)] {
 				continue
 			}
 			found := backend.Found{Offset: int64(i), Timestamp: l.carries}
-			if want == NotFound && l.carries >= ask {
+			if want == reader.NotFound && l.carries >= ask {
 				want = found
 			}
 			if l.carries > most.Timestamp {
@@ -107,7 +109,7 @@ func TestTimesOutOfReach(t *testing.T) {
 	for _, ms := range []int64{4001, 1 << 53, 1<<63 - 1} {
 		got, err := f.FindTime(t.Context(), f.id(0), ms)
 		require.NoError(t, err)
-		require.Equal(t, NotFound, got)
+		require.Equal(t, reader.NotFound, got)
 	}
 	for _, ms := range []int64{-1 << 63, -1, 0, 4000} {
 		got, err := f.FindTime(t.Context(), f.id(0), ms)
@@ -126,16 +128,16 @@ func TestLeads(t *testing.T) {
 		return p
 	}
 	p := find()
-	require.EqualValues(t, assumedSkew, p.skew.get())
-	require.NoError(t, p.skew.raise(t.Context(), assumedSkew))
+	require.EqualValues(t, bounds.AssumedSkew, p.bounds.Skew.Get())
+	require.NoError(t, p.bounds.Skew.Raise(t.Context(), bounds.AssumedSkew))
 	require.Zero(t, f.journal.Keys(metastore.KeySkew), "that much is assumed anyway")
-	require.NoError(t, p.skew.raise(t.Context(), assumedSkew+1))
-	require.EqualValues(t, 16384, p.skew.get())
+	require.NoError(t, p.bounds.Skew.Raise(t.Context(), bounds.AssumedSkew+1))
+	require.EqualValues(t, 16384, p.bounds.Skew.Get())
 	f.journal.Fail(backend.ErrUnavailable)
-	require.NoError(t, p.skew.raise(t.Context(), 16384))
-	require.ErrorIs(t, p.skew.raise(t.Context(), 16385), backend.ErrUnavailable)
+	require.NoError(t, p.bounds.Skew.Raise(t.Context(), 16384))
+	require.ErrorIs(t, p.bounds.Skew.Raise(t.Context(), 16385), backend.ErrUnavailable)
 	f.journal.Fail(nil)
-	require.NoError(t, p.skew.raise(t.Context(), 1<<62+1))
+	require.NoError(t, p.bounds.Skew.Raise(t.Context(), 1<<62+1))
 	f.restart()
-	require.EqualValues(t, 1<<62+1, find().skew.get())
+	require.EqualValues(t, 1<<62+1, find().bounds.Skew.Get())
 }

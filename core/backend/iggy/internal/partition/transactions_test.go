@@ -13,6 +13,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/txn"
 	"github.com/iggykafka/gateway/core/backend/iggy/journal"
 	"github.com/iggykafka/gateway/core/record/recordtest"
 	"github.com/iggykafka/gateway/internal/test/txntest"
@@ -68,7 +69,7 @@ func (f *txnFakes) checkpoint() {
 
 // rest lets the partition become inactive, unless a transaction is open.
 func (f *txnFakes) rest() {
-	f.ahead.Add(int64(2 * quietTime))
+	f.ahead.Add(int64(2 * txn.QuietTime))
 	f.checkpoint()
 }
 
@@ -154,7 +155,7 @@ func TestMarkerDoesNotShareARequestWithItsProducer(t *testing.T) {
 	arrived, let := f.hold()
 	blocker := f.begin(0, by(1, 0, "plain"))
 	<-arrived
-	results, queue := make([]chan error, 3), f.part(0).writer.queue
+	results, queue := make([]chan error, 3), f.part(0).queue
 	for i, write := range []func() error{
 		func() error {
 			return f.WriteMarkers(t.Context(), []backend.Marker{{Partition: f.id(0), ProducerID: 7, Commit: true}})[0]
@@ -162,10 +163,10 @@ func TestMarkerDoesNotShareARequestWithItsProducer(t *testing.T) {
 		func() error { return f.Append(t.Context(), other)[0].Err },
 		func() error { return f.Append(t.Context(), late)[0].Err },
 	} {
-		before := queue.came()
+		before := queue().came
 		results[i] = make(chan error, 1)
 		go func() { results[i] <- write() }()
-		require.Eventually(t, func() bool { return queue.came() > before }, soon, time.Millisecond)
+		require.Eventually(t, func() bool { return queue().came > before }, soon, time.Millisecond)
 	}
 	let(2)
 	require.NoError(t, blocker.wait(t).Err)
@@ -241,7 +242,7 @@ func TestTruncationReopensTransactions(t *testing.T) {
 			l.last--
 		})
 		if running {
-			_, err := f.part(0).log.refreshEnd(t.Context())
+			_, err := f.part(0).log.RefreshEnd(t.Context())
 			require.NoError(t, err)
 		} else {
 			f.kill()

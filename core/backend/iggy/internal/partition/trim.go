@@ -7,6 +7,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/part"
 	"github.com/iggykafka/gateway/core/backend/iggy/journal"
 )
 
@@ -16,36 +17,36 @@ import (
 // Iggy, and native clients still read them. If Iggy's own start is higher, that one counts.
 // A cached batch is served whole even if it begins below the start, as in Kafka.
 func (p *Partition) DeleteRecords(ctx context.Context, before int64) (int64, error) {
-	if err := p.trimming.lock(ctx); err != nil {
+	if err := p.trimming.Lock(ctx); err != nil {
 		return -1, err
 	}
 	b, err := p.Bounds(ctx)
-	s := p.bounds.snapshot()
+	s := p.bounds.Snapshot()
 	if err == nil {
-		b = p.bounds.visibleAt(s)
+		b = p.bounds.VisibleAt(s)
 	}
 	if err == nil && before > b.End {
-		err = outOfRange(before, b)
+		err = part.OutOfRange(before, b)
 	}
 	if err != nil || before <= b.Start {
-		p.trimming.unlock()
+		p.trimming.Unlock()
 		return b.Start, err
 	}
-	return p.trimAndUnlock(ctx, before, s.truncations)
+	return p.trimAndUnlock(ctx, before, s.Truncations)
 }
 
 // trimAndUnlock runs trim, and waits for it as long as clients wait for a commit. The trim
 // continues without its caller, so that readers end up seeing what the journal has.
 func (p *Partition) trimAndUnlock(ctx context.Context, before int64, truncations int) (int64, error) {
-	ctx, cancel := p.env.Meta.WithTimeout(ctx)
+	ctx, cancel := p.Meta.WithTimeout(ctx)
 	defer cancel()
 	done := make(chan error, 1)
 	started := p.env.Tasks.Go(func(ctx context.Context) {
 		done <- p.trim(ctx, before, truncations)
-		p.trimming.unlock()
+		p.trimming.Unlock()
 	})
 	if !started {
-		p.trimming.unlock()
+		p.trimming.Unlock()
 		return -1, backend.ErrUnavailable
 	}
 	select {
@@ -62,25 +63,25 @@ func (p *Partition) trimAndUnlock(ctx context.Context, before int64, truncations
 // trim stores the new start and applies it, unless the log has been truncated since the
 // given count. The caller did not mean the records that were appended after that.
 func (p *Partition) trim(ctx context.Context, before int64, truncations int) error {
-	key := p.key(metastore.KeyStart)
-	if err := p.env.Meta.Commit(ctx, []journal.Change{metastore.SetNumber(key, before)}); err != nil {
+	key := p.Key(metastore.KeyStart)
+	if err := p.Meta.Commit(ctx, []journal.Change{metastore.SetNumber(key, before)}); err != nil {
 		return err
 	}
-	p.bounds.truncating.Lock() // a truncation in progress comes first
-	valid := p.bounds.truncationCount() == truncations
+	p.bounds.Truncating.Lock() // a truncation in progress comes first
+	valid := p.bounds.TruncationCount() == truncations
 	if valid {
-		p.hidden.trimmed.Store(before)
+		p.hidden.Trimmed.Store(before)
 	}
-	p.bounds.truncating.Unlock()
-	deleted := p.deleted()
+	p.bounds.Truncating.Unlock()
+	deleted := p.Deleted()
 	if valid && !deleted {
 		p.cache.DropBefore(before)
-		p.watchers.Wake()
+		p.bounds.Watchers.Wake()
 		return nil
 	}
 	// Undo the commit. If that fails, the next start or the next truncation does it.
-	err := p.env.Meta.Amend(ctx, func() []journal.Change {
-		if trimmed := p.hidden.trimmed.Load(); trimmed > 0 && !deleted {
+	err := p.Meta.Amend(ctx, func() []journal.Change {
+		if trimmed := p.hidden.Trimmed.Load(); trimmed > 0 && !deleted {
 			return []journal.Change{metastore.SetNumber(key, trimmed)}
 		}
 		return []journal.Change{{Key: key}}

@@ -2,6 +2,7 @@ package partition
 
 import (
 	"context"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -129,7 +130,7 @@ func TestDeletedRecordsAndTruncation(t *testing.T) {
 		f.journal.Mu.Lock()
 		delete(f.journal.Pairs, metastore.PartitionKey(metastore.KeyEnd, f.id(0)))
 		f.journal.Mu.Unlock()
-		f.part(0).bounds.checkpoint.saved.Store(1 << 40) // so that the end of the store does not note it
+		f.part(0).bounds.Checkpoint.Saved.Store(1 << 40) // so that the end of the store does not note it
 		f.records.change(0, func(l *fakeLog) { l.last = 4 })
 		f.fakes.restart()
 		f.wire.Writer = f.records
@@ -188,13 +189,13 @@ func TestTruncatedWhileTrimming(t *testing.T) {
 	f.records.add(0, 1, natives(numbers(10)...)...)
 	f.bounds(0)
 	p := f.part(0)
-	p.bounds.mu.Lock()
-	p.bounds.end, p.bounds.floor, p.bounds.truncations = 4, 4, 1
-	p.bounds.mu.Unlock()
+	field[sync.Mutex](p.bounds, "mu").Lock()
+	*field[int64](p.bounds, "pos.End"), *field[int64](p.bounds, "pos.floor"), *field[int](p.bounds, "pos.Truncations") = 4, 4, 1
+	field[sync.Mutex](p.bounds, "mu").Unlock()
 	p.trimming <- struct{}{}
 	_, err := p.trimAndUnlock(t.Context(), 8, 0)
 	require.ErrorIs(t, err, backend.ErrOutcomeUnknown)
-	require.Zero(t, p.hidden.trimmed.Load())
+	require.Zero(t, p.hidden.Trimmed.Load())
 	require.Zero(t, f.journal.Keys(metastore.KeyStart))
 }
 

@@ -11,10 +11,12 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.uber.org/zap"
 	"go.uber.org/zap/zapcore"
+	"golang.org/x/sync/semaphore"
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/gaps"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/writer"
 	"github.com/iggykafka/gateway/core/backend/iggy/journal"
 	"github.com/iggykafka/gateway/core/record/recordtest"
 )
@@ -25,17 +27,17 @@ func TestNothingIsSentAfterTheEnd(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		f := newWriterFakes(t, 1, soleReader, func(f *fakes) { f.cfg.RequestTimeout = time.Millisecond })
-		require.Equal(t, stored(0), f.append(0, recordtest.Values("first")))
+		require.Equal(t, storedAt(0), f.append(0, recordtest.Values("first")))
 		f.idle(0)
 		// It waits for its turn to read what the log says of producers.
-		require.NoError(t, f.env.rebuilding.Acquire(t.Context(), maxRebuilds))
-		old, w := f.begin(0, by(1, 0, "old")), f.part(0).writer
-		require.Eventually(t, func() bool { return len(w.gate.attempt) == 1 }, soon, time.Millisecond)
+		require.NoError(t, (*field[*semaphore.Weighted](f.env.writers, "rebuilding")).Acquire(t.Context(), writer.MaxRebuilds))
+		old, w := f.begin(0, by(1, 0, "old")), f.part(0)
+		require.Eventually(t, func() bool { return len(w.gate.Attempt) == 1 }, soon, time.Millisecond)
 		require.NoError(t, f.DeleteTopic(t.Context(), f.topic.ID))
 		f.records.change(0, func(l *fakeLog) { l.last = -1; clear(l.messages) })
 		f.topic = f.create("t", 1)
-		require.Equal(t, stored(0), f.append(0, recordtest.Values("new")))
-		f.env.rebuilding.Release(maxRebuilds)
+		require.Equal(t, storedAt(0), f.append(0, recordtest.Values("new")))
+		(*field[*semaphore.Weighted](f.env.writers, "rebuilding")).Release(writer.MaxRebuilds)
 		require.ErrorIs(t, old.wait(t).Err, backend.ErrUnknownTopic)
 		require.Equal(t, []string{"new"}, f.values(0))
 	})
@@ -46,17 +48,17 @@ func TestTruncatedToNothing(t *testing.T) {
 	t.Parallel()
 	for _, sole := range []bool{false, true} {
 		f := newWriterFakes(t, 1, func(f *fakes) { f.cfg.AcceptTruncation = true; f.cfg.SoleWriter = sole })
-		require.Equal(t, stored(0), f.append(0, recordtest.Values("a", "b", "c", "d")))
+		require.Equal(t, storedAt(0), f.append(0, recordtest.Values("a", "b", "c", "d")))
 		f.idle(0)
 		f.records.change(0, func(l *fakeLog) { l.last = -1; clear(l.messages) })
 		f.writes.writing.Lock()
 		f.writes.connections++
 		f.writes.writing.Unlock()
-		_, err := f.part(0).log.refreshEnd(t.Context())
+		_, err := f.part(0).log.RefreshEnd(t.Context())
 		require.NoError(t, err)
 		require.Equal(t, backend.Bounds{}, f.bounds(0))
-		require.Equal(t, stored(0), f.append(0, recordtest.Values("x", "y")))
-		require.Equal(t, stored(2), f.append(0, recordtest.Values("z")))
+		require.Equal(t, storedAt(0), f.append(0, recordtest.Values("x", "y")))
+		require.Equal(t, storedAt(2), f.append(0, recordtest.Values("z")))
 		require.Equal(t, []string{"x", "y", "z"}, f.values(0))
 		require.Equal(t, backend.Bounds{End: 3}, f.bounds(0))
 		require.Empty(t, messages(f.logs, zapcore.ErrorLevel))
@@ -68,7 +70,7 @@ func TestTruncatedToNothing(t *testing.T) {
 func newLogToCut(t *testing.T) *writerFakes {
 	t.Helper()
 	f := newWriterFakes(t, 1, soleReader, func(f *fakes) { f.cfg.AcceptTruncation = true })
-	require.Equal(t, stored(0), f.append(0, recordtest.Values("a", "b", "c", "d")))
+	require.Equal(t, storedAt(0), f.append(0, recordtest.Values("a", "b", "c", "d")))
 	f.idle(0)
 	return f
 }
@@ -81,10 +83,10 @@ func TestTruncatedToOne(t *testing.T) {
 	f.writes.writing.Lock()
 	f.writes.connections++
 	f.writes.writing.Unlock()
-	_, err := f.part(0).log.refreshEnd(t.Context())
+	_, err := f.part(0).log.RefreshEnd(t.Context())
 	require.NoError(t, err)
 	require.Equal(t, backend.Bounds{End: 1}, f.bounds(0))
-	require.Equal(t, stored(1), f.append(0, recordtest.Values("x", "y")))
+	require.Equal(t, storedAt(1), f.append(0, recordtest.Values("x", "y")))
 	require.Len(t, messages(f.logs, zapcore.WarnLevel), 1)
 }
 
@@ -111,21 +113,21 @@ func TestDeleteRecordsOfBeforeTheTruncation(t *testing.T) {
 	require.NoError(t, err)
 	require.EqualValues(t, 1, trimmed)
 	f.journal.Before = func(changes []journal.Change) {
-		if changes[0].Key != metastore.PartitionKey(metastore.KeyStart, p.id) || changes[0].Value == nil {
+		if changes[0].Key != metastore.PartitionKey(metastore.KeyStart, p.ID) || changes[0].Value == nil {
 			return
 		}
 		f.journal.Before = nil
 		f.journal.Turn.Unlock() // others commit, too
 		defer f.journal.Turn.Lock()
 		f.cutTo(2)
-		_, err := p.log.refreshEnd(context.Background())
+		_, err := p.log.RefreshEnd(context.Background())
 		require.NoError(t, err)
 		require.EqualValues(t, 2, f.append(0, recordtest.Values("C", "D", "E")).BaseOffset)
 	}
 	_, err = f.DeleteRecords(t.Context(), f.id(0), 4)
 	require.ErrorIs(t, err, backend.ErrOutcomeUnknown)
 	require.Equal(t, backend.Bounds{Start: 1, End: 5}, f.bounds(0))
-	require.EqualValues(t, 5, p.bounds.knownEnd())
+	require.EqualValues(t, 5, p.bounds.KnownEnd())
 	f.again()
 	require.Equal(t, backend.Bounds{Start: 1, End: 5}, f.bounds(0))
 }
@@ -138,7 +140,7 @@ func TestDeleteRecordsWithTheTruncation(t *testing.T) {
 	p := f.part(0)
 	deleted := make(chan struct{})
 	f.journal.Before = func(changes []journal.Change) {
-		if changes[len(changes)-1].Key != metastore.PartitionKey(metastore.KeyEnd, p.id) {
+		if changes[len(changes)-1].Key != metastore.PartitionKey(metastore.KeyEnd, p.ID) {
 			return
 		}
 		f.journal.Before = nil
@@ -152,7 +154,7 @@ func TestDeleteRecordsWithTheTruncation(t *testing.T) {
 		f.journal.Turn.Lock()
 	}
 	f.cutTo(2)
-	_, err := p.log.refreshEnd(t.Context())
+	_, err := p.log.RefreshEnd(t.Context())
 	require.NoError(t, err)
 	<-deleted
 	require.EqualValues(t, 2, f.append(0, recordtest.Values("C", "D", "E")).BaseOffset)
@@ -166,17 +168,17 @@ func TestEndsOfBeforeTheTruncation(t *testing.T) {
 	t.Parallel()
 	f := newLogToCut(t)
 	p := f.part(0)
-	before := p.bounds.beginPoll()
+	before := p.bounds.BeginPoll()
 	f.journal.Before = func(changes []journal.Change) {
-		if changes[len(changes)-1].Key == metastore.PartitionKey(metastore.KeyEnd, p.id) {
+		if changes[len(changes)-1].Key == metastore.PartitionKey(metastore.KeyEnd, p.ID) {
 			f.journal.Before = nil
-			p.bounds.observeEnd(before, 6, true)
+			p.bounds.ObserveEnd(before, 6, true)
 		}
 	}
 	f.cutTo(2)
-	_, err := p.log.refreshEnd(t.Context())
+	_, err := p.log.RefreshEnd(t.Context())
 	require.NoError(t, err)
-	require.EqualValues(t, 2, p.bounds.knownEnd())
+	require.EqualValues(t, 2, p.bounds.KnownEnd())
 	f.cfg.AcceptTruncation = false
 	f.again()
 	require.Equal(t, backend.Bounds{End: 2}, f.bounds(0))
@@ -202,15 +204,15 @@ func TestRestOfJustBeforeTheTruncation(t *testing.T) {
 	f.records.add(0, 1, ms...)
 	f.bounds(0)
 	p := f.part(0)
-	p.sizes.seeded, p.sizes.bytes = true, 100
+	p.assumeSize(100)
 	cut = sync.OnceFunc(func() {
 		f.records.change(0, func(l *fakeLog) { l.last = 1 })
-		_, err := p.log.refreshEnd(context.Background())
+		_, err := p.log.RefreshEnd(context.Background())
 		require.NoError(t, err)
 	})
 	_, _, err := f.Read(t.Context(), backend.Read{Partition: f.id(0), MaxBytes: 1500, AtLeastOne: true})
 	require.NoError(t, err)
-	require.Equal(t, 1, p.bounds.beginPoll().truncations)
+	require.Equal(t, 1, p.bounds.BeginPoll().Truncations)
 	f.records.add(0, 1, natives("C", "D")...)
 	p.expire()
 	var got []string
@@ -226,7 +228,7 @@ func TestAnotherTopicInThePlaceOfADeletedOne(t *testing.T) {
 	t.Parallel()
 	for _, name := range []string{"t", "other"} {
 		f := newWriterFakes(t, 1, soleReader)
-		require.Equal(t, stored(0), f.append(0, recordtest.Values("a", "b", "c", "d")))
+		require.Equal(t, storedAt(0), f.append(0, recordtest.Values("a", "b", "c", "d")))
 		f.idle(0)
 		f.Checkpoint(t.Context())
 		old := f.topic.ID
@@ -252,13 +254,13 @@ func TestTruncationAcceptedAtTheSecondTry(t *testing.T) {
 	p := f.part(0)
 	_, err := f.DeleteRecords(t.Context(), f.id(0), 4)
 	require.NoError(t, err)
-	require.NoError(t, p.writer.recovery.discard(t.Context(), gaps.Range{First: 3, Next: 4}))
+	require.NoError(t, p.sender().Discard(t.Context(), gaps.Range{First: 3, Next: 4}))
 	f.cutTo(2)
 	f.journal.Fail(backend.ErrUnavailable) // the journal waits for the server
-	_, err = p.log.refreshEnd(t.Context())
+	_, err = p.log.RefreshEnd(t.Context())
 	require.ErrorIs(t, err, backend.ErrUnavailable)
 	f.journal.Fail(nil)
-	_, err = p.log.refreshEnd(t.Context())
+	_, err = p.log.RefreshEnd(t.Context())
 	require.NoError(t, err)
 	require.EqualValues(t, 2, f.append(0, recordtest.Values("C", "D", "E")).BaseOffset)
 	require.Equal(t, backend.Bounds{Start: 2, End: 5}, f.bounds(0))
@@ -276,7 +278,7 @@ func TestTruncationOvertakesACommit(t *testing.T) {
 			f.Checkpoint(t.Context())
 		},
 		"void": func(t *testing.T, f *writerFakes, p *Partition) {
-			require.NoError(t, p.writer.recovery.discard(t.Context(), gaps.Range{First: 3, Next: 4}))
+			require.NoError(t, p.sender().Discard(t.Context(), gaps.Range{First: 3, Next: 4}))
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -289,7 +291,7 @@ func TestTruncationOvertakesACommit(t *testing.T) {
 					f.cutTo(2)
 					go func() {
 						defer close(accepted)
-						_, err = p.log.refreshEnd(t.Context())
+						_, err = p.log.RefreshEnd(t.Context())
 					}()
 					synctest.Wait() // until the truncation is accepted, or waits for the commit
 				}

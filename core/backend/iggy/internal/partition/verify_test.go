@@ -12,6 +12,9 @@ import (
 	"go.uber.org/zap/zapcore"
 
 	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/recovery"
+	"github.com/iggykafka/gateway/core/backend/iggy/message"
 	"github.com/iggykafka/gateway/core/record/recordtest"
 )
 
@@ -45,9 +48,9 @@ func TestTornBatchIsSentAgain(t *testing.T) {
 			t.Run(fmt.Sprint(name, " ", sole), func(t *testing.T) {
 				t.Parallel()
 				f := newWriterFakes(t, 1, noCache, func(f *fakes) { f.cfg.SoleWriter = sole })
-				require.Equal(t, stored(0), f.append(0, by(1, 0, "a")))
+				require.Equal(t, storedAt(0), f.append(0, by(1, 0, "a")))
 				f.writes.fails(fault)
-				require.Equal(t, stored(4), f.append(0, by(1, 1, "b", "c", "d")))
+				require.Equal(t, storedAt(4), f.append(0, by(1, 1, "b", "c", "d")))
 				require.Equal(t, []string{"a", "void", "void", "void", "b", "c", "d"}, f.values(0))
 				want := map[int64]string{0: "a", 4: "b", 5: "c", 6: "d"}
 				require.Equal(t, want, f.consumed(0))
@@ -60,7 +63,7 @@ func TestTornBatchIsSentAgain(t *testing.T) {
 				f.again()
 				require.Equal(t, twice(4), f.append(0, by(1, 1, "b", "c", "d")))
 				require.Equal(t, want, f.consumed(0))
-				require.Equal(t, stored(7), f.append(0, by(1, 4, "e")))
+				require.Equal(t, storedAt(7), f.append(0, by(1, 4, "e")))
 				require.Zero(t, f.Logs.Skipped())
 			})
 		}
@@ -77,12 +80,12 @@ func TestTornBeforeTheStart(t *testing.T) {
 			f.writes.write(0, natives("n"))
 			f.writes.torn = natives("killed")
 			large := fmt.Sprintf("a%*d", size, 0)
-			require.Equal(t, stored(2), f.append(0, recordtest.Values(large)))
+			require.Equal(t, storedAt(2), f.append(0, recordtest.Values(large)))
 			require.Equal(t, map[int64]string{0: "n", 2: large}, f.consumed(0))
 			f.writes.sends = nil
-			require.Equal(t, stored(3), f.append(0, recordtest.Values("c", "d")))
+			require.Equal(t, storedAt(3), f.append(0, recordtest.Values("c", "d")))
 			f.records.polls()
-			require.Equal(t, stored(5), f.append(0, recordtest.Values("e")))
+			require.Equal(t, storedAt(5), f.append(0, recordtest.Values("e")))
 			require.Equal(t, []int{2, 1}, f.writes.sent(), "only the first time")
 			require.Len(t, f.records.polls(), 1, "for the end")
 		}
@@ -96,15 +99,15 @@ func TestTornBehindTooMuch(t *testing.T) {
 	f := newWriterFakes(t, 1, noCache)
 	f.records.maxReply = 10_000
 	large := fmt.Sprintf("%9990d", 0)
-	require.Equal(t, stored(0), f.append(0, recordtest.Values("a")))
+	require.Equal(t, storedAt(0), f.append(0, recordtest.Values("a")))
 	f.writes.torn = natives(large)
 	f.writes.write(0, natives("lost"))
 	f.writes.torn = natives(large)
 	f.writes.fails(otherOne)
-	require.Equal(t, stored(3), f.append(0, recordtest.Values("b")))
+	require.Equal(t, storedAt(3), f.append(0, recordtest.Values("b")))
 	require.Equal(t, map[int64]string{0: "a", 3: "b"}, f.consumed(0))
 	require.EqualValues(t, 1, f.Logs.Skipped(), "of a native client")
-	require.Equal(t, stored(4), f.append(0, recordtest.Values("c")))
+	require.Equal(t, storedAt(4), f.append(0, recordtest.Values("c")))
 	f.freed(0)
 }
 
@@ -132,14 +135,14 @@ func TestFirst(t *testing.T) {
 				f := newWriterFakes(t, 1, func(f *fakes) { f.cfg.SoleWriter = sole })
 				f.writes.fails(c.faults...)
 				at := int64(len(c.want) - 3)
-				require.Equal(t, stored(at), f.append(0, by(1, 0, "a", "b", "c")))
+				require.Equal(t, storedAt(at), f.append(0, by(1, 0, "a", "b", "c")))
 				require.Equal(t, c.want, f.values(0))
 				for range 2 {
 					require.Equal(t, readable(c.want), f.consumed(0))
 					require.Equal(t, twice(at), f.append(0, by(1, 0, "a", "b", "c")))
 					f.again()
 				}
-				require.Equal(t, stored(at+3), f.append(0, by(1, 3, "d")))
+				require.Equal(t, storedAt(at+3), f.append(0, by(1, 3, "d")))
 				require.Zero(t, f.Logs.Skipped())
 				f.freed(0)
 			})
@@ -151,7 +154,7 @@ func TestFirst(t *testing.T) {
 func TestRequestIsThereInPart(t *testing.T) {
 	t.Parallel()
 	f := newWriterFakes(t, 1, noCache)
-	require.Equal(t, stored(0), f.append(0, by(1, 0, "a")))
+	require.Equal(t, storedAt(0), f.append(0, by(1, 0, "a")))
 	arrived, let := f.hold()
 	first := f.begin(0, recordtest.Values("first"))
 	<-arrived
@@ -160,10 +163,10 @@ func TestRequestIsThereInPart(t *testing.T) {
 	again := f.begin(0, by(1, 1, "b1", "b2"))
 	f.writes.fails(fine, killedLate)
 	let(100)
-	require.Equal(t, stored(1), first.wait(t))
+	require.Equal(t, storedAt(1), first.wait(t))
 	got := b.wait(t)
 	require.NoError(t, got.Err)
-	require.Equal(t, stored(got.BaseOffset+2), c.wait(t))
+	require.Equal(t, storedAt(got.BaseOffset+2), c.wait(t))
 	require.Equal(t, twice(got.BaseOffset), again.wait(t))
 	log := f.values(0)
 	require.Equal(t, []string{"b1", "b2", "c1", "c2"}, log[got.BaseOffset:])
@@ -179,7 +182,7 @@ func TestRequestIsThereInPart(t *testing.T) {
 func TestFirstGoesAlone(t *testing.T) {
 	t.Parallel()
 	f := newWriterFakes(t, 1)
-	require.Equal(t, stored(0), f.append(0, by(1, 0, "a")))
+	require.Equal(t, storedAt(0), f.append(0, by(1, 0, "a")))
 	arrived, let := f.hold()
 	first := f.begin(0, recordtest.Values("first"))
 	<-arrived
@@ -189,9 +192,9 @@ func TestFirstGoesAlone(t *testing.T) {
 	}
 	f.writes.fails(fine, otherOne)
 	let(100)
-	require.Equal(t, stored(1), first.wait(t))
+	require.Equal(t, storedAt(1), first.wait(t))
 	for i, a := range all {
-		require.Equal(t, stored(int64(2+2*i)), a.wait(t))
+		require.Equal(t, storedAt(int64(2+2*i)), a.wait(t))
 	}
 	require.Equal(t, []int{1, 1, 2, 8}, f.writes.sent())
 	f.freed(0)
@@ -203,13 +206,13 @@ func TestNativesBesideTornMessages(t *testing.T) {
 	f := newWriterFakes(t, 1, noCache)
 	f.writes.before, f.writes.after = []string{"n1"}, []string{"n2"}
 	f.writes.torn = natives("killed", "killed too")
-	require.Equal(t, stored(1), f.append(0, by(1, 0, "a", "b")))
+	require.Equal(t, storedAt(1), f.append(0, by(1, 0, "a", "b")))
 	want := []string{"n1", "a", "b", "n2"}
 	require.Equal(t, want, f.values(0))
 	require.Equal(t, readable(want), f.consumed(0), "the first is salvaged")
 	f.writes.before = nil
 	f.writes.fails(killed)
-	require.Equal(t, stored(7), f.append(0, by(1, 2, "c", "d")))
+	require.Equal(t, storedAt(7), f.append(0, by(1, 2, "c", "d")))
 	want = append(want, "void", "void", "n2", "c", "d", "n2")
 	require.Equal(t, want, f.values(0))
 	require.Equal(t, readable(want), f.consumed(0))
@@ -223,7 +226,7 @@ func TestFirstCannotBeReadBack(t *testing.T) {
 	for _, fault := range []fault{fine, killed} {
 		for _, ledger := range []bool{false, true} {
 			f := newWriterFakes(t, 1, noCache)
-			require.Equal(t, stored(0), f.append(0, by(1, 0, "a")))
+			require.Equal(t, storedAt(0), f.append(0, by(1, 0, "a")))
 			f.writes.fails(otherOne, fault)
 			arrived, let := f.hold()
 			a := f.begin(0, by(1, 1, "b", "c"))
@@ -237,13 +240,13 @@ func TestFirstCannotBeReadBack(t *testing.T) {
 			}
 			let(1)
 			if fault == fine && ledger {
-				require.Equal(t, stored(1), a.wait(t), "nothing is void")
+				require.Equal(t, storedAt(1), a.wait(t), "nothing is void")
 				continue
 			}
 			if fault == killed {
 				let(1)
 			}
-			require.Eventually(t, func() bool { return f.part(0).writer.queue.rejection() != nil }, soon, time.Millisecond)
+			require.Eventually(t, func() bool { return f.part(0).queue().rejection != nil }, soon, time.Millisecond)
 			require.ErrorIs(t, f.append(0, by(2, 0, "c")).Err, backend.ErrUnavailable)
 			f.records.fail(nil)
 			if ledger {
@@ -270,7 +273,7 @@ func TestMisread(t *testing.T) {
 			got := f.append(0, by(1, 0, "a", "b"))
 			require.ErrorIs(t, got.Err, backend.ErrStorage)
 			require.Equal(t, []int{2}, f.writes.sent())
-			require.GreaterOrEqual(t, time.Since(before), missDuration)
+			require.GreaterOrEqual(t, time.Since(before), recovery.MissDuration)
 		}
 		require.Len(t, messages(f.logs, zapcore.ErrorLevel), 1)
 		f.freed(0)
@@ -281,13 +284,14 @@ func TestMessageThatCannotBeReadBackYetIsUnavailable(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		f := newWriterFakes(t, 1)
-		require.Equal(t, stored(0), f.append(0, by(1, 0, "a")))
+		require.Equal(t, storedAt(0), f.append(0, by(1, 0, "a")))
 		f.records.change(0, func(l *fakeLog) { l.misread = true })
-		v := verifiedSend{s: f.part(0).writer.recovery, messages: toMessages(t, by(1, 1, "b").Batch(t)), from: 1}
-		f.records.add(0, 1, v.messages...)
-		ctx, cancel := context.WithTimeout(t.Context(), missDuration/2)
+		f.again() // its first send is read back
+		run, _, err := driver.EncodeBatch(t.Context(), f.env.caps.Layout, by(1, 1, "b").Batch(t), message.Limits{MaxRecordBytes: manyBytes, MaxBytes: manyBytes})
+		require.NoError(t, err)
+		ctx, cancel := context.WithTimeout(t.Context(), recovery.MissDuration/2)
 		defer cancel()
-		_, err := v.check(ctx, nil)
+		_, err = f.part(0).sender().Store(ctx, &recovery.Request{Runs: []*driver.Run{run}, Base: 1, Count: 1})
 		require.ErrorIs(t, err, backend.ErrOutcomeUnknown)
 		require.ErrorIs(t, err, backend.ErrUnavailable)
 	})
@@ -299,20 +303,20 @@ func TestSlowToShow(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newWriterFakes(t, 1, noCache)
 		f.records.change(0, func(l *fakeLog) { l.misread = true })
-		time.AfterFunc(missDuration/2, func() { f.records.change(0, func(l *fakeLog) { l.misread = false }) })
-		require.Equal(t, stored(0), f.append(0, by(1, 0, "a", "b")))
+		time.AfterFunc(recovery.MissDuration/2, func() { f.records.change(0, func(l *fakeLog) { l.misread = false }) })
+		require.Equal(t, storedAt(0), f.append(0, by(1, 0, "a", "b")))
 		require.Equal(t, []string{"a", "b"}, f.values(0))
 
 		// And what was there when the gateway started, however often producers ask.
 		f.records.change(0, func(l *fakeLog) { l.misread = true })
 		f.again()
 		began := time.Now()
-		for time.Since(began) < missDuration-100*time.Millisecond {
+		for time.Since(began) < recovery.MissDuration-100*time.Millisecond {
 			require.ErrorIs(t, f.append(0, by(1, 2, "c")).Err, backend.ErrUnavailable)
 		}
-		require.Less(t, missTries, f.part(0).writer.torn.lastMisses.Tries)
+		require.Less(t, recovery.MissTries, *field[int](f.part(0).sender(), "Method.lastMisses.Tries"))
 		f.records.change(0, func(l *fakeLog) { l.misread = false })
-		require.Equal(t, stored(2), f.append(0, by(1, 2, "c")))
+		require.Equal(t, storedAt(2), f.append(0, by(1, 2, "c")))
 
 		f.records.change(0, func(l *fakeLog) { l.misread = true })
 		f.again()
@@ -325,7 +329,7 @@ func TestSlowToShow(t *testing.T) {
 			}
 			return true
 		}, soon, time.Millisecond)
-		require.GreaterOrEqual(t, time.Since(began), missDuration)
+		require.GreaterOrEqual(t, time.Since(began), recovery.MissDuration)
 		require.Equal(t, []string{"a", "b", "c"}, f.values(0))
 		require.Len(t, messages(f.logs, zapcore.ErrorLevel), 1)
 	})
@@ -337,17 +341,17 @@ func TestSlowToShowNowAndThen(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		f := newWriterFakes(t, 1, noCache)
-		require.Equal(t, stored(0), f.append(0, by(1, 0, "a")))
+		require.Equal(t, storedAt(0), f.append(0, by(1, 0, "a")))
 		f.records.change(0, func(l *fakeLog) { l.misread = true })
 		f.again()
 		for range 3 {
-			for range missTries {
+			for range recovery.MissTries {
 				require.ErrorIs(t, f.append(0, by(1, 1, "b")).Err, backend.ErrUnavailable)
 			}
 			time.Sleep(time.Hour)
 		}
 		f.records.change(0, func(l *fakeLog) { l.misread = false })
-		require.Equal(t, stored(1), f.append(0, by(1, 1, "b")))
+		require.Equal(t, storedAt(1), f.append(0, by(1, 1, "b")))
 		require.Empty(t, messages(f.logs, zapcore.ErrorLevel))
 	})
 }
@@ -356,18 +360,18 @@ func TestSlowToShowNowAndThen(t *testing.T) {
 func TestHold(t *testing.T) {
 	t.Parallel()
 	f := newWriterFakes(t, 1, noCache)
-	require.Equal(t, stored(0), f.append(0, recordtest.Values("a")))
+	require.Equal(t, storedAt(0), f.append(0, recordtest.Values("a")))
 	p := f.part(0)
 	woken, stop := f.Watch([]backend.Partition{f.id(0)})
 	defer stop()
-	p.bounds.hold()
+	p.bounds.Hold()
 	f.records.add(0, f.writes.micros(), natives("b")...)
-	_, err := p.log.refreshEnd(context.Background())
+	_, err := p.log.RefreshEnd(context.Background())
 	require.NoError(t, err)
 	require.EqualValues(t, 1, f.bounds(0).End)
 	require.Equal(t, map[int64]string{0: "a"}, f.consumed(0))
 	<-woken
-	p.bounds.unhold()
+	p.bounds.Unhold()
 	<-woken
 	require.Equal(t, map[int64]string{0: "a", 1: "b"}, f.consumed(0))
 }

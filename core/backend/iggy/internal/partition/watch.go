@@ -29,16 +29,16 @@ func (l *Logs) Watch(ids []backend.Partition) (<-chan struct{}, func()) {
 		if err != nil {
 			continue
 		}
-		p.watchers.Add(w)
-		if p.notServed() != nil { // since the lookup
+		p.bounds.Watchers.Add(w)
+		if p.NotServed() != nil { // since the lookup
 			w.Wake()
 		}
-		l.env.poller.follow(p.stats)
+		p.stats.Follow()
 		watched = append(watched, p)
 	}
 	return w, sync.OnceFunc(func() {
 		for _, p := range watched {
-			p.watchers.Remove(w)
+			p.bounds.Watchers.Remove(w)
 		}
 	})
 }
@@ -46,5 +46,5 @@ func (l *Logs) Watch(ids []backend.Partition) (<-chan struct{}, func()) {
 // OnChange implements backend.WatchCallbacks.
 func (l *Logs) OnChange(id backend.Partition, grown <-chan struct{}, changed func()) bool {
 	p := l.find(id)
-	return p != nil && p.watchers.OnWake(grown, changed)
+	return p != nil && p.bounds.Watchers.OnWake(grown, changed)
 }

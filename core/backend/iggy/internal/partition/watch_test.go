@@ -50,7 +50,7 @@ func TestAppendsWakeAtOnce(t *testing.T) {
 		f.produce(1, recordtest.Values("a"), 1)
 		require.Empty(t, grown)
 		require.Empty(t, f.records.polls())
-		require.Zero(t, f.part(1).watchers.Len())
+		require.Zero(t, f.part(1).bounds.Watchers.Len())
 	})
 }
 
@@ -95,11 +95,11 @@ func TestWatchersComeAndGo(t *testing.T) {
 	}
 	work.Go(func() {
 		for range 50 {
-			f.part(1).watchers.Wake()
+			f.part(1).bounds.Watchers.Wake()
 		}
 	})
 	work.Wait()
 	for i := range int32(3) {
-		require.False(t, f.part(i).watched())
+		require.Zero(t, f.part(i).bounds.Watchers.Len())
 	}
 }

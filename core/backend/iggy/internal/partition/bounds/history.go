@@ -1,0 +1,128 @@
+package bounds
+
+import (
+	"context"
+	"math/bits"
+	"sync"
+	"sync/atomic"
+
+	"go.uber.org/zap"
+
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/epochs"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/part"
+	"github.com/iggykafka/gateway/core/backend/iggy/journal"
+)
+
+// History is the offsets at which a partition entered its leader epochs. Without it,
+// clients only fail to detect past truncations.
+type History struct {
+	*part.Identity
+	// Current returns the partition's leader epoch.
+	Current func() int32
+
+	mu    sync.Mutex
+	list  epochs.History
+	saved int32 // the latest epoch in the journal
+}
+
+func loadHistory(who *part.Identity, current func() int32) *History {
+	e := &History{Identity: who, Current: current}
+	if b, ok := e.Meta.Get(e.Key(metastore.KeyHistory)); ok {
+		h, err := epochs.DecodeHistory(b)
+		if err != nil {
+			e.Log.Error("ignoring the leader epoch history of a partition", zap.Error(err))
+		}
+		e.list, e.saved = h, h.Latest().Epoch
+	}
+	return e
+}
+
+// enter begins the topic's epoch at a certain end of the log, unless the partition is in it already.
+func (e *History) enter(end int64) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if epoch := e.Current(); epoch > e.list.Latest().Epoch {
+		e.list = e.list.Begin(epoch, end)
+	}
+}
+
+func (e *History) Get() epochs.History {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return e.list
+}
+
+// Unsaved returns the history from the log start offset on, if the journal lacks its latest epoch.
+func (e *History) Unsaved(start int64) epochs.History {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if e.list.Latest().Epoch <= e.saved {
+		return nil
+	}
+	return e.list.Trim(start)
+}
+
+func (e *History) Change(h epochs.History) journal.Change {
+	return journal.Change{Key: e.Key(metastore.KeyHistory), Value: h.Encode()}
+}
+
+func (e *History) MarkSaved(h epochs.History) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.saved = h.Latest().Epoch
+}
+
+// Save stores the partition's entry into the current epoch before a write.
+func (e *History) Save(ctx context.Context, start int64) error {
+	h := e.Unsaved(start)
+	if h == nil {
+		return nil
+	}
+	if err := e.Meta.Commit(ctx, []journal.Change{e.Change(h)}); err != nil {
+		return err
+	}
+	e.MarkSaved(h)
+	return nil
+}
+
+// Iggy finds messages by their append time, and Kafka by the timestamp that they carry. A
+// partition's skew is how far the timestamps that the gateway wrote may be ahead of their
+// append time. A lookup starts that much before the requested time.
+//
+// A native client whose clock is further ahead than the skew is not covered. A lookup for
+// its timestamps can return a later record, or none.
+
+// AssumedSkew, in ms, is allowed without a journal entry. Clocks differ, and native
+// clients do not report theirs.
+const AssumedSkew = 10_000
+
+// Skew is a partition's skew. The journal has it before any record needs it.
+type Skew struct {
+	*part.Identity
+	ms atomic.Int64 // 0 until it is read from the journal
+}
+
+// Get returns the partition's skew in ms, by the server's clock.
+func (s *Skew) Get() int64 {
+	if s.ms.Load() == 0 {
+		s.ms.CompareAndSwap(0, max(s.StoredNumber(metastore.KeySkew, "timestamp skew"), AssumedSkew))
+	}
+	return s.ms.Load()
+}
+
+// Raise stores the skew of records before they are sent. It rounds up to a power of
+// two, so that this is rare.
+func (s *Skew) Raise(ctx context.Context, ms int64) error {
+	if ms <= s.Get() {
+		return nil
+	}
+	if ms < 1<<62 {
+		ms = 1 << bits.Len64(uint64(ms-1))
+	}
+	if err := s.Meta.Commit(ctx, []journal.Change{metastore.SetNumber(s.Key(metastore.KeySkew), ms)}); err != nil {
+		return err
+	}
+	raise(&s.ms, ms)
+	return nil
+}

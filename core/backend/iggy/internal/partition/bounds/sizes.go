@@ -1,0 +1,124 @@
+package bounds
+
+import (
+	"context"
+	"sync"
+
+	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/part"
+	"github.com/iggykafka/gateway/core/backend/iggy/message"
+)
+
+const (
+	// defaultMessageSize is assumed until a message has been seen.
+	defaultMessageSize = 1 << 10
+	// ScanBytes is about the size of one response during a scan, and ScanMessages limits its count.
+	ScanBytes    = 1 << 20
+	ScanMessages = 5_000
+)
+
+// Sizes is the running mean of a message's size in a response. Polls are limited by
+// count and not by bytes, so the count is derived from it.
+type Sizes struct {
+	mu    sync.Mutex
+	bytes float64 // 0 if unknown
+	// batched is the bytes that a message last took in a batch, or 0 if unknown.
+	batched float64
+	seeded  bool // the server's statistics have been requested
+}
+
+func (s *Sizes) Mean() float64 {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.bytes == 0 {
+		return defaultMessageSize
+	}
+	return s.bytes
+}
+
+func (s *Sizes) MeanSize() int64 { return max(int64(s.Mean()), 1) }
+
+// ChunkSize returns the number of messages for one response during a scan.
+func (s *Sizes) ChunkSize() int64 {
+	return int64(min(max(ScanBytes/s.Mean(), 1), ScanMessages))
+}
+
+// BatchedSize returns the bytes that a message is expected to take in a batch, or 0.
+func (s *Sizes) BatchedSize() float64 {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.batched
+}
+
+// SampleBatched adds batches that were built from polled messages.
+func (s *Sizes) SampleBatched(done message.Batched) {
+	if done.Records == 0 {
+		return
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.batched = float64(done.Bytes) / float64(done.Records)
+}
+
+// Sample adds polled messages. Larger ones count at once, so that the next poll is not
+// for too many.
+func (s *Sizes) Sample(messages []message.Message) {
+	size := float64(ResponseSize(messages)) / float64(len(messages))
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.bytes = max(size, s.bytes+(size-s.bytes)/4)
+}
+
+// SampleFirst adds the first message of the log, which counts only if nothing else is known.
+func (s *Sizes) SampleFirst(m *message.Message) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.bytes == 0 {
+		s.bytes = float64(message.Size(m))
+	}
+}
+
+func (s *Sizes) Raise(size float64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.bytes = max(s.bytes, size)
+}
+
+// markSeeded reports whether this is the first call.
+func (s *Sizes) markSeeded() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	first := !s.seeded
+	s.seeded = true
+	return first
+}
+
+// SeedSizes asks the server for the mean size before the first poll for many messages,
+// because the server would read too many of them too. One response serves all partitions
+// of the topic. Without it, the first message has to do.
+func (t *Stats) SeedSizes(ctx context.Context, p *Tracker) {
+	if !p.Sizes.markSeeded() || p.Deleted() {
+		return
+	}
+	backend.Waiting(ctx)
+	details, err := t.Server.Topic(ctx, t.At)
+	if err != nil {
+		return
+	}
+	partitions := t.partitions()
+	for _, d := range details.Partitions {
+		// Zeros mean nothing: the server may not have loaded the partition yet.
+		i, ok := part.Search(partitions, int64(d.Id))
+		if ok && d.MessagesCount > 0 && d.SizeBytes > 0 && (partitions[i] == p || partitions[i].Sizes.markSeeded()) {
+			partitions[i].Sizes.Raise(float64(d.SizeBytes) / float64(d.MessagesCount))
+		}
+	}
+}
+
+// ResponseSize returns the bytes that messages take in a response.
+func ResponseSize(messages []message.Message) (n int64) {
+	for i := range messages {
+		n += message.Size(&messages[i])
+	}
+	return n
+}

@@ -1,0 +1,266 @@
+package bounds
+
+import (
+	"context"
+	"math"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	iggcon "github.com/apache/iggy/foreign/go/contracts"
+
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/part"
+	"github.com/iggykafka/gateway/internal/util/iolock"
+)
+
+// Iggy counts the messages of each topic and partition in memory. These statistics can confirm
+// known bounds, but they never replace them. They are zero for a partition that is still loading,
+// and they include messages that are still being written and that a kill of the server would
+// lose. A poll waits for both.
+
+const (
+	// A sweep of a topic marks one partition, and one more for each sweepShare, up to maxSwept.
+	sweepShare = 200
+	maxSwept   = 10
+	// sweepAge is the age, in multiples of its TTL, from which a sweep marks a log start offset.
+	sweepAge = 10
+	// MinMisses is the least number of polls for bounds that a description replaces.
+	MinMisses = 8
+)
+
+// Stats compares the server's statistics of a topic with the known bounds of its partitions.
+type Stats struct {
+	Source
+	At      driver.Topic
+	poller  *Poller
+	tracked atomic.Pointer[[]*Tracker]
+
+	// followed is true while the poller checks the topic. used tells it that there was a reader.
+	followed, used atomic.Bool
+	// current is true if the topic is followed and its last check succeeded.
+	current atomic.Bool
+	// checkedAt is when the last successful check began, or nil.
+	checkedAt atomic.Pointer[time.Time]
+	// misses counts the polls for bounds since that check.
+	misses atomic.Int64
+
+	// These belong to the poller.
+	failed  bool
+	sweptTo int
+	swept   bool // the next check must describe the topic
+
+	// mu is held during a check, and guards the rest.
+	mu iolock.Mutex
+	// described is the topic in the last description, and listed in the last response of any kind.
+	described, listed iggcon.Topic
+	generation        uint64 // of the driver, before the description
+	// reports has one element for each of reported.
+	reports  []report
+	reported []*Tracker
+	// settled is true if no partition is waiting for a poll.
+	settled bool
+	// unexplained is true if a report is. The topic is then described in every check.
+	unexplained bool
+}
+
+// report is what a description says about a partition.
+type report struct {
+	end int64
+	// removed is the number of offsets below the end that have no message. It is the log start
+	// offset if the log has no gaps, and it changes whenever that offset does.
+	removed int64
+	// unexplained is true if the partition is missing, or shorter than it is known to be.
+	unexplained bool
+}
+
+// SetPartitions replaces the partitions, which are sorted by index. A deleted topic has none.
+func (t *Stats) SetPartitions(partitions []*Tracker) { t.tracked.Store(&partitions) }
+
+func (t *Stats) partitions() []*Tracker { return *t.tracked.Load() }
+
+// keepFollowing reports whether the topic is in use, and stops following it otherwise. It clears
+// followed first, so that a concurrent Follow is either seen here or starts over.
+func (t *Stats) keepFollowing() bool {
+	t.followed.Store(false)
+	keep := t.used.Load() || slices.ContainsFunc(t.partitions(), func(p *Tracker) bool { return p.Watchers.Len() > 0 })
+	t.followed.Store(keep)
+	if !keep {
+		t.current.Store(false)
+	}
+	return keep
+}
+
+// sweep makes the next check describe the topic, and marks the next few partitions.
+func (t *Stats) sweep(now time.Time) {
+	t.swept = true
+	partitions := t.partitions()
+	for range min(1+len(partitions)/sweepShare, maxSwept, len(partitions)) {
+		t.sweptTo = (t.sweptTo + 1) % len(partitions)
+		partitions[t.sweptTo].markStartIfOld(now)
+	}
+}
+
+// check marks the partitions that have changed. listed is the topic in a list that was requested
+// at the given time, or nil. check reports whether a native client has written to a watched
+// partition.
+func (t *Stats) check(ctx context.Context, listed *iggcon.Topic, began time.Time) (native bool, err error) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	partitions := t.partitions()
+	if len(partitions) == 0 {
+		return false, nil
+	}
+	if listed == nil || t.swept || !t.explains(listed, partitions) {
+		t.swept = false
+		return t.describe(ctx, partitions)
+	}
+	t.listed = *listed
+	if !t.settled {
+		t.reconcile(partitions)
+	}
+	t.confirm(began)
+	return false, nil
+}
+
+// conclude ends a check of the poller. Without statistics, readers have to poll for themselves.
+func (t *Stats) conclude(ok bool) {
+	t.current.Store(ok)
+	if !ok {
+		t.checkedAt.Store(nil)
+	}
+	if !ok || t.failed {
+		for _, p := range t.partitions() {
+			p.Watchers.Wake()
+		}
+	}
+	t.failed = !ok
+}
+
+// NoteMiss counts a poll that is about to be sent for bounds. Once such polls have cost as much
+// as a description, it describes the topic. Tools and metrics ask for the bounds of all
+// partitions, one after the other.
+func (t *Stats) NoteMiss(ctx context.Context) {
+	partitions := t.partitions()
+	if t.StaleReads || len(partitions) < 2*MinMisses ||
+		t.misses.Add(1) <= int64(max(MinMisses, len(partitions)/requestCost)) || !t.mu.TryLock() {
+		return
+	}
+	defer t.mu.Unlock()
+	t.misses.Store(0)
+	_, _ = t.describe(ctx, partitions) // after an error, the caller polls
+}
+
+func (t *Stats) confirm(began time.Time) {
+	t.checkedAt.Store(&began)
+	t.misses.Store(0)
+}
+
+// explains reports whether a listed topic has only gained messages that the gateway knows of.
+func (t *Stats) explains(listed *iggcon.Topic, partitions []*Tracker) bool {
+	switch {
+	case t.unexplained, !slices.Equal(t.reported, partitions), t.generation != t.Generation():
+		return false
+	case *listed == t.listed:
+		return true
+	case listed.CreatedAt != t.listed.CreatedAt, listed.PartitionsCount != t.listed.PartitionsCount, listed.MessagesCount <= t.listed.MessagesCount:
+		return false
+	}
+	expected := t.described.MessagesCount
+	for i, p := range partitions {
+		expected += uint64(max(p.Stored().End-t.reports[i].end, 0))
+	}
+	return listed.MessagesCount == expected
+}
+
+// describe asks the server about each partition, and marks those that have changed.
+func (t *Stats) describe(ctx context.Context, partitions []*Tracker) (native bool, err error) {
+	began, generation := time.Now(), t.Generation()
+	known := make([]int64, len(partitions))
+	for i, p := range partitions {
+		known[i] = p.Stored().End
+	}
+	details, err := t.Server.Topic(ctx, t.At)
+	if err != nil {
+		return false, err
+	}
+	if t.reports != nil && details.CreatedAt != t.described.CreatedAt {
+		partitions[0].Invalidate() // it may be another topic of the same name
+	}
+	reports := slices.Repeat([]report{{unexplained: true}}, len(partitions))
+	for i := range details.Partitions {
+		d := &details.Partitions[i]
+		if j, ok := part.Search(partitions, int64(d.Id)); ok {
+			reports[j] = reportOf(d, known[j])
+		}
+	}
+	t.unexplained = false
+	for i, p := range partitions {
+		r, previous := &reports[i], report{removed: -1}
+		if j, ok := part.Search(t.reported, int64(p.Index)); ok && t.reported[j] == p {
+			previous = t.reports[j]
+		}
+		// A node of a cluster may lag behind, but it does not go back.
+		if r.end < known[i] && (!t.StaleReads || r.end < previous.end) {
+			r.unexplained = true
+		}
+		t.unexplained = t.unexplained || r.unexplained
+		native = p.noteChange(previous, *r) || native
+	}
+	t.described, t.listed, t.generation, t.reports = details.Topic, details.Topic, generation, reports
+	t.reported = partitions
+	t.reconcile(partitions)
+	t.confirm(began)
+	return native, nil
+}
+
+// reportOf interprets the description of a partition whose log is known to reach an end.
+func reportOf(d *iggcon.PartitionContract, known int64) report {
+	if d.CurrentOffset >= math.MaxInt64 || d.MessagesCount > math.MaxInt64 {
+		return report{unexplained: true}
+	}
+	end := int64(d.CurrentOffset) + 1
+	if d.CurrentOffset == 0 && d.MessagesCount == 0 {
+		end = min(known, 1) // the log has had no message, or one
+	}
+	return report{end: end, removed: end - int64(d.MessagesCount)}
+}
+
+func (t *Stats) reconcile(partitions []*Tracker) {
+	now := time.Now()
+	t.settled = true
+	for i, p := range partitions {
+		t.settled = p.reconcile(t.reports[i], now) && t.settled
+	}
+}
+
+// confirmedAt returns when a bound was last known to be right: when it was polled, or at the
+// last check of the topic. It returns false if it is unknown, or was marked since its poll.
+func (t *Stats) confirmedAt(polledAt, markedAt time.Time) (at time.Time, ok bool) {
+	if polledAt.IsZero() || polledAt.Before(markedAt) {
+		return polledAt, false
+	}
+	if checkedAt := t.checkedAt.Load(); checkedAt != nil && checkedAt.After(polledAt) {
+		return *checkedAt, true
+	}
+	return polledAt, true
+}
+
+// Ends implements driver.Watcher. It includes the partitions that nobody waits for at this
+// moment, because a consumer has no watcher between two fetches.
+func (t *Stats) Ends() map[uint32]uint64 {
+	ends := map[uint32]uint64{}
+	for _, p := range t.partitions() {
+		if s := p.Snapshot(); !s.endAt.IsZero() && s.Loss == nil {
+			ends[p.Index] = uint64(s.End)
+		}
+	}
+	return ends
+}
+
+// Arrived implements driver.Watcher. It marks the end, so that the next reader polls for it.
+func (t *Stats) Arrived(partition uint32, end uint64) bool {
+	partitions := t.partitions()
+	i, ok := part.Search(partitions, int64(partition))
+	return ok && end <= math.MaxInt64 && partitions[i].noteArrival(int64(end))
+}

@@ -1,0 +1,224 @@
+// Package part has what all components of a partition share: settings, identity, locks and errors.
+package part
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	ierror "github.com/apache/iggy/foreign/go/errors"
+	"go.uber.org/zap"
+
+	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/catalog"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
+	"github.com/iggykafka/gateway/core/record"
+	"github.com/iggykafka/gateway/internal/util/backoff"
+)
+
+// Config is the settings of all partitions.
+type Config struct {
+	// SoleWriter promises that no native client writes to the topics.
+	SoleWriter bool
+	// AcceptTruncation serves a log that has lost acknowledged records.
+	AcceptTruncation bool
+	// SendBytes is about the size limit of one send.
+	SendBytes int64
+	// MaxReplyBytes is the size limit of a poll's response.
+	MaxReplyBytes int64
+	// Codec compresses the batches that are built from polled messages.
+	Codec record.Codec
+	// ProducerCodec compresses them as their producers did instead, where that is known.
+	ProducerCodec bool
+	// PollInterval is the longest time between two checks for records of native clients.
+	PollInterval time.Duration
+	// Prefetches is the number of polls that may run before a reader asks for them.
+	Prefetches         int
+	RequestTimeout     time.Duration
+	ProducerExpiration time.Duration
+	// MaxAborted replaces txn.MaxAborted, unless it is 0.
+	MaxAborted int64
+}
+
+// Identity names a partition in Iggy, in the journal and in the log, and says whether it is served.
+type Identity struct {
+	ID    backend.Partition
+	At    driver.Topic
+	Index uint32
+	Meta  *metastore.Store
+	Log   *zap.Logger // its lines name the partition
+	// Refused returns why this gateway has given the partition up, or nil.
+	Refused func() error
+	// Invalidate makes the next lookup of the partition ask the server about its topic.
+	Invalidate func()
+
+	topic atomic.Pointer[catalog.Topic]
+}
+
+// SetTopic replaces the topic. nil means that the partition was deleted. Requests name the
+// topic, so they would then reach any new topic of the same name.
+func (p *Identity) SetTopic(t *catalog.Topic) { p.topic.Store(t) }
+
+// Topic returns the partition's topic as it is now, or nil if the partition was deleted.
+func (p *Identity) Topic() *catalog.Topic { return p.topic.Load() }
+
+func (p *Identity) Deleted() bool { return p.topic.Load() == nil }
+
+// errDeleting is for a topic whose name may already mean a new one.
+var errDeleting = fmt.Errorf("%w: the topic is being deleted", backend.ErrUnavailable)
+
+// NotServed returns why the partition serves no request, or nil.
+func (p *Identity) NotServed() error {
+	switch t := p.topic.Load(); {
+	case t == nil:
+		return backend.ErrUnknownTopic
+	case t.Deleting:
+		return errDeleting
+	}
+	return p.Refused()
+}
+
+func (p *Identity) LogAppendTime() bool {
+	t := p.Topic()
+	return t != nil && t.Info.Config.LogAppendTime
+}
+
+func (p *Identity) Key(prefix string) string { return metastore.PartitionKey(prefix, p.ID) }
+
+// StoredNumber reads a number from the journal. It logs a corrupt one, and returns 0.
+func (p *Identity) StoredNumber(prefix, what string) int64 {
+	n, err := p.Meta.Number(p.Key(prefix))
+	if err != nil {
+		p.Log.Error("ignoring the stored "+what+" of a partition", zap.Error(err))
+	}
+	return n
+}
+
+func (p *Identity) index() int64 { return int64(p.Index) }
+
+// Search returns the position of an index among partitions that are sorted by it.
+func Search[P interface{ index() int64 }](partitions []P, index int64) (int, bool) {
+	if 0 <= index && index < int64(len(partitions)) && partitions[index].index() == index {
+		return int(index), true
+	}
+	return slices.BinarySearchFunc(partitions, index, func(p P, index int64) int { return cmp.Compare(p.index(), index) })
+}
+
+// Backoff paces the requests to an unreachable server.
+var Backoff = backoff.Policy{First: 20 * time.Millisecond, Max: time.Second}
+
+// IsGone reports whether an error says that the topic or partition does not exist.
+func IsGone(err error) bool {
+	return errors.Is(err, backend.ErrUnknownTopic) || errors.Is(err, backend.ErrUnknownPartition)
+}
+
+// GoneError returns the backend's error if the server does not have the topic or
+// partition, and nil otherwise.
+func GoneError(err error) error {
+	switch driver.Code(err) {
+	case ierror.StreamIdNotFoundCode, ierror.TopicIdNotFoundCode:
+		return backend.ErrUnknownTopic
+	case ierror.PartitionNotFoundCode:
+		return backend.ErrUnknownPartition
+	}
+	return nil
+}
+
+// NotSent translates the error of a step before a send, when no record has been written.
+func NotSent(err error) error {
+	switch {
+	case err == nil:
+		return nil
+	case errors.Is(err, backend.ErrOutcomeUnknown), errors.Is(err, context.Canceled), errors.Is(err, context.DeadlineExceeded):
+		return fmt.Errorf("%w: %v", backend.ErrUnavailable, err)
+	case driver.Code(err) != 0:
+		return fmt.Errorf("%w: %w", backend.ErrUnavailable, err)
+	}
+	return err
+}
+
+func OutOfRange(offset int64, b backend.Bounds) error {
+	return fmt.Errorf("%w: %d of %d to %d", backend.ErrOffsetOutOfRange, offset, b.Start, b.End)
+}
+
+// Mutex is a lock that a caller can stop waiting for.
+type Mutex chan struct{}
+
+func NewMutex() Mutex { return make(Mutex, 1) }
+
+// Lock takes a free lock even if ctx has ended.
+func (m Mutex) Lock(ctx context.Context) error {
+	if m.TryLock() {
+		return nil
+	}
+	backend.Waiting(ctx)
+	select {
+	case m <- struct{}{}:
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+func (m Mutex) TryLock() bool {
+	select {
+	case m <- struct{}{}:
+		return true
+	default:
+		return false
+	}
+}
+
+func (m Mutex) Unlock() { <-m }
+
+// Await waits for the current holder, without keeping the lock.
+func (m Mutex) Await(ctx context.Context) error {
+	err := m.Lock(ctx)
+	if err == nil {
+		m.Unlock()
+	}
+	return err
+}
+
+// Gate keeps a partition's sends apart from the deletion of its topic. Requests name
+// the topic, so a late send would reach a new topic of the same name.
+type Gate struct {
+	// Attempt is held by the writer during an attempt, and by Quiesce until release.
+	Attempt Mutex
+
+	mu       sync.Mutex
+	inFlight bool // the server may still execute a send
+	deleters int  // calls of Quiesce that did not get Attempt, and block sends instead
+}
+
+// BeginSend returns false if the topic is being deleted.
+func (g *Gate) BeginSend() bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if g.deleters > 0 {
+		return false
+	}
+	g.inFlight = true
+	return true
+}
+
+// EndSend records that the server has finished with the send.
+func (g *Gate) EndSend() {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.inFlight = false
+}
+
+// AddDeleters changes their number, and reports whether no send is in flight.
+func (g *Gate) AddDeleters(n int) (idle bool) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.deleters += n
+	return !g.inFlight
+}

@@ -1,0 +1,166 @@
+// Package reader serves the reads of a partition, and its queries for offsets.
+package reader
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"sync"
+	"sync/atomic"
+
+	"golang.org/x/sync/semaphore"
+
+	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/batchcache"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/bounds"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/part"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/stored"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/txn"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/tasks"
+)
+
+// Shared is what the readers of all partitions have in common.
+type Shared struct {
+	part.Config
+	all        *batchcache.Cache
+	batchers   [2]sync.Pool // of *batcher; the second is for LogAppendTime
+	prefetches *semaphore.Weighted
+}
+
+// NewShared returns the shared state of readers.
+func NewShared(cfg part.Config, cache *batchcache.Cache) *Shared {
+	return &Shared{Config: cfg, all: cache, prefetches: semaphore.NewWeighted(int64(max(1, cfg.Prefetches)))}
+}
+
+// Deps are the dependencies of a Reader.
+type Deps struct {
+	*part.Identity
+	*Shared
+	Bounds    *bounds.Tracker
+	Hidden    *bounds.Hidden
+	Sizes     *bounds.Sizes
+	Stats     *bounds.Stats
+	Stored    *stored.Log
+	Scanner   *stored.Scanner
+	Txns      *txn.Index
+	Cache     *batchcache.Partition
+	Tasks     *tasks.Group
+	PollBytes int64 // the server's capability
+}
+
+// Reader serves the reads and queries of a partition. It is safe for concurrent use.
+type Reader struct {
+	Deps
+	prefetcher prefetcher
+	// tailed is 1 more than the first log end offset that a reader has reached, or 0.
+	tailed  atomic.Int64
+	probing part.Mutex // held while a reader refreshes the bounds
+	tailing part.Mutex // held while a reader polls the end of the log for all readers
+}
+
+// New returns a partition's reader.
+func New(d Deps) *Reader { return &Reader{Deps: d, probing: part.NewMutex(), tailing: part.NewMutex()} }
+
+// ForgetRecords drops what is cached about the log's content, and wakes its watchers.
+func (p *Reader) ForgetRecords() {
+	p.Cache.Clear()
+	p.tailed.Store(0)
+	p.Hidden.Gaps.Reset()
+	p.Bounds.Watchers.Wake()
+}
+
+// Available implements backend.Logs.
+func (p *Reader) Available(ctx context.Context, offset, limit int64) (int64, backend.Bounds, error) {
+	b, err := p.boundsAround(ctx, offset)
+	if err != nil || offset == b.End || limit <= 0 {
+		return 0, b, err
+	}
+	readable, _ := p.Hidden.Gaps.After(p.Hidden.Compacted.Load().NextVisible(offset))
+	n := p.Cache.EstimateBytes(readable, b.End, p.Sizes.Mean(), limit)
+	if readable > offset {
+		n += gapBatchBytes
+	}
+	return min(max(n, 1), limit), b, nil
+}
+
+// CurrentBounds returns the current bounds that Kafka clients see.
+func (p *Reader) CurrentBounds(ctx context.Context) (backend.Bounds, error) {
+	return p.boundsFor(ctx, bounds.PastEnd)
+}
+
+// boundsFor returns bounds that are recent enough for a reader at the offset.
+func (p *Reader) boundsFor(ctx context.Context, offset int64) (backend.Bounds, error) {
+	b, startOK, endOK, err := p.Bounds.Freshness(offset)
+	if offset == b.End {
+		p.Stats.Follow()
+	}
+	if err != nil || startOK && endOK {
+		return b, err
+	}
+	if offset == bounds.PastEnd {
+		p.Stats.NoteMiss(ctx)
+	}
+	if err := p.probing.Lock(ctx); err != nil {
+		return backend.Bounds{}, err
+	}
+	defer p.probing.Unlock()
+	// A description or another caller may have refreshed them meanwhile.
+	b, startOK, endOK, err = p.Bounds.Freshness(offset)
+	switch {
+	case err != nil || startOK && endOK:
+		return b, err
+	case !startOK:
+		_, err = p.Stored.Probe(ctx)
+	default:
+		_, err = p.Stored.RefreshEnd(ctx)
+	}
+	if err != nil {
+		return backend.Bounds{}, cmp.Or(p.Refused(), err)
+	}
+	b, _, _, err = p.Bounds.Freshness(offset)
+	return b, err
+}
+
+// boundsAround is boundsFor, and checks that the offset is in range. While Iggy is
+// unreachable it returns the last known bounds if the offset is cached, because a cached
+// batch has been stored.
+func (p *Reader) boundsAround(ctx context.Context, offset int64) (backend.Bounds, error) {
+	b, err := p.boundsFor(ctx, offset)
+	if errors.Is(err, backend.ErrUnavailable) {
+		if cached, _ := p.Cache.Find(offset); cached {
+			s := p.Bounds.Snapshot()
+			b, err = p.Bounds.VisibleAt(s), s.Loss
+		}
+	}
+	if err == nil && (offset < b.Start || offset > b.End) {
+		return b, part.OutOfRange(offset, b)
+	}
+	if err == nil && offset == b.End {
+		p.tailed.CompareAndSwap(0, offset+1)
+	}
+	return b, err
+}
+
+// EpochAt implements backend.LeaderEpochs.
+func (p *Reader) EpochAt(ctx context.Context, offset int64) (int32, error) {
+	b, err := p.boundsAround(ctx, offset)
+	if err != nil {
+		return -1, err
+	}
+	if offset == b.End {
+		return p.Bounds.History.Current(), nil
+	}
+	return p.Bounds.History.Get().At(offset), nil
+}
+
+// EpochEnd implements backend.LeaderEpochs.
+func (p *Reader) EpochEnd(ctx context.Context, epoch int32) (backend.EpochEnd, error) {
+	b, err := p.CurrentBounds(ctx)
+	if err != nil {
+		return backend.EpochEnd{}, err
+	}
+	if current := p.Bounds.History.Current(); epoch >= current {
+		return backend.EpochEnd{Epoch: current, Offset: b.End}, nil
+	}
+	return p.Bounds.History.Get().End(epoch, b), nil
+}

@@ -1,0 +1,233 @@
+package recovery
+
+import (
+	"context"
+	"errors"
+	"sync/atomic"
+	"time"
+
+	iggcon "github.com/apache/iggy/foreign/go/contracts"
+	"go.uber.org/zap"
+
+	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/failedreads"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/gaps"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/bounds"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/part"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/stored"
+	"github.com/iggykafka/gateway/core/backend/iggy/message"
+)
+
+// errOmitted is why an offset is skipped that the server omits without an error.
+var errOmitted = errors.New("the server omits it from its responses")
+
+// Damage deals with offsets that the server cannot read, or omits from its responses.
+//
+// Invariant: it declares an offset missing only if a later message is readable. Anything else
+// may still appear, so readers wait before it: that is a stored.TornTail.
+type Damage struct {
+	*part.Identity
+	Bounds *bounds.Tracker
+	Hidden *bounds.Hidden
+	Stored *stored.Log
+	// TornWrites, which may be nil, and SparseOffsets are the server's capabilities.
+	TornWrites    driver.TornWrites
+	SparseOffsets bool
+	// FailedReads gets the failed reads that the server does not report as such.
+	FailedReads *failedreads.Recorder
+	Skipped     *atomic.Int64 // counts messages
+}
+
+// Skip makes readers pass over unreadable offsets. It counts and logs them once.
+func (d *Damage) Skip(r gaps.Range, cause error) {
+	if !d.Hidden.Gaps.AddMissing(r) {
+		return
+	}
+	d.Skipped.Add(r.Next - r.First)
+	d.Log.Error("consumers skip messages that cannot be read",
+		zap.Int64("first", r.First), zap.Int64("last", r.Next-1), zap.Error(cause))
+}
+
+// IsolateUnreadable bisects a range that cannot be polled, down to its first unreadable
+// offset. It salvages that message, or else skips it if a later one is readable. If neither
+// half fails, the error was temporary.
+func (d *Damage) IsolateUnreadable(ctx context.Context, r gaps.Range, budget *int) (salvaged message.Message, ok bool, err error) {
+	// try returns the server's error as unreadable, and any other as err.
+	try := func(first, next int64) (unreadable, err error) {
+		*budget--
+		_, err = d.Stored.PollAt(ctx, first, next-first)
+		switch {
+		case driver.Unreadable(err):
+			return err, nil
+		case errors.Is(err, driver.ErrReplyTooLarge):
+			return nil, nil // so the server could read it
+		}
+		return nil, err
+	}
+	for r.Next-r.First > 1 {
+		middle := r.First + (r.Next-r.First)/2
+		unreadable, err := try(r.First, middle)
+		if err != nil {
+			return salvaged, false, err
+		}
+		if unreadable != nil {
+			r.Next = middle
+			continue
+		}
+		if unreadable, err = try(middle, r.Next); err != nil || unreadable == nil {
+			return salvaged, false, err
+		}
+		r.First = middle
+	}
+	// Every consumer will lose this offset, so check it again.
+	unreadable, err := try(r.First, r.Next)
+	if err != nil || unreadable == nil {
+		return salvaged, false, err
+	}
+	*budget -= 2
+	if salvaged, ok, err = d.salvage(ctx, r.First); ok {
+		d.Log.Warn("recovered a message that polls by offset reject", zap.Int64("offset", r.First))
+		d.Hidden.Gaps.KeepSalvaged(salvaged)
+	} else if err == nil {
+		err = d.skipIfFollowed(ctx, r, unreadable)
+	}
+	return salvaged, ok, err
+}
+
+// skipIfFollowed skips an unreadable offset, or returns a stored.TornTail.
+func (d *Damage) skipIfFollowed(ctx context.Context, r gaps.Range, cause error) error {
+	if err := d.Stored.PollEnd(ctx); err != nil {
+		return err
+	}
+	followed, err := d.Stored.Readable(ctx, r.Next)
+	if err == nil && !followed {
+		var later int64
+		later, err = d.Stored.SampleReadable(ctx, r.Next, d.Bounds.Stored().End-1)
+		followed = later >= 0
+	}
+	switch {
+	case err != nil:
+		return err
+	case !followed:
+		return stored.TornTail{Err: d.failedRead(r.First), Offsets: r}
+	}
+	d.Skip(r, cause)
+	return nil
+}
+
+// ExplainOmission handles a response that lacks the requested offset, although the log ends
+// after it. later are the messages that it has instead. Retention may have moved the start,
+// the log may have a gap, or the server may omit the message. An omitted offset is skipped
+// only if that lasts, and if a later message is present. Until then there are no messages.
+func (d *Damage) ExplainOmission(ctx context.Context, at, until int64, later []message.Message) (messages []message.Message, skipped bool, err error) {
+	b, err := d.Stored.Probe(ctx)
+	if err != nil {
+		return nil, false, err
+	}
+	if at < b.Start {
+		return nil, false, part.OutOfRange(at, b)
+	}
+	if d.SparseOffsets {
+		skipped, err = d.skipUnassigned(ctx, at, b, later)
+		return nil, skipped, err
+	}
+	// One message of a failed write makes the server return nothing for the whole range.
+	later = stored.Between(later, at, until)
+	for count := int64(2); count > 0 && len(later) == 0; count-- {
+		polled, err := d.Stored.PollAt(ctx, at, count)
+		if err != nil && !driver.Unreadable(err) {
+			return nil, false, err
+		}
+		if later = stored.Between(polled.Messages, at, until); len(later) > 0 && stored.Offset(&later[0]) == at {
+			return later, false, nil
+		}
+	}
+	if !d.Hidden.Gaps.Omitted(at, time.Now()) {
+		return nil, false, nil
+	}
+	next := until
+	if len(later) > 0 {
+		next = stored.Offset(&later[0])
+	}
+	if next, err = d.nextPresent(ctx, at, next); err != nil {
+		return nil, false, err
+	}
+	if next == until && len(later) == 0 {
+		present, err := d.nextPresent(ctx, until-1, b.End)
+		if err != nil {
+			return nil, false, err
+		}
+		if present >= b.End {
+			return nil, false, stored.TornTail{Err: d.failedRead(at), Offsets: gaps.Range{First: at, Next: until}}
+		}
+	}
+	d.Skip(gaps.Range{First: at, Next: next}, errOmitted)
+	return nil, true, nil
+}
+
+// nextPresent returns the first offset after a missing one that has a message, or at most next.
+func (d *Damage) nextPresent(ctx context.Context, missing, next int64) (int64, error) {
+	for missing+1 < next {
+		middle := missing + (next-missing)/2
+		polled, err := d.Stored.PollAt(ctx, middle, 1)
+		if err != nil && !driver.Unreadable(err) {
+			return 0, err
+		}
+		switch {
+		case err != nil: // it is present, but unreadable
+			next = middle
+		case len(polled.Messages) == 0:
+			missing = middle
+		case stored.Offset(&polled.Messages[0]) > middle:
+			missing, next = middle, min(next, stored.Offset(&polled.Messages[0]))
+		default:
+			next = middle
+		}
+	}
+	return next, nil
+}
+
+// skipUnassigned records the whole gap around an offset that a server with
+// driver.Capabilities.SparseOffsets never assigned. Scans in both directions then cross the
+// gap in one step, however wide it is. Nothing was lost, so nothing is logged or counted.
+func (d *Damage) skipUnassigned(ctx context.Context, at int64, b backend.Bounds, later []message.Message) (skipped bool, err error) {
+	if len(later) == 0 {
+		return false, d.failedRead(at) // only a later message proves a gap
+	}
+	// Search backwards in steps that double, then by halves.
+	low, first := b.Start, at
+	for step := int64(1); low < first; step = min(2*step, bounds.PastEnd/2) {
+		try := max(first-step, low+(first-low)/2)
+		polled, err := d.Stored.PollAt(ctx, try, 1)
+		if err != nil && !errors.Is(err, driver.ErrFailedRead) {
+			return false, err
+		}
+		switch {
+		case len(polled.Messages) == 0: // a failed read, so try may be before the gap
+			low = try + 1
+		case stored.Offset(&polled.Messages[0]) < at:
+			low = max(try, stored.Offset(&polled.Messages[0])) + 1
+		default:
+			first = try
+		}
+	}
+	d.Hidden.Gaps.AddMissing(gaps.Range{First: first, Next: stored.Offset(&later[0])})
+	return true, nil
+}
+
+// failedRead reports that the server returns nothing from an offset to the end of the log.
+func (d *Damage) failedRead(at int64) error {
+	d.FailedReads.Record(d.At, d.Index, iggcon.OffsetPollingStrategy(uint64(at)))
+	return driver.FailedRead(d.At, d.Index)
+}
+
+// salvage returns the message at an offset that polls reject, if the driver can find it.
+// An error says nothing about the message.
+func (d *Damage) salvage(ctx context.Context, offset int64) (m message.Message, ok bool, err error) {
+	if d.TornWrites == nil {
+		return m, false, nil
+	}
+	m, ok, err = d.TornWrites.Salvage(ctx, d.At, d.Index, uint64(offset), uint64(d.Bounds.Stored().Start))
+	return m, ok, d.Stored.PollError(err)
+}

@@ -1,0 +1,212 @@
+package recovery
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"go.uber.org/zap"
+	"golang.org/x/sync/semaphore"
+
+	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/bounds"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/part"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/stored"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/txn"
+	"github.com/iggykafka/gateway/core/backend/iggy/journal"
+	"github.com/iggykafka/gateway/internal/util/iolock"
+)
+
+// Loss handles a log that has lost records: it was truncated, or recreated.
+//
+// Invariant: an offset that a client has seen never gets another record, unless the operator has
+// accepted that loss or set iggy.accept_truncation. Until then, every use of the partition fails.
+type Loss struct {
+	*part.Identity
+	Bounds           *bounds.Tracker
+	Txns             *txn.Index
+	Incarnations     driver.Incarnations // may be nil
+	AcceptTruncation bool
+	// Checkpointing is held while end offsets are stored, and while a truncation is
+	// accepted. An end offset from before a truncation must not be stored after it.
+	Checkpointing *semaphore.Weighted
+	RaiseEpoch    func(context.Context) error
+	ForgetRecords func() // drops what is cached about the log's content
+
+	recreating iolock.Mutex // held while a new incarnation is handled, before Bounds.Truncating
+}
+
+// HandleTruncation handles a log that ends below an offset that it has reached. It acts
+// once, however many polls have seen that. Unless the truncation is accepted, it returns
+// a backend.ErrStorage, which every use of the partition then gets.
+func (r *Loss) HandleTruncation(ctx context.Context, before bounds.PollStart, end int64) error {
+	r.Bounds.Truncating.Lock()
+	defer r.Bounds.Truncating.Unlock()
+	if r.AcceptTruncation || consentFor(ctx, r.ID) != nil {
+		if err := r.Checkpointing.Acquire(ctx, 1); err != nil {
+			return errors.Join(backend.ErrUnavailable, err)
+		}
+		defer r.Checkpointing.Release(1)
+	}
+	if r.Bounds.TruncationCount() != before.Truncations {
+		return stored.ErrTruncatedMeanwhile
+	}
+	if err := r.NotServed(); err != nil { // the poll may have reached a new topic of the same name
+		return err
+	}
+	r.Bounds.Checkpoint.Observe(before.Floor)
+	err := r.CheckEnd(ctx, end)
+	if err == nil {
+		err = r.fenceReaders(ctx, end)
+	}
+	changed := r.Txns.ObserveLoss(end, err)
+	if changed {
+		r.ForgetRecords()
+		r.Invalidate()
+	}
+	if changed && err != nil {
+		r.Log.Error("a partition is not served", zap.Error(err))
+	}
+	return err
+}
+
+// CheckEnd compares the log end offset that Iggy reports with the known one. If it is
+// lower, CheckEnd either returns a backend.ErrStorage or accepts and stores it.
+func (r *Loss) CheckEnd(ctx context.Context, end int64) error {
+	known := r.Bounds.KnownEnd()
+	if end >= known {
+		return nil
+	}
+	loss, fields := backend.Loss{From: end, To: known}, []zap.Field{zap.Int64("end", end), zap.Int64("had_reached", known)}
+	switch consent := consentFor(ctx, r.ID); {
+	case consent != nil:
+		consent.usedFor = loss
+		r.Log.Warn("a partition has lost records; their offsets are reused because an operator has accepted the loss",
+			append(fields, zap.String("principal", consent.principal))...)
+	case r.AcceptTruncation:
+		r.Log.Warn("a partition has lost records; their offsets are reused because iggy.accept_truncation is set", fields...)
+	default:
+		return r.refusal(loss)
+	}
+	r.Bounds.Checkpoint.Rewind(end)
+	r.Bounds.Checkpoint.Saved.Store(end)
+	// Nothing that hides offsets may apply to the records that will get them.
+	return r.Meta.Commit(ctx, slices.Concat(r.Bounds.Hidden.Truncate(end), r.Txns.Invalidation(), []journal.Change{r.Bounds.EndChange(end)}))
+}
+
+// LossError is the backend.ErrStorage of a partition whose loss has not been accepted.
+type LossError struct {
+	error
+	Loss backend.Loss
+}
+
+func (e LossError) Unwrap() error { return e.error }
+
+func (r *Loss) refusal(loss backend.Loss) error {
+	name := "TOPIC"
+	if t := r.Topic(); t != nil {
+		name = t.Info.Name // the name in Iggy may differ
+	}
+	return LossError{Loss: loss, error: fmt.Errorf(
+		"%w: partition %d of topic %s ends at offset %d in Iggy but had reached %d: records were lost, or all had expired when Iggy restarted; "+
+			"the gateway does not reuse their offsets; run `kafka-gateway topics accept-loss %s --partition %d` to continue at %d, "+
+			"or, if all had expired, recreate the topic, because Iggy does not recover from that",
+		backend.ErrStorage, r.ID.Index, r.At.Name, loss.From, loss.To, name, r.ID.Index, loss.From)}
+}
+
+// consent is an operator's permission to accept one loss of one partition. It travels in the
+// context of AcceptLoss, so no other caller's poll can use it, and it ends with that call.
+type consent struct {
+	principal string
+	usedFor   backend.Loss
+}
+
+type consentKey struct{ backend.Partition }
+
+// WithConsent returns a context in which a poll accepts one loss of a partition, and where it
+// stores that loss.
+func WithConsent(ctx context.Context, id backend.Partition, principal string) (context.Context, *backend.Loss) {
+	given := &consent{principal: principal}
+	return context.WithValue(ctx, consentKey{id}, given), &given.usedFor
+}
+
+// consentFor returns the unused consent that ctx carries for a partition, or nil.
+func consentFor(ctx context.Context, id backend.Partition) *consent {
+	if c, ok := ctx.Value(consentKey{id}).(*consent); ok && c.usedFor.Empty() {
+		return c
+	}
+	return nil
+}
+
+// fenceReaders raises the topic's epoch if clients may have seen offsets at or after end,
+// which a truncation is about to give to other records. Checkpointing is held.
+func (r *Loss) fenceReaders(ctx context.Context, end int64) error {
+	if r.Bounds.Stored().End <= end {
+		return nil
+	}
+	return r.RaiseEpoch(ctx)
+}
+
+// A native client can remove a topic's last partitions and add them again. The topic keeps its
+// id, and a new log may soon be longer than the old one. Only the server's incarnation tells
+// them apart, so it is stored with the first fence or log end offset.
+
+// HandleRecreation treats a recreated partition as one that has lost all its records. After nil,
+// the caller polls again.
+func (r *Loss) HandleRecreation(ctx context.Context, before bounds.PollStart, recreated *driver.Recreated) error {
+	r.recreating.Lock()
+	defer r.recreating.Unlock()
+	if r.Incarnations.Incarnation(r.At, r.Index) == recreated.Incarnation {
+		return nil // another poll has handled it
+	}
+	switch err := r.HandleTruncation(ctx, before, 0); {
+	case err != nil && !errors.Is(err, stored.ErrTruncatedMeanwhile):
+		return fmt.Errorf("%w: %w", recreated, err)
+	case err == nil:
+		return r.switchIncarnation(ctx, recreated.Incarnation)
+	}
+	return nil
+}
+
+// switchIncarnation stores an incarnation before the driver may use it. After an error, the next
+// poll finds the partition recreated again. The locks keep a fence or a checkpoint from storing
+// the former incarnation afterwards.
+func (r *Loss) switchIncarnation(ctx context.Context, incarnation uint64) error {
+	r.Bounds.Truncating.Lock()
+	defer r.Bounds.Truncating.Unlock()
+	if err := r.Checkpointing.Acquire(ctx, 1); err != nil {
+		return errors.Join(backend.ErrUnavailable, err)
+	}
+	defer r.Checkpointing.Release(1)
+	if err := r.Meta.Commit(ctx, []journal.Change{r.incarnationChange(incarnation)}); err != nil {
+		return part.NotSent(err)
+	}
+	r.Incarnations.SetIncarnation(r.At, r.Index, incarnation)
+	return nil
+}
+
+func (r *Loss) storedIncarnation() uint64 {
+	return uint64(r.StoredNumber(metastore.KeyIncarnation, "incarnation"))
+}
+
+// LoadIncarnation makes the driver keep to the stored incarnation.
+func (r *Loss) LoadIncarnation() {
+	if r.Incarnations != nil && r.storedIncarnation() != 0 {
+		r.Incarnations.SetIncarnation(r.At, r.Index, r.storedIncarnation())
+	}
+}
+
+func (r *Loss) incarnationChange(incarnation uint64) journal.Change {
+	return metastore.SetNumber(r.Key(metastore.KeyIncarnation), int64(incarnation))
+}
+
+// UnsavedIncarnation returns the change that stores the incarnation, if the journal has none.
+func (r *Loss) UnsavedIncarnation() []journal.Change {
+	if r.Incarnations == nil || r.storedIncarnation() != 0 {
+		return nil
+	}
+	return []journal.Change{r.incarnationChange(r.Incarnations.Incarnation(r.At, r.Index))}
+}

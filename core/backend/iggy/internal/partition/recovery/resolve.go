@@ -1,0 +1,246 @@
+package recovery
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+
+	ierror "github.com/apache/iggy/foreign/go/errors"
+	"go.uber.org/zap"
+
+	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/diskguard"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/gaps"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/part"
+	"github.com/iggykafka/gateway/core/backend/iggy/message"
+)
+
+const (
+	// provenEnd is the lowest log end offset that contradicts an empty response. A current
+	// offset of 0 can also mean one message.
+	provenEnd = 2
+	// MaxDiscarded is the number of discarded ranges from which a producer's request adds no more.
+	// Each is kept until the log start passes it. Only a kill of the server can add further ones.
+	MaxDiscarded = 1_000
+)
+
+// ErrUnresolved rejects batches while the outcome of an earlier send is unknown.
+var ErrUnresolved = fmt.Errorf("%w: the outcome of an earlier request is not known yet", backend.ErrUnavailable)
+
+// errMovedDuringSend must not match backend.ErrNotLeader, which says that nothing was stored.
+var errMovedDuringSend = fmt.Errorf("%w: the gateway gave the partition up during the send", backend.ErrOutcomeUnknown)
+
+// afterError handles the error of a send. Its results are those of Method.Store.
+func (s *Sender) afterError(ctx context.Context, r *Request, sendErr error) (at Placement, err error) {
+	switch unanswered, code := driver.AsUnanswered(sendErr), driver.Code(sendErr); {
+	case unanswered != nil:
+		s.verified = 0
+		return s.findUnanswered(ctx, r, unanswered)
+	case errors.Is(sendErr, driver.ErrConnectionChanged):
+		s.verified = 0
+		s.state.Resync()
+		return at, ErrResend
+	case code != 0 && len(r.Runs) > 1 && part.GoneError(sendErr) == nil && code != ierror.UnauthorizedCode:
+		return at, ErrResendEach
+	}
+	return at, s.sendError(sendErr)
+}
+
+// sendError translates the error of a send that was rejected or never reached the server.
+func (s *Sender) sendError(err error) error {
+	code := driver.Code(err)
+	if code == 0 {
+		s.state.Resync()
+		if err = part.NotSent(err); !errors.Is(err, backend.ErrUnavailable) && !part.IsGone(err) {
+			// This is unexpected. If the records were written, the next attempt finds them.
+			err = fmt.Errorf("%w: %w", backend.ErrOutcomeUnknown, err)
+		}
+		return err
+	}
+	kind := part.GoneError(err)
+	switch {
+	case kind != nil:
+		s.Invalidate()
+		s.state.Resync()
+	case code == ierror.TooBigUserHeadersCode, code == ierror.TooBigMessagePayloadCode:
+		kind = backend.ErrTooLarge
+	default:
+		kind = backend.ErrUnavailable
+	}
+	if code == ierror.UnauthorizedCode && !s.denied {
+		s.denied = true
+		s.Log.Error("Iggy denies writes to a topic; give the gateway's user the permissions to send and poll messages there", zap.Error(err))
+	}
+	return fmt.Errorf("%w: send to partition %d of %s: %w", kind, s.Index, s.At.Name, err)
+}
+
+// reportVanished handles records that the server has acknowledged and does not have.
+func (s *Sender) reportVanished(end, expected int64) error {
+	s.Log.Error("records that the Iggy server has acknowledged are not in its log", zap.Int64("end", end), zap.Int64("expected", expected))
+	s.Invalidate()
+	s.state.Resync()
+	s.verified = 0
+	return backend.ErrOutcomeUnknown
+}
+
+// findUnanswered finds out from the log whether an unanswered send was stored. If only a part
+// was, it discards that part. Unless all was, it returns ErrResend.
+func (s *Sender) findUnanswered(ctx context.Context, r *Request, unanswered *driver.Unanswered) (at Placement, err error) {
+	s.Bounds.Hold()
+	defer s.Bounds.Unhold()
+	var count int
+	err = s.resolve(ctx, unanswered, func() (err error) {
+		if at.End, err = s.Stored.RefreshEnd(ctx); err != nil {
+			return err
+		}
+		if at.Base, count = -1, 0; at.End > r.Base {
+			at.Base, err = r.find(ctx, s.Scanner.Scan, at.End)
+		}
+		if err == nil && at.Base >= 0 {
+			count, err = s.countStored(ctx, at.Base, at.End, r.messages())
+		}
+		return err
+	})
+	kept := gaps.Range{First: at.Base, Next: at.Base + int64(count)}
+	if err != nil || int64(count) == r.Count {
+		return at, err
+	}
+	if count > 0 {
+		s.Log.Warn("the Iggy server was killed during a write and kept only the first messages of a request; all are sent again, and consumers skip the first copies",
+			zap.Int64("first", kept.First), zap.Int64("last", kept.Next-1))
+		err = s.Discard(ctx, kept)
+	}
+	return at, cmp.Or(err, ErrResend)
+}
+
+// resolve calls step until its result is final. If a send is unanswered, it first waits
+// until the server has finished with it. The queue rejects everything meanwhile.
+//
+// It returns an error if the partition is gone, diskguard.ErrUnsaved, or
+// backend.ErrOutcomeUnknown if the partition is broken or the store closes.
+func (s *Sender) resolve(ctx context.Context, unanswered *driver.Unanswered, step func() error) error {
+	if unanswered == nil {
+		// The first try is part of a normal send, and seldom fails.
+		if final, err := finalResult(step()); final {
+			if err != nil {
+				s.state.Resync() // the log may have batches that the producer state lacks
+			}
+			return err
+		}
+	}
+	s.Bounds.EndSend() // readers do not wait for a recovery
+	s.queue.Reject(ErrUnresolved)
+	defer s.queue.Accept()
+	s.state.Resync() // the server may have restarted
+	var err error
+	for range part.Backoff.Attempts(ctx) {
+		if err = ctx.Err(); unanswered != nil && err == nil {
+			if err = unanswered.Settle(ctx); err == nil {
+				s.Gate.EndSend()
+				err = s.checkSaved(ctx, s.failed)
+			}
+			if errors.Is(err, diskguard.ErrUnsaved) {
+				return unsavedResult(unanswered)
+			}
+			if err == nil {
+				unanswered = nil
+			}
+		}
+		if err == nil {
+			if err = s.fence(ctx); err == nil {
+				err = step()
+			}
+			if final, err := finalResult(err); final {
+				return err
+			}
+		}
+	}
+	if s.Refused() != nil {
+		return errMovedDuringSend
+	}
+	return fmt.Errorf("%w: %w", backend.ErrOutcomeUnknown, err)
+}
+
+// finalResult reports whether a retry would change nothing, and returns the batch's error.
+func finalResult(err error) (final bool, result error) {
+	if errors.Is(err, backend.ErrStorage) {
+		return true, fmt.Errorf("%w: %w", backend.ErrOutcomeUnknown, err)
+	}
+	return err == nil || part.IsGone(err), err
+}
+
+// checkSaved suspends the partition and returns diskguard.ErrUnsaved if its log ends with
+// unsaved messages.
+func (s *Sender) checkSaved(ctx context.Context, known driver.FailedSend) error {
+	from, unsaved, err := s.Suspension.findUnsaved(ctx, known)
+	switch {
+	case err != nil && driver.Code(err) == 0:
+		return err
+	case !unsaved: // the caller's next poll reports an error of the server
+		s.Bounds.FreezeEnd(false)
+		return nil
+	}
+	s.state.Reset()
+	s.verified = 0
+	s.Suspension.recordFailedSend(ctx, known)
+	s.Suspension.suspend(from, known)
+	return diskguard.ErrUnsaved
+}
+
+// FinishFence stores an additional fence whose commit has failed, however long that takes. The
+// log end offset stands still until then, and no further batch may come.
+func (s *Sender) FinishFence(ctx context.Context) {
+	if !s.fenceDue || !s.Bounds.Snapshot().Fencing {
+		return
+	}
+	// After a final error, the next batch tries again and reports it.
+	_ = s.resolve(ctx, nil, func() error {
+		if s.Deleted() {
+			return backend.ErrUnknownTopic
+		}
+		return s.fence(ctx)
+	})
+}
+
+// FenceFirstRecords adds a fence behind a log's first records, before they are acknowledged.
+// Its errors are those of resolve.
+//
+// A server that has not loaded a partition, or fails to read it, describes it as empty. The
+// next owner would then put its fence at the start, and hide every record. A stored fence
+// proves how far the log has reached, as a checkpoint does some seconds later.
+func (s *Sender) FenceFirstRecords(ctx context.Context, end int64) error {
+	if !s.Stamps || s.Hidden.FenceList().Latest().Offset >= min(end, provenEnd) {
+		return nil
+	}
+	s.Bounds.ConfirmEnd(end)
+	s.fenceDue = true
+	return s.resolve(ctx, nil, func() error { return s.fence(ctx) })
+}
+
+// Discard makes readers skip ranges permanently: first in memory, then in the journal,
+// however long that takes. Its errors are those of resolve.
+func (s *Sender) Discard(ctx context.Context, ranges ...gaps.Range) error {
+	s.Hidden.Gaps.Discard(s.Bounds.Stored().Start, ranges...)
+	return s.resolve(ctx, nil, func() error {
+		// Store the ranges as they are at the commit, because a truncation may come first.
+		return s.Meta.Amend(ctx, s.Hidden.DiscardedChange)
+	})
+}
+
+// DiscardPartial discards the part of a batch that arrives again, if the log has these
+// messages of it from base on, and reports whether it did.
+func (s *Sender) DiscardPartial(ctx context.Context, base int64, messages []message.Message) (bool, error) {
+	if same, err := s.hasMessages(ctx, base, messages); err != nil || !same {
+		return false, part.NotSent(err)
+	}
+	r := gaps.Range{First: base, Next: base + int64(len(messages))}
+	fields := []zap.Field{zap.Int64("first", r.First), zap.Int64("last", r.Next-1)}
+	if s.Hidden.Gaps.Discard(s.Bounds.Stored().Start); len(s.Hidden.Gaps.Discarded()) >= MaxDiscarded {
+		s.Log.Warn("a producer resent a batch that was stored in part; it is rejected, because the partition has too many skipped ranges", fields...)
+		return false, nil
+	}
+	s.Log.Warn("a producer resent a batch that was stored in part and never acknowledged; consumers skip that part", fields...)
+	return true, s.Discard(ctx, r)
+}

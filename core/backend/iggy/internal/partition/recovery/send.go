@@ -1,0 +1,251 @@
+// Package recovery deals with the faults of Iggy servers: lost records ([Loss]), unreadable
+// messages ([Damage]), failed writes ([Suspension]) and sends of unknown outcome ([Sender]).
+package recovery
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync/atomic"
+
+	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/diskguard"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/bounds"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/part"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/stored"
+	"github.com/iggykafka/gateway/core/backend/iggy/message"
+)
+
+// A request that gets one of these errors is not stored, and never will be.
+var (
+	// ErrResend asks for a new plan of the same batches.
+	ErrResend = errors.New("send the batches again")
+	// ErrResendEach means that the server may have rejected only one of the batches.
+	ErrResendEach = errors.New("send each batch alone")
+)
+
+// Request is the messages of one send.
+type Request struct {
+	Runs  []*driver.Run // one for each batch
+	Base  int64         // the expected offset of the first message
+	Count int64         // of the messages
+	// Foreign is true if another client has written since our messages were last read back.
+	Foreign bool
+	// Awaited reports whether a producer still waits for the first batch.
+	Awaited func() bool
+}
+
+// Placement is where the messages of a request are in the log.
+type Placement struct {
+	Base int64 // the offset of the first message, or -1 if they are not stored
+	End  int64 // of the log
+}
+
+// messages decodes the request's messages, to compare them with the log.
+func (r *Request) messages() (all []message.Message) {
+	for _, run := range r.Runs {
+		all = append(all, run.Messages()...)
+	}
+	return all
+}
+
+// scanFunc is Scanner.Scan or Scanner.ScanBackward.
+type scanFunc func(ctx context.Context, from, to int64, visit func(*message.Message) bool) error
+
+// find searches what was appended since the request was planned. It returns the offset of
+// the request's first message, or -1.
+func (r *Request) find(ctx context.Context, scan scanFunc, end int64) (int64, error) {
+	index := make(map[message.ID]int64, r.Count)
+	next := int64(0)
+	for _, run := range r.Runs {
+		for i := range run.Entries {
+			index[run.ID(i)], next = next, next+1
+		}
+	}
+	base := int64(-1)
+	err := scan(ctx, min(r.Base, end), end, func(m *message.Message) bool {
+		i, ours := index[m.Header.Id]
+		if ours {
+			base = stored.Offset(m) - i
+		}
+		return !ours
+	})
+	return base, err
+}
+
+// Deps are the parts of a partition that a Sender uses.
+type Deps struct {
+	*part.Identity
+	Server     driver.Storage
+	Bounds     *bounds.Tracker
+	Hidden     *bounds.Hidden
+	Stored     *stored.Log
+	Scanner    *stored.Scanner
+	Damage     *Damage
+	Suspension *Suspension
+	Gate       *part.Gate
+	// Fence makes sure that the partition has a fence of this term, or adds another one.
+	Fence func(ctx context.Context, another bool) error
+	// Stamps is true if messages carry their writer's epoch. Exclusive is true if nothing else can
+	// append, not even a late write.
+	Stamps, Exclusive bool
+	Resent            *atomic.Int64 // counts batches
+}
+
+// Queue has the batches that wait behind a send.
+type Queue interface {
+	// Reject fails them, and all that arrive until Accept.
+	Reject(cause error)
+	Accept()
+}
+
+// State is the writer's view of the log.
+type State interface {
+	// Resync makes the writer read the log's end again, and Reset also its producers.
+	Resync()
+	Reset()
+}
+
+// Sender sends a partition's requests, and finds out what became of each. It belongs to the
+// writer's goroutine. This file is the normal send; resolve.go handles every other outcome.
+//
+// Invariant: a batch is sent again only when the log shows that no earlier copy counts, or ever
+// will. Until then the queue rejects all batches, so none overtakes it.
+type Sender struct {
+	Deps
+	Method
+	queue  Queue
+	state  State
+	sparse bool // driver.Capabilities.SparseOffsets
+
+	started bool // the log has been checked for unsaved messages
+	// fenceDue is true if an unanswered send can still add messages that count.
+	fenceDue bool
+	// failed identifies the last unanswered send, if the server reported a failed write.
+	failed driver.FailedSend
+	// verified is the connection whose first message was read back, or 0.
+	verified uint64
+	denied   bool // it has been logged that the server denies writes
+}
+
+// Method is how requests are stored on one kind of server.
+type Method interface {
+	// Store sends a request and returns where its messages are. Its error is ErrResend,
+	// ErrResendEach, or that of all batches.
+	Store(ctx context.Context, r *Request) (Placement, error)
+	// MustVerify reports whether the next request may have only one batch.
+	MustVerify() bool
+	// Misindexed returns why nobody could read what is written, or nil.
+	Misindexed() error
+	// CheckLastMessage makes sure that consumers can read the batches that count as duplicates.
+	CheckLastMessage(ctx context.Context, last int64) error
+}
+
+// NewSender returns a Sender with the Method for its server.
+func NewSender(deps Deps, caps driver.Capabilities, queue Queue, state State) *Sender {
+	s := &Sender{Deps: deps, queue: queue, state: state, sparse: caps.SparseOffsets}
+	if s.Method = (trusting{s}); caps.TornWrites != nil {
+		s.Method = &tornWrites{s: s, server: caps.TornWrites}
+	}
+	return s
+}
+
+// trusting is the Method for a server that can read whatever it has acknowledged.
+type trusting struct{ s *Sender }
+
+func (trusting) MustVerify() bool                              { return false }
+func (trusting) Misindexed() error                             { return nil }
+func (trusting) CheckLastMessage(context.Context, int64) error { return nil }
+
+func (t trusting) Store(ctx context.Context, r *Request) (Placement, error) {
+	return t.s.store(ctx, r, func() (driver.Receipt, error) { return t.s.Server.Send(ctx, t.s.At, t.s.Index, r.Runs...) })
+}
+
+// Prepare makes sure that no earlier send has left unsaved messages, or can still add messages
+// that count.
+func (s *Sender) Prepare(ctx context.Context) error {
+	if s.Suspension.Guard.Rejects(s.ID) {
+		return diskguard.ErrUnsaved
+	}
+	if !s.started {
+		if err := s.checkSaved(ctx, driver.FailedSend{}); err != nil {
+			return part.NotSent(err)
+		}
+		s.started = true
+	}
+	return part.NotSent(s.fence(ctx))
+}
+
+// fence makes sure that no earlier send can still add messages that count.
+func (s *Sender) fence(ctx context.Context) error {
+	err := s.Fence(ctx, s.fenceDue)
+	s.fenceDue = s.fenceDue && err != nil
+	return err
+}
+
+// store is Method.Store for a request that needs no verification.
+func (s *Sender) store(ctx context.Context, r *Request, transmit func() (driver.Receipt, error)) (Placement, error) {
+	receipt, err := s.send(r, r.Base, transmit)
+	if err != nil {
+		return s.afterError(ctx, r, err)
+	}
+	s.denied = false
+	return s.locate(ctx, r, receipt)
+}
+
+// send calls transmit, unless the topic is being deleted or is gone. base is the lowest offset
+// that the request can get.
+//
+// An unanswered send stays in flight until resolve has settled it, and the log end offset
+// stays frozen until checkSaved.
+func (s *Sender) send(r *Request, base int64, transmit func() (driver.Receipt, error)) (receipt driver.Receipt, err error) {
+	if !s.Gate.BeginSend() {
+		return receipt, fmt.Errorf("%w: topic %s is being deleted", backend.ErrUnavailable, s.At.Name)
+	}
+	if err := s.NotServed(); err != nil { // the preparation took longer than the deletion or the release waited
+		s.Gate.EndSend()
+		return receipt, err
+	}
+	s.Bounds.FreezeEnd(s.Suspension.FailedWrites != nil)
+	if s.Stamps {
+		for _, run := range r.Runs {
+			run.Stamp(s.Hidden.FenceList().Writer())
+		}
+	}
+	receipt, err = transmit()
+	if unanswered := driver.AsUnanswered(err); unanswered != nil {
+		last := r.Runs[len(r.Runs)-1]
+		s.fenceDue = s.Stamps
+		s.failed = unanswered.FailedSend(last.ID(len(last.Entries)-1), uint64(base+r.Count))
+	} else {
+		s.Bounds.FreezeEnd(false)
+		s.Gate.EndSend()
+	}
+	return receipt, err
+}
+
+// locate finds the offsets of an acknowledged send. It polls if the server does not return them.
+func (s *Sender) locate(ctx context.Context, r *Request, receipt driver.Receipt) (at Placement, err error) {
+	// An offset below the expected one means that the log has shrunk, which a poll reports.
+	if base := int64(receipt.BaseOffset); receipt.HasOffset && base >= r.Base {
+		return Placement{base, base + r.Count}, nil
+	}
+	expected := r.Base + r.Count
+	if s.Exclusive && !receipt.HasOffset && !s.sparse {
+		return Placement{r.Base, expected}, nil
+	}
+	err = s.resolve(ctx, nil, func() (err error) {
+		at.Base = r.Base
+		if at.End, err = s.Stored.RefreshEnd(ctx); err == nil && (at.End > expected || r.Foreign || receipt.HasOffset || s.sparse) {
+			// Another client has written too. If that write failed, ours cannot be read. Or the
+			// server gave no offset because it took the send for a duplicate.
+			at.Base, err = r.find(ctx, s.Scanner.ScanBackward, at.End)
+		}
+		return err
+	})
+	if err == nil && (at.Base < 0 || at.End < expected) {
+		err = s.reportVanished(at.End, expected)
+	}
+	return at, err
+}

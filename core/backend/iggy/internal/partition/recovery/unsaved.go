@@ -1,0 +1,123 @@
+package recovery
+
+import (
+	"context"
+	"encoding/binary"
+	"fmt"
+
+	"go.uber.org/zap"
+
+	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/diskguard"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/bounds"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/part"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/tasks"
+	"github.com/iggykafka/gateway/core/backend/iggy/journal"
+)
+
+// Suspension is for a server with driver.FailedWrites, which serves the messages of a failed
+// send from memory, and damages whatever is sent to that partition next. Such a partition is
+// suspended: it rejects writes, and readers do not see the unsaved messages. It resumes when
+// the server has dropped them, which takes a restart of the server.
+type Suspension struct {
+	*part.Identity
+	Bounds       *bounds.Tracker
+	FailedWrites driver.FailedWrites // nil if the server has no such fault
+	Guard        *diskguard.Guard
+	Tasks        *tasks.Group
+}
+
+// unsavedResult returns the error of the send that left the unsaved messages.
+func unsavedResult(unanswered *driver.Unanswered) error {
+	if unanswered.Write == driver.NothingWritten {
+		return diskguard.ErrUnsaved
+	}
+	return fmt.Errorf("%w: %w", backend.ErrOutcomeUnknown, diskguard.ErrUnsaved)
+}
+
+func (s *Suspension) findUnsaved(ctx context.Context, known driver.FailedSend) (from int64, unsaved bool, err error) {
+	if s.FailedWrites == nil {
+		return 0, false, nil
+	}
+	first, unsaved, err := s.FailedWrites.Unsaved(ctx, s.At, s.Index, known)
+	return int64(first), unsaved, err
+}
+
+// recordFailedSend lets the next gateway recognize the send. After an error, tryResume calls
+// it again. If the journal has failed too, the next gateway waits for the server's restart
+// anyway.
+func (s *Suspension) recordFailedSend(ctx context.Context, known driver.FailedSend) {
+	key := s.Key(metastore.KeyFailedSend)
+	if _, ok := s.Meta.Get(key); !ok {
+		_ = s.Meta.CommitInTime(ctx, journal.Change{Key: key, Value: encodeFailedSend(known)})
+	}
+}
+
+// suspend rejects writes to the partition, and hides the offsets starting at from, until
+// the server has dropped the unsaved messages.
+func (s *Suspension) suspend(from int64, known driver.FailedSend) {
+	s.Log.Error("the Iggy server failed to write a partition to its disk; the partition rejects writes until you free disk space and restart the Iggy server",
+		zap.Int64("offset", from))
+	s.Bounds.FreezeEndAt(from)
+	s.Guard.Suspend(s.ID)
+	if s.Deleted() || s.Refused() != nil { // close may have run before Suspend
+		s.Guard.Resume(s.ID)
+	}
+	s.Tasks.Go(func(ctx context.Context) {
+		tasks.Every(ctx, diskguard.CheckInterval, func() bool { return !s.Deleted() && !s.tryResume(ctx, known) })
+	})
+}
+
+// tryResume ends the suspension if the unsaved messages are gone.
+func (s *Suspension) tryResume(ctx context.Context, known driver.FailedSend) bool {
+	_, unsaved, err := s.findUnsaved(ctx, known)
+	if unsaved {
+		s.recordFailedSend(ctx, known)
+	}
+	if unsaved || err != nil {
+		return false
+	}
+	// The key must go first, because a retry of the batch has the same message ids.
+	if s.Meta.Set(ctx, s.Key(metastore.KeyFailedSend), nil) != nil {
+		return false
+	}
+	s.Bounds.FreezeEnd(false)
+	s.Guard.Resume(s.ID)
+	s.Log.Info("the partition accepts writes again")
+	return true
+}
+
+// Restore checks the partition if the previous gateway left it suspended.
+func (s *Suspension) Restore(ctx context.Context) error {
+	key := s.Key(metastore.KeyFailedSend)
+	value, ok := s.Meta.Get(key)
+	if !ok || s.Guard.Suspended(s.ID) {
+		return nil
+	}
+	known := decodeFailedSend(value)
+	from, unsaved, err := s.findUnsaved(ctx, known)
+	if unsaved {
+		s.suspend(from, known)
+	} else if err == nil {
+		err = s.Meta.Set(ctx, key, nil)
+	}
+	if err != nil {
+		return fmt.Errorf("check partition %d of %s after a failed write: %w", s.Index, s.At.Name, err)
+	}
+	return nil
+}
+
+// encodeFailedSend returns the message id (16 bytes) and the end offset (8, big-endian).
+func encodeFailedSend(f driver.FailedSend) []byte {
+	return binary.BigEndian.AppendUint64(f.Last[:], f.End)
+}
+
+// decodeFailedSend returns the zero value for bytes that it does not recognize.
+func decodeFailedSend(b []byte) (f driver.FailedSend) {
+	if len(b) == len(f.Last)+8 {
+		f.End = binary.BigEndian.Uint64(b[copy(f.Last[:], b):])
+	}
+	return f
+}

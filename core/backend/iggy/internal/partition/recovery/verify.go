@@ -1,0 +1,192 @@
+package recovery
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/gaps"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/part"
+	"github.com/iggykafka/gateway/core/backend/iggy/message"
+)
+
+// A server with driver.TornWrites can acknowledge a message that it can never return by its
+// offset, and nothing shows that beforehand. Behind every new connection there may be a
+// restarted server. So the first batch on a connection is sent alone, and its first message
+// is read back before the batch is acknowledged or visible.
+//
+// If that message is unreadable, the stored part of the batch is discarded and the whole
+// batch is sent again. Its records then have consecutive offsets, with no message of a
+// native client between them. Later batches on the same connection need no such check.
+
+const (
+	// MissTries and MissDuration are how often and how long a stored message must be absent
+	// from responses, without an error, before the server counts as misindexed and not slow.
+	MissTries    = 5
+	MissDuration = 2 * time.Second
+	// missApart is the longest time between two consecutive misses. It is longer than a
+	// producer's retry backoff.
+	missApart = 10 * time.Second
+	// lastMessagePolls is how often one call of CheckLastMessage polls.
+	lastMessagePolls = 3
+)
+
+var missLimit = gaps.Limit{Tries: MissTries, During: MissDuration, Apart: missApart}
+
+// errMisindexed is for a partition whose messages the server looks for in the wrong places,
+// because it was killed while it wrote the first message of a segment.
+var errMisindexed = fmt.Errorf("%w: the Iggy server does not find messages at the offsets that it assigns", backend.ErrStorage)
+
+// tornWrites is the Method for such a server.
+type tornWrites struct {
+	s      *Sender
+	server driver.TornWrites
+	// misindexed is set if the server would not find anything that is written.
+	misindexed error
+	lastMisses gaps.Misses // polls that did not find the last message
+}
+
+func (t *tornWrites) MustVerify() bool  { return t.s.verified == 0 }
+func (t *tornWrites) Misindexed() error { return t.misindexed }
+
+func (t *tornWrites) Store(ctx context.Context, r *Request) (Placement, error) {
+	if t.MustVerify() {
+		return t.sendVerified(ctx, r)
+	}
+	return t.s.store(ctx, r, func() (none driver.Receipt, err error) {
+		_, err = t.server.SendOn(ctx, t.s.verified, t.s.At, t.s.Index, r.Runs...)
+		return none, err
+	})
+}
+
+// CheckLastMessage makes sure that the server finds the last message at its offset. It gives a slow
+// server some time, and the next call continues the count.
+func (t *tornWrites) CheckLastMessage(ctx context.Context, last int64) error {
+	for polls := range part.Backoff.Attempts(ctx) {
+		found, err := t.findsLastMessage(ctx, last)
+		if found || err != nil {
+			t.lastMisses = gaps.Misses{}
+			return part.NotSent(err)
+		}
+		if t.lastMisses.Add(time.Now(), missLimit) {
+			return t.markMisindexed(last)
+		}
+		if polls == lastMessagePolls {
+			return fmt.Errorf("%w: a message cannot be read yet", backend.ErrUnavailable)
+		}
+	}
+	return part.NotSent(ctx.Err())
+}
+
+// findsLastMessage reports whether the server returns the last message, reports it as
+// unreadable, or has deleted it.
+func (t *tornWrites) findsLastMessage(ctx context.Context, last int64) (bool, error) {
+	polled, err := t.s.Stored.PollAt(ctx, last, 1)
+	if driver.Withheld(err) || err == nil && len(polled.Messages) > 0 {
+		return true, nil
+	}
+	if err != nil {
+		return false, err
+	}
+	b, err := t.s.Stored.Probe(ctx)
+	return err == nil && b.Start > last, err
+}
+
+// markMisindexed rejects all further writes, because nobody could read them.
+func (t *tornWrites) markMisindexed(offset int64) error {
+	t.misindexed = errMisindexed
+	t.s.Log.Error("the Iggy server cannot find the messages that it stores in a segment, because it was killed or its disk was full when it wrote the first one; "+
+		"the partition rejects writes; repair the segment as docs/operations.md describes, or copy the readable records and recreate the topic",
+		zap.Int64("offset", offset))
+	return errMisindexed
+}
+
+// sendVerified sends a request with one batch until all of it is readable. Its errors are those
+// of a backend.
+func (t *tornWrites) sendVerified(ctx context.Context, r *Request) (Placement, error) {
+	s := t.s
+	v := verifiedSend{tornWrites: t, messages: r.messages(), from: r.Base}
+	s.Bounds.Hold()
+	defer s.Bounds.Unhold()
+	for {
+		var connection uint64
+		_, err := s.send(r, v.from, func() (none driver.Receipt, err error) {
+			connection, err = t.server.SendOn(ctx, 0, s.At, s.Index, r.Runs...)
+			return none, err
+		})
+		unanswered := driver.AsUnanswered(err)
+		if unanswered != nil {
+			connection = 0
+		} else if err != nil {
+			return Placement{}, s.sendError(err)
+		}
+		found, err := v.check(ctx, unanswered)
+		if err != nil {
+			return Placement{}, err
+		}
+		if found.count == len(v.messages) {
+			s.verified, s.denied = connection, false
+			return Placement{found.base, found.end}, nil
+		}
+		if err := v.undo(ctx, found, connection, unanswered == nil); err != nil {
+			return Placement{}, err
+		}
+		if !r.Awaited() {
+			return Placement{}, backend.ErrUnavailable
+		}
+	}
+}
+
+// verifiedSend is the state of sendVerified.
+type verifiedSend struct {
+	*tornWrites
+	messages []message.Message
+	from     int64  // the lowest offset that the batch can get
+	torn     uint64 // the connection on which the batch was last stored unreadably
+}
+
+// check finds out what the log has of the batch.
+func (v *verifiedSend) check(ctx context.Context, unanswered *driver.Unanswered) (found readBack, err error) {
+	var misses gaps.Misses
+	err = v.s.resolve(ctx, unanswered, func() (err error) {
+		found, err = v.s.readBack(ctx, v.from, v.messages)
+		if err != nil || !found.omitted || unanswered != nil {
+			return err
+		}
+		b, err := v.s.Stored.Probe(ctx)
+		switch {
+		case err != nil:
+			return err
+		case b.Start > v.from: // retention was faster
+			found.base, found.count = v.from, len(v.messages)
+		case !misses.Add(time.Now(), missLimit):
+			return fmt.Errorf("%w: a message cannot be read back yet", backend.ErrUnavailable)
+		}
+		return nil
+	})
+	return found, err
+}
+
+// undo discards the stored part of a batch that is not readable as a whole. connection is 0
+// if the send was unanswered.
+func (v *verifiedSend) undo(ctx context.Context, found readBack, connection uint64, acknowledged bool) error {
+	s, count := v.s, len(v.messages)
+	parts := found.parts(acknowledged, count)
+	switch {
+	case acknowledged && len(parts) > 0 && connection == v.torn, acknowledged && len(parts) == 0 && found.omitted:
+		return v.markMisindexed(v.from)
+	case acknowledged && len(parts) == 0:
+		return s.reportVanished(found.end, v.from+int64(count))
+	case len(parts) == 0:
+		return nil // the send was never executed
+	}
+	v.torn, v.from = connection, parts[len(parts)-1].Next
+	s.Resent.Add(1)
+	s.Log.Warn("the Iggy server was killed during a write and cannot read a message that it has acknowledged since; the batch is sent again, and consumers skip the first copy",
+		zap.Int64("first", parts[0].First), zap.Int64("last", v.from-1))
+	return s.Discard(ctx, parts...)
+}

@@ -1,0 +1,252 @@
+// Package stored polls a partition's log in Iggy.
+package stored
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"sync/atomic"
+	"time"
+
+	iggcon "github.com/apache/iggy/foreign/go/contracts"
+	"go.uber.org/zap"
+
+	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/bounds"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/part"
+	"github.com/iggykafka/gateway/core/backend/iggy/message"
+)
+
+// ErrTruncatedMeanwhile means that a truncation was accepted while a poll was in flight.
+// The response may describe the log before that, or before what has been appended since.
+var ErrTruncatedMeanwhile = errors.New("the log was truncated during the request")
+
+// errBehind means that a server with stale reads shows less of a log than is known to exist.
+var errBehind = fmt.Errorf("%w: the Iggy server has not caught up", backend.ErrUnavailable)
+
+// Loss handles a log that has lost records. See recovery.Loss.
+type Loss interface {
+	HandleTruncation(ctx context.Context, before bounds.PollStart, end int64) error
+	HandleRecreation(ctx context.Context, before bounds.PollStart, recreated *driver.Recreated) error
+}
+
+// Log polls the log in Iggy, including the offsets that readers do not see.
+//
+// Invariant: every response updates the bounds before its caller gets it. A response that shows
+// less than the log has reached goes to Loss, and never counts as the end.
+type Log struct {
+	*part.Identity
+	Server     driver.Storage
+	Barrier    driver.Barrier // may be nil
+	StaleReads bool
+	Bounds     *bounds.Tracker
+	Loss       Loss
+
+	denied atomic.Bool // it has been logged that the server rejects polls
+}
+
+// PollAt is poll by offset.
+func (l *Log) PollAt(ctx context.Context, offset, count int64) (driver.Polled, error) {
+	return l.Poll(ctx, iggcon.OffsetPollingStrategy(uint64(offset)), uint32(count))
+}
+
+// Poll reads messages, and records the log end offset that the response shows.
+func (l *Log) Poll(ctx context.Context, from iggcon.PollingStrategy, count uint32) (driver.Polled, error) {
+	backend.Waiting(ctx)
+	before := l.Bounds.BeginPoll()
+	polled, err := l.pollSince(ctx, before, from, count)
+	if l.Barrier != nil && errors.Is(err, errBehind) {
+		// Either the node lags or the log has shrunk. After a barrier, only the latter is possible.
+		if err := l.Barrier.Sync(ctx, l.At, l.Index); err != nil {
+			return driver.Polled{}, l.PollError(err)
+		}
+		before.Synced = true
+		return l.pollSince(ctx, before, from, count)
+	}
+	return polled, err
+}
+
+func (l *Log) pollSince(ctx context.Context, before bounds.PollStart, from iggcon.PollingStrategy, count uint32) (driver.Polled, error) {
+	polled, err := driver.Decoded(l.Server.Poll(ctx, l.At, l.Index, from, count))
+	if recreated, ok := errors.AsType[*driver.Recreated](err); ok {
+		if err := l.Loss.HandleRecreation(ctx, before, recreated); err != nil {
+			return polled, err
+		}
+		return l.Poll(ctx, from, count)
+	}
+	if err != nil {
+		return polled, l.PollError(err)
+	}
+	fromStart := count > 0 && (from.Kind == iggcon.POLLING_FIRST || from.Kind == iggcon.POLLING_OFFSET && from.Value == 0)
+	if err = l.observe(ctx, polled, before, fromStart); errors.Is(err, ErrTruncatedMeanwhile) {
+		return l.Poll(ctx, from, count)
+	}
+	return polled, err
+}
+
+// PollEnd asks only for the log end offset.
+func (l *Log) PollEnd(ctx context.Context) error {
+	_, err := l.Poll(ctx, iggcon.OffsetPollingStrategy(math.MaxUint64), 1)
+	return err
+}
+
+// PollError translates the server's errors to a backend's, except for unreadable messages.
+func (l *Log) PollError(err error) error {
+	if gone := part.GoneError(err); gone != nil {
+		l.Invalidate()
+		return fmt.Errorf("%w: %w", gone, err)
+	}
+	if driver.Code(err) == 0 || driver.Unreadable(err) || errors.Is(err, backend.ErrUnavailable) {
+		return err
+	}
+	if !l.denied.Swap(true) {
+		l.Log.Error("Iggy rejects polls of a partition; give the gateway's user the permission to poll messages there, or see the Iggy server's log",
+			zap.Error(err))
+	}
+	return fmt.Errorf("%w: poll partition %d of %s: %w", backend.ErrStorage, l.Index, l.At.Name, err)
+}
+
+// observe records the log end offset that a response shows. fromStart is true if the
+// response would contain the message at offset 0. Only such a response tells an empty log
+// from a log with one message.
+func (l *Log) observe(ctx context.Context, polled driver.Polled, before bounds.PollStart, fromStart bool) error {
+	end, certain := endOf(polled, before.Floor)
+	if end >= before.Floor {
+		if !l.Bounds.ObserveEnd(before, end, certain || fromStart) {
+			return ErrTruncatedMeanwhile
+		}
+		l.denied.Store(false)
+		return nil
+	}
+	if l.StaleReads && !before.Synced {
+		return fmt.Errorf("%w with partition %d of %s", errBehind, l.Index, l.At.Name)
+	}
+	if empty := polled.Current == 0 && len(polled.Messages) == 0; empty && fromStart {
+		end = 0
+	} else if empty {
+		// The log has lost all messages, or all but one. This poll tells which.
+		if _, err := l.PollAt(ctx, 0, 1); !driver.Unreadable(err) {
+			return err
+		}
+	}
+	return l.Loss.HandleTruncation(ctx, before, end)
+}
+
+// endOf returns the log end offset in the response to a poll that began at the given floor,
+// and whether it is certain.
+func endOf(polled driver.Polled, floor int64) (end int64, certain bool) {
+	if polled.Current == 0 && len(polled.Messages) == 0 {
+		// The log has had no message, or one. A floor above 0 settles that.
+		return min(floor, 1), floor > 0
+	}
+	return int64(polled.Current) + 1, true
+}
+
+// RefreshEnd asks the server where the log ends, and returns that offset.
+func (l *Log) RefreshEnd(ctx context.Context) (int64, error) {
+	if l.Bounds.MinEnd() == 0 {
+		// A current offset of 0 means no message or one. This response tells which.
+		if _, err := l.PollAt(ctx, 0, 1); !driver.Unreadable(err) {
+			return l.Bounds.Stored().End, err
+		}
+		l.Bounds.ConfirmEnd(1) // at least: an error does not say more
+	}
+	err := l.PollEnd(ctx)
+	return l.Bounds.Stored().End, err
+}
+
+// Probe asks the server for both bounds of the log in Iggy, including records that
+// DeleteRecords hides. For a log that has lost records it returns backend.ErrStorage.
+func (l *Log) Probe(ctx context.Context) (backend.Bounds, error) {
+	floor, began := l.Bounds.MinEnd(), time.Now()
+	polled, err := l.Poll(ctx, iggcon.FirstPollingStrategy(), 1)
+	if driver.Unreadable(err) {
+		start, err := l.findUnreadableStart(ctx)
+		if err != nil {
+			return backend.Bounds{}, err
+		}
+		return l.Bounds.ObserveStart(start, 0, began), nil
+	}
+	if err != nil {
+		return backend.Bounds{}, err
+	}
+	if len(polled.Messages) == 0 {
+		// It starts where it ended then. By now it may be longer.
+		end, _ := endOf(polled, floor)
+		return l.Bounds.ObserveStart(end, 0, began), nil
+	}
+	first := &polled.Messages[0]
+	l.Bounds.Sizes.SampleFirst(first)
+	return l.Bounds.ObserveStart(Offset(first), message.Size(first), began), nil
+}
+
+// StoredStart returns the last known start of the log in Iggy, and asks the server only if
+// there is none. It returns -1, which Kafka reads as unknown, if that fails.
+func (l *Log) StoredStart(ctx context.Context) int64 {
+	if s := l.Bounds.Snapshot(); !s.StartAt.IsZero() {
+		return s.Start
+	}
+	b, err := l.Probe(ctx)
+	if err != nil {
+		return -1
+	}
+	return b.Start
+}
+
+// findUnreadableStart finds the start of a log whose first message the server cannot read.
+// A poll below the start means the first message, so it fails too. So does a poll of any
+// other unreadable message, but not of its neighbours.
+func (l *Log) findUnreadableStart(ctx context.Context) (int64, error) {
+	// An error does not say where the log ends.
+	if err := l.PollEnd(ctx); err != nil {
+		return 0, err
+	}
+	if l.Bounds.MinEnd() == 0 {
+		l.Bounds.ConfirmEnd(1)
+	}
+	s := l.Bounds.Snapshot()
+	low, high := s.Start, s.End // high is not known to fail
+	if s.StartAt.IsZero() {
+		low = 0
+	} else if next, _ := l.Bounds.Hidden.Gaps.After(low); next < high {
+		// The start has usually not moved.
+		if ok, err := l.Readable(ctx, next); err != nil || ok {
+			return low, err
+		}
+	}
+	for low+1 < high {
+		middle := low + (high-low)/2
+		found, err := l.SampleReadable(ctx, low, middle)
+		if err != nil {
+			return 0, err
+		}
+		if found >= 0 {
+			high = found
+		} else {
+			low = middle
+		}
+	}
+	return low, nil
+}
+
+// Readable reports whether the server has a message at the offset and can read it.
+func (l *Log) Readable(ctx context.Context, offset int64) (bool, error) {
+	polled, err := l.PollAt(ctx, offset, 1)
+	if driver.Unreadable(err) {
+		return false, nil
+	}
+	return err == nil && len(polled.Messages) > 0 && Offset(&polled.Messages[0]) == offset, err
+}
+
+// SampleReadable tries high and then ever more distant offsets above low. It returns the
+// first that is readable, or -1.
+func (l *Log) SampleReadable(ctx context.Context, low, high int64) (int64, error) {
+	for at, step := high, int64(1); at > low; at, step = high-step, 2*step {
+		if ok, err := l.Readable(ctx, at); err != nil || ok {
+			return at, err
+		}
+	}
+	return -1, nil
+}

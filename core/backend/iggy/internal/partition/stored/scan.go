@@ -1,0 +1,222 @@
+package stored
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"iter"
+
+	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/gaps"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/bounds"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/part"
+	"github.com/iggykafka/gateway/core/backend/iggy/message"
+)
+
+// pollsPerFetch limits how long one fetch searches for unreadable messages. The next fetch
+// continues from there.
+const pollsPerFetch = 64
+
+// TornTail is the error of offsets that a torn or failed write may have left unreadable for
+// good, and that no readable message follows. Consumers wait before them.
+type TornTail struct {
+	Err     error
+	Offsets gaps.Range
+}
+
+func (t TornTail) Unwrap() error { return t.Err }
+
+func (t TornTail) Error() string { return t.Err.Error() }
+
+// Damage deals with offsets that the server cannot read or omits. See recovery.Damage.
+type Damage interface {
+	Skip(r gaps.Range, cause error)
+	IsolateUnreadable(ctx context.Context, r gaps.Range, budget *int) (salvaged message.Message, ok bool, err error)
+	ExplainOmission(ctx context.Context, at, until int64, later []message.Message) (messages []message.Message, skipped bool, err error)
+}
+
+// Scanner reads ranges of a log from Iggy.
+//
+// Invariant: it returns each message of the log once and in order, and never one that is in a
+// gap or is a late write. It passes an offset only if that is proven to be one of those.
+type Scanner struct {
+	*part.Identity
+	Hidden        *bounds.Hidden
+	Sizes         *bounds.Sizes
+	Stored        *Log
+	Damage        Damage
+	MaxReplyBytes int64
+}
+
+// Fetch returns at most count messages from at up to, but excluding, until. It passes over
+// gaps, late writes and unreadable messages. next is the offset after what it has covered, so without
+// messages everything before next is a gap. It returns backend.ErrOffsetOutOfRange if the
+// log turns out to start after at.
+func (s *Scanner) Fetch(ctx context.Context, at, until int64, count int) (response driver.Polled, next int64, err error) {
+	for budget := pollsPerFetch; budget > 0; {
+		readable, gap := s.Hidden.Gaps.After(at)
+		at = min(readable, until)
+		n := min(int64(count), until-at, gap-at)
+		if n <= 0 {
+			break
+		}
+		if salvaged, ok := s.Hidden.Gaps.FirstSalvaged(gaps.Range{First: at, Next: at + n}); ok {
+			if n = Offset(&salvaged) - at; n == 0 {
+				return driver.Polled{Messages: s.Hidden.FenceList().Drop([]message.Message{salvaged})}, at + 1, nil
+			}
+		}
+		budget--
+		polled, err := s.Stored.PollAt(ctx, at, n)
+		switch {
+		case errors.Is(err, driver.ErrReplyTooLarge) && n > 1:
+			s.Sizes.Raise(float64(s.MaxReplyBytes) / float64(n))
+			count = int(max(1, n/4))
+			continue
+		case driver.Unreadable(err):
+			salvaged, ok, err := s.Damage.IsolateUnreadable(ctx, gaps.Range{First: at, Next: at + n}, &budget)
+			var tail TornTail
+			switch {
+			case errors.As(err, &tail) && tail.Offsets.First > at:
+				count = int(tail.Offsets.First - at)
+			case err != nil:
+				return driver.Polled{}, at, err
+			case ok && Offset(&salvaged) == at:
+				return driver.Polled{Messages: s.Hidden.FenceList().Drop([]message.Message{salvaged})}, at + 1, nil
+			case ok:
+				count = min(count, int(Offset(&salvaged)-at))
+			}
+			continue
+		case err != nil:
+			return driver.Polled{}, at, err
+		}
+		if later := Between(polled.Messages, at, bounds.PastEnd); len(later) == 0 || Offset(&later[0]) > at {
+			messages, skipped, err := s.Damage.ExplainOmission(ctx, at, until, later)
+			if skipped {
+				continue
+			}
+			if err != nil || len(messages) == 0 {
+				return driver.Polled{}, at, err
+			}
+			polled = driver.Polled{Current: polled.Current, Messages: messages} // of another response
+		}
+		// A poll counts messages, so after a gap it can reach discarded offsets.
+		polled.Messages = Between(polled.Messages, at, min(until, gap))
+		s.Sizes.Sample(polled.Messages)
+		next = Offset(&polled.Messages[len(polled.Messages)-1]) + 1
+		polled.Messages = s.Hidden.FenceList().Drop(polled.Messages)
+		return polled, next, nil
+	}
+	return driver.Polled{}, at, nil
+}
+
+// Scan visits the messages from one offset up to, but excluding, another, until visit
+// returns false. It reads from Iggy, so it includes what DeleteRecords or compaction hides. It
+// passes over gaps, and over what retention deletes meanwhile. visit may keep the messages.
+func (s *Scanner) Scan(ctx context.Context, from, to int64, visit func(*message.Message) (more bool)) error {
+	for from < to {
+		err := s.ScanToTornTail(ctx, from, to, visit)
+		tail, torn := errors.AsType[TornTail](err)
+		if !torn {
+			return err
+		}
+		from = tail.Offsets.Next
+	}
+	return nil
+}
+
+// ScanToTornTail is Scan, but returns a TornTail instead of passing over it.
+func (s *Scanner) ScanToTornTail(ctx context.Context, from, to int64, visit func(*message.Message) (more bool)) error {
+	for from < to {
+		response, next, err := s.fetchSome(ctx, from, to, int(s.Sizes.ChunkSize()))
+		switch {
+		case errors.Is(err, backend.ErrOffsetOutOfRange):
+			next = max(s.Stored.StoredStart(ctx), from+1)
+		case err != nil:
+			return err
+		}
+		for i := range response.Messages {
+			if !visit(&response.Messages[i]) {
+				return nil
+			}
+		}
+		from = next
+	}
+	return nil
+}
+
+// FetchOrFail is fetch for the gateway's own reads. Without an error, next is after at. It
+// passes over a TornTail, because the writer has to read the log before it can append the
+// message that ends the wait of consumers.
+func (s *Scanner) FetchOrFail(ctx context.Context, at, until int64, count int) (response driver.Polled, next int64, err error) {
+	response, next, err = s.fetchSome(ctx, at, until, count)
+	if tail, torn := errors.AsType[TornTail](err); torn {
+		return driver.Polled{}, tail.Offsets.Next, nil
+	}
+	return response, next, err
+}
+
+// fetchSome is fetch, but returns an error if it makes no progress.
+func (s *Scanner) fetchSome(ctx context.Context, at, until int64, count int) (response driver.Polled, next int64, err error) {
+	if response, next, err = s.Fetch(ctx, at, until, count); err == nil && next == at {
+		err = fmt.Errorf("%w: offset %d of partition %d of %s cannot be read yet", backend.ErrUnavailable, at, s.Index, s.At.Name)
+	}
+	return response, next, err
+}
+
+// chunksBackward splits a range into chunks for Scan, and yields the last one first. It
+// leaves out the gaps that scans find on the way.
+func (s *Scanner) chunksBackward(from, to int64) iter.Seq2[int64, int64] {
+	return func(yield func(first, next int64) bool) {
+		for to = s.Hidden.Gaps.Before(to); from < to; to = s.Hidden.Gaps.Before(to) {
+			first := max(from, to-s.Sizes.ChunkSize())
+			if !yield(first, to) {
+				return
+			}
+			to = first
+		}
+	}
+}
+
+// ScanBackward is Scan from the last chunk to the first. Offsets ascend within a chunk.
+func (s *Scanner) ScanBackward(ctx context.Context, from, to int64, visit func(*message.Message) (more bool)) error {
+	more := true
+	for first, next := range s.chunksBackward(from, to) {
+		err := s.Scan(ctx, first, next, func(m *message.Message) bool {
+			more = visit(m)
+			return more
+		})
+		if err != nil || !more {
+			return err
+		}
+	}
+	return nil
+}
+
+// FirstMessage returns the first readable message from offset to end, or nil.
+func (s *Scanner) FirstMessage(ctx context.Context, offset, end int64) (*message.Message, error) {
+	for offset < end {
+		response, next, err := s.FetchOrFail(ctx, offset, end, 1)
+		if err != nil {
+			return nil, err
+		}
+		if len(response.Messages) > 0 {
+			return &response.Messages[0], nil
+		}
+		offset = next
+	}
+	return nil, nil
+}
+
+func Offset(m *message.Message) int64 { return int64(m.Header.Offset) }
+
+// Between returns the messages with offsets from first up to, but excluding, next.
+func Between(messages []message.Message, first, next int64) []message.Message {
+	for len(messages) > 0 && Offset(&messages[0]) < first {
+		messages = messages[1:]
+	}
+	for len(messages) > 0 && Offset(&messages[len(messages)-1]) >= next {
+		messages = messages[:len(messages)-1]
+	}
+	return messages
+}

@@ -1,0 +1,236 @@
+// Package txn follows the transactions in a partition's log.
+package txn
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/cleaner"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/bounds"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/part"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/stored"
+	"github.com/iggykafka/gateway/core/backend/iggy/message"
+	"github.com/iggykafka/gateway/core/backend/internal/txnindex"
+	"github.com/iggykafka/gateway/core/record"
+)
+
+// The log is the truth about transactions, and the index follows it. The writer applies what
+// it has stored. Whatever else appears in the log is read and applied: the tail after a
+// restart, sends of unknown outcome, and messages of native clients. The last stable offset
+// never passes what the index covers.
+//
+// Only an active partition does any of this. A partition becomes active, in the journal,
+// before a transactional send, and stays so while transactions continue. A transaction
+// itself therefore writes nothing to the journal. See checkpoint.go.
+
+// Settings are what the indexes of all partitions have in common.
+type Settings struct {
+	Now func() time.Time
+	// Expiration is how long an idle producer is remembered.
+	Expiration time.Duration
+	// No transaction can begin while Aborted, the number of aborted ones in all indexes as of
+	// the last checkpoint, is at least MaxAborted.
+	MaxAborted int64
+	Aborted    atomic.Int64
+}
+
+// Index is the transactional state of a partition.
+//
+// Invariant: the index has applied exactly the log before covered.
+type Index struct {
+	*part.Identity
+	*Settings
+	bounds    *bounds.Tracker
+	following part.Mutex // held while the log is read into the index
+
+	mu    sync.Mutex // guards the rest
+	index txnindex.Index
+	// active is false if the log has no transactional message at or after covered.
+	active bool
+	// covered is the offset before which the index has applied the log.
+	covered int64
+	// sending is true while the writer has a request in flight, which it will apply itself.
+	sending bool
+	usedAt  time.Time // of the last transactional send, or of the start
+	// compacted is the compaction state by which the index was last shrunk.
+	compacted *cleaner.State
+	saved     progress
+}
+
+// Stable returns the decided part of the log, without a request.
+func (t *Index) Stable() backend.Stable {
+	stable, _ := t.StableAt()
+	return stable
+}
+
+// StableAt is stable, and also returns the state of the bounds that it used.
+func (t *Index) StableAt() (backend.Stable, bounds.Position) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	s := t.bounds.Snapshot()
+	stable := t.index.Stable(t.bounds.VisibleAt(s))
+	if t.active {
+		stable.LastStable = max(min(stable.LastStable, t.covered), stable.Start)
+	}
+	return stable, s
+}
+
+// ObserveLoss is that of the bounds. An accepted truncation resets the index in the same step,
+// so nobody combines the new bounds with the old index.
+func (t *Index) ObserveLoss(end int64, err error) (changed bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if err == nil {
+		t.startOver()
+	}
+	return t.bounds.ObserveLoss(end, err)
+}
+
+// unapplied returns the offsets that CatchUp has to read.
+func (t *Index) unapplied() (from, to int64, truncations int) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if !t.active || t.sending {
+		return 0, 0, 0
+	}
+	return t.covered, t.bounds.Visible().End, t.bounds.TruncationCount()
+}
+
+// CatchUp reads and applies what the index lacks. It keeps its progress after an error.
+func (t *Index) CatchUp(ctx context.Context, log *stored.Scanner) error {
+	if from, to, _ := t.unapplied(); from >= to {
+		return nil
+	}
+	if err := t.following.Lock(ctx); err != nil {
+		return err
+	}
+	defer t.following.Unlock()
+	from, to, truncations := t.unapplied()
+	if from >= to {
+		return nil
+	}
+	// cover applies b, if it is not nil, and moves on to the offset next.
+	cover := func(next int64, b *record.Batch, storedAt int64) bool {
+		t.mu.Lock()
+		defer t.mu.Unlock()
+		valid := t.bounds.TruncationCount() == truncations
+		if valid && next > t.covered {
+			if t.covered = next; b != nil {
+				t.index.Apply(b, storedAt)
+			}
+		}
+		return valid
+	}
+	defer t.bounds.Watchers.Wake()
+	err := log.ScanToTornTail(ctx, max(from, t.bounds.Stored().Start), to, func(m *message.Message) bool {
+		if b, ok := message.Transactional(m); ok {
+			return cover(b.BaseOffset+1, &b, int64(m.Header.Timestamp/1000))
+		}
+		return cover(stored.Offset(m)+1, nil, 0)
+	})
+	// A torn tail may become readable and hold a transaction, so the index stays before it.
+	if tail, torn := errors.AsType[stored.TornTail](err); torn {
+		to, err = tail.Offsets.First, nil
+	}
+	if err == nil && !cover(to, nil, 0) {
+		err = fmt.Errorf("%w: %w", backend.ErrUnavailable, stored.ErrTruncatedMeanwhile)
+	}
+	return err
+}
+
+// Admit applies the rules for transactions to a batch. sequenceErr and duplicate are the verdict
+// on its sequence, and sequenced is true if the partition knows its producer.
+func (t *Index) Admit(b *record.Batch, marker *backend.Marker, guard backend.Guard, sequenced, duplicate bool, sequenceErr error, now int64) (fenced bool, err error) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if marker != nil {
+		_, err = t.index.CheckMarker(*marker, now)
+		return false, err
+	}
+	if err := t.index.CheckEpoch(b.ProducerID, b.ProducerEpoch); err != nil {
+		return true, err
+	}
+	if duplicate || sequenceErr != nil {
+		return false, sequenceErr
+	}
+	err = t.index.Admit(b, guard, sequenced)
+	if limit := t.MaxAborted; err == nil && b.Transactional() && !t.index.IsOpen(b.ProducerID) && t.Aborted.Load() >= limit {
+		err = fmt.Errorf("%w: the logs hold the maximum of %d aborted transactions; delete or compact older records", backend.ErrStorage, limit)
+	}
+	return false, err
+}
+
+// InTransaction reports whether a producer has an open transaction.
+func (t *Index) InTransaction(producerID int64) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.index.IsOpen(producerID)
+}
+
+// BeginRequest leaves it to the writer to apply the end of the log, until EndRequest. If the
+// request is transactional, it makes sure that the journal has the partition as active.
+func (t *Index) BeginRequest(ctx context.Context, base int64, transactional bool) error {
+	t.mu.Lock()
+	if t.sending = true; transactional {
+		t.usedAt = t.Now()
+	}
+	announced := t.saved.active
+	t.mu.Unlock()
+	if !transactional || announced {
+		return nil
+	}
+	return t.activate(ctx, base)
+}
+
+// ApplyRequest applies a request whose batches are stored and have their offsets, and ends it.
+// If other messages precede them, CatchUp applies both.
+func (t *Index) ApplyRequest(batches []record.Batch) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.sending = false; !t.active || t.covered != batches[0].BaseOffset {
+		return
+	}
+	now := t.Now().UnixMilli()
+	for i := range batches {
+		t.index.Apply(&batches[i], now)
+	}
+	t.covered = batches[len(batches)-1].LastOffset() + 1
+}
+
+// EndRequest ends a request that was not applied. Readers may be waiting for what it has left
+// in the log.
+func (t *Index) EndRequest() {
+	t.mu.Lock()
+	wake := t.sending && t.active
+	t.sending = false
+	t.mu.Unlock()
+	if wake {
+		t.bounds.Watchers.Wake()
+	}
+}
+
+// Guard is that of txnindex.Index.
+func (t *Index) Guard(w backend.TransactionalWrite) (backend.Guard, error) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.index.Guard(w, t.Now().UnixMilli())
+}
+
+// Producers describes the transactional producers.
+func (t *Index) Producers() []backend.TransactionalProducer {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.index.Describe(t.ID, t.Now().UnixMilli(), t.Expiration.Milliseconds())
+}
+
+// Open returns the open transactions. Unless active is true, the rest of the log adds none.
+func (t *Index) Open() (open []backend.TransactionalProducer, active bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.index.Open(t.ID), t.active
+}

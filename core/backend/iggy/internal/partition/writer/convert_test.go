@@ -1,0 +1,34 @@
+package writer
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	"go.uber.org/goleak"
+
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/faketest"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/part"
+	"github.com/iggykafka/gateway/core/record"
+	"github.com/iggykafka/gateway/core/record/recordtest"
+	"github.com/iggykafka/gateway/internal/test/alloctest"
+)
+
+func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+
+func keyed(t *testing.T, n int, value string) record.Batch {
+	one := recordtest.Record{Key: []byte("key"), Value: []byte(value)}
+	return recordtest.New(slices.Repeat([]recordtest.Record{one}, n)...).Compressed(record.Snappy).Batch(t)
+}
+
+func TestConvertReusesMemory(t *testing.T) {
+	w := &Writer{Deps: Deps{Shared: NewShared(part.Config{}, nil), Caps: faketest.Driver(&faketest.Client{}).Capabilities()}}
+	alloctest.Constant(t, func(n int) func() {
+		b := pending{batch: keyed(t, n, strings.Repeat("v", 100))}
+		return func() {
+			require.NoError(t, w.convert(t.Context(), &b, 1<<30))
+			b.dropRun()
+		}
+	})
+}

@@ -1,0 +1,248 @@
+package writer
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"golang.org/x/sync/semaphore"
+
+	"github.com/iggykafka/gateway/core/backend"
+)
+
+const (
+	// MaxQueuedBytes limits the queues of all partitions together. One queue holds at most
+	// queuedSends full requests.
+	MaxQueuedBytes = 256 << 20
+	queuedSends    = 4
+	// maxSendMessages and maxSendBatches limit one request, whatever its size.
+	maxSendMessages = 20_000
+	maxSendBatches  = 1_000
+	// After a send of at least minGatherSend, the writer gathers batches for 1/gatherShare of its
+	// duration, up to maxGather, or until gatherBytes are queued.
+	minGatherSend = time.Millisecond
+	gatherShare   = 4
+	maxGather     = 10 * time.Millisecond
+	gatherBytes   = 256 << 10
+)
+
+// queue is the work for a partition's writer. It starts the writer's goroutine when there
+// is work, and limits the memory of waiting batches.
+type queue struct {
+	start     func() bool // starts the goroutine, unless the store is closed
+	sendBytes int64
+	capacity  int64
+	own, all  *semaphore.Weighted // bytes of this queue, and of all queues
+
+	mu      sync.Mutex
+	batches []*pending
+	queries []producerQuery
+	taken   int64 // batches that have ever left the queue for a request
+	running bool
+	pushed  chan struct{} // signals a new batch to gather; it has capacity 1
+	// rejecting is set while the outcome of a request is unknown. Nothing can be decided
+	// about later batches until then.
+	rejecting error
+	closed    bool // rejecting stays set
+}
+
+// producerQuery asks the writer for its producers. It has capacity 1.
+type producerQuery chan producerResult
+
+type producerResult struct {
+	producers []backend.ProducerState
+	err       error
+}
+
+func newQueue(sendBytes int64, all *semaphore.Weighted, start func() bool) *queue {
+	capacity := max(2*queuedSends*sendBytes, 1) // a batch is held in both formats
+	return &queue{start: start, sendBytes: sendBytes, capacity: capacity, own: semaphore.NewWeighted(capacity), all: all, pushed: make(chan struct{}, 1)}
+}
+
+// tryReserve reserves n bytes for a batch, if they are free now. A batch that exceeds the
+// capacity takes all of it.
+func (q *queue) tryReserve(b *pending, n int64) bool {
+	if !q.own.TryAcquire(min(n, q.capacity)) {
+		return false
+	}
+	if !q.all.TryAcquire(min(n, MaxQueuedBytes)) {
+		q.own.Release(min(n, q.capacity))
+		return false
+	}
+	b.reserved = n
+	return true
+}
+
+// reserve is tryReserve, but waits.
+func (q *queue) reserve(ctx context.Context, b *pending, n int64) error {
+	if err := q.own.Acquire(ctx, min(n, q.capacity)); err != nil {
+		return err
+	}
+	if err := q.all.Acquire(ctx, min(n, MaxQueuedBytes)); err != nil {
+		q.own.Release(min(n, q.capacity))
+		return err
+	}
+	b.reserved = n
+	return nil
+}
+
+// release returns the capacity of a finished batch. Its bytes may now belong to the cache.
+func (q *queue) release(b *pending) {
+	if b.reserved > 0 {
+		q.own.Release(min(b.reserved, q.capacity))
+		q.all.Release(min(b.reserved, MaxQueuedBytes))
+	}
+	b.dropRun()
+	b.reserved, b.batch.Bytes = 0, nil
+}
+
+// push adds a batch. Its error matches backend.ErrUnavailable.
+func (q *queue) push(b *pending) error {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if err := q.admit(); err != nil {
+		return err
+	}
+	q.batches = append(q.batches, b)
+	select {
+	case q.pushed <- struct{}{}:
+	default:
+	}
+	return nil
+}
+
+// pushQuery adds a query, which the writer answers between two requests.
+func (q *queue) pushQuery(query producerQuery) error {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if err := q.admit(); err != nil {
+		return err
+	}
+	q.queries = append(q.queries, query)
+	return nil
+}
+
+// admit makes sure that the writer will handle what is about to be added; mu is held.
+func (q *queue) admit() error {
+	if q.rejecting != nil {
+		return q.rejecting
+	}
+	if q.running = q.running || q.start(); !q.running {
+		return backend.ErrUnavailable
+	}
+	return nil
+}
+
+// withdraw removes a batch. It returns false if the writer has taken it.
+func (q *queue) withdraw(b *pending) bool {
+	q.mu.Lock()
+	i := slices.Index(q.batches, b)
+	if i >= 0 {
+		q.batches = slices.Delete(q.batches, i, i+1)
+	}
+	q.mu.Unlock()
+	if i >= 0 {
+		q.release(b)
+	}
+	return i >= 0
+}
+
+// withdrawQuery removes a query, if it is still waiting.
+func (q *queue) withdrawQuery(query producerQuery) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.queries = slices.DeleteFunc(q.queries, func(other producerQuery) bool { return other == query })
+}
+
+// gather waits briefly for the successors of the batches that a send has just answered. A producer
+// with several requests in flight sends them at once. If the next send left without them, they
+// would wait for all of it, and each send would carry only half of that producer's requests.
+func (q *queue) gather(answered int, took time.Duration) {
+	queued, bytes := q.size()
+	expected := answered + queued
+	if expected < 2 || took < minGatherSend {
+		return
+	}
+	for limit := time.After(min(took/gatherShare, maxGather)); queued < expected && bytes < gatherBytes; queued, bytes = q.size() {
+		select {
+		case <-q.pushed:
+		case <-limit:
+			return
+		}
+	}
+}
+
+func (q *queue) size() (batches, bytes int) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	for _, b := range q.batches {
+		bytes += len(b.run.Bytes)
+	}
+	return len(q.batches), bytes
+}
+
+// take removes the batches of the next request, and all queries. If there are none of
+// either, the writer's goroutine has to end.
+func (q *queue) take() (batches []*pending, queries []producerQuery) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	queries, q.queries = q.queries, nil
+	n, bytes, messages := 0, int64(0), 0
+	for _, b := range q.batches {
+		bytes += int64(len(b.run.Bytes))
+		messages += len(b.run.Entries)
+		if n > 0 && (bytes > q.sendBytes || messages > maxSendMessages || n == maxSendBatches) {
+			break
+		}
+		n++
+	}
+	if n == 0 {
+		q.running, q.batches = len(queries) > 0, nil
+		return nil, queries
+	}
+	batches = slices.Clone(q.batches[:n])
+	q.batches = slices.Delete(q.batches, 0, n)
+	q.taken += int64(n)
+	return batches, queries
+}
+
+// Reject fails everything that is queued, and everything that arrives until accept.
+func (q *queue) Reject(cause error) {
+	q.mu.Lock()
+	batches, queries := q.batches, q.queries
+	if q.batches, q.queries = nil, nil; !q.closed {
+		q.rejecting = cause
+	}
+	q.mu.Unlock()
+	for _, query := range queries {
+		query <- producerResult{err: cause}
+	}
+	for _, b := range batches {
+		b.fail(cause)
+		q.release(b)
+	}
+}
+
+func (q *queue) Accept() {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if !q.closed {
+		q.rejecting = nil
+	}
+}
+
+// close is reject for good.
+func (q *queue) close(cause error) {
+	q.mu.Lock()
+	q.rejecting, q.closed = cause, true
+	q.mu.Unlock()
+	q.Reject(cause)
+}
+
+// rejection returns why the queue accepts nothing, or nil.
+func (q *queue) rejection() error {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return q.rejecting
+}

@@ -1,0 +1,329 @@
+// Package writer appends to a partition. A batch enters in append.go, waits in queue.go, is judged
+// in producers.go, and is sent and published in writer.go.
+package writer
+
+import (
+	"context"
+	"errors"
+	"runtime"
+	"slices"
+	"time"
+
+	"golang.org/x/sync/semaphore"
+
+	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/batchcache"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/part"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/recovery"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/txn"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/tasks"
+	"github.com/iggykafka/gateway/core/record"
+)
+
+// endRefreshAge is the age at which a send refreshes the log end offset first. If native
+// clients write too, the batch is searched for from that offset.
+const endRefreshAge = time.Second
+
+// Shared is what the writers of all partitions have in common.
+type Shared struct {
+	part.Config
+	Now        func() time.Time
+	buffers    batchcache.Pool
+	queued     *semaphore.Weighted // bytes in all queues
+	converting *semaphore.Weighted // batches whose messages are not counted in queued yet
+	rebuilding *semaphore.Weighted // logs that are read to recover producer state
+}
+
+// NewShared returns the shared state of writers.
+func NewShared(cfg part.Config, now func() time.Time) *Shared {
+	return &Shared{
+		Config: cfg, Now: now, queued: semaphore.NewWeighted(MaxQueuedBytes),
+		converting: semaphore.NewWeighted(int64(runtime.GOMAXPROCS(0))), rebuilding: semaphore.NewWeighted(MaxRebuilds),
+	}
+}
+
+// Deps are the dependencies of a Writer.
+type Deps struct {
+	recovery.Deps
+	*Shared
+	Caps        driver.Capabilities
+	Txns        *txn.Index
+	Cache       *batchcache.Partition
+	Envelopes   *Envelopes
+	Tasks       *tasks.Group
+	ProducerIDs *metastore.ProducerIDs // may be nil
+}
+
+// Writer sends a partition's queued batches. Its goroutine runs while there is work.
+//
+// Invariant: at most one send is in flight, and the next is planned only when the outcome of
+// that one is known. Batches therefore reach the log in the order of the queue.
+type Writer struct {
+	Deps
+	queue  *queue
+	state  *appendState
+	sender *recovery.Sender
+}
+
+// New returns a writer with an empty queue.
+func New(d Deps) *Writer {
+	w := &Writer{Deps: d, state: &appendState{
+		Shared: d.Shared, bounds: d.Bounds, txns: d.Txns, scanner: d.Scanner,
+		issued: d.ProducerIDs, inherited: d.ProducerIDs != nil && d.ProducerIDs.Unused(),
+	}}
+	w.queue = newQueue(d.SendBytes, d.queued, func() bool { return d.Tasks.Go(w.run) })
+	w.sender = recovery.NewSender(d.Deps, d.Caps, w.queue, w.state)
+	w.state.checkLast = w.sender.CheckLastMessage
+	w.state.forgetProducers()
+	return w
+}
+
+// Close fails the queued batches and all later ones.
+func (w *Writer) Close(cause error) { w.queue.close(cause) }
+
+// run works through the queue.
+func (w *Writer) run(ctx context.Context) {
+	for {
+		batches, queries := w.queue.take()
+		if batches == nil && queries == nil {
+			return
+		}
+		w.answer(ctx, queries)
+		began := time.Now()
+		// Each element is attempted as one request.
+		for todo := [][]*pending{batches}; len(todo) > 0; {
+			locked := w.Gate.Attempt.Lock(ctx) == nil
+			retry := w.attempt(ctx, todo[0])
+			if locked {
+				w.Gate.Attempt.Unlock()
+			}
+			todo = append(retry, todo[1:]...)
+		}
+		for _, b := range batches {
+			w.queue.release(b)
+		}
+		w.sender.FinishFence(ctx)
+		w.queue.gather(len(batches), time.Since(began))
+	}
+}
+
+// attempt tries to store batches with one request. It returns the groups to attempt next.
+// All other batches have their result.
+func (w *Writer) attempt(ctx context.Context, batches []*pending) (retry [][]*pending) {
+	batches = slices.DeleteFunc(slices.Clone(batches), func(b *pending) bool { return !b.awaited() })
+	if len(batches) == 0 {
+		return nil
+	}
+	if n := independent(batches); n < len(batches) {
+		return [][]*pending{batches[:n], batches[n:]}
+	}
+	if err := w.prepare(ctx, batches); err != nil {
+		failAll(batches, err)
+		return nil
+	}
+	switch discarded, err := w.discardPartial(ctx, batches); {
+	case err != nil:
+		failAll(batches, err)
+		return nil
+	case discarded:
+		return [][]*pending{batches}
+	case w.sender.MustVerify() && len(batches) > 1:
+		return [][]*pending{batches[:1], batches[1:]}
+	}
+	r := w.state.plan(batches)
+	if len(r.batches) == 0 {
+		return nil
+	}
+	defer w.Txns.EndRequest()
+	if err := w.beforeSend(ctx, r); err != nil {
+		failAll(batches, part.NotSent(err))
+		return nil
+	}
+	w.Bounds.BeginSend(r.Base)
+	defer w.Bounds.EndSend()
+	at, err := w.sender.Store(ctx, &r.Request)
+	switch {
+	case errors.Is(err, recovery.ErrResend):
+		return [][]*pending{r.unresolved()}
+	case errors.Is(err, recovery.ErrResendEach):
+		return slices.Collect(slices.Chunk(r.unresolved(), 1))
+	case err == nil:
+		err = w.complete(ctx, r, at)
+	}
+	if err != nil {
+		failAll(r.unresolved(), err)
+	}
+	return nil
+}
+
+// prepare makes sure that the partition exists, that its end is known, and that the
+// producer state suffices to judge the batches.
+//
+// A native client may have recreated the topic since the catalog's last refresh, which is
+// at most a second ago while there is work. The records then go to the new topic and stay
+// there. The end of its log reveals that, and the result is backend.ErrOutcomeUnknown or
+// backend.ErrStorage.
+func (w *Writer) prepare(ctx context.Context, batches []*pending) error {
+	switch refusal := w.NotServed(); {
+	case refusal != nil:
+		return refusal
+	case ctx.Err() != nil:
+		return backend.ErrUnavailable
+	case w.sender.Misindexed() != nil && len(batches) > 0:
+		return w.sender.Misindexed()
+	}
+	if err := w.sender.Prepare(ctx); err != nil {
+		return err
+	}
+	truncations := w.Bounds.TruncationCount()
+	end, err := w.currentEnd(ctx)
+	if err != nil {
+		return part.NotSent(err)
+	}
+	w.state.sync(end, truncations)
+	if err := w.Txns.CatchUp(ctx, w.Scanner); err != nil {
+		return part.NotSent(err)
+	}
+	if slices.ContainsFunc(batches, func(b *pending) bool { return b.batch.ProducerID >= 0 }) {
+		return w.state.recoverProducers(ctx, func() bool { return w.state.needsTail(batches) })
+	}
+	return nil
+}
+
+// discardPartial discards the parts of these batches that are already in the log, and
+// reports whether there were any.
+//
+// A gateway that crashes before it has discarded a partly stored batch leaves that part
+// behind. The recovered producer state shows it as the producer's last batch. When the
+// whole batch arrives again, the part is discarded and the batch is stored.
+func (w *Writer) discardPartial(ctx context.Context, batches []*pending) (discarded bool, err error) {
+	for _, b := range batches {
+		if messages, base := w.state.storedPart(b); len(messages) > 0 {
+			done, err := w.sender.DiscardPartial(ctx, base, messages)
+			if err != nil {
+				return false, err
+			}
+			discarded = discarded || done
+		}
+	}
+	if discarded {
+		w.state.Reset()
+	}
+	return discarded, nil
+}
+
+// currentEnd returns a log end offset that is recent enough for a send.
+func (w *Writer) currentEnd(ctx context.Context) (int64, error) {
+	s := w.Bounds.Snapshot()
+	switch {
+	case !w.state.synced || !s.Known():
+		b, err := w.Stored.Probe(ctx)
+		return b.End, err
+	case !w.SoleWriter && time.Since(w.Bounds.EndConfirmedAt(s)) > endRefreshAge:
+		return w.Stored.RefreshEnd(ctx)
+	}
+	return s.End, nil
+}
+
+// beforeSend stores what readers must know about the records, and confirms the lease.
+func (w *Writer) beforeSend(ctx context.Context, r *request) error {
+	if err := w.Txns.BeginRequest(ctx, r.Base, slices.ContainsFunc(r.batches, (*pending).transactional)); err != nil {
+		return err
+	}
+	if err := w.Bounds.History.Save(ctx, w.Bounds.Visible().Start); err != nil {
+		return err
+	}
+	now, skew := w.Now().UnixMilli(), int64(0)
+	for _, b := range r.batches {
+		skew = max(skew, b.batch.MaxTimestamp-now)
+	}
+	if err := w.Bounds.Skew.Raise(ctx, skew); err != nil {
+		return err
+	}
+	// Iggy accepts records from anyone. After a pause of this process, the producers may
+	// have sent these batches to the gateway that took over.
+	return w.Meta.Current(ctx)
+}
+
+// complete publishes and acknowledges a request whose messages are stored.
+func (w *Writer) complete(ctx context.Context, r *request, at recovery.Placement) error {
+	if err := w.sender.FenceFirstRecords(ctx, at.End); err != nil {
+		w.state.Reset()
+		return err
+	}
+	r.draft.Commit(at.Base)
+	w.state.foreign = at.End > at.Base+r.Count
+	w.state.advance(at.End)
+	w.Bounds.Checkpoint.Observe(at.End)
+	start := int64(-1)
+	if w.Stored.StoredStart(ctx) >= 0 {
+		start = w.Bounds.Visible().Start
+	}
+	offset, batches, buffers := at.Base, make([]record.Batch, len(r.batches)), make([]*batchcache.Buffer, len(r.batches))
+	for i, b := range r.batches {
+		b.batch.SetBaseOffset(offset)
+		offset += int64(b.batch.Count)
+		batches[i], buffers[i] = b.batch, b.buffer
+	}
+	w.Txns.ApplyRequest(batches)
+	w.Publish(batches, at.End, buffers...)
+	for i, b := range r.batches {
+		result := backend.Appended{BaseOffset: batches[i].BaseOffset, LogStart: start, AppendTime: -1}
+		if batches[i].LogAppendTime() {
+			result.AppendTime = batches[i].MaxTimestamp
+		}
+		w.Envelopes.add(w.Identity, w.Tasks, b.envelopes)
+		b.buffer.Release() // only readers use it from now on
+		b.resolve(result)
+	}
+	for _, b := range r.dependent {
+		b.resolve(b.verdict.shifted(r.Base, at.Base).result(start))
+	}
+	return nil
+}
+
+// Publish makes stored batches available to readers. Their base offsets are set, and end
+// is at or after the last of them. The cache takes its own references to the buffers.
+func (w *Writer) Publish(batches []record.Batch, end int64, buffers ...*batchcache.Buffer) {
+	w.Bounds.ConfirmEnd(end) // first, so that no reader gets a record past the end
+	w.Cache.AddBatches(batches, buffers)
+	if !w.Bounds.EndSend() {
+		w.Bounds.Watchers.Wake()
+	}
+}
+
+// DescribeProducers implements backend.Logs. It waits for the send in flight, and
+// reads the part of the log's tail that no batch has needed yet.
+func (w *Writer) DescribeProducers(ctx context.Context) ([]backend.ProducerState, error) {
+	query := make(producerQuery, 1)
+	if err := w.queue.pushQuery(query); err != nil {
+		return nil, err
+	}
+	select {
+	case result := <-query:
+		return result.producers, result.err
+	case <-ctx.Done():
+		w.queue.withdrawQuery(query)
+		return nil, ctx.Err()
+	}
+}
+
+// answer answers producer queries.
+func (w *Writer) answer(ctx context.Context, queries []producerQuery) {
+	if len(queries) == 0 {
+		return
+	}
+	err := w.prepare(ctx, nil)
+	if err == nil {
+		err = w.state.recoverProducers(ctx, func() bool { return true })
+	}
+	var producers []backend.ProducerState
+	if err == nil {
+		producers = w.state.table.Describe(w.Now().UnixMilli(), w.ProducerExpiration.Milliseconds())
+	}
+	for _, query := range queries {
+		query <- producerResult{slices.Clone(producers), err}
+	}
+}
