@@ -37,9 +37,11 @@ func (p program) serveWithStandbys(ctx context.Context, l loaded, log *zap.Logge
 			return err
 		}
 		log.Warn("the gateway returns as a standby", zap.Error(err))
+		earlier := g.iggy
 		if g, err = p.buildGraph(l, log); err != nil {
 			return err
 		}
+		g.iggy.Succeed(earlier)
 	}
 }
 

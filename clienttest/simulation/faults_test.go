@@ -13,18 +13,22 @@ import (
 	"github.com/iggykafka/gateway/internal/test/sim"
 )
 
-// leases is a time from the manual's chapter on deployment, as a multiple of iggy.lease_time.
-type leases int
+// promise is a time from the manual's chapter on deployment, in eighths of iggy.lease_time.
+type promise int
 
 const (
 	// noPromise means that partitions may be unavailable until the fault is healed.
-	noPromise leases = -1
-	atOnce    leases = 0
-	// slowest is the time for a member's crash that the controller's follows.
-	slowest leases = 5
+	noPromise promise = -1
+	atOnce    promise = 0
+	crashed   promise = 2
+	silent    promise = 8
+	// slowest is the time for a silent controller that a silent member follows.
+	slowest promise = 16
 )
 
-func (l leases) in(lease time.Duration) time.Duration { return time.Duration(l) * lease }
+func (p promise) in(leaseTime time.Duration) time.Duration {
+	return time.Duration(p) * leaseTime / 8
+}
 
 // fault is a kind of fault. inject must cope with any other fault that is in effect.
 type fault struct {
@@ -37,7 +41,7 @@ type fault struct {
 type effect struct {
 	heal func()
 	// resumes is when all partitions accept writes again, if this is the only fault.
-	resumes leases
+	resumes promise
 }
 
 // target is the gateway that a fault hits.
@@ -48,17 +52,23 @@ type target struct {
 	controller *sim.Gateway
 }
 
-// takeover returns when the target's partitions resume elsewhere, given that time for a member.
-func (t target) takeover(ofMember leases) leases {
+// takeover returns when the target's partitions resume elsewhere, given the time for a takeover.
+func (t target) takeover(after promise) promise {
 	switch mode := t.run.plan.Mode; {
 	case mode == sim.Single:
 		return noPromise
-	case t.Gateway == t.controller:
-		return 1
-	case mode == sim.Standby:
+	case mode == sim.Standby && t.Gateway != t.controller:
 		return atOnce
 	}
-	return ofMember
+	return after
+}
+
+func crash(t target) effect {
+	t.Kill()
+	if p := t.run.plan; p.Mode == sim.Standby && (p.Cluster || p.Iggy == iggytest.V010) { // nothing shows the crash
+		return effect{t.Start, t.takeover(silent)}
+	}
+	return effect{t.Start, t.takeover(crashed)}
 }
 
 func always(plan) bool         { return true }
@@ -67,14 +77,11 @@ func cluster(p plan) bool      { return p.Cluster }
 func singleServer(p plan) bool { return !p.Cluster }
 
 var faults = []fault{
-	{"crash", always, func(t target) effect {
-		t.Kill()
-		return effect{t.Start, t.takeover(2)}
-	}},
+	{"crash", always, crash},
 	{"SIGTERM", always, terminate},
-	{"pause", always, func(t target) effect { return effect{t.Pause(), t.takeover(2)} }},
+	{"pause", always, func(t target) effect { return effect{t.Pause(), t.takeover(silent)} }},
 	{"join", active, join},
-	{"link to Iggy cut", always, func(t target) effect { return effect{t.cut(sim.IggyIP), t.takeover(3)} }},
+	{"link to Iggy cut", always, func(t target) effect { return effect{t.cut(sim.IggyIP), t.takeover(silent)} }},
 	{"link to Iggy slow", always, func(t target) effect { return effect{t.slow(sim.IggyIP), noPromise} }},
 	{"link to a gateway cut", active, func(t target) effect { return effect{t.cut(t.peer()), noPromise} }},
 	{"link to a gateway slow", active, func(t target) effect { return effect{t.slow(t.peer()), noPromise} }},

@@ -36,7 +36,7 @@ func (s *Store) ClusterID(context.Context) (string, error) {
 
 // NewProducerID implements backend.Producers.
 func (s *Store) NewProducerID(ctx context.Context) (int64, error) {
-	o, err := s.owning()
+	o, err := s.owning(ctx)
 	if err != nil {
 		return -1, err
 	}
@@ -92,7 +92,7 @@ func (s *Store) AlterTopic(ctx context.Context, id uuid.UUID, change func(map[st
 }
 
 func (s *Store) partition(ctx context.Context, id backend.Partition) (*partition.Partition, error) {
-	if err := s.serving(); err != nil {
+	if err := s.leading(ctx); err != nil {
 		return nil, err
 	}
 	return s.logs.Get(ctx, id)
@@ -100,7 +100,7 @@ func (s *Store) partition(ctx context.Context, id backend.Partition) (*partition
 
 // Append implements backend.Logs.
 func (s *Store) Append(ctx context.Context, batches []backend.Append) []backend.Appended {
-	if err := s.serving(); err != nil {
+	if err := s.leading(ctx); err != nil {
 		return slices.Repeat([]backend.Appended{writer.NotAppended(err)}, len(batches))
 	}
 	return s.logs.Append(ctx, batches)
@@ -219,7 +219,7 @@ func (s *Store) EpochEnd(ctx context.Context, id backend.Partition, epoch int32)
 
 // CommitOffsets implements backend.Offsets.
 func (s *Store) CommitOffsets(ctx context.Context, group string, commits []backend.Commit) error {
-	o, err := s.owning()
+	o, err := s.owning(ctx)
 	if err != nil {
 		return err
 	}
@@ -228,7 +228,7 @@ func (s *Store) CommitOffsets(ctx context.Context, group string, commits []backe
 
 // FetchOffsets implements backend.Offsets.
 func (s *Store) FetchOffsets(ctx context.Context, group string, ps []backend.Partition) (map[backend.Partition]backend.CommittedOffset, error) {
-	o, err := s.owning()
+	o, err := s.owning(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -236,8 +236,8 @@ func (s *Store) FetchOffsets(ctx context.Context, group string, ps []backend.Par
 }
 
 // OffsetGroups implements backend.Offsets.
-func (s *Store) OffsetGroups(context.Context) ([]string, error) {
-	o, err := s.owning()
+func (s *Store) OffsetGroups(ctx context.Context) ([]string, error) {
+	o, err := s.owning(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -246,7 +246,7 @@ func (s *Store) OffsetGroups(context.Context) ([]string, error) {
 
 // DeleteOffsets implements backend.Offsets.
 func (s *Store) DeleteOffsets(ctx context.Context, group string) error {
-	o, err := s.owning()
+	o, err := s.owning(ctx)
 	if err != nil {
 		return err
 	}
@@ -255,7 +255,7 @@ func (s *Store) DeleteOffsets(ctx context.Context, group string) error {
 
 // EachGroup implements backend.Groups.
 func (s *Store) EachGroup(ctx context.Context, each func(group string, state []byte) error) error {
-	o, err := s.owning()
+	o, err := s.owning(ctx)
 	if err != nil {
 		return err
 	}
@@ -264,7 +264,7 @@ func (s *Store) EachGroup(ctx context.Context, each func(group string, state []b
 
 // SaveGroup implements backend.Groups.
 func (s *Store) SaveGroup(ctx context.Context, group string, state []byte) error {
-	o, err := s.owning()
+	o, err := s.owning(ctx)
 	if err != nil {
 		return err
 	}
@@ -273,7 +273,7 @@ func (s *Store) SaveGroup(ctx context.Context, group string, state []byte) error
 
 // ExpireOffsets implements backend.Groups.
 func (s *Store) ExpireOffsets(ctx context.Context, group string, before time.Time, keep func(topic string) bool) (left int, err error) {
-	o, err := s.owning()
+	o, err := s.owning(ctx)
 	if err != nil {
 		return 0, err
 	}

@@ -49,7 +49,7 @@ func newController(e *environment, m *member.Member, promoted func(*owner)) *con
 // acquire follows the journal until this gateway holds it.
 func (c *controller) acquire(ctx context.Context) error {
 	opts := c.journalOptions()
-	opts.PeerAddress = c.opts.ScaleOut.Peers.Address()
+	opts.PeerAddress, opts.Deployment = c.opts.ScaleOut.Peers.Address(), c.member
 	own, err := journal.OpenDriver(ctx, c.guard.Protect(c.server), opts)
 	if err != nil {
 		return fmt.Errorf("iggy.internal_stream: %w", err)
@@ -60,7 +60,7 @@ func (c *controller) acquire(ctx context.Context) error {
 
 func (c *controller) acquired() bool { return c.journal.Load() != nil }
 
-// holds reports whether the journal's lease lasts. It does no I/O, because that lease is timed.
+// holds reports whether the journal's lease lasts. It can wait for a renewal that is overdue.
 func (c *controller) holds() bool {
 	own := c.journal.Load()
 	return own != nil && own.Current(context.Background()) == nil

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"sync/atomic"
 
+	"github.com/google/uuid"
 	"go.uber.org/zap"
 
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/agreement"
@@ -14,6 +15,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/failedreads"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/fence"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/lease"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/tasks"
@@ -37,6 +39,10 @@ type environment struct {
 	follower    journal.Follower
 	withdrawn   context.Context
 	withdraw    context.CancelFunc
+	// id names this store as the journal's holder and as a member. former has the latest ones in
+	// this process that were either, and have ended.
+	id     uuid.UUID
+	former struct{ holder, member uuid.UUID }
 
 	// connect sets these.
 	names   catalog.Names
@@ -46,7 +52,7 @@ type environment struct {
 }
 
 func newEnvironment(cfg Config, configs Resolver, opts Options) *environment {
-	e := &environment{cfg: cfg, configs: configs, opts: opts, log: opts.Log, tasks: tasks.New(), cache: batchcache.New(cfg.CacheBytes)}
+	e := &environment{cfg: cfg, configs: configs, opts: opts, log: opts.Log, id: uuid.New(), tasks: tasks.New(), cache: batchcache.New(cfg.CacheBytes)}
 	e.withdrawn, e.withdraw = context.WithCancel(context.Background())
 	e.guard, e.failedReads = diskguard.New(e.log, e.tasks), failedreads.New(e.log)
 	return e
@@ -76,6 +82,7 @@ func (e *environment) journalOptions() journal.Options {
 		Stream: e.cfg.InternalStream, Log: e.log, AcceptLoss: e.cfg.AcceptTruncation, Patience: e.opts.journalPatience,
 		Unsaved: &e.guard.JournalUnsaved, Fsync: e.cfg.Durability == durabilityFsync,
 		LeaseTime: e.timedLease(), Standby: e.cfg.Standby, Follower: &e.follower, Sends: sends, Gate: e.gate,
+		Grace: lease.Grace(e.cfg.leaseTime()), ID: e.id, Predecessor: e.former.holder,
 	}
 }
 

@@ -53,7 +53,7 @@ func newGateway(e *environment, promoted func(*owner)) *gateway {
 	g := &gateway{environment: e, peers: opts.Peers, announced: make(chan struct{}), onEntries: map[string][]func(){}}
 	g.alive, g.lose = context.WithCancelCause(context.Background())
 	g.lost, g.reportLoss = context.WithCancel(context.Background())
-	g.member = member.New(member.Config{NodeID: opts.NodeID, LeaseTime: e.cfg.leaseTime()},
+	g.member = member.New(member.Config{NodeID: opts.NodeID, LeaseTime: e.cfg.leaseTime(), Incarnation: e.id},
 		member.Deps{Peers: g.peers, Follower: &e.follower, Log: e.log, Changed: g.changed})
 	g.leader = newLeader(e, g.member, g.refreshTopics)
 	g.controller = newController(e, g.member, promoted)
@@ -77,7 +77,7 @@ func (g *gateway) join(ctx context.Context) error {
 			g.reportLoss()
 		}
 	})
-	err := g.member.Join(ctx)
+	err := g.member.Join(ctx, g.former.member)
 	if err == nil {
 		err = g.compareSettings(ctx)
 	}

@@ -10,7 +10,7 @@ var _ backend.LossRecovery = (*Store)(nil)
 
 // PendingLoss implements backend.LossRecovery.
 func (s *Store) PendingLoss(ctx context.Context, id backend.Partition) (backend.Loss, error) {
-	if err := s.serving(); err != nil {
+	if err := s.leading(ctx); err != nil {
 		return backend.Loss{}, err
 	}
 	return s.logs.PendingLoss(ctx, id)
@@ -18,7 +18,7 @@ func (s *Store) PendingLoss(ctx context.Context, id backend.Partition) (backend.
 
 // AcceptLoss implements backend.LossRecovery.
 func (s *Store) AcceptLoss(ctx context.Context, id backend.Partition, principal string) (backend.Loss, error) {
-	if err := s.serving(); err != nil {
+	if err := s.leading(ctx); err != nil {
 		return backend.Loss{}, err
 	}
 	return s.logs.AcceptLoss(ctx, id, principal)

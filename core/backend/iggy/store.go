@@ -44,7 +44,6 @@ type Store struct {
 	lost  atomic.Pointer[<-chan struct{}] // of the journal, once it is open
 
 	state     atomic.Int32
-	leaseLost atomic.Bool
 	closeOnce sync.Once
 }
 
@@ -284,16 +283,15 @@ func (s *Store) Close() error {
 		}
 		disconnect := sync.OnceFunc(s.server.Close)
 		defer disconnect()
-		lost := func() bool { return s.leaseLost.Load() || s.cfg.Standby && s.LeaseLost() }
 		// A controller that has given up still releases the journal.
-		if lost() && (s.gateway == nil || !s.gateway.controller.holds()) {
+		if s.LeaseLost() && (s.gateway == nil || !s.gateway.controller.holds()) {
 			disconnect() // No response counts any more, and a write in flight would wait for its own.
 		}
 		s.tasks.Stop()
 		ctx, cancel := context.WithTimeout(context.Background(), s.cfg.RequestTimeout)
 		defer cancel()
 		s.logs.Checkpoint(ctx)
-		if err = s.journal.Close(); lost() {
+		if err = s.journal.Close(); s.LeaseLost() {
 			err = nil // it has been reported
 		}
 	})
@@ -305,18 +303,23 @@ func (s *Store) Close() error {
 
 // serving returns backend.ErrUnavailable before Start, after Close, and once the lease is lost.
 func (s *Store) serving() error {
-	if s.state.Load() != stateUp || s.leaseLost.Load() {
-		return backend.ErrUnavailable
-	}
-	if s.cfg.Standby && s.journal.Current(s.tasks.Context()) != nil {
+	if s.state.Load() != stateUp || s.LeaseLost() || s.gateway != nil && s.gateway.alive.Err() != nil {
 		return backend.ErrUnavailable
 	}
 	return nil
 }
 
-// owning is serving for the calls that only the holder of the journal serves.
-func (s *Store) owning() (*owner, error) {
-	if err := s.serving(); err != nil {
+// leading is serving for the calls whose result a successor would outdate.
+func (s *Store) leading(ctx context.Context) error {
+	if s.serving() != nil || s.cfg.Standby && s.journal.Current(ctx) != nil {
+		return backend.ErrUnavailable
+	}
+	return nil
+}
+
+// owning is leading for the calls that only the holder of the journal serves.
+func (s *Store) owning(ctx context.Context) (*owner, error) {
+	if err := s.leading(ctx); err != nil {
 		return nil, err
 	}
 	if o := s.owner.Load(); o != nil {
@@ -327,7 +330,7 @@ func (s *Store) owning() (*owner, error) {
 
 // changeTopics makes a change in the owner's catalog, and returns when this gateway shows it.
 func (s *Store) changeTopics(ctx context.Context, change func(*catalog.Catalog) error) error {
-	o, err := s.owning()
+	o, err := s.owning(ctx)
 	if err != nil {
 		return err
 	}
@@ -342,7 +345,6 @@ func (s *Store) watchLease(ctx context.Context) {
 	select {
 	case <-ctx.Done():
 	case <-s.journal.Lost():
-		s.leaseLost.Store(true)
 		if s.gateway == nil { // otherwise the reason has been logged
 			s.log.Error("the internal stream is lost, as the previous line explains; the gateway serves no more requests",
 				zap.String("stream", s.cfg.InternalStream))
@@ -359,12 +361,14 @@ func (s *Store) Healthy(context.Context) error {
 		return fmt.Errorf("the Iggy server at %s failed to write to its disk; free disk space and restart the Iggy server", s.cfg.Address)
 	case s.state.Load() == stateNew:
 		return s.notStarted()
-	case s.leaseLost.Load():
+	case s.LeaseLost():
 		return lossError(s.gateway)
 	case err != nil:
 		return err
 	case s.gateway != nil && s.gateway.announcing.Load():
 		return errors.New("the controller has not listed the gateway yet; another one may advertise the same address")
+	case s.gateway != nil && s.gateway.member.Unreachable() != nil:
+		return s.gateway.member.Unreachable()
 	case !s.server.Up() && s.cluster.Load() != nil:
 		return fmt.Errorf("no connection to a quorum of the Iggy cluster at %s", s.cfg.Address)
 	case !s.server.Up():

@@ -14,7 +14,7 @@ var (
 
 // AdmitOffsets implements backend.OffsetLimit.
 func (s *Store) AdmitOffsets(ctx context.Context, group string, commits []backend.Commit) error {
-	o, err := s.owning()
+	o, err := s.owning(ctx)
 	if err != nil {
 		return err
 	}
@@ -32,7 +32,7 @@ func (s *Store) GuardAppend(ctx context.Context, w backend.TransactionalWrite) (
 
 // WriteMarkers implements backend.Transactions.
 func (s *Store) WriteMarkers(ctx context.Context, markers []backend.Marker) []error {
-	if err := s.serving(); err != nil {
+	if err := s.leading(ctx); err != nil {
 		return slices.Repeat([]error{err}, len(markers))
 	}
 	return s.logs.WriteMarkers(ctx, markers)
@@ -58,7 +58,7 @@ func (s *Store) TransactionalProducers(ctx context.Context, id backend.Partition
 
 // OpenTransactions implements backend.Transactions.
 func (s *Store) OpenTransactions(ctx context.Context) ([]backend.TransactionalProducer, error) {
-	if err := s.serving(); err != nil {
+	if err := s.leading(ctx); err != nil {
 		return nil, err
 	}
 	if s.gateway != nil {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/internal/util/backoff"
 )
 
 const (
@@ -94,7 +95,7 @@ func (j *Journal) attempt(ctx context.Context) error {
 			}
 			return err
 		}
-		j.confirmed.Store(&claimed)
+		j.held.Grant(claimed)
 	}
 	j.log = l
 	if err := j.newest(ctx, l); err != nil {
@@ -107,7 +108,7 @@ func (j *Journal) attempt(ctx context.Context) error {
 	}
 	if j.opts.LeaseTime > 0 {
 		// The claim may be from an earlier attempt.
-		if err := j.keepLease(ctx, l); err != nil {
+		if err := j.keepLease(ctx, l, j.newTerms(l)...); err != nil {
 			return err
 		}
 	}
@@ -205,6 +206,7 @@ func (j *Journal) follow(ctx context.Context, l *topicLog) (*topicLog, error) {
 
 func (j *Journal) replay(ctx context.Context, number uint64) (*topicLog, error) {
 	l := newTopicLog(j.server, j.opts.Stream, number, j.opts.Log)
+	l.follower = j.opts.Follower
 	if err := j.awaitSaved(ctx, l, driver.FailedSend{}); err != nil {
 		return nil, err
 	}
@@ -224,7 +226,7 @@ func (j *Journal) create(ctx context.Context, number uint64) error {
 func (j *Journal) await(ctx context.Context, l *topicLog) error {
 	s, start, gone, told := l.state, time.Now(), 0, false
 	for s.last != none && !s.released && time.Since(start) < j.expiry(s.lease) {
-		if j.departed(ctx, s.lease) {
+		if departed(ctx, j.caps.Peers, s.lease.addresses) {
 			gone++
 		} else {
 			gone = 0
@@ -238,7 +240,7 @@ func (j *Journal) await(ctx context.Context, l *topicLog) error {
 			j.opts.Log.Info("waiting for the journal's previous owner to disconnect or time out", zap.String("host", s.lease.Host),
 				zap.Int("pid", s.lease.PID), zap.Duration("at_most", j.expiry(s.lease)))
 		}
-		if err := sleep(ctx, lookInterval); err != nil {
+		if err := backoff.Sleep(ctx, lookInterval); err != nil {
 			return err
 		}
 		before := s.last
@@ -248,7 +250,7 @@ func (j *Journal) await(ctx context.Context, l *topicLog) error {
 		switch {
 		case s.sealed != 0:
 			return errMoved
-		case s.last != before && !s.released && !j.departed(ctx, s.lease):
+		case s.last != before && !s.released && !departed(ctx, j.caps.Peers, s.lease.addresses):
 			// A killed owner's in-flight write does not prove that it is alive.
 			return &OwnedError{j.opts.Stream, s.lease}
 		}

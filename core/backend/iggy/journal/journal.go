@@ -4,6 +4,7 @@
 package journal
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -18,6 +19,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/clientdriver"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/lease"
 )
 
 // Change sets a key, or deletes it when Value is nil.
@@ -81,6 +83,16 @@ type Options struct {
 	PeerAddress string
 	// Gate, if set, can refuse the journal because of its content.
 	Gate Gate
+	// Grace, if set, is how long after a renewal Current succeeds without waiting for the next. A
+	// standby takes over after that time if the owner seems dead. Renew then defaults to a third
+	// of it. It needs Standby, and reserves the key "grace".
+	Grace time.Duration
+	// ID is the Journal.Holder, which must never have been used before. The default is random.
+	ID uuid.UUID
+	// Predecessor is the Holder of a journal that is closed. A standby does not wait for its lease.
+	Predecessor uuid.UUID
+	// Deployment, if set, connects a standby with the other active gateways.
+	Deployment Deployment
 }
 
 const (
@@ -115,10 +127,9 @@ type Journal struct {
 	err     error // why commits are rejected
 	closed  bool
 
-	// confirmed is a time just before our last successful write. Another gateway
-	// waits at least a TTL from then.
-	confirmed atomic.Pointer[time.Time]
-	opened    bool // Open has acquired the lease
+	// held is granted by each successful write.
+	held   *lease.Lease
+	opened bool // Open has acquired the lease
 
 	// Only Open, and then the loop, use the fields below.
 
@@ -162,9 +173,9 @@ func Open(ctx context.Context, c Client, opts Options) (*Journal, error) {
 func OpenDriver(ctx context.Context, server driver.Storage, opts Options) (*Journal, error) {
 	opts = opts.withDefaults()
 	j := &Journal{
-		server: server, caps: server.Capabilities(), opts: opts, id: uuid.New(), since: time.Now(),
+		server: server, caps: server.Capabilities(), opts: opts, id: opts.ID, since: time.Now(),
 		closing: make(chan struct{}), done: make(chan struct{}), wake: make(chan struct{}, 1), lost: make(chan struct{}),
-		passed: map[uint64]bool{},
+		passed: map[uint64]bool{}, held: lease.New(cmp.Or(opts.LeaseTime, opts.TTL), cmp.Or(opts.Grace, opts.LeaseTime)),
 	}
 	j.live, j.drop = context.WithCancel(context.WithoutCancel(ctx))
 	if err := j.acquire(ctx); err != nil {

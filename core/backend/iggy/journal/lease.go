@@ -112,18 +112,15 @@ type noPeers struct{}
 func (noPeers) Locals() []string                          { return nil }
 func (noPeers) Clients(context.Context) ([]string, error) { return nil, errors.ErrUnsupported }
 
-// departed reports whether the server no longer lists the owner as a client.
-func (j *Journal) departed(ctx context.Context, owner Lease) bool {
-	if len(owner.addresses) == 0 {
+// departed reports whether the server lists none of an owner's connections. peers may be nil.
+func departed(ctx context.Context, peers driver.Peers, connections []string) bool {
+	if peers == nil || len(connections) == 0 {
 		return false
 	}
-	clients, err := j.peers().Clients(ctx)
-	if err != nil {
-		return false
-	}
-	mine := j.peers().Locals()
-	return !slices.ContainsFunc(clients, func(a string) bool {
-		return slices.Contains(owner.addresses, a) && !slices.Contains(mine, a)
+	clients, err := peers.Clients(ctx)
+	mine := peers.Locals()
+	return err == nil && !slices.ContainsFunc(clients, func(a string) bool {
+		return slices.Contains(connections, a) && !slices.Contains(mine, a)
 	})
 }
 
@@ -132,7 +129,7 @@ func (j *Journal) departed(ctx context.Context, owner Lease) bool {
 // waiting for it to name a new one.
 func (j *Journal) renewDue() bool {
 	if j.opts.LeaseTime > 0 {
-		return longAgo(*j.confirmed.Load(), j.opts.Renew)
+		return !j.held.GrantedWithin(j.opts.Renew)
 	}
 	if time.Since(j.wrote) >= j.opts.Renew || j.sends().SendsHeld() {
 		return true
@@ -141,14 +138,13 @@ func (j *Journal) renewDue() bool {
 		return time.Since(j.own.at) >= j.opts.Renew/5
 	}
 	local := j.peers().Locals()
-	return len(local) > 0 && len(j.own.local) > 0 &&
-		!slices.ContainsFunc(local, func(a string) bool { return slices.Contains(j.own.local, a) })
+	return len(local) > 0 && len(j.own.local) > 0 && !containsAny(local, j.own.local)
 }
 
 func (j *Journal) renew(ctx context.Context) error {
 	lease := j.lease(ctx)
 	covered := j.own.local // a lease without addresses covers them too: it ends only by time
-	err := j.write(ctx, newEntry(record{kind: kindRenew, lease: lease}))
+	err := j.write(ctx, append(j.newTerms(j.log), newEntry(record{kind: kindRenew, lease: lease}))...)
 	if err == nil {
 		j.sends().AllowSends(covered)
 	}
@@ -171,11 +167,11 @@ func (noGate) AllowSends([]string)      {}
 func (noGate) Changed() <-chan struct{} { return nil }
 
 // keepLease renews a timed lease in a log, outside the loop's own renewals.
-func (j *Journal) keepLease(ctx context.Context, l *topicLog) error {
+func (j *Journal) keepLease(ctx context.Context, l *topicLog, others ...*entry) error {
 	began := time.Now()
-	err := j.append(ctx, l, newEntry(record{kind: kindRenew, lease: j.lease(ctx)}))
+	err := j.append(ctx, l, append(others, newEntry(record{kind: kindRenew, lease: j.lease(ctx)}))...)
 	if err == nil {
-		j.confirmed.Store(&began)
+		j.held.Grant(began)
 	}
 	return err
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/client"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/internal/util/backoff"
 )
 
 // Client is the server API that a Journal needs.
@@ -50,8 +51,9 @@ var (
 
 // topicLog is the log of one generation, read up to next.
 type topicLog struct {
-	server driver.Storage
-	layout driver.Layout
+	follower *Follower // learns of successful polls; may be nil
+	server   driver.Storage
+	layout   driver.Layout
 	// sparse is true if the server leaves gaps between offsets.
 	sparse bool
 	// stale is true if polls can lag. They are then checked against next and minEnd.
@@ -241,6 +243,9 @@ func (l *topicLog) end(ctx context.Context) (uint64, error) {
 
 func (l *topicLog) poll(ctx context.Context, offset uint64, count uint64) (driver.Polled, error) {
 	p, err := driver.Decoded(l.server.Poll(ctx, l.at, 0, iggcon.OffsetPollingStrategy(offset), uint32(count)))
+	if err == nil && l.follower != nil {
+		l.follower.polled.Store(new(time.Now()))
+	}
 	if err == nil {
 		err = l.checkFresh(offset, p)
 	}
@@ -412,16 +417,5 @@ const (
 
 // pause sleeps with exponential backoff.
 func pause(ctx context.Context, attempt int) error {
-	return sleep(ctx, min(maxPause, minPause<<min(attempt, 10)))
-}
-
-func sleep(ctx context.Context, d time.Duration) error {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
+	return backoff.Sleep(ctx, backoff.Policy{First: minPause, Max: maxPause}.Delay(attempt+1))
 }

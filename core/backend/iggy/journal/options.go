@@ -6,7 +6,10 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/google/uuid"
 	"go.uber.org/zap"
+
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/lease"
 )
 
 func (o Options) withDefaults() Options {
@@ -32,8 +35,14 @@ func (o Options) withDefaults() Options {
 	if o.Standby && o.LeaseTime == 0 {
 		o.LeaseTime = o.TTL
 	}
+	if !o.Standby {
+		o.Grace = 0
+	}
 	if o.Renew == 0 {
-		o.Renew = cmp.Or(o.LeaseTime/5, 5*time.Second)
+		o.Renew = cmp.Or(o.Grace/lease.RenewalsPerGrace, o.LeaseTime/5, 5*time.Second)
+	}
+	if o.ID == uuid.Nil {
+		o.ID = uuid.New()
 	}
 	if o.Patience == 0 {
 		o.Patience = time.Second

@@ -16,6 +16,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/client"
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
+	"github.com/iggykafka/gateway/internal/util/backoff"
 )
 
 const (
@@ -164,9 +165,9 @@ func startLoad(t *testing.T, present func() (*Journal, context.Context)) *load {
 				case err == nil:
 					l.note(l.acked, key, i)
 				case errors.Is(err, backend.ErrUnavailable):
-					_ = sleep(ctx, tick)
+					_ = backoff.Sleep(ctx, tick)
 				case errors.Is(err, backend.ErrOutcomeUnknown):
-					_ = sleep(ctx, tick)
+					_ = backoff.Sleep(ctx, tick)
 				default:
 					t.Error(err)
 				}

@@ -14,18 +14,33 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/notify"
+	"github.com/iggykafka/gateway/internal/util/backoff"
 )
 
-// followInterval is the time between two polls of a standby.
-const followInterval = 100 * time.Millisecond
+const (
+	// followInterval is the time between two polls of a standby.
+	followInterval = 100 * time.Millisecond
+	// A slow poll adds at most this fraction of the lease time to the owner's silence, because the
+	// owner has probably waited for the server too.
+	maxPollShare = 20
+)
 
 // errResync makes a standby read the journal from the start.
 var errResync = errors.New("the standby has to read the journal again")
+
+// Deployment is the several active gateways that a standby belongs to.
+type Deployment interface {
+	// Gone reports whether the owner with a Journal.Holder and a peer address seems dead.
+	Gone(ctx context.Context, holder uuid.UUID, peerAddress string) bool
+	// Observe receives the content, with every change that was stored before a time.
+	Observe(content View, at time.Time)
+}
 
 // Follower reports the progress of a standby while Open waits. The zero value is ready to
 // use, and it is safe for concurrent use.
 type Follower struct {
 	last     atomic.Pointer[sighting]
+	polled   atomic.Pointer[time.Time]
 	replaced notify.Signal
 }
 
@@ -47,6 +62,15 @@ func (f *Follower) Owner(within time.Duration) (owner Lease, ok bool) {
 	return last.owner, true
 }
 
+// Lag returns the time since the server last responded to a poll of the standby, which may be
+// replaying a new generation. It is 0 before the first.
+func (f *Follower) Lag() time.Duration {
+	if polled := f.polled.Load(); polled != nil {
+		return time.Since(*polled)
+	}
+	return 0
+}
+
 // Scan returns the pairs with a prefix, and a time up to which they include every change. That
 // time is zero before the standby has read the journal.
 func (f *Follower) Scan(prefix string) (iter.Seq2[string, []byte], time.Time) {
@@ -66,23 +90,36 @@ func (f *Follower) Holder() (id uuid.UUID, peerAddress string, replaced <-chan s
 	return uuid.Nil, "", replaced
 }
 
-// standBy follows the log until its lease is released or has expired. The lease time counts
-// from when the owner's last record was read, which is after the owner sent it.
+// standBy follows the log until its lease is vacant. The owner's silence counts from when its last
+// record was read, which is after the owner sent it.
 func (j *Journal) standBy(ctx context.Context, l *topicLog) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
 	s, skips := l.state, l.skips
-	heard, polled := time.Now(), time.Now()
 	if err := j.admit(s, uuid.Nil); err != nil {
 		return err
 	}
-	for s.last != none && !s.released && polled.Sub(heard) < j.expiry(s.lease) || polled.Before(j.leasedUntil) {
+	var quiet silence
+	for polled := time.Now(); !j.vacant(ctx, s, &quiet) || polled.Before(j.leasedUntil); {
 		j.noteOwner(s, polled)
-		if err := sleep(ctx, followInterval); err != nil {
-			return err
+		before, began := s.last, time.Now()
+		select {
+		case quiet.gone = <-quiet.verdict:
+			if quiet.verdict = nil; !quiet.gone && backoff.Sleep(ctx, followInterval-time.Since(began)) != nil {
+				return ctx.Err()
+			}
+		case <-time.After(followInterval):
+		case <-ctx.Done():
+			return ctx.Err()
 		}
-		before := s.last
-		err := l.follow(ctx)
-		if s.last != before {
-			heard, j.leasedUntil = time.Now(), time.Time{}
+		err := j.poll(ctx, l, quiet.length)
+		switch {
+		case s.last != before:
+			quiet, j.leasedUntil = silence{}, time.Time{}
+		case err == nil:
+			quiet.length += min(time.Since(began), j.expiry(s.lease)/maxPollShare+followInterval)
+		default:
+			quiet.outage = true
 		}
 		if errors.Is(err, errShort) && !s.released {
 			j.leasedUntil = time.Now().Add(j.expiry(s.lease))
@@ -105,9 +142,21 @@ func (j *Journal) standBy(ctx context.Context, l *topicLog) error {
 	}
 	if s.last != none {
 		j.opts.Log.Info("taking over from the active gateway", zap.String("host", s.lease.Host), zap.Int("pid", s.lease.PID),
-			zap.Bool("lease_released", s.released))
+			zap.Bool("lease_released", s.released), zap.Duration("silent_for", quiet.length))
 	}
 	return j.awaitSaved(ctx, l, driver.FailedSend{})
+}
+
+// poll reads the new records, and shows the content to Options.Deployment if it is certainly
+// current. On a cluster that takes a barrier, which is worth it only while the owner is silent.
+func (j *Journal) poll(ctx context.Context, l *topicLog, silent time.Duration) error {
+	began, skips := time.Now(), l.skips
+	current := j.opts.Deployment != nil && (!l.stale || silent > j.opts.Renew && j.sync(ctx, l) == nil)
+	err := l.follow(ctx)
+	if current && err == nil && l.state.sealed == 0 && l.skips == skips {
+		j.opts.Deployment.Observe(snapshot{l.state.content}, began)
+	}
+	return err
 }
 
 // noteOwner records a successful poll, and logs a new owner.

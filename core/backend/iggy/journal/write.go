@@ -177,7 +177,7 @@ func (j *Journal) write(ctx context.Context, es ...*entry) error {
 			j.short = true
 		case err == nil:
 			j.wrote = time.Now()
-			j.confirmed.Store(&began)
+			j.held.Grant(began)
 			return nil
 		case final(err):
 			j.lose(err)

@@ -116,6 +116,7 @@ func (c *conn) answer(r *request) bool {
 	if !c.server.awake(c.life) {
 		return false
 	}
+	c.server.hashing.await(r)
 	hit := c.server.faults.strike(r)
 	if hit == nil && r.polls != nil && r.polls.wait > 0 {
 		c.server.await(c, r)

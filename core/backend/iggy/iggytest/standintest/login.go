@@ -3,9 +3,11 @@ package standintest
 import (
 	"crypto/rand"
 	"encoding/binary"
+	"sync"
 	"time"
 
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/internal/vsrtest"
+	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/wiretest"
 )
 
 const (
@@ -14,6 +16,32 @@ const (
 	minUsername, maxUsername = 3, 50
 	minPassword, maxPassword = 3, 100
 )
+
+// hashing is the server's one thread, which serves nothing else while it hashes a password.
+type hashing struct {
+	mu       sync.Mutex
+	duration time.Duration
+	until    time.Time
+}
+
+// SetLoginTime makes each password login of server 0.8 hold up all requests for a time.
+func (h *hashing) SetLoginTime(d time.Duration) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.duration = d
+}
+
+// await waits for the logins that came before a request, and for its own.
+func (h *hashing) await(r *request) {
+	h.mu.Lock()
+	wait := max(time.Until(h.until), 0)
+	if r.code == wiretest.LoginUser {
+		wait += h.duration
+		h.until = time.Now().Add(wait)
+	}
+	h.mu.Unlock()
+	time.Sleep(wait)
+}
 
 // token is a personal access token.
 type token struct {

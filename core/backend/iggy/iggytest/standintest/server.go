@@ -69,6 +69,7 @@ type Server struct {
 	*catalog
 	*rules
 	faults
+	hashing
 	accounts *accounts
 	logs     *logs
 	changes  *changes

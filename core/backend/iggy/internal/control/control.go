@@ -7,7 +7,11 @@
 // A member counts its lease from before its request, and ends it a tenth early. The controller
 // counts from the arrival, and responds only if it still owns the journal afterwards. A new
 // controller assumes that every stored member has just got a lease, except for its predecessor,
-// whose only lease was that of the journal. Whoever is removed has therefore stopped serving.
+// whose only lease was that of the journal.
+//
+// A member that seems dead is revoked in the journal. It is removed when its grace (package lease)
+// has passed since then, because it acts only that long after a renewal, or after a read of the
+// journal, has shown that it is not revoked. Whoever is removed has therefore stopped serving.
 //
 // # Assignments
 //
@@ -124,7 +128,7 @@ func Start(ctx context.Context, cfg Config, deps Deps) (*Controller, error) {
 	}
 	c.Journal.Watch(c.observe)
 	c.tasks.Go(c.assigner.run)
-	c.tasks.Go(c.expireLeases)
+	c.tasks.Go(newMonitor(c).run)
 	c.serve()
 	return c, nil
 }

@@ -12,13 +12,9 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/control/protocol"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
-	"github.com/iggykafka/gateway/core/backend/iggy/internal/tasks"
 	"github.com/iggykafka/gateway/core/backend/iggy/journal"
 	"github.com/iggykafka/gateway/internal/common/peer"
 )
-
-// maxExpiryDelay bounds how long a member stays listed after its lease.
-const maxExpiryDelay = 250 * time.Millisecond
 
 var errNotJoined = errors.New("the controller's own gateway is not a member")
 
@@ -29,7 +25,7 @@ func (c *Controller) takeOver(ctx context.Context) error {
 	var changes []journal.Change
 	for _, m := range members {
 		if m.Incarnation == c.cfg.Incarnation {
-			m.Promoted = true
+			m.Promoted, m.Revoked, m.Unreachable = true, false, false
 			changes = append(changes, m.Set())
 		} else if m.Promoted {
 			changes = append(changes, m.Remove())
@@ -48,7 +44,7 @@ func (c *Controller) caller(h protocol.Header) (protocol.Member, error) {
 		return protocol.Member{}, err
 	}
 	m, ok := protocol.ReadMember(c.Journal, h.Node)
-	if !ok || m.Incarnation != h.Incarnation || c.sessions.get(h.Incarnation).ended {
+	if !ok || m.Incarnation != h.Incarnation || m.Revoked || c.sessions.get(h.Incarnation).ended {
 		return m, protocol.ErrNotMember
 	}
 	return m, nil
@@ -93,7 +89,7 @@ func (c *Controller) orderedByMember(ctx context.Context, h protocol.Header, dec
 
 func (c *Controller) join(ctx context.Context, r protocol.JoinRequest) (protocol.Position, error) {
 	joining := protocol.Member{
-		Node: r.Node, Incarnation: r.Incarnation, Address: r.Address, Lease: r.Lease, Promoted: r.Incarnation == c.cfg.Incarnation,
+		Node: r.Node, Incarnation: r.Incarnation, Address: r.Address, Lease: r.Lease, Grace: r.Grace, Promoted: r.Incarnation == c.cfg.Incarnation,
 	}
 	record := joining.Set()
 	if protocol.Check(record.Key, record.Value) != nil {
@@ -102,14 +98,16 @@ func (c *Controller) join(ctx context.Context, r protocol.JoinRequest) (protocol
 	position, err := c.ordered(ctx, r.Header, func() ([]journal.Change, error) {
 		stored, taken := protocol.ReadMember(c.Journal, r.Node)
 		switch {
-		case !taken:
+		case !taken || stored.Incarnation == r.Predecessor:
 			// An incarnation joins again only if it has never used a lease.
 			return []journal.Change{record}, c.sessions.with(r.Incarnation, func(s *session) error {
-				s.granted, s.ended, s.contested = time.Now(), false, time.Time{}
+				*s = session{sequence: s.sequence, granted: time.Now(), heard: time.Now()}
 				return nil
 			})
+		case stored.Revoked:
+			return nil, protocol.ErrNodeBusy
 		case stored.Incarnation == r.Incarnation:
-			return nil, c.sessions.grant(r.Incarnation)
+			return nil, c.sessions.grant(r.Incarnation, 0)
 		}
 		if c.outlives(stored, joining) {
 			return nil, fmt.Errorf("%w: %d is used by the gateway at %s; give each gateway its own", protocol.ErrDuplicate, stored.Node, stored.Address)
@@ -138,27 +136,49 @@ func (c *Controller) outlives(m, joining protocol.Member) (running bool) {
 }
 
 func (c *Controller) renew(ctx context.Context, r protocol.RenewRequest) (protocol.Position, error) {
-	if _, err := c.caller(r.Header); err != nil {
-		return 0, err
+	m, err := c.caller(r.Header)
+	if err == nil {
+		err = c.sessions.grant(r.Incarnation, r.Lag)
 	}
-	if err := c.sessions.grant(r.Incarnation); err != nil {
-		return 0, err
+	if err == nil && m.Grace != r.Grace {
+		err = c.update(ctx, m, func(m *protocol.Member) { m.Grace = r.Grace })
 	}
-	if r.Confirm {
-		if err := raiseTerm(ctx, c.Journal, 0); err != nil {
-			return 0, err
-		}
+	if err == nil && r.Confirm {
+		err = raiseTerm(ctx, c.Journal, 0)
+	}
+	if err != nil {
+		return 0, err
 	}
 	return c.position(ctx)
 }
 
+// update changes the record of a member, if that is still stored.
+func (c *Controller) update(ctx context.Context, of protocol.Member, change func(*protocol.Member)) error {
+	return c.Journal.Amend(ctx, func() []journal.Change {
+		m, _ := protocol.ReadMember(c.Journal, of.Node)
+		if m.Incarnation != of.Incarnation {
+			return nil
+		}
+		change(&m)
+		return []journal.Change{m.Set()}
+	})
+}
+
 // announce also assigns the free partitions, so that the first gateway starts with all of them.
 func (c *Controller) announce(ctx context.Context, r protocol.AnnounceRequest) (protocol.Position, error) {
-	_, err := c.orderedByMember(ctx, r.Header, func(m protocol.Member) ([]journal.Change, error) {
-		m.Announced, m.Endpoints = true, r.Endpoints
+	m, err := c.caller(r.Header)
+	if err != nil {
+		return 0, err
+	}
+	unreachable := c.probe(ctx, m)
+	_, err = c.orderedByMember(ctx, r.Header, func(m protocol.Member) ([]journal.Change, error) {
+		m.Announced, m.Endpoints, m.Unreachable = true, r.Endpoints, unreachable != nil
 		return []journal.Change{m.Set()}, c.checkAddresses(m)
 	})
 	if err == nil {
+		if unreachable != nil {
+			c.logUnreachable(m, unreachable)
+		}
 		err = c.assigner.round(ctx)
 	}
 	if err != nil {
@@ -204,22 +224,4 @@ func (c *Controller) removals() (changes []journal.Change) {
 		}
 	}
 	return changes
-}
-
-// expireLeases removes the members that have not renewed their leases.
-func (c *Controller) expireLeases(ctx context.Context) {
-	tasks.Every(ctx, min(c.cfg.LeaseTime/20, maxExpiryDelay), func() bool {
-		due := false
-		content, _ := c.feed.latest()
-		for _, m := range protocol.ReadMembers(content) {
-			if !m.Promoted && c.sessions.expire(m) {
-				c.Log.Warn("the lease of a gateway has expired; its partitions move", zap.Int32("node_id", m.Node), zap.Duration("lease", m.Lease))
-			}
-			due = due || c.sessions.get(m.Incarnation).ended
-		}
-		if due {
-			_ = c.Journal.Amend(ctx, c.removals) // the next round tries again
-		}
-		return true
-	})
 }

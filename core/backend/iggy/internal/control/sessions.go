@@ -21,6 +21,8 @@ type session struct {
 	sequence uint64
 	// granted is no earlier than the start of any lease of the incarnation.
 	granted time.Time
+	// heard is when it was last known to run and to reach Iggy.
+	heard time.Time
 	// ended is true if it gets no further lease and may be removed.
 	ended bool
 	// contested is when it first asked for the node id or an address of another member.
@@ -34,7 +36,7 @@ type session struct {
 func newSessions(members []protocol.Member) *sessions {
 	s := &sessions{all: map[uuid.UUID]*session{}}
 	for _, m := range members {
-		s.all[m.Incarnation] = &session{granted: time.Now()}
+		s.all[m.Incarnation] = &session{granted: time.Now(), heard: time.Now()}
 	}
 	return s
 }
@@ -70,24 +72,24 @@ func (s *sessions) order(h protocol.Header) error {
 	})
 }
 
-// grant records a new lease, unless the session has ended.
-func (s *sessions) grant(incarnation uuid.UUID) error {
+// grant records a new lease, unless the session has ended. lag is protocol.RenewRequest.Lag.
+func (s *sessions) grant(incarnation uuid.UUID, lag time.Duration) error {
 	return s.with(incarnation, func(s *session) error {
 		if s.ended {
 			return protocol.ErrNotMember
 		}
-		s.granted = time.Now()
+		s.granted, s.heard = time.Now(), time.Now().Add(-lag)
 		return nil
 	})
 }
 
-// expire ends the session of a member whose lease has run out, and reports whether this call did.
-func (s *sessions) expire(m protocol.Member) (expired bool) {
-	_ = s.with(m.Incarnation, func(s *session) error {
-		if expired = !s.ended && time.Since(s.granted) >= m.Lease; expired {
+// end ends a session if it is due, and reports whether this call did.
+func (s *sessions) end(incarnation uuid.UUID, due func(*session) bool) (ended bool) {
+	_ = s.with(incarnation, func(s *session) error {
+		if ended = !s.ended && due(s); ended {
 			s.ended, s.snapshot = true, nil
 		}
 		return nil
 	})
-	return expired
+	return ended
 }

@@ -9,10 +9,12 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/agreement"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/control/protocol"
 	"github.com/iggykafka/gateway/core/backend/iggy/journal"
 )
 
-// CheckSettings names the settings that differ from those that other gateways have stored.
+// CheckSettings names the settings that differ from those that other gateways have stored, and the
+// gateways that the controller cannot call.
 func (i Inspector) CheckSettings(ctx context.Context, gate *agreement.Gate) {
 	view, err := journal.Read(ctx, i.Server, i.InternalStream)
 	if err != nil {
@@ -20,6 +22,11 @@ func (i Inspector) CheckSettings(ctx context.Context, gate *agreement.Gate) {
 			i.note("the settings could not be compared with those of other gateways; check again", zap.Error(err))
 		}
 		return
+	}
+	for _, m := range protocol.ReadMembers(view) {
+		if m.Unreachable {
+			i.warn(m.UnreachableError().Error())
+		}
 	}
 	if err := gate.Admit(view, uuid.Nil); err != nil {
 		i.Report(Finding{Fatal: true, Serious: true, Text: err.Error()})

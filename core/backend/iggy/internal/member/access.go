@@ -44,7 +44,7 @@ func (w *accessWatch) run(ctx context.Context) {
 }
 
 func (w *accessWatch) outdated() bool {
-	w.advance(*w.lease.requested.Load())
+	w.advance(w.lease.Granted())
 	if time.Since(w.current) < entrysync.MaxStale/4 {
 		return false
 	}

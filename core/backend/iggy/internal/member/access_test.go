@@ -52,7 +52,7 @@ func TestMemberWithoutAControllerStopsBeforeItsAccessRulesAreOutdated(t *testing
 		"the same without ACLs or users": {other, storedJournal{view: other, cutOff: true}, false},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			l := newLease(time.Hour, zap.NewNop())
+			l := newLease(time.Hour, time.Hour, zap.NewNop())
 			require.NoError(t, l.begin(time.Now()))
 			ctx, cancel := context.WithCancel(t.Context())
 			defer cancel()

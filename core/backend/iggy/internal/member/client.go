@@ -40,7 +40,7 @@ func send[Request, Response any](ctx context.Context, c *client, to *controller,
 	defer context.AfterFunc(to.live, cancel)()
 	defer context.AfterFunc(c.lease.live, cancel)()
 	response, err := method.Call(ctx, c.peers, to.address, request)
-	if (errors.Is(err, protocol.ErrNotMember) || errors.Is(err, protocol.ErrAhead)) && c.lease.requested.Load() != nil {
+	if (errors.Is(err, protocol.ErrNotMember) || errors.Is(err, protocol.ErrAhead)) && c.lease.begun() {
 		c.lease.end(err)
 	}
 	return response, err

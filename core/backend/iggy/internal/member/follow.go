@@ -10,6 +10,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/control/protocol"
+	leases "github.com/iggykafka/gateway/core/backend/iggy/internal/lease"
 	"github.com/iggykafka/gateway/internal/common/entrysync"
 )
 
@@ -49,7 +50,7 @@ func (m *Member) advance(ctx context.Context) error {
 
 func (m *Member) loadSnapshot(ctx context.Context, from *controller) (err error) {
 	request := protocol.SnapshotRequest{Header: m.client.header(from)}
-	if m.lease.requested.Load() != nil && from.id != m.mirror.published.Load().source {
+	if m.lease.begun() && from.id != m.mirror.published.Load().source {
 		if request.Seen, err = protocol.ReadProgress(m.mirror); err != nil {
 			return err
 		}
@@ -75,8 +76,8 @@ func (m *Member) loadSnapshot(ctx context.Context, from *controller) (err error)
 // keepLease renews the lease until it ends or the member is promoted. However long the lease
 // is, renewals are frequent enough for accessWatch.
 func (m *Member) keepLease(ctx context.Context) {
-	interval := min(m.cfg.LeaseTime/10, entrysync.MaxStale/2)
-	for wait := interval; ; {
+	interval := min(m.lease.grace/leases.RenewalsPerGrace, entrysync.MaxStale/2)
+	for wait, unreachable := interval, error(nil); ; {
 		select {
 		case <-time.After(wait):
 		case <-ctx.Done():
@@ -89,6 +90,10 @@ func (m *Member) keepLease(ctx context.Context) {
 		err := m.renew(attempt, false)
 		cancel()
 		m.failures.report(err)
+		reported := unreachable != nil
+		if unreachable = m.Unreachable(); unreachable != nil && !reported {
+			m.log.Warn(unreachable.Error())
+		}
 		if wait = interval; err != nil {
 			wait = min(wait, retryInterval)
 		}
@@ -96,17 +101,21 @@ func (m *Member) keepLease(ctx context.Context) {
 }
 
 // renew extends the lease once the mirror is as recent as the grant. A member that is cut off
-// from Iggy does not ask, so that its partitions move.
+// from Iggy says so, and then stops asking, so that its partitions move.
 func (m *Member) renew(ctx context.Context, confirm bool) error {
 	to, err := m.client.connected(ctx)
 	if err != nil {
 		return err
 	}
-	if !m.client.locator.following() {
+	requested := time.Now()
+	request := protocol.RenewRequest{Header: m.client.header(to), Confirm: confirm, Grace: m.lease.grace}
+	if !m.lease.promoted() {
+		request.Lag = m.client.locator.follower.Lag()
+	}
+	if request.Lag > m.cfg.LeaseTime {
 		return errNotFollowing
 	}
-	requested := time.Now()
-	position, err := send(ctx, m.client, to, protocol.Renew, protocol.RenewRequest{Header: m.client.header(to), Confirm: confirm})
+	position, err := send(ctx, m.client, to, protocol.Renew, request)
 	if err == nil {
 		err = m.client.await(ctx, to, position)
 	}

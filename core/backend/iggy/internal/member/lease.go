@@ -1,6 +1,7 @@
 package member
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,6 +12,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/iggykafka/gateway/core/backend"
+	leases "github.com/iggykafka/gateway/core/backend/iggy/internal/lease"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/tasks"
 )
@@ -24,57 +26,55 @@ var (
 	errClosed      = errors.New("the gateway is stopping")
 )
 
-// lease is a member's right to serve its partitions.
+// lease is a member's right to serve its partitions. The controller grants it, until the member
+// holds the journal itself.
 type lease struct {
-	duration time.Duration
-	log      *zap.Logger
+	*leases.Lease
+	duration, grace time.Duration
+	log             *zap.Logger
 	// live ends with the lease. Its cause matches backend.ErrUnavailable.
 	live   context.Context
 	cancel context.CancelCauseFunc
 	ending sync.Once
 
-	// requested is a moment before the latest request that was granted, or nil.
-	requested atomic.Pointer[time.Time]
 	// own replaces the granted leases, or is nil.
 	own atomic.Pointer[metastore.Journal]
+	// granting ends when own is set, or with the lease.
+	granting     context.Context
+	stopGranting context.CancelFunc
 }
 
-func newLease(duration time.Duration, log *zap.Logger) *lease {
-	l := &lease{duration: duration, log: log}
+func newLease(duration, grace time.Duration, log *zap.Logger) *lease {
+	l := &lease{Lease: leases.New(duration, grace), duration: duration, grace: grace, log: log}
 	l.live, l.cancel = context.WithCancelCause(context.Background())
+	l.granting, l.stopGranting = context.WithCancel(l.live)
 	return l
 }
 
+func (l *lease) begun() bool { return !l.Granted().IsZero() }
+
 // current returns nil if no other gateway can have been given the member's partitions yet.
-func (l *lease) current(ctx context.Context) error {
+func (l *lease) current(ctx context.Context) (err error) {
 	if err := l.check(); err != nil {
 		return err
 	}
-	if own := l.own.Load(); own != nil {
-		return (*own).Current(ctx)
+	if !l.promoted() {
+		if err = l.Await(ctx, l.granting.Done()); !l.promoted() || l.check() != nil {
+			return cmp.Or(l.check(), err)
+		}
 	}
-	if l.requested.Load() == nil {
-		return errNoLease
-	}
-	return nil
+	return (*l.own.Load()).Current(ctx)
 }
 
 // check ends a granted lease that has run out, and returns why the lease has ended.
 func (l *lease) check() error {
-	if requested := l.requested.Load(); requested != nil && !l.promoted() && l.runOut(*requested) {
+	if !l.promoted() && l.begun() && !l.Lasts() {
 		l.end(errExpired)
 	}
 	if l.live.Err() != nil {
 		return context.Cause(l.live)
 	}
 	return nil
-}
-
-// runOut leaves a tenth of the lease unused, because clocks run at different rates. It uses both
-// clocks: the monotonic one stops while the machine sleeps, and the other can be set back.
-func (l *lease) runOut(requested time.Time) bool {
-	now, valid := time.Now(), l.duration-l.duration/10
-	return now.Sub(requested) >= valid || now.Round(0).Sub(requested.Round(0)) >= valid
 }
 
 // begin starts the first lease, unless so much of it has passed that a renewal might be too late.
@@ -87,21 +87,18 @@ func (l *lease) begin(requested time.Time) error {
 
 // extend takes a granted lease, unless the previous one has ended.
 func (l *lease) extend(requested time.Time) error {
-	if err := l.check(); err != nil {
-		return err
+	err := l.check()
+	if err == nil {
+		l.Grant(requested)
 	}
-	for {
-		last := l.requested.Load()
-		if last != nil && !requested.After(*last) || l.requested.CompareAndSwap(last, &requested) {
-			return nil
-		}
-	}
+	return err
 }
 
 // promote switches to the journal's lease, unless the granted one has ended.
 func (l *lease) promote(own metastore.Journal) {
 	_ = l.check()
 	l.own.Store(&own)
+	l.stopGranting()
 }
 
 func (l *lease) promoted() bool { return l.own.Load() != nil }

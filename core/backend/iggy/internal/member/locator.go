@@ -15,6 +15,7 @@ import (
 type Follower interface {
 	Holder() (id uuid.UUID, peerAddress string, replaced <-chan struct{})
 	Owner(within time.Duration) (journal.Lease, bool)
+	Lag() time.Duration
 	Scan(prefix string) (iter.Seq2[string, []byte], time.Time)
 }
 

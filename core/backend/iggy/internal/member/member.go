@@ -17,6 +17,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/control/protocol"
+	leases "github.com/iggykafka/gateway/core/backend/iggy/internal/lease"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/tasks"
 	"github.com/iggykafka/gateway/internal/common/peer"
@@ -36,6 +37,8 @@ type Config struct {
 	NodeID int32
 	// LeaseTime is that of the journal.
 	LeaseTime time.Duration
+	// Incarnation is a new random ID, which is also the gateway's journal.Options.ID.
+	Incarnation uuid.UUID
 }
 
 // Deps is what a Member uses.
@@ -63,14 +66,15 @@ type Member struct {
 
 // New returns a new incarnation, which does nothing before Join or Promote.
 func New(cfg Config, deps Deps) *Member {
-	self := protocol.Header{Node: cfg.NodeID, Incarnation: uuid.New()}
-	m := &Member{cfg: cfg, log: deps.Log, tasks: tasks.New(), lease: newLease(leaseFactor*cfg.LeaseTime, deps.Log), mirror: newMirror(self, deps.Changed)}
+	self := protocol.Header{Node: cfg.NodeID, Incarnation: cfg.Incarnation}
+	m := &Member{cfg: cfg, log: deps.Log, tasks: tasks.New(), lease: newLease(leaseFactor*cfg.LeaseTime, leases.Grace(cfg.LeaseTime), deps.Log), mirror: newMirror(self, deps.Changed)}
 	m.client = &client{
 		self: self, peers: deps.Peers, timeout: cfg.LeaseTime, lease: m.lease, mirror: m.mirror,
 		locator: newLocator(deps.Follower, cfg.LeaseTime),
 	}
 	m.writer = newWriter(m.client)
 	m.failures = failures{log: deps.Log, interval: cfg.LeaseTime / 2}
+	protocol.Probe.Handle(deps.Peers, m.probe)
 	return m
 }
 
@@ -87,11 +91,12 @@ func (m *Member) View() *View { return m.mirror.state.Load().view }
 
 // Join waits for a controller, which may be this gateway, for a lease and for the mirror. It then
 // keeps both up to date in the background. Call it once. It gives up on protocol.ErrDuplicate,
-// on peer.ErrSecret, and on values that this version cannot read.
-func (m *Member) Join(ctx context.Context) error {
+// on peer.ErrSecret, and on values that this version cannot read. predecessor is
+// protocol.JoinRequest.Predecessor.
+func (m *Member) Join(ctx context.Context, predecessor uuid.UUID) error {
 	m.tasks.Go(m.client.locator.run)
 	for waiting := false; ; {
-		err := m.tryJoin(ctx)
+		err := m.tryJoin(ctx, predecessor)
 		if err == nil {
 			m.failures.report(nil)
 			break
@@ -118,13 +123,15 @@ func (m *Member) Join(ctx context.Context) error {
 	return nil
 }
 
-func (m *Member) tryJoin(ctx context.Context) error {
+func (m *Member) tryJoin(ctx context.Context, predecessor uuid.UUID) error {
 	to := m.client.locator.current()
 	if to == nil || !m.client.locator.following() {
 		return errNoController
 	}
 	header, requested := m.writer.next(to), time.Now()
-	_, err := send(ctx, m.client, to, protocol.Join, protocol.JoinRequest{Header: header, Address: m.client.peers.Address(), Lease: m.lease.duration})
+	_, err := send(ctx, m.client, to, protocol.Join, protocol.JoinRequest{
+		Header: header, Address: m.client.peers.Address(), Lease: m.lease.duration, Grace: m.lease.grace, Predecessor: predecessor,
+	})
 	if err == nil {
 		err = m.loadSnapshot(ctx, to)
 	}
@@ -137,6 +144,9 @@ func (m *Member) tryJoin(ctx context.Context) error {
 // Promote makes the journal's lease the member's only one, and sends all calls to the gateway's
 // own controller. Call it before control.Start, and before, during or after Join.
 func (m *Member) Promote(own metastore.Journal) {
+	if m.lease.begun() && !m.listedIn(own) { // its partitions may have moved
+		m.lease.end(protocol.ErrNotMember)
+	}
 	m.lease.promote(own)
 	m.client.locator.promote(m.Incarnation(), m.client.peers.Address())
 	m.tasks.Go(func(ctx context.Context) {

@@ -21,7 +21,7 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 func TestLeaseCountsFromItsRequest(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l, first := newLease(20*time.Second, zap.NewNop()), time.Now()
+		l, first := newLease(20*time.Second, 20*time.Second, zap.NewNop()), time.Now()
 		require.ErrorIs(t, l.current(t.Context()), backend.ErrUnavailable)
 		require.NoError(t, l.begin(first))
 		time.Sleep(time.Second)
@@ -40,7 +40,7 @@ func TestLeaseCountsFromItsRequest(t *testing.T) {
 
 func TestPromotedLeaseIsTheJournals(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l, own := newLease(time.Hour, zap.NewNop()), faketest.NewJournal()
+		l, own := newLease(time.Hour, time.Hour, zap.NewNop()), faketest.NewJournal()
 		require.NoError(t, l.begin(time.Now()))
 		l.promote(own)
 		own.Outdate(backend.ErrUnavailable)

@@ -44,6 +44,11 @@ const (
 	Quit peer.Method[Header, peer.Empty] = "control.Quit"
 )
 
+// Probe is the only call to a member. It fails with ErrNotMember unless the member has the
+// incarnation, and its lease has not ended.
+// A member of release 0.3.0 does not serve it.
+const Probe peer.Method[uuid.UUID, peer.Empty] = "member.Probe"
+
 // The controller's refusals. A call that is meant for another controller gets backend.ErrNotController.
 var (
 	ErrNotMember   = fmt.Errorf("%w: the controller does not list this gateway as a member", backend.ErrUnavailable)
@@ -75,6 +80,10 @@ type JoinRequest struct {
 	Header
 	Address string
 	Lease   time.Duration
+	// Grace is Member.Grace.
+	Grace time.Duration
+	// Predecessor is an earlier incarnation in the caller's process, whose lease has ended.
+	Predecessor uuid.UUID
 }
 
 // RenewRequest is the request of Renew.
@@ -82,6 +91,10 @@ type RenewRequest struct {
 	Header
 	// Confirm makes the controller prove with a write that it still owns the journal.
 	Confirm bool
+	// Grace is Member.Grace, which a controller of release 0.3.0 does not store.
+	Grace time.Duration
+	// Lag is the time since the caller could last read from Iggy.
+	Lag time.Duration
 }
 
 // AnnounceRequest is the request of Announce.

@@ -23,10 +23,17 @@ type Member struct {
 	// Address is its address for package peer.
 	Address string `json:"address"`
 	// Lease is how long each of its leases lasts.
-	Lease     time.Duration      `json:"lease_ns"`
-	Endpoints []backend.Endpoint `json:"endpoints,omitempty"`
-	Announced bool               `json:"announced,omitempty"`
-	Leaving   bool               `json:"leaving,omitempty"`
+	Lease time.Duration `json:"lease_ns"`
+	// Grace is how long it acts after it has last seen that it is not revoked; see package lease.
+	// It is 0 for a member of release 0.3.0, which acts for its whole lease.
+	Grace time.Duration `json:"grace_ns,omitempty"`
+	// Revoked is true if it gets no further lease, and is removed once its grace has passed.
+	Revoked bool `json:"revoked,omitempty"`
+	// Unreachable is true while the controller cannot call it.
+	Unreachable bool               `json:"unreachable,omitempty"`
+	Endpoints   []backend.Endpoint `json:"endpoints,omitempty"`
+	Announced   bool               `json:"announced,omitempty"`
+	Leaving     bool               `json:"leaving,omitempty"`
 	// Promoted is true if it has no other lease than that of the journal.
 	Promoted bool `json:"promoted,omitempty"`
 	// Ready is true if it runs the coordinators.
@@ -34,7 +41,12 @@ type Member struct {
 }
 
 // Eligible reports whether the member takes partitions.
-func (m Member) Eligible() bool { return m.Announced && !m.Leaving }
+func (m Member) Eligible() bool { return m.Announced && !m.Leaving && !m.Revoked && !m.Unreachable }
+
+// UnreachableError tells an operator what Unreachable means.
+func (m Member) UnreachableError() error {
+	return fmt.Errorf("the controller cannot call gateway %d at %s, so it gets no partitions; check scale_out.advertise and the firewall", m.Node, m.Address)
+}
 
 // Set returns the change that stores the member.
 func (m Member) Set() journal.Change {

@@ -63,9 +63,9 @@ func (p *Pool) connect(ctx context.Context, session Session, extendTimeouts bool
 
 // open creates a connection for a lane. The caller holds the login permit.
 func (p *Pool) open(ctx context.Context, session Session) (*Conn, error) {
-	attempt, end := p.loginTimeout.begin(ctx, p.cfg.ConnectTimeout)
+	attempt, end := p.logins.begin(ctx, p.cfg.ConnectTimeout)
 	c, err := p.connect(attempt, session, p.opts.LoginsBlock)
-	end()
+	end(err)
 	if err != nil && transport.Diagnosable(err) && !p.state.hasBeenUp() {
 		p.diagnoses.Do(func() {
 			if p.opts.Diagnose != nil {

@@ -69,9 +69,9 @@ type Pool struct {
 	queues  [laneCount]chan *call
 	demand  [laneCount]chan struct{} // wakes any of the lane's idle spare workers
 
-	loginPermit  chan struct{}
-	loginTimeout loginTimeout
-	diagnoses    rate.Sometimes
+	loginPermit chan struct{}
+	logins      logins
+	diagnoses   rate.Sometimes
 
 	stop    context.CancelFunc
 	running sync.WaitGroup
@@ -92,7 +92,7 @@ func New(cfg driver.Config, protocol Protocol, opts Options) (*Pool, error) {
 		state:    newState(sizes, opts.Generation, opts.Log.With(zap.String("address", cfg.Address))),
 		timeouts: newTimeouts(cfg),
 	}
-	p.loginTimeout.fixed, p.diagnoses.Interval = cfg.Token != "", diagnoseInterval
+	p.logins.cheap, p.diagnoses.Interval = cfg.Token != "", diagnoseInterval
 	for lane := range laneCount {
 		p.queues[lane], p.demand[lane] = make(chan *call), make(chan struct{})
 		for i := range sizes[lane] {

@@ -38,7 +38,8 @@ type Request struct {
 
 	Lane Lane
 	// Slot, unless it is 0, picks one of the lane's connection slots. Equal values pick the same,
-	// but a permanent slot stands in for a spare one that is not ready.
+	// but a permanent slot stands in for a spare one that is not ready, and the first for any
+	// while logins are slow.
 	Slot uint64
 	// Connection, unless it is 0, is the Response.Connection of an earlier request with the same
 	// Slot. If the slot has another one by now, the request fails with driver.ErrConnectionChanged.
@@ -143,16 +144,19 @@ func (p *Pool) enqueue(ctx context.Context, c *call) error {
 }
 
 // pick returns the worker for a slot. No request waits for a spare connection, whose login may
-// fail: pick asks for it, and returns a permanent worker meanwhile.
+// fail, or for a slow login: pick asks for it, and returns a permanent worker meanwhile.
 func (p *Pool) pick(lane Lane, slot uint64) *worker {
 	workers := p.workers[lane]
 	w := workers[slot%uint64(len(workers))]
-	if !w.spare || w.ready.Load() {
+	if w.ready.Load() || !w.spare && !p.logins.slow() {
 		return w
 	}
 	select {
 	case w.demand <- struct{}{}:
 	default: // it is already connecting
 	}
-	return workers[slot%Permanent]
+	if w = workers[slot%uint64(min(len(workers), Permanent))]; w.ready.Load() || !p.logins.slow() {
+		return w
+	}
+	return workers[0]
 }

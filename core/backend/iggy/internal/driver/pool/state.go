@@ -17,6 +17,8 @@ type snapshot struct {
 	open [laneCount]bool
 	// complete is true if each lane has a connection, and up if they are also open.
 	complete, up bool
+	// prioritized is true unless the lane Priority lacks its connection.
+	prioritized bool
 	// failure is why the last attempt to connect failed, or nil if it succeeded.
 	failure error
 	// replaced is closed when there is a newer snapshot.
@@ -52,7 +54,7 @@ type state struct {
 
 func newState(sizes [laneCount]int, generation *atomic.Uint64, log *zap.Logger) *state {
 	s := &state{sizes: sizes, generation: generation, log: log, remindEvery: time.Minute, conns: map[*Conn]Lane{}, held: map[*Conn]chan struct{}{}}
-	s.latest.Store(&snapshot{replaced: make(chan struct{}), changed: make(chan struct{})})
+	s.latest.Store(&snapshot{prioritized: sizes[Priority] == 0, replaced: make(chan struct{}), changed: make(chan struct{})})
 	return s
 }
 
@@ -73,7 +75,7 @@ func (s *state) update(cause error, change func()) {
 	for lane := range laneCount {
 		next.complete = next.complete && (s.sizes[lane] == 0 || connected[lane])
 	}
-	next.up = next.complete && usable
+	next.up, next.prioritized = next.complete && usable, s.sizes[Priority] == 0 || connected[Priority]
 	if next.up != old.up || len(s.conns) > conns {
 		next.changed = make(chan struct{})
 		defer close(old.changed)

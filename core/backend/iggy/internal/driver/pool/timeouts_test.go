@@ -14,13 +14,13 @@ import (
 func TestLoginTimeoutFollowsTheServer(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		var timeouts loginTimeout
+		var timeouts logins
 		for _, step := range []struct{ timeout, takes time.Duration }{{5, 5}, {10, 10}, {20, 20}, {30, 7}, {14, 0}, {5, 0}} {
 			ctx, end := timeouts.begin(t.Context(), 5*time.Second)
 			deadline, _ := ctx.Deadline()
 			require.Equal(t, step.timeout*time.Second, time.Until(deadline))
 			time.Sleep(step.takes * time.Second)
-			end()
+			end(nil)
 		}
 	})
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/transport"
+	"github.com/iggykafka/gateway/internal/util/backoff"
 )
 
 const (
@@ -93,20 +94,28 @@ func (w *worker) awaitDemand(ctx context.Context) bool {
 }
 
 // awaitPermit takes the login permit, or returns false when the pool is closed. Logins run one at
-// a time, because hashing a password blocks the server thread that also serves messages.
+// a time, because hashing a password blocks the server thread that also serves messages. The lane
+// Priority, which renews leases, goes first. The others let the server rest after the previous login.
 func (w *worker) awaitPermit(ctx context.Context) bool {
 	p := w.pool
 	for ctx.Err() == nil {
-		permit, changed := p.loginPermit, chan struct{}(nil)
-		if s := p.state.current(); !w.first {
-			if changed = s.replaced; !s.complete {
-				permit = nil
-			}
+		s, rest := p.state.current(), p.logins.rest(w)
+		permit, rested := p.loginPermit, (<-chan time.Time)(nil)
+		switch {
+		case w.lane == Priority:
+		case !s.prioritized, !w.first && !s.complete:
+			permit = nil
+		case rest > 0:
+			permit, rested = nil, time.After(rest)
 		}
 		select {
 		case permit <- struct{}{}:
-			return true
-		case <-changed:
+			if s == p.state.current() {
+				return true
+			}
+			<-permit // the login that it has waited for changes the rest
+		case <-s.replaced:
+		case <-rested:
 		case <-ctx.Done():
 		}
 	}
@@ -116,7 +125,7 @@ func (w *worker) awaitPermit(ctx context.Context) bool {
 // backOff waits for a random time that doubles with each failure. After a failed attempt,
 // it returns early when another worker has connected.
 func (w *worker) backOff(ctx context.Context, failure error) {
-	delay := min(firstBackoff<<min(w.failures-1, 16), w.pool.cfg.MaxBackoff)
+	delay := backoff.Policy{First: firstBackoff, Max: w.pool.cfg.MaxBackoff}.Delay(w.failures)
 	if transport.IsFinal(failure) {
 		delay = max(delay, min(firstRefusedBackoff*time.Duration(w.failures), refusedBackoff))
 	}

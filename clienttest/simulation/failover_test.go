@@ -1,0 +1,234 @@
+//go:build synctests
+
+package simulation
+
+import (
+	"context"
+	"fmt"
+	"net/netip"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
+	"github.com/iggykafka/gateway/internal/test/sim"
+)
+
+// The manual's times without service, at the default settings.
+const (
+	afterCrash   = 3 * time.Second
+	afterSilence = 10 * time.Second
+	afterCrashes = 5 * time.Second
+	afterOutage  = 3 * time.Second
+)
+
+// failover is a deployment at the default settings, all of whose partitions are in use.
+type failover struct {
+	*sim.Deployment
+	t     *testing.T
+	probe *probe
+}
+
+func withFailover(t *testing.T, spec sim.Spec, test func(failover)) {
+	sim.Run(t, func(t *testing.T) {
+		d := sim.Start(t, spec)
+		f := failover{d, t, newProbe(t, d)}
+		for range 2 { // a partition's first two records need the controller
+			require.NoError(t, f.probe.writeAll(time.Now().Add(time.Minute)))
+		}
+		test(f)
+	})
+}
+
+// resumes requires that all partitions accept writes within a time.
+func (f failover) resumes(within time.Duration) {
+	f.t.Helper()
+	began := time.Now()
+	require.NoError(f.t, f.probe.writeAll(began.Add(within)), "%v", f.Deployment)
+	f.t.Logf("all partitions are writable after %v", time.Since(began))
+}
+
+// other returns a running gateway that is not the controller.
+func (f failover) other() *sim.Gateway {
+	for _, g := range f.Running() {
+		if g != f.Controller() {
+			return g
+		}
+	}
+	panic("there is only the controller")
+}
+
+func (f failover) cut(a, b netip.Addr) {
+	f.t.Cleanup(f.Network.Cut(a, b))
+	f.t.Cleanup(f.Network.Cut(b, a))
+}
+
+func (f failover) outage(begin, end func(), length time.Duration) {
+	begin()
+	time.Sleep(length)
+	end()
+}
+
+var (
+	standbyPair = sim.Spec{Mode: sim.Standby, Gateways: 2, Iggy: iggytest.V09}
+	threeActive = sim.Spec{Mode: sim.Active, Gateways: 3, Iggy: iggytest.V08}
+	onCluster   = sim.Spec{Mode: sim.Active, Gateways: 3, Iggy: iggytest.V09, Cluster: true}
+)
+
+func TestTimeWithoutService(t *testing.T) {
+	single, active := []sim.Spec{standbyPair, threeActive}, []sim.Spec{threeActive, onCluster}
+	all := []sim.Spec{standbyPair, threeActive, onCluster}
+	for _, c := range []struct {
+		name   string
+		on     []sim.Spec
+		within time.Duration
+		event  func(failover)
+	}{
+		{"the controller is killed", all, afterCrash, func(f failover) { f.Controller().Kill() }},
+		{"a member is killed", active, afterCrash, func(f failover) { f.other().Kill() }},
+		{"the controller freezes", all, afterSilence, func(f failover) { f.t.Cleanup(f.Controller().Pause()) }},
+		{"a member freezes", active, afterSilence, func(f failover) { f.t.Cleanup(f.other().Pause()) }},
+		{"the controller loses Iggy", all, afterSilence, func(f failover) { f.cut(f.Controller().IP, sim.IggyIP) }},
+		{"a member loses Iggy", active, afterSilence, func(f failover) { f.cut(f.other().IP, sim.IggyIP) }},
+		{"a member is killed, and then the controller", active, afterCrashes, func(f failover) {
+			f.other().Kill()
+			time.Sleep(8 * time.Second)
+			f.Controller().Kill()
+		}},
+		{"both are killed at once", active, afterCrashes, func(f failover) {
+			f.other().Kill()
+			f.Controller().Kill()
+		}},
+		{"all are killed and restart", all, afterCrashes, func(f failover) {
+			for _, g := range f.Gateways {
+				g.Kill()
+			}
+			for _, g := range f.Gateways {
+				g.Start()
+			}
+		}},
+	} {
+		for _, spec := range c.on {
+			t.Run(fmt.Sprintf("%s/%s/cluster=%t", c.name, spec.Mode, spec.Cluster), func(t *testing.T) {
+				withFailover(t, spec, func(f failover) {
+					c.event(f)
+					f.resumes(c.within)
+				})
+			})
+		}
+	}
+	for _, spec := range single {
+		t.Run(fmt.Sprint("Iggy returns/", spec.Mode), func(t *testing.T) {
+			withFailover(t, spec, func(f failover) {
+				for _, seconds := range []time.Duration{2, 6, 8, 10, 14, 17, 19, 30} {
+					f.outage(f.Iggy.Pause, f.Iggy.Resume, seconds*time.Second)
+					f.resumes(afterOutage)
+					f.Settle()
+					f.outage(f.Iggy.Stop, f.Iggy.Start, seconds*time.Second)
+					f.resumes(afterOutage)
+					f.Settle()
+				}
+			})
+		})
+	}
+}
+
+// leaders returns the gateway that leads each partition of the probe.
+func (f failover) leaders() (ids []int32) {
+	client := f.Client(kgo.SeedBrokers(f.Controller().Address()))
+	defer client.Close()
+	topics, err := kadm.NewClient(client).ListTopics(f.t.Context(), probeTopic)
+	require.NoError(f.t, err)
+	for _, p := range topics[probeTopic].Partitions.Sorted() {
+		ids = append(ids, p.Leader)
+	}
+	return ids
+}
+
+// acknowledges returns the number of the probe's partitions for which a gateway acknowledges a record.
+func (f failover) acknowledges(g *sim.Gateway) int {
+	ctx, cancel := context.WithTimeout(f.t.Context(), 100*time.Millisecond)
+	defer cancel()
+	acknowledged := make(chan int32, probePartitions)
+	f.probe.write(ctx, g, acknowledged)
+	return len(acknowledged)
+}
+
+func TestMembersKeepServingWhileTheControllerIsFrozen(t *testing.T) {
+	for _, spec := range []sim.Spec{threeActive, onCluster} {
+		withFailover(t, spec, func(f failover) {
+			member := f.other()
+			defer f.Controller().Pause()()
+			for range 12 {
+				time.Sleep(500 * time.Millisecond)
+				require.Equal(f.t, probePartitions/3, f.acknowledges(member))
+			}
+		})
+	}
+}
+
+func TestShortSilenceMovesNothing(t *testing.T) {
+	for _, spec := range []sim.Spec{standbyPair, threeActive} {
+		withFailover(t, spec, func(f failover) {
+			controller, leaders := f.Controller(), f.leaders()
+			for _, silence := range []func() (end func()){
+				controller.Pause, f.other().Pause,
+				func() func() { f.Iggy.Pause(); return f.Iggy.Resume },
+				func() func() { f.Iggy.Stop(); return f.Iggy.Start },
+			} {
+				end := silence()
+				time.Sleep(6 * time.Second)
+				end()
+				time.Sleep(4 * time.Second)
+				require.Equal(f.t, controller, f.Controller())
+				require.Equal(f.t, leaders, f.leaders())
+			}
+		})
+	}
+}
+
+// The controller cannot reach the member, and so revokes it. The member still reaches Iggy and its clients.
+func TestRevokedMemberStopsBeforeItsPartitionsMove(t *testing.T) {
+	for _, spec := range []sim.Spec{threeActive, onCluster} {
+		withFailover(t, spec, func(f failover) {
+			member, controller := f.other(), f.Controller()
+			f.cut(member.IP, controller.IP)
+			began := time.Now()
+			for view, _ := controller.Membership(); len(view.Gateways) == 3; view, _ = controller.Membership() {
+				require.Less(f.t, time.Since(began), afterSilence)
+				time.Sleep(time.Millisecond)
+			}
+			require.Zero(f.t, f.acknowledges(member))
+		})
+	}
+}
+
+func TestSlowLoginsCostNoLease(t *testing.T) {
+	withFailover(t, threeActive, func(f failover) {
+		f.Iggy.SetLoginTime(time.Second)
+		controller, leaders := f.Controller(), f.leaders()
+		for _, g := range f.Gateways {
+			f.Network.Reset(g.IP, sim.IggyIP)
+		}
+		time.Sleep(time.Minute)
+		f.resumes(afterSilence)
+		require.Equal(f.t, controller, f.Controller())
+		require.Equal(f.t, leaders, f.leaders())
+	})
+}
+
+func TestMemberThatTheControllerCannotCallGetsNoPartitions(t *testing.T) {
+	withFailover(t, sim.Spec{Mode: sim.Active, Gateways: 2}, func(f failover) {
+		g := f.Add()
+		g.Config.ScaleOut.Advertise = netip.AddrPortFrom(g.IP, 1).String()
+		g.Start()
+		f.Settle()
+		time.Sleep(2 * afterSilence)
+		require.NotContains(f.t, f.leaders(), g.ID)
+		require.ErrorContains(f.t, backend.Healthy(f.t.Context(), g.Backend()), "the controller cannot call gateway 3 at 10.0.1.3:1")
+	})
+}

@@ -1,0 +1,76 @@
+package pool
+
+import (
+	"context"
+	"sync"
+	"time"
+)
+
+const (
+	// maxLoginTimeout is the limit up to which the timeout of a login grows.
+	maxLoginTimeout = 30 * time.Second
+	// A login waits for restFactor times the duration of the previous one. That includes
+	// the wait for the logins of other gateways, so together they leave the server most of its time.
+	restFactor = 4
+	// Permanent connections wait only if logins take longer than slowLogin, and the first of a lane
+	// for at most maxFirstRest.
+	slowLogin, maxFirstRest = 500 * time.Millisecond, 3 * time.Second
+)
+
+// logins adapts password logins to an overloaded server, which serves nothing while it hashes a
+// password. It hashes that of an abandoned login all the same, so retries with a fixed timeout can
+// keep it busy without ever succeeding. The zero value is ready to use.
+type logins struct {
+	// cheap turns the adaptation off, for logins with a token.
+	cheap bool
+
+	mu   sync.Mutex
+	last time.Duration // of the previous login
+	// succeeded has the durations of the last two successful ones. One alone can be the end of an outage.
+	succeeded [2]time.Duration
+	ended     time.Time // of the last successful one
+}
+
+// begin returns the context of a login. Its timeout is twice the duration of the previous login,
+// but at least the configured one. The caller calls end with the result.
+func (l *logins) begin(ctx context.Context, configured time.Duration) (_ context.Context, end func(error)) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	began := time.Now()
+	ctx, cancel := context.WithTimeout(ctx, max(configured, min(2*l.last, maxLoginTimeout)))
+	return ctx, func(err error) {
+		cancel()
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		if l.cheap {
+			return
+		}
+		if l.last = time.Since(began); err == nil {
+			l.succeeded, l.ended = [2]time.Duration{l.succeeded[1], l.last}, time.Now()
+		}
+	}
+}
+
+// usual returns how long logins take at present. mu is held.
+func (l *logins) usual() time.Duration { return min(l.succeeded[0], l.succeeded[1]) }
+
+// slow reports whether every login is followed by a rest.
+func (l *logins) slow() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.usual() > slowLogin
+}
+
+// rest returns how long a worker's login has to wait, so that lease renewals get through.
+func (l *logins) rest(w *worker) time.Duration {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	switch usual := l.usual(); {
+	case usual <= slowLogin && !w.spare:
+		return 0
+	case w.first:
+		return time.Until(l.ended.Add(min(usual, maxFirstRest)))
+	default:
+		return time.Until(l.ended.Add(restFactor * usual))
+	}
+}

@@ -1,0 +1,119 @@
+// Package lease decides whether a gateway may still act as the holder of the journal, or as a
+// member. It has the holder's side of the rules; packages journal and control have the successor's.
+//
+// A lease has two times. Its duration is how long it lasts after a grant, and the lease is over
+// for good then. Its grace is much shorter. The holder acts only within the grace after a
+// confirmation: any evidence that no successor had begun to take over at some moment. Between the
+// two times it waits for the next confirmation.
+//
+// A successor therefore needs no proof that a holder is dead. It makes sure that the holder can get
+// no further confirmation, and lets the grace pass. A wrong suspicion costs a takeover, and no data.
+package lease
+
+import (
+	"context"
+	"fmt"
+	"sync/atomic"
+	"time"
+
+	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/notify"
+)
+
+const (
+	// RenewalsPerGrace is how often a holder asks for a confirmation within its grace.
+	RenewalsPerGrace = 3
+	// awaitedGraces is how long, after the last confirmation, callers wait for the next one.
+	awaitedGraces = 4
+	// minGrace keeps renewals from becoming a load.
+	minGrace = 500 * time.Millisecond
+)
+
+// ErrUnconfirmed is the error of a lease that may have a successor.
+var ErrUnconfirmed = fmt.Errorf("%w: the gateway cannot confirm its lease", backend.ErrUnavailable)
+
+// Grace returns the grace of all leases for a value of iggy.lease_time.
+func Grace(leaseTime time.Duration) time.Duration { return min(max(leaseTime/8, minGrace), leaseTime) }
+
+// Usable returns the part of a time that a holder uses. It leaves a tenth, because clocks run at
+// different rates.
+func Usable(d time.Duration) time.Duration { return d - d/10 }
+
+// Lease is safe for concurrent use.
+type Lease struct {
+	duration, grace    time.Duration
+	granted, confirmed moment
+	advanced           notify.Signal
+}
+
+// New returns a lease that has not been granted.
+func New(duration, grace time.Duration) *Lease { return &Lease{duration: duration, grace: grace} }
+
+// Grant records a grant, which is a confirmation too. requested is a time before its request.
+func (l *Lease) Grant(requested time.Time) {
+	l.granted.advance(requested)
+	l.Confirm(requested)
+}
+
+// Confirm records that no successor had begun to take over at some moment after a time.
+func (l *Lease) Confirm(at time.Time) {
+	l.confirmed.advance(at)
+	l.advanced.Notify()
+}
+
+// Granted returns the argument of the latest Grant, or the zero time.
+func (l *Lease) Granted() time.Time { return l.granted.load() }
+
+// GrantedWithin reports whether the latest grant is younger than d.
+func (l *Lease) GrantedWithin(d time.Duration) bool { return l.granted.within(d) }
+
+// Lasts reports whether the lease has been granted and has not run out.
+func (l *Lease) Lasts() bool { return l.granted.within(Usable(l.duration)) }
+
+// Await returns nil if no successor had taken over at some moment of the call. Beyond the grace it
+// waits for a confirmation, until ctx ends, ended is closed, or none has come for a while.
+func (l *Lease) Await(ctx context.Context, ended <-chan struct{}) error {
+	if l.confirmed.within(Usable(l.grace)) {
+		return nil
+	}
+	backend.Waiting(ctx)
+	for called := time.Now(); ; {
+		advanced, last := l.advanced.Next(), l.confirmed.load()
+		if l.confirmed.within(Usable(l.grace)) || last.After(called) {
+			return nil
+		}
+		select {
+		case <-advanced:
+			continue
+		case <-time.After(time.Until(last.Add(awaitedGraces * l.grace))):
+		case <-ended:
+		case <-ctx.Done():
+		}
+		return ErrUnconfirmed
+	}
+}
+
+// moment is a time that only advances.
+type moment struct{ at atomic.Pointer[time.Time] }
+
+func (m *moment) load() time.Time {
+	if at := m.at.Load(); at != nil {
+		return *at
+	}
+	return time.Time{}
+}
+
+func (m *moment) advance(to time.Time) {
+	for {
+		if last := m.at.Load(); last != nil && !to.After(*last) || m.at.CompareAndSwap(last, &to) {
+			return
+		}
+	}
+}
+
+// within uses both clocks: the monotonic one stops while the machine sleeps, and the wall clock
+// can be set back.
+func (m *moment) within(d time.Duration) bool {
+	now, at := time.Now(), m.load()
+	return now.Sub(at) < d && now.Round(0).Sub(at.Round(0)) < d
+}

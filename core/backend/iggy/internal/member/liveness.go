@@ -1,0 +1,52 @@
+package member
+
+import (
+	"context"
+	"time"
+
+	"github.com/google/uuid"
+
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/control/protocol"
+	"github.com/iggykafka/gateway/core/backend/iggy/journal"
+	"github.com/iggykafka/gateway/internal/common/peer"
+)
+
+var _ journal.Deployment = (*Member)(nil)
+
+// Observe implements journal.Deployment. The journal confirms the lease while no controller responds.
+func (m *Member) Observe(content journal.View, at time.Time) {
+	if m.lease.begun() && m.listedIn(content) {
+		m.lease.Confirm(at)
+	}
+}
+
+// listedIn reports whether a journal has this member, and has not revoked it.
+func (m *Member) listedIn(content journal.View) bool {
+	stored, _ := protocol.ReadMember(content, m.cfg.NodeID)
+	return stored.Incarnation == m.cfg.Incarnation && !stored.Revoked
+}
+
+// Gone implements journal.Deployment. A controller that does not respond may only be slow.
+func (m *Member) Gone(ctx context.Context, holder uuid.UUID, address string) bool {
+	_, err := protocol.Probe.Call(ctx, m.client.peers, address, holder)
+	return err != nil && ctx.Err() == nil
+}
+
+// probe handles protocol.Probe.
+func (m *Member) probe(_ context.Context, incarnation uuid.UUID) (peer.Empty, error) {
+	if incarnation != m.cfg.Incarnation || m.lease.check() != nil {
+		return peer.Empty{}, protocol.ErrNotMember
+	}
+	return peer.Empty{}, nil
+}
+
+// Joined reports whether the member has ever had a lease.
+func (m *Member) Joined() bool { return m.lease.begun() }
+
+// Unreachable returns an error while the controller cannot call this member.
+func (m *Member) Unreachable() error {
+	if self := m.View().members[m.cfg.Incarnation]; self.Unreachable {
+		return self.UnreachableError()
+	}
+	return nil
+}

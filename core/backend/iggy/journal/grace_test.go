@@ -1,0 +1,91 @@
+package journal
+
+import (
+	"context"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/google/uuid"
+	"github.com/stretchr/testify/require"
+
+	"github.com/iggykafka/gateway/core/backend"
+)
+
+const testGrace = testLease / 8
+
+func withGrace(o *Options) { o.Standby, o.LeaseTime, o.Grace, o.Renew = true, testLease, testGrace, 0 }
+
+// suspicious takes every owner for dead.
+type suspicious struct{}
+
+func (suspicious) Gone(context.Context, uuid.UUID, string) bool { return true }
+func (suspicious) Observe(View, time.Time)                      {}
+
+func TestStoredFormatOfTerms(t *testing.T) {
+	t.Parallel()
+	s := newState()
+	s.owner = uuid.MustParse("01234567-89ab-cdef-0123-456789abcdef")
+	const stored = `{"owner":"01234567-89ab-cdef-0123-456789abcdef","grace_ns":1250000000,"connections":["10.0.0.1:1"]}`
+	s.content.apply(appendChanges(nil, []Change{{"grace", []byte(stored)}}))
+	got, ok := s.terms()
+	require.True(t, ok)
+	require.Equal(t, terms{s.owner, 1250 * time.Millisecond, []string{"10.0.0.1:1"}}, got)
+
+	s.content.apply(appendChanges(nil, []Change{{"grace", []byte("v2:" + stored)}}))
+	_, ok = s.terms()
+	require.False(t, ok, "a newer version makes the standby wait for the whole lease")
+}
+
+// The owner is only cut off, and the server no longer lists it.
+func TestSuspectedOwnerStopsBeforeTheTakeover(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := newFakeServer()
+		c := s.connect()
+		former := open(t, c, withGrace)
+		active := standBy(t, s.connect(), withGrace)
+		time.Sleep(time.Minute)
+		c.die()
+		j := <-active
+		require.NoError(t, former.Err(), "the takeover did not wait for the lease")
+		impatient, cancel := context.WithCancel(t.Context())
+		cancel()
+		require.ErrorIs(t, former.Current(impatient), backend.ErrUnavailable)
+
+		c.setDead(false)
+		require.ErrorIs(t, former.Current(t.Context()), backend.ErrUnavailable)
+		require.Error(t, former.Close())
+		require.NoError(t, j.Close())
+	})
+}
+
+func TestSuspicionAloneEndsNoLease(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := newFakeServer()
+		owner := open(t, s.connect(), peerAt("a:1"), withGrace)
+		active := standBy(t, s.connect(), peerAt("b:1"), withGrace, func(o *Options) { o.Deployment = suspicious{} })
+		time.Sleep(time.Minute)
+		require.Empty(t, active)
+		require.NoError(t, owner.Close())
+		require.NoError(t, (<-active).Close())
+	})
+}
+
+// Release 0.3.0 acts for its whole lease, and leaves the terms of an earlier owner in the journal.
+func TestOwnerWithoutAGraceGetsItsWholeLease(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := newFakeServer()
+		require.NoError(t, open(t, s.connect(), withGrace).Close())
+		c := s.connect()
+		former := open(t, c, peerAt("a:1"))
+		active := standBy(t, s.connect(), peerAt("b:1"), withGrace, func(o *Options) { o.Deployment = suspicious{} })
+		c.die()
+		<-former.Lost()
+		require.Empty(t, active)
+		require.NoError(t, (<-active).Close())
+		require.Error(t, former.Close())
+	})
+}
