@@ -18,6 +18,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/iggykafka/gateway/admin/internal/gate"
+	"github.com/iggykafka/gateway/internal/util/network"
 )
 
 const (
@@ -44,8 +45,9 @@ type Listener struct {
 	mux  *http.ServeMux
 	gate gate.Gate
 	// Module sets these. Each is nil if it is not configured.
-	tls  *tls.Config
-	auth *basicAuth
+	tls     *tls.Config
+	auth    *basicAuth
+	network network.Network
 
 	addr   atomic.Pointer[net.TCPAddr]
 	server *http.Server
@@ -118,7 +120,7 @@ func (l *Listener) Start(ctx context.Context) error {
 	if l.cfg.Certificate != "" && l.tls == nil {
 		return errors.New("admin.certificate: this gateway was built without TLS")
 	}
-	ln, err := (&net.ListenConfig{}).Listen(ctx, "tcp", l.cfg.Listen)
+	ln, err := network.Listen(ctx, l.network, new(net.ListenConfig), l.cfg.Listen)
 	if err != nil {
 		return explain(l.cfg.Listen, err)
 	}

@@ -10,7 +10,6 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"go.uber.org/fx"
 	"go.uber.org/zap"
@@ -58,7 +57,7 @@ func activeGateway(t *testing.T, iggyAddress string, node int, secret string, mo
 	return program{modules: modules, args: []string{
 		"--admin.listen=", "--listen=127.0.0.1:0", "--log.level=error", fmt.Sprint("--node_id=", node),
 		"--storage.backend=iggy", "--iggy.address=" + iggyAddress, "--iggy.password=" + iggytest.Password, "--iggy.request_timeout=1m",
-		"--scale_out.enabled=true", "--scale_out.secret_file=" + write(t, secret),
+		"--iggy.lease_time=1h", "--scale_out.enabled=true", "--scale_out.secret_file=" + write(t, secret),
 	}}
 }
 
@@ -155,45 +154,4 @@ func TestMistakesAreRefused(t *testing.T) {
 	require.Regexp(t, `settings differ from those of gateway 1: iggy.topic_map is "a=b/c" here and "" there, `+
 		`listeners is "default,second" here and "default" there, plugins is "[a-z_,]*extra[a-z_,]*" here and "[a-z_,]+" there\n`, out.String())
 	require.Regexp(t, `scale_out.second_secret_file: \S+ has trailing spaces`, out.String())
-}
-
-func TestClientsChooseLeaders(t *testing.T) {
-	t.Parallel()
-	address, name := iggytest.StandIn(t).Address(), "orders"
-	dialProgram(t, activeGateway(t, address, 1, peertest.Secret, gateway.Plugins()))
-	conn := dialProgram(t, activeGateway(t, address, 2, peertest.Secret, gateway.Plugins()))
-	call := func(req kmsg.Request) kmsg.Response {
-		resp, err := conn.Call(req)
-		require.NoError(t, err)
-		return resp
-	}
-	leaders := func() (ids []int32) {
-		for _, p := range call(&kmsg.MetadataRequest{Version: 12, Topics: []kmsg.MetadataRequestTopic{{Topic: &name}}}).(*kmsg.MetadataResponse).Topics[0].Partitions {
-			ids = append(ids, p.Leader)
-		}
-		return ids
-	}
-	call(&kmsg.CreateTopicsRequest{Version: 7, TimeoutMillis: 60_000, Topics: []kmsg.CreateTopicsRequestTopic{{
-		Topic: name, NumPartitions: -1, ReplicationFactor: -1,
-		ReplicaAssignment: []kmsg.CreateTopicsRequestTopicReplicaAssignment{{Partition: 1, Replicas: []int32{2}}, {Replicas: []int32{2}}},
-	}}})
-	require.Equal(t, []int32{2, 2}, leaders())
-	call(&kmsg.CreatePartitionsRequest{Version: 3, TimeoutMillis: 60_000, Topics: []kmsg.CreatePartitionsRequestTopic{{
-		Topic: name, Count: 4, Assignment: []kmsg.CreatePartitionsRequestTopicAssignment{{Replicas: []int32{1}}, {Replicas: []int32{2}}},
-	}}})
-	require.Equal(t, []int32{2, 2, 1, 2}, leaders())
-	throttled := call(&kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
-		ResourceType: kmsg.ConfigResourceTypeBroker, ResourceName: "2",
-		Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: "leader.replication.throttled.rate", Value: new("1000")}},
-	}}}).(*kmsg.IncrementalAlterConfigsResponse)
-	require.Zero(t, throttled.Resources[0].ErrorCode, "kafka-reassign-partitions --throttle")
-	moved := call(&kmsg.AlterPartitionAssignmentsRequest{TimeoutMillis: 60_000, Topics: []kmsg.AlterPartitionAssignmentsRequestTopic{{
-		Topic: name, Partitions: []kmsg.AlterPartitionAssignmentsRequestTopicPartition{
-			{Replicas: []int32{1}}, {Partition: 1, Replicas: []int32{1, 2}}, {Partition: 2, Replicas: []int32{2}}, {Partition: 3, Replicas: []int32{3}},
-		},
-	}}}).(*kmsg.AlterPartitionAssignmentsResponse)
-	for i, code := range []int16{0, kerr.InvalidReplicaAssignment.Code, 0, kerr.InvalidReplicaAssignment.Code} {
-		require.Equal(t, code, moved.Topics[0].Partitions[i].ErrorCode)
-	}
-	require.Equal(t, []int32{1, 2, 2, 2}, leaders())
 }

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"maps"
 	"os"
+	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
@@ -12,10 +13,12 @@ import (
 	dto "github.com/prometheus/client_model/go"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"go.uber.org/fx"
 
 	"github.com/iggykafka/gateway/app"
 	"github.com/iggykafka/gateway/app/gatewaytest"
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
+	"github.com/iggykafka/gateway/internal/common/peer/peertest"
 )
 
 // dashboard is what the test reads of a dashboard of Grafana.
@@ -111,7 +114,7 @@ func checkExpr(t *testing.T, panel, expr, text string, shown map[string]map[stri
 func known(t *testing.T) map[string]map[string]bool {
 	out := map[string]map[string]bool{}
 	var url, controller string
-	gatewaytest.Start(t, gatewaytest.Admin(&controller), gatewaytest.Iggy(iggytest.StandIn(t).Address(), "orders"), scaleOut(t, 1))
+	gatewaytest.Start(t, gatewaytest.Admin(&controller), gatewaytest.Iggy(iggytest.StandIn(t).Address(), "orders"), scaleOut(t))
 	addr := gatewaytest.Start(t, gatewaytest.Admin(&url), gatewaytest.Iggy(iggytest.FakeCluster(t).Address(), "orders"),
 		gatewaytest.Config(func(c *app.Config) { c.Iggy.Standby, c.Iggy.LeaseTime = true, time.Hour }))
 	client, err := kgo.NewClient(kgo.SeedBrokers(addr), kgo.AllowAutoTopicCreation(), kgo.TransactionalID("left open"))
@@ -145,4 +148,12 @@ func samplesOf(name string, f *dto.MetricFamily) []string {
 		return []string{name + "_bucket", name + "_sum", name + "_count"}
 	}
 	return []string{name}
+}
+
+func scaleOut(t *testing.T) fx.Option {
+	secret := filepath.Join(t.TempDir(), "secret")
+	require.NoError(t, os.WriteFile(secret, []byte(peertest.Secret), 0o600))
+	return gatewaytest.Config(func(c *app.Config) {
+		c.ScaleOut.Enabled, c.ScaleOut.SecretFile, c.Iggy.LeaseTime, c.Metrics.LagInterval = true, secret, time.Hour, time.Millisecond
+	})
 }

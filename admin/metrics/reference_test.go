@@ -85,7 +85,7 @@ func registries(t *testing.T) []*prometheus.Registry {
 	require.NoError(t, err)
 	defer client.Close()
 	require.NoError(t, client.ProduceSync(t.Context(), &kgo.Record{Topic: "orders"}).FirstErr(), "the store is open")
-	gatewaytest.Start(t, fx.Populate(&scaledOut), gatewaytest.Iggy(iggytest.StandIn(t).Address(), "orders"), scaleOut(t, 1))
+	gatewaytest.Start(t, fx.Populate(&scaledOut), gatewaytest.Iggy(iggytest.StandIn(t).Address(), "orders"), scaleOut(t))
 	return []*prometheus.Registry{secured, onIggy, scaledOut}
 }
 

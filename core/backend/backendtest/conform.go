@@ -40,6 +40,14 @@ type Setup struct {
 // Conform runs the suite that every backend passes. open makes an empty
 // backend for each test and has it closed when that test ends.
 func Conform(t *testing.T, open func(t testing.TB) Setup) {
+	ConformWithin(t, open, func(t *testing.T, test func(*testing.T)) {
+		t.Parallel()
+		test(t)
+	})
+}
+
+// ConformWithin is Conform with a function that runs each test, such as [testing/synctest.Test].
+func ConformWithin(t *testing.T, open func(t testing.TB) Setup, run func(*testing.T, func(*testing.T))) {
 	tests := []struct {
 		name string
 		run  func(*harness)
@@ -121,8 +129,7 @@ func Conform(t *testing.T, open func(t testing.TB) Setup) {
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
-			t.Parallel()
-			test.run(&harness{t, open(t)})
+			run(t, func(t *testing.T) { test.run(&harness{t, open(t)}) })
 		})
 	}
 }

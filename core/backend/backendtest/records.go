@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"testing"
 
+	"github.com/klauspost/compress/zstd"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -28,12 +29,8 @@ func Records(t testing.TB, b []byte) []Record {
 	for _, batch := range split(t, b) {
 		require.GreaterOrEqual(t, batch.BaseOffset, next)
 		next = batch.LastOffset() + 1
-		plain := batch.Bytes[record.HeaderSize:]
-		if codec := batch.Codec(); codec != record.None {
-			var err error
-			plain, err = kgo.DefaultDecompressor().Decompress(plain, kgo.CompressionCodecType(codec))
-			require.NoError(t, err)
-		}
+		plain, err := decompress(batch.Bytes[record.HeaderSize:], batch.Codec())
+		require.NoError(t, err)
 		for range batch.Count {
 			// The length in front does not count itself.
 			size, n := binary.Varint(plain)
@@ -53,4 +50,17 @@ func Records(t testing.TB, b []byte) []Record {
 		require.Empty(t, plain)
 	}
 	return all
+}
+
+// decompress avoids franz-go's zstd decoder, whose finalizer is fatal if it was used in a synctest bubble.
+func decompress(data []byte, codec record.Codec) ([]byte, error) {
+	if codec != record.Zstd {
+		return kgo.DefaultDecompressor().Decompress(data, kgo.CompressionCodecType(codec))
+	}
+	decoder, err := zstd.NewReader(nil, zstd.WithDecoderConcurrency(1))
+	if err != nil {
+		return nil, err
+	}
+	defer decoder.Close()
+	return decoder.DecodeAll(data, nil)
 }

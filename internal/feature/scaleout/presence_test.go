@@ -1,6 +1,7 @@
 package scaleout
 
 import (
+	"context"
 	"errors"
 	"testing"
 	"testing/synctest"
@@ -11,7 +12,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/server"
-	"github.com/iggykafka/gateway/internal/common/roles/rolestest"
+	"github.com/iggykafka/gateway/internal/common/roles"
 )
 
 type fakeServer struct{ stopped error }
@@ -22,13 +23,34 @@ func (fakeServer) Bound() []server.Bound {
 
 func (s fakeServer) Ready() error { return s.stopped }
 
+// broker is a gateway's entry in a membership.
+type broker struct {
+	roles.Roles
+	all  []backend.Gateway
+	self int32
+}
+
+func (b broker) Membership() backend.Membership {
+	return backend.Membership{Self: b.self, Gateways: b.all}
+}
+
+func (b broker) Announce(_ context.Context, endpoints []backend.Endpoint) error {
+	b.all[b.self].Endpoints = endpoints
+	return nil
+}
+
+func (b broker) Leave(context.Context) error {
+	b.all[b.self].Leaving = true
+	return nil
+}
+
 func TestPresence(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var c rolestest.Cluster
-		first, last := c.Join(1, ""), c.Join(2, "")
+		all := []backend.Gateway{{ID: 0}, {ID: 1}}
+		first, last := broker{all: all}, broker{all: all, self: 1}
 		require.NoError(t, presence{first, fakeServer{}, zap.NewNop()}.announce(t.Context()))
 		presence{first, fakeServer{errors.New("stopped")}, zap.NewNop()}.leave(t.Context())
-		require.Equal(t, backend.Gateway{ID: 1, Endpoints: []backend.Endpoint{{Listener: "default", Host: "kafka-1", Port: 9092}}},
+		require.Equal(t, backend.Gateway{Endpoints: []backend.Endpoint{{Listener: "default", Host: "kafka-1", Port: 9092}}},
 			last.Membership().Gateways[0], "a gateway without a lease has nothing to hand over")
 
 		began := time.Now()

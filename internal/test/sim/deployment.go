@@ -52,6 +52,9 @@ type Spec struct {
 	Iggy     iggytest.Version
 	// Cluster gives Iggy three nodes.
 	Cluster bool
+	// Server replaces the fake with a real server or cluster. Such a deployment runs outside Run,
+	// in real time, and the Network has no link to Iggy.
+	Server iggytest.Addressed
 	// Seed chooses the jitter. The default latency is 100 µs.
 	Seed            uint64
 	Latency, Jitter time.Duration
@@ -79,10 +82,22 @@ type Deployment struct {
 	t      testing.TB
 	spec   Spec
 	config app.Config
+	calls  interceptors
 }
 
 // Start starts a deployment, and waits until it has settled. Call it inside Run.
 func Start(t testing.TB, spec Spec) *Deployment {
+	t.Helper()
+	d := New(t, spec)
+	for range max(spec.Gateways, 1) {
+		d.Add().Start()
+	}
+	d.Settle()
+	return d
+}
+
+// New starts only Iggy, for a test that adds the gateways itself.
+func New(t testing.TB, spec Spec) *Deployment {
 	t.Helper()
 	if spec.Log == nil {
 		spec.Log = t.Output()
@@ -94,10 +109,13 @@ func Start(t testing.TB, spec Spec) *Deployment {
 	d.Clients = d.Network.Process(ClientIP)
 	c := &d.config
 	options := []iggytest.Option{iggytest.At(cmp.Or(spec.Iggy, iggytest.DefaultVersion())), iggytest.On(d.Network.Process(IggyIP))}
-	if spec.Cluster {
+	switch {
+	case spec.Server != nil:
+		c.Iggy.Address, c.Iggy.Token = spec.Server.Address(), iggytest.Token(t, spec.Server)
+	case spec.Cluster:
 		d.Cluster = iggytest.FakeClusterWith(t, options...)
 		d.Iggy, c.Iggy.Address = d.Cluster.Storage, d.Cluster.Address()
-	} else {
+	default:
 		d.Iggy = iggytest.StandIn(t, options...)
 		c.Iggy.Address = d.Iggy.Address()
 	}
@@ -108,10 +126,6 @@ func Start(t testing.TB, spec Spec) *Deployment {
 		require.NoError(t, os.WriteFile(c.ScaleOut.SecretFile, []byte(peertest.Secret), 0o600))
 	}
 	t.Cleanup(d.stop)
-	for range max(spec.Gateways, 1) {
-		d.Add().Start()
-	}
-	d.Settle()
 	return d
 }
 
@@ -189,7 +203,16 @@ func (d *Deployment) Settle() {
 // Await polls a condition, and fails the test if it stays false.
 func (d *Deployment) Await(what string, done func() bool) {
 	d.t.Helper()
-	for deadline := time.Now().Add(timeout); !done(); time.Sleep(pollInterval) {
+	d.AwaitWithin(timeout, what, done)
+}
+
+// AwaitWithin is Await for a time that the manual promises. In real time, it allows any.
+func (d *Deployment) AwaitWithin(limit time.Duration, what string, done func() bool) {
+	d.t.Helper()
+	if d.spec.Server != nil {
+		limit = timeout
+	}
+	for deadline := time.Now().Add(limit); !done(); time.Sleep(pollInterval) {
 		if time.Now().After(deadline) {
 			d.t.Fatalf("timed out waiting for %s: %v", what, d)
 		}

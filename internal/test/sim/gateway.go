@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net/netip"
+	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -13,7 +14,6 @@ import (
 
 	"github.com/iggykafka/gateway/app"
 	"github.com/iggykafka/gateway/core/backend"
-	"github.com/iggykafka/gateway/internal/common/roles"
 	"github.com/iggykafka/gateway/internal/test/rawclient"
 	"github.com/iggykafka/gateway/internal/test/simnet"
 )
@@ -22,11 +22,13 @@ import (
 type Gateway struct {
 	ID int32
 	IP netip.Addr
-	// Config is that of the next Start.
-	Config app.Config
+	// Config and Modules are those of the next Start.
+	Config  app.Config
+	Modules []Module
 
 	deployment *Deployment
 	log        *zap.Logger
+	warnings   logLines
 	current    atomic.Pointer[process]
 	// processes includes killed ones, whose goroutines have to end too.
 	processes sync.WaitGroup
@@ -35,21 +37,31 @@ type Gateway struct {
 // process is one run of the program.
 type process struct {
 	*simnet.Process
+	gateway   *Gateway
 	terminate context.CancelFunc
 	killed    atomic.Bool
 	serving   atomic.Pointer[backend.Backend]
 	exited    chan struct{}
 	err       error // set before exited is closed
+	// dead ends with Kill.
+	dead context.Context
+	die  context.CancelFunc
+}
+
+func newProcess(g *Gateway, terminate context.CancelFunc) *process {
+	p := &process{Process: g.deployment.Network.Process(g.IP), gateway: g, terminate: terminate, exited: make(chan struct{})}
+	p.dead, p.die = context.WithCancel(context.Background()) // #nosec G118 -- Kill calls it
+	return p
 }
 
 func newGateway(d *Deployment, id byte) *Gateway {
-	g := &Gateway{ID: int32(id), IP: netip.AddrFrom4([4]byte{10, 0, 1, id}), Config: d.config, deployment: d}
-	g.log = d.Log.Named(g.String())
+	g := &Gateway{ID: int32(id), IP: netip.AddrFrom4([4]byte{10, 0, 1, id}), Config: d.config, Modules: slices.Clone(d.spec.Modules), deployment: d}
+	g.log = d.Log.Named(g.String()).WithOptions(zap.WrapCore(func(c zapcore.Core) zapcore.Core { return zapcore.NewTee(c, g.warnings.core()) }))
 	g.Config.NodeID, g.Config.Server.Listen = g.ID, g.Address()
 	if d.spec.Configure != nil {
 		d.spec.Configure(&g.Config)
 	}
-	stopped := &process{Process: d.Network.Process(g.IP), terminate: func() {}, exited: make(chan struct{})}
+	stopped := newProcess(g, func() {})
 	close(stopped.exited)
 	g.current.Store(stopped)
 	return g
@@ -66,14 +78,15 @@ func (g *Gateway) Start() {
 		return
 	}
 	ctx, terminate := context.WithCancel(context.Background()) // #nosec G118 -- Terminate and Kill call it
-	p := &process{Process: g.deployment.Network.Process(g.IP), terminate: terminate, exited: make(chan struct{})}
+	p := newProcess(g, terminate)
 	g.current.Store(p)
 	config, log := g.Config, g.log.WithOptions(zap.IncreaseLevel(zap.LevelEnablerFunc(func(level zapcore.Level) bool {
 		return !p.killed.Load() && g.log.Core().Enabled(level)
 	})))
+	modules := p.modules(g.Modules)
 	g.processes.Go(func() {
 		defer close(p.exited)
-		p.err = app.Serve(ctx, config, log, p.modules(g.deployment.spec.Modules))
+		p.err = app.Serve(ctx, config, log, modules)
 		log.Info("exited", zap.Error(p.err))
 		p.Kill()
 	})
@@ -81,6 +94,12 @@ func (g *Gateway) Start() {
 
 // Terminate is SIGTERM. It does not wait for the process.
 func (g *Gateway) Terminate() { g.current.Load().terminate() }
+
+// Stop is Terminate, and waits for the process.
+func (g *Gateway) Stop() {
+	g.Terminate()
+	<-g.current.Load().exited
+}
 
 // Kill is kill -9. The goroutines of the process shut down unheard, without a network.
 func (g *Gateway) Kill() {
@@ -123,11 +142,14 @@ func (g *Gateway) Backend() backend.Backend {
 // Membership returns the gateway's view, if it serves clients. The only active gateway is its own controller.
 func (g *Gateway) Membership() (_ backend.Membership, serving bool) {
 	b := g.Backend()
-	if r := roles.Of(b); r != nil {
-		return r.Membership(), true
+	if gateways, ok := backend.As[backend.Gateways](b); ok {
+		return gateways.Membership(), true
 	}
 	return backend.Membership{Self: g.ID, Controller: g.ID}, b != nil
 }
+
+// Warnings returns what the gateway's processes have logged as warnings and errors.
+func (g *Gateway) Warnings() string { return g.warnings.String() }
 
 // Call sends one request to this gateway, on a new connection from the clients' address.
 func (g *Gateway) Call(ctx context.Context, request kmsg.Request) (kmsg.Response, error) {

@@ -16,7 +16,7 @@ func (p *process) modules(extra []Module) fx.Option {
 	return fx.Options(
 		gateway.Plugins(),
 		fx.Options(extra...),
-		fx.Provide(func() network.Network { return p.Process }),
+		fx.Provide(func() network.Network { return p }),
 		fx.Invoke(func(life fx.Lifecycle, b backend.Backend) {
 			life.Append(fx.StartStopHook(func() { p.serving.Store(&b) }, func() { p.serving.Store(nil) }))
 		}),

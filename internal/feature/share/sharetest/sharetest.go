@@ -14,13 +14,13 @@ import (
 
 	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/backend/backendtest"
 	"github.com/iggykafka/gateway/core/backend/embedded/embeddedtest"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/handlertest"
 	"github.com/iggykafka/gateway/core/record/recordtest"
 	"github.com/iggykafka/gateway/internal/common/groupconfig"
 	"github.com/iggykafka/gateway/internal/common/roles"
-	"github.com/iggykafka/gateway/internal/common/roles/rolestest"
 	"github.com/iggykafka/gateway/internal/feature/share"
 	"github.com/iggykafka/gateway/internal/feature/share/shareapi"
 )
@@ -62,12 +62,22 @@ type amongGateways struct {
 // OpenLeader starts the service of gateway 1, which leads Partition. move hands the partition to
 // gateway 2 in epoch 1. Its listener "" has the address two:9092.
 func OpenLeader(t testing.TB) (e Env, move func()) {
-	var c rolestest.Cluster
-	e = open(t, c.Join(1, ""))
-	require.NoError(t, c.Join(2, "").Announce(t.Context(), []backend.Endpoint{{Host: "two", Port: 9092}}))
-	c.Move(t.Context(), 1, Partition)
-	return e, func() { c.Move(t.Context(), 2, Partition) }
+	view := backendtest.NewGateways(1, backend.Gateway{ID: 1}, backend.Gateway{ID: 2, Endpoints: []backend.Endpoint{{Host: "two", Port: 9092}}})
+	view.SetLeader(Partition, backend.Leader{ID: 1})
+	return open(t, leader{view: view}), func() { view.SetLeader(Partition, backend.Leader{ID: 2, Epoch: 1}) }
 }
+
+// leader is the roles of a gateway that calls no other.
+type leader struct {
+	roles.Roles
+	view backend.Gateways
+}
+
+func (l leader) Membership() backend.Membership                     { return l.view.Membership() }
+func (l leader) Leader(p backend.Partition) backend.Leader          { return l.view.Leader(p) }
+func (leader) Sync(context.Context) error                           { return nil }
+func (leader) OnEntries(string, func())                             {}
+func (leader) OnRelease(func(context.Context, []backend.Partition)) {}
 
 var recordBytes = regexp.MustCompile(`(?m)^(\s*Records: )"[^"].*$`)
 

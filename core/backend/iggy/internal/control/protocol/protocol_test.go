@@ -12,6 +12,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/backend/iggy/journal"
 	"github.com/iggykafka/gateway/internal/common/format"
 )
 
@@ -97,4 +98,10 @@ func TestContentIsImmutableAndPaged(t *testing.T) {
 		paged = append(paged, page...)
 	}
 	require.Equal(t, all, paged)
+}
+
+func TestStoredFormatOfPin(t *testing.T) {
+	const topic, incarnation = "0123456789abcdef", "fedcba9876543210"
+	change := SetPin(backend.Partition{Topic: uuid.UUID([]byte(topic)), Index: 7}, uuid.UUID([]byte(incarnation)))
+	require.Equal(t, journal.Change{Key: "q/" + topic + "\x00\x00\x00\x07", Value: []byte("\x01" + incarnation)}, change)
 }

@@ -1,10 +1,10 @@
-package share_test
+//go:build synctests
+
+package deploymenttest
 
 import (
 	"context"
 	"errors"
-	"os"
-	"path/filepath"
 	"slices"
 	"strconv"
 	"sync"
@@ -18,74 +18,44 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/iggykafka/gateway/app"
-	"github.com/iggykafka/gateway/app/gatewaytest"
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
-	"github.com/iggykafka/gateway/internal/common/peer/peertest"
 )
 
-const jobPartitions = 6
+const (
+	jobPartitions = 6
+	pause         = 100 * time.Millisecond
+)
 
-// Two members consume while the controller stops and another gateway joins.
+// Two members of a share group consume while the controller stops and another gateway joins. The
+// coordinator is durable, because a member that the next controller does not know drops its
+// records, which then stay locked.
 func TestConsumersFollowPartitionsBetweenGateways(t *testing.T) {
-	t.Parallel()
-	iggytest.Each(t, func(t *testing.T, start iggytest.Start) {
-		iggy := start(t).Address()
-		_, stopController := startAmongGateways(t, iggy, 1)
-		addr, _ := startAmongGateways(t, iggy, 2)
-		startAmongGateways(t, iggy, 3)
-		w := startWorkload(t, addr)
+	eachOf(t, []iggytest.Version{iggytest.DefaultVersion()}, func(t *testing.T, c *cluster) {
+		controller, _, _, joining := c.add(), c.add(), c.add(), c.prepare()
+		w := startWorkload(t, c)
 
 		w.runUntilLedBy(1, 2, 3)
-		w.during(stopController)
+		w.during(controller.Stop)
 		w.runUntilLedBy(2, 3)
-		w.during(func() { startAmongGateways(t, iggy, 4) })
+		w.during(func() { joining.start() })
 		w.runUntilLedBy(2, 3, 4)
 		w.finish()
 
-		w.await("the deletion of the group", func() bool {
+		w.Await("the deletion of the group", func() bool {
 			deleted, _ := w.admin.DeleteGroups(t.Context(), "g")
 			return deleted["g"].Group != "" && (deleted["g"].Err == nil || errors.Is(deleted["g"].Err, kerr.GroupIDNotFound))
 		})
 		offsets, ok := w.describe()
 		require.True(t, ok)
 		require.Empty(t, offsets)
-	})
-}
-
-// earlyCleanup lets a test run the cleanups of a helper before it ends.
-type earlyCleanup struct {
-	testing.TB
-	cleanups []func()
-}
-
-func (e *earlyCleanup) Cleanup(f func()) {
-	once := sync.OnceFunc(f)
-	e.cleanups = append(e.cleanups, once)
-	e.TB.Cleanup(once)
-}
-
-// startAmongGateways starts one of several gateways. stop does what SIGTERM does.
-func startAmongGateways(t *testing.T, iggy string, id int32) (addr string, stop func()) {
-	secret := filepath.Join(t.TempDir(), "secret")
-	require.NoError(t, os.WriteFile(secret, []byte(peertest.Secret), 0o600))
-	life := &earlyCleanup{TB: t}
-	addr = gatewaytest.Start(life, gatewaytest.Iggy(iggy, "queue"), gatewaytest.Config(func(c *app.Config) {
-		c.NodeID, c.ScaleOut.Enabled, c.ScaleOut.SecretFile = id, true, secret
-		c.Iggy.LeaseTime = time.Minute // nothing restarts a gateway that a busy machine makes lose its lease
-		// A member that the next controller does not know drops its records, which then stay locked.
-		c.Groups.Coordinator = "durable"
-	}))
-	return addr, func() {
-		for _, cleanup := range slices.Backward(life.cleanups) {
-			cleanup()
-		}
-	}
+	}, durable)
 }
 
 // workload produces numbered records, which two members of the group "g" accept.
 type workload struct {
-	*queue
+	*cluster
+	client      *kgo.Client
+	admin       *kadm.Client
 	produced    int
 	stopMembers func()
 
@@ -94,9 +64,10 @@ type workload struct {
 	delivered, confirmed map[string]int
 }
 
-func startWorkload(t *testing.T, addr string) *workload {
-	w := &workload{queue: &queue{t: t, addr: addr}, delivered: map[string]int{}, confirmed: map[string]int{}}
-	w.client = w.newClient(kgo.DefaultProduceTopic("jobs"), kgo.RecordPartitioner(kgo.RoundRobinPartitioner()), kgo.MetadataMinAge(pause))
+func startWorkload(t *testing.T, c *cluster) *workload {
+	w := &workload{cluster: c, delivered: map[string]int{}, confirmed: map[string]int{}}
+	w.client = c.Client(kgo.DefaultProduceTopic("jobs"), kgo.RecordPartitioner(kgo.RoundRobinPartitioner()), kgo.MetadataMinAge(pause))
+	t.Cleanup(w.client.Close)
 	w.admin = kadm.NewClient(w.client)
 	_, err := w.admin.CreateTopic(t.Context(), jobPartitions, 1, nil, "jobs")
 	require.NoError(t, err)
@@ -104,7 +75,7 @@ func startWorkload(t *testing.T, addr string) *workload {
 	for index := range int32(jobPartitions) {
 		reset.Topics[0].Partitions = append(reset.Topics[0].Partitions, kmsg.AlterShareGroupOffsetsRequestTopicPartition{Partition: index})
 	}
-	w.await("the start offsets", func() bool {
+	w.Await("the start offsets", func() bool {
 		altered, err := reset.RequestWith(t.Context(), w.client)
 		return err == nil && altered.ErrorCode == 0 && altered.Topics[0].Partitions[0].ErrorCode == 0
 	})
@@ -124,7 +95,7 @@ func startWorkload(t *testing.T, addr string) *workload {
 
 func (w *workload) consume(ctx context.Context) {
 	var accepted sync.Map // by partition, whether the last acknowledgements succeeded
-	client, err := kgo.NewClient(kgo.SeedBrokers(w.addr), kgo.ShareGroup("g"), kgo.ConsumeTopics("jobs"), kgo.FetchMaxWait(pause), kgo.MetadataMinAge(pause),
+	client := w.Client(kgo.ShareGroup("g"), kgo.ConsumeTopics("jobs"), kgo.FetchMaxWait(pause), kgo.MetadataMinAge(pause),
 		kgo.ShareAckCallback(func(_ *kgo.Client, results kgo.ShareAckResults) {
 			for _, r := range results {
 				if _, seen := accepted.LoadOrStore(r.Partition, r.Err == nil); seen && r.Err != nil {
@@ -132,9 +103,6 @@ func (w *workload) consume(ctx context.Context) {
 				}
 			}
 		}))
-	if !assert.NoError(w.t, err) {
-		return
-	}
 	defer client.Close()
 	for ctx.Err() == nil {
 		records := client.PollFetches(ctx).Records()
@@ -160,7 +128,7 @@ func (w *workload) produceSome() {
 		records[i] = kgo.StringRecord(strconv.Itoa(w.produced))
 		w.produced++
 	}
-	ctx, cancel := context.WithTimeout(w.t.Context(), pollTimeout)
+	ctx, cancel := context.WithTimeout(w.t.Context(), time.Minute)
 	defer cancel()
 	assert.NoError(w.t, w.client.ProduceSync(ctx, records...).FirstErr())
 }
@@ -177,7 +145,7 @@ func (w *workload) during(change func()) {
 			select {
 			case <-changed:
 				return
-			case <-time.After(pause / 5):
+			case <-time.After(pause):
 			}
 		}
 	})
@@ -188,7 +156,7 @@ func (w *workload) during(change func()) {
 // until every record is delivered and accepted.
 func (w *workload) runUntilLedBy(gateways ...int32) {
 	w.during(func() {
-		w.await("the leaders", func() bool {
+		w.Await("the leaders", func() bool {
 			request := kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: new("jobs")}}}
 			metadata, err := request.RequestWith(w.t.Context(), w.client)
 			if err != nil {
@@ -203,7 +171,7 @@ func (w *workload) runUntilLedBy(gateways ...int32) {
 		})
 	})
 	w.produceSome()
-	w.await("a lag of 0", func() bool {
+	w.Await("a lag of 0", func() bool {
 		offsets, _ := w.describe()
 		done := int64(0)
 		for _, p := range offsets {
@@ -235,5 +203,4 @@ func (w *workload) finish() {
 	for record, times := range w.confirmed {
 		require.Equal(w.t, 1, times, "confirmed acceptances of record %s", record)
 	}
-	w.t.Logf("%d records, of which %d were confirmed", w.produced, len(w.confirmed))
 }
