@@ -22,7 +22,7 @@ type plan struct {
 	CacheBytes      int64
 	Latency, Jitter time.Duration
 
-	Copiers, Compaction, Queue bool
+	Copiers, Compaction, Queue, IdleProducer bool
 }
 
 func newPlan(random *rand.Rand) plan {
@@ -38,6 +38,7 @@ func newPlan(random *rand.Rand) plan {
 	}
 	p.Cluster = p.Iggy != iggytest.V08 && random.IntN(4) == 0
 	p.Gateways = map[sim.Mode]int{sim.Single: 1, sim.Standby: 2 + random.IntN(2), sim.Active: 2 + random.IntN(4)}[p.Mode]
+	p.IdleProducer = p.Mode == sim.Active && random.IntN(4) == 0
 	return p
 }
 

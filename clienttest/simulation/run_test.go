@@ -45,6 +45,7 @@ type run struct {
 	workload *history.Workload
 	probe    *probe
 	scratch  *scratchTopic
+	idle     *idleProducer // nil unless planned
 	// background is the work of clients that a round has started.
 	background sync.WaitGroup
 }
@@ -72,6 +73,9 @@ func simulate(t *testing.T, seed uint64, dir string) {
 		options = append(options, kgo.WithLogger(kgo.BasicLogger(os.Stdout, kgo.LogLevelInfo, func() string { return time.Now().UTC().Format("15:04:05.0000 ") })))
 	}
 	r.probe, r.scratch = newProbe(t, r.Deployment), &scratchTopic{deployment: r.Deployment}
+	if p.IdleProducer {
+		r.idle = startIdleProducer(t, r.Deployment)
+	}
 	r.workload = history.Start(t, history.Config{
 		Brokers: r.Brokers(), Topic: topic, Transactions: true, Copiers: p.Copiers, Compaction: p.Compaction,
 		Pause: clientPause, Options: options,
@@ -83,6 +87,9 @@ func simulate(t *testing.T, seed uint64, dir string) {
 	}
 	for range rounds {
 		r.round()
+	}
+	if r.idle != nil {
+		r.idle.finish(t)
 	}
 	verify(t)
 }
@@ -127,6 +134,9 @@ func (r *run) round() {
 		time.Sleep(lease + upTo(2*lease))
 	default:
 		time.Sleep(upTo(lease / 2))
+	}
+	if r.idle != nil {
+		r.idle.resume(r.t)
 	}
 	r.log.Info("heal")
 	heal(effects)
