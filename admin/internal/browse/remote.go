@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"time"
 
 	"github.com/iggykafka/gateway/admin/internal/viewer"
 	"github.com/iggykafka/gateway/core/backend"
@@ -11,6 +12,7 @@ import (
 	"github.com/iggykafka/gateway/core/security"
 	"github.com/iggykafka/gateway/internal/common/peer"
 	"github.com/iggykafka/gateway/internal/common/roles"
+	"github.com/iggykafka/gateway/internal/common/router"
 )
 
 const (
@@ -20,6 +22,9 @@ const (
 	remoteUserFetch peer.Method[userRequest, response] = "console.FetchAsUser"
 )
 
+// remoteTimeout bounds a call whose page has no shorter limit.
+const remoteTimeout = time.Minute
+
 type userRequest struct {
 	Request request
 	Who     security.Requester
@@ -27,10 +32,7 @@ type userRequest struct {
 
 // Leaders lets a Consumer read the partitions of other gateways. The leader's Fetch handler
 // and plugins serve the request, as they would a client's.
-type Leaders struct {
-	roles roles.Roles
-	peers *peer.Node
-}
+type Leaders struct{ router router.Router }
 
 // NewLeaders also serves the consumers of other gateways with a Fetch handler.
 func NewLeaders(r roles.Roles, peers *peer.Node, fetch handler.Handler, policy viewer.Policy) *Leaders {
@@ -38,15 +40,14 @@ func NewLeaders(r roles.Roles, peers *peer.Node, fetch handler.Handler, policy v
 		return req.Request.serve(policy.With(ctx, req.Who), fetch), nil
 	})
 	remoteFetch.Handle(peers, func(ctx context.Context, req request) (response, error) { return req.serve(ctx, fetch), nil })
-	return &Leaders{r, peers}
+	return &Leaders{router.Router{Roles: r, Peers: peers, Timeout: remoteTimeout, Wait: router.MoveTime}}
 }
 
 func (l *Leaders) fetch(ctx context.Context, req request) (resp response, err error) {
-	leader := l.roles.PeerAddress(l.roles.Leader(req.Partition).ID)
 	if user := viewer.From(ctx); user != nil {
-		resp, err = remoteUserFetch.Call(ctx, l.peers, leader, userRequest{req, user.Who})
+		resp, err = router.ToLeader(ctx, l.router, req.Partition, remoteUserFetch, userRequest{req, user.Who})
 	} else {
-		resp, err = remoteFetch.Call(ctx, l.peers, leader, req)
+		resp, err = router.ToLeader(ctx, l.router, req.Partition, remoteFetch, req)
 	}
 	if err != nil {
 		return resp, cmp.Or(ctx.Err(), fmt.Errorf("%w: partition %d: %s", backend.ErrNotLeader, req.Partition.Index, err.Error()))

@@ -9,21 +9,19 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/dispatch"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/internal/common/peer"
 	"github.com/iggykafka/gateway/internal/common/roles"
+	"github.com/iggykafka/gateway/internal/common/router"
 )
 
 const (
 	// controllerWait is how long a request waits for a controller. It covers a graceful failover,
 	// and ends before clients give up on the connection.
 	controllerWait = 5 * time.Second
-	controllerPoll = 50 * time.Millisecond
 	// forwardTimeout is what the controller gets beyond the request's own timeout.
 	forwardTimeout = time.Minute
-	syncTimeout    = 5 * time.Second
 	// decodedSize estimates the memory for each byte of a response that is decoded and encoded again.
 	decodedSize = 8
 )
@@ -47,14 +45,12 @@ type result struct {
 // forwarder sends the admin requests that change something to the controller. There they pass
 // through middleware once, and one process reads and then writes what they change.
 type forwarder struct {
-	roles    roles.Roles
-	peers    *peer.Node
+	router   router.Router
 	accounts *accounts
-	wait     time.Duration // for a controller
 }
 
 func newForwarder(r roles.Roles, peers *peer.Node) *forwarder {
-	return &forwarder{roles: r, peers: peers, accounts: newAccounts(peers), wait: controllerWait}
+	return &forwarder{router.Router{Roles: r, Peers: peers, Timeout: forwardTimeout, Wait: controllerWait}, newAccounts(peers)}
 }
 
 // Forwards implements dispatch.Forwarder.
@@ -62,45 +58,52 @@ func (*forwarder) Forwards(key int16) bool { return failures[kmsg.Key(key)] != n
 
 // Forward implements dispatch.Forwarder.
 func (f *forwarder) Forward(ctx context.Context, call handler.Call, req kmsg.Request, raw dispatch.Forwarded) (kmsg.Response, error) {
-	deadline := time.Now().Add(f.wait)
-	if timeout := timeoutOf(req); timeout > 0 && timeout < f.wait {
-		deadline = time.Now().Add(timeout)
+	if roles.IsController(f.router.Roles) {
+		return nil, nil
 	}
-	for first := true; ; first = false {
-		m := f.roles.Membership()
-		if m.Controller == m.Self {
-			return nil, nil
-		}
-		if first {
-			if err := call.Reserve(ctx, int64(len(raw.Body))); err != nil { // for its copy in the call
-				return nil, err
-			}
-		}
-		r, err := f.send(ctx, m.Controller, call, req, raw)
-		switch {
-		case err == nil:
-			return f.respond(ctx, call, req, r)
-		case !errors.Is(err, peer.ErrNotSent) && !errors.Is(err, backend.ErrNotController):
-			return fail(ctx, call, req, kerr.RequestTimedOut, "The controller did not respond; the change may or may not have been made.")
-		case time.Now().After(deadline) || !pause(ctx, call):
-			return fail(ctx, call, req, kerr.NotController, "No controller is available; nothing was changed.")
-		}
+	if err := call.Reserve(ctx, int64(len(raw.Body))); err != nil { // for its copy in the call
+		return nil, err
+	}
+	switch r, err := f.send(ctx, call, raw, timeoutOf(req)); {
+	case errors.Is(err, errPromoted):
+		return nil, nil
+	case router.Refused(err):
+		return fail(ctx, call, req, kerr.NotController, "No controller is available; nothing was changed.")
+	case err != nil:
+		return fail(ctx, call, req, kerr.RequestTimedOut, "The controller did not respond; the change may or may not have been made.")
+	default:
+		return f.respond(ctx, call, req, r)
 	}
 }
 
-func (f *forwarder) send(ctx context.Context, controller int32, call handler.Call, req kmsg.Request, raw dispatch.Forwarded) (result, error) {
-	if controller == backend.NoGateway {
-		return result{}, backend.ErrNotController
+// errPromoted means that this gateway has become the controller while a request waited for one.
+var errPromoted = errors.New("this gateway is the controller")
+
+// send calls the controller. timeout is that of the request, or 0.
+func (f *forwarder) send(ctx context.Context, call handler.Call, raw dispatch.Forwarded, timeout time.Duration) (r result, err error) {
+	route := f.router
+	if route.Timeout += timeout; timeout > 0 {
+		route.Wait = min(route.Wait, timeout)
 	}
 	account, release := f.accounts.share(call.Account)
 	defer release()
-	ctx, cancel := context.WithTimeout(ctx, timeoutOf(req)+forwardTimeout)
-	defer cancel()
-	return forward.Call(ctx, f.peers, f.roles.PeerAddress(controller), envelope{raw, account})
+	attempt := func() (err error) {
+		m := route.Roles.Membership()
+		if m.Controller == m.Self {
+			return errPromoted
+		}
+		r, err = router.Send(ctx, route, m.Controller, forward, envelope{raw, account})
+		return err
+	}
+	if err = attempt(); router.Refused(err) {
+		waiting, end := call.Park(ctx) // a shutdown ends the wait, but no attempt
+		defer end()
+		err = route.Retry(waiting, attempt)
+	}
+	return r, err
 }
 
-// respond returns the controller's response once this gateway has the change. If the controller
-// is lost meanwhile, the response still holds.
+// respond returns the controller's response once this gateway has the change.
 func (f *forwarder) respond(ctx context.Context, call handler.Call, req kmsg.Request, r result) (kmsg.Response, error) {
 	switch r.Reason {
 	case "":
@@ -111,9 +114,7 @@ func (f *forwarder) respond(ctx context.Context, call handler.Call, req kmsg.Req
 	default:
 		return nil, errors.New("on the controller: " + r.Failure)
 	}
-	syncing, cancel := context.WithTimeout(ctx, syncTimeout)
-	defer cancel()
-	_ = f.roles.Sync(syncing)
+	f.router.CatchUp(ctx)
 	if err := call.Reserve(ctx, decodedSize*int64(len(r.Response))); err != nil {
 		return nil, err
 	}
@@ -122,18 +123,6 @@ func (f *forwarder) respond(ctx context.Context, call handler.Call, req kmsg.Req
 		return nil, fmt.Errorf("decode the controller's response: %w", err)
 	}
 	return resp, nil
-}
-
-// pause waits before the next attempt. It returns false if the client or the gateway is going away.
-func pause(ctx context.Context, call handler.Call) bool {
-	ctx, end := call.Park(ctx)
-	defer end()
-	select {
-	case <-time.After(controllerPoll):
-		return true
-	case <-ctx.Done():
-		return false
-	}
 }
 
 // timeoutOf returns the timeout in a request, or 0.

@@ -11,6 +11,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/server"
 	"github.com/iggykafka/gateway/internal/common/roles"
+	"github.com/iggykafka/gateway/internal/util/backoff"
 )
 
 const (
@@ -66,8 +67,5 @@ func (p presence) leave(ctx context.Context) {
 		return
 	}
 	p.log.Info("handed the partitions over", zap.Duration("took", time.Since(began)))
-	select {
-	case <-time.After(redirectTime):
-	case <-ctx.Done():
-	}
+	_ = backoff.Sleep(ctx, redirectTime)
 }

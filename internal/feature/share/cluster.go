@@ -18,7 +18,7 @@ type cluster struct {
 	store   Store
 	roles   roles.Roles
 	indexer *indexer
-	leaders *leaders
+	leaders leaders
 }
 
 // stored returns an index that has what any gateway had stored at the time of the call.

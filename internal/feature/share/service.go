@@ -29,6 +29,7 @@ import (
 	"github.com/iggykafka/gateway/internal/common/format"
 	"github.com/iggykafka/gateway/internal/common/peer"
 	"github.com/iggykafka/gateway/internal/common/roles"
+	"github.com/iggykafka/gateway/internal/common/router"
 	"github.com/iggykafka/gateway/internal/feature/share/window"
 )
 
@@ -104,7 +105,7 @@ func New(d Deps) *Service {
 
 func (s *Service) joinCluster(r roles.Roles, node *peer.Node) {
 	indexer := &indexer{store: s.store}
-	s.directory = &cluster{store: s.store, roles: r, indexer: indexer, leaders: &leaders{r, node, moveTimeout}}
+	s.directory = &cluster{store: s.store, roles: r, indexer: indexer, leaders: leaders{router.Router{Roles: r, Peers: node, Timeout: callTimeout, Wait: moveTimeout}}}
 	s.surveyor = &surveyor{indexer: indexer, handover: s.handover, saver: s.saver}
 	r.OnEntries(format.KindSharePartition, indexer.entriesChanged)
 	r.OnRelease(s.handover.release)

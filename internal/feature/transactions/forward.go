@@ -10,6 +10,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/internal/common/peer"
 	"github.com/iggykafka/gateway/internal/common/roles"
+	"github.com/iggykafka/gateway/internal/common/router"
 )
 
 // peerTimeout bounds a call that another gateway serves. It is well below the clients' request
@@ -39,9 +40,9 @@ type description struct {
 // it is the host. Elsewhere it sends the three calls that Produce makes to the controller, and
 // refuses the rest with NotCoordinator.
 type forwarder struct {
-	host  *host.Host
-	roles roles.Roles
-	peers *peer.Node // nil: no other gateway can be reached
+	host   *host.Host
+	roles  roles.Roles
+	router router.Router
 }
 
 var (
@@ -50,7 +51,7 @@ var (
 )
 
 func newForwarder(h *host.Host, r roles.Roles, peers *peer.Node) *forwarder {
-	f := &forwarder{h, r, peers}
+	f := &forwarder{h, r, router.Router{Roles: r, Peers: peers, Timeout: peerTimeout, Wait: router.MoveTime}}
 	if peers != nil {
 		addMethod.Handle(peers, f.addHere)
 		verifyMethod.Handle(peers, f.verifyHere)
@@ -117,18 +118,11 @@ func (f *forwarder) stillController() error {
 // onController calls a method on the controller. here is its handler on this gateway.
 func onController[Request, Response any](
 	ctx context.Context, f *forwarder, method peer.Method[Request, Response], here func(context.Context, Request) (Response, error), r Request,
-) (none Response, _ error) {
-	m := f.roles.Membership()
-	if m.Controller == m.Self {
+) (Response, error) {
+	if roles.IsController(f.roles) {
 		return here(ctx, r)
 	}
-	address := f.roles.PeerAddress(m.Controller)
-	if f.peers == nil || address == "" {
-		return none, backend.ErrNotController
-	}
-	ctx, cancel := context.WithTimeout(ctx, peerTimeout)
-	defer cancel()
-	return method.Call(ctx, f.peers, address, r)
+	return router.ToController(ctx, f.router, method, r)
 }
 
 func (f *forwarder) Init(ctx context.Context, r transaction.InitRequest) (transaction.Producer, transaction.Code) {

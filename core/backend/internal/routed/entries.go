@@ -6,7 +6,7 @@ import "context"
 //
 // ChangeEntries is not routed. The store sends a member's changes itself, in a way that lets the
 // controller refuse those of a gateway whose lease has ended.
-var entries = newMethod("Entries", reads, Store.Entries)
+var entries = newMethod("Entries", controllerRead, Store.Entries)
 
 // Entries implements backend.Entries.
 func (b *Backend) Entries(ctx context.Context, kind string) (map[string][]byte, error) {

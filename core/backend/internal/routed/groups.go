@@ -7,6 +7,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/internal/common/peer"
+	"github.com/iggykafka/gateway/internal/common/router"
 )
 
 // pageBytes is the size at which a page of group states is full.
@@ -57,47 +58,35 @@ func (o optional[T]) slice() []T {
 }
 
 var (
-	newProducerID = newMethod("NewProducerID", reads, func(s Store, ctx context.Context, _ peer.Empty) (int64, error) {
+	newProducerID = newMethod("NewProducerID", controllerRead, func(s Store, ctx context.Context, _ peer.Empty) (int64, error) {
 		return s.NewProducerID(ctx) // an ID that nobody receives is no change
 	})
-	commitOffsets = newMethod("CommitOffsets", writesOffsets, func(s Store, ctx context.Context, r groupCommits) (peer.Empty, error) {
+	commitOffsets = newMethod("CommitOffsets", offsetsWrite, func(s Store, ctx context.Context, r groupCommits) (peer.Empty, error) {
 		if r.Admitted {
 			ctx = backend.WithAdmittedOffsets(ctx)
 		}
 		return peer.Empty{}, s.CommitOffsets(ctx, r.Group, r.Commits)
 	})
-	admitOffsets = newMethod("AdmitOffsets", reads, func(s Store, ctx context.Context, r groupCommits) (peer.Empty, error) {
+	admitOffsets = newMethod("AdmitOffsets", controllerRead, func(s Store, ctx context.Context, r groupCommits) (peer.Empty, error) {
 		return peer.Empty{}, s.AdmitOffsets(ctx, r.Group, r.Commits)
 	})
-	fetchOffsets = newMethod("FetchOffsets", reads, func(s Store, ctx context.Context, r offsetQuery) (map[backend.Partition]backend.CommittedOffset, error) {
+	fetchOffsets = newMethod("FetchOffsets", controllerRead, func(s Store, ctx context.Context, r offsetQuery) (map[backend.Partition]backend.CommittedOffset, error) {
 		return s.FetchOffsets(ctx, r.Group, r.Partitions.slice())
 	})
-	offsetGroups = newMethod("OffsetGroups", reads, func(s Store, ctx context.Context, _ peer.Empty) ([]string, error) {
+	offsetGroups = newMethod("OffsetGroups", controllerRead, func(s Store, ctx context.Context, _ peer.Empty) ([]string, error) {
 		return s.OffsetGroups(ctx)
 	})
-	deleteOffsets = newMethod("DeleteOffsets", writesOffsets, func(s Store, ctx context.Context, group string) (peer.Empty, error) {
+	deleteOffsets = newMethod("DeleteOffsets", offsetsWrite, func(s Store, ctx context.Context, group string) (peer.Empty, error) {
 		return peer.Empty{}, s.DeleteOffsets(ctx, group)
 	})
-	expireOffsets = newMethod("ExpireOffsets", writesOffsets, func(s Store, ctx context.Context, r expiry) (int, error) {
+	expireOffsets = newMethod("ExpireOffsets", offsetsWrite, func(s Store, ctx context.Context, r expiry) (int, error) {
 		return s.ExpireOffsets(ctx, r.Group, r.Before, func(topic string) bool { return !r.All && !r.Topics[topic] })
 	})
-	saveGroup = newMethod("SaveGroup", writes, func(s Store, ctx context.Context, r groupState) (peer.Empty, error) {
+	saveGroup = newMethod("SaveGroup", controllerWrite, func(s Store, ctx context.Context, r groupState) (peer.Empty, error) {
 		return peer.Empty{}, s.SaveGroup(ctx, r.Group, r.State.slice())
 	})
-	listGroups = newMethod("ListGroups", reads, pageOfGroups)
+	listGroups = newMethod("ListGroups", controllerRead, pageOfGroups)
 )
-
-func (b *Backend) serveGroups() {
-	newProducerID.serveAsController(b)
-	commitOffsets.serveAsController(b)
-	admitOffsets.serveAsController(b)
-	fetchOffsets.serveAsController(b)
-	offsetGroups.serveAsController(b)
-	deleteOffsets.serveAsController(b)
-	expireOffsets.serveAsController(b)
-	saveGroup.serveAsController(b)
-	listGroups.serveAsController(b)
-}
 
 // NewProducerID implements backend.Producers.
 func (b *Backend) NewProducerID(ctx context.Context) (int64, error) {
@@ -144,7 +133,7 @@ func (b *Backend) SaveGroup(ctx context.Context, group string, state []byte) err
 
 // ExpireOffsets implements backend.Groups.
 func (b *Backend) ExpireOffsets(ctx context.Context, group string, before time.Time, keep func(topic string) bool) (int, error) {
-	if left, err := b.Store.ExpireOffsets(ctx, group, before, keep); !refused(err) {
+	if left, err := b.Store.ExpireOffsets(ctx, group, before, keep); !router.Refused(err) {
 		return left, err
 	}
 	request := expiry{Group: group, Before: before, Topics: map[string]bool{}, All: keep == nil}
@@ -169,7 +158,7 @@ func (b *Backend) EachGroup(ctx context.Context, each func(group string, state [
 		began = true
 		return each(group, state)
 	})
-	if began || !refused(err) {
+	if began || !router.Refused(err) {
 		return err
 	}
 	for from := ""; ; {

@@ -9,6 +9,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/watch"
 	"github.com/iggykafka/gateway/internal/common/peer"
+	"github.com/iggykafka/gateway/internal/common/router"
 )
 
 // pollInterval is how often a watch of another gateway's partition is signaled.
@@ -38,21 +39,21 @@ type appended struct {
 const appendBatches peer.Method[[]backend.Append, []appended] = "backend.Append"
 
 var (
-	read = newMethod("Read", reads, func(s Store, ctx context.Context, r backend.Read) (withBounds[[]byte], error) {
+	read = newMethod("Read", leaderRead, func(s Store, ctx context.Context, r backend.Read) (withBounds[[]byte], error) {
 		batches, bounds, err := s.Read(ctx, r)
 		return withBounds[[]byte]{batches, bounds}, err
 	})
-	available = newMethod("Available", reads, func(s Store, ctx context.Context, r at[span]) (withBounds[int64], error) {
+	available = newMethod("Available", leaderRead, func(s Store, ctx context.Context, r at[span]) (withBounds[int64], error) {
 		size, bounds, err := s.Available(ctx, r.Partition, r.Value.Offset, r.Value.Max)
 		return withBounds[int64]{size, bounds}, err
 	})
-	logBounds         = newMethod("Bounds", reads, Store.Bounds)
-	findTime          = newMethod("FindTime", reads, unpack(Store.FindTime))
-	findMaxTime       = newMethod("FindMaxTime", reads, Store.FindMaxTime)
-	deleteRecords     = newMethod("DeleteRecords", writes, unpack(Store.DeleteRecords))
-	describeProducers = newMethod("DescribeProducers", reads, Store.DescribeProducers)
-	epochAt           = newMethod("EpochAt", reads, unpack(Store.EpochAt))
-	epochEnd          = newMethod("EpochEnd", reads, unpack(Store.EpochEnd))
+	logBounds         = newMethod("Bounds", leaderRead, Store.Bounds)
+	findTime          = newMethod("FindTime", leaderRead, unpack(Store.FindTime))
+	findMaxTime       = newMethod("FindMaxTime", leaderRead, Store.FindMaxTime)
+	deleteRecords     = newMethod("DeleteRecords", leaderWrite, unpack(Store.DeleteRecords))
+	describeProducers = newMethod("DescribeProducers", leaderRead, Store.DescribeProducers)
+	epochAt           = newMethod("EpochAt", leaderRead, unpack(Store.EpochAt))
+	epochEnd          = newMethod("EpochEnd", leaderRead, unpack(Store.EpochEnd))
 )
 
 // unpack lets a method that takes a partition and one more argument take a single request.
@@ -62,44 +63,33 @@ func unpack[T, Response any](
 	return func(s Store, ctx context.Context, r at[T]) (Response, error) { return f(s, ctx, r.Partition, r.Value) }
 }
 
-func (b *Backend) serveLogs() {
-	appendBatches.Handle(b.peers, b.serveAppend)
-	read.serveAsLeader(b)
-	available.serveAsLeader(b)
-	logBounds.serveAsLeader(b)
-	findTime.serveAsLeader(b)
-	findMaxTime.serveAsLeader(b)
-	deleteRecords.serveAsLeader(b)
-	describeProducers.serveAsLeader(b)
-	epochAt.serveAsLeader(b)
-	epochEnd.serveAsLeader(b)
-	pendingLoss.serveAsLeader(b)
-	acceptLoss.serveAsLeader(b)
-}
-
 // Append implements backend.Logs. If this gateway leads all the partitions, it does not follow
 // one that moves during the call: the next append may have begun, and would overtake this one.
 func (b *Backend) Append(ctx context.Context, batches []backend.Append) []backend.Appended {
 	if !slices.ContainsFunc(batches, func(a backend.Append) bool { return !b.leads(a.Partition) }) {
 		return b.Store.Append(ctx, batches)
 	}
-	return scatter[backend.Append, backend.Appended]{
-		partition: func(a backend.Append) backend.Partition { return a.Partition },
-		err:       func(a backend.Appended) error { return a.Err },
-		local:     b.Store.Append,
-		remote:    b.sendAppend,
-	}.run(ctx, b, batches)
+	// The connection's next append must not begin while a retry is possible.
+	ctx = backend.WithQueued(ctx, func() {})
+	return router.Scatter[backend.Append, backend.Appended]{
+		Partition: func(a backend.Append) backend.Partition { return a.Partition },
+		Attempt:   func(node int32, batches []backend.Append) []backend.Appended { return b.appendAt(ctx, node, batches) },
+		Err:       func(a backend.Appended) error { return a.Err },
+	}.ToLeaders(ctx, b.router, batches)
 }
 
-func (b *Backend) sendAppend(ctx context.Context, node int32, batches []backend.Append) []backend.Appended {
-	response, err := send(ctx, b, appendBatches, writes, node, batches)
+func (b *Backend) appendAt(ctx context.Context, node int32, batches []backend.Append) []backend.Appended {
+	if !b.isRemote(node) {
+		return b.Store.Append(ctx, batches) // without a leader, the store knows the reason
+	}
+	response, err := router.Send(ctx, b.router, node, appendBatches, batches)
 	if err != nil {
 		return slices.Repeat([]backend.Appended{{Err: err, BaseOffset: -1, LogStart: -1, AppendTime: -1}}, len(batches))
 	}
 	results := make([]backend.Appended, len(batches))
 	for i, a := range response {
 		results[i] = backend.Appended{
-			Err:        remoteError(ctx, writes, node, a.Err.Err()),
+			Err:        router.Interrupted(ctx, node, a.Err.Err()),
 			BaseOffset: a.BaseOffset, LogStart: a.LogStart, AppendTime: a.AppendTime, Duplicate: a.Duplicate,
 		}
 	}
@@ -115,7 +105,7 @@ func (b *Backend) serveAppend(ctx context.Context, batches []backend.Append) (re
 
 // Read implements backend.Logs.
 func (b *Backend) Read(ctx context.Context, r backend.Read) ([]byte, backend.Bounds, error) {
-	if batches, bounds, err := b.Store.Read(ctx, r); !refused(err) {
+	if batches, bounds, err := b.Store.Read(ctx, r); !router.Refused(err) {
 		return batches, bounds, err
 	}
 	r.Buf = nil // it would travel with the request

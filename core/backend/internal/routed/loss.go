@@ -7,8 +7,8 @@ import (
 )
 
 var (
-	pendingLoss = newMethod("PendingLoss", reads, Store.PendingLoss)
-	acceptLoss  = newMethod("AcceptLoss", writes, unpack(Store.AcceptLoss))
+	pendingLoss = newMethod("PendingLoss", leaderRead, Store.PendingLoss)
+	acceptLoss  = newMethod("AcceptLoss", leaderWrite, unpack(Store.AcceptLoss))
 )
 
 // PendingLoss implements backend.LossRecovery.

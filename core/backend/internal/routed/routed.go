@@ -14,6 +14,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/internal/common/peer"
 	"github.com/iggykafka/gateway/internal/common/roles"
+	"github.com/iggykafka/gateway/internal/common/router"
 )
 
 // Store is a backend that serves only what its gateway is responsible for. It refuses any other
@@ -31,8 +32,7 @@ type Store interface {
 type Backend struct {
 	Store
 	roles.Roles
-	peers   *peer.Node
-	timeout time.Duration
+	router router.Router
 
 	offsetsChanged atomic.Pointer[func()]
 }
@@ -40,12 +40,17 @@ type Backend struct {
 // New wraps a store, and serves the calls of other gateways on peers. timeout bounds each call
 // to another gateway.
 func New(store Store, r roles.Roles, peers *peer.Node, timeout time.Duration) *Backend {
-	b := &Backend{Store: store, Roles: r, peers: peers, timeout: timeout}
-	b.serveLogs()
-	b.serveTransactions()
-	b.serveTopics()
-	b.serveGroups()
-	entries.serveAsController(b)
+	b := &Backend{Store: store, Roles: r, router: router.Router{Roles: r, Peers: peers, Timeout: timeout, Wait: router.MoveTime}}
+	for _, m := range []interface{ serve(*Backend) }{
+		read, available, logBounds, findTime, findMaxTime, deleteRecords, describeProducers, epochAt, epochEnd, pendingLoss, acceptLoss,
+		guardAppend, stable, transactionalProducers, createTopic, deleteTopic, growTopic, swapOverrides, swapDefaults, entries,
+		newProducerID, commitOffsets, admitOffsets, fetchOffsets, offsetGroups, deleteOffsets, expireOffsets, saveGroup, listGroups,
+	} {
+		m.serve(b)
+	}
+	appendBatches.Handle(peers, b.serveAppend)
+	writeMarkers.Handle(peers, b.serveMarkers)
+	openTransactions.Handle(peers, b.ownOpenTransactions)
 	return b
 }
 

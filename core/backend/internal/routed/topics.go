@@ -5,21 +5,17 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"time"
 
 	"github.com/google/uuid"
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/topicconfig"
 	"github.com/iggykafka/gateway/internal/common/peer"
+	"github.com/iggykafka/gateway/internal/common/router"
 )
 
-const (
-	// syncTimeout bounds the wait for a change to reach this gateway.
-	syncTimeout = 5 * time.Second
-	// maxSwaps bounds the attempts to change configs that others keep changing.
-	maxSwaps = 100
-)
+// maxSwaps bounds the attempts to change configs that others keep changing.
+const maxSwaps = 100
 
 type newTopic struct {
 	Topic             backend.NewTopic
@@ -45,34 +41,26 @@ type swapped[Configs any] struct {
 }
 
 var (
-	createTopic = newMethod("CreateTopic", writes, func(s Store, ctx context.Context, r newTopic) (backend.Topic, error) {
+	createTopic = newMethod("CreateTopic", controllerWrite, func(s Store, ctx context.Context, r newTopic) (backend.Topic, error) {
 		return s.CreateTopic(backend.WithReplicationFactor(ctx, r.ReplicationFactor), r.Topic)
 	})
-	deleteTopic = newMethod("DeleteTopic", writesOffsets, func(s Store, ctx context.Context, id uuid.UUID) (peer.Empty, error) {
+	deleteTopic = newMethod("DeleteTopic", offsetsWrite, func(s Store, ctx context.Context, id uuid.UUID) (peer.Empty, error) {
 		return peer.Empty{}, s.DeleteTopic(ctx, id)
 	})
-	growTopic = newMethod("GrowTopic", writes, func(s Store, ctx context.Context, r growth) (peer.Empty, error) {
+	growTopic = newMethod("GrowTopic", controllerWrite, func(s Store, ctx context.Context, r growth) (peer.Empty, error) {
 		return peer.Empty{}, s.GrowTopic(ctx, r.Topic, r.Total)
 	})
-	swapOverrides = newMethod("SwapOverrides", writes, func(s Store, ctx context.Context, r swap[map[string]string]) (swapped[map[string]string], error) {
+	swapOverrides = newMethod("SwapOverrides", controllerWrite, func(s Store, ctx context.Context, r swap[map[string]string]) (swapped[map[string]string], error) {
 		return r.apply(maps.Equal, func(change func(map[string]string) (map[string]string, error)) error {
 			return s.AlterTopic(ctx, r.Topic, change)
 		})
 	})
-	swapDefaults = newMethod("SwapDefaults", writes, func(s Store, ctx context.Context, r swap[topicconfig.Defaults]) (swapped[topicconfig.Defaults], error) {
+	swapDefaults = newMethod("SwapDefaults", controllerWrite, func(s Store, ctx context.Context, r swap[topicconfig.Defaults]) (swapped[topicconfig.Defaults], error) {
 		return r.apply(topicconfig.Defaults.Equal, func(change func(topicconfig.Defaults) (topicconfig.Defaults, error)) error {
 			return s.AlterTopicDefaults(ctx, change)
 		})
 	})
 )
-
-func (b *Backend) serveTopics() {
-	createTopic.serveAsController(b)
-	deleteTopic.serveAsController(b)
-	growTopic.serveAsController(b)
-	swapOverrides.serveAsController(b)
-	swapDefaults.serveAsController(b)
-}
 
 // CreateTopic implements backend.Topics.
 func (b *Backend) CreateTopic(ctx context.Context, t backend.NewTopic) (backend.Topic, error) {
@@ -95,7 +83,7 @@ func (b *Backend) GrowTopic(ctx context.Context, id uuid.UUID, total int32) erro
 // AlterTopic implements backend.Topics. It may call change more than once.
 func (b *Backend) AlterTopic(ctx context.Context, id uuid.UUID, change func(map[string]string) (map[string]string, error)) error {
 	err := b.Store.AlterTopic(ctx, id, change)
-	if refused(err) {
+	if router.Refused(err) {
 		err = compareAndSwap(ctx, b, swapOverrides, id, change)
 	}
 	return b.synced(ctx, err)
@@ -104,19 +92,17 @@ func (b *Backend) AlterTopic(ctx context.Context, id uuid.UUID, change func(map[
 // AlterTopicDefaults implements backend.TopicDefaults. It may call change more than once.
 func (b *Backend) AlterTopicDefaults(ctx context.Context, change func(topicconfig.Defaults) (topicconfig.Defaults, error)) error {
 	err := b.Store.AlterTopicDefaults(ctx, change)
-	if refused(err) {
+	if router.Refused(err) {
 		err = compareAndSwap(ctx, b, swapDefaults, uuid.Nil, change)
 	}
 	return b.synced(ctx, err)
 }
 
 // synced returns the result of a change once this gateway has the state that the controller
-// based it on. If the controller is lost meanwhile, the result still holds.
+// based it on.
 func (b *Backend) synced(ctx context.Context, result error) error {
 	if !errors.Is(result, backend.ErrUnavailable) && !errors.Is(result, backend.ErrOutcomeUnknown) {
-		ctx, cancel := context.WithTimeout(ctx, syncTimeout)
-		defer cancel()
-		_ = b.Sync(ctx)
+		b.router.CatchUp(ctx)
 	}
 	return result
 }
@@ -129,8 +115,8 @@ func compareAndSwap[Configs any](
 	for range maxSwaps {
 		response, err := m.onController(ctx, b, request)
 		switch {
-		case !request.Replace && errors.Is(err, backend.ErrOutcomeUnknown):
-			return fmt.Errorf("%w: %s", backend.ErrUnavailable, err.Error())
+		case err != nil && !request.Replace:
+			return router.ReadOnly(err)
 		case err != nil || response.Replaced:
 			return err
 		case response.Invalid != "":

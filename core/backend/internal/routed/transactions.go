@@ -1,15 +1,16 @@
 package routed
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"sync"
 
-	"golang.org/x/sync/errgroup"
-
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/internal/common/peer"
+	"github.com/iggykafka/gateway/internal/common/router"
 )
 
 type markerResult struct{ Err *peer.Error }
@@ -23,18 +24,10 @@ const (
 )
 
 var (
-	guardAppend            = newMethod("GuardAppend", reads, Store.GuardAppend)
-	stable                 = newMethod("Stable", reads, Store.Stable)
-	transactionalProducers = newMethod("TransactionalProducers", reads, Store.TransactionalProducers)
+	guardAppend            = newMethod("GuardAppend", leaderRead, Store.GuardAppend)
+	stable                 = newMethod("Stable", leaderRead, Store.Stable)
+	transactionalProducers = newMethod("TransactionalProducers", leaderRead, Store.TransactionalProducers)
 )
-
-func (b *Backend) serveTransactions() {
-	writeMarkers.Handle(b.peers, b.serveMarkers)
-	openTransactions.Handle(b.peers, b.ownOpenTransactions)
-	guardAppend.serveAsLeader(b)
-	stable.serveAsLeader(b)
-	transactionalProducers.serveAsLeader(b)
-}
 
 // GuardAppend implements backend.Transactions.
 func (b *Backend) GuardAppend(ctx context.Context, w backend.TransactionalWrite) (backend.Guard, error) {
@@ -54,22 +47,24 @@ func (b *Backend) TransactionalProducers(ctx context.Context, p backend.Partitio
 // WriteMarkers implements backend.Transactions. A marker whose outcome is unknown may still be
 // written later, so its retry needs a higher coordinator epoch.
 func (b *Backend) WriteMarkers(ctx context.Context, markers []backend.Marker) []error {
-	return scatter[backend.Marker, error]{
-		partition: func(m backend.Marker) backend.Partition { return m.Partition },
-		err:       func(err error) error { return err },
-		local:     b.Store.WriteMarkers,
-		remote:    b.sendMarkers,
-	}.run(ctx, b, markers)
+	return router.Scatter[backend.Marker, error]{
+		Partition: func(m backend.Marker) backend.Partition { return m.Partition },
+		Attempt:   func(node int32, markers []backend.Marker) []error { return b.writeMarkersAt(ctx, node, markers) },
+		Err:       func(err error) error { return err },
+	}.ToLeaders(ctx, b.router, markers)
 }
 
-func (b *Backend) sendMarkers(ctx context.Context, node int32, markers []backend.Marker) []error {
-	response, err := send(ctx, b, writeMarkers, writes, node, markers)
+func (b *Backend) writeMarkersAt(ctx context.Context, node int32, markers []backend.Marker) []error {
+	if !b.isRemote(node) {
+		return b.Store.WriteMarkers(ctx, markers)
+	}
+	response, err := router.Send(ctx, b.router, node, writeMarkers, markers)
 	if err != nil {
 		return slices.Repeat([]error{err}, len(markers))
 	}
 	errs := make([]error, len(markers))
 	for i, result := range response {
-		errs[i] = remoteError(ctx, writes, node, result.Err.Err())
+		errs[i] = router.Interrupted(ctx, node, result.Err.Err())
 	}
 	return errs
 }
@@ -84,60 +79,48 @@ func (b *Backend) serveMarkers(ctx context.Context, markers []backend.Marker) (r
 // OpenTransactions implements backend.Transactions. It fails unless the leader of every
 // partition has responded.
 func (b *Backend) OpenTransactions(ctx context.Context) ([]backend.TransactionalProducer, error) {
-	var retry backoff
-	for {
-		open, err := b.gatherOpenTransactions(ctx)
-		if !refused(err) || !retry.wait(ctx) {
-			return open, err
-		}
-	}
-}
-
-func (b *Backend) gatherOpenTransactions(ctx context.Context) ([]backend.TransactionalProducer, error) {
-	leaders, err := b.partitionsByLeader(ctx)
-	if err != nil {
-		return nil, err
-	}
-	var (
-		mu    sync.Mutex
-		all   []backend.TransactionalProducer
-		calls errgroup.Group
-	)
-	for node, partitions := range leaders {
-		calls.Go(func() error {
-			open, err := send(ctx, b, openTransactions, reads, node, partitions)
-			mu.Lock()
-			defer mu.Unlock()
-			all = append(all, open...)
-			return err
-		})
-	}
-	if err := calls.Wait(); err != nil {
-		return nil, err
-	}
-	return all, nil
-}
-
-func (b *Backend) partitionsByLeader(ctx context.Context) (map[int32]leaderEpochs, error) {
 	topics, err := b.AllTopics(ctx)
 	if err != nil {
 		return nil, err
 	}
-	leaders := map[int32]leaderEpochs{}
+	var (
+		partitions []backend.Partition
+		mu         sync.Mutex
+		all        []backend.TransactionalProducer
+	)
 	for _, t := range topics {
 		for index := range t.Partitions {
-			p := backend.Partition{Topic: t.ID, Index: index}
-			leader := b.Leader(p)
-			if leader.ID == backend.NoGateway {
-				return nil, fmt.Errorf("%w: %s-%d has no leader", backend.ErrNotLeader, t.Name, index)
-			}
-			if leaders[leader.ID] == nil {
-				leaders[leader.ID] = leaderEpochs{}
-			}
-			leaders[leader.ID][p] = leader.Epoch
+			partitions = append(partitions, backend.Partition{Topic: t.ID, Index: index})
 		}
 	}
-	return leaders, nil
+	err = b.router.Each(ctx, partitions, func(node int32, led []backend.Partition) error {
+		if node == backend.NoGateway {
+			return b.checkDeleted(ctx, led)
+		}
+		epochs := leaderEpochs{}
+		for _, p := range led {
+			epochs[p] = b.Leader(p).Epoch
+		}
+		open, err := router.Send(ctx, b.router, node, openTransactions, epochs)
+		mu.Lock()
+		defer mu.Unlock()
+		all = append(all, open...)
+		return err
+	})
+	if err != nil {
+		return nil, router.ReadOnly(err)
+	}
+	return all, nil
+}
+
+// checkDeleted returns backend.ErrNotLeader unless partitions without a leader have been deleted.
+func (b *Backend) checkDeleted(ctx context.Context, partitions []backend.Partition) error {
+	for _, p := range partitions {
+		if t, err := b.TopicByID(ctx, p.Topic); !errors.Is(err, backend.ErrUnknownTopic) {
+			return cmp.Or(err, fmt.Errorf("%w: %s-%d has no leader", backend.ErrNotLeader, t.Name, p.Index))
+		}
+	}
+	return nil
 }
 
 // ownOpenTransactions returns the open transactions of partitions that this gateway has led

@@ -3,8 +3,6 @@ package catalog
 import (
 	"bytes"
 	"context"
-	"errors"
-	"fmt"
 	"maps"
 	"sync"
 
@@ -15,6 +13,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/diskguard"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
 	"github.com/iggykafka/gateway/core/backend/iggy/journal"
+	"github.com/iggykafka/gateway/internal/common/router"
 )
 
 // Leaders are the gateways that serve the partitions of a Publisher's topics.
@@ -78,17 +77,9 @@ func (p *Publisher) Quiesce(ctx context.Context, id uuid.UUID) (release func(), 
 	}
 	if err != nil {
 		release()
-		return nil, unchanged(err)
+		return nil, router.ReadOnly(err) // the topic is unchanged
 	}
 	return release, nil
-}
-
-// unchanged returns the error of a step that comes before a topic is changed.
-func unchanged(err error) error {
-	if errors.Is(err, backend.ErrOutcomeUnknown) {
-		return fmt.Errorf("%w: %v", backend.ErrUnavailable, err)
-	}
-	return err
 }
 
 func (p *Publisher) addDeleters(id uuid.UUID, n int) *Topic {
