@@ -10,13 +10,10 @@ import (
 
 	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/internal/common/format"
+	"github.com/iggykafka/gateway/internal/util/backoff"
 )
 
-// The backoff between load attempts, which doubles each time.
-const (
-	firstPause   = 500 * time.Millisecond
-	longestPause = 5 * time.Second
-)
+var loadRetries = backoff.Policy{First: 500 * time.Millisecond, Max: 5 * time.Second}
 
 // load loads all groups, retrying indefinitely. It returns false if the
 // coordinator stops first, or a group is in a newer format. After the first
@@ -49,11 +46,7 @@ func (c *Coordinator) load(tried chan<- error) bool {
 		}
 		why := err.Error()
 		c.why.Store(&why)
-		pause := longestPause
-		if try < 4 { // 2⁴ × 500 ms exceeds longestPause
-			pause = firstPause << try
-		}
-		if !c.sleep(pause) {
+		if !c.sleep(loadRetries.Delay(try + 1)) {
 			return false
 		}
 	}

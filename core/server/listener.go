@@ -15,6 +15,7 @@ import (
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/security"
 	"github.com/iggykafka/gateway/core/settings"
+	"github.com/iggykafka/gateway/internal/util/backoff"
 	"github.com/iggykafka/gateway/internal/util/choice"
 )
 
@@ -172,15 +173,15 @@ const (
 // accept accepts connections until the listener is closed.
 func (l *listener) accept() {
 	defer l.s.running.Done()
-	const shortest, longest = 5 * time.Millisecond, time.Second
-	var pause time.Duration
+	retries := backoff.Policy{First: 5 * time.Millisecond, Max: time.Second}
+	var failures int
 	var taken int // since began
 	var began time.Time
 	for {
 		nc, err := l.ln.Accept()
 		switch {
 		case err == nil:
-			pause = 0
+			failures = 0
 			l.admit(nc)
 			if taken++; taken >= burst {
 				if left := burstInterval - time.Since(began); left > 0 {
@@ -191,26 +192,13 @@ func (l *listener) accept() {
 			continue
 		case errors.Is(err, net.ErrClosed):
 			return
-		case pause == 0:
+		case failures == 0:
 			l.s.log.Warn("cannot accept connections; raise the limit of open files (ulimit -n) if that is the cause",
 				zap.Error(err))
 		}
-		pause = min(max(shortest, 2*pause), longest)
-		if !l.s.pause(pause) {
+		if failures++; backoff.Sleep(l.s.drain, retries.Delay(failures)) != nil {
 			return
 		}
-	}
-}
-
-// pause sleeps for d. It returns false if the shutdown begins first.
-func (s *Server) pause(d time.Duration) bool {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return true
-	case <-s.drain.Done():
-		return false
 	}
 }
 
@@ -265,7 +253,7 @@ func (l *listener) pace() bool {
 		}
 		if d := r.Reserve().Delay(); d > 0 {
 			l.s.metrics.delayed.Inc()
-			if !l.s.pause(d) {
+			if backoff.Sleep(l.s.drain, d) != nil {
 				return false
 			}
 		}

@@ -20,6 +20,7 @@
 package iggyusers
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -32,6 +33,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/client"
 	"github.com/iggykafka/gateway/core/sasl"
 	"github.com/iggykafka/gateway/core/security"
+	"github.com/iggykafka/gateway/internal/util/backoff"
 	"github.com/iggykafka/gateway/internal/util/passwordcache"
 	"github.com/iggykafka/gateway/security/plain"
 )
@@ -137,14 +139,7 @@ func (p *Passwords) refusal(ctx context.Context, began time.Time, err error) err
 	default:
 		return err
 	}
-	timer := time.NewTimer(time.Until(began.Add(p.least)))
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return err
-	case <-ctx.Done():
-		return ctx.Err()
-	}
+	return cmp.Or(backoff.Sleep(ctx, time.Until(began.Add(p.least))), err)
 }
 
 // remembers reports whether the password was right a short time ago.

@@ -12,6 +12,8 @@ import (
 	"github.com/MicahParks/jwkset"
 	"go.uber.org/zap"
 	"golang.org/x/sync/semaphore"
+
+	"github.com/iggykafka/gateway/internal/util/backoff"
 )
 
 const (
@@ -125,10 +127,8 @@ func (k *Keys) watch(ctx context.Context) {
 		if failing || k.empty() {
 			pause = leastInterval
 		}
-		select {
-		case <-ctx.Done():
+		if backoff.Sleep(ctx, pause) != nil {
 			return
-		case <-time.After(pause):
 		}
 		err := k.look(ctx)
 		if err != nil && !failing && ctx.Err() == nil {

@@ -32,6 +32,7 @@ import (
 	"github.com/iggykafka/gateway/coordinator/transaction"
 	"github.com/iggykafka/gateway/coordinator/transaction/internal/state"
 	"github.com/iggykafka/gateway/internal/common/format"
+	"github.com/iggykafka/gateway/internal/util/backoff"
 )
 
 const (
@@ -136,12 +137,9 @@ func (h *Host) attemptRecovery() error {
 func (h *Host) retryRecovery(err error) {
 	for err != nil && h.ctx.Err() == nil {
 		h.log.Warn("cannot recover transactions yet; retrying", zap.Error(err))
-		select {
-		case <-h.ctx.Done():
-			return
-		case <-time.After(retryInterval):
+		if backoff.Sleep(h.ctx, retryInterval) == nil {
+			err = h.attemptRecovery()
 		}
-		err = h.attemptRecovery()
 	}
 }
 

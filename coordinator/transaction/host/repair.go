@@ -4,11 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"time"
 
 	"go.uber.org/zap"
 
 	"github.com/iggykafka/gateway/coordinator/transaction"
+	"github.com/iggykafka/gateway/internal/util/backoff"
 )
 
 // repair undoes the effects of lost writes, until the host stops. The states and each
@@ -21,9 +21,7 @@ func (h *Host) repair() {
 			h.unchecked = err != nil
 			h.warnOfRepair(err)
 		}
-		select {
-		case <-h.ctx.Done():
-		case <-time.After(repairInterval):
+		if backoff.Sleep(h.ctx, repairInterval) == nil {
 			h.warnOfRepair(h.attemptRecovery())
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/internal/util/backoff"
 )
 
 const (
@@ -43,20 +44,14 @@ func (s *Store) Healthy(context.Context) error {
 
 // supervise reopens the store whenever it has failed and the disk works again.
 func (s *Store) supervise(ctx context.Context) {
-	for interval := reopenInterval; ; {
-		select {
-		case <-ctx.Done():
-			return
-		case <-time.After(interval):
-		}
+	retries := backoff.Policy{First: reopenInterval, Max: reopenIntervalMax}
+	for failures := 0; backoff.Sleep(ctx, retries.Delay(failures+1)) == nil; {
 		err := s.Healthy(ctx)
 		if err == nil || errors.Is(err, errRemoved) || errors.Is(err, errMetaDamaged) || s.dir.probe() != nil {
 			continue
 		}
-		if s.reopen(ctx) == nil {
-			interval = reopenInterval
-		} else {
-			interval = min(2*interval, reopenIntervalMax)
+		if failures++; s.reopen(ctx) == nil {
+			failures = 0
 		}
 	}
 }

@@ -4,6 +4,8 @@ import (
 	"context"
 	"sync"
 	"time"
+
+	"github.com/iggykafka/gateway/internal/util/backoff"
 )
 
 // retryInterval is the pause after an attempt that failed.
@@ -53,10 +55,7 @@ func (t *task) run() {
 		cancel()
 		if err != nil {
 			t.request()
-			select {
-			case <-time.After(retryInterval):
-			case <-t.ctx.Done():
-			}
+			_ = backoff.Sleep(t.ctx, retryInterval) // next notices the end
 		}
 	}
 }

@@ -7,6 +7,8 @@ import (
 	"context"
 	"math"
 	"time"
+
+	"github.com/iggykafka/gateway/internal/util/backoff"
 )
 
 // origin is 2025-01-01T00:00:00Z in Unix seconds. Stored epochs count from it, so
@@ -32,11 +34,7 @@ func Next(previous int32, now time.Time) int32 {
 // restored right afterwards gets a higher epoch.
 func Outlast(ctx context.Context, epoch int32, now time.Time) {
 	wait := time.Unix(origin+int64(epoch)+1, 0).Sub(now)
-	if wait <= 0 || wait > time.Second {
-		return
-	}
-	select {
-	case <-time.After(wait):
-	case <-ctx.Done():
+	if wait > 0 && wait <= time.Second {
+		_ = backoff.Sleep(ctx, wait)
 	}
 }

@@ -8,12 +8,13 @@ import (
 
 	"github.com/iggykafka/gateway/internal/feature/migrate/cluster"
 	"github.com/iggykafka/gateway/internal/feature/migrate/state"
+	"github.com/iggykafka/gateway/internal/util/backoff"
 )
 
 // finish applies the source's configs to the topics that are complete, and then its quotas.
 func (r *run) finish(ctx context.Context) error {
 	s := r.last
-	if err := cluster.Sleep(ctx, r.Observe); err != nil {
+	if err := backoff.Sleep(ctx, r.Observe); err != nil {
 		return err
 	}
 	later, err := r.survey(ctx, r.scope)

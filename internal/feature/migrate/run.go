@@ -14,6 +14,7 @@ import (
 
 	"github.com/iggykafka/gateway/internal/feature/migrate/cluster"
 	"github.com/iggykafka/gateway/internal/feature/migrate/state"
+	"github.com/iggykafka/gateway/internal/util/backoff"
 )
 
 // RunOptions apply to Run and Finish.
@@ -257,7 +258,7 @@ func (r *run) refresh(ctx context.Context) error {
 	if r.caughtUp = caughtUp; err != nil || !waiting {
 		return err
 	}
-	return cluster.Sleep(ctx, idlePause)
+	return backoff.Sleep(ctx, idlePause)
 }
 
 func (r *run) copyRecords(ctx context.Context, jobs []*job, deadline time.Time) error {
@@ -278,7 +279,7 @@ func (r *run) copyRecords(ctx context.Context, jobs []*job, deadline time.Time) 
 		group.Go(func() error { return w.copy(ctx, shares[i], deadline) })
 	}
 	if r.Follow { // even without jobs
-		group.Go(func() error { return cluster.Sleep(ctx, time.Until(deadline)) })
+		group.Go(func() error { return backoff.Sleep(ctx, time.Until(deadline)) })
 	}
 	return group.Wait()
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/iggykafka/gateway/internal/feature/migrate/cluster"
 	"github.com/iggykafka/gateway/internal/feature/migrate/state"
+	"github.com/iggykafka/gateway/internal/util/backoff"
 )
 
 // Status says whether clients can switch to the target.
@@ -107,7 +108,7 @@ func (m *Migration) Status(ctx context.Context, watch time.Duration) (*Status, e
 			return nil, err
 		}
 	}
-	if err := cluster.Sleep(ctx, watch); err != nil {
+	if err := backoff.Sleep(ctx, watch); err != nil {
 		return nil, err
 	}
 	s, err := m.survey(ctx, before.scope)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/iggykafka/gateway/internal/feature/migrate/cluster"
 	"github.com/iggykafka/gateway/internal/feature/migrate/state"
+	"github.com/iggykafka/gateway/internal/util/backoff"
 )
 
 // job is the copy of one partition. One worker at a time uses it.
@@ -112,7 +113,7 @@ func (w *worker) copy(ctx context.Context, jobs []*job, deadline time.Time) erro
 			return nil
 		}
 		if idle {
-			if err := cluster.Sleep(ctx, min(idlePause, time.Until(deadline))); err != nil {
+			if err := backoff.Sleep(ctx, min(idlePause, time.Until(deadline))); err != nil {
 				return err
 			}
 		}
@@ -286,7 +287,7 @@ func positionOf(jobs []*job) (sum int64) {
 func (w *worker) throttle(ctx context.Context, bytes int) error {
 	for w.limiter != nil && bytes > 0 {
 		n := min(bytes, w.limiter.Burst())
-		if err := cluster.Sleep(ctx, w.limiter.ReserveN(time.Now(), n).Delay()); err != nil {
+		if err := backoff.Sleep(ctx, w.limiter.ReserveN(time.Now(), n).Delay()); err != nil {
 			return err
 		}
 		bytes -= n

@@ -10,6 +10,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"github.com/iggykafka/gateway/internal/feature/share/window"
+	"github.com/iggykafka/gateway/internal/util/backoff"
 )
 
 const (
@@ -96,10 +97,7 @@ func (d *deadLetters) work(ctx context.Context, p *partition) {
 	progressed := ctx.Err() == nil && d.move(ctx, p)
 	slow.Stop()
 	if release(); !progressed {
-		select {
-		case <-time.After(retryPause):
-		case <-ctx.Done():
-		}
+		_ = backoff.Sleep(ctx, retryPause)
 	}
 	d.mu.Lock()
 	delete(d.active, p)

@@ -16,6 +16,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/internal/common/format"
+	"github.com/iggykafka/gateway/internal/util/backoff"
 )
 
 const (
@@ -165,9 +166,7 @@ func (s *saver) run(ctx context.Context) {
 }
 
 func (s *saver) retry(ctx context.Context, keys map[key]struct{}, cause error) {
-	select {
-	case <-time.After(retryPause):
-	case <-ctx.Done():
+	if backoff.Sleep(ctx, retryPause) != nil {
 		return
 	}
 	s.warnings.Do(func() { s.log.Warn("cannot store the state of share groups; retrying", zap.Error(cause)) })

@@ -3,6 +3,8 @@ package compaction
 import (
 	"context"
 	"time"
+
+	"github.com/iggykafka/gateway/internal/util/backoff"
 )
 
 // minPause is the shortest pause. The caller may be ahead of the rate by this much.
@@ -29,12 +31,5 @@ func (t *Throttle) Spend(ctx context.Context, n int64) error {
 	if pause < minPause {
 		return nil
 	}
-	wait := time.NewTimer(pause)
-	defer wait.Stop()
-	select {
-	case <-wait.C:
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
+	return backoff.Sleep(ctx, pause)
 }

@@ -20,6 +20,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/iggykafka/gateway/internal/util/backoff"
 )
 
 // Partition names a partition. It is the same on both sides.
@@ -187,11 +189,13 @@ func (c *Cluster) Tolerate(o *Outage, err error) error {
 	return nil
 }
 
+var retries = backoff.Policy{First: 20 * time.Millisecond, Max: time.Second}
+
 // Retry calls try until it succeeds, fails permanently or has failed for the timeout.
 // Its error names the side.
 func (c *Cluster) Retry(ctx context.Context, try func() error) error {
 	var outage Outage
-	for pause := 20 * time.Millisecond; ; pause = min(2*pause, time.Second) {
+	for range retries.Attempts(ctx) {
 		err := try()
 		if err == nil {
 			return nil
@@ -199,10 +203,8 @@ func (c *Cluster) Retry(ctx context.Context, try func() error) error {
 		if err := c.Tolerate(&outage, err); err != nil {
 			return err
 		}
-		if err := Sleep(ctx, pause); err != nil {
-			return err
-		}
 	}
+	return ctx.Err()
 }
 
 // RetryTopic is Retry for a request about a topic. It ends if the topic has been deleted.
@@ -216,16 +218,6 @@ func (c *Cluster) RetryTopic(ctx context.Context, name string, try func() error)
 		}
 		return err
 	})
-}
-
-// Sleep waits, and returns the error of ctx if that ends first.
-func Sleep(ctx context.Context, d time.Duration) error {
-	select {
-	case <-time.After(d):
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
 }
 
 // Metadata returns all topics. It retries.

@@ -7,6 +7,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/internal/compaction"
+	"github.com/iggykafka/gateway/internal/util/backoff"
 )
 
 // Iggy deletes segments by count, does so asynchronously, and does not tell where they
@@ -120,10 +121,8 @@ func (c *Cleaner) deleteFirst(ctx context.Context, p Partition, r *reclaim, star
 		if stored, err := p.Log.StoredStart(ctx); err != nil || stored != r.stored {
 			return err == nil, err
 		}
-		select {
-		case <-time.After(deletionInterval):
-		case <-ctx.Done():
-			return false, ctx.Err()
+		if err := backoff.Sleep(ctx, deletionInterval); err != nil {
+			return false, err
 		}
 	}
 	return false, nil

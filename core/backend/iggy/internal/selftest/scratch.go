@@ -12,6 +12,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend/iggy/message"
+	"github.com/iggykafka/gateway/internal/util/backoff"
 )
 
 const (
@@ -105,7 +106,7 @@ func (n notYet) Error() string { return string(n) }
 // ctx ends, it returns the last such error.
 func eventually(ctx context.Context, step func() error) error {
 	var last error
-	for {
+	for range (backoff.Policy{First: retryInterval}).Attempts(ctx) {
 		err := step()
 		switch transient := driver.IsUnreachable(err) || errors.As(err, new(notYet)); {
 		case err != nil && ctx.Err() != nil && last != nil:
@@ -114,12 +115,8 @@ func eventually(ctx context.Context, step func() error) error {
 			return err
 		}
 		last = err
-		select {
-		case <-ctx.Done():
-			return last
-		case <-time.After(retryInterval):
-		}
 	}
+	return last
 }
 
 // steps runs steps until one fails.
