@@ -15,6 +15,7 @@ import (
 	"github.com/iggykafka/gateway/core/security"
 	"github.com/iggykafka/gateway/core/tracing"
 	"github.com/iggykafka/gateway/core/wire"
+	"github.com/iggykafka/gateway/internal/common/arrival"
 )
 
 // Limits bound one request.
@@ -254,6 +255,9 @@ func (d *Dispatcher) decode(
 func (d *Dispatcher) handle(ctx context.Context, r *route, from *Caller, call handler.Call, req kmsg.Request) (kmsg.Response, error) {
 	if d.values != nil {
 		ctx = d.values(ctx)
+	}
+	if d.forwarder != nil { // there are other gateways
+		ctx = arrival.Now(ctx)
 	}
 	if r.spec.Received != nil {
 		ctx = r.spec.Received(ctx, req)

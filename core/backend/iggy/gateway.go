@@ -197,6 +197,8 @@ func (g *gateway) refreshTopics(ctx context.Context, withTotals bool) (catalog.S
 	} else if address == "" {
 		return catalog.Statistics{}, fmt.Errorf("%w: there is no controller", backend.ErrUnavailable)
 	}
+	ctx, stop := g.member.WhileControllerResponds(ctx)
+	defer stop()
 	statistics, err := refreshCall.Call(ctx, g.peers, address, refreshRequest{withTotals})
 	if err == nil {
 		err = g.member.Sync(ctx)

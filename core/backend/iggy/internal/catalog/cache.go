@@ -33,6 +33,7 @@ type cache struct {
 type refresh struct {
 	began      time.Time
 	generation uint64 // of the driver, when it began
+	follows    error  // of the refresh before it, if that has hung recently
 	done       chan struct{}
 	// These are valid once done is closed.
 	ended time.Time
@@ -111,6 +112,9 @@ func (c *cache) join(notBefore time.Time, generation uint64, start func(*refresh
 		return nil, c.last.err
 	}
 	r := &refresh{began: time.Now(), generation: generation, done: make(chan struct{})}
+	if l := c.last; l != nil && l.ended.Sub(l.began) >= hangTime && time.Since(l.ended) < hangMemory {
+		r.follows = l.err
+	}
 	if !start(r) {
 		return nil, backend.ErrUnavailable
 	}

@@ -81,7 +81,7 @@ func NewMirror(deps MirrorDeps) *Mirror {
 		return err
 	})
 	// Changes arrive by themselves, but another gateway may have seen one a moment ago.
-	m.maxAge, m.missAge = math.MaxInt64, 0
+	m.maxAge, m.missAge, m.failsFast = math.MaxInt64, 0, true
 	return m
 }
 

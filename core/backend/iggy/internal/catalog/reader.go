@@ -10,6 +10,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/tasks"
+	"github.com/iggykafka/gateway/internal/common/arrival"
 )
 
 const (
@@ -20,6 +21,8 @@ const (
 	missAge = 100 * time.Millisecond
 	// refreshWait is how long a lookup waits for a refresh before it uses the old cache.
 	refreshWait = 200 * time.Millisecond
+	// A refresh has hung if it fails after hangTime. That is remembered for hangMemory.
+	hangTime, hangMemory = time.Second, 5 * time.Second
 )
 
 // Reader looks topics up in a cache, for a Catalog or a Mirror. It is safe for concurrent use.
@@ -31,6 +34,8 @@ type Reader struct {
 	refresh func(context.Context) error
 	// maxAge and missAge are the constants of those names, or what replaces them.
 	maxAge, missAge time.Duration
+	// failsFast limits the wait for a refresh to refreshWait if the one before it has hung.
+	failsFast bool
 
 	cache  cache
 	sizing *semaphore.Weighted // one request for sizes at a time
@@ -80,7 +85,7 @@ func (c *Reader) CheckPartition(ctx context.Context, p backend.Partition) error 
 	}
 	if p.Index >= t.Info.Partitions {
 		// A native client may have added it.
-		if err := c.Refresh(ctx, time.Now().Add(-c.missAge)); err != nil {
+		if err := c.Refresh(ctx, c.missesSince(ctx)); err != nil {
 			return err
 		}
 		if t = c.cache.get(p.Topic); t == nil {
@@ -102,7 +107,7 @@ func (c *Reader) lookup(ctx context.Context, id uuid.UUID) (*Topic, error) {
 	t, invalidated, age := c.cache.byID(id)
 	switch {
 	case t == nil:
-		invalidated = time.Now().Add(-c.missAge)
+		invalidated = c.missesSince(ctx)
 	case invalidated.IsZero():
 		if age > c.maxAge {
 			c.refreshInBackground()
@@ -114,6 +119,10 @@ func (c *Reader) lookup(ctx context.Context, id uuid.UUID) (*Topic, error) {
 	}
 	return c.cached(id)
 }
+
+// missesSince returns when a refresh must have begun to prove that a topic is missing. All lookups
+// of one request share it.
+func (c *Reader) missesSince(ctx context.Context) time.Time { return arrival.Of(ctx).Add(-c.missAge) }
 
 // cached returns a topic from the cache, or backend.ErrUnknownTopic.
 func (c *Reader) cached(id uuid.UUID) (*Topic, error) {
@@ -138,7 +147,7 @@ func (c *Reader) Topic(ctx context.Context, name string) (backend.Topic, error) 
 		t = c.cache.byName(name)
 	}
 	if t == nil {
-		if err := c.Refresh(ctx, time.Now().Add(-c.missAge)); err != nil {
+		if err := c.Refresh(ctx, c.missesSince(ctx)); err != nil {
 			return backend.Topic{}, err
 		}
 		if t = c.cache.byName(name); t == nil {
@@ -191,8 +200,14 @@ func (c *Reader) Refresh(ctx context.Context, notBefore time.Time) error {
 		if r == nil {
 			return err
 		}
+		var overdue <-chan time.Time
+		if c.failsFast && r.follows != nil {
+			overdue = time.After(time.Until(r.began.Add(refreshWait)))
+		}
 		select {
 		case <-r.done:
+		case <-overdue:
+			return r.follows
 		case <-ctx.Done():
 			return ctx.Err()
 		}

@@ -9,7 +9,11 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/control/protocol"
 	"github.com/iggykafka/gateway/internal/common/peer"
+	"github.com/iggykafka/gateway/internal/util/backoff"
 )
+
+// probeInterval is how long a call lasts before the member checks that the controller responds.
+const probeInterval = 250 * time.Millisecond
 
 var errNoController = fmt.Errorf("%w: there is no controller at the moment", backend.ErrUnavailable)
 
@@ -44,6 +48,25 @@ func send[Request, Response any](ctx context.Context, c *client, to *controller,
 		c.lease.end(err)
 	}
 	return response, err
+}
+
+// WhileControllerResponds returns a context for a call that may take long. It ends early if the
+// controller hangs, which a second call tells apart from a controller that is busy.
+func (m *Member) WhileControllerResponds(ctx context.Context) (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithCancel(ctx)
+	c := m.client
+	if to := c.locator.current(); to != nil && to.id != c.self.Incarnation {
+		m.tasks.Go(func(context.Context) {
+			for backoff.Sleep(ctx, probeInterval) == nil {
+				probing, done := context.WithTimeout(ctx, controllerWait)
+				if _, _ = protocol.Sync.Call(probing, c.peers, to.address, c.header(to)); probing.Err() != nil {
+					cancel()
+				}
+				done()
+			}
+		})
+	}
+	return ctx, cancel
 }
 
 // source returns the controller if the mirror follows it, and nil otherwise. Only that
