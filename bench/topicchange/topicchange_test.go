@@ -1,0 +1,88 @@
+//go:build synctests
+
+package topicchange
+
+import (
+	"flag"
+	"fmt"
+	"io"
+	"runtime"
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/internal/test/sim"
+)
+
+var (
+	topics     = flag.Int("topics", 0, "the number of other topics; 0 skips TestMeasure")
+	partitions = flag.Int("partitions", 10, "the number of partitions of each other topic")
+)
+
+// changes are made to one topic, in this order.
+var changes = []string{"create", "alter", "grow", "delete"}
+
+// allocated returns the median number of bytes that the gateways and the fake Iggy allocate for each change.
+func allocated(t *testing.T, topics, partitions int) map[string]uint64 {
+	samples := map[string][]uint64{}
+	sim.Run(t, func(t *testing.T) {
+		d, ctx := sim.Start(t, sim.Spec{Mode: sim.Active, Gateways: 3, Log: io.Discard}), t.Context()
+		b := d.Controller().Backend()
+		for i := range topics {
+			_, err := b.CreateTopic(ctx, backend.NewTopic{Name: fmt.Sprint("other-", i), Partitions: int32(partitions)})
+			require.NoError(t, err)
+		}
+		time.Sleep(3 * time.Second) // until they are fenced
+		measure := func(name string, change func() error) {
+			var before, after runtime.MemStats
+			synctest.Wait()
+			runtime.ReadMemStats(&before)
+			require.NoError(t, change())
+			time.Sleep(10 * time.Millisecond) // until all gateways have it
+			runtime.ReadMemStats(&after)
+			samples[name] = append(samples[name], after.TotalAlloc-before.TotalAlloc)
+		}
+		for range 7 { // the median leaves periodic work out
+			var topic backend.Topic
+			measure("create", func() (err error) {
+				topic, err = b.CreateTopic(ctx, backend.NewTopic{Name: "changing", Partitions: 3})
+				return err
+			})
+			measure("alter", func() error {
+				return b.AlterTopic(ctx, topic.ID, func(map[string]string) (map[string]string, error) {
+					return map[string]string{"max.message.bytes": "1000"}, nil
+				})
+			})
+			measure("grow", func() error { return b.GrowTopic(ctx, topic.ID, 6) })
+			measure("delete", func() error { return b.DeleteTopic(ctx, topic.ID) })
+		}
+	})
+	medians := map[string]uint64{}
+	for name, all := range samples {
+		slices.Sort(all)
+		medians[name] = all[len(all)/2]
+	}
+	return medians
+}
+
+func TestMeasure(t *testing.T) {
+	if *topics == 0 {
+		t.Skip("needs -topics")
+	}
+	bytes := allocated(t, *topics, *partitions)
+	for _, change := range changes {
+		t.Logf("%s: %.2f MB", change, float64(bytes[change])/1e6)
+	}
+}
+
+// Deeper trees cost about 100 bytes for each of 1,000 partitions. Work on each of them costs about 500.
+func TestOtherPartitionsCostLittle(t *testing.T) {
+	few, many := allocated(t, 2, 1), allocated(t, 2, 500)
+	for _, change := range changes {
+		require.Less(t, many[change], few[change]+200_000, "bytes allocated to %s a topic", change)
+	}
+}
