@@ -29,10 +29,10 @@ func (e *entry) wrap(middleware []Middleware, links []chain.Link[handler.Handler
 		}
 	}
 	e.served = e.Handler
-	var next handler.Handler = &layer{Handler: e.Handler}
+	var next handler.Handler = &layer{Handler: e.Handler, spec: e.spec}
 	for _, link := range chain.InnermostFirst(links) {
 		if wrapped := link.Wrap(next); wrapped != next {
-			next = &layer{wrapped, link.Plugin}
+			next = &layer{wrapped, link.Plugin, e.spec}
 			e.Handler, e.chain = next, append(e.chain, link.Plugin)
 			if !link.Concurrent {
 				e.keepSerial(link.Plugin)
@@ -49,7 +49,11 @@ func (m Middleware) name() string { return runtime.FuncForPC(reflect.ValueOf(m).
 type layer struct {
 	handler.Handler
 	plugin string // empty for the handler
+	spec   handler.Spec
 }
+
+// Spec returns the spec as the table has completed it.
+func (l *layer) Spec() handler.Spec { return l.spec }
 
 func (l *layer) Handle(ctx context.Context, call handler.Call, req kmsg.Request) (kmsg.Response, error) {
 	defer func() {

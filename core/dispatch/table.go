@@ -64,6 +64,7 @@ func newTable(handlers, replacements []handler.Handler, middleware []Middleware,
 			// It wraps what was there and shows the same Spec: tell it apart.
 			h.spec.Origin = typeOf(h) + " around " + h.spec.Origin
 		}
+		inherit(&h.spec, old.spec)
 		served[key] = h
 	}
 	if err := f.err(); err != nil {
@@ -71,6 +72,7 @@ func newTable(handlers, replacements []handler.Handler, middleware []Middleware,
 	}
 	t := &Table{entries: served}
 	for key, e := range served {
+		inherit(&e.spec, defaultSpec(kmsg.Key(key)))
 		e.flexibleFrom = flexibleFrom(e.NewRequest(), e.spec.Range)
 		e.wrap(middleware, links)
 		served[key] = e
@@ -175,6 +177,9 @@ func (f *faults) check(e entry) {
 	}
 	if s.AdvertisedMin < 0 || s.AdvertisedMin > s.Min {
 		bad("AdvertisedMin is %d, but must be between 0 and Min (%d)", s.AdvertisedMin, s.Min)
+	}
+	if s.Role < 0 || s.Role > handler.Coordinator {
+		bad("unknown role %d", s.Role)
 	}
 	if !s.BadRequest.Chosen() {
 		bad("no policy for bad requests: choose handler.CloseConnection or handler.InvalidRequest")

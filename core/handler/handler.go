@@ -126,6 +126,13 @@ type Spec struct {
 	ClosesAfter func(kmsg.Response) bool
 	// Unmetered exempts the API from quotas.
 	Unmetered bool
+	// Role determines which of several active gateways handles the API.
+	Role Role
+	// Fail returns the response to a request that fails as a whole, because the gateway for
+	// its Role cannot handle it. It may be nil. The error then goes to the response's top-level
+	// code if the version has one, and otherwise to an entry for each entry of the request. A
+	// [Replacement] inherits Role and Fail unless it sets them.
+	Fail func(context.Context, Call, kmsg.Request, Failure) (kmsg.Response, error)
 	// Origin is the name of the handler's function. It appears in startup errors.
 	Origin string
 }

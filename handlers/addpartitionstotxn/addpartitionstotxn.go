@@ -37,7 +37,7 @@ const (
 func New(txns transaction.Coordinator, topics backend.Topics) handler.Handler {
 	id, topic, cluster := txnapi.IDCheck, topicadmin.TopicCheck(kmsg.ACLOperationWrite), topicadmin.ClusterCheck(kmsg.ACLOperationClusterAction)
 	id.When, topic.When, cluster.When = "v0–3", "v0–3", "v4+"
-	return handler.New(0, 5, shape, handler.CloseConnection, adder{txns, topics}.handle,
+	return handler.New(0, 5, shape, handler.CloseConnection, adder{txns, topics}.handle, handler.RunsOn(handler.Coordinator), handler.FailsWith(fail),
 		handler.HiddenIf(txns == nil), handler.Authorizes(id, topic, cluster))
 }
 
@@ -167,4 +167,23 @@ func cost(req *kmsg.AddPartitionsToTxnRequest) (sum int64) {
 		}
 	}
 	return sum
+}
+
+// fail gives every partition the error, because that is where clients look for those of a coordinator.
+func fail(ctx context.Context, call handler.Call, req *kmsg.AddPartitionsToTxnRequest, f handler.Failure) (*kmsg.AddPartitionsToTxnResponse, error) {
+	if err := call.Reserve(ctx, cost(req)); err != nil {
+		return nil, err
+	}
+	failed := func(r request) result {
+		res, codes := outline(r)
+		for _, code := range codes {
+			*code = f.Code
+		}
+		return res
+	}
+	resp := &kmsg.AddPartitionsToTxnResponse{Topics: clientResult(failed(clientRequest(req)))}
+	for _, r := range req.Transactions {
+		resp.Transactions = append(resp.Transactions, failed(r))
+	}
+	return resp, nil
 }

@@ -29,7 +29,7 @@ var alterConfigs = handler.Check{
 // New returns the handler. Without quotas, nil, it is hidden and refuses every
 // change. A body that does not decode closes the connection: codes are per entity.
 func New(quotas security.QuotaList) handler.Handler {
-	return handler.New(0, 1, shape, handler.CloseConnection, alterer{quotas}.alter,
+	return handler.New(0, 1, shape, handler.CloseConnection, alterer{quotas}.alter, handler.RunsOn(handler.Controller),
 		handler.Authorizes(alterConfigs), handler.HiddenIf(quotas == nil))
 }
 

@@ -17,7 +17,8 @@ const entryMemory = 512
 
 func newHandler(offsets shareapi.Offsets) handler.Handler {
 	badRequest := handler.InvalidRequest(func(r *kmsg.AlterShareGroupOffsetsResponse, code int16) { r.ErrorCode = code })
-	return handler.New(0, 0, shape, badRequest, alterer{offsets}.alter, handler.HiddenIf(offsets.Service == nil), shareapi.ChangeChecks(kmsg.ACLOperationRead))
+	return handler.New(0, 0, shape, badRequest, alterer{offsets}.alter, handler.RunsOn(handler.Coordinator),
+		handler.HiddenIf(offsets.Service == nil), shareapi.ChangeChecks(kmsg.ACLOperationRead))
 }
 
 type alterer struct{ shareapi.Offsets }

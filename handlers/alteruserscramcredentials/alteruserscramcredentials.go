@@ -26,7 +26,7 @@ var alterCluster = handler.Check{
 // New returns the handler. Without users, nil, it is hidden and refuses every
 // change. A body that does not decode closes the connection: codes are per user.
 func New(users security.ScramCredentials) handler.Handler {
-	return handler.New(0, 0, shape, handler.CloseConnection, alterer{users}.alter,
+	return handler.New(0, 0, shape, handler.CloseConnection, alterer{users}.alter, handler.RunsOn(handler.Controller), handler.FailsWith(fail),
 		handler.Authorizes(alterCluster), handler.HiddenIf(users == nil))
 }
 
@@ -59,18 +59,13 @@ func (a alterer) alter(ctx context.Context, call handler.Call, req *request) (*r
 	if err := call.Reserve(ctx, cost(req)); err != nil {
 		return nil, err
 	}
-	p := newPlan(a.users, len(req.Deletions)+len(req.Upsertions))
+	var refused *refusal
 	if !call.AllowedCluster(ctx, kmsg.ACLOperationAlter) {
-		p.refusal = fault(kerr.ClusterAuthorizationFailed, "Request needs ALTER permission.")
+		refused = fault(kerr.ClusterAuthorizationFailed, "Request needs ALTER permission.")
 	} else if a.users == nil {
-		p.refusal = fault(kerr.SecurityDisabled, "This gateway has no SCRAM credential store.")
+		refused = fault(kerr.SecurityDisabled, "This gateway has no SCRAM credential store.")
 	}
-	for i := range req.Deletions {
-		p.delete(&req.Deletions[i])
-	}
-	for i := range req.Upsertions {
-		p.upsert(&req.Upsertions[i])
-	}
+	p := newPlan(a.users, refused, req)
 	if changes := p.changes(); len(changes) > 0 {
 		err := ctx.Err() // nothing is begun once the client has gone
 		if err == nil {
@@ -115,8 +110,15 @@ type plan struct {
 	planned []security.ScramChange // of each result, while its code is 0
 }
 
-func newPlan(users security.ScramCredentials, n int) *plan {
-	return &plan{users: users, at: make(map[string]int, n)}
+func newPlan(users security.ScramCredentials, refused *refusal, req *request) *plan {
+	p := &plan{users: users, refusal: refused, at: make(map[string]int, len(req.Deletions)+len(req.Upsertions))}
+	for i := range req.Deletions {
+		p.delete(&req.Deletions[i])
+	}
+	for i := range req.Upsertions {
+		p.upsert(&req.Upsertions[i])
+	}
+	return p
 }
 
 func (p *plan) delete(d *deletion) {
@@ -219,4 +221,12 @@ func (p *plan) fail(code int16, message *string) {
 			p.results[i].ErrorCode, p.results[i].ErrorMessage = code, message
 		}
 	}
+}
+
+// fail gives each user the error once.
+func fail(ctx context.Context, call handler.Call, req *request, f handler.Failure) (*response, error) {
+	if err := call.Reserve(ctx, cost(req)); err != nil {
+		return nil, err
+	}
+	return &response{Results: newPlan(nil, &refusal{f.Code, f.Message}, req).results}, nil
 }

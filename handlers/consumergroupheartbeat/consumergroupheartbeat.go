@@ -50,7 +50,8 @@ type Topics interface {
 // request gets UNSUPPORTED_VERSION.
 func New(groups coordinator.ConsumerGroups, topics Topics) handler.Handler {
 	h := heartbeater{groups: groups, catalogs: topiccatalog.New(topics), patterns: newPatterns()}
-	return handler.New(0, 1, shape, badRequest, h.heartbeat, handler.Authorizes(checks...), handler.HiddenIf(groups == nil))
+	return handler.New(0, 1, shape, badRequest, h.heartbeat, handler.RunsOn(handler.Coordinator),
+		handler.Authorizes(checks...), handler.HiddenIf(groups == nil))
 }
 
 type heartbeater struct {

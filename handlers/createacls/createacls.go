@@ -21,7 +21,7 @@ import (
 // there is no authorizer. No version has a top-level code, so what does not decode
 // closes the connection.
 func New(acls security.ACLs) handler.Handler {
-	return handler.New(1, 3, shape, handler.CloseConnection, creator{acls}.create,
+	return handler.New(1, 3, shape, handler.CloseConnection, creator{acls}.create, handler.RunsOn(handler.Controller),
 		handler.Authorizes(topicadmin.ClusterCheck(kmsg.ACLOperationAlter)))
 }
 

@@ -23,7 +23,7 @@ import (
 
 // New returns the handler.
 func New(topics backend.Topics, node *settings.Node, cfg settings.Topics) handler.Handler {
-	return handler.New(0, 3, shape, handler.CloseConnection, grower{topics, node, cfg}.grow,
+	return handler.New(0, 3, shape, handler.CloseConnection, grower{topics, node, cfg}.grow, handler.RunsOn(handler.Controller),
 		handler.Authorizes(check))
 }
 

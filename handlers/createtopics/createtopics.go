@@ -28,7 +28,8 @@ import (
 
 // New returns the handler.
 func New(topics backend.Topics, catalog *topicconfig.Catalog, node *settings.Node, cfg settings.Topics) handler.Handler {
-	return handler.New(2, 7, shape, handler.CloseConnection, creator{topics, catalog, node, cfg}.create, handler.Authorizes(checks...))
+	return handler.New(2, 7, shape, handler.CloseConnection, creator{topics, catalog, node, cfg}.create, handler.RunsOn(handler.Controller),
+		handler.Authorizes(checks...))
 }
 
 type creator struct {

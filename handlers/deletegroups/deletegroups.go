@@ -50,7 +50,7 @@ func New(groups coordinator.Remover, offsets backend.Offsets) handler.Handler {
 }
 
 func (d deleter) handler() handler.Handler {
-	return handler.New(0, 3, shape, handler.CloseConnection, d.delete, handler.Authorizes(check))
+	return handler.New(0, 3, shape, handler.CloseConnection, d.delete, handler.RunsOn(handler.Coordinator), handler.Authorizes(check))
 }
 
 var check = handler.Check{Operation: kmsg.ACLOperationDelete, Resource: kmsg.ACLResourceTypeGroup, Of: "each group",

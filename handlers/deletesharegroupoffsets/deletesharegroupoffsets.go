@@ -19,7 +19,8 @@ var errNoOffsets = shareapi.Refuse(kerr.UnknownTopicOrPartition, "the group has 
 
 func newHandler(offsets shareapi.Offsets) handler.Handler {
 	badRequest := handler.InvalidRequest(func(r *kmsg.DeleteShareGroupOffsetsResponse, code int16) { r.ErrorCode = code })
-	return handler.New(0, 0, shape, badRequest, deleter{offsets}.delete, handler.HiddenIf(offsets.Service == nil), shareapi.ChangeChecks(kmsg.ACLOperationDelete))
+	return handler.New(0, 0, shape, badRequest, deleter{offsets}.delete, handler.RunsOn(handler.Coordinator),
+		handler.HiddenIf(offsets.Service == nil), shareapi.ChangeChecks(kmsg.ACLOperationDelete))
 }
 
 type deleter struct{ shareapi.Offsets }

@@ -23,7 +23,8 @@ import (
 
 // New returns the handler.
 func New(topics backend.Topics, cfg settings.Topics) handler.Handler {
-	return handler.New(1, 6, shape, handler.CloseConnection, deleter{topics, cfg.DeleteEnable}.delete, handler.Authorizes(checks...))
+	return handler.New(1, 6, shape, handler.CloseConnection, deleter{topics, cfg.DeleteEnable}.delete, handler.RunsOn(handler.Controller),
+		handler.Authorizes(checks...))
 }
 
 type deleter struct {

@@ -34,13 +34,14 @@ import (
 func New(groups coordinator.Describer) handler.Handler {
 	p, ok := coordinator.As[coordinator.Persistent](groups)
 	d := describer{groups: groups, alwaysOperations: ok && p.PersistsGroups()}
-	return handler.New(0, 6, shape, handler.CloseConnection, d.describe, handler.Sized(size), handler.Authorizes(
-		handler.Check{
-			Operation: kmsg.ACLOperationDescribe, Resource: kmsg.ACLResourceTypeGroup, Of: "each group",
-			Code: kerr.GroupAuthorizationFailed.Code,
-		},
-		handler.AsksOperations(kmsg.ACLResourceTypeGroup, "each group"),
-	))
+	return handler.New(0, 6, shape, handler.CloseConnection, d.describe, handler.RunsOn(handler.Coordinator),
+		handler.Sized(size), handler.Authorizes(
+			handler.Check{
+				Operation: kmsg.ACLOperationDescribe, Resource: kmsg.ACLResourceTypeGroup, Of: "each group",
+				Code: kerr.GroupAuthorizationFailed.Code,
+			},
+			handler.AsksOperations(kmsg.ACLResourceTypeGroup, "each group"),
+		))
 }
 
 type describer struct {

@@ -25,14 +25,15 @@ type (
 )
 
 func newHandler(service *share.Service, topics backend.Topics) handler.Handler {
-	return handler.New(0, 1, shape, handler.CloseConnection, describer{service, topics}.describe, handler.HiddenIf(service == nil), handler.Authorizes(
-		handler.Check{Operation: kmsg.ACLOperationDescribe, Resource: kmsg.ACLResourceTypeGroup, Of: "each group", Code: kerr.GroupAuthorizationFailed.Code},
-		handler.Check{
-			Operation: kmsg.ACLOperationDescribe, Resource: kmsg.ACLResourceTypeTopic, Of: "each topic",
-			Code: kerr.TopicAuthorizationFailed.Code, When: "the request names topics",
-		},
-		handler.Check{Operation: kmsg.ACLOperationDescribe, Resource: kmsg.ACLResourceTypeTopic, Of: "each topic", When: "the request asks for all topics"},
-	))
+	return handler.New(0, 1, shape, handler.CloseConnection, describer{service, topics}.describe, handler.RunsOn(handler.Coordinator),
+		handler.HiddenIf(service == nil), handler.Authorizes(
+			handler.Check{Operation: kmsg.ACLOperationDescribe, Resource: kmsg.ACLResourceTypeGroup, Of: "each group", Code: kerr.GroupAuthorizationFailed.Code},
+			handler.Check{
+				Operation: kmsg.ACLOperationDescribe, Resource: kmsg.ACLResourceTypeTopic, Of: "each topic",
+				Code: kerr.TopicAuthorizationFailed.Code, When: "the request names topics",
+			},
+			handler.Check{Operation: kmsg.ACLOperationDescribe, Resource: kmsg.ACLResourceTypeTopic, Of: "each topic", When: "the request asks for all topics"},
+		))
 }
 
 type describer struct {

@@ -36,13 +36,15 @@ type Params struct {
 func NewHandler(p Params) handler.Handler { return newHandler(p, txnapi.None) }
 
 func newHandler(p Params, fallback txnapi.Fallback) handler.Handler {
-	return handler.New(0, 0, shape, handler.CloseConnection, describer{p.Transactions, p.Topics, fallback}.describe, handler.Authorizes(
-		handler.Check{
-			Operation: kmsg.ACLOperationDescribe, Resource: kmsg.ACLResourceTypeTransactionalId, Of: "each id",
-			Code: kerr.TransactionalIDAuthorizationFailed.Code,
-		},
-		handler.Check{Operation: kmsg.ACLOperationDescribe, Resource: kmsg.ACLResourceTypeTopic, Of: "each topic of a transaction"},
-	))
+	return handler.New(0, 0, shape, handler.CloseConnection, describer{p.Transactions, p.Topics, fallback}.describe,
+		handler.RunsOn(handler.Coordinator),
+		handler.Authorizes(
+			handler.Check{
+				Operation: kmsg.ACLOperationDescribe, Resource: kmsg.ACLResourceTypeTransactionalId, Of: "each id",
+				Code: kerr.TransactionalIDAuthorizationFailed.Code,
+			},
+			handler.Check{Operation: kmsg.ACLOperationDescribe, Resource: kmsg.ACLResourceTypeTopic, Of: "each topic of a transaction"},
+		))
 }
 
 type describer struct {

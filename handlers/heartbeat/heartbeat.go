@@ -21,7 +21,7 @@ var badRequest = handler.InvalidRequest(func(r *kmsg.HeartbeatResponse, code int
 
 // New returns the handler over the given coordinator.
 func New(groups coordinator.Heartbeater) handler.Handler {
-	return handler.New(0, 4, shape, badRequest, beater{groups}.beat, handler.Authorizes(handler.Check{
+	return handler.New(0, 4, shape, badRequest, beater{groups}.beat, handler.RunsOn(handler.Coordinator), handler.Authorizes(handler.Check{
 		Operation: kmsg.ACLOperationRead, Resource: kmsg.ACLResourceTypeGroup, Of: "the group",
 		Code: kerr.GroupAuthorizationFailed.Code,
 	}))

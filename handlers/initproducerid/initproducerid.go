@@ -39,20 +39,22 @@ func NewHandler(p Params) handler.Handler { return newHandler(p, txnapi.None) }
 
 func newHandler(p Params, fallback txnapi.Fallback) handler.Handler {
 	bad := handler.InvalidRequest(refuse)
-	return handler.New(0, 5, shape, bad, producers{p.Producers, p.Transactions, fallback}.init, handler.Authorizes(
-		handler.Check{
-			Operation: kmsg.ACLOperationWrite, Resource: kmsg.ACLResourceTypeTransactionalId, Of: "the transactional id",
-			Code: kerr.TransactionalIDAuthorizationFailed.Code, When: "the request has a transactional id",
-		},
-		handler.Check{
-			Operation: kmsg.ACLOperationIdempotentWrite, Resource: kmsg.ACLResourceTypeCluster,
-			Code: kerr.ClusterAuthorizationFailed.Code, When: "the request has no transactional id",
-		},
-		handler.Check{
-			Operation: kmsg.ACLOperationWrite, Resource: kmsg.ACLResourceTypeTopic, Any: true,
-			Code: kerr.ClusterAuthorizationFailed.Code, When: "the previous check is denied",
-		},
-	))
+	return handler.New(0, 5, shape, bad, producers{p.Producers, p.Transactions, fallback}.init,
+		handler.RunsOn(handler.Coordinator),
+		handler.Authorizes(
+			handler.Check{
+				Operation: kmsg.ACLOperationWrite, Resource: kmsg.ACLResourceTypeTransactionalId, Of: "the transactional id",
+				Code: kerr.TransactionalIDAuthorizationFailed.Code, When: "the request has a transactional id",
+			},
+			handler.Check{
+				Operation: kmsg.ACLOperationIdempotentWrite, Resource: kmsg.ACLResourceTypeCluster,
+				Code: kerr.ClusterAuthorizationFailed.Code, When: "the request has no transactional id",
+			},
+			handler.Check{
+				Operation: kmsg.ACLOperationWrite, Resource: kmsg.ACLResourceTypeTopic, Any: true,
+				Code: kerr.ClusterAuthorizationFailed.Code, When: "the previous check is denied",
+			},
+		))
 }
 
 // refuse fills an answer without an id. Ids and epochs of 0 are valid ones.

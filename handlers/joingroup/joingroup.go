@@ -35,7 +35,7 @@ var badRequest = handler.InvalidRequest(func(r *kmsg.JoinGroupResponse, code int
 
 // New returns the handler over the given coordinator.
 func New(groups coordinator.Joiner) handler.Handler {
-	return handler.New(0, 9, shape, badRequest, joiner{groups}.join, handler.Authorizes(handler.Check{
+	return handler.New(0, 9, shape, badRequest, joiner{groups}.join, handler.RunsOn(handler.Coordinator), handler.Authorizes(handler.Check{
 		Operation: kmsg.ACLOperationRead, Resource: kmsg.ACLResourceTypeGroup, Of: "the group",
 		Code: kerr.GroupAuthorizationFailed.Code,
 	}))

@@ -26,7 +26,7 @@ var badRequest = handler.InvalidRequest(func(r *kmsg.LeaveGroupResponse, code in
 
 // New returns the handler over the given coordinator.
 func New(groups coordinator.Leaver) handler.Handler {
-	return handler.New(0, 5, shape, badRequest, leaver{groups}.leave, handler.Authorizes(handler.Check{
+	return handler.New(0, 5, shape, badRequest, leaver{groups}.leave, handler.RunsOn(handler.Coordinator), handler.Authorizes(handler.Check{
 		Operation: kmsg.ACLOperationRead, Resource: kmsg.ACLResourceTypeGroup, Of: "the group",
 		Code: kerr.GroupAuthorizationFailed.Code,
 	}))

@@ -35,8 +35,9 @@ type Params struct {
 func NewHandler(p Params) handler.Handler { return newHandler(p, txnapi.None) }
 
 func newHandler(p Params, fallback txnapi.Fallback) handler.Handler {
-	return handler.New(0, 2, shape, badRequest, lister{p.Transactions, fallback}.list, handler.Authorizes(
-		handler.Check{Operation: kmsg.ACLOperationDescribe, Resource: kmsg.ACLResourceTypeTransactionalId, Of: "each id"}))
+	return handler.New(0, 2, shape, badRequest, lister{p.Transactions, fallback}.list, handler.RunsOn(handler.Coordinator),
+		handler.Authorizes(
+			handler.Check{Operation: kmsg.ACLOperationDescribe, Resource: kmsg.ACLResourceTypeTransactionalId, Of: "each id"}))
 }
 
 type lister struct {

@@ -48,13 +48,14 @@ type Store interface {
 // does not decode closes the connection: codes are per partition, and one that
 // is left out reads as committed.
 func New(groups coordinator.CommitChecker, store Store, limits settings.Offsets) handler.Handler {
-	return handler.New(2, 10, shape, handler.CloseConnection, committer{groups, store, limits}.commit, handler.Authorizes(
-		handler.Check{
-			Operation: kmsg.ACLOperationRead, Resource: kmsg.ACLResourceTypeGroup, Of: "the group",
-			Code: kerr.GroupAuthorizationFailed.Code,
-		},
-		topicadmin.TopicCheck(kmsg.ACLOperationRead),
-	))
+	return handler.New(2, 10, shape, handler.CloseConnection, committer{groups, store, limits}.commit, handler.RunsOn(handler.Coordinator),
+		handler.Authorizes(
+			handler.Check{
+				Operation: kmsg.ACLOperationRead, Resource: kmsg.ACLResourceTypeGroup, Of: "the group",
+				Code: kerr.GroupAuthorizationFailed.Code,
+			},
+			topicadmin.TopicCheck(kmsg.ACLOperationRead),
+		))
 }
 
 type committer struct {

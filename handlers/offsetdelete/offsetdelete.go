@@ -67,7 +67,7 @@ func New(groups coordinator.Describer, store Store) handler.Handler {
 }
 
 func (d deleter) handler() handler.Handler {
-	return handler.New(0, 0, shape, badRequest, d.delete, handler.Authorizes(checks...))
+	return handler.New(0, 0, shape, badRequest, d.delete, handler.RunsOn(handler.Coordinator), handler.Authorizes(checks...))
 }
 
 var checks = []handler.Check{

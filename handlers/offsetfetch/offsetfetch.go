@@ -61,20 +61,21 @@ type Params struct {
 func NewHandler(p Params) handler.Handler { return newHandler(p, txnapi.None) }
 
 func newHandler(p Params, fallback txnapi.Fallback) handler.Handler {
-	return handler.New(1, 10, shape, handler.CloseConnection, fetcher{p, fallback}.fetch, handler.Authorizes(
-		handler.Check{
-			Operation: kmsg.ACLOperationDescribe, Resource: kmsg.ACLResourceTypeGroup, Of: "each group",
-			Code: kerr.GroupAuthorizationFailed.Code,
-		},
-		handler.Check{
-			Operation: kmsg.ACLOperationDescribe, Resource: kmsg.ACLResourceTypeTopic, Of: "each topic",
-			Code: kerr.TopicAuthorizationFailed.Code, When: "the request names topics",
-		},
-		handler.Check{
-			Operation: kmsg.ACLOperationDescribe, Resource: kmsg.ACLResourceTypeTopic, Of: "each topic with offsets",
-			When: "the request asks for all",
-		},
-	))
+	return handler.New(1, 10, shape, handler.CloseConnection, fetcher{p, fallback}.fetch, handler.RunsOn(handler.Coordinator),
+		handler.Authorizes(
+			handler.Check{
+				Operation: kmsg.ACLOperationDescribe, Resource: kmsg.ACLResourceTypeGroup, Of: "each group",
+				Code: kerr.GroupAuthorizationFailed.Code,
+			},
+			handler.Check{
+				Operation: kmsg.ACLOperationDescribe, Resource: kmsg.ACLResourceTypeTopic, Of: "each topic",
+				Code: kerr.TopicAuthorizationFailed.Code, When: "the request names topics",
+			},
+			handler.Check{
+				Operation: kmsg.ACLOperationDescribe, Resource: kmsg.ACLResourceTypeTopic, Of: "each topic with offsets",
+				When: "the request asks for all",
+			},
+		))
 }
 
 type fetcher struct {

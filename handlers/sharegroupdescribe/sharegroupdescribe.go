@@ -32,7 +32,7 @@ var checks = []handler.Check{
 // New returns the handler. If groups is nil, the API is not advertised and every group
 // gets UNSUPPORTED_VERSION.
 func New(groups coordinator.ShareGroups, partitions coordinator.SharePartitions) handler.Handler {
-	return handler.New(1, 1, shape, handler.CloseConnection, describer{groups, partitions}.describe,
+	return handler.New(1, 1, shape, handler.CloseConnection, describer{groups, partitions}.describe, handler.RunsOn(handler.Coordinator),
 		handler.Authorizes(checks...), handler.HiddenIf(groups == nil))
 }
 

@@ -44,7 +44,8 @@ type Topics interface {
 // gets UNSUPPORTED_VERSION.
 func New(groups coordinator.ShareGroups, topics Topics) handler.Handler {
 	h := heartbeater{groups: groups, catalogs: topiccatalog.New(topics)}
-	return handler.New(1, 1, shape, badRequest, h.heartbeat, handler.Authorizes(checks...), handler.HiddenIf(groups == nil))
+	return handler.New(1, 1, shape, badRequest, h.heartbeat, handler.RunsOn(handler.Coordinator),
+		handler.Authorizes(checks...), handler.HiddenIf(groups == nil))
 }
 
 type heartbeater struct {

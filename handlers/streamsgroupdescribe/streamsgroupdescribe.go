@@ -38,7 +38,7 @@ var checks = []handler.Check{
 // New returns the handler. If groups is nil, the API is not advertised and every group
 // gets UNSUPPORTED_VERSION.
 func New(groups coordinator.StreamsGroups) handler.Handler {
-	return handler.New(0, 1, shape, handler.CloseConnection, describer{groups}.describe,
+	return handler.New(0, 1, shape, handler.CloseConnection, describer{groups}.describe, handler.RunsOn(handler.Coordinator),
 		handler.Authorizes(checks...), handler.HiddenIf(groups == nil))
 }
 

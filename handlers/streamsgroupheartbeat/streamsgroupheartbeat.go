@@ -45,7 +45,8 @@ var checks = []handler.Check{
 // gets UNSUPPORTED_VERSION.
 func New(groups coordinator.StreamsGroups, topics backend.Topics, configs *topicconfig.Catalog, node *settings.Node, cfg settings.Topics) handler.Handler {
 	h := heartbeater{groups: groups, catalogs: topiccatalog.New(topics), internal: internalTopics{topics, configs, node, cfg}}
-	return handler.New(0, 1, shape, badRequest, h.heartbeat, handler.Authorizes(checks...), handler.HiddenIf(groups == nil))
+	return handler.New(0, 1, shape, badRequest, h.heartbeat, handler.RunsOn(handler.Coordinator),
+		handler.Authorizes(checks...), handler.HiddenIf(groups == nil))
 }
 
 type heartbeater struct {

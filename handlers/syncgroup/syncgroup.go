@@ -25,7 +25,7 @@ var badRequest = handler.InvalidRequest(func(r *kmsg.SyncGroupResponse, code int
 
 // New returns the handler over the given coordinator.
 func New(groups coordinator.Syncer) handler.Handler {
-	return handler.New(0, 5, shape, badRequest, syncer{groups}.sync, handler.Authorizes(handler.Check{
+	return handler.New(0, 5, shape, badRequest, syncer{groups}.sync, handler.RunsOn(handler.Coordinator), handler.Authorizes(handler.Check{
 		Operation: kmsg.ACLOperationRead, Resource: kmsg.ACLResourceTypeGroup, Of: "the group",
 		Code: kerr.GroupAuthorizationFailed.Code,
 	}))

@@ -41,7 +41,7 @@ const partitionMemory = 512
 func New(txns transaction.Coordinator, groups coordinator.CommitChecker, topics backend.Topics, limits settings.Offsets) handler.Handler {
 	p, ok := coordinator.As[coordinator.Persistent](groups)
 	c := committer{txns: txns, groups: groups, topics: topics, limits: limits, volatile: !ok || !p.PersistsGroups()}
-	return handler.New(0, 6, shape, handler.CloseConnection, c.commit,
+	return handler.New(0, 6, shape, handler.CloseConnection, c.commit, handler.RunsOn(handler.Coordinator),
 		handler.HiddenIf(txns == nil),
 		handler.Authorizes(txnapi.IDCheck, txnapi.GroupCheck, topicadmin.TopicCheck(kmsg.ACLOperationRead)))
 }

@@ -41,7 +41,7 @@ type Params struct {
 
 // NewHandler returns the handler.
 func NewHandler(p Params) handler.Handler {
-	return handler.New(0, 2, shape, badRequest, updater{p.Node, p.Features}.update,
+	return handler.New(0, 2, shape, badRequest, updater{p.Node, p.Features}.update, handler.RunsOn(handler.Controller),
 		handler.Authorizes(topicadmin.ClusterCheck(kmsg.ACLOperationAlter)))
 }
 

@@ -27,36 +27,32 @@ func newGate(r roles.Roles) gate { return gate{r, promoted(r)} }
 
 // wrap returns next itself for an API that every gateway serves.
 func (g gate) wrap(next handler.Handler) handler.Handler {
-	if new(refusal).response(next.NewRequest()) == nil {
-		return next
+	if spec := next.Spec(); spec.Role == handler.Coordinator {
+		return &gated{next, g, spec}
 	}
-	return &gated{next, g}
+	return next
 }
 
 type gated struct {
 	handler.Handler
 	gate
+	spec handler.Spec
 }
 
 func (g *gated) Handle(ctx context.Context, call handler.Call, req kmsg.Request) (kmsg.Response, error) {
-	m := g.roles.Membership()
-	if m.Controller == m.Self && g.promoted.Load() || idempotentOnly(req) {
+	m, code := g.roles.Membership(), kerr.NotCoordinator.Code
+	serves := m.Controller == m.Self && g.promoted.Load()
+	switch req := req.(type) {
+	case *kmsg.InitProducerIDRequest:
+		serves = serves || req.TransactionalID == nil // an idempotent producer needs no coordinator
+	case *kmsg.ListGroupsRequest, *kmsg.ListTransactionsRequest:
+		// Clients merge the lists of all brokers. An empty one is right only if another has it all.
+		if code = 0; m.Controller == backend.NoGateway || m.Controller == m.Self {
+			code = kerr.CoordinatorLoadInProgress.Code
+		}
+	}
+	if serves {
 		return g.Handler.Handle(ctx, call, req)
 	}
-	r := refusal{code: kerr.NotCoordinator.Code, reserve: func(bytes int64) error { return call.Reserve(ctx, bytes) }}
-	// Clients merge the lists of all brokers. An empty one is right only if another has it all.
-	if m.Controller == backend.NoGateway || m.Controller == m.Self {
-		r.listCode = kerr.CoordinatorLoadInProgress.Code
-	}
-	resp := r.response(req)
-	if r.err != nil {
-		return nil, r.err
-	}
-	return resp, nil
-}
-
-// idempotentOnly reports whether a request asks for a producer ID that needs no coordinator.
-func idempotentOnly(req kmsg.Request) bool {
-	r, ok := req.(*kmsg.InitProducerIDRequest)
-	return ok && r.TransactionalID == nil
+	return g.spec.Fail(ctx, call, req, handler.Failure{Code: code})
 }

@@ -47,14 +47,26 @@ type result struct {
 type forwarder struct {
 	router   router.Router
 	accounts *accounts
+	// specs has the APIs whose role is handler.Controller.
+	specs map[int16]handler.Spec
 }
 
-func newForwarder(r roles.Roles, peers *peer.Node) *forwarder {
-	return &forwarder{router.Router{Roles: r, Peers: peers, Timeout: forwardTimeout, Wait: controllerWait}, newAccounts(peers)}
+func newForwarder(r roles.Roles, peers *peer.Node, table *dispatch.Table) *forwarder {
+	f := &forwarder{router.Router{Roles: r, Peers: peers, Timeout: forwardTimeout, Wait: controllerWait}, newAccounts(peers), map[int16]handler.Spec{}}
+	for _, spec := range table.Specs() {
+		if spec.Role == handler.Controller {
+			f.specs[spec.Key] = spec
+		}
+	}
+	return f
 }
 
 // Forwards implements dispatch.Forwarder.
-func (*forwarder) Forwards(key int16) bool { return failures[kmsg.Key(key)] != nil }
+func (f *forwarder) Forwards(key int16) bool { return f.specs[key].Role == handler.Controller }
+
+func (f *forwarder) fail(ctx context.Context, call handler.Call, req kmsg.Request, code *kerr.Error, message string) (kmsg.Response, error) {
+	return f.specs[req.Key()].Fail(ctx, call, req, handler.Failure{Code: code.Code, Message: &message})
+}
 
 // Forward implements dispatch.Forwarder.
 func (f *forwarder) Forward(ctx context.Context, call handler.Call, req kmsg.Request, raw dispatch.Forwarded) (kmsg.Response, error) {
@@ -68,9 +80,9 @@ func (f *forwarder) Forward(ctx context.Context, call handler.Call, req kmsg.Req
 	case errors.Is(err, errPromoted):
 		return nil, nil
 	case router.Refused(err):
-		return fail(ctx, call, req, kerr.NotController, "No controller is available; nothing was changed.")
+		return f.fail(ctx, call, req, kerr.NotController, "No controller is available; nothing was changed.")
 	case err != nil:
-		return fail(ctx, call, req, kerr.RequestTimedOut, "The controller did not respond; the change may or may not have been made.")
+		return f.fail(ctx, call, req, kerr.RequestTimedOut, "The controller did not respond; the change may or may not have been made.")
 	default:
 		return f.respond(ctx, call, req, r)
 	}
@@ -108,7 +120,7 @@ func (f *forwarder) respond(ctx context.Context, call handler.Call, req kmsg.Req
 	switch r.Reason {
 	case "":
 	case dispatch.UnknownKey, dispatch.UnsupportedVersion:
-		return fail(ctx, call, req, kerr.UnsupportedVersion, "The controller does not support this request; nothing was changed.")
+		return f.fail(ctx, call, req, kerr.UnsupportedVersion, "The controller does not support this request; nothing was changed.")
 	case dispatch.Refused:
 		return nil, &handler.Refusal{Err: errors.New("on the controller: " + r.Failure)}
 	default:

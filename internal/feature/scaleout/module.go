@@ -65,6 +65,7 @@ func provideNode(p nodeParams) (*peer.Node, *iggy.ScaleOutOptions, error) {
 type forwarderParams struct {
 	fx.In
 	Peers   *peer.Node
+	Table   *dispatch.Table
 	Backend backend.Backend `optional:"true"`
 	Store   *iggy.Store     `optional:"true"`
 }
@@ -76,7 +77,7 @@ func provideForwarder(p forwarderParams) (dispatch.Forwarder, error) {
 	r := roles.Of(p.Backend)
 	switch {
 	case r != nil:
-		return newForwarder(r, p.Peers), nil
+		return newForwarder(r, p.Peers, p.Table), nil
 	case p.Store != nil:
 		return nil, errors.New("scale_out.enabled: a decorator hides the capabilities of the Iggy backend; give it the Unwrap method of backend.Wrapper")
 	}

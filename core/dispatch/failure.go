@@ -1,0 +1,138 @@
+package dispatch
+
+import (
+	"bytes"
+	"context"
+	"reflect"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/iggykafka/gateway/core/handler"
+)
+
+// identifiers are the fields by which a client matches an entry of a response to its request.
+var identifiers = []string{"Topic", "TopicID", "Partition", "Group", "GroupID", "TransactionalID", "ResourceType", "ResourceName", "Type", "Name", "Entity"}
+
+// fail is the default of handler.Spec.Fail. The codec names the fields of all APIs alike, so the
+// response follows from the request: the error goes to the top level if the version has a code
+// there, and otherwise to an entry for each entry of the request.
+func fail(ctx context.Context, call handler.Call, req kmsg.Request, f handler.Failure) (kmsg.Response, error) {
+	resp := req.ResponseKind()
+	m := mirror{Failure: f, reserve: func(bytes int64) error { return call.Reserve(ctx, bytes) }}
+	to := reflect.ValueOf(resp).Elem()
+	if m.setError(to) && encodesCode(req) {
+		assign(reflect.ValueOf(int16(-1)), to.FieldByName("ProducerEpoch"))
+		return resp, nil
+	}
+	if err := m.lists(reflect.ValueOf(req).Elem(), to); err != nil {
+		return nil, err
+	}
+	return resp, nil
+}
+
+// encodesCode reports whether a request's version has the top-level code of its response.
+func encodesCode(req kmsg.Request) bool {
+	probe := req.ResponseKind()
+	without := probe.AppendTo(nil)
+	reflect.ValueOf(probe).Elem().FieldByName("ErrorCode").SetInt(1)
+	return !bytes.Equal(without, probe.AppendTo(nil))
+}
+
+// mirror copies the structure of a request to its response.
+type mirror struct {
+	handler.Failure
+	reserve func(bytes int64) error
+}
+
+// setError reports whether a struct has a place for the error.
+func (m mirror) setError(to reflect.Value) bool {
+	code := to.FieldByName("ErrorCode")
+	if !code.IsValid() {
+		return false
+	}
+	code.SetInt(int64(m.Code))
+	assign(reflect.ValueOf(m.Message), to.FieldByName("ErrorMessage"))
+	// The codec's defaults for these are valid values.
+	assign(reflect.ValueOf(int64(-1)), to.FieldByName("Offset"))
+	assign(reflect.ValueOf(new("")), to.FieldByName("Metadata"))
+	return true
+}
+
+// lists fills the lists of a struct. Each mirrors the request's list of the same name, or else all
+// of its lists that the response has no name for.
+func (m mirror) lists(from, to reflect.Value) error {
+	for target, list := range to.Fields() {
+		if list.Kind() != reflect.Slice || target.Type.Elem().Kind() != reflect.Struct {
+			continue
+		}
+		for source, entries := range from.Fields() {
+			if entries.Kind() == reflect.Slice && (source.Name == target.Name || !to.FieldByName(source.Name).IsValid()) {
+				if err := m.appendEntries(entries, list); err != nil {
+					return err
+				}
+			}
+		}
+	}
+	return nil
+}
+
+func (m mirror) appendEntries(from, to reflect.Value) error {
+	size := 2 * int64(to.Type().Elem().Size()) // #nosec G115 -- the size of a struct
+	if m.Message != nil {
+		size += int64(len(*m.Message))
+	}
+	if err := m.reserve(size * int64(from.Len())); err != nil {
+		return err
+	}
+	to.Grow(from.Len())
+	for i := range from.Len() {
+		to.SetLen(to.Len() + 1)
+		entry := to.Index(to.Len() - 1)
+		entry.Addr().Interface().(interface{ Default() }).Default()
+		identify(from.Index(i), entry)
+		if !m.setError(entry) && from.Index(i).Kind() == reflect.Struct {
+			if err := m.lists(from.Index(i), entry); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// identify copies the identifiers of an entry. If that is only a name or a number, it goes to the
+// first field that can hold it.
+func identify(from, to reflect.Value) {
+	for field, value := range to.Fields() {
+		switch {
+		case from.Kind() != reflect.Struct:
+			if field.Name != "ErrorMessage" && assign(from, value) {
+				return
+			}
+		case slices.Contains(identifiers, field.Name):
+			assign(from.FieldByName(field.Name), value)
+		case field.Name == "User":
+			assign(from.FieldByName("Name"), value)
+		}
+	}
+}
+
+// assign reports whether a value fits a field.
+func assign(from, to reflect.Value) bool {
+	switch {
+	case !from.IsValid() || !to.IsValid():
+		return false
+	case from.Type() == to.Type():
+		to.Set(from)
+	case from.CanAddr() && from.Addr().Type() == to.Type():
+		to.Set(from.Addr())
+	case from.Kind() == reflect.Slice && to.Kind() == reflect.Slice && to.Type().Elem().Kind() == reflect.Struct: // the parts of a quota's entity
+		to.Set(reflect.MakeSlice(to.Type(), from.Len(), from.Len()))
+		for i := range from.Len() {
+			identify(from.Index(i), to.Index(i))
+		}
+	default:
+		return false
+	}
+	return true
+}

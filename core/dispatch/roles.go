@@ -1,0 +1,47 @@
+package dispatch
+
+import (
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/iggykafka/gateway/core/handler"
+)
+
+// Plugins that were written before handlers declared roles rely on these. The lists never grow.
+var (
+	undeclaredController = []kmsg.Key{
+		kmsg.CreateTopics, kmsg.DeleteTopics, kmsg.CreatePartitions, kmsg.AlterConfigs, kmsg.IncrementalAlterConfigs,
+		kmsg.CreateACLs, kmsg.DeleteACLs, kmsg.AlterClientQuotas, kmsg.AlterUserSCRAMCredentials, kmsg.UpdateFeatures,
+	}
+	undeclaredCoordinator = []kmsg.Key{
+		kmsg.JoinGroup, kmsg.SyncGroup, kmsg.Heartbeat, kmsg.LeaveGroup, kmsg.ListGroups, kmsg.DescribeGroups, kmsg.DeleteGroups,
+		kmsg.ConsumerGroupHeartbeat, kmsg.ShareGroupHeartbeat, kmsg.StreamsGroupHeartbeat,
+		kmsg.ConsumerGroupDescribe, kmsg.ShareGroupDescribe, kmsg.StreamsGroupDescribe,
+		kmsg.OffsetCommit, kmsg.OffsetFetch, kmsg.OffsetDelete,
+		kmsg.DescribeShareGroupOffsets, kmsg.AlterShareGroupOffsets, kmsg.DeleteShareGroupOffsets,
+		kmsg.InitProducerID, kmsg.AddPartitionsToTxn, kmsg.AddOffsetsToTxn, kmsg.TxnOffsetCommit, kmsg.EndTxn,
+		kmsg.ListTransactions, kmsg.DescribeTransactions,
+	}
+)
+
+// inherit gives a spec what it does not declare of its role and its whole-request error.
+func inherit(s *handler.Spec, from handler.Spec) {
+	if s.Role == 0 {
+		s.Role = from.Role
+	}
+	if s.Fail == nil {
+		s.Fail = from.Fail
+	}
+}
+
+// defaultSpec is what a handler inherits last.
+func defaultSpec(key kmsg.Key) handler.Spec {
+	s := handler.Spec{Role: handler.AnyGateway, Fail: fail}
+	if slices.Contains(undeclaredController, key) {
+		s.Role = handler.Controller
+	} else if slices.Contains(undeclaredCoordinator, key) {
+		s.Role = handler.Coordinator
+	}
+	return s
+}
