@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"go.uber.org/goleak"
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/internal/common/peer"
@@ -18,6 +19,8 @@ import (
 	"github.com/iggykafka/gateway/internal/common/roles"
 	"github.com/iggykafka/gateway/internal/common/router"
 )
+
+func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 // directory names one gateway as the controller. Partition i has the leader i.
 type directory struct {
