@@ -45,7 +45,7 @@ func start(t *testing.T, listen string, routes ...admin.Route) *running {
 	return r
 }
 
-// ask sends a request and returns the answer, and its body.
+// ask sends a request and returns the response and its body.
 func (r *running) ask(method, host, path string) (*http.Response, string) {
 	r.t.Helper()
 	_, port, err := net.SplitHostPort(r.Addr().String())
@@ -67,7 +67,7 @@ func (r *running) status(method, host, path string) int {
 	return resp.StatusCode
 }
 
-// page answers with a text.
+// page responds with a text.
 func page(text string) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, text) })
 }
@@ -76,8 +76,7 @@ func always(pattern string, h http.Handler) admin.Route {
 	return admin.Route{Pattern: pattern, Handler: h, Always: true}
 }
 
-// On the loopback interface only those names are answered that cannot belong to
-// the owner of a web page.
+// On loopback, only host names that the owner of a web page cannot control are accepted.
 func TestHostNames(t *testing.T) {
 	t.Parallel()
 	r := start(t, "127.0.0.1:0", always("GET /a", page("a")))
@@ -118,8 +117,8 @@ func TestSecurityHeaders(t *testing.T) {
 	}
 }
 
-// What is not on the loopback interface is reached by names of all kinds, and the
-// log says once that nobody is asked who they are.
+// A listener that is not on loopback accepts any host name, and logs once that it has no
+// authentication.
 func TestNotOnLoopback(t *testing.T) {
 	t.Parallel()
 	r := start(t, "0.0.0.0:0", always("GET /a", page("a")))
@@ -216,8 +215,8 @@ func TestLargeHeadersAreRefused(t *testing.T) {
 	}
 }
 
-// There are at most 128 connections, and whoever holds them all keeps nobody out:
-// the one that is idle for longest goes, or that with the oldest request.
+// There are at most 128 connections, and a client that holds them all blocks no other: the
+// listener evicts the longest idle connection, or the one with the oldest request.
 func TestConnectionsAreLimited(t *testing.T) {
 	t.Parallel()
 	for name, request := range map[string]string{
@@ -278,7 +277,7 @@ func TestNoListener(t *testing.T) {
 func red(http.ResponseWriter, *http.Request)  {}
 func blue(http.ResponseWriter, *http.Request) {}
 
-// All that is wrong with the routes is told at once, with what serves them.
+// All invalid routes are reported together, each with its provider.
 func TestRoutesThatDoNotFit(t *testing.T) {
 	t.Parallel()
 	err := admin.New(admin.Config{}, zap.NewNop()).Mount([]admin.Route{

@@ -14,7 +14,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 )
 
-// report is a page of somebody else's.
+// report is a plugin's page.
 type report struct{ topics backend.Topics }
 
 func (p report) ServeHTTP(w http.ResponseWriter, r *http.Request) {

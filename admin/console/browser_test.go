@@ -32,7 +32,7 @@ import (
 	"github.com/iggykafka/gateway/clienttest"
 )
 
-// patience bounds what the browser does in one test.
+// patience is the timeout for all browser actions of one test.
 const patience = 5 * time.Minute
 
 // browsers are the programs that can be driven, the best first.
@@ -73,7 +73,7 @@ func openBrowser(t *testing.T) *browser {
 	return b
 }
 
-// hear remembers what went wrong in a page.
+// hear records the errors of a page.
 func (b *browser) hear(event any) {
 	fault := ""
 	switch e := event.(type) {

@@ -100,7 +100,8 @@ func TestWhatIsNotThere(t *testing.T) {
 	require.Equal(t, http.StatusNotFound, get(t, s, "/console/assets/..%2fconsole.go").Code)
 }
 
-// With the store away pages say so, and the overview shows the rest.
+// While the store is unreachable, pages report that, and the overview shows what needs no
+// store.
 func TestTheStoreIsAway(t *testing.T) {
 	t.Parallel()
 	s := demoSources(t)
@@ -148,7 +149,7 @@ func TestFilesAreNotSentTwice(t *testing.T) {
 	}
 }
 
-// away is a store that comes back.
+// away is a store that is unreachable for a while.
 type away struct {
 	console.Store
 	err error

@@ -285,7 +285,7 @@ func demoAPIs() []handler.Spec {
 	return specs
 }
 
-// demoSecurity is a gateway that strangers have tried.
+// demoSecurity is a gateway with failed authentications.
 func demoSecurity() console.Security {
 	r := prometheus.NewRegistry()
 	add := func(name, label string, values map[string]float64) {

@@ -38,7 +38,7 @@ func hostileLinks() (paths []string) {
 	return paths
 }
 
-// hostileSources are groups that were made to harm who looks at them.
+// hostileSources are groups whose contents are crafted to attack the viewer's browser.
 func hostileSources(t testing.TB) console.Sources {
 	s := demoSources(t)
 	store := demoData(t)
@@ -96,7 +96,7 @@ func TestAssignmentsAreDecoded(t *testing.T) {
 	require.Contains(t, hostile, "6 bytes: 00 00 7f ff ff ff")
 }
 
-// stuck never answers before its caller gives up.
+// stuck never responds before its caller gives up.
 type stuck struct{ console.Store }
 
 func (stuck) AllTopics(ctx context.Context) ([]backend.Topic, error) {
@@ -132,8 +132,8 @@ func (c *counting) AllTopics(ctx context.Context) ([]backend.Topic, error) {
 	return nil, ctx.Err()
 }
 
-// Many windows that wait for a store do not ask it all at once, and keep nobody
-// from the pages that need none.
+// Many windows that wait for the store do not all call it at once, and do not block pages that
+// need no store.
 func TestManyWindows(t *testing.T) {
 	t.Parallel()
 	s := demoSources(t)

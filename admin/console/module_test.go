@@ -32,7 +32,7 @@ func TestInAGateway(t *testing.T) {
 	}
 	require.NoError(t, client.CommitUncommittedOffsets(t.Context()))
 
-	// The console is where whoever opens the listener's address arrives.
+	// The listener's root leads to the console.
 	require.Contains(t, page(t, url+"/"), "<h1>Overview</h1>")
 	require.Contains(t, page(t, url+"/console/topics"), "/console/topic?name=orders")
 	require.Contains(t, page(t, url+"/console/topic?name=orders"), "/console/group?name=readers")

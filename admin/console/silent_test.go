@@ -18,7 +18,7 @@ import (
 // number is how many topics there are.
 var number = regexp.MustCompile(`<strong>\d+</strong> <span>topics`)
 
-// silent is a store whose server has stopped to answer, and that does not know yet.
+// silent is a store that has not yet noticed that its server has stopped responding.
 type silent struct{ console.Store }
 
 func (silent) LogDir(ctx context.Context) (backend.LogDir, error) {
@@ -26,7 +26,7 @@ func (silent) LogDir(ctx context.Context) (backend.LogDir, error) {
 	return backend.LogDir{}, ctx.Err()
 }
 
-// The overview does not wait for long, and shows what is known without an answer.
+// The overview waits only briefly, and shows what is known without a response.
 func TestTheStoreIsSilent(t *testing.T) {
 	t.Parallel()
 	s := demoSources(t)

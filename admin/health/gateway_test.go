@@ -29,8 +29,8 @@ func ready(t *testing.T, url string) (int, string) {
 	return resp.StatusCode, string(body)
 }
 
-// A gateway is not ready while its Iggy server does not answer, and is again when
-// it does.
+// A gateway is not ready while its Iggy server does not respond, and is ready again
+// afterwards.
 func TestReadyFollowsIggy(t *testing.T) {
 	t.Parallel()
 	server := iggytest.StandIn(t)

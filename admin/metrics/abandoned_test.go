@@ -14,7 +14,7 @@ import (
 	"github.com/iggykafka/gateway/coordinator/memory"
 )
 
-// steppedClock moves only when it is told to, and has no timers.
+// steppedClock advances only on request, and has no timers.
 type steppedClock struct{ seconds atomic.Int64 }
 
 func (c *steppedClock) Now() time.Time { return time.Unix(1e9+c.seconds.Load(), 0) }

@@ -10,8 +10,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// What a scrape of 10,000 series of lag costs: the page alone, as all scrapes
-// within metrics.lag_interval cost it, and with a look at the store.
+// The cost of a scrape of 10,000 lag series: of the page alone, as for scrapes within
+// metrics.lag_interval, and with a scan of the store.
 func BenchmarkScrapeLag(b *testing.B) {
 	for _, interval := range []time.Duration{time.Hour, time.Nanosecond} {
 		b.Run(fmt.Sprint(interval), func(b *testing.B) {

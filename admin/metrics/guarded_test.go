@@ -56,7 +56,7 @@ func guarded(t *testing.T) (url string) {
 	held := client(kgo.SeedBrokers(narrow))
 	require.NoError(t, held.Ping(t.Context()))
 	refused, err := net.Dial("tcp", narrow)
-	if err == nil { // else the reset came before the system told of the connection
+	if err == nil { // otherwise the reset arrived before the dial returned
 		defer refused.Close()
 		require.NoError(t, refused.SetDeadline(time.Now().Add(time.Minute)))
 		_, err = refused.Read(make([]byte, 1))

@@ -16,8 +16,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// Lags are in the page in every format, once, whether it is the text that was
-// written with the look or encoded for the scrape; an answer that is no page has none.
+// Lags appear once in every format, whether they were rendered during the scan or encoded for
+// the scrape. An error response has none.
 func TestLagsInEveryFormat(t *testing.T) {
 	t.Parallel()
 	f := newFake()
@@ -62,8 +62,8 @@ func TestLagsInEveryFormat(t *testing.T) {
 	require.Equal(t, "busy\n", w.Body.String())
 }
 
-// Who asks for metrics and does not read them gives up its place: the answer
-// ends, however much of it is left.
+// A client that does not read its metrics loses its slot: the response is cut off, however
+// much of it is left.
 func TestSlowReaders(t *testing.T) {
 	t.Parallel()
 	ended := make(chan error, 1)

@@ -125,7 +125,7 @@ func TestLag(t *testing.T) {
 	require.Equal(t, 3, f.bounds, "each partition is asked once")
 }
 
-// Groups are shown as a whole, by name, until there is no room; the rest is counted.
+// Groups are reported whole, in name order, up to the limit. The rest are counted.
 func TestLagIsCapped(t *testing.T) {
 	t.Parallel()
 	f := newFake()
@@ -153,8 +153,8 @@ func TestNamesThatAreNoText(t *testing.T) {
 	require.Equal(t, []string{`"a\xffb"/0/orders 1`}, scrape(t, opened(f, DefaultConfig()), "consumer_lag_records"))
 }
 
-// A store that does not answer in time costs a scrape no more than that; what was
-// found is shown, the rest counted.
+// A store that hangs delays a scrape only until the timeout. The groups found so far are
+// reported, and the rest counted.
 func TestStoreThatHangs(t *testing.T) { synctest.Test(t, storeThatHangs) }
 
 func storeThatHangs(t *testing.T) {

@@ -17,7 +17,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// open starts a coordinator on a ledger, and stops it with the test.
+// open starts a coordinator on a metadata store, and stops it when the test ends.
 func open(t testing.TB, cfg coordinator.Config, ledger coordinator.Ledger, opts ...host.Option) *durable.Coordinator {
 	c := durable.New(cfg, ledger, zap.NewNop(), opts...)
 	require.NoError(t, c.Start(context.Background()))
@@ -39,7 +39,7 @@ var traits = coordinatortest.Traits{
 	},
 }
 
-// onLedger is a coordinator and its ledger.
+// onLedger is a coordinator and its metadata store.
 type onLedger struct {
 	coordinator.Coordinator
 	ledger *coordinatortest.Ledger

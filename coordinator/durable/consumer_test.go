@@ -90,7 +90,7 @@ func TestConsumerSaveFails(t *testing.T) {
 		require.Equal(t, a.Epoch+1, again.Epoch, "the member was not fenced")
 		require.Equal(t, a.Assignment, again.Assignment)
 
-		// A change that nobody waits for is retried too.
+		// A change that no request waits for is retried too.
 		ledger.Fail(errors.New("disk full"))
 		time.Sleep(time.Minute)
 		ledger.Fail(nil)

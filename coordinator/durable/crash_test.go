@@ -20,10 +20,10 @@ import (
 	"github.com/iggykafka/gateway/coordinator/host"
 )
 
-// TestCrashes kills the coordinator again and again under members that join, sync,
-// leave and die, over a ledger that is slow and fails, sometimes after it has
-// written. Whatever happens, no generation number is told with two sets of members,
-// and who is in a generation was told so.
+// TestCrashes repeatedly kills the coordinator while members join, sync, leave and die. The
+// metadata store is slow and fails, sometimes after it has written. No generation number may
+// be returned with two sets of members, and every member of a generation must have received
+// it.
 func TestCrashes(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(60) {
@@ -50,7 +50,7 @@ type storm struct {
 	*testing.T
 	ids func(coordinator.JoinRequest) string
 
-	mu     sync.Mutex // events and answers come from several goroutines
+	mu     sync.Mutex // events and responses come from several goroutines
 	rnd    *rand.Rand
 	told   map[int32][]string // members of a generation, as its leader heard of them
 	known  []coordinator.JoinResult
@@ -83,7 +83,7 @@ func (s *storm) open() {
 	s.life, s.calls = context.WithCancel(s.Context())
 }
 
-// member returns somebody who was told an id, or nobody.
+// member returns a member that has received an ID, if there is one.
 func (s *storm) member() (m coordinator.JoinResult) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -129,7 +129,7 @@ func (s *storm) event() {
 	}
 }
 
-// join is a Join. What is told in a life that has ended counts as well.
+// join calls Join. A response from a coordinator that has since been killed counts too.
 func (s *storm) join(c *durable.Coordinator, life context.Context, id string) {
 	r := c.Join(life, coordinator.JoinRequest{
 		Group: "g", MemberID: id, ClientID: "m", SessionTimeout: 5 * time.Second, RebalanceTimeout: 2 * time.Second,
@@ -164,7 +164,7 @@ func (s *storm) belongs(r coordinator.HeartbeatRequest) {
 	}
 }
 
-// moody is a ledger that is slow, and fails: before it writes, or after.
+// moody is a slow metadata store that fails before or after it writes.
 type moody struct {
 	*coordinatortest.Ledger
 	storm *storm

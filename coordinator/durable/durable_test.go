@@ -81,7 +81,7 @@ func TestOffsetsOfTopicsThatNobodySubscribesTo(t *testing.T) {
 	})
 }
 
-// A ledger that fails in the middle of a check stops that check, and not the next.
+// A metadata store failure during a check stops that check, but not the next.
 func TestCheckGoesOn(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -124,7 +124,8 @@ func TestUnreadableState(t *testing.T) {
 	})
 }
 
-// Stopped while the ledger is away, it ends, and so does who waits for it.
+// Stopping while the metadata store is unreachable ends the coordinator and the calls that
+// wait for it.
 func TestStopWhileLoading(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -36,7 +36,7 @@ func (s *shutdownRecorder) Shutdown(...fx.ShutdownOption) error {
 	return nil
 }
 
-// The ledger may become readable only after the gateway has started.
+// The metadata store may become readable only after the gateway has started.
 func TestNewerStateFoundLaterShutsDown(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -29,7 +29,7 @@ import (
 //	5s hold | release            saves wait, and are made
 //	5s commit group=g topic=t    an offset is stored, committed now
 //	5s show group=g              what the ledger has of a group
-//	5s wait                      nothing: answers until then are printed
+//	5s wait                      nothing: responses until then are printed
 func TestScenarios(t *testing.T) {
 	t.Parallel()
 	files, err := filepath.Glob("testdata/*.txt")

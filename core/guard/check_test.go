@@ -142,7 +142,7 @@ func TestBudget(t *testing.T) {
 	free.Release()
 }
 
-// Waiters are served in the order of their arrival, as soon as there is room.
+// Waiters are served in arrival order, as soon as there is capacity.
 func TestBudgetWaits(t *testing.T) {
 	ctx := context.Background()
 	b := guard.NewBudget(10, 0, time.Minute)

@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// inWork is a request that ends when it is told how.
+// inWork is an in-flight request that ends with the result that the test sends.
 type inWork struct {
 	how   error
 	ended chan struct{}
@@ -46,8 +46,8 @@ func free(t *testing.T, b *Budget, onTime, early int64) {
 	}
 }
 
-// A request that is read early uses what is set aside for those, and nothing else, until
-// its turn comes; others never use it.
+// A request that is read early uses only the reserved part of the budget until it is on time.
+// Other requests never use that part.
 func TestReadEarly(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -89,8 +89,8 @@ func TestReadEarly(t *testing.T) {
 	})
 }
 
-// When its turn comes a request may find the budget spent, and what it holds is given
-// back with the lease, as after every other end.
+// An early request may find the main budget exhausted when it is on time. Releasing the lease
+// frees its memory, as in every other case.
 func TestReadEarlyEnds(t *testing.T) {
 	t.Parallel()
 	ctx := context.Background()

@@ -14,7 +14,7 @@ import (
 	"github.com/iggykafka/gateway/core/handler"
 )
 
-// roundTrips sends one frame again and again, reading each answer.
+// roundTrips sends one frame repeatedly, and reads each response.
 func roundTrips(b *testing.B, r *running, request []byte) {
 	nc, err := net.Dial("tcp", r.Addr().String())
 	require.NoError(b, err)

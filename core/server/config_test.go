@@ -12,7 +12,7 @@ func TestDefaultsAreValid(t *testing.T) {
 	require.NoError(t, DefaultConfig().Validate())
 }
 
-// All faults come at once, each with the name of its key.
+// All errors are reported together, each with its configuration key.
 func TestValidate(t *testing.T) {
 	t.Parallel()
 	err := Config{Listen: "9092", Advertise: "0.0.0.0:9092", ShutdownDrain: -1, BudgetWait: -1}.Validate()

@@ -39,8 +39,8 @@ type stopped struct {
 	err   error
 }
 
-// Waiting calls answer at once, and their connections close behind the answer.
-// Idle connections, and those that have begun a request, close.
+// Waiting calls respond at once, and their connections close after the response. Idle
+// connections, and those with a partly read request, close.
 func TestDrainAnswersParkedCalls(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -71,7 +71,7 @@ func TestDrainAnswersParkedCalls(t *testing.T) {
 	})
 }
 
-// What is in work is finished and answered.
+// In-flight requests finish and get their responses.
 func TestDrainFinishesWork(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -99,7 +99,7 @@ func TestDrainAbandons(t *testing.T) {
 		r := pipes(t, nil, dispatchtest.Heartbeat(untilEnd))
 		c := r.pipe()
 		c.send(quick(0), 4)
-		synctest.Wait() // the call is in work
+		synctest.Wait() // the call is in flight
 		require.Equal(t, stopped{after: 25 * time.Second}, <-r.stopping(context.Background()))
 		c.expectClosed()
 		require.Equal(t, 1, r.logs.FilterMessageSnippet("abandoning in-flight requests: shutdown_drain has elapsed").Len())

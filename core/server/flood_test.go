@@ -59,7 +59,7 @@ func survivesFlood(t *testing.T, floods int) {
 				})
 			}
 			stalled := flood(r, floods, places)
-			// All places are taken, and those who were silent for long enough lose them.
+			// All slots are taken, and connections that were silent for long enough lose theirs.
 			r.eventually(func() bool { return r.lets(secured) }, "a new client is let in")
 			for _, nc := range stalled {
 				nc.Close()
@@ -132,7 +132,7 @@ func (r *running) lets(secured bool) bool {
 	return err == nil
 }
 
-// blind is an audit that nobody reads.
+// blind is an audit log that the test does not read.
 type blind struct{ security.Audit }
 
 func (blind) ConnectionRefused(security.Requester, error) {}

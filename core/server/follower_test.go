@@ -16,8 +16,8 @@ import (
 	"github.com/iggykafka/gateway/core/handler"
 )
 
-// storing is a Produce handler whose requests take a time, and fail when it is told to or
-// when their context ends.
+// storing is a Produce handler whose requests take some time, and fail on demand or when their
+// context ends.
 type storing struct {
 	handler.Handler
 	takes time.Duration
@@ -63,7 +63,7 @@ func greets(t testing.TB, secured bool, change func(*Config), handlers ...handle
 	}
 }
 
-// stored reads the answer to a Produce of size bytes under a correlation id.
+// stored reads the response to a Produce of size bytes with a correlation ID.
 func (c *client) stored(correlation int32, size int) {
 	c.t.Helper()
 	c.next = correlation
@@ -82,8 +82,8 @@ func (c *client) sending(size int, correlation int32) <-chan time.Duration {
 	return read
 }
 
-// While a large request over a transport is in work the next one is read at once, and
-// no third; else it is after lookAhead.
+// While a large request over a transport is in flight, the next one is read at once, but not a
+// third. Otherwise the next one is read after lookAhead.
 func TestReadsOn(t *testing.T) {
 	t.Parallel()
 	const large = 100 << 10
@@ -115,9 +115,8 @@ func TestReadsOn(t *testing.T) {
 	}
 }
 
-// What is read early has an eighth of the memory budget, for all connections together.
-// A request for which there is no room in it is read when the one before has ended, and
-// none keeps the room for longer than that.
+// Early requests of all connections share an eighth of the memory budget. A request that does
+// not fit is read when the previous one has ended, and none holds that memory for longer.
 func TestEarlyMemory(t *testing.T) {
 	t.Parallel()
 	const large = 600 << 10
@@ -143,7 +142,7 @@ func TestEarlyMemory(t *testing.T) {
 			c.stored(1, large)
 		}
 		require.Equal(t, time.Minute, <-late)
-		// The room is free again, for one of them.
+		// The memory is free again, and is enough for one of them.
 		require.Zero(t, <-second.sending(large, 3))
 		late = first.sending(large, 3)
 		first.stored(2, large)
@@ -164,7 +163,7 @@ func TestEarlyMemory(t *testing.T) {
 	})
 }
 
-// Who says that much will come takes no room with that.
+// Announcing a large frame reserves no memory.
 func TestEarlyClaims(t *testing.T) {
 	t.Parallel()
 	const large = 600 << 10
@@ -186,8 +185,8 @@ func TestEarlyClaims(t *testing.T) {
 	})
 }
 
-// Where nobody may wait for memory, requests that are read early do not fail for lack of
-// what the ones before them are about to give back.
+// Without budget_wait, early requests do not fail for lack of memory that the previous ones
+// are about to release.
 func TestEarlyWithoutBudgetWait(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -217,7 +216,7 @@ func TestEarlyWithoutBudgetWait(t *testing.T) {
 	})
 }
 
-// Requests that are not early use nothing of what is set aside, whoever reads them.
+// Requests that are not early never use the reserved part, whichever goroutine reads them.
 func TestOnTime(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -236,7 +235,7 @@ func TestOnTime(t *testing.T) {
 	})
 }
 
-// The largest request has its memory, and the largest answer twice its size, however much
+// The largest request gets its memory, and the largest response twice its size, however much
 // has been read early.
 func TestEarlyMemoryIsSpare(t *testing.T) {
 	t.Parallel()
@@ -335,7 +334,7 @@ func (c oneWay) Write(p []byte) (int, error) { return c.to.Write(p) }
 
 func (c oneWay) Close() error { return errors.Join(c.Conn.Close(), c.to.Close()) }
 
-// A client that ends its own side has its answer, unless that takes long.
+// A client that half-closes its connection gets its response, unless that takes long.
 func TestHalfClosed(t *testing.T) {
 	t.Parallel()
 	const large = 100 << 10
@@ -361,7 +360,7 @@ func TestHalfClosed(t *testing.T) {
 	}
 }
 
-// A shutdown answers what is in work, and not what has been read early.
+// A shutdown responds to in-flight requests, but not to those that were read early.
 func TestDrainWithEarly(t *testing.T) {
 	t.Parallel()
 	const large = 100 << 10

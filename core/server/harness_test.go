@@ -29,7 +29,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// patience is how long a test waits for what must come.
+// patience is the timeout for an event that must happen.
 const patience = 20 * time.Second
 
 // running is a server under test with what it counts and logs.
@@ -227,8 +227,8 @@ func (r *running) dialTo(listener int) *client {
 	return &client{Conn: nc, t: r.t}
 }
 
-// expectRefused connects to one of the listeners, which has no place. The reset may come
-// before the system has told of the connection.
+// expectRefused connects to a listener that has no free slot. The reset may arrive before the
+// dial returns.
 func (r *running) expectRefused(listener int) {
 	r.t.Helper()
 	nc, err := net.Dial("tcp", r.listeners[listener].ln.Addr().String())
@@ -260,7 +260,7 @@ func (c *client) sendRaw(b []byte) {
 	require.NoError(c.t, err)
 }
 
-// receive reads one answer and returns its correlation id and the rest.
+// receive reads one response, and returns its correlation ID and the rest.
 func (c *client) receive() (correlation int32, rest []byte) {
 	c.t.Helper()
 	var prefix [4]byte
@@ -272,7 +272,7 @@ func (c *client) receive() (correlation int32, rest []byte) {
 	return int32(binary.BigEndian.Uint32(payload)), payload[4:]
 }
 
-// answer reads the answer to a request and decodes it.
+// answer reads the response to a request and decodes it.
 func (c *client) answer(req kmsg.Request, version int16) kmsg.Response {
 	c.t.Helper()
 	correlation, rest := c.receive()
@@ -287,7 +287,7 @@ func (c *client) answer(req kmsg.Request, version int16) kmsg.Response {
 	return resp
 }
 
-// ask sends a request and decodes its answer.
+// ask sends a request and decodes its response.
 func (c *client) ask(req kmsg.Request, version int16) kmsg.Response {
 	c.t.Helper()
 	c.send(req, version)

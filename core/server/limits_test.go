@@ -69,8 +69,8 @@ func TestConnectionsOfAnAddress(t *testing.T) {
 	})
 }
 
-// A full house makes room for a new client by sending away the one that has said
-// nothing for the longest time, 5 s at least: never one that has worked.
+// At max_connections, a new client evicts the connection that has been silent for longest, and
+// for at least 5 s. A connection that has sent a request is never evicted.
 func TestSilenceIsDisplaced(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -102,8 +102,8 @@ func TestSilenceIsDisplaced(t *testing.T) {
 	})
 }
 
-// Addresses that take all places, each connection for less than that, make room for others,
-// and not for themselves; those with few connections keep them.
+// Addresses that take all slots with younger connections lose slots to other addresses, but
+// not to themselves. Addresses with few connections keep them.
 func TestCrowdsAreDisplaced(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -83,7 +83,7 @@ func (l *failing) Accept() (net.Conn, error) {
 	return l.pipeListener.Accept()
 }
 
-// Accept errors are told once, and tried again after ever longer pauses.
+// Accept errors are logged once, and retried with a growing backoff.
 func TestAcceptBacksOff(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -55,7 +55,7 @@ func TestSeveralListeners(t *testing.T) {
 	require.EqualValues(t, 1, g.closed.Load())
 }
 
-// All faults of listeners come at once, each with the key's full name.
+// All errors of listeners are reported together, each with the key's full name.
 func TestListenersAreChecked(t *testing.T) {
 	t.Parallel()
 	cfg := DefaultConfig()
@@ -92,7 +92,7 @@ func TestProtocolsAreChecked(t *testing.T) {
 	cfg.Listeners = map[string]ListenerConfig{
 		"login": {Listen: "127.0.0.1:0", Protocol: SASLPlaintext, Mechanisms: []string{"PLAIN"}},
 		"plain": {Listen: "127.0.0.1:0", Mechanisms: []string{"WORD"}},
-		// Whoever sets these takes the listener for encrypted.
+		// These keys suggest that the listener is encrypted.
 		"clear": {Listen: "127.0.0.1:0", Certificate: "c", Key: "k", ClientCA: "ca", ClientAuth: "required"},
 		"asks":  {Listen: "127.0.0.1:0", Protocol: SASLPlaintext, Mechanisms: []string{"WORD"}, ClientAuth: "none"},
 	}
@@ -114,7 +114,7 @@ listeners.plain.mechanisms: a listener with protocol PLAINTEXT does not use SASL
 	require.EqualError(t, err, `protocol: SASL_PLAINTEXT requires SASL authentication, but this gateway was built without SASL`)
 }
 
-// What cannot be opened is told of together, and what was opened is closed.
+// Listeners that cannot be opened are reported together, and the opened ones are closed.
 func TestOpeningFails(t *testing.T) {
 	t.Parallel()
 	taken := start(t, nil)

@@ -19,8 +19,8 @@ import (
 // byGreeting makes a listener secure its connections by a greeting.
 func byGreeting(c *Config) { c.Protocol = "GREETING" }
 
-// A transport tells who the client is, and the login begins with that; handlers see
-// both, and the listener.
+// A transport identifies the client, and authentication starts from that identity. Handlers
+// see both, and the listener.
 func TestSecured(t *testing.T) {
 	t.Parallel()
 	calls := make(chan handler.Call, 10)
@@ -62,7 +62,7 @@ func TestLoginDeadline(t *testing.T) {
 		require.Equal(t, 10*time.Second, half.closedAfter(), "half of a handshake")
 		<-a.told
 
-		for _, asked := range []string{"", "anything"} { // and not logged in
+		for _, asked := range []string{"", "anything"} { // and not authenticated
 			c := r.pipe()
 			time.Sleep(20 * time.Second)
 			c.greet("alice")
@@ -104,8 +104,7 @@ func TestLoginDeadlineWhileChecking(t *testing.T) {
 	})
 }
 
-// A client that has yet to log in sends small frames only, and no deal of memory is
-// kept for it.
+// An unauthenticated client may send only small frames, and little memory is kept for it.
 func TestFramesBeforeLogin(t *testing.T) {
 	t.Parallel()
 	a := newRefusals()
@@ -123,7 +122,7 @@ func TestFramesBeforeLogin(t *testing.T) {
 	c.ask(produceOf(1<<20), 9)
 }
 
-// The answer that refuses a login is the last one.
+// The response that rejects an authentication is the connection's last.
 func TestLoginRefused(t *testing.T) {
 	t.Parallel()
 	r := startWith(t, []Option{WithLogins(&logins{})}, func(c *Config) { c.Protocol = SASLPlaintext }, newParked().asks())
@@ -136,7 +135,7 @@ func TestLoginRefused(t *testing.T) {
 	c.ask(quick(0), 4)
 }
 
-// A transport that finds no agreement closes, and is told of.
+// A failed handshake closes the connection, and is reported.
 func TestNotSecured(t *testing.T) {
 	t.Parallel()
 	a := newRefusals()
@@ -187,8 +186,8 @@ func TestGoodbyeDoesNotBlock(t *testing.T) {
 	})
 }
 
-// A write that takes longer than the last one's deadline allows goes on, below the
-// transport: records of a large answer after a pause of minutes.
+// A write continues below the transport when the deadline of the previous write expires, as
+// for the records of a large response after a pause of minutes.
 func TestDeadlinesLieBelowTheTransport(t *testing.T) {
 	t.Parallel()
 	records := make([]byte, 300<<10)

@@ -14,8 +14,8 @@ import (
 	"github.com/iggykafka/gateway/core/security"
 )
 
-// A throttled client has its answer at once, and is not read for as long as it is
-// throttled (KIP-219). What comes later goes on, the idle time too.
+// A throttled client gets its response at once, and is not read while it is throttled
+// (KIP-219). Later requests and the idle time resume afterwards.
 func TestThrottled(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -64,7 +64,7 @@ func TestThrottledInTheMiddle(t *testing.T) {
 	})
 }
 
-// A producer that wants no answers is throttled, too.
+// A producer with acks=0 is throttled too.
 func TestThrottledSilence(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -23,7 +23,7 @@ func (*expiringLogins) Session(security.Requester, []string) dispatch.Session {
 	return &expiringSession{}
 }
 
-// expiringSession has no lock, so the race detector finds a request that uses it out of turn.
+// expiringSession has no lock, so the race detector finds requests that use it concurrently.
 type expiringSession struct {
 	session
 	expires time.Time
@@ -119,7 +119,7 @@ func (r *running) series(name string) *dto.Metric {
 	return found[0]
 }
 
-// Each request is measured on its own. The wait for its turn is not processing time.
+// Each request is measured on its own. Waiting for earlier requests is not processing time.
 func TestMetricsOfOverlappingRequests(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

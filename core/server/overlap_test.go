@@ -181,7 +181,7 @@ func TestOtherAPIsWaitForOverlappingRequests(t *testing.T) {
 	})
 }
 
-// The requests before a failed one are answered, and those after it are not.
+// The requests before a failed one get responses, and those after it do not.
 func TestFailureAmongOverlappingRequests(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -257,8 +257,8 @@ func TestShutdownAnswersOverlappingRequests(t *testing.T) {
 	}
 }
 
-// Requests that overlap have an eighth of the budget. When that is spent they wait for their turn,
-// however long that takes.
+// Overlapping requests share an eighth of the budget. When that is exhausted, they wait for
+// the earlier requests without a timeout.
 func TestOverlapWithinTheMemoryBudget(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -281,7 +281,8 @@ func TestOverlapWithinTheMemoryBudget(t *testing.T) {
 	})
 }
 
-// The requests in progress are answered at once. The others wait, and no longer overlap.
+// The requests in progress get their responses at once. The others wait, and no longer
+// overlap.
 func TestThrottlingEndsOverlap(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

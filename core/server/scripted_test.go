@@ -19,8 +19,8 @@ import (
 
 // Scripted collaborators of a server: a transport, logins, an audit, quotas.
 
-// greeting is a transport whose client sends its name in 5 bytes, to be known by it,
-// and hears "hello" from the server, and "adieu" at the end.
+// greeting is a transport whose client identifies itself with a name of 5 bytes. The server
+// sends "hello", and "adieu" at the end.
 type greeting struct {
 	compute func()       // by the server, after the client's name; nil takes no time
 	closed  atomic.Int32 // transports
@@ -55,8 +55,7 @@ func (g *greeting) Close() error {
 	return nil
 }
 
-// greeted writes in records of 16 KiB, and fails for good when one fails, as
-// crypto/tls does.
+// greeted writes records of 16 KiB, and fails permanently when one fails, as crypto/tls does.
 type greeted struct{ net.Conn }
 
 func (c greeted) Write(p []byte) (n int, err error) {
@@ -136,8 +135,8 @@ func (s *session) FailedWithinLimit() bool               { return s.withinLimit.
 func (s *session) LoggedIn() bool                        { return s.open.Load() }
 func (s *session) Principal() security.Principal         { return s.who }
 
-// asks answers Heartbeats by their group: "open" and "wrong" are tokens, "wait" waits
-// for p, "slow" takes a minute.
+// asks handles Heartbeats by their group: "open" and "wrong" are tokens, "wait" waits for p,
+// and "slow" takes a minute.
 func (p parked) asks() handler.Handler {
 	return dispatchtest.Heartbeat(func(ctx context.Context, call handler.Call, req *kmsg.HeartbeatRequest) (*kmsg.HeartbeatResponse, error) {
 		switch req.Group {

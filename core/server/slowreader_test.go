@@ -73,7 +73,7 @@ func TestUnreadResponsesYieldToWaitingRequests(t *testing.T) {
 
 		r.stall(13, kmsg.NewPtrDescribeGroupsRequest(), 5)
 		time.Sleep(3 * time.Second)
-		r.closed("write_timeout", 0) // nobody needs the memory yet
+		r.closed("write_timeout", 0) // no request needs the memory yet
 		require.LessOrEqual(t, r.produceWait(), time.Second)
 		<-read // the first response was within the allowance
 		require.Zero(t, r.budget.Stats().Refused)

@@ -14,8 +14,8 @@ import (
 	"github.com/iggykafka/gateway/core/wire"
 )
 
-// What the transport has to say of its own has time of its own, however long ago the
-// last answer was due: crypto/tls gives the connection up when such a write fails.
+// A transport's own writes get their own timeout, however old the last response's deadline is,
+// because crypto/tls gives the connection up when such a write fails.
 func TestTheTransportsOwnWrites(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -98,8 +98,8 @@ func TestInterrupt(t *testing.T) {
 	}
 }
 
-// Pieces are written in order, whatever a client takes at a time, and go on where a
-// deadline has cut them that was set for something earlier. They end with their own.
+// Pieces are written in order, however little the client reads at a time. They continue after
+// an earlier write's deadline, and fail at their own.
 func TestPiecesInTime(t *testing.T) {
 	t.Parallel()
 	for _, pieces := range [][]string{{"abcdefghij"}, {"abc", "defg", "h", "ij"}} {

@@ -49,7 +49,7 @@ func TestFirstRequestTimeout(t *testing.T) {
 	})
 }
 
-// The idle time counts from the last answer, however many deadlines passed.
+// The idle time counts from the last response, however many deadlines have passed.
 func TestIdleTimeout(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -120,7 +120,7 @@ func (c *client) trickle(b []byte, pause time.Duration) <-chan int {
 	return taken
 }
 
-// An answer that nobody takes: write_timeout, and 1 s more for each MiB.
+// An unread response times out after write_timeout, plus 1 s for each MiB.
 func TestWriteTimeout(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -129,8 +129,8 @@ func TestWriteTimeout(t *testing.T) {
 	})
 }
 
-// untaken starts a server whose answers nobody takes. What it returns has clients, each
-// by connect, ask for one without records and for a large one.
+// untaken starts a server whose responses are not read. The returned function has clients,
+// each opened by connect, request a response without records and a large one.
 func untaken(start func(handler.Handler) *running) (r *running, fetching func(connect func() *client)) {
 	var records []byte
 	r = start(dispatchtest.Fetch(

@@ -60,7 +60,7 @@ func byTLS(c *Config) { c.Protocol = "TLS" }
 func (r *running) dialTLS() *client {
 	r.t.Helper()
 	c := r.dial()
-	c.Conn = tls.Client(c.Conn, &tls.Config{InsecureSkipVerify: true}) // whoever it is: the test's own
+	c.Conn = tls.Client(c.Conn, &tls.Config{InsecureSkipVerify: true}) // the server is the test's own
 	return c
 }
 
@@ -85,8 +85,8 @@ func (c countingConn) Write(p []byte) (int, error) {
 	return c.Conn.Write(p)
 }
 
-// The records of a large answer are put together: each write costs a system call,
-// and wakes the client up.
+// The TLS records of a large response are written together, because each write costs a system
+// call and wakes the client.
 func TestRecordsArePutTogether(t *testing.T) {
 	t.Parallel()
 	const size = 1 << 20
@@ -112,8 +112,8 @@ func TestRecordsArePutTogether(t *testing.T) {
 	require.LessOrEqual(t, writes.Load()-before, int64(size/bulkSize+2))
 }
 
-// E10 turned round: who does not speak TLS where it is spoken is closed at once. So
-// is who sends what is no record.
+// A client that does not speak TLS to a TLS listener is disconnected at once. So is one that
+// sends an invalid record.
 func TestNoTLS(t *testing.T) {
 	t.Parallel()
 	a := newRefusals()

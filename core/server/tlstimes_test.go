@@ -13,14 +13,13 @@ import (
 	"github.com/iggykafka/gateway/core/handler"
 )
 
-// What the tests of timeouts and of memory hold of connections in the clear, of those
-// with TLS.
+// These tests repeat those of timeouts and of memory on connections with TLS.
 
 // pipesByTLS is pipes that speak TLS, with a login if that is asked for.
 func pipesByTLS(t *testing.T, login bool, handlers ...handler.Handler) *running {
 	t.Helper()
 	secured := newTLS(t)
-	secured.config.SessionTicketsDisabled = true // a pipe has no room for what nobody reads yet
+	secured.config.SessionTicketsDisabled = true // a pipe cannot buffer tickets that are not read yet
 	opened := Protocol{Name: "TLS", Login: login, Open: func(NamedListener) (Transport, error) { return secured, nil }}
 	return pipesWith(t, []Option{WithProtocols(opened), WithLogins(&logins{})}, byTLS, handlers...)
 }
@@ -36,13 +35,13 @@ func (r *running) pipeTLS() *client {
 // handshakeTLS secures the client's connection.
 func (c *client) handshakeTLS() {
 	c.t.Helper()
-	secured := tls.Client(c.Conn, &tls.Config{InsecureSkipVerify: true}) // whoever it is: the test's own
+	secured := tls.Client(c.Conn, &tls.Config{InsecureSkipVerify: true}) // the server is the test's own
 	require.NoError(c.t, secured.Handshake())
 	c.Conn = secured
 }
 
-// A length that is legal, and then nothing, or too little: the times are those of a
-// connection in the clear, and no buffer is kept for what does not come.
+// A valid length followed by too few bytes, or none, times out as on a plaintext connection.
+// No buffer is kept for the missing bytes.
 func TestSilentPrefixesOverTLS(t *testing.T) {
 	t.Parallel()
 	for _, login := range []bool{false, true} {
@@ -94,7 +93,7 @@ func TestSilentPrefixesOverTLS(t *testing.T) {
 	}
 }
 
-// An answer that nobody takes, as one in the clear.
+// An unread response times out as on a plaintext connection.
 func TestWriteTimeoutOverTLS(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

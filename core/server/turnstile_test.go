@@ -24,8 +24,8 @@ import (
 	"github.com/iggykafka/gateway/core/security"
 )
 
-// No more connections compute at once than half of the processors; whoever waits for
-// its client does not count.
+// At most half of the processors compute handshakes at once. A connection that waits for its
+// client does not count.
 func TestFewCompute(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -54,7 +54,7 @@ func TestFewCompute(t *testing.T) {
 	})
 }
 
-// Clients that do not take what the server says of the transport hold no turns.
+// Clients that do not read the server's handshake messages hold no permits.
 func TestUntakenGreetingsHoldNoTurn(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -78,8 +78,8 @@ func TestUntakenGreetingsHoldNoTurn(t *testing.T) {
 	})
 }
 
-// An address that has many connections waiting gets one turn after the other, and so
-// does one with a single connection.
+// An address with many waiting connections gets one permit at a time, like an address with a
+// single connection.
 func TestAddressesTakeTurns(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -102,7 +102,7 @@ func TestAddressesTakeTurns(t *testing.T) {
 	})
 }
 
-// Who gives up leaves no place taken.
+// A client that gives up leaves no queue entry behind.
 func TestGivingUpTheTurn(t *testing.T) {
 	t.Parallel()
 	all, own := security.TurnsOf(1), security.NewQueue(1)
@@ -122,8 +122,8 @@ func opening(all *security.Turns) *security.Opening { return all.Suspects.Opens(
 func never() bool  { return false }
 func always() bool { return true }
 
-// Suspects get a sixteenth of the time, and hold up nobody else; one who gives up leaves
-// no place in their lane taken.
+// Throttled addresses get a sixteenth of the time, and delay no other address. A client that
+// gives up leaves no entry in their queue.
 func TestSuspectsWaitInTheirLane(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -157,8 +157,8 @@ func TestSuspectsWaitInTheirLane(t *testing.T) {
 	})
 }
 
-// Handshakes that nobody uses make a suspect of their address, whose next ones wait for
-// each other; clients that go on do not, and neither do those that send nothing.
+// Abandoned handshakes get their address throttled, so that its next ones wait for each other.
+// Clients that continue do not, and neither do those that send nothing.
 func TestLostHandshakes(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -193,9 +193,8 @@ func TestLostHandshakes(t *testing.T) {
 	})
 }
 
-// What is not the client's fault is not held against its address: errors of the gateway, and
-// how long it takes; nor is a client that has logged in and says nothing, nor one whose
-// wrong password is within the session's limit.
+// Errors and delays of the gateway do not count against a client's address. Nor does an
+// authenticated client that sends nothing, or a wrong password within the session's limit.
 func TestNoSuspects(t *testing.T) {
 	t.Parallel()
 	broken := dispatchtest.Heartbeat(
@@ -244,7 +243,7 @@ func TestNoSuspects(t *testing.T) {
 	}
 }
 
-// Clients that have left before their turn cost none, and do not hold their places.
+// Clients that disconnect while queued use no permit, and free their queue entries.
 func TestLeftBeforeTheTurn(t *testing.T) {
 	t.Parallel()
 	if runtime.GOOS != "linux" {
@@ -278,8 +277,8 @@ func TestLeftBeforeTheTurn(t *testing.T) {
 	require.False(t, r.computing.Suspects.Has(holds.LocalAddr().(*net.TCPAddr).AddrPort().Addr()))
 }
 
-// A suspect whose connections come faster than they get turns, for longer than anybody
-// waits, keeps out some of those who mean no harm behind the same address, and not all.
+// If a throttled address connects faster than it gets permits, for longer than any client
+// waits, some of its correct clients still get through.
 func TestOneOfMany(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -297,7 +296,7 @@ func TestOneOfMany(t *testing.T) {
 			}
 			return true
 		}
-		flood := time.NewTicker(20 * time.Millisecond) // a turn takes 32
+		flood := time.NewTicker(20 * time.Millisecond) // a permit takes 32
 		defer flood.Stop()
 		var in atomic.Int32
 		tried := 0
@@ -319,8 +318,8 @@ func TestOneOfMany(t *testing.T) {
 	})
 }
 
-// Who has begun is let end before others begin: else of many that come at once none is done
-// before all have begun.
+// Handshakes in progress go before new ones. Otherwise, of many that arrive together, none
+// would finish before all have begun.
 func TestBegunIsEnded(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -348,8 +347,8 @@ func TestBegunIsEnded(t *testing.T) {
 	})
 }
 
-// Clients of a suspect that send their handshakes byte by byte, a turn for each, keep nobody
-// out who comes after them.
+// Clients of a throttled address that send their handshakes byte by byte, with a permit for
+// each, do not block later clients.
 func TestBytesOneByOne(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

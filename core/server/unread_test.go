@@ -16,8 +16,8 @@ import (
 	"github.com/iggykafka/gateway/core/security"
 )
 
-// answering is a transport that answers what is none of a request, as crypto/tls answers
-// requests for new keys: from within a read.
+// answering is a transport that responds to a message of its own from within a read, as
+// crypto/tls does to a key update.
 type answering struct{ greeting }
 
 func (a *answering) protocol() Option {
@@ -29,7 +29,7 @@ func (a *answering) Secure(ctx context.Context, nc net.Conn) (net.Conn, security
 	return answers{secured}, who, err
 }
 
-// question is what is answered.
+// question is that message.
 var question = []byte("new keys?")
 
 type answers struct{ net.Conn }
@@ -44,8 +44,7 @@ func (c answers) Read(p []byte) (int, error) {
 	}
 }
 
-// What the transport has to say, and nobody reads, holds up neither a shutdown nor the
-// end of a connection whose place another one needs.
+// Unread writes of the transport delay neither a shutdown nor an eviction.
 func TestUnreadByTheTransport(t *testing.T) {
 	t.Parallel()
 	unread := func(r *running, ask bool) *client {
@@ -81,7 +80,7 @@ func TestUnreadByTheTransport(t *testing.T) {
 	})
 }
 
-// An answer under way is written to its end all the same, and so is the good-bye.
+// A response in flight is still written completely, and so is the close notification.
 func TestInterruptedAnswers(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

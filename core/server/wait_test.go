@@ -15,8 +15,8 @@ import (
 	"github.com/iggykafka/gateway/core/handler"
 )
 
-// parked is a Heartbeat handler whose calls for the group "wait" wait until the
-// test answers them with a code, or their context ends.
+// parked is a Heartbeat handler whose calls for the group "wait" wait until the test sends
+// them a code, or their context ends.
 type parked struct {
 	arrived chan context.Context
 	answer  chan int16
@@ -61,8 +61,7 @@ func quick(code int32) *kmsg.HeartbeatRequest {
 
 func code(resp kmsg.Response) int16 { return resp.(*kmsg.HeartbeatResponse).ErrorCode }
 
-// A client that goes away ends the context of its waiting call, and nothing of
-// it is logged as a fault.
+// A client that disconnects cancels the context of its waiting call, and no error is logged.
 func TestDisconnectEndsCall(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -80,7 +79,7 @@ func TestDisconnectEndsCall(t *testing.T) {
 	})
 }
 
-// The same over sockets, with both ways to go away.
+// The same over sockets, with both ways to disconnect.
 func TestHangUpEndsCall(t *testing.T) {
 	t.Parallel()
 	p := newParked()
@@ -97,8 +96,8 @@ func TestHangUpEndsCall(t *testing.T) {
 	require.Zero(t, r.logs.Len())
 }
 
-// While a call waits one more request is read, and not a byte of a third. They
-// are answered in order, under their own correlation ids.
+// While a call waits, one more request is read, and no byte of a third. The responses come in
+// order, with their own correlation IDs.
 func TestOneFrameAhead(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -129,8 +128,8 @@ func TestOneFrameAhead(t *testing.T) {
 	})
 }
 
-// The end of the connection behind a request that was read ahead is seen when
-// that request has been answered.
+// A disconnect after a request that was read ahead is noticed once that request has its
+// response.
 func TestDisconnectBehindReadAhead(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -8,8 +8,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// A request that takes long is told of once, whoever else looks at the same time, and so is
-// the next one; those that end in time are not, nor those that are dealt with already.
+// A slow request is reported once, however many goroutines check at the same time, and so is
+// the next one. Requests that end in time or have been handled already are not.
 func TestWatch(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -30,7 +30,7 @@ func TestWatch(t *testing.T) {
 		for i := range 3 {
 			lasts(lookAhead)
 			require.Equal(t, i+1, told)
-			// A look that was held up between its two looks at what began.
+			// A check that was delayed between its two reads of began.
 			require.False(t, w.looks(now))
 			require.True(t, w.ends())
 		}

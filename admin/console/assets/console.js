@@ -77,7 +77,7 @@
   const live = document.getElementById("live");
   if (!live) return;
   const every = 5000; // ms; as often as the gateway looks at its counters
-  const sayEvery = 60000; // ms; a screen reader that hears more hears nothing else
+  const sayEvery = 60000; // ms; more frequent announcements would monopolize a screen reader
   const pause = document.getElementById("pause");
   const status = document.getElementById("status");
   let paused = false, said = Date.now(), timer = 0;
@@ -89,7 +89,7 @@
       if (!response.ok) throw new Error(`status ${response.status}`);
       const part = await response.text();
       if (paused) return;
-      // Whoever reads or scrolls the table keeps the place.
+      // Keep the focus and the scroll position.
       const before = live.querySelector(".scroll");
       const stops = () => [...live.querySelectorAll(".scroll, a")];
       const focused = stops().indexOf(document.activeElement);

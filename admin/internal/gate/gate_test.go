@@ -26,14 +26,14 @@ func TestGate(t *testing.T) {
 	short, cancel := context.WithCancel(t.Context())
 	cancel()
 	require.ErrorIs(t, g.Shut(short), context.Canceled, "somebody is inside")
-	<-ctx.Done() // it has been told to leave
+	<-ctx.Done() // it has been asked to leave
 	_, _, ok = g.Enter(t.Context())
 	require.False(t, ok)
 	leave()
 	require.NoError(t, g.Shut(t.Context()))
 }
 
-// Whoever got in has left when Shut returns.
+// Every caller that entered has left when Shut returns.
 func TestManyAtOnce(t *testing.T) {
 	t.Parallel()
 	var g gate.Gate
