@@ -9,6 +9,7 @@ import (
 
 	"github.com/iggykafka/gateway/admin/internal/leaders"
 	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/internal/common/topology"
 )
 
 const (
@@ -77,7 +78,7 @@ func (e *ends) learn(ctx context.Context, ps []backend.Partition) error {
 			fresh = append(fresh, p)
 		}
 	}
-	if gateways := leaders.Of(e.store); gateways != nil {
+	if gateways := topology.GatewaysOf(e.store); gateways != nil {
 		return e.learnFromLeaders(ctx, gateways, fresh)
 	}
 	found := make([]*backend.Bounds, len(fresh))

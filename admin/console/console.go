@@ -28,13 +28,13 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/iggykafka/gateway/admin/internal/browse"
-	"github.com/iggykafka/gateway/admin/internal/leaders"
 	"github.com/iggykafka/gateway/admin/internal/viewer"
 	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/settings"
 	"github.com/iggykafka/gateway/core/topicconfig"
+	"github.com/iggykafka/gateway/internal/common/topology"
 	"github.com/iggykafka/gateway/internal/feature/schemas"
 )
 
@@ -113,7 +113,7 @@ func New(s Sources) (*Console, error) {
 	if s.Now == nil {
 		s.Now = time.Now
 	}
-	c := &Console{Sources: s, views: newViews(s.Now), mux: http.NewServeMux(), gateways: leaders.Of(s.Store)}
+	c := &Console{Sources: s, views: newViews(s.Now), mux: http.NewServeMux(), gateways: topology.GatewaysOf(s.Store)}
 	slots, readers := make(semaphore, pagesAtOnce), make(semaphore, readersAtOnce)
 	records := func(build builder) builder {
 		return c.sensitive("Record contents", requires(kmsg.Fetch, read, viewer.Topic, build))

@@ -17,6 +17,7 @@ import (
 	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/internal/common/sharegroups"
+	"github.com/iggykafka/gateway/internal/common/topology"
 	"github.com/iggykafka/gateway/internal/util/escape"
 )
 
@@ -67,7 +68,7 @@ func lagsOf(ctx context.Context, s store, shares shares, topics []backend.Topic,
 	if len(shareGroups) > 0 {
 		groups = slices.Compact(slices.Sorted(slices.Values(slices.Concat(groups, shareGroups))))
 	}
-	gateways := leaders.Of(s)
+	gateways := topology.GatewaysOf(s)
 	if gateways != nil {
 		if s, err = prefetch(ctx, gateways, s, groups, max); err != nil {
 			return lags{omitted: len(groups)}, err
@@ -201,7 +202,7 @@ type found struct {
 
 // find scans the store.
 func find(ctx context.Context, s store, shares shares, seriesMax int) found {
-	f := found{at: time.Now(), cluster: leaders.IsController(leaders.Of(s))}
+	f := found{at: time.Now(), cluster: topology.IsController(topology.GatewaysOf(s))}
 	topics, err := s.AllTopics(ctx)
 	f.topics = len(topics)
 	for _, t := range topics {

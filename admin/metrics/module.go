@@ -8,11 +8,11 @@ import (
 	"go.uber.org/fx"
 
 	"github.com/iggykafka/gateway/admin"
-	"github.com/iggykafka/gateway/admin/internal/leaders"
 	"github.com/iggykafka/gateway/admin/internal/livegroups"
 	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/coordinator/transaction"
 	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/internal/common/topology"
 	"github.com/iggykafka/gateway/internal/feature/offsetsview"
 )
 
@@ -41,7 +41,7 @@ func provide(lc fx.Lifecycle, c Config, r *prometheus.Registry, groups coordinat
 	if opt.Transactions != nil {
 		err = errors.Join(err, r.Register(newTransactions(opt.Transactions, b, &s.gate)))
 	}
-	if gateways := leaders.Of(b); gateways != nil {
+	if gateways := topology.GatewaysOf(b); gateways != nil {
 		err = errors.Join(err, r.Register(newScaleOut(gateways, s.store, &s.gate)))
 	}
 	return out, err

@@ -16,6 +16,7 @@ import (
 
 	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/core/handler"
+	"github.com/iggykafka/gateway/internal/common/groupscreen"
 )
 
 // The member types of version 1.
@@ -46,22 +47,8 @@ func (d describer) describe(ctx context.Context, call handler.Call, req *kmsg.Co
 		return nil, err
 	}
 	resp := kmsg.NewPtrConsumerGroupDescribeResponse()
-	var ids []string
-	seen := make(map[string]bool, len(req.Groups))
-	for _, id := range req.Groups { // refused groups come first, as in Kafka
-		switch {
-		case seen[id]:
-		case d.groups == nil:
-			resp.Groups = append(resp.Groups, refuse(id, kerr.UnsupportedVersion, nil))
-		case !call.Allowed(ctx, kmsg.ACLOperationDescribe, kmsg.ACLResourceTypeGroup, id):
-			resp.Groups = append(resp.Groups, refuse(id, kerr.GroupAuthorizationFailed, nil))
-		case id == "":
-			resp.Groups = append(resp.Groups, refuse(id, kerr.InvalidGroupID, nil))
-		default:
-			ids = append(ids, id)
-		}
-		seen[id] = true
-	}
+	ids, refused := groupscreen.Split(ctx, call, req.Groups, d.groups != nil, refuse)
+	resp.Groups = refused
 	size := newSize(req.Version, resp.Groups, len(ids))
 	found, err := d.find(ctx, call, ids, size)
 	if errors.Is(err, coordinator.ErrTooLarge) {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/core/handler"
+	"github.com/iggykafka/gateway/internal/common/groupscreen"
 	"github.com/iggykafka/gateway/internal/common/sharegroups"
 )
 
@@ -46,28 +47,14 @@ func (d describer) describe(ctx context.Context, call handler.Call, req *kmsg.Sh
 		return nil, err
 	}
 	resp := kmsg.NewPtrShareGroupDescribeResponse()
-	var ids []string
-	seen := make(map[string]bool, len(req.GroupIDs))
-	for _, id := range req.GroupIDs { // refused groups come first, as in Kafka
-		switch {
-		case seen[id]:
-		case d.groups == nil:
-			resp.Groups = append(resp.Groups, refuse(id, kerr.UnsupportedVersion, nil))
-		case !call.Allowed(ctx, kmsg.ACLOperationDescribe, kmsg.ACLResourceTypeGroup, id):
-			resp.Groups = append(resp.Groups, refuse(id, kerr.GroupAuthorizationFailed, nil))
-		case id == "":
-			resp.Groups = append(resp.Groups, refuse(id, kerr.InvalidGroupID, nil))
-		default:
-			ids = append(ids, id)
-		}
-		seen[id] = true
-	}
+	ids, refused := groupscreen.Split(ctx, call, req.GroupIDs, d.groups != nil, refuse)
+	resp.Groups = refused
 	if len(ids) == 0 {
 		return resp, nil
 	}
 	budget := coordinator.Budget{Limit: int64(call.MaxFrame), Reserve: call.Reserve}
-	for _, refused := range resp.Groups {
-		budget.Limit -= groupMemory + int64(len(refused.GroupID))
+	for _, g := range refused {
+		budget.Limit -= groupMemory + int64(len(g.GroupID))
 	}
 	found, err := sharegroups.Describe(ctx, d.groups, d.partitions, ids, budget)
 	switch {

@@ -15,6 +15,7 @@ import (
 
 	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/core/handler"
+	"github.com/iggykafka/gateway/internal/common/groupscreen"
 )
 
 // groupMemory is the memory of a refused group in bytes, and refusalSize its encoded
@@ -49,25 +50,11 @@ func (d describer) describe(ctx context.Context, call handler.Call, req *kmsg.St
 		return nil, err
 	}
 	resp := kmsg.NewPtrStreamsGroupDescribeResponse()
-	var ids []string
-	seen := make(map[string]bool, len(req.Groups))
-	for _, id := range req.Groups { // refused groups come first, as in Kafka
-		switch {
-		case seen[id]:
-		case d.groups == nil:
-			resp.Groups = append(resp.Groups, refuse(id, kerr.UnsupportedVersion, nil))
-		case !call.Allowed(ctx, kmsg.ACLOperationDescribe, kmsg.ACLResourceTypeGroup, id):
-			resp.Groups = append(resp.Groups, refuse(id, kerr.GroupAuthorizationFailed, nil))
-		case id == "":
-			resp.Groups = append(resp.Groups, refuse(id, kerr.InvalidGroupID, nil))
-		default:
-			ids = append(ids, id)
-		}
-		seen[id] = true
-	}
+	ids, refused := groupscreen.Split(ctx, call, req.Groups, d.groups != nil, refuse)
+	resp.Groups = refused
 	found, err := d.find(ctx, call, ids, resp.Groups)
 	if errors.Is(err, coordinator.ErrTooLarge) {
-		return nil, fmt.Errorf("StreamsGroupDescribe response for %d groups exceeds max_frame_size %d: %w", len(seen), call.MaxFrame, err)
+		return nil, fmt.Errorf("StreamsGroupDescribe response for %d groups exceeds max_frame_size %d: %w", len(ids)+len(refused), call.MaxFrame, err)
 	}
 	if err != nil {
 		return nil, err

@@ -14,21 +14,6 @@ import (
 // callsPerLeader is how many calls AskBounds has in flight for each gateway.
 const callsPerLeader = 16
 
-// Of returns the gateways of a backend, or nil if this gateway is the only active one.
-func Of(store any) backend.Gateways {
-	g, _ := backend.As[backend.Gateways](store)
-	return g
-}
-
-// IsController reports whether this gateway hosts the coordinators. g may be nil.
-func IsController(g backend.Gateways) bool {
-	if g == nil {
-		return true
-	}
-	m := g.Membership()
-	return m.Controller == m.Self
-}
-
 // Count returns the number of partitions that each gateway leads. Those without a leader count
 // for backend.NoGateway.
 func Count(g backend.Gateways, topics []backend.Topic) map[int32]int {

@@ -33,7 +33,6 @@ var retries = backoff.Policy{First: 5 * time.Millisecond, Max: 100 * time.Millis
 // Router is one kind of calls of a gateway. It has no state.
 type Router struct {
 	Roles roles.Roles
-	// Peers is nil if no gateway can be reached.
 	Peers *peer.Node
 	// Timeout bounds one attempt.
 	Timeout time.Duration
@@ -63,10 +62,7 @@ func (r Router) Retry(ctx context.Context, attempt func() error) error {
 }
 
 // Send makes one attempt at a gateway, which may be this one.
-func Send[Request, Response any](ctx context.Context, r Router, node int32, m peer.Method[Request, Response], request Request) (none Response, _ error) {
-	if r.Peers == nil {
-		return none, peer.ErrNotSent
-	}
+func Send[Request, Response any](ctx context.Context, r Router, node int32, m peer.Method[Request, Response], request Request) (Response, error) {
 	bounded, cancel := context.WithTimeout(ctx, r.Timeout)
 	defer cancel()
 	response, err := m.Call(bounded, r.Peers, r.Roles.PeerAddress(node), request)

@@ -17,6 +17,16 @@ func GatewaysOf(b any) backend.Gateways {
 	return gateways
 }
 
+// IsController reports whether this gateway hosts the group and transaction coordinators. It does
+// if gateways is nil.
+func IsController(gateways backend.Gateways) bool {
+	if gateways == nil {
+		return true
+	}
+	m := gateways.Membership()
+	return m.Controller == m.Self
+}
+
 // IsBroker reports whether a node ID is that of this gateway or of another live one.
 // gateways may be nil.
 func IsBroker(gateways backend.Gateways, self, id int32) bool {

@@ -3,6 +3,7 @@ package offsetsview
 import (
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/internal/common/roles"
+	"github.com/iggykafka/gateway/internal/common/topology"
 )
 
 // Among several active gateways, the controller leads the view, because commits pass through it.
@@ -28,13 +29,7 @@ func (v *View) joinGateways() (overrides []backend.Backend) {
 }
 
 // leads reports whether this gateway serves the view's partition.
-func (v *View) leads() bool {
-	if v.gateways == nil {
-		return true
-	}
-	m := v.gateways.Membership()
-	return m.Controller == m.Self
-}
+func (v *View) leads() bool { return topology.IsController(v.gateways) }
 
 func leader(inner backend.Gateways, p backend.Partition) backend.Leader {
 	if p == partition {

@@ -14,6 +14,7 @@ import (
 	"github.com/iggykafka/gateway/internal/common/peer"
 	"github.com/iggykafka/gateway/internal/common/roles"
 	"github.com/iggykafka/gateway/internal/common/router"
+	"github.com/iggykafka/gateway/internal/common/topology"
 )
 
 const (
@@ -70,7 +71,7 @@ func (f *forwarder) fail(ctx context.Context, call handler.Call, req kmsg.Reques
 
 // Forward implements dispatch.Forwarder.
 func (f *forwarder) Forward(ctx context.Context, call handler.Call, req kmsg.Request, raw dispatch.Forwarded) (kmsg.Response, error) {
-	if roles.IsController(f.router.Roles) {
+	if topology.IsController(f.router.Roles) {
 		return nil, nil
 	}
 	if err := call.Reserve(ctx, int64(len(raw.Body))); err != nil { // for its copy in the call

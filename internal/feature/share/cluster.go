@@ -10,6 +10,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/internal/common/roles"
+	"github.com/iggykafka/gateway/internal/common/topology"
 )
 
 // cluster is the directory of one of several active gateways. The store says which share
@@ -113,7 +114,7 @@ func (c *cluster) delete(ctx context.Context, group string, matches func(uuid.UU
 
 // sweep removes the entries of deleted topics. They have no leader, so the controller does it.
 func (c *cluster) sweep(ctx context.Context) error {
-	if !roles.IsController(c.roles) {
+	if !topology.IsController(c.roles) {
 		return nil
 	}
 	x, err := c.indexer.current(ctx)

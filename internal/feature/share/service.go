@@ -109,9 +109,7 @@ func (s *Service) joinCluster(r roles.Roles, node *peer.Node) {
 	s.surveyor = &surveyor{indexer: indexer, handover: s.handover, saver: s.saver}
 	r.OnEntries(format.KindSharePartition, indexer.entriesChanged)
 	r.OnRelease(s.handover.release)
-	if node != nil {
-		serve(node, &local{s})
-	}
+	serve(node, &local{s})
 }
 
 // Start loads the stored state. One of several gateways loads each partition when it leads it.

@@ -11,6 +11,7 @@ import (
 	"github.com/iggykafka/gateway/internal/common/peer"
 	"github.com/iggykafka/gateway/internal/common/roles"
 	"github.com/iggykafka/gateway/internal/common/router"
+	"github.com/iggykafka/gateway/internal/common/topology"
 )
 
 // peerTimeout bounds a call that another gateway serves. It is well below the clients' request
@@ -52,11 +53,9 @@ var (
 
 func newForwarder(h *host.Host, r roles.Roles, peers *peer.Node) *forwarder {
 	f := &forwarder{h, r, router.Router{Roles: r, Peers: peers, Timeout: peerTimeout, Wait: router.MoveTime}}
-	if peers != nil {
-		addMethod.Handle(peers, f.addHere)
-		verifyMethod.Handle(peers, f.verifyHere)
-		describeMethod.Handle(peers, f.describeHere)
-	}
+	addMethod.Handle(peers, f.addHere)
+	verifyMethod.Handle(peers, f.verifyHere)
+	describeMethod.Handle(peers, f.describeHere)
 	return f
 }
 
@@ -79,7 +78,7 @@ func (f *forwarder) Verify(ctx context.Context, id string, p transaction.Produce
 // Describe converts Started to this gateway's clock, with which Produce compares it. The result
 // errs on the early side.
 func (f *forwarder) Describe(ctx context.Context, id string) (transaction.Description, transaction.Code) {
-	if roles.IsController(f.roles) {
+	if topology.IsController(f.roles) {
 		return f.host.Describe(ctx, id)
 	}
 	asked := time.Now()
@@ -109,7 +108,7 @@ func (f *forwarder) verifyHere(ctx context.Context, r verifyRequest) ([]transact
 // stillController is checked after the host has responded. It may do so from memory, which is
 // outdated if the gateway has lost its lease.
 func (f *forwarder) stillController() error {
-	if !roles.IsController(f.roles) {
+	if !topology.IsController(f.roles) {
 		return backend.ErrNotController
 	}
 	return nil
@@ -119,49 +118,49 @@ func (f *forwarder) stillController() error {
 func onController[Request, Response any](
 	ctx context.Context, f *forwarder, method peer.Method[Request, Response], here func(context.Context, Request) (Response, error), r Request,
 ) (Response, error) {
-	if roles.IsController(f.roles) {
+	if topology.IsController(f.roles) {
 		return here(ctx, r)
 	}
 	return router.ToController(ctx, f.router, method, r)
 }
 
 func (f *forwarder) Init(ctx context.Context, r transaction.InitRequest) (transaction.Producer, transaction.Code) {
-	if !roles.IsController(f.roles) {
+	if !topology.IsController(f.roles) {
 		return transaction.NoProducer(), transaction.NotCoordinator
 	}
 	return f.host.Init(ctx, r)
 }
 
 func (f *forwarder) CommitOffsets(ctx context.Context, r transaction.OffsetsRequest) transaction.Code {
-	if !roles.IsController(f.roles) {
+	if !topology.IsController(f.roles) {
 		return transaction.NotCoordinator
 	}
 	return f.host.CommitOffsets(ctx, r)
 }
 
 func (f *forwarder) DropPending(ctx context.Context, group string, partitions []transaction.Partition) (bool, transaction.Code) {
-	if !roles.IsController(f.roles) {
+	if !topology.IsController(f.roles) {
 		return false, transaction.NotCoordinator
 	}
 	return f.host.DropPending(ctx, group, partitions)
 }
 
 func (f *forwarder) End(ctx context.Context, r transaction.EndRequest) (transaction.Producer, transaction.Code) {
-	if !roles.IsController(f.roles) {
+	if !topology.IsController(f.roles) {
 		return transaction.NoProducer(), transaction.NotCoordinator
 	}
 	return f.host.End(ctx, r)
 }
 
 func (f *forwarder) List(ctx context.Context) ([]transaction.Description, transaction.Code) {
-	if !roles.IsController(f.roles) {
+	if !topology.IsController(f.roles) {
 		return nil, transaction.NotCoordinator
 	}
 	return f.host.List(ctx)
 }
 
 func (f *forwarder) Pending(group string) (map[transaction.Partition]bool, transaction.Code) {
-	if !roles.IsController(f.roles) {
+	if !topology.IsController(f.roles) {
 		return nil, transaction.NotCoordinator
 	}
 	return f.host.Pending(group)

@@ -21,6 +21,7 @@ import (
 type store struct {
 	backend backend.Backend
 	logs    backend.Transactions
+	limit   backend.OffsetLimit // may be nil
 	// failedSaves counts the saves that failed, and settledSaves those of them whose
 	// outcome is known.
 	failedSaves, settledSaves atomic.Uint64
@@ -34,6 +35,7 @@ func NewStore(b backend.Backend) (host.Store, bool) {
 		return nil, false
 	}
 	s := &store{backend: b, logs: logs}
+	s.limit, _ = backend.As[backend.OffsetLimit](b)
 	if r := roles.Of(b); r != nil {
 		return newRemoteStore(s, r), true
 	}
@@ -187,11 +189,10 @@ func (s *store) FetchOffsets(ctx context.Context, group string, partitions []tra
 }
 
 func (s *store) AdmitOffsets(ctx context.Context, group string, offsets []host.CommittedOffset) error {
-	limit, ok := backend.As[backend.OffsetLimit](s.backend)
-	if !ok {
+	if s.limit == nil {
 		return nil
 	}
-	err := limit.AdmitOffsets(ctx, group, toCommits(offsets))
+	err := s.limit.AdmitOffsets(ctx, group, toCommits(offsets))
 	if errors.Is(err, backend.ErrTooLarge) {
 		return fmt.Errorf("%w: %w", host.ErrOffsetLimit, err)
 	}
