@@ -120,7 +120,7 @@ func Iggy(address, stream string) fx.Option {
 		c.Storage.Backend = string(chosen.Iggy)
 		c.Iggy.Username, c.Iggy.Password = iggytest.Username, iggytest.Password
 		c.Iggy.Address, c.Iggy.Stream, c.Iggy.InternalStream = address, stream, stream+"-gateway"
-		c.Iggy.RequestTimeout = patience
+		c.Iggy.RequestTimeout, c.Iggy.LeaseTime = patience, patience
 	})
 }
 

@@ -1,6 +1,7 @@
 // Package failover tests what clients see while gateways and Iggy fail. Gateway processes use an Iggy
 // server or cluster, and the tests restart, kill, pause and disconnect them under the workload of
 // package history. The workload also runs against one gateway on the embedded store.
+// The tests that wait for a lease to end need the tag clients.
 //
 // The stress tests inject KAFKA_GATEWAY_TEST_FAULTS faults (default 50), which they choose with
 // KAFKA_GATEWAY_TEST_SEED (default 1). They check the clients' history and log failover times.

@@ -7,21 +7,6 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
 )
 
-// TestHistory is the short version of the stress tests, for a pair with the durable coordinator.
-func TestHistory(t *testing.T) {
-	t.Parallel()
-	for _, version := range versions(iggytest.V08, iggytest.V09) {
-		t.Run(string(version), func(t *testing.T) {
-			t.Parallel()
-			faults := []fault{pauseGateway, cutGateway, isolateGateway}
-			if version == iggytest.V08 {
-				faults = []fault{killGateway, isolateGateway, terminateGateway}
-			}
-			startLinked(t, iggytest.StandIn(t, iggytest.At(version)), shortLease).check(faults...)
-		})
-	}
-}
-
 // TestHistoryAlone is the same for a lone gateway with the memory coordinator.
 func TestHistoryAlone(t *testing.T) {
 	t.Parallel()

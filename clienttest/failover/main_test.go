@@ -20,8 +20,8 @@ func TestMain(m *testing.M) {
 const (
 	// timeout only keeps a test from hanging.
 	timeout = 2 * time.Minute
-	// shortLease is for tests that wait for a lease to expire. On a busy machine it can also
-	// expire by itself, so these tests accept a takeover at any time.
+	// shortLease is for tests that wait for a lease to expire, which need the tag clients or stress.
+	// On a busy machine it can also expire by itself, so they accept a takeover at any time.
 	shortLease = 2 * time.Second
 	// endlessLease is for tests that must pass without an expiry.
 	endlessLease = time.Hour

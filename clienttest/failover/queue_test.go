@@ -4,7 +4,6 @@ import (
 	"testing"
 
 	"github.com/iggykafka/gateway/clienttest/internal/history"
-	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
 )
 
 // checkQueue runs a share group through the faults, and checks its history.
@@ -21,11 +20,4 @@ func (s *scene) checkQueue(faults ...fault) {
 func TestEmbeddedQueue(t *testing.T) {
 	t.Parallel()
 	startEmbedded(t).checkQueue(killAndRestartGateway)
-}
-
-func TestQueueTakeover(t *testing.T) {
-	t.Parallel()
-	iggytest.Each(t, func(t *testing.T, start iggytest.Start) {
-		startLinked(t, start(t), shortLease).checkQueue(killGateway)
-	})
 }

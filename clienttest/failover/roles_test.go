@@ -1,18 +1,19 @@
 package failover
 
 import (
+	"context"
 	"net"
 	"net/http"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
-	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
-	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/standintest"
-	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/wiretest"
 	"github.com/iggykafka/gateway/internal/test/processtest"
 )
 
@@ -48,39 +49,6 @@ func TestRoles(t *testing.T) {
 	await(t, "the ready line", func() bool { return strings.Contains(standby.Output(), processtest.ReadyLine+standby.addr) })
 }
 
-// Without Iggy no gateway is ready in any sense, and none exits.
-func TestOutageLongerThanTheLease(t *testing.T) {
-	t.Parallel()
-	server := iggytest.StandIn(t)
-	p := startPair(t, [2]string{server.Address(), server.Address()}, shortLease)
-	active, _ := p.roles()
-	server.Kill()
-	for _, g := range p.gateways {
-		await(t, "a gateway that waits for Iggy", func() bool {
-			status, body := g.get("/readyz?standby=ok")
-			return status == http.StatusServiceUnavailable && strings.Contains(body, "waiting for the Iggy server")
-		})
-	}
-	_, err := net.Dial("tcp", active.addr)
-	require.Error(t, err)
-	server.Start()
-	p.roles()
-}
-
-// A gateway that has lost its lease does not wait for the responses to its writes.
-func TestLeaseLostWithWriteInFlight(t *testing.T) {
-	t.Parallel()
-	server := iggytest.StandIn(t)
-	link := newProxy(t, server.Address())
-	p := startStandby(t, link.addr(), shortLease, "--iggy.request_timeout=1h")
-	p.awaitActive()
-	send := server.Inject(standintest.Fault{Code: wiretest.SendMessages, Topic: "orders", Kind: standintest.SilentBefore, Times: -1})
-	newClient(t, []string{p.addr}, kgo.AllowAutoTopicCreation()).Produce(t.Context(), &kgo.Record{Topic: "orders"}, nil)
-	awaitClosed(t, "the send", send.Struck())
-	link.hold("")
-	await(t, "the gateway to stand by", func() bool { return strings.Contains(p.Output(), "returns as a standby") })
-}
-
 // A standby does not wait for what only a change of its configuration can fix.
 func TestStandbyWithWrongPassword(t *testing.T) {
 	t.Parallel()
@@ -93,10 +61,12 @@ func TestStandbyWithWrongPassword(t *testing.T) {
 func TestCommandsBesideStandbys(t *testing.T) {
 	t.Parallel()
 	server := iggytest.StandIn(t).Address()
-	p := startPair(t, [2]string{server, server}, 5*shortLease)
+	p := startPair(t, [2]string{server, server}, endlessLease)
 	active, standby := p.roles()
 	export := slices.Concat([]string{"offsets", "export"}, standby.Args)
+	stop := keepWriting(t, active) // only a write to the journal shows that its holder runs
 	out, err := processtest.Self().Command(t, export...).CombinedOutput()
+	stop()
 	require.Error(t, err)
 	require.Contains(t, string(out), "owned by another gateway")
 
@@ -108,4 +78,23 @@ func TestCommandsBesideStandbys(t *testing.T) {
 	active.Terminate()
 	out, err = processtest.Self().Command(t, export...).CombinedOutput()
 	require.NoError(t, err, "%s", out)
+}
+
+// keepWriting changes a quota again and again, until stop is called.
+func keepWriting(t *testing.T, p *process) (stop func()) {
+	admin := kadm.NewClient(newClient(t, []string{p.addr}))
+	ctx, cancel := context.WithCancel(t.Context())
+	var writer sync.WaitGroup
+	writer.Go(func() {
+		for rate := 1e6; ctx.Err() == nil; rate++ {
+			_, _ = admin.AlterClientQuotas(ctx, []kadm.AlterClientQuotaEntry{{
+				Entity: kadm.ClientQuotaEntity{{Type: "client-id", Name: new("other")}}, Ops: []kadm.AlterClientQuotaOp{{Key: "producer_byte_rate", Value: rate}},
+			}})
+			time.Sleep(50 * time.Millisecond)
+		}
+	})
+	return func() {
+		cancel()
+		writer.Wait()
+	}
 }

@@ -2,7 +2,6 @@ package failover
 
 import (
 	"os"
-	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -39,23 +38,4 @@ func TestSecretRotation(t *testing.T) {
 			orders.flow(d.partitionsBut(nil))
 		}
 	}
-}
-
-func TestReplacedSecretFileStopsNoGateway(t *testing.T) {
-	t.Parallel()
-	d := startDeployment(t, iggytest.StandIn(t), shortLease, 2)
-	controller, member := d.controller(), d.members()[0]
-	member.AwaitReady()
-	member.pause()
-	d.settleWithout(member)
-	replaceFile(t, d.secret, newSecret)
-	controller.Terminate()
-	controller.Start()
-	d.settleWithout(member)
-
-	require.NoError(t, os.Remove(d.secret))
-	member.resume()
-	await(t, "the member to be refused", func() bool { return strings.Contains(member.Output(), "the controller has another secret") })
-	replaceFile(t, d.secret, newSecret)
-	d.settle()
 }

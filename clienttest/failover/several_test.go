@@ -17,14 +17,6 @@ import (
 	"github.com/iggykafka/gateway/internal/test/processtest"
 )
 
-// TestHistoryOfSeveralGateways is the short version of TestStressSeveralGateways.
-func TestHistoryOfSeveralGateways(t *testing.T) {
-	t.Parallel()
-	s := startThree(t, iggytest.StandIn(t))
-	s.check(killNode.ofController(), pauseNode.ofMember())
-	s.requireMoves()
-}
-
 // orders is a topic with a producer and a consumer.
 type orders struct {
 	t      *testing.T
@@ -125,9 +117,9 @@ func TestJoinAndLeaveMoveFewPartitions(t *testing.T) {
 
 func TestDuplicateNodeIDIsRefused(t *testing.T) {
 	t.Parallel()
-	d := startDeployment(t, iggytest.StandIn(t), 3*shortLease, 2)
+	d := startDeployment(t, iggytest.StandIn(t), endlessLease, 2)
 	duplicate := d.spare()
-	duplicate.flags = append(duplicate.flags, "--node_id", fmt.Sprint(d.members()[0].id))
+	duplicate.flags = append(duplicate.flags, "--node_id", fmt.Sprint(d.controller().id))
 	d.start(duplicate)
 	d.stop(duplicate, func(p *process) { require.Error(t, p.Wait()) })
 	require.Contains(t, duplicate.Output(), "node_id")
@@ -138,7 +130,7 @@ func TestDuplicateNodeIDIsRefused(t *testing.T) {
 // A deployment with standbys turns the mode on and off again under the workload.
 func TestRollingRestartTurnsScaleOutOnAndOff(t *testing.T) {
 	t.Parallel()
-	d := newDeployment(t, iggytest.StandIn(t), shortLease)
+	d := newDeployment(t, iggytest.StandIn(t), endlessLease)
 	nodes := d.nodes[:2]
 	for _, n := range nodes {
 		n.flags = append(n.flags, "--scale_out.enabled=false")
@@ -153,11 +145,8 @@ func TestRollingRestartTurnsScaleOutOnAndOff(t *testing.T) {
 		g.Start()
 	}
 
-	// On a busy machine the lease can expire, and the restarted gateway takes over.
 	restart(standby, true)
-	await(t, "one active gateway and one standby", func() bool {
-		return active.active() && standby.following() || standby.active() && active.following()
-	})
+	await(t, "one active gateway and one standby", func() bool { return active.active() && standby.following() })
 	w.AwaitProgress(t)
 	restart(active, true)
 	v := d.settle()

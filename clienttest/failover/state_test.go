@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -32,16 +33,18 @@ type state struct {
 
 const stateTopic, stateGroup = "orders", "billing"
 
-// The first gateway is paused and not restarted, so it must drop what it has cached.
 func TestStateCarriesOver(t *testing.T) {
 	t.Parallel()
+	carryStateOver(t, endlessLease, func(p *process) { p.Terminate() }, func(p *process) { p.Start() })
+}
+
+func carryStateOver(t *testing.T, lease time.Duration, stop, resume func(*process)) {
 	ctx, cancel := context.WithTimeout(t.Context(), timeout)
 	defer cancel()
 	server, s, p := iggytest.StandIn(t).Address(), &state{t: t, ctx: ctx, secure: map[*process]string{}}, pair{t: t}
 	for i := range p.gateways {
 		secure := porttest.Address(t)
-		// Its requests are not retried, so the lease must not expire by itself.
-		p.gateways[i] = startStandby(t, server, 3*shortLease, "--authorization.authorizer=acls", "--authorization.super_users=User:ANONYMOUS",
+		p.gateways[i] = startStandby(t, server, lease, "--authorization.authorizer=acls", "--authorization.super_users=User:ANONYMOUS",
 			"--listeners.secure.listen", secure, "--listeners.secure.protocol=SASL_PLAINTEXT", "--sasl.mechanisms=SCRAM-SHA-256")
 		s.secure[p.gateways[i]] = secure
 	}
@@ -49,11 +52,11 @@ func TestStateCarriesOver(t *testing.T) {
 	s.create(first)
 	s.write(first, 0)
 
-	first.pause()
+	stop(first)
 	second.awaitActive()
 	s.check(second, 0)
 	s.write(second, 1)
-	first.resume()
+	resume(first)
 	p.roles()
 
 	second.Terminate()

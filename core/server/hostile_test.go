@@ -149,7 +149,7 @@ func TestPrefixCostsNothing(t *testing.T) {
 	r.eventually(func() bool { return inUse()-before < clients*4<<10 }, "less than 4 KiB each")
 }
 
-// A connection without a request in work costs less than 16 KiB, even after a
+// A connection without a request in flight costs one goroutine and about 16 KiB, even after a
 // call that waited.
 func TestIdleCost(t *testing.T) {
 	p := newParked()
@@ -178,7 +178,7 @@ func TestIdleCost(t *testing.T) {
 		}()
 		return (inUse() - before) / 2
 	}()
-	before := inUse()
+	goroutines, before := runtime.NumGoroutine(), inUse()
 	var all []*client
 	for range clients {
 		c := r.dial()
@@ -196,6 +196,7 @@ func TestIdleCost(t *testing.T) {
 		c.answer(waiting(), 4)
 		c.ask(quick(0), 4)
 	}
+	r.eventually(func() bool { return runtime.NumGoroutine() <= goroutines+clients+2 }, "one goroutine each")
 	var each int64
 	r.eventually(func() bool {
 		each = (inUse() - before - own) / clients

@@ -39,7 +39,7 @@ type box struct {
 func configFor(server iggytest.Server) Config {
 	cfg := DefaultConfig()
 	cfg.Address, cfg.Username, cfg.Password = server.Address(), iggytest.Username, iggytest.Password
-	cfg.RequestTimeout, cfg.ConnectTimeout = soon, soon
+	cfg.RequestTimeout, cfg.ConnectTimeout, cfg.LeaseTime = soon, soon, 10*soon
 	return cfg
 }
 

@@ -272,17 +272,24 @@ type wrapper struct{ backend.Backend }
 
 func (w wrapper) Unwrap() backend.Backend { return w.Backend }
 
-// page returns a page of the admin listener, which must have status 200.
-func (n *node) page(path string) string {
-	n.t.Helper()
+// request asks the admin listener. The status is 0 if it does not respond.
+func (n *node) request(path string) (status int, body string) {
 	web := &http.Client{Transport: &http.Transport{DialContext: n.cluster.Clients.DialContext, DisableKeepAlives: true}}
 	response, err := web.Get("http://" + n.IP.String() + adminPort + path)
-	require.NoError(n.t, err)
+	if err != nil {
+		return 0, err.Error()
+	}
 	defer response.Body.Close()
-	body, err := io.ReadAll(response.Body)
-	require.NoError(n.t, err)
-	require.Equal(n.t, http.StatusOK, response.StatusCode, "%s", body)
-	return string(body)
+	read, _ := io.ReadAll(response.Body)
+	return response.StatusCode, string(read)
+}
+
+// page is request for a page that must have status 200.
+func (n *node) page(path string) string {
+	n.t.Helper()
+	status, body := n.request(path)
+	require.Equal(n.t, http.StatusOK, status, body)
+	return body
 }
 
 const adminPort = ":9644"

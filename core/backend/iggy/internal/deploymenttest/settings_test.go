@@ -3,6 +3,8 @@
 package deploymenttest
 
 import (
+	"os"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -61,5 +63,28 @@ func TestStandbyWithAnotherSettingIsRefused(t *testing.T) {
 		require.ErrorContains(t, standby.refusal(), `iggy.sole_writer: is "true" here, but "false"`)
 		active.Stop()
 		standby.start() // all gateways were stopped
-	}, func(s *sim.Spec) { s.Mode = sim.Standby })
+	}, withStandbys)
+}
+
+func TestReplacedSecretFileStopsNoGateway(t *testing.T) {
+	simulate(t, func(t *testing.T, c *cluster) {
+		a, b := c.add(), c.add()
+		file := a.Config.ScaleOut.SecretFile
+		replace := func() {
+			require.NoError(t, os.WriteFile(file, []byte("the new secret of all gateways, which\nhas two lines\n"), 0o600))
+		}
+		resume := b.Pause()
+		defer resume()
+		c.Await("the end of its lease", func() bool { return len(a.membership().Gateways) == 1 })
+		replace()
+		a.Stop()
+		a.start()
+
+		require.NoError(t, os.Remove(file))
+		resume()
+		c.Await("the member to be refused", func() bool { return strings.Contains(b.Warnings(), "the controller has another secret") })
+		replace()
+		c.Settle()
+		require.True(t, b.Running())
+	})
 }
