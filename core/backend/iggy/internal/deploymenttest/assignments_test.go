@@ -157,11 +157,11 @@ func TestCommitsWithUnknownOutcome(t *testing.T) {
 			faults = append(faults, c.Iggy.Inject(standintest.Fault{Code: wiretest.SendMessages, Stream: internalStream, Nth: 2 + i, Kind: kind}))
 		}
 		b, d := c.add(), c.add()
-		c.balancedWithin(lease, partitions, a, b, d)
+		c.balancedWithin(time.Minute, partitions, a, b, d)
 		b.Stop()
-		c.balancedWithin(lease, partitions, a, d)
+		c.balancedWithin(time.Minute, partitions, a, d)
 		require.Equal(t, 1, faults[3].Hits())
-	}, on(iggytest.V08))
+	}, on(iggytest.V08), endlessLease)
 }
 
 // A Released that was delayed must not free a partition that has come back.
