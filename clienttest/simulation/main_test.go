@@ -73,7 +73,7 @@ func runChild(t *testing.T, seed uint64) error {
 	}
 	command := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^TestSeeds$", "-test.timeout=15m", "-child",
 		fmt.Sprint("-first=", seed), fmt.Sprint("-debug=", *debug), "-save="+dir)
-	command.Env = append(os.Environ(), "GOMAXPROCS=1", "GOGC=400")
+	command.Env = append(os.Environ(), "GOMAXPROCS=1", "GOGC=400", "GOTRACEBACK=all")
 	log, err := command.CombinedOutput()
 	if command.ProcessState == nil {
 		return err
