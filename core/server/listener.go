@@ -266,8 +266,8 @@ func (l *listener) refuse(nc net.Conn, why error) {
 	if tcp, ok := nc.(*net.TCPConn); ok {
 		tcp.SetLinger(0) // reset it, so that the kernel keeps no state
 	}
+	l.reportRefusal(nc.RemoteAddr(), why) // before the client can notice
 	nc.Close()
-	l.reportRefusal(nc.RemoteAddr(), why)
 }
 
 // reportRefusal counts, audits and logs a connection that a limit has rejected.
