@@ -234,7 +234,7 @@ func (m *Member) Close(ctx context.Context) {
 	if m.writer.sequence.Load() == 0 {
 		return // it has never asked to join
 	}
-	ctx, cancel := context.WithTimeout(ctx, max(controllerWait, m.cfg.LeaseTime/10))
+	ctx, cancel := context.WithTimeout(ctx, min(max(controllerWait, m.cfg.LeaseTime/10), 5*controllerWait))
 	defer cancel()
 	quit := func() (again bool) {
 		to := m.client.locator.current()
