@@ -16,7 +16,7 @@ import (
 const dataPathCommand = "datapath"
 
 // The names of its targets.
-const gatewayName, baselineName, nativeName, kafkaName = "gateway", "baseline", "native", "Kafka"
+const gatewayName, baselineName, nativeName, relayedName, kafkaName = "gateway", "baseline", "native", "native+relay", "Kafka"
 
 // dataPath compares gateways on Iggy with each other, with a native client and with Kafka.
 type dataPath struct {
@@ -38,7 +38,7 @@ type dataPathRow struct {
 	run  func(d dataPath, ctx context.Context, t *target, put sink) error
 	// relayed rows reach Iggy through the relay. The others also run on Kafka.
 	relayed bool
-	native  bool // it also runs on the native client
+	native  bool // it also runs on the native client, directly and behind the copying relay
 }
 
 var dataPathRows = []dataPathRow{
@@ -49,6 +49,7 @@ var dataPathRows = []dataPathRow{
 	{name: preparedBatches, run: throughputOf(preparedBatches), native: true},
 	{name: libraryClient, run: throughputOf(libraryClient)},
 	{name: "tail", run: dataPath.tail},
+	{name: "zstd", run: dataPath.compressed},
 }
 
 func runDataPath(ctx context.Context, args []string, out io.Writer) error {
@@ -64,12 +65,12 @@ func runDataPath(ctx context.Context, args []string, out io.Writer) error {
 	flags.StringVar(&d.gateway, "gateway", "", "kafka-gateway binary")
 	flags.StringVar(&d.baseline, "baseline", "", "another kafka-gateway binary to compare it with")
 	kafka := flags.String("kafka", "", "address of a Kafka broker on this machine")
-	flags.Func("only", "comma-separated rows: produce, partitions, latency, transactions, prepared, library, tail (default all)", oneOrMore(&d.only, rows))
+	flags.Func("only", "comma-separated rows: produce, partitions, latency, transactions, prepared, library, tail, zstd (default all)", oneOrMore(&d.only, rows))
 	flags.IntVar(&d.rounds, "rounds", 3, "number of reported rounds")
 	flags.IntVar(&d.warmup, "warmup", 3, "number of unreported rounds on Kafka")
-	flags.Int64Var(&d.bytes, "bytes", d.bytes, "bytes to write for prepared and library, and twice those for tail")
+	flags.Int64Var(&d.bytes, "bytes", d.bytes, "bytes to write for prepared and library, twice those for tail, and four times those for zstd")
 	flags.Int64Var(&d.networkBytes, "network-bytes", 48<<20, "bytes to write for produce and partitions, with and again without delay")
-	flags.Int64Var(&d.evict, "evict", 96<<20, "bytes to write to another topic before consuming, for partitions")
+	flags.Int64Var(&d.evict, "evict", 96<<20, "bytes to write to another topic before consuming, for partitions and zstd")
 	flags.DurationVar(&d.duration, "duration", 1500*time.Millisecond, "duration of latency and transactions, with and again without delay")
 	flags.DurationVar(&d.delay, "delay", 2*time.Millisecond, "delay of Iggy's responses in the relay")
 	flags.IntVar(&d.clients, "clients", 1, "number of concurrent producers, then consumers, for prepared and library; 1 to 4")
@@ -132,7 +133,12 @@ func (d dataPath) compareOn(ctx context.Context, binary string, out io.Writer) (
 	if err := d.compare(ctx, d.rows(true), d.relay.address(), nil, rep); err != nil {
 		return err
 	}
-	references := []*target{d.iggy.target}
+	copying, err := startCopyRelay(ctx, d.iggy)
+	if err != nil {
+		return err
+	}
+	defer copying.stop()
+	references := []*target{d.iggy.target, copying.target}
 	if d.kafka != nil {
 		references = append(references, d.kafka)
 	}

@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"context"
 	"crypto/rand"
 	"io"
 	"net"
@@ -11,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/iggykafka/gateway/app/gatewaytest"
+	"github.com/iggykafka/gateway/internal/test/porttest"
 )
 
 // The relay delays the first byte, passes on more than its queue holds, and forwards the end.
@@ -52,6 +54,37 @@ func TestRelay(t *testing.T) {
 	require.True(t, bytes.Equal(response, append(got, rest...)))
 }
 
+func TestCopyRelay(t *testing.T) {
+	server, err := net.Listen("tcp", "127.0.0.1:0")
+	require.NoError(t, err)
+	defer server.Close()
+	port, err := porttest.Reserve()
+	require.NoError(t, err)
+	defer port.Release()
+	ctx, stop := context.WithCancel(t.Context())
+	stopped := make(chan error, 1)
+	go func() { stopped <- run(ctx, []string{copyCommand, port.Address, server.Addr().String()}) }()
+	var client net.Conn
+	require.Eventually(t, func() bool { client, err = net.Dial("tcp", port.Address); return err == nil }, time.Minute, time.Millisecond)
+	defer client.Close()
+
+	sent := make([]byte, 3*copyBufferBytes)
+	_, _ = rand.Read(sent)
+	go func() { _, _ = client.Write(sent) }()
+	go func() {
+		if accepted, err := server.Accept(); err == nil {
+			_, _ = io.CopyN(accepted, accepted, int64(len(sent)))
+			accepted.Close()
+		}
+	}()
+	echoed, err := io.ReadAll(client)
+	require.NoError(t, err)
+	require.True(t, bytes.Equal(sent, echoed))
+	stop()
+	require.NoError(t, <-stopped)
+	require.ErrorContains(t, run(ctx, []string{copyCommand}), "requires the address")
+}
+
 // The rows work on little load. An embedded store takes the place of a gateway on Iggy.
 func TestDataPathRows(t *testing.T) {
 	d := dataPath{options: defaults(), networkBytes: 20 << 10, delay: time.Millisecond, relay: new(relay)}
@@ -64,6 +97,7 @@ func TestDataPathRows(t *testing.T) {
 	for _, figure := range []string{
 		"produce to 4 partitions, with delay", "produce to 200 partitions, without delay", "consume from 200 partitions, with delay",
 		"end to end p50 at 200/s, with delay", "transaction p50, without delay", "produce, prepared", "consume, library", "ten groups tail",
+		oneGroupZstd, tenGroupsZstd,
 	} {
 		require.Positive(t, got[figure], figure)
 	}
@@ -81,14 +115,23 @@ func TestDataPathRatios(t *testing.T) {
 	put(nativeName, "produce, prepared", "MB/s", 400)
 	put(gatewayName, "produce, library", "MB/s", 100)
 	put(kafkaName, "produce, library", "MB/s", 50)
+	put(gatewayName, "produce, prepared", "MB/s", 150)
+	put(relayedName, "produce, prepared", "MB/s", 300)
+	put(gatewayName, "produce, prepared server CPU", "ms/MB", 3)
+	put(relayedName, "produce, prepared server CPU", "ms/MB", 2)
+	put(gatewayName, oneGroupZstd+" server CPU", "ms/MB", 4)
+	put(gatewayName, tenGroupsZstd+" server CPU", "ms/MB", 5)
 	var out bytes.Buffer
 	dataPath{delay: 2 * time.Millisecond, iggy: &localServer{target: &target{}}}.print(&out, rep)
 	for _, line := range []string{
-		`read, with delay +MB/s +90.00 +30.00 +– +– +3.00`,
+		`read, with delay +MB/s +90.00 +30.00 +– +– +– +3.00`,
 		`latency, round trips added by the delay +3.00 +–`,
 		`read, with to without delay +0.90 +0.50`,
 		`produce, library, to native prepared +0.25 +–`,
 		`produce, library, to Kafka +2.00 +–`,
+		`produce, prepared, to native behind the relay +0.50 +–`,
+		`produce, prepared server CPU, to the relay +1.50 +–`,
+		`ten groups read zstd server CPU, to one group +1.25 +–`,
 	} {
 		require.Regexp(t, line, out.String())
 	}

@@ -16,7 +16,7 @@ func (d dataPath) print(out io.Writer, rep *report) {
 	fmt.Fprintf(out, "\n%s, delay %v, medians of %d round(s)\n\n", d.iggy.shown, d.delay, d.rounds)
 	tab := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	defer tab.Flush()
-	targets := []string{gatewayName, baselineName, nativeName, kafkaName}
+	targets := []string{gatewayName, baselineName, nativeName, relayedName, kafkaName}
 	fmt.Fprintf(tab, "figure\tunit\t%s\tgateway/baseline\n", strings.Join(targets, "\t"))
 	for _, r := range rows {
 		values[r.Figure] = r.Values
@@ -50,8 +50,13 @@ func (d dataPath) print(out io.Writer, rep *report) {
 			line(figure+", with to without delay", func(name string) *float64 { return ratio(r.Values[name], without[name]) })
 		case r.Unit == "MB/s":
 			to(", to native prepared", values[strings.Replace(r.Figure, libraryClient, preparedBatches, 1)][nativeName])
+			to(", to native behind the relay", r.Values[relayedName])
 			to(", to Kafka", r.Values[kafkaName])
 		case strings.HasSuffix(r.Figure, serverRole+" CPU"):
+			to(", to the relay", r.Values[relayedName])
+			if rest, ten := strings.CutPrefix(r.Figure, tenGroupsZstd); ten {
+				line(r.Figure+", to one group", func(name string) *float64 { return ratio(r.Values[name], values[oneGroupZstd+rest][name]) })
+			}
 			to(", to Kafka", r.Values[kafkaName])
 		}
 	}

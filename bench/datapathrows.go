@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -19,6 +20,8 @@ const (
 
 	// delayed and undelayed end the figures of relayed rows.
 	delayed, undelayed = ", with delay", ", without delay"
+	// These begin the figures of the zstd row.
+	oneGroupZstd, tenGroupsZstd = "one group reads zstd", "ten groups read zstd"
 )
 
 // bothDelays measures through the relay twice. Setup outside of measure has no delay.
@@ -178,17 +181,44 @@ func (d dataPath) tail(ctx context.Context, t *target, put sink) error {
 		return err
 	}
 	defer producer.close()
-	var toIggy meter
-	if t.iggyPID != 0 {
-		toIggy = d.iggy.startMeter(nil)
-	}
+	putIggyTraffic := d.meterIggy(t)
 	m := t.startMeter(nil)
 	if err := readAll(n, producer.run); err != nil {
 		return err
 	}
 	m.read().putPerMB("ten groups tail", tailingGroups*n*dataPathRecord, put)
-	if toIggy.target != nil {
-		put("ten groups tail, Iggy traffic", "B/B", float64(toIggy.read().wire)/float64(n*dataPathRecord))
-	}
+	putIggyTraffic("ten groups tail", n*dataPathRecord, put)
 	return nil
+}
+
+// meterIggy returns a function that reports a gateway's traffic with Iggy since now, for each byte of a topic.
+func (d dataPath) meterIggy(t *target) func(label string, bytes int64, put sink) {
+	if t.iggyPID == 0 {
+		return func(string, int64, sink) {}
+	}
+	m := d.iggy.startMeter(nil)
+	return func(label string, bytes int64, put sink) {
+		put(label+", Iggy traffic", "B/B", float64(m.read().wire)/float64(bytes))
+	}
+}
+
+// compressed has one group and then ten read zstd records that are not cached. Each gets a new topic,
+// because a gateway caches what it has rebuilt. The figures count the topic's bytes once.
+func (d dataPath) compressed(ctx context.Context, t *target, put sink) error {
+	d.bytes /= 4
+	read := func(label string, groups int) error {
+		return uncachedJSON(ctx, t, d.options, func(w workload, stored []int64, bytes int64, _ usage) error {
+			putIggyTraffic := d.meterIggy(t)
+			used, err := phase{setup: franzClient{}.consumer, shares: slices.Repeat(assign(stored, 1), groups)}.measure(ctx, t, w)
+			if err == nil {
+				used.putPerMB(label, bytes, put)
+				putIggyTraffic(label, bytes, put)
+			}
+			return err
+		})
+	}
+	if err := read(oneGroupZstd, 1); err != nil {
+		return err
+	}
+	return read(tenGroupsZstd, tailingGroups)
 }

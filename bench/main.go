@@ -95,6 +95,9 @@ func run(ctx context.Context, args []string) error {
 	if len(args) > 0 && args[0] == dataPathCommand {
 		return runDataPath(ctx, args[1:], os.Stdout)
 	}
+	if len(args) > 0 && args[0] == copyCommand {
+		return runCopyRelay(ctx, args[1:])
+	}
 	if len(args) > 0 && args[0] == scaleOutCommand {
 		return runScaleOut(ctx, args[1:], os.Stdout)
 	}

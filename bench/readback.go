@@ -10,6 +10,23 @@ import (
 
 // readBack produces JSON records with zstd, pushes them out of the gateway's batch cache, and consumes them.
 func readBack(ctx context.Context, t *target, o options, put sink) error {
+	return uncachedJSON(ctx, t, o, func(w workload, stored []int64, bytes int64, produced usage) error {
+		consumed, err := phase{setup: franzClient{}.consumer, shares: assign(stored, 1)}.measure(ctx, t, w)
+		if err != nil {
+			return err
+		}
+		produced.putPerMB("produce zstd JSON", bytes, put)
+		consumed.putPerMB("consume zstd JSON", bytes, put)
+		if consumed.wire > 0 {
+			put("produce zstd JSON traffic", "MB", float64(produced.wire)/1e6)
+			put("consume zstd JSON traffic", "MB", float64(consumed.wire)/1e6)
+		}
+		return nil
+	})
+}
+
+// uncachedJSON calls consume with a topic of such records, the number in each partition and their size.
+func uncachedJSON(ctx context.Context, t *target, o options, consume func(w workload, stored []int64, bytes int64, produced usage) error) error {
 	topic, err := freshTopic(ctx, t, o.partition)
 	if err != nil {
 		return err
@@ -32,18 +49,7 @@ func readBack(ctx context.Context, t *target, o options, put sink) error {
 		return fmt.Errorf("evict the batch cache: %w", err)
 	}
 	t.awaitIdle(ctx)
-
-	consumed, err := phase{setup: franzClient{}.consumer, shares: assign(stored, 1)}.measure(ctx, t, w)
-	if err != nil {
-		return err
-	}
-	produced.putPerMB("produce zstd JSON", bytes, put)
-	consumed.putPerMB("consume zstd JSON", bytes, put)
-	if consumed.wire > 0 {
-		put("produce zstd JSON traffic", "MB", float64(produced.wire)/1e6)
-		put("consume zstd JSON traffic", "MB", float64(consumed.wire)/1e6)
-	}
-	return nil
+	return consume(w, stored, bytes, produced)
 }
 
 // jsonEvents returns distinct records of about 300 bytes, up to the limits, and their total size.

@@ -123,13 +123,15 @@ func startIggy(ctx context.Context, binary string) (*localServer, error) {
 		s.cmd.Env = append(s.cmd.Env, prefix+setting)
 	}
 	s.shown = strings.TrimSpace(string(version))
-	return s, s.run(ctx, func() error {
-		c, err := s.iggy.connect(1 << 10)
-		if err != nil {
-			return err
-		}
-		return c.Close()
-	})
+	return s, s.run(ctx, s.iggy.reachable)
+}
+
+func (s *iggyServer) reachable() error {
+	c, err := s.connect(1 << 10)
+	if err != nil {
+		return err
+	}
+	return c.Close()
 }
 
 // startGateway starts a gateway with streams of its own on the Iggy server at an address.
