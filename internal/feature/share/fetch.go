@@ -3,11 +3,14 @@ package share
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/handler"
+	"github.com/iggykafka/gateway/internal/common/fanout"
 	"github.com/iggykafka/gateway/internal/feature/share/window"
+	"github.com/iggykafka/gateway/internal/util/iolock"
 )
 
 // locksAtStateLimit is how many records a partition delivers at a time beyond maxStoredBytes.
@@ -67,7 +70,14 @@ type fetch struct {
 	partitions []*partition
 	results    []Fetched
 
+	// mu is held during read, except while that waits for the backend. It guards memory, the
+	// elements of partitions and results, and the rest.
+	mu                     iolock.Mutex
 	bytesLeft, recordsLeft int64
+	// The reads in flight expect to use this part of them.
+	bytesClaimed, recordsClaimed int64
+	// short is set once a read lacks memory, which it can wait for only when it is alone.
+	short bool
 	// borrowed is set once the fetch holds memory, which it must not keep during a long wait.
 	borrowed bool
 	// progressed is set once it has acquired records, or passed offsets that have none.
@@ -126,29 +136,47 @@ func (f *fetch) watch() (grown, changed <-chan struct{}, unwatch func()) {
 	}
 }
 
-// attempt visits the partitions once, and reports whether the response is due.
+// visit is the result of acquire for a partition.
+type visit struct {
+	index, needed int
+	err           error
+}
+
+// errPostponed means that a partition has to wait for the reads in flight.
+var errPostponed = errors.New("other partitions may fill the response")
+
+// attempt visits the partitions once, and reports whether the response is due. Like Fetch, it
+// reads them at once where the backend has to wait, and then the rest in order.
 func (f *fetch) attempt(ctx context.Context, last bool) (finished bool, err error) {
 	last = f.failMoved() || last
 	if f.borrowed || !last && f.req.MinBytes > 1 && !f.hasMinBytes(ctx) {
 		return f.borrowed && last, nil
 	}
-	live := false
-	for i, p := range f.partitions {
-		if p == nil || f.progressed && (f.recordsLeft <= 0 || f.bytesLeft <= 0) {
-			continue
+	todo := make([]visit, len(f.partitions))
+	for i := range todo {
+		todo[i].index = i
+	}
+	if readers := f.service.log.readers; readers > 1 && len(todo) > 1 {
+		fanout.Each(ctx, readers, todo, func(ctx context.Context, v *visit) { v.needed, v.err = f.acquire(ctx, v.index, nil) })
+		todo = slices.DeleteFunc(todo, func(v visit) bool { return v.needed == 0 && v.err == nil })
+	}
+	for _, v := range todo {
+		needed, err := v.needed, v.err
+		if f.short = false; err == nil || errors.Is(err, errPostponed) {
+			needed, err = f.acquire(ctx, v.index, nil)
 		}
-		needed, err := f.acquire(ctx, i, nil)
 		if needed > 0 && err == nil {
 			var buf []byte
 			if buf, err = f.memory.AwaitBuffer(ctx, needed); buf != nil {
-				_, err = f.acquire(ctx, i, buf)
+				f.short = false
+				_, err = f.acquire(ctx, v.index, buf)
 			}
 		}
 		if err != nil {
 			return true, err
 		}
-		live = live || f.partitions[i] != nil
 	}
+	live := slices.ContainsFunc(f.partitions, func(p *partition) bool { return p != nil })
 	return last || f.progressed || !live && len(f.partitions) > 0, nil
 }
 
@@ -213,32 +241,56 @@ func (f *fetch) fail(i int, err error) {
 // acquire reads a partition and locks records. If there is no memory for the first batch of the
 // response, it returns the size that it needs in buf.
 func (f *fetch) acquire(ctx context.Context, i int, buf []byte) (needed int, err error) {
-	p := f.partitions[i]
+	f.mu.Lock()
+	p, full := f.partitions[i], f.full()
+	f.mu.Unlock()
+	if p == nil || full {
+		return 0, nil
+	}
 	select {
 	case p.reading <- struct{}{}:
 		defer func() { <-p.reading }()
+		f.mu.Lock()
+		defer f.mu.Unlock()
 		return f.read(ctx, i, buf)
 	case <-ctx.Done():
 		return 0, ctx.Err()
 	}
 }
 
+func (f *fetch) full() bool { return f.progressed && (f.recordsLeft <= 0 || f.bytesLeft <= 0) }
+
+// unlocked calls the backend, and lets other partitions continue meanwhile.
+func (f *fetch) unlocked(call func()) {
+	f.mu.Unlock()
+	defer f.mu.Lock()
+	call()
+}
+
 func (f *fetch) read(ctx context.Context, i int, buf []byte) (needed int, err error) {
 	p, log := f.partitions[i], f.service.log
 	epoch := log.leaderEpoch(p.Partition)
-	visible, err := f.service.follow(ctx, p, f.cfg)
+	var visible backend.Stable
+	f.unlocked(func() { visible, err = f.service.follow(ctx, p, f.cfg) })
 	if err != nil {
 		f.fail(i, err)
 		return 0, nil
 	}
 	claim := f.claim()
 	offset, ok := f.next(p, claim)
-	if !ok || offset >= visible.LastStable {
+	records, bytes := f.recordsLeft-f.recordsClaimed, f.bytesLeft-f.bytesClaimed
+	switch {
+	case !ok || offset >= visible.LastStable || f.full():
 		return 0, nil
+	case f.short || f.recordsClaimed > 0 && (records <= 0 || bytes <= 0):
+		return 0, errPostponed
 	}
-	maxBytes, size := p.sizes.bytes(min(f.recordsLeft, f.cfg.MaxLocks))
-	size = max(1, min(size, f.bytesLeft))
-	available, _, err := log.Available(ctx, p.Partition, offset, size)
+	maxBytes, size := p.sizes.bytes(min(records, f.cfg.MaxLocks))
+	size, records = max(1, min(size, bytes)), min(records, visible.LastStable-offset)
+	f.recordsClaimed += records
+	var available int64
+	f.unlocked(func() { available, _, err = log.Available(ctx, p.Partition, offset, size) })
+	f.recordsClaimed -= records
 	if err != nil || available == 0 {
 		if err != nil {
 			f.fail(i, err)
@@ -251,22 +303,24 @@ func (f *fetch) read(ctx context.Context, i int, buf []byte) (needed int, err er
 			return 0, err
 		}
 	}
-	data, _, err := log.Read(ctx, backend.Read{
-		Partition: p.Partition, Offset: offset, MaxBytes: int(min(maxBytes, int64(len(buf)))), Buf: buf[:len(buf):len(buf)], AtLeastOne: true,
-	})
+	ask := backend.Read{Partition: p.Partition, Offset: offset, MaxBytes: int(min(maxBytes, int64(len(buf)))), Buf: buf[:len(buf):len(buf)], AtLeastOne: true}
+	f.recordsClaimed, f.bytesClaimed = f.recordsClaimed+records, f.bytesClaimed+int64(len(buf))
+	var data []byte
+	f.unlocked(func() { data, _, err = log.Read(ctx, ask) })
+	f.recordsClaimed, f.bytesClaimed = f.recordsClaimed-records, f.bytesClaimed-int64(len(buf))
 	if err != nil {
 		f.fail(i, err)
 		return 0, nil
 	}
 	// Only the first batch of a response may exceed the limits (KIP-74).
 	first := f.recordsLeft == f.req.MaxRecords
-	if !first && int64(len(data)) > f.bytesLeft {
+	if f.full() || !first && int64(len(data)) > f.bytesLeft {
 		return 0, nil
 	}
 	if more := len(data) - len(buf); more > 0 {
 		if reserved, err := f.memory.TryReserve(ctx, 2*int64(more)); !reserved {
 			if first {
-				needed = len(data)
+				needed, f.short = len(data), true
 			}
 			return needed, err
 		}
@@ -289,7 +343,7 @@ func (f *fetch) read(ctx context.Context, i int, buf []byte) (needed int, err er
 // lock acquires records of batches, which lie in data, and keeps the batches that have any.
 func (f *fetch) lock(p *partition, claim *window.Claim, batches []storedBatch, data []byte, result *Fetched) {
 	var kept [][]byte
-	claim.Now = time.Now() // the read may have been slow
+	claim.Now, claim.Records = time.Now(), f.recordsLeft // as of now, because the read may have been slow
 	p.with(func(w *window.Window) {
 		if p.closed.Load() { // another gateway may be delivering these records
 			result.Err = backend.ErrNotLeader

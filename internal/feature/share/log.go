@@ -19,12 +19,13 @@ type partitionLog struct {
 	txns     backend.Transactions // may be nil
 	epochs   backend.LeaderEpochs // may be nil
 	gateways backend.Gateways     // may be nil
+	readers  int                  // partitions that one request may read at once
 }
 
 func newPartitionLog(logs backend.Logs, gateways backend.Gateways) partitionLog {
 	txns, _ := backend.As[backend.Transactions](logs)
 	epochs, _ := backend.As[backend.LeaderEpochs](logs)
-	return partitionLog{logs, txns, epochs, gateways}
+	return partitionLog{logs, txns, epochs, gateways, backend.ConcurrencyOf(logs).Reads}
 }
 
 func (l partitionLog) leaderEpoch(p backend.Partition) int32 {

@@ -1,0 +1,93 @@
+package share
+
+import (
+	"context"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"go.uber.org/zap"
+
+	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/backend/embedded/embeddedtest"
+	"github.com/iggykafka/gateway/core/handler"
+	"github.com/iggykafka/gateway/core/record/recordtest"
+	"github.com/iggykafka/gateway/internal/common/groupconfig"
+)
+
+// slowStore is a backend whose reads wait for a server, which takes a millisecond.
+type slowStore struct {
+	backend.Backend
+	mu                    sync.Mutex
+	reads, inFlight, most int
+	unreadable            backend.Partition
+}
+
+func (*slowStore) Concurrency(backend.Logs) backend.Concurrency {
+	return backend.Concurrency{Reads: 32}
+}
+
+func (s *slowStore) Read(ctx context.Context, r backend.Read) ([]byte, backend.Bounds, error) {
+	s.mu.Lock()
+	s.reads, s.inFlight, s.most = s.reads+1, s.inFlight+1, max(s.most, s.inFlight+1)
+	s.mu.Unlock()
+	backend.Waiting(ctx)
+	time.Sleep(time.Millisecond)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.inFlight--; r.Partition == s.unreadable {
+		return nil, backend.Bounds{}, backend.ErrUnreadable
+	}
+	return s.Backend.Read(ctx, r)
+}
+
+// Each of eight partitions has one batch of three records.
+func TestPartitionsAreReadInParallel(t *testing.T) {
+	for name, c := range map[string]struct {
+		maxRecords, maxBytes int64
+		firstUnreadable      bool
+		records, reads, most int64
+	}{
+		"all fit":                      {maxRecords: 100, maxBytes: 1 << 20, records: 24, reads: 8, most: 8},
+		"three fill the response":      {maxRecords: 8, maxBytes: 1 << 20, records: 8, reads: 3, most: 3},
+		"one fills the response":       {maxRecords: 3, maxBytes: 1 << 20, records: 3, reads: 1, most: 1},
+		"only a first batch fits":      {maxRecords: 100, maxBytes: 1, records: 3, reads: 1, most: 1},
+		"the first gives up its share": {maxRecords: 3, maxBytes: 1 << 20, firstUnreadable: true, records: 3, reads: 2, most: 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				store := &slowStore{Backend: embeddedtest.Open(t)}
+				topic, err := store.CreateTopic(t.Context(), backend.NewTopic{Name: "jobs", Partitions: 8})
+				require.NoError(t, err)
+				req := FetchRequest{Member: member, MaxBytes: c.maxBytes, MaxRecords: c.maxRecords, Exact: true}
+				for i := range topic.Partitions {
+					p := backend.Partition{Topic: topic.ID, Index: i}
+					require.NoError(t, store.Append(t.Context(), []backend.Append{{Partition: p, Batch: recordtest.Values("a", "b", "c").Batch(t)}})[0].Err)
+					req.Partitions = append(req.Partitions, p)
+				}
+				if c.firstUnreadable {
+					store.unreadable = req.Partitions[0]
+				}
+				cfg := ConfigOf(groupconfig.Values{"share.auto.offset.reset": "earliest"})
+				s := New(Deps{Store: store, Log: zap.NewNop(), Config: func(string) Config { return cfg }})
+				require.NoError(t, s.Start(t.Context()))
+				defer s.Stop()
+
+				fetched, err := s.Fetch(t.Context(), handler.Call{}, req)
+				require.NoError(t, err)
+				var records int64
+				for _, f := range fetched {
+					require.NoError(t, f.Err)
+					for _, d := range f.Acquired {
+						records += d.Len()
+					}
+				}
+				require.Equal(t, c.records, records)
+				require.EqualValues(t, c.reads, store.reads)
+				require.EqualValues(t, c.most, store.most)
+			})
+		})
+	}
+}
