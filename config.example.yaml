@@ -300,8 +300,8 @@ iggy:
   # (default 4MiB). Any remaining data is sent in the next request.
   send_bytes: 4MiB
 
-  # The size of the cache of recently produced batches, which serves consumers
-  # that read at the end of a partition (default 64MiB; 0: no cache).
+  # The size of the cache of recently produced or read batches, which all
+  # consumers share (default 64MiB; 0: no cache).
   cache_bytes: 64MiB
 
   # The compression codec for record batches that are built from stored Iggy

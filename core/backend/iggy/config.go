@@ -55,8 +55,8 @@ type Config struct {
 	// SendBytes is the approximate maximum amount of data sent to a partition in one
 	// request (default 4MiB). Any remaining data is sent in the next request.
 	SendBytes int64 `koanf:"send_bytes"`
-	// CacheBytes is the size of the cache of recently produced batches, which serves
-	// consumers that read at the end of a partition (default 64MiB; 0: no cache).
+	// CacheBytes is the size of the cache of recently produced or read batches, which all
+	// consumers share (default 64MiB; 0: no cache).
 	CacheBytes int64 `koanf:"cache_bytes"`
 	// FetchCompression is the compression codec for record batches that are built from
 	// stored Iggy messages: producer, none, gzip, snappy, lz4 or zstd (default producer:

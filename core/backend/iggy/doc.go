@@ -12,7 +12,7 @@
 //	internal/cleaner     compaction, by hiding records; cleanup.go runs it
 //	internal/retention   retention, by moving the log start offset; cleanup.go runs it
 //	internal/metastore   offsets, groups, ids and entries, in the journal
-//	internal/batchcache  recently produced batches
+//	internal/batchcache  recently produced or read batches
 //	internal/gaps        offsets that readers skip
 //	internal/fence       writer epochs, which hide late writes
 //	internal/epochs      leader epochs

@@ -32,7 +32,7 @@ func (s *Store) registerMetrics() error {
 		counter("unreadable_messages_total", "Iggy messages skipped for consumers because they could not be read.", s.logs.Skipped),
 		counter("failed_reads_total", "Reads for which the Iggy server did not return messages that it stores. Their readers wait.", s.failedReads.Count),
 		counter("repaired_batches_total", "Batches sent again because the Iggy server acknowledged them but could not read them back.", s.logs.Resent),
-		gauge("cache_bytes", "Memory used by the cache of recently produced batches, limited by iggy.cache_bytes.", s.cache.Bytes),
+		gauge("cache_bytes", "Memory used by the cache of recently produced or read batches, limited by iggy.cache_bytes.", s.cache.Bytes),
 		gauge("aborted_transactions", "Aborted transactions that still have records in the logs. At 1,000,000, new transactions are rejected.", s.logs.Aborted),
 		gauge("refused_partitions", "Partitions that are not served because they lost records: they end before the last offset that the gateway saw.", s.logs.Truncated),
 		gauge("compaction_state_bytes", "Memory used by the lists of offsets that compaction hides, limited to a quarter of iggy.compaction.memory.", s.logs.CompactionStateBytes),

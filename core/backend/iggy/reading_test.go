@@ -224,7 +224,7 @@ func TestReadingOverARestart(t *testing.T) {
 		id, at := b.topic("t")
 		b.native(at, natives("0", "1")...)
 		b.produce(id, recordtest.Values("2"))
-		require.Len(t, b.consume(id, 0, 1<<20), 3)
+		require.Len(t, b.consume(id, 2, 1<<20), 1) // a read of the others would cache them too
 		grown, stop := b.store.Watch([]backend.Partition{id})
 		defer stop()
 		server.Kill()

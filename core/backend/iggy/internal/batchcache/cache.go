@@ -1,25 +1,32 @@
-// Package batchcache keeps recently produced batches as their producers built them, and
-// polled messages that no reader has taken yet. All partitions share one memory budget,
-// and the oldest entry is evicted first.
+// Package batchcache keeps record batches for consumers: recently produced ones as their producers
+// built them, and those that were rebuilt from polled messages. All partitions share one memory
+// budget. Readers at the end of a log can count on half of it, and so can readers that lag together.
 package batchcache
 
 import (
+	"cmp"
 	"container/list"
-	"slices"
 	"sync"
 	"time"
+)
 
-	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+// Class says whom a batch is kept for.
+type Class int
+
+const (
+	// Tail is for the readers at the end of a log.
+	Tail Class = iota
+	// Ahead is for a reader that lags and has yet to get it.
+	Ahead
+	// Behind has had a reader, and is for those that follow it. It is evicted before Ahead.
+	Behind
 )
 
 const (
 	// entryOverhead is the memory of an entry, apart from its bytes.
 	entryOverhead = 256
-	// maxPolled is the number of readers of one partition, at different offsets, for
-	// which polled messages are kept.
-	maxPolled = 4
-	// polledTTL is how long polled messages wait for a reader before others may replace them.
-	polledTTL = 10 * time.Second
+	// ttl is how long a reader can be expected: the first of a batch, or one that follows another.
+	ttl = 10 * time.Second
 )
 
 // Cache is the memory budget and the eviction order. It is safe for concurrent use.
@@ -27,11 +34,11 @@ type Cache struct {
 	budget int64
 
 	mu      sync.Mutex
-	bytes   int64
-	entries list.List // of *entry, oldest first
-	// These are the part of the above that is polled messages.
-	polledBytes int64
-	polled      list.List
+	classes [Behind + 1]struct {
+		bytes   int64
+		entries list.List // of *entry, oldest first
+	}
+	sharedAt time.Time // when a batch last got another reader while it was Behind
 }
 
 // New returns a cache that uses at most budget bytes.
@@ -44,82 +51,94 @@ func (c *Cache) Budget() int64 { return c.budget }
 func (c *Cache) Bytes() int64 {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.bytes
+	return c.used()
 }
 
-// PolledRoom returns the memory that is left for polling ahead of readers. More would evict
-// polled messages before their readers take them, or leave no room for produced batches.
-func (c *Cache) PolledRoom() int64 {
+func (c *Cache) used() int64 {
+	return c.classes[Tail].bytes + c.classes[Ahead].bytes + c.classes[Behind].bytes
+}
+
+// AheadRoom returns the memory that is left for reading ahead. More would evict batches before
+// their first readers get them, or leave nothing for the readers that follow.
+func (c *Cache) AheadRoom() int64 {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for c.polled.Len() > 0 {
-		oldest := c.polled.Front().Value.(*entry)
-		if time.Since(oldest.added) < polledTTL {
-			break
-		}
-		c.remove(oldest)
+	for e := c.oldest(Ahead); e != nil && time.Since(e.added) >= ttl; e = c.oldest(Ahead) {
+		c.demote(e)
 	}
-	return max(c.budget/4*3-c.polledBytes, 0)
+	return (c.budget-min(c.classes[Tail].bytes, c.budget/2))/4*3 - c.classes[Ahead].bytes
 }
 
 // NewPartition returns an empty part of the cache.
 func (c *Cache) NewPartition() *Partition { return &Partition{cache: c} }
 
-// entry is a batch, or polled messages.
+// entry is a batch.
 type entry struct {
 	owner       *Partition
 	element     *list.Element
+	class       Class
 	first, next int64 // it has the offsets from first up to, but excluding, next
 	cost        int64
-	batch       []byte // nil for polled messages
+	batch       []byte
 	buffer      *Buffer
-
-	polled        driver.Polled
-	polledElement *list.Element
-	added         time.Time
+	added       time.Time
+	rebuilt     bool
 }
 
-func (e *entry) contains(offset int64) bool { return e.first <= offset && offset < e.next }
-
-// add evicts entries until e fits. It returns false if e exceeds the whole budget.
-func (c *Cache) add(e *entry) bool {
-	if e.cost > c.budget {
-		return false
+func (c *Cache) oldest(class Class) *entry {
+	if first := c.classes[class].entries.Front(); first != nil {
+		return first.Value.(*entry)
 	}
-	for c.bytes+e.cost > c.budget {
-		c.remove(c.entries.Front().Value.(*entry))
-	}
-	c.bytes += e.cost
-	e.element = c.entries.PushBack(e)
-	if e.batch == nil {
-		c.polledBytes += e.cost
-		e.polledElement, e.added = c.polled.PushBack(e), time.Now()
-	}
-	return true
+	return nil
 }
 
-// remove takes an entry out of the cache and out of its partition.
-func (c *Cache) remove(e *entry) {
-	c.unlink(e)
-	siblings := &e.owner.batches
-	if e.batch == nil {
-		siblings = &e.owner.polled
+// evict removes entries until the rest is within the budget.
+func (c *Cache) evict(now time.Time) {
+	for c.used() > c.budget {
+		e := c.victim(now)
+		e.owner.remove(e)
 	}
-	// It is usually the oldest of its partition, which needs no copying.
-	if i := slices.Index(*siblings, e); i == 0 {
-		(*siblings)[0] = nil
-		*siblings = (*siblings)[1:]
-	} else if i > 0 {
-		*siblings = slices.Delete(*siblings, i, i+1)
+}
+
+// victim returns the next entry to evict.
+func (c *Cache) victim(now time.Time) *entry {
+	tail, lagging := c.oldest(Tail), cmp.Or(c.oldest(Behind), c.oldest(Ahead))
+	// What a lone reader has left behind is kept only to find out whether another follows.
+	lone := now.Sub(c.sharedAt) >= ttl && c.classes[Behind].bytes > c.budget/8
+	switch {
+	case lagging == nil:
+		return tail
+	case c.classes[Tail].bytes <= c.budget/2,
+		lone && now.Sub(tail.added) < ttl,
+		now.Sub(lagging.added) >= ttl && lagging.added.Before(tail.added):
+		return lagging
 	}
+	return tail
+}
+
+// markRead notes that a reader gets an entry.
+func (c *Cache) markRead(e *entry) {
+	if e.class == Behind {
+		c.sharedAt = time.Now()
+	}
+	c.demote(e)
+}
+
+// demote makes an entry that is Ahead one that is Behind.
+func (c *Cache) demote(e *entry) {
+	if e.class == Ahead {
+		c.unlink(e)
+		e.class = Behind
+		c.link(e)
+	}
+}
+
+func (c *Cache) link(e *entry) {
+	c.classes[e.class].bytes += e.cost
+	e.element = c.classes[e.class].entries.PushBack(e)
 }
 
 func (c *Cache) unlink(e *entry) {
-	c.entries.Remove(e.element)
-	c.bytes -= e.cost
-	if e.batch == nil {
-		c.polled.Remove(e.polledElement)
-		c.polledBytes -= e.cost
-	}
-	e.buffer.Release()
+	c.classes[e.class].bytes -= e.cost
+	c.classes[e.class].entries.Remove(e.element)
 }

@@ -8,10 +8,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	iggcon "github.com/apache/iggy/foreign/go/contracts"
 	"github.com/stretchr/testify/require"
 
-	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/record"
 	"github.com/iggykafka/gateway/core/record/recordtest"
 )
@@ -85,7 +83,7 @@ func TestLentMemoryOfTheCache(t *testing.T) {
 					mu.Lock()
 					at := offset
 					mu.Unlock()
-					run, _ := p.AppendBatches(nil, at, math.MaxInt64, 1<<20, true)
+					run, _ := p.AppendBatches(View{}, nil, at, math.MaxInt64, 1<<20, true)
 					for len(run) > 0 {
 						batch, rest, err := record.Parse(run)
 						run = rest
@@ -99,7 +97,7 @@ func TestLentMemoryOfTheCache(t *testing.T) {
 		}
 	}
 	work.Wait()
-	require.LessOrEqual(t, c.bytes, int64(budget))
+	require.LessOrEqual(t, c.Bytes(), int64(budget))
 }
 
 // What a connection that was given up may still look at is never lent again.
@@ -107,32 +105,115 @@ func TestLostMemoryIsNotLent(t *testing.T) {
 	t.Parallel()
 	_, buffer := new(Pool).Clone(make([]byte, minPooled))
 	c := New(1 << 20)
-	c.NewPartition().AddBatches([]record.Batch{recordtest.Values("x").Batch(t)}, []*Buffer{buffer})
+	p := c.NewPartition()
+	p.AddBatches([]record.Batch{recordtest.Values("x").Batch(t)}, []*Buffer{buffer})
 	require.EqualValues(t, 2, buffer.refs.Load())
-	c.remove(c.entries.Front().Value.(*entry))
+	p.remove(c.oldest(Tail))
 	require.EqualValues(t, 1, buffer.refs.Load(), "its writer keeps it for good")
 }
 
-func TestPolledRoom(t *testing.T) {
+// add caches a batch of one offset that costs 1000 bytes.
+func add(p *Partition, class Class, offset int64) {
+	b := record.Batch{BaseOffset: offset, Bytes: make([]byte, 1000-entryOverhead)}
+	p.AddRebuilt(View{}, p.Generation(), []Batch{{Batch: b, Class: class}})
+}
+
+func cached(p *Partition) (offsets []int64) {
+	for _, e := range p.batches {
+		offsets = append(offsets, e.first)
+	}
+	return offsets
+}
+
+func TestAheadRoom(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := New(4000)
 		p := c.NewPartition()
-		add := func(offset uint64) {
-			p.AddPolled(driver.Polled{Messages: []iggcon.IggyMessage{{Header: iggcon.MessageHeader{Offset: offset}}}}, 1000-entryOverhead)
-		}
-		add(1)
-		time.Sleep(polledTTL / 2)
-		add(0)
-		add(5)
-		require.Zero(t, c.PolledRoom())
-		require.EqualValues(t, 2, p.PolledEnd(0))
-		p.TakePolled(5)
-		require.EqualValues(t, 1000, c.PolledRoom())
-		time.Sleep(polledTTL / 2)
-		require.EqualValues(t, 2000, c.PolledRoom(), "the reader of offset 1 has gone")
-		require.EqualValues(t, 1, p.PolledEnd(0))
+		add(p, Ahead, 1)
+		time.Sleep(ttl / 2)
+		add(p, Ahead, 0)
+		add(p, Ahead, 5)
+		require.Zero(t, c.AheadRoom())
+		p.AppendBatches(View{}, nil, 5, 6, 1000, false)
+		require.EqualValues(t, 1000, c.AheadRoom())
+		time.Sleep(ttl / 2)
+		require.EqualValues(t, 2000, c.AheadRoom(), "the reader of offset 1 has gone")
 		p.Clear()
-		require.EqualValues(t, 3000, c.PolledRoom())
+		require.EqualValues(t, 3000, c.AheadRoom())
+		for offset := range int64(4) {
+			add(p, Tail, offset)
+		}
+		require.EqualValues(t, 1500, c.AheadRoom(), "the tail keeps its half")
 	})
+}
+
+func TestEviction(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		then          func(lagging *Partition)
+		tail, lagging []int64
+	}{
+		"a lone reader takes little": {func(*Partition) {}, []int64{4, 5, 6, 7, 8, 9}, []int64{9, 100}},
+		"readers that share take half": {
+			func(p *Partition) { p.AppendBatches(View{}, nil, 0, 1, 1000, false) }, []int64{6, 7, 8, 9}, []int64{7, 8, 9, 100},
+		},
+		"an old tail gives up half": {func(*Partition) { time.Sleep(ttl) }, []int64{6, 7, 8, 9}, []int64{7, 8, 9, 100}},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			cache := New(8000)
+			tail, lagging := cache.NewPartition(), cache.NewPartition()
+			for offset := range int64(10) {
+				add(tail, Tail, offset)
+			}
+			require.Len(t, cached(tail), 8)
+			add(lagging, Ahead, 100) // it outlasts what has been read
+			add(lagging, Behind, 0)
+			c.then(lagging)
+			for offset := range int64(10) {
+				add(lagging, Behind, offset)
+			}
+			require.Equal(t, c.tail, cached(tail), name)
+			require.Equal(t, c.lagging, cached(lagging), name)
+			for offset := range int64(10) {
+				add(tail, Tail, 10+offset)
+			}
+			require.Contains(t, cached(lagging), int64(100), "producers do not evict it either")
+			require.EqualValues(t, 8000, cache.Bytes())
+			for offset := range int64(20) {
+				time.Sleep(ttl)
+				add(tail, Tail, 20+offset)
+			}
+			require.Len(t, cached(tail), 8, "when the readers have gone, the tail gets everything back")
+		})
+	}
+}
+
+func TestRebuiltBatchesFillTheHoles(t *testing.T) {
+	t.Parallel()
+	c := New(1 << 20)
+	p := c.NewPartition()
+	add(p, Tail, 2)
+	add(p, Tail, 5)
+	var batches []Batch
+	for offset := range int64(8) {
+		batches = append(batches, Batch{Batch: record.Batch{BaseOffset: offset}, Class: Ahead})
+	}
+	p.AddRebuilt(View{}, p.Generation(), batches)
+	require.Equal(t, []int64{0, 1, 2, 3, 4, 5, 6, 7}, cached(p))
+	require.EqualValues(t, 2*1000+6*entryOverhead, c.Bytes())
+}
+
+func TestOutdatedBatchesAreNotCached(t *testing.T) {
+	t.Parallel()
+	p := New(1 << 20).NewPartition()
+	p.AddBatches([]record.Batch{recordtest.Values("produced").Batch(t)}, nil)
+	add(p, Behind, 1)
+	before := p.Generation()
+	p.DropRebuilt()
+	p.AddRebuilt(View{}, before, []Batch{{Batch: record.Batch{BaseOffset: 2}}})
+	require.Equal(t, []int64{0}, cached(p))
+	add(p, Behind, 1)
+	require.False(t, p.Has(View{LogAppendTime: true}, 1), "its timestamps are of the other kind")
+	require.Equal(t, []int64{0}, cached(p))
 }

@@ -4,8 +4,9 @@ import (
 	"math"
 	"slices"
 	"sort"
+	"time"
 
-	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/cleaner"
 	"github.com/iggykafka/gateway/core/record"
 )
 
@@ -13,7 +14,33 @@ import (
 type Partition struct {
 	cache   *Cache
 	batches []*entry // ascending, without overlaps
-	polled  []*entry
+	view    View     // all batches are right for it
+	// generation counts the changes of the log that make earlier polls outdated.
+	generation int
+}
+
+// View is what a reader's batches depend on, apart from the log. A call with another view than
+// the previous one evicts what differs between them.
+type View struct {
+	Compacted     *cleaner.State
+	LogAppendTime bool
+}
+
+// Batch is a rebuilt batch. Its Buffer may be nil.
+type Batch struct {
+	record.Batch
+	Buffer *Buffer
+	Class  Class
+}
+
+// lock locks the cache for a reader.
+func (p *Partition) lock(v View) {
+	p.cache.mu.Lock()
+	if old := p.view; v != old {
+		compacted := max(v.Compacted.End(), old.Compacted.End())
+		p.drop(func(e *entry) bool { return e.first < compacted || e.rebuilt && v.LogAppendTime != old.LogAppendTime })
+		p.view = v
+	}
 }
 
 // Len returns the number of cached batches.
@@ -23,40 +50,65 @@ func (p *Partition) Len() int {
 	return len(p.batches)
 }
 
-// AddBatches caches batches with ascending offsets. buffers has the buffer of each batch,
-// or is empty. The cache takes its own references.
+// AddBatches caches produced batches with ascending offsets. buffers has the buffer of each
+// batch, or is empty. The cache takes its own references.
 func (p *Partition) AddBatches(batches []record.Batch, buffers []*Buffer) {
 	p.cache.mu.Lock()
 	defer p.cache.mu.Unlock()
 	for i, b := range batches {
 		if n := len(p.batches); n > 0 && b.BaseOffset < p.batches[n-1].next {
-			p.clear() // an offset was assigned twice, so the log has been replaced
+			p.drop(func(*entry) bool { return true }) // an offset was assigned twice, or a reader was faster
 		}
 		// A record without a timestamp gets the server's time, which only a poll shows.
-		if b.MaxTimestamp < 0 || b.BaseTimestamp < 0 && !b.LogAppendTime() {
+		if b.MaxTimestamp < 0 || b.BaseTimestamp < 0 && !b.LogAppendTime() || b.BaseOffset < p.view.Compacted.End() {
 			continue
 		}
-		e := &entry{owner: p, first: b.BaseOffset, next: b.LastOffset() + 1, batch: b.Bytes}
+		produced := Batch{Batch: b}
 		if i < len(buffers) {
-			e.buffer = buffers[i]
+			produced.Buffer = buffers[i]
 		}
-		e.cost = e.buffer.Cost(len(b.Bytes)) + entryOverhead
-		if p.cache.add(e) {
-			e.buffer.retain()
-			p.batches = append(p.batches, e)
-		}
+		p.insert([]Batch{produced}, false)
 	}
 }
 
-// InsertBatch caches a batch anywhere in the log, unless it overlaps another. The cache keeps
-// its bytes.
-func (p *Partition) InsertBatch(b record.Batch) {
+// Generation returns the value for AddRebuilt. Call it before the poll.
+func (p *Partition) Generation() int {
 	p.cache.mu.Lock()
 	defer p.cache.mu.Unlock()
-	e := &entry{owner: p, first: b.BaseOffset, next: b.LastOffset() + 1, batch: b.Bytes, cost: int64(len(b.Bytes)) + entryOverhead}
-	if i := p.seek(e.first); (i == len(p.batches) || p.batches[i].first >= e.next) && p.cache.add(e) {
-		p.batches = slices.Insert(p.batches, p.seek(e.first), e) // add may have evicted some
+	return p.generation
+}
+
+// AddRebuilt caches ascending batches anywhere in the log, unless Clear or DropRebuilt was called since the
+// given generation. The cache takes its own references.
+func (p *Partition) AddRebuilt(v View, generation int, batches []Batch) {
+	p.lock(v)
+	defer p.cache.mu.Unlock()
+	if generation == p.generation {
+		p.insert(batches, true)
 	}
+}
+
+// insert adds ascending batches, except those that overlap another or exceed the whole budget.
+func (p *Partition) insert(batches []Batch, rebuilt bool) {
+	now, at := time.Now(), 0
+	var run []*entry // to be inserted at that index, in one step because that moves all later ones
+	for _, b := range batches {
+		e := &entry{
+			owner: p, class: b.Class, first: b.BaseOffset, next: b.LastOffset() + 1, added: now, rebuilt: rebuilt,
+			batch: b.Bytes, buffer: b.Buffer, cost: b.Buffer.Cost(len(b.Bytes)) + entryOverhead,
+		}
+		if p.seek(e.first) != at {
+			p.batches, run = slices.Insert(p.batches, at, run...), run[:0]
+			at = p.seek(e.first)
+		}
+		if (at == len(p.batches) || p.batches[at].first >= e.next) && e.cost <= p.cache.budget {
+			e.buffer.retain()
+			p.cache.link(e)
+			run = append(run, e)
+		}
+	}
+	p.batches = slices.Insert(p.batches, at, run...)
+	p.cache.evict(now)
 }
 
 // seek returns the index of the first batch that ends after the offset.
@@ -67,14 +119,15 @@ func (p *Partition) seek(offset int64) int {
 // AppendBatches appends consecutive batches to dst, starting with the one that contains
 // offset. They begin before end and take at most maxBytes, but with atLeastOne the first
 // may be larger. next is the offset after the last of them, or offset if there is none.
-func (p *Partition) AppendBatches(dst []byte, offset, end int64, maxBytes int, atLeastOne bool) (out []byte, next int64) {
+func (p *Partition) AppendBatches(v View, dst []byte, offset, end int64, maxBytes int, atLeastOne bool) (out []byte, next int64) {
 	run, size := make([]*entry, 0, 16), 0
-	p.cache.mu.Lock()
+	p.lock(v)
 	for _, e := range p.batches[p.seek(offset):] {
 		if e.first > offset || e.first >= end || size+len(e.batch) > maxBytes && !atLeastOne {
 			break
 		}
 		e.buffer.retain()
+		p.cache.markRead(e)
 		run, offset, size, atLeastOne = append(run, e), e.next, size+len(e.batch), false
 	}
 	p.cache.mu.Unlock()
@@ -87,16 +140,21 @@ func (p *Partition) AppendBatches(dst []byte, offset, end int64, maxBytes int, a
 	return dst, offset
 }
 
-// Find reports whether a batch contains the offset. first is the base offset of that
-// batch or else of the next one, and math.MaxInt64 if there is none.
-func (p *Partition) Find(offset int64) (found bool, first int64) {
-	p.cache.mu.Lock()
+// Find returns the offsets, from first up to but excluding next, of the batch that contains an
+// offset, or else of the next batch. Both are math.MaxInt64 if there is none.
+func (p *Partition) Find(v View, offset int64) (first, next int64) {
+	p.lock(v)
 	defer p.cache.mu.Unlock()
-	i := p.seek(offset)
-	if i == len(p.batches) {
-		return false, math.MaxInt64
+	if i := p.seek(offset); i < len(p.batches) {
+		return p.batches[i].first, p.batches[i].next
 	}
-	return p.batches[i].first <= offset, p.batches[i].first
+	return math.MaxInt64, math.MaxInt64
+}
+
+// Has reports whether a batch contains an offset.
+func (p *Partition) Has(v View, offset int64) bool {
+	first, _ := p.Find(v, offset)
+	return first <= offset
 }
 
 // EstimateBytes returns the size of the records from offset to end, up to limit. An
@@ -122,87 +180,46 @@ func (p *Partition) EstimateBytes(offset, end int64, meanSize float64, limit int
 	return int64(min(math.Ceil(sum), float64(limit)))
 }
 
-// AddPolled keeps at least one message for the next read. cost is the memory of the whole
-// response, which the messages keep alive.
-func (p *Partition) AddPolled(polled driver.Polled, cost int64) {
-	p.cache.mu.Lock()
-	defer p.cache.mu.Unlock()
-	messages := polled.Messages
-	e := &entry{
-		owner: p, first: int64(messages[0].Header.Offset), next: int64(messages[len(messages)-1].Header.Offset) + 1,
-		polled: polled, cost: cost + entryOverhead,
-	}
-	for len(p.polled) >= maxPolled {
-		p.cache.remove(p.polled[0])
-	}
-	if p.cache.add(e) {
-		p.polled = append(p.polled, e)
-	}
-}
-
-// PolledEnd returns the first offset, from the given one on, for which TakePolled would
-// return no messages.
-func (p *Partition) PolledEnd(offset int64) int64 {
-	p.cache.mu.Lock()
-	defer p.cache.mu.Unlock()
-	for {
-		i := slices.IndexFunc(p.polled, func(e *entry) bool { return e.contains(offset) })
-		if i < 0 {
-			return offset
-		}
-		offset = p.polled[i].next
-	}
-}
-
-// TakePolled removes and returns the polled messages from an offset on, and their cost.
-func (p *Partition) TakePolled(offset int64) (polled driver.Polled, cost int64) {
-	p.cache.mu.Lock()
-	defer p.cache.mu.Unlock()
-	for _, e := range p.polled {
-		if e.contains(offset) {
-			p.cache.remove(e)
-			messages := e.polled.Messages
-			i := sort.Search(len(messages), func(i int) bool { return int64(messages[i].Header.Offset) >= offset })
-			e.polled.Messages = messages[i:]
-			return e.polled, e.cost - entryOverhead
-		}
-	}
-	return driver.Polled{}, 0
-}
-
-// DropBefore evicts the entries that have only offsets below the given one.
+// DropBefore evicts the batches that have only offsets below the given one.
 func (p *Partition) DropBefore(offset int64) {
 	p.cache.mu.Lock()
 	defer p.cache.mu.Unlock()
-	for len(p.batches) > 0 && p.batches[0].next <= offset {
-		p.cache.remove(p.batches[0])
-	}
-	for i := len(p.polled) - 1; i >= 0; i-- {
-		if e := p.polled[i]; e.next <= offset {
-			p.cache.remove(e)
+	p.drop(func(e *entry) bool { return e.next <= offset })
+}
+
+// DropRebuilt evicts the rebuilt batches, because readers now skip some messages.
+func (p *Partition) DropRebuilt() { p.invalidate(func(e *entry) bool { return e.rebuilt }) }
+
+// Clear evicts all batches.
+func (p *Partition) Clear() { p.invalidate(func(*entry) bool { return true }) }
+
+func (p *Partition) invalidate(outdated func(*entry) bool) {
+	p.cache.mu.Lock()
+	defer p.cache.mu.Unlock()
+	p.generation++
+	p.drop(outdated)
+}
+
+func (p *Partition) drop(evicted func(*entry) bool) {
+	p.batches = slices.DeleteFunc(p.batches, func(e *entry) bool {
+		if !evicted(e) {
+			return false
 		}
-	}
-}
-
-// DropBatchesBelow evicts the batches that have any offset below the given one.
-func (p *Partition) DropBatchesBelow(offset int64) {
-	p.cache.mu.Lock()
-	defer p.cache.mu.Unlock()
-	for len(p.batches) > 0 && p.batches[0].first < offset {
-		p.cache.remove(p.batches[0])
-	}
-}
-
-// Clear evicts all entries.
-func (p *Partition) Clear() {
-	p.cache.mu.Lock()
-	defer p.cache.mu.Unlock()
-	p.clear()
-}
-
-func (p *Partition) clear() {
-	for _, e := range slices.Concat(p.batches, p.polled) {
 		p.cache.unlink(e)
+		e.buffer.Release()
+		return true
+	})
+}
+
+// remove evicts one entry.
+func (p *Partition) remove(e *entry) {
+	p.cache.unlink(e)
+	e.buffer.Release()
+	// Move the shorter side. It is usually the first, or follows what a lagging reader has loaded.
+	if i := p.seek(e.first); i < len(p.batches)/2 {
+		copy(p.batches[1:], p.batches[:i])
+		p.batches[0], p.batches = nil, p.batches[1:]
+	} else {
+		p.batches = slices.Delete(p.batches, i, i+1)
 	}
-	p.batches, p.polled = nil, nil
 }

@@ -13,9 +13,8 @@ const (
 	classesPerOctave = 4
 )
 
-// Pool provides memory for copies of batches. Every produce request needs a copy, which
-// lives until the cache evicts it, and fresh memory costs three times as much as the
-// copying. The zero value is ready to use.
+// Pool provides memory for batches, which live until the cache evicts them. Fresh memory costs
+// three times as much as copying a batch. The zero value is ready to use.
 type Pool struct {
 	classes [40 * classesPerOctave]sync.Pool // of *Buffer
 }
@@ -38,18 +37,24 @@ func sizeClass(n int) (class, size int) {
 	return octave*classesPerOctave + quarters - 1, 1<<octave + quarters*step
 }
 
-// Clone returns a copy of b and its buffer, which has one reference.
-func (p *Pool) Clone(b []byte) ([]byte, *Buffer) {
-	if len(b) < minPooled {
-		return append([]byte(nil), b...), nil
+// Get returns an empty slice with room for n bytes, and its buffer, which has one reference.
+func (p *Pool) Get(n int) ([]byte, *Buffer) {
+	if n < minPooled {
+		return make([]byte, 0, n), nil
 	}
-	class, size := sizeClass(len(b))
+	class, size := sizeClass(n)
 	buffer, _ := p.classes[class].Get().(*Buffer)
 	if buffer == nil {
 		buffer = &Buffer{pool: p, class: class, bytes: make([]byte, size)}
 	}
 	buffer.refs.Store(1)
-	return buffer.bytes[:copy(buffer.bytes, b):len(b)], buffer
+	return buffer.bytes[:0:n], buffer
+}
+
+// Clone returns a copy of b and its buffer, which has one reference.
+func (p *Pool) Clone(b []byte) ([]byte, *Buffer) {
+	empty, buffer := p.Get(len(b))
+	return append(empty, b...), buffer
 }
 
 // retain adds a reference. The caller must hold one.

@@ -73,10 +73,10 @@ func newPartition(env *shared, id backend.Partition, stats *topicStats) *Partiti
 		Stored: p.log, Scanner: p.scanner, Txns: p.txns, Cache: p.cache, Tasks: env.Tasks, PollBytes: caps.PollBytes,
 	})
 	p.Writer = writer.New(writer.Deps{
-		Shared: env.writers, Caps: *caps, Txns: p.txns, Cache: p.cache, Envelopes: &stats.envelopes, Tasks: env.Tasks, ProducerIDs: env.ProducerIDs,
+		Shared: env.writers, Caps: *caps, Txns: p.txns, Envelopes: &stats.envelopes, Tasks: env.Tasks, ProducerIDs: env.ProducerIDs,
 		Deps: recovery.Deps{
 			Identity: who, Server: env.Server, Bounds: b, Hidden: b.Hidden, Stored: p.log, Scanner: p.scanner, Damage: damage, Suspension: suspension,
-			Gate: p.gate, Fence: p.fencer.fence, Stamps: env.Term.Stamps(), Exclusive: env.cfg.SoleWriter && env.Term == nil, Resent: &env.resent,
+			Gate: p.gate, Cache: p.cache, Fence: p.fencer.fence, Stamps: env.Term.Stamps(), Exclusive: env.cfg.SoleWriter && env.Term == nil, Resent: &env.resent,
 		},
 	})
 	return p

@@ -5,11 +5,12 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
-	"time"
 
 	iggcon "github.com/apache/iggy/foreign/go/contracts"
 	"github.com/stretchr/testify/require"
 
+	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/batchcache"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/bounds"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/reader"
@@ -45,14 +46,12 @@ func TestPollsAhead(t *testing.T) {
 			next = got[len(got)-1].Offset + 1
 		}
 		read()
-		f.records.polls()
-		require.False(t, f.part(0).prefetching(), "one read is not a row")
+		synctest.Wait()
+		require.NotContains(t, f.offsetPolls(), uint64(next), "one read is not a row")
 		for next < 80 {
 			read()
-			at := next
-			require.Eventually(t, func() bool { return f.part(0).cache.PolledEnd(at) > at }, soon, time.Millisecond)
-			before := f.offsetPolls()
-			require.Equal(t, uint64(at), before[len(before)-1])
+			synctest.Wait()
+			require.True(t, f.part(0).cache.Has(batchcache.View{}, next))
 		}
 		require.Len(t, f.consume(0, next, manyBytes), int(100-next))
 	})
@@ -68,25 +67,25 @@ func TestNoPollsAheadWithoutCache(t *testing.T) {
 		got, _ := f.read(0, next, 1000)
 		next = got[len(got)-1].Offset + 1
 	}
-	require.False(t, f.part(0).prefetching())
+	require.False(t, f.part(0).loading())
 }
 
 // A poll ahead that fails, or finds nothing, harms nobody.
 func TestPollAheadThatFails(t *testing.T) {
 	t.Parallel()
-	f := newReaderFakes(t, 1, soleReader)
-	f.records.add(0, 1, natives(numbers(100)...)...)
-	f.part(0).Prefetch(50, 10)
-	f.part(0).Prefetch(50, 10) // one is enough
-	f.part(0).awaitPrefetch(t)
-	require.EqualValues(t, 60, f.part(0).cache.PolledEnd(50))
-	f.part(0).Prefetch(1000, 10)
-	f.part(0).awaitPrefetch(t)
-	f.records.change(0, func(l *fakeLog) { l.torn[70] = true })
-	f.part(0).Prefetch(65, 10)
-	f.part(0).awaitPrefetch(t)
-	require.EqualValues(t, 65, f.part(0).cache.PolledEnd(65))
-	require.Len(t, f.consume(0, 0, manyBytes), 99)
+	synctest.Test(t, func(t *testing.T) {
+		f := newReaderFakes(t, 1, soleReader)
+		f.records.add(0, 1, natives(numbers(100)...)...)
+		got, _ := f.read(0, 0, 500)
+		f.records.next(func() { f.records.fail(backend.ErrUnavailable) })
+		got, _ = f.read(0, int64(len(got)), 500)
+		require.NotEmpty(t, got)
+		synctest.Wait()
+		require.False(t, f.part(0).loading())
+		f.records.fail(nil)
+		f.records.change(0, func(l *fakeLog) { l.torn[70] = true })
+		require.Len(t, f.consume(0, 0, 500), 99)
+	})
 }
 
 func TestPollsFillTheBatches(t *testing.T) {

@@ -4,10 +4,6 @@ import (
 	"reflect"
 	"strings"
 	"sync"
-	"testing"
-	"time"
-
-	"github.com/stretchr/testify/require"
 
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/recovery"
 	"github.com/iggykafka/gateway/core/backend/producerstate"
@@ -63,13 +59,9 @@ func (p *Partition) assumeSize(size float64) {
 	*field[bool](p.bounds, "Sizes.seeded"), *field[float64](p.bounds, "Sizes.bytes") = true, size
 }
 
-func (p *Partition) prefetching() bool {
-	mu := field[sync.Mutex](p.Reader, "prefetcher.mu")
+func (p *Partition) loading() bool {
+	mu := field[sync.Mutex](p.Reader, "loads.mu")
 	mu.Lock()
 	defer mu.Unlock()
-	return !fieldValue(p.Reader, "prefetcher.done").IsNil()
-}
-
-func (p *Partition) awaitPrefetch(t *testing.T) {
-	require.Eventually(t, func() bool { return !p.prefetching() }, soon, time.Millisecond)
+	return fieldValue(p.Reader, "loads.all").Len() > 0
 }

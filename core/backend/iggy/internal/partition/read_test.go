@@ -116,6 +116,7 @@ func TestGapsInTheCacheArePolled(t *testing.T) {
 			}
 		}
 		f.records.polls()
+		f.part(0).cache.DropRebuilt()
 		f.consume(0, 3, manyBytes)
 		var counts []uint32
 		for _, a := range f.records.polls() {

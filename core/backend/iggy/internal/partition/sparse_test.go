@@ -9,9 +9,11 @@ import (
 	"go.uber.org/zap/zapcore"
 
 	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/batchcache"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/gaps"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/bounds"
+	"github.com/iggykafka/gateway/core/record/recordtest"
 )
 
 // gapWidth takes 40 polls to cross in chunks of bounds.ScanMessages.
@@ -74,17 +76,22 @@ func TestStaleReadIsNoTruncation(t *testing.T) {
 	require.Equal(t, backend.Bounds{End: 10}, f.part(0).CachedBounds())
 }
 
-// A prefetch counts messages, so an unknown gap takes it past the offsets that it was meant for.
+// A poll counts messages, so an unknown gap takes it past the offsets that it was meant for.
 func TestPrefetchAcrossGapOmitsDiscardedRecords(t *testing.T) {
 	t.Parallel()
-	f := newReaderFakes(t, 1, soleReader, sparse)
-	f.records.add(0, 1, natives("a", "b")...)
-	f.records.change(0, func(l *fakeLog) { l.last += 8 })
-	f.records.add(0, 2, natives("first copy", "second copy")...)
-	p := f.part(0)
-	p.hidden.Gaps.Discard(0, gaps.Range{First: 10, Next: 11})
-	p.Prefetch(0, 10)
-	p.awaitPrefetch(t)
-	require.Positive(t, p.cache.PolledEnd(0))
-	require.Equal(t, []int64{0, 1, 11}, offsets(f.consume(0, 0, manyBytes)))
+	synctest.Test(t, func(t *testing.T) {
+		f := newReaderFakes(t, 1, soleReader, sparse)
+		f.produce(0, recordtest.Values("cached"), 1)
+		f.produce(0, recordtest.Values("cached"), 1)
+		f.records.add(0, 1, natives("a", "b")...)
+		f.records.change(0, func(l *fakeLog) { l.last += 6 })
+		f.records.add(0, 2, natives("first copy", "second copy")...)
+		p := f.part(0)
+		p.hidden.Gaps.Discard(0, gaps.Range{First: 10, Next: 11})
+		p.assumeSize(10)
+		f.read(0, 1, 100)
+		synctest.Wait()
+		require.True(t, p.cache.Has(batchcache.View{}, 2))
+		require.Equal(t, []int64{0, 1, 2, 3, 11}, offsets(f.consume(0, 0, manyBytes)))
+	})
 }

@@ -9,12 +9,13 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/backendtest"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/batchcache"
 	"github.com/iggykafka/gateway/core/record/recordtest"
 )
 
 // newTailed returns a partition that a reader has found empty.
-func newTailed(t *testing.T) (*readerFakes, *Partition) {
-	f := newReaderFakes(t, 1, soleReader)
+func newTailed(t *testing.T, prepare ...func(*fakes)) (*readerFakes, *Partition) {
+	f := newReaderFakes(t, 1, append(prepare, soleReader)...)
 	f.read(0, 0, manyBytes)
 	return f, f.part(0)
 }
@@ -23,7 +24,7 @@ func newTailed(t *testing.T) (*readerFakes, *Partition) {
 func cacheShared(t *testing.T, p *Partition, base int64, values ...string) {
 	batch := recordtest.Values(values...).Batch(t)
 	batch.SetBaseOffset(base)
-	p.KeepBuilt(p.bounds.BeginPoll(), batch.Bytes)
+	p.cache.AddRebuilt(batchcache.View{}, p.cache.Generation(), []batchcache.Batch{{Batch: batch}})
 }
 
 func TestSharedBatchRepeatsNoOffsetOfARead(t *testing.T) {
@@ -61,17 +62,19 @@ func TestSharedBatchStaysWithinTheBoundsOfARead(t *testing.T) {
 func TestSharedBatchOfADeletedTopicIsNotKept(t *testing.T) {
 	t.Parallel()
 	f, p := newTailed(t)
-	require.NoError(t, f.DeleteTopic(t.Context(), f.topic.ID))
-	cacheShared(t, p, 0, "of a new topic")
+	f.records.add(0, 1, natives("of a", "new topic")...)
+	require.NoError(t, p.log.PollEnd(t.Context()))
+	f.records.next(func() { require.NoError(t, f.DeleteTopic(t.Context(), f.topic.ID)) })
+	_, _, err := f.Read(t.Context(), backend.Read{Partition: p.ID, MaxBytes: manyBytes})
+	require.ErrorIs(t, err, backend.ErrUnknownTopic)
 	require.Zero(t, p.cache.Len())
 }
 
 func TestReadersPollTogetherWhatIsNotShared(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		f, p := newTailed(t)
+		f, _ := newTailed(t, func(f *fakes) { f.cfg.CacheBytes = 1 })
 		f.produce(0, recordtest.Values("a"), 1)
-		p.cache.Clear()
 		f.read(0, 0, manyBytes) // samples the sizes
 		f.records.polls()
 

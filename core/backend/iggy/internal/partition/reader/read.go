@@ -4,31 +4,24 @@ import (
 	"context"
 	"encoding/binary"
 	"errors"
-	"slices"
 	"time"
 
 	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/batchcache"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/cleaner"
-	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/epochs"
-	"github.com/iggykafka/gateway/core/backend/iggy/internal/gaps"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/bounds"
-	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/stored"
 	"github.com/iggykafka/gateway/core/backend/iggy/message"
 	"github.com/iggykafka/gateway/core/record"
 	"github.com/iggykafka/gateway/internal/common/leaderepoch"
 )
 
 const (
-	// maxPollCount limits the messages of a poll, whatever their size.
-	maxPollCount = 10_000
 	// pollsPerRead limits how often one read asks the server for more.
 	pollsPerRead = 2
 	// Where compaction has left few records, a read may poll this often and this much.
 	compactedPollsPerRead = 128
 	compactedBytesPerRead = 8 << 20
-	// maxSharedBytes limits the messages of native clients that a read caches for other readers.
-	maxSharedBytes = 1 << 20
 	// sendWait limits how long a read waits for a send to fill the cache.
 	sendWait = 500 * time.Millisecond
 	// gapBatchBytes is an upper bound for the size of a batch that stands for a gap.
@@ -41,17 +34,16 @@ func (p *Reader) Read(ctx context.Context, req backend.Read) ([]byte, backend.Bo
 	if err != nil || req.Offset == b.End || req.MaxBytes <= 0 && !req.AtLeastOne {
 		return nil, b, err
 	}
-	r := read{p: p, req: req, end: b.End, out: req.Buf[:0], at: req.Offset, history: p.Bounds.History.Get(), appendTime: p.LogAppendTime()}
-	if r.compacted = p.Hidden.Compacted.Load(); r.at < r.compacted.End() {
-		p.Cache.DropBatchesBelow(r.compacted.End()) // they are served whole
-	}
+	r := &read{p: p, req: req, end: b.End, out: req.Buf[:0], at: req.Offset, history: p.Bounds.History.Get(), view: p.view()}
 	err = r.run(ctx)
 	if err := p.NotServed(); err != nil { // the messages may be those of a new topic of the same name
 		return nil, backend.Bounds{}, err
 	}
-	r.prefetch()
+	if err == nil && r.at < r.end {
+		r.readAhead(r.at, r.at+max(r.at-req.Offset, int64(p.CountFor(req.MaxBytes, bounds.PastEnd))))
+	}
 	if errors.Is(err, backend.ErrOffsetOutOfRange) {
-		if b = p.Bounds.Visible(); req.Offset < b.Start || p.Hidden.Compacted.Load() == r.compacted {
+		if b = p.Bounds.Visible(); req.Offset < b.Start || p.Hidden.Compacted.Load() == r.view.Compacted {
 			return nil, b, err
 		}
 		err = nil // the cleaner has hidden and deleted these offsets since the read began
@@ -72,21 +64,21 @@ func (p *Reader) Read(ctx context.Context, req backend.Read) ([]byte, backend.Bo
 	return r.out, b, nil // what was read before an error is valid
 }
 
-// read is one call of Read.
+// read is one call of Read. The loads that it starts use its first group of fields, which is constant.
 type read struct {
-	p          *Reader
-	req        backend.Read
-	end        int64
-	history    epochs.History // as it was before anything was read
-	compacted  *cleaner.State
-	appendTime bool
+	p       *Reader
+	req     backend.Read
+	end     int64
+	history epochs.History // as it was before anything was read
+	view    batchcache.View
 
 	out         []byte
+	given       int64 // the offset after the batches in out
 	at          int64 // the next offset
 	polls       int
 	polledBytes int64
-	polled      bool // some records did not come from cached batches
-	waited      bool // for a send
+	waited      bool  // for a send
+	joined      int64 // 1 more than the offset at which it last waited for another reader's load
 }
 
 func (r *read) room() int { return r.req.MaxBytes - len(r.out) }
@@ -96,21 +88,14 @@ func (r *read) needsOne() bool { return len(r.out) == 0 && r.req.AtLeastOne }
 
 func (r *read) run(ctx context.Context) error {
 	for r.skipHidden(); r.at < r.end && (r.room() > 0 || r.needsOne()); r.skipHidden() {
-		cached, nextCached := r.find(ctx)
-		if cached {
-			if out, next := r.p.Cache.AppendBatches(r.out, r.at, r.end, r.room(), r.needsOne()); next > r.at {
-				if r.repeats(out[len(r.out):]) {
-					break
-				}
-				r.out, r.at = out, next
+		nextCached := r.find(ctx)
+		if nextCached <= r.at {
+			if r.takeCached() {
 				continue
 			}
-			if cached, _ = r.p.Cache.Find(r.at); cached {
-				break // the batch does not fit
-			}
-			continue // it was just evicted
+			break
 		}
-		more, err := r.readMessages(ctx, min(nextCached, r.end))
+		more, err := r.load(ctx, r.pollLimit(r.at, nextCached))
 		if err != nil {
 			return err
 		}
@@ -128,18 +113,27 @@ func (r *read) run(ctx context.Context) error {
 	return nil
 }
 
-// repeats reports whether cached batches begin with offsets that the read already has. Another
-// reader may have built them with other boundaries.
-func (r *read) repeats(batches []byte) bool {
-	return len(r.out) > 0 && int64(binary.BigEndian.Uint64(batches)) < r.at // #nosec G115 -- a base offset
+// takeCached appends cached batches, and reports whether the read can continue.
+func (r *read) takeCached() (more bool) {
+	out, next := r.p.Cache.AppendBatches(r.view, r.out, r.at, r.end, r.room(), r.needsOne())
+	if next == r.at {
+		return !r.p.Cache.Has(r.view, r.at) // it was just evicted, or does not fit
+	}
+	// Another reader may have built them with other boundaries.
+	if len(r.out) > 0 && int64(binary.BigEndian.Uint64(out[len(r.out):])) < r.given { // #nosec G115 -- a base offset
+		return false
+	}
+	r.out, r.given, r.at = out, next, next
+	return true
 }
 
-// find looks for the next offset in the cache. If a send in flight may be about to put it
-// there, find waits for that rather than let every reader poll the same records.
-func (r *read) find(ctx context.Context) (cached bool, next int64) {
+// find returns the base offset of the cached batch that has the next offset, or else follows it.
+// If a send in flight may be about to cache it, find waits for that rather than poll.
+func (r *read) find(ctx context.Context) int64 {
 	s := r.p.Bounds.Snapshot() // first, because a send ends after it has filled the cache
-	if cached, next = r.p.Cache.Find(r.at); cached || s.Sending == nil || r.at < s.SendBase || r.waited {
-		return cached, next
+	first, _ := r.p.Cache.Find(r.view, r.at)
+	if first <= r.at || s.Sending == nil || r.at < s.SendBase || r.waited {
+		return first
 	}
 	r.waited = true
 	backend.Waiting(ctx)
@@ -148,214 +142,114 @@ func (r *read) find(ctx context.Context) (cached bool, next int64) {
 	case <-time.After(sendWait):
 	case <-ctx.Done():
 	}
-	return r.p.Cache.Find(r.at)
+	first, _ = r.p.Cache.Find(r.view, r.at)
+	return first
 }
 
 func (r *read) skipHidden() {
 	if r.at < r.end {
-		r.at = min(r.compacted.NextVisible(r.at), r.end)
+		r.at = min(r.view.Compacted.NextVisible(r.at), r.end)
 	}
 }
 
-// pollLimit returns where a poll from an offset should end, at until or before a long run of
-// hidden offsets.
+// pollLimit returns where a poll from an offset should end: at until, or before a send in flight
+// or a long run of hidden offsets.
 func (r *read) pollLimit(from, until int64) int64 {
-	if from >= r.compacted.End() {
-		return until
+	until = min(until, r.end)
+	if s := r.p.Bounds.Snapshot(); s.Sending != nil && from < s.SendBase {
+		until = min(until, s.SendBase)
 	}
-	_, next := r.compacted.Span(from, min(until, from+maxPollCount), cleaner.MaxHidden(r.p.Sizes.MeanSize()))
-	return next
+	if from < r.view.Compacted.End() {
+		_, until = r.view.Compacted.Span(from, min(until, from+maxPollCount), cleaner.MaxHidden(r.p.Sizes.MeanSize()))
+	}
+	return until
 }
-
-// halfFull reports whether the read has too much to wait for a poll.
-func (r *read) halfFull() bool { return len(r.out) > r.req.MaxBytes/2 }
 
 // exhausted reports whether the read has polled enough. A further poll is worth it only if
 // the earlier ones fell well short, which is usual in the compacted part of a log.
 func (r *read) exhausted() bool {
 	switch {
-	case r.halfFull():
+	case len(r.out) > r.req.MaxBytes/2:
 		return true
-	case r.at < r.compacted.End():
+	case r.at < r.view.Compacted.End():
 		return r.polls >= compactedPollsPerRead || r.polledBytes >= compactedBytesPerRead
 	}
 	return r.polls >= pollsPerRead
 }
 
-// readMessages appends batches that it builds from the messages before until. It reports
-// whether the read can continue.
-func (r *read) readMessages(ctx context.Context, until int64) (more bool, err error) {
+// load loads the next offsets before until and appends what fits, or waits for another reader's
+// load of them. It reports whether the read can continue.
+func (r *read) load(ctx context.Context, until int64) (more bool, err error) {
 	p := r.p
-	if !r.halfFull() {
-		p.prefetcher.await(ctx, r.at)
+	if r.exhausted() {
+		return false, nil
 	}
-	before := p.Bounds.BeginPoll()
-	response, cost := p.Cache.TakePolled(r.at)
-	messages := stored.Between(response.Messages, r.at, until)
-	var share bool
-	if len(messages) == 0 {
-		if r.exhausted() {
-			return false, nil
-		}
-		p.Stats.SeedSizes(ctx, p.Bounds)
-		until = r.pollLimit(r.at, until)
-		count := p.CountFor(r.room(), until-r.at)
-		if count == 0 && len(r.out) > 0 {
-			return false, nil
-		}
-		if share = r.atTail(until, count); share {
-			if share = p.tailing.TryLock(); share {
-				defer p.tailing.Unlock()
-			} else if err := p.tailing.Await(ctx); err != nil { // one poll only: it may cache nothing
-				return false, err
-			}
-			if cached, _ := p.Cache.Find(r.at); cached {
-				return true, nil // another reader has polled them meanwhile
-			}
-		}
-		r.polls++
-		var next int64
-		if response, next, err = p.Scanner.Fetch(ctx, r.at, until, max(1, count)); err != nil {
-			return false, err
-		}
-		messages = response.Messages
-		if len(messages) == 0 {
-			// Everything before next is a gap.
-			moved := next > r.at
-			if len(r.out) == 0 {
-				r.at = next
-			}
-			return moved && len(r.out) == 0, nil
-		}
-		cost = responseCost(messages)
-		r.polledBytes += cost
+	p.Stats.SeedSizes(ctx, p.Bounds)
+	count := p.CountFor(r.room(), until-r.at)
+	if count == 0 && len(r.out) > 0 {
+		return false, nil
 	}
-	r.polled = true
-	next := stored.Offset(&messages[len(messages)-1]) + 1
-	messages = p.Hidden.FenceList().Drop(r.dropHidden(messages)) // a prefetch keeps late writes
-	built := len(r.out)
-	rest := r.appendBatches(messages)
-	// The gateway's own messages may be discarded later, and were cached when they were sent.
-	if share && !slices.ContainsFunc(messages, func(m message.Message) bool { return message.FromGateway(&m) }) {
-		p.KeepBuilt(before, r.out[built:])
+	// A load may cache nothing, so a reader waits for only one of each offset.
+	l, own := p.loads.begin(r.at, r.at+int64(max(1, count)), r.joined != r.at+1 && p.all.Budget() > 0)
+	if !own {
+		return true, r.join(ctx, l)
 	}
-	if len(rest) == 0 {
-		r.at = next
+	defer p.loads.end(l)
+	if p.Cache.Has(r.view, r.at) { // another load has just ended
+		close(l.polled)
+		return true, nil
 	}
-	if len(rest) > 0 && len(rest) >= len(messages)/4 {
-		response.Messages = rest
-		p.keepPolled(before, response, cost)
-	} else {
-		response.Release() // what is needed of it has been copied
+	r.polls++
+	response, err := p.poll(ctx, l, until)
+	if err != nil {
+		return false, err
 	}
-	return len(rest) == 0, nil
+	if len(response.Messages) == 0 { // everything before next is a gap
+		if more = response.next > r.at && len(r.out) == 0; more {
+			r.at = response.next
+		}
+		return more, nil
+	}
+	r.polledBytes += bounds.ResponseSize(response.Messages)
+	r.readAhead(response.next, response.next+1) // the next poll overlaps the rebuilding
+	from := r.at
+	if len(r.out) == 0 {
+		from = r.req.Offset // the first batch covers any gap before it
+	}
+	batches := r.rebuild(ctx, response, from, r.room())
+	if more = r.take(batches); more {
+		r.at = response.next
+	}
+	r.keep(response, batches, r.at)
+	return more, nil
 }
 
-// atTail reports whether a poll for count messages is one that other consumers are about to
-// repeat: it is small, reaches until, and is for messages that arrived after a consumer was at the end.
-func (r *read) atTail(until int64, count int) bool {
-	p, n, tailed := r.p, until-r.at, r.p.tailed.Load()
-	return tailed > 0 && r.at >= tailed-1 && n <= int64(count) && n*p.Sizes.MeanSize() <= maxSharedBytes && p.all.Budget() > 0
-}
-
-// dropHidden removes the messages that compaction hides, in place.
-func (r *read) dropHidden(messages []message.Message) []message.Message {
-	if r.at >= r.compacted.End() {
-		return messages
-	}
-	hidden := r.compacted.Cursor(r.at)
-	return slices.DeleteFunc(messages, func(m message.Message) bool { return hidden.Hides(stored.Offset(&m)) })
-}
-
-// appendBatches appends messages as batches, none of which spans two leader epochs. It
-// returns the messages that do not fit.
-func (r *read) appendBatches(messages []message.Message) (rest []message.Message) {
-	for len(messages) > 0 {
-		want := message.Want{From: r.at, MaxBytes: r.room(), AtLeastOne: r.needsOne()}
-		if len(r.out) == 0 {
-			want.From = r.req.Offset // the first batch covers any gap before it
+// join waits for another reader's load.
+func (r *read) join(ctx context.Context, l *load) error {
+	r.joined = r.at + 1
+	backend.Waiting(ctx)
+	for _, step := range []chan struct{}{l.polled, l.done} {
+		select {
+		case <-step:
+		case <-ctx.Done():
+			return ctx.Err()
 		}
-		sameEpoch := stored.Between(messages, 0, r.history.Limit(stored.Offset(&messages[0])))
-		var done message.Batched
-		r.out, done = r.p.buildBatches(r.out, sameEpoch, want, r.appendTime)
-		if done.Messages > 0 {
-			r.at = done.Next
-		}
-		if messages = messages[done.Messages:]; done.Messages < len(sameEpoch) {
-			break
+		if step == l.polled {
+			r.readAhead(l.next, l.next+1) // the next poll overlaps the rebuilding
 		}
 	}
-	return messages
+	return nil
 }
 
-// prefetch starts the next poll, if this read continued an earlier one and had to poll, and
-// what has been polled does not suffice for the next read.
-func (r *read) prefetch() {
-	p := r.p
-	if !r.polled || !p.prefetcher.continues(r.req.Offset, r.at) {
-		return
-	}
-	from := p.Cache.PolledEnd(r.at)
-	readable, gap := p.Hidden.Gaps.After(from)
-	cached, nextCached := p.Cache.Find(from)
-	if from >= r.end || cached || readable != from || from-r.at >= int64(p.CountFor(r.req.MaxBytes, bounds.PastEnd)) {
-		return
-	}
-	p.Prefetch(from, p.PrefetchCount(r.req.MaxBytes, r.pollLimit(from, min(nextCached, gap, r.end))-from))
-}
-
-// pollCount returns how many of the available messages fill the given bytes.
-func pollCount(bytes int, meanSize float64, available int64) int {
-	return int(min(float64(bytes)/meanSize, maxPollCount, float64(available)))
-}
-
-// batcher is a pooled message.Batcher, and the partition that is using it.
-type batcher struct {
-	message.Batcher
-	user *Reader
-}
-
-// buildBatches appends messages to dst as batches.
-func (p *Reader) buildBatches(dst []byte, messages []message.Message, want message.Want, appendTime bool) ([]byte, message.Batched) {
-	pool := &p.batchers[0]
-	if appendTime {
-		pool = &p.batchers[1]
-	}
-	b, _ := pool.Get().(*batcher)
-	if b == nil {
-		b = &batcher{}
-		b.Codec, b.ProducerCodec, b.LogAppendTime = p.Codec, p.ProducerCodec, appendTime
-		b.Unreadable = func(offset int64, err error) {
-			b.user.Scanner.Damage.Skip(gaps.Range{First: offset, Next: offset + 1}, err)
+// take appends rebuilt batches, and reports whether all of them fit.
+func (r *read) take(batches []batchcache.Batch) (all bool) {
+	for _, b := range batches {
+		if len(b.Bytes) > r.room() && !r.needsOne() {
+			return false
 		}
+		r.out, r.given, r.at = append(r.out, b.Bytes...), b.LastOffset()+1, b.LastOffset()+1
 	}
-	b.user = p
-	dst, done := b.Append(dst, messages, want)
-	b.user = nil
-	pool.Put(b)
-	p.Sizes.SampleBatched(done)
-	return dst, done
-}
-
-// keepPolled caches messages for the next read, unless the log was truncated since they
-// were requested. Other records may have their offsets by now.
-func (p *Reader) keepPolled(before bounds.PollStart, polled driver.Polled, cost int64) {
-	p.Cache.AddPolled(polled, cost)
-	if p.Bounds.TruncationCount() != before.Truncations {
-		p.Cache.Clear()
-	}
-}
-
-// KeepBuilt caches a copy of batches for other readers, on the terms of keepPolled. It keeps
-// nothing of a deleted partition.
-func (p *Reader) KeepBuilt(before bounds.PollStart, batches []byte) {
-	for b, rest, err := record.Parse(batches); err == nil && len(b.Bytes) <= maxSharedBytes; b, rest, err = record.Parse(rest) {
-		b.Bytes = slices.Clone(b.Bytes)
-		p.Cache.InsertBatch(b)
-	}
-	if p.Bounds.TruncationCount() != before.Truncations || p.NotServed() != nil {
-		p.Cache.Clear()
-	}
+	return true
 }
 
 // gapBeforeUndecided replaces batches that a read_committed consumer cannot use with the gap

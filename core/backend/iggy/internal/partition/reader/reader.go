@@ -22,9 +22,12 @@ import (
 // Shared is what the readers of all partitions have in common.
 type Shared struct {
 	part.Config
-	all        *batchcache.Cache
-	batchers   [2]sync.Pool // of *batcher; the second is for LogAppendTime
+	all      *batchcache.Cache
+	buffers  batchcache.Pool
+	batchers sync.Pool // of *message.Batcher
+	// The loads ahead of readers are limited in number, and reserve their bytes in the cache.
 	prefetches *semaphore.Weighted
+	reserved   atomic.Int64
 }
 
 // NewShared returns the shared state of readers.
@@ -51,15 +54,18 @@ type Deps struct {
 // Reader serves the reads and queries of a partition. It is safe for concurrent use.
 type Reader struct {
 	Deps
-	prefetcher prefetcher
-	// tailed is 1 more than the first log end offset that a reader has reached, or 0.
+	loads loads
+	// tailed is 1 more than the latest log end offset that a reader has reached, or 0.
 	tailed  atomic.Int64
 	probing part.Mutex // held while a reader refreshes the bounds
-	tailing part.Mutex // held while a reader polls the end of the log for all readers
 }
 
 // New returns a partition's reader.
-func New(d Deps) *Reader { return &Reader{Deps: d, probing: part.NewMutex(), tailing: part.NewMutex()} }
+func New(d Deps) *Reader { return &Reader{Deps: d, probing: part.NewMutex()} }
+
+func (p *Reader) view() batchcache.View {
+	return batchcache.View{Compacted: p.Hidden.Compacted.Load(), LogAppendTime: p.LogAppendTime()}
+}
 
 // ForgetRecords drops what is cached about the log's content, and wakes its watchers.
 func (p *Reader) ForgetRecords() {
@@ -127,7 +133,7 @@ func (p *Reader) boundsFor(ctx context.Context, offset int64) (backend.Bounds, e
 func (p *Reader) boundsAround(ctx context.Context, offset int64) (backend.Bounds, error) {
 	b, err := p.boundsFor(ctx, offset)
 	if errors.Is(err, backend.ErrUnavailable) {
-		if cached, _ := p.Cache.Find(offset); cached {
+		if p.Cache.Has(p.view(), offset) {
 			s := p.Bounds.Snapshot()
 			b, err = p.Bounds.VisibleAt(s), s.Loss
 		}
@@ -136,7 +142,7 @@ func (p *Reader) boundsAround(ctx context.Context, offset int64) (backend.Bounds
 		return b, part.OutOfRange(offset, b)
 	}
 	if err == nil && offset == b.End {
-		p.tailed.CompareAndSwap(0, offset+1)
+		p.tailed.Store(offset + 1)
 	}
 	return b, err
 }

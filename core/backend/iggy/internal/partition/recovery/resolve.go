@@ -223,6 +223,7 @@ func (s *Sender) FenceFirstRecords(ctx context.Context, end int64) error {
 // however long that takes. Its errors are those of resolve.
 func (s *Sender) Discard(ctx context.Context, ranges ...gaps.Range) error {
 	s.Hidden.Gaps.Discard(s.Bounds.Stored().Start, ranges...)
+	s.Cache.DropRebuilt()
 	return s.resolve(ctx, nil, func() error {
 		// Store the ranges as they are at the commit, because a truncation may come first.
 		return s.Meta.Amend(ctx, s.Hidden.DiscardedChange)

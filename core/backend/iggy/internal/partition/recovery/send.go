@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 
 	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/batchcache"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/diskguard"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/bounds"
@@ -85,6 +86,7 @@ type Deps struct {
 	Damage     *Damage
 	Suspension *Suspension
 	Gate       *part.Gate
+	Cache      *batchcache.Partition
 	// Fence makes sure that the partition has a fence of this term, or adds another one.
 	Fence func(ctx context.Context, another bool) error
 	// Stamps is true if messages carry their writer's epoch. Exclusive is true if nothing else can

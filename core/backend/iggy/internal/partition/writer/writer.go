@@ -50,7 +50,6 @@ type Deps struct {
 	*Shared
 	Caps        driver.Capabilities
 	Txns        *txn.Index
-	Cache       *batchcache.Partition
 	Envelopes   *Envelopes
 	Tasks       *tasks.Group
 	ProducerIDs *metastore.ProducerIDs // may be nil
