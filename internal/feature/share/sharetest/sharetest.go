@@ -20,6 +20,7 @@ import (
 	"github.com/iggykafka/gateway/core/handlertest"
 	"github.com/iggykafka/gateway/core/record/recordtest"
 	"github.com/iggykafka/gateway/internal/common/groupconfig"
+	"github.com/iggykafka/gateway/internal/common/peer/peertest"
 	"github.com/iggykafka/gateway/internal/common/roles"
 	"github.com/iggykafka/gateway/internal/feature/share"
 	"github.com/iggykafka/gateway/internal/feature/share/shareapi"
@@ -44,7 +45,11 @@ func open(t testing.TB, r roles.Roles) Env {
 	}
 	store := fixedID{b, topic.ID}
 	cfg := share.ConfigOf(groupconfig.Values{"share.auto.offset.reset": "earliest"})
-	s := share.New(share.Deps{Store: store, Log: zap.NewNop(), Roles: r, Config: func(string) share.Config { return cfg }})
+	deps := share.Deps{Store: store, Log: zap.NewNop(), Roles: r, Config: func(string) share.Config { return cfg }}
+	if r != nil {
+		deps.Peers = peertest.Start(t)
+	}
+	s := share.New(deps)
 	require.NoError(t, s.Start(t.Context()))
 	t.Cleanup(s.Stop)
 	e := Env{shareapi.Offsets{Service: s, Groups: groups{}, Topics: store}}
