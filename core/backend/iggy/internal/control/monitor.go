@@ -13,15 +13,15 @@ import (
 	"github.com/iggykafka/gateway/internal/common/peer"
 )
 
-// maxCheckInterval bounds how late the monitor notices anything.
-const maxCheckInterval = 100 * time.Millisecond
+const (
+	// maxCheckInterval bounds how late the monitor notices anything.
+	maxCheckInterval = 100 * time.Millisecond
+	probeTimeout     = 5 * time.Second
+)
 
 // monitor finds the members that have failed or cannot be called. One goroutine runs it.
 type monitor struct {
 	*Controller
-	// patience is how long a member may be silent or unreachable. With its grace, that is less than
-	// the lease time.
-	patience time.Duration
 	// since is when the controller last waited for Iggy. Members are not to blame for the time before.
 	since   time.Time
 	watched map[uuid.UUID]*watch
@@ -44,7 +44,7 @@ type probeResult struct {
 }
 
 func newMonitor(c *Controller) *monitor {
-	return &monitor{Controller: c, patience: c.cfg.LeaseTime * 4 / 5, results: make(chan probeResult)}
+	return &monitor{Controller: c, results: make(chan probeResult)}
 }
 
 func (o *monitor) run(ctx context.Context) {
@@ -100,16 +100,19 @@ func (o *monitor) check(ctx context.Context, m protocol.Member, w *watch) {
 	if s.ended || m.Revoked {
 		return
 	}
+	// A member may be silent or unreachable for this long. With its grace, that is less than its
+	// iggy.lease_time, which is half of its lease.
+	patience := m.Lease * 2 / 5
 	silent := o.elapsed(s.heard)
 	overdue := m.Grace > 0 && !m.Unreachable && o.elapsed(s.granted) > m.Grace/2
 	refused := w.failure != nil && !errors.Is(w.failure, context.DeadlineExceeded) && w.probed.After(s.granted)
 	switch {
-	case m.Grace > 0 && silent >= o.patience || overdue && refused:
+	case m.Grace > 0 && silent >= patience || overdue && refused:
 		if o.update(ctx, m, func(m *protocol.Member) { m.Revoked = true }) == nil {
 			o.Log.Warn("a gateway has stopped, or cannot reach the controller or Iggy; revoking its lease",
 				zap.Int32("node_id", m.Node), zap.Duration("silent_for", silent), zap.Error(w.failure))
 		}
-	case !m.Unreachable && w.failure != nil && o.elapsed(w.reached) >= o.patience && silent < o.patience/2:
+	case !m.Unreachable && w.failure != nil && o.elapsed(w.reached) >= patience && silent < patience/2:
 		if o.update(ctx, m, func(m *protocol.Member) { m.Unreachable = true }) == nil {
 			o.logUnreachable(m, w.failure)
 		}
@@ -117,7 +120,7 @@ func (o *monitor) check(ctx context.Context, m protocol.Member, w *watch) {
 		if o.update(ctx, m, func(m *protocol.Member) { m.Unreachable = false }) == nil {
 			o.Log.Info("the controller can call a gateway again", zap.Int32("node_id", m.Node))
 		}
-	case !w.probing && (time.Since(w.probed) >= o.patience/4 || overdue && time.Since(w.probed) >= m.Grace/4):
+	case !w.probing && (time.Since(w.probed) >= patience/4 || overdue && time.Since(w.probed) >= m.Grace/4):
 		w.probing, w.probed, w.failure = true, time.Now(), nil
 		o.tasks.Go(func(ctx context.Context) {
 			select {
@@ -133,7 +136,7 @@ func (o *monitor) elapsed(t time.Time) time.Duration { return min(time.Since(t),
 
 // probe returns nil if a member responds at its address.
 func (c *Controller) probe(ctx context.Context, m protocol.Member) error {
-	ctx, cancel := context.WithTimeout(ctx, c.cfg.LeaseTime/2)
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	_, err := protocol.Probe.Call(ctx, c.Peers, m.Address, m.Incarnation)
 	if err == nil || m.Grace == 0 && errors.Is(err, peer.ErrNotServed) {
