@@ -24,6 +24,8 @@ type deployment struct {
 	log                  io.Writer
 	secret               string  // "": a single gateway without scale_out
 	link                 float64 // bytes per second between each gateway and its clients; 0: unlimited
+	standby              bool    // iggy.standby instead of scale_out
+	detached             bool    // add does not wait for the gateway
 
 	running map[int32]*localServer // by node ID, which is never reused
 	lastID  int32
@@ -62,7 +64,7 @@ func (d *deployment) add(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	g.log, g.cmd.Args = d.log, append(g.cmd.Args, "--node_id", id)
+	g.log, g.detached, g.cmd.Args = d.log, d.detached, append(g.cmd.Args, "--node_id", id)
 	if err := d.configure(ctx, g); err != nil {
 		g.stop()
 		return err
@@ -84,7 +86,10 @@ func (d *deployment) configure(ctx context.Context, g *localServer) error {
 		link.setBandwidth(d.link)
 		d.stops, g.cmd.Args = append(d.stops, link.close), append(g.cmd.Args, "--advertise", link.address())
 	}
-	if d.secret == "" {
+	if d.standby {
+		g.cmd.Args = append(g.cmd.Args, "--iggy.standby=true", "--iggy.lease_time", d.lease.String())
+	}
+	if d.standby || d.secret == "" {
 		return nil
 	}
 	file := filepath.Join(g.dir, "secret")

@@ -15,7 +15,7 @@ import (
 const scaleOutCommand = "scaleout"
 
 // The values of its -only.
-const capacityPart, outagePart, limitsPart = "capacity", "outage", "limits"
+const capacityPart, outagePart, failoverPart, limitsPart = "capacity", "outage", "failover", "limits"
 
 // The gateways and partitions of capacity and outage.
 const activeGateways, sharedPartitions = 3, 12
@@ -33,12 +33,12 @@ type scaleOut struct {
 
 func runScaleOut(ctx context.Context, args []string, out io.Writer) error {
 	var s scaleOut
-	parts := map[string]func(context.Context, string, sink) error{capacityPart: s.capacity, outagePart: s.outage, limitsPart: s.limits}
-	only := []string{capacityPart, outagePart, limitsPart}
+	parts := map[string]func(context.Context, string, sink) error{capacityPart: s.capacity, outagePart: s.outage, failoverPart: s.failover, limitsPart: s.limits}
+	only := []string{capacityPart, outagePart, failoverPart, limitsPart}
 	flags := flag.NewFlagSet("bench "+scaleOutCommand, flag.ContinueOnError)
-	iggy := flags.String("iggy", "", "iggy-server binary, 0.8 or 0.9, for capacity and outage")
+	iggy := flags.String("iggy", "", "iggy-server binary, 0.8 or 0.9, for capacity, outage and failover")
 	flags.StringVar(&s.gateway, "gateway", "", "kafka-gateway binary")
-	flags.Func("only", "comma-separated measurements: capacity, outage, limits (default all)", oneOrMore(&only, parts))
+	flags.Func("only", "comma-separated measurements: capacity, outage, failover, limits (default all)", oneOrMore(&only, parts))
 	flags.IntVar(&s.rounds, "rounds", 3, "number of rounds of capacity, and of SIGTERM in outage")
 	flags.Float64Var(&s.link, "link", 25, "MB/s that each gateway's client link carries in each direction, for capacity")
 	flags.DurationVar(&s.duration, "duration", 5*time.Second, "duration of each phase of capacity and limits")

@@ -26,6 +26,8 @@ type localServer struct {
 	port   *porttest.Port
 	exited chan struct{}
 	log    io.Writer // gets a copy of the output, unless it is nil
+	// detached keeps run from waiting for the server.
+	detached bool
 }
 
 func newLocalServer(name, binary string) (*localServer, error) {
@@ -55,6 +57,9 @@ func (s *localServer) run(ctx context.Context, ready func() error) error {
 	var output tailBuffer
 	s.cmd.Stdout = io.MultiWriter(&output, cmp.Or(s.log, io.Discard))
 	s.cmd.Stderr = s.cmd.Stdout
+	if s.detached {
+		ready = func() error { return nil }
+	}
 	err := s.cmd.Start()
 	if err == nil {
 		s.pid, s.exited = s.cmd.Process.Pid, make(chan struct{})
