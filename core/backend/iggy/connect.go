@@ -14,6 +14,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/detect"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/v08"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/vsr"
+	"github.com/iggykafka/gateway/internal/util/backoff"
 	"github.com/iggykafka/gateway/internal/util/network"
 )
 
@@ -57,7 +58,7 @@ func dial(ctx context.Context, cfg Config, opts Options) (d driver.Driver, err e
 func awaitProtocol(ctx context.Context, cfg client.Config, on network.Network, log *zap.Logger) (driver.Protocol, error) {
 	began, logged := time.Now(), time.Time{}
 	var cause error
-	for backoff := 20 * time.Millisecond; ; backoff = min(2*backoff, cfg.MaxBackoff) {
+	for range (backoff.Policy{First: 20 * time.Millisecond, Max: cfg.MaxBackoff}).Attempts(ctx) {
 		protocol, err := detect.Protocol(ctx, on, cfg)
 		if err == nil || errors.As(err, new(*driver.UnsupportedError)) || errors.As(err, new(*driver.ConfigError)) {
 			return protocol, err
@@ -75,10 +76,6 @@ func awaitProtocol(ctx context.Context, cfg client.Config, on network.Network, l
 			log.Warn("still waiting for the Iggy server", zap.String("address", cfg.Address),
 				zap.Duration("for", time.Since(began).Round(time.Second)), zap.Error(err))
 		}
-		select {
-		case <-ctx.Done():
-			return "", fmt.Errorf("iggy.address: no connection to the Iggy server at %s: %w (%w)", cfg.Address, ctx.Err(), cause)
-		case <-time.After(backoff):
-		}
 	}
+	return "", fmt.Errorf("iggy.address: no connection to the Iggy server at %s: %w (%w)", cfg.Address, ctx.Err(), cause)
 }

@@ -93,7 +93,7 @@ func (c *controller) start(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	c.owner = c.newOwner(c.leasedServer(meta), meta, configs, c.newEpoch)
+	c.owner = c.newOwner(c.holderLease(meta), meta, configs, c.newEpoch)
 	publisher := catalog.NewPublisher(meta, c.guard, c)
 	if err := retry(ctx, func() error { _, err := c.owner.catalog.Load(ctx, publisher); return err }); err != nil {
 		return c.streamError(err)

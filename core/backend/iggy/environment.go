@@ -96,9 +96,9 @@ func (e *environment) partitionConfig() partition.Config {
 	}
 }
 
-func (e *environment) partitionDeps(server driver.Driver, meta *metastore.Store, topics partition.Catalog) partition.Deps {
+func (e *environment) partitionDeps(held fence.Lease, meta *metastore.Store, topics partition.Catalog) partition.Deps {
 	return partition.Deps{
-		Server: server, Catalog: topics, Meta: meta, Cache: e.cache,
+		Server: e.server, Lease: held, Catalog: topics, Meta: meta, Cache: e.cache,
 		Guard: e.guard, Tasks: e.tasks, Log: e.log, Now: e.opts.Now, Generation: e.server.Generation, FailedReads: e.failedReads,
 	}
 }
@@ -112,10 +112,10 @@ type owner struct {
 }
 
 // newOwner returns an owner whose catalog is not loaded. newEpoch is that of catalog.Deps.
-func (e *environment) newOwner(server driver.Driver, meta *metastore.Store, configs Resolver, newEpoch func(context.Context) (fence.Epoch, error)) *owner {
+func (e *environment) newOwner(held fence.Lease, meta *metastore.Store, configs Resolver, newEpoch func(context.Context) (fence.Epoch, error)) *owner {
 	connections := e.cfg.Connections
 	topics := catalog.New(catalog.Deps{
-		Server: server, Meta: meta, Names: e.names, Configs: configs,
+		Server: fence.Guard(e.server, held), Meta: meta, Names: e.names, Configs: configs,
 		Guard: e.guard, Tasks: e.tasks, Log: e.log, Durability: e.cfg.durability(), NewEpoch: newEpoch,
 		Connections: connections.Send + connections.Poll + connections.Admin,
 	})

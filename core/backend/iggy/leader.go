@@ -16,10 +16,12 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/catalog"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/fence"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/lease"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/member"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/tasks"
+	"github.com/iggykafka/gateway/internal/util/backoff"
 )
 
 // totalsInterval is the longest time between two requests for the topics' totals, which metrics need.
@@ -70,22 +72,19 @@ func (l *leader) currentView() *member.View {
 
 // start builds the parts on the mirror of a member that has joined.
 func (l *leader) start(ctx context.Context) error {
-	lease := &connectedLease{lease: l.member.Journal(), prove: l.proveLease, generation: l.server.Generation}
-	if err := l.assemble(fence.Guard(l.server, lease)); err != nil {
+	held := &lease.Connected{Held: l.member.Journal().Current, Prove: l.proveLease, Generation: l.server.Generation}
+	if err := l.assemble(held); err != nil {
 		return l.journalError(err)
 	}
 	// The controller may not have read the topics yet.
-	for {
-		err := l.topics.Refresh(ctx, time.Now())
-		if err == nil {
-			err = unavailable(lease.Current(ctx))
+	err := backoff.Policy{First: retryInterval}.Retry(ctx, func(err error) bool { return errors.Is(err, backend.ErrUnavailable) }, func() error {
+		if err := l.topics.Refresh(ctx, time.Now()); err != nil {
+			return err
 		}
-		if err == nil {
-			break
-		}
-		if !errors.Is(err, backend.ErrUnavailable) || !pause(ctx, retryInterval) {
-			return l.streamError(err)
-		}
+		return unavailable(held.Current(ctx))
+	})
+	if err != nil {
+		return l.streamError(err)
 	}
 	l.tasks.Go(l.logs.FenceAcquired)
 	l.tasks.Go(l.handOver)
@@ -98,7 +97,7 @@ func (l *leader) start(ctx context.Context) error {
 	return nil
 }
 
-func (l *leader) assemble(server driver.Driver) (err error) {
+func (l *leader) assemble(held fence.Lease) (err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.meta, err = metastore.Open(l.member.Journal(), l.opts.commitTimeout); err != nil {
@@ -107,10 +106,10 @@ func (l *leader) assemble(server driver.Driver) (err error) {
 	id, _ := l.meta.Get(metastore.KeyCluster) // the controller stores it before it admits members
 	l.clusterID = string(id)
 	l.topics = catalog.NewMirror(catalog.MirrorDeps{
-		Server: server, Meta: l.meta, Configs: l.configs, Guard: l.guard, Tasks: l.tasks, Refresh: l.refresh,
+		Server: fence.Guard(l.server, held), Meta: l.meta, Configs: l.configs, Guard: l.guard, Tasks: l.tasks, Refresh: l.refresh,
 	})
-	l.logs = partition.NewAssigned(l.partitionConfig(), l.partitionDeps(server, l.meta, l.topics),
-		partition.AssignedDeps{Server: server, ClusterID: l.clusterID, RaiseEpoch: l.member.RaiseEpoch})
+	l.logs = partition.NewAssigned(l.partitionConfig(), l.partitionDeps(held, l.meta, l.topics),
+		partition.AssignedDeps{ClusterID: l.clusterID, RaiseEpoch: l.member.RaiseEpoch})
 	return l.applyLocked(nil)
 }
 

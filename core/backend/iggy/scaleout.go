@@ -61,16 +61,6 @@ func unavailable(err error) error {
 	return fmt.Errorf("%w: %v", backend.ErrUnavailable, err)
 }
 
-// pause returns false if ctx ends first.
-func pause(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-ctx.Done():
-		return false
-	case <-time.After(d):
-		return true
-	}
-}
-
 // await returns nil when done is closed, or the cause of ctx.
 func await(ctx context.Context, done <-chan struct{}) error {
 	select {

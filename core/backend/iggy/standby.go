@@ -6,16 +6,13 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"strconv"
-	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
-	"golang.org/x/sync/singleflight"
 
 	"github.com/iggykafka/gateway/core/backend"
-	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/fence"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/lease"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
 	"github.com/iggykafka/gateway/core/backend/iggy/journal"
 )
@@ -41,59 +38,18 @@ func (e *environment) timedLease() time.Duration {
 	return 0
 }
 
-// leasedServer returns the server for everything but the journal, which the gateway holds.
-func (e *environment) leasedServer(meta *metastore.Store) driver.Driver {
+// holderLease returns the lease for everything but the journal, which the gateway holds.
+func (e *environment) holderLease(meta *metastore.Store) fence.Lease {
 	if e.timedLease() == 0 {
-		return e.server
+		return fence.Unfenced{}
 	}
-	return fence.Guard(e.server, journalLease(meta, e.server.Generation))
+	return journalLease(meta, e.server.Generation)
 }
 
-// journalLease returns the lease of a journal that the gateway holds.
-func journalLease(meta *metastore.Store, generation func() uint64) *connectedLease {
-	prove := func(ctx context.Context) error {
+func journalLease(meta *metastore.Store, generation func() uint64) fence.Lease {
+	return &lease.Connected{Held: meta.Current, Generation: generation, Prove: func(ctx context.Context) error {
 		return meta.CommitInTime(ctx, journal.Change{Key: metastore.KeyProbe})
-	}
-	return &connectedLease{lease: meta, prove: prove, generation: generation}
-}
-
-// connectedLease is a lease that has to be proved, by a write to the journal, after each new
-// connection. A server that has restarted may have lost the claim, and then another gateway
-// can take over at once.
-type connectedLease struct {
-	lease      fence.Lease
-	prove      func(context.Context) error
-	generation func() uint64
-	confirmed  atomic.Uint64      // the generation before the last proof
-	confirming singleflight.Group // by generation
-}
-
-// Current implements fence.Lease.
-func (l *connectedLease) Current(ctx context.Context) error {
-	if generation := l.generation(); generation > l.confirmed.Load() {
-		if err := l.confirm(ctx, generation); err != nil {
-			return err
-		}
-	}
-	return l.lease.Current(ctx)
-}
-
-// confirm proves the lease, once for all callers that have seen a generation.
-func (l *connectedLease) confirm(ctx context.Context, generation uint64) error {
-	done := l.confirming.DoChan(strconv.FormatUint(generation, 10), func() (any, error) {
-		err := l.prove(context.WithoutCancel(ctx))
-		if err == nil {
-			l.confirmed.Store(generation)
-		}
-		return nil, err
-	})
-	backend.Waiting(ctx)
-	select {
-	case result := <-done:
-		return result.Err
-	case <-ctx.Done():
-		return ctx.Err()
-	}
+	}}
 }
 
 // beginTerm stores the number of this owner, if it or a predecessor uses writer epochs. Otherwise

@@ -23,6 +23,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/retention"
 	"github.com/iggykafka/gateway/core/backend/iggy/journal"
+	"github.com/iggykafka/gateway/internal/util/backoff"
 )
 
 // Store is the backend.
@@ -205,9 +206,9 @@ func (s *Store) load(ctx context.Context, usedBefore bool) error {
 	if s.term != nil {
 		newEpoch = func(context.Context) (fence.Epoch, error) { return s.term.Next(), nil }
 	}
-	server := s.leasedServer(s.meta)
-	o := s.newOwner(server, s.meta, s.configs, newEpoch)
-	deps := s.partitionDeps(server, s.meta, o.catalog)
+	held := s.holderLease(s.meta)
+	o := s.newOwner(held, s.meta, s.configs, newEpoch)
+	deps := s.partitionDeps(held, s.meta, o.catalog)
 	deps.Epochs, deps.Term, deps.ProducerIDs = &s.epochs, s.term, o.producerIDs
 	s.catalog, s.logs = o.catalog, partition.New(s.partitionConfig(), deps)
 	s.owner.Store(o)
@@ -241,20 +242,13 @@ func (l logsWithEpochs) Update(topics []*catalog.Topic) {
 }
 
 // retry repeats an idempotent step of the start while it fails because the server is slow
-// or unreachable. It gives up after startTries, or when ctx ends.
+// or unreachable. It gives up after 30 attempts, or when ctx ends.
 func retry(ctx context.Context, step func() error) error {
-	const startTries = 30
-	for tries, backoff := 1, 20*time.Millisecond; ; tries, backoff = tries+1, min(2*backoff, time.Second) {
-		err := step()
-		if tries == startTries || !driver.IsUnreachable(err) && !errors.Is(err, backend.ErrOutcomeUnknown) {
-			return err
-		}
-		select {
-		case <-ctx.Done():
-			return err
-		case <-time.After(backoff):
-		}
-	}
+	left := 30
+	return backoff.Policy{First: 20 * time.Millisecond, Max: time.Second}.Retry(ctx, func(err error) bool {
+		left--
+		return left > 0 && (driver.IsUnreachable(err) || errors.Is(err, backend.ErrOutcomeUnknown))
+	}, step)
 }
 
 // abort releases whatever a failed start has opened.

@@ -3,13 +3,13 @@ package control
 import (
 	"context"
 	"errors"
-	"time"
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/control/protocol"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/epochs"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
 	"github.com/iggykafka/gateway/core/backend/iggy/journal"
+	"github.com/iggykafka/gateway/internal/util/backoff"
 )
 
 // amend is Journal.Amend for a decision that can fail. After an error of the journal, decide may
@@ -30,19 +30,14 @@ func amend(ctx context.Context, j metastore.Journal, decide func() ([]journal.Ch
 
 // retry repeats an idempotent change while the journal may recover.
 func retry(ctx context.Context, j metastore.Journal, change func() error) error {
-	for {
-		err := change()
-		if !errors.Is(err, backend.ErrUnavailable) && !errors.Is(err, backend.ErrOutcomeUnknown) {
-			return err
-		}
+	return backoff.Policy{First: retryInterval}.Retry(ctx, func(err error) bool {
 		select {
-		case <-time.After(retryInterval):
 		case <-j.Lost():
-			return err
-		case <-ctx.Done():
-			return err
+			return false
+		default:
+			return errors.Is(err, backend.ErrUnavailable) || errors.Is(err, backend.ErrOutcomeUnknown)
 		}
-	}
+	}, change)
 }
 
 // checkRecords returns an error unless all members and assignments can be read.

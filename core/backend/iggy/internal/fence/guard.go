@@ -1,7 +1,9 @@
 package fence
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 
 	iggcon "github.com/apache/iggy/foreign/go/contracts"
@@ -10,21 +12,47 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 )
 
-// Lease is the lease of the journal.
+// Lease is a gateway's right to write: the journal's lease, or a member's.
 type Lease interface {
 	// Current returns nil if no other gateway had taken over at some moment of the call.
 	Current(context.Context) error
 }
 
+// Unfenced is the Lease of a writer that does not stamp its messages. They count whenever they arrive.
+type Unfenced struct{}
+
+// Current implements Lease.
+func (Unfenced) Current(context.Context) error { return nil }
+
+// Tenure is the Lease of one partition, which can be handed over before it runs out.
+type Tenure interface {
+	Lease
+	// During makes a call that the handover cancels, and waits for.
+	During(ctx context.Context, call func(context.Context) error) error
+}
+
 // Guard returns a driver that writes only while the lease is held. It also checks the lease
 // after each send and poll, because a response that arrives later may describe void messages.
 func Guard(server driver.Driver, lease Lease) driver.Driver {
-	return guard{server, lease, server.Capabilities().Barrier != nil}
+	return GuardTenure(server, noHandover{lease})
+}
+
+// GuardTenure is Guard, and keeps two leaders' barriers apart, and their deletions of segments. A
+// barrier stores and deletes a consumer offset, and Iggy 0.9 panics at two deletions in a row.
+// Segments are deleted by count, so a late request would take one that the next leader needs.
+func GuardTenure(server driver.Driver, tenure Tenure) driver.Driver {
+	return guard{server, tenure, server.Capabilities().Barrier != nil}
+}
+
+type noHandover struct{ Lease }
+
+func (noHandover) During(ctx context.Context, call func(context.Context) error) error {
+	return call(ctx)
 }
 
 type guard struct {
 	driver.Driver
-	lease Lease
+	lease Tenure
 	// pollsWrite is true if the driver may send a barrier during a poll.
 	pollsWrite bool
 }
@@ -63,13 +91,27 @@ func (g guard) Send(ctx context.Context, t driver.Topic, partition uint32, runs 
 	return receipt, err
 }
 
-func (g guard) Poll(ctx context.Context, t driver.Topic, partition uint32, from iggcon.PollingStrategy, count uint32) (driver.PolledRun, error) {
-	if g.pollsWrite {
-		if err := g.check(ctx); err != nil {
-			return driver.PolledRun{}, err
+// exclusive is write for a request that must not overlap those of the next leader.
+func (g guard) exclusive(ctx context.Context, request func(context.Context) error) error {
+	return g.write(ctx, func() error {
+		err := g.lease.During(ctx, request)
+		if errors.Is(err, context.Canceled) && ctx.Err() == nil { // by the handover
+			return cmp.Or(g.check(ctx), err)
 		}
+		return err
+	})
+}
+
+func (g guard) Poll(ctx context.Context, t driver.Topic, partition uint32, from iggcon.PollingStrategy, count uint32) (polled driver.PolledRun, err error) {
+	poll := func(ctx context.Context) (err error) {
+		polled, err = g.Driver.Poll(ctx, t, partition, from, count)
+		return err
 	}
-	polled, err := g.Driver.Poll(ctx, t, partition, from, count)
+	if g.pollsWrite {
+		err = g.exclusive(ctx, poll)
+	} else {
+		err = poll(ctx)
+	}
 	if err != nil && !driver.Unreadable(err) {
 		return polled, err
 	}
@@ -117,7 +159,7 @@ type guardedBarrier struct {
 }
 
 func (g guardedBarrier) Sync(ctx context.Context, t driver.Topic, partition uint32) error {
-	return g.guard.write(ctx, func() error { return g.Barrier.Sync(ctx, t, partition) })
+	return g.guard.exclusive(ctx, func(ctx context.Context) error { return g.Barrier.Sync(ctx, t, partition) })
 }
 
 type guardedTornWrites struct {
@@ -138,6 +180,9 @@ type guardedSegments struct {
 	guard guard
 }
 
+// DeleteSegments outlasts the tenure, because a canceled request may still be executed.
 func (g guardedSegments) DeleteSegments(ctx context.Context, t driver.Topic, partition, count uint32) error {
-	return g.guard.write(ctx, func() error { return g.Segments.DeleteSegments(ctx, t, partition, count) })
+	return g.guard.exclusive(ctx, func(context.Context) error {
+		return driver.Settled(ctx, g.Segments.DeleteSegments(ctx, t, partition, count))
+	})
 }

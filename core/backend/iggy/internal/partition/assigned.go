@@ -6,14 +6,15 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/google/uuid"
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/catalog"
-	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/fence"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
 )
 
 // releaseWait is how long Release waits for the sends in flight. The outcome of a slower one is
@@ -32,8 +33,6 @@ type Assignment struct {
 
 // AssignedDeps are what Assigned needs besides Deps.
 type AssignedDeps struct {
-	// Server is Deps.Server, which must be a fence.Guard.
-	Server    driver.Driver
 	ClusterID string
 	// RaiseEpoch returns when Set has been called with a higher epoch of the partition.
 	RaiseEpoch func(context.Context, backend.Partition) error
@@ -57,6 +56,19 @@ type holding struct {
 	Assignment
 	term     *fence.Term
 	released bool
+	epoch    assignedEpoch
+}
+
+// assignedEpoch is the Epochs of one partition. A new epoch arrives with the assignment.
+type assignedEpoch struct {
+	atomic.Int32
+	raise func(context.Context) error
+}
+
+func (e *assignedEpoch) Of(uuid.UUID) int32 { return e.Load() }
+
+func (e *assignedEpoch) Raise(ctx context.Context, _ *metastore.Store, _ time.Time, _ uuid.UUID) error {
+	return e.raise(ctx)
 }
 
 // NewAssigned returns logs without partitions. deps has no Term, Epochs or ProducerIDs: the first
@@ -76,8 +88,12 @@ func (a *Assigned) Set(changed catalog.Changes, assignments map[uuid.UUID]map[in
 			h := a.held[topic][index]
 			if h == nil || h.Term != assignment.Term {
 				h = &holding{term: fence.NewTerm(a.deps.ClusterID, assignment.Term, true)}
+				h.epoch.raise = func(ctx context.Context) error {
+					return a.deps.RaiseEpoch(ctx, backend.Partition{Topic: topic, Index: index})
+				}
 			}
 			h.Assignment, held[index] = assignment, h
+			h.epoch.Store(assignment.Epoch)
 		}
 		if a.held[topic] = held; len(held) == 0 {
 			delete(a.held, topic)
@@ -92,15 +108,12 @@ func (a *Assigned) open(id backend.Partition, old *Partition, stats *topicStats)
 	switch {
 	case h == nil || h.released:
 		return nil
-	case old != nil && old.env.Term == h.term:
-		old.env.tenure.epoch.Store(h.Epoch)
+	case old != nil && old.env.tenure.term == h.term:
 		return old
 	case h.Releasing:
 		return nil
 	}
-	t := &tenure{term: h.term, tasks: a.env.Tasks.Subgroup(), raiseEpoch: func(ctx context.Context) error { return a.deps.RaiseEpoch(ctx, id) }}
-	t.epoch.Store(h.Epoch)
-	p := newPartition(t.within(a.env, a.deps.Server), id, stats)
+	p := (&tenure{term: h.term, epochs: &h.epoch, acquired: true, tasks: a.env.Tasks.Subgroup()}).open(a.env, id, stats)
 	if cache := a.env.caps.Cache; cache != nil {
 		cache.Invalidate(p.At, p.Index)
 	}
@@ -199,10 +212,10 @@ func (a *Assigned) Drain(ctx context.Context, topic uuid.UUID) error {
 // Maintainable reports whether retention and compaction may use a partition. One of several
 // gateways has to fence it first: an earlier poll could show an end that is stale or unsaved.
 func (p *Partition) Maintainable() bool {
-	return p.env.tenure == nil || p.fencer.ready.Load() && p.NotServed() == nil
+	return !p.env.tenure.acquired || p.fencer.ready.Load() && p.NotServed() == nil
 }
 
-// refuse fails the queued batches and all later requests of a partition that has a tenure.
+// refuse fails the queued batches and all later requests.
 func (p *Partition) refuse(cause error) {
 	p.env.tenure.refuse(cause)
 	p.Writer.Close(p.env.tenure.refused())

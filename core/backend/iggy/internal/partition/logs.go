@@ -48,7 +48,9 @@ type Epochs interface {
 
 // Deps are the dependencies of Logs.
 type Deps struct {
-	Server  driver.Storage
+	// Server is used only behind a fence.Guard with Lease.
+	Server  driver.Driver
+	Lease   fence.Lease
 	Catalog Catalog
 	Meta    *metastore.Store
 	Cache   *batchcache.Cache
@@ -62,18 +64,18 @@ type Deps struct {
 	Now func() time.Time
 	// Generation is driver.Driver.Generation.
 	Generation func() uint64
-	// Term, if set, fences late writes. Server must be a fence.Guard if the term stamps.
+	// Term, if set, fences late writes. Lease must be timed if the term stamps.
 	Term *fence.Term
 	// ProducerIDs, if set, spares new producers the search for their earlier batches.
 	ProducerIDs *metastore.ProducerIDs
 }
 
-// shared is what partitions are built from. One with a tenure has a copy, with its own Deps.
+// shared is what partitions are built from. Each has a copy that is bound to its tenure.
 type shared struct {
 	Deps
 	cfg    Config
 	caps   driver.Capabilities
-	tenure *tenure // nil if the gateway is the only active one
+	tenure *tenure
 	*resources
 }
 
@@ -115,7 +117,7 @@ func New(cfg Config, deps Deps) *Logs {
 	env := &shared{Deps: deps, cfg: cfg, caps: deps.Server.Capabilities()}
 	env.resources = &resources{
 		poller: &bounds.Poller{
-			Source:   bounds.Source{Server: deps.Server, Generation: deps.Generation, StaleReads: env.caps.StaleReads, SoleWriter: cfg.SoleWriter},
+			Source:   bounds.Source{Server: fence.Guard(deps.Server, deps.Lease), Generation: deps.Generation, StaleReads: env.caps.StaleReads, SoleWriter: cfg.SoleWriter},
 			Arrivals: env.caps.Arrivals, TopicCount: deps.Catalog.TopicCount, Tasks: deps.Tasks, Interval: cfg.PollInterval,
 		},
 		readers:       reader.NewShared(cfg, deps.Cache),
@@ -128,8 +130,8 @@ func New(cfg Config, deps Deps) *Logs {
 	return l
 }
 
-// Update implements catalog.Partitions. A partition lives as long as its topic has the
-// same id and the same name in Iggy.
+// Update implements catalog.Partitions for a gateway that leads them all. A partition lives as long as
+// its topic has the same id and the same name in Iggy.
 func (l *Logs) Update(topics []*catalog.Topic) {
 	previous, changed := *l.topics.Load(), catalog.Changes{}
 	for id := range previous {
@@ -146,7 +148,7 @@ func (l *Logs) Update(topics []*catalog.Topic) {
 		if old != nil {
 			return old
 		}
-		return newPartition(l.env, id, stats)
+		return (&tenure{term: l.env.Term, epochs: l.env.Epochs, tasks: l.env.Tasks}).open(l.env, id, stats)
 	})
 }
 

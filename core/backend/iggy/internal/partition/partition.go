@@ -40,12 +40,12 @@ type Partition struct {
 
 // newPartition builds the parts from the bottom up, and loads their state from the journal.
 func newPartition(env *shared, id backend.Partition, stats *topicStats) *Partition {
-	at, index, caps := stats.At, uint32(id.Index), &env.caps
+	at, index, caps, t := stats.At, uint32(id.Index), &env.caps, env.tenure
 	who := &part.Identity{
-		ID: id, At: at, Index: index, Meta: env.Meta, Refused: env.tenure.refused, Invalidate: func() { env.Catalog.Invalidate(id.Topic) },
+		ID: id, At: at, Index: index, Meta: env.Meta, Refused: t.refused, Invalidate: func() { env.Catalog.Invalidate(id.Topic) },
 		Log: env.Log.WithLazy(zap.String("stream", at.Stream), zap.String("topic", at.Name), zap.Uint32("partition", index)),
 	}
-	b := bounds.New(who, stats.Stats, env.Term, func() int32 { return env.Epochs.Of(id.Topic) })
+	b := bounds.New(who, stats.Stats, t.term, func() int32 { return t.epochs.Of(id.Topic) })
 	p := &Partition{
 		Identity: who, env: env, bounds: b, hidden: b.Hidden, txns: txn.Load(b, env.txns),
 		gate: &part.Gate{Attempt: part.NewMutex()}, cache: env.Cache.NewPartition(), stats: stats, trimming: part.NewMutex(),
@@ -53,7 +53,9 @@ func newPartition(env *shared, id backend.Partition, stats *topicStats) *Partiti
 	p.loss = &recovery.Loss{
 		Identity: who, Bounds: b, Txns: p.txns, Incarnations: caps.Incarnations, AcceptTruncation: env.cfg.AcceptTruncation,
 		Checkpointing: env.checkpointing, ForgetRecords: func() { p.ForgetRecords() },
-		RaiseEpoch: func(ctx context.Context) error { return env.Epochs.Raise(ctx, env.Meta, env.Now(), id.Topic) },
+		RaiseEpoch: func(ctx context.Context) error {
+			return t.During(ctx, func(ctx context.Context) error { return t.epochs.Raise(ctx, env.Meta, env.Now(), id.Topic) })
+		},
 	}
 	p.loss.LoadIncarnation()
 	p.log = &stored.Log{Identity: who, Server: env.Server, Barrier: caps.Barrier, StaleReads: caps.StaleReads, Bounds: b, Loss: p.loss}
@@ -65,9 +67,9 @@ func newPartition(env *shared, id backend.Partition, stats *topicStats) *Partiti
 	suspension := &recovery.Suspension{Identity: who, Bounds: b, FailedWrites: caps.FailedWrites, Guard: env.Guard, Tasks: env.Tasks}
 	p.fencer = &fencer{
 		Identity: who, bounds: b, hidden: b.Hidden, log: p.log, loss: p.loss, suspension: suspension,
-		term: env.Term, barrier: caps.Barrier, acquired: env.tenure != nil, busy: part.NewMutex(),
+		term: t.term, barrier: caps.Barrier, acquired: t.acquired, busy: part.NewMutex(),
 	}
-	p.fencer.ready.Store(env.Term == nil)
+	p.fencer.ready.Store(t.term == nil)
 	p.Reader = reader.New(reader.Deps{
 		Identity: who, Shared: env.readers, Bounds: b, Hidden: b.Hidden, Sizes: &b.Sizes, Stats: stats.Stats,
 		Stored: p.log, Scanner: p.scanner, Txns: p.txns, Cache: p.cache, Tasks: env.Tasks, PollBytes: caps.PollBytes,
@@ -76,7 +78,7 @@ func newPartition(env *shared, id backend.Partition, stats *topicStats) *Partiti
 		Shared: env.writers, Caps: *caps, Txns: p.txns, Envelopes: &stats.envelopes, Tasks: env.Tasks, ProducerIDs: env.ProducerIDs,
 		Deps: recovery.Deps{
 			Identity: who, Server: env.Server, Bounds: b, Hidden: b.Hidden, Stored: p.log, Scanner: p.scanner, Damage: damage, Suspension: suspension,
-			Gate: p.gate, Cache: p.cache, Fence: p.fencer.fence, Stamps: env.Term.Stamps(), Exclusive: env.cfg.SoleWriter && env.Term == nil, Resent: &env.resent,
+			Gate: p.gate, Cache: p.cache, Fence: p.fencer.fence, Stamps: t.term.Stamps(), Exclusive: env.cfg.SoleWriter && t.term == nil, Resent: &env.resent,
 		},
 	})
 	return p
@@ -95,7 +97,7 @@ func (p *Partition) close(deleted bool) {
 		cause = backend.ErrUnknownTopic
 		p.SetTopic(nil)
 	}
-	if t := p.env.tenure; t != nil {
+	if t := p.env.tenure; t.acquired {
 		p.refuse(cause)
 		t.end()
 	}

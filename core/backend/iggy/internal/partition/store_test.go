@@ -142,7 +142,7 @@ func (f *fakes) start() {
 		f.caps(&caps)
 	}
 	logs := New(f.cfg.Config, Deps{
-		Server: withCaps{server, caps}, Catalog: topics, Meta: meta, Cache: batchcache.New(f.cfg.CacheBytes), Epochs: leaderEpochs,
+		Server: withCaps{server, caps}, Lease: fence.Unfenced{}, Catalog: topics, Meta: meta, Cache: batchcache.New(f.cfg.CacheBytes), Epochs: leaderEpochs,
 		Guard: guard, Tasks: running, Log: f.opts.Log, Now: f.opts.Now, Generation: server.Generation, Term: term,
 		FailedReads: failedreads.New(f.opts.Log),
 	})

@@ -8,6 +8,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/fence"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/tasks"
 )
 
@@ -25,7 +26,7 @@ func (s segmentServer) DeleteSegments(ctx context.Context, _ driver.Topic, _, _ 
 }
 
 func TestReleaseWaitsForADeletionOfSegments(t *testing.T) {
-	held := &tenure{tasks: tasks.New()}
+	held := &tenure{lease: fence.Unfenced{}, tasks: tasks.New()}
 	calls := 0
 	inFlight := func(ctx context.Context) error {
 		calls++
@@ -33,13 +34,14 @@ func TestReleaseWaitsForADeletionOfSegments(t *testing.T) {
 		require.False(t, held.busy.TryLock(), "await would return")
 		return nil
 	}
-	segments := tenureServer{tenure: held, Driver: segmentServer{remove: func(ctx context.Context) error {
+	segments := fence.GuardTenure(segmentServer{remove: func(ctx context.Context) error {
 		held.refuse(backend.ErrNotLeader)
 		held.end()
 		return &driver.Unanswered{Cause: inFlight(ctx), Settle: inFlight}
-	}}}.Capabilities().Segments
+	}}, held).Capabilities().Segments
 	require.NoError(t, segments.DeleteSegments(t.Context(), driver.Topic{}, 0, 1))
 	require.Equal(t, 2, calls, "an unanswered request is in flight until it has settled")
 	held.await()
-	require.ErrorIs(t, segments.DeleteSegments(t.Context(), driver.Topic{}, 0, 1), backend.ErrNotLeader)
+	require.ErrorContains(t, segments.DeleteSegments(t.Context(), driver.Topic{}, 0, 1), backend.ErrNotLeader.Error())
+	require.Equal(t, 2, calls)
 }

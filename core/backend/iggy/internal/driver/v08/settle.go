@@ -14,6 +14,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/pool"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/transport"
+	"github.com/iggykafka/gateway/internal/util/backoff"
 )
 
 const (
@@ -53,11 +54,11 @@ type settler struct {
 // await waits for an unreachable server until ctx ends.
 func (s *settler) await(ctx context.Context, peer string, timedOut bool) error {
 	var since time.Time // of the first response
-	for pause := firstRetry; ; pause = min(2*pause, maxRetry) {
+	for range (backoff.Policy{First: firstRetry, Max: maxRetry}).Attempts(ctx) {
 		clients, err := s.clients(ctx)
 		switch gone := err == nil && !slices.Contains(clients, peer); {
 		case gone && timedOut:
-			return sleep(ctx, silenceWait)
+			return backoff.Sleep(ctx, silenceWait)
 		case gone:
 			return nil
 		case driver.Code(err) == ierror.UnauthorizedCode:
@@ -65,7 +66,7 @@ func (s *settler) await(ctx context.Context, peer string, timedOut bool) error {
 				s.log.Warn("the Iggy user may not list clients: after a lost request the gateway waits a fixed time instead; give it the global permission read_servers",
 					zap.Duration("wait", blindWait))
 			})
-			return sleep(ctx, blindWait)
+			return backoff.Sleep(ctx, blindWait)
 		case err != nil && !errors.Is(err, backend.ErrUnavailable):
 			return err
 		case err == nil && since.IsZero():
@@ -74,17 +75,6 @@ func (s *settler) await(ctx context.Context, peer string, timedOut bool) error {
 			s.log.Warn("the Iggy server still lists a connection that ended long ago; going on without it", zap.String("connection", peer))
 			return nil
 		}
-		if err := sleep(ctx, pause); err != nil {
-			return err
-		}
 	}
-}
-
-func sleep(ctx context.Context, d time.Duration) error {
-	select {
-	case <-time.After(d):
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
+	return ctx.Err()
 }

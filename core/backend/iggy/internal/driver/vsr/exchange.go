@@ -16,6 +16,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/vsr/codec"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/vsr/frame"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/vsr/node"
+	"github.com/iggykafka/gateway/internal/util/backoff"
 )
 
 // partition names a partition. The zero value stands for the server's metadata, which has
@@ -27,10 +28,8 @@ type partition struct {
 
 var metadata partition
 
-const (
-	firstRetry = 5 * time.Millisecond
-	maxRetry   = 200 * time.Millisecond
-)
+// pacing is the backoff of all repeated requests.
+var pacing = backoff.Policy{First: 5 * time.Millisecond, Max: 200 * time.Millisecond}
 
 var (
 	errNotAccepted = codec.StatusError(uint32(codec.NotAccepted))
@@ -186,11 +185,12 @@ func (d *Driver) badReply(cause error) error {
 
 // retries paces the attempts of one request.
 type retries struct {
-	delay, limit time.Duration
-	since        time.Time // of the first wait
+	limit    time.Duration
+	failures int
+	since    time.Time // of the first wait
 }
 
-func (d *Driver) newRetries() retries { return retries{delay: firstRetry, limit: d.cfg.RequestTimeout} }
+func (d *Driver) newRetries() retries { return retries{limit: d.cfg.RequestTimeout} }
 
 // wait sleeps before the next attempt. It returns cause once the request timeout has passed.
 func (r *retries) wait(ctx context.Context, cause error) error {
@@ -199,9 +199,8 @@ func (r *retries) wait(ctx context.Context, cause error) error {
 	} else if time.Since(r.since) >= r.limit {
 		return cause
 	}
-	delay := r.delay
-	r.delay = min(2*delay, maxRetry)
-	return sleep(ctx, delay)
+	r.failures++
+	return backoff.Sleep(ctx, pacing.Delay(r.failures))
 }
 
 func unwrap(r node.Request, response node.Response) ([]byte, error) {
@@ -260,13 +259,4 @@ func checkNames(names ...string) error {
 		}
 	}
 	return nil
-}
-
-func sleep(ctx context.Context, d time.Duration) error {
-	select {
-	case <-time.After(d):
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/pool"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/vsr/codec"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/vsr/node"
+	"github.com/iggykafka/gateway/internal/util/backoff"
 )
 
 const (
@@ -62,7 +63,7 @@ func (d server09) settle(ctx context.Context, target partition, lost *pool.LostE
 	if err := untilReachable(ctx, barrier); err != nil {
 		return err
 	}
-	if err := sleep(ctx, routingWait); err != nil {
+	if err := backoff.Sleep(ctx, routingWait); err != nil {
 		return err
 	}
 	return untilReachable(ctx, barrier)
@@ -100,7 +101,7 @@ func (d server09) settleReplicated(ctx context.Context, target partition, peer s
 // executes the requests in its socket buffer when it resumes, however late.
 func (d server09) awaitDisconnect(ctx context.Context, target partition, peer string) error {
 	var waited time.Duration
-	for delay := firstRetry; ; delay = min(2*delay, maxRetry) {
+	for attempt := range pacing.Attempts(ctx) {
 		var clients []string
 		err := untilReachable(ctx, func(ctx context.Context) (err error) {
 			clients, err = d.clientsAt(ctx, target)
@@ -112,18 +113,16 @@ func (d server09) awaitDisconnect(ctx context.Context, target partition, peer st
 				d.log.Warn("the Iggy user may not list clients: after a lost request the gateway waits a fixed time instead; give it the global permission read_servers",
 					zap.Duration("wait", blindWait))
 			}
-			return sleep(ctx, blindWait)
+			return backoff.Sleep(ctx, blindWait)
 		case err != nil || !slices.Contains(clients, peer):
 			return err
 		case waited > 2*d.cfg.RequestTimeout:
 			d.log.Warn("the Iggy server still lists a connection that ended long ago; going on without it", zap.String("connection", peer))
 			return nil
 		}
-		if err := sleep(ctx, delay); err != nil {
-			return err
-		}
-		waited += delay
+		waited += pacing.Delay(attempt)
 	}
+	return ctx.Err()
 }
 
 // clientsAt lists the connections of a target's likely primary. The server silently omits
@@ -173,12 +172,10 @@ func (d server09) partitionBarrier(ctx context.Context, p partition) error {
 
 // untilReachable repeats f while it fails with backend.ErrUnavailable.
 func untilReachable(ctx context.Context, f func(context.Context) error) error {
-	for delay := firstRetry; ; delay = min(2*delay, maxRetry) {
+	for range pacing.Attempts(ctx) {
 		if err := f(ctx); !errors.Is(err, backend.ErrUnavailable) {
 			return err
 		}
-		if err := sleep(ctx, delay); err != nil {
-			return err
-		}
 	}
+	return ctx.Err()
 }

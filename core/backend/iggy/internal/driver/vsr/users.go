@@ -14,6 +14,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/pool"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/vsr/codec"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/vsr/frame"
+	"github.com/iggykafka/gateway/internal/util/backoff"
 )
 
 // User implements driver.Users.
@@ -82,7 +83,7 @@ type sessionBudget struct{ limiter *rate.Limiter }
 
 func (b sessionBudget) wait(ctx context.Context) error {
 	for b.limiter != nil && b.limiter.Tokens() < 1 {
-		if err := sleep(ctx, maxRetry); err != nil {
+		if err := backoff.Sleep(ctx, pacing.Max); err != nil {
 			return fmt.Errorf("too many password checks for the session table of Iggy 0.10; raise sasl.iggy.cache_time, or use SCRAM: %w", err)
 		}
 	}

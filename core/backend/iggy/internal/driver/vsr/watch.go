@@ -12,6 +12,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/vsr/cluster"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/vsr/codec"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/vsr/node"
+	"github.com/iggykafka/gateway/internal/util/backoff"
 )
 
 const (
@@ -47,7 +48,7 @@ type nodeWatch struct {
 func (w *nodeWatch) run(ctx context.Context) {
 	for {
 		began := time.Now()
-		if sleep(ctx, w.wait(ctx)-time.Since(began)) != nil || ctx.Err() != nil {
+		if backoff.Sleep(ctx, w.wait(ctx)-time.Since(began)) != nil {
 			return
 		}
 	}

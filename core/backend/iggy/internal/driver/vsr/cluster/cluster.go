@@ -21,6 +21,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/transport"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/vsr/codec"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/vsr/node"
+	"github.com/iggykafka/gateway/internal/util/backoff"
 )
 
 // startInterval is the time between two checks while a start waits for nodes.
@@ -116,7 +117,7 @@ func (c *Cluster) discover(ctx context.Context, seed *Node) ([]codec.Member, err
 		if err == nil {
 			return members, nil
 		}
-		if !driver.IsUnreachable(err) || sleep(ctx, startInterval) != nil {
+		if !driver.IsUnreachable(err) || backoff.Sleep(ctx, startInterval) != nil {
 			return nil, fmt.Errorf("iggy.address: the Iggy server at %s does not list its nodes: %w", seed.address, err)
 		}
 	}
@@ -193,7 +194,7 @@ func (c *Cluster) awaitNodes(ctx context.Context) error {
 		if up && (settled || time.Now().After(graceEnd)) {
 			return nil
 		}
-		if err := sleep(ctx, startInterval); err != nil {
+		if err := backoff.Sleep(ctx, startInterval); err != nil {
 			if up {
 				return nil
 			}
@@ -270,13 +271,4 @@ func (c *Cluster) Status() backend.StorageNodes {
 		status[i] = backend.StorageNode{Name: n.name, Address: n.address, Reachable: n.Reachable(), Leader: elected && i == leader}
 	}
 	return status
-}
-
-func sleep(ctx context.Context, d time.Duration) error {
-	select {
-	case <-time.After(d):
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
 }

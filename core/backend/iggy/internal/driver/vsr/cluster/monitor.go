@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"go.uber.org/zap"
+
+	"github.com/iggykafka/gateway/internal/util/backoff"
 )
 
 // monitorInterval is how often each node is asked for its leader.
@@ -39,7 +41,7 @@ func (c *Cluster) monitor(ctx context.Context, n *Node) {
 		} else if n.report.Load().leader == "" {
 			interval /= 5 // a start may be waiting for this node
 		}
-		if sleep(ctx, interval) != nil {
+		if backoff.Sleep(ctx, interval) != nil {
 			return
 		}
 	}

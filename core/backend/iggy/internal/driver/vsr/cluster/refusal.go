@@ -10,6 +10,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/vsr/node"
+	"github.com/iggykafka/gateway/internal/util/backoff"
 )
 
 // refusalGrace is how long a node must keep refusing the credentials before that counts. A healthy
@@ -27,7 +28,7 @@ func (c *Cluster) awaitSeed(ctx context.Context, seed *Node) error {
 		if seed.keepsRefusing() && slices.ContainsFunc(c.Nodes(), func(n *Node) bool { return n.refusal() == nil }) {
 			c.reportRefusal(seed)
 		}
-		if ended := sleep(ctx, startInterval); ended != nil {
+		if ended := backoff.Sleep(ctx, startInterval); ended != nil {
 			return fmt.Errorf("%s: %w", err.Error(), ended) // not final, so that the other seeds' errors are reported too
 		}
 	}
