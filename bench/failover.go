@@ -19,7 +19,7 @@ const (
 	// writeInterval is the time between two attempts to write, and so the resolution of the figures.
 	writeInterval = 100 * time.Millisecond
 	// settleTime lets standbys start and connections open before an event.
-	settleTime = 3 * time.Second
+	settleTime = 5 * time.Second
 )
 
 // incident is a deployment with one topic, to which one event happens.
