@@ -276,9 +276,10 @@ iggy:
   # stops or fails. Set it on all of them.
   standby: false
 
-  # How long the other gateways wait for a silent active gateway before they
-  # take over, from 1s to 1h (default 10s). It applies with iggy.standby, and to
-  # the restart of a killed gateway on an Iggy cluster.
+  # The longest time that the other gateways wait for a silent gateway before
+  # they take over, from 1s to 1h (default 10s). After a crash they wait about a
+  # fifth of it. It applies with iggy.standby and scale_out.enabled, and to the
+  # restart of a killed gateway on an Iggy cluster.
   lease_time: 10s
 
   # Maps Kafka topic names to topics in any Iggy stream, as comma-separated

@@ -36,9 +36,10 @@ type Config struct {
 	// The others refuse Kafka connections, follow its state and take over when it stops
 	// or fails. Set it on all of them.
 	Standby bool `koanf:"standby"`
-	// LeaseTime is how long the other gateways wait for a silent active gateway before
-	// they take over, from 1s to 1h (default 10s). It applies with iggy.standby, and to
-	// the restart of a killed gateway on an Iggy cluster.
+	// LeaseTime is the longest time that the other gateways wait for a silent gateway before
+	// they take over, from 1s to 1h (default 10s). After a crash they wait about a fifth of it.
+	// It applies with iggy.standby and scale_out.enabled, and to the restart of a killed
+	// gateway on an Iggy cluster.
 	LeaseTime time.Duration `koanf:"lease_time"`
 	// TopicMap maps Kafka topic names to topics in any Iggy stream, as comma-separated
 	// name=stream/topic entries (default "": all topics are in iggy.stream). A pattern
