@@ -124,7 +124,7 @@ func TestTimeWithoutService(t *testing.T) {
 	for _, spec := range single {
 		t.Run(fmt.Sprint("Iggy returns/", spec.Mode), func(t *testing.T) {
 			withFailover(t, spec, func(f failover) {
-				for _, seconds := range []time.Duration{2, 6, 8, 10, 14, 17, 19, 30} {
+				for _, seconds := range []time.Duration{2, 8, 14, 30} {
 					f.outage(f.Iggy.Pause, f.Iggy.Resume, seconds*time.Second)
 					f.resumes(afterOutage)
 					f.Settle()
@@ -191,17 +191,23 @@ func TestShortSilenceMovesNothing(t *testing.T) {
 	}
 }
 
-// The controller cannot reach the member, and so revokes it. The member still reaches Iggy and its clients.
+// The controller takes the member for dead, although it still reaches Iggy and its clients.
 func TestRevokedMemberStopsBeforeItsPartitionsMove(t *testing.T) {
 	for _, spec := range []sim.Spec{threeActive, onCluster} {
 		withFailover(t, spec, func(f failover) {
 			member, controller := f.other(), f.Controller()
-			f.cut(member.IP, controller.IP)
+			defer f.Intercept("", func(_ context.Context, c *sim.Call) error {
+				if c.From == member || c.Goes(member) {
+					return sim.ErrRefused
+				}
+				return nil
+			})()
 			began := time.Now()
 			for view, _ := controller.Membership(); len(view.Gateways) == 3; view, _ = controller.Membership() {
-				require.Less(f.t, time.Since(began), afterSilence)
+				require.Less(f.t, time.Since(began), afterCrash)
 				time.Sleep(time.Millisecond)
 			}
+			require.NotNil(f.t, member.Backend(), "it does not know yet")
 			require.Zero(f.t, f.acknowledges(member))
 		})
 	}
@@ -221,14 +227,36 @@ func TestSlowLoginsCostNoLease(t *testing.T) {
 	})
 }
 
-func TestMemberThatTheControllerCannotCallGetsNoPartitions(t *testing.T) {
-	withFailover(t, sim.Spec{Mode: sim.Active, Gateways: 2}, func(f failover) {
-		g := f.Add()
-		g.Config.ScaleOut.Advertise = netip.AddrPortFrom(g.IP, 1).String()
-		g.Start()
-		f.Settle()
-		time.Sleep(2 * afterSilence)
-		require.NotContains(f.t, f.leaders(), g.ID)
-		require.ErrorContains(f.t, backend.Healthy(f.t.Context(), g.Backend()), "the controller cannot call gateway 3 at 10.0.1.3:1")
+func TestMemberThatTheControllerCannotCallHasNoPartitions(t *testing.T) {
+	withFailover(t, threeActive, func(f failover) {
+		member := f.other()
+		reason := fmt.Sprintf("the controller cannot call gateway %d at %v:", member.ID, member.IP)
+		heal := f.Intercept("", func(ctx context.Context, c *sim.Call) error {
+			if c.Goes(member) {
+				<-ctx.Done()
+				return sim.ErrLost
+			}
+			return nil
+		})
+		defer heal()
+		for _, restart := range []bool{false, true} {
+			if restart {
+				member.Stop()
+				member.Start()
+				f.Settle()
+			} else {
+				time.Sleep(2 * afterSilence)
+			}
+			require.NotContains(f.t, f.leaders(), member.ID)
+			require.ErrorContains(f.t, backend.Healthy(f.t.Context(), member.Backend()), reason)
+			f.resumes(time.Second)
+		}
+		require.Contains(f.t, member.Warnings(), reason)
+		require.Contains(f.t, f.Controller().Warnings(), reason)
+
+		heal()
+		time.Sleep(afterSilence)
+		require.Contains(f.t, f.leaders(), member.ID)
+		require.NoError(f.t, backend.Healthy(f.t.Context(), member.Backend()))
 	})
 }

@@ -1,16 +1,20 @@
 package iggy
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/google/uuid"
 	"github.com/stretchr/testify/require"
 	"go.uber.org/zap"
 	"go.uber.org/zap/zapcore"
 	"go.uber.org/zap/zaptest/observer"
 
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/control/protocol"
+	"github.com/iggykafka/gateway/core/backend/iggy/journal"
 	"github.com/iggykafka/gateway/core/topicconfig"
 )
 
@@ -57,6 +61,18 @@ func TestInspect(t *testing.T) {
 	cfg.Password = "wrong"
 	_, err = Inspect(t.Context(), cfg, false, zap.NewNop())
 	require.ErrorContains(t, err, "iggy.password")
+}
+
+func TestInspectNamesAGatewayThatTheControllerCannotCall(t *testing.T) {
+	t.Parallel()
+	b := newBox(t, iggytest.StandIn(t))
+	unreachable := protocol.Member{Node: 2, Incarnation: uuid.New(), Address: "gateway-2:9645", Lease: time.Second, Unreachable: true}
+	require.NoError(t, b.store.meta.Commit(t.Context(), []journal.Change{unreachable.Set()}))
+	advice, err := Inspect(t.Context(), b.cfg, false, zap.NewNop())
+	require.NoError(t, err)
+	require.True(t, slices.ContainsFunc(advice, func(a Advice) bool {
+		return a.Serious && strings.Contains(a.Text, "the controller cannot call gateway 2 at gateway-2:9645")
+	}), "%v", advice)
 }
 
 // Who looks is told at once that nobody is there, and soon of one that says nothing.
