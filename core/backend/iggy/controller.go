@@ -60,10 +60,10 @@ func (c *controller) acquire(ctx context.Context) error {
 
 func (c *controller) acquired() bool { return c.journal.Load() != nil }
 
-// holds reports whether the journal's lease lasts. It can wait for a renewal that is overdue.
+// holds reports whether the journal's lease is within its grace. It does not wait for a renewal.
 func (c *controller) holds() bool {
 	own := c.journal.Load()
-	return own != nil && own.Current(context.Background()) == nil
+	return own != nil && own.Confirmed()
 }
 
 // current reports whether the coordinators run, within the journal's lease.

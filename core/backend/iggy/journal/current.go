@@ -26,6 +26,9 @@ func (j *Journal) Current(ctx context.Context) error {
 	return j.submit(ctx, &commit{entry: newEntry(record{kind: kindChanges, changes: appendChanges(nil, nil)}), done: make(chan struct{})})
 }
 
+// Confirmed reports whether Current would return nil at once.
+func (j *Journal) Confirmed() bool { return j.held.Confirmed() && j.Err() == nil }
+
 // expired reports whether an open journal with Options.Standby has outlived its lease, and
 // ends the journal then. An owner that cannot reach the server cannot learn of its successor,
 // so it has to assume one.

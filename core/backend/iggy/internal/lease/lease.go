@@ -70,16 +70,19 @@ func (l *Lease) GrantedWithin(d time.Duration) bool { return l.granted.within(d)
 // Lasts reports whether the lease has been granted and has not run out.
 func (l *Lease) Lasts() bool { return l.granted.within(Usable(l.duration)) }
 
+// Confirmed reports whether the latest confirmation is within the grace.
+func (l *Lease) Confirmed() bool { return l.confirmed.within(Usable(l.grace)) }
+
 // Await returns nil if no successor had taken over at some moment of the call. Beyond the grace it
 // waits for a confirmation, until ctx ends, ended is closed, or none has come for a while.
 func (l *Lease) Await(ctx context.Context, ended <-chan struct{}) error {
-	if l.confirmed.within(Usable(l.grace)) {
+	if l.Confirmed() {
 		return nil
 	}
 	backend.Waiting(ctx)
 	for called := time.Now(); ; {
 		advanced, last := l.advanced.Next(), l.confirmed.load()
-		if l.confirmed.within(Usable(l.grace)) || last.After(called) {
+		if l.Confirmed() || last.After(called) {
 			return nil
 		}
 		select {
