@@ -33,6 +33,8 @@ const (
 	// clientRecovery is what the workload's clients may need once the gateways serve again: their
 	// request, session and rebalance timeouts.
 	clientRecovery = 40 * time.Second
+	// restartWithoutProof is how long a lone gateway waits for one that stopped while Iggy was unreachable.
+	restartWithoutProof = 15 * time.Second
 )
 
 // run is one seed's deployment under its workload.
@@ -141,7 +143,7 @@ func (r *run) round() {
 	r.log.Info("heal")
 	heal(effects)
 	effects = nil
-	r.recover()
+	r.recover(pair)
 }
 
 func heal(effects []effect) {
@@ -164,9 +166,12 @@ func (r *run) inject(random *rand.Rand, controller *sim.Gateway) effect {
 }
 
 // recover allows the longest time that the manual states for any fault, and then the clients' own.
-func (r *run) recover() {
+func (r *run) recover(pair bool) {
 	healed := time.Now()
 	deadline := healed.Add(slowest.in(r.plan.Lease) + probeSlack)
+	if pair && r.plan.Mode == sim.Single {
+		deadline = healed.Add(restartWithoutProof + probeSlack)
+	}
 	for ; r.restartExited() || !r.Settled(); time.Sleep(50 * time.Millisecond) {
 		require.False(r.t, time.Now().After(deadline), "the gateways do not settle: %v", r.Deployment)
 	}
