@@ -6,7 +6,10 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"go.uber.org/goleak"
 )
+
+func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 func TestHolderActsOnlyWithinTheGraceOfAConfirmation(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
