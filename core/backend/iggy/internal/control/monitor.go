@@ -88,7 +88,9 @@ func (o *monitor) checkAll(ctx context.Context) {
 }
 
 func (o *monitor) check(ctx context.Context, m protocol.Member, w *watch) {
-	if m.Revoked && w.revoked.IsZero() {
+	if !m.Revoked {
+		w.revoked = time.Time{} // it may have been removed and have joined again since the last check
+	} else if w.revoked.IsZero() {
 		w.revoked = time.Now()
 	}
 	if o.sessions.end(m.Incarnation, func(s *session) bool {
