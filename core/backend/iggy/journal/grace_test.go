@@ -2,6 +2,7 @@ package journal
 
 import (
 	"context"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -88,4 +89,37 @@ func TestOwnerWithoutAGraceGetsItsWholeLease(t *testing.T) {
 		require.NoError(t, (<-active).Close())
 		require.Error(t, former.Close())
 	})
+}
+
+// observer counts how often it is shown the content.
+type observer struct{ shown atomic.Int32 }
+
+func (*observer) Gone(context.Context, uuid.UUID, string) bool { return false }
+func (o *observer) Observe(View, time.Time)                    { o.shown.Add(1) }
+
+// The record that a standby has skipped may be the revocation of its lease as a member.
+func TestContentWithASkippedRecordConfirmsNothing(t *testing.T) {
+	t.Parallel()
+	for _, skipped := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			s := newFakeServer()
+			owner := open(t, s.connect(), peerAt("a:1"))
+			defer owner.Close()
+			require.NoError(t, owner.Commit(t.Context(), []Change{{"revoked", []byte("yes")}}))
+			topic := s.only()
+			s.mu.Lock()
+			topic.bad = map[uint64]bool{uint64(len(topic.messages) - 1): skipped}
+			s.mu.Unlock()
+
+			var member observer
+			o := options()
+			peerAt("b:1")(&o)
+			o.Deployment = &member
+			ctx, cancel := context.WithTimeout(t.Context(), testLease)
+			defer cancel()
+			_, err := Open(ctx, s.connect(), o)
+			require.ErrorIs(t, err, context.DeadlineExceeded)
+			require.Equal(t, skipped, member.shown.Load() == 0)
+		})
+	}
 }

@@ -148,12 +148,13 @@ func (j *Journal) standBy(ctx context.Context, l *topicLog) error {
 }
 
 // poll reads the new records, and shows the content to Options.Deployment if it is certainly
-// current. On a cluster that takes a barrier, which is worth it only while the owner is silent.
+// current and complete. On a cluster that takes a barrier, which is worth it only while the owner
+// is silent.
 func (j *Journal) poll(ctx context.Context, l *topicLog, silent time.Duration) error {
-	began, skips := time.Now(), l.skips
+	began := time.Now()
 	current := j.opts.Deployment != nil && (!l.stale || silent > j.opts.Renew && j.sync(ctx, l) == nil)
 	err := l.follow(ctx)
-	if current && err == nil && l.state.sealed == 0 && l.skips == skips {
+	if current && err == nil && l.state.sealed == 0 && l.skips == 0 {
 		j.opts.Deployment.Observe(snapshot{l.state.content}, began)
 	}
 	return err
