@@ -55,15 +55,14 @@ func (l *lease) begun() bool { return !l.Granted().IsZero() }
 
 // current returns nil if no other gateway can have been given the member's partitions yet.
 func (l *lease) current(ctx context.Context) (err error) {
-	if err := l.check(); err != nil {
-		return err
+	if l.check() == nil && !l.promoted() {
+		err = l.Await(ctx, l.granting.Done())
 	}
-	if !l.promoted() {
-		if err = l.Await(ctx, l.granting.Done()); !l.promoted() || l.check() != nil {
-			return cmp.Or(l.check(), err)
-		}
+	own := l.own.Load() // before the check, because a promotion can end the lease
+	if ended := l.check(); ended != nil || own == nil {
+		return cmp.Or(ended, err)
 	}
-	return (*l.own.Load()).Current(ctx)
+	return (*own).Current(ctx)
 }
 
 // check ends a granted lease that has run out, and returns why the lease has ended.

@@ -81,7 +81,7 @@ func New(cfg Config, deps Deps) *Member {
 // Incarnation returns the member's random ID.
 func (m *Member) Incarnation() uuid.UUID { return m.client.self.Incarnation }
 
-// Journal returns the mirror. Its Current checks the member's lease without I/O, and Lost is
+// Journal returns the mirror. Its Current checks the member's lease, and may wait for it. Lost is
 // closed when that has ended. Commits go to the controller, and may change the keys of only those
 // partitions that the member leads. Amend is atomic only among the changes of this member.
 func (m *Member) Journal() metastore.Journal { return mirrorJournal{m.mirror, m.lease, m.writer} }
