@@ -44,7 +44,7 @@ func TestStressRestartOfAllNodesLosesNothingSilently(t *testing.T) {
 		switch {
 		case err == nil:
 			require.EqualValues(t, records, bounds.End)
-		case b.store.leaseLost.Load():
+		case b.store.LeaseLost():
 		case errors.Is(err, backend.ErrUnavailable):
 			return false
 		default:
