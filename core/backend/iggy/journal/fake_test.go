@@ -261,7 +261,7 @@ func (c *fakeClient) DeleteTopic(_ context.Context, t client.Topic) error {
 func (c *fakeClient) Locals() []string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.dead {
+	if c.dead || c.local == "" {
 		return nil
 	}
 	return []string{c.local}

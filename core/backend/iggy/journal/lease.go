@@ -134,11 +134,8 @@ func (j *Journal) renewDue() bool {
 	if time.Since(j.wrote) >= j.opts.Renew || j.sends().SendsHeld() {
 		return true
 	}
-	if j.own.unasked {
-		return time.Since(j.own.at) >= j.opts.Renew/5
-	}
 	local := j.peers().Locals()
-	return len(local) > 0 && len(j.own.local) > 0 && !containsAny(local, j.own.local)
+	return len(local) > 0 && !containsAny(local, j.own.local) || j.own.unasked && time.Since(j.own.at) >= j.opts.Renew/5
 }
 
 func (j *Journal) renew(ctx context.Context) error {

@@ -192,6 +192,27 @@ func TestLeaseNamesConnectionsLater(t *testing.T) {
 	}
 }
 
+// The connections return between the two questions of a renewal: which are ours, and which the server lists.
+func TestLeaseNamesConnectionsThatReturnDuringARenewal(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := newFakeServer()
+		c := s.connect()
+		c.local = ""
+		j := open(t, c)
+		set(t, j, "a", "1")
+		c.mu.Lock()
+		c.local = "127.0.0.1:2"
+		c.mu.Unlock()
+		time.Sleep(1500 * time.Millisecond)
+		c.die()
+		began := time.Now()
+		require.Equal(t, map[string]string{"a": "1"}, reopen(t, s))
+		require.LessOrEqual(t, time.Since(began), time.Second)
+		require.NoError(t, j.Close())
+	})
+}
+
 // A commit of a killed owner that reaches the log late is in effect, and no sign of
 // life.
 func TestLateCommitIsNoSignOfLife(t *testing.T) {
