@@ -31,6 +31,9 @@ type conn struct {
 
 	writing sync.Mutex
 	busy    bool // a request is being worked on
+	// dismissed means that the client was told that it is disconnected. It takes that for the
+	// response to its next request, which therefore must not be executed.
+	dismissed bool
 }
 
 // request is one that has been read.
@@ -57,18 +60,18 @@ func (c *conn) run() {
 		if c.server.options.Build.is010() && c.divert(r) {
 			continue
 		}
-		c.work(true)
-		if !c.answer(r) {
+		if !c.work(true) || !c.answer(r) {
 			return
 		}
 		c.work(false)
 	}
 }
 
-func (c *conn) work(busy bool) {
+func (c *conn) work(busy bool) (allowed bool) {
 	c.writing.Lock()
 	defer c.writing.Unlock()
 	c.busy = busy
+	return !c.dismissed
 }
 
 func (c *conn) working() bool {

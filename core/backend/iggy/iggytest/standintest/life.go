@@ -98,6 +98,7 @@ func (l *life) disconnect() {
 		c.writing.Lock()
 		_ = c.SetWriteDeadline(time.Now().Add(farewell))
 		if !c.busy {
+			c.dismissed = true
 			_, _ = c.Write(frame(errDisconnected, nil))
 		}
 		c.writing.Unlock()

@@ -3,6 +3,7 @@ package standintest_test
 import (
 	"io"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -52,6 +53,33 @@ func TestPauseIsSharp(t *testing.T) {
 	c = login(t, s)
 	polled := wiretest.ParsePolled(call(t, c, wiretest.PollMessages, wiretest.PollBody("s", "t", 0, wiretest.ByOffset, 1<<63, 1)))
 	require.InDelta(t, sent, float64(polled.Current+1), 1, "at most one was executed and not answered")
+}
+
+// A client takes the status that a stopping server sends for the response to its next request.
+func TestStopExecutesNothingAfterItsStatus(t *testing.T) {
+	t.Parallel()
+	s, _ := topic(t, standintest.Options{})
+	var senders sync.WaitGroup
+	var mayBeStored atomic.Int64
+	for range 16 {
+		c := login(t, s)
+		senders.Go(func() {
+			for {
+				status, _, err := c.Call(wiretest.SendMessages, sending("t", "a"))
+				if status == 0 {
+					mayBeStored.Add(1)
+				}
+				if status != 0 || err != nil {
+					return
+				}
+			}
+		})
+	}
+	require.Eventually(t, func() bool { return mayBeStored.Load() > 100 }, wait, tick)
+	s.Stop()
+	senders.Wait()
+	require.NoError(t, s.Start())
+	require.LessOrEqual(t, int64(stored(t, s)), mayBeStored.Load())
 }
 
 func TestLoseOnKill(t *testing.T) {
