@@ -59,7 +59,7 @@ test: ## unit, property, conformance and Go client tests, and the examples; need
 	@set -e; for example in $(EXAMPLES); do (cd $$example && $(TEST) ./...); done
 
 test-race: ## the same tests with the race detector; needs a C compiler
-	$(TEST) -race -ldflags=-linkmode=internal ./...
+	$(TEST) -timeout 1h -race -ldflags=-linkmode=internal ./...
 
 # With CI=true a missing runtime fails its tests instead of skipping them.
 test-clients: ## other languages' clients, Kafka's tools, a browser; see scripts/install-test-clients.sh
