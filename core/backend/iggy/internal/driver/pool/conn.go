@@ -224,9 +224,8 @@ func readError(err error) error {
 	return fmt.Errorf("reading from the Iggy server: %w", err)
 }
 
-// firstAllocation is the most memory that a size field alone can claim. It covers a poll ahead of a
-// reader, which would otherwise be copied as it grows.
-const firstAllocation = 10 << 20
+// firstAllocation is the most memory that a size field alone can claim.
+const firstAllocation = 4 << 20
 
 // readBody reads size bytes, into buf if that is large enough. Beyond firstAllocation,
 // it allocates memory only as the bytes arrive.
