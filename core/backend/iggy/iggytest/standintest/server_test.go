@@ -60,14 +60,14 @@ func TestStopExecutesNothingAfterItsStatus(t *testing.T) {
 	t.Parallel()
 	s, _ := topic(t, standintest.Options{})
 	var senders sync.WaitGroup
-	var mayBeStored atomic.Int64
+	var notRefused atomic.Int64
 	for range 16 {
 		c := login(t, s)
 		senders.Go(func() {
 			for {
 				status, _, err := c.Call(wiretest.SendMessages, sending("t", "a"))
-				if status == 0 {
-					mayBeStored.Add(1)
+				if status == 0 || err != nil {
+					notRefused.Add(1)
 				}
 				if status != 0 || err != nil {
 					return
@@ -75,11 +75,12 @@ func TestStopExecutesNothingAfterItsStatus(t *testing.T) {
 			}
 		})
 	}
-	require.Eventually(t, func() bool { return mayBeStored.Load() > 100 }, wait, tick)
+	require.Eventually(t, func() bool { return notRefused.Load() > 100 }, wait, tick)
 	s.Stop()
 	senders.Wait()
 	require.NoError(t, s.Start())
-	require.LessOrEqual(t, int64(stored(t, s)), mayBeStored.Load())
+	polled := wiretest.ParsePolled(call(t, login(t, s), wiretest.PollMessages, wiretest.PollBody("s", "t", 0, wiretest.ByOffset, 1<<63, 1)))
+	require.LessOrEqual(t, int64(polled.Current+1), notRefused.Load())
 }
 
 func TestLoseOnKill(t *testing.T) {
