@@ -29,6 +29,7 @@ var Origin = time.Date(2026, time.January, 1, 0, 0, 0, 0, time.UTC)
 // zstd must not be parallel, because pooled coders have channels that belong to one bubble.
 func Run(t *testing.T, test func(*testing.T)) {
 	t.Helper()
+	limitCores()
 	emptyPools()
 	defer emptyPools()
 	var ticks atomic.Int64
