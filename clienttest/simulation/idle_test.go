@@ -55,8 +55,8 @@ func (p *idleProducer) resume(t *testing.T) {
 	for _, g := range p.deployment.Running() {
 		// Until the partition has moved, the producer stays idle.
 		if !p.done && g != p.leader && p.produce(t.Context(), g, recordtest.Values("other").At(time.Now().UnixMilli()).Bytes()) == nil {
-			// The first attempt waits for the refused batch, which might be in flight.
-			p.done = p.offer(t, g, 1) || p.offer(t, g, 1)
+			p.offer(t, g, 1) // it has to wait once, because the refused batch might be in flight
+			p.done = p.offer(t, g, 1)
 		}
 	}
 }

@@ -31,7 +31,7 @@ func TestEachRevocationGetsItsGrace(t *testing.T) {
 			require.False(t, ends(revoked))
 			time.Sleep(joined.Grace - 1)
 			require.False(t, ends(revoked))
-			time.Sleep(1)
+			time.Sleep(time.Nanosecond)
 			require.True(t, ends(revoked))
 		}
 	})

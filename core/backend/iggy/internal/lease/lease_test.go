@@ -20,7 +20,7 @@ func TestHolderActsOnlyWithinTheGraceOfAConfirmation(t *testing.T) {
 		l.Grant(first)
 		time.Sleep(900*time.Millisecond - 1)
 		require.NoError(t, l.Await(t.Context(), ended))
-		time.Sleep(1)
+		time.Sleep(time.Nanosecond)
 		require.ErrorIs(t, l.Await(t.Context(), ended), ErrUnconfirmed)
 		require.True(t, l.Lasts())
 
