@@ -9,12 +9,7 @@ import (
 
 // Policy is the schedule of a retry loop. The delay starts at First and doubles up to Max.
 // Without a Max it stays at First.
-type Policy struct {
-	First, Max time.Duration
-	// Timeout ends Attempts after an attempt that fails this long after the first failure.
-	// Zero means never.
-	Timeout time.Duration
-}
+type Policy struct{ First, Max time.Duration }
 
 // Delay returns the wait after a number of consecutive failures, from 1.
 func (p Policy) Delay(failures int) time.Duration {
@@ -29,15 +24,11 @@ func (p Policy) Delay(failures int) time.Duration {
 }
 
 // Attempts yields 1 at once, even if ctx has ended, and each further number after its delay.
-// The loop's body leaves it on success. The sequence ends with ctx or the timeout.
+// The loop's body leaves it on success. The sequence ends with ctx.
 func (p Policy) Attempts(ctx context.Context) iter.Seq[int] {
 	return func(yield func(int) bool) {
-		var firstFailure time.Time
 		for attempt := 1; yield(attempt); attempt++ {
-			if attempt == 1 {
-				firstFailure = time.Now()
-			}
-			if p.Timeout > 0 && time.Since(firstFailure) >= p.Timeout || Sleep(ctx, p.Delay(attempt)) != nil {
+			if Sleep(ctx, p.Delay(attempt)) != nil {
 				return
 			}
 		}

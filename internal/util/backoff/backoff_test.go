@@ -27,7 +27,6 @@ func TestAttempts(t *testing.T) {
 		"doubles up to the maximum": {backoff.Policy{First: s, Max: 3 * s}, 10 * s, []time.Duration{0, s, 3 * s, 6 * s, 9 * s}},
 		"constant":                  {backoff.Policy{First: 2 * s}, 5 * s, []time.Duration{0, 2 * s, 4 * s}},
 		"maximum below the first":   {backoff.Policy{First: 9 * s, Max: 2 * s}, 5 * s, []time.Duration{0, 2 * s, 4 * s}},
-		"timeout":                   {backoff.Policy{First: 2 * s, Timeout: 3 * s}, time.Hour, []time.Duration{0, 2 * s, 4 * s}},
 		"context has ended":         {backoff.Policy{}, 0, []time.Duration{0}},
 	} {
 		t.Run(name, func(t *testing.T) {
