@@ -104,17 +104,17 @@ func (o *monitor) check(ctx context.Context, m protocol.Member, w *watch) {
 	}
 	// A member may be silent or unreachable for this long. With its grace, that is less than its
 	// iggy.lease_time, which is half of its lease.
-	patience := m.Lease * 2 / 5
+	timeout := m.Lease * 2 / 5
 	silent := o.elapsed(s.heard)
 	overdue := m.Grace > 0 && !m.Unreachable && o.elapsed(s.granted) > m.Grace/2
 	refused := w.failure != nil && !errors.Is(w.failure, context.DeadlineExceeded) && w.probed.After(s.granted)
 	switch {
-	case m.Grace > 0 && silent >= patience || overdue && refused:
+	case m.Grace > 0 && silent >= timeout || overdue && refused:
 		if o.update(ctx, m, func(m *protocol.Member) { m.Revoked = true }) == nil {
 			o.Log.Warn("a gateway has stopped, or cannot reach the controller or Iggy; revoking its lease",
 				zap.Int32("node_id", m.Node), zap.Duration("silent_for", silent), zap.Error(w.failure))
 		}
-	case !m.Unreachable && w.failure != nil && o.elapsed(w.reached) >= patience && silent < patience/2:
+	case !m.Unreachable && w.failure != nil && o.elapsed(w.reached) >= timeout && silent < timeout/2:
 		if o.update(ctx, m, func(m *protocol.Member) { m.Unreachable = true }) == nil {
 			o.logUnreachable(m, w.failure)
 		}
@@ -122,7 +122,7 @@ func (o *monitor) check(ctx context.Context, m protocol.Member, w *watch) {
 		if o.update(ctx, m, func(m *protocol.Member) { m.Unreachable = false }) == nil {
 			o.Log.Info("the controller can call a gateway again", zap.Int32("node_id", m.Node))
 		}
-	case !w.probing && (time.Since(w.probed) >= patience/4 || overdue && time.Since(w.probed) >= m.Grace/4):
+	case !w.probing && (time.Since(w.probed) >= timeout/4 || overdue && time.Since(w.probed) >= m.Grace/4):
 		w.probing, w.probed, w.failure = true, time.Now(), nil
 		o.tasks.Go(func(ctx context.Context) {
 			select {
