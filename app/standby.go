@@ -41,7 +41,7 @@ func (p program) serveWithStandbys(ctx context.Context, l loaded, log *zap.Logge
 		if g, err = p.buildGraph(l, log); err != nil {
 			return err
 		}
-		g.iggy.Succeed(earlier)
+		iggy.Succeed(g.iggy, earlier)
 	}
 }
 

@@ -39,10 +39,9 @@ type environment struct {
 	follower    journal.Follower
 	withdrawn   context.Context
 	withdraw    context.CancelFunc
-	// id names this store as the journal's holder and as a member. former has the latest ones in
-	// this process that were either, and have ended.
+	// id names this store as the journal's holder and as a member.
 	id     uuid.UUID
-	former struct{ holder, member uuid.UUID }
+	former predecessors
 
 	// connect sets these.
 	names   catalog.Names

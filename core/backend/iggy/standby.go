@@ -71,21 +71,6 @@ func (e *environment) beginTerm(ctx context.Context, meta *metastore.Store, clus
 // standby, whose Start waits without limit, shut down gracefully. It also ends Roles.Announce.
 func (s *Store) Withdraw() { s.withdraw() }
 
-// Succeed spares a store the wait for the leases of an earlier one in the same process. Call it
-// before Start. It does nothing unless the earlier store is closed.
-func (s *Store) Succeed(earlier *Store) {
-	if earlier.state.Load() != stateClosed {
-		return
-	}
-	s.former = earlier.former
-	if earlier.gateway == nil && earlier.journal != nil || earlier.gateway != nil && earlier.gateway.controller.acquired() {
-		s.former.holder = earlier.id
-	}
-	if earlier.gateway != nil && earlier.gateway.member.Joined() {
-		s.former.member = earlier.id
-	}
-}
-
 // LeaseLost reports whether the store had the lease and has lost it. It serves nothing then.
 // With Config.Standby, the program can close it and start a new store, which stands by.
 func (s *Store) LeaseLost() bool {
