@@ -20,6 +20,7 @@ import (
 	"github.com/iggykafka/gateway/core/security"
 	"github.com/iggykafka/gateway/core/server"
 	"github.com/iggykafka/gateway/internal/util/smallfile"
+	"github.com/iggykafka/gateway/internal/util/wiring"
 	"github.com/iggykafka/gateway/security/authorizer"
 	"github.com/iggykafka/gateway/security/iggypermissions"
 	"github.com/iggykafka/gateway/security/ssl"
@@ -51,7 +52,8 @@ gateway assumes. It writes to a scratch stream and removes it. No gateway needs 
 		if _, _, err := connection.Settle(); err != nil {
 			return err
 		}
-		l.shared = l.sharedSettings(p.modules)
+		l.shared = &iggy.SharedSettings{Values: l.sharedValues()}
+		_ = inspect(p.modules, func(plugins wiring.Plugins) { l.shared.Values["plugins"] = sortedList(plugins.Names) }) // examine reports the error
 		setup := l.setup(bootstrap)
 		setup.Connection = connection
 		return p.examine(p.interruptible(ctx), l, setup, json)

@@ -13,7 +13,6 @@ import (
 	"github.com/iggykafka/gateway/app/internal/resources"
 	"github.com/iggykafka/gateway/core/backend/chosen"
 	"github.com/iggykafka/gateway/core/backend/embedded"
-	"github.com/iggykafka/gateway/core/backend/iggy"
 	"github.com/iggykafka/gateway/core/settings"
 	"github.com/iggykafka/gateway/core/topicconfig"
 	"github.com/iggykafka/gateway/internal/feature/scaleout"
@@ -47,9 +46,6 @@ func (l loaded) options(log *zap.Logger) fx.Option {
 	if c.Storage.Backend == string(chosen.Memory) {
 		c.Storage.Dir = "memory" // only a name now, for messages
 	}
-	if l.shared == nil && c.Storage.Backend == string(chosen.Iggy) {
-		l.shared = l.sharedSettings(nil)
-	}
 	return fx.Options(
 		fx.WithLogger(func() fxevent.Logger { return fxEvents(log) }),
 		fx.Supply(
@@ -58,7 +54,6 @@ func (l loaded) options(log *zap.Logger) fx.Option {
 			c.Topics, c.Fetch, c.Offsets, c.Authorization, c.Quotas, settings.Producer(c.Producer),
 			c.TLS, c.Audit,
 			c.SASL.Logins, c.SASL.Users, c.SASL.Plain, c.SASL.Iggy, c.SASL.OAuthBearer,
-			iggy.Options{ProducerExpiration: c.Producer.IDExpiration, Shared: l.shared},
 			settings.Describe{PartitionsMax: c.DescribePartitionsMax},
 			&settings.Node{ID: c.NodeID},
 		),
@@ -68,6 +63,7 @@ func (l loaded) options(log *zap.Logger) fx.Option {
 			l.catalog,
 			l.broker,
 			l.store,
+			l.iggyOptions,
 		),
 		scaleout.Options(c.ScaleOut, cmp.Or(l.secrets, new(scaleout.Secrets))),
 	)

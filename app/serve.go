@@ -53,7 +53,7 @@ func Serve(ctx context.Context, c Config, log *zap.Logger, modules ...fx.Option)
 
 func (p program) runGateway(ctx context.Context, l loaded, log *zap.Logger) error {
 	if l.Iggy.Standby || l.ScaleOut.Enabled {
-		l.secrets, l.shared = new(scaleout.Secrets), l.sharedSettings(p.modules)
+		l.secrets, l.shared = new(scaleout.Secrets), new(iggy.SharedSettings)
 	}
 	g, err := p.buildGraph(l, log)
 	if err != nil {

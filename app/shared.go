@@ -1,11 +1,11 @@
 package app
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
-	"go.uber.org/fx"
-
+	"github.com/iggykafka/gateway/core/backend/chosen"
 	"github.com/iggykafka/gateway/core/backend/iggy"
 	"github.com/iggykafka/gateway/internal/util/wiring"
 )
@@ -18,23 +18,34 @@ var ownKeys = []string{
 	"iggy.address", "iggy.username", "iggy.tls.*", "iggy.connections.*", "iggy.cache_bytes", "iggy.compaction.*", "iggy.standby", "iggy.accept_*",
 }
 
-// sharedSettings returns what the gateway compares with the others on its Iggy streams. That
-// includes the names of its listeners and, if there are modules, of its plugins.
-func (l loaded) sharedSettings(modules []fx.Option) *iggy.SharedSettings {
+// iggyOptions returns what the Iggy backend needs besides its section. A gateway that expects
+// others also compares the names of its plugins, which only its graph knows.
+func (l loaded) iggyOptions(plugins wiring.Plugins) iggy.Options {
+	shared := cmp.Or(l.shared, new(iggy.SharedSettings))
+	if l.Storage.Backend == string(chosen.Iggy) || l.shared != nil {
+		shared.Values = l.sharedValues()
+	}
+	if l.shared != nil {
+		shared.Values["plugins"] = sortedList(plugins.Names)
+	}
+	return iggy.Options{ProducerExpiration: l.Producer.IDExpiration, Shared: shared}
+}
+
+// sharedValues returns what the gateway compares with the others on its Iggy streams. That
+// includes the names of its listeners.
+func (l loaded) sharedValues() map[string]string {
 	values := map[string]string{}
 	for _, k := range l.tree().Keys() {
 		if !k.Secret && !k.Path && !slices.ContainsFunc(ownKeys, func(pattern string) bool { return !k.OfPlugin() && matchesKey(pattern, k) }) {
 			values[k.Name] = k.String()
 		}
 	}
-	list := func(key string, names []string) { values[key] = strings.Join(slices.Sorted(slices.Values(names)), ",") }
 	var listeners []string
 	for _, at := range l.Server.All() {
 		listeners = append(listeners, at.Name)
 	}
-	list("listeners", listeners)
-	if modules != nil {
-		_ = inspect(modules, func(plugins wiring.Plugins) { list("plugins", plugins.Names) }) // startup reports the error
-	}
-	return &iggy.SharedSettings{Values: values}
+	values["listeners"] = sortedList(listeners)
+	return values
 }
+
+func sortedList(names []string) string { return strings.Join(slices.Sorted(slices.Values(names)), ",") }
