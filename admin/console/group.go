@@ -43,8 +43,8 @@ type memberRow struct {
 
 	// Only in a streams group.
 	Process     string
-	Tasks       *tasks
-	TargetTasks *tasks // nil if it equals Tasks
+	Tasks       *taskRoles
+	TargetTasks *taskRoles // nil if it equals Tasks
 }
 
 type offsetRow struct {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/iggykafka/gateway/core/dispatch"
+	"github.com/iggykafka/gateway/internal/util/tasks"
 )
 
 const (
@@ -48,16 +49,7 @@ func NewMix(counter Counter, now func() time.Time) *Mix {
 
 // Run takes a sample every SampleEvery until ctx ends.
 func (m *Mix) Run(ctx context.Context) {
-	ticks := time.NewTicker(SampleEvery)
-	defer ticks.Stop()
-	for {
-		select {
-		case <-ticks.C:
-			m.Sample()
-		case <-ctx.Done():
-			return
-		}
-	}
+	tasks.Every(ctx, SampleEvery, func() bool { m.Sample(); return true })
 }
 
 // Sample takes a sample of the counters.

@@ -2,7 +2,6 @@ package console
 
 import (
 	"cmp"
-	"context"
 	"maps"
 	"net/http"
 	"runtime/debug"
@@ -27,6 +26,7 @@ import (
 	"github.com/iggykafka/gateway/internal/common/release"
 	"github.com/iggykafka/gateway/internal/common/roles"
 	"github.com/iggykafka/gateway/internal/feature/offsetsview"
+	"github.com/iggykafka/gateway/internal/util/tasks"
 	"github.com/iggykafka/gateway/security/authorizer"
 	"github.com/iggykafka/gateway/security/quotas"
 	"github.com/iggykafka/gateway/security/ssl"
@@ -49,8 +49,8 @@ var Module = fx.Module("console", fx.Provide(
 		} else if registry != nil {
 			lc.Append(fx.StopHook(registry.Close))
 		}
-		m := NewMix(d, nil)
-		lc.Append(running(m))
+		m, sampler := NewMix(d, nil), tasks.New()
+		lc.Append(fx.StartStopHook(func() { sampler.Go(m.Run) }, sampler.Stop))
 		pages, err := New(Sources{
 			Store: offsetsview.Stored(b), Groups: g, Shares: opt.Shares, Catalog: c, Node: n, APIs: t.Specs(), Mix: m, Security: s.security(), Version: version(),
 			Transactions: Transactions{Coordinator: opt.Transactions, Topics: b}, Sensitive: s.sensitive(t), Log: opt.Log,
@@ -128,21 +128,6 @@ func (s secured) security() Security {
 		out.Quotas = s.Quotas.Keeper
 	}
 	return out
-}
-
-// running samples the counters while the gateway runs.
-func running(m *Mix) fx.Hook {
-	ctx, cancel := context.WithCancel(context.Background())
-	done := make(chan struct{})
-	return fx.StartStopHook(
-		func() {
-			go func() {
-				defer close(done)
-				m.Run(ctx)
-			}()
-		},
-		func() { cancel(); <-done },
-	)
 }
 
 // version returns the gateway's version, or else the commit of the build.

@@ -41,11 +41,11 @@ func (c *Console) streamsGroup(ctx context.Context, r *http.Request, p *groupPag
 	return nil
 }
 
-// tasks lists the tasks of a member by role.
-type tasks struct{ Active, Standby string }
+// taskRoles lists the tasks of a member by role.
+type taskRoles struct{ Active, Standby string }
 
-func summarizeTasks(a coordinator.TaskAssignment) *tasks {
-	return &tasks{Active: taskRanges(a.Active), Standby: taskRanges(a.Standby)}
+func summarizeTasks(a coordinator.TaskAssignment) *taskRoles {
+	return &taskRoles{Active: taskRanges(a.Active), Standby: taskRanges(a.Standby)}
 }
 
 // taskRanges formats the partitions of each subtopology: "0: 0–3; 1: 2".

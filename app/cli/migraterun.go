@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"sync"
 	"time"
 
 	"github.com/dustin/go-humanize"
@@ -13,6 +12,7 @@ import (
 	"github.com/iggykafka/gateway/app/internal/command"
 	"github.com/iggykafka/gateway/internal/feature/migrate"
 	"github.com/iggykafka/gateway/internal/util/parse"
+	"github.com/iggykafka/gateway/internal/util/tasks"
 )
 
 func migrateRun(o *migrateOptions) *cobra.Command {
@@ -65,12 +65,9 @@ func copying(run migrate.RunOptions, operation func(*migrate.Migration, context.
 	return func(ctx context.Context, m *migrate.Migration, d display) (result, error) {
 		run.Progress = &migrate.Progress{}
 		run.Found = func(f migrate.Finding) { d.say("%s: %s: %s", f.Severity, f.Subject, f.Message) }
-		var showing sync.WaitGroup
-		done := make(chan struct{})
-		showing.Go(func() { showProgress(d, run.Progress, done) })
+		stop := showProgress(d, run.Progress)
 		summary, err := operation(m, ctx, run)
-		close(done)
-		showing.Wait()
+		stop()
 		if summary == nil {
 			return nil, err
 		}
@@ -81,22 +78,16 @@ func copying(run migrate.RunOptions, operation func(*migrate.Migration, context.
 // linesEvery is the number of seconds between progress lines where there is no terminal.
 const linesEvery = 10
 
-func showProgress(d display, p *migrate.Progress, done <-chan struct{}) {
-	tick := time.NewTicker(time.Second)
-	defer tick.Stop()
-	m, last := meter{{at: time.Now()}}, ""
-	for n := 1; ; n++ {
-		select {
-		case <-done:
-			return
-		case now := <-tick.C:
-			text := m.add(reading{now, p.Records.Load(), p.Bytes.Load(), max(0, p.Remaining.Load())})
-			if d.Note(text); !d.onTerminal && n%linesEvery == 0 && text != last {
-				d.say("copied %s", text)
-				last = text
-			}
+func showProgress(d display, p *migrate.Progress) (stop func()) {
+	m, last, n := meter{{at: time.Now()}}, "", 0
+	return tasks.Repeat(time.Second, func() {
+		n++
+		text := m.add(reading{time.Now(), p.Records.Load(), p.Bytes.Load(), max(0, p.Remaining.Load())})
+		if d.Note(text); !d.onTerminal && n%linesEvery == 0 && text != last {
+			d.say("copied %s", text)
+			last = text
 		}
-	}
+	})
 }
 
 type reading struct {

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/KimMachineGun/automemlimit/memlimit"
+
+	"github.com/iggykafka/gateway/internal/util/tasks"
 )
 
 // lookEvery is the interval at which the cgroup's memory limit is read.
@@ -21,7 +23,7 @@ func memoryLimit(cgroup memlimit.Provider) (undo func()) {
 	// Set honours GOMEMLIMIT=off. It changes nothing if it fails, as it does without cgroups.
 	set := func() { _, _ = memlimit.Set(memlimit.WithProvider(cgroup)) }
 	set()
-	stop := every(lookEvery, set)
+	stop := tasks.Repeat(lookEvery, set)
 	return func() {
 		stop()
 		debug.SetMemoryLimit(math.MaxInt64)

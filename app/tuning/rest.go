@@ -4,6 +4,8 @@ import (
 	"runtime"
 	"runtime/metrics"
 	"time"
+
+	"github.com/iggykafka/gateway/internal/util/tasks"
 )
 
 const (
@@ -22,7 +24,7 @@ const (
 // process until then.
 func rest() (stop func()) {
 	before := heapNow()
-	return every(restEvery, func() {
+	return tasks.Repeat(restEvery, func() {
 		now := heapNow()
 		if now.worthwhile(before) {
 			runtime.GC()
@@ -61,26 +63,4 @@ func heapNow() heap {
 		}
 	}
 	return h
-}
-
-// every calls f each time d has passed, until the returned function is called.
-func every(d time.Duration, f func()) (stop func()) {
-	quit, done := make(chan struct{}), make(chan struct{})
-	go func() {
-		defer close(done)
-		ticks := time.NewTicker(d)
-		defer ticks.Stop()
-		for {
-			select {
-			case <-quit:
-				return
-			case <-ticks.C:
-				f()
-			}
-		}
-	}()
-	return func() {
-		close(quit)
-		<-done
-	}
 }

@@ -34,6 +34,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy"
 	"github.com/iggykafka/gateway/core/backend/iggy/client"
 	"github.com/iggykafka/gateway/core/security"
+	"github.com/iggykafka/gateway/internal/util/tasks"
 )
 
 const (
@@ -77,10 +78,7 @@ type Authorizer struct {
 	log     *zap.Logger
 	told    atomic.Int64 // when the log was told last, in ns since the epoch
 	flights singleflight.Group
-
-	life context.Context
-	end  context.CancelFunc
-	work sync.WaitGroup
+	work    *tasks.Group
 
 	mu    sync.Mutex
 	users *simplelru.LRU[string, entry]
@@ -108,9 +106,7 @@ func New(server Server, cfg Config, log *zap.Logger) *Authorizer {
 		panic(err) // the size is a constant above zero
 	}
 	cfg.StaleTime = max(cfg.StaleTime, cfg.CacheTime)
-	a := &Authorizer{server: server, cfg: cfg, log: log, users: users}
-	a.life, a.end = context.WithCancel(context.Background())
-	return a
+	return &Authorizer{server: server, cfg: cfg, log: log, users: users, work: tasks.New()}
 }
 
 // Check returns an error where the gateway may not ask for users, so that nobody could
@@ -123,12 +119,7 @@ func (a *Authorizer) Check(ctx context.Context) error {
 }
 
 // Close ends the questions to the server, and waits for them.
-func (a *Authorizer) Close() {
-	a.mu.Lock()
-	a.end()
-	a.mu.Unlock()
-	a.work.Wait()
-}
+func (a *Authorizer) Close() { a.work.Stop() }
 
 // Authorize implements security.Authorizer.
 func (a *Authorizer) Authorize(ctx context.Context, who security.Requester, op kmsg.ACLOperation, on security.Resource) bool {
@@ -166,7 +157,9 @@ func (a *Authorizer) grantsOf(ctx context.Context, p security.Principal) *grants
 	case !e.failed.IsZero() && now.Sub(e.failed) < retry:
 		return a.held(e, now)
 	}
-	asked := a.flights.DoChan(p.Name, func() (any, error) { a.refresh(p.Name); return nil, nil })
+	asked := a.flights.DoChan(p.Name, func() (any, error) {
+		return nil, a.work.Do(func(shared context.Context) error { a.refresh(shared, p.Name); return nil })
+	})
 	if a.holds(e, now) {
 		return e.grants // and it will be known anew soon
 	}
@@ -207,24 +200,9 @@ func (a *Authorizer) known(user string) entry {
 	return e
 }
 
-// begin has Close wait for a question; false after Close.
-func (a *Authorizer) begin() bool {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	if a.life.Err() != nil {
-		return false
-	}
-	a.work.Add(1)
-	return true
-}
-
 // refresh asks for a user and remembers the answer.
-func (a *Authorizer) refresh(user string) {
-	if !a.begin() {
-		return
-	}
-	defer a.work.Done()
-	ctx, cancel := context.WithTimeout(a.life, askLimit)
+func (a *Authorizer) refresh(ctx context.Context, user string) {
+	ctx, cancel := context.WithTimeout(ctx, askLimit)
 	defer cancel()
 	began := time.Now()
 	g, err := a.ask(ctx, user)

@@ -24,7 +24,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"sync"
 	"time"
 
 	"golang.org/x/sync/singleflight"
@@ -35,6 +34,7 @@ import (
 	"github.com/iggykafka/gateway/core/security"
 	"github.com/iggykafka/gateway/internal/util/backoff"
 	"github.com/iggykafka/gateway/internal/util/passwordcache"
+	"github.com/iggykafka/gateway/internal/util/tasks"
 	"github.com/iggykafka/gateway/security/plain"
 )
 
@@ -73,33 +73,21 @@ type Passwords struct {
 	asking  chan struct{}
 	rate    *rate.Limiter
 	least   time.Duration // leastRefusal
-
-	life context.Context
-	end  context.CancelFunc
-
-	mu   sync.Mutex // has no work begin after life
-	work sync.WaitGroup
+	work    *tasks.Group
 }
 
 // New returns the passwords of a server; Close ends it.
 func New(server Server, cfg Config) *Passwords {
-	p := &Passwords{
+	return &Passwords{
 		server: server, cfg: cfg, known: passwordcache.New[time.Time](maxRemembered),
 		waiting: make(chan struct{}, maxWaiting+cfg.MaxLogins), asking: make(chan struct{}, cfg.MaxLogins),
 		rate:  rate.NewLimiter(rate.Limit(cfg.LoginRate), max(1, cfg.LoginRate)),
-		least: leastRefusal,
+		least: leastRefusal, work: tasks.New(),
 	}
-	p.life, p.end = context.WithCancel(context.Background())
-	return p
 }
 
 // Close ends what is asked of the server, and waits for it.
-func (p *Passwords) Close() {
-	p.mu.Lock()
-	p.end()
-	p.mu.Unlock()
-	p.work.Wait()
-}
+func (p *Passwords) Close() { p.work.Stop() }
 
 // Verify implements plain.Passwords.
 func (p *Passwords) Verify(ctx context.Context, _ security.Requester, user, password string) error {
@@ -118,8 +106,9 @@ func (p *Passwords) Verify(ctx context.Context, _ security.Requester, user, pass
 
 // check has the server check a password. Concurrent checks of one password share a call.
 func (p *Passwords) check(ctx context.Context, began time.Time, user, password string, mark passwordcache.Mark) error {
+	ask := func(shared context.Context) error { return p.ask(shared, user, password, mark) }
 	select {
-	case done := <-p.flights.DoChan(string(mark[:]), func() (any, error) { return nil, p.ask(user, password, mark) }):
+	case done := <-p.flights.DoChan(string(mark[:]), func() (any, error) { return nil, p.work.Do(ask) }):
 		return p.refusal(ctx, began, done.Err)
 	case <-ctx.Done():
 		return ctx.Err()
@@ -153,12 +142,8 @@ func (p *Passwords) remembers(user string, mark passwordcache.Mark) bool {
 }
 
 // ask asks the server, in its turn, and remembers what is right.
-func (p *Passwords) ask(user, password string, mark passwordcache.Mark) error {
-	if !p.begin() {
-		return context.Canceled
-	}
-	defer p.work.Done()
-	ctx, cancel := context.WithTimeout(p.life, p.cfg.Timeout)
+func (p *Passwords) ask(ctx context.Context, user, password string, mark passwordcache.Mark) error {
+	ctx, cancel := context.WithTimeout(ctx, p.cfg.Timeout)
 	defer cancel()
 	select {
 	case p.waiting <- struct{}{}:
@@ -179,17 +164,6 @@ func (p *Passwords) ask(user, password string, mark passwordcache.Mark) error {
 	err := p.server.CheckPassword(ctx, user, password)
 	p.learn(user, mark, began, err)
 	return err
-}
-
-// begin has Close wait for an ask; false after Close.
-func (p *Passwords) begin() bool {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.life.Err() != nil {
-		return false
-	}
-	p.work.Add(1)
-	return true
 }
 
 // learn remembers a password that was right when it was asked for, and forgets what is

@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"github.com/iggykafka/gateway/internal/util/backoff"
+	"github.com/iggykafka/gateway/internal/util/tasks"
 )
 
 const (
@@ -46,8 +47,7 @@ type Keys struct {
 	broken  error               // why what was read last is no set
 	failed  atomic.Bool         // the last look did
 	loads   atomic.Uint64       // how often the keys were replaced
-	end     context.CancelFunc
-	ended   chan struct{}
+	watcher *tasks.Group
 }
 
 // source is where a set of keys is.
@@ -62,7 +62,7 @@ type source interface {
 func NewKeys(c Config, log *zap.Logger) *Keys {
 	k := &Keys{
 		Storage: jwkset.NewMemoryStorage(), reading: semaphore.NewWeighted(1),
-		refresh: c.JWKSRefresh, log: log.Named("oauthbearer"),
+		refresh: c.JWKSRefresh, log: log.Named("oauthbearer"), watcher: tasks.New(),
 	}
 	if u, isURL := c.url(); isURL {
 		k.source, k.place = newRemote(u), u.Redacted()
@@ -82,9 +82,7 @@ func (k *Keys) Start(ctx context.Context) error {
 		k.log.Warn("cannot load the JWKS; OAUTHBEARER authentication is unavailable until a retry succeeds",
 			zap.Duration("every", leastInterval), zap.Error(err))
 	}
-	ctx, k.end = context.WithCancel(context.Background())
-	k.ended = make(chan struct{})
-	go k.watch(ctx)
+	k.watcher.Go(k.watch)
 	return nil
 }
 
@@ -111,16 +109,10 @@ func (c Config) Check() error {
 func unusable(err error) error { return fmt.Errorf("sasl.oauthbearer.jwks: %w", err) }
 
 // Stop ends the looking.
-func (k *Keys) Stop() {
-	if k.end != nil {
-		k.end()
-		<-k.ended
-	}
-}
+func (k *Keys) Stop() { k.watcher.Stop() }
 
 // watch looks at the set until ctx ends: a set that could not be read soon again.
 func (k *Keys) watch(ctx context.Context) {
-	defer close(k.ended)
 	failing := k.failed.Load()
 	for {
 		pause := min(k.refresh, k.source.every())

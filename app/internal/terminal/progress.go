@@ -1,6 +1,7 @@
 package terminal
 
 import (
+	"context"
 	"fmt"
 	"io"
 	"sync"
@@ -8,6 +9,9 @@ import (
 	"time"
 
 	"github.com/dustin/go-humanize"
+
+	"github.com/iggykafka/gateway/internal/util/backoff"
+	"github.com/iggykafka/gateway/internal/util/tasks"
 )
 
 const (
@@ -40,21 +44,11 @@ func StartProgress(w io.Writer, activity string) *Progress {
 }
 
 func start(w io.Writer, activity string) *Progress {
-	p := &Progress{out: w}
-	began, stopping := time.Now(), make(chan struct{})
-	var drawing sync.WaitGroup
-	p.stop = sync.OnceFunc(func() {
-		close(stopping)
-		drawing.Wait()
-	})
-	drawing.Go(func() {
-		for wait := quietPeriod; ; wait = redrawEvery {
-			select {
-			case <-stopping:
-				return
-			case <-time.After(wait):
-				p.draw(activity, time.Since(began))
-			}
+	began, drawing := time.Now(), tasks.New()
+	p := &Progress{out: w, stop: drawing.Stop}
+	drawing.Go(func(ctx context.Context) {
+		for wait := quietPeriod; backoff.Sleep(ctx, wait) == nil; wait = redrawEvery {
+			p.draw(activity, time.Since(began))
 		}
 	})
 	return p

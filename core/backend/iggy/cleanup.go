@@ -8,8 +8,8 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/cleaner"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/retention"
-	"github.com/iggykafka/gateway/core/backend/iggy/internal/tasks"
 	"github.com/iggykafka/gateway/core/backend/internal/compaction"
+	"github.com/iggykafka/gateway/internal/util/tasks"
 )
 
 // Compaction is the section "iggy.compaction": the resources for compacting topics whose

@@ -23,7 +23,6 @@
 //	internal/member      a gateway's lease and its mirror of the journal, among several active ones
 //	internal/control     the controller's leases and assignments; protocol has the calls and records
 //	internal/placement   which gateway should lead each partition
-//	internal/tasks       background goroutines
 //
 //	client    the exported facade of the driver for Iggy 0.8
 //	message   converts between records and messages, without I/O

@@ -14,8 +14,8 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/diskguard"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
-	"github.com/iggykafka/gateway/core/backend/iggy/internal/tasks"
 	"github.com/iggykafka/gateway/core/backend/internal/topicdefaults"
+	"github.com/iggykafka/gateway/internal/util/tasks"
 )
 
 // Statistics are what the controller's last refresh has found, besides the topics. They change too

@@ -9,8 +9,8 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
-	"github.com/iggykafka/gateway/core/backend/iggy/internal/tasks"
 	"github.com/iggykafka/gateway/internal/common/arrival"
+	"github.com/iggykafka/gateway/internal/util/tasks"
 )
 
 const (

@@ -14,7 +14,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 	leases "github.com/iggykafka/gateway/core/backend/iggy/internal/lease"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
-	"github.com/iggykafka/gateway/core/backend/iggy/internal/tasks"
+	"github.com/iggykafka/gateway/internal/util/tasks"
 )
 
 var (

@@ -10,8 +10,8 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/bounds"
-	"github.com/iggykafka/gateway/core/backend/iggy/internal/tasks"
 	"github.com/iggykafka/gateway/core/backend/iggy/journal"
+	"github.com/iggykafka/gateway/internal/util/tasks"
 )
 
 // checkpointWorkers is the number of partitions whose checkpoints can share a journal write.

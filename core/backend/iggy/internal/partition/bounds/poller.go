@@ -10,7 +10,7 @@ import (
 	iggcon "github.com/apache/iggy/foreign/go/contracts"
 
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
-	"github.com/iggykafka/gateway/core/backend/iggy/internal/tasks"
+	"github.com/iggykafka/gateway/internal/util/tasks"
 )
 
 // Iggy announces at most new messages (see watchArrivals), so the poller looks for changes, in

@@ -1,4 +1,4 @@
-// Package tasks runs the background goroutines of a store, and ends them together.
+// Package tasks runs background goroutines, and ends them together.
 package tasks
 
 import (
@@ -45,6 +45,15 @@ func (g *Group) Go(f func(context.Context)) bool {
 	return true
 }
 
+// Do runs f as Go does, and waits for its result. After Stop it returns context.Canceled.
+func (g *Group) Do(f func(context.Context) error) error {
+	result := make(chan error, 1)
+	if !g.Go(func(ctx context.Context) { result <- f(ctx) }) {
+		return context.Canceled
+	}
+	return <-result
+}
+
 // Stop cancels the context and waits for all goroutines.
 func (g *Group) Stop() {
 	g.mu.Lock()
@@ -67,4 +76,11 @@ func Every(ctx context.Context, interval time.Duration, f func() (again bool)) {
 			return
 		}
 	}
+}
+
+// Repeat calls f at an interval, in the background. stop waits for a call that is running.
+func Repeat(interval time.Duration, f func()) (stop func()) {
+	g := New()
+	g.Go(func(ctx context.Context) { Every(ctx, interval, func() bool { f(); return true }) })
+	return g.Stop
 }
