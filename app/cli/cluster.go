@@ -107,16 +107,8 @@ func (c cluster) Lag(ctx context.Context, groups ...string) (kadm.DescribedGroup
 		})
 }
 
-// DeleteGroups is kadm's, with Err set on groups that may not be deleted. It asks for
-// one at a time: of several kadm does not tell which are deleted when one is refused.
-func (c cluster) DeleteGroups(ctx context.Context, groups ...string) (kadm.DeleteGroupResponses, error) {
-	deleted := kadm.DeleteGroupResponses{}
-	return deleted, alone(ctx, groups, c.Client.DeleteGroups,
-		func(one kadm.DeleteGroupResponses) { maps.Copy(deleted, one) },
-		func(group string, err error) { deleted[group] = kadm.DeleteGroupResponse{Group: group, Err: err} })
-}
-
-// The others are kadm's, and name in a refusal what they were asked for.
+// The others are kadm's, and name in a refusal what they were asked for. The callers of
+// any further method do that with about.
 
 func (c cluster) ListStartOffsets(ctx context.Context, topics ...string) (kadm.ListedOffsets, error) {
 	listed, err := c.Client.ListStartOffsets(ctx, topics...)
@@ -128,62 +120,12 @@ func (c cluster) ListEndOffsets(ctx context.Context, topics ...string) (kadm.Lis
 	return listed, about(err, topics...)
 }
 
-func (c cluster) ListMaxTimestampOffsets(ctx context.Context, topics ...string) (kadm.ListedOffsets, error) {
-	listed, err := c.Client.ListMaxTimestampOffsets(ctx, topics...)
-	return listed, about(err, topics...)
-}
-
 func (c cluster) ListOffsetsAfterMilli(ctx context.Context, ms int64, topics ...string) (kadm.ListedOffsets, error) {
 	listed, err := c.Client.ListOffsetsAfterMilli(ctx, ms, topics...)
 	return listed, about(err, topics...)
 }
 
-func (c cluster) AlterTopicConfigs(ctx context.Context, changes []kadm.AlterConfig, topics ...string) (kadm.AlterConfigsResponses, error) {
-	altered, err := c.Client.AlterTopicConfigs(ctx, changes, topics...)
-	return altered, about(err, topics...)
-}
-
-func (c cluster) UpdatePartitions(ctx context.Context, total int, topics ...string) (kadm.CreatePartitionsResponses, error) {
-	made, err := c.Client.UpdatePartitions(ctx, total, topics...)
-	return made, about(err, topics...)
-}
-
-func (c cluster) ValidateAlterTopicConfigs(ctx context.Context, changes []kadm.AlterConfig, topics ...string) (kadm.AlterConfigsResponses, error) {
-	altered, err := c.Client.ValidateAlterTopicConfigs(ctx, changes, topics...)
-	return altered, about(err, topics...)
-}
-
-func (c cluster) ValidateUpdatePartitions(ctx context.Context, total int, topics ...string) (kadm.CreatePartitionsResponses, error) {
-	made, err := c.Client.ValidateUpdatePartitions(ctx, total, topics...)
-	return made, about(err, topics...)
-}
-
-func (c cluster) DeleteRecords(ctx context.Context, before kadm.Offsets) (kadm.DeleteRecordsResponses, error) {
-	deleted, err := c.Client.DeleteRecords(ctx, before)
-	return deleted, about(err, before.TopicsSet().Topics()...)
-}
-
-func (c cluster) DescribeGroups(ctx context.Context, groups ...string) (kadm.DescribedGroups, error) {
-	described, err := c.Client.DescribeGroups(ctx, groups...)
-	return described, about(err, groups...)
-}
-
 func (c cluster) FetchOffsets(ctx context.Context, group string) (kadm.OffsetResponses, error) {
 	fetched, err := c.Client.FetchOffsets(ctx, group)
 	return fetched, about(err, group)
-}
-
-func (c cluster) CommitOffsets(ctx context.Context, group string, offsets kadm.Offsets) (kadm.OffsetResponses, error) {
-	committed, err := c.Client.CommitOffsets(ctx, group, offsets)
-	committed.Each(func(answer kadm.OffsetResponse) { // a refusal of the group stands at each partition
-		if errors.Is(answer.Err, kerr.GroupAuthorizationFailed) {
-			err = answer.Err
-		}
-	})
-	return committed, about(err, group)
-}
-
-func (c cluster) DeleteOffsets(ctx context.Context, group string, topics kadm.TopicsSet) (kadm.DeleteOffsetsResponses, error) {
-	deleted, err := c.Client.DeleteOffsets(ctx, group, topics)
-	return deleted, about(err, group)
 }

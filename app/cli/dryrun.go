@@ -87,16 +87,3 @@ func planGroupDeletion(ctx context.Context, admin cluster, groups []string) (res
 	}
 	return d.outcome()
 }
-
-func planOffsetDeletion(chosen kadm.TopicsSet, committed kadm.OffsetResponses) (result, error) {
-	var d done
-	for _, topic := range chosen.Sorted() {
-		if len(topic.Partitions) == 0 {
-			d.note(topic.Topic, "nothing was committed", nil)
-		}
-		for _, p := range topic.Partitions {
-			d.note(fmt.Sprintf("%s/%d", topic.Topic, p), fmt.Sprintf("offset %d would be forgotten", committed[topic.Topic][p].At), nil)
-		}
-	}
-	return d.outcome()
-}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -271,7 +272,11 @@ func groupsDelete(o *options) *cobra.Command {
 			if dryRun {
 				return planGroupDeletion(ctx, admin, args)
 			}
-			answers, err := admin.DeleteGroups(ctx, args...)
+			// One at a time: of several, kadm does not tell which are deleted when one is refused.
+			answers := kadm.DeleteGroupResponses{}
+			err := alone(ctx, args, admin.DeleteGroups,
+				func(one kadm.DeleteGroupResponses) { maps.Copy(answers, one) },
+				func(group string, err error) { answers[group] = kadm.DeleteGroupResponse{Group: group, Err: err} })
 			if err != nil {
 				return nil, err
 			}
@@ -300,41 +305,45 @@ func groupsForget(o *options) *cobra.Command {
 			if share && !slices.Equal(from, topicsOf(from)) {
 				return nil, fmt.Errorf("%s is a share group, whose offsets can be deleted only for whole topics", args[0])
 			}
-			chosen, err := choose(from, func(topic string) (partitions []int32) {
-				for p := range committed[topic] {
-					partitions = append(partitions, p)
-				}
-				return partitions
-			})
+			chosen, err := choose(from, func(topic string) []int32 { return slices.Collect(maps.Keys(committed[topic])) })
 			if err != nil {
 				return nil, err
 			}
 			if dryRun {
-				return planOffsetDeletion(chosen, committed)
+				return forgotten(chosen, func(topic string, p int32) (string, error) {
+					return fmt.Sprintf("offset %d would be forgotten", committed[topic][p].At), nil
+				})
 			}
 			if share {
 				return forgetShareOffsets(ctx, admin, args[0], chosen.Topics())
 			}
 			answers, err := admin.DeleteOffsets(ctx, args[0], chosen)
 			if err != nil {
-				return nil, err
+				return nil, about(err, args[0])
 			}
-			var d done
-			for _, topic := range chosen.Sorted() {
-				if len(topic.Partitions) == 0 {
-					d.note(topic.Topic, "nothing was committed", nil)
+			return forgotten(chosen, func(topic string, p int32) (string, error) {
+				if failed, answered := answers.Lookup(topic, p); answered {
+					return "forgotten", failed
 				}
-				for _, p := range topic.Partitions {
-					failed, answered := answers.Lookup(topic.Topic, p)
-					if !answered {
-						failed = errors.New("no response")
-					}
-					d.note(fmt.Sprintf("%s/%d", topic.Topic, p), "forgotten", failed)
-				}
-			}
-			return d.outcome()
+				return "", errors.New("no response")
+			})
 		})}
 	c.Flags().StringArrayVarP(&from, "topic", "t", nil, "topic whose offsets to delete, as TOPIC or TOPIC:0,1,2 for specific partitions; may be repeated")
 	addDryRun(c, &dryRun)
 	return c
+}
+
+// forgotten lists the outcome of forget for each chosen partition.
+func forgotten(chosen kadm.TopicsSet, outcome func(topic string, partition int32) (string, error)) (result, error) {
+	var d done
+	for _, topic := range chosen.Sorted() {
+		if len(topic.Partitions) == 0 {
+			d.note(topic.Topic, "nothing was committed", nil)
+		}
+		for _, p := range topic.Partitions {
+			result, err := outcome(topic.Topic, p)
+			d.note(fmt.Sprintf("%s/%d", topic.Topic, p), result, err)
+		}
+	}
+	return d.outcome()
 }

@@ -93,7 +93,8 @@ func (p *position) list(ctx context.Context, admin cluster, topics []string) (ka
 	case "latest":
 		return admin.ListEndOffsets(ctx, topics...)
 	case "max-timestamp":
-		return admin.ListMaxTimestampOffsets(ctx, topics...)
+		listed, err := admin.ListMaxTimestampOffsets(ctx, topics...)
+		return listed, about(err, topics...)
 	}
 	return admin.ListOffsetsAfterMilli(ctx, p.UnixMilli(), topics...)
 }

@@ -201,26 +201,39 @@ func (to target) resolve(ctx context.Context, admin cluster, c *cobra.Command, t
 func commit(ctx context.Context, admin cluster, group string, moves moveRows) error {
 	described, err := admin.DescribeGroups(ctx, group)
 	if err != nil {
-		return err
+		return about(err, group)
 	}
 	if g := described[group]; len(g.Members) > 0 {
 		return hasMembers(group)
 	}
 	answers, err := admin.CommitOffsets(ctx, group, moves.offsets())
-	if err != nil {
-		return err
-	}
-	var failed error
-	for i, m := range moves {
-		switch answer, ok := answers.Lookup(m.Topic, m.Partition); {
-		case !ok:
-			failed = errors.Join(failed, fmt.Errorf("%s/%d: no answer", m.Topic, m.Partition))
+	for _, answer := range answers.Sorted() { // a refusal of the group stands at each partition
+		switch {
+		case errors.Is(answer.Err, kerr.GroupAuthorizationFailed):
+			return about(answer.Err, group)
 		case errors.Is(answer.Err, kerr.UnknownMemberID): // DescribeGroups does not show groups of the consumer protocol
 			return hasMembers(group)
-		case answer.Err != nil:
-			failed = errors.Join(failed, fmt.Errorf("%s/%d: %w", m.Topic, m.Partition, plain(answer.Err)))
+		}
+	}
+	if err != nil {
+		return about(err, group)
+	}
+	return moves.record(func(m moveRow) (bool, error) {
+		answer, ok := answers.Lookup(m.Topic, m.Partition)
+		return ok, answer.Err
+	})
+}
+
+// record marks the moves that the cluster has made, and returns the errors of the others.
+func (rows moveRows) record(answer func(moveRow) (answered bool, err error)) (failed error) {
+	for i, m := range rows {
+		switch answered, err := answer(m); {
+		case !answered:
+			failed = errors.Join(failed, fmt.Errorf("%s/%d: no answer", m.Topic, m.Partition))
+		case err != nil:
+			failed = errors.Join(failed, fmt.Errorf("%s/%d: %w", m.Topic, m.Partition, plain(err)))
 		default:
-			moves[i].Done = true
+			rows[i].Done = true
 		}
 	}
 	return failed

@@ -115,18 +115,10 @@ func alterShareOffsets(ctx context.Context, admin cluster, group string, moves m
 	} else if err != nil {
 		return err
 	}
-	var failed error
-	for i, m := range moves {
-		switch err, ok := answers[m.Topic][m.Partition]; {
-		case !ok:
-			failed = errors.Join(failed, fmt.Errorf("%s/%d: no answer", m.Topic, m.Partition))
-		case err != nil:
-			failed = errors.Join(failed, fmt.Errorf("%s/%d: %w", m.Topic, m.Partition, plain(err)))
-		default:
-			moves[i].Done = true
-		}
-	}
-	return failed
+	return moves.record(func(m moveRow) (bool, error) {
+		err, ok := answers[m.Topic][m.Partition]
+		return ok, err
+	})
 }
 
 // forgetShareOffsets deletes a share group's offsets in whole topics.

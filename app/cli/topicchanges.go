@@ -118,7 +118,7 @@ func topicsAlter(o *options) *cobra.Command {
 		if len(changes) > 0 {
 			answers, err := setConfigs(ctx, changes, args...)
 			if err != nil {
-				return nil, err
+				return nil, about(err, args...)
 			}
 			for _, answer := range answers {
 				d.note(answer.Name, changed, because(answer.Err, answer.ErrMessage))
@@ -127,7 +127,7 @@ func topicsAlter(o *options) *cobra.Command {
 		if c.Flags().Changed("partitions") {
 			answers, err := addPartitions(ctx, int(partitions), args...)
 			if err != nil {
-				return nil, err
+				return nil, about(err, args...)
 			}
 			for _, answer := range answers.Sorted() {
 				d.note(answer.Topic, fmt.Sprintf("%s %d partitions", has, partitions), because(answer.Err, answer.ErrMessage))
@@ -189,7 +189,7 @@ func topicsTrim(o *options) *cobra.Command {
 		}
 		answers, err := admin.DeleteRecords(ctx, trim)
 		if err != nil {
-			return nil, err
+			return nil, about(err, trim.TopicsSet().Topics()...)
 		}
 		var ends kadm.ListedOffsets
 		if answers.Error() != nil {
