@@ -62,17 +62,12 @@ func unreachable(addresses []string, err error, try *attempt) *Unreachable {
 }
 
 func advice(err error, remote bool, try *attempt) string {
-	var (
-		authority x509.UnknownAuthorityError
-		name      x509.HostnameError
-		invalid   x509.CertificateInvalidError
-	)
 	switch {
-	case errors.As(err, &authority):
+	case errors.As(err, new(x509.UnknownAuthorityError)):
 		return "pass the CA that signed the server's certificate with --ca"
-	case errors.As(err, &name):
+	case errors.As(err, new(x509.HostnameError)):
 		return "use a host name in --bootstrap that is in the server's certificate"
-	case errors.As(err, &invalid):
+	case errors.As(err, new(x509.CertificateInvalidError)):
 		return "the server's certificate must be replaced"
 	case remote:
 		return "the server may require a client certificate from a CA that it trusts: --cert and --key"
@@ -127,22 +122,17 @@ func offers(mechanisms []string) string {
 
 // offered asks a listener by which mechanisms clients may log in, without doing so. It
 // returns nil when that cannot be found out.
-func offered(ctx context.Context, addresses []string, how Connection) []string {
-	encryption, login, err := how.Settle()
-	if err != nil || login == nil {
+func (a *attempt) offered(ctx context.Context, addresses []string) []string {
+	if a.settled.login == nil {
 		return nil
 	}
-	opts := []kgo.Opt{kgo.SeedBrokers(addresses...), kgo.ClientID(clientID), kgo.DialTimeout(dialTimeout)}
-	if encryption != nil {
-		opts = append(opts, kgo.DialTLSConfig(encryption))
-	}
-	client, err := kgo.NewClient(opts...)
+	client, err := kgo.NewClient(kgo.SeedBrokers(addresses...), kgo.ClientID(clientID), kgo.Dialer(a.dial))
 	if err != nil {
 		return nil
 	}
 	defer client.Close()
 	shake := kmsg.NewPtrSASLHandshakeRequest()
-	shake.Mechanism = login.Name()
+	shake.Mechanism = a.settled.login.Name()
 	for _, broker := range client.SeedBrokers() {
 		if answer, err := broker.Request(ctx, shake); err == nil {
 			return answer.(*kmsg.SASLHandshakeResponse).SupportedMechanisms

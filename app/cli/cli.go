@@ -26,6 +26,7 @@ import (
 
 	"github.com/iggykafka/gateway/app/internal/command"
 	"github.com/iggykafka/gateway/app/internal/terminal"
+	"github.com/iggykafka/gateway/internal/util/backoff"
 	"github.com/iggykafka/gateway/internal/util/escape"
 	"github.com/iggykafka/gateway/internal/util/parse"
 )
@@ -245,14 +246,7 @@ func notYet(err error) bool {
 }
 
 // pause waits a little, and reports false when there is no time for that.
-func pause(ctx context.Context) bool {
-	select {
-	case <-time.After(500 * time.Millisecond):
-		return true
-	case <-ctx.Done():
-		return false
-	}
-}
+func pause(ctx context.Context) bool { return backoff.Sleep(ctx, 500*time.Millisecond) == nil }
 
 // errInterrupted: a signal came before the answer.
 var errInterrupted = errors.New("interrupted")
@@ -297,7 +291,7 @@ func (a *attempt) connect(ctx context.Context, addresses []string, wrapConn func
 		}
 		failed := unreachable(addresses, err, a)
 		if errors.Is(err, kerr.UnsupportedSaslMechanism) {
-			failed.Advice = offers(offered(ctx, addresses, a.Connection))
+			failed.Advice = offers(a.offered(ctx, addresses))
 		}
 		return nil, failed
 	}

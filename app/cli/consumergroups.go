@@ -54,11 +54,9 @@ func describeConsumerGroup(ctx context.Context, admin cluster, name string) (*gr
 	}
 	full.State, full.ProtocolType, full.Protocol, full.Type, full.Epoch = g.State, "consumer", g.AssignorName, "consumer", g.Epoch
 	for _, m := range g.Members {
-		row := memberRow{Member: m.MemberID, Client: m.ClientID, Host: m.ClientHost, Assigned: partitionNames(m.Assignment)}
-		if m.InstanceID != nil {
-			row.Instance = *m.InstanceID
-		}
-		full.Members = append(full.Members, row)
+		full.Members = append(full.Members, memberRow{
+			Member: m.MemberID, Instance: orEmpty(m.InstanceID), Client: m.ClientID, Host: m.ClientHost, Assigned: partitionNames(m.Assignment),
+		})
 	}
 	full.nameOwners()
 	return full, nil

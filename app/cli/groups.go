@@ -232,10 +232,7 @@ func describe(g kadm.DescribedGroupLag) groupFull {
 		Members: []memberRow{}, Offsets: []lagRow{},
 	}
 	for _, m := range g.Members {
-		row := memberRow{Member: m.MemberID, Client: m.ClientID, Host: m.ClientHost, Assigned: []string{}}
-		if m.InstanceID != nil {
-			row.Instance = *m.InstanceID
-		}
+		row := memberRow{Member: m.MemberID, Instance: orEmpty(m.InstanceID), Client: m.ClientID, Host: m.ClientHost, Assigned: []string{}}
 		if assigned, ok := m.Assigned.AsConsumer(); ok {
 			for _, topic := range assigned.Topics {
 				for _, p := range topic.Partitions {

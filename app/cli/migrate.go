@@ -4,11 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
+	"log"
 	"regexp"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -125,12 +124,12 @@ type migrateAction func(ctx context.Context, m *migrate.Migration, display displ
 // display is the status line, and the writer of messages above it.
 type display struct {
 	*terminal.Progress
-	errs       io.Writer
+	errs       *log.Logger // several workers write at once
 	onTerminal bool
 }
 
 func (d display) say(format string, args ...any) {
-	fmt.Fprintln(d.errs, "kafka-gateway:", Printable(fmt.Sprintf(format, args...)))
+	d.errs.Println(Printable(fmt.Sprintf(format, args...)))
 }
 
 // tidyLists removes spaces and empty items from the lists. Only a group's name can contain a space.
@@ -173,7 +172,7 @@ func (o *migrateOptions) do(c *cobra.Command, activity string, work migrateActio
 		return UsageError{errors.New("--replication-factor must be above 0")}
 	}
 	progress := terminal.StartProgress(c.ErrOrStderr(), activity)
-	found, err := o.connectAndDo(c, needsSource, display{progress, &lockedWriter{w: progress.Above(c.ErrOrStderr())}, terminal.Is(c.ErrOrStderr())}, work)
+	found, err := o.connectAndDo(c, needsSource, display{progress, log.New(progress.Above(c.ErrOrStderr()), "kafka-gateway: ", 0), terminal.Is(c.ErrOrStderr())}, work)
 	progress.Stop()
 	switch {
 	case err != nil && c.Context().Err() != nil:
@@ -214,15 +213,4 @@ func (o *migrateOptions) connectAndDo(c *cobra.Command, needsSource bool, d disp
 	}
 	defer m.Close()
 	return work(c.Context(), m, d)
-}
-
-type lockedWriter struct {
-	mu sync.Mutex
-	w  io.Writer
-}
-
-func (l *lockedWriter) Write(text []byte) (int, error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.w.Write(text)
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/dustin/go-humanize"
+	"github.com/dustin/go-humanize/english"
 	"github.com/spf13/cobra"
 
 	"github.com/iggykafka/gateway/app/internal/command"
@@ -123,12 +124,7 @@ func byteSize(n int64) string {
 	return humanize.Bytes(uint64(n))
 }
 
-func counted[N int | int64](n N, noun string) string {
-	if n != 1 {
-		noun += "s"
-	}
-	return humanize.Comma(int64(n)) + " " + noun
-}
+func counted[N int | int64](n N, noun string) string { return english.Plural(int(n), noun, "") }
 
 type migrateSummary struct{ *migrate.Summary }
 

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -34,10 +35,7 @@ type table struct{ rows [][]string }
 func (t *table) row(cells ...any) {
 	row := make([]string, len(cells))
 	for i, cell := range cells {
-		row[i] = fmt.Sprint(cell)
-		if row[i] == "" {
-			row[i] = "-"
-		}
+		row[i] = cmp.Or(Printable(fmt.Sprint(cell)), "-")
 	}
 	t.rows = append(t.rows, row)
 }
@@ -53,7 +51,7 @@ func (o *options) print(w io.Writer, found result) error {
 	found.table(&t)
 	columns := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	for _, row := range t.rows {
-		fmt.Fprintln(columns, strings.Join(printable(row), "\t"))
+		fmt.Fprintln(columns, strings.Join(row, "\t"))
 	}
 	return columns.Flush()
 }
@@ -62,14 +60,6 @@ func (o *options) print(w io.Writer, found result) error {
 // colours or reverse the direction of a line, as in \x1b or \u202e. Clients choose names,
 // and servers choose error messages.
 func Printable(text string) string { return escape.Text(text) }
-
-func printable(cells []string) []string {
-	clean := make([]string, len(cells))
-	for i, cell := range cells {
-		clean[i] = Printable(cell)
-	}
-	return clean
-}
 
 // WriteJSON writes a value as indented JSON, with control and invisible characters as
 // JSON escapes, which mean the same to programs.
@@ -191,10 +181,8 @@ func named(what string) cobra.PositionalArgs {
 		if len(args) == 0 {
 			return UsageError{fmt.Errorf("%s needs the name of a %s", nameOf(c), what)}
 		}
-		for _, arg := range args {
-			if arg == "" {
-				return UsageError{errors.New("a name must not be empty")}
-			}
+		if slices.Contains(args, "") {
+			return UsageError{errors.New("a name must not be empty")}
 		}
 		return nil
 	}
@@ -220,3 +208,6 @@ func none(c *cobra.Command, args []string) error { return command.NoArgs(c, args
 func family(use, short string, members ...*cobra.Command) *cobra.Command {
 	return command.Family(use, short, members...)
 }
+
+// orEmpty returns an optional text of a response, or "".
+func orEmpty(text *string) string { return *cmp.Or(text, new("")) }

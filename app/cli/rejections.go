@@ -38,15 +38,10 @@ func (r *rejections) of(partition int32, code *kerr.Error) (rejection, bool) {
 }
 
 func (r *rejections) add(p kmsg.ProduceResponseTopicPartition) {
-	found := rejection{record: unset}
-	if p.ErrorMessage != nil {
-		found.reason = *p.ErrorMessage
-	}
+	found := rejection{reason: orEmpty(p.ErrorMessage), record: unset}
 	if len(p.ErrorRecords) > 0 && p.ErrorRecords[0].RelativeOffset >= 0 {
 		found.record = int(p.ErrorRecords[0].RelativeOffset)
-		if reason := p.ErrorRecords[0].ErrorMessage; reason != nil {
-			found.reason = cmp.Or(*reason, found.reason)
-		}
+		found.reason = cmp.Or(orEmpty(p.ErrorRecords[0].ErrorMessage), found.reason)
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -70,13 +70,6 @@ func (o *options) refused(c *cobra.Command, err error) error {
 	return fmt.Errorf("%w; %s", err, hint)
 }
 
-// partial is a result of which the caller may not see something beside what it asked
-// for. That is no failure.
-type partial interface {
-	// unseen says what is not shown, and what that takes; "" where all is shown.
-	unseen() string
-}
-
 // annotated is a result with a note for standard error.
 type annotated struct {
 	result
@@ -90,14 +83,10 @@ func (a annotated) MarshalJSON() ([]byte, error) { return json.Marshal(a.result)
 func (o *options) mention(w io.Writer, found result) {
 	if n, ok := found.(annotated); ok {
 		fmt.Fprintln(w, "kafka-gateway: note:", n.note)
-		found = n.result
 	}
-	p, ok := found.(partial)
-	if !ok {
-		return
-	}
-	if what := p.unseen(); what != "" {
-		fmt.Fprintln(w, "kafka-gateway: note:", Printable(fmt.Sprintf("%s; the command ran as %s %s", what, o.connection.who(), o.tableOfRights())))
+	if topics, _ := found.(topicsFull); topics.hidden() != nil {
+		fmt.Fprintln(w, "kafka-gateway: note:", Printable(fmt.Sprintf("configs of %s are hidden without DESCRIBE_CONFIGS on the topic; the command ran as %s %s",
+			list(topics.hidden()), o.connection.who(), o.tableOfRights())))
 	}
 }
 

@@ -53,23 +53,17 @@ func describeStreamsGroup(ctx context.Context, admin cluster, name string) (*gro
 			}
 		}
 		assigned.Merge(partitions)
-		row := memberRow{
-			Member: m.MemberID, Client: m.ClientID, Host: m.ClientHost, Assigned: partitionNames(partitions),
+		members = append(members, memberRow{
+			Member: m.MemberID, Instance: orEmpty(m.InstanceID), Client: m.ClientID, Host: m.ClientHost, Assigned: partitionNames(partitions),
 			Active: taskNames(m.Assignment.ActiveTasks), Standby: taskNames(m.Assignment.StandbyTasks),
-		}
-		if m.InstanceID != nil {
-			row.Instance = *m.InstanceID
-		}
-		members = append(members, row)
+		})
 	}
 	full, err := withLag(ctx, admin, name, assigned.Topics())
 	if err != nil {
 		return nil, err
 	}
 	full.State, full.ProtocolType, full.Type, full.Epoch, full.Members = g.State, "streams", "streams", g.Epoch, members
-	if g.AssignorName != nil {
-		full.Protocol = *g.AssignorName
-	}
+	full.Protocol = orEmpty(g.AssignorName)
 	// A subtopology has as many tasks as its largest topic has partitions.
 	exists := map[string]bool{}
 	for _, l := range full.Offsets {

@@ -111,27 +111,20 @@ func summarize(ctx context.Context, admin cluster, found kadm.TopicDetails) (top
 		row := topicRow{Topic: topic.Topic, Partitions: len(topic.Partitions), Bytes: -1}
 		for _, p := range topic.Partitions {
 			row.Replicas = max(row.Replicas, len(p.Replicas))
-			start, known := starts.Lookup(topic.Topic, p.Partition)
-			end, alsoKnown := ends.Lookup(topic.Topic, p.Partition)
-			if !known || !alsoKnown || start.Err != nil || end.Err != nil || row.Records < 0 {
+			start, startErr := offsetIn(starts, topic.Topic, p.Partition)
+			end, endErr := offsetIn(ends, topic.Topic, p.Partition)
+			if startErr != nil || endErr != nil || row.Records < 0 {
 				row.Records = -1
 				continue
 			}
-			row.Records += end.Offset - start.Offset
+			row.Records += end - start
 		}
-		if bytes, known := sizes[topic.Topic]; known {
-			row.Bytes = sum(bytes)
+		for _, bytes := range sizes[topic.Topic] {
+			row.Bytes = max(row.Bytes, 0) + bytes
 		}
 		rows = append(rows, row)
 	}
 	return rows, nil
-}
-
-func sum(bytes map[int32]int64) (total int64) {
-	for _, n := range bytes {
-		total += n
-	}
-	return total
 }
 
 // bounds asks for the ends of all partitions of the topics.
@@ -206,18 +199,14 @@ func (all topicsFull) table(t *table) {
 	}
 }
 
-// unseen implements partial: configs take a right of their own.
-func (all topicsFull) unseen() string {
-	var topics []string
+// hidden returns the topics whose configs the caller may not see. That is no failure.
+func (all topicsFull) hidden() (topics []string) {
 	for _, topic := range all {
 		if topic.Configs == nil {
 			topics = append(topics, topic.Topic)
 		}
 	}
-	if topics == nil {
-		return ""
-	}
-	return fmt.Sprintf("configs of %s are hidden without DESCRIBE_CONFIGS on the topic", list(topics))
+	return topics
 }
 
 func topicsDescribe(o *options) *cobra.Command {
