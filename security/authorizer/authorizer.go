@@ -13,8 +13,6 @@ package authorizer
 
 import (
 	"context"
-	"errors"
-	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -32,23 +30,6 @@ type Candidate struct {
 
 var key = choice.Key[Candidate]{
 	Name: "authorization.authorizer", Kind: "authorizers", NameOf: func(c Candidate) string { return c.Name }, Words: []string{None},
-}
-
-// choose returns the authorizer that the section names, without its super users; nil
-// for None.
-func choose(c Config, candidates []Candidate) (security.Authorizer, error) {
-	chosen, ok, err := key.Of(c.Authorizer, candidates)
-	if !ok {
-		return nil, err
-	}
-	made, err := chosen.Make()
-	if err == nil && made == nil {
-		err = errors.New("the candidate's Make returned a nil authorizer")
-	}
-	if err != nil {
-		return nil, fmt.Errorf("%s: %s: %w", key.Name, c.Authorizer, err)
-	}
-	return made, nil
 }
 
 // withSuperUsers lets users do everything before it asks an authorizer.

@@ -37,7 +37,7 @@ func provide(p params) (results, error) {
 	if err != nil {
 		return results{}, err
 	}
-	made, err := choose(p.Config, p.Candidates)
+	made, err := choice.Make(key, p.Config.Authorizer, p.Candidates, "authorizer", func(c Candidate) (security.Authorizer, error) { return c.Make() })
 	if made == nil {
 		return results{}, err
 	}

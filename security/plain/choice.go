@@ -31,13 +31,9 @@ func Choose(name string, candidates []Candidate) (*Mechanism, error) {
 	if len(candidates) == 0 {
 		return &Mechanism{missing: fmt.Errorf("this gateway was built without a password source for PLAIN")}, nil
 	}
-	found, _, err := key.Of(name, candidates)
+	passwords, err := choice.Make(key, name, candidates, "password source", func(c Candidate) (Passwords, error) { return c.Make() })
 	if err != nil {
 		return nil, err
-	}
-	passwords, err := found.Make()
-	if err != nil {
-		return nil, fmt.Errorf("%s: %s: %w", key.Name, name, err)
 	}
 	return New(passwords), nil
 }

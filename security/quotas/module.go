@@ -2,8 +2,6 @@ package quotas
 
 import (
 	"context"
-	"errors"
-	"fmt"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"go.uber.org/fx"
@@ -94,26 +92,10 @@ func provide(p params) (results, error) {
 	if err := c.Validate(); err != nil {
 		return results{}, err
 	}
-	made, err := choose(c.Keeper, p.Candidates)
+	made, err := choice.Make(keepers, c.Keeper, p.Candidates, "quota manager", func(c Candidate) (security.Quotas, error) { return c.Make() })
 	if made == nil {
 		return results{}, err
 	}
 	list, _ := made.(security.QuotaList)
 	return results{Quotas: made, List: list}, nil
-}
-
-// choose makes the candidate with a name; nil for None.
-func choose(name string, candidates []Candidate) (security.Quotas, error) {
-	chosen, ok, err := keepers.Of(name, candidates)
-	if !ok {
-		return nil, err
-	}
-	made, err := chosen.Make()
-	if err == nil && made == nil {
-		err = errors.New("the candidate's Make returned a nil quota manager")
-	}
-	if err != nil {
-		return nil, fmt.Errorf("%s: %s: %w", keepers.Name, name, err)
-	}
-	return made, nil
 }

@@ -39,6 +39,23 @@ func (k Key[C]) Of(name string, candidates []C) (found C, ok bool, err error) {
 	return found, ok, err
 }
 
+// Make returns what build makes of the candidate with a name, or nil where name is one of the
+// key's words. what names a T in the error for a candidate that makes nil.
+func Make[C, T any](k Key[C], name string, candidates []C, what string, build func(C) (T, error)) (none T, _ error) {
+	chosen, ok, err := k.Of(name, candidates)
+	if !ok {
+		return none, err
+	}
+	made, err := build(chosen)
+	if err == nil && any(made) == nil {
+		err = fmt.Errorf("the candidate's Make returned a nil %s", what)
+	}
+	if err != nil {
+		return none, fmt.Errorf("%s: %s: %w", k.Name, name, err)
+	}
+	return made, nil
+}
+
 // NoneOf is the error of a value that is not one of the names.
 func NoneOf(value string, names []string) error {
 	return fmt.Errorf("%q is none of %s", value, strings.Join(names, ", "))
