@@ -2,6 +2,7 @@ package acls
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"strings"
 
@@ -50,18 +51,16 @@ type index struct {
 // newIndex makes an index of ACLs, of which no two are the same.
 func newIndex(acls []security.ACL) *index {
 	ix := &index{}
+	var prefixes [len(ix.types)]map[string]*pattern
 	for i := range ix.types {
+		prefixes[i] = map[string]*pattern{}
 		ix.types[i] = resources{literal: map[string]*pattern{}, about: map[security.Principal][]*pattern{}}
 	}
-	prefixes := [len(ix.types)]map[string]*pattern{}
 	for _, acl := range acls {
 		r := &ix.types[acl.Type]
 		names := r.literal
 		prefixed := acl.Pattern == kmsg.ACLResourcePatternTypePrefixed
 		if prefixed {
-			if prefixes[acl.Type] == nil {
-				prefixes[acl.Type] = map[string]*pattern{}
-			}
 			names = prefixes[acl.Type]
 		}
 		p := names[acl.Name]
@@ -84,10 +83,7 @@ func newIndex(acls []security.ACL) *index {
 
 // link sorts the prefixed patterns and ties each to the next shorter one.
 func (r *resources) link(names map[string]*pattern) {
-	for _, p := range names {
-		r.prefixed = append(r.prefixed, p)
-	}
-	slices.SortFunc(r.prefixed, func(a, b *pattern) int { return cmp.Compare(a.name, b.name) })
+	r.prefixed = slices.SortedFunc(maps.Values(names), func(a, b *pattern) int { return cmp.Compare(a.name, b.name) })
 	for i, p := range r.prefixed {
 		if i > 0 {
 			p.shorter = beginning(r.prefixed[i-1], p.name)

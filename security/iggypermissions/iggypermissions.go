@@ -82,8 +82,9 @@ type Authorizer struct {
 
 	mu    sync.Mutex
 	users *simplelru.LRU[string, entry]
-	seen  places
-	list  listing
+
+	places recent[iggy.Places] // where topics are
+	list   recent[[]security.ACL]
 }
 
 // entry is what is known of a user.
@@ -93,10 +94,25 @@ type entry struct {
 	failed time.Time // when the last question failed; zero: it did not
 }
 
-// places are where topics are, and when that was asked for.
-type places struct {
-	iggy.Places
-	read time.Time
+// recent is an answer of the server, which serves everybody who asks within a moment.
+type recent[T any] struct{ last atomic.Pointer[reading[T]] }
+
+type reading[T any] struct {
+	value T
+	asked time.Time
+}
+
+// get returns the last answer if it is still fresh, and else asks.
+func (r *recent[T]) get(ctx context.Context, fresh time.Duration, ask func(context.Context) (T, error)) (T, error) {
+	now := time.Now()
+	if last := r.last.Load(); last != nil && now.Sub(last.asked) < fresh {
+		return last.value, nil
+	}
+	value, err := ask(ctx)
+	if err == nil {
+		r.last.Store(&reading[T]{value, now})
+	}
+	return value, err
 }
 
 // New returns an authorizer over a server.
@@ -235,30 +251,11 @@ func (a *Authorizer) ask(ctx context.Context, name string) (*grants, error) {
 	}
 	var at iggy.Places
 	if user.Permissions != nil && len(user.Permissions.Streams) > 0 {
-		if at, err = a.places(ctx); err != nil {
+		if at, err = a.places.get(ctx, placesFresh, a.server.Places); err != nil {
 			return nil, err
 		}
 	}
 	return newGrants(user, at), nil
-}
-
-// places returns where topics are, for all users that are asked for within a moment.
-func (a *Authorizer) places(ctx context.Context) (iggy.Places, error) {
-	began := time.Now()
-	a.mu.Lock()
-	seen := a.seen
-	a.mu.Unlock()
-	if !seen.read.IsZero() && began.Sub(seen.read) < placesFresh {
-		return seen.Places, nil
-	}
-	at, err := a.server.Places(ctx)
-	if err != nil {
-		return iggy.Places{}, err
-	}
-	a.mu.Lock()
-	a.seen = places{at, began}
-	a.mu.Unlock()
-	return at, nil
 }
 
 // answered reports whether the server refused a question, other than by being away.

@@ -1,6 +1,7 @@
 package iggypermissions
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -19,40 +20,26 @@ import (
 // that deletes ACLs asks for it once for each of its filters.
 const listFresh = time.Second
 
-// listing is all permissions as ACLs, and when they were asked for.
-type listing struct {
-	acls []security.ACL
-	read time.Time
-}
-
 // errReadOnly is the answer to who would change permissions.
 var errReadOnly = security.Refuse(kerr.InvalidRequest,
 	"ACLs are read-only because authorization.authorizer is iggy; change user permissions with Iggy's own tools.")
 
 // CreateACLs implements security.ACLs: it refuses all.
 func (a *Authorizer) CreateACLs(_ context.Context, list []security.ACL) []error {
-	errs := make([]error, len(list))
-	for i := range errs {
-		errs[i] = errReadOnly
-	}
-	return errs
+	return slices.Repeat([]error{errReadOnly}, len(list))
 }
 
 // DeleteACLs implements security.ACLs: it refuses all.
 func (a *Authorizer) DeleteACLs(_ context.Context, filters []security.ACLFilter) []security.DeletedACLs {
-	results := make([]security.DeletedACLs, len(filters))
-	for i := range results {
-		results[i].Err = errReadOnly
-	}
-	return results
+	return slices.Repeat([]security.DeletedACLs{{Err: errReadOnly}}, len(filters))
 }
 
 // DescribeACLs implements security.ACLs: the permissions of all users that may log in,
 // as ACLs that would allow the same. Permissions for a stream are shown by the topics
 // that are there, unless all topics are in that stream.
 func (a *Authorizer) DescribeACLs(ctx context.Context, filter security.ACLFilter) ([]security.ACL, error) {
-	all, err := a.listed(ctx)
-	if err != nil {
+	all, err := a.list.get(ctx, listFresh, a.listAll)
+	if err = cmp.Or(err, ctx.Err()); err != nil {
 		return nil, err
 	}
 	var chosen []security.ACL
@@ -64,28 +51,9 @@ func (a *Authorizer) DescribeACLs(ctx context.Context, filter security.ACLFilter
 	return chosen, nil
 }
 
-// listed returns the list of a moment ago, or a new one.
-func (a *Authorizer) listed(ctx context.Context) ([]security.ACL, error) {
-	now := time.Now()
-	a.mu.Lock()
-	l := a.list
-	a.mu.Unlock()
-	if !l.read.IsZero() && now.Sub(l.read) < listFresh {
-		return l.acls, ctx.Err()
-	}
-	all, err := a.listAll(ctx)
-	if err != nil {
-		return nil, err
-	}
-	a.mu.Lock()
-	a.list = listing{all, now}
-	a.mu.Unlock()
-	return all, nil
-}
-
 // listAll asks for all users. It ends with an error once there are too many entries.
 func (a *Authorizer) listAll(ctx context.Context) ([]security.ACL, error) {
-	at, err := a.places(ctx)
+	at, err := a.places.get(ctx, placesFresh, a.server.Places)
 	if err != nil {
 		return nil, err
 	}

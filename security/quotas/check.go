@@ -19,8 +19,8 @@ type ranges struct {
 
 var (
 	anyNumber = ranges{}
-	longs     = ranges{math.MaxInt64, "LONG"}
-	ints      = ranges{math.MaxInt32, "INT"}
+	longs     = ranges{math.MaxInt64, "a LONG"}
+	ints      = ranges{math.MaxInt32, "an INT"}
 )
 
 // The quotas that users and clients have, and those of addresses.
@@ -108,17 +108,9 @@ func checkValue(quotas map[string]ranges, key string, v float64) error {
 	case r.most == 0:
 		return nil
 	case v > r.most:
-		return invalid("Proposed value for %s is too large for a%s %s.", key, article(r.named), r.named)
+		return invalid("Proposed value for %s is too large for %s.", key, r.named)
 	case math.Abs(math.Trunc(v)-v) > nearlyWhole:
 		return invalid("%s cannot be a fractional value.", key)
 	}
 	return nil
-}
-
-// article ends the article of a word.
-func article(word string) string {
-	if word[0] == 'I' {
-		return "n"
-	}
-	return ""
 }

@@ -38,40 +38,34 @@ func matches(e security.QuotaEntity, filters []security.QuotaFilter, strict bool
 	}
 	for _, f := range filters {
 		value, has := e[f.Type]
-		if !has || !f.Any && !same(value, f.Value) {
+		if !has || !f.Any && compareNames(value, f.Value) != 0 {
 			return false
 		}
 	}
 	return true
 }
 
-func same(a, b *string) bool {
-	if a == nil || b == nil {
-		return a == b
+// compareNames orders the names of entities, the default first.
+func compareNames(a, b *string) int {
+	switch {
+	case a == b:
+		return 0
+	case a == nil:
+		return -1
+	case b == nil:
+		return 1
 	}
-	return *a == *b
+	return strings.Compare(*a, *b)
 }
 
 // compare orders entities: by their types, then by their values, defaults first.
 func compare(a, b security.QuotaEntity) int {
 	kinds := slices.Sorted(maps.Keys(a))
-	if c := slices.Compare(kinds, slices.Sorted(maps.Keys(b))); c != 0 {
-		return c
-	}
+	order := slices.Compare(kinds, slices.Sorted(maps.Keys(b)))
 	for _, kind := range kinds {
-		switch x, y := a[kind], b[kind]; {
-		case x == nil && y == nil:
-		case x == nil:
-			return -1
-		case y == nil:
-			return 1
-		default:
-			if c := strings.Compare(*x, *y); c != 0 {
-				return c
-			}
-		}
+		order = cmp.Or(order, compareNames(a[kind], b[kind]))
 	}
-	return cmp.Compare(len(a), len(b))
+	return order
 }
 
 // AlterQuotas implements security.QuotaList. Changes that are right are made in one
@@ -84,10 +78,8 @@ func (q *Quotas) AlterQuotas(ctx context.Context, changes []security.QuotaChange
 	}
 	defer q.outcomes.Unlock()
 	errs := make([]error, len(changes))
-	list := maps.Clone(q.list)
-	if list == nil {
-		list = map[string]security.QuotaEntry{}
-	}
+	list := map[string]security.QuotaEntry{}
+	maps.Copy(list, q.list)
 	stored := map[string][]byte{}
 	for i, c := range changes {
 		if errs[i] = Check(c); errs[i] != nil {
@@ -125,10 +117,8 @@ func (q *Quotas) AlterQuotas(ctx context.Context, changes []security.QuotaChange
 
 // changed returns an entry after a change.
 func changed(e security.QuotaEntry, c security.QuotaChange) security.QuotaEntry {
-	after := security.QuotaEntry{Entity: maps.Clone(c.Entity), Values: maps.Clone(e.Values)}
-	if after.Values == nil {
-		after.Values = security.QuotaValues{}
-	}
+	after := security.QuotaEntry{Entity: maps.Clone(c.Entity), Values: security.QuotaValues{}}
+	maps.Copy(after.Values, e.Values)
 	for key, value := range c.Values {
 		if value == nil {
 			delete(after.Values, key)
