@@ -6,15 +6,10 @@ import (
 	"github.com/iggykafka/gateway/coordinator/transaction"
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/handler"
+	"github.com/iggykafka/gateway/internal/util/optional"
 )
 
-type params struct {
-	fx.In
-	Transactions transaction.Coordinator `optional:"true"`
-	Backend      backend.Backend
-}
-
 // Module adds the handler to the gateway.
-var Module = fx.Module("addpartitionstotxn", fx.Provide(func(p params) handler.Out {
-	return handler.Out{Handler: New(p.Transactions, p.Backend)}
+var Module = fx.Module("addpartitionstotxn", fx.Provide(func(txns optional.Dep[transaction.Coordinator], b backend.Backend) handler.Out {
+	return handler.Out{Handler: New(txns.Value, b)}
 }))

@@ -5,14 +5,10 @@ import (
 
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/security"
+	"github.com/iggykafka/gateway/internal/util/optional"
 )
 
-type params struct {
-	fx.In
-	Quotas security.QuotaList `optional:"true"`
-}
-
 // Module adds the handler to the gateway.
-var Module = fx.Module("alterclientquotas", fx.Provide(func(p params) handler.Out {
-	return handler.Out{Handler: New(p.Quotas)}
+var Module = fx.Module("alterclientquotas", fx.Provide(func(quotas optional.Dep[security.QuotaList]) handler.Out {
+	return handler.Out{Handler: New(quotas.Value)}
 }))

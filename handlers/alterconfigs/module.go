@@ -8,15 +8,11 @@ import (
 	"github.com/iggykafka/gateway/core/settings"
 	"github.com/iggykafka/gateway/core/topicadmin"
 	"github.com/iggykafka/gateway/core/topicconfig"
+	"github.com/iggykafka/gateway/internal/util/optional"
 )
 
 // Module serves AlterConfigs.
 var Module = fx.Module("alterconfigs", fx.Provide(
-	func(b backend.Backend, catalog *topicconfig.Catalog, node *settings.Node, o optional) handler.Out {
-		return handler.Out{Handler: NewHandler(Params{Topics: b, Catalog: catalog, Node: node, Stored: o.Stored})}
+	func(b backend.Backend, catalog *topicconfig.Catalog, node *settings.Node, stored optional.Dep[topicadmin.StoredConfigs]) handler.Out {
+		return handler.Out{Handler: NewHandler(Params{Topics: b, Catalog: catalog, Node: node, Stored: stored.Value})}
 	}))
-
-type optional struct {
-	fx.In
-	Stored topicadmin.StoredConfigs `optional:"true"`
-}

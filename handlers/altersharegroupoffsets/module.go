@@ -8,16 +8,11 @@ import (
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/internal/feature/share"
 	"github.com/iggykafka/gateway/internal/feature/share/shareapi"
+	"github.com/iggykafka/gateway/internal/util/optional"
 )
 
 // Module adds the handler to the gateway. It is hidden while share groups are off.
-var Module = fx.Module("altersharegroupoffsets", fx.Provide(func(p params) handler.Out {
-	return handler.Out{Handler: newHandler(shareapi.NewOffsets(p.Service, p.Coordinator, p.Backend))}
-}))
-
-type params struct {
-	fx.In
-	Service     *share.Service `optional:"true"`
-	Backend     backend.Backend
-	Coordinator coordinator.Coordinator
-}
+var Module = fx.Module("altersharegroupoffsets", fx.Provide(
+	func(service optional.Dep[*share.Service], b backend.Backend, c coordinator.Coordinator) handler.Out {
+		return handler.Out{Handler: newHandler(shareapi.NewOffsets(service.Value, c, b))}
+	}))

@@ -5,14 +5,10 @@ import (
 
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/security"
+	"github.com/iggykafka/gateway/internal/util/optional"
 )
 
-type params struct {
-	fx.In
-	Users security.ScramCredentials `optional:"true"`
-}
-
 // Module adds the handler to the gateway.
-var Module = fx.Module("alteruserscramcredentials", fx.Provide(func(p params) handler.Out {
-	return handler.Out{Handler: New(p.Users)}
+var Module = fx.Module("alteruserscramcredentials", fx.Provide(func(users optional.Dep[security.ScramCredentials]) handler.Out {
+	return handler.Out{Handler: New(users.Value)}
 }))

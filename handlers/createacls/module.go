@@ -5,14 +5,10 @@ import (
 
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/security"
+	"github.com/iggykafka/gateway/internal/util/optional"
 )
 
-type params struct {
-	fx.In
-	ACLs security.ACLs `optional:"true"`
-}
-
 // Module adds the handler to the gateway.
-var Module = fx.Module("createacls", fx.Provide(func(p params) handler.Out {
-	return handler.Out{Handler: New(p.ACLs)}
+var Module = fx.Module("createacls", fx.Provide(func(acls optional.Dep[security.ACLs]) handler.Out {
+	return handler.Out{Handler: New(acls.Value)}
 }))

@@ -8,15 +8,11 @@ import (
 	"github.com/iggykafka/gateway/core/settings"
 	"github.com/iggykafka/gateway/core/topicadmin"
 	"github.com/iggykafka/gateway/core/topicconfig"
+	"github.com/iggykafka/gateway/internal/util/optional"
 )
 
 // Module serves DescribeConfigs.
 var Module = fx.Module("describeconfigs", fx.Provide(
-	func(b backend.Backend, catalog *topicconfig.Catalog, node *settings.Node, broker settings.Broker, o optional) handler.Out {
-		return handler.Out{Handler: NewHandler(Params{Topics: b, Catalog: catalog, Node: node, Broker: broker, Stored: o.Stored})}
+	func(b backend.Backend, catalog *topicconfig.Catalog, node *settings.Node, broker settings.Broker, stored optional.Dep[topicadmin.StoredConfigs]) handler.Out {
+		return handler.Out{Handler: NewHandler(Params{Topics: b, Catalog: catalog, Node: node, Broker: broker, Stored: stored.Value})}
 	}))
-
-type optional struct {
-	fx.In
-	Stored topicadmin.StoredConfigs `optional:"true"`
-}

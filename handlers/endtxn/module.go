@@ -6,20 +6,16 @@ import (
 	"github.com/iggykafka/gateway/coordinator/transaction"
 	"github.com/iggykafka/gateway/core/feature"
 	"github.com/iggykafka/gateway/core/handler"
+	"github.com/iggykafka/gateway/internal/util/optional"
 )
 
-type params struct {
-	fx.In
-	Transactions transaction.Coordinator `optional:"true"`
-}
-
 // Module adds the handler to the gateway, and declares transaction.version.
-var Module = fx.Module("endtxn", fx.Provide(features, func(p params) handler.Out {
-	return handler.Out{Handler: New(p.Transactions)}
+var Module = fx.Module("endtxn", fx.Provide(features, func(txns optional.Dep[transaction.Coordinator]) handler.Out {
+	return handler.Out{Handler: New(txns.Value)}
 }))
 
-func features(p params) feature.Out {
-	if p.Transactions == nil {
+func features(txns optional.Dep[transaction.Coordinator]) feature.Out {
+	if txns.Value == nil {
 		return feature.Out{}
 	}
 	return feature.Out{Features: []feature.Feature{{Name: "transaction.version", Max: 2, Level: 2}}}

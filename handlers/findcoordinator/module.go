@@ -8,16 +8,11 @@ import (
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/settings"
 	"github.com/iggykafka/gateway/internal/common/topology"
+	"github.com/iggykafka/gateway/internal/util/optional"
 )
 
-type params struct {
-	fx.In
-	Transactions transaction.Coordinator `optional:"true"`
-	Backend      backend.Backend         `optional:"true"`
-	Node         *settings.Node
-}
-
 // Module adds the handler to the gateway.
-var Module = fx.Module("findcoordinator", fx.Provide(func(p params) handler.Out {
-	return handler.Out{Handler: NewHandler(Params{Node: p.Node, Transactions: p.Transactions, Gateways: topology.GatewaysOf(p.Backend)})}
-}))
+var Module = fx.Module("findcoordinator", fx.Provide(
+	func(txns optional.Dep[transaction.Coordinator], b optional.Dep[backend.Backend], node *settings.Node) handler.Out {
+		return handler.Out{Handler: NewHandler(Params{Node: node, Transactions: txns.Value, Gateways: topology.GatewaysOf(b.Value)})}
+	}))

@@ -7,14 +7,11 @@ import (
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/settings"
 	"github.com/iggykafka/gateway/core/topicadmin"
+	"github.com/iggykafka/gateway/internal/util/optional"
 )
 
 // Module adds the handler to the gateway.
-var Module = fx.Module("listconfigresources", fx.Provide(func(b backend.Backend, node *settings.Node, o optional) handler.Out {
-	return handler.Out{Handler: NewHandler(Params{Topics: b, Node: node, Stored: o.Stored})}
-}))
-
-type optional struct {
-	fx.In
-	Stored topicadmin.StoredConfigs `optional:"true"`
-}
+var Module = fx.Module("listconfigresources", fx.Provide(
+	func(b backend.Backend, node *settings.Node, stored optional.Dep[topicadmin.StoredConfigs]) handler.Out {
+		return handler.Out{Handler: NewHandler(Params{Topics: b, Node: node, Stored: stored.Value})}
+	}))

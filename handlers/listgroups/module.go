@@ -5,15 +5,10 @@ import (
 
 	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/core/handler"
+	"github.com/iggykafka/gateway/internal/util/optional"
 )
 
-type params struct {
-	fx.In
-	Groups coordinator.Coordinator
-	Shares coordinator.SharePartitions `optional:"true"`
-}
-
 // Module adds the handler to the gateway.
-var Module = fx.Module("listgroups", fx.Provide(func(p params) handler.Out {
-	return handler.Out{Handler: lister{p.Groups, p.Shares}.handler()}
+var Module = fx.Module("listgroups", fx.Provide(func(groups coordinator.Coordinator, shares optional.Dep[coordinator.SharePartitions]) handler.Out {
+	return handler.Out{Handler: lister{groups, shares.Value}.handler()}
 }))

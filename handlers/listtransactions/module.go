@@ -5,14 +5,10 @@ import (
 
 	"github.com/iggykafka/gateway/coordinator/transaction"
 	"github.com/iggykafka/gateway/core/handler"
+	"github.com/iggykafka/gateway/internal/util/optional"
 )
 
-type params struct {
-	fx.In
-	Transactions transaction.Coordinator `optional:"true"`
-}
-
 // Module adds the handler to the gateway.
-var Module = fx.Module("listtransactions", fx.Provide(func(p params) handler.Out {
-	return handler.Out{Handler: NewHandler(Params{Transactions: p.Transactions})}
+var Module = fx.Module("listtransactions", fx.Provide(func(txns optional.Dep[transaction.Coordinator]) handler.Out {
+	return handler.Out{Handler: NewHandler(Params{Transactions: txns.Value})}
 }))

@@ -7,16 +7,11 @@ import (
 	"github.com/iggykafka/gateway/coordinator/transaction"
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/handler"
+	"github.com/iggykafka/gateway/internal/util/optional"
 )
 
-type params struct {
-	fx.In
-	Groups       coordinator.Coordinator
-	Store        backend.Backend
-	Transactions transaction.Coordinator `optional:"true"`
-}
-
 // Module adds the handler to the gateway.
-var Module = fx.Module("offsetdelete", fx.Provide(func(p params) handler.Out {
-	return handler.Out{Handler: NewHandler(Params{Groups: p.Groups, Store: p.Store, Transactions: p.Transactions})}
-}))
+var Module = fx.Module("offsetdelete", fx.Provide(
+	func(groups coordinator.Coordinator, b backend.Backend, txns optional.Dep[transaction.Coordinator]) handler.Out {
+		return handler.Out{Handler: NewHandler(Params{Groups: groups, Store: b, Transactions: txns.Value})}
+	}))

@@ -7,17 +7,12 @@ import (
 	"github.com/iggykafka/gateway/coordinator/transaction"
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/handler"
+	"github.com/iggykafka/gateway/internal/util/optional"
 )
 
-type params struct {
-	fx.In
-	Store        backend.Backend
-	Groups       coordinator.Coordinator `optional:"true"`
-	Transactions transaction.Coordinator `optional:"true"`
-}
-
 // Module adds the handler to the gateway.
-var Module = fx.Module("offsetfetch", fx.Provide(func(p params) handler.Out {
-	groups, _ := coordinator.As[coordinator.ConsumerGroups](p.Groups)
-	return handler.Out{Handler: NewHandler(Params{Store: p.Store, Groups: groups, Transactions: p.Transactions})}
-}))
+var Module = fx.Module("offsetfetch", fx.Provide(
+	func(b backend.Backend, c optional.Dep[coordinator.Coordinator], txns optional.Dep[transaction.Coordinator]) handler.Out {
+		groups, _ := coordinator.As[coordinator.ConsumerGroups](c.Value)
+		return handler.Out{Handler: NewHandler(Params{Store: b, Groups: groups, Transactions: txns.Value})}
+	}))

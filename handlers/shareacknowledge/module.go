@@ -6,15 +6,10 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/internal/feature/share"
+	"github.com/iggykafka/gateway/internal/util/optional"
 )
 
 // Module adds the handler to the gateway. It is hidden while share groups are off.
-var Module = fx.Module("shareacknowledge", fx.Provide(func(p params) handler.Out {
-	return handler.Out{Handler: newHandler(p.Service, p.Backend)}
+var Module = fx.Module("shareacknowledge", fx.Provide(func(service optional.Dep[*share.Service], b backend.Backend) handler.Out {
+	return handler.Out{Handler: newHandler(service.Value, b)}
 }))
-
-type params struct {
-	fx.In
-	Service *share.Service `optional:"true"`
-	Backend backend.Backend
-}

@@ -6,15 +6,11 @@ import (
 	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/internal/common/sharegroups"
+	"github.com/iggykafka/gateway/internal/util/optional"
 )
 
-type params struct {
-	fx.In
-	Groups     coordinator.Coordinator
-	Partitions coordinator.SharePartitions `optional:"true"`
-}
-
 // Module adds the handler to the gateway.
-var Module = fx.Module("sharegroupdescribe", fx.Provide(func(p params) handler.Out {
-	return handler.Out{Handler: New(sharegroups.Of(p.Groups, p.Partitions), p.Partitions)}
-}))
+var Module = fx.Module("sharegroupdescribe", fx.Provide(
+	func(groups coordinator.Coordinator, partitions optional.Dep[coordinator.SharePartitions]) handler.Out {
+		return handler.Out{Handler: New(sharegroups.Of(groups, partitions.Value), partitions.Value)}
+	}))

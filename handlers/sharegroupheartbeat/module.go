@@ -8,21 +8,16 @@ import (
 	"github.com/iggykafka/gateway/core/feature"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/internal/common/sharegroups"
+	"github.com/iggykafka/gateway/internal/util/optional"
 )
 
-type params struct {
-	fx.In
-	Groups     coordinator.Coordinator
-	Store      backend.Backend
-	Partitions coordinator.SharePartitions `optional:"true"`
-}
-
 // Module adds the handler to the gateway, and declares the feature share.version.
-var Module = fx.Module("sharegroupheartbeat", fx.Provide(func(p params) (handler.Out, feature.Out) {
-	var features feature.Out
-	groups := sharegroups.Of(p.Groups, p.Partitions)
-	if groups != nil {
-		features.Features = []feature.Feature{{Name: "share.version", Max: 2, Level: 2}} // 2 adds dead-letter topics
-	}
-	return handler.Out{Handler: New(groups, p.Store)}, features
-}))
+var Module = fx.Module("sharegroupheartbeat", fx.Provide(
+	func(c coordinator.Coordinator, b backend.Backend, partitions optional.Dep[coordinator.SharePartitions]) (handler.Out, feature.Out) {
+		var features feature.Out
+		groups := sharegroups.Of(c, partitions.Value)
+		if groups != nil {
+			features.Features = []feature.Feature{{Name: "share.version", Max: 2, Level: 2}} // 2 adds dead-letter topics
+		}
+		return handler.Out{Handler: New(groups, b)}, features
+	}))

@@ -8,17 +8,11 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/settings"
+	"github.com/iggykafka/gateway/internal/util/optional"
 )
 
-type params struct {
-	fx.In
-	Transactions transaction.Coordinator `optional:"true"`
-	Groups       coordinator.Coordinator
-	Backend      backend.Backend
-	Limits       settings.Offsets
-}
-
 // Module adds the handler to the gateway.
-var Module = fx.Module("txnoffsetcommit", fx.Provide(func(p params) handler.Out {
-	return handler.Out{Handler: New(p.Transactions, p.Groups, p.Backend, p.Limits)}
-}))
+var Module = fx.Module("txnoffsetcommit", fx.Provide(
+	func(txns optional.Dep[transaction.Coordinator], groups coordinator.Coordinator, b backend.Backend, limits settings.Offsets) handler.Out {
+		return handler.Out{Handler: New(txns.Value, groups, b, limits)}
+	}))

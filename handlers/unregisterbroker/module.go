@@ -7,15 +7,10 @@ import (
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/settings"
 	"github.com/iggykafka/gateway/internal/common/topology"
+	"github.com/iggykafka/gateway/internal/util/optional"
 )
 
-type params struct {
-	fx.In
-	Node    *settings.Node
-	Backend backend.Backend `optional:"true"`
-}
-
 // Module adds the handler to the gateway.
-var Module = fx.Module("unregisterbroker", fx.Provide(func(p params) handler.Out {
-	return handler.Out{Handler: NewHandler(Params{Node: p.Node, Gateways: topology.GatewaysOf(p.Backend)})}
+var Module = fx.Module("unregisterbroker", fx.Provide(func(node *settings.Node, b optional.Dep[backend.Backend]) handler.Out {
+	return handler.Out{Handler: NewHandler(Params{Node: node, Gateways: topology.GatewaysOf(b.Value)})}
 }))
