@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/iggykafka/gateway/coordinator/internal/machine"
+	"github.com/iggykafka/gateway/internal/util/lists"
 )
 
 // subscription is immutable, and shared by all members that have the same one.
@@ -24,12 +25,12 @@ func (s *state) subscribe(current *subscription, names []string, pattern string,
 	if current != nil && pattern == current.pattern && same(names, current.names) && same(matched, current.matched) {
 		return current
 	}
-	sub := &subscription{names: sortedSet(names), pattern: pattern, matched: sortedSet(matched), requestSize: len(pattern)}
+	sub := &subscription{names: lists.Set(names), pattern: pattern, matched: lists.Set(matched), requestSize: len(pattern)}
 	sub.key = string(machine.AppendStrings(machine.AppendString(machine.AppendStrings(nil, sub.names), pattern), sub.matched))
 	if known := s.subscriptions[sub.key]; known != nil {
 		return known
 	}
-	sub.topics = sortedSet(slices.Concat(sub.names, sub.matched))
+	sub.topics = lists.Set(slices.Concat(sub.names, sub.matched))
 	for _, name := range sub.names {
 		sub.requestSize += len(name)
 	}
@@ -39,13 +40,6 @@ func (s *state) subscribe(current *subscription, names []string, pattern string,
 // same compares two lists, in constant time if they are one slice.
 func same(a, b []string) bool {
 	return len(a) == len(b) && (len(a) == 0 || &a[0] == &b[0] || slices.Equal(a, b))
-}
-
-// sortedSet returns a sorted copy without duplicates or spare capacity.
-func sortedSet(names []string) []string {
-	names = slices.Clone(names)
-	slices.Sort(names)
-	return append([]string(nil), slices.Compact(names)...)
 }
 
 func (sub *subscription) has(topic string) bool {

@@ -8,6 +8,7 @@ import (
 	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/coordinator/consumer"
 	"github.com/iggykafka/gateway/coordinator/group"
+	"github.com/iggykafka/gateway/internal/util/lists"
 )
 
 // A layout says how one API prices and copies groups.
@@ -25,7 +26,7 @@ type layout[D any] interface {
 func describe[D any](
 	ctx context.Context, c *Host, ids []string, limit int64, reserve func(context.Context, int64) error, f layout[D],
 ) ([]D, error) {
-	ids = distinct(ids)
+	ids = lists.Distinct(ids)
 	var sum int64
 	prices, entries := make([]int64, len(ids)), c.find(ids)
 	for i, id := range ids {
@@ -131,19 +132,6 @@ func (c *Host) sweep() {
 		}
 		return nil, nil
 	})
-}
-
-// distinct returns the ids in the order of their first appearance.
-func distinct(ids []string) []string {
-	seen := make(map[string]struct{}, len(ids))
-	out := make([]string, 0, len(ids))
-	for _, id := range ids {
-		if _, ok := seen[id]; !ok {
-			seen[id] = struct{}{}
-			out = append(out, id)
-		}
-	}
-	return out
 }
 
 // History returns the group's last rebalances; see [coordinator.Historian].

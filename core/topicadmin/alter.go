@@ -15,6 +15,7 @@ import (
 	"github.com/iggykafka/gateway/core/topicconfig"
 	"github.com/iggykafka/gateway/core/topicname"
 	"github.com/iggykafka/gateway/internal/common/topology"
+	"github.com/iggykafka/gateway/internal/util/lists"
 )
 
 // Resource is what AlterConfigs (33) and IncrementalAlterConfigs (44) want to
@@ -56,13 +57,7 @@ type identity struct {
 // A fault leaves its whole resource unchanged, and the others go on. With
 // validateOnly nothing is written.
 func (a Alterer) Alter(ctx context.Context, call handler.Call, resources []Resource, validateOnly bool) []Fault {
-	repeated := Repeated(func(yield func(identity) bool) {
-		for _, r := range resources {
-			if !yield(identity{r.Type, r.Name}) {
-				return
-			}
-		}
-	})
+	repeated := Repeated(lists.Seq(resources, func(r Resource) identity { return identity{r.Type, r.Name} }))
 	faults := make([]Fault, len(resources))
 	for i, r := range resources {
 		if repeated[identity{r.Type, r.Name}] {
@@ -116,13 +111,7 @@ func (a Alterer) allowed(ctx context.Context, call handler.Call, r Resource) Fau
 
 // checkKeys checks what needs no look at the resource.
 func checkKeys(configs []Config) Fault {
-	repeated := Repeated(func(yield func(string) bool) {
-		for _, c := range configs {
-			if !yield(c.Name) {
-				return
-			}
-		}
-	})
+	repeated := Repeated(lists.Seq(configs, func(c Config) string { return c.Name }))
 	if len(repeated) > 0 {
 		return Refuse(kerr.InvalidRequest, "Error due to duplicate config keys")
 	}
@@ -240,13 +229,7 @@ func (a Alterer) alterTopic(ctx context.Context, r Resource, validateOnly bool) 
 // CostOfAlter returns the memory that the answer about the resources takes, for
 // [handler.Call.Reserve], with the copies that are made of their configs.
 func CostOfAlter(resources []Resource) int64 {
-	cost := Cost(func(yield func(string) bool) {
-		for _, r := range resources {
-			if !yield(r.Name) {
-				return
-			}
-		}
-	})
+	cost := Cost(lists.Seq(resources, func(r Resource) string { return r.Name }))
 	for _, r := range resources {
 		for _, c := range r.Configs {
 			cost += configCost + 2*int64(len(c.Name))

@@ -10,6 +10,7 @@ package createpartitions
 import (
 	"context"
 	"errors"
+	"iter"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -19,6 +20,7 @@ import (
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/settings"
 	"github.com/iggykafka/gateway/core/topicadmin"
+	"github.com/iggykafka/gateway/internal/util/lists"
 )
 
 // New returns the handler.
@@ -101,14 +103,8 @@ func (g grower) look(ctx context.Context, req *kmsg.CreatePartitionsRequest, top
 	return added
 }
 
-func names(req *kmsg.CreatePartitionsRequest) func(yield func(string) bool) {
-	return func(yield func(string) bool) {
-		for i := range req.Topics {
-			if !yield(req.Topics[i].Topic) {
-				return
-			}
-		}
-	}
+func names(req *kmsg.CreatePartitionsRequest) iter.Seq[string] {
+	return lists.Seq(req.Topics, func(t kmsg.CreatePartitionsRequestTopic) string { return t.Topic })
 }
 
 // one checks one topic and, unless it is only to be validated, grows it.

@@ -12,6 +12,7 @@ package createtopics
 
 import (
 	"context"
+	"iter"
 	"time"
 
 	"github.com/google/uuid"
@@ -24,6 +25,7 @@ import (
 	"github.com/iggykafka/gateway/core/topicadmin"
 	"github.com/iggykafka/gateway/core/topicconfig"
 	"github.com/iggykafka/gateway/internal/common/topiccreate"
+	"github.com/iggykafka/gateway/internal/util/lists"
 )
 
 // New returns the handler.
@@ -81,14 +83,8 @@ func (c creator) create(ctx context.Context, call handler.Call, req *kmsg.Create
 	return resp, nil
 }
 
-func names(req *kmsg.CreateTopicsRequest) func(yield func(string) bool) {
-	return func(yield func(string) bool) {
-		for i := range req.Topics {
-			if !yield(req.Topics[i].Topic) {
-				return
-			}
-		}
-	}
+func names(req *kmsg.CreateTopicsRequest) iter.Seq[string] {
+	return lists.Seq(req.Topics, func(t kmsg.CreateTopicsRequestTopic) string { return t.Topic })
 }
 
 // checkRequest finds what refuses the request as a whole, on account of the topics

@@ -18,6 +18,7 @@ import (
 	"github.com/iggykafka/gateway/core/errcode"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/internal/common/txnapi"
+	"github.com/iggykafka/gateway/internal/util/lists"
 )
 
 // groupMemory is what a group takes beside its name while it is worked on, and
@@ -65,20 +66,12 @@ type deleter struct {
 
 // delete answers each group once, in the order of the first mention.
 func (d deleter) delete(ctx context.Context, call handler.Call, req *kmsg.DeleteGroupsRequest) (*kmsg.DeleteGroupsResponse, error) {
-	cost := int64(0)
-	for _, group := range req.Groups {
-		cost += groupMemory + int64(len(group))
-	}
+	cost := lists.Sum(req.Groups, func(group string) int { return groupMemory + len(group) })
 	if err := call.Reserve(ctx, cost); err != nil {
 		return nil, err
 	}
 	resp := kmsg.NewPtrDeleteGroupsResponse()
-	answered := make(map[string]bool, len(req.Groups))
-	for _, group := range req.Groups {
-		if answered[group] {
-			continue
-		}
-		answered[group] = true
+	for _, group := range lists.Distinct(req.Groups) {
 		g := kmsg.NewDeleteGroupsResponseGroup()
 		g.Group, g.ErrorCode = group, kerr.GroupAuthorizationFailed.Code
 		if call.Allowed(ctx, kmsg.ACLOperationDelete, kmsg.ACLResourceTypeGroup, group) {

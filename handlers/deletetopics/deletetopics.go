@@ -19,6 +19,7 @@ import (
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/settings"
 	"github.com/iggykafka/gateway/core/topicadmin"
+	"github.com/iggykafka/gateway/internal/util/lists"
 )
 
 // New returns the handler.
@@ -46,7 +47,7 @@ const strictSince = 5
 
 func (d deleter) delete(ctx context.Context, call handler.Call, req *kmsg.DeleteTopicsRequest) (*kmsg.DeleteTopicsResponse, error) {
 	items := itemsOf(req)
-	if err := call.Reserve(ctx, topicadmin.Cost(names(items))); err != nil {
+	if err := call.Reserve(ctx, topicadmin.Cost(lists.Seq(items, item.topic))); err != nil {
 		return nil, err
 	}
 	switch {
@@ -88,18 +89,12 @@ func itemsOf(req *kmsg.DeleteTopicsRequest) []item {
 	return items
 }
 
-func names(items []item) func(yield func(string) bool) {
-	return func(yield func(string) bool) {
-		for _, it := range items {
-			name := ""
-			if it.name != nil {
-				name = *it.name
-			}
-			if !yield(name) {
-				return
-			}
-		}
+// topic returns the name in the entry, or "".
+func (it item) topic() string {
+	if it.name == nil {
+		return ""
 	}
+	return *it.name
 }
 
 func all(items []item, fault topicadmin.Fault) []item {

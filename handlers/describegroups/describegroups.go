@@ -26,6 +26,7 @@ import (
 
 	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/core/handler"
+	"github.com/iggykafka/gateway/internal/util/lists"
 )
 
 // New returns the handler over the given coordinator. A body that does not
@@ -53,7 +54,7 @@ func (d describer) describe(ctx context.Context, call handler.Call, req *kmsg.De
 	if err := call.Reserve(ctx, int64(len(req.Groups))*groupMemory); err != nil {
 		return nil, err
 	}
-	ids, denied := visible(ctx, call, distinct(req.Groups))
+	ids, denied := visible(ctx, call, lists.Distinct(req.Groups))
 	tab := newTab(req.Version, len(ids)+len(denied), call)
 	if err := tab.refuse(denied); err != nil {
 		return nil, err
@@ -138,20 +139,6 @@ func message(version int16, id, groupType string, state coordinator.State) *stri
 		return new("Group " + id + " is not a classic group.")
 	}
 	return new("Group " + id + " not found.")
-}
-
-// distinct returns the ids without repeats, in the order of their first
-// appearance.
-func distinct(ids []string) []string {
-	seen := make(map[string]struct{}, len(ids))
-	kept := make([]string, 0, len(ids))
-	for _, id := range ids {
-		if _, repeated := seen[id]; !repeated {
-			seen[id] = struct{}{}
-			kept = append(kept, id)
-		}
-	}
-	return kept
 }
 
 // size is a little more than the length of most encoded responses, so that a

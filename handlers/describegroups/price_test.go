@@ -163,12 +163,6 @@ func TestPriceOfRefusedGroups(t *testing.T) {
 	}
 }
 
-func TestDistinctKeepsTheOrderOfFirstAppearance(t *testing.T) {
-	t.Parallel()
-	require.Equal(t, []string{"b", "a", ""}, distinct([]string{"b", "a", "b", "", "a", ""}))
-	require.Empty(t, distinct(nil))
-}
-
 // The second pass starts to count anew, whatever it prices.
 func TestTooLargeNamesTheSizeThatWasFound(t *testing.T) {
 	t.Parallel()

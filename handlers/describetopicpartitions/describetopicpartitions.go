@@ -11,6 +11,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"iter"
 	"slices"
 
 	"github.com/google/uuid"
@@ -25,6 +26,7 @@ import (
 	"github.com/iggykafka/gateway/core/topicname"
 	"github.com/iggykafka/gateway/internal/common/leaderepoch"
 	"github.com/iggykafka/gateway/internal/common/topology"
+	"github.com/iggykafka/gateway/internal/util/lists"
 )
 
 // New returns the handler.
@@ -86,14 +88,8 @@ func (d describer) describe(ctx context.Context, call handler.Call, req *kmsg.De
 	return p.resp, nil
 }
 
-func names(req *kmsg.DescribeTopicPartitionsRequest) func(yield func(string) bool) {
-	return func(yield func(string) bool) {
-		for i := range req.Topics {
-			if !yield(req.Topics[i].Topic) {
-				return
-			}
-		}
-	}
+func names(req *kmsg.DescribeTopicPartitionsRequest) iter.Seq[string] {
+	return lists.Seq(req.Topics, func(t kmsg.DescribeTopicPartitionsRequestTopic) string { return t.Topic })
 }
 
 // cursorFits reports whether the cursor, if there is one, can be where a page of

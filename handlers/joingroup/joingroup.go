@@ -21,6 +21,7 @@ import (
 
 	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/core/handler"
+	"github.com/iggykafka/gateway/internal/util/lists"
 )
 
 // The versions from which on a client can be told more.
@@ -61,7 +62,7 @@ func (j joiner) join(ctx context.Context, call handler.Call, req *kmsg.JoinGroup
 		SessionTimeout:    milliseconds(req.SessionTimeoutMillis),
 		RebalanceTimeout:  milliseconds(req.RebalanceTimeoutMillis),
 		ProtocolType:      req.ProtocolType,
-		Protocols:         protocols(req.Protocols),
+		Protocols:         lists.Map(req.Protocols, protocol),
 		RequireMemberID:   req.Version >= idRequired,
 		CanSkipAssignment: req.Version >= canSkip,
 	})
@@ -97,12 +98,8 @@ func response(joined coordinator.JoinResult) *kmsg.JoinGroupResponse {
 	return resp
 }
 
-func protocols(sent []kmsg.JoinGroupRequestProtocol) []coordinator.Protocol {
-	all := make([]coordinator.Protocol, len(sent))
-	for i, p := range sent {
-		all[i] = coordinator.Protocol{Name: p.Name, Metadata: p.Metadata}
-	}
-	return all
+func protocol(p kmsg.JoinGroupRequestProtocol) coordinator.Protocol {
+	return coordinator.Protocol{Name: p.Name, Metadata: p.Metadata}
 }
 
 // memberSize is what a member takes in the answer apart from its own bytes: the

@@ -13,6 +13,7 @@ import (
 	"github.com/iggykafka/gateway/core/errcode"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/topicadmin"
+	"github.com/iggykafka/gateway/internal/util/lists"
 )
 
 // The first versions with these parts of KIP-848.
@@ -29,11 +30,7 @@ type batch struct {
 }
 
 func (b *batch) partitions() []coordinator.Partition {
-	partitions := make([]coordinator.Partition, len(b.commits))
-	for i := range b.commits {
-		partitions[i] = coordinator.Partition(b.commits[i].Partition)
-	}
-	return partitions
+	return lists.Map(b.commits, func(c backend.Commit) coordinator.Partition { return coordinator.Partition(c.Partition) })
 }
 
 // refuse gives every partition that is left the code.

@@ -24,6 +24,7 @@ import (
 	"github.com/iggykafka/gateway/core/errcode"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/internal/common/txnapi"
+	"github.com/iggykafka/gateway/internal/util/lists"
 )
 
 // badRequest answers with INVALID_REQUEST at the top level.
@@ -110,10 +111,7 @@ func (d deleter) delete(ctx context.Context, call handler.Call, req *kmsg.Offset
 
 // remove deletes the partitions' pending offsets in transactions, and then their committed ones.
 func (d deleter) remove(ctx context.Context, group string, commits []backend.Commit) int16 {
-	partitions := make([]transaction.Partition, len(commits))
-	for i := range commits {
-		partitions[i] = transaction.Partition(commits[i].Partition)
-	}
+	partitions := lists.Map(commits, func(c backend.Commit) transaction.Partition { return transaction.Partition(c.Partition) })
 	if _, code := d.gateway(ctx).DropPending(ctx, group, partitions); code != 0 {
 		return code
 	}

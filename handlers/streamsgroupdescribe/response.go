@@ -4,36 +4,28 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/iggykafka/gateway/coordinator"
+	"github.com/iggykafka/gateway/internal/util/lists"
 )
-
-// convert maps a list to one that is not null.
-func convert[From, To any](list []From, f func(From) To) []To {
-	out := make([]To, len(list))
-	for i, item := range list {
-		out[i] = f(item)
-	}
-	return out
-}
 
 func group(d *coordinator.StreamsDescription) kmsg.StreamsGroupDescribeResponseGroup {
 	g := kmsg.NewStreamsGroupDescribeResponseGroup()
 	g.Group, g.State, g.Epoch, g.AssignmentEpoch, g.AssignorName = d.Group, string(d.State), d.Epoch, d.AssignmentEpoch, &d.Assignor
-	g.Topology = &kmsg.StreamsGroupDescribeResponseGroupTopology{Epoch: d.Topology.Epoch, Subtopologies: convert(d.Topology.Subtopologies, subtopology)}
-	g.Members = convert(d.Members, member)
+	g.Topology = &kmsg.StreamsGroupDescribeResponseGroupTopology{Epoch: d.Topology.Epoch, Subtopologies: lists.Map(d.Topology.Subtopologies, subtopology)}
+	g.Members = lists.Map(d.Members, member)
 	return g
 }
 
 func subtopology(s coordinator.Subtopology) kmsg.StreamsGroupDescribeResponseGroupTopologySubtopology {
 	return kmsg.StreamsGroupDescribeResponseGroupTopologySubtopology{
 		SubtopologyID: s.ID, SourceTopics: s.Sources, RepartitionSinkTopics: s.RepartitionSinks,
-		StateChangelogTopics: convert(s.Changelogs, topicInfo), RepartitionSourceTopics: convert(s.RepartitionSources, topicInfo),
+		StateChangelogTopics: lists.Map(s.Changelogs, topicInfo), RepartitionSourceTopics: lists.Map(s.RepartitionSources, topicInfo),
 	}
 }
 
 func topicInfo(t coordinator.InternalTopic) kmsg.TopicInfo {
 	return kmsg.TopicInfo{
 		Topic: t.Name, NumPartitions: t.Partitions, ReplicationFactor: t.ReplicationFactor,
-		Configs: convert(t.Configs, func(c coordinator.KeyValue) kmsg.TopicInfoConfig {
+		Configs: lists.Map(t.Configs, func(c coordinator.KeyValue) kmsg.TopicInfoConfig {
 			return kmsg.TopicInfoConfig{Key: c.Key, Value: c.Value}
 		}),
 	}
@@ -43,9 +35,9 @@ func member(m coordinator.StreamsMember) kmsg.StreamsGroupDescribeResponseGroupM
 	out := kmsg.StreamsGroupDescribeResponseGroupMember{
 		MemberID: m.MemberID, MemberEpoch: m.Epoch, InstanceID: m.InstanceID, RackID: m.RackID,
 		ClientID: m.ClientID, ClientHost: m.ClientHost, TopologyEpoch: m.TopologyEpoch, ProcessID: m.ProcessID,
-		TaskOffsets: convert(m.TaskOffsets, taskOffset), TaskEndOffsets: convert(m.TaskEndOffsets, taskOffset),
+		TaskOffsets: lists.Map(m.TaskOffsets, taskOffset), TaskEndOffsets: lists.Map(m.TaskEndOffsets, taskOffset),
 		Assignment: assignment(m.Assignment), TargetAssignment: assignment(m.Target),
-		ClientTags: convert(m.Tags, func(tag coordinator.KeyValue) kmsg.StreamsGroupDescribeResponseGroupMemberClientTag {
+		ClientTags: lists.Map(m.Tags, func(tag coordinator.KeyValue) kmsg.StreamsGroupDescribeResponseGroupMemberClientTag {
 			return kmsg.StreamsGroupDescribeResponseGroupMemberClientTag{Key: tag.Key, Value: tag.Value}
 		}),
 	}
@@ -63,5 +55,5 @@ func assignment(a coordinator.TaskAssignment) kmsg.StreamsAssignment {
 	ids := func(t coordinator.Tasks) kmsg.TaskIDs {
 		return kmsg.TaskIDs{SubtopologyID: t.Subtopology, Partitions: t.Partitions}
 	}
-	return kmsg.StreamsAssignment{ActiveTasks: convert(a.Active, ids), StandbyTasks: convert(a.Standby, ids), WarmupTasks: convert(a.Warmup, ids)}
+	return kmsg.StreamsAssignment{ActiveTasks: lists.Map(a.Active, ids), StandbyTasks: lists.Map(a.Standby, ids), WarmupTasks: lists.Map(a.Warmup, ids)}
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/core/handler"
+	"github.com/iggykafka/gateway/internal/util/lists"
 )
 
 // The memory that the parts of a request or response take while it is handled, in bytes.
@@ -18,8 +19,8 @@ const (
 
 func requestMemory(req *kmsg.StreamsGroupHeartbeatRequest) int64 {
 	entries, tasks := len(req.ClientTags)+len(req.TaskOffsets)+len(req.TaskEndOffsets), 0
-	for _, lists := range [...][]kmsg.TaskIDs{req.ActiveTasks, req.StandbyTasks, req.WarmupTasks} {
-		for _, list := range lists {
+	for _, role := range [...][]kmsg.TaskIDs{req.ActiveTasks, req.StandbyTasks, req.WarmupTasks} {
+		for _, list := range role {
 			entries, tasks = entries+1, tasks+len(list.Partitions)
 		}
 	}
@@ -44,16 +45,7 @@ func convert[From, To any](list []From, f func(From) To) []To {
 	if list == nil {
 		return nil
 	}
-	return convertAll(list, f)
-}
-
-// convertAll maps a list to one that is not null.
-func convertAll[From, To any](list []From, f func(From) To) []To {
-	out := make([]To, len(list))
-	for i, item := range list {
-		out[i] = f(item)
-	}
-	return out
+	return lists.Map(list, f)
 }
 
 func request(call handler.Call, req *kmsg.StreamsGroupHeartbeatRequest) coordinator.StreamsHeartbeatRequest {

@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/iggykafka/gateway/coordinator"
+	"github.com/iggykafka/gateway/internal/util/lists"
 )
 
 // clientTagsSince is the first version whose clients know the status MISSING_CLIENT_TAGS.
@@ -23,8 +24,8 @@ func responseMemory(result *coordinator.StreamsHeartbeatResult) (n int64) {
 		add(topic.Name, nil)
 	}
 	if a := result.Assignment; a != nil {
-		for _, lists := range [...][]coordinator.Tasks{a.Active, a.Standby, a.Warmup} {
-			for _, list := range lists {
+		for _, role := range [...][]coordinator.Tasks{a.Active, a.Standby, a.Warmup} {
+			for _, list := range role {
 				add(list.Subtopology, list.Partitions)
 			}
 		}
@@ -58,7 +59,7 @@ func response(version int16, result *coordinator.StreamsHeartbeatResult, creatio
 		}
 	}
 	if a := result.Assignment; a != nil {
-		resp.ActiveTasks, resp.StandbyTasks, resp.WarmupTasks = convertAll(a.Active, taskIDs), convertAll(a.Standby, taskIDs), convertAll(a.Warmup, taskIDs)
+		resp.ActiveTasks, resp.StandbyTasks, resp.WarmupTasks = lists.Map(a.Active, taskIDs), lists.Map(a.Standby, taskIDs), lists.Map(a.Warmup, taskIDs)
 	}
 	resp.PartitionsByUserEndpoint = convert(result.Endpoints, endpointPartitions)
 	return resp

@@ -8,7 +8,6 @@ package streamsgroupheartbeat
 
 import (
 	"context"
-	"slices"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -22,6 +21,7 @@ import (
 	"github.com/iggykafka/gateway/core/topicconfig"
 	"github.com/iggykafka/gateway/core/topicname"
 	"github.com/iggykafka/gateway/internal/common/topiccatalog"
+	"github.com/iggykafka/gateway/internal/util/lists"
 )
 
 var badRequest = handler.InvalidRequest(func(r *kmsg.StreamsGroupHeartbeatResponse, code int16) {
@@ -91,9 +91,7 @@ func checkTopology(ctx context.Context, call handler.Call, sent *kmsg.StreamsGro
 	if t == nil {
 		return topicadmin.Fault{}
 	}
-	names := t.Topics()
-	slices.Sort(names)
-	names = slices.Compact(names)
+	names := lists.Set(t.Topics())
 	var reserved, invalid []string
 	for _, name := range names {
 		if topicname.Reserved(name) {

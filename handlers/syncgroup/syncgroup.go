@@ -14,6 +14,7 @@ import (
 
 	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/core/handler"
+	"github.com/iggykafka/gateway/internal/util/lists"
 )
 
 // namesProtocol is the first version that must name protocol type and protocol
@@ -56,7 +57,7 @@ func (s syncer) sync(ctx context.Context, call handler.Call, req *kmsg.SyncGroup
 		Generation:   req.Generation,
 		ProtocolType: req.ProtocolType,
 		Protocol:     req.Protocol,
-		Assignments:  assignments(req.GroupAssignment),
+		Assignments:  lists.Map(req.GroupAssignment, assignment),
 	})
 	resp.ErrorCode = int16(synced.Code)
 	if synced.Code == coordinator.None {
@@ -67,10 +68,6 @@ func (s syncer) sync(ctx context.Context, call handler.Call, req *kmsg.SyncGroup
 	return resp, nil
 }
 
-func assignments(sent []kmsg.SyncGroupRequestGroupAssignment) []coordinator.Assignment {
-	all := make([]coordinator.Assignment, len(sent))
-	for i, a := range sent {
-		all[i] = coordinator.Assignment{MemberID: a.MemberID, Data: a.MemberAssignment}
-	}
-	return all
+func assignment(a kmsg.SyncGroupRequestGroupAssignment) coordinator.Assignment {
+	return coordinator.Assignment{MemberID: a.MemberID, Data: a.MemberAssignment}
 }

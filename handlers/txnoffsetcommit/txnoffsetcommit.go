@@ -21,6 +21,7 @@ import (
 	"github.com/iggykafka/gateway/core/settings"
 	"github.com/iggykafka/gateway/core/topicadmin"
 	"github.com/iggykafka/gateway/internal/common/txnapi"
+	"github.com/iggykafka/gateway/internal/util/lists"
 )
 
 // The first versions with each behavior.
@@ -56,10 +57,7 @@ type committer struct {
 }
 
 func (c committer) commit(ctx context.Context, call handler.Call, req *kmsg.TxnOffsetCommitRequest) (*kmsg.TxnOffsetCommitResponse, error) {
-	var partitions int64
-	for i := range req.Topics {
-		partitions += int64(len(req.Topics[i].Partitions))
-	}
+	partitions := lists.Sum(req.Topics, func(t kmsg.TxnOffsetCommitRequestTopic) int { return len(t.Partitions) })
 	if err := call.Reserve(ctx, partitions*partitionMemory); err != nil {
 		return nil, err
 	}
@@ -163,12 +161,9 @@ func (c committer) topic(ctx context.Context, call handler.Call, version int16, 
 
 // checkMember makes the group check of OffsetCommit, with Kafka's exceptions for transactions.
 func (c committer) checkMember(ctx context.Context, req *kmsg.TxnOffsetCommitRequest, offsets []transaction.Offset) coordinator.Code {
-	commit := &coordinator.Commit{Partitions: make([]coordinator.Partition, len(offsets))}
-	for i := range offsets {
-		commit.Partitions[i] = coordinator.Partition(offsets[i].Partition)
-	}
+	partitions := lists.Map(offsets, func(o transaction.Offset) coordinator.Partition { return coordinator.Partition(o.Partition) })
 	code := c.groups.CheckCommit(ctx, coordinator.HeartbeatRequest{
-		Group: req.Group, MemberID: req.MemberID, InstanceID: req.InstanceID, Generation: req.Generation, Commit: commit,
+		Group: req.Group, MemberID: req.MemberID, InstanceID: req.InstanceID, Generation: req.Generation, Commit: &coordinator.Commit{Partitions: partitions},
 	})
 	anonymous := req.Generation < 0 && req.MemberID == "" && req.InstanceID == nil
 	switch {

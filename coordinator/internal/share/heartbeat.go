@@ -10,6 +10,7 @@ import (
 	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/coordinator/group"
 	"github.com/iggykafka/gateway/coordinator/internal/machine"
+	"github.com/iggykafka/gateway/internal/util/lists"
 )
 
 // Heartbeat is a ShareGroupHeartbeat request with the group's configs.
@@ -137,7 +138,7 @@ func (g *Group) profileOf(m *member, h Heartbeat) profile {
 		p.rack = *r.RackID
 	}
 	if r.Topics != nil {
-		p.topics = slices.Clone(slices.Compact(slices.Sorted(slices.Values(r.Topics))))
+		p.topics = lists.Set(r.Topics)
 	}
 	p.session = h.SessionTimeout
 	return p

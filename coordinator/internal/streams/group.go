@@ -23,6 +23,7 @@ import (
 	"github.com/iggykafka/gateway/coordinator/group"
 	"github.com/iggykafka/gateway/coordinator/internal/machine"
 	"github.com/iggykafka/gateway/coordinator/internal/streams/topology"
+	"github.com/iggykafka/gateway/internal/util/lists"
 )
 
 // assignorName is the name of the only assignor.
@@ -141,6 +142,5 @@ func (g *Group) SubscribedTopics() []string {
 	for _, s := range g.plan.topology.Spec().Subtopologies {
 		names = append(names, topology.Inputs(s)...)
 	}
-	slices.Sort(names)
-	return slices.Compact(names)
+	return lists.Set(names)
 }

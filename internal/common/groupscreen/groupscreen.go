@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/iggykafka/gateway/core/handler"
+	"github.com/iggykafka/gateway/internal/util/lists"
 )
 
 // Split returns each group once: as an ID to describe, or as the entry that refuse builds. As in
@@ -15,10 +16,8 @@ import (
 func Split[Entry any](
 	ctx context.Context, call handler.Call, groups []string, supported bool, refuse func(id string, code *kerr.Error, message *string) Entry,
 ) (ids []string, refused []Entry) {
-	seen := make(map[string]bool, len(groups))
-	for _, id := range groups {
+	for _, id := range lists.Distinct(groups) {
 		switch {
-		case seen[id]:
 		case !supported:
 			refused = append(refused, refuse(id, kerr.UnsupportedVersion, nil))
 		case !call.Allowed(ctx, kmsg.ACLOperationDescribe, kmsg.ACLResourceTypeGroup, id):
@@ -28,7 +27,6 @@ func Split[Entry any](
 		default:
 			ids = append(ids, id)
 		}
-		seen[id] = true
 	}
 	return ids, refused
 }

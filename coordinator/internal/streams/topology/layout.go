@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/iggykafka/gateway/coordinator"
+	"github.com/iggykafka/gateway/internal/util/lists"
 )
 
 // Layout is a topology applied to the topics that exist.
@@ -104,7 +105,7 @@ func (t *Topology) partitionCounts(existing func(string) int32) (counts, *coordi
 		}
 	}
 	if missing != nil {
-		return nil, &coordinator.StreamsStatus{Code: coordinator.MissingSourceTopics, Detail: "Source topics " + summarize(set(missing)) + " are missing."}
+		return nil, &coordinator.StreamsStatus{Code: coordinator.MissingSourceTopics, Detail: "Source topics " + summarize(lists.Set(missing)) + " are missing."}
 	}
 	maps.Copy(wanted, fixed)
 	for _, i := range t.order {

@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/iggykafka/gateway/coordinator"
+	"github.com/iggykafka/gateway/internal/util/lists"
 )
 
 // Topology is a valid topology with all its lists sorted. It is immutable.
@@ -39,7 +40,7 @@ func New(spec coordinator.Topology) (*Topology, error) {
 			t.topics = append(t.topics, changelog.Name)
 		}
 	}
-	t.topics = set(t.topics)
+	t.topics = lists.Set(t.topics)
 	if err := t.sort(); err != nil {
 		return nil, err
 	}
@@ -139,19 +140,17 @@ func normalize(spec coordinator.Topology) coordinator.Topology {
 	for _, s := range spec.Subtopologies {
 		var groups [][]string
 		for _, group := range s.Copartitioned {
-			groups = append(groups, set(group))
+			groups = append(groups, lists.Set(group))
 		}
 		slices.SortFunc(groups, slices.Compare)
 		out.Subtopologies = append(out.Subtopologies, coordinator.Subtopology{
-			ID: s.ID, Sources: set(s.Sources), RepartitionSinks: set(s.RepartitionSinks), Copartitioned: groups,
+			ID: s.ID, Sources: lists.Set(s.Sources), RepartitionSinks: lists.Set(s.RepartitionSinks), Copartitioned: groups,
 			RepartitionSources: sortedTopics(s.RepartitionSources), Changelogs: sortedTopics(s.Changelogs),
 		})
 	}
 	slices.SortFunc(out.Subtopologies, func(a, b coordinator.Subtopology) int { return strings.Compare(a.ID, b.ID) })
 	return out
 }
-
-func set(names []string) []string { return slices.Compact(slices.Sorted(slices.Values(names))) }
 
 func sortedTopics(topics []coordinator.InternalTopic) []coordinator.InternalTopic {
 	sorted := slices.SortedStableFunc(slices.Values(topics), func(a, b coordinator.InternalTopic) int { return strings.Compare(a.Name, b.Name) })
@@ -172,7 +171,7 @@ func Inputs(s coordinator.Subtopology) []string {
 	for _, topic := range s.RepartitionSources {
 		names = append(names, topic.Name)
 	}
-	return set(names)
+	return lists.Set(names)
 }
 
 // Spec returns the topology as the client sent it, but sorted.
