@@ -19,6 +19,8 @@ import (
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/settings"
 	"github.com/iggykafka/gateway/core/topicadmin"
+	"github.com/iggykafka/gateway/internal/common/budget"
+	"github.com/iggykafka/gateway/internal/util/lists"
 )
 
 // badRequest answers with INVALID_REQUEST, which every version has room for.
@@ -38,7 +40,10 @@ type mover struct {
 }
 
 func (m mover) move(ctx context.Context, call handler.Call, req *kmsg.AlterPartitionAssignmentsRequest) (*kmsg.AlterPartitionAssignmentsResponse, error) {
-	if err := call.Reserve(ctx, topicadmin.Cost(names(req))); err != nil {
+	cost := lists.Sum(req.Topics, func(t kmsg.AlterPartitionAssignmentsRequestTopic) int64 {
+		return budget.Results(t.Topic, len(t.Partitions))
+	})
+	if err := call.Reserve(ctx, cost); err != nil {
 		return nil, err
 	}
 	resp := kmsg.NewPtrAlterPartitionAssignmentsResponse()
@@ -94,19 +99,6 @@ func refuse(req *kmsg.AlterPartitionAssignmentsRequest, fault topicadmin.Fault) 
 		topics = append(topics, out)
 	}
 	return topics
-}
-
-// names yields the name of each topic and, again, for each of its partitions.
-func names(req *kmsg.AlterPartitionAssignmentsRequest) func(yield func(string) bool) {
-	return func(yield func(string) bool) {
-		for i := range req.Topics {
-			for range 1 + len(req.Topics[i].Partitions) {
-				if !yield(req.Topics[i].Topic) {
-					return
-				}
-			}
-		}
-	}
 }
 
 // one checks a partition in Kafka's order, and adds it to leaders if it passes.

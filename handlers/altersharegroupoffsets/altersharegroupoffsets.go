@@ -10,6 +10,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/internal/feature/share/shareapi"
+	"github.com/iggykafka/gateway/internal/util/lists"
 )
 
 // entryMemory is what a topic or partition takes while it is worked on and in the response, in bytes.
@@ -24,11 +25,8 @@ func newHandler(offsets shareapi.Offsets) handler.Handler {
 type alterer struct{ shareapi.Offsets }
 
 func (a alterer) alter(ctx context.Context, call handler.Call, req *kmsg.AlterShareGroupOffsetsRequest) (*kmsg.AlterShareGroupOffsetsResponse, error) {
-	entries := len(req.Topics)
-	for _, t := range req.Topics {
-		entries += len(t.Partitions)
-	}
-	if err := call.Reserve(ctx, entryMemory*int64(entries)); err != nil {
+	entries := lists.Sum(req.Topics, func(t kmsg.AlterShareGroupOffsetsRequestTopic) int { return 1 + len(t.Partitions) })
+	if err := call.Reserve(ctx, entryMemory*entries); err != nil {
 		return nil, err
 	}
 	resp := kmsg.NewPtrAlterShareGroupOffsetsResponse()

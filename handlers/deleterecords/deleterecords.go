@@ -17,6 +17,7 @@ import (
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/topicadmin"
 	"github.com/iggykafka/gateway/internal/common/topology"
+	"github.com/iggykafka/gateway/internal/util/lists"
 )
 
 // Store is what the handler needs of a backend.
@@ -45,7 +46,8 @@ type deleter struct {
 }
 
 func (d deleter) delete(ctx context.Context, call handler.Call, req *kmsg.DeleteRecordsRequest) (*kmsg.DeleteRecordsResponse, error) {
-	if err := call.Reserve(ctx, cost(req)); err != nil {
+	entries := lists.Sum(req.Topics, func(t kmsg.DeleteRecordsRequestTopic) int { return 1 + len(t.Partitions) })
+	if err := call.Reserve(ctx, entries*topicadmin.PartitionCost); err != nil {
 		return nil, err
 	}
 	work, cancel := ctx, context.CancelFunc(func() {})
@@ -69,15 +71,6 @@ func (d deleter) delete(ctx context.Context, call handler.Call, req *kmsg.Delete
 		}
 	}
 	return resp, ctx.Err()
-}
-
-// cost is the memory that the answer takes.
-func cost(req *kmsg.DeleteRecordsRequest) int64 {
-	partitions := 0
-	for i := range req.Topics {
-		partitions += 1 + len(req.Topics[i].Partitions)
-	}
-	return int64(partitions) * topicadmin.PartitionCost
 }
 
 // merge returns the answer with one entry for each topic and partition that the

@@ -6,7 +6,6 @@ package describeacls
 
 import (
 	"context"
-	"fmt"
 	"unsafe"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -17,6 +16,7 @@ import (
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/security"
 	"github.com/iggykafka/gateway/core/topicadmin"
+	"github.com/iggykafka/gateway/internal/common/budget"
 )
 
 // badRequest answers with INVALID_REQUEST, which every version has room for.
@@ -55,11 +55,7 @@ func (d describer) describe(ctx context.Context, call handler.Call, req *kmsg.De
 		resp.ErrorCode, resp.ErrorMessage = errcode.Refusal(err)
 		return resp, nil
 	}
-	size := price(req.Version, acls)
-	if size > int64(call.MaxFrame) {
-		return nil, fmt.Errorf("DescribeAcls response of %d bytes exceeds max_frame_size %d", size, call.MaxFrame)
-	}
-	if err := call.Reserve(ctx, size+int64(len(acls))*aclMemory); err != nil {
+	if err := budget.Reserve(ctx, call, "DescribeAcls", price(req.Version, acls), int64(len(acls))*aclMemory); err != nil {
 		return nil, err
 	}
 	resp.ErrorMessage = new(string) // Kafka sends an empty one

@@ -6,7 +6,6 @@ package describeclientquotas
 
 import (
 	"context"
-	"fmt"
 	"maps"
 	"slices"
 	"unsafe"
@@ -17,6 +16,7 @@ import (
 	"github.com/iggykafka/gateway/core/encoded"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/security"
+	"github.com/iggykafka/gateway/internal/common/budget"
 )
 
 // badRequest answers with INVALID_REQUEST, which every version has room for.
@@ -59,11 +59,7 @@ func (d describer) describe(ctx context.Context, call handler.Call, req *request
 			return refuse(err), nil
 		}
 	}
-	size := price(entries, encoded.At(req.Version, 1))
-	if size > int64(call.MaxFrame) {
-		return nil, fmt.Errorf("DescribeClientQuotas response of %d bytes exceeds max_frame_size %d", size, call.MaxFrame)
-	}
-	if err := call.Reserve(ctx, size+memoryOf(entries)); err != nil {
+	if err := budget.Reserve(ctx, call, "DescribeClientQuotas", price(entries, encoded.At(req.Version, 1)), memoryOf(entries)); err != nil {
 		return nil, err
 	}
 	resp := kmsg.NewPtrDescribeClientQuotasResponse()

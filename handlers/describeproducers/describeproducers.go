@@ -25,7 +25,9 @@ import (
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/topicadmin"
 	"github.com/iggykafka/gateway/core/topicname"
+	"github.com/iggykafka/gateway/internal/common/budget"
 	"github.com/iggykafka/gateway/internal/common/topology"
+	"github.com/iggykafka/gateway/internal/util/lists"
 )
 
 // Store is what the handler needs of a backend.
@@ -61,7 +63,8 @@ type describer struct {
 }
 
 func (d describer) describe(ctx context.Context, call handler.Call, req *kmsg.DescribeProducersRequest) (*kmsg.DescribeProducersResponse, error) {
-	if err := call.Reserve(ctx, topicadmin.Cost(names(req))); err != nil {
+	cost := lists.Sum(req.Topics, func(t kmsg.DescribeProducersRequestTopic) int64 { return budget.Results(t.Topic, len(t.Partitions)) })
+	if err := call.Reserve(ctx, cost); err != nil {
 		return nil, err
 	}
 	topics, refused := topicadmin.NewFinder(d.store), refusals(ctx, call, req)
@@ -105,19 +108,6 @@ func refusals(ctx context.Context, call handler.Call, req *kmsg.DescribeProducer
 
 func refusal(index int32, fault topicadmin.Fault) kmsg.DescribeProducersResponseTopicPartition {
 	return kmsg.DescribeProducersResponseTopicPartition{Partition: index, ErrorCode: fault.Code, ErrorMessage: fault.Message}
-}
-
-// names yields the name of each topic and, again, for each of its partitions.
-func names(req *kmsg.DescribeProducersRequest) func(yield func(string) bool) {
-	return func(yield func(string) bool) {
-		for i := range req.Topics {
-			for range 1 + len(req.Topics[i].Partitions) {
-				if !yield(req.Topics[i].Topic) {
-					return
-				}
-			}
-		}
-	}
 }
 
 // count returns how many producers the answer shows, and an error when they do

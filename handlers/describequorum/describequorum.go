@@ -7,7 +7,6 @@ package describequorum
 
 import (
 	"context"
-	"fmt"
 	"time"
 	"unsafe"
 
@@ -19,6 +18,7 @@ import (
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/settings"
 	"github.com/iggykafka/gateway/core/topicadmin"
+	"github.com/iggykafka/gateway/internal/common/budget"
 	"github.com/iggykafka/gateway/internal/common/topology"
 )
 
@@ -66,10 +66,7 @@ func (d describer) describe(ctx context.Context, call handler.Call, req *kmsg.De
 		return resp, nil
 	}
 	size, partitions := price(req)
-	if size > int64(call.MaxFrame) {
-		return nil, fmt.Errorf("DescribeQuorum response of %d bytes exceeds max_frame_size %d", size, call.MaxFrame)
-	}
-	if err := call.Reserve(ctx, size+partitions*partitionMemory); err != nil {
+	if err := budget.Reserve(ctx, call, "DescribeQuorum", size, partitions*partitionMemory); err != nil {
 		return nil, err
 	}
 	refuse(resp, req)

@@ -14,6 +14,7 @@ import (
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/internal/feature/share"
 	"github.com/iggykafka/gateway/internal/feature/share/shareapi"
+	"github.com/iggykafka/gateway/internal/util/lists"
 )
 
 // entryMemory is what a group, topic or partition takes in the response, in bytes.
@@ -50,11 +51,8 @@ func (d describer) describe(ctx context.Context, call handler.Call, req *kmsg.De
 		result := kmsg.DescribeShareGroupOffsetsResponseGroup{GroupID: g.GroupID}
 		topics, err := d.topicsOf(ctx, call, g)
 		result.ErrorCode, result.ErrorMessage = shareapi.OffsetsCode(err)
-		entries := len(topics)
-		for _, t := range topics {
-			entries += len(t.Partitions)
-		}
-		if err := errors.Join(call.Reserve(ctx, entryMemory*int64(entries)), ctx.Err()); err != nil {
+		entries := lists.Sum(topics, func(t topicRequest) int { return 1 + len(t.Partitions) })
+		if err := errors.Join(call.Reserve(ctx, entryMemory*entries), ctx.Err()); err != nil {
 			return nil, err
 		}
 		for _, t := range topics {

@@ -7,7 +7,6 @@ package describetransactions
 import (
 	"context"
 	"errors"
-	"fmt"
 	"math"
 	"unsafe"
 
@@ -20,6 +19,7 @@ import (
 	"github.com/iggykafka/gateway/core/encoded"
 	"github.com/iggykafka/gateway/core/errcode"
 	"github.com/iggykafka/gateway/core/handler"
+	"github.com/iggykafka/gateway/internal/common/budget"
 	"github.com/iggykafka/gateway/internal/common/txnapi"
 )
 
@@ -83,10 +83,7 @@ func (d describer) describe(ctx context.Context, call handler.Call, req *kmsg.De
 			break
 		}
 	}
-	if size > int64(call.MaxFrame) {
-		return nil, fmt.Errorf("DescribeTransactions response of %d bytes exceeds max_frame_size %d", size, call.MaxFrame)
-	}
-	if err := call.Reserve(ctx, 2*size); err != nil {
+	if err := budget.Reserve(ctx, call, "DescribeTransactions", size, size); err != nil {
 		return nil, err
 	}
 	return resp, nil

@@ -6,7 +6,6 @@ package describeuserscramcredentials
 
 import (
 	"context"
-	"fmt"
 	"maps"
 	"slices"
 	"unsafe"
@@ -17,6 +16,7 @@ import (
 	"github.com/iggykafka/gateway/core/encoded"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/security"
+	"github.com/iggykafka/gateway/internal/common/budget"
 )
 
 // badRequest answers with INVALID_REQUEST at the top level.
@@ -58,11 +58,7 @@ func (d describer) describe(ctx context.Context, call handler.Call, req *request
 		resp.ErrorCode = kerr.UnknownServerError.Code
 		return resp, nil
 	}
-	size := price(users)
-	if size > int64(call.MaxFrame) {
-		return nil, fmt.Errorf("DescribeUserScramCredentials response of %d bytes exceeds max_frame_size %d", size, call.MaxFrame)
-	}
-	if err := call.Reserve(ctx, size+int64(len(users))*userMemory); err != nil {
+	if err := budget.Reserve(ctx, call, "DescribeUserScramCredentials", price(users), int64(len(users))*userMemory); err != nil {
 		return nil, err
 	}
 	resp.ErrorMessage = none

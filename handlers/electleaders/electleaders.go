@@ -18,6 +18,8 @@ import (
 	"github.com/iggykafka/gateway/core/encoded"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/topicadmin"
+	"github.com/iggykafka/gateway/internal/common/budget"
+	"github.com/iggykafka/gateway/internal/util/lists"
 )
 
 // New returns the handler. A body that does not decode closes the connection:
@@ -43,7 +45,8 @@ type elector struct {
 }
 
 func (e elector) elect(ctx context.Context, call handler.Call, req *kmsg.ElectLeadersRequest) (*kmsg.ElectLeadersResponse, error) {
-	if err := call.Reserve(ctx, topicadmin.Cost(names(req.Topics))); err != nil {
+	cost := lists.Sum(req.Topics, func(t kmsg.ElectLeadersRequestTopic) int64 { return budget.Results(t.Topic, len(t.Partitions)) })
+	if err := call.Reserve(ctx, cost); err != nil {
 		return nil, err
 	}
 	if denied := topicadmin.AllowedCluster(ctx, call, kmsg.ACLOperationAlter); !denied.OK() {
@@ -60,19 +63,6 @@ func (e elector) elect(ctx context.Context, call handler.Call, req *kmsg.ElectLe
 		return e.all(ctx, call, req.Version)
 	}
 	return e.named(ctx, call, req)
-}
-
-// names yields the name of each topic and, again, for each of its partitions.
-func names(topics []kmsg.ElectLeadersRequestTopic) func(yield func(string) bool) {
-	return func(yield func(string) bool) {
-		for i := range topics {
-			for range 1 + len(topics[i].Partitions) {
-				if !yield(topics[i].Topic) {
-					return
-				}
-			}
-		}
-	}
 }
 
 // refuse answers everything that is named alike, and the whole request too.

@@ -6,7 +6,6 @@ package listconfigresources
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"strconv"
 	"unsafe"
@@ -20,6 +19,7 @@ import (
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/settings"
 	"github.com/iggykafka/gateway/core/topicadmin"
+	"github.com/iggykafka/gateway/internal/common/budget"
 	"github.com/iggykafka/gateway/internal/common/topology"
 )
 
@@ -92,11 +92,7 @@ func (l lister) list(ctx context.Context, call handler.Call, req *kmsg.ListConfi
 			found = append(found, resource{Name: name, Type: t})
 		}
 	}
-	size := price(req.Version, found)
-	if size > int64(call.MaxFrame) {
-		return nil, fmt.Errorf("ListConfigResources response of %d bytes exceeds max_frame_size %d", size, call.MaxFrame)
-	}
-	if err := call.Reserve(ctx, size+int64(len(found))*resourceMemory); err != nil {
+	if err := budget.Reserve(ctx, call, "ListConfigResources", price(req.Version, found), int64(len(found))*resourceMemory); err != nil {
 		return nil, err
 	}
 	resp.ConfigResources = found

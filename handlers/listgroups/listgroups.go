@@ -15,13 +15,13 @@ package listgroups
 
 import (
 	"context"
-	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/core/handler"
+	"github.com/iggykafka/gateway/internal/common/budget"
 	"github.com/iggykafka/gateway/internal/common/sharegroups"
 )
 
@@ -56,11 +56,7 @@ func (l lister) list(ctx context.Context, call handler.Call, req *kmsg.ListGroup
 	if !call.ShownCluster(ctx, kmsg.ACLOperationDescribe) {
 		found = shown(ctx, call, found)
 	}
-	size := price(req.Version, found)
-	if size > int64(call.MaxFrame) {
-		return nil, fmt.Errorf("ListGroups response of %d bytes exceeds max_frame_size %d", size, call.MaxFrame)
-	}
-	if err := call.Reserve(ctx, size+int64(len(found))*groupMemory); err != nil {
+	if err := budget.Reserve(ctx, call, "ListGroups", price(req.Version, found), int64(len(found))*groupMemory); err != nil {
 		return nil, err
 	}
 	return answer(found), nil

@@ -10,6 +10,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/topicadmin"
+	"github.com/iggykafka/gateway/internal/util/lists"
 )
 
 // badRequest answers with INVALID_REQUEST at the top level.
@@ -27,20 +28,12 @@ func list(ctx context.Context, call handler.Call, req *kmsg.ListPartitionReassig
 	if denied.OK() {
 		return resp, nil
 	}
-	if err := call.Reserve(ctx, cost(req)); err != nil {
+	entries := lists.Sum(req.Topics, func(t kmsg.ListPartitionReassignmentsRequestTopic) int { return 1 + len(t.Partitions) })
+	if err := call.Reserve(ctx, entries*topicadmin.PartitionCost); err != nil {
 		return nil, err
 	}
 	resp.ErrorCode, resp.ErrorMessage, resp.Topics = denied.Code, denied.Message, echo(req)
 	return resp, nil
-}
-
-// cost is the memory that a refusal takes.
-func cost(req *kmsg.ListPartitionReassignmentsRequest) int64 {
-	partitions := 0
-	for i := range req.Topics {
-		partitions += 1 + len(req.Topics[i].Partitions)
-	}
-	return int64(partitions) * topicadmin.PartitionCost
 }
 
 // echo lists what the request names, without replicas, as Kafka's refusals do.

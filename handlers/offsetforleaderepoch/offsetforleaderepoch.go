@@ -15,6 +15,7 @@ import (
 	"github.com/iggykafka/gateway/core/topicadmin"
 	"github.com/iggykafka/gateway/internal/common/leaderepoch"
 	"github.com/iggykafka/gateway/internal/common/topology"
+	"github.com/iggykafka/gateway/internal/util/lists"
 )
 
 // Store is what the handler needs of a backend.
@@ -48,7 +49,8 @@ type finder struct {
 }
 
 func (f finder) find(ctx context.Context, call handler.Call, req *kmsg.OffsetForLeaderEpochRequest) (*kmsg.OffsetForLeaderEpochResponse, error) {
-	if err := call.Reserve(ctx, cost(req)); err != nil {
+	entries := lists.Sum(req.Topics, func(t kmsg.OffsetForLeaderEpochRequestTopic) int { return 1 + len(t.Partitions) })
+	if err := call.Reserve(ctx, entries*topicadmin.PartitionCost); err != nil {
 		return nil, err
 	}
 	topics := topicadmin.NewFinder(f.store)
@@ -69,15 +71,6 @@ func (f finder) find(ctx context.Context, call handler.Call, req *kmsg.OffsetFor
 		resp.Topics = append(resp.Topics, out)
 	}
 	return resp, ctx.Err()
-}
-
-// cost is the memory that the answer takes.
-func cost(req *kmsg.OffsetForLeaderEpochRequest) int64 {
-	partitions := 0
-	for i := range req.Topics {
-		partitions += 1 + len(req.Topics[i].Partitions)
-	}
-	return int64(partitions) * topicadmin.PartitionCost
 }
 
 // denied is the answer about a partition of a topic that the caller may not

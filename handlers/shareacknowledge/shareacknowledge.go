@@ -14,6 +14,7 @@ import (
 	"github.com/iggykafka/gateway/internal/common/topology"
 	"github.com/iggykafka/gateway/internal/feature/share"
 	"github.com/iggykafka/gateway/internal/feature/share/shareapi"
+	"github.com/iggykafka/gateway/internal/util/lists"
 )
 
 // entryMemory is what a topic or partition takes while it is worked on and in the response, in bytes.
@@ -32,11 +33,8 @@ type acknowledger struct {
 }
 
 func (a acknowledger) acknowledge(ctx context.Context, call handler.Call, req *kmsg.ShareAcknowledgeRequest) (*kmsg.ShareAcknowledgeResponse, error) {
-	entries := len(req.Topics)
-	for _, t := range req.Topics {
-		entries += len(t.Partitions)
-	}
-	if err := call.Reserve(ctx, entryMemory*int64(entries)); err != nil {
+	entries := lists.Sum(req.Topics, func(t kmsg.ShareAcknowledgeRequestTopic) int { return 1 + len(t.Partitions) })
+	if err := call.Reserve(ctx, entryMemory*entries); err != nil {
 		return nil, err
 	}
 	resp := kmsg.NewPtrShareAcknowledgeResponse()

@@ -1,0 +1,26 @@
+// Package budget holds responses to the frame limit and the memory budget before they are built.
+package budget
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/iggykafka/gateway/core/handler"
+	"github.com/iggykafka/gateway/core/topicadmin"
+)
+
+// Reserve charges a response of size encoded bytes, whose Go values take memory bytes. Its error
+// closes the connection. api names a response that no frame can hold.
+func Reserve(ctx context.Context, call handler.Call, api string, size, memory int64) error {
+	if size > int64(call.MaxFrame) {
+		return fmt.Errorf("%s response of %d bytes exceeds max_frame_size %d", api, size, call.MaxFrame)
+	}
+	return call.Reserve(ctx, size+memory)
+}
+
+// Results returns the memory for the results of a topic and its partitions, each of which may have
+// a message that names the topic.
+func Results(topic string, partitions int) int64 {
+	return int64(1+partitions) * topicadmin.Cost(slices.Values([]string{topic}))
+}
