@@ -92,23 +92,13 @@ func together(a, b security.ACL) bool {
 // the frame's length prefix not.
 func price(version int16, acls []security.ACL) int64 {
 	layout := encoded.At(version, 2)
-	var resources, inLast int
-	size := layout.Header() + 4 + 2 + layout.String(0) + layout.Tags()
+	size, resources, first := layout.Header()+4+2+layout.String(0)+layout.Tags(), 0, 0
 	for i, acl := range acls {
-		if i == 0 || !together(acls[i-1], acl) {
-			size += array(layout, inLast) + 1 + layout.String(len(acl.Name)) + 1 + layout.Tags()
-			resources, inLast = resources+1, 0
-		}
 		size += layout.String(len(acl.Principal)) + layout.String(len(acl.Host)) + 1 + 1 + layout.Tags()
-		inLast++
+		if next := i + 1; next == len(acls) || !together(acl, acls[next]) {
+			size += 1 + layout.String(len(acl.Name)) + 1 + layout.Array(next-first) + layout.Tags()
+			resources, first = resources+1, next
+		}
 	}
-	return size + array(layout, inLast) + layout.Array(resources)
-}
-
-// array is the size of the length of a resource's ACLs, of which there is one at least.
-func array(layout encoded.Layout, n int) int64 {
-	if n == 0 {
-		return 0
-	}
-	return layout.Array(n)
+	return size + layout.Array(resources)
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/iggykafka/gateway/coordinator"
+	"github.com/iggykafka/gateway/core/encoded"
 	"github.com/iggykafka/gateway/core/handler"
 )
 
@@ -28,7 +29,8 @@ type tab struct {
 
 // newTab prices an answer with so many groups, refused ones included.
 func newTab(version int16, groups int, call handler.Call) *tab {
-	frame := int64(4) + array(version, groups) + tags(version, 2) // correlation id; the header's tags and the body's
+	layout := encoded.At(version, flexibleSince)
+	frame := layout.Header() + layout.Array(groups) + layout.Tags()
 	if version >= 1 {
 		frame += 4 // throttle
 	}
@@ -74,13 +76,14 @@ func (t *tab) tooLarge() int64 {
 
 // groupPrice is what one group adds to the answer.
 func groupPrice(version int16, l *coordinator.Lengths) int64 {
+	layout := encoded.At(version, flexibleSince)
 	price := 2 + // error code
-		str(version, len(l.Group)) +
-		str(version, len(l.State)) +
-		str(version, len(l.ProtocolType)) +
-		str(version, len(l.Protocol)) +
-		array(version, l.Members) +
-		tags(version, l.Members+1) +
+		layout.String(len(l.Group)) +
+		layout.String(len(l.State)) +
+		layout.String(len(l.ProtocolType)) +
+		layout.String(len(l.Protocol)) +
+		layout.Array(l.Members) +
+		layout.Tags()*int64(l.Members+1) +
 		sum(version, l.MemberIDs, strWidth) +
 		sum(version, l.ClientIDs, strWidth) +
 		sum(version, l.ClientHosts, strWidth) +
@@ -93,11 +96,7 @@ func groupPrice(version int16, l *coordinator.Lengths) int64 {
 		price += sum(version, l.InstanceIDs, strWidth)
 	}
 	if version >= 6 {
-		n := -1
-		if text := message(version, l.Group, l.Type, l.State); text != nil {
-			n = len(*text)
-		}
-		price += str(version, n)
+		price += layout.NullableString(message(version, l.Group, l.Type, l.State))
 	}
 	return price
 }
@@ -115,29 +114,4 @@ func sum(version int16, s coordinator.Sum, width int) int64 {
 		return s.Compact()
 	}
 	return s.Legacy(width)
-}
-
-// str is the size of a string of n bytes; −1 is null.
-func str(version int16, n int) int64 {
-	var s coordinator.Sum
-	s.Add(n, 1)
-	return sum(version, s, strWidth)
-}
-
-// array is the size of an array's count.
-func array(version int16, n int) int64 {
-	var s coordinator.Sum
-	s.Add(n, 1)
-	if version >= flexibleSince {
-		return s.Prefixes
-	}
-	return bytesWidth
-}
-
-// tags is the size of n empty tag sections.
-func tags(version int16, n int) int64 {
-	if version >= flexibleSince {
-		return int64(n)
-	}
-	return 0
 }

@@ -81,9 +81,9 @@ func priced(version int16, found []coordinator.Description) int64 {
 	return sum
 }
 
-// encoded is what the codec makes of it: header (correlation id, and a tag
+// encodedSize is what the codec makes of it: header (correlation id, and a tag
 // section from v5 on) and body.
-func encoded(version int16, found []coordinator.Description) int64 {
+func encodedSize(version int16, found []coordinator.Description) int64 {
 	resp := kmsg.NewPtrDescribeGroupsResponse()
 	for i := range found {
 		resp.Groups = append(resp.Groups, group(version, &found[i]))
@@ -95,7 +95,7 @@ func TestPriceEqualsTheEncoder(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		found := rapid.SliceOfN(description, 0, 4).Draw(t, "groups")
 		for v := int16(0); v <= 6; v++ {
-			if want, got := encoded(v, found), priced(v, found); want != got {
+			if want, got := encodedSize(v, found), priced(v, found); want != got {
 				t.Fatalf("v%d: encoded to %d bytes, priced at %d", v, want, got)
 			}
 		}
@@ -112,14 +112,14 @@ func TestPriceEqualsTheEncoderAtTheSteps(t *testing.T) {
 		}
 		members := []coordinator.Description{{Members: make([]coordinator.MemberDescription, n)}}
 		for v := int16(0); v <= 6; v++ {
-			require.Equal(t, encoded(v, groups), priced(v, groups), "v%d with %d groups", v, n)
-			require.Equal(t, encoded(v, members), priced(v, members), "v%d with %d members", v, n)
+			require.Equal(t, encodedSize(v, groups), priced(v, groups), "v%d with %d groups", v, n)
+			require.Equal(t, encodedSize(v, members), priced(v, members), "v%d with %d members", v, n)
 		}
 	}
 	for _, n := range []int{1<<21 - 2, 1<<21 - 1} {
 		found := []coordinator.Description{{Members: []coordinator.MemberDescription{{Metadata: make([]byte, n)}}}}
 		for v := int16(0); v <= 6; v++ {
-			require.Equal(t, encoded(v, found), priced(v, found), "v%d with %d bytes", v, n)
+			require.Equal(t, encodedSize(v, found), priced(v, found), "v%d with %d bytes", v, n)
 		}
 	}
 }
@@ -138,7 +138,7 @@ func TestLengthsFollowChanges(t *testing.T) {
 		}
 		for v := int16(0); v <= 6; v++ {
 			frame := newTab(v, 1, handler.Call{}).frame
-			if want, got := encoded(v, []coordinator.Description{d}), frame+groupPrice(v, &l); want != got {
+			if want, got := encodedSize(v, []coordinator.Description{d}), frame+groupPrice(v, &l); want != got {
 				t.Fatalf("v%d: encoded to %d bytes, priced at %d", v, want, got)
 			}
 		}

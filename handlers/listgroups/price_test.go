@@ -19,8 +19,8 @@ var listing = rapid.Custom(func(t *rapid.T) coordinator.Listing {
 	return coordinator.Listing{Group: text("group"), ProtocolType: text("type"), State: coordinator.State(text("state"))}
 })
 
-// encoded is what the codec makes of an answer.
-func encoded(version int16, groups []coordinator.Listing) int64 {
+// encodedSize is what the codec makes of an answer.
+func encodedSize(version int16, groups []coordinator.Listing) int64 {
 	return int64(handlertest.Size(answer(groups), version))
 }
 
@@ -28,7 +28,7 @@ func TestPriceEqualsTheEncoder(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		groups := rapid.SliceOfN(listing, 0, 6).Draw(t, "groups")
 		for v := int16(0); v <= 5; v++ {
-			if want, got := encoded(v, groups), price(v, groups); want != got {
+			if want, got := encodedSize(v, groups), price(v, groups); want != got {
 				t.Fatalf("v%d: encoded to %d bytes, priced at %d", v, want, got)
 			}
 		}
@@ -40,7 +40,7 @@ func TestPriceEqualsTheEncoderAtTheSteps(t *testing.T) {
 	for _, n := range []int{126, 127, 16382, 16383} {
 		groups := make([]coordinator.Listing, n)
 		for v := int16(0); v <= 5; v++ {
-			require.Equal(t, encoded(v, groups), price(v, groups), "v%d with %d groups", v, n)
+			require.Equal(t, encodedSize(v, groups), price(v, groups), "v%d with %d groups", v, n)
 		}
 	}
 }
