@@ -82,6 +82,7 @@ func (l lister) list(ctx context.Context, call handler.Call, req *kmsg.ListOffse
 	}
 	resp := kmsg.NewPtrListOffsetsResponse()
 	at := make(map[string]int, len(req.Topics)) // of a topic in the answer
+	topics := topicadmin.NewFinder(l.store)
 	var searches []search
 	for i := range req.Topics {
 		t := &req.Topics[i]
@@ -90,12 +91,9 @@ func (l lister) list(ctx context.Context, call handler.Call, req *kmsg.ListOffse
 		}
 		if _, seen := at[t.Topic]; !seen {
 			at[t.Topic] = len(resp.Topics)
-			topic := kmsg.NewListOffsetsResponseTopic()
-			topic.Topic = t.Topic
-			resp.Topics = append(resp.Topics, topic)
+			resp.Topics = append(resp.Topics, kmsg.ListOffsetsResponseTopic{Topic: t.Topic})
 		}
 		out := &resp.Topics[at[t.Topic]]
-		found := topic{lister: l, name: t.Topic}
 		allowed := topicadmin.AllowedTopic(ctx, call, kmsg.ACLOperationDescribe, t.Topic)
 		for j := range t.Partitions {
 			p := &t.Partitions[j]
@@ -109,7 +107,7 @@ func (l lister) list(ctx context.Context, call handler.Call, req *kmsg.ListOffse
 				out.Partitions = append(out.Partitions, refuse(p.Partition, kerr.TopicAuthorizationFailed))
 				continue
 			}
-			id, result := check(ctx, &found, req, p, times > 1)
+			id, result := check(ctx, topics, t.Topic, req, p, times > 1)
 			if result.ErrorCode == 0 {
 				searches = append(searches, search{id, p, at[t.Topic], len(out.Partitions)})
 			}
@@ -129,32 +127,9 @@ type search struct {
 	topic, partition int
 }
 
-// topic looks a topic up when it is first needed.
-type topic struct {
-	lister
-	name  string
-	known bool
-	topic backend.Topic
-	err   error
-}
-
-func (t *topic) partition(ctx context.Context, index int32) (backend.Partition, error) {
-	if !t.known {
-		t.topic, t.err = t.store.Topic(ctx, t.name)
-		t.known = true
-	}
-	switch {
-	case t.err != nil:
-		return backend.Partition{}, t.err
-	case index < 0 || index >= t.topic.Partitions:
-		return backend.Partition{}, backend.ErrUnknownPartition
-	}
-	return backend.Partition{Topic: t.topic.ID, Index: index}, nil
-}
-
 // check finds a partition, or refuses it; the checks stand in Kafka's order.
 func check(
-	ctx context.Context, t *topic, req *kmsg.ListOffsetsRequest, p *kmsg.ListOffsetsRequestTopicPartition, repeated bool,
+	ctx context.Context, topics *topicadmin.Finder, topic string, req *kmsg.ListOffsetsRequest, p *kmsg.ListOffsetsRequestTopicPartition, repeated bool,
 ) (id backend.Partition, _ kmsg.ListOffsetsResponseTopicPartition) {
 	if req.IsolationLevel != readUncommitted && req.IsolationLevel != readCommitted {
 		return id, refuse(p.Partition, kerr.InvalidRequest)
@@ -165,7 +140,7 @@ func check(
 	if repeated {
 		return id, refuse(p.Partition, kerr.InvalidRequest)
 	}
-	id, err := t.partition(ctx, p.Partition)
+	id, _, err := topics.Partition(ctx, topic, p.Partition)
 	out := none(p.Partition)
 	out.ErrorCode = errcode.Log(err)
 	return id, out

@@ -12,6 +12,7 @@ import (
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/topicadmin"
 	"github.com/iggykafka/gateway/core/topicname"
+	"github.com/iggykafka/gateway/internal/common/lookup"
 )
 
 var noID [16]byte
@@ -85,14 +86,9 @@ func found(t *backend.Topic) entry {
 
 // byID answers for an id, which is no secret, but the name that belongs to it is.
 func (s server) byID(ctx context.Context, call handler.Call, id [16]byte) entry {
-	t, err := s.topics.TopicByID(ctx, id)
-	switch {
-	case errors.Is(err, backend.ErrUnknownTopic):
-		return entry{id: id, code: kerr.UnknownTopicID.Code}
-	case err != nil:
-		return entry{id: id, code: errcode.Topics(err)}
-	case !topicadmin.AllowedTopic(ctx, call, kmsg.ACLOperationDescribe, t.Name):
-		return entry{id: id, code: kerr.TopicAuthorizationFailed.Code}
+	t, err := lookup.ByID(ctx, call, s.topics, kmsg.ACLOperationDescribe, id)
+	if err != nil {
+		return entry{id: id, code: lookup.Code(err, errcode.Topics)}
 	}
 	return found(&t)
 }

@@ -2,7 +2,6 @@ package offsetcommit
 
 import (
 	"context"
-	"errors"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -12,7 +11,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/errcode"
 	"github.com/iggykafka/gateway/core/handler"
-	"github.com/iggykafka/gateway/core/topicadmin"
+	"github.com/iggykafka/gateway/internal/common/lookup"
 	"github.com/iggykafka/gateway/internal/util/lists"
 )
 
@@ -103,7 +102,8 @@ func (c committer) resolve(ctx context.Context, call handler.Call, req *kmsg.Off
 	}
 	now := time.Now()
 	for i := range req.Topics {
-		topic, code := c.topic(ctx, call, req.Version, &req.Topics[i])
+		topic, err := lookup.Topic(ctx, call, c.store, kmsg.ACLOperationRead, req.Topics[i].Topic, req.Topics[i].TopicID, req.Version >= topicIDs)
+		code := lookup.Code(err, errcode.Offsets)
 		for j := range req.Topics[i].Partitions {
 			p, to := &req.Topics[i].Partitions[j], &resp.Topics[i].Partitions[j].ErrorCode
 			switch {
@@ -118,27 +118,6 @@ func (c committer) resolve(ctx context.Context, call handler.Call, req *kmsg.Off
 		}
 	}
 	return b
-}
-
-// topic looks a topic up by what the version names it by.
-// A name is looked up only after the authorizer was asked; an id, which is no
-// secret, has to be looked up to ask.
-func (c committer) topic(ctx context.Context, call handler.Call, version int16, named *kmsg.OffsetCommitRequestTopic) (backend.Topic, int16) {
-	if version < topicIDs {
-		if !topicadmin.AllowedTopic(ctx, call, kmsg.ACLOperationRead, named.Topic) {
-			return backend.Topic{}, kerr.TopicAuthorizationFailed.Code
-		}
-		topic, err := c.store.Topic(ctx, named.Topic)
-		return topic, errcode.Offsets(err)
-	}
-	topic, err := c.store.TopicByID(ctx, named.TopicID)
-	switch {
-	case errors.Is(err, backend.ErrUnknownTopic):
-		return topic, kerr.UnknownTopicID.Code
-	case err == nil && !topicadmin.AllowedTopic(ctx, call, kmsg.ACLOperationRead, topic.Name):
-		return topic, kerr.TopicAuthorizationFailed.Code
-	}
-	return topic, errcode.Offsets(err)
 }
 
 // commitOf is what to store for a partition. Null metadata is kept as "".

@@ -23,6 +23,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/errcode"
 	"github.com/iggykafka/gateway/core/handler"
+	"github.com/iggykafka/gateway/internal/common/lookup"
 	"github.com/iggykafka/gateway/internal/common/txnapi"
 	"github.com/iggykafka/gateway/internal/util/lists"
 )
@@ -170,12 +171,13 @@ func (d deleter) resolve(ctx context.Context, call handler.Call, req *kmsg.Offse
 	resp := kmsg.NewPtrOffsetDeleteResponse()
 	resp.Topics = make([]kmsg.OffsetDeleteResponseTopic, len(req.Topics))
 	var commits []backend.Commit
-	known := make(map[string]lookup, len(req.Topics))
+	known := make(map[string]outcome, len(req.Topics))
 	for i := range req.Topics {
 		from, to := &req.Topics[i], &resp.Topics[i]
 		found, ok := known[from.Topic]
 		if !ok {
-			found = d.find(ctx, call, from.Topic)
+			topic, err := lookup.ByName(ctx, call, d.store, kmsg.ACLOperationRead, from.Topic)
+			found = outcome{topic, lookup.Code(err, errcode.Offsets)}
 			known[from.Topic] = found
 		}
 		to.Topic, to.Partitions = from.Topic, make([]kmsg.OffsetDeleteResponseTopicPartition, len(from.Partitions))
@@ -200,17 +202,8 @@ func (d deleter) resolve(ctx context.Context, call handler.Call, req *kmsg.Offse
 	return resp, commits
 }
 
-// find looks a topic up, if the caller may read it.
-func (d deleter) find(ctx context.Context, call handler.Call, name string) lookup {
-	if !call.Allowed(ctx, kmsg.ACLOperationRead, kmsg.ACLResourceTypeTopic, name) {
-		return lookup{code: kerr.TopicAuthorizationFailed.Code}
-	}
-	topic, err := d.store.Topic(ctx, name)
-	return lookup{topic, errcode.Offsets(err)}
-}
-
-// lookup is a topic, or the code of why there is none.
-type lookup struct {
+// outcome is a topic, or the code of why there is none.
+type outcome struct {
 	topic backend.Topic
 	code  int16
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/errcode"
 	"github.com/iggykafka/gateway/core/handler"
+	"github.com/iggykafka/gateway/internal/common/lookup"
 )
 
 // What a partition of the answer takes, in bytes: in memory (the wanted
@@ -148,15 +149,16 @@ func (q *query) named(ctx context.Context, asked *kmsg.OffsetFetchRequestGroup) 
 	ids := make([]uuid.UUID, len(topics))
 	refused := make([]bool, len(topics))
 	for i := range topics {
-		topic, err := q.find(ctx, &asked.Topics[i])
-		switch {
-		case errors.Is(err, errDenied):
-			refuse(topics[i].Partitions, kerr.TopicAuthorizationFailed.Code)
+		t := &topics[i]
+		topic, err := lookup.Topic(ctx, q.call, q.store, kmsg.ACLOperationDescribe, t.Topic, t.TopicID, q.version >= topicIDs)
+		switch refusal, ok := errors.AsType[*kerr.Error](err); {
+		case ok:
+			for j := range t.Partitions {
+				t.Partitions[j].ErrorCode = refusal.Code
+			}
 			refused[i] = true
 			continue
 		case errors.Is(err, backend.ErrUnknownTopic):
-			refuse(topics[i].Partitions, q.unknownTopic())
-			refused[i] = q.unknownTopic() != 0
 			continue
 		case err != nil:
 			return nil, &backendError{err}
@@ -202,41 +204,6 @@ func refusedLast(topics []kmsg.OffsetFetchResponseGroupTopic, refused []bool) []
 		}
 	}
 	return append(first, last...)
-}
-
-// errDenied marks topics that the client may not describe.
-var errDenied = errors.New("not allowed to describe the topic")
-
-// find looks a topic up by what the version names it by. A name is looked up only
-// after the authorizer was asked; an id, which is no secret, has to be looked up to
-// ask.
-func (q *query) find(ctx context.Context, asked *kmsg.OffsetFetchRequestGroupTopic) (topic backend.Topic, err error) {
-	topic.Name = asked.Topic
-	if q.version >= topicIDs {
-		if topic, err = q.store.TopicByID(ctx, asked.TopicID); err != nil {
-			return topic, err
-		}
-	}
-	if !q.call.Allowed(ctx, kmsg.ACLOperationDescribe, kmsg.ACLResourceTypeTopic, topic.Name) {
-		return topic, errDenied
-	}
-	if q.version >= topicIDs {
-		return topic, nil
-	}
-	return q.store.Topic(ctx, asked.Topic)
-}
-
-func refuse(partitions []kmsg.OffsetFetchResponseGroupTopicPartition, code int16) {
-	for i := range partitions {
-		partitions[i].ErrorCode = code
-	}
-}
-
-func (q *query) unknownTopic() int16 {
-	if q.version >= topicIDs {
-		return kerr.UnknownTopicID.Code
-	}
-	return 0
 }
 
 // all answers with everything that the group has committed, sorted by topic
@@ -289,15 +256,10 @@ func (q *query) name(ctx context.Context, id uuid.UUID) (string, error) {
 	if name, ok := q.names[id]; ok {
 		return name, nil
 	}
-	topic, err := q.store.TopicByID(ctx, id)
-	if errors.Is(err, backend.ErrUnknownTopic) {
-		topic.Name = ""
-	} else if err != nil {
+	// A broker audits a denial, though the client is not told.
+	topic, err := lookup.ByID(ctx, q.call, q.store, kmsg.ACLOperationDescribe, id)
+	if _, refused := errors.AsType[*kerr.Error](err); err != nil && !refused {
 		return "", err
-	}
-	// A broker audits this, though the client is not told.
-	if topic.Name != "" && !q.call.Allowed(ctx, kmsg.ACLOperationDescribe, kmsg.ACLResourceTypeTopic, topic.Name) {
-		topic.Name = ""
 	}
 	if q.names == nil {
 		q.names = make(map[uuid.UUID]string)

@@ -7,7 +7,6 @@ package txnoffsetcommit
 
 import (
 	"context"
-	"errors"
 	"math"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -20,6 +19,7 @@ import (
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/settings"
 	"github.com/iggykafka/gateway/core/topicadmin"
+	"github.com/iggykafka/gateway/internal/common/lookup"
 	"github.com/iggykafka/gateway/internal/common/txnapi"
 	"github.com/iggykafka/gateway/internal/util/lists"
 )
@@ -103,7 +103,9 @@ func (c committer) resolve(ctx context.Context, call handler.Call, req *kmsg.Txn
 		to.Partitions = make([]kmsg.TxnOffsetCommitResponseTopicPartition, len(from.Partitions))
 		topic, code := backend.Topic{}, refusal
 		if code == 0 {
-			topic, code = c.topic(ctx, call, req.Version, from)
+			var err error
+			topic, err = lookup.Topic(ctx, call, c.topics, kmsg.ACLOperationRead, from.Topic, from.TopicID, req.Version >= topicIDs)
+			code = lookup.Code(err, errcode.Offsets)
 		}
 		for j, p := range from.Partitions {
 			result := &to.Partitions[j]
@@ -138,25 +140,6 @@ func (c committer) refusal(ctx context.Context, call handler.Call, req *kmsg.Txn
 		return kerr.InvalidGroupID.Code
 	}
 	return 0
-}
-
-// topic authorizes a name before it looks it up. An ID has to be looked up first.
-func (c committer) topic(ctx context.Context, call handler.Call, version int16, named *kmsg.TxnOffsetCommitRequestTopic) (backend.Topic, int16) {
-	if version < topicIDs {
-		if !topicadmin.AllowedTopic(ctx, call, kmsg.ACLOperationRead, named.Topic) {
-			return backend.Topic{}, kerr.TopicAuthorizationFailed.Code
-		}
-		topic, err := c.topics.Topic(ctx, named.Topic)
-		return topic, errcode.Offsets(err)
-	}
-	topic, err := c.topics.TopicByID(ctx, named.TopicID)
-	switch {
-	case errors.Is(err, backend.ErrUnknownTopic):
-		return topic, kerr.UnknownTopicID.Code
-	case err == nil && !topicadmin.AllowedTopic(ctx, call, kmsg.ACLOperationRead, topic.Name):
-		return topic, kerr.TopicAuthorizationFailed.Code
-	}
-	return topic, errcode.Offsets(err)
 }
 
 // checkMember makes the group check of OffsetCommit, with Kafka's exceptions for transactions.

@@ -10,6 +10,7 @@ import (
 	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/handler"
+	"github.com/iggykafka/gateway/internal/common/lookup"
 	"github.com/iggykafka/gateway/internal/feature/share"
 )
 
@@ -56,10 +57,7 @@ func (o Offsets) Admit(ctx context.Context, call handler.Call, op kmsg.ACLOperat
 
 // Topic returns a topic that the caller may read.
 func (o Offsets) Topic(ctx context.Context, call handler.Call, name string) (backend.Topic, error) {
-	if !call.Allowed(ctx, kmsg.ACLOperationRead, kmsg.ACLResourceTypeTopic, name) {
-		return backend.Topic{}, kerr.TopicAuthorizationFailed
-	}
-	return o.Topics.Topic(ctx, name)
+	return lookup.ByName(ctx, call, o.Topics, kmsg.ACLOperationRead, name)
 }
 
 // ChangeChecks are the ACL checks of Admit and Topic.

@@ -17,6 +17,7 @@ import (
 	"github.com/iggykafka/gateway/core/errcode"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/record"
+	"github.com/iggykafka/gateway/internal/common/lookup"
 	"github.com/iggykafka/gateway/internal/feature/share"
 	"github.com/iggykafka/gateway/internal/feature/share/window"
 )
@@ -118,13 +119,7 @@ func NewReadable(call handler.Call, store backend.Topics) *Readable {
 func (r *Readable) Check(ctx context.Context, p backend.Partition) error {
 	checked, ok := r.topics[p.Topic]
 	if !ok {
-		topic, err := r.store.TopicByID(ctx, p.Topic)
-		switch {
-		case errors.Is(err, backend.ErrUnknownTopic):
-			err = kerr.UnknownTopicID
-		case err == nil && !r.call.Allowed(ctx, kmsg.ACLOperationRead, kmsg.ACLResourceTypeTopic, topic.Name):
-			err = kerr.TopicAuthorizationFailed
-		}
+		topic, err := lookup.ByID(ctx, r.call, r.store, kmsg.ACLOperationRead, p.Topic)
 		checked = checkedTopic{topic.Partitions, err}
 		r.topics[p.Topic] = checked
 	}

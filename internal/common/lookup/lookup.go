@@ -1,0 +1,52 @@
+// Package lookup finds the topics that a request names, if the caller may use them.
+package lookup
+
+import (
+	"context"
+	"errors"
+
+	"github.com/google/uuid"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/handler"
+)
+
+// ByName authorizes op before it looks a name up, so that a denial does not reveal whether the
+// topic exists. The error is kerr.TopicAuthorizationFailed or the backend's.
+func ByName(ctx context.Context, call handler.Call, topics backend.Topics, op kmsg.ACLOperation, name string) (backend.Topic, error) {
+	if !call.Allowed(ctx, op, kmsg.ACLResourceTypeTopic, name) {
+		return backend.Topic{}, kerr.TopicAuthorizationFailed
+	}
+	return topics.Topic(ctx, name)
+}
+
+// ByID is ByName for an ID, which is no secret and has to be looked up first, because ACLs go by
+// name. The error for an unknown one is kerr.UnknownTopicID.
+func ByID(ctx context.Context, call handler.Call, topics backend.Topics, op kmsg.ACLOperation, id uuid.UUID) (backend.Topic, error) {
+	topic, err := topics.TopicByID(ctx, id)
+	switch {
+	case errors.Is(err, backend.ErrUnknownTopic):
+		return backend.Topic{}, kerr.UnknownTopicID
+	case err == nil && !call.Allowed(ctx, op, kmsg.ACLResourceTypeTopic, topic.Name):
+		return backend.Topic{}, kerr.TopicAuthorizationFailed
+	}
+	return topic, err
+}
+
+// Topic is ByID if the request's version has IDs, and otherwise ByName.
+func Topic(ctx context.Context, call handler.Call, topics backend.Topics, op kmsg.ACLOperation, name string, id uuid.UUID, hasID bool) (backend.Topic, error) {
+	if hasID {
+		return ByID(ctx, call, topics, op, id)
+	}
+	return ByName(ctx, call, topics, op, name)
+}
+
+// Code returns the error code for the result of a lookup. ofBackend is a function of package errcode.
+func Code(err error, ofBackend func(error) int16) int16 {
+	if refusal, ok := errors.AsType[*kerr.Error](err); ok {
+		return refusal.Code
+	}
+	return ofBackend(err)
+}
