@@ -16,7 +16,7 @@ import (
 
 	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/core/handler"
-	"github.com/iggykafka/gateway/internal/common/groupscreen"
+	"github.com/iggykafka/gateway/internal/common/groupapi"
 )
 
 // The member types of version 1.
@@ -25,19 +25,11 @@ const (
 	consumerMember = 1
 )
 
-const hiddenTopics = "The group has described topic(s) that the client is not authorized to describe."
-
-var checks = []handler.Check{
-	{Operation: kmsg.ACLOperationDescribe, Resource: kmsg.ACLResourceTypeGroup, Of: "each group", Code: kerr.GroupAuthorizationFailed.Code},
-	{Operation: kmsg.ACLOperationDescribe, Resource: kmsg.ACLResourceTypeTopic, Of: "each assigned topic", Code: kerr.TopicAuthorizationFailed.Code},
-	handler.AsksOperations(kmsg.ACLResourceTypeGroup, "each group"),
-}
-
 // New returns the handler. If groups is nil, the API is not advertised and every
 // group gets UNSUPPORTED_VERSION.
 func New(groups coordinator.ConsumerGroups) handler.Handler {
 	return handler.New(0, 1, shape, handler.CloseConnection, describer{groups}.describe, handler.RunsOn(handler.Coordinator),
-		handler.Authorizes(checks...), handler.HiddenIf(groups == nil))
+		groupapi.DescribeChecks("each assigned topic"), handler.HiddenIf(groups == nil))
 }
 
 type describer struct{ groups coordinator.ConsumerGroups }
@@ -47,7 +39,7 @@ func (d describer) describe(ctx context.Context, call handler.Call, req *kmsg.Co
 		return nil, err
 	}
 	resp := kmsg.NewPtrConsumerGroupDescribeResponse()
-	ids, refused := groupscreen.Split(ctx, call, req.Groups, d.groups != nil, refuse)
+	ids, refused := groupapi.Split(ctx, call, req.Groups, d.groups != nil, refuse)
 	resp.Groups = refused
 	size := newSize(req.Version, resp.Groups, len(ids))
 	found, err := d.find(ctx, call, ids, size)
@@ -57,13 +49,16 @@ func (d describer) describe(ctx context.Context, call handler.Call, req *kmsg.Co
 	if err != nil {
 		return nil, err
 	}
-	topics := topicAccess{call: call, allowed: map[string]bool{}}
+	topics := groupapi.Topics{}
+	hidden := func(m coordinator.ConsumerMember) bool {
+		return topics.Denied(ctx, call, m.Assignment) || topics.Denied(ctx, call, m.Target)
+	}
 	for i := range found {
 		switch from := &found[i]; {
 		case from.State == coordinator.Dead:
-			resp.Groups = append(resp.Groups, refuse(from.Group, kerr.GroupIDNotFound, new(notFound(from.Group, from.Type))))
-		case !topics.allowsAll(ctx, from):
-			resp.Groups = append(resp.Groups, refuse(from.Group, kerr.TopicAuthorizationFailed, new(hiddenTopics)))
+			resp.Groups = append(resp.Groups, refuse(from.Group, kerr.GroupIDNotFound, groupapi.NotFound(from.Group, from.Type, coordinator.TypeConsumer)))
+		case slices.ContainsFunc(from.Members, hidden):
+			resp.Groups = append(resp.Groups, refuse(from.Group, kerr.TopicAuthorizationFailed, new(groupapi.HiddenTopics)))
 		default:
 			g := group(from)
 			if req.IncludeAuthorizedOperations {
@@ -83,34 +78,6 @@ func (d describer) find(ctx context.Context, call handler.Call, ids []string, si
 		return nil, nil
 	}
 	return d.groups.DescribeConsumers(ctx, ids, size.bill(call))
-}
-
-// topicAccess asks the authorizer once for each topic.
-type topicAccess struct {
-	call    handler.Call
-	allowed map[string]bool
-}
-
-// allowsAll reports whether the caller may describe every topic in the assignments.
-func (a topicAccess) allowsAll(ctx context.Context, d *coordinator.ConsumerDescription) bool {
-	denied := func(t coordinator.TopicPartitions) bool {
-		allowed, known := a.allowed[t.Name]
-		if !known {
-			allowed = a.call.Allowed(ctx, kmsg.ACLOperationDescribe, kmsg.ACLResourceTypeTopic, t.Name)
-			a.allowed[t.Name] = allowed
-		}
-		return !allowed
-	}
-	return a.call.Access == nil || !slices.ContainsFunc(d.Members, func(m coordinator.ConsumerMember) bool {
-		return slices.ContainsFunc(m.Assignment, denied) || slices.ContainsFunc(m.Target, denied)
-	})
-}
-
-func notFound(id, groupType string) string {
-	if groupType == "" {
-		return "Group " + id + " not found."
-	}
-	return "Group " + id + " is not a consumer group."
 }
 
 func refuse(id string, code *kerr.Error, message *string) kmsg.ConsumerGroupDescribeResponseGroup {

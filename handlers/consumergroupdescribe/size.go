@@ -8,6 +8,7 @@ import (
 	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/core/encoded"
 	"github.com/iggykafka/gateway/core/handler"
+	"github.com/iggykafka/gateway/internal/common/groupapi"
 )
 
 // The memory of a response's parts in bytes, besides their encoding.
@@ -44,7 +45,7 @@ func (s *size) bill(call handler.Call) coordinator.ConsumerBill {
 		Price: func(l coordinator.ConsumerLengths) int64 {
 			var message *string
 			if l.State == coordinator.Dead {
-				l.State, message = "", new(notFound(l.Group, l.Type))
+				l.State, message = "", groupapi.NotFound(l.Group, l.Type, coordinator.TypeConsumer)
 			}
 			n := groupSize(s.version, l, message)
 			s.wire += n

@@ -7,7 +7,6 @@ package consumergroupheartbeat
 
 import (
 	"context"
-	"math"
 	"strings"
 	"time"
 
@@ -17,27 +16,18 @@ import (
 	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/handler"
+	"github.com/iggykafka/gateway/internal/common/groupapi"
 	"github.com/iggykafka/gateway/internal/common/topiccatalog"
 )
 
 // clientIDsSince is the first version in which a member must bring its own ID.
 const clientIDsSince = 1
 
-// topicMemory is what one topic of an assignment takes in memory, and partitionMemory
-// what one partition takes, in bytes.
-const (
-	topicMemory     = 160
-	partitionMemory = 8
-)
-
 var badRequest = handler.InvalidRequest(func(r *kmsg.ConsumerGroupHeartbeatResponse, code int16) { r.ErrorCode = code })
 
 var checks = []handler.Check{
-	{Operation: kmsg.ACLOperationRead, Resource: kmsg.ACLResourceTypeGroup, Of: "the group", Code: kerr.GroupAuthorizationFailed.Code},
-	{
-		Operation: kmsg.ACLOperationDescribe, Resource: kmsg.ACLResourceTypeTopic, Of: "each subscribed topic",
-		Code: kerr.TopicAuthorizationFailed.Code, When: "the request names topics",
-	},
+	groupapi.MemberCheck,
+	groupapi.SubscriptionCheck,
 	{Operation: kmsg.ACLOperationDescribe, Resource: kmsg.ACLResourceTypeTopic, Of: "each matching topic", When: "the member has a regular expression"},
 }
 
@@ -61,21 +51,13 @@ type heartbeater struct {
 }
 
 func (h heartbeater) heartbeat(ctx context.Context, call handler.Call, req *kmsg.ConsumerGroupHeartbeatRequest) (*kmsg.ConsumerGroupHeartbeatResponse, error) {
-	if h.groups == nil {
-		return refuse(kerr.UnsupportedVersion.Code, ""), nil
-	}
-	if !call.Allowed(ctx, kmsg.ACLOperationRead, kmsg.ACLResourceTypeGroup, req.Group) {
-		return refuse(kerr.GroupAuthorizationFailed.Code, ""), nil
-	}
-	for _, topic := range req.SubscribedTopicNames {
-		if !call.Allowed(ctx, kmsg.ACLOperationDescribe, kmsg.ACLResourceTypeTopic, topic) {
-			return refuse(kerr.TopicAuthorizationFailed.Code, ""), nil
-		}
+	if code := groupapi.Admit(ctx, call, h.groups != nil, req.Group, req.SubscribedTopicNames); code != 0 {
+		return refuse(code, ""), nil
 	}
 	if req.Version >= clientIDsSince && strings.TrimSpace(req.MemberID) == "" {
 		return refuse(kerr.InvalidRequest.Code, "MemberId can't be empty."), nil
 	}
-	if err := call.Reserve(ctx, int64(len(req.Topics)+len(req.SubscribedTopicNames))*topicMemory); err != nil {
+	if err := call.Reserve(ctx, int64(len(req.Topics)+len(req.SubscribedTopicNames))*groupapi.TopicMemory); err != nil {
 		return nil, err
 	}
 	r := request(call, req)
@@ -95,11 +77,7 @@ func (h heartbeater) heartbeat(ctx context.Context, call handler.Call, req *kmsg
 	if result.Code != coordinator.None {
 		return refuse(int16(result.Code), result.Message), nil
 	}
-	var size int64
-	for _, t := range result.Assignment {
-		size += topicMemory + int64(len(t.Partitions))*partitionMemory
-	}
-	if err := call.Reserve(ctx, size); err != nil {
+	if err := call.Reserve(ctx, groupapi.AssignmentMemory(result.Assignment)); err != nil {
 		return nil, err
 	}
 	return response(result), nil
@@ -138,7 +116,7 @@ func request(call handler.Call, req *kmsg.ConsumerGroupHeartbeatRequest) coordin
 func response(result coordinator.ConsumerHeartbeatResult) *kmsg.ConsumerGroupHeartbeatResponse {
 	resp := kmsg.NewPtrConsumerGroupHeartbeatResponse()
 	resp.MemberID, resp.MemberEpoch = &result.MemberID, result.Epoch
-	resp.HeartbeatIntervalMillis = int32(min(result.HeartbeatInterval.Milliseconds(), math.MaxInt32)) // #nosec G115 -- capped
+	resp.HeartbeatIntervalMillis = groupapi.Millis(result.HeartbeatInterval)
 	if result.Assignment != nil {
 		topics := make([]kmsg.ConsumerGroupHeartbeatResponseAssignmentTopic, len(result.Assignment))
 		for i, t := range result.Assignment {
@@ -151,9 +129,6 @@ func response(result coordinator.ConsumerHeartbeatResult) *kmsg.ConsumerGroupHea
 
 func refuse(code int16, message string) *kmsg.ConsumerGroupHeartbeatResponse {
 	resp := kmsg.NewPtrConsumerGroupHeartbeatResponse()
-	resp.ErrorCode = code
-	if message != "" {
-		resp.ErrorMessage = &message
-	}
+	resp.ErrorCode, resp.ErrorMessage = code, groupapi.Message(message)
 	return resp
 }

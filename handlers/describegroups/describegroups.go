@@ -26,6 +26,7 @@ import (
 
 	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/core/handler"
+	"github.com/iggykafka/gateway/internal/common/groupapi"
 	"github.com/iggykafka/gateway/internal/util/lists"
 )
 
@@ -135,10 +136,7 @@ func message(version int16, id, groupType string, state coordinator.State) *stri
 	if version < notFoundSince || state != coordinator.Dead {
 		return nil
 	}
-	if groupType != "" && groupType != coordinator.TypeClassic {
-		return new("Group " + id + " is not a classic group.")
-	}
-	return new("Group " + id + " not found.")
+	return groupapi.NotFound(id, groupType, coordinator.TypeClassic)
 }
 
 // size is a little more than the length of most encoded responses, so that a

@@ -14,6 +14,7 @@ import (
 
 	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/core/handler"
+	"github.com/iggykafka/gateway/internal/common/groupapi"
 )
 
 // badRequest answers with INVALID_REQUEST, which every version has room for.
@@ -21,10 +22,7 @@ var badRequest = handler.InvalidRequest(func(r *kmsg.HeartbeatResponse, code int
 
 // New returns the handler over the given coordinator.
 func New(groups coordinator.Heartbeater) handler.Handler {
-	return handler.New(0, 4, shape, badRequest, beater{groups}.beat, handler.RunsOn(handler.Coordinator), handler.Authorizes(handler.Check{
-		Operation: kmsg.ACLOperationRead, Resource: kmsg.ACLResourceTypeGroup, Of: "the group",
-		Code: kerr.GroupAuthorizationFailed.Code,
-	}))
+	return handler.New(0, 4, shape, badRequest, beater{groups}.beat, handler.RunsOn(handler.Coordinator), handler.Authorizes(groupapi.MemberCheck))
 }
 
 type beater struct{ groups coordinator.Heartbeater }

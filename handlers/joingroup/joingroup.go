@@ -21,6 +21,7 @@ import (
 
 	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/core/handler"
+	"github.com/iggykafka/gateway/internal/common/groupapi"
 	"github.com/iggykafka/gateway/internal/util/lists"
 )
 
@@ -36,10 +37,7 @@ var badRequest = handler.InvalidRequest(func(r *kmsg.JoinGroupResponse, code int
 
 // New returns the handler over the given coordinator.
 func New(groups coordinator.Joiner) handler.Handler {
-	return handler.New(0, 9, shape, badRequest, joiner{groups}.join, handler.RunsOn(handler.Coordinator), handler.Authorizes(handler.Check{
-		Operation: kmsg.ACLOperationRead, Resource: kmsg.ACLResourceTypeGroup, Of: "the group",
-		Code: kerr.GroupAuthorizationFailed.Code,
-	}))
+	return handler.New(0, 9, shape, badRequest, joiner{groups}.join, handler.RunsOn(handler.Coordinator), handler.Authorizes(groupapi.MemberCheck))
 }
 
 type joiner struct{ groups coordinator.Joiner }

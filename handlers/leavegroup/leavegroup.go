@@ -16,6 +16,7 @@ import (
 
 	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/core/handler"
+	"github.com/iggykafka/gateway/internal/common/groupapi"
 )
 
 // several is the first version that names a list of members (KIP-345).
@@ -26,10 +27,7 @@ var badRequest = handler.InvalidRequest(func(r *kmsg.LeaveGroupResponse, code in
 
 // New returns the handler over the given coordinator.
 func New(groups coordinator.Leaver) handler.Handler {
-	return handler.New(0, 5, shape, badRequest, leaver{groups}.leave, handler.RunsOn(handler.Coordinator), handler.Authorizes(handler.Check{
-		Operation: kmsg.ACLOperationRead, Resource: kmsg.ACLResourceTypeGroup, Of: "the group",
-		Code: kerr.GroupAuthorizationFailed.Code,
-	}))
+	return handler.New(0, 5, shape, badRequest, leaver{groups}.leave, handler.RunsOn(handler.Coordinator), handler.Authorizes(groupapi.MemberCheck))
 }
 
 type leaver struct{ groups coordinator.Leaver }

@@ -27,6 +27,7 @@ import (
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/settings"
 	"github.com/iggykafka/gateway/core/topicadmin"
+	"github.com/iggykafka/gateway/internal/common/groupapi"
 )
 
 // partitionMemory is what a partition takes while it is worked on, beside its
@@ -49,13 +50,7 @@ type Store interface {
 // is left out reads as committed.
 func New(groups coordinator.CommitChecker, store Store, limits settings.Offsets) handler.Handler {
 	return handler.New(2, 10, shape, handler.CloseConnection, committer{groups, store, limits}.commit, handler.RunsOn(handler.Coordinator),
-		handler.Authorizes(
-			handler.Check{
-				Operation: kmsg.ACLOperationRead, Resource: kmsg.ACLResourceTypeGroup, Of: "the group",
-				Code: kerr.GroupAuthorizationFailed.Code,
-			},
-			topicadmin.TopicCheck(kmsg.ACLOperationRead),
-		))
+		handler.Authorizes(groupapi.MemberCheck, topicadmin.TopicCheck(kmsg.ACLOperationRead)))
 }
 
 type committer struct {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/handler"
+	"github.com/iggykafka/gateway/internal/common/groupapi"
 	"github.com/iggykafka/gateway/internal/common/topology"
 	"github.com/iggykafka/gateway/internal/feature/share"
 	"github.com/iggykafka/gateway/internal/feature/share/shareapi"
@@ -70,7 +71,7 @@ func (a acknowledger) acknowledge(ctx context.Context, call handler.Call, req *k
 		resp.Topics = append(resp.Topics, topic)
 	}
 	nameLeaders(resp, a.leaders.Hints(call.Listener.Name))
-	resp.AcquisitionLockTimeoutMillis = shareapi.Millis(a.service.LockDuration(member.Group))
+	resp.AcquisitionLockTimeoutMillis = groupapi.Millis(a.service.LockDuration(member.Group))
 	return resp, nil
 }
 

@@ -16,6 +16,7 @@ import (
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/security"
 	"github.com/iggykafka/gateway/core/settings"
+	"github.com/iggykafka/gateway/internal/common/groupapi"
 	"github.com/iggykafka/gateway/internal/common/topology"
 	"github.com/iggykafka/gateway/internal/feature/share"
 	"github.com/iggykafka/gateway/internal/feature/share/shareapi"
@@ -117,7 +118,7 @@ func (f fetcher) fetch(ctx context.Context, call handler.Call, req *kmsg.ShareFe
 	for _, a := range acks {
 		out.addAcknowledged(a.partition, a.Wait(ctx))
 	}
-	resp.AcquisitionLockTimeoutMillis, resp.Topics = shareapi.Millis(f.service.LockDuration(member.Group)), out.topics
+	resp.AcquisitionLockTimeoutMillis, resp.Topics = groupapi.Millis(f.service.LockDuration(member.Group)), out.topics
 	nameLeaders(resp, f.leaders.Hints(call.Listener.Name))
 	return resp, nil
 }

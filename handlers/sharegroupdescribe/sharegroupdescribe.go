@@ -8,13 +8,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/core/handler"
-	"github.com/iggykafka/gateway/internal/common/groupscreen"
+	"github.com/iggykafka/gateway/internal/common/groupapi"
 	"github.com/iggykafka/gateway/internal/common/sharegroups"
 )
 
@@ -22,19 +23,11 @@ import (
 // at least what a refusal takes in the response besides the group's ID, in bytes.
 const groupMemory = 256
 
-const hiddenTopics = "The group has described topic(s) that the client is not authorized to describe."
-
-var checks = []handler.Check{
-	{Operation: kmsg.ACLOperationDescribe, Resource: kmsg.ACLResourceTypeGroup, Of: "each group", Code: kerr.GroupAuthorizationFailed.Code},
-	{Operation: kmsg.ACLOperationDescribe, Resource: kmsg.ACLResourceTypeTopic, Of: "each assigned topic", Code: kerr.TopicAuthorizationFailed.Code},
-	handler.AsksOperations(kmsg.ACLResourceTypeGroup, "each group"),
-}
-
 // New returns the handler. If groups is nil, the API is not advertised and every group
 // gets UNSUPPORTED_VERSION.
 func New(groups coordinator.ShareGroups, partitions coordinator.SharePartitions) handler.Handler {
 	return handler.New(1, 1, shape, handler.CloseConnection, describer{groups, partitions}.describe, handler.RunsOn(handler.Coordinator),
-		handler.Authorizes(checks...), handler.HiddenIf(groups == nil))
+		groupapi.DescribeChecks("each assigned topic"), handler.HiddenIf(groups == nil))
 }
 
 type describer struct {
@@ -47,7 +40,7 @@ func (d describer) describe(ctx context.Context, call handler.Call, req *kmsg.Sh
 		return nil, err
 	}
 	resp := kmsg.NewPtrShareGroupDescribeResponse()
-	ids, refused := groupscreen.Split(ctx, call, req.GroupIDs, d.groups != nil, refuse)
+	ids, refused := groupapi.Split(ctx, call, req.GroupIDs, d.groups != nil, refuse)
 	resp.Groups = refused
 	if len(ids) == 0 {
 		return resp, nil
@@ -67,15 +60,14 @@ func (d describer) describe(ctx context.Context, call handler.Call, req *kmsg.Sh
 	case err != nil:
 		return nil, err
 	}
-	allowed := map[string]bool{} // the authorizer is asked once for each topic
+	topics := groupapi.Topics{}
+	hidden := func(m coordinator.ShareMember) bool { return topics.Denied(ctx, call, m.Assignment) }
 	for i := range found {
 		switch from := &found[i]; {
-		case from.Type == "":
-			resp.Groups = append(resp.Groups, refuse(from.Group, kerr.GroupIDNotFound, new("Group "+from.Group+" not found.")))
 		case from.Type != coordinator.TypeShare:
-			resp.Groups = append(resp.Groups, refuse(from.Group, kerr.GroupIDNotFound, new("Group "+from.Group+" is not a share group.")))
-		case !allowsTopics(ctx, call, from, allowed):
-			resp.Groups = append(resp.Groups, refuse(from.Group, kerr.TopicAuthorizationFailed, new(hiddenTopics)))
+			resp.Groups = append(resp.Groups, refuse(from.Group, kerr.GroupIDNotFound, groupapi.NotFound(from.Group, from.Type, coordinator.TypeShare)))
+		case slices.ContainsFunc(from.Members, hidden):
+			resp.Groups = append(resp.Groups, refuse(from.Group, kerr.TopicAuthorizationFailed, new(groupapi.HiddenTopics)))
 		default:
 			g := group(from)
 			if req.IncludeAuthorizedOperations {
@@ -85,21 +77,6 @@ func (d describer) describe(ctx context.Context, call handler.Call, req *kmsg.Sh
 		}
 	}
 	return resp, nil
-}
-
-// allowsTopics reports whether the caller may describe every topic in the assignments.
-func allowsTopics(ctx context.Context, call handler.Call, d *coordinator.ShareDescription, allowed map[string]bool) bool {
-	for _, m := range d.Members {
-		for _, t := range m.Assignment {
-			if _, known := allowed[t.Name]; !known {
-				allowed[t.Name] = call.Allowed(ctx, kmsg.ACLOperationDescribe, kmsg.ACLResourceTypeTopic, t.Name)
-			}
-			if !allowed[t.Name] {
-				return false
-			}
-		}
-	}
-	return true
 }
 
 func refuse(id string, code *kerr.Error, message *string) kmsg.ShareGroupDescribeResponseGroup {

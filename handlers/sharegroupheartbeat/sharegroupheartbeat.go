@@ -7,33 +7,17 @@ package sharegroupheartbeat
 
 import (
 	"context"
-	"math"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/handler"
+	"github.com/iggykafka/gateway/internal/common/groupapi"
 	"github.com/iggykafka/gateway/internal/common/topiccatalog"
 )
 
-// topicMemory is what one topic of a subscription or an assignment takes in memory, and
-// partitionMemory what one partition takes, in bytes.
-const (
-	topicMemory     = 160
-	partitionMemory = 8
-)
-
 var badRequest = handler.InvalidRequest(func(r *kmsg.ShareGroupHeartbeatResponse, code int16) { r.ErrorCode = code })
-
-var checks = []handler.Check{
-	{Operation: kmsg.ACLOperationRead, Resource: kmsg.ACLResourceTypeGroup, Of: "the group", Code: kerr.GroupAuthorizationFailed.Code},
-	{
-		Operation: kmsg.ACLOperationDescribe, Resource: kmsg.ACLResourceTypeTopic, Of: "each subscribed topic",
-		Code: kerr.TopicAuthorizationFailed.Code, When: "the request names topics",
-	},
-}
 
 // Topics is the part of a backend that the handler needs.
 type Topics interface {
@@ -45,7 +29,7 @@ type Topics interface {
 func New(groups coordinator.ShareGroups, topics Topics) handler.Handler {
 	h := heartbeater{groups: groups, catalogs: topiccatalog.New(topics)}
 	return handler.New(1, 1, shape, badRequest, h.heartbeat, handler.RunsOn(handler.Coordinator),
-		handler.Authorizes(checks...), handler.HiddenIf(groups == nil))
+		handler.Authorizes(groupapi.MemberCheck, groupapi.SubscriptionCheck), handler.HiddenIf(groups == nil))
 }
 
 type heartbeater struct {
@@ -54,18 +38,10 @@ type heartbeater struct {
 }
 
 func (h heartbeater) heartbeat(ctx context.Context, call handler.Call, req *kmsg.ShareGroupHeartbeatRequest) (*kmsg.ShareGroupHeartbeatResponse, error) {
-	if h.groups == nil {
-		return refuse(kerr.UnsupportedVersion.Code, ""), nil
+	if code := groupapi.Admit(ctx, call, h.groups != nil, req.GroupID, req.SubscribedTopicNames); code != 0 {
+		return refuse(code, ""), nil
 	}
-	if !call.Allowed(ctx, kmsg.ACLOperationRead, kmsg.ACLResourceTypeGroup, req.GroupID) {
-		return refuse(kerr.GroupAuthorizationFailed.Code, ""), nil
-	}
-	for _, topic := range req.SubscribedTopicNames {
-		if !call.Allowed(ctx, kmsg.ACLOperationDescribe, kmsg.ACLResourceTypeTopic, topic) {
-			return refuse(kerr.TopicAuthorizationFailed.Code, ""), nil
-		}
-	}
-	if err := call.Reserve(ctx, int64(len(req.SubscribedTopicNames))*topicMemory); err != nil {
+	if err := call.Reserve(ctx, int64(len(req.SubscribedTopicNames))*groupapi.TopicMemory); err != nil {
 		return nil, err
 	}
 	result := h.groups.ShareHeartbeat(ctx, coordinator.ShareHeartbeatRequest{
@@ -75,11 +51,7 @@ func (h heartbeater) heartbeat(ctx context.Context, call handler.Call, req *kmsg
 	if result.Code != coordinator.None {
 		return refuse(int16(result.Code), result.Message), nil
 	}
-	var size int64
-	for _, t := range result.Assignment {
-		size += topicMemory + int64(len(t.Partitions))*partitionMemory
-	}
-	if err := call.Reserve(ctx, size); err != nil {
+	if err := call.Reserve(ctx, groupapi.AssignmentMemory(result.Assignment)); err != nil {
 		return nil, err
 	}
 	return response(req.MemberID, result), nil
@@ -88,7 +60,7 @@ func (h heartbeater) heartbeat(ctx context.Context, call handler.Call, req *kmsg
 func response(memberID string, result coordinator.ShareHeartbeatResult) *kmsg.ShareGroupHeartbeatResponse {
 	resp := kmsg.NewPtrShareGroupHeartbeatResponse()
 	resp.MemberID, resp.MemberEpoch = &memberID, result.Epoch
-	resp.HeartbeatIntervalMillis = int32(min(result.HeartbeatInterval.Milliseconds(), math.MaxInt32)) // #nosec G115 -- capped
+	resp.HeartbeatIntervalMillis = groupapi.Millis(result.HeartbeatInterval)
 	if result.Assignment != nil {
 		topics := make([]kmsg.ShareGroupHeartbeatResponseAssignmentTopicPartition, len(result.Assignment))
 		for i, t := range result.Assignment {
@@ -101,9 +73,6 @@ func response(memberID string, result coordinator.ShareHeartbeatResult) *kmsg.Sh
 
 func refuse(code int16, message string) *kmsg.ShareGroupHeartbeatResponse {
 	resp := kmsg.NewPtrShareGroupHeartbeatResponse()
-	resp.ErrorCode = code
-	if message != "" {
-		resp.ErrorMessage = &message
-	}
+	resp.ErrorCode, resp.ErrorMessage = code, groupapi.Message(message)
 	return resp
 }

@@ -15,7 +15,8 @@ import (
 
 	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/core/handler"
-	"github.com/iggykafka/gateway/internal/common/groupscreen"
+	"github.com/iggykafka/gateway/internal/common/groupapi"
+	"github.com/iggykafka/gateway/internal/util/lists"
 )
 
 // groupMemory is the memory of a refused group in bytes, and refusalSize its encoded
@@ -30,17 +31,11 @@ const descriptionNotStored = 1
 
 const hiddenTopics = "The described group uses topics that the client is not authorized to describe."
 
-var checks = []handler.Check{
-	{Operation: kmsg.ACLOperationDescribe, Resource: kmsg.ACLResourceTypeGroup, Of: "each group", Code: kerr.GroupAuthorizationFailed.Code},
-	{Operation: kmsg.ACLOperationDescribe, Resource: kmsg.ACLResourceTypeTopic, Of: "each topic of a topology", Code: kerr.TopicAuthorizationFailed.Code},
-	handler.AsksOperations(kmsg.ACLResourceTypeGroup, "each group"),
-}
-
 // New returns the handler. If groups is nil, the API is not advertised and every group
 // gets UNSUPPORTED_VERSION.
 func New(groups coordinator.StreamsGroups) handler.Handler {
 	return handler.New(0, 1, shape, handler.CloseConnection, describer{groups}.describe, handler.RunsOn(handler.Coordinator),
-		handler.Authorizes(checks...), handler.HiddenIf(groups == nil))
+		groupapi.DescribeChecks("each topic of a topology"), handler.HiddenIf(groups == nil))
 }
 
 type describer struct{ groups coordinator.StreamsGroups }
@@ -50,7 +45,7 @@ func (d describer) describe(ctx context.Context, call handler.Call, req *kmsg.St
 		return nil, err
 	}
 	resp := kmsg.NewPtrStreamsGroupDescribeResponse()
-	ids, refused := groupscreen.Split(ctx, call, req.Groups, d.groups != nil, refuse)
+	ids, refused := groupapi.Split(ctx, call, req.Groups, d.groups != nil, refuse)
 	resp.Groups = refused
 	found, err := d.find(ctx, call, ids, resp.Groups)
 	if errors.Is(err, coordinator.ErrTooLarge) {
@@ -82,10 +77,8 @@ func (d describer) find(ctx context.Context, call handler.Call, ids []string, re
 
 func result(ctx context.Context, call handler.Call, req *kmsg.StreamsGroupDescribeRequest, d *coordinator.StreamsDescription) kmsg.StreamsGroupDescribeResponseGroup {
 	switch {
-	case d.Type == "":
-		return refuse(d.Group, kerr.GroupIDNotFound, new("Group "+d.Group+" not found."))
-	case d.State == coordinator.Dead:
-		return refuse(d.Group, kerr.GroupIDNotFound, new("Group "+d.Group+" is not a streams group."))
+	case d.Type == "" || d.State == coordinator.Dead:
+		return refuse(d.Group, kerr.GroupIDNotFound, groupapi.NotFound(d.Group, d.Type, coordinator.TypeStreams))
 	case !mayDescribe(ctx, call, d.Topology):
 		return refuse(d.Group, kerr.TopicAuthorizationFailed, new(hiddenTopics))
 	}
@@ -101,9 +94,7 @@ func result(ctx context.Context, call handler.Call, req *kmsg.StreamsGroupDescri
 
 // mayDescribe reports whether the caller may describe every topic of a topology.
 func mayDescribe(ctx context.Context, call handler.Call, t coordinator.Topology) bool {
-	names := t.Topics()
-	slices.Sort(names)
-	return !slices.ContainsFunc(slices.Compact(names), func(name string) bool {
+	return !slices.ContainsFunc(lists.Set(t.Topics()), func(name string) bool {
 		return !call.Allowed(ctx, kmsg.ACLOperationDescribe, kmsg.ACLResourceTypeTopic, name)
 	})
 }

@@ -1,12 +1,10 @@
 package streamsgroupheartbeat
 
 import (
-	"math"
-	"time"
-
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/iggykafka/gateway/coordinator"
+	"github.com/iggykafka/gateway/internal/common/groupapi"
 	"github.com/iggykafka/gateway/internal/util/lists"
 )
 
@@ -46,7 +44,7 @@ func response(version int16, result *coordinator.StreamsHeartbeatResult, creatio
 	resp := kmsg.NewPtrStreamsGroupHeartbeatResponse()
 	resp.MemberID, resp.MemberEpoch, resp.EndpointInformationEpoch = result.MemberID, result.Epoch, result.EndpointEpoch
 	if result.Epoch >= 0 {
-		resp.HeartbeatIntervalMillis, resp.TaskOffsetIntervalMillis = millis(result.HeartbeatInterval), millis(result.TaskOffsetInterval)
+		resp.HeartbeatIntervalMillis, resp.TaskOffsetIntervalMillis = groupapi.Millis(result.HeartbeatInterval), groupapi.Millis(result.TaskOffsetInterval)
 		resp.AcceptableRecoveryLag = result.AcceptableRecoveryLag
 	}
 	resp.Status = make([]kmsg.StreamsGroupHeartbeatResponseStatus, 0, len(result.Statuses))
@@ -63,10 +61,6 @@ func response(version int16, result *coordinator.StreamsHeartbeatResult, creatio
 	}
 	resp.PartitionsByUserEndpoint = convert(result.Endpoints, endpointPartitions)
 	return resp
-}
-
-func millis(d time.Duration) int32 {
-	return int32(min(d.Milliseconds(), math.MaxInt32)) // #nosec G115 -- capped
 }
 
 func taskIDs(t coordinator.Tasks) kmsg.TaskIDs {

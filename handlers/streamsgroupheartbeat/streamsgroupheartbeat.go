@@ -20,6 +20,7 @@ import (
 	"github.com/iggykafka/gateway/core/topicadmin"
 	"github.com/iggykafka/gateway/core/topicconfig"
 	"github.com/iggykafka/gateway/core/topicname"
+	"github.com/iggykafka/gateway/internal/common/groupapi"
 	"github.com/iggykafka/gateway/internal/common/topiccatalog"
 	"github.com/iggykafka/gateway/internal/util/lists"
 )
@@ -29,7 +30,7 @@ var badRequest = handler.InvalidRequest(func(r *kmsg.StreamsGroupHeartbeatRespon
 })
 
 var checks = []handler.Check{
-	{Operation: kmsg.ACLOperationRead, Resource: kmsg.ACLResourceTypeGroup, Of: "the group", Code: kerr.GroupAuthorizationFailed.Code},
+	groupapi.MemberCheck,
 	{
 		Operation: kmsg.ACLOperationDescribe, Resource: kmsg.ACLResourceTypeTopic, Of: "each topic of the topology",
 		Code: kerr.TopicAuthorizationFailed.Code, When: "the member joins",
@@ -56,11 +57,8 @@ type heartbeater struct {
 }
 
 func (h heartbeater) heartbeat(ctx context.Context, call handler.Call, req *kmsg.StreamsGroupHeartbeatRequest) (*kmsg.StreamsGroupHeartbeatResponse, error) {
-	if h.groups == nil {
-		return refuse(topicadmin.Fault{Code: kerr.UnsupportedVersion.Code}), nil
-	}
-	if !call.Allowed(ctx, kmsg.ACLOperationRead, kmsg.ACLResourceTypeGroup, req.Group) {
-		return refuse(topicadmin.Fault{Code: kerr.GroupAuthorizationFailed.Code}), nil
+	if code := groupapi.Admit(ctx, call, h.groups != nil, req.Group, nil); code != 0 {
+		return refuse(topicadmin.Fault{Code: code}), nil
 	}
 	if err := call.Reserve(ctx, requestMemory(req)); err != nil {
 		return nil, err
@@ -72,11 +70,7 @@ func (h heartbeater) heartbeat(ctx context.Context, call handler.Call, req *kmsg
 	r.Catalog = h.catalogs.Current(ctx)
 	result := h.groups.StreamsHeartbeat(ctx, r)
 	if result.Code != coordinator.None {
-		fault := topicadmin.Fault{Code: int16(result.Code)}
-		if result.Message != "" {
-			fault.Message = &result.Message
-		}
-		return refuse(fault), nil
+		return refuse(topicadmin.Fault{Code: int16(result.Code), Message: groupapi.Message(result.Message)}), nil
 	}
 	if err := call.Reserve(ctx, responseMemory(&result)); err != nil {
 		return nil, err

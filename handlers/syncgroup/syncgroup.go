@@ -14,6 +14,7 @@ import (
 
 	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/core/handler"
+	"github.com/iggykafka/gateway/internal/common/groupapi"
 	"github.com/iggykafka/gateway/internal/util/lists"
 )
 
@@ -26,10 +27,7 @@ var badRequest = handler.InvalidRequest(func(r *kmsg.SyncGroupResponse, code int
 
 // New returns the handler over the given coordinator.
 func New(groups coordinator.Syncer) handler.Handler {
-	return handler.New(0, 5, shape, badRequest, syncer{groups}.sync, handler.RunsOn(handler.Coordinator), handler.Authorizes(handler.Check{
-		Operation: kmsg.ACLOperationRead, Resource: kmsg.ACLResourceTypeGroup, Of: "the group",
-		Code: kerr.GroupAuthorizationFailed.Code,
-	}))
+	return handler.New(0, 5, shape, badRequest, syncer{groups}.sync, handler.RunsOn(handler.Coordinator), handler.Authorizes(groupapi.MemberCheck))
 }
 
 type syncer struct{ groups coordinator.Syncer }

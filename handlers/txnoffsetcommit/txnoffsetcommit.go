@@ -19,6 +19,7 @@ import (
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/settings"
 	"github.com/iggykafka/gateway/core/topicadmin"
+	"github.com/iggykafka/gateway/internal/common/groupapi"
 	"github.com/iggykafka/gateway/internal/common/lookup"
 	"github.com/iggykafka/gateway/internal/common/txnapi"
 	"github.com/iggykafka/gateway/internal/util/lists"
@@ -44,7 +45,7 @@ func New(txns transaction.Coordinator, groups coordinator.CommitChecker, topics 
 	c := committer{txns: txns, groups: groups, topics: topics, limits: limits, volatile: !ok || !p.PersistsGroups()}
 	return handler.New(0, 6, shape, handler.CloseConnection, c.commit, handler.RunsOn(handler.Coordinator),
 		handler.HiddenIf(txns == nil),
-		handler.Authorizes(txnapi.IDCheck, txnapi.GroupCheck, topicadmin.TopicCheck(kmsg.ACLOperationRead)))
+		handler.Authorizes(txnapi.IDCheck, groupapi.MemberCheck, topicadmin.TopicCheck(kmsg.ACLOperationRead)))
 }
 
 type committer struct {

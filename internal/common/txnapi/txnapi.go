@@ -17,12 +17,6 @@ var IDCheck = handler.Check{
 	Code: kerr.TransactionalIDAuthorizationFailed.Code,
 }
 
-// GroupCheck declares the check on the group whose offsets a transaction commits.
-var GroupCheck = handler.Check{
-	Operation: kmsg.ACLOperationRead, Resource: kmsg.ACLResourceTypeGroup, Of: "the group",
-	Code: kerr.GroupAuthorizationFailed.Code,
-}
-
 // Allowed reports whether the caller may use a transactional ID. Without a coordinator
 // nobody may: TRANSACTIONAL_ID_AUTHORIZATION_FAILED is the only error that makes every
 // client give up at once.

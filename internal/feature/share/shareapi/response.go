@@ -1,9 +1,6 @@
 package shareapi
 
 import (
-	"math"
-	"time"
-
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -61,9 +58,4 @@ func DecodeAcquired(encoded []kmsg.ShareFetchResponseTopicPartitionAcquiredRecor
 		ranges[i] = window.Delivered{Range: window.Range{First: a.FirstOffset, Last: a.LastOffset}, Count: a.DeliveryCount}
 	}
 	return ranges
-}
-
-// Millis converts a lock duration for a response.
-func Millis(d time.Duration) int32 {
-	return int32(min(d.Milliseconds(), math.MaxInt32)) // #nosec G115 -- at most MaxInt32
 }
