@@ -7,9 +7,9 @@ package alterclientquotas
 
 import (
 	"context"
+	"fmt"
 	"maps"
 	"slices"
-	"strconv"
 	"strings"
 	"unsafe"
 
@@ -19,18 +19,14 @@ import (
 	"github.com/iggykafka/gateway/core/errcode"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/security"
+	"github.com/iggykafka/gateway/core/topicadmin"
 )
-
-// alterConfigs is what a caller must be allowed.
-var alterConfigs = handler.Check{
-	Operation: kmsg.ACLOperationAlterConfigs, Resource: kmsg.ACLResourceTypeCluster, Code: kerr.ClusterAuthorizationFailed.Code,
-}
 
 // New returns the handler. Without quotas, nil, it is hidden and refuses every
 // change. A body that does not decode closes the connection: codes are per entity.
 func New(quotas security.QuotaList) handler.Handler {
 	return handler.New(0, 1, shape, handler.CloseConnection, alterer{quotas}.alter, handler.RunsOn(handler.Controller),
-		handler.Authorizes(alterConfigs), handler.HiddenIf(quotas == nil))
+		handler.Authorizes(topicadmin.ClusterCheck(kmsg.ACLOperationAlterConfigs)), handler.HiddenIf(quotas == nil))
 }
 
 type alterer struct{ quotas security.QuotaList }
@@ -58,7 +54,7 @@ func (a alterer) alter(ctx context.Context, call handler.Call, req *request) (*r
 		p.add(&req.Entries[i], refusal)
 	}
 	if len(p.changes) > 0 {
-		errs := p.errors(ctx.Err()) // nothing is begun once the client has gone
+		errs := slices.Repeat([]error{ctx.Err()}, len(p.changes)) // nothing is begun once the client has gone
 		if ctx.Err() == nil {
 			errs = a.quotas.AlterQuotas(ctx, p.changes, req.ValidateOnly)
 		}
@@ -118,20 +114,9 @@ func (p *plan) add(e *asked, refusal error) {
 // fail sets the error of an entry, unless it has one. An error without a code of its
 // own is a store's, whose text is not for clients.
 func (p *plan) fail(i int, err error) {
-	e := &p.entries[i]
-	if err == nil || e.ErrorCode != 0 {
-		return
+	if e := &p.entries[i]; e.ErrorCode == 0 {
+		e.ErrorCode, e.ErrorMessage = errcode.Refusal(err)
 	}
-	if code, text, ok := security.Refused(err); ok {
-		e.ErrorCode, e.ErrorMessage = code, &text
-		return
-	}
-	e.ErrorCode = errcode.Topics(err)
-}
-
-// errors returns the same error for each change.
-func (p *plan) errors(err error) []error {
-	return slices.Repeat([]error{err}, len(p.changes))
 }
 
 func entryOf(e security.QuotaEntity, kinds []string) entry {
@@ -146,18 +131,10 @@ func entryOf(e security.QuotaEntity, kinds []string) entry {
 // its length.
 func nameOf(e security.QuotaEntity, kinds []string) string {
 	var b strings.Builder
-	part := func(s string) {
-		b.WriteString(strconv.Itoa(len(s)))
-		b.WriteByte(':')
-		b.WriteString(s)
-	}
 	for _, kind := range kinds {
-		part(kind)
-		if name := e[kind]; name == nil {
-			b.WriteByte('-')
-		} else {
-			b.WriteByte('+')
-			part(*name)
+		fmt.Fprintf(&b, "%d:%s", len(kind), kind)
+		if name := e[kind]; name != nil {
+			fmt.Fprintf(&b, "=%d:%s", len(*name), *name)
 		}
 	}
 	return b.String()

@@ -16,18 +16,14 @@ import (
 	"github.com/iggykafka/gateway/core/errcode"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/security"
+	"github.com/iggykafka/gateway/core/topicadmin"
 )
-
-// alterCluster is what a caller must be allowed.
-var alterCluster = handler.Check{
-	Operation: kmsg.ACLOperationAlter, Resource: kmsg.ACLResourceTypeCluster, Code: kerr.ClusterAuthorizationFailed.Code,
-}
 
 // New returns the handler. Without users, nil, it is hidden and refuses every
 // change. A body that does not decode closes the connection: codes are per user.
 func New(users security.ScramCredentials) handler.Handler {
 	return handler.New(0, 0, shape, handler.CloseConnection, alterer{users}.alter, handler.RunsOn(handler.Controller), handler.FailsWith(fail),
-		handler.Authorizes(alterCluster), handler.HiddenIf(users == nil))
+		handler.Authorizes(topicadmin.ClusterCheck(kmsg.ACLOperationAlter)), handler.HiddenIf(users == nil))
 }
 
 type alterer struct{ users security.ScramCredentials }
@@ -59,11 +55,11 @@ func (a alterer) alter(ctx context.Context, call handler.Call, req *request) (*r
 	if err := call.Reserve(ctx, cost(req)); err != nil {
 		return nil, err
 	}
-	var refused *refusal
+	var refused topicadmin.Fault
 	if !call.AllowedCluster(ctx, kmsg.ACLOperationAlter) {
-		refused = fault(kerr.ClusterAuthorizationFailed, "Request needs ALTER permission.")
+		refused = topicadmin.Refuse(kerr.ClusterAuthorizationFailed, "Request needs ALTER permission.")
 	} else if a.users == nil {
-		refused = fault(kerr.SecurityDisabled, "This gateway has no SCRAM credential store.")
+		refused = topicadmin.Refuse(kerr.SecurityDisabled, "This gateway has no SCRAM credential store.")
 	}
 	p := newPlan(a.users, refused, req)
 	if changes := p.changes(); len(changes) > 0 {
@@ -80,37 +76,29 @@ func (a alterer) alter(ctx context.Context, call handler.Call, req *request) (*r
 
 // Why a user is not changed, in Kafka's words where it has some.
 var (
-	emptyName     = fault(kerr.UnacceptableCredential, "Username must not be empty")
-	oddName       = fault(kerr.UnacceptableCredential, "Username must be UTF-8")
-	longName      = fault(kerr.UnacceptableCredential, "Username is too long")
-	noMechanism   = fault(kerr.UnsupportedSaslMechanism, "Unknown SCRAM mechanism")
-	missing       = fault(kerr.ResourceNotFound, "Attempt to delete a user credential that does not exist")
-	tooFew        = fault(kerr.UnacceptableCredential, "Too few iterations")
-	tooMany       = fault(kerr.UnacceptableCredential, "Too many iterations")
-	emptyPassword = fault(kerr.UnacceptableCredential, "Salted password must not be empty")
-	longSalt      = fault(kerr.UnacceptableCredential, "Salt is too long")
-	twice         = fault(kerr.DuplicateResource, "A user credential cannot be altered twice in the same request")
-	fixed         = fault(kerr.PolicyViolation, "The user is in the users file of the gateway, and can be altered only there")
+	emptyName     = topicadmin.Refuse(kerr.UnacceptableCredential, "Username must not be empty")
+	oddName       = topicadmin.Refuse(kerr.UnacceptableCredential, "Username must be UTF-8")
+	longName      = topicadmin.Refuse(kerr.UnacceptableCredential, "Username is too long")
+	noMechanism   = topicadmin.Refuse(kerr.UnsupportedSaslMechanism, "Unknown SCRAM mechanism")
+	missing       = topicadmin.Refuse(kerr.ResourceNotFound, "Attempt to delete a user credential that does not exist")
+	tooFew        = topicadmin.Refuse(kerr.UnacceptableCredential, "Too few iterations")
+	tooMany       = topicadmin.Refuse(kerr.UnacceptableCredential, "Too many iterations")
+	emptyPassword = topicadmin.Refuse(kerr.UnacceptableCredential, "Salted password must not be empty")
+	longSalt      = topicadmin.Refuse(kerr.UnacceptableCredential, "Salt is too long")
+	twice         = topicadmin.Refuse(kerr.DuplicateResource, "A user credential cannot be altered twice in the same request")
+	fixed         = topicadmin.Refuse(kerr.PolicyViolation, "The user is in the users file of the gateway, and can be altered only there")
 )
-
-// refusal is a result without a user.
-type refusal struct {
-	code    int16
-	message *string
-}
-
-func fault(code *kerr.Error, message string) *refusal { return &refusal{code.Code, &message} }
 
 // plan is what becomes of each user of a request.
 type plan struct {
 	users   security.ScramCredentials
-	refusal *refusal // of every change, if any
+	refusal topicadmin.Fault // of every change, if any
 	at      map[string]int
 	results []result
 	planned []security.ScramChange // of each result, while its code is 0
 }
 
-func newPlan(users security.ScramCredentials, refused *refusal, req *request) *plan {
+func newPlan(users security.ScramCredentials, refused topicadmin.Fault, req *request) *plan {
 	p := &plan{users: users, refusal: refused, at: make(map[string]int, len(req.Deletions)+len(req.Upsertions))}
 	for i := range req.Deletions {
 		p.delete(&req.Deletions[i])
@@ -122,24 +110,24 @@ func newPlan(users security.ScramCredentials, refused *refusal, req *request) *p
 }
 
 func (p *plan) delete(d *deletion) {
-	p.add(d.Name, func() (security.ScramChange, *refusal) {
+	p.add(d.Name, func() (security.ScramChange, topicadmin.Fault) {
 		change := security.ScramChange{User: d.Name, Mechanism: d.Mechanism}
-		if why := p.checkUser(d.Name, d.Mechanism); why != nil {
+		if why := p.checkUser(d.Name, d.Mechanism); !why.OK() {
 			return change, why
 		}
 		if _, ok := p.users.ScramCredential(d.Name, d.Mechanism); !ok {
 			return change, missing
 		}
-		return change, nil
+		return change, topicadmin.Fault{}
 	})
 }
 
 func (p *plan) upsert(u *upsertion) {
-	p.add(u.Name, func() (security.ScramChange, *refusal) {
+	p.add(u.Name, func() (security.ScramChange, topicadmin.Fault) {
 		change := security.ScramChange{User: u.Name, Mechanism: u.Mechanism}
 		why := p.checkUser(u.Name, u.Mechanism)
 		switch {
-		case why != nil:
+		case !why.OK():
 		case len(u.Name) > security.MaxScramName: // it may be deleted
 			why = longName
 		case u.Iterations < security.MinScramIterations:
@@ -159,7 +147,7 @@ func (p *plan) upsert(u *upsertion) {
 }
 
 // add plans a change. A user's first fault stays; a second change is a fault.
-func (p *plan) add(user string, check func() (security.ScramChange, *refusal)) {
+func (p *plan) add(user string, check func() (security.ScramChange, topicadmin.Fault)) {
 	i, again := p.at[user]
 	switch {
 	case again && p.results[i].ErrorCode != 0:
@@ -174,15 +162,13 @@ func (p *plan) add(user string, check func() (security.ScramChange, *refusal)) {
 	switch {
 	case again:
 		why = twice
-	case why == nil:
+	case why.OK():
 		p.planned[i], why = check()
 	}
-	if why != nil {
-		p.results[i].ErrorCode, p.results[i].ErrorMessage = why.code, why.message
-	}
+	p.results[i].ErrorCode, p.results[i].ErrorMessage = why.Code, why.Message
 }
 
-func (p *plan) checkUser(name string, mechanism int8) *refusal {
+func (p *plan) checkUser(name string, mechanism int8) topicadmin.Fault {
 	switch {
 	case name == "":
 		return emptyName
@@ -196,7 +182,7 @@ func (p *plan) checkUser(name string, mechanism int8) *refusal {
 			return fixed
 		}
 	}
-	return nil
+	return topicadmin.Fault{}
 }
 
 // changes returns what is to be made of the users without a fault.
@@ -213,9 +199,6 @@ func (p *plan) changes() []security.ScramChange {
 // fail gives the code, if it is one, and the message to all users that were to be
 // changed.
 func (p *plan) fail(code int16, message *string) {
-	if code == 0 {
-		return
-	}
 	for i := range p.results {
 		if p.results[i].ErrorCode == 0 {
 			p.results[i].ErrorCode, p.results[i].ErrorMessage = code, message
@@ -228,5 +211,5 @@ func fail(ctx context.Context, call handler.Call, req *request, f handler.Failur
 	if err := call.Reserve(ctx, cost(req)); err != nil {
 		return nil, err
 	}
-	return &response{Results: newPlan(nil, &refusal{f.Code, f.Message}, req).results}, nil
+	return &response{Results: newPlan(nil, topicadmin.Fault(f), req).results}, nil
 }

@@ -16,21 +16,17 @@ import (
 	"github.com/iggykafka/gateway/core/encoded"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/security"
+	"github.com/iggykafka/gateway/core/topicadmin"
 	"github.com/iggykafka/gateway/internal/common/budget"
 )
 
 // badRequest answers with INVALID_REQUEST, which every version has room for.
 var badRequest = handler.InvalidRequest(func(r *kmsg.DescribeClientQuotasResponse, code int16) { r.ErrorCode = code })
 
-// describeConfigs is what a caller must be allowed.
-var describeConfigs = handler.Check{
-	Operation: kmsg.ACLOperationDescribeConfigs, Resource: kmsg.ACLResourceTypeCluster, Code: kerr.ClusterAuthorizationFailed.Code,
-}
-
 // New returns the handler. Without quotas, nil, it is hidden and shows none.
 func New(quotas security.QuotaList) handler.Handler {
 	return handler.New(0, 1, shape, badRequest, describer{quotas}.describe,
-		handler.Authorizes(describeConfigs), handler.HiddenIf(quotas == nil))
+		handler.Authorizes(topicadmin.ClusterCheck(kmsg.ACLOperationDescribeConfigs)), handler.HiddenIf(quotas == nil))
 }
 
 type describer struct{ quotas security.QuotaList }

@@ -16,21 +16,17 @@ import (
 	"github.com/iggykafka/gateway/core/encoded"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/security"
+	"github.com/iggykafka/gateway/core/topicadmin"
 	"github.com/iggykafka/gateway/internal/common/budget"
 )
 
 // badRequest answers with INVALID_REQUEST at the top level.
 var badRequest = handler.InvalidRequest(func(r *kmsg.DescribeUserSCRAMCredentialsResponse, code int16) { r.ErrorCode = code })
 
-// describeCluster is what a caller must be allowed.
-var describeCluster = handler.Check{
-	Operation: kmsg.ACLOperationDescribe, Resource: kmsg.ACLResourceTypeCluster, Code: kerr.ClusterAuthorizationFailed.Code,
-}
-
 // New returns the handler. Without users, nil, it is hidden and shows none.
 func New(users security.ScramCredentials) handler.Handler {
 	return handler.New(0, 0, shape, badRequest, describer{users}.describe,
-		handler.Authorizes(describeCluster), handler.HiddenIf(users == nil))
+		handler.Authorizes(topicadmin.ClusterCheck(kmsg.ACLOperationDescribe)), handler.HiddenIf(users == nil))
 }
 
 type describer struct{ users security.ScramCredentials }

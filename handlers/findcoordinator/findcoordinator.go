@@ -17,6 +17,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/settings"
+	"github.com/iggykafka/gateway/core/topicadmin"
 	"github.com/iggykafka/gateway/internal/common/topology"
 	"github.com/iggykafka/gateway/internal/common/txnapi"
 )
@@ -81,16 +82,13 @@ func (f finder) find(ctx context.Context, call handler.Call, req *kmsg.FindCoord
 	answer := f.answer(call.Listener, req.Version, req.CoordinatorType)
 	all := denialOfAll(ctx, call, req)
 	if req.Version < several {
-		if denied := cmp.Or(all, denial(ctx, call, req.CoordinatorType, req.CoordinatorKey)); denied != nil {
-			resp.ErrorCode, resp.ErrorMessage = denied.code, &denied.text
-			resp.NodeID, resp.Port = -1, -1
-			return resp, nil
+		if denied := cmp.Or(all, denial(ctx, call, req.CoordinatorType, req.CoordinatorKey)); !denied.OK() {
+			answer = refusal(denied)
+		} else if answer.ErrorCode == 0 {
+			answer.ErrorMessage = new("NONE") // as Kafka
 		}
 		resp.ErrorCode, resp.ErrorMessage = answer.ErrorCode, answer.ErrorMessage
 		resp.NodeID, resp.Host, resp.Port = answer.NodeID, answer.Host, answer.Port
-		if answer.ErrorCode == 0 {
-			resp.ErrorMessage = kmsg.StringPtr("NONE") // as Kafka
-		}
 		return resp, nil
 	}
 	// A key of one byte gets the whole address and text back.
@@ -101,51 +99,38 @@ func (f finder) find(ctx context.Context, call handler.Call, req *kmsg.FindCoord
 	resp.Coordinators = make([]kmsg.FindCoordinatorResponseCoordinator, len(req.CoordinatorKeys))
 	for i, key := range req.CoordinatorKeys {
 		entry := &resp.Coordinators[i]
-		if denied := cmp.Or(all, denial(ctx, call, req.CoordinatorType, key)); denied != nil {
-			entry.Default()
-			entry.ErrorCode, entry.ErrorMessage = denied.code, new(string)
-			if req.CoordinatorType == typeShare { // Kafka has words for this one alone
-				entry.ErrorMessage = &denied.text
+		*entry = answer
+		if denied := cmp.Or(all, denial(ctx, call, req.CoordinatorType, key)); !denied.OK() {
+			if req.CoordinatorType != typeShare { // Kafka has words for that one alone
+				denied.Message = new(string)
 			}
-			entry.NodeID, entry.Port = -1, -1
-		} else {
-			*entry = answer
+			*entry = refusal(denied)
 		}
 		entry.Key = key
 	}
 	return resp, nil
 }
 
-// denied is a refusal, with Kafka's words for it.
-type denied struct {
-	code int16
-	text string
-}
+var transactionDenied = topicadmin.Refuse(kerr.TransactionalIDAuthorizationFailed, "Transactional Id authorization failed.")
 
-var (
-	groupDenied       = &denied{kerr.GroupAuthorizationFailed.Code, "Group authorization failed."}
-	transactionDenied = &denied{kerr.TransactionalIDAuthorizationFailed.Code, "Transactional Id authorization failed."}
-	clusterDenied     = &denied{kerr.ClusterAuthorizationFailed.Code, "Cluster authorization failed."}
-)
-
-// denial is the refusal of a key that the caller may not look for; nil where it may.
-func denial(ctx context.Context, call handler.Call, kind int8, key string) *denied {
+// denial is the refusal of a key, if the caller may not look for it.
+func denial(ctx context.Context, call handler.Call, kind int8, key string) topicadmin.Fault {
 	switch {
 	case kind == typeGroup && !call.Allowed(ctx, kmsg.ACLOperationDescribe, kmsg.ACLResourceTypeGroup, key):
-		return groupDenied
+		return topicadmin.GroupDenied
 	case kind == typeTransaction && !call.Allowed(ctx, kmsg.ACLOperationDescribe, kmsg.ACLResourceTypeTransactionalId, key):
 		return transactionDenied
 	}
-	return nil
+	return topicadmin.Fault{}
 }
 
-// denialOfAll is the refusal of every key of a request; nil where none is.
-func denialOfAll(ctx context.Context, call handler.Call, req *kmsg.FindCoordinatorRequest) *denied {
+// denialOfAll is the refusal of every key of a request, if there is one.
+func denialOfAll(ctx context.Context, call handler.Call, req *kmsg.FindCoordinatorRequest) topicadmin.Fault {
 	share := req.CoordinatorType == typeShare && req.Version >= shareGroups
 	if share && !call.AllowedCluster(ctx, kmsg.ACLOperationClusterAction) {
-		return clusterDenied
+		return topicadmin.ClusterDenied
 	}
-	return nil
+	return topicadmin.Fault{}
 }
 
 // entryMemory is what an entry of the answer takes beside its strings, decoded
@@ -158,19 +143,19 @@ func (f finder) answer(at handler.Listener, version int16, keyType int8) kmsg.Fi
 	case keyType == typeTransaction && !f.transactions:
 		// Of all codes this alone makes every stock client give up at once;
 		// after others some ask again until the caller's timeout.
-		return refusal(kerr.TransactionalIDAuthorizationFailed, "Transactions are not supported.")
+		return refusal(topicadmin.Refuse(kerr.TransactionalIDAuthorizationFailed, "Transactions are not supported."))
 	case keyType == typeGroup, keyType == typeTransaction, keyType == typeShare && version >= shareGroups && f.gateways != nil:
 	default:
-		return refusal(kerr.InvalidRequest, "Only consumer groups and transactional IDs (key types 0 and 1) have a coordinator here.")
+		return refusal(topicadmin.Refuse(kerr.InvalidRequest, "Only consumer groups and transactional IDs (key types 0 and 1) have a coordinator here."))
 	}
 	c := topology.Snapshot(f.gateways, f.node.ID, at)
 	b, reachable := c.Broker(c.Controller)
 	if !reachable {
-		return refusal(kerr.CoordinatorNotAvailable, "The coordinator is not available.")
+		return refusal(topicadmin.Refuse(kerr.CoordinatorNotAvailable, "The coordinator is not available."))
 	}
 	return kmsg.FindCoordinatorResponseCoordinator{NodeID: b.ID, Host: b.Host, Port: b.Port, ErrorMessage: new(string)}
 }
 
-func refusal(code *kerr.Error, text string) kmsg.FindCoordinatorResponseCoordinator {
-	return kmsg.FindCoordinatorResponseCoordinator{NodeID: -1, Port: -1, ErrorCode: code.Code, ErrorMessage: &text}
+func refusal(f topicadmin.Fault) kmsg.FindCoordinatorResponseCoordinator {
+	return kmsg.FindCoordinatorResponseCoordinator{NodeID: -1, Port: -1, ErrorCode: f.Code, ErrorMessage: f.Message}
 }
