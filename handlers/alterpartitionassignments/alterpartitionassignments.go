@@ -34,6 +34,8 @@ func New(topics backend.Topics, node *settings.Node) handler.Handler {
 		handler.Authorizes(topicadmin.ClusterCheck(kmsg.ACLOperationAlter)))
 }
 
+type partition = kmsg.AlterPartitionAssignmentsRequestTopicPartition
+
 type mover struct {
 	topics backend.Topics
 	node   *settings.Node
@@ -61,18 +63,7 @@ func (m mover) move(ctx context.Context, call handler.Call, req *kmsg.AlterParti
 	}
 	resp.AllowReplicationFactorChange = req.AllowReplicationFactorChange
 	topics, leaders := topicadmin.NewFinder(m.topics), topicadmin.Reassignment{}
-	for i := range req.Topics {
-		t := &req.Topics[i]
-		out := kmsg.AlterPartitionAssignmentsResponseTopic{Topic: t.Topic}
-		for j := range t.Partitions {
-			p := &t.Partitions[j]
-			fault := m.one(ctx, topics, t.Topic, p, leaders)
-			out.Partitions = append(out.Partitions, kmsg.AlterPartitionAssignmentsResponseTopicPartition{
-				Partition: p.Partition, ErrorCode: fault.Code, ErrorMessage: fault.Message,
-			})
-		}
-		resp.Topics = append(resp.Topics, out)
-	}
+	resp.Topics = results(req, func(topic string, p *partition) topicadmin.Fault { return m.one(ctx, topics, topic, p, leaders) })
 	moving, cancel := context.WithTimeout(ctx, time.Duration(req.TimeoutMillis)*time.Millisecond)
 	defer cancel()
 	fault := leaders.Apply(moving, m.topics)
@@ -87,13 +78,18 @@ func (m mover) move(ctx context.Context, call handler.Call, req *kmsg.AlterParti
 }
 
 // refuse answers every partition alike.
-func refuse(req *kmsg.AlterPartitionAssignmentsRequest, fault topicadmin.Fault) (topics []kmsg.AlterPartitionAssignmentsResponseTopic) {
-	for i := range req.Topics {
-		t := &req.Topics[i]
+func refuse(req *kmsg.AlterPartitionAssignmentsRequest, fault topicadmin.Fault) []kmsg.AlterPartitionAssignmentsResponseTopic {
+	return results(req, func(string, *partition) topicadmin.Fault { return fault })
+}
+
+// results has one entry for each of the request, in its order.
+func results(req *kmsg.AlterPartitionAssignmentsRequest, of func(topic string, p *partition) topicadmin.Fault) (topics []kmsg.AlterPartitionAssignmentsResponseTopic) {
+	for _, t := range req.Topics {
 		out := kmsg.AlterPartitionAssignmentsResponseTopic{Topic: t.Topic}
-		for j := range t.Partitions {
+		for _, p := range t.Partitions {
+			fault := of(t.Topic, &p)
 			out.Partitions = append(out.Partitions, kmsg.AlterPartitionAssignmentsResponseTopicPartition{
-				Partition: t.Partitions[j].Partition, ErrorCode: fault.Code, ErrorMessage: fault.Message,
+				Partition: p.Partition, ErrorCode: fault.Code, ErrorMessage: fault.Message,
 			})
 		}
 		topics = append(topics, out)
@@ -102,7 +98,7 @@ func refuse(req *kmsg.AlterPartitionAssignmentsRequest, fault topicadmin.Fault) 
 }
 
 // one checks a partition in Kafka's order, and adds it to leaders if it passes.
-func (m mover) one(ctx context.Context, topics *topicadmin.Finder, topic string, p *kmsg.AlterPartitionAssignmentsRequestTopicPartition, leaders topicadmin.Reassignment) topicadmin.Fault {
+func (m mover) one(ctx context.Context, topics *topicadmin.Finder, topic string, p *partition, leaders topicadmin.Reassignment) topicadmin.Fault {
 	id, _, err := topics.Partition(ctx, topic, p.Partition)
 	switch {
 	case errors.Is(err, backend.ErrUnknownTopic):

@@ -71,48 +71,37 @@ type producers struct {
 func (p producers) init(ctx context.Context, call handler.Call, req *kmsg.InitProducerIDRequest) (*kmsg.InitProducerIDResponse, error) {
 	p.txns = cmp.Or(p.txns, p.fallback(ctx).Coordinator)
 	resp := kmsg.NewPtrInitProducerIDResponse()
+	producer, code := p.assign(ctx, call, req)
+	if resp.ProducerID, resp.ProducerEpoch = producer.ID, producer.Epoch; code != 0 {
+		refuse(resp, code)
+	}
+	return resp, nil
+}
+
+// assign returns the producer's identity, or an error code.
+func (p producers) assign(ctx context.Context, call handler.Call, req *kmsg.InitProducerIDRequest) (producer transaction.Producer, code int16) {
 	switch id := req.TransactionalID; {
 	case id != nil && !call.Allowed(ctx, kmsg.ACLOperationWrite, kmsg.ACLResourceTypeTransactionalId, *id):
-		refuse(resp, kerr.TransactionalIDAuthorizationFailed.Code)
-		return resp, nil
+		return producer, kerr.TransactionalIDAuthorizationFailed.Code
 	case id == nil && !call.ShownCluster(ctx, kmsg.ACLOperationIdempotentWrite) &&
 		!call.AllowedAny(ctx, kmsg.ACLOperationWrite, kmsg.ACLResourceTypeTopic): // KIP-679
-		refuse(resp, kerr.ClusterAuthorizationFailed.Code)
-		return resp, nil
-	case id != nil && *id == "":
-		refuse(resp, kerr.InvalidRequest.Code)
-		return resp, nil
-	case (req.ProducerID == none) != (req.ProducerEpoch == none):
-		refuse(resp, kerr.InvalidRequest.Code)
-		return resp, nil
+		return producer, kerr.ClusterAuthorizationFailed.Code
+	case id != nil && *id == "", (req.ProducerID == none) != (req.ProducerEpoch == none):
+		return producer, kerr.InvalidRequest.Code
 	case id != nil && p.txns == nil:
-		refuse(resp, kerr.TransactionalIDAuthorizationFailed.Code) // see txnapi.Allowed
-		return resp, nil
+		return producer, kerr.TransactionalIDAuthorizationFailed.Code // see txnapi.Allowed
 	case id != nil:
-		return p.initTransactional(ctx, req), nil
+		next, refusal := p.txns.Init(ctx, transaction.InitRequest{
+			ID:      *id,
+			Timeout: time.Duration(req.TransactionTimeoutMillis) * time.Millisecond,
+			Current: transaction.Producer{ID: req.ProducerID, Epoch: req.ProducerEpoch},
+		})
+		return next, txnapi.Errors{ProducerFenced: req.Version >= producerFenced}.Code(refusal)
 	}
+
 	id, err := p.ids.NewProducerID(ctx)
 	if errors.Is(err, backend.ErrNotController) {
 		err = backend.ErrUnavailable // this producer has no coordinator to look for after NOT_COORDINATOR
 	}
-	if err != nil {
-		refuse(resp, errcode.Offsets(err))
-		return resp, nil
-	}
-	resp.ProducerID, resp.ProducerEpoch = id, 0
-	return resp, nil
-}
-
-func (p producers) initTransactional(ctx context.Context, req *kmsg.InitProducerIDRequest) *kmsg.InitProducerIDResponse {
-	resp := kmsg.NewPtrInitProducerIDResponse()
-	producer, code := p.txns.Init(ctx, transaction.InitRequest{
-		ID:      *req.TransactionalID,
-		Timeout: time.Duration(req.TransactionTimeoutMillis) * time.Millisecond,
-		Current: transaction.Producer{ID: req.ProducerID, Epoch: req.ProducerEpoch},
-	})
-	resp.ProducerID, resp.ProducerEpoch = producer.ID, producer.Epoch
-	if code != transaction.None {
-		refuse(resp, txnapi.Errors{ProducerFenced: req.Version >= producerFenced}.Code(code))
-	}
-	return resp
+	return transaction.Producer{ID: id}, errcode.Offsets(err)
 }

@@ -62,29 +62,21 @@ func (f finder) find(ctx context.Context, call handler.Call, req *kmsg.OffsetFor
 		out.Topic = t.Topic
 		allowed := all || topicadmin.AllowedTopic(ctx, call, kmsg.ACLOperationDescribe, t.Topic)
 		for j := range t.Partitions {
-			if !allowed {
-				out.Partitions = append(out.Partitions, denied(t.Partitions[j].Partition))
-				continue
-			}
-			out.Partitions = append(out.Partitions, f.one(ctx, topics, t.Topic, &t.Partitions[j]))
+			out.Partitions = append(out.Partitions, f.one(ctx, topics, t.Topic, &t.Partitions[j], allowed))
 		}
 		resp.Topics = append(resp.Topics, out)
 	}
 	return resp, ctx.Err()
 }
 
-// denied is the answer about a partition of a topic that the caller may not
-// describe.
-func denied(index int32) kmsg.OffsetForLeaderEpochResponseTopicPartition {
-	out := kmsg.NewOffsetForLeaderEpochResponseTopicPartition() // epoch and offset −1
-	out.Partition, out.ErrorCode = index, kerr.TopicAuthorizationFailed.Code
-	return out
-}
-
 // one answers one partition; the checks stand in Kafka's order.
-func (f finder) one(ctx context.Context, topics *topicadmin.Finder, topic string, p *kmsg.OffsetForLeaderEpochRequestTopicPartition) kmsg.OffsetForLeaderEpochResponseTopicPartition {
+func (f finder) one(ctx context.Context, topics *topicadmin.Finder, topic string, p *kmsg.OffsetForLeaderEpochRequestTopicPartition, allowed bool) kmsg.OffsetForLeaderEpochResponseTopicPartition {
 	out := kmsg.NewOffsetForLeaderEpochResponseTopicPartition() // epoch and offset −1
 	out.Partition = p.Partition
+	if !allowed {
+		out.ErrorCode = kerr.TopicAuthorizationFailed.Code
+		return out
+	}
 	id, _, err := topics.Partition(ctx, topic, p.Partition)
 	if err != nil {
 		out.ErrorCode = errcode.Log(err)
