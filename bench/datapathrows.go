@@ -122,15 +122,11 @@ func (d dataPath) manyPartitions(ctx context.Context, t *target, put sink) error
 	if err != nil {
 		return err
 	}
-	other, err := freshTopic(ctx, t, 1)
+	filler, err := evictCache(ctx, t, d.options)
 	if err != nil {
 		return err
 	}
-	defer other.drop(ctx)
-	filler := workload{topic: other.name, size: 64 << 10, batch: d.batch, acks: acksAll}
-	if _, _, err := fill(ctx, t, other, preparedClient{}, filler, max(1, d.evict/int64(filler.size)), 1); err != nil {
-		return err
-	}
+	defer filler.drop(ctx)
 	// The first reader also pays for what the gateway and Iggy have yet to learn about the partitions.
 	shares := assign(stored, 1)
 	consuming := phase{setup: franzClient{}.consumer, shares: shares}

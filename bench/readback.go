@@ -38,18 +38,32 @@ func uncachedJSON(ctx context.Context, t *target, o options, consume func(w work
 	if err != nil {
 		return err
 	}
-
-	other, err := freshTopic(ctx, t, 1)
+	filler, err := evictCache(ctx, t, o)
 	if err != nil {
 		return err
 	}
-	defer other.drop(ctx)
-	filler := workload{topic: other.name, size: 16 << 10, batch: o.batch, acks: acksAll}
-	if _, _, err := fill(ctx, t, other, franzClient{}, filler, o.evict/int64(filler.size), 1); err != nil {
-		return fmt.Errorf("evict the batch cache: %w", err)
-	}
+	defer filler.drop(ctx)
 	t.awaitIdle(ctx)
 	return consume(w, stored, bytes, produced)
+}
+
+// evictCache fills a gateway's batch cache with another topic, which the caller drops. That topic
+// has a reader, or the gateway would not evict anything for it.
+func evictCache(ctx context.Context, t *target, o options) (*topic, error) {
+	topic, w, err := primedTopic(ctx, t, 1, o.batch)
+	if err != nil {
+		return nil, err
+	}
+	const size = 64 << 10
+	if _, err = (phase{setup: preparedClient{}.consumer, shares: assign([]int64{1}, 1)}).measure(ctx, t, w); err == nil {
+		w.size = size
+		_, err = phase{setup: preparedClient{}.producer, shares: assign([]int64{max(1, o.evict/size)}, 1)}.measure(ctx, t, w)
+	}
+	if err != nil {
+		topic.drop(ctx)
+		return nil, fmt.Errorf("evict the batch cache: %w", err)
+	}
+	return topic, nil
 }
 
 // jsonEvents returns distinct records of about 300 bytes, up to the limits, and their total size.
