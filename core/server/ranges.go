@@ -13,23 +13,26 @@ func (c *conn) sendsRanges() bool {
 	return tcp && c.listener.transport == nil
 }
 
-// writeWithRanges writes a response of which some pieces are ranges of files.
+// writeWithRanges writes a response of which some pieces are ranges.
 func (s *socket) writeWithRanges(answer *dispatch.Answer) error {
-	pieces, from := answer.Pieces(), 0
-	for i, piece := range pieces {
-		r := answer.Range(piece)
-		if r == nil {
-			continue
+	var unwritten net.Buffers
+	for _, piece := range answer.Pieces() {
+		switch r := answer.Range(piece); {
+		case r == nil:
+			unwritten = append(unwritten, piece)
+		case r.Memory != nil:
+			unwritten = append(unwritten, r.Memory...)
+		default:
+			if err := s.writePieces(unwritten); err != nil {
+				return err
+			}
+			if err := s.writeRange(r); err != nil {
+				return err
+			}
+			unwritten = unwritten[:0]
 		}
-		if err := s.writePieces(pieces[from:i]); err != nil {
-			return err
-		}
-		if err := s.writeRange(r); err != nil {
-			return err
-		}
-		from = i + 1
 	}
-	return s.writePieces(pieces[from:])
+	return s.writePieces(unwritten)
 }
 
 // writeRange is like write, for a range of a file.

@@ -59,7 +59,7 @@ func newHandler(store Store, limits settings.Fetch, sessions *cache) handler.Han
 // fetchHandler is what New returns. Its address distinguishes it from a wrapper.
 type fetchHandler struct {
 	handler.Handler
-	ranged handler.Handler // uses ranges of the store's files; nil if it has none
+	ranged handler.Handler // uses the store's ranges; nil if it has none
 }
 
 func (h *fetchHandler) is(other handler.Handler) bool {

@@ -15,21 +15,21 @@ func (h *fetchHandler) WithRanges(self handler.Handler) handler.Handler {
 	return h.ranged
 }
 
-// readRange sets an entry's records to a range of a file, if the store has one and the records
-// need no inspection. It returns their size, or 0.
-func (w *work) readRange(ctx context.Context, e *entry, maxBytes int) int {
+// readRange makes a range the result of a read, if the store has one and the records need no
+// inspection. It does not wait for records to be loaded.
+func (w *work) readRange(ctx context.Context, r *reading) {
+	e := r.entry
 	sink, ok := w.call.Memory.(filerange.Sink)
 	if w.ranges == nil || !ok || w.committed && len(e.stable.Aborted) > 0 {
-		return 0
+		return
 	}
-	batches, ok := w.ranges(ctx, e.partition, e.ask.FetchOffset, maxBytes)
+	batches, ok := w.ranges(ctx, e.partition, r.ask.Offset, r.ask.MaxBytes)
 	if !ok {
-		return 0
+		return
 	}
 	if w.committed && batches.LastOffset >= e.stable.LastStable {
 		batches.Close()
-		return 0
+		return
 	}
-	e.records, e.bounds = sink.Attach(batches.Range), batches.Bounds
-	return batches.Size()
+	r.records, r.bounds, r.rangeSize = sink.Attach(batches.Range), batches.Bounds, batches.Size()
 }

@@ -1,6 +1,7 @@
 package fetch
 
 import (
+	"cmp"
 	"context"
 	"errors"
 
@@ -63,11 +64,17 @@ type reading struct {
 	records []byte
 	bounds  backend.Bounds
 	err     error
+	// rangeSize is 0 unless records is the placeholder of a range.
+	rangeSize int
 }
 
 func (r *reading) run(ctx context.Context, logs backend.Logs) {
-	r.records, r.bounds, r.err = logs.Read(ctx, r.ask)
+	if r.rangeSize == 0 {
+		r.records, r.bounds, r.err = logs.Read(ctx, r.ask)
+	}
 }
+
+func (r *reading) size() int { return cmp.Or(r.rangeSize, len(r.records)) }
 
 // fill reads the entries, up to the limits of the request and of each partition. If there is no
 // memory for the first batch, it keeps no records and returns the size that it needs.
@@ -84,18 +91,17 @@ func (w *work) fill(ctx context.Context, s space) (needed int, err error) {
 		if !ok {
 			continue
 		}
-		// A range takes its share of the buffer too, so the memory budget limits both alike.
-		if n := w.readRange(ctx, e, ask.MaxBytes); n > 0 {
-			s.buf = s.buf[:len(s.buf)-n]
-			s.take(n)
-			continue
-		}
 		r := reading{entry: e, ask: ask}
+		w.readRange(ctx, &r)
 		r.run(ctx, w.store)
 		if needed, err = w.accept(ctx, &s, &r); needed > 0 || err != nil {
 			return needed, err
 		}
-		s.buf = s.buf[min(len(e.records), ask.MaxBytes):]
+		if r.rangeSize > 0 { // it takes its share of the buffer too, so the memory budget limits both alike
+			s.buf = s.buf[:len(s.buf)-r.rangeSize]
+		} else {
+			s.buf = s.buf[min(len(e.records), ask.MaxBytes):]
+		}
 	}
 	return 0, nil
 }
@@ -108,6 +114,7 @@ func (w *work) fillAtOnce(ctx context.Context, s *space) (rest []entry, needed i
 	for undivided := *s; len(rest) > 0 && (undivided.first || min(undivided.left, len(undivided.buf)) > 0); rest = rest[1:] {
 		if ask, ok := undivided.next(&rest[0]); ok {
 			readings = append(readings, reading{entry: &rest[0], ask: ask})
+			w.readRange(ctx, &readings[len(readings)-1])
 			undivided.buf, undivided.left, undivided.first = undivided.buf[ask.MaxBytes:], undivided.left-ask.MaxBytes, false
 		}
 	}
@@ -119,7 +126,7 @@ func (w *work) fillAtOnce(ctx context.Context, s *space) (rest []entry, needed i
 			r.ask.AtLeastOne = true // the partitions before it had nothing after all
 			r.run(ctx, logs)
 		}
-		if !s.first && len(r.records) > s.left {
+		if !s.first && r.size() > s.left {
 			continue // a first batch above the limits has taken its share
 		}
 		if needed, err = w.accept(ctx, s, r); needed > 0 || err != nil {
@@ -132,6 +139,11 @@ func (w *work) fillAtOnce(ctx context.Context, s *space) (rest []entry, needed i
 // accept gives an entry the result of its read. Its results are those of fill.
 func (w *work) accept(ctx context.Context, s *space, r *reading) (needed int, err error) {
 	e, records := r.entry, r.records
+	if r.rangeSize > 0 {
+		e.records, e.bounds = records, r.bounds
+		s.take(r.rangeSize)
+		return 0, nil
+	}
 	if errors.Is(r.err, backend.ErrUnreadable) {
 		return 0, nil // an error would make KafkaJS rejoin its group after every fetch
 	}

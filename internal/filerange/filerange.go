@@ -1,5 +1,5 @@
 // Package filerange lets a response refer to bytes of a file, which the server then sends with
-// sendfile(2) instead of copying them through the process.
+// sendfile(2) instead of copying them through the process, or to the memory of a backend's cache.
 //
 // A backend returns a [Range] (see package rangelog). The handler attaches it to the request's
 // [Sink] and puts the placeholder into its response. The dispatcher encodes the response around
@@ -14,14 +14,34 @@ import "errors"
 // ErrFile marks errors of [Range.Send] that are the file's, not the socket's.
 var ErrFile = errors.New("cannot send from file")
 
-// Range is a part of an open file. It has its own descriptor, so it stays valid when the file
-// is closed, replaced or deleted. One goroutine uses it at a time.
+// Range is a part of an open file, or borrowed memory. It has its own descriptor, so it stays valid
+// when the file is closed, replaced or deleted. One goroutine uses it at a time.
 type Range struct {
+	// Memory is nil for a file. Otherwise the server writes it instead of calling Send.
+	Memory [][]byte
+
 	fd         int
 	pos        int64
 	size, sent int
 	failure    error
 	closed     func(failure error)
+}
+
+// InMemory returns a range of bytes that do not change until Close calls release.
+func InMemory(pieces [][]byte, release func()) *Range {
+	r := &Range{Memory: pieces, closed: func(error) { release() }}
+	for _, piece := range pieces {
+		r.size += len(piece)
+	}
+	return r
+}
+
+// Close releases the range.
+func (r *Range) Close() {
+	if r.Memory == nil {
+		r.closeFile()
+	}
+	r.closed(r.failure)
 }
 
 // Size returns the length in bytes.

@@ -9,7 +9,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Supported reports whether this system can send ranges.
+// Supported reports whether this system can send ranges of files.
 const Supported = true
 
 // New returns a range of the file that fd refers to. Close calls closed, with the [ErrFile]
@@ -22,11 +22,7 @@ func New(fd uintptr, pos int64, size int, closed func(failure error)) (*Range, e
 	return &Range{fd: own, pos: pos, size: size, closed: closed}, nil
 }
 
-// Close releases the range.
-func (r *Range) Close() {
-	_ = unix.Close(r.fd) // nothing was written through it
-	r.closed(r.failure)
-}
+func (r *Range) closeFile() { _ = unix.Close(r.fd) } // nothing was written through it
 
 // Send sends the unsent bytes to a socket, and returns how many it has sent. After the socket's
 // deadline has passed, it can be called again.

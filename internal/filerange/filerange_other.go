@@ -7,14 +7,13 @@ import (
 	"syscall"
 )
 
-// Supported reports whether this system can send ranges.
+// Supported reports whether this system can send ranges of files.
 const Supported = false
 
 // New fails on this system.
 func New(uintptr, int64, int, func(error)) (*Range, error) { return nil, errors.ErrUnsupported }
 
-// Close does nothing on this system.
-func (r *Range) Close() {}
+func (r *Range) closeFile() {}
 
 // Send fails on this system.
 func (r *Range) Send(syscall.RawConn) (int, error) { return 0, errors.ErrUnsupported }

@@ -18,6 +18,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/writer"
 	"github.com/iggykafka/gateway/core/backend/watch"
 	"github.com/iggykafka/gateway/internal/common/format"
+	"github.com/iggykafka/gateway/internal/filerange/rangelog"
 )
 
 var (
@@ -138,6 +139,20 @@ func (s *Store) Read(ctx context.Context, r backend.Read) ([]byte, backend.Bound
 		return nil, backend.Bounds{}, err
 	}
 	return p.Read(ctx, r)
+}
+
+// RangeReader is for the gateway's Fetch handler, which sends cached batches without a copy.
+func (s *Store) RangeReader(self backend.Logs) rangelog.Reader {
+	if own, _ := self.(*Store); own != s {
+		return nil
+	}
+	return func(ctx context.Context, id backend.Partition, offset int64, maxBytes int) (rangelog.Batches, bool) {
+		p, err := s.partition(ctx, id)
+		if err != nil {
+			return rangelog.Batches{}, false
+		}
+		return p.Lend(offset, maxBytes)
+	}
 }
 
 // Available implements backend.Logs.

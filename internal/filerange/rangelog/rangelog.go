@@ -1,5 +1,5 @@
 // Package rangelog is the capability of a backend to return record batches as ranges of its
-// files. Unlike other capabilities, it is not found through wrappers: any wrapper may change
+// files or of its cache. Unlike other capabilities, it is not found through wrappers: any wrapper may change
 // what Read returns.
 package rangelog
 
@@ -10,7 +10,7 @@ import (
 	"github.com/iggykafka/gateway/internal/filerange"
 )
 
-// Batches are whole record batches in a file. The receiver closes the range.
+// Batches are whole record batches. The receiver closes the range.
 type Batches struct {
 	*filerange.Range
 	Bounds     backend.Bounds

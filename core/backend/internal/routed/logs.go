@@ -10,6 +10,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/watch"
 	"github.com/iggykafka/gateway/internal/common/peer"
 	"github.com/iggykafka/gateway/internal/common/router"
+	"github.com/iggykafka/gateway/internal/filerange/rangelog"
 )
 
 // pollInterval is how often a watch of another gateway's partition is signaled.
@@ -111,6 +112,14 @@ func (b *Backend) Read(ctx context.Context, r backend.Read) ([]byte, backend.Bou
 	r.Buf = nil // it would travel with the request
 	response, err := read.onLeader(ctx, b, r.Partition, r)
 	return response.Value, response.Bounds, err
+}
+
+// RangeReader implements rangelog.Provider. The store has ranges only of the partitions that it leads.
+func (b *Backend) RangeReader(self backend.Logs) rangelog.Reader {
+	if own, _ := self.(*Backend); own != b {
+		return nil
+	}
+	return rangelog.Of(b.Store)
 }
 
 // Available implements backend.Logs.

@@ -1,6 +1,7 @@
 package batchcache
 
 import (
+	"cmp"
 	"math"
 	"slices"
 	"sort"
@@ -17,6 +18,7 @@ type Partition struct {
 	view    View     // all batches are right for it
 	// generation counts the changes of the log that make earlier polls outdated.
 	generation int
+	readAt     time.Time // of the last reader
 }
 
 // View is what a reader's batches depend on, apart from the log. A call with another view than
@@ -36,6 +38,7 @@ type Batch struct {
 // lock locks the cache for a reader.
 func (p *Partition) lock(v View) {
 	p.cache.mu.Lock()
+	p.readAt = time.Now()
 	if old := p.view; v != old {
 		compacted := max(v.Compacted.End(), old.Compacted.End())
 		p.drop(func(e *entry) bool { return e.first < compacted || e.rebuilt && v.LogAppendTime != old.LogAppendTime })
@@ -50,8 +53,21 @@ func (p *Partition) Len() int {
 	return len(p.batches)
 }
 
-// AddBatches caches produced batches with ascending offsets. buffers has the buffer of each
-// batch, or is empty. The cache takes its own references.
+// Wants reports whether a produced batch of n bytes is worth a copy. Without a recent reader, it
+// gets only memory that is free or has been unused for long.
+func (p *Partition) Wants(n int) bool {
+	c := p.cache
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if n < minPooled || time.Since(p.readAt) < ttl || c.used()+int64(n) <= c.budget {
+		return true
+	}
+	oldest := cmp.Or(c.oldest(Behind), c.oldest(Tail))
+	return oldest != nil && time.Since(oldest.added) >= ttl
+}
+
+// AddBatches caches produced batches with ascending offsets, except those of which only the header was
+// kept. buffers has the buffer of each batch, or is empty. The cache takes its own references.
 func (p *Partition) AddBatches(batches []record.Batch, buffers []*Buffer) {
 	p.cache.mu.Lock()
 	defer p.cache.mu.Unlock()
@@ -60,7 +76,7 @@ func (p *Partition) AddBatches(batches []record.Batch, buffers []*Buffer) {
 			p.drop(func(*entry) bool { return true }) // an offset was assigned twice, or a reader was faster
 		}
 		// A record without a timestamp gets the server's time, which only a poll shows.
-		if b.MaxTimestamp < 0 || b.BaseTimestamp < 0 && !b.LogAppendTime() || b.BaseOffset < p.view.Compacted.End() {
+		if b.MaxTimestamp < 0 || b.BaseTimestamp < 0 && !b.LogAppendTime() || b.BaseOffset < p.view.Compacted.End() || len(b.Bytes) == record.HeaderSize {
 			continue
 		}
 		produced := Batch{Batch: b}
@@ -114,30 +130,6 @@ func (p *Partition) insert(batches []Batch, rebuilt bool) {
 // seek returns the index of the first batch that ends after the offset.
 func (p *Partition) seek(offset int64) int {
 	return sort.Search(len(p.batches), func(i int) bool { return p.batches[i].next > offset })
-}
-
-// AppendBatches appends consecutive batches to dst, starting with the one that contains
-// offset. They begin before end and take at most maxBytes, but with atLeastOne the first
-// may be larger. next is the offset after the last of them, or offset if there is none.
-func (p *Partition) AppendBatches(v View, dst []byte, offset, end int64, maxBytes int, atLeastOne bool) (out []byte, next int64) {
-	run, size := make([]*entry, 0, 16), 0
-	p.lock(v)
-	for _, e := range p.batches[p.seek(offset):] {
-		if e.first > offset || e.first >= end || size+len(e.batch) > maxBytes && !atLeastOne {
-			break
-		}
-		e.buffer.retain()
-		p.cache.markRead(e)
-		run, offset, size, atLeastOne = append(run, e), e.next, size+len(e.batch), false
-	}
-	p.cache.mu.Unlock()
-
-	dst = slices.Grow(dst, size)
-	for _, e := range run {
-		dst = append(dst, e.batch...)
-		e.buffer.Release()
-	}
-	return dst, offset
 }
 
 // Find returns the offsets, from first up to but excluding next, of the batch that contains an

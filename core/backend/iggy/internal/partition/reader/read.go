@@ -14,6 +14,8 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/message"
 	"github.com/iggykafka/gateway/core/record"
 	"github.com/iggykafka/gateway/internal/common/leaderepoch"
+	"github.com/iggykafka/gateway/internal/filerange"
+	"github.com/iggykafka/gateway/internal/filerange/rangelog"
 )
 
 const (
@@ -39,8 +41,8 @@ func (p *Reader) Read(ctx context.Context, req backend.Read) ([]byte, backend.Bo
 	if err := p.NotServed(); err != nil { // the messages may be those of a new topic of the same name
 		return nil, backend.Bounds{}, err
 	}
-	if err == nil && r.at < r.end {
-		r.readAhead(r.at, r.at+max(r.at-req.Offset, int64(p.CountFor(req.MaxBytes, bounds.PastEnd))))
+	if err == nil {
+		r.prepareNext()
 	}
 	if errors.Is(err, backend.ErrOffsetOutOfRange) {
 		if b = p.Bounds.Visible(); req.Offset < b.Start || p.Hidden.Compacted.Load() == r.view.Compacted {
@@ -64,7 +66,27 @@ func (p *Reader) Read(ctx context.Context, req backend.Read) ([]byte, backend.Bo
 	return r.out, b, nil // what was read before an error is valid
 }
 
-// read is one call of Read. The loads that it starts use its first group of fields, which is constant.
+// Lend is a rangelog.Reader for batches that are cached as Read would return them. It sends no request.
+func (p *Reader) Lend(offset int64, maxBytes int) (_ rangelog.Batches, ok bool) {
+	b, startOK, endOK, err := p.Bounds.Freshness(offset)
+	r := &read{p: p, req: backend.Read{Offset: offset, MaxBytes: maxBytes}, end: b.End, history: p.Bounds.History.Get(), view: p.view()}
+	if err != nil || !startOK || !endOK || offset < max(b.Start, r.view.Compacted.End()) {
+		return rangelog.Batches{}, false
+	}
+	loan, ok := p.Cache.Lend(r.view, offset, b.End, maxBytes, func(b record.Batch) bool {
+		// A batch with gaps may have no record for the consumer, which then needs a gap marker.
+		return b.Count > b.LastOffsetDelta && b.LeaderEpoch == r.history.At(b.LastOffset())
+	})
+	if !ok || p.NotServed() != nil {
+		loan.Release()
+		return rangelog.Batches{}, false
+	}
+	r.at = loan.Next
+	r.prepareNext()
+	return rangelog.Batches{Range: filerange.InMemory(loan.Batches, loan.Release), Bounds: b, Records: loan.Records, LastOffset: loan.Next - 1}, true
+}
+
+// read is one call of Read or Lend. The loads that it starts use its first group of fields, which is constant.
 type read struct {
 	p       *Reader
 	req     backend.Read
@@ -82,6 +104,11 @@ type read struct {
 }
 
 func (r *read) room() int { return r.req.MaxBytes - len(r.out) }
+
+// prepareNext loads what the next read will ask for, if it is like this one.
+func (r *read) prepareNext() {
+	r.readAhead(r.at, r.at+max(r.at-r.req.Offset, int64(r.p.CountFor(r.req.MaxBytes, bounds.PastEnd))))
+}
 
 // needsOne reports whether the next batch is returned whatever its size.
 func (r *read) needsOne() bool { return len(r.out) == 0 && r.req.AtLeastOne }

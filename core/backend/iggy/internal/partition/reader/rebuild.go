@@ -95,6 +95,7 @@ func (r *read) build(piece *piece) {
 	p.batchers.Put(b)
 
 	for batch, rest, err := record.Parse(out); err == nil; batch, rest, err = record.Parse(rest) {
+		batch.SetLeaderEpoch(r.history.At(batch.LastOffset()))
 		built := batchcache.Batch{Batch: batch}
 		if n := len(batch.Bytes); n == len(out) && n > piece.size/4*3 && &out[0] == &memory[:1][0] {
 			built.Buffer, buffer = buffer, nil // it wastes little of the memory

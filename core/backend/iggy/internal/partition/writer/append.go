@@ -36,8 +36,8 @@ type pending struct {
 	index    int  // in the call
 	resolved bool // guarded by call.mu
 	queue    *queue
-	// batch is a copy, because the caller may leave before the server responds, and
-	// readers get the batch afterwards.
+	// batch is a copy, because the caller may leave before the server responds, and readers get the
+	// batch afterwards. If none is expected, its Bytes are only the header.
 	batch     record.Batch
 	buffer    *batchcache.Buffer
 	run       *driver.Run // the batch in Iggy's wire format
@@ -92,20 +92,24 @@ func (w *Writer) enqueue(ctx context.Context, b *pending, a *backend.Append) err
 		return err
 	}
 	b.queue, b.batch, b.guard, b.follows = q, a.Batch, a.Guard, a.Follows
-	b.batch.Bytes, b.buffer = w.buffers.Clone(a.Batch.Bytes)
-	b.batch.SetLeaderEpoch(0) // Read sets it from the history
+	kept := a.Batch.Bytes
+	if w.Bounds.Watchers.Len() == 0 && !w.Cache.Wants(len(kept)) {
+		kept = kept[:record.HeaderSize]
+	}
+	b.batch.Bytes, b.buffer = w.buffers.Clone(kept)
 	if t.Info.Config.LogAppendTime {
 		b.batch.SetLogAppendTime(w.Now().UnixMilli())
 	}
-	limit := t.Info.Config.MaxDecompressedBytes
-	err := w.convert(ctx, b, limit)
+	whole, limit := b.batch, t.Info.Config.MaxDecompressedBytes
+	whole.Bytes = a.Batch.Bytes
+	err := w.convert(ctx, b, whole, limit)
 	if err != nil {
 		return err
 	}
 	if size := b.buffer.Cost(len(b.batch.Bytes)) + b.run.Cost(); !q.tryReserve(b, size) {
 		b.dropRun() // while it waits, nothing would account for that memory
 		if err = q.reserve(ctx, b, size); err == nil {
-			err = w.convert(ctx, b, limit)
+			err = w.convert(ctx, b, whole, limit)
 		}
 	}
 	if err == nil {
@@ -118,13 +122,13 @@ func (w *Writer) enqueue(ctx context.Context, b *pending, a *backend.Append) err
 }
 
 // convert encodes a batch as the messages of a send.
-func (w *Writer) convert(ctx context.Context, b *pending, maxRecordBytes int32) (err error) {
+func (w *Writer) convert(ctx context.Context, b *pending, whole record.Batch, maxRecordBytes int32) (err error) {
 	if err := w.converting.Acquire(ctx, 1); err != nil {
 		return err
 	}
 	defer w.converting.Release(1)
 	limits := message.Limits{MaxRecordBytes: maxRecordBytes, MaxBytes: MaxBatchBytes, WriterEpoch: w.Stamps}
-	if b.run, b.envelopes, err = driver.EncodeBatch(ctx, w.Caps.Layout, b.batch, limits); errors.Is(err, message.ErrTooLarge) {
+	if b.run, b.envelopes, err = driver.EncodeBatch(ctx, w.Caps.Layout, whole, limits); errors.Is(err, message.ErrTooLarge) {
 		err = fmt.Errorf("%w: %w", backend.ErrTooLarge, err)
 	}
 	return err

@@ -27,7 +27,7 @@ func TestConvertReusesMemory(t *testing.T) {
 	alloctest.Constant(t, func(n int) func() {
 		b := pending{batch: keyed(t, n, strings.Repeat("v", 100))}
 		return func() {
-			require.NoError(t, w.convert(t.Context(), &b, 1<<30))
+			require.NoError(t, w.convert(t.Context(), &b, b.batch, 1<<30))
 			b.dropRun()
 		}
 	})

@@ -264,6 +264,7 @@ func (w *Writer) complete(ctx context.Context, r *request, at recovery.Placement
 	for i, b := range r.batches {
 		b.batch.SetBaseOffset(offset)
 		offset += int64(b.batch.Count)
+		b.batch.SetLeaderEpoch(w.Bounds.History.Get().At(offset - 1))
 		batches[i], buffers[i] = b.batch, b.buffer
 	}
 	w.Txns.ApplyRequest(batches)
