@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/iggykafka/gateway/coordinator"
+	"github.com/iggykafka/gateway/coordinator/internal/codec"
 	"github.com/iggykafka/gateway/coordinator/internal/machine"
 )
 
@@ -15,8 +16,8 @@ func Check(env *Env, r coordinator.ConsumerHeartbeatRequest) Response {
 	if problem := malformed(r); problem != "" {
 		return refuse(coordinator.InvalidRequest, "%s", problem)
 	}
-	if len(r.Group) > machine.MaxString {
-		return refuse(coordinator.InvalidGroupID, "GroupId is longer than %d bytes.", machine.MaxString)
+	if len(r.Group) > codec.MaxString {
+		return refuse(coordinator.InvalidGroupID, "GroupId is longer than %d bytes.", codec.MaxString)
 	}
 	size, longest := 0, 0
 	for _, list := range [][]string{r.Topics, {r.MemberID, valueOr(r.InstanceID, ""), valueOr(r.RackID, ""), valueOr(r.Pattern, "")}} {
@@ -25,8 +26,8 @@ func Check(env *Env, r coordinator.ConsumerHeartbeatRequest) Response {
 		}
 	}
 	switch {
-	case longest > machine.MaxString:
-		return refuse(coordinator.InvalidRequest, "An ID, topic name or regular expression is longer than %d bytes.", machine.MaxString)
+	case longest > codec.MaxString:
+		return refuse(coordinator.InvalidRequest, "An ID, topic name or regular expression is longer than %d bytes.", codec.MaxString)
 	case size > env.Config.MaxMemberBytes:
 		return refuse(coordinator.InvalidRequest, "The member's IDs and subscription exceed groups.max_member_bytes (%d).", env.Config.MaxMemberBytes)
 	case r.Assignor != nil && env.Assignors[*r.Assignor] == nil:

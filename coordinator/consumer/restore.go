@@ -4,11 +4,8 @@ import (
 	"math"
 	"time"
 
-	"github.com/google/uuid"
-
-	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/coordinator/group"
-	"github.com/iggykafka/gateway/coordinator/internal/machine"
+	"github.com/iggykafka/gateway/coordinator/internal/codec"
 )
 
 // Restore returns the kept group of a snapshot of either protocol; see
@@ -22,7 +19,7 @@ func Restore(id string, env *Env, snapshot []byte, now time.Time) (*Group, error
 		}
 		return g, nil
 	}
-	r := machine.NewReader(snapshot[1:])
+	r := codec.NewReader(snapshot[1:])
 	g.consumer = g.newState()
 	g.consumer.restore(r, now)
 	g.consumer.Restored(r)
@@ -32,17 +29,12 @@ func Restore(id string, env *Env, snapshot []byte, now time.Time) (*Group, error
 	return g, nil
 }
 
-func (s *state) restore(r *machine.Reader, now time.Time) {
+func (s *state) restore(r *codec.Reader, now time.Time) {
 	s.ReadEpochs(r)
 	s.protocol = r.Text()
 
-	var subscriptions []*subscription
-	for n := r.Count(); n > 0 && r.Err() == nil; n-- {
-		subscriptions = append(subscriptions, s.subscribe(nil, r.Strings(), r.Text(), r.Strings()))
-	}
-	for n := r.Count(); n > 0 && r.Err() == nil; n-- {
-		s.restoreMember(r, subscriptions, now)
-	}
+	subscriptions := codec.List(r, func() *subscription { return s.subscribe(nil, r.Strings(), r.Text(), r.Strings()) })
+	r.Each(func() { s.restoreMember(r, subscriptions, now) })
 	r.Require(s.Idle() || s.classicMembers < len(s.members), "all members are classic")
 	for _, m := range s.members {
 		if m.protocols != nil {
@@ -50,22 +42,17 @@ func (s *state) restore(r *machine.Reader, now time.Time) {
 			r.Require(ok, "classic members have no common protocol")
 		}
 	}
-	for n := r.Count(); n > 0 && r.Err() == nil; n-- {
-		s.restoreTopic(r)
-	}
+	r.Each(func() { s.restoreTopic(r) })
 }
 
-func (s *state) restoreMember(r *machine.Reader, subscriptions []*subscription, now time.Time) {
+func (s *state) restoreMember(r *codec.Reader, subscriptions []*subscription, now time.Time) {
 	m := &member{profile: profile{
 		id: r.Text(), instance: r.Text(), rack: r.Text(), clientID: r.Text(), clientHost: r.Text(), assignor: r.Text(),
-		session: time.Duration(r.Int32()) * time.Millisecond, rebalance: time.Duration(r.Int32()) * time.Millisecond,
+		session: r.Millis(), rebalance: r.Millis(),
 	}}
 	index := r.Number(int64(len(subscriptions) - 1))
 	m.ReadProgress(r)
-	var list []coordinator.Protocol
-	for n := r.Count(); n > 0 && r.Err() == nil; n-- {
-		list = append(list, coordinator.Protocol{Name: r.Text(), Metadata: append([]byte(nil), r.Bytes()...)})
-	}
+	list := r.Protocols()
 	if list != nil {
 		md, ok := readMetadata(list[0].Metadata)
 		r.Require(ok, "a classic member's subscription is malformed")
@@ -85,11 +72,10 @@ func (s *state) restoreMember(r *machine.Reader, subscriptions []*subscription, 
 	s.Resume(&m.Member, m.session, m.rebalance, now)
 }
 
-func (s *state) restoreTopic(r *machine.Reader) {
-	name := r.Text()
-	id, err := uuid.FromBytes(r.Bytes())
+func (s *state) restoreTopic(r *codec.Reader) {
+	name, id := r.Text(), r.TopicID()
 	count, slots := r.Int32(), r.Count()
-	r.Require(err == nil && s.byID[id] == nil && int(count) <= slots, "a topic's ID or partition count is invalid")
+	r.Require(s.byID[id] == nil && int(count) <= slots, "a topic's ID or partition count is invalid")
 	r.Require(count == 0 || s.byName[name] == nil, "two topics share a name")
 	t := &topic{name: name, id: id, count: count}
 	r.Require(len(s.topics) == 0 || compareTopics(s.topics[len(s.topics)-1], t) < 0, "topics are out of order")

@@ -3,7 +3,7 @@ package consumer
 import (
 	"time"
 
-	"github.com/iggykafka/gateway/coordinator/internal/machine"
+	"github.com/iggykafka/gateway/coordinator/internal/codec"
 )
 
 // A consumer group is saved as version 2 of the group snapshot; a classic group stays
@@ -33,9 +33,9 @@ const snapshotVersion = 2
 func (s *state) Snapshot() []byte {
 	b := append(make([]byte, 0, 64+s.Bytes/8), snapshotVersion)
 	b = s.AppendEpochs(b)
-	b = machine.AppendString(b, s.protocol)
+	b = codec.AppendString(b, s.protocol)
 
-	b = machine.AppendNumber(b, len(s.subscriptions))
+	b = codec.AppendNumber(b, len(s.subscriptions))
 	indexes := make(map[*subscription]int, len(s.subscriptions))
 	for _, m := range s.members {
 		if _, ok := indexes[m.subscription]; !ok {
@@ -43,12 +43,12 @@ func (s *state) Snapshot() []byte {
 			b = append(b, m.subscription.key...)
 		}
 	}
-	b = machine.AppendNumber(b, len(s.members))
+	b = codec.AppendNumber(b, len(s.members))
 	for _, m := range s.members {
 		b = m.appendTo(b, indexes[m.subscription])
 	}
 	s.number()
-	b = machine.AppendNumber(b, len(s.topics))
+	b = codec.AppendNumber(b, len(s.topics))
 	for _, t := range s.topics {
 		b = t.appendTo(b)
 	}
@@ -57,24 +57,20 @@ func (s *state) Snapshot() []byte {
 
 func (m *member) appendTo(b []byte, subscription int) []byte {
 	for _, text := range [...]string{m.id, m.instance, m.rack, m.clientID, m.clientHost, m.assignor} {
-		b = machine.AppendString(b, text)
+		b = codec.AppendString(b, text)
 	}
-	b = machine.AppendNumber(machine.AppendNumber(b, m.session/time.Millisecond), m.rebalance/time.Millisecond)
-	b = machine.AppendNumber(b, subscription)
+	b = codec.AppendNumber(codec.AppendNumber(b, m.session/time.Millisecond), m.rebalance/time.Millisecond)
+	b = codec.AppendNumber(b, subscription)
 	b = m.AppendProgress(b)
 	if m.protocols == nil {
-		return machine.AppendNumber(b, 0)
+		return codec.AppendNumber(b, 0)
 	}
-	b = machine.AppendNumber(b, len(m.protocols.list))
-	for _, p := range m.protocols.list {
-		b = machine.AppendString(machine.AppendString(b, p.Name), p.Metadata)
-	}
-	return b
+	return codec.AppendProtocols(b, m.protocols.list)
 }
 
 func (t *topic) appendTo(b []byte) []byte {
-	b = machine.AppendString(machine.AppendString(b, t.name), t.id[:])
-	b = machine.AppendNumber(machine.AppendNumber(b, t.count), len(t.slots))
+	b = codec.AppendString(codec.AppendString(b, t.name), t.id[:])
+	b = codec.AppendNumber(codec.AppendNumber(b, t.count), len(t.slots))
 	for _, sl := range t.slots {
 		b = appendMember(appendMember(b, sl.target), sl.holder)
 		if sl.holder != nil {
@@ -82,7 +78,7 @@ func (t *topic) appendTo(b []byte) []byte {
 			if sl.revoking {
 				n++
 			}
-			b = machine.AppendNumber(b, n)
+			b = codec.AppendNumber(b, n)
 		}
 	}
 	return b
@@ -90,7 +86,7 @@ func (t *topic) appendTo(b []byte) []byte {
 
 func appendMember(b []byte, m *member) []byte {
 	if m == nil {
-		return machine.AppendNumber(b, 0)
+		return codec.AppendNumber(b, 0)
 	}
-	return machine.AppendNumber(b, m.index+1)
+	return codec.AppendNumber(b, m.index+1)
 }

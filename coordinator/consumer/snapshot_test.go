@@ -9,7 +9,7 @@ import (
 
 	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/coordinator/group"
-	"github.com/iggykafka/gateway/coordinator/internal/machine"
+	"github.com/iggykafka/gateway/coordinator/internal/codec"
 	storedformat "github.com/iggykafka/gateway/internal/common/format"
 )
 
@@ -61,10 +61,10 @@ func TestInvalidSnapshots(t *testing.T) {
 	env := newWorld(t, true).env
 	for n := 1; n < len(recorded); n++ {
 		_, err := Restore("g", env, []byte(recorded[:n]), start)
-		require.ErrorIs(t, err, machine.ErrSnapshot, "cut at %d", n)
+		require.ErrorIs(t, err, codec.ErrSnapshot, "cut at %d", n)
 	}
 	_, err := Restore("g", env, []byte(recorded+"x"), start)
-	require.ErrorIs(t, err, machine.ErrSnapshot)
+	require.ErrorIs(t, err, codec.ErrSnapshot)
 	_, err = Restore("g", env, []byte("\x03"+recorded[1:]), start)
 	require.ErrorIs(t, err, storedformat.ErrNewer)
 }

@@ -3,7 +3,7 @@ package consumer
 import (
 	"slices"
 
-	"github.com/iggykafka/gateway/coordinator/internal/machine"
+	"github.com/iggykafka/gateway/coordinator/internal/codec"
 	"github.com/iggykafka/gateway/internal/util/lists"
 )
 
@@ -26,7 +26,7 @@ func (s *state) subscribe(current *subscription, names []string, pattern string,
 		return current
 	}
 	sub := &subscription{names: lists.Set(names), pattern: pattern, matched: lists.Set(matched), requestSize: len(pattern)}
-	sub.key = string(machine.AppendStrings(machine.AppendString(machine.AppendStrings(nil, sub.names), pattern), sub.matched))
+	sub.key = string(codec.AppendStrings(codec.AppendString(codec.AppendStrings(nil, sub.names), pattern), sub.matched))
 	if known := s.subscriptions[sub.key]; known != nil {
 		return known
 	}

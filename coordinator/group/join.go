@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/iggykafka/gateway/coordinator"
+	"github.com/iggykafka/gateway/coordinator/internal/codec"
 )
 
 // CheckJoin refuses what no group would accept, in this order:
@@ -16,13 +17,13 @@ import (
 // It needs no group, so that none need be created for a bad request; a step with
 // [Join] makes the same check.
 func CheckJoin(cfg *coordinator.Config, r coordinator.JoinRequest) coordinator.Code {
-	if r.Group == "" || len(r.Group) > maxString {
+	if r.Group == "" || len(r.Group) > codec.MaxString {
 		return coordinator.InvalidGroupID
 	}
 	if r.SessionTimeout < cfg.MinSessionTimeout || r.SessionTimeout > cfg.MaxSessionTimeout {
 		return coordinator.InvalidSessionTimeout
 	}
-	if len(r.ProtocolType) > maxString || len(r.MemberID) > maxString {
+	if len(r.ProtocolType) > codec.MaxString || len(r.MemberID) > codec.MaxString {
 		return coordinator.InvalidRequest
 	}
 	size := 0
@@ -30,12 +31,12 @@ func CheckJoin(cfg *coordinator.Config, r coordinator.JoinRequest) coordinator.C
 		size = len(*r.InstanceID)
 		// A generated member id holds the whole instance id: cutting it would
 		// make two instances look alike to whoever reads the list.
-		if size > maxString || r.MemberID == "" && size+suffixLen > maxString {
+		if size > codec.MaxString || r.MemberID == "" && size+suffixLen > codec.MaxString {
 			return coordinator.InvalidRequest
 		}
 	}
 	for _, p := range r.Protocols {
-		if len(p.Name) > maxString {
+		if len(p.Name) > codec.MaxString {
 			return coordinator.InvalidRequest
 		}
 		size += len(p.Name) + len(p.Metadata)

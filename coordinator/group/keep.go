@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/iggykafka/gateway/coordinator"
+	"github.com/iggykafka/gateway/coordinator/internal/codec"
 )
 
 // NewKept returns an empty group of a coordinator that keeps groups, with the
@@ -98,7 +99,7 @@ func (g *Group) outside(now time.Time) coordinator.Code {
 	if !g.keep {
 		return coordinator.None
 	}
-	if len(g.id) > maxString {
+	if len(g.id) > codec.MaxString {
 		return coordinator.InvalidGroupID
 	}
 	g.kept, g.committed = true, at(now)

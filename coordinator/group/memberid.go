@@ -6,11 +6,8 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/iggykafka/gateway/coordinator"
+	"github.com/iggykafka/gateway/coordinator/internal/codec"
 )
-
-// maxString is the longest string that the protocol can carry: its length is an
-// int16 in the versions that are not flexible (KIP-482).
-const maxString = 1<<15 - 1
 
 // suffixLen is what follows the prefix of a generated member id: a dash and a
 // UUID.
@@ -25,7 +22,7 @@ func MemberID(r coordinator.JoinRequest, unique uuid.UUID) string {
 	if r.InstanceID != nil {
 		prefix = *r.InstanceID
 	}
-	return cut(prefix, maxString-suffixLen) + "-" + unique.String()
+	return cut(prefix, codec.MaxString-suffixLen) + "-" + unique.String()
 }
 
 // cut shortens s to at most n bytes, at a character boundary.

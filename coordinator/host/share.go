@@ -6,6 +6,7 @@ import (
 
 	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/coordinator/group"
+	"github.com/iggykafka/gateway/coordinator/internal/codec"
 	"github.com/iggykafka/gateway/coordinator/internal/machine"
 	"github.com/iggykafka/gateway/coordinator/internal/share"
 	"github.com/iggykafka/gateway/internal/common/groupconfig"
@@ -16,7 +17,7 @@ var _ coordinator.ShareGroups = (*Host)(nil)
 var shareType = groupType{
 	name:   coordinator.TypeShare,
 	create: func(id string, env machine.Env) machine.Machine { return share.New(id, env) },
-	restore: func(id string, env machine.Env, r *machine.Reader, now time.Time) machine.Machine {
+	restore: func(id string, env machine.Env, r *codec.Reader, now time.Time) machine.Machine {
 		return share.Restore(id, env, r, now)
 	},
 }
@@ -54,7 +55,7 @@ func (c *Host) DescribeShareGroups(ctx context.Context, ids []string, b coordina
 
 // CheckShareGroupEmpty implements [coordinator.ShareGroups].
 func (c *Host) CheckShareGroupEmpty(ctx context.Context, id string, create bool) (coordinator.Code, string) {
-	if id == "" || len(id) > machine.MaxString {
+	if id == "" || len(id) > codec.MaxString {
 		return coordinator.InvalidGroupID, ""
 	}
 	epoch := coordinator.LeaveEpoch // with which no group is created

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/iggykafka/gateway/coordinator"
+	"github.com/iggykafka/gateway/coordinator/internal/codec"
 	"github.com/iggykafka/gateway/coordinator/internal/machine"
 	"github.com/iggykafka/gateway/coordinator/internal/streams"
 	"github.com/iggykafka/gateway/internal/common/groupconfig"
@@ -15,7 +16,7 @@ var _ coordinator.StreamsGroups = (*Host)(nil)
 var streamsType = groupType{
 	name:   coordinator.TypeStreams,
 	create: func(id string, env machine.Env) machine.Machine { return streams.New(id, env) },
-	restore: func(id string, env machine.Env, r *machine.Reader, now time.Time) machine.Machine {
+	restore: func(id string, env machine.Env, r *codec.Reader, now time.Time) machine.Machine {
 		return streams.Restore(id, env, r, now)
 	},
 	commitsOffsets: true,

@@ -11,6 +11,7 @@ import (
 	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/coordinator/consumer"
 	"github.com/iggykafka/gateway/coordinator/group"
+	"github.com/iggykafka/gateway/coordinator/internal/codec"
 	"github.com/iggykafka/gateway/coordinator/internal/machine"
 	"github.com/iggykafka/gateway/internal/common/format"
 	"github.com/iggykafka/gateway/internal/common/groupconfig"
@@ -22,7 +23,7 @@ type groupType struct {
 	// create returns a group without members.
 	create func(id string, env machine.Env) machine.Machine
 	// restore reads a typed snapshot after the type's name. It reports errors to the reader.
-	restore func(id string, env machine.Env, r *machine.Reader, now time.Time) machine.Machine
+	restore func(id string, env machine.Env, r *codec.Reader, now time.Time) machine.Machine
 	// commitsOffsets means that members commit offsets as classic members do. A group
 	// without members then changes between this type and classic when a member joins.
 	commitsOffsets bool
@@ -64,7 +65,7 @@ func (c *Host) restore(id string, snapshot []byte) (machine.Machine, error) {
 	if len(snapshot) == 0 || snapshot[0] != machine.TypedSnapshot {
 		return consumer.Restore(id, &c.env, snapshot, c.clock.Now())
 	}
-	r := machine.NewReader(snapshot[1:])
+	r := codec.NewReader(snapshot[1:])
 	name := r.Text()
 	if r.Err() != nil {
 		return nil, r.Err()

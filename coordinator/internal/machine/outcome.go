@@ -7,10 +7,8 @@ import (
 
 	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/coordinator/group"
+	"github.com/iggykafka/gateway/coordinator/internal/codec"
 )
-
-// MaxString is the longest string that the protocol can carry.
-const MaxString = 1<<15 - 1
 
 // Outcome is what the host needs to know about the response to a heartbeat.
 type Outcome struct {
@@ -24,8 +22,8 @@ type Outcome struct {
 // is cut.
 func Refuse(code coordinator.Code, format string, args ...any) Outcome {
 	message := fmt.Sprintf(format, args...)
-	if len(message) > MaxString {
-		message = strings.ToValidUTF8(message[:MaxString], "")
+	if len(message) > codec.MaxString {
+		message = strings.ToValidUTF8(message[:codec.MaxString], "")
 	}
 	return Outcome{Code: code, Message: message}
 }

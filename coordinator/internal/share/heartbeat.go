@@ -9,6 +9,7 @@ import (
 
 	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/coordinator/group"
+	"github.com/iggykafka/gateway/coordinator/internal/codec"
 	"github.com/iggykafka/gateway/coordinator/internal/machine"
 	"github.com/iggykafka/gateway/internal/util/lists"
 )
@@ -54,10 +55,10 @@ func Check(cfg *coordinator.Config, r coordinator.ShareHeartbeatRequest) machine
 		return machine.Refuse(coordinator.InvalidRequest, "SubscribedTopicNames must be set in first request.")
 	case r.Epoch < coordinator.LeaveEpoch:
 		return machine.Refuse(coordinator.InvalidRequest, "MemberEpoch is invalid.")
-	case len(r.Group) > machine.MaxString:
-		return machine.Refuse(coordinator.InvalidGroupID, "GroupId is longer than %d bytes.", machine.MaxString)
-	case longest > machine.MaxString:
-		return machine.Refuse(coordinator.InvalidRequest, "An ID or topic name is longer than %d bytes.", machine.MaxString)
+	case len(r.Group) > codec.MaxString:
+		return machine.Refuse(coordinator.InvalidGroupID, "GroupId is longer than %d bytes.", codec.MaxString)
+	case longest > codec.MaxString:
+		return machine.Refuse(coordinator.InvalidRequest, "An ID or topic name is longer than %d bytes.", codec.MaxString)
 	case size > cfg.MaxMemberBytes:
 		return machine.Refuse(coordinator.InvalidRequest, "The member's IDs and subscription exceed groups.max_member_bytes (%d).", cfg.MaxMemberBytes)
 	}

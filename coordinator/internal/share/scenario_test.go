@@ -16,6 +16,7 @@ import (
 
 	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/coordinator/group"
+	"github.com/iggykafka/gateway/coordinator/internal/codec"
 	"github.com/iggykafka/gateway/coordinator/internal/machine"
 )
 
@@ -77,7 +78,7 @@ func (w *world) heartbeat(t require.TestingT, r coordinator.ShareHeartbeatReques
 }
 
 func (w *world) restore(snapshot []byte) (*Group, error) {
-	r := machine.NewReader(snapshot[1:])
+	r := codec.NewReader(snapshot[1:])
 	r.Text()
 	g := Restore("g", w.g.Env, r, w.now)
 	return g, r.Err()

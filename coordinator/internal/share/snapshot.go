@@ -7,6 +7,7 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/iggykafka/gateway/coordinator"
+	"github.com/iggykafka/gateway/coordinator/internal/codec"
 	"github.com/iggykafka/gateway/coordinator/internal/machine"
 )
 
@@ -20,31 +21,31 @@ import (
 //	  epoch + 2, previous epoch, progress (always 0)
 //	  assignment, target   each a list, by name, of: name, ID, list of partitions
 func (g *Group) Snapshot() []byte {
-	b := machine.AppendNumber(g.AppendHeader(make([]byte, 0, 64+g.Bytes/4)), len(g.topics))
+	b := codec.AppendNumber(g.AppendHeader(make([]byte, 0, 64+g.Bytes/4)), len(g.topics))
 	for _, t := range g.topics {
-		b = machine.AppendNumber(appendTopic(b, t.Name, t.ID), t.Partitions)
+		b = codec.AppendNumber(appendTopic(b, t.Name, t.ID), t.Partitions)
 	}
-	b = machine.AppendNumber(b, len(g.members))
+	b = codec.AppendNumber(b, len(g.members))
 	for _, m := range g.members {
 		for _, text := range [...]string{m.id, m.rack, m.clientID, m.clientHost} {
-			b = machine.AppendString(b, text)
+			b = codec.AppendString(b, text)
 		}
-		b = machine.AppendStrings(machine.AppendNumber(b, m.session/time.Millisecond), m.topics)
+		b = codec.AppendStrings(codec.AppendNumber(b, m.session/time.Millisecond), m.topics)
 		b = m.target.appendTo(m.assigned.appendTo(m.AppendProgress(b)))
 	}
 	return b
 }
 
 func appendTopic(b []byte, name string, id uuid.UUID) []byte {
-	return machine.AppendString(machine.AppendString(b, name), id[:])
+	return codec.AppendString(codec.AppendString(b, name), id[:])
 }
 
 func (a assignment) appendTo(b []byte) []byte {
-	b = machine.AppendNumber(b, len(a))
+	b = codec.AppendNumber(b, len(a))
 	for _, t := range a {
-		b = machine.AppendNumber(appendTopic(b, t.Name, t.ID), len(t.Partitions))
+		b = codec.AppendNumber(appendTopic(b, t.Name, t.ID), len(t.Partitions))
 		for _, index := range t.Partitions {
-			b = machine.AppendNumber(b, index)
+			b = codec.AppendNumber(b, index)
 		}
 	}
 	return b
@@ -54,21 +55,21 @@ func (a assignment) appendTo(b []byte) []byte {
 const maxPartitions = coordinator.MaxSavedState / partitionBytes
 
 // Restore reads a snapshot from after the type's name. It reports errors to the reader.
-func Restore(id string, env machine.Env, r *machine.Reader, now time.Time) *Group {
+func Restore(id string, env machine.Env, r *codec.Reader, now time.Time) *Group {
 	g := New(id, env)
 	g.ReadEpochs(r)
 	var topics []coordinator.Topic
-	for n := r.Count(); n > 0 && r.Err() == nil; n-- {
-		t := coordinator.Topic{Name: r.Text(), ID: readID(r), Partitions: r.Int32()}
+	r.Each(func() {
+		t := coordinator.Topic{Name: r.Text(), ID: r.TopicID(), Partitions: r.Int32()}
 		r.Require(len(topics) == 0 || topics[len(topics)-1].Name < t.Name, "topics are out of order")
 		r.Require(t.Partitions <= maxPartitions, "a topic has too many partitions")
 		topics = append(topics, t)
-	}
+	})
 	g.setTopics(topics)
-	for n := r.Count(); n > 0 && r.Err() == nil; n-- {
+	r.Each(func() {
 		m := &member{profile: profile{
 			id: r.Text(), rack: r.Text(), clientID: r.Text(), clientHost: r.Text(),
-			session: time.Duration(r.Int32()) * time.Millisecond, topics: r.Strings(),
+			session: r.Millis(), topics: r.Strings(),
 		}}
 		m.ReadProgress(r)
 		m.assigned, m.target = readAssignment(r), readAssignment(r)
@@ -76,26 +77,17 @@ func Restore(id string, env machine.Env, r *machine.Reader, now time.Time) *Grou
 		r.Require(m.Epoch > 0 && m.Progress == machine.Settled && ascending(m.topics), "a member's epoch or subscription is invalid")
 		g.add(m)
 		g.Resume(&m.Member, m.session, 0, now)
-	}
+	})
 	g.Restored(r)
 	return g
 }
 
-func readID(r *machine.Reader) uuid.UUID {
-	id, err := uuid.FromBytes(r.Bytes())
-	r.Require(err == nil, "a topic's ID is invalid")
-	return id
-}
-
-func readAssignment(r *machine.Reader) (a assignment) {
-	for n := r.Count(); n > 0 && r.Err() == nil; n-- {
-		t := coordinator.TopicPartitions{Name: r.Text(), ID: readID(r)}
-		for n := r.Count(); n > 0 && r.Err() == nil; n-- {
-			t.Partitions = append(t.Partitions, r.Int32())
-		}
+func readAssignment(r *codec.Reader) (a assignment) {
+	r.Each(func() {
+		t := coordinator.TopicPartitions{Name: r.Text(), ID: r.TopicID(), Partitions: codec.List(r, r.Int32)}
 		r.Require(ascending(t.Partitions) && (len(a) == 0 || a[len(a)-1].Name < t.Name), "an assignment is out of order")
 		a = append(a, t)
-	}
+	})
 	return a
 }
 

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/iggykafka/gateway/coordinator"
+	"github.com/iggykafka/gateway/coordinator/internal/codec"
 	"github.com/iggykafka/gateway/coordinator/internal/machine"
 	"github.com/iggykafka/gateway/coordinator/internal/streams/topology"
 )
@@ -17,13 +18,13 @@ func Check(cfg *coordinator.Config, r coordinator.StreamsHeartbeatRequest, s Set
 	if problem := malformed(r); problem != "" {
 		return h, machine.Refuse(coordinator.InvalidRequest, "%s", problem)
 	}
-	if len(r.Group) > machine.MaxString {
-		return h, machine.Refuse(coordinator.InvalidGroupID, "GroupId is longer than %d bytes.", machine.MaxString)
+	if len(r.Group) > codec.MaxString {
+		return h, machine.Refuse(coordinator.InvalidGroupID, "GroupId is longer than %d bytes.", codec.MaxString)
 	}
 	size, longest := measure(r)
 	switch {
-	case longest > machine.MaxString:
-		return h, machine.Refuse(coordinator.InvalidRequest, "An ID, name, tag or config is longer than %d bytes.", machine.MaxString)
+	case longest > codec.MaxString:
+		return h, machine.Refuse(coordinator.InvalidRequest, "An ID, name, tag or config is longer than %d bytes.", codec.MaxString)
 	case size > cfg.MaxMemberBytes:
 		return h, machine.Refuse(coordinator.InvalidRequest, "The member's metadata and topology exceed groups.max_member_bytes (%d).", cfg.MaxMemberBytes)
 	case r.Topology == nil:

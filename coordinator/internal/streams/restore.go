@@ -4,16 +4,15 @@ import (
 	"math"
 	"time"
 
-	"github.com/google/uuid"
-
 	"github.com/iggykafka/gateway/coordinator"
+	"github.com/iggykafka/gateway/coordinator/internal/codec"
 	"github.com/iggykafka/gateway/coordinator/internal/machine"
 	"github.com/iggykafka/gateway/coordinator/internal/streams/sticky"
 	"github.com/iggykafka/gateway/coordinator/internal/streams/topology"
 )
 
 // Restore reads what follows the type in a snapshot. The caller checks the reader's error.
-func Restore(id string, env machine.Env, from *machine.Reader, now time.Time) *Group {
+func Restore(id string, env machine.Env, from *codec.Reader, now time.Time) *Group {
 	g, r := New(id, env), reader{from}
 	g.ReadEpochs(from)
 	t, err := topology.New(r.topology())
@@ -23,16 +22,12 @@ func Restore(id string, env machine.Env, from *machine.Reader, now time.Time) *G
 	topics := map[string]coordinator.Topic{}
 	for _, name := range t.Topics() {
 		if partitions := r.Int32(); partitions > 0 {
-			topicID, err := uuid.FromBytes(r.Bytes())
-			r.Require(err == nil, "a topic ID is malformed")
-			topics[name] = coordinator.Topic{Name: name, ID: topicID, Partitions: partitions}
+			topics[name] = coordinator.Topic{Name: name, ID: r.TopicID(), Partitions: partitions}
 		}
 	}
 	g.plan = newPlan(t, topics, int(r.Number(math.MaxUint8)), r.Strings())
 	g.shutdownBy = r.Text()
-	for n := r.Count(); n > 0 && r.Err() == nil; n-- {
-		g.restoreMember(r, now)
-	}
+	r.Each(func() { g.restoreMember(r, now) })
 	g.chargePlan(max(g.plan.bytes, int64(len(g.holders))*taskBytes))
 	// Members may have seen endpoint epochs that were never saved. One that comes from
 	// the clock makes them all fetch the endpoints again.
@@ -46,9 +41,9 @@ func (g *Group) restoreMember(r reader, now time.Time) {
 	m.identity = identity{
 		id: r.Text(), instance: r.Text(), rack: r.Text(), clientID: r.Text(), clientHost: r.Text(), process: r.Text(),
 		endpoint:      coordinator.Endpoint{Host: r.Text(), Port: uint16(r.Number(math.MaxUint16))}, // #nosec G115 -- within the limit
-		topologyEpoch: r.signed(), session: r.millis(), rebalance: r.millis(),
+		topologyEpoch: r.signed(), session: r.Millis(), rebalance: r.Millis(),
 	}
-	m.tags = readList(r, r.pair)
+	m.tags = codec.List(r.Reader, r.pair)
 	m.ReadProgress(r.Reader)
 	subtopologies := len(g.plan.topology.Spec().Subtopologies)
 	m.target = sticky.Assignment{Active: r.tasks(subtopologies), Standby: r.tasks(subtopologies)}
@@ -64,30 +59,21 @@ func (g *Group) restoreMember(r reader, now time.Time) {
 	g.Resume(&m.Member, m.session, m.rebalance, now)
 }
 
-type reader struct{ *machine.Reader }
+type reader struct{ *codec.Reader }
 
 func (r reader) signed() int32 { return int32(r.Number(math.MaxUint32) - signedOffset) } // #nosec G115 -- within the limit
 func (r reader) role() role    { return role(r.Number(int64(standby))) }                 // #nosec G115 -- within the limit
-
-func (r reader) millis() time.Duration { return time.Duration(r.Int32()) * time.Millisecond }
 
 func (r reader) pair() coordinator.KeyValue {
 	return coordinator.KeyValue{Key: r.Text(), Value: r.Text()}
 }
 
-func readList[T any](r reader, read func() T) (list []T) {
-	for n := r.Count(); n > 0 && r.Err() == nil; n-- {
-		list = append(list, read())
-	}
-	return list
-}
-
 func (r reader) topology() coordinator.Topology {
-	return coordinator.Topology{Epoch: r.signed(), Subtopologies: readList(r, func() coordinator.Subtopology {
+	return coordinator.Topology{Epoch: r.signed(), Subtopologies: codec.List(r.Reader, func() coordinator.Subtopology {
 		return coordinator.Subtopology{
 			ID: r.Text(), Sources: r.Strings(), RepartitionSinks: r.Strings(),
-			RepartitionSources: readList(r, r.internalTopic), Changelogs: readList(r, r.internalTopic),
-			Copartitioned: readList(r, r.Strings),
+			RepartitionSources: codec.List(r.Reader, r.internalTopic), Changelogs: codec.List(r.Reader, r.internalTopic),
+			Copartitioned: codec.List(r.Reader, r.Strings),
 		}
 	})}
 }
@@ -96,13 +82,13 @@ func (r reader) internalTopic() coordinator.InternalTopic {
 	return coordinator.InternalTopic{
 		Name: r.Text(), Partitions: r.Int32(),
 		ReplicationFactor: int16(r.signed()), // #nosec G115 -- written from an int16
-		Configs:           readList(r, r.pair),
+		Configs:           codec.List(r.Reader, r.pair),
 	}
 }
 
 func (r reader) tasks(subtopologies int) []task {
 	previous := task{Subtopology: -1}
-	return readList(r, func() task {
+	return codec.List(r.Reader, func() task {
 		t := task{Subtopology: int(r.Number(int64(subtopologies) - 1)), Partition: r.Int32()}
 		r.Require(sticky.Compare(previous, t) < 0, "tasks are out of order")
 		previous = t

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/iggykafka/gateway/coordinator"
-	"github.com/iggykafka/gateway/coordinator/internal/machine"
+	"github.com/iggykafka/gateway/coordinator/internal/codec"
 	"github.com/iggykafka/gateway/coordinator/internal/streams/sticky"
 )
 
@@ -52,10 +52,10 @@ const signedOffset = 1 << 31
 
 type writer []byte
 
-func (w *writer) number(n int64)        { *w = machine.AppendNumber(*w, n) }
+func (w *writer) number(n int64)        { *w = codec.AppendNumber(*w, n) }
 func (w *writer) signed(n int32)        { w.number(int64(n) + signedOffset) }
-func (w *writer) text(s string)         { *w = machine.AppendString(*w, s) }
-func (w *writer) strings(list []string) { *w = machine.AppendStrings(*w, list) }
+func (w *writer) text(s string)         { *w = codec.AppendString(*w, s) }
+func (w *writer) strings(list []string) { *w = codec.AppendStrings(*w, list) }
 
 func writeList[T any](w *writer, list []T, write func(T)) {
 	w.number(int64(len(list)))

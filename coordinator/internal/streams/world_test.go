@@ -13,6 +13,7 @@ import (
 
 	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/coordinator/group"
+	"github.com/iggykafka/gateway/coordinator/internal/codec"
 	"github.com/iggykafka/gateway/coordinator/internal/machine"
 )
 
@@ -84,7 +85,7 @@ func (w *world) commit(member string, epoch int32, topic string, partition int32
 }
 
 func (w *world) restore(snapshot []byte) (*Group, error) {
-	r := machine.NewReader(snapshot[1:])
+	r := codec.NewReader(snapshot[1:])
 	r.Require(r.Text() == coordinator.TypeStreams, "not a streams group")
 	g := Restore(w.ID, w.Env, r, w.now)
 	return g, r.Err()
