@@ -33,7 +33,7 @@ func (s *state) assign(now time.Time) error {
 		s.env.AssignorFailed(s.ID, name, err)
 		return fmt.Errorf("assignor %s: %w", name, err)
 	}
-	for _, m := range s.members {
+	for _, m := range s.Members {
 		for _, p := range m.target {
 			p.slot().target = nil
 		}
@@ -44,7 +44,7 @@ func (s *state) assign(now time.Time) error {
 		size += int(t.count)
 		for index := range t.count {
 			if owner := input.Topics[i].Owners[index]; owner != assignor.Unassigned {
-				s.members[owner].addTarget(partition{t, index})
+				s.Members[owner].addTarget(partition{t, index})
 			}
 		}
 	}
@@ -56,7 +56,7 @@ func (s *state) assign(now time.Time) error {
 // assignorInput returns the input for an assignor, and the topics in it.
 func (s *state) assignorInput() (assignor.Group, []*topic) {
 	s.number()
-	input := assignor.Group{ID: s.ID, Members: make([]assignor.Member, len(s.members))}
+	input := assignor.Group{ID: s.ID, Members: make([]assignor.Member, len(s.Members))}
 	var topics []*topic
 	indexes := map[string]int{}
 	for _, t := range s.topics {
@@ -84,8 +84,8 @@ func (s *state) assignorInput() (assignor.Group, []*topic) {
 		}
 		subscribed[sub] = list
 	}
-	for i, m := range s.members {
-		input.Members[i] = assignor.Member{ID: m.id, InstanceID: m.instance, RackID: m.rack, Topics: subscribed[m.subscription]}
+	for i, m := range s.Members {
+		input.Members[i] = assignor.Member{ID: m.ID, InstanceID: m.Instance, RackID: m.Rack, Topics: subscribed[m.subscription]}
 	}
 	return input, topics
 }

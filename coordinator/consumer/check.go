@@ -20,7 +20,7 @@ func Check(env *Env, r coordinator.ConsumerHeartbeatRequest) Response {
 		return refuse(coordinator.InvalidGroupID, "GroupId is longer than %d bytes.", codec.MaxString)
 	}
 	size, longest := 0, 0
-	for _, list := range [][]string{r.Topics, {r.MemberID, valueOr(r.InstanceID, ""), valueOr(r.RackID, ""), valueOr(r.Pattern, "")}} {
+	for _, list := range [][]string{r.Topics, {r.MemberID, machine.ValueOr(r.InstanceID, ""), machine.ValueOr(r.RackID, ""), machine.ValueOr(r.Pattern, "")}} {
 		for _, s := range list {
 			size, longest = size+len(s), max(longest, len(s))
 		}
@@ -41,13 +41,13 @@ func Check(env *Env, r coordinator.ConsumerHeartbeatRequest) Response {
 func malformed(r coordinator.ConsumerHeartbeatRequest) string {
 	joins := r.Epoch == coordinator.JoinEpoch
 	switch {
-	case !joins && blank(&r.MemberID):
+	case !joins && machine.Blank(&r.MemberID):
 		return "MemberId can't be empty."
-	case blank(&r.Group):
+	case machine.Blank(&r.Group):
 		return "GroupId can't be empty."
-	case blank(r.InstanceID):
+	case machine.Blank(r.InstanceID):
 		return "InstanceId can't be empty."
-	case blank(r.RackID):
+	case machine.Blank(r.RackID):
 		return "RackId can't be empty."
 	case joins && r.RebalanceTimeout < 0:
 		return "RebalanceTimeoutMs must be provided in first request."
@@ -61,8 +61,6 @@ func malformed(r coordinator.ConsumerHeartbeatRequest) string {
 	return ""
 }
 
-func blank(s *string) bool { return s != nil && strings.TrimSpace(*s) == "" }
-
 // InvalidPattern returns the response to a pattern that does not compile.
 func InvalidPattern(pattern string, err error) Response {
 	return refuse(coordinator.InvalidRegularExpression, "SubscribedTopicRegex `%s` is not a valid regular expression: %v.", pattern, err)
@@ -71,8 +69,6 @@ func InvalidPattern(pattern string, err error) Response {
 func refuse(code coordinator.Code, format string, args ...any) Response {
 	return responseOf(machine.Refuse(code, format, args...))
 }
-
-func unknownMember(group, id string) Response { return responseOf(machine.UnknownMember(group, id)) }
 
 func responseOf(o machine.Outcome) Response {
 	var r Response

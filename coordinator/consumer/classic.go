@@ -54,12 +54,12 @@ func (s *state) join(now time.Time, e group.Join) coordinator.JoinResult {
 	if m == nil && r.MemberID != "" && owns && !s.invited.has(r.MemberID) {
 		return refusal(coordinator.UnknownMemberID)
 	}
-	p := profile{id: cmp.Or(r.MemberID, e.NewID), instance: valueOr(r.InstanceID, ""), session: r.SessionTimeout}
+	p := profile{Identity: machine.NewIdentity(s.env.Config, cmp.Or(r.MemberID, e.NewID), r.InstanceID, r.ClientID, r.ClientHost)}
 	if m != nil {
-		p.instance = m.instance
+		p.Instance = m.Instance
 	}
-	p.setIdentity(s.env.Config, r.ClientID, r.ClientHost)
-	p.setRebalanceTimeout(s.env.Config, r.RebalanceTimeout)
+	p.Session = r.SessionTimeout
+	p.SetRebalanceTimeout(s.env.Config, r.RebalanceTimeout)
 	s.setMetadata(&p, slices.Clone(r.Protocols), metadata)
 	if code := s.admit(m, &p, nil); code != coordinator.None {
 		return refusal(code)
@@ -73,11 +73,11 @@ func (s *state) join(now time.Time, e group.Join) coordinator.JoinResult {
 	for i := range p.protocols.list {
 		p.protocols.list[i].Metadata = bytes.Clone(p.protocols.list[i].Metadata)
 	}
-	if m != nil && m.id != p.id {
+	if m != nil && m.ID != p.ID {
 		s.restart(m, coordinator.JoinEpoch)
 		metadata.owned = nil
 	}
-	s.invited.remove(p.id)
+	s.invited.remove(p.ID)
 	m, reason := s.put(m, p)
 	if reason != "" {
 		s.Bump(now, reason)
@@ -88,7 +88,7 @@ func (s *state) join(now time.Time, e group.Join) coordinator.JoinResult {
 	m.Responded()
 	s.await(m, now) // for its SyncGroup
 	s.protocol = protocol
-	return coordinator.JoinResult{Generation: m.Epoch, ProtocolType: protocolType, Protocol: protocol, MemberID: m.id}
+	return coordinator.JoinResult{Generation: m.Epoch, ProtocolType: protocolType, Protocol: protocol, MemberID: m.ID}
 }
 
 // classicJoiner returns the member that joins again or is replaced, or nil for a new
@@ -97,7 +97,7 @@ func (s *state) classicJoiner(r coordinator.JoinRequest) (*member, coordinator.C
 	if code := group.CheckJoin(s.env.Config, r); code != coordinator.None {
 		return nil, code
 	}
-	m, code := s.identify(r.MemberID, r.InstanceID)
+	m, refusal := s.Identify(r.MemberID, r.InstanceID)
 	switch {
 	case s.Idle(), m != nil && m.protocols == nil:
 		return nil, coordinator.UnknownMemberID
@@ -106,9 +106,9 @@ func (s *state) classicJoiner(r coordinator.JoinRequest) (*member, coordinator.C
 	case *r.InstanceID == "":
 		return nil, coordinator.InvalidRequest
 	case r.MemberID == "":
-		return s.byInstance[*r.InstanceID], coordinator.None
+		return s.ByInstance[*r.InstanceID], coordinator.None
 	}
-	return m, code
+	return m, refusal.Code
 }
 
 // invitations holds the hashes of the last member IDs that were handed to new members
@@ -137,7 +137,7 @@ func hash(id string) uint64 {
 
 // setMetadata completes the profile of a classic member.
 func (s *state) setMetadata(p *profile, list []coordinator.Protocol, md metadata) {
-	p.rack, p.protocols = md.rack, &protocols{list: list, version: md.version}
+	p.Rack, p.protocols = md.rack, &protocols{list: list, version: md.version}
 	p.subscription = s.subscribe(nil, md.topics, "", nil)
 }
 
@@ -168,10 +168,10 @@ func (s *state) commonProtocol(list []coordinator.Protocol, m *member) (string, 
 
 // classicMember returns the classic member that sends a request.
 func (s *state) classicMember(id string, instance *string, generation int32) (*member, coordinator.Code) {
-	m, code := s.identify(id, instance)
+	m, refusal := s.Identify(id, instance)
 	switch {
 	case m == nil:
-		return nil, code
+		return nil, refusal.Code
 	case m.protocols == nil:
 		return nil, coordinator.UnknownMemberID
 	case generation != m.Epoch:
@@ -185,8 +185,8 @@ func (s *state) sync(now time.Time, r coordinator.SyncRequest) coordinator.SyncR
 	if m == nil {
 		return coordinator.SyncResult{Code: code}
 	}
-	protocol := valueOr(r.Protocol, m.protocols.list[0].Name)
-	if valueOr(r.ProtocolType, protocolType) != protocolType || !m.supports(protocol) {
+	protocol := machine.ValueOr(r.Protocol, m.protocols.list[0].Name)
+	if machine.ValueOr(r.ProtocolType, protocolType) != protocolType || !m.supports(protocol) {
 		return coordinator.SyncResult{Code: coordinator.InconsistentGroupProtocol}
 	}
 	s.refresh(m, now)
@@ -223,17 +223,17 @@ func (s *state) classicHeartbeat(now time.Time, r coordinator.HeartbeatRequest) 
 // consumer group protocol.
 func (s *state) removeAll(now time.Time, identities []coordinator.Identity) []coordinator.Code {
 	codes := make([]coordinator.Code, len(identities))
-	before := len(s.members)
+	before := len(s.Members)
 	for i, who := range identities {
-		if static := s.byInstance[valueOr(who.InstanceID, "")]; static != nil && who.MemberID == "" {
-			who.MemberID = static.id
+		if static := s.ByInstance[machine.ValueOr(who.InstanceID, "")]; static != nil && who.MemberID == "" {
+			who.MemberID = static.ID
 		}
-		var m *member
-		if m, codes[i] = s.identify(who.MemberID, who.InstanceID); m != nil {
+		m, refusal := s.Identify(who.MemberID, who.InstanceID)
+		if codes[i] = refusal.Code; m != nil {
 			s.remove(m)
 		}
 	}
-	if len(s.members) < before {
+	if len(s.Members) < before {
 		s.Bump(now, "a member left")
 	}
 	return codes

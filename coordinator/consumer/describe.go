@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/iggykafka/gateway/coordinator"
+	"github.com/iggykafka/gateway/coordinator/internal/machine"
 )
 
 // Describe returns the group as DescribeGroups shows it.
@@ -50,12 +51,12 @@ func (g *Group) DescribeConsumer() coordinator.ConsumerDescription {
 		return d
 	}
 	d.State, d.Epoch, d.AssignmentEpoch, d.Assignor = s.State(), s.Epoch, s.AssignmentEpoch, s.assignor()
-	d.Topics, d.Members = s.subscribedTopics(), make([]coordinator.ConsumerMember, len(s.members))
+	d.Topics, d.Members = s.subscribedTopics(), make([]coordinator.ConsumerMember, len(s.Members))
 	exists := func(p partition) bool { return p.topic.count > 0 }
-	for i, m := range s.members {
+	for i, m := range s.Members {
 		d.Members[i] = coordinator.ConsumerMember{
-			MemberID: m.id, InstanceID: optional(m.instance), RackID: optional(m.rack), Epoch: m.Epoch,
-			ClientID: m.clientID, ClientHost: m.clientHost, Classic: m.protocols != nil,
+			MemberID: m.ID, InstanceID: machine.Optional(m.Instance), RackID: machine.Optional(m.Rack), Epoch: m.Epoch,
+			ClientID: m.ClientID, ClientHost: m.ClientHost, Classic: m.protocols != nil,
 			Topics: m.subscription.names, Pattern: m.subscription.pattern,
 			Assignment: export(m.held, exists), Target: export(m.target, exists),
 		}
@@ -70,7 +71,7 @@ func (g *Group) ConsumerLengths() coordinator.ConsumerLengths {
 	if s == nil {
 		return l
 	}
-	l.State, l.Assignor, l.Members = s.State(), s.assignor(), len(s.members)
+	l.State, l.Assignor, l.Members = s.State(), s.assignor(), len(s.Members)
 	for _, sub := range s.subscriptions {
 		l.Strings.Add(len(sub.pattern), sub.members)
 		l.Arrays.Add(len(sub.names), sub.members)
@@ -78,8 +79,8 @@ func (g *Group) ConsumerLengths() coordinator.ConsumerLengths {
 			l.Strings.Add(len(name), sub.members)
 		}
 	}
-	for _, m := range s.members {
-		for _, text := range [...]string{m.id, m.instance, m.rack, m.clientID, m.clientHost} {
+	for _, m := range s.Members {
+		for _, text := range [...]string{m.ID, m.Instance, m.Rack, m.ClientID, m.ClientHost} {
 			l.Strings.Add(len(text), 1)
 		}
 		measure(&l, m.held)

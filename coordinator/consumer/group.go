@@ -109,8 +109,8 @@ func (g *Group) isStatic(memberID string) bool {
 	if g.consumer == nil {
 		return false
 	}
-	m := g.consumer.find(memberID)
-	return m != nil && m.instance != ""
+	m := g.consumer.Find(memberID)
+	return m != nil && m.Instance != ""
 }
 
 // refuseStranger responds to a member of a consumer group that no longer exists.
@@ -120,7 +120,7 @@ func (g *Group) isStatic(memberID string) bool {
 func (g *Group) refuseStranger(r coordinator.ConsumerHeartbeatRequest) Response {
 	switch {
 	case !g.env.Keep || !g.Empty():
-		return unknownMember(g.id, r.MemberID)
+		return responseOf(machine.UnknownMember(g.id, r.MemberID))
 	case r.Epoch < 0:
 		return refuse(coordinator.GroupIDNotFound, "Group %s not found.", g.id)
 	}

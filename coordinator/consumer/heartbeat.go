@@ -35,17 +35,17 @@ const rematchInterval = time.Minute
 func (g *Group) PatternToMatch(now time.Time, r coordinator.ConsumerHeartbeatRequest) string {
 	var m *member
 	if g.consumer != nil {
-		m = g.consumer.find(r.MemberID)
+		m = g.consumer.Find(r.MemberID)
 	}
 	switch {
 	case r.Epoch < 0:
 		return ""
 	case r.Epoch == coordinator.JoinEpoch:
-		return valueOr(r.Pattern, "")
+		return machine.ValueOr(r.Pattern, "")
 	case m == nil:
 		return ""
 	}
-	pattern := valueOr(r.Pattern, m.subscription.pattern)
+	pattern := machine.ValueOr(r.Pattern, m.subscription.pattern)
 	if pattern != m.subscription.pattern || r.Catalog != nil && (r.Catalog.Version > m.matchedCatalog || machine.Passed(m.rematchAt, now)) {
 		return pattern
 	}
@@ -61,7 +61,7 @@ func (s *state) heartbeat(now time.Time, h Heartbeat) Response {
 	m, refusal := s.caller(r, owned)
 	switch {
 	case refusal.Code != coordinator.None:
-		return refusal
+		return responseOf(refusal)
 	case r.Epoch < 0:
 		return s.leave(now, m, r.Epoch)
 	}
@@ -72,7 +72,7 @@ func (s *state) heartbeat(now time.Time, h Heartbeat) Response {
 		if code := s.admit(m, &p, r.Catalog); code != coordinator.None {
 			return responseOf(s.RefuseGrowth(code))
 		}
-		if !isNew && (m.id != p.id || m.protocols != nil) {
+		if !isNew && (m.ID != p.ID || m.protocols != nil) {
 			s.restart(m, coordinator.JoinEpoch)
 		}
 		m, reason = s.put(m, p)
@@ -105,7 +105,7 @@ func (s *state) heartbeat(now time.Time, h Heartbeat) Response {
 		}
 	}
 	response := Response{Unsaved: s.Awaits(&m.Member)}
-	response.MemberID, response.Epoch = m.id, m.Epoch
+	response.MemberID, response.Epoch = m.ID, m.Epoch
 	if send {
 		response.Assignment = m.assignment()
 	}
@@ -114,44 +114,21 @@ func (s *state) heartbeat(now time.Time, h Heartbeat) Response {
 
 // caller returns the member that sends a request or that the sender replaces. It is
 // nil for a new member.
-func (s *state) caller(r coordinator.ConsumerHeartbeatRequest, owned claims) (*member, Response) {
+func (s *state) caller(r coordinator.ConsumerHeartbeatRequest, owned claims) (*member, machine.Outcome) {
 	if r.Epoch == coordinator.JoinEpoch {
-		return s.joiner(r)
+		return s.Joiner(r.MemberID, r.InstanceID, func(m *member) bool { return m.protocols != nil || m.Epoch == coordinator.StaticLeaveEpoch })
 	}
-	m, code := s.identify(r.MemberID, r.InstanceID)
+	m, refusal := s.Identify(r.MemberID, r.InstanceID)
 	switch {
-	case code == coordinator.FencedInstanceID:
-		return nil, refuse(code, "Static member %s with instance id %s was fenced by member %s.", r.MemberID, *r.InstanceID, s.byInstance[*r.InstanceID].id)
-	case m == nil && r.InstanceID != nil:
-		return nil, refuse(code, "Instance id %s is unknown.", *r.InstanceID)
-	case m == nil, m.protocols != nil:
-		return nil, unknownMember(s.ID, r.MemberID)
+	case m == nil:
+		return nil, refusal
+	case m.protocols != nil:
+		return nil, machine.UnknownMember(s.ID, r.MemberID)
 	case r.Epoch < 0, r.Epoch == m.Epoch:
-		return m, Response{}
-	case r.Epoch > m.Epoch:
-		return nil, fenced("greater", r.Epoch, m.Epoch)
-	case r.Epoch != m.Previous || !owned.within(m):
-		return nil, fenced("smaller", r.Epoch, m.Epoch)
+	case r.Epoch > m.Epoch || r.Epoch != m.Previous || !owned.within(m): // otherwise, only a response was lost
+		return nil, s.Fenced(&m.Member, r.Epoch, "")
 	}
-	return m, Response{} // the response with the member's epoch was lost
-}
-
-func (s *state) joiner(r coordinator.ConsumerHeartbeatRequest) (*member, Response) {
-	m, static := s.find(r.MemberID), s.byInstance[valueOr(r.InstanceID, "")]
-	switch {
-	case static == nil || static == m:
-		return m, Response{}
-	case m != nil, static.protocols == nil && static.Epoch != coordinator.StaticLeaveEpoch:
-		return nil, refuse(coordinator.UnreleasedInstanceID,
-			"Static member %s with instance id %s cannot join the group because the instance id is owned by %s member.",
-			r.MemberID, static.instance, static.id)
-	}
-	return static, Response{}
-}
-
-func fenced(relation string, received, known int32) Response {
-	return refuse(coordinator.FencedMemberEpoch, "The consumer group member has a %s member epoch (%d) than the one known by "+
-		"the group coordinator (%d). The member must abandon all its partitions and rejoin.", relation, received, known)
+	return m, machine.Outcome{}
 }
 
 // profileOf returns the profile that a heartbeat gives a member, which is nil if it
@@ -163,16 +140,15 @@ func (s *state) profileOf(m *member, h Heartbeat) (p profile, matched bool) {
 	if m != nil {
 		current = m.subscription
 	}
-	pattern := valueOr(r.Pattern, "")
+	pattern := machine.ValueOr(r.Pattern, "")
 	if r.Epoch == coordinator.JoinEpoch {
-		p = profile{id: r.MemberID, instance: valueOr(r.InstanceID, "")}
-		p.setIdentity(cfg, r.ClientID, r.ClientHost)
+		p.Identity = machine.NewIdentity(cfg, r.MemberID, r.InstanceID, r.ClientID, r.ClientHost)
 	} else {
-		p, names, pattern = m.profile, current.names, valueOr(r.Pattern, current.pattern)
+		p, names, pattern = m.profile, current.names, machine.ValueOr(r.Pattern, current.pattern)
 	}
-	p.rack, p.assignor, p.session = valueOr(r.RackID, p.rack), valueOr(r.Assignor, p.assignor), h.SessionTimeout
+	p.Rack, p.assignor, p.Session = machine.ValueOr(r.RackID, p.Rack), machine.ValueOr(r.Assignor, p.assignor), h.SessionTimeout
 	if r.RebalanceTimeout >= 0 {
-		p.setRebalanceTimeout(cfg, r.RebalanceTimeout)
+		p.SetRebalanceTimeout(cfg, r.RebalanceTimeout)
 	}
 	if r.Topics != nil {
 		names = r.Topics
@@ -198,6 +174,6 @@ func (s *state) leave(now time.Time, m *member, epoch int32) Response {
 		s.Bump(now, "a member left")
 	}
 	response := Response{Unsaved: s.env.Keep}
-	response.MemberID, response.Epoch = m.id, epoch
+	response.MemberID, response.Epoch = m.ID, epoch
 	return response
 }

@@ -2,7 +2,6 @@ package consumer
 
 import (
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/iggykafka/gateway/coordinator"
@@ -12,13 +11,10 @@ import (
 
 // profile is what a member's requests say about it.
 type profile struct {
-	id                   string
-	instance, rack       string // "" for none
-	clientID, clientHost string
-	assignor             string
-	session, rebalance   time.Duration
-	subscription         *subscription
-	protocols            *protocols // nil unless the member uses the classic protocol
+	machine.Identity
+	assignor     string
+	subscription *subscription
+	protocols    *protocols // nil unless the member uses the classic protocol
 }
 
 // protocols is what a classic member joined with.
@@ -36,12 +32,12 @@ type member struct {
 	matchedCatalog uint64    // the catalog version that the pattern was matched against
 	rematchAt      time.Time // when to match again, because ACLs may have changed
 
-	index int // in state.members; valid only after state.number
+	index int // in state.Members; valid only after state.number
 }
 
 // size is the member's memory, without its subscription and partitions.
 func (p *profile) size() int64 {
-	n := memberBytes + len(p.id) + len(p.instance) + len(p.rack) + len(p.clientID) + len(p.clientHost) + len(p.assignor)
+	n := memberBytes + p.TextSize() + len(p.assignor)
 	if p.protocols != nil {
 		for _, protocol := range p.protocols.list {
 			n += protocolBytes + len(protocol.Name) + len(protocol.Metadata)
@@ -52,43 +48,16 @@ func (p *profile) size() int64 {
 
 // rosterSize is what the member counts towards groups.max_roster_bytes.
 func (p *profile) rosterSize() int64 {
-	return int64(len(p.id) + len(p.instance) + p.subscription.requestSize)
+	return int64(len(p.ID) + len(p.Instance) + p.subscription.requestSize)
 }
 
 func (p *profile) supports(protocol string) bool {
 	return slices.ContainsFunc(p.protocols.list, func(own coordinator.Protocol) bool { return own.Name == protocol })
 }
 
-func (s *state) position(id string) (int, bool) {
-	return slices.BinarySearchFunc(s.members, id, func(m *member, id string) int { return strings.Compare(m.id, id) })
-}
-
-// find returns the member with an ID, or nil.
-func (s *state) find(id string) *member {
-	if i, ok := s.position(id); ok {
-		return s.members[i]
-	}
-	return nil
-}
-
-// identify returns the member that a request names. An instance ID must belong to
-// that member.
-func (s *state) identify(id string, instance *string) (*member, coordinator.Code) {
-	m := s.find(id)
-	if instance != nil {
-		if m = s.byInstance[*instance]; m != nil && m.id != id {
-			return nil, coordinator.FencedInstanceID
-		}
-	}
-	if m == nil {
-		return nil, coordinator.UnknownMemberID
-	}
-	return m, coordinator.None
-}
-
 // number sets the index of every member.
 func (s *state) number() {
-	for i, m := range s.members {
+	for i, m := range s.Members {
 		m.index = i
 	}
 }
@@ -144,24 +113,17 @@ func (s *state) remove(m *member) {
 }
 
 func (s *state) enlist(m *member) {
-	i, _ := s.position(m.id)
-	s.members = slices.Insert(s.members, i, m)
-	if m.instance != "" {
-		s.byInstance[m.instance] = m
-	}
+	s.Enlist(m)
 	s.count(m, 1)
 }
 
 func (s *state) unlist(m *member) {
-	i, _ := s.position(m.id)
-	s.members = slices.Delete(s.members, i, i+1)
-	delete(s.byInstance, m.instance)
+	s.Unlist(m)
 	s.count(m, -1)
 }
 
 // count adds a profile to the group's sums (n = 1) or subtracts it (n = −1).
 func (s *state) count(m *member, n int) {
-	s.Size += n
 	s.Bytes += int64(n) * m.size()
 	s.roster += int64(n) * m.rosterSize()
 	s.countSubscription(m.subscription, n)
@@ -182,41 +144,7 @@ func (s *state) count(m *member, n int) {
 }
 
 // refresh restarts a member's session.
-func (s *state) refresh(m *member, now time.Time) { s.Refresh(&m.Member, now.Add(m.session)) }
+func (s *state) refresh(m *member, now time.Time) { s.Refresh(&m.Member, now.Add(m.Session)) }
 
 // await starts a member's rebalance timeout, unless it is running.
-func (s *state) await(m *member, now time.Time) { s.Await(&m.Member, now.Add(m.rebalance)) }
-
-// setIdentity records the client's ID and host if the configuration allows it.
-func (p *profile) setIdentity(cfg *coordinator.Config, clientID, host string) {
-	if cfg.RetainClientIdentity == coordinator.On {
-		p.clientID, p.clientHost = clientID, host
-	}
-}
-
-// setRebalanceTimeout must follow a change of the session timeout, which stands in
-// for a timeout that is not positive.
-func (p *profile) setRebalanceTimeout(cfg *coordinator.Config, timeout time.Duration) {
-	if p.rebalance = timeout; timeout <= 0 {
-		p.rebalance = p.session
-	}
-	if cfg.MaxRebalanceTimeout > 0 {
-		p.rebalance = min(p.rebalance, cfg.MaxRebalanceTimeout)
-	}
-}
-
-// optional returns nil for an empty string.
-func optional(s string) *string {
-	if s == "" {
-		return nil
-	}
-	return &s
-}
-
-// valueOr returns *s, or fallback if s is nil.
-func valueOr(s *string, fallback string) string {
-	if s == nil {
-		return fallback
-	}
-	return *s
-}
+func (s *state) await(m *member, now time.Time) { s.Await(&m.Member, now.Add(m.Rebalance)) }

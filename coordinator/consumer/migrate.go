@@ -50,10 +50,10 @@ func (s *state) adopt(now time.Time, from group.Handover, catalog *coordinator.C
 		case len(userData) > 0:
 			return cannot("an unsupported custom assignor is in use. Switch to a default assignor before the upgrade")
 		}
-		p := profile{
-			id: old.MemberID, instance: valueOr(old.InstanceID, ""), clientID: old.ClientID, clientHost: old.ClientHost,
-			session: old.SessionTimeout, rebalance: old.RebalanceTimeout,
-		}
+		p := profile{Identity: machine.Identity{
+			ID: old.MemberID, Instance: machine.ValueOr(old.InstanceID, ""), ClientID: old.ClientID, ClientHost: old.ClientHost,
+			Session: old.SessionTimeout, Rebalance: old.RebalanceTimeout,
+		}}
 		s.setMetadata(&p, old.Protocols, md)
 		m, _ := s.put(nil, p)
 		s.Move(&m.Member, from.Generation, machine.Settled)
@@ -108,7 +108,7 @@ func (g *Group) settle(now time.Time) {
 	switch {
 	case s.Idle() && !g.env.Keep:
 		g.become(g.env.newClassic(g.id), nil)
-	case !s.Idle() && s.classicMembers == len(s.members):
+	case !s.Idle() && s.classicMembers == len(s.Members):
 		g.become(s.toClassic(now), nil)
 	}
 }
@@ -131,13 +131,13 @@ func (s *state) toClassic(now time.Time) *group.Group {
 		// With the newest member epoch as the generation, the members that have it can
 		// commit before they rejoin.
 		to.Generation = 1
-		to.Protocol, _ = s.commonProtocol(append([]coordinator.Protocol{{Name: s.protocol}}, s.members[0].protocols.list...), nil)
+		to.Protocol, _ = s.commonProtocol(append([]coordinator.Protocol{{Name: s.protocol}}, s.Members[0].protocols.list...), nil)
 	}
-	for _, m := range s.members {
+	for _, m := range s.Members {
 		to.Generation = max(to.Generation, m.Epoch)
 		to.Members = append(to.Members, group.HandoverMember{
-			MemberID: m.id, InstanceID: optional(m.instance), ClientID: m.clientID, ClientHost: m.clientHost,
-			SessionTimeout: m.session, RebalanceTimeout: m.rebalance, Protocols: m.protocols.list,
+			MemberID: m.ID, InstanceID: machine.Optional(m.Instance), ClientID: m.ClientID, ClientHost: m.ClientHost,
+			SessionTimeout: m.Session, RebalanceTimeout: m.Rebalance, Protocols: m.protocols.list,
 			Assignment: writeAssignment(m.protocols.version, export(m.held, func(partition) bool { return true })),
 		})
 	}

@@ -13,7 +13,7 @@ func (s *state) checkCommit(now time.Time, r coordinator.HeartbeatRequest) coord
 		s.Committed = now
 		return coordinator.None
 	}
-	m := s.find(r.MemberID)
+	m := s.Find(r.MemberID)
 	switch {
 	case m == nil:
 		return coordinator.UnknownMemberID
@@ -33,7 +33,7 @@ func (s *state) checkCommit(now time.Time, r coordinator.HeartbeatRequest) coord
 }
 
 func (s *state) checkFetch(memberID string, epoch int32) coordinator.Code {
-	switch m := s.find(memberID); {
+	switch m := s.Find(memberID); {
 	case m == nil:
 		return coordinator.UnknownMemberID
 	case epoch != m.Epoch:

@@ -57,7 +57,7 @@ func (c claims) within(m *member) bool {
 // reconcile moves a member one step towards its target, and reports whether its
 // assignment has changed.
 func (s *state) reconcile(m *member, owned claims, now time.Time) (changed bool) {
-	return s.Reconcile(&m.Member, holdings{m, owned}, m.rebalance, now)
+	return s.Reconcile(&m.Member, holdings{m, owned}, m.Rebalance, now)
 }
 
 // holdings implements [machine.Holdings] for partitions.

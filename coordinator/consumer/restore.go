@@ -6,6 +6,7 @@ import (
 
 	"github.com/iggykafka/gateway/coordinator/group"
 	"github.com/iggykafka/gateway/coordinator/internal/codec"
+	"github.com/iggykafka/gateway/coordinator/internal/machine"
 )
 
 // Restore returns the kept group of a snapshot of either protocol; see
@@ -35,8 +36,8 @@ func (s *state) restore(r *codec.Reader, now time.Time) {
 
 	subscriptions := codec.List(r, func() *subscription { return s.subscribe(nil, r.Strings(), r.Text(), r.Strings()) })
 	r.Each(func() { s.restoreMember(r, subscriptions, now) })
-	r.Require(s.Idle() || s.classicMembers < len(s.members), "all members are classic")
-	for _, m := range s.members {
+	r.Require(s.Idle() || s.classicMembers < len(s.Members), "all members are classic")
+	for _, m := range s.Members {
 		if m.protocols != nil {
 			_, ok := s.commonProtocol(m.protocols.list, nil)
 			r.Require(ok, "classic members have no common protocol")
@@ -46,10 +47,9 @@ func (s *state) restore(r *codec.Reader, now time.Time) {
 }
 
 func (s *state) restoreMember(r *codec.Reader, subscriptions []*subscription, now time.Time) {
-	m := &member{profile: profile{
-		id: r.Text(), instance: r.Text(), rack: r.Text(), clientID: r.Text(), clientHost: r.Text(), assignor: r.Text(),
-		session: r.Millis(), rebalance: r.Millis(),
-	}}
+	m := &member{}
+	m.Identity = machine.Identity{ID: r.Text(), Instance: r.Text(), Rack: r.Text(), ClientID: r.Text(), ClientHost: r.Text()}
+	m.assignor, m.Session, m.Rebalance = r.Text(), r.Millis(), r.Millis()
 	index := r.Number(int64(len(subscriptions) - 1))
 	m.ReadProgress(r)
 	list := r.Protocols()
@@ -58,9 +58,7 @@ func (s *state) restoreMember(r *codec.Reader, subscriptions []*subscription, no
 		r.Require(ok, "a classic member's subscription is malformed")
 		m.protocols = &protocols{list: list, version: md.version}
 	}
-	r.Require(s.Idle() || s.members[len(s.members)-1].id < m.id, "members are out of order")
-	r.Require(s.byInstance[m.instance] == nil, "members share an instance ID")
-	if r.Err() != nil {
+	if s.Resume(r, m, now); r.Err() != nil {
 		return
 	}
 	m.subscription = subscriptions[index]
@@ -69,7 +67,6 @@ func (s *state) restoreMember(r *codec.Reader, subscriptions []*subscription, no
 		return
 	}
 	s.enlist(m)
-	s.Resume(&m.Member, m.session, m.rebalance, now)
 }
 
 func (s *state) restoreTopic(r *codec.Reader) {
@@ -90,14 +87,14 @@ func (s *state) restoreTopic(r *codec.Reader) {
 	}
 	for i := range t.slots {
 		p := partition{t, int32(i)}
-		if target := r.Number(int64(len(s.members))); target > 0 {
-			m := s.members[target-1]
+		if target := r.Number(int64(len(s.Members))); target > 0 {
+			m := s.Members[target-1]
 			r.Require(m.subscription.has(name), "a member's target is not in its subscription")
 			m.addTarget(p)
 		}
-		if holder := r.Number(int64(len(s.members))); holder > 0 {
+		if holder := r.Number(int64(len(s.Members))); holder > 0 {
 			n := r.Number(2*math.MaxInt32 + 1)
-			s.members[holder-1].hold(p, int32(n/2))
+			s.Members[holder-1].hold(p, int32(n/2))
 			p.slot().revoking = n%2 == 1
 		}
 	}

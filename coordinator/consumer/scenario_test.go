@@ -12,6 +12,7 @@ import (
 
 	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/coordinator/group"
+	"github.com/iggykafka/gateway/coordinator/internal/machine"
 )
 
 // TestScenarios runs the files in testdata. "config" starts a new group. "run" takes
@@ -135,7 +136,7 @@ func (s *scenario) classicEvent(call group.Call, who, event string) group.Event 
 	case "join":
 		r := coordinator.JoinRequest{
 			Group: "g", MemberID: who, InstanceID: instance, SessionTimeout: 45 * time.Second, RebalanceTimeout: 20 * time.Second,
-			ProtocolType: valueOr(s.optional("type"), "consumer"), RequireMemberID: s.optional("require-id") != nil,
+			ProtocolType: machine.ValueOr(s.optional("type"), "consumer"), RequireMemberID: s.optional("require-id") != nil,
 		}
 		if s.optional("new") != nil {
 			r.MemberID = ""
@@ -144,7 +145,7 @@ func (s *scenario) classicEvent(call group.Call, who, event string) group.Event 
 		if s.optional("malformed") != nil {
 			metadata = metadata[:3]
 		}
-		for name := range strings.SplitSeq(valueOr(s.optional("protocols"), "range"), ",") {
+		for name := range strings.SplitSeq(machine.ValueOr(s.optional("protocols"), "range"), ",") {
 			r.Protocols = append(r.Protocols, coordinator.Protocol{Name: name, Metadata: metadata})
 		}
 		return group.Join{Call: call, Request: r, NewID: who}

@@ -37,14 +37,14 @@ func (s *state) Snapshot() []byte {
 
 	b = codec.AppendNumber(b, len(s.subscriptions))
 	indexes := make(map[*subscription]int, len(s.subscriptions))
-	for _, m := range s.members {
+	for _, m := range s.Members {
 		if _, ok := indexes[m.subscription]; !ok {
 			indexes[m.subscription] = len(indexes)
 			b = append(b, m.subscription.key...)
 		}
 	}
-	b = codec.AppendNumber(b, len(s.members))
-	for _, m := range s.members {
+	b = codec.AppendNumber(b, len(s.Members))
+	for _, m := range s.Members {
 		b = m.appendTo(b, indexes[m.subscription])
 	}
 	s.number()
@@ -56,10 +56,10 @@ func (s *state) Snapshot() []byte {
 }
 
 func (m *member) appendTo(b []byte, subscription int) []byte {
-	for _, text := range [...]string{m.id, m.instance, m.rack, m.clientID, m.clientHost, m.assignor} {
+	for _, text := range [...]string{m.ID, m.Instance, m.Rack, m.ClientID, m.ClientHost, m.assignor} {
 		b = codec.AppendString(b, text)
 	}
-	b = codec.AppendNumber(codec.AppendNumber(b, m.session/time.Millisecond), m.rebalance/time.Millisecond)
+	b = codec.AppendNumber(codec.AppendNumber(b, m.Session/time.Millisecond), m.Rebalance/time.Millisecond)
 	b = codec.AppendNumber(b, subscription)
 	b = m.AppendProgress(b)
 	if m.protocols == nil {

@@ -1,7 +1,6 @@
 package consumer
 
 import (
-	"slices"
 	"time"
 
 	"github.com/google/uuid"
@@ -16,12 +15,10 @@ const protocolType = "consumer"
 
 // state is a group while it uses the consumer group protocol.
 type state struct {
-	machine.Core
+	machine.Roster[*member]
 	env *Env
 
-	members    []*member // by member ID
-	byInstance map[string]*member
-	assignors  counts // requested by members
+	assignors counts // requested by members
 
 	classicMembers int
 	protocols      counts // supported by classic members
@@ -42,13 +39,13 @@ type state struct {
 
 // newState returns a group without members.
 func (g *Group) newState() *state {
-	core := machine.NewCore(g.id, coordinator.TypeConsumer, machine.Env{
+	roster := machine.NewRoster[*member](g.id, coordinator.TypeConsumer, machine.Env{
 		Config: g.env.Config, Keep: g.env.Keep, FirstEpoch: g.env.FirstEpoch, Reserve: g.env.Reserve,
 	})
-	core.Account = &g.account
+	roster.Account = &g.account
 	return &state{
-		Core: core, env: g.env,
-		byInstance: map[string]*member{}, assignors: counts{}, protocols: counts{},
+		Roster: roster, env: g.env,
+		assignors: counts{}, protocols: counts{},
 		subscriptions: map[string]*subscription{}, subscribed: counts{},
 		byName: map[string]*topic{}, byID: map[uuid.UUID]*topic{},
 	}
@@ -70,25 +67,8 @@ func (s *state) finish(now time.Time) {
 	}
 }
 
-// AllExpired implements [machine.Machine].
-func (s *state) AllExpired(now time.Time) bool {
-	return !slices.ContainsFunc(s.members, func(m *member) bool { return m.Live(now) })
-}
-
 // Tick removes the members whose session or rebalance timeout has passed.
 func (s *state) Tick(now time.Time) []group.Effect {
-	if !s.Due(now) {
-		return nil
-	}
-	reason := ""
-	for _, m := range slices.Clone(s.members) {
-		if why := s.Expired(&m.Member, now); why != "" {
-			reason = why
-			s.remove(m)
-		}
-	}
-	if reason != "" {
-		s.Bump(now, reason)
-	}
+	s.Expire(now, s.remove)
 	return nil
 }

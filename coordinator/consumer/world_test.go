@@ -144,9 +144,9 @@ func (w *world) verify() {
 	summary := func(s *state) string {
 		var b strings.Builder
 		fmt.Fprintln(&b, s.Bytes, s.roster, s.State(), s.classicMembers, s.assignors, s.protocols, s.subscribed,
-			len(s.byInstance), len(s.byName), len(s.byID))
-		for _, m := range s.members {
-			fmt.Fprintln(&b, m.id, formatAll(m.held), formatAll(m.target))
+			len(s.ByInstance), len(s.byName), len(s.byID))
+		for _, m := range s.Members {
+			fmt.Fprintln(&b, m.ID, formatAll(m.held), formatAll(m.target))
 		}
 		return b.String()
 	}

@@ -16,7 +16,7 @@ const groupBytes = 3072
 const maxKeptBytes = coordinator.MaxSavedState / 4 * 3
 
 // Core is the part of a group that is the same in all protocols with server-side
-// assignment. It implements all of [Machine] except Step, CheckFetch, Tick,
+// assignment. With a [Roster], it implements all of [Machine] except Step, CheckFetch, Tick,
 // SubscribedTopics and Snapshot.
 //
 // The group epoch grows with every change that needs a new target assignment. The
@@ -28,15 +28,17 @@ type Core struct {
 	Env Env
 	// Type is the group's type. Kafka also uses it as the protocol type.
 	Type string
+	// Reported, unless nil, replaces State in listings and totals.
+	Reported func() coordinator.State
 
 	FirstEpoch      int32 // from Env.FirstEpoch, or 0; a lower epoch is from an earlier group
 	Epoch           int32
 	AssignmentEpoch int32
 
-	// The machine keeps these two up to date. Bytes must be more than the group takes
-	// in a snapshot.
-	Size  int   // the number of members
-	Bytes int64 // the memory of members, topics and assignments
+	Size int // the number of members
+	// Bytes is the memory of members, topics and assignments. The machine keeps it up to date, and
+	// above what the group takes in a snapshot.
+	Bytes int64
 
 	Committed time.Time // when a client outside the group last committed
 
@@ -51,8 +53,8 @@ type Core struct {
 	rebalances uint32
 }
 
-// NewCore returns the core of a group without members.
-func NewCore(id, groupType string, env Env) Core {
+// newCore returns the core of a group without members.
+func newCore(id, groupType string, env Env) Core {
 	var first int32
 	if env.FirstEpoch != nil {
 		first = env.FirstEpoch()
@@ -153,6 +155,13 @@ func (c *Core) State() coordinator.State {
 	return coordinator.Stable
 }
 
+func (c *Core) reportedState() coordinator.State {
+	if c.Reported != nil {
+		return c.Reported()
+	}
+	return c.State()
+}
+
 // Usage returns what the group counts towards the limits on all groups.
 func (c *Core) Usage() group.Usage {
 	return group.Usage{Members: c.Size, Bytes: groupBytes + int64(len(c.ID)) + c.Bytes}
@@ -174,12 +183,12 @@ func (c *Core) Fits(growth group.Usage) coordinator.Code {
 
 // Mark implements [Machine].
 func (c *Core) Mark() group.Mark {
-	return group.Mark{Usage: c.Usage(), State: c.State(), ProtocolType: c.Type, Type: c.Type, Rebalances: c.rebalances}
+	return group.Mark{Usage: c.Usage(), State: c.reportedState(), ProtocolType: c.Type, Type: c.Type, Rebalances: c.rebalances}
 }
 
 // List implements [Machine].
 func (c *Core) List() coordinator.Listing {
-	return coordinator.Listing{Group: c.ID, ProtocolType: c.Type, State: c.State(), Type: c.Type}
+	return coordinator.Listing{Group: c.ID, ProtocolType: c.Type, State: c.reportedState(), Type: c.Type}
 }
 
 // Next implements [Machine].

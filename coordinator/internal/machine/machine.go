@@ -5,8 +5,8 @@
 // A machine has no clock, lock or goroutine. The host makes one call at a time, with
 // times that never go back.
 //
-// To add a type of group, embed a [Core] in its state and a [Member] in each member,
-// and register the type in package host.
+// To add a type of group, embed a [Roster] in its state, and an [Identity] and a [Member] in
+// each member, and register the type in package host.
 package machine
 
 import (

@@ -97,53 +97,36 @@ func (c *Core) Move(m *Member, epoch int32, p Progress) {
 // Refresh sets the end of a member's session.
 func (c *Core) Refresh(m *Member, end time.Time) {
 	m.sessionEnd = end
-	c.Watch(end)
+	c.watch(end)
 }
 
 // Await starts a member's rebalance timeout, unless it is running.
 func (c *Core) Await(m *Member, end time.Time) {
 	if m.rebalanceEnd.IsZero() {
 		m.rebalanceEnd = end
-		c.Watch(end)
+		c.watch(end)
 	}
 }
 
 // Responded stops the member's rebalance timeout.
 func (m *Member) Responded() { m.rebalanceEnd = time.Time{} }
 
-// Watch makes sure that [Core.Due] is true at a deadline. Zero is no deadline.
-func (c *Core) Watch(deadline time.Time) {
+// watch makes sure that [Roster.Expire] looks at the members at a deadline. Zero is no deadline.
+func (c *Core) watch(deadline time.Time) {
 	if !deadline.IsZero() && (c.due.IsZero() || deadline.Before(c.due)) {
 		c.due = deadline
 	}
 }
 
-// Due reports whether a timeout may have passed. If so, the caller must call
-// [Core.Expired] for every member, and watch its other deadlines again.
-func (c *Core) Due(now time.Time) bool {
-	if !Passed(c.due, now) {
-		return false
-	}
-	c.due = time.Time{}
-	return true
-}
-
-// Expired returns why a member must be removed, or "" if it stays.
-func (c *Core) Expired(m *Member, now time.Time) (reason string) {
+// expired returns why a member must be removed, or "" if it stays.
+func (m *Member) expired(now time.Time) (reason string) {
 	switch {
 	case Passed(m.sessionEnd, now):
 		return "a member's session ended"
 	case Passed(m.rebalanceEnd, now):
 		return "a member exceeded its rebalance timeout"
 	}
-	c.Watch(m.sessionEnd)
-	c.Watch(m.rebalanceEnd)
 	return ""
-}
-
-// Live reports whether [Core.Expired] would let the member stay.
-func (m *Member) Live(now time.Time) bool {
-	return !Passed(m.sessionEnd, now) && !Passed(m.rebalanceEnd, now)
 }
 
 // Passed reports whether a deadline has come. Zero is no deadline.

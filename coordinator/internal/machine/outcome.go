@@ -38,6 +38,16 @@ func WrongType(group, wanted string) Outcome {
 	return Refuse(coordinator.GroupIDNotFound, "Group %s is not a %s group.", group, wanted)
 }
 
+// Fenced is the error for a member that sends another epoch than its own. detail may be empty.
+func (c *Core) Fenced(m *Member, received int32, detail string) Outcome {
+	relation := "smaller"
+	if received > m.Epoch {
+		relation = "greater"
+	}
+	return Refuse(coordinator.FencedMemberEpoch, "The %s group member has a %s member epoch (%d) than the one known by "+
+		"the group coordinator (%d)%s. The member must abandon all its partitions and rejoin.", c.Type, relation, received, m.Epoch, detail)
+}
+
 // RefuseGrowth explains a code of [Core.Fits].
 func (c *Core) RefuseGrowth(code coordinator.Code) Outcome {
 	if code == coordinator.GroupMaxSizeReached {

@@ -66,14 +66,3 @@ func (m *Member) ReadProgress(r *codec.Reader) {
 	m.Previous = r.Int32()
 	m.Progress = Progress(r.Number(int64(Unreleased))) // #nosec G115 -- within the limit
 }
-
-// Resume starts the timeouts of a restored member and counts its progress.
-func (c *Core) Resume(m *Member, session, rebalance time.Duration, now time.Time) {
-	c.Refresh(m, now.Add(session))
-	if m.Progress == Revoking {
-		c.Await(m, now.Add(rebalance))
-	}
-	if c.IsReconciled(m) {
-		c.reconciled++
-	}
-}

@@ -9,7 +9,6 @@ package share
 import (
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/iggykafka/gateway/coordinator"
@@ -28,8 +27,7 @@ const (
 
 // Group is a share group.
 type Group struct {
-	machine.Core
-	members    []*member      // by member ID
+	machine.Roster[*member]
 	subscribed map[string]int // the number of members that subscribe to each topic
 
 	topics     []coordinator.Topic // those that are subscribed to and exist, by name
@@ -41,10 +39,8 @@ var _ machine.Machine = (*Group)(nil)
 
 // profile is what a member's requests say about it.
 type profile struct {
-	id, rack             string
-	clientID, clientHost string
-	session              time.Duration
-	topics               []string // sorted; never modified
+	machine.Identity
+	topics []string // sorted; never modified
 }
 
 type member struct {
@@ -59,11 +55,13 @@ type assignment []coordinator.TopicPartitions
 
 // New returns a group without members.
 func New(id string, env machine.Env) *Group {
-	return &Group{Core: machine.NewCore(id, coordinator.TypeShare, env), subscribed: map[string]int{}}
+	g := &Group{Roster: machine.NewRoster[*member](id, coordinator.TypeShare, env), subscribed: map[string]int{}}
+	g.Reported = g.state
+	return g
 }
 
 func (p *profile) size() int64 {
-	n := memberBytes + len(p.id) + len(p.rack) + len(p.clientID) + len(p.clientHost)
+	n := memberBytes + p.TextSize()
 	for _, name := range p.topics {
 		n += nameBytes + len(name)
 	}
@@ -96,34 +94,19 @@ func topicsSize(topics []coordinator.Topic) (n int64) {
 	return n
 }
 
-func (g *Group) position(id string) (int, bool) {
-	return slices.BinarySearchFunc(g.members, id, func(m *member, id string) int { return strings.Compare(m.id, id) })
-}
-
-// find returns the member with an ID, or nil.
-func (g *Group) find(id string) *member {
-	if i, ok := g.position(id); ok {
-		return g.members[i]
-	}
-	return nil
-}
-
 func (g *Group) add(m *member) {
-	i, _ := g.position(m.id)
-	g.members = slices.Insert(g.members, i, m)
+	g.Enlist(m)
 	g.count(m, 1)
 }
 
 func (g *Group) remove(m *member) {
-	i, _ := g.position(m.id)
-	g.members = slices.Delete(g.members, i, i+1)
+	g.Unlist(m)
 	g.count(m, -1)
 	g.Move(&m.Member, coordinator.LeaveEpoch, machine.Settled)
 }
 
 // count adds a member to the group's sums (n = 1) or subtracts it (n = −1).
 func (g *Group) count(m *member, n int) {
-	g.Size += n
 	g.Bytes += int64(n) * (m.size() + assignmentsSize(m.assigned, m.target))
 	for _, name := range m.topics {
 		if g.subscribed[name] += n; g.subscribed[name] == 0 {
@@ -146,27 +129,11 @@ func (g *Group) finish(now time.Time) {
 	g.Finish(now, func() string { return coordinator.ShareAssignor })
 }
 
-// AllExpired implements [machine.Machine].
-func (g *Group) AllExpired(now time.Time) bool {
-	return !slices.ContainsFunc(g.members, func(m *member) bool { return m.Live(now) })
-}
-
 // Tick removes the members whose sessions have ended.
 func (g *Group) Tick(now time.Time) []group.Effect {
-	if !g.Due(now) {
-		return nil
+	if g.Expire(now, g.remove) {
+		g.finish(now)
 	}
-	reason := ""
-	for _, m := range slices.Clone(g.members) {
-		if why := g.Expired(&m.Member, now); why != "" {
-			reason = why
-			g.remove(m)
-		}
-	}
-	if reason != "" {
-		g.Bump(now, reason)
-	}
-	g.finish(now)
 	return nil
 }
 
@@ -187,20 +154,6 @@ func (g *Group) state() coordinator.State {
 	return coordinator.Stable
 }
 
-// Mark implements [machine.Machine].
-func (g *Group) Mark() group.Mark {
-	mark := g.Core.Mark()
-	mark.State = g.state()
-	return mark
-}
-
-// List implements [machine.Machine].
-func (g *Group) List() coordinator.Listing {
-	listing := g.Core.List()
-	listing.State = g.state()
-	return listing
-}
-
 // DescriptionSize is at least the size of what Describe returns.
 func (g *Group) DescriptionSize() int64 { return memberBytes + int64(len(g.ID)) + g.Bytes }
 
@@ -208,14 +161,12 @@ func (g *Group) DescriptionSize() int64 { return memberBytes + int64(len(g.ID)) 
 func (g *Group) Describe() coordinator.ShareDescription {
 	d := coordinator.ShareDescription{
 		Group: g.ID, Type: g.Type, State: g.state(), Epoch: g.Epoch, AssignmentEpoch: g.AssignmentEpoch,
-		Assignor: coordinator.ShareAssignor, Members: make([]coordinator.ShareMember, len(g.members)),
+		Assignor: coordinator.ShareAssignor, Members: make([]coordinator.ShareMember, len(g.Members)),
 	}
-	for i, m := range g.members {
+	for i, m := range g.Members {
 		d.Members[i] = coordinator.ShareMember{
-			MemberID: m.id, Epoch: m.Epoch, ClientID: m.clientID, ClientHost: m.clientHost, Topics: m.topics, Assignment: m.assigned,
-		}
-		if m.rack != "" {
-			d.Members[i].RackID = new(m.rack)
+			MemberID: m.ID, RackID: machine.Optional(m.Rack), Epoch: m.Epoch, ClientID: m.ClientID, ClientHost: m.ClientHost,
+			Topics: m.topics, Assignment: m.assigned,
 		}
 	}
 	return d

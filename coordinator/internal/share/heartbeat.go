@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/iggykafka/gateway/coordinator"
@@ -34,22 +33,19 @@ const maxMemberID = 36
 // Check rejects a heartbeat that no group would accept. It needs no group, so that none
 // is created for an invalid request. The messages are Kafka's.
 func Check(cfg *coordinator.Config, r coordinator.ShareHeartbeatRequest) machine.Outcome {
-	blank := func(s string) bool { return strings.TrimSpace(s) == "" }
-	size, longest := len(r.MemberID), 0
-	if r.RackID != nil {
-		size, longest = size+len(*r.RackID), max(longest, len(*r.RackID))
-	}
+	rack := machine.ValueOr(r.RackID, "")
+	size, longest := len(r.MemberID)+len(rack), len(rack)
 	for _, name := range r.Topics {
 		size, longest = size+len(name), max(longest, len(name))
 	}
 	switch {
-	case blank(r.MemberID):
+	case machine.Blank(&r.MemberID):
 		return machine.Refuse(coordinator.InvalidRequest, "MemberId can't be empty.")
 	case len(r.MemberID) > maxMemberID:
 		return machine.Refuse(coordinator.InvalidRequest, "MemberId is longer than %d bytes.", maxMemberID)
-	case blank(r.Group):
+	case machine.Blank(&r.Group):
 		return machine.Refuse(coordinator.InvalidRequest, "GroupId can't be empty.")
-	case r.RackID != nil && blank(*r.RackID):
+	case machine.Blank(r.RackID):
 		return machine.Refuse(coordinator.InvalidRequest, "RackId can't be empty.")
 	case r.Epoch == coordinator.JoinEpoch && len(r.Topics) == 0:
 		return machine.Refuse(coordinator.InvalidRequest, "SubscribedTopicNames must be set in first request.")
@@ -69,7 +65,7 @@ func Check(cfg *coordinator.Config, r coordinator.ShareHeartbeatRequest) machine
 func (g *Group) Heartbeat(now time.Time, h Heartbeat) Response {
 	defer g.finish(now)
 	r := h.Request
-	m := g.find(r.MemberID)
+	m := g.Find(r.MemberID)
 	switch {
 	case r.Epoch == coordinator.JoinEpoch:
 	case m == nil:
@@ -79,9 +75,9 @@ func (g *Group) Heartbeat(now time.Time, h Heartbeat) Response {
 		g.Bump(now, "a member left")
 		return Response{Outcome: machine.Outcome{Unsaved: g.Env.Keep}, Epoch: r.Epoch}
 	case r.Epoch > m.Epoch:
-		return fenced("greater", r.Epoch, m.Epoch, "")
+		return Response{Outcome: g.Fenced(&m.Member, r.Epoch, "")}
 	case r.Epoch != m.Epoch && r.Epoch != m.Previous: // unless the response with its epoch was lost
-		return fenced("smaller", r.Epoch, m.Epoch, fmt.Sprintf(", and it does not match the previous member epoch (%d)", m.Previous))
+		return Response{Outcome: g.Fenced(&m.Member, r.Epoch, fmt.Sprintf(", and it does not match the previous member epoch (%d)", m.Previous))}
 	}
 
 	isNew := m == nil
@@ -89,7 +85,7 @@ func (g *Group) Heartbeat(now time.Time, h Heartbeat) Response {
 	if code != coordinator.None {
 		return Response{Outcome: g.RefuseGrowth(code)}
 	}
-	g.Refresh(&m.Member, now.Add(m.session))
+	g.Refresh(&m.Member, now.Add(m.Session))
 	if g.resolve(r.Catalog) {
 		reason = cmp.Or(reason, "a subscribed topic changed")
 	}
@@ -121,27 +117,18 @@ func (g *Group) Create(now time.Time) {
 	g.finish(now)
 }
 
-func fenced(relation string, received, known int32, detail string) Response {
-	return Response{Outcome: machine.Refuse(coordinator.FencedMemberEpoch, "The share group member has a %s member epoch (%d) than the one known by "+
-		"the group coordinator (%d)%s. The member must abandon all its partitions and rejoin.", relation, received, known, detail)}
-}
-
 // profileOf returns the profile that a heartbeat gives a member, which is nil if it is new.
 func (g *Group) profileOf(m *member, h Heartbeat) profile {
 	r := h.Request
-	p := profile{id: r.MemberID}
+	p := profile{Identity: machine.NewIdentity(g.Env.Config, r.MemberID, nil, r.ClientID, r.ClientHost)}
 	if r.Epoch != coordinator.JoinEpoch {
 		p = m.profile
-	} else if g.Env.Config.RetainClientIdentity == coordinator.On {
-		p.clientID, p.clientHost = r.ClientID, r.ClientHost
 	}
-	if r.RackID != nil {
-		p.rack = *r.RackID
-	}
+	p.Rack = machine.ValueOr(r.RackID, p.Rack)
 	if r.Topics != nil {
 		p.topics = lists.Set(r.Topics)
 	}
-	p.session = h.SessionTimeout
+	p.Session = h.SessionTimeout
 	return p
 }
 
@@ -154,7 +141,7 @@ func (g *Group) put(m *member, p profile) (_ *member, reason string, _ coordinat
 		reason = "a member joined"
 	case !slices.Equal(p.topics, m.topics):
 		reason = "a member changed its subscription"
-	case p.rack == m.rack && p.clientID == m.clientID && p.clientHost == m.clientHost && p.session == m.session:
+	case p.Identity == m.Identity:
 		return m, "", coordinator.None
 	}
 	if m != nil {
@@ -204,9 +191,9 @@ func (g *Group) assign(now time.Time, interval time.Duration) coordinator.Code {
 	if !g.AssignmentDue(now) {
 		return coordinator.None
 	}
-	targets := simpleAssign(g.members, g.topics)
+	targets := simpleAssign(g.Members, g.topics)
 	var growth int64
-	for i, m := range g.members {
+	for i, m := range g.Members {
 		growth += assignmentsSize(m.assigned, targets[i]) - assignmentsSize(m.assigned, m.target)
 	}
 	if code := g.Fits(group.Usage{Bytes: growth}); code != coordinator.None {
@@ -214,7 +201,7 @@ func (g *Group) assign(now time.Time, interval time.Duration) coordinator.Code {
 		return code
 	}
 	g.Bytes += growth
-	for i, m := range g.members {
+	for i, m := range g.Members {
 		m.target = targets[i]
 	}
 	partitions := 0

@@ -70,10 +70,10 @@ func TestGroupConverges(t *testing.T) {
 		}
 		w.g.Tick(w.now)
 		covered := map[coordinator.Partition]bool{}
-		for _, m := range w.g.members {
-			beat(coordinator.ShareHeartbeatRequest{MemberID: m.id, Epoch: m.Epoch})
+		for _, m := range w.g.Members {
+			beat(coordinator.ShareHeartbeatRequest{MemberID: m.ID, Epoch: m.Epoch})
 			require.True(t, w.g.IsReconciled(&m.Member))
-			for _, tp := range told[m.id] {
+			for _, tp := range told[m.ID] {
 				require.Contains(t, m.topics, tp.Name)
 				for _, index := range tp.Partitions {
 					covered[coordinator.Partition{Topic: tp.ID, Index: index}] = true

@@ -123,8 +123,8 @@ func TestScenarios(t *testing.T) {
 			}
 			g := w.g.Describe()
 			fmt.Fprintf(&out, "%s epoch=%d assignment-epoch=%d\n", g.State, g.Epoch, g.AssignmentEpoch)
-			for _, m := range w.g.members {
-				fmt.Fprintf(&out, "  %s epoch=%d assigned=%s target=%s\n", m.id, m.Epoch, show(m.assigned), show(m.target))
+			for _, m := range w.g.Members {
+				fmt.Fprintf(&out, "  %s epoch=%d assigned=%s target=%s\n", m.ID, m.Epoch, show(m.assigned), show(m.target))
 			}
 			return out.String()
 		})

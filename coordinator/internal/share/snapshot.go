@@ -25,12 +25,12 @@ func (g *Group) Snapshot() []byte {
 	for _, t := range g.topics {
 		b = codec.AppendNumber(appendTopic(b, t.Name, t.ID), t.Partitions)
 	}
-	b = codec.AppendNumber(b, len(g.members))
-	for _, m := range g.members {
-		for _, text := range [...]string{m.id, m.rack, m.clientID, m.clientHost} {
+	b = codec.AppendNumber(b, len(g.Members))
+	for _, m := range g.Members {
+		for _, text := range [...]string{m.ID, m.Rack, m.ClientID, m.ClientHost} {
 			b = codec.AppendString(b, text)
 		}
-		b = codec.AppendStrings(codec.AppendNumber(b, m.session/time.Millisecond), m.topics)
+		b = codec.AppendStrings(codec.AppendNumber(b, m.Session/time.Millisecond), m.topics)
 		b = m.target.appendTo(m.assigned.appendTo(m.AppendProgress(b)))
 	}
 	return b
@@ -68,15 +68,14 @@ func Restore(id string, env machine.Env, r *codec.Reader, now time.Time) *Group 
 	g.setTopics(topics)
 	r.Each(func() {
 		m := &member{profile: profile{
-			id: r.Text(), rack: r.Text(), clientID: r.Text(), clientHost: r.Text(),
-			session: r.Millis(), topics: r.Strings(),
+			Identity: machine.Identity{ID: r.Text(), Rack: r.Text(), ClientID: r.Text(), ClientHost: r.Text(), Session: r.Millis()},
+			topics:   r.Strings(),
 		}}
 		m.ReadProgress(r)
 		m.assigned, m.target = readAssignment(r), readAssignment(r)
-		r.Require(g.Idle() || g.members[g.Size-1].id < m.id, "members are out of order")
+		g.Resume(r, m, now)
 		r.Require(m.Epoch > 0 && m.Progress == machine.Settled && ascending(m.topics), "a member's epoch or subscription is invalid")
 		g.add(m)
-		g.Resume(&m.Member, m.session, 0, now)
 	})
 	g.Restored(r)
 	return g

@@ -3,7 +3,6 @@ package streams
 import (
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/coordinator/internal/codec"
@@ -41,13 +40,13 @@ func Check(cfg *coordinator.Config, r coordinator.StreamsHeartbeatRequest, s Set
 func malformed(r coordinator.StreamsHeartbeatRequest) string {
 	joins := r.Epoch == coordinator.JoinEpoch
 	switch {
-	case blank(&r.MemberID):
+	case machine.Blank(&r.MemberID):
 		return "MemberId can't be empty."
-	case blank(&r.Group):
+	case machine.Blank(&r.Group):
 		return "GroupId can't be empty."
-	case blank(r.InstanceID):
+	case machine.Blank(r.InstanceID):
 		return "InstanceId can't be empty."
-	case blank(r.RackID):
+	case machine.Blank(r.RackID):
 		return "RackId can't be empty."
 	case joins && r.RebalanceTimeout < 0:
 		return "RebalanceTimeoutMs must be provided in first request."
@@ -71,8 +70,6 @@ func malformed(r coordinator.StreamsHeartbeatRequest) string {
 	return ""
 }
 
-func blank(s *string) bool { return s != nil && strings.TrimSpace(*s) == "" }
-
 // measure returns the size of what a group may keep of a request, and the length of its
 // longest string.
 func measure(r coordinator.StreamsHeartbeatRequest) (size, longest int) {
@@ -86,12 +83,12 @@ func measure(r coordinator.StreamsHeartbeatRequest) (size, longest int) {
 			add(pair.Key, pair.Value)
 		}
 	}
-	add(r.MemberID, valueOr(r.InstanceID, ""), valueOr(r.RackID, ""), valueOr(r.ProcessID, ""), valueOr(r.Endpoint, coordinator.Endpoint{}).Host)
+	add(r.MemberID, machine.ValueOr(r.InstanceID, ""), machine.ValueOr(r.RackID, ""), machine.ValueOr(r.ProcessID, ""), machine.ValueOr(r.Endpoint, coordinator.Endpoint{}).Host)
 	addPairs(r.Tags)
 	for _, offset := range slices.Concat(r.TaskOffsets, r.TaskEndOffsets) {
 		add(offset.Subtopology)
 	}
-	spec := valueOr(r.Topology, coordinator.Topology{})
+	spec := machine.ValueOr(r.Topology, coordinator.Topology{})
 	add(spec.Topics()...)
 	for _, s := range spec.Subtopologies {
 		add(s.ID)
@@ -126,20 +123,4 @@ func (p *plan) checkTasks(m *member, owned *coordinator.TaskAssignment) machine.
 		}
 	}
 	return machine.Outcome{}
-}
-
-// valueOr returns *p, or fallback if p is nil.
-func valueOr[T any](p *T, fallback T) T {
-	if p == nil {
-		return fallback
-	}
-	return *p
-}
-
-// optional returns nil for a zero value.
-func optional[T comparable](v T) *T {
-	if v == *new(T) {
-		return nil
-	}
-	return &v
 }

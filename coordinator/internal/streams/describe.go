@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/iggykafka/gateway/coordinator"
+	"github.com/iggykafka/gateway/coordinator/internal/machine"
 	"github.com/iggykafka/gateway/coordinator/internal/streams/sticky"
 	"github.com/iggykafka/gateway/coordinator/internal/streams/topology"
 )
@@ -15,11 +16,11 @@ func (g *Group) Describe() coordinator.StreamsDescription {
 		Group: g.ID, Type: g.Type, State: g.State(), Epoch: g.Epoch, AssignmentEpoch: g.AssignmentEpoch, Assignor: assignorName,
 		Topology: g.plan.layout.Topology,
 	}
-	for _, m := range g.members {
+	for _, m := range g.Members {
 		d.Members = append(d.Members, coordinator.StreamsMember{
-			MemberID: m.id, InstanceID: optional(m.instance), RackID: optional(m.rack), Epoch: m.Epoch,
-			ClientID: m.clientID, ClientHost: m.clientHost, TopologyEpoch: m.topologyEpoch, ProcessID: m.process,
-			Endpoint: optional(m.endpoint), Tags: m.tags, TaskOffsets: m.offsets, TaskEndOffsets: m.endOffsets,
+			MemberID: m.ID, InstanceID: machine.Optional(m.Instance), RackID: machine.Optional(m.Rack), Epoch: m.Epoch,
+			ClientID: m.ClientID, ClientHost: m.ClientHost, TopologyEpoch: m.topologyEpoch, ProcessID: m.process,
+			Endpoint: machine.Optional(m.endpoint), Tags: m.tags, TaskOffsets: m.offsets, TaskEndOffsets: m.endOffsets,
 			Assignment: g.plan.export(m.assignment()), Target: g.plan.export(m.target),
 		})
 	}
@@ -42,7 +43,7 @@ func (g *Group) DescriptionSize() int64 {
 	for _, s := range spec.Subtopologies {
 		longestID = max(longestID, len(s.ID))
 	}
-	for _, m := range g.members {
+	for _, m := range g.Members {
 		n := len(m.held) + len(m.target.Active) + len(m.target.Standby)
 		lists := min(n, 4*len(spec.Subtopologies)) // two roles in two assignments
 		tasks, entries, text = tasks+n, entries+lists+m.pairs(), text+lists*longestID+m.text()
@@ -81,7 +82,7 @@ func (p *plan) export(a sticky.Assignment) coordinator.TaskAssignment {
 // result is not nil.
 func (g *Group) endpointPartitions() []coordinator.EndpointPartitions {
 	list := make([]coordinator.EndpointPartitions, 0, g.endpoints)
-	for _, m := range g.members {
+	for _, m := range g.Members {
 		if m.hasEndpoint() {
 			a := m.assignment()
 			list = append(list, coordinator.EndpointPartitions{

@@ -16,7 +16,6 @@
 package streams
 
 import (
-	"slices"
 	"time"
 
 	"github.com/iggykafka/gateway/coordinator"
@@ -41,13 +40,11 @@ const (
 
 // Group is one streams group.
 type Group struct {
-	machine.Core
+	machine.Roster[*member]
 	plan *plan // nil until the first member joins
 
-	members    []*member // by member ID
-	byInstance map[string]*member
-	holders    map[task][]*member
-	roster     int64 // see profile.rosterSize
+	holders map[task][]*member
+	roster  int64 // see profile.rosterSize
 	// planBytes is the part of Bytes that stands for the plan. It shrinks only when the
 	// members have released the tasks of earlier plans.
 	planBytes int64
@@ -66,10 +63,9 @@ var _ machine.Machine = (*Group)(nil)
 // New returns a group without members. It must be discarded unless its first heartbeat
 // succeeds.
 func New(id string, env machine.Env) *Group {
-	return &Group{
-		Core:       machine.NewCore(id, coordinator.TypeStreams, env),
-		byInstance: map[string]*member{}, holders: map[task][]*member{},
-	}
+	g := &Group{Roster: machine.NewRoster[*member](id, coordinator.TypeStreams, env), holders: map[task][]*member{}}
+	g.Reported = g.State
+	return g
 }
 
 // State adds NotReady to the states of the core.
@@ -80,41 +76,11 @@ func (g *Group) State() coordinator.State {
 	return g.Core.State()
 }
 
-// Mark implements [machine.Machine].
-func (g *Group) Mark() group.Mark {
-	mark := g.Core.Mark()
-	mark.State = g.State()
-	return mark
-}
-
-// List implements [machine.Machine].
-func (g *Group) List() coordinator.Listing {
-	listing := g.Core.List()
-	listing.State = g.State()
-	return listing
-}
-
-// AllExpired implements [machine.Machine].
-func (g *Group) AllExpired(now time.Time) bool {
-	return !slices.ContainsFunc(g.members, func(m *member) bool { return m.Live(now) })
-}
-
 // Tick removes the members whose session or rebalance timeout has passed.
 func (g *Group) Tick(now time.Time) []group.Effect {
-	if !g.Due(now) {
-		return nil
+	if g.Expire(now, g.remove) {
+		g.finish(now)
 	}
-	reason := ""
-	for _, m := range slices.Clone(g.members) {
-		if expired := g.Expired(&m.Member, now); expired != "" {
-			reason = expired
-			g.remove(m)
-		}
-	}
-	if reason != "" {
-		g.Bump(now, reason)
-	}
-	g.finish(now)
 	return nil
 }
 

@@ -46,7 +46,7 @@ func (g *Group) Heartbeat(now time.Time, h Heartbeat) (result coordinator.Stream
 	if m, refusal = g.update(now, m, h); refusal.Code != coordinator.None {
 		return result, refusal
 	}
-	g.Refresh(&m.Member, now.Add(m.session))
+	g.Refresh(&m.Member, now.Add(m.Session))
 	g.noteShutdown(r)
 	delay := g.assign(now, h.AssignmentInterval)
 
@@ -55,7 +55,7 @@ func (g *Group) Heartbeat(now time.Time, h Heartbeat) (result coordinator.Stream
 	changed := r.Epoch == coordinator.JoinEpoch
 	if !g.IsReconciled(&m.Member) || changed {
 		before := m.Epoch
-		changed = g.Reconcile(&m.Member, holdings{g, m, owned}, m.rebalance, now) || changed
+		changed = g.Reconcile(&m.Member, holdings{g, m, owned}, m.Rebalance, now) || changed
 		if m.Epoch != before {
 			m.Previous = r.Epoch
 		}
@@ -65,7 +65,7 @@ func (g *Group) Heartbeat(now time.Time, h Heartbeat) (result coordinator.Stream
 	}
 	g.finish(now)
 
-	result.MemberID, result.Epoch, result.EndpointEpoch = m.id, m.Epoch, g.endpointEpoch
+	result.MemberID, result.Epoch, result.EndpointEpoch = m.ID, m.Epoch, g.endpointEpoch
 	result.Statuses = g.statuses(m, delay)
 	// Topics are created with the member's permissions, which must not serve another topology.
 	if !g.isStale(m) {
@@ -83,38 +83,21 @@ func (g *Group) Heartbeat(now time.Time, h Heartbeat) (result coordinator.Stream
 // caller returns the member that sends a request or that the sender replaces, and the
 // tasks that it runs. The member is nil if it is new.
 func (g *Group) caller(r coordinator.StreamsHeartbeatRequest) (*member, claims, machine.Outcome) {
-	m, static := g.find(r.MemberID), g.byInstance[valueOr(r.InstanceID, "")]
-	switch joins := r.Epoch == coordinator.JoinEpoch; {
-	case joins && (static == nil || static == m):
-		return m, claims{}, machine.Outcome{}
-	case joins && m == nil && static.Epoch == coordinator.StaticLeaveEpoch:
-		return static, claims{}, machine.Outcome{}
-	case joins:
-		return nil, nil, machine.Refuse(coordinator.UnreleasedInstanceID,
-			"Static member %s with instance id %s cannot join the group because the instance id is owned by %s member.",
-			r.MemberID, static.instance, static.id)
-	case r.InstanceID != nil && static == nil:
-		return nil, nil, machine.Refuse(coordinator.UnknownMemberID, "Instance id %s is unknown.", *r.InstanceID)
-	case r.InstanceID != nil && static != m:
-		return nil, nil, machine.Refuse(coordinator.FencedInstanceID,
-			"Static member %s with instance id %s was fenced by member %s.", r.MemberID, static.instance, static.id)
-	case m == nil:
-		return nil, nil, machine.UnknownMember(g.ID, r.MemberID)
+	if r.Epoch == coordinator.JoinEpoch {
+		m, refusal := g.Joiner(r.MemberID, r.InstanceID, func(m *member) bool { return m.Epoch == coordinator.StaticLeaveEpoch })
+		return m, claims{}, refusal
+	}
+	m, refusal := g.Identify(r.MemberID, r.InstanceID)
+	if m == nil {
+		return nil, nil, refusal
 	}
 	owned := g.claimsOf(r.Owned)
 	switch {
 	case r.Epoch < 0, r.Epoch == m.Epoch:
-	case r.Epoch > m.Epoch:
-		return nil, nil, fenced("greater", r.Epoch, m.Epoch)
-	case r.Epoch != m.Previous || !owned.within(m): // otherwise, only a response was lost
-		return nil, nil, fenced("smaller", r.Epoch, m.Epoch)
+	case r.Epoch > m.Epoch || r.Epoch != m.Previous || !owned.within(m): // otherwise, only a response was lost
+		return nil, nil, g.Fenced(&m.Member, r.Epoch, "")
 	}
 	return m, owned, machine.Outcome{}
-}
-
-func fenced(relation string, received, known int32) machine.Outcome {
-	return machine.Refuse(coordinator.FencedMemberEpoch, "The streams group member has a %s member epoch (%d) than the one known by "+
-		"the group coordinator (%d). The member must abandon all its partitions and rejoin.", relation, received, known)
 }
 
 // update applies a heartbeat to the profile of m, which is nil for a new member, and to
@@ -173,18 +156,13 @@ func (g *Group) profileOf(m *member, h Heartbeat) (p profile) {
 	if r.Epoch != coordinator.JoinEpoch {
 		p = m.profile
 	} else {
-		p.id, p.instance, p.process, p.topologyEpoch = r.MemberID, valueOr(r.InstanceID, ""), valueOr(r.ProcessID, ""), r.Topology.Epoch
-		if cfg.RetainClientIdentity == coordinator.On {
-			p.clientID, p.clientHost = r.ClientID, r.ClientHost
-		}
+		p.Identity = machine.NewIdentity(cfg, r.MemberID, r.InstanceID, r.ClientID, r.ClientHost)
+		p.process, p.topologyEpoch = machine.ValueOr(r.ProcessID, ""), r.Topology.Epoch
 	}
-	p.rack, p.endpoint = valueOr(r.RackID, p.rack), valueOr(r.Endpoint, p.endpoint)
-	p.session = h.SessionTimeout
+	p.Rack, p.endpoint = machine.ValueOr(r.RackID, p.Rack), machine.ValueOr(r.Endpoint, p.endpoint)
+	p.Session = h.SessionTimeout
 	if r.RebalanceTimeout >= 0 {
-		p.rebalance = cmp.Or(r.RebalanceTimeout, p.session)
-		if cfg.MaxRebalanceTimeout > 0 {
-			p.rebalance = min(p.rebalance, cfg.MaxRebalanceTimeout)
-		}
+		p.SetRebalanceTimeout(cfg, r.RebalanceTimeout)
 	}
 	if r.Tags != nil {
 		p.tags = topology.SortedByKey(r.Tags)

@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"math"
 	"slices"
-	"strings"
-	"time"
 
 	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/coordinator/internal/machine"
@@ -14,21 +12,18 @@ import (
 
 // profile is what a member's requests say about it.
 type profile struct {
-	identity
+	attributes
 	tags []coordinator.KeyValue // by key
 	// The offsets are only hints, and are not saved.
 	offsets, endOffsets []coordinator.TaskOffset
 }
 
-// identity is the comparable part of a profile.
-type identity struct {
-	id                   string
-	instance, rack       string // "" for none
-	clientID, clientHost string
-	process              string
-	endpoint             coordinator.Endpoint // zero for none
-	topologyEpoch        int32
-	session, rebalance   time.Duration
+// attributes is the comparable part of a profile.
+type attributes struct {
+	machine.Identity
+	process       string
+	endpoint      coordinator.Endpoint // zero for none
+	topologyEpoch int32
 }
 
 type member struct {
@@ -40,7 +35,7 @@ type member struct {
 
 // text is the length of all strings in a profile.
 func (p *profile) text() int {
-	n := len(p.id) + len(p.instance) + len(p.rack) + len(p.clientID) + len(p.clientHost) + len(p.process) + len(p.endpoint.Host)
+	n := p.TextSize() + len(p.process) + len(p.endpoint.Host)
 	for _, tag := range p.tags {
 		n += len(tag.Key) + len(tag.Value)
 	}
@@ -65,7 +60,7 @@ func (p *profile) dropOffsets() int64 {
 }
 
 // rosterSize is what the member counts towards groups.max_roster_bytes.
-func (p *profile) rosterSize() int64 { return int64(len(p.id) + len(p.instance)) }
+func (p *profile) rosterSize() int64 { return int64(len(p.ID) + len(p.Instance)) }
 
 func (p *profile) hasEndpoint() bool { return p.endpoint != coordinator.Endpoint{} }
 
@@ -77,33 +72,21 @@ func (p *profile) tag(key string) (value string, ok bool) {
 	return p.tags[i].Value, true
 }
 
-func (g *Group) position(id string) (int, bool) {
-	return slices.BinarySearchFunc(g.members, id, func(m *member, id string) int { return strings.Compare(m.id, id) })
-}
-
-// find returns the member with an ID, or nil.
-func (g *Group) find(id string) *member {
-	if i, ok := g.position(id); ok {
-		return g.members[i]
-	}
-	return nil
-}
-
 // put gives m a new profile, or adds a member if m is nil. It returns the member, and
 // why the group needs a new assignment, if it does.
 func (g *Group) put(m *member, p profile) (_ *member, reason string) {
 	switch {
 	case m == nil:
 		m, reason = &member{held: map[task]holding{}}, "a member joined"
-	case m.identity == p.identity && slices.Equal(m.tags, p.tags):
+	case m.attributes == p.attributes && slices.Equal(m.tags, p.tags):
 		g.Bytes += p.size() - m.size()
 		m.profile = p
 		return m, ""
 	default:
-		if m.id != p.id {
+		if m.ID != p.ID {
 			g.restart(m, coordinator.JoinEpoch)
 		}
-		if m.process != p.process || m.rack != p.rack || m.topologyEpoch != p.topologyEpoch || !slices.Equal(m.tags, p.tags) {
+		if m.process != p.process || m.Rack != p.Rack || m.topologyEpoch != p.topologyEpoch || !slices.Equal(m.tags, p.tags) {
 			reason = "a member's metadata changed"
 		}
 		if m.endpoint != p.endpoint {
@@ -134,24 +117,17 @@ func (g *Group) remove(m *member) {
 }
 
 func (g *Group) enlist(m *member) {
-	i, _ := g.position(m.id)
-	g.members = slices.Insert(g.members, i, m)
-	if m.instance != "" {
-		g.byInstance[m.instance] = m
-	}
+	g.Enlist(m)
 	g.count(m, 1)
 }
 
 func (g *Group) unlist(m *member) {
-	i, _ := g.position(m.id)
-	g.members = slices.Delete(g.members, i, i+1)
-	delete(g.byInstance, m.instance)
+	g.Unlist(m)
 	g.count(m, -1)
 }
 
 // count adds a profile to the group's sums (n = 1) or subtracts it (n = −1).
 func (g *Group) count(m *member, n int) {
-	g.Size += n
 	g.Bytes += int64(n) * m.size()
 	g.roster += int64(n) * m.rosterSize()
 	if m.hasEndpoint() {

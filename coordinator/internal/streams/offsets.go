@@ -25,7 +25,7 @@ func (g *Group) checkCommit(now time.Time, r coordinator.HeartbeatRequest) coord
 		g.Committed = now
 		return coordinator.None
 	}
-	m := g.find(r.MemberID)
+	m := g.Find(r.MemberID)
 	switch {
 	case m == nil:
 		return coordinator.UnknownMemberID
@@ -50,7 +50,7 @@ func (g *Group) checkCommit(now time.Time, r coordinator.HeartbeatRequest) coord
 
 // CheckFetch implements [machine.Machine].
 func (g *Group) CheckFetch(memberID string, epoch int32) coordinator.Code {
-	switch m := g.find(memberID); {
+	switch m := g.Find(memberID); {
 	case m == nil:
 		return coordinator.UnknownMemberID
 	case epoch != m.Epoch:

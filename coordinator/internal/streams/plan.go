@@ -88,12 +88,12 @@ func (g *Group) assign(now time.Time, interval time.Duration) (delay string) {
 	for i, n := range p.layout.Tasks {
 		subtopologies[i] = sticky.Subtopology{Tasks: n, Stateful: len(p.topology.Spec().Subtopologies[i].Changelogs) > 0}
 	}
-	members := make([]sticky.Member, len(g.members))
-	for i, m := range g.members {
+	members := make([]sticky.Member, len(g.Members))
+	for i, m := range g.Members {
 		members[i] = p.assignorInput(m)
 	}
 	for i, target := range sticky.Assign(members, subtopologies, p.standbys) {
-		g.members[i].target = target
+		g.Members[i].target = target
 	}
 	g.assignedAt = now
 	g.Assigned(now, p.tasks)

@@ -81,7 +81,7 @@ func (s *simulation) leave(c *client, process string) {
 func (s *simulation) checkExclusion() {
 	running := map[string]string{}
 	for _, c := range s.clients {
-		if s.find(c.id) == nil {
+		if s.Find(c.id) == nil {
 			continue
 		}
 		claim := func(scope string, lists []coordinator.Tasks) {
@@ -151,8 +151,8 @@ func (s *simulation) converge() {
 	require.Equal(s.t, coordinator.Stable, s.State())
 	processes, actives, standbys := map[string]bool{}, 0, 0
 	for _, c := range s.clients {
-		require.Equal(s.t, s.plan.export(s.find(c.id).target), c.runs)
-		target := s.find(c.id).target
+		require.Equal(s.t, s.plan.export(s.Find(c.id).target), c.runs)
+		target := s.Find(c.id).target
 		processes[c.process], actives, standbys = true, actives+len(target.Active), standbys+len(target.Standby)
 	}
 	require.Equal(s.t, 2*partitions, actives)

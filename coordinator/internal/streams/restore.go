@@ -38,11 +38,10 @@ func Restore(id string, env machine.Env, from *codec.Reader, now time.Time) *Gro
 
 func (g *Group) restoreMember(r reader, now time.Time) {
 	m := &member{held: map[task]holding{}}
-	m.identity = identity{
-		id: r.Text(), instance: r.Text(), rack: r.Text(), clientID: r.Text(), clientHost: r.Text(), process: r.Text(),
-		endpoint:      coordinator.Endpoint{Host: r.Text(), Port: uint16(r.Number(math.MaxUint16))}, // #nosec G115 -- within the limit
-		topologyEpoch: r.signed(), session: r.Millis(), rebalance: r.Millis(),
-	}
+	m.Identity = machine.Identity{ID: r.Text(), Instance: r.Text(), Rack: r.Text(), ClientID: r.Text(), ClientHost: r.Text()}
+	m.process = r.Text()
+	m.endpoint = coordinator.Endpoint{Host: r.Text(), Port: uint16(r.Number(math.MaxUint16))} // #nosec G115 -- within the limit
+	m.topologyEpoch, m.Session, m.Rebalance = r.signed(), r.Millis(), r.Millis()
 	m.tags = codec.List(r.Reader, r.pair)
 	m.ReadProgress(r.Reader)
 	subtopologies := len(g.plan.topology.Spec().Subtopologies)
@@ -53,10 +52,8 @@ func (g *Group) restoreMember(r reader, now time.Time) {
 		r.Require(!g.blocked(m, t, standby) && !(h.has(active) && g.blocked(m, t, active)), "members share a task")
 		g.hold(m, t, h)
 	}
-	r.Require(g.Idle() || g.members[g.Size-1].id < m.id, "members are out of order")
-	r.Require(g.byInstance[m.instance] == nil, "members share an instance ID")
+	g.Resume(r.Reader, m, now)
 	g.enlist(m)
-	g.Resume(&m.Member, m.session, m.rebalance, now)
 }
 
 type reader struct{ *codec.Reader }

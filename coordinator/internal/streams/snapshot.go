@@ -44,7 +44,7 @@ func (g *Group) Snapshot() []byte {
 	w.number(int64(p.standbys))
 	w.strings(p.tags)
 	w.text(g.shutdownBy)
-	writeList(&w, g.members, w.member)
+	writeList(&w, g.Members, w.member)
 	return w
 }
 
@@ -94,13 +94,13 @@ func (w *writer) task(t task) {
 }
 
 func (w *writer) member(m *member) {
-	for _, text := range [...]string{m.id, m.instance, m.rack, m.clientID, m.clientHost, m.process, m.endpoint.Host} {
+	for _, text := range [...]string{m.ID, m.Instance, m.Rack, m.ClientID, m.ClientHost, m.process, m.endpoint.Host} {
 		w.text(text)
 	}
 	w.number(int64(m.endpoint.Port))
 	w.signed(m.topologyEpoch)
-	w.number(int64(m.session / time.Millisecond))
-	w.number(int64(m.rebalance / time.Millisecond))
+	w.number(int64(m.Session / time.Millisecond))
+	w.number(int64(m.Rebalance / time.Millisecond))
 	writeList(w, m.tags, w.pair)
 	*w = m.AppendProgress(*w)
 	held := slices.SortedFunc(maps.Keys(m.held), sticky.Compare)

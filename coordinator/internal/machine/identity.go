@@ -1,0 +1,61 @@
+package machine
+
+import (
+	"strings"
+	"time"
+
+	"github.com/iggykafka/gateway/coordinator"
+)
+
+// Identity is what the requests of all protocols say about a member.
+type Identity struct {
+	ID                   string
+	Instance, Rack       string // "" for none
+	ClientID, ClientHost string
+	Session, Rebalance   time.Duration
+}
+
+// NewIdentity returns the identity of a member that joins. It has the client's ID and host only if
+// the configuration allows that.
+func NewIdentity(cfg *coordinator.Config, id string, instance *string, clientID, host string) Identity {
+	who := Identity{ID: id, Instance: ValueOr(instance, "")}
+	if cfg.RetainClientIdentity == coordinator.On {
+		who.ClientID, who.ClientHost = clientID, host
+	}
+	return who
+}
+
+// SetRebalanceTimeout must follow a change of the session timeout, which stands in
+// for a timeout that is not positive.
+func (i *Identity) SetRebalanceTimeout(cfg *coordinator.Config, timeout time.Duration) {
+	if i.Rebalance = timeout; timeout <= 0 {
+		i.Rebalance = i.Session
+	}
+	if cfg.MaxRebalanceTimeout > 0 {
+		i.Rebalance = min(i.Rebalance, cfg.MaxRebalanceTimeout)
+	}
+}
+
+// TextSize is the length of all strings.
+func (i *Identity) TextSize() int {
+	return len(i.ID) + len(i.Instance) + len(i.Rack) + len(i.ClientID) + len(i.ClientHost)
+}
+
+// Blank reports whether a field of a request is set, but only to white space.
+func Blank(s *string) bool { return s != nil && strings.TrimSpace(*s) == "" }
+
+// ValueOr returns *p, or fallback if p is nil.
+func ValueOr[T any](p *T, fallback T) T {
+	if p == nil {
+		return fallback
+	}
+	return *p
+}
+
+// Optional returns nil for a zero value.
+func Optional[T comparable](v T) *T {
+	if v == *new(T) {
+		return nil
+	}
+	return &v
+}

@@ -1,0 +1,134 @@
+package machine
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/iggykafka/gateway/coordinator"
+	"github.com/iggykafka/gateway/coordinator/internal/codec"
+)
+
+// Entry is a pointer to the member type of a protocol, which embeds an [Identity] and a [Member].
+type Entry interface {
+	comparable
+	identity() *Identity
+	member() *Member
+}
+
+func (i *Identity) identity() *Identity { return i }
+func (m *Member) member() *Member       { return m }
+
+// Roster is a [Core] with the group's members. Its methods return nil for a member that it lacks.
+type Roster[M Entry] struct {
+	Core
+	Members    []M // by member ID
+	ByInstance map[string]M
+}
+
+// NewRoster returns a group without members.
+func NewRoster[M Entry](id, groupType string, env Env) Roster[M] {
+	return Roster[M]{Core: newCore(id, groupType, env), ByInstance: map[string]M{}}
+}
+
+func (r *Roster[M]) position(id string) (int, bool) {
+	return slices.BinarySearchFunc(r.Members, id, func(m M, id string) int { return strings.Compare(m.identity().ID, id) })
+}
+
+// Find returns the member with an ID.
+func (r *Roster[M]) Find(id string) (m M) {
+	if i, ok := r.position(id); ok {
+		return r.Members[i]
+	}
+	return m
+}
+
+// Enlist adds a member. Its ID and instance ID must not change until Unlist.
+func (r *Roster[M]) Enlist(m M) {
+	who := m.identity()
+	i, _ := r.position(who.ID)
+	r.Members, r.Size = slices.Insert(r.Members, i, m), r.Size+1
+	if who.Instance != "" {
+		r.ByInstance[who.Instance] = m
+	}
+}
+
+// Unlist takes a member out.
+func (r *Roster[M]) Unlist(m M) {
+	i, _ := r.position(m.identity().ID)
+	r.Members, r.Size = slices.Delete(r.Members, i, i+1), r.Size-1
+	delete(r.ByInstance, m.identity().Instance)
+}
+
+// Identify returns the member that a request names. An instance ID must belong to that member.
+func (r *Roster[M]) Identify(id string, instance *string) (none M, _ Outcome) {
+	m, static := r.Find(id), r.ByInstance[ValueOr(instance, "")]
+	switch {
+	case instance != nil && static == none:
+		return none, Refuse(coordinator.UnknownMemberID, "Instance id %s is unknown.", *instance)
+	case instance != nil && static != m:
+		return none, Refuse(coordinator.FencedInstanceID, "Static member %s with instance id %s was fenced by member %s.", id, *instance, static.identity().ID)
+	case m == none:
+		return none, UnknownMember(r.ID, id)
+	}
+	return m, Outcome{}
+}
+
+// Joiner returns the member that joins again, or the static member that the sender replaces, which
+// must have released its instance ID. It is nil for a new member.
+func (r *Roster[M]) Joiner(id string, instance *string, released func(M) bool) (none M, _ Outcome) {
+	switch m, static := r.Find(id), r.ByInstance[ValueOr(instance, "")]; {
+	case static == none || static == m:
+		return m, Outcome{}
+	case m == none && released(static):
+		return static, Outcome{}
+	default:
+		return none, Refuse(coordinator.UnreleasedInstanceID,
+			"Static member %s with instance id %s cannot join the group because the instance id is owned by %s member.", id, *instance, static.identity().ID)
+	}
+}
+
+// Expire calls remove for the members whose session or rebalance timeout has passed. It returns
+// false if no timeout can have passed.
+func (r *Roster[M]) Expire(now time.Time, remove func(M)) bool {
+	if !Passed(r.due, now) {
+		return false
+	}
+	r.due = time.Time{}
+	reason := ""
+	for _, entry := range slices.Clone(r.Members) {
+		m := entry.member()
+		if why := m.expired(now); why != "" {
+			reason = why
+			remove(entry)
+		} else {
+			r.watch(m.sessionEnd)
+			r.watch(m.rebalanceEnd)
+		}
+	}
+	if reason != "" {
+		r.Bump(now, reason)
+	}
+	return true
+}
+
+// AllExpired implements [Machine].
+func (r *Roster[M]) AllExpired(now time.Time) bool {
+	return !slices.ContainsFunc(r.Members, func(m M) bool { return m.member().expired(now) == "" })
+}
+
+// Resume checks a member that was read from a snapshot, starts its timeouts and counts its
+// progress. The caller then enlists it.
+func (r *Roster[M]) Resume(from *codec.Reader, entry M, now time.Time) {
+	who, m := entry.identity(), entry.member()
+	_, taken := r.ByInstance[who.Instance]
+	from.Require(r.Idle() || r.Members[r.Size-1].identity().ID < who.ID, "members are out of order")
+	from.Require(!taken, "members share an instance ID")
+	r.Refresh(m, now.Add(who.Session))
+	if m.Progress == Revoking {
+		r.Await(m, now.Add(who.Rebalance))
+	}
+	if r.IsReconciled(m) {
+		r.reconciled++
+	}
+}
