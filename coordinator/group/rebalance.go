@@ -139,9 +139,4 @@ func (g *Group) elect() {
 
 // following returns the generation after one. It is never 0 again, which means
 // that no join has completed.
-func following(generation int32) int32 {
-	if generation == math.MaxInt32 {
-		return 1
-	}
-	return generation + 1
-}
+func following(generation int32) int32 { return generation%math.MaxInt32 + 1 }

@@ -31,26 +31,27 @@ func (c *Host) lookup(id string) *entry {
 		c.mu.RLock()
 		e := c.groups[id]
 		c.mu.RUnlock()
-		if e == nil {
-			return nil
-		}
-		e.mu.Lock()
-		if !e.gone {
+		if e == nil || e.lock() {
 			return e
 		}
-		e.mu.Unlock()
 	}
+}
+
+// lock locks an entry, unless it is gone.
+func (e *entry) lock() bool {
+	e.mu.Lock()
+	if e.gone {
+		e.mu.Unlock()
+		return false
+	}
+	return true
 }
 
 // relock locks the entry that was found for a group before; or, if that is gone
 // or there was none, returns what lookup does.
 func (c *Host) relock(id string, e *entry) *entry {
-	if e != nil {
-		e.mu.Lock()
-		if !e.gone {
-			return e
-		}
-		e.mu.Unlock()
+	if e != nil && e.lock() {
+		return e
 	}
 	return c.lookup(id)
 }

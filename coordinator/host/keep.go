@@ -8,6 +8,7 @@ import (
 
 	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/coordinator/group"
+	"github.com/iggykafka/gateway/internal/util/backoff"
 )
 
 // Save stores the state of a group in place of what was stored; nil forgets it.
@@ -102,8 +103,11 @@ func (c *Host) Reset() {
 
 // Run lets time pass for kept groups: from now on their deadlines end sessions
 // and rebalances.
-func (c *Host) Run() {
-	c.keeper.running.Store(true)
+func (c *Host) Run() { c.setRunning(true) }
+
+// setRunning starts or stops the timers of all groups.
+func (c *Host) setRunning(running bool) {
+	c.keeper.running.Store(running)
 	for _, e := range c.entries() {
 		e.mu.Lock()
 		c.arm(e)
@@ -114,13 +118,8 @@ func (c *Host) Run() {
 // Close stops all timers and waits for the saves under way, but not longer than
 // ctx lasts: then they are cut off. Afterwards nothing is saved any more.
 func (c *Host) Close(ctx context.Context) {
+	c.setRunning(false)
 	k := c.keeper
-	k.running.Store(false)
-	for _, e := range c.entries() {
-		e.mu.Lock()
-		c.arm(e)
-		e.mu.Unlock()
-	}
 	k.mu.Lock()
 	if !k.closed {
 		k.closed = true
@@ -133,21 +132,12 @@ func (c *Host) Close(ctx context.Context) {
 	k.cancel()
 }
 
-// Pauses before a save that failed is tried again: each is twice the one before.
-const (
-	firstPause   = time.Second
-	longestPause = time.Minute
-)
+// saveRetries paces the attempts to save a group.
+var saveRetries = backoff.Policy{First: time.Second, Max: time.Minute}
 
 // pause waits before the next try: until its time, or until there is more to save,
 // or until the host is closed.
-func (c *Host) pause(s *saves) {
-	d := longestPause
-	if n := s.failed - 1; n < 6 { // 2⁶ s is more than the longest
-		d = firstPause << n
-	}
-	c.sleep(d, s.more)
-}
+func (c *Host) pause(s *saves) { c.sleep(saveRetries.Delay(s.failed), s.more) }
 
 // A consumer group that many members change at once pauses between saves, so that it
 // writes about 4 MB a second at most, however many heartbeats arrive.

@@ -100,16 +100,12 @@ func (c *Host) list() []coordinator.Listing {
 func (c *Host) sorted() []*entry {
 	c.mu.RLock()
 	order, moves := c.order, c.moves
-	if order == nil {
-		order = make([]*entry, 0, len(c.groups))
-		for _, e := range c.groups {
-			order = append(order, e)
-		}
-		c.mu.RUnlock()
-	} else {
-		c.mu.RUnlock()
+	c.mu.RUnlock()
+	if order != nil {
 		return order
 	}
+
+	order = c.entries() // if it is later than moves, it is not kept
 	slices.SortFunc(order, func(a, b *entry) int { return cmp.Compare(a.id, b.id) })
 	c.mu.Lock()
 	defer c.mu.Unlock()

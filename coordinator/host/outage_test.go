@@ -31,7 +31,7 @@ func TestEmptyGroupIsSavedAfterAFailedRemoval(t *testing.T) {
 		leave(t, c, "g", member.MemberID)
 		require.Equal(t, coordinator.CoordinatorNotAvailable, c.Remove(t.Context(), "g"))
 		unreachable.Store(false)
-		time.Sleep(longestPause)
+		time.Sleep(saveRetries.Max)
 
 		restarted := New(quick(), Kept(nowhere))
 		defer restarted.Close(t.Context())

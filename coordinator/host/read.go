@@ -2,6 +2,7 @@ package host
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"time"
 
@@ -100,11 +101,7 @@ func (c *Host) find(ids []string) []*entry {
 func (c *Host) entries() []*entry {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
-	out := make([]*entry, 0, len(c.groups))
-	for _, e := range c.groups {
-		out = append(out, e)
-	}
-	return out
+	return slices.AppendSeq(make([]*entry, 0, len(c.groups)), maps.Values(c.groups))
 }
 
 // sweepPause is the least time between two sweeps. Sessions last for seconds, so
@@ -123,12 +120,9 @@ func (c *Host) sweep() {
 		}
 		c.swept = now
 		for _, e := range c.entries() {
-			e.mu.Lock()
-			if e.gone {
-				e.mu.Unlock()
-				continue
+			if e.lock() {
+				c.tick(e)
 			}
-			c.tick(e)
 		}
 		return nil, nil
 	})
@@ -183,11 +177,7 @@ func (c *Host) FindAbandoned() map[string]coordinator.Abandoned {
 func (c *Host) IDs() []string {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
-	out := make([]string, 0, len(c.groups))
-	for id := range c.groups {
-		out = append(out, id)
-	}
-	return out
+	return slices.AppendSeq(make([]string, 0, len(c.groups)), maps.Keys(c.groups))
 }
 
 // Look is Inspect for a classic group.

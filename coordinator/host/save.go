@@ -1,6 +1,7 @@
 package host
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/iggykafka/gateway/coordinator"
@@ -57,13 +58,10 @@ func (s *saves) wake() {
 
 // last returns the newest save that is not done, or nil.
 func (s *saves) last() *save {
-	if s == nil || s.next == nil && s.now == nil {
+	if s == nil {
 		return nil
 	}
-	if s.next != nil {
-		return s.next
-	}
-	return s.now
+	return cmp.Or(s.next, s.now)
 }
 
 // tells reports that an answer tells of a generation: it must not be given before

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
@@ -27,14 +26,6 @@ type groupType struct {
 	// commitsOffsets means that members commit offsets as classic members do. A group
 	// without members then changes between this type and classic when a member joins.
 	commitsOffsets bool
-}
-
-func typeNamed(name string) (groupType, bool) {
-	i := slices.IndexFunc(groupTypes, func(t groupType) bool { return t.name == name })
-	if i < 0 {
-		return groupType{}, false
-	}
-	return groupTypes[i], true
 }
 
 // typeOf returns the type of a group, or "" if the group does not exist.
@@ -70,7 +61,7 @@ func (c *Host) restore(id string, snapshot []byte) (machine.Machine, error) {
 	if r.Err() != nil {
 		return nil, r.Err()
 	}
-	t, known := typeNamed(name)
+	t, known := groupTypes[name]
 	if !known {
 		return nil, fmt.Errorf("%w of the gateway (group type %q): upgrade the gateway", format.ErrNewer, name)
 	}
@@ -90,7 +81,7 @@ func (e *entry) replace(next machine.Machine, before group.Mark) group.Mark {
 // allows that.
 func (c *Host) yieldToClassic(e *entry) {
 	c.expire(e)
-	if t, _ := typeNamed(e.machine.List().Type); t.commitsOffsets && e.machine.Idle() {
+	if groupTypes[e.machine.List().Type].commitsOffsets && e.machine.Idle() {
 		next := c.machine(e.id)
 		next.Classic().Import(group.Handover{ProtocolType: coordinator.TypeConsumer, EmptySince: e.machine.EmptySince()}, c.clock.Now())
 		c.book(e, e.replace(next, e.machine.Mark()), group.Usage{})
