@@ -7,6 +7,7 @@ import (
 
 	"github.com/iggykafka/gateway/coordinator/transaction"
 	"github.com/iggykafka/gateway/coordinator/transaction/internal/state"
+	"github.com/iggykafka/gateway/internal/util/lists"
 )
 
 // The methods in this file take a locked entry.
@@ -90,24 +91,24 @@ func (h *Host) complete(ctx context.Context, e *entry) error {
 
 // commitPending commits a group's pending offsets, except those that were superseded.
 func (h *Host) commitPending(ctx context.Context, g state.Group) error {
-	partitions := make([]transaction.Partition, len(g.Offsets))
-	for i := range g.Offsets {
-		partitions[i] = g.Offsets[i].Partition
-	}
-	committed, err := h.committed(ctx, g.ID, partitions)
+	committed, err := h.committed(ctx, g.ID, lists.Map(g.Offsets, func(o state.PendingOffset) transaction.Partition { return o.Partition }))
 	if err != nil {
 		return err
 	}
 	var offsets []CommittedOffset
 	for _, o := range g.Offsets {
 		if current, found := committed[o.Partition]; !found || !o.SupersededBy(current) {
-			offsets = append(offsets, CommittedOffset{Offset: o.Offset, Time: time.UnixMilli(o.Time)})
+			offsets = append(offsets, toCommitted(o))
 		}
 	}
 	if len(offsets) == 0 {
 		return nil
 	}
 	return h.store.CommitOffsets(ctx, g.ID, offsets)
+}
+
+func toCommitted(o state.PendingOffset) CommittedOffset {
+	return CommittedOffset{Offset: o.Offset, Time: time.UnixMilli(o.Time)}
 }
 
 // committed identifies a group's committed offsets.

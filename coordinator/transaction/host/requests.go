@@ -12,6 +12,7 @@ import (
 
 	"github.com/iggykafka/gateway/coordinator/transaction"
 	"github.com/iggykafka/gateway/coordinator/transaction/internal/state"
+	"github.com/iggykafka/gateway/internal/util/lists"
 )
 
 // Init implements transaction.Coordinator.
@@ -86,10 +87,7 @@ func (h *Host) CommitOffsets(ctx context.Context, r transaction.OffsetsRequest) 
 		if code := s.Check(r.Producer); code != transaction.None {
 			return code
 		}
-		partitions := make([]transaction.Partition, len(r.Offsets))
-		for i := range r.Offsets {
-			partitions[i] = r.Offsets[i].Partition
-		}
+		partitions := lists.Map(r.Offsets, func(o transaction.Offset) transaction.Partition { return o.Partition })
 		committed, err := h.committed(ctx, r.Group, partitions)
 		if err != nil {
 			return h.unavailable(ctx, e, err)
@@ -125,11 +123,7 @@ func (h *Host) CommitOffsets(ctx context.Context, r transaction.OffsetsRequest) 
 // admitOffsets asks the store whether it can take a group's pending offsets at the commit.
 func (h *Host) admitOffsets(ctx context.Context, e *entry, s *state.State, group string) transaction.Code {
 	g, _ := s.Group(group)
-	offsets := make([]CommittedOffset, len(g.Offsets))
-	for i, o := range g.Offsets {
-		offsets[i] = CommittedOffset{Offset: o.Offset, Time: time.UnixMilli(o.Time)}
-	}
-	switch err := h.store.AdmitOffsets(ctx, group, offsets); {
+	switch err := h.store.AdmitOffsets(ctx, group, lists.Map(g.Offsets, toCommitted)); {
 	case errors.Is(err, ErrOffsetLimit):
 		return h.overLimit(ctx, e, fmt.Errorf("%w: %w", errSharedLimit, err))
 	case err != nil:

@@ -15,6 +15,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/internal/common/format"
 	"github.com/iggykafka/gateway/internal/common/roles"
+	"github.com/iggykafka/gateway/internal/util/lists"
 )
 
 // store implements host.Store on a backend.
@@ -173,10 +174,7 @@ func (s *store) HighestEpochs(ctx context.Context) (map[int64]int16, error) {
 }
 
 func (s *store) FetchOffsets(ctx context.Context, group string, partitions []transaction.Partition) ([]host.CommittedOffset, error) {
-	wanted := make([]backend.Partition, len(partitions))
-	for i, p := range partitions {
-		wanted[i] = backend.Partition(p)
-	}
+	wanted := lists.Map(partitions, func(p transaction.Partition) backend.Partition { return backend.Partition(p) })
 	found, err := s.backend.FetchOffsets(ctx, group, wanted)
 	offsets := make([]host.CommittedOffset, 0, len(found))
 	for p, o := range found {
@@ -192,7 +190,7 @@ func (s *store) AdmitOffsets(ctx context.Context, group string, offsets []host.C
 	if s.limit == nil {
 		return nil
 	}
-	err := s.limit.AdmitOffsets(ctx, group, toCommits(offsets))
+	err := s.limit.AdmitOffsets(ctx, group, lists.Map(offsets, toCommit))
 	if errors.Is(err, backend.ErrTooLarge) {
 		return fmt.Errorf("%w: %w", host.ErrOffsetLimit, err)
 	}
@@ -200,16 +198,12 @@ func (s *store) AdmitOffsets(ctx context.Context, group string, offsets []host.C
 }
 
 func (s *store) CommitOffsets(ctx context.Context, group string, offsets []host.CommittedOffset) error {
-	return s.backend.CommitOffsets(backend.WithAdmittedOffsets(ctx), group, toCommits(offsets))
+	return s.backend.CommitOffsets(backend.WithAdmittedOffsets(ctx), group, lists.Map(offsets, toCommit))
 }
 
-func toCommits(offsets []host.CommittedOffset) []backend.Commit {
-	commits := make([]backend.Commit, len(offsets))
-	for i, o := range offsets {
-		commits[i] = backend.Commit{
-			Partition:       backend.Partition(o.Partition),
-			CommittedOffset: backend.CommittedOffset{Offset: o.Offset.Offset, LeaderEpoch: o.LeaderEpoch, Metadata: o.Metadata, CommitTime: o.Time},
-		}
+func toCommit(o host.CommittedOffset) backend.Commit {
+	return backend.Commit{
+		Partition:       backend.Partition(o.Partition),
+		CommittedOffset: backend.CommittedOffset{Offset: o.Offset.Offset, LeaderEpoch: o.LeaderEpoch, Metadata: o.Metadata, CommitTime: o.Time},
 	}
-	return commits
 }
