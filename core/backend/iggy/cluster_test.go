@@ -68,7 +68,7 @@ func conformOn(t *testing.T, cluster func(testing.TB) iggytest.Cluster) {
 					"the store does not connect to the restarted node")
 			}
 			require.Eventually(t, func() bool {
-				return b.store.StorageNodes().HasQuorum() && b.store.journal.Current(t.Context()) == nil
+				return b.store.StorageNodes().HasQuorum() && b.store.meta.Current(t.Context()) == nil
 			}, soon, time.Millisecond)
 			if !whole {
 				b.awaitPartitions()

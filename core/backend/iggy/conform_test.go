@@ -109,11 +109,11 @@ func (b *box) drop() {
 	s.state.Store(stateClosed)
 	if s.timedLease() > 0 && !b.cfg.Standby { // give the lease back, so that the next start need not sit it out
 		s.tasks.Stop()
-		_ = s.journal.Close()
+		_ = s.mode.close()
 	}
 	s.server.Close()
 	s.tasks.Stop()
-	_ = s.journal.Close()
+	_ = s.mode.close()
 }
 
 // killGateway is kill -9 of the gateway.
@@ -152,7 +152,7 @@ func (b *box) killServer() backend.Backend {
 	require.Eventually(b, func() bool { return c.Up() && c.Generation() >= before+uint64(all) }, time.Minute, time.Millisecond)
 	// The internal log may still be busy with what was on its way in that moment.
 	require.Eventually(b, func() bool {
-		return b.store.journal.Commit(b.Context(), []journal.Change{{Key: "nothing"}}) == nil
+		return b.store.meta.Commit(b.Context(), []journal.Change{{Key: "nothing"}}) == nil
 	}, time.Minute, time.Millisecond)
 	return b.store
 }

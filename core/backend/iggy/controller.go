@@ -15,7 +15,6 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/control"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/fence"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/member"
-	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
 	"github.com/iggykafka/gateway/core/backend/iggy/journal"
 	"github.com/iggykafka/gateway/core/topicconfig"
 	"github.com/iggykafka/gateway/internal/util/tasks"
@@ -29,21 +28,19 @@ const surveyInterval = 500 * time.Millisecond
 // start and becomeReady, in that order.
 type controller struct {
 	*environment
-	member   *member.Member
-	promoted func(*owner)
+	member *member.Member
 
 	journal   atomic.Pointer[journal.Journal]
 	control   *control.Controller
 	clusterID string
-	owner     *owner
-	loaded    chan struct{} // closed when owner may be used
+	loaded    chan struct{} // closed when environment.owner is set
 	// coordinating is true once the coordinators run. ready is closed when Membership shows that.
 	coordinating atomic.Bool
 	ready        chan struct{}
 }
 
-func newController(e *environment, m *member.Member, promoted func(*owner)) *controller {
-	return &controller{environment: e, member: m, promoted: promoted, loaded: make(chan struct{}), ready: make(chan struct{})}
+func newController(e *environment, m *member.Member) *controller {
+	return &controller{environment: e, member: m, loaded: make(chan struct{}), ready: make(chan struct{})}
 }
 
 // acquire follows the journal until this gateway holds it.
@@ -72,16 +69,11 @@ func (c *controller) current() bool { return c.coordinating.Load() && c.holds() 
 // start serves the members, and then reads the topics. Their leases cannot wait for that.
 func (c *controller) start(ctx context.Context) error {
 	own := c.journal.Load()
-	meta, err := metastore.Open(own, c.opts.commitTimeout)
-	if err == nil {
-		err = retry(ctx, func() (err error) { c.clusterID, err = meta.ClusterID(ctx); return err })
-	}
-	if err == nil {
-		err = retry(ctx, func() error { return c.gate.StoreHolder(ctx, own, own.Holder()) })
-	}
+	meta, clusterID, err := c.openAsHolder(ctx, own)
 	if err != nil {
 		return c.journalError(err)
 	}
+	c.clusterID = clusterID
 	c.member.Promote(own)
 	scaleOut := c.opts.ScaleOut
 	c.control, err = control.Start(ctx, control.Config{NodeID: scaleOut.NodeID, Incarnation: c.member.Incarnation(), LeaseTime: c.cfg.leaseTime()},
@@ -93,12 +85,12 @@ func (c *controller) start(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	c.owner = c.newOwner(c.holderLease(meta), meta, configs, c.newEpoch)
+	o := c.newOwner(c.holderLease(meta), meta, configs, c.newEpoch)
 	publisher := catalog.NewPublisher(meta, c.guard, c)
-	if err := retry(ctx, func() error { _, err := c.owner.catalog.Load(ctx, publisher); return err }); err != nil {
+	if err := retry(ctx, func() error { _, err := o.catalog.Load(ctx, publisher); return err }); err != nil {
 		return c.streamError(err)
 	}
-	c.promoted(c.owner)
+	c.owner.Store(o)
 	close(c.loaded)
 	return nil
 }
@@ -115,7 +107,7 @@ func privateCopy(configs Resolver) (Resolver, error) {
 // followIggy publishes the topic changes of native clients, until ctx ends.
 func (c *controller) followIggy(ctx context.Context) {
 	tasks.Every(ctx, surveyInterval, func() bool {
-		_ = c.owner.catalog.Refresh(ctx, time.Now().Add(-surveyInterval/2)) // the next round tries again
+		_ = c.owner.Load().catalog.Refresh(ctx, time.Now().Add(-surveyInterval/2)) // the next round tries again
 		return true
 	})
 }
@@ -147,7 +139,7 @@ func (c *controller) refreshTopics(ctx context.Context, r refreshRequest) (catal
 	if err := await(ctx, c.loaded); err != nil {
 		return catalog.Statistics{}, err
 	}
-	return c.owner.catalog.ForMirror(ctx, r.WithTotals)
+	return c.owner.Load().catalog.ForMirror(ctx, r.WithTotals)
 }
 
 // SetTopics implements catalog.Leaders.

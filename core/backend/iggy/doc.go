@@ -34,9 +34,10 @@
 //
 // # Several active gateways
 //
-// With [ScaleOutOptions], gateway.go joins the other gateways and implements the roles. leader.go
-// serves the topics and the assigned partitions from the mirror. controller.go takes over what only
-// the holder of the journal does, if the gateway gets the journal.
+// A store has one of two modes. lone.go is the only active gateway. With [ScaleOutOptions],
+// gateway.go joins the other gateways and implements the roles. leader.go serves the topics and the
+// assigned partitions from the mirror. controller.go takes over what only the holder of the journal
+// does, if the gateway gets the journal.
 //
 // # Guarantees
 //

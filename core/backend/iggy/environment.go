@@ -13,6 +13,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/catalog"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/diskguard"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/epochs"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/failedreads"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/fence"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/lease"
@@ -48,6 +49,11 @@ type environment struct {
 	gate    *agreement.Gate
 	server  driver.Driver
 	cluster atomic.Pointer[driver.Cluster] // nil unless the server is one
+
+	// The mode sets these.
+	lost   atomic.Pointer[<-chan struct{}] // closed with the lease; nil until there is one
+	owner  atomic.Pointer[owner]           // nil until the gateway holds the journal
+	epochs epochs.Topics                   // empty if each partition has its own
 }
 
 func newEnvironment(cfg Config, configs Resolver, opts Options) *environment {
@@ -100,6 +106,24 @@ func (e *environment) partitionDeps(held fence.Lease, meta *metastore.Store, top
 		Server: e.server, Lease: held, Catalog: topics, Meta: meta, Cache: e.cache,
 		Guard: e.guard, Tasks: e.tasks, Log: e.log, Now: e.opts.Now, Generation: e.server.Generation, FailedReads: e.failedReads,
 	}
+}
+
+func (e *environment) leaseLost() bool {
+	lost := e.lost.Load()
+	return lost != nil && closed(*lost)
+}
+
+// openAsHolder checks a journal that this gateway has acquired, and stores the gateway's settings
+// and a cluster ID in it.
+func (e *environment) openAsHolder(ctx context.Context, j metastore.Journal) (meta *metastore.Store, clusterID string, err error) {
+	if meta, err = metastore.Open(j, e.opts.commitTimeout); err != nil {
+		return nil, "", err
+	}
+	if err := retry(ctx, func() error { return e.gate.StoreHolder(ctx, j, e.id) }); err != nil {
+		return nil, "", err
+	}
+	err = retry(ctx, func() (err error) { clusterID, err = meta.ClusterID(ctx); return err })
+	return meta, clusterID, err
 }
 
 // owner is what only the holder of the journal has: the only active gateway, or the controller.

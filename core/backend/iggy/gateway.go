@@ -1,7 +1,9 @@
 package iggy
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"sync"
@@ -31,9 +33,9 @@ type gateway struct {
 	// alive ends when a lease is lost, or the gateway cannot continue for another reason.
 	alive context.Context
 	lose  context.CancelCauseFunc
-	// lost ends with it, and tells the program to join again. An error of the start does not end it,
+	// rejoin ends with it, and tells the program to join again. An error of the start does not end it,
 	// because the next start would fail too.
-	lost       context.Context
+	rejoin     context.Context
 	reportLoss context.CancelFunc
 
 	announcing atomic.Bool
@@ -47,21 +49,21 @@ type gateway struct {
 
 var _ roles.Roles = (*gateway)(nil)
 
-// newGateway returns a gateway that has not joined. promoted gets what it owns as the controller.
-func newGateway(e *environment, promoted func(*owner)) *gateway {
+// newGateway returns a gateway that has not joined.
+func newGateway(e *environment) *gateway {
 	opts := e.opts.ScaleOut
 	g := &gateway{environment: e, peers: opts.Peers, announced: make(chan struct{}), onEntries: map[string][]func(){}}
 	g.alive, g.lose = context.WithCancelCause(context.Background())
-	g.lost, g.reportLoss = context.WithCancel(context.Background())
+	g.rejoin, g.reportLoss = context.WithCancel(context.Background())
 	g.member = member.New(member.Config{NodeID: opts.NodeID, LeaseTime: e.cfg.leaseTime(), Incarnation: e.id},
 		member.Deps{Peers: g.peers, Follower: &e.follower, Log: e.log, Changed: g.changed})
 	g.leader = newLeader(e, g.member, g.refreshTopics)
-	g.controller = newController(e, g.member, promoted)
+	g.controller = newController(e, g.member)
 	return g
 }
 
-// join returns when the gateway is a member, and has the controller's current topics.
-func (g *gateway) join(ctx context.Context) error {
+// open returns when the gateway is a member, and has the controller's current topics.
+func (g *gateway) open(ctx context.Context) (parts, error) {
 	ctx, cancel := g.whileAlive(ctx)
 	defer cancel()
 	refreshCall.Handle(g.peers, g.controller.refreshTopics)
@@ -84,11 +86,36 @@ func (g *gateway) join(ctx context.Context) error {
 	if err == nil {
 		err = g.leader.start(ctx)
 	}
-	if err != nil && g.alive.Err() != nil {
-		return context.Cause(g.alive)
+	if err != nil {
+		return parts{}, cmp.Or(g.failure(), err)
 	}
-	return err
+	g.lost.Store(new(g.rejoin.Done()))
+	return parts{g.leader.meta, g.leader.clusterID, g.leader.topics, g.leader.logs.Logs}, nil
 }
+
+func (g *gateway) failure() error {
+	if g.alive.Err() == nil { // unlike Cause, it takes no lock
+		return nil
+	}
+	return context.Cause(g.alive)
+}
+
+func (g *gateway) ready() error {
+	if g.announcing.Load() {
+		return errors.New("the controller has not listed the gateway yet; another one may advertise the same address")
+	}
+	return g.member.Unreachable()
+}
+
+func (g *gateway) reassign(ctx context.Context, leaders map[backend.Partition]int32) error {
+	return g.member.Pin(ctx, leaders)
+}
+
+func (g *gateway) acquired() (journal, membership bool) {
+	return g.controller.acquired(), g.member.Joined()
+}
+
+func (g *gateway) holdsJournal() bool { return g.controller.holds() }
 
 // compareSettings checks a member that has joined against its controller, which is running then.
 func (g *gateway) compareSettings(ctx context.Context) error {
@@ -303,23 +330,8 @@ func (g *gateway) handOver() {
 	}
 }
 
-// leases is the Store's journal among several gateways: the mirror, which ends with either lease.
-type leases struct {
-	metastore.Journal
-	gateway *gateway
-}
-
-func (l leases) Lost() <-chan struct{} { return l.gateway.lost.Done() }
-
-func (l leases) Current(ctx context.Context) error {
-	if l.gateway.alive.Err() != nil {
-		return errMembershipLost
-	}
-	return l.Journal.Current(ctx)
-}
-
-// Close ends the member's lease, and then releases the journal. The store's tasks have stopped.
-func (l leases) Close() error {
-	l.gateway.member.Close(context.Background())
-	return l.gateway.controller.close()
+// close ends the member's lease, and then releases the journal.
+func (g *gateway) close() error {
+	g.member.Close(context.Background())
+	return g.controller.close()
 }

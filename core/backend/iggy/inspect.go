@@ -38,9 +38,10 @@ func newInspector(cfg Config, names catalog.Names, server driver.Driver, report 
 	}
 }
 
-// checkServer logs the findings about the server after a start. o is nil on a gateway that does not
-// hold the journal, which leaves out the checks that write or that concern topics.
-func (e *environment) checkServer(running context.Context, o *owner) {
+// checkServer logs the findings about the server after a start. A gateway that does not hold the
+// journal leaves out the checks that write or that concern topics.
+func (e *environment) checkServer(running context.Context) {
+	o := e.owner.Load()
 	ctx, cancel := context.WithTimeout(running, inspect.Timeout)
 	defer cancel()
 	i := newInspector(e.cfg, e.names, e.guard.Protect(e.server), func(f inspect.Finding) {

@@ -249,12 +249,3 @@ func (l *leader) notify(ctx context.Context, ids []backend.Partition) {
 		release(ctx, slices.Clone(ids))
 	}
 }
-
-// openTransactions is backend.Transactions.OpenTransactions for every partition that the
-// controller has assigned to this gateway by now.
-func (l *leader) openTransactions(ctx context.Context) ([]backend.TransactionalProducer, error) {
-	if err := l.member.Sync(ctx); err != nil {
-		return nil, unavailable(err)
-	}
-	return l.logs.OpenTransactions(ctx)
-}

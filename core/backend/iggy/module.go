@@ -72,8 +72,8 @@ func Provide(p Params) *Store {
 
 // highestEpoch returns the highest leader epoch that clients may have seen.
 func highestEpoch(s *Store) int32 {
-	if s.gateway == nil || s.meta == nil {
-		return s.epochs.Highest()
+	if s.meta == nil { // it has not started
+		return 0
 	}
 	stored, _ := s.meta.Get(metastore.KeyEpoch)
 	history, _ := epochs.DecodeHistory(stored) // without one, all epochs are 0

@@ -26,18 +26,16 @@ type ScaleOutOptions struct {
 
 // Roles returns what the gateway is responsible for. It is nil without Options.ScaleOut.
 func (s *Store) Roles() roles.Roles {
-	if s.gateway == nil {
-		return nil
-	}
-	return s.gateway
+	r, _ := s.mode.(roles.Roles)
+	return r
 }
 
 // Reassign implements backend.Reassigner. The only active gateway leads all partitions already.
 func (s *Store) Reassign(ctx context.Context, leaders map[backend.Partition]int32) error {
-	if err := s.serving(); err != nil || s.gateway == nil {
+	if err := s.serving(); err != nil {
 		return err
 	}
-	return s.gateway.member.Pin(ctx, leaders)
+	return s.mode.reassign(ctx, leaders)
 }
 
 // The calls between stores. Packages member and control have their own.

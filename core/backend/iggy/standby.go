@@ -5,12 +5,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/fence"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/lease"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
@@ -52,31 +50,13 @@ func journalLease(meta *metastore.Store, generation func() uint64) fence.Lease {
 	}}
 }
 
-// beginTerm stores the number of this owner, if it or a predecessor uses writer epochs. Otherwise
-// it returns nil.
-func (e *environment) beginTerm(ctx context.Context, meta *metastore.Store, clusterID string) (*fence.Term, error) {
-	last, err := meta.Number(metastore.KeyTerm)
-	switch {
-	case err != nil || last == 0 && e.timedLease() == 0:
-		return nil, err
-	case last < 0 || last >= math.MaxUint32:
-		return nil, fmt.Errorf("%w: journal key %q is corrupt", backend.ErrStorage, metastore.KeyTerm)
-	}
-	return fence.NewTerm(clusterID, uint32(last+1), e.timedLease() > 0), retry(ctx, func() error {
-		return meta.Commit(ctx, []journal.Change{metastore.SetNumber(metastore.KeyTerm, last+1)})
-	})
-}
-
 // Withdraw makes Start return ErrWithdrawn, unless it has already succeeded. It lets a
 // standby, whose Start waits without limit, shut down gracefully. It also ends Roles.Announce.
 func (s *Store) Withdraw() { s.withdraw() }
 
 // LeaseLost reports whether the store had the lease and has lost it. It serves nothing then.
 // With Config.Standby, the program can close it and start a new store, which stands by.
-func (s *Store) LeaseLost() bool {
-	lost := s.lost.Load()
-	return lost != nil && closed(*lost)
-}
+func (s *Store) LeaseLost() bool { return s.leaseLost() }
 
 // Following reports whether the store is a standby that keeps up with the journal. It stays
 // true during a takeover, until the store serves requests.
@@ -85,7 +65,8 @@ func (s *Store) Following() bool {
 		return false
 	}
 	_, following := s.follower.Owner(s.cfg.leaseTime())
-	return following || s.gateway != nil && s.gateway.controller.acquired() || s.lost.Load() != nil && !s.LeaseLost()
+	holder, _ := s.mode.acquired()
+	return following || (holder || s.lost.Load() != nil) && !s.LeaseLost()
 }
 
 // notStarted explains why Start has not returned yet.

@@ -15,37 +15,51 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/agreement"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/catalog"
-	"github.com/iggykafka/gateway/core/backend/iggy/internal/control"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
-	"github.com/iggykafka/gateway/core/backend/iggy/internal/epochs"
-	"github.com/iggykafka/gateway/core/backend/iggy/internal/fence"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/retention"
-	"github.com/iggykafka/gateway/core/backend/iggy/journal"
 	"github.com/iggykafka/gateway/internal/util/backoff"
 )
 
 // Store is the backend.
 type Store struct {
 	*environment
-	gateway *gateway // nil if this is the only active one
-	epochs  epochs.Topics
+	mode mode
+	// Start sets the parts. They may be used once state is not stateNew.
+	parts
 
-	// Start sets these. They may be used once state is not stateNew. Among several gateways,
-	// they are those of the member.
-	journal   metastore.Journal
+	state     atomic.Int32
+	closeOnce sync.Once
+}
+
+// mode is what differs between the only active gateway (*lone) and one of several (*gateway).
+type mode interface {
+	// open waits for a lease, and builds the parts under it. It sets environment.lost.
+	open(context.Context) (parts, error)
+	// failure returns why an open gateway may not serve any more, or nil. It is cheap.
+	failure() error
+	// ready returns why a gateway that serves gets no clients or partitions, or nil.
+	ready() error
+	// Sync returns when the parts show every change that the journal had at the time of the call.
+	Sync(context.Context) error
+	reassign(ctx context.Context, leaders map[backend.Partition]int32) error
+	// acquired reports which leases the gateway has ever had.
+	acquired() (journal, membership bool)
+	// holdsJournal reports whether the journal's lease is still the gateway's to release.
+	holdsJournal() bool
+	// handOver moves the partitions to other gateways, before close.
+	handOver()
+	// close releases the leases, also after a failed open. The store's tasks have stopped.
+	close() error
+}
+
+// parts are what serves requests. Among several gateways, they are built on the member's mirror.
+type parts struct {
 	meta      *metastore.Store
 	clusterID string
 	catalog   topicReader
 	logs      *partition.Logs
-	term      *fence.Term // nil without writer epochs, and if each partition has its own
-
-	owner atomic.Pointer[owner]           // nil until the gateway holds the journal
-	lost  atomic.Pointer[<-chan struct{}] // of the journal, once it is open
-
-	state     atomic.Int32
-	closeOnce sync.Once
 }
 
 // topicReader is a *catalog.Catalog or a *catalog.Mirror.
@@ -69,25 +83,14 @@ const (
 	stateClosed
 )
 
-// errLeaseLost is what Options.OnLost receives.
-var errLeaseLost = errors.New("iggy.internal_stream: the stream is lost: another gateway has taken it over, or its topics are missing or unreadable; if two gateways run, stop one or give each its own stream")
-
-// lossError returns why a store has lost its lease. g may be nil.
-func lossError(g *gateway) error {
-	if g != nil {
-		return context.Cause(g.alive)
-	}
-	return errLeaseLost
-}
-
 // New returns a store that does not connect until Start.
 func New(cfg Config, configs Resolver, opts Options) *Store {
 	cfg.Standby = cfg.Standby || opts.ScaleOut != nil
-	s := &Store{environment: newEnvironment(cfg, configs, opts.withDefaults())}
+	e := newEnvironment(cfg, configs, opts.withDefaults())
 	if opts.ScaleOut != nil {
-		s.gateway = newGateway(s.environment, s.owner.Store)
+		return &Store{environment: e, mode: newGateway(e)}
 	}
-	return s
+	return &Store{environment: e, mode: &lone{environment: e}}
 }
 
 // Start connects, takes ownership of the internal stream and reads the topics. Its error is
@@ -117,9 +120,6 @@ func (s *Store) Start(ctx context.Context) error {
 	}
 	s.state.Store(stateUp)
 	s.tasks.Go(s.watchLease)
-	if s.term != nil {
-		s.tasks.Go(s.logs.FenceAll)
-	}
 	s.tasks.Go(func(ctx context.Context) { s.logs.CheckpointEvery(ctx, s.opts.checkpointInterval) })
 	s.log.Info("serving the topics of Iggy", zap.String("stream", s.names.DefaultStream()), zap.String("internal_stream", s.cfg.InternalStream),
 		zap.String("protocol", string(s.server.Capabilities().Protocol)), zap.Int("topics", len(s.catalog.Cached())), zap.Duration("took", time.Since(began)))
@@ -127,7 +127,7 @@ func (s *Store) Start(ctx context.Context) error {
 		s.startCleanup()
 	}
 	if !s.opts.skipChecks {
-		s.tasks.Go(func(ctx context.Context) { s.checkServer(ctx, s.owner.Load()) })
+		s.tasks.Go(s.checkServer)
 	}
 	return nil
 }
@@ -143,102 +143,13 @@ func (s *Store) open(ctx context.Context) (err error) {
 	if err := s.connect(ctx); err != nil {
 		return err
 	}
-	if s.gateway != nil {
-		err = s.join(ctx)
-	} else {
-		err = s.takeOver(ctx)
-	}
-	if err != nil {
+	if s.parts, err = s.mode.open(ctx); err != nil {
 		return err
 	}
 	if err := s.registerMetrics(); err != nil {
 		return fmt.Errorf("metrics of the Iggy backend: %w", err)
 	}
 	return nil
-}
-
-// join makes the store one of several active gateways.
-func (s *Store) join(ctx context.Context) error {
-	s.journal = leases{s.gateway.member.Journal(), s.gateway}
-	if err := s.gateway.join(ctx); err != nil {
-		return err
-	}
-	s.lost.Store(new(s.journal.Lost()))
-	l := s.gateway.leader
-	s.meta, s.clusterID, s.catalog, s.logs = l.meta, l.clusterID, l.topics, l.logs.Logs
-	return nil
-}
-
-// takeOver makes the store the only active gateway.
-func (s *Store) takeOver(ctx context.Context) (err error) {
-	if s.journal, err = s.opts.openJournal(ctx, s.guard.Protect(s.server), s.journalOptions()); err != nil {
-		return fmt.Errorf("iggy.internal_stream: %w", err)
-	}
-	s.lost.Store(new(s.journal.Lost()))
-	if s.meta, err = metastore.Open(s.journal, s.opts.commitTimeout); err != nil {
-		return s.journalError(err)
-	}
-	if own, ok := s.journal.(*journal.Journal); ok { // tests have others
-		if err := retry(ctx, func() error { return s.gate.StoreHolder(ctx, own, own.Holder()) }); err != nil {
-			return s.journalError(err)
-		}
-	}
-	_, usedBefore := s.meta.Get(metastore.KeyCluster)
-	if err := control.Retire(ctx, s.journal, s.log); err != nil {
-		return s.journalError(err)
-	}
-	if err := retry(ctx, func() error { return catalog.Unpublish(ctx, s.meta) }); err != nil {
-		return s.journalError(err)
-	}
-	if err := retry(ctx, func() (err error) { s.clusterID, err = s.meta.ClusterID(ctx); return err }); err != nil {
-		return s.journalError(err)
-	}
-	if s.term, err = s.beginTerm(ctx, s.meta, s.clusterID); err != nil {
-		return s.journalError(err)
-	}
-	return s.load(ctx, usedBefore)
-}
-
-// load builds the parts of the only active gateway and reads the topics. It begins a new leader
-// epoch if the journal was used before.
-func (s *Store) load(ctx context.Context, usedBefore bool) error {
-	var newEpoch func(context.Context) (fence.Epoch, error)
-	if s.term != nil {
-		newEpoch = func(context.Context) (fence.Epoch, error) { return s.term.Next(), nil }
-	}
-	held := s.holderLease(s.meta)
-	o := s.newOwner(held, s.meta, s.configs, newEpoch)
-	deps := s.partitionDeps(held, s.meta, o.catalog)
-	deps.Epochs, deps.Term, deps.ProducerIDs = &s.epochs, s.term, o.producerIDs
-	s.catalog, s.logs = o.catalog, partition.New(s.partitionConfig(), deps)
-	s.owner.Store(o)
-
-	var topics []uuid.UUID
-	if err := retry(ctx, func() (err error) { topics, err = o.catalog.Load(ctx, logsWithEpochs{s.logs, &s.epochs}); return err }); err != nil {
-		return s.streamError(err)
-	}
-	if err := retry(ctx, func() error { return s.logs.RestoreSuspensions(ctx) }); err != nil || !usedBefore {
-		return err
-	}
-	if err := retry(ctx, func() error { return s.epochs.Begin(ctx, s.meta, s.opts.Now(), topics) }); err != nil {
-		return s.journalError(err)
-	}
-	return nil
-}
-
-// logsWithEpochs gives new topics their leader epoch along with their partitions.
-type logsWithEpochs struct {
-	*partition.Logs
-	epochs *epochs.Topics
-}
-
-func (l logsWithEpochs) Update(topics []*catalog.Topic) {
-	ids := make([]uuid.UUID, len(topics))
-	for i, t := range topics {
-		ids[i] = t.Info.ID
-	}
-	l.epochs.Set(ids)
-	l.Logs.Update(topics)
 }
 
 // retry repeats an idempotent step of the start while it fails because the server is slow
@@ -255,21 +166,20 @@ func retry(ctx context.Context, step func() error) error {
 func (s *Store) abort() {
 	s.state.Store(stateClosed)
 	s.tasks.Stop()
-	if s.journal != nil {
-		_ = s.journal.Close()
-	}
+	_ = s.mode.close()
 	if s.server != nil {
 		s.server.Close()
 	}
 }
 
 // Close shuts down gracefully: it stores the log end offsets, releases the lease and closes
-// all connections. One of several gateways first hands its partitions over. Calls in flight return backend.ErrUnavailable or backend.ErrOutcomeUnknown.
+// all connections. One of several gateways first hands its partitions over. Calls in flight
+// return backend.ErrUnavailable or backend.ErrOutcomeUnknown.
 func (s *Store) Close() error {
 	var err error
 	s.closeOnce.Do(func() {
-		if s.gateway != nil && s.state.Load() == stateUp {
-			s.gateway.handOver()
+		if s.state.Load() == stateUp {
+			s.mode.handOver()
 		}
 		if !s.state.CompareAndSwap(stateUp, stateClosed) {
 			s.abort()
@@ -278,14 +188,14 @@ func (s *Store) Close() error {
 		disconnect := sync.OnceFunc(s.server.Close)
 		defer disconnect()
 		// A controller that has given up still releases the journal.
-		if s.LeaseLost() && (s.gateway == nil || !s.gateway.controller.holds()) {
+		if s.LeaseLost() && !s.mode.holdsJournal() {
 			disconnect() // No response counts any more, and a write in flight would wait for its own.
 		}
 		s.tasks.Stop()
 		ctx, cancel := context.WithTimeout(context.Background(), s.cfg.RequestTimeout)
 		defer cancel()
 		s.logs.Checkpoint(ctx)
-		if err = s.journal.Close(); s.LeaseLost() {
+		if err = s.mode.close(); s.LeaseLost() {
 			err = nil // it has been reported
 		}
 	})
@@ -297,7 +207,7 @@ func (s *Store) Close() error {
 
 // serving returns backend.ErrUnavailable before Start, after Close, and once the lease is lost.
 func (s *Store) serving() error {
-	if s.state.Load() != stateUp || s.LeaseLost() || s.gateway != nil && s.gateway.alive.Err() != nil {
+	if s.state.Load() != stateUp || s.mode.failure() != nil {
 		return backend.ErrUnavailable
 	}
 	return nil
@@ -305,7 +215,7 @@ func (s *Store) serving() error {
 
 // leading is serving for the calls whose result a successor would outdate.
 func (s *Store) leading(ctx context.Context) error {
-	if s.serving() != nil || s.cfg.Standby && s.journal.Current(ctx) != nil {
+	if s.serving() != nil || s.cfg.Standby && s.meta.Current(ctx) != nil {
 		return backend.ErrUnavailable
 	}
 	return nil
@@ -328,41 +238,38 @@ func (s *Store) changeTopics(ctx context.Context, change func(*catalog.Catalog) 
 	if err != nil {
 		return err
 	}
-	if err = change(o.catalog); s.gateway != nil {
-		_ = s.gateway.Sync(ctx) // the change is made, and shows a little later
-	}
+	err = change(o.catalog)
+	_ = s.mode.Sync(ctx) // the change is made, and shows a little later
 	return err
 }
 
-// watchLease stops serving when the lease is lost. Close still has to release everything.
+// watchLease reports the loss of the lease. Close still has to release everything.
 func (s *Store) watchLease(ctx context.Context) {
-	select {
-	case <-ctx.Done():
-	case <-s.journal.Lost():
-		if s.gateway == nil { // otherwise the reason has been logged
-			s.log.Error("the internal stream is lost, as the previous line explains; the gateway serves no more requests",
-				zap.String("stream", s.cfg.InternalStream))
-		}
-		s.opts.OnLost(lossError(s.gateway))
+	if await(ctx, *s.lost.Load()) != nil {
+		return
 	}
+	cause := s.mode.failure()
+	if errors.Is(cause, errLeaseLost) { // any other has been logged
+		s.log.Error("the internal stream is lost, as the previous line explains; the gateway serves no more requests",
+			zap.String("stream", s.cfg.InternalStream))
+	}
+	s.opts.OnLost(cause)
 }
 
 // Healthy returns nil while the store serves requests, and the Iggy server responds and saves
 // what it receives. It sends no request.
 func (s *Store) Healthy(context.Context) error {
-	switch err := s.serving(); {
+	switch err, unready := s.serving(), s.mode.ready(); {
 	case s.guard.Failed():
 		return fmt.Errorf("the Iggy server at %s failed to write to its disk; free disk space and restart the Iggy server", s.cfg.Address)
 	case s.state.Load() == stateNew:
 		return s.notStarted()
 	case s.LeaseLost():
-		return lossError(s.gateway)
+		return s.mode.failure()
 	case err != nil:
 		return err
-	case s.gateway != nil && s.gateway.announcing.Load():
-		return errors.New("the controller has not listed the gateway yet; another one may advertise the same address")
-	case s.gateway != nil && s.gateway.member.Unreachable() != nil:
-		return s.gateway.member.Unreachable()
+	case unready != nil:
+		return unready
 	case !s.server.Up() && s.cluster.Load() != nil:
 		return fmt.Errorf("no connection to a quorum of the Iggy cluster at %s", s.cfg.Address)
 	case !s.server.Up():

@@ -119,3 +119,26 @@ func TestToolsAfterClose(t *testing.T) {
 		require.ErrorIs(t, call(), backend.ErrUnavailable)
 	}
 }
+
+// flapping is a mode that is unready only when it is first asked.
+type flapping struct {
+	mode
+	asked bool
+}
+
+func (f *flapping) ready() error {
+	if f.asked {
+		return nil
+	}
+	f.asked = true
+	return errors.New("unreachable")
+}
+
+func TestHealthyReportsWhatItHasSeen(t *testing.T) {
+	t.Parallel()
+	f := newFakes(t)
+	s := &Store{environment: f.environment, mode: &flapping{mode: f.mode}}
+	s.state.Store(stateUp)
+	require.EqualError(t, s.Healthy(t.Context()), "unreachable")
+	require.NoError(t, s.Healthy(t.Context()))
+}

@@ -13,11 +13,11 @@ func Succeed(next, earlier *Store) {
 		return
 	}
 	next.former = earlier.former
-	g := earlier.gateway
-	if g == nil && earlier.journal != nil || g != nil && g.controller.acquired() {
+	holder, member := earlier.mode.acquired()
+	if holder {
 		next.former.holder = earlier.id
 	}
-	if g != nil && g.member.Joined() {
+	if member {
 		next.former.member = earlier.id
 	}
 }

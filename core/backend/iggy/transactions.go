@@ -61,8 +61,8 @@ func (s *Store) OpenTransactions(ctx context.Context) ([]backend.TransactionalPr
 	if err := s.leading(ctx); err != nil {
 		return nil, err
 	}
-	if s.gateway != nil {
-		return s.gateway.leader.openTransactions(ctx)
+	if err := s.mode.Sync(ctx); err != nil { // for the partitions that have just been assigned
+		return nil, unavailable(err)
 	}
 	return s.logs.OpenTransactions(ctx)
 }

@@ -292,7 +292,7 @@ func TestFullDiskTopicChangeKeepsTheJournalInPlace(t *testing.T) {
 				require.ErrorIs(t, err, diskguard.ErrUnsaved)
 			}
 			for range 16 {
-				require.NoError(t, b.store.journal.Commit(t.Context(), []journal.Change{{Key: "filler", Value: make([]byte, 1<<20)}}))
+				require.NoError(t, b.store.meta.Commit(t.Context(), []journal.Change{{Key: "filler", Value: make([]byte, 1<<20)}}))
 			}
 			_, err := b.store.server.Topic(t.Context(), driver.Topic{Stream: b.cfg.InternalStream, Name: "state-1"})
 			require.NoError(t, err)
