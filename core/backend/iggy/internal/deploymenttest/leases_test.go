@@ -308,3 +308,15 @@ func TestSingleGatewayWaitsOutTheMembers(t *testing.T) {
 		require.Equal(t, []string{"a"}, a.values(p))
 	})
 }
+
+func TestMemberWithoutAccessRulesKeepsALongLease(t *testing.T) {
+	simulate(t, func(t *testing.T, c *cluster) {
+		a, b := c.add(), c.add()
+		require.Len(t, b.entries("scram"), 1, "the secret for fake SCRAM challenges")
+		store := b.store()
+		heal := c.cut(b, a.IP, sim.IggyIP)
+		defer heal()
+		time.Sleep(time.Minute)
+		require.True(t, hasLease(store))
+	}, endlessLease)
+}

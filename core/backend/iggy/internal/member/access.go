@@ -18,6 +18,9 @@ const accessInterval = entrysync.MaxStale / 40
 
 var errAccessOutdated = errors.New("its ACLs or users may be outdated, and it cannot reach the controller")
 
+// fakeSecret is stored among the credentials even if there are no users. It decides no access.
+var fakeSecret = metastore.EntryPrefix(format.KindSCRAM) + format.SCRAMSecret
+
 // accessWatch ends the lease of a member that may have missed a change of the ACLs or users for
 // entrysync.MaxStale. Its clients then reconnect to other gateways. A denial would be fatal to them.
 //
@@ -53,6 +56,8 @@ func (w *accessWatch) outdated() bool {
 		prefix := metastore.EntryPrefix(kind)
 		pairs, at := w.follower.Scan(prefix)
 		stored, mirrored := maps.Collect(pairs), maps.Collect(w.mirror.Scan(prefix))
+		delete(stored, fakeSecret)
+		delete(mirrored, fakeSecret)
 		used, same = used || len(stored)+len(mirrored) > 0, same && maps.EqualFunc(stored, mirrored, bytes.Equal)
 		if at.Before(read) {
 			read = at

@@ -38,6 +38,8 @@ func TestMemberWithoutAControllerStopsBeforeItsAccessRulesAreOutdated(t *testing
 		return j
 	}
 	acl, other := with(format.KindACL, "a"), with(format.KindQuota, "a")
+	fakeSecret := faketest.NewJournal()
+	require.NoError(t, fakeSecret.Commit(t.Context(), []journal.Change{{Key: metastore.EntryPrefix(format.KindSCRAM) + format.SCRAMSecret, Value: []byte("a")}}))
 	for name, c := range map[string]struct {
 		mirror journal.View
 		stored storedJournal
@@ -50,6 +52,7 @@ func TestMemberWithoutAControllerStopsBeforeItsAccessRulesAreOutdated(t *testing
 		"another change":                 {other, storedJournal{view: with(format.KindQuota, "b")}, false},
 		"Iggy is unreachable too":        {acl, storedJournal{view: acl, cutOff: true}, true},
 		"the same without ACLs or users": {other, storedJournal{view: other, cutOff: true}, false},
+		"the secret of fakes is no user": {fakeSecret, storedJournal{view: fakeSecret, cutOff: true}, false},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			l := newLease(time.Hour, time.Hour, zap.NewNop())
