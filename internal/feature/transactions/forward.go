@@ -97,6 +97,8 @@ func (f *forwarder) describeHere(ctx context.Context, id string) (description, e
 	return description{d, code, time.Since(d.Started)}, f.stillController()
 }
 
+// addHere can make the router repeat an Add that has run. Like the producer's own retry, that
+// changes nothing: the partitions are in the transaction, or it has ended and fenced the epoch.
 func (f *forwarder) addHere(ctx context.Context, r transaction.AddRequest) (transaction.Code, error) {
 	return f.host.Add(ctx, r), f.stillController()
 }

@@ -223,3 +223,33 @@ func TestMemberForwardsWhatProduceNeeds(t *testing.T) {
 		require.Empty(t, leader.open())
 	})
 }
+
+// The router repeats an Add at the next controller if the former one has run it and then found
+// itself replaced.
+func TestRepeatedAddChangesNothing(t *testing.T) {
+	simulate(t, func(t *testing.T, c *cluster) {
+		var successor, member transaction.Coordinator
+		a, b, n, ctx := c.add(), c.add(fx.Populate(&successor)), c.add(fx.Populate(&member)), t.Context()
+		partitions := []transaction.Partition{transaction.Partition(a.create("t", 1)[0])}
+		add := transaction.AddRequest{ID: transactionalID, Producer: a.initProducer().Producer, Partitions: partitions}
+		require.Zero(t, member.Add(ctx, add))
+		c.failOver(a, b)
+		c.controllerIs(b, n)
+		describe := func() transaction.Description {
+			d, code := successor.Describe(ctx, transactionalID)
+			require.Zero(t, code)
+			return d
+		}
+		first := describe()
+		require.Equal(t, partitions, first.Partitions)
+		require.Zero(t, member.Add(ctx, add))
+		require.Equal(t, first, describe())
+
+		// Only producers that get a new epoch for each transaction add partitions through Produce.
+		_, code := successor.End(ctx, transaction.EndRequest{ID: transactionalID, Producer: add.Producer, Commit: true, BumpEpoch: true})
+		require.Zero(t, code)
+		ended := describe()
+		require.NotZero(t, member.Add(ctx, add))
+		require.Equal(t, ended, describe(), "a late repetition begins no transaction")
+	})
+}
