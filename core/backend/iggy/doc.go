@@ -12,6 +12,7 @@
 //	internal/cleaner     compaction, by hiding records; cleanup.go runs it
 //	internal/retention   retention, by moving the log start offset; cleanup.go runs it
 //	internal/metastore   offsets, groups, ids and entries, in the journal
+//	internal/pairs       the content of the journal or of a mirror, in memory
 //	internal/batchcache  recently produced or read batches
 //	internal/gaps        offsets that readers skip
 //	internal/fence       writer epochs, which hide late writes

@@ -83,14 +83,6 @@ func (d *decoder) changes() []byte {
 	return list[:len(list)-len(d.left)]
 }
 
-// each iterates over a validated list.
-func each(list []byte, do func(key, value []byte)) {
-	d := decoder{left: list}
-	for range d.count(2) {
-		do(d.change())
-	}
-}
-
 func (l Lease) append(b []byte) []byte {
 	b = appendString(b, l.Host)
 	b = binary.AppendUvarint(b, uint64(l.PID))

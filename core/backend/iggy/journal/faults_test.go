@@ -15,8 +15,8 @@ import (
 )
 
 const (
-	commits = 45 // of one run
-	pairs   = 2  // of keys that they set in turn
+	commits   = 45 // of one run
+	pairCount = 2  // of keys that they set in turn
 )
 
 // outcomes is what callers were told of their commits.
@@ -55,7 +55,7 @@ func runOptions() Options {
 // transaction sets a pair of keys for itself, and takes turns with others.
 func transaction(i int) []Change {
 	value := []byte(fmt.Sprint(i))
-	return []Change{{fmt.Sprint("left", i%pairs), value}, {fmt.Sprint("right", i%pairs), value}}
+	return []Change{{fmt.Sprint("left", i%pairCount), value}, {fmt.Sprint("right", i%pairCount), value}}
 }
 
 // commitOrAmend makes a transaction; every third is an amendment.
@@ -70,9 +70,9 @@ func commitOrAmend(ctx context.Context, j *Journal, i int) error {
 // the last of its transactions that succeeded or a later one of unknown outcome.
 // Those that were surely not written are nowhere.
 func check(t require.TestingT, told outcomes, got map[string]string, running bool) {
-	for k := range pairs {
+	for k := range pairCount {
 		allowed := map[string]bool{"": true}
-		for i := k; i < commits; i += pairs {
+		for i := k; i < commits; i += pairCount {
 			err, asked := told[i]
 			switch {
 			case asked && err == nil:

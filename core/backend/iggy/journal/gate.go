@@ -18,7 +18,7 @@ func (j *Journal) admit(s *state, running uuid.UUID) error {
 	if j.opts.Gate == nil {
 		return nil
 	}
-	if err := j.opts.Gate.Admit(snapshot{s.content}, running); err != nil {
+	if err := j.opts.Gate.Admit(s.content, running); err != nil {
 		return refusal{err}
 	}
 	return nil

@@ -12,6 +12,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/pairs"
 )
 
 const (
@@ -30,9 +31,9 @@ func (j *Journal) cutDue() bool {
 	if time.Now().Before(j.retryCut) {
 		return false
 	}
-	pairs, bytes := j.content.size()
+	count, bytes := j.content.size()
 	s := j.log.state
-	return s.lost > 0 || j.log.misread || j.log.obsolete || s.bytes > j.opts.FloorBytes+growth*bytes || s.records > j.opts.FloorRecords+growth*pairs
+	return s.lost > 0 || j.log.misread || j.log.obsolete || s.bytes > j.opts.FloorBytes+growth*bytes || s.records > j.opts.FloorRecords+growth*count
 }
 
 // cut compacts the log into a new generation that starts with the current
@@ -95,13 +96,7 @@ func (j *Journal) fill(ctx context.Context) (*topicLog, error) {
 	if err != nil {
 		return nil, err
 	}
-	content := j.content.moment()
-	if err := j.copy(ctx, next, content); err != nil {
-		j.discard(next)
-		return nil, err
-	}
-	complete := record{kind: kindComplete, pairs: uint64(content.Len()), sum: sum(content)}
-	if err := j.append(ctx, next, newEntry(complete)); err != nil {
+	if err := j.copy(ctx, next, j.content.snapshot()); err != nil {
 		j.discard(next)
 		return nil, err
 	}
@@ -131,29 +126,33 @@ func (j *Journal) begin(ctx context.Context) (*topicLog, error) {
 	}
 }
 
-// copy writes the pairs in messages of bounded size.
-func (j *Journal) copy(ctx context.Context, to *topicLog, content *tree) error {
+// copy writes the pairs in messages of bounded size, and then the record that completes them.
+func (j *Journal) copy(ctx context.Context, to *topicLog, content *pairs.Map) error {
 	var chunk []Change
-	var err error
 	size := 0
-	flush := func() {
-		if len(chunk) > 0 && err == nil {
+	flush := func() (err error) {
+		if len(chunk) > 0 {
 			err = j.append(ctx, to, newEntry(record{kind: kindChanges, changes: appendChanges(make([]byte, 0, size), chunk)}))
 		}
 		if err == nil && j.opts.LeaseTime > 0 && j.renewDue() {
 			err = j.keepLease(ctx, j.log) // standbys still follow the old generation
 		}
 		chunk, size = chunk[:0], 0
+		return err
 	}
-	content.Ascend(func(c Change) bool {
+	for key, value := range content.Scan("") {
+		c := Change{key, value}
 		if size > 0 && size+changeSize(c) > chunkSize {
-			flush()
+			if err := flush(); err != nil {
+				return err
+			}
 		}
 		chunk, size = append(chunk, c), size+changeSize(c)
-		return err == nil
-	})
-	flush()
-	return err
+	}
+	if err := flush(); err != nil {
+		return err
+	}
+	return j.append(ctx, to, newEntry(record{kind: kindComplete, pairs: uint64(content.Len()), sum: sum(content)}))
 }
 
 // discard schedules a generation for deletion.

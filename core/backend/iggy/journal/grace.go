@@ -26,7 +26,7 @@ type terms struct {
 
 // terms returns those of the current owner. ok is false if it has none that this version can read.
 func (s *state) terms() (t terms, ok bool) {
-	value, _ := s.content.get(graceKey)
+	value, _ := s.content.Get(graceKey)
 	ok = json.Unmarshal(value, &t) == nil && t.Owner == s.owner && t.Grace > 0
 	return t, ok
 }

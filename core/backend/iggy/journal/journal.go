@@ -192,12 +192,10 @@ func OpenDriver(ctx context.Context, server driver.Storage, opts Options) (*Jour
 }
 
 // Get returns the value of a key. The value must not be modified.
-func (j *Journal) Get(key string) ([]byte, bool) { return j.content.get(key) }
+func (j *Journal) Get(key string) ([]byte, bool) { return j.content.Get(key) }
 
 // Scan implements View.
-func (j *Journal) Scan(prefix string) iter.Seq2[string, []byte] {
-	return func(yield func(string, []byte) bool) { scan(j.content.moment(), prefix)(yield) }
-}
+func (j *Journal) Scan(prefix string) iter.Seq2[string, []byte] { return j.content.Scan(prefix) }
 
 // Holder returns the random ID under which this gateway holds the lease; see Follower.Holder.
 func (j *Journal) Holder() uuid.UUID { return j.id }

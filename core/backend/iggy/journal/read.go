@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"iter"
 
 	"go.uber.org/zap"
 
@@ -29,17 +28,8 @@ func Read(ctx context.Context, server driver.Storage, stream string) (View, erro
 			return nil, fmt.Errorf("journal in stream %s: %w", stream, err)
 		}
 		if l.state.marked {
-			return snapshot{l.state.content}, nil
+			return l.state.content, nil
 		}
 	}
 	return nil, ErrNoJournal
-}
-
-// snapshot is the View of a replayed log.
-type snapshot struct{ content *live }
-
-func (s snapshot) Get(key string) ([]byte, bool) { return s.content.get(key) }
-
-func (s snapshot) Scan(prefix string) iter.Seq2[string, []byte] {
-	return scan(s.content.moment(), prefix)
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/notify"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/pairs"
 	"github.com/iggykafka/gateway/internal/util/backoff"
 )
 
@@ -75,9 +76,9 @@ func (f *Follower) Lag() time.Duration {
 // time is zero before the standby has read the journal.
 func (f *Follower) Scan(prefix string) (iter.Seq2[string, []byte], time.Time) {
 	if last := f.last.Load(); last != nil && last.content != nil {
-		return scan(last.content.moment(), prefix), last.at
+		return last.content.snapshot().Scan(prefix), last.at
 	}
-	return scan(newTree(), prefix), time.Time{}
+	return pairs.New().Scan(prefix), time.Time{}
 }
 
 // Holder returns the Journal.Holder and the peer address of the last owner that the standby has
@@ -155,7 +156,7 @@ func (j *Journal) poll(ctx context.Context, l *topicLog, silent time.Duration) e
 	current := j.opts.Deployment != nil && (!l.stale || silent > j.opts.Renew && j.sync(ctx, l) == nil)
 	err := l.follow(ctx)
 	if current && err == nil && l.state.sealed == 0 && l.skips == 0 {
-		j.opts.Deployment.Observe(snapshot{l.state.content}, began)
+		j.opts.Deployment.Observe(l.state.content, began)
 	}
 	return err
 }

@@ -144,10 +144,10 @@ func (s *state) end(r *record) error {
 	if s.content == nil {
 		return nil
 	}
-	if n := uint64(s.content.tree.Len()); n != r.pairs {
+	if n := uint64(s.content.pairs.Len()); n != r.pairs {
 		return fmt.Errorf("generation %d starts with %d pairs, expected %d", s.number, n, r.pairs)
 	}
-	if sum(s.content.tree) != r.sum {
+	if sum(s.content.pairs) != r.sum {
 		return fmt.Errorf("generation %d: checksum mismatch in its initial content", s.number)
 	}
 	return nil

@@ -14,6 +14,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/agreement"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/control/protocol"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/pairs"
 	"github.com/iggykafka/gateway/core/backend/iggy/journal"
 )
 
@@ -28,11 +29,11 @@ const (
 var holder = uuid.UUID{1}
 
 func content(changes ...journal.Change) journal.View {
-	b := protocol.NewBuilder()
+	b := pairs.New()
 	for _, c := range changes {
-		b.Apply([]protocol.Change{protocol.NewChange(c)})
+		protocol.Apply(b, []protocol.Change{protocol.NewChange(c)})
 	}
-	return b.Content()
+	return b.Clone()
 }
 
 func newGate(changed agreement.Settings, accepted ...string) *agreement.Gate {

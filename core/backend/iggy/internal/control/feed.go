@@ -6,6 +6,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/control/protocol"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/notify"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/pairs"
 	"github.com/iggykafka/gateway/core/backend/iggy/journal"
 )
 
@@ -21,13 +22,13 @@ type feed struct {
 	grown notify.Signal
 
 	mu       sync.Mutex
-	content  *protocol.Builder
+	content  *pairs.Map
 	position protocol.Position
 	backlog  [][]protocol.Change // the last one led to position
 	bytes    int                 // of backlog
 }
 
-func newFeed() *feed { return &feed{content: protocol.NewBuilder()} }
+func newFeed() *feed { return &feed{content: pairs.New()} }
 
 // append adds a commit, and reports whether it changes a member or an assignment.
 func (f *feed) append(commit []journal.Change) (leadership bool) {
@@ -44,7 +45,7 @@ func (f *feed) append(commit []journal.Change) (leadership bool) {
 	defer f.grown.Notify()
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.content.Apply(changes)
+	protocol.Apply(f.content, changes)
 	f.position++
 	f.backlog = append(f.backlog, changes)
 	for f.bytes += protocol.Size(changes...); f.bytes > backlogBytes && len(f.backlog) > 1; f.backlog = f.backlog[1:] {
@@ -60,10 +61,10 @@ func (f *feed) end() protocol.Position {
 	return f.position
 }
 
-func (f *feed) latest() (*protocol.Content, protocol.Position) {
+func (f *feed) latest() (*pairs.Map, protocol.Position) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return f.content.Content(), f.position
+	return f.content.Clone(), f.position
 }
 
 // after returns commits that follow a position, or protocol.ErrBehind.

@@ -41,7 +41,7 @@ func (c *Controller) snapshot(ctx context.Context, r protocol.SnapshotRequest) (
 			return protocol.ErrBehind
 		}
 		page.Position = s.snapshotAt
-		if page.Pairs, page.Next = s.snapshot.Page(r.From, responseBytes); page.Next == "" {
+		if page.Pairs, page.Next = protocol.Page(s.snapshot, r.From, responseBytes); page.Next == "" {
 			s.snapshot = nil
 		}
 		return nil

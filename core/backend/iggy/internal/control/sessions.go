@@ -7,6 +7,7 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/control/protocol"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/pairs"
 )
 
 // sessions is what the controller remembers of each incarnation, beyond the journal. A session
@@ -28,7 +29,7 @@ type session struct {
 	// contested is when it first asked for the node id or an address of another member.
 	contested time.Time
 	// snapshot is being loaded by the member, or is nil.
-	snapshot   *protocol.Content
+	snapshot   *pairs.Map
 	snapshotAt protocol.Position
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/control/protocol"
 	leases "github.com/iggykafka/gateway/core/backend/iggy/internal/lease"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/pairs"
 	"github.com/iggykafka/gateway/internal/common/entrysync"
 )
 
@@ -55,7 +56,7 @@ func (m *Member) loadSnapshot(ctx context.Context, from *controller) (err error)
 			return err
 		}
 	}
-	content := protocol.NewBuilder()
+	content := pairs.New()
 	for {
 		page, err := send(ctx, m.client, from, protocol.Snapshot, request)
 		if err == nil {
@@ -64,7 +65,7 @@ func (m *Member) loadSnapshot(ctx context.Context, from *controller) (err error)
 		if err != nil {
 			return err
 		}
-		content.Apply(page.Pairs)
+		protocol.Apply(content, page.Pairs)
 		if page.Next == "" {
 			m.mirror.replace(content, cursor{from.id, page.Position})
 			return nil

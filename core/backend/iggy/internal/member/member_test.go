@@ -13,6 +13,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/control/protocol"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/faketest"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/pairs"
 )
 
 // Package control tests members together with a controller.
@@ -60,7 +61,7 @@ func TestChangedComesBetweenViewAndPosition(t *testing.T) {
 		require.Len(t, m.state.Load().view.Membership().Gateways, len(keys))
 		require.Zero(t, m.published.Load().position)
 	})
-	m.replace(protocol.NewBuilder(), cursor{source: uuid.New()})
+	m.replace(pairs.New(), cursor{source: uuid.New()})
 	joined := protocol.NewChange(protocol.Member{Incarnation: uuid.New(), Lease: time.Second, Announced: true}.Set())
 	require.NoError(t, m.apply(protocol.FetchResponse{Position: 1, Changes: []protocol.Change{joined}}))
 	require.Equal(t, [][]string{nil, {joined.Key}}, reported)

@@ -10,13 +10,14 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/control/protocol"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/notify"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/pairs"
 )
 
 // mirror is the member's copy of the journal. One goroutine at a time changes it, and any may read it.
 type mirror struct {
 	self    protocol.Header
 	changed func(keys []string) // may be nil
-	builder *protocol.Builder
+	latest  *pairs.Map          // readers get clones
 
 	state atomic.Pointer[mirrorState]
 	// published is how far changed has been called. advanced is notified after it.
@@ -25,7 +26,7 @@ type mirror struct {
 }
 
 type mirrorState struct {
-	content *protocol.Content
+	content *pairs.Map
 	view    *View
 }
 
@@ -37,7 +38,7 @@ type cursor struct {
 
 func newMirror(self protocol.Header, changed func([]string)) *mirror {
 	m := &mirror{self: self}
-	m.replace(protocol.NewBuilder(), cursor{})
+	m.replace(pairs.New(), cursor{})
 	m.changed = changed
 	return m
 }
@@ -56,8 +57,8 @@ func check(changes []protocol.Change) error {
 }
 
 // replace takes a snapshot.
-func (m *mirror) replace(snapshot *protocol.Builder, at cursor) {
-	m.builder = snapshot
+func (m *mirror) replace(snapshot *pairs.Map, at cursor) {
+	m.latest = snapshot
 	m.publish(at, nil)
 }
 
@@ -66,7 +67,7 @@ func (m *mirror) apply(commits protocol.FetchResponse) error {
 	if err := check(commits.Changes); err != nil {
 		return err
 	}
-	m.builder.Apply(commits.Changes)
+	protocol.Apply(m.latest, commits.Changes)
 	keys := make([]string, len(commits.Changes))
 	for i, c := range commits.Changes {
 		keys[i] = c.Key
@@ -76,7 +77,7 @@ func (m *mirror) apply(commits protocol.FetchResponse) error {
 }
 
 func (m *mirror) publish(at cursor, keys []string) {
-	next := &mirrorState{content: m.builder.Content()}
+	next := &mirrorState{content: m.latest.Clone()}
 	if keys == nil || slices.ContainsFunc(keys, protocol.IsLeadership) {
 		next.view = newView(m.self, next.content)
 	} else {

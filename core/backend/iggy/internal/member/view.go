@@ -8,6 +8,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/control/protocol"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/pairs"
 )
 
 // Assignment is this member's leadership of a partition.
@@ -23,13 +24,13 @@ type Assignment struct {
 // View is the members and assignments at one moment. It and its results must not be modified.
 type View struct {
 	self       uuid.UUID
-	content    *protocol.Content
+	content    *pairs.Map
 	members    map[uuid.UUID]protocol.Member
 	membership backend.Membership
 	own        func() map[backend.Partition]Assignment
 }
 
-func newView(self protocol.Header, content *protocol.Content) *View {
+func newView(self protocol.Header, content *pairs.Map) *View {
 	members := protocol.ReadMembers(content)
 	v := &View{
 		self: self.Incarnation, content: content, members: protocol.ByIncarnation(members),

@@ -1,5 +1,5 @@
-// Package protocol holds what the controller and the members share: their calls, the records
-// in the journal, and the mirrored content. Package control describes the protocol.
+// Package protocol holds what the controller and the members share: their calls, and the
+// records in the journal. Package control describes the protocol.
 package protocol
 
 import (
@@ -10,6 +10,7 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/pairs"
 	"github.com/iggykafka/gateway/core/backend/iggy/journal"
 	"github.com/iggykafka/gateway/internal/common/peer"
 )
@@ -180,4 +181,23 @@ func Size(changes ...Change) (bytes int) {
 		bytes += len(c.Key) + len(c.Value) + overhead
 	}
 	return bytes
+}
+
+// Apply makes changes in the mirrored content, which keeps their values.
+func Apply(content *pairs.Map, changes []Change) {
+	for _, c := range changes {
+		content.Set(c.Key, c.Journal().Value)
+	}
+}
+
+// Page returns pairs from a key on until they reach a size, and the key that follows them, if any.
+func Page(content *pairs.Map, from string, size int) (page []Change, next string) {
+	for key, value := range content.ScanFrom("", from) {
+		if size <= 0 {
+			return page, key
+		}
+		page = append(page, Change{Key: key, Value: value})
+		size -= Size(page[len(page)-1])
+	}
+	return page, ""
 }

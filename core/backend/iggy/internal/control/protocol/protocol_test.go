@@ -12,6 +12,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/pairs"
 	"github.com/iggykafka/gateway/core/backend/iggy/journal"
 	"github.com/iggykafka/gateway/internal/common/format"
 )
@@ -38,10 +39,10 @@ func TestStoredFormats(t *testing.T) {
 			`"endpoints":[{"Listener":"default","Host":"a","Port":9092}],"announced":true,"leaving":true,"promoted":true,"ready":true}`)},
 	}
 	require.Equal(t, stored, []Change{NewChange(assignment.Set(partition)), NewChange(member.Set())})
-	b := NewBuilder()
-	b.Apply(stored)
-	require.Equal(t, []Member{member}, ReadMembers(b.Content()))
-	require.Equal(t, map[backend.Partition]Assignment{partition: assignment}, maps.Collect(Assignments(b.Content())))
+	b := pairs.New()
+	Apply(b, stored)
+	require.Equal(t, []Member{member}, ReadMembers(b.Clone()))
+	require.Equal(t, map[backend.Partition]Assignment{partition: assignment}, maps.Collect(Assignments(b.Clone())))
 }
 
 func TestCheck(t *testing.T) {
@@ -63,9 +64,9 @@ func FuzzRecords(f *testing.F) {
 		if Check(key, value) != nil || !IsLeadership(key) {
 			return
 		}
-		b := NewBuilder()
-		b.Apply([]Change{{Key: key, Value: value}})
-		members, assignments := ReadMembers(b.Content()), maps.Collect(Assignments(b.Content()))
+		b := pairs.New()
+		Apply(b, []Change{{Key: key, Value: value}})
+		members, assignments := ReadMembers(b.Clone()), maps.Collect(Assignments(b.Clone()))
 		require.Equal(t, 1, len(members)+len(assignments))
 		for _, m := range members {
 			again, ok := decodeMember(key, m.Set().Value)
@@ -79,22 +80,22 @@ func FuzzRecords(f *testing.F) {
 }
 
 func TestContentIsImmutableAndPaged(t *testing.T) {
-	b := NewBuilder()
+	b := pairs.New()
 	var all []Change
 	for i := range 100 {
 		all = append(all, Change{Key: fmt.Sprintf("%03d", i), Value: []byte{1}})
 	}
-	b.Apply(all)
-	content := b.Content()
-	b.Apply([]Change{{Key: "000", Delete: true}, {Key: "001"}})
+	Apply(b, all)
+	content := b.Clone()
+	Apply(b, []Change{{Key: "000", Delete: true}, {Key: "001"}})
 	require.EqualValues(t, 400, content.Size())
-	require.EqualValues(t, 395, b.Content().Size())
+	require.EqualValues(t, 395, b.Clone().Size())
 
-	paged, next := content.Page("", 7*Size(all[0]))
+	paged, next := Page(content, "", 7*Size(all[0]))
 	require.Len(t, paged, 7)
 	for next != "" {
 		var page []Change
-		page, next = content.Page(next, 500)
+		page, next = Page(content, next, 500)
 		paged = append(paged, page...)
 	}
 	require.Equal(t, all, paged)
