@@ -56,9 +56,6 @@ func (l *lone) beginTerm(ctx context.Context, meta *metastore.Store, clusterID s
 	if err := control.Retire(ctx, l.journal, l.log); err != nil {
 		return nil, err
 	}
-	if err := retry(ctx, func() error { return catalog.Unpublish(ctx, meta) }); err != nil {
-		return nil, err
-	}
 	last, err := protocol.ReadTerm(meta)
 	if err != nil || last == 0 && l.timedLease() == 0 {
 		return nil, err

@@ -168,14 +168,3 @@ func (p *Publisher) descriptionChanges(topics map[uuid.UUID]*Topic, deleting map
 	}
 	return changes
 }
-
-// Unpublish removes what a Publisher has stored, for a gateway that is the only active one.
-func Unpublish(ctx context.Context, meta *metastore.Store) error {
-	var changes []journal.Change
-	for _, prefix := range []string{metastore.KeyDescription, metastore.KeyUnsaved} {
-		for key := range meta.Scan(prefix) {
-			changes = append(changes, journal.Change{Key: key})
-		}
-	}
-	return meta.CommitAll(ctx, changes)
-}

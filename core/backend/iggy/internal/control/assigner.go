@@ -174,13 +174,10 @@ func (a *assigner) sweep(ctx context.Context) error {
 	for a.deleted = append(a.deleted, a.topics.takeDeleted()...); len(a.deleted) > 0; a.deleted = a.deleted[1:] {
 		id := a.deleted[0]
 		content, _ := a.feed.latest()
-		for keys := range slices.Chunk(metastore.TopicKeys(content, id), metastore.MaxChanges) {
-			err := a.Journal.Amend(ctx, func() (changes []journal.Change) {
+		for changes := range slices.Chunk(metastore.TopicDeletions(content, id), metastore.MaxChanges) {
+			err := a.Journal.Amend(ctx, func() []journal.Change {
 				if a.topics.exists(id) {
 					return nil
-				}
-				for _, key := range keys {
-					changes = append(changes, journal.Change{Key: key})
 				}
 				return changes
 			})

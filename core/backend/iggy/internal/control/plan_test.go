@@ -46,8 +46,8 @@ func (c *plannedCluster) resize(id uuid.UUID, partitions int32) {
 	c.feed.append([]journal.Change{{Key: metastore.KeyTopic + id.String(), Value: entry}})
 	if view, _ := c.feed.latest(); partitions == 0 {
 		delete(c.topics, id)
-		for _, key := range metastore.TopicKeys(view, id) {
-			c.feed.append([]journal.Change{{Key: key}})
+		for _, deletion := range metastore.TopicDeletions(view, id) {
+			c.feed.append([]journal.Change{deletion})
 		}
 	}
 }

@@ -11,12 +11,11 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/control/protocol"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
-	"github.com/iggykafka/gateway/core/backend/iggy/journal"
 )
 
 // Retire makes the owner of a journal the only active gateway. It waits until the leases of all
-// stored members have run out, and removes the members and their assignments. The journal renews
-// its own lease meanwhile. If there are neither members nor assignments, Retire does no I/O.
+// stored members have run out, and removes the members, their assignments and the published topics.
+// The journal renews its own lease meanwhile. If there are none of those, Retire does no I/O.
 func Retire(ctx context.Context, j metastore.Journal, log *zap.Logger) error {
 	if err := checkRecords(j); err != nil {
 		return err
@@ -37,12 +36,7 @@ func Retire(ctx context.Context, j metastore.Journal, log *zap.Logger) error {
 			return fmt.Errorf("%w: %w", backend.ErrUnavailable, ctx.Err())
 		}
 	}
-	var changes []journal.Change
-	for _, prefix := range []string{metastore.KeyMember, metastore.KeyAssignment, metastore.KeyPin} {
-		for key := range j.Scan(prefix) {
-			changes = append(changes, journal.Change{Key: key})
-		}
-	}
+	changes := metastore.Deletions(j, metastore.KeyMember, metastore.KeyAssignment, metastore.KeyPin, metastore.KeyDescription, metastore.KeyUnsaved)
 	for batch := range slices.Chunk(changes, metastore.MaxChanges) {
 		if err := retry(ctx, j, func() error { return j.Commit(ctx, batch) }); err != nil {
 			return err

@@ -150,13 +150,9 @@ func (g *Groups) OffsetGroups() []string {
 
 // DeleteOffsets deletes all offsets of a group.
 func (g *Groups) DeleteOffsets(ctx context.Context, group string) error {
-	var changes []journal.Change
-	for key := range g.store.Scan(offsetPrefix(group)) {
-		changes = append(changes, journal.Change{Key: key})
-	}
 	ctx, cancel := g.store.WithTimeout(ctx)
 	defer cancel()
-	return g.store.CommitAll(ctx, changes)
+	return g.store.CommitAll(ctx, Deletions(g.store, offsetPrefix(group)))
 }
 
 // EachGroup visits every group that has a state or offsets. visit must not modify the state.

@@ -81,14 +81,12 @@ func SplitTopicKey(key string) (p backend.Partition, ok bool) {
 	return p, true
 }
 
-// TopicKeys returns the keys that SplitTopicKey attributes to a topic.
-func TopicKeys(view journal.View, id uuid.UUID) (keys []string) {
+// TopicDeletions returns the changes that delete the keys that SplitTopicKey attributes to a topic.
+func TopicDeletions(view journal.View, id uuid.UUID) (changes []journal.Change) {
 	for _, prefix := range topicPrefixes {
-		for key := range view.Scan(TopicKey(prefix, id)) {
-			keys = append(keys, key)
-		}
+		changes = append(changes, Deletions(view, TopicKey(prefix, id))...)
 	}
-	return keys
+	return changes
 }
 
 // Mirrored reports whether all active gateways need a key, and not only the controller.

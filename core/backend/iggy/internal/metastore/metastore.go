@@ -8,7 +8,6 @@ import (
 	"context"
 	"encoding/binary"
 	"fmt"
-	"iter"
 	"time"
 
 	"github.com/iggykafka/gateway/core/backend"
@@ -85,36 +84,33 @@ func (s *Store) CommitAll(ctx context.Context, changes []journal.Change) error {
 	return inChunks(changes, func(chunk []journal.Change) error { return s.Commit(ctx, chunk) })
 }
 
-// inChunks commits changes a chunk at a time. Only the first chunk can fail with a definite error.
+// Deletions returns the changes that delete all keys with one of the prefixes.
+func Deletions(view journal.View, prefixes ...string) (changes []journal.Change) {
+	for _, prefix := range prefixes {
+		for key := range view.Scan(prefix) {
+			changes = append(changes, journal.Change{Key: key})
+		}
+	}
+	return changes
+}
+
+// inChunks makes changes in commits of limited size. Only the first can fail with a definite error.
 func inChunks(changes []journal.Change, commit func([]journal.Change) error) error {
-	begun := false
-	for chunk := range chunks(changes) {
-		if err := commit(chunk); err != nil && begun {
+	for begun := false; len(changes) > 0; begun = true {
+		n := 0
+		for size := 0; n < min(len(changes), MaxChanges); n++ {
+			if size += len(changes[n].Key) + len(changes[n].Value); n > 0 && size > MaxChangeBytes {
+				break
+			}
+		}
+		if err := commit(changes[:n]); err != nil && begun {
 			return fmt.Errorf("%w: only some changes were made: %v", backend.ErrOutcomeUnknown, err)
 		} else if err != nil {
 			return err
 		}
-		begun = true
+		changes = changes[n:]
 	}
 	return nil
-}
-
-// chunks splits changes into commits of limited size.
-func chunks(changes []journal.Change) iter.Seq[[]journal.Change] {
-	return func(yield func([]journal.Change) bool) {
-		for len(changes) > 0 {
-			n := 0
-			for size := 0; n < min(len(changes), MaxChanges); n++ {
-				if size += len(changes[n].Key) + len(changes[n].Value); n > 0 && size > MaxChangeBytes {
-					break
-				}
-			}
-			if !yield(changes[:n]) {
-				return
-			}
-			changes = changes[n:]
-		}
-	}
 }
 
 // Number returns the value of a key that SetNumber wrote, or 0 if there is none.

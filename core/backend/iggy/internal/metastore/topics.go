@@ -119,9 +119,7 @@ func (s *Store) RemoveTopics(ctx context.Context, ids map[uuid.UUID]bool, slots 
 	s.committing.Unlock()
 	changes := s.offsetDeletions(func(id uuid.UUID) bool { return ids[id] })
 	for id := range ids {
-		for _, key := range TopicKeys(s, id) {
-			changes = append(changes, journal.Change{Key: key})
-		}
+		changes = append(changes, TopicDeletions(s, id)...)
 	}
 	for _, slot := range slots { // last, because a retry finds the rest through them
 		changes = append(changes, journal.Change{Key: slot.key()})
@@ -136,10 +134,7 @@ func (s *Store) RemoveOrphans(ctx context.Context, existing []uuid.UUID) (int, e
 	for _, id := range existing {
 		exists[id] = true
 	}
-	var changes []journal.Change
-	for key := range s.Scan(KeyPending) {
-		changes = append(changes, journal.Change{Key: key})
-	}
+	changes := Deletions(s, KeyPending)
 	for _, prefix := range topicPrefixes {
 		for key := range s.Scan(prefix) {
 			if p, ok := SplitTopicKey(key); !ok || !exists[p.Topic] {
