@@ -9,7 +9,6 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/epochs"
-	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
 	"github.com/iggykafka/gateway/core/backend/internal/routed"
 	"github.com/iggykafka/gateway/core/topicconfig"
 	"github.com/iggykafka/gateway/internal/common/leaderepoch"
@@ -75,7 +74,6 @@ func highestEpoch(s *Store) int32 {
 	if s.meta == nil { // it has not started
 		return 0
 	}
-	stored, _ := s.meta.Get(metastore.KeyEpoch)
-	history, _ := epochs.DecodeHistory(stored) // without one, all epochs are 0
-	return history.Latest().Epoch
+	highest, _ := epochs.Stored(s.meta) // the start has checked it
+	return highest
 }

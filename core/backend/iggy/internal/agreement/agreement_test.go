@@ -91,8 +91,7 @@ func TestStreamOfAnEarlierRelease(t *testing.T) {
 	topicsIn := func(streams ...string) journal.View {
 		var entries []journal.Change
 		for _, stream := range streams {
-			entry, err := metastore.SetTopicEntry(metastore.Slot{Stream: stream}, metastore.TopicEntry{ID: uuid.New()})
-			require.NoError(t, err)
+			entry := metastore.SetTopicEntry(metastore.Slot{Stream: stream}, metastore.TopicEntry{ID: uuid.New()})
 			entries = append(entries, entry)
 		}
 		return content(entries...)

@@ -64,11 +64,7 @@ func (c *Catalog) identify(ctx context.Context, s *survey) error {
 			e = entry{TopicEntry: metastore.TopicEntry{ID: newID(l)}}
 		}
 		e.Created, e.Run = l.created, run
-		change, err := metastore.SetTopicEntry(l.Slot, e.TopicEntry)
-		if err != nil {
-			return err
-		}
-		s.entries[i], s.changes = e, append(s.changes, change)
+		s.entries[i], s.changes = e, append(s.changes, metastore.SetTopicEntry(l.Slot, e.TopicEntry))
 		if isNew {
 			adopted, err := c.adoptPending(l.At, e.ID)
 			if err != nil {

@@ -59,12 +59,8 @@ type counters struct {
 }
 
 func readCounters(view journal.View) (c counters, err error) {
-	if value, ok := view.Get(metastore.KeyEpoch); ok {
-		history, err := epochs.DecodeHistory(value)
-		if err != nil {
-			return c, protocol.Corrupt(metastore.KeyEpoch)
-		}
-		c.epoch = history.Latest().Epoch
+	if c.epoch, err = epochs.Stored(view); err != nil {
+		return c, err
 	}
 	c.term, err = protocol.ReadTerm(view)
 	return c, err

@@ -23,8 +23,22 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
+	"github.com/iggykafka/gateway/core/backend/iggy/journal"
 	"github.com/iggykafka/gateway/internal/common/leaderepoch"
 )
+
+// Stored returns the highest epoch of any partition that a journal has, or 0.
+func Stored(view journal.View) (int32, error) {
+	value, ok := view.Get(metastore.KeyEpoch)
+	if !ok {
+		return 0, nil
+	}
+	history, err := DecodeHistory(value)
+	if err != nil {
+		return 0, fmt.Errorf("%w: journal key %q: %w", backend.ErrStorage, metastore.KeyEpoch, err)
+	}
+	return history.Latest().Epoch, nil
+}
 
 // Topics holds the current epoch of each topic. In the zero value all are in epoch 0.
 type Topics struct {
@@ -38,13 +52,6 @@ func (t *Topics) Of(topic uuid.UUID) int32 {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
 	return t.byTopic[topic]
-}
-
-// Highest returns the highest epoch of any topic.
-func (t *Topics) Highest() int32 {
-	t.mu.RLock()
-	defer t.mu.RUnlock()
-	return t.highest
 }
 
 // Set replaces the list of topics, before clients see it.
@@ -65,17 +72,11 @@ func (t *Topics) Set(topics []uuid.UUID) {
 // Begin moves topics above every stored epoch. A gateway calls it when it takes over an
 // internal stream that was in use before.
 func (t *Topics) Begin(ctx context.Context, meta *metastore.Store, now time.Time, topics []uuid.UUID) error {
-	var stored History
-	if b, ok := meta.Get(metastore.KeyEpoch); ok {
-		var err error
-		if stored, err = DecodeHistory(b); err != nil {
-			return fmt.Errorf("%w: journal key %q: %w", backend.ErrStorage, metastore.KeyEpoch, err)
-		}
+	stored, err := Stored(meta)
+	if err != nil || len(topics) == 0 && stored == 0 {
+		return err
 	}
-	if len(topics) == 0 && len(stored) == 0 {
-		return nil
-	}
-	return t.raise(ctx, meta, leaderepoch.Next(stored.Latest().Epoch, now), topics)
+	return t.raise(ctx, meta, leaderepoch.Next(stored, now), topics)
 }
 
 // Raise moves one topic to a later epoch. Calls must not overlap.
@@ -85,7 +86,9 @@ func (t *Topics) Raise(ctx context.Context, meta *metastore.Store, now time.Time
 
 // raise stores the epoch before any client can see it.
 func (t *Topics) raise(ctx context.Context, meta *metastore.Store, epoch int32, topics []uuid.UUID) error {
-	highest := History{{Epoch: max(epoch, t.Highest())}}
+	t.mu.RLock()
+	highest := History{{Epoch: max(epoch, t.highest)}}
+	t.mu.RUnlock()
 	if err := meta.Set(ctx, metastore.KeyEpoch, highest.Encode()); err != nil {
 		return err
 	}

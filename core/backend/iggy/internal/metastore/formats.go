@@ -10,8 +10,13 @@ import (
 	"github.com/iggykafka/gateway/internal/common/format"
 )
 
-// formats has the values whose errors name only their key, by prefix.
+// formats has the values with a version, by prefix. Those of KeyEntry depend on their kind.
 var formats = map[string]format.Format{
+	KeyTopic:        format.TopicEntry,
+	KeyConfigs:      format.TopicConfigs,
+	KeyPending:      format.TopicConfigs,
+	KeyDescription:  format.TopicDescription,
+	KeyOffset:       format.Offset,
 	KeyEpoch + "/":  format.EpochHistory,
 	KeyHistory:      format.EpochHistory,
 	KeyFences:       format.WriterFences,
@@ -28,40 +33,35 @@ var formats = map[string]format.Format{
 // Group states are opaque here. The coordinator that saved them checks them.
 func CheckFormat(key string, value []byte) error {
 	kind, rest, _ := strings.Cut(key, "/")
-	if f, ok := formats[kind+"/"]; ok {
-		if err := f.Check(value); err != nil {
-			return fmt.Errorf("key %q: %w", key, err)
-		}
-	}
-	switch kind + "/" {
-	case KeyTopic:
-		if err := format.TopicEntry.Check(value); err != nil {
-			stream, id, _ := strings.Cut(rest, "\x00")
-			return fmt.Errorf("entry of topic %d in stream %q: %w", new(big.Int).SetBytes([]byte(id)), stream, err)
-		}
-	case KeyConfigs:
-		if err := format.TopicConfigs.Check(value); err != nil {
-			id, _ := uuid.FromBytes([]byte(rest))
-			return fmt.Errorf("configs of topic %s: %w", id, err)
-		}
-	case KeyDescription:
-		if err := format.TopicDescription.Check(value); err != nil {
-			id, _ := uuid.FromBytes([]byte(rest))
-			return fmt.Errorf("description of topic %s: %w", id, err)
-		}
-	case KeyPending:
-		if err := format.TopicConfigs.Check(value); err != nil {
-			stream, name, _ := strings.Cut(rest, "\x00")
-			return fmt.Errorf("configs of topic %q in stream %q: %w", name, stream, err)
-		}
-	case KeyOffset:
-		if err := format.Offset.Check(value); err != nil {
-			group, _, _ := splitOffsetKey(key)
-			return fmt.Errorf("committed offset of group %q: %w", group, err)
-		}
-	case KeyEntry:
+	if kind+"/" == KeyEntry {
 		entryKind, name, _ := strings.Cut(rest, "\x00")
 		return format.CheckEntry(entryKind, name, value)
 	}
+	if f, ok := formats[kind+"/"]; ok {
+		if err := f.Check(value); err != nil {
+			return fmt.Errorf("%s: %w", describe(key), err)
+		}
+	}
 	return nil
+}
+
+// describe names the value of a key for an operator.
+func describe(key string) string {
+	kind, rest, _ := strings.Cut(key, "/")
+	id, _ := uuid.FromBytes([]byte(rest))
+	stream, topic, _ := strings.Cut(rest, "\x00")
+	switch kind + "/" {
+	case KeyTopic:
+		return fmt.Sprintf("entry of topic %d in stream %q", new(big.Int).SetBytes([]byte(topic)), stream)
+	case KeyConfigs:
+		return fmt.Sprintf("configs of topic %s", id)
+	case KeyDescription:
+		return fmt.Sprintf("description of topic %s", id)
+	case KeyPending:
+		return fmt.Sprintf("configs of topic %q in stream %q", topic, stream)
+	case KeyOffset:
+		group, _, _ := splitOffsetKey(key)
+		return fmt.Sprintf("committed offset of group %q", group)
+	}
+	return fmt.Sprintf("key %q", key)
 }

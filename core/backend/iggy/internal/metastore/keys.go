@@ -104,6 +104,14 @@ func EntryPrefix(kind string) string { return entryKey(kind, "") }
 
 func entryKey(kind, name string) string { return KeyEntry + kind + "\x00" + name }
 
+// EntryKind returns the kind of the entry that a key holds, if it holds one.
+func EntryKind(key string) (kind string, ok bool) {
+	if key, ok = strings.CutPrefix(key, KeyEntry); ok {
+		kind, _, ok = strings.Cut(key, "\x00")
+	}
+	return kind, ok
+}
+
 // In a key, groupEnd follows the name of a group, and zeroByte stands for a zero byte in
 // that name. No group's key is then a prefix of another's, and keys sort like names.
 const (

@@ -123,7 +123,7 @@ func ReadNumber(view journal.View, key string) (int64, error) {
 	case !ok:
 		return 0, nil
 	case len(b) != 8:
-		return 0, corrupt(key)
+		return 0, Corrupt(key)
 	}
 	return int64(binary.BigEndian.Uint64(b)), nil
 }
@@ -133,9 +133,13 @@ func SetNumber(key string, n int64) journal.Change {
 	return journal.Change{Key: key, Value: binary.BigEndian.AppendUint64(nil, uint64(n))}
 }
 
-func corrupt(key string) error {
+// Corrupt returns the error for a value that cannot be decoded.
+func Corrupt(key string) error {
 	return fmt.Errorf("%w: journal key %q is corrupt", backend.ErrStorage, key)
 }
+
+// Entry returns one value of backend.Entries. The caller must not modify it.
+func (s *Store) Entry(kind, name string) ([]byte, bool) { return s.Get(entryKey(kind, name)) }
 
 // Entries implements backend.Entries.
 func (s *Store) Entries(kind string) map[string][]byte {

@@ -45,7 +45,7 @@ func ReadTopicEntries(view journal.View) (map[Slot]TopicEntry, error) {
 		stream, number, ok := strings.Cut(key[len(KeyTopic):], "\x00")
 		var e TopicEntry
 		if err := json.Unmarshal(value, &e); err != nil || !ok || len(number) != 4 {
-			return nil, corrupt(key)
+			return nil, Corrupt(key)
 		}
 		all[Slot{stream, binary.BigEndian.Uint32([]byte(number))}] = e
 	}
@@ -64,9 +64,9 @@ func TopicStreams(view journal.View) iter.Seq[string] {
 }
 
 // SetTopicEntry returns the change that stores an entry.
-func SetTopicEntry(slot Slot, e TopicEntry) (journal.Change, error) {
-	b, err := json.Marshal(e)
-	return journal.Change{Key: slot.key(), Value: b}, err
+func SetTopicEntry(slot Slot, e TopicEntry) journal.Change {
+	b, _ := json.Marshal(e) // all fields encode
+	return journal.Change{Key: slot.key(), Value: b}
 }
 
 // Overrides returns the topic config overrides under a key.
@@ -77,7 +77,7 @@ func (s *Store) Overrides(key string) (map[string]string, error) {
 	}
 	var overrides map[string]string
 	if err := json.Unmarshal(b, &overrides); err != nil {
-		return nil, fmt.Errorf("%w: %w", corrupt(key), err)
+		return nil, fmt.Errorf("%w: %w", Corrupt(key), err)
 	}
 	return overrides, nil
 }

@@ -50,14 +50,14 @@ func (s *Store) Transactions(p backend.Partition) (c TransactionCheckpoint, abor
 		return c, nil, false, nil
 	}
 	if len(b) < fixed || b[0] != transactionsVersion || b[1] > 1 || int64(binary.BigEndian.Uint64(b[2:])) < 0 {
-		return c, nil, true, corrupt(key)
+		return c, nil, true, Corrupt(key)
 	}
 	c = TransactionCheckpoint{Active: b[1] == 1, Covered: int64(binary.BigEndian.Uint64(b[2:])), Producers: b[fixed:]}
 	prefix := PartitionKey(KeyAborted, p)
 	for key, value := range s.Scan(prefix) {
 		a, ok := decodeAborted(key[len(prefix):], value)
 		if !ok {
-			return c, nil, true, corrupt(key)
+			return c, nil, true, Corrupt(key)
 		}
 		if a.MarkerOffset < c.Covered { // a later one belongs to an unfinished checkpoint
 			aborted = append(aborted, a)

@@ -123,14 +123,9 @@ func Check(key string, value []byte) error {
 		ok = ok && p.Index >= 0 && key == metastore.PartitionKey(metastore.KeyAssignment, p)
 	}
 	if !ok {
-		return Corrupt(key)
+		return metastore.Corrupt(key)
 	}
 	return nil
-}
-
-// Corrupt returns the error for a value that cannot be decoded.
-func Corrupt(key string) error {
-	return fmt.Errorf("%w: journal key %q is corrupt", backend.ErrStorage, key)
 }
 
 // IsLeadership reports whether a key is that of a member, an assignment or a pin.
@@ -195,7 +190,7 @@ func scanAssignments(view journal.View, prefix string) iter.Seq2[backend.Partiti
 func ReadTerm(view journal.View) (uint32, error) {
 	term, err := metastore.ReadNumber(view, metastore.KeyTerm)
 	if err != nil || term < 0 || term >= math.MaxUint32 {
-		return 0, Corrupt(metastore.KeyTerm)
+		return 0, metastore.Corrupt(metastore.KeyTerm)
 	}
 	return uint32(term), nil
 }
