@@ -13,6 +13,7 @@ import (
 
 	"github.com/google/uuid"
 	"go.uber.org/zap"
+	"golang.org/x/sync/semaphore"
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/diskguard"
@@ -91,9 +92,8 @@ type Catalog struct {
 	deps       Deps
 	partitions Partitions
 
-	// admin is held during a topic change or a refresh, and guards the fields below. It is
-	// a channel, so that the wait for it ends with a context.
-	admin   chan struct{}
+	// admin is held during a topic change or a refresh, and guards the fields below.
+	admin   *semaphore.Weighted
 	entries map[metastore.Slot]entry
 	hidden  map[driver.Topic]bool // topics that Kafka clients do not see
 	// replaced has the topics whose slots other topics have taken, until their journal keys are removed.
@@ -102,7 +102,7 @@ type Catalog struct {
 
 // New returns an empty catalog. Load fills it.
 func New(deps Deps) *Catalog {
-	c := &Catalog{deps: deps, admin: make(chan struct{}, 1)}
+	c := &Catalog{deps: deps, admin: semaphore.NewWeighted(1)}
 	c.Reader = newReader(deps.Server, deps.Tasks, func(ctx context.Context) error {
 		if err := c.lock(ctx); err != nil {
 			return err
@@ -139,13 +139,6 @@ func (c *Catalog) Load(ctx context.Context, partitions Partitions) ([]uuid.UUID,
 	return ids, err
 }
 
-func (c *Catalog) lock(ctx context.Context) error {
-	select {
-	case c.admin <- struct{}{}:
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
-}
+func (c *Catalog) lock(ctx context.Context) error { return c.admin.Acquire(ctx, 1) }
 
-func (c *Catalog) unlock() { <-c.admin }
+func (c *Catalog) unlock() { c.admin.Release(1) }

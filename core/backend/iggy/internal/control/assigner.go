@@ -11,6 +11,7 @@ import (
 
 	"github.com/google/uuid"
 	"go.uber.org/zap"
+	"golang.org/x/sync/semaphore"
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/control/protocol"
@@ -31,13 +32,13 @@ type assigner struct {
 	// counts is the argument of SetTopics, and assigned is the last one that a round has completed.
 	counts, assigned atomic.Pointer[map[uuid.UUID]int32]
 
-	turn    chan struct{} // a mutex for rounds, whose wait ends with a context
+	turn    *semaphore.Weighted // held during a round
 	planner planner
 	deleted []uuid.UUID // topics to sweep
 }
 
 func newAssigner(deps Deps, feed *feed, topics *topicSet) *assigner {
-	a := &assigner{Deps: deps, feed: feed, topics: topics, due: make(chan struct{}, 1), turn: make(chan struct{}, 1)}
+	a := &assigner{Deps: deps, feed: feed, topics: topics, due: make(chan struct{}, 1), turn: semaphore.NewWeighted(1)}
 	a.planner = planner{feed: feed, exists: topics.exists}
 	a.counts.Store(new(map[uuid.UUID]int32))
 	return a
@@ -83,12 +84,10 @@ func (a *assigner) setTopics(ctx context.Context, counts map[uuid.UUID]int32) er
 
 // round takes all steps that are possible now.
 func (a *assigner) round(ctx context.Context) error {
-	select {
-	case a.turn <- struct{}{}:
-	case <-ctx.Done():
-		return fmt.Errorf("%w: %w", backend.ErrUnavailable, ctx.Err())
+	if err := a.turn.Acquire(ctx, 1); err != nil {
+		return fmt.Errorf("%w: %w", backend.ErrUnavailable, err)
 	}
-	defer func() { <-a.turn }()
+	defer a.turn.Release(1)
 	for {
 		counts := a.counts.Load()
 		steps, position := a.planner.plan(*counts)

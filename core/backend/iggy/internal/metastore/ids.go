@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 
 	"github.com/google/uuid"
+	"golang.org/x/sync/semaphore"
 
 	"github.com/iggykafka/gateway/core/backend/iggy/journal"
 )
@@ -36,7 +37,7 @@ func (s *Store) ClusterID(ctx context.Context) (string, error) {
 // ProducerIDs allocates producer ids. It is safe for concurrent use.
 type ProducerIDs struct {
 	store     *Store
-	lock      chan struct{} // a mutex whose wait ends with a context
+	lock      *semaphore.Weighted
 	salt      int64
 	next, end int64 // the unused part of the block, without the salt
 	// first and last are the ids that Next has returned first and last, or nil.
@@ -45,17 +46,15 @@ type ProducerIDs struct {
 
 // NewProducerIDs returns an allocator that has not reserved any id yet.
 func NewProducerIDs(store *Store) *ProducerIDs {
-	return &ProducerIDs{store: store, lock: make(chan struct{}, 1)}
+	return &ProducerIDs{store: store, lock: semaphore.NewWeighted(1)}
 }
 
 // Next returns a new id. The rest of a block is available while Iggy is unreachable.
 func (p *ProducerIDs) Next(ctx context.Context) (int64, error) {
-	select {
-	case p.lock <- struct{}{}:
-	case <-ctx.Done():
-		return -1, ctx.Err()
+	if err := p.lock.Acquire(ctx, 1); err != nil {
+		return -1, err
 	}
-	defer func() { <-p.lock }()
+	defer p.lock.Release(1)
 	if p.next == p.end {
 		if err := p.reserve(ctx); err != nil {
 			return -1, err
