@@ -173,7 +173,8 @@ func (l *leader) applyLocked(keys []string) error {
 func (l *leader) reassign(topic uuid.UUID, view *member.View) {
 	own := map[int32]partition.Assignment{}
 	for index, a := range view.OwnOf(topic) {
-		if own[index] = partition.Assignment(a); a.Releasing {
+		own[index] = partition.Assignment{Term: a.Term, Epoch: a.Epoch, Releasing: a.Releasing}
+		if a.Releasing {
 			l.releasing[backend.Partition{Topic: topic, Index: index}] = a.Term
 		}
 	}

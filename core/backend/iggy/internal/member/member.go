@@ -170,11 +170,11 @@ func (m *Member) Announce(ctx context.Context, endpoints []backend.Endpoint) err
 // Released reports that partitions have stopped. It ignores those that View does not show as
 // releasing. Afterwards, no earlier commit of this member can reach the journal any more.
 func (m *Member) Released(ctx context.Context, partitions []backend.Partition) error {
-	own := m.View().Own()
+	view := m.View()
 	for batch := range slices.Chunk(partitions, metastore.MaxChanges) {
 		terms := map[backend.Partition]uint32{}
 		for _, p := range batch {
-			if a := own[p]; a.Releasing {
+			if a, own := view.own(p); own && a.Releasing {
 				terms[p] = a.Term
 			}
 		}
@@ -187,7 +187,7 @@ func (m *Member) Released(ctx context.Context, partitions []backend.Partition) e
 
 // RaiseEpoch gives one of the member's partitions a higher leader epoch, in the same term.
 func (m *Member) RaiseEpoch(ctx context.Context, p backend.Partition) error {
-	a, ok := m.View().Own()[p]
+	a, ok := m.View().own(p)
 	if !ok {
 		return backend.ErrNotLeader
 	}

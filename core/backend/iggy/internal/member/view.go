@@ -2,7 +2,6 @@ package member
 
 import (
 	"iter"
-	"sync"
 
 	"github.com/google/uuid"
 
@@ -11,23 +10,12 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/pairs"
 )
 
-// Assignment is this member's leadership of a partition.
-type Assignment struct {
-	// Term is the number for fence.NewTerm. A partition that comes back has a higher one.
-	Term uint32
-	// Epoch is the leader epoch.
-	Epoch int32
-	// Releasing is true if the member has to stop the partition and call Released.
-	Releasing bool
-}
-
 // View is the members and assignments at one moment. It and its results must not be modified.
 type View struct {
 	self       uuid.UUID
 	content    *pairs.Map
 	members    map[uuid.UUID]protocol.Member
 	membership backend.Membership
-	own        func() map[backend.Partition]Assignment
 }
 
 func newView(self protocol.Header, content *pairs.Map) *View {
@@ -44,18 +32,6 @@ func newView(self protocol.Header, content *pairs.Map) *View {
 			v.membership.Controller = m.Node
 		}
 	}
-	v.own = sync.OnceValue(func() map[backend.Partition]Assignment {
-		own := map[backend.Partition]Assignment{}
-		if _, ok := v.members[self.Incarnation]; !ok {
-			return own
-		}
-		for p, a := range protocol.Assignments(content) {
-			if a.Incarnation == self.Incarnation {
-				own[p] = Assignment{a.Term, a.Epoch, a.Releasing}
-			}
-		}
-		return own
-	})
 	return v
 }
 
@@ -81,15 +57,23 @@ func (v *View) PeerAddress(node int32) string {
 	return ""
 }
 
-// Own returns the assignments of this incarnation.
-func (v *View) Own() map[backend.Partition]Assignment { return v.own() }
+// owns reports whether an assignment is this incarnation's. It has none once it has been removed.
+func (v *View) owns(a protocol.Assignment) bool {
+	_, isMember := v.members[v.self]
+	return isMember && a.Incarnation == v.self
+}
+
+// own returns the assignment of a partition, and whether it is this incarnation's.
+func (v *View) own(p backend.Partition) (protocol.Assignment, bool) {
+	a, _ := protocol.ReadAssignment(v.content, p)
+	return a, v.owns(a)
+}
 
 // OwnOf yields the assignments of this incarnation in one topic, by partition index.
-func (v *View) OwnOf(topic uuid.UUID) iter.Seq2[int32, Assignment] {
-	return func(yield func(int32, Assignment) bool) {
-		_, isMember := v.members[v.self]
+func (v *View) OwnOf(topic uuid.UUID) iter.Seq2[int32, protocol.Assignment] {
+	return func(yield func(int32, protocol.Assignment) bool) {
 		for p, a := range protocol.AssignmentsOf(v.content, topic) {
-			if isMember && a.Incarnation == v.self && !yield(p.Index, Assignment{a.Term, a.Epoch, a.Releasing}) {
+			if v.owns(a) && !yield(p.Index, a) {
 				return
 			}
 		}
@@ -98,16 +82,13 @@ func (v *View) OwnOf(topic uuid.UUID) iter.Seq2[int32, Assignment] {
 
 // handedOver reports whether this member has no partition, and none is free that another could take.
 func (v *View) handedOver() bool {
-	if len(v.Own()) > 0 {
-		return false
-	}
 	takers := false
 	for _, m := range v.members {
 		takers = takers || m.Eligible()
 	}
 	for _, a := range protocol.Assignments(v.content) {
-		if _, led := v.members[a.Incarnation]; !led {
-			return !takers
+		if _, led := v.members[a.Incarnation]; v.owns(a) || !led && takers {
+			return false
 		}
 	}
 	return true
