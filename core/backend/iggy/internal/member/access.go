@@ -34,8 +34,9 @@ type accessWatch struct {
 	current time.Time // the mirror had all changes until then
 }
 
+// run also notices the end of a granted lease while nobody asks for it.
 func (w *accessWatch) run(ctx context.Context) {
-	tasks.Every(ctx, accessInterval, func() bool {
+	tasks.Every(ctx, min(accessInterval, w.lease.duration/40), func() bool {
 		if w.lease.promoted() {
 			return false
 		}

@@ -131,14 +131,6 @@ func retriable(err error) bool {
 	return (errors.Is(err, backend.ErrUnavailable) || errors.Is(err, backend.ErrOutcomeUnknown)) && !errors.Is(err, backend.ErrNotLeader)
 }
 
-// unavailable converts the error of a call that changes nothing, whatever its outcome.
-func unavailable(err error) error {
-	if !errors.Is(err, backend.ErrOutcomeUnknown) {
-		return err
-	}
-	return fmt.Errorf("%w: %v", backend.ErrUnavailable, err)
-}
-
 // unknown converts the error of a change that may be in the journal without being in the mirror.
 func unknown(err error) error {
 	if err == nil {

@@ -13,6 +13,7 @@ import (
 	leases "github.com/iggykafka/gateway/core/backend/iggy/internal/lease"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/pairs"
 	"github.com/iggykafka/gateway/internal/common/entrysync"
+	"github.com/iggykafka/gateway/internal/common/router"
 )
 
 var errNotFollowing = fmt.Errorf("%w: the gateway cannot read the journal from Iggy", backend.ErrUnavailable)
@@ -121,7 +122,7 @@ func (m *Member) renew(ctx context.Context, confirm bool) error {
 		err = m.client.await(ctx, to, position)
 	}
 	if err != nil {
-		return unavailable(err)
+		return router.ReadOnly(err)
 	}
 	return m.lease.extend(requested)
 }

@@ -14,7 +14,6 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 	leases "github.com/iggykafka/gateway/core/backend/iggy/internal/lease"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
-	"github.com/iggykafka/gateway/internal/util/tasks"
 )
 
 var (
@@ -109,9 +108,4 @@ func (l *lease) end(reason error) {
 			l.log.Error("the gateway has lost its lease and serves no partitions any more", zap.Error(reason))
 		}
 	})
-}
-
-// watch notices the end of a granted lease while nobody asks for it.
-func (l *lease) watch(ctx context.Context) {
-	tasks.Every(ctx, l.duration/40, func() bool { return l.check() == nil && !l.promoted() })
 }

@@ -38,10 +38,6 @@ type locator struct {
 	promoted bool
 }
 
-func newLocator(follower Follower, maxLag time.Duration) *locator {
-	return &locator{follower: follower, maxLag: maxLag}
-}
-
 // current returns the controller, or nil if the journal's holder is none.
 func (l *locator) current() *controller {
 	l.mu.Lock()

@@ -20,6 +20,8 @@ import (
 	leases "github.com/iggykafka/gateway/core/backend/iggy/internal/lease"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
 	"github.com/iggykafka/gateway/internal/common/peer"
+	"github.com/iggykafka/gateway/internal/common/router"
+	"github.com/iggykafka/gateway/internal/util/backoff"
 	"github.com/iggykafka/gateway/internal/util/tasks"
 )
 
@@ -70,7 +72,7 @@ func New(cfg Config, deps Deps) *Member {
 	m := &Member{cfg: cfg, log: deps.Log, tasks: tasks.New(), lease: newLease(leaseFactor*cfg.LeaseTime, leases.Grace(cfg.LeaseTime), deps.Log), mirror: newMirror(self, deps.Changed)}
 	m.client = &client{
 		self: self, peers: deps.Peers, timeout: cfg.LeaseTime, lease: m.lease, mirror: m.mirror,
-		locator: newLocator(deps.Follower, cfg.LeaseTime),
+		locator: &locator{follower: deps.Follower, maxLag: cfg.LeaseTime},
 	}
 	m.writer = newWriter(m.client)
 	m.failures = failures{log: deps.Log, interval: cfg.LeaseTime / 2}
@@ -118,7 +120,6 @@ func (m *Member) Join(ctx context.Context, predecessor uuid.UUID) error {
 	m.tasks.Go(m.writer.run)
 	m.tasks.Go(m.follow)
 	m.tasks.Go(m.keepLease)
-	m.tasks.Go(m.lease.watch)
 	m.tasks.Go((&accessWatch{lease: m.lease, mirror: m.mirror, follower: m.client.locator.follower}).run)
 	return nil
 }
@@ -214,7 +215,7 @@ func (m *Member) Sync(ctx context.Context) error {
 	if err == nil {
 		err = m.client.await(ctx, to, position)
 	}
-	return unavailable(err)
+	return router.ReadOnly(err)
 }
 
 // Leave makes the controller move all of the member's partitions. It returns when the member has
@@ -236,15 +237,13 @@ func (m *Member) Close(ctx context.Context) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, min(max(controllerWait, m.cfg.LeaseTime/10), 5*controllerWait))
 	defer cancel()
-	quit := func() (again bool) {
+	for range (backoff.Policy{First: retryInterval}).Attempts(ctx) {
 		to := m.client.locator.current()
 		if to == nil {
-			return false
+			return
 		}
-		_, err := protocol.Quit.Call(ctx, m.client.peers, to.address, m.client.header(to))
-		return err != nil && !m.lease.promoted() // a successor removes a controller at once
-	}
-	if quit() {
-		tasks.Every(ctx, retryInterval, quit)
+		if _, err := protocol.Quit.Call(ctx, m.client.peers, to.address, m.client.header(to)); err == nil || m.lease.promoted() {
+			return // a successor removes a controller at once
+		}
 	}
 }
