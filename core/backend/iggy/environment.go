@@ -18,6 +18,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/fence"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/lease"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/notify"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition"
 	"github.com/iggykafka/gateway/core/backend/iggy/journal"
 	"github.com/iggykafka/gateway/internal/util/tasks"
@@ -110,7 +111,7 @@ func (e *environment) partitionDeps(held fence.Lease, meta *metastore.Store, top
 
 func (e *environment) leaseLost() bool {
 	lost := e.lost.Load()
-	return lost != nil && closed(*lost)
+	return lost != nil && notify.Closed(*lost)
 }
 
 // openAsHolder checks a journal that this gateway has acquired, and stores the gateway's settings

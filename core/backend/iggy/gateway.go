@@ -16,6 +16,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/catalog"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/member"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/notify"
 	"github.com/iggykafka/gateway/internal/common/peer"
 	"github.com/iggykafka/gateway/internal/common/roles"
 )
@@ -144,7 +145,7 @@ func (g *gateway) whileAlive(ctx context.Context) (context.Context, func()) {
 
 // fail gives the leases up. The program then closes the store.
 func (g *gateway) fail(cause error) {
-	if g.alive.Err() == nil && closed(g.announced) { // otherwise Start or Announce returns it
+	if g.alive.Err() == nil && notify.Closed(g.announced) { // otherwise Start or Announce returns it
 		g.log.Error("the gateway cannot continue", zap.Error(cause))
 	}
 	g.lose(cause)
@@ -291,7 +292,7 @@ func (g *gateway) Announce(ctx context.Context, endpoints []backend.Endpoint) er
 // Leave implements roles.Roles.
 func (g *gateway) Leave(ctx context.Context) error {
 	g.leaving.Store(true)
-	if !closed(g.announced) {
+	if !notify.Closed(g.announced) {
 		return nil
 	}
 	ctx, cancel := g.whileAlive(ctx)

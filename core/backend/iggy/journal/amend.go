@@ -13,19 +13,15 @@ import (
 // read from View, and be quick, because all commits wait for it. It may return no
 // changes. Errors are those of Commit; after one, decide may have been called.
 func (j *Journal) Amend(ctx context.Context, decide func() []Change) error {
-	return j.submit(ctx, &commit{entry: newEntry(record{kind: kindChanges}), decide: decide, done: make(chan struct{})})
+	return j.submit(ctx, nil, decide)
 }
 
 // decided calls decide and reports whether there is anything to write. If not,
 // it completes the commit.
 func (c *commit) decided() bool {
 	changes := c.decide()
-	if len(changes) == 0 {
-		c.answer(nil)
-		return false
-	}
 	size, err := sizeOf(changes)
-	if err != nil {
+	if err != nil || len(changes) == 0 {
 		c.answer(err)
 		return false
 	}

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"time"
 )
 
 // errExpired ends the journal of an owner that has standbys.
@@ -23,7 +22,7 @@ func (j *Journal) Current(ctx context.Context) error {
 	case j.held.Lasts():
 		return j.Err()
 	}
-	return j.submit(ctx, &commit{entry: newEntry(record{kind: kindChanges, changes: appendChanges(nil, nil)}), done: make(chan struct{})})
+	return j.submit(ctx, appendChanges(nil, nil), nil)
 }
 
 // Confirmed reports whether Current would return nil at once.
@@ -39,17 +38,4 @@ func (j *Journal) expired() bool {
 	j.lose(errExpired)
 	j.drop()
 	return true
-}
-
-// watchExpiry notices an expired lease while the loop waits for the server.
-func (j *Journal) watchExpiry() {
-	ticker := time.NewTicker(j.opts.LeaseTime / 25)
-	defer ticker.Stop()
-	for !j.expired() {
-		select {
-		case <-j.done:
-			return
-		case <-ticker.C:
-		}
-	}
 }

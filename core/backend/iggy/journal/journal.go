@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -20,6 +21,8 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/clientdriver"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/lease"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/notify"
+	"github.com/iggykafka/gateway/internal/util/tasks"
 )
 
 // Change sets a key, or deletes it when Value is nil.
@@ -125,7 +128,6 @@ type Journal struct {
 	bytes   int64 // of waiting
 	stalled bool  // no progress for Options.Patience
 	err     error // why commits are rejected
-	closed  bool
 
 	// held is granted by each successful write.
 	held   *lease.Lease
@@ -185,8 +187,8 @@ func OpenDriver(ctx context.Context, server driver.Storage, opts Options) (*Jour
 	}
 	j.opened = true
 	go j.run()
-	if opts.Standby {
-		go j.watchExpiry()
+	if opts.Standby { // the loop may be waiting for the server when the lease expires
+		go tasks.Every(j.live, opts.LeaseTime/25, func() bool { return !notify.Closed(j.done) && !j.expired() })
 	}
 	return j, nil
 }
@@ -231,20 +233,16 @@ func (j *Journal) Err() error {
 // backend.ErrOutcomeUnknown: ctx ended before the outcome was known. The journal keeps checking, and View shows the
 // changes once they are confirmed to be in the log.
 func (j *Journal) Commit(ctx context.Context, changes []Change) error {
-	if len(changes) == 0 {
-		return nil
-	}
 	size, err := sizeOf(changes)
-	if err != nil {
+	if err != nil || len(changes) == 0 {
 		return err
 	}
-	return j.submit(ctx, &commit{
-		entry: newEntry(record{kind: kindChanges, changes: appendChanges(make([]byte, 0, size), changes)}), done: make(chan struct{}),
-	})
+	return j.submit(ctx, appendChanges(make([]byte, 0, size), changes), nil)
 }
 
-// submit queues a commit and waits for its result.
-func (j *Journal) submit(ctx context.Context, c *commit) error {
+// submit queues encoded changes, or the function of an Amend, and waits for the result.
+func (j *Journal) submit(ctx context.Context, changes []byte, decide func() []Change) error {
+	c := &commit{entry: newEntry(record{kind: kindChanges, changes: changes}), decide: decide, done: make(chan struct{})}
 	if j.expired() {
 		return j.Err()
 	}
@@ -284,20 +282,15 @@ func (j *Journal) enqueue(c *commit) error {
 func (j *Journal) abandon(c *commit, cause error) error {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	select {
-	case <-c.done:
+	if notify.Closed(c.done) {
 		return c.err
-	default:
 	}
 	if c.taken {
 		return fmt.Errorf("%w: %w", backend.ErrOutcomeUnknown, cause)
 	}
-	for i, w := range j.waiting {
-		if w == c {
-			j.waiting = append(j.waiting[:i], j.waiting[i+1:]...)
-			j.bytes -= int64(len(c.rec.changes))
-			break
-		}
+	if i := slices.Index(j.waiting, c); i >= 0 {
+		j.waiting = slices.Delete(j.waiting, i, i+1)
+		j.bytes -= int64(len(c.rec.changes))
 	}
 	return fmt.Errorf("%w: %w", backend.ErrUnavailable, cause)
 }
@@ -347,12 +340,9 @@ var errClosed = fmt.Errorf("%w: the journal is closed", backend.ErrUnavailable)
 // It takes at most a few seconds.
 func (j *Journal) Close() error {
 	j.mu.Lock()
-	if !j.closed {
-		j.closed = true
+	if !notify.Closed(j.closing) {
 		close(j.closing)
-		if j.err == nil {
-			j.err = errClosed
-		}
+		j.err = cmp.Or(j.err, errClosed)
 	}
 	j.mu.Unlock()
 	timer := time.AfterFunc(closeTimeout, j.drop)
@@ -378,11 +368,4 @@ func (j *Journal) lose(cause error) {
 	close(j.lost)
 }
 
-func (j *Journal) isLost() bool {
-	select {
-	case <-j.lost:
-		return true
-	default:
-		return false
-	}
-}
+func (j *Journal) isLost() bool { return notify.Closed(j.lost) }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -112,13 +113,7 @@ type entry struct {
 func newEntry(rec record) *entry { return &entry{rec: rec, id: iggcon.MessageID(uuid.New())} }
 
 func missing(es []*entry) []*entry {
-	var left []*entry
-	for _, e := range es {
-		if !e.stored {
-			left = append(left, e)
-		}
-	}
-	return left
+	return slices.DeleteFunc(slices.Clone(es), func(e *entry) bool { return e.stored })
 }
 
 // send assigns sequence numbers and sends the entries in one request.
@@ -410,12 +405,9 @@ func notFound(err error) bool {
 	return false
 }
 
-const (
-	minPause = 10 * time.Millisecond
-	maxPause = 500 * time.Millisecond
-)
+var retries = backoff.Policy{First: 10 * time.Millisecond, Max: 500 * time.Millisecond}
 
 // pause sleeps with exponential backoff.
 func pause(ctx context.Context, attempt int) error {
-	return backoff.Sleep(ctx, backoff.Policy{First: minPause, Max: maxPause}.Delay(attempt+1))
+	return backoff.Sleep(ctx, retries.Delay(attempt+1))
 }

@@ -60,8 +60,6 @@ func (j *Journal) step(ctx context.Context) bool {
 		_ = j.renew(ctx)
 	case len(j.garbage) > 0 && time.Now().After(j.retryDelete):
 		j.collect(ctx)
-	default:
-		return len(group) > 0
 	}
 	return len(group) > 0
 }
@@ -135,11 +133,7 @@ func (j *Journal) watch() func() {
 
 // finish writes the queued commits and releases the lease.
 func (j *Journal) finish() {
-	for {
-		group := j.take()
-		if len(group) == 0 {
-			break
-		}
+	for group := j.take(); len(group) > 0; group = j.take() {
 		j.store(j.live, group)
 	}
 	if !j.isLost() && !j.short {

@@ -58,7 +58,6 @@ const (
 	kindSeal
 	// kindMark confirms that the previous generation's seal names this one.
 	kindMark
-	kindEnd // past the last
 )
 
 // none means no offset.

@@ -22,7 +22,6 @@ type state struct {
 	last     uint64 // the offset of the last valid record, or none
 
 	number   uint64 // of the generation
-	previous uint64
 	complete bool   // the initial content is complete
 	marked   bool   // the generation is authoritative
 	sealed   uint64 // the next generation, 0 for none
@@ -85,7 +84,7 @@ func (s *state) begin(offset uint64, r *record) bool {
 	if s.last != none {
 		return false
 	}
-	s.number, s.previous = r.number, r.previous
+	s.number = r.number
 	if r.previous == 0 {
 		s.complete, s.marked = true, true // the first generation begins empty
 	}

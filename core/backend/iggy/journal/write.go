@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/iggykafka/gateway/core/backend"
@@ -98,15 +99,10 @@ func unknown(err error) error { return fmt.Errorf("%w: %v", backend.ErrOutcomeUn
 
 // settle waits until the server has certainly finished with a request.
 func (j *Journal) settle(ctx context.Context, lost *driver.Unanswered) error {
-	for attempt := 0; ; attempt++ {
-		err := lost.Settle(ctx)
-		if err == nil {
-			return nil
-		}
-		if ctx.Err() != nil || pause(ctx, attempt) != nil {
-			return unknown(err)
-		}
+	if err := retries.Retry(ctx, func(error) bool { return true }, func() error { return lost.Settle(ctx) }); err != nil {
+		return unknown(err)
 	}
+	return nil
 }
 
 // verify retries catchUp until it succeeds. Another owner's record after seen
@@ -150,10 +146,8 @@ func (j *Journal) present(ctx context.Context, l *topicLog) error {
 	if err != nil && !notFound(err) {
 		return err
 	}
-	for _, t := range topics {
-		if t.Name == l.at.Name {
-			return nil
-		}
+	if slices.ContainsFunc(topics, func(t driver.TopicInfo) bool { return t.Name == l.at.Name }) {
+		return nil
 	}
 	return fmt.Errorf("%w: stream %s, topic %s", errGone, l.at.Stream, l.at.Name)
 }

@@ -28,3 +28,13 @@ func (s *Signal) Notify() {
 		s.next = nil
 	}
 }
+
+// Closed reports whether a channel that is only ever closed has been.
+func Closed(done <-chan struct{}) bool {
+	select {
+	case <-done:
+		return true
+	default:
+		return false
+	}
+}
