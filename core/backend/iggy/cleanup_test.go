@@ -10,7 +10,6 @@ import (
 	"time"
 
 	iggcon "github.com/apache/iggy/foreign/go/contracts"
-	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/testutil"
 	"github.com/stretchr/testify/require"
 	"go.uber.org/zap"
@@ -145,9 +144,11 @@ func TestCompactionKeepsNativeMessages(t *testing.T) {
 		topic := b.store.catalog.Cached()[0]
 		require.Equal(t, driver.KeepAll, topic.Retention)
 		require.Contains(t, b.advice("hidden"), "t: 6 of 8 records")
-		records := prometheus.NewDesc("records", "help", []string{"topic"}, nil)
-		collector := hiddenCollector{b.store.logs, records, prometheus.NewDesc("bytes", "help", []string{"topic"}, nil)}
-		require.NoError(t, testutil.CollectAndCompare(collector, strings.NewReader("# HELP records help\n# TYPE records gauge\nrecords{topic=\"t\"} 6\n"), "records"))
+		require.NoError(t, testutil.CollectAndCompare(topicCollector{b.store.logs}, strings.NewReader(`
+# HELP kafka_gateway_iggy_hidden_records Records that compaction, retention or DeleteRecords hide from Kafka clients, and that Iggy still stores and shows to native clients.
+# TYPE kafka_gateway_iggy_hidden_records gauge
+kafka_gateway_iggy_hidden_records{topic="t"} 6
+`), "kafka_gateway_iggy_hidden_records"))
 	})
 }
 

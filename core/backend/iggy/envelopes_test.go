@@ -23,7 +23,7 @@ func TestEnvelopesAreCountedAndNamed(t *testing.T) {
 	b.insistOn(wrapped, batch)
 	b.insistOn(wrapped, batch) // a duplicate is not stored
 	b.insistOn(wrapped, recordtest.Values("a"))
-	require.NoError(t, testutil.CollectAndCompare(newEnvelopeCollector(b.store.logs), strings.NewReader(`
+	require.NoError(t, testutil.CollectAndCompare(topicCollector{b.store.logs}, strings.NewReader(`
 # HELP kafka_gateway_iggy_envelope_records_total Records stored in a binary envelope, because their key or headers do not fit Iggy's user headers. Native clients do not get their value as the payload.
 # TYPE kafka_gateway_iggy_envelope_records_total counter
 kafka_gateway_iggy_envelope_records_total{topic="wrapped"} 2

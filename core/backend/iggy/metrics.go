@@ -2,7 +2,7 @@ package iggy
 
 import (
 	"context"
-	"errors"
+	"fmt"
 
 	"github.com/prometheus/client_golang/prometheus"
 
@@ -12,10 +12,6 @@ import (
 // registerMetrics registers the store's metrics until it is closed. The driver registers
 // those of the connections.
 func (s *Store) registerMetrics() error {
-	registry := s.opts.Metrics
-	if registry == nil {
-		return nil
-	}
 	opts := func(name, help string) prometheus.Opts {
 		return prometheus.Opts{Namespace: "kafka_gateway", Subsystem: "iggy", Name: name, Help: help}
 	}
@@ -25,10 +21,7 @@ func (s *Store) registerMetrics() error {
 	gauge := func(name, help string, value func() int64) prometheus.Collector {
 		return prometheus.NewGaugeFunc(prometheus.GaugeOpts(opts(name, help)), func() float64 { return float64(value()) })
 	}
-	perTopic := func(name, help string) *prometheus.Desc {
-		return prometheus.NewDesc("kafka_gateway_iggy_"+name, help, []string{"topic"}, nil)
-	}
-	all := []prometheus.Collector{
+	return s.register(
 		counter("unreadable_messages_total", "Iggy messages skipped for consumers because they could not be read.", s.logs.Skipped),
 		counter("failed_reads_total", "Reads for which the Iggy server did not return messages that it stores. Their readers wait.", s.failedReads.Count),
 		counter("repaired_batches_total", "Batches sent again because the Iggy server acknowledged them but could not read them back.", s.logs.Resent),
@@ -36,38 +29,48 @@ func (s *Store) registerMetrics() error {
 		gauge("aborted_transactions", "Aborted transactions that still have records in the logs. At 1,000,000, new transactions are rejected.", s.logs.Aborted),
 		gauge("refused_partitions", "Partitions that are not served because they lost records: they end before the last offset that the gateway saw.", s.logs.Truncated),
 		gauge("compaction_state_bytes", "Memory used by the lists of offsets that compaction hides, limited to a quarter of iggy.compaction.memory.", s.logs.CompactionStateBytes),
-		newEnvelopeCollector(s.logs),
-		hiddenCollector{
-			logs:    s.logs,
-			records: perTopic("hidden_records", "Records that compaction, retention or DeleteRecords hide from Kafka clients, and that Iggy still stores and shows to native clients."),
-			bytes:   perTopic("hidden_bytes", "Estimated disk space of the hidden records."),
-		},
+		topicCollector{s.logs},
+	)
+}
+
+// register registers metrics until the store is closed.
+func (e *environment) register(collectors ...prometheus.Collector) error {
+	registry := e.opts.Metrics
+	if registry == nil {
+		return nil
 	}
-	var errs []error
-	for _, c := range all {
-		errs = append(errs, registry.Register(c))
-	}
-	s.tasks.Go(func(ctx context.Context) {
-		<-ctx.Done()
-		for _, c := range all {
-			registry.Unregister(c)
+	for _, c := range collectors {
+		if err := registry.Register(c); err != nil {
+			return fmt.Errorf("metrics of the Iggy backend: %w", err)
 		}
-	})
-	return errors.Join(errs...)
+		e.tasks.Go(func(ctx context.Context) {
+			<-ctx.Done()
+			registry.Unregister(c)
+		})
+	}
+	return nil
 }
 
-// hiddenCollector reports the topics that have hidden records.
-type hiddenCollector struct {
-	logs           *partition.Logs
-	records, bytes *prometheus.Desc
+func perTopic(name, help string) *prometheus.Desc {
+	return prometheus.NewDesc("kafka_gateway_iggy_"+name, help, []string{"topic"}, nil)
 }
 
-func (c hiddenCollector) Describe(descs chan<- *prometheus.Desc) {
-	descs <- c.records
-	descs <- c.bytes
+var (
+	hiddenRecords   = perTopic("hidden_records", "Records that compaction, retention or DeleteRecords hide from Kafka clients, and that Iggy still stores and shows to native clients.")
+	hiddenBytes     = perTopic("hidden_bytes", "Estimated disk space of the hidden records.")
+	envelopeRecords = perTopic("envelope_records_total", "Records stored in a binary envelope, because their key or headers do not fit Iggy's user headers. Native clients do not get their value as the payload.")
+)
+
+// topicCollector reports the topics that have hidden records, or have got records in an envelope.
+type topicCollector struct{ logs *partition.Logs }
+
+func (topicCollector) Describe(descs chan<- *prometheus.Desc) {
+	descs <- hiddenRecords
+	descs <- hiddenBytes
+	descs <- envelopeRecords
 }
 
-func (c hiddenCollector) Collect(metrics chan<- prometheus.Metric) {
+func (c topicCollector) Collect(metrics chan<- prometheus.Metric) {
 	for t := range c.logs.Topics() {
 		var hidden int64
 		for _, p := range t.Partitions {
@@ -76,30 +79,11 @@ func (c hiddenCollector) Collect(metrics chan<- prometheus.Metric) {
 		// Offset gaps count as hidden, and the totals may be a little older or newer.
 		messages, bytes := t.Totals()
 		if hidden = min(hidden, messages); hidden > 0 {
-			metrics <- prometheus.MustNewConstMetric(c.records, prometheus.GaugeValue, float64(hidden), t.Info.Name)
-			metrics <- prometheus.MustNewConstMetric(c.bytes, prometheus.GaugeValue, float64(bytes)*float64(hidden)/float64(messages), t.Info.Name)
+			metrics <- prometheus.MustNewConstMetric(hiddenRecords, prometheus.GaugeValue, float64(hidden), t.Info.Name)
+			metrics <- prometheus.MustNewConstMetric(hiddenBytes, prometheus.GaugeValue, float64(bytes)*float64(hidden)/float64(messages), t.Info.Name)
 		}
-	}
-}
-
-// envelopeCollector reports the topics that have got records in an envelope.
-type envelopeCollector struct {
-	logs    *partition.Logs
-	records *prometheus.Desc
-}
-
-func newEnvelopeCollector(logs *partition.Logs) envelopeCollector {
-	return envelopeCollector{logs, prometheus.NewDesc("kafka_gateway_iggy_envelope_records_total",
-		"Records stored in a binary envelope, because their key or headers do not fit Iggy's user headers. Native clients do not get their value as the payload.",
-		[]string{"topic"}, nil)}
-}
-
-func (c envelopeCollector) Describe(descs chan<- *prometheus.Desc) { descs <- c.records }
-
-func (c envelopeCollector) Collect(metrics chan<- prometheus.Metric) {
-	for t := range c.logs.Topics() {
 		if n := t.Envelopes(); n > 0 {
-			metrics <- prometheus.MustNewConstMetric(c.records, prometheus.CounterValue, float64(n), t.Info.Name)
+			metrics <- prometheus.MustNewConstMetric(envelopeRecords, prometheus.CounterValue, float64(n), t.Info.Name)
 		}
 	}
 }

@@ -79,12 +79,11 @@ func (s *Store) notStarted() error {
 
 // registerRole registers the role metric of a gateway with standbys, until the store is closed.
 func (s *Store) registerRole() error {
-	registry := s.opts.Metrics
-	if registry == nil || !s.cfg.Standby {
+	if !s.cfg.Standby {
 		return nil
 	}
-	for role, active := range map[string]bool{"active": true, "standby": false} {
-		gauge := prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+	gauge := func(role string, active bool) prometheus.Collector {
+		return prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 			Namespace: "kafka_gateway", Name: "role", ConstLabels: prometheus.Labels{"role": role},
 			Help: "1 for the gateway's current role, active or standby, and 0 for the other. Present with iggy.standby.",
 		}, func() float64 {
@@ -93,10 +92,6 @@ func (s *Store) registerRole() error {
 			}
 			return 0
 		})
-		if err := registry.Register(gauge); err != nil {
-			return fmt.Errorf("metrics of the Iggy backend: %w", err)
-		}
-		context.AfterFunc(s.tasks.Context(), func() { registry.Unregister(gauge) })
 	}
-	return nil
+	return s.register(gauge("active", true), gauge("standby", false))
 }

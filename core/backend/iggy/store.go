@@ -146,10 +146,7 @@ func (s *Store) open(ctx context.Context) (err error) {
 	if s.parts, err = s.mode.open(ctx); err != nil {
 		return err
 	}
-	if err := s.registerMetrics(); err != nil {
-		return fmt.Errorf("metrics of the Iggy backend: %w", err)
-	}
-	return nil
+	return s.registerMetrics()
 }
 
 // retry repeats an idempotent step of the start while it fails because the server is slow
