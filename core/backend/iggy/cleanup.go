@@ -9,7 +9,6 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/cleaner"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/retention"
 	"github.com/iggykafka/gateway/core/backend/internal/compaction"
-	"github.com/iggykafka/gateway/internal/util/tasks"
 )
 
 // Compaction is the section "iggy.compaction": the resources for compacting topics whose
@@ -52,16 +51,8 @@ func (c Compaction) validate() error {
 // goroutine, because a compaction pass can take much longer than retention may wait.
 func (s *Store) startCleanup() {
 	c, e := s.newCleaner(), retention.New(s.opts.Now, s.log)
-	every := func(interval time.Duration, round func(context.Context)) {
-		s.tasks.Go(func(ctx context.Context) {
-			tasks.Every(ctx, interval, func() bool {
-				round(ctx)
-				return true
-			})
-		})
-	}
-	every(cmp.Or(s.cfg.Compaction.Interval, defaultCompaction().Interval), func(ctx context.Context) { s.compact(ctx, c) })
-	every(retention.Interval, func(ctx context.Context) { s.retain(ctx, e) })
+	s.tasks.Repeat(cmp.Or(s.cfg.Compaction.Interval, defaultCompaction().Interval), func(ctx context.Context) { s.compact(ctx, c) })
+	s.tasks.Repeat(retention.Interval, func(ctx context.Context) { s.retain(ctx, e) })
 }
 
 func (s *Store) newCleaner() *cleaner.Cleaner {

@@ -17,7 +17,6 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/member"
 	"github.com/iggykafka/gateway/core/backend/iggy/journal"
 	"github.com/iggykafka/gateway/core/topicconfig"
-	"github.com/iggykafka/gateway/internal/util/tasks"
 )
 
 // surveyInterval is the time between two checks for the topic changes of native clients.
@@ -92,6 +91,9 @@ func (c *controller) start(ctx context.Context) error {
 	}
 	c.owner.Store(o)
 	close(c.loaded)
+	c.tasks.Repeat(surveyInterval, func(ctx context.Context) {
+		_ = o.catalog.Refresh(ctx, time.Now().Add(-surveyInterval/2)) // the next round tries again
+	})
 	return nil
 }
 
@@ -102,14 +104,6 @@ func privateCopy(configs Resolver) (Resolver, error) {
 		return shared.With(shared.Defaults())
 	}
 	return configs, nil
-}
-
-// followIggy publishes the topic changes of native clients, until ctx ends.
-func (c *controller) followIggy(ctx context.Context) {
-	tasks.Every(ctx, surveyInterval, func() bool {
-		_ = c.owner.Load().catalog.Refresh(ctx, time.Now().Add(-surveyInterval/2)) // the next round tries again
-		return true
-	})
 }
 
 // becomeReady tells all gateways that the coordinators run.

@@ -161,7 +161,6 @@ func (g *gateway) standBy(ctx context.Context) error {
 	if err := g.controller.start(ctx); err != nil {
 		return err
 	}
-	g.tasks.Go(g.controller.followIggy)
 	if err := await(ctx, g.announced); err != nil {
 		return err
 	}

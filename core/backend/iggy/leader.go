@@ -21,7 +21,6 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition"
 	"github.com/iggykafka/gateway/internal/util/backoff"
-	"github.com/iggykafka/gateway/internal/util/tasks"
 )
 
 // totalsInterval is the longest time between two requests for the topics' totals, which metrics need.
@@ -88,12 +87,7 @@ func (l *leader) start(ctx context.Context) error {
 	}
 	l.tasks.Go(l.logs.FenceAcquired)
 	l.tasks.Go(l.handOver)
-	l.tasks.Go(func(ctx context.Context) {
-		tasks.Every(ctx, totalsInterval, func() bool {
-			_ = l.topics.Refresh(ctx, time.Now()) // the old totals stay
-			return true
-		})
-	})
+	l.tasks.Repeat(totalsInterval, func(ctx context.Context) { _ = l.topics.Refresh(ctx, time.Now()) }) // after an error, the old totals stay
 	return nil
 }
 

@@ -54,6 +54,16 @@ func (g *Group) Do(f func(context.Context) error) error {
 	return <-result
 }
 
+// Repeat runs f at an interval in a goroutine, until Stop.
+func (g *Group) Repeat(interval time.Duration, f func(context.Context)) {
+	g.Go(func(ctx context.Context) {
+		Every(ctx, interval, func() bool {
+			f(ctx)
+			return true
+		})
+	})
+}
+
 // Stop cancels the context and waits for all goroutines.
 func (g *Group) Stop() {
 	g.mu.Lock()
@@ -81,6 +91,6 @@ func Every(ctx context.Context, interval time.Duration, f func() (again bool)) {
 // Repeat calls f at an interval, in the background. stop waits for a call that is running.
 func Repeat(interval time.Duration, f func()) (stop func()) {
 	g := New()
-	g.Go(func(ctx context.Context) { Every(ctx, interval, func() bool { f(); return true }) })
+	g.Repeat(interval, func(context.Context) { f() })
 	return g.Stop
 }
