@@ -3,7 +3,6 @@ package iggy
 import (
 	"cmp"
 	"context"
-	"errors"
 	"time"
 
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/cleaner"
@@ -29,22 +28,6 @@ type Compaction struct {
 
 func defaultCompaction() Compaction {
 	return Compaction{Interval: 15 * time.Second, Memory: 128 << 20, Rate: 64 << 20}
-}
-
-// validate accepts a zero interval and memory, which mean the defaults: a program may build
-// a Config without this section.
-func (c Compaction) validate() error {
-	var errs []error
-	if c.Interval != 0 && c.Interval < 100*time.Millisecond {
-		errs = append(errs, errors.New("iggy.compaction.interval: must be at least 100ms"))
-	}
-	if c.Memory != 0 && c.Memory < 64<<10 {
-		errs = append(errs, errors.New("iggy.compaction.memory: must be at least 65536"))
-	}
-	if c.Rate < 0 {
-		errs = append(errs, errors.New("iggy.compaction.rate_bytes: must not be negative; 0 means unlimited"))
-	}
-	return errors.Join(errs...)
 }
 
 // startCleanup runs compaction and retention until the store closes. Each has its own

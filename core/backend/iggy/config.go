@@ -91,12 +91,8 @@ func DefaultConfig() Config {
 	}
 }
 
-// What a configuration may say, at most and at least.
-const (
-	// minSendBytes is what even the smallest send should carry.
-	minSendBytes = 1 << 10
-	maxName      = catalog.MaxName
-)
+// minSendBytes is what even the smallest send should carry.
+const minSendBytes = 1 << 10
 
 // The values of iggy.durability. An empty value means the default.
 const (
@@ -129,14 +125,11 @@ func (c Config) codec() record.Codec {
 
 // Validate reports all faults, one a line, each with the key's full name.
 func (c Config) Validate() error {
-	var faults []error
+	faults := []error{c.Config.Validate()}
 	fault := func(ok bool, key, format string, args ...any) {
 		if !ok {
 			faults = append(faults, fmt.Errorf("iggy.%s: %s", key, fmt.Sprintf(format, args...)))
 		}
-	}
-	if err := c.Config.Validate(); err != nil {
-		faults = append(faults, err)
 	}
 	fault(c.PollInterval >= time.Millisecond, "poll_interval", "%v is too short; set at least 1ms", c.PollInterval)
 	fault(c.leaseTime() >= minLeaseTime && c.leaseTime() <= maxLeaseTime, "lease_time", "%v is not between %v and %v", c.LeaseTime, minLeaseTime, maxLeaseTime)
@@ -148,17 +141,15 @@ func (c Config) Validate() error {
 	for _, key := range c.acceptedChanges() {
 		fault(slices.Contains(agreement.Required, key), "accept_changes", "%q is none of %s", key, strings.Join(agreement.Required, ", "))
 	}
-	streamNames(c, fault)
-	if _, err := c.names(); err != nil {
-		faults = append(faults, err)
-	}
-	return errors.Join(append(faults, c.Compaction.validate())...)
-}
-
-// streamNames checks the names of both streams.
-func streamNames(c Config, fault func(ok bool, key, format string, args ...any)) {
 	for _, of := range []struct{ key, name string }{{"stream", c.Stream}, {"internal_stream", c.InternalStream}} {
-		fault(of.name != "" && len(of.name) <= maxName, of.key, "%q is not the name of a stream; it has 1 to %d bytes", of.name, maxName)
+		fault(of.name != "" && len(of.name) <= catalog.MaxName, of.key, "%q is not the name of a stream; it has 1 to %d bytes", of.name, catalog.MaxName)
 	}
 	fault(c.Stream != c.InternalStream, "internal_stream", "%q is iggy.stream too; clients would see what the gateway keeps for itself", c.InternalStream)
+	_, err := c.names()
+	faults = append(faults, err)
+	// A zero interval and memory mean the defaults: a program may build a Config without this section.
+	fault(c.Compaction.Interval == 0 || c.Compaction.Interval >= 100*time.Millisecond, "compaction.interval", "must be at least 100ms")
+	fault(c.Compaction.Memory == 0 || c.Compaction.Memory >= 64<<10, "compaction.memory", "must be at least 65536")
+	fault(c.Compaction.Rate >= 0, "compaction.rate_bytes", "must not be negative; 0 means unlimited")
+	return errors.Join(faults...)
 }
