@@ -72,23 +72,19 @@ type Mirror struct {
 // NewMirror returns a mirror without topics.
 func NewMirror(deps MirrorDeps) *Mirror {
 	m := &Mirror{deps: deps, loaded: map[uuid.UUID][]byte{}}
-	m.Reader = newReader(deps.Server, deps.Tasks, func(ctx context.Context) error {
-		began := time.Now()
-		s, err := deps.Refresh(ctx, false)
-		if err == nil {
-			m.cache.confirm(began, s.Counts)
-		}
-		return err
-	})
+	m.Reader = newReader(deps.Server, deps.Tasks, func(ctx context.Context) error { return m.ask(ctx, false) })
 	// Changes arrive by themselves, but another gateway may have seen one a moment ago.
 	m.maxAge, m.missAge, m.failsFast = math.MaxInt64, 0, true
 	return m
 }
 
 // Refresh brings the topics and their totals up to date.
-func (m *Mirror) Refresh(ctx context.Context, _ time.Time) error {
+func (m *Mirror) Refresh(ctx context.Context, _ time.Time) error { return m.ask(ctx, true) }
+
+// ask has the controller confirm the topics.
+func (m *Mirror) ask(ctx context.Context, withTotals bool) error {
 	began := time.Now()
-	s, err := m.deps.Refresh(ctx, true)
+	s, err := m.deps.Refresh(ctx, withTotals)
 	if err != nil {
 		return err
 	}
