@@ -75,7 +75,7 @@ func (c *controller) start(ctx context.Context) error {
 	c.clusterID = clusterID
 	c.member.Promote(own)
 	scaleOut := c.opts.ScaleOut
-	c.control, err = control.Start(ctx, control.Config{NodeID: scaleOut.NodeID, Incarnation: c.member.Incarnation(), LeaseTime: c.cfg.leaseTime()},
+	c.control, err = control.Start(ctx, control.Config{NodeID: scaleOut.NodeID, Incarnation: c.id, LeaseTime: c.cfg.leaseTime()},
 		control.Deps{Journal: own, Peers: scaleOut.Peers, Log: c.log, Now: c.opts.Now})
 	if err != nil {
 		return c.journalError(err)

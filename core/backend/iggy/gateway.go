@@ -125,7 +125,7 @@ func (g *gateway) compareSettings(ctx context.Context) error {
 	if err := g.gate.Admit(mirror, holder); err != nil {
 		return err
 	}
-	_ = g.gate.StoreMember(ctx, mirror, g.opts.ScaleOut.NodeID, g.member.Incarnation()) // only doctor reads them
+	_ = g.gate.StoreMember(ctx, mirror, g.opts.ScaleOut.NodeID, g.id) // only doctor reads them
 	return nil
 }
 

@@ -66,7 +66,8 @@ const retryInterval = 100 * time.Millisecond
 // Config describes the gateway that is the controller.
 type Config struct {
 	NodeID int32
-	// Incarnation is that of the gateway's member, which must have been promoted.
+	// Incarnation is that of the gateway's member, which must have been promoted. It is also the
+	// journal.Journal.Holder.
 	Incarnation uuid.UUID
 	LeaseTime   time.Duration
 }
@@ -74,7 +75,6 @@ type Config struct {
 // Journal is what the controller needs of a *journal.Journal.
 type Journal interface {
 	metastore.Journal
-	Holder() uuid.UUID
 	Watch(func([]journal.Change))
 }
 
@@ -189,7 +189,7 @@ func (c *Controller) Stop() {
 
 // accept returns an error unless a call is meant for this controller.
 func (c *Controller) accept(h protocol.Header) error {
-	if h.Controller != c.Journal.Holder() && h.Controller != c.cfg.Incarnation || c.tasks.Context().Err() != nil {
+	if h.Controller != c.cfg.Incarnation || c.tasks.Context().Err() != nil {
 		return backend.ErrNotController
 	}
 	return nil

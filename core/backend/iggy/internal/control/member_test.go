@@ -17,6 +17,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/control"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/control/protocol"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/epochs"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/faketest"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/member"
@@ -35,8 +36,6 @@ type heldJournal struct {
 	*faketest.Journal
 	holder uuid.UUID
 }
-
-func (j heldJournal) Holder() uuid.UUID { return j.holder }
 
 func (j heldJournal) Watch(watcher func([]journal.Change)) {
 	j.Turn.Lock()
@@ -86,14 +85,21 @@ func newMembership(t *testing.T) membership {
 		require.NoError(t, m.Announce(ctx, []backend.Endpoint{{Host: fmt.Sprint("gateway", i), Port: 9092}}))
 	}
 
-	entry, err := metastore.SetTopicEntry(metastore.Slot{Stream: "kafka"}, metastore.TopicEntry{ID: topic})
-	require.NoError(t, err)
+	entry := metastore.SetTopicEntry(metastore.Slot{Stream: "kafka"}, metastore.TopicEntry{ID: topic})
 	require.NoError(t, j.Commit(ctx, []journal.Change{entry, {Key: metastore.KeyEpoch, Value: epochs.History{{Epoch: firstEpoch}}.Encode()}}))
 	require.NoError(t, controller.SetTopics(ctx, map[uuid.UUID]int32{topic: 2}))
 	require.NoError(t, second.Sync(ctx))
-	own := slices.Collect(maps.Keys(second.View().Own()))
+	own := slices.Collect(maps.Keys(owned(second, topic)))
 	require.Len(t, own, 1)
 	return membership{j, controller, second, own[0], backend.Partition{Topic: topic, Index: 1 - own[0].Index}}
+}
+
+func owned(m *member.Member, topic uuid.UUID) map[backend.Partition]protocol.Assignment {
+	own := map[backend.Partition]protocol.Assignment{}
+	for index, a := range m.View().OwnOf(topic) {
+		own[backend.Partition{Topic: topic, Index: index}] = a
+	}
+	return own
 }
 
 func get(view journal.View, key string) string {
@@ -139,17 +145,17 @@ func TestUnchangedTopicsAreNotWritten(t *testing.T) {
 
 func TestUnrequestedReleaseIsIgnored(t *testing.T) {
 	m := newMembership(t)
-	before := m.member.View().Own()
+	before := owned(m.member, m.own.Topic)
 	require.NoError(t, m.member.Released(t.Context(), []backend.Partition{m.own, m.foreign}))
-	require.Equal(t, before, m.member.View().Own())
+	require.Equal(t, before, owned(m.member, m.own.Topic))
 }
 
 func TestRaiseEpoch(t *testing.T) {
 	m := newMembership(t)
-	want, foreign := m.member.View().Own()[m.own], m.member.View().Leader(m.foreign)
+	want, foreign := owned(m.member, m.own.Topic)[m.own], m.member.View().Leader(m.foreign)
 	want.Epoch = firstEpoch + 1
 	require.NoError(t, m.member.RaiseEpoch(t.Context(), m.own))
-	require.Equal(t, want, m.member.View().Own()[m.own], "the term stays")
+	require.Equal(t, want, owned(m.member, m.own.Topic)[m.own], "the term stays")
 	require.Equal(t, string(epochs.History{{Epoch: firstEpoch + 1}}.Encode()), get(m.journal, metastore.KeyEpoch))
 
 	require.ErrorIs(t, m.member.RaiseEpoch(t.Context(), m.foreign), backend.ErrNotLeader)

@@ -32,7 +32,7 @@ func TestPromotionConfirmsOnlyAListedMember(t *testing.T) {
 			require.Empty(t, result)
 
 			own := faketest.NewJournal()
-			stored := protocol.Member{Incarnation: m.Incarnation(), Lease: time.Minute, Revoked: revoked}
+			stored := protocol.Member{Incarnation: m.cfg.Incarnation, Lease: time.Minute, Revoked: revoked}
 			require.NoError(t, own.Commit(t.Context(), []journal.Change{stored.Set()}))
 			m.Promote(own)
 			require.ErrorIs(t, <-result, want)

@@ -80,9 +80,6 @@ func New(cfg Config, deps Deps) *Member {
 	return m
 }
 
-// Incarnation returns the member's random ID.
-func (m *Member) Incarnation() uuid.UUID { return m.client.self.Incarnation }
-
 // Journal returns the mirror. Its Current checks the member's lease, and may wait for it. Lost is
 // closed when that has ended. Commits go to the controller, and may change the keys of only those
 // partitions that the member leads. Amend is atomic only among the changes of this member.
@@ -149,7 +146,7 @@ func (m *Member) Promote(own metastore.Journal) {
 		m.lease.end(protocol.ErrNotMember)
 	}
 	m.lease.promote(own)
-	m.client.locator.promote(m.Incarnation(), m.client.peers.Address())
+	m.client.locator.promote(m.cfg.Incarnation, m.client.peers.Address())
 	m.tasks.Go(func(ctx context.Context) {
 		select {
 		case <-own.Lost():

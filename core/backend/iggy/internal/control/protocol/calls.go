@@ -64,8 +64,7 @@ var (
 // Header begins every request.
 type Header struct {
 	// Controller is the journal.Journal.Holder that the caller has read from its journal, so no
-	// other gateway or deployment at that address accepts the call. The controller's own member
-	// uses its incarnation instead.
+	// other gateway or deployment at that address accepts the call.
 	Controller  uuid.UUID
 	Node        int32
 	Incarnation uuid.UUID
