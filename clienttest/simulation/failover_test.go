@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/iggykafka/gateway/app"
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
 	"github.com/iggykafka/gateway/internal/test/sim"
@@ -116,7 +117,10 @@ func TestTimeWithoutService(t *testing.T) {
 			t.Run(fmt.Sprintf("%s/%s/cluster=%t", c.name, spec.Mode, spec.Cluster), func(t *testing.T) {
 				withFailover(t, spec, func(f failover) {
 					c.event(f)
+					end := time.Now().Add(c.within)
 					f.resumes(c.within)
+					time.Sleep(time.Until(end)) // the first writes may have preceded the outage
+					f.resumes(probeInterval)
 				})
 			})
 		}
@@ -132,6 +136,30 @@ func TestTimeWithoutService(t *testing.T) {
 					f.resumes(afterOutage)
 					f.Settle()
 				}
+			})
+		})
+	}
+}
+
+// Such a member still acknowledges some writes, but none that needs the controller.
+func TestMemberThatLosesTheControllerLosesItsPartitions(t *testing.T) {
+	const lease = 4 * time.Second // shorter than the time after which a silent connection is closed
+	spec := threeActive
+	spec.Configure = func(c *app.Config) { c.Iggy.LeaseTime = lease }
+	for _, lost := range []struct{ requests, responses bool }{{true, true}, {true, false}, {false, true}} {
+		t.Run(fmt.Sprintf("%+v", lost), func(t *testing.T) {
+			withFailover(t, spec, func(f failover) {
+				member, controller := f.other(), f.Controller()
+				if lost.requests {
+					defer f.Network.Cut(member.IP, controller.IP)()
+				}
+				if lost.responses {
+					defer f.Network.Cut(controller.IP, member.IP)()
+				}
+				time.Sleep(lease)
+				require.NotContains(f.t, f.leaders(), member.ID)
+				require.NotContains(f.t, f.leaders(), backend.NoGateway)
+				f.resumes(probeInterval)
 			})
 		})
 	}

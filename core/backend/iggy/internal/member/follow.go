@@ -79,6 +79,10 @@ func (m *Member) loadSnapshot(ctx context.Context, from *controller) (err error)
 // is, renewals are frequent enough for accessWatch.
 func (m *Member) keepLease(ctx context.Context) {
 	interval := min(m.lease.grace/leases.RenewalsPerGrace, entrysync.MaxStale/2)
+	var (
+		asked   *controller // has granted nothing since waiting; nil after a grant
+		waiting time.Time
+	)
 	for wait, unreachable := interval, error(nil); ; {
 		select {
 		case <-time.After(wait):
@@ -88,9 +92,14 @@ func (m *Member) keepLease(ctx context.Context) {
 		if m.lease.promoted() || m.lease.check() != nil {
 			return
 		}
+		if to := m.client.source(); to != asked || to == nil {
+			asked, waiting = to, time.Now()
+		}
 		attempt, cancel := context.WithTimeout(ctx, m.cfg.LeaseTime/2)
-		err := m.renew(attempt, false)
-		cancel()
+		err := m.renew(attempt, false, time.Since(waiting))
+		if cancel(); err == nil {
+			asked = nil
+		}
 		m.failures.report(err)
 		reported := unreachable != nil
 		if unreachable = m.Unreachable(); unreachable != nil && !reported {
@@ -103,8 +112,9 @@ func (m *Member) keepLease(ctx context.Context) {
 }
 
 // renew extends the lease once the mirror is as recent as the grant. A member that is cut off
-// from Iggy says so, and then stops asking, so that its partitions move.
-func (m *Member) renew(ctx context.Context, confirm bool) error {
+// from Iggy says so, and then stops asking, so that its partitions move. It also reports how long
+// it has waited for a grant, because the controller cannot see that its responses are lost.
+func (m *Member) renew(ctx context.Context, confirm bool, waited time.Duration) error {
 	to, err := m.client.connected(ctx)
 	if err != nil {
 		return err
@@ -117,6 +127,7 @@ func (m *Member) renew(ctx context.Context, confirm bool) error {
 	if request.Lag > m.cfg.LeaseTime {
 		return errNotFollowing
 	}
+	request.Lag = max(request.Lag, waited)
 	position, err := send(ctx, m.client, to, protocol.Renew, request)
 	if err == nil {
 		err = m.client.await(ctx, to, position)

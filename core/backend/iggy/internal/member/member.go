@@ -200,7 +200,7 @@ func (m *Member) changePartitions(ctx context.Context, method peer.Method[protoc
 
 // Confirm renews the lease now, from a controller that proves with a write that it owns the
 // journal. Call it after a new connection to Iggy, which may have lost the end of the journal.
-func (m *Member) Confirm(ctx context.Context) error { return m.renew(ctx, true) }
+func (m *Member) Confirm(ctx context.Context) error { return m.renew(ctx, true, 0) }
 
 // Sync returns when the mirror has every change that the controller had stored at the time of the call.
 func (m *Member) Sync(ctx context.Context) error {

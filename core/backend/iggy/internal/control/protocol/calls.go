@@ -93,7 +93,7 @@ type RenewRequest struct {
 	Confirm bool
 	// Grace is Member.Grace, which a controller of release 0.3.0 does not store.
 	Grace time.Duration
-	// Lag is the time since the caller could last read from Iggy.
+	// Lag is the time since the caller could last read from Iggy, or has waited for a grant if that is longer.
 	Lag time.Duration
 }
 
