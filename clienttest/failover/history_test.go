@@ -7,7 +7,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
 )
 
-// TestHistoryAlone is the same for a lone gateway with the memory coordinator.
+// TestHistoryAlone checks the history of a lone gateway with the memory coordinator.
 func TestHistoryAlone(t *testing.T) {
 	t.Parallel()
 	for _, version := range versions(iggytest.V08, iggytest.V09Release) {

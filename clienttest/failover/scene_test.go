@@ -51,9 +51,9 @@ func startLinked(t *testing.T, server iggytest.Server, lease time.Duration) *sce
 }
 
 // startAlone starts a lone gateway that reaches a single server through a proxy.
-func startAlone(t *testing.T, server iggytest.Server) *scene {
+func startAlone(t *testing.T, server iggytest.Server, flags ...string) *scene {
 	link := newProxy(t, server.Address())
-	s := startLone(t, slices.Concat(iggyFlags(link.addr()), linkFlags(t, server), loneFlags)...)
+	s := startLone(t, slices.Concat(iggyFlags(link.addr()), linkFlags(t, server), loneFlags, flags)...)
 	s.server, s.links[0] = server, link
 	return s
 }

@@ -44,7 +44,7 @@ func movingCluster(t *testing.T) *iggytest.FakeNodes {
 func TestHistoryOn010(t *testing.T) {
 	t.Parallel()
 	server := fake010(t, iggytest.StandIn(t, iggytest.At(iggytest.V010), iggytest.ReadErrors()))
-	startAlone(t, server).check(killServer, loseAcks, delaySend(server), expireSessions(server), corruptRecord)
+	startAlone(t, server, "--iggy.lease_time", endlessLease.String()).check(killServer, loseAcks, delaySend(server), expireSessions(server), corruptRecord)
 }
 
 // TestHistoryWithMovingPrimaries is the short version of TestStressMovingPrimaries.
