@@ -5,6 +5,7 @@ package simulation
 import (
 	"math/rand/v2"
 	"net/netip"
+	"slices"
 	"time"
 
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
@@ -12,23 +13,6 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/wiretest"
 	"github.com/iggykafka/gateway/internal/test/sim"
 )
-
-// promise is a time from the manual's chapter on deployment, in eighths of iggy.lease_time.
-type promise int
-
-const (
-	// noPromise means that partitions may be unavailable until the fault is healed.
-	noPromise promise = -1
-	atOnce    promise = 0
-	crashed   promise = 2
-	silent    promise = 8
-	// slowest is the time for a silent controller that a silent member follows.
-	slowest promise = 16
-)
-
-func (p promise) in(leaseTime time.Duration) time.Duration {
-	return time.Duration(p) * leaseTime / 8
-}
 
 // fault is a kind of fault. inject must cope with any other fault that is in effect.
 type fault struct {
@@ -42,6 +26,8 @@ type effect struct {
 	heal func()
 	// resumes is when all partitions accept writes again, if this is the only fault.
 	resumes promise
+	// struck reports whether the fault has changed anything. Only then does it count.
+	struck func() bool
 }
 
 // target is the gateway that a fault hits.
@@ -56,45 +42,58 @@ type target struct {
 func (t target) takeover(after promise) promise {
 	switch mode := t.run.plan.Mode; {
 	case mode == sim.Single:
-		return noPromise
+		return afterHealing(silent)
 	case mode == sim.Standby && t.Gateway != t.controller:
 		return atOnce
 	}
 	return after
 }
 
+// hits is effect.struck for a fault of a process. A second fault of that process may find it
+// stopped already, and does not count.
+func (t target) hits(process any, running bool) (struck func() bool) {
+	first := !slices.Contains(t.run.hit, process)
+	t.run.hit = append(t.run.hit, process)
+	return func() bool { return first && running }
+}
+
+func (t target) hitsGateway() (struck func() bool) { return t.hits(t.Gateway, t.Running()) }
+
 func crash(t target) effect {
-	t.Kill()
+	e := effect{t.Start, t.takeover(crashed), t.hitsGateway()}
 	if p := t.run.plan; p.Mode == sim.Standby && (p.Cluster || p.Iggy == iggytest.V010) { // nothing shows the crash
-		return effect{t.Start, t.takeover(silent)}
+		e.resumes = t.takeover(silent)
 	}
-	return effect{t.Start, t.takeover(crashed)}
+	t.Kill()
+	return e
 }
 
 func always(plan) bool         { return true }
 func active(p plan) bool       { return p.Mode == sim.Active }
 func cluster(p plan) bool      { return p.Cluster }
 func singleServer(p plan) bool { return !p.Cluster }
+func threeOrMore(p plan) bool  { return active(p) && p.Gateways > 2 }
 
 var faults = []fault{
 	{"crash", always, crash},
 	{"SIGTERM", always, terminate},
-	{"pause", always, func(t target) effect { return effect{t.Pause(), t.takeover(silent)} }},
+	{"pause", always, func(t target) effect { return effect{t.Pause(), t.takeover(silent), t.hitsGateway()} }},
 	{"join", active, join},
-	{"link to Iggy cut", always, func(t target) effect { return effect{t.cut(sim.IggyIP), t.takeover(silent)} }},
-	{"link to Iggy slow", always, func(t target) effect { return effect{t.slow(sim.IggyIP), noPromise} }},
-	{"link to a gateway cut", active, func(t target) effect { return effect{t.cut(t.peer()), noPromise} }},
-	{"link to a gateway slow", active, func(t target) effect { return effect{t.slow(t.peer()), noPromise} }},
-	{"link to clients cut", always, func(t target) effect { return effect{t.cut(sim.ClientIP), noPromise} }},
-	{"responses of Iggy lost", always, func(t target) effect { return t.loseResponses(sim.IggyIP, t.IP) }},
-	{"responses to clients lost", always, func(t target) effect { return t.loseResponses(t.IP, sim.ClientIP) }},
-	{"responses of a gateway lost", active, func(t target) effect { return t.loseResponses(t.peer(), t.IP) }},
+	{"link to Iggy cut", always, func(t target) effect { return t.cut(sim.IggyIP, t.takeover(silent)) }},
+	{"link to Iggy slow", always, func(t target) effect { return t.slow(sim.IggyIP) }},
+	{"link to the controller cut", active, func(t target) effect { return t.cut(t.peer(), silent) }},
+	{"link to the controller slow", active, func(t target) effect { return t.slow(t.peer()) }},
+	{"link between members cut", threeOrMore, cutMembers},
+	{"link to clients cut", always, func(t target) effect { return t.cut(sim.ClientIP, afterHealing(atOnce)) }},
+	{"responses of Iggy lost", always, func(t target) effect { return t.loseResponses(sim.IggyIP, t.IP, silent) }},
+	{"responses to clients lost", always, func(t target) effect { return t.loseResponses(t.IP, sim.ClientIP, atOnce) }},
+	{"responses of a gateway lost", active, func(t target) effect { return t.loseResponses(t.peer(), t.IP, silent) }},
 	{"sends fail", singleServer, failSends},
 	{"Iggy stopped", singleServer, func(t target) effect { return t.stopIggy(t.run.Iggy.Stop) }},
 	{"Iggy killed", singleServer, func(t target) effect { return t.stopIggy(t.run.Iggy.Kill) }},
 	{"Iggy paused", singleServer, func(t target) effect {
 		t.run.Iggy.Pause()
-		return effect{t.run.Iggy.Resume, noPromise}
+		return effect{t.run.Iggy.Resume, iggyReturns, t.hits(t.run.Iggy, true)}
 	}},
 	{"Iggy node paused", cluster, func(t target) effect { return t.node(iggytest.Node.Pause, iggytest.Node.Resume) }},
 	{"Iggy node cut off", cluster, func(t target) effect { return t.node(iggytest.Node.CutOff, iggytest.Node.Rejoin) }},
@@ -103,22 +102,24 @@ var faults = []fault{
 	}},
 	{"topic recreated", always, func(t target) effect {
 		t.run.background.Go(func() { t.run.scratch.recreate(t.run.t) })
-		return effect{func() {}, atOnce}
+		return effect{func() {}, atOnce, func() bool { return true }}
 	}},
 }
 
 func terminate(t target) effect {
+	struck := t.hitsGateway()
 	t.Terminate()
-	return effect{func() { t.restart(t.Gateway) }, min(t.takeover(atOnce), atOnce)}
+	return effect{func() {
+		t.awaitExit(t.Gateway)
+		t.Start()
+	}, t.takeover(atOnce), struck}
 }
 
-// restart waits for a shutdown, and kills the gateway if another fault holds that up.
-func (t target) restart(g *sim.Gateway) {
-	t.awaitExit(g)
-	g.Start()
-}
-
+// awaitExit waits for a shutdown. It kills the gateway if another fault may be holding that up.
 func (t target) awaitExit(g *sim.Gateway) {
+	if !t.run.pair {
+		t.run.AwaitWithin(t.run.plan.limit(silent), g.String()+" to shut down", func() bool { return !g.Running() })
+	}
 	for deadline := time.Now().Add(t.run.plan.Lease); g.Running() && time.Now().Before(deadline); {
 		time.Sleep(10 * time.Millisecond)
 	}
@@ -128,11 +129,12 @@ func (t target) awaitExit(g *sim.Gateway) {
 // join starts the spare gateway. When it leaves again, its partitions return.
 func join(t target) effect {
 	spare := t.run.Gateways[t.run.plan.Gateways]
+	struck := t.hits(spare, !spare.Running())
 	spare.Start()
 	return effect{func() {
 		spare.Terminate()
 		t.awaitExit(spare)
-	}, atOnce}
+	}, atOnce, struck}
 }
 
 // peer returns the controller's address, or for the controller that of another gateway.
@@ -144,50 +146,68 @@ func (t target) peer() netip.Addr {
 	return t.run.Gateways[(int(t.ID)+t.random.IntN(n-1))%n].IP
 }
 
-// link applies a fault to one direction between the target and another address, or to both.
-func (t target) link(other netip.Addr, apply func(from, to netip.Addr) func()) (heal func()) {
-	out, in := func() {}, func() {}
-	direction := pick(t.random, "to", "from", "to and from")
-	t.run.log.Infof("the link is the one %s %v", direction, other)
-	if direction != "from" {
-		out = apply(t.IP, other)
-	}
-	if direction != "to" {
-		in = apply(other, t.IP)
-	}
-	return func() { out(); in() }
+// cutMembers cuts the link between two gateways that are not the controller.
+func cutMembers(t target) effect {
+	members := slices.DeleteFunc(slices.Clone(t.run.Gateways[:t.run.plan.Gateways]), func(g *sim.Gateway) bool { return g == t.controller })
+	i := t.random.IntN(len(members))
+	t.Gateway = members[i]
+	return t.cut(members[(i+1)%len(members)].IP, atOnce)
 }
 
-func (t target) cut(other netip.Addr) (heal func()) { return t.link(other, t.run.Network.Cut) }
+// used is effect.struck for a fault of a link.
+func (t target) used(from, to netip.Addr) (struck func() bool) {
+	before := t.run.Network.Uses(from, to)
+	return func() bool { return t.run.Network.Uses(from, to) > before }
+}
 
-func (t target) slow(other netip.Addr) (heal func()) {
+// link applies a fault to one direction between the target and another address, or to both.
+func (t target) link(other netip.Addr, resumes promise, apply func(from, to netip.Addr) func()) effect {
+	from, to := t.IP, other
+	if t.random.IntN(2) == 0 {
+		from, to = to, from
+	}
+	both, used, heal := t.random.IntN(3) == 0, t.used(from, to), apply(from, to)
+	t.run.log.Infof("the link is the one from %v to %v, and back: %t", from, to, both)
+	if !both {
+		return effect{heal, resumes, used}
+	}
+	usedBack, healBack := t.used(to, from), apply(to, from)
+	return effect{func() { heal(); healBack() }, resumes, func() bool { return used() || usedBack() }}
+}
+
+func (t target) cut(other netip.Addr, resumes promise) effect {
+	return t.link(other, resumes, t.run.Network.Cut)
+}
+
+func (t target) slow(other netip.Addr) effect {
 	delay := t.run.plan.Lease / pick[time.Duration](t.random, 40, 10, 3)
-	return t.link(other, func(from, to netip.Addr) func() { return t.run.Network.Slow(from, to, delay) })
+	return t.link(other, afterHealing(silent), func(from, to netip.Addr) func() { return t.run.Network.Slow(from, to, delay) })
 }
 
 // loseResponses lets requests arrive for a moment, and then breaks their connections.
-func (t target) loseResponses(server, client netip.Addr) effect {
-	heal := t.run.Network.Cut(server, client)
+func (t target) loseResponses(server, client netip.Addr, resumes promise) effect {
+	used, heal := t.used(server, client), t.run.Network.Cut(server, client)
 	time.Sleep(clientPause)
+	lost := used()
 	t.run.Network.Reset(server, client)
 	heal()
-	return effect{heal, noPromise}
+	return effect{heal, resumes, func() bool { return lost }}
 }
 
 // failSends breaks the connections of the next sends to the workload's topic, before or after Iggy stores them.
 func failSends(t target) effect {
 	kind := pick(t.random, standintest.CutBefore, standintest.CutAfter)
 	injected := t.run.Iggy.Inject(standintest.Fault{Code: wiretest.SendMessages, Topic: topic, Kind: kind, Times: 1 + t.random.IntN(8)})
-	return effect{injected.Release, noPromise}
+	return effect{injected.Release, iggyReturns, func() bool { return injected.Hits() > 0 }}
 }
 
 func (t target) stopIggy(stop func()) effect {
 	stop()
-	return effect{func() { stop(); t.run.Iggy.Start() }, noPromise} // the other fault may have started it
+	return effect{func() { stop(); t.run.Iggy.Start() }, iggyReturns, t.hits(t.run.Iggy, true)} // the other fault may have started it
 }
 
 func (t target) node(begin, end func(iggytest.Node)) effect {
 	n := pick(t.random, t.run.Cluster.Nodes()...)
 	begin(n)
-	return effect{func() { end(n) }, noPromise}
+	return effect{func() { end(n) }, nodeLost, t.hits(n, true)}
 }

@@ -4,6 +4,7 @@ package simulation
 
 import (
 	"bytes"
+	"errors"
 	"flag"
 	"fmt"
 	"os"
@@ -78,10 +79,13 @@ func runChild(t *testing.T, seed uint64) error {
 	if command.ProcessState == nil {
 		return err
 	}
-	faults, cpu := bytes.Count(log, []byte(injected)), command.ProcessState.UserTime()+command.ProcessState.SystemTime()
+	faults, cpu := bytes.Count(log, []byte(struck)), command.ProcessState.UserTime()+command.ProcessState.SystemTime()
 	totals.seeds.Add(1)
 	totals.faults.Add(int64(faults))
 	totals.cpu.Add(int64(cpu))
+	if err == nil && faults == 0 {
+		err = errors.New("no fault has struck")
+	}
 	if err == nil {
 		if testing.Verbose() {
 			fmt.Printf("seed %d passed: %d faults in %v of CPU time\n", seed, faults, cpu.Round(time.Millisecond))
@@ -90,7 +94,7 @@ func runChild(t *testing.T, seed uint64) error {
 	}
 	t.Fail()
 	totals.failures.Add(1)
-	fmt.Printf("seed %d failed, see %s\n%s\n", seed, dir, verdict(log))
+	fmt.Printf("seed %d failed (%v), see %s\n%s\n", seed, err, dir, verdict(log))
 	return os.WriteFile(filepath.Join(dir, logFile), log, 0o600)
 }
 

@@ -39,6 +39,9 @@ func newPlan(random *rand.Rand) plan {
 	p.Cluster = p.Iggy != iggytest.V08 && random.IntN(4) == 0
 	p.Gateways = map[sim.Mode]int{sim.Single: 1, sim.Standby: 2 + random.IntN(2), sim.Active: 2 + random.IntN(4)}[p.Mode]
 	p.IdleProducer = p.Mode == sim.Active && random.IntN(4) == 0
+	if random.IntN(16) == 0 { // rarely, because longer faults cost more CPU time
+		p.Lease = app.DefaultConfig().Iggy.LeaseTime
+	}
 	return p
 }
 

@@ -24,8 +24,6 @@ const (
 	// probePartitions gives every gateway one.
 	probePartitions = 6
 	probeInterval   = 400 * time.Millisecond
-	// probeSlack is added to the manual's times, for the polls and round trips of a takeover.
-	probeSlack = 3 * time.Second
 )
 
 // probe finds out when partitions accept writes. It sends each record to every gateway, so that

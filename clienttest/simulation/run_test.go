@@ -8,11 +8,14 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"go.uber.org/zap"
@@ -25,16 +28,11 @@ import (
 const (
 	// rounds is how often a seed injects a fault, or a pair of them.
 	rounds = 10
-	// injected marks a fault in the log.
-	injected = "inject fault"
-	topic    = "history"
+	// struck marks a fault that counts, in the log.
+	struck = "a fault has struck"
+	topic  = "history"
 	// clientPause separates the rounds of each client.
 	clientPause = 500 * time.Millisecond
-	// clientRecovery is what the workload's clients may need once the gateways serve again: their
-	// request, session and rebalance timeouts.
-	clientRecovery = 40 * time.Second
-	// restartWithoutProof is how long a lone gateway waits for one that stopped while Iggy was unreachable.
-	restartWithoutProof = 15 * time.Second
 )
 
 // run is one seed's deployment under its workload.
@@ -48,8 +46,11 @@ type run struct {
 	probe    *probe
 	scratch  *scratchTopic
 	idle     *idleProducer // nil unless planned
-	// background is the work of clients that a round has started.
+	// background is the work of clients and probes that a round has started.
 	background sync.WaitGroup
+	// pair is true if the round has two faults, and hit has the processes that they have hit.
+	pair bool
+	hit  []any
 }
 
 func simulate(t *testing.T, seed uint64, dir string) {
@@ -75,6 +76,7 @@ func simulate(t *testing.T, seed uint64, dir string) {
 		options = append(options, kgo.WithLogger(kgo.BasicLogger(os.Stdout, kgo.LogLevelInfo, func() string { return time.Now().UTC().Format("15:04:05.0000 ") })))
 	}
 	r.probe, r.scratch = newProbe(t, r.Deployment), &scratchTopic{deployment: r.Deployment}
+	r.scratch.recreate(t) // so that the first fault has a topic to delete
 	if p.IdleProducer {
 		r.idle = startIdleProducer(t, r.Deployment)
 	}
@@ -94,6 +96,7 @@ func simulate(t *testing.T, seed uint64, dir string) {
 		r.idle.finish(t)
 	}
 	verify(t)
+	r.checkErrors()
 }
 
 func (r *run) saveHistory(dir string) {
@@ -113,24 +116,27 @@ func (r *run) round() {
 	// All random numbers of a round come from one draw, so its timing cannot change later rounds.
 	random := rand.New(rand.NewPCG(r.random.Uint64(), 0))
 	upTo := func(d time.Duration) time.Duration { return time.Duration(random.Int64N(int64(d))) }
-	pair, long := random.IntN(3) == 0, random.IntN(2) == 0
+	r.pair, r.hit = random.IntN(3) == 0, nil
+	long := random.IntN(2) == 0
 	time.Sleep(upTo(time.Second))
 
 	effects := []effect{r.inject(random, controller)}
-	defer func() { heal(effects) }() // also after a failure, so that everything can stop
+	promised := effects[0].resumes
+	defer func() { r.heal(effects) }() // also after a failure, so that everything can stop
 	began := time.Now()
 	r.background.Go(r.workload.StartProducers)
-	if pair {
+	if r.pair {
 		time.Sleep(upTo(lease * 3 / 2))
-		effects = append(effects, r.inject(random, controller))
+		effects, promised = append(effects, r.inject(random, controller)), twoFaults
 		if random.IntN(2) == 0 {
 			slices.Reverse(effects)
 		}
 	}
-	switch promised := effects[0].resumes; {
-	case long && !pair && promised != noPromise:
-		require.NoError(r.t, r.probe.writeAll(began.Add(promised.in(lease)+probeSlack)), "the manual promises writes after %v: %v", promised.in(lease), r.Deployment)
-		r.log.Infof("all partitions are writable after %v", time.Since(began))
+	switch {
+	case long && !promised.needsHealing:
+		time.Sleep(promised.at(lease) + upTo(probeInterval)) // an earlier write may precede the outage
+		require.NoError(r.t, r.probe.writeAll(began.Add(r.plan.limit(promised))), "the manual promises writes within %v: %v", r.plan.limit(promised), r.Deployment)
+		r.log.Infof("all partitions are writable after %v of %v", time.Since(began), r.plan.limit(promised))
 		time.Sleep(upTo(time.Second))
 	case long:
 		time.Sleep(lease + upTo(2*lease))
@@ -140,14 +146,18 @@ func (r *run) round() {
 	if r.idle != nil {
 		r.idle.resume(r.t)
 	}
-	r.log.Info("heal")
-	heal(effects)
+	healing := effects
 	effects = nil
-	r.recover(pair)
+	r.heal(healing)
+	r.recover(promised)
 }
 
-func heal(effects []effect) {
+func (r *run) heal(effects []effect) {
 	for _, e := range effects {
+		if e.struck() {
+			r.log.Info(struck)
+		}
+		r.log.Info("heal")
 		e.heal()
 	}
 }
@@ -161,39 +171,55 @@ func (r *run) inject(random *rand.Rand, controller *sim.Gateway) effect {
 		g = r.Running()[n%len(r.Running())]
 	}
 	at := target{run: r, Gateway: g, random: rand.New(rand.NewPCG(random.Uint64(), 0)), controller: controller}
-	r.log.Infof("%s: %s (%v, controller %v)", injected, f.name, g, controller)
+	r.log.Infof("inject fault: %s (%v, controller %v)", f.name, g, controller)
 	return f.inject(at)
 }
 
-// recover allows the longest time that the manual states for any fault, and then the clients' own.
-func (r *run) recover(pair bool) {
-	healed := time.Now()
-	deadline := healed.Add(slowest.in(r.plan.Lease) + probeSlack)
-	if pair && r.plan.Mode == sim.Single {
-		deadline = healed.Add(restartWithoutProof + probeSlack)
+// recover requires writes within the time that the manual states. It then allows the gateways
+// that have lost their leases to join again, and the clients their own time.
+func (r *run) recover(promised promise) {
+	healed, limit := time.Now(), r.plan.limit(promised)
+	if r.plan.Mode == sim.Single && r.pair && slices.Contains(r.hit, any(r.Gateways[0])) {
+		limit = restartWithoutProof + r.plan.limit(atOnce)
 	}
-	for ; r.restartExited() || !r.Settled(); time.Sleep(50 * time.Millisecond) {
-		require.False(r.t, time.Now().After(deadline), "the gateways do not settle: %v", r.Deployment)
-	}
-	require.NoError(r.t, r.probe.writeAll(deadline), "%v", r.Deployment)
-	writable := time.Since(healed)
+	r.background.Go(func() {
+		if assert.NoError(r.t, r.probe.writeAll(healed.Add(limit)), "the manual promises writes within %v of healing: %v", limit, r.Deployment) {
+			r.log.Infof("all partitions are writable after %v of %v", time.Since(healed), limit)
+		}
+	})
+	r.AwaitWithin(limit+r.plan.limit(silent), "the gateways to settle", func() bool { return !r.restartExited() && r.Settled() })
+	require.NoError(r.t, r.probe.writeAll(healed.Add(limit+r.plan.limit(silent))), "%v", r.Deployment)
+	writable := time.Now()
 	require.NoError(r.t, r.workload.ProgressWithin(r.t, clientRecovery), "%v", r.Deployment)
 	r.background.Wait()
-	r.log.Infof("recovered: partitions after %v, clients after %v", writable, time.Since(healed))
-	if r.t.Failed() {
+	require.Less(r.t, time.Since(writable), clientRecovery+time.Second, "new producers, or the clients of the recreated topic, are late")
+	r.log.Infof("recovered: gateways after %v, clients after %v", writable.Sub(healed), time.Since(healed))
+	if r.checkErrors(); r.t.Failed() {
 		r.t.FailNow()
 	}
 }
 
 // restartExited acts as the supervisor of a single gateway, which exits when it loses its lease.
-// No other gateway may exit with an error.
+// No other gateway may exit.
 func (r *run) restartExited() (restarted bool) {
-	for _, g := range r.Gateways {
-		if err := g.Err(); err != nil {
-			require.Equal(r.t, sim.Single, r.plan.Mode, "%v has exited: %v", g, err)
+	for _, g := range r.Gateways[:r.plan.Gateways] {
+		if !g.Running() {
+			require.True(r.t, r.plan.Mode == sim.Single && g.Err() != nil, "%v has exited (error: %v)", g, g.Err())
 			g.Start()
 			restarted = true
 		}
 	}
 	return restarted
+}
+
+// leaseLost matches the only errors that the faults may cause, because none of them loses data.
+var leaseLost = regexp.MustCompile(`lost its (journal|lease)|internal stream is lost`)
+
+// checkErrors fails the test if a gateway has logged any other error, or has exited with one.
+func (r *run) checkErrors() {
+	for _, g := range r.Gateways {
+		for line := range strings.Lines(g.Warnings()) {
+			require.False(r.t, strings.Contains(line, "\tERROR\t") && !leaseLost.MatchString(line), line)
+		}
+	}
 }

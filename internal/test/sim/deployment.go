@@ -62,6 +62,8 @@ type Spec struct {
 	Configure func(*app.Config)
 	// Modules are added to each gateway.
 	Modules []Module
+	// Panics allows handlers to panic. A gateway survives that, so the test would not notice otherwise.
+	Panics bool
 	// Log receives the lines of all gateways at LogLevel. The default is the test's output.
 	Log      io.Writer
 	LogLevel zapcore.Level
@@ -148,6 +150,9 @@ func (d *Deployment) stop() {
 	}
 	for _, g := range d.Gateways {
 		g.processes.Wait()
+		if warnings := g.Warnings(); strings.Contains(warnings, "panic") && !d.spec.Panics {
+			d.t.Errorf("%v has recovered from a panic:\n%s", g, warnings)
+		}
 	}
 }
 

@@ -86,8 +86,11 @@ func (g *Gateway) Start() {
 	modules := p.modules(g.Modules)
 	g.processes.Go(func() {
 		defer close(p.exited)
-		p.err = app.Serve(ctx, config, log, modules)
-		log.Info("exited", zap.Error(p.err))
+		if p.err = app.Serve(ctx, config, log, modules); p.err != nil {
+			log.Error("exited", zap.Error(p.err))
+		} else {
+			log.Info("exited")
+		}
 		p.Kill()
 	})
 }

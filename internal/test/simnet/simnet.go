@@ -35,6 +35,7 @@ type link struct {
 	loopback bool
 	cut      outage
 	delay    time.Duration
+	uses     int
 }
 
 // outage counts overlapping faults.
@@ -83,6 +84,13 @@ func (n *Network) Reset(a, b netip.Addr) {
 	})
 }
 
+// Uses counts the writes, closes and attempts to connect that have taken a link.
+func (n *Network) Uses(from, to netip.Addr) int {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.link(from, to).uses
+}
+
 func (n *Network) fault(begin, end func()) (heal func()) {
 	n.change(begin)
 	return sync.OnceFunc(func() { n.change(end) })
@@ -107,7 +115,7 @@ func (n *Network) link(from, to netip.Addr) *link {
 
 // transit returns how long the next bytes on a link take.
 func (n *Network) transit(l *link) time.Duration {
-	if l.loopback {
+	if l.uses++; l.loopback {
 		return 0
 	}
 	return n.latency + l.delay + time.Duration(n.random.Int64N(int64(n.jitter)+1))

@@ -83,6 +83,11 @@ func TestNetwork(t *testing.T) {
 		heal()
 		receives(t, p.server, "late", nil)
 	})
+	connected(t, "each direction counts its uses", func(t *testing.T, p pair) {
+		out, back := p.Uses(a, b), p.Uses(b, a)
+		write(t, p.client, "1")
+		require.Equal(t, []int{out + 1, back}, []int{p.Uses(a, b), p.Uses(b, a)})
+	})
 	connected(t, "a reset discards", func(t *testing.T, p pair) {
 		write(t, p.client, "lost")
 		p.Reset(b, a)

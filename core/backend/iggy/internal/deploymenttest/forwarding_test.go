@@ -177,7 +177,7 @@ func TestFailuresOnTheControllerCloseTheConnection(t *testing.T) {
 			require.Regexp(t, "on the controller: .*"+want, member.Warnings())
 			require.Zero(t, budget().Stats().Used)
 		}
-	})
+	}, func(s *sim.Spec) { s.Panics = true })
 }
 
 func TestClientsChooseLeaders(t *testing.T) {
