@@ -149,6 +149,13 @@ func (b *Batch) SetCreateTime(ms int64) { b.setTime(b.Attributes&^logAppendTimeB
 // CRC. The records themselves are not touched: readers see MaxTimestamp.
 func (b *Batch) SetLogAppendTime(ms int64) { b.setTime(b.Attributes|logAppendTimeBit, ms) }
 
+// SetProducer makes the batch that of an idempotent producer, and sets the CRC.
+func (b *Batch) SetProducer(id int64, epoch int16, baseSequence int32) {
+	b.ProducerID, b.ProducerEpoch, b.BaseSequence = id, epoch, baseSequence
+	seal(b.Bytes, *b, b.Attributes)
+	b.CRC = binary.BigEndian.Uint32(b.Bytes[atCRC:])
+}
+
 func (b *Batch) setTime(attributes int16, ms int64) {
 	b.Attributes, b.MaxTimestamp = attributes, ms
 	binary.BigEndian.PutUint16(b.Bytes[atAttributes:], uint16(attributes))

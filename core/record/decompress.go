@@ -3,7 +3,6 @@ package record
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io"
 )
 
@@ -35,23 +34,29 @@ func (c Compressed) Bytes(ctx context.Context, limit int) ([]byte, error) {
 		}
 		return c.plan.data, nil
 	}
-	d, err := c.plan.open(ctx)
-	if err != nil {
+	out := &limitedBuffer{limit: limit}
+	if err := c.plan.writeTo(ctx, out); err != nil {
 		return nil, err
 	}
+	return out.bytes, nil
+}
+
+// writeTo writes the data to w, decompressed.
+func (p plan) writeTo(ctx context.Context, w io.Writer) error {
+	if p.codec == None {
+		_, err := w.Write(p.data)
+		return err
+	}
+	d, err := p.open(ctx)
+	if err != nil {
+		return err
+	}
 	defer d.close()
-	var out []byte
 	for d.fill() {
-		if len(d.buf) > limit-len(out) {
-			return nil, ErrTooLong
+		if _, err := w.Write(d.buf); err != nil {
+			return err
 		}
-		out, d.buf = append(out, d.buf...), nil
+		d.buf = nil
 	}
-	switch {
-	case ctx.Err() != nil:
-		return nil, ctx.Err()
-	case d.end != io.EOF:
-		return nil, fmt.Errorf("%w: %w", ErrInvalid, d.end)
-	}
-	return out, nil
+	return d.done()
 }

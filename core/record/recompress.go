@@ -41,22 +41,7 @@ func (b Batch) writeRecords(ctx context.Context, w io.Writer) error {
 	if err != nil {
 		return err
 	}
-	if plan.codec == None {
-		_, err := w.Write(plan.data)
-		return err
-	}
-	d, err := plan.open(ctx)
-	if err != nil {
-		return err
-	}
-	defer d.close()
-	for d.fill() {
-		if _, err := w.Write(d.buf); err != nil {
-			return err
-		}
-		d.buf = nil
-	}
-	return d.done()
+	return plan.writeTo(ctx, w)
 }
 
 // encode compresses what write produces into out.

@@ -55,7 +55,7 @@ func (t *Retainer) Append(ctx context.Context, dst []byte, b Batch, horizon int6
 	if t.count == 0 {
 		return AppendEmpty(dst, b), nil
 	}
-	attributes := b.Attributes &^ codecMask
+	attributes := b.Attributes
 	start := Start{BaseOffset: b.BaseOffset, BaseTimestamp: b.BaseTimestamp, Codec: b.Codec()}
 	if horizon >= 0 {
 		start.BaseTimestamp = horizon
@@ -76,13 +76,16 @@ func (t *Retainer) Append(ctx context.Context, dst []byte, b Batch, horizon int6
 		return dst, err
 	}
 	out := t.build.Finish(b.LastOffsetDelta)
-	h := out[len(dst):]
-	if b.LogAppendTime() {
-		binary.BigEndian.PutUint64(h[atMaxTimestamp:], uint64(b.MaxTimestamp))
-	}
-	codec := int16(binary.BigEndian.Uint16(h[atAttributes:])) & codecMask
-	seal(h, b, attributes|codec)
+	sealRebuilt(out[len(dst):], b, attributes)
 	return out, nil
+}
+
+// sealRebuilt is seal for a batch that was built from the records of another. It keeps its own codec.
+func sealRebuilt(h []byte, from Batch, attributes int16) {
+	if from.LogAppendTime() {
+		binary.BigEndian.PutUint64(h[atMaxTimestamp:], uint64(from.MaxTimestamp))
+	}
+	seal(h, from, attributes&^codecMask|int16(binary.BigEndian.Uint16(h[atAttributes:]))&codecMask)
 }
 
 // AppendEmpty writes a batch without records behind dst. Offsets, producer, sequence

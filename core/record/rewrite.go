@@ -163,10 +163,6 @@ func (w *Rewriter) finish(b Batch) []byte {
 		// A header that contradicts its records stays wrong, so that Check still refuses it.
 		binary.BigEndian.PutUint32(h[atLastDelta:], uint32(b.LastOffsetDelta))
 	}
-	if b.LogAppendTime() {
-		binary.BigEndian.PutUint64(h[atMaxTimestamp:], uint64(b.MaxTimestamp))
-	}
-	codec := int16(binary.BigEndian.Uint16(h[atAttributes:])) & codecMask
-	seal(h, b, b.Attributes&^codecMask|codec)
+	sealRebuilt(h, b, b.Attributes)
 	return h
 }

@@ -43,6 +43,10 @@ func NewReader(src io.Reader, pool *Pool, maxFrame int) *Reader {
 	return &Reader{src: src, pool: pool, max: maxFrame, buf: make([]byte, ReadAhead)}
 }
 
+// Limit changes the longest payload that the Reader takes, in bytes, from the next
+// Prefix on.
+func (r *Reader) Limit(maxFrame int) { r.max = maxFrame }
+
 // Frame is the payload of one frame: header and body of a request.
 type Frame struct {
 	Payload []byte

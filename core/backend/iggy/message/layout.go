@@ -87,11 +87,7 @@ func appendEntry(block []byte, keyKind byte, prefix string, name, value []byte) 
 
 // appendMark appends one of the gateway's own headers.
 func appendMark(block []byte, key, value string) []byte {
-	block = append(block, kindString)
-	block = binary.LittleEndian.AppendUint32(block, uint32(len(key)))
-	block = append(append(block, key...), kindRaw)
-	block = binary.LittleEndian.AppendUint32(block, uint32(len(value)))
-	return append(block, value...)
+	return appendEntry(block, kindString, key, nil, []byte(value))
 }
 
 // plainBlock is the block of a record with neither key nor headers. It is shared
