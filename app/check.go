@@ -24,7 +24,7 @@ const aLongTime = int64(100 * 365 * 24 * time.Hour)
 
 // boundsOf returns the bounds of a number. Most numbers are limits over what
 // is stored or waited for: nothing works with a limit of zero, so it is
-// refused rather than read as "no limit". The exceptions are listed.
+// refused rather than read as "no limit". The exceptions have the tag option zero.
 func boundsOf(k config.Key) bounds {
 	b := bounds{1, math.MaxInt64}
 	if k.Zero {
@@ -37,28 +37,6 @@ func boundsOf(k config.Key) bounds {
 		b.most = math.MaxInt32
 	}
 	switch k.Pattern {
-	case "node_id",
-		"max_connections_per_address",    // 0: any number
-		"listeners.NAME.max_connections", // 0: any number
-		"shutdown_drain",                 // 0: requests in work are abandoned at once
-		"budget_wait",                    // 0: not at all
-		"offsets.metadata_max",           // 0: only empty metadata
-		"iggy.cache_bytes",               // 0: nothing is kept
-		"metrics.lag_series_max",         // 0: no lag is shown
-		"storage.compaction.rate_bytes",  // 0: any
-		"quotas.producer_byte_rate",      // 0: any
-		"quotas.consumer_byte_rate",      // 0: any
-		"sasl.iggy.cache_time",           // 0: nothing is remembered
-		"sasl.max_reauth",                // 0: as long as what the client logged in with
-		"sasl.failure_delay",             // 0: not at all
-		"sasl.max_failure_delay",         // 0: not at all
-		"sasl.oauthbearer.clock_skew",    // 0: not at all
-		"tls.expiry_warning",             // 0: never
-		"audit.rate",                     // 0: any number
-		"audit.rate_per_source",          // 0: any number
-		"groups.initial_rebalance_delay", // 0: not at all
-		"groups.max_rebalance_timeout":   // 0: no cap
-		b.least = 0
 	case "groups.min_session_timeout", "groups.max_session_timeout": // int32 of ms on the wire
 		b = bounds{int64(time.Millisecond), math.MaxInt32 * int64(time.Millisecond)}
 	case "telemetry.push_interval": // as Kafka's interval.ms

@@ -37,7 +37,7 @@ type Config struct {
 	Server server.Config `koanf:",squash"`
 	// NodeID is the broker ID of the gateway (default 1). With scale_out.enabled, each
 	// gateway needs its own.
-	NodeID int32 `koanf:"node_id"`
+	NodeID int32 `koanf:"node_id,zero"`
 	// DescribePartitionsMax is the maximum number of partitions in one
 	// DescribeTopicPartitions response (default 2000).
 	DescribePartitionsMax int32 `koanf:"describe_partitions_max"`

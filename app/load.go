@@ -65,13 +65,6 @@ func (l loaded) withPlugins(modules []fx.Option) []fx.Option {
 //go:embed config_docs.txt
 var docFile string
 
-// pathKeys are the keys that name a file or a directory.
-var pathKeys = []string{
-	"storage.dir", "iggy.tls.ca_file", "iggy.topic_map_file", "sasl.users_file", "sasl.oauthbearer.jwks",
-	"tls.certificate", "tls.key", "tls.client_ca",
-	"listeners.NAME.certificate", "listeners.NAME.key", "listeners.NAME.client_ca",
-}
-
 // tree returns the keys of l. Setting one changes l.
 func (l *loaded) tree() config.Tree {
 	help := map[string]string{}
@@ -88,6 +81,5 @@ func (l *loaded) tree() config.Tree {
 		k.Pairs = k.Name == "iggy.topic_map"
 		k.Joined = k.Name == "iggy.address" || k.Name == "iggy.accept_changes" || k.Pairs
 		k.Secret = k.Secret || endsIn(".password", ".token")
-		k.Path = k.Path || slices.Contains(pathKeys, k.Pattern)
 	}, l.plugins)
 }

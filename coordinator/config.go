@@ -24,10 +24,10 @@ type Config struct {
 	MaxSessionTimeout time.Duration `koanf:"max_session_timeout"`
 	// MaxRebalanceTimeout caps the rebalance timeout that members request (default 0:
 	// no cap).
-	MaxRebalanceTimeout time.Duration `koanf:"max_rebalance_timeout"`
+	MaxRebalanceTimeout time.Duration `koanf:"max_rebalance_timeout,zero"`
 	// InitialRebalanceDelay is how long a new group waits for more members before its
 	// first rebalance completes (default 3s; 0: no delay).
-	InitialRebalanceDelay time.Duration `koanf:"initial_rebalance_delay"`
+	InitialRebalanceDelay time.Duration `koanf:"initial_rebalance_delay,zero"`
 	// NewMemberJoinTimeout is how long a new member may wait for its first join to
 	// complete before it is removed (default 5m).
 	NewMemberJoinTimeout time.Duration `koanf:"new_member_join_timeout"`

@@ -8,7 +8,7 @@ type Config struct {
 	// is not reported). A group has one series for each partition with a committed
 	// offset. Groups are taken in name order; those over the limit are omitted and
 	// counted.
-	LagSeriesMax int `koanf:"lag_series_max"`
+	LagSeriesMax int `koanf:"lag_series_max,zero"`
 	// LagInterval is how long consumer lag is cached, so that frequent scrapes add no
 	// load to the storage backend (default 10s).
 	LagInterval time.Duration `koanf:"lag_interval"`

@@ -16,7 +16,7 @@ type Config struct {
 	// MaxReauth is the maximum lifetime of a SASL session, after which the client must
 	// re-authenticate on its connection (default 0s: until the client's credential
 	// expires).
-	MaxReauth time.Duration `koanf:"max_reauth"`
+	MaxReauth time.Duration `koanf:"max_reauth,zero"`
 	// MaxTokenSize is the maximum size of a SASL token sent by a client (default
 	// 64KiB). A larger token closes the connection.
 	MaxTokenSize int `koanf:"max_token_size"`
@@ -32,12 +32,12 @@ type Config struct {
 	// (default 100ms; 0: no delay and no brute-force limit). It doubles with each
 	// further failure from the same IP address, and resets after a minute without
 	// failures.
-	FailureDelay time.Duration `koanf:"failure_delay"`
+	FailureDelay time.Duration `koanf:"failure_delay,zero"`
 	// MaxFailureDelay is the upper limit for the delay that starts at
 	// sasl.failure_delay (default 5s). It also sets the brute-force limit: in this
 	// time, one IP address can fail at most 32 times per user name and 128 times in
 	// total.
-	MaxFailureDelay time.Duration `koanf:"max_failure_delay"`
+	MaxFailureDelay time.Duration `koanf:"max_failure_delay,zero"`
 }
 
 // DefaultConfig returns the defaults.

@@ -41,7 +41,7 @@ type Config struct {
 	// MaxConnectionsPerAddress is the maximum number of open connections from one IP
 	// address (default 0: unlimited). An IPv6 /64 network counts as one address.
 	// Connections over the limit are closed immediately.
-	MaxConnectionsPerAddress int `koanf:"max_connections_per_address"`
+	MaxConnectionsPerAddress int `koanf:"max_connections_per_address,zero"`
 	// ConnectionRate is the maximum number of connections accepted per second across
 	// all listeners, with an equal burst size (default 0: unlimited). Further
 	// connections wait. To limit the rate per IP address, use
@@ -66,7 +66,7 @@ type Config struct {
 	WriteTimeout time.Duration `koanf:"write_timeout"`
 	// ShutdownDrain is how long in-flight requests may continue during shutdown
 	// (default 25s; 0: cancel them immediately).
-	ShutdownDrain time.Duration `koanf:"shutdown_drain"`
+	ShutdownDrain time.Duration `koanf:"shutdown_drain,zero"`
 	// MemoryBudget is the memory available to all in-flight requests together, for
 	// large frames, decoded request bodies and the estimated size of responses
 	// (default 512MiB). The default is lowered to half of a cgroup memory limit if
@@ -78,7 +78,7 @@ type Config struct {
 	// BudgetWait is how long a request waits for memory when memory_budget is
 	// exhausted, before its connection is closed (default 5s; 0: do not wait). A Fetch
 	// that waits this long for other Fetch responses returns no records instead.
-	BudgetWait time.Duration `koanf:"budget_wait"`
+	BudgetWait time.Duration `koanf:"budget_wait,zero"`
 	// RequestMemory is the maximum size of one request body after decoding (default
 	// 64MiB). A larger request is treated as malformed.
 	RequestMemory int64 `koanf:"request_memory"`

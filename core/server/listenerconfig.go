@@ -29,19 +29,19 @@ type ListenerConfig struct {
 	Mechanisms []string `koanf:"mechanisms"`
 	// Certificate is the PEM file with this listener's certificate chain (default "":
 	// use tls.certificate).
-	Certificate string `koanf:"certificate"`
+	Certificate string `koanf:"certificate,path"`
 	// Key is the PEM file with this listener's private key (default "": use tls.key
 	// or, if the listener has its own certificate, the key in that file).
-	Key string `koanf:"key"`
+	Key string `koanf:"key,path"`
 	// ClientCA is the PEM file with the CA certificates that this listener uses to
 	// verify client certificates (default "": use tls.client_ca).
-	ClientCA string `koanf:"client_ca"`
+	ClientCA string `koanf:"client_ca,path"`
 	// ClientAuth controls whether this listener asks for a client certificate: none,
 	// requested or required (default "": use tls.client_auth).
 	ClientAuth string `koanf:"client_auth"`
 	// MaxConnections is the maximum number of open connections on this listener
 	// (default 0: only the top-level max_connections applies).
-	MaxConnections int `koanf:"max_connections"`
+	MaxConnections int `koanf:"max_connections,zero"`
 	// ConnectionRate is the maximum number of connections accepted per second on this
 	// listener, with an equal burst size (default 0: unlimited). Further connections
 	// wait.

@@ -42,7 +42,7 @@ type Fetch struct {
 type Offsets struct {
 	// MetadataMax is the maximum length of a committed offset's metadata, in UTF-16
 	// code units (default 4096; 0: only empty metadata is allowed).
-	MetadataMax int `koanf:"metadata_max"`
+	MetadataMax int `koanf:"metadata_max,zero"`
 }
 
 // Describe bounds DescribeTopicPartitions.

@@ -13,11 +13,11 @@ type Config struct {
 	Enabled bool `koanf:"enabled"`
 	// RatePerSource is the maximum number of audit lines per minute for each event
 	// type from one IP address (default 10; 0: unlimited).
-	RatePerSource int `koanf:"rate_per_source"`
+	RatePerSource int `koanf:"rate_per_source,zero"`
 	// Rate is the maximum number of audit lines per minute for each event type
 	// (default 120; 0: unlimited). The next line that is logged reports how many were
 	// suppressed.
-	Rate int `koanf:"rate"`
+	Rate int `koanf:"rate,zero"`
 }
 
 // DefaultConfig returns the section as it is without being set.

@@ -14,7 +14,7 @@ type Config struct {
 	// CacheTime is how long a password that the Iggy server accepted is cached
 	// (default 30s; 0: verify every authentication). An old password, or a deleted or
 	// inactive user, can still authenticate for up to this long.
-	CacheTime time.Duration `koanf:"cache_time"`
+	CacheTime time.Duration `koanf:"cache_time,zero"`
 	// MaxLogins is the maximum number of concurrent password checks sent to the Iggy
 	// server (default 2). Each check briefly blocks the server.
 	MaxLogins int `koanf:"max_logins"`

@@ -19,7 +19,7 @@ type Config struct {
 	// JWKS is the URL or file path of the JSON Web Key Set (RFC 7517) used to verify
 	// token signatures (default "": OAUTHBEARER is disabled). A URL must use HTTPS
 	// unless it points to the local machine.
-	JWKS string `koanf:"jwks"`
+	JWKS string `koanf:"jwks,path"`
 	// JWKSRefresh is the interval at which the key set is reloaded (default 1h). A
 	// file is also checked every 10s. A token with an unknown key ID triggers a reload
 	// of the file or URL, at most once every 10s.
@@ -47,7 +47,7 @@ type Config struct {
 	Algorithms []string `koanf:"algorithms"`
 	// ClockSkew is the allowed difference between the issuer's clock and the gateway's
 	// clock (default 30s; 0: no difference is allowed).
-	ClockSkew time.Duration `koanf:"clock_skew"`
+	ClockSkew time.Duration `koanf:"clock_skew,zero"`
 	// PrincipalClaim is the claim that contains the user name (default sub).
 	PrincipalClaim string `koanf:"principal_claim"`
 	// ScopeClaim is the claim that contains the scopes, as a list or a space-separated

@@ -24,10 +24,10 @@ type Config struct {
 	// ProducerByteRate is the produce limit, in bytes per second, for each client that
 	// has no stored quota (default 0: unlimited). In this section, a client is a pair
 	// of user and client ID.
-	ProducerByteRate int64 `koanf:"producer_byte_rate"`
+	ProducerByteRate int64 `koanf:"producer_byte_rate,zero"`
 	// ConsumerByteRate is the fetch limit, in bytes per second, for each client that
 	// has no stored quota (default 0: unlimited).
-	ConsumerByteRate int64 `koanf:"consumer_byte_rate"`
+	ConsumerByteRate int64 `koanf:"consumer_byte_rate,zero"`
 	// RequestPercentage is the limit on request processing time, as a percentage of
 	// one CPU, for each client that has no stored quota (default 0: unlimited).
 	RequestPercentage float64 `koanf:"request_percentage"`

@@ -19,13 +19,13 @@ type Config struct {
 	// listeners (default "": none). Put the listener's certificate first, followed by
 	// any intermediate certificates up to a CA that clients trust. This file and the
 	// other TLS files are reloaded when they change.
-	Certificate string `koanf:"certificate"`
+	Certificate string `koanf:"certificate,path"`
 	// Key is the PEM file with the certificate's unencrypted private key (default "":
 	// the key is in the certificate file).
-	Key string `koanf:"key"`
+	Key string `koanf:"key,path"`
 	// ClientCA is the PEM file with the CA certificates used to verify client
 	// certificates (default "": none).
-	ClientCA string `koanf:"client_ca"`
+	ClientCA string `koanf:"client_ca,path"`
 	// ClientAuth controls whether clients are asked for a certificate: none, requested
 	// or required (default none). A certificate that a client presents must always be
 	// valid.
@@ -42,7 +42,7 @@ type Config struct {
 	// ExpiryWarning is how long before the certificate, or a CA in tls.client_ca,
 	// expires that the gateway starts logging a daily warning (default 336h; 0: never
 	// warn).
-	ExpiryWarning time.Duration `koanf:"expiry_warning"`
+	ExpiryWarning time.Duration `koanf:"expiry_warning,zero"`
 }
 
 // DefaultConfig returns a section without a certificate.

@@ -7,7 +7,7 @@ type Config struct {
 	// UsersFile is a file of SCRAM credentials, one per line, as printed by
 	// "kafka-gateway scram NAME" (default "": none). It is reloaded when it changes.
 	// Clients cannot alter the users in this file.
-	UsersFile string `koanf:"users_file"`
+	UsersFile string `koanf:"users_file,path"`
 	// MaxCredentials is the maximum number of SCRAM credentials that clients may store
 	// (default 100000; 0: unlimited). A user has at most one per mechanism. Each takes
 	// about 0.5 KiB plus the user name.

@@ -30,7 +30,7 @@ type Compaction struct {
 	Memory int64 `koanf:"memory"`
 	// Rate is the maximum number of bytes per second that compaction reads and writes,
 	// which leaves disk bandwidth for clients (default 64MiB; 0: unlimited).
-	Rate int64 `koanf:"rate_bytes"`
+	Rate int64 `koanf:"rate_bytes,zero"`
 }
 
 const (

@@ -15,7 +15,7 @@ import (
 type Config struct {
 	// Dir is the data directory, which is created if it does not exist (default
 	// ./data).
-	Dir string `koanf:"dir"`
+	Dir string `koanf:"dir,path"`
 	// Sync flushes every write to disk before acknowledging it, so that it survives a
 	// power failure (default false). With false, acknowledged data survives a crash of
 	// the process and the operating system decides when to flush it, as with a Kafka

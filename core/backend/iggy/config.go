@@ -48,7 +48,7 @@ type Config struct {
 	// TopicMapFile is a TOML topic map of Apache Iggy's own Kafka gateway (default "":
 	// none). Its default_stream replaces iggy.stream, and its entries add to
 	// iggy.topic_map.
-	TopicMapFile string `koanf:"topic_map_file"`
+	TopicMapFile string `koanf:"topic_map_file,path"`
 	// SoleWriter declares that only this gateway writes to the topics (default false).
 	// The gateway then skips verifying each base offset and does not poll for records
 	// from native Iggy clients.
@@ -58,7 +58,7 @@ type Config struct {
 	SendBytes int64 `koanf:"send_bytes"`
 	// CacheBytes is the size of the cache of recently produced or read batches, which all
 	// consumers share (default 64MiB; 0: no cache).
-	CacheBytes int64 `koanf:"cache_bytes"`
+	CacheBytes int64 `koanf:"cache_bytes,zero"`
 	// FetchCompression is the compression codec for record batches that are built from
 	// stored Iggy messages: producer, none, gzip, snappy, lz4 or zstd (default producer:
 	// the codec that each record's producer used, and none for native Iggy clients).

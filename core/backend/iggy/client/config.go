@@ -53,7 +53,7 @@ type TLS struct {
 	Enabled bool `koanf:"enabled"`
 	// CAFile is a PEM file with the CA certificates used to verify the Iggy server's
 	// certificate (default "": the operating system's CAs).
-	CAFile string `koanf:"ca_file"`
+	CAFile string `koanf:"ca_file,path"`
 	// ServerName is the host name that the Iggy server's certificate must match
 	// (default "": the host in iggy.address).
 	ServerName string `koanf:"server_name"`
