@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"net"
-	"net/netip"
 	"reflect"
 	"slices"
 	"strings"
@@ -14,6 +13,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/chosen"
 	"github.com/iggykafka/gateway/core/security"
 	"github.com/iggykafka/gateway/core/server"
+	"github.com/iggykafka/gateway/internal/util/network"
 	"github.com/iggykafka/gateway/security/authorizer"
 	"github.com/iggykafka/gateway/security/plain"
 )
@@ -134,10 +134,6 @@ func (l loaded) knowsClients(n server.NamedListener) bool {
 
 // onlyHere reports whether an address can be reached from this machine alone.
 func onlyHere(listen string) bool {
-	host, _, err := net.SplitHostPort(listen)
-	if err != nil {
-		return false
-	}
-	ip, err := netip.ParseAddr(host)
-	return host == "localhost" || err == nil && ip.IsLoopback()
+	host, _, _ := net.SplitHostPort(listen) // empty after an error
+	return network.Loopback(host)
 }

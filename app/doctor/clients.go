@@ -19,6 +19,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/iggykafka/gateway/app/cli"
+	"github.com/iggykafka/gateway/internal/util/network"
 )
 
 // ahead is how far in the future a record's time may be: clocks differ a little.
@@ -112,7 +113,7 @@ func (s Setup) advertised(ctx context.Context, cluster string, broker kmsg.Metad
 		return found(check, Fail, fmt.Sprintf("clients are sent to %s, which does not answer Metadata: %v", address, err), remedy)
 	case there.Cluster != cluster:
 		return found(check, Fail, fmt.Sprintf("clients are sent to %s, where another cluster answers, %s", address, there.Cluster), remedy)
-	case s.Local && loopback(broker.Host) && !loopback(host(s.listenerFor().Listen)):
+	case s.Local && network.Loopback(broker.Host) && !network.Loopback(host(s.listenerFor().Listen)):
 		return found(check, Warn, fmt.Sprintf("the gateway listens on %s but sends clients to %s, which other machines cannot reach", s.listenerFor().Listen, address), remedy)
 	}
 	return ok(check, "clients are sent to %s, which leads back here", address)
@@ -260,13 +261,4 @@ func reachable(listen string) string {
 		host = "127.0.0.1"
 	}
 	return net.JoinHostPort(host, port)
-}
-
-// loopback tells whether only this machine can reach a host.
-func loopback(host string) bool {
-	if host == "localhost" {
-		return true
-	}
-	ip, err := netip.ParseAddr(host)
-	return err == nil && ip.IsLoopback()
 }

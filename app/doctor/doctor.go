@@ -10,6 +10,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"text/tabwriter"
 	"time"
@@ -90,12 +91,7 @@ type Report []Finding
 
 // Healthy tells that nothing failed.
 func (r Report) Healthy() bool {
-	for _, f := range r {
-		if f.Status == Fail {
-			return false
-		}
-	}
-	return true
+	return !slices.ContainsFunc(r, func(f Finding) bool { return f.Status == Fail })
 }
 
 // Text writes the report for people.

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/iggykafka/gateway/app/cli"
+	"github.com/iggykafka/gateway/internal/util/network"
 )
 
 // Listener is a listener as it is configured.
@@ -94,7 +95,7 @@ func (s Setup) exposure() (findings []Finding) {
 	warn := func(text, remedy string) { findings = append(findings, found(check, Warn, text, remedy)) }
 	open := ""
 	for _, l := range s.Listeners {
-		if loopback(host(l.Listen)) {
+		if network.Loopback(host(l.Listen)) {
 			continue
 		}
 		open = l.Listen
@@ -115,7 +116,7 @@ func (s Setup) exposure() (findings []Finding) {
 	}
 	const sensitive = "record contents, ACLs, users and quotas"
 	secured := s.Authorizer || slices.ContainsFunc(s.Listeners, Listener.canAuthenticate)
-	switch public := !loopback(host(s.Admin)); {
+	switch public := !network.Loopback(host(s.Admin)); {
 	case s.Admin == "":
 	case s.BasicAuth && public && !s.AdminTLS:
 		warn(fmt.Sprintf("browsers send passwords to the console on %s without encryption", s.Admin), "set admin.certificate")

@@ -3,7 +3,6 @@ package oauthbearer
 import (
 	"errors"
 	"fmt"
-	"net"
 	"net/url"
 	"slices"
 	"strings"
@@ -11,6 +10,8 @@ import (
 
 	"github.com/golang-jwt/jwt/v5"
 	"go.uber.org/zap"
+
+	"github.com/iggykafka/gateway/internal/util/network"
 )
 
 // Config is the section "sasl.oauthbearer". Its keys are named after Kafka's
@@ -166,15 +167,10 @@ func checkURL(u *url.URL) error {
 		return errors.New("the URL has no host; set it to a URL such as https://HOST/PATH")
 	case u.User != nil:
 		return errors.New("the URL contains credentials, which would appear in logs; remove them")
-	case u.Scheme == "https", u.Scheme == "http" && loopback(u.Hostname()):
+	case u.Scheme == "https", u.Scheme == "http" && network.Loopback(u.Hostname()):
 		return nil
 	case u.Scheme == "http":
 		return errors.New("signing keys fetched over plain HTTP can be forged; use https")
 	}
 	return fmt.Errorf("unsupported URL scheme %q; use https or a file path", u.Scheme)
-}
-
-func loopback(host string) bool {
-	ip := net.ParseIP(host)
-	return host == "localhost" || ip != nil && ip.IsLoopback()
 }

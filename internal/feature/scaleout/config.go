@@ -101,5 +101,3 @@ func split(address string) (host, port string) {
 }
 
 func wildcard(host string) bool { return host == "" || net.ParseIP(host).IsUnspecified() }
-
-func loopback(host string) bool { return host == "localhost" || net.ParseIP(host).IsLoopback() }

@@ -10,6 +10,7 @@ import (
 	"github.com/iggykafka/gateway/core/permissions"
 	"github.com/iggykafka/gateway/core/server"
 	"github.com/iggykafka/gateway/internal/common/peer"
+	"github.com/iggykafka/gateway/internal/util/network"
 )
 
 // newNode returns the gateway's end of the calls between gateways. It does not listen yet.
@@ -50,7 +51,7 @@ func listen(node *peer.Node, c Config, kafka server.ListenerConfig, log *zap.Log
 		return fmt.Errorf("scale_out.listen: %w; set it to a free local address (port 0 picks a free port)", err)
 	}
 	log.Info("listening for other gateways", zap.Stringer("listen", bound), zap.String("advertise", node.Address()))
-	if host, _ := split(node.Address()); c.Advertise == "" && loopback(host) && !bound.IP.IsLoopback() {
+	if host, _ := split(node.Address()); c.Advertise == "" && network.Loopback(host) && !bound.IP.IsLoopback() {
 		log.Warn("gateways on other hosts cannot reach this one; set scale_out.advertise", zap.String("advertise", node.Address()))
 	}
 	return nil

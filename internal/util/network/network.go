@@ -1,10 +1,11 @@
-// Package network lets a simulation replace the operating system's TCP.
+// Package network lets a simulation replace the operating system's TCP, and recognizes local hosts.
 package network
 
 import (
 	"context"
 	"net"
 	"net/http"
+	"net/netip"
 )
 
 // Network opens TCP connections. A nil Network is the operating system's. Addresses are
@@ -41,4 +42,10 @@ func RoundTrip(n Network, next http.RoundTripper, r *http.Request) (*http.Respon
 		return i.RoundTrip(next, r)
 	}
 	return next.RoundTrip(r)
+}
+
+// Loopback reports whether a host is localhost or a loopback address.
+func Loopback(host string) bool {
+	ip, _ := netip.ParseAddr(host) // the zero address is not a loopback address
+	return host == "localhost" || ip.IsLoopback()
 }
