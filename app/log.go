@@ -27,7 +27,7 @@ func newLogger(c Log, w io.Writer) (*zap.Logger, error) {
 		style.ConsoleSeparator = "  "
 		encoder = zapcore.NewConsoleEncoder(style)
 	}
-	core := zapcore.Core(short{zapcore.NewCore(encoder, zapcore.Lock(zapcore.AddSync(w)), level)})
+	core := short{Core: zapcore.NewCore(encoder, zapcore.Lock(zapcore.AddSync(w)), level)}
 	if level <= zapcore.DebugLevel {
 		return zap.New(core, zap.AddStacktrace(zapcore.ErrorLevel), zap.AddCaller()), nil
 	}
@@ -38,7 +38,7 @@ func newLogger(c Log, w io.Writer) (*zap.Logger, error) {
 			leftOut.Add(1)
 		}
 	})
-	return zap.New(sampled{zapcore.NewSamplerWithOptions(telling{core, leftOut}, time.Minute, sameLines, 0, count), core}), nil
+	return zap.New(sampled{zapcore.NewSamplerWithOptions(short{core.Core, leftOut}, time.Minute, sameLines, 0, count), core}), nil
 }
 
 // fxEvents returns a logger for what fx does. At debug it tells which

@@ -10,35 +10,12 @@ import (
 	"go.uber.org/zap/zapcore"
 )
 
-// telling adds to a line how many have been left out since the last one.
-type telling struct {
+// short cuts the fields of lines, which may hold what clients chose.
+type short struct {
 	zapcore.Core
+	// leftOut, unless nil, counts the lines that were left out. The next line reports them.
 	leftOut *atomic.Int64
 }
-
-// Check implements zapcore.Core.
-func (t telling) Check(line zapcore.Entry, to *zapcore.CheckedEntry) *zapcore.CheckedEntry {
-	if t.Enabled(line.Level) {
-		return to.AddCore(line, t)
-	}
-	return to
-}
-
-// Write implements zapcore.Core.
-func (t telling) Write(line zapcore.Entry, fields []zapcore.Field) error {
-	if n := t.leftOut.Swap(0); n > 0 {
-		fields = append(fields, zap.Int64("left_out_before", n))
-	}
-	return t.Core.Write(line, fields)
-}
-
-// With implements zapcore.Core.
-func (t telling) With(fields []zapcore.Field) zapcore.Core {
-	return telling{t.Core.With(fields), t.leftOut}
-}
-
-// short cuts the fields of lines, which may hold what clients chose.
-type short struct{ zapcore.Core }
 
 // maxField bounds one text of a line, in bytes: enough for every message of the
 // gateway's own, and far below what one request can name.
@@ -54,12 +31,18 @@ func (s short) Check(line zapcore.Entry, to *zapcore.CheckedEntry) *zapcore.Chec
 
 // Write implements zapcore.Core.
 func (s short) Write(line zapcore.Entry, fields []zapcore.Field) error {
-	return s.Core.Write(line, shortened(fields))
+	fields = shortened(fields)
+	if s.leftOut != nil {
+		if n := s.leftOut.Swap(0); n > 0 {
+			fields = append(fields, zap.Int64("left_out_before", n))
+		}
+	}
+	return s.Core.Write(line, fields)
 }
 
 // With implements zapcore.Core.
 func (s short) With(fields []zapcore.Field) zapcore.Core {
-	return short{s.Core.With(shortened(fields))}
+	return short{s.Core.With(shortened(fields)), s.leftOut}
 }
 
 // shortened cuts texts, and what errors and other values say of themselves. Stacks,
