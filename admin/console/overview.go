@@ -99,9 +99,7 @@ func (c *Console) overview(ctx context.Context, r *http.Request) (any, error) {
 	for _, l := range c.Node.Listeners() {
 		p.Listeners = append(p.Listeners, shownListener{Name: l.Name, Protocol: l.Protocol, Address: net.JoinHostPort(l.Host, strconv.Itoa(int(l.Port)))})
 	}
-	if len(p.Mix.Rates) > shownKeys {
-		p.Mix.Rates = p.Mix.Rates[:shownKeys]
-	}
+	p.Mix.Rates = p.Mix.Rates[:min(len(p.Mix.Rates), shownKeys)]
 	p.RateSort = rateColumns.sortAll(r, sortable{section: "mix", initial: "-five"}, p.Mix.Rates)
 	counts := livegroups.Of(c.Groups).Count()
 	p.Members, p.GroupBytes, p.Rebalances = counts.Members, counts.Bytes, counts.Rebalances

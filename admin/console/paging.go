@@ -3,7 +3,6 @@ package console
 import (
 	"fmt"
 	"net/http"
-	"net/url"
 	"strconv"
 )
 
@@ -29,10 +28,7 @@ func paged(r *http.Request, what, parameter string, n, size int) pager {
 	p.From = (p.Number - 1) * size
 	p.To = min(p.From+size, n)
 	to := func(number int) string {
-		query := url.Values{}
-		for name, values := range r.URL.Query() {
-			query[name] = values
-		}
+		query := r.URL.Query()
 		query.Set(parameter, strconv.Itoa(number))
 		return r.URL.Path + "?" + query.Encode()
 	}

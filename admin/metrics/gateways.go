@@ -13,6 +13,7 @@ import (
 // scaleOut reports this gateway's role among several. As in Kafka, only the controller
 // reports figures of the whole cluster, so that sums over all gateways are right.
 type scaleOut struct {
+	descriptions
 	gateways backend.Gateways
 	store    store
 	running  *gate.Gate
@@ -22,22 +23,14 @@ type scaleOut struct {
 }
 
 func newScaleOut(g backend.Gateways, s store, running *gate.Gate) *scaleOut {
-	return &scaleOut{
-		gateways: g, store: s, running: running,
-		controller: describe("scale_out_controller", "1 on the controller, 0 on the other active gateways. Present with scale_out.enabled."),
-		members:    describe("scale_out_gateways", "Active gateways that accept clients. Only the controller reports it."),
-		led:        describe("scale_out_led_partitions", "Partitions that this gateway leads."),
-		leaderless: describe("scale_out_leaderless_partitions", "Partitions without a leader. Only the controller reports it."),
-		moved: describe("scale_out_partition_moves_total",
-			"Partitions that had another leader than at the previous scrape. Every gateway counts all partitions, so take the maximum instead of the sum."),
-	}
-}
-
-// Describe implements prometheus.Collector.
-func (s *scaleOut) Describe(out chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{s.controller, s.members, s.led, s.leaderless, s.moved} {
-		out <- d
-	}
+	m := &scaleOut{gateways: g, store: s, running: running}
+	m.controller = m.declare("scale_out_controller", "1 on the controller, 0 on the other active gateways. Present with scale_out.enabled.")
+	m.members = m.declare("scale_out_gateways", "Active gateways that accept clients. Only the controller reports it.")
+	m.led = m.declare("scale_out_led_partitions", "Partitions that this gateway leads.")
+	m.leaderless = m.declare("scale_out_leaderless_partitions", "Partitions without a leader. Only the controller reports it.")
+	m.moved = m.declare("scale_out_partition_moves_total",
+		"Partitions that had another leader than at the previous scrape. Every gateway counts all partitions, so take the maximum instead of the sum.")
+	return m
 }
 
 // Collect implements prometheus.Collector.

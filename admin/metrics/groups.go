@@ -10,36 +10,41 @@ const ns = "kafka_gateway"
 
 // groups collects the coordinator's group counts.
 type groups struct {
+	descriptions
 	counter coordinator.Counter
 	groups, members, bytes,
 	rebalances *prometheus.Desc
 }
 
 func newGroups(c coordinator.Counter) *groups {
-	return &groups{
-		counter:    c,
-		groups:     describe("groups", "Consumer groups, by state.", "state"),
-		members:    describe("group_members", "Members of all consumer groups."),
-		bytes:      describe("group_memory_bytes", "Memory used by consumer groups, limited by groups.memory_budget."),
-		rebalances: describe("group_rebalances_total", "Completed rebalances across all groups."),
-	}
+	g := &groups{counter: c}
+	g.groups = g.declare("groups", "Consumer groups, by state.", "state")
+	g.members = g.declare("group_members", "Members of all consumer groups.")
+	g.bytes = g.declare("group_memory_bytes", "Memory used by consumer groups, limited by groups.memory_budget.")
+	g.rebalances = g.declare("group_rebalances_total", "Completed rebalances across all groups.")
+	return g
 }
 
-func describe(name, help string, labels ...string) *prometheus.Desc {
-	return prometheus.NewDesc(ns+"_"+name, help, labels, nil)
+// descriptions are the metrics that a collector has declared.
+type descriptions []*prometheus.Desc
+
+func (all *descriptions) declare(name, help string, labels ...string) *prometheus.Desc {
+	d := prometheus.NewDesc(ns+"_"+name, help, labels, nil)
+	*all = append(*all, d)
+	return d
+}
+
+// Describe implements prometheus.Collector.
+func (all descriptions) Describe(out chan<- *prometheus.Desc) {
+	for _, d := range all {
+		out <- d
+	}
 }
 
 // states are reported even when no group is in them.
 var states = []coordinator.State{
 	coordinator.Empty, coordinator.PreparingRebalance, coordinator.CompletingRebalance, coordinator.Stable,
 	coordinator.Assigning, coordinator.Reconciling, coordinator.NotReady,
-}
-
-// Describe implements prometheus.Collector.
-func (g *groups) Describe(out chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{g.groups, g.members, g.bytes, g.rebalances} {
-		out <- d
-	}
 }
 
 // Collect implements prometheus.Collector.

@@ -21,6 +21,7 @@ const storeTimeout = 2 * time.Second
 // and lag. Scrapes within the interval share one scan. It reports nothing
 // unless the store is running.
 type stored struct {
+	descriptions
 	store  store
 	shares shares
 	config Config
@@ -34,24 +35,16 @@ type stored struct {
 }
 
 func newStored(s store, c Config) *stored {
-	return &stored{
-		store: s, config: c,
-		topics:     describe("topics", "Topics."),
-		partitions: describe("partitions", "Partitions of all topics."),
-		total:      describe("log_dir_bytes", "Total size of the volume that holds the logs, if known."),
-		usable:     describe("log_dir_usable_bytes", "Free space on the volume that holds the logs, if known."),
-		omitted: describe("consumer_lag_omitted_groups",
-			"Groups whose lag is omitted because metrics.lag_series_max was reached, the scan timed out, a leader did not respond, or the name exceeds 256 bytes."),
-		took:   describe("store_look_duration_seconds", "Duration of the last scan of topics and committed offsets for metrics."),
-		errors: describe("store_look_errors_total", "Scans of topics and committed offsets that failed or timed out."),
-	}
-}
-
-// Describe implements prometheus.Collector.
-func (s *stored) Describe(out chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{s.topics, s.partitions, s.total, s.usable, s.omitted, s.took, s.errors} {
-		out <- d
-	}
+	m := &stored{store: s, config: c}
+	m.topics = m.declare("topics", "Topics.")
+	m.partitions = m.declare("partitions", "Partitions of all topics.")
+	m.total = m.declare("log_dir_bytes", "Total size of the volume that holds the logs, if known.")
+	m.usable = m.declare("log_dir_usable_bytes", "Free space on the volume that holds the logs, if known.")
+	m.omitted = m.declare("consumer_lag_omitted_groups",
+		"Groups whose lag is omitted because metrics.lag_series_max was reached, the scan timed out, a leader did not respond, or the name exceeds 256 bytes.")
+	m.took = m.declare("store_look_duration_seconds", "Duration of the last scan of topics and committed offsets for metrics.")
+	m.errors = m.declare("store_look_errors_total", "Scans of topics and committed offsets that failed or timed out.")
+	return m
 }
 
 // Collect implements prometheus.Collector.

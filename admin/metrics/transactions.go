@@ -15,6 +15,7 @@ import (
 // transactions reports the transaction coordinator's state and the lag of the last stable
 // offset. What cannot be read at the moment is omitted.
 type transactions struct {
+	descriptions
 	coordinator transaction.Describer
 	topics      backend.Topics
 	// running is open between the start and the stop of the store.
@@ -24,22 +25,14 @@ type transactions struct {
 }
 
 func newTransactions(c transaction.Describer, topics backend.Topics, running *gate.Gate) *transactions {
-	return &transactions{
-		coordinator: c, topics: topics, running: running,
-		ids:     describe("transactional_ids", "Transactional IDs, by state.", "state"),
-		open:    describe("transactions_open", "Transactions that have begun and are not complete."),
-		oldest:  describe("transaction_oldest_age_seconds", "Age of the oldest open transaction, or 0."),
-		expired: describe("transactional_ids_expired_early_total", "Idle transactional IDs that expired early because transactions.max_ids was reached."),
-		lag: describe("last_stable_offset_lag",
-			"Offsets that read_committed consumers cannot read yet, summed over the partitions of a topic with an open transaction.", "topic"),
-	}
-}
-
-// Describe implements prometheus.Collector.
-func (t *transactions) Describe(out chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{t.ids, t.open, t.oldest, t.lag, t.expired} {
-		out <- d
-	}
+	t := &transactions{coordinator: c, topics: topics, running: running}
+	t.ids = t.declare("transactional_ids", "Transactional IDs, by state.", "state")
+	t.open = t.declare("transactions_open", "Transactions that have begun and are not complete.")
+	t.oldest = t.declare("transaction_oldest_age_seconds", "Age of the oldest open transaction, or 0.")
+	t.expired = t.declare("transactional_ids_expired_early_total", "Idle transactional IDs that expired early because transactions.max_ids was reached.")
+	t.lag = t.declare("last_stable_offset_lag",
+		"Offsets that read_committed consumers cannot read yet, summed over the partitions of a topic with an open transaction.", "topic")
+	return t
 }
 
 // Collect implements prometheus.Collector.
