@@ -58,11 +58,11 @@ type Options struct {
 
 // Pool is safe for concurrent use.
 type Pool struct {
+	*state
 	cfg      driver.Config
 	protocol Protocol
 	opts     Options
 	dialer   transport.Dialer
-	state    *state
 	timeouts *timeouts
 
 	workers [laneCount][]*worker
@@ -150,21 +150,6 @@ func (p *Pool) Reachable() bool { return p.state.current().open != [laneCount]bo
 
 // Failure returns why the last attempt to connect failed, or nil.
 func (p *Pool) Failure() error { return p.state.current().failure }
-
-// Peers returns the addresses by which the server lists the pool's connections.
-func (p *Pool) Peers() []string { return p.state.peers() }
-
-// HoldSends implements driver.SendGate.
-func (p *Pool) HoldSends() { p.state.holdSends() }
-
-// SendsHeld implements driver.SendGate.
-func (p *Pool) SendsHeld() bool { return p.state.sendsHeld() }
-
-// AllowSends implements driver.SendGate.
-func (p *Pool) AllowSends(peers []string) { p.state.allowSends(peers) }
-
-// Disconnect closes all connections at once. The pool opens new ones.
-func (p *Pool) Disconnect() { p.state.closeAll() }
 
 // Close gives requests in flight a second to finish, ends the sessions and closes all connections.
 func (p *Pool) Close() {

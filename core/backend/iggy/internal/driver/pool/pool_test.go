@@ -143,7 +143,7 @@ func start(t *testing.T) (*Pool, *server) {
 	s := newServer(t, "127.0.0.1:0")
 	p := newPool(t, config(s.Addr().String()), zap.NewNop())
 	p.Start()
-	require.Eventually(t, func() bool { return len(p.Peers()) == 3 }, soon, tick)
+	require.Eventually(t, func() bool { return len(p.Locals()) == 3 }, soon, tick)
 	return p, s
 }
 
@@ -202,7 +202,7 @@ func TestSpareConnectionsOpenOnDemand(t *testing.T) {
 	p.Start()
 	open := func(n int) {
 		t.Helper()
-		require.Eventually(t, func() bool { return len(p.Peers()) == 2*Permanent+1+n }, soon, tick)
+		require.Eventually(t, func() bool { return len(p.Locals()) == 2*Permanent+1+n }, soon, tick)
 	}
 	open(0)
 
@@ -229,12 +229,12 @@ func TestSpareConnectionsOpenOnDemand(t *testing.T) {
 
 func TestHeldConnectionTakesNoSends(t *testing.T) {
 	p, _ := start(t)
-	old := p.Peers()
+	old := p.Locals()
 	p.HoldSends()
 	require.False(t, p.SendsHeld())
 	p.Disconnect()
 	require.Eventually(t, func() bool { return p.opts.Generation.Load() == 6 && p.Up() }, soon, tick)
-	p.AllowSends(slices.DeleteFunc(old, func(peer string) bool { return slices.Contains(p.Peers(), peer) }))
+	p.AllowSends(slices.DeleteFunc(old, func(peer string) bool { return slices.Contains(p.Locals(), peer) }))
 	require.True(t, p.SendsHeld())
 
 	for slot := range uint64(2) {
@@ -246,7 +246,7 @@ func TestHeldConnectionTakesNoSends(t *testing.T) {
 	_, err := p.Do(t.Context(), Request{Frame: request('a'), Lane: Poll})
 	require.NoError(t, err)
 
-	p.AllowSends(p.Peers())
+	p.AllowSends(p.Locals())
 	require.False(t, p.SendsHeld())
 	_, err = p.Do(t.Context(), Request{Frame: request('a'), Lane: Send, Write: true})
 	require.NoError(t, err)

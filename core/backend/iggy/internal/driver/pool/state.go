@@ -116,19 +116,22 @@ func (s *state) add(lane Lane, c *Conn, at time.Duration) <-chan struct{} {
 	return allowed
 }
 
-func (s *state) holdSends() {
+// HoldSends implements driver.SendGate.
+func (s *state) HoldSends() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.holding = true
 }
 
-func (s *state) sendsHeld() bool {
+// SendsHeld implements driver.SendGate.
+func (s *state) SendsHeld() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return len(s.held) > 0
 }
 
-func (s *state) allowSends(peers []string) {
+// AllowSends implements driver.SendGate.
+func (s *state) AllowSends(peers []string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for c, allowed := range s.held {
@@ -186,7 +189,8 @@ func (s *state) timedOut(start time.Duration) {
 
 func (s *state) shutDown() { s.update(nil, func() { s.closed = true }) }
 
-func (s *state) closeAll() {
+// Disconnect closes all connections at once. The pool opens new ones.
+func (s *state) Disconnect() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for c := range s.conns {
@@ -200,7 +204,8 @@ func (s *state) hasBeenUp() bool {
 	return s.wasUp
 }
 
-func (s *state) peers() []string {
+// Locals returns the addresses by which the server lists the pool's connections.
+func (s *state) Locals() []string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	peers := make([]string, 0, len(s.conns))

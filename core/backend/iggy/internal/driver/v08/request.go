@@ -75,7 +75,7 @@ func checkNames(names ...string) error {
 
 // do sends a request. Errors are as package driver describes them.
 func (d *Driver) do(ctx context.Context, r pool.Request) (pool.Response, error) {
-	response, err := d.pool.Do(ctx, r)
+	response, err := d.Pool.Do(ctx, r)
 	if err == nil {
 		if err = statusError(response); err == nil {
 			return response, nil

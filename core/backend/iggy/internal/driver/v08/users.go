@@ -54,7 +54,7 @@ func (d *Driver) CheckPassword(ctx context.Context, name, password string) error
 	ctx, cancel := context.WithTimeout(ctx, d.cfg.ConnectTimeout)
 	defer cancel()
 	began := time.Now()
-	err := d.pool.Use(ctx, passwordSession{name: name, password: password}, nil)
+	err := d.Pool.Use(ctx, passwordSession{name: name, password: password}, nil)
 	d.metrics.Observe(pool.NameCheckPassword, time.Since(began))
 	switch code := driver.Code(err); {
 	case err == nil:

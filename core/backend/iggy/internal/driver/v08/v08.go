@@ -26,13 +26,13 @@ const maxTopics = 4096
 
 // Driver is a driver.Driver for Iggy 0.8.
 type Driver struct {
+	*pool.Pool
 	cfg            driver.Config
 	priorityStream string
 	log            *zap.Logger
 	registry       prometheus.Registerer
 	metrics        *pool.Metrics
 
-	pool       *pool.Pool
 	settler    settler
 	generation atomic.Uint64
 	seed       maphash.Seed // assigns partitions to connections
@@ -41,16 +41,19 @@ type Driver struct {
 	closing       sync.Once
 }
 
-var _ driver.Driver = (*Driver)(nil)
+var (
+	_ driver.Driver   = (*Driver)(nil)
+	_ driver.SendGate = (*Driver)(nil)
+)
 
 // New creates a driver and registers its metrics. It does not connect.
 func New(cfg driver.Config, opts driver.Options) (*Driver, error) {
 	d := &Driver{cfg: cfg, priorityStream: opts.PriorityStream, log: cmp.Or(opts.Log, zap.NewNop()), registry: opts.Metrics, seed: maphash.MakeSeed()}
 	d.settler = settler{clients: d.Clients, timeout: 2 * cfg.RequestTimeout, log: d.log}
 	d.storeFailures.Interval = time.Minute
-	d.metrics = pool.NewMetrics(d.Up)
+	d.metrics = pool.NewMetrics(func() bool { return d.Up() }) // the pool does not exist yet
 	var err error
-	d.pool, err = pool.New(cfg, protocol{cfg}, pool.Options{
+	d.Pool, err = pool.New(cfg, protocol{cfg}, pool.Options{
 		Log: d.log, Metrics: d.metrics, Network: opts.Network, Generation: &d.generation, Priority: opts.PriorityStream != "", LoginsBlock: true,
 	})
 	if err == nil && d.registry != nil {
@@ -64,8 +67,8 @@ func New(cfg driver.Config, opts driver.Options) (*Driver, error) {
 
 // Start implements driver.Driver.
 func (d *Driver) Start(ctx context.Context) error {
-	d.pool.Start()
-	err := d.pool.WaitUp(ctx)
+	d.Pool.Start()
+	err := d.Pool.WaitUp(ctx)
 	if err != nil {
 		d.Close()
 	}
@@ -75,24 +78,15 @@ func (d *Driver) Start(ctx context.Context) error {
 // Close implements driver.Driver.
 func (d *Driver) Close() {
 	d.closing.Do(func() {
-		d.pool.Close()
+		d.Pool.Close()
 		if d.registry != nil {
 			d.registry.Unregister(d.metrics)
 		}
 	})
 }
 
-// Up implements driver.Driver.
-func (d *Driver) Up() bool { return d.pool.Up() }
-
 // Generation implements driver.Driver.
 func (d *Driver) Generation() uint64 { return d.generation.Load() }
-
-// Changed returns a channel that is closed when Up or Generation changes.
-func (d *Driver) Changed() <-chan struct{} { return d.pool.Changed() }
-
-// Disconnect closes all connections at once. The driver opens new ones.
-func (d *Driver) Disconnect() { d.pool.Disconnect() }
 
 // Capabilities implements driver.Driver.
 func (d *Driver) Capabilities() driver.Capabilities { return Capabilities(d, d) }
@@ -117,18 +111,6 @@ func (d *Driver) Stats(ctx context.Context) (*iggcon.Stats, error) {
 		return stats, stats.UnmarshalBinary(body)
 	}, nil)
 }
-
-// Locals implements driver.Peers.
-func (d *Driver) Locals() []string { return d.pool.Peers() }
-
-// HoldSends implements driver.SendGate.
-func (d *Driver) HoldSends() { d.pool.HoldSends() }
-
-// SendsHeld implements driver.SendGate.
-func (d *Driver) SendsHeld() bool { return d.pool.SendsHeld() }
-
-// AllowSends implements driver.SendGate.
-func (d *Driver) AllowSends(locals []string) { d.pool.AllowSends(locals) }
 
 // Clients implements driver.Peers.
 func (d *Driver) Clients(ctx context.Context) ([]string, error) {

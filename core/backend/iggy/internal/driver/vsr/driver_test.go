@@ -139,7 +139,7 @@ func TestReconnect(t *testing.T) {
 		}
 
 		f.server.Stop()
-		require.Eventually(f, func() bool { return len(f.nodes.Nodes()[0].Peers()) == 0 }, patience, tick)
+		require.Eventually(f, func() bool { return len(f.nodes.Nodes()[0].Locals()) == 0 }, patience, tick)
 		require.False(f, f.Up())
 		_, err = f.Send(f.Context(), topic, 0, messages("a"))
 		require.ErrorIs(f, err, backend.ErrUnavailable)

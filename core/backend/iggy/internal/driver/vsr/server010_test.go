@@ -66,7 +66,7 @@ func TestExpiredSessionsAreReplaced(t *testing.T) {
 func TestIdleConnectionsNoticeExpiredSessions(t *testing.T) {
 	f, server := fake(t, iggytest.V010)
 	server.ExpireSessions()
-	require.Eventually(t, func() bool { return server.Sessions() == 3 && f.Up() && len(f.nodes.Nodes()[0].Peers()) == 3 }, patience, tick)
+	require.Eventually(t, func() bool { return server.Sessions() == 3 && f.Up() && len(f.nodes.Nodes()[0].Locals()) == 3 }, patience, tick)
 	f.send("a")
 	require.Len(t, f.read(0), 1)
 	require.NoError(t, f.UpdateTopic(t.Context(), topic, driver.KeepAll))

@@ -1,6 +1,7 @@
 package vsr
 
 import (
+	"context"
 	"testing"
 	"time"
 
@@ -10,6 +11,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/standintest"
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/wiretest"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 )
 
 // A list that took as long as the server waits for its shards does not prove that a
@@ -31,4 +33,29 @@ func TestSlowClientListIsRejected(t *testing.T) {
 		clients, err := f.Capabilities().Peers.Clients(t.Context())
 		return err == nil && len(clients) > 0
 	}, time.Minute, tick)
+}
+
+// The journal keeps sends off a new connection until its lease names it.
+func TestSendsWaitForTheGate(t *testing.T) {
+	t.Parallel()
+	iggytest.EachOf(t, []iggytest.Version{iggytest.V09}, func(t *testing.T, start iggytest.Start) {
+		f := newFixture(t, start(t))
+		peers := f.Capabilities().Peers
+		gate, ok := peers.(driver.SendGate)
+		require.True(t, ok)
+		gate.HoldSends()
+		changed := gate.Changed()
+		f.restart()
+		<-changed
+		require.True(t, gate.SendsHeld())
+
+		ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
+		defer cancel()
+		_, err := f.Send(ctx, topic, 0, messages("held"))
+		require.ErrorIs(t, err, context.DeadlineExceeded)
+
+		gate.AllowSends(peers.Locals())
+		require.False(t, gate.SendsHeld())
+		require.Equal(t, map[uint64]string{0: "allowed"}, f.read(f.send("allowed")))
+	})
 }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/pool"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/vsr/cluster"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/vsr/node"
 )
 
@@ -33,7 +34,7 @@ type server09 struct{ *Driver }
 func (d server09) capabilities(caps *driver.Capabilities) {
 	caps.Protocol, caps.TestedVersions = driver.Protocol09, []string{"0.9.0-edge.5"}
 	if !d.nodes.Replicated() { // each node of a cluster lists only its own clients
-		caps.Peers = d
+		caps.Peers = peers{d.nodes.Nodes()[0], d}
 	}
 }
 
@@ -46,19 +47,14 @@ func (server09) recoverChange(_ context.Context, _ node.Request, _ *pool.LostErr
 	return unanswered
 }
 
-// Locals implements driver.Peers.
-func (d server09) Locals() []string { return d.nodes.Nodes()[0].Peers() }
+// peers implements driver.Peers and driver.SendGate for a single server.
+type peers struct {
+	*cluster.Node
+	server server09
+}
 
-// HoldSends implements driver.SendGate.
-func (d server09) HoldSends() { d.nodes.Nodes()[0].HoldSends() }
+var _ driver.SendGate = peers{}
 
-// SendsHeld implements driver.SendGate.
-func (d server09) SendsHeld() bool { return d.nodes.Nodes()[0].SendsHeld() }
-
-// AllowSends implements driver.SendGate.
-func (d server09) AllowSends(locals []string) { d.nodes.Nodes()[0].AllowSends(locals) }
-
-// Clients implements driver.Peers.
-func (d server09) Clients(ctx context.Context) ([]string, error) {
-	return d.clientsAt(ctx, metadata)
+func (p peers) Clients(ctx context.Context) ([]string, error) {
+	return p.server.clientsAt(ctx, metadata)
 }
