@@ -13,6 +13,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/pool"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/transport"
 )
 
 // Commands. The SDK's request encoders are internal to it, so only its decoders can be used.
@@ -95,6 +96,17 @@ func (d *Driver) do(ctx context.Context, r pool.Request) (pool.Response, error) 
 		d.storeFailures.Do(func() { d.log.Error("the Iggy server fails to store messages; its own log says why", zap.Error(err)) })
 	}
 	return pool.Response{}, &driver.Unanswered{Cause: err, Write: failure, Settle: func(ctx context.Context) error { return d.Settle(ctx, err) }}
+}
+
+// Settle is driver.Unanswered.Settle for the cause of such an error.
+func (d *Driver) Settle(ctx context.Context, cause error) error {
+	var peer string
+	if lost, ok := errors.AsType[*pool.LostError](cause); ok {
+		peer = lost.Peer
+	} else if WriteFailure(cause) != driver.NoWriteFailure {
+		return nil // the server has finished with the request
+	}
+	return d.settler.Await(ctx, d.Clients, peer, errors.Is(cause, transport.ErrTimeout))
 }
 
 // call is do with a decoder. If missing is not nil, it is the error for an empty response.

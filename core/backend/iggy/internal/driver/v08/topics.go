@@ -210,7 +210,7 @@ func (d *Driver) grow(ctx context.Context, t driver.Topic, want uint32) error {
 		if failures == growTries {
 			return driver.Unavailable(fmt.Errorf("topic %s of stream %s has %d of %d partitions, and gets no more", t.Name, t.Stream, have, want))
 		}
-		if err := backoff.Sleep(ctx, time.Duration(failures)*firstRetry); err != nil {
+		if err := backoff.Sleep(ctx, time.Duration(failures)*pool.Pacing.First); err != nil {
 			return err
 		}
 		count := min(want-topic.PartitionsCount, partitionsPerRequest)

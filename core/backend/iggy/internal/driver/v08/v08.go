@@ -33,7 +33,7 @@ type Driver struct {
 	registry       prometheus.Registerer
 	metrics        *pool.Metrics
 
-	settler    settler
+	settler    pool.Settler
 	generation atomic.Uint64
 	seed       maphash.Seed // assigns partitions to connections
 	// storeFailures limits the log lines about failed sends.
@@ -49,7 +49,7 @@ var (
 // New creates a driver and registers its metrics. It does not connect.
 func New(cfg driver.Config, opts driver.Options) (*Driver, error) {
 	d := &Driver{cfg: cfg, priorityStream: opts.PriorityStream, log: cmp.Or(opts.Log, zap.NewNop()), registry: opts.Metrics, seed: maphash.MakeSeed()}
-	d.settler = settler{clients: d.Clients, timeout: 2 * cfg.RequestTimeout, log: d.log}
+	d.settler = pool.Settler{Timeout: 2 * cfg.RequestTimeout, Log: d.log}
 	d.storeFailures.Interval = time.Minute
 	d.metrics = pool.NewMetrics(func() bool { return d.Up() }) // the pool does not exist yet
 	var err error

@@ -13,6 +13,7 @@
 package vsr
 
 import (
+	"cmp"
 	"context"
 	"sync/atomic"
 	"time"
@@ -49,8 +50,7 @@ type Driver struct {
 	emptyLogs  emptyLogs
 	readable   readablePartitions
 	checks     sessionBudget // of passwords
-	// warnedUnlisted is set once the log has said that the user cannot list clients.
-	warnedUnlisted atomic.Bool
+	settler    pool.Settler
 	// storeFailures limits the log lines about failed sends.
 	storeFailures rate.Sometimes
 	// surprises limits the log lines about responses that the driver cannot interpret.
@@ -66,10 +66,8 @@ func New(cfg client.Config, opts driver.Options) (*Driver, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
-	d := &Driver{cfg: cfg, priorityStream: opts.PriorityStream, log: opts.Log, registry: opts.Metrics}
-	if d.log == nil {
-		d.log = zap.NewNop()
-	}
+	d := &Driver{cfg: cfg, priorityStream: opts.PriorityStream, log: cmp.Or(opts.Log, zap.NewNop()), registry: opts.Metrics}
+	d.settler = pool.Settler{Timeout: 2 * cfg.RequestTimeout, Log: d.log}
 	d.dialect, d.version = codec.V09, server09{d}
 	if opts.Protocol == driver.Protocol010 {
 		d.dialect, d.version = codec.V010, server010{d}

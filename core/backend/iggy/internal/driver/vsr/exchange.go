@@ -28,9 +28,6 @@ type partition struct {
 
 var metadata partition
 
-// pacing is the backoff of all repeated requests.
-var pacing = backoff.Policy{First: 5 * time.Millisecond, Max: 200 * time.Millisecond}
-
 var (
 	errNotAccepted = codec.StatusError(uint32(codec.NotAccepted))
 	errNoQuorum    = errors.New("no connection to a quorum of the Iggy cluster")
@@ -200,7 +197,7 @@ func (r *retries) wait(ctx context.Context, cause error) error {
 		return cause
 	}
 	r.failures++
-	return backoff.Sleep(ctx, pacing.Delay(r.failures))
+	return backoff.Sleep(ctx, pool.Pacing.Delay(r.failures))
 }
 
 func unwrap(r node.Request, response node.Response) ([]byte, error) {

@@ -3,10 +3,8 @@ package vsr
 import (
 	"context"
 	"errors"
-	"slices"
 	"time"
 
-	ierror "github.com/apache/iggy/foreign/go/errors"
 	"go.uber.org/zap"
 
 	"github.com/iggykafka/gateway/core/backend"
@@ -18,8 +16,6 @@ import (
 )
 
 const (
-	// blindWait replaces the wait for a closed connection if the user cannot list clients.
-	blindWait = time.Second
 	// routingWait exceeds the 50 ms at which the server retries a request for a partition
 	// that it is still creating.
 	routingWait = 100 * time.Millisecond
@@ -97,32 +93,9 @@ func (d server09) settleReplicated(ctx context.Context, target partition, peer s
 	return untilReachable(ctx, barrier)
 }
 
-// awaitDisconnect waits until a target's primary no longer lists a connection. A paused server
-// executes the requests in its socket buffer when it resumes, however late.
+// awaitDisconnect waits until a target's primary no longer lists a connection.
 func (d server09) awaitDisconnect(ctx context.Context, target partition, peer string) error {
-	var waited time.Duration
-	for attempt := range pacing.Attempts(ctx) {
-		var clients []string
-		err := untilReachable(ctx, func(ctx context.Context) (err error) {
-			clients, err = d.clientsAt(ctx, target)
-			return err
-		})
-		switch {
-		case driver.Code(err) == ierror.UnauthorizedCode:
-			if !d.warnedUnlisted.Swap(true) {
-				d.log.Warn("the Iggy user may not list clients: after a lost request the gateway waits a fixed time instead; give it the global permission read_servers",
-					zap.Duration("wait", blindWait))
-			}
-			return backoff.Sleep(ctx, blindWait)
-		case err != nil || !slices.Contains(clients, peer):
-			return err
-		case waited > 2*d.cfg.RequestTimeout:
-			d.log.Warn("the Iggy server still lists a connection that ended long ago; going on without it", zap.String("connection", peer))
-			return nil
-		}
-		waited += pacing.Delay(attempt)
-	}
-	return ctx.Err()
+	return d.settler.Await(ctx, func(ctx context.Context) ([]string, error) { return d.clientsAt(ctx, target) }, peer, false)
 }
 
 // clientsAt lists the connections of a target's likely primary. The server silently omits
@@ -172,7 +145,7 @@ func (d server09) partitionBarrier(ctx context.Context, p partition) error {
 
 // untilReachable repeats f while it fails with backend.ErrUnavailable.
 func untilReachable(ctx context.Context, f func(context.Context) error) error {
-	for range pacing.Attempts(ctx) {
+	for range pool.Pacing.Attempts(ctx) {
 		if err := f(ctx); !errors.Is(err, backend.ErrUnavailable) {
 			return err
 		}

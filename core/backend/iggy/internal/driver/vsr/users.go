@@ -83,7 +83,7 @@ type sessionBudget struct{ limiter *rate.Limiter }
 
 func (b sessionBudget) wait(ctx context.Context) error {
 	for b.limiter != nil && b.limiter.Tokens() < 1 {
-		if err := backoff.Sleep(ctx, pacing.Max); err != nil {
+		if err := backoff.Sleep(ctx, pool.Pacing.Max); err != nil {
 			return fmt.Errorf("too many password checks for the session table of Iggy 0.10; raise sasl.iggy.cache_time, or use SCRAM: %w", err)
 		}
 	}
