@@ -15,6 +15,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/pool"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/vsr/cluster"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/vsr/codec"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/vsr/frame"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/vsr/node"
 )
 
@@ -169,20 +170,23 @@ func (d server09) removeBarrier(ctx context.Context, n *cluster.Node, p partitio
 
 // endAt returns the end of a log that is not empty at a node.
 func (d server09) endAt(ctx context.Context, n *cluster.Node, p partition) (uint64, error) {
-	poll := codec.Poll(p.topic.Stream, p.topic.Name, p.id, iggcon.OffsetPollingStrategy(math.MaxUint64), 1)
-	body, err := d.attempt(ctx, n, p, node.Request{Request: poll, Lane: d.lane(p.topic, pool.Poll), Name: pool.NamePoll})
-	if err != nil {
-		return 0, err
-	}
-	polled, err := d.dialect.DecodePolled(nil, body)
-	if err != nil {
-		return 0, d.badReply(err)
-	}
-	if polled.Current > 0 {
-		return polled.Current + 1, nil
+	if end, err := d.polledEnd(ctx, n, p, frame.Context{}, math.MaxUint64); err != nil || end > 0 {
+		return end, err
 	}
 	size, err := d.sizeAt(ctx, n, p) // a failed read also shows the current offset 0
 	return size.current + 1, err
+}
+
+// polledEnd returns the log end offset that a poll at one node shows, or 0 if it shows no message.
+func (d *Driver) polledEnd(ctx context.Context, n *cluster.Node, p partition, in frame.Context, from uint64) (uint64, error) {
+	poll := codec.Poll(p.topic.Stream, p.topic.Name, p.id, iggcon.OffsetPollingStrategy(from), 1)
+	poll.Command.Context = in
+	body, err := d.attempt(ctx, n, p, node.Request{Request: poll, Lane: d.lane(p.topic, pool.Poll), Name: pool.NamePoll})
+	polled, err := decoded(d, body, err, func(body []byte) (driver.PolledRun, error) { return d.dialect.DecodePolled(nil, body) }, nil)
+	if err != nil || polled.Current == 0 && polled.Count == 0 {
+		return 0, err
+	}
+	return polled.Current + 1, nil
 }
 
 // sizeAt returns one node's statistics of a log. They are zero if it lacks the partition.

@@ -229,17 +229,18 @@ func query[T any](ctx context.Context, d *Driver, name pool.Name, r codec.Reques
 // lookUp is query for an object that may not exist. The server then sends an empty
 // response, and lookUp returns the error missing.
 func lookUp[T any](ctx context.Context, d *Driver, name pool.Name, r codec.Request, decode func([]byte) (T, error), missing error) (T, error) {
-	var zero T
 	request := node.Request{Request: r, Lane: pool.Admin, Name: name}
 	body, err := d.exchange(ctx, metadata, request)
 	if d.nodes.Replicated() && (driver.IsMissing(err) || err == nil && len(body) == 0 && missing != nil) {
 		body, err = d.readAtLeader(ctx, request)
 	}
-	switch {
-	case err != nil:
-		return zero, err
-	case len(body) == 0 && missing != nil:
-		return zero, missing
+	return decoded(d, body, err, decode, missing)
+}
+
+// decoded decodes the result of a read. Unless missing is nil, it is the error for an empty response.
+func decoded[T any](d *Driver, body []byte, err error, decode func([]byte) (T, error), missing error) (zero T, _ error) {
+	if err != nil || len(body) == 0 && missing != nil {
+		return zero, cmp.Or(err, missing)
 	}
 	value, err := decode(body)
 	if err != nil {

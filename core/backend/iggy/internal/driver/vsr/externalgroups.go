@@ -26,18 +26,10 @@ func (d server010) Groups(ctx context.Context, t driver.Topic) ([]string, error)
 		return nil, err
 	}
 	body, err := d.readAtLeader(ctx, groupsRequest(t))
-	if err != nil {
-		return nil, err
+	if err == nil && len(body) == 0 { // also the response for a missing topic
+		_, err = d.describe(ctx, t)
 	}
-	if len(body) == 0 { // also the response for a missing topic
-		_, err := d.describe(ctx, t)
-		return nil, err
-	}
-	groups, err := codec.DecodeGroupNames(body)
-	if err != nil {
-		return nil, d.badReply(err)
-	}
-	return groups, nil
+	return decoded(d.Driver, body, err, codec.DecodeGroupNames, nil)
 }
 
 // Offset implements driver.ExternalGroups. A primary that has not applied the creation of the

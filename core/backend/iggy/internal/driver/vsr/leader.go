@@ -59,14 +59,10 @@ func (d *Driver) listTopics(ctx context.Context, stream string) ([]codec.Topic, 
 		return topics, nil
 	}
 	body, err := d.readAtLeader(ctx, node.Request{Request: codec.GetTopics(stream), Lane: pool.Admin, Name: pool.NameGetTopics})
-	if err != nil {
-		return nil, err
+	if topics, err = decoded(d, body, err, d.dialect.DecodeTopics, nil); err == nil {
+		d.lists.set(stream, topics, version)
 	}
-	if topics, err = d.dialect.DecodeTopics(body); err != nil {
-		return nil, d.badReply(err)
-	}
-	d.lists.set(stream, topics, version)
-	return topics, nil
+	return topics, err
 }
 
 // topicLists holds each stream's last confirmed list of topics. The zero value is ready to use.

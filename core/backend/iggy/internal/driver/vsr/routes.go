@@ -138,21 +138,15 @@ func (d server010) lookUpRoute(ctx context.Context, p partition, failed *route) 
 func (d server010) routeAt(ctx context.Context, n *cluster.Node, p partition) (*route, error) {
 	request := node.Request{Request: codec.GetRoute(p.topic.Stream, p.topic.Name, p.id), Lane: d.lane(p.topic, pool.Poll), Name: node.NameGetRoute}
 	body, err := d.attempt(ctx, n, metadata, request)
-	switch {
-	case err != nil:
-		return nil, err
-	case len(body) == 0:
-		return nil, ierror.ErrResourceNotFound
-	}
-	decoded, err := codec.DecodeRoute(body)
+	found, err := decoded(d.Driver, body, err, codec.DecodeRoute, ierror.ErrResourceNotFound)
 	if err != nil {
-		return nil, d.badReply(err)
+		return nil, err
 	}
-	primary := d.nodes.ByReplica(decoded.Primary)
+	primary := d.nodes.ByReplica(found.Primary)
 	if primary == nil {
-		return nil, d.badReply(fmt.Errorf("a route names node %d, which the cluster did not list", decoded.Primary))
+		return nil, d.badReply(fmt.Errorf("a route names node %d, which the cluster did not list", found.Primary))
 	}
-	return &route{decoded, primary}, nil
+	return &route{found, primary}, nil
 }
 
 // identify asks the metadata leader what has become of a partition. It returns nil if that is

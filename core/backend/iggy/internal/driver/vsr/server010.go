@@ -5,7 +5,6 @@ import (
 	"errors"
 	"math"
 
-	iggcon "github.com/apache/iggy/foreign/go/contracts"
 	ierror "github.com/apache/iggy/foreign/go/errors"
 	"go.uber.org/zap"
 
@@ -56,9 +55,9 @@ func (d server010) committedEnd(ctx context.Context, p partition, _ *replicatedL
 	case err != nil:
 		return 0, err
 	}
-	end, err := d.endOf(ctx, p, r, math.MaxUint64)
+	end, err := d.polledEnd(ctx, r.primary, p, r.Context, math.MaxUint64)
 	if err == nil && end == 0 { // a current offset of 0 means no message or one
-		end, err = d.endOf(ctx, p, r, 0)
+		end, err = d.polledEnd(ctx, r.primary, p, r.Context, 0)
 	}
 	if err == nil && end == 0 { // or a failed read
 		var size logSize
@@ -96,21 +95,6 @@ func (d server010) sendBarrier(ctx context.Context, p partition) (*route, error)
 		return nil, err
 	}
 	return nil, driver.Unavailable(errNoCommitter) // the caller tries again
-}
-
-// endOf returns the log end offset that a poll at one node shows.
-func (d server010) endOf(ctx context.Context, p partition, r *route, from uint64) (uint64, error) {
-	poll := codec.Poll(p.topic.Stream, p.topic.Name, p.id, iggcon.OffsetPollingStrategy(from), 1)
-	poll.Command.Context = r.Context
-	body, err := d.attempt(ctx, r.primary, p, node.Request{Request: poll, Lane: d.lane(p.topic, pool.Poll), Name: pool.NamePoll})
-	if err != nil {
-		return 0, err
-	}
-	polled, err := d.dialect.DecodePolled(nil, body)
-	if err != nil || polled.Current == 0 && polled.Count == 0 {
-		return 0, err
-	}
-	return polled.Current + 1, nil
 }
 
 // recoverChange continues the write's session and repeats the same bytes. The server executes

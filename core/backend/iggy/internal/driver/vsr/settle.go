@@ -104,17 +104,10 @@ func (d server09) awaitDisconnect(ctx context.Context, target partition, peer st
 func (d server09) clientsAt(ctx context.Context, target partition) ([]string, error) {
 	began := time.Now()
 	body, err := d.exchange(ctx, target, node.Request{Request: codec.GetClients(), Lane: pool.Admin, Name: pool.NameGetClients})
-	if err != nil {
-		return nil, err
+	if err == nil && time.Since(began) >= shardTimeout {
+		err = driver.Unavailable(errors.New("the Iggy server's list of clients may be incomplete"))
 	}
-	if time.Since(began) >= shardTimeout {
-		return nil, driver.Unavailable(errors.New("the Iggy server's list of clients may be incomplete"))
-	}
-	clients, err := codec.DecodeClients(body)
-	if err != nil {
-		return nil, d.badReply(err)
-	}
-	return clients, nil
+	return decoded(d.Driver, body, err, codec.DecodeClients, nil)
 }
 
 // metadataBarrier logs in. That is a metadata write without a lasting effect or a required
@@ -130,10 +123,7 @@ func (d server09) metadataBarrier(ctx context.Context) error {
 // partitionBarrier deletes a consumer offset that does not exist. The partition rejects
 // that in order with its sends, and nothing is stored.
 func (d server09) partitionBarrier(ctx context.Context, p partition) error {
-	_, err := d.exchange(ctx, p, node.Request{
-		Request: codec.DeleteConsumerOffset(barrierConsumer, p.topic.Stream, p.topic.Name, p.id),
-		Lane:    d.lane(p.topic, pool.Send), Name: node.NameBarrier,
-	})
+	_, err := d.exchange(ctx, p, d.barrierRequest(p, codec.DeleteConsumerOffset(barrierConsumer, p.topic.Stream, p.topic.Name, p.id)))
 	if u := driver.AsUnanswered(err); u != nil {
 		return driver.Unavailable(u.Cause)
 	}

@@ -31,11 +31,7 @@ func (d *Driver) describeAt(ctx context.Context, n *cluster.Node, t driver.Topic
 	if err != nil || len(body) == 0 {
 		return codec.Topic{}, err
 	}
-	topic, err := d.dialect.DecodeTopic(body)
-	if err != nil {
-		return codec.Topic{}, d.badReply(err)
-	}
-	return topic, nil
+	return decoded(d, body, nil, d.dialect.DecodeTopic, nil)
 }
 
 func statisticsOf(t codec.Topic, id uint32) (stats iggcon.PartitionContract, ok bool) {

@@ -26,12 +26,5 @@ func (d *Driver) DeleteStream(ctx context.Context, name string) error {
 // StreamNames implements driver.Driver.
 func (d *Driver) StreamNames(ctx context.Context) ([]string, error) {
 	body, err := d.readAtLeader(ctx, node.Request{Request: codec.GetStreams(), Lane: pool.Admin, Name: pool.NameGetStreams})
-	if err != nil {
-		return nil, err
-	}
-	names, err := d.dialect.DecodeStreamNames(body)
-	if err != nil {
-		return nil, d.badReply(err)
-	}
-	return names, nil
+	return decoded(d, body, err, d.dialect.DecodeStreamNames, nil)
 }

@@ -107,12 +107,8 @@ func (d *Driver) describeAtLeader(ctx context.Context, t driver.Topic) (codec.To
 		return codec.Topic{}, err
 	}
 	if len(body) > 0 {
-		topic, err := d.dialect.DecodeTopic(body)
-		if err != nil {
-			return codec.Topic{}, d.badReply(err)
-		}
-		if isMeant(t, topic) {
-			return topic, nil
+		if topic, err := decoded(d, body, nil, d.dialect.DecodeTopic, nil); err != nil || isMeant(t, topic) {
+			return topic, err
 		}
 	}
 	d.forget(t)
