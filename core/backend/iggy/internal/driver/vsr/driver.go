@@ -48,7 +48,6 @@ type Driver struct {
 	lists      topicLists
 	generation atomic.Uint64
 	emptyLogs  emptyLogs
-	readable   readablePartitions
 	checks     sessionBudget // of passwords
 	settler    pool.Settler
 	// storeFailures limits the log lines about failed sends.

@@ -4,8 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
-	"sync"
 
 	iggcon "github.com/apache/iggy/foreign/go/contracts"
 	"go.uber.org/zap"
@@ -19,13 +17,13 @@ import (
 
 // readBack checks a send that the server has confirmed at an offset.
 func (d *Driver) readBack(ctx context.Context, p partition, offset uint64) error {
-	generation := d.Generation()
-	if d.readable.has(p, generation) {
+	readable, generation := &d.logs.get(p).readable, d.Generation()
+	if readable.Load() == generation {
 		return nil
 	}
 	_, err := d.Poll(context.WithoutCancel(ctx), p.topic, p.id, iggcon.OffsetPollingStrategy(offset), 1)
 	if err == nil {
-		d.readable.add(p, generation)
+		readable.Store(generation)
 		return nil
 	}
 	if errors.Is(err, driver.ErrFailedRead) {
@@ -34,37 +32,4 @@ func (d *Driver) readBack(ctx context.Context, p partition, offset uint64) error
 	}
 	// The cause is not wrapped, because it would say that the request had no effect.
 	return d.unanswered(p, fmt.Errorf("reading the messages back: %s", err.Error()))
-}
-
-// readablePartitions is the set of partitions that passed the check in the latest
-// generation. The zero value is ready to use.
-type readablePartitions struct {
-	mu         sync.Mutex
-	generation uint64
-	set        map[partition]struct{}
-}
-
-func (r *readablePartitions) has(p partition, generation uint64) bool {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	_, ok := r.set[p]
-	return ok && r.generation == generation
-}
-
-func (r *readablePartitions) add(p partition, generation uint64) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if generation > r.generation {
-		r.generation, r.set = generation, map[partition]struct{}{}
-	}
-	if generation == r.generation {
-		r.set[p] = struct{}{}
-	}
-}
-
-// forget drops the partitions of a deleted topic.
-func (r *readablePartitions) forget(t driver.Topic) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	maps.DeleteFunc(r.set, func(p partition, _ struct{}) bool { return p.topic == t })
 }

@@ -2,15 +2,18 @@ package vsr
 
 import (
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/vsr/cluster"
 )
 
-// replicatedLog is what the driver knows about a partition of a cluster.
+// replicatedLog is what the driver knows about a partition. All but readable serves barriers and clusters.
 type replicatedLog struct {
-	route cluster.Route
+	// readable is the generation in which a send was last read back.
+	readable atomic.Uint64
+	route    cluster.Route
 	// barrier holds a token while a barrier is in progress.
 	barrier chan struct{}
 	// created is when this driver created the topic, or zero.

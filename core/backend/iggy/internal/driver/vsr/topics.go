@@ -129,7 +129,6 @@ func (d *Driver) forget(t driver.Topic) {
 // forgetLogs drops what the driver can learn again from the server.
 func (d *Driver) forgetLogs(t driver.Topic) {
 	d.emptyLogs.forget(t)
-	d.readable.forget(t)
 	d.logs.forget(t)
 }
 
