@@ -19,6 +19,7 @@ package driver
 
 import (
 	"context"
+	"strings"
 
 	iggcon "github.com/apache/iggy/foreign/go/contracts"
 	"github.com/prometheus/client_golang/prometheus"
@@ -75,6 +76,14 @@ type Users interface {
 	// ErrWrongPassword, also for an unknown user or a numeric name, or ErrInactive. Any
 	// other error means that the password could not be checked.
 	CheckPassword(ctx context.Context, name, password string) error
+}
+
+// IsUserID reports whether server 0.8 would read a name as a user ID. User 7 could otherwise
+// authenticate as "007" or "+07", and act under that name. Such names are rejected with every
+// server, so that an upgrade does not change who can log in.
+func IsUserID(name string) bool {
+	digits := strings.TrimPrefix(name, "+")
+	return digits != "" && strings.Trim(digits, "0123456789") == ""
 }
 
 // Options are the dependencies of a driver. The zero value is valid.

@@ -17,6 +17,7 @@ import (
 )
 
 // Commands. The SDK's request encoders are internal to it, so only its decoders can be used.
+// Package codec decodes the responses whose layout later servers have kept.
 const (
 	codePing             = 1
 	codeGetStats         = 10

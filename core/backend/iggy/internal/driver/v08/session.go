@@ -5,12 +5,12 @@ import (
 	"errors"
 	"fmt"
 
-	serialization "github.com/apache/iggy/foreign/go/binary_serialization"
 	iggcon "github.com/apache/iggy/foreign/go/contracts"
 	ierror "github.com/apache/iggy/foreign/go/errors"
 
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/pool"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/vsr/codec"
 )
 
 // session has the common methods of a pool.Session. Server 0.8 knows only connections.
@@ -61,11 +61,7 @@ func (s pooledSession) Open(c *pool.Conn) (peer string, err error) {
 	if err != nil || response.Status != 0 {
 		return "", err
 	}
-	// Without a readable address, the local one is the best guess.
-	peer, _ = decodeSafely(response.Body, func(body []byte) (string, error) {
-		me, _ := serialization.MapClientInfo(body, 0)
-		return me.Address, nil
-	})
+	peer, _ = codec.DecodeMe(response.Body) // without a readable address, the local one is the best guess
 	return peer, nil
 }
 

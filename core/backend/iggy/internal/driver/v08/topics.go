@@ -12,6 +12,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/pool"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/vsr/codec"
 	"github.com/iggykafka/gateway/internal/util/backoff"
 )
 
@@ -31,7 +32,7 @@ func (d *Driver) Stream(ctx context.Context, name string) (iggcon.Stream, error)
 	if err := checkNames(name); err != nil {
 		return iggcon.Stream{}, err
 	}
-	return call(ctx, d, read(pool.NameGetStream, newRequest(codeGetStream).id(name)), decodeStream, ierror.ErrStreamIdNotFound)
+	return call(ctx, d, read(pool.NameGetStream, newRequest(codeGetStream).id(name)), codec.DecodeStream, ierror.ErrStreamIdNotFound)
 }
 
 // StreamNames implements driver.Driver.
@@ -44,19 +45,11 @@ func (d *Driver) StreamNames(ctx context.Context) ([]string, error) {
 	}, nil)
 }
 
-func decodeStream(body []byte) (iggcon.Stream, error) {
-	details, err := serialization.DeserializeStream(body)
-	if err != nil {
-		return iggcon.Stream{}, err
-	}
-	return details.Stream, nil
-}
-
 // EnsureStream implements driver.Topics.
 func (d *Driver) EnsureStream(ctx context.Context, name string) (iggcon.Stream, error) {
 	stream, err := d.Stream(ctx, name)
 	if driver.Code(err) == ierror.StreamIdNotFoundCode {
-		stream, err = call(ctx, d, change(pool.NameCreateStream, newRequest(codeCreateStream).name(name), 0), decodeStream, nil)
+		stream, err = call(ctx, d, change(pool.NameCreateStream, newRequest(codeCreateStream).name(name), 0), codec.DecodeStream, nil)
 	}
 	if driver.Code(err) == ierror.StreamNameAlreadyExistsCode {
 		return d.Stream(ctx, name)

@@ -3,7 +3,6 @@ package v08
 import (
 	"context"
 	"fmt"
-	"strings"
 	"time"
 
 	serialization "github.com/apache/iggy/foreign/go/binary_serialization"
@@ -45,7 +44,7 @@ func (d *Driver) UserNames(ctx context.Context) ([]string, error) {
 
 // CheckPassword implements driver.Users.
 func (d *Driver) CheckPassword(ctx context.Context, name, password string) error {
-	if checkNames(name, password) != nil || isNumeric(name) {
+	if checkNames(name, password) != nil || driver.IsUserID(name) {
 		return driver.ErrWrongPassword
 	}
 	if !d.Up() {
@@ -67,11 +66,4 @@ func (d *Driver) CheckPassword(ctx context.Context, name, password string) error
 		err = fmt.Errorf("%w: %w", transport.ErrTimeout, ctx.Err())
 	}
 	return driver.Unavailable(err)
-}
-
-// isNumeric reports whether a login reads a name as a user ID. User 7 could otherwise
-// authenticate as "007" or "+07", and act under that name.
-func isNumeric(name string) bool {
-	digits := strings.TrimPrefix(name, "+")
-	return digits != "" && strings.Trim(digits, "0123456789") == ""
 }

@@ -10,7 +10,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	serialization "github.com/apache/iggy/foreign/go/binary_serialization"
 	iggcon "github.com/apache/iggy/foreign/go/contracts"
 	"github.com/prometheus/client_golang/prometheus"
 	"go.uber.org/zap"
@@ -18,6 +17,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/pool"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/vsr/codec"
 )
 
 // maxTopics is the number of topics that a stream can hold. The server accepts more,
@@ -106,21 +106,10 @@ func Capabilities(messages driver.Messages, peers driver.Peers) driver.Capabilit
 
 // Stats implements driver.Driver.
 func (d *Driver) Stats(ctx context.Context) (*iggcon.Stats, error) {
-	return call(ctx, d, read(pool.NameGetStats, newRequest(codeGetStats)), func(body []byte) (*iggcon.Stats, error) {
-		stats := new(iggcon.Stats)
-		return stats, stats.UnmarshalBinary(body)
-	}, nil)
+	return call(ctx, d, read(pool.NameGetStats, newRequest(codeGetStats)), codec.DecodeStats, nil)
 }
 
 // Clients implements driver.Peers.
 func (d *Driver) Clients(ctx context.Context) ([]string, error) {
-	clients, err := call(ctx, d, read(pool.NameGetClients, newRequest(codeGetClients)), serialization.DeserializeClients, nil)
-	if err != nil {
-		return nil, err
-	}
-	addresses := make([]string, len(clients))
-	for i, c := range clients {
-		addresses[i] = c.Address
-	}
-	return addresses, nil
+	return call(ctx, d, read(pool.NameGetClients, newRequest(codeGetClients)), codec.DecodeClients, nil)
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 	"time"
 
 	iggcon "github.com/apache/iggy/foreign/go/contracts"
@@ -35,11 +34,11 @@ func (d *Driver) UserNames(ctx context.Context) ([]string, error) {
 func (d *Driver) CheckPassword(ctx context.Context, name, password string) error {
 	// With a leading zero byte in the password, the request also parses as a login with
 	// the name as a token, and the server would try that next.
-	if checkNames(name, password) != nil || password[0] == 0 || isNumeric(name) {
+	if checkNames(name, password) != nil || password[0] == 0 || driver.IsUserID(name) {
 		return driver.ErrWrongPassword
 	}
 	if !d.Up() {
-		return driver.Unavailable(errors.New("no connection to the Iggy server"))
+		return driver.Unavailable(pool.ErrUnreachable)
 	}
 	if err := d.checks.wait(ctx); err != nil {
 		return driver.Unavailable(err)
@@ -94,11 +93,4 @@ func (b sessionBudget) spend() {
 	if b.limiter != nil {
 		b.limiter.Reserve() // concurrent checks can overdraw it
 	}
-}
-
-// isNumeric reports whether server 0.8 would read a name as a user ID. Such names are
-// rejected with every server, so that an upgrade does not change who can log in.
-func isNumeric(name string) bool {
-	digits := strings.TrimPrefix(name, "+")
-	return digits != "" && strings.Trim(digits, "0123456789") == ""
 }
