@@ -98,24 +98,16 @@ func (p prober) confirm08(ctx context.Context, c net.Conn, rest []byte) (bool, e
 
 // askVersion registers with a version that no server accepts. The refusal names the
 // versions that this one does. Any other response leaves the decision to the login of Iggy 0.9.
-func (p prober) askVersion(ctx context.Context) (protocol driver.Protocol, err error) {
-	protocol = driver.Protocol09
-	err = p.dialer.Use(ctx, func(c net.Conn) error {
-		request := codec.ProbeVersion()
-		frame.Seal(request.Frame, request.Command, frame.Sender{Client: [16]byte{1}})
-		if _, err := c.Write(request.Frame); err != nil {
-			return err
-		}
-		header := make([]byte, frame.HeaderSize)
-		if _, err := io.ReadFull(c, header); err != nil {
-			return fmt.Errorf("no response to a version check: %w", err)
-		}
-		_, err := frame.ParseReply(header)
-		if e, ok := errors.AsType[*frame.Eviction](err); ok && e.Reason == frame.IncompatibleProtocol {
-			protocol, err = node.ProtocolOf(p.address, e)
-			return err
-		}
-		return nil
-	})
-	return protocol, err
+func (p prober) askVersion(ctx context.Context) (driver.Protocol, error) {
+	request := codec.ProbeVersion()
+	frame.Seal(request.Frame, request.Command, frame.Sender{Client: [16]byte{1}})
+	header, err := p.dialer.Ask(ctx, request.Frame, frame.HeaderSize)
+	if err != nil {
+		return "", fmt.Errorf("no response to a version check: %w", err)
+	}
+	_, err = frame.ParseReply(header)
+	if e, ok := errors.AsType[*frame.Eviction](err); ok && e.Reason == frame.IncompatibleProtocol {
+		return node.ProtocolOf(p.address, e)
+	}
+	return driver.Protocol09, nil
 }

@@ -106,6 +106,17 @@ func (d Dialer) Use(ctx context.Context, f func(net.Conn) error) error {
 	return nil
 }
 
+// Ask sends a request on a new connection, and returns the first n bytes of the response.
+func (d Dialer) Ask(ctx context.Context, request []byte, n int) ([]byte, error) {
+	response := make([]byte, n)
+	return response, d.Use(ctx, func(c net.Conn) (err error) {
+		if _, err = c.Write(request); err == nil {
+			_, err = io.ReadFull(c, response)
+		}
+		return err
+	})
+}
+
 // ErrTimeout means that a server accepted a connection but did not respond.
 var ErrTimeout = errors.New("timed out waiting for the Iggy server")
 
@@ -141,19 +152,11 @@ func IsShortPong(b []byte) bool { return bytes.Equal(b, make([]byte, ShortHeader
 // Ping08 sends a ping that only server 0.8 answers. A later server waits for the rest of
 // a header until ctx ends.
 func (d Dialer) Ping08(ctx context.Context) error {
-	return d.Use(ctx, func(c net.Conn) error {
-		b := []byte{4, 0, 0, 0, 1, 0, 0, 0} // length and code
-		if _, err := c.Write(b); err != nil {
-			return err
-		}
-		if _, err := io.ReadFull(c, b); err != nil {
-			return err
-		}
-		if !IsShortPong(b) {
-			return errors.New("ping rejected")
-		}
-		return nil
-	})
+	response, err := d.Ask(ctx, []byte{4, 0, 0, 0, 1, 0, 0, 0}, ShortHeaderSize) // length and code
+	if err == nil && !IsShortPong(response) {
+		return errors.New("ping rejected")
+	}
+	return err
 }
 
 // diagnoseTimeout limits Diagnose.
@@ -190,14 +193,8 @@ func (d Dialer) speaksTLS(ctx context.Context) bool {
 
 func (d Dialer) speaksPlaintext(ctx context.Context) bool {
 	d.tls = nil
-	var start [ShortHeaderSize]byte // longer than a TLS alert
-	return nil == d.Use(ctx, func(c net.Conn) error {
-		if _, err := c.Write(Ping()); err != nil {
-			return err
-		}
-		_, err := io.ReadFull(c, start[:])
-		return err
-	})
+	_, err := d.Ask(ctx, Ping(), ShortHeaderSize) // longer than a TLS alert
+	return err == nil
 }
 
 // IsFinal reports whether connecting again cannot succeed without an operator's action.
