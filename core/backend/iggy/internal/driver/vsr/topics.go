@@ -248,3 +248,23 @@ func (d *Driver) DeleteSegments(ctx context.Context, t driver.Topic, partition, 
 	}
 	return d.change(ctx, node.NameDeleteSegments, codec.DeleteSegments(t.Stream, t.Name, partition, count), 0)
 }
+
+// DeleteStream implements driver.Driver. Deleting the topics first drops what the driver knows of them.
+func (d *Driver) DeleteStream(ctx context.Context, name string) error {
+	topics, err := d.Topics(ctx, name)
+	if err != nil {
+		return err
+	}
+	for _, t := range topics {
+		if err := d.DeleteTopic(ctx, driver.Topic{Stream: name, Name: t.Name}); err != nil && !driver.IsMissing(err) {
+			return err
+		}
+	}
+	return d.change(ctx, pool.NameDeleteStream, codec.DeleteStream(name), 0)
+}
+
+// StreamNames implements driver.Driver.
+func (d *Driver) StreamNames(ctx context.Context) ([]string, error) {
+	body, err := d.readAtLeader(ctx, node.Request{Request: codec.GetStreams(), Lane: pool.Admin, Name: pool.NameGetStreams})
+	return decoded(d, body, err, d.dialect.DecodeStreamNames, nil)
+}

@@ -7,14 +7,6 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/vsr/frame"
 )
 
-const (
-	codeGetClusterMetadata = 12
-
-	opCreateConsumerGroup frame.Operation = 139
-	opDeleteToken         frame.Operation = 147
-	opStoreConsumerOffset frame.Operation = 161
-)
-
 // Member is a node of a cluster.
 type Member struct {
 	// Replica is the number by which routes name the node. It is 0 before server 0.10.

@@ -49,32 +49,40 @@ type Request struct {
 
 // Codes of frame.Read.
 const (
-	codeGetStats        = 10
-	codeDescribeOptions = 13
-	codeBind            = 15
-	codeGetMe           = 20
-	codeGetClients      = 22
-	codeGetUser         = 31
-	codeGetUsers        = 32
-	codePoll            = 100
-	codeGetRoute        = 105
-	codeFetch           = 109
-	codeGetStream       = 200
-	codeGetTopic        = 300
-	codeGetTopics       = 301
+	codeGetStats           = 10
+	codeGetClusterMetadata = 12
+	codeDescribeOptions    = 13
+	codeBind               = 15
+	codeGetMe              = 20
+	codeGetClients         = 22
+	codeGetUser            = 31
+	codeGetUsers           = 32
+	codePoll               = 100
+	codeGetRoute           = 105
+	codeFetch              = 109
+	codeGetConsumerOffset  = 120
+	codeGetStream          = 200
+	codeGetStreams         = 201
+	codeGetTopic           = 300
+	codeGetTopics          = 301
+	codeGetGroups          = 601
 )
 
 // Replicated operations.
 const (
 	opLogout               frame.Operation = 3
 	opCreateStream         frame.Operation = 128
+	opDeleteStream         frame.Operation = 130
 	opCreateTopic          frame.Operation = 132
 	opUpdateTopic          frame.Operation = 133
 	opDeleteTopic          frame.Operation = 134
 	opCreatePartitions     frame.Operation = 136
 	opDeleteSegments       frame.Operation = 138
+	opCreateConsumerGroup  frame.Operation = 139
+	opDeleteToken          frame.Operation = 147
 	opUpdateResource       frame.Operation = 150
 	opSend                 frame.Operation = 160
+	opStoreConsumerOffset  frame.Operation = 161
 	opDeleteConsumerOffset frame.Operation = 162
 )
 

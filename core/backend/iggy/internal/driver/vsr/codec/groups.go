@@ -3,11 +3,6 @@ package codec
 // externalGroup is the kind of a consumer whose group Iggy does not coordinate.
 const externalGroup = 3
 
-const (
-	codeGetConsumerOffset = 120
-	codeGetGroups         = 601
-)
-
 // GetGroups lists the consumer groups of a topic. A missing topic has none.
 func GetGroups(stream, topic string) Request {
 	return read(codeGetGroups, newWriter().id(stream).id(topic))

@@ -153,3 +153,10 @@ func ParseReply(header []byte) (Reply, error) {
 		Committed: header[replyCommittedAt] == 1, Incarnation: le.Uint64(header[replyIncarnationAt:]),
 	}, nil
 }
+
+// SetSender replaces the sender of a sealed request.
+func SetSender(request []byte, from Sender) {
+	copy(request[requestClientAt:], from.Client[:])
+	binary.LittleEndian.PutUint64(request[requestNumberAt:], from.Number)
+	binary.LittleEndian.PutUint64(request[requestSessionAt:], from.Session)
+}
