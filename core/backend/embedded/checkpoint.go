@@ -1,55 +1,49 @@
 package embedded
 
-import (
-	"errors"
-
-	"github.com/cockroachdb/pebble/v2"
-)
-
-// save adds the partition's checkpoint to a batch. What it returns is called
-// once the batch is written.
-func (p *partition) save(b *pebble.Batch, synced bool) (saved func(), err error) {
+// save adds the partition's checkpoint to a batch.
+func (p *partition) save(b *batch, synced bool) {
 	p.w.Lock()
 	defer p.w.Unlock()
 	p.dirty = false // it has been taken off the list
-	return p.saveHeld(b, synced)
+	p.saveHeld(b, synced)
 }
 
-// saveHeld is save for who holds w. checkpointer.saving is held as well.
-func (p *partition) saveHeld(b *pebble.Batch, synced bool) (saved func(), err error) {
+// saveHeld is save for who holds w. checkpointer.saving is held as well. It reports whether the
+// partition is usable; otherwise it adds nothing.
+func (p *partition) saveHeld(b *batch, synced bool) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.gone || p.fault != nil {
-		return nil, nil
+	if p.usable() != nil {
+		return false
 	}
-	var done []func()
 	for _, g := range p.segments {
 		if g.stored {
 			continue
 		}
 		n := len(g.pending)
-		for _, e := range g.pending {
-			err = errors.Join(err, b.Set(numberKey(keyIndex, p.topic.id, p.index, e.offset), e.encode(g.id()), nil))
-		}
+		p.saveIndex(b, g)
 		if g.sealed {
-			err = errors.Join(err, b.Set(numberKey(keySegment, p.topic.id, p.index, g.base), g.value().encode(), nil))
+			b.set(numberKey(keySegment, p.topic.id, p.index, g.base), g.value().encode())
 		}
-		done = append(done, func() {
+		b.onCommit = append(b.onCommit, func() {
+			p.mu.Lock()
+			defer p.mu.Unlock()
 			// A new slice, so that what readers look at is not moved.
 			g.pending = append([]entry(nil), g.pending[n:]...)
 			g.stored = g.sealed && len(g.pending) == 0
 		})
 	}
-	err = errors.Join(err,
-		b.Set(partitionKey(keyState, p.topic.id, p.index), p.state(synced).encode(), nil),
-		p.saveProducers(b), p.saveTransactions(b, synced))
-	return func() {
-		p.mu.Lock()
-		defer p.mu.Unlock()
-		for _, f := range done {
-			f()
-		}
-	}, err
+	b.set(partitionKey(keyState, p.topic.id, p.index), p.state(synced).encode())
+	p.saveProducers(b)
+	p.saveTransactions(b, synced)
+	return true
+}
+
+// saveIndex adds the pending index entries of a segment to a batch.
+func (p *partition) saveIndex(b *batch, g *segment) {
+	for _, e := range g.pending {
+		b.set(numberKey(keyIndex, p.topic.id, p.index, e.offset), e.encode(g.id()))
+	}
 }
 
 // state is how far the partition is good; mu is held. With storage.sync that is
@@ -72,14 +66,4 @@ func (p *partition) state(synced bool) partitionState {
 		}
 	}
 	return v
-}
-
-// saveProducers adds what has changed; w is held.
-func (p *partition) saveProducers(b *pebble.Batch) error {
-	if p.producers == nil {
-		return nil
-	}
-	return p.producers.save(b, func(id int64) []byte {
-		return numberKey(keyProducer, p.topic.id, p.index, id)
-	})
 }

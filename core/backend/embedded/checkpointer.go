@@ -2,15 +2,12 @@ package embedded
 
 import (
 	"errors"
-	"fmt"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"go.uber.org/zap"
 	"golang.org/x/sync/errgroup"
-
-	"github.com/iggykafka/gateway/core/backend"
 )
 
 const (
@@ -85,33 +82,16 @@ func (c *checkpointer) save(ps []*partition, synced bool) error {
 	if synced {
 		how = durable
 	}
-	b := c.meta.db.NewBatch()
-	var saved []func()
-	commit := func() error {
-		if err := c.meta.commit(b, how); err != nil {
-			return err
-		}
-		for _, f := range saved {
-			f()
-		}
-		b, saved = c.meta.db.NewBatch(), nil
-		return nil
-	}
+	b := c.meta.batch()
 	for _, p := range ps {
-		f, err := p.save(b, synced)
-		if err != nil {
-			return fmt.Errorf("%w: %w", backend.ErrStorage, err)
-		}
-		if f != nil {
-			saved = append(saved, f)
-		}
-		if b.Len() >= checkpointBatch {
-			if err := commit(); err != nil {
+		if p.save(b, synced); b.changes.Len() >= checkpointBatch {
+			if err := b.commit(how); err != nil {
 				return err
 			}
+			b = c.meta.batch()
 		}
 	}
-	return commit()
+	return b.commit(how)
 }
 
 // sealed takes over a segment that is full.

@@ -3,6 +3,7 @@ package embedded
 import (
 	"cmp"
 	"context"
+	"encoding/binary"
 	"errors"
 	"math"
 	"slices"
@@ -201,4 +202,9 @@ func (p *partition) rollStale(cfg topicconfig.Config) error {
 	}
 	p.checkpoints.note(p, 0)
 	return nil
+}
+
+// setClean adds to a batch how far the log is compacted.
+func (p *partition) setClean(b *batch, offset int64) {
+	b.set(partitionKey(keyClean, p.topic.id, p.index), binary.BigEndian.AppendUint64(nil, uint64(offset)))
 }

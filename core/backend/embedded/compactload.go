@@ -1,10 +1,6 @@
 package embedded
 
-import (
-	"encoding/binary"
-
-	"github.com/cockroachdb/pebble/v2"
-)
+import "encoding/binary"
 
 // loadCompacted reads which segments compaction wrote, and how far it has come.
 func loadCompacted(each func(kind byte, size int, fn func(f *found, key, value []byte) error) error) error {
@@ -24,9 +20,4 @@ func loadCompacted(each func(kind byte, size int, fn func(f *found, key, value [
 		f.p.clean = int64(binary.BigEndian.Uint64(value))
 		return nil
 	})
-}
-
-// setClean adds to a batch how far the log is compacted.
-func (p *partition) setClean(b *pebble.Batch, offset int64) error {
-	return b.Set(partitionKey(keyClean, p.topic.id, p.index), binary.BigEndian.AppendUint64(nil, uint64(offset)), nil)
 }

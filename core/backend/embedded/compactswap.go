@@ -1,14 +1,9 @@
 package embedded
 
 import (
-	"errors"
-	"fmt"
 	"slices"
 
-	"github.com/cockroachdb/pebble/v2"
 	"go.uber.org/zap"
-
-	"github.com/iggykafka/gateway/core/backend"
 )
 
 // A segment that compaction writes gets a name of its own. Before there is a file, a
@@ -27,24 +22,20 @@ func (r *segmentReplacer) announce(p *partition, g *segment) error {
 	if err := r.meta.raiseLayout(layoutCompacted); err != nil {
 		return err
 	}
-	return r.change(p, func(b *pebble.Batch) error {
-		return b.Set(droppedKey(p.topic.id, p.index, g.base, g.generation), nil, nil)
-	})
+	return r.change(p, func(b *batch) { b.set(droppedKey(p.topic.id, p.index, g.base, g.generation), nil) })
 }
 
 // change commits to the disk what fn adds to a batch, unless the topic has been
 // deleted.
-func (r *segmentReplacer) change(p *partition, fn func(b *pebble.Batch) error) error {
+func (r *segmentReplacer) change(p *partition, fn func(*batch)) error {
 	r.topics.committing.RLock() // no key may outlive the topic
 	defer r.topics.committing.RUnlock()
 	if _, err := r.topics.get(p.topic.id); err != nil {
 		return errGone
 	}
-	b := r.meta.db.NewBatch()
-	if err := fn(b); err != nil {
-		return fmt.Errorf("%w: %w", backend.ErrStorage, err)
-	}
-	return r.meta.commit(b, durable)
+	b := r.meta.batch()
+	fn(b)
+	return b.commit(durable)
 }
 
 // remove removes files of which there are notes that they are of no use.
@@ -71,7 +62,7 @@ func (r *segmentReplacer) replace(p *partition, group []*segment, g *segment) er
 	if at < 0 {
 		return errGone
 	}
-	if err := r.change(p, func(b *pebble.Batch) error { return r.exchange(p, b, group, g) }); err != nil {
+	if err := r.change(p, func(b *batch) { r.exchange(p, b, group, g) }); err != nil {
 		return err
 	}
 	p.w.Lock() // for moments: writers look at the segments too
@@ -98,21 +89,17 @@ func (p *partition) position(group []*segment) int {
 
 // exchange adds to a batch all that a start must know of the new segment, and nothing
 // of the old ones but that their files are to be removed.
-func (r *segmentReplacer) exchange(p *partition, b *pebble.Batch, group []*segment, g *segment) error {
+func (r *segmentReplacer) exchange(p *partition, b *batch, group []*segment, g *segment) {
 	id, last := p.topic.id, group[len(group)-1]
-	err := r.meta.clear(b, numberKey(keyIndex, id, p.index, g.base), numberKey(keyIndex, id, p.index, last.next))
+	b.clear(numberKey(keyIndex, id, p.index, g.base), numberKey(keyIndex, id, p.index, last.next))
 	for _, old := range group {
-		err = errors.Join(err,
-			b.Delete(numberKey(keySegment, id, p.index, old.base), nil),
-			b.Delete(numberKey(keyCompacted, id, p.index, old.base), nil),
-			b.Set(droppedKey(id, p.index, old.base, old.generation), nil, nil))
+		b.delete(numberKey(keySegment, id, p.index, old.base))
+		b.delete(numberKey(keyCompacted, id, p.index, old.base))
+		b.set(droppedKey(id, p.index, old.base, old.generation), nil)
 	}
-	for _, e := range g.pending {
-		err = errors.Join(err, b.Set(numberKey(keyIndex, id, p.index, e.offset), e.encode(g.id()), nil))
-	}
-	return errors.Join(err,
-		b.Delete(droppedKey(id, p.index, g.base, g.generation), nil),
-		b.Set(numberKey(keyCompacted, id, p.index, g.base), compactedValue{g.value(), g.generation}.encode(), nil))
+	p.saveIndex(b, g)
+	b.delete(droppedKey(id, p.index, g.base, g.generation))
+	b.set(numberKey(keyCompacted, id, p.index, g.base), compactedValue{g.value(), g.generation}.encode())
 }
 
 // swap changes what readers find; w and mu are held.

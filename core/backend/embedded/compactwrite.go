@@ -78,11 +78,9 @@ func (c *compactor) compact(ctx context.Context, d dirt) error {
 		after += g.size
 	}
 	w.shrinkAbortIndex()
-	b := c.meta.db.NewBatch()
-	if err := p.setClean(b, w.pass.End()); err != nil {
-		return err
-	}
-	if err := c.meta.commit(b, behind); err != nil {
+	b := c.meta.batch()
+	p.setClean(b, w.pass.End())
+	if err := b.commit(behind); err != nil {
 		return err
 	}
 	p.clean = w.pass.End()
@@ -124,19 +122,11 @@ func (c *rewriter) prepare() error {
 		return err
 	}
 	c.producers = p.producers.lastBatches(c.now, c.producerExpiration)
-	b := c.meta.db.NewBatch()
-	saved, err := p.saveHeld(b, false)
-	if err == nil && saved == nil {
-		err = errGone
+	b := c.meta.batch()
+	if !p.saveHeld(b, false) {
+		return errGone
 	}
-	if err != nil {
-		return err
-	}
-	if err := c.meta.commit(b, behind); err != nil {
-		return err
-	}
-	saved()
-	return nil
+	return b.commit(behind)
 }
 
 // group takes the first segments that make one of at most segment.bytes together.

@@ -49,25 +49,18 @@ func (a *topicAdmin) retireTopic(t *topic) error {
 
 // forgetTopic removes all keys of a topic in one step.
 func (a *topicAdmin) forgetTopic(t *topic) error {
-	b := a.meta.db.NewBatch()
-	if err := b.Set(topicKey(keyDoomed, t.id), nil, nil); err != nil {
-		return err
-	}
-	if err := b.Delete(topicKey(keyTopic, t.id), nil); err != nil {
-		return err
-	}
-	for _, kind := range []byte{keyState, keyStart, keySegment, keyCompacted, keyClean, keyDropped, keyIndex, keyProducer, keyTransactions, keyAborted} {
-		prefix := topicKey(kind, t.id)
-		if err := a.meta.clear(b, prefix, prefixEnd(prefix)); err != nil {
-			return err
-		}
-	}
-	err := eachOffsetGroup(a.meta, func(group string) error {
-		prefix := append(groupKey(group), t.id[:]...)
-		return a.meta.scan(prefix, func(key, _ []byte) error { return b.Delete(key, nil) })
-	})
+	groups, err := offsetGroups(a.meta)
 	if err != nil {
 		return err
 	}
-	return a.meta.commit(b, durable)
+	b := a.meta.batch()
+	b.set(topicKey(keyDoomed, t.id), nil)
+	b.delete(topicKey(keyTopic, t.id))
+	for _, kind := range []byte{keyState, keyStart, keySegment, keyCompacted, keyClean, keyDropped, keyIndex, keyProducer, keyTransactions, keyAborted} {
+		b.clearPrefix(topicKey(kind, t.id))
+	}
+	for _, group := range groups {
+		b.clearPrefix(append(groupKey(group), t.id[:]...))
+	}
+	return b.commit(durable)
 }

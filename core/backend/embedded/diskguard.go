@@ -9,8 +9,6 @@ import (
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
-
-	"github.com/iggykafka/gateway/core/backend"
 )
 
 // diskGuard decides whether the disk takes a write, and hears of the writes that it has not taken.
@@ -59,7 +57,7 @@ func (g *diskGuard) look() {
 // writeError makes an error of the file system one of the contract's.
 func (g *diskGuard) writeError(err error) error {
 	g.trouble(err)
-	return fmt.Errorf("%w: %w", backend.ErrStorage, err)
+	return storageError(err)
 }
 
 // trouble hears of an error of the disk.

@@ -2,7 +2,6 @@ package embedded
 
 import (
 	"bytes"
-	"fmt"
 
 	"github.com/iggykafka/gateway/core/backend"
 )
@@ -27,20 +26,14 @@ func (e entryStore) change(kind string, changes map[string][]byte) error {
 	if err := backend.CheckEntries(kind, changes); err != nil {
 		return err
 	}
-	b := e.meta.db.NewBatch()
+	b := e.meta.batch()
 	for name, value := range changes {
-		key := entryKey(kind, name)
-		var err error
-		if value == nil {
-			err = b.Delete(key, nil)
-		} else if err = e.disk.roomForMetadata(); err != nil {
-			return err
-		} else {
-			err = b.Set(key, value, nil)
+		if value != nil {
+			if err := e.disk.roomForMetadata(); err != nil {
+				return err
+			}
 		}
-		if err != nil {
-			return fmt.Errorf("%w: %w", backend.ErrStorage, err)
-		}
+		b.change(entryKey(kind, name), value)
 	}
-	return e.meta.commit(b, acknowledged)
+	return b.commit(acknowledged)
 }

@@ -9,7 +9,6 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/iggykafka/gateway/core/backend"
-	"github.com/iggykafka/gateway/core/backend/offsetvalue"
 )
 
 // expired compares as exactly as times are stored.
@@ -24,26 +23,19 @@ func (o *offsetStore) removeExpired(group string, before time.Time, goes map[uui
 	lock := o.groupLocks.of(group)
 	lock.Lock()
 	defer lock.Unlock()
-	b := o.meta.db.NewBatch()
-	err = o.meta.scan(groupKey(group), func(key, value []byte) error {
-		_, p, ok := splitOffset(key)
-		if !ok {
-			return errValue
-		}
-		c, err := offsetvalue.Decode(value)
-		if err != nil {
-			return err
-		}
-		if goes[p.Topic] && expired(c, before) {
-			return b.Delete(key, nil)
-		}
-		left++
-		return nil
-	})
+	present, err := o.fetch(group, nil)
 	if err != nil {
 		return 0, fmt.Errorf("offsets of group %q: %w", group, err)
 	}
-	return left, o.meta.commit(b, acknowledged)
+	b := o.meta.batch()
+	for p, c := range present {
+		if goes[p.Topic] && expired(c, before) {
+			b.delete(offsetKey(group, p))
+		} else {
+			left++
+		}
+	}
+	return left, b.commit(acknowledged)
 }
 
 // groupLocks keep what looks at a group's offsets and then removes some apart

@@ -31,11 +31,7 @@ type savedGroup struct {
 // save stores a group's state, or deletes it if that is nil.
 func (gs groupStore) save(group string, state []byte) error {
 	if state == nil {
-		b := gs.meta.db.NewBatch()
-		if err := b.Delete(groupStateKey(group), nil); err != nil {
-			return fmt.Errorf("%w: %w", backend.ErrStorage, err)
-		}
-		return gs.meta.commit(b, acknowledged)
+		return gs.meta.set(groupStateKey(group), nil, acknowledged)
 	}
 	if len(state) > backend.MaxGroupState {
 		return fmt.Errorf("%w: the state of group %q has %d bytes", backend.ErrTooLarge, group, len(state))
@@ -56,7 +52,7 @@ func (gs groupStore) page(from string) (page []savedGroup, err error) {
 		LowerBound: groupStateKey(from), UpperBound: plainKey(keyGroup + 1),
 	})
 	if err != nil {
-		return nil, fmt.Errorf("%w: %w", backend.ErrStorage, err)
+		return nil, storageError(err)
 	}
 	defer states.Close()
 	names, err := newOffsetNames(snapshot, from)

@@ -139,9 +139,9 @@ func openMeta(dir string, fs vfs.FS, how access, log *zap.Logger, makeRoom func(
 	return m, nil
 }
 
-// commit writes a batch and closes it. After an error the store has failed, and
+// apply writes a batch and closes it. After an error the store has failed, and
 // only reopening it shows whether the batch reached the disk.
-func (m *meta) commit(b *pebble.Batch, how durability) (err error) {
+func (m *meta) apply(b *pebble.Batch, how durability) (err error) {
 	defer func() {
 		if r := recover(); r != nil {
 			m.stuck.Store(true)
@@ -158,9 +158,7 @@ func (m *meta) commit(b *pebble.Batch, how durability) (err error) {
 		return b.Close()
 	}
 	if sequence := m.synced.Swap(0); sequence != 0 {
-		if err := b.LogData(pebblefile.SyncNote(sequence), nil); err != nil {
-			return err
-		}
+		_ = b.LogData(pebblefile.SyncNote(sequence), nil) // never fails
 	}
 	opts, toDisk := pebble.Sync, false
 	switch {
@@ -172,7 +170,7 @@ func (m *meta) commit(b *pebble.Batch, how durability) (err error) {
 		defer m.fs.waiting.Add(-1)
 	}
 	if err := m.db.Apply(b, opts); err != nil {
-		return fmt.Errorf("%w: %w", backend.ErrStorage, err)
+		return storageError(err)
 	}
 	if toDisk {
 		m.synced.Store(uint64(b.SeqNum()))
@@ -180,12 +178,11 @@ func (m *meta) commit(b *pebble.Batch, how durability) (err error) {
 	return b.Close()
 }
 
+// set stores a value, or deletes the key if the value is nil.
 func (m *meta) set(key, value []byte, how durability) error {
-	b := m.db.NewBatch()
-	if err := b.Set(key, value, nil); err != nil {
-		return err
-	}
-	return m.commit(b, how)
+	b := m.batch()
+	b.change(key, value)
+	return b.commit(how)
 }
 
 // get returns a copy of the value, or nil when there is none.
@@ -195,10 +192,18 @@ func (m *meta) get(key []byte) ([]byte, error) {
 		return nil, nil
 	}
 	if err != nil {
-		return nil, fmt.Errorf("%w: %w", backend.ErrStorage, err)
+		return nil, storageError(err)
 	}
 	defer closer.Close()
 	return append([]byte{}, v...), nil
+}
+
+// storageError wraps an error in backend.ErrStorage. It returns nil for nil.
+func storageError(err error) error {
+	if err == nil {
+		return nil
+	}
+	return fmt.Errorf("%w: %w", backend.ErrStorage, err)
 }
 
 // scan calls fn for every key with the prefix, in order. What fn is given is
@@ -211,7 +216,7 @@ func (m *meta) scan(prefix []byte, fn func(key, value []byte) error) error {
 func (m *meta) scanRange(from, to []byte, fn func(key, value []byte) error) error {
 	it, err := m.db.NewIter(&pebble.IterOptions{LowerBound: from, UpperBound: to})
 	if err != nil {
-		return fmt.Errorf("%w: %w", backend.ErrStorage, err)
+		return storageError(err)
 	}
 	for ok := it.First(); ok; ok = it.Next() {
 		if err := fn(it.Key(), it.Value()); err != nil {
@@ -220,30 +225,7 @@ func (m *meta) scanRange(from, to []byte, fn func(key, value []byte) error) erro
 			return err
 		}
 	}
-	if err := errors.Join(it.Error(), it.Close()); err != nil {
-		return fmt.Errorf("%w: %w", backend.ErrStorage, err)
-	}
-	return nil
-}
-
-// clearMax is how many keys clear deletes one by one.
-const clearMax = 10_000
-
-// clear adds the deletion of all keys from one up to another to a batch. It
-// deletes them one by one unless there are very many: range deletions slow down
-// every reader for as long as they are in memory, and more so with each of them.
-func (m *meta) clear(b *pebble.Batch, from, to []byte) error {
-	n := 0
-	err := m.scanRange(from, to, func(key, _ []byte) error {
-		if n++; n > clearMax {
-			return errEnough
-		}
-		return b.Delete(key, nil)
-	})
-	if errors.Is(err, errEnough) {
-		return b.DeleteRange(from, to, nil)
-	}
-	return err
+	return storageError(errors.Join(it.Error(), it.Close()))
 }
 
 // fail stops all writes to the disk, and logs the first error.

@@ -128,10 +128,11 @@ func (r metaRepair) rebuildMeta(source string) (vfs.FS, error) {
 	if err != nil {
 		return nil, err
 	}
+	b := m.batch()
 	for key, value := range values {
-		err = errors.Join(err, m.set([]byte(key), value, behind))
+		b.set([]byte(key), value)
 	}
-	return mem, errors.Join(err, m.close())
+	return mem, errors.Join(b.commit(behind), m.close())
 }
 
 // keepLogStart moves the log start offset from a partition's state to keyStart.

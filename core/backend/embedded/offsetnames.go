@@ -8,8 +8,6 @@ import (
 	"fmt"
 
 	"github.com/cockroachdb/pebble/v2"
-
-	"github.com/iggykafka/gateway/core/backend"
 )
 
 // offsetNames goes through the names of the groups with committed offsets in
@@ -22,12 +20,12 @@ type offsetNames struct {
 }
 
 // newOffsetNames begins at the first name that is not before from.
-func newOffsetNames(snapshot *pebble.Snapshot, from string) (*offsetNames, error) {
-	it, err := snapshot.NewIter(&pebble.IterOptions{
+func newOffsetNames(store pebble.Reader, from string) (*offsetNames, error) {
+	it, err := store.NewIter(&pebble.IterOptions{
 		LowerBound: plainKey(keyOffset), UpperBound: plainKey(keyOffset + 1),
 	})
 	if err != nil {
-		return nil, fmt.Errorf("%w: %w", backend.ErrStorage, err)
+		return nil, storageError(err)
 	}
 	n := &offsetNames{it: it}
 	for length := 0; n.it.SeekGE(lengthKey(length)); length++ {

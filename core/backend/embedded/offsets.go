@@ -2,11 +2,8 @@ package embedded
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"slices"
 
-	"github.com/cockroachdb/pebble/v2"
 	"go.uber.org/zap"
 
 	"github.com/iggykafka/gateway/core/backend"
@@ -39,19 +36,11 @@ func (o *offsetStore) commit(ctx context.Context, group string, commits []backen
 	if err := o.admit(ctx, changes); err != nil {
 		return err
 	}
-	b := o.meta.db.NewBatch()
+	b := o.meta.batch()
 	for _, c := range changes {
-		var err error
-		if c.value == nil {
-			err = b.Delete(c.key, nil)
-		} else {
-			err = b.Set(c.key, c.value, nil)
-		}
-		if err != nil {
-			return fmt.Errorf("%w: %w", backend.ErrStorage, err)
-		}
+		b.change(c.key, c.value)
 	}
-	return o.meta.commit(b, acknowledged)
+	return b.commit(acknowledged)
 }
 
 // offsetChanges encodes the commits whose partitions exist.
@@ -101,51 +90,22 @@ func (o *offsetStore) fetch(group string, ps []backend.Partition) (map[backend.P
 	return found, nil
 }
 
-// groups returns the sorted names of the groups with offsets.
-func (o *offsetStore) groups() ([]string, error) {
-	var groups []string
-	err := eachOffsetGroup(o.meta, func(group string) error {
-		groups = append(groups, group)
-		return nil
-	})
-	slices.Sort(groups)
-	return groups, err
-}
-
 func (o *offsetStore) delete(group string) error {
-	prefix := groupKey(group)
-	b := o.meta.db.NewBatch()
-	// Single deletes: groups have few offsets, and a range tombstone costs
-	// every later read.
-	if err := o.meta.scan(prefix, func(key, _ []byte) error { return b.Delete(key, nil) }); err != nil {
-		return err
-	}
-	return o.meta.commit(b, acknowledged)
+	b := o.meta.batch()
+	b.clearPrefix(groupKey(group))
+	return b.commit(acknowledged)
 }
 
-// eachOffsetGroup calls fn for every group with offsets, in no useful order. It looks
-// at one key of each.
-func eachOffsetGroup(m *meta, fn func(group string) error) error {
-	it, err := m.db.NewIter(&pebble.IterOptions{
-		LowerBound: plainKey(keyOffset), UpperBound: plainKey(keyOffset + 1),
-	})
+// offsetGroups returns the sorted names of the groups with offsets. It looks at one key of each.
+func offsetGroups(m *meta) (groups []string, _ error) {
+	names, err := newOffsetNames(m.db, "")
 	if err != nil {
-		return fmt.Errorf("%w: %w", backend.ErrStorage, err)
+		return nil, err
 	}
-	for ok := it.First(); ok; {
-		group, _, good := splitOffset(it.Key())
-		if !good {
-			it.Close()
-			return fmt.Errorf("%w: key %x: %w", backend.ErrStorage, it.Key(), errValue)
-		}
-		if err := fn(group); err != nil {
-			it.Close()
-			return err
-		}
-		ok = it.SeekGE(prefixEnd(groupKey(group)))
+	defer names.close()
+	for name, ok := names.first(); ok; name, ok = names.first() {
+		groups = append(groups, name)
+		names.advance()
 	}
-	if err := errors.Join(it.Error(), it.Close()); err != nil {
-		return fmt.Errorf("%w: %w", backend.ErrStorage, err)
-	}
-	return nil
+	return groups, storageError(names.err())
 }

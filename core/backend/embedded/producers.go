@@ -2,9 +2,6 @@ package embedded
 
 import (
 	"encoding/binary"
-	"errors"
-
-	"github.com/cockroachdb/pebble/v2"
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/producerstate"
@@ -25,19 +22,22 @@ func newProducers() *producers {
 	return ps
 }
 
-// save adds what has changed to a batch of pebble's.
-func (ps *producers) save(b *pebble.Batch, key func(id int64) []byte) (err error) {
+// saveProducers adds what has changed to a batch; w is held.
+func (p *partition) saveProducers(b *batch) {
+	ps := p.producers
+	if ps == nil {
+		return
+	}
 	for _, id := range ps.forgotten {
-		err = errors.Join(err, b.Delete(key(id), nil))
+		b.delete(numberKey(keyProducer, p.topic.id, p.index, id))
 	}
 	for id := range ps.dirty {
-		if p := ps.Get(id); p != nil {
-			err = errors.Join(err, b.Set(key(id), encodeProducer(p), nil))
+		if one := ps.Get(id); one != nil {
+			b.set(numberKey(keyProducer, p.topic.id, p.index, id), encodeProducer(one))
 		}
 	}
 	ps.forgotten = nil
 	clear(ps.dirty)
-	return err
 }
 
 func encodeProducer(p *producerstate.Producer) []byte {

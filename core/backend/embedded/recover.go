@@ -8,7 +8,6 @@ import (
 	"runtime"
 	"slices"
 
-	"github.com/cockroachdb/pebble/v2"
 	"go.uber.org/zap"
 	"golang.org/x/sync/errgroup"
 
@@ -260,39 +259,40 @@ func (r *recovery) finish() error {
 	}
 	p.producers.Cut(p.next)
 	// Entries behind what was known good may be of records that got lost.
-	b := p.meta.db.NewBatch()
+	b := p.meta.batch()
 	from := r.state.next
 	if !r.known {
 		from = r.from
 	}
-	err = p.meta.clear(b, numberKey(keyIndex, p.topic.id, p.index, min(from, p.next)),
-		prefixEnd(partitionKey(keyIndex, p.topic.id, p.index)))
-	err = errors.Join(err, r.describeSegments(b), p.saveTransactions(b, false))
-	if err != nil {
+	b.clear(numberKey(keyIndex, p.topic.id, p.index, min(from, p.next)), prefixEnd(partitionKey(keyIndex, p.topic.id, p.index)))
+	if err := r.describeSegments(b); err != nil {
 		return err
 	}
-	return p.meta.commit(b, behind)
+	p.saveTransactions(b, false)
+	return b.commit(behind)
 }
 
 // describeSegments adds to a batch the changes for segments that are not as the
 // metadata has them. The next checkpoint adds their index entries.
-func (r *recovery) describeSegments(b *pebble.Batch) (err error) {
+func (r *recovery) describeSegments(b *batch) (err error) {
 	p := r.p
 	key := func(kind byte, offset int64) []byte { return numberKey(kind, p.topic.id, p.index, offset) }
 	for base := range r.sealed {
 		if !slices.ContainsFunc(p.segments, func(g *segment) bool { return g.base == base && g.stored }) {
-			err = errors.Join(err, b.Delete(key(keySegment, base), nil), b.Delete(key(keyCompacted, base), nil))
+			b.delete(key(keySegment, base))
+			b.delete(key(keyCompacted, base))
 		}
 	}
 	for _, g := range p.segments {
 		if r.substitute[g.base] {
 			p.clean = 0
-			err = errors.Join(err, p.setClean(b, 0), b.Delete(droppedKey(p.topic.id, p.index, g.base, g.generation), nil),
-				p.meta.clear(b, key(keyIndex, g.base), key(keyIndex, g.next)))
+			p.setClean(b, 0)
+			b.delete(droppedKey(p.topic.id, p.index, g.base, g.generation))
+			b.clear(key(keyIndex, g.base), key(keyIndex, g.next))
 		}
 		if g.generation > 0 && !g.stored {
-			err = errors.Join(err, p.meta.raiseLayout(layoutCompacted),
-				b.Set(key(keyCompacted, g.base), compactedValue{g.value(), g.generation}.encode(), nil))
+			err = errors.Join(err, p.meta.raiseLayout(layoutCompacted))
+			b.set(key(keyCompacted, g.base), compactedValue{g.value(), g.generation}.encode())
 		}
 	}
 	return err

@@ -50,14 +50,12 @@ func (r *fileRemover) removeDropped(notes map[string][]byte) error {
 			return err
 		}
 	}
-	b := r.meta.db.NewBatch()
+	b := r.meta.batch()
 	for _, name := range removed {
-		if err := b.Delete(notes[name], nil); err != nil {
-			return err
-		}
+		b.delete(notes[name])
 		delete(notes, name)
 	}
-	return cmp.Or(r.meta.commit(b, behind), failed)
+	return cmp.Or(b.commit(behind), failed)
 }
 
 // removeTopic removes the directory of a deleted topic, and the note that it is
@@ -74,9 +72,5 @@ func (r *fileRemover) removeTopic(id uuid.UUID) error {
 	if err := syncDir(r.fs, dir); err != nil {
 		return err
 	}
-	b := r.meta.db.NewBatch()
-	if err := b.Delete(topicKey(keyDoomed, id), nil); err != nil {
-		return err
-	}
-	return r.meta.commit(b, behind)
+	return r.meta.set(topicKey(keyDoomed, id), nil, behind)
 }

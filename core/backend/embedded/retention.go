@@ -1,12 +1,8 @@
 package embedded
 
 import (
-	"errors"
-	"fmt"
-
 	"go.uber.org/zap"
 
-	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/topicconfig"
 )
 
@@ -88,33 +84,25 @@ func (p *partition) expired(cfg topicconfig.Config, now int64) int {
 // many, never too few, and a note of those; w is held.
 func (p *partition) dropSegments(old []*segment) error {
 	id := p.topic.id
+	b := p.meta.batch()
 	for _, g := range old {
 		p.files.drop(&g.slot)
+		b.set(droppedKey(id, p.index, g.base, g.generation), nil)
 	}
-	b := p.meta.db.NewBatch()
-	var err error
 	// The log may start inside the first segment that stays.
 	end := old[len(old)-1].next
-	for _, g := range old {
-		err = errors.Join(err, b.Set(droppedKey(id, p.index, g.base, g.generation), nil, nil))
-	}
 	for _, kind := range []byte{keySegment, keyCompacted, keyIndex} {
-		err = errors.Join(err, p.meta.clear(b,
-			numberKey(kind, id, p.index, old[0].base), numberKey(kind, id, p.index, end)))
+		b.clear(numberKey(kind, id, p.index, old[0].base), numberKey(kind, id, p.index, end))
 	}
-	var saved func()
-	if err == nil { // saveHeld forgets what it adds, so the batch must be committed
-		saved, err = p.saveHeld(b, false)
-	}
-	if err != nil {
+	if b.err != nil {
 		// The metadata still has segments that the log has lost.
-		p.meta.fail(err)
-		return fmt.Errorf("%w: %w", backend.ErrStorage, err)
+		p.meta.fail(b.err)
+		return b.err
 	}
-	if err := p.meta.commit(b, durable); err != nil {
+	p.saveHeld(b, false) // it forgets what it adds, so the batch must be committed
+	if err := b.commit(durable); err != nil {
 		return err
 	}
-	saved()
 	if p.undeleted == nil {
 		p.undeleted = map[string][]byte{}
 	}

@@ -117,7 +117,7 @@ func (p *partition) storedEntry(of segmentID, offset int64) (entry, error) {
 		UpperBound: numberKey(keyIndex, p.topic.id, p.index, offset+1),
 	})
 	if err != nil {
-		return entry{}, fmt.Errorf("%w: %w", backend.ErrStorage, err)
+		return entry{}, storageError(err)
 	}
 	var e entry
 	if it.Last() {

@@ -173,7 +173,7 @@ func (s *Store) OffsetGroups(context.Context) ([]string, error) {
 		return nil, err
 	}
 	defer s.life.RUnlock()
-	return s.offsets.groups()
+	return offsetGroups(s.meta)
 }
 
 // DeleteOffsets implements backend.Offsets.

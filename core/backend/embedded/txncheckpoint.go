@@ -2,10 +2,7 @@ package embedded
 
 import (
 	"context"
-	"errors"
 	"slices"
-
-	"github.com/cockroachdb/pebble/v2"
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/internal/txnindex"
@@ -44,24 +41,23 @@ func decodeTxnCheckpoint(b []byte) (*txnCheckpoint, error) {
 
 // saveTransactions adds the index to a checkpoint. synced says that the whole log is on
 // disk. w and mu are held.
-func (p *partition) saveTransactions(b *pebble.Batch, synced bool) error {
+func (p *partition) saveTransactions(b *batch, synced bool) {
 	t := p.txns
 	if !t.logged() {
-		return nil
+		return
 	}
 	t.Trim(p.start)
 	t.trimmed = p.start
 	rewind := p.advanceRewind(synced)
 	value := t.AppendProducers(appendNumbers(nil, p.next, t.trimmed, rewind.end, rewind.from))
-	err := b.Set(partitionKey(keyTransactions, p.topic.id, p.index), value, nil)
+	b.set(partitionKey(keyTransactions, p.topic.id, p.index), value)
 	added, removed := t.TakeChanges()
 	for _, a := range added {
-		err = errors.Join(err, b.Set(numberKey(keyAborted, p.topic.id, p.index, a.FirstOffset), appendNumbers(nil, a.ProducerID, a.MarkerOffset), nil))
+		b.set(numberKey(keyAborted, p.topic.id, p.index, a.FirstOffset), appendNumbers(nil, a.ProducerID, a.MarkerOffset))
 	}
 	for _, first := range removed {
-		err = errors.Join(err, b.Delete(numberKey(keyAborted, p.topic.id, p.index, first), nil))
+		b.delete(numberKey(keyAborted, p.topic.id, p.index, first))
 	}
-	return err
 }
 
 // advanceRewind returns the latest rewind point that a power failure cannot cut off. It

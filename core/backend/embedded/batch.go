@@ -1,0 +1,70 @@
+package embedded
+
+import (
+	"cmp"
+	"errors"
+
+	"github.com/cockroachdb/pebble/v2"
+)
+
+// batch is changes of the metadata that are committed together. Adding a change cannot fail,
+// because Pebble returns errors only for indexed batches.
+type batch struct {
+	meta    *meta
+	changes *pebble.Batch
+	// err is the error of a scan that clear has made. Nothing is committed after one.
+	err error
+	// onCommit are called after a successful commit.
+	onCommit []func()
+}
+
+func (m *meta) batch() *batch { return &batch{meta: m, changes: m.db.NewBatch()} }
+
+func (b *batch) set(key, value []byte) { _ = b.changes.Set(key, value, nil) }
+func (b *batch) delete(key []byte)     { _ = b.changes.Delete(key, nil) }
+
+// change sets a key, or deletes it if the value is nil.
+func (b *batch) change(key, value []byte) {
+	if value == nil {
+		b.delete(key)
+	} else {
+		b.set(key, value)
+	}
+}
+
+// clearMax is how many keys clear deletes one by one.
+const clearMax = 10_000
+
+// clear deletes all keys from one up to another. It deletes them one by one unless
+// there are very many: range deletions slow down every reader for as long as they
+// are in memory, and more so with each of them.
+func (b *batch) clear(from, to []byte) {
+	n := 0
+	err := b.meta.scanRange(from, to, func(key, _ []byte) error {
+		if n++; n > clearMax {
+			return errEnough
+		}
+		return b.changes.Delete(key, nil)
+	})
+	if errors.Is(err, errEnough) {
+		err = b.changes.DeleteRange(from, to, nil)
+	}
+	b.err = cmp.Or(b.err, err)
+}
+
+// clearPrefix is clear for the keys with a prefix.
+func (b *batch) clearPrefix(prefix []byte) { b.clear(prefix, prefixEnd(prefix)) }
+
+// commit is meta.apply. The batch cannot be used afterwards.
+func (b *batch) commit(how durability) error {
+	if b.err != nil {
+		return b.err
+	}
+	if err := b.meta.apply(b.changes, how); err != nil {
+		return err
+	}
+	for _, f := range b.onCommit {
+		f()
+	}
+	return nil
+}
