@@ -70,16 +70,12 @@ func droppedKey(id uuid.UUID, index int32, base int64, generation uint32) []byte
 	return binary.BigEndian.AppendUint32(key, generation)
 }
 
-// splitDropped is the reverse of droppedKey; ok is false for a key of another make.
-func splitDropped(key []byte) (base int64, generation uint32, ok bool) {
-	switch len(key) {
-	case numberKeySize:
-	case numberKeySize + 4:
-		generation = binary.BigEndian.Uint32(key[numberKeySize:])
-	default:
-		return 0, 0, false
+// droppedSegment is the reverse of droppedKey.
+func droppedSegment(key []byte) segmentID {
+	if len(key) == numberKeySize {
+		return segmentID{base: lastNumber(key)}
 	}
-	return int64(binary.BigEndian.Uint64(key[numberKeySize-8:])), generation, true
+	return segmentID{lastNumber(key), binary.BigEndian.Uint32(key[numberKeySize:])}
 }
 
 // splitPartition returns topic and partition of a key of partitionKey or

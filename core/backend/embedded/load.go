@@ -2,6 +2,7 @@ package embedded
 
 import (
 	"context"
+	"encoding/binary"
 	"errors"
 
 	"github.com/google/uuid"
@@ -64,70 +65,76 @@ type found struct {
 	substitute map[int64]bool
 }
 
+// loadedKeys are the keys of a partition that a start reads, with their lengths, in the order
+// in which found.note needs them.
+var loadedKeys = []struct {
+	kind byte
+	size int
+}{
+	{keyState, partitionKeySize}, {keyStart, partitionKeySize}, {keySegment, numberKeySize}, {keyCompacted, numberKeySize},
+	{keyClean, partitionKeySize}, {keyTransactions, partitionKeySize}, {keyAborted, numberKeySize}, {keyDropped, numberKeySize},
+}
+
+// note decodes one of loadedKeys.
+func (f *found) note(key, value []byte) (err error) {
+	switch key[0] {
+	case keyState:
+		f.state = new(partitionState)
+		*f.state, err = decodeState(value)
+	case keyStart:
+		f.start, err = decodeStart(value)
+	case keySegment:
+		f.sealed[lastNumber(key)], err = decodeSegment(value)
+	case keyCompacted:
+		var v compactedValue
+		v, err = decodeCompacted(value)
+		f.sealed[lastNumber(key)], f.compacted[lastNumber(key)] = v.segmentValue, v.generation
+	case keyClean:
+		if len(value) != 8 {
+			return errValue
+		}
+		f.p.clean = int64(binary.BigEndian.Uint64(value))
+	case keyTransactions:
+		f.txns, err = decodeTxnCheckpoint(value)
+	case keyAborted:
+		a := backend.AbortedTransaction{FirstOffset: lastNumber(key)}
+		if err = numbers(value, &a.ProducerID, &a.MarkerOffset); f.txns != nil {
+			f.txns.aborted = append(f.txns.aborted, a)
+		}
+	case keyDropped:
+		f.obsolete[droppedSegment(key)] = true
+	}
+	return err
+}
+
 // load brings all partitions to the state of their files.
 func (l *loader) load(ctx context.Context, last run) error {
 	all := map[backend.Partition]*found{}
-	at := func(t *topic, index int32) *found {
-		ps := *t.partitions.Load()
-		if index < 0 || int(index) >= len(ps) {
+	at := func(id backend.Partition) *found {
+		p, err := l.topics.partition(id)
+		if err != nil {
 			return nil
 		}
-		id := backend.Partition{Topic: t.id, Index: index}
 		if all[id] == nil {
-			all[id] = &found{p: ps[index], sealed: map[int64]segmentValue{}, compacted: map[int64]uint32{},
+			all[id] = &found{p: p, sealed: map[int64]segmentValue{}, compacted: map[int64]uint32{},
 				obsolete: map[segmentID]bool{}, substitute: map[int64]bool{}}
 		}
 		return all[id]
 	}
-	each := func(kind byte, size int, fn func(f *found, key, value []byte) error) error {
-		return l.meta.scan(plainKey(kind), func(key, value []byte) error {
-			if len(key) != size && (kind != keyDropped || len(key) != size+4) {
+	for _, k := range loadedKeys {
+		err := l.meta.scan(plainKey(k.kind), func(key, value []byte) error {
+			if len(key) != k.size && (k.kind != keyDropped || len(key) != k.size+4) {
 				return errValue
 			}
 			id, index := splitPartition(key)
-			t, _ := l.topics.get(id)
-			if t == nil {
-				return nil
-			}
-			if f := at(t, index); f != nil {
-				return fn(f, key, value)
+			if f := at(backend.Partition{Topic: id, Index: index}); f != nil {
+				return f.note(key, value)
 			}
 			return nil
 		})
-	}
-	err := each(keyState, numberKeySize-8, func(f *found, _, value []byte) error {
-		v, err := decodeState(value)
-		f.state = &v
-		return err
-	})
-	if err != nil {
-		return err
-	}
-	err = each(keyStart, numberKeySize-8, func(f *found, _, value []byte) (err error) {
-		f.start, err = decodeStart(value)
-		return err
-	})
-	if err != nil {
-		return err
-	}
-	err = each(keySegment, numberKeySize, func(f *found, key, value []byte) error {
-		v, err := decodeSegment(value)
-		f.sealed[lastNumber(key)] = v
-		return err
-	})
-	if err != nil {
-		return err
-	}
-	if err := errors.Join(loadCompacted(each), loadTransactions(each)); err != nil {
-		return err
-	}
-	err = each(keyDropped, numberKeySize, func(f *found, key, _ []byte) error {
-		base, generation, _ := splitDropped(key)
-		f.obsolete[segmentID{base, generation}] = true
-		return nil
-	})
-	if err != nil {
-		return err
+		if err != nil {
+			return err
+		}
 	}
 	if err := l.listFiles(at); err != nil {
 		return err
@@ -152,7 +159,7 @@ func (l *loader) load(ctx context.Context, last run) error {
 }
 
 // listFiles finds the segment files of all topics.
-func (l *loader) listFiles(at func(*topic, int32) *found) error {
+func (l *loader) listFiles(at func(backend.Partition) *found) error {
 	dirs, err := l.fs.List(l.fs.PathJoin(l.dir.path, topicsDir))
 	if err != nil {
 		return err
@@ -176,7 +183,7 @@ func (l *loader) listFiles(at func(*topic, int32) *found) error {
 			if !ok {
 				continue
 			}
-			if f := at(t, index); f != nil {
+			if f := at(backend.Partition{Topic: id, Index: index}); f != nil {
 				f.present = append(f.present, segmentID{base, generation})
 			} else {
 				l.dir.stray(l.fs.PathJoin(t.dir, name), "ignoring a segment file that belongs to no partition")

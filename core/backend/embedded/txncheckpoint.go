@@ -77,25 +77,6 @@ func (p *partition) advanceRewind(synced bool) rewindPoint {
 	return t.rewinds[0]
 }
 
-// loadTransactions reads the checkpoints of all transaction indexes.
-func loadTransactions(each func(kind byte, size int, fn func(f *found, key, value []byte) error) error) error {
-	err := each(keyTransactions, partitionKeySize, func(f *found, _, value []byte) (err error) {
-		f.txns, err = decodeTxnCheckpoint(value)
-		return err
-	})
-	if err != nil {
-		return err
-	}
-	return each(keyAborted, numberKeySize, func(f *found, key, value []byte) error {
-		a := backend.AbortedTransaction{FirstOffset: lastNumber(key)}
-		if err := numbers(value, &a.ProducerID, &a.MarkerOffset); err != nil || f.txns == nil {
-			return err
-		}
-		f.txns.aborted = append(f.txns.aborted, a)
-		return nil
-	})
-}
-
 // noteTransactional starts a checkpoint for a partition whose first transactional batch
 // was written after its last checkpoint.
 func (r *recovery) noteTransactional(b *record.Batch) {
