@@ -7,7 +7,6 @@ import (
 	"slices"
 
 	"github.com/iggykafka/gateway/core/backend"
-	"github.com/iggykafka/gateway/core/record"
 	"github.com/iggykafka/gateway/internal/common/leaderepoch"
 )
 
@@ -179,22 +178,4 @@ func (p *partition) batchFrom(offset int64) (header, error) {
 			return h, err
 		}
 	}
-}
-
-// headerAt reads the header of the batch at a position of a segment.
-func (p *partition) headerAt(g *segment, pos int64) (header, error) {
-	file, err := p.files.acquire(&g.slot, g.name, false)
-	if err != nil {
-		return header{}, p.readError(g, pos, err)
-	}
-	defer file.release()
-	b := make([]byte, record.HeaderSize)
-	if _, err := file.ReadAt(b, pos); err != nil {
-		return header{}, p.readError(g, pos, err)
-	}
-	h, err := parseHeader(b)
-	if err != nil {
-		return header{}, p.readError(g, pos, err)
-	}
-	return h, nil
 }

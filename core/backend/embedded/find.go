@@ -1,9 +1,9 @@
 package embedded
 
 import (
+	"cmp"
 	"context"
 	"errors"
-	"io"
 	"slices"
 	"sort"
 
@@ -77,43 +77,32 @@ func (ts timeSearch) findInSegment(ctx context.Context, g *segment, start, ms in
 		return notFound, false, err
 	}
 	if start > g.base {
-		first, err := ts.p.entryBefore(g, start)
+		first, err := ts.p.entryAt(g, start)
 		if err != nil {
 			return notFound, false, err
 		}
-		from = max(from, first)
+		from = max(from, first.pos)
 	}
-	w, err := ts.p.walker(g, from, limit)
-	if err != nil {
-		return notFound, false, err
-	}
-	defer w.close()
-	for {
-		h, err := w.next()
-		if err == io.EOF {
-			return notFound, false, nil
-		}
-		if err != nil {
+	for h, err := range ts.p.headers(g, from, limit) {
+		if err = cmp.Or(err, ctx.Err()); err != nil {
 			return notFound, false, err
 		}
 		if h.maxTime < ms || h.last < start {
 			continue
 		}
-		if err := ctx.Err(); err != nil {
-			return notFound, false, err
-		}
-		b, err := w.batch(h)
+		b, err := ts.p.batchAt(g, h)
 		if err != nil {
 			return notFound, false, err
 		}
 		found, ok, err := look(b)
 		if err != nil {
-			return notFound, false, ts.p.readError(g, w.pos-h.size, err)
+			return notFound, false, ts.p.readError(g, h.pos, err)
 		}
 		if ok {
 			return found, true, nil
 		}
 	}
+	return notFound, false, nil
 }
 
 // errEnough ends a scan early.

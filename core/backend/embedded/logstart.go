@@ -2,7 +2,6 @@ package embedded
 
 import (
 	"fmt"
-	"sort"
 
 	"go.uber.org/zap"
 
@@ -108,25 +107,4 @@ func (p *partition) cutFront(n int) (old []*segment) {
 	p.durable = max(p.durable, first)
 	p.torn = p.torn && len(p.segments) > 0
 	return old
-}
-
-// entryAt returns the last index entry of a segment at or before an offset. The
-// beginning of the segment counts as one.
-func (p *partition) entryAt(g *segment, offset int64) (entry, error) {
-	p.mu.Lock()
-	if k := sort.Search(len(g.pending), func(k int) bool { return g.pending[k].offset > offset }); k > 0 {
-		defer p.mu.Unlock()
-		return g.pending[k-1], nil
-	}
-	p.mu.Unlock()
-	// All entries before the pending ones are in pebble.
-	e, err := p.storedEntry(g.id(), offset)
-	e.offset = max(e.offset, g.base)
-	return e, err
-}
-
-// entryBefore returns the position of entryAt.
-func (p *partition) entryBefore(g *segment, offset int64) (int64, error) {
-	e, err := p.entryAt(g, offset)
-	return e.pos, err
 }

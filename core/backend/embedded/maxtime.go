@@ -1,9 +1,9 @@
 package embedded
 
 import (
+	"cmp"
 	"context"
 	"errors"
-	"io"
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/record"
@@ -61,40 +61,29 @@ func (ts timeSearch) latestIn(ctx context.Context, g *segment, start int64) (int
 	if err != nil || done {
 		return latest, err
 	}
-	from, err := ts.p.entryBefore(g, start)
+	from, err := ts.p.entryAt(g, start)
 	if err != nil {
 		return -1, err
 	}
 	ts.p.mu.Lock()
 	limit := g.visible
 	ts.p.mu.Unlock()
-	w, err := ts.p.walker(g, from, limit)
-	if err != nil {
-		return -1, err
-	}
-	defer w.close()
 	latest = -1
-	for {
-		h, err := w.next()
-		if err == io.EOF {
-			return latest, nil
-		}
-		if err == nil {
-			err = ctx.Err()
-		}
-		if err != nil {
+	for h, err := range ts.p.headers(g, from.pos, limit) {
+		if err = cmp.Or(err, ctx.Err()); err != nil {
 			return -1, err
 		}
 		if h.last < start {
 			continue
 		}
 		if h.base < start {
-			if h.maxTime, err = ts.latestOf(w, h, start); err != nil {
+			if h.maxTime, err = ts.latestOf(g, h, start); err != nil {
 				return -1, err
 			}
 		}
 		latest = max(latest, h.maxTime)
 	}
+	return latest, nil
 }
 
 // latestLies asks the last entry of a segment's index: where no timestamp before
@@ -102,31 +91,22 @@ func (ts timeSearch) latestIn(ctx context.Context, g *segment, start int64) (int
 // be read.
 func (ts timeSearch) latestLies(g *segment, start int64) (latest int64, behind bool, err error) {
 	ts.p.mu.Lock()
-	latest = g.shownTime
-	next, pending := g.next, g.pending
+	latest, next := g.shownTime, g.next
 	ts.p.mu.Unlock()
-	var e entry
-	if len(pending) > 0 {
-		e = pending[len(pending)-1]
-	} else if e, err = ts.p.storedEntry(g.id(), next); err != nil {
-		return -1, false, err
-	}
-	return latest, e.offset >= start && e.maxTime < latest, nil
+	e, err := ts.p.entryAt(g, next)
+	return latest, e.offset >= start && e.maxTime < latest, err
 }
 
 // latestOf returns the largest timestamp of the records at or behind the start in
 // the batch that holds it.
-func (ts timeSearch) latestOf(w *walker, h header, start int64) (int64, error) {
-	b, err := w.batch(h)
+func (ts timeSearch) latestOf(g *segment, h placedHeader, start int64) (int64, error) {
+	b, err := ts.p.batchAt(g, h)
 	if err != nil {
 		return -1, err
 	}
 	_, at, ok, err := record.MaxTimeFrom(b, below(b, start))
-	if err != nil {
-		return -1, ts.p.readError(w.g, w.pos-h.size, err)
-	}
-	if !ok {
-		return -1, nil
+	if err != nil || !ok {
+		return -1, ts.p.readError(g, h.pos, err)
 	}
 	return at, nil
 }

@@ -3,7 +3,7 @@ package embedded
 import (
 	"errors"
 	"fmt"
-	"io"
+	"sort"
 
 	"github.com/cockroachdb/pebble/v2"
 	"go.uber.org/zap"
@@ -24,8 +24,12 @@ type place struct {
 // seek finds the batch that holds the offset, or if there is none the first one
 // behind it.
 func (p *partition) seek(offset int64) (place, backend.Bounds, error) {
-	at, from, exact, bounds, err := p.floor(offset)
-	if err != nil || at.segment == nil || exact {
+	at, exact, bounds, err := p.floor(offset)
+	if err != nil || exact {
+		return at, bounds, err
+	}
+	from, err := p.entryAt(at.segment, offset)
+	if err != nil {
 		return at, bounds, err
 	}
 	if at.pos, err = p.walk(at, from, offset); err != nil && !errors.Is(err, errGone) {
@@ -35,56 +39,43 @@ func (p *partition) seek(offset int64) (place, backend.Bounds, error) {
 		return p.seek(offset)
 	}
 	if err == nil {
-		p.mu.Lock()
-		p.remember(cursor{at.segment, offset, at.pos})
-		p.mu.Unlock()
+		p.goOn(at.segment, offset, at.pos)
 	}
 	return at, bounds, err
 }
 
-// floor finds a batch at or before the offset from what is known without
-// reading the segment. exact: it is the right one; otherwise the walk begins
-// at from.
-func (p *partition) floor(offset int64) (at place, from entry, exact bool, _ backend.Bounds, _ error) {
+// floor finds the segment for an offset. exact says that it has also found the batch, or the end
+// of the log, without reading anything.
+func (p *partition) floor(offset int64) (at place, exact bool, _ backend.Bounds, _ error) {
 	p.mu.Lock()
+	defer p.mu.Unlock()
 	if err := p.usable(); err != nil {
-		p.mu.Unlock()
-		return at, from, false, backend.Bounds{}, err
+		return at, false, backend.Bounds{}, err
 	}
 	bounds := p.bounds()
 	if offset < p.start || offset > p.end {
-		p.mu.Unlock()
-		return at, from, false, bounds, backend.ErrOffsetOutOfRange
+		return at, false, bounds, backend.ErrOffsetOutOfRange
 	}
 	if offset == p.end || len(p.segments) == 0 {
 		if g := p.last(); g != nil && g.next == offset {
 			p.remember(cursor{g, offset, g.size})
 		}
-		p.mu.Unlock()
-		return at, from, false, bounds, nil
+		return at, true, bounds, nil
 	}
 	i := p.find(offset)
 	if offset >= p.segments[i].next {
 		i++ // there is a hole behind the segment
 	}
 	if i == len(p.segments) || p.segments[i].visible == 0 {
-		p.mu.Unlock()
-		return at, from, false, bounds, nil
+		return at, true, bounds, nil
 	}
 	g := p.segments[i]
 	at = place{segment: g, limit: g.visible, next: g.next, ahead: p.readable() - (g.start + g.visible)}
 	if c := p.cursor(g, offset); c != nil {
 		at.pos = c.pos
-		p.mu.Unlock()
-		return at, from, true, bounds, nil
+		return at, true, bounds, nil
 	}
-	if offset <= g.base {
-		p.mu.Unlock()
-		return at, from, true, bounds, nil
-	}
-	p.mu.Unlock()
-	from, err := p.entryAt(g, offset)
-	return at, from, false, bounds, err
+	return at, offset <= g.base, bounds, nil
 }
 
 // readable is the log position behind what readers may see; mu is held.
@@ -107,6 +98,21 @@ func (p *partition) cursor(g *segment, offset int64) *cursor {
 		}
 	}
 	return nil
+}
+
+// entryAt returns the last index entry of a segment at or before an offset. The
+// beginning of the segment counts as one.
+func (p *partition) entryAt(g *segment, offset int64) (entry, error) {
+	p.mu.Lock()
+	if k := sort.Search(len(g.pending), func(k int) bool { return g.pending[k].offset > offset }); k > 0 {
+		defer p.mu.Unlock()
+		return g.pending[k-1], nil
+	}
+	p.mu.Unlock()
+	// All entries before the pending ones are in pebble.
+	e, err := p.storedEntry(g.id(), offset)
+	e.offset = max(e.offset, g.base)
+	return e, err
 }
 
 // storedEntry returns the last index entry of a segment at or before an offset
@@ -136,24 +142,19 @@ func (p *partition) storedEntry(of segmentID, offset int64) (entry, error) {
 // walk reads headers from a known batch on until the one that holds the offset,
 // or the first behind it, and returns its position.
 func (p *partition) walk(at place, from entry, offset int64) (int64, error) {
-	w, err := p.walker(at.segment, from.pos, at.limit)
-	if err != nil {
-		return 0, err
-	}
-	defer w.close()
-	for next := from.offset; ; {
-		pos := w.pos
-		h, err := w.next()
+	next := from.offset
+	for h, err := range p.headers(at.segment, from.pos, at.limit) {
 		switch {
-		case err != nil && err != io.EOF:
+		case err != nil:
 			return 0, err
-		case err == io.EOF, !at.follows(h, next):
+		case !at.follows(h.header, next):
 			return 0, errDamaged
 		case h.last >= offset:
-			return pos, nil
+			return h.pos, nil
 		}
 		next = h.last + 1
 	}
+	return 0, errDamaged
 }
 
 // follows reports whether a batch can come where the offset next is due. Only
@@ -165,9 +166,9 @@ func (at place) follows(h header, next int64) bool {
 func (p *partition) name() string { return fmt.Sprintf("topic %s partition %d", p.topic.name, p.index) }
 
 // readError makes an error of a segment's file one of the contract's. The first
-// of a file is told.
+// of a file is told. It returns nil for nil.
 func (p *partition) readError(g *segment, pos int64, err error) error {
-	if errors.Is(err, errGone) {
+	if err == nil || errors.Is(err, errGone) {
 		return err
 	}
 	if g.told.CompareAndSwap(false, true) {

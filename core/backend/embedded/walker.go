@@ -1,77 +1,72 @@
 package embedded
 
 import (
-	"io"
+	"errors"
+	"iter"
 	"sync"
 
 	"github.com/iggykafka/gateway/core/record"
 )
 
-// walker reads a segment batch by batch. It reads in large steps, and only
-// headers: where a batch ends behind what has been read, it goes on there.
-type walker struct {
-	p     *partition
-	g     *segment
-	h     *handle
-	pos   int64 // of the next batch
-	limit int64
+var walkBuffers = sync.Pool{New: func() any { return new(make([]byte, 64<<10)) }}
 
-	buf  *[walkStep]byte
-	at   int64 // position of buf[0]
-	have int64 // bytes in buf
+// placedHeader is the header of the batch at a position.
+type placedHeader struct {
+	header
+	pos int64
 }
 
-const walkStep = 64 << 10
-
-var walkBuffers = sync.Pool{New: func() any { return new([walkStep]byte) }}
-
-// walker begins at a position where a batch begins. The caller closes it.
-func (p *partition) walker(g *segment, from, limit int64) (*walker, error) {
-	h, err := p.files.acquire(&g.slot, g.name, false)
-	if err != nil {
-		return nil, p.readError(g, from, err)
-	}
-	return &walker{p: p, g: g, h: h, pos: from, limit: limit, buf: walkBuffers.Get().(*[walkStep]byte)}, nil
-}
-
-func (w *walker) close() {
-	walkBuffers.Put(w.buf)
-	w.h.release()
-}
-
-// next returns the next header and moves behind its batch; io.EOF at the limit.
-func (w *walker) next() (header, error) {
-	if w.pos >= w.limit {
-		return header{}, io.EOF
-	}
-	if w.pos+record.HeaderSize > w.limit {
-		return header{}, w.p.readError(w.g, w.pos, errDamaged)
-	}
-	if w.pos < w.at || w.pos+record.HeaderSize > w.at+w.have {
-		n := min(walkStep, w.limit-w.pos)
-		got, err := w.h.ReadAt(w.buf[:n], w.pos)
-		if w.at, w.have = w.pos, int64(got); got < record.HeaderSize {
-			return header{}, w.p.readError(w.g, w.pos, err)
+// headers yields the headers of a segment from a position where a batch begins, up to a limit or
+// an error. It reads in large steps: where a batch ends behind what has been read, it goes on there.
+func (p *partition) headers(g *segment, pos, limit int64) iter.Seq2[placedHeader, error] {
+	return func(yield func(placedHeader, error) bool) {
+		file, err := p.files.acquire(&g.slot, g.name, false)
+		if err != nil {
+			yield(placedHeader{}, p.readError(g, pos, err))
+			return
+		}
+		defer file.release()
+		in := tail{in: file, length: limit, buf: walkBuffers.Get().(*[]byte)}
+		defer walkBuffers.Put(in.buf)
+		for pos < limit {
+			h, err := in.header(pos)
+			if errors.Is(err, errTorn) || err == nil && h.size > limit-pos {
+				err = errDamaged
+			}
+			if !yield(placedHeader{h, pos}, p.readError(g, pos, err)) || err != nil {
+				return
+			}
+			pos += h.size
 		}
 	}
-	h, err := parseHeader(w.buf[w.pos-w.at:])
-	if err != nil || h.size > w.limit-w.pos {
-		return header{}, w.p.readError(w.g, w.pos, errDamaged)
-	}
-	w.pos += h.size
-	return h, nil
 }
 
-// batch returns the batch of a header that next has just returned.
-func (w *walker) batch(h header) (record.Batch, error) {
-	b := make([]byte, h.size)
-	pos := w.pos - h.size
-	if _, err := w.h.ReadAt(b, pos); err != nil {
-		return record.Batch{}, w.p.readError(w.g, pos, err)
-	}
-	batch, _, err := record.Parse(b)
+// readAt reads n bytes of a segment.
+func (p *partition) readAt(g *segment, pos, n int64) ([]byte, error) {
+	file, err := p.files.acquire(&g.slot, g.name, false)
 	if err != nil {
-		return record.Batch{}, w.p.readError(w.g, pos, err)
+		return nil, err
 	}
-	return batch, nil
+	defer file.release()
+	b := make([]byte, n)
+	_, err = file.ReadAt(b, pos)
+	return b, err
+}
+
+// headerAt reads the header of the batch at a position of a segment.
+func (p *partition) headerAt(g *segment, pos int64) (h header, err error) {
+	b, err := p.readAt(g, pos, record.HeaderSize)
+	if err == nil {
+		h, err = parseHeader(b)
+	}
+	return h, p.readError(g, pos, err)
+}
+
+// batchAt reads the batch of a header.
+func (p *partition) batchAt(g *segment, h placedHeader) (b record.Batch, err error) {
+	whole, err := p.readAt(g, h.pos, h.size)
+	if err == nil {
+		b, _, err = record.Parse(whole)
+	}
+	return b, p.readError(g, h.pos, err)
 }
