@@ -6,32 +6,30 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/topicconfig"
 )
 
 // deleteRecords moves the log start, and drops the segments below it.
 func (r *retention) deleteRecords(id backend.Partition, before int64) (int64, error) {
-	p, start, moved, err := r.moveStart(id, before)
-	if err != nil {
-		return -1, err
+	p, start, err := r.moveStart(id, before)
+	if p == nil {
+		return start, err
 	}
-	if !moved {
-		return start, nil
-	}
-	if err := r.dropBelow(p); err != nil {
+	if err := r.retain(p, topicconfig.Config{}, r.clock.ms()); err != nil { // without a cleanup policy
 		r.log.Warn("cannot delete the segment files of deleted records; retention will retry", zap.String("topic", p.topic.name),
 			zap.Int32("partition", p.index), cause(err))
 	}
 	return start, nil
 }
 
-// moveStart moves the start of a log, durably, and returns where it is; moved is
-// false when it was there already.
-func (r *retention) moveStart(id backend.Partition, before int64) (_ *partition, start int64, moved bool, _ error) {
+// moveStart moves the start of a log, durably, and returns where it is, or −1 with
+// an error. It returns the partition only if the start has moved.
+func (r *retention) moveStart(id backend.Partition, before int64) (_ *partition, start int64, _ error) {
 	r.topics.committing.RLock() // the key must not outlive the topic
 	defer r.topics.committing.RUnlock()
 	p, err := r.topics.partition(id)
 	if err != nil {
-		return nil, 0, false, err
+		return nil, -1, err
 	}
 	p.w.Lock()
 	defer p.w.Unlock()
@@ -40,46 +38,27 @@ func (r *retention) moveStart(id backend.Partition, before int64) (_ *partition,
 	p.mu.Unlock()
 	switch {
 	case err != nil:
-		return nil, 0, false, err
+		return nil, -1, err
 	case before > bounds.End:
-		return nil, 0, false, fmt.Errorf("%w: offset %d is beyond the log end offset %d", backend.ErrOffsetOutOfRange, before, bounds.End)
+		return nil, -1, fmt.Errorf("%w: offset %d is beyond the log end offset %d", backend.ErrOffsetOutOfRange, before, bounds.End)
 	case before <= bounds.Start:
-		return p, bounds.Start, false, nil
+		return nil, bounds.Start, nil
 	}
 	if err := r.meta.set(partitionKey(keyStart, p.topic.id, p.index), encodeStart(before), acknowledged); err != nil {
-		return nil, 0, false, err
+		return nil, -1, err
 	}
 	p.mu.Lock()
 	p.start = before
 	p.watchers.Wake() // who waits below it learns that it is gone
 	p.mu.Unlock()
 	r.checkpoints.note(p, 0)
-	return p, before, true, nil
+	return p, before, nil
 }
 
 func encodeStart(offset int64) []byte { return appendNumbers(nil, offset) }
 
 func decodeStart(b []byte) (offset int64, err error) {
 	return offset, numbers(b, &offset)
-}
-
-// dropBelow drops the segments that lie below the log start.
-func (r *retention) dropBelow(p *partition) error {
-	r.checkpoints.saving.Lock()
-	defer r.checkpoints.saving.Unlock()
-	p.w.Lock()
-	defer p.w.Unlock()
-	p.mu.Lock()
-	n := 0
-	for p.usable() == nil && n < len(p.segments) && p.passed(p.segments[n]) && p.segments[n].droppable() {
-		n++
-	}
-	old := p.cutFront(n)
-	p.mu.Unlock()
-	if len(old) == 0 {
-		return nil
-	}
-	return p.dropSegments(old)
 }
 
 // passed tells whether all records of a segment have been deleted; mu is held.

@@ -64,11 +64,7 @@ func (p *partition) expired(cfg topicconfig.Config, now int64) int {
 		total += g.size
 	}
 	for i, g := range p.segments {
-		stamp := g.maxTime
-		if stamp < 0 {
-			stamp = g.created // no record has a time
-		}
-		old := cfg.RetentionMs >= 0 && now-stamp > cfg.RetentionMs
+		old := cfg.RetentionMs >= 0 && now-g.stamp() > cfg.RetentionMs
 		large := cfg.RetentionBytes >= 0 && total-g.size >= cfg.RetentionBytes
 		goes := cfg.Delete && (old || large) || p.passed(g)
 		if !goes || !g.droppable() {
