@@ -1,8 +1,12 @@
 package embedded
 
 import (
+	"bufio"
+	"errors"
+	"io"
 	"slices"
 
+	"github.com/cockroachdb/pebble/v2/vfs"
 	"go.uber.org/zap"
 )
 
@@ -17,12 +21,49 @@ type segmentReplacer struct {
 	topics *topicTable
 }
 
-// announce writes the note that a file is to be removed.
-func (r *segmentReplacer) announce(p *partition, g *segment) error {
+// successor returns an empty segment that can take the place of a group.
+func (r *segmentReplacer) successor(p *partition, group []*segment) *segment {
+	first, last := group[0], group[len(group)-1]
+	g := &segment{base: first.base, generation: first.generation + 1, next: first.base, maxTime: -1, shownTime: -1, created: last.created}
+	g.name = r.fs.PathJoin(p.topic.dir, segmentFile(p.index, g.base, g.generation))
+	return g
+}
+
+// syncStep is how much is written before the disk is asked to take it, so that no
+// sync of a client waits for all of a segment.
+const syncStep = 1 << 20
+
+// rewrite lets fill write the file of a group's successor g, and puts g in the place of the
+// group. After an error, also one of fill, it removes the file.
+func (r *segmentReplacer) rewrite(p *partition, group []*segment, g *segment, fill func(io.Writer) error) error {
 	if err := r.meta.raiseLayout(layoutCompacted); err != nil {
 		return err
 	}
-	return r.change(p, func(b *batch) { b.set(droppedKey(p.topic.id, p.index, g.base, g.generation), nil) })
+	if err := r.change(p, func(b *batch) { b.set(droppedKey(p.topic.id, p.index, g.base, g.generation), nil) }); err != nil {
+		return err
+	}
+	err := r.write(p, g, fill)
+	if err == nil {
+		err = r.replace(p, group, g)
+	}
+	if err != nil {
+		r.remove(p, g)
+	}
+	return err
+}
+
+// write makes a segment's file and brings it to the disk.
+func (r *segmentReplacer) write(p *partition, g *segment, fill func(io.Writer) error) error {
+	file, err := r.fs.Create(g.name, vfs.WriteCategoryUnspecified)
+	if err != nil {
+		return err
+	}
+	file = vfs.NewSyncingFile(file, vfs.SyncingFileOptions{BytesPerSync: syncStep})
+	w := bufio.NewWriterSize(file, 256<<10)
+	if err := fill(w); err != nil {
+		return errors.Join(err, file.Close())
+	}
+	return errors.Join(w.Flush(), file.Sync(), file.Close(), syncTopicDir(r.fs, p.topic.dir))
 }
 
 // change commits to the disk what fn adds to a batch, unless the topic has been

@@ -1,14 +1,13 @@
 package embedded
 
 import (
-	"bufio"
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"math"
 	"time"
 
-	"github.com/cockroachdb/pebble/v2/vfs"
 	"go.uber.org/zap"
 
 	"github.com/iggykafka/gateway/core/backend"
@@ -36,7 +35,7 @@ type rewriter struct {
 
 	// Of the segment that is being written.
 	out     *segment
-	to      *bufio.Writer
+	to      io.Writer
 	changed bool
 	buf     []byte
 }
@@ -169,31 +168,15 @@ func (c *rewriter) each(ctx context.Context, g *segment, fn func(b record.Batch,
 // rewrite writes what is left of a group into one segment and puts that in its place.
 // It returns what is there now.
 func (c *rewriter) rewrite(ctx context.Context, group []*segment) (*segment, error) {
-	p, first, last := c.p, group[0], group[len(group)-1]
-	c.out = &segment{
-		base: first.base, generation: first.generation + 1, next: first.base, maxTime: -1, shownTime: -1, created: last.created,
-	}
-	c.out.name = c.fs.PathJoin(p.topic.dir, segmentFile(p.index, c.out.base, c.out.generation))
-	c.changed = len(group) > 1
 	if err := c.roomFor(group); err != nil {
 		return nil, err
 	}
-	if err := c.replacer.announce(p, c.out); err != nil {
-		return nil, err
+	c.out, c.changed = c.replacer.successor(c.p, group), len(group) > 1
+	err := c.replacer.rewrite(c.p, group, c.out, func(to io.Writer) error { return c.write(ctx, group, to) })
+	if errors.Is(err, errUnchanged) {
+		return group[0], nil
 	}
-	if err := c.write(ctx, group); err != nil {
-		c.replacer.remove(p, c.out)
-		return nil, err
-	}
-	if !c.changed {
-		c.replacer.remove(p, c.out)
-		return first, nil
-	}
-	if err := c.replacer.replace(p, group, c.out); err != nil {
-		c.replacer.remove(p, c.out)
-		return nil, err
-	}
-	return c.out, nil
+	return c.out, err
 }
 
 // roomFor returns an error when the disk cannot hold a copy.
@@ -209,31 +192,24 @@ func (c *rewriter) roomFor(group []*segment) error {
 	return nil
 }
 
-// syncStep is how much is written before the disk is asked to take it, so that no
-// sync of a client waits for all of a segment.
-const syncStep = 1 << 20
-
 // write makes the new segment's file and brings it to the disk.
-func (c *rewriter) write(ctx context.Context, group []*segment) error {
-	file, err := c.fs.Create(c.out.name, vfs.WriteCategoryUnspecified)
-	if err != nil {
-		return err
-	}
-	file = vfs.NewSyncingFile(file, vfs.SyncingFileOptions{BytesPerSync: syncStep})
-	c.to = bufio.NewWriterSize(file, 256<<10)
+var errUnchanged = errors.New("compaction has removed nothing from the segment")
+
+// write copies what is left of a group.
+func (c *rewriter) write(ctx context.Context, group []*segment, to io.Writer) error {
+	c.to = to
 	for i, g := range group {
 		err := c.each(ctx, g, func(b record.Batch, last bool) error {
 			return c.copy(ctx, b, last && i == len(group)-1)
 		})
 		if err != nil {
-			return errors.Join(err, file.Close())
+			return err
 		}
 	}
-	err = c.to.Flush()
-	if err == nil {
-		err = file.Sync()
+	if !c.changed {
+		return errUnchanged
 	}
-	return errors.Join(err, file.Close(), syncDir(c.fs, c.p.topic.dir))
+	return nil
 }
 
 // copy writes what is left of a batch. The last one of a segment stays, if only as a

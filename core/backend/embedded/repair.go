@@ -1,11 +1,8 @@
 package embedded
 
 import (
-	"bufio"
 	"context"
-	"errors"
-
-	"github.com/cockroachdb/pebble/v2/vfs"
+	"io"
 
 	"github.com/iggykafka/gateway/core/record"
 )
@@ -67,25 +64,14 @@ func (r *segmentReplacer) repair(ctx context.Context, p *partition, g *segment) 
 	if _, err := r.dir.quarantine.keep(g.name); err != nil {
 		return err
 	}
-	out := &segment{base: g.base, generation: g.generation + 1, next: g.base, maxTime: -1, shownTime: -1, created: g.created}
-	out.name = r.fs.PathJoin(p.topic.dir, segmentFile(p.index, out.base, out.generation))
-	if err := r.announce(p, out); err != nil {
-		return err
-	}
-	file, err := r.fs.Create(out.name, vfs.WriteCategoryUnspecified)
-	if err != nil {
-		return err
-	}
-	err = copyIntact(ctx, p, g, out, bufio.NewWriter(file))
-	if err := errors.Join(err, file.Sync(), file.Close(), syncTopicDir(r.fs, p.topic.dir)); err != nil {
-		return err
-	}
-	return r.replace(p, []*segment{g}, out)
+	group := []*segment{g}
+	out := r.successor(p, group)
+	return r.rewrite(p, group, out, func(w io.Writer) error { return copyIntact(ctx, p, g, out, w) })
 }
 
 // copyIntact writes the intact batches of g. If the last ones are lost, empty
 // batches take their offsets, so that the segment ends where it did.
-func copyIntact(ctx context.Context, p *partition, g, out *segment, w *bufio.Writer) error {
+func copyIntact(ctx context.Context, p *partition, g, out *segment, w io.Writer) error {
 	var epoch int32
 	put := func(b *record.Batch) error {
 		out.addBatch(b)
@@ -93,7 +79,7 @@ func copyIntact(ctx context.Context, p *partition, g, out *segment, w *bufio.Wri
 		_, err := w.Write(b.Bytes)
 		return err
 	}
-	err := p.scanSegment(ctx, g, put, func(*damage) {})
+	err := p.scanSegment(ctx, g, entry{offset: g.base}, put, func(*damage) {})
 	if err == nil && out.size == 0 { // epochs must not fall along the log
 		epoch, err = p.epochAt(max(g.next, p.start))
 	}
@@ -101,5 +87,5 @@ func copyIntact(ctx context.Context, p *partition, g, out *segment, w *bufio.Wri
 		b := emptyBatch(out.next, g.next, epoch)
 		err = put(&b)
 	}
-	return errors.Join(err, w.Flush())
+	return err
 }

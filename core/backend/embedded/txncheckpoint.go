@@ -124,7 +124,7 @@ func (r *recovery) replay(from int64, apply func(*record.Batch)) error {
 		if err != nil {
 			return err
 		}
-		err = p.scanSegmentFrom(context.Background(), g, at, func(b *record.Batch) error {
+		err = p.scanSegment(context.Background(), g, at, func(b *record.Batch) error {
 			if b.LastOffset() >= from {
 				apply(b)
 			}

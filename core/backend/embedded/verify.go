@@ -82,7 +82,7 @@ func checkSegments(ctx context.Context, dir *dataDir, topics []*topic, damaged f
 			for _, g := range slices.Clone(p.segments) {
 				report.Segments++
 				found := false
-				err := p.scanSegment(ctx, g, func(b *record.Batch) error {
+				err := p.scanSegment(ctx, g, entry{offset: g.base}, func(b *record.Batch) error {
 					report.Records += int64(b.Count)
 					return nil
 				}, func(bad *damage) {
@@ -103,13 +103,8 @@ func checkSegments(ctx context.Context, dir *dataDir, topics []*topic, damaged f
 	return report, nil
 }
 
-// scanSegment passes on the intact batches and the damage of a segment, in order.
-func (p *partition) scanSegment(ctx context.Context, g *segment, intact func(*record.Batch) error, damaged func(*damage)) error {
-	return p.scanSegmentFrom(ctx, g, entry{offset: g.base}, intact, damaged)
-}
-
-// scanSegmentFrom is scanSegment from an index entry on.
-func (p *partition) scanSegmentFrom(ctx context.Context, g *segment, from entry, intact func(*record.Batch) error, damaged func(*damage)) error {
+// scanSegment passes on the intact batches and the damage of a segment, in order, from an index entry on.
+func (p *partition) scanSegment(ctx context.Context, g *segment, from entry, intact func(*record.Batch) error, damaged func(*damage)) error {
 	file, err := p.fs.Open(g.name)
 	if err != nil {
 		return err
