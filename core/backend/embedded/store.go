@@ -182,3 +182,43 @@ func (s *Store) enterPartition(id backend.Partition) (*partition, error) {
 	}
 	return p, err
 }
+
+// do runs f as one call.
+func (s *Store) do(f func() error) error {
+	if err := s.enter(); err != nil {
+		return err
+	}
+	defer s.life.RUnlock()
+	return f()
+}
+
+// call is do with a result.
+func call[T any](s *Store, f func() (T, error)) (zero T, _ error) {
+	if err := s.enter(); err != nil {
+		return zero, err
+	}
+	defer s.life.RUnlock()
+	return f()
+}
+
+// onPartition is call for one partition.
+func onPartition[T any](s *Store, id backend.Partition, f func(*partition) (T, error)) (zero T, _ error) {
+	p, err := s.enterPartition(id)
+	if err != nil {
+		return zero, err
+	}
+	defer s.life.RUnlock()
+	return f(p)
+}
+
+// inspect calls read with the mu of a usable partition held.
+func inspect[T any](s *Store, id backend.Partition, read func(*partition) T) (T, error) {
+	return onPartition(s, id, func(p *partition) (zero T, _ error) {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		if err := p.usable(); err != nil {
+			return zero, err
+		}
+		return read(p), nil
+	})
+}

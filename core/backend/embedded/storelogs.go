@@ -145,24 +145,13 @@ func (s *Store) Watch(ps []backend.Partition) (<-chan struct{}, func()) {
 
 // OnChange implements backend.WatchCallbacks.
 func (s *Store) OnChange(id backend.Partition, grown <-chan struct{}, changed func()) bool {
-	if s.enter() != nil {
-		return false
-	}
-	defer s.life.RUnlock()
-	p, err := s.topics.partition(id)
-	return err == nil && p.watchers.OnWake(grown, changed)
+	set, _ := onPartition(s, id, func(p *partition) (bool, error) { return p.watchers.OnWake(grown, changed), nil })
+	return set
 }
 
 // Bounds implements backend.Logs.
 func (s *Store) Bounds(_ context.Context, id backend.Partition) (backend.Bounds, error) {
-	p, err := s.enterPartition(id)
-	if err != nil {
-		return backend.Bounds{}, err
-	}
-	defer s.life.RUnlock()
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.bounds(), p.usable()
+	return inspect(s, id, (*partition).bounds)
 }
 
 // FindTime implements backend.Logs.
@@ -187,12 +176,7 @@ func (s *Store) FindMaxTime(ctx context.Context, id backend.Partition) (backend.
 
 // DescribeProducers implements backend.Logs.
 func (s *Store) DescribeProducers(_ context.Context, id backend.Partition) ([]backend.ProducerState, error) {
-	p, err := s.enterPartition(id)
-	if err != nil {
-		return nil, err
-	}
-	defer s.life.RUnlock()
-	return p.describeProducers()
+	return onPartition(s, id, (*partition).describeProducers)
 }
 
 // LeaderEpoch implements backend.LeaderEpochs.
@@ -235,12 +219,7 @@ func (s *Store) EpochEnd(ctx context.Context, id backend.Partition, epoch int32)
 
 // GuardAppend implements backend.Transactions.
 func (s *Store) GuardAppend(_ context.Context, w backend.TransactionalWrite) (backend.Guard, error) {
-	p, err := s.enterPartition(w.Partition)
-	if err != nil {
-		return backend.Guard{}, err
-	}
-	defer s.life.RUnlock()
-	return p.guardAppend(w)
+	return onPartition(s, w.Partition, func(p *partition) (backend.Guard, error) { return p.guardAppend(w) })
 }
 
 // WriteMarkers implements backend.Transactions. Markers may use the disk space that
@@ -267,33 +246,15 @@ func (s *Store) WriteMarkers(ctx context.Context, markers []backend.Marker) []er
 }
 
 // Stable implements backend.Transactions.
-func (s *Store) Stable(_ context.Context, id backend.Partition) (stable backend.Stable, err error) {
-	err = s.inspect(id, func(p *partition) { stable = p.stable() })
-	return stable, err
+func (s *Store) Stable(_ context.Context, id backend.Partition) (backend.Stable, error) {
+	return inspect(s, id, (*partition).stable)
 }
 
 // TransactionalProducers implements backend.Transactions.
-func (s *Store) TransactionalProducers(_ context.Context, id backend.Partition) (all []backend.TransactionalProducer, err error) {
-	err = s.inspect(id, func(p *partition) {
-		all = p.txnIndex().Describe(id, p.clock.ms(), p.producerExpiration)
+func (s *Store) TransactionalProducers(_ context.Context, id backend.Partition) ([]backend.TransactionalProducer, error) {
+	return inspect(s, id, func(p *partition) []backend.TransactionalProducer {
+		return p.txnIndex().Describe(id, p.clock.ms(), p.producerExpiration)
 	})
-	return all, err
-}
-
-// inspect calls read with the mu of a usable partition held.
-func (s *Store) inspect(id backend.Partition, read func(*partition)) error {
-	p, err := s.enterPartition(id)
-	if err != nil {
-		return err
-	}
-	defer s.life.RUnlock()
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if err := p.usable(); err != nil {
-		return err
-	}
-	read(p)
-	return nil
 }
 
 // OpenTransactions implements backend.Transactions. It leaves out offline partitions.

@@ -2,6 +2,7 @@ package embedded
 
 import (
 	"context"
+	"errors"
 	"maps"
 	"slices"
 	"time"
@@ -19,21 +20,13 @@ var (
 
 // ClusterID implements backend.Backend.
 func (s *Store) ClusterID(context.Context) (string, error) {
-	if err := s.enter(); err != nil {
-		return "", err
-	}
-	defer s.life.RUnlock()
-	return s.identity.cluster, nil
+	return call(s, func() (string, error) { return s.identity.cluster, nil })
 }
 
 // LogDir implements backend.Disk. The path is absolute; it is "memory" for a
 // store in memory.
 func (s *Store) LogDir(context.Context) (backend.LogDir, error) {
-	if err := s.enter(); err != nil {
-		return backend.LogDir{}, err
-	}
-	defer s.life.RUnlock()
-	return s.dir.describe(), nil
+	return call(s, func() (backend.LogDir, error) { return s.dir.describe(), nil })
 }
 
 // Sizes implements backend.Disk. It counts the bytes of batches in segment files.
@@ -86,103 +79,59 @@ func (s *Store) TopicByID(_ context.Context, id uuid.UUID) (backend.Topic, error
 
 // AllTopics implements backend.Topics.
 func (s *Store) AllTopics(context.Context) ([]backend.Topic, error) {
-	if err := s.enter(); err != nil {
-		return nil, err
-	}
-	defer s.life.RUnlock()
-	return s.topics.list(), nil
+	return call(s, func() ([]backend.Topic, error) { return s.topics.list(), nil })
 }
 
 // CreateTopic implements backend.Topics.
 func (s *Store) CreateTopic(_ context.Context, n backend.NewTopic) (backend.Topic, error) {
-	if err := s.enter(); err != nil {
-		return backend.Topic{}, err
-	}
-	defer s.life.RUnlock()
-	return s.admin.create(n)
+	return call(s, func() (backend.Topic, error) { return s.admin.create(n) })
 }
 
 // GrowTopic implements backend.Topics.
 func (s *Store) GrowTopic(_ context.Context, id uuid.UUID, total int32) error {
-	if err := s.enter(); err != nil {
-		return err
-	}
-	defer s.life.RUnlock()
-	return s.admin.addPartitions(id, total)
+	return s.do(func() error { return s.admin.addPartitions(id, total) })
 }
 
 // AlterTopic implements backend.Topics.
 func (s *Store) AlterTopic(_ context.Context, id uuid.UUID, change func(map[string]string) (map[string]string, error)) error {
-	if err := s.enter(); err != nil {
-		return err
-	}
-	defer s.life.RUnlock()
-	return s.admin.alter(id, change)
+	return s.do(func() error { return s.admin.alter(id, change) })
 }
 
 // DeleteTopic implements backend.Topics. Once the keys are gone, so is the
 // topic; its files follow, now or at the next start.
 func (s *Store) DeleteTopic(_ context.Context, id uuid.UUID) error {
-	if err := s.enter(); err != nil {
-		return err
-	}
-	defer s.life.RUnlock()
-	return s.admin.delete(id)
+	return s.do(func() error { return s.admin.delete(id) })
 }
 
 // AlterTopicDefaults implements backend.TopicDefaults.
 func (s *Store) AlterTopicDefaults(_ context.Context, change func(topicconfig.Defaults) (topicconfig.Defaults, error)) error {
-	if err := s.enter(); err != nil {
-		return err
-	}
-	defer s.life.RUnlock()
-	return s.admin.alterDefaults(change)
+	return s.do(func() error { return s.admin.alterDefaults(change) })
 }
 
 // CommitOffsets implements backend.Offsets. At the limit on committed offsets, it returns
 // backend.ErrTooLarge for a partition that is new to the group, and for longer metadata.
 func (s *Store) CommitOffsets(ctx context.Context, group string, commits []backend.Commit) error {
-	if err := s.enter(); err != nil {
-		return err
-	}
-	defer s.life.RUnlock()
-	return s.offsets.commit(ctx, group, commits)
+	return s.do(func() error { return s.offsets.commit(ctx, group, commits) })
 }
 
 // AdmitOffsets implements backend.OffsetLimit. The offsets take room until the next count.
 func (s *Store) AdmitOffsets(ctx context.Context, group string, commits []backend.Commit) error {
-	if err := s.enter(); err != nil {
-		return err
-	}
-	defer s.life.RUnlock()
-	return s.offsets.admit(ctx, s.offsets.offsetChanges(group, commits))
+	return s.do(func() error { return s.offsets.admit(ctx, s.offsets.offsetChanges(group, commits)) })
 }
 
 // FetchOffsets implements backend.Offsets.
 func (s *Store) FetchOffsets(_ context.Context, group string, ps []backend.Partition) (map[backend.Partition]backend.CommittedOffset, error) {
-	if err := s.enter(); err != nil {
-		return nil, err
-	}
-	defer s.life.RUnlock()
-	return s.offsets.fetch(group, ps)
+	return call(s, func() (map[backend.Partition]backend.CommittedOffset, error) { return s.offsets.fetch(group, ps) })
 }
 
 // OffsetGroups implements backend.Offsets.
 func (s *Store) OffsetGroups(context.Context) ([]string, error) {
-	if err := s.enter(); err != nil {
-		return nil, err
-	}
-	defer s.life.RUnlock()
-	return offsetGroups(s.meta)
+	return call(s, func() ([]string, error) { return offsetGroups(s.meta) })
 }
 
 // DeleteOffsets implements backend.Offsets.
 func (s *Store) DeleteOffsets(_ context.Context, group string) error {
-	if err := s.enter(); err != nil {
-		return err
-	}
-	defer s.life.RUnlock()
-	return s.offsets.delete(group)
+	return s.do(func() error { return s.offsets.delete(group) })
 }
 
 // ExpireOffsets implements backend.Groups. keep is called while nothing is held,
@@ -195,49 +144,29 @@ func (s *Store) ExpireOffsets(ctx context.Context, group string, before time.Tim
 	goes := map[uuid.UUID]bool{} // by topic
 	for p, c := range present {
 		if _, asked := goes[p.Topic]; !asked && expired(c, before) {
-			name, err := s.topicName(p.Topic)
-			if err != nil {
+			t, err := s.TopicByID(ctx, p.Topic)
+			if err != nil && !errors.Is(err, backend.ErrUnknownTopic) { // a topic that is gone has the name ""
 				return 0, err
 			}
-			goes[p.Topic] = keep == nil || !keep(name)
+			goes[p.Topic] = keep == nil || !keep(t.Name)
 		}
 	}
 	if !slices.Contains(slices.Collect(maps.Values(goes)), true) {
 		return len(present), nil
 	}
-	if err := s.enter(); err != nil {
-		return 0, err
-	}
-	defer s.life.RUnlock()
-	return s.offsets.removeExpired(group, before, goes)
-}
-
-// topicName returns the name of a topic, or "" for one that is gone.
-func (s *Store) topicName(id uuid.UUID) (string, error) {
-	if err := s.enter(); err != nil {
-		return "", err
-	}
-	defer s.life.RUnlock()
-	if t, _ := s.topics.get(id); t != nil {
-		return t.name, nil
-	}
-	return "", nil
+	return call(s, func() (int, error) { return s.offsets.removeExpired(group, before, goes) })
 }
 
 // SaveGroup implements backend.Groups.
 func (s *Store) SaveGroup(_ context.Context, group string, state []byte) error {
-	if err := s.enter(); err != nil {
-		return err
-	}
-	defer s.life.RUnlock()
-	return s.groups.save(group, state)
+	return s.do(func() error { return s.groups.save(group, state) })
 }
 
 // EachGroup implements backend.Groups. It reads a page at a time and holds
 // nothing while it calls each, which may call the store.
 func (s *Store) EachGroup(ctx context.Context, each func(group string, state []byte) error) error {
 	for from := ""; ; {
-		page, err := s.groupsFrom(from)
+		page, err := call(s, func() ([]savedGroup, error) { return s.groups.page(from) })
 		if err != nil {
 			return err
 		}
@@ -256,29 +185,12 @@ func (s *Store) EachGroup(ctx context.Context, each func(group string, state []b
 	}
 }
 
-// groupsFrom returns one page of EachGroup.
-func (s *Store) groupsFrom(from string) (page []savedGroup, err error) {
-	if err := s.enter(); err != nil {
-		return nil, err
-	}
-	defer s.life.RUnlock()
-	return s.groups.page(from)
-}
-
 // Entries implements backend.Entries.
 func (s *Store) Entries(_ context.Context, kind string) (map[string][]byte, error) {
-	if err := s.enter(); err != nil {
-		return nil, err
-	}
-	defer s.life.RUnlock()
-	return s.entries.all(kind)
+	return call(s, func() (map[string][]byte, error) { return s.entries.all(kind) })
 }
 
 // ChangeEntries implements backend.Entries.
 func (s *Store) ChangeEntries(_ context.Context, kind string, changes map[string][]byte) error {
-	if err := s.enter(); err != nil {
-		return err
-	}
-	defer s.life.RUnlock()
-	return s.entries.change(kind, changes)
+	return s.do(func() error { return s.entries.change(kind, changes) })
 }
