@@ -5,10 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"sync/atomic"
-	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+	"golang.org/x/time/rate"
 )
 
 // diskGuard decides whether the disk takes a write, and hears of the writes that it has not taken.
@@ -17,7 +16,7 @@ type diskGuard struct {
 	meta *meta
 	wake signal // of the keeper
 
-	told atomic.Int64 // when an error of writing was last logged, s since the epoch
+	logged rate.Sometimes // every append may fail
 }
 
 // full reports whether the last measurement or write found the disk full.
@@ -56,19 +55,10 @@ func (g *diskGuard) look() {
 
 // writeError makes an error of the file system one of the contract's.
 func (g *diskGuard) writeError(err error) error {
-	g.trouble(err)
-	return storageError(err)
-}
-
-// trouble hears of an error of the disk.
-func (g *diskGuard) trouble(err error) {
 	if vfs.IsNoSpaceError(err) {
 		g.dir.space.setFull(true)
-		return
+	} else {
+		g.logged.Do(func() { g.dir.log.Error("disk write failed; the operation was rejected", cause(err)) })
 	}
-	// Every append may fail: one line a minute.
-	now, last := time.Now().Unix(), g.told.Load()
-	if now-last >= 60 && g.told.CompareAndSwap(last, now) {
-		g.dir.log.Error("disk write failed; the operation was rejected", cause(err))
-	}
+	return storageError(err)
 }

@@ -11,6 +11,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/internal/util/backoff"
 )
 
 // A topic's flush.messages and flush.ms sync its partitions while storage.sync is
@@ -79,12 +80,9 @@ func (f *flusher) after(ms int64) {
 	}
 	f.deadline = deadline
 	f.p.tasks.Go(func() {
-		select {
-		case <-f.p.tasks.quit:
-			return // a graceful shutdown syncs everything
-		case <-time.After(wait):
+		if backoff.Sleep(f.p.tasks.ctx, wait) == nil { // a graceful shutdown syncs everything
+			f.onTimer(deadline)
 		}
-		f.onTimer(deadline)
 	})
 }
 

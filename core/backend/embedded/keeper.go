@@ -4,8 +4,6 @@ import (
 	"context"
 	"sync"
 	"time"
-
-	"go.uber.org/zap"
 )
 
 // signal wakes a goroutine. Signals that it has not taken yet count as one.
@@ -21,25 +19,19 @@ func (s signal) raise() {
 // tasks are the goroutines that the store waits for before it closes its files.
 type tasks struct {
 	sync.WaitGroup
-	quit chan struct{} // closed when they are to end
+	ctx  context.Context // ends when they are to end
+	stop context.CancelFunc
 }
 
 // keeper schedules what goes on behind the calls: checkpoints, bringing full
 // segments to the disk, retention, compaction, and watching the free space.
 type keeper struct {
-	meta              *meta
-	disk              *diskGuard
-	checkpoints       *checkpointer
+	*logStorage
 	retention         *retention
 	compactor         *compactor
 	topics            *topicTable
-	tasks             *tasks
-	log               *zap.Logger
 	retentionInterval time.Duration
 	wake              signal // do not wait for the clock
-
-	done          chan struct{}
-	stopCompactor context.CancelFunc
 }
 
 func (k *keeper) start() {
@@ -47,34 +39,28 @@ func (k *keeper) start() {
 	case <-k.wake: // what recovery has left to do waits for the first turn
 	default:
 	}
-	k.done = make(chan struct{})
 	k.disk.look()
 	for _, t := range k.topics.all() {
 		k.topics.scheduleFlushes(t)
 	}
-	go k.run()
-	ctx, cancel := context.WithCancel(context.Background())
-	k.stopCompactor = cancel
-	k.tasks.Go(func() { k.compactor.run(ctx) })
+	k.tasks.Go(k.run)
+	k.tasks.Go(func() { k.compactor.run(k.tasks.ctx) })
 }
 
 // stop ends the work and waits for it.
 func (k *keeper) stop() {
-	close(k.tasks.quit)
-	k.stopCompactor()
-	<-k.done
+	k.tasks.stop()
 	k.tasks.Wait()
 }
 
 func (k *keeper) run() {
-	defer close(k.done)
 	checkpoints := time.NewTicker(checkpointInterval)
 	defer checkpoints.Stop()
 	retention := time.NewTicker(k.retentionInterval)
 	defer retention.Stop()
 	for {
 		select {
-		case <-k.tasks.quit:
+		case <-k.tasks.ctx.Done():
 			return
 		case <-k.wake:
 		case <-checkpoints.C:

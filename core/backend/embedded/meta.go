@@ -11,6 +11,7 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"go.uber.org/zap"
+	"golang.org/x/time/rate"
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/embedded/internal/pebblefile"
@@ -45,7 +46,6 @@ type meta struct {
 	layoutMu sync.Mutex
 	// stuck: pebble panicked and may hold its locks for ever.
 	stuck atomic.Bool
-	told  atomic.Int64 // when a failure of background work was last logged, ns since the epoch
 }
 
 // durability says what a commit has reached when it returns.
@@ -105,6 +105,7 @@ func openMeta(dir string, fs vfs.FS, how access, log *zap.Logger, makeRoom func(
 	}
 	// Commits must not wait for compactions that a damaged table keeps failing.
 	opts.L0StopWritesThreshold = math.MaxInt32
+	logged := rate.Sometimes{Interval: time.Minute} // work is tried again for as long as it fails
 	opts.EventListener = &pebble.EventListener{
 		WriteStallBegin: func(pebble.WriteStallBeginInfo) { m.blocked.Add(1) },
 		WriteStallEnd:   func() { m.blocked.Add(-1) },
@@ -113,13 +114,10 @@ func openMeta(dir string, fs vfs.FS, how access, log *zap.Logger, makeRoom func(
 				m.fail(err)
 				return
 			}
-			now := time.Now().UnixNano()
-			m.fs.failed.Store(now)
-			// It is tried again for as long as it fails: a line a minute.
-			if now-m.told.Load() >= int64(time.Minute) {
-				m.told.Store(now)
+			m.fs.failed.Store(time.Now().UnixNano())
+			logged.Do(func() {
 				log.Warn("background work of the metadata store failed; will retry", zap.String("dir", dir), cause(err))
-			}
+			})
 		},
 		// Without this, pebble would call damage fatal. Who reads it gets an error.
 		DataCorruption: func(info pebble.DataCorruptionInfo) {

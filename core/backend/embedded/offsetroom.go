@@ -138,7 +138,7 @@ func (o *offsetStore) countOffsets(quit <-chan struct{}) (size int64, err error)
 func (o *offsetStore) recountOffsets() {
 	room := o.room
 	o.tasks.Go(func() {
-		err := room.recount(func() (int64, error) { return o.counter(o.tasks.quit) })
+		err := room.recount(func() (int64, error) { return o.counter(o.tasks.ctx.Done()) })
 		if err != nil && !errors.Is(err, errEnough) {
 			o.log.Warn("cannot measure the size of committed offsets; will retry", cause(err))
 		}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"go.uber.org/zap"
+	"golang.org/x/time/rate"
 )
 
 // clock is Options.Now.
@@ -53,9 +54,10 @@ type parts struct {
 func (s *Store) load(ctx context.Context, m *meta) error {
 	dir, wake := s.dir, make(signal, 1)
 	files := &files{fs: dir.fs, limit: s.cfg.OpenFiles, ranges: &s.ranges}
-	disk := &diskGuard{dir: dir, meta: m, wake: wake}
+	disk := &diskGuard{dir: dir, meta: m, wake: wake, logged: rate.Sometimes{Interval: time.Minute}}
 	checkpoints := &checkpointer{dir: dir, meta: m, files: files, wake: wake, syncWrites: s.cfg.Sync}
-	tasks := &tasks{quit: make(chan struct{})}
+	tasks := new(tasks)
+	tasks.ctx, tasks.stop = context.WithCancel(context.Background())
 	storage := &logStorage{
 		dir: dir, fs: dir.fs, meta: m, files: files, disk: disk, checkpoints: checkpoints, tasks: tasks,
 		remover:  &fileRemover{fs: dir.fs, root: dir.path, meta: m, disk: disk},
@@ -74,9 +76,8 @@ func (s *Store) load(ctx context.Context, m *meta) error {
 	}
 	s.offsets.counter = s.offsets.countOffsets
 	s.keeper = &keeper{
-		meta: m, disk: disk, checkpoints: checkpoints, retention: s.retention, topics: topics, tasks: tasks,
+		logStorage: storage, retention: s.retention, topics: topics, retentionInterval: s.cfg.RetentionInterval, wake: wake,
 		compactor: &compactor{logStorage: storage, topics: topics, replacer: s.replacer, limits: s.cfg.Compaction, keyLimit: s.keyLimit},
-		log:       s.log, retentionInterval: s.cfg.RetentionInterval, wake: wake,
 	}
 	return (&loader{logStorage: storage, topics: topics, admin: s.admin, identity: &s.identity, bootID: s.opts.BootID}).loadAll(ctx)
 }
