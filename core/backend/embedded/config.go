@@ -1,6 +1,7 @@
 package embedded
 
 import (
+	"cmp"
 	"errors"
 	"time"
 
@@ -79,17 +80,10 @@ type Options struct {
 }
 
 func (o Options) withDefaults() Options {
-	if o.FS == nil {
-		o.FS = vfs.Default
-	}
+	o.FS, o.Log = cmp.Or(o.FS, vfs.Default), cmp.Or(o.Log, zap.NewNop())
+	o.ProducerExpiration = cmp.Or(o.ProducerExpiration, 24*time.Hour)
 	if o.Now == nil {
 		o.Now = time.Now
-	}
-	if o.Log == nil {
-		o.Log = zap.NewNop()
-	}
-	if o.ProducerExpiration == 0 {
-		o.ProducerExpiration = 24 * time.Hour
 	}
 	if o.BootID == nil {
 		o.BootID = bootID

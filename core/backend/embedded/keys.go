@@ -117,17 +117,11 @@ func splitEntry(key []byte) (kind, name string, ok bool) {
 // splitOffset is the reverse of offsetKey; ok is false for a key of another
 // make.
 func splitOffset(key []byte) (group string, p backend.Partition, ok bool) {
-	if len(key) < 5 {
+	group, rest, ok := splitEntry(key) // which has the same layout
+	if !ok || len(rest) != 16+4 {
 		return "", p, false
 	}
-	n := int(binary.BigEndian.Uint32(key[1:]))
-	if len(key) != 5+n+20 {
-		return "", p, false
-	}
-	rest := key[5+n:]
-	return string(key[5 : 5+n]), backend.Partition{
-		Topic: uuid.UUID(rest[:16]), Index: int32(binary.BigEndian.Uint32(rest[16:])),
-	}, true
+	return group, backend.Partition{Topic: uuid.UUID([]byte(rest)), Index: int32(binary.BigEndian.Uint32([]byte(rest[16:])))}, true
 }
 
 // prefixEnd is the first key behind all that begin with prefix.

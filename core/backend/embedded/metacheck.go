@@ -55,25 +55,20 @@ func (o metaOpener) open() (*meta, error) {
 	return m, nil
 }
 
-// initialize checks the layout version, or stores the first one.
+// initialize stores the first layout version in a new store. checkMeta has checked that of any other.
 func (o metaOpener) initialize(m *meta) error {
-	v, err := m.get(plainKey(keyFormat))
-	if err != nil {
+	if v, err := m.get(plainKey(keyFormat)); err != nil {
 		return o.unreadable(err)
-	}
-	if v == nil {
-		// The directories themselves must outlive a loss of power.
-		err := errors.Join(syncDir(o.fs, o.path), syncDir(o.fs, o.fs.PathDir(o.path)))
-		if err == nil {
-			err = m.raiseLayout(layoutFirst)
-		}
-		if err != nil {
-			return o.refusal(err)
-		}
+	} else if v != nil {
 		return nil
 	}
-	if err := checkLayout(v); err != nil {
-		return o.unreadable(err)
+	// The directories themselves must outlive a loss of power.
+	err := errors.Join(syncDir(o.fs, o.path), syncDir(o.fs, o.fs.PathDir(o.path)))
+	if err == nil {
+		err = m.raiseLayout(layoutFirst)
+	}
+	if err != nil {
+		return o.refusal(err)
 	}
 	return nil
 }

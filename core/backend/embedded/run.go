@@ -2,6 +2,8 @@ package embedded
 
 import (
 	"encoding/json"
+	"os"
+	"strings"
 )
 
 // run is how an owner left the store, or that it has not left it yet.
@@ -28,3 +30,13 @@ func (r run) encode() []byte {
 }
 
 func (m *meta) noteRun(r run) error { return m.set(plainKey(keyRun), r.encode(), durable) }
+
+// bootID names this run of the operating system, or is "" where the system has
+// no such name.
+func bootID() string {
+	id, err := os.ReadFile("/proc/sys/kernel/random/boot_id")
+	if err != nil {
+		return ""
+	}
+	return strings.TrimSpace(string(id))
+}

@@ -2,8 +2,6 @@ package embedded
 
 import (
 	"fmt"
-	"strconv"
-	"strings"
 	"sync/atomic"
 
 	"github.com/iggykafka/gateway/core/record"
@@ -90,26 +88,7 @@ func segmentFile(partition int32, base int64, generation uint32) string {
 
 // parseSegmentFile is the reverse of segmentFile; ok is false for other names.
 func parseSegmentFile(name string) (partition int32, base int64, generation uint32, ok bool) {
-	stem, isLog := strings.CutSuffix(name, ".log")
-	left, right, found := strings.Cut(stem, "-")
-	if !isLog || !found {
-		return 0, 0, 0, false
-	}
-	p, err := strconv.ParseInt(left, 10, 32)
-	if err != nil {
-		return 0, 0, 0, false
-	}
-	right, version, _ := strings.Cut(right, ".")
-	if version == "" {
-		version = "0"
-	}
-	base, err = strconv.ParseInt(right, 10, 64)
-	if err != nil {
-		return 0, 0, 0, false
-	}
-	g, err := strconv.ParseUint(version, 10, 32)
-	if err != nil || segmentFile(int32(p), base, uint32(g)) != name {
-		return 0, 0, 0, false
-	}
-	return int32(p), base, uint32(g), true
+	// A name without a generation ends the scan early. Formatting finds all other errors.
+	_, _ = fmt.Sscanf(name, "%d-%d.%d.log", &partition, &base, &generation)
+	return partition, base, generation, partition >= 0 && segmentFile(partition, base, generation) == name
 }

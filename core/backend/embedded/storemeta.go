@@ -100,7 +100,7 @@ func (s *Store) AlterTopic(_ context.Context, id uuid.UUID, change func(map[stri
 // DeleteTopic implements backend.Topics. Once the keys are gone, so is the
 // topic; its files follow, now or at the next start.
 func (s *Store) DeleteTopic(_ context.Context, id uuid.UUID) error {
-	return s.do(func() error { return s.admin.delete(id) })
+	return s.do(func() error { return s.admin.changeTopic(id, s.admin.deleteTopic) })
 }
 
 // AlterTopicDefaults implements backend.TopicDefaults.

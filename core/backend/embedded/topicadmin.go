@@ -10,6 +10,8 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/backend/internal/topicdefaults"
+	"github.com/iggykafka/gateway/core/topicconfig"
 )
 
 // topicAdmin creates, changes and deletes topics, one at a time. It stores each change before
@@ -144,4 +146,94 @@ func (a *topicAdmin) alter(id uuid.UUID, change func(map[string]string) (map[str
 		a.topics.scheduleFlushes(t)
 		return nil
 	})
+}
+
+// loadDefaults must precede loadTopics, which resolves the topics' configs.
+func (a *topicAdmin) loadDefaults() error {
+	value, err := a.meta.get(entryKey(topicdefaults.Kind, topicdefaults.Name))
+	if err == nil {
+		_, err = topicdefaults.Load(a.configs, value)
+	}
+	return err
+}
+
+func (a *topicAdmin) alterDefaults(change func(topicconfig.Defaults) (topicconfig.Defaults, error)) error {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	_, value, err := topicdefaults.Prepare(a.configs, change)
+	if err != nil {
+		return err
+	}
+	// It is accepted on a full disk, because it may lower the retention.
+	defer a.disk.hurryIfFull()
+	if err := a.meta.set(entryKey(topicdefaults.Kind, topicdefaults.Name), value, durable); err != nil {
+		return err
+	}
+	if changed, err := topicdefaults.Load(a.configs, value); !changed {
+		return err
+	}
+	for _, t := range a.topics.all() {
+		info := t.info.Load()
+		a.topics.republish(t, topicValue{Name: t.name, Partitions: info.Partitions, Overrides: info.Overrides})
+		a.topics.scheduleFlushes(t)
+	}
+	return nil
+}
+
+func (a *topicAdmin) deleteTopic(t *topic) error {
+	if err := a.retireTopic(t); err != nil {
+		return err
+	}
+	if err := a.remover.removeTopic(t.id); err != nil {
+		a.log.Warn("cannot delete the files of a deleted topic; will retry at the next start",
+			zap.String("topic", t.name), zap.String("dir", t.dir), cause(err))
+	}
+	return nil
+}
+
+// retireTopic removes a topic's keys and closes its partitions. A checkpoint in between would
+// write keys again.
+func (a *topicAdmin) retireTopic(t *topic) error {
+	a.checkpoints.saving.Lock()
+	defer a.checkpoints.saving.Unlock()
+	a.topics.committing.Lock()
+	err := a.forgetTopic(t)
+	if err == nil {
+		a.topics.remove(t)
+	}
+	a.topics.committing.Unlock()
+	if err != nil {
+		return err
+	}
+	a.partitions -= len(*t.partitions.Load())
+	for _, p := range *t.partitions.Load() {
+		p.w.Lock() // an append that has begun ends first
+		p.mu.Lock()
+		p.gone = true
+		for _, g := range p.segments {
+			a.files.drop(&g.slot)
+		}
+		p.watchers.Wake()
+		p.mu.Unlock()
+		p.w.Unlock()
+	}
+	return nil
+}
+
+// forgetTopic removes all keys of a topic in one step.
+func (a *topicAdmin) forgetTopic(t *topic) error {
+	groups, err := offsetGroups(a.meta)
+	if err != nil {
+		return err
+	}
+	b := a.meta.batch()
+	b.set(topicKey(keyDoomed, t.id), nil)
+	b.delete(topicKey(keyTopic, t.id))
+	for _, kind := range []byte{keyState, keyStart, keySegment, keyCompacted, keyClean, keyDropped, keyIndex, keyProducer, keyTransactions, keyAborted} {
+		b.clearPrefix(topicKey(kind, t.id))
+	}
+	for _, group := range groups {
+		b.clearPrefix(append(groupKey(group), t.id[:]...))
+	}
+	return b.commit(durable)
 }
