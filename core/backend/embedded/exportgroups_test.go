@@ -2,7 +2,7 @@ package embedded
 
 // GroupsFrom returns the names of one page of EachGroup.
 func (s *Store) GroupsFrom(from string) (names []string, err error) {
-	page, err := s.groupsFrom(from)
+	page, err := call(s, func() ([]savedGroup, error) { return s.groups.page(from) })
 	for _, g := range page {
 		names = append(names, g.name)
 	}
