@@ -1,7 +1,6 @@
 package dispatch
 
 import (
-	"errors"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -9,20 +8,22 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/iggykafka/gateway/internal/util/metric"
 )
 
 // metrics are what the dispatcher counts. The parts that differ by key are
 // looked up once a key, not once a request.
 type metrics struct {
-	requests             *prometheus.CounterVec
-	duration, processing *prometheus.HistogramVec
-	received, sent       *prometheus.CounterVec
-	codes                *prometheus.CounterVec
-	inFlight             prometheus.Gauge
-	unknownKey           prometheus.Counter
-	unsupported, badBody *prometheus.CounterVec
-	panics               prometheus.Counter
-	throttling
+	requests                *prometheus.CounterVec
+	duration, processing    *prometheus.HistogramVec
+	received, sent          *prometheus.CounterVec
+	codes                   *prometheus.CounterVec
+	inFlight                prometheus.Gauge
+	unknownKey              prometheus.Counter
+	unsupported, badBody    *prometheus.CounterVec
+	panics                  prometheus.Counter
+	throttled, throttledFor *prometheus.CounterVec
 }
 
 // The buckets of latencies, in seconds. Requests that wait do so for seconds;
@@ -33,47 +34,27 @@ var (
 )
 
 func newMetrics(reg prometheus.Registerer) (*metrics, error) {
-	const ns = "kafka_gateway"
-	counter := func(name, help string) prometheus.Counter {
-		return prometheus.NewCounter(prometheus.CounterOpts{Namespace: ns, Name: name, Help: help})
-	}
-	counters := func(name, help string, labels ...string) *prometheus.CounterVec {
-		return prometheus.NewCounterVec(prometheus.CounterOpts{Namespace: ns, Name: name, Help: help}, labels)
-	}
-	histograms := func(name, help string, buckets []float64) *prometheus.HistogramVec {
-		return prometheus.NewHistogramVec(prometheus.HistogramOpts{Namespace: ns, Name: name, Help: help, Buckets: buckets}, []string{"api"})
-	}
+	var set metric.Set
 	m := &metrics{
-		requests: counters("requests_total", "Completed requests with a supported version, by API and version.", "api", "version"),
-		duration: histograms("request_duration_seconds",
-			"Time from receiving a complete request to encoding its response, by API. Includes the time that Fetch waits for records and that JoinGroup and SyncGroup wait for other members.", waiting),
-		processing: histograms("request_processing_seconds",
-			"Time from receiving a complete request to encoding its response, by API. Excludes time spent waiting for records, for other group members or for earlier requests on the connection.", working),
-		received: counters("request_bytes_total", "Bytes of requests with a supported version, by API.", "api"),
-		sent:     counters("response_bytes_total", "Bytes of responses, by API.", "api"),
-		codes: counters("response_errors_total",
+		requests: set.Counters("requests_total", "Completed requests with a supported version, by API and version.", "api", "version"),
+		duration: set.Histograms("request_duration_seconds",
+			"Time from receiving a complete request to encoding its response, by API. Includes the time that Fetch waits for records and that JoinGroup and SyncGroup wait for other members.", waiting, "api"),
+		processing: set.Histograms("request_processing_seconds",
+			"Time from receiving a complete request to encoding its response, by API. Excludes time spent waiting for records, for other group members or for earlier requests on the connection.", working, "api"),
+		received: set.Counters("request_bytes_total", "Bytes of requests with a supported version, by API.", "api"),
+		sent:     set.Counters("response_bytes_total", "Bytes of responses, by API.", "api"),
+		codes: set.Counters("response_errors_total",
 			"Error codes in responses, by API and Kafka error name. Every error field in a response counts separately.", "api", "code"),
-		inFlight: prometheus.NewGauge(prometheus.GaugeOpts{
-			Namespace: ns, Name: "requests_in_flight", Help: "In-flight requests, including those that are waiting.",
-		}),
-		unknownKey:  counter("unknown_key_requests_total", "Requests with an unsupported API key. Each one closes its connection."),
-		unsupported: counters("unsupported_version_requests_total", "Requests with an unsupported version, by API.", "api"),
-		badBody:     counters("bad_requests_total", "Requests rejected as malformed before they reached a handler, by API.", "api"),
-		panics:      counter("handler_panics_total", "Panics in request handlers. Each one closes its connection."),
-		throttling:  newThrottling(counters),
+		inFlight:    set.Gauge("requests_in_flight", "In-flight requests, including those that are waiting."),
+		unknownKey:  set.Counter("unknown_key_requests_total", "Requests with an unsupported API key. Each one closes its connection."),
+		unsupported: set.Counters("unsupported_version_requests_total", "Requests with an unsupported version, by API.", "api"),
+		badBody:     set.Counters("bad_requests_total", "Requests rejected as malformed before they reached a handler, by API.", "api"),
+		panics:      set.Counter("handler_panics_total", "Panics in request handlers. Each one closes its connection."),
+		throttled: set.Counters("throttled_requests_total",
+			"Requests throttled because the client exceeded a quota, by the Kafka quota that required the longest delay.", "quota"),
+		throttledFor: set.Counters("throttle_seconds_total", "Time for which connections were throttled, by the Kafka quota that required the longest delay.", "quota"),
 	}
-	if reg == nil {
-		return m, nil
-	}
-	var errs []error
-	for _, c := range []prometheus.Collector{
-		m.requests, m.duration, m.processing, m.received, m.sent, m.codes,
-		m.inFlight, m.unknownKey, m.unsupported, m.badBody, m.panics,
-		m.throttling.requests, m.throttling.seconds,
-	} {
-		errs = append(errs, reg.Register(c))
-	}
-	return m, errors.Join(errs...)
+	return m, set.Register(reg)
 }
 
 // route is an entry of the table with the metrics of its key.

@@ -4,7 +4,6 @@ import (
 	"math"
 	"time"
 
-	"github.com/prometheus/client_golang/prometheus"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/iggykafka/gateway/core/handler"
@@ -107,7 +106,8 @@ func (d *Dispatcher) charge(
 	if a.throttle == 0 {
 		return
 	}
-	d.metrics.throttledBy(a.by, a.throttle)
+	d.metrics.throttled.WithLabelValues(a.by.String()).Inc()
+	d.metrics.throttledFor.WithLabelValues(a.by.String()).Add(a.throttle.Seconds())
 	if answer == nil {
 		return
 	}
@@ -123,22 +123,4 @@ func (d *Dispatcher) charge(
 	}
 	// The answer grows only by what is set here, if at all: fields have fixed sizes.
 	answer.write(r, &d.mark, head, resp)
-}
-
-// throttling are the metrics of quotas.
-type throttling struct {
-	requests, seconds *prometheus.CounterVec
-}
-
-func newThrottling(counters func(name, help string, labels ...string) *prometheus.CounterVec) throttling {
-	return throttling{
-		requests: counters("throttled_requests_total",
-			"Requests throttled because the client exceeded a quota, by the Kafka quota that required the longest delay.", "quota"),
-		seconds: counters("throttle_seconds_total", "Time for which connections were throttled, by the Kafka quota that required the longest delay.", "quota"),
-	}
-}
-
-func (t throttling) throttledBy(kind security.QuotaKind, d time.Duration) {
-	t.requests.WithLabelValues(kind.String()).Inc()
-	t.seconds.WithLabelValues(kind.String()).Add(d.Seconds())
 }

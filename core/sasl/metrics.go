@@ -1,10 +1,11 @@
 package sasl
 
 import (
-	"errors"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/iggykafka/gateway/internal/util/metric"
 )
 
 // result says in one word how a login ended. It is the value of a metric label.
@@ -28,29 +29,18 @@ type metrics struct {
 }
 
 func newMetrics(reg prometheus.Registerer) (*metrics, error) {
-	const ns = "kafka_gateway"
-	counters := func(name, help string) *prometheus.CounterVec {
-		return prometheus.NewCounterVec(prometheus.CounterOpts{Namespace: ns, Name: name, Help: help}, []string{"mechanism", "result"})
-	}
+	var set metric.Set
 	m := &metrics{
-		logins: counters("logins_total",
-			"Initial SASL authentications, by mechanism and result: success, refused, left (the client disconnected) or unavailable (the credentials could not be checked)."),
-		renewals: counters("reauthentications_total",
-			"SASL re-authentications (KIP-368), by mechanism and result."),
-		duration: prometheus.NewHistogramVec(prometheus.HistogramOpts{
-			Namespace: ns, Name: "login_duration_seconds",
-			Help:    "Time to verify an authentication attempt, by SASL mechanism. Includes time in the queue and excludes the delay after a failure.",
-			Buckets: []float64{.0005, .001, .005, .01, .05, .1, .5, 1, 5},
-		}, []string{"mechanism"}),
-		expired: prometheus.NewCounter(prometheus.CounterOpts{
-			Namespace: ns, Name: "expired_sessions_total",
-			Help: "Connections closed because their SASL session expired (KIP-368).",
-		}),
+		logins: set.Counters("logins_total",
+			"Initial SASL authentications, by mechanism and result: success, refused, left (the client disconnected) or unavailable (the credentials could not be checked).",
+			"mechanism", "result"),
+		renewals: set.Counters("reauthentications_total", "SASL re-authentications (KIP-368), by mechanism and result.", "mechanism", "result"),
+		duration: set.Histograms("login_duration_seconds",
+			"Time to verify an authentication attempt, by SASL mechanism. Includes time in the queue and excludes the delay after a failure.",
+			[]float64{.0005, .001, .005, .01, .05, .1, .5, 1, 5}, "mechanism"),
+		expired: set.Counter("expired_sessions_total", "Connections closed because their SASL session expired (KIP-368)."),
 	}
-	if reg == nil {
-		return m, nil
-	}
-	return m, errors.Join(reg.Register(m.logins), reg.Register(m.renewals), reg.Register(m.duration), reg.Register(m.expired))
+	return m, set.Register(reg)
 }
 
 // ended counts the end of a login.

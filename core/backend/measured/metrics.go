@@ -1,7 +1,6 @@
 package measured
 
 import (
-	"errors"
 	"fmt"
 	"sync"
 
@@ -9,6 +8,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/tracing"
+	"github.com/iggykafka/gateway/internal/util/metric"
 )
 
 // operation is what is measured of one method. Its series are there from its
@@ -93,32 +93,19 @@ var buckets = []float64{.000005, .00002, .0001, .0005, .001, .005, .01, .05, .1,
 
 // New puts measuring around a backend. A nil tracer traces nothing.
 func New(b backend.Backend, reg prometheus.Registerer, tracer *tracing.Tracer) (*Backend, error) {
-	const ns = "kafka_gateway"
-	durations := prometheus.NewHistogramVec(prometheus.HistogramOpts{
-		Namespace: ns, Name: "backend_operation_duration_seconds",
-		Help: "Duration of storage backend operations, by operation.", Buckets: buckets,
-	}, []string{"operation"})
-	errs := prometheus.NewCounterVec(prometheus.CounterOpts{
-		Namespace: ns, Name: "backend_operation_errors_total",
-		Help: "Failed storage backend operations, by operation and cause. The causes unavailable, outcome_unknown, storage and other indicate backend problems; the rest, such as unknown_topic, result from client requests.",
-	}, []string{"operation", "cause"})
-	counter := func(name, help string) prometheus.Counter {
-		return prometheus.NewCounter(prometheus.CounterOpts{Namespace: ns, Name: name, Help: help})
-	}
+	var set metric.Set
+	durations := set.Histograms("backend_operation_duration_seconds", "Duration of storage backend operations, by operation.", buckets, "operation")
+	errs := set.Counters("backend_operation_errors_total",
+		"Failed storage backend operations, by operation and cause. The causes unavailable, outcome_unknown, storage and other indicate backend problems; the rest, such as unknown_topic, result from client requests.",
+		"operation", "cause")
 	m := &Backend{Backend: b, tracer: tracer, ops: newOperations(durations, errs), traffic: traffic{
-		recordsIn:  counter("appended_records_total", "Records appended to partitions."),
-		bytesIn:    counter("appended_bytes_total", "Bytes of record batches appended to partitions, as compressed by their producers."),
-		recordsOut: counter("read_records_total", "Records in the batches read from partitions."),
-		bytesOut:   counter("read_bytes_total", "Bytes of record batches read from partitions."),
-		duplicates: counter("duplicate_batches_total", "Batches that an idempotent producer retried and that were already stored."),
+		recordsIn:  set.Counter("appended_records_total", "Records appended to partitions."),
+		bytesIn:    set.Counter("appended_bytes_total", "Bytes of record batches appended to partitions, as compressed by their producers."),
+		recordsOut: set.Counter("read_records_total", "Records in the batches read from partitions."),
+		bytesOut:   set.Counter("read_bytes_total", "Bytes of record batches read from partitions."),
+		duplicates: set.Counter("duplicate_batches_total", "Batches that an idempotent producer retried and that were already stored."),
 	}}
-	var faults []error
-	for _, c := range []prometheus.Collector{
-		durations, errs, m.traffic.recordsIn, m.traffic.bytesIn, m.traffic.recordsOut, m.traffic.bytesOut, m.traffic.duplicates,
-	} {
-		faults = append(faults, reg.Register(c))
-	}
-	if err := errors.Join(faults...); err != nil {
+	if err := set.Register(reg); err != nil {
 		return nil, fmt.Errorf("register backend metrics: %w", err)
 	}
 	return m, nil

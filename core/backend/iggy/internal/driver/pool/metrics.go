@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/iggykafka/gateway/internal/util/metric"
 )
 
 // Name is the kind of a request, as the label "operation" shows it.
@@ -47,12 +49,12 @@ var laneLabels = [laneCount]string{Admin: "admin", Send: "send", Poll: "poll", P
 
 // Metrics is a prometheus.Collector. Pools that share it add up.
 type Metrics struct {
+	metric.Set
 	timeouts, lost    prometheus.Counter
 	inFlight          prometheus.Gauge
 	durations         *prometheus.HistogramVec
 	connections, busy *prometheus.GaugeVec
 	redials           *prometheus.CounterVec
-	collectors        []prometheus.Collector
 }
 
 type laneMetrics struct {
@@ -63,38 +65,25 @@ type laneMetrics struct {
 // NewMetrics takes the function that reports whether the server is responding, and the
 // protocol's own kinds of requests.
 func NewMetrics(up func() bool, names ...Name) *Metrics {
-	const prefix = "kafka_gateway_iggy_"
-	counter := func(name, help string) prometheus.CounterOpts {
-		return prometheus.CounterOpts{Name: prefix + name, Help: help}
-	}
-	gauge := func(name, help string) prometheus.GaugeOpts {
-		return prometheus.GaugeOpts{Name: prefix + name, Help: help}
-	}
-	m := &Metrics{
-		timeouts: prometheus.NewCounter(counter("timeouts_total", "Requests to the Iggy server that timed out.")),
-		lost: prometheus.NewCounter(counter("lost_requests_total",
-			"Write requests to the Iggy server whose outcome was unknown because no response arrived.")),
-		inFlight: prometheus.NewGauge(gauge("in_flight", "In-flight requests to the Iggy server.")),
-	}
-	m.durations = prometheus.NewHistogramVec(prometheus.HistogramOpts{
-		Name:    prefix + "request_duration_seconds",
-		Help:    "Duration of requests to the Iggy server, excluding the wait for a free connection. Includes requests that got no response.",
-		Buckets: []float64{.0001, .0005, .001, .005, .01, .05, .1, .5, 1, 5},
-	}, []string{"operation"})
+	m := new(Metrics)
+	m.timeouts = m.Counter("iggy_timeouts_total", "Requests to the Iggy server that timed out.")
+	m.lost = m.Counter("iggy_lost_requests_total", "Write requests to the Iggy server whose outcome was unknown because no response arrived.")
+	m.inFlight = m.Gauge("iggy_in_flight", "In-flight requests to the Iggy server.")
+	m.durations = m.Histograms("iggy_request_duration_seconds",
+		"Duration of requests to the Iggy server, excluding the wait for a free connection. Includes requests that got no response.",
+		[]float64{.0001, .0005, .001, .005, .01, .05, .1, .5, 1, 5}, "operation")
 	for _, name := range slices.Concat(commonNames, names) {
 		m.durations.WithLabelValues(string(name))
 	}
-	byLane := []string{"lane"}
-	m.connections = prometheus.NewGaugeVec(gauge("connections", "Authenticated connections to the Iggy server."), byLane)
-	m.busy = prometheus.NewGaugeVec(gauge("connections_busy", "Connections to the Iggy server with a request in flight."), byLane)
-	m.redials = prometheus.NewCounterVec(counter("redials_total", "Attempts to reconnect to the Iggy server."), byLane)
-	isUp := prometheus.NewGaugeFunc(gauge("up", "1 if the Iggy server is responding, 0 otherwise."), func() float64 {
+	m.connections = m.Gauges("iggy_connections", "Authenticated connections to the Iggy server.", "lane")
+	m.busy = m.Gauges("iggy_connections_busy", "Connections to the Iggy server with a request in flight.", "lane")
+	m.redials = m.Counters("iggy_redials_total", "Attempts to reconnect to the Iggy server.", "lane")
+	m.GaugeFunc("iggy_up", "1 if the Iggy server is responding, 0 otherwise.", nil, func() float64 {
 		if up() {
 			return 1
 		}
 		return 0
 	})
-	m.collectors = []prometheus.Collector{m.timeouts, m.lost, m.inFlight, m.durations, m.connections, m.busy, m.redials, isUp}
 	return m
 }
 
@@ -107,18 +96,4 @@ func (m *Metrics) ofLane(lane Lane) laneMetrics {
 // Observe records the duration of a request.
 func (m *Metrics) Observe(name Name, d time.Duration) {
 	m.durations.WithLabelValues(string(name)).Observe(d.Seconds())
-}
-
-// Describe implements prometheus.Collector.
-func (m *Metrics) Describe(out chan<- *prometheus.Desc) {
-	for _, c := range m.collectors {
-		c.Describe(out)
-	}
-}
-
-// Collect implements prometheus.Collector.
-func (m *Metrics) Collect(out chan<- prometheus.Metric) {
-	for _, c := range m.collectors {
-		c.Collect(out)
-	}
 }

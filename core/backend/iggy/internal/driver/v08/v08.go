@@ -56,8 +56,8 @@ func New(cfg driver.Config, opts driver.Options) (*Driver, error) {
 	d.Pool, err = pool.New(cfg, protocol{cfg}, pool.Options{
 		Log: d.log, Metrics: d.metrics, Network: opts.Network, Generation: &d.generation, Priority: opts.PriorityStream != "", LoginsBlock: true,
 	})
-	if err == nil && d.registry != nil {
-		err = d.registry.Register(d.metrics)
+	if err == nil {
+		err = d.metrics.Register(d.registry)
 	}
 	if err != nil {
 		return nil, err

@@ -78,13 +78,11 @@ func New(cfg client.Config, opts driver.Options) (*Driver, error) {
 	d.nodes, err = cluster.New(cfg, d.dialect, pool.Options{
 		Log: d.log, Metrics: d.metrics, Network: opts.Network, Generation: &d.generation, Priority: opts.PriorityStream != "",
 	})
+	if err == nil {
+		err = d.metrics.Register(d.registry)
+	}
 	if err != nil {
 		return nil, err
-	}
-	if d.registry != nil {
-		if err := d.registry.Register(d.metrics); err != nil {
-			return nil, err
-		}
 	}
 	return d, nil
 }
