@@ -5,6 +5,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/record"
+	"github.com/iggykafka/gateway/internal/filerange/rangelog"
 )
 
 // Append implements backend.Logs. Its error is that of the first batch that has
@@ -26,7 +27,7 @@ func (b *Backend) Append(ctx context.Context, batches []backend.Append) []backen
 			b.traffic.bytesIn.Add(float64(len(batches[i].Batch.Bytes)))
 		}
 	}
-	c.end(first)
+	_ = c.end(first)
 	return done
 }
 
@@ -34,8 +35,7 @@ func (b *Backend) Append(ctx context.Context, batches []backend.Append) []backen
 func (b *Backend) Read(ctx context.Context, r backend.Read) ([]byte, backend.Bounds, error) {
 	ctx, c := b.begin(ctx, b.ops.read)
 	batches, bounds, err := b.Backend.Read(ctx, r)
-	c.end(err)
-	if len(batches) > 0 {
+	if err = c.end(err); len(batches) > 0 {
 		b.traffic.recordsOut.Add(float64(records(batches)))
 		b.traffic.bytesOut.Add(float64(len(batches)))
 	}
@@ -46,48 +46,42 @@ func (b *Backend) Read(ctx context.Context, r backend.Read) ([]byte, backend.Bou
 func (b *Backend) Available(ctx context.Context, p backend.Partition, offset, max int64) (int64, backend.Bounds, error) {
 	ctx, c := b.begin(ctx, b.ops.available)
 	n, bounds, err := b.Backend.Available(ctx, p, offset, max)
-	c.end(err)
-	return n, bounds, err
+	return n, bounds, c.end(err)
 }
 
 // Bounds implements backend.Logs.
 func (b *Backend) Bounds(ctx context.Context, p backend.Partition) (backend.Bounds, error) {
 	ctx, c := b.begin(ctx, b.ops.bounds)
 	bounds, err := b.Backend.Bounds(ctx, p)
-	c.end(err)
-	return bounds, err
+	return bounds, c.end(err)
 }
 
 // FindTime implements backend.Logs.
 func (b *Backend) FindTime(ctx context.Context, p backend.Partition, timestamp int64) (backend.Found, error) {
 	ctx, c := b.begin(ctx, b.ops.findTime)
 	found, err := b.Backend.FindTime(ctx, p, timestamp)
-	c.end(err)
-	return found, err
+	return found, c.end(err)
 }
 
 // FindMaxTime implements backend.Logs.
 func (b *Backend) FindMaxTime(ctx context.Context, p backend.Partition) (backend.Found, error) {
 	ctx, c := b.begin(ctx, b.ops.findMaxTime)
 	found, err := b.Backend.FindMaxTime(ctx, p)
-	c.end(err)
-	return found, err
+	return found, c.end(err)
 }
 
 // DeleteRecords implements backend.Logs.
 func (b *Backend) DeleteRecords(ctx context.Context, p backend.Partition, before int64) (int64, error) {
 	ctx, c := b.begin(ctx, b.ops.deleteRecords)
 	start, err := b.Backend.DeleteRecords(ctx, p, before)
-	c.end(err)
-	return start, err
+	return start, c.end(err)
 }
 
 // DescribeProducers implements backend.Logs.
 func (b *Backend) DescribeProducers(ctx context.Context, p backend.Partition) ([]backend.ProducerState, error) {
 	ctx, c := b.begin(ctx, b.ops.describeProducers)
 	states, err := b.Backend.DescribeProducers(ctx, p)
-	c.end(err)
-	return states, err
+	return states, c.end(err)
 }
 
 // records counts the records of whole batches, by their headers.
@@ -100,4 +94,23 @@ func records(batches []byte) (n int64) {
 		n, batches = n+int64(batch.Count), rest
 	}
 	return n
+}
+
+// RangeReader is for the gateway's Fetch handler. A range is measured as a Read.
+func (b *Backend) RangeReader(self backend.Logs) rangelog.Reader {
+	read := rangelog.Of(b.Backend)
+	if own, _ := self.(*Backend); own != b || read == nil {
+		return nil
+	}
+	return func(ctx context.Context, p backend.Partition, offset int64, maxBytes int) (rangelog.Batches, bool) {
+		ctx, c := b.begin(ctx, b.ops.read)
+		batches, ok := read(ctx, p, offset, maxBytes)
+		if !ok {
+			return batches, false // an unfinished span is never exported
+		}
+		_ = c.end(nil)
+		b.traffic.recordsOut.Add(float64(batches.Records))
+		b.traffic.bytesOut.Add(float64(batches.Size()))
+		return batches, true
+	}
 }

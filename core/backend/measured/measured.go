@@ -61,19 +61,20 @@ func (b *Backend) begin(ctx context.Context, op *operation) (context.Context, ca
 	return ctx, c
 }
 
-// end ends it, and counts its error.
-func (c call) end(err error) {
+// end ends it, and counts and returns its error.
+func (c call) end(err error) error {
 	c.op.duration().Observe((time.Since(started) - c.began).Seconds())
 	if err != nil {
 		c.op.failed(err)
 	}
 	if c.span == nil {
-		return
+		return err
 	}
 	if err != nil {
 		c.span.SetStatus(codes.Error, err.Error())
 	}
 	c.span.End()
+	return err
 }
 
 // causes name the errors of a backend in a label.
