@@ -301,10 +301,8 @@ func (c *conn) unmuted() {
 	if left <= 0 {
 		return
 	}
-	timer := time.NewTimer(left)
-	defer timer.Stop()
 	select {
-	case <-timer.C:
+	case <-time.After(left):
 	case <-c.ctx.Done():
 	case <-c.s.drain.Done():
 	}

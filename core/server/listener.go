@@ -275,23 +275,10 @@ func (l *listener) reportRefusal(client net.Addr, why error) {
 	s := l.s
 	s.metrics.refused.WithLabelValues(why.Error()).Inc()
 	l.tellAudit(kafkaHost(client), why)
-	s.mu.Lock()
-	tell := onceAMinute(&s.toldFull)
-	open := len(s.conns)
-	s.mu.Unlock()
-	if tell {
+	s.toldFull.Do(func() {
 		s.log.Warn("refusing connections: "+why.Error()+" reached",
-			zap.String("listener", l.cfg.Name), zap.Stringer("client", client), zap.Int("connections", open))
-	}
-}
-
-// onceAMinute reports whether a minute has passed since last, and if so updates it.
-func onceAMinute(last *time.Time) bool {
-	if time.Since(*last) <= time.Minute {
-		return false
-	}
-	*last = time.Now()
-	return true
+			zap.String("listener", l.cfg.Name), zap.Stringer("client", client), zap.Int("connections", s.connections()))
+	})
 }
 
 // tellAudit audits a connection closed before its client was identified. host starts with a slash.

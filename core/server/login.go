@@ -112,13 +112,10 @@ func (s *Server) turnstile(ctx context.Context, c *conn) *turnstile {
 
 // tellSuspect logs a throttled address, at most once a minute.
 func (s *Server) tellSuspect(c *conn) {
-	s.mu.Lock()
-	tell := onceAMinute(&s.toldSuspect)
-	s.mu.Unlock()
-	if tell {
+	s.toldSuspect.Do(func() {
 		s.log.Warn("throttling handshakes from an IP address that repeatedly abandons or fails its connections",
 			zap.String("listener", c.listener.cfg.Name), zap.Stringer("client", c.from))
-	}
+	})
 }
 
 // loggedIn calls begins once the client has authenticated.
@@ -160,19 +157,13 @@ func (c *conn) judge(err error) {
 	if !c.stranger() {
 		return
 	}
-	var failed *dispatch.Error
+	failed, dispatched := errors.AsType[*dispatch.Error](err)
 	switch {
 	case c.s.draining.Load(), c.failedWithinLimit(), errors.Is(err, guard.ErrBudget), errors.Is(err, errLastResponse),
-		errors.Is(err, security.ErrUnavailable), errors.Is(err, context.DeadlineExceeded):
+		errors.Is(err, security.ErrUnavailable), errors.Is(err, context.DeadlineExceeded),
+		dispatched && levelOf(failed.Reason) > zap.DebugLevel:
 		c.opening.Void()
-	case errors.As(err, &failed):
-		switch failed.Reason {
-		case dispatch.HandlerFailed, dispatch.Panicked, dispatch.AnswerTooLarge, dispatch.OverBudget:
-			c.opening.Void()
-		default:
-			c.opening.Lost()
-		}
-	case errors.Is(err, errLoginRefused), errors.Is(err, errInsecure), errors.Is(err, wire.ErrFrameSize):
+	case dispatched, errors.Is(err, errLoginRefused), errors.Is(err, errInsecure), errors.Is(err, wire.ErrFrameSize):
 		c.opening.Lost()
 	default:
 		c.opening.Left()

@@ -40,7 +40,8 @@ const (
 	addressLimit dispatch.Reason = "address_limit"
 )
 
-var timeouts = []struct {
+// reasons classify the errors that are not the dispatcher's. The first match counts.
+var reasons = []struct {
 	err    error
 	reason dispatch.Reason
 }{
@@ -48,6 +49,15 @@ var timeouts = []struct {
 	{errIdleTimeout, "idle_timeout"},
 	{errReadTimeout, "read_timeout"},
 	{errWriteTimeout, "write_timeout"},
+	{errLoginRefused, dispatch.LoginRefused},
+	{errLastResponse, dispatch.Refused},
+	{errDisplaced, displaced},
+	{errProxyHeader, proxyHeader},
+	{errAddressFull, addressLimit},
+	{errAddressRate, addressLimit},
+	{errInsecure, insecure},
+	{wire.ErrFrameSize, badFrame},
+	{guard.ErrBudget, dispatch.OverBudget},
 }
 
 // gone reports whether err only means that the client disconnected or the
@@ -65,59 +75,45 @@ func (c *conn) gone(err error) bool {
 }
 
 // reason classifies why a connection closed, for a metric and the log.
-func (c *conn) reason(err error) (dispatch.Reason, zapcore.Level) {
+func (c *conn) reason(err error) dispatch.Reason {
 	if c.gone(err) {
 		if c.s.draining.Load() {
-			return shutdown, zapcore.DebugLevel
+			return shutdown
 		}
-		return clientClosed, zapcore.DebugLevel
+		return clientClosed
 	}
-	var failed *dispatch.Error
-	if errors.As(err, &failed) {
-		switch failed.Reason {
-		case dispatch.Panicked:
-			return failed.Reason, zapcore.ErrorLevel
-		case dispatch.HandlerFailed, dispatch.AnswerTooLarge, dispatch.OverBudget:
-			return failed.Reason, zapcore.WarnLevel
-		}
-		return failed.Reason, zapcore.DebugLevel
+	if failed, ok := errors.AsType[*dispatch.Error](err); ok {
+		return failed.Reason
 	}
-	for _, t := range timeouts {
-		if errors.Is(err, t.err) {
-			return t.reason, zapcore.DebugLevel
+	for _, r := range reasons {
+		if errors.Is(err, r.err) {
+			return r.reason
 		}
 	}
-	switch {
-	case errors.Is(err, errLoginRefused):
-		return dispatch.LoginRefused, zapcore.DebugLevel
-	case errors.Is(err, errLastResponse):
-		return dispatch.Refused, zapcore.DebugLevel
-	case errors.Is(err, errDisplaced):
-		return displaced, zapcore.DebugLevel
-	case errors.Is(err, errProxyHeader):
-		return proxyHeader, zapcore.DebugLevel
-	case errors.Is(err, errAddressFull), errors.Is(err, errAddressRate):
-		return addressLimit, zapcore.DebugLevel
-	case errors.Is(err, errInsecure):
-		return insecure, zapcore.DebugLevel
-	case errors.Is(err, wire.ErrFrameSize):
-		return badFrame, zapcore.DebugLevel
-	case errors.Is(err, guard.ErrBudget):
-		return dispatch.OverBudget, zapcore.WarnLevel
+	return ioError
+}
+
+// levelOf returns the log level for a reason. It is debug unless the gateway is at fault.
+func levelOf(reason dispatch.Reason) zapcore.Level {
+	switch reason {
+	case dispatch.Panicked:
+		return zapcore.ErrorLevel
+	case dispatch.HandlerFailed, dispatch.AnswerTooLarge, dispatch.OverBudget:
+		return zapcore.WarnLevel
 	}
-	return ioError, zapcore.DebugLevel
+	return zapcore.DebugLevel
 }
 
 // report audits, logs and then counts a closed connection, so that the records
 // exist once the metric changes.
 func (c *conn) report(err error) {
-	reason, level := c.reason(err)
+	reason := c.reason(err)
 	defer c.s.metrics.closed.WithLabelValues(string(reason)).Inc()
 	if reason == clientClosed || reason == shutdown {
 		return
 	}
 	c.tellAudit(err)
-	line := c.s.log.Check(level, "connection closed")
+	line := c.s.log.Check(levelOf(reason), "connection closed")
 	if line == nil {
 		return
 	}
@@ -125,8 +121,7 @@ func (c *conn) report(err error) {
 		zap.String("reason", string(reason)), zap.Stringer("client", c.socket.RemoteAddr()),
 		zap.String("listener", c.listener.cfg.Name), zap.Error(err),
 	}
-	var failed *dispatch.Error
-	if errors.As(err, &failed) {
+	if failed, ok := errors.AsType[*dispatch.Error](err); ok {
 		fields = append(fields, zap.String("client_id", failed.ClientID))
 		if failed.Stack != nil {
 			fields = append(fields, zap.ByteString("stack", failed.Stack))

@@ -44,10 +44,8 @@ import (
 	"github.com/iggykafka/gateway/internal/util/network"
 )
 
-const (
-	// endGrace is how long canceled requests may take to return.
-	endGrace = time.Second
-)
+// endGrace is how long canceled requests may take to return.
+const endGrace = time.Second
 
 // Server owns the listeners and their connections.
 type Server struct {
@@ -70,15 +68,15 @@ type Server struct {
 	drain, base          context.Context
 	beginDrain, endCalls context.CancelFunc
 
-	running     sync.WaitGroup // the accepting goroutines and every connection
-	draining    atomic.Bool
-	listening   atomic.Bool
-	mu          sync.Mutex
-	conns       map[*conn]struct{}
-	places      places
-	rates       *rates
-	toldSuspect time.Time
-	toldFull    time.Time
+	running   sync.WaitGroup // the accepting goroutines and every connection
+	draining  atomic.Bool
+	listening atomic.Bool
+	mu        sync.Mutex
+	conns     map[*conn]struct{}
+	places    places
+	rates     *rates
+
+	toldSuspect, toldFull rate.Sometimes
 }
 
 // collaborators are a server's optional dependencies.
@@ -130,6 +128,7 @@ func New(
 	if err := errors.Join(cfg.Validate(), s.choose()); err != nil {
 		return nil, err
 	}
+	s.toldSuspect.Interval, s.toldFull.Interval = time.Minute, time.Minute
 	s.bulk = newBulk(&s.pool)
 	s.records.New = func() any { return bufio.NewWriterSize(nil, oneRecord) }
 	if s.computing = s.with.turns; s.computing == nil {
@@ -232,7 +231,7 @@ func (s *Server) Stop(ctx context.Context) error {
 		close(ended)
 	}()
 	defer s.endCalls()
-	if s.wait(ctx, ended, s.cfg.ShutdownDrain) {
+	if wait(ctx, ended, s.cfg.ShutdownDrain) {
 		return nil
 	}
 	why := "shutdown_drain has elapsed"
@@ -243,7 +242,7 @@ func (s *Server) Stop(ctx context.Context) error {
 		zap.Int("connections", s.connections()), zap.Duration("shutdown_drain", s.cfg.ShutdownDrain))
 	s.endCalls()
 	s.each(func(c *conn) { c.socket.Conn.Close() })
-	if !s.wait(ctx, ended, endGrace) {
+	if !wait(ctx, ended, endGrace) {
 		return fmt.Errorf("%d requests are still running after their connections were closed", s.connections())
 	}
 	return nil
@@ -266,13 +265,11 @@ func (s *Server) each(f func(*conn)) {
 }
 
 // wait reports whether ended is closed before d elapses or ctx ends.
-func (s *Server) wait(ctx context.Context, ended <-chan struct{}, d time.Duration) bool {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
+func wait(ctx context.Context, ended <-chan struct{}, d time.Duration) bool {
 	select {
 	case <-ended:
 		return true
-	case <-timer.C:
+	case <-time.After(d):
 	case <-ctx.Done():
 	}
 	return false
