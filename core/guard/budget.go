@@ -154,15 +154,10 @@ func (l *Lease) reserve(ctx context.Context, n int64) error {
 		b.refused.Add(1)
 		return fmt.Errorf("%w: request needs %d bytes, limit %d", ErrBudget, l.held+n, b.onTime)
 	}
-	b.waits.Add(1)
-	began := time.Now()
-	waiting, cancel := context.WithTimeout(ctx, b.wait)
-	defer cancel()
 	b.queued.Add(1)
-	err := b.sem.Acquire(waiting, n)
+	acquired := b.await(ctx, b.sem, n)
 	b.queued.Add(-1)
-	b.waited.Add(int64(time.Since(began)))
-	if err != nil {
+	if !acquired {
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
@@ -171,6 +166,17 @@ func (l *Lease) reserve(ctx context.Context, n int64) error {
 	}
 	l.hold(n)
 	return nil
+}
+
+// await waits for n bytes for up to the budget's wait time, and records the wait.
+func (b *Budget) await(ctx context.Context, sem *semaphore.Weighted, n int64) bool {
+	b.waits.Add(1)
+	began := time.Now()
+	ctx, cancel := context.WithTimeout(ctx, b.wait)
+	defer cancel()
+	err := sem.Acquire(ctx, n)
+	b.waited.Add(int64(time.Since(began)))
+	return err == nil
 }
 
 // hold records n acquired bytes.

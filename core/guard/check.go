@@ -30,10 +30,8 @@ type Result struct {
 // on error.
 func (s Shape) Check(version int16, body []byte, limit int64) (Result, error) {
 	w := walk{body: body, version: version, flexible: version >= s.flexible, limit: limit}
-	if err := w.fields(s.fields, w.flexible); err != nil {
-		return Result{Cost: w.cost, Rest: len(w.body)}, err
-	}
-	return Result{Cost: w.cost, Rest: len(w.body)}, nil
+	err := w.fields(s.fields, w.flexible)
+	return Result{Cost: w.cost, Rest: len(w.body)}, err
 }
 
 // Smallest returns the length in bytes of the smallest body of a version.

@@ -4,7 +4,6 @@ import (
 	"context"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"golang.org/x/sync/semaphore"
 )
@@ -40,15 +39,6 @@ func (s *elasticShare) take(least, most int64) int64 {
 	}
 	s.used.Add(n)
 	return n
-}
-
-// await waits for n bytes until ctx ends, and reports whether it got them.
-func (s *elasticShare) await(ctx context.Context, n int64) bool {
-	if s.sem.Acquire(ctx, n) != nil {
-		return false
-	}
-	s.used.Add(n)
-	return true
 }
 
 func (s *elasticShare) release(n int64) {
@@ -95,8 +85,11 @@ func (l *Lease) AwaitElastic(ctx context.Context, n int64) (bool, error) {
 	}
 	// A response that is larger than the share takes all of it.
 	share := min(n, b.elastic.size)
-	if b.elastic.take(share, share) == 0 && !b.awaitElastic(ctx, share) {
-		return false, ctx.Err()
+	if b.elastic.take(share, share) == 0 {
+		if !b.await(ctx, b.elastic.sem, share) {
+			return false, ctx.Err()
+		}
+		b.elastic.used.Add(share)
 	}
 	if err := l.reserve(ctx, n); err != nil {
 		b.elastic.release(share)
@@ -104,17 +97,6 @@ func (l *Lease) AwaitElastic(ctx context.Context, n int64) (bool, error) {
 	}
 	l.elastic = n
 	return true, nil
-}
-
-// awaitElastic waits for n bytes of the elastic share, and records the wait.
-func (b *Budget) awaitElastic(ctx context.Context, n int64) bool {
-	b.waits.Add(1)
-	began := time.Now()
-	ctx, cancel := context.WithTimeout(ctx, b.wait)
-	defer cancel()
-	ok := b.elastic.await(ctx, n)
-	b.waited.Add(int64(time.Since(began)))
-	return ok
 }
 
 func (l *Lease) releaseElastic() {
