@@ -190,8 +190,7 @@ func (d *Dispatcher) answer(
 	defer func() {
 		d.metrics.inFlight.Dec()
 		if p := recover(); p != nil {
-			d.metrics.panics.Inc()
-			answer, err = nil, from.panicked(head, p)
+			answer, err = nil, d.panicked(from, head, p)
 		}
 		if answer == nil {
 			from.memory.takeBack()
@@ -326,9 +325,10 @@ func (c *Caller) fail(head wire.Header, why Reason, err error) *Error {
 	return &Error{Reason: why, Key: head.Key, Version: head.Version, ClientID: c.clientID, Err: err}
 }
 
-// panicked is the error of a request whose handler did.
-func (c *Caller) panicked(head wire.Header, with any) *Error {
-	err := c.fail(head, Panicked, fmt.Errorf("%w: %v", ErrPanic, with))
+// panicked counts the panic of a handler, and returns the error of its request.
+func (d *Dispatcher) panicked(from *Caller, head wire.Header, with any) *Error {
+	d.metrics.panics.Inc()
+	err := from.fail(head, Panicked, fmt.Errorf("%w: %v", ErrPanic, with))
 	err.Stack = debug.Stack()
 	return err
 }

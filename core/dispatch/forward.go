@@ -75,8 +75,7 @@ func (d *Dispatcher) DispatchForwarded(ctx context.Context, f Forwarded, account
 	}
 	defer func() {
 		if p := recover(); p != nil {
-			d.metrics.panics.Inc()
-			body, err = nil, from.panicked(head, p)
+			body, err = nil, d.panicked(from, head, p)
 		}
 		from.memory.takeBack()
 	}()

@@ -80,8 +80,7 @@ func (d *Dispatcher) token(
 	head := wire.Header{Key: int16(kmsg.SASLHandshake)} // which announced the token
 	defer func() {
 		if p := recover(); p != nil {
-			d.metrics.panics.Inc()
-			answer, err = nil, from.panicked(head, p)
+			answer, err = nil, d.panicked(from, head, p)
 		}
 	}()
 	ctx, end := d.call(from, head.Key).Park(ctx)

@@ -71,7 +71,7 @@ func (s *Store) Record(id uuid.UUID, data []byte) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if c := s.clients[id]; c != nil {
-		dropped.limit += s.replace(c, found, &dropped)
+		s.replace(c, found, &dropped)
 	}
 	s.dropped.WithLabelValues(reasonUnreadable).Add(float64(dropped.unreadable))
 	s.dropped.WithLabelValues(reasonLimit).Add(float64(dropped.limit))
@@ -104,15 +104,11 @@ func (s *Store) read(data []byte, prefixes []string) (map[string]series, drops, 
 			}
 			found[key] = one
 		}
-		switch p.kind {
-		case gaugeKind:
+		switch {
+		case p.monotonic:
+			add("_total", true, p.value)
+		case p.kind == gaugeKind, p.kind == sumKind:
 			add("", false, p.value)
-		case sumKind:
-			if p.monotonic {
-				add("_total", true, p.value)
-			} else {
-				add("", false, p.value)
-			}
 		default:
 			add("_count", true, p.count)
 			add("_sum", true, p.sum)
@@ -126,10 +122,10 @@ func wanted(prefixes []string, name string) bool {
 	return slices.ContainsFunc(prefixes, func(prefix string) bool { return strings.HasPrefix(name, prefix) })
 }
 
-// replace puts new series in place of those of a client and returns how many
-// found no room. Deltas are added to what was there; one that is not pushed has
+// replace puts new series in place of those of a client, and counts those that
+// it leaves out. Deltas are added to what was there; one that is not pushed has
 // not changed.
-func (s *Store) replace(c *client, found map[string]series, dropped *drops) (over int) {
+func (s *Store) replace(c *client, found map[string]series, dropped *drops) {
 	old := c.series
 	c.series = make(map[string]series, len(found))
 	for key, one := range old {
@@ -151,7 +147,7 @@ func (s *Store) replace(c *client, found map[string]series, dropped *drops) (ove
 			dropped.kind++
 			continue
 		case s.series >= s.cfg.MaxSeries:
-			over++
+			dropped.limit++
 			continue
 		}
 		if one.metric = one.shown(c.labels); one.metric == nil {
@@ -162,7 +158,6 @@ func (s *Store) replace(c *client, found map[string]series, dropped *drops) (ove
 		s.families[one.name] = family{counts: one.counts, series: f.series + 1}
 		s.series++
 	}
-	return over
 }
 
 // release takes a series out of the counts.
@@ -225,10 +220,7 @@ func labelsOf(attributes [][]byte) (labels, values []string, ok bool) {
 		}
 		byName[name] = labelValue(value, maxLabelValue)
 	}
-	for name := range byName {
-		labels = append(labels, name)
-	}
-	slices.Sort(labels)
+	labels = slices.Sorted(maps.Keys(byName))
 	for _, name := range labels {
 		values = append(values, byName[name])
 	}

@@ -13,6 +13,7 @@ import (
 	"context"
 	"errors"
 	"iter"
+	"maps"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -75,17 +76,10 @@ func Expired(ctx context.Context) Fault { return Failed(ctx.Err()) }
 func Repeated[K comparable](keys iter.Seq[K]) map[K]bool {
 	seen := map[K]bool{}
 	for k := range keys {
-		if _, again := seen[k]; again {
-			seen[k] = true
-		} else {
-			seen[k] = false
-		}
+		_, again := seen[k]
+		seen[k] = again
 	}
-	for k, again := range seen {
-		if !again {
-			delete(seen, k)
-		}
-	}
+	maps.DeleteFunc(seen, func(_ K, again bool) bool { return !again })
 	return seen
 }
 

@@ -52,7 +52,7 @@ const shownOnly = " Kept and shown; the gateway does not act on it."
 
 // kafka44 returns the topic configs of Kafka 4.4, sorted by name.
 func kafka44() []Definition {
-	defs := []Definition{
+	return []Definition{
 		define(cleanupPolicy, list, "delete", subsetOf("compact", "delete"), "log.cleanup.policy").
 			effective("What removes old records: delete, by retention.ms and retention.bytes; compact, by key; both; or, when empty, nothing."),
 		define("compression.gzip.level", int32s, "-1", gzipLevel, "compression.gzip.level").
@@ -128,7 +128,6 @@ func kafka44() []Definition {
 		define("unclean.leader.election.enable", boolean, "false", nil, "unclean.leader.election.enable").
 			shown("Whether replicas behind the leader may become leader; the gateway has one."),
 	}
-	return defs
 }
 
 // The configs that code refers to by name.

@@ -2,6 +2,7 @@ package topicconfig
 
 import (
 	"fmt"
+	"math"
 	"regexp"
 	"slices"
 	"strconv"
@@ -78,14 +79,7 @@ func trim(s string) string {
 	return strings.TrimFunc(s, func(r rune) bool { return r <= ' ' })
 }
 
-func atLeast(low int64) check {
-	return func(_ string, value any) (string, any) {
-		if value.(int64) < low {
-			return fmt.Sprintf("Value must be at least %d", low), value
-		}
-		return "", nil
-	}
-}
+func atLeast(low int64) check { return between(low, math.MaxInt64) }
 
 func between(low, high int64) check {
 	return func(_ string, value any) (string, any) {
@@ -126,10 +120,8 @@ func oneOf(names ...string) check {
 func subsetOf(names ...string) check {
 	one := oneOf(names...)
 	return func(name string, value any) (string, any) {
-		for _, item := range value.([]string) {
-			if item == "" {
-				return emptyItem, nil
-			}
+		if slices.Contains(value.([]string), "") {
+			return emptyItem, nil
 		}
 		for _, item := range value.([]string) {
 			if reason, culprit := one(name, item); reason != "" {

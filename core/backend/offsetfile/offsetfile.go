@@ -14,6 +14,7 @@ package offsetfile
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -117,10 +118,7 @@ func linesOf(group string, committed map[backend.Partition]backend.CommittedOffs
 		lines = append(lines, l)
 	}
 	slices.SortFunc(lines, func(a, b line) int {
-		if by := strings.Compare(a.Topic, b.Topic); by != 0 {
-			return by
-		}
-		return int(*a.Partition) - int(*b.Partition)
+		return cmp.Or(strings.Compare(a.Topic, b.Topic), cmp.Compare(*a.Partition, *b.Partition))
 	})
 	return lines
 }
