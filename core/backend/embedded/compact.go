@@ -9,8 +9,6 @@ import (
 	"slices"
 	"time"
 
-	"go.uber.org/zap"
-
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/internal/compaction"
 	"github.com/iggykafka/gateway/core/record"
@@ -109,21 +107,14 @@ func (c *compactor) round(ctx context.Context) {
 // tell logs why a partition could not be compacted. Damage ends its compaction until
 // the next start; everything else is tried again, and told once a minute.
 func (c *compactor) tell(p *partition, err error) {
-	if err == nil {
-		return
-	}
-	p.mu.Lock()
-	gone := p.gone
-	p.mu.Unlock()
-	at := []zap.Field{zap.String("topic", p.topic.name), zap.Int32("partition", p.index), cause(err)}
 	switch {
-	case gone, errors.Is(err, context.Canceled), errors.Is(err, errGone):
-	case errors.Is(err, errDamaged), errors.Is(err, errTorn), errors.Is(err, record.ErrInvalid):
+	case err == nil, errors.Is(p.checkUsable(), backend.ErrUnknownTopic), errors.Is(err, context.Canceled), errors.Is(err, errGone):
+	case invalid(err), errors.Is(err, record.ErrInvalid):
 		p.uncompactable = true
-		c.log.Error("compaction disabled for partition: corrupt or invalid batch; reads continue", at...)
+		p.logger().Error("compaction disabled for partition: corrupt or invalid batch; reads continue", cause(err))
 	case time.Since(c.told) >= time.Minute:
 		c.told = time.Now()
-		c.log.Warn("compaction failed; will retry", at...)
+		p.logger().Warn("compaction failed; will retry", cause(err))
 	}
 }
 

@@ -7,7 +7,6 @@ import (
 	"slices"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
-	"go.uber.org/zap"
 )
 
 // A segment that compaction writes gets a name of its own. Before there is a file, a
@@ -86,8 +85,7 @@ func (r *segmentReplacer) remove(p *partition, old ...*segment) {
 		notes[g.name] = droppedKey(p.topic.id, p.index, g.base, g.generation)
 	}
 	if err := r.remover.removeDropped(notes); err != nil {
-		r.log.Warn("cannot delete segment files replaced by compaction; will retry at the next start",
-			zap.String("topic", p.topic.name), zap.Int32("partition", p.index), cause(err))
+		p.logger().Warn("cannot delete segment files replaced by compaction; will retry at the next start", cause(err))
 	}
 }
 

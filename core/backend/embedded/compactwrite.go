@@ -59,8 +59,7 @@ func (c *compactor) compact(ctx context.Context, d dirt) error {
 		return err
 	}
 	if w.pass.End() < all {
-		c.log.Info("partition's record keys exceed storage.compaction.memory; compacting in several passes",
-			zap.String("topic", p.topic.name), zap.Int32("partition", p.index),
+		p.logger().Info("partition's record keys exceed storage.compaction.memory; compacting in several passes",
 			zap.Int64("from", w.from), zap.Int64("to", w.pass.End()), zap.Int64("of", all))
 	}
 	w.findAborted = w.stable.AbortFinder()
@@ -83,8 +82,7 @@ func (c *compactor) compact(ctx context.Context, d dirt) error {
 		return err
 	}
 	p.clean = w.pass.End()
-	c.log.Debug("compacted", zap.String("topic", p.topic.name), zap.Int32("partition", p.index),
-		zap.Int64("to", w.pass.End()), zap.Int("keys", w.pass.Keys()), zap.Int64("bytes_before", before),
+	p.logger().Debug("compacted", zap.Int64("to", w.pass.End()), zap.Int("keys", w.pass.Keys()), zap.Int64("bytes_before", before),
 		zap.Int64("bytes_after", after), zap.Duration("took", time.Since(began)))
 	return nil
 }

@@ -8,8 +8,6 @@ import (
 	"sync"
 	"time"
 
-	"go.uber.org/zap"
-
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/internal/util/backoff"
 )
@@ -102,12 +100,9 @@ func (f *flusher) onTimer(deadline time.Time) {
 
 	p.w.Lock()
 	defer p.w.Unlock()
-	p.mu.Lock()
-	online := p.usable() == nil
-	p.mu.Unlock()
 	if err == nil {
 		p.checkpoints.note(p, 0) // the next checkpoint records how much is synced
-	} else if online {
+	} else if p.checkUsable() == nil {
 		f.after(flushRetryMs)
 	}
 }
@@ -183,8 +178,7 @@ func (f *flusher) failed(err error) error {
 	if !errors.Is(err, errFsync) {
 		return p.disk.writeError(fmt.Errorf("flush %s: %w", p.name(), err))
 	}
-	p.log.Error("cannot flush a partition to disk; the partition is offline until the gateway restarts",
-		zap.String("topic", p.topic.name), zap.Int32("partition", p.index), cause(err))
+	p.logger().Error("cannot flush a partition to disk; the partition is offline until the gateway restarts", cause(err))
 	p.fail(err)
 	return p.usable()
 }

@@ -3,8 +3,6 @@ package embedded
 import (
 	"fmt"
 
-	"go.uber.org/zap"
-
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/topicconfig"
 )
@@ -16,8 +14,7 @@ func (r *retention) deleteRecords(id backend.Partition, before int64) (int64, er
 		return start, err
 	}
 	if err := r.retain(p, topicconfig.Config{}, r.clock.ms()); err != nil { // without a cleanup policy
-		r.log.Warn("cannot delete the segment files of deleted records; retention will retry", zap.String("topic", p.topic.name),
-			zap.Int32("partition", p.index), cause(err))
+		p.logger().Warn("cannot delete the segment files of deleted records; retention will retry", cause(err))
 	}
 	return start, nil
 }

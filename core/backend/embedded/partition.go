@@ -5,6 +5,8 @@ import (
 	"sort"
 	"sync"
 
+	"go.uber.org/zap"
+
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/watch"
 )
@@ -59,6 +61,11 @@ type cursor struct {
 }
 
 func (p *partition) bounds() backend.Bounds { return backend.Bounds{Start: p.start, End: p.end} }
+
+// logger returns the log for a line about the partition.
+func (p *partition) logger() *zap.Logger {
+	return p.log.With(zap.String("topic", p.topic.name), zap.Int32("partition", p.index))
+}
 
 // usable returns why the partition cannot be used, or nil; mu is held.
 func (p *partition) usable() error {

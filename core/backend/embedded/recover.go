@@ -100,8 +100,7 @@ func (r *recovery) run() error {
 	if err == nil {
 		return nil
 	}
-	r.p.log.Error("partition cannot be read and is offline: "+remedy(err),
-		zap.String("topic", p.topic.name), zap.Int32("partition", p.index), cause(err))
+	p.logger().Error("partition cannot be read and is offline: "+remedy(err), cause(err))
 	p.fail(err)
 	return nil
 }
@@ -316,21 +315,18 @@ func (r *recovery) skip() error {
 
 func (r *recovery) missing(base int64) {
 	r.p.dir.report(r.p.problem(r.path(base), "the file is missing", "go on without its records"))
-	r.p.log.Warn("segment file is missing and its records are unavailable; restore the file and restart the gateway to recover them",
-		zap.String("topic", r.p.topic.name), zap.Int32("partition", r.p.index),
+	r.p.logger().Warn("segment file is missing and its records are unavailable; restore the file and restart the gateway to recover them",
 		zap.String("file", r.path(base)))
 }
 
 func (r *recovery) hole(from, to int64) {
-	r.p.log.Warn("records are missing between two segments", zap.String("topic", r.p.topic.name),
-		zap.Int32("partition", r.p.index), zap.Int64("from", from), zap.Int64("to", to))
+	r.p.logger().Warn("records are missing between two segments", zap.Int64("from", from), zap.Int64("to", to))
 }
 
 // short notes that a file has lost its end, as in a copy taken while it was written to.
 func (r *recovery) short(g *segment, length int64) {
 	r.read = true
 	r.p.dir.report(r.p.problem(g.name, fmt.Sprintf("the file has %d bytes instead of %d", length, g.size), "go on with the records that it has"))
-	r.p.log.Warn("segment file is shorter than recorded: serving the records that it has",
-		zap.String("topic", r.p.topic.name), zap.Int32("partition", r.p.index),
+	r.p.logger().Warn("segment file is shorter than recorded: serving the records that it has",
 		zap.String("file", g.name), zap.Int64("bytes", length), zap.Int64("expected_bytes", g.size))
 }

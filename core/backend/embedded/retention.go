@@ -1,10 +1,6 @@
 package embedded
 
-import (
-	"go.uber.org/zap"
-
-	"github.com/iggykafka/gateway/core/topicconfig"
-)
+import "github.com/iggykafka/gateway/core/topicconfig"
 
 // retention removes records from the front of the logs: those that the topics' configs let go,
 // and those that a client deletes.
@@ -24,8 +20,7 @@ func (r *retention) apply() {
 		cfg := t.info.Load().Config
 		for _, p := range *t.partitions.Load() {
 			if err := r.retain(p, cfg, now); err != nil {
-				r.log.Warn("retention failed; will retry", zap.String("topic", t.name),
-					zap.Int32("partition", p.index), cause(err))
+				p.logger().Warn("retention failed; will retry", cause(err))
 			}
 		}
 	}

@@ -92,11 +92,10 @@ func (r *recovery) cut(g *segment, length int64, bad *damage, lost, intactFollow
 	// bytes behind it for records.
 	g.sealed = true
 	fields := []zap.Field{
-		zap.String("topic", r.p.topic.name), zap.Int32("partition", r.p.index), zap.String("file", g.name),
-		zap.Int64("offset", bad.first), zap.Int64("byte", g.size), zap.Int64("bytes", length-g.size), cause(bad.cause),
+		zap.String("file", g.name), zap.Int64("offset", bad.first), zap.Int64("byte", g.size), zap.Int64("bytes", length-g.size), cause(bad.cause),
 	}
 	if !intactFollows && (lost || errors.Is(bad.cause, errTorn)) {
-		p.log.Warn("ignoring an incomplete record batch at the end of a segment, left by an interrupted write", fields...)
+		p.logger().Warn("ignoring an incomplete record batch at the end of a segment, left by an interrupted write", fields...)
 		return nil
 	}
 	p.dir.report(r.p.problem(g.name, bad.String(), "end the segment before these bytes; keep the original in "+quarantineDir))
@@ -112,10 +111,10 @@ func (r *recovery) cut(g *segment, length int64, bad *damage, lost, intactFollow
 		}
 	}
 	if intactFollows {
-		p.log.Error("a segment has lost pages that were not known to be synced: the intact batches behind them are not served",
+		p.logger().Error("a segment has lost pages that were not known to be synced: the intact batches behind them are not served",
 			append(fields, zap.Int64("intact_offset", bad.next), zap.Int64("intact_byte", bad.to))...)
 	} else {
-		p.log.Error("the end of a segment file is damaged: serving the records before it", fields...)
+		p.logger().Error("the end of a segment file is damaged: serving the records before it", fields...)
 	}
 	return nil
 }

@@ -172,9 +172,8 @@ func (p *partition) readError(g *segment, pos int64, err error) error {
 		return err
 	}
 	if g.told.CompareAndSwap(false, true) {
-		p.log.Error("segment file cannot be read: check the disk, then restore the file from a backup or run kafka-gateway storage repair",
-			zap.String("topic", p.topic.name), zap.Int32("partition", p.index), zap.String("file", g.name),
-			zap.Int64("byte", pos), cause(err))
+		p.logger().Error("segment file cannot be read: check the disk, then restore the file from a backup or run kafka-gateway storage repair",
+			zap.String("file", g.name), zap.Int64("byte", pos), cause(err))
 	}
 	return fmt.Errorf("%w: %s at byte %d: %w", backend.ErrStorage, g.name, pos, err)
 }

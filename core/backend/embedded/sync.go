@@ -118,8 +118,7 @@ func (p *partition) runSync(g *segment, written segmentValue, run *syncRun) {
 	if err != nil {
 		// What the disk has is unknown now, and a second sync may falsely
 		// succeed: the files are read again at the next start.
-		p.log.Error("cannot sync a segment file to disk; the partition is offline until the gateway restarts",
-			zap.String("topic", p.topic.name), zap.Int32("partition", p.index), zap.String("file", g.name), cause(err))
+		p.logger().Error("cannot sync a segment file to disk; the partition is offline until the gateway restarts", zap.String("file", g.name), cause(err))
 		p.fail(err)
 		return
 	}
