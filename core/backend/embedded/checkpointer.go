@@ -8,6 +8,8 @@ import (
 
 	"go.uber.org/zap"
 	"golang.org/x/sync/errgroup"
+
+	"github.com/iggykafka/gateway/core/backend/watch"
 )
 
 const (
@@ -27,7 +29,7 @@ type checkpointer struct {
 	dir        *dataDir
 	meta       *meta
 	files      *files
-	wake       signal // of the keeper
+	wake       watch.Watcher // of the keeper
 	syncWrites bool
 
 	// saving is held from the making of a checkpoint until it is written. Who also
@@ -59,7 +61,7 @@ func (c *checkpointer) note(p *partition, bytes int64) {
 		c.mu.Unlock()
 	}
 	if c.unsaved.Add(bytes) >= checkpointBytes {
-		c.wake.raise()
+		c.wake.Wake()
 	}
 }
 
@@ -99,7 +101,7 @@ func (c *checkpointer) sealed(p *partition, g *segment) {
 	c.mu.Lock()
 	c.sealing = append(c.sealing, fullSegment{p: p, g: g})
 	c.mu.Unlock()
-	c.wake.raise()
+	c.wake.Wake()
 }
 
 // settleFull brings full segments to the disk, so that no later start reads
@@ -125,9 +127,7 @@ func (c *checkpointer) settleFull() {
 func (c *checkpointer) settleOne(f *fullSegment) (retry bool) {
 	var err error
 	if !f.synced {
-		if err = c.files.sync(f.g); err == nil {
-			err = syncTopicDir(c.dir.fs, f.p.topic.dir)
-		}
+		err = f.p.syncFiles(f.g)
 		f.synced = err == nil
 	}
 	f.p.mu.Lock()

@@ -14,12 +14,7 @@ func (c *rewriter) syncMarkers() error {
 	if len(c.markersIn) == 0 {
 		return nil
 	}
-	for _, g := range c.markersIn {
-		if err := c.files.sync(g); err != nil {
-			return err
-		}
-	}
-	return syncTopicDir(c.fs, c.p.topic.dir)
+	return c.p.syncFiles(c.markersIn...)
 }
 
 // outcome returns how a batch's transaction ended. A pass reads nothing undecided.

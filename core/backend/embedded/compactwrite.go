@@ -98,7 +98,7 @@ func (c *rewriter) prepare() error {
 		if done {
 			continue
 		}
-		if err := errors.Join(c.files.sync(g), syncTopicDir(c.fs, p.topic.dir)); err != nil {
+		if err := p.syncFiles(g); err != nil {
 			return err
 		}
 		p.mu.Lock()

@@ -8,13 +8,15 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"golang.org/x/time/rate"
+
+	"github.com/iggykafka/gateway/core/backend/watch"
 )
 
 // diskGuard decides whether the disk takes a write, and hears of the writes that it has not taken.
 type diskGuard struct {
 	dir  *dataDir
 	meta *meta
-	wake signal // of the keeper
+	wake watch.Watcher // of the keeper
 
 	logged rate.Sometimes // every append may fail
 }
@@ -39,7 +41,7 @@ func (g *diskGuard) roomForMetadata() error {
 // hurryIfFull has retention applied and the free space measured now, if the disk is full.
 func (g *diskGuard) hurryIfFull() {
 	if g.full() {
-		g.wake.raise()
+		g.wake.Wake()
 	}
 }
 

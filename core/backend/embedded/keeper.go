@@ -4,17 +4,9 @@ import (
 	"context"
 	"sync"
 	"time"
+
+	"github.com/iggykafka/gateway/core/backend/watch"
 )
-
-// signal wakes a goroutine. Signals that it has not taken yet count as one.
-type signal chan struct{}
-
-func (s signal) raise() {
-	select {
-	case s <- struct{}{}:
-	default:
-	}
-}
 
 // tasks are the goroutines that the store waits for before it closes its files.
 type tasks struct {
@@ -31,7 +23,7 @@ type keeper struct {
 	compactor         *compactor
 	topics            *topicTable
 	retentionInterval time.Duration
-	wake              signal // do not wait for the clock
+	wake              watch.Watcher // do not wait for the clock
 }
 
 func (k *keeper) start() {

@@ -93,6 +93,16 @@ func (p *partition) last() *segment {
 	return p.segments[len(p.segments)-1]
 }
 
+// syncFiles brings segments to the disk, with the names of their files.
+func (p *partition) syncFiles(segments ...*segment) error {
+	for _, g := range segments {
+		if err := p.files.sync(g); err != nil {
+			return err
+		}
+	}
+	return syncTopicDir(p.fs, p.topic.dir)
+}
+
 // find returns the index of the segment that holds the offset: the last one
 // that does not begin behind it, or the first.
 func (p *partition) find(offset int64) int {

@@ -7,6 +7,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"go.uber.org/zap"
 	"golang.org/x/time/rate"
+
+	"github.com/iggykafka/gateway/core/backend/watch"
 )
 
 // clock is Options.Now.
@@ -52,7 +54,7 @@ type parts struct {
 
 // load builds the parts over the open metadata, from the bottom up, and recovers their state.
 func (s *Store) load(ctx context.Context, m *meta) error {
-	dir, wake := s.dir, make(signal, 1)
+	dir, wake := s.dir, watch.New()
 	files := &files{fs: dir.fs, limit: s.cfg.OpenFiles, ranges: &s.ranges}
 	disk := &diskGuard{dir: dir, meta: m, wake: wake, logged: rate.Sometimes{Interval: time.Minute}}
 	checkpoints := &checkpointer{dir: dir, meta: m, files: files, wake: wake, syncWrites: s.cfg.Sync}

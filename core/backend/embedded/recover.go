@@ -208,19 +208,14 @@ func (r *recovery) sync() error {
 	if !p.unsynced || len(p.segments) == 0 || p.meta.failure() != nil {
 		return nil
 	}
-	for _, g := range p.segments {
-		switch {
-		case g.next <= p.durable && g.stored:
-		case p.syncWrites: // readers see only what is on the disk
-			if err := p.files.sync(g); err != nil {
-				return err
-			}
-		case g.sealed:
+	unsynced := slices.DeleteFunc(slices.Clone(p.segments), func(g *segment) bool { return g.next <= p.durable && g.stored })
+	if p.syncWrites { // readers see only what is on the disk
+		return p.syncFiles(unsynced...)
+	}
+	for _, g := range unsynced {
+		if g.sealed {
 			p.checkpoints.sealed(p, g)
 		}
-	}
-	if p.syncWrites {
-		return syncTopicDir(p.fs, p.topic.dir)
 	}
 	return nil
 }
