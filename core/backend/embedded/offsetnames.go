@@ -2,10 +2,10 @@ package embedded
 
 import (
 	"bytes"
-	"container/heap"
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/cockroachdb/pebble/v2"
 )
@@ -15,7 +15,7 @@ import (
 // next name of each length that there is.
 type offsetNames struct {
 	it    *pebble.Iterator
-	heads nameHeap
+	heads []string // sorted
 	bad   error
 }
 
@@ -39,9 +39,10 @@ func newOffsetNames(store pebble.Reader, from string) (*offsetNames, error) {
 			name, ok = n.seek(prefixEnd(groupKey(name)), length)
 		}
 		if ok {
-			heap.Push(&n.heads, name)
+			n.heads = append(n.heads, name)
 		}
 	}
+	slices.Sort(n.heads)
 	return n, nil
 }
 
@@ -75,11 +76,10 @@ func (n *offsetNames) first() (string, bool) {
 // advance goes on behind the name that was next.
 func (n *offsetNames) advance() {
 	name := n.heads[0]
+	n.heads = slices.Delete(n.heads, 0, 1)
 	if next, ok := n.seek(prefixEnd(groupKey(name)), len(name)); ok {
-		n.heads[0] = next
-		heap.Fix(&n.heads, 0)
-	} else {
-		heap.Pop(&n.heads)
+		at, _ := slices.BinarySearch(n.heads, next)
+		n.heads = slices.Insert(n.heads, at, next)
 	}
 }
 
@@ -90,19 +90,4 @@ func (n *offsetNames) close() { n.it.Close() }
 // lengthKey begins the keys of all offsets of groups whose names have a length.
 func lengthKey(length int) []byte {
 	return binary.BigEndian.AppendUint32(plainKey(keyOffset), uint32(length))
-}
-
-// nameHeap is a heap of names, the first on top.
-type nameHeap []string
-
-func (h nameHeap) Len() int           { return len(h) }
-func (h nameHeap) Less(i, j int) bool { return h[i] < h[j] }
-func (h nameHeap) Swap(i, j int)      { h[i], h[j] = h[j], h[i] }
-func (h *nameHeap) Push(name any)     { *h = append(*h, name.(string)) }
-
-func (h *nameHeap) Pop() any {
-	last := len(*h) - 1
-	name := (*h)[last]
-	*h = (*h)[:last]
-	return name
 }

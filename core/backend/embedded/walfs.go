@@ -1,6 +1,7 @@
 package embedded
 
 import (
+	"cmp"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -109,8 +110,5 @@ func (f *walFile) Close() error {
 	if f.dirty.Load() {
 		err = f.File.SyncData()
 	}
-	if cerr := f.File.Close(); err == nil {
-		err = cerr
-	}
-	return err
+	return cmp.Or(err, f.File.Close())
 }

@@ -4,7 +4,10 @@
 // Salvage recovers what is intact from a database that Pebble cannot open.
 package pebblefile
 
-import "encoding/binary"
+import (
+	"encoding/binary"
+	"slices"
+)
 
 // A write-ahead log or manifest is a sequence of blocks. A record is split into
 // chunks that do not cross a block boundary. Each chunk begins with a checksum, a
@@ -154,11 +157,4 @@ func (l logFile) unwritten(pos, bit int) bool {
 	return zero(l.data[max(start, pos):min(start+sectorSize, len(l.data))])
 }
 
-func zero(b []byte) bool {
-	for _, c := range b {
-		if c != 0 {
-			return false
-		}
-	}
-	return true
-}
+func zero(b []byte) bool { return !slices.ContainsFunc(b, func(c byte) bool { return c != 0 }) }
