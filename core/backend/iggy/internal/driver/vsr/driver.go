@@ -67,6 +67,8 @@ func New(cfg client.Config, opts driver.Options) (*Driver, error) {
 	}
 	d := &Driver{cfg: cfg, priorityStream: opts.PriorityStream, log: cmp.Or(opts.Log, zap.NewNop()), registry: opts.Metrics}
 	d.settler = pool.Settler{Timeout: 2 * cfg.RequestTimeout, Log: d.log}
+	d.logs.topics, d.routes.topics = map[driver.Topic]replicatedTopic{}, map[driver.Topic]*topicRoutes{}
+	d.lists.streams, d.emptyLogs.topics = map[string][]iggcon.Topic{}, map[driver.Topic]map[uint32]emptyLog{}
 	d.dialect, d.version = codec.V09, server09{d}
 	if opts.Protocol == driver.Protocol010 {
 		d.dialect, d.version = codec.V010, server010{d}

@@ -83,8 +83,7 @@ func (d *Driver) Invalidate(t driver.Topic, id uint32) { d.emptyLogs.written(par
 
 // emptyLogs caches the statistics of the logs whose polls are often empty, so that an
 // idle partition costs no extra requests. If a native client has written since, a failed
-// read passes for a poll that came just before that write, which is harmless. The zero
-// value is ready to use.
+// read passes for a poll that came just before that write, which is harmless.
 type emptyLogs struct {
 	mu sync.Mutex
 	// clock orders writes and requests for statistics.
@@ -104,9 +103,6 @@ func (e *emptyLogs) get(p partition, generation uint64) (size logSize, ok bool, 
 	defer e.mu.Unlock()
 	logs := e.topics[p.topic]
 	if logs == nil {
-		if e.topics == nil {
-			e.topics = map[driver.Topic]map[uint32]emptyLog{}
-		}
 		e.topics[p.topic] = map[uint32]emptyLog{} // from now on, writes are recorded
 	}
 	return logs[p.id].size, logs[p.id].generation == generation, e.clock

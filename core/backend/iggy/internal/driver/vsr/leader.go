@@ -65,7 +65,7 @@ func (d *Driver) listTopics(ctx context.Context, stream string) ([]codec.Topic, 
 	return topics, err
 }
 
-// topicLists holds each stream's last confirmed list of topics. The zero value is ready to use.
+// topicLists holds each stream's last confirmed list of topics.
 type topicLists struct {
 	mu      sync.Mutex
 	version uint64 // counts invalidations
@@ -93,9 +93,6 @@ func (l *topicLists) matches(stream string, topics []codec.Topic) (ok bool, vers
 func (l *topicLists) set(stream string, topics []codec.Topic, version uint64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.streams == nil {
-		l.streams = map[string][]iggcon.Topic{}
-	}
 	if version == l.version {
 		l.streams[stream] = withoutStatistics(topics)
 	}

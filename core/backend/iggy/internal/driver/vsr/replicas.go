@@ -48,7 +48,7 @@ func (l *replicatedLog) confirm(before, end uint64) {
 	}
 }
 
-// replicatedLogs holds a replicatedLog for each partition in use. The zero value is ready to use.
+// replicatedLogs holds a replicatedLog for each partition in use.
 type replicatedLogs struct {
 	mu     sync.Mutex
 	topics map[driver.Topic]replicatedTopic
@@ -62,9 +62,10 @@ type replicatedTopic struct {
 func (r *replicatedLogs) get(p partition) *replicatedLog {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	t, ok := r.topics[p.topic]
-	if !ok {
-		t = r.add(p.topic, time.Time{})
+	t := r.topics[p.topic]
+	if t.logs == nil {
+		t.logs = map[uint32]*replicatedLog{}
+		r.topics[p.topic] = t
 	}
 	if t.logs[p.id] == nil {
 		t.logs[p.id] = &replicatedLog{barrier: make(chan struct{}, 1), created: t.created}
@@ -72,20 +73,11 @@ func (r *replicatedLogs) get(p partition) *replicatedLog {
 	return t.logs[p.id]
 }
 
-// add needs mu.
-func (r *replicatedLogs) add(t driver.Topic, created time.Time) replicatedTopic {
-	if r.topics == nil {
-		r.topics = map[driver.Topic]replicatedTopic{}
-	}
-	r.topics[t] = replicatedTopic{created, map[uint32]*replicatedLog{}}
-	return r.topics[t]
-}
-
 // created starts afresh for a topic that did not exist at the given time.
 func (r *replicatedLogs) created(t driver.Topic, at time.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.add(t, at)
+	r.topics[t] = replicatedTopic{created: at}
 }
 
 // forget drops a topic that no longer exists.

@@ -197,7 +197,7 @@ func (d server010) SetIncarnation(t driver.Topic, id uint32, incarnation uint64)
 	}
 }
 
-// routes holds what is known about the partitions in use. The zero value is ready to use.
+// routes holds what is known about the partitions in use.
 type routes struct {
 	mu     sync.Mutex
 	topics map[driver.Topic]*topicRoutes
@@ -207,9 +207,6 @@ func (r *routes) of(t driver.Topic) *topicRoutes {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.topics[t] == nil {
-		if r.topics == nil {
-			r.topics = map[driver.Topic]*topicRoutes{}
-		}
 		maps.DeleteFunc(r.topics, func(other driver.Topic, _ *topicRoutes) bool {
 			return other.Stream == t.Stream && other.Name == t.Name && other.Created != 0 && other.Created < t.Created
 		})

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"encoding/binary"
@@ -19,6 +20,14 @@ import (
 
 // roundTripper seals and sends a request on some connection.
 type roundTripper func(request []byte) (pool.Response, error)
+
+// ask sends a request of the session itself, and clears it, because it may hold a secret. The error
+// may be the server's.
+func (roundTrip roundTripper) ask(r codec.Request) (Response, error) {
+	response, err := roundTrip(sealed(r))
+	clear(r.Frame)
+	return Response(response), cmp.Or(err, codec.StatusError(response.Status))
+}
 
 // session implements pool.Session. Server 0.9 ends a session with its connection. A session of
 // server 0.10 lasts until its logout, or until it expires, and other connections can continue it.
@@ -56,13 +65,11 @@ func (s *session) register(roundTrip roundTripper) error {
 	_, _ = rand.Read(random[:]) // never fails
 	_, _ = rand.Read(s.secret[:])
 	s.sender = frame.Sender{Client: [16]byte(random[:16])}
-	request := sealed(s.dialect.Register(s.secret, s.credentials))
-	response, err := roundTrip(request)
-	clear(request)
+	response, err := roundTrip.ask(s.dialect.Register(s.secret, s.credentials))
 	if err != nil {
 		return err
 	}
-	payload, err := Response(response).Result()
+	payload, err := response.Result()
 	if err != nil {
 		return err
 	}
@@ -87,12 +94,7 @@ func (s *session) bind(roundTrip roundTripper) error {
 	if !s.resumable() {
 		return ErrSessionEnded
 	}
-	request := sealed(codec.Bind(s.sender, s.secret))
-	response, err := roundTrip(request)
-	clear(request)
-	if err == nil {
-		err = codec.StatusError(response.Status)
-	}
+	response, err := roundTrip.ask(codec.Bind(s.sender, s.secret))
 	if eviction, ok := errors.AsType[*frame.Eviction](err); ok && eviction.EndsSession() || driver.Code(err) == ierror.UnauthenticatedCode {
 		s.sender = frame.Sender{}
 		return ErrSessionEnded
@@ -121,10 +123,7 @@ func (s *session) logOut(roundTrip roundTripper) error {
 	if !s.resumable() {
 		return nil
 	}
-	response, err := roundTrip(sealed(codec.Logout()))
-	if err == nil {
-		err = codec.StatusError(response.Status)
-	}
+	_, err := roundTrip.ask(codec.Logout())
 	if err == nil {
 		s.sender = frame.Sender{}
 	}
