@@ -128,11 +128,12 @@ func (r metaRepair) rebuildMeta(source string) (vfs.FS, error) {
 	if err != nil {
 		return nil, err
 	}
-	b := m.batch()
 	for key, value := range values {
+		b := m.batch()
 		b.set([]byte(key), value)
+		err = errors.Join(err, b.commit(behind))
 	}
-	return mem, errors.Join(b.commit(behind), m.close())
+	return mem, errors.Join(err, m.close())
 }
 
 // keepLogStart moves the log start offset from a partition's state to keyStart.

@@ -35,7 +35,8 @@ func (b *Backend) Append(ctx context.Context, batches []backend.Append) []backen
 func (b *Backend) Read(ctx context.Context, r backend.Read) ([]byte, backend.Bounds, error) {
 	ctx, c := b.begin(ctx, b.ops.read)
 	batches, bounds, err := b.Backend.Read(ctx, r)
-	if err = c.end(err); len(batches) > 0 {
+	_ = c.end(err)
+	if len(batches) > 0 {
 		b.traffic.recordsOut.Add(float64(records(batches)))
 		b.traffic.bytesOut.Add(float64(len(batches)))
 	}
