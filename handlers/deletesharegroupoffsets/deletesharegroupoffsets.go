@@ -9,13 +9,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/iggykafka/gateway/core/handler"
+	"github.com/iggykafka/gateway/core/security"
 	"github.com/iggykafka/gateway/internal/feature/share/shareapi"
 )
 
 // topicMemory is what a topic takes in the response, in bytes.
 const topicMemory = 512
 
-var errNoOffsets = shareapi.Refuse(kerr.UnknownTopicOrPartition, "the group has no offsets for this topic")
+var errNoOffsets = security.Refuse(kerr.UnknownTopicOrPartition, "the group has no offsets for this topic")
 
 func newHandler(offsets shareapi.Offsets) handler.Handler {
 	badRequest := handler.InvalidRequest(func(r *kmsg.DeleteShareGroupOffsetsResponse, code int16) { r.ErrorCode = code })

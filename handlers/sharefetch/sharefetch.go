@@ -127,11 +127,11 @@ func (f fetcher) fetch(ctx context.Context, call handler.Call, req *kmsg.ShareFe
 func (f fetcher) session(conn context.Context, m share.Member, req *kmsg.ShareFetchRequest, named []backend.Partition) ([]backend.Partition, error) {
 	switch {
 	case req.ShareAcquireMode != batchOptimized && req.ShareAcquireMode != recordLimit:
-		return nil, shareapi.Refuse(kerr.InvalidRequest, "unknown acquire mode %d", req.ShareAcquireMode)
+		return nil, security.Refuse(kerr.InvalidRequest, "unknown acquire mode %d", req.ShareAcquireMode)
 	case req.IsRenewAck && (req.MaxBytes != 0 || req.MinBytes != 0 || req.MaxRecords != 0 || req.MaxWaitMillis != 0):
-		return nil, shareapi.Refuse(kerr.InvalidRequest, "MaxBytes, MinBytes, MaxRecords and MaxWaitMs must be 0 in a request that renews locks")
+		return nil, security.Refuse(kerr.InvalidRequest, "MaxBytes, MinBytes, MaxRecords and MaxWaitMs must be 0 in a request that renews locks")
 	case req.ShareSessionEpoch == share.OpenEpoch && hasAcks(req):
-		return nil, shareapi.Refuse(kerr.InvalidRequest, "a request that opens a share session cannot acknowledge records")
+		return nil, security.Refuse(kerr.InvalidRequest, "a request that opens a share session cannot acknowledge records")
 	case req.ShareSessionEpoch == share.OpenEpoch:
 		return f.service.Sessions.Open(conn, m, named)
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/guard"
+	"github.com/iggykafka/gateway/core/security"
 	"github.com/iggykafka/gateway/internal/feature/share"
 	"github.com/iggykafka/gateway/internal/feature/share/window"
 )
@@ -74,9 +75,9 @@ func decodeAcks[B AckBatch](batches []B, renews bool) (acks []window.Ack, _ erro
 		r, types := window.Range{First: b.FirstOffset, Last: b.LastOffset}, int64(len(b.AcknowledgeTypes))
 		switch {
 		case r.First < next || r.First > r.Last || r.Last == math.MaxInt64:
-			return nil, Refuse(kerr.InvalidRequest, "acknowledgement batches must ascend and must not overlap")
+			return nil, security.Refuse(kerr.InvalidRequest, "acknowledgement batches must ascend and must not overlap")
 		case types != 1 && types != r.Len():
-			return nil, Refuse(kerr.InvalidRequest, "an acknowledgement batch needs one type, or one for each offset")
+			return nil, security.Refuse(kerr.InvalidRequest, "an acknowledgement batch needs one type, or one for each offset")
 		}
 		next = r.Last + 1
 		for i, t := range b.AcknowledgeTypes {
@@ -86,13 +87,13 @@ func decodeAcks[B AckBatch](batches []B, renews bool) (acks []window.Ack, _ erro
 			}
 			switch last := len(acks) - 1; {
 			case ack.Type < window.Gap || ack.Type > window.Renew:
-				return nil, Refuse(kerr.InvalidRequest, "unknown acknowledgement type %d", t)
+				return nil, security.Refuse(kerr.InvalidRequest, "unknown acknowledgement type %d", t)
 			case ack.Type == window.Renew && !renews:
-				return nil, Refuse(kerr.InvalidRequest, "a renewal needs version 2 and IsRenewAck")
+				return nil, security.Refuse(kerr.InvalidRequest, "a renewal needs version 2 and IsRenewAck")
 			case last >= 0 && acks[last].Type == ack.Type && acks[last].Last+1 == ack.First:
 				acks[last].Last = ack.Last
 			case len(acks) == maxAcks:
-				return nil, Refuse(kerr.InvalidRequest, "more acknowledgements than a partition has records in flight")
+				return nil, security.Refuse(kerr.InvalidRequest, "more acknowledgements than a partition has records in flight")
 			default:
 				acks = append(acks, ack)
 			}

@@ -10,6 +10,7 @@ import (
 	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/handler"
+	"github.com/iggykafka/gateway/core/security"
 	"github.com/iggykafka/gateway/internal/common/lookup"
 	"github.com/iggykafka/gateway/internal/feature/share"
 )
@@ -51,7 +52,7 @@ func (o Offsets) Admit(ctx context.Context, call handler.Call, op kmsg.ACLOperat
 	case message == "":
 		return kerr.ErrorForCode(int16(code))
 	default:
-		return refusal{int16(code), message}
+		return &security.Refusal{Code: kerr.TypedErrorForCode(int16(code)), Text: message}
 	}
 }
 

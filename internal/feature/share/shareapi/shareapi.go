@@ -5,7 +5,6 @@ package shareapi
 import (
 	"context"
 	"errors"
-	"fmt"
 	"math"
 	"strings"
 
@@ -17,6 +16,7 @@ import (
 	"github.com/iggykafka/gateway/core/errcode"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/record"
+	"github.com/iggykafka/gateway/core/security"
 	"github.com/iggykafka/gateway/internal/common/lookup"
 	"github.com/iggykafka/gateway/internal/feature/share"
 	"github.com/iggykafka/gateway/internal/feature/share/window"
@@ -31,25 +31,13 @@ const (
 )
 
 // ErrOff refuses every request while share groups are off.
-var ErrOff = Refuse(kerr.UnsupportedVersion, "share groups are off in this gateway")
+var ErrOff = security.Refuse(kerr.UnsupportedVersion, "share groups are off in this gateway")
 
 // ConsumeChecks are the ACL checks of ShareFetch and ShareAcknowledge.
 var ConsumeChecks = handler.Authorizes(
 	handler.Check{Operation: kmsg.ACLOperationRead, Resource: kmsg.ACLResourceTypeGroup, Of: "the group", Code: kerr.GroupAuthorizationFailed.Code},
 	handler.Check{Operation: kmsg.ACLOperationRead, Resource: kmsg.ACLResourceTypeTopic, Of: "each topic", Code: kerr.TopicAuthorizationFailed.Code},
 )
-
-type refusal struct {
-	code    int16
-	message string
-}
-
-func (r refusal) Error() string { return r.message }
-
-// Refuse returns an error for which [Code] returns a code and a message.
-func Refuse(code *kerr.Error, format string, args ...any) error {
-	return refusal{code.Code, fmt.Sprintf(format, args...)}
-}
 
 // Code returns the code and the message for an error about records; 0 and nil for nil.
 func Code(err error) (int16, *string) { return codeOf(err, errcode.Fetch) }
@@ -61,11 +49,8 @@ func codeOf(err error, ofBackend func(error) int16) (int16, *string) {
 	if err == nil {
 		return 0, nil
 	}
-	if r, ok := errors.AsType[refusal](err); ok {
-		return r.code, &r.message
-	}
-	if known, ok := errors.AsType[*kerr.Error](err); ok {
-		return known.Code, new(known.Description)
+	if code, text, ok := security.Refused(err); ok {
+		return code, &text
 	}
 	switch {
 	case errors.Is(err, window.ErrNotDelivered):
@@ -87,13 +72,13 @@ func Admit(ctx context.Context, call handler.Call, service *share.Service, group
 	case service == nil:
 		return share.Member{}, ErrOff
 	case group == nil || strings.TrimSpace(*group) == "":
-		return share.Member{}, Refuse(kerr.InvalidRequest, "the group ID must not be empty")
+		return share.Member{}, security.Refuse(kerr.InvalidRequest, "the group ID must not be empty")
 	case len(*group) > maxGroupID:
-		return share.Member{}, Refuse(kerr.InvalidRequest, "the group ID must have at most %d bytes", maxGroupID)
+		return share.Member{}, security.Refuse(kerr.InvalidRequest, "the group ID must have at most %d bytes", maxGroupID)
 	case !call.Allowed(ctx, kmsg.ACLOperationRead, kmsg.ACLResourceTypeGroup, *group):
 		return share.Member{}, kerr.GroupAuthorizationFailed
 	case member == nil || *member == "" || len(*member) > maxMemberID:
-		return share.Member{}, Refuse(kerr.InvalidRequest, "the member ID must have 1 to %d characters", maxMemberID)
+		return share.Member{}, security.Refuse(kerr.InvalidRequest, "the member ID must have 1 to %d characters", maxMemberID)
 	}
 	return share.Member{Group: *group, ID: *member}, nil
 }
