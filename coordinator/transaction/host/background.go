@@ -26,7 +26,7 @@ func (h *Host) release(e *entry) {
 	}
 	wait = max(wait, time.Until(e.retryAt))
 	if e.timer == nil {
-		e.timer = time.AfterFunc(wait, func() { h.runTask(e.id) })
+		e.timer = time.AfterFunc(wait, func() { h.tasks.Go(func(context.Context) { h.runTask(e.id) }) })
 	} else {
 		e.timer.Reset(wait)
 	}
@@ -34,15 +34,6 @@ func (h *Host) release(e *entry) {
 
 // runTask does the background work of an ID when its timer fires.
 func (h *Host) runTask(id string) {
-	h.stopping.RLock()
-	if h.ctx.Err() != nil {
-		h.stopping.RUnlock()
-		return
-	}
-	h.tasks.Add(1)
-	h.stopping.RUnlock()
-	defer h.tasks.Done()
-
 	select {
 	case h.workers <- struct{}{}:
 		defer func() { <-h.workers }()

@@ -22,7 +22,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -33,6 +32,7 @@ import (
 	"github.com/iggykafka/gateway/coordinator/transaction/internal/state"
 	"github.com/iggykafka/gateway/internal/common/format"
 	"github.com/iggykafka/gateway/internal/util/backoff"
+	"github.com/iggykafka/gateway/internal/util/tasks"
 )
 
 const (
@@ -66,12 +66,9 @@ type Host struct {
 	// unchecked is set while loaded states have not been compared with the partitions' epochs.
 	unchecked bool
 
-	// ctx ends when the host stops. stopping orders that with the start of a task.
-	ctx      context.Context
-	cancel   context.CancelFunc
-	stopping sync.RWMutex
-	tasks    sync.WaitGroup
-	workers  chan struct{}
+	tasks   *tasks.Group
+	ctx     context.Context // of the tasks
+	workers chan struct{}
 }
 
 var (
@@ -86,9 +83,11 @@ func New(cfg transaction.Config, store Store, log *zap.Logger) *Host {
 	log = log.WithOptions(zap.WrapCore(func(core zapcore.Core) zapcore.Core {
 		return zapcore.NewSamplerWithOptions(core, time.Minute, 10, 0)
 	}))
-	h := &Host{cfg: cfg, store: store, log: log, table: newTable(cfg), workers: make(chan struct{}, backgroundWorkers)}
-	h.ctx, h.cancel = context.WithCancel(context.Background())
-	return h
+	background := tasks.New()
+	return &Host{
+		cfg: cfg, store: store, log: log, table: newTable(cfg),
+		tasks: background, ctx: background.Context(), workers: make(chan struct{}, backgroundWorkers),
+	}
 }
 
 // Start loads the saved states and resumes their transactions. If the store is
@@ -101,7 +100,7 @@ func (h *Host) Start(ctx context.Context) error {
 	if errors.Is(err, format.ErrNewer) {
 		return err
 	}
-	h.tasks.Go(func() {
+	h.tasks.Go(func(context.Context) {
 		h.retryRecovery(err)
 		h.repair()
 	})
@@ -120,7 +119,7 @@ func (h *Host) TakeOver(ctx context.Context) error {
 	}
 	h.mayHaveOrphans.Store(true)
 	h.loaded.Store(err == nil)
-	h.tasks.Go(func() {
+	h.tasks.Go(func(context.Context) {
 		h.retryRecovery(h.attemptRecovery())
 		h.mayHaveOrphans.Store(h.ctx.Err() != nil)
 		h.repair()
@@ -189,10 +188,7 @@ func (h *Host) load(ctx context.Context) error {
 // Stop ends the background work and saves the completions that were deferred, so that the
 // next start does not repeat their markers.
 func (h *Host) Stop(ctx context.Context) error {
-	h.stopping.Lock()
-	h.cancel()
-	h.stopping.Unlock()
-	h.tasks.Wait()
+	h.tasks.Stop()
 
 	ctx, cancel := context.WithTimeout(ctx, lifecycleTimeout)
 	defer cancel()

@@ -11,6 +11,7 @@ import (
 
 	"github.com/iggykafka/gateway/internal/feature/share/window"
 	"github.com/iggykafka/gateway/internal/util/backoff"
+	"github.com/iggykafka/gateway/internal/util/tasks"
 )
 
 const (
@@ -34,20 +35,19 @@ type deadLetters struct {
 	failures    rate.Sometimes
 	readTimeout time.Duration
 	permits     chan struct{}
-	wake        chan struct{}
+	workers     *tasks.Group
 
 	mu sync.Mutex
-	// active has the partitions that are queued or have a goroutine.
+	// active has the partitions that have a goroutine.
 	active map[*partition]bool
-	queued []*partition
 }
 
-func newDeadLetters(d Deps, saver *saver, leadership *leadership) *deadLetters {
+func newDeadLetters(d Deps, saver *saver, leadership *leadership, workers *tasks.Group) *deadLetters {
 	return &deadLetters{
 		writer: letterWriter{d.Store, d.Filters, d.Log}, config: d.Config, saver: saver, leadership: leadership, log: d.Log,
 		readTimeout: originalTimeout,
 		refusals:    rate.Sometimes{Interval: time.Minute}, failures: rate.Sometimes{Interval: time.Minute},
-		permits: make(chan struct{}, maxLetterWrites), wake: make(chan struct{}, 1), active: map[*partition]bool{},
+		permits: make(chan struct{}, maxLetterWrites), workers: workers, active: map[*partition]bool{},
 	}
 }
 
@@ -58,7 +58,7 @@ func lettersOf(p *partition) (letters []window.DeadLetter) {
 	return letters
 }
 
-// notice queues a partition if it has dead letters.
+// notice starts the work for a partition if it has dead letters.
 func (d *deadLetters) notice(p *partition) {
 	if len(lettersOf(p)) == 0 {
 		return
@@ -66,30 +66,11 @@ func (d *deadLetters) notice(p *partition) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if !d.active[p] {
-		d.active[p], d.queued = true, append(d.queued, p)
-		signal(d.wake)
+		d.active[p] = d.workers.Go(func(ctx context.Context) { d.work(ctx, p) })
 	}
 }
 
-func (d *deadLetters) run(ctx context.Context) {
-	var workers sync.WaitGroup
-	defer workers.Wait()
-	for {
-		select {
-		case <-d.wake:
-		case <-ctx.Done():
-			return
-		}
-		d.mu.Lock()
-		for _, p := range d.queued {
-			workers.Go(func() { d.work(ctx, p) })
-		}
-		d.queued = nil
-		d.mu.Unlock()
-	}
-}
-
-// work makes one attempt for a partition, and queues it again if it has more dead letters.
+// work makes one attempt for a partition, and starts another if it has more dead letters.
 func (d *deadLetters) work(ctx context.Context, p *partition) {
 	d.permits <- struct{}{}
 	release := sync.OnceFunc(func() { <-d.permits })

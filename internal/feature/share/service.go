@@ -18,7 +18,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"sync"
 	"time"
 
 	"github.com/google/uuid"
@@ -31,6 +30,7 @@ import (
 	"github.com/iggykafka/gateway/internal/common/roles"
 	"github.com/iggykafka/gateway/internal/common/router"
 	"github.com/iggykafka/gateway/internal/feature/share/window"
+	"github.com/iggykafka/gateway/internal/util/tasks"
 )
 
 const (
@@ -83,19 +83,18 @@ type Service struct {
 
 	logger   *zap.Logger
 	warnings rate.Sometimes
-	stop     context.CancelFunc
-	workers  sync.WaitGroup
+	workers  *tasks.Group
 }
 
 // New returns a service that Start makes ready.
 func New(d Deps) *Service {
 	s := &Service{
 		store: d.Store, config: d.Config, log: newPartitionLog(d.Store, d.Roles), partitions: newRegistry(), leadership: newLeadership(d.Roles),
-		logger: d.Log, warnings: rate.Sometimes{Interval: time.Minute}, stop: func() {},
+		logger: d.Log, warnings: rate.Sometimes{Interval: time.Minute}, workers: tasks.New(),
 	}
 	s.Sessions = newSessions(s.releaseAll)
 	s.saver = newSaver(d.Store, s.encode, d.Log)
-	s.letters = newDeadLetters(d, s.saver, s.leadership)
+	s.letters = newDeadLetters(d, s.saver, s.leadership, s.workers)
 	s.handover = &handover{store: d.Store, leadership: s.leadership, partitions: s.partitions, saver: s.saver, letters: s.letters}
 	if s.directory = (&local{s}); d.Roles != nil {
 		s.joinCluster(d.Roles, d.Peers)
@@ -119,14 +118,11 @@ func (s *Service) Start(ctx context.Context) error {
 			return err
 		}
 	}
-	life, stop := context.WithCancel(context.WithoutCancel(ctx))
-	s.stop = stop
-	s.workers.Go(func() { s.saver.run(life) })
-	s.workers.Go(func() { s.letters.run(life) })
-	s.workers.Go(func() { every(life, tick, s.expireLocks) })
-	s.workers.Go(func() { every(life, sweepInterval, func() { s.dropDeletedTopics(life) }) })
+	s.workers.Go(s.saver.run)
+	s.every(tick, func(context.Context) { s.expireLocks() })
+	s.every(sweepInterval, s.dropDeletedTopics)
 	if s.surveyor != nil {
-		s.workers.Go(func() { every(life, tick, func() { s.warn(life, s.surveyor.surveyIfDue(life)) }) })
+		s.every(tick, func(ctx context.Context) { s.warn(ctx, s.surveyor.surveyIfDue(ctx)) })
 	}
 	return nil
 }
@@ -143,7 +139,11 @@ func (s *Service) loadAll(ctx context.Context) error {
 		}
 		s.partitions.add(p)
 		s.saver.loaded(p.key, value)
-		s.letters.notice(p)
+	}
+	for _, group := range s.partitions.groupNames() {
+		for _, p := range s.partitions.ofGroup(group) {
+			s.letters.notice(p)
+		}
 	}
 	return nil
 }
@@ -156,22 +156,12 @@ func (s *Service) warn(ctx context.Context, err error) {
 }
 
 // Stop ends the background work. Every confirmed acknowledgement is stored already.
-func (s *Service) Stop() {
-	s.stop()
-	s.workers.Wait()
-}
+func (s *Service) Stop() { s.workers.Stop() }
 
-func every(ctx context.Context, interval time.Duration, do func()) {
-	ticker := time.NewTicker(interval)
-	defer ticker.Stop()
-	for {
-		select {
-		case <-ticker.C:
-			do()
-		case <-ctx.Done():
-			return
-		}
-	}
+func (s *Service) every(interval time.Duration, do func(context.Context)) {
+	s.workers.Go(func(ctx context.Context) {
+		tasks.Every(ctx, interval, func() bool { do(ctx); return true })
+	})
 }
 
 // Acknowledge applies a member's acknowledgements for one partition, all or none. They may be
