@@ -37,7 +37,7 @@ type Params struct {
 // NewHandler returns the handler.
 func NewHandler(p Params) handler.Handler {
 	bad := handler.InvalidRequest(func(r *kmsg.ApiVersionsResponse, code int16) { r.ErrorCode = code })
-	return handler.New(minVersion, maxVersion, shape, bad, server{p.Cluster, p.Features}.apiVersions,
+	return handler.New(minVersion, maxVersion, shape, bad, server(p).apiVersions,
 		handler.Unsupported(unsupported), handler.BeforeLogin(), handler.ClosesAfter(misdirected))
 }
 
@@ -56,10 +56,7 @@ func unsupported(handler.Call) kmsg.Response {
 	return resp
 }
 
-type server struct {
-	cluster  *cluster.Cluster
-	features []feature.Feature
-}
+type server Params
 
 func (s server) apiVersions(ctx context.Context, call handler.Call, req *kmsg.ApiVersionsRequest) (*kmsg.ApiVersionsResponse, error) {
 	resp := kmsg.NewPtrApiVersionsResponse()
@@ -78,7 +75,7 @@ func (s server) apiVersions(ctx context.Context, call handler.Call, req *kmsg.Ap
 
 // addFeatures lists the features. Their epoch is constant, because they never change.
 func (s server) addFeatures(resp *kmsg.ApiVersionsResponse, version int16) {
-	for _, f := range s.features {
+	for _, f := range s.Features {
 		resp.FinalizedFeaturesEpoch = 1
 		// Clients that send version 3 cannot parse a range that starts at 0.
 		if f.Min > 0 || version >= 4 {
@@ -110,11 +107,11 @@ func (s server) check(ctx context.Context, req *kmsg.ApiVersionsRequest) int16 {
 	if req.ClusterID == nil || req.NodeID == -1 {
 		return kerr.InvalidRequest.Code
 	}
-	if req.NodeID != s.cluster.Node.ID {
+	if req.NodeID != s.Cluster.Node.ID {
 		return kerr.RebootstrapRequired.Code
 	}
 	// A backend that cannot say who we are is no reason to send clients away.
-	if id, err := s.cluster.ID(ctx); err == nil && id != *req.ClusterID {
+	if id, err := s.Cluster.ID(ctx); err == nil && id != *req.ClusterID {
 		return kerr.RebootstrapRequired.Code
 	}
 	return 0

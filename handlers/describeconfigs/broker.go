@@ -19,8 +19,8 @@ import (
 // of the whole cluster.
 func (s server) describeBroker(req *kmsg.DescribeConfigsRequest, name string) resource {
 	var dynamic []topicconfig.Entry
-	if s.stored != nil {
-		dynamic, _ = s.stored.Describe(kmsg.ConfigResourceTypeBroker, name)
+	if s.Stored != nil {
+		dynamic, _ = s.Stored.Describe(kmsg.ConfigResourceTypeBroker, name)
 	}
 	if name == "" {
 		return resource{configs: configsOf(req, dynamic)}
@@ -29,12 +29,12 @@ func (s server) describeBroker(req *kmsg.DescribeConfigsRequest, name string) re
 	switch {
 	case err != nil:
 		return resource{fault: topicadmin.Refuse(kerr.InvalidRequest, "Broker id must be an integer, but it is: %s", name)}
-	case int32(id) != s.node.ID:
+	case int32(id) != s.Node.ID:
 		return resource{fault: topicadmin.Refuse(kerr.InvalidRequest,
-			"Unexpected broker id, expected %d or empty string, but received %s", s.node.ID, name)}
+			"Unexpected broker id, expected %d or empty string, but received %s", s.Node.ID, name)}
 	}
 	byName := map[string]topicconfig.Entry{}
-	for _, broker := range []settings.Broker{s.broker, listenerConfigs(s.node)} {
+	for _, broker := range []settings.Broker{s.Broker, listenerConfigs(s.Node)} {
 		for name := range broker.Values {
 			e := topicadmin.StaticEntry(broker, name)
 			e.Type = brokerType(name)
@@ -47,7 +47,7 @@ func (s server) describeBroker(req *kmsg.DescribeConfigsRequest, name string) re
 	configs := configsOf(req, slices.SortedFunc(maps.Values(byName), func(a, b topicconfig.Entry) int { return strings.Compare(a.Name, b.Name) }))
 	for i := range configs {
 		c := &configs[i]
-		c.ReadOnly = s.stored == nil || !s.stored.Dynamic(c.Name)
+		c.ReadOnly = s.Stored == nil || !s.Stored.Dynamic(c.Name)
 		if c.ReadOnly && *c.Value == "" { // not set
 			c.Value, c.ConfigSynonyms = nil, nil
 		}

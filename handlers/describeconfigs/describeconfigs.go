@@ -41,17 +41,11 @@ type Params struct {
 
 // NewHandler returns the handler.
 func NewHandler(p Params) handler.Handler {
-	return handler.New(1, 4, shape, handler.CloseConnection, server{p.Topics, p.Catalog, p.Node, p.Broker, p.Stored}.describe,
+	return handler.New(1, 4, shape, handler.CloseConnection, server(p).describe,
 		handler.Authorizes(topicadmin.ConfigChecks(kmsg.ACLOperationDescribeConfigs)...))
 }
 
-type server struct {
-	topics  backend.Topics
-	catalog *topicconfig.Catalog
-	node    *settings.Node
-	broker  settings.Broker
-	stored  topicadmin.StoredConfigs // may be nil
-}
+type server Params
 
 type config = kmsg.DescribeConfigsResponseResourceConfig
 
@@ -117,8 +111,8 @@ func (s server) find(ctx context.Context, call handler.Call, req *kmsg.DescribeC
 	case kmsg.ConfigResourceTypeBroker:
 		return s.describeBroker(req, who.name)
 	case kmsg.ConfigResourceTypeGroupConfig, kmsg.ConfigResourceTypeClientMetrics:
-		if s.stored != nil {
-			entries, fault := s.stored.Describe(who.kind, who.name)
+		if s.Stored != nil {
+			entries, fault := s.Stored.Describe(who.kind, who.name)
 			return resource{configsOf(req, entries), fault}
 		}
 	}
@@ -129,11 +123,11 @@ func (s server) topic(ctx context.Context, req *kmsg.DescribeConfigsRequest, nam
 	if err := topicname.Check(name); err != nil {
 		return resource{fault: topicadmin.Refuse(kerr.InvalidTopicException, "%v", err)}
 	}
-	topic, err := s.topics.Topic(ctx, name)
+	topic, err := s.Topics.Topic(ctx, name)
 	if err != nil {
 		return resource{fault: topicadmin.Failed(err)}
 	}
-	configs := configsOf(req, s.catalog.Entries(topic.Overrides))
+	configs := configsOf(req, s.Catalog.Entries(topic.Overrides))
 	for i := range configs {
 		configs[i].ReadOnly = topic.Internal
 	}

@@ -18,6 +18,7 @@ import (
 	"github.com/iggykafka/gateway/core/security"
 	"github.com/iggykafka/gateway/core/topicadmin"
 	"github.com/iggykafka/gateway/internal/common/budget"
+	"github.com/iggykafka/gateway/internal/util/lists"
 )
 
 // badRequest answers with INVALID_REQUEST at the top level.
@@ -43,7 +44,9 @@ var none = new(string)
 
 func (d describer) describe(ctx context.Context, call handler.Call, req *request) (*response, error) {
 	resp := kmsg.NewPtrDescribeUserSCRAMCredentialsResponse()
-	if err := call.Reserve(ctx, int64(len(req.Users))*userMemory); err != nil {
+	// The result for a user may have its name in a message.
+	cost := lists.Sum(req.Users, func(u kmsg.DescribeUserSCRAMCredentialsRequestUser) int64 { return userMemory + int64(len(u.Name)) })
+	if err := call.Reserve(ctx, cost); err != nil {
 		return nil, err
 	}
 	if !call.AllowedCluster(ctx, kmsg.ACLOperationDescribe) {
@@ -57,11 +60,7 @@ func (d describer) describe(ctx context.Context, call handler.Call, req *request
 	if err := budget.Reserve(ctx, call, "DescribeUserScramCredentials", price(users), int64(len(users))*userMemory); err != nil {
 		return nil, err
 	}
-	resp.ErrorMessage = none
-	resp.Results = make([]result, len(users))
-	for i, u := range users {
-		resp.Results[i] = u.result()
-	}
+	resp.ErrorMessage, resp.Results = none, users
 	return resp, nil
 }
 
@@ -76,15 +75,17 @@ func (d describer) denied(resp *response, req *request) *response {
 }
 
 // chosen returns the users to answer: those of the request once each, or all.
-func (d describer) chosen(ctx context.Context, req *request) ([]user, error) {
+func (d describer) chosen(ctx context.Context, req *request) ([]result, error) {
 	if len(req.Users) == 0 {
 		return d.all(ctx)
 	}
-	var chosen []user
+	var chosen []result
 	at := make(map[string]int, len(req.Users))
 	for _, asked := range req.Users {
 		if i, again := at[asked.Name]; again {
-			chosen[i] = user{name: asked.Name, fault: twice}
+			if chosen[i].ErrorCode != kerr.DuplicateResource.Code {
+				chosen[i] = refuse(asked.Name, kerr.DuplicateResource, "Cannot describe SCRAM credentials for the same user twice in a single request: ")
+			}
 			continue
 		}
 		at[asked.Name] = len(chosen)
@@ -93,7 +94,7 @@ func (d describer) chosen(ctx context.Context, req *request) ([]user, error) {
 	return chosen, nil
 }
 
-func (d describer) all(ctx context.Context) ([]user, error) {
+func (d describer) all(ctx context.Context) ([]result, error) {
 	if d.users == nil {
 		return nil, nil
 	}
@@ -101,77 +102,50 @@ func (d describer) all(ctx context.Context) ([]user, error) {
 	if err != nil {
 		return nil, err
 	}
-	all := make([]user, len(known))
+	all := make([]result, len(known))
 	for i, k := range known {
-		all[i].name = k.Name
+		all[i] = result{User: k.Name, ErrorMessage: none}
 		for _, mechanism := range slices.Sorted(maps.Keys(k.Iterations)) {
-			all[i].infos = append(all[i].infos, info{Mechanism: mechanism, Iterations: k.Iterations[mechanism]})
+			all[i].CredentialInfos = append(all[i].CredentialInfos, info{Mechanism: mechanism, Iterations: k.Iterations[mechanism]})
 		}
 	}
 	return all, nil
 }
 
 // look finds one user.
-func (d describer) look(name string) user {
-	u := user{name: name}
+func (d describer) look(name string) result {
+	r := result{User: name, ErrorMessage: none}
 	for _, mechanism := range security.ScramMechanisms {
 		if d.users == nil {
 			break
 		}
 		if c, ok := d.users.ScramCredential(name, mechanism); ok {
-			u.infos = append(u.infos, info{Mechanism: mechanism, Iterations: c.Iterations})
+			r.CredentialInfos = append(r.CredentialInfos, info{Mechanism: mechanism, Iterations: c.Iterations})
 		}
 	}
-	if len(u.infos) == 0 {
-		u.fault = missing
-	}
-	return u
-}
-
-// fault is why a user is not described: a code, and a message that ends with the
-// user's name.
-type fault struct {
-	code    int16
-	message string
-}
-
-var (
-	missing = &fault{kerr.ResourceNotFound.Code, "Attempt to describe a user credential that does not exist: "}
-	twice   = &fault{kerr.DuplicateResource.Code, "Cannot describe SCRAM credentials for the same user twice in a single request: "}
-)
-
-// user is one result.
-type user struct {
-	name  string
-	infos []info
-	fault *fault
-}
-
-func (u user) result() result {
-	r := result{User: u.name, ErrorMessage: none, CredentialInfos: u.infos}
-	if u.fault != nil {
-		message := u.fault.message + u.name
-		r.ErrorCode, r.ErrorMessage = u.fault.code, &message
+	if len(r.CredentialInfos) == 0 {
+		return refuse(name, kerr.ResourceNotFound, "Attempt to describe a user credential that does not exist: ")
 	}
 	return r
 }
 
+// refuse is the result for a user that is not described. Its message ends with the name.
+func refuse(name string, code *kerr.Error, message string) result {
+	return result{User: name, ErrorCode: code.Code, ErrorMessage: new(message + name)}
+}
+
 // userMemory is what a user takes in memory beside its bytes on the wire: the list
-// of all users or the map of those asked for, the user, and its result.
-const userMemory = int64(unsafe.Sizeof(security.ScramUser{})+unsafe.Sizeof(user{})+unsafe.Sizeof(result{})) + 2*int64(unsafe.Sizeof(info{})) + 128
+// of all users or the map of those asked for, and its result with a message.
+const userMemory = int64(unsafe.Sizeof(security.ScramUser{})+unsafe.Sizeof(result{})) + 2*int64(unsafe.Sizeof(info{})) + 256
 
 // price is the size of the answer as its encoder will write it, header included and
 // the frame's length prefix not.
-func price(users []user) int64 {
+func price(users []result) int64 {
 	layout := encoded.Flexible
 	size := layout.Header() + 4 + 2 + layout.String(0) + layout.Array(len(users)) + layout.Tags()
 	for _, u := range users {
-		message := 0
-		if u.fault != nil {
-			message = len(u.fault.message) + len(u.name)
-		}
-		size += layout.String(len(u.name)) + 2 + layout.String(message) +
-			layout.Array(len(u.infos)) + int64(len(u.infos))*(1+4+layout.Tags()) + layout.Tags()
+		size += layout.String(len(u.User)) + 2 + layout.NullableString(u.ErrorMessage) +
+			layout.Array(len(u.CredentialInfos)) + int64(len(u.CredentialInfos))*(1+4+layout.Tags()) + layout.Tags()
 	}
 	return size
 }

@@ -48,15 +48,11 @@ type Params struct {
 
 // NewHandler returns the handler.
 func NewHandler(p Params) handler.Handler {
-	return handler.New(0, 1, shape, badRequest, lister{p.Topics, p.Node, p.Stored}.list,
+	return handler.New(0, 1, shape, badRequest, lister(p).list,
 		handler.Authorizes(topicadmin.ClusterCheck(kmsg.ACLOperationDescribeConfigs)))
 }
 
-type lister struct {
-	topics backend.Topics
-	node   *settings.Node
-	stored topicadmin.StoredConfigs // may be nil
-}
+type lister Params
 
 type resource = kmsg.ListConfigResourcesResponseConfigResource
 
@@ -103,18 +99,18 @@ func (l lister) list(ctx context.Context, call handler.Call, req *kmsg.ListConfi
 func (l lister) names(ctx context.Context, at handler.Listener, kind int8) (names []string, err error) {
 	switch {
 	case kind == broker:
-		for _, b := range topology.Snapshot(topology.GatewaysOf(l.topics), l.node.ID, at).Brokers {
+		for _, b := range topology.Snapshot(topology.GatewaysOf(l.Topics), l.Node.ID, at).Brokers {
 			names = append(names, strconv.Itoa(int(b.ID)))
 		}
 		return names, nil
 	case kind == topic:
-		topics, err := l.topics.AllTopics(ctx)
+		topics, err := l.Topics.AllTopics(ctx)
 		for i := range topics {
 			names = append(names, topics[i].Name)
 		}
 		return names, err
-	case l.stored != nil:
-		return l.stored.Names(kmsg.ConfigResourceType(kind)), nil
+	case l.Stored != nil:
+		return l.Stored.Names(kmsg.ConfigResourceType(kind)), nil
 	}
 	return nil, nil
 }

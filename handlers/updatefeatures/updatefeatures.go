@@ -41,14 +41,11 @@ type Params struct {
 
 // NewHandler returns the handler.
 func NewHandler(p Params) handler.Handler {
-	return handler.New(0, 2, shape, badRequest, updater{p.Node, p.Features}.update, handler.RunsOn(handler.Controller),
+	return handler.New(0, 2, shape, badRequest, updater(p).update, handler.RunsOn(handler.Controller),
 		handler.Authorizes(topicadmin.ClusterCheck(kmsg.ACLOperationAlter)))
 }
 
-type updater struct {
-	node     *settings.Node
-	features []feature.Feature
-}
+type updater Params
 
 // update refuses the whole request for the first update that fails, as Kafka does.
 func (u updater) update(ctx context.Context, call handler.Call, req *kmsg.UpdateFeaturesRequest) (*kmsg.UpdateFeaturesResponse, error) {
@@ -82,7 +79,7 @@ func (u updater) update(ctx context.Context, call handler.Call, req *kmsg.Update
 
 // refusal returns why an update fails, in Kafka's order, or "" if it changes nothing.
 func (u updater) refusal(version int16, f *kmsg.UpdateFeaturesRequestFeatureUpdate) string {
-	known := slices.IndexFunc(u.features, func(have feature.Feature) bool { return have.Name == f.Feature })
+	known := slices.IndexFunc(u.Features, func(have feature.Feature) bool { return have.Name == f.Feature })
 	switch {
 	case version >= 1 && (f.UpgradeType < upgrade || f.UpgradeType > unsafeDowngrade):
 		return "The controller does not support the given upgrade type."
@@ -91,9 +88,9 @@ func (u updater) refusal(version int16, f *kmsg.UpdateFeaturesRequestFeatureUpda
 	case known < 0 && f.MaxVersionLevel == 0:
 		return fmt.Sprintf("Feature %s not found.", f.Feature)
 	case known < 0:
-		return fmt.Sprintf("Local controller %d does not support this feature.", u.node.ID)
-	case f.MaxVersionLevel != u.features[known].Level:
-		return fmt.Sprintf("The level of this feature is fixed at %d.", u.features[known].Level)
+		return fmt.Sprintf("Local controller %d does not support this feature.", u.Node.ID)
+	case f.MaxVersionLevel != u.Features[known].Level:
+		return fmt.Sprintf("The level of this feature is fixed at %d.", u.Features[known].Level)
 	}
 	return ""
 }
