@@ -15,6 +15,7 @@ import (
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/topicadmin"
 	"github.com/iggykafka/gateway/internal/common/topology"
+	"github.com/iggykafka/gateway/internal/util/lists"
 )
 
 // Store is what the handler needs of a backend.
@@ -43,13 +44,14 @@ func (m mover) move(ctx context.Context, call handler.Call, req *kmsg.AlterRepli
 	}
 	dir, err := m.store.LogDir(ctx)
 	topics := topicadmin.NewFinder(m.store)
-	resp, at := kmsg.NewPtrAlterReplicaLogDirsResponse(), places{topics: map[string]int32{}, partitions: map[place]int{}}
+	resp, topicAt, partitionAt := kmsg.NewPtrAlterReplicaLogDirsResponse(), map[string]int{}, map[place]int{}
 	for i := range req.Dirs {
 		d := &req.Dirs[i]
 		for j := range d.Topics {
 			t := &d.Topics[j]
 			for _, index := range t.Partitions {
-				out := at.entry(resp, t.Topic, index)
+				topic := lists.Slot(&resp.Topics, topicAt, t.Topic, kmsg.AlterReplicaLogDirsResponseTopic{Topic: t.Topic})
+				out := lists.Slot(&topic.Partitions, partitionAt, place{topicAt[t.Topic], index}, kmsg.AlterReplicaLogDirsResponseTopicPartition{Partition: index})
 				switch {
 				case err != nil:
 					out.ErrorCode = errcode.Disk(err)
@@ -96,30 +98,9 @@ func cost(req *kmsg.AlterReplicaLogDirsRequest) int64 {
 	return int64(partitions) * topicadmin.PartitionCost
 }
 
-// places finds the entries of an answer, which has one for each partition, also
-// when the request names it for several directories: the last one counts.
-type places struct {
-	topics     map[string]int32
-	partitions map[place]int
-}
-
-type place struct{ topic, partition int32 }
-
-// entry returns the entry of a partition, a new one when there is none. It is
-// valid until the next call.
-func (p places) entry(resp *kmsg.AlterReplicaLogDirsResponse, topic string, index int32) *kmsg.AlterReplicaLogDirsResponseTopicPartition {
-	t, seen := p.topics[topic]
-	if !seen {
-		t = int32(len(resp.Topics)) // #nosec G115 -- below the number of topics in a frame
-		p.topics[topic] = t
-		resp.Topics = append(resp.Topics, kmsg.AlterReplicaLogDirsResponseTopic{Topic: topic})
-	}
-	out := &resp.Topics[t]
-	i, seen := p.partitions[place{t, index}]
-	if !seen {
-		i = len(out.Partitions)
-		p.partitions[place{t, index}] = i
-		out.Partitions = append(out.Partitions, kmsg.AlterReplicaLogDirsResponseTopicPartition{Partition: index})
-	}
-	return &out.Partitions[i]
+// place identifies a partition. The response has one entry for it, also when the request names it
+// for several directories: the last one counts.
+type place struct {
+	topic     int
+	partition int32
 }

@@ -77,29 +77,19 @@ func (d deleter) delete(ctx context.Context, call handler.Call, req *kmsg.Delete
 // request names, in the order of their first appearance. In the place of the low
 // watermark stands the offset that is asked for last.
 func merge(req *kmsg.DeleteRecordsRequest) *kmsg.DeleteRecordsResponse {
-	type key struct{ topic, partition int32 }
+	type key struct{ topic, partition int }
 	resp := kmsg.NewPtrDeleteRecordsResponse()
-	topics, partitions := map[string]int32{}, map[key]int{}
+	topics, partitions := map[string]int{}, map[key]int{}
 	for i := range req.Topics {
 		t := &req.Topics[i]
 		if len(t.Partitions) == 0 {
 			continue
 		}
-		at, seen := topics[t.Topic]
-		if !seen {
-			at = int32(len(resp.Topics)) // #nosec G115 -- below the number of topics in a frame
-			topics[t.Topic] = at
-			resp.Topics = append(resp.Topics, kmsg.DeleteRecordsResponseTopic{Topic: t.Topic})
-		}
-		out := &resp.Topics[at]
+		out := lists.Slot(&resp.Topics, topics, t.Topic, kmsg.DeleteRecordsResponseTopic{Topic: t.Topic})
+		at := topics[t.Topic]
 		for _, p := range t.Partitions {
-			k := key{at, p.Partition}
-			if again, seen := partitions[k]; seen {
-				out.Partitions[again].LowWatermark = p.Offset
-				continue
-			}
-			partitions[k] = len(out.Partitions)
-			out.Partitions = append(out.Partitions, kmsg.DeleteRecordsResponseTopicPartition{Partition: p.Partition, LowWatermark: p.Offset})
+			result := lists.Slot(&out.Partitions, partitions, key{at, int(p.Partition)}, kmsg.DeleteRecordsResponseTopicPartition{Partition: p.Partition})
+			result.LowWatermark = p.Offset
 		}
 	}
 	return resp

@@ -25,6 +25,7 @@ import (
 	"github.com/iggykafka/gateway/internal/common/leaderepoch"
 	"github.com/iggykafka/gateway/internal/common/topology"
 	"github.com/iggykafka/gateway/internal/common/txnapi"
+	"github.com/iggykafka/gateway/internal/util/lists"
 )
 
 // Store is what the handler needs of a backend.
@@ -89,11 +90,7 @@ func (l lister) list(ctx context.Context, call handler.Call, req *kmsg.ListOffse
 		if len(t.Partitions) == 0 {
 			continue
 		}
-		if _, seen := at[t.Topic]; !seen {
-			at[t.Topic] = len(resp.Topics)
-			resp.Topics = append(resp.Topics, kmsg.ListOffsetsResponseTopic{Topic: t.Topic})
-		}
-		out := &resp.Topics[at[t.Topic]]
+		out := lists.Slot(&resp.Topics, at, t.Topic, kmsg.ListOffsetsResponseTopic{Topic: t.Topic})
 		allowed := topicadmin.AllowedTopic(ctx, call, kmsg.ACLOperationDescribe, t.Topic)
 		for j := range t.Partitions {
 			p := &t.Partitions[j]

@@ -188,7 +188,7 @@ func (d deleter) resolve(ctx context.Context, call handler.Call, req *kmsg.Offse
 			case code != 0:
 			case index < 0 || index >= found.topic.Partitions:
 				code = kerr.UnknownTopicOrPartition.Code
-			case subscribed.has(from.Topic):
+			case subscribed != nil && subscribed(from.Topic):
 				code = kerr.GroupSubscribedToTopic.Code
 			default:
 				commits = append(commits, backend.Commit{

@@ -21,20 +21,17 @@ const consumerProtocol = "consumer"
 // memberMemory is what a member takes that is looked at, in bytes.
 const memberMemory = int64(unsafe.Sizeof(coordinator.MemberDescription{}))
 
-// topics are those of a request, with whether the group subscribes to them. They
-// are pointers, because a mark must not replace a key by bytes of a member.
-type topics map[string]*bool
+// topics reports whether a group subscribes to a topic of the request. It is nil for none.
+type topics func(name string) bool
 
-// has reports whether the group subscribes to a topic.
-func (t topics) has(topic string) bool {
-	marked := t[topic]
-	return marked != nil && *marked
-}
+// marks holds the topics of a request, with whether a member names them. They are pointers,
+// because a mark must not replace a key by bytes of a member.
+type marks map[string]*bool
 
 // subscriptions returns which topics of a request the group's members subscribe
 // to: all of them when that cannot be told, as when no protocol is chosen yet.
 func subscriptions(group *coordinator.Description, req *kmsg.OffsetDeleteRequest) topics {
-	subscribed := make(topics, len(req.Topics))
+	subscribed := make(marks, len(req.Topics))
 	for i := range req.Topics {
 		subscribed[req.Topics[i].Topic] = new(bool)
 	}
@@ -42,12 +39,7 @@ func subscriptions(group *coordinator.Description, req *kmsg.OffsetDeleteRequest
 	for i := 0; told && i < len(group.Members); i++ {
 		told = subscribed.mark(group.Members[i].Metadata)
 	}
-	if !told {
-		for _, marked := range subscribed {
-			*marked = true
-		}
-	}
-	return subscribed
+	return func(name string) bool { return !told || *subscribed[name] }
 }
 
 // mark marks the topics that a member's metadata name. It reports false when the
@@ -56,7 +48,7 @@ func subscriptions(group *coordinator.Description, req *kmsg.OffsetDeleteRequest
 //
 // Their layout is a version, whatever that is, the topics and user data; what
 // follows in later versions is about assignments.
-func (t topics) mark(metadata []byte) bool {
+func (t marks) mark(metadata []byte) bool {
 	r := kbin.Reader{Src: metadata}
 	r.Int16()
 	for n := r.ArrayLen(); n > 0 && r.Ok(); n-- {
@@ -88,7 +80,7 @@ func (d deleter) consumerSubscriptions(ctx context.Context, call handler.Call, r
 	if found[0].Type == coordinator.TypeClassic { // it has just changed; the client retries
 		return nil, kerr.CoordinatorLoadInProgress.Code, nil
 	}
-	return among(found[0].Topics, req), 0, nil
+	return among(found[0].Topics), 0, nil
 }
 
 // streamsSubscriptions is deleter.look for a streams group, which reads its source topics.
@@ -97,15 +89,13 @@ func (d deleter) streamsSubscriptions(ctx context.Context, req *kmsg.OffsetDelet
 	if !ok { // a wrapper hides the capability
 		return nil, kerr.NonEmptyGroup.Code, nil
 	}
-	return among(groups.SubscribedTopics(ctx, req.Group), req), 0, nil
+	return among(groups.SubscribedTopics(ctx, req.Group)), 0, nil
 }
 
-// among returns which topics of a request are in a sorted list.
-func among(names []string, req *kmsg.OffsetDeleteRequest) topics {
-	subscribed := make(topics, len(req.Topics))
-	for i := range req.Topics {
-		_, has := slices.BinarySearch(names, req.Topics[i].Topic)
-		subscribed[req.Topics[i].Topic] = &has
+// among returns the topics of a sorted list.
+func among(names []string) topics {
+	return func(name string) bool {
+		_, found := slices.BinarySearch(names, name)
+		return found
 	}
-	return subscribed
 }

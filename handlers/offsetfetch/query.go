@@ -17,6 +17,7 @@ import (
 	"github.com/iggykafka/gateway/core/errcode"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/internal/common/lookup"
+	"github.com/iggykafka/gateway/internal/util/lists"
 )
 
 // What a partition of the answer takes, in bytes: in memory (the wanted
@@ -230,16 +231,11 @@ func (q *query) all(ctx context.Context, asked *kmsg.OffsetFetchRequestGroup) ([
 		if name == "" { // deleted since, or not to be shown
 			continue
 		}
-		i, seen := at[where.Topic]
-		if !seen {
-			i = len(topics)
-			at[where.Topic] = i
-			topics = append(topics, kmsg.OffsetFetchResponseGroupTopic{Topic: name, TopicID: where.Topic})
-		}
+		t := lists.Slot(&topics, at, where.Topic, kmsg.OffsetFetchResponseGroupTopic{Topic: name, TopicID: where.Topic})
 		p := kmsg.NewOffsetFetchResponseGroupTopicPartition()
 		p.Partition = where.Index
 		q.set(&p, where, c)
-		topics[i].Partitions = append(topics[i].Partitions, p)
+		t.Partitions = append(t.Partitions, p)
 	}
 	slices.SortFunc(topics, func(a, b kmsg.OffsetFetchResponseGroupTopic) int { return cmp.Compare(a.Topic, b.Topic) })
 	for i := range topics {

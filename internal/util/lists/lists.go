@@ -55,3 +55,14 @@ func Set[T cmp.Ordered](list []T) []T {
 	slices.Sort(sorted)
 	return append([]T(nil), slices.Compact(sorted)...)
 }
+
+// Slot returns the element of a list that index has for a key. For a new key, it appends initial.
+// The pointer is valid until the list grows.
+func Slot[K comparable, V any](list *[]V, index map[K]int, key K, initial V) *V {
+	i, ok := index[key]
+	if !ok {
+		i, index[key] = len(*list), len(*list)
+		*list = append(*list, initial)
+	}
+	return &(*list)[i]
+}

@@ -41,3 +41,11 @@ func TestSetLeavesItsArgumentAlone(t *testing.T) {
 	require.Equal(t, []string{"b", "a", "b"}, list)
 	require.Nil(t, Set([]string{}))
 }
+
+func TestSlotAppendsOnlyForNewKeys(t *testing.T) {
+	list, index := []int{7}, map[string]int{}
+	for _, key := range []string{"b", "a", "b"} {
+		*Slot(&list, index, key, 10) += 1
+	}
+	require.Equal(t, []int{7, 12, 11}, list)
+}
