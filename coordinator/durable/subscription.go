@@ -1,9 +1,8 @@
 package durable
 
 import (
-	"encoding/binary"
-
 	"github.com/iggykafka/gateway/coordinator"
+	"github.com/iggykafka/gateway/coordinator/internal/codec"
 )
 
 // subscribed returns the topics that members subscribe to, or false if any
@@ -28,36 +27,15 @@ func subscribed(members []coordinator.MemberDescription) (map[string]bool, bool)
 //
 // Later versions only append fields (KIP-429), so any version is accepted.
 func readSubscription(b []byte, topics map[string]bool) bool {
-	version, b, ok := int16At(b)
-	if !ok || version < 0 {
-		return false
-	}
-	count, b, ok := int32At(b)
-	if !ok || count < 0 {
-		return false
-	}
+	r := codec.Embedded{Rest: b}
+	version, count := r.Int16(), r.Count()
 	for range count {
-		var n int16
-		if n, b, ok = int16At(b); !ok || n < 0 || int(n) > len(b) {
+		name := r.Take(int(r.Int16()))
+		if name == nil {
 			return false
 		}
-		topics[string(b[:n])] = true
-		b = b[n:]
+		topics[string(name)] = true
 	}
-	size, b, ok := int32At(b)
-	return ok && size >= -1 && int(size) <= len(b)
-}
-
-func int16At(b []byte) (int16, []byte, bool) {
-	if len(b) < 2 {
-		return 0, nil, false
-	}
-	return int16(binary.BigEndian.Uint16(b)), b[2:], true
-}
-
-func int32At(b []byte) (int32, []byte, bool) {
-	if len(b) < 4 {
-		return 0, nil, false
-	}
-	return int32(binary.BigEndian.Uint32(b)), b[4:], true
+	size := int(r.Int32())
+	return !r.Failed && version >= 0 && count >= 0 && size >= -1 && size <= len(r.Rest)
 }

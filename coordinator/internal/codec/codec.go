@@ -1,5 +1,5 @@
 // Package codec encodes the values in the snapshots of all types of groups. Numbers are unsigned
-// varints. Strings and lists start with their length.
+// varints. Strings and lists start with their length. It also reads the consumer protocol.
 package codec
 
 import (

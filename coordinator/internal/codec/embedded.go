@@ -1,0 +1,50 @@
+package codec
+
+import "encoding/binary"
+
+// Embedded reads the consumer protocol, which classic members embed in their metadata and
+// assignments. Unlike snapshots, it has big-endian numbers of fixed width. It returns zero values after its first error.
+type Embedded struct {
+	Rest   []byte
+	Failed bool
+}
+
+// Take returns the next n bytes, or nil if n is negative, which means null.
+func (r *Embedded) Take(n int) []byte {
+	if n > len(r.Rest) {
+		r.Rest, r.Failed = nil, true
+	}
+	if n < 0 || r.Failed {
+		return nil
+	}
+	b := r.Rest[:n]
+	r.Rest = r.Rest[n:]
+	return b
+}
+
+func (r *Embedded) Int16() int16 {
+	if b := r.Take(2); b != nil {
+		return int16(binary.BigEndian.Uint16(b))
+	}
+	return 0
+}
+
+func (r *Embedded) Int32() int32 {
+	if b := r.Take(4); b != nil {
+		return int32(binary.BigEndian.Uint32(b))
+	}
+	return 0
+}
+
+// Count reads the length of a list, whose elements take at least two bytes each.
+func (r *Embedded) Count() int {
+	n := int(r.Int32())
+	if n > len(r.Rest)/2 {
+		r.Rest, r.Failed = nil, true
+		return 0
+	}
+	return n
+}
+
+func (r *Embedded) Text() string  { return string(r.Take(int(r.Int16()))) }
+func (r *Embedded) Bytes() []byte { return r.Take(int(r.Int32())) }
