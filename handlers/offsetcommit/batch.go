@@ -2,6 +2,7 @@ package offsetcommit
 
 import (
 	"context"
+	"math"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -54,27 +55,10 @@ func (b *batch) keep(passes func(*backend.Commit) bool, code int16) {
 	b.commits, b.codes = b.commits[:n], b.codes[:n]
 }
 
-// outline returns a response that names every partition of the request with
-// code 0, and how many there are.
-func outline(req *kmsg.OffsetCommitRequest) (resp *kmsg.OffsetCommitResponse, partitions int) {
-	resp = kmsg.NewPtrOffsetCommitResponse()
-	resp.Topics = make([]kmsg.OffsetCommitResponseTopic, len(req.Topics))
-	for i := range req.Topics {
-		from, to := &req.Topics[i], &resp.Topics[i]
-		to.Topic, to.TopicID = from.Topic, from.TopicID
-		to.Partitions = make([]kmsg.OffsetCommitResponseTopicPartition, len(from.Partitions))
-		for j := range from.Partitions {
-			to.Partitions[j].Partition = from.Partitions[j].Partition
-		}
-		partitions += len(from.Partitions)
-	}
-	return resp, partitions
-}
-
 // cost is the memory that a commit takes, in bytes. The key of each partition has the
 // group's name in it.
-func cost(req *kmsg.OffsetCommitRequest, partitions int) int64 {
-	sum := int64(partitions) * (partitionMemory + textCopies*int64(len(req.Group)))
+func cost(req *kmsg.OffsetCommitRequest, partitions int64) int64 {
+	sum := partitions * (partitionMemory + textCopies*int64(len(req.Group)))
 	for i := range req.Topics {
 		for j := range req.Topics[i].Partitions {
 			if metadata := req.Topics[i].Partitions[j].Metadata; metadata != nil {
@@ -85,39 +69,51 @@ func cost(req *kmsg.OffsetCommitRequest, partitions int) int64 {
 	return sum
 }
 
-func refuseAll(resp *kmsg.OffsetCommitResponse, code int16) {
-	for i := range resp.Topics {
-		for j := range resp.Topics[i].Partitions {
-			resp.Topics[i].Partitions[j].ErrorCode = code
-		}
-	}
-}
-
-// resolve finds the topics, one look-up each, and returns the partitions that
-// exist; the others get their code in resp.
-func (c committer) resolve(ctx context.Context, call handler.Call, req *kmsg.OffsetCommitRequest, resp *kmsg.OffsetCommitResponse, partitions int) *batch {
+// resolve returns a response that names every partition of the request, and the partitions that
+// exist; the others have their code. Each topic is looked up once, unless the group is refused.
+func (c committer) resolve(ctx context.Context, call handler.Call, req *kmsg.OffsetCommitRequest, partitions int64) (*kmsg.OffsetCommitResponse, *batch) {
+	resp := kmsg.NewPtrOffsetCommitResponse()
+	resp.Topics = make([]kmsg.OffsetCommitResponseTopic, len(req.Topics))
 	b := &batch{
 		commits: make([]backend.Commit, 0, partitions),
 		codes:   make([]*int16, 0, partitions),
 	}
-	now := time.Now()
+	refusal, now := checkGroup(ctx, call, req.Group), time.Now()
 	for i := range req.Topics {
-		topic, err := lookup.Topic(ctx, call, c.store, kmsg.ACLOperationRead, req.Topics[i].Topic, req.Topics[i].TopicID, req.Version >= topicIDs)
+		from, to := &req.Topics[i], &resp.Topics[i]
+		to.Topic, to.TopicID = from.Topic, from.TopicID
+		to.Partitions = make([]kmsg.OffsetCommitResponseTopicPartition, len(from.Partitions))
+		topic, err := backend.Topic{}, refusal
+		if err == nil {
+			topic, err = lookup.Topic(ctx, call, c.store, kmsg.ACLOperationRead, from.Topic, from.TopicID, req.Version >= topicIDs)
+		}
 		code := lookup.Code(err, errcode.Offsets)
-		for j := range req.Topics[i].Partitions {
-			p, to := &req.Topics[i].Partitions[j], &resp.Topics[i].Partitions[j].ErrorCode
+		for j := range from.Partitions {
+			p, result := &from.Partitions[j], &to.Partitions[j]
+			result.Partition = p.Partition
 			switch {
 			case code != 0:
-				*to = code
+				result.ErrorCode = code
 			case p.Partition < 0 || p.Partition >= topic.Partitions:
-				*to = kerr.UnknownTopicOrPartition.Code
+				result.ErrorCode = kerr.UnknownTopicOrPartition.Code
 			default:
 				b.commits = append(b.commits, commitOf(&topic, p, now))
-				b.codes = append(b.codes, to)
+				b.codes = append(b.codes, &result.ErrorCode)
 			}
 		}
 	}
-	return b
+	return resp, b
+}
+
+// checkGroup returns the error that applies to every partition, if any.
+func checkGroup(ctx context.Context, call handler.Call, group string) error {
+	switch {
+	case !call.Allowed(ctx, kmsg.ACLOperationRead, kmsg.ACLResourceTypeGroup, group):
+		return kerr.GroupAuthorizationFailed
+	case len(group) > math.MaxInt16:
+		return kerr.InvalidGroupID
+	}
+	return nil
 }
 
 // commitOf is what to store for a partition. Null metadata is kept as "".

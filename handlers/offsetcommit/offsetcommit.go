@@ -16,7 +16,6 @@ package offsetcommit
 
 import (
 	"context"
-	"math"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -28,6 +27,7 @@ import (
 	"github.com/iggykafka/gateway/core/settings"
 	"github.com/iggykafka/gateway/core/topicadmin"
 	"github.com/iggykafka/gateway/internal/common/groupapi"
+	"github.com/iggykafka/gateway/internal/util/lists"
 )
 
 // partitionMemory is what a partition takes while it is worked on, beside its
@@ -62,19 +62,11 @@ type committer struct {
 // commit makes the checks in this order: group id, topic and partition, each with the right to it, group
 // membership, metadata. Each refuses what it finds and leaves the rest.
 func (c committer) commit(ctx context.Context, call handler.Call, req *kmsg.OffsetCommitRequest) (*kmsg.OffsetCommitResponse, error) {
-	resp, partitions := outline(req)
+	partitions := lists.Sum(req.Topics, func(t kmsg.OffsetCommitRequestTopic) int { return len(t.Partitions) })
 	if err := call.Reserve(ctx, cost(req, partitions)); err != nil {
 		return nil, err
 	}
-	if !call.Allowed(ctx, kmsg.ACLOperationRead, kmsg.ACLResourceTypeGroup, req.Group) {
-		refuseAll(resp, kerr.GroupAuthorizationFailed.Code)
-		return resp, nil
-	}
-	if len(req.Group) > math.MaxInt16 {
-		refuseAll(resp, kerr.InvalidGroupID.Code)
-		return resp, nil
-	}
-	b := c.resolve(ctx, call, req, resp, partitions)
+	resp, b := c.resolve(ctx, call, req, partitions)
 	if len(b.commits) == 0 {
 		return resp, nil // as Kafka, which does not ask the group either
 	}
