@@ -108,7 +108,7 @@ func (h *handover) drop(ids []backend.Partition, last func()) {
 	if len(stopped) == 0 {
 		return
 	}
-	dropped := h.partitions.ofLogs(stopped)
+	dropped := slices.DeleteFunc(h.partitions.all(), func(p *partition) bool { return !stopped[p.Partition] })
 	for _, p := range dropped {
 		p.close()
 	}

@@ -109,9 +109,10 @@ func (l *local) sweep(ctx context.Context) error {
 }
 
 func (l *local) remove(group string, matches func(uuid.UUID) bool) (removed []key) {
-	for _, topic := range l.partitions.topicsOf(group) {
-		if matches(topic) {
-			removed = append(removed, l.partitions.removeTopic(group, topic)...)
+	for _, p := range l.partitions.ofGroup(group) {
+		if matches(p.Topic) {
+			l.partitions.remove(p.key)
+			removed = append(removed, p.key)
 		}
 	}
 	return removed

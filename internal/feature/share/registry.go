@@ -6,8 +6,6 @@ import (
 	"sync"
 
 	"github.com/google/uuid"
-
-	"github.com/iggykafka/gateway/core/backend"
 )
 
 // registry holds the share partitions by group, topic and index. It has no empty maps.
@@ -65,29 +63,10 @@ func (r *registry) remove(k key) {
 	}
 }
 
-// removeTopic returns the keys that it has removed.
-func (r *registry) removeTopic(group string, topic uuid.UUID) (removed []key) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	for _, p := range r.groups[group][topic] {
-		removed = append(removed, p.key)
-	}
-	if delete(r.groups[group], topic); len(r.groups[group]) == 0 {
-		delete(r.groups, group)
-	}
-	return removed
-}
-
 func (r *registry) groupNames() []string {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
 	return slices.Collect(maps.Keys(r.groups))
-}
-
-func (r *registry) topicsOf(group string) []uuid.UUID {
-	r.mu.RLock()
-	defer r.mu.RUnlock()
-	return slices.Collect(maps.Keys(r.groups[group]))
 }
 
 func (r *registry) ofGroup(group string) (all []*partition) {
@@ -99,12 +78,11 @@ func (r *registry) ofGroup(group string) (all []*partition) {
 	return all
 }
 
-// ofLogs returns the share partitions of all groups in some partitions.
-func (r *registry) ofLogs(ids map[backend.Partition]bool) (found []*partition) {
+func (r *registry) all() (all []*partition) {
 	for _, group := range r.groupNames() {
-		found = append(found, slices.DeleteFunc(r.ofGroup(group), func(p *partition) bool { return !ids[p.Partition] })...)
+		all = append(all, r.ofGroup(group)...)
 	}
-	return found
+	return all
 }
 
 // encode returns the value to store for a key: nil if the partition has been removed.

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"iter"
 	"maps"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -170,10 +171,7 @@ func (s *saver) retry(ctx context.Context, keys map[key]struct{}, cause error) {
 		return
 	}
 	s.warnings.Do(func() { s.log.Warn("cannot store the state of share groups; retrying", zap.Error(cause)) })
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	maps.Copy(s.dirty, keys)
-	signal(s.wake)
+	s.save(slices.Collect(maps.Keys(keys))...)
 }
 
 func (s *saver) write(ctx context.Context, keys map[key]struct{}, afterFailure bool) error {

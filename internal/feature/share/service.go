@@ -140,10 +140,8 @@ func (s *Service) loadAll(ctx context.Context) error {
 		s.partitions.add(p)
 		s.saver.loaded(p.key, value)
 	}
-	for _, group := range s.partitions.groupNames() {
-		for _, p := range s.partitions.ofGroup(group) {
-			s.letters.notice(p)
-		}
+	for _, p := range s.partitions.all() { // only now, because a failed start leaves no goroutine
+		s.letters.notice(p)
 	}
 	return nil
 }
