@@ -63,13 +63,16 @@ test-race: ## the same tests with the race detector; needs a C compiler
 
 # With CI=true a missing runtime fails its tests instead of skipping them.
 test-clients: ## other languages' clients, Kafka's tools, a browser; see scripts/install-test-clients.sh
-	CI=true $(TEST) -tags $(TAGS),clients $(call select,clients)
+	CI=true $(SERVERS) $(TEST) -tags $(TAGS),clients $(call select,clients)
 
 # program returns the absolute path of a program, or nothing.
 program = $(abspath $(shell command -v '$(1)'))
 IGGY_0_8 = $(call program,$(IGGY_SERVER))
 IGGY_0_9 = $(call program,$(IGGY_SERVER_0_9))
 IGGY_0_10 = $(call program,$(IGGY_SERVER_0_10))
+
+# Tests run in their packages' directories, where a relative path would skip them.
+SERVERS = IGGY_SERVER=$(or $(IGGY_0_8),$(IGGY_SERVER)) IGGY_SERVER_0_9=$(IGGY_0_9) IGGY_SERVER_0_10=$(IGGY_0_10)
 
 # The Go tests run once for each server. `make test-clients` has the Java applications.
 test-iggy: ## tests against the real Iggy servers that IGGY_SERVER (0.8), IGGY_SERVER_0_9 and IGGY_SERVER_0_10 name
@@ -83,7 +86,7 @@ test-iggy: ## tests against the real Iggy servers that IGGY_SERVER (0.8), IGGY_S
 	KAFKA_GATEWAY_TEST_GATEWAYS=3 IGGY_SERVER=$(or $(IGGY_0_8),no-iggy-server) IGGY_SERVER_0_9=$(IGGY_0_9) IGGY_SERVER_0_10=$(IGGY_0_10) \
 		$(TEST) -run '^Test(Franz|Transactions|Admin)$$/^iggy' ./clienttest/franz
 
-# Their subtests for the fake server and the embedded store are part of `make test`.
+# `make test` has their subtests for the embedded store and the fake server, by default that of 0.8.
 NOT_REAL := ^(stand-in|embedded)$$
 IGGY_TESTS = -skip '/$(NOT_REAL)|//$(NOT_REAL)|///$(NOT_REAL)' $(call select,iggy)
 
