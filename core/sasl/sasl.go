@@ -11,6 +11,7 @@ import (
 	"github.com/iggykafka/gateway/core/dispatch"
 	"github.com/iggykafka/gateway/core/security"
 	"github.com/iggykafka/gateway/internal/util/choice"
+	"github.com/iggykafka/gateway/internal/util/lists"
 )
 
 // Sasl begins the logins of connections. It is safe for concurrent use.
@@ -152,10 +153,4 @@ func (s *Sasl) Verify(ctx context.Context, who security.Requester, m Mechanism, 
 	return once.Principal(), nil
 }
 
-func namesOf(mechanisms []Mechanism) []string {
-	names := make([]string, len(mechanisms))
-	for i, m := range mechanisms {
-		names[i] = m.Name()
-	}
-	return names
-}
+func namesOf(mechanisms []Mechanism) []string { return lists.Map(mechanisms, Mechanism.Name) }

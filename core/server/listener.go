@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
-	"slices"
 	"time"
 
 	"go.uber.org/zap"
@@ -17,6 +16,7 @@ import (
 	"github.com/iggykafka/gateway/core/settings"
 	"github.com/iggykafka/gateway/internal/util/backoff"
 	"github.com/iggykafka/gateway/internal/util/choice"
+	"github.com/iggykafka/gateway/internal/util/lists"
 )
 
 // The built-in protocols.
@@ -48,12 +48,7 @@ func protocols(others []Protocol) []Protocol {
 
 // namesOf returns the names of protocols, sorted: the order of a value group is random.
 func namesOf(protocols []Protocol) []string {
-	names := make([]string, len(protocols))
-	for i, p := range protocols {
-		names[i] = p.Name
-	}
-	slices.Sort(names)
-	return slices.Compact(names)
+	return lists.Set(lists.Map(protocols, func(p Protocol) string { return p.Name }))
 }
 
 // choose creates the configured listeners. The error names every listener whose

@@ -7,6 +7,8 @@ import (
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/iggykafka/gateway/internal/util/lists"
 )
 
 // Entry is one config of a topic as DescribeConfigs and CreateTopics show it.
@@ -93,22 +95,11 @@ func (d *Definition) canonical(value string) string {
 		return strconv.FormatFloat(v, 'g', -1, 64)
 	case []string:
 		if d.Broker == "log.cleanup.policy" {
-			v = distinct(v)
+			v = lists.Distinct(v)
 		}
 		return strings.Join(v, ",")
 	case string:
 		return v
 	}
 	return value
-}
-
-// distinct returns the items without repeats, in the order of their first.
-func distinct(items []string) []string {
-	var out []string
-	for _, item := range items {
-		if !slices.Contains(out, item) {
-			out = append(out, item)
-		}
-	}
-	return out
 }

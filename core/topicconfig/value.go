@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/iggykafka/gateway/internal/util/lists"
 )
 
 // Error says why a config or its value is refused, in Kafka's words. Every
@@ -67,11 +69,7 @@ func splitList(value string) []string {
 	if value = trim(value); value == "" {
 		return nil
 	}
-	items := strings.Split(value, ",")
-	for i := range items {
-		items[i] = trim(items[i])
-	}
-	return items
+	return lists.Map(strings.Split(value, ","), trim)
 }
 
 // trim removes what Java's String.trim does: everything up to the blank.

@@ -70,9 +70,7 @@ func (c *compactor) compact(ctx context.Context, d dirt) error {
 		if err != nil {
 			return err
 		}
-		for _, old := range group {
-			before += old.size
-		}
+		before += sizeOf(group)
 		after += g.size
 	}
 	w.shrinkAbortIndex()
@@ -179,10 +177,7 @@ func (c *rewriter) rewrite(ctx context.Context, group []*segment) (*segment, err
 
 // roomFor returns an error when the disk cannot hold a copy.
 func (c *rewriter) roomFor(group []*segment) error {
-	var size uint64
-	for _, g := range group {
-		size += uint64(g.size)
-	}
+	size := uint64(sizeOf(group))
 	usage, err := c.fs.GetDiskUsage(c.dir.path)
 	if err == nil && usage.AvailBytes < size+roomNeeded {
 		return fmt.Errorf("not enough disk space to copy %d bytes of segments", size)

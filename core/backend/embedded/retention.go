@@ -54,10 +54,7 @@ func (p *partition) expired(cfg topicconfig.Config, now int64) int {
 	if p.usable() != nil {
 		return 0
 	}
-	var total int64
-	for _, g := range p.segments {
-		total += g.size
-	}
+	total := sizeOf(p.segments)
 	for i, g := range p.segments {
 		old := cfg.RetentionMs >= 0 && now-g.stamp() > cfg.RetentionMs
 		large := cfg.RetentionBytes >= 0 && total-g.size >= cfg.RetentionBytes

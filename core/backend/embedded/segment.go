@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 
 	"github.com/iggykafka/gateway/core/record"
+	"github.com/iggykafka/gateway/internal/util/lists"
 )
 
 // indexInterval is how many bytes of a segment one entry of its index covers,
@@ -77,6 +78,11 @@ func (g *segment) value() segmentValue {
 func (g *segment) holds(offset int64) bool { return g.base <= offset && offset < g.next }
 
 func (g *segment) id() segmentID { return segmentID{g.base, g.generation} }
+
+// sizeOf returns the bytes of batches in segments.
+func sizeOf(segments []*segment) int64 {
+	return lists.Sum(segments, func(g *segment) int64 { return g.size })
+}
 
 // segmentFile is the name of a segment's file in the topic's directory.
 func segmentFile(partition int32, base int64, generation uint32) string {

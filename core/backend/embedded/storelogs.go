@@ -12,6 +12,7 @@ import (
 	"github.com/iggykafka/gateway/core/record"
 	"github.com/iggykafka/gateway/internal/filerange"
 	"github.com/iggykafka/gateway/internal/filerange/rangelog"
+	"github.com/iggykafka/gateway/internal/util/lists"
 )
 
 var (
@@ -238,11 +239,7 @@ func (s *Store) WriteMarkers(ctx context.Context, markers []backend.Marker) []er
 		}
 		return p.appendMarker(markers[i])
 	})
-	errs := make([]error, len(results))
-	for i := range results {
-		errs[i] = results[i].Err
-	}
-	return errs
+	return lists.Map(results, func(r backend.Appended) error { return r.Err })
 }
 
 // Stable implements backend.Transactions.

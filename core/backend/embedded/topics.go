@@ -11,6 +11,7 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/internal/util/lists"
 )
 
 // partitionsMax bounds the partitions of all topics together. Each costs some
@@ -43,16 +44,11 @@ func (t *topic) makeDir(files vfs.FS, sync bool) error {
 
 // sizes returns the bytes of batches in each partition.
 func (t *topic) sizes() []int64 {
-	ps := *t.partitions.Load()
-	sizes := make([]int64, len(ps))
-	for i, p := range ps {
+	return lists.Map(*t.partitions.Load(), func(p *partition) int64 {
 		p.mu.Lock()
-		for _, g := range p.segments {
-			sizes[i] += g.size
-		}
-		p.mu.Unlock()
-	}
-	return sizes
+		defer p.mu.Unlock()
+		return sizeOf(p.segments)
+	})
 }
 
 // topicTable is the topics in memory.

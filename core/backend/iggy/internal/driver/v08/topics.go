@@ -14,6 +14,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/pool"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/vsr/codec"
 	"github.com/iggykafka/gateway/internal/util/backoff"
+	"github.com/iggykafka/gateway/internal/util/lists"
 )
 
 const (
@@ -37,11 +38,8 @@ func (d *Driver) Stream(ctx context.Context, name string) (iggcon.Stream, error)
 
 // StreamNames implements driver.Driver.
 func (d *Driver) StreamNames(ctx context.Context) ([]string, error) {
-	return call(ctx, d, read(pool.NameGetStreams, newRequest(codeGetStreams)), func(body []byte) (names []string, _ error) {
-		for _, stream := range serialization.DeserializeStreams(body) {
-			names = append(names, stream.Name)
-		}
-		return names, nil
+	return call(ctx, d, read(pool.NameGetStreams, newRequest(codeGetStreams)), func(body []byte) ([]string, error) {
+		return lists.Map(serialization.DeserializeStreams(body), func(s iggcon.Stream) string { return s.Name }), nil
 	}, nil)
 }
 
@@ -89,11 +87,7 @@ func TopicInfos(topics []iggcon.Topic, err error) ([]driver.TopicInfo, error) {
 	if err != nil {
 		return nil, err
 	}
-	infos := make([]driver.TopicInfo, len(topics))
-	for i, t := range topics {
-		infos[i].Topic = t
-	}
-	return infos, nil
+	return lists.Map(topics, func(t iggcon.Topic) driver.TopicInfo { return driver.TopicInfo{Topic: t} }), nil
 }
 
 // Topic implements driver.Topics.

@@ -12,6 +12,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/pool"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/transport"
+	"github.com/iggykafka/gateway/internal/util/lists"
 )
 
 // User implements driver.Users.
@@ -35,11 +36,7 @@ func (d *Driver) UserNames(ctx context.Context) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	names := make([]string, len(users))
-	for i, u := range users {
-		names[i] = u.Username
-	}
-	return names, nil
+	return lists.Map(users, func(u iggcon.UserInfo) string { return u.Username }), nil
 }
 
 // CheckPassword implements driver.Users.

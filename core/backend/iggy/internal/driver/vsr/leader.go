@@ -13,6 +13,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/vsr/cluster"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/vsr/codec"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/vsr/node"
+	"github.com/iggykafka/gateway/internal/util/lists"
 )
 
 // Metadata reads can be stale too. The gateway deletes the committed offsets of a topic that
@@ -74,12 +75,10 @@ type topicLists struct {
 
 // withoutStatistics drops what changes with every message.
 func withoutStatistics(topics []codec.Topic) []iggcon.Topic {
-	list := make([]iggcon.Topic, len(topics))
-	for i, t := range topics {
-		list[i] = t.Topic
-		list[i].Size, list[i].MessagesCount = 0, 0
-	}
-	return list
+	return lists.Map(topics, func(t codec.Topic) iggcon.Topic {
+		t.Size, t.MessagesCount = 0, 0
+		return t.Topic
+	})
 }
 
 // matches compares a list with the confirmed one. The version is for a call of set.
