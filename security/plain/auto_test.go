@@ -25,3 +25,9 @@ func TestAuto(t *testing.T) {
 	require.NoError(t, err)
 	require.Error(t, m.Ready())
 }
+
+func TestChooseRejectsNilPasswords(t *testing.T) {
+	t.Parallel()
+	_, err := plain.Choose("mine", []plain.Candidate{{Name: "mine", Make: func() (plain.Passwords, error) { return nil, nil }}})
+	require.EqualError(t, err, "sasl.plain.passwords: mine: the candidate's Make returned a nil password source")
+}
