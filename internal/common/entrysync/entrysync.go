@@ -18,6 +18,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/internal/common/roles"
+	"github.com/iggykafka/gateway/internal/util/tasks"
 )
 
 // attemptTimeout bounds one attempt to reload.
@@ -38,14 +39,15 @@ type Reader struct {
 	started   atomic.Bool
 	freshness *freshness
 	// Resolving an outcome needs the controller, and must not hold up the changes of others.
-	resolver, follower *task
+	resolver, follower task
+	tasks              *tasks.Group
 }
 
 // New returns a Reader. load reads all entries of the kind and replaces the owner's copy. It is
 // called with the lock held. Close ends the Reader.
 func New(entries backend.Entries, kind string, load func(context.Context) error) *Reader {
-	r := &Reader{Log: zap.NewNop(), entries: entries, kind: kind, load: load, changing: semaphore.NewWeighted(1), freshness: newFreshness()}
-	r.resolver, r.follower = newTask(r.resolve), newTask(r.follow)
+	r := &Reader{Log: zap.NewNop(), entries: entries, kind: kind, load: load, changing: semaphore.NewWeighted(1), freshness: newFreshness(), tasks: tasks.New()}
+	r.resolver, r.follower = task{attempt: r.resolve, group: r.tasks}, task{attempt: r.follow, group: r.tasks}
 	if r.roles, _ = backend.As[roles.Roles](entries); r.roles != nil {
 		r.roles.OnEntries(kind, r.changed)
 	}
@@ -102,7 +104,7 @@ func (r *Reader) Unlock() { r.changing.Release(1) }
 // at once unless a reload is under way. It returns [ErrStale] once a change has waited for
 // [MaxStale]. Call it before reading the copy, and never with the lock held.
 func (r *Reader) Await(ctx context.Context) error {
-	return r.freshness.await(ctx, r.follower.ctx.Done())
+	return r.freshness.await(ctx, r.tasks.Context().Done())
 }
 
 // Ended takes the result of a change. If the change may have been stored, the entries are reloaded
@@ -114,10 +116,7 @@ func (r *Reader) Ended(err error) {
 }
 
 // Close ends the reloads, and waits for them.
-func (r *Reader) Close() {
-	r.resolver.stop()
-	r.follower.stop()
-}
+func (r *Reader) Close() { r.tasks.Stop() }
 
 // resolve waits until the backend knows what became of the changes, and loads. A change that
 // begins meanwhile is either among what is loaded, or is reported to Ended.
@@ -140,7 +139,7 @@ func (r *Reader) follow(ctx context.Context) error {
 	err := r.lockCurrent(ctx)
 	if err == nil {
 		r.Unlock()
-	} else if r.follower.ctx.Err() == nil {
+	} else if r.tasks.Context().Err() == nil {
 		r.Log.Error("cannot reload entries that have changed; retrying. Outdated ACLs and credentials deny access after "+MaxStale.String(),
 			zap.String("kind", r.kind), zap.Error(err))
 	}

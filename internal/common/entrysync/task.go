@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/iggykafka/gateway/internal/util/backoff"
+	"github.com/iggykafka/gateway/internal/util/tasks"
 )
 
 // retryInterval is the pause after an attempt that failed.
@@ -15,47 +16,28 @@ const retryInterval = time.Second
 // has succeeded. It has no goroutine while it is idle.
 type task struct {
 	attempt func(context.Context) error
-
-	ctx    context.Context
-	cancel context.CancelFunc
-	work   sync.WaitGroup
+	group   *tasks.Group
 
 	mu      sync.Mutex
 	due     bool
 	running bool
 }
 
-func newTask(attempt func(context.Context) error) *task {
-	t := &task{attempt: attempt}
-	t.ctx, t.cancel = context.WithCancel(context.Background())
-	return t
-}
-
 func (t *task) request() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.due = true
-	if !t.running && t.ctx.Err() == nil {
-		t.running = true
-		t.work.Go(t.run)
-	}
+	t.running = t.running || t.group.Go(t.run)
 }
 
-func (t *task) stop() {
-	t.mu.Lock()
-	t.cancel()
-	t.mu.Unlock()
-	t.work.Wait()
-}
-
-func (t *task) run() {
-	for t.next() {
-		ctx, cancel := context.WithTimeout(t.ctx, attemptTimeout)
+func (t *task) run(live context.Context) {
+	for live.Err() == nil && t.next() {
+		ctx, cancel := context.WithTimeout(live, attemptTimeout)
 		err := t.attempt(ctx)
 		cancel()
 		if err != nil {
 			t.request()
-			_ = backoff.Sleep(t.ctx, retryInterval) // next notices the end
+			_ = backoff.Sleep(live, retryInterval) // the loop notices the end
 		}
 	}
 }
@@ -64,7 +46,6 @@ func (t *task) run() {
 func (t *task) next() bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.running = t.due && t.ctx.Err() == nil
-	t.due = false
+	t.running, t.due = t.due, false
 	return t.running
 }
