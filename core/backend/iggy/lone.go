@@ -123,11 +123,9 @@ type logsWithEpochs struct {
 	epochs *epochs.Topics
 }
 
-func (l logsWithEpochs) Update(topics []*catalog.Topic) {
-	ids := make([]uuid.UUID, len(topics))
-	for i, t := range topics {
-		ids[i] = t.Info.ID
+func (l logsWithEpochs) Update(changes catalog.Changes) {
+	for id, t := range changes {
+		l.epochs.Set(id, t != nil)
 	}
-	l.epochs.Set(ids)
-	l.Logs.Update(topics)
+	l.Logs.Update(changes)
 }

@@ -49,9 +49,9 @@ type Deps struct {
 
 // Partitions is the owner of the topics' partitions.
 type Partitions interface {
-	// Update receives all topics whenever one has changed, just before the catalog
-	// publishes them. Calls do not overlap.
-	Update(topics []*Topic)
+	// Update receives the topics that have changed, just before the catalog publishes them.
+	// Calls do not overlap.
+	Update(Changes)
 	// Quiesce returns when no send to the topic is in flight, and blocks new ones until
 	// release is called.
 	Quiesce(ctx context.Context, topic uuid.UUID) (release func(), err error)
@@ -69,6 +69,9 @@ type Topic struct {
 	sizes    *sizeCache
 	totals   *latestTotals
 }
+
+// Changes has the topics that a change concerns, with nil for those that do not exist.
+type Changes map[uuid.UUID]*Topic
 
 // Listing is what the server's list of topics says about one of them.
 type Listing struct {

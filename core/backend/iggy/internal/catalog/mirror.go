@@ -100,9 +100,6 @@ func (m *Mirror) ask(ctx context.Context, withTotals bool) error {
 // Recent returns the topics from memory. The caller must not modify the slice.
 func (m *Mirror) Recent(context.Context) ([]*Topic, error) { return m.cache.all(), nil }
 
-// Changes has the topics that a change concerns, with nil for those that do not exist.
-type Changes map[uuid.UUID]*Topic
-
 // Load follows changes of the journal's keys. It reads the topics whose description or assignments
 // are among them, or all topics if keys is nil. It passes them to update just before lookups see
 // them. It does no I/O, and calls must not overlap.

@@ -46,18 +46,20 @@ type Publisher struct {
 // NewPublisher returns a publisher that replaces what the journal has.
 func NewPublisher(meta *metastore.Store, guard *diskguard.Guard, leaders Leaders) *Publisher {
 	return &Publisher{
-		meta: meta, guard: guard, leaders: leaders, deleting: map[uuid.UUID]int{},
+		meta: meta, guard: guard, leaders: leaders, topics: map[uuid.UUID]*Topic{}, deleting: map[uuid.UUID]int{},
 		publishing: semaphore.NewWeighted(1), stored: -1,
 	}
 }
 
 // Update implements Partitions.
-func (p *Publisher) Update(topics []*Topic) {
+func (p *Publisher) Update(changes Changes) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.topics = make(map[uuid.UUID]*Topic, len(topics))
-	for _, t := range topics {
-		p.topics[t.Info.ID] = t
+	p.topics = maps.Clone(p.topics) // publish may be reading them
+	for id, t := range changes {
+		if p.topics[id] = t; t == nil {
+			delete(p.topics, id)
+		}
 	}
 	p.version++
 }

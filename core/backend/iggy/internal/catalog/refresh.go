@@ -69,7 +69,7 @@ func (c *Catalog) refreshLocked(ctx context.Context) error {
 	c.replaced = append(c.replaced, c.remember(s)...)
 	if len(changes) > 0 {
 		c.warnOfFlushSettings(topics)
-		c.partitions.Update(topics)
+		c.partitions.Update(changes)
 		c.cache.apply(changes)
 	}
 	if publisher, ok := c.partitions.(*Publisher); ok {

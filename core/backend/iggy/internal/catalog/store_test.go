@@ -30,7 +30,7 @@ type Store struct {
 	*metastore.Groups
 }
 
-func (*Store) Update([]*Topic) {}
+func (*Store) Update(Changes) {}
 
 func (*Store) Quiesce(context.Context, uuid.UUID) (func(), error) { return func() {}, nil }
 

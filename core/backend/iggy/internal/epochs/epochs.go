@@ -54,19 +54,23 @@ func (t *Topics) Of(topic uuid.UUID) int32 {
 	return t.byTopic[topic]
 }
 
-// Set replaces the list of topics, before clients see it.
-func (t *Topics) Set(topics []uuid.UUID) {
+// Set adds a topic unless it is known, or removes one. Call it before clients see that.
+func (t *Topics) Set(topic uuid.UUID, exists bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	byTopic := make(map[uuid.UUID]int32, len(topics))
-	for _, id := range topics {
-		epoch, known := t.byTopic[id]
-		if !known {
-			epoch = t.highest
-		}
-		byTopic[id] = epoch
+	if _, known := t.byTopic[topic]; !exists {
+		delete(t.byTopic, topic)
+	} else if !known {
+		t.set(topic, t.highest)
 	}
-	t.byTopic = byTopic
+}
+
+// set needs mu.
+func (t *Topics) set(topic uuid.UUID, epoch int32) {
+	if t.byTopic == nil {
+		t.byTopic = map[uuid.UUID]int32{}
+	}
+	t.byTopic[topic] = epoch
 }
 
 // Begin moves topics above every stored epoch. A gateway calls it when it takes over an
@@ -94,11 +98,8 @@ func (t *Topics) raise(ctx context.Context, meta *metastore.Store, epoch int32, 
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.byTopic == nil {
-		t.byTopic = make(map[uuid.UUID]int32, len(topics))
-	}
 	for _, id := range topics {
-		t.byTopic[id] = epoch
+		t.set(id, epoch)
 	}
 	t.highest = max(t.highest, epoch)
 	return nil

@@ -132,18 +132,7 @@ func New(cfg Config, deps Deps) *Logs {
 
 // Update implements catalog.Partitions for a gateway that leads them all. A partition lives as long as
 // its topic has the same id and the same name in Iggy.
-func (l *Logs) Update(topics []*catalog.Topic) {
-	previous, changed := *l.topics.Load(), catalog.Changes{}
-	for id := range previous {
-		changed[id] = nil
-	}
-	for _, t := range topics {
-		if old := previous[t.Info.ID]; old != nil && old.Topic == t {
-			delete(changed, t.Info.ID)
-		} else {
-			changed[t.Info.ID] = t
-		}
-	}
+func (l *Logs) Update(changed catalog.Changes) {
 	l.update(changed, func(id backend.Partition, old *Partition, stats *topicStats) *Partition {
 		if old != nil {
 			return old
