@@ -11,6 +11,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/gaps"
 )
 
 // If a server is killed between writing a segment's first message and its index entry,
@@ -30,22 +31,7 @@ const (
 // errMisread means that the server acknowledges messages that cannot be read.
 var errMisread = fmt.Errorf("%w: the Iggy server was killed during a write, and cannot read what it has acknowledged since", backend.ErrStorage)
 
-// unread counts consecutive sends that are entirely unreadable.
-type unread struct {
-	tries int
-	since time.Time
-}
-
-// again counts one more, and returns errMisread once both limits are reached.
-func (u *unread) again(l *topicLog) error {
-	if u.tries++; u.tries == 1 {
-		u.since = time.Now()
-	}
-	if u.tries < unreadTries || time.Since(u.since) < unreadFor {
-		return nil
-	}
-	return fmt.Errorf("%w: stream %s, topic %s, before offset %d", errMisread, l.at.Stream, l.at.Name, l.next)
-}
+var unreadLimit = gaps.Limit{Tries: unreadTries, During: unreadFor, Apart: time.Hour}
 
 // around polls for the messages before an offset, starting at l.found. An empty
 // result is not an error.

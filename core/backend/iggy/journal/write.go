@@ -9,6 +9,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/gaps"
 )
 
 // errFenced means that the log has another owner.
@@ -22,8 +23,8 @@ var errFenced = errors.New("another gateway has taken it over")
 // errMisread, backend.ErrStorage: this log can no longer be written.
 func (j *Journal) append(ctx context.Context, l *topicLog, es ...*entry) error {
 	seen := l.state.last
-	vain := unread{}
-	inDoubt := false // a send may still be stored, whatever polls show
+	var unread gaps.Misses // sends that are entirely unreadable
+	inDoubt := false       // a send may still be stored, whatever polls show
 	for attempt := 0; ; attempt++ {
 		left := missing(es)
 		if len(left) == 0 {
@@ -70,9 +71,9 @@ func (j *Journal) append(ctx context.Context, l *topicLog, es ...*entry) error {
 			left = missing(es)
 		}
 		if err != nil || len(left) < sent {
-			vain = unread{}
-		} else if err := vain.again(l); err != nil {
-			return err
+			unread = gaps.Misses{}
+		} else if unread.Add(time.Now(), unreadLimit) {
+			return fmt.Errorf("%w: stream %s, topic %s, before offset %d", errMisread, l.at.Stream, l.at.Name, l.next)
 		}
 		// Resend the rest of a partly stored group, whose sequence numbers are already
 		// assigned, and anything that was acknowledged but is unreadable.

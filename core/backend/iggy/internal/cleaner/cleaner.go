@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"go.uber.org/zap"
+	"golang.org/x/time/rate"
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/internal/compaction"
@@ -125,7 +126,7 @@ const (
 type Cleaner struct {
 	opts     Options
 	notes    map[backend.Partition]*notes
-	loggedAt time.Time
+	failures rate.Sometimes
 }
 
 // notes is what the cleaner remembers of a partition between rounds, to avoid I/O.
@@ -137,7 +138,9 @@ type notes struct {
 }
 
 // New returns a cleaner.
-func New(opts Options) *Cleaner { return &Cleaner{opts: opts} }
+func New(opts Options) *Cleaner {
+	return &Cleaner{opts: opts, failures: rate.Sometimes{Interval: time.Minute}}
+}
 
 // Round does the work that is due in the partitions. A failure in one partition is
 // logged and does not stop the others.
@@ -190,14 +193,13 @@ func (c *Cleaner) report(ctx context.Context, p Partition, err error) {
 		return
 	}
 	fields := []zap.Field{zap.String("topic", p.Topic), zap.Int32("partition", p.ID.Index), zap.Error(err)}
-	switch now := c.opts.Now(); {
+	switch {
 	case errors.Is(err, errStateTooLarge):
 		c.opts.Log.Warn("compaction is paused for a partition; reads continue. Raise iggy.compaction.memory, or use more partitions", fields...)
 	case errors.Is(err, ErrStale), errors.Is(err, backend.ErrUnknownTopic), errors.Is(err, backend.ErrUnavailable),
 		errors.Is(err, backend.ErrOffsetOutOfRange):
-	case now.Sub(c.loggedAt) >= time.Minute:
-		c.loggedAt = now
-		c.opts.Log.Warn("compaction failed; will retry", fields...)
+	default:
+		c.failures.Do(func() { c.opts.Log.Warn("compaction failed; will retry", fields...) })
 	}
 }
 

@@ -9,13 +9,13 @@ package retention
 import (
 	"context"
 	"errors"
-	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/google/uuid"
 	"go.uber.org/zap"
 	"golang.org/x/sync/errgroup"
+	"golang.org/x/time/rate"
 
 	"github.com/iggykafka/gateway/core/backend"
 )
@@ -74,12 +74,10 @@ const (
 
 // Enforcer applies retention. Its rounds must not overlap.
 type Enforcer struct {
-	now    func() time.Time
-	log    *zap.Logger
-	topics map[uuid.UUID]*topic
-
-	mu       sync.Mutex
-	loggedAt time.Time
+	now      func() time.Time
+	log      *zap.Logger
+	topics   map[uuid.UUID]*topic
+	failures rate.Sometimes
 }
 
 // topic is what the enforcer remembers of a topic between rounds.
@@ -90,7 +88,9 @@ type topic struct {
 }
 
 // New returns an enforcer.
-func New(now func() time.Time, log *zap.Logger) *Enforcer { return &Enforcer{now: now, log: log} }
+func New(now func() time.Time, log *zap.Logger) *Enforcer {
+	return &Enforcer{now: now, log: log, failures: rate.Sometimes{Interval: time.Minute}}
+}
 
 // Round applies the limits of the topics. A failure in one partition is logged, and
 // the next round tries again.
@@ -152,12 +152,7 @@ func (e *Enforcer) report(ctx context.Context, t Topic, err error) {
 		errors.Is(err, backend.ErrOffsetOutOfRange) {
 		return
 	}
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	if now := e.now(); now.Sub(e.loggedAt) >= time.Minute {
-		e.loggedAt = now
-		e.log.Warn("retention failed; will retry", zap.String("topic", t.Name), zap.Error(err))
-	}
+	e.failures.Do(func() { e.log.Warn("retention failed; will retry", zap.String("topic", t.Name), zap.Error(err)) })
 }
 
 // scanBudget shares roundScanBytes among the partitions of a round.
