@@ -22,6 +22,5 @@ func ApacheOffsets(ctx context.Context, cfg Config, log *zap.Logger) (offsets []
 		return nil, nil, err
 	}
 	defer server.Close()
-	found, err := apache.ReadOffsets(ctx, server, names)
-	return found.Committed, found.Warnings, err
+	return apache.ReadOffsets(ctx, server, names)
 }

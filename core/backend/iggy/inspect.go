@@ -33,8 +33,7 @@ type Advice struct {
 
 func newInspector(cfg Config, names catalog.Names, server driver.Driver, report func(inspect.Finding)) inspect.Inspector {
 	return inspect.Inspector{
-		Server: server, Client: cfg.Config, Streams: names.Streams(), InternalStream: cfg.InternalStream, KafkaName: names.KafkaName,
-		Durability: cfg.durability(), Report: report,
+		Server: server, Client: cfg.Config, Names: names, InternalStream: cfg.InternalStream, Durability: cfg.durability(), Report: report,
 	}
 }
 
@@ -94,7 +93,7 @@ func InspectDeployment(ctx context.Context, cfg Config, users bool, shared *Shar
 	}
 	i.CheckDurability(ctx)
 	i.CheckTopics(ctx)
-	i.CheckStreams(ctx, names)
+	i.CheckStreams(ctx)
 	i.CheckSettings(ctx, newGate(cfg, names, shared, log))
 	return advice, nil
 }

@@ -20,39 +20,33 @@ import (
 // the next offset to read. An ordinary Iggy consumer offset is one less, so nothing may be added here.
 const groupPrefix = "kafka.cg."
 
-// Offsets is the result of ReadOffsets.
-type Offsets struct {
-	Committed []offsetfile.Offset
-	// Warnings say where offsets were left out, or may have been.
-	Warnings []string
-}
-
 // ReadOffsets returns the committed offsets in all topics that have a Kafka name. If any of them
-// cannot be read, it fails.
-func ReadOffsets(ctx context.Context, server driver.Driver, names catalog.Names) (Offsets, error) {
+// cannot be read, it fails. The warnings say where offsets were left out, or may have been.
+func ReadOffsets(ctx context.Context, server driver.Driver, names catalog.Names) (offsets []offsetfile.Offset, warnings []string, err error) {
 	caps := server.Capabilities()
 	if caps.ExternalGroups == nil {
-		return Offsets{}, fmt.Errorf("a server of Iggy %s has no offsets of Apache's Kafka gateway, which stores them since Iggy 0.10; check iggy.address", caps.Protocol)
+		return nil, nil, fmt.Errorf("a server of Iggy %s has no offsets of Apache's Kafka gateway, which stores them since Iggy 0.10; check iggy.address", caps.Protocol)
 	}
 	r := offsetReader{server: server, groups: caps.ExternalGroups, names: names}
 	for _, stream := range names.Streams() {
 		if err := r.readStream(ctx, stream); err != nil {
-			return Offsets{}, err
+			return nil, nil, err
 		}
 	}
 	if err := r.searchOtherStreams(ctx); driver.Code(err) == ierror.UnauthorizedCode {
-		r.found.Warnings = append(r.found.Warnings, "streams outside the topic map were not searched for offsets, because the Iggy user lacks the permission read_streams")
+		r.warnings = append(r.warnings, "streams outside the topic map were not searched for offsets, because the Iggy user lacks the permission read_streams")
 	} else if err != nil {
-		return Offsets{}, err
+		return nil, nil, err
 	}
-	return r.found, nil
+	return r.offsets, r.warnings, nil
 }
 
 type offsetReader struct {
-	server driver.Driver
-	groups driver.ExternalGroups
-	names  catalog.Names
-	found  Offsets
+	server   driver.Driver
+	groups   driver.ExternalGroups
+	names    catalog.Names
+	offsets  []offsetfile.Offset
+	warnings []string
 }
 
 // searchOtherStreams finds what a forgotten topic map would otherwise hide.
@@ -87,7 +81,7 @@ func (r *offsetReader) readTopic(ctx context.Context, at driver.Topic, partition
 	}
 	name, err := r.names.KafkaName(at)
 	if err != nil {
-		r.found.Warnings = append(r.found.Warnings, fmt.Sprintf("the offsets in topic %q of stream %q were left out, because it has no Kafka name: %v", at.Name, at.Stream, err))
+		r.warnings = append(r.warnings, fmt.Sprintf("the offsets in topic %q of stream %q were left out, because it has no Kafka name: %v", at.Name, at.Stream, err))
 		return nil
 	}
 	for _, group := range groups {
@@ -100,7 +94,7 @@ func (r *offsetReader) readTopic(ctx context.Context, at driver.Topic, partition
 				return fmt.Errorf("offset of %q in partition %d: %w", group, partition, err)
 			}
 			if ok {
-				r.found.Committed = append(r.found.Committed, offsetfile.Offset{
+				r.offsets = append(r.offsets, offsetfile.Offset{
 					Group: strings.TrimPrefix(group, groupPrefix), Topic: name,
 					Partition: int32(partition), Offset: int64(stored), // #nosec G115 -- checked above
 				})

@@ -50,7 +50,7 @@ func (i Inspector) CheckDurability(ctx context.Context) {
 // journal replaces its own topic in that case.
 func (i Inspector) checkTopicDurability(ctx context.Context) {
 	var buffered, unsynced []string
-	for _, stream := range i.Streams {
+	for _, stream := range i.Names.Streams() {
 		for _, t := range i.topicsOf(ctx, stream) {
 			switch name := stream + "/" + t.Name; {
 			case t.Durability == driver.DurabilityBuffered:

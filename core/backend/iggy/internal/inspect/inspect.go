@@ -34,13 +34,10 @@ type Finding struct {
 
 // Inspector runs checks against one server.
 type Inspector struct {
-	Server driver.Driver
-	Client client.Config
-	// Streams hold the Kafka topics.
-	Streams        []string
+	Server         driver.Driver
+	Client         client.Config
+	Names          catalog.Names
 	InternalStream string
-	// KafkaName returns the name under which Kafka clients see a topic.
-	KafkaName func(driver.Topic) (string, error)
 	// Durability is what the configuration asks for.
 	Durability driver.Durability
 	Report     func(Finding)

@@ -16,16 +16,16 @@ import (
 
 // CheckStreams compares the topic map with the server. It names the streams and topics that Kafka
 // clients do not see, and the entries that match nothing.
-func (i Inspector) CheckStreams(ctx context.Context, names catalog.Names) {
-	if err := errors.Join(i.checkMappedStreams(ctx, names), i.checkOtherStreams(ctx, names)); err != nil {
+func (i Inspector) CheckStreams(ctx context.Context) {
+	if err := errors.Join(i.checkMappedStreams(ctx), i.checkOtherStreams(ctx)); err != nil {
 		i.note("the topic map could not be compared with Iggy's streams; check again", zap.Error(err))
 	}
 }
 
-func (i Inspector) checkMappedStreams(ctx context.Context, names catalog.Names) error {
+func (i Inspector) checkMappedStreams(ctx context.Context) error {
 	var all []driver.Topic
 	var unmapped, hidden []string
-	for _, stream := range names.Streams() {
+	for _, stream := range i.Names.Streams() {
 		topics, err := i.Server.Topics(ctx, stream)
 		if err != nil && !driver.IsMissing(err) {
 			return fmt.Errorf("stream %s: %w", stream, err)
@@ -33,14 +33,14 @@ func (i Inspector) checkMappedStreams(ctx context.Context, names catalog.Names) 
 		for _, t := range topics {
 			at := driver.Topic{Stream: stream, Name: t.Name}
 			all = append(all, at)
-			if _, err := names.KafkaName(at); errors.Is(err, catalog.ErrNotMapped) {
+			if _, err := i.Names.KafkaName(at); errors.Is(err, catalog.ErrNotMapped) {
 				unmapped = append(unmapped, stream+"/"+t.Name)
 			} else if err != nil {
 				hidden = append(hidden, stream+"/"+t.Name)
 			}
 		}
 	}
-	if entries := names.Unmatched(all); entries != nil {
+	if entries := i.Names.Unmatched(all); entries != nil {
 		i.warn("some entries of the topic map match no topic in Iggy; correct them, unless the topics are yet to be created", list("entries", entries))
 	}
 	if hidden != nil {
@@ -52,14 +52,14 @@ func (i Inspector) checkMappedStreams(ctx context.Context, names catalog.Names) 
 	return nil
 }
 
-func (i Inspector) checkOtherStreams(ctx context.Context, names catalog.Names) error {
+func (i Inspector) checkOtherStreams(ctx context.Context) error {
 	streams, err := i.Server.StreamNames(ctx)
 	if driver.Code(err) == ierror.UnauthorizedCode {
 		i.note("the user may not list streams, so those that are not exposed to Kafka clients are unknown; give it the permission read_streams to see them",
 			zap.String("user", i.Client.Username))
 		return nil
 	}
-	used := append(names.Streams(), i.InternalStream)
+	used := append(i.Names.Streams(), i.InternalStream)
 	if streams = slices.DeleteFunc(streams, func(s string) bool { return slices.Contains(used, s) }); len(streams) > 0 {
 		i.note("some Iggy streams are not exposed to Kafka clients; to expose the topics of one, add an entry such as shop.*=shop/* to iggy.topic_map", list("streams", streams))
 	}

@@ -57,14 +57,14 @@ func (i Inspector) surveyTopics(ctx context.Context) (found survey, err error) {
 	if err != nil {
 		return survey{}, err
 	}
-	for _, stream := range i.Streams {
+	for _, stream := range i.Names.Streams() {
 		topics, err := i.Server.Topics(ctx, stream)
 		if err != nil && !driver.IsMissing(err) {
 			return survey{}, err
 		}
 		for _, t := range topics {
 			at := driver.Topic{Stream: stream, Name: t.Name}
-			name, err := i.KafkaName(at)
+			name, err := i.Names.KafkaName(at)
 			if err != nil {
 				continue // Kafka clients do not see it
 			}
