@@ -64,13 +64,18 @@ func TestScaleOutFixtures(t *testing.T) {
 	t.Parallel()
 	eachRecording(t, "iggy-*-scale-out", func(t *testing.T, fixture string) {
 		onBothServers(t, fixture, func(t *testing.T, server iggytest.Server) {
-			s := current().serve(t, fixtureFlags(fixture, scaleOutFlags(t, server, 1, "1h"))...)
-			c := connect(t, s.address())
-			require.Eventually(t, func() bool {
-				ends, err := c.admin.ListEndOffsets(t.Context())
-				return err == nil && ends.Error() == nil
-			}, timeout, 50*time.Millisecond, "the gateway takes over all partitions")
-			require.Equal(t, withoutMarkers(readFile(t, fixture, expectedFile)), withoutMarkers(observe(t, s)))
+			require.Equal(t, withoutMarkers(readFile(t, fixture, expectedFile)), observeAsController(t, current(), fixture, server))
 		})
 	})
+}
+
+// observeAsController is observe for one of several active gateways, without the markers.
+func observeAsController(t *testing.T, p program, fixture string, server iggytest.Server) string {
+	s := p.serve(t, fixtureFlags(fixture, scaleOutFlags(t, server, 1, "1h"))...)
+	c := connect(t, s.address())
+	require.Eventually(t, func() bool {
+		ends, err := c.admin.ListEndOffsets(t.Context())
+		return err == nil && ends.Error() == nil
+	}, timeout, 50*time.Millisecond, "the gateway takes over all partitions")
+	return withoutMarkers(observe(t, s))
 }

@@ -45,6 +45,17 @@ func TestStoredFormats(t *testing.T) {
 	require.Equal(t, map[backend.Partition]Assignment{partition: assignment}, maps.Collect(Assignments(b.Clone())))
 }
 
+// Release 0.3.0 ignores these fields; see internal/test/compat.
+func TestStoredFormatOfAFailedMember(t *testing.T) {
+	failed := Member{Node: 7, Incarnation: incarnation, Address: "a:1", Lease: 20 * time.Second, Grace: time.Second, Revoked: true, Unreachable: true}
+	stored := journal.Change{Key: "m/\x00\x00\x00\x07", Value: []byte(`{"node":7,"incarnation":"11111111-2222-3333-4444-555555555555",` +
+		`"address":"a:1","lease_ns":20000000000,"grace_ns":1000000000,"revoked":true,"unreachable":true}`)}
+	require.Equal(t, stored, failed.Set())
+	decoded, ok := decodeMember(stored.Key, stored.Value)
+	require.True(t, ok)
+	require.Equal(t, failed, decoded)
+}
+
 func TestCheck(t *testing.T) {
 	a, m := assignment.Set(partition), member.Set()
 	require.NoError(t, Check(a.Key, a.Value))

@@ -1,0 +1,41 @@
+//go:build clients
+
+package compat_test
+
+import (
+	"bytes"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
+	"github.com/iggykafka/gateway/core/backend/iggy/journal"
+	"github.com/iggykafka/gateway/internal/test/releasetest"
+)
+
+// Graces and the marks of failed members have no format version, so release 0.3.0 has to ignore them.
+func TestRelease030IgnoresGraces(t *testing.T) {
+	t.Parallel()
+	const fixture, memberKey = "testdata/grace/iggy-0.9-scale-out", "m/\x00\x00\x00\x02"
+	old, expected := program{path: releasetest.Build(t, releasetest.V030)}, withoutMarkers(readFile(t, fixture, expectedFile))
+	open := func(t *testing.T) iggytest.Server {
+		t.Parallel()
+		server := openFake(t, fixture)
+		iggy := connectIggy(t, server)
+		stored := changeJournal(t, iggy)
+		require.Contains(t, string(stored["grace"]), `"grace_ns":`)
+		require.Contains(t, string(stored[memberKey]), `"grace_ns":`)
+		// A member has these marks only for a moment. Package protocol pins how they are written.
+		marked := bytes.Replace(stored[memberKey], []byte("{"), []byte(`{"revoked":true,"unreachable":true,`), 1)
+		changeJournal(t, iggy, journal.Change{Key: memberKey, Value: marked})
+		return server
+	}
+	t.Run("alone", func(t *testing.T) {
+		observed, export := inspect(t, old, fixture, iggyFlags(open(t)))
+		require.Equal(t, expected, withoutMarkers(observed))
+		require.Equal(t, readFile(t, fixture, exportFile), export)
+	})
+	t.Run("as the controller", func(t *testing.T) {
+		require.Equal(t, expected, observeAsController(t, old, fixture, open(t)))
+	})
+}
