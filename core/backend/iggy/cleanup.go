@@ -54,7 +54,7 @@ func (s *Store) readyForCleanup(ctx context.Context) bool {
 	}
 	for t := range s.logs.Topics() {
 		if t.Managed && len(t.Partitions) > 0 {
-			return s.catalog.Refresh(ctx, time.Now()) == nil
+			return s.refreshTotals(ctx) == nil
 		}
 	}
 	return false

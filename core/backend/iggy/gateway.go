@@ -91,7 +91,8 @@ func (g *gateway) open(ctx context.Context) (parts, error) {
 		return parts{}, cmp.Or(g.failure(), err)
 	}
 	g.lost.Store(new(g.rejoin.Done()))
-	return parts{g.leader.meta, g.leader.clusterID, g.leader.topics, g.leader.logs.Logs}, nil
+	l := g.leader
+	return parts{l.meta, l.clusterID, l.topics.Reader, l.logs.Logs, l.topics.RefreshTotals}, nil
 }
 
 func (g *gateway) failure() error {

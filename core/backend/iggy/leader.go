@@ -77,7 +77,7 @@ func (l *leader) start(ctx context.Context) error {
 	}
 	// The controller may not have read the topics yet.
 	err := backoff.Policy{First: retryInterval}.Retry(ctx, func(err error) bool { return errors.Is(err, backend.ErrUnavailable) }, func() error {
-		if err := l.topics.Refresh(ctx, time.Now()); err != nil {
+		if err := l.topics.RefreshTotals(ctx); err != nil {
 			return err
 		}
 		return unavailable(held.Current(ctx))
@@ -87,7 +87,7 @@ func (l *leader) start(ctx context.Context) error {
 	}
 	l.tasks.Go(l.logs.FenceAcquired)
 	l.tasks.Go(l.handOver)
-	l.tasks.Repeat(totalsInterval, func(ctx context.Context) { _ = l.topics.Refresh(ctx, time.Now()) }) // after an error, the old totals stay
+	l.tasks.Repeat(totalsInterval, func(ctx context.Context) { _ = l.topics.RefreshTotals(ctx) }) // after an error, the old totals stay
 	return nil
 }
 

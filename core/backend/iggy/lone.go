@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/google/uuid"
 
@@ -76,7 +77,8 @@ func (l *lone) load(ctx context.Context, p *parts, term *fence.Term, usedBefore 
 	o := l.newOwner(held, p.meta, l.configs, newEpoch)
 	deps := l.partitionDeps(held, p.meta, o.catalog)
 	deps.Epochs, deps.Term, deps.ProducerIDs = &l.epochs, term, o.producerIDs
-	p.catalog, p.logs = o.catalog, partition.New(l.partitionConfig(), deps)
+	p.catalog, p.logs = o.catalog.Reader, partition.New(l.partitionConfig(), deps)
+	p.refreshTotals = func(ctx context.Context) error { return o.catalog.Refresh(ctx, time.Now()) }
 	l.owner.Store(o)
 
 	var topics []uuid.UUID

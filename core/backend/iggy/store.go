@@ -9,7 +9,6 @@ import (
 	"time"
 
 	ierror "github.com/apache/iggy/foreign/go/errors"
-	"github.com/google/uuid"
 	"go.uber.org/zap"
 
 	"github.com/iggykafka/gateway/core/backend"
@@ -18,7 +17,6 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition"
-	"github.com/iggykafka/gateway/core/backend/iggy/internal/retention"
 	"github.com/iggykafka/gateway/internal/util/backoff"
 )
 
@@ -58,22 +56,10 @@ type mode interface {
 type parts struct {
 	meta      *metastore.Store
 	clusterID string
-	catalog   topicReader
+	catalog   *catalog.Reader
 	logs      *partition.Logs
-}
-
-// topicReader is a *catalog.Catalog or a *catalog.Mirror.
-type topicReader interface {
-	Topic(ctx context.Context, name string) (backend.Topic, error)
-	TopicByID(context.Context, uuid.UUID) (backend.Topic, error)
-	AllTopics(context.Context) ([]backend.Topic, error)
-	Cached() []*catalog.Topic
-	Recent(context.Context) ([]*catalog.Topic, error)
-	Refresh(ctx context.Context, notBefore time.Time) error
-	ReplicationFactor(uuid.UUID) (factor int16, perTopic bool)
-	Sizes(context.Context, uuid.UUID) ([]int64, error)
-	Usage(context.Context, *catalog.Topic) ([]retention.Usage, error)
-	DeletableSegmentSize(*catalog.Topic) int64
+	// refreshTotals brings the catalog up to date, including the sizes of its topics.
+	refreshTotals func(context.Context) error
 }
 
 // The states of a store. It serves requests only in stateUp, and only while it has the lease.

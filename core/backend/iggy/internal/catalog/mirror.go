@@ -78,8 +78,8 @@ func NewMirror(deps MirrorDeps) *Mirror {
 	return m
 }
 
-// Refresh brings the topics and their totals up to date.
-func (m *Mirror) Refresh(ctx context.Context, _ time.Time) error { return m.ask(ctx, true) }
+// RefreshTotals brings the topics and their totals up to date.
+func (m *Mirror) RefreshTotals(ctx context.Context) error { return m.ask(ctx, true) }
 
 // ask has the controller confirm the topics.
 func (m *Mirror) ask(ctx context.Context, withTotals bool) error {
@@ -96,9 +96,6 @@ func (m *Mirror) ask(ctx context.Context, withTotals bool) error {
 	}
 	return nil
 }
-
-// Recent returns the topics from memory. The caller must not modify the slice.
-func (m *Mirror) Recent(context.Context) ([]*Topic, error) { return m.cache.all(), nil }
 
 // Load follows changes of the journal's keys. It reads the topics whose description or assignments
 // are among them, or all topics if keys is nil. It passes them to update just before lookups see
