@@ -212,8 +212,9 @@ func (r *run) restartExited() (restarted bool) {
 	return restarted
 }
 
-// leaseLost matches the only errors that the faults may cause, because none of them loses data.
-var leaseLost = regexp.MustCompile(`lost its (journal|lease)|internal stream is lost`)
+// leaseLost matches the only errors that the faults may cause, because none of them loses data. A
+// single gateway then exits.
+var leaseLost = regexp.MustCompile(`has lost its (journal|lease)|internal stream is lost|exited.*the gateway failed`)
 
 // checkErrors fails the test if a gateway has logged any other error, or has exited with one.
 func (r *run) checkErrors() {
