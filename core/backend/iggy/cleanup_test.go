@@ -206,7 +206,7 @@ func TestSegmentsWithoutVisibleRecordsAreDeleted(t *testing.T) {
 		b.compact()
 		b.compact()
 		stored := func() int64 {
-			first, err := driver.Decoded(b.store.server.Poll(t.Context(), b.store.catalog.Cached()[0].At, 0, iggcon.FirstPollingStrategy(), 1))
+			first, err := b.store.server.Poll(t.Context(), b.store.catalog.Cached()[0].At, 0, iggcon.FirstPollingStrategy(), 1)
 			require.NoError(t, err)
 			return int64(first.Messages[0].Header.Offset)
 		}

@@ -10,7 +10,6 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
-	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/record"
 	"github.com/iggykafka/gateway/core/record/recordtest"
 )
@@ -58,7 +57,7 @@ func TestFetchCompression(t *testing.T) {
 		codecs, _ := b.readCodecs(id)
 		require.Equal(t, append([]record.Codec{record.None}, produced...), codecs, "by default, each keeps its codec")
 
-		polled, err := driver.Decoded(b.store.server.Poll(t.Context(), at, 0, iggcon.OffsetPollingStrategy(0), 1000))
+		polled, err := b.store.server.Poll(t.Context(), at, 0, iggcon.OffsetPollingStrategy(0), 1000)
 		require.NoError(t, err)
 		consumed := values(b.consume(id, 0, 1<<20))
 		require.Len(t, polled.Messages, 6*len(sent))

@@ -72,8 +72,8 @@ func TestDriversServeManyPartitions(t *testing.T) {
 				break
 			}
 			require.NoError(t, errors.Join(sendErr, pollErr))
-			require.Equal(t, []uint64{1, 2, 2}, []uint64{polled.First, polled.Current, uint64(polled.Count)})
-			messages := polled.Decode().Messages
+			messages := polled.Messages
+			require.Equal(t, []uint64{1, 2, 2}, []uint64{messages[0].Header.Offset, polled.Current, uint64(len(messages))})
 			require.Equal(t, fmt.Sprint("b", id), string(messages[0].Payload)+string(messages[1].Payload))
 		}
 	})

@@ -34,7 +34,7 @@ func (d *countingDriver) Topic(ctx context.Context, t driver.Topic) (driver.Topi
 	return d.Driver.Topic(ctx, t)
 }
 
-func (d *countingDriver) Poll(ctx context.Context, t driver.Topic, partition uint32, from iggcon.PollingStrategy, count uint32) (driver.PolledRun, error) {
+func (d *countingDriver) Poll(ctx context.Context, t driver.Topic, partition uint32, from iggcon.PollingStrategy, count uint32) (driver.Polled, error) {
 	if t.Stream == d.stream {
 		d.polls.Add(1)
 	}

@@ -74,7 +74,7 @@ func BenchmarkConsume(b *testing.B) {
 	b.Run("client", func(b *testing.B) {
 		each(b, func(p uint32) (n int) {
 			for n < benchMessages {
-				polled, err := driver.Decoded(box.store.server.Poll(context.Background(), at, p, iggcon.OffsetPollingStrategy(uint64(n)), benchBatch))
+				polled, err := box.store.server.Poll(context.Background(), at, p, iggcon.OffsetPollingStrategy(uint64(n)), benchBatch)
 				if err != nil {
 					b.Error(err)
 					return n

@@ -62,7 +62,7 @@ func (d *roundTrips) Send(ctx context.Context, t driver.Topic, partition uint32,
 	return d.Driver.Send(ctx, t, partition, runs...)
 }
 
-func (d *roundTrips) Poll(ctx context.Context, t driver.Topic, partition uint32, from iggcon.PollingStrategy, count uint32) (driver.PolledRun, error) {
+func (d *roundTrips) Poll(ctx context.Context, t driver.Topic, partition uint32, from iggcon.PollingStrategy, count uint32) (driver.Polled, error) {
 	defer d.begin()()
 	return d.Driver.Poll(ctx, t, partition, from, count)
 }

@@ -44,7 +44,7 @@ func TestDeploymentsShareAStream(t *testing.T) {
 // lastMessage returns the newest message of a partition.
 func (b *box) lastMessage(at driver.Topic) message.Message {
 	b.Helper()
-	polled, err := driver.Decoded(b.store.server.Poll(b.Context(), at, 0, iggcon.LastPollingStrategy(), 1))
+	polled, err := b.store.server.Poll(b.Context(), at, 0, iggcon.LastPollingStrategy(), 1)
 	require.NoError(b, err)
 	return polled.Messages[0]
 }

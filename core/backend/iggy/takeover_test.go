@@ -24,10 +24,10 @@ type pollCounter struct {
 	messages *atomic.Int64
 }
 
-func (c pollCounter) Poll(ctx context.Context, t driver.Topic, partition uint32, from iggcon.PollingStrategy, count uint32) (driver.PolledRun, error) {
+func (c pollCounter) Poll(ctx context.Context, t driver.Topic, partition uint32, from iggcon.PollingStrategy, count uint32) (driver.Polled, error) {
 	polled, err := c.Driver.Poll(ctx, t, partition, from, count)
 	if t.Stream == c.stream && count > 1 {
-		c.messages.Add(int64(polled.Count))
+		c.messages.Add(int64(len(polled.Messages)))
 	}
 	return polled, err
 }

@@ -74,7 +74,7 @@ func (b *box) insistOn(p backend.Partition, batch recordtest.Batch) int64 {
 func (b *box) log(p backend.Partition) (values []string) {
 	b.Helper()
 	for next := uint64(0); ; {
-		polled, err := driver.Decoded(b.store.server.Poll(context.Background(), driver.Topic{Stream: "kafka", Name: "t"}, uint32(p.Index), iggcon.OffsetPollingStrategy(next), 1000))
+		polled, err := b.store.server.Poll(context.Background(), driver.Topic{Stream: "kafka", Name: "t"}, uint32(p.Index), iggcon.OffsetPollingStrategy(next), 1000)
 		if errors.Is(err, backend.ErrUnavailable) && b.cfg.RequestTimeout < soon {
 			time.Sleep(time.Millisecond) // the test has shortened the timeout, and the machine is busy
 			continue

@@ -88,7 +88,7 @@ func (c *Client) SendBy(ctx context.Context, connection uint64, t Topic, partiti
 
 // Poll implements Data. It stores no consumer offset.
 func (c *Client) Poll(ctx context.Context, t Topic, partition uint32, from iggcon.PollingStrategy, count uint32) (Polled, error) {
-	polled, err := driver.Decoded(c.driver.Poll(ctx, t.internal(), partition, from, count))
+	polled, err := c.driver.Poll(ctx, t.internal(), partition, from, count)
 	return Polled{Current: polled.Current, Messages: polled.Messages, memory: polled.Buffer}, err
 }
 

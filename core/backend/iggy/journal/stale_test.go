@@ -83,9 +83,8 @@ func (c *laggingCluster) Send(ctx context.Context, t driver.Topic, _ uint32, run
 	return driver.Receipt{}, &driver.Unanswered{Settle: func(context.Context) error { return nil }}
 }
 
-func (c *laggingCluster) Poll(ctx context.Context, t driver.Topic, _ uint32, from iggcon.PollingStrategy, count uint32) (driver.PolledRun, error) {
-	run, err := c.Storage.Poll(ctx, t, 0, from, count)
-	p := run.Decode()
+func (c *laggingCluster) Poll(ctx context.Context, t driver.Topic, _ uint32, from iggcon.PollingStrategy, count uint32) (driver.Polled, error) {
+	p, err := c.Storage.Poll(ctx, t, 0, from, count)
 	end := c.end(t)
 	if c.random.IntN(3) == 0 {
 		end = min(end, max(c.synced[t], end-min(end, c.random.Uint64N(5))))
@@ -93,7 +92,7 @@ func (c *laggingCluster) Poll(ctx context.Context, t driver.Topic, _ uint32, fro
 	for len(p.Messages) > 0 && p.Messages[len(p.Messages)-1].Header.Offset >= end {
 		p.Messages = p.Messages[:len(p.Messages)-1]
 	}
-	return driver.NewPolledRun(max(end, 1)-1, p.Messages), err
+	return driver.Polled{Current: max(end, 1) - 1, Messages: p.Messages}, err
 }
 
 func openCluster(t *testing.T, c *laggingCluster, floorRecords int64) *Journal {

@@ -118,7 +118,7 @@ func (n native) send(topic string, partition int32, messages ...message.Message)
 // last returns the newest message of a topic's first partition.
 func (n native) last(stream, topic string) message.Message {
 	n.t.Helper()
-	polled, err := driver.Decoded(n.Poll(n.t.Context(), driver.Topic{Stream: stream, Name: topic}, 0, iggcon.LastPollingStrategy(), 1))
+	polled, err := n.Poll(n.t.Context(), driver.Topic{Stream: stream, Name: topic}, 0, iggcon.LastPollingStrategy(), 1)
 	require.NoError(n.t, err)
 	return polled.Messages[0]
 }

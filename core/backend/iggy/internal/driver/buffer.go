@@ -49,9 +49,9 @@ func takeBuffer(pool *sync.Pool) *Buffer {
 	return &Buffer{pool: pool}
 }
 
-// Release implements Releaser. It does nothing for a nil Buffer.
+// Release implements Releaser.
 func (b *Buffer) Release() {
-	if b != nil && b.pool != nil && cap(b.Bytes) <= maxPooled {
+	if b.pool != nil && cap(b.Bytes) <= maxPooled {
 		b.pool.Put(b)
 	}
 }

@@ -17,7 +17,7 @@ type Messages interface {
 	// starts at the first stored message at or after that offset. A poll past the end
 	// returns no messages. ErrReplyTooLarge, ErrBadReply and errors for which Unreadable
 	// is true are possible in addition to the usual ones.
-	Poll(ctx context.Context, t Topic, partition uint32, from iggcon.PollingStrategy, count uint32) (PolledRun, error)
+	Poll(ctx context.Context, t Topic, partition uint32, from iggcon.PollingStrategy, count uint32) (Polled, error)
 }
 
 // Receipt is the server's acknowledgement of a send.
@@ -29,15 +29,27 @@ type Receipt struct {
 	HasOffset  bool
 }
 
-// Polled is a decoded PolledRun. Its messages may share one buffer, so keeping one
+// Polled is the response to a poll. Its messages may share one buffer, so keeping one
 // of them keeps all of them in memory.
 type Polled struct {
-	// Current is that of the PolledRun.
+	// Current is the offset of the partition's last message. It is also 0 if the
+	// partition never had one.
 	Current uint64
 	// Messages have their absolute offset, append time and origin time in the header.
 	Messages []iggcon.IggyMessage
 	// Buffer is the pooled memory of the messages, or nil.
 	Buffer Releaser
+}
+
+// Keep returns the result with the buffer that its response was read into. Without messages, it
+// releases the buffer instead.
+func (p Polled) Keep(buf *Buffer, response []byte) Polled {
+	if buf.Bytes = response; len(p.Messages) == 0 {
+		buf.Release()
+		return Polled{Current: p.Current}
+	}
+	buf.Messages, p.Buffer = p.Messages, buf
+	return p
 }
 
 // Releaser returns memory to its pool.

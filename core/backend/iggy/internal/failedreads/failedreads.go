@@ -74,7 +74,7 @@ type watched struct {
 	recorder *Recorder
 }
 
-func (w watched) Poll(ctx context.Context, t driver.Topic, id uint32, from iggcon.PollingStrategy, count uint32) (driver.PolledRun, error) {
+func (w watched) Poll(ctx context.Context, t driver.Topic, id uint32, from iggcon.PollingStrategy, count uint32) (driver.Polled, error) {
 	polled, err := w.Driver.Poll(ctx, t, id, from, count)
 	if errors.Is(err, driver.ErrFailedRead) {
 		w.recorder.Record(t, id, from)

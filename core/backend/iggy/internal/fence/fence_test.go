@@ -113,9 +113,9 @@ func (s *pausedServer) Send(context.Context, driver.Topic, uint32, ...*driver.Ru
 	return driver.Receipt{}, nil
 }
 
-func (s *pausedServer) Poll(context.Context, driver.Topic, uint32, iggcon.PollingStrategy, uint32) (driver.PolledRun, error) {
+func (s *pausedServer) Poll(context.Context, driver.Topic, uint32, iggcon.PollingStrategy, uint32) (driver.Polled, error) {
 	s.requests++
-	return driver.PolledRun{Current: 7, Count: 1}, nil
+	return driver.Polled{Current: 7, Messages: make([]iggcon.IggyMessage, 1)}, nil
 }
 
 func (s *pausedServer) Capabilities() driver.Capabilities { return driver.Capabilities{Barrier: s} }

@@ -102,7 +102,7 @@ func (g guard) exclusive(ctx context.Context, request func(context.Context) erro
 	})
 }
 
-func (g guard) Poll(ctx context.Context, t driver.Topic, partition uint32, from iggcon.PollingStrategy, count uint32) (polled driver.PolledRun, err error) {
+func (g guard) Poll(ctx context.Context, t driver.Topic, partition uint32, from iggcon.PollingStrategy, count uint32) (polled driver.Polled, err error) {
 	poll := func(ctx context.Context) (err error) {
 		polled, err = g.Driver.Poll(ctx, t, partition, from, count)
 		return err
@@ -117,7 +117,7 @@ func (g guard) Poll(ctx context.Context, t driver.Topic, partition uint32, from 
 	}
 	if err := g.check(ctx); err != nil {
 		polled.Release()
-		return driver.PolledRun{}, err
+		return driver.Polled{}, err
 	}
 	return polled, err
 }

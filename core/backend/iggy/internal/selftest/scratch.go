@@ -53,7 +53,7 @@ func (s *scratch) trySend(ctx context.Context, partition uint32, messages ...mes
 
 // tryPoll polls once.
 func (s *scratch) tryPoll(ctx context.Context, partition uint32, from iggcon.PollingStrategy, count uint32) (driver.Polled, error) {
-	return driver.Decoded(s.server.Poll(ctx, s.topic, partition, from, count))
+	return s.server.Poll(ctx, s.topic, partition, from, count)
 }
 
 // send stores messages, and checks the offset of the first if the server returns it.

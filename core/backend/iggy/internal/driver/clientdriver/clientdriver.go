@@ -52,10 +52,10 @@ func Messages(runs []*driver.Run) []iggcon.IggyMessage {
 }
 
 // Poll implements driver.Messages.
-func (s Storage) Poll(ctx context.Context, t driver.Topic, partition uint32, from iggcon.PollingStrategy, count uint32) (driver.PolledRun, error) {
+func (s Storage) Poll(ctx context.Context, t driver.Topic, partition uint32, from iggcon.PollingStrategy, count uint32) (driver.Polled, error) {
 	polled, err := s.client.Poll(ctx, named(t), partition, from, count)
 	defer polled.Release()
-	return driver.NewPolledRun(polled.Current, cloneMessages(polled.Messages)), err
+	return driver.Polled{Current: polled.Current, Messages: cloneMessages(polled.Messages)}, err
 }
 
 func cloneMessages(messages []iggcon.IggyMessage) []iggcon.IggyMessage {

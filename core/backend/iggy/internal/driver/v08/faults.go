@@ -30,7 +30,7 @@ func (w tornWrites) Salvage(ctx context.Context, t driver.Topic, partition uint3
 	micros := uint64(0)
 	if offset > logStart {
 		// Poll from just after the previous message.
-		polled, err := driver.Decoded(w.Poll(ctx, t, partition, iggcon.OffsetPollingStrategy(offset-1), 1))
+		polled, err := w.Poll(ctx, t, partition, iggcon.OffsetPollingStrategy(offset-1), 1)
 		if err != nil && !driver.Withheld(err) {
 			return m, false, err
 		}
@@ -39,7 +39,7 @@ func (w tornWrites) Salvage(ctx context.Context, t driver.Topic, partition uint3
 		}
 		micros = polled.Messages[0].Header.Timestamp + 1
 	}
-	polled, err := driver.Decoded(w.Poll(ctx, t, partition, iggcon.TimestampPollingStrategy(micros), 1))
+	polled, err := w.Poll(ctx, t, partition, iggcon.TimestampPollingStrategy(micros), 1)
 	if err != nil && !driver.Withheld(err) && !errors.Is(err, driver.ErrBadReply) {
 		return m, false, err
 	}
@@ -64,7 +64,7 @@ type failedWrites struct{ messages driver.Messages }
 
 func (f failedWrites) Unsaved(ctx context.Context, t driver.Topic, partition uint32, known driver.FailedSend) (uint64, bool, error) {
 	return Tail(func(from iggcon.PollingStrategy, count uint32) (driver.Polled, error) {
-		return driver.Decoded(f.messages.Poll(ctx, t, partition, from, count))
+		return f.messages.Poll(ctx, t, partition, from, count)
 	}).Unsaved(known)
 }
 

@@ -71,9 +71,9 @@ func decodeMessage(m *iggcon.IggyMessage, b []byte) (size uint64) {
 
 // parsePolled reads the response to a poll, and reuses the memory of into for its messages. The
 // error wraps driver.ErrBadReply.
-func parsePolled(into []iggcon.IggyMessage, body []byte) (driver.PolledRun, error) {
+func parsePolled(into []iggcon.IggyMessage, body []byte) (driver.Polled, error) {
 	if len(body) < polledHead { // even an empty one must not pass for an empty log
-		return driver.PolledRun{}, fmt.Errorf("%w: %d bytes about messages", driver.ErrBadReply, len(body))
+		return driver.Polled{}, fmt.Errorf("%w: %d bytes about messages", driver.ErrBadReply, len(body))
 	}
 	stated, rest := int64(le.Uint32(body[12:])), body[polledHead:]
 	messages := slices.Grow(into[:0], int(min(stated, int64(len(rest)/messageHead))))
@@ -82,13 +82,13 @@ func parsePolled(into []iggcon.IggyMessage, body []byte) (driver.PolledRun, erro
 		messages = append(messages, iggcon.IggyMessage{})
 		size := decodeMessage(&messages[n], rest)
 		if size > uint64(len(rest)) {
-			return driver.PolledRun{}, fmt.Errorf("%w: message %d of %d bytes in %d", driver.ErrPartialMessage, n, size, len(rest))
+			return driver.Polled{}, fmt.Errorf("%w: message %d of %d bytes in %d", driver.ErrPartialMessage, n, size, len(rest))
 		}
 		rest = rest[size:]
 	}
 	// There are more than stated if a poll by time crosses an offset that the server cannot read.
 	if int64(len(messages)) < stated {
-		return driver.PolledRun{}, fmt.Errorf("%w: %d of %d messages", driver.ErrBadReply, len(messages), stated)
+		return driver.Polled{}, fmt.Errorf("%w: %d of %d messages", driver.ErrBadReply, len(messages), stated)
 	}
-	return driver.NewPolledRun(le.Uint64(body[4:]), messages), nil
+	return driver.Polled{Current: le.Uint64(body[4:]), Messages: messages}, nil
 }

@@ -51,12 +51,12 @@ func (d *Driver) SendOn(ctx context.Context, connection uint64, t driver.Topic, 
 }
 
 // Poll implements driver.Messages.
-func (d *Driver) Poll(ctx context.Context, t driver.Topic, partition uint32, from iggcon.PollingStrategy, count uint32) (driver.PolledRun, error) {
+func (d *Driver) Poll(ctx context.Context, t driver.Topic, partition uint32, from iggcon.PollingStrategy, count uint32) (driver.Polled, error) {
 	if err := checkNames(t.Stream, t.Name); err != nil {
-		return driver.PolledRun{}, err
+		return driver.Polled{}, err
 	}
 	buf := driver.PollBuffer(count)
-	var polled driver.PolledRun
+	var polled driver.Polled
 	var damaged error
 	response, err := d.do(ctx, pool.Request{
 		Frame: pollFrame(t, partition, from, count), Name: pool.NamePoll, Lane: d.lane(t, pool.Poll), Buffer: buf.Bytes,
@@ -68,10 +68,10 @@ func (d *Driver) Poll(ctx context.Context, t driver.Topic, partition uint32, fro
 		},
 	})
 	if err != nil {
-		return driver.PolledRun{}, err
+		return driver.Polled{}, err
 	}
 	if damaged != nil {
-		return driver.PolledRun{}, driver.Unavailable(damaged)
+		return driver.Polled{}, driver.Unavailable(damaged)
 	}
 	return polled.Keep(buf, response.Body), nil
 }

@@ -36,7 +36,7 @@ func TestSendIsTheSameInAnyRuns(t *testing.T) {
 
 // decodePolled reuses the memory of into.
 func decodePolled(into []iggcon.IggyMessage, body []byte) (driver.Polled, error) {
-	return driver.Decoded(parsePolled(into, body))
+	return parsePolled(into, body)
 }
 
 // The names that requests take are those that the SDK takes.

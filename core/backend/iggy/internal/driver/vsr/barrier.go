@@ -36,7 +36,7 @@ var (
 )
 
 // pollReplicated is Poll for a cluster.
-func (d *Driver) pollReplicated(ctx context.Context, p partition, from iggcon.PollingStrategy, count uint32) (driver.PolledRun, error) {
+func (d *Driver) pollReplicated(ctx context.Context, p partition, from iggcon.PollingStrategy, count uint32) (driver.Polled, error) {
 	log := d.logs.get(p)
 	for synced := false; ; synced = true {
 		known := log.knownEnd()
@@ -45,13 +45,13 @@ func (d *Driver) pollReplicated(ctx context.Context, p partition, from iggcon.Po
 		case isMissingPartition(err):
 			// The node may not have applied the creation yet.
 			if _, _, err := d.describePartition(ctx, p); err != nil {
-				return driver.PolledRun{}, err
+				return driver.Polled{}, err
 			}
 		case errors.Is(err, driver.ErrFailedRead) && !synced && d.dialect == codec.V010:
 			// A new primary may not have applied the messages that its statistics count.
 		case err != nil:
-			return driver.PolledRun{}, err
-		case polled.Count > 0 || polled.Current > 0:
+			return driver.Polled{}, err
+		case len(polled.Messages) > 0 || polled.Current > 0:
 			if polled.Current+1 >= known {
 				log.raise(polled.Current + 1)
 				return polled, nil
@@ -61,10 +61,10 @@ func (d *Driver) pollReplicated(ctx context.Context, p partition, from iggcon.Po
 			return polled, nil // a current offset of 0 means no message or one
 		}
 		if synced {
-			return driver.PolledRun{}, driver.Unavailable(errStale)
+			return driver.Polled{}, driver.Unavailable(errStale)
 		}
 		if err := d.sync(ctx, p); err != nil {
-			return driver.PolledRun{}, err
+			return driver.Polled{}, err
 		}
 	}
 }
@@ -182,8 +182,8 @@ func (d *Driver) polledEnd(ctx context.Context, n *cluster.Node, p partition, in
 	poll := codec.Poll(p.topic.Stream, p.topic.Name, p.id, iggcon.OffsetPollingStrategy(from), 1)
 	poll.Command.Context = in
 	body, err := d.attempt(ctx, n, p, node.Request{Request: poll, Lane: d.lane(p.topic, pool.Poll), Name: pool.NamePoll})
-	polled, err := decoded(d, body, err, func(body []byte) (driver.PolledRun, error) { return d.dialect.DecodePolled(nil, body) }, nil)
-	if err != nil || polled.Current == 0 && polled.Count == 0 {
+	polled, err := decoded(d, body, err, func(body []byte) (driver.Polled, error) { return d.dialect.DecodePolled(nil, body) }, nil)
+	if err != nil || polled.Current == 0 && len(polled.Messages) == 0 {
 		return 0, err
 	}
 	return polled.Current + 1, nil

@@ -136,7 +136,7 @@ func (s *sender) sendAndRead(payload string) {
 	})
 	s.Logf("%s: a send took %v", payload, time.Since(began).Round(time.Millisecond))
 	s.retry(func() error {
-		polled, err := driver.Decoded(s.Poll(ctx, topic, 0, iggcon.FirstPollingStrategy(), 100))
+		polled, err := s.Poll(ctx, topic, 0, iggcon.FirstPollingStrategy(), 100)
 		read := map[uint64]string{}
 		for _, m := range polled.Messages {
 			read[m.Header.Offset] = string(m.Payload)

@@ -38,7 +38,7 @@ func (s logSize) explains(from iggcon.PollingStrategy, count uint32, current uin
 }
 
 // confirmEmpty checks an empty response that may hide a failed read.
-func (d *Driver) confirmEmpty(ctx context.Context, p partition, from iggcon.PollingStrategy, count uint32, polled driver.PolledRun) (driver.PolledRun, error) {
+func (d *Driver) confirmEmpty(ctx context.Context, p partition, from iggcon.PollingStrategy, count uint32, polled driver.Polled) (driver.Polled, error) {
 	generation := d.Generation()
 	size, ok, clock := d.emptyLogs.get(p, generation)
 	if ok && size.current == polled.Current && size.explains(from, count, polled.Current) {
@@ -46,12 +46,12 @@ func (d *Driver) confirmEmpty(ctx context.Context, p partition, from iggcon.Poll
 	}
 	topic, size, err := d.describePartition(ctx, p)
 	if err != nil {
-		return driver.PolledRun{}, err
+		return driver.Polled{}, err
 	}
 	if d.onSomeNodes(topic) {
 		stats, err := server010{d}.statisticsAtPrimary(ctx, p)
 		if err != nil {
-			return driver.PolledRun{}, err
+			return driver.Polled{}, err
 		}
 		topic.Partitions, size = []iggcon.PartitionContract{stats}, logSize{stats.CurrentOffset, stats.MessagesCount}
 	}
@@ -61,10 +61,10 @@ func (d *Driver) confirmEmpty(ctx context.Context, p partition, from iggcon.Poll
 	}
 	// The messages may have arrived after the poll. A second poll has to see them.
 	polled, err = d.poll(ctx, p, from, count)
-	if err != nil || polled.Count > 0 || size.explains(from, count, polled.Current) {
+	if err != nil || len(polled.Messages) > 0 || size.explains(from, count, polled.Current) {
 		return polled, err
 	}
-	return driver.PolledRun{}, driver.FailedRead(p.topic, p.id)
+	return driver.Polled{}, driver.FailedRead(p.topic, p.id)
 }
 
 func (d *Driver) describePartition(ctx context.Context, p partition) (codec.Topic, logSize, error) {
@@ -131,11 +131,11 @@ func (e *emptyLogs) written(p partition) {
 }
 
 // observe records a poll response that may show a native client's write.
-func (e *emptyLogs) observe(p partition, polled driver.PolledRun) {
+func (e *emptyLogs) observe(p partition, polled driver.Polled) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	log := e.topics[p.topic][p.id]
-	if log.generation == 0 || polled.Current > log.size.current || log.size.messages == 0 && polled.Count > 0 {
+	if log.generation == 0 || polled.Current > log.size.current || log.size.messages == 0 && len(polled.Messages) > 0 {
 		e.invalidate(p)
 	}
 }

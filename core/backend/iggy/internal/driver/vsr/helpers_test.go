@@ -100,7 +100,7 @@ func (f fixture) send(payloads ...string) uint64 {
 // read returns the payloads in partition 0 from an offset on, by offset.
 func (f fixture) read(from uint64) map[uint64]string {
 	f.Helper()
-	polled, err := driver.Decoded(f.Poll(f.Context(), topic, 0, iggcon.OffsetPollingStrategy(from), 100))
+	polled, err := f.Poll(f.Context(), topic, 0, iggcon.OffsetPollingStrategy(from), 100)
 	require.NoError(f, err)
 	defer polled.Release()
 	payloads := map[uint64]string{}

@@ -77,9 +77,9 @@ func (d *Driver) explainMissing(ctx context.Context, p partition, err error) err
 }
 
 // Poll implements driver.Messages.
-func (d *Driver) Poll(ctx context.Context, t driver.Topic, id uint32, from iggcon.PollingStrategy, count uint32) (driver.PolledRun, error) {
+func (d *Driver) Poll(ctx context.Context, t driver.Topic, id uint32, from iggcon.PollingStrategy, count uint32) (driver.Polled, error) {
 	if err := checkNames(t.Stream, t.Name); err != nil {
-		return driver.PolledRun{}, err
+		return driver.Polled{}, err
 	}
 	if d.nodes.Replicated() {
 		return d.pollReplicated(ctx, partition{t, id}, from, count)
@@ -88,31 +88,31 @@ func (d *Driver) Poll(ctx context.Context, t driver.Topic, id uint32, from iggco
 }
 
 // pollChecked is a poll that does not take a failed read for an empty log.
-func (d *Driver) pollChecked(ctx context.Context, p partition, from iggcon.PollingStrategy, count uint32) (driver.PolledRun, error) {
+func (d *Driver) pollChecked(ctx context.Context, p partition, from iggcon.PollingStrategy, count uint32) (driver.Polled, error) {
 	polled, err := d.poll(ctx, p, from, count)
 	switch {
 	case driver.Unreadable(err), driver.Code(err) == ierror.CannotReadMessageCode: // readers would skip it, but this server has no torn writes
-		return driver.PolledRun{}, driver.FailedRead(p.topic, p.id)
+		return driver.Polled{}, driver.FailedRead(p.topic, p.id)
 	case err != nil:
-		return driver.PolledRun{}, err
-	case polled.Count == 0 && (polled.Current == 0 || count > 0 && covers(from, polled.Current)):
+		return driver.Polled{}, err
+	case len(polled.Messages) == 0 && (polled.Current == 0 || count > 0 && covers(from, polled.Current)):
 		return d.confirmEmpty(ctx, p, from, count, polled)
 	}
 	d.emptyLogs.observe(p, polled)
 	return polled, nil
 }
 
-func (d *Driver) poll(ctx context.Context, p partition, from iggcon.PollingStrategy, count uint32) (driver.PolledRun, error) {
+func (d *Driver) poll(ctx context.Context, p partition, from iggcon.PollingStrategy, count uint32) (driver.Polled, error) {
 	request := node.Request{Request: codec.Poll(p.topic.Stream, p.topic.Name, p.id, from, count), Lane: d.lane(p.topic, pool.Poll), Name: pool.NamePoll}
 	buf := driver.PollBuffer(count)
 	request.Buffer = buf.Bytes
 	body, err := d.exchange(ctx, p, request)
 	if err != nil {
-		return driver.PolledRun{}, err
+		return driver.Polled{}, err
 	}
 	polled, err := d.dialect.DecodePolled(buf.Messages, body)
 	if err != nil {
-		return driver.PolledRun{}, d.badReply(err)
+		return driver.Polled{}, d.badReply(err)
 	}
 	return polled.Keep(buf, body), nil
 }

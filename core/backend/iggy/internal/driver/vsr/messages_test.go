@@ -27,7 +27,7 @@ func TestSendAndPoll(t *testing.T) {
 		require.EqualValues(f, 1, f.send("b", "", "d"))
 		require.Equal(f, map[uint64]string{0: "a", 1: "b", 2: "", 3: "d"}, f.read(0))
 		require.Equal(f, map[uint64]string{2: "", 3: "d"}, f.read(2), "the server slices the batch")
-		polled, err := driver.Decoded(f.Poll(f.Context(), topic, 0, atEnd, 1))
+		polled, err := f.Poll(f.Context(), topic, 0, atEnd, 1)
 		require.NoError(f, err)
 		require.EqualValues(f, 3, polled.Current)
 
@@ -59,7 +59,7 @@ func TestTimestampsOfOneBatchAreKept(t *testing.T) {
 			}
 			receipt, err := f.Send(f.Context(), topic, 0, driver.Encode(codec.Layout{}, sent))
 			require.NoError(f, err)
-			polled, err := driver.Decoded(f.Poll(f.Context(), topic, 0, iggcon.OffsetPollingStrategy(receipt.BaseOffset), 100))
+			polled, err := f.Poll(f.Context(), topic, 0, iggcon.OffsetPollingStrategy(receipt.BaseOffset), 100)
 			require.NoError(f, err)
 			require.Len(f, polled.Messages, len(sent))
 			for i, want := range timestamps {
@@ -86,7 +86,7 @@ func TestDeleteSegments(t *testing.T) {
 		require.Contains(f, f.read(0), uint64(2))
 		require.NoError(f, f.DeleteSegments(f.Context(), topic, 0, 5))
 		require.Eventually(f, func() bool {
-			polled, err := driver.Decoded(f.Poll(f.Context(), topic, 0, iggcon.FirstPollingStrategy(), 1))
+			polled, err := f.Poll(f.Context(), topic, 0, iggcon.FirstPollingStrategy(), 1)
 			return err == nil && len(polled.Messages) == 0 && polled.Current == 2
 		}, patience, 10*tick, "a log without messages is not a failed read")
 		f.restart()

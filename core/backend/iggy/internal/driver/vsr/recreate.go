@@ -19,7 +19,7 @@ func (d server09) awaitReplaced(ctx context.Context, t driver.Topic, first, end 
 	for id := first; id < end; id++ {
 		p := partition{t, id}
 		polled, err := d.poll(ctx, p, iggcon.OffsetPollingStrategy(0), 1)
-		if err == nil && (polled.Count > 0 || polled.Current > 0) {
+		if err == nil && (len(polled.Messages) > 0 || polled.Current > 0) {
 			invalid := codec.StoreConsumerOffset(barrierConsumer, t.Stream, t.Name, id, math.MaxUint64)
 			_, err = d.exchange(ctx, p, d.barrierRequest(p, invalid))
 		}

@@ -69,7 +69,7 @@ func (l *Log) Poll(ctx context.Context, from iggcon.PollingStrategy, count uint3
 }
 
 func (l *Log) pollSince(ctx context.Context, before bounds.PollStart, from iggcon.PollingStrategy, count uint32) (driver.Polled, error) {
-	polled, err := driver.Decoded(l.Server.Poll(ctx, l.At, l.Index, from, count))
+	polled, err := l.Server.Poll(ctx, l.At, l.Index, from, count)
 	if recreated, ok := errors.AsType[*driver.Recreated](err); ok {
 		if err := l.Loss.HandleRecreation(ctx, before, recreated); err != nil {
 			return polled, err

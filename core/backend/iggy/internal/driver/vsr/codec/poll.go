@@ -35,7 +35,7 @@ func PolledIncarnation(body []byte) (uint64, error) {
 
 // DecodePolled reads the response to a poll, and reuses the memory of into for its messages.
 // They alias body.
-func (d Dialect) DecodePolled(into []iggcon.IggyMessage, body []byte) (driver.PolledRun, error) {
+func (d Dialect) DecodePolled(into []iggcon.IggyMessage, body []byte) (driver.Polled, error) {
 	r := reader{rest: body}
 	r.u32() // partition
 	current, stated := r.u64(), int64(r.u32())
@@ -50,9 +50,9 @@ func (d Dialect) DecodePolled(into []iggcon.IggyMessage, body []byte) (driver.Po
 		r.fail("%d of %d messages", len(messages), stated)
 	}
 	if r.err != nil {
-		return driver.PolledRun{}, r.err
+		return driver.Polled{}, r.err
 	}
-	return driver.NewPolledRun(current, messages), nil
+	return driver.Polled{Current: current, Messages: messages}, nil
 }
 
 // batch returns the header and the messages of a batch, or nil twice. The server may have cut

@@ -25,7 +25,7 @@ func sendMessages(buf []byte, stream, topic string, partition uint32, messages [
 // decodeMessages reuses the memory of into.
 func (d Dialect) decodeMessages(into []iggcon.IggyMessage, body []byte) (uint64, []iggcon.IggyMessage, error) {
 	run, err := d.DecodePolled(into, body)
-	return run.Current, run.Decode().Messages, err
+	return run.Current, run.Messages, err
 }
 
 // A batch has the same bytes however its messages are divided into runs, and whatever batches
@@ -58,9 +58,9 @@ func TestSendIsTheSameInAnyRuns(t *testing.T) {
 
 		run, err := V09.DecodePolled(nil, asPolled(got.Frame))
 		require.NoError(t, err)
-		require.Equal(t, len(messages), run.Count)
-		for i, m := range run.Decode().Messages {
-			require.Equal(t, run.First+uint64(i), m.Header.Offset)
+		require.Equal(t, len(messages), len(run.Messages))
+		for i, m := range run.Messages {
+			require.Equal(t, run.Messages[0].Header.Offset+uint64(i), m.Header.Offset)
 			require.Equal(t, messages[i].Payload, m.Payload)
 			require.True(t, bytes.HasSuffix(m.UserHeaders, messages[i].UserHeaders))
 			require.Equal(t, m.Header.OriginTimestamp != messages[i].Header.OriginTimestamp, bytes.Contains(m.UserHeaders, []byte(timestampHeader)))
