@@ -7,7 +7,6 @@ package pool
 import (
 	"context"
 	"fmt"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -17,6 +16,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/transport"
 	"github.com/iggykafka/gateway/internal/util/network"
+	"github.com/iggykafka/gateway/internal/util/tasks"
 )
 
 // Lane is a group of connections for one kind of request, so that slow requests of one
@@ -73,8 +73,7 @@ type Pool struct {
 	logins      logins
 	diagnoses   rate.Sometimes
 
-	stop    context.CancelFunc
-	running sync.WaitGroup
+	running *tasks.Group
 }
 
 // New creates a pool for cfg.Address. It does not connect.
@@ -88,7 +87,7 @@ func New(cfg driver.Config, protocol Protocol, opts Options) (*Pool, error) {
 		sizes[Priority] = 1
 	}
 	p := &Pool{
-		cfg: cfg, protocol: protocol, opts: opts, dialer: dialer, loginPermit: make(chan struct{}, 1), stop: func() {},
+		cfg: cfg, protocol: protocol, opts: opts, dialer: dialer, loginPermit: make(chan struct{}, 1), running: tasks.New(),
 		state:    newState(sizes, opts.Generation, opts.Log.With(zap.String("address", cfg.Address))),
 		timeouts: newTimeouts(cfg),
 	}
@@ -107,11 +106,9 @@ func New(cfg driver.Config, protocol Protocol, opts Options) (*Pool, error) {
 
 // Start connects in the background, and reconnects until Close. Call it once.
 func (p *Pool) Start() {
-	ctx, stop := context.WithCancel(context.Background())
-	p.stop = stop
 	for _, lane := range p.workers {
 		for _, w := range lane {
-			p.running.Go(func() { w.run(ctx) })
+			p.running.Go(w.run)
 		}
 	}
 }
@@ -154,8 +151,7 @@ func (p *Pool) Failure() error { return p.state.current().failure }
 // Close gives requests in flight a second to finish, ends the sessions and closes all connections.
 func (p *Pool) Close() {
 	p.state.shutDown()
-	p.stop()
 	force := time.AfterFunc(closeGrace, p.Disconnect)
 	defer force.Stop()
-	p.running.Wait()
+	p.running.Stop()
 }

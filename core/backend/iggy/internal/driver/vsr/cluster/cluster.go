@@ -22,6 +22,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/vsr/codec"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/vsr/node"
 	"github.com/iggykafka/gateway/internal/util/backoff"
+	"github.com/iggykafka/gateway/internal/util/tasks"
 )
 
 // startInterval is the time between two checks while a start waits for nodes.
@@ -55,14 +56,12 @@ type Cluster struct {
 	term       atomic.Pointer[term]
 
 	mu       sync.Mutex
-	ctx      context.Context // ends with Close
-	stop     context.CancelFunc
-	monitors sync.WaitGroup
+	monitors *tasks.Group // ends with Close
 }
 
 // New creates a pool for each seed in cfg.Address. It does not connect.
 func New(cfg client.Config, dialect codec.Dialect, opts pool.Options) (*Cluster, error) {
-	c := &Cluster{cfg: cfg, dialect: dialect, opts: opts}
+	c := &Cluster{cfg: cfg, dialect: dialect, opts: opts, monitors: tasks.New()}
 	var seeds []*Node
 	for _, address := range cfg.Addresses() {
 		seed, err := c.newNode(address)
@@ -73,7 +72,6 @@ func New(cfg client.Config, dialect codec.Dialect, opts pool.Options) (*Cluster,
 	}
 	c.nodes.Store(&seeds)
 	c.term.Store(&term{})
-	c.ctx, c.stop = context.WithCancel(context.Background())
 	return c, nil
 }
 
@@ -139,7 +137,7 @@ func (n *Node) members(ctx context.Context) ([]codec.Member, error) {
 func (c *Cluster) adopt(members []codec.Member) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if err := c.ctx.Err(); err != nil {
+	if err := c.monitors.Context().Err(); err != nil {
 		return driver.Unavailable(err)
 	}
 	seeds, nodes := c.Nodes(), make([]*Node, len(members))
@@ -162,7 +160,7 @@ func (c *Cluster) adopt(members []codec.Member) error {
 		if !slices.Contains(seeds, n) {
 			n.Start()
 		}
-		c.monitors.Go(func() { c.monitor(c.ctx, n) })
+		c.monitors.Go(func(ctx context.Context) { c.monitor(ctx, n) })
 	}
 	closeAll(slices.DeleteFunc(slices.Clone(seeds), func(seed *Node) bool { return slices.Contains(nodes, seed) }))
 	return nil
@@ -208,9 +206,8 @@ func (c *Cluster) awaitNodes(ctx context.Context) error {
 func (c *Cluster) Close() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.stop()
+	c.monitors.Stop()
 	closeAll(c.Nodes())
-	c.monitors.Wait()
 }
 
 func closeAll(nodes []*Node) {
