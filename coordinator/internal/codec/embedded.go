@@ -3,7 +3,8 @@ package codec
 import "encoding/binary"
 
 // Embedded reads the consumer protocol, which classic members embed in their metadata and
-// assignments. Unlike snapshots, it has big-endian numbers of fixed width. It returns zero values after its first error.
+// assignments. Unlike snapshots, it has big-endian numbers of fixed width. It returns zero values
+// after its first error.
 type Embedded struct {
 	Rest   []byte
 	Failed bool
