@@ -12,12 +12,12 @@ import (
 // Entry is a pointer to the member type of a protocol, which embeds an [Identity] and a [Member].
 type Entry interface {
 	comparable
-	identity() *Identity
-	member() *Member
+	AsIdentity() *Identity
+	AsMember() *Member
 }
 
-func (i *Identity) identity() *Identity { return i }
-func (m *Member) member() *Member       { return m }
+func (i *Identity) AsIdentity() *Identity { return i }
+func (m *Member) AsMember() *Member       { return m }
 
 // Roster is a [Core] with the group's members. Its methods return nil for a member that it lacks.
 type Roster[M Entry] struct {
@@ -32,7 +32,7 @@ func NewRoster[M Entry](id, groupType string, env Env) Roster[M] {
 }
 
 func (r *Roster[M]) position(id string) (int, bool) {
-	return slices.BinarySearchFunc(r.Members, id, func(m M, id string) int { return strings.Compare(m.identity().ID, id) })
+	return slices.BinarySearchFunc(r.Members, id, func(m M, id string) int { return strings.Compare(m.AsIdentity().ID, id) })
 }
 
 // Find returns the member with an ID.
@@ -45,7 +45,7 @@ func (r *Roster[M]) Find(id string) (m M) {
 
 // Enlist adds a member. Its ID and instance ID must not change until Unlist.
 func (r *Roster[M]) Enlist(m M) {
-	who := m.identity()
+	who := m.AsIdentity()
 	i, _ := r.position(who.ID)
 	r.Members, r.Size = slices.Insert(r.Members, i, m), r.Size+1
 	if who.Instance != "" {
@@ -55,9 +55,9 @@ func (r *Roster[M]) Enlist(m M) {
 
 // Unlist takes a member out.
 func (r *Roster[M]) Unlist(m M) {
-	i, _ := r.position(m.identity().ID)
+	i, _ := r.position(m.AsIdentity().ID)
 	r.Members, r.Size = slices.Delete(r.Members, i, i+1), r.Size-1
-	delete(r.ByInstance, m.identity().Instance)
+	delete(r.ByInstance, m.AsIdentity().Instance)
 }
 
 // Identify returns the member that a request names. An instance ID must belong to that member.
@@ -67,7 +67,7 @@ func (r *Roster[M]) Identify(id string, instance *string) (none M, _ Outcome) {
 	case instance != nil && static == none:
 		return none, Refuse(coordinator.UnknownMemberID, "Instance id %s is unknown.", *instance)
 	case instance != nil && static != m:
-		return none, Refuse(coordinator.FencedInstanceID, "Static member %s with instance id %s was fenced by member %s.", id, *instance, static.identity().ID)
+		return none, Refuse(coordinator.FencedInstanceID, "Static member %s with instance id %s was fenced by member %s.", id, *instance, static.AsIdentity().ID)
 	case m == none:
 		return none, UnknownMember(r.ID, id)
 	}
@@ -84,7 +84,7 @@ func (r *Roster[M]) Joiner(id string, instance *string, released func(M) bool) (
 		return static, Outcome{}
 	default:
 		return none, Refuse(coordinator.UnreleasedInstanceID,
-			"Static member %s with instance id %s cannot join the group because the instance id is owned by %s member.", id, *instance, static.identity().ID)
+			"Static member %s with instance id %s cannot join the group because the instance id is owned by %s member.", id, *instance, static.AsIdentity().ID)
 	}
 }
 
@@ -97,7 +97,7 @@ func (r *Roster[M]) Expire(now time.Time, remove func(M)) bool {
 	r.due = time.Time{}
 	reason := ""
 	for _, entry := range slices.Clone(r.Members) {
-		m := entry.member()
+		m := entry.AsMember()
 		if why := m.expired(now); why != "" {
 			reason = why
 			remove(entry)
@@ -114,15 +114,15 @@ func (r *Roster[M]) Expire(now time.Time, remove func(M)) bool {
 
 // AllExpired implements [Machine].
 func (r *Roster[M]) AllExpired(now time.Time) bool {
-	return !slices.ContainsFunc(r.Members, func(m M) bool { return m.member().expired(now) == "" })
+	return !slices.ContainsFunc(r.Members, func(m M) bool { return m.AsMember().expired(now) == "" })
 }
 
 // Resume checks a member that was read from a snapshot, starts its timeouts and counts its
 // progress. The caller then enlists it.
 func (r *Roster[M]) Resume(from *codec.Reader, entry M, now time.Time) {
-	who, m := entry.identity(), entry.member()
+	who, m := entry.AsIdentity(), entry.AsMember()
 	_, taken := r.ByInstance[who.Instance]
-	from.Require(r.Idle() || r.Members[r.Size-1].identity().ID < who.ID, "members are out of order")
+	from.Require(r.Idle() || r.Members[r.Size-1].AsIdentity().ID < who.ID, "members are out of order")
 	from.Require(!taken, "members share an instance ID")
 	r.Refresh(m, now.Add(who.Session))
 	if m.Progress == Revoking {
