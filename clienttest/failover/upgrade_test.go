@@ -16,10 +16,8 @@ import (
 	"github.com/iggykafka/gateway/internal/test/releasetest"
 )
 
-
 // bugsOf030 are the errors that release 0.3.0 can give to a correct producer when a partition moves.
 var bugsOf030 = []int16{kerr.InvalidTxnState.Code, kerr.OutOfOrderSequenceNumber.Code}
-
 
 // The manual replaces the controller last, which has new gateways call an old controller.
 // The other order has old gateways call a new one.
