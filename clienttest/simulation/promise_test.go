@@ -33,6 +33,8 @@ const (
 	fixedDelays = 1500 * time.Millisecond
 	// roundTrips is for a gateway's start and the recovery of its partitions. The manual assumes a fast network.
 	roundTrips = 80
+	// handoverTrips is for each further active gateway. When it returns, partitions move to it once more.
+	handoverTrips = 20
 	// clientRecovery is what the workload's clients may need once the gateways serve again: their
 	// request, session and rebalance timeouts. No transaction times out that soon.
 	clientRecovery = 25 * time.Second
@@ -42,5 +44,9 @@ func (p promise) at(leaseTime time.Duration) time.Duration { return p.tenths * l
 
 // limit returns the time that a seed allows for a promise.
 func (p plan) limit(promised promise) time.Duration {
-	return promised.at(p.Lease) + fixedDelays + roundTrips*(2*p.Latency+p.Jitter)
+	trips := time.Duration(roundTrips)
+	if active(p) {
+		trips += handoverTrips * time.Duration(p.Gateways-1)
+	}
+	return promised.at(p.Lease) + fixedDelays + trips*(2*p.Latency+p.Jitter)
 }

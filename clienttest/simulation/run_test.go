@@ -134,7 +134,10 @@ func (r *run) round() {
 	}
 	switch {
 	case long && !promised.needsHealing:
-		time.Sleep(promised.at(lease) + upTo(probeInterval)) // an earlier write may precede the outage
+		// Only a write shows that a partition's primary is cut off, but it may also precede the outage.
+		due := time.Now().Add(promised.at(lease))
+		_ = r.probe.writeAll(due)
+		time.Sleep(time.Until(due) + upTo(probeInterval))
 		require.NoError(r.t, r.probe.writeAll(began.Add(r.plan.limit(promised))), "the manual promises writes within %v: %v", r.plan.limit(promised), r.Deployment)
 		r.log.Infof("all partitions are writable after %v of %v", time.Since(began), r.plan.limit(promised))
 		time.Sleep(upTo(time.Second))
