@@ -121,6 +121,15 @@ func TestPluginTypesAreChecked(t *testing.T) {
 	require.ErrorContains(t, err, "invalid plugin name")
 }
 
+func TestPluginReusesAStructOfTheGateway(t *testing.T) {
+	t.Parallel()
+	_, err := NewPlugin("p", struct {
+		Limit int           `koanf:"limit,zero"`
+		Wait  time.Duration `koanf:"wait,zero"`
+	}{})
+	require.NoError(t, err)
+}
+
 func FuzzYAML(f *testing.F) {
 	for _, seed := range []string{"name: a\ntags: [b, c]\nwait: 7d", "groups: {a: &a {members: {x: {weight: 1}}}, b: {<<: *a}}", "token: !!binary YQ==\n---\n", "a=b"} {
 		f.Add([]byte(seed))
