@@ -82,6 +82,7 @@ func (k *Keys) Start(ctx context.Context) error {
 		k.log.Warn("cannot load the JWKS; OAUTHBEARER authentication is unavailable until a retry succeeds",
 			zap.Duration("every", leastInterval), zap.Error(err))
 	}
+	k.watcher = tasks.New() // Start may follow Stop
 	k.watcher.Go(k.watch)
 	return nil
 }

@@ -158,6 +158,22 @@ func TestRefresh(t *testing.T) {
 	})
 }
 
+func TestRefreshAfterARestart(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := script(answer{set: setOf(t, "one")})
+		k := keysOf(t, s)
+		require.NoError(t, k.Start(t.Context()))
+		k.Stop()
+		require.NoError(t, k.Start(t.Context()))
+		defer k.Stop()
+		s.now.Store(&answer{set: setOf(t, "two")})
+		time.Sleep(time.Hour + time.Second)
+		_, err := k.Storage.KeyRead(t.Context(), "one")
+		require.Error(t, err)
+	})
+}
+
 // A server that does not answer does not keep the gateway from starting, and is asked
 // again soon.
 func TestServerIsNotThereYet(t *testing.T) {
