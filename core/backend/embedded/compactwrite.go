@@ -185,7 +185,6 @@ func (c *rewriter) roomFor(group []*segment) error {
 	return nil
 }
 
-// write makes the new segment's file and brings it to the disk.
 var errUnchanged = errors.New("compaction has removed nothing from the segment")
 
 // write copies what is left of a group.

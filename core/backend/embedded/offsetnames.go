@@ -2,8 +2,8 @@ package embedded
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/binary"
-	"errors"
 	"fmt"
 	"slices"
 
@@ -28,8 +28,8 @@ func newOffsetNames(store pebble.Reader, from string) (*offsetNames, error) {
 		return nil, storageError(err)
 	}
 	n := &offsetNames{it: it}
-	for length := 0; n.it.SeekGE(lengthKey(length)); length++ {
-		name, ok := n.name()
+	for length := 0; ; length++ {
+		name, ok := n.nameFrom(lengthKey(length))
 		if !ok {
 			break
 		}
@@ -46,9 +46,10 @@ func newOffsetNames(store pebble.Reader, from string) (*offsetNames, error) {
 	return n, nil
 }
 
-// name returns the group that the iterator is at.
-func (n *offsetNames) name() (string, bool) {
-	if !n.it.Valid() {
+// nameFrom returns the first group at or behind a key.
+func (n *offsetNames) nameFrom(key []byte) (string, bool) {
+	if !n.it.SeekGE(key) {
+		n.bad = cmp.Or(n.bad, n.it.Error()) // the next seek clears it
 		return "", false
 	}
 	group, _, ok := splitOffset(n.it.Key())
@@ -60,8 +61,7 @@ func (n *offsetNames) name() (string, bool) {
 
 // seek returns the first group at or behind a key whose name has this length.
 func (n *offsetNames) seek(key []byte, length int) (string, bool) {
-	n.it.SeekGE(key)
-	name, ok := n.name()
+	name, ok := n.nameFrom(key)
 	return name, ok && len(name) == length
 }
 
@@ -83,7 +83,7 @@ func (n *offsetNames) advance() {
 	}
 }
 
-func (n *offsetNames) err() error { return errors.Join(n.bad, n.it.Error()) }
+func (n *offsetNames) err() error { return n.bad }
 
 func (n *offsetNames) close() { n.it.Close() }
 
