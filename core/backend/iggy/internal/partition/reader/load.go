@@ -51,15 +51,20 @@ func (s *loads) findLocked(offset int64) *load {
 	return nil
 }
 
-// begin returns a new load of a range, which ends where a later load begins. If shared is true and
-// another load has the first offset, it returns that one instead.
-func (s *loads) begin(first, next int64, shared bool) (_ *load, own bool) {
+// begin returns a new load of a range, which ends at a later load or a cached batch. If shared is true
+// and another load has the first offset, it returns that one instead. If that offset is cached, it returns nil.
+func (r *read) begin(first, next int64, shared bool) (_ *load, own bool) {
+	s := &r.p.loads
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	cached, _ := r.p.Cache.Find(r.view, first) // again, because loads may have ended since the caller looked
+	if cached <= first {
+		return nil, false
+	}
 	if other := s.findLocked(first); other != nil && shared {
 		return other, false
 	}
-	l := &load{first: first, next: next, polled: make(chan struct{}), done: make(chan struct{})}
+	l := &load{first: first, next: min(next, cached), polled: make(chan struct{}), done: make(chan struct{})}
 	for _, other := range s.all {
 		if other.first > first {
 			l.next = min(l.next, other.first)
@@ -135,7 +140,7 @@ func (r *read) readAhead(first, wanted int64) {
 		release()
 		return
 	}
-	l, own := p.loads.begin(first, first+count, true)
+	l, own := r.begin(first, first+count, true)
 	if !own {
 		release()
 		return

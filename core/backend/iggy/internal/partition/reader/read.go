@@ -217,15 +217,13 @@ func (r *read) load(ctx context.Context, until int64) (more bool, err error) {
 		return false, nil
 	}
 	// A load may cache nothing, so a reader waits for only one of each offset.
-	l, own := p.loads.begin(r.at, r.at+int64(max(1, count)), r.joined != r.at+1 && p.all.Budget() > 0)
-	if !own {
+	l, own := r.begin(r.at, r.at+int64(max(1, count)), r.joined != r.at+1 && p.all.Budget() > 0)
+	if l == nil {
+		return true, nil
+	} else if !own {
 		return true, r.join(ctx, l)
 	}
 	defer p.loads.end(l)
-	if p.Cache.Has(r.view, r.at) { // another load has just ended
-		close(l.polled)
-		return true, nil
-	}
 	r.polls++
 	response, err := p.poll(ctx, l, until)
 	if err != nil {
