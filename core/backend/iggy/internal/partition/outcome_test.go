@@ -40,6 +40,28 @@ func TestLost(t *testing.T) {
 	}
 }
 
+// A gateway that has lost its lease will never find the outcome, so the producer does not wait for it.
+func TestUnknownOutcomeIsReportedWhenTheLeaseIsLost(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		f := newWriterFakes(t, 1)
+		arrived, let := f.hold()
+		f.writes.fails(lostWritten)
+		sent := make(chan backend.Appended, 1)
+		go func() { sent <- f.append(0, by(1, 0, "a")) }()
+		<-arrived
+		f.records.fail(backend.ErrUnavailable)
+		let(1)
+		time.Sleep(time.Minute)
+		require.Empty(t, sent)
+
+		close(f.journal.LeaseLost)
+		time.Sleep(time.Minute)
+		require.Len(t, sent, 1)
+		require.ErrorIs(t, (<-sent).Err, backend.ErrOutcomeUnknown)
+	})
+}
+
 // Until it is known what became of a request its partition takes nothing in, and
 // others are not held up.
 func TestUnsettled(t *testing.T) {

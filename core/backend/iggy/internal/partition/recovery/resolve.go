@@ -119,7 +119,7 @@ func (s *Sender) findUnanswered(ctx context.Context, r *Request, unanswered *dri
 // until the server has finished with it. The queue rejects everything meanwhile.
 //
 // It returns an error if the partition is gone, diskguard.ErrUnsaved, or
-// backend.ErrOutcomeUnknown if the partition is broken or the store closes.
+// backend.ErrOutcomeUnknown if the partition is broken, the lease is lost or the store closes.
 func (s *Sender) resolve(ctx context.Context, unanswered *driver.Unanswered, step func() error) error {
 	if unanswered == nil {
 		// The first try is part of a normal send, and seldom fails.
@@ -156,11 +156,24 @@ func (s *Sender) resolve(ctx context.Context, unanswered *driver.Unanswered, ste
 				return err
 			}
 		}
+		if s.leaseLost() {
+			break
+		}
 	}
 	if s.Refused() != nil {
 		return errMovedDuringSend
 	}
 	return fmt.Errorf("%w: %w", backend.ErrOutcomeUnknown, err)
+}
+
+// leaseLost reports whether this gateway can never write again. Only its successor can then find an outcome.
+func (s *Sender) leaseLost() bool {
+	select {
+	case <-s.Meta.Lost():
+		return true
+	default:
+		return false
+	}
 }
 
 // finalResult reports whether a retry would change nothing, and returns the batch's error.
