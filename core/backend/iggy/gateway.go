@@ -146,7 +146,8 @@ func (g *gateway) whileAlive(ctx context.Context) (context.Context, func()) {
 
 // fail gives the leases up. The program then closes the store.
 func (g *gateway) fail(cause error) {
-	if g.alive.Err() == nil && notify.Closed(g.announced) { // otherwise Start or Announce returns it
+	explained := g.alive.Err() != nil || notify.Closed(g.member.Journal().Lost())
+	if !explained && notify.Closed(g.announced) { // before that, Start or Announce returns it
 		g.log.Error("the gateway cannot continue", zap.Error(cause))
 	}
 	g.lose(cause)
