@@ -181,7 +181,11 @@ func (t target) cut(other netip.Addr, resumes promise) effect {
 
 func (t target) slow(other netip.Addr) effect {
 	delay := t.run.plan.Lease / pick[time.Duration](t.random, 40, 10, 3)
-	return t.link(other, afterHealing(silent), func(from, to netip.Addr) func() { return t.run.Network.Slow(from, to, delay) })
+	resumes := afterHealing(silent)
+	if other == sim.IggyIP {
+		resumes = slowLogins
+	}
+	return t.link(other, resumes, func(from, to netip.Addr) func() { return t.run.Network.Slow(from, to, delay) })
 }
 
 // loseResponses lets requests arrive for a moment, and then breaks their connections.

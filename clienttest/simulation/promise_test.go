@@ -10,6 +10,8 @@ type promise struct {
 	tenths time.Duration
 	// needsHealing means that partitions may be unavailable while the fault lasts.
 	needsHealing bool
+	// extra does not shrink with the lease.
+	extra time.Duration
 }
 
 var (
@@ -17,6 +19,8 @@ var (
 	crashed     = promise{tenths: 3}
 	silent      = promise{tenths: 10}
 	iggyReturns = afterHealing(promise{tenths: 3})
+	// After slow logins, a gateway lets Iggy rest before the next one.
+	slowLogins = afterHealing(promise{tenths: 10, extra: 3 * time.Second})
 
 	// The manual has no time for these. The worst pair is a silent controller that a silent member
 	// follows. The loss of an Iggy node may take four request timeouts, and cause a takeover.
@@ -24,7 +28,7 @@ var (
 	nodeLost  = promise{tenths: 30}
 )
 
-func afterHealing(p promise) promise { return promise{p.tenths, true} }
+func afterHealing(p promise) promise { return promise{p.tenths, true, p.extra} }
 
 const (
 	// restartWithoutProof is how long a lone gateway waits for one that stopped while Iggy was unreachable.
@@ -48,5 +52,5 @@ func (p plan) limit(promised promise) time.Duration {
 	if active(p) {
 		trips += handoverTrips * time.Duration(p.Gateways-1)
 	}
-	return promised.at(p.Lease) + fixedDelays + trips*(2*p.Latency+p.Jitter)
+	return promised.at(p.Lease) + promised.extra + fixedDelays + trips*(2*p.Latency+p.Jitter)
 }

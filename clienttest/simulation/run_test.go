@@ -128,6 +128,7 @@ func (r *run) round() {
 	if r.pair {
 		time.Sleep(upTo(lease * 3 / 2))
 		effects, promised = append(effects, r.inject(random, controller)), twoFaults
+		promised.extra = max(effects[0].resumes.extra, effects[1].resumes.extra)
 		if random.IntN(2) == 0 {
 			slices.Reverse(effects)
 		}
