@@ -217,8 +217,8 @@ func (r *run) restartExited() (restarted bool) {
 }
 
 // leaseLost matches the only errors that the faults may cause, because none of them loses data. A
-// single gateway then exits.
-var leaseLost = regexp.MustCompile(`has lost its (journal|lease)|internal stream is lost|exited.*the gateway failed`)
+// single gateway then exits, and so does one that was shutting down.
+var leaseLost = regexp.MustCompile(`has lost its (journal|lease)|internal stream is lost|exited.*(the gateway failed|the shutdown failed.*the lease expired)`)
 
 // checkErrors fails the test if a gateway has logged any other error, or has exited with one.
 func (r *run) checkErrors() {
