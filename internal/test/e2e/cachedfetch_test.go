@@ -4,6 +4,7 @@ import (
 	"net"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -34,10 +35,14 @@ func TestFetchFromTheCacheOfIggy(t *testing.T) {
 		}
 		batches, _, err := store.Read(t.Context(), backend.Read{Partition: at, MaxBytes: 1 << 20})
 		require.NoError(t, err)
-		lent, ok := rangelog.Of(store)(t.Context(), at, 0, 1<<20)
-		if require.Equal(t, value != "b", ok); ok {
-			lent.Close()
-		}
+		require.Eventually(t, func() bool {
+			_, err := store.Bounds(t.Context(), at) // nothing is lent while they are outdated
+			lent, ok := rangelog.Of(store)(t.Context(), at, 0, 1<<20)
+			if ok {
+				lent.Close()
+			}
+			return err == nil && ok == (value != "b")
+		}, time.Minute, time.Millisecond)
 		p := kmsg.NewFetchRequestTopicPartition()
 		p.Partition, p.PartitionMaxBytes = at.Index, 1<<20
 		stored, req.Topics[0].Partitions = append(stored, string(batches)), append(req.Topics[0].Partitions, p)

@@ -40,53 +40,59 @@ func (f *readerFakes) lent(offset int64, maxBytes int) []byte {
 
 func TestProducedBatchesAreLent(t *testing.T) {
 	t.Parallel()
-	f := newWriterFakes(t, 1, soleReader)
-	f.again()
-	require.Positive(t, f.env.Epochs.Of(f.topic.ID), "the batches need an epoch")
-	for _, letter := range []string{"a", "b", "c"} {
-		require.NoError(t, f.append(0, large(letter)).Err)
-	}
-	require.Len(t, f.lent(0, manyBytes), 3*len(large("a").Bytes()))
-	require.Len(t, f.lent(15, 150_000), len(large("b").Bytes()))
-	require.Nil(t, f.lent(0, 1000), "the first batch is above the limit")
-	require.Nil(t, f.lent(30, manyBytes), "the end")
+	synctest.Test(t, func(t *testing.T) {
+		f := newWriterFakes(t, 1, soleReader)
+		f.again()
+		require.Positive(t, f.env.Epochs.Of(f.topic.ID), "the batches need an epoch")
+		for _, letter := range []string{"a", "b", "c"} {
+			require.NoError(t, f.append(0, large(letter)).Err)
+		}
+		require.Len(t, f.lent(0, manyBytes), 3*len(large("a").Bytes()))
+		require.Len(t, f.lent(15, 150_000), len(large("b").Bytes()))
+		require.Nil(t, f.lent(0, 1000), "the first batch is above the limit")
+		require.Nil(t, f.lent(30, manyBytes), "the end")
 
-	_, err := f.DeleteRecords(t.Context(), f.id(0), 5)
-	require.NoError(t, err)
-	require.Nil(t, f.lent(0, manyBytes), "out of range")
+		_, err := f.DeleteRecords(t.Context(), f.id(0), 5)
+		require.NoError(t, err)
+		require.Nil(t, f.lent(0, manyBytes), "out of range")
 
-	for range 100 {
-		require.NoError(t, f.append(0, recordtest.Values("small")).Err)
-	}
-	require.Nil(t, f.lent(30, manyBytes), "a copy is cheaper")
+		for range 100 {
+			require.NoError(t, f.append(0, recordtest.Values("small")).Err)
+		}
+		require.Nil(t, f.lent(30, manyBytes), "a copy is cheaper")
+	})
 }
 
 func TestRebuiltBatchesAreLent(t *testing.T) {
 	t.Parallel()
-	f := newWriterFakes(t, 1, soleReader)
-	f.again()
-	f.records.add(0, 1, events(200)...)
-	require.NoError(t, f.part(0).log.PollEnd(t.Context()))
-	f.part(0).hidden.Gaps.Discard(0, gaps.Range{First: 190, Next: 191})
-	require.Nil(t, f.lent(0, manyBytes), "not cached")
-	f.consume(0, 0, manyBytes)
-	require.NotNil(t, f.lent(0, 150_000))
-	require.Nil(t, f.lent(0, manyBytes), "a batch has a gap")
+	synctest.Test(t, func(t *testing.T) {
+		f := newWriterFakes(t, 1, soleReader)
+		f.again()
+		f.records.add(0, 1, events(200)...)
+		require.NoError(t, f.part(0).log.PollEnd(t.Context()))
+		f.part(0).hidden.Gaps.Discard(0, gaps.Range{First: 190, Next: 191})
+		require.Nil(t, f.lent(0, manyBytes), "not cached")
+		f.consume(0, 0, manyBytes)
+		require.NotNil(t, f.lent(0, 150_000))
+		require.Nil(t, f.lent(0, manyBytes), "a batch has a gap")
+	})
 }
 
 func TestLoanOutlastsEviction(t *testing.T) {
 	t.Parallel()
-	f := newWriterFakes(t, 1, soleReader, smallCache)
-	require.NoError(t, f.append(0, large("a")).Err)
-	want := f.lent(0, manyBytes)
-	batches, ok := f.part(0).Lend(0, manyBytes)
-	require.True(t, ok)
-	defer batches.Close()
-	for range 10 {
-		require.NoError(t, f.append(0, large("b")).Err)
-	}
-	require.Nil(t, f.lent(0, manyBytes), "evicted")
-	require.Equal(t, want, slices.Concat(batches.Memory...))
+	synctest.Test(t, func(t *testing.T) {
+		f := newWriterFakes(t, 1, soleReader, smallCache)
+		require.NoError(t, f.append(0, large("a")).Err)
+		want := f.lent(0, manyBytes)
+		batches, ok := f.part(0).Lend(0, manyBytes)
+		require.True(t, ok)
+		defer batches.Close()
+		for range 10 {
+			require.NoError(t, f.append(0, large("b")).Err)
+		}
+		require.Nil(t, f.lent(0, manyBytes), "evicted")
+		require.Equal(t, want, slices.Concat(batches.Memory...))
+	})
 }
 
 // A batch is copied for the cache only if that takes nothing from others, or a reader is expected.
