@@ -33,8 +33,9 @@ func afterHealing(p promise) promise { return promise{p.tenths, true, p.extra} }
 const (
 	// restartWithoutProof is how long a lone gateway waits for one that stopped while Iggy was unreachable.
 	restartWithoutProof = 15 * time.Second
-	// fixedDelays is for the probe's interval, and the gateway's retries, which do not shrink with the lease.
-	fixedDelays = 1500 * time.Millisecond
+	// fixedDelays is for the gateway's reconnection, which does not shrink with the lease, and for two
+	// probes: one can meet a partition that moves again.
+	fixedDelays = time.Second + 2*probeInterval
 	// roundTrips is for a gateway's start and the recovery of its partitions. The manual assumes a fast network.
 	roundTrips = 80
 	// handoverTrips is for each further active gateway. When it returns, partitions move to it once more.
