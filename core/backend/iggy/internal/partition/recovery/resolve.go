@@ -13,6 +13,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/diskguard"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/gaps"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/notify"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/part"
 	"github.com/iggykafka/gateway/core/backend/iggy/message"
 )
@@ -156,7 +157,7 @@ func (s *Sender) resolve(ctx context.Context, unanswered *driver.Unanswered, ste
 				return err
 			}
 		}
-		if s.leaseLost() {
+		if notify.Closed(s.Meta.Lost()) { // only a successor can find the outcome
 			break
 		}
 	}
@@ -164,16 +165,6 @@ func (s *Sender) resolve(ctx context.Context, unanswered *driver.Unanswered, ste
 		return errMovedDuringSend
 	}
 	return fmt.Errorf("%w: %w", backend.ErrOutcomeUnknown, err)
-}
-
-// leaseLost reports whether this gateway can never write again. Only its successor can then find an outcome.
-func (s *Sender) leaseLost() bool {
-	select {
-	case <-s.Meta.Lost():
-		return true
-	default:
-		return false
-	}
 }
 
 // finalResult reports whether a retry would change nothing, and returns the batch's error.
