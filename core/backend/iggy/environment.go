@@ -43,13 +43,14 @@ type environment struct {
 	withdraw    context.CancelFunc
 	// id names this store as the journal's holder and as a member.
 	id     uuid.UUID
-	former predecessors
+	former lease.Predecessors
 
 	// connect sets these.
-	names   catalog.Names
-	gate    *agreement.Gate
-	server  driver.Driver
-	cluster atomic.Pointer[driver.Cluster] // nil unless the server is one
+	names     catalog.Names
+	gate      *agreement.Gate
+	server    driver.Driver
+	cluster   atomic.Pointer[driver.Cluster] // nil unless the server is one
+	connected bool
 
 	// The mode sets these.
 	lost   atomic.Pointer[<-chan struct{}] // closed with the lease; nil until there is one
@@ -79,6 +80,7 @@ func (e *environment) connect(ctx context.Context) (err error) {
 	if err := retry(ctx, func() error { _, err := e.server.EnsureStream(ctx, e.names.DefaultStream()); return err }); err != nil {
 		return e.streamError(err)
 	}
+	e.connected = true
 	return nil
 }
 
@@ -88,7 +90,7 @@ func (e *environment) journalOptions() journal.Options {
 		Stream: e.cfg.InternalStream, Log: e.log, AcceptLoss: e.cfg.AcceptTruncation, Patience: e.opts.journalPatience,
 		Unsaved: &e.guard.JournalUnsaved, Fsync: e.cfg.Durability == durabilityFsync,
 		LeaseTime: e.timedLease(), Standby: e.cfg.Standby, Follower: &e.follower, Sends: sends, Gate: e.gate,
-		Grace: lease.Grace(e.cfg.leaseTime()), ID: e.id, Predecessor: e.former.holder,
+		Grace: lease.Grace(e.cfg.leaseTime()), ID: e.id, Predecessors: e.former,
 	}
 }
 

@@ -80,7 +80,7 @@ func (g *gateway) open(ctx context.Context) (parts, error) {
 			g.reportLoss()
 		}
 	})
-	err := g.member.Join(ctx, g.former.member)
+	err := g.member.Join(ctx, g.former)
 	if err == nil {
 		err = g.compareSettings(ctx)
 	}
@@ -113,9 +113,7 @@ func (g *gateway) reassign(ctx context.Context, leaders map[backend.Partition]in
 	return g.member.Pin(ctx, leaders)
 }
 
-func (g *gateway) acquired() (journal, membership bool) {
-	return g.controller.acquired(), g.member.Joined()
-}
+func (g *gateway) acquiredJournal() bool { return g.controller.acquired() }
 
 func (g *gateway) holdsJournal() bool { return g.controller.holds() }
 

@@ -101,7 +101,7 @@ func (l *lone) failure() error {
 	return nil
 }
 
-func (l *lone) acquired() (journal, membership bool) { return l.lost.Load() != nil, false }
+func (l *lone) acquiredJournal() bool { return l.lost.Load() != nil }
 
 func (l *lone) holdsJournal() bool { return l.lost.Load() != nil && !l.leaseLost() }
 

@@ -58,6 +58,17 @@ func (s *Store) Withdraw() { s.withdraw() }
 // With Config.Standby, the program can close it and start a new store, which stands by.
 func (s *Store) LeaseLost() bool { return s.leaseLost() }
 
+// Succeed spares a store the wait for the leases of an earlier one in the same process. Call it
+// before next starts. It does nothing unless the earlier store is closed.
+func Succeed(next, earlier *Store) {
+	if earlier.state.Load() != stateClosed {
+		return
+	}
+	if next.former = earlier.former; earlier.connected { // an outage must not push the others out
+		next.former = next.former.With(earlier.id)
+	}
+}
+
 // Following reports whether the store is a standby that keeps up with the journal. It stays
 // true during a takeover, until the store serves requests.
 func (s *Store) Following() bool {
@@ -65,8 +76,7 @@ func (s *Store) Following() bool {
 		return false
 	}
 	_, following := s.follower.Owner(s.cfg.leaseTime())
-	holder, _ := s.mode.acquired()
-	return following || (holder || s.lost.Load() != nil) && !s.LeaseLost()
+	return following || (s.mode.acquiredJournal() || s.lost.Load() != nil) && !s.LeaseLost()
 }
 
 // notStarted explains why Start has not returned yet.

@@ -42,8 +42,8 @@ type mode interface {
 	// Sync returns when the parts show every change that the journal had at the time of the call.
 	Sync(context.Context) error
 	reassign(ctx context.Context, leaders map[backend.Partition]int32) error
-	// acquired reports which leases the gateway has ever had.
-	acquired() (journal, membership bool)
+	// acquiredJournal reports whether the gateway has ever had the journal's lease.
+	acquiredJournal() bool
 	// holdsJournal reports whether the journal's lease is still the gateway's to release.
 	holdsJournal() bool
 	// handOver moves the partitions to other gateways, before close.

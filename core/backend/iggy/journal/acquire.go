@@ -267,7 +267,11 @@ func (j *Journal) claim(ctx context.Context, l *topicLog) error {
 	if s.last == none {
 		rec.kind, rec.number = kindBegin, generationOf(l.at.Name)
 	}
-	err := j.append(ctx, l, newEntry(rec))
+	entries := []*entry{newEntry(rec)}
+	if s.marked { // in the same send, or a crash in between would cost a whole lease
+		entries = append(entries, j.newTerms(l)...)
+	}
+	err := j.append(ctx, l, entries...)
 	if errors.Is(err, errFenced) && !s.released && s.sealed == 0 {
 		return &OwnedError{j.opts.Stream, s.lease}
 	}

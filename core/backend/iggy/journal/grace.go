@@ -42,7 +42,7 @@ func (j *Journal) newTerms(l *topicLog) []*entry {
 		locals = j.caps.Peers.Locals()
 	}
 	stored, ok := l.state.terms()
-	if ok && (len(locals) == 0 || containsAny(locals, stored.Connections)) {
+	if ok && stored.Owner == j.id && (len(locals) == 0 || containsAny(locals, stored.Connections)) {
 		return nil
 	}
 	value, _ := json.Marshal(terms{j.id, j.opts.Grace, locals}) // all fields encode
@@ -67,7 +67,7 @@ type silence struct {
 // vacant reports whether a standby may claim the lease. Only the lengths of the silence matter for
 // safety. Whether the owner seems dead only decides whether a takeover is worth its cost.
 func (j *Journal) vacant(ctx context.Context, s *state, quiet *silence) bool {
-	if s.last == none || s.released || s.owner == j.opts.Predecessor {
+	if s.last == none || s.released || j.opts.Predecessors.Has(s.owner) {
 		return true
 	}
 	t, ok := s.terms()

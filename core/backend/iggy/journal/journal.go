@@ -92,8 +92,8 @@ type Options struct {
 	Grace time.Duration
 	// ID is the Journal.Holder, which must never have been used before. The default is random.
 	ID uuid.UUID
-	// Predecessor is the Holder of a journal that is closed. A standby does not wait for its lease.
-	Predecessor uuid.UUID
+	// Predecessors are the IDs of journals that are closed. A standby does not wait for their leases.
+	Predecessors lease.Predecessors
 	// Deployment, if set, connects a standby with the other active gateways.
 	Deployment Deployment
 }

@@ -98,7 +98,7 @@ func (c *Controller) join(ctx context.Context, r protocol.JoinRequest) (protocol
 	position, err := c.ordered(ctx, r.Header, func() ([]journal.Change, error) {
 		stored, taken := protocol.ReadMember(c.Journal, r.Node)
 		switch {
-		case !taken || stored.Incarnation == r.Predecessor:
+		case !taken || r.Predecessors.Has(stored.Incarnation):
 			// An incarnation joins again only if it has never used a lease.
 			return []journal.Change{record}, c.sessions.with(r.Incarnation, func(s *session) error {
 				*s = session{sequence: s.sequence, granted: time.Now(), heard: time.Now()}

@@ -13,8 +13,10 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.uber.org/fx"
 
+	"github.com/iggykafka/gateway/app"
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
+	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/standintest"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
 	"github.com/iggykafka/gateway/internal/common/format"
 	"github.com/iggykafka/gateway/internal/test/sim"
@@ -319,4 +321,29 @@ func TestMemberWithoutAccessRulesKeepsALongLease(t *testing.T) {
 		time.Sleep(time.Minute)
 		require.True(t, hasLease(store))
 	}, endlessLease)
+}
+
+// Iggy has stored a member's claim of the journal, and the member never learns that.
+func TestAbandonedClaimCostsNoLease(t *testing.T) {
+	type fault struct {
+		within  time.Duration
+		abandon func(*cluster, *node)
+	}
+	simulateEach(t, map[string]fault{
+		"its lease ends": {time.Second, func(c *cluster, n *node) {
+			former := n.store()
+			c.Await("the end of the lease", func() bool { return !hasLease(former) })
+		}},
+		"it is killed and restarts": {5 * time.Second, func(_ *cluster, n *node) {
+			n.Kill()
+			n.Start()
+		}},
+	}, func(t *testing.T, c *cluster, f fault) {
+		a, b := c.add(), c.add()
+		a.Kill()
+		time.Sleep(100 * time.Millisecond) // for its last writes
+		receive(t, c.holdSend(journalTopic, standintest.SilentAfter).Struck())
+		f.abandon(c, b)
+		c.AwaitWithin(f.within, "the next controller", func() bool { return c.Controller() != nil })
+	}, configure(func(c *app.Config) { c.Iggy.RequestTimeout = time.Hour }))
 }

@@ -40,9 +40,6 @@ func (m *Member) probe(_ context.Context, incarnation uuid.UUID) (peer.Empty, er
 	return peer.Empty{}, nil
 }
 
-// Joined reports whether the member has ever had a lease.
-func (m *Member) Joined() bool { return m.lease.begun() }
-
 // Unreachable returns an error while the controller cannot call this member.
 func (m *Member) Unreachable() error {
 	if self := m.View().members[m.cfg.Incarnation]; self.Unreachable {

@@ -90,12 +90,11 @@ func (m *Member) View() *View { return m.mirror.state.Load().view }
 
 // Join waits for a controller, which may be this gateway, for a lease and for the mirror. It then
 // keeps both up to date in the background. Call it once. It gives up on protocol.ErrDuplicate,
-// on peer.ErrSecret, and on values that this version cannot read. predecessor is
-// protocol.JoinRequest.Predecessor.
-func (m *Member) Join(ctx context.Context, predecessor uuid.UUID) error {
+// on peer.ErrSecret, and on values that this version cannot read.
+func (m *Member) Join(ctx context.Context, former leases.Predecessors) error {
 	m.tasks.Go(m.client.locator.run)
 	for waiting := false; ; {
-		err := m.tryJoin(ctx, predecessor)
+		err := m.tryJoin(ctx, former)
 		if err == nil {
 			m.failures.report(nil)
 			break
@@ -121,14 +120,14 @@ func (m *Member) Join(ctx context.Context, predecessor uuid.UUID) error {
 	return nil
 }
 
-func (m *Member) tryJoin(ctx context.Context, predecessor uuid.UUID) error {
+func (m *Member) tryJoin(ctx context.Context, former leases.Predecessors) error {
 	to := m.client.locator.current()
 	if to == nil || !m.client.locator.following() {
 		return errNoController
 	}
 	header, requested := m.writer.next(to), time.Now()
 	_, err := send(ctx, m.client, to, protocol.Join, protocol.JoinRequest{
-		Header: header, Address: m.client.peers.Address(), Lease: m.lease.duration, Grace: m.lease.grace, Predecessor: predecessor,
+		Header: header, Address: m.client.peers.Address(), Lease: m.lease.duration, Grace: m.lease.grace, Predecessors: former,
 	})
 	if err == nil {
 		err = m.loadSnapshot(ctx, to)
@@ -225,8 +224,9 @@ func (m *Member) Leave(ctx context.Context) error {
 }
 
 // Close ends the lease. It tries briefly to tell the controller, so that nobody waits for the
-// lease to run out.
+// lease to run out. After a lost lease it tries only once, because the next incarnation is waiting.
 func (m *Member) Close(ctx context.Context) {
+	lost := m.lease.live.Err() != nil
 	m.lease.end(errClosed)
 	defer m.tasks.Stop()
 	if m.writer.sequence.Load() == 0 {
@@ -239,7 +239,7 @@ func (m *Member) Close(ctx context.Context) {
 		if to == nil {
 			return
 		}
-		if _, err := protocol.Quit.Call(ctx, m.client.peers, to.address, m.client.header(to)); err == nil || m.lease.promoted() {
+		if _, err := protocol.Quit.Call(ctx, m.client.peers, to.address, m.client.header(to)); err == nil || lost || m.lease.promoted() {
 			return // a successor removes a controller at once
 		}
 	}

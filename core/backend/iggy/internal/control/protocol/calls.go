@@ -10,6 +10,7 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/lease"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/pairs"
 	"github.com/iggykafka/gateway/core/backend/iggy/journal"
 	"github.com/iggykafka/gateway/internal/common/peer"
@@ -82,8 +83,8 @@ type JoinRequest struct {
 	Lease   time.Duration
 	// Grace is Member.Grace.
 	Grace time.Duration
-	// Predecessor is an earlier incarnation in the caller's process, whose lease has ended.
-	Predecessor uuid.UUID
+	// Predecessors are those in the caller's process.
+	Predecessors lease.Predecessors
 }
 
 // RenewRequest is the request of Renew.
